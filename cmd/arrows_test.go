@@ -37,6 +37,8 @@ var groups = map[string][]string{
 // mayImport reports whether a package of ours may import another one. The
 // second result is false for a package that no rule covers.
 func mayImport(pkg, to string) (allowed, known bool) {
+	// Packages below internal/phases follow the arrows of those below phases.
+	pkg, to = strings.Replace(pkg, "internal/phases/", "phases/", 1), strings.Replace(to, "internal/phases/", "phases/", 1)
 	leaf := slices.Contains(leaves, to)
 	engine := to == "phases"
 	port := strings.HasPrefix(to, "phases/port/")
