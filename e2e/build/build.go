@@ -121,7 +121,8 @@ type builder struct {
 }
 
 func newBuilder(ctx context.Context, o Options) (*builder, error) {
-	if err := prepareHost(ctx); err != nil {
+	log := newReporter(o.Progress)
+	if err := prepareHost(ctx, log); err != nil {
 		return nil, err
 	}
 	dir, err := cacheDir(o.Cache)
@@ -132,7 +133,6 @@ func newBuilder(ctx context.Context, o Options) (*builder, error) {
 	if err != nil {
 		return nil, err
 	}
-	log := newReporter(o.Progress)
 	b := &builder{
 		cache:  cache{dir: dir, log: log},
 		log:    log,

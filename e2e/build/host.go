@@ -15,15 +15,15 @@ import (
 )
 
 // ErrHost means that this machine or this user cannot run a lab.
-var ErrHost = errors.New("the lab needs root on Linux with Debian's apt")
+var ErrHost = errors.New("the lab cannot run here")
 
-// CheckHost returns ErrHost if no lab can run here.
+// CheckHost returns ErrHost unless this process is root on Linux.
 func CheckHost() error {
 	switch {
 	case runtime.GOOS != "linux":
-		return fmt.Errorf("%w; this is %s", ErrHost, runtime.GOOS)
+		return fmt.Errorf("%w: it needs Linux, and this is %s", ErrHost, runtime.GOOS)
 	case os.Geteuid() != 0:
-		return fmt.Errorf("%w; this is user %d: use sudo", ErrHost, os.Geteuid())
+		return fmt.Errorf("%w: it needs root, and this is user %d; use sudo", ErrHost, os.Geteuid())
 	}
 	return nil
 }
@@ -37,23 +37,59 @@ var hostTools = []struct{ program, pkg string }{
 	{"mount", "mount"},
 }
 
-// prepareHost installs missing programs.
-func prepareHost(ctx context.Context) error {
+// InspectHost returns the packages that a build would install on this machine, or
+// ErrHost if no lab can run here. It changes nothing.
+func InspectHost(ctx context.Context) ([]string, error) {
 	if err := CheckHost(); err != nil {
-		return err
+		return nil, err
 	}
-	var missing []string
-	for _, t := range hostTools {
-		if _, err := exec.LookPath(t.program); err != nil {
-			missing = append(missing, t.pkg)
+	isolated := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWNET | syscall.CLONE_NEWPID}
+	if err := output(ctx, isolated, "true"); err != nil {
+		return nil, fmt.Errorf("%w: it must create namespaces; use a machine or a privileged container: %w", ErrHost, err)
+	}
+	mounts, err := os.ReadFile("/proc/self/mounts")
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrHost, err)
+	}
+	if !writableCgroups(string(mounts)) {
+		return nil, fmt.Errorf("%w: it needs writable control groups below /sys/fs/cgroup", ErrHost)
+	}
+	return missingPackages()
+}
+
+// writableCgroups reports whether a mount table has a writable cgroup hierarchy.
+func writableCgroups(mounts string) bool {
+	for line := range strings.Lines(mounts) {
+		f := strings.Fields(line)
+		if len(f) > 3 && strings.HasPrefix(f[2], "cgroup") && strings.HasPrefix(f[3], "rw") {
+			return true
 		}
 	}
-	if len(missing) == 0 {
-		return nil
+	return false
+}
+
+// missingPackages returns the packages of the hostTools that are not in PATH, or
+// ErrHost if there is no apt-get to install them.
+func missingPackages() ([]string, error) {
+	var programs, packages []string
+	for _, t := range hostTools {
+		if _, err := exec.LookPath(t.program); err != nil {
+			programs, packages = append(programs, t.program), append(packages, t.pkg)
+		}
 	}
-	if _, err := exec.LookPath("apt-get"); err != nil {
-		return fmt.Errorf("%w; apt-get was not found, and these packages are missing: %s", ErrHost, strings.Join(missing, " "))
+	if _, err := exec.LookPath("apt-get"); err != nil && len(programs) > 0 {
+		return nil, fmt.Errorf("%w: install %s with your package manager", ErrHost, strings.Join(programs, ", "))
 	}
+	return packages, nil
+}
+
+// prepareHost checks the machine, then names and installs the missing packages.
+func prepareHost(ctx context.Context, log *reporter) error {
+	missing, err := InspectHost(ctx)
+	if err != nil || len(missing) == 0 {
+		return err
+	}
+	log.printf("install on this machine, with apt-get: %s", strings.Join(missing, " "))
 	install := append([]string{"apt-get", "install", "-y", "--no-install-recommends"}, missing...)
 	if output(ctx, nil, install...) == nil {
 		return nil

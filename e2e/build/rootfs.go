@@ -5,6 +5,7 @@ package build
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,10 +40,7 @@ var masked = []string{
 
 // root returns an entry whose directory "root" is the nodes' root file system.
 func (b *builder) root(ctx context.Context) (string, error) {
-	suite, err := codename()
-	if err != nil {
-		return "", err
-	}
+	suite := cmp.Or(hostCodename(), defaultSuite)
 	key := digest(suite, b.arch, strings.Join(rootPackages, " "), strings.Join(disabled, " "), strings.Join(masked, " "))
 	return b.cache.ensure(ctx, "debian", key, func(ctx context.Context, dir string) error {
 		return b.bootstrap(ctx, suite, filepath.Join(dir, "root"))
@@ -60,7 +58,10 @@ func (b *builder) bootstrap(ctx context.Context, suite, root string) error {
 	// mount ends with the process, even if it is killed.
 	private := &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
 	argv := append([]string{"env"}, proxySettings(ctx)...)
-	argv = append(argv, "debootstrap", "--variant=minbase", "--include="+strings.Join(rootPackages, ","), suite, root, mirror)
+	argv = append(argv, "debootstrap", "--variant=minbase", "--include="+strings.Join(rootPackages, ","), suite, root)
+	if mirror != "" {
+		argv = append(argv, mirror)
+	}
 	if err := output(ctx, private, argv...); err != nil {
 		return err
 	}
@@ -83,26 +84,38 @@ func (b *builder) bootstrap(ctx context.Context, suite, root string) error {
 	return nil
 }
 
-// codename returns the Debian release of this machine, such as bookworm.
-func codename() (string, error) {
+// defaultSuite is the Debian release of the nodes on a machine that does not run Debian.
+const defaultSuite = "bookworm"
+
+// hostCodename returns the Debian release of this machine, or "" on another distribution.
+func hostCodename() string {
 	data, err := os.ReadFile("/etc/os-release")
 	if err != nil {
-		return "", err
+		return ""
 	}
+	return debianCodename(string(data))
+}
+
+// debianCodename returns the release in an os-release file of Debian, otherwise "".
+func debianCodename(osRelease string) string {
 	fields := make(map[string]string)
-	for line := range strings.Lines(string(data)) {
+	for line := range strings.Lines(osRelease) {
 		if name, value, ok := strings.Cut(strings.TrimSpace(line), "="); ok {
 			fields[name] = strings.Trim(value, `"`)
 		}
 	}
-	if fields["ID"] != "debian" || fields["VERSION_CODENAME"] == "" {
-		return "", fmt.Errorf("%w; this is %s", ErrHost, fields["PRETTY_NAME"])
+	if fields["ID"] != "debian" {
+		return ""
 	}
-	return fields["VERSION_CODENAME"], nil
+	return fields["VERSION_CODENAME"]
 }
 
-// debianMirror returns the mirror that this machine's apt uses for the release.
+// debianMirror returns $HACTL_LAB_MIRROR, or the mirror that this machine's apt uses for
+// the release. On another distribution it returns "", for debootstrap's default.
 func debianMirror(ctx context.Context, suite string) (string, error) {
+	if mirror := os.Getenv("HACTL_LAB_MIRROR"); mirror != "" || hostCodename() != suite {
+		return mirror, nil
+	}
 	ask := func() (string, error) {
 		out, err := exec.CommandContext(ctx, "apt-get", "indextargets",
 			"--format", "$(ORIGIN) $(CODENAME) $(COMPONENT) $(SITE)", "Created-By: Packages").Output()

@@ -31,7 +31,7 @@ func newCommand() *cobra.Command {
 		Args:          cobra.NoArgs,
 	}
 	root.PersistentFlags().String("name", "", "the lab's name (default \"lab\", or the only running lab)")
-	root.AddCommand(newUp(), newList(), newExec(), newNetwork(), newLogs(), newDown(), newBuild())
+	root.AddCommand(newCheck(), newUp(), newList(), newExec(), newNetwork(), newLogs(), newDown(), newBuild())
 	return root
 }
 

@@ -9,6 +9,6 @@ import (
 )
 
 func main() {
-	fmt.Fprintln(os.Stderr, "lab: the lab needs root on Linux with Debian's apt")
+	fmt.Fprintln(os.Stderr, "lab: the lab needs root on Linux")
 	os.Exit(2)
 }

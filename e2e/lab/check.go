@@ -1,0 +1,34 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hactl/hactl/e2e/build"
+)
+
+func newCheck() *cobra.Command {
+	return &cobra.Command{
+		Use:   "check",
+		Short: "Check that this machine can run a lab, and show what would be installed",
+		Args:  cobra.NoArgs,
+		RunE: func(command *cobra.Command, _ []string) error {
+			missing, err := build.InspectHost(command.Context())
+			if err != nil {
+				return err
+			}
+			packages := "no packages"
+			if len(missing) > 0 {
+				packages = strings.Join(missing, ", ") + " with apt-get"
+			}
+			out := command.OutOrStdout()
+			fmt.Fprintf(out, "The lab can run on this machine, and will install %s.\n", packages)
+			fmt.Fprintln(out, "Debian and Kubernetes for its nodes go into a cache directory: see e2e/README.md.")
+			return nil
+		},
+	}
+}
