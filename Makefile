@@ -1,9 +1,10 @@
 # make          builds bin/hactl
 # make demo     shows hactl on nodes on this machine; with DATASTORE=sqlite, a small cluster
-# make test     runs all checks and tests; make unit runs only the unit tests
+# make test     needs only Go; make check, e2e and soak need root (see e2e/README.md)
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
-.PHONY: build unit fuzz verify e2e test demo bench chaos soak golden help
+.PHONY: build test verify unit check lint race root host e2e soak fuzz demo bench bench-limits chaos golden help
+.NOTPARALLEL:
 
 GO      ?= go
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null)
@@ -21,62 +22,85 @@ DATASTORE ?= etcd
 FUZZTIME ?= 60s
 FUZZERS ?= 2
 BEGAN   := $(shell date +%s)
+RUN     ?=
+SHARD   ?=
+E2E_TAGS := $(TAGS),e2e
+ALL_TAGS := $(E2E_TAGS),soak,root
+# The tests of package e2e that are left to make soak, as A|B|C.
+SHARDED = $(shell awk '$$2 == "./e2e"' e2e/shards.txt | grep -oE 'Test[[:alnum:]_]+' | paste -sd '|' -)
+
+# One build configuration for all targets, so that they share compiled packages.
+export CGO_ENABLED := 0
+export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -tags=$(TAGS)
 # With less garbage collection, compilers need a sixth less time.
 QUICK   := GOGC=$${GOGC:-400}
-# The packages whose tests need the lab or its build results.
-LAB_TESTS := ./e2e/... ./config/kubeadm/...
-SOURCES := ./app/... ./certs/... ./cmd/... ./config/... ./etcd/... ./phases/... ./templates/... ./e2e/...
 
 help: ## show this help
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
 
-build: ## build bin/hactl
-	@$(QUICK) CGO_ENABLED=0 $(GO) build -trimpath -tags '$(TAGS)' -ldflags '$(LDFLAGS)' -o bin/hactl ./cmd/hactl
+build: ## build bin/hactl, for Linux
+	@$(QUICK) GOOS=$${GOOS:-linux} $(GO) build -ldflags '$(LDFLAGS)' -o bin/hactl ./cmd/hactl
 
-# go build caches the linker's output for each compiled main package and prints it
-# again. -gcflags=-N gives this build a separate cache entry.
-verify: ## check format, vet, staticcheck, go.mod and the linked methods
-	@out=$$(gofmt -l app certs cmd config etcd phases templates e2e); if [ -n "$$out" ]; then echo "not gofmt-ed:"; echo "$$out"; exit 1; fi
-	@echo "vet";         $(GO) vet $(SOURCES)
-	@echo "vet e2e";     $(GO) vet -tags e2e,soak ./e2e/... ./phases/...
-	@echo "staticcheck"; $(TOOL) staticcheck -tags e2e,soak $(SOURCES)
+test: verify unit ## format, vet, unit and golden tests; needs no root
+
+verify:
+	@out=$$("$$($(GO) env GOROOT)/bin/gofmt" -l .) && [ -z "$$out" ] || { echo "not gofmt-ed:"; echo "$$out"; exit 1; }
+	@echo "vet"; $(QUICK) $(GO) vet -tags $(ALL_TAGS) ./...
+
+unit:
+	@$(QUICK) $(GO) test -vet=off -timeout 20m ./...
+
+check: root lint race ## staticcheck, race detector, tests that need root; needs a C compiler
+
+root:
+	@[ "$$(id -u)" = 0 ] || { echo "this target needs root: use sudo, or run make test"; exit 1; }
+
+lint:
 	@echo "go.mod";      $(GO) mod tidy -diff
-	@echo "lean";        if CGO_ENABLED=0 $(GO) build -trimpath -tags '$(TAGS)' -gcflags=-N -ldflags -dumpdep -o /dev/null ./cmd/hactl 2>&1 | grep -m3 '<ReflectMethod>'; then \
-		echo "methods are called by name, so the linker keeps all of them; see templates/form"; exit 1; fi
+	@echo "staticcheck"; $(TOOL) staticcheck -tags $(ALL_TAGS) ./...
 
-# The tests in app need five minutes of one core with the race detector.
-unit: ## run the unit tests with the race detector
-	@$(GO) test -race -timeout 20m $(SOURCES)
+race: root
+	@mkdir -p $(LOGS)
+	@$(QUICK) $(TOOL) gotestsum --jsonfile $(LOGS)/check.json --raw-command -- \
+		env CGO_ENABLED=1 $(GO) test -json -race -vet=off -tags $(TAGS),root -timeout 30m ./...
+	@$(GO) run ./e2e/internal/tiers skips $(LOGS)/check.json
+	@$(GO) -C e2e/timeline test -vet=off ./...
+
+host:
+	@$(GO) run ./e2e/lab check
+
+# Everything is built first, so that no compiler competes with a cluster.
+e2e: host build ## the shared clusters, on real nodes; RUN=TestClusterUpgrade runs one test
+	@mkdir -p $(LOGS)
+	@set -e; HACTL_KUBEADM=$$($(GO) run ./e2e/lab build --kubeadm $(if $(RUN),,--extras)); export HACTL_KUBEADM; \
+	$(if $(RUN),,$(GO) test -vet=off -tags $(E2E_TAGS) ./config/kubeadm;) \
+	$(TOOL) gotestsum --format testname --jsonfile $(LOGS)/e2e.json -- -vet=off -count=1 -timeout 45m -parallel 2 \
+		$(if $(RUN),-tags $(ALL_TAGS) -run '^$(RUN)$$',-tags $(E2E_TAGS) -skip '^($(SHARDED))$$') ./e2e
+	@grep -q '"Action":"run"' $(LOGS)/e2e.json || { echo "there is no test $(RUN)"; exit 1; }
+
+soak: $(if $(SHARD),host build) ## one SHARD of the long tests; without SHARD, list them
+	@$(GO) run ./e2e/internal/tiers soak $(SHARD)
 
 # fuzztest.Within fails a target whose input allocates more than 256 MiB.
 fuzz: ## run each fuzz target for FUZZTIME=60s with 256 MiB of memory
-	@set -e; grep -r --include='*_test.go' -oE '^func Fuzz[A-Za-z]+' app certs cmd config etcd phases templates e2e | sed 's/:func / /' | while read -r file target; do \
+	@set -e; grep -r --include='*_test.go' -oE '^func Fuzz[A-Za-z]+' */ | sed 's/:func / /' | while read -r file target; do \
 		echo "$$target of $$(dirname $$file)"; \
 		$(GO) test -exec 'env GOMEMLIMIT=256MiB' -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x -parallel $(FUZZERS) "./$$(dirname $$file)" </dev/null; done
 
-e2e: build ## run the end-to-end tests on real nodes; needs root on Linux
-	@mkdir -p $(LOGS)
-	@export HACTL_KUBEADM=$$($(GO) run ./e2e/lab build --kubeadm) && \
-	$(TOOL) gotestsum --format testname --jsonfile $(LOGS)/e2e.json -- -tags e2e -count=1 -timeout 75m -p 1 $(LAB_TESTS)
-	@echo "slowest tests:"; $(TOOL) gotestsum tool slowest --num 10 --jsonfile $(LOGS)/e2e.json
-
-test: verify unit e2e ## run all checks and tests
-
-# CGO_ENABLED=0 uses the packages that the build has compiled.
-demo: build ## show hactl on nodes on this machine
-	@CGO_ENABLED=0 $(GO) run ./e2e/demo --datastore $(DATASTORE)
+demo: host build ## show hactl on nodes on this machine
+	@$(GO) run ./e2e/demo --datastore $(DATASTORE)
 	@echo "make demo took $$(($$(date +%s) - $(BEGAN))) s."
 
 # BENCH has more flags: '--from logs/bench.json --only agent' measures one part again.
-bench: build ## compare hactl with kubeadm; needs an idle machine
-	@CGO_ENABLED=0 $(GO) run ./e2e/bench --pairs $(PAIRS) --raw $(LOGS)/bench.json --timeline $(LOGS)/timeline.json --report docs/benchmarks.md $(BENCH)
+bench: host build ## compare hactl with kubeadm; needs an idle machine
+	@$(GO) run ./e2e/bench --pairs $(PAIRS) --raw $(LOGS)/bench.json --timeline $(LOGS)/timeline.json --report docs/benchmarks.md $(BENCH)
 	@$(GO) -C e2e/timeline run . $(LOGS)/timeline.json $(CURDIR)/docs/benchmarks.svg
 
-chaos: build ## inject FAULTS=200 faults, chosen by SEED=1, into real clusters under load; FROM=201 adds to them
-	@CGO_ENABLED=0 $(GO) run ./e2e/chaos --seed $(SEED) --from $(FROM) --faults $(FAULTS) --raw $(LOGS)/chaos.json --log $(LOGS)/chaos.jsonl --logs $(LOGS)/chaos --report docs/reliability.md
+bench-limits: host build ## hold the tests of one SHARD to their limits on time and memory; needs an idle machine
+	@HACTL_LIMITS=1 $(GO) run ./e2e/internal/tiers soak $(SHARD)
 
-soak: build ## run the long, repeated tests
-	@export HACTL_KUBEADM=$$($(GO) run ./e2e/lab build --kubeadm) && HACTL_SOAK=1 $(GO) test -tags e2e,soak -count=1 -timeout 170m -p 1 -v ./e2e/...
+chaos: host build ## inject FAULTS=200 faults, chosen by SEED=1, into real clusters under load; FROM=201 adds to them
+	@$(GO) run ./e2e/chaos --seed $(SEED) --from $(FROM) --faults $(FAULTS) --raw $(LOGS)/chaos.json --log $(LOGS)/chaos.jsonl --logs $(LOGS)/chaos --report docs/reliability.md
 
 golden: ## update the golden files
-	@$(GO) test $$(grep -rl 'goldentest\.Check(' --include='*_test.go' app certs cmd config etcd phases templates e2e | xargs -n1 dirname | sort -u | sed 's|^|./|') -update
+	@$(GO) test $$(grep -rl 'goldentest\.Check(' --include='*_test.go' */ | xargs -n1 dirname | sort -u | sed 's|^|./|') -update

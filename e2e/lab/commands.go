@@ -221,15 +221,31 @@ func newBuild() *cobra.Command {
 		Args:  cobra.NoArgs,
 	}
 	kubeadm := command.Flags().Bool("kubeadm", false, "print the path of the built kubeadm")
+	extras := command.Flags().Bool("extras", false, "also build what only some tests need: the previous patch release, kine, databases, S3")
 	from := command.Flags().String("from", "", "also build an earlier release, from which tests upgrade: patch or minor")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		artifacts, err := build.Ensure(command.Context(), build.Options{Progress: command.ErrOrStderr(), From: build.Release(*from)})
+		if err == nil && *extras {
+			err = buildExtras(command.Context(), build.Options{Progress: command.ErrOrStderr()})
+		}
 		if err == nil && *kubeadm {
 			fmt.Fprintln(command.OutOrStdout(), filepath.Join(artifacts.NodeLayer, "usr/bin/kubeadm"))
 		}
 		return err
 	}
 	return command
+}
+
+// buildExtras builds what the shared clusters of "make e2e" need beyond a plain lab.
+func buildExtras(ctx context.Context, o build.Options) error {
+	for _, part := range []func(context.Context, build.Options) (string, error){build.Kine, build.Databases, build.Storage} {
+		if _, err := part(ctx, o); err != nil {
+			return err
+		}
+	}
+	o.From = build.PatchBefore
+	_, err := build.Ensure(ctx, o)
+	return err
 }
 
 // labFor returns the name of the lab that a command applies to.

@@ -1,0 +1,32 @@
+// Command tiers helps the Makefile, from the root of the repository: it runs a shard of
+// the long tests, and finds skipped tests. Its tests check that every test has a target.
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+)
+
+func main() {
+	if err := run(os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		os.Exit(1)
+	}
+}
+
+func run(args []string) error {
+	switch {
+	case len(args) > 0 && args[0] == "soak":
+		return soak(strings.Join(args[1:], " "))
+	case len(args) == 2 && args[0] == "skips":
+		events, err := os.Open(args[1])
+		if err != nil {
+			return err
+		}
+		defer events.Close()
+		return refuseSkips(events)
+	}
+	return errors.New("usage: tiers soak SHARD | tiers skips FILE")
+}
