@@ -96,8 +96,11 @@ bench: host build ## compare hactl with kubeadm; needs an idle machine
 	@$(GO) run ./e2e/bench --pairs $(PAIRS) --raw $(LOGS)/bench.json --timeline $(LOGS)/timeline.json --report docs/benchmarks.md $(BENCH)
 	@$(GO) -C e2e/timeline run . $(LOGS)/timeline.json $(CURDIR)/docs/benchmarks.svg
 
-bench-limits: host build ## hold the tests of one SHARD to their limits on time and memory; needs an idle machine
-	@HACTL_LIMITS=1 $(GO) run ./e2e/internal/tiers soak $(SHARD)
+bench-limits: export HACTL_LIMITS := 1
+bench-limits: host build ## start time, and the limits on time and memory in the tests of a SHARD; needs an idle machine
+	@HACTL_KUBEADM=$$($(GO) run ./e2e/lab build --kubeadm) $(GO) test -vet=off -tags $(E2E_TAGS) -run '^TestInit$$' -bench . ./e2e
+	@$(GO) test -vet=off -count=1 ./etcd
+	@$(if $(SHARD),$(GO) run ./e2e/internal/tiers soak $(SHARD))
 
 chaos: host build ## inject FAULTS=200 faults, chosen by SEED=1, into real clusters under load; FROM=201 adds to them
 	@$(GO) run ./e2e/chaos --seed $(SEED) --from $(FROM) --faults $(FAULTS) --raw $(LOGS)/chaos.json --log $(LOGS)/chaos.jsonl --logs $(LOGS)/chaos --report docs/reliability.md

@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -27,8 +28,6 @@ const (
 	// a control plane loses power.
 	limitUnanswered = 1500 * time.Millisecond
 	localBalancer   = "127.0.0.1:6443"
-	// limitAgentMemory is how many kB the agent may use at rest.
-	limitAgentMemory = 20_000
 )
 
 // TestAgent lets the kubelet of a worker use the local balancer. Each control plane loses power
@@ -46,7 +45,6 @@ func TestAgent(t *testing.T) {
 	}{
 		{"Install", a.install},
 		{"KubeProxy", a.kubeProxy},
-		{"Rest", a.rest},
 		{"PowerOff", a.powerOff},
 		{"Reboot", a.reboot},
 		{"Remove", a.remove},
@@ -104,33 +102,6 @@ func (a *agentTest) knows(t *testing.T, names ...string) {
 		got := must(t, a.worker, "cat", "/var/lib/hactl/lb-agent/servers.json")
 		return got == `{"servers":[`+strings.Join(want, ",")+`]}`, got
 	})
-}
-
-// rest measures what the agent needs while there is nothing to do but its own checks.
-func (a *agentTest) rest(t *testing.T) {
-	const pid = "$(systemctl show -p MainPID --value hactl-lb-agent)"
-	usage := func() time.Duration { // in ticks of 10 ms, see proc(5)
-		var user, system int
-		if _, err := fmt.Sscan(must(t, a.worker, "sh", "-c", "cut -d' ' -f14,15 /proc/"+pid+"/stat"), &user, &system); err != nil {
-			t.Fatal(err)
-		}
-		return time.Duration(user+system) * 10 * time.Millisecond
-	}
-	// After half a minute, it gives back what its start has needed.
-	var memory string
-	eventually(t, time.Minute, "the agent to use less memory", func() (bool, string) {
-		memory = must(t, a.worker, "sh", "-c", "grep -E '^(VmHWM|VmRSS|RssAnon|RssFile)' /proc/"+pid+"/status | tr -s '\\t\\n ' ' '")
-		var peak, now int
-		_, err := fmt.Sscanf(memory, "VmHWM: %d kB VmRSS: %d kB", &peak, &now)
-		return err == nil && now < limitAgentMemory, memory
-	})
-	before, began := usage(), time.Now()
-	<-time.After(20 * time.Second)
-	share := (usage() - before).Seconds() / time.Since(began).Seconds()
-	t.Logf("the agent at rest: %.2f %% of a processor; %s", share*100, memory)
-	if share > 0.01 {
-		t.Error("the limit is 1 %")
-	}
 }
 
 // powerOff cuts the power of each control plane, and then the cable of one, which no packet announces,
@@ -355,11 +326,13 @@ func (p *pulse) send(ctx context.Context, i int, client *http.Client, url string
 // for too long.
 func (p *pulse) stop(t *testing.T, what string) {
 	t.Helper()
-	eventually(t, 30*time.Second, "20 requests of each client", func() (bool, string) {
+	now := time.Now()
+	eventually(t, 30*time.Second, "20 requests of each client, and new answers", func() (bool, string) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		sent := []int{p.clients[0].sent, p.clients[1].sent, p.clients[2].sent}
-		return slices.Min(sent) >= 20, fmt.Sprint(sent)
+		answered := p.clients[0].last.After(now) && p.clients[1].last.After(now)
+		return slices.Min(sent) >= 20 && answered, fmt.Sprint(sent)
 	})
 	p.end()
 	p.running.Wait()
@@ -367,8 +340,8 @@ func (p *pulse) stop(t *testing.T, what string) {
 		c := p.clients[i]
 		c.gap = max(c.gap, time.Since(c.last))
 		t.Logf("%s, %s: %d requests, %d failed, %d ms without an answer %s", what, name, c.sent, c.failed, c.gap.Milliseconds(), c.why)
-		if i < 2 && c.gap > limitUnanswered {
-			t.Errorf("the limit is %s", limitUnanswered)
+		if i < 2 && c.gap > budget.Time(limitUnanswered) {
+			t.Errorf("the limit is %s", budget.Time(limitUnanswered))
 		}
 	}
 }

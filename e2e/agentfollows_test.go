@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -76,7 +77,7 @@ func (a *agentTest) refused(t *testing.T) {
 	port(t, "-I", "host0", planes[:2]...)
 	p.stop(t, "two of three API servers off")
 	port(t, "-I", "host0", planes[2])
-	if o := run(t, a.worker, "curl", "-sk", "--max-time", "30", "https://"+localBalancer+"/version"); o.code == 0 || o.took > 5*time.Second {
+	if o := run(t, a.worker, "curl", "-sk", "--max-time", "30", "https://"+localBalancer+"/version"); o.code == 0 || o.took > budget.Time(5*time.Second) {
 		t.Errorf("without any server: exit code %d after %s", o.code, o.took)
 	}
 	port(t, "-D", "host0", planes...)
@@ -163,7 +164,7 @@ func (a *agentTest) removed(t *testing.T) {
 		open := must(t, a.worker, "sh", "-c", "ss -Htn state established dst "+first.Address().String()+":6443 || true")
 		return strings.Contains(list, first.Address().String()+`:6443","left":`) && open == "", list + open
 	})
-	if took := time.Since(began); took > 5*time.Second {
+	if took := time.Since(began); took > budget.Time(5*time.Second) {
 		t.Errorf("the list had the removed API server for %.1f s after its reset", took.Seconds())
 	}
 	a.reports(t, "cp-2", time.Now())

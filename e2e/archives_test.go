@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -248,7 +249,7 @@ func (a *archives) large(t *testing.T) {
 		if lock.save[0] == "--passphrase-file" {
 			limit += 256 // which makes it slow to guess a passphrase (scrypt with N = 2^18, filippo.io/age v1)
 		}
-		if o.took > 30*time.Second || own>>10 > limit {
+		if o.took > budget.Time(30*time.Second) || budget.Strict() && own>>10 > limit {
 			t.Errorf("want at most 30 s and %d MB", limit)
 		}
 	}

@@ -1,9 +1,8 @@
-//go:build e2e && soak
+//go:build e2e
 
 package e2e
 
 import (
-	"fmt"
 	"os"
 	"strconv"
 	"strings"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/e2e/build"
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -62,36 +62,48 @@ EOF`
 // table prints a checksum of the cluster's data in PostgreSQL.
 const table = `cd /; su postgres -c "psql -At kubernetes -c 'select count(*), max(id), sum(hashtext(name)) from kine'"`
 
-// TestPostgres runs several control planes on PostgreSQL, and then one on MariaDB. The subtests
-// run in order.
+// TestPostgres runs several control planes on PostgreSQL. The subtests run in order.
 func TestPostgres(t *testing.T) {
+	t.Parallel()
+	lab := startBalanced(t, nodes.Options{Name: "postgres", EtcdHosts: 1})
+	d := startDatabases(t, lab)
+	d.page = openPage(t, lab, "datastores.md")
+	prerequisite(t, "Init", d.init)
+	t.Run("Secrets", d.secrets)
+	t.Run("PowerCut", d.powerCut)
+	t.Run("Outage", d.outage)
+	t.Run("Restart", d.restart)
+	t.Run("Everything", func(t *testing.T) { everything(t, lab, lab.Node("cp-1"), 90*time.Second) })
+	t.Run("Kubeadm", d.kubeadm)
+	t.Run("Reset", d.reset)
+}
+
+// TestMariaDB runs one control plane on MariaDB.
+func TestMariaDB(t *testing.T) {
+	t.Parallel()
+	lab := start(t, nodes.Options{Name: "mariadb", ControlPlanes: 1, EtcdHosts: 1})
+	prerequisite(t, "Init", startDatabases(t, lab).mariadb)
+	everything(t, lab, lab.Node("cp-1"), 90*time.Second)
+}
+
+// startDatabases starts both servers on etcd-1, and prepares cp-1 to use them.
+func startDatabases(t *testing.T, lab *nodes.Lab) *databaseTest {
+	t.Helper()
 	databases, err := build.Databases(t.Context(), build.Options{Progress: os.Stderr})
 	if err != nil {
 		t.Fatal(err)
 	}
-	lab := startBalanced(t, nodes.Options{Name: "postgres", EtcdHosts: 1})
 	installKine(t, lab)
-	d := &databaseTest{lab: lab, server: lab.Node("etcd-1"), page: openPage(t, lab, "datastores.md")}
+	d := &databaseTest{lab: lab, server: lab.Node("etcd-1")}
 	if err := d.server.CopyTo(t.Context(), databases, "/root/databases.tar", 0o600); err != nil {
 		t.Fatal(err)
 	}
 	must(t, d.server, "sh", "-c", databaseScript, "sh", databasePassword)
-	for _, n := range lab.Nodes()[:3] {
+	for _, n := range lab.Nodes() {
 		must(t, n, "sh", "-c", "echo "+d.server.Address().String()+" db.example.com >> /etc/hosts")
 	}
 	d.files(t, lab.Node("cp-1"))
-	for _, sub := range []struct {
-		name string
-		test func(*testing.T)
-	}{
-		{"Init", d.init}, {"Secrets", d.secrets}, {"PowerCut", d.powerCut}, {"Outage", d.outage}, {"Restart", d.restart},
-		{"Everything", func(t *testing.T) { everything(t, lab, lab.Node("cp-1"), 90*time.Second) }},
-		{"Kubeadm", d.kubeadm}, {"Reset", d.reset}, {"MariaDB", d.mariadb},
-	} {
-		if !t.Run(sub.name, sub.test) && sub.name == "Init" {
-			return
-		}
-	}
+	return d
 }
 
 type databaseTest struct {
@@ -160,7 +172,7 @@ func (d *databaseTest) controlPlanes() []*nodes.Node { return d.lab.Nodes()[:3] 
 
 // powerCut cuts the power of one control plane under a writer.
 func (d *databaseTest) powerCut(t *testing.T) {
-	const limit = 1500 * time.Millisecond
+	limit := budget.Time(1500 * time.Millisecond)
 	first, cp := d.lab.Node("cp-1"), d.lab.Node("cp-2")
 	w := startWriterOf(t, cp, d.lab.Endpoint(), newObjects)
 	if err := first.PowerOff(t.Context()); err != nil {
@@ -212,17 +224,21 @@ func (d *databaseTest) recovers(t *testing.T, since time.Time) {
 	t.Logf("all control planes were well after %.1f s", time.Since(since).Seconds())
 }
 
-// restarts returns how often each container of the control planes was restarted.
-func restarts(t *testing.T, n *nodes.Node) map[string]int {
+// restarts returns how often each container of the control planes was restarted. It reads the
+// numbers of the log files, because the status of a pod lags behind after a reboot or an outage.
+func (d *databaseTest) restarts(t *testing.T) map[string]int {
 	t.Helper()
+	const last = `ls /var/log/pods/kube-system_$0_*/*/ | sort -n | tail -n 1 | cut -d . -f 1`
 	counts := map[string]int{}
-	for line := range strings.Lines(kubectl(t, n, "get", "pods", "-n", "kube-system", "-l", "tier=control-plane", "-o", `jsonpath={range .items[*]}{.metadata.name} {.status.containerStatuses[0].restartCount}{"\n"}{end}`)) {
-		var name string
-		var count int
-		if _, err := fmt.Sscan(line, &name, &count); err != nil {
-			t.Fatalf("%v in %q", err, line)
+	for _, n := range d.controlPlanes() {
+		for _, component := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
+			pod := component + "-" + n.Name()
+			count, err := strconv.Atoi(must(t, n, "sh", "-c", last, pod))
+			if err != nil {
+				t.Fatalf("%s: %v", pod, err)
+			}
+			counts[pod] = count
 		}
-		counts[name] = count
 	}
 	return counts
 }
@@ -231,7 +247,7 @@ func restarts(t *testing.T, n *nodes.Node) map[string]int {
 func (d *databaseTest) outage(t *testing.T) {
 	const long = time.Minute
 	cp := d.lab.Node("cp-2")
-	before := restarts(t, cp)
+	before := d.restarts(t)
 	w := startWriterOf(t, cp, d.lab.Endpoint(), newObjects)
 	moreWrites(t, cp, 10)
 	must(t, d.server, "sh", "-c", "systemctl stop 'postgresql@*'")
@@ -250,7 +266,7 @@ func (d *databaseTest) outage(t *testing.T) {
 	// they cannot renew their Lease, and start until they reach the API.
 	const probe = 80 * time.Second
 	t.Logf("the database server was down for %.0f s", down.Seconds())
-	for name, count := range restarts(t, cp) {
+	for name, count := range d.restarts(t) {
 		count -= before[name]
 		t.Logf("%s was restarted %d times", name, count)
 		if limit := map[bool]int{true: int(down / probe), false: 4}[strings.HasPrefix(name, "kube-apiserver-")]; count > limit {
@@ -266,6 +282,7 @@ func (d *databaseTest) restart(t *testing.T) {
 	for range 3 {
 		must(t, d.server, "sh", "-c", "systemctl restart postgresql@$(ls /etc/postgresql)-main")
 		d.recovers(t, time.Now())
+		moreWrites(t, cp, 10)
 	}
 	w.stop()
 	nothingLost(t, cp)
@@ -320,5 +337,4 @@ func (d *databaseTest) mariadb(t *testing.T) {
 		t.Fatalf("exit code %d\n%s%s", o.code, o.stdout, o.stderr)
 	}
 	network(t, d.lab)
-	everything(t, d.lab, cp, 90*time.Second)
 }

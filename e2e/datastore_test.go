@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/e2e/build"
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -108,7 +109,7 @@ func (s *sqliteTest) init(t *testing.T) {
 func (s *sqliteTest) join(t *testing.T) {
 	command := strings.Fields(must(t, s.cp, "hactl", "token", "create", "--print-join-command"))
 	o := run(t, s.lab.Node("cp-2"), append(command, "--control-plane")...)
-	if o.code != 3 || !strings.Contains(o.stderr, "hactl datastore migrate --to etcd") || o.took > 3*time.Second {
+	if o.code != 3 || !strings.Contains(o.stderr, "hactl datastore migrate --to etcd") || o.took > budget.Time(3*time.Second) {
 		t.Errorf("a second control plane: exit code %d after %.1f s\n%s", o.code, o.took.Seconds(), o.stderr)
 	}
 	must(t, s.lab.Node("worker-1"), command...)

@@ -1,4 +1,4 @@
-//go:build e2e && soak
+//go:build e2e
 
 package e2e
 
@@ -107,7 +107,8 @@ func startFollowing(t *testing.T, cp *nodes.Node, endpoint string) func(t *testi
 		last := fmt.Sprint(writes - 1)
 		eventually(t, 10*time.Second, "the watch to see the last write", func() (bool, string) {
 			n := must(t, cp, "tail", "-n1", seen)
-			return n == last, n + " of " + last + run(t, cp, "systemctl", "status", "follow").stdout
+			// One more write may have arrived after the writer stopped waiting for its answer.
+			return n == last || n == fmt.Sprint(writes), n + " of " + last + run(t, cp, "systemctl", "status", "follow").stdout
 		})
 		took := time.Since(began)
 		must(t, cp, "systemctl", "stop", "follow")

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/e2e/build"
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -163,7 +164,7 @@ func (d *disasters) survive(t *testing.T, x disaster) {
 		return o.code == 0, o.stdout
 	})
 	t.Logf("%s, operator on %s: writes %.1f s after the machines were back, healthy after %.1f s", x.name, d.planes[0].Name(), back.Seconds(), time.Since(began).Seconds())
-	if back > 90*time.Second {
+	if back > budget.Time(90*time.Second) {
 		t.Error("too long")
 	}
 	healthyMembers(t, d.planes[0], "cp-1", "cp-2", "cp-3")

@@ -51,16 +51,7 @@ type page struct {
 // it must have run all blocks that name it.
 func openPage(t *testing.T, lab *nodes.Lab, name string) *page {
 	t.Helper()
-	data, err := os.ReadFile(path.Join("../docs", name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	blocks, err := pages.Parse(string(data))
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	p := &page{name: name, test: t.Name(), lab: lab, blocks: blocks, run: map[int]bool{}, printed: map[string]string{}}
-	enableSSH(t, lab)
+	p := borrowPage(t, lab, name, t.Name())
 	t.Cleanup(func() {
 		for _, b := range p.blocks {
 			part := strings.Contains(flag.Lookup("test.run").Value.String(), "/")
@@ -69,6 +60,22 @@ func openPage(t *testing.T, lab *nodes.Lab, name string) *page {
 			}
 		}
 	})
+	return p
+}
+
+// borrowPage is openPage for a test that runs only some blocks, which name another test.
+func borrowPage(t *testing.T, lab *nodes.Lab, name, test string) *page {
+	t.Helper()
+	data, err := os.ReadFile(path.Join("../docs", name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	blocks, err := pages.Parse(string(data))
+	if err != nil {
+		t.Fatalf("%s: %v", name, err)
+	}
+	p := &page{name: name, test: test, lab: lab, blocks: blocks, run: map[int]bool{}, printed: map[string]string{}}
+	enableSSH(t, lab)
 	return p
 }
 

@@ -216,13 +216,7 @@ func replaced(t *testing.T, n *nodes.Node, members ...string) {
 // replace gives two control planes new data from the others.
 func (c *cared) replace(t *testing.T) {
 	all := []string{"cp-1", "cp-2", "cp-3"}
-	if o := hactl(t, c.lab.Node("cp-3"), "etcd", "member", "replace", "cp-3"); o.code != 5 || !strings.Contains(o.stderr, "etcd member cp-3 works") {
-		t.Errorf("a member that works: exit code %d\n%s", o.code, o.stderr)
-	}
-	etcdctl(t, c.cp, "put", "/kept", "value")
-	damage(t, c.lab.Node("cp-2"))
-	c.page.section(t, "Replace a damaged etcd member")
-	replaced(t, c.lab.Node("cp-2"), all...)
+	c.replaceDamaged(t)
 	exchangeDisk(t, c.cp)
 	o := mustHactl(t, c.cp, "etcd", "member", "replace", "cp-1", "--force")
 	t.Logf("it took %.1f s\n%s%s", o.took.Seconds(), o.stderr, o.stdout)
@@ -231,4 +225,15 @@ func (c *cared) replace(t *testing.T) {
 		_, o := statusOf(t, c.cp)
 		return o.code == 0, o.stdout
 	})
+}
+
+// replaceDamaged refuses to replace a member that works, and replaces a damaged one.
+func (c *cared) replaceDamaged(t *testing.T) {
+	if o := hactl(t, c.lab.Node("cp-3"), "etcd", "member", "replace", "cp-3"); o.code != 5 || !strings.Contains(o.stderr, "etcd member cp-3 works") {
+		t.Errorf("a member that works: exit code %d\n%s", o.code, o.stderr)
+	}
+	etcdctl(t, c.cp, "put", "/kept", "value")
+	damage(t, c.lab.Node("cp-2"))
+	c.page.section(t, "Replace a damaged etcd member")
+	replaced(t, c.lab.Node("cp-2"), "cp-1", "cp-2", "cp-3")
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -77,7 +78,7 @@ func TestExpiration(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, o := expirationOf(t, cp)
-		if o.code != 0 || o.took > 6*time.Second || len(r.Certificates) != 11 || len(r.Served) < 6 {
+		if o.code != 0 || o.took > budget.Time(6*time.Second) || len(r.Certificates) != 11 || len(r.Served) < 6 {
 			t.Errorf("exit code %d after %s, %+v", o.code, o.took, r)
 		}
 		t.Logf("without quorum, it took %.1f s", o.took.Seconds())

@@ -72,9 +72,7 @@ func (h *highAvailability) first(t *testing.T) {
 func (h *highAvailability) join(t *testing.T) {
 	g := h.measure(t, func() { h.page.section(t, "2. Join the other nodes") })
 	t.Logf("while three nodes joined, clients were cut off for %.1f s", g.Seconds)
-	if g.Seconds > limitFailover {
-		t.Errorf("the limit is %.1f s", limitFailover)
-	}
+	g.check(t)
 	network(t, h.lab)
 	h.waitServers(t, "cp-1", "cp-2", "cp-3")
 	h.page.section(t, "What runs on a control plane")
@@ -206,9 +204,9 @@ func (h *highAvailability) takeover(t *testing.T) {
 		})
 		t.Logf("round %d: %s off: cut off for %.1f s, then %s had the address; %s on again: %.1f s",
 			round+1, n.Name(), off.Seconds, nodeName(taken), n.Name(), on.Seconds)
-		if worst = max(worst, off.Seconds, on.Seconds); worst > limitFailover {
-			t.Errorf("the limit is %.1f s", limitFailover)
-		}
+		worst = max(worst, off.Seconds, on.Seconds)
+		off.check(t)
+		on.check(t)
 		eventually(t, 60*time.Second, n.Name()+" to serve again", func() (bool, string) {
 			o := run(t, n, "systemctl", "is-active", "haproxy", "keepalived", "hactl-lb-sync")
 			ready := run(t, n, "curl", "-skf", "https://"+n.Address().String()+":6443/readyz")
@@ -256,9 +254,7 @@ func (h *highAvailability) resets(t *testing.T) {
 		}
 	})
 	t.Logf("%s, which had the address, was reset: cut off for %.1f s", n.Name(), g.Seconds)
-	if g.Seconds > limitFailover {
-		t.Errorf("the limit is %.1f s", limitFailover)
-	}
+	g.check(t)
 	if h.hasBalancerFiles(t, n) || run(t, n, "test", "-e", "/var/lib/hactl/lb/sync.conf").code == 0 {
 		t.Error("the node still has its load balancer files")
 	}

@@ -51,7 +51,5 @@ func TestHighAvailabilityUnicast(t *testing.T) {
 		}
 	})
 	t.Logf("%s off: cut off for %.1f s, then %s had the address", n.Name(), g.Seconds, nodeName(h.holder(t)))
-	if g.Seconds > limitFailover {
-		t.Errorf("the limit is %.1f s", limitFailover)
-	}
+	g.check(t)
 }

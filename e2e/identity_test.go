@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -54,7 +55,7 @@ type identityTest struct {
 func (i *identityTest) refused(t *testing.T, n *nodes.Node, more ...string) {
 	t.Helper()
 	o := joins(t, n, i.r, more...)
-	if o.code != 3 || o.took > limitTaken {
+	if o.code != 3 || o.took > budget.Time(limitTaken) {
 		t.Errorf("exit code %d after %.1f s, want 3 within %s\n%s%s", o.code, o.took.Seconds(), limitTaken, o.stdout, o.stderr)
 	}
 	for _, part := range []string{"node worker-1 belongs to another machine, since 20", "hactl node remove worker-1", "--with-node-id"} {

@@ -16,12 +16,14 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
 // TestInit creates one cluster and checks all of it. The subtests run in order: each
 // leaves the cluster in the state that the next one expects.
 func TestInit(t *testing.T) {
+	t.Parallel()
 	lab := start(t, nodes.Options{Name: "init", ControlPlanes: 2, Workers: 1, LoadBalancers: 1})
 	cp := lab.Node("cp-1")
 	if !t.Run("BadInput", func(t *testing.T) { badInput(t, lab, cp) }) {
@@ -79,7 +81,7 @@ func firstInit(t *testing.T, cp *nodes.Node, flags []string) initResult {
 		t.Fatalf("exit code %d\n%s%s", o.code, o.stdout, o.stderr)
 	}
 	t.Logf("init took %.1f s and peaked at %.0f MB", o.took.Seconds(), float64(peak)/1e6)
-	if limit := int64(100e6); peak > limit || peak < 5e6 {
+	if limit := int64(100e6); budget.Strict() && (peak > limit || peak < 5e6) {
 		t.Errorf("init peaked at %d bytes of memory, the limit is %d", peak, limit)
 	}
 	var result initResult

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -105,11 +106,11 @@ func oneDead(t *testing.T, p *page, r initResult) {
 	if err := dead.PowerOff(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if o := hactl(t, cp, "status"); o.code != 1 || o.took > 5*time.Second || !strings.Contains(o.stdout, "hactl node remove cp-3") {
+	if o := hactl(t, cp, "status"); o.code != 1 || o.took > budget.Time(5*time.Second) || !strings.Contains(o.stdout, "hactl node remove cp-3") {
 		t.Errorf("status with a dead member: exit code %d after %.1f s\n%s%s", o.code, o.took.Seconds(), o.stdout, o.stderr)
 	}
 	o := joins(t, lab.Node("cp-4"), r)
-	if o.code == 0 || o.took > limitRefused || !strings.Contains(o.stderr, "hactl node remove cp-3") {
+	if o.code == 0 || o.took > budget.Time(limitRefused) || !strings.Contains(o.stderr, "hactl node remove cp-3") {
 		t.Errorf("join with a dead member: exit code %d after %.1f s\n%s%s", o.code, o.took.Seconds(), o.stdout, o.stderr)
 	}
 	t.Logf("the join was refused after %.1f s", o.took.Seconds())

@@ -95,7 +95,8 @@ func TestJoinKill(t *testing.T) {
 		}
 	}
 	t.Logf("%d joins and %d resets were killed", k.joins, k.resets)
-	if least := 3; k.joins < least || k.resets < least || soak() && min(k.joins, k.resets) < 30 {
+	_, parts := shardPart(t)
+	if least := 3; k.joins < least || k.resets < least || soak() && min(k.joins, k.resets) < 30/parts {
 		t.Error("too few runs were killed in time")
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -30,7 +31,7 @@ const stopWrites = "/run/stop-writes"
 // acknowledged are in acknowledgedWrites.
 const (
 	oneObject  = `write() { api -X PATCH -H 'Content-Type: application/merge-patch+json' -d "{\"data\":{\"n\":\"$n\"}}" https://$1/api/v1/namespaces/default/configmaps/writes; }`
-	newObjects = `i=0; run=$(date +%s); : >` + acknowledgedWrites + `
+	newObjects = `i=0; run=$(date +%s)
 write() { i=$((i+1)); api -H 'Content-Type: application/json' -d "{\"metadata\":{\"name\":\"w-$run-$i\"}}" https://$1/api/v1/namespaces/default/configmaps && echo w-$run-$i >>` + acknowledgedWrites + `; }`
 	acknowledgedWrites = "/run/acknowledged-writes"
 )
@@ -69,6 +70,7 @@ func startWriterOf(t *testing.T, n *nodes.Node, endpoint, what string) *writer {
 		return o.code == 0 || strings.Contains(o.stderr, "already exists"), o.stderr
 	})
 	must(t, n, "rm", "-f", stopWrites)
+	must(t, n, "truncate", "--size=0", acknowledgedWrites)
 	c, err := n.Command(t.Context(), "sh", "-c", what+"\n"+writerScript, "sh", endpoint)
 	if err != nil {
 		t.Fatal(err)
@@ -87,12 +89,14 @@ func startWriterOf(t *testing.T, n *nodes.Node, endpoint, what string) *writer {
 	}}
 }
 
-// stop stops the writer. It fails the test if there were too few writes, or a gap
-// longer than limitGap.
+// stop stops the writer. It fails the test if writes have not resumed, were too few, or had
+// too long a gap.
 func (w *writer) stop() {
 	w.t.Helper()
-	if n, gap, at := w.result(); n < 10 || gap > limitGap {
-		w.t.Errorf("%d writes with a gap of %s at %s, want at least 10 and no gap over %s", n, gap, at, limitGap)
+	waitEndpoint(w.t, w.n)
+	limit := budget.Time(limitGap)
+	if n, gap, at := w.result(); n < 10 || gap > limit {
+		w.t.Errorf("%d writes with a gap of %s at %s, want at least 10 and no gap over %s", n, gap, at, limit)
 	}
 }
 

@@ -66,14 +66,14 @@ func seeded(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// sample returns all points in a soak, otherwise one of each fifth of them.
+// sample returns all of the shard's points in a soak, otherwise one of each fifth of them.
 func sample(t *testing.T, all []point) []point {
 	t.Helper()
 	if len(all) < 30 {
 		t.Fatalf("only %d points", len(all))
 	}
 	if soak() {
-		return all
+		return shardPoints(t, all)
 	}
 	random := seeded(t)
 	const parts = 5

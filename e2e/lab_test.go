@@ -2,8 +2,8 @@
 
 // Package e2e contains the end-to-end tests: the real hactl on real nodes.
 //
-// A test that measures how long something takes, or what clients notice, runs alone. All others
-// call t.Parallel: as many as the machine has processors run at the same time, after the first kind.
+// A test of what clients notice runs alone. All others call t.Parallel, and run two at a time
+// after the first kind. shards.txt lists the tests that "make e2e" leaves to "make soak".
 package e2e
 
 import (
@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -123,9 +124,10 @@ func kubectl(t *testing.T, n *nodes.Node, args ...string) string {
 }
 
 // eventually calls ok until it returns true, for changes that the cluster's controllers
-// make. The parameter what completes "waiting for …".
+// make. The parameter what completes "waiting for …"; limit is for an idle machine.
 func eventually(t *testing.T, limit time.Duration, what string, ok func() (bool, string)) {
 	t.Helper()
+	limit = budget.Time(limit)
 	ctx, cancel := context.WithTimeout(t.Context(), limit)
 	defer cancel()
 	tick := time.NewTicker(250 * time.Millisecond)

@@ -319,9 +319,8 @@ func (b *balancers) failover(t *testing.T) {
 			}
 		})
 		t.Logf("round %d: %s (held the address: %v) off: cut off for %.1f s; on again: %.1f s", round+1, n.Name(), held, off.Seconds, on.Seconds)
-		if off.Seconds > limitFailover || on.Seconds > limitFailover {
-			t.Errorf("the limit is %.1f s", limitFailover)
-		}
+		off.check(t)
+		on.check(t)
 		eventually(t, 30*time.Second, n.Name()+" to serve again", func() (bool, string) {
 			o := run(t, n, "systemctl", "is-active", "haproxy", "keepalived", "hactl-lb-sync")
 			return o.code == 0, o.stdout

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/hactl/hactl/e2e/internal/budget"
 )
 
 // checkResult has the needed fields of `hactl lb check -o json`.
@@ -56,6 +58,15 @@ type gap struct {
 	Seconds float64
 	answer  string
 	code    int
+	open    bool // clients were still cut off at the end
+}
+
+// check fails the test if the address did not come back, and a benchmark if it came back late.
+func (g gap) check(t *testing.T) {
+	t.Helper()
+	if g.Seconds > limitFailover && (g.open || budget.Strict()) {
+		t.Errorf("clients were cut off for %.1f s (still at the end: %t), the limit is %.1f s", g.Seconds, g.open, limitFailover)
+	}
 }
 
 // measure runs a check with --failover, and calls fail when it has begun.
@@ -86,7 +97,7 @@ func (b *balancers) measure(t *testing.T, fail func()) gap {
 	}
 	var r checkResult
 	result(t, all.String(), &r)
-	return gap{r.Failover.Seconds, r.Answer, c.ProcessState.ExitCode()}
+	return gap{r.Failover.Seconds, r.Answer, c.ProcessState.ExitCode(), r.Failover.Open}
 }
 
 // answers provokes the answers of a check for a running cluster. Function install has

@@ -43,9 +43,7 @@ func TestVirtualAddress(t *testing.T) {
 		}
 	})
 	t.Logf("cp-1, which held the address, lost power: clients were cut off for %.1f s", g.Seconds)
-	if g.Seconds > limitFailover {
-		t.Errorf("the limit is %.1f s", limitFailover)
-	}
+	g.check(t)
 	eventually(t, 10*time.Second, "another control plane to hold the address", func() (bool, string) {
 		return b.holder(t) != nil, fmt.Sprint(b.holder(t))
 	})

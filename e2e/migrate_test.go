@@ -1,4 +1,4 @@
-//go:build e2e && soak
+//go:build e2e
 
 package e2e
 
@@ -19,6 +19,7 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -197,16 +198,16 @@ const leasedEvent = `{apiVersion: v1, kind: Event, metadata: {name: leased}, inv
 
 // move migrates under a writer, and with watches.
 func (m *migrateTest) move(t *testing.T) {
-	count := 300
+	count, lifetime := 300, "20"
 	if soak() {
-		count = 20_000
+		count, lifetime = 20_000, "60"
 	}
 	m.createMany(t, count)
 	must(t, m.cp, "env", admin, "sh", "-c", "echo '"+leasedEvent+"' | kubectl create -f -")
 	old := strings.TrimSpace(kubectl(t, m.cp, "get", "configmap", "before", "-o", "jsonpath={.metadata.resourceVersion}"))
 	w := startWriter(t, m.cp, m.cp.Address().String()+":6443")
 	before := m.objects(t)
-	etcdctl(t, m.cp, "put", "/registry/short", "x", "--lease="+strings.Fields(etcdctl(t, m.cp, "lease", "grant", "60"))[1])
+	etcdctl(t, m.cp, "put", "/registry/short", "x", "--lease="+strings.Fields(etcdctl(t, m.cp, "lease", "grant", lifetime))[1])
 	m.page.section(t, "From a database to etcd")
 	var n, gap int
 	var at string
@@ -214,8 +215,8 @@ func (m *migrateTest) move(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Logf("with %d objects, the API accepted no writes for %.1f s; %d writes", count, float64(gap)/1000, n)
-	if time.Duration(gap)*time.Millisecond > limitPause {
-		t.Errorf("the limit is %s", limitPause)
+	if time.Duration(gap)*time.Millisecond > budget.Time(limitPause) {
+		t.Errorf("the limit is %s", budget.Time(limitPause))
 	}
 	m.stacked(t)
 	after, later := m.objects(t), 0
@@ -254,7 +255,7 @@ func (m *migrateTest) expires(t *testing.T) {
 	if lease := etcdctl(t, m.cp, "lease", "timetolive", fmt.Sprintf("%x", event.Kvs[0].Lease)); !strings.Contains(lease, "granted with TTL(3") {
 		t.Errorf("the event has the lease: %s", lease)
 	}
-	eventually(t, 2*time.Minute, "the end of a lifetime of 60 s", func() (bool, string) {
+	eventually(t, 2*time.Minute, "the end of a short lifetime", func() (bool, string) {
 		text := etcdctl(t, m.cp, "get", "/registry/short")
 		return text == "", text
 	})

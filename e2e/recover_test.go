@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -98,7 +99,10 @@ func (s *recovered) lose(t *testing.T) {
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(10 * time.Second)
+	eventually(t, time.Minute, "100 writes", func() (bool, string) {
+		o := run(t, s.left, "env", admin, "kubectl", "get", "configmaps", "-o", "name")
+		return strings.Count(o.stdout, "/write-") >= 100, o.stderr
+	})
 	var off sync.WaitGroup
 	for _, n := range s.lost {
 		off.Go(func() {
@@ -131,9 +135,14 @@ func (s *recovered) recover(t *testing.T) {
 	})
 	o := mustHactl(t, s.left, "recover", "--yes")
 	t.Logf("it took %.1f s\n%s", o.took.Seconds(), o.stdout)
-	if o.took > 90*time.Second {
+	if o.took > budget.Time(90*time.Second) {
 		t.Error("too long")
 	}
+	s.check(t)
+}
+
+// check looks for all confirmed writes on the only control plane that is left.
+func (s *recovered) check(t *testing.T) {
 	there := strings.Fields(must(t, s.left, "env", admin, "kubectl", "--server", "https://"+s.left.Address().String()+":6443", "get", "configmaps", "-o", "jsonpath={.items[*].metadata.name}"))
 	for _, name := range s.acked {
 		if !slices.Contains(there, name) {
@@ -141,7 +150,8 @@ func (s *recovered) recover(t *testing.T) {
 		}
 	}
 	healthyMembers(t, s.left, "cp-3")
-	if list := kubectl(t, s.left, "get", "nodes", "-o", "name"); list != "node/cp-3" {
+	waitEndpoint(t, s.left)
+	if list := kubectl(t, s.left, "get", "nodes", "--field-selector=metadata.name!=worker-1", "-o", "name"); list != "node/cp-3" {
 		t.Errorf("nodes:\n%s", list)
 	}
 }

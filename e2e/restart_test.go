@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/load"
 	"github.com/hactl/hactl/e2e/nodes"
 )
@@ -119,7 +120,7 @@ func withClients(t *testing.T, lab *nodes.Lab, endpoint, what string, most int, 
 	if err != nil {
 		t.Fatal(err)
 	}
-	enough := time.After(3 * time.Second) // for 100 requests
+	enough := time.After(5 * time.Second) // for 100 requests, also on a busy machine
 	do()
 	<-enough
 	r := l.Stop()
@@ -133,7 +134,7 @@ func withClients(t *testing.T, lab *nodes.Lab, endpoint, what string, most int, 
 			lost++
 		}
 	}
-	if len(r.Failed)-min(lost, most)+len(r.Broken)+len(r.Behind) > 0 || r.Gap > limitSilent || r.Requests < 100 {
+	if len(r.Failed)-min(lost, most)+len(r.Broken)+len(r.Behind) > 0 || r.Gap > budget.Time(limitSilent) || r.Requests < 100 {
 		t.Errorf("%s: clients noticed it", what)
 	}
 }

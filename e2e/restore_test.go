@@ -1,4 +1,4 @@
-//go:build e2e && soak
+//go:build e2e
 
 package e2e
 
@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -21,7 +22,7 @@ const (
 // machine with another name and address, and on three empty ones. The subtests run in order.
 func TestRestore(t *testing.T) {
 	lab := start(t, nodes.Options{Name: "restore", ControlPlanes: 3, Workers: 2, LoadBalancers: 1})
-	s := &restored{snapshots: snapshots{lab: lab, cp: lab.Node("cp-1")}, worker: lab.Node("worker-1"), other: lab.Node("worker-2")}
+	s := &restored{snapshots: snapshots{lab: lab, cp: lab.Node("cp-1")}, worker: lab.Node("worker-1"), other: lab.Node("worker-2"), large: bigMaps}
 	for i := range 3 {
 		s.planes = append(s.planes, lab.Node(fmt.Sprintf("cp-%d", i+1)))
 	}
@@ -49,6 +50,7 @@ type restored struct {
 	planes        []*nodes.Node
 	worker, other *nodes.Node
 	data          []byte // the snapshot
+	large         int    // how many large ConfigMaps it has
 }
 
 // fillScript creates ConfigMaps of 900 kB through the node's API server.
@@ -62,10 +64,10 @@ for n in $(seq $1); do
       --data-binary @- https://$2:6443/api/v1/namespaces/default/configmaps || exit
 done`
 
-// save fills etcd with 100 MB, saves a snapshot and changes something after that.
+// save fills etcd, saves a snapshot and changes something after that.
 func (s *restored) save(t *testing.T) {
 	kubectl(t, s.cp, "create", "secret", "generic", "hidden", "--from-literal=a=b")
-	must(t, s.cp, "sh", "-c", fillScript, "sh", fmt.Sprint(bigMaps), s.cp.Address().String())
+	must(t, s.cp, "sh", "-c", fillScript, "sh", fmt.Sprint(s.large), s.cp.Address().String())
 	r := s.snapshot(t, s.cp, "--passphrase-file", "/root/passphrase", savedFile)
 	t.Logf("%d keys", r.Keys)
 	kubectl(t, s.cp, "delete", "configmap", "readable")
@@ -113,7 +115,7 @@ func (s *restored) check(t *testing.T, n *nodes.Node, nodes string) {
 		t.Errorf("the Secret has %q", o)
 	}
 	maps := strings.Fields(kubectl(t, n, "get", "configmaps", "-o", "jsonpath={.items[*].metadata.name}"))
-	if list := strings.Join(maps, " "); len(maps) != bigMaps+2 || !strings.Contains(list, "readable") || strings.Contains(list, "late") {
+	if list := strings.Join(maps, " "); len(maps) != s.large+2 || !strings.Contains(list, "readable") || strings.Contains(list, "late") {
 		t.Errorf("ConfigMaps: %s", list)
 	}
 	if got := kubectl(t, n, "get", "nodes", "-o", "jsonpath={.items[*].metadata.name}"); got != nodes {
@@ -186,7 +188,7 @@ func (s *restored) threeMachines(t *testing.T) {
 	took := time.Since(began)
 	healthyMembers(t, first, "cp-1", "cp-2", "cp-3")
 	t.Logf("%.1f s until there were three voters", took.Seconds())
-	if took > 60*time.Second {
+	if took > budget.Time(60*time.Second) {
 		t.Error("too long")
 	}
 }
@@ -203,7 +205,12 @@ func (s *restored) same(t *testing.T) {
 	healthyStatus(t, s.cp)
 	must(t, s.cp, "kubeadm", "certs", "check-expiration")
 	must(t, s.cp, "kubeadm", "upgrade", "plan", "v1.37.1", "--ignore-preflight-errors="+s.lab.IgnoredChecks())
+	s.runsPod(t)
+}
+
+// runsPod checks that the worker follows the restored cluster.
+func (s *restored) runsPod(t *testing.T) {
 	pause := must(t, s.cp, "sh", "-c", `ctr -n k8s.io images ls -q | grep -m1 /pause:`)
 	kubectl(t, s.cp, "run", "after", "--image="+pause, "--overrides", `{"spec":{"nodeName":"worker-1"}}`)
-	kubectl(t, s.cp, "wait", "--for=condition=Ready", "pod/after", "--timeout=60s")
+	kubectl(t, s.cp, "wait", "--for=condition=Ready", "pod/after", "--timeout=3m")
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/e2e/build"
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -99,7 +100,7 @@ func (s sabotage) test(t *testing.T, lab *nodes.Lab, n *nodes.Node, args ...stri
 	if o.code == 0 || !strings.Contains(o.stderr, s.says) {
 		t.Errorf("exit code %d, want an error with %q", o.code, s.says)
 	}
-	if down > time.Minute {
+	if down > budget.Time(time.Minute) {
 		t.Errorf("the API server was away for %.1f s", down.Seconds())
 	}
 	if after := files(); after != before {

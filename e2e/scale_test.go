@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -124,7 +125,7 @@ func (s *scaleTest) measure(t *testing.T) []cost {
 		if o.code != 0 {
 			t.Errorf("%s: exit code %d\n%.3000s%.3000s", c.name, o.code, o.stdout, o.stderr)
 		}
-		if c.name == "status" && (o.took > limitStatus || peak > limitStatusMemory) {
+		if c.name == "status" && budget.Strict() && (o.took > limitStatus || peak > limitStatusMemory) {
 			t.Errorf("status took %.1f s and %.0f MB", o.took.Seconds(), float64(peak)/1e6)
 		}
 		if o.took > 10*time.Second {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -72,7 +73,7 @@ func (s *scenarios) peerPortFiltered(t *testing.T) {
 	before := machineFiles(t, n)
 	o := joins(t, n, s.r)
 	must(t, s.cp, append([]string{"iptables", "-D"}, rule...)...)
-	if o.code != 3 || o.took > limitRefused || !strings.Contains(o.stderr, "2380") || !strings.Contains(o.stderr, "cp-1") {
+	if o.code != 3 || o.took > budget.Time(limitRefused) || !strings.Contains(o.stderr, "2380") || !strings.Contains(o.stderr, "cp-1") {
 		t.Errorf("exit code %d after %.1f s\n%s%s", o.code, o.took.Seconds(), o.stdout, o.stderr)
 	}
 	healthyMembers(t, s.cp, "cp-1", "cp-2")

@@ -29,21 +29,8 @@ const uploading = `until find /srv/s3/data/backup/.sgwtmp/multipart -type f 2>/d
 // TestSnapshotS3 saves snapshots to a real S3-compatible storage, and disturbs the uploads.
 func TestSnapshotS3(t *testing.T) {
 	t.Parallel()
-	program, err := build.Storage(t.Context(), build.Options{Progress: os.Stderr})
-	if err != nil {
-		t.Fatal(err)
-	}
 	lab := start(t, nodes.Options{Name: "s3", ControlPlanes: 1, Workers: 1})
-	if err := lab.Install(t.Context(), program, "/usr/local/bin/storage", 0o755); err != nil {
-		t.Fatal(err)
-	}
-	s := &bucket{cp: lab.Node("cp-1"), server: lab.Node("worker-1")}
-	must(t, s.server, "sh", "-c", storageScript)
-	must(t, s.cp, "sh", "-c", "mkdir -p /etc/hactl && echo "+s.server.Address().String()+" s3.example.com >> /etc/hosts")
-	copyFile(t, s.server, "/root/s3.crt", s.cp, "/etc/hactl/s3-ca.crt")
-	if err := s.cp.WriteFile(t.Context(), "/etc/hactl/passphrase", []byte(typed+"\n"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	s := startBucket(t, lab)
 	mustHactl(t, s.cp, "init", "--pod-network-cidr", podCIDR)
 	// Three parts of an upload.
 	must(t, s.cp, "sh", "-c", "for i in $(seq 36); do head -c 750000 /dev/urandom | base64 -w 0 | "+strings.Join(etcdctlCommand("put"), " ")+" /fill/$i || exit 1; done")
@@ -64,6 +51,26 @@ func TestSnapshotS3(t *testing.T) {
 }
 
 type bucket struct{ cp, server *nodes.Node }
+
+// startBucket starts the storage on worker-1, and lets cp-1 trust it.
+func startBucket(t *testing.T, lab *nodes.Lab) *bucket {
+	t.Helper()
+	program, err := build.Storage(t.Context(), build.Options{Progress: os.Stderr})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := lab.Node("worker-1").CopyTo(t.Context(), program, "/usr/local/bin/storage", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	s := &bucket{cp: lab.Node("cp-1"), server: lab.Node("worker-1")}
+	must(t, s.server, "sh", "-c", storageScript)
+	must(t, s.cp, "sh", "-c", "mkdir -p /etc/hactl && echo "+s.server.Address().String()+" s3.example.com >> /etc/hosts")
+	copyFile(t, s.server, "/root/s3.crt", s.cp, "/etc/hactl/s3-ca.crt")
+	if err := s.cp.WriteFile(t.Context(), "/etc/hactl/passphrase", []byte(typed+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
 
 const production = "s3://backup/production"
 

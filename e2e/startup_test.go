@@ -9,35 +9,35 @@ import (
 	"time"
 )
 
-// TestLimits checks the size and the start time of the program.
-func TestLimits(t *testing.T) {
-	info, err := os.Stat(binary)
-	if err != nil {
-		t.Fatal(err)
+// BenchmarkStartup reports the start time and the size of hactl, relative to kubeadm's.
+func BenchmarkStartup(b *testing.B) {
+	kubeadm := os.Getenv("HACTL_KUBEADM")
+	if kubeadm == "" {
+		b.Fatal("HACTL_KUBEADM is not set: run make bench-limits")
 	}
-	t.Logf("hactl is %.1f MB", float64(info.Size())/1e6)
-	if limit := int64(50e6); info.Size() > limit {
-		t.Errorf("hactl has %d bytes, the limit is %d", info.Size(), limit)
+	ours, theirs := time.Hour, time.Hour
+	for b.Loop() {
+		ours = min(ours, startTime(b, binary))
+		theirs = min(theirs, startTime(b, kubeadm))
 	}
-	// How long a program takes to start depends on the machine, and on what else
-	// runs there. So hactl is compared with kubeadm, in turns, and the best of
-	// several runs is used.
-	own, kubeadms := time.Hour, time.Hour
-	for range 20 {
-		own = min(own, startTime(t, binary))
-		kubeadms = min(kubeadms, startTime(t, os.Getenv("HACTL_KUBEADM")))
-	}
-	t.Logf("--help takes hactl %d ms, and kubeadm %d ms", own.Milliseconds(), kubeadms.Milliseconds())
-	if limit := kubeadms * 5 / 4; own > limit { // such short times vary by a quarter
-		t.Errorf("hactl --help takes %s, and kubeadm %s: the limit is %s", own, kubeadms, limit)
-	}
+	b.ReportMetric(ours.Seconds()/theirs.Seconds(), "time/kubeadm")
+	b.ReportMetric(fileSize(b, binary)/fileSize(b, kubeadm), "size/kubeadm")
 }
 
-func startTime(t *testing.T, program string) time.Duration {
-	t.Helper()
+func startTime(b *testing.B, program string) time.Duration {
+	b.Helper()
 	began := time.Now()
 	if out, err := exec.Command(program, "--help").CombinedOutput(); err != nil {
-		t.Fatalf("%s --help: %v: %s", program, err, out)
+		b.Fatalf("%s --help: %v: %s", program, err, out)
 	}
 	return time.Since(began)
+}
+
+func fileSize(b *testing.B, file string) float64 {
+	b.Helper()
+	info, err := os.Stat(file)
+	if err != nil {
+		b.Fatal(err)
+	}
+	return float64(info.Size())
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -48,7 +49,7 @@ func (tm *tampering) refused(t *testing.T, reason string, code int, says []strin
 		t.Fatalf("%s: the command was not changed", reason)
 	}
 	o := run(t, tm.node, strings.Fields(command)...)
-	if o.code != code || o.took > limitRefused {
+	if o.code != code || o.took > budget.Time(limitRefused) {
 		t.Errorf("%s: exit code %d after %.1f s, want %d\n%s%s", reason, o.code, o.took.Seconds(), code, o.stdout, o.stderr)
 	}
 	for _, want := range says {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/e2e/build"
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -21,27 +22,14 @@ func TestUpgrade(t *testing.T) {
 	lab, r := balancedFrom(t, o, "kubernetesVersion: "+versions.from+"\n")
 	mustJoin(t, lab.Node("worker-1"), r)
 	u := &upgraded{lab: lab, upgradeFrom: versions}
-	steps := []struct {
-		name string
-		test func(*testing.T)
-	}{
-		{"UnderLoad", u.underLoad},
-		{"Again", u.again},
-		{"AsKubeadm", u.asKubeadm},
-		{"Refused", u.refused},
-		{"PutBack", u.putBack},
-		{"Killed", u.killed},
-		{"Joins", func(t *testing.T) { u.joins(t, r) }},
-		{"WithKubeadm", u.withKubeadm},
-	}
-	if !soak() {
-		steps = steps[:len(steps)-2] // kubeadm needs 83 s for one control plane
-	}
-	for _, sub := range steps {
-		if !t.Run(sub.name, sub.test) {
-			return
-		}
-	}
+	prerequisite(t, "UnderLoad", u.underLoad)
+	t.Run("Again", u.again)
+	t.Run("AsKubeadm", u.asKubeadm)
+	t.Run("Refused", u.refused)
+	t.Run("PutBack", u.putBack)
+	prerequisite(t, "Killed", u.killed)
+	t.Run("Joins", func(t *testing.T) { u.joins(t, r) })
+	t.Run("WithKubeadm", u.withKubeadm)
 }
 
 // upgradeFrom are the versions before and after an upgrade.
@@ -66,10 +54,7 @@ func (u *upgraded) controlPlanes() []*nodes.Node { return u.lab.Nodes()[:3] }
 
 // underLoad upgrades all nodes, one after the other.
 func (u *upgraded) underLoad(t *testing.T) {
-	cp := u.lab.Node("cp-1")
-	began := time.Now()
-	corefile := u.ownCorefile(t, cp)
-	underLoad(t, u.lab, "upgrade from "+u.from+" to "+u.to, 2, func() {
+	u.unnoticed(t, func() {
 		for i, n := range append(u.controlPlanes(), u.lab.Node("worker-1")) {
 			args := []string{"upgrade", "node"}
 			if i == 0 {
@@ -79,6 +64,22 @@ func (u *upgraded) underLoad(t *testing.T) {
 			t.Logf("%s took %.1f s\n%s%s", n.Name(), o.took.Seconds(), o.stderr, o.stdout)
 		}
 	})
+}
+
+// hasNewKubelet checks that a node reports the new version, and takes pods.
+func (u *upgraded) hasNewKubelet(t *testing.T, n *nodes.Node) {
+	t.Helper()
+	if got := kubectl(t, u.lab.Node("cp-1"), "get", "node", n.Name(), "-o", "jsonpath={.status.nodeInfo.kubeletVersion} {.spec.unschedulable}"); got != u.to {
+		t.Errorf("%s: %q", n.Name(), got)
+	}
+}
+
+// unnoticed runs an upgrade of all nodes while clients use the cluster, and checks the result.
+func (u *upgraded) unnoticed(t *testing.T, upgrade func()) {
+	cp := u.lab.Node("cp-1")
+	began := time.Now()
+	corefile := u.ownCorefile(t, cp)
+	underLoad(t, u.lab, "upgrade from "+u.from+" to "+u.to, 2, upgrade)
 	t.Logf("the upgrade took %.1f s", time.Since(began).Seconds())
 	kubectl(t, cp, "-n", "kube-system", "rollout", "status", "--timeout=1m", "daemonset/kube-proxy")
 	// A pod that has ended stays in the list until its kubelet has removed it, also after its
@@ -178,7 +179,7 @@ func (u *upgraded) refused(t *testing.T) {
 		t.Fatal(err)
 	}
 	o := hactl(t, cp, "upgrade", "apply", u.from)
-	if o.code != 3 || !strings.Contains(o.stderr, "hactl node remove cp-3") || o.took > 5*time.Second {
+	if o.code != 3 || !strings.Contains(o.stderr, "hactl node remove cp-3") || o.took > budget.Time(5*time.Second) {
 		t.Errorf("with a dead control plane: exit code %d after %.1f s\n%s", o.code, o.took.Seconds(), o.stderr)
 	}
 	if err := other.Boot(t.Context()); err != nil {
@@ -226,7 +227,7 @@ func (u *upgraded) putBack(t *testing.T) {
 	}
 	o := hactl(t, cp, "upgrade", "apply", u.from, "--patches", dir, "--ignore-preflight-errors", "Components,SystemVerification")
 	t.Logf("the earlier API server is back after %.1f s\n%s", o.took.Seconds(), o.stderr)
-	if o.code != 1 || !strings.Contains(o.stderr, "unknown flag: --no-such-flag") || !strings.Contains(o.stderr, "the earlier manifests are back") || o.took > time.Minute {
+	if o.code != 1 || !strings.Contains(o.stderr, "unknown flag: --no-such-flag") || !strings.Contains(o.stderr, "the earlier manifests are back") || o.took > budget.Time(time.Minute) {
 		t.Errorf("a broken API server: exit code %d after %.1f s", o.code, o.took.Seconds())
 	}
 	if after := manifests(t, cp); after != before {

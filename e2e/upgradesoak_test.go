@@ -40,18 +40,10 @@ func TestUpgradeMinor(t *testing.T) {
 	madeByKubeadm(t, lab, versions.from)
 	u := &upgraded{lab: lab, upgradeFrom: versions}
 	cp := lab.Node("cp-1")
-	all := func(what string, moves int, first ...string) {
+	p := openPage(t, lab, "upgrade.md")
+	all := func(heading string, moves int) {
 		t.Helper()
-		underLoad(t, lab, what, moves, func() {
-			for i, n := range append(u.controlPlanes(), lab.Node("worker-1")) {
-				args := []string{"upgrade", "node"}
-				if i == 0 {
-					args = append([]string{"upgrade"}, first...)
-				}
-				o := mustHactl(t, n, args...)
-				t.Logf("%s on %s took %.1f s\n%s%s", what, n.Name(), o.took.Seconds(), o.stderr, o.stdout)
-			}
-		})
+		underLoad(t, lab, heading, moves, func() { p.section(t, heading) })
 		healthyStatus(t, cp)
 	}
 	runs := func(version, etcd string) {
@@ -63,16 +55,16 @@ func TestUpgradeMinor(t *testing.T) {
 	}
 	u.samePlan(t, cp)
 	earlier, next := lab.Versions(), lab.Next()
-	all("emulation", 0, "apply", versions.to, "--emulate")
+	all("Emulate the previous minor version", 0)
 	runs(versions.to, earlier.Etcd)
 	kubectl(t, cp, "create", "configmap", "kept", "--from-literal=a=b")
-	all("back", 0, "apply", versions.from)
+	all("Roll back", 0)
 	runs(versions.from, earlier.Etcd)
 	if got := kubectl(t, cp, "get", "configmap", "kept", "-o", "jsonpath={.data.a}"); got != "b" {
 		t.Errorf("data was lost: %q", got)
 	}
-	all("emulation again", 0, "apply", versions.to, "--emulate")
-	all("end of the emulation", 2, "finish")
+	all("Emulate the previous minor version", 0)
+	all("Finish", 2)
 	runs(versions.to, next.Etcd)
 	underLoad(t, lab, "new kubelets", 2, func() {
 		for _, n := range append(u.controlPlanes(), lab.Node("worker-1")) {
@@ -122,9 +114,7 @@ func (u *upgraded) newKubelet(t *testing.T, n *nodes.Node) {
 	must(t, n, "install", path.Join(build.Next, "kubelet"), "/usr/bin/kubelet")
 	o := mustHactl(t, n, restart...)
 	t.Logf("the kubelet of %s took %.1f s\n%s%s", n.Name(), o.took.Seconds(), o.stderr, o.stdout)
-	if got := kubectl(t, u.lab.Node("cp-1"), "get", "node", n.Name(), "-o", "jsonpath={.status.nodeInfo.kubeletVersion} {.spec.unschedulable}"); got != u.to {
-		t.Errorf("%s: %q", n.Name(), got)
-	}
+	u.hasNewKubelet(t, n)
 }
 
 // TestUpgradeKilled interrupts upgrades at 20 points of apply and of node, by SIGKILL and by a
@@ -139,7 +129,8 @@ func TestUpgradeKilled(t *testing.T) {
 		points = append(points, point{"control-plane", "started", time.Duration(ms) * time.Millisecond})
 	}
 	points = append(points, point{"kubelet-config", "started", 0}, point{"post-upgrade", "started", 0})
-	for i, p := range points {
+	// A shard needs an even number of points, to end with the version of cp-3.
+	for i, p := range shardPoints(t, points) {
 		version := []string{u.to, u.from}[i%2]
 		for j, args := range [][]string{{"apply", version}, {"node"}} {
 			n, cut := u.controlPlanes()[j], (i/2+j)%2 == 1

@@ -65,7 +65,7 @@ func TestClientDeaf(t *testing.T) {
 	} {
 		began := time.Now()
 		check(t, call.do())
-		if took := time.Since(began); took > call.limit {
+		if took := time.Since(began); took > allowed(call.limit) {
 			t.Errorf("%s took %v: %s", name, took, call.reason)
 		}
 	}

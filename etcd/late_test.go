@@ -45,7 +45,7 @@ func TestLateClients(t *testing.T) {
 	answered := time.Now()
 	served := <-serves
 	t.Logf("listed after %s, served clients after %s, answered %s later", listed, served.Sub(began), answered.Sub(served))
-	if late := answered.Sub(served); late > reaction {
+	if late := answered.Sub(served); late > allowed(reaction) {
 		t.Errorf("the member answers %s after it has begun to serve, want at most %s", late, reaction)
 	}
 }

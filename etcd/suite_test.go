@@ -88,7 +88,7 @@ func report(t *testing.T, w world) etcd.Report {
 	began := time.Now()
 	r, err := w.Cluster.Health(t.Context())
 	check(t, err)
-	if took := time.Since(began); took > 3*time.Second {
+	if took := time.Since(began); took > allowed(3*time.Second) {
 		t.Errorf("Health took %v: more than its two seconds", took)
 	}
 	return r

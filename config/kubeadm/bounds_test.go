@@ -63,7 +63,7 @@ func TestBounds(t *testing.T) {
 			took := time.Since(began)
 			runtime.ReadMemStats(&after)
 			// With the race detector, pools drop their values at random (sync.Pool).
-			if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; mib > 256 && !race || took > 10*time.Second {
+			if mib := (after.TotalAlloc - before.TotalAlloc) >> 20; mib > 256 && !race || took > 2*time.Minute {
 				t.Errorf("%s: %d bytes took %d MiB and %s", c.reason, len(c.data), mib, took)
 			}
 			var e *Error

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/hactl/hactl/e2e/internal/budget"
 )
 
 // shortRun returns the faults of the short run: a fault during init, and then
@@ -33,9 +35,10 @@ func shortRun(t *testing.T) []fault {
 // TestChaos is a short version of "make chaos".
 func TestChaos(t *testing.T) {
 	list := shortRun(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 8*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), budget.Time(8*time.Minute))
 	defer cancel()
 	o := options{lab: "chaos", hactl: "../../bin/hactl", log: "../../logs/chaos-test.jsonl", logsDir: "../../logs/TestChaos"}
+	o.slack = budget.Time(maxGap) - maxGap
 	r, err := runSession(ctx, o, list, func(record) error { return nil })
 	t.Logf("%d writes, %d reads, %.0f s\n%s", r.Writes, r.Reads, r.Took.Seconds(), r.table())
 	if err != nil {

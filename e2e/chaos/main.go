@@ -35,6 +35,7 @@ type options struct {
 	log, raw     string
 	report       string
 	logsDir      string
+	slack        time.Duration // added to the limit on gaps between writes
 }
 
 func main() {

@@ -107,7 +107,7 @@ func (p *session) runFault(ctx context.Context, f fault) result {
 		if limit == 0 {
 			p.load.outage += gap
 		}
-		if err == nil && limit > 0 && gap > limit && f.Number%epoch != 1 {
+		if err == nil && limit > 0 && gap > limit+p.options.slack && f.Number%epoch != 1 {
 			err = fmt.Errorf("no write was acknowledged for %.1f s, the limit is %s", gap.Seconds(), limit)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/e2e/build"
+	"github.com/hactl/hactl/e2e/internal/budget"
 )
 
 const podCIDR = "10.244.0.0/16"
@@ -125,7 +126,8 @@ func testLoadBalancer(t *testing.T, lab *Lab) {
 		}
 	}
 	t.Logf("%.1fs without an answer after a control plane was cut off", gap.Seconds())
-	if gap > 6*time.Second {
+	must(t, until(t.Context(), time.Minute, "an answer without cp-1", func() (bool, error) { return get("/api/v1/namespaces"), nil }))
+	if gap > budget.Time(6*time.Second) {
 		t.Errorf("no answer for %s: the load balancer keeps a dead control plane", gap)
 	}
 	must(t, cp.Reconnect(t.Context()))

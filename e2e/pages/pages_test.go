@@ -3,6 +3,7 @@ package pages
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -135,4 +136,33 @@ func opens(t *testing.T, sources []string, test, page string) bool {
 		}
 	}
 	return false
+}
+
+// TestSectionsExist finds a renamed heading without a run of the lab.
+func TestSectionsExist(t *testing.T) {
+	docs := readAll(t, "../../docs/*.md")
+	calls := regexp.MustCompile(`(?:\.section\(t, |\.atOnce\(t, |Heading = )"([^"]+)"`)
+	for _, call := range calls.FindAllStringSubmatch(readAll(t, "../*_test.go"), -1) {
+		if !strings.Contains(docs, "# "+call[1]+"\n") {
+			t.Errorf("a test runs the section %q, which no page has", call[1])
+		}
+	}
+}
+
+// readAll returns the text of all files that match a pattern.
+func readAll(t *testing.T, pattern string) string {
+	t.Helper()
+	files, err := filepath.Glob(pattern)
+	if err != nil || len(files) == 0 {
+		t.Fatalf("no file matches %s: %v", pattern, err)
+	}
+	var all strings.Builder
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		all.Write(text)
+	}
+	return all.String()
 }
