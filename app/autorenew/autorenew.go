@@ -20,6 +20,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/phases/shared/units"
 )
 
 // Input is what Set needs from its caller.
@@ -31,8 +32,25 @@ type Input struct {
 	DryRun  bool
 }
 
-// Set sets up or removes the timer that renews the certificates of this node.
+// Set sets up or removes the timer that renews the certificates of this node. A new timer
+// begins with a run of its service, so that it is known to work.
 func Set(ctx context.Context, a *app.App, in Input, notify func(phases.Event)) (*Result, error) {
+	r, err := setTimer(ctx, a, in, notify)
+	if err != nil || in.Disable || in.DryRun {
+		return r, err
+	}
+	began := a.Now()
+	if err := a.RunOnServices(ctx, units.TrialPhase(autorenew.Service), notify); err != nil {
+		return nil, err
+	}
+	if r, err = Status(ctx, a); err == nil && (r.Last == nil || r.Last.Before(began)) {
+		return nil, phases.CodeFailed.Fault("the timer is enabled, but "+autorenew.Service+" has not run", nil,
+			"look for a drop-in that prevents it: systemctl status "+autorenew.Service)
+	}
+	return r, err
+}
+
+func setTimer(ctx context.Context, a *app.App, in Input, notify func(phases.Event)) (*Result, error) {
 	m, err := a.Begin(ctx, in.DryRun, "hactl certs auto")
 	if err != nil {
 		return nil, err
@@ -49,6 +67,8 @@ func Set(ctx context.Context, a *app.App, in Input, notify func(phases.Event)) (
 	p := autorenew.EnablePhase()
 	if in.Disable {
 		p = autorenew.DisablePhase()
+	} else if err := m.UpdateServices(ctx, app.OnlyWarnings(notify)); err != nil {
+		return nil, err
 	}
 	if err := phases.Run(ctx, []phases.Phase[autorenew.Setup]{p}, &s, phases.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
@@ -72,6 +92,16 @@ func Status(ctx context.Context, a *app.App) (*Result, error) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	r, err := m.RenewalState(ctx)
+	if err != nil {
+		return &Result{Renewal: *r}, err
+	}
+	services, err := m.Services(ctx)
+	for _, s := range services {
+		// A service that cannot start leaves no record.
+		if s.Name == autorenew.Service && s.Problem != nil && r.Enabled && r.Error == "" {
+			r.Error = s.Problem.What + "; " + strings.Join(s.Problem.Fix, "; ")
+		}
+	}
 	return &Result{Renewal: *r}, err
 }
 

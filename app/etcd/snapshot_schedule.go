@@ -3,7 +3,6 @@ package etcd
 import (
 	"context"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/hactl/hactl/app"
@@ -41,16 +40,18 @@ type SnapshotScheduleInput struct {
 	PassphraseFile string
 	Recipients     []string
 	Plain, DryRun  bool
+	// Environ has the proxy and the profile with which the service reaches a bucket.
+	Environ []string
 }
 
 // SnapshotSchedule sets up or removes the timer that saves snapshots on this node. A
-// new schedule begins with a run, so that it is known to work.
+// new schedule begins with a run of its service, so that it is known to work.
 func SnapshotSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify func(phases.Event)) (*SnapshotScheduleResult, error) {
 	r, err := setSchedule(ctx, a, in, notify)
 	if err != nil || in.Disable || in.DryRun {
 		return r, err
 	}
-	return SnapshotScheduleRun(ctx, a, in, notify)
+	return tryService(ctx, a, notify)
 }
 
 func setSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify func(phases.Event)) (*SnapshotScheduleResult, error) {
@@ -65,11 +66,11 @@ func setSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, noti
 	}
 	s := &autosnapshot.Setup{
 		Host: m.Host, API: recordAPI(ctx, m), Node: names[0], Now: m.Now, Executable: m.Executable, Dir: in.Directory, Storage: m.Storage, Every: in.Every, Keep: in.Keep, VerifyEvery: in.VerifyEvery,
-		Recipients: in.Recipients, PassphraseFile: in.PassphraseFile, Plain: in.Plain,
+		Recipients: in.Recipients, PassphraseFile: in.PassphraseFile, Plain: in.Plain, Environ: in.Environ,
 	}
-	p := autosnapshot.DisablePhase()
+	list := []phases.Phase[autosnapshot.Setup]{autosnapshot.DisablePhase()}
 	if !in.Disable {
-		p = autosnapshot.EnablePhase()
+		list = []phases.Phase[autosnapshot.Setup]{autosnapshot.EnvironmentPhase(), autosnapshot.EnablePhase()}
 		n, err := openNode(ctx, m, nil) // only to refuse a machine without etcd
 		if err != nil {
 			return nil, err
@@ -77,7 +78,7 @@ func setSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, noti
 		if err := n.hangUp(); err != nil {
 			return nil, err
 		}
-		if _, err := snapshot.List(ctx, a.Host, in.Directory); err != nil { // such as a bucket that does not exist
+		if _, err := snapshot.Latest(ctx, a.Host, in.Directory, s.Node, m.Now()); err != nil { // such as a bucket that does not exist
 			return nil, err
 		}
 		if !in.Plain { // or the timer would notice later
@@ -85,8 +86,11 @@ func setSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, noti
 				return nil, err
 			}
 		}
+		if err := m.UpdateServices(ctx, app.OnlyWarnings(notify)); err != nil {
+			return nil, err
+		}
 	}
-	if err := phases.Run(ctx, []phases.Phase[autosnapshot.Setup]{p}, s, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	if err := phases.Run(ctx, list, s, phases.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
 		return nil, err
 	}
 	return &SnapshotScheduleResult{Enabled: !in.Disable, DryRun: m.Report()}, nil
@@ -101,16 +105,18 @@ func recordAPI(ctx context.Context, m *app.Machine) kube.API {
 	return m.DialAPI(m.Host, "", app.AdminKubeconfigs)
 }
 
-// SnapshotScheduleRun is one run of the timer: it saves a snapshot if no control plane
-// has done so in this period.
-func SnapshotScheduleRun(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify func(phases.Event)) (*SnapshotScheduleResult, error) {
+func saveIfDue(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify func(phases.Event)) (*SnapshotScheduleResult, error) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	names, err := m.Names(ctx)
 	if err != nil {
 		return nil, err
 	}
-	list, err := snapshot.List(ctx, m.Host, in.Directory)
+	if err := a.RunOnServices(ctx, autosnapshot.WritablePhase(in.Directory, names[0]), app.OnlyWarnings(notify)); err != nil {
+		return nil, err
+	}
+	clock := m.Now().Add(autosnapshot.Skew) // a later snapshot was saved with a wrong one
+	latest, err := snapshot.Latest(ctx, m.Host, in.Directory, names[0], clock)
 	if err != nil {
 		return nil, err
 	}
@@ -119,10 +125,7 @@ func SnapshotScheduleRun(ctx context.Context, a *app.App, in SnapshotScheduleInp
 		return nil, err
 	}
 	r := &autosnapshot.Run{API: recordAPI(ctx, m), Node: names[0], Own: autosnapshot.Entry{Every: in.Every}, VerifyEvery: in.VerifyEvery, Now: m.Now}
-	clock := m.Now().Add(autosnapshot.Skew) // a later snapshot was saved with a wrong one
-	if i := slices.IndexFunc(list, func(s snapshot.Stored) bool { return s.Node == names[0] && !s.Time.After(clock) }); i >= 0 {
-		r.Own.Time, r.Own.Name = list[i].Time, list[i].Name
-	}
+	r.Own.Time, r.Own.Name = latest.Time, latest.Name
 	r.Save = func(ctx context.Context) (at time.Time, name string, err error) {
 		// The disk must have space for the new one.
 		if _, err := SnapshotRemove(ctx, a, SnapshotRemoveInput{Directory: in.Directory, Keep: max(in.Keep-1, 1), proven: r.Own.Proven}, app.OnlyWarnings(notify)); err != nil {
@@ -143,6 +146,9 @@ func SnapshotScheduleRun(ctx context.Context, a *app.App, in SnapshotScheduleInp
 		return nil, err
 	}
 	result := &SnapshotScheduleResult{Enabled: autosnapshot.Made(ctx, m.Host)}
+	if r.Saved && in.VerifyEvery > 0 && r.Verify == nil {
+		notify(m.Warning("no restore is rehearsed: this machine has no etcd binary that only root can change"))
+	}
 	if r.Saved {
 		result.Saved, result.Verified = r.Own.Name, r.Own.Verified.After(r.Own.Time)
 		if result.Verified {

@@ -4,21 +4,15 @@ import (
 	"context"
 	"errors"
 	"io"
-	"slices"
 	"time"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/listeners"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/sealed"
 	"github.com/hactl/hactl/phases/snapshot"
 )
-
-// etcdClientPort is where a member of etcd answers its clients.
-const etcdClientPort = 2379
 
 // SnapshotVerify rehearses a restore of an archive in a temporary directory.
 func SnapshotVerify(ctx context.Context, a *app.App, file string, passphrase func() (config.Secret, error), identities []config.Secret, notify func(phases.Event)) (*SnapshotVerifyResult, error) {
@@ -32,7 +26,7 @@ func verifySnapshot(ctx context.Context, a *app.App, file string, key sealed.Key
 	t := &snapshot.Rehearsal{Host: m.Host, File: file, Key: key, Program: etcdProgram(ctx, m), Spare: spare, Now: m.Now}
 	if t.Program == "" {
 		return nil, phases.CodeUsage.Fault("this machine has no etcd to restore the snapshot with", nil,
-			"run this on a control plane or an etcd host whose member is running, or install etcd",
+			"run this on a control plane or an etcd host whose member is running, or install etcd where only root can change it",
 			"verify the file without a restore: hactl etcd snapshot inspect "+file)
 	}
 	began := m.Now()
@@ -44,16 +38,6 @@ func verifySnapshot(ctx context.Context, a *app.App, file string, key sealed.Key
 		Stored: t.Stored, Objects: t.Objects, Decrypted: t.Encrypted, External: t.External,
 		Problems: append([]phases.Finding{}, t.Findings...), Seconds: m.Now().Sub(began).Seconds(),
 	}, nil
-}
-
-// etcdProgram returns the program of the etcd that runs on this machine, also if only its
-// container has it, or else the one that is installed, or "".
-func etcdProgram(ctx context.Context, m *app.Machine) string {
-	list := listeners.Find(ctx, m.Host, etcdClientPort)
-	if i := slices.IndexFunc(list, func(l listeners.Listener) bool { return l.Name == "etcd" }); i >= 0 {
-		return "/proc/" + list[i].PID + "/exe"
-	}
-	return nodefiles.Program(ctx, m.Host, "etcd", m.Programs)
 }
 
 // SnapshotVerifyResult is the result of a rehearsed restore.

@@ -1,11 +1,14 @@
 package etcd
 
 import (
+	"context"
+	"strconv"
 	"testing"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/cri"
 )
 
 // TestEtcdProgram: a restore is rehearsed with the etcd that runs here, else with the one
@@ -14,8 +17,11 @@ func TestEtcdProgram(t *testing.T) {
 	w := apptest.NewWorld(t)
 	p := w.Ports()
 	p.Programs = []string{"/usr/bin"}
-	running := ""
-	w.Host.Handle("ss", func([]string) ([]byte, error) { return []byte(running), nil })
+	// A process is not chosen by its name and port.
+	w.File("/proc/7/exe", "", 0o755)
+	w.Host.Handle("ss", func([]string) ([]byte, error) {
+		return []byte(`LISTEN 0 4096 127.0.0.5:2379 0.0.0.0:* users:(("etcd",pid=7,fd=3))` + "\n"), nil
+	})
 	verify := func() error {
 		_, err := SnapshotVerify(t.Context(), &app.App{Ports: p}, "/missing", nil, nil, apptest.Silent)
 		return err
@@ -27,8 +33,28 @@ func TestEtcdProgram(t *testing.T) {
 	if x := app.Explain(verify()); x.Code != phases.CodeUsage || x.What != "/missing does not exist" {
 		t.Errorf("without the file: %+v", x)
 	}
-	running = `LISTEN 0 4096 127.0.0.1:2379 0.0.0.0:* users:(("haproxy",pid=7,fd=3))` + "\n" + `LISTEN 0 4096 10.0.0.11:2379 0.0.0.0:* users:(("etcd",pid=42,fd=7))` + "\n"
-	if got := etcdProgram(t.Context(), app.NewMachine(p, false)); got != "/proc/42/exe" {
-		t.Errorf("got %q", got)
+	expect := func(when, want string) {
+		t.Helper()
+		if got := etcdProgram(t.Context(), app.NewMachine(p, false)); got != want {
+			t.Errorf("%s: got %q, want %q", when, got, want)
+		}
 	}
+	w.File("/usr/bin/etcd", "", 0o777)
+	expect("with a file that all can write", "")
+
+	w.Host.Handle("systemctl", func([]string) ([]byte, error) { return []byte("9\n"), nil })
+	w.File("/proc/9/exe", "", 0o755)
+	w.File("/proc/9/comm", "etcd\n", 0o644)
+	expect("with a unit", "/proc/9/exe")
+
+	p.DialRuntime = func(string) (cri.Runtime, func()) { return numbered{w.Runtime}, func() {} }
+	w.File("/proc/42/exe", "", 0o755)
+	w.Runtime.SetContainer(cri.Container{ID: "7", Namespace: "default", Pod: "etcd-cp-1", Name: "etcd", State: cri.Running})
+	w.Runtime.SetContainer(cri.Container{ID: "42", Namespace: "kube-system", Pod: "etcd-cp-1", Name: "etcd", State: cri.Running})
+	expect("with a static pod", "/proc/42/exe")
 }
+
+// numbered is a runtime whose containers have their process as their ID.
+type numbered struct{ cri.Runtime }
+
+func (numbered) PID(_ context.Context, id string) (int, error) { return strconv.Atoi(id) }

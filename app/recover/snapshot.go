@@ -23,7 +23,6 @@ import (
 	"github.com/hactl/hactl/phases/recovery"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/sealed"
 	"github.com/hactl/hactl/phases/snapshot"
 )
 
@@ -36,6 +35,8 @@ type RestoreInput struct {
 	Identities []config.Secret
 	// Encrypted refuses a snapshot that is not encrypted.
 	Encrypted bool
+	// Pins, if there are any, are hashes of which the CA of the saved cluster must have one.
+	Pins []string
 	// Config has this node's name and address and the control-plane endpoint, as far as the
 	// user sets them. The rest comes from the snapshot.
 	Config  *config.Init
@@ -119,7 +120,7 @@ func Restore(ctx context.Context, a *app.App, in RestoreInput, title func(string
 		return nil, err
 	}
 	defer m.Close()
-	content, err := snapshot.Open(ctx, a.Host, in.File, sealed.Key{Passphrase: in.Passphrase, Identities: in.Identities, Encrypted: in.Encrypted})
+	content, err := openSnapshot(ctx, a, in, notify)
 	if err != nil {
 		return nil, err
 	}
@@ -190,6 +191,7 @@ func restoring(ctx context.Context, m *app.Machine, in RestoreInput, content *sn
 	s.Addons.Cluster = &running
 	r := &Restoring{Initial: s, machine: m, saved: saved, files: bundle.Import{Host: m.Host, Bundle: export.Bundle, Now: m.Now}}
 	r.data = savedData(m, in, c, saved, export.Bundle.Files["ca.crt"].Data)
+	r.data.Text += placesNote(export.Bundle)
 	return r, init, nil
 }
 

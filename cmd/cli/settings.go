@@ -29,24 +29,32 @@ const SettingSource = "setting-source"
 // the settings file, whose keys are flag names. It returns a warning if other
 // users can read secrets in the file.
 func ApplySettings(c *cobra.Command, file string) (warnings []string, err error) {
+	if runsAsService(c) {
+		return applyServiceSettings(c, file), nil
+	}
 	v, err := ReadSettings(c.Root(), file)
 	if err != nil {
 		return nil, err
 	}
 	var problem error
 	c.Flags().VisitAll(func(f *pflag.Flag) {
-		if problem != nil || f.Changed || !settable(f.Name) || f.Annotations[typedOnly] != nil || !v.IsSet(f.Name) {
-			return
+		if problem == nil && takesSetting(v, f) {
+			problem = applySetting(c, v, f, file)
 		}
-		if err := c.Flags().Set(f.Name, Setting(v, f)); err != nil {
-			problem = &phases.Fault{What: "the setting of --" + f.Name + " is not valid", Why: err, Fixes: []string{"correct " + Source(f.Name, file)}, Exit: phases.CodeUsage}
-		}
-		if f.Annotations == nil {
-			f.Annotations = map[string][]string{}
-		}
-		f.Annotations[SettingSource] = []string{Source(f.Name, file)}
 	})
 	return exposedSecrets(v, file), problem
+}
+
+func takesSetting(v *viper.Viper, f *pflag.Flag) bool {
+	return !f.Changed && settable(f.Name) && f.Annotations[typedOnly] == nil && v.IsSet(f.Name)
+}
+
+func applySetting(c *cobra.Command, v *viper.Viper, f *pflag.Flag, file string) error {
+	source := Source(f.Name, file)
+	if err := c.Flags().Set(f.Name, Setting(v, f)); err != nil {
+		return phases.CodeUsage.Fault("the setting of --"+f.Name+" is not valid", err, "correct "+source)
+	}
+	return c.Flags().SetAnnotation(f.Name, SettingSource, []string{source})
 }
 
 // exposedSecrets returns a warning if the settings file has secrets and other
@@ -63,17 +71,26 @@ func exposedSecrets(v *viper.Viper, file string) []string {
 
 // ReadSettings reads the file and the environment.
 func ReadSettings(root *cobra.Command, file string) (*viper.Viper, error) {
+	v, err := loadSettings(file)
+	if err == nil {
+		err = knownSettings(root, v, file)
+	}
+	if err != nil {
+		return nil, err
+	}
+	v.AutomaticEnv()
+	return v, nil
+}
+
+// loadSettings reads the file. With an error, it returns empty settings.
+func loadSettings(file string) (*viper.Viper, error) {
 	v := viper.New()
 	v.SetEnvPrefix(strings.TrimSuffix(app.SettingPrefix, "_"))
 	v.SetEnvKeyReplacer(strings.NewReplacer("-", "_"))
 	v.SetConfigFile(file)
 	if err := v.ReadInConfig(); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, &phases.Fault{What: file + " cannot be read", Why: err, Fixes: []string{"write lines such as: node-name: cp-1"}, Exit: phases.CodeUsage}
+		return v, &phases.Fault{What: file + " cannot be read", Why: err, Fixes: []string{"write lines such as: node-name: cp-1"}, Exit: phases.CodeUsage}
 	}
-	if err := knownSettings(root, v, file); err != nil {
-		return nil, err
-	}
-	v.AutomaticEnv()
 	return v, nil
 }
 

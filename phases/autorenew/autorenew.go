@@ -21,8 +21,9 @@ import (
 const (
 	unit        = "hactl-certs"
 	Timer       = unit + ".timer"
+	Service     = unit + ".service"
 	timerFile   = units.Dir + Timer
-	serviceFile = units.Dir + unit + ".service"
+	serviceFile = units.Dir + Service
 	RecordFile  = "/var/lib/hactl/certs.yaml"
 )
 
@@ -37,7 +38,7 @@ type Setup struct {
 	// Wanted says that the configuration of init or join asks for the timer. The
 	// phases do not look at it.
 	Wanted bool
-	// Executable returns hactl's own path.
+	// Executable returns the hactl that the unit runs.
 	Executable func() (string, error)
 	// CertDir is the certificates directory.
 	CertDir string

@@ -5,6 +5,7 @@ package autosnapshot
 import (
 	"cmp"
 	"context"
+	"errors"
 	"path"
 	"slices"
 	"strconv"
@@ -23,9 +24,13 @@ import (
 // The service and its timer.
 const (
 	unit        = "hactl-snapshots"
+	Service     = unit + ".service"
 	timerFile   = units.Dir + unit + ".timer"
-	serviceFile = units.Dir + unit + ".service"
+	serviceFile = units.Dir + Service
 )
+
+// stateDir is hactl's own directory.
+const stateDir = "/var/lib/hactl"
 
 const comment = "# Written by hactl etcd snapshot schedule enable; hactl etcd snapshot schedule disable and hactl reset remove it."
 
@@ -36,7 +41,7 @@ type Setup struct {
 	API  kube.API
 	Node string
 	Now  func() time.Time
-	// Executable returns hactl's own path.
+	// Executable returns the hactl that the unit runs.
 	Executable func() (string, error)
 	// Dir is the directory of the snapshots. If it is in a bucket, Storage says how to
 	// reach that.
@@ -53,6 +58,8 @@ type Setup struct {
 	Recipients     []string
 	PassphraseFile string
 	Plain          bool
+	// Environ is the environment of the command, see EnvironmentPhase.
+	Environ []string
 }
 
 // EnablePhase writes the units and starts the timer.
@@ -95,14 +102,17 @@ func DisablePhase() phases.Phase[Setup] {
 					phases.Warn(ctx, "hactl status will complain that this node saves no snapshots: "+phases.Foreign(err.Error()))
 				}
 			}
-			return units.RemoveScheduled(ctx, s.Host, unit)
+			if err := units.RemoveScheduled(ctx, s.Host, unit); err != nil {
+				return err
+			}
+			return errors.Join(s.Host.Remove(ctx, OutcomeFile), s.Host.Remove(ctx, environmentFile))
 		},
 	}
 }
 
 // Made reports whether there is something for DisablePhase to remove.
 func Made(ctx context.Context, files host.Files) bool {
-	return nodefiles.Any(ctx, files, timerFile, serviceFile)
+	return nodefiles.Any(ctx, files, timerFile, serviceFile, environmentFile)
 }
 
 // Every returns the time between two snapshots if this node has the schedule, else zero.
@@ -136,6 +146,8 @@ func (s *Setup) check(ctx context.Context) error {
 	switch {
 	case s.Every < time.Hour || s.Every > 30*24*time.Hour:
 		return usage.Fault("--every must be from 1h to 720h", nil, "save a single snapshot: hactl etcd snapshot save")
+	case s.Dir == "/":
+		return usage.Fault("--directory cannot be /, which is read-only to the service", nil, "--directory /backup")
 	case s.VerifyEvery < 0:
 		return usage.Fault("--verify-every cannot be negative", nil, "to verify no snapshots: --verify-every 0")
 	case s.Keep < 2:
@@ -185,17 +197,26 @@ func (s *Setup) units(ctx context.Context) (u units.Scheduled, err error) {
 	for _, r := range s.Recipients {
 		command = append(command, "--recipient="+r)
 	}
-	write := []string{path.Dir(s.Dir), path.Dir(host.LockPath)}
-	if s3.IsObject(s.Dir) {
+	write := []string{s.Dir, path.Dir(host.LockPath)}
+	var needs []units.Setting
+	switch {
+	case s3.IsObject(s.Dir):
 		command, write = append(command, s.Storage.Flags()...), write[1:]
+	case path.Dir(s.Dir) == stateDir: // the service can then create the directory again
+		write[0] = stateDir
+	default: // a missed run is made up for while the machine boots
+		needs = []units.Setting{{Name: "RequiresMountsFor", List: []string{s.Dir}}}
 	}
 	u = units.Scheduled{Name: unit, Calendar: "hourly", Jitter: "1h", Service: units.Service{
 		Comment: comment, Description: "Save snapshots of the cluster",
 		Documentation: "https://github.com/hactl/hactl/blob/main/docs/etcd-snapshots.md",
-		After:         []string{config.KubeletUnit}, Command: command,
+		After:         []string{config.KubeletUnit}, Command: command, Unit: needs,
 		Service: []units.Setting{{Name: "TimeoutStartSec", Value: "1h"}, {Name: "Nice", Value: "10"}, {Name: "IOSchedulingClass", Value: "idle"}},
 		Sandbox: units.Sandbox{Strict: true, Write: write, Isolates: s.VerifyEvery > 0},
 	}}
+	if nodefiles.Any(ctx, s.Host, environmentFile) {
+		u.Service.Service = append(u.Service.Service, units.Setting{Name: "EnvironmentFile", Value: "-" + environmentFile})
+	}
 	// Each node looks several times in a period whether it has to save a snapshot.
 	if s.Every < shares*time.Hour {
 		u.Calendar, u.Jitter = "*:0/15", "15min"

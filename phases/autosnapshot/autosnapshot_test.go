@@ -19,6 +19,7 @@ import (
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/kube/kubetest"
 	"github.com/hactl/hactl/phases/port/s3"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 func check(t *testing.T, err error) {
@@ -223,5 +224,32 @@ func TestVerify(t *testing.T) {
 				t.Errorf("verified %s, want %s", got, c.want)
 			}
 		})
+	}
+}
+
+// TestEnvironment: the service reaches a bucket as the shell did, and no unit has the
+// password of the proxy.
+func TestEnvironment(t *testing.T) {
+	h, ctx := hosttest.NewMemory(), t.Context()
+	h.SetService(unit+".timer", host.ServiceStatus{})
+	check(t, h.WriteFile(ctx, "/etc/hactl/keys", nil, 0o600))
+	s := &Setup{
+		Host: h, Executable: func() (string, error) { return "/usr/bin/hactl", nil }, Every: time.Hour, Keep: 2, Plain: true,
+		Dir: "s3://backup/a", Storage: s3.Config{CredentialsFile: "/etc/hactl/keys"},
+		Environ: []string{"HTTPS_PROXY=http://u:secret@proxy", `AWS_PROFILE=a"b`, "AWS_SECRET_ACCESS_KEY=x", "HOME=/root"},
+	}
+	check(t, phases.Run(ctx, []phases.Phase[Setup]{EnvironmentPhase(), EnablePhase()}, s, phases.Options{}))
+	data, _ := h.ReadFile(ctx, environmentFile)
+	info, _ := h.Stat(ctx, environmentFile)
+	if want := `AWS_PROFILE="a\"b"` + "\n" + `HTTPS_PROXY="http://u:secret@proxy"` + "\n"; string(data) != want || info.Mode != 0o600 {
+		t.Errorf("mode %s:\n%s", info.Mode, data)
+	}
+	data, _ = h.ReadFile(ctx, serviceFile)
+	if text := string(data); !strings.Contains(text, "EnvironmentFile=-"+environmentFile) || strings.Contains(text, "secret") {
+		t.Errorf("the unit:\n%s", text)
+	}
+	check(t, DisablePhase().Apply(ctx, s))
+	if nodefiles.Any(ctx, h, environmentFile) {
+		t.Error("the password is left")
 	}
 }

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,9 +11,12 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
@@ -121,7 +125,7 @@ func readObjects(ctx context.Context, t *Rehearsal) error {
 	socket, done := filepath.Join(t.dir, "etcd.sock"), make(chan struct{})
 	go func() {
 		defer close(done)
-		_, err := t.Host.Exec(running, "setpriv", "--pdeathsig", "KILL", "unshare", "--net", t.Program,
+		err := runIsolated(running, t.Program,
 			"--name=rehearsal", "--data-dir="+t.data(), "--log-level=error", "--unsafe-no-fsync",
 			"--listen-client-urls=unix://"+socket, "--advertise-client-urls=http://127.0.0.1:2379",
 			"--listen-peer-urls=http://0.0.0.0:2380", "--initial-advertise-peer-urls="+rehearsalPeer, "--initial-cluster=rehearsal="+rehearsalPeer)
@@ -132,8 +136,7 @@ func readObjects(ctx context.Context, t *Rehearsal) error {
 	o := objects{keys: t.files.storageKeys()}
 	revision, err := etcd.ReadAll(running, socket, o.visit)
 	if err != nil {
-		return phases.CodeFailed.Fault("etcd does not work with the restored data", errors.New(phases.Foreign(err.Error())),
-			"use another snapshot: hactl etcd snapshot list", "setpriv and unshare must be installed (util-linux), and hactl must run as root")
+		return t.explain(ctx, cmp.Or(context.Cause(running), err))
 	}
 	if revision < t.Revision+database.RevisionBump || o.all != t.Keys {
 		t.Findings = append(t.Findings, phases.Finding{
@@ -144,6 +147,32 @@ func readObjects(ctx context.Context, t *Rehearsal) error {
 	t.Findings = append(t.Findings, o.findings()...)
 	t.Objects, t.Encrypted, t.External, t.root = o.stored, o.encrypted-o.external-len(o.locked), o.external, o.root
 	return nil
+}
+
+// etcdVersion matches the output of etcd --version.
+var etcdVersion = regexp.MustCompile(`etcd Version: (\S+)`)
+
+// explain returns the fault of an etcd that did not serve the data. It blames the snapshot
+// only if that etcd should have worked.
+func (t *Rehearsal) explain(ctx context.Context, err error) error {
+	why := errors.New(phases.Foreign(err.Error()))
+	var notStarted *fs.PathError
+	if errors.As(err, &notStarted) {
+		return phases.CodeFailed.Fault("the snapshot was not checked, because etcd cannot be started", why,
+			"run hactl as root, which may create a network namespace")
+	}
+	needed := version.MajorMinor(3, 5) // etcd 3.4 refuses the URL of the socket
+	if saved, err := version.ParseGeneric(t.EtcdVersion); err == nil && saved.AtLeast(needed) {
+		needed = version.MajorMinor(saved.Major(), saved.Minor())
+	}
+	out, _ := t.Host.Probe(ctx, t.Program, "--version")
+	if match := etcdVersion.FindSubmatch(out); match != nil {
+		if have, err := version.ParseGeneric(string(match[1])); err == nil && have.LessThan(needed) {
+			return phases.CodeFailed.Fault(fmt.Sprintf("the snapshot was not checked, because etcd %s in %s is too old", have, t.Program), why,
+				fmt.Sprintf("install etcd %s or later, or run this where a member of the cluster runs", needed))
+		}
+	}
+	return phases.CodeFailed.Fault("etcd does not work with the restored data", why, "use another snapshot: hactl etcd snapshot list")
 }
 
 // archived are the files of an archive but its database.

@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host/hosttest"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/sealed"
 )
@@ -115,6 +116,8 @@ func TestRehearsal(t *testing.T) {
 	if os.Geteuid() != 0 {
 		t.Skip("only root can create a network namespace")
 	}
+	t.Setenv("PATH", "") // it needs no setpriv, which is too old on RHEL 8
+	t.Setenv("ETCD_NAME", "conflicts-with-the-flag")
 	s := newCluster(t)
 	other := authority(t)
 	good := s.task.Files
@@ -196,5 +199,17 @@ func TestRehearsalFails(t *testing.T) {
 	var fault *phases.Fault
 	if _, err := s.rehearse(t, "/a", with("/bin/false")); !errors.As(err, &fault) || !strings.Contains(fault.Why.Error(), "etcd has ended") {
 		t.Errorf("etcd does not start: %v", err)
+	}
+}
+
+// TestRehearsalBlame: a snapshot is not blamed for an etcd that is too old for it.
+func TestRehearsalBlame(t *testing.T) {
+	for installed, says := range map[string]string{"3.4.16": "is too old", "3.5.24": "is too old", "3.6.0": "does not work with the restored data"} {
+		h := hosttest.NewMemory()
+		h.Handle("/usr/bin/etcd", func([]string) ([]byte, error) { return []byte("etcd Version: " + installed + "\n"), nil })
+		r := &Rehearsal{Host: h, Program: "/usr/bin/etcd", Stored: Stored{Head: Head{EtcdVersion: "3.6.8"}}}
+		if err := r.explain(t.Context(), errors.New("etcd has ended")); !strings.Contains(err.Error(), says) {
+			t.Errorf("with etcd %s: %v", installed, err)
+		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"regexp"
 	"slices"
 	"time"
 
@@ -26,12 +27,57 @@ type Stored struct {
 // List returns the archives in a directory, which may be in a bucket, the latest first.
 // It decrypts nothing, and leaves out files that are no archives, not complete, or cannot be read.
 func List(ctx context.Context, files host.Files, dir string) ([]Stored, error) {
-	list := []Stored{}
-	info, err := files.Stat(ctx, s3.Join(dir, ""))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	names, err := namesIn(ctx, files, dir)
+	if err != nil {
 		return nil, err
 	}
-	for _, name := range info.Names {
+	return readHeads(ctx, files, dir, names)
+}
+
+// Latest returns the latest archive of a node whose name Save has chosen and whose time is
+// not after until; the zero value if there is none. It opens no others, because in a bucket
+// each costs requests.
+func Latest(ctx context.Context, files host.Files, dir, node string, until time.Time) (Stored, error) {
+	names, err := namesIn(ctx, files, dir)
+	for _, name := range slices.Backward(names) {
+		if savedBy(name) != node {
+			continue
+		}
+		list, err := readHeads(ctx, files, dir, []string{name})
+		if err != nil {
+			return Stored{}, err
+		}
+		if len(list) == 1 && list[0].Node == node && !list[0].Time.After(until) {
+			return list[0], nil
+		}
+	}
+	return Stored{}, err
+}
+
+// chosenName matches the names that Save chooses.
+var chosenName = regexp.MustCompile(`^(.+)-\d{8}T\d{6}Z\` + suffix + `$`)
+
+// savedBy returns the node in a name that Save has chosen, "" for other names.
+func savedBy(name string) string {
+	if match := chosenName.FindStringSubmatch(name); match != nil {
+		return match[1]
+	}
+	return ""
+}
+
+// namesIn returns the sorted names in a directory, none if it does not exist.
+func namesIn(ctx context.Context, files host.Files, dir string) ([]string, error) {
+	info, err := files.Stat(ctx, s3.Join(dir, ""))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return info.Names, err
+}
+
+// readHeads is List for some names.
+func readHeads(ctx context.Context, files host.Files, dir string, names []string) ([]Stored, error) {
+	list := []Stored{}
+	for _, name := range names {
 		err := with(ctx, files, s3.Join(dir, name), func(a *archive, size int64) error {
 			if isPlain(name) {
 				list = append(list, Stored{name, size, a.Head})

@@ -1,8 +1,8 @@
 package units
 
 import (
+	"regexp"
 	"slices"
-	"strings"
 )
 
 // Sandbox is what a service may do although it runs as root. See systemd.exec(5).
@@ -14,12 +14,38 @@ type Sandbox struct {
 	// that it may not even read. Directories that do not exist are ignored.
 	Write, Hide []string
 	// Restarts lets the service restart components of the control plane: it may change
-	// files of other users and keep their owners, end their processes, and change the
-	// packet filter.
+	// files of other users and keep their owners, find and end their processes, and change
+	// the packet filter.
 	Restarts bool
 	// Isolates lets the service run programs of other processes, such as that of an etcd in
 	// a container, in network namespaces of their own.
 	Isolates bool
+}
+
+// restartCapabilities are those of Sandbox.Restarts. Without CAP_SYS_PTRACE, root cannot see
+// the sockets of a process that has other capabilities (ptrace(2)), and so finds no API server
+// to drain. SystemCallFilter still forbids tracing.
+const restartCapabilities = "CAP_DAC_OVERRIDE CAP_CHOWN CAP_FOWNER CAP_KILL CAP_NET_ADMIN CAP_NET_RAW CAP_SYS_PTRACE"
+
+// homeSetting protects the home directories, unless the service writes to the top of them: of
+// two rules for one path, systemd keeps the stricter.
+func homeSetting(write []string) Setting {
+	if slices.Contains(write, "/root") || slices.Contains(write, "/home") {
+		return Setting{Name: "ProtectHome", Value: "no"}
+	}
+	return Setting{Name: "ProtectHome", Value: "read-only"}
+}
+
+// inTmp matches a word that names something in the temporary directories of the system.
+var inTmp = regexp.MustCompile(`(^|=|://)(/var)?/tmp(/|$)`)
+
+// tmpSetting gives the service writable temporary directories: its own, unless the command
+// names something in those of the system.
+func tmpSetting(command []string) Setting {
+	if slices.ContainsFunc(command, inTmp.MatchString) {
+		return Setting{Name: "ReadWritePaths", List: []string{"-/tmp", "-/var/tmp"}}
+	}
+	return Setting{Name: "PrivateTmp", Value: "yes"}
 }
 
 // settings returns the lines of the unit. The command may use files in the temporary
@@ -31,7 +57,7 @@ func (s Sandbox) settings(command []string) []Setting {
 	}
 	capabilities := "CAP_DAC_OVERRIDE CAP_NET_BIND_SERVICE" // files of other owners, and ports below 1024
 	if s.Restarts {
-		capabilities = "CAP_DAC_OVERRIDE CAP_CHOWN CAP_FOWNER CAP_KILL CAP_NET_ADMIN CAP_NET_RAW"
+		capabilities = restartCapabilities
 	}
 	namespaces := "yes"
 	if s.Isolates { // SystemCallFilter still forbids mounts and the tracing of processes
@@ -41,7 +67,7 @@ func (s Sandbox) settings(command []string) []Setting {
 		{Name: "NoNewPrivileges", Value: "yes"},
 		{Name: "CapabilityBoundingSet", Value: capabilities},
 		{Name: "ProtectSystem", Value: system},
-		{Name: "ProtectHome", Value: "read-only"},
+		homeSetting(s.Write),
 	}
 	for _, paths := range []Setting{{Name: "ReadWritePaths", List: s.Write}, {Name: "InaccessiblePaths", List: s.Hide}} {
 		paths.List = slices.Clone(paths.List)
@@ -52,9 +78,9 @@ func (s Sandbox) settings(command []string) []Setting {
 			list = append(list, paths)
 		}
 	}
-	if !slices.ContainsFunc(command, func(w string) bool { return strings.Contains(w, "/tmp/") }) {
-		list = append(list, Setting{Name: "PrivateTmp", Value: "yes"})
-	}
+	list = append(list, tmpSetting(command))
+	// systemd 239 ignores ProtectKernelLogs, which the capabilities and the filter also cover,
+	// and RestrictSUIDSGID.
 	for _, name := range []string{
 		"PrivateDevices", "ProtectKernelTunables", "ProtectKernelModules", "ProtectKernelLogs", "ProtectControlGroups",
 		"RestrictNamespaces", "RestrictRealtime", "RestrictSUIDSGID", "LockPersonality", "MemoryDenyWriteExecute",

@@ -1,7 +1,6 @@
 package units
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -14,10 +13,24 @@ import (
 // Start writes the unit file, enables the unit and restarts it. It returns
 // when the service manager reports that the unit is started.
 func Start(ctx context.Context, h host.Host, file string, data []byte) error {
+	if err := writeUnit(ctx, h, file, data); err != nil {
+		return err
+	}
+	return Restart(ctx, h.Services(), path.Base(file))
+}
+
+// writeUnit writes a unit file. If the unit runs Program, that is brought up to date first:
+// an older copy may not know the flags.
+func writeUnit(ctx context.Context, h host.Host, file string, data []byte) error {
+	if command := Command(data); len(command) > 0 && command[0] == Program {
+		if err := update(ctx, h); err != nil {
+			return err
+		}
+	}
 	if err := h.WriteFile(ctx, file, data, 0o644); err != nil {
 		return fmt.Errorf("write the unit %s: %w", path.Base(file), err)
 	}
-	return Restart(ctx, h.Services(), path.Base(file))
+	return nil
 }
 
 // Runs reports whether the files have this content, and the unit is enabled and has started since
@@ -32,7 +45,7 @@ func Runs(ctx context.Context, h host.Host, unit string, files ...host.Content) 
 		if errors.Is(err, fs.ErrNotExist) {
 			return false, nil
 		}
-		if err != nil || !bytes.Equal(have, f.Data) {
+		if err != nil || !equivalent(have, f) {
 			return false, err
 		}
 		if info, err := h.Stat(ctx, f.Path); err != nil || status.Started.Before(info.Changed) {
@@ -56,8 +69,15 @@ func Restart(ctx context.Context, s host.Services, unit string) error {
 }
 
 // Remove stops the unit, if it exists, and removes its file and the link that
-// enables it.
+// enables it. Program is removed with the last service.
 func Remove(ctx context.Context, h host.Host, file string) error {
+	if err := removeUnit(ctx, h, file); err != nil || !programUnused(ctx, h) {
+		return err
+	}
+	return removeProgram(ctx, h)
+}
+
+func removeUnit(ctx context.Context, h host.Host, file string) error {
 	s, unit := h.Services(), path.Base(file)
 	status, err := s.Status(ctx, unit)
 	if err != nil {
@@ -67,6 +87,7 @@ func Remove(ctx context.Context, h host.Host, file string) error {
 		if err := s.Stop(ctx, unit); err != nil {
 			return err
 		}
+		clearFailure(ctx, h, unit)
 	}
 	link := path.Join(path.Dir(file), "multi-user.target.wants", unit)
 	if path.Ext(unit) == ".timer" {

@@ -3,8 +3,11 @@ package units
 import (
 	"context"
 	"errors"
+	"strings"
+	"time"
 
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // Scheduled is a service with the timer that starts it: NAME.service and NAME.timer.
@@ -43,7 +46,7 @@ func (s Scheduled) Install(ctx context.Context, h host.Host) error {
 	if err != nil {
 		return err
 	}
-	if err := h.WriteFile(ctx, Dir+s.Name+".service", service, 0o644); err != nil {
+	if err := writeUnit(ctx, h, Dir+s.Name+".service", service); err != nil {
 		return err
 	}
 	return Start(ctx, h, Dir+s.Name+".timer", timer)
@@ -52,4 +55,19 @@ func (s Scheduled) Install(ctx context.Context, h host.Host) error {
 // RemoveScheduled stops the timer and the service, and removes their files.
 func RemoveScheduled(ctx context.Context, h host.Host, name string) error {
 	return errors.Join(Remove(ctx, h, Dir+name+".timer"), Remove(ctx, h, Dir+name+".service"))
+}
+
+// Period returns the time between two runs of a timer, zero if the user has given it a
+// drop-in or a schedule that hactl does not write.
+func Period(ctx context.Context, files host.Files, timer string) time.Duration {
+	data, err := files.ReadFile(ctx, Dir+timer)
+	if err != nil || nodefiles.Any(ctx, files, Dir+timer+".d") {
+		return 0
+	}
+	_, calendar, _ := strings.Cut(string(data), "\nOnCalendar=")
+	calendar, _, _ = strings.Cut(calendar, "\n")
+	return map[string]time.Duration{
+		"daily": 24 * time.Hour, "hourly": time.Hour, "*:0/15": 15 * time.Minute,
+		"minutely": time.Minute, "*:*:0/15": 15 * time.Second,
+	}[calendar]
 }

@@ -1,5 +1,5 @@
 // Package units writes the unit files of systemd that hactl makes, and quotes
-// every value in them.
+// every value in them. It also keeps the copy of hactl that its services run.
 package units
 
 import (

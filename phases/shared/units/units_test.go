@@ -166,3 +166,14 @@ func TestKilled(t *testing.T) {
 		t.Errorf("not installed: %v", err)
 	}
 }
+
+// TestTemporaryDirectories: a service can always write to /var/tmp.
+func TestTemporaryDirectories(t *testing.T) {
+	const private, shared = "\nPrivateTmp=yes\n", "\nReadWritePaths=-/tmp -/var/tmp\n"
+	for dir, want := range map[string]string{"/mnt/tmp/x": private, "s3://b/tmp/x": private, "/tmpfs": private, "/tmp": shared, "/var/tmp/x": shared} {
+		data, err := units.Service{Command: []string{"/hactl", "--directory=" + dir}, Sandbox: units.Sandbox{Strict: true}}.Render()
+		if err != nil || !strings.Contains(string(data), want) {
+			t.Errorf("%s: %v\n%s", dir, err, data)
+		}
+	}
+}

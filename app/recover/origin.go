@@ -1,0 +1,60 @@
+package recover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/bundle"
+	"github.com/hactl/hactl/phases/port/s3"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/sealed"
+	"github.com/hactl/hactl/phases/snapshot"
+)
+
+// openSnapshot opens the snapshot and checks who saved it. Its author chooses the pods and
+// files of this machine, and anyone can encrypt for a public key.
+func openSnapshot(ctx context.Context, a *app.App, in RestoreInput, notify func(phases.Event)) (*snapshot.Content, error) {
+	key, byPassphrase := sealed.Key{Identities: in.Identities, Encrypted: in.Encrypted}, false
+	if in.Passphrase != nil {
+		key.Passphrase = func() (config.Secret, error) { byPassphrase = true; return in.Passphrase() }
+	}
+	content, err := snapshot.Open(ctx, a.Host, in.File, key)
+	if err != nil {
+		return nil, err
+	}
+	hasCert, hasKey := content.Authority(in.Pins)
+	switch {
+	case len(in.Pins) == 0 && !byPassphrase:
+		notify(a.Warning("anyone who can write to " + s3.Dir(in.File) + " could have made this snapshot; " +
+			"to check that your cluster saved it: --ca-cert-hash sha256:…"))
+	case len(in.Pins) == 0:
+	case !hasCert:
+		err = phases.CodeUnsafe.Fault(in.File+" is not of the cluster that --ca-cert-hash names", nil,
+			"compare the hash with that in a join command of the cluster",
+			"if it is right, use another snapshot: hactl etcd snapshot list")
+	case !hasKey && !byPassphrase:
+		err = phases.CodeUnsafe.Fault(in.File+" does not show that a node of the cluster saved it",
+			errors.New("it has the CA's certificate, which is public, but not the CA's key"),
+			"use a snapshot of a node that has the key: hactl etcd snapshot list",
+			"if no node has it, and nobody else could write the file, leave out --ca-cert-hash")
+	}
+	if err != nil {
+		content.Close()
+		return nil, err
+	}
+	return content, nil
+}
+
+// placesNote lists, for the confirmation, the files that the snapshot puts in unusual places.
+func placesNote(b *bundle.Bundle) (note string) {
+	for _, file := range b.Paths() {
+		if nodefiles.MayPlace(file, []string{config.KubernetesDir}) != nil {
+			note += fmt.Sprintf("It also writes %q.\n", file)
+		}
+	}
+	return note
+}

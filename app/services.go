@@ -1,0 +1,60 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/autorenew"
+	"github.com/hactl/hactl/phases/autosnapshot"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/units"
+)
+
+// UpdateCommand is the holder of the lock while the services are updated. That happens in
+// the background after hactl is installed, so other commands wait for it.
+const UpdateCommand = "hactl services update"
+
+// Services returns the state of the services that run hactl on this machine.
+func (m *Machine) Services(ctx context.Context) (health.Services, error) {
+	return health.ServiceCheck{Host: m.Host, Now: m.Now(), Records: map[string]string{
+		autorenew.Service:    autorenew.RecordFile,
+		autosnapshot.Service: autosnapshot.OutcomeFile,
+	}}.Read(ctx)
+}
+
+// UpdateServices makes the existing services of this machine run this hactl. It does nothing
+// in a dry run, or if Executable is not the copy that hactl keeps. The caller holds the lock.
+func (m *Machine) UpdateServices(ctx context.Context, notify func(phases.Event)) error {
+	list, err := units.ListOwn(ctx, m.Host)
+	if err != nil || len(list) == 0 || m.Files != nil {
+		return err
+	}
+	if program, err := m.Executable(); err != nil || program != units.Program {
+		return err
+	}
+	return m.RunOnServices(ctx, units.UpdatePhase(), notify)
+}
+
+// RunOnServices runs a phase of package units.
+func (p Ports) RunOnServices(ctx context.Context, phase phases.Phase[units.Machine], notify func(phases.Event)) error {
+	list := []phases.Phase[units.Machine]{phase}
+	return phases.Run(ctx, list, &units.Machine{Host: p.Host}, phases.Options{Notify: notify, Now: p.Now})
+}
+
+// lockAfterUpdate is Lock, but waits while an update of the services has the lock.
+func (m *Machine) lockAfterUpdate(ctx context.Context, holder string) (release func() error, err error) {
+	try := func(ctx context.Context) (bool, string, error) {
+		release, err = m.Lock(ctx, holder)
+		var locked *host.LockedError
+		return !errors.As(err, &locked) || !strings.HasSuffix(locked.Holder, UpdateCommand), "", nil
+	}
+	if done, _, _ := try(ctx); !done {
+		_ = wait.For(ctx, time.Minute, wait.Condition{What: UpdateCommand + " ends", Check: try}) // err has the last answer
+	}
+	return release, err
+}

@@ -1,0 +1,64 @@
+package units
+
+import (
+	"bytes"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/phases/port/host"
+)
+
+// migrate converts a unit that runs hactl from where the user started it: it gets program
+// and today's sandbox. Only lines that are still as hactl wrote them change, so manual
+// changes stay.
+func migrate(name string, data []byte, program string) []byte {
+	command, text := Command(data), string(data)
+	replace := func(old Setting, with ...Setting) {
+		text = strings.Replace(text, "\n"+lines(old), "\n"+lines(with...), 1)
+	}
+	text = strings.Replace(text, "\nExecStart="+quote(command[0])+" ", "\nExecStart="+quote(program)+" ", 1)
+
+	hadSharedTmp := slices.ContainsFunc(command, func(w string) bool { return strings.Contains(w, "/tmp/") })
+	command[0] = program
+	if tmp := tmpSetting(command); hadSharedTmp && !strings.Contains(text, "\nPrivateTmp=") && !strings.Contains(text, lines(tmp)) {
+		next := Setting{Name: "PrivateDevices", Value: "yes"}
+		replace(next, tmp, next)
+	}
+	switch dir := strings.Join(Values(data, "directory"), ""); {
+	case name == certsService:
+		const before = "CAP_DAC_OVERRIDE CAP_CHOWN CAP_FOWNER CAP_KILL CAP_NET_ADMIN CAP_NET_RAW"
+		replace(Setting{Name: "CapabilityBoundingSet", Value: before},
+			Setting{Name: "CapabilityBoundingSet", Value: restartCapabilities})
+	case name == snapshotsService && path.IsAbs(dir) && path.Dir(dir) != "/var/lib/hactl":
+		replace(Setting{Name: "ReadWritePaths", List: []string{"-" + path.Dir(dir), "-/run"}},
+			Setting{Name: "ReadWritePaths", List: []string{"-" + dir, "-/run"}})
+		if !strings.Contains(text, "\nRequiresMountsFor=") {
+			after := Setting{Name: "After", Value: "network-online.target kubelet.service"}
+			replace(after, after, Setting{Name: "RequiresMountsFor", List: []string{dir}})
+		}
+	}
+	replace(homeSetting(nil), homeSetting(append(Values(data, "directory"), Values(data, "metrics-dir")...)))
+	return []byte(text)
+}
+
+// equivalent reports whether a file has the wanted content, or is a unit that lacks only
+// its migration. That is not a manual change, and must not block a rollout.
+func equivalent(have []byte, want host.Content) bool {
+	if bytes.Equal(have, want.Data) {
+		return true
+	}
+	command := Command(have)
+	return len(command) > 0 && command[0] != Program &&
+		bytes.Equal(migrate(path.Base(want.Path), have, command[0]), want.Data)
+}
+
+// lines renders settings whose values come from a unit file, and so are valid.
+func lines(settings ...Setting) string {
+	var b strings.Builder
+	for _, s := range settings {
+		value, _ := s.text()
+		b.WriteString(s.Name + "=" + value + "\n")
+	}
+	return b.String()
+}

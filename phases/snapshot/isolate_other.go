@@ -1,0 +1,11 @@
+//go:build !linux
+
+package snapshot
+
+import (
+	"context"
+	"errors"
+)
+
+// runIsolated needs the network namespaces of Linux.
+func runIsolated(context.Context, string, ...string) error { return errors.ErrUnsupported }
