@@ -13,6 +13,22 @@ import (
 // event, then {"type":"result",…} or {"type":"error",…}.
 type jsonLines struct{ out io.Writer }
 
+// SchemaVersion is the field schemaVersion of every JSON line. It changes only when a
+// field is removed or changes its meaning, not when one is added.
+const SchemaVersion = 1
+
+type resultLine struct {
+	Type    string `json:"type"`
+	Result  Result `json:"result"`
+	Version int    `json:"schemaVersion"`
+}
+
+type errorLine struct {
+	Type string `json:"type"`
+	app.Explanation
+	Version int `json:"schemaVersion"`
+}
+
 type eventLine struct {
 	Type    string    `json:"type"`
 	Time    time.Time `json:"time"`
@@ -21,6 +37,7 @@ type eventLine struct {
 	Seconds float64   `json:"seconds"` // since the phase started
 	Reason  string    `json:"reason,omitempty"`
 	Error   string    `json:"error,omitempty"`
+	Version int       `json:"schemaVersion"`
 }
 
 func (*jsonLines) Title(string) {}
@@ -28,7 +45,10 @@ func (*jsonLines) Title(string) {}
 func (*jsonLines) Ask(string) {}
 
 func (j *jsonLines) Event(e phases.Event) {
-	line := eventLine{Type: "event", Time: e.At.UTC(), Phase: e.Phase, Kind: string(e.Kind), Seconds: e.Elapsed.Seconds(), Reason: e.Reason}
+	line := eventLine{
+		Type: "event", Time: e.At.UTC(), Phase: e.Phase, Kind: string(e.Kind),
+		Seconds: e.Elapsed.Seconds(), Reason: e.Reason, Version: SchemaVersion,
+	}
 	if e.Err != nil {
 		line.Error = e.Err.Error()
 	}
@@ -36,17 +56,11 @@ func (j *jsonLines) Event(e phases.Event) {
 }
 
 func (j *jsonLines) Result(r Result) error {
-	return j.write(struct {
-		Type   string `json:"type"`
-		Result Result `json:"result"`
-	}{"result", r})
+	return j.write(resultLine{"result", r, SchemaVersion})
 }
 
 func (j *jsonLines) Error(x app.Explanation) {
-	_ = j.write(struct {
-		Type string `json:"type"`
-		app.Explanation
-	}{"error", x})
+	_ = j.write(errorLine{"error", x, SchemaVersion})
 }
 
 func (j *jsonLines) write(v any) error {

@@ -84,7 +84,7 @@ func TestResultOfStrangers(t *testing.T) {
 	}{
 		"Text":     {named{"\x1b]0;owned\a"}, render.Text, "member \\x1b]0;owned\\a\n"},
 		"Document": {document{named{"\u200d"}}, render.Text, "member \u200d\n"},
-		"JSON":     {named{"\u200d"}, render.JSON, "{\"type\":\"result\",\"result\":{\"Name\":\"\u200d\"}}\n"},
+		"JSON":     {named{"\u200d"}, render.JSON, "{\"type\":\"result\",\"result\":{\"Name\":\"\u200d\"},\"schemaVersion\":1}\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out bytes.Buffer
@@ -152,7 +152,7 @@ func TestTemplates(t *testing.T) {
 			t.Errorf("%s: %v, want a usage error", format, err)
 		}
 	}
-	for _, format := range []string{"go-template={{.name.x}}", "go-template={{index .list 5}}", "go-template={{len .port}}", "go-template={{range .port}}{{end}}", "go-template={{template \"x\"}}"} {
+	for _, format := range []string{"go-template={{.name.x}}", "go-template={{index .list 5}}", "go-template={{len .port}}", "go-template={{range .name}}{{end}}", "go-template={{template \"x\"}}"} {
 		r, err := render.New(render.Options{Format: format, Out: io.Discard, Err: io.Discard, Terminal: func() int { return 0 }})
 		if err != nil {
 			t.Fatal(err)
