@@ -28,17 +28,16 @@ func newApply(h *cli.Program) *cobra.Command {
 		Use:   "apply --config FILE",
 		Short: "Change the configuration of a running cluster",
 		Long: cli.Text(`
-			Change the configuration of a running cluster: flags, volumes and environment of
-			the components, names in certificates, images, addons, the kubelets and
-			kube-proxy. This control plane gets the new configuration at once, and components
-			restart so that clients do not notice; if one does not work with it, the earlier
-			one is put back. The other nodes follow one by one with hactl node refresh, which
-			hactl status lists.
+			Change the configuration of a running cluster: component flags, volumes and
+			environment, certificate SANs, images, addons, the kubelets and kube-proxy. This
+			control plane is updated first, with graceful restarts; a component that fails
+			with the new configuration is rolled back. Then run hactl node refresh on the
+			other nodes, one at a time. hactl status lists those that still need it.
 
-			FILE has one or more of the documents ClusterConfiguration, KubeletConfiguration,
-			KubeProxyConfiguration and HighAvailability. Each replaces that of the cluster,
-			so begin with what the cluster has: hactl config print cluster.
-			What a running cluster cannot change is refused, with what to do instead.
+			FILE holds one or more of ClusterConfiguration, KubeletConfiguration,
+			KubeProxyConfiguration and HighAvailability. Each replaces the cluster's whole
+			document, so start from the output of hactl config print cluster. Changes that
+			a running cluster cannot make are refused, with advice.
 
 			After an interruption, run the same command again.
 		`),
@@ -76,11 +75,10 @@ func newNodeRefresh(h *cli.Program) *cobra.Command {
 	var in upgrade.ReconfigureInput
 	c := &cobra.Command{
 		Use:   "refresh",
-		Short: "Give this node the configuration that the cluster has",
+		Short: "Apply the cluster's current configuration to this node",
 		Long: cli.Text(`
-			Give this node the configuration that the cluster has, after hactl apply or hactl
-			endpoint set on a control plane. This also runs on workers. What was changed by
-			hand is not undone.
+			Apply the cluster's current configuration to this control plane or worker, after
+			hactl apply or hactl endpoint set. Manual changes are not reverted.
 		`),
 		Example: cli.Examples(`
 			hactl node refresh
@@ -104,11 +102,11 @@ func newEndpointSet(h *cli.Program) *cobra.Command {
 	virtual := &virtualFlags{}
 	c := &cobra.Command{
 		Use:   "set HOST[:PORT]",
-		Short: "Give a running cluster another control-plane endpoint, or its first one",
+		Short: "Set or change the control-plane endpoint of a running cluster",
 		Long: cli.Text(`
-			Give a running cluster another control-plane endpoint, or its first one, so that
-			further control planes can join. The old and the new address work until the end,
-			so no client is cut off:
+			Set or change the control-plane endpoint of a running cluster. A cluster needs one
+			before more control planes can join. Both the old and the new address work until
+			the last step, so no client is cut off:
 
 			1. The certificate of each control plane gets the new name: run this command on
 			   one of them, then hactl node refresh on the others.

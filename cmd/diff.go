@@ -12,25 +12,24 @@ func newDiff(h *cli.Program) *cobra.Command {
 	var in upgrade.DiffInput
 	c := &cobra.Command{
 		Use:   "diff [NAME...]",
-		Short: "Show, adopt or take back what was changed by hand",
+		Short: "Show, adopt or revert manual changes",
 		Long: cli.Text(`
-			Compare this node and the objects of its cluster with what the recorded
-			configuration makes: files, certificates, static pods, the kubelet, units, load
-			balancers, addons and rights. The configuration is in the ConfigMaps kubeadm-config
-			and kubelet-config. The exit code is 1 if something differs.
+			Compare this node and the cluster's objects with the recorded configuration: files,
+			certificates, static pods, the kubelet, units, load balancers, addons and RBAC
+			permissions. The configuration is in the ConfigMaps kubeadm-config and
+			kubelet-config. The exit code is 1 if something differs.
 
-			With --adopt, the differences stay, also after an upgrade. Versions of images cannot
-			be adopted. With --drop, this node and the objects become as the configuration says;
-			components restart so that clients do not notice.
+			--adopt keeps the differences, even across upgrades; image versions cannot be
+			adopted. --drop reverts them and restarts the affected components gracefully.
 
-			NAME is a file or an object, as the first column of the JSON output has it.
+			NAME is a file or an object, as named in the JSON output.
 		`),
 		Example: cli.Examples(`
 			hactl diff
 
 			hactl diff --adopt /etc/kubernetes/manifests/kube-apiserver.yaml
 
-			# Take back everything, also what was adopted
+			# Revert everything, including adopted changes
 			hactl diff --drop --all
 		`),
 		Args: cli.Arguments(0, cli.AnyNumber, "any number of names"),

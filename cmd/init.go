@@ -46,7 +46,8 @@ func newInit(h *cli.Program) *cobra.Command {
 
 // newInitPhases is `hactl init phase …`.
 func newInitPhases(h *cli.Program, f *initFlags) *cobra.Command {
-	c := cli.NewPhases(h, "init", cli.Positional{}, bootstrap.InitPhases(), []string{"config", "dry-run"}, f.registerAlone, f.run)
+	takes := cli.Positional{Example: " --config cluster.yaml"}
+	c := cli.NewPhases(h, "init", takes, bootstrap.InitPhases(), []string{"config", "dry-run"}, f.registerAlone, f.run)
 	c.Long = cli.Text(`
 		Run a single phase of init.
 

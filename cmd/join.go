@@ -53,7 +53,11 @@ func newJoin(h *cli.Program) *cobra.Command {
 	return c
 }
 
-var endpointArg = cli.Positional{Usage: " [endpoint]", Check: cli.Arguments(0, 1, "at most one endpoint")}
+var endpointArg = cli.Positional{
+	Usage:   " [endpoint]",
+	Check:   cli.Arguments(0, 1, "at most one endpoint"),
+	Example: " --config join.yaml",
+}
 
 // joinPhaseFlags are the flags that all phases of join take: how to find the
 // cluster, and what this node is.

@@ -87,6 +87,9 @@ func TestKubeadmsCommandLine(t *testing.T) {
 	}
 	var b strings.Builder
 	section := func(title string, list []string) {
+		if len(list) == 0 {
+			return
+		}
 		fmt.Fprintf(&b, "### %s\n\n- %s\n\n", title, strings.Join(list, "\n- "))
 	}
 	section("Accepted", append(accepted, "`kubeadm … phase …`: all phases of the commands above, with their flags"))
@@ -94,7 +97,7 @@ func TestKubeadmsCommandLine(t *testing.T) {
 	for i, path := range missing {
 		missing[i] = "`" + path + "`, with all below it"
 	}
-	section("Not there", append(missing, missingFlags...))
+	section("Not supported", append(missing, missingFlags...))
 	page, err := os.ReadFile("../docs/kubeadm.md")
 	if err != nil {
 		t.Fatal(err)

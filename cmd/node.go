@@ -18,7 +18,7 @@ func newNode(h *cli.Program) *cobra.Command {
 func newNodeApprove(h *cli.Program) *cobra.Command {
 	return &cobra.Command{
 		Use:   "approve",
-		Short: "Approve the certificates of nodes that join, as the unit does",
+		Short: "Approve the certificate requests of joining nodes (run by systemd)",
 		Long: cli.Text(`
 			Approve or deny the certificates of kubelets that join with a bootstrap token, until
 			it is stopped. In a cluster with nodeIdentity: strict, the unit
@@ -26,6 +26,7 @@ func newNodeApprove(h *cli.Program) *cobra.Command {
 			decides at a time. A certificate is approved if no node has its name yet, or if
 			the request proves that it comes from the machine of that node.
 		`),
+		Example: "  hactl node approve",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
 			return node.Approve(c.Context(), h.App, cli.Lines(c, h, r))
 		}),

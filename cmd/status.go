@@ -28,7 +28,7 @@ func newStatus(h *cli.Program) *cobra.Command {
 		Example: cli.Examples(`
 			hactl status
 
-			# For programs
+			# For scripts and monitoring
 			hactl status -o json
 		`),
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {

@@ -20,15 +20,15 @@ func newUpgrade(h *cli.Program) *cobra.Command {
 	return cli.Group("upgrade", "Upgrade the cluster to another version of Kubernetes", newUpgradePlan(h), newUpgradeDiff(h), newUpgradeApply(h), newUpgradeNode(h), newUpgradeFinish(h))
 }
 
-var oneVersion = cli.Positional{Usage: " [version]", Check: cli.Arguments(0, 1, "at most one version")}
+var oneVersion = cli.Positional{Usage: " [version]", Check: cli.Arguments(0, 1, "at most one version"), Example: " v1.37.1"}
 
 const howUpgradesWork = `
-	The static pods are replaced so that clients do not notice: one control plane at a
-	time, with leaderships handed over first. If a new component does not work, the
-	earlier ones are put back. The patches of init and join are used again, and the
-	certificates are renewed. The addons follow when all control planes have the new
-	version. The kubelet and kubectl are packages of the machine: install the new ones
-	last, and add --kubelet --drain.
+	Static pods are replaced gracefully: one control plane at a time, after leadership
+	has been handed over. If a new component fails, the node's components are rolled
+	back. The patches of init and join are reapplied, and the certificates are renewed.
+	The addons follow once all control planes run the new version. The kubelet and
+	kubectl are not replaced: install the new ones last, then run the command again
+	with --kubelet --drain.
 
 	After an interruption, run the same command again: it continues where it stopped.
 `
@@ -61,7 +61,7 @@ func newUpgradeNode(h *cli.Program) *cobra.Command {
 	f := &upgradeFlags{}
 	c := &cobra.Command{
 		Use:   "node",
-		Short: "Upgrade a further control plane or a worker",
+		Short: "Upgrade an additional control plane or a worker",
 		Long: cli.Text(`
 			Upgrade this node to the version that hactl upgrade apply has recorded in the
 			cluster.
@@ -69,7 +69,7 @@ func newUpgradeNode(h *cli.Program) *cobra.Command {
 		Example: cli.Examples(`
 			hactl upgrade node
 
-			# After the new kubelet was installed: restart it, without pods on the node
+			# After installing the new kubelet: drain the node and restart the kubelet
 			hactl upgrade node --kubelet --drain
 		`),
 		RunE: h.Runs(f.run(h)),
@@ -83,12 +83,11 @@ func newUpgradeFinish(h *cli.Program) *cobra.Command {
 	f := &upgradeFlags{apply: true, finish: true}
 	c := &cobra.Command{
 		Use:   "finish",
-		Short: "End the emulation that upgrade apply --emulate has begun",
+		Short: "Complete an upgrade that was started with --emulate",
 		Long: cli.Text(`
-			Let this control plane use what is new in the version that it runs, and record that
-			in the cluster. Then run hactl upgrade node on the other nodes. etcd and the addons
-			are upgraded, too. After that, the cluster cannot go back to the earlier minor
-			version.
+			Turn off version emulation on this control plane and record that in the cluster.
+			Then run hactl upgrade node on the other nodes. etcd and the addons are upgraded
+			too. After that, the cluster cannot be rolled back to the previous minor version.
 		`),
 		Example: cli.Examples(`
 			hactl upgrade finish
@@ -103,13 +102,14 @@ func newUpgradePlan(h *cli.Program) *cobra.Command {
 	f := &upgradeFlags{look: true, versionOf: func(c *config.Upgrade) string { return c.Plan.Version }}
 	c := &cobra.Command{
 		Use:   "plan" + oneVersion.Usage,
-		Short: "Show which components have another version, and the commands of an upgrade",
+		Short: "Show current and target versions, and the commands to upgrade",
 		Long: cli.Text(`
-			Compare the versions in the cluster with that of an upgrade, by default the newest
-			that this hactl installs, and list the commands in their order. This changes
-			nothing.
+			Compare the versions in the cluster with the target version, by default the newest
+			that this hactl installs, and list the commands to run, in order. Nothing is
+			changed.
 		`),
-		Args: oneVersion.Check,
+		Example: "  hactl upgrade plan v1.37.1",
+		Args:    oneVersion.Check,
 		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {
 			in, err := f.input(c.Flags(), strings.Join(args, ""), h)
 			if err != nil {
@@ -125,9 +125,10 @@ func newUpgradePlan(h *cli.Program) *cobra.Command {
 func newUpgradeDiff(h *cli.Program) *cobra.Command {
 	f := &upgradeFlags{look: true, versionOf: func(c *config.Upgrade) string { return c.Diff.Version }}
 	c := &cobra.Command{
-		Use:   "diff" + oneVersion.Usage,
-		Short: "Show what an upgrade would change in the files of this node and in the cluster",
-		Args:  oneVersion.Check,
+		Use:     "diff" + oneVersion.Usage,
+		Short:   "Show what an upgrade would change in the files of this node and in the cluster",
+		Example: "  hactl upgrade diff v1.37.1",
+		Args:    oneVersion.Check,
 		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {
 			in, err := f.input(c.Flags(), strings.Join(args, ""), h)
 			if err != nil {

@@ -18,14 +18,15 @@ func newAuto(h *cli.Program) *cobra.Command {
 				last run did and when the next one begins. The exit code is 1 if the last run
 				failed. hactl status shows the same.
 			`),
+			Example: "  hactl certs auto status",
 			RunE: h.Runs(func(c *cobra.Command, _ []string, _ render.Renderer) (render.Result, error) {
 				return autorenew.Status(c.Context(), h.App)
 			}),
 		})
 	c.Long = cli.Text(`
-		Renew the certificates of this node before they expire, with a timer of systemd:
-		on a control plane those that hactl certs renew renews, on a worker the one that
-		the kubelet serves. hactl init and hactl join enable it with --renew-certs.
+		Renew this node's certificates before they expire, with a systemd timer: on a
+		control plane the same ones as hactl certs renew, on a worker the kubelet's serving
+		certificate. hactl init and hactl join enable the timer with --renew-certs.
 	`)
 	return c
 }
@@ -61,8 +62,9 @@ func newAutoEnable(h *cli.Program) *cobra.Command {
 func newAutoDisable(h *cli.Program) *cobra.Command {
 	in := autorenew.Input{Disable: true}
 	c := &cobra.Command{
-		Use:   "disable",
-		Short: "Disable the automatic renewal of this node's certificates",
+		Use:     "disable",
+		Short:   "Disable the automatic renewal of this node's certificates",
+		Example: "  hactl certs auto disable",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
 			return autorenew.Set(c.Context(), h.App, in, r.Event)
 		}),
@@ -75,12 +77,13 @@ func newAutoRun(h *cli.Program) *cobra.Command {
 	var metrics string
 	c := &cobra.Command{
 		Use:   "run",
-		Short: "Renew certificates that are past 70 % of their life",
+		Short: "Renew certificates that are past 70% of their lifetime",
 		Long: cli.Text(`
-			Renew the certificates of this node that are past 70 % of their life, as the timer
-			does. Control planes do this one after the other. The kubelet renews its client
-			certificate itself; the command fails if it has not.
+			Renew this node's certificates that are past 70% of their lifetime, as the timer
+			does. Control planes take turns. The kubelet renews its own client certificate;
+			the command fails if it has not.
 		`),
+		Example: "  hactl certs auto run",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
 			return autorenew.Run(c.Context(), h.App, cli.Absolute(metrics), r.Event)
 		}),

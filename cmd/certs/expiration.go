@@ -19,17 +19,16 @@ func newExpiration(h *cli.Program) *cobra.Command {
 		Use:   "check-expiration",
 		Short: "Show when certificates expire",
 		Long: cli.Text(`
-			Show when the certificates of this node expire: those that kubeadm lists, in its
-			tables, then those of the kubelet and of a load balancer, then those that the
-			servers of this node and of all other nodes present. The list also says what is
-			wrong with them: names that the configuration wants and a certificate lacks, a
-			certificate that ends later than its CA, a server that does not use the file.
+			Show when certificates expire: first kubeadm's tables, then the certificates of the
+			kubelet and the load balancer, then those that the servers on all nodes present.
+			Problems are listed too: missing SANs, a certificate that expires after its CA,
+			or a server that does not use the certificate on disk.
 
 			The command works without an API server and after everything has expired. The
 			configuration is read from the cluster, or else from the files of this node. A
 			server that does not answer within three seconds has no date.
 
-			The exit code is 0, also for expired certificates. With --within, it is 1 if
+			The exit code is 0, even for expired certificates. With --within, it is 1 if
 			a certificate expires within this time or has expired.
 		`),
 		Example: cli.Examples(`

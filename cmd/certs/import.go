@@ -27,9 +27,9 @@ func newImport(h *cli.Program) *cobra.Command {
 			A passphrase proves who wrote the archive; encryption for a recipient does not,
 			because anyone can encrypt for a public key. Then the private key of the CA in
 			the archive is the proof, if --ca-cert-hash says that it is the CA of your
-			cluster. An archive without that key, as of a cluster with an external CA, needs
+			cluster. An archive without that key, from a cluster with an external CA, needs
 			--external-ca: compare the hashes that are printed with those of the export.
-			Of a directory, --ca-cert-hash verifies only ca.crt.
+			For a directory, --ca-cert-hash verifies only ca.crt.
 		`),
 		Example: cli.Examples(`
 			hactl certs import hactl-certs.age --ca-cert-hash sha256:…

@@ -22,15 +22,15 @@ func newRenew(h *cli.Program) *cobra.Command {
 	all.Short = "Renew all certificates of this node"
 	all.Long = cli.Text(`
 		Renew all certificates of this control-plane node, whether or not they have
-		expired. The CAs are not renewed. The certificates of the kubelet, which it renews
-		by itself, are only renewed if it has not.
+		expired. The CAs are not renewed. The kubelet's certificates are renewed only if
+		the kubelet has failed to rotate them.
 
 		New certificates keep the subject and the names of the old ones, and get the
 		names, the key algorithm and the validity of the cluster's configuration. The old
-		files are kept in a directory below /etc/kubernetes/tmp; hactl certs restore puts
-		them back. Components that read their certificate only once are restarted, and the
-		servers of this node are asked for the new certificates. After an interruption, run
-		the same command again.
+		files are backed up below /etc/kubernetes/tmp; hactl certs restore rolls back to
+		them. Components that read their certificate only at startup are restarted, and
+		hactl checks that this node's servers present the new certificates. After an
+		interruption, run the same command again.
 
 		This also works when everything has expired and no API server answers: run it on
 		each control plane, in any order.
@@ -38,7 +38,7 @@ func newRenew(h *cli.Program) *cobra.Command {
 	all.Example = cli.Examples(`
 		hactl certs renew all
 
-		# Only what is past 70 % of its life
+		# Only certificates that are past 70% of their lifetime
 		hactl certs renew all --past 70%
 
 		# With an external CA
@@ -56,7 +56,8 @@ func newRenewItem(h *cli.Program, name string, items []string) *cobra.Command {
 	f := &renewFlags{in: certs.RenewInput{Items: items}}
 	c := &cobra.Command{
 		Use: name, Short: "Renew " + name, Args: cobra.NoArgs,
-		Long: "Renew " + name + " on this node. For details, see hactl certs renew all --help.\n",
+		Long:    "Renew " + name + " on this node. For details, see hactl certs renew all --help.\n",
+		Example: "  hactl certs renew " + name,
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (_ render.Result, err error) {
 			in, err := f.input(h, r)
 			if err != nil {
@@ -95,14 +96,15 @@ func newRestore(h *cli.Program) *cobra.Command {
 	in := certs.RenewInput{}
 	c := &cobra.Command{
 		Use:   "restore [DIRECTORY]",
-		Short: "Put back the certificates that a renewal replaced",
+		Short: "Roll back a certificate renewal",
 		Long: cli.Text(`
-			Put back the certificates that hactl certs renew replaced on this node: those of
-			the newest backup in /etc/kubernetes/tmp, or of DIRECTORY. Certificates that have
-			expired or that belong to another cluster are refused. The present files are
+			Restore the certificates that hactl certs renew replaced on this node, from the
+			newest backup in /etc/kubernetes/tmp or from DIRECTORY. Certificates that have
+			expired or that belong to another cluster are refused. The current files are
 			backed up first.
 		`),
-		Args: cli.Arguments(0, 1, "at most one directory"),
+		Example: "  hactl certs restore",
+		Args:    cli.Arguments(0, 1, "at most one directory"),
 		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {
 			return certs.Restore(c.Context(), h.App, in, cli.Absolute(strings.Join(args, "")), r.Event)
 		}),

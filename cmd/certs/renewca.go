@@ -22,9 +22,9 @@ func newRenewCAs(h *cli.Program) []*cobra.Command {
 				expiry, not against a stolen key.
 
 				Run this on one control plane, then on each other node, before the old certificate
-				expires: they take the new certificate from the cluster. Components that read it
-				only when they start are restarted one node at a time, without an interruption for
-				clients. After an interruption, run the same command again.
+				expires: they fetch the new certificate from the cluster. Components that read it
+				only at startup are restarted gracefully, one node at a time. After an
+				interruption, run the same command again.
 			`) + "\nPhases:\n" + cli.PhaseList(certs.RenewCAPhases()),
 			Example: cli.Examples(`
 				hactl certs renew ` + it.Name + `

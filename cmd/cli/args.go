@@ -63,6 +63,8 @@ func Arguments(least, most int, what string, fixes ...string) cobra.PositionalAr
 type Positional struct {
 	Usage string
 	Check cobra.PositionalArgs
+	// Example follows the name of each phase in the example of its help.
+	Example string
 }
 
 // OneOf accepts one argument, which is in the list.

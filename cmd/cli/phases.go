@@ -15,10 +15,11 @@ import (
 )
 
 // newPhaseList is `… phase list`.
-func newPhaseList[S any](h *Program, list []phases.Phase[S]) *cobra.Command {
+func newPhaseList[S any](h *Program, useCase string, list []phases.Phase[S]) *cobra.Command {
 	return &cobra.Command{
-		Use:   "list",
-		Short: "List the phases with their inputs and outputs",
+		Use:     "list",
+		Short:   "List the phases with their inputs and outputs",
+		Example: "  hactl " + useCase + " phase list",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
 			return TreeOf(list), nil
 		}),
@@ -83,8 +84,11 @@ func NewPhases[S any](h *Program, useCase string, takes Positional, list []phase
 			c := &cobra.Command{Use: p.Name + takes.Usage, Short: p.Title, Args: takes.Check, RunE: h.Runs(run(h, sub))}
 			share(c, flags)
 			own(c, flagsOf(p, above, common))
+			example := "  hactl " + useCase + " phase " + strings.ReplaceAll(sub, "/", " ")
+			c.Example = example + takes.Example + switchOf(c, sub)
 			if slices.ContainsFunc(p.Phases, func(q phases.Phase[S]) bool { return !q.Hidden }) {
 				c.Use, c.Short = "all"+takes.Usage, "Run all phases of "+p.Name
+				c.Example = example + " all" + takes.Example
 				c = Group(p.Name, p.Title, c)
 				add(c, p.Phases, sub, either(p.Flags, above))
 			}
@@ -92,9 +96,18 @@ func NewPhases[S any](h *Program, useCase string, takes Positional, list []phase
 			parent.AddCommand(c)
 		}
 	}
-	c := Group("phase", "Run a single phase of "+useCase, newPhaseList(h, list))
+	c := Group("phase", "Run a single phase of "+useCase, newPhaseList(h, useCase, list))
 	add(c, list, "", nil)
 	return c
+}
+
+// switchOf returns the flag that turns an optional phase on, such as
+// " --upload-certs", or "" if the phase has none.
+func switchOf(c *cobra.Command, phase string) string {
+	if f := c.Flags().Lookup(phase); f != nil && !f.Hidden && f.Value.Type() == "bool" {
+		return " --" + phase
+	}
+	return ""
 }
 
 // flagsOf returns the flags of a phase and of its sub-phases. Above are the flags

@@ -23,7 +23,7 @@ func New(h *cli.Program) *cobra.Command {
 }
 
 func newPrint(h *cli.Program) *cobra.Command {
-	return cli.Group("print", "Print default configuration files",
+	return cli.Group("print", "Print the default or the cluster's configuration",
 		printDefaults(h, "init", initDefaults),
 		printDefaults(h, "join", func([]string) ([]byte, error) { return kubeadm.EncodeJoin(joinDefaults()) }),
 		printDefaults(h, "reset", func([]string) ([]byte, error) {
@@ -99,7 +99,7 @@ func newPrintCluster(h *cli.Program) *cobra.Command {
 	c := &cobra.Command{
 		Use:     "cluster",
 		Short:   "Print the configuration of the running cluster",
-		Long:    "Print the configuration that the running cluster has, as a file for hactl apply.\n",
+		Long:    "Print the configuration of the running cluster, as a file for hactl apply.\n",
 		Example: "  hactl config print cluster > cluster.yaml",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, _ render.Renderer) (render.Result, error) {
 			data, err := upgrade.ClusterConfig(c.Context(), h.App, cli.Absolute(kubeconfig))

@@ -127,4 +127,9 @@ func newJoin(h *cli.Program) *cobra.Command {
 	return c
 }
 
-var etcdEndpoints = cli.Positional{Usage: " ENDPOINT…", Check: cli.Arguments(1, cli.AnyNumber, "at least one member of the etcd cluster", "name one or several that run: hactl etcd join https://10.0.0.31:2379")}
+var etcdEndpoints = cli.Positional{
+	Usage: " ENDPOINT…",
+	Check: cli.Arguments(1, cli.AnyNumber, "at least one member of the etcd cluster",
+		"name one or several that run: hactl etcd join https://10.0.0.31:2379"),
+	Example: " https://10.0.0.31:2379",
+}

@@ -26,11 +26,11 @@ func newDatastoreDump(h *cli.Program) *cobra.Command {
 	save := newSave(h, etcd.SnapshotSaveInput{Datastore: true})
 	save.Use, save.Short = "dump [FILE]", "Save a snapshot with the content of the datastore"
 	save.Long = cli.Text(`
-		Save a snapshot of the cluster with the content of its datastore, whatever that is. A
-		database behind kine is read as it is at one revision, and becomes a database of etcd.
+		Save a snapshot of the cluster from any kind of datastore. A database behind kine is
+		read at a single revision and converted to an etcd database.
 
-		The snapshot is like one of hactl etcd snapshot save: the commands there list, verify
-		and delete it, and hactl recover --snapshot makes a cluster with etcd of it.
+		The file has the format of hactl etcd snapshot save, so the snapshot commands can
+		list, verify and delete it. hactl recover --snapshot restores it to etcd.
 	`)
 	save.Example = cli.Examples(`
 		# For a key that age-keygen generated on another machine
@@ -89,10 +89,10 @@ func newDatastoreMigrate(h *cli.Program) *cobra.Command {
 			Move the only control plane of a cluster from its database behind kine to an etcd
 			member on this node. Then other control planes can join.
 
-			The API server stops for some seconds. Its objects keep their resource versions, and
-			later ones are higher; watches that began before end with 410 Gone, so that clients
-			list everything again. If the API server does not get ready with etcd, it goes on
-			with the old database. After an interruption, the same command continues.
+			The API server is stopped during the copy. Objects keep their resource versions, and
+			new ones are higher; open watches fail with 410 Gone, so clients relist. If the API
+			server does not become ready on etcd, it is rolled back to the old database. After
+			an interruption, the same command continues.
 		`),
 		Example: "  hactl datastore migrate --to etcd",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {

@@ -19,23 +19,22 @@ func NewRecover(h *cli.Program) *cobra.Command {
 	saved := savedFlags{RestoreInput: recover.RestoreInput{Config: config.NewInit()}}
 	c := &cobra.Command{
 		Use:   "recover",
-		Short: "Bring back a cluster whose etcd has lost its quorum or its data",
+		Short: "Recover a cluster whose etcd has lost its quorum or its data",
 		Long: cli.Text(`
-			Bring back a cluster whose etcd has lost its quorum. Run this on the control plane
-			that has the latest data; it names another one if that has later data.
+			Recover a cluster whose etcd has lost its quorum. Run this on the control plane
+			with the newest data; if another one has newer data, the command names it.
 
 			The command shows what is wrong and what it will do, and asks for confirmation. If
 			it is enough to start the kubelet, or if the other members answer again, the data
 			stays as it is. Otherwise, the data of this node becomes that of a new etcd
 			cluster, and the old data is kept. The machines of the other control planes must
-			be off or reset: their members are given up, and have to join again.
+			be off or reset: their members are removed and have to join again.
 
-			If no control plane has data, --snapshot brings back the cluster on a machine
-			without one, which may have another name and address: with the data, certificates,
-			keys and settings of the snapshot. Then further control planes can join. If etcd has
-			hosts of its own, and all are lost, the machine becomes the first of them again. The
-			phases are those of hactl init or hactl etcd init, and check-cluster, install and
-			restore-etcd.
+			If no control plane has data left, --snapshot restores the cluster's data,
+			certificates, keys and settings on an empty machine, which may have another name
+			and address. More control planes can then join. If all hosts of an external etcd
+			are lost, the machine becomes the first etcd host. The phases are those of hactl
+			init or hactl etcd init, plus check-cluster, install and restore-etcd.
 
 			As long as the cluster works, nothing is changed, and the exit code is 5. After an
 			interruption, run the same command again: it continues where it stopped.

@@ -12,7 +12,7 @@ import (
 func newSnapshotSchedule(h *cli.Program) *cobra.Command {
 	c := cli.Group("schedule", "Save snapshots automatically", newSnapshotScheduleEnable(h), newSnapshotScheduleDisable(h), newSnapshotScheduleRun(h))
 	c.Long = cli.Text(`
-		Save snapshots with a timer of systemd. Enable it on each control plane: they take
+		Save snapshots with a systemd timer. Enable it on each control plane: they take
 		turns, so that one of them saves a snapshot in each period, and another one does if
 		that node is down. hactl status shows the latest one.
 	`)
@@ -65,6 +65,7 @@ func newSnapshotScheduleDisable(h *cli.Program) *cobra.Command {
 			Remove the timer from this node. The snapshots stay, and the other control planes
 			continue.
 		`),
+		Example: "  hactl etcd snapshot schedule disable",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
 			return etcd.SnapshotSchedule(c.Context(), h.App, in, r.Event)
 		}),
@@ -82,6 +83,7 @@ func newSnapshotScheduleRun(h *cli.Program) *cobra.Command {
 			Save a snapshot as the timer does: if no control plane has saved one in this period,
 			and it is this node's turn. If no API server answers, each node saves its own.
 		`),
+		Example: "  hactl etcd snapshot schedule run --recipient age1…",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
 			in, err := s.input(c, h)
 			if err != nil {

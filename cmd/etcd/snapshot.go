@@ -16,10 +16,10 @@ func newSnapshot(h *cli.Program) *cobra.Command {
 		newSnapshotSave(h), newSnapshotList(h), newSnapshotInspect(h), newSnapshotVerify(h),
 		newSnapshotDelete(h), newSnapshotPrune(h), newSnapshotSchedule(h))
 	c.Long = cli.Text(`
-		Save, verify and remove snapshots. A snapshot is one file with everything that a
-		cluster is: the database of etcd, certificates and keys, the encryption
-		configuration of the API server, the configuration of the cluster, manifests and
-		patches. Run these commands on a control plane or on an etcd host.
+		Save, verify and remove snapshots. A snapshot is one file with the cluster's data,
+		keys and configuration: the etcd database, certificates, the API server's encryption
+		configuration, manifests and patches. Run these commands on a control plane or on
+		an etcd host.
 	`)
 	return c
 }
@@ -50,7 +50,7 @@ func newSave(h *cli.Program, in etcd.SnapshotSaveInput) *cobra.Command {
 			# To another disk, with a passphrase
 			hactl etcd snapshot save /mnt/backup/monday.snapshot --passphrase-file passphrase
 
-			# To a bucket of AWS, with the credentials in ~/.aws/credentials
+			# To an AWS bucket, with the credentials in ~/.aws/credentials
 			hactl etcd snapshot save --directory s3://backup/production --recipient age1…
 		`),
 		Args: cli.Arguments(0, 1, "at most one file"),
@@ -138,7 +138,7 @@ func newSnapshotVerify(h *cli.Program) *cobra.Command {
 		Short: "Rehearse a restore of a snapshot",
 		Long: cli.Text(`
 			Restore a snapshot into a temporary directory and start an etcd from it, with the
-			program of the etcd on this machine. Then read every object, decrypt the encrypted
+			etcd binary that this machine runs. Then read every object, decrypt the encrypted
 			ones with the encryption configuration in the snapshot, and check that CAs, keys
 			and database belong together. The exit code is 1 if something is missing.
 

@@ -46,11 +46,10 @@ func newDefrag(h *cli.Program) *cobra.Command {
 			discard superseded revisions, then give free space back to the file systems. If
 			etcd was full and refused all writes, it then accepts them again.
 
-			A member answers nobody while it is defragmented, which takes about a second per
-			70 MB; on a control plane, its API server waits. So the members take turns,
-			the leader last, and all must be in sync.
-			Members with less than 30 % to gain are skipped. If etcd cannot do without one
-			more member, nothing is done.
+			A member serves no requests while it is defragmented; on a control plane, its API
+			server waits. So the members take turns, the leader last, and all must be in sync.
+			Members that would shrink by less than 30% are skipped. If pausing a member would
+			cost etcd its quorum, nothing is done.
 		`) + "\nPhases:\n" + cli.PhaseList(etcd.DefragPhases()),
 		Example: cli.Examples(`
 			hactl etcd defrag
@@ -58,7 +57,7 @@ func newDefrag(h *cli.Program) *cobra.Command {
 			# Show what would be gained
 			hactl etcd defrag --dry-run
 
-			# A cluster with a single member stands still meanwhile
+			# A single-member cluster is unavailable in the meantime
 			hactl etcd defrag --allow-outage
 		`),
 	}, etcd.Defrag)
@@ -86,10 +85,9 @@ func newAlarm(h *cli.Program) *cobra.Command {
 		Use:   "disarm",
 		Short: "Make a full etcd accept writes again",
 		Long: cli.Text(`
-			Make an etcd accept writes again that has raised the alarm NOSPACE, because a
-			database has reached its quota: discard superseded revisions, defragment every
-			member, disarm the alarm, and check that each member accepts a write. Without
-			such an alarm, nothing is defragmented.
+			Clear the NOSPACE alarm, which etcd raises when a database reaches its quota:
+			compact, defragment every member, disarm the alarm, and check that each member
+			accepts a write. Without that alarm, nothing is defragmented.
 
 			The alarm CORRUPT is only disarmed after its member was removed.
 		`) + "\nPhases:\n" + cli.PhaseList(etcd.DefragPhases()),
@@ -107,9 +105,9 @@ func newMember(h *cli.Program) *cobra.Command {
 		Use:   "move-leader [NAME]",
 		Short: "Make another member the leader of etcd",
 		Long: cli.Text(`
-			Make another member the leader of etcd, such as before work on the machine of the
-			present one, so that no election delays writes. NAME is the name or the address
-			of the next leader; without it, the member that lags least is chosen.
+			Transfer etcd's leadership, for example before maintenance on the current leader,
+			so that no election delays writes. NAME is the name or address of the new leader;
+			without it, the member with the least lag is chosen.
 		`),
 		Example: cli.Examples(`
 			hactl etcd member move-leader
@@ -132,11 +130,11 @@ func newReplace(h *cli.Program) *cobra.Command {
 		Short: "Replace this machine's etcd member after its data was lost",
 		Long: cli.Text(`
 			Replace this machine's etcd member, after its data was damaged or its disk was
-			exchanged: stop it, remove it from etcd, move its data aside, and join it again.
+			replaced: stop it, remove it from etcd, move its data aside, and join it again.
 			The new member has the same name and settings, and gets its data from the others.
 
 			Run this on the machine of the member, a control plane or an etcd host. It is
-			refused if etcd cannot do without one more member, and without --force if the
+			refused if etcd would lose its quorum, and without --force if the
 			member works. If a run fails, run the same command again: it continues where it
 			stopped. ENDPOINT is another member, such as https://10.0.0.32:2379; it is needed
 			only if this machine knows none.

@@ -18,13 +18,14 @@ func newAgent(h *cli.Program) *cobra.Command {
 				server is ready, seen from this node. The exit code is 1 if the kubelet cannot
 				reach the cluster through it.
 			`),
+			Example: "  hactl lb agent status",
 			RunE: h.Runs(func(c *cobra.Command, _ []string, _ render.Renderer) (render.Result, error) {
 				return lb.AgentStatus(c.Context(), h.App)
 			}),
 		})
 	c.Long = cli.Text(`
 		Let the kubelet of this node reach any API server that works, without a load
-		balancer in between: a unit of systemd, hactl-lb-agent.service, listens on the
+		balancer in between: a systemd service, hactl-lb-agent.service, listens on the
 		loopback address and forwards connections to the API servers of the cluster.
 		The kubelet of a control plane uses the API server of its own node as long as
 		that works.
@@ -40,8 +41,9 @@ func newAgentInstall(h *cli.Program) *cobra.Command {
 		Long: cli.Text(`
 			Install the local balancer on this node, and let the kubelet use it. The kubelet
 			restarts, the pods of the node keep running. If the kubelet does not reach the
-			cluster through the local balancer within a minute, everything is as before.
+			cluster through the local balancer within a minute, the change is rolled back.
 		`),
+		Example: "  hactl lb agent install",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
 			return lb.Agent(c.Context(), h.App, in, r.Event)
 		}),
@@ -53,8 +55,9 @@ func newAgentInstall(h *cli.Program) *cobra.Command {
 func newAgentRemove(h *cli.Program) *cobra.Command {
 	in := lb.AgentInput{Remove: true}
 	c := &cobra.Command{
-		Use:   "remove",
-		Short: "Let the kubelet use the same address as before, and remove the local balancer",
+		Use:     "remove",
+		Short:   "Point the kubelet at its previous address and remove the local balancer",
+		Example: "  hactl lb agent remove",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
 			return lb.Agent(c.Context(), h.App, in, r.Event)
 		}),
@@ -69,12 +72,13 @@ func newAgentRun(h *cli.Program) *cobra.Command {
 	var prefer bool
 	c := &cobra.Command{
 		Use:   "run",
-		Short: "Run the local balancer, as the unit does",
+		Short: "Run the local balancer in the foreground (run by systemd)",
 		Long: cli.Text(`
-			Forward connections from a port of the loopback address to the API servers of the
-			cluster, with the kubelet's credentials for the questions to them, until it is
-			stopped. The unit hactl-lb-agent.service runs this command.
+			Forward connections from a loopback port to the cluster's API servers until
+			stopped, using the kubelet's credentials to query them. The unit
+			hactl-lb-agent.service runs this command.
 		`),
+		Example: "  hactl lb agent run --endpoint lb.example.com:6443",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
 			return lb.AgentRun(c.Context(), h.App, port, endpoint, prefer, cli.Lines(c, h, r))
 		}),

@@ -23,6 +23,7 @@ func newCheck(h *cli.Program) *cobra.Command {
 			  0  backend-down     (warning) an API server does not answer, not even directly
 			  0  unverified       (warning) the CA is not known, so it was not checked
 			  1  name-missing     the certificates are not valid for the address: add the SAN
+			  1  bad-certificate  clients reject a certificate of the cluster's CA for another reason
 			  1  backend-missing  an API server is up but gets no connections
 			  1  not-ready        an API server that is not ready gets connections
 			  1  slow-failover    clients were cut off for longer than 5 s

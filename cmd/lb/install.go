@@ -17,11 +17,10 @@ func newInstall(h *cli.Program) *cobra.Command {
 		Long: cli.Text(`
 			Set up a load balancer on this host. Its packages must already be installed.
 
-			The load balancer's program checks the new file before it replaces the old one.
-			Then the file is replaced atomically, the program is reloaded without dropping
-			connections, and the API is requested through it. If that fails, the old file is
-			restored. You can run the same command again; what is already correct is left
-			unchanged.
+			The load balancer validates the new file first. Then the file is replaced
+			atomically, the service is reloaded without dropping connections, and a test
+			request is sent through it. If that fails, the file is rolled back. You can run
+			the same command again; what is already correct is left unchanged.
 
 			A file that hactl did not write, or that was changed since, is replaced only
 			with --force, which keeps a copy. The unchanged file of a package is replaced

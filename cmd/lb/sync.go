@@ -19,7 +19,7 @@ func newSync(h *cli.Program) *cobra.Command {
 			endpoints of the cluster's Service default/kubernetes: a control plane gets
 			connections once it has joined, and no more once it has left.
 
-			The file is written and the program reloaded only when the list changes. While
+			The file is written and the service reloaded only when the list changes. While
 			the cluster does not answer, the list is left unchanged; it is never emptied. The
 			file must have been written by hactl lb install, with the same --bind-port and
 			--check. The unit that hactl lb install --sync installs runs this command.

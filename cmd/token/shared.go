@@ -52,11 +52,11 @@ func newRotate(h *cli.Program, access *cli.AccessFlags) *cobra.Command {
 	var secret app.SharedSecret
 	c := &cobra.Command{
 		Use:   "rotate",
-		Short: "Replace the shared secret, or let nodes join with it for longer",
+		Short: "Replace the shared secret, or extend its lifetime",
 		Long: cli.Text(`
-			Let nodes join with a new shared secret, and no longer with earlier ones. Without a
-			file, generate the secret and print it. With the file of the present secret, only
-			its time begins again. Nodes that have joined are not affected.
+			Replace the shared secret; previous ones stop working. Without a file, a new secret
+			is generated and printed. Given the current secret, the command only restarts its
+			lifetime. Nodes that have joined are not affected.
 
 			This also works on a cluster that was created without a shared secret. It uploads
 			the certificates of this node, which must be a control plane.
