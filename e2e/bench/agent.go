@@ -78,7 +78,7 @@ func measureAgent(ctx context.Context, o options, r *record) error {
 				return fmt.Errorf("%s: %w", ways[i].Name, err)
 			}
 		}
-		r.Ways = ways
+		r.Ways, r.WaysBuild = ways, r.build
 		return nil
 	})
 }

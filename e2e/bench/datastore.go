@@ -58,7 +58,7 @@ func measureDatastores(ctx context.Context, o options, r *record) error {
 				list = append(list, one)
 			}
 		}
-		r.Datastores = list
+		r.Datastores, r.DatastoresBuild = list, r.build
 		return nil
 	})
 }

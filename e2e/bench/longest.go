@@ -38,10 +38,9 @@ func longestPhases(list []phaseMedian) string {
 // waits explains the phases that are long. The facts are those of Kubernetes v1.37 and etcd v3.7.
 const waits = `
 - **wait-control-plane** in init is the floor: the kubelet, etcd and the API server start.
-- **discovery**: the load balancer forwards no connection yet. One that checks the port every 5 s needs about 10 s to notice the first API server.
+- **discovery**: the load balancer forwards no connection yet. It has to notice the first API server with its health checks.
 - **etcd-join**: the new member starts and receives the data. If two control planes join at once, the second one also waits for its turn, and then until the others have been connected for 5 s: etcd accepts no further member before.
 - **(between the phases)** of a worker: hactl waits until the Node exists, to record the identity of its machine there.
-- With half of the processors, nodes that join at once slow each other down, because all nodes run on this one machine.
 - **mark-control-plane** and **wait-control-plane** in a join: the API server of the new node starts after its etcd serves.
-- **kubelet-wait-bootstrap**: kube-controller-manager signs the kubelet's certificate. After init, it takes about 5 s from its election until its controllers run.
+- **kubelet-wait-bootstrap**: kube-controller-manager signs the kubelet's certificate. Right after init, its controllers are still starting.
 `

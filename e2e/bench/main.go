@@ -149,6 +149,9 @@ func (o options) inLab(ctx context.Context, r *record, layout nodes.Options, mea
 	if err := b.install(ctx); err != nil {
 		return err
 	}
+	if r.build, err = hactlBuild(ctx, lab); err != nil {
+		return err
+	}
 	if layout.From == build.Current {
 		if err := r.describe(ctx, lab); err != nil {
 			return err

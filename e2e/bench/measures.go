@@ -9,7 +9,6 @@ import (
 type measure struct {
 	name string
 	unit string
-	goal float64 // the maximum ratio that hactl aims for; 0 is none
 	// of returns the values of one cluster, as many for each tool.
 	of func(cluster) []float64
 }
@@ -24,24 +23,24 @@ func sections() []section {
 	return []section{
 		{"Time", []measure{
 			initTime,
-			{"second control plane joins", "s", 0, forEach(serial, named("cp-2"), command.wall)},
-			{"third control plane joins", "s", 0, forEach(serial, named("cp-3"), command.wall)},
+			{"second control plane joins", "s", forEach(serial, named("cp-2"), command.wall)},
+			{"third control plane joins", "s", forEach(serial, named("cp-3"), command.wall)},
 			planeTime,
 			workerTime,
-			{"all three join, started in the same second", "s", 0, joinsOf(atOnce)},
-			{"first command to all Ready, joins one after the other", "s", 0, readyOf(serial)},
-			{"first command to all Ready, joins at once", "s", 0, readyOf(atOnce)},
+			{"all three join, started in the same second", "s", joinsOf(atOnce)},
+			{"first command to all Ready, joins one after the other", "s", readyOf(serial)},
+			{"first command to all Ready, joins at once", "s", readyOf(atOnce)},
 		}},
 		{"CPU time, user and system", []measure{
-			{"init", "s", 0.8, forEach(every, isInit, cpu)},
-			{"a control plane joins", "s", 0.8, forEach(every, isPlane, cpu)},
-			{"worker joins", "s", 0.8, forEach(every, named("worker-1"), cpu)},
-			{"all four commands", "s", 0.8, allCPU},
+			{"init", "s", forEach(every, isInit, cpu)},
+			{"a control plane joins", "s", forEach(every, isPlane, cpu)},
+			{"worker joins", "s", forEach(every, named("worker-1"), cpu)},
+			{"all four commands", "s", allCPU},
 		}},
 		{"Peak memory", []measure{
-			{"init", "MB", 0.6, forEach(every, isInit, peak)},
-			{"a control plane joins", "MB", 0.6, forEach(every, isPlane, peak)},
-			{"worker joins", "MB", 0.6, forEach(every, named("worker-1"), peak)},
+			{"init", "MB", forEach(every, isInit, peak)},
+			{"a control plane joins", "MB", forEach(every, isPlane, peak)},
+			{"worker joins", "MB", forEach(every, named("worker-1"), peak)},
 		}},
 	}
 }

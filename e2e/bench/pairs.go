@@ -54,7 +54,7 @@ type bench struct {
 
 // series measures all pairs of the setting.
 func (b *bench) series(ctx context.Context, r *record) error {
-	s := series{Balancer: b.balancer.name, Speed: b.speed.name}
+	s := series{Balancer: b.balancer.name, Speed: b.speed.name, Build: r.build}
 	count := min(b.pairs, b.otherPairs)
 	if s.place() == 0 {
 		count = b.pairs

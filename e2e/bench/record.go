@@ -34,11 +34,17 @@ type record struct {
 	Datastores []oneNode         // in the order of the runs, the same number for each datastore
 	Ways       []way
 	Upgrades   []upgrade // in the order of the runs, the same number for each tool
+
+	// The builds of hactl that these parts were measured with.
+	DatastoresBuild, WaysBuild, UpgradesBuild string
+
+	build string // of the hactl that is being measured
 }
 
 // series has the pairs of one setting.
 type series struct {
 	Balancer, Speed string   // their names
+	Build           string   // of hactl
 	Commands        []string // as they were run, without secrets
 	Pairs           []pair
 }
@@ -66,6 +72,17 @@ func (r *record) describe(ctx context.Context, lab *nodes.Lab) error {
 		r.Versions = slices.Insert(r.Versions, at+1, v)
 	}
 	return err
+}
+
+// hactlBuild returns the version and commit of the hactl in the lab.
+func hactlBuild(ctx context.Context, lab *nodes.Lab) (string, error) {
+	versions, err := machine.Versions(ctx, lab)
+	for _, v := range versions {
+		if v.Of == string(hactl) {
+			return v.Is, nil
+		}
+	}
+	return "", err
 }
 
 // replace puts a series in its place, instead of an earlier one of the same setting.

@@ -49,7 +49,7 @@ func (r record) writeParts(b *strings.Builder) {
 }
 
 func (s series) section(b *strings.Builder, table section) {
-	fmt.Fprintf(b, "\n## %s\n\n| | hactl | kubeadm | ratio | goal |\n|---|---|---|---|---|\n", table.title)
+	fmt.Fprintf(b, "\n## %s\n\n| | hactl | kubeadm | ratio |\n|---|---|---|---|\n", table.title)
 	for _, m := range table.measures {
 		writeMeasure(b, m, s.values(m, hactl), s.values(m, kubeadm))
 	}
@@ -57,17 +57,13 @@ func (s series) section(b *strings.Builder, table section) {
 		return
 	}
 	ours, theirs := s.best(hactl), s.best(kubeadm)
-	m := measure{name: fmt.Sprintf("**first command to all Ready, each tool in its best mode** (hactl: joins %s, kubeadm: joins %s)", ours, theirs), unit: "s", goal: 0.45}
+	m := measure{name: fmt.Sprintf("**first command to all Ready, each tool in its best mode** (hactl: joins %s, kubeadm: joins %s)", ours, theirs), unit: "s"}
 	writeMeasure(b, m, s.ready(hactl, ours), s.ready(kubeadm, theirs))
 }
 
 // writeMeasure writes one line of a table.
 func writeMeasure(b *strings.Builder, m measure, ours, theirs []float64) {
-	goal := ""
-	if m.goal > 0 {
-		goal = fmt.Sprintf("≤ %.2f", m.goal)
-	}
-	fmt.Fprintf(b, "| %s | %s %s | %s %s | %s | %s |\n", m.name, cell(spreadOf(ours)), m.unit, cell(spreadOf(theirs)), m.unit, cell(spreadOf(ratios(ours, theirs))), goal)
+	fmt.Fprintf(b, "| %s | %s %s | %s %s | %s |\n", m.name, cell(spreadOf(ours)), m.unit, cell(spreadOf(theirs)), m.unit, cell(spreadOf(ratios(ours, theirs))))
 }
 
 // cell returns "median (minimum to maximum)".
@@ -96,7 +92,7 @@ func (s series) floor(b *strings.Builder) {
 
 // processors writes how much of the time is bound by the processors.
 func (s series) processors(b *strings.Builder, count int) {
-	fmt.Fprintf(b, "\n### What the processors allow\n\nThis is why the joins are not faster. All nodes share %d processors. The CPU time of all nodes, divided by %d, is the least time in which they could do the same work:\n\n", count, count)
+	fmt.Fprintf(b, "\n### What the processors allow\n\nAll nodes share %d processors. The CPU time of all nodes, divided by %d, is the least time in which they could do the same work:\n\n", count, count)
 	fmt.Fprintf(b, "| medians | hactl, least | hactl | kubeadm, least | kubeadm |\n|---|--:|--:|--:|--:|\n")
 	untilReady := func(value func(cluster) float64) func(cluster) []float64 {
 		return func(c cluster) []float64 {
@@ -138,7 +134,7 @@ func (s series) breakdown(b *strings.Builder) {
 	}{{"init", isInit, meter.KeysOfInit}, {"a control plane joins", isPlane, meter.KeysOfJoin}} {
 		s.writeKeyTimes(b, c.name, c.which, c.keys*spreadOf(all).Median/1000, c.keys*spreadOf(one).Median/1000)
 	}
-	fmt.Fprintf(b, "\nPart of the peak memory are pages of the program file. All processes of the program share them, and the kernel can reclaim them at any time:\n\n| medians | hactl, file | hactl, its own | kubeadm, file | kubeadm, its own |\n|---|--:|--:|--:|--:|\n")
+	fmt.Fprintf(b, "\nPart of the peak memory is pages of the binary. All its processes share them, and the kernel can reclaim them at any time:\n\n| medians | hactl, file | hactl, its own | kubeadm, file | kubeadm, its own |\n|---|--:|--:|--:|--:|\n")
 	s.writeMemoryParts(b, "init", isInit)
 	s.writeMemoryParts(b, "a control plane joins", isPlane)
 	s.writeMemoryParts(b, "worker joins", named("worker-1"))
@@ -247,8 +243,11 @@ func timeByGroup(c command, rest string) func(yield func(string, float64) bool) 
 func (r record) circumstances(b *strings.Builder) {
 	fmt.Fprintf(b, "\n## Measured with\n\n- %s; all nodes on this one machine\n", r.Machine)
 	for _, v := range r.Versions {
-		fmt.Fprintf(b, "- %s %s\n", v.Of, v.Is)
+		if v.Of != string(hactl) {
+			fmt.Fprintf(b, "- %s %s\n", v.Of, v.Is)
+		}
 	}
+	r.writeBuilds(b)
 	failed := map[tool]int{}
 	for _, p := range r.pairs() {
 		for _, t := range p.Failed {
@@ -259,7 +258,31 @@ func (r record) circumstances(b *strings.Builder) {
 	for _, t := range []tool{hactl, kubeadm} {
 		fmt.Fprintf(b, "- failed clusters of %s that were created again: %d\n", t, failed[t])
 	}
-	fmt.Fprintf(b, "\nThe pod network was installed in the same way right after init. \"All Ready\" means that a watch showed all nodes as Ready and all commands had ended. The commands:\n\n%s\n", "    "+strings.Join(r.Series[0].Commands, "\n    "))
+	fmt.Fprintf(b, "\nThe pod network was installed in the same way right after init. \"All Ready\" means that a watch showed all nodes as Ready and all commands had exited. The commands:\n\n%s\n", "    "+strings.Join(r.Series[0].Commands, "\n    "))
+}
+
+// writeBuilds names the one build of hactl behind each part of the report.
+func (r record) writeBuilds(b *strings.Builder) {
+	var builds []string
+	parts := map[string][]string{}
+	add := func(build, part string) {
+		if build == "" {
+			return
+		}
+		if parts[build] == nil {
+			builds = append(builds, build)
+		}
+		parts[build] = append(parts[build], part)
+	}
+	for i, s := range r.Series {
+		add(s.Build, fmt.Sprintf("row %d", i+1))
+	}
+	add(r.DatastoresBuild, "SQLite and etcd")
+	add(r.WaysBuild, "the local balancer")
+	add(r.UpgradesBuild, "the upgrade")
+	for _, build := range builds {
+		fmt.Fprintf(b, "- hactl %s: %s\n", build, strings.Join(parts[build], ", "))
+	}
 }
 
 // pairs returns those of all settings.

@@ -39,7 +39,7 @@ func exampleRecord() record {
 		slow            float64 // how long hactl takes, where kubeadm takes 1
 		noise           []float64
 	}{{"readyz", "half", 0.6, []float64{2}}, {"tcp", "as-is", 0.9, []float64{1, 1.1}}, {"readyz", "as-is", 0.5, []float64{1, 1.2, 0.9}}} {
-		one := series{Balancer: s.balancer, Speed: s.speed, Commands: []string{"hactl init -o json", "kubeadm init"}}
+		one := series{Balancer: s.balancer, Speed: s.speed, Build: "v0.1.0", Commands: []string{"hactl init -o json", "kubeadm init"}}
 		for _, noise := range s.noise {
 			one.Pairs = append(one.Pairs, pair{Floor: 4 * noise, Key: 0.01 * noise, KeyAtOnce: 0.015 * noise, Clusters: []cluster{
 				exampleCluster(hactl, serial, s.slow*noise), exampleCluster(kubeadm, serial, noise), exampleCluster(hactl, atOnce, (s.slow-0.1)*noise), exampleCluster(kubeadm, atOnce, 5*noise),
@@ -47,6 +47,7 @@ func exampleRecord() record {
 		}
 		r.replace(one)
 	}
+	r.DatastoresBuild, r.WaysBuild, r.UpgradesBuild = "v0.1.0", "v0.2.0", "v0.2.0"
 	r.Series[0].Pairs[1].Failed = []tool{kubeadm}
 	for _, n := range []float64{1, 1.1} {
 		r.Datastores = append(r.Datastores, oneNode{"SQLite", 7 * n, int64(50e6 * n), int64(900e6 * n)}, oneNode{"etcd", 6 * n, int64(60e6 * n), int64(950e6 * n)})

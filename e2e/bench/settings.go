@@ -42,15 +42,14 @@ var balancers = []balancer{
 type speed struct {
 	name, title string
 	share       float64
-	together    float64 // the goal for the time until all nodes are Ready
 }
 
 // String returns the name.
 func (s speed) String() string { return s.name }
 
 var speeds = []speed{
-	{name: "as-is", title: "all", share: 1, together: 0.45},
-	{name: "half", title: "half", share: 0.5, together: 0.55},
+	{name: "as-is", title: "all", share: 1},
+	{name: "half", title: "half", share: 0.5},
 }
 
 // A setting is one row of the summary.

@@ -39,7 +39,7 @@ func measureUpgrades(ctx context.Context, o options, r *record) error {
 			}
 		}
 	}
-	r.Upgrades = list
+	r.Upgrades, r.UpgradesBuild = list, r.build
 	return nil
 }
 
@@ -75,15 +75,15 @@ func (r record) writeUpgrades(b *strings.Builder) {
 	if len(r.Upgrades) == 0 {
 		return
 	}
-	fmt.Fprintf(b, "\n## Upgrade to the next patch release\n\nClusters of the release before, upgraded one node after the other.\n\n| | hactl | kubeadm | ratio | goal |\n|---|---|---|---|---|\n")
-	write := func(name string, goal float64, of func(upgrade) []float64) {
+	fmt.Fprintf(b, "\n## Upgrade to the next patch release\n\nNodes are upgraded one after the other. Both releases are the same code with different version numbers.\n\n| | hactl | kubeadm | ratio |\n|---|---|---|---|\n")
+	write := func(name string, of func(upgrade) []float64) {
 		values := map[tool][]float64{}
 		for _, u := range r.Upgrades {
 			values[u.Tool] = append(values[u.Tool], of(u)...)
 		}
-		writeMeasure(b, measure{name: name, unit: "s", goal: goal}, values[hactl], values[kubeadm])
+		writeMeasure(b, measure{name: name, unit: "s"}, values[hactl], values[kubeadm])
 	}
-	write("a control plane", 0, func(u upgrade) []float64 { return []float64{u.Nodes["cp-1"], u.Nodes["cp-2"], u.Nodes["cp-3"]} })
-	write("a worker", 0, func(u upgrade) []float64 { return []float64{u.Nodes["worker-1"]} })
-	write("**all four nodes**", 0.5, func(u upgrade) []float64 { return []float64{u.Total} })
+	write("a control plane", func(u upgrade) []float64 { return []float64{u.Nodes["cp-1"], u.Nodes["cp-2"], u.Nodes["cp-3"]} })
+	write("a worker", func(u upgrade) []float64 { return []float64{u.Nodes["worker-1"]} })
+	write("**all four nodes**", func(u upgrade) []float64 { return []float64{u.Total} })
 }

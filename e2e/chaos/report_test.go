@@ -76,6 +76,17 @@ func TestContinued(t *testing.T) {
 	}
 }
 
+func TestHeadlineCountsFirstAttempts(t *testing.T) {
+	r := exampleRecord()
+	r.Repeated = []int{2, 4} // 2 passed when it was repeated, 4 failed again
+	r.Versions = append(r.Versions, machine.Version{Of: "hactl", Is: "v0.2.0"})
+	for _, want := range []string{"**2 of 4 faults", "hactl in 2 builds"} {
+		if !strings.Contains(r.page(), want) {
+			t.Errorf("the page does not say %q", want)
+		}
+	}
+}
+
 func TestVerdict(t *testing.T) {
 	r := exampleRecord()
 	if r.verdict() == nil {
