@@ -134,7 +134,7 @@ func (s *sharedSecret) rotated(t *testing.T) {
 	old := must(t, s.cp, "cat", "/root/secret")
 	mustHactl(t, s.spare, "reset", "--force")
 	kubectl(t, s.cp, "delete", "node", s.spare.Name())
-	s.page.section(t, "Replace the secret, or extend its time")
+	s.page.section(t, "Replace the secret, or extend its lifetime")
 	s.refused(t, old, "was replaced by another one", 1)
 	s.write(t, s.spare, must(t, s.cp, "cat", "/root/worker-secret"))
 	// This time, with a configuration file and the environment.
