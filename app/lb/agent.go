@@ -45,6 +45,8 @@ func Agent(ctx context.Context, a *app.App, in AgentInput, notify func(phases.Ev
 	list := localbalancer.InstallPhases()
 	if in.Remove {
 		list = localbalancer.RemovePhases()
+	} else if err := m.UpdateServices(ctx, app.OnlyWarnings(notify)); err != nil {
+		return nil, err
 	}
 	if in.Remove || localbalancer.Leaves(ctx, m.Host, in.Port) {
 		if err := balancerNeeded(ctx, m); err != nil {

@@ -68,6 +68,9 @@ func Install(ctx context.Context, a *app.App, in InstallInput, title func(string
 	if err == nil && !in.Sync {
 		err = b.CheckSyncUnit(ctx)
 	}
+	if err == nil && in.Sync {
+		err = m.UpdateServices(ctx, app.OnlyWarnings(notify))
+	}
 	if err != nil {
 		return nil, err
 	}

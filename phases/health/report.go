@@ -32,6 +32,8 @@ type Report struct {
 	Certificates Certificates `json:"certificates"`
 	// Renewal is nil if the certificates are not renewed automatically.
 	Renewal *Renewal `json:"certificateRenewal,omitempty"`
+	// Services are those that run hactl on this node.
+	Services Services `json:"services,omitempty"`
 	// Snapshots is nil if none are scheduled.
 	Snapshots *Snapshots `json:"snapshots,omitempty"`
 	// Rollout is nil if all nodes have the configuration of the cluster.

@@ -32,6 +32,7 @@ func NewStatus(r *Report) *Status {
 		s.Advice = append(s.Advice, advice)
 	}
 	s.Advice = append(s.Advice, r.Etcd.SlowDisks()...)
+	s.Advice = append(s.Advice, r.Services.Advice()...)
 	if r.Rollout != nil {
 		s.Advice = append(s.Advice, r.Rollout.advice())
 	}
