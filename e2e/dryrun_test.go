@@ -151,7 +151,7 @@ func sameServices(t *testing.T, n *nodes.Node, a dryRunResult, before, after map
 		case "enable":
 			want[c.Target] = true
 			must(t, n, "systemctl", "is-enabled", c.Target)
-		case "write", "mkdir", "remove":
+		case "write", "mkdir", "remove", "reload":
 		default:
 			t.Errorf("%s %s: this test cannot check this action", c.Action, c.Target)
 		}

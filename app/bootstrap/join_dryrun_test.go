@@ -63,6 +63,7 @@ func TestJoinDryRun(t *testing.T) {
 				got := promised(dry.DryRun)
 				// In a dry run no kubelet gets in, so its first way in is not closed.
 				delete(w.Done, "remove "+apptest.BootstrapConf)
+				w.Done["reload "] = true // of systemd, which the world does not record
 				want := slices.Sorted(maps.Keys(w.Done))
 				if diff := cmp.Diff(want, got); diff != "" {
 					t.Errorf("%s: -done +promised\n%s", c.reason, diff)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -108,8 +109,9 @@ func applyKubelet(ctx context.Context, t *Task) error {
 		return err
 	}
 	if !status.Exists {
-		return missing(config.KubeletUnit, "install the kubelet with its systemd unit, for example: apt-get install kubelet",
-			"or run an installed etcd: --runtime systemd")
+		if err := kubeletunit.Install(ctx, t.Host); err != nil {
+			return err
+		}
 	}
 	files, err := t.kubeletFiles()
 	if err != nil {

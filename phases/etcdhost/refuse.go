@@ -38,7 +38,7 @@ func missing(what string, fixes ...string) error {
 
 func noRuntime() error {
 	return phases.CodePreflight.Fault("this host has nothing that could run etcd", nil,
-		"install etcd 3.6 or later, such that root finds it in PATH: it then runs as a service",
+		"install etcd, which then runs as a service: hactl node prepare --role etcd",
 		"or install a kubelet and a container runtime: it then runs as a static pod")
 }
 

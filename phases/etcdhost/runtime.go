@@ -81,12 +81,12 @@ func (t *Task) Installed(ctx context.Context) (Runtime, error) {
 func (t *Task) checkRuntime(ctx context.Context) error {
 	if t.Runtime == Systemd {
 		if t.Program == "" {
-			return missing("etcd", "install etcd 3.6 or later, such that root finds it in PATH", "or let it run in a container: --runtime static-pod")
+			return missing("etcd", "install it: hactl node prepare --role etcd", "or let it run in a container: --runtime static-pod")
 		}
 		return nil
 	}
 	if t.Kubelet == "" {
-		return missing("kubelet", "install the kubelet, with its systemd unit, and a container runtime", "or run an installed etcd: --runtime systemd")
+		return missing("kubelet", "install the kubelet and a container runtime: hactl node prepare --role worker", "or run an installed etcd: --runtime systemd")
 	}
 	_, err := t.Host.Stat(ctx, kubeletConf)
 	if errors.Is(err, fs.ErrNotExist) {

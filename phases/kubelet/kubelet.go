@@ -18,6 +18,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -72,6 +73,9 @@ func observeStart(ctx context.Context, t *Task) (phases.State, error) {
 	if err != nil || len(stale) > 0 {
 		return phases.Missing, err
 	}
+	if missing, err := kubeletunit.Missing(ctx, t.Host); err != nil || len(missing) > 0 {
+		return phases.Missing, err
+	}
 	status, err := t.Host.Services().Status(ctx, config.KubeletUnit)
 	return phases.DoneIf(status.Active, err)
 }
@@ -82,15 +86,14 @@ func applyStart(ctx context.Context, t *Task) error {
 	if err != nil {
 		return err
 	}
-	if !status.Exists {
-		return phases.CodeFailed.Fault(config.KubeletUnit+" does not exist on this machine", nil,
-			"install the kubelet with its systemd unit, for example: apt-get install kubelet")
-	}
 	stale, err := t.stale(ctx)
 	if err != nil {
 		return err
 	}
 	if err := t.credentials(ctx, stale); err != nil {
+		return err
+	}
+	if err := kubeletunit.Install(ctx, t.Host); err != nil {
 		return err
 	}
 	for _, f := range stale {

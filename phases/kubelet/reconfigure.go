@@ -140,6 +140,9 @@ func (t *Task) Restart(ctx context.Context) error {
 	if !before.Active && !before.Failed {
 		return nil // it was stopped, and reads its files when it starts
 	}
+	if err := services.Reload(ctx); err != nil { // packages change the unit without telling systemd
+		return err
+	}
 	if err := services.Restart(ctx, config.KubeletUnit); err != nil {
 		return phases.CodeFailed.Fault(config.KubeletUnit+" does not start", err, "look at: journalctl -xeu kubelet")
 	}

@@ -3,13 +3,13 @@ package kubelet
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -55,11 +55,11 @@ func VersionPhase() phases.Phase[Task] {
 
 // Installed returns the version of the kubelet that is installed on the machine: "v1.37.1".
 func Installed(ctx context.Context, h host.Host) (string, error) {
-	out, err := h.Probe(ctx, "kubelet", "--version")
+	version, err := kubeletunit.Version(ctx, h)
 	if err != nil {
 		return "", fmt.Errorf("determine the version of the kubelet: %w", err)
 	}
-	return strings.TrimPrefix(strings.TrimSpace(string(out)), "Kubernetes "), nil
+	return version, nil
 }
 
 // Running returns the version of the kubelet that runs on this node, "" if it is not known.
@@ -79,11 +79,9 @@ func InstalledCheck(t *Task) phases.Check {
 		if err != nil || t.Program == nil || version == t.Program.Version {
 			return err
 		}
-		number := strings.TrimPrefix(t.Program.Version, "v")
+		install := kubeletunit.HowToInstall(kubeletunit.Program(ctx, t.Host), t.Program.Version)
 		return phases.CodePreflight.Fault(fmt.Sprintf("the installed kubelet is %s, not %s", phases.Foreign(version), t.Program.Version), nil,
-			"install it first; the running one stays until hactl restarts it",
-			"with apt-get: apt-get install --allow-change-held-packages kubelet='"+number+"-*' kubectl='"+number+"-*'",
-			"with dnf: dnf install --disableexcludes=kubernetes kubelet-"+number+" kubectl-"+number)
+			append([]string{"install it first; the running one stays until hactl restarts it"}, install...)...)
 	}}
 }
 

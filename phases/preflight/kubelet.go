@@ -9,24 +9,17 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/hactl/hactl/internal/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases"
 )
-
-// olderKubelet is how many minor versions a kubelet may be behind the API
-// server (https://kubernetes.io/releases/version-skew-policy/).
-const olderKubelet = 3
 
 // kubeletVersion runs kubelet --version, which prints "Kubernetes v1.37.1".
 func (t *Task) kubeletVersion(ctx context.Context) (*version.Version, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandLimit)
 	defer cancel()
-	out, err := t.Host.Probe(ctx, "kubelet", "--version")
+	text, err := kubeletunit.Version(ctx, t.Host)
 	if err != nil {
 		return nil, err
-	}
-	_, text, found := strings.Cut(strings.TrimSpace(string(out)), " ")
-	if !found {
-		return nil, fmt.Errorf("kubelet --version says %q", out)
 	}
 	return version.ParseSemantic(text)
 }
@@ -37,7 +30,7 @@ func (i *inspection) kubeletFits(context.Context) error {
 	if err != nil {
 		return fault("the Kubernetes version is not one", err, "--kubernetes-version v1.37.1, for example")
 	}
-	install := fmt.Sprintf("install the kubelet of Kubernetes v%d.%d: the package kubelet, or the program with its systemd unit", plane.Major(), plane.Minor())
+	install := fmt.Sprintf("install the kubelet of Kubernetes v%d.%d: hactl node prepare --kubernetes-version v%s", plane.Major(), plane.Minor(), plane)
 	kubelet, err := i.kubelet()
 	switch {
 	case errors.Is(err, exec.ErrNotFound):
@@ -50,28 +43,27 @@ func (i *inspection) kubeletFits(context.Context) error {
 	case kubelet.Major() > plane.Major() || difference < 0:
 		return fault(fmt.Sprintf("the kubelet is too new: v%s", kubelet), fmt.Errorf("the control plane will be %s, and a kubelet is never newer", i.KubernetesVersion),
 			install, fmt.Sprintf("or set up a newer control plane: --kubernetes-version v%s", kubelet))
-	case kubelet.Major() < plane.Major() || difference > olderKubelet:
-		return fault(fmt.Sprintf("the kubelet is too old: v%s", kubelet), fmt.Errorf("with a control plane of %s it is v%d.%d or newer", i.KubernetesVersion, plane.Major(), plane.Minor()-olderKubelet),
+	case kubelet.Major() < plane.Major() || difference > kubeletunit.MaxSkew:
+		return fault(fmt.Sprintf("the kubelet is too old: v%s", kubelet), fmt.Errorf("with a control plane of %s it is v%d.%d or newer", i.KubernetesVersion, plane.Major(), plane.Minor()-kubeletunit.MaxSkew),
 			install)
 	}
 	return nil
 }
 
-// kubeletService reports a missing unit, and warns of one that is not enabled.
+// kubeletService reports a unit that hactl cannot complete, and warns of one that is not enabled.
 func (t *Task) kubeletService(ctx context.Context) error {
 	const unit = "kubelet.service"
 	status, err := t.Host.Services().Status(ctx, unit)
 	if err == nil {
 		err = status.Unknown
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return phases.Warningf("cannot determine whether the kubelet is a service of this machine: %v", err)
-	case !status.Exists:
-		return fault("the kubelet is not a service of this machine", errors.New("systemd has no unit "+unit),
-			"install the package kubelet, which brings the unit, or write one to /etc/systemd/system/"+unit,
-			"then: systemctl daemon-reload")
-	case !status.Enabled:
+	}
+	if _, err := kubeletunit.Missing(ctx, t.Host); err != nil {
+		return err
+	}
+	if status.Exists && !status.Enabled {
 		return phases.WarningError("the kubelet will not start after a reboot: systemctl enable " + unit)
 	}
 	return nil

@@ -117,8 +117,7 @@ func (t *Task) swap(ctx context.Context) error {
 		return phases.WarningError(what + "; the kubelet is configured to accept it, which works well only with cgroup v2")
 	}
 	return fault(what, errors.New("the kubelet does not start with swap on"),
-		"turn it off: swapoff -a",
-		"for the next boot, take it out of /etc/fstab; what brings it back is in: systemctl list-units --type swap",
+		"turn it off, now and after a reboot: hactl node prepare phase swap",
 		"or configure the kubelet to accept it: failSwapOn: false in a KubeletConfiguration in the file of --config")
 }
 
@@ -137,6 +136,9 @@ func (t *Task) inPath(ctx context.Context, tool string) error {
 	fix := "install " + tool
 	if p := packages[tool]; p != "" {
 		fix = "install the package " + p
+	}
+	if tool == "losetup" || tool == "mount" {
+		fix += ", or run: hactl node prepare"
 	}
 	return fault("the program "+tool+" is missing", fmt.Errorf("it is not in PATH (%s)", strings.Join(t.Path, ":")), fix)
 }
@@ -170,7 +172,8 @@ func (t *Task) forwards(ctx context.Context, path, key string) error {
 		return nil
 	}
 	return fault("the kernel does not forward packets", fmt.Errorf("%s is %s", key, strings.TrimSpace(string(data))),
-		fmt.Sprintf("sysctl -w %s=1", key),
+		"turn it on, now and after a reboot: add --prepare, or run hactl node prepare with the same --config",
+		fmt.Sprintf("or by hand: sysctl -w %s=1", key),
 		fmt.Sprintf("for the next boot: echo '%s = 1' > /etc/sysctl.d/90-kubernetes.conf", key))
 }
 
