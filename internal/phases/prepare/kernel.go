@@ -1,0 +1,150 @@
+package prepare
+
+import (
+	"context"
+	"path"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/hactl/hactl/phases"
+)
+
+const (
+	modulesFile = "/etc/modules-load.d/hactl.conf"
+	// These sort after 99-sysctl.conf, in which hardened images turn forwarding off.
+	sysctlFile  = "/etc/sysctl.d/99-zz-hactl.conf"
+	sysctl6File = "/etc/sysctl.d/99-zz-hactl-ipv6.conf"
+	// networkManagerFile keeps NetworkManager from changing the devices of the pod network.
+	networkManagerFile = "/etc/NetworkManager/conf.d/hactl.conf"
+	bridgeSettings     = "/proc/sys/net/bridge"
+)
+
+// sysctl is a kernel setting. Its key has slashes, because names of interfaces may have dots.
+type sysctl struct{ key, value string }
+
+func kernelPhase() phases.Phase[Task] {
+	return phases.Phase[Task]{
+		Name: "kernel", Title: "load kernel modules and turn on forwarding",
+		Writes: []string{modulesFile, sysctlFile},
+		Skip:   unlessNode,
+		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
+			todo := len(t.missingModules(ctx)) + len(t.unsetSysctls(ctx)) + len(t.outdated(ctx, t.kernelFiles(ctx)))
+			return phases.DoneIf(todo == 0, nil)
+		},
+		Apply: configureKernel,
+	}
+}
+
+func configureKernel(ctx context.Context, t *Task) error {
+	for _, module := range t.missingModules(ctx) {
+		if err := t.loadModule(ctx, module); err != nil {
+			return err
+		}
+	}
+	if err := t.write(ctx, t.kernelFiles(ctx)...); err != nil {
+		return err
+	}
+	for _, s := range t.unsetSysctls(ctx) {
+		if err := t.run(ctx, "sysctl", "-w", s.key+"="+s.value); err != nil {
+			return phases.CodeFailed.Fault("cannot change the kernel setting "+s.key, err,
+				"in a container, make /proc/sys/net writable", sameAgain)
+		}
+	}
+	return nil
+}
+
+// missingModules goes by what a module provides, which also finds one that is built in.
+func (t *Task) missingModules(ctx context.Context) []string {
+	var missing []string
+	if !slices.Contains(strings.Fields(t.text(ctx, "/proc/filesystems")), "overlay") {
+		missing = append(missing, "overlay")
+	}
+	if !t.exists(ctx, bridgeSettings) {
+		missing = append(missing, "br_netfilter")
+	}
+	return missing
+}
+
+func (t *Task) loadModule(ctx context.Context, module string) error {
+	if t.inContainer(ctx) {
+		return phases.CodePreflight.Fault("the kernel module "+module+" is not loaded, and this machine is a container", nil,
+			"on the container's host: modprobe "+module, sameAgain)
+	}
+	err := t.run(ctx, "modprobe", module)
+	kernel := strings.TrimSpace(t.text(ctx, "/proc/sys/kernel/osrelease"))
+	// RHEL 10 has br_netfilter in a package of its own for each kernel.
+	if err != nil && t.packageManager(ctx) == "dnf" && t.installPackages(ctx, "kernel-modules-extra-"+kernel) == nil {
+		err = t.run(ctx, "modprobe", module)
+	}
+	if err != nil {
+		return phases.CodeFailed.Fault("cannot load the kernel module "+module, err,
+			"install the modules of the running kernel, "+kernel+"; after a kernel update, reboot", sameAgain)
+	}
+	return nil
+}
+
+func ipv4Sysctls() []sysctl {
+	return []sysctl{{"net/ipv4/ip_forward", "1"}, {"net/bridge/bridge-nf-call-iptables", "1"}}
+}
+
+func (t *Task) ipv6Sysctls(ctx context.Context) []sysctl {
+	if !t.IPv6 {
+		return nil
+	}
+	var list []sysctl
+	// A kernel that forwards drops the routes from router advertisements, unless accept_ra is 2.
+	for _, device := range advertisedRoutes(t.text(ctx, "/proc/net/ipv6_route")) {
+		list = append(list, sysctl{"net/ipv6/conf/" + device + "/accept_ra", "2"})
+	}
+	return append(list, []sysctl{
+		{"net/ipv6/conf/all/forwarding", "1"}, {"net/ipv6/conf/default/forwarding", "1"},
+		{"net/bridge/bridge-nf-call-ip6tables", "1"},
+	}...)
+}
+
+// advertisedRoutes returns the devices with a default route that the kernel has learned from a
+// router advertisement.
+func advertisedRoutes(table string) []string {
+	const addrconf = 0x40000 // RTF_ADDRCONF in linux/ipv6_route.h
+	var devices []string
+	for line := range strings.Lines(table) {
+		if route := strings.Fields(line); len(route) == 10 && route[1] == "00" {
+			if flags, err := strconv.ParseUint(route[8], 16, 32); err == nil && flags&addrconf != 0 {
+				devices = append(devices, route[9])
+			}
+		}
+	}
+	slices.Sort(devices)
+	return slices.Compact(devices)
+}
+
+func (t *Task) unsetSysctls(ctx context.Context) []sysctl {
+	return slices.DeleteFunc(append(ipv4Sysctls(), t.ipv6Sysctls(ctx)...), func(s sysctl) bool {
+		return strings.TrimSpace(t.text(ctx, "/proc/sys/"+s.key)) == s.value
+	})
+}
+
+// kernelFiles returns the files that make the settings last.
+func (t *Task) kernelFiles(ctx context.Context) []configFile {
+	files := []configFile{sysctlConfig(sysctlFile, ipv4Sysctls())}
+	if t.IPv6 {
+		files = append(files, sysctlConfig(sysctl6File, t.ipv6Sysctls(ctx)))
+	}
+	if !t.inContainer(ctx) {
+		files = append(files, configFile{modulesFile, header + "overlay\nbr_netfilter\n", 0o644})
+	}
+	if t.exists(ctx, path.Dir(networkManagerFile)) {
+		const unmanaged = "[device-hactl]\nmatch-device=interface-name:cni0;interface-name:flannel*\nmanaged=0\n"
+		files = append(files, configFile{networkManagerFile, header + unmanaged, 0o644})
+	}
+	return files
+}
+
+func sysctlConfig(file string, settings []sysctl) configFile {
+	text := header
+	for _, s := range settings {
+		text += s.key + " = " + s.value + "\n"
+	}
+	return configFile{file, text, 0o644}
+}

@@ -1,0 +1,135 @@
+package prepare
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+)
+
+// The releases that are installed beside Kubernetes.
+const (
+	containerdVersion = "v2.4.2"
+	runcVersion       = "v1.5.2" // containerd v2.4.2, script/setup/runc-version
+	cniVersion        = "v1.9.1"
+	kineVersion       = "v0.17.8"
+)
+
+const (
+	binDir = "/usr/local/bin"
+	cniDir = "/opt/cni/bin"
+)
+
+// release is one file that a project publishes: a binary, or an archive of binaries.
+type release struct {
+	name, version string
+	// file and sums are names for a download.Source.
+	file, sums string
+	dir        string
+	// binaries must be in the file. The first one is installed last, so that it is only
+	// found once the release is complete.
+	binaries []string
+	// whole says that all other binaries of the archive are installed too.
+	whole bool
+}
+
+func (r release) archive() bool { return strings.HasSuffix(r.file, "gz") }
+
+// releases returns what the role needs on a bare machine.
+func (t *Task) releases() []release {
+	arch := t.Arch
+	switch t.Role {
+	case LoadBalancer:
+		return nil
+	case EtcdHost:
+		return []release{etcd(arch)}
+	}
+	list := []release{
+		containerd(arch), runc(arch), cniPlugins(arch),
+		kubernetes("kubelet", t.Cluster.Version, arch), kubernetes("kubectl", t.Cluster.Version, arch),
+		crictl(t.Cluster.Version, arch),
+	}
+	if t.Role == ControlPlane && t.Cluster.Datastore != nil {
+		list = append(list, kine(arch))
+	}
+	return list
+}
+
+// URLs returns the addresses of all files that the role needs, at the projects' own servers.
+func (t *Task) URLs() ([]string, error) {
+	list := []string{}
+	for _, r := range t.releases() {
+		list = append(list, "https://"+r.file, "https://"+r.sums)
+	}
+	return list, t.checkArch()
+}
+
+func (t *Task) checkArch() error {
+	if t.Arch == "amd64" || t.Arch == "arm64" {
+		return nil
+	}
+	return phases.CodePreflight.Fault(fmt.Sprintf("hactl knows no release files for the architecture %q", t.Arch),
+		errors.New("it downloads those for amd64 and arm64"),
+		"install the binaries from your distribution or from source; hactl keeps them and does the rest")
+}
+
+func gitHub(project, version string) string {
+	return "github.com/" + project + "/releases/download/" + version + "/"
+}
+
+func kubernetes(name, version, arch string) release {
+	file := "dl.k8s.io/release/" + version + "/bin/linux/" + arch + "/" + name
+	return release{name: name, version: version, file: file, sums: file + ".sha256", dir: binDir, binaries: []string{name}}
+}
+
+// containerd is the static build: the other one needs a newer C library than RHEL 9 has.
+func containerd(arch string) release {
+	file := gitHub("containerd/containerd", containerdVersion) +
+		"containerd-static-" + strings.TrimPrefix(containerdVersion, "v") + "-linux-" + arch + ".tar.gz"
+	return release{
+		name: "containerd", version: containerdVersion, file: file, sums: file + ".sha256sum",
+		dir: binDir, binaries: []string{"containerd", "containerd-shim-runc-v2", "ctr"},
+	}
+}
+
+func runc(arch string) release {
+	at := gitHub("opencontainers/runc", runcVersion)
+	return release{
+		name: "runc", version: runcVersion, file: at + "runc." + arch, sums: at + "runc.sha256sum",
+		dir: binDir, binaries: []string{"runc"},
+	}
+}
+
+func cniPlugins(arch string) release {
+	file := gitHub("containernetworking/plugins", cniVersion) + "cni-plugins-linux-" + arch + "-" + cniVersion + ".tgz"
+	return release{
+		name: "cni-plugins", version: cniVersion, file: file, sums: file + ".sha256",
+		dir: cniDir, binaries: []string{"bridge", "host-local", "loopback", "portmap"}, whole: true,
+	}
+}
+
+// crictl has a release for each minor version of Kubernetes.
+func crictl(kubernetesVersion, arch string) release {
+	version := "v" + strings.TrimPrefix(config.Minor(kubernetesVersion), "v") + ".0"
+	file := gitHub("kubernetes-sigs/cri-tools", version) + "crictl-" + version + "-linux-" + arch + ".tar.gz"
+	return release{name: "crictl", version: version, file: file, sums: file + ".sha256", dir: binDir, binaries: []string{"crictl"}}
+}
+
+func etcd(arch string) release {
+	version, _, _ := strings.Cut("v"+config.EtcdTag, "-")
+	at := gitHub("etcd-io/etcd", version)
+	return release{
+		name: "etcd", version: version, file: at + "etcd-" + version + "-linux-" + arch + ".tar.gz", sums: at + "SHA256SUMS",
+		dir: binDir, binaries: []string{"etcd", "etcdctl", "etcdutl"},
+	}
+}
+
+func kine(arch string) release {
+	at := gitHub("k3s-io/kine", kineVersion)
+	return release{
+		name: "kine", version: kineVersion, file: at + "kine-" + arch, sums: at + "sha256sum-" + arch + ".txt",
+		dir: binDir, binaries: []string{"kine"},
+	}
+}

@@ -1,0 +1,120 @@
+package prepare
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/units"
+)
+
+const (
+	containerdUnit = "containerd.service"
+	// runtimeLimit is how long containerd may take to answer after its start.
+	runtimeLimit = 2 * time.Minute
+)
+
+func runtimePhase() phases.Phase[Task] {
+	return phases.Phase[Task]{
+		Name: "runtime", Title: "configure and start the container runtime",
+		Flags:   []string{"registry-mirror", "image-repository"},
+		Writes:  []string{containerdConfig, containerdUnitFile, crictlConfig},
+		Skip:    unlessNode,
+		Observe: observeRuntime,
+		Apply:   startRuntime,
+	}
+}
+
+// runtimeReady returns why the runtime cannot run containers, nil if it can.
+func (t *Task) runtimeReady(ctx context.Context) error {
+	status, err := t.Runtime.Status(ctx)
+	if err == nil && !status.Runtime.Met {
+		return errors.New("the container runtime is not ready: " + phases.Foreign(status.Runtime.Message))
+	}
+	return err
+}
+
+func (t *Task) usesContainerd() bool {
+	return strings.Replace(t.Socket, "///run/", "///var/run/", 1) == cri.DefaultSocket
+}
+
+// ownsContainerd reports whether hactl has set containerd up.
+func (t *Task) ownsContainerd(ctx context.Context) bool {
+	return t.usesContainerd() && strings.HasPrefix(t.text(ctx, containerdUnitFile), header)
+}
+
+// otherRuntime reports whether a runtime works that hactl has not set up. One that only its
+// owner can repair is an error.
+func (t *Task) otherRuntime(ctx context.Context) (bool, error) {
+	if t.ownsContainerd(ctx) {
+		return false, nil
+	}
+	err := t.runtimeReady(ctx)
+	if err == nil || !t.usesContainerd() || errors.Is(err, cri.ErrNoCRI) {
+		return err == nil, err
+	}
+	for _, unit := range []string{"crio.service", "cri-docker.service"} {
+		if status, err := t.Host.Services().Status(ctx, unit); err == nil && status.Enabled && !status.Active {
+			return false, phases.CodePreflight.Fault("the container runtime of this machine, "+unit+", does not run", nil,
+				"start it: systemctl start "+unit, "or, to use containerd instead: systemctl disable "+unit)
+		}
+	}
+	return false, nil
+}
+
+func observeRuntime(ctx context.Context, t *Task) (phases.State, error) {
+	status, err := t.Host.Services().Status(ctx, containerdUnit)
+	if err != nil || t.runtimeReady(ctx) != nil || t.usesContainerd() && status.Exists && !status.Enabled {
+		return phases.Missing, err
+	}
+	if !t.ownsContainerd(ctx) {
+		if t.RegistryMirror != "" {
+			phases.Warn(ctx, "--registry-mirror is not applied, because the container runtime keeps its own configuration: add the mirror there")
+		}
+		return phases.Done, nil
+	}
+	files, err := t.containerdFiles(ctx)
+	// A run may have been killed before the restart.
+	unread := slices.ContainsFunc(files, func(f configFile) bool {
+		info, err := t.Host.Stat(ctx, f.path)
+		return err == nil && status.Started.Before(info.Changed)
+	})
+	return phases.DoneIf(len(t.outdated(ctx, files)) == 0 && !unread, err)
+}
+
+func startRuntime(ctx context.Context, t *Task) error {
+	if _, err := t.otherRuntime(ctx); err != nil {
+		return err
+	}
+	services := t.Host.Services()
+	status, err := services.Status(ctx, containerdUnit)
+	if err != nil {
+		return err
+	}
+	if status.Exists && status.Unknown == nil && !t.ownsContainerd(ctx) {
+		err = errors.Join(services.Enable(ctx, containerdUnit), services.Start(ctx, containerdUnit))
+	} else {
+		if err := t.configureContainerd(ctx); err != nil {
+			return err
+		}
+		err = units.Restart(ctx, services, containerdUnit) // containers keep running
+	}
+	if err != nil {
+		return phases.CodeFailed.Fault(containerdUnit+" does not start", err, "see why: journalctl -u containerd -n 50", sameAgain)
+	}
+	if t.DryRun {
+		return nil
+	}
+	return wait.For(ctx, runtimeLimit, wait.Condition{What: "containerd is ready", Check: func(ctx context.Context) (bool, string, error) {
+		err := t.runtimeReady(ctx)
+		if err == nil || errors.Is(err, cri.ErrNoCRI) {
+			return true, "", err
+		}
+		return false, err.Error(), nil
+	}})
+}
