@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 
+	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
 	certificatesv1 "k8s.io/api/certificates/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -56,6 +57,8 @@ var table = []kind{
 	row(coordinationv1.SchemeGroupVersion, namespaced, &coordinationv1.Lease{}, &coordinationv1.LeaseList{}),
 	row(discoveryv1.SchemeGroupVersion, namespaced, &discoveryv1.EndpointSlice{}, &discoveryv1.EndpointSliceList{}),
 	row(networkingv1.SchemeGroupVersion, cluster, &networkingv1.IPAddress{}, &networkingv1.IPAddressList{}),
+	row(admissionv1.SchemeGroupVersion, cluster, &admissionv1.ValidatingAdmissionPolicy{}, &admissionv1.ValidatingAdmissionPolicyList{}),
+	row(admissionv1.SchemeGroupVersion, cluster, &admissionv1.ValidatingAdmissionPolicyBinding{}, &admissionv1.ValidatingAdmissionPolicyBindingList{}),
 }
 
 // row returns a row of the table. The name of the resource is the kind in lower

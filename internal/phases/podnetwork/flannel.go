@@ -1,0 +1,98 @@
+package podnetwork
+
+import (
+	_ "embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	admissionv1 "k8s.io/api/admissionregistration/v1"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases/port/kube"
+)
+
+const (
+	// objectName is that of all objects. It differs from the names in flannel's own manifest.
+	objectName     = "hactl-flannel"
+	flannelVersion = "v0.28.11"
+)
+
+var (
+	//go:embed flannel/daemonset.yaml
+	daemonSetYAML []byte
+	//go:embed flannel/policy.yaml
+	policyYAML []byte
+	//go:embed flannel/start.sh
+	startScript string
+)
+
+// Image returns the image of flannel. A cluster with its own repository has it there.
+func Image(c *config.Cluster) string {
+	repository := c.ImageRepository
+	if repository == config.DefaultImageRepository {
+		repository = "ghcr.io/flannel-io"
+	}
+	return repository + "/flannel:" + flannelVersion
+}
+
+// netConf is flanneld's net-conf.json (flannel v0.28.11, pkg/subnet/config.go).
+type netConf struct {
+	EnableIPv4, EnableIPv6, EnableNFTables bool
+	Network, IPv6Network                   netip.Prefix `json:",omitzero"`
+	Backend                                struct{ Type string }
+}
+
+func netConfOf(c *config.Cluster) netConf {
+	conf := netConf{EnableNFTables: c.KubeProxy.Mode == "nftables"}
+	conf.Backend.Type = "vxlan"
+	for _, subnet := range c.Networking.PodSubnets {
+		if subnet.Addr().Is4() {
+			conf.EnableIPv4, conf.Network = true, subnet.Masked()
+		} else {
+			conf.EnableIPv6, conf.IPv6Network = true, subnet.Masked()
+		}
+	}
+	return conf
+}
+
+// objects returns all objects of flannel.
+func objects(c *config.Cluster) ([]kube.Object, error) {
+	daemonSet, policy := &appsv1.DaemonSet{}, &admissionv1.ValidatingAdmissionPolicy{}
+	conf, err := json.MarshalIndent(netConfOf(c), "", "  ")
+	if err = errors.Join(err, yaml.UnmarshalStrict(daemonSetYAML, daemonSet), yaml.UnmarshalStrict(policyYAML, policy)); err != nil {
+		return nil, fmt.Errorf("render the manifests of flannel: %w", err)
+	}
+	container := &daemonSet.Spec.Template.Spec.Containers[0]
+	container.Image = Image(c)
+	if c.Networking.PodSubnets[0].Addr().Is4() {
+		// By itself, flanneld takes any address of the default route's interface, even a virtual one.
+		container.Args = append(container.Args, "--iface=$(NODE_IP)")
+	}
+	global := metav1.ObjectMeta{Name: objectName}
+	namespaced := metav1.ObjectMeta{Name: objectName, Namespace: metav1.NamespaceSystem}
+	return []kube.Object{
+		policy,
+		&admissionv1.ValidatingAdmissionPolicyBinding{ObjectMeta: global, Spec: admissionv1.ValidatingAdmissionPolicyBindingSpec{
+			PolicyName: objectName, ValidationActions: []admissionv1.ValidationAction{admissionv1.Deny},
+		}},
+		&corev1.ServiceAccount{ObjectMeta: namespaced},
+		&rbacv1.ClusterRole{ObjectMeta: global, Rules: []rbacv1.PolicyRule{
+			{APIGroups: []string{""}, Resources: []string{"nodes"}, Verbs: []string{"get", "list", "watch"}},
+			{APIGroups: []string{""}, Resources: []string{"nodes/status"}, Verbs: []string{"patch"}},
+		}},
+		&rbacv1.ClusterRoleBinding{
+			ObjectMeta: global,
+			RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: objectName},
+			Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Name: objectName, Namespace: metav1.NamespaceSystem}},
+		},
+		&corev1.ConfigMap{ObjectMeta: namespaced, Data: map[string]string{"net-conf.json": string(conf), "start.sh": startScript}},
+		daemonSet,
+	}, nil
+}

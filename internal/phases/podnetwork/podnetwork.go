@@ -1,0 +1,156 @@
+// Package podnetwork installs flannel as the pod network of a cluster that asks for it. It
+// refuses to do so beside another pod network.
+package podnetwork
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"path"
+	"slices"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+)
+
+const (
+	// Flannel is the name by which users ask for it.
+	Flannel = "flannel"
+	// ConfigFile is the CNI configuration that flannel's pod writes on each node.
+	ConfigFile = "/etc/cni/net.d/10-hactl-flannel.conflist"
+)
+
+// DefaultSubnet returns the addresses of pods in a cluster that names none.
+func DefaultSubnet() netip.Prefix { return netip.MustParsePrefix("10.244.0.0/16") }
+
+// Task is what the phases work from. ResetPhase needs only Host.
+type Task struct {
+	Host   host.Host
+	API    kube.API
+	Config *config.Init
+	// Wanted says that the user has asked for the pod network.
+	Wanted bool
+}
+
+// Phase is phase pod-network. It ends when this node is ready and CoreDNS runs.
+func Phase() phases.Phase[Task] {
+	return phases.Phase[Task]{
+		Name: "pod-network", Title: "install flannel as the pod network",
+		Flags: []string{"kubeconfig", "image-repository", "node-name", "pod-network"},
+		Writes: []string{
+			"DaemonSet, ConfigMap and ServiceAccount kube-system/" + objectName,
+			"ClusterRole, ValidatingAdmissionPolicy and their bindings " + objectName,
+		},
+		Skip: func(t *Task) string {
+			if t.Wanted {
+				return ""
+			}
+			return "not requested: --pod-network"
+		},
+		Observe: observe,
+		Apply:   apply,
+	}
+}
+
+func observe(ctx context.Context, t *Task) (phases.State, error) {
+	if err := t.checkCluster(); err != nil {
+		return phases.Missing, err
+	}
+	list, err := objects(&t.Config.Cluster)
+	if err != nil {
+		return phases.Missing, err
+	}
+	same, err := kube.MatchAll(ctx, t.API, t.Config.Timeouts.KubernetesAPI, list...)
+	if err != nil || !same || t.Config.DryRun {
+		return phases.DoneIf(same, err)
+	}
+	return phases.DoneIf(t.pending(ctx) == "", nil)
+}
+
+func apply(ctx context.Context, t *Task) error {
+	if err := t.checkAlone(ctx); err != nil {
+		return err
+	}
+	list, err := objects(&t.Config.Cluster)
+	if err != nil {
+		return err
+	}
+	if err := kube.PutAll(ctx, t.API, t.Config.Timeouts.KubernetesAPI, list...); err != nil || t.Config.DryRun {
+		return err
+	}
+	return t.await(ctx)
+}
+
+// Check is the preflight check PodNetwork.
+func Check(t *Task) phases.Check {
+	return phases.Check{Name: "PodNetwork", Run: func(ctx context.Context) error {
+		return errors.Join(t.checkCluster(), t.checkAlone(ctx), t.checkMachine(ctx))
+	}}
+}
+
+func (t *Task) checkCluster() error {
+	switch c := &t.Config.Cluster; {
+	case len(c.Networking.PodSubnets) == 0:
+		return phases.CodeUsage.Fault("the cluster has no pod subnet", errors.New("flannel needs a range of addresses for each node"),
+			"choose a pod network that assigns addresses itself, or create the cluster with --pod-network flannel")
+	case c.ProxyDisabled:
+		return phases.CodeUsage.Fault("flannel needs kube-proxy, which is disabled", nil,
+			"leave --pod-network out, and install a pod network that replaces kube-proxy")
+	}
+	return nil
+}
+
+// checkAlone refuses a node that has another pod network.
+func (t *Task) checkAlone(ctx context.Context) error {
+	dir, _ := t.Host.Stat(ctx, path.Dir(ConfigFile)) // a bare machine does not have it
+	for _, name := range dir.Names {
+		// Podman's bridge and a loopback network are not pod networks, and sort after ours.
+		harmless := name == path.Base(ConfigFile) || name == "87-podman-bridge.conflist" || name == "99-loopback.conf"
+		if !harmless && slices.Contains([]string{".conf", ".conflist", ".json"}, path.Ext(name)) {
+			return phases.CodeUnsafe.Fault("this node has another pod network", fmt.Errorf("%s has %q", path.Dir(ConfigFile), name),
+				"to keep it, leave --pod-network out", "if it is left from a previous cluster, remove that file")
+		}
+	}
+	return nil
+}
+
+func (t *Task) checkMachine(ctx context.Context) error {
+	const fix = "add --prepare, or run: hactl node prepare"
+	for _, plugin := range []string{"bridge", "host-local", "portmap"} {
+		if nodefiles.Program(ctx, t.Host, plugin, []string{"/opt/cni/bin", "/usr/lib/cni", "/usr/libexec/cni"}) == "" {
+			return phases.CodePreflight.Fault("flannel needs the CNI plugin "+plugin+", which is not installed", nil, fix)
+		}
+	}
+	if !nodefiles.Any(ctx, t.Host, "/proc/sys/net/bridge") {
+		return phases.CodePreflight.Fault("flannel needs the kernel module br_netfilter, which is not loaded", nil, fix)
+	}
+	return nil
+}
+
+// ResetPhase removes flannel from a node whose pods are gone. With the old configuration, the
+// node would give pods in its next cluster addresses of this one.
+func ResetPhase() phases.Phase[Task] {
+	return phases.Phase[Task]{
+		Name: "remove-pod-network", Title: "remove flannel's configuration and devices", Hidden: true,
+		Writes: []string{ConfigFile},
+		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
+			// A node that still has its kubeconfig was not cleaned up, and may have pods.
+			return phases.DoneIf(!nodefiles.Any(ctx, t.Host, ConfigFile) || nodefiles.Any(ctx, t.Host, nodefiles.Conf("kubelet.conf")), nil)
+		},
+		Apply: func(ctx context.Context, t *Task) error {
+			for _, device := range []string{"cni0", "flannel.1", "flannel-v6.1"} {
+				if !nodefiles.Any(ctx, t.Host, "/sys/class/net/"+device) {
+					continue
+				}
+				if _, err := t.Host.Exec(ctx, "ip", "link", "delete", device); err != nil {
+					phases.Warn(ctx, fmt.Sprintf("the device %s stays until the next boot: %v", device, err))
+				}
+			}
+			return t.Host.Remove(ctx, ConfigFile)
+		},
+	}
+}

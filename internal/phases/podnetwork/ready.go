@@ -1,0 +1,85 @@
+package podnetwork
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
+)
+
+// await waits until nothing is pending.
+func (t *Task) await(ctx context.Context) error {
+	err := wait.For(ctx, t.Config.Timeouts.ControlPlane, wait.Condition{
+		What: "the pod network works", LimitName: "timeouts.controlPlaneComponentHealthCheck",
+		Check: func(ctx context.Context) (bool, string, error) {
+			pending := t.pending(ctx)
+			return pending == "", pending, nil
+		},
+	})
+	if timeout, is := errors.AsType[*wait.TimeoutError](err); is {
+		return phases.CodeTimeout.Fault("the pod network does not work", errors.New(timeout.Error()), append([]string{
+			"see flannel's log: kubectl -n kube-system logs -l k8s-app=" + objectName,
+			"see why pods do not start: kubectl -n kube-system events --types Warning",
+		}, timeout.Fix()...)...)
+	}
+	return err
+}
+
+// pending returns what keeps pods on this node from running and resolving names, or "".
+func (t *Task) pending(ctx context.Context) string {
+	node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: t.Config.Node.Name}}
+	if err := t.API.Get(ctx, node); err != nil {
+		return phases.Foreign(err.Error())
+	}
+	if why := t.unready(ctx, objectName, node.Name); why != "" {
+		return "flannel: " + why
+	}
+	if !kube.NodeReady(*node) {
+		return "the node is not ready"
+	}
+	if t.Config.Cluster.DNS.Disabled || slices.ContainsFunc(t.Config.Node.Taints, repelsCoreDNS) {
+		return ""
+	}
+	if why := t.unready(ctx, "kube-dns", ""); why != "" {
+		return "CoreDNS: " + why
+	}
+	return ""
+}
+
+// repelsCoreDNS reports whether a taint keeps CoreDNS waiting for another node.
+func repelsCoreDNS(taint corev1.Taint) bool {
+	tolerated := taint.Key == "CriticalAddonsOnly" ||
+		taint.Key == "node-role.kubernetes.io/control-plane" && taint.Effect == corev1.TaintEffectNoSchedule
+	return !tolerated && taint.Effect != corev1.TaintEffectPreferNoSchedule
+}
+
+// unready returns why no pod of an addon is ready on the node, or on any node for "".
+func (t *Task) unready(ctx context.Context, addon, node string) string {
+	var pods corev1.PodList
+	if err := t.API.List(ctx, &pods, metav1.NamespaceSystem, "k8s-app="+addon); err != nil {
+		return phases.Foreign(err.Error())
+	}
+	why := "no pod yet"
+	for _, pod := range pods.Items {
+		if node != "" && pod.Spec.NodeName != node {
+			continue
+		}
+		why = "not ready"
+		for _, container := range pod.Status.ContainerStatuses {
+			if container.Ready {
+				return ""
+			}
+			if waiting := container.State.Waiting; waiting != nil {
+				why = phases.Foreign(strings.TrimSpace(waiting.Reason + " " + waiting.Message))
+			}
+		}
+	}
+	return why
+}
