@@ -26,6 +26,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/peer"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/discovery"
 	"github.com/hactl/hactl/phases/health"
@@ -79,6 +80,9 @@ type Ports struct {
 	Healthy func(ctx context.Context, url string) error
 	// AskServer asks any API server, whose certificate must be signed by the CA.
 	AskServer func(ctx context.Context, url string, ca []byte) (health.Answer, error)
+
+	// Downloads carries the requests for release files; nil is the network.
+	Downloads http.RoundTripper
 
 	// DialTCP opens a connection to any host, and Resolve finds the
 	// addresses of a name.
@@ -210,7 +214,7 @@ func New(lock string) (*App, func()) {
 		Interfaces: loadbalancer.HostInterfaces,
 		Executable: os.Executable,
 		Sync:       disk.Latency,
-		Programs:   append(filepath.SplitList(os.Getenv("PATH")), "/usr/local/bin", "/usr/bin"),
+		Programs:   append(filepath.SplitList(os.Getenv("PATH")), kubeletunit.ProgramDirs()...),
 		Hostname:   os.Hostname,
 		Address:    defaultAddress,
 		Addresses:  preflight.Addresses,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/podnetwork"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/claim"
@@ -47,6 +48,7 @@ type NodeTasks struct {
 	Balancing    loadbalancer.OnNode
 	Renewal      autorenew.Setup
 	Identity     identity.Task
+	PodNetwork   podnetwork.Task
 }
 
 // PlaneTasks sets the tasks of a control plane that init and join share, and

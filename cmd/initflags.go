@@ -28,6 +28,7 @@ type initFlags struct {
 	printManifest                                       bool
 	etcd                                                cli.EtcdFlags
 	virtual                                             virtualFlags
+	sources                                             sourceFlags
 	datastore                                           cli.DatastoreFlags
 
 	docs *kubeadm.Documents // what --config holds; nil without it
@@ -43,7 +44,7 @@ func (f *initFlags) register(s *pflag.FlagSet) {
 		"feature-gates": &f.featureGates, "ignore-preflight-errors": &c.Node.IgnorePreflight,
 		"image-repository": &c.Cluster.ImageRepository, "kubeconfig": &f.Kubeconfig,
 		"kubernetes-version": &c.Cluster.Version, "node-name": &c.Node.Name, "patches": &c.PatchesDir,
-		"pod-network-cidr": &f.podCIDR, "service-cidr": &f.serviceCIDR,
+		"pod-network": &f.PodNetwork, "pod-network-cidr": &f.podCIDR, "service-cidr": &f.serviceCIDR,
 		"service-dns-domain": &c.Cluster.Networking.DNSDomain, "skip-certificate-key-print": &f.HideKey,
 		"skip-phases": &f.Skip, "skip-token-print": &f.HideToken, "token": &f.token.Value,
 		"shared-secret-file": &f.Shared.File, "shared-secret-ttl": &f.Shared.TTL, "allow-weak-shared-secret": &f.Shared.AllowWeak,
@@ -51,6 +52,7 @@ func (f *initFlags) register(s *pflag.FlagSet) {
 	})
 	f.etcd.Register(s)
 	f.virtual.register(s)
+	f.sources.registerOptional(s)
 	f.datastore.Register(s)
 }
 
@@ -81,6 +83,9 @@ func (f *initFlags) input(flags *pflag.FlagSet, h *cli.Program) (in bootstrap.In
 		return in, err
 	}
 	if err := h.SecretFlag(flags, "shared-secret-file", &in.Shared.Value); err != nil {
+		return in, err
+	}
+	if in.Prepare, err = f.sources.readOptional(flags, h); err != nil {
 		return in, err
 	}
 	in.Config.PatchesDir = cli.Absolute(in.Config.PatchesDir)

@@ -29,6 +29,7 @@ type joinFlags struct {
 	discoveryFile                            string
 	allowDirs                                []string
 	virtual                                  virtualFlags
+	sources                                  sourceFlags
 
 	docs *kubeadm.Documents // what --config holds; nil without it
 }
@@ -46,6 +47,7 @@ func (f *joinFlags) register(s *pflag.FlagSet) {
 		"shared-secret-file": &f.sharedSecretFile, "token-file": &f.tokenFile, "renew-certs": &j.RenewCertificates, "api-balancer": &j.APIBalancer, "with-node-id": &f.withNodeID,
 	})
 	f.virtual.register(s)
+	f.sources.registerOptional(s)
 }
 
 // input makes the use case's input from the configuration file or the flags.
@@ -72,6 +74,9 @@ func (f *joinFlags) input(flags *pflag.FlagSet, endpoint string, h *cli.Program)
 		in.Config.ControlPlane.CertificateKey = f.certificateKey
 	}
 	if err := joinSecret(h, flags, &in); err != nil {
+		return in, err
+	}
+	if in.Prepare, err = f.sources.readOptional(flags, h); err != nil {
 		return in, err
 	}
 	in.Config.PatchesDir = cli.Absolute(in.Config.PatchesDir)

@@ -12,7 +12,7 @@ import (
 )
 
 func newNode(h *cli.Program) *cobra.Command {
-	return cli.Group("node", "Manage the nodes of the cluster", newNodeApprove(h), newNodeRefresh(h), newNodeRemove(h))
+	return cli.Group("node", "Manage the nodes of the cluster", newNodeApprove(h), newNodePrepare(h), newNodeRefresh(h), newNodeRemove(h))
 }
 
 func newNodeApprove(h *cli.Program) *cobra.Command {

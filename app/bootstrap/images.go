@@ -13,17 +13,23 @@ import (
 // Images lists the images that a control-plane node needs. A version label
 // is looked up; a warning reports a failure.
 func Images(ctx context.Context, a *app.App, c *config.Init) (list, warnings []string, err error) {
-	c.Default()
-	if problems := c.Cluster.Validate(); len(problems) > 0 {
-		return nil, nil, &config.InvalidError{Problems: problems}
-	}
-	if c.Cluster.VersionIsLabel() {
-		c.Cluster.Version, err = a.Version(ctx, c.Cluster.Version, func(e phases.Event) { warnings = append(warnings, e.Reason) })
-		if err != nil {
-			return nil, warnings, err
-		}
+	if err := completeCluster(ctx, a.Ports, c, func(e phases.Event) { warnings = append(warnings, e.Reason) }); err != nil {
+		return nil, warnings, err
 	}
 	return c.Cluster.Images(), warnings, nil
+}
+
+// completeCluster sets the defaults, validates the settings of the cluster, and looks up a
+// version label.
+func completeCluster(ctx context.Context, p app.Ports, c *config.Init, notify func(phases.Event)) (err error) {
+	c.Default()
+	if problems := c.Cluster.Validate(); len(problems) > 0 {
+		return &config.InvalidError{Problems: problems}
+	}
+	if c.Cluster.VersionIsLabel() {
+		c.Cluster.Version, err = p.Version(ctx, c.Cluster.Version, notify)
+	}
+	return err
 }
 
 // PullImages pulls the images that a control-plane node needs and the

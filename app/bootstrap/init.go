@@ -10,6 +10,8 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/podnetwork"
+	"github.com/hactl/hactl/internal/phases/prepare"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/autorenew"
@@ -53,6 +55,10 @@ type InitInput struct {
 	AllowEtcdData bool
 	// Shared is the secret with which other nodes join.
 	Shared app.SharedSecret
+	// Prepare, if set, has a run of all phases install what the machine lacks.
+	Prepare *Sources
+	// PodNetwork is "flannel", or "" to install none.
+	PodNetwork string
 	// WithNodeID appends the identity of this machine to its name.
 	WithNodeID bool
 	// HideToken and HideKey keep the secrets out of the result.
@@ -114,6 +120,7 @@ func InitPhases() []phases.Phase[Initial] {
 		phases.Lift(token.SharePhase(), func(s *Initial) *token.Share { return &s.share }),
 		phases.Lift(kubelet.FinalizePhase(), func(s *Initial) *kubelet.Task { return &s.Kubelet }),
 		phases.Lift(addons.Phase(), func(s *Initial) *addons.Task { return &s.Addons }),
+		phases.Lift(podnetwork.Phase(), func(s *Initial) *podnetwork.Task { return &s.PodNetwork }),
 		phases.Lift(autorenew.EnablePhase(), func(s *Initial) *autorenew.Setup { return &s.Renewal }),
 		phases.Lift(identity.ApproverPhase(), func(s *Initial) *identity.Task { return &s.Identity }),
 		phases.Lift(joincommand.Phase(), (*Initial).joinTask),
@@ -151,12 +158,19 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 	if err := in.share(); err != nil {
 		return nil, err
 	}
+	if err := in.choosePodNetwork(); err != nil {
+		return nil, err
+	}
 	skipAddons(in.Config, o.Skip)
 	m, err := a.Begin(ctx, in.Config.DryRun, app.Command("hactl init", in.Only))
 	if err != nil {
 		return nil, err
 	}
 	defer m.Close()
+	preparing, err := newPreparation(m, in.Prepare, in.Environ)
+	if err != nil {
+		return nil, err
+	}
 	s, err := Prepare(ctx, m, in, notify)
 	if err != nil {
 		return nil, err
@@ -170,8 +184,13 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 	}
 	defer s.Endpoint.Stop()
 	reportDisk := measureDisk(ctx, m, in.Config, in.Only)
-	if err := phases.Run(ctx, Configured(list, &s.NodeTasks, in.Only), s, o); err != nil {
+	preparing.configure(in.Config, prepare.ControlPlane)
+	if err := runPrepared(ctx, preparing, Configured(list, &s.NodeTasks, in.Only), s, &s.NodeTasks, o); err != nil {
 		return nil, err
+	}
+	if preparing.endsDryRun() {
+		in.Only = []string{prepare.Phase().Name}
+		return Result(ctx, m, in, s)
 	}
 	reportDisk(notify)
 	s.Endpoint.Report(notify)
@@ -370,6 +389,7 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 	s.Balancing = m.Balancing(c, func() kube.API { return m.API })
 	s.Renewal = m.RenewalTimer(cl, "")
 	s.Identity = m.IdentityTask(c)
+	s.addPodNetwork(m, in)
 	return s
 }
 

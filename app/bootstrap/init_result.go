@@ -24,6 +24,7 @@ type InitResult struct {
 	KubernetesVersion string            `json:"kubernetesVersion"`
 	Endpoint          string            `json:"endpoint"`
 	Kubeconfig        string            `json:"kubeconfig"`
+	PodNetwork        string            `json:"podNetwork,omitempty"`
 	Certificates      []pki.Certificate `json:"certificates,omitempty"`
 	Join              *JoinResult       `json:"join,omitempty"`
 	CertificateKey    string            `json:"certificateKey,omitempty"`
@@ -60,7 +61,11 @@ func Result(ctx context.Context, m *app.Machine, in InitInput, s *Initial) (*Ini
 		r.external = true
 	}
 	r.DryRun = m.Report()
+	if s.PodNetwork.Wanted {
+		r.PodNetwork = in.PodNetwork
+	}
 	if s.join.Result.Token != "" {
+		s.join.Result.Prepare = in.Prepare != nil
 		r.Join = joinResult(s.join.Result, in.HideToken, in.HideKey)
 	}
 	if s.Publish.Key != "" && in.UploadCerts {
@@ -111,7 +116,12 @@ func (r *InitResult) Text(w io.Writer) error {
 		p.Line("  export KUBECONFIG=%s", r.Kubeconfig)
 		p.Line("  kubectl get nodes")
 		p.Line("")
-		p.Line("Pods need a pod network before they can run: apply the one of your choice.")
+		if r.PodNetwork == "" {
+			p.Line("Pods need a pod network before they can run: apply the one of your choice.")
+		} else {
+			p.Line("The pod network is %s. Your pods run on workers; to run them on this node too:", r.PodNetwork)
+			p.Line("  kubectl taint node %s node-role.kubernetes.io/control-plane-", r.Node)
+		}
 	}
 	if r.only && r.CertificateKey != "" && r.Join == nil {
 		p.Line("certificate key: %s", r.CertificateKey)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/prepare"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/autorenew"
@@ -45,6 +46,8 @@ type JoinInput struct {
 	// AllowDirs lists the directories outside that of the certificates to
 	// which downloaded certificates may be written.
 	AllowDirs []string
+	// Prepare, if set, has a run of all phases install what the machine lacks.
+	Prepare *Sources
 	// WithNodeID appends the identity of this machine to its name.
 	WithNodeID bool
 }
@@ -168,6 +171,10 @@ func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), not
 		return nil, err
 	}
 	defer m.Close()
+	preparing, err := newPreparation(m, in.Prepare, in.Environ)
+	if err != nil {
+		return nil, err
+	}
 	j := &joiner{Machine: m, in: in, shared: shared}
 	if err := j.complete(ctx); err != nil {
 		return nil, err
@@ -188,11 +195,18 @@ func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), not
 	defer s.PKI.Keys.Close()
 	defer s.Endpoint.Stop()
 	reportDisk := func(func(phases.Event)) {}
+	role := prepare.Worker
 	if !j.worker() {
+		role = prepare.ControlPlane
 		reportDisk = measureDisk(ctx, m, j.config, in.Only)
 	}
-	if err := phases.Run(ctx, Configured(j.list(list), &s.NodeTasks, in.Only), s, o); err != nil {
+	preparing.configure(j.config, role)
+	if err := runPrepared(ctx, preparing, Configured(j.list(list), &s.NodeTasks, in.Only), s, &s.NodeTasks, o); err != nil {
 		return nil, err
+	}
+	if preparing.endsDryRun() {
+		j.in.Only = []string{prepare.Phase().Name}
+		return j.result(ctx, s)
 	}
 	reportDisk(notify)
 	s.Endpoint.Report(notify)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/phases/podnetwork"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/datastore"
@@ -21,6 +22,7 @@ func patches[S any](p *phases.Phase[S]) bool { return p.Patches }
 func Configured[S any](list []phases.Phase[S], t *app.NodeTasks, only []string) []phases.Phase[S] {
 	return slices.DeleteFunc(list, func(p phases.Phase[S]) bool {
 		return len(only) == 0 && (t.Balancing.LB == nil && p.Name == loadbalancer.NodePhase().Name ||
+			!t.PodNetwork.Wanted && p.Name == podnetwork.Phase().Name ||
 			!t.Renewal.Wanted && p.Name == autorenew.EnablePhase().Name ||
 			!t.Identity.Strict && p.Name == identity.ApproverPhase().Name ||
 			t.Datastore.Datastore == nil && p.Name == datastore.Phase().Name ||

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/phases/podnetwork"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/autosnapshot"
@@ -75,6 +76,7 @@ func Phases() []phases.Phase[Resetting] {
 		phases.Lift(identity.ResetPhase(), func(s *Resetting) *identity.Task { return &s.identity }),
 		phases.Lift(identity.ForgetPhase(), func(s *Resetting) *identity.Task { return &s.identity }),
 		phases.Lift(cleanup.Phase(), func(s *Resetting) *cleanup.Task { return &s.cleanup }),
+		phases.Lift(podnetwork.ResetPhase(), func(s *Resetting) *podnetwork.Task { return &podnetwork.Task{Host: s.cleanup.Host} }),
 		phases.Lift(datastore.ResetPhase(), func(s *Resetting) *datastore.Task { return &s.datastore }),
 	}
 }

@@ -52,6 +52,8 @@ type Commands struct {
 	FixedEndpoint bool
 	// SharedSecretFile takes the place of the token, the hash and the key.
 	SharedSecretFile string
+	// Prepare says that the commands also prepare their machine.
+	Prepare bool
 }
 
 // Phase is phase show-join-command.
@@ -104,9 +106,14 @@ func (t *Task) publishedEndpoint(ctx context.Context) error {
 func (c Commands) Worker() config.Secret {
 	join := cmp.Or(c.Program, "hactl") + " join " + c.Endpoint
 	if c.SharedSecretFile != "" {
-		return config.Secret(join + " --shared-secret-file " + c.SharedSecretFile)
+		join += " --shared-secret-file " + c.SharedSecretFile
+	} else {
+		join += " --token " + c.Token.Reveal() + " --discovery-token-ca-cert-hash " + c.CAHash
 	}
-	return config.Secret(join + " --token " + c.Token.Reveal() + " --discovery-token-ca-cert-hash " + c.CAHash)
+	if c.Prepare {
+		join += " --prepare"
+	}
+	return config.Secret(join)
 }
 
 // ControlPlane returns the command that joins a control plane, "" if none can

@@ -76,7 +76,11 @@ func (p Program) details() details {
 // install says how to install the packages.
 func (p Program) install() []string {
 	d := p.details()
-	return []string{"Debian, Ubuntu: apt-get install " + d.apt, "Fedora, RHEL: dnf install " + d.dnf}
+	fixes := []string{"Debian, Ubuntu: apt-get install " + d.apt, "Fedora, RHEL: dnf install " + d.dnf}
+	if p == HAProxy || p == Keepalived {
+		fixes = append(fixes, "or on either: hactl node prepare --role load-balancer")
+	}
+	return fixes
 }
 
 // Task is what the phases work from.

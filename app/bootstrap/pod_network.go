@@ -1,0 +1,34 @@
+package bootstrap
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/phases/podnetwork"
+	"github.com/hactl/hactl/phases"
+)
+
+// choosePodNetwork checks the name of the pod network, and gives a new cluster with one the
+// default pod subnet.
+func (in *InitInput) choosePodNetwork() error {
+	if in.PodNetwork != "" && in.PodNetwork != podnetwork.Flannel {
+		return phases.CodeUsage.Fault(fmt.Sprintf("hactl cannot install the pod network %q", in.PodNetwork), nil,
+			"use --pod-network flannel, or leave the flag out and apply that network's manifest after init")
+	}
+	if networking := &in.Config.Cluster.Networking; in.PodNetwork != "" && len(networking.PodSubnets) == 0 {
+		networking.PodSubnets = []netip.Prefix{podnetwork.DefaultSubnet()}
+	}
+	return nil
+}
+
+// addPodNetwork sets the task of the pod network, and what preflight does for it.
+func (s *Initial) addPodNetwork(m *app.Machine, in InitInput) {
+	wanted := in.PodNetwork != "" && !slices.Contains(in.Skip, podnetwork.Phase().Name)
+	s.PodNetwork = podnetwork.Task{Host: m.Host, API: m.API, Config: in.Config, Wanted: wanted}
+	if wanted {
+		s.Preflight.Images = append(s.Preflight.Images, podnetwork.Image(&in.Config.Cluster))
+		s.Preflight.Extra = append(s.Preflight.Extra, podnetwork.Check(&s.PodNetwork))
+	}
+}

@@ -1,0 +1,97 @@
+package bootstrap
+
+import (
+	"context"
+	"net/netip"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/port/download"
+	"github.com/hactl/hactl/internal/phases/prepare"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/datastore"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+)
+
+// Sources say where the software of a machine comes from. The zero value means the projects'
+// own servers.
+type Sources struct {
+	// Mirror is a URL or an absolute directory with the release files.
+	Mirror string
+	// RegistryMirror is the URL of a registry that has the images.
+	RegistryMirror string
+	// Checksums is the output of sha256sum for all release files; "" means the published sums.
+	Checksums string
+}
+
+// labelLimit is the largest size of the file that has the version behind a label.
+const labelLimit = 64
+
+// preparation is the preparation of this machine within a run. A nil one does nothing.
+type preparation struct {
+	machine *app.Machine
+	task    prepare.Task
+}
+
+// newPreparation returns nil without sources. With a mirror, the machine looks up version
+// labels there from now on.
+func newPreparation(m *app.Machine, from *Sources, environ []string) (*preparation, error) {
+	if from == nil {
+		return nil, nil
+	}
+	source, err := download.New(from.Mirror, m.Host, m.Downloads)
+	if err != nil {
+		return nil, err
+	}
+	if from.Mirror != "" {
+		m.Release = func(ctx context.Context, label string) (string, error) {
+			version, err := source.Text(ctx, "dl.k8s.io/release/"+label+".txt", labelLimit)
+			return strings.TrimSpace(version), err
+		}
+	}
+	return &preparation{machine: m, task: prepare.Task{
+		Host: m.Host, Arch: runtime.GOARCH, Programs: m.Programs, Environ: environ, DryRun: m.Files != nil,
+		Source: source, Checksums: from.Checksums, RegistryMirror: from.RegistryMirror,
+	}}, prepare.CheckRegistryMirror(from.RegistryMirror)
+}
+
+// configure completes the task, once the configuration is complete and the runtime is open.
+func (p *preparation) configure(c *config.Init, role prepare.Role) {
+	if p == nil {
+		return
+	}
+	subnets := slices.Concat(c.Cluster.Networking.PodSubnets, c.Cluster.Networking.ServiceSubnets)
+	p.task.IPv6 = c.Local.Address.Is6() || slices.ContainsFunc(subnets, func(s netip.Prefix) bool { return s.Addr().Is6() })
+	p.task.Role = role
+	p.task.Cluster = &c.Cluster
+	p.task.Runtime = p.machine.Runtime
+	p.task.Socket = c.Node.CRISocket
+}
+
+// endsDryRun reports whether a dry run stops after the preparation: later phases would have to
+// run software that it has not installed.
+func (p *preparation) endsDryRun() bool { return p != nil && p.task.Unprepared() }
+
+// runPrepared runs the phases of init or join. The preparation comes after the first one, claim,
+// so that a machine that is refused stays as it is.
+func runPrepared[S any](ctx context.Context, p *preparation, list []phases.Phase[S], s *S, node *app.NodeTasks, o phases.Options) error {
+	if p == nil || len(o.Only) > 0 {
+		return phases.Run(ctx, list, s, o)
+	}
+	if err := phases.Run(ctx, list[:1], s, o); err != nil {
+		return err
+	}
+	own := []phases.Phase[prepare.Task]{prepare.Phase()}
+	if err := phases.Run(ctx, own, &p.task, phases.Options{Notify: app.Visible(own, o.Notify), Now: o.Now}); err != nil {
+		return err
+	}
+	if p.endsDryRun() {
+		o.Notify(p.machine.Warning("this dry run shows only the preparation; to see the other phases, first run: hactl node prepare"))
+		return nil
+	}
+	node.Datastore.Program = nodefiles.Program(ctx, p.machine.Host, datastore.Program, p.machine.Programs)
+	return phases.Run(ctx, list[1:], s, o)
+}

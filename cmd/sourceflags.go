@@ -1,0 +1,59 @@
+package cmd
+
+import (
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"github.com/hactl/hactl/app/bootstrap"
+	"github.com/hactl/hactl/cmd/cli"
+)
+
+// sourceFlags say where the software of a machine comes from.
+type sourceFlags struct {
+	mirror, registryMirror, checksumFile string
+	prepare                              bool // of init and join
+}
+
+func (f *sourceFlags) register(s *pflag.FlagSet) {
+	cli.Describe(s, cli.Vars{"mirror": &f.mirror, "registry-mirror": &f.registryMirror, "checksum-file": &f.checksumFile})
+}
+
+// registerOptional also adds --prepare.
+func (f *sourceFlags) registerOptional(s *pflag.FlagSet) {
+	f.register(s)
+	cli.Describe(s, cli.Vars{"prepare": &f.prepare})
+}
+
+func (f *sourceFlags) read(h *cli.Program) (bootstrap.Sources, error) {
+	sources := bootstrap.Sources{Mirror: f.mirror, RegistryMirror: f.registryMirror}
+	if !strings.Contains(f.mirror, "://") {
+		sources.Mirror = cli.Absolute(f.mirror)
+	}
+	if f.checksumFile == "" {
+		return sources, nil
+	}
+	data, err := h.ReadInput(f.checksumFile)
+	if err != nil {
+		return sources, err
+	}
+	if sources.Checksums = strings.TrimSpace(string(data)); sources.Checksums == "" {
+		return sources, cli.Usage(cli.Name(f.checksumFile)+" is empty", "fill it with the output of sha256sum for the release files")
+	}
+	return sources, nil
+}
+
+// readOptional returns nil without --prepare. The other flags are then refused on the command
+// line; as settings, they are for other runs.
+func (f *sourceFlags) readOptional(flags *pflag.FlagSet, h *cli.Program) (*bootstrap.Sources, error) {
+	if f.prepare {
+		sources, err := f.read(h)
+		return &sources, err
+	}
+	for _, name := range []string{"mirror", "registry-mirror", "checksum-file"} {
+		if flags.Changed(name) && flags.Lookup(name).Annotations[cli.SettingSource] == nil {
+			return nil, cli.Usage("--"+name+" has no effect without --prepare", "add --prepare, or leave it out")
+		}
+	}
+	return nil, nil
+}
