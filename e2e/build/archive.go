@@ -105,9 +105,8 @@ func writeArchive(file, dir, arch string, layers map[string]layer, images []imag
 	return out.Close()
 }
 
-// addImage adds the image's configuration and returns its entry in the
-// manifest.
-func addImage(archive *tar.Writer, arch string, img image, layers map[string]written) (manifest, error) {
+// config returns the image's configuration.
+func (img image) config(arch string, layers map[string]written) imageConfig {
 	config := imageConfig{
 		Created: time.Unix(0, 0).UTC(), Architecture: arch, OS: "linux",
 		Config: runtimeConfig{
@@ -118,11 +117,19 @@ func addImage(archive *tar.Writer, arch string, img image, layers map[string]wri
 		},
 		RootFS: rootFS{Type: "layers"},
 	}
+	for _, name := range img.layers {
+		config.RootFS.DiffIDs = append(config.RootFS.DiffIDs, "sha256:"+layers[name].digest)
+	}
+	return config
+}
+
+// addImage adds the image's configuration and returns its entry in the
+// manifest.
+func addImage(archive *tar.Writer, arch string, img image, layers map[string]written) (manifest, error) {
+	config := img.config(arch, layers)
 	m := manifest{RepoTags: []string{img.name}}
 	for _, name := range img.layers {
-		digest := layers[name].digest
-		config.RootFS.DiffIDs = append(config.RootFS.DiffIDs, "sha256:"+digest)
-		m.Layers = append(m.Layers, digest+"/layer.tar")
+		m.Layers = append(m.Layers, layers[name].digest+"/layer.tar")
 	}
 	data, err := json.Marshal(config)
 	if err != nil {

@@ -52,6 +52,7 @@ type Artifacts struct {
 	Keeper     string   // the program that holds a lab's namespaces
 	Versions   Versions // that the nodes run
 	Next       Versions // to which they can be upgraded, if that is another one
+	Mirror     Mirror   // only for bare nodes
 }
 
 // Versions are the releases that the lab's nodes run, written as in image tags.

@@ -27,6 +27,8 @@ type component struct {
 	prefix   string // of its programs' names for others, see earlier
 	patch    bool   // has the number of the patch release before
 	jobs     int    // how many compilers run at the same time
+	// overlay, if set, writes a file for go build -overlay into dir, and returns its path.
+	overlay func(ctx context.Context, c component, dir string) (string, error)
 	// packages lists the import paths of the programs' packages, and downloads
 	// their modules. It does so once.
 	packages func() (map[string]bool, error)
@@ -284,6 +286,13 @@ func (c component) compile(ctx context.Context, log *reporter, dir string) error
 		return err
 	}
 	total.Store(int64(len(packages)))
+	if c.overlay != nil {
+		overlay, err := c.overlay(ctx, c, dir)
+		if err != nil {
+			return err
+		}
+		command.Args = slices.Insert(command.Args, 2, "-overlay="+overlay)
+	}
 	if err := command.Start(); err != nil {
 		return err
 	}

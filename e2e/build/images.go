@@ -16,7 +16,7 @@ import (
 )
 
 // registry is kubeadm's prefix of image names. The lab's images only have these
-// names: they are built here, and no image is ever pulled.
+// names: they are built here, and only ever pulled from the lab's own registry.
 const registry = "registry.k8s.io/"
 
 // inImages are the programs in the images, and the one that unpacks them.

@@ -46,6 +46,7 @@ func newUp() *cobra.Command {
 	flags := command.Flags()
 	flags.IntVar(&o.ControlPlanes, "control-planes", 1, "nodes named cp-1, cp-2, …")
 	flags.StringVar((*string)(&o.From), "from", "", "run an earlier release of Kubernetes, to upgrade it: patch or minor")
+	flags.BoolVar(&o.Bare, "bare", false, "nodes without Kubernetes software, for hactl node prepare")
 	flags.IntVar(&o.Workers, "workers", 0, "nodes named worker-1, …")
 	flags.IntVar(&o.EtcdHosts, "etcd-hosts", 0, "nodes named etcd-1, …, for etcd outside of the cluster")
 	flags.IntVar(&o.LoadBalancers, "load-balancers", 0, "nodes named lb-1, …, with HAProxy in front of the control planes")
@@ -221,7 +222,7 @@ func newBuild() *cobra.Command {
 		Args:  cobra.NoArgs,
 	}
 	kubeadm := command.Flags().Bool("kubeadm", false, "print the path of the built kubeadm")
-	extras := command.Flags().Bool("extras", false, "also build what only some tests need: the previous patch release, kine, databases, S3")
+	extras := command.Flags().Bool("extras", false, "also build what only some tests need: the previous patch release, kine, databases, S3, bare nodes")
 	from := command.Flags().String("from", "", "also build an earlier release, from which tests upgrade: patch or minor")
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		artifacts, err := build.Ensure(command.Context(), build.Options{Progress: command.ErrOrStderr(), From: build.Release(*from)})
@@ -242,6 +243,9 @@ func buildExtras(ctx context.Context, o build.Options) error {
 		if _, err := part(ctx, o); err != nil {
 			return err
 		}
+	}
+	if _, err := build.EnsureBare(ctx, o); err != nil {
+		return err
 	}
 	o.From = build.PatchBefore
 	_, err := build.Ensure(ctx, o)

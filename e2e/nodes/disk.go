@@ -72,6 +72,9 @@ func (n *Node) erase(ctx context.Context) error {
 
 // units returns the services that start at boot on a node of this role.
 func (n *Node) units() []string {
+	if n.lab.bare() {
+		return nil
+	}
 	if n.role == LoadBalancer {
 		return []string{"haproxy.service"}
 	}
@@ -91,7 +94,7 @@ func (n *Node) identity() map[string][]byte {
 		"etc/hactl-lab/node.env": fmt.Appendf(nil, "ADDRESS=%s/%d\nGATEWAY=%s\n", n.address, subnet.Bits(), gateway),
 	}
 	switch {
-	case n.role == LoadBalancer:
+	case n.role == LoadBalancer && !n.lab.bare():
 		files[strings.TrimPrefix(haproxyFile, "/")] = haproxyConfig(n.lab.backends())
 	case !n.lab.groups.unified:
 		files["etc/hactl-lab/kubelet.conf.d/20-cgroup-v1.conf"] = []byte(`# This machine has cgroup v1, which the kubelet refuses by default.

@@ -28,6 +28,7 @@ type Options struct {
 	LoadBalancers int
 	EtcdHosts     int
 	From          build.Release // that the nodes run
+	Bare          bool          // the nodes have no Kubernetes software; the lab serves it
 	Keep          bool          // the lab outlives this process, until Down
 	Progress      io.Writer     // nil prints nothing
 }

@@ -99,7 +99,7 @@ func (n *Node) Command(ctx context.Context, argv ...string) (*exec.Cmd, error) {
 	}
 	argv = append([]string{"enter", fmt.Sprint(r.Init.PID), strings.Join(procs, ","), "--"}, argv...)
 	command := exec.CommandContext(ctx, n.lab.record.Artifacts.Keeper, argv...)
-	command.Env = nodeEnv
+	command.Env = append(n.lab.MirrorEnv(), nodeEnv...)
 	// The command must also end if the keeper is killed.
 	command.Cancel = func() error { return command.Process.Signal(syscall.SIGHUP) }
 	return command, nil

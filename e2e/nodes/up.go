@@ -38,7 +38,11 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
-	artifacts, err := build.Ensure(ctx, build.Options{Progress: o.Progress, From: o.From})
+	ensure := build.Ensure
+	if o.Bare {
+		ensure = build.EnsureBare
+	}
+	artifacts, err := ensure(ctx, build.Options{Progress: o.Progress, From: o.From})
 	if err != nil {
 		return nil, err
 	}
@@ -95,6 +99,9 @@ func (l *Lab) start(ctx context.Context, progress io.Writer) error {
 		if err := l.onNetwork(ctx, argv...); err != nil {
 			return err
 		}
+	}
+	if err := l.startMirror(ctx); err != nil {
+		return err
 	}
 	for _, name := range l.record.Nodes {
 		n, err := l.newNode(name)

@@ -1,0 +1,115 @@
+//go:build linux
+
+package build
+
+import (
+	"context"
+	_ "embed"
+	"path/filepath"
+	"slices"
+	"syscall"
+)
+
+// Mirror has what bare nodes download, and the servers for it. Like Artifacts, it is read-only.
+type Mirror struct {
+	Files    string // release files below their host names, and Debian's packages below debian/
+	Images   string // the storage of a registry
+	Busybox  string // serves Files
+	Registry string // serves Images
+}
+
+//go:embed scripts/bare.sh
+var bareScript string
+
+// EnsureBare is Ensure for nodes with systemd and sshd, but no Kubernetes software, no load
+// balancer and no image.
+func EnsureBare(ctx context.Context, o Options) (*Artifacts, error) {
+	a, err := Ensure(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	b, err := newBuilder(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	bins, err := b.mirrorBinaries(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	bare, err := b.script(ctx, "bare", bareScript, "ROOT="+a.Root, "NODE="+a.NodeLayer)
+	if err != nil {
+		return nil, err
+	}
+	mirror := Mirror{Busybox: filepath.Join(bare, "busybox"), Registry: filepath.Join(bare, "docker-registry")}
+	if mirror.Files, err = b.releaseFiles(ctx, a.Root, bare, bins); err != nil {
+		return nil, err
+	}
+	if mirror.Images, err = b.registryStorage(ctx, a.Root, mirror, bins); err != nil {
+		return nil, err
+	}
+	a.Root, a.NodeLayer, a.Containerd = filepath.Join(bare, "root"), filepath.Join(bare, "layer"), filepath.Join(bare, "empty")
+	a.Mirror = mirror
+	return a, nil
+}
+
+// mirrorBinaries returns the binaries of all nodes, and those that only the mirror has.
+func (b *builder) mirrorBinaries(ctx context.Context, o Options) (binaries, error) {
+	bins, err := b.binaries(ctx)
+	if err != nil {
+		return nil, err
+	}
+	tools := b.nodeTools(ctx)
+	dir, key, err := b.programs(ctx, tools)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range tools.names() {
+		bins[name] = binary{path: filepath.Join(dir, name), key: key}
+	}
+	kine, err := Kine(ctx, o)
+	bins["kine"] = binary{path: kine, key: kine}
+	return bins, err
+}
+
+// script returns a cache entry that a shell script fills. The script runs in the entry's
+// directory with these variables, and its mounts end with it.
+func (b *builder) script(ctx context.Context, kind, script string, variables ...string) (string, error) {
+	return b.cache.ensure(ctx, kind, digest(append(variables, script)...), func(ctx context.Context, dir string) error {
+		done := b.log.during("assemble the files for "+kind, nil)
+		defer done()
+		argv := slices.Concat([]string{"env", "-C", dir}, variables, proxySettings(ctx), []string{"sh", "-c", script})
+		return output(ctx, &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}, argv...)
+	})
+}
+
+//go:embed scripts/releases.sh
+var releasesScript string
+
+// releaseFiles packs the binaries as their projects publish them. The names and formats are
+// written down apart from hactl's own, so that a change on one side fails a test.
+func (b *builder) releaseFiles(ctx context.Context, root, bare string, bins binaries) (string, error) {
+	dir := func(name string) string { return filepath.Dir(bins.path(name)) }
+	return b.script(ctx, "releases", releasesScript,
+		"ARCH="+b.arch, "ROOT="+root, "BARE="+bare, "VERSION="+b.versions.Kubernetes,
+		"KUBERNETES="+dir("kubelet"), "CONTAINERD="+dir("containerd"), "CNI="+dir("bridge"),
+		"ETCD="+dir("etcd"), "CRICTL="+dir("crictl"), "KINE="+dir("kine"))
+}
+
+//go:embed scripts/machine.sh
+var machineScript string
+
+// VirtualMachine returns the kernel and the raw disk of a bare machine for QEMU, with swap and
+// without any setting of the lab. It takes its address from lab.address on the kernel's command
+// line, and admits root with the SSH key beside the disk, "key".
+func VirtualMachine(ctx context.Context, o Options) (kernel, disk string, err error) {
+	bare, err := EnsureBare(ctx, o)
+	if err != nil {
+		return "", "", err
+	}
+	b, err := newBuilder(ctx, o)
+	if err != nil {
+		return "", "", err
+	}
+	dir, err := b.script(ctx, "machine", machineScript, "ROOT="+bare.Root, "ARCH="+b.arch, "NODE="+bare.NodeLayer)
+	return filepath.Join(dir, "kernel"), filepath.Join(dir, "disk"), err
+}

@@ -1,0 +1,50 @@
+# Makes the kernel, the disk and the SSH key of a virtual machine of the bare root $ROOT.
+set -eu
+cp -a "$ROOT" root
+cp /etc/resolv.conf root/etc/resolv.conf
+chroot root sh -euc '
+	cd /tmp
+	apt-get -q update
+	apt-get -q download "$(apt-cache depends "linux-image-cloud-$ARCH" | sed -n "s/^ *Depends: //p")"
+	dpkg-deb -x linux-image-*.deb kernel
+	mv kernel/boot/* /boot
+	cp -a "$(find kernel -type d -path "*/lib/modules")" /usr/lib
+	depmod "$(ls /usr/lib/modules)"
+	mkdir -p /root/.ssh
+	ssh-keygen -q -t ed25519 -N "" -f /key
+	mv /key.pub /root/.ssh/authorized_keys
+	systemctl unmask systemd-modules-load.service
+	systemctl mask serial-getty@ttyS0.service'
+mv root/boot/vmlinuz-* kernel
+mv root/key key
+rm -rf root/tmp/* root/var/lib/apt/lists/* root/var/cache/apt/*.bin
+
+cp "$NODE/etc/apt/sources.list" root/etc/apt
+echo vm >root/etc/hostname
+echo 0123456789abcdef0123456789abcdef >root/etc/machine-id
+printf '127.0.0.1 localhost vm\n' >root/etc/hosts
+echo 'nameserver 10.77.0.1' >root/etc/resolv.conf
+cat >root/etc/systemd/system/lab-network.service <<'END'
+[Unit]
+Wants=network.target
+Before=network.target
+
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=modprobe -a virtio_pci virtio_net
+ExecStart=sh -c 'ip address add $$(grep -oP "(?<=lab.address=)[0-9./]+" /proc/cmdline) dev eth0'
+ExecStart=ip link set eth0 up
+ExecStart=ip route add default via 10.77.0.1
+
+[Install]
+WantedBy=multi-user.target
+END
+chroot root systemctl enable lab-network.service
+
+# mkfs would turn zeros into holes, which a swap file must not have.
+(umask 077; head -c 32M /dev/urandom >root/swapfile)
+chroot root mkswap /swapfile
+echo '/swapfile none swap sw 0 0' >root/etc/fstab
+mkfs.ext4 -q -d root disk 12G
+rm -rf root

@@ -1,0 +1,50 @@
+//go:build linux
+
+package nodes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+
+	"github.com/hactl/hactl/e2e/build"
+)
+
+// VirtualMachine is a bare machine with a kernel of its own, on the lab's network.
+type VirtualMachine struct {
+	Address netip.Addr
+	// Key is the file on this machine with which root logs in over SSH.
+	Key string
+}
+
+// BootVirtualMachine starts the lab's one virtual machine, and waits for its SSH server. It is
+// emulated, and ends with the lab. Its disk outlasts reboots, but not the lab.
+func (l *Lab) BootVirtualMachine(ctx context.Context) (VirtualMachine, error) {
+	qemu, err := exec.LookPath("qemu-system-x86_64")
+	if err != nil || runtime.GOARCH != "amd64" {
+		return VirtualMachine{}, errors.New("a virtual machine needs QEMU on amd64: apt-get install --no-install-recommends qemu-system-x86")
+	}
+	kernel, disk, err := build.VirtualMachine(ctx, build.Options{})
+	if err != nil {
+		return VirtualMachine{}, err
+	}
+	vm := VirtualMachine{Address: netip.MustParseAddr("10.77.0.2"), Key: filepath.Join(filepath.Dir(disk), "key")}
+	// The root of onNetwork has no /dev/net/tun, so QEMU creates the device and a script plugs it in.
+	plug := filepath.Join(stateDir(l.name), "plug")
+	script := fmt.Sprintf("#!/bin/sh\nexec chroot %q ip link set \"$1\" master %s up\n", l.record.Artifacts.Root, bridge)
+	if err := os.WriteFile(plug, []byte(script), 0o700); err != nil {
+		return vm, err
+	}
+	return vm, l.serve(ctx, "vm", vm.Address.String()+":22", qemu,
+		"-accel", "tcg,thread=multi", "-cpu", "Westmere", "-smp", "2", "-m", "4096",
+		"-nodefaults", "-display", "none", "-serial", "stdio",
+		"-drive", "if=none,id=disk,format=raw,snapshot=on,file="+disk, "-device", "nvme,drive=disk,serial=lab",
+		"-netdev", "tap,id=net,downscript=no,script="+plug, "-device", "virtio-net-pci,netdev=net,romfile=",
+		"-kernel", kernel, "-append",
+		fmt.Sprintf("root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet mitigations=off lab.address=%s/%d", vm.Address, subnet.Bits()))
+}
