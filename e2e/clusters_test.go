@@ -29,7 +29,7 @@ func TestClusterUpgrade(t *testing.T) {
 	waitHealthy(t, cp)
 
 	t.Run("Plan", func(t *testing.T) { p.section(t, "1. Plan") })
-	prerequisite(t, "Upgrade", func(t *testing.T) {
+	t.Run("Upgrade", func(t *testing.T) {
 		u.unnoticed(t, func() { p.section(t, "2. Upgrade the nodes") })
 	})
 	t.Run("Again", u.again)

@@ -73,6 +73,9 @@ func (h *highAvailability) join(t *testing.T) {
 	g := h.measure(t, func() { h.page.section(t, "2. Join the other nodes") })
 	t.Logf("while three nodes joined, clients were cut off for %.1f s", g.Seconds)
 	g.check(t)
+	if t.Failed() {
+		return
+	}
 	network(t, h.lab)
 	h.waitServers(t, "cp-1", "cp-2", "cp-3")
 	h.page.section(t, "What runs on a control plane")

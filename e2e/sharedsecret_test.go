@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -61,7 +62,7 @@ func (s *sharedSecret) refused(t *testing.T, secret, why string, code int, more 
 	s.write(t, s.spare, secret)
 	before := machineState(t, s.spare)
 	o := s.joins(t, s.spare, more...)
-	if o.code != code || !strings.Contains(o.stderr, why) || strings.Contains(o.stdout+o.stderr, secret) || o.took > 15*time.Second {
+	if o.code != code || !strings.Contains(o.stderr, why) || strings.Contains(o.stdout+o.stderr, secret) || o.took > budget.Time(15*time.Second) {
 		t.Errorf("exit code %d after %.1f s, want %d and %q\n%s", o.code, o.took.Seconds(), code, why, o.stderr)
 	}
 	if after := machineState(t, s.spare); after != before {
