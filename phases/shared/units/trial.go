@@ -38,9 +38,23 @@ func runOnce(ctx context.Context, h host.Host, service string) error {
 	if !errors.As(err, &failed) {
 		return err
 	}
-	why := fmt.Errorf("%w%s", err, symptom.Tail(symptom.Journal(ctx, h, service)))
+	why := fmt.Errorf("%w%s", err, symptom.Tail(lastError(ctx, h, service)))
 	return phases.CodeFailed.Fault("the timer is enabled, but "+service+" fails", why,
 		"see its log: journalctl -u "+service+" -n 50", "correct that, then run the same command again")
+}
+
+// lastError returns the log of a service's latest run, from hactl's error on if it has one.
+func lastError(ctx context.Context, h host.Commands, service string) (log []string) {
+	out, _ := h.Probe(ctx, "journalctl", "-u", service, "-n", "30", "-o", "cat", "--no-pager")
+	for line := range strings.Lines(string(out)) {
+		if strings.HasPrefix(line, "Starting ") || strings.HasPrefix(line, "error: ") {
+			log = nil
+		}
+		if line = strings.TrimSpace(line); line != "" {
+			log = append(log, line)
+		}
+	}
+	return log
 }
 
 // clearFailure makes systemd forget that a unit has failed. It would list it even after
