@@ -40,6 +40,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/listeners"
+	"github.com/hactl/hactl/phases/shared/units"
 	"github.com/hactl/hactl/phases/snapshot"
 )
 
@@ -92,7 +93,7 @@ type Ports struct {
 	Listen     func(address string) error
 	Serve      func(address string) (net.Listener, error)
 	Interfaces func() ([]loadbalancer.Interface, error)
-	Executable func() (string, error) // hactl's own path
+	Executable func() (string, error) // the hactl that units run
 
 	// EtcdSync asks the member behind a client URL how fast its disk is.
 	EtcdSync func(ctx context.Context, files host.Files, c etcd.Credentials, clientURL string) (time.Duration, error)
@@ -212,7 +213,7 @@ func New(lock string) (*App, func()) {
 		Listen:     listeners.Try,
 		Serve:      func(address string) (net.Listener, error) { return net.Listen("tcp", address) },
 		Interfaces: loadbalancer.HostInterfaces,
-		Executable: os.Executable,
+		Executable: func() (string, error) { return units.Program, nil },
 		Sync:       disk.Latency,
 		Programs:   append(filepath.SplitList(os.Getenv("PATH")), kubeletunit.ProgramDirs()...),
 		Hostname:   os.Hostname,
@@ -221,7 +222,7 @@ func New(lock string) (*App, func()) {
 		Release:    fetchRelease,
 		Now:        time.Now,
 		Lock: func(ctx context.Context, holder string) (func() error, error) {
-			return local.Lock(ctx, lock, holder)
+			return lockAfterUpdate(ctx, local, lock, holder)
 		},
 		Checks: func(*preflight.Task) {},
 	}}, local.Close

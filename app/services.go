@@ -46,10 +46,10 @@ func (p Ports) RunOnServices(ctx context.Context, phase phases.Phase[units.Machi
 	return phases.Run(ctx, list, &units.Machine{Host: p.Host}, phases.Options{Notify: notify, Now: p.Now})
 }
 
-// lockAfterUpdate is Lock, but waits while an update of the services has the lock.
-func (m *Machine) lockAfterUpdate(ctx context.Context, holder string) (release func() error, err error) {
+// lockAfterUpdate locks a file, and waits while an update of the services has the lock.
+func lockAfterUpdate(ctx context.Context, local *host.Local, file, holder string) (release func() error, err error) {
 	try := func(ctx context.Context) (bool, string, error) {
-		release, err = m.Lock(ctx, holder)
+		release, err = local.Lock(ctx, file, holder)
 		var locked *host.LockedError
 		return !errors.As(err, &locked) || !strings.HasSuffix(locked.Holder, UpdateCommand), "", nil
 	}

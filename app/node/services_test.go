@@ -238,11 +238,14 @@ func TestServicesFollow(t *testing.T) {
 
 func TestCommandsWaitForUpdate(t *testing.T) {
 	withServices(t, func(t *testing.T, w *serviceWorld) {
-		updating, err := w.app.Begin(t.Context(), false, app.UpdateCommand)
+		a, hangUp := app.New(filepath.Join(t.TempDir(), "lock"))
+		defer hangUp()
+		updating, err := a.Begin(t.Context(), false, app.UpdateCommand)
 		w.check(err)
 		time.AfterFunc(time.Second, updating.Close)
-		_, err = w.app.Begin(t.Context(), false, "hactl upgrade")
+		m, err := a.Begin(t.Context(), false, "hactl upgrade")
 		w.check(err)
+		m.Close()
 	})
 }
 

@@ -31,6 +31,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/phases/shared/units"
 )
 
 // Input is what Reset needs from its caller.
@@ -60,6 +61,7 @@ type Resetting struct {
 	renewal autorenew.Setup
 	saving  autosnapshot.Setup
 
+	services  units.Machine
 	identity  identity.Task
 	datastore datastore.Task
 }
@@ -74,6 +76,7 @@ func Phases() []phases.Phase[Resetting] {
 		phases.Lift(autorenew.DisablePhase(), func(s *Resetting) *autorenew.Setup { return &s.renewal }),
 		phases.Lift(autosnapshot.DisablePhase(), func(s *Resetting) *autosnapshot.Setup { return &s.saving }),
 		phases.Lift(identity.ResetPhase(), func(s *Resetting) *identity.Task { return &s.identity }),
+		phases.Lift(units.CleanupPhase(), func(s *Resetting) *units.Machine { return &s.services }),
 		phases.Lift(identity.ForgetPhase(), func(s *Resetting) *identity.Task { return &s.identity }),
 		phases.Lift(cleanup.Phase(), func(s *Resetting) *cleanup.Task { return &s.cleanup }),
 		phases.Lift(podnetwork.ResetPhase(), func(s *Resetting) *podnetwork.Task { return &podnetwork.Task{Host: s.cleanup.Host} }),
@@ -158,6 +161,7 @@ func (r *resetter) prepare(ctx context.Context, notify func(phases.Event)) (*Res
 	}
 	s := &Resetting{removal: loadbalancer.Machine{Host: r.Host}, renewal: autorenew.Setup{Host: r.Host}, saving: autosnapshot.Setup{Host: r.Host}, identity: identity.Task{Host: r.Host}}
 	s.datastore = datastore.Task{Host: r.Host, Now: r.Now}
+	s.services.Host = r.Host
 	s.local = *r.LocalBalancer()
 	s.local.Node = cmp.Or(r.Record.Node, names[0])
 	r.OpenRuntime(c.CRISocket)

@@ -60,6 +60,9 @@ func NewRecover(h *cli.Program) *cobra.Command {
 					return cli.Confirmed(ctx, h.Streams, recover.NeedsYes())
 				}
 			}
+			if saved.File == "" && len(saved.Pins) > 0 {
+				return nil, cli.Usage("--ca-cert-hash needs --snapshot", "leave it out to recover with the data of this node")
+			}
 			if saved.File == "" {
 				return recover.Recover(c.Context(), h.App, in, r.Title, r.Event)
 			}
@@ -73,7 +76,7 @@ func NewRecover(h *cli.Program) *cobra.Command {
 	cli.Describe(c.Flags(), cli.Vars{
 		"dry-run": &in.DryRun, "yes of recover": &yes, "snapshot": &saved.File, "node-name": &saved.Config.Node.Name,
 		"apiserver-advertise-address": &saved.address, "control-plane-endpoint of recover": &saved.endpoint,
-		"ignore-preflight-errors": &saved.Config.Node.IgnorePreflight,
+		"ignore-preflight-errors": &saved.Config.Node.IgnorePreflight, "ca-cert-hash": &saved.Pins,
 	})
 	open.Register(c.Flags())
 	describeS3(c, storage)

@@ -1,6 +1,8 @@
 package etcd
 
 import (
+	"os"
+
 	"github.com/spf13/cobra"
 
 	"github.com/hactl/hactl/app"
@@ -114,7 +116,7 @@ func (s *scheduleFlags) register(c *cobra.Command) {
 
 func (s *scheduleFlags) input(c *cobra.Command, h *cli.Program) (in etcd.SnapshotScheduleInput, err error) {
 	in = s.in
-	in.Directory = location(in.Directory)
+	in.Directory, in.Environ = location(in.Directory), os.Environ()
 	given := s.seal.PassphraseFile != "" || len(s.seal.Recipients)+len(s.seal.RecipientFiles) > 0
 	if given == in.Plain || s.seal.PassphraseFile == "-" {
 		return in, cli.Usage("a timer needs exactly one of --recipient or --recipients-file, --passphrase-file with a file, and --plain", "use the public key that age-keygen prints: --recipient age1…")
