@@ -54,6 +54,9 @@ type Approver struct {
 	Now    func() time.Time
 	// Report gets each decision, and what goes wrong. It may be called for the same error again.
 	Report func(kind phases.Kind, text string)
+
+	machines *registry
+	pruned   time.Time
 }
 
 // Run works until ctx ends.
@@ -114,6 +117,9 @@ func (a *Approver) look(ctx context.Context) error {
 	var failed []error
 	if err != nil && !apierrors.IsNotFound(err) {
 		failed = append(failed, fmt.Errorf("remove ClusterRoleBinding %s: %w", automatic, err))
+	}
+	if err := a.loadRegistry(ctx); err != nil {
+		return errors.Join(append(failed, fmt.Errorf("update ConfigMap kube-system/%s: %w", registryName, err))...)
 	}
 	list := &certificatesv1.CertificateSigningRequestList{}
 	if err := a.API.List(ctx, list, "", ""); err != nil {
@@ -176,10 +182,13 @@ func (a *Approver) decide(ctx context.Context, r *certificatesv1.CertificateSign
 		if a.assigned(r, name, machine, all) {
 			return nil
 		}
+		if err := a.machines.assign(ctx, name, machine, a.Now()); err != nil {
+			return fmt.Errorf("record the machine of node %s: %w", name, err)
+		}
 		return a.answer(ctx, r, certificatesv1.CertificateApproved, "there was no node "+name)
 	case err != nil:
 		return err
-	case machine != "" && n.Annotations[annotation] == machine:
+	case a.machines.owns(machine, n):
 		return a.answer(ctx, r, certificatesv1.CertificateApproved, "the request comes from the machine of node "+name)
 	}
 	return a.answer(ctx, r, certificatesv1.CertificateDenied,

@@ -29,8 +29,8 @@ import (
 
 const (
 	keyFile = nodefiles.IdentityDir + "/identity.key"
-	// annotation of a Node has the fingerprint of its machine's key. Only the kubelet of
-	// that Node and administrators can write it (admission plugin NodeRestriction).
+	// annotation of a Node has the fingerprint of its machine's key. It prevents mistakes;
+	// the approver relies on its registry instead.
 	annotation = "hactl.io/node-identity"
 	// idLength is the number of characters of a fingerprint that --with-node-id appends.
 	idLength = 8
