@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/upgrade"
@@ -29,13 +30,6 @@ type DiffInput struct {
 	AllowOutage bool
 	// Kubeconfig is an administrator's file; "" means this node's.
 	Kubeconfig string
-
-	change *reconfiguration // compares with another configuration than that of the cluster
-}
-
-// upgrade returns the input of an upgrade to the configuration that the cluster has.
-func (in *DiffInput) upgrade() UpgradeInput {
-	return UpgradeInput{drift: true, change: in.change, all: in.All, AllowOutage: in.AllowOutage, Kubeconfig: in.Kubeconfig, Config: config.UpgradeNode{Etcd: true}}
 }
 
 func (in *DiffInput) selected(name string) bool {
@@ -46,29 +40,39 @@ func (in *DiffInput) selected(name string) bool {
 // configuration makes. Title gets the title of a run that changes something, notify its
 // events and all warnings.
 func Diff(ctx context.Context, a *app.App, in DiffInput, title func(string), notify func(phases.Event)) (*DiffResult, error) {
+	out := output{title, notify}
 	if in.Adopt || in.Drop {
 		change := adoptChanges
 		if in.Drop {
 			change = dropChanges
 		}
-		if err := change(ctx, a, in, title, notify); err != nil {
+		if err := change(ctx, a, in, out); err != nil {
 			return nil, err
 		}
 		in.All = false
 	}
-	return compare(ctx, a, in, notify)
+	r, err := compare(ctx, a, in.Kubeconfig, target{withoutAdopted: in.All}, out)
+	if err != nil {
+		return nil, err
+	}
+	r.Differences = slices.DeleteFunc(r.Differences, func(it drift.Item) bool { return !in.selected(it.Name) })
+	return r, nil
 }
 
 // compare runs the phases one by one on a copy in memory. What a phase refuses is a
 // problem, which hides no difference that others find.
-func compare(ctx context.Context, a *app.App, in DiffInput, notify func(phases.Event)) (*DiffResult, error) {
+func compare(ctx context.Context, a *app.App, kubeconfig string, with target, out output) (*DiffResult, error) {
 	m := app.NewMachine(a.Ports, true)
 	defer m.Close()
-	if in.All {
+	if with.withoutAdopted {
 		m.Files = host.NewOverlay(a.Host)
 		m.Host = m.Files
 	}
-	s, err := upgrading(ctx, m, in.upgrade(), nil, notify)
+	x, err := connect(ctx, a, m, kubeconfig, out)
+	if err != nil {
+		return nil, err
+	}
+	s, err := x.configTasks(ctx, ReconfigureInput{}, with)
 	if err != nil {
 		return nil, err
 	}
@@ -82,54 +86,55 @@ func compare(ctx context.Context, a *app.App, in DiffInput, notify func(phases.E
 		if err != nil {
 			x := app.Explain(err)
 			r.Problems = append(r.Problems, phases.Finding{What: x.What, Why: x.Why, Fix: x.Fix})
+			r.failed = append(r.failed, p.Name)
 		}
 		r.Differences = append(r.Differences, drift.Items(ctx, p.Name, m.Files.Changes()[files:], m.Objects.Changes()[objects:], a.Host.Services())...)
 	}
-	r.Differences = slices.DeleteFunc(r.Differences, func(it drift.Item) bool { return !in.selected(it.Name) })
 	slices.SortStableFunc(r.Differences, func(a, b drift.Item) int { return strings.Compare(a.Name, b.Name) })
 	return r, nil
 }
 
 // adoptChanges records the selected differences.
-func adoptChanges(ctx context.Context, a *app.App, in DiffInput, _ func(string), notify func(phases.Event)) error {
-	in.All = true // what was adopted before is recorded again, with what has changed since
-	found, err := compare(ctx, a, in, notify)
-	if err != nil {
-		return err
-	}
-	return record(ctx, a, in, found.Differences, notify)
-}
-
-// record replaces what is adopted of the selected files and objects.
-func record(ctx context.Context, a *app.App, in DiffInput, items []drift.Item, notify func(phases.Event)) error {
+func adoptChanges(ctx context.Context, a *app.App, in DiffInput, out output) error {
 	m, err := a.Begin(ctx, false, "hactl diff")
 	if err != nil {
 		return err
 	}
 	defer m.Close()
-	if err := m.LoadJournal(ctx); err != nil {
-		return err
-	}
-	own, err := m.OwnServer(ctx)
+	x, err := connect(ctx, a, m, in.Kubeconfig, out)
 	if err != nil {
 		return err
 	}
-	m.ConnectRunning(ctx, own, in.Kubeconfig)
-	var limits config.Timeouts
-	limits.Default()
-	t := &drift.Adoption{Host: a.Host, API: m.API, Limit: limits.KubernetesAPI, Journal: m.Record, Names: in.Names, Items: items}
-	return phases.Run(ctx, []phases.Phase[drift.Adoption]{drift.RecordPhase()}, t, phases.Options{Notify: notify, Now: m.Now})
+	// What was adopted before is recorded again, with what has changed since.
+	found, err := compare(ctx, a, in.Kubeconfig, target{withoutAdopted: true}, out)
+	if err != nil {
+		return err
+	}
+	return x.record(ctx, in.Names, found.Differences)
+}
+
+// record replaces what is adopted of the named files and objects.
+func (x *session) record(ctx context.Context, names []string, items []drift.Item) error {
+	if err := x.m.LoadJournal(ctx); err != nil {
+		return err
+	}
+	t := &drift.Adoption{Host: x.app.Host, API: x.m.API, Limit: apiLimit(), Journal: x.m.Record, Names: names, Items: items}
+	return phases.Run(ctx, []phases.Phase[drift.Adoption]{drift.RecordPhase()}, t, phases.Options{Notify: x.notify, Now: x.m.Now})
 }
 
 // dropChanges makes the selected files and objects as the configuration says.
-func dropChanges(ctx context.Context, a *app.App, in DiffInput, title func(string), notify func(phases.Event)) error {
-	whole := in
-	whole.Names = nil
-	found, err := compare(ctx, a, whole, notify)
+func dropChanges(ctx context.Context, a *app.App, in DiffInput, out output) error {
+	options := ReconfigureInput{AllowOutage: in.AllowOutage, Kubeconfig: in.Kubeconfig}
+	x, err := begin(ctx, a, "hactl diff", options, out)
 	if err != nil {
 		return err
 	}
-	only := []string{versionsPhase}
+	defer x.close()
+	found, err := compare(ctx, a, in.Kubeconfig, target{withoutAdopted: in.All}, out)
+	if err != nil {
+		return err
+	}
+	only := []string{rollout.BeginPhase().Name, versionsPhase}
 	for _, it := range found.Differences {
 		if in.selected(it.Name) {
 			only = append(only, it.Phase)
@@ -142,17 +147,11 @@ func dropChanges(ctx context.Context, a *app.App, in DiffInput, title func(strin
 		}
 	}
 	if in.All {
-		if err := record(ctx, a, in, nil, notify); err != nil {
+		if err := x.record(ctx, in.Names, nil); err != nil {
 			return err
 		}
 	}
-	m, err := a.Begin(ctx, false, "hactl diff")
-	if err != nil {
-		return err
-	}
-	defer m.Close()
-	in.All = false
-	s, err := upgrading(ctx, m, in.upgrade(), title, notify)
+	s, err := x.configTasks(ctx, options, target{})
 	if err != nil {
 		return err
 	}
@@ -166,9 +165,8 @@ func dropChanges(ctx context.Context, a *app.App, in DiffInput, title func(strin
 		}
 		return list, err
 	}
-	title("back to the configuration on " + s.Kubelet.Node.Name)
-	list := driftPhases()
-	return phases.Run(ctx, list, s, phases.Options{Only: only, Notify: app.Visible(list, notify), Now: m.Now})
+	x.title("back to the configuration on " + s.Kubelet.Node.Name)
+	return x.run(ctx, driftPhases(), s, only...)
 }
 
 // DiffResult is what differs from the recorded configuration.
@@ -177,6 +175,8 @@ type DiffResult struct {
 	Differences []drift.Item `json:"differences"`
 	// Problems are what could not be compared.
 	Problems []phases.Finding `json:"problems,omitempty"`
+
+	failed []string // the phases that have those problems
 }
 
 // Code is 1 if something differs.

@@ -3,102 +3,95 @@ package upgrade
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/identity"
+	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/kubeconfig"
-	"github.com/hactl/hactl/phases/kubelet"
 	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/node"
 	"github.com/hactl/hactl/phases/pki"
 	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/shared/units"
 	"github.com/hactl/hactl/phases/snapshot"
-	"github.com/hactl/hactl/phases/token"
-	"github.com/hactl/hactl/phases/upgrade"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
-// driftPhases are those that make what Diff compares. Together, they take back every change.
-func driftPhases() []phases.Phase[Upgrading] {
-	named := func(name string, p phases.Phase[Upgrading]) phases.Phase[Upgrading] {
-		p.Name = name
-		return p
+// target is the configuration that a node is compared with or brought to, at the versions
+// that it runs. The zero target is what the cluster has.
+type target struct {
+	// cluster is nil if it is still to be read.
+	cluster *config.Cluster
+	// change leads to cluster; nil if the cluster has that already.
+	change *reconfiguration
+	// withoutAdopted disregards the changes that were adopted.
+	withoutAdopted bool
+}
+
+// configTasks makes the tasks that bring this node to a target. They leave the ConfigMaps with
+// the configuration alone.
+func (x *session) configTasks(ctx context.Context, options ReconfigureInput, to target) (s *Upgrading, err error) {
+	m := x.m
+	if err := m.LoadJournal(ctx); err != nil {
+		return nil, err
 	}
-	unless := func(skip func(*Upgrading) bool, reason string, p phases.Phase[Upgrading]) phases.Phase[Upgrading] {
-		p.Skip = func(s *Upgrading) string {
-			if skip(s) {
-				return reason
-			}
-			return ""
-		}
-		return p
+	if to.withoutAdopted && m.Record != nil {
+		maps.DeleteFunc(m.Record.Patches, func(name, _ string) bool { return strings.HasPrefix(name, nodefiles.AdoptedPatches) })
+		m.Record.Adopted = nil
 	}
-	addon := phases.Lift(addons.Phase(), func(s *Upgrading) *addons.Task { return &s.addons })
-	addon.Skip = (*Upgrading).addonsWait
-	list := []phases.Phase[Upgrading]{
-		unless(func(s *Upgrading) bool { return len(s.certs.Only) == 0 }, "the certificates have the right names",
-			phases.Phase[Upgrading]{Name: "names", Title: "renew the certificates that have other names", Apply: renewNames}),
-		phases.Lift(pki.JoinPhase(), func(s *Upgrading) *pki.Task { return &s.PKI }),
-		named("kubeconfigs", phases.Lift(kubeconfig.JoinPhase(), func(s *Upgrading) *kubeconfig.Task { return &s.Kubeconfig })),
-		phases.Lift(upgrade.PodsPhase(), func(s *Upgrading) *upgrade.Task { return &s.pods }),
-		phases.Lift(kubeconfig.LocalPhase(), func(s *Upgrading) *kubeconfig.Local { return &s.local }),
-		phases.Lift(kubelet.ConfigPhase(), func(s *Upgrading) *kubelet.Task { return &s.Kubelet }),
-		unless(func(s *Upgrading) bool { return !s.Renewal.Wanted }, "this node has no timer for it",
-			phases.Lift(autorenew.EnablePhase(), func(s *Upgrading) *autorenew.Setup { return &s.Renewal })),
-		unless(func(s *Upgrading) bool { return s.saving.Every == 0 }, "this node has no schedule",
-			phases.Lift(autosnapshot.EnablePhase(), func(s *Upgrading) *autosnapshot.Setup { return &s.saving })),
-		app.Hide(phases.Lift(identity.ApproverPhase(), func(s *Upgrading) *identity.Task { return &s.Identity })),
-		app.BalancingPhase(func(s *Upgrading) *loadbalancer.OnNode { return &s.Balancing }, func(s *Upgrading) *kubeconfig.Task { return &s.Kubeconfig }),
-		phases.Lift(node.MarkPhase(), func(s *Upgrading) *node.Task { return &s.Node }),
-		phases.Lift(publish.ConfigPhase(), func(s *Upgrading) *publish.Task { return &s.publish }),
-		phases.Lift(token.RightsPhase(), func(s *Upgrading) *token.Task { return &s.token }),
-		{Name: versionsPhase, Title: "look for control planes with another version", Hidden: true, Apply: func(ctx context.Context, s *Upgrading) error {
-			err := findBehind(ctx, s)
-			if s.ControlPlane.Cluster.Version != s.target {
-				s.behind = append(s.behind, s.Kubelet.Node.Name)
-			}
-			return err
-		}},
-		addon,
-	}
-	for i := range list {
-		if skip := list[i].Skip; !list[i].Worker {
-			list[i].Skip = func(s *Upgrading) string {
-				if reason := s.pods.NoPods(); reason != "" || skip == nil {
-					return reason
-				}
-				return skip(s)
-			}
+	if to.cluster == nil {
+		if to.cluster, err = fetchCluster(ctx, m, m.API, apiLimit(), x.notify); err != nil {
+			return nil, err
 		}
 	}
-	return list
+	in := UpgradeInput{AllowOutage: options.AllowOutage}
+	in.Config = config.UpgradeNode{Etcd: true, DryRun: options.DryRun, IgnorePreflight: options.IgnorePreflight}
+	c, err := x.nodeConfig(ctx, to.cluster, in)
+	if err != nil {
+		return nil, err
+	}
+	if s, err = x.tasks(ctx, c, in); err != nil {
+		return nil, err
+	}
+	if to.withoutAdopted {
+		s.adopted = &drift.Objects{}
+	}
+	s.leaveAlone(m.API, func(o kube.Object) bool { return s.adopted.Leave(o) || s.isConfiguration(o) })
+	if !s.pods.Worker {
+		if err := addons.AdoptVersion(ctx, m.API, s.addons.Limit, s.addons.Cluster); err != nil {
+			return nil, err
+		}
+	}
+	if to.change != nil {
+		to.change.addons(s.addons.Cluster, &c.Cluster)
+	}
+	s.member.Cluster = keepEtcd(ctx, m.Host, &c.Cluster, true)
+	if err := x.renewalTask(ctx, s, in); err != nil {
+		return nil, err
+	}
+	driftTasks(ctx, m, s, c)
+	x.setChecks(s)
+	return s, nil
 }
 
 // driftTasks completes the tasks of an upgrade with those that only a comparison has. C is
-// the configuration that the tasks share; all is that of DiffInput.
-func driftTasks(ctx context.Context, m *app.Machine, s *Upgrading, c *config.Init, all bool) {
+// the configuration that the tasks share.
+func driftTasks(ctx context.Context, m *app.Machine, s *Upgrading, c *config.Init) {
 	if version := ownVersion(ctx, m); version != "" {
 		c.Cluster.Version = version // the upgrade of this node is yet to come
 	}
 	record := nodefiles.Record{}
 	if m.Record != nil {
 		record = *m.Record
-	}
-	if all {
-		record.Adopted = nil
 	}
 	s.Kubelet.Flags = cmp.Or(record.Adopted[config.KubeletDir+"/kubeadm-flags.env"], record.KubeletFlags)
 	s.certs.Exact, s.certs.Only = true, s.certs.Misnamed(ctx, record.Adopted)

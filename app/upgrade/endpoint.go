@@ -38,19 +38,18 @@ type EndpointInput struct {
 // Refresh on each; then the same call makes clients use it. Title gets the title of a run,
 // notify its events.
 func SetEndpoint(ctx context.Context, a *app.App, in EndpointInput, title func(string), notify func(phases.Event)) (*ReconfigureResult, error) {
-	from, err := recorded(ctx, a, in.Kubeconfig)
+	x, err := begin(ctx, a, "hactl endpoint set", in.ReconfigureInput, output{title, notify})
 	if err != nil {
 		return nil, err
 	}
-	m := app.NewMachine(a.Ports, false)
-	defer m.Close()
-	own, err := m.OwnServer(ctx)
+	defer x.close()
+	from, err := x.recorded(ctx)
 	if err != nil {
 		return nil, err
 	}
-	m.ConnectRunning(ctx, own, in.Kubeconfig)
+	m := x.m
 	if in.ForgetOld {
-		return forgetEndpoint(ctx, a, m, in, from, title, notify)
+		return x.forgetEndpoint(ctx, in, from)
 	}
 	named := withNames(from, in.Endpoint.Host, from.ControlPlaneEndpoint.Host)
 	unnamed, err := serversWithout(ctx, m, in.Endpoint.Host)
@@ -58,14 +57,14 @@ func SetEndpoint(ctx context.Context, a *app.App, in EndpointInput, title func(s
 		return nil, err
 	}
 	if len(unnamed) > 0 {
-		r, err := reconfigure(ctx, a, in.ReconfigureInput, &reconfiguration{from: from, to: named}, title, notify)
+		r, err := x.reconfigure(ctx, in.ReconfigureInput, &reconfiguration{from: from, to: named})
 		if err != nil || in.DryRun {
 			return r, err
 		}
 		if r.Unnamed, err = serversWithout(ctx, m, in.Endpoint.Host); err != nil || len(r.Unnamed) > 0 {
 			return r, err
 		}
-		if from, err = recorded(ctx, a, in.Kubeconfig); err != nil {
+		if from, err = x.recorded(ctx); err != nil {
 			return nil, err
 		}
 	}
@@ -76,9 +75,9 @@ func SetEndpoint(ctx context.Context, a *app.App, in EndpointInput, title func(s
 	}
 	change := &reconfiguration{from: from, to: &to}
 	if from.ControlPlaneEndpoint != in.Endpoint {
-		change.server = earlierServer(ctx, m, from.ControlPlaneEndpoint, own)
+		change.server = earlierServer(ctx, m, from.ControlPlaneEndpoint, x.own)
 	}
-	return reconfigure(ctx, a, in.ReconfigureInput, change, title, notify)
+	return x.reconfigure(ctx, in.ReconfigureInput, change)
 }
 
 // earlierServer returns the URL of an endpoint that is about to change. Only a cluster without an
@@ -139,8 +138,8 @@ func serversWithout(ctx context.Context, m *app.Machine, name string) ([]string,
 }
 
 // forgetEndpoint drops the name of the earlier endpoint, if nobody uses it any more.
-func forgetEndpoint(ctx context.Context, a *app.App, m *app.Machine, in EndpointInput, from *config.Cluster, title func(string), notify func(phases.Event)) (*ReconfigureResult, error) {
-	latest, err := rollout.Read(ctx, m.API, app.AnswerLimit)
+func (x *session) forgetEndpoint(ctx context.Context, in EndpointInput, from *config.Cluster) (*ReconfigureResult, error) {
+	latest, err := rollout.Read(ctx, x.m.API, app.AnswerLimit)
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +147,7 @@ func forgetEndpoint(ctx context.Context, a *app.App, m *app.Machine, in Endpoint
 	for _, server := range latest.Servers() {
 		old = append(old, rollout.Host(server))
 	}
-	remaining, err := remaining(ctx, m)
+	remaining, err := remaining(ctx, x.m)
 	switch {
 	case err != nil:
 		return nil, err
@@ -161,7 +160,7 @@ func forgetEndpoint(ctx context.Context, a *app.App, m *app.Machine, in Endpoint
 	}
 	to := *from
 	to.APIServerSANs = slices.DeleteFunc(slices.Clone(from.APIServerSANs), func(n string) bool { return slices.Contains(old, n) && n != in.Endpoint.Host })
-	return reconfigure(ctx, a, in.ReconfigureInput, &reconfiguration{from: from, to: &to, forget: true}, title, notify)
+	return x.reconfigure(ctx, in.ReconfigureInput, &reconfiguration{from: from, to: &to, forget: true})
 }
 
 // changeChecks are the preflight checks of a change of the configuration.

@@ -2,15 +2,12 @@ package upgrade
 
 import (
 	"context"
-	"errors"
 	"maps"
-	"net/netip"
 	"path"
 	"slices"
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/certs"
@@ -25,78 +22,62 @@ import (
 	"github.com/hactl/hactl/phases/member"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/rootless"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/restart"
-	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/token"
 	"github.com/hactl/hactl/phases/upgrade"
+	"github.com/hactl/hactl/templates/patch"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
-// upgrading makes the tasks from the configuration of the cluster and what is known of
-// this node.
-func upgrading(ctx context.Context, m *app.Machine, in UpgradeInput, title func(string), notify func(phases.Event)) (*Upgrading, error) {
-	if err := m.LoadJournal(ctx); err != nil {
+// upgradeTasks makes the tasks of an upgrade.
+func (x *session) upgradeTasks(ctx context.Context, in UpgradeInput) (*Upgrading, error) {
+	if err := x.m.LoadJournal(ctx); err != nil {
 		return nil, err
 	}
-	if in.all && m.Record != nil {
-		maps.DeleteFunc(m.Record.Patches, func(name, _ string) bool { return strings.HasPrefix(name, nodefiles.AdoptedPatches) })
-	}
-	in.Timeouts.Default()
-	own, err := m.OwnServer(ctx)
-	switch {
-	case err != nil:
-		return nil, err
-	case own == "" && (in.Version != "" || in.Finish) && !in.diff:
-		return nil, phases.CodeUsage.Fault("an upgrade begins on a control plane, and this node is a worker", nil,
-			"run it on a control plane", "then run on this node: hactl upgrade node")
-	case own != "" && m.Files == nil:
-		r, err := m.Restarter(ctx, config.DefaultCertsDir, in.AllowOutage)
-		if err != nil {
-			return nil, err
-		}
-		if r.Stuck(ctx) {
-			title("start of this node's API server")
-			if err := phases.Run(ctx, []phases.Phase[restart.Restarter]{upgrade.RecoverPhase()}, r, phases.Options{Notify: notify, Now: m.Now}); err != nil {
-				return nil, err
-			}
-		}
-	}
-	m.ConnectRunning(ctx, own, in.Kubeconfig)
-	c, err := upgradeConfig(ctx, m, in, own, notify)
+	c, err := upgradeConfig(ctx, x.m, in, x.own, x.notify)
 	if err != nil {
 		return nil, err
 	}
-	set, err := m.Patches(ctx, in.Config.PatchesDir, notify)
+	s, err := x.tasks(ctx, c, in)
 	if err != nil {
 		return nil, err
 	}
-	adopted, err := drift.ReadObjects(ctx, m.API, in.Timeouts.KubernetesAPI)
+	s.member.Cluster = keepEtcd(ctx, x.m.Host, &c.Cluster, false)
+	if err := x.renewalTask(ctx, s, in); err != nil {
+		return nil, err
+	}
+	x.setChecks(s)
+	if !s.pods.Worker {
+		s.Preflight.Extra = append(s.Preflight.Extra, upgrade.ManualCheck(&s.pods))
+	}
+	return s, nil
+}
+
+// tasks makes the tasks that all commands share. The journal is loaded.
+func (x *session) tasks(ctx context.Context, c *config.Init, in UpgradeInput) (*Upgrading, error) {
+	m, limit := x.m, c.Timeouts.KubernetesAPI
+	set, err := m.Patches(ctx, in.Config.PatchesDir, x.notify)
 	if err != nil {
 		return nil, err
 	}
-	if in.all {
-		adopted = &drift.Objects{}
+	s := &Upgrading{config: c, target: c.Cluster.Version, emulated: c.Cluster.Emulated()}
+	if s.adopted, err = drift.ReadObjects(ctx, m.API, limit); err != nil {
+		return nil, err
 	}
 	m.OpenRuntime(c.Node.CRISocket)
-	s := &Upgrading{target: c.Cluster.Version, emulated: c.Cluster.Emulated(), local: kubeconfig.Local{Host: m.Host, Endpoint: "https://" + c.Endpoint().String(), Own: own}}
-	environ, limit := proxies(ctx, m, c.Cluster.APIServer.ExtraEnvs), c.Timeouts.KubernetesAPI
-	s.member = m.PlaneTasks(&s.NodeTasks, c, environ, m.API, false)
-	if flags, err := membership.ReadFlags(ctx, m.Host, config.ManifestsDir); err != nil {
-		return nil, err
-	} else if flags != nil {
-		s.member.Initial = flags.Initial()
-	}
+	environ := proxies(ctx, m, c.Cluster.APIServer.ExtraEnvs)
 	stored, running := c.Cluster, c.Cluster
-	api := kube.Except{API: m.API, Leave: func(o kube.Object) bool { return adopted.Leave(o) || in.drift && !in.begins && s.isConfiguration(o) }}
-	s.publish = publish.Task{API: api, Host: m.Host, Cluster: &stored, Limit: limit, Now: m.Now}
-	s.token = token.Task{API: api, Limit: limit, Approver: c.Cluster.NodeIdentity == config.IdentityStrict}
-	s.addons = addons.Task{API: api, Cluster: &running, Endpoint: c.ProxyEndpoint(), Environ: environ, Limit: limit, Now: m.Now}
+	s.member = m.PlaneTasks(&s.NodeTasks, c, environ, m.API, false)
+	s.local = kubeconfig.Local{Host: m.Host, Endpoint: "https://" + c.Endpoint().String(), Own: x.own}
+	s.publish = publish.Task{Host: m.Host, Cluster: &stored, Limit: limit, Now: m.Now}
+	s.token = token.Task{Limit: limit, Approver: c.Cluster.NodeIdentity == config.IdentityStrict}
+	s.addons = addons.Task{Cluster: &running, Endpoint: c.ProxyEndpoint(), Environ: environ, Limit: limit, Now: m.Now}
+	s.rollout = rollout.Task{API: m.API, Limit: limit, Node: c.Node.Name, Files: m.Host, Config: &stored, DryRun: m.Files != nil}
 	s.Kubelet = kubelet.Task{
 		Host: m.Host, Cluster: &c.Cluster, Node: &c.Node, Dir: config.KubeletDir, ConfDir: config.KubernetesDir,
 		Healthy: m.Healthy, HealthLimit: c.Timeouts.Kubelet,
@@ -104,114 +85,90 @@ func upgrading(ctx context.Context, m *app.Machine, in UpgradeInput, title func(
 	if in.Kubelet {
 		s.Kubelet.Program = &kubelet.Program{API: m.API, Version: s.target, Drain: in.Drain, DrainLimit: in.DrainLimit, DryRun: in.Config.DryRun}
 	}
+	s.pods = upgrade.Task{Host: m.Host, Worker: x.own == "", Cluster: &c.Cluster, Patched: in.Config.PatchesDir != ""}
+	s.pods.Manifests = func(ctx context.Context) (map[string][]byte, error) {
+		return changedPods(ctx, m, s, in.Config.Etcd)
+	}
+	s.survey = survey(m, x.kubeconfig)
+	s.Journal = claim.Journal{Files: m.Host, Record: upgradedRecord(m, s.target)}
+	s.setPatches(set)
+	s.leaveAlone(m.API, s.adopted.Leave)
+	if s.pods.Worker {
+		return s, nil
+	}
+	return s, x.planeTasks(ctx, s, in)
+}
+
+func (s *Upgrading) setPatches(set *patch.Set) {
 	s.member.Patches, s.ControlPlane.Patches, s.Kubelet.Patches = set, set, set
 	s.addons.Patch = func(_ context.Context, target string, manifest []byte) ([]byte, error) {
 		manifest, err := set.Apply(target, manifest)
 		if err != nil {
 			return nil, err
 		}
-		return adopted.Patches.Apply(target, manifest)
+		return s.adopted.Patches.Apply(target, manifest)
 	}
-	s.pods = upgrade.Task{Host: m.Host, Worker: own == "", Cluster: &c.Cluster, Patched: in.Config.PatchesDir != "", Manifests: func(ctx context.Context) (map[string][]byte, error) {
-		return changedPods(ctx, m, s, in.Config.Etcd)
-	}}
-	s.keep = s.pods.NoPods()
-	s.survey = survey(m, in.Kubeconfig)
-	s.Journal = claim.Journal{Files: m.Host, Record: upgradedRecord(m, s.target)}
-	if own != "" {
-		err = upgradePlane(ctx, m, s, c, in)
-	}
-	if in.drift && err == nil {
-		driftTasks(ctx, m, s, c, in.all)
-	}
-	s.Preflight = upgradePreflight(m, c, s, in)
-	return s, err
 }
 
-// upgradeConfig returns the configuration that this node gets.
-func upgradeConfig(ctx context.Context, m *app.Machine, in UpgradeInput, own string, notify func(phases.Event)) (*config.Init, error) {
-	in.Timeouts.Default()
-	limit := in.Timeouts.KubernetesAPI
-	reading := phases.Reporting(ctx, "connect", notify, m.Now)
-	cluster, warnings, err := publish.FetchJoin(reading, m.API, limit)
-	if err == nil {
-		err = publish.FetchOwn(reading, m.API, limit, cluster)
-	}
-	var late *wait.TimeoutError
-	if errors.As(err, &late) {
-		return nil, phases.CodeTimeout.Fault("the cluster does not answer", err, app.Access{Kubeconfigs: app.AdminKubeconfigs}.Silent()...)
-	}
-	if err != nil {
-		return nil, err
-	}
-	for _, w := range warnings {
-		notify(m.Warning(w))
-	}
-	if in.change != nil {
-		cluster = in.change.to
-	}
-	c := config.NewInit()
-	c.Cluster, c.Timeouts, c.DryRun, c.PatchesDir = *cluster, in.Timeouts, in.Config.DryRun, in.Config.PatchesDir
-	c.Node.IgnorePreflight, c.Node.PullPolicy, c.Node.PullSerial = in.Config.IgnorePreflight, in.Config.PullPolicy, in.Config.PullSerial
-	if err := emulate(ctx, m, in, &c.Cluster); err != nil {
-		return nil, err
-	}
-	if in.Version != "" {
-		c.Cluster.Version = in.Version
-	}
-	names, err := m.Names(ctx)
-	if err != nil {
-		return nil, err
-	}
-	c.Node.Name = names[0]
-	if c.Node.CRISocket, err = m.RuntimeSocket(ctx); err != nil {
-		return nil, err
-	}
-	if at, err := netip.ParseAddrPort(strings.TrimPrefix(own, "https://")); err == nil {
-		c.Local.Address, c.Local.Port = at.Addr(), at.Port()
-		t := app.NodeTasks{ControlPlane: controlplane.Task{Files: m.Host, Timeouts: c.Timeouts}}
-		if c.Timeouts.ControlPlane, err = t.StartupLimit(ctx, controlplane.APIServer); err != nil {
-			return nil, err
-		}
-	}
-	if own == "" { // a worker's address is not needed, and it may have no default route
-		c.Default()
-		c.Local.Address = c.Cluster.FirstServiceAddress()
-	}
-	if err := m.CompleteInit(ctx, c, func(label string) (string, error) { return m.Version(ctx, label, notify) }); err != nil {
-		return nil, err
-	}
-	if err := config.Installable(c.Cluster.Version); err != nil {
-		return nil, phases.CodePreflight.Fault(err.Error(), nil, "use a hactl that was made for that version: hactl version")
-	}
-	return c, nil
+// leaveAlone sets which objects the phases neither compare nor write.
+func (s *Upgrading) leaveAlone(api kube.API, leave func(kube.Object) bool) {
+	api = kube.Except{API: api, Leave: leave}
+	s.publish.API, s.token.API, s.addons.API = api, api, api
 }
 
-// upgradePlane completes the tasks of a control plane.
-func upgradePlane(ctx context.Context, m *app.Machine, s *Upgrading, c *config.Init, in UpgradeInput) error {
-	if err := addons.Adopt(ctx, m.API, c.Timeouts.KubernetesAPI, s.addons.Cluster); err != nil {
+// planeTasks completes the tasks of a control plane.
+func (x *session) planeTasks(ctx context.Context, s *Upgrading, in UpgradeInput) error {
+	m := x.m
+	flags, err := membership.ReadFlags(ctx, m.Host, config.ManifestsDir)
+	if err != nil {
 		return err
 	}
-	if in.drift {
-		if err := addons.AdoptVersion(ctx, m.API, c.Timeouts.KubernetesAPI, s.addons.Cluster); err != nil {
-			return err
-		}
+	if flags != nil {
+		s.member.Initial = flags.Initial()
 	}
-	if in.change != nil {
-		in.change.addons(s.addons.Cluster, &c.Cluster)
+	if err := addons.Adopt(ctx, m.API, s.addons.Limit, s.addons.Cluster); err != nil {
+		return err
 	}
-	if m.Files == nil {
-		r, err := m.Restarter(ctx, c.Cluster.CertificatesDir, in.AllowOutage)
-		if err != nil {
-			return err
-		}
-		r.Timeouts = in.Timeouts
-		s.pods.Restarter = r
-		if s.Kubelet.Program != nil {
-			s.Kubelet.Program.Replace = r.RestartKubelet
-		}
+	if m.Files != nil {
+		return nil // a dry run restarts nothing
 	}
-	s.member.Cluster = keepEtcd(ctx, m.Host, &c.Cluster, in.drift)
+	r, err := m.Restarter(ctx, s.config.Cluster.CertificatesDir, in.AllowOutage)
+	if err != nil {
+		return err
+	}
+	r.Timeouts = in.Timeouts
+	r.Timeouts.Default()
+	s.pods.Restarter = r
+	if s.Kubelet.Program != nil {
+		s.Kubelet.Program.Replace = r.RestartKubelet
+	}
+	return nil
+}
+
+// setChecks makes the task of the preflight checks that all commands share.
+func (x *session) setChecks(s *Upgrading) {
+	t := x.m.PreflightOf(s.config, !s.pods.Worker)
+	t.AlreadyInitialised = func(context.Context) (bool, error) { return true, nil }
+	var etcd *member.Task
+	if !s.pods.Worker {
+		etcd = &s.member
+		t.Extra = upgrade.Checks(s.target, s.survey)
+		t.Images = s.addons.Cluster.Images()
+	}
+	if s.Kubelet.Program != nil {
+		t.Extra = append(t.Extra, kubelet.InstalledCheck(&s.Kubelet))
+	}
+	t.Extra = append(t.Extra, x.m.StartupChecks(&s.NodeTasks, s.config, etcd, false)...)
+	x.m.Checks(&t)
+	s.Preflight = t
+}
+
+// renewalTask chooses the certificates to renew: those whose components restart anyway.
+func (x *session) renewalTask(ctx context.Context, s *Upgrading, in UpgradeInput) error {
+	if s.keep = s.pods.NoPods(); s.keep != "" {
+		return nil
+	}
+	m := x.m
 	changed, err := s.pods.Manifests(ctx)
 	switch {
 	case err != nil:
@@ -221,7 +178,7 @@ func upgradePlane(ctx context.Context, m *app.Machine, s *Upgrading, c *config.I
 	case len(changed) == 0:
 		s.keep = "the control plane does not change"
 	}
-	own := *c
+	own := *s.config
 	certs, _, err := certs.NewRenewal(ctx, m, certs.RenewInput{Config: &own})
 	if err != nil {
 		return err
@@ -242,60 +199,6 @@ func upgradePlane(ctx context.Context, m *app.Machine, s *Upgrading, c *config.I
 	}
 	s.certs.External = not
 	return nil
-}
-
-// emulate changes what the cluster emulates, before it gets the new version. etcd goes
-// last, because an earlier one does not read the data of a later minor version.
-func emulate(ctx context.Context, m *app.Machine, in UpgradeInput, c *config.Cluster) error {
-	now, to := config.Minor(c.Version), config.Minor(in.Version)
-	switch {
-	case in.Finish && c.Emulated() == "":
-		return phases.CodeUsage.Fault("the cluster does not emulate an earlier version, so there is nothing to finish", nil)
-	case in.Finish:
-		c.Emulate("")
-		if c.Etcd.Local != nil && olderEtcd(c.Etcd.Local.ImageTag) && c.Etcd.Local.ImageRepository == "" {
-			local := *c.Etcd.Local
-			local.ImageTag = ""
-			c.Etcd.Local = &local
-		}
-	case c.Emulated() != "" && c.Emulated() == to: // back to the earlier version
-		c.Emulate("")
-	case !in.Emulate || c.Emulated() != "":
-	case now == to:
-		return phases.CodeUsage.Fault(in.Version+" is of the minor version that the cluster has, so there is nothing to emulate", nil,
-			"upgrade without --emulate")
-	default:
-		c.Emulate(now)
-		if pod, err := staticpod.Read(ctx, m.Host, config.ManifestsDir, membership.PodName); err == nil && c.Etcd.Local != nil {
-			local := *c.Etcd.Local
-			local.ImageTag = roster.Tag(pod.Spec.Containers[0].Image)
-			c.Etcd.Local = &local
-		}
-	}
-	return nil
-}
-
-// olderEtcd reports whether a tag is that of an earlier etcd than hactl's.
-func olderEtcd(tag string) bool {
-	v, err := version.ParseSemantic(tag)
-	return err == nil && v.LessThan(version.MustParseSemantic(config.EtcdTag))
-}
-
-// keepEtcd returns the configuration with the etcd that this node runs if that is newer
-// than hactl's: a later kubeadm may have installed it. With older, it also keeps an earlier
-// one, which only an upgrade replaces.
-func keepEtcd(ctx context.Context, files host.Files, c *config.Cluster, older bool) *config.Cluster {
-	pod, err := staticpod.Read(ctx, files, config.ManifestsDir, membership.PodName)
-	if err != nil || c.Etcd.Local == nil || c.Etcd.Local.ImageTag != "" {
-		return c
-	}
-	tag := roster.Tag(pod.Spec.Containers[0].Image)
-	if _, err := version.ParseSemantic(tag); err != nil || tag == config.EtcdTag || olderEtcd(tag) && !older {
-		return c
-	}
-	own, local := *c, *c.Etcd.Local
-	local.ImageTag, own.Etcd.Local = tag, &local
-	return &own
 }
 
 // changedPods returns the static pods of this node that the tasks would write differently.

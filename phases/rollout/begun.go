@@ -49,6 +49,9 @@ func decode(source, docs string) (*config.Cluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read an earlier configuration: %w", err)
 	}
+	if d.Init == nil {
+		return nil, fmt.Errorf("read an earlier configuration: %s has no ClusterConfiguration", source)
+	}
 	d.Init.Cluster.Default()
 	return &d.Init.Cluster, nil
 }
@@ -75,11 +78,17 @@ func BeginPhase() phases.Phase[Task] {
 	}
 }
 
-// EndPhase forgets what BeginPhase has noted.
+// EndPhase records in AppliedFile what this node has now, and forgets what BeginPhase has noted.
 func EndPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "end", Title: "note that it has ended", Hidden: true, Worker: true, Skip: (*Task).imagined,
-		Apply: func(ctx context.Context, t *Task) error { return t.Files.Remove(ctx, BegunFile) },
+		Writes: []string{AppliedFile},
+		Apply: func(ctx context.Context, t *Task) error {
+			if err := t.writeApplied(ctx); err != nil {
+				return err
+			}
+			return t.Files.Remove(ctx, BegunFile)
+		},
 	}
 }
 

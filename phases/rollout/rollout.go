@@ -49,6 +49,8 @@ type Rollout struct {
 	Older []string `json:"olderServers,omitempty"`
 	// Before is the earlier configuration, as documents of kubeadm.
 	Before string `json:"before"`
+	// History has configurations from before that one, for nodes that missed several changes.
+	History []string `json:"history,omitempty"`
 	// Begun are the nodes on which the change began, until the cluster has the configuration.
 	// They can have a part of it.
 	Begun []string `json:"begun,omitempty"`
@@ -147,6 +149,8 @@ type Task struct {
 	Server   string
 	// Forget forgets Rollout.Server.
 	Forget bool
+	// Signed is the time up to which signed rollouts are outdated once this node has Config.
+	Signed time.Time
 }
 
 // RecordPhase records a change before it begins: if it is interrupted, this node is known to have a
@@ -273,6 +277,7 @@ func (t *Task) next(ctx context.Context) (*Rollout, error) {
 		return nil, err
 	}
 	r := &Rollout{Earlier: now.Current(), Nodes: now.Nodes, Behind: now.Behind, Server: now.Server, Older: now.Older, Before: now.Before, Begun: now.Begun}
+	r.History = now.History
 	switch {
 	case t.Forget:
 		r.Server, r.Older = "", nil
@@ -287,7 +292,7 @@ func (t *Task) next(ctx context.Context) (*Rollout, error) {
 		if err != nil {
 			return nil, err
 		}
-		r.Before = string(before)
+		r.Before, r.History = string(before), now.nextHistory()
 	}
 	if t.DryRun {
 		return r, t.store(ctx, r)
@@ -325,34 +330,42 @@ func (t *Task) got() (string, error) {
 
 // FollowedPhase notes on this node's Node object that it has the configuration.
 func FollowedPhase() phases.Phase[Task] {
-	note := func(ctx context.Context, t *Task, do func(kube.Object) error) error {
-		id, err := t.got()
-		if err != nil || id == "" {
-			return err
-		}
-		return do(&corev1.Node{
-			TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Node"},
-			ObjectMeta: metav1.ObjectMeta{Name: t.Node, Annotations: map[string]string{annotation: id}},
-		})
-	}
 	return phases.Phase[Task]{
 		Name: "followed", Title: "note that this node has the configuration", Worker: true, Writes: []string{"Node: annotation " + annotation},
 		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
-			done := true
-			err := note(ctx, t, func(n kube.Object) (err error) {
-				done, err = kube.MatchAll(ctx, t.API, t.Limit, n)
-				return err
-			})
-			return phases.DoneIf(done, err)
+			id, err := t.got()
+			if err != nil || id == "" {
+				return phases.DoneIf(true, err)
+			}
+			n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: t.Node}}
+			err = kube.Retry(ctx, t.API, t.Limit, kube.Title(n), func(ctx context.Context) error { return t.API.Get(ctx, n) })
+			return phases.DoneIf(n.Annotations[annotation] == id, err)
 		},
 		Apply: func(ctx context.Context, t *Task) error {
-			return note(ctx, t, func(n kube.Object) error { return kube.PutAll(ctx, t.API, t.Limit, n) })
+			id, err := t.got()
+			if err != nil {
+				return err
+			}
+			return t.annotate(ctx, id)
 		},
 	}
 }
 
+// annotate updates the Node. A put would remove what hactl has put there before: its identity.
+func (t *Task) annotate(ctx context.Context, id string) error {
+	return kube.Retry(ctx, t.API, t.Limit, "Node "+t.Node, func(ctx context.Context) error {
+		n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: t.Node}}
+		if err := t.API.Get(ctx, n); err != nil {
+			return err
+		}
+		metav1.SetMetaDataAnnotation(&n.ObjectMeta, annotation, id)
+		return t.API.Update(ctx, n)
+	})
+}
+
 // Has reports whether a node has the configuration of the cluster, and whether it has the one in
 // Before. If both are false, it has an older one. A node that joined later has noted nothing.
+// The answer rests on an annotation that others can write, so it must not decide what is changed.
 func (r *Rollout) Has(n *corev1.Node) (current, before bool) {
 	noted := n.Annotations[annotation]
 	current = r.ID == "" || noted == r.Current() || !slices.Contains(r.Nodes, n.Name)

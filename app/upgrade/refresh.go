@@ -1,0 +1,119 @@
+package upgrade
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/rollout"
+)
+
+// Refresh gives this node the configuration that the cluster has.
+func Refresh(ctx context.Context, a *app.App, in ReconfigureInput, title func(string), notify func(phases.Event)) (*ReconfigureResult, error) {
+	x, err := begin(ctx, a, "hactl node refresh", in, output{title, notify})
+	if err != nil {
+		return nil, err
+	}
+	defer x.close()
+	p, err := x.published(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return x.refresh(ctx, in, p)
+}
+
+func (x *session) refresh(ctx context.Context, in ReconfigureInput, p *rollout.Published) (*ReconfigureResult, error) {
+	cluster, err := fetchCluster(ctx, x.m, p.API, apiLimit(), x.notify)
+	if err != nil {
+		return nil, err
+	}
+	s, err := x.rolloutTasks(ctx, in, target{cluster: cluster}, p)
+	if err != nil {
+		return nil, err
+	}
+	if !s.pods.Worker { // a worker may not read the configuration of kube-proxy
+		whole := *s.publish.Cluster
+		whole.KubeProxy, whole.KubeProxyGiven = s.addons.Cluster.KubeProxy, s.addons.Cluster.KubeProxyGiven
+		s.rollout.Config = &whole
+	}
+	return x.runRollout(ctx, refreshPhases(), s)
+}
+
+// Follow is Refresh for a timer. Nobody watches it, so it applies only a rollout that a control
+// plane has signed and that is newer than what this node has. Any other gets a warning.
+func Follow(ctx context.Context, a *app.App, notify func(phases.Event)) error {
+	out := eventsOnly(notify)
+	if !rolloutDue(ctx, a, out) { // most runs end here, without taking the lock
+		return nil
+	}
+	// The node runs, so its machine is good enough, whatever its user had to ignore.
+	in := ReconfigureInput{IgnorePreflight: []string{"SystemVerification"}}
+	x, err := begin(ctx, a, "hactl certs auto run", in, out)
+	if err != nil {
+		return err
+	}
+	defer x.close()
+	p, err := x.published(ctx)
+	if err != nil {
+		return err
+	}
+	if due, err := x.due(ctx, p); !due {
+		return err
+	}
+	_, err = x.refresh(ctx, in, p)
+	return err
+}
+
+// MustFollow reports whether Follow has a rollout to apply. A cluster that does not answer
+// has none.
+func MustFollow(ctx context.Context, a *app.App) bool { return rolloutDue(ctx, a, silent()) }
+
+func rolloutDue(ctx context.Context, a *app.App, out output) bool {
+	m := app.NewMachine(a.Ports, false)
+	defer m.Close()
+	x, err := connect(ctx, a, m, "", out)
+	if err != nil {
+		return false
+	}
+	p, err := rollout.ReadPublished(ctx, m.API, app.AnswerLimit)
+	if err != nil {
+		return false
+	}
+	due, err := x.due(ctx, p)
+	if err != nil {
+		out.notify(m.Warning("this node does not follow the cluster's configuration: " + err.Error() +
+			"; check it with hactl diff, then run: hactl node refresh"))
+	}
+	return due
+}
+
+// due reports whether a timer may apply a rollout. The error says why it must not, although
+// status lists this node as behind.
+func (x *session) due(ctx context.Context, p *rollout.Published) (bool, error) {
+	names, err := x.m.Names(ctx)
+	if err != nil || p.Rollout.ID == "" {
+		return false, err
+	}
+	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: names[0]}}
+	if err := x.m.API.Get(ctx, n); err != nil {
+		return false, err
+	}
+	applied, err := rollout.ReadApplied(ctx, x.m.Host)
+	if err != nil {
+		return false, err
+	}
+	signed, err := p.Verify(ctx, x.m.Host, x.m.Now())
+	if err == nil && signed.After(applied.Signed) && signed.After(n.CreationTimestamp.Time) {
+		return slices.Contains(p.Rollout.Nodes, n.Name), nil
+	}
+	if len(p.Rollout.Remaining([]metav1.PartialObjectMetadata{{ObjectMeta: n.ObjectMeta}})) == 0 {
+		return false, nil
+	}
+	return false, cmp.Or(err, errors.New("it is not newer than what this node has"))
+}

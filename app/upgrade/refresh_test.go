@@ -1,0 +1,132 @@
+package upgrade
+
+import (
+	"errors"
+	"maps"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/rollout"
+)
+
+func verbosity(level string) string {
+	return clusterDoc + "scheduler: {extraArgs: [{name: v, value: '" + level + "'}]}\n"
+}
+
+// missed applies changes of the scheduler, and then makes the node one that has not followed them.
+func (p *plane) missed(levels ...string) {
+	before := p.Read(schedulerFile)
+	for _, level := range levels {
+		p.must(p.apply(verbosity(level)))
+	}
+	p.File(schedulerFile, string(before), 0o600)
+	p.Gone(rollout.AppliedFile)
+	p.annotate("unknown")
+	p.warnings = nil
+}
+
+func (p *plane) annotate(id string) {
+	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "cp-1"}}
+	p.must(p.API.Get(p.T.Context(), n))
+	n.Annotations["hactl.io/configuration"] = id
+	p.must(p.API.Set(n))
+}
+
+func (p *plane) follow() error { return Follow(p.T.Context(), p.app, p.notify) }
+
+func TestFollowSigned(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		p.missed("1", "2", "3")
+		p.must(p.follow())
+		if !p.has(schedulerFile, "--v=3") {
+			t.Errorf("the node has not followed: %q", p.warnings)
+		}
+		p.annotate("unknown")
+		if MustFollow(t.Context(), p.app) {
+			t.Error("an annotation starts the timer's refresh")
+		}
+	})
+}
+
+func TestFollowOnlySigned(t *testing.T) {
+	for name, change := range map[string]func(*plane){
+		"Cluster": func(p *plane) { p.editConfigMap("kubeadm-config", "ClusterConfiguration", `"1"`, `"9"`) },
+		"Kubelet": func(p *plane) { p.editConfigMap("kubelet-config", "kubelet", "kind:", "maxPods: 9\nkind:") },
+		"Rollout": func(p *plane) { p.editConfigMap("hactl-rollout", "rollout", "- cp-1", "- cp-1\n- cp-2") },
+		"Time":    func(p *plane) { p.editConfigMap("hactl-rollout", "signature", `"2026-`, `"2027-`) },
+		"Own": func(p *plane) {
+			p.must(p.API.Set(&corev1.ConfigMap{ObjectMeta: inSystem("hactl-config"), Data: map[string]string{
+				"HighAvailability": "apiVersion: hactl.io/v1alpha1\nkind: HighAvailability\nrenewCertificates: true\n",
+			}}))
+		},
+		"Unsigned": func(p *plane) {
+			p.editConfigMap("hactl-rollout", "signature", p.configMap("hactl-rollout").Data["signature"], "")
+		},
+		"Replayed": func(p *plane) {
+			old := []kube.Object{p.configMap("hactl-rollout"), p.configMap("kubeadm-config")}
+			p.must(p.apply(verbosity("2")))
+			p.must(p.API.Set(old...))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onPlane(t, func(t *testing.T, p *plane) {
+				p.missed("1")
+				change(p)
+				before := p.Snapshot()
+				p.must(p.follow())
+				if !maps.Equal(before, p.Snapshot()) || len(p.warnings) != 1 {
+					t.Errorf("want no change and one warning, got the warnings %q", p.warnings)
+				}
+			})
+		})
+	}
+}
+
+// A rollout without a signature, as a previous release left it, gets one from the same apply.
+func TestApplySignsAgain(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		p.missed("1")
+		p.editConfigMap("hactl-rollout", "signature", p.configMap("hactl-rollout").Data["signature"], "")
+		p.missed("1")
+		if !MustFollow(t.Context(), p.app) {
+			t.Error("the rollout is not signed")
+		}
+	})
+}
+
+// Neither an unknown annotation nor several missed changes switch off the guard.
+func TestGuardIgnoresAnnotation(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		p.missed("1", "2")
+		p.edit(schedulerFile, "cpu: 100m", "cpu: 110m")
+		p.refused(p.follow, phases.CodeUnsafe, schedulerFile)
+		p.refused(func() error { return p.apply(verbosity("3")) }, phases.CodeUnsafe, schedulerFile)
+	})
+}
+
+func TestLockBeforeRead(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		ctx, title := t.Context(), func(string) {}
+		p.Holder.Store(new("another run"))
+		p.API.Intercept(func(verb kube.Verb, o runtime.Object) error {
+			t.Errorf("%s %T without the lock", verb, o)
+			return nil
+		})
+		_, refresh := Refresh(ctx, p.app, ReconfigureInput{}, title, p.notify)
+		_, set := SetEndpoint(ctx, p.app, EndpointInput{}, title, p.notify)
+		_, adopt := Diff(ctx, p.app, DiffInput{Adopt: true}, title, p.notify)
+		_, drop := Diff(ctx, p.app, DiffInput{Drop: true}, title, p.notify)
+		for i, err := range []error{refresh, set, adopt, drop, p.apply(clusterDoc)} {
+			var locked *host.LockedError
+			if !errors.As(err, &locked) {
+				t.Errorf("command %d: %v", i, err)
+			}
+		}
+	})
+}

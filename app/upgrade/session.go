@@ -1,0 +1,114 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/phases/shared/restart"
+	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/phases/upgrade"
+)
+
+// session is one command's connection to this node and its cluster.
+type session struct {
+	output
+	app *app.App
+	m   *app.Machine
+	// own is the URL of this node's API server, "" on a worker.
+	own        string
+	kubeconfig string
+}
+
+// output receives the titles and the events of a command.
+type output struct {
+	title  func(string)
+	notify func(phases.Event)
+}
+
+func eventsOnly(notify func(phases.Event)) output { return output{func(string) {}, notify} }
+
+func silent() output { return eventsOnly(func(phases.Event) {}) }
+
+// connect opens a session on m without locking it. The caller closes m.
+func connect(ctx context.Context, a *app.App, m *app.Machine, kubeconfig string, out output) (*session, error) {
+	own, err := m.OwnServer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m.ConnectRunning(ctx, own, kubeconfig)
+	return &session{output: out, app: a, m: m, own: own, kubeconfig: kubeconfig}, nil
+}
+
+// begin opens the session of a command that changes this node, and locks the node before
+// anything is read. The caller closes the session.
+func begin(ctx context.Context, a *app.App, command string, in ReconfigureInput, out output) (*session, error) {
+	m, err := a.Begin(ctx, in.DryRun, command)
+	if err != nil {
+		return nil, err
+	}
+	var x *session
+	if err = recoverServer(ctx, m, in, out); err == nil {
+		x, err = connect(ctx, a, m, in.Kubeconfig, out)
+	}
+	if err != nil {
+		m.Close()
+	}
+	return x, err
+}
+
+func (x *session) close() { x.m.Close() }
+
+// recoverServer makes this node's API server work again after an interrupted run.
+func recoverServer(ctx context.Context, m *app.Machine, in ReconfigureInput, out output) error {
+	if in.DryRun || staticpods.ServerURL(ctx, m.Host) == "" {
+		return nil
+	}
+	r, err := m.Restarter(ctx, config.DefaultCertsDir, in.AllowOutage)
+	if err != nil || !r.Stuck(ctx) {
+		return err
+	}
+	out.title("start of this node's API server")
+	list := []phases.Phase[restart.Restarter]{upgrade.RecoverPhase()}
+	return phases.Run(ctx, list, r, phases.Options{Notify: out.notify, Now: m.Now})
+}
+
+// run runs the phases that only names, or all of the list.
+func (x *session) run(ctx context.Context, list []phase, s *Upgrading, only ...string) error {
+	return phases.Run(ctx, list, s, phases.Options{Only: only, Notify: app.Visible(list, x.notify), Now: x.m.Now})
+}
+
+// recorded returns the configuration of the cluster, with that of kube-proxy. It refuses a worker.
+func (x *session) recorded(ctx context.Context) (*config.Cluster, error) {
+	if x.own == "" {
+		return nil, phases.CodeUsage.Fault("the cluster's configuration changes on a control plane, and this node is a worker", nil,
+			"run it on a control plane", "then run on this node: hactl node refresh")
+	}
+	return x.m.Fetch(ctx, x.own)
+}
+
+// published reads the latest rollout and the configuration that goes with it.
+func (x *session) published(ctx context.Context) (*rollout.Published, error) {
+	p, err := rollout.ReadPublished(phases.Reporting(ctx, "connect", x.notify, x.m.Now), x.m.API, apiLimit())
+	return p, explainSilence(err)
+}
+
+// apiLimit is the default of timeouts.kubernetesAPICall.
+func apiLimit() time.Duration {
+	var limits config.Timeouts
+	limits.Default()
+	return limits.KubernetesAPI
+}
+
+func explainSilence(err error) error {
+	var late *wait.TimeoutError
+	if !errors.As(err, &late) {
+		return err
+	}
+	return phases.CodeTimeout.Fault("the cluster does not answer", err, app.Access{Kubeconfigs: app.AdminKubeconfigs}.Silent()...)
+}
