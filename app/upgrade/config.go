@@ -109,7 +109,7 @@ func emulate(ctx context.Context, m *app.Machine, in UpgradeInput, c *config.Clu
 		c.Emulate(now)
 		if pod, err := staticpod.Read(ctx, m.Host, config.ManifestsDir, membership.PodName); err == nil && c.Etcd.Local != nil {
 			local := *c.Etcd.Local
-			local.ImageTag = roster.Tag(pod.Spec.Containers[0].Image)
+			local.ImageTag = roster.Tag(staticpod.Main(pod).Image)
 			c.Etcd.Local = &local
 		}
 	}
@@ -130,7 +130,7 @@ func keepEtcd(ctx context.Context, files host.Files, c *config.Cluster, older bo
 	if err != nil || c.Etcd.Local == nil || c.Etcd.Local.ImageTag != "" {
 		return c
 	}
-	tag := roster.Tag(pod.Spec.Containers[0].Image)
+	tag := roster.Tag(staticpod.Main(pod).Image)
 	if _, err := version.ParseSemantic(tag); err != nil || tag == config.EtcdTag || olderEtcd(tag) && !older {
 		return c
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/upgrade"
@@ -77,6 +78,9 @@ func compare(ctx context.Context, a *app.App, kubeconfig string, with target, ou
 		return nil, err
 	}
 	r := &DiffResult{Node: s.Kubelet.Node.Name, Differences: []drift.Item{}}
+	if err := nodefiles.CheckManifests(ctx, m.Host, staticpods.Components()...); err != nil && !s.pods.Worker {
+		r.addProblem(err)
+	}
 	for _, p := range driftPhases() {
 		files, objects := len(m.Files.Changes()), len(m.Objects.Changes())
 		err := phases.Run(ctx, []phases.Phase[Upgrading]{p}, s, phases.Options{Now: m.Now})
@@ -84,8 +88,7 @@ func compare(ctx context.Context, a *app.App, kubeconfig string, with target, ou
 			return nil, err
 		}
 		if err != nil {
-			x := app.Explain(err)
-			r.Problems = append(r.Problems, phases.Finding{What: x.What, Why: x.Why, Fix: x.Fix})
+			r.addProblem(err)
 			r.failed = append(r.failed, p.Name)
 		}
 		r.Differences = append(r.Differences, drift.Items(ctx, p.Name, m.Files.Changes()[files:], m.Objects.Changes()[objects:], a.Host.Services())...)
@@ -146,14 +149,33 @@ func dropChanges(ctx context.Context, a *app.App, in DiffInput, out output) erro
 			return phases.CodeUsage.Fault(it.Name+" would be taken back, too", nil, "name it as well, or adopt it first: hactl diff --adopt '"+it.Name+"'")
 		}
 	}
+	if slices.Contains(only, pods) { // before anything adopted is forgotten
+		s, err := x.dropTasks(ctx, in, target{withoutAdopted: in.All})
+		if err == nil {
+			err = x.run(ctx, []phase{phases.Lift(upgrade.GuardPhase(), podsTask)}, s)
+		}
+		if err != nil {
+			return err
+		}
+	}
 	if in.All {
 		if err := x.record(ctx, in.Names, nil); err != nil {
 			return err
 		}
 	}
-	s, err := x.configTasks(ctx, options, target{})
+	s, err := x.dropTasks(ctx, in, target{})
 	if err != nil {
 		return err
+	}
+	x.title("back to the configuration on " + s.Kubelet.Node.Name)
+	return x.run(ctx, driftPhases(), s, only...)
+}
+
+// dropTasks makes tasks that replace only the selected manifests.
+func (x *session) dropTasks(ctx context.Context, in DiffInput, to target) (*Upgrading, error) {
+	s, err := x.configTasks(ctx, ReconfigureInput{AllowOutage: in.AllowOutage}, to)
+	if err != nil {
+		return nil, err
 	}
 	manifests := s.pods.Manifests
 	s.pods.Manifests = func(ctx context.Context) (map[string][]byte, error) {
@@ -165,8 +187,7 @@ func dropChanges(ctx context.Context, a *app.App, in DiffInput, out output) erro
 		}
 		return list, err
 	}
-	x.title("back to the configuration on " + s.Kubelet.Node.Name)
-	return x.run(ctx, driftPhases(), s, only...)
+	return s, nil
 }
 
 // DiffResult is what differs from the recorded configuration.
@@ -177,6 +198,11 @@ type DiffResult struct {
 	Problems []phases.Finding `json:"problems,omitempty"`
 
 	failed []string // the phases that have those problems
+}
+
+func (r *DiffResult) addProblem(err error) {
+	x := app.Explain(err)
+	r.Problems = append(r.Problems, phases.Finding{What: x.What, Why: x.Why, Fix: x.Fix})
 }
 
 // Code is 1 if something differs.

@@ -46,7 +46,6 @@ func (x *session) configTasks(ctx context.Context, options ReconfigureInput, to 
 	}
 	if to.withoutAdopted && m.Record != nil {
 		maps.DeleteFunc(m.Record.Patches, func(name, _ string) bool { return strings.HasPrefix(name, nodefiles.AdoptedPatches) })
-		m.Record.Adopted = nil
 	}
 	if to.cluster == nil {
 		if to.cluster, err = fetchCluster(ctx, m, m.API, apiLimit(), x.notify); err != nil {
@@ -78,20 +77,23 @@ func (x *session) configTasks(ctx context.Context, options ReconfigureInput, to 
 	if err := x.renewalTask(ctx, s, in); err != nil {
 		return nil, err
 	}
-	driftTasks(ctx, m, s, c)
+	driftTasks(ctx, m, s, to)
 	x.setChecks(s)
 	return s, nil
 }
 
-// driftTasks completes the tasks of an upgrade with those that only a comparison has. C is
-// the configuration that the tasks share.
-func driftTasks(ctx context.Context, m *app.Machine, s *Upgrading, c *config.Init) {
+// driftTasks completes the tasks of an upgrade with those that only a comparison has.
+func driftTasks(ctx context.Context, m *app.Machine, s *Upgrading, to target) {
+	c := s.config
 	if version := ownVersion(ctx, m); version != "" {
 		c.Cluster.Version = version // the upgrade of this node is yet to come
 	}
 	record := nodefiles.Record{}
 	if m.Record != nil {
 		record = *m.Record
+	}
+	if to.withoutAdopted {
+		record.Adopted = nil
 	}
 	s.Kubelet.Flags = cmp.Or(record.Adopted[config.KubeletDir+"/kubeadm-flags.env"], record.KubeletFlags)
 	s.certs.Exact, s.certs.Only = true, s.certs.Misnamed(ctx, record.Adopted)
@@ -121,7 +123,7 @@ func ownVersion(ctx context.Context, m *app.Machine) string {
 	var tags []string
 	for _, component := range staticpods.Components()[1:] {
 		if pod, err := staticpod.Read(ctx, m.Host, config.ManifestsDir, component); err == nil {
-			tags = append(tags, roster.Tag(pod.Spec.Containers[0].Image))
+			tags = append(tags, roster.Tag(staticpod.Main(pod).Image))
 		}
 	}
 	if tags = slices.Compact(tags); len(tags) != 1 {

@@ -21,6 +21,7 @@ import (
 // cluster.
 func UpgradeApplyPhases() []phases.Phase[Upgrading] {
 	return []phase{
+		phases.Lift(upgrade.GuardPhase(), podsTask),
 		phases.Lift(upgrade.TolerancePhase(), podsTask),
 		phases.Lift(preflight.UpgradePhase(), preflightTask),
 		phases.Lift(rollout.BeginPhase(), rolloutTask),
@@ -41,6 +42,7 @@ func UpgradeApplyPhases() []phases.Phase[Upgrading] {
 // UpgradeNodePhases are those of all other nodes.
 func UpgradeNodePhases() []phases.Phase[Upgrading] {
 	return []phase{
+		phases.Lift(upgrade.GuardPhase(), podsTask),
 		phases.Lift(upgrade.TolerancePhase(), podsTask),
 		phases.Lift(preflight.UpgradePhase(), preflightTask),
 		phases.Lift(rollout.BeginPhase(), rolloutTask),
@@ -81,6 +83,7 @@ func driftPhases() []phase {
 // reconfigurePhases are those of Apply and SetEndpoint, which begin a rollout.
 func reconfigurePhases() []phase {
 	return []phase{
+		phases.Lift(upgrade.GuardPhase(), podsTask),
 		phases.Lift(upgrade.TolerancePhase(), podsTask),
 		phases.Lift(preflight.UpgradePhase(), preflightTask),
 		phases.Lift(rollout.BeginPhase(), rolloutTask),
@@ -113,6 +116,7 @@ func reconfigurePhases() []phase {
 // refreshPhases are those of Refresh and Follow, which follow a rollout.
 func refreshPhases() []phase {
 	return byRole([]phase{
+		phases.Lift(upgrade.GuardPhase(), podsTask),
 		phases.Lift(upgrade.TolerancePhase(), podsTask),
 		phases.Lift(preflight.UpgradePhase(), preflightTask),
 		phases.Lift(rollout.BeginPhase(), rolloutTask),

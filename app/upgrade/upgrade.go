@@ -114,7 +114,7 @@ func withNeeded(only []string) []string {
 	for _, path := range only {
 		switch name, _, _ := strings.Cut(path, "/"); name {
 		case upgrade.PodsPhase().Name:
-			all = append(all, rollout.BeginPhase().Name, certsPhase) // kubeadm renews in that phase
+			all = append(all, upgrade.GuardPhase().Name, rollout.BeginPhase().Name, certsPhase) // kubeadm renews in that phase
 		case kubelet.ConfigPhase().Name:
 			all = append(all, rollout.BeginPhase().Name)
 		case addons.Phase().Name:

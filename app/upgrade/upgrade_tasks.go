@@ -204,6 +204,12 @@ func (x *session) renewalTask(ctx context.Context, s *Upgrading, in UpgradeInput
 // changedPods returns the static pods of this node that the tasks would write differently.
 func changedPods(ctx context.Context, m *app.Machine, s *Upgrading, withEtcd bool) (map[string][]byte, error) {
 	files := host.NewOverlay(m.Host)
+	if local := s.member.Cluster.Etcd.Local; local != nil {
+		// The data may have moved. That the configured directory is gone changes no manifest.
+		if err := files.Mkdir(ctx, local.DataDir, 0o700); err != nil {
+			return nil, err
+		}
+	}
 	plane, etcd := s.ControlPlane, s.member
 	plane.Files, plane.Replace, plane.Accounts = files, nil, rootless.For(files, plane.Cluster)
 	etcd.Files, etcd.Replace, etcd.Accounts = files, nil, plane.Accounts
@@ -234,7 +240,7 @@ func proxies(ctx context.Context, m *app.Machine, own []corev1.EnvVar) []string 
 		return nil // a worker; a control plane's error is found later
 	}
 	var list []string
-	for _, e := range pod.Spec.Containers[0].Env {
+	for _, e := range staticpod.Main(pod).Env {
 		if !slices.ContainsFunc(own, func(o corev1.EnvVar) bool { return o.Name == e.Name }) {
 			list = append(list, e.Name+"="+e.Value) // staticpod.Env chooses the proxies
 		}

@@ -1,6 +1,7 @@
 package cleanup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -59,7 +61,7 @@ func (t *Task) findEvidence(ctx context.Context, f *found) error {
 	}
 	switch {
 	case t.DataDir != "":
-		f.says = evidence{DataDir: t.DataDir, WALDir: kept.WALDir}
+		f.says = evidence{DataDir: cmp.Or(kept.DataDir, t.DataDir), WALDir: kept.WALDir}
 	case server != nil && usesOther(server):
 		f.says = evidence{External: true, Keep: clientFiles(server)}
 	case server != nil:
@@ -76,10 +78,8 @@ func (t *Task) findEvidence(ctx context.Context, f *found) error {
 		return nil
 	}
 	f.says.MemberGone = false
-	if dir, ok := staticpod.Flag(member, "data-dir"); ok && t.DataDir == "" {
-		f.says.DataDir = dir
-	}
-	f.says.WALDir, _ = staticpod.Flag(member, "wal-dir")
+	flags := membership.PodFlags(member) // the data may have moved since the journal was written
+	f.says.DataDir, f.says.WALDir = cmp.Or(flags("data-dir"), f.says.DataDir), flags("wal-dir")
 	return nil
 }
 

@@ -242,6 +242,11 @@ func (t *Task) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if t.Unit == "" { // a copy would start the old member while its data is replaced
+		if err := nodefiles.CheckManifests(ctx, t.Host, membership.PodName); err != nil {
+			return err
+		}
+	}
 	t.pod = pod
 	if ca := t.flag("trusted-ca-file"); ca != "" {
 		t.CertDir = path.Dir(path.Dir(ca))

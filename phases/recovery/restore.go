@@ -21,6 +21,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/shared/symptom"
 	"github.com/hactl/hactl/phases/shared/units"
+	"github.com/hactl/hactl/templates/staticpod"
 )
 
 const (
@@ -244,7 +245,7 @@ func (t *Task) writeManifest(ctx context.Context) error {
 		return t.Host.WriteFile(ctx, t.Unit, units.SetFlag(units.SetFlag(data, "initial-cluster", founding), "initial-cluster-state", ""), 0o644)
 	}
 	pod := t.pod.DeepCopy()
-	c := &pod.Spec.Containers[0]
+	c := staticpod.Main(pod)
 	c.Command = slices.DeleteFunc(c.Command, func(arg string) bool {
 		return strings.HasPrefix(arg, "--initial-cluster-state") || strings.HasPrefix(arg, "--force-new-cluster")
 	})

@@ -99,6 +99,11 @@ func (t *Task) Found(ctx context.Context) bool { return nodefiles.Any(ctx, t.Hos
 
 // load reads File, and refuses a member that this machine does not have.
 func (t *Task) load(ctx context.Context) error {
+	if t.isPod() { // a copy would start the old member again
+		if err := nodefiles.CheckManifests(ctx, t.Host, membership.PodName); err != nil {
+			return err
+		}
+	}
 	now, err := nodefiles.ReadIfExists(ctx, t.Host, t.File)
 	if err != nil {
 		return err

@@ -102,13 +102,16 @@ func Read(ctx context.Context, files Files, dir, name string) (*corev1.Pod, erro
 	return pod, nil
 }
 
-// Flag returns the value of a flag in a pod's command.
+// Flag returns the last value of a flag in the command or the arguments of a pod's component.
 func Flag(pod *corev1.Pod, name string) (string, bool) {
-	for _, c := range pod.Spec.Containers {
-		for _, arg := range slices.Backward(c.Command) {
-			if value, ok := strings.CutPrefix(arg, "--"+name+"="); ok {
-				return value, true
-			}
+	c := Main(pod)
+	words := slices.Concat(c.Command, c.Args)
+	for i, word := range slices.Backward(words) {
+		if value, ok := strings.CutPrefix(word, "--"+name+"="); ok {
+			return value, true
+		}
+		if word == "--"+name && i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
+			return words[i+1], true
 		}
 	}
 	return "", false

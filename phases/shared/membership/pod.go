@@ -43,10 +43,19 @@ func Pod(s etcd.Setup, image string, in etcd.Initial, extra []config.Arg, limit 
 // set.
 type Flags func(name string) string
 
-// PodFlags are those of a pod.
+// PodFlags are those of a pod, also where it sets them through etcd's environment variables.
+// The directories of the data and the log are those on the node, not in the container.
 func PodFlags(pod *corev1.Pod) Flags {
 	return func(name string) string {
 		value, _ := staticpod.Flag(pod, name)
+		for _, e := range staticpod.Main(pod).Env {
+			if e.Name == "ETCD_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_")) {
+				value = cmp.Or(value, e.Value)
+			}
+		}
+		if name == "data-dir" || name == "wal-dir" {
+			value, _ = staticpod.HostPath(pod, value)
+		}
 		return value
 	}
 }

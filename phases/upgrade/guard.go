@@ -1,0 +1,72 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/templates/staticpod"
+)
+
+// GuardPhase refuses new manifests that would have no effect, or that would cut the cluster off
+// from its data. No flag turns it off.
+func GuardPhase() phases.Phase[Task] {
+	return phases.Phase[Task]{
+		Name: "guard", Title: "check that the new manifests keep the cluster's data", Hidden: true, Required: true,
+		Skip: (*Task).NoPods, Apply: guard,
+	}
+}
+
+func guard(ctx context.Context, t *Task) error {
+	if err := nodefiles.CheckManifests(ctx, t.Host, staticpods.Components()...); err != nil {
+		return err
+	}
+	manifests, err := t.Manifests(ctx)
+	if err != nil {
+		return err
+	}
+	for _, component := range []string{roster.Etcd, roster.APIServer} {
+		now, err := staticpod.Read(ctx, t.Host, config.ManifestsDir, component)
+		if manifests[component] == nil || errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		next := &corev1.Pod{}
+		if err := errors.Join(err, yaml.Unmarshal(manifests[component], next)); err != nil {
+			return fmt.Errorf("compare the manifests of %s: %w", component, err)
+		}
+		if component == roster.Etcd {
+			err = keepsData(now, next)
+		} else {
+			err = keepsKeys(ctx, t.Host, now, next)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// keepsData refuses to start etcd on other directories than those that it uses now.
+func keepsData(now, next *corev1.Pod) error {
+	from, to := membership.PodFlags(now), membership.PodFlags(next)
+	for _, dirs := range [][2]string{{from("data-dir"), to("data-dir")}, {from.LogDir(""), to.LogDir("")}} {
+		if path.Clean(dirs[0]) != path.Clean(dirs[1]) {
+			return phases.CodeUnsafe.Fault(fmt.Sprintf("etcd keeps its data in %s, and would be started on %s", dirs[0], dirs[1]),
+				errors.New("it would find old data there, or none"),
+				"to keep the directory: hactl diff --adopt "+staticpod.Path(config.ManifestsDir, roster.Etcd),
+				"if a patch or the configuration names the other one, correct that")
+		}
+	}
+	return nil
+}
