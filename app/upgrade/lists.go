@@ -27,6 +27,7 @@ func UpgradeApplyPhases() []phases.Phase[Upgrading] {
 		phases.Lift(rollout.BeginPhase(), rolloutTask),
 		renewPhase(),
 		phases.Lift(upgrade.PodsPhase(), podsTask),
+		phases.Lift(upgrade.ServingPhase(), podsTask),
 		phases.Lift(publish.ConfigPhase(), publishTask),
 		phases.Lift(kubeconfig.LocalPhase(), localTask),
 		phases.Lift(kubelet.ConfigPhase(), kubeletTask),
@@ -36,6 +37,7 @@ func UpgradeApplyPhases() []phases.Phase[Upgrading] {
 		addonPhase(),
 		journalPhase(),
 		endPhase(),
+		addonsRunningPhase(),
 	}
 }
 
@@ -48,6 +50,7 @@ func UpgradeNodePhases() []phases.Phase[Upgrading] {
 		phases.Lift(rollout.BeginPhase(), rolloutTask),
 		renewPhase(),
 		phases.Lift(upgrade.PodsPhase(), podsTask),
+		phases.Lift(upgrade.ServingPhase(), podsTask),
 		phases.Lift(kubeconfig.LocalPhase(), localTask),
 		phases.Lift(kubelet.ConfigPhase(), kubeletTask),
 		phases.Lift(kubelet.VersionPhase(), kubeletTask),
@@ -55,6 +58,7 @@ func UpgradeNodePhases() []phases.Phase[Upgrading] {
 		addonPhase(),
 		journalPhase(),
 		endPhase(),
+		addonsRunningPhase(),
 	}
 }
 
@@ -110,6 +114,7 @@ func reconfigurePhases() []phase {
 		phases.Lift(addons.RestartPhase(), addonsTask),
 		phases.Lift(rollout.FollowedPhase(), rolloutTask),
 		endPhase(),
+		addonsRunningPhase(),
 	}
 }
 

@@ -166,6 +166,12 @@ func addonPhase() phase {
 	return p
 }
 
+func addonsRunningPhase() phase {
+	p := phases.Lift(addons.RunningPhase(), addonsTask)
+	p.Skip = skipIf("this run starts no pods of addons", func(s *Upgrading) bool { return s.rollout.DryRun || s.addonsWait() != "" })
+	return p
+}
+
 func journalPhase() phase {
 	p := phases.Lift(claim.JournalPhase(), func(s *Upgrading) *claim.Journal { return &s.Journal })
 	p.Name, p.Title, p.Hidden = "post-upgrade", "record the version on this node", false

@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/localbalancer"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/rollout"
@@ -131,6 +132,7 @@ func (x *session) reconfigure(ctx context.Context, in ReconfigureInput, change *
 	s.rollout.From, s.rollout.To = change.from, change.to
 	s.rollout.Server, s.rollout.Forget = change.server, change.forget
 	s.Preflight.Extra = append(s.Preflight.Extra, changeChecks(x.m, s.config, change)...)
+	s.Preflight.Extra = append(s.Preflight.Extra, addons.AdmissionCheck(&s.addons))
 	return x.runRollout(ctx, reconfigurePhases(), s)
 }
 

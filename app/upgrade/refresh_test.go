@@ -47,6 +47,10 @@ func TestFollowSigned(t *testing.T) {
 		if !p.has(schedulerFile, "--v=3") {
 			t.Errorf("the node has not followed: %q", p.warnings)
 		}
+		n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "cp-1"}}
+		if p.must(p.API.Get(t.Context(), n)); n.Annotations["hactl.io/node-identity"] == "" {
+			t.Errorf("the node has lost its identity: %v", n.Annotations)
+		}
 		p.annotate("unknown")
 		if MustFollow(t.Context(), p.app) {
 			t.Error("an annotation starts the timer's refresh")
@@ -78,6 +82,7 @@ func TestFollowOnlySigned(t *testing.T) {
 			onPlane(t, func(t *testing.T, p *plane) {
 				p.missed("1")
 				change(p)
+				p.warnings = nil
 				before := p.Snapshot()
 				p.must(p.follow())
 				if !maps.Equal(before, p.Snapshot()) || len(p.warnings) != 1 {

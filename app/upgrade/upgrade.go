@@ -114,11 +114,12 @@ func withNeeded(only []string) []string {
 	for _, path := range only {
 		switch name, _, _ := strings.Cut(path, "/"); name {
 		case upgrade.PodsPhase().Name:
-			all = append(all, upgrade.GuardPhase().Name, rollout.BeginPhase().Name, certsPhase) // kubeadm renews in that phase
+			all = append(all, upgrade.GuardPhase().Name, upgrade.ServingPhase().Name)
+			all = append(all, rollout.BeginPhase().Name, certsPhase) // kubeadm renews in that phase
 		case kubelet.ConfigPhase().Name:
 			all = append(all, rollout.BeginPhase().Name)
 		case addons.Phase().Name:
-			all = append(all, versionsPhase)
+			all = append(all, versionsPhase, addons.RunningPhase().Name)
 		}
 	}
 	return all
@@ -135,6 +136,9 @@ func (x *session) upgrade(ctx context.Context, in UpgradeInput, list []phase, o 
 		return nil, err
 	}
 	s.partial = !in.Config.Etcd || len(o.Skip) > 0
+	if slices.Contains(o.Skip, addons.Phase().Name) {
+		o.Skip = append(o.Skip, addons.RunningPhase().Name)
+	}
 	if len(o.Only) == 0 {
 		x.title("upgrade of " + s.Kubelet.Node.Name + " to Kubernetes " + s.target)
 	}

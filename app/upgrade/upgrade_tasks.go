@@ -53,7 +53,7 @@ func (x *session) upgradeTasks(ctx context.Context, in UpgradeInput) (*Upgrading
 	}
 	x.setChecks(s)
 	if !s.pods.Worker {
-		s.Preflight.Extra = append(s.Preflight.Extra, upgrade.ManualCheck(&s.pods))
+		s.Preflight.Extra = append(s.Preflight.Extra, upgrade.ManualCheck(&s.pods), addons.AdmissionCheck(&s.addons))
 	}
 	return s, nil
 }

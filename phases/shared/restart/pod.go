@@ -167,7 +167,7 @@ func (t *trial) check(ctx context.Context) (bool, string, error) {
 	}
 	if c.State != cri.Running || err != nil {
 		t.running = ""
-		return false, "it does not answer yet", errors.Join(t.watch.Crashed(ctx), t.stuck(err))
+		return false, whyUnready(err), errors.Join(t.watch.Crashed(ctx), t.stuck(err))
 	}
 	if c.ID != t.running {
 		t.running, t.first = c.ID, t.r.now()
@@ -197,22 +197,33 @@ func (t *trial) stuck(err error) error {
 }
 
 // unready is the answer of an API server that is not ready. failing are its checks that
-// fail, without those of its start.
+// fail, without those of its start, which all has, too.
 type unready struct {
 	error
-	failing string
+	failing, all string
+}
+
+func whyUnready(err error) string {
+	var u unready
+	if errors.As(err, &u) && u.all != "" {
+		return "these checks of /readyz fail: " + u.all
+	}
+	return "it does not answer yet"
 }
 
 func notReady(err error, answer []byte) error {
-	var failing []string
+	var failing, all []string
 	for line := range strings.Lines(string(answer)) { // k8s.io/apiserver v0.37, pkg/server/healthz
 		name, found := strings.CutPrefix(line, "[-]")
 		name, _, _ = strings.Cut(name, " ")
+		if found {
+			all = append(all, name)
+		}
 		if found && !strings.HasPrefix(name, "poststarthook/") && !strings.HasPrefix(name, "informer-sync") {
 			failing = append(failing, name)
 		}
 	}
-	return unready{err, phases.Foreign(strings.Join(failing, ", "))}
+	return unready{err, phases.Foreign(strings.Join(failing, ", ")), phases.Foreign(strings.Join(all, ", "))}
 }
 
 // follows reports whether a container was made from the new manifest although its pod has

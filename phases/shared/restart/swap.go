@@ -49,9 +49,13 @@ func (r *Restarter) Swap(ctx context.Context, manifests map[string][]byte) error
 			before[component] = earlier
 		}
 	}
+	previous := r.readBaseline(ctx, before)
 	failed := r.write(ctx, manifests, func(c string) bool { return before[c] != nil }, serving, leading)
 	if failed == nil && before[apiServer] != nil {
 		failed = r.lasts(ctx)
+	}
+	if failed == nil {
+		failed = r.verify(ctx, previous)
 	}
 	if ctx.Err() != nil {
 		return failed // the same command continues

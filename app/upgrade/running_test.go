@@ -1,0 +1,103 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/kube"
+)
+
+// deadWebhook is a cluster that admits no pod.
+type deadWebhook struct{ kube.API }
+
+func (deadWebhook) Admit(context.Context, *corev1.Pod) error {
+	return apierrors.NewInternalError(errors.New(`failed calling webhook "policy.example.com"`))
+}
+
+func TestDeadWebhook(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		p.app.DialAPI = func(host.Files, string, []string) kube.API { return deadWebhook{p.API} }
+		p.refused(p.upgrade, phases.CodePreflight, "PodAdmission", "policy.example.com")
+	})
+}
+
+func (p *plane) fails(err error, text string) {
+	p.T.Helper()
+	if err == nil || !strings.Contains(app.Explain(err).String(), text) {
+		p.T.Errorf("got %v, want an error with %q", err, text)
+	}
+}
+
+func TestOldServerStillRuns(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		p.API.HandleRaw("/version", func() ([]byte, error) { return []byte(`{"gitVersion": "v1.37.1"}`), nil })
+		p.fails(p.upgrade(), "is v1.37.1, although its manifest names v1.37.2")
+	})
+}
+
+func TestFailingProbeRollsBack(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		p.app.Healthy = func(_ context.Context, url string) error {
+			if strings.Contains(url, ":6443") && p.has(serverFile, "anonymous-auth") {
+				return errors.New("401 Unauthorized")
+			}
+			return nil
+		}
+		p.fails(p.apply(clusterDoc+"apiServer: {extraArgs: [{name: anonymous-auth, value: 'false'}]}\n"), "fails its probes")
+		if p.has(serverFile, "anonymous-auth") {
+			t.Error("the previous manifest is not back")
+		}
+	})
+}
+
+func TestEtcdWithOtherData(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		dial := p.app.DialEtcd
+		p.app.DialEtcd = func(ctx context.Context, files host.Files, dir string, urls []string) (etcd.Cluster, func() error, error) {
+			c, hangUp, err := dial(ctx, files, dir, urls)
+			if p.has(etcdFile, "max-txn-ops") {
+				c = otherCluster{c}
+			}
+			return c, hangUp, err
+		}
+		p.fails(p.apply(clusterDoc+"etcd: {local: {extraArgs: [{name: max-txn-ops, value: '256'}]}}\n"), "it was cluster")
+	})
+}
+
+type otherCluster struct{ etcd.Cluster }
+
+func (c otherCluster) Health(ctx context.Context) (etcd.Report, error) {
+	r, err := c.Cluster.Health(ctx)
+	r.ClusterID++
+	return r, err
+}
+
+// Neither the first run nor the next one succeeds while only an old pod of kube-proxy runs.
+func TestAddonMustRun(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		set := &appsv1.DaemonSet{ObjectMeta: inSystem("kube-proxy")}
+		startPod := func() {
+			p.must(p.API.Get(t.Context(), set))
+			set.Status = appsv1.DaemonSetStatus{DesiredNumberScheduled: 2, UpdatedNumberScheduled: 1, NumberReady: 1}
+			pod := &corev1.Pod{ObjectMeta: inSystem("kube-proxy-1"), Spec: set.Spec.Template.Spec}
+			pod.Labels = set.Spec.Template.Labels
+			pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
+			p.must(p.API.Set(set, pod))
+		}
+		startPod()
+		p.fails(p.upgrade(), "the new pods of kube-proxy do not run")
+		p.fails(p.upgrade(), "the new pods of kube-proxy do not run")
+		startPod()
+		p.must(p.upgrade())
+	})
+}

@@ -1,0 +1,48 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/templates/staticpod"
+)
+
+// ServingPhase checks that this node's API server has the version that its manifest names.
+// Whatever makes the kubelet run another pod shows here.
+func ServingPhase() phases.Phase[Task] {
+	return phases.Phase[Task]{
+		Name: "serving", Title: "check the version of the running API server", Hidden: true,
+		Skip: func(t *Task) string {
+			if t.Restarter == nil {
+				return "this run starts no API server"
+			}
+			return ""
+		},
+		Apply: func(ctx context.Context, t *Task) error {
+			pod, err := staticpod.Read(ctx, t.Host, config.ManifestsDir, roster.APIServer)
+			if err != nil {
+				return err
+			}
+			api := kube.Patient(t.Restarter.API(staticpods.ServerURL(ctx, t.Host)), answerLimit)
+			want, noTag := version.ParseGeneric(canonical(roster.Tag(staticpod.Main(pod).Image)))
+			got, noAnswer := version.ParseGeneric(server(ctx, "", api).Version)
+			switch {
+			case noTag != nil: // an image of the user's own
+			case noAnswer != nil:
+				phases.Warn(ctx, "the API server of this node does not report its version")
+			case !got.EqualTo(want):
+				return phases.CodeFailed.Fault(fmt.Sprintf("the API server of this node is v%s, although its manifest names v%s", got, want), nil,
+					"see which image runs: crictl ps --name kube-apiserver",
+					"see where the kubelet reads its static pods: systemctl cat kubelet")
+			}
+			return nil
+		},
+	}
+}
