@@ -177,6 +177,7 @@ func (x *session) dropTasks(ctx context.Context, in DiffInput, to target) (*Upgr
 	if err != nil {
 		return nil, err
 	}
+	s.addons.Overwrite = true
 	manifests := s.pods.Manifests
 	s.pods.Manifests = func(ctx context.Context) (map[string][]byte, error) {
 		list, err := manifests(ctx)

@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -105,6 +106,12 @@ func namesPhase() phase {
 	}
 }
 
+func kubeletConfigPhase() phase {
+	p := phases.Lift(kubelet.ConfigPhase(), kubeletTask)
+	p.Skip = skipIf("no setting changes", func(s *Upgrading) bool { return s.kubeletStays })
+	return p
+}
+
 func kubeconfigsPhase() phase {
 	p := phases.Lift(kubeconfig.JoinPhase(), kubeconfigTask)
 	p.Name = "kubeconfigs"
@@ -163,6 +170,14 @@ func findBehind(ctx context.Context, s *Upgrading) error {
 func addonPhase() phase {
 	p := phases.Lift(addons.Phase(), addonsTask)
 	p.Skip = (*Upgrading).addonsWait
+	for i, addon := range p.Phases {
+		p.Phases[i].Skip = func(s *Upgrading) string {
+			if reason := addon.Skip(s); reason != "" {
+				return cmp.Or(s.foreign[addon.Name], reason)
+			}
+			return ""
+		}
+	}
 	return p
 }
 

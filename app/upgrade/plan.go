@@ -3,10 +3,12 @@ package upgrade
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/upgrade"
 )
 
@@ -24,6 +26,9 @@ func UpgradePlan(ctx context.Context, a *app.App, in UpgradeInput, notify func(p
 	if err != nil {
 		return nil, err
 	}
+	// Whoever may not read the addons gets a plan without them.
+	_, _ = addons.LeaveForeign(ctx, m.API, &c.Cluster)
+	_ = addons.KeepNewerDNS(ctx, m.API, &c.Cluster)
 	v, err := survey(m, in.Kubeconfig).All(ctx)
 	if err != nil {
 		return nil, err
@@ -33,6 +38,10 @@ func UpgradePlan(ctx context.Context, a *app.App, in UpgradeInput, notify func(p
 		return nil, err
 	}
 	now, err := compare(ctx, a, in.Kubeconfig, target{}, silent())
+	if err == nil {
+		in.Version = c.Cluster.Version
+		err = rehearse(ctx, a, in, p)
+	}
 	if err != nil {
 		p.Warnings = append(p.Warnings, "changes by hand are not known: "+err.Error())
 		return p, ctx.Err()
@@ -41,4 +50,27 @@ func UpgradePlan(ctx context.Context, a *app.App, in UpgradeInput, notify func(p
 		p.ByHand = append(p.ByHand, it.Name)
 	}
 	return p, nil
+}
+
+// rehearse adds to a plan what the upgrade of this node would keep, and why it would be refused.
+func rehearse(ctx context.Context, a *app.App, in UpgradeInput, p *upgrade.Plan) error {
+	m := app.NewMachine(a.Ports, true)
+	defer m.Close()
+	x, err := connect(ctx, a, m, in.Kubeconfig, silent())
+	if err != nil {
+		return err
+	}
+	s, err := x.upgradeTasks(ctx, in)
+	if err != nil {
+		return err
+	}
+	p.Kept = s.edits.Kept()
+	problems := s.conflicts(ctx)
+	if !s.pods.Worker {
+		problems = errors.Join(problems, upgrade.GuardPhase().Apply(ctx, &s.pods), addons.AdmissionCheck(&s.addons).Run(ctx))
+	}
+	for _, problem := range phases.Findings(problems) {
+		p.Problems = append(p.Problems, problem.Error())
+	}
+	return nil
 }

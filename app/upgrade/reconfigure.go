@@ -132,7 +132,7 @@ func (x *session) reconfigure(ctx context.Context, in ReconfigureInput, change *
 	s.rollout.From, s.rollout.To = change.from, change.to
 	s.rollout.Server, s.rollout.Forget = change.server, change.forget
 	s.Preflight.Extra = append(s.Preflight.Extra, changeChecks(x.m, s.config, change)...)
-	s.Preflight.Extra = append(s.Preflight.Extra, addons.AdmissionCheck(&s.addons))
+	s.Preflight.Extra = append(s.Preflight.Extra, addons.AdmissionCheck(&s.addons), x.effectCheck(s, change))
 	return x.runRollout(ctx, reconfigurePhases(), s)
 }
 

@@ -50,6 +50,9 @@ type UpgradeInput struct {
 	Warnings       []string
 	// Only is a path as users type it.
 	Only []string
+	// Overwrite lets the configuration win over manual changes, as kubeadm does. The place of
+	// etcd's data and the encryption keys stay protected.
+	Overwrite bool
 }
 
 // Upgrading is the data of one run of Upgrade.
@@ -74,6 +77,11 @@ type Upgrading struct {
 	target   string
 	emulated string   // the minor version that the cluster emulates, "" if none
 	behind   []string // the nodes whose API servers have another version
+
+	foreign      map[string]string // why hactl leaves addons alone, by addon
+	edits        upgrade.Edits     // the manual changes that an upgrade has found
+	kubeletStays bool              // the kubelet's file is right, and to write it would lose fields
+	unwritable   []string          // those fields, if it has to be written
 }
 
 // Upgrade takes this node to another version of Kubernetes. Title gets the title of the
@@ -118,6 +126,8 @@ func withNeeded(only []string) []string {
 			all = append(all, rollout.BeginPhase().Name, certsPhase) // kubeadm renews in that phase
 		case kubelet.ConfigPhase().Name:
 			all = append(all, rollout.BeginPhase().Name)
+		case publish.ConfigPhase().Name:
+			all = append(all, rollout.NoteEditsPhase().Name)
 		case addons.Phase().Name:
 			all = append(all, versionsPhase, addons.RunningPhase().Name)
 		}
@@ -135,6 +145,10 @@ func (x *session) upgrade(ctx context.Context, in UpgradeInput, list []phase, o 
 	if err != nil {
 		return nil, err
 	}
+	s.limitEdits(o)
+	if err := x.judgeWithoutPreflight(ctx, s, o); err != nil {
+		return nil, err
+	}
 	s.partial = !in.Config.Etcd || len(o.Skip) > 0
 	if slices.Contains(o.Skip, addons.Phase().Name) {
 		o.Skip = append(o.Skip, addons.RunningPhase().Name)
@@ -150,8 +164,24 @@ func (x *session) upgrade(ctx context.Context, in UpgradeInput, list []phase, o 
 	}
 	return &UpgradeResult{
 		Node: s.Kubelet.Node.Name, Version: s.target, Kubelet: s.Kubelet.Running(ctx, x.m.API),
+		Kept:      s.edits.Kept(),
 		Remaining: s.behind, Emulated: s.emulated, DryRun: x.m.Report(), alone: len(o.Only) > 0,
 	}, nil
+}
+
+// judgeWithoutPreflight refuses conflicts for a phase that runs alone, and warns of them if the
+// user skips the preflight checks.
+func (x *session) judgeWithoutPreflight(ctx context.Context, s *Upgrading, o phases.Options) error {
+	name := preflight.UpgradePhase().Name
+	for _, conflict := range phases.Findings(s.conflicts(ctx)) {
+		switch {
+		case slices.Contains(o.Skip, name):
+			x.notify(x.m.Warning(conflict.Error()))
+		case len(o.Only) > 0 && !slices.Contains(o.Only, name):
+			return conflict
+		}
+	}
+	return nil
 }
 
 // UpgradeDiff shows what Upgrade would change in files and objects of this node. It
@@ -184,6 +214,8 @@ type UpgradeResult struct {
 	Kubelet string `json:"kubelet,omitempty"`
 	// Remaining are the control planes that are still to be upgraded.
 	Remaining []string `json:"remaining,omitempty"`
+	// Kept are the manual changes that were carried over.
+	Kept []upgrade.Kept `json:"kept,omitempty"`
 	// Emulated is the minor version that the cluster emulates, and can go back to.
 	Emulated string         `json:"emulated,omitempty"`
 	DryRun   *report.DryRun `json:"dryRun,omitempty"`
@@ -199,14 +231,16 @@ func (r *UpgradeResult) Text(w io.Writer) error {
 			p.Line("Nothing would change.")
 		}
 		r.DryRun.PrintDetail(p)
+		upgrade.PrintKept(p, r.Kept)
 		return p.Err
 	}
+	upgrade.PrintKept(p, r.Kept)
 	if r.DryRun != nil {
 		r.DryRun.Print(p)
 		return p.Err
 	}
 	if r.alone {
-		return nil
+		return p.Err
 	}
 	p.Line("")
 	p.Line("%s is upgraded to Kubernetes %s.", r.Node, r.Version)

@@ -48,12 +48,17 @@ func (x *session) upgradeTasks(ctx context.Context, in UpgradeInput) (*Upgrading
 		return nil, err
 	}
 	s.member.Cluster = keepEtcd(ctx, x.m.Host, &c.Cluster, false)
+	if err := x.carryEdits(ctx, s, in); err != nil {
+		return nil, err
+	}
 	if err := x.renewalTask(ctx, s, in); err != nil {
 		return nil, err
 	}
 	x.setChecks(s)
+	s.Preflight.Images = s.keptImages(s.Preflight.Images)
+	s.Preflight.Extra = append(s.Preflight.Extra, phases.Check{Name: manualCheck, Run: s.conflicts})
 	if !s.pods.Worker {
-		s.Preflight.Extra = append(s.Preflight.Extra, upgrade.ManualCheck(&s.pods), addons.AdmissionCheck(&s.addons))
+		s.Preflight.Extra = append(s.Preflight.Extra, addons.AdmissionCheck(&s.addons))
 	}
 	return s, nil
 }
@@ -85,7 +90,7 @@ func (x *session) tasks(ctx context.Context, c *config.Init, in UpgradeInput) (*
 	if in.Kubelet {
 		s.Kubelet.Program = &kubelet.Program{API: m.API, Version: s.target, Drain: in.Drain, DrainLimit: in.DrainLimit, DryRun: in.Config.DryRun}
 	}
-	s.pods = upgrade.Task{Host: m.Host, Worker: x.own == "", Cluster: &c.Cluster, Patched: in.Config.PatchesDir != ""}
+	s.pods = upgrade.Task{Host: m.Host, Worker: x.own == "", Cluster: &c.Cluster}
 	s.pods.Manifests = func(ctx context.Context) (map[string][]byte, error) {
 		return changedPods(ctx, m, s, in.Config.Etcd)
 	}
@@ -127,6 +132,13 @@ func (x *session) planeTasks(ctx context.Context, s *Upgrading, in UpgradeInput)
 		s.member.Initial = flags.Initial()
 	}
 	if err := addons.Adopt(ctx, m.API, s.addons.Limit, s.addons.Cluster); err != nil {
+		return err
+	}
+	api := kube.Patient(m.API, s.addons.Limit)
+	if s.foreign, err = addons.LeaveForeign(ctx, api, s.addons.Cluster); err != nil {
+		return err
+	}
+	if err := addons.KeepNewerDNS(ctx, api, s.addons.Cluster); err != nil {
 		return err
 	}
 	if m.Files != nil {

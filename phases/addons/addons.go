@@ -44,6 +44,11 @@ type Task struct {
 	Limit time.Duration
 	// Now is the clock of RestartPhase.
 	Now func() time.Time
+	// Bases are the results of Workloads for the configurations from which the addons may have
+	// been made. Unless it is nil, the phases keep manual changes.
+	Bases map[string][][]byte
+	// Overwrite also removes the elements that users have added to lists of the workloads.
+	Overwrite bool
 
 	corefileTold bool // once is enough
 }
@@ -101,7 +106,11 @@ func addon(p phases.Phase[Task], build func(*Task, context.Context) ([]kube.Obje
 		if err != nil {
 			return phases.Missing, err
 		}
-		same, err := kube.MatchAll(ctx, t.API, t.Limit, objs...)
+		c, err := t.carry(ctx, objs)
+		if err != nil || len(c.update) > 0 {
+			return phases.Missing, err
+		}
+		same, err := kube.MatchAll(ctx, t.API, t.Limit, c.put...)
 		return phases.DoneIf(same, err)
 	}
 	p.Apply = func(ctx context.Context, t *Task) error {
@@ -109,7 +118,7 @@ func addon(p phases.Phase[Task], build func(*Task, context.Context) ([]kube.Obje
 		if err != nil {
 			return err
 		}
-		return t.put(ctx, objs)
+		return t.write(ctx, objs)
 	}
 	return p
 }

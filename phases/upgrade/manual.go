@@ -18,7 +18,7 @@ import (
 
 // ManualCheck is the preflight check ManualChanges. It finds flags that were added or
 // changed by hand in the manifests of this node: the configuration does not have them, so
-// the new manifests would not either.
+// the new manifests would not either. It is for callers that do not merge those changes.
 func ManualCheck(t *Task) phases.Check {
 	return phases.Check{Name: "ManualChanges", Run: func(ctx context.Context) error {
 		manifests, err := t.Manifests(ctx)

@@ -32,6 +32,8 @@ type Plan struct {
 	Steps []Step `json:"steps"`
 	// ByHand are the files, objects and units that differ from the configuration now.
 	ByHand []string `json:"changedByHand,omitempty"`
+	// Kept are the manual changes that the upgrade of this node would carry over.
+	Kept []Kept `json:"kept,omitempty"`
 	// Problems are the reasons why the upgrade would be refused, Warnings may become
 	// reasons later.
 	Problems []string `json:"problems,omitempty"`
@@ -136,6 +138,9 @@ func components(ctx context.Context, api kube.API, v Versions, c *config.Cluster
 			return &d.Spec.Template, err
 		}},
 	} {
+		if addon.name == "CoreDNS" && c.DNS.Disabled || addon.name == "kube-proxy" && c.ProxyDisabled {
+			continue
+		}
 		if t, err := addon.template(); err == nil && len(t.Spec.Containers) > 0 {
 			list = append(list, Component{addon.name, roster.Tag(t.Spec.Containers[0].Image), roster.Tag(addon.image), ""})
 		}
@@ -222,6 +227,7 @@ func (p *Plan) Text(w io.Writer) error {
 		out.Line("Then, on each node, install the kubelet of %s and run: hactl upgrade node --kubelet --drain", p.target)
 	}
 	section(out, "Changed by hand on this node or in the cluster (see hactl diff):", p.ByHand)
+	PrintKept(out, p.Kept)
 	section(out, "This upgrade would be refused:", p.Problems)
 	section(out, "Note:", p.Warnings)
 	if out.Err != nil {

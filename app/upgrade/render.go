@@ -1,0 +1,130 @@
+package upgrade
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	kubeletconfig "k8s.io/kubelet/config/v1beta1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/addons"
+	"github.com/hactl/hactl/phases/kubelet"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/templates/patch"
+	"github.com/hactl/hactl/templates/staticpod"
+)
+
+const kubeletFile = config.KubeletDir + "/config.yaml"
+
+// documents are files and workloads in JSON, by path or title.
+type documents map[string][]byte
+
+// patchTarget returns the name under which a file is patched.
+func patchTarget(file string) string {
+	if file == kubeletFile {
+		return patch.KubeletConfiguration
+	}
+	return strings.TrimSuffix(path.Base(file), ".yaml")
+}
+
+// readDocuments reads the static pods and the kubelet's configuration, where they exist. They
+// pass through their types, so that equal settings are spelled alike.
+func readDocuments(ctx context.Context, files host.Files) (documents, error) {
+	docs := documents{}
+	for _, file := range append(nodefiles.Manifests(), kubeletFile) {
+		data, err := nodefiles.ReadIfExists(ctx, files, file)
+		switch {
+		case err != nil, len(data) == 0:
+		case file == kubeletFile:
+			docs[file], err = normalize[kubeletconfig.KubeletConfiguration](data)
+		default:
+			docs[file], err = normalize[corev1.Pod](data)
+		}
+		if err != nil {
+			return nil, phases.CodePreflight.Fault(file+" cannot be read", err, "correct it, then run the same command again")
+		}
+	}
+	return docs, nil
+}
+
+func normalize[T corev1.Pod | kubeletconfig.KubeletConfiguration](data []byte) ([]byte, error) {
+	var typed T
+	if err := yaml.Unmarshal(data, &typed); err != nil {
+		return nil, err
+	}
+	return json.Marshal(&typed)
+}
+
+// render returns what the tasks would write. It changes nothing.
+func (s *Upgrading) render(ctx context.Context) (documents, error) {
+	files, task := host.NewOverlay(s.Kubelet.Host), s.Kubelet
+	task.Host, task.Healthy = files, func(context.Context, string) error { return nil }
+	if err := phases.Run(ctx, []phases.Phase[kubelet.Task]{kubelet.ConfigPhase()}, &task, phases.Options{}); err != nil {
+		return nil, phases.CodePreflight.Fault("the kubelet's configuration cannot be made", app.WithoutPhase(err))
+	}
+	docs, err := readDocuments(ctx, files)
+	if err != nil || s.pods.Worker {
+		return docs, err
+	}
+	pods, err := s.pods.Manifests(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for name, data := range pods {
+		if docs[staticpod.Path(config.ManifestsDir, name)], err = normalize[corev1.Pod](data); err != nil {
+			return nil, err
+		}
+	}
+	workloads, err := addons.Workloads(ctx, &s.addons)
+	maps.Copy(docs, workloads)
+	return docs, err
+}
+
+// renderings are several versions of documents.
+type renderings map[string][][]byte
+
+// renderConfigs returns what configurations make of this node at the version that it runs: with
+// the journal's patches, and then without, since a file may not have got them yet.
+func (x *session) renderConfigs(ctx context.Context, fallbackVersion string, configs ...*config.Cluster) (renderings, error) {
+	dry := *x
+	dry.m, dry.output = app.NewMachine(x.app.Ports, true), silent()
+	defer dry.close()
+	dry.m.API, dry.m.Record = x.m.API, x.m.Record
+	in, all := UpgradeInput{Config: config.UpgradeNode{Etcd: true}}, renderings{}
+	version := ownVersion(ctx, x.m)
+	if config.Installable(version) != nil || version == "" {
+		version = fallbackVersion
+	}
+	for _, given := range configs {
+		cluster := *given
+		cluster.Version = version
+		c, err := dry.nodeConfig(ctx, &cluster, in)
+		if err != nil {
+			return nil, err
+		}
+		s, err := dry.tasks(ctx, c, in)
+		if err != nil {
+			return nil, err
+		}
+		for _, set := range slices.Compact([]*patch.Set{s.Kubelet.Patches, nil}) {
+			s.setPatches(set)
+			docs, err := s.render(ctx)
+			if err != nil {
+				return nil, err
+			}
+			for name, doc := range docs {
+				all[name] = append(all[name], doc)
+			}
+		}
+	}
+	return all, nil
+}
