@@ -67,12 +67,12 @@ func (a *Approver) Run(ctx context.Context) error {
 	}
 	turn := membership.Turn{API: a.API, Name: a.Node, Now: a.Now, Lease: leaseOf, What: "this control plane approves certificates", Limit: math.MaxInt64}
 	for ctx.Err() == nil {
-		end, err := turn.Take(ctx)
+		held, end, err := turn.Hold(ctx)
 		if err != nil {
 			return stopped(ctx, err)
 		}
 		a.Report(phases.Progress, "this control plane approves the certificates of new nodes")
-		a.work(ctx, turn, changes)
+		a.work(held, turn, changes)
 		end()
 	}
 	return nil

@@ -231,11 +231,12 @@ func (t *Task) ask(ctx context.Context, f func(etcd.Cluster) error) error {
 
 func replace(ctx context.Context, t *Task) error {
 	if t.Turn.API != nil {
-		end, err := t.Turn.Take(ctx)
+		held, end, err := t.Turn.Hold(ctx)
 		if err != nil {
 			return err
 		}
 		defer end()
+		ctx = held
 	}
 	if !t.placed {
 		if err := t.evict(ctx); err != nil {

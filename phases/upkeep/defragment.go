@@ -30,10 +30,11 @@ func defragment(ctx context.Context, t *Task) error {
 	if t.Turn != nil && !t.full { // a full etcd cannot store who has the turn
 		if turn := t.Turn(ctx); turn.API == nil {
 			phases.Report(ctx, "no API server answers, so other nodes do not wait for this one")
-		} else if end, err := turn.Take(ctx); err != nil {
+		} else if held, end, err := turn.Hold(ctx); err != nil {
 			return err
 		} else {
 			defer end()
+			ctx = held
 		}
 	}
 	for {

@@ -155,7 +155,7 @@ func (j *Join) startAndPromote(ctx context.Context, v View, course etcd.Course) 
 // inTurn adds, starts and promotes the member while this machine holds the
 // turn: etcd takes one learner at a time (etcd v3.7, --max-learners).
 func (j *Join) inTurn(ctx context.Context) error {
-	end, err := j.own.turn().Take(ctx)
+	ctx, end, err := j.own.turn().Hold(ctx)
 	if err != nil {
 		return err
 	}

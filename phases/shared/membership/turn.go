@@ -3,6 +3,7 @@ package membership
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"time"
@@ -54,23 +55,31 @@ type Turn struct {
 // holder has one, and the queue may be long. The function that is returned
 // gives the turn to the next node.
 //
-// A turn is lost if the API cannot be reached for some time. Then two nodes that
-// add members may have to restart them, since startMember follows the member
-// list, and a node that restarts components checks the tolerance again.
+// A turn is lost if the API cannot be reached for some time. Only Hold reports that.
 func (t Turn) Take(ctx context.Context) (end func(), err error) {
+	_, end, err = t.Hold(ctx)
+	return end, err
+}
+
+// ErrTurnLost is in the cause of a context of Hold if another node has taken the Lease.
+var ErrTurnLost = errors.New("this node could not renew the Lease in time")
+
+// Hold is Take with a context for the work, which ends when another node has the Lease. A silent
+// API does not end it: the holder may be restarting the very etcd member that the API needs.
+func (t Turn) Hold(ctx context.Context) (held context.Context, end func(), err error) {
 	watching, cancel := context.WithCancel(ctx)
 	defer cancel()
 	q := &queue{t: t}
 	c := wait.Condition{What: t.What, Check: q.try}
 	c.Wake, _ = t.API.Watch(watching, t.lease()) // without it, the wait polls
 	if err := wait.For(ctx, 0, c); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	renewing, stop := context.WithCancel(ctx)
+	held, stop := context.WithCancelCause(ctx)
 	var running sync.WaitGroup
-	running.Go(func() { t.renew(renewing) })
-	return func() {
-		stop()
+	running.Go(func() { stop(t.renew(held)) })
+	return held, func() {
+		stop(nil)
 		running.Wait()
 		t.Release(ctx)
 	}, nil
@@ -172,26 +181,30 @@ func (q *queue) stuck(holder string) error {
 		fmt.Sprintf("if it does not run there: kubectl -n %s delete lease %s, %s", leaseNamespace, LeaseName, q.t.Again))
 }
 
-// renew keeps the Lease until ctx ends or another node has it. What fails is
+// renew keeps the Lease until ctx ends or another node has it, which is the error. What fails is
 // tried again at the next tick.
-func (t Turn) renew(ctx context.Context) {
+func (t Turn) renew(ctx context.Context) error {
 	tick := time.NewTicker(leaseRenew)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
-			return
+			return nil
 		case <-tick.C:
 		}
 		l := t.lease()
 		if err := t.API.Get(ctx, l); err != nil {
 			continue
 		}
-		if holderOf(l) != t.Name {
-			return
+		switch holder := holderOf(l); holder {
+		case t.Name:
+			t.sign(l)
+			_ = t.API.Update(ctx, l)
+		case "": // an inner turn of this node has released it
+		default:
+			return phases.CodeUnsafe.Fault("this node has lost its turn to "+phases.Foreign(holder)+", and has stopped", ErrTurnLost,
+				"wait until that node has finished, then run the same command again")
 		}
-		t.sign(l)
-		_ = t.API.Update(ctx, l)
 	}
 }
 

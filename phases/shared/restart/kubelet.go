@@ -30,7 +30,7 @@ func (r *Restarter) RestartKubelet(ctx context.Context, prepare func(context.Con
 		return err
 	}
 	withEtcd := slices.Contains(components, etcdPod)
-	end, err := r.takeTurn(ctx, cl, withEtcd)
+	ctx, end, err := r.takeTurn(ctx, cl, withEtcd)
 	if err != nil {
 		return err
 	}

@@ -139,7 +139,7 @@ func (r *Restarter) kubeletRuns(ctx context.Context) error {
 // restartServing restarts the API server and, if withEtcd is set, the member of etcd
 // while the API server is down. The node holds the turn until both work.
 func (r *Restarter) restartServing(ctx context.Context, cl *cluster, withEtcd bool, changes map[string]func() error) error {
-	end, err := r.takeTurn(ctx, cl, withEtcd)
+	ctx, end, err := r.takeTurn(ctx, cl, withEtcd)
 	if err != nil {
 		return err
 	}
@@ -156,20 +156,20 @@ func (r *Restarter) restartServing(ctx context.Context, cl *cluster, withEtcd bo
 }
 
 // takeTurn waits until no other node changes its part of the control plane, and checks
-// again that this one may stop.
-func (r *Restarter) takeTurn(ctx context.Context, cl *cluster, withEtcd bool) (end func(), err error) {
+// again that this one may stop. Held ends if the turn is lost.
+func (r *Restarter) takeTurn(ctx context.Context, cl *cluster, withEtcd bool) (held context.Context, end func(), err error) {
 	if cl.api == nil {
-		return func() {}, nil
+		return ctx, func() {}, nil
 	}
-	end, err = r.turn(cl).Take(ctx)
+	held, end, err = r.turn(cl).Hold(ctx)
 	if err != nil {
-		return end, err
+		return held, end, err
 	}
 	// Others may have failed or begun while this node waited.
 	if err = r.mayStop(ctx, r.survey(ctx), withEtcd); err != nil {
 		end()
 	}
-	return end, err
+	return held, end, err
 }
 
 // stopServing ends the API server and then the member of etcd. Nobody can connect to the

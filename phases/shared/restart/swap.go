@@ -20,6 +20,7 @@ import (
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/shared/symptom"
@@ -57,7 +58,7 @@ func (r *Restarter) Swap(ctx context.Context, manifests map[string][]byte) error
 	if failed == nil {
 		failed = r.verify(ctx, previous)
 	}
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || errors.Is(failed, membership.ErrTurnLost) {
 		return failed // the same command continues
 	}
 	if failed != nil {
