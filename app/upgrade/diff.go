@@ -137,7 +137,7 @@ func dropChanges(ctx context.Context, a *app.App, in DiffInput, out output) erro
 	if err != nil {
 		return err
 	}
-	only := []string{rollout.BeginPhase().Name, versionsPhase}
+	only := []string{backupPhase().Name, rollout.BeginPhase().Name, versionsPhase}
 	for _, it := range found.Differences {
 		if in.selected(it.Name) {
 			only = append(only, it.Phase)

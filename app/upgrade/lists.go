@@ -24,6 +24,7 @@ func UpgradeApplyPhases() []phases.Phase[Upgrading] {
 		phases.Lift(upgrade.GuardPhase(), podsTask),
 		phases.Lift(upgrade.TolerancePhase(), podsTask),
 		phases.Lift(preflight.UpgradePhase(), preflightTask),
+		backupPhase(),
 		phases.Lift(rollout.BeginPhase(), rolloutTask),
 		renewPhase(),
 		phases.Lift(upgrade.PodsPhase(), podsTask),
@@ -48,6 +49,7 @@ func UpgradeNodePhases() []phases.Phase[Upgrading] {
 		phases.Lift(upgrade.GuardPhase(), podsTask),
 		phases.Lift(upgrade.TolerancePhase(), podsTask),
 		phases.Lift(preflight.UpgradePhase(), preflightTask),
+		backupPhase(),
 		phases.Lift(rollout.BeginPhase(), rolloutTask),
 		renewPhase(),
 		phases.Lift(upgrade.PodsPhase(), podsTask),
@@ -66,6 +68,7 @@ func UpgradeNodePhases() []phases.Phase[Upgrading] {
 // driftPhases make what Diff compares. Together, they revert every manual change.
 func driftPhases() []phase {
 	return byRole([]phase{
+		backupPhase(),
 		phases.Lift(rollout.BeginPhase(), rolloutTask),
 		namesPhase(),
 		phases.Lift(pki.JoinPhase(), pkiTask),
@@ -91,6 +94,7 @@ func reconfigurePhases() []phase {
 		phases.Lift(upgrade.GuardPhase(), podsTask),
 		phases.Lift(upgrade.TolerancePhase(), podsTask),
 		phases.Lift(preflight.UpgradePhase(), preflightTask),
+		backupPhase(),
 		phases.Lift(rollout.BeginPhase(), rolloutTask),
 		phases.Lift(rollout.RecordPhase(), rolloutTask),
 		namesPhase(),
@@ -125,6 +129,7 @@ func refreshPhases() []phase {
 		phases.Lift(upgrade.GuardPhase(), podsTask),
 		phases.Lift(upgrade.TolerancePhase(), podsTask),
 		phases.Lift(preflight.UpgradePhase(), preflightTask),
+		backupPhase(),
 		phases.Lift(rollout.BeginPhase(), rolloutTask),
 		namesPhase(),
 		phases.Lift(pki.JoinPhase(), pkiTask),

@@ -61,6 +61,7 @@ type Upgrading struct {
 	certs   renewal.Task
 	member  member.Task
 	pods    upgrade.Task
+	backup  upgrade.Backup
 	publish publish.Task
 	token   token.Task
 	addons  addons.Task
@@ -92,8 +93,7 @@ func Upgrade(ctx context.Context, a *app.App, in UpgradeInput, title func(string
 	if err != nil {
 		return nil, err
 	}
-	access := ReconfigureInput{DryRun: in.Config.DryRun, AllowOutage: in.AllowOutage, Kubeconfig: in.Kubeconfig}
-	x, err := begin(ctx, a, app.Command(use, o.Only), access, output{title, notify})
+	x, err := begin(ctx, a, app.Command(use, o.Only), in.access(), output{title, notify})
 	if err != nil {
 		return nil, err
 	}
@@ -103,6 +103,10 @@ func Upgrade(ctx context.Context, a *app.App, in UpgradeInput, title func(string
 			"run it on a control plane", "then run on this node: hactl upgrade node")
 	}
 	return x.upgrade(ctx, in, list, o)
+}
+
+func (in *UpgradeInput) access() ReconfigureInput {
+	return ReconfigureInput{DryRun: in.Config.DryRun, AllowOutage: in.AllowOutage, Kubeconfig: in.Kubeconfig}
 }
 
 // command returns the phases and the name of the command that the input stands for.
@@ -123,9 +127,9 @@ func withNeeded(only []string) []string {
 		switch name, _, _ := strings.Cut(path, "/"); name {
 		case upgrade.PodsPhase().Name:
 			all = append(all, upgrade.GuardPhase().Name, upgrade.ServingPhase().Name)
-			all = append(all, rollout.BeginPhase().Name, certsPhase) // kubeadm renews in that phase
+			all = append(all, backupPhase().Name, rollout.BeginPhase().Name, certsPhase) // kubeadm renews in that phase
 		case kubelet.ConfigPhase().Name:
-			all = append(all, rollout.BeginPhase().Name)
+			all = append(all, backupPhase().Name, rollout.BeginPhase().Name)
 		case publish.ConfigPhase().Name:
 			all = append(all, rollout.NoteEditsPhase().Name)
 		case addons.Phase().Name:
@@ -221,6 +225,7 @@ type UpgradeResult struct {
 	DryRun   *report.DryRun `json:"dryRun,omitempty"`
 
 	alone, diff bool // a single phase ran; only differences are wanted
+	rolledBack  bool
 }
 
 // Text writes the result for people.
@@ -243,7 +248,11 @@ func (r *UpgradeResult) Text(w io.Writer) error {
 		return p.Err
 	}
 	p.Line("")
-	p.Line("%s is upgraded to Kubernetes %s.", r.Node, r.Version)
+	if r.rolledBack {
+		p.Line("%s is back at Kubernetes %s.", r.Node, r.Version)
+	} else {
+		p.Line("%s is upgraded to Kubernetes %s.", r.Node, r.Version)
+	}
 	if len(r.Remaining) > 0 {
 		p.Line("")
 		p.Line("Upgrade the other control planes, one after the other:")

@@ -94,6 +94,7 @@ func (x *session) tasks(ctx context.Context, c *config.Init, in UpgradeInput) (*
 	s.pods.Manifests = func(ctx context.Context) (map[string][]byte, error) {
 		return changedPods(ctx, m, s, in.Config.Etcd)
 	}
+	s.backup = x.backupTask(s)
 	s.survey = survey(m, x.kubeconfig)
 	s.Journal = claim.Journal{Files: m.Host, Record: upgradedRecord(m, s.target)}
 	s.setPatches(set)
@@ -164,7 +165,7 @@ func (x *session) setChecks(s *Upgrading) {
 	var etcd *member.Task
 	if !s.pods.Worker {
 		etcd = &s.member
-		t.Extra = upgrade.Checks(s.target, s.survey)
+		t.Extra = append(upgrade.Checks(s.target, s.survey), upgrade.SpaceCheck(&s.backup))
 		t.Images = s.addons.Cluster.Images()
 	}
 	if s.Kubelet.Program != nil {

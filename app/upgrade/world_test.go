@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -22,6 +23,7 @@ import (
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/phases/snapshot"
 )
 
 const (
@@ -41,14 +43,17 @@ type plane struct {
 func onPlane(t *testing.T, test func(*testing.T, *plane)) {
 	t.Helper()
 	apptest.Cluster(t, func(t *testing.T, w *apptest.World) {
-		time.Sleep(time.Minute) // until the kubelet has registered for the last time
+		registered := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "cp-1"}}
+		err := w.API.Get(t.Context(), registered)
+		time.Sleep(time.Minute) // the world's kubelet replaces the Node after its last restart
 		p := &plane{World: w, app: &app.App{Ports: w.Ports()}}
-		p.must(w.API.Put(t.Context(), &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "cp-1", Labels: map[string]string{
-			config.ControlPlaneRole: "", corev1.LabelNodeExcludeBalancers: "",
-		}}}))
+		p.must(errors.Join(err, w.API.Set(registered)))
 		members := etcdtest.NewMemory("cp-1", "https://10.0.0.11:2380")
 		p.app.DialEtcd = func(context.Context, host.Files, string, []string) (etcd.Cluster, func() error, error) {
 			return members, func() error { return nil }, nil
+		}
+		p.app.DialSource = func(context.Context, host.Files, etcd.Credentials, []string) (snapshot.Source, func() error, error) {
+			return copyable{members}, func() error { return nil }, nil
 		}
 		w.Host.HandleService(config.KubeletUnit, func(host.ServiceAction) error {
 			p.startPods()
