@@ -61,7 +61,9 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		Ask:        m.AskServer,
 		ParseToken: token.Parse, Cluster: publish.FetchCluster, Rollout: rolloutState,
 		Snapshots: func(ctx context.Context, api kube.API) *health.Snapshots { return appetcd.SnapshotState(ctx, m, api) },
-		Joins:     func(ctx context.Context, api kube.API) []phases.Finding { return joinProblems(ctx, m, api) },
+		Joins: func(ctx context.Context, api kube.API) []phases.Finding {
+			return append(joinProblems(ctx, m, api), deadWebhooks(ctx, api)...) // a new node needs its pods
+		},
 	}
 	if in.Kubeconfig == "" && local != "" {
 		t.APIs = slices.Insert(t.APIs, 0, m.DialAPI(m.Host, local, files))
@@ -73,7 +75,11 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	return health.NewStatus(r), nil
+	s := health.NewStatus(r)
+	if local != "" {
+		addTraps(ctx, m.Host, s)
+	}
+	return s, nil
 }
 
 // existing is the first of the files that exists, or else the first.

@@ -82,6 +82,17 @@ func TestCleanup(t *testing.T) {
 			left:   []string{"/data/e/mine"},
 			backup: "/data/e" + strings.TrimPrefix(backup, "etcd"),
 		},
+		"DataMoved": {
+			reason: "the manifest's volume knows better than its flag and the record",
+			node: func(n *node) {
+				n.worker().files("/data/e/member/wal/0.wal", "log", "/etc/kubernetes/manifests/etcd.yaml",
+					manifest("etcd", "--data-dir=/var/lib/etcd")+"    volumeMounts: [{name: d, mountPath: /var/lib/etcd}]\n"+
+						"  volumes: [{name: d, hostPath: {path: /data/e}}]\n")
+			},
+			task:       func(t *Task) { t.DataDir = "/var/lib/etcd" },
+			kubernetes: []string{"manifests"}, lib: []string{"kubelet"},
+			backup: "/data/e" + strings.TrimPrefix(backup, "etcd"),
+		},
 		"BackupOfTheSameSecond": {
 			reason: "no copy is overwritten",
 			node:   func(n *node) { n.stacked().files("/var/lib/"+backup+"/member/x", "older") },
