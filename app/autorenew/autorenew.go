@@ -127,12 +127,11 @@ func (r *Result) Text(w io.Writer) error {
 
 // Run is one run of the timer: it renews what is past its time, records the
 // result, and reports a failure to the cluster. Then it gives this node the configuration that
-// the cluster has, if that has changed.
+// the cluster has, if a control plane has signed a change of it.
 func Run(ctx context.Context, a *app.App, metrics string, notify func(phases.Event)) (*Result, error) {
 	r, err := renewOnTime(ctx, a, metrics, notify)
-	if err == nil && upgrade.MustFollow(ctx, a) {
-		// The node runs, so its machine is good enough, whatever its user had to ignore.
-		_, err = upgrade.Refresh(ctx, a, upgrade.ReconfigureInput{IgnorePreflight: []string{"SystemVerification"}}, func(string) {}, notify)
+	if err == nil {
+		err = upgrade.Follow(ctx, a, notify)
 	}
 	return r, err
 }
