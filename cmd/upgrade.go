@@ -17,7 +17,8 @@ import (
 )
 
 func newUpgrade(h *cli.Program) *cobra.Command {
-	return cli.Group("upgrade", "Upgrade the cluster to another version of Kubernetes", newUpgradePlan(h), newUpgradeDiff(h), newUpgradeApply(h), newUpgradeNode(h), newUpgradeFinish(h))
+	return cli.Group("upgrade", "Upgrade the cluster to another version of Kubernetes",
+		newUpgradePlan(h), newUpgradeDiff(h), newUpgradeApply(h), newUpgradeNode(h), newUpgradeFinish(h), newUpgradeRollback(h))
 }
 
 var oneVersion = cli.Positional{Usage: " [version]", Check: cli.Arguments(0, 1, "at most one version"), Example: " v1.37.1"}
@@ -93,6 +94,33 @@ func newUpgradeFinish(h *cli.Program) *cobra.Command {
 			hactl upgrade finish
 		`),
 		RunE: h.Runs(f.run(h)),
+	}
+	f.register(c.Flags())
+	return c
+}
+
+func newUpgradeRollback(h *cli.Program) *cobra.Command {
+	f := &upgradeFlags{}
+	c := &cobra.Command{
+		Use:   "rollback",
+		Short: "Return to the version from before the last upgrade",
+		Long: cli.Text(`
+			Take this control plane back to the version that it had before its last upgrade, and
+			record that version in the cluster. Then run hactl upgrade node on the other nodes.
+			The cluster's data and manual changes are kept. A minor upgrade can be rolled back
+			only if it was made with --emulate and is not finished.
+		`),
+		Example: cli.Examples(`
+			hactl upgrade rollback
+		`),
+		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
+			in, err := f.input(c.Flags(), "", h)
+			if err != nil {
+				return nil, err
+			}
+			result, err := upgrade.Rollback(c.Context(), h.App, in, r.Title, r.Event)
+			return result, cli.Placed(err, f.docs)
+		}),
 	}
 	f.register(c.Flags())
 	return c
@@ -188,6 +216,7 @@ func (f *upgradeFlags) register(s *pflag.FlagSet) {
 func (f *upgradeFlags) input(flags *pflag.FlagSet, version string, h *cli.Program) (upgrade.UpgradeInput, error) {
 	f.PatchesDir = cli.Absolute(f.PatchesDir)
 	in := upgrade.UpgradeInput{Version: version, Config: f.UpgradeNode, Kubeconfig: cli.Absolute(f.kubeconfig), AllowOutage: f.allowOutage, Emulate: f.emulate, Finish: f.finish}
+	in.Overwrite = h.Kubeadm
 	in.Kubelet, in.Drain, in.DrainLimit = f.kubelet, f.drain, f.drainLimit
 	if f.config != "" {
 		docs, err := h.Load(f.config)

@@ -199,7 +199,7 @@ func (u *upgraded) byHand(t *testing.T, cp *nodes.Node) {
 	const file = "/etc/kubernetes/manifests/kube-scheduler.yaml"
 	must(t, cp, "cp", file, "/root/scheduler.yaml")
 	must(t, cp, "sed", "-i", "s/    - --leader-elect=true/&\\n    - --v=1/", file)
-	if o := hactl(t, cp, "upgrade", "apply", u.from); o.code != 3 || !strings.Contains(o.stderr, "kube-scheduler --v") {
+	if o := hactl(t, cp, "upgrade", "apply", u.from, "--dry-run"); o.code != 0 || !strings.Contains(o.stdout, "command[--v]") {
 		t.Errorf("with a flag that was added by hand: exit code %d\n%s", o.code, o.stderr)
 	}
 	must(t, cp, "cp", "/root/scheduler.yaml", file)
