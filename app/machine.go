@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/claim"
 	"github.com/hactl/hactl/phases/drift"
@@ -87,7 +88,7 @@ func (m *Machine) Report() *report.DryRun {
 	}
 	for _, c := range m.Files.Changes() {
 		if m.PasswordFile != "" && c.Path == m.PasswordFile {
-			m.Secrets = append(m.Secrets, config.Secret(strings.TrimSpace(string(c.New))))
+			m.Secrets = append(m.Secrets, config.Secret(strings.TrimSpace(textfile.Line(c.New))))
 		}
 	}
 	return report.New(m.Files, m.Objects, m.members, m.Secrets)

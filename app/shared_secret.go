@@ -1,10 +1,16 @@
 package app
 
 import (
+	"context"
+	"fmt"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/sharedsecret"
 )
 
@@ -32,4 +38,22 @@ func (s SharedSecret) Derive() (*sharedsecret.Secret, error) {
 		err = secret.ForCluster(s.AllowWeak)
 	}
 	return secret, err
+}
+
+// SecretInUse returns secret.Undecoded() if that is the cluster's shared secret, and
+// otherwise secret. It asks the cluster only if the two differ.
+func SecretInUse(ctx context.Context, api kube.API, secret *sharedsecret.Secret) (*sharedsecret.Secret, error) {
+	raw := secret.Undecoded()
+	if raw == nil {
+		return secret, nil
+	}
+	info := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespacePublic, Name: "cluster-info"}}
+	if err := api.Get(ctx, info); err != nil {
+		return nil, fmt.Errorf("read ConfigMap kube-public/cluster-info: %w", err)
+	}
+	id, _, _ := config.SplitToken(raw.Token)
+	if sharedsecret.ParseRecord(info.Annotations[sharedsecret.Annotation]).ID == id {
+		return raw, nil
+	}
+	return secret, nil
 }

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // The PEM labels that kubeadm writes, and PKCS #8's (RFC 7468), which other
@@ -28,6 +30,8 @@ const (
 var (
 	// ErrNoPEM says that data lacks a PEM block of the expected type.
 	ErrNoPEM = errors.New("no such PEM block")
+	// ErrEncryptedKey says that a key needs a passphrase, which no component can supply.
+	ErrEncryptedKey = errors.New("the private key is encrypted with a passphrase")
 	// ErrUnsupportedKey says that a key is neither RSA nor ECDSA.
 	ErrUnsupportedKey = errors.New("the key is neither RSA nor ECDSA")
 )
@@ -50,7 +54,7 @@ func ParseCerts(data []byte) ([]*x509.Certificate, error) {
 // parseAll reads all blocks of one type.
 func parseAll[T any](data []byte, blockType, what string, parse func([]byte) (T, error)) ([]T, error) {
 	var list []T
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(textfile.Decode(data)); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != blockType {
 			continue
 		}
@@ -88,7 +92,7 @@ func EncodeKey(key crypto.Signer) ([]byte, error) {
 // types are left out.
 func Blocks(data []byte) []byte {
 	var out []byte
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(textfile.Decode(data)); block != nil; block, rest = pem.Decode(rest) {
 		switch block.Type {
 		case blockCert, blockRSAKey, blockECKey, blockPKCS8Key, blockPublicKey:
 			out = append(out, pem.EncodeToMemory(&pem.Block{Type: block.Type, Bytes: block.Bytes})...)
@@ -99,7 +103,7 @@ func Blocks(data []byte) []byte {
 
 // HoldsKey says whether PEM data has a private key of any kind.
 func HoldsKey(data []byte) bool {
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(textfile.Decode(data)); block != nil; block, rest = pem.Decode(rest) {
 		if strings.HasSuffix(block.Type, blockPKCS8Key) {
 			return true
 		}
@@ -127,7 +131,10 @@ func ParseKey(data []byte) (crypto.Signer, error) {
 var parsedKeys sync.Map
 
 func parseKey(data []byte) (crypto.Signer, error) {
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(textfile.Decode(data)); block != nil; block, rest = pem.Decode(rest) {
+		if block.Type == "ENCRYPTED "+blockPKCS8Key || block.Headers["DEK-Info"] != "" { // RFC 7468, RFC 1421
+			return nil, ErrEncryptedKey
+		}
 		switch block.Type {
 		case blockRSAKey:
 			key, err := x509.ParsePKCS1PrivateKey(block.Bytes)

@@ -11,6 +11,8 @@ import (
 	"fmt"
 	"net"
 	"slices"
+
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 const blockRequest = "CERTIFICATE REQUEST"
@@ -63,7 +65,7 @@ func usageExtension(usages []x509.ExtKeyUsage) (pkix.Extension, error) {
 // ParseRequest reads the first signing request of PEM data and checks its
 // signature. It returns ErrNoPEM if data has none.
 func ParseRequest(data []byte) (*x509.CertificateRequest, error) {
-	for block, rest := pem.Decode(data); block != nil; block, rest = pem.Decode(rest) {
+	for block, rest := pem.Decode(textfile.Decode(data)); block != nil; block, rest = pem.Decode(rest) {
 		if block.Type != blockRequest && block.Type != "NEW "+blockRequest {
 			continue
 		}

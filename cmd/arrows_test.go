@@ -46,6 +46,8 @@ func mayImport(pkg, to string) (allowed, known bool) {
 	group := strings.HasPrefix(to, "app/")
 	uses, isGroup := groups[pkg]
 	switch {
+	case pkg == "internal/textfile", to == "internal/textfile": // below all others
+		return to == "internal/textfile", true
 	case pkg == "cmd/hactl":
 		return slices.Contains([]string{"cmd", "cmd/cli", "app"}, to), true
 	case pkg == "cmd" || strings.HasPrefix(pkg, "cmd/"):

@@ -220,10 +220,13 @@ func (v *validator) local(path string, e Endpoint) {
 
 func (v *validator) sans(field string, list []string) {
 	for i, s := range list {
-		if _, err := netip.ParseAddr(s); err == nil {
+		at := fmt.Sprintf("%s[%d]", field, i)
+		if a, err := netip.ParseAddr(s); err == nil {
+			if a.Zone() != "" {
+				v.add(at, "write "+a.WithZone("").String(), "%q has a zone, which a certificate cannot hold", s)
+			}
 			continue
 		}
-		at := fmt.Sprintf("%s[%d]", field, i)
 		wildcard := strings.HasPrefix(s, "*.")
 		switch {
 		case len(validation.IsDNS1123Subdomain(s)) == 0:

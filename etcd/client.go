@@ -18,6 +18,8 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
+
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // Config configures a Client.
@@ -364,6 +366,12 @@ func ByName(a, b Member) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Co
 // error if one of them cannot be read or the key is not the certificate's;
 // the error does not contain the key.
 func TLS(ca, cert, key []byte) (*tls.Config, error) {
+	for i, name := range []string{"CA", "client certificate", "client key"} {
+		// The API server reads the same files, and does not decode them.
+		if err := textfile.CheckEncoding([][]byte{ca, cert, key}[i]); err != nil {
+			return nil, fmt.Errorf("etcd %s: %w; %s", name, err, textfile.ConvertFix("FILE"))
+		}
+	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(ca) {
 		return nil, errors.New("etcd CA: no certificate in PEM")

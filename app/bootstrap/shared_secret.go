@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"context"
 	"crypto/x509"
+	"errors"
 	"regexp"
 	"slices"
 
@@ -65,6 +66,27 @@ func (in *JoinInput) share() (*sharedsecret.Secret, error) {
 		err = secret.Join(in.Config)
 	}
 	return secret, err
+}
+
+// find finds the cluster. If it uses the undecoded form of the shared secret, the join
+// continues with that form.
+func (j *joiner) find(ctx context.Context, d *discovery.Task) (*discovery.Found, error) {
+	found, err := j.Discovery(ctx, d)
+	var other *discovery.OtherSecretError
+	if j.shared == nil || !errors.As(err, &other) {
+		return found, err
+	}
+	raw := j.shared.Undecoded()
+	if raw == nil || token.ID(raw.Token) != other.Current {
+		return nil, err
+	}
+	c := j.in.Config
+	c.Discovery.Token.Token, c.Discovery.TLSBootstrapToken = raw.Token, raw.Token
+	if c.ControlPlane != nil {
+		c.ControlPlane.CertificateKey = raw.CertificateKey
+	}
+	j.shared, d.Discovery = raw, c.Discovery
+	return j.Discovery(ctx, d)
 }
 
 // checkShared compares the cluster's CA with the one that only holders of the shared

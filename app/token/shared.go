@@ -43,6 +43,9 @@ func RotateShared(ctx context.Context, a *app.App, access app.Access, in app.Sha
 	if err != nil {
 		return nil, access.Explain(err)
 	}
+	if secret, err = app.SecretInUse(ctx, m.API, secret); err != nil {
+		return nil, access.Explain(err)
+	}
 	s := &sharing{}
 	if s.publish, err = uploadTask(ctx, m, secret.CertificateKey); err != nil {
 		return nil, access.Explain(err)
@@ -84,6 +87,9 @@ func ShowShared(ctx context.Context, a *app.App, access app.Access, value config
 	}
 	info, err := token.Discover(ctx, m.API)
 	if err != nil {
+		return nil, access.Explain(err)
+	}
+	if secret, err = app.SecretInUse(ctx, m.API, secret); err != nil {
 		return nil, access.Explain(err)
 	}
 	ca := info.CAs[0]

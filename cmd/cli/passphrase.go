@@ -12,6 +12,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // passphraseFile reads a passphrase: the whole file except line breaks at its
@@ -21,7 +22,15 @@ func passphraseFile(file string, h *Program) (config.Secret, error) {
 	if err != nil {
 		return "", err
 	}
-	return notEmpty(file, strings.TrimRight(string(data), "\r\n"))
+	secret, err := notEmpty(file, textfile.Line(data))
+	if err != nil {
+		return "", err
+	}
+	h.warnOfBlanks(file, secret.Reveal(), "is part of the passphrase")
+	if !textfile.IsPlain(data) {
+		return config.Secret(data), nil // package sealed needs both readings
+	}
+	return secret, nil
 }
 
 // terminal returns the terminal of standard input, nil if it is not a terminal.
@@ -75,7 +84,8 @@ func TypedSecret(arg string, h *Program) (config.Secret, error) {
 	if arg != "-" {
 		return config.Secret(arg), nil
 	}
-	return h.readSecret(arg)
+	secret, _, err := h.readSecret(arg)
+	return secret, err
 }
 
 // Confirmed reads a line. Only y and yes mean yes. Without input, it returns closed.

@@ -7,15 +7,12 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -24,6 +21,8 @@ type Streams struct {
 	In  io.Reader
 	Out io.Writer // results
 	Err io.Writer // progress and errors
+
+	renderer render.Renderer // shows warnings about inputs while a command runs
 }
 
 // width returns the number of columns of the terminal of Err, 0 if Err is not a
@@ -38,53 +37,6 @@ func (s Streams) width() int {
 		return 0
 	}
 	return columns
-}
-
-// ReadInput reads a file, or standard input for "-".
-func (s Streams) ReadInput(name string) ([]byte, error) {
-	if name == "-" {
-		return io.ReadAll(s.In)
-	}
-	data, err := os.ReadFile(name)
-	if err != nil {
-		return nil, &phases.Fault{
-			What: "cannot read " + name, Why: err,
-			Fixes: []string{"check that the file exists on this node: ls -l " + name}, Exit: phases.CodeUsage,
-		}
-	}
-	return data, nil
-}
-
-// readSecret reads a secret from a file, or from standard input for "-", without the
-// space around it. An empty file is an error.
-func (s Streams) readSecret(file string) (config.Secret, error) {
-	data, err := s.ReadInput(file)
-	if err != nil {
-		return "", err
-	}
-	return notEmpty(file, strings.TrimSpace(string(data)))
-}
-
-// SecretFlag reads the secret in the file that a flag names into secret. It does
-// nothing if the flag is not set; an empty name is an error.
-func (s Streams) SecretFlag(flags *pflag.FlagSet, flag string, secret *config.Secret) (err error) {
-	f := flags.Lookup(flag)
-	switch {
-	case f == nil || !f.Changed:
-		return nil
-	case f.Value.String() == "":
-		return Usage("--"+flag+" is empty", "name a file; if a shell variable names it, check that the variable is set")
-	}
-	*secret, err = s.readSecret(f.Value.String())
-	return err
-}
-
-// notEmpty returns the secret in a file, or a fault if there is none.
-func notEmpty(file, secret string) (config.Secret, error) {
-	if secret == "" {
-		return "", Usage(Name(file)+" is empty", "write the secret into it; the command that was to write it may have failed")
-	}
-	return config.Secret(secret), nil
 }
 
 // await returns what read returns, or the cause of ctx if ctx ends first. Then
@@ -165,6 +117,7 @@ func (h *Program) Runs(do Use) func(*cobra.Command, []string) error {
 		if err != nil {
 			return err
 		}
+		h.renderer = r
 		Warn(r, h.Warnings...)
 		result, err := do(c, args, r)
 		if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // SealFlags say where to write certificates for another machine, and who can
@@ -56,7 +57,7 @@ func (f *SealFlags) Lock(ctx context.Context, h *Program) (passphrase config.Sec
 			return "", nil, err
 		}
 		n := len(recipients)
-		for line := range strings.Lines(string(data)) {
+		for line := range strings.Lines(string(textfile.Decode(data))) {
 			if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
 				recipients = append(recipients, line)
 			}

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"context"
 	"fmt"
 	"io"
 
@@ -9,7 +8,6 @@ import (
 
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/config/kubeadm"
 )
 
 func newValidate(h *cli.Program) *cobra.Command {
@@ -38,24 +36,6 @@ func newValidate(h *cli.Program) *cobra.Command {
 	cli.Required(c, &file, "config")
 	cli.Describe(c.Flags(), cli.Vars{"allow-experimental-api": new(bool), "allow-deprecated-api": new(bool)})
 	return c
-}
-
-// judge adds the warnings about what the components would be started with to those
-// of the file. It returns an error if one would not start.
-func judge(h *cli.Program, ctx context.Context, source string, docs *kubeadm.Documents) error {
-	if docs.Init == nil {
-		return nil
-	}
-	found := h.App.Judge(ctx, docs.Init)
-	docs.Locate(found.Problems)
-	docs.Locate(found.Warnings)
-	for _, w := range found.Warnings {
-		docs.Warnings = append(docs.Warnings, w.String())
-	}
-	if len(found.Problems) > 0 {
-		return &kubeadm.Error{Source: source, Problems: found.Problems}
-	}
-	return nil
 }
 
 // validated is the result of config validate.

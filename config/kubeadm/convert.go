@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/netip"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -85,6 +86,10 @@ func (f from) node() *yaml.Node {
 }
 
 func (f from) bad(fix, format string, args ...any) {
+	// A value that could not be decoded is zero, which is not a second mistake.
+	if slices.ContainsFunc(f.r.problems, func(p config.Problem) bool { return p.Path == f.path && p.Line == f.node().Line }) {
+		return
+	}
 	f.r.problem(f.node(), f.path, fix, format, args...)
 }
 

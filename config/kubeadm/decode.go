@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/document"
 	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // Documents is the content of a file. Fields that the file does not set are not
@@ -54,7 +55,25 @@ func Decode(source string, data []byte) (*Documents, error) {
 func DecodeStored(source string, data []byte) (*Documents, error) {
 	r := &reader{source: source, data: data, stored: true}
 	r.read()
-	return decodeAll(r)
+	docs, err := decodeAll(r)
+	if err == nil && docs.Init != nil {
+		dropZones(&docs.Init.Cluster)
+	}
+	return docs, err
+}
+
+// dropZones removes the zones of SANs, as issuing a certificate does. Validation refuses
+// them, which must not stop a cluster that has stored one.
+func dropZones(c *config.Cluster) {
+	lists := [][]string{c.APIServerSANs}
+	if l := c.Etcd.Local; l != nil {
+		lists = append(lists, l.ServerCertSANs, l.PeerCertSANs)
+	}
+	for _, sans := range lists {
+		for i, san := range sans {
+			sans[i], _, _ = strings.Cut(san, "%")
+		}
+	}
 }
 
 // emptyCluster is what the decoder requires next to the configuration of a component. At the end of
@@ -106,6 +125,7 @@ func read(source string, data []byte) *reader {
 }
 
 func (r *reader) read() {
+	r.data = textfile.Decode(r.data)
 	r.places, r.versions = map[string]places{}, map[string]string{}
 	docs, problems := document.Parse(r.data)
 	r.problems = problems

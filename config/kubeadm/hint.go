@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+	"unicode"
 
 	"go.yaml.in/yaml/v3"
 
@@ -54,6 +55,26 @@ func leftover(lines [][]byte, from, to int) string {
 			if l.shape.Match(bytes.TrimRight(lines[i], " \t\r")) {
 				return fmt.Sprintf("line %d %s", i+1, l.fix)
 			}
+		}
+		if fix := invisible(string(lines[i])); fix != "" {
+			return fmt.Sprintf("line %d %s", i+1, fix)
+		}
+	}
+	return ""
+}
+
+// invisible returns what to do about a character outside a comment that looks like a
+// space or like nothing, "" if the line has none. Text from web pages often has them.
+func invisible(line string) string {
+	line, _, _ = strings.Cut(line, "#")
+	for i, r := range line {
+		switch {
+		case r == '\u00a0' && strings.TrimSpace(line[:i]) == "":
+			return "is indented with non-breaking spaces (U+00A0); replace them with ordinary spaces"
+		case r == '\u00a0':
+			return "has a non-breaking space (U+00A0); replace it with an ordinary space"
+		case r != ' ' && unicode.In(r, unicode.Zs, unicode.Cf):
+			return fmt.Sprintf("has the invisible character %U; remove it", r)
 		}
 	}
 	return ""

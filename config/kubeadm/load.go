@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/document"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // Load decodes a file, sets defaults and validates it. It returns one *Error with
@@ -45,7 +46,7 @@ func LoadShared(source string, data []byte) (*Documents, error) {
 		return docs, err
 	}
 	kinds := docs.Kinds
-	if docs, err = Load(source, append(slices.Clone(data), emptyCluster...)); err == nil {
+	if docs, err = Load(source, append(slices.Clone(textfile.Decode(data)), emptyCluster...)); err == nil {
 		docs.Kinds = kinds
 	}
 	return docs, err

@@ -40,6 +40,9 @@ func Migrate(source string, data []byte) (out []byte, notes []string, err error)
 	for _, n := range m.notes {
 		notes = append(notes, n.text)
 	}
+	if crlf := bytes.Count(data, []byte("\r\n")); 2*crlf > bytes.Count(data, []byte("\n")) {
+		out = bytes.ReplaceAll(out, []byte("\n"), []byte("\r\n")) // like most lines of the input
+	}
 	return out, notes, nil
 }
 

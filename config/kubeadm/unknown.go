@@ -3,7 +3,9 @@ package kubeadm
 import (
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
+	"unicode"
 
 	"go.yaml.in/yaml/v3"
 
@@ -14,12 +16,16 @@ import (
 // unknown reports a field that the type does not have, with a suggestion if there
 // is one.
 func (s *strict) unknown(key *yaml.Node, t reflect.Type, fields []wire.Field, at location) {
-	path := at.child(key.Value, document.PlainValue).path
+	name := key.Value
+	if strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		name = strconv.Quote(name)
+	}
+	path := at.child(name, document.PlainValue).path
 	where := at.path
 	if where == "" {
 		where = s.kind
 	}
-	p := document.ProblemAt(key, s.inKind(path), s.meant(key.Value, fields), "%s does not have field %s", where, key.Value)
+	p := document.ProblemAt(key, s.inKind(path), s.meant(key.Value, fields), "%s does not have field %s", where, name)
 	if f, ok := wire.Find(fields, key.Value); ok { // of another version
 		p = document.ProblemAt(key, s.inKind(path), successor(path), "%s does not have field %s in %s; it exists in %s",
 			where, key.Value, s.version, strings.Join(f.Versions, " and "))

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 )
@@ -94,6 +95,9 @@ func readFile(ctx context.Context, h host.Files, at, below string, info host.Inf
 		var err error
 		if c.Data, err = h.ReadFile(ctx, at); err != nil {
 			return fmt.Errorf("read %s: %w", at, err)
+		}
+		if textfile.CheckEncoding(c.Data) != nil {
+			c.Data = textfile.Decode(c.Data)
 		}
 	}
 	files[below] = c

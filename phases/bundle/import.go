@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/keypair"
@@ -251,7 +252,7 @@ func (t *Import) missing(ctx context.Context) ([]string, error) {
 			}
 		}
 		switch {
-		case !bytes.Equal(there, t.Bundle.Files[name].Data):
+		case !bytes.Equal(textfile.Decode(there), textfile.Decode(t.Bundle.Files[name].Data)):
 			foreign = append(foreign, file)
 		case info.Mode.Perm()&^keypair.WidestMode(name) != 0:
 			missing = append(missing, name) // the same content with excessive permissions

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/clusterinfo"
@@ -97,7 +98,7 @@ func (t *Task) readKubeconfig(ctx context.Context) (*clientcmdapi.Config, error)
 			cause(err),
 			"check the path or the https URL that --discovery-file names")
 	}
-	return parseKubeconfig(name, data)
+	return parseKubeconfig(name, textfile.Decode(data))
 }
 
 func parseKubeconfig(name string, data []byte) (*clientcmdapi.Config, error) {
@@ -240,7 +241,7 @@ func (t *Task) embed(ctx context.Context, data []byte, file *string) ([]byte, er
 		fault.Why = err
 		return nil, fault
 	}
-	return data, nil
+	return textfile.Decode(data), nil
 }
 
 // loggedIn says whether a user has any credentials.

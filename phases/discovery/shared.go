@@ -20,6 +20,15 @@ const (
 	copyAgain  = "copy the file again from a control-plane node"
 )
 
+// OtherSecretError reports that a cluster has another shared secret than the given one.
+type OtherSecretError struct {
+	Given, Current string // the IDs of their tokens
+}
+
+func (e *OtherSecretError) Error() string {
+	return fmt.Sprintf("its token has the ID %s, that of the cluster's secret %s", e.Given, e.Current)
+}
+
 // sharedVerdict explains why nodes cannot join with the shared secret whose token has
 // this ID. It returns nil if they can.
 func (t *Task) sharedVerdict(url string, a *answer, id string) *verdict {
@@ -38,7 +47,7 @@ func (t *Task) sharedVerdict(url string, a *answer, id string) *verdict {
 	case slices.Contains(r.Earlier, id):
 		return refused("the shared secret was replaced by another one", nil, copyAgain)
 	case r.ID != "" && r.ID != id:
-		return refused("the shared secret is wrong for the cluster at "+url, fmt.Errorf("its token has the ID %s, that of the cluster's secret %s", id, r.ID),
+		return refused("the shared secret is wrong for the cluster at "+url, &OtherSecretError{Given: id, Current: r.ID},
 			"check that the file is that of this cluster, and whole", "or "+copyAgain)
 	}
 	// Either init is about to share its secret, or the token was deleted.

@@ -18,7 +18,7 @@ const (
 )
 
 func accountPhase() phases.Phase[Task] {
-	return phases.Phase[Task]{
+	p := phases.Phase[Task]{
 		Name: "sa", Title: "make the key that signs service account tokens",
 		Writes: []string{defaultDir + "/" + accountKey, defaultDir + "/" + accountPub},
 		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
@@ -27,6 +27,7 @@ func accountPhase() phases.Phase[Task] {
 		},
 		Apply: func(ctx context.Context, t *Task) error { return t.makeAccount(ctx) },
 	}
+	return converting(p, accountKey, accountPub)
 }
 
 // examineAccount returns the existing keys of service accounts. If it returns

@@ -11,7 +11,7 @@ import (
 )
 
 func authorityPhase(it item) phases.Phase[Task] {
-	return phases.Phase[Task]{
+	p := phases.Phase[Task]{
 		Name: it.name, Title: it.title, Skip: it.skip,
 		Writes: []string{defaultDir + "/" + it.cert(), defaultDir + "/" + it.key()},
 		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
@@ -20,6 +20,7 @@ func authorityPhase(it item) phases.Phase[Task] {
 		},
 		Apply: func(ctx context.Context, t *Task) error { return t.makeCA(ctx, it) },
 	}
+	return converting(p, it.cert(), it.key())
 }
 
 // examineCA returns the existing files of an authority. If it returns Missing
@@ -141,7 +142,7 @@ func checkShared(ctx context.Context, t *Task) error {
 		missing = append(missing, t.path(accountPub))
 	}
 	if len(missing) == 0 {
-		return nil
+		return t.convert(ctx, accountKey, accountPub)
 	}
 	return &phases.Fault{
 		What:  "files of the cluster are missing on this node: " + strings.Join(missing, ", "),

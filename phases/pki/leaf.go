@@ -14,7 +14,7 @@ import (
 
 func leafPhase(it item, from source) phases.Phase[Task] {
 	ca := lookup(it.ca)
-	return phases.Phase[Task]{
+	p := phases.Phase[Task]{
 		Name: it.name, Title: it.title, Skip: it.skip, Flags: it.flags,
 		Reads:  []string{defaultDir + "/" + ca.cert(), defaultDir + "/" + ca.key()},
 		Writes: []string{defaultDir + "/" + it.cert(), defaultDir + "/" + it.key()},
@@ -24,6 +24,7 @@ func leafPhase(it item, from source) phases.Phase[Task] {
 		},
 		Apply: func(ctx context.Context, t *Task) error { return t.makeLeaf(ctx, it, from) },
 	}
+	return converting(p, ca.cert(), ca.key(), it.cert(), it.key())
 }
 
 // exam is the state of a certificate and its authority.

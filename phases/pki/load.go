@@ -50,7 +50,7 @@ func (t *Task) unreadable(problems keypair.Problems, replaceable bool, files ...
 	if replaceable {
 		fix += ", or " + t.remove(files...)
 	}
-	return &phases.Fault{What: problems[0].File + " cannot be read", Why: problems[0].Err, Fixes: []string{fix}}
+	return &phases.Fault{What: problems[0].File + " cannot be read", Why: problems[0].Err, Fixes: problems[:1].Fixes(fix)}
 }
 
 // key returns the key that an interrupted run left in the file, or makes and writes

@@ -1,7 +1,6 @@
 package publish
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/templates"
@@ -98,7 +98,7 @@ func (t *Task) download(ctx context.Context) (missing []templates.SharedFile, sh
 		case len(want) == 0: // the cluster does not have the file, or the CA is external
 		case !exists:
 			missing = append(missing, f)
-		case !bytes.Equal(got, want):
+		case textfile.Line(got) != textfile.Line(want):
 			foreign = append(foreign, f.Path)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/keypair"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -33,7 +34,13 @@ type credential struct {
 // this node. A file that cannot be decoded is a pair without certificate.
 func (t *Task) load(ctx context.Context, it Item, root string) (credential, error) {
 	c := credential{file: it.File, cert: it.File, key: it.Key}
-	read := func(file string) ([]byte, error) { return keypair.From(ctx, t.Host)(path.Join(root, file)) }
+	read := func(file string) ([]byte, error) {
+		data, err := keypair.From(ctx, t.Host)(path.Join(root, file))
+		if isPEM := it.Key != "" || file != it.File; isPEM && textfile.CheckEncoding(data) != nil {
+			return []byte{}, nil // its component cannot read it
+		}
+		return data, err
+	}
 	data, err := read(it.File)
 	if err != nil || data == nil {
 		return c, err

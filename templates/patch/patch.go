@@ -20,6 +20,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/strategicpatch"
 	kubelet "k8s.io/kubelet/config/v1beta1"
 	"sigs.k8s.io/yaml"
+
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // The targets that a file can name.
@@ -86,7 +88,7 @@ func Parse(files map[string][]byte) (*Set, error) {
 		if !slices.Contains([]string{"strategic", "merge", "json", "flags"}, kind) {
 			return nil, fmt.Errorf("%s: %q is not a patch type; use strategic, merge or json", name, kind)
 		}
-		docs, err := documents(files[name])
+		docs, err := documents(textfile.Decode(files[name]))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}

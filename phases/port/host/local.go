@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // watchedDir is the name of directories in which the kubelet looks for
@@ -54,13 +56,17 @@ func (l *Local) real(ctx context.Context, op, path string) (string, error) {
 	return filepath.Join(l.root, path), nil
 }
 
-// ReadFile implements Files.
+// maxFileSize is the most that ReadFile holds in memory, in bytes.
+const maxFileSize = 256 << 20
+
+// ReadFile implements Files. It refuses a file above 256 MiB, and more than 4 MiB from
+// a pipe or a device.
 func (l *Local) ReadFile(ctx context.Context, path string) ([]byte, error) {
 	real, err := l.real(ctx, "open", path)
 	if err != nil {
 		return nil, err
 	}
-	return os.ReadFile(real)
+	return textfile.ReadRaw(real, maxFileSize)
 }
 
 // ReadHead implements Files.

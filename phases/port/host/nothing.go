@@ -35,6 +35,11 @@ func (n nothing) ReadHead(ctx context.Context, path string, _ int) ([]byte, erro
 	return n.ReadFile(ctx, path)
 }
 
+func (n nothing) Open(ctx context.Context, path string) (File, error) {
+	_, err := n.ReadFile(ctx, path)
+	return nil, err
+}
+
 // Probe finds no program.
 func (nothing) Probe(_ context.Context, argv ...string) ([]byte, error) {
 	return nil, &exec.Error{Name: argv[0], Err: exec.ErrNotFound}

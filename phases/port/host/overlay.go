@@ -11,6 +11,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // ChangeKind is a kind of change.
@@ -140,6 +142,16 @@ func (o *Overlay) read(ctx context.Context, path string) ([]byte, error) {
 	return o.readWith(ctx, path, o.base.ReadFile)
 }
 
+// previous returns the content that a change replaces, or a note if it is too large.
+func (o *Overlay) previous(ctx context.Context, path string) ([]byte, error) {
+	data, err := o.read(ctx, path)
+	var size *textfile.SizeError
+	if errors.As(err, &size) {
+		return []byte("[too large to show]\n"), nil
+	}
+	return data, err
+}
+
 // readWith reads files of the base with a function that may leave out their ends.
 func (o *Overlay) readWith(ctx context.Context, path string, get func(context.Context, string) ([]byte, error)) ([]byte, error) {
 	n, ok := o.nodes[path]
@@ -165,11 +177,21 @@ func (o *Overlay) ReadHead(ctx context.Context, path string, most int) ([]byte, 
 	return data[:min(len(data), most)], err
 }
 
-// Open implements Files. It reads the file into memory.
+// Open implements Files.
 func (o *Overlay) Open(ctx context.Context, path string) (File, error) {
-	data, err := o.ReadFile(ctx, path)
+	var ofBase File
+	open := func(ctx context.Context, path string) (_ []byte, err error) {
+		ofBase, err = o.base.Open(ctx, path)
+		return nil, err
+	}
+	data, err := locked(ctx, o, "open", path, func(ctx context.Context, path string) ([]byte, error) {
+		return o.readWith(ctx, path, open)
+	})
 	if err != nil {
 		return nil, err
+	}
+	if ofBase != nil {
+		return ofBase, nil
 	}
 	return struct {
 		*bytes.Reader
@@ -282,7 +304,7 @@ func (o *Overlay) remove(ctx context.Context, path string) error {
 	}
 	c := Change{Kind: PathRemoved, Path: path, Mode: info.Mode}
 	if info.Mode.IsRegular() && !info.Link {
-		if c.Old, err = o.read(ctx, path); err != nil {
+		if c.Old, err = o.previous(ctx, path); err != nil {
 			return err
 		}
 	}
@@ -351,7 +373,7 @@ func (o *Overlay) put(ctx context.Context, path string, n *node) error {
 	c := Change{Kind: FileWritten, Path: path, Mode: n.mode, New: n.data}
 	info, err := o.stat(ctx, path)
 	if err == nil {
-		if c.Old, err = o.read(ctx, path); err != nil {
+		if c.Old, err = o.previous(ctx, path); err != nil {
 			return err
 		}
 		if info.Mode == n.mode && info.Owner == n.owner && bytes.Equal(c.Old, n.data) {

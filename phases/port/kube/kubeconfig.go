@@ -7,6 +7,8 @@ import (
 
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // Reader reads files of the machine. host.Host implements it.
@@ -28,7 +30,7 @@ func FromKubeconfig(files Reader, server string, paths ...string) func(context.C
 			if err != nil {
 				return nil, err
 			}
-			config, err := clientcmd.RESTConfigFromKubeConfig(data)
+			config, err := clientcmd.RESTConfigFromKubeConfig(textfile.Decode(data))
 			if err != nil {
 				return nil, &UnusableError{Path: path, Err: err}
 			}

@@ -125,6 +125,9 @@ type UnreadableError struct {
 }
 
 func (e *UnreadableError) Error() string {
+	if errors.Is(e.Err, certs.ErrEncryptedKey) {
+		return e.Err.Error()
+	}
 	return "it does not contain a " + e.Kind + ": " + e.Err.Error()
 }
 
@@ -144,7 +147,12 @@ func decode[T any](p *Problems, read Read, file, kind string, parse func([]byte)
 		return value
 	}
 	if value, err = parse(data); err != nil {
-		p.add(file, &UnreadableError{Kind: kind, Err: err})
+		problem := &Problem{File: file, Err: &UnreadableError{Kind: kind, Err: err}}
+		if errors.Is(err, certs.ErrEncryptedKey) && file != UserFiles().Key {
+			// With the same file for both, a mistyped passphrase may leave it empty.
+			problem.Fix = fmt.Sprintf("decrypt it: openssl pkey -in %s -out %[1]s.plain && mv %[1]s.plain %[1]s", file)
+		}
+		*p = append(*p, problem)
 	}
 	return value
 }

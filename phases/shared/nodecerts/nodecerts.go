@@ -15,6 +15,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/keypair"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -125,6 +126,9 @@ func readError(err error) string {
 // fill reads PEM data, of which the first certificate counts.
 func (c *Certificate) fill(data []byte) {
 	list, err := certs.ParseCerts(data)
+	if err == nil {
+		err = textfile.CheckEncoding(data) // the components read it, too
+	}
 	if err != nil {
 		c.Error = err.Error()
 		return

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 )
@@ -50,7 +51,7 @@ func (s shower) machine(c host.Change) MachineChange {
 	case host.ServiceChanged:
 		return MachineChange{Action: string(c.Action), Target: c.Unit}
 	case host.CommandRun:
-		return MachineChange{Action: "run", Target: strings.Join(c.Argv, " ")}
+		return MachineChange{Action: "run", Target: hideLogins(strings.Join(c.Argv, " "))}
 	default:
 		return MachineChange{Action: string(c.Kind), Target: c.Path}
 	}
@@ -137,7 +138,7 @@ var (
 
 // text is data without what must not or cannot be shown.
 func (s shower) text(data []byte) string {
-	text := blocks(string(data))
+	text := hideLogins(blocks(string(textfile.Decode(data))))
 	text = signature.ReplaceAllString(text, "${1}[signature]")
 	text = encodedBlock.ReplaceAllStringFunc(text, func(encoded string) string {
 		block, err := base64.StdEncoding.DecodeString(encoded)

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -51,6 +52,11 @@ func newIdentity(like string) (identity config.Secret, recipient string, err err
 // parseIdentities reads a file with private keys. The error is a
 // *phases.Fault that does not quote the file.
 func parseIdentities(file config.Secret) ([]age.Identity, error) {
+	var text strings.Builder
+	for line := range strings.Lines(textfile.Line([]byte(file))) {
+		text.WriteString(strings.TrimSpace(line) + "\n")
+	}
+	file = config.Secret(text.String())
 	if strings.HasPrefix(strings.TrimSpace(file.Reveal()), "-----BEGIN") {
 		return parseSSH(file)
 	}

@@ -71,11 +71,12 @@ func (l Lock) WithKey() (Lock, Key, error) {
 
 func (l Lock) recipients() ([]age.Recipient, error) {
 	if len(l.Recipients) == 0 {
-		if n := len([]rune(l.Passphrase.Reveal())); n < MinPassphrase {
+		text := passphraseText(l.Passphrase)
+		if n := len([]rune(text)); n < MinPassphrase {
 			return nil, phases.CodeUsage.Fault(fmt.Sprintf("the passphrase has %d characters, but at least %d are required: the archive holds the keys to the cluster", n, MinPassphrase), nil,
 				"generate one: (umask 077; head -c 24 /dev/urandom | base64 > passphrase), then: --passphrase-file passphrase")
 		}
-		r, err := age.NewScryptRecipient(l.Passphrase.Reveal())
+		r, err := age.NewScryptRecipient(text)
 		if err == nil && l.Work > 0 {
 			r.SetWorkFactor(l.Work)
 		}
@@ -202,10 +203,5 @@ func (p *passphrase) Unwrap(stanzas []*age.Stanza) ([]byte, error) {
 		p.err = err
 		return nil, age.ErrIncorrectIdentity
 	}
-	identity, err := age.NewScryptIdentity(secret.Reveal())
-	if err != nil {
-		return nil, err
-	}
-	identity.SetMaxWorkFactor(maxWork)
-	return identity.Unwrap(stanzas)
+	return unwrapWith(secret, stanzas)
 }

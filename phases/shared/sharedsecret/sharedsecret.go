@@ -35,6 +35,7 @@ import (
 	"golang.org/x/crypto/scrypt"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -64,6 +65,7 @@ type Secret struct {
 	CADigest string
 
 	value config.Secret
+	raw   config.Secret // the undecoded file, if that differs from its text
 }
 
 // Generate returns a new secret with 256 random bits.
@@ -85,8 +87,31 @@ func Generate() config.Secret {
 //	K10<hash of the CA>::server:SECRET
 //	K10<hash of the CA>::<bootstrap token>    only workers can join with it
 //
-// The error is a *phases.Fault, which does not quote the secret.
+// The text may be the undecoded content of a file. The error is a *phases.Fault,
+// which does not quote the secret.
 func Parse(text config.Secret) (*Secret, error) {
+	if textfile.IsPlain([]byte(text)) {
+		return parse(text)
+	}
+	decoded := strings.TrimSpace(textfile.Line([]byte(text)))
+	s, err := parse(config.Secret(decoded))
+	if raw := strings.TrimSpace(text.Reveal()); err == nil && raw != decoded && s.CADigest == "" {
+		s.raw = config.Secret(raw)
+	}
+	return s, err
+}
+
+// Undecoded returns the secret that the raw bytes of its file give, including a byte
+// order mark. An existing cluster may use that one. It is nil for a plain file.
+func (s *Secret) Undecoded() *Secret {
+	raw := &Secret{value: s.raw}
+	if s.raw == "" || raw.derive() != nil {
+		return nil
+	}
+	return raw
+}
+
+func parse(text config.Secret) (*Secret, error) {
 	s := &Secret{value: text}
 	if rest, ok := strings.CutPrefix(text.Reveal(), prefix); ok {
 		digest, rest, complete := strings.Cut(rest, "::")
