@@ -308,6 +308,8 @@ func (t *Task) preflight(ctx context.Context) error {
 			errs = append(errs, refuse("the datastore needs "+file, err, "copy it here", "or correct datastore in HighAvailability"))
 		case (file == t.Datastore.PasswordFile || file == t.Datastore.KeyFile) && info.Mode.Perm()&0o077 != 0:
 			errs = append(errs, refuse(fmt.Sprintf("other users can read %s: its mode is %04o", file, info.Mode.Perm()), nil, "chmod 600 "+file))
+		default:
+			errs = append(errs, t.checkContent(ctx, file))
 		}
 	}
 	if t.Datastore.CAFile == "" {

@@ -82,8 +82,8 @@ func of(kind config.DatastoreType) config.Datastore {
 func TestAddress(t *testing.T) {
 	for kind, want := range map[config.DatastoreType]string{
 		config.SQLite:   `"sqlite:///var/lib/kine/state.db?_journal_mode=WAL&_busy_timeout=30000&_synchronous=FULL&_txlock=immediate&cache=shared"`,
-		config.Postgres: `"postgres://hactl:p%40ss%2Fw%3Ard%20%22\$HOME%22%20%5C%2523@db.example.com:5432/cluster_1"`,
-		config.MySQL:    `"mysql://hactl:p@ss/w:rd \"\$HOME\" \\%23@tcp(db.example.com:3306)/cluster_1"`,
+		config.Postgres: `"postgres://hactl:p%40ss%2Fw%3Ard%20%22\$HOME%22%20%5C%2523@db.example.com:5432/cluster_1?target_session_attrs=read-write"`,
+		config.MySQL:    `"mysql://hactl:p@ss/w:rd \"\$HOME\" \\%23@tcp(db.example.com:3306)/cluster_1?rejectReadOnly=true"`,
 	} {
 		task, h, _ := plane(t, of(kind))
 		if _, err := run(t, task, Phase()); err != nil {
@@ -99,6 +99,9 @@ func TestAddress(t *testing.T) {
 		check(t, err)
 		unit, err := h.ReadFile(t.Context(), unitFile)
 		check(t, err)
+		if strings.Contains(string(unit), "--datastore-connection-max-lifetime=1m") != (kind != config.SQLite) {
+			t.Errorf("%s: only connections to a server must expire:\n%s", kind, unit)
+		}
 		if info.Mode.Perm() != 0o600 || strings.Contains(string(unit), "p@ss") {
 			t.Errorf("%s: others can read the password: mode %v\n%s", kind, info.Mode, unit)
 		}

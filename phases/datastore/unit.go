@@ -6,10 +6,8 @@ import (
 	"net/url"
 	"path"
 	"strings"
-	"unicode"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/units"
 )
@@ -32,6 +30,12 @@ const (
 	// connections is how many each kine may have to a database server. PostgreSQL accepts
 	// 100 by default, MySQL 151.
 	connections = 20
+	// After a switchover, kine must leave the former primary. Connections are replaced
+	// regularly; the MySQL driver also drops one on which a write is refused as read-only,
+	// and the PostgreSQL driver accepts no new one to a standby.
+	connectionLifetime = "1m"
+	mysqlOptions       = "rejectReadOnly=true"
+	postgresOptions    = "target_session_attrs=read-write"
 	// sqliteOptions let SQLite write through a log, and make each write safe before it is
 	// acknowledged. kine has none of them if there is a path.
 	sqliteOptions = "?_journal_mode=WAL&_busy_timeout=30000&_synchronous=FULL&_txlock=immediate&cache=shared"
@@ -57,6 +61,7 @@ func (t *Task) unit(context.Context) ([]byte, error) {
 	} else {
 		// Changes through the other control planes are seen after this time.
 		command = append(command, "--datastore-poll-interval=100ms", fmt.Sprintf("--datastore-max-open-connections=%d", connections))
+		command = append(command, "--datastore-connection-max-lifetime="+connectionLifetime)
 		for _, f := range []struct{ flag, file string }{{"ca-file", d.CAFile}, {"cert-file", d.CertFile}, {"key-file", d.KeyFile}} {
 			if f.file != "" {
 				command = append(command, "--"+f.flag+"="+f.file)
@@ -103,28 +108,11 @@ func (t *Task) address(ctx context.Context) (string, error) {
 		return "", err
 	}
 	if d.Type == config.MySQL { // takes the password as it is, up to the last @
-		return fmt.Sprintf("mysql://%s:%s@tcp(%s)/%s", d.User, password, server, database), nil
+		return fmt.Sprintf("mysql://%s:%s@tcp(%s)/%s?%s", d.User, password, server, database, mysqlOptions), nil
 	}
-	u := url.URL{Scheme: "postgres", Host: server.String(), Path: "/" + database, User: url.User(d.User)}
+	u := url.URL{Scheme: "postgres", Host: server.String(), Path: "/" + database, User: url.User(d.User), RawQuery: postgresOptions}
 	if password != "" {
 		u.User = url.UserPassword(d.User, password)
 	}
 	return u.String(), nil
-}
-
-func (t *Task) password(ctx context.Context) (string, error) {
-	file := t.Datastore.PasswordFile
-	if file == "" {
-		return "", nil
-	}
-	data, err := t.Host.ReadFile(ctx, file)
-	if err != nil {
-		return "", refuse("the password of the database cannot be read", err, "write it to "+file+", with mode 0600",
-			"on a joining control plane, it comes with the certificates: --certificate-key")
-	}
-	password := strings.TrimRight(string(data), "\r\n")
-	if password == "" || strings.ContainsFunc(password, unicode.IsControl) {
-		return "", phases.CodeUsage.Fault(file+" does not have the password as its only line", nil, "write only the password to it")
-	}
-	return password, nil
 }
