@@ -12,7 +12,9 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
 
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
@@ -86,13 +88,16 @@ func (h *Host) Create(ctx context.Context, p string, perm fs.FileMode, write fun
 	}
 	in, out := io.Pipe()
 	written := make(chan error, 1)
+	sent := &counter{Writer: out}
 	go func() {
-		err := write(out)
+		err := write(sent)
 		out.CloseWithError(err)
 		written <- err
 	}()
-	// The storage verifies the MD5 of each part.
-	sent, err := c.PutObject(ctx, bucket, key, in, -1, minio.PutObjectOptions{PartSize: partSize, SendContentMd5: true})
+	// The storage verifies the MD5 of each part. To Google Cloud Storage, minio-go v7.4 sends
+	// a single stream, whose MD5 cannot be known in advance.
+	options := minio.PutObjectOptions{PartSize: partSize, SendContentMd5: !s3utils.IsGoogleEndpoint(*c.EndpointURL())}
+	_, err = c.PutObject(ctx, bucket, key, in, -1, options)
 	in.CloseWithError(explain(p, err))
 	if failed := <-written; failed != nil {
 		return failed
@@ -103,13 +108,25 @@ func (h *Host) Create(ctx context.Context, p string, perm fs.FileMode, write fun
 		return explain(p, err)
 	}
 	info, missing := h.Stat(ctx, p)
-	if missing == nil && !isLost && info.Size != sent.Size {
-		missing = fmt.Errorf("it has %d bytes, and %d were sent", info.Size, sent.Size)
+	if missing == nil && !isLost && info.Size != sent.size {
+		missing = fmt.Errorf("it has %d bytes, and %d were sent", info.Size, sent.size)
 	}
 	if missing != nil {
 		return explain(p, cmp.Or(err, missing))
 	}
 	return nil
+}
+
+// counter counts the bytes that are written through it.
+type counter struct {
+	io.Writer
+	size int64
+}
+
+func (c *counter) Write(p []byte) (int, error) {
+	n, err := c.Writer.Write(p)
+	c.size += int64(n)
+	return n, err
 }
 
 // Mkdir does nothing for a directory in a bucket.
@@ -133,5 +150,13 @@ func (h *Host) Remove(ctx context.Context, p string) error {
 	if name, isUpload := strings.CutSuffix(name, host.TempPrefix("")[1:]); isUpload {
 		return explain(p, c.RemoveIncompleteUpload(ctx, bucket, dir+name[1:]))
 	}
+	// Old versions are left alone: they protect against whoever controls this node.
+	h.versioning.Do(func() {
+		o, err := c.StatObject(ctx, bucket, key, minio.StatObjectOptions{})
+		if err == nil && o.VersionID != "" && o.VersionID != "null" {
+			phases.Warn(ctx, "bucket "+bucket+" keeps versions, so removing a snapshot frees no space "+
+				"until a lifecycle rule expires noncurrent versions")
+		}
+	})
 	return explain(p, c.RemoveObject(ctx, bucket, key, minio.RemoveObjectOptions{}))
 }

@@ -9,17 +9,17 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/url"
-	"os"
 	"path"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 )
@@ -58,7 +58,8 @@ func Dir(p string) string {
 // Config says how to reach the storage.
 type Config struct {
 	// Endpoint is a URL, or a host that is reached over TLS. "" is that of AWS. If its host
-	// begins with the name of the bucket, the paths of requests do not have it.
+	// begins with the name of the bucket, the paths of requests do not have it, unless
+	// the URL ends with /BUCKET.
 	Endpoint string
 	// Region is "" if the storage knows it.
 	Region string
@@ -86,6 +87,10 @@ func (c Config) Flags() (flags []string) {
 type Host struct {
 	host.Host
 	config Config
+	// redirect lets tests send all requests to their own server.
+	redirect interface{ apply(*http.Transport) }
+
+	versioning sync.Once // warns of it
 
 	mu     sync.Mutex
 	client *minio.Client
@@ -109,10 +114,6 @@ func (h *Host) locate(ctx context.Context, p string) (c *minio.Client, bucket, k
 }
 
 func (h *Host) dial(ctx context.Context, bucket string) (*minio.Client, error) {
-	keys, err := h.credentials(ctx)
-	if err != nil {
-		return nil, err
-	}
 	transport, err := minio.DefaultTransport(false)
 	if err != nil {
 		return nil, err
@@ -125,10 +126,17 @@ func (h *Host) dial(ctx context.Context, bucket string) (*minio.Client, error) {
 	if file := h.config.CAFile; file != "" {
 		data, err := h.ReadFile(ctx, file)
 		roots := x509.NewCertPool()
-		if err != nil || !roots.AppendCertsFromPEM(data) {
+		if err != nil || !roots.AppendCertsFromPEM(textfile.Decode(data)) {
 			return nil, phases.CodeUsage.Fault(file+" has no CA", textOf(err), "give the CA of the storage as PEM: --s3-ca-file FILE")
 		}
 		transport.TLSClientConfig.RootCAs = roots
+	}
+	if h.redirect != nil {
+		h.redirect.apply(transport)
+	}
+	keys, err := h.credentials(ctx, transport)
+	if err != nil {
+		return nil, err
 	}
 	endpoint := cmp.Or(h.config.Endpoint, "s3.amazonaws.com")
 	if !strings.Contains(endpoint, "://") {
@@ -138,7 +146,9 @@ func (h *Host) dial(ctx context.Context, bucket string) (*minio.Client, error) {
 	u, err := url.Parse(endpoint)
 	if err == nil {
 		o := &minio.Options{Creds: keys, Secure: u.Scheme == "https", Transport: transport, Region: h.config.Region, MaxRetries: attempts}
-		if name, ok := strings.CutPrefix(u.Host, bucket+"."); ok {
+		if strings.Trim(u.Path, "/") == bucket {
+			u.Path, o.BucketLookup = "", minio.BucketLookupPath
+		} else if name, ok := strings.CutPrefix(u.Host, bucket+"."); ok {
 			u.Host, o.BucketLookup = name, minio.BucketLookupDNS
 		}
 		c, err = minio.New(u.String(), o)
@@ -170,31 +180,4 @@ func (c conn) Read(p []byte) (int, error) {
 func (c conn) Write(p []byte) (int, error) {
 	_ = c.SetDeadline(time.Now().Add(silence))
 	return c.Conn.Write(p)
-}
-
-// credentials returns those of the configuration.
-func (h *Host) credentials(ctx context.Context) (*credentials.Credentials, error) {
-	file := h.config.CredentialsFile
-	if file == "" {
-		keys := credentials.NewEnvAWS()
-		if v, err := keys.GetWithContext(nil); err == nil && !v.SignerType.IsAnonymous() {
-			return keys, nil
-		}
-		home, _ := os.UserHomeDir() // without one, the file does not exist
-		file = cmp.Or(os.Getenv("AWS_SHARED_CREDENTIALS_FILE"), path.Join(home, ".aws/credentials"))
-	}
-	info, err := h.Host.Stat(ctx, file)
-	// The file can name a program that prints the credentials.
-	if err == nil && (info.Mode&0o077 != 0 || info.Owner.User != 0 && info.Owner.User != int64(os.Geteuid())) {
-		return nil, phases.CodeUnsafe.Fault("other users can read or replace "+file, nil, "chown root "+file+" && chmod 600 "+file)
-	}
-	keys := credentials.NewFileAWSCredentials(file, "")
-	if err == nil {
-		if v, wrong := keys.GetWithContext(nil); wrong == nil && v.AccessKeyID != "" {
-			return keys, nil
-		}
-		err = fmt.Errorf("%s has none for the profile %q", file, cmp.Or(os.Getenv("AWS_PROFILE"), "default")) // the cause could show a secret
-	}
-	return nil, phases.CodeUsage.Fault("there are no credentials for the storage", textOf(err),
-		"write them to a file with mode 0600, in the format of AWS: --s3-credentials-file FILE", "or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 }
