@@ -212,7 +212,7 @@ func networkScenarios() []scenario {
 		{
 			"a proxy", func(n *node) {
 				n.Proxy = func(*http.Request) (*url.URL, error) { return url.Parse("http://user:secret@proxy.example:3128") }
-			}, nil, []string{"HTTPProxy", "HTTPProxyCIDR"},
+			}, nil, []string{"HTTPProxy", "HTTPProxy", "HTTPProxyCIDR"},
 		},
 		{
 			"a proxy setting that is none", func(n *node) {

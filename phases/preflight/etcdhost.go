@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/hactl/hactl/internal/phases/shared/firewall"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -67,9 +68,5 @@ func withFixes(err error, fixes func([]string) []string) error {
 }
 
 func (t *Task) etcdFirewall(ctx context.Context) error {
-	if t.firewall(ctx) == nil {
-		return nil
-	}
-	return phases.Warningf("firewalld is active; the other etcd hosts must reach the ports %d and %d, API servers %d: firewall-cmd --permanent --add-port=%d-%d/tcp && firewall-cmd --reload",
-		etcdClientPort, etcdPeerPort, etcdClientPort, etcdClientPort, etcdPeerPort)
+	return firewall.Check(ctx, t.Host, "etcd", firewall.TCP(etcdClientPort), firewall.TCP(etcdPeerPort))
 }

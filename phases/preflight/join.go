@@ -25,6 +25,7 @@ func (i *inspection) joinChecks() []phases.Check {
 	list = append(list, i.portChecks(port{number: kubeletPort, component: "kubelet"})...)
 	list = append(list, i.absentChecks(i.Absent, "this machine is, or was, a node of another cluster",
 		"if it should be one no longer: hactl reset")...)
+	list = append(list, phases.Check{Name: "Firewalld", Run: i.firewall})
 	list = append(list, phases.Check{Name: "HTTPProxy", Run: i.proxied}, phases.Check{Name: "HTTPProxyCIDR", Run: i.proxiedSubnets})
 	return append(list, i.forwardingChecks()...)
 }

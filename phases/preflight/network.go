@@ -7,11 +7,13 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/hactl/hactl/internal/phases/shared/firewall"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -87,33 +89,44 @@ func (t *Task) hostname(ctx context.Context) error {
 
 // firewall warns of a firewall that closes ports by default.
 func (t *Task) firewall(ctx context.Context) error {
-	status, err := t.Host.Services().Status(ctx, "firewalld.service")
-	if err != nil || !status.Exists || !status.Active {
-		return nil // firewalld needs a service manager
+	const podNetwork = " (and the ports of your pod network)"
+	kubelet, api := firewall.TCP(kubeletPort), firewall.TCP(t.BindPort)
+	switch {
+	case t.Worker:
+		return firewall.Check(ctx, t.Host, "the kubelet"+podNetwork, kubelet)
+	case t.ExternalEtcd:
+		return firewall.Check(ctx, t.Host, "the API server and the kubelet"+podNetwork, api, kubelet)
 	}
-	return phases.Warningf("firewalld is active; other nodes must reach the ports %d and %d: firewall-cmd --permanent --add-port=%d/tcp --add-port=%d/tcp && firewall-cmd --reload",
-		t.BindPort, kubeletPort, t.BindPort, kubeletPort)
+	return firewall.Check(ctx, t.Host, "the API server, the kubelet and etcd"+podNetwork,
+		api, kubelet, firewall.TCP(etcdClientPort), firewall.TCP(etcdPeerPort))
 }
 
-// proxied warns of a proxy between this machine and its own API server.
+// proxied warns of a proxy between this machine and its own API server or the
+// control-plane endpoint.
 func (t *Task) proxied(context.Context) error {
-	return t.throughProxy(t.AdvertiseAddress, "the API server at "+t.AdvertiseAddress.String())
+	var errs []error
+	own := t.AdvertiseAddress.String()
+	if t.AdvertiseAddress.IsValid() { // a worker has no API server
+		errs = append(errs, t.throughProxy(own, "the API server at "+own))
+	}
+	if name := strings.Trim(t.EndpointHost, "[]"); name != "" && name != own {
+		errs = append(errs, t.throughProxy(name, "the control-plane endpoint "+name))
+	}
+	// A wrong setting is the same fault for both.
+	return errors.Join(slices.CompactFunc(errs, func(a, b error) bool { return fmt.Sprint(a) == fmt.Sprint(b) })...)
 }
 
 // proxiedSubnets warns of a proxy before Pods and Services.
 func (t *Task) proxiedSubnets(context.Context) error {
 	var errs []error
 	for _, p := range t.Subnets {
-		errs = append(errs, t.throughProxy(p.Masked().Addr().Next(), "the Pods or Services in "+p.String()))
+		errs = append(errs, t.throughProxy(p.Masked().Addr().Next().String(), "the Pods or Services in "+p.String()))
 	}
 	return errors.Join(errs...)
 }
 
-func (t *Task) throughProxy(to netip.Addr, what string) error {
-	if !to.IsValid() {
-		return nil // a worker has no API server
-	}
-	r, err := http.NewRequest(http.MethodGet, "https://"+net.JoinHostPort(to.String(), "1234"), nil)
+func (t *Task) throughProxy(to, what string) error {
+	r, err := http.NewRequest(http.MethodGet, "https://"+net.JoinHostPort(to, "1234"), nil)
 	if err != nil {
 		return err
 	}
@@ -124,5 +137,5 @@ func (t *Task) throughProxy(to netip.Addr, what string) error {
 	if proxy == nil {
 		return nil
 	}
-	return phases.Warningf("%s would be reached through the proxy %s; add the addresses to NO_PROXY if this is not intended", what, proxy.Redacted())
+	return phases.Warningf("%s would be reached through the proxy %s; add the addresses to NO_PROXY if this is not intended", what, proxy.Host)
 }

@@ -41,9 +41,6 @@ func (i *inspection) runtimeVersion(context.Context) error {
 	return phases.WarningError("the container runtime does not report its cgroup driver (CRI method RuntimeConfig); Kubernetes 1.38 will need a newer one")
 }
 
-// pullTries is how often an image is tried: registries drop connections.
-const pullTries = 2
-
 // ImagesPhase returns a phase that pulls the images of its task that are
 // missing, all at the same time unless PullSerial is set. It needs Runtime and
 // Images only.
@@ -55,6 +52,7 @@ func ImagesPhase() phases.Phase[Task] {
 
 // pullImages brings the images to the machine that are not there.
 func (t *Task) pullImages(ctx context.Context) error {
+	t.warnOfSandboxImage(ctx)
 	var missing []string
 	for _, image := range t.Images {
 		found, err := t.Runtime.ImageExists(ctx, image)
@@ -92,27 +90,15 @@ func (t *Task) pullAll(ctx context.Context, images []string) error {
 			}
 		}
 		if t.PullSerial {
-			pull()
+			if pull(); errs[i] != nil && causeOf(errs[i]) == unreachable && sameRegistry(images[i:]) {
+				break // each of the others would wait as long
+			}
 			continue
 		}
 		pulling.Go(pull)
 	}
 	pulling.Wait()
 	return errors.Join(errs...)
-}
-
-func (t *Task) pull(ctx context.Context, image string) error {
-	var err error
-	for range pullTries {
-		if err = t.Runtime.PullImage(ctx, image); err == nil || ctx.Err() != nil {
-			return err
-		}
-	}
-	registry, _, _ := strings.Cut(image, "/")
-	return fault("the image "+image+" cannot be pulled", err,
-		fmt.Sprintf("see whether this machine reaches the registry: curl -sSI https://%s/v2/", registry),
-		"use another registry that has the images: --image-repository",
-		"or load the image from a file: ctr -n k8s.io images import FILE")
 }
 
 func count(n int, thing string) string {

@@ -3,10 +3,12 @@ package cri
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io/fs"
 	"net"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -81,11 +83,11 @@ func (c *Client) Close() {
 
 // Status implements Runtime.
 func (c *Client) Status(ctx context.Context) (Status, error) {
-	r, err := ask(ctx, c, c.runtime.Status, &runtimeapi.StatusRequest{})
+	r, err := ask(ctx, c, c.runtime.Status, &runtimeapi.StatusRequest{Verbose: true})
 	if err != nil {
 		return Status{}, err
 	}
-	var s Status
+	s := Status{SandboxImage: sandboxImage(r.GetInfo())}
 	for _, cond := range r.GetStatus().GetConditions() {
 		if cond.GetType() == runtimeapi.RuntimeReady {
 			s.Runtime = Condition{Met: cond.GetStatus(), Reason: cond.GetReason(), Message: cond.GetMessage()}
@@ -104,6 +106,15 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 		s.CgroupDriver = strings.ToLower(linux.GetCgroupDriver().String())
 	}
 	return s, nil
+}
+
+// sandboxImage reads the pause image from a verbose status, where kubeadm looks for it.
+func sandboxImage(info map[string]string) string {
+	var config struct {
+		SandboxImage string `json:"sandboxImage"`
+	}
+	_ = json.Unmarshal([]byte(info["config"]), &config) // the CRI does not define its format
+	return config.SandboxImage
 }
 
 // ImageExists implements Runtime.
@@ -135,7 +146,7 @@ func (c *Client) Containers(ctx context.Context, f Filter) ([]Container, error) 
 	var list []Container
 	for _, each := range r.GetContainers() {
 		r, err := ask(ctx, c, c.runtime.ContainerStatus, &runtimeapi.ContainerStatusRequest{ContainerId: each.GetId()})
-		if status.Code(err) == codes.NotFound {
+		if c.vanished(ctx, each.GetId(), err) {
 			continue // removed since it was listed
 		}
 		if err != nil {
@@ -145,6 +156,17 @@ func (c *Client) Containers(ctx context.Context, f Filter) ([]Container, error) 
 	}
 	SortContainers(list)
 	return list, nil
+}
+
+// vanished reports whether a call failed because the container no longer exists.
+// cri-dockerd passes on Docker's error without a code, so the list decides.
+func (c *Client) vanished(ctx context.Context, id string, err error) bool {
+	if code := status.Code(err); code != codes.Unknown {
+		return code == codes.NotFound
+	}
+	r, err := ask(ctx, c, c.runtime.ListContainers, &runtimeapi.ListContainersRequest{})
+	isIt := func(each *runtimeapi.Container) bool { return each.GetId() == id }
+	return err == nil && !slices.ContainsFunc(r.GetContainers(), isIt)
 }
 
 func container(s *runtimeapi.ContainerStatus) Container {
@@ -218,6 +240,9 @@ func (c *Client) RemoveSandbox(ctx context.Context, id string) error {
 // StopContainer implements Runtime.
 func (c *Client) StopContainer(ctx context.Context, id string, grace time.Duration) error {
 	_, err := c.runtime.StopContainer(ctx, &runtimeapi.StopContainerRequest{ContainerId: id, Timeout: int64(grace / time.Second)})
+	if c.vanished(ctx, id, err) {
+		return nil
+	}
 	return c.done(ctx, err)
 }
 
@@ -234,6 +259,10 @@ func ask[Q, R any](ctx context.Context, c *Client, call func(context.Context, Q,
 	limited, cancel := context.WithTimeout(ctx, c.limit)
 	defer cancel()
 	r, err := call(limited, q)
+	// Other calls have no timeout: there, this code is about a registry or a network plugin.
+	if status.Code(err) == codes.DeadlineExceeded && ctx.Err() == nil {
+		return r, &SocketError{Socket: c.socket, Reason: ErrNoAnswer, Err: err}
+	}
 	if err != nil {
 		return r, c.explain(ctx, err)
 	}

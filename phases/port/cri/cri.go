@@ -51,6 +51,9 @@ type Status struct {
 	// CgroupDriver is "systemd" or "cgroupfs", or "" if the runtime does not
 	// report it (CRI method RuntimeConfig, KEP-4033).
 	CgroupDriver string
+	// SandboxImage is the pause image in the runtime's configuration, or "" if the
+	// runtime does not report it.
+	SandboxImage string
 }
 
 // Filter selects containers. An empty field matches all.

@@ -142,8 +142,6 @@ func explain(socket string, err, dialed error) error {
 		if strings.Contains(s.Message(), "unknown service") {
 			return lost(ErrNoCRI)
 		}
-	case codes.DeadlineExceeded:
-		return lost(ErrNoAnswer)
 	case codes.Unavailable:
 		return lost(dialReason(dialed))
 	}

@@ -1,0 +1,38 @@
+package preflight
+
+import (
+	"net/http"
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+)
+
+func TestNetworkAdvice(t *testing.T) {
+	for worker, ports := range map[bool]string{
+		true:  "--permanent --add-port=10250/tcp &&",
+		false: "--add-port=6443/tcp --add-port=10250/tcp --add-port=2379/tcp --add-port=2380/tcp &&",
+	} {
+		n := healthy(t)
+		n.Worker = worker
+		n.host.SetService("firewalld.service", host.ServiceStatus{Active: true})
+		n.Proxy = func(r *http.Request) (*url.URL, error) {
+			if r.URL.Hostname() != n.EndpointHost {
+				return nil, nil
+			}
+			return url.Parse("http://token@proxy.example:3128")
+		}
+		var said string
+		o := phases.Options{Notify: func(e phases.Event) { said += e.Reason + "\n" }}
+		if err := phases.Run(t.Context(), []phases.Phase[Task]{JoinPhase()}, &n.Task, o); err != nil {
+			t.Fatal(err)
+		}
+		for _, want := range []string{ports, "endpoint lb.example would be reached through the proxy proxy.example"} {
+			if !strings.Contains(said, want) {
+				t.Errorf("worker %t: %q is missing in:\n%s", worker, want, said)
+			}
+		}
+	}
+}
