@@ -123,9 +123,10 @@ type Balancer struct {
 	Endpoint config.HostPort
 	Warnings []string // what a person should know, though the file is right
 
-	in     Input
-	check  lbfiles.Check
-	ofNode bool // it is part of a control plane
+	in      Input
+	check   lbfiles.Check
+	ofNode  bool // it is part of a control plane
+	dialect dialect
 }
 
 // New completes the input from the host and the cluster. It changes nothing.
@@ -150,6 +151,7 @@ func New(ctx context.Context, m Machine, in Input) (*Balancer, error) {
 			return nil, err
 		}
 	}
+	b.dialect = b.findDialect(ctx)
 	b.warn(ctx)
 	return b, nil
 }
@@ -165,9 +167,16 @@ func (b *Balancer) Render(servers []lbfiles.Server) ([]byte, error) {
 	var err error
 	switch b.Program {
 	case HAProxy:
-		data, err = lbfiles.HAProxy{Port: b.Port, Servers: servers, Check: b.check, OfNode: b.ofNode}.Render()
+		data, err = lbfiles.HAProxy{
+			Port: b.Port, Servers: servers, Check: b.check, OfNode: b.ofNode,
+			IPv6: b.dialect.ipv6, Version: b.dialect.haproxy,
+		}.Render()
 	case Nginx:
-		data, err = lbfiles.Nginx{Port: b.Port, Servers: servers}.Render()
+		if file := (lbfiles.Nginx{Port: b.Port, Servers: servers}); b.dialect.ipv6 {
+			data, err = file.RenderDualStack()
+		} else {
+			data, err = file.Render()
+		}
 	default:
 		data, err = b.Keep.Render()
 	}

@@ -33,7 +33,7 @@ type OnNode struct {
 
 	// former are the peers that Keepalived has now. The cluster does not list a control plane
 	// whose API server is down, and its Keepalived would take the virtual address as well if it
-	// heard nothing from the others. One that has left is told in vain.
+	// heard nothing from the others.
 	former []netip.Addr
 
 	// What the phases work from, once the first of them has asked for it.
@@ -128,13 +128,14 @@ func (b *OnNode) makeTasks(ctx context.Context, servers []lbfiles.Server) error 
 	if err != nil {
 		return err
 	}
-	b.former = lbfiles.Peers(file)
+	b.former = b.remainingPeers(ctx, lbfiles.Peers(file))
 	tasks := map[Program]*Task{}
 	for _, p := range []Program{HAProxy, Keepalived} {
 		one, err := b.balancer(p, servers)
 		if err != nil {
 			return err
 		}
+		one.dialect = one.findDialect(ctx)
 		t, err := one.Task(servers, b.Force)
 		if err != nil {
 			return err
@@ -254,7 +255,8 @@ func (b OnNode) Problems(ctx context.Context) error {
 	if err := b.prepare(ctx); err != nil {
 		return err
 	}
-	return errors.Join(preflight(ctx, b.tasks[HAProxy]), preflight(ctx, b.tasks[Keepalived]), b.endpointResolves(ctx))
+	return errors.Join(preflight(ctx, b.tasks[HAProxy]), preflight(ctx, b.tasks[Keepalived]), b.endpointResolves(ctx),
+		b.tasks[HAProxy].policyWarnings(ctx), b.tasks[Keepalived].policyWarnings(ctx))
 }
 
 // endpointResolves returns a fault unless the endpoint's name resolves to the

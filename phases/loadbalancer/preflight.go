@@ -22,14 +22,19 @@ func PreflightPhase() phases.Phase[Task] {
 		Name:  "preflight",
 		Title: "check this host",
 		Reads: []string{"programs, units, ports, the configuration file"},
-		Apply: preflight,
+		Apply: func(ctx context.Context, t *Task) error {
+			for _, warning := range phases.Findings(t.policyWarnings(ctx)) {
+				phases.Warn(ctx, warning.Error())
+			}
+			return preflight(ctx, t)
+		},
 	}
 }
 
 // preflight returns nil or a *phases.Fault.
 func preflight(ctx context.Context, t *Task) error {
 	var problems []*phases.Fault
-	for _, check := range []func(context.Context) (*phases.Fault, error){t.installed, t.device, t.portFree} {
+	for _, check := range []func(context.Context) (*phases.Fault, error){t.installed, t.recentEnough, t.device, t.portFree} {
 		p, err := check(ctx)
 		if err != nil {
 			return err

@@ -1,6 +1,7 @@
 package loadbalancer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,6 +23,9 @@ var ErrNoServers = errors.New("EndpointSlice default/kubernetes lists no API ser
 // each adds itself, and one that has not been heard of for 15 s is taken out
 // (kube-apiserver v1.37, --endpoint-reconciler-type=lease).
 const apiService = "kubernetes"
+
+// maxServers is the most API servers that are accepted from a cluster.
+const maxServers = 64
 
 // slice is the one object that a balancer's host has to read.
 func slice() *discoveryv1.EndpointSlice {
@@ -46,6 +50,12 @@ func Servers(ctx context.Context, api kube.API, known []loadbalancer.Server) ([]
 			address, err := netip.ParseAddr(a)
 			if err == nil && address.Zone() != "" {
 				err = fmt.Errorf("address %q has a zone", a)
+			}
+			if plain := address.Unmap(); plain.IsUnspecified() || plain.IsMulticast() || plain.IsLinkLocalUnicast() {
+				err = cmp.Or(err, fmt.Errorf("%q cannot be the address of an API server", a))
+			}
+			if len(list) == maxServers {
+				err = fmt.Errorf("it lists more than %d API servers", maxServers)
 			}
 			if err != nil {
 				return nil, fmt.Errorf("EndpointSlice default/kubernetes: %w", err)

@@ -52,6 +52,9 @@ func verify(ctx context.Context, t *Task) error {
 		}
 		return check(ctx)
 	}})
+	if err == nil {
+		err = t.soleHolder(ctx)
+	}
 	if err != nil {
 		return t.notServing(err)
 	}

@@ -93,6 +93,9 @@ func usable(a netip.AddrPort) error {
 // its memory.
 const endpoints = "/api/v1/namespaces/default/endpoints/kubernetes?resourceVersion=0"
 
+// maxServers is the most API servers that are accepted from a cluster.
+const maxServers = 64
+
 // ask returns the API servers of the cluster. It returns an error rather than an empty list.
 func ask(ctx context.Context, api kube.API) ([]netip.AddrPort, error) {
 	data, err := api.Raw(ctx, endpoints)
@@ -132,6 +135,9 @@ func ask(ctx context.Context, api kube.API) ([]netip.AddrPort, error) {
 	}
 	if len(found) == 0 {
 		return nil, errors.New("the cluster lists no API server")
+	}
+	if len(found) > maxServers {
+		return nil, fmt.Errorf("the cluster lists more than %d API servers", maxServers)
 	}
 	slices.SortFunc(found, netip.AddrPort.Compare)
 	return slices.Compact(found), nil

@@ -17,6 +17,8 @@ import (
 	"strconv"
 	"strings"
 
+	"k8s.io/apimachinery/pkg/util/version"
+
 	"github.com/hactl/hactl/templates/form"
 )
 
@@ -119,6 +121,29 @@ type HAProxy struct {
 	Check   Check
 	// OfNode says that the file is part of a control plane.
 	OfNode bool
+	// IPv6 makes it listen on both families even if all servers have IPv4 addresses.
+	IPv6 bool
+	// Version is that of the HAProxy that loads the file; nil means a current one.
+	Version *version.Version
+}
+
+// before reports whether the file is for a version older than the given one.
+func (h HAProxy) before(major, minor uint) bool {
+	return h.Version != nil && h.Version.LessThan(version.MajorMinor(major, minor))
+}
+
+func (h HAProxy) logTarget() string {
+	if h.before(1, 9) {
+		return "/dev/log"
+	}
+	return "stdout format short"
+}
+
+func (h HAProxy) limits() string {
+	if h.before(2, 1) { // which has no strict limits
+		return ""
+	}
+	return "# Where this host allows fewer open files, fewer connections are better\n# than none.\nno strict-limits"
 }
 
 // Render returns the file.
@@ -132,6 +157,7 @@ func (h HAProxy) Render() ([]byte, error) {
 		return nil, err
 	}
 	values := form.Values{"OfNode": "", "Connect": h.connect(), "Bind": h.bind(), "Check": string(check), "Servers": lines(h.Servers, "server %[1]s %[2]s check")}
+	values["Log"], values["Limits"] = h.logTarget(), h.limits()
 	if h.OfNode {
 		values["OfNode"] = ofNode
 	}
@@ -151,7 +177,7 @@ func (h HAProxy) connect() string {
 // bind returns the address to listen on: all IPv4 addresses or, if a server has an
 // IPv6 address, those of both families.
 func (h HAProxy) bind() string {
-	if anyIPv6(h.Servers) {
+	if h.IPv6 || anyIPv6(h.Servers) {
 		return fmt.Sprintf(":::%d v4v6", h.Port)
 	}
 	return fmt.Sprintf("*:%d", h.Port)
@@ -164,13 +190,18 @@ type Nginx struct {
 }
 
 // Render returns the file.
-func (n Nginx) Render() ([]byte, error) {
+func (n Nginx) Render() ([]byte, error) { return n.render(anyIPv6(n.Servers)) }
+
+// RenderDualStack returns a file that listens on IPv6 even if no server uses it.
+func (n Nginx) RenderDualStack() ([]byte, error) { return n.render(true) }
+
+func (n Nginx) render(ipv6 bool) ([]byte, error) {
 	var err error
 	if n.Servers, err = usable(n.Servers); err != nil {
 		return nil, err
 	}
 	listen := fmt.Sprintf("listen %d so_keepalive=on;", n.Port)
-	if anyIPv6(n.Servers) {
+	if ipv6 {
 		listen += fmt.Sprintf("\nlisten [::]:%d so_keepalive=on;", n.Port)
 	}
 	return balancing("nginx.conf", form.Values{
@@ -276,6 +307,11 @@ func Port(file []byte) uint16 {
 		return 0
 	}
 	return uint16(port)
+}
+
+// ListensOnIPv6 reports whether a file that Render wrote accepts clients over IPv6.
+func ListensOnIPv6(file []byte) bool {
+	return bytes.Contains(file, []byte(" bind :::")) || bytes.Contains(file, []byte(" listen [::]:"))
 }
 
 // Servers returns the servers in a file that Render wrote. It ignores other lines.

@@ -1,0 +1,81 @@
+package loadbalancer
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/internal/phases/shared/firewall"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+)
+
+// selinuxDir is where the kernel shows the state of SELinux.
+const selinuxDir = "/sys/fs/selinux/"
+
+// policyWarnings returns a phases.WarningError for each security policy of the host that
+// may block the program. They are not failures, because local rules may allow it.
+func (t *Task) policyWarnings(ctx context.Context) error {
+	what, opening := string(t.Program), firewall.TCP(int(t.Port))
+	if t.Program == Keepalived {
+		what, opening = "keepalived, or every host takes the virtual address", firewall.VRRP
+	}
+	return errors.Join(firewall.Check(ctx, t.Host, what, opening), t.selinux(ctx))
+}
+
+// selinux warns if the policy is enforced and the program's boolean is off. The policy
+// of RHEL has no port type for 6443.
+func (t *Task) selinux(ctx context.Context) error {
+	is := func(file, value string) bool {
+		data, _ := nodefiles.ReadIfExists(ctx, t.Host, selinuxDir+file)
+		return strings.HasPrefix(string(data), value)
+	}
+	boolean, label := string(t.Program)+"_connect_any", ""
+	if t.Program == Nginx {
+		boolean = "httpd_can_network_connect"
+		label = fmt.Sprintf(" && semanage port -a -t http_port_t -p tcp %d", t.Port)
+	}
+	if !is("enforce", "1") || !is("booleans/"+boolean, "0") {
+		return nil
+	}
+	return phases.Warningf("SELinux is enforcing and may keep %s from reaching the API servers: setsebool -P %s on%s",
+		t.Program, boolean, label)
+}
+
+// takeover is how long a new Keepalived that hears no other host may take to claim the
+// address.
+const takeover = 4 * time.Second
+
+// soleHolder returns a *wait.TimeoutError if this host and another one keep holding the
+// virtual address, as they do when firewalld drops VRRP. A connection cannot show that,
+// because each host reaches itself. It checks at the first start, and needs IPv4 and the
+// arping of iputils.
+func (t *Task) soleHolder(ctx context.Context) error {
+	if !t.Address.Is4() || !firewall.Active(ctx, t.Host) {
+		return nil
+	}
+	if p, err := t.pending(ctx); err != nil || p == nil || p.Active {
+		return err
+	}
+	isHolder := func(context.Context) (bool, string, error) {
+		list, err := t.Interfaces()
+		return isHere(list, t.Address), "", err
+	}
+	// A host with a lower priority never does.
+	_ = wait.For(ctx, takeover, wait.Condition{What: "the hosts agree on who holds the address", Check: isHolder})
+	return wait.For(ctx, t.Limit, wait.Condition{
+		What: fmt.Sprintf("only one host holds the address %s", t.Address),
+		Check: func(ctx context.Context) (bool, string, error) {
+			if holds, _, err := isHolder(ctx); err != nil || !holds {
+				return true, "", err
+			}
+			out, _ := t.Host.Probe(ctx, "arping", "-D", "-c", "1", "-w", "1", "-I", t.Interface, t.Address.String())
+			status := "another host holds it too; on each host: " + firewall.Command(firewall.VRRP)
+			return !bytes.Contains(out, []byte("reply from")), status, ctx.Err()
+		},
+	})
+}
