@@ -1,6 +1,7 @@
 package restart
 
 import (
+	"bytes"
 	"context"
 	"net/url"
 	"slices"
@@ -51,6 +52,7 @@ func (r *Restarter) drain(ctx context.Context) error {
 	}
 	servers := find(ctx)
 	if len(servers) == 0 {
+		r.warnIfListening(ctx, u.Port())
 		return nil
 	}
 	f, err := r.open(ctx, u.Hostname(), drainLasts)
@@ -59,7 +61,7 @@ func (r *Restarter) drain(ctx context.Context) error {
 		err = f.refuse(ctx, u.Port())
 	}
 	if err != nil {
-		phases.Report(ctx, "without iptables, clients may have to repeat a request: "+err.Error())
+		warnUndrained(ctx, phases.Foreign(err.Error()), "check that "+f.tool+" is installed and works")
 		return nil
 	}
 	if err := pass(ctx, settle); err != nil {
@@ -92,6 +94,22 @@ func (r *Restarter) drain(ctx context.Context) error {
 		return true, "", nil
 	}})
 	return ctx.Err()
+}
+
+// warnIfListening warns unless the port is known to be closed, which leaves nothing to drain.
+func (r *Restarter) warnIfListening(ctx context.Context, port string) {
+	sockets, err := r.Host.Probe(ctx, "ss", "-Hltn", "sport = :"+port)
+	switch {
+	case err != nil:
+		warnUndrained(ctx, phases.Foreign(err.Error()), "install ss (package iproute2 or iproute)")
+	case len(bytes.TrimSpace(sockets)) > 0:
+		warnUndrained(ctx, "ss does not show "+apiServer+" as the owner of port "+port,
+			"run hactl as root, with the capability CAP_SYS_PTRACE")
+	}
+}
+
+func warnUndrained(ctx context.Context, why, fix string) {
+	phases.Warn(ctx, "the API server restarts without being drained, so requests may fail: "+why+"; "+fix)
 }
 
 // hide makes the API server refuse connections until the returned function is called.
