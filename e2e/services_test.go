@@ -170,7 +170,7 @@ func (s *servicesTest) migration(t *testing.T) {
 		t.Errorf("status misses the dead path:\n%s", o.stdout)
 	}
 	s.makeDue(t)
-	s.sh(t, "hactl services update")
+	s.sh(t, "hactl node refresh")
 	s.daemonsRunInstalled(t)
 	s.sh(t, "systemctl start hactl-certs; systemctl start hactl-snapshots; ls /backup/*.snapshot; hactl diff")
 	t.Log(s.sh(t, "hactl services status"))

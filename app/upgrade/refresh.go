@@ -25,7 +25,19 @@ func Refresh(ctx context.Context, a *app.App, in ReconfigureInput, title func(st
 	if err != nil {
 		return nil, err
 	}
-	return x.refresh(ctx, in, p)
+	r, err := x.refresh(ctx, in, p)
+	if err == nil {
+		x.updateServices(ctx)
+	}
+	return r, err
+}
+
+// updateServices gives the services the hactl that has just changed this node, so that no timer
+// of an older one acts on its files.
+func (x *session) updateServices(ctx context.Context) {
+	if err := x.m.UpdateServices(ctx, app.OnlyWarnings(x.notify)); err != nil {
+		x.notify(x.m.Warning("the services are not updated: " + err.Error() + "; run: hactl services update"))
+	}
 }
 
 func (x *session) refresh(ctx context.Context, in ReconfigureInput, p *rollout.Published) (*ReconfigureResult, error) {

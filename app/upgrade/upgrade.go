@@ -102,7 +102,11 @@ func Upgrade(ctx context.Context, a *app.App, in UpgradeInput, title func(string
 		return nil, phases.CodeUsage.Fault("an upgrade begins on a control plane, and this node is a worker", nil,
 			"run it on a control plane", "then run on this node: hactl upgrade node")
 	}
-	return x.upgrade(ctx, in, list, o)
+	r, err := x.upgrade(ctx, in, list, o)
+	if err == nil && len(o.Only) == 0 {
+		x.updateServices(ctx)
+	}
+	return r, err
 }
 
 func (in *UpgradeInput) access() ReconfigureInput {
