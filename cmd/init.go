@@ -62,7 +62,6 @@ func newInitPhases(h *cli.Program, f *initFlags) *cobra.Command {
 // run returns the function that runs init, or only the given phase.
 func (f *initFlags) run(h *cli.Program, only ...string) cli.Use {
 	return func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
-		cli.GrowHeap(cli.DefaultHeap)
 		in, err := f.input(c.Flags(), h)
 		if err != nil {
 			return nil, err

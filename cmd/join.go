@@ -70,7 +70,6 @@ var joinPhaseFlags = []string{
 // run returns the function that runs join, or only the given phase.
 func (f *joinFlags) run(h *cli.Program, only ...string) cli.Use {
 	return func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {
-		cli.GrowHeap(cli.DefaultHeap)
 		in, err := f.input(c.Flags(), strings.Join(args, ""), h)
 		if err != nil {
 			return nil, err

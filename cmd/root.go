@@ -82,7 +82,6 @@ func newCommand(h *cli.Program) *cobra.Command {
 // program was called, and its arguments. As kubeadm, hactl prints and exits as
 // kubeadm does where programs depend on it; see docs/kubeadm.md.
 func Execute(ctx context.Context, streams cli.Streams, args []string) int {
-	cli.GrowHeap(cli.NoCollection)
 	return execute(ctx, streams, cli.SettingsFile, app.LockPath, args[0], args[1:])
 }
 

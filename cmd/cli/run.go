@@ -112,7 +112,6 @@ type Use func(c *cobra.Command, args []string, r render.Renderer) (render.Result
 // and its result or error. A result may have an exit code.
 func (h *Program) Runs(do Use) func(*cobra.Command, []string) error {
 	return func(c *cobra.Command, args []string) error {
-		GrowHeap(smallHeap)
 		r, err := h.Renderer(c, OutputFormat(c))
 		if err != nil {
 			return err

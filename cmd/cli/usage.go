@@ -24,8 +24,7 @@ Exit codes:
 `
 )
 
-// WriteHelp writes the help of a command. Cobra would fill a template, at the
-// cost that package templates/form describes.
+// WriteHelp writes the help of a command.
 func WriteHelp(c *cobra.Command, _ []string) {
 	help := c.UsageString()
 	if text := trimmed(cmp.Or(c.Long, c.Short)); text != "" {

@@ -25,9 +25,6 @@ const (
 	// interval is the time between two looks at the servers and at the cluster's list,
 	// shortened by up to a fifth so that nodes do not ask together.
 	interval = 5 * time.Second
-	// looksToStart is after how many looks the agent gives back what its start has needed. By
-	// then the installation has ended, which uses the same pages of the program.
-	looksToStart = 6
 	// answerLimit is how long an answer may take.
 	answerLimit = 3 * time.Second
 )
@@ -116,11 +113,8 @@ func (a *Agent) accept(ctx context.Context, l net.Listener) error {
 
 // follow looks at the servers and at the cluster's list until ctx ends.
 func (a *Agent) follow(ctx context.Context, own string) {
-	for looks := 1; ctx.Err() == nil; looks++ {
+	for ctx.Err() == nil {
 		a.look(ctx, own)
-		if looks == looksToStart {
-			trim()
-		}
 		select {
 		case <-ctx.Done():
 		case <-time.After(interval - rand.N(interval/5)):

@@ -1,6 +1,6 @@
-// Package form fills texts with values. It replaces text/template, which calls
-// methods by name: the linker would then keep every exported method of every type,
-// and hactl's binary, and the memory that it takes, would be a fifth larger.
+// Package form fills texts with values. Unlike text/template, it refuses unused values
+// and control characters, with which a value from outside could add lines to a
+// configuration file.
 package form
 
 import (
