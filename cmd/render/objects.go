@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
-	"os"
 	"strings"
 
 	"k8s.io/client-go/util/jsonpath"
 	"sigs.k8s.io/yaml"
 
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -74,7 +74,7 @@ func writeJSON(w io.Writer, object any, _ bool) error {
 func templateWriter(format string) (func(w io.Writer, object any, first bool) error, error) {
 	kind, template, _ := strings.Cut(format, "=")
 	if kind == "jsonpath-file" || kind == "go-template-file" || kind == "templatefile" {
-		data, err := os.ReadFile(template)
+		data, err := textfile.Read(template)
 		if err != nil {
 			return nil, phases.CodeUsage.Fault("cannot read the template of --output", err, "check that the file exists on this node: ls -l "+template)
 		}

@@ -147,7 +147,7 @@ func TestTemplates(t *testing.T) {
 			t.Errorf("%s: %q (%v), want %q", format, out.String(), err, want)
 		}
 	}
-	for _, format := range []string{"jsonpath={", "go-template={{", "go-template={{unknown}}", "jsonpath-file=/nonexistent", "yamlpath=x"} {
+	for _, format := range []string{"jsonpath={", "go-template={{", "go-template={{unknown}}", "jsonpath-file=/nonexistent", "go-template-file=/dev/zero", "yamlpath=x"} {
 		if _, err := render.New(render.Options{Format: format}); app.Explain(err).Code != phases.CodeUsage {
 			t.Errorf("%s: %v, want a usage error", format, err)
 		}
