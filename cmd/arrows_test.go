@@ -48,6 +48,8 @@ func mayImport(pkg, to string) (allowed, known bool) {
 	switch {
 	case pkg == "internal/textfile", to == "internal/textfile": // below all others
 		return to == "internal/textfile", true
+	case pkg == "cmd/internal/dist":
+		return to == "cmd" || to == "cmd/internal/manual", true
 	case pkg == "cmd/hactl":
 		return slices.Contains([]string{"cmd", "cmd/cli", "app"}, to), true
 	case pkg == "cmd" || strings.HasPrefix(pkg, "cmd/"):
@@ -56,7 +58,7 @@ func mayImport(pkg, to string) (allowed, known bool) {
 		return !strings.HasPrefix(to, "cmd") && !strings.HasPrefix(to, "e2e") && (!group || slices.Contains(uses, to)), true
 	case pkg == "phases", pkg == "certs", pkg == "etcd", pkg == "config":
 		return false, true
-	case pkg == "config/goldentest", pkg == "config/fuzztest": // for tests only
+	case pkg == "config/goldentest", pkg == "config/fuzztest", pkg == "internal/schematest": // for tests only
 		return false, true
 	case pkg == "etcd/etcdtest", pkg == "etcd/peer":
 		return to == "etcd", true
