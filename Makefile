@@ -3,7 +3,7 @@
 # make test     needs only Go; make check, e2e and soak need root (see e2e/README.md)
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
-.PHONY: build test verify unit check lint race root host e2e soak fuzz demo bench bench-limits chaos golden help
+.PHONY: build dist compat test verify unit check lint race root host e2e soak fuzz demo bench bench-limits chaos golden help
 .NOTPARALLEL:
 
 GO      ?= go
@@ -24,6 +24,12 @@ FUZZERS ?= 2
 BEGAN   := $(shell date +%s)
 RUN     ?=
 SHARD   ?=
+DIST    ?= dist
+PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+# bin/hactl is for the nodes. The processor of a Mac says nothing about theirs.
+THIS_MACHINE := $(shell $(GO) env GOHOSTOS GOHOSTARCH)
+NODE_OS   := $(or $(GOOS),linux)
+NODE_ARCH := $(or $(GOARCH),$(if $(filter $(NODE_OS),$(THIS_MACHINE)),$(lastword $(THIS_MACHINE)),amd64))
 E2E_TAGS := $(TAGS),e2e
 ALL_TAGS := $(E2E_TAGS),soak,root
 # The tests of package e2e that are left to make soak, as A|B|C.
@@ -39,7 +45,12 @@ help: ## show this help
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
 
 build: ## build bin/hactl, for Linux
-	@$(QUICK) GOOS=$${GOOS:-linux} $(GO) build -ldflags '$(LDFLAGS)' -o bin/hactl ./cmd/hactl
+	@$(QUICK) GOOS=$(NODE_OS) GOARCH=$(NODE_ARCH) $(GO) build -ldflags '$(LDFLAGS)' -o bin/hactl ./cmd/hactl
+	@[ "$(NODE_OS) $(NODE_ARCH)" = "$(THIS_MACHINE)" ] || \
+		echo "bin/hactl is for $(NODE_OS)/$(NODE_ARCH). For other nodes, set GOARCH; for this machine: go install ./cmd/hactl"
+
+dist: ## build archives, packages, SBOMs and checksums in dist/; PLATFORMS=linux/amd64 builds only one
+	@$(QUICK) GOOS= GOARCH= $(GO) run ./cmd/internal/dist -version '$(VERSION)' -out '$(DIST)' $(PLATFORMS)
 
 test: verify unit ## format, vet, unit and golden tests; needs no root
 
@@ -50,10 +61,15 @@ verify:
 unit:
 	@$(QUICK) $(GO) test -vet=off -timeout 20m ./...
 
-check: root lint race ## staticcheck, race detector, tests that need root; needs a C compiler
+check: root compat lint race ## compatibility, staticcheck, race detector, tests that need root; needs a C compiler
 
 root:
 	@[ "$$(id -u)" = 0 ] || { echo "this target needs root: use sudo, or run make test"; exit 1; }
+
+compat: ## check that everything in the release still works; needs git history, but no root
+	@$(QUICK) $(GO) test -vet=off -run '^Test(Released|Schema)|^TestScripts$$/^released$$' \
+		./app ./cmd ./cmd/config ./cmd/render ./config/kubeadm
+	@echo "apidiff"; $(QUICK) $(GO) run ./e2e/internal/apicheck
 
 lint:
 	@echo "go.mod";      $(GO) mod tidy -diff
@@ -105,5 +121,5 @@ bench-limits: host build ## start time, and the limits on time and memory in the
 chaos: host build ## inject FAULTS=200 faults, chosen by SEED=1, into real clusters under load; FROM=201 adds to them
 	@$(GO) run ./e2e/chaos --seed $(SEED) --from $(FROM) --faults $(FAULTS) --raw $(LOGS)/chaos.json --log $(LOGS)/chaos.jsonl --logs $(LOGS)/chaos --report docs/reliability.md
 
-golden: ## update the golden files
+golden: ## update the golden files, docs/commands.md and docs/schemas
 	@$(GO) test $$(grep -rl 'goldentest\.Check(' --include='*_test.go' */ | xargs -n1 dirname | sort -u | sed 's|^|./|') -update

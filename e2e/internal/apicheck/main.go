@@ -1,0 +1,76 @@
+// Command apicheck fails if an exported Go name of the release was removed or changed
+// incompatibly. It runs in the root of the repository.
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"github.com/hactl/hactl/e2e/internal/released"
+)
+
+const module = "github.com/hactl/hactl"
+
+func main() {
+	if err := check(context.Background()); err != nil {
+		fmt.Fprintln(os.Stderr, "apicheck:", err)
+		os.Exit(1)
+	}
+}
+
+func check(ctx context.Context) error {
+	dir, err := os.MkdirTemp("", "hactl-released-")
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(dir)
+	if err := released.Extract(ctx, ".", dir); err != nil {
+		return err
+	}
+	apidiff, api := filepath.Join(dir, "apidiff"), filepath.Join(dir, "api")
+	if _, err := run(ctx, "e2e/toolchain/release", "go", "build", "-o", apidiff, "golang.org/x/exp/cmd/apidiff"); err != nil {
+		return err
+	}
+	if _, err := run(ctx, dir, apidiff, "-m", "-w", api, module); err != nil {
+		return err
+	}
+	report, err := run(ctx, ".", apidiff, "-m", "-incompatible", api, module)
+	if err != nil {
+		return err
+	}
+	if changes := breaking(report); changes != "" {
+		return fmt.Errorf("incompatible with commit %.7s:\n%skeep the released names, and add new ones beside them",
+			released.Commit, changes)
+	}
+	return nil
+}
+
+// breaking returns the lines of apidiff's report that break callers. The values of
+// constants, such as default versions, may change.
+func breaking(report string) string {
+	var b strings.Builder
+	for line := range strings.Lines(report) {
+		if !strings.Contains(line, ": value changed from ") {
+			b.WriteString(line)
+		}
+	}
+	return b.String()
+}
+
+// run returns the output of a command. It sets the options of make build, so that
+// both source trees share its compiled packages.
+func run(ctx context.Context, dir string, argv ...string) (string, error) {
+	var stderr strings.Builder
+	c := exec.CommandContext(ctx, argv[0], argv[1:]...)
+	c.Dir, c.Stderr = dir, &stderr
+	c.Env = append(c.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false -tags=grpcnotrace")
+	out, err := c.Output()
+	if err != nil {
+		return "", fmt.Errorf("%s: %w\n%s", c, err, &stderr)
+	}
+	return string(out), nil
+}
