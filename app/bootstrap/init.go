@@ -155,7 +155,7 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 		return nil, err
 	}
 	in.Only = o.Only
-	if err := in.share(); err != nil {
+	if err := in.share(ctx, a); err != nil {
 		return nil, err
 	}
 	if err := in.choosePodNetwork(); err != nil {

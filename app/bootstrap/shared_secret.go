@@ -6,6 +6,7 @@ import (
 	"errors"
 	"regexp"
 	"slices"
+	"time"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/certs"
@@ -18,7 +19,7 @@ import (
 )
 
 // share lets a whole init use the values that are derived from the shared secret.
-func (in *InitInput) share() error {
+func (in *InitInput) share(ctx context.Context, a *app.App) error {
 	if in.Shared.Value == "" || len(in.Only) > 0 {
 		return nil
 	}
@@ -26,6 +27,7 @@ func (in *InitInput) share() error {
 	if err != nil {
 		return err
 	}
+	secret = keptSecret(ctx, a, secret)
 	c := in.Config
 	if c.CertificateKey != "" {
 		return phases.CodeUsage.Fault("a shared secret and a certificate key cannot be used together", nil, "leave out the certificate key: it is derived from the secret")
@@ -40,6 +42,21 @@ func (in *InitInput) share() error {
 	}
 	c.Tokens = append(c.Tokens, in.sharedToken)
 	return nil
+}
+
+// keptSecret returns the form of the secret that this node's cluster already uses, so
+// that a repeated init does not replace it. Without a running cluster, it returns secret.
+func keptSecret(ctx context.Context, a *app.App, secret *sharedsecret.Secret) *sharedsecret.Secret {
+	admin := nodefiles.Conf("admin.conf")
+	if !nodefiles.Any(ctx, a.Host, admin) {
+		return secret
+	}
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
+	defer cancel()
+	if used, err := app.SecretInUse(ctx, a.DialAPI(a.Host, "", []string{admin}), secret); err == nil {
+		return used
+	}
+	return secret
 }
 
 // shareTasks sets what init does with the shared secret.

@@ -52,6 +52,7 @@ func TestUndecodedSharedSecret(t *testing.T) {
 		a, access := &app.App{Ports: first.Ports()}, app.Access{Kubeconfigs: []string{"/etc/kubernetes/admin.conf"}}
 		_, err = RotateShared(ctx, a, access, in.Shared, quiet)
 		must(err)
+		first.Must(in)
 		shown, err := ShowShared(ctx, a, access, markedShared, quiet)
 		must(err)
 		if !shown.Accepted || shown.Token != raw.Token.Reveal() {

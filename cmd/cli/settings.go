@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,6 +15,7 @@ import (
 	"github.com/spf13/viper"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -88,7 +90,11 @@ func loadSettings(file string) (*viper.Viper, error) {
 	v.SetEnvPrefix(strings.TrimSuffix(app.SettingPrefix, "_"))
 	v.SetEnvKeyReplacer(strings.NewReplacer("-", "_"))
 	v.SetConfigFile(file)
-	if err := v.ReadInConfig(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	data, err := textfile.Read(file)
+	if err == nil {
+		err = v.ReadConfig(bytes.NewReader(data))
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return v, &phases.Fault{What: file + " cannot be read", Why: err, Fixes: []string{"write lines such as: node-name: cp-1"}, Exit: phases.CodeUsage}
 	}
 	return v, nil
