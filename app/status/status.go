@@ -3,6 +3,7 @@ package status
 
 import (
 	"context"
+	"net/http"
 	"slices"
 
 	"github.com/hactl/hactl/app"
@@ -76,6 +77,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		return nil, context.Cause(ctx)
 	}
 	s := health.NewStatus(r)
+	s.Findings = slices.Insert(s.Findings, 0, proxyFindings(r, http.ProxyFromEnvironment)...)
 	if local != "" {
 		addTraps(ctx, m.Host, s)
 	}
