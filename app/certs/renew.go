@@ -147,6 +147,9 @@ func Renew(ctx context.Context, a *app.App, in RenewInput, notify func(phases.Ev
 	}
 	if r.renewed() > 0 {
 		r.Backup = s.Renewal.Backup()
+		for _, warning := range staleReaders(ctx, m.Host, &s.Renewal, r.Items) {
+			notify(m.Warning(warning))
+		}
 	}
 	return r, nil
 }
@@ -232,6 +235,10 @@ func renewalPlane(ctx context.Context, m *app.Machine, s *renewing, plane *confi
 			return err
 		}
 		r.Restarter = restarter
+		if m.Program == "kubeadm" { // which only writes files, and so needs no runtime
+			_, err := m.Runtime.Status(ctx)
+			r.NoRuntime = err != nil
+		}
 	}
 	r.Show = func(ctx context.Context, address string) (*x509.Certificate, error) {
 		c, err := show(ctx, address)

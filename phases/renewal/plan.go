@@ -277,7 +277,10 @@ func (t *Task) early(p *plan) string {
 	whole, age := old.NotAfter.Sub(old.NotBefore), t.now().Sub(old.NotBefore)
 	if part := float64(age) / float64(whole); part < past {
 		text := fmt.Sprintf("valid until %s, %d %% of its life has passed", old.NotAfter.UTC().Format(time.DateTime), int(part*100))
-		if p.Itself {
+		switch {
+		case p.Name == KubeletServing && p.File != p.Key: // a rotated one shares a file with its key
+			text += "; the kubelet does not renew it: hactl certs renew " + KubeletServing
+		case p.Itself:
 			text += "; the kubelet renews it"
 		}
 		return text

@@ -38,6 +38,8 @@ type Running struct {
 	// Restarter restarts its components. It is nil in a dry run, and on a host that
 	// runs no API server.
 	Restarter *restart.Restarter
+	// NoRuntime says that only files are renewed, because no container runtime answers.
+	NoRuntime bool
 	// API is the API as an administrator sees it through this node's server, with the
 	// renewed credentials.
 	API kube.API
@@ -78,6 +80,8 @@ func (t *Task) nothingToRestart() string {
 		return "all programs notice the new files"
 	case t.Running.Serves == nil:
 		return "this node runs no API server"
+	case t.Running.NoRuntime:
+		return "the container runtime does not answer"
 	case t.Running.Restarter == nil:
 		return "a dry run restarts nothing"
 	}
@@ -176,6 +180,8 @@ func (t *Task) Down() string {
 		return "etcd has no quorum yet"
 	case t.Running.Serves == nil:
 		return "this node runs no API server"
+	case t.Running.NoRuntime:
+		return "the container runtime does not answer"
 	case t.Running.Restarter == nil:
 		return "a dry run"
 	case !t.served && len(t.outcome.Restarted) == 0 && !t.resumed:
