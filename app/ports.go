@@ -112,6 +112,8 @@ type Ports struct {
 	// Lock keeps all other processes of hactl from changing the machine, and
 	// shows them the holder. It never waits.
 	Lock func(ctx context.Context, holder string) (release func() error, err error)
+	// AddressIPv6 is like Address for IPv6. It may be nil, or return zero.
+	AddressIPv6 func() netip.Addr
 	// Program is the name of the program in the join commands, hactl or kubeadm;
 	// "" is hactl.
 	Program string
@@ -225,6 +227,8 @@ func New(lock string) (*App, func()) {
 			return lockAfterUpdate(ctx, local, lock, holder)
 		},
 		Checks: func(*preflight.Task) {},
+
+		AddressIPv6: defaultIPv6,
 	}}, local.Close
 }
 

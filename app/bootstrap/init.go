@@ -357,6 +357,7 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 		Addons:  addons.Task{API: m.API, Cluster: cl, Endpoint: c.ProxyEndpoint(), Environ: in.Environ, Limit: c.Timeouts.KubernetesAPI},
 	}
 	s.Kubelet = kubelet.Task{Host: m.Host, Cluster: cl, Node: &c.Node, Dir: config.KubeletDir, ConfDir: config.KubernetesDir}
+	s.Kubelet.StartEarly = m.Program == "kubeadm"
 	s.Member = m.PlaneTasks(&s.NodeTasks, c, in.Environ, m.API, len(in.Only) > 0)
 	s.Member.Replace = s.ControlPlane.Replace
 	if m.Files == nil {

@@ -50,7 +50,13 @@ func (j *joiner) complete(ctx context.Context) error {
 	if err := identify(ctx, j.Machine, &c.Node, j.in.WithNodeID); err != nil {
 		return err
 	}
-	f, err := j.Facts(ctx, cp != nil && !cp.Local.Address.IsValid(), c.Node.CRISocket == "")
+	var f config.Facts
+	var err error
+	if cp == nil {
+		f, err = j.Facts(ctx, false, c.Node.CRISocket == "")
+	} else {
+		f, err = j.NodeFacts(ctx, cp.Local.Address, c.Node.CRISocket == "")
+	}
 	if err != nil {
 		return err
 	}

@@ -47,11 +47,14 @@ func (f *AccessFlags) Access() app.Access {
 	return a
 }
 
-// Load reads a configuration file.
+// Load reads a configuration file. Under the name kubeadm, unknown fields are warnings.
 func (h *Program) Load(file string, complete ...func(*kubeadm.Documents)) (*kubeadm.Documents, error) {
 	data, err := h.ReadInput(file)
 	if err != nil {
 		return nil, err
+	}
+	if h.Kubeadm {
+		return kubeadm.LoadLenient(Name(file), data, complete...)
 	}
 	return kubeadm.Load(Name(file), data, complete...)
 }
@@ -68,7 +71,11 @@ func (h *Program) InitFile(file string, r render.Renderer) (*config.Init, error)
 
 // InitDocuments reads a configuration file for init.
 func (h *Program) InitDocuments(file string) (*kubeadm.Documents, error) {
-	docs, err := h.Load(file)
+	docs, err := h.Load(file, func(docs *kubeadm.Documents) {
+		if h.Kubeadm {
+			docs.Join = nil // kubeadm does not validate what only join uses
+		}
+	})
 	if err == nil && docs.Init == nil {
 		return nil, Lacks(file, "neither an InitConfiguration nor a ClusterConfiguration", "init")
 	}

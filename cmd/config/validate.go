@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/config/kubeadm"
 )
 
 func newValidate(h *cli.Program) *cobra.Command {
@@ -22,7 +23,11 @@ func newValidate(h *cli.Program) *cobra.Command {
 		`),
 		Example: "  hactl config validate --config cluster.yaml",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
-			docs, err := h.Load(file)
+			data, err := h.ReadInput(file)
+			if err != nil {
+				return nil, err
+			}
+			docs, err := kubeadm.Load(cli.Name(file), data) // strict under either name
 			if err != nil {
 				return nil, err
 			}

@@ -16,7 +16,17 @@ import (
 // neither set nor validated; call Resolve and Validate for them. Complete adds what comes from
 // elsewhere, before the validation.
 func Load(source string, data []byte, complete ...func(*Documents)) (*Documents, error) {
-	r := read(source, data)
+	return load(read(source, data), complete)
+}
+
+// LoadLenient is Load, except that an unknown field is a warning, as in kubeadm.
+func LoadLenient(source string, data []byte, complete ...func(*Documents)) (*Documents, error) {
+	r := &reader{source: source, data: data, stored: true}
+	r.read()
+	return load(r, complete)
+}
+
+func load(r *reader, complete []func(*Documents)) (*Documents, error) {
 	docs := r.documents()
 	for _, f := range complete {
 		f(docs)

@@ -36,6 +36,9 @@ type Task struct {
 	Patches *patch.Set
 	// Join is for a node that joins; nil is for init.
 	Join *Join
+	// StartEarly starts the kubelet even without its kubeconfig, as kubeadm does. systemd
+	// restarts it until the file exists.
+	StartEarly bool
 
 	// Flags is the content that ConfigPhase gives kubeadm-flags.env; "" leaves the file
 	// as it is.
@@ -77,7 +80,8 @@ func observeStart(ctx context.Context, t *Task) (phases.State, error) {
 		return phases.Missing, err
 	}
 	status, err := t.Host.Services().Status(ctx, config.KubeletUnit)
-	return phases.DoneIf(status.Active, err)
+	waiting := t.StartEarly && !t.started.IsZero() && t.credentials(ctx, nil) != nil
+	return phases.DoneIf(status.Active || waiting, err)
 }
 
 func applyStart(ctx context.Context, t *Task) error {
@@ -91,7 +95,10 @@ func applyStart(ctx context.Context, t *Task) error {
 		return err
 	}
 	if err := t.credentials(ctx, stale); err != nil {
-		return err
+		if !t.StartEarly {
+			return err
+		}
+		phases.Warn(ctx, "the kubelet keeps restarting until "+t.conf()+" exists")
 	}
 	if err := kubeletunit.Install(ctx, t.Host); err != nil {
 		return err
