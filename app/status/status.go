@@ -73,6 +73,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	if renewal, err := m.RenewalState(ctx); err == nil && (renewal.Enabled || renewal.Last != nil) {
 		r.Renewal = renewal
 	}
+	r.Services, _ = m.Services(ctx) // a user who cannot read the units still sees the cluster
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
