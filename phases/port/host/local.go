@@ -27,6 +27,9 @@ type Local struct {
 	root    string
 	systemd systemd
 	writing sync.Mutex // a write removes the temporary files of earlier ones
+	// creating has a *sync.Mutex for each path of Create, in the place of writing: large
+	// files are written at the same time.
+	creating sync.Map
 }
 
 // NewLocal returns the machine. With a root other than "/" or "", all paths
@@ -157,9 +160,11 @@ func (l *Local) Create(ctx context.Context, path string, perm fs.FileMode, write
 	if err := l.Mkdir(ctx, filepath.Dir(path), newDirMode); err != nil {
 		return err
 	}
-	l.writing.Lock()
+	entry, _ := l.creating.LoadOrStore(real, new(sync.Mutex))
+	lock := entry.(*sync.Mutex)
+	lock.Lock()
+	defer lock.Unlock()
 	temp, err := writeTemp(filepath.Dir(real), real, write, perm.Perm(), nil)
-	l.writing.Unlock()
 	if err != nil {
 		return err
 	}
