@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/cmd/cli"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // sourceFlags say where the software of a machine comes from.
@@ -37,7 +38,7 @@ func (f *sourceFlags) read(h *cli.Program) (bootstrap.Sources, error) {
 	if err != nil {
 		return sources, err
 	}
-	if sources.Checksums = strings.TrimSpace(string(data)); sources.Checksums == "" {
+	if sources.Checksums = strings.TrimSpace(string(textfile.Decode(data))); sources.Checksums == "" {
 		return sources, cli.Usage(cli.Name(f.checksumFile)+" is empty", "fill it with the output of sha256sum for the release files")
 	}
 	return sources, nil
