@@ -336,7 +336,8 @@ func notInstalled() error {
 }
 
 var install = []string{
-	"build it, on a machine with Go: CGO_ENABLED=0 go install " + module + "@" + recommended + ", and copy $(go env GOPATH)/bin/kine to /usr/local/bin here",
+	"where there is no kine, init and join install it with --prepare, and so does: hactl node prepare --config FILE",
+	"or build it, on a machine with Go: CGO_ENABLED=0 go install " + module + "@" + recommended + ", and copy $(go env GOPATH)/bin/kine to /usr/local/bin here",
 	"or get it from https://" + module + "/releases, " + again,
 }
 

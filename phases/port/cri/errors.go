@@ -65,6 +65,9 @@ func (e *SocketError) Fix() []string {
 	const elsewhere = "if the runtime listens elsewhere, name its socket: --cri-socket unix:///path/to/its.sock"
 	switch e.Reason {
 	case ErrNoSocket:
+		if e.Socket == DefaultSocket {
+			return []string{"install containerd, or start it: hactl node prepare", elsewhere}
+		}
 		return []string{
 			fmt.Sprintf("install %s, or start it: systemctl enable --now %s", unit, unit),
 			elsewhere,
