@@ -57,21 +57,26 @@ func (x *session) carryEdits(ctx context.Context, s *Upgrading, in UpgradeInput)
 		}
 	}
 	if in.Overwrite {
-		x.overwriteEdits(s)
-		return nil
+		return x.overwriteEdits(s)
 	}
 	s.setPatches(set)
 	return s.keepKubeletText(ctx, live[kubeletFile], merged[kubeletFile])
 }
 
 // overwriteEdits lets the configuration win, with a warning for each change that is lost.
-func (x *session) overwriteEdits(s *Upgrading) {
+func (x *session) overwriteEdits(s *Upgrading) error {
 	for _, name := range slices.Sorted(maps.Keys(s.edits)) {
 		for _, e := range s.edits[name] {
+			if strings.HasSuffix(e.Field, "[--etcd-servers]") {
+				return phases.CodeUnsafe.Fault("--etcd-servers was changed by hand, and the configuration may name another etcd",
+					fmt.Errorf("it is %s, and would become %s", e.Live, e.Next),
+					"to keep it: hactl diff --adopt "+name, "or correct ConfigMap kube-system/kubeadm-config")
+			}
 			x.notify(x.m.Warning("the configuration overrides a manual change of " + name + ": " + phases.Foreign(e.Field)))
 		}
 	}
 	s.edits, s.addons.Bases, s.addons.Overwrite = nil, nil, true
+	return nil
 }
 
 // keepKubeletText protects what the kubelet's type cannot hold: unknown fields, and empty lists and

@@ -109,6 +109,8 @@ func TestUpgradeOverwrites(t *testing.T) {
 		}
 		p.moveEtcd()
 		p.refused(overwrite, phases.CodeUnsafe, "/var/lib/restored")
+		p.edit(serverFile, "127.0.0.1:2379", "10.0.0.31:2379")
+		p.refused(overwrite, phases.CodeUnsafe, "--etcd-servers")
 	})
 }
 

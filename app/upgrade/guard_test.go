@@ -73,3 +73,13 @@ func TestEncryptionKeyStays(t *testing.T) {
 		p.must(p.apply(clusterDoc))
 	})
 }
+
+func TestFlagsThatLoseData(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		const prefix = clusterDoc + "apiServer: {extraArgs: [{name: etcd-prefix, value: /other}]}\n"
+		p.refused(func() error { return p.apply(prefix) }, phases.CodeUnsafe, "--etcd-prefix=/registry")
+		p.edit(etcdFile, ":"+config.EtcdTag, ":3.6.1-0")
+		p.edit(etcdFile, "    - etcd\n", "    - etcd\n    - --force-new-cluster\n")
+		p.refused(p.upgrade, phases.CodeUnsafe, "--force-new-cluster")
+	})
+}

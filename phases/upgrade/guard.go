@@ -1,11 +1,14 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
+	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
@@ -46,9 +49,9 @@ func guard(ctx context.Context, t *Task) error {
 			return fmt.Errorf("compare the manifests of %s: %w", component, err)
 		}
 		if component == roster.Etcd {
-			err = keepsData(now, next)
+			err = cmp.Or(keepsData(now, next), keepsMembers(next))
 		} else {
-			err = keepsKeys(ctx, t.Host, now, next)
+			err = cmp.Or(keepsPrefix(now, next), keepsKeys(ctx, t.Host, now, next))
 		}
 		if err != nil {
 			return err
@@ -69,4 +72,29 @@ func keepsData(now, next *corev1.Pod) error {
 		}
 	}
 	return nil
+}
+
+// keepsMembers refuses to restart etcd with a flag that a manual recovery has left behind.
+func keepsMembers(next *corev1.Pod) error {
+	const flag = "force-new-cluster"
+	c := staticpod.Main(next)
+	forced, _ := strconv.ParseBool(membership.PodFlags(next)(flag))
+	if !forced && !slices.Contains(slices.Concat(c.Command, c.Args), "--"+flag) {
+		return nil
+	}
+	return phases.CodeUnsafe.Fault("etcd would restart with --"+flag, errors.New("it would drop all other members"),
+		"remove the flag from "+staticpod.Path(config.ManifestsDir, roster.Etcd)+", and from the configuration if that has it")
+}
+
+// keepsPrefix refuses an API server that would look for the cluster's objects under other keys.
+func keepsPrefix(now, next *corev1.Pod) error {
+	prefix := func(pod *corev1.Pod) string {
+		given, _ := staticpod.Flag(pod, "etcd-prefix")
+		return path.Join("/", cmp.Or(given, "registry"))
+	}
+	if prefix(now) == prefix(next) {
+		return nil
+	}
+	return phases.CodeUnsafe.Fault("the API server would look for the cluster's data below "+prefix(next), nil,
+		"keep --etcd-prefix="+prefix(now))
 }
