@@ -99,8 +99,6 @@ ks patch deployment coredns -p '{"spec": {"template": {"spec": {"nodeSelector": 
   "volumes": [{"name": "zones", "emptyDir": {}}], "containers": [{"name": "coredns",
   "resources": {"limits": {"memory": "600Mi"}}, "volumeMounts": [{"name": "zones", "mountPath": "/zones"}]}]}}}}'
 ks set env daemonset kube-proxy GOMAXPROCS=1
-ks get configmap kubeadm-config -o yaml |
-  sed 's|^\( *\)dataDir: .*|&\n\1extraArgs: [{name: max-txn-ops, value: "256"}]|' | ks replace -f -
 systemctl stop kubelet
 for task in $(ctr -n k8s.io tasks ls -q); do ctr -n k8s.io tasks kill -s KILL "$task" || true; done
 cp -a /var/lib/etcd /var/lib/etcd-moved
@@ -114,6 +112,8 @@ systemctl start kubelet`)
 		o := run(t, l.cp, "env", admin, "kubectl", "create", "configmap", "after-the-move")
 		return o.code == 0 || strings.Contains(o.stderr, "already exists"), o.stderr
 	})
+	l.sh(t, `ks get configmap kubeadm-config -o yaml |
+  sed 's|^\( *\)dataDir: .*|&\n\1extraArgs: [{name: max-txn-ops, value: "256"}]|' | ks replace -f -`)
 }
 
 // keeps runs an upgrade command, after which the cluster has a version and all manual changes.
@@ -146,6 +146,10 @@ func (l *livedIn) drop(t *testing.T) {
 func (l *livedIn) recover(t *testing.T) {
 	l.sh(t, `cd ../pki/etcd; etcdctl --cacert ca.crt --cert peer.crt --key peer.key --endpoints https://127.0.0.1:2379 \
   member add never-started --peer-urls https://`+l.cp.Address().String()+":2390")
+	eventually(t, time.Minute, "etcd to lose its quorum", func() (bool, string) {
+		o := run(t, l.cp, "env", admin, "kubectl", "--request-timeout=4s", "get", "configmap", "after-the-move")
+		return o.code != 0, o.stdout
+	})
 	mustHactl(t, l.cp, "recover", "--yes")
 	kubectl(t, l.cp, "get", "configmap", "after-the-move")
 }

@@ -53,5 +53,6 @@ func deadWebhooks(ctx context.Context, api kube.API) []phases.Finding {
 
 func finding(err error) phases.Finding {
 	x := app.Explain(err)
-	return phases.Finding{What: x.What, Why: x.Why, Fix: x.Fix}
+	// The text of status has no place for Why.
+	return phases.Finding{What: strings.TrimSuffix(x.What+": "+phases.Foreign(x.Why), ": "), Fix: x.Fix}
 }

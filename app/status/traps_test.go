@@ -3,7 +3,6 @@ package status
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 
@@ -36,8 +35,12 @@ func TestTraps(t *testing.T) {
 		if err != nil || r.Healthy || len(r.Findings) != 2 {
 			t.Fatalf("%+v, %v", r, err)
 		}
+		var text strings.Builder
+		if err := r.Text(&text); err != nil {
+			t.Fatal(err)
+		}
 		for _, want := range []string{"etcd.yaml.bak", "policy.example.com", "etcd uses /srv/etcd"} {
-			if got := fmt.Sprint(r.Findings, r.Advice); !strings.Contains(got, want) {
+			if got := text.String(); !strings.Contains(got, want) {
 				t.Errorf("%q is not in %s", want, got)
 			}
 		}
