@@ -91,10 +91,10 @@ func TestClusterRecovery(t *testing.T) {
 		healthyMembers(t, quorum.left, "cp-1", "cp-3")
 	})
 	t.Run("Restore", func(t *testing.T) {
-		if err := quorum.left.PowerOff(t.Context()); err != nil {
+		each(t, planes, func(n *nodes.Node) error { return n.Wipe(t.Context()) })
+		if err := lab.InstallHactl(t.Context(), binary); err != nil {
 			t.Fatal(err)
 		}
-		wipe(t, lab, cp)
 		backup.give(t, cp)
 		p.section(t, "From a snapshot")
 		waitEndpoint(t, cp)

@@ -72,6 +72,7 @@ func (h *highAvailability) first(t *testing.T) {
 func (h *highAvailability) join(t *testing.T) {
 	g := h.measure(t, func() { h.page.section(t, "2. Join the other nodes") })
 	t.Logf("while three nodes joined, clients were cut off for %.1f s", g.Seconds)
+	g.open = false // the joins may outlast the measurement; the page checks the address after them
 	g.check(t)
 	if t.Failed() {
 		return
