@@ -36,3 +36,15 @@ func TestStoredZone(t *testing.T) {
 		t.Errorf("-want +got\n%s", diff)
 	}
 }
+
+func TestCauseIsNamed(t *testing.T) {
+	const own = "apiVersion: hactl.io/v1alpha1\nkind: HighAvailability\n"
+	for file, want := range map[string]string{
+		"```yaml\n" + own + "```\n":          "line 1 is a Markdown code fence",
+		own + "loadBalancer:\n  routerID:\n": "an empty value",
+	} {
+		if _, err := Load("file", []byte(file)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}

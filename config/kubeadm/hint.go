@@ -24,6 +24,7 @@ var leftovers = []struct {
 	fix   string
 }{
 	{regexp.MustCompile(`^(<<<<<<<|>>>>>>>)( |$)|^=======$`), "is left from a merge conflict; resolve it"},
+	{regexp.MustCompile("^```"), "is a Markdown code fence; remove it"},
 	{regexp.MustCompile(`^\s*(EOF|EOT|EOL|EOD|END|__?EOF__?)$`), "looks like the end of a shell here-document; remove it"},
 	{regexp.MustCompile(`<<-?\s*['"]?\w+['"]?`), "looks like a shell command; write only what is between it and the end of the here-document"},
 	{regexp.MustCompile(template.String() + `|<%|<[A-Za-z][\w -]*>`), "looks like a template that was not filled in; fill it in first"},

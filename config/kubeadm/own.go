@@ -1,6 +1,8 @@
 package kubeadm
 
 import (
+	"cmp"
+
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/wire"
 )
@@ -91,8 +93,8 @@ func (r *reader) convertBalancer() *config.LoadBalancer {
 			f.child("virtualIP").bad("", "%s", err)
 		}
 	}
-	if r.places[KindOwn]["loadBalancer.routerID"] != nil && in.RouterID == 0 {
-		f.child("routerID").bad("", "0 is not 1 to 255")
+	if n := r.places[KindOwn]["loadBalancer.routerID"]; n != nil && in.RouterID == 0 {
+		f.child("routerID").bad("", "%s is not 1 to 255", cmp.Or(n.Value, "an empty value"))
 	}
 	return b
 }
