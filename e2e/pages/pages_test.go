@@ -140,7 +140,7 @@ func opens(t *testing.T, sources []string, test, page string) bool {
 
 // TestSectionsExist finds a renamed heading without a run of the lab.
 func TestSectionsExist(t *testing.T) {
-	docs := readAll(t, "../../docs/*.md")
+	docs := readAll(t, "../../docs/*.md") + readAll(t, "../../README.md")
 	calls := regexp.MustCompile(`(?:\.section\(t, |\.atOnce\(t, |Heading = )"([^"]+)"`)
 	for _, call := range calls.FindAllStringSubmatch(readAll(t, "../*_test.go"), -1) {
 		if !strings.Contains(docs, "# "+call[1]+"\n") {
