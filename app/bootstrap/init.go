@@ -360,6 +360,7 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 	s.Kubelet.StartEarly = m.Program == "kubeadm"
 	s.Member = m.PlaneTasks(&s.NodeTasks, c, in.Environ, m.API, len(in.Only) > 0)
 	s.Member.Replace = s.ControlPlane.Replace
+	s.Member.KeepData = true
 	if m.Files == nil {
 		s.Node.RestartKubelet = s.Kubelet.RestartForRegistration // the Node may have been deleted
 	}

@@ -119,7 +119,7 @@ func (t *JoinTask) onDisk(ctx context.Context) (*etcd.Initial, error) {
 	if want := membership.PodFlags(t.pod(etcd.Initial{}).Object()); !flags.Is(want(name), want(peer)) {
 		return nil, t.otherManifest(flags(name), flags(peer))
 	}
-	return flags.Initial(), nil
+	return flags.Initial(), t.checkDataStays(ctx)
 }
 
 // put takes an earlier pod away and writes the manifest.

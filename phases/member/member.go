@@ -43,6 +43,8 @@ type Task struct {
 	// Initial is how the member of an existing cluster was started; nil starts a new
 	// cluster.
 	Initial *etcd.Initial
+	// KeepData has Phase refuse to point an existing manifest at other data. A join always does.
+	KeepData bool
 }
 
 // Phase is phase etcd of init: the first member of a new cluster.
@@ -95,6 +97,11 @@ func observe(ctx context.Context, t *Task) (phases.State, error) {
 }
 
 func apply(ctx context.Context, t *Task) error {
+	if t.KeepData {
+		if err := t.checkDataStays(ctx); err != nil {
+			return err
+		}
+	}
 	return t.write(ctx, t.initial())
 }
 

@@ -62,16 +62,14 @@ func guard(ctx context.Context, t *Task) error {
 
 // keepsData refuses to start etcd on other directories than those that it uses now.
 func keepsData(now, next *corev1.Pod) error {
-	from, to := membership.PodFlags(now), membership.PodFlags(next)
-	for _, dirs := range [][2]string{{from("data-dir"), to("data-dir")}, {from.LogDir(""), to.LogDir("")}} {
-		if path.Clean(dirs[0]) != path.Clean(dirs[1]) {
-			return phases.CodeUnsafe.Fault(fmt.Sprintf("etcd keeps its data in %s, and would be started on %s", dirs[0], dirs[1]),
-				errors.New("it would find old data there, or none"),
-				"to keep the directory: hactl diff --adopt "+staticpod.Path(config.ManifestsDir, roster.Etcd),
-				"if a patch or the configuration names the other one, correct that")
-		}
+	from, to, moves := membership.PodFlags(now).DataMoves(membership.PodFlags(next))
+	if !moves {
+		return nil
 	}
-	return nil
+	return phases.CodeUnsafe.Fault(fmt.Sprintf("etcd keeps its data in %s, and would be started on %s", from, to),
+		errors.New("it would find old data there, or none"),
+		"to keep the directory: hactl diff --adopt "+staticpod.Path(config.ManifestsDir, roster.Etcd),
+		"if a patch or the configuration names the other one, correct that")
 }
 
 // keepsMembers refuses to restart etcd with a flag that a manual recovery has left behind.

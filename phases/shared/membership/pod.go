@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"path"
 	"strings"
 	"time"
 
@@ -88,6 +89,17 @@ func ReadFlags(ctx context.Context, files staticpod.Files, dir string) (Flags, e
 // the flags say otherwise.
 func (f Flags) LogDir(dataDir string) string {
 	return cmp.Or(f("wal-dir"), nodefiles.WAL(cmp.Or(f("data-dir"), dataDir)))
+}
+
+// DataMoves reports whether a member with the flags next would look for its data or its log in
+// another directory, and names both.
+func (f Flags) DataMoves(next Flags) (from, to string, moves bool) {
+	for _, dirs := range [][2]string{{f("data-dir"), next("data-dir")}, {f.LogDir(""), next.LogDir("")}} {
+		if path.Clean(dirs[0]) != path.Clean(dirs[1]) {
+			return dirs[0], dirs[1], true
+		}
+	}
+	return "", "", false
 }
 
 // ClientURLs returns the client URLs that the member advertises, and those at which the
