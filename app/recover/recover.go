@@ -114,6 +114,9 @@ func Recover(ctx context.Context, a *app.App, in Input, title func(string), noti
 		return nil, err
 	}
 	defer m.Close()
+	if err := m.CheckAddress(ctx); err != nil {
+		return nil, err
+	}
 	r, err := recovering(ctx, m, in)
 	if err != nil {
 		return nil, err

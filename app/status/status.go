@@ -79,6 +79,9 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	}
 	s := health.NewStatus(r)
 	s.Findings = slices.Insert(s.Findings, 0, proxyFindings(r, http.ProxyFromEnvironment)...)
+	if err := m.CheckAddress(ctx); err != nil { // first, because it causes the other findings
+		s.Healthy, s.Findings = false, slices.Insert(s.Findings, 0, finding(err))
+	}
 	if local != "" {
 		addTraps(ctx, m.Host, s)
 	}

@@ -64,6 +64,7 @@ func NewRecover(h *cli.Program) *cobra.Command {
 				return nil, cli.Usage("--ca-cert-hash needs --snapshot", "leave it out to recover with the data of this node")
 			}
 			if saved.File == "" {
+				cli.Warn(r, unusedWithoutSnapshot(c)...)
 				return recover.Recover(c.Context(), h.App, in, r.Title, r.Event)
 			}
 			saved.Input = in
@@ -81,6 +82,16 @@ func NewRecover(h *cli.Program) *cobra.Command {
 	open.Register(c.Flags())
 	describeS3(c, storage)
 	return c
+}
+
+// unusedWithoutSnapshot returns a warning for each flag on the command line that only a restore uses.
+func unusedWithoutSnapshot(c *cobra.Command) (warnings []string) {
+	for _, name := range []string{"apiserver-advertise-address", "control-plane-endpoint", "node-name"} {
+		if f := c.Flags().Lookup(name); f.Changed && f.Annotations[cli.SettingSource] == nil {
+			warnings = append(warnings, "--"+name+" has no effect without --snapshot: this node keeps its name and addresses")
+		}
+	}
+	return warnings
 }
 
 // savedFlags are those that need --snapshot.
