@@ -133,7 +133,7 @@ func openNode(ctx context.Context, m *app.Machine, api kube.API) (n node, err er
 
 // ClusterFiles reads the files of this node that belong to the cluster.
 func ClusterFiles(ctx context.Context, m *app.Machine, certDir string) (map[string][]byte, error) {
-	paths := []string{nodefiles.JournalPath, etcdhost.UnitFile}
+	paths := append(snapshot.Mounted(ctx, m.Host), nodefiles.JournalPath, etcdhost.UnitFile)
 	c, err := nodefiles.Cluster(ctx, m.Host, "")
 	if err != nil {
 		return nil, err

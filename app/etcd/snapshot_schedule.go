@@ -34,6 +34,8 @@ type SnapshotScheduleInput struct {
 	Keep  int
 	// VerifyEvery says that a restore of every so many snapshots is rehearsed; 0 is never.
 	VerifyEvery int
+	// Check is part of a rehearsal; it may be nil.
+	Check RestoreCheck
 	// Passphrase is the content of PassphraseFile. It or else Recipients encrypt the
 	// snapshots, unless they are to be Plain.
 	Passphrase     config.Secret
@@ -139,7 +141,8 @@ func saveIfDue(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify
 	}
 	if in.VerifyEvery > 0 && etcdProgram(ctx, m) != "" {
 		r.Verify = func(ctx context.Context) string {
-			return problemOf(verifySnapshot(ctx, a, r.Own.Name, key, spare, app.OnlyWarnings(notify)))
+			t := &snapshot.Rehearsal{File: r.Own.Name, Key: key, Spare: spare}
+			return problemOf(verifySnapshot(ctx, a, t, in.Check, app.OnlyWarnings(notify)))
 		}
 	}
 	if err := phases.Run(ctx, autosnapshot.RunPhases(), r, phases.Options{Notify: notify, Now: m.Now}); err != nil {

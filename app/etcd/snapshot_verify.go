@@ -16,18 +16,46 @@ import (
 
 // SnapshotVerify rehearses a restore of an archive in a temporary directory.
 func SnapshotVerify(ctx context.Context, a *app.App, file string, passphrase func() (config.Secret, error), identities []config.Secret, notify func(phases.Event)) (*SnapshotVerifyResult, error) {
-	return verifySnapshot(ctx, a, file, sealed.Key{Passphrase: passphrase, Identities: identities}, 0, notify)
+	return SnapshotRehearse(ctx, a, SnapshotRehearseInput{File: file, Passphrase: passphrase, Identities: identities}, notify)
 }
 
-// verifySnapshot is SnapshotVerify, and leaves so many percent of the disk free.
-func verifySnapshot(ctx context.Context, a *app.App, file string, key sealed.Key, spare int64, notify func(phases.Event)) (_ *SnapshotVerifyResult, err error) {
+// RestoreCheck returns why a recovery would refuse a snapshot; see recover.Check.
+type RestoreCheck func(context.Context, *app.App, *snapshot.Content) error
+
+// SnapshotRehearseInput is what SnapshotRehearse needs from its caller.
+type SnapshotRehearseInput struct {
+	File       string
+	Passphrase func() (config.Secret, error)
+	Identities []config.Secret
+	// Check may be nil.
+	Check RestoreCheck
+}
+
+// SnapshotRehearse is SnapshotVerify with the checks of a recovery.
+func SnapshotRehearse(ctx context.Context, a *app.App, in SnapshotRehearseInput, notify func(phases.Event)) (*SnapshotVerifyResult, error) {
+	t := &snapshot.Rehearsal{File: in.File, Key: sealed.Key{Passphrase: in.Passphrase, Identities: in.Identities}}
+	return verifySnapshot(ctx, a, t, in.Check, notify)
+}
+
+// verifySnapshot completes a rehearsal that has its file and key, and runs it.
+func verifySnapshot(ctx context.Context, a *app.App, t *snapshot.Rehearsal, check RestoreCheck, notify func(phases.Event)) (_ *SnapshotVerifyResult, err error) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
-	t := &snapshot.Rehearsal{Host: m.Host, File: file, Key: key, Program: etcdProgram(ctx, m), Spare: spare, Now: m.Now}
+	t.Host, t.Program, t.Now = m.Host, etcdProgram(ctx, m), m.Now
+	if check != nil {
+		t.Check = func(ctx context.Context, c *snapshot.Content) *phases.Finding {
+			err := check(ctx, a, c)
+			if err == nil {
+				return nil
+			}
+			x := app.Explain(err)
+			return &phases.Finding{What: "hactl recover would refuse it: " + x.What, Why: x.Why, Fix: x.Fix}
+		}
+	}
 	if t.Program == "" {
 		return nil, phases.CodeUsage.Fault("this machine has no etcd to restore the snapshot with", nil,
 			"run this on a control plane or an etcd host whose member is running, or install etcd where only root can change it",
-			"verify the file without a restore: hactl etcd snapshot inspect "+file)
+			"verify the file without a restore: hactl etcd snapshot inspect "+t.File)
 	}
 	began := m.Now()
 	defer func() { err = errors.Join(err, t.Close()) }()

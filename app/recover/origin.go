@@ -1,9 +1,11 @@
 package recover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
@@ -22,12 +24,19 @@ func openSnapshot(ctx context.Context, a *app.App, in RestoreInput, notify func(
 	if in.Passphrase != nil {
 		key.Passphrase = func() (config.Secret, error) { byPassphrase = true; return in.Passphrase() }
 	}
-	content, err := snapshot.Open(ctx, a.Host, in.File, key)
+	name, _ := a.Hostname() // only to prefer a node
+	content, err := snapshot.OpenAny(ctx, a.Host, in.File, key, cmp.Or(in.Config.Node.Name, strings.ToLower(name)))
 	if err != nil {
 		return nil, err
 	}
 	hasCert, hasKey := content.Authority(in.Pins)
 	switch {
+	case content.DatabaseOnly && len(in.Pins) > 0:
+		err = phases.CodeUnsafe.Fault(in.File+" is a file of etcdctl, which cannot show who saved it", nil,
+			"if nobody else could write the file, leave out --ca-cert-hash")
+	case content.DatabaseOnly:
+		notify(a.Warning(in.File + " is a file of etcdctl: the certificates and keys are this machine's, " +
+			"and the flags and volumes are those of the pods of " + content.Node + " in it"))
 	case len(in.Pins) == 0 && !byPassphrase:
 		notify(a.Warning("anyone who can write to " + s3.Dir(in.File) + " could have made this snapshot; " +
 			"to check that your cluster saved it: --ca-cert-hash sha256:…"))

@@ -37,6 +37,17 @@ type savedCluster struct {
 	endpoint config.HostPort
 	moved    bool // it gets another endpoint
 	dumped   bool // its datastore was not etcd
+
+	address  netip.Addr     // of the node that saved it
+	own      []netip.Prefix // the addresses of this machine
+	running  config.Cluster // with the addons that it really had
+	warnings []string
+}
+
+func (s *savedCluster) warnf(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(s.warnings, text) {
+		s.warnings = append(s.warnings, text)
+	}
 }
 
 // openSaved reads what the snapshot says of its cluster.
@@ -63,6 +74,13 @@ func savedConfig(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 		return nil, phases.CodeUsage.Fault("the snapshot is not of a control plane", nil,
 			"use one that a control plane has saved: hactl etcd snapshot list")
 	}
+	saved.address = was.Addr()
+	if saved.own, err = m.Addresses(); err != nil {
+		return nil, err
+	}
+	if err := saved.deriveConfig(ctx); err != nil {
+		return nil, err
+	}
 	cluster, warnings, err := publish.FetchJoin(ctx, saved.api, time.Second)
 	if err == nil {
 		err = publish.FetchOwn(ctx, saved.api, time.Second, cluster)
@@ -75,6 +93,10 @@ func savedConfig(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 	}
 	if cluster.Datastore != nil {
 		cluster.Datastore, cluster.Etcd, saved.dumped = nil, config.Etcd{}, true
+	}
+	if cluster.Etcd.External != nil {
+		saved.warnf("the configuration names an external etcd, but the saved node ran its own member, and so will this one")
+		cluster.Etcd = config.Etcd{}
 	}
 	c := in.Config
 	endpoint := c.Cluster.ControlPlaneEndpoint
@@ -91,21 +113,17 @@ func savedConfig(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 	if c.Cluster.ControlPlaneEndpoint.IsZero() {
 		saved.moved = c.Local.Address != was.Addr()
 	}
-	if err := checkEndpoint(m, c, saved); err != nil {
+	if err := checkEndpoint(c, saved); err != nil {
 		return nil, err
 	}
 	return c, keepManual(ctx, m, c, saved, notify)
 }
 
 // checkEndpoint refuses an endpoint that was the address of a lost control plane.
-func checkEndpoint(m *app.Machine, c *config.Init, saved *savedCluster) error {
-	own, err := m.Addresses()
-	if err != nil {
-		return err
-	}
+func checkEndpoint(c *config.Init, saved *savedCluster) error {
 	endpoint := c.Cluster.ControlPlaneEndpoint
 	for _, n := range saved.planes {
-		if !slices.Contains(roster.Addresses(&n), endpoint.Host) || slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Addr().String() == endpoint.Host }) {
+		if !slices.Contains(roster.Addresses(&n), endpoint.Host) || slices.ContainsFunc(saved.own, func(p netip.Prefix) bool { return p.Addr().String() == endpoint.Host }) {
 			continue
 		}
 		return phases.CodeUsage.Fault(fmt.Sprintf("the endpoint of the cluster, %s, was the address of %s, and this machine does not have it", endpoint, n.Name), nil,

@@ -49,12 +49,14 @@ type Restoring struct {
 	machine *app.Machine
 	files   bundle.Import
 	data    recovery.Snapshot
+	node    recovery.SavedNode
 	saved   *savedCluster
 }
 
 // RestorePhases is recover with a snapshot, from top to bottom.
 func RestorePhases() []phases.Phase[Restoring] {
 	data := func(r *Restoring) *recovery.Snapshot { return &r.data }
+	node := func(r *Restoring) *recovery.SavedNode { return &r.node }
 	var list []phases.Phase[Restoring]
 	for _, p := range bootstrap.InitPhases() {
 		p := phases.Lift(p, func(r *Restoring) *bootstrap.Initial { return r.Initial })
@@ -69,7 +71,7 @@ func RestorePhases() []phases.Phase[Restoring] {
 			list = append(list, phases.Lift(recovery.ConfirmPhase(), data))
 		case pki.Phase().Name:
 			files := phases.Lift(bundle.InstallPhase(), func(r *Restoring) *bundle.Import { return &r.files })
-			list = append(list, files, phases.Lift(recovery.RestorePhase(), data))
+			list = append(list, files, phases.Lift(recovery.DirectoriesPhase(), node), phases.Lift(recovery.RestorePhase(), data))
 		case publish.ConfigPhase().Name:
 			own := &p.Phases[len(p.Phases)-1]
 			skip := own.Skip
@@ -89,7 +91,7 @@ func RestorePhases() []phases.Phase[Restoring] {
 		}
 		list = append(list, p)
 	}
-	return append(list, phases.Lift(recovery.RestoredPhase(), data))
+	return append(list, phases.Lift(recovery.LabelsPhase(), node), phases.Lift(recovery.RestoredPhase(), data))
 }
 
 // withFiles calls do while the machine seems to have the files of the snapshot.
@@ -166,32 +168,28 @@ func restoring(ctx context.Context, m *app.Machine, in RestoreInput, content *sn
 	if err != nil {
 		return nil, init, err
 	}
-	if init.Config, err = savedConfig(ctx, m, in, saved, notify); err != nil {
+	files, err := saved.plan(ctx, m, in, notify)
+	if err != nil {
 		return nil, init, err
 	}
-	c := init.Config
-	if err := content.CheckVersion(roster.Tag(c.Cluster.EtcdImage())); err != nil {
-		return nil, init, err
+	c := in.Config
+	dirs := saved.keepFiles(ctx, m.Host, files, c)
+	for _, w := range saved.warnings {
+		notify(m.Warning(w))
 	}
-	export := &bundle.Export{Host: saved.node, Cluster: &c.Cluster, Extra: true, Now: m.Now}
-	if err := phases.Run(ctx, bundle.ExportPhases()[:1], export, phases.Options{Now: m.Now}); err != nil {
-		return nil, init, phases.CodeUnsafe.Fault(in.File+" does not have all certificates and keys of its cluster", app.WithoutPhase(err),
-			"use another snapshot: hactl etcd snapshot list")
-	}
-	init.Saved = saved.record
+	init.Config, init.Saved = c, saved.record
 	s, err := bootstrap.Prepare(ctx, m, init, notify)
 	if err != nil {
 		return nil, init, err
 	}
-	running := c.Cluster
-	if err := addons.Adopt(ctx, saved.api, time.Second, &running); err != nil {
-		s.PKI.Keys.Close()
-		return nil, init, err
+	s.Addons.Cluster = &saved.running
+	r := &Restoring{Initial: s, machine: m, saved: saved, files: bundle.Import{Host: m.Host, Bundle: files, Now: m.Now}}
+	r.node = recovery.SavedNode{
+		Host: m.Host, Dirs: dirs, API: m.API, Limit: c.Timeouts.KubernetesAPI,
+		Name: c.Node.Name, Was: saved.nodeObject(c.Node.Name),
 	}
-	s.Addons.Cluster = &running
-	r := &Restoring{Initial: s, machine: m, saved: saved, files: bundle.Import{Host: m.Host, Bundle: export.Bundle, Now: m.Now}}
-	r.data = savedData(m, in, c, saved, export.Bundle.Files["ca.crt"].Data)
-	r.data.Text += placesNote(export.Bundle)
+	r.data = savedData(m, in, c, saved, files.Files["ca.crt"].Data)
+	r.data.Text += placesNote(files)
 	return r, init, nil
 }
 

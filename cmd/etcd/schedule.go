@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/etcd"
+	"github.com/hactl/hactl/app/recover"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
 )
@@ -116,6 +117,7 @@ func (s *scheduleFlags) register(c *cobra.Command) {
 
 func (s *scheduleFlags) input(c *cobra.Command, h *cli.Program) (in etcd.SnapshotScheduleInput, err error) {
 	in = s.in
+	in.Check = recover.Check
 	in.Directory, in.Environ = location(in.Directory), os.Environ()
 	given := s.seal.PassphraseFile != "" || len(s.seal.Recipients)+len(s.seal.RecipientFiles) > 0
 	if given == in.Plain || s.seal.PassphraseFile == "-" {

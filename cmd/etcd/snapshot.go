@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/etcd"
+	"github.com/hactl/hactl/app/recover"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
 )
@@ -155,7 +156,8 @@ func newSnapshotVerify(h *cli.Program) *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			return etcd.SnapshotVerify(c.Context(), h.With(*storage), location(args[0]), passphrase, identities, r.Event)
+			in := etcd.SnapshotRehearseInput{File: location(args[0]), Passphrase: passphrase, Identities: identities, Check: recover.Check}
+			return etcd.SnapshotRehearse(c.Context(), h.With(*storage), in, r.Event)
 		}),
 	}
 	open.Register(c.Flags())

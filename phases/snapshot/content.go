@@ -29,11 +29,12 @@ import (
 
 // Keys of an API server. One that ends with "/" or "-" stands for all that begin with it.
 const (
-	nodes      = registry + "minions/"
-	configMaps = registry + "configmaps/kube-system/"
-	coreDNS    = registry + "deployments/kube-system/coredns"
-	pods       = registry + "pods/kube-system/"
-	leases     = registry + "leases/"
+	nodes       = registry + "minions/"
+	configMaps  = registry + "configmaps/kube-system/"
+	coreDNS     = registry + "deployments/kube-system/coredns"
+	clusterInfo = registry + "configmaps/kube-public/cluster-info"
+	pods        = registry + "pods/kube-system/"
+	leases      = registry + "leases/"
 )
 
 // configurations are the ConfigMaps with the configuration of the cluster.
@@ -55,7 +56,7 @@ func (c *Content) Files(ctx context.Context) (host.Files, error) {
 // Cluster returns an API that has the configuration of the saved cluster, its Nodes and the
 // Deployment of CoreDNS.
 func (c *Content) Cluster(ctx context.Context) (kube.API, error) {
-	keys := []string{nodes, coreDNS}
+	keys := []string{nodes, coreDNS, clusterInfo}
 	for _, name := range configurations {
 		keys = append(keys, configMaps+name)
 	}
@@ -72,6 +73,7 @@ func (c *Content) Cluster(ctx context.Context) (kube.API, error) {
 		}
 		switch {
 		case err != nil:
+		case value == nil && key == clusterInfo: // needed only without kubeadm-config
 		case value == nil && provider == kms && strings.HasPrefix(key, nodes):
 			err = c.addSealedNode(ctx, api, strings.TrimPrefix(key, nodes))
 		case value == nil && provider == kms && key == coreDNS: // all that counts is that it exists
@@ -130,20 +132,26 @@ func (c *Content) KMS() (sockets []string) {
 	return sockets
 }
 
-// add adds an object, which an API server has encoded in Protobuf or JSON.
-func add[T interface {
+// storedObject is an object that an API server encodes in Protobuf or JSON.
+type storedObject interface {
 	kube.Object
 	Unmarshal([]byte) error
-}](api *kube.Overlay, value []byte, obj T) (err error) {
-	if data, ok := bytes.CutPrefix(value, []byte("k8s\x00")); ok {
-		var u runtime.Unknown
-		if err = u.Unmarshal(data); err == nil {
-			err = obj.Unmarshal(u.Raw)
-		}
-	} else {
-		err = json.Unmarshal(value, obj)
+}
+
+func decode(value []byte, obj storedObject) error {
+	data, ok := bytes.CutPrefix(value, []byte("k8s\x00"))
+	if !ok {
+		return json.Unmarshal(value, obj)
 	}
-	if err != nil {
+	var u runtime.Unknown
+	if err := u.Unmarshal(data); err != nil {
+		return err
+	}
+	return obj.Unmarshal(u.Raw)
+}
+
+func add(api *kube.Overlay, value []byte, obj storedObject) error {
+	if err := decode(value, obj); err != nil {
 		return err
 	}
 	return api.Set(obj)

@@ -27,6 +27,8 @@ type Content struct {
 	Inspected
 	// ID is the SHA-256 of the archive, in hexadecimal.
 	ID string
+	// DatabaseOnly says that the file is one of etcdctl, see OpenAny.
+	DatabaseOnly bool
 
 	files archived
 	db    *os.File

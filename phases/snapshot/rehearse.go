@@ -45,6 +45,8 @@ type Rehearsal struct {
 	Key  sealed.Key
 	// Program is the etcd that is started.
 	Program string
+	// Check, unless it is nil, returns why a recovery would refuse the snapshot.
+	Check func(context.Context, *Content) *phases.Finding
 	// Spare is how many percent of a file system must stay free.
 	Spare int64
 	Now   func() time.Time
@@ -56,9 +58,10 @@ type Rehearsal struct {
 	Objects, Encrypted, External int
 	Findings                     []phases.Finding
 
-	dir   string
-	files archived
-	root  []byte // the CA of the cluster according to its database
+	refusal *phases.Finding // of Check
+	dir     string
+	files   archived
+	root    []byte // the CA of the cluster according to its database
 }
 
 // RehearsalPhases lists the phases of `etcd snapshot verify`. The caller calls Close
@@ -68,6 +71,12 @@ func RehearsalPhases() []phases.Phase[Rehearsal] {
 		{Name: "restore", Title: "restore the snapshot into a temporary directory", Apply: restoreCopy},
 		{Name: "objects", Title: "start etcd from it and read every object", Apply: readObjects},
 		{Name: "keys", Title: "check that certificates and keys belong together", Apply: checkKeys},
+		{Name: "recovery", Title: "check that hactl recover accepts it", Apply: func(_ context.Context, t *Rehearsal) error {
+			if t.refusal != nil {
+				t.Findings = append(t.Findings, *t.refusal)
+			}
+			return nil
+		}},
 	}
 }
 
@@ -88,7 +97,7 @@ func restoreCopy(ctx context.Context, t *Rehearsal) (err error) {
 			return err
 		}
 	}
-	c, err := Open(ctx, t.Host, t.File, t.Key)
+	c, err := OpenAny(ctx, t.Host, t.File, t.Key, "")
 	if err != nil {
 		return err
 	}
@@ -96,6 +105,9 @@ func restoreCopy(ctx context.Context, t *Rehearsal) (err error) {
 	t.Stored, t.files = c.Stored, c.files
 	if err := c.CheckVersion(""); err != nil {
 		return err
+	}
+	if t.Check != nil {
+		t.refusal = t.Check(ctx, c)
 	}
 	if t.dir, err = os.MkdirTemp(database.ScratchDir, rehearsalPrefix+"*"); err != nil {
 		return err
