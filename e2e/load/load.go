@@ -197,6 +197,8 @@ func (l *Load) watch(ctx context.Context, number int) {
 	context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, cancel) })
 	version, seen := "0", 0
 	for watching.Err() == nil {
+		// Without a pause, the handshakes of refused watches keep a slow server down.
+		pause := time.After(500 * time.Millisecond)
 		err := l.follow(watching, number, &version, &seen)
 		if watching.Err() != nil {
 			break
@@ -208,6 +210,7 @@ func (l *Load) watch(ctx context.Context, number int) {
 			l.report.Broken = append(l.report.Broken, fmt.Sprintf("%s: watch %d: %v", time.Now().Format("15:04:05.000"), number, err))
 		}
 		l.mu.Unlock()
+		<-pause
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

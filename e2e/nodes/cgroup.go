@@ -81,9 +81,19 @@ func (h hierarchies) create(lab, member string) (procs []string, err error) {
 				return nil, fmt.Errorf("control group %s: %w", dir, err)
 			}
 		}
+		raiseCPUWeight(filepath.Join(mount, cgroupName(lab)))
 		procs = append(procs, filepath.Join(dir, "cgroup.procs"))
 	}
 	return procs, nil
+}
+
+// raiseCPUWeight gives a lab four times the default weight. Otherwise one busy process gets
+// as much CPU time as all nodes together, and their health checks time out.
+func raiseCPUWeight(group string) {
+	for file, weight := range map[string]string{"cpu.shares": "4096", "cpu.weight": "400"} {
+		// Only the hierarchy with the CPU controller has one of the files.
+		_ = os.WriteFile(filepath.Join(group, file), []byte(weight), 0o644)
+	}
 }
 
 // makeGroup creates a group that processes can join and that can have children.
