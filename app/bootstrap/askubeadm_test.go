@@ -1,6 +1,8 @@
 package bootstrap_test
 
 import (
+	"context"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -9,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/discovery"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
@@ -31,6 +34,28 @@ func TestKubeletStartsFirst(t *testing.T) {
 			in.Only = []string{"kubelet-start"}
 			if err := initAs(w, program, in); (err == nil) != works || started != works {
 				t.Errorf("%s: %v, started: %t", program, err, started)
+			}
+		})
+	}
+}
+
+func TestJoinWithoutCluster(t *testing.T) {
+	for name, c := range map[string]struct {
+		program       string
+		dryRun, works bool
+	}{
+		"KubeadmDryRun":  {"kubeadm", true, true},
+		"KubeadmRealRun": {"kubeadm", false, false},
+		"HactlDryRun":    {"hactl", true, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, in, said := apptest.NewWorld(t), apptest.Worker(), ""
+			a := &app.App{Ports: w.Ports()}
+			a.Program, in.Config.DryRun = c.program, c.dryRun
+			a.Discovery = func(context.Context, *discovery.Task) (*discovery.Found, error) { return nil, apptest.RefusedDial() }
+			_, err := bootstrap.Join(t.Context(), a, in, func(string) {}, func(e phases.Event) { said += e.Reason })
+			if (err == nil) != c.works || strings.Contains(said, "example cluster") != c.works {
+				t.Errorf("%s: %v; events: %s", name, err, said)
 			}
 		})
 	}

@@ -80,6 +80,11 @@ func (j *joiner) locateCluster(ctx context.Context, notify func(phases.Event)) e
 
 func (j *joiner) discover(ctx context.Context, notify func(phases.Event)) error {
 	c := j.in.Config
+	if j.needsExample(ctx) {
+		if err := j.useExample(ctx); err != nil {
+			return err
+		}
+	}
 	d := &discovery.Task{Discovery: c.Discovery, Files: j.Host, Limit: c.Timeouts.Discovery, DryRun: c.DryRun, Now: j.Now}
 	found, fromFiles, err := discovery.Locate(ctx, d, j.find)
 	if err != nil {

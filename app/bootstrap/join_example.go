@@ -1,0 +1,72 @@
+package bootstrap
+
+import (
+	"context"
+	"net/netip"
+
+	"k8s.io/client-go/rest"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/discovery"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/shared/contact"
+)
+
+// exampleToken is the one with which a dry run of kubeadm join needs no cluster
+// (kubeadm v1.37, util/apiclient/dryrun.go).
+const exampleToken = "abcdef.0123456789abcdef"
+
+// needsExample reports whether this is such a dry run of a worker, and nothing listens at
+// the endpoint. Real clusters use that token, too.
+func (j *joiner) needsExample(ctx context.Context) bool {
+	c := j.in.Config
+	t := c.Discovery.Token
+	if j.Program != "kubeadm" || !c.DryRun || !j.worker() || t == nil || t.Token != exampleToken {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, contact.DialLimit)
+	defer cancel()
+	conn, err := j.DialTCP(ctx, "tcp", t.Endpoint.String())
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err != nil
+}
+
+// useExample makes discovery find a cluster in memory that has the default configuration.
+func (j *joiner) useExample(ctx context.Context) error {
+	server := "https://" + j.in.Config.Discovery.Token.Endpoint.String()
+	phases.Warn(ctx, "nothing answers at "+server+", so this dry run shows a join to an example cluster")
+	key, err := certs.NewKey(certs.ECDSAP256)
+	if err != nil {
+		return err
+	}
+	ca, err := certs.NewAuthority(certs.AuthoritySpec{CommonName: "kubernetes"}, key, j.Now())
+	if err != nil {
+		return err
+	}
+	found := &discovery.Found{Server: server, Endpoint: server, CA: certs.EncodeCert(ca.Cert), Token: exampleToken}
+	const name = "example"
+	found.Kubeconfig = &clientcmdapi.Config{
+		CurrentContext: name,
+		Contexts:       map[string]*clientcmdapi.Context{name: {Cluster: name, AuthInfo: name}},
+		Clusters:       map[string]*clientcmdapi.Cluster{name: {Server: server, CertificateAuthorityData: found.CA}},
+		AuthInfos:      map[string]*clientcmdapi.AuthInfo{name: {Token: exampleToken}},
+	}
+	api, c := kube.NewMemory(), config.NewInit()
+	j.Discovery = func(context.Context, *discovery.Task) (*discovery.Found, error) { return found, nil }
+	j.Dial = func(func(context.Context) (*rest.Config, error)) kube.API { return api }
+	j.DialAPI = func(host.Files, string, []string) kube.API { return api }
+
+	c.Cluster.Version = config.Version
+	c.Default()
+	c.Resolve(config.Facts{Hostname: name, Address: netip.MustParseAddr("192.0.2.1")})
+	upload := []phases.Phase[publish.Task]{publish.ConfigPhase()}
+	task := &publish.Task{API: api, Cluster: &c.Cluster, Limit: c.Timeouts.KubernetesAPI}
+	return phases.Run(ctx, upload, task, phases.Options{Now: j.Now})
+}
