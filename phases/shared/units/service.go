@@ -27,6 +27,10 @@ func writeUnit(ctx context.Context, h host.Host, file string, data []byte) error
 			return err
 		}
 	}
+	// Only update migrates a unit. Here, diff would take that for a manual change.
+	if have, err := h.ReadFile(ctx, file); err == nil && equivalent(have, host.Content{Path: file, Data: data}) {
+		data = have
+	}
 	if err := h.WriteFile(ctx, file, data, 0o644); err != nil {
 		return fmt.Errorf("write the unit %s: %w", path.Base(file), err)
 	}

@@ -1,0 +1,25 @@
+package units
+
+import (
+	"testing"
+
+	"github.com/hactl/hactl/phases/port/host/hosttest"
+)
+
+func TestStartingAnUnmigratedUnitKeepsItsFile(t *testing.T) {
+	const released = "[Service]\nExecStart=/usr/bin/hactl certs auto run\n" +
+		"CapabilityBoundingSet=CAP_DAC_OVERRIDE CAP_CHOWN CAP_FOWNER CAP_KILL CAP_NET_ADMIN CAP_NET_RAW\n"
+	ctx, h, file := t.Context(), hosttest.NewMemory(), Dir+certsService
+	current := migrate(certsService, []byte(released), "/usr/bin/hactl")
+	if string(current) == released {
+		t.Fatal("the unit needs no migration")
+	}
+	for _, data := range [][]byte{[]byte(released), current} {
+		if err := writeUnit(ctx, h, file, data); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, _ := h.ReadFile(ctx, file); string(got) != released {
+		t.Errorf("diff would report a manual change:\n%s", got)
+	}
+}
