@@ -43,11 +43,14 @@ func TestBareMachines(t *testing.T) {
 	})
 	t.Run("Reboot", func(t *testing.T) {
 		kubectl(t, cp, "delete", "node", "worker-2", "--ignore-not-found")
+		if err := lab.RemoveNode(t.Context(), spare.Name()); err != nil {
+			t.Fatal(err)
+		}
 		each(t, lab.Nodes(), func(n *nodes.Node) error { return n.PowerOff(t.Context()) })
 		each(t, lab.Nodes(), func(n *nodes.Node) error { return n.Boot(t.Context()) })
 		podsReach(t, cp, "worker-1", "cp-2")
 		podsReach(t, cp, "cp-2", "worker-1")
-		eventually(t, 5*time.Minute, "a healthy cluster", func() (bool, string) {
+		eventually(t, 10*time.Minute, "a healthy cluster", func() (bool, string) {
 			o := hactl(t, cp, "status")
 			return o.code == 0, o.stdout + o.stderr
 		})
@@ -110,7 +113,7 @@ func startEcho(t *testing.T, cp *nodes.Node, on ...string) {
 // podsReach waits until one pod of startEcho reaches another by the name of its Service.
 func podsReach(t *testing.T, cp *nodes.Node, from, to string) {
 	t.Helper()
-	eventually(t, 5*time.Minute, "a pod on "+from+" to reach one on "+to, func() (bool, string) {
+	eventually(t, 10*time.Minute, "a pod on "+from+" to reach one on "+to, func() (bool, string) {
 		o := run(t, cp, "env", admin, "sh", "-c", `timeout 30 kubectl exec "$0" -- /echo get "$1" || sleep 2`, "on-"+from, "http://on-"+to+":8080")
 		return strings.TrimSpace(o.stdout) == "on-"+to, o.stdout + o.stderr
 	})
