@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/phases/controlplane"
+	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/clusterinfo"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -55,7 +56,9 @@ func (s *savedCluster) deriveConfig(ctx context.Context) error {
 	s.warnf("the snapshot has no ConfigMap kubeadm-config, so the configuration is derived from its manifests; " +
 		"check it afterwards: hactl config print cluster")
 	cm.Data = map[string]string{"ClusterConfiguration": string(data)}
-	return s.api.Put(ctx, cm)
+	completed := kube.NewOverlay(s.api)
+	s.api = completed
+	return completed.Set(cm)
 }
 
 // publishedEndpoint returns the endpoint in cluster-info, zero if that is only the address of the
