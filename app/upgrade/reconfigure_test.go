@@ -40,7 +40,7 @@ func TestApplyPlan(t *testing.T) {
 		"Nothing":  {"the file has what the cluster has", file, []string{}},
 		"Manager":  {"one component restarts", file + "controllerManager: {extraArgs: [{name: v, value: '2'}]}\n", append([]string{manifests + "kube-controller-manager.yaml", stored}, recorded...)},
 		"Name":     {"only the certificate changes", file + "apiServer: {certSANs: [api.example.com]}\n", append([]string{"/etc/kubernetes/pki/apiserver.crt", "/etc/kubernetes/pki/apiserver.key", stored}, recorded...)},
-		"Kubelet":  {"its file, and the cluster's", "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nmaxPods: 99\n", append([]string{"/var/lib/kubelet/config.yaml", "kubelet.service", "ConfigMap kubelet-config"}, recorded...)},
+		"Kubelet":  {"its file, and the cluster's", "apiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nmaxPods: 99\n", append([]string{"/var/lib/kubelet/config.yaml", "reload", "kubelet.service", "ConfigMap kubelet-config"}, recorded...)},
 		"NoAddons": {"the addon that is there stays", file + "proxy: {disabled: true}\n", append([]string{stored}, recorded...)},
 	}
 	for name, c := range cases {
@@ -62,7 +62,9 @@ func TestApplyPlan(t *testing.T) {
 				}
 				got := []string{}
 				for _, m := range r.DryRun.Machine {
-					if !strings.Contains(m.Target, "/tmp") && !strings.HasSuffix(m.Target, ".before") {
+					if m.Target == "" { // systemd rereads its units
+						got = append(got, m.Action)
+					} else if !strings.Contains(m.Target, "/tmp") && !strings.HasSuffix(m.Target, ".before") {
 						got = append(got, m.Target)
 					}
 				}
