@@ -196,6 +196,7 @@ func TestFindSum(t *testing.T) {
 		strings.ToUpper(right) + " *v1\\kubelet \r\n":                                   right,
 		wrong + "  ./dl.test/v2/kubelet\n" + right + "  /my files/dl.test/v1/kubelet\n": right,
 		wrong + "  kubelet\n" + right + "  kubelet\n":                                   "",
+		wrong + "  runc\r" + right + "  kubelet\r":                                      right,
 		right + "  kubelet.sha256\n":                                                    "",
 	} {
 		if got, err := findSum(list, "dl.test/v1/kubelet"); got != want || (err == nil) != (want != "") {

@@ -83,7 +83,7 @@ var sumLine = regexp.MustCompile(`^([[:xdigit:]]{64})[\s\p{Zs}]+\*?(.+)$`)
 // directories. Other lines, such as those of a signature, are ignored.
 func findSum(list, file string) (string, error) {
 	sum := ""
-	for line := range strings.Lines(list) {
+	for line := range strings.Lines(strings.ReplaceAll(list, "\r", "\n")) {
 		found := sumLine.FindStringSubmatch(strings.TrimSpace(line))
 		if found == nil {
 			continue
