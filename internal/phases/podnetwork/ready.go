@@ -17,7 +17,7 @@ import (
 // await waits until nothing is pending.
 func (t *Task) await(ctx context.Context) error {
 	err := wait.For(ctx, t.Config.Timeouts.ControlPlane, wait.Condition{
-		What: "the pod network works", LimitName: "timeouts.controlPlaneComponentHealthCheck",
+		What: "the pod network works", LimitName: "timeouts.controlPlaneComponentHealthCheck", Remote: true,
 		Check: func(ctx context.Context) (bool, string, error) {
 			pending := t.pending(ctx)
 			return pending == "", pending, nil
