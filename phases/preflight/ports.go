@@ -45,7 +45,7 @@ func (t *Task) ports() []port {
 	return append(list, t.etcdPorts()...)
 }
 
-// etcdPorts are those that etcd serves, see KUBEADM.md 1.8: the first on two
+// etcdPorts are those that etcd serves: the first on two
 // addresses, the second being the loopback's.
 func (t *Task) etcdPorts() []port {
 	on := []string{t.AdvertiseAddress.String(), "127.0.0.1"}
