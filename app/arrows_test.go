@@ -65,6 +65,7 @@ func changesNothing(t *testing.T, fset *token.FileSet, info *types.Info) {
 func typecheck(t *testing.T, fset *token.FileSet) map[string]*types.Info {
 	t.Helper()
 	c := exec.Command("go", "list", "-export", "-deps", "-json=ImportPath,Dir,Export,GoFiles", "./...", "../cmd")
+	c.Env = append(os.Environ(), "CGO_ENABLED=0") // as the binary is built, so that nothing is compiled again
 	out, err := c.Output()
 	if err != nil {
 		t.Fatalf("go list: %v", err)
