@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -173,7 +174,7 @@ func TestDirectoryOfAnotherUser(t *testing.T) {
 		perm  fs.FileMode
 		want  string
 	}{
-		"Owner": {host.Owner{User: 65534, Group: 65534}, 0o700, "belongs to another user"},
+		"Owner": {host.Owner{User: int64(os.Geteuid()) + 1}, 0o700, "belongs to another user"},
 		"Mode":  {host.Owner{}, 0o750, "other users can read"},
 	}
 	for name, c := range cases {

@@ -129,8 +129,9 @@ func (l *Local) Unmount(ctx context.Context, path string, flags ...UnmountFlag) 
 		return nil
 	}
 	// EINVAL means that nothing is mounted there, or that the flags exclude
-	// each other.
-	if points, _ := l.MountPoints(ctx, path); errors.Is(err, unix.EINVAL) && !slices.Contains(points, l.shown(real)) {
+	// each other. Without root, the answer is EPERM in any case.
+	points, listErr := l.MountPoints(ctx, path)
+	if (errors.Is(err, unix.EINVAL) || errors.Is(err, unix.EPERM) && listErr == nil) && !slices.Contains(points, l.shown(real)) {
 		return nil
 	}
 	return &fs.PathError{Op: "unmount", Path: path, Err: err}

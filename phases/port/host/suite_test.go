@@ -8,6 +8,7 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
+	"os"
 	"os/exec"
 	"path"
 	"testing"
@@ -135,7 +136,11 @@ func writeAndRead(t *testing.T, m machine) {
 		t.Errorf("the file was written %s ago", age)
 	}
 	info.Changed = time.Time{}
-	if diff := cmp.Diff(host.Info{Mode: 0o755, Size: 3}, info); diff != "" {
+	want := host.Info{Mode: 0o755, Size: 3}
+	if _, onDisk := m.Host.(*host.Local); onDisk {
+		want.Owner = host.Owner{User: int64(os.Geteuid()), Group: int64(os.Getegid())}
+	}
+	if diff := cmp.Diff(want, info); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
 	}
 }
