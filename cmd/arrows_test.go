@@ -48,6 +48,8 @@ func mayImport(pkg, to string) (allowed, known bool) {
 	switch {
 	case pkg == "internal/textfile", to == "internal/textfile": // below all others
 		return to == "internal/textfile", true
+	case pkg == "internal/nodeinfo", to == "internal/nodeinfo": // likewise
+		return to == "internal/nodeinfo", true
 	case pkg == "cmd/internal/dist":
 		return to == "cmd" || to == "cmd/internal/manual", true
 	case pkg == "cmd/hactl":

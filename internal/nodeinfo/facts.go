@@ -1,0 +1,92 @@
+// Package nodeinfo has the results of the node commands that hactl cluster reads over SSH. It
+// imports nothing of hactl, so that both sides can use it.
+package nodeinfo
+
+import "time"
+
+// Role is what a machine's files make it.
+type Role string
+
+// The roles. A load balancer is not one of them, because it can share a machine with any.
+const (
+	None         Role = "none"
+	Worker       Role = "worker"
+	ControlPlane Role = "control-plane"
+	EtcdHost     Role = "etcd"
+)
+
+// Facts is the result of hactl node facts. What a machine does not have is zero.
+type Facts struct {
+	Hostname  string   `json:"hostname"`
+	MachineID string   `json:"machineID,omitempty"`
+	OS        string   `json:"os,omitempty"`
+	Arch      string   `json:"arch"` // as Go names it
+	Addresses []string `json:"addresses,omitempty"`
+
+	BootID string `json:"bootID,omitempty"`
+	// BootTime and Time are by the machine's clock.
+	BootTime       time.Time `json:"bootTime,omitzero"`
+	Time           time.Time `json:"time"`
+	RebootRequired bool      `json:"rebootRequired,omitempty"`
+	// ResumePending says that node reboot or node stop has begun, and node resume has not ended.
+	ResumePending bool `json:"resumePending,omitempty"`
+	// Rebooted says that the machine has booted since then.
+	Rebooted bool `json:"rebooted,omitempty"`
+	// Busy is the hactl command that is changing the machine.
+	Busy string `json:"busy,omitempty"`
+
+	Role Role `json:"role"`
+	// NodeName is that of the Node or, on an etcd host, of the member.
+	NodeName string `json:"nodeName,omitempty"`
+	// Address is the one that the API server or etcd advertises, or else the kubelet's node-ip.
+	Address string `json:"address,omitempty"`
+	// Journal is "init" or "join" on a node that hactl made.
+	Journal string `json:"journal,omitempty"`
+	// Unfinished says that this command has begun and has never succeeded.
+	Unfinished bool `json:"unfinished,omitempty"`
+	// CACertHash and EtcdCACertHash are as for --discovery-token-ca-cert-hash.
+	CACertHash     string `json:"caCertHash,omitempty"`
+	EtcdCACertHash string `json:"etcdCACertHash,omitempty"`
+	// APIServerVersion is the tag of the image in the manifest.
+	APIServerVersion string `json:"apiServerVersion,omitempty"`
+
+	Kubelet      Kubelet      `json:"kubelet,omitzero"`
+	Etcd         Etcd         `json:"etcd,omitzero"`
+	LoadBalancer LoadBalancer `json:"loadBalancer,omitzero"`
+
+	// Files has the SHA-256, in hexadecimal, of each file that was asked for and exists.
+	Files map[string]string `json:"files,omitempty"`
+	// Problems lists what could not be read. A machine with problems may not be as bare as
+	// the other fields suggest.
+	Problems []string `json:"problems,omitempty"`
+}
+
+// Kubelet describes a machine's kubelet.
+type Kubelet struct {
+	// Running is the version of the process, Installed that of the binary that would start next.
+	Running   string `json:"running,omitempty"`
+	Installed string `json:"installed,omitempty"`
+	// Server is the URL in kubelet.conf.
+	Server string `json:"server,omitempty"`
+}
+
+// Etcd describes a machine's own member of etcd.
+type Etcd struct {
+	HasData bool `json:"hasData,omitempty"`
+	// ClusterID is in hexadecimal.
+	ClusterID string `json:"clusterID,omitempty"`
+	// Term and Index are the end of the log, only with --etcd-log.
+	Term  uint64 `json:"term,omitempty"`
+	Index uint64 `json:"index,omitempty"`
+	// Recovering says that hactl recover was interrupted here.
+	Recovering bool `json:"recovering,omitempty"`
+}
+
+// LoadBalancer describes the HAProxy or nginx that hactl has set up on a machine.
+type LoadBalancer struct {
+	Installed bool `json:"installed,omitempty"`
+	// Running includes Keepalived, if hactl has set that up.
+	Running bool `json:"running,omitempty"`
+	// Servers are NAME=ADDRESS:PORT.
+	Servers []string `json:"servers,omitempty"`
+}

@@ -1,0 +1,36 @@
+package nodeinfo
+
+import "time"
+
+// Values of the field reason of an error.
+const (
+	// ReasonBusy means that another hactl is changing the machine; nothing was done.
+	ReasonBusy = "busy"
+	// ReasonHeld means that node hold has found another operator.
+	ReasonHeld = "held"
+	// ReasonRebooting means that node resume ran before the machine went down.
+	ReasonRebooting = "rebooting"
+)
+
+// HeartbeatLimit is how long node hold keeps its lock without input.
+const HeartbeatLimit = 30 * time.Second
+
+// Maintenance is the result of node drain, reboot, stop, resume and hold.
+type Maintenance struct {
+	Node string `json:"node"`
+	// State is drained, rebooting, rebooted, stopped, resumed or released.
+	State string `json:"state"`
+}
+
+// Support is the result of node support.
+type Support struct {
+	Files []File `json:"files"`
+	// Notes says what could not be collected.
+	Notes []string `json:"notes,omitempty"`
+}
+
+// File is a text without secrets.
+type File struct {
+	Name string `json:"name"`
+	Text string `json:"text"`
+}
