@@ -23,7 +23,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/shared/symptom"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -52,8 +51,9 @@ func (r *Restarter) Swap(ctx context.Context, manifests map[string][]byte) error
 	}
 	previous := r.readBaseline(ctx, before)
 	failed := r.write(ctx, manifests, func(c string) bool { return before[c] != nil }, serving, leading)
+	var proven fingerprint
 	if failed == nil && before[apiServer] != nil {
-		failed = r.lasts(ctx)
+		proven, failed = r.lasts(ctx)
 	}
 	if failed == nil {
 		failed = r.verify(ctx, previous)
@@ -61,10 +61,10 @@ func (r *Restarter) Swap(ctx context.Context, manifests map[string][]byte) error
 	if ctx.Err() != nil || errors.Is(failed, membership.ErrTurnLost) {
 		return failed // the same command continues
 	}
-	if failed != nil {
-		if err := r.putBack(ctx, before); err != nil {
-			return errors.Join(failed, err)
-		}
+	if failed == nil {
+		r.publishProof(ctx, proven)
+	} else if err := r.putBack(ctx, before); err != nil {
+		return errors.Join(failed, err)
 	}
 	return errors.Join(failed, r.forget(ctx, before))
 }
@@ -89,51 +89,6 @@ func (r *Restarter) pull(ctx context.Context, manifests map[string][]byte) error
 		}
 	}
 	return nil
-}
-
-const (
-	// proof is how long a new API server has to run. One that its probes end, or that
-	// fails at the first work of its controllers, has ended by then.
-	proof = 35 * time.Second
-	// silence is how long it may not answer meanwhile.
-	silence = 5 * time.Second
-)
-
-// lasts waits until the new API server has run for long enough, and returns a fault if it
-// does not.
-func (r *Restarter) lasts(ctx context.Context) error {
-	pod, err := staticpod.Read(ctx, r.Host, config.ManifestsDir, apiServer)
-	if err != nil {
-		return err
-	}
-	own, url, answered := r.API(staticpods.ServerURL(ctx, r.Host)), staticpods.HealthURL(pod), r.now()
-	return wait.For(ctx, 2*proof, wait.Condition{What: "the new kube-apiserver keeps running", Check: func(ctx context.Context) (bool, string, error) {
-		list, err := r.containers(ctx, apiServer)
-		if err != nil {
-			return false, err.Error(), nil
-		}
-		at := slices.IndexFunc(list, func(c cri.Container) bool { return c.ID == r.worked })
-		if at < 0 || list[at].State != cri.Running {
-			return false, "", r.ended(ctx, list)
-		}
-		if err = r.answers(ctx, apiServer, url, own); err == nil {
-			answered = r.now()
-		} else if r.now().Sub(answered) > silence {
-			return false, "", phases.CodeFailed.Fault("the new kube-apiserver worked, and then stopped answering", err)
-		}
-		return err == nil && r.now().Sub(list[at].CreatedAt) >= proof, "it has to run for " + proof.String(), nil
-	}})
-}
-
-// ended returns a fault with the last words of the API server that ended first.
-func (r *Restarter) ended(ctx context.Context, list []cri.Container) error {
-	var why error
-	for _, c := range list {
-		if c.State == cri.Exited {
-			why = fmt.Errorf("it ended with code %d%s", c.ExitCode, symptom.Tail(symptom.LastWords(ctx, r.Runtime, c)))
-		}
-	}
-	return phases.CodeFailed.Fault("the new kube-apiserver worked, and then ended", why)
 }
 
 // forget removes the kept manifests. The last one to go is that of the component which
