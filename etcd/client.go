@@ -50,7 +50,7 @@ var errLimit = errors.New("limit")
 // member does not delay an answer of another one.
 type Client struct {
 	etcd  *clientv3.Client
-	tls   bool // only https is spoken
+	tls   *tls.Config // unless it is nil, only https is spoken
 	limit time.Duration
 
 	mu      sync.Mutex
@@ -64,11 +64,15 @@ var _ Cluster = (*Client)(nil)
 // member is the connection to one client URL.
 type member struct {
 	url  string
+	user string // for etcd's authentication
 	conn *grpc.ClientConn
 	// Those of clientv3 over one connection neither retry nor wait for a
 	// member to come back: an answer, or why there is none, comes at once.
 	cluster     clientv3.Cluster
 	maintenance clientv3.Maintenance
+
+	quota     int64 // according to its metrics
+	quotaRead sync.Once
 }
 
 // connected reports whether the other side has completed the handshake.
@@ -99,7 +103,7 @@ func Dial(c Config) (*Client, error) {
 		return nil, fmt.Errorf("etcd client: %w", err)
 	}
 	return &Client{
-		etcd: etcd, tls: c.TLS != nil, limit: cmp.Or(c.Limit, defaultLimit),
+		etcd: etcd, tls: c.TLS, limit: cmp.Or(c.Limit, defaultLimit),
 		given: slices.Clone(c.Endpoints), members: map[string]*member{},
 	}, nil
 }
@@ -133,7 +137,7 @@ func (c *Client) at(url string) (*member, error) {
 	if m := c.members[url]; m != nil {
 		return m, nil
 	}
-	if c.tls && !strings.HasPrefix(url, "https://") {
+	if c.tls != nil && !strings.HasPrefix(url, "https://") {
 		return nil, fmt.Errorf("%w: %s: refused, because it would be asked without TLS", ErrUnreachable, url)
 	}
 	conn, err := c.etcd.Dial(url)
@@ -141,7 +145,7 @@ func (c *Client) at(url string) (*member, error) {
 		return nil, fmt.Errorf("%w: %s: %w", ErrUnreachable, url, err)
 	}
 	m := &member{
-		url: url, conn: conn,
+		url: url, user: userOf(c.tls), conn: conn,
 		cluster:     clientv3.NewClusterFromClusterClient(pb.NewClusterClient(conn), nil),
 		maintenance: clientv3.NewMaintenanceFromMaintenanceClient(pb.NewMaintenanceClient(conn), nil),
 	}

@@ -48,6 +48,9 @@ func translate(ctx context.Context, m *member, err error) error {
 			return fmt.Errorf("%w (%s: %s)", k.ours, m.url, rpctypes.ErrorDesc(err))
 		}
 	}
+	if isDenied(err) {
+		return &deniedError{m.url, m.user, rpctypes.ErrorDesc(err)}
+	}
 	text := status.Convert(err).Message()
 	switch code := codeOf(err); {
 	case ctx.Err() != nil || code == codes.DeadlineExceeded:

@@ -104,7 +104,7 @@ func (c *Client) survey(ctx context.Context) (survey, error) {
 			if _, ok := asked[url]; !ok {
 				asked[url] = answer{}
 				waiting++
-				go func() { answers <- c.ask(inner, url) }()
+				go func() { answers <- c.withQuota(inner, c.ask(inner, url)) }()
 			}
 		}
 	}

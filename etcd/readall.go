@@ -1,9 +1,12 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math"
+	"slices"
+	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -18,11 +21,74 @@ const (
 	page = 20
 	// startPause is the time between two tries while etcd starts.
 	startPause = 50 * time.Millisecond
+	// noKey is before all keys at the start of a range, and after all at its end.
+	noKey = "\x00"
+	// readers is the number of concurrent requests, so that etcd works while hactl does.
+	readers = 3
 )
 
 // ReadAll waits until an etcd listens on a Unix socket, and calls visit for each of its
 // keys, in order. It returns the revision of the database.
+//
+// Deprecated: it takes quadratic time, because etcd counts all remaining keys for each page.
+// Use ReadRanges.
 func ReadAll(ctx context.Context, socket string, visit func(key string, value []byte)) (revision int64, err error) {
+	c, revision, err := dialStarting(ctx, socket)
+	if err != nil {
+		return 0, err
+	}
+	defer c.Close()
+	for from := noKey; ; {
+		r, err := c.Get(ctx, from, clientv3.WithFromKey(), clientv3.WithLimit(page), clientv3.WithRev(revision))
+		if err != nil {
+			return 0, cmp.Or(context.Cause(ctx), fmt.Errorf("read all keys of etcd: %w", err))
+		}
+		for _, kv := range r.Kvs {
+			visit(string(kv.Key), kv.Value)
+			from = string(kv.Key) + noKey
+		}
+		if !r.More {
+			return revision, nil
+		}
+	}
+}
+
+// ReadRanges waits until an etcd listens on a Unix socket, and calls visit for each of its
+// keys, one at a time. The sorted splits divide the keys into ranges, each of which is read
+// with one request. It returns the revision of the database.
+func ReadRanges(ctx context.Context, socket string, splits []string, visit func(key string, value []byte)) (int64, error) {
+	c, revision, err := dialStarting(ctx, socket)
+	if err != nil {
+		return 0, err
+	}
+	defer c.Close()
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	bounds := append(slices.Compact(append([]string{noKey}, splits...)), noKey)
+	var visiting sync.Mutex
+	var running sync.WaitGroup
+	for first := range readers {
+		running.Go(func() {
+			for i := first; i+1 < len(bounds); i += readers {
+				r, err := c.Get(ctx, bounds[i], clientv3.WithRange(bounds[i+1]), clientv3.WithRev(revision), clientv3.WithSerializable())
+				if err != nil {
+					fail(fmt.Errorf("read all keys of etcd: %w", err))
+					return
+				}
+				visiting.Lock()
+				for _, kv := range r.Kvs {
+					visit(string(kv.Key), kv.Value)
+				}
+				visiting.Unlock()
+			}
+		})
+	}
+	running.Wait()
+	return revision, context.Cause(ctx)
+}
+
+// dialStarting returns a client, which the caller closes, as soon as etcd answers.
+func dialStarting(ctx context.Context, socket string) (_ *clientv3.Client, revision int64, _ error) {
 	c, err := clientv3.New(clientv3.Config{
 		Endpoints: []string{"unix://" + socket}, Logger: zap.NewNop(), MaxCallRecvMsgSize: math.MaxInt32,
 		DialOptions: []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{
@@ -30,27 +96,17 @@ func ReadAll(ctx context.Context, socket string, visit func(key string, value []
 		})},
 	})
 	if err != nil {
-		return 0, fmt.Errorf("etcd client: %w", err)
+		return nil, 0, fmt.Errorf("etcd client: %w", err)
 	}
-	defer c.Close()
-	for from := "\x00"; ; {
-		r, err := c.Get(ctx, from, clientv3.WithFromKey(), clientv3.WithLimit(page), clientv3.WithRev(revision))
-		switch {
-		case ctx.Err() != nil:
-			return 0, context.Cause(ctx)
-		case err != nil && revision == 0: // it is starting
-			time.Sleep(startPause)
-			continue
-		case err != nil:
-			return 0, fmt.Errorf("read all keys of etcd: %w", err)
+	for {
+		r, err := c.Get(ctx, noKey)
+		if err == nil {
+			return c, r.Header.Revision, nil
 		}
-		revision = r.Header.Revision
-		for _, kv := range r.Kvs {
-			visit(string(kv.Key), kv.Value)
-			from = string(kv.Key) + "\x00"
+		if ctx.Err() != nil || isDenied(err) {
+			_ = c.Close()
+			return nil, 0, cmp.Or(context.Cause(ctx), err)
 		}
-		if !r.More {
-			return revision, nil
-		}
+		time.Sleep(startPause)
 	}
 }

@@ -74,6 +74,12 @@ func (s *SnapshotSum) Write(p []byte) (int, error) {
 		s.hash = sha256.New()
 	}
 	s.size += int64(len(p))
+	if n := len(p) - sha256.Size; n >= 0 { // without a copy of p
+		s.hash.Write(s.end)
+		s.hash.Write(p[:n])
+		s.end = append(s.end[:0], p[n:]...)
+		return len(p), nil
+	}
 	s.end = append(s.end, p...)
 	if n := len(s.end) - sha256.Size; n > 0 {
 		s.hash.Write(s.end[:n])

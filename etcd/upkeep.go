@@ -12,7 +12,7 @@ import (
 )
 
 // Upkeep keeps the databases of a cluster small enough for writes. Compact and
-// Defragment may take ten minutes.
+// Defragment may take ten minutes, and a second for each MiB.
 type Upkeep interface {
 	// Compact discards all superseded revisions, and returns when each voting member that
 	// answers has freed their space. A watch, or a list in chunks, that is at such a
@@ -36,8 +36,19 @@ type Upkeep interface {
 // writes.
 const NoSpace = "NOSPACE"
 
-// slowLimit is how long Compact and Defragment may take: 4 GB take 20 s on a fast disk.
-const slowLimit = 10 * time.Minute
+// slowLimit returns how long Compact and Defragment may take. etcd does not report their
+// progress, so it allows for a very slow disk: 4 GB take 20 s on a fast one.
+func slowLimit(r Report) time.Duration {
+	return 10*time.Minute + time.Duration(r.LargestSize()>>20)*time.Second
+}
+
+// LargestSize returns the size of the largest database of a member, in bytes.
+func (r Report) LargestSize() (size int64) {
+	for _, m := range r.Members {
+		size = max(size, m.Size)
+	}
+	return size
+}
 
 // surveyForChange is survey for what needs a quorum.
 func (c *Client) surveyForChange(ctx context.Context) (survey, error) {
@@ -50,12 +61,12 @@ func (c *Client) surveyForChange(ctx context.Context) (survey, error) {
 
 // Compact implements Upkeep.
 func (c *Client) Compact(ctx context.Context) error {
-	ctx, cancel := c.bounded(ctx, slowLimit)
-	defer cancel()
 	s, err := c.surveyForChange(ctx)
 	if err != nil {
 		return err
 	}
+	ctx, cancel := c.bounded(ctx, slowLimit(s.report))
+	defer cancel()
 	now, err := c.get(ctx, "/", clientv3.WithCountOnly())
 	if err != nil {
 		return err
@@ -79,12 +90,12 @@ func (c *Client) Compact(ctx context.Context) error {
 
 // Defragment implements Upkeep.
 func (c *Client) Defragment(ctx context.Context, id uint64) error {
-	ctx, cancel := c.bounded(ctx, slowLimit)
-	defer cancel()
 	s, err := c.surveyForChange(ctx)
 	if err != nil {
 		return err
 	}
+	ctx, cancel := c.bounded(ctx, slowLimit(s.report))
+	defer cancel()
 	v, ok := first(s.voters(0), func(v voter) bool { return v.id == id })
 	if !ok {
 		return fmt.Errorf("defragment etcd member %x: %w", id, ErrNotFound)
