@@ -51,6 +51,10 @@ type Condition struct {
 	// LimitName is the configuration field of the limit, for the error
 	// ("timeouts.controlPlaneComponentHealthCheck"). It may be empty.
 	LimitName string
+	// Progress, if set, describes how far the work has come ("300 MB received"). It is
+	// called every few seconds, and the limit starts again with each new text but "". So it
+	// must only change when the work gets closer to its end.
+	Progress func(ctx context.Context) string
 }
 
 // TimeoutError reports that a condition was not met within the limit.
@@ -85,7 +89,7 @@ func (e *TimeoutError) Code() phases.Code { return phases.CodeTimeout }
 // after limit; a limit of zero means none.
 func For(ctx context.Context, limit time.Duration, c Condition) error {
 	began := time.Now()
-	timed, cancel := limited(ctx, limit)
+	timed, cancel := c.limited(ctx, limit)
 	defer cancel()
 	events := c.Wake != nil
 	pause, reported, last, peeked := shortest, "", "", false
@@ -156,7 +160,10 @@ func (c *Condition) pause(ctx context.Context, limit time.Duration, peeked bool)
 	}
 }
 
-func limited(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+func (c Condition) limited(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	if limit > 0 && c.Progress != nil {
+		return c.untilStalled(ctx, limit)
+	}
 	if limit > 0 {
 		return context.WithTimeout(ctx, limit)
 	}

@@ -5,9 +5,7 @@ package disk
 
 import (
 	"context"
-	"fmt"
 	"path"
-	"strconv"
 	"strings"
 	"time"
 
@@ -48,19 +46,8 @@ func existing(ctx context.Context, files host.Files, dir string) string {
 // Space returns how many bytes can be written to the disk under a directory, which need not exist,
 // and the size of that disk.
 func Space(ctx context.Context, h host.Host, dir string) (free, size int64, err error) {
-	out, err := h.Probe(ctx, "df", "-Pk", existing(ctx, h, dir))
-	if err != nil {
-		return 0, 0, err
-	}
-	fields := strings.Fields(string(out))
-	if len(fields) < 6 {
-		return 0, 0, fmt.Errorf("df printed %q", out)
-	}
-	size, err = strconv.ParseInt(fields[len(fields)-5], 10, 64)
-	if err == nil {
-		free, err = strconv.ParseInt(fields[len(fields)-3], 10, 64)
-	}
-	return free << 10, size << 10, err
+	d, free, err := usage(ctx, h, dir)
+	return free, d.size, err
 }
 
 // Device returns what is mounted where the directory lies (proc_pid_mountinfo(5)).
