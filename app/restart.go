@@ -2,12 +2,9 @@ package app
 
 import (
 	"context"
-	"path"
 
-	"sigs.k8s.io/yaml"
-
-	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/restart"
@@ -40,17 +37,11 @@ func (m *Machine) Restarter(ctx context.Context, certDir string, allow bool) (*r
 	return r, err
 }
 
-// RuntimeSocket returns the container runtime's socket, as the kubelet's files name
+// RuntimeSocket returns the container runtime's socket, as the kubelet's settings name
 // it or, if they do not, as it is found.
 func (m *Machine) RuntimeSocket(ctx context.Context) (string, error) {
-	for _, name := range []string{"instance-config.yaml", "config.yaml"} {
-		var kubelet struct {
-			Socket string `json:"containerRuntimeEndpoint"`
-		}
-		data, err := m.Host.ReadFile(ctx, path.Join(config.KubeletDir, name))
-		if err == nil && yaml.Unmarshal(data, &kubelet) == nil && kubelet.Socket != "" {
-			return kubelet.Socket, nil
-		}
+	if socket := kubeletconf.Read(ctx, m.Host).CRISocket; socket != "" {
+		return socket, nil
 	}
 	return cri.Detect(ctx, m.Host)
 }

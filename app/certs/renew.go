@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"path"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,10 +15,12 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/kubeconfig"
 	"github.com/hactl/hactl/phases/pki"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/ready"
 	"github.com/hactl/hactl/phases/renewal"
@@ -113,7 +114,6 @@ func renewalItems(p *pki.Task, k *kubeconfig.Task) []renewal.Item {
 	kubelet.Name, kubelet.Reader, kubelet.Itself = renewal.KubeletClient, "kubelet", true
 	serving := kubelet
 	serving.Name = renewal.KubeletServing
-	serving.File, serving.Key = path.Join(config.KubeletDir, "pki/kubelet.crt"), path.Join(config.KubeletDir, "pki/kubelet.key")
 	serving.Want.Usages = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
 	return append(list, kubelet, serving)
 }
@@ -202,20 +202,33 @@ func NewRenewal(ctx context.Context, m *app.Machine, in RenewInput) (*renewing, 
 		t.Algorithm, t.Validity, source = recordedKeys(m, source)
 	}
 	t.Items = renewalItems(&p, &k)
+	t.External = map[string]string{}
 	if x := plane.ForeignEtcd(); x != nil {
 		t.Running.EtcdClient = keypair.Files{Cert: x.CertFile, Key: x.KeyFile}
-		t.External = map[string]string{}
 		for _, it := range t.Items {
 			if it.CA.CN == "etcd-ca" {
 				t.External[it.Name] = "etcd is external"
 			}
 		}
 	}
-	if server := path.Join(config.KubeletDir, "pki/kubelet-server-current.pem"); nodefiles.Any(ctx, m.Host, server) {
-		i := slices.IndexFunc(t.Items, func(it renewal.Item) bool { return it.Name == renewal.KubeletServing })
-		t.Items[i].File, t.Items[i].Key = server, server
-	}
+	locateKubelet(ctx, m.Host, t)
 	return s, source, renewalPlane(ctx, m, s, plane, own)
+}
+
+// locateKubelet points the kubelet's items to the files that it really uses.
+func locateKubelet(ctx context.Context, files host.Files, t *renewal.Task) {
+	settings := kubeletconf.Read(ctx, files)
+	for i := range t.Items {
+		switch it := &t.Items[i]; it.Name {
+		case renewal.KubeletClient:
+			it.File = settings.Kubeconfig
+		case renewal.KubeletServing:
+			it.File, it.Key = settings.ServingPair(ctx, files)
+			if it.File == settings.TLSCertFile && it.File != settings.SelfSignedCert() {
+				t.External[it.Name] = "the kubelet's tlsCertFile names it: renew it with its issuer"
+			}
+		}
+	}
 }
 
 // renewalPlane completes the tasks with the control plane that runs here.

@@ -24,7 +24,6 @@ import (
 	"github.com/hactl/hactl/phases/member"
 	"github.com/hactl/hactl/phases/migration"
 	"github.com/hactl/hactl/phases/pki"
-	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/publish"
@@ -150,7 +149,7 @@ func Migrate(ctx context.Context, a *app.App, in MigrateInput, title func(string
 		return nil, err
 	}
 	r := &MigrateResult{Node: names[0], DryRun: in.DryRun}
-	socket, err := cri.Detect(ctx, m.Host)
+	socket, err := m.RuntimeSocket(ctx)
 	if err != nil {
 		return nil, err
 	}

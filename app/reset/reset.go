@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/netip"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/phases/podnetwork"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/autosnapshot"
@@ -98,7 +100,7 @@ func Reset(ctx context.Context, a *app.App, in Input, title func(string), notify
 		return nil, err
 	}
 	defer m.Close()
-	r := &resetter{Machine: m, in: in}
+	r := &resetter{Machine: m, in: in, kubelet: kubeletconf.Read(ctx, m.Host)}
 	s, err := r.prepare(ctx, notify)
 	if err != nil {
 		return nil, err
@@ -135,7 +137,8 @@ func (r *resetter) list(ctx context.Context, all []phases.Phase[Resetting]) ([]p
 // resetter is one reset.
 type resetter struct {
 	*app.Machine
-	in Input
+	in      Input
+	kubelet kubeletconf.Settings
 
 	pods *cri.Overlay // what a dry run would have changed; nil in a real run
 }
@@ -166,6 +169,7 @@ func (r *resetter) prepare(ctx context.Context, notify func(phases.Event)) (*Res
 	s.local.Node = cmp.Or(r.Record.Node, names[0])
 	r.OpenRuntime(c.CRISocket)
 	s.cleanup = r.cleanupTask(c, cmp.Or(r.Record.Node, names[0]))
+	s.cleanup.Manifests = r.manifestsDir(ctx)
 	of, err := cleanup.ReadEtcd(ctx, &s.cleanup)
 	if err != nil {
 		return nil, err
@@ -187,6 +191,7 @@ func (r *resetter) complete(ctx context.Context, c *config.Reset) error {
 	if c.CertificatesDir == "" {
 		c.CertificatesDir = r.certDir(ctx)
 	}
+	c.CRISocket = cmp.Or(c.CRISocket, r.kubelet.CRISocket)
 	c.Default()
 	f, err := r.Facts(ctx, false, c.CRISocket == "")
 	if err != nil {
@@ -208,10 +213,21 @@ func (r *resetter) certDir(ctx context.Context) string {
 	return cluster.CertificatesDir
 }
 
+// manifestsDir is the kubelet's directory if it runs a control plane from there, else the usual one.
+func (r *resetter) manifestsDir(ctx context.Context) string {
+	for _, name := range nodefiles.ManifestNames() {
+		if dir := r.kubelet.ManifestsDir(); nodefiles.Any(ctx, r.Host, path.Join(dir, name)) {
+			return dir
+		}
+	}
+	return config.ManifestsDir
+}
+
 func (r *resetter) cleanupTask(c *config.Reset, node string) cleanup.Task {
 	t := cleanup.Task{
 		Host: r.Host, Runtime: r.Runtime, NodeName: node,
 		Dir: config.KubernetesDir, CertDir: c.CertificatesDir, KubeletDir: config.KubeletDir,
+		KubeletRoot: r.kubelet.RootDir, KubeletCertDir: r.kubelet.CertDir,
 		Unit: config.KubeletUnit, Record: nodefiles.JournalPath, Notes: []string{rollout.BegunFile}, DataDir: r.Record.EtcdDataDir,
 		CleanTmp: c.CleanupTmpDir, ForgetIdentity: r.in.ForgetIdentity, Force: c.Force, DryRun: c.DryRun, Ignore: c.IgnorePreflight,
 		Limit: c.Timeouts.KubernetesAPI, Ask: r.in.Ask, Now: r.Now,
@@ -232,7 +248,7 @@ func (r *resetter) cleanupTask(c *config.Reset, node string) cleanup.Task {
 // administrator's kubeconfig: a worker has none, and needs none.
 func (r *resetter) memberTask(ctx context.Context, c *config.Reset, node string, of cleanup.Etcd) member.RemoveTask {
 	t := member.RemoveTask{
-		Files: r.Host, NodeName: node, Timeouts: c.Timeouts, Dir: config.ManifestsDir,
+		Files: r.Host, NodeName: node, Timeouts: c.Timeouts, Dir: r.manifestsDir(ctx),
 		DataDir: of.DataDir, Recorded: of.Data && !of.MemberGone, External: of.External, Force: c.Force,
 		Begun: r.Record.Use == nodefiles.UseJoin && of.DataDir != "" && !of.Data && !of.MemberGone,
 		Etcd:  r.EtcdWith(c.CertificatesDir, etcd.OverlayConfig{}),

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
@@ -124,6 +125,9 @@ func (s *Setup) units(ctx context.Context) (u units.Scheduled, err error) {
 	write = append(write, path.Clean(units.Dir), "/etc/haproxy", "/etc/keepalived")
 	if s.CertDir != "" && path.Dir(s.CertDir) != config.KubernetesDir {
 		write = append(write, s.CertDir)
+	}
+	if dir := kubeletconf.Read(ctx, s.Host).CertDir; path.Dir(dir) != config.KubeletDir {
+		write = append(write, dir)
 	}
 	if s.Metrics != "" {
 		command, write = append(command, "--metrics-dir="+s.Metrics), append(write, s.Metrics)

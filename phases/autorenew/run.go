@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -65,8 +66,9 @@ func (r *Run) past(ctx context.Context, part float64) []nodecerts.Certificate {
 // renew lets one node of the cluster renew at a time. Without an API server, there is
 // nothing that the other nodes could still serve.
 func renew(ctx context.Context, r *Run) error {
+	selfSigned := kubeletconf.Read(ctx, r.Host).SelfSignedCert()
 	due := slices.DeleteFunc(r.past(ctx, Past), func(c nodecerts.Certificate) bool {
-		return c.Authority || strings.HasPrefix(c.Path, config.KubeletDir+"/")
+		return c.Authority || ofKubelet(c) && c.Path != selfSigned
 	})
 	if len(due) == 0 {
 		return nil
@@ -76,16 +78,19 @@ func renew(ctx context.Context, r *Run) error {
 	cancel()
 	taking, stop := context.WithCancel(ctx)
 	defer stop()
-	end := func() {}
+	held, end := ctx, func() {}
 	if err != nil {
 		phases.Warn(ctx, "no API server answers, so this node renews without waiting for others: "+err.Error())
-	} else if end, err = (membership.Turn{
+	} else if held, end, err = (membership.Turn{
 		API: r.API, Name: r.Node, Now: r.Now, What: "this node may renew its certificates", Limit: 30 * time.Minute,
 		Again: "then run the same command again",
-	}).Take(taking); err != nil {
+	}).Hold(taking); err != nil {
 		return err
 	}
-	r.Record.Renewed, err = r.Renew(ctx)
+	r.Record.Renewed, err = r.Renew(held)
+	if lost := context.Cause(held); err != nil && errors.Is(lost, membership.ErrTurnLost) {
+		err = lost
+	}
 	var locked *host.LockedError
 	if !errors.As(err, &locked) { // a command that has locked this node may have its turn, too
 		end()
@@ -93,12 +98,17 @@ func renew(ctx context.Context, r *Run) error {
 	return err
 }
 
+func ofKubelet(c nodecerts.Certificate) bool {
+	return c.Name == nodecerts.KubeletClient || c.Name == nodecerts.KubeletServing
+}
+
 // kubelet judges the certificates that the kubelet renews itself. The one that it has
 // signed itself is replaced if it starts without the file.
 func kubelet(ctx context.Context, r *Run) error {
+	settings := kubeletconf.Read(ctx, r.Host)
 	for _, c := range r.past(ctx, Past) {
 		switch {
-		case c.Path == nodecerts.KubeletOwnFile && r.Renew == nil:
+		case c.Path == settings.SelfSignedCert() && settings.TLSCertFile == "" && r.Renew == nil:
 			for _, file := range []string{c.Path, strings.TrimSuffix(c.Path, ".crt") + ".key"} {
 				if err := r.Host.Remove(ctx, file); err != nil {
 					return err
@@ -108,7 +118,7 @@ func kubelet(ctx context.Context, r *Run) error {
 				return fmt.Errorf("restart the kubelet, so that it makes a new serving certificate: %w", err)
 			}
 			r.Record.Renewed = append(r.Record.Renewed, c.Name)
-		case path.Dir(c.Path) == config.KubeletDir+"/pki":
+		case ofKubelet(c) && path.Dir(c.Path) == settings.CertDir:
 			if late := r.past(ctx, 0.95); slices.ContainsFunc(late, func(l nodecerts.Certificate) bool { return l.Path == c.Path }) {
 				return phases.CodeFailed.Fault("the kubelet has not renewed "+c.Path, errors.New(c.Name+" ends at "+c.Expires.Format(time.RFC3339)), c.Renewal()...)
 			}

@@ -24,6 +24,9 @@ type Task struct {
 	CertDir    string
 	KubeletDir string
 	Unit       string // of the kubelet
+	// KubeletRoot, KubeletCertDir and Manifests are the directories that the kubelet really
+	// uses; "" means the usual ones.
+	KubeletRoot, KubeletCertDir, Manifests string
 	// Record is the journal's file in KubeletDir. It goes last, so that a
 	// reset that was interrupted still knows what this node made.
 	Record string

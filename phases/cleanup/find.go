@@ -1,6 +1,7 @@
 package cleanup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -59,7 +60,9 @@ func (f *found) nothing() bool {
 func (t *Task) find(ctx context.Context) (*found, error) {
 	f := &found{}
 	for _, look := range []func(context.Context, *found) error{
-		t.findEvidence, t.findManifests, t.findConfs, t.findCerts, t.findTmp, t.findNotes, t.findKubelet, t.findData,
+		t.findEvidence, t.findManifests, t.findConfs, t.findCerts, t.findTmp, t.findNotes,
+		t.findMovedKubelet, // first, because the files in the usual directory say where the others are
+		t.findKubelet, t.findData,
 	} {
 		if err := look(ctx, f); err != nil {
 			return nil, err
@@ -89,10 +92,18 @@ func known(entry string, names []string) bool {
 	})
 }
 
-func (t *Task) manifestDir() string { return path.Join(t.Dir, "manifests") }
+func (t *Task) manifestDir() string { return cmp.Or(t.Manifests, path.Join(t.Dir, "manifests")) }
 
 func (t *Task) findManifests(ctx context.Context, f *found) error {
-	dir := t.manifestDir()
+	for _, dir := range slices.Compact([]string{path.Join(t.Dir, "manifests"), t.manifestDir()}) {
+		if err := t.findManifestsIn(ctx, f, dir); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *Task) findManifestsIn(ctx context.Context, f *found, dir string) error {
 	list, err := t.names(ctx, dir)
 	for _, n := range list {
 		p := path.Join(dir, n)

@@ -1,6 +1,7 @@
 package cleanup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -79,7 +80,7 @@ func ofEtcd(s cri.Sandbox) bool {
 
 // neverRan reports whether this machine has no traces of pods.
 func (t *Task) neverRan(ctx context.Context) bool {
-	names, err := t.names(ctx, path.Join(t.KubeletDir, "pods"))
+	names, err := t.names(ctx, path.Join(cmp.Or(t.KubeletRoot, t.KubeletDir), "pods"))
 	return err == nil && len(names) == 0
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 
@@ -89,6 +90,8 @@ func (t *Task) losses(ctx context.Context) (string, error) {
 	add(len(f.certs), "removed: %s in %s%s", count(len(f.certs), "certificate and key file"), t.CertDir, authorities(f.certs))
 	add(len(f.tmp), "removed: what is in %s/tmp", t.Dir)
 	add(len(f.kubelet), "removed: what is in %s, unmounted before", t.KubeletDir)
+	moved := slices.DeleteFunc(slices.Clone(f.kubelet), func(p string) bool { return path.Dir(p) == t.KubeletDir })
+	add(len(moved), "removed: %s", strings.Join(moved, "\n           "))
 	add(len(f.data), "moved aside: the data of etcd in %s; its member leaves the cluster", f.data)
 	if len(lines) == 0 {
 		return "", nil

@@ -15,11 +15,11 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/keypair"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
@@ -176,12 +176,7 @@ func (c *check) own(ctx context.Context) []Served {
 			add(name, net.JoinHostPort(staticpod.ProbeAddress(flag("bind-address", "127.0.0.1")), flag("secure-port", port)), "", "")
 		}
 	}
-	if data, err := c.Files.ReadFile(ctx, config.KubeletDir+"/config.yaml"); err == nil {
-		kubelet := struct {
-			Address string
-			Port    int
-		}{}
-		_ = yaml.Unmarshal(data, &kubelet) // the default is better than nothing
+	if kubelet := kubeletconf.Read(ctx, c.Files); len(kubelet.Files) > 0 {
 		port := kubeletPort
 		if kubelet.Port != 0 {
 			port = strconv.Itoa(kubelet.Port)

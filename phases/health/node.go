@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
@@ -112,7 +113,7 @@ func loopback(urls []string) bool {
 // certificate and the name of its etcd member, if they exist.
 func Names(ctx context.Context, files host.Files) []string {
 	var names []string
-	if data, err := files.ReadFile(ctx, nodecerts.KubeletClientFile); err == nil {
+	if data, err := files.ReadFile(ctx, kubeletconf.Read(ctx, files).ClientCert()); err == nil {
 		if list, err := certs.ParseCerts(data); err == nil {
 			if name, ok := strings.CutPrefix(list[0].Subject.CommonName, "system:node:"); ok {
 				names = append(names, name)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/keypair"
@@ -25,9 +26,8 @@ import (
 // serving certificate with serverTLSBootstrap. Otherwise, it creates kubelet.crt
 // once, signed by itself (kubernetes v1.37, cmd/kubelet/app/server.go).
 const (
-	KubeletClientFile  = config.KubeletDir + "/pki/kubelet-client-current.pem"
-	kubeletRotatedFile = config.KubeletDir + "/pki/kubelet-server-current.pem"
-	KubeletOwnFile     = config.KubeletDir + "/pki/kubelet.crt"
+	KubeletClientFile = config.KubeletDir + "/pki/kubelet-client-current.pem"
+	KubeletOwnFile    = config.KubeletDir + "/pki/kubelet.crt"
 )
 
 // The names of the kubelet's certificates in lists.
@@ -68,7 +68,8 @@ func Read(ctx context.Context, files host.Files, certDir string, more ...string)
 			list = append(list, c)
 		}
 	}
-	kubelet, pointed := KubeletClientFile, false
+	settings := kubeletconf.Read(ctx, files)
+	kubelet, pointed := settings.ClientCert(), false
 	var paths []string
 	for _, name := range entries(ctx, files, config.KubernetesDir, ".conf") {
 		paths = append(paths, nodefiles.Conf(name))
@@ -86,10 +87,8 @@ func Read(ctx context.Context, files host.Files, certDir string, more ...string)
 	if pointed || nodefiles.Any(ctx, files, kubelet) {
 		list = append(list, read(ctx, files, KubeletClient, kubelet))
 	}
-	for _, file := range []string{kubeletRotatedFile, KubeletOwnFile} {
-		if nodefiles.Any(ctx, files, file) {
-			return append(list, read(ctx, files, KubeletServing, file))
-		}
+	if file, _ := settings.ServingPair(ctx, files); nodefiles.Any(ctx, files, file) {
+		list = append(list, read(ctx, files, KubeletServing, file))
 	}
 	return list
 }

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -78,30 +79,34 @@ func CheckManifests(ctx context.Context, files host.Files, components ...string)
 		return phases.CodeUnsafe.Fault("the kubelet also reads control-plane pods from "+strings.Join(names, ", "),
 			errors.New("it reads every file in that directory, and may run a copy instead of the manifest"), fixes...)
 	}
-	if dir := otherPodPath(ctx, files); dir != "" {
+	if dir := kubeletconf.Read(ctx, files).ManifestsDir(); !isManifestsDir(ctx, files, dir) {
 		return phases.CodeUnsafe.Fault("the kubelet reads its static pods from "+phases.Foreign(dir)+", not from "+config.ManifestsDir, nil,
-			"keep the manifests in "+config.ManifestsDir+", and set staticPodPath to that in "+config.KubeletDir+"/config.yaml")
+			"keep the manifests in "+config.ManifestsDir+", and set the kubelet's staticPodPath or --pod-manifest-path to that",
+			"or replace "+config.ManifestsDir+" with a symbolic link to that directory")
 	}
 	return nil
 }
 
-// otherPodPath returns the staticPodPath in the kubelet's config.yaml, unless that is hactl's
-// directory or may be linked with it.
-func otherPodPath(ctx context.Context, files host.Files) string {
-	var settings struct {
-		Dir string `json:"staticPodPath"`
+// isManifestsDir reports whether dir is hactl's directory, perhaps through a link.
+// The port shows no inodes, so the names and times of the files decide.
+func isManifestsDir(ctx context.Context, files host.Files, dir string) bool {
+	if dir == config.ManifestsDir {
+		return true
 	}
-	data, err := files.ReadFile(ctx, path.Join(config.KubeletDir, "config.yaml"))
-	if err != nil || yaml.Unmarshal(data, &settings) != nil || !path.IsAbs(settings.Dir) {
-		return ""
+	ours, _ := files.Stat(ctx, config.ManifestsDir)
+	theirs, err := files.Stat(ctx, dir)
+	if err != nil || !linked(ctx, files, dir) && !linked(ctx, files, config.ManifestsDir) {
+		return false
 	}
-	for _, dir := range []string{settings.Dir, config.ManifestsDir, config.KubernetesDir} {
-		if info, err := files.Stat(ctx, dir); err == nil && info.Link {
-			return ""
-		}
-	}
-	if path.Clean(settings.Dir) == config.ManifestsDir {
-		return ""
-	}
-	return settings.Dir
+	return slices.EqualFunc(ours.Names, theirs.Names, func(a, b string) bool {
+		x, _ := files.Stat(ctx, path.Join(config.ManifestsDir, a))
+		y, _ := files.Stat(ctx, path.Join(dir, b))
+		return a == b && x.Changed.Equal(y.Changed)
+	})
+}
+
+// linked reports whether an absolute path leads through a symbolic link.
+func linked(ctx context.Context, files host.Files, dir string) bool {
+	info, _ := files.Stat(ctx, dir)
+	return info.Link || dir != "/" && linked(ctx, files, path.Dir(dir))
 }

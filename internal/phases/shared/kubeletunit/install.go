@@ -7,6 +7,7 @@ import (
 	"path"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -27,13 +28,13 @@ const (
 // Missing returns the files that the kubelet needs to start with its configuration, now and
 // without kubeadm's package. The error is a *phases.Fault if no file of hactl's can achieve that.
 func Missing(ctx context.Context, h host.Host) ([]host.Content, error) {
-	d, err := read(ctx, h)
+	d, err := kubeletconf.ReadUnit(ctx, h)
 	if err != nil {
 		return nil, err
 	}
 	var missing []host.Content
 	binary := Program(ctx, h)
-	if d.main == nil {
+	if d.Main == nil {
 		status, err := h.Services().Status(ctx, config.KubeletUnit)
 		if err != nil || status.Exists {
 			return nil, err // a generator makes it
@@ -42,20 +43,20 @@ func Missing(ctx context.Context, h host.Host) ([]host.Content, error) {
 			return nil, phases.CodeFailed.Fault("the kubelet is not a service of this machine",
 				errors.New("systemd has no unit "+config.KubeletUnit), "install the kubelet with its unit: hactl node prepare")
 		}
-		if d.main, err = service(binary); err != nil {
+		if d.Main, err = service(binary); err != nil {
 			return nil, err
 		}
-		missing = append(missing, host.Content{Path: UnitFile, Data: d.main})
+		missing = append(missing, host.Content{Path: UnitFile, Data: d.Main})
 	}
 	own := path.Base(DropInFile)
-	if _, has := d.dropIns[own]; !has && binary != "" && d.command(ctx, h, kubeadmDropIn).unconfigured() {
-		if d.dropIns[own], err = dropIn(binary); err != nil {
+	if _, has := d.DropIns[own]; !has && binary != "" && d.Command(ctx, h, kubeadmDropIn).Unconfigured() {
+		if d.DropIns[own], err = dropIn(binary); err != nil {
 			return nil, err
 		}
 		// The drop-in comes first: the unit alone would start a kubelet that admits everyone.
-		missing = append([]host.Content{{Path: DropInFile, Data: d.dropIns[own]}}, missing...)
+		missing = append([]host.Content{{Path: DropInFile, Data: d.DropIns[own]}}, missing...)
 	}
-	if d.command(ctx, h).unconfigured() {
+	if d.Command(ctx, h).Unconfigured() {
 		return nil, phases.CodeFailed.Fault("a drop-in starts the kubelet without --config",
 			errors.New("it would ignore the cluster's settings, and admit anonymous requests"),
 			"find the drop-in with the last ExecStart: systemctl cat kubelet",
@@ -86,8 +87,8 @@ func Install(ctx context.Context, h host.Host) error {
 }
 
 func stopUnconfigured(ctx context.Context, h host.Host) error {
-	d, err := read(ctx, h)
-	if c := d.command(ctx, h); err != nil || len(c) != 1 || !c.isKubelet() {
+	d, err := kubeletconf.ReadUnit(ctx, h)
+	if c := d.Command(ctx, h); err != nil || len(c) != 1 || !c.IsKubelet() {
 		return err
 	}
 	// A node whose drop-in was just removed still runs the kubelet that was started with it.

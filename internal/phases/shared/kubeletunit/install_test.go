@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/host/hosttest"
 )
@@ -76,8 +77,8 @@ func TestInstall(t *testing.T) {
 			if err := h.Remove(ctx, ofKubeadm); err != nil {
 				t.Fatal(err)
 			}
-			d, err := read(ctx, h)
-			if got := strings.Join(d.command(ctx, h), " "); got != c.starts || err != nil {
+			d, err := kubeletconf.ReadUnit(ctx, h)
+			if got := strings.Join(d.Command(ctx, h), " "); got != c.starts || err != nil {
 				t.Errorf("the unit starts %q (%v), want %q", got, err, c.starts)
 			}
 		})
