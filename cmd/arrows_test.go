@@ -50,6 +50,8 @@ func mayImport(pkg, to string) (allowed, known bool) {
 		return to == "internal/textfile", true
 	case pkg == "internal/nodeinfo", to == "internal/nodeinfo": // likewise
 		return to == "internal/nodeinfo", true
+	case strings.HasPrefix(pkg, "internal/release"), strings.HasPrefix(to, "internal/release"): // likewise
+		return strings.HasPrefix(to, "internal/release"), true
 	case pkg == "cmd/internal/dist":
 		return to == "cmd" || to == "cmd/internal/manual", true
 	case pkg == "cmd/hactl":

@@ -55,6 +55,13 @@ type Cluster struct {
 	EncryptionAlgorithm  string // "RSA-2048", …
 	CertificateValidity  time.Duration
 	CAValidity           time.Duration
+	// TimeoutForControlPlane is Timeouts.ControlPlane where the cluster stores it, as
+	// v1beta3 does. Zero means the default.
+	TimeoutForControlPlane time.Duration
+
+	// Running replaces the default tags of the version by those that the cluster runs.
+	// It is never stored, and a configured imageTag comes first.
+	Running Tags
 
 	// Kubelet and KubeProxy are the component configurations that are stored in
 	// the cluster; fields that are not set get defaults. Given means that the user

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hactl/hactl/internal/release"
 )
 
 // Paths that Kubernetes tools share.
@@ -29,6 +31,8 @@ const (
 	DefaultVersion         = "stable-1"
 	DefaultClusterName     = "kubernetes"
 	DefaultTokenTTL        = 24 * time.Hour
+	// DefaultControlPlaneTimeout is how long a component may take to start.
+	DefaultControlPlaneTimeout = 4 * time.Minute
 	// BalancersGroup is the group of the services that follow the control planes on
 	// nodes with a load balancer, FollowerConf their kubeconfig.
 	BalancersGroup = "hactl:load-balancers"
@@ -73,6 +77,9 @@ func (c *Cluster) Default() {
 	set(&c.Name, DefaultClusterName)
 	set(&c.CertificatesDir, DefaultCertsDir)
 	set(&c.ImageRepository, DefaultImageRepository)
+	if c.FeatureGates[release.ECDSA] { // as in kubeadm, the gate comes first
+		c.EncryptionAlgorithm = "ECDSA-P256"
+	}
 	set(&c.EncryptionAlgorithm, "RSA-2048")
 	set(&c.CertificateValidity, 365*24*time.Hour)
 	set(&c.CAValidity, 10*365*24*time.Hour)
@@ -139,7 +146,7 @@ func SocketURL(s string) string {
 
 // Default sets the fields that are not set.
 func (t *Timeouts) Default() {
-	set(&t.ControlPlane, 4*time.Minute)
+	set(&t.ControlPlane, DefaultControlPlaneTimeout)
 	set(&t.Kubelet, 4*time.Minute)
 	set(&t.KubernetesAPI, time.Minute)
 	set(&t.Etcd, 2*time.Minute)

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"net/netip"
 	"strings"
+
+	"github.com/hactl/hactl/internal/release"
 )
 
-// Versions of what is not in the Kubernetes repository itself (kubeadm
-// v1.37.1, constants/constants.go).
+// The defaults of Kubernetes v1.37. Those of a cluster depend on its version: see
+// Cluster.Images.
 const (
-	// Version is the Kubernetes version that this hactl is made for, used
-	// where a label cannot be looked up.
 	Version    = "v1.37.1"
 	EtcdTag    = "3.7.0-0"
 	CoreDNSTag = "v1.14.6"
@@ -118,7 +118,9 @@ func (c *Cluster) Image(component string) string {
 }
 
 // PauseImage returns the image of the sandbox container.
-func (c *Cluster) PauseImage() string { return c.ImageRepository + "/pause:" + PauseTag }
+func (c *Cluster) PauseImage() string {
+	return c.ImageRepository + "/pause:" + release.Nearest(c.Version).Pause
+}
 
 // DNSImage returns the image of CoreDNS. In the default repository it has a
 // folder of its own.
@@ -127,13 +129,13 @@ func (c *Cluster) DNSImage() string {
 	if repository == DefaultImageRepository {
 		repository += "/coredns"
 	}
-	return repository + "/coredns:" + cmp.Or(c.DNS.ImageTag, CoreDNSTag)
+	return repository + "/coredns:" + c.DNSTag()
 }
 
 // EtcdImage returns the image of the local etcd.
 func (c *Cluster) EtcdImage() string {
 	l := cmp.Or(c.Etcd.Local, &LocalEtcd{})
-	return cmp.Or(l.ImageRepository, c.ImageRepository) + "/etcd:" + cmp.Or(l.ImageTag, EtcdTag)
+	return cmp.Or(l.ImageRepository, c.ImageRepository) + "/etcd:" + c.EtcdTag()
 }
 
 // Images returns all images that a control-plane node needs.

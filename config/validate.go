@@ -13,10 +13,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/hactl/hactl/internal/release"
 )
 
-// MinVersion is the oldest Kubernetes version of new clusters
-// (kubeadm v1.37: its own minor version and the one before).
+// MinVersion is the oldest version that kubeadm v1.37 installs. hactl also installs
+// earlier ones: see Installable.
 const MinVersion = "v1.36.0"
 
 // Shapes that kubeadm v1.37 requires (util/version.go; cluster-bootstrap
@@ -96,7 +98,7 @@ func (v *validator) cluster(c *Cluster) {
 	}
 	v.positive("certificateValidityPeriod", c.CertificateValidity)
 	v.positive("caCertificateValidityPeriod", c.CAValidity)
-	v.gates(c.FeatureGates)
+	v.gates(c)
 	v.sans("apiServer.certSANs", c.APIServerSANs)
 	v.etcd(c.Etcd)
 	v.apiBalancer(c.APIBalancer)
@@ -111,45 +113,50 @@ func (v *validator) version(field, s string) {
 		return
 	}
 	if strings.HasPrefix(s, "ci/") {
-		v.add(field, "write a release, such as "+Version, "%q is a test build; hactl only installs releases", s)
+		v.add(field, "write a release, such as "+release.Newest().Version, "%q is a test build; hactl only installs releases", s)
 		return
 	}
-	parsed, err := version.ParseSemantic(s)
-	if err != nil || !versionShape().MatchString(s) {
-		v.add(field, "write it as "+Version+", or a label such as stable-1", "%q is not a version", s)
-		return
-	}
-	if parsed.LessThan(version.MustParseSemantic(MinVersion)) {
-		v.add(field, "use "+MinVersion+" or newer", "%s is older than this hactl can install", s)
+	if !isVersion(s) {
+		v.add(field, "write it as "+release.Newest().Version+", or a label such as stable-1", "%q is not a version", s)
 	}
 }
 
+func isVersion(s string) bool {
+	_, err := version.ParseSemantic(s)
+	return err == nil && versionShape().MatchString(s)
+}
+
 // Installable returns an error unless s is a release of a minor version that
-// this hactl installs: that of MinVersion to that of Version.
+// this hactl installs.
 func Installable(s string) error {
-	parsed, err := version.ParseSemantic(s)
-	if err != nil || !versionShape().MatchString(s) {
+	if !isVersion(s) {
 		return fmt.Errorf("%.40q is not a version", s)
 	}
-	newest := version.MustParseSemantic(Version)
-	if parsed.LessThan(version.MustParseSemantic(MinVersion)) || parsed.Major() > newest.Major() || parsed.Minor() > newest.Minor() {
+	if _, known := release.Of(s); !known {
 		return fmt.Errorf("this hactl cannot install %s", s)
 	}
 	return nil
 }
 
-// gates refuses unknown feature gates, and says what replaced those of older
-// versions (kubeadm v1.29 to v1.37, features/features.go).
-func (v *validator) gates(gates map[string]bool) {
-	for _, name := range sortedKeys(gates) {
+// gates refuses the feature gates that the kubeadm of the cluster's version refuses, and
+// says what replaced them. The gates of a version that hactl does not know all pass.
+func (v *validator) gates(c *Cluster) {
+	if release.TooOld(c.Version) || release.TooNew(c.Version) {
+		return
+	}
+	r := release.Nearest(c.Version)
+	for _, name := range sortedKeys(c.FeatureGates) {
 		field := "featureGates." + name
-		switch name {
-		case "RootlessControlPlane":
-		case "PublicKeysECDSA":
+		switch {
+		case r.Accepts(name, c.FeatureGates[name]):
+		case r.Accepts(name, true):
+			v.add(field, "remove it", "cannot be disabled in v%s", r.Minor())
+		case name == release.ECDSA:
 			v.add(field, "use encryptionAlgorithm: ECDSA-P256", "is not a feature gate any longer")
-		case "EtcdLearnerMode", "WaitForAllControlPlaneComponents", "ControlPlaneKubeletLocalMode", "NodeLocalCRISocket",
-			"IPv6DualStack", "UnversionedKubeletConfigMap", "UpgradeAddonsBeforeControlPlane":
+		case r.Enabled(name, nil), name == "IPv6DualStack", name == "UnversionedKubeletConfigMap":
 			v.add(field, "remove it", "is not a feature gate any longer; what it enabled is always on")
+		case slices.ContainsFunc(release.All(), func(other release.Release) bool { return other.Accepts(name, true) }):
+			v.add(field, "remove it", "is not a feature gate in v%s", r.Minor())
 		default:
 			v.add(field, "set the feature gates of a component in its extraArgs, as feature-gates", "is not a feature gate of hactl")
 		}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/version"
+	"github.com/hactl/hactl/internal/release"
 )
 
 // Warnings returns what is valid but probably a mistake. A resolved configuration
@@ -91,9 +91,8 @@ func (v *validator) clusterWarnings(c *Cluster) {
 	if c.FeatureGates["RootlessControlPlane"] {
 		v.add("featureGates.RootlessControlPlane", "remove it; user namespaces of pods (spec.hostUsers) replace it", "is deprecated and will be removed (kubeadm v1.37, features/features.go)")
 	}
-	own := version.MustParseSemantic(Version)
-	if got, err := version.ParseSemantic(c.Version); err == nil && got.Major() == own.Major() && got.Minor() > own.Minor() {
-		v.add("kubernetesVersion", "use a newer hactl", "%s is newer than the %s that this hactl is made for", c.Version, Version)
+	if release.TooNew(c.Version) {
+		v.add("kubernetesVersion", "use a newer hactl", "%s is newer than the %s that this hactl is made for", c.Version, release.Newest().Version)
 	}
 	v.kubeletWarnings(c)
 	v.kubeProxyWarnings(c)

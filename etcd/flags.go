@@ -1,11 +1,14 @@
 package etcd
 
 import (
+	"maps"
 	"net"
 	"net/netip"
 	"net/url"
 	"path"
 	"strconv"
+
+	"github.com/hactl/hactl/internal/release"
 )
 
 // MetricsPort is where a member serves its metrics and its health, on the
@@ -55,6 +58,8 @@ type Setup struct {
 	Address netip.Addr // where clients and peers reach it
 	// CertDir is that of etcd's own certificates.
 	CertDir, DataDir string
+	// Version is that of etcd, or the tag of its image. "" means the newest.
+	Version string
 }
 
 // Flags are etcd's command line by names without dashes, wherever it runs.
@@ -62,26 +67,25 @@ type Setup struct {
 func (s Setup) Flags(in Initial) map[string]string {
 	host, loopback := s.Address.String(), Loopback(s.Address)
 	flags := map[string]string{
-		"advertise-client-urls":          ClientURL(host),
-		"cert-file":                      path.Join(s.CertDir, "server.crt"),
-		"client-cert-auth":               "true",
-		"data-dir":                       s.DataDir,
-		"feature-gates":                  "InitialCorruptCheck=true",
-		"initial-advertise-peer-urls":    PeerURL(host),
-		"initial-cluster":                in.Cluster,
-		"key-file":                       path.Join(s.CertDir, "server.key"),
-		"listen-client-urls":             ClientURL(loopback) + "," + ClientURL(host),
-		"listen-metrics-urls":            link("http", loopback, MetricsPort),
-		"listen-peer-urls":               PeerURL(host),
-		"name":                           s.Name,
-		"peer-cert-file":                 path.Join(s.CertDir, "peer.crt"),
-		"peer-client-cert-auth":          "true",
-		"peer-key-file":                  path.Join(s.CertDir, "peer.key"),
-		"peer-trusted-ca-file":           path.Join(s.CertDir, "ca.crt"),
-		"snapshot-count":                 "10000",
-		"trusted-ca-file":                path.Join(s.CertDir, "ca.crt"),
-		"watch-progress-notify-interval": "5s",
+		"advertise-client-urls":       ClientURL(host),
+		"cert-file":                   path.Join(s.CertDir, "server.crt"),
+		"client-cert-auth":            "true",
+		"data-dir":                    s.DataDir,
+		"initial-advertise-peer-urls": PeerURL(host),
+		"initial-cluster":             in.Cluster,
+		"key-file":                    path.Join(s.CertDir, "server.key"),
+		"listen-client-urls":          ClientURL(loopback) + "," + ClientURL(host),
+		"listen-metrics-urls":         link("http", loopback, MetricsPort),
+		"listen-peer-urls":            PeerURL(host),
+		"name":                        s.Name,
+		"peer-cert-file":              path.Join(s.CertDir, "peer.crt"),
+		"peer-client-cert-auth":       "true",
+		"peer-key-file":               path.Join(s.CertDir, "peer.key"),
+		"peer-trusted-ca-file":        path.Join(s.CertDir, "ca.crt"),
+		"snapshot-count":              "10000",
+		"trusted-ca-file":             path.Join(s.CertDir, "ca.crt"),
 	}
+	maps.Copy(flags, release.Etcd(s.Version).Flags())
 	if in.State != "" {
 		flags["initial-cluster-state"] = in.State
 	}

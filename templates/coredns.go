@@ -3,13 +3,17 @@ package templates
 import (
 	"errors"
 	"net/netip"
+	"slices"
 	"strconv"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/templates/form"
 )
 
@@ -26,6 +30,8 @@ type CoreDNS struct {
 	Replicas  int32
 	DNSDomain string
 	Address   netip.Addr // of Service kube-dns
+	// Traits select the defaults of an earlier kubeadm.
+	Traits release.Traits
 }
 
 // CoreDNSObjects are the objects of CoreDNS in the cluster.
@@ -47,6 +53,11 @@ func (c CoreDNS) Render() (*CoreDNSObjects, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.Traits.Has(release.CachedClusterDomain) {
+		before, block, _ := strings.Cut(corefile, "cache 30 {")
+		_, after, _ := strings.Cut(block, "}")
+		corefile = before + "cache 30" + after
+	}
 	o := &CoreDNSObjects{}
 	err = errors.Join(
 		object(&o.ServiceAccount, "coredns/serviceaccount.yaml", nil),
@@ -62,5 +73,17 @@ func (c CoreDNS) Render() (*CoreDNSObjects, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.Traits.Has(release.NumberedProbePorts) {
+		numberProbePorts(&o.Deployment.Spec.Template.Spec.Containers[0])
+	}
 	return o, nil
+}
+
+// numberProbePorts replaces the named ports of the probes by their numbers.
+func numberProbePorts(c *corev1.Container) {
+	for _, get := range []*corev1.HTTPGetAction{c.LivenessProbe.HTTPGet, c.ReadinessProbe.HTTPGet} {
+		i := slices.IndexFunc(c.Ports, func(p corev1.ContainerPort) bool { return p.Name == get.Port.StrVal })
+		get.Port = intstr.FromInt32(c.Ports[i].ContainerPort)
+		c.Ports = slices.Delete(c.Ports, i, i+1)
+	}
 }

@@ -23,7 +23,7 @@ func Images(ctx context.Context, a *app.App, c *config.Init) (list, warnings []s
 // version label.
 func completeCluster(ctx context.Context, p app.Ports, c *config.Init, notify func(phases.Event)) (err error) {
 	c.Default()
-	if problems := c.Cluster.Validate(); len(problems) > 0 {
+	if problems := append(c.Cluster.Validate(), c.Cluster.InstallProblems()...); len(problems) > 0 {
 		return &config.InvalidError{Problems: problems}
 	}
 	if c.Cluster.VersionIsLabel() {

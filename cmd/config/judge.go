@@ -3,6 +3,7 @@ package config
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,7 +24,7 @@ func judge(h *cli.Program, ctx context.Context, source string, docs *kubeadm.Doc
 	var warnings []config.Problem
 	if docs.Init != nil {
 		found := h.App.Judge(ctx, docs.Init)
-		problems = append(problems, found.Problems...)
+		problems = slices.Concat(problems, docs.Init.Cluster.InstallProblems(), found.Problems)
 		warnings = append(found.Warnings, expiredTokens(docs.Init.Tokens, h.App.Now())...)
 	}
 	docs.Locate(problems)

@@ -53,11 +53,12 @@ func Decode(source string, data []byte) (*Documents, error) {
 // one of a newer version or of an edit by hand, is a warning, because it does not stop
 // kubeadm or the cluster either.
 func DecodeStored(source string, data []byte) (*Documents, error) {
-	r := &reader{source: source, data: data, stored: true}
+	r := &reader{source: source, data: data, stored: true, fromCluster: true}
 	r.read()
 	docs, err := decodeAll(r)
 	if err == nil && docs.Init != nil {
 		dropZones(&docs.Init.Cluster)
+		docs.Init.ShareTimeout()
 	}
 	return docs, err
 }
@@ -107,6 +108,8 @@ type reader struct {
 	versions map[string]string // of the kinds
 	lines    [][]byte          // of data; hint sets it and leftover
 	leftover func() string
+
+	fromCluster bool // unknown feature gates are warnings, too
 
 	init      *wire.InitConfiguration
 	cluster   *wire.ClusterConfiguration

@@ -14,10 +14,9 @@ import (
 	"github.com/hactl/hactl/config/kubeadm/wire"
 )
 
-// EncodeCluster writes a ClusterConfiguration of v1beta4 for ConfigMap
-// kube-system/kubeadm-config: what kubeadm v1.37 uploads for the same
-// cluster, byte for byte the same for the same values. Give it a
-// configuration that has its defaults.
+// EncodeCluster writes a ClusterConfiguration of v1beta4, byte for byte as kubeadm v1.37
+// does. Give it a configuration that has its defaults. For the cluster's ConfigMap, use
+// EncodeStored.
 func EncodeCluster(c *config.Cluster) ([]byte, error) {
 	return encode(KindCluster, c, &wire.ClusterConfiguration{
 		APIServer: wire.APIServer{CertSANs: c.APIServerSANs}, Proxy: wire.Proxy{Disabled: c.ProxyDisabled},

@@ -25,7 +25,7 @@ var fieldCases = map[string][]fieldCase{
 	}, nodeCases("[{effect: NoSchedule, key: node-role.kubernetes.io/control-plane}]"), timeoutCases),
 
 	KindCluster: slices.Concat([]fieldCase{
-		{Path: "kubernetesVersion", Default: "v1.37.1", Valid: "v1.36.5", Invalid: "v1.35.9", Reason: "it is two minor versions back"},
+		{Path: "kubernetesVersion", Default: "v1.37.1", Valid: "v1.36.5", Invalid: "v1.35", Reason: "it is without a patch release"},
 		{Path: "controlPlaneEndpoint", Valid: "lb.example.com:7443", Invalid: "https://lb", Reason: "it is no URL"},
 		{Path: "clusterName", Default: "kubernetes", Valid: "prod", Invalid: "1", Reason: "a number is no string"},
 		{Path: "certificatesDir", Default: "/etc/kubernetes/pki", Valid: "/srv/pki", Invalid: "pki", Reason: "it is relative"},

@@ -2,7 +2,7 @@
 // kubeadm.k8s.io in versions v1beta2, v1beta3, v1beta4 and v1, the component
 // configurations, and hactl's own document. It refuses unknown fields, with their
 // place in the file, and returns the model of package config; wire types are
-// private. It does no I/O, and writes only v1beta4.
+// private. It does no I/O, and writes v1beta4, except for clusters that store v1beta3.
 package kubeadm
 
 import (

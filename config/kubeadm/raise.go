@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/internal/release"
 )
 
 // argsOf converts a map to a list, sorted by name.
@@ -71,20 +72,30 @@ func (f from) raiseCluster(c *wire.ClusterConfiguration) {
 	}
 }
 
+// raiseGates drops the gates that the cluster's version does not have any longer. In what
+// a cluster stores, it also drops unknown ones: they must not stop its maintenance.
 func (f from) raiseGates(c *wire.ClusterConfiguration) {
-	for _, name := range gone {
-		if on, ok := c.FeatureGates[name]; ok {
+	if c.FeatureGates[release.ECDSA] {
+		c.EncryptionAlgorithm = "ECDSA-P256"
+	}
+	if release.TooOld(c.Version) || release.TooNew(c.Version) {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.FeatureGates)) {
+		switch on := c.FeatureGates[name]; {
+		case release.Nearest(c.Version).Accepts(name, on):
+			continue
+		case name == release.ECDSA:
+		case slices.Contains(gone, name):
 			if !on {
 				f.child(name).warn("remove it", "cannot be disabled any longer")
 			}
-			delete(c.FeatureGates, name)
+		case f.r.fromCluster:
+			f.child(name).warn("remove it", "is not a feature gate of this version, and is ignored")
+		default:
+			continue // validation reports it
 		}
-	}
-	if on, ok := c.FeatureGates["PublicKeysECDSA"]; ok {
-		if on {
-			c.EncryptionAlgorithm = "ECDSA-P256"
-		}
-		delete(c.FeatureGates, "PublicKeysECDSA")
+		delete(c.FeatureGates, name)
 	}
 }
 

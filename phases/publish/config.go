@@ -107,7 +107,7 @@ func (k kept) upload(title string, encode func(*Task) ([]byte, error)) phases.Ph
 	}
 }
 
-func encodeCluster(t *Task) ([]byte, error) { return kubeadm.EncodeCluster(t.Cluster) }
+func encodeCluster(t *Task) ([]byte, error) { return kubeadm.EncodeStored(t.Cluster) }
 func encodeKubelet(t *Task) ([]byte, error) { return kubeadm.EncodeKubelet(t.Cluster) }
 func encodeOwn(t *Task) ([]byte, error) {
 	return kubeadm.EncodeOwn(&t.Cluster.HighAvailability)

@@ -5,6 +5,7 @@
 package staticpod
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math"
@@ -19,6 +20,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/templates/patch"
 )
 
@@ -42,6 +44,9 @@ type Pod struct {
 	// Replace replaces an existing manifest; nil means that it is overwritten like
 	// any file.
 	Replace Replacer
+
+	// Traits select the shape of an earlier kubeadm.
+	Traits release.Traits
 
 	account *Account
 
@@ -129,6 +134,12 @@ func (p Pod) container() corev1.Container {
 		Ports:     []corev1.ContainerPort{{Name: probePort, ContainerPort: p.ProbePort, Protocol: corev1.ProtocolTCP}},
 		Resources: corev1.ResourceRequirements{Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse(p.CPU)}},
 	}
+	if p.Traits.Has(release.NumberedProbePorts) {
+		c.Ports = nil
+	}
+	if p.Traits.Has(release.SortedFlags) {
+		c.Command = Sorted(c.Command)
+	}
 	if p.Memory != "" {
 		c.Resources.Requests[corev1.ResourceMemory] = resource.MustParse(p.Memory)
 	}
@@ -146,9 +157,13 @@ func (p Pod) container() corev1.Container {
 
 // probe takes its delay and period in seconds.
 func (p Pod) probe(path string, delay, period, failures int32) *corev1.Probe {
+	port := intstr.FromString(probePort)
+	if p.Traits.Has(release.NumberedProbePorts) {
+		port = intstr.FromInt32(p.ProbePort)
+	}
 	return &corev1.Probe{
 		ProbeHandler: corev1.ProbeHandler{HTTPGet: &corev1.HTTPGetAction{
-			Host: p.ProbeHost, Path: path, Port: intstr.FromString(probePort), Scheme: p.ProbeScheme,
+			Host: p.ProbeHost, Path: path, Port: port, Scheme: p.ProbeScheme,
 		}},
 		InitialDelaySeconds: delay, PeriodSeconds: period, TimeoutSeconds: 15, FailureThreshold: failures,
 	}
@@ -194,6 +209,15 @@ func Command(program string, defaults map[string]string, extra []config.Arg) []s
 		}
 	}
 	return command
+}
+
+// Sorted returns a command line with its flags in the order of their names and values.
+func Sorted(command []string) []string {
+	sorted := slices.Clone(command)
+	slices.SortFunc(sorted[min(1, len(sorted)):], func(a, b string) int {
+		return cmp.Or(cmp.Compare(patch.FlagName(a), patch.FlagName(b)), cmp.Compare(a, b))
+	})
+	return sorted
 }
 
 // Merged returns the value of a flag whose default is base.

@@ -26,6 +26,7 @@ const (
 // Pod returns the static pod of a member with that initial cluster. The extra
 // flags override its own. It may take limit to start.
 func Pod(s etcd.Setup, image string, in etcd.Initial, extra []config.Arg, limit time.Duration) staticpod.Pod {
+	s.Version = cmp.Or(s.Version, roster.Tag(image))
 	return staticpod.Pod{
 		Name: PodName, Image: image, Command: staticpod.Command(PodName, s.Flags(in), extra),
 		Mounts: []staticpod.Mount{

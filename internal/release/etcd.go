@@ -1,0 +1,75 @@
+package release
+
+import "slices"
+
+// EtcdMinor is one minor version of etcd, with what an upgrade to it requires (etcd's
+// upgrade guides).
+type EtcdMinor struct {
+	Minor string // "3.6"
+	// Requires is the release that every member must have reached before the upgrade.
+	// Step is the image tag that hactl installs on members that have not.
+	Requires, Step string
+	// RaftSnapshot means that it panics on the log entries that a member two minor
+	// versions back wrote at its start. Each member needs a raft snapshot after them.
+	RaftSnapshot bool
+}
+
+var etcdMinors = []EtcdMinor{
+	{Minor: "3.5"},
+	{Minor: "3.6", Requires: "3.5.32", Step: "3.5.32-0"},
+	{Minor: "3.7", Requires: "3.6.11", Step: "3.6.16-0", RaftSnapshot: true},
+}
+
+// EtcdMinors returns the minor versions of etcd that hactl installs, oldest first.
+func EtcdMinors() []EtcdMinor { return slices.Clone(etcdMinors) }
+
+// Etcd is a version of etcd or the tag of its image: "3.5.12", "v3.5.12" or "3.5.12-0".
+// Any other text has the abilities of the newest etcd.
+type Etcd string
+
+// Minor returns "3.5", or "" if e is not a version.
+func (e Etcd) Minor() string { return minor(parse(string(e))) }
+
+// Record returns e's minor version, if hactl knows it.
+func (e Etcd) Record() (EtcdMinor, bool) {
+	for _, m := range etcdMinors {
+		if m.Minor == e.Minor() {
+			return m, true
+		}
+	}
+	return EtcdMinor{}, false
+}
+
+func (e Etcd) since(first string) bool { return !Older(string(e), first) }
+
+// HasLivez reports whether it serves /livez and /readyz.
+func (e Etcd) HasLivez() bool { return e.since("3.5.11") }
+
+// HasSocketPaths reports whether it listens on a Unix socket whose URL has a path.
+func (e Etcd) HasSocketPaths() bool { return e.since("3.5.13") }
+
+// ReportsQuota reports whether a member's status is sure to have its quota.
+func (e Etcd) ReportsQuota() bool { return e.since("3.6.0") }
+
+// HasGates reports whether it has --feature-gates.
+func (e Etcd) HasGates() bool { return e.since("3.6.0") }
+
+// HasExperimentalFlags reports whether it still accepts the flags --experimental-*.
+func (e Etcd) HasExperimentalFlags() bool { return !e.since("3.7.0") }
+
+// Flags returns those of kubeadm's flags whose names depend on etcd's version.
+func (e Etcd) Flags() map[string]string {
+	if e.HasGates() {
+		return map[string]string{"feature-gates": "InitialCorruptCheck=true", "watch-progress-notify-interval": "5s"}
+	}
+	return map[string]string{"experimental-initial-corrupt-check": "true", "experimental-watch-progress-notify-interval": "5s"}
+}
+
+// Advisory describes a published weakness of this release and names the first release
+// without it. Both are "" if hactl knows of none.
+func (e Etcd) Advisory() (weakness, fixedIn string) {
+	if e.Minor() == "3.7" && !e.since("3.7.1") {
+		return "does not limit unfinished TLS handshakes (GHSA-6vch-q96h-7gc3)", "3.7.1"
+	}
+	return "", ""
+}

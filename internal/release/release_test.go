@@ -1,0 +1,61 @@
+package release
+
+import "testing"
+
+func TestLookup(t *testing.T) {
+	newest := Newest().Minor()
+	for _, c := range []struct {
+		version, nearest  string
+		known, old, later bool
+	}{
+		{"v1.29.15", "1.30", false, true, false},
+		{"v1.4.0", "1.30", false, true, false},
+		{"v1.30.0-rc.1", "1.30", true, false, false},
+		{"v1.33.12+vendor.1", "1.33", true, false, false},
+		{"stable-1.34", "1.34", true, false, false},
+		{"v" + newest + ".99", newest, true, false, false},
+		{"v1.99.0", newest, false, false, true},
+		{"v2.30.0", newest, false, false, true},
+		{"stable-1", newest, false, false, false},
+	} {
+		r, known := Of(c.version)
+		if r.Minor() != c.nearest || known != c.known || TooOld(c.version) != c.old || TooNew(c.version) != c.later {
+			t.Errorf("got %s, known %t, old %t, new %t; want %+v", r.Minor(), known, TooOld(c.version), TooNew(c.version), c)
+		}
+	}
+}
+
+func TestTableHasNoGap(t *testing.T) {
+	for _, r := range All() {
+		if _, ok := Etcd(r.Etcd).Record(); !ok {
+			t.Errorf("%s: etcd %s has no record", r.Version, r.Etcd)
+		}
+		if r.Includes(DropSandboxFlag) == r.Traits.Has(SandboxFlag) ||
+			r.Includes(MoveCRISocket) != r.Enabled(LocalCRISocket, nil) ||
+			r.Includes(UseLocalAPIServer) != r.Enabled(LocalKubelet, nil) {
+			t.Errorf("%s: an upgraded node would differ from a new one", r.Version)
+		}
+		if next, ok := r.Next(); ok && parse(next.Version).Minor() != parse(r.Version).Minor()+1 {
+			t.Errorf("%s follows %s", next.Version, r.Version)
+		}
+	}
+}
+
+func TestGateCountsOnlyWhileItCanBeSet(t *testing.T) {
+	for _, c := range []struct {
+		minor       string
+		given, want bool
+	}{
+		{"1.31", true, false}, {"1.32", true, true}, {"1.35", false, false}, {"1.36", false, true}, {"1.37", false, true},
+	} {
+		if got := Nearest(c.minor).Enabled(LocalCRISocket, map[string]bool{LocalCRISocket: c.given}); got != c.want {
+			t.Errorf("got %t, want %+v", got, c)
+		}
+	}
+}
+
+func TestImageTagIsNotAPrerelease(t *testing.T) {
+	if !Etcd("3.6.0-0").HasGates() || Etcd("v3.5.32").HasGates() || Older("3.5.32-0", "3.5.32") {
+		t.Error("a tag must count as the release that it is built from")
+	}
+}

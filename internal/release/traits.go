@@ -1,0 +1,38 @@
+package release
+
+// Traits is a set of defaults that kubeadm once had. The newest kubeadm has none.
+type Traits uint
+
+const (
+	// WholePKIMount mounts /etc/pki instead of its two directories with CA certificates.
+	WholePKIMount Traits = 1 << iota
+	// EtcdHealthProbes probes etcd at /health, without a readiness probe.
+	EtcdHealthProbes
+	// SchedulerHealthz probes the scheduler at /healthz, without a readiness probe.
+	SchedulerHealthz
+	// CachedClusterDomain lets CoreDNS cache the names of the cluster's own domain.
+	CachedClusterDomain
+	// NumberedProbePorts gives probes the number of their port instead of a name.
+	NumberedProbePorts
+	// SortedFlags sorts the user's flags among the defaults, by name and then by value.
+	SortedFlags
+	// NoHTTPEndpoints does not know the setting etcd.external.httpEndpoints.
+	NoHTTPEndpoints
+	// SandboxFlag gives the kubelet --pod-infra-container-image.
+	SandboxFlag
+	// FlexVolumeMount mounts the flex volume plugins into the controller manager.
+	FlexVolumeMount
+	// KubeletClientGroup puts the API server's kubelet client into kubeadm:cluster-admins.
+	KubeletClientGroup
+)
+
+// Has reports whether the set has the trait.
+func (t Traits) Has(trait Traits) bool { return t&trait != 0 }
+
+// With returns the set with or without the trait.
+func (t Traits) With(trait Traits, present bool) Traits {
+	if present {
+		return t | trait
+	}
+	return t &^ trait
+}
