@@ -16,7 +16,8 @@ import (
 // Between returns patches that turn a manifest of the target into another one, by the
 // names of their files. Both manifests are in JSON. The patches have only the differences,
 // so that they fit later versions of the manifest. The images of its containers are no
-// difference, because an upgrade has to change them.
+// difference, because an upgrade has to change them, and neither is the order of a static
+// pod's flags.
 func Between(target string, from, to []byte) (map[string]string, error) {
 	files := map[string]string{}
 	a, before, err := decode(target, from)
@@ -30,14 +31,17 @@ func Between(target string, from, to []byte) (map[string]string, error) {
 			continue
 		}
 		after[at].Image = before[i].Image
-		if flags := changedFlags(before[i].Command, after[at].Command); before[i].Name == target && len(flags) > 0 {
+		if before[i].Name != target || !sameProgram(before[i].Command, after[at].Command) {
+			continue
+		}
+		if flags := changedFlags(before[i].Command, after[at].Command); len(flags) > 0 {
 			data, err := json.Marshal(flags)
 			if err != nil {
 				return nil, err
 			}
 			files[target+"+flags.json"] = string(data)
-			before[i].Command = after[at].Command
 		}
+		before[i].Command = after[at].Command
 	}
 	from, err = json.Marshal(a)
 	to, failed = json.Marshal(b)
@@ -76,17 +80,33 @@ func FlagName(arg string) string {
 	return name
 }
 
+// owners returns the name of the flag to which each word of a command belongs, "" for the words
+// before the first flag. A value can be a word of its own.
+func owners(command []string) []string {
+	names, name := make([]string, len(command)), ""
+	for i, word := range command {
+		if strings.HasPrefix(word, "-") {
+			name = FlagName(word)
+		}
+		names[i] = name
+	}
+	return names
+}
+
+func byFlag(command []string) map[string][]string {
+	flags := map[string][]string{}
+	for i, name := range owners(command) {
+		flags[name] = append(flags[name], command[i])
+	}
+	return flags
+}
+
+func sameProgram(a, b []string) bool { return slices.Equal(byFlag(a)[""], byFlag(b)[""]) }
+
 // changedFlags returns the arguments of each flag that differs between two commands. A
 // flag that the second one lacks has none.
 func changedFlags(from, to []string) map[string][]string {
-	byName := func(command []string) map[string][]string {
-		flags := map[string][]string{}
-		for _, arg := range command[min(1, len(command)):] { // after the program
-			flags[FlagName(arg)] = append(flags[FlagName(arg)], arg)
-		}
-		return flags
-	}
-	before, after := byName(from), byName(to)
+	before, after := byFlag(from), byFlag(to)
 	for name := range before {
 		if after[name] == nil {
 			after[name] = []string{}
@@ -110,7 +130,13 @@ func setFlags(target string, manifest, doc []byte) ([]byte, error) {
 		if c.Name != target {
 			continue
 		}
-		c.Command = slices.DeleteFunc(c.Command, func(arg string) bool { _, changes := flags[FlagName(arg)]; return changes })
+		words := c.Command
+		c.Command = nil
+		for i, name := range owners(words) {
+			if _, changes := flags[name]; !changes {
+				c.Command = append(c.Command, words[i])
+			}
+		}
 		for _, name := range slices.Sorted(maps.Keys(flags)) {
 			c.Command = append(c.Command, flags[name]...)
 		}

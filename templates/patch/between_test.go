@@ -27,6 +27,21 @@ func TestBetween(t *testing.T) {
 			pod("v1", "etcd --a=1 --b=1 --c=1", ""), pod("v1", "etcd --a=2 --b=1 --d", ""),
 			pod("v2", "etcd --a=1 --b=3 --c=1 --e=1", ""), pod("v2", "etcd --b=3 --e=1 --a=2 --d", ""),
 		},
+		"Order": {
+			"it pins no flag",
+			pod("v1", "etcd --a=1 --b=1", ""), pod("v1", "etcd --b=1 --a=1", `,"nodeName":"a"`),
+			pod("v2", "etcd --a=2 --c=1", ""), pod("v2", "etcd --a=2 --c=1", `,"nodeName":"a"`),
+		},
+		"TwoWords": {
+			"a value stays after its flag",
+			pod("v1", "etcd --a 1", ""), pod("v1", "etcd --v 2 --a 2", ""),
+			pod("v2", "etcd --a 1 --b=1", ""), pod("v2", "etcd --b=1 --a 2 --v 2", ""),
+		},
+		"Program": {
+			"flags alone cannot express it",
+			pod("v1", "etcd", ""), pod("v1", "nice etcd --a=1", ""),
+			pod("v2", "etcd", ""), pod("v2", "nice etcd --a=1", ""),
+		},
 		"Repeated": {"all its arguments belong to a flag", pod("v1", "etcd --a=1", ""), pod("v1", "etcd --a=1 --a=2", ""), pod("v2", "etcd --a=1 --b=1", ""), pod("v2", "etcd --b=1 --a=1 --a=2", "")},
 		"Field":    {"a field that was added", pod("v1", "etcd", ""), pod("v1", "etcd", `,"nodeName":"a"`), pod("v2", "etcd", ""), pod("v2", "etcd", `,"nodeName":"a"`)},
 		"Image":    {"an upgrade has to change it", pod("v1", "etcd", ""), pod("v0", "etcd", ""), pod("v2", "etcd", ""), pod("v2", "etcd", "")},
