@@ -348,7 +348,13 @@ func (r *Restarter) works(ctx context.Context, component string) bool {
 		return false
 	}
 	list, err := r.containers(ctx, component)
-	return err == nil && len(list) > 0 && list[0].State == cri.Running && r.healthy(ctx, staticpods.HealthURL(pod)) == nil
+	if err != nil || len(list) == 0 || list[0].State != cri.Running {
+		return false
+	}
+	if component == apiServer && sendsHeaders(pod) {
+		return r.ready(ctx)
+	}
+	return r.healthy(ctx, staticpods.HealthURL(pod)) == nil
 }
 
 // healthy gets the health URL of a component. One that has none only has to run.

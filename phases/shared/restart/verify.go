@@ -42,16 +42,22 @@ func (r *Restarter) readBaseline(ctx context.Context, replaced map[string][]byte
 // fails, but only after minutes.
 func (r *Restarter) probe(ctx context.Context, component string) error {
 	pod, err := staticpod.Read(ctx, r.Host, config.ManifestsDir, component)
-	if err != nil {
+	if err != nil || sendsHeaders(pod) {
 		return err
 	}
+	return cmp.Or(r.healthy(ctx, staticpods.HealthURL(pod)), r.healthy(ctx, staticpods.LiveURL(pod)))
+}
+
+// sendsHeaders reports whether a component's probes have headers, such as credentials. Healthy
+// cannot send them.
+func sendsHeaders(pod *corev1.Pod) bool {
 	c := staticpod.Main(pod)
 	for _, p := range []*corev1.Probe{c.StartupProbe, c.LivenessProbe} {
 		if p != nil && p.HTTPGet != nil && len(p.HTTPGet.HTTPHeaders) > 0 {
-			return nil // Healthy cannot send them
+			return true
 		}
 	}
-	return cmp.Or(r.healthy(ctx, staticpods.HealthURL(pod)), r.healthy(ctx, staticpods.LiveURL(pod)))
+	return false
 }
 
 // verify returns an error unless the new pods do what the previous ones did.

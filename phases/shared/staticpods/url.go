@@ -1,10 +1,10 @@
 package staticpods
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -41,12 +41,11 @@ func LiveURL(pod *corev1.Pod) string {
 }
 
 func probeURL(pod *corev1.Pod, of func(*corev1.Container) *corev1.Probe) string {
-	i := slices.IndexFunc(pod.Spec.Containers, func(c corev1.Container) bool { return of(&c) != nil && of(&c).HTTPGet != nil })
-	if i < 0 {
+	c := staticpod.Main(pod)
+	if of(c) == nil || of(c).HTTPGet == nil {
 		return ""
 	}
-	c := pod.Spec.Containers[i]
-	get := of(&c).HTTPGet
+	get := of(c).HTTPGet
 	host, port := get.Host, get.Port.IntVal
 	if host == "" {
 		host = "127.0.0.1"
@@ -56,5 +55,6 @@ func probeURL(pod *corev1.Pod, of func(*corev1.Container) *corev1.Probe) string 
 			port = p.ContainerPort
 		}
 	}
-	return fmt.Sprintf("%s://%s%s", strings.ToLower(string(get.Scheme)), net.JoinHostPort(host, strconv.Itoa(int(port))), get.Path)
+	scheme := strings.ToLower(string(cmp.Or(get.Scheme, corev1.URISchemeHTTP)))
+	return fmt.Sprintf("%s://%s/%s", scheme, net.JoinHostPort(host, strconv.Itoa(int(port))), strings.TrimPrefix(get.Path, "/"))
 }
