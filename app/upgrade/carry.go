@@ -17,7 +17,9 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/kubelet"
+	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/preflight"
+	"github.com/hactl/hactl/phases/token"
 	"github.com/hactl/hactl/phases/upgrade"
 	"github.com/hactl/hactl/templates/patch"
 )
@@ -41,10 +43,8 @@ func (x *session) carryEdits(ctx context.Context, s *Upgrading, in UpgradeInput)
 		return err
 	}
 	s.edits, s.addons.Bases = upgrade.Edits{}, bases
-	if !s.pods.Worker {
-		if s.edits, err = addons.Edits(ctx, &s.addons); err != nil {
-			return err
-		}
+	if err := x.carryObjects(ctx, s, in); err != nil {
+		return err
 	}
 	set, merged := s.Kubelet.Patches, documents{}
 	for file := range live {
@@ -61,6 +61,34 @@ func (x *session) carryEdits(ctx context.Context, s *Upgrading, in UpgradeInput)
 	}
 	s.setPatches(set)
 	return s.keepKubeletText(ctx, live[kubeletFile], merged[kubeletFile])
+}
+
+// carryObjects finds the manual changes of the cluster's objects.
+func (x *session) carryObjects(ctx context.Context, s *Upgrading, in UpgradeInput) (err error) {
+	if s.pods.Worker {
+		return nil
+	}
+	if s.edits, err = addons.Edits(ctx, &s.addons); err != nil {
+		return err
+	}
+	if in.Version != "" || in.Finish { // only the first node writes the rights
+		rights, err := x.editedRights(ctx, s)
+		if err != nil {
+			return err
+		}
+		s.leaveAlone(x.m.API, func(o kube.Object) bool {
+			return s.adopted.Leave(o) || !in.Overwrite && slices.Contains(rights, kube.Title(o))
+		})
+	}
+	return x.readAddons(ctx, s)
+}
+
+// readAddons notes which addons are down before the run.
+func (x *session) readAddons(ctx context.Context, s *Upgrading) error {
+	if s.rollout.DryRun {
+		return nil
+	}
+	return s.addons.ReadBaseline(ctx, x.m.Host)
 }
 
 // overwriteEdits lets the configuration win, with a warning for each change that is lost.
@@ -133,6 +161,8 @@ func (s *Upgrading) limitEdits(o phases.Options) {
 			return !runs(kubelet.ConfigPhase().Name)
 		case path.IsAbs(name):
 			return !runs(upgrade.PodsPhase().Name)
+		case strings.Contains(name, "kubeadm:") && runs(token.RightsPhase().Name):
+			return false
 		}
 		return !runs(addons.Phase().Name)
 	})

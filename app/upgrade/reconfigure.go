@@ -133,6 +133,9 @@ func (x *session) reconfigure(ctx context.Context, in ReconfigureInput, change *
 	s.rollout.Server, s.rollout.Forget = change.server, change.forget
 	s.Preflight.Extra = append(s.Preflight.Extra, changeChecks(x.m, s.config, change)...)
 	s.Preflight.Extra = append(s.Preflight.Extra, addons.AdmissionCheck(&s.addons), x.effectCheck(s, change))
+	if err := x.readAddons(ctx, s); err != nil {
+		return nil, err
+	}
 	return x.runRollout(ctx, reconfigurePhases(), s)
 }
 

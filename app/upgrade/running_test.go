@@ -101,3 +101,25 @@ func TestAddonMustRun(t *testing.T) {
 		p.must(p.upgrade())
 	})
 }
+
+// An addon that was down before gets a warning. One that a run has broken fails the next run, too.
+func TestAddonDown(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		setReady := func(pods int32) {
+			set := &appsv1.DaemonSet{ObjectMeta: inSystem("kube-proxy")}
+			p.must(p.API.Get(t.Context(), set))
+			set.Status = appsv1.DaemonSetStatus{DesiredNumberScheduled: 1, NumberReady: pods}
+			p.must(p.API.Set(set))
+		}
+		setReady(0)
+		p.must(p.upgrade())
+		if !strings.Contains(strings.Join(p.warnings, "\n"), "kube-proxy had no ready pod before") {
+			t.Errorf("the warnings are %q", p.warnings)
+		}
+		for _, pods := range []int32{1, 0} {
+			setReady(pods)
+			_, err := p.upgradeWith(UpgradeInput{Version: "v1.37.3"})
+			p.fails(err, "the new pods of kube-proxy do not run")
+		}
+	})
+}

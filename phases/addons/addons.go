@@ -50,6 +50,7 @@ type Task struct {
 	// Overwrite also removes the elements that users have added to lists of the workloads.
 	Overwrite bool
 
+	before       baseline
 	corefileTold bool // once is enough
 }
 
@@ -116,6 +117,9 @@ func addon(p phases.Phase[Task], build func(*Task, context.Context) ([]kube.Obje
 	p.Apply = func(ctx context.Context, t *Task) error {
 		objs, err := build(t, ctx)
 		if err != nil {
+			return err
+		}
+		if err := t.before.save(ctx); err != nil {
 			return err
 		}
 		return t.write(ctx, objs)

@@ -21,6 +21,8 @@ const (
 	// steadyTime is how long it must stay ready: kube-proxy has no probe, so it is ready from its
 	// start until it crashes.
 	steadyTime = 3 * time.Second
+	// downLimit is how long a run waits for an addon that was down before it.
+	downLimit = 10 * time.Second
 )
 
 // RunningPhase waits until a pod of each addon's current template is ready. The controller
@@ -31,9 +33,18 @@ func RunningPhase() phases.Phase[Task] {
 		Apply: func(ctx context.Context, t *Task) error {
 			for _, name := range t.enabled() {
 				w := &podWatch{api: t.API, addon: name}
-				err := wait.For(ctx, startLimit, wait.Condition{What: "a new pod of " + name + " is ready", Check: w.check})
+				limit, wasDown := startLimit, slices.Contains(t.before.down, name)
+				if wasDown {
+					limit = downLimit
+				}
+				err := wait.For(ctx, limit, wait.Condition{What: "a new pod of " + name + " is ready", Check: w.check})
 				var late *wait.TimeoutError
-				if errors.As(err, &late) {
+				if errors.As(err, &late) && wasDown {
+					phases.Warn(ctx, name+" had no ready pod before this run, and may still be down; "+
+						"see why: kubectl -n kube-system get pods,events")
+					continue
+				}
+				if late != nil {
 					return phases.CodeTimeout.Fault("the new pods of "+name+" do not run", err,
 						"see why: kubectl -n kube-system get pods,events", "then run the same command again")
 				}
@@ -41,7 +52,7 @@ func RunningPhase() phases.Phase[Task] {
 					return err
 				}
 			}
-			return nil
+			return t.before.forget(ctx)
 		},
 	}
 }
