@@ -41,7 +41,7 @@ func EnsureBare(ctx context.Context, o Options) (*Artifacts, error) {
 		return nil, err
 	}
 	mirror := Mirror{Busybox: filepath.Join(bare, "busybox"), Registry: filepath.Join(bare, "docker-registry")}
-	if mirror.Files, err = b.releaseFiles(ctx, a.Root, bare, bins); err != nil {
+	if mirror.Files, err = b.releaseFiles(ctx, a, bare, bins); err != nil {
 		return nil, err
 	}
 	if mirror.Images, err = b.registryStorage(ctx, a.Root, mirror, bins); err != nil {
@@ -87,10 +87,10 @@ var releasesScript string
 
 // releaseFiles packs the binaries as their projects publish them. The names and formats are
 // written down apart from hactl's own, so that a change on one side fails a test.
-func (b *builder) releaseFiles(ctx context.Context, root, bare string, bins binaries) (string, error) {
+func (b *builder) releaseFiles(ctx context.Context, a *Artifacts, bare string, bins binaries) (string, error) {
 	dir := func(name string) string { return filepath.Dir(bins.path(name)) }
 	return b.script(ctx, "releases", releasesScript,
-		"ARCH="+b.arch, "ROOT="+root, "BARE="+bare, "VERSION="+b.versions.Kubernetes,
+		"ARCH="+b.arch, "ROOT="+a.Root, "BARE="+bare, "OTHERS="+filepath.Join(a.NodeLayer, MirrorDir), "VERSION="+b.versions.Kubernetes,
 		"KUBERNETES="+dir("kubelet"), "CONTAINERD="+dir("containerd"), "CNI="+dir("bridge"),
 		"ETCD="+dir("etcd"), "CRICTL="+dir("crictl"), "KINE="+dir("kine"))
 }

@@ -34,10 +34,15 @@ func (b binaries) key(names ...string) string {
 
 // binaries builds the programs that are neither provided nor in the cache.
 func (b *builder) binaries(ctx context.Context) (binaries, error) {
-	components := b.components()
-	if b.earlier != nil {
-		components = append(components, b.earlierComponents()...)
+	current, err := b.currentBinaries(ctx)
+	if err == nil {
+		b.others, err = b.releases(ctx)
 	}
+	return current, err
+}
+
+func (b *builder) currentBinaries(ctx context.Context) (binaries, error) {
+	components := b.components()
 	group, ctx := errgroup.WithContext(ctx)
 	for i := range components {
 		components[i].packages = sync.OnceValues(func() (map[string]bool, error) { return components[i].list(ctx) })
@@ -56,7 +61,7 @@ func (b *builder) binaries(ctx context.Context) (binaries, error) {
 				}
 				mu.Lock()
 				for _, name := range c.names() {
-					all[c.prefix+name] = binary{path: filepath.Join(dir, name), key: key}
+					all[name] = binary{path: filepath.Join(dir, name), key: key}
 				}
 				mu.Unlock()
 			}

@@ -19,28 +19,12 @@ type Options struct {
 	Cache    string    // "" is $HACTL_LAB_CACHE, else hactl-lab in the user's cache directory
 	Binaries string    // a directory of ready binaries; "" is $LAB_BINARIES, else none
 	Progress io.Writer // nil prints nothing
-	// From is the release that the nodes run. With another one than Current, they also
-	// have what an upgrade to that needs: the images, and the programs in Next.
-	From Release
+	From     Release   // that the nodes run
+	// To is the last release that the nodes can be upgraded to: they have the images and
+	// programs of each minor version on the way. "" is none, but Current for PatchBefore
+	// and MinorBefore.
+	To Release
 }
-
-// Release is a release of Kubernetes and etcd.
-type Release string
-
-// The releases.
-const (
-	Current Release = "" // which hactl installs
-	// PatchBefore is the code of Current, linked with the number of the patch release
-	// before. That takes a minute.
-	PatchBefore Release = "patch"
-	// MinorBefore is the latest patch release of the minor version before. It takes as
-	// long to build as Current.
-	MinorBefore Release = "minor"
-)
-
-// Next is the directory with the current kubelet, kubectl and kubeadm on nodes that run
-// the earlier release.
-const Next = "/usr/local/lib/hactl-lab/next"
 
 // Artifacts are the results of a build that nodes use. Every path is a directory or
 // file in the cache: it may be read, hard-linked, or used as the lower layer of an
@@ -102,8 +86,11 @@ func Ensure(ctx context.Context, o Options) (*Artifacts, error) {
 		Keeper:     bins.path("keeper"),
 		Versions:   b.versions,
 	}
-	if b.earlier != nil {
-		a.Versions, a.Next = *b.earlier, b.versions
+	if all := b.others.kubernetes; len(all) > 0 {
+		a.Versions = all[0].Versions
+		if len(all) > 1 {
+			a.Next = all[len(all)-1].Versions
+		}
 	}
 	return a, nil
 }
@@ -118,7 +105,8 @@ type builder struct {
 	arch     string
 	versions Versions
 	from     Release
-	earlier  *Versions // those of from, nil for Current
+	path     []string   // see upgradePath
+	others   releaseSet // set by binaries
 }
 
 func newBuilder(ctx context.Context, o Options) (*builder, error) {
@@ -148,20 +136,9 @@ func newBuilder(ctx context.Context, o Options) (*builder, error) {
 	if b.versions, err = pinnedVersions(b.components()); err != nil {
 		return nil, err
 	}
-	if b.from = o.From; b.from == Current {
-		return b, nil
-	}
-	before := b.versions
-	if b.from == MinorBefore {
-		before.CoreDNS = "v1.14.2" // the tag of kubeadm v1.36.5, for the same program
-	}
-	for _, c := range b.earlierComponents() {
-		if err := before.pin(c); err != nil {
-			return nil, err
-		}
-	}
-	b.earlier = &before
-	return b, nil
+	b.from = o.From
+	b.path, err = upgradePath(o.From, o.To, b.versions.Kubernetes)
+	return b, err
 }
 
 // goEnv returns settings of the go command and of the lab's module.

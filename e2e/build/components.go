@@ -24,9 +24,8 @@ type component struct {
 	links    map[string][]string
 	tags     string
 	ldflags  func(version string) string
-	prefix   string // of its programs' names for others, see earlier
-	patch    bool   // has the number of the patch release before
-	jobs     int    // how many compilers run at the same time
+	patch    bool // has the number of the patch release before
+	jobs     int  // how many compilers run at the same time
 	// overlay, if set, writes a file for go build -overlay into dir, and returns its path.
 	overlay func(ctx context.Context, c component, dir string) (string, error)
 	// packages lists the import paths of the programs' packages, and downloads
@@ -91,27 +90,6 @@ func (b *builder) components() []component {
 		name: "keeper", dir: b.module,
 		programs: map[string]string{"./e2e/tools/keeper": "keeper"},
 	}}
-}
-
-// earlier is the prefix of the programs of the earlier release.
-const earlier = "earlier-"
-
-// earlierComponents returns the components whose earlier release differs.
-func (b *builder) earlierComponents() []component {
-	var list []component
-	for _, c := range b.components() {
-		switch {
-		case c.name == "kubernetes" && b.from == PatchBefore:
-			c.patch = true
-		case (c.name == "kubernetes" || c.name == "etcd") && b.from == MinorBefore:
-			c.dir = filepath.Join(filepath.Dir(c.dir), "earlier", c.name)
-		default:
-			continue
-		}
-		c.name, c.prefix = c.name+"-"+string(b.from)+"-before", earlier
-		list = append(list, c)
-	}
-	return list
 }
 
 // kubernetesFlags returns linker flags that set the components' version. Without
@@ -252,16 +230,12 @@ func (c component) goCommand(ctx context.Context, argv ...string) *exec.Cmd {
 
 // list returns the import paths of all packages in the component's programs.
 func (c component) list(ctx context.Context) (map[string]bool, error) {
-	argv := append([]string{"go", "list", "-deps", "-tags", c.tags}, sortedKeys(c.programs)...)
-	var stderr strings.Builder
-	command := c.goCommand(ctx, argv...)
-	command.Stderr = &stderr
-	out, err := command.Output()
+	out, err := c.goOutput(ctx, append([]string{"list", "-deps", "-tags", c.tags}, sortedKeys(c.programs)...)...)
 	if err != nil {
-		return nil, fmt.Errorf("go list: %w\n%s", err, lastLines(stderr.String(), 20))
+		return nil, err
 	}
 	packages := make(map[string]bool)
-	for _, path := range strings.Fields(string(out)) {
+	for _, path := range strings.Fields(out) {
 		packages[path] = true
 	}
 	return packages, nil

@@ -3,7 +3,6 @@
 package build
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -25,31 +24,36 @@ var inImages = []string{
 	"coredns", "pause", "echo", "shield", "containerd",
 }
 
-// images returns the images of the lab.
+// images returns the images of the lab. CoreDNS and pause are the current programs under every tag.
 func (b *builder) images() []image {
-	list := append(b.versions.images(""),
-		image{name: registry + "pause:" + b.versions.Pause, layers: []string{"pause"}, entrypoint: []string{"/pause"}},
+	list := append(b.versions.images("kubernetes", "etcd"),
 		image{name: EchoImage, layers: []string{"echo"}, entrypoint: []string{"/echo"}})
-	if b.earlier != nil {
-		for _, i := range b.earlier.images(earlier) {
-			if !slices.ContainsFunc(list, func(have image) bool { return have.name == i.name }) {
-				list = append(list, i)
-			}
+	var others []image
+	for _, r := range b.others.kubernetes {
+		others = append(others, r.images(r.Kubernetes, r.Etcd)...)
+	}
+	for _, tag := range sortedKeys(b.others.etcd) {
+		others = append(others, image{name: registry + "etcd:" + tag, layers: []string{tag}})
+	}
+	for _, i := range others {
+		if !slices.ContainsFunc(list, func(have image) bool { return have.name == i.name }) {
+			list = append(list, i)
 		}
 	}
 	return list
 }
 
-// images returns the images of a release. The prefix is that of its programs.
-func (v Versions) images(prefix string) []image {
+// images returns the images of a release, whose programs are in these two layers.
+func (v Versions) images(kubernetes, etcd string) []image {
 	kube := func(name string, layers ...string) image {
-		return image{name: registry + name + ":" + v.Kubernetes, layers: append([]string{prefix + "kubernetes"}, layers...)}
+		return image{name: registry + name + ":" + v.Kubernetes, layers: append([]string{kubernetes}, layers...)}
 	}
 	return []image{
 		kube("kube-apiserver"), kube("kube-controller-manager"), kube("kube-scheduler"),
 		kube("kube-proxy", "proxy"),
-		{name: registry + "etcd:" + v.Etcd, layers: []string{prefix + "etcd"}},
+		{name: registry + "etcd:" + v.Etcd, layers: []string{etcd}},
 		{name: registry + "coredns/coredns:" + v.CoreDNS, layers: []string{"coredns"}, entrypoint: []string{"/coredns"}},
+		{name: registry + "pause:" + v.Pause, layers: []string{"pause"}, entrypoint: []string{"/pause"}},
 	}
 }
 
@@ -66,28 +70,50 @@ func (b *builder) layers(ctx context.Context, root string, bins binaries) (map[s
 		"pause":   {files: map[string]string{"pause": bins.path("pause")}},
 		"echo":    {files: map[string]string{"echo": bins.path("echo")}},
 	}
-	for _, prefix := range b.releases() {
-		program := func(name string) string { return cmp.Or(bins.path(prefix+name), bins.path(name)) }
-		kubernetes := layer{files: make(map[string]string), dirs: map[string]os.FileMode{"tmp": 0o777 | 0o1000}}
-		for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
-			kubernetes.files["usr/local/bin/"+name] = program(name)
+	all["kubernetes"] = kubernetesLayer(filepath.Dir(bins.path("kubelet")))
+	all["etcd"] = etcdLayer(bins.path("etcd"), bins)
+	for _, r := range b.others.kubernetes {
+		if r.Kubernetes != b.versions.Kubernetes {
+			// conda-forge's programs need the loader of glibc.
+			all[r.Kubernetes] = kubernetesLayer(r.dir).withLibraries(proxy)
 		}
-		kubernetes.files["usr/local/lib/hactl-lab/kube-proxy"] = program("kube-proxy")
-		etcd := layer{files: make(map[string]string)}
-		for _, name := range []string{"etcd", "etcdctl", "etcdutl"} {
-			etcd.files["usr/local/bin/"+name] = program(name)
+	}
+	for tag, dir := range b.others.etcd {
+		if tag != b.versions.Etcd {
+			all[tag] = etcdLayer(filepath.Join(dir, "etcd"), bins)
 		}
-		all[prefix+"kubernetes"], all[prefix+"etcd"] = kubernetes, etcd
 	}
 	return all, nil
 }
 
-// releases returns the prefixes of the programs of all releases on the nodes.
-func (b *builder) releases() []string {
-	if b.earlier == nil {
-		return []string{""}
+// kubernetesLayer returns a layer with the components in dir.
+func kubernetesLayer(dir string) layer {
+	l := layer{files: make(map[string]string), dirs: map[string]os.FileMode{"tmp": 0o777 | 0o1000}}
+	for _, name := range []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
+		l.files["usr/local/bin/"+name] = filepath.Join(dir, name)
 	}
-	return []string{"", earlier}
+	l.files["usr/local/lib/hactl-lab/kube-proxy"] = filepath.Join(dir, "kube-proxy")
+	return l
+}
+
+// etcdLayer returns a layer with this server and the current tools.
+func etcdLayer(server string, bins binaries) layer {
+	return layer{files: map[string]string{
+		"usr/local/bin/etcd":    server,
+		"usr/local/bin/etcdctl": bins.path("etcdctl"),
+		"usr/local/bin/etcdutl": bins.path("etcdutl"),
+	}}
+}
+
+// withLibraries adds the shared libraries and links of another layer.
+func (l layer) withLibraries(from layer) layer {
+	for name, file := range from.files {
+		if strings.Contains(name, ".so.") {
+			l.files[name] = file
+		}
+	}
+	l.links = from.links
+	return l
 }
 
 // proxyLayer returns a layer with the programs that kube-proxy runs and their

@@ -35,10 +35,7 @@ func (b *builder) nodeLayer(ctx context.Context, bins binaries) (string, error) 
 		names = append(names, installed[folder]...)
 	}
 	parts := []string{files, bins.key(names...), b.versions.Pause, "1"}
-	if b.earlier != nil {
-		parts = append(parts, bins.key(earlier+"kubelet", earlier+"etcd"))
-	}
-	key := digest(parts...)
+	key := digest(append(parts, b.others.keys()...)...)
 	return b.cache.ensure(ctx, "node", key, func(_ context.Context, dir string) error {
 		return b.fillNodeLayer(dir, bins)
 	})
@@ -54,19 +51,13 @@ func (b *builder) fillNodeLayer(dir string, bins binaries) error {
 	}
 	for folder, names := range installed {
 		for _, name := range names {
-			program := bins.path(name)
-			if before := bins.path(earlier + name); before != "" {
-				if folder == "usr/bin" {
-					if err := linkOrCopy(program, filepath.Join(dir, Next, name)); err != nil {
-						return err
-					}
-				}
-				program = before
-			}
-			if err := linkOrCopy(program, filepath.Join(dir, folder, name)); err != nil {
+			if err := linkOrCopy(bins.path(name), filepath.Join(dir, folder, name)); err != nil {
 				return err
 			}
 		}
+	}
+	if err := b.installReleases(dir, bins); err != nil {
+		return err
 	}
 	// A journal on disk can be read after a node lost power.
 	if err := os.MkdirAll(filepath.Join(dir, "var/log/journal"), 0o755); err != nil {

@@ -40,7 +40,8 @@ func (b *builder) registryStorage(ctx context.Context, root string, mirror Mirro
 		return "", err
 	}
 	images := append(b.images(), image{name: "ghcr.io/flannel-io/flannel:" + version, layers: []string{"flannel"}})
-	key := digest(root, mirror.Busybox, bins.key(inImages...), bins.key("flanneld"), fmt.Sprint(images))
+	parts := []string{root, mirror.Busybox, bins.key(inImages...), bins.key("flanneld"), fmt.Sprint(images)}
+	key := digest(append(parts, b.others.keys()...)...)
 	return b.cache.ensure(ctx, "registry", key, func(ctx context.Context, dir string) error {
 		done := b.log.during("fill the image registry", nil)
 		defer done()

@@ -6,8 +6,6 @@ import (
 	"context"
 	"path"
 	"path/filepath"
-	"runtime"
-	"sync"
 )
 
 // Storage returns the path of an S3-compatible storage, see e2e/components/s3/storage, and
@@ -38,10 +36,9 @@ func extra(ctx context.Context, o Options, name, pin, pkg string) (string, error
 	}
 	program := path.Base(pkg)
 	c := component{
-		name: name, dir: filepath.Join(b.module, "e2e", "components", name), pin: pin, jobs: runtime.NumCPU(),
+		name: name, dir: filepath.Join(b.module, "e2e", "components", name), pin: pin,
 		programs: map[string]string{pkg: program},
 	}
-	c.packages = sync.OnceValues(func() (map[string]bool, error) { return c.list(ctx) })
-	dir, _, err := b.programs(ctx, c)
+	dir, err := b.buildAlone(ctx, c)
 	return filepath.Join(dir, program), err
 }

@@ -17,10 +17,7 @@ import (
 // template returns a directory for /var/lib/containerd with all images unpacked.
 func (b *builder) template(ctx context.Context, root string, bins binaries) (string, error) {
 	parts := []string{filepath.Base(root), bins.key(inImages...), fmt.Sprint(b.images()), "3"}
-	if b.earlier != nil {
-		parts = append(parts, bins.key(earlier+"kube-apiserver", earlier+"etcd"))
-	}
-	key := digest(parts...)
+	key := digest(append(parts, b.others.keys()...)...)
 	entry, err := b.cache.ensure(ctx, "images", key, func(ctx context.Context, dir string) error {
 		layers, err := b.layers(ctx, filepath.Join(root, "root"), bins)
 		if err != nil {

@@ -45,7 +45,7 @@ func newUp() *cobra.Command {
 	}
 	flags := command.Flags()
 	flags.IntVar(&o.ControlPlanes, "control-planes", 1, "nodes named cp-1, cp-2, …")
-	flags.StringVar((*string)(&o.From), "from", "", "run an earlier release of Kubernetes, to upgrade it: patch or minor")
+	releaseFlags(command, &o.From, &o.To)
 	flags.BoolVar(&o.Bare, "bare", false, "nodes without Kubernetes software, for hactl node prepare")
 	flags.IntVar(&o.Workers, "workers", 0, "nodes named worker-1, …")
 	flags.IntVar(&o.EtcdHosts, "etcd-hosts", 0, "nodes named etcd-1, …, for etcd outside of the cluster")
@@ -65,6 +65,11 @@ func newUp() *cobra.Command {
 		return nil
 	}
 	return command
+}
+
+func releaseFlags(command *cobra.Command, from, to *build.Release) {
+	command.Flags().StringVar((*string)(from), "from", "", "the release that the nodes run: v1.32, v1.32.3, or the patch or minor before the current one")
+	command.Flags().StringVar((*string)(to), "to", "", "also provide each minor version up to this release, for upgrades")
 }
 
 func newList() *cobra.Command {
@@ -222,10 +227,11 @@ func newBuild() *cobra.Command {
 		Args:  cobra.NoArgs,
 	}
 	kubeadm := command.Flags().Bool("kubeadm", false, "print the path of the built kubeadm")
-	extras := command.Flags().Bool("extras", false, "also build what only some tests need: the previous patch release, kine, databases, S3, bare nodes")
-	from := command.Flags().String("from", "", "also build an earlier release, from which tests upgrade: patch or minor")
+	extras := command.Flags().Bool("extras", false, "also build what only some tests need: earlier releases, kine, databases, S3, bare nodes")
+	var from, to build.Release
+	releaseFlags(command, &from, &to)
 	command.RunE = func(command *cobra.Command, _ []string) error {
-		artifacts, err := build.Ensure(command.Context(), build.Options{Progress: command.ErrOrStderr(), From: build.Release(*from)})
+		artifacts, err := build.Ensure(command.Context(), build.Options{Progress: command.ErrOrStderr(), From: from, To: to})
 		if err == nil && *extras {
 			err = buildExtras(command.Context(), build.Options{Progress: command.ErrOrStderr()})
 		}
@@ -247,9 +253,13 @@ func buildExtras(ctx context.Context, o build.Options) error {
 	if _, err := build.EnsureBare(ctx, o); err != nil {
 		return err
 	}
-	o.From = build.PatchBefore
-	_, err := build.Ensure(ctx, o)
-	return err
+	for _, upgrade := range [][2]build.Release{{build.PatchBefore, build.Current}, {"v1.33", "v1.34"}} {
+		o.From, o.To = upgrade[0], upgrade[1]
+		if _, err := build.Ensure(ctx, o); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // labFor returns the name of the lab that a command applies to.

@@ -28,6 +28,7 @@ type Options struct {
 	LoadBalancers int
 	EtcdHosts     int
 	From          build.Release // that the nodes run
+	To            build.Release // up to which they can be upgraded, see build.Options
 	Bare          bool          // the nodes have no Kubernetes software; the lab serves it
 	Keep          bool          // the lab outlives this process, until Down
 	Progress      io.Writer     // nil prints nothing
@@ -101,6 +102,9 @@ func (l *Lab) Versions() build.Versions { return l.record.Artifacts.Versions }
 // Next returns the releases that the nodes can be upgraded to. They are set with
 // Options.From.
 func (l *Lab) Next() build.Versions { return l.record.Artifacts.Next }
+
+// Upgrades returns each release on the way to Next, in order.
+func (l *Lab) Upgrades() []build.Versions { return l.record.Upgrades }
 
 // Nodes returns the nodes: control planes, workers, etcd hosts, load balancers, and
 // then the added nodes.

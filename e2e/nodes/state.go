@@ -23,6 +23,7 @@ type record struct {
 	Keeper    process
 	Nodes     []string
 	Artifacts build.Artifacts
+	Upgrades  []build.Versions
 }
 
 // stateRoot is the directory of all labs' state and disks.

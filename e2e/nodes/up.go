@@ -42,7 +42,12 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 	if o.Bare {
 		ensure = build.EnsureBare
 	}
-	artifacts, err := ensure(ctx, build.Options{Progress: o.Progress, From: o.From})
+	wanted := build.Options{Progress: o.Progress, From: o.From, To: o.To}
+	artifacts, err := ensure(ctx, wanted)
+	if err != nil {
+		return nil, err
+	}
+	upgrades, err := build.Upgrades(ctx, wanted)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +66,7 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 	if r, err := readRecord(o.Name); err == nil && r.Keeper.alive() {
 		return nil, fmt.Errorf("lab %s is already running: take it down first", o.Name)
 	}
-	r := record{Name: o.Name, Keep: o.Keep, Nodes: names, Artifacts: *artifacts}
+	r := record{Name: o.Name, Keep: o.Keep, Nodes: names, Artifacts: *artifacts, Upgrades: upgrades}
 	// Remove what a lab of this name left when the machine stopped.
 	if err := removeLab(ctx, r, groups); err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ for file in kubelet kubectl; do
 	place "$KUBERNETES/$file" $file
 	sha256sum $file | head -c 64 >$file.sha256
 done
+[ ! -d "$OTHERS" ] || cp -alf "$OTHERS/." "$top"
 
 github containerd/containerd v2.4.2
 file=containerd-static-2.4.2-linux-$ARCH.tar.gz
