@@ -34,6 +34,21 @@ var groups = map[string][]string{
 	"app/apptest":   {"app/bootstrap"}, // for tests only
 }
 
+const orchestrator = "internal/cluster/"
+
+// orchestratorArrows are the packages of hactl cluster, and those of them that each one uses.
+// The planner has no way to a host.
+var orchestratorArrows = map[string][]string{
+	"spec":        nil,
+	"failure":     nil,
+	"remote":      {"remote"},
+	"fleet":       {"spec", "failure", "remote"},
+	"plan":        {"spec", "failure"},
+	"observe":     {"spec", "failure", "remote", "fleet", "plan"},
+	"execute":     {"spec", "failure", "remote", "fleet", "plan", "observe"},
+	"clustertest": {"remote"}, // for tests only
+}
+
 // mayImport reports whether a package of ours may import another one. The
 // second result is false for a package that no rule covers.
 func mayImport(pkg, to string) (allowed, known bool) {
@@ -52,6 +67,18 @@ func mayImport(pkg, to string) (allowed, known bool) {
 		return to == "internal/nodeinfo", true
 	case strings.HasPrefix(pkg, "internal/release"), strings.HasPrefix(to, "internal/release"): // likewise
 		return strings.HasPrefix(to, "internal/release"), true
+	case strings.HasPrefix(pkg, orchestrator):
+		name, _, _ := strings.Cut(strings.TrimPrefix(pkg, orchestrator), "/")
+		below, known := orchestratorArrows[name]
+		if other, inside := strings.CutPrefix(to, orchestrator); inside {
+			return slices.Contains(below, other), known
+		}
+		// Families only lend their result types and pure functions.
+		return engine || leaf || strings.HasPrefix(to, "config/") || strings.HasPrefix(to, "phases/") && !port, known
+	case pkg == "internal/app/cluster":
+		return !strings.HasPrefix(to, "cmd") && !strings.HasPrefix(to, "e2e"), true
+	case to == "internal/app/cluster", strings.HasPrefix(to, orchestrator):
+		return strings.HasPrefix(pkg, "cmd/") && to == "internal/app/cluster", true
 	case pkg == "cmd/internal/dist":
 		return to == "cmd" || to == "cmd/internal/manual", true
 	case pkg == "cmd/hactl":

@@ -28,6 +28,8 @@ type Documents struct {
 	// HighAvailability is hactl's own document. It is also in Init and in Join if the
 	// file has them.
 	config.HighAvailability
+	// Hosts is the document of hactl cluster, which also validates its values.
+	Hosts *wire.Hosts
 
 	// Kinds are the kinds in the file, in its order.
 	Kinds []string
@@ -119,6 +121,7 @@ type reader struct {
 	kubelet   *kubelet.KubeletConfiguration
 	kubeProxy *kubeproxy.KubeProxyConfiguration
 	own       *highAvailability
+	hosts     *wire.Hosts
 }
 
 func read(source string, data []byte) *reader {
@@ -191,7 +194,7 @@ func (r *reader) document(d *document.Document) {
 func (r *reader) wires() map[string]any {
 	return map[string]any{
 		KindInit: &r.init, KindCluster: &r.cluster, KindJoin: &r.join, KindReset: &r.reset, KindUpgrade: &r.upgrade,
-		KindKubelet: &r.kubelet, KindKubeProxy: &r.kubeProxy, KindOwn: &r.own,
+		KindKubelet: &r.kubelet, KindKubeProxy: &r.kubeProxy, KindOwn: &r.own, KindHosts: &r.hosts,
 	}
 }
 
@@ -251,7 +254,7 @@ func (r *reader) versionFix(k kind, g document.GroupVersionKind) string {
 
 // documents converts the decoded documents to the internal model.
 func (r *reader) documents() *Documents {
-	d := &Documents{source: r.source, places: r.places}
+	d := &Documents{Hosts: r.hosts, source: r.source, places: r.places}
 	for _, doc := range r.docs {
 		if known(doc.GVK) && !slices.Contains(d.Kinds, doc.GVK.Kind) {
 			d.Kinds = append(d.Kinds, doc.GVK.Kind)

@@ -40,6 +40,7 @@ const (
 	KindKubelet   = "KubeletConfiguration"
 	KindKubeProxy = "KubeProxyConfiguration"
 	KindOwn       = "HighAvailability"
+	KindHosts     = "Hosts"
 
 	// kindStatus was stored in the cluster until v1beta2. It is not configuration.
 	kindStatus = "ClusterStatus"
@@ -65,6 +66,7 @@ var (
 		{kubeletGroup, KindKubelet, []string{"v1beta1"}, reflect.TypeFor[kubelet.KubeletConfiguration]()},
 		{kubeProxyGroup, KindKubeProxy, []string{"v1alpha1"}, reflect.TypeFor[kubeproxy.KubeProxyConfiguration]()},
 		{ownGroup, KindOwn, []string{ownVersion}, reflect.TypeFor[highAvailability]()},
+		{ownGroup, KindHosts, []string{ownVersion}, reflect.TypeFor[wire.Hosts]()},
 	}
 )
 

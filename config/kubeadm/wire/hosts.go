@@ -1,0 +1,61 @@
+package wire
+
+import (
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+)
+
+// The wire types of the document Hosts of hactl.io/v1alpha1. docs/cluster.md describes the fields.
+type (
+	Hosts struct {
+		TypeMeta       `json:",inline"`
+		SSH            SSH                 `json:"ssh,omitzero"`
+		Software       Software            `json:"software,omitzero"`
+		Keepalived     Keepalived          `json:"keepalived,omitzero"`
+		PodNetwork     string              `json:"podNetwork,omitempty"`
+		Manifests      []string            `json:"manifests,omitempty"`
+		Files          []HostFile          `json:"files,omitempty"`
+		MaxUnavailable *intstr.IntOrString `json:"maxUnavailable,omitempty"`
+		Hosts          []Host              `json:"hosts"`
+	}
+
+	SSH struct {
+		User       string `json:"user,omitempty"`
+		ConfigFile string `json:"configFile,omitempty"`
+	}
+
+	Software struct {
+		Mirror         string   `json:"mirror,omitempty" secret:"true"`
+		RegistryMirror string   `json:"registryMirror,omitempty" secret:"true"`
+		ChecksumFile   string   `json:"checksumFile,omitempty"`
+		Images         []string `json:"images,omitempty"`
+	}
+
+	Keepalived struct {
+		VirtualIP string `json:"virtualIP,omitempty"`
+		RouterID  int32  `json:"routerID,omitempty"`
+		Unicast   bool   `json:"unicast,omitempty"`
+	}
+
+	HostFile struct {
+		From string `json:"from"`
+		To   string `json:"to"`
+		Role string `json:"role,omitempty"`
+	}
+
+	Host struct {
+		Name    string            `json:"name"`
+		Role    string            `json:"role,omitempty"`
+		Address string            `json:"address"`
+		SSH     string            `json:"ssh,omitempty"`
+		Absent  bool              `json:"absent,omitempty"`
+		Node    *HostRegistration `json:"nodeRegistration,omitempty"`
+	}
+
+	HostRegistration struct {
+		CRISocket       string         `json:"criSocket,omitempty"`
+		Taints          []corev1.Taint `json:"taints"`
+		KubeletArgs     ArgList        `json:"kubeletExtraArgs,omitempty"`
+		IgnorePreflight []string       `json:"ignorePreflightErrors,omitempty"`
+	}
+)

@@ -1,0 +1,96 @@
+// Package failure merges the errors of many hosts into one fault that a person can read.
+package failure
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// List has the first error of each host. Its zero value is empty, and safe for concurrent use.
+type List struct {
+	mu     sync.Mutex
+	faults map[string]*phases.Fault
+}
+
+// Add records an error, unless it is nil.
+func (l *List) Add(host string, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err == nil || l.faults[host] != nil {
+		return
+	}
+	if l.faults == nil {
+		l.faults = map[string]*phases.Fault{}
+	}
+	l.faults[host] = AsFault(err)
+}
+
+// Has reports whether a host has an error.
+func (l *List) Has(host string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.faults[host] != nil
+}
+
+// Err returns nil, or a *phases.Fault with the highest exit code. Hosts with the same error
+// share a line.
+func (l *List) Err() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	groups := l.groups()
+	if len(groups) == 0 {
+		return nil
+	}
+	if len(groups) == 1 {
+		f := *l.faults[groups[0][0]]
+		f.What = report.Names(groups[0], report.Most) + ": " + f.What
+		return &f
+	}
+	all := &phases.Fault{What: fmt.Sprintf("%d hosts have problems", len(l.faults))}
+	var lines []string
+	for _, hosts := range groups {
+		f, names := l.faults[hosts[0]], report.Names(hosts, report.Most)
+		lines = append(lines, names+": "+strings.ReplaceAll(f.Error(), "\n", "\n  "))
+		for _, fix := range f.Fixes {
+			all.Fixes = append(all.Fixes, names+": "+fix)
+		}
+		all.Exit = max(all.Exit, f.Code())
+	}
+	all.Why = errors.New(strings.Join(lines, "\n"))
+	return all
+}
+
+func (l *List) groups() (groups [][]string) {
+	index := map[string]int{}
+	for _, host := range slices.Sorted(maps.Keys(l.faults)) {
+		key := fmt.Sprint(l.faults[host], l.faults[host].Fixes)
+		if _, seen := index[key]; !seen {
+			index[key] = len(groups)
+			groups = append(groups, nil)
+		}
+		groups[index[key]] = append(groups[index[key]], host)
+	}
+	return groups
+}
+
+// On returns an error with the name of its host, or nil.
+func On(host string, err error) error {
+	var l List
+	l.Add(host, err)
+	return l.Err()
+}
+
+// AsFault returns a copy of the fault in err, or a fault with its text.
+func AsFault(err error) *phases.Fault {
+	if f, ok := errors.AsType[*phases.Fault](err); ok {
+		return f.Code().Fault(f.What, f.Why, slices.Clone(f.Fixes)...)
+	}
+	return &phases.Fault{What: err.Error()}
+}

@@ -1,0 +1,83 @@
+// Package remote is the port to other machines: it runs commands and writes files there, as root.
+// Package ssh implements it with OpenSSH, and package clustertest with simulated hosts.
+package remote
+
+import (
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"regexp"
+	"strings"
+)
+
+var (
+	// ErrSilent means that a host cannot be reached. It does not mean that the host is gone.
+	ErrSilent = errors.New("no answer")
+	// ErrDisconnected means that the outcome of a command is unknown. It may still be running.
+	ErrDisconnected = errors.New("the connection was lost")
+)
+
+// Dialer connects to hosts. It is safe for concurrent use.
+type Dialer interface {
+	// Dial returns ErrSilent, or a *phases.Fault if the host answers but cannot be trusted or
+	// refuses the login. The connection outlives ctx; the caller closes it.
+	Dial(ctx context.Context, destination string) (Conn, error)
+}
+
+// Conn is a connection to one host. It is safe for concurrent use.
+type Conn interface {
+	// Run returns the exit code of a command, or ErrDisconnected. The end of ctx abandons the
+	// command, but does not stop it.
+	Run(ctx context.Context, c Command) (int, error)
+	// Put replaces a file atomically, and creates its directory.
+	Put(ctx context.Context, f File) error
+	Close()
+}
+
+// Command is a program with its arguments, which no shell interprets. Each stream may be nil.
+// Run does not wait for the end of Stdin.
+type Command struct {
+	Argv           []string
+	Stdin          io.Reader
+	Stdout, Stderr io.Writer
+}
+
+// File is a file to write. It appears only if its content arrives with the sum SHA256.
+type File struct {
+	Path    string
+	Mode    fs.FileMode
+	Content io.Reader
+	SHA256  string // hexadecimal
+}
+
+var (
+	plainWord = regexp.MustCompile(`^[\w/.-][\w/.,:=@-]*$`)
+	// Within single quotes, fish interprets the backslash and csh the exclamation mark.
+	escaper = strings.NewReplacer(`'`, `'\''`, `\`, `'\\'`, `!`, `'\!'`)
+)
+
+// Quote returns the command line that a shell splits into exactly these words.
+func Quote(words ...string) string {
+	quoted := make([]string, len(words))
+	for i, w := range words {
+		if !plainWord.MatchString(w) {
+			w = "'" + escaper.Replace(w) + "'"
+		}
+		quoted[i] = w
+	}
+	return strings.Join(quoted, " ")
+}
+
+// Tail keeps the last 4 KiB written to it, for error messages.
+type Tail struct{ data []byte }
+
+func (t *Tail) Write(p []byte) (int, error) {
+	t.data = append(t.data, p...)
+	t.data = t.data[max(0, len(t.data)-4096):]
+	return len(p), nil
+}
+
+func (t *Tail) String() string {
+	return strings.TrimSpace(strings.ReplaceAll(string(t.data), "\r", ""))
+}

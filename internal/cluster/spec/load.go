@@ -1,0 +1,93 @@
+package spec
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/config/kubeadm/document"
+)
+
+// loader builds a Spec, and collects the mistakes that the decoder cannot see.
+type loader struct {
+	Spec
+	dir      string
+	docs     *kubeadm.Documents
+	problems []config.Problem
+}
+
+// Load reads the content of a file. Source names it in messages, and the local paths in it are
+// relative to dir. The error is a *kubeadm.Error with every mistake.
+func Load(source, dir string, data []byte) (*Spec, error) {
+	l := &loader{dir: dir}
+	_, err := kubeadm.Load(source, data, l.read)
+	failure := &kubeadm.Error{Source: source}
+	if err != nil && !errors.As(err, &failure) {
+		return nil, err
+	}
+	switch {
+	case l.docs.Hosts != nil && l.docs.Init != nil:
+		l.takeDefaults()
+		l.checkRegistrations()
+	case err == nil: // otherwise, the document may only be unreadable
+		l.problem("", "start from a file in docs/examples, or from: hactl cluster import HOST",
+			"needs a ClusterConfiguration and a Hosts document")
+	}
+	if l.addProblems(failure); len(failure.Problems) > 0 {
+		return nil, failure
+	}
+	slices.SortFunc(l.Hosts, func(a, b Host) int { return strings.Compare(a.Name, b.Name) })
+	return &l.Spec, nil
+}
+
+// read gets the documents before they have defaults.
+func (l *loader) read(docs *kubeadm.Documents) {
+	l.docs = docs
+	if docs.Join != nil {
+		l.readJoin(docs.Join)
+	}
+	if docs.Hosts == nil {
+		return
+	}
+	l.readHosts(docs.Hosts.Hosts)
+	l.readSettings(docs.Hosts)
+	l.readFiles(docs.Hosts)
+	if docs.Init != nil {
+		l.readInit(docs.Init)
+		l.readCluster(&docs.Init.Cluster)
+	}
+}
+
+func (l *loader) takeDefaults() {
+	l.Cluster, l.Kinds, l.Warnings = l.docs.Init.Cluster, l.docs.Kinds, l.docs.Warnings
+	l.controlPlanes, l.workers = *l.docs.Init, *config.NewJoin()
+	if l.docs.Join != nil {
+		l.workers = *l.docs.Join
+	}
+	l.workers.Default()
+}
+
+func (l *loader) problem(path, fix, format string, args ...any) {
+	l.problems = append(l.problems, config.Problem{Path: path, What: fmt.Sprintf(format, args...), Fix: fix})
+}
+
+// addProblems merges the loader's problems into the decoder's. A value that could not be
+// decoded is not also reported as missing.
+func (l *loader) addProblems(e *kubeadm.Error) {
+	l.docs.Locate(l.problems)
+	decoded := e.Problems
+	for _, p := range l.problems {
+		follows := func(d config.Problem) bool { return d.Path != "" && strings.HasPrefix(p.Path+".", d.Path+".") }
+		if !slices.ContainsFunc(decoded, follows) {
+			p.Source = e.Source
+			e.Problems = append(e.Problems, p)
+		}
+	}
+	document.SortByPlace(e.Problems)
+	if len(e.Problems) > document.MaxProblems {
+		e.Problems, e.More = e.Problems[:document.MaxProblems], true
+	}
+}

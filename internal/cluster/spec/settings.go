@@ -1,0 +1,117 @@
+package spec
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/url"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode"
+
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/internal/textfile"
+)
+
+func (l *loader) readSettings(w *wire.Hosts) {
+	l.SSH, l.Software, l.Keepalived, l.PodNetwork = w.SSH, w.Software, w.Keepalived, w.PodNetwork
+	if w.SSH.User != "" && !IsDestination(w.SSH.User) {
+		l.problem("ssh.user", "", "%q is not a user name", w.SSH.User)
+	}
+	if w.SSH.ConfigFile != "" {
+		l.readFile("ssh.configFile", w.SSH.ConfigFile)
+		l.SSH.ConfigFile = l.local(w.SSH.ConfigFile)
+	}
+	if !isHostPath(path.Clean(w.Software.Mirror)) {
+		l.checkURL("software.mirror", w.Software.Mirror)
+	}
+	l.checkURL("software.registryMirror", w.Software.RegistryMirror)
+	if w.PodNetwork != "" && w.PodNetwork != "flannel" {
+		l.problem("podNetwork", "use flannel, or list that network's manifest in manifests",
+			"hactl cannot install %q", w.PodNetwork)
+	}
+	l.MaxUnavailable = l.scale(intstr.ValueOrDefault(w.MaxUnavailable, intstr.FromString("10%")))
+}
+
+// scale returns the number of workers that maxUnavailable stands for.
+func (l *loader) scale(v *intstr.IntOrString) int {
+	n, err := intstr.GetScaledValueFromIntOrPercent(v, 100, false)
+	switch {
+	case err != nil || n < 1 || v.Type == intstr.String && n > 100:
+		l.problem("maxUnavailable", "write a number such as 2, without quotes, or a share such as 10%",
+			"%q is not a positive number or percentage", v)
+	case v.Type == intstr.String:
+		n = n * len(l.Present(Worker)) / 100
+	}
+	return max(n, 1)
+}
+
+func (l *loader) checkURL(at, value string) {
+	u, err := url.Parse(value)
+	switch {
+	case value == "":
+	case err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https":
+		l.problem(at, "write one such as https://mirror.example.com", "is not a URL")
+	case u.User != nil:
+		l.problem(at, "put it into a settings file, and copy that to the hosts with files",
+			"contains a login, which would be visible in the hosts' process lists")
+	}
+}
+
+func (l *loader) readFiles(w *wire.Hosts) {
+	for at, n := range map[string]int{"files": len(w.Files), "manifests": len(w.Manifests)} {
+		if n > MaxFiles {
+			l.problem(at, "", "has %d entries; the limit is %d", n, MaxFiles)
+		}
+	}
+	for i, name := range w.Manifests[:min(len(w.Manifests), MaxFiles)] {
+		f := l.readFile(fmt.Sprintf("manifests[%d]", i), name)
+		l.Manifests = append(l.Manifests, File{From: name, Content: textfile.Decode(f.Content)})
+	}
+	if name := w.Software.ChecksumFile; name != "" {
+		f := l.readFile("software.checksumFile", name)
+		f.To = ChecksumPath
+		l.Files = append(l.Files, f)
+	}
+	for i, entry := range w.Files[:min(len(w.Files), MaxFiles)] {
+		at := fmt.Sprintf("files[%d]", i)
+		f := l.readFile(at+".from", entry.From)
+		f.To, f.Role = entry.To, l.role(at, entry.Role)
+		switch {
+		case !isHostPath(f.To):
+			l.problem(at+".to", "write one such as /etc/kubernetes/audit.yaml, without commas or quotes",
+				"%q is not the absolute path of a file", f.To)
+		case slices.ContainsFunc(l.Files, f.overlaps):
+			l.problem(at+".to", "remove one of the entries", "%s is written twice", f.To)
+		}
+		l.Files = append(l.Files, f)
+	}
+}
+
+func (f File) overlaps(other File) bool {
+	return f.To == other.To && (f.Role == other.Role || f.Role == "" || other.Role == "")
+}
+
+// isHostPath leaves out commas and quotes, which flags with lists would interpret.
+func isHostPath(p string) bool {
+	return path.IsAbs(p) && p != "/" && p == path.Clean(p) &&
+		!strings.ContainsAny(p, `,"`) && !strings.ContainsFunc(p, unicode.IsControl)
+}
+
+func (l *loader) readFile(at, name string) File {
+	content, err := textfile.ReadRaw(l.local(name), textfile.MaxSize)
+	if err != nil {
+		l.problem(at, "name a local file, relative to this one", "%v", err)
+	}
+	return File{From: name, Content: content, SHA256: fmt.Sprintf("%x", sha256.Sum256(content))}
+}
+
+func (l *loader) local(name string) string {
+	if filepath.IsAbs(name) {
+		return name
+	}
+	return filepath.Join(l.dir, name)
+}

@@ -1,0 +1,111 @@
+// Package spec reads the file of hactl cluster: kubeadm's documents and one Hosts document.
+// It reports all mistakes together, with their lines, and contacts no host.
+package spec
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm/wire"
+)
+
+// Limits of a Hosts document.
+const (
+	MaxHosts = 500
+	MaxFiles = 64 // of files, and of manifests
+)
+
+// ChecksumPath is where hosts get software.checksumFile.
+const ChecksumPath = "/etc/hactl/checksums"
+
+// Role is what a host does in the cluster.
+type Role string
+
+// The roles, named as in hactl node prepare.
+const (
+	ControlPlane Role = "control-plane"
+	Worker       Role = "worker"
+	Etcd         Role = "etcd"
+	LoadBalancer Role = "load-balancer"
+)
+
+// IsNode reports whether hosts of this role run a kubelet.
+func (r Role) IsNode() bool { return r == ControlPlane || r == Worker }
+
+// Spec is a valid description of a cluster, with the content of the local files that it names.
+type Spec struct {
+	// Cluster has its defaults. Kinds are the kinds of the documents in the file.
+	Cluster config.Cluster
+	Kinds   []string
+	// Hosts are sorted by name, so that their order in the file has no effect.
+	Hosts []Host
+
+	SSH        wire.SSH // ConfigFile is relative to the working directory
+	Software   wire.Software
+	Keepalived wire.Keepalived
+	PodNetwork string
+	Manifests  []File
+	Files      []File
+	// MaxUnavailable is how many workers may be down at once; at least one.
+	MaxUnavailable int
+
+	Warnings []string
+
+	controlPlanes config.Init     // the defaults of control planes
+	workers       config.JoinNode // and of workers
+}
+
+// Host is one machine.
+type Host struct {
+	Name    string
+	Role    Role
+	Address netip.Addr
+	// Destination is what ssh connects to.
+	Destination string
+	// Absent means that the host must not be part of the cluster.
+	Absent bool
+
+	registration wire.HostRegistration
+}
+
+// EtcdURL returns the client URL of an etcd host.
+func (h Host) EtcdURL() string { return config.Endpoint{Address: h.Address, Port: 2379}.URL() }
+
+// File is a local file. A manifest has only From and Content.
+type File struct {
+	From, To string
+	Role     Role // "" means all hosts
+	Content  []byte
+	SHA256   string // hexadecimal
+}
+
+// Present returns the hosts with one of the roles that are not absent.
+func (s *Spec) Present(roles ...Role) []Host {
+	return slices.DeleteFunc(slices.Clone(s.Hosts), func(h Host) bool {
+		return h.Absent || !slices.Contains(roles, h.Role)
+	})
+}
+
+// FilesOf returns the files that a host gets.
+func (s *Spec) FilesOf(h Host) []File {
+	return slices.DeleteFunc(slices.Clone(s.Files), func(f File) bool {
+		return h.Absent || f.Role != "" && f.Role != h.Role
+	})
+}
+
+// APIServer returns the address of a control plane's own API server.
+func (s *Spec) APIServer(h Host) config.Endpoint {
+	return config.Endpoint{Address: h.Address, Port: s.controlPlanes.Local.Port}
+}
+
+// SourceFlags returns the flags that tell a node command where software comes from.
+func (s *Spec) SourceFlags() (flags []string) {
+	if s.Software.Mirror != "" {
+		flags = append(flags, "--mirror", s.Software.Mirror)
+	}
+	if s.Software.ChecksumFile != "" {
+		flags = append(flags, "--checksum-file", ChecksumPath)
+	}
+	return flags
+}
