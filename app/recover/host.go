@@ -205,8 +205,11 @@ A snapshot that the first etcd host saved has it.
 		Join:    "add this host to it; on its first host: hactl etcd credentials export --for-member NAME=ADDRESS",
 		Discard: etcd.SetAside(t.DataDir),
 		Room:    func(ctx context.Context) error { return saved.content.CheckSpace(ctx, h.Host, t.DataDir) },
-		Restore: func(_ context.Context, to database.Dirs) error { return saved.content.Restore(t.Name, t.PeerURL(), to) },
-		Text:    text,
+		Restore: func(ctx context.Context, to database.Dirs) error {
+			defer database.ShowRestore(ctx, to, saved.content.Size)()
+			return saved.content.Restore(t.Name, t.PeerURL(), to)
+		},
+		Text: text,
 	}, nil
 }
 

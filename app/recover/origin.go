@@ -25,6 +25,7 @@ func openSnapshot(ctx context.Context, a *app.App, in RestoreInput, notify func(
 		key.Passphrase = func() (config.Secret, error) { byPassphrase = true; return in.Passphrase() }
 	}
 	name, _ := a.Hostname() // only to prefer a node
+	ctx = phases.Reporting(ctx, "snapshot", notify, a.Now)
 	content, err := snapshot.OpenAny(ctx, a.Host, in.File, key, cmp.Or(in.Config.Node.Name, strings.ToLower(name)))
 	if err != nil {
 		return nil, err

@@ -220,7 +220,8 @@ func savedData(m *app.Machine, in RestoreInput, c *config.Init, saved *savedClus
 		Join:    "make this machine a further control plane of it; there: hactl token create --control-plane",
 		Discard: "hactl reset --force",
 		Room:    func(ctx context.Context) error { return content.CheckSpace(ctx, m.Host, dir) },
-		Restore: func(_ context.Context, to database.Dirs) error {
+		Restore: func(ctx context.Context, to database.Dirs) error {
+			defer database.ShowRestore(ctx, to, content.Size)()
 			if err := content.Forget(name, gone); err != nil {
 				return err
 			}

@@ -12,6 +12,7 @@ package snapshot
 import (
 	"archive/tar"
 	"bufio"
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -111,24 +112,22 @@ type source struct {
 // write writes an archive to w, encrypted unless lock is nil.
 func write(w io.Writer, h Head, parts []source, lock *sealed.Lock) error {
 	sum := sha256.New()
-	out := io.MultiWriter(w, sum)
-	if err := json.NewEncoder(out).Encode(h); err != nil {
-		return err
-	}
-	if lock == nil {
-		if err := writeContent(out, h, parts); err != nil {
+	err := pipelined(io.MultiWriter(w, sum), func(out io.Writer) error {
+		if err := json.NewEncoder(out).Encode(h); err != nil {
 			return err
 		}
-	} else {
+		if lock == nil {
+			return writeContent(out, h, parts)
+		}
 		encrypted, err := sealed.Encrypt(out, *lock)
 		if err != nil {
 			return err
 		}
-		if err := errors.Join(writeContent(encrypted, h, parts), encrypted.Close()); err != nil {
-			return err
-		}
+		return errors.Join(writeContent(encrypted, h, parts), encrypted.Close())
+	})
+	if err == nil {
+		_, err = fmt.Fprintf(w, "%x\n", sum.Sum(nil))
 	}
-	_, err := fmt.Fprintf(w, "%x\n", sum.Sum(nil))
 	return err
 }
 
@@ -186,9 +185,9 @@ func open(file io.ReaderAt, size int64) (*archive, error) {
 }
 
 // verify reads the whole archive, without a key.
-func (a *archive) verify() error {
+func (a *archive) verify(ctx context.Context) error {
 	sum := sha256.New()
-	if _, err := io.Copy(sum, io.NewSectionReader(a.file, 0, a.to)); err != nil {
+	if _, err := io.Copy(metered(ctx, sum, "checked", a.to), io.NewSectionReader(a.file, 0, a.to)); err != nil {
 		return err
 	}
 	if fmt.Sprintf("%x\n", sum.Sum(nil)) != a.sum {

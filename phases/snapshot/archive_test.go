@@ -3,6 +3,7 @@ package snapshot
 import (
 	"archive/tar"
 	"bytes"
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -49,7 +50,7 @@ func empty(name string) Part { return part(name, nil).Part }
 func readAll(data []byte) error {
 	a, err := open(bytes.NewReader(data), int64(len(data)))
 	if err == nil {
-		err = a.verify()
+		err = a.verify(context.Background())
 	}
 	if err == nil {
 		_, err = a.read(sealed.Key{}, func(_ Part, in io.Reader) error { _, err := io.Copy(io.Discard, in); return err })

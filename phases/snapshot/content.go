@@ -34,6 +34,7 @@ const (
 	coreDNS     = registry + "deployments/kube-system/coredns"
 	clusterInfo = registry + "configmaps/kube-public/cluster-info"
 	pods        = registry + "pods/kube-system/"
+	apiServers  = pods + roster.APIServer + "-"
 	leases      = registry + "leases/"
 )
 
@@ -56,7 +57,7 @@ func (c *Content) Files(ctx context.Context) (host.Files, error) {
 // Cluster returns an API that has the configuration of the saved cluster, its Nodes and the
 // Deployment of CoreDNS.
 func (c *Content) Cluster(ctx context.Context) (kube.API, error) {
-	keys := []string{nodes, coreDNS, clusterInfo}
+	keys := []string{nodes, coreDNS, clusterInfo, apiServers}
 	for _, name := range configurations {
 		keys = append(keys, configMaps+name)
 	}
@@ -72,10 +73,10 @@ func (c *Content) Cluster(ctx context.Context) (kube.API, error) {
 			value, err = yaml.YAMLToJSON(file)
 		}
 		switch {
-		case err != nil:
+		case err != nil, strings.HasPrefix(key, apiServers):
 		case value == nil && key == clusterInfo: // needed only without kubeadm-config
 		case value == nil && provider == kms && strings.HasPrefix(key, nodes):
-			err = c.addSealedNode(ctx, api, strings.TrimPrefix(key, nodes))
+			err = c.addSealedNode(api, strings.TrimPrefix(key, nodes), values)
 		case value == nil && provider == kms && key == coreDNS: // all that counts is that it exists
 			err = api.Set(&appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: path.Base(coreDNS)}})
 		case value == nil:
@@ -99,13 +100,8 @@ func (c *Content) Cluster(ctx context.Context) (kube.API, error) {
 
 // addSealedNode adds a Node that only a KMS can decrypt. The database shows its name, and the
 // members of etcd and the names of the static pods show which nodes are control planes.
-func (c *Content) addSealedNode(ctx context.Context, api *kube.Overlay, name string) error {
+func (c *Content) addSealedNode(api *kube.Overlay, name string, values map[string][]byte) error {
 	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
-	server := pods + roster.APIServer + "-" + name
-	found, err := database.Values(ctx, c.db, server)
-	if err != nil {
-		return err
-	}
 	members, err := c.Members()
 	if err != nil {
 		return err
@@ -114,7 +110,7 @@ func (c *Content) addSealedNode(ctx context.Context, api *kube.Overlay, name str
 	if i >= 0 {
 		n.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: etcd.HostOf(members[i].PeerURLs[0])}}
 	}
-	if i >= 0 || found[server] != nil {
+	if i >= 0 || values[apiServers+name] != nil {
 		n.Labels = map[string]string{config.ControlPlaneRole: ""}
 	}
 	return api.Set(n)

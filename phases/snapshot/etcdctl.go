@@ -86,12 +86,13 @@ func (c *Content) readDatabase(ctx context.Context, h host.Host, file string) er
 	}
 	defer f.Close()
 	id, sum := sha256.New(), &etcd.SnapshotSum{}
-	if _, err := io.CopyN(io.MultiWriter(untilDone{ctx, c.db}, id, sum), f, info.Size); err != nil {
+	if _, err := io.CopyN(io.MultiWriter(metered(ctx, c.db, "copied", info.Size), id, sum), f, info.Size); err != nil {
 		return fmt.Errorf("read %s: %w", file, err)
 	}
 	c.Name, c.Size, c.Time, c.ID = file, info.Size, info.Changed.UTC(), fmt.Sprintf("%x", id.Sum(nil))
 	if err = sum.Check(); err == nil {
-		c.Revision, c.Keys, err = database.Inspect(c.db)
+		c.summary, err = database.Summarize(c.db)
+		c.Revision, c.Keys = c.summary.Revision, c.summary.Keys
 	}
 	if err != nil {
 		return phases.CodeUnsafe.Fault(file+" is not a complete file of etcdctl snapshot save", err,

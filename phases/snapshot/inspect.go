@@ -30,8 +30,9 @@ type Content struct {
 	// DatabaseOnly says that the file is one of etcdctl, see OpenAny.
 	DatabaseOnly bool
 
-	files archived
-	db    *os.File
+	files   archived
+	db      *os.File
+	summary database.Summary
 }
 
 // Close removes the copy of the database.
@@ -57,10 +58,10 @@ func Open(ctx context.Context, h host.Host, file string, key sealed.Key) (*Conte
 	c := &Content{db: db, files: archived{}}
 	err = with(ctx, h, file, func(a *archive, size int64) error {
 		c.Stored, c.ID = Stored{file, size, a.Head}, strings.TrimSpace(a.sum)
-		if err := a.verify(); err != nil { // before anyone is asked for a passphrase
+		if err := checkSpace(ctx, h, database.ScratchDir, size, 0); err != nil {
 			return err
 		}
-		if err := checkSpace(ctx, h, database.ScratchDir, size, 0); err != nil {
+		if err := a.verify(ctx); err != nil { // before anyone is asked for a passphrase
 			return err
 		}
 		return c.extract(ctx, a, key)
@@ -82,8 +83,10 @@ func (c *Content) extract(ctx context.Context, a *archive, key sealed.Key) error
 	var total int64
 	parts, err := a.read(key, func(p Part, in io.Reader) (err error) {
 		if p.Name == databaseName {
-			_, err = io.Copy(io.MultiWriter(untilDone{ctx, c.db}, &sum), in)
-			return err
+			return pipelined(metered(ctx, io.MultiWriter(c.db, &sum), "unpacked", p.Size), func(w io.Writer) error {
+				_, err := io.Copy(w, in)
+				return err
+			})
 		}
 		if total += p.Size; total > maxFiles {
 			return damaged("the files are too large")
@@ -98,8 +101,8 @@ func (c *Content) extract(ctx context.Context, a *archive, key sealed.Key) error
 	if err := sum.Check(); err != nil {
 		return damaged("%w", err)
 	}
-	revision, keys, err := database.Inspect(c.db)
-	if err == nil && (revision != a.Revision || keys != a.Keys) {
+	c.summary, err = database.Summarize(c.db)
+	if revision, keys := c.summary.Revision, c.summary.Keys; err == nil && (revision != a.Revision || keys != a.Keys) {
 		err = fmt.Errorf("the database has %d keys at revision %d, not %d at %d", keys, revision, a.Keys, a.Revision)
 	}
 	if err != nil {

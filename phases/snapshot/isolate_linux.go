@@ -11,14 +11,15 @@ import (
 	"github.com/hactl/hactl/phases/port/host"
 )
 
-// runIsolated runs a program in a network namespace of its own, until ctx ends or hactl
+// runIsolated runs a program in dir, in a network namespace of its own, until ctx ends or hactl
 // does. It gets no environment: etcd refuses variables that conflict with its flags.
-func runIsolated(ctx context.Context, program string, args ...string) error {
+func runIsolated(ctx context.Context, dir, program string, args ...string) error {
 	// The kernel sends the signal when the starting thread ends, see prctl(2).
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	cmd := exec.CommandContext(ctx, program, args...)
 	cmd.Env, cmd.WaitDelay = []string{}, time.Second
+	cmd.Dir = dir
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET, Pdeathsig: syscall.SIGKILL}
 	_, err := cmd.Output()
 	var exit *exec.ExitError

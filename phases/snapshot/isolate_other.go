@@ -8,4 +8,4 @@ import (
 )
 
 // runIsolated needs the network namespaces of Linux.
-func runIsolated(context.Context, string, ...string) error { return errors.ErrUnsupported }
+func runIsolated(context.Context, string, string, ...string) error { return errors.ErrUnsupported }

@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/version"
@@ -23,19 +24,25 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/database"
+	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/keypair"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/sealed"
+	"github.com/hactl/hactl/phases/shared/symptom"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
 const (
-	// rehearsalLimit is how long etcd may run. Directories that are much older belong to
-	// no run.
+	// rehearsalLimit is how long etcd may serve no keys. Directories that are much older belong
+	// to no run.
 	rehearsalLimit  = 10 * time.Minute
 	rehearsalPrefix = "hactl-rehearsal-"
 	rehearsalPeer   = "http://127.0.0.1:2380"
+	// rehearsalSocket is in the working directory of etcd, which before 3.5.13 wants the name
+	// of a socket to look like a host and a port.
+	rehearsalSocket = "etcd.sock:0"
 )
 
 // Rehearsal is the task of `etcd snapshot verify`.
@@ -61,6 +68,7 @@ type Rehearsal struct {
 	refusal *phases.Finding // of Check
 	dir     string
 	files   archived
+	summary database.Summary
 	root    []byte // the CA of the cluster according to its database
 }
 
@@ -93,7 +101,7 @@ func restoreCopy(ctx context.Context, t *Rehearsal) (err error) {
 		return err
 	}
 	if info, err := t.Host.Stat(ctx, t.File); err == nil {
-		if err := checkSpace(ctx, t.Host, database.ScratchDir, 2*info.Size, t.Spare); err != nil { // a copy, and the data of etcd
+		if err := checkSpace(ctx, t.Host, database.ScratchDir, 2*info.Size+disk.EtcdLog, t.Spare); err != nil { // a copy, and the data of etcd
 			return err
 		}
 	}
@@ -102,17 +110,25 @@ func restoreCopy(ctx context.Context, t *Rehearsal) (err error) {
 		return err
 	}
 	defer c.Close()
-	t.Stored, t.files = c.Stored, c.files
+	t.Stored, t.files, t.summary = c.Stored, c.files, c.summary
 	if err := c.CheckVersion(""); err != nil {
 		return err
 	}
 	if t.Check != nil {
 		t.refusal = t.Check(ctx, c)
 	}
+	if err := checkSpace(ctx, t.Host, database.ScratchDir, c.restoredSize(), t.Spare); err != nil {
+		return err
+	}
+	if err := database.DisableAuth(c.db); err != nil {
+		return err
+	}
 	if t.dir, err = os.MkdirTemp(database.ScratchDir, rehearsalPrefix+"*"); err != nil {
 		return err
 	}
-	return c.Restore("rehearsal", rehearsalPeer, database.Dirs{Data: t.data()})
+	to := database.Dirs{Data: t.data()}
+	defer database.ShowRestore(ctx, to, c.Size)()
+	return c.Restore("rehearsal", rehearsalPeer, to)
 }
 
 func (t *Rehearsal) data() string { return filepath.Join(t.dir, "data") }
@@ -131,34 +147,62 @@ func removeLeft(now time.Time) error {
 // readObjects runs etcd in a network namespace of its own, where nothing can reach it
 // but through its Unix socket. It ends with hactl, however that ends.
 func readObjects(ctx context.Context, t *Rehearsal) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, rehearsalLimit, fmt.Errorf("it was not done within %s", rehearsalLimit))
-	defer cancel()
 	running, stop := context.WithCancelCause(ctx)
-	socket, done := filepath.Join(t.dir, "etcd.sock"), make(chan struct{})
+	socket, done := filepath.Join(t.dir, rehearsalSocket), make(chan struct{})
 	go func() {
 		defer close(done)
-		err := runIsolated(running, t.Program,
+		err := runIsolated(running, t.dir, t.Program,
 			"--name=rehearsal", "--data-dir="+t.data(), "--log-level=error", "--unsafe-no-fsync",
-			"--listen-client-urls=unix://"+socket, "--advertise-client-urls=http://127.0.0.1:2379",
+			"--heartbeat-interval=10", "--election-timeout=100",
+			"--listen-client-urls=unix://"+rehearsalSocket, "--advertise-client-urls=http://127.0.0.1:2379",
 			"--listen-peer-urls=http://0.0.0.0:2380", "--initial-advertise-peer-urls="+rehearsalPeer, "--initial-cluster=rehearsal="+rehearsalPeer)
 		stop(errors.Join(errors.New("etcd has ended"), err))
 	}()
 	defer func() { stop(nil); <-done }()
 
 	o := objects{keys: t.files.storageKeys()}
-	revision, err := etcd.ReadAll(running, socket, o.visit)
+	var read atomic.Int64
+	defer t.watch(running, &read, stop)()
+	revision, err := etcd.ReadRanges(running, socket, t.summary.Splits, func(key string, value []byte) {
+		read.Add(1)
+		o.visit(key, value)
+	})
+	if ctx.Err() != nil {
+		return context.Cause(ctx)
+	}
 	if err != nil {
 		return t.explain(ctx, cmp.Or(context.Cause(running), err))
 	}
-	if revision < t.Revision+database.RevisionBump || o.all != t.Keys {
+	if revision < t.Revision+database.RevisionBump || o.all != t.summary.Served {
 		t.Findings = append(t.Findings, phases.Finding{
-			What: fmt.Sprintf("etcd has %d keys at revision %d, and the snapshot was saved with %d at %d", o.all, revision, t.Keys, t.Revision),
+			What: fmt.Sprintf("etcd has %d keys at revision %d, and the snapshot was saved with %d at %d", o.all, revision, t.summary.Served, t.Revision),
 			Fix:  []string{"use another snapshot: hactl etcd snapshot list"},
 		})
 	}
 	t.Findings = append(t.Findings, o.findings()...)
 	t.Objects, t.Encrypted, t.External, t.root = o.stored, o.encrypted-o.external-len(o.locked), o.external, o.root
 	return nil
+}
+
+// errStalled ends a rehearsal whose etcd runs, but does not get on.
+var errStalled = fmt.Errorf("etcd has made no progress for %s", rehearsalLimit)
+
+// watch shows how far etcd has come, and calls abort if it stalls.
+func (t *Rehearsal) watch(ctx context.Context, read *atomic.Int64, abort context.CancelCauseFunc) (stop func()) {
+	loading, last, since := symptom.NewLoading(t.Host, t.data()), "", time.Now()
+	return wait.Show(ctx, func() string {
+		_ = os.Chtimes(t.dir, time.Time{}, t.Now()) // for removeLeft of other runs
+		text := fmt.Sprintf("read %d of %d keys", read.Load(), t.summary.Served)
+		if read.Load() == 0 {
+			text = loading.Progress(ctx)
+		}
+		if text != last {
+			last, since = text, time.Now()
+		} else if time.Since(since) > rehearsalLimit {
+			abort(errStalled)
+		}
+		return text
+	})
 }
 
 // etcdVersion matches the output of etcd --version.
@@ -173,7 +217,12 @@ func (t *Rehearsal) explain(ctx context.Context, err error) error {
 		return phases.CodeFailed.Fault("the snapshot was not checked, because etcd cannot be started", why,
 			"run hactl as root, which may create a network namespace")
 	}
-	needed := version.MajorMinor(3, 5) // etcd 3.4 refuses the URL of the socket
+	var exit *host.ExitError
+	if errors.Is(err, errStalled) || errors.As(err, &exit) && exit.Code < 0 {
+		return phases.CodeFailed.Fault("the snapshot was not checked, because etcd has stalled or was killed", why,
+			"check this machine's memory and disk, or run this on another control plane")
+	}
+	needed := version.MajorMinor(3, 4)
 	if saved, err := version.ParseGeneric(t.EtcdVersion); err == nil && saved.AtLeast(needed) {
 		needed = version.MajorMinor(saved.Major(), saved.Minor())
 	}

@@ -1,8 +1,11 @@
 package snapshot
 
 import (
+	"context"
 	"encoding/base64"
 	"errors"
+	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -16,6 +19,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host/hosttest"
 	"github.com/hactl/hactl/phases/shared/database"
@@ -212,4 +216,69 @@ func TestRehearsalBlame(t *testing.T) {
 			t.Errorf("with etcd %s: %v", installed, err)
 		}
 	}
+}
+
+// Neither authentication nor the empty key that a restore leaves is a defect of a snapshot.
+func TestRehearsalOfRestoredCluster(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can create a network namespace")
+	}
+	s, ctx := newCluster(t), t.Context()
+	for i := range 60 { // several ranges
+		_, err := s.user.Put(ctx, fmt.Sprint("/other/", i), strings.Repeat("x", 100_000))
+		check(t, err)
+	}
+	_, err := s.save(t, "/first", nil)
+	check(t, err)
+	first, err := Open(ctx, s.host, "/first", sealed.Key{})
+	check(t, err)
+	defer first.Close()
+	dir := t.TempDir()
+	check(t, first.Restore("cp-1", rehearsalPeer, database.Dirs{Data: dir}))
+	client, err := etcd.Dial(etcd.Config{Endpoints: []string{startEtcd(t, dir, nil)}})
+	check(t, err)
+	defer client.Close()
+	_, err = client.Keys().UserAdd(ctx, "root", "secret")
+	check(t, err)
+	_, err = client.Keys().UserGrantRole(ctx, "root", "root")
+	check(t, err)
+	health, err := client.Health(ctx)
+	check(t, err)
+	_, err = client.Keys().AuthEnable(ctx)
+	check(t, err)
+
+	var explained interface{ Fix() []string }
+	err = client.Snapshot(ctx, client.Keys().Endpoints()[0], io.Discard)
+	if !errors.As(err, &explained) || !strings.Contains(fmt.Sprint(explained.Fix()), "grant-role") {
+		t.Errorf("without the role root: %v", err)
+	}
+
+	root, err := clientv3.New(clientv3.Config{Endpoints: client.Keys().Endpoints(), Username: "root", Password: "secret"})
+	check(t, err)
+	defer root.Close()
+	s.task.Etcd = loggedIn{root, health}
+	_, err = s.save(t, "/second", nil)
+	check(t, err)
+	r, err := s.rehearse(t, "/second", nil)
+	if err != nil || len(r.Findings) > 0 || r.summary.Served != first.Keys {
+		t.Errorf("%d of %d keys: %+v, %v", r.summary.Served, first.Keys, r.Findings, err)
+	}
+}
+
+// loggedIn is a Source with a password.
+type loggedIn struct {
+	client *clientv3.Client
+	health etcd.Report
+}
+
+func (l loggedIn) Health(context.Context) (etcd.Report, error) { return l.health, nil }
+
+func (l loggedIn) Snapshot(ctx context.Context, _ string, w io.Writer) error {
+	r, err := l.client.SnapshotWithVersion(ctx)
+	if err != nil {
+		return err
+	}
+	defer r.Snapshot.Close()
+	_, err = io.Copy(w, r.Snapshot)
+	return err
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/database"
+	"github.com/hactl/hactl/phases/shared/disk"
 )
 
 // Restore writes the database into directories, as database.Restore does.
@@ -33,8 +34,15 @@ func (c *Content) Each(ctx context.Context, visit database.Put) error {
 
 // CheckSpace returns a fault if there is no space for the data of an etcd in dataDir.
 func (c *Content) CheckSpace(ctx context.Context, h host.Host, dataDir string) error {
-	const log = 128 << 20 // two files of etcd's log
-	return checkSpace(ctx, h, dataDir, c.Size+log, 0)
+	return checkSpace(ctx, h, dataDir, c.restoredSize(), 0)
+}
+
+// restoredSize returns the most space that Restore takes.
+func (c *Content) restoredSize() int64 {
+	if database.HasAlarms(c.db) {
+		return 2*c.Size + disk.EtcdLog
+	}
+	return c.Size + disk.EtcdLog
 }
 
 // CheckVersion returns a fault if the database is of a later minor version of etcd than

@@ -108,7 +108,7 @@ func copyDatabase(ctx context.Context, t *Save) error {
 	if t.File == "" {
 		t.File = s3.Join(cmp.Or(t.Directory, Dir), t.Head.Node+"-"+t.Head.Time.Format("20060102T150405Z")+suffix)
 	}
-	if err := t.prepare(ctx, members[0].Size); err != nil {
+	if err := t.prepare(ctx, r.LargestSize()); err != nil {
 		return err
 	}
 	var errs []error
@@ -177,22 +177,24 @@ func (t *Save) prepare(ctx context.Context, size int64) error {
 			}
 		}
 	}
-	if err := checkSpace(ctx, t.Host, database.ScratchDir, size, t.Spare); err != nil || s3.IsObject(dir) {
-		return err
+	// The copy and the archive exist together, usually on the disk where etcd writes its log.
+	needs := []disk.Need{{Dir: database.ScratchDir, Bytes: withMargin(size) + disk.EtcdLog}}
+	for _, data := range t.Files {
+		size += int64(len(data))
 	}
-	return checkSpace(ctx, t.Host, dir, size, t.Spare)
+	if !s3.IsObject(dir) {
+		needs = append(needs, disk.Need{Dir: dir, Bytes: withMargin(size)})
+	}
+	return disk.CheckSpace(ctx, t.Host, "a snapshot", t.Spare, needs...)
 }
+
+// withMargin allows for a database that grows.
+func withMargin(size int64) int64 { return size + size/10 }
 
 // checkSpace returns a fault if dir has no space for a database of this size, or if less
 // than spare percent of the file system would then be free.
 func checkSpace(ctx context.Context, h host.Host, dir string, size, spare int64) error {
-	free, total, err := disk.Space(ctx, h, dir)
-	need := size + size/10 + total/100*spare
-	if err != nil || free >= need {
-		return nil // without an answer, a full disk is noticed later
-	}
-	return phases.CodeFailed.Fault(dir+" has not enough space for a snapshot", fmt.Errorf("%s are free, %s are needed", report.Size(free), report.Size(need)),
-		"make room there; to remove old snapshots: hactl etcd snapshot prune")
+	return disk.CheckSpace(ctx, h, "a snapshot", spare, disk.Need{Dir: dir, Bytes: withMargin(size)})
 }
 
 func (t *Save) copyFrom(ctx context.Context, m etcd.MemberHealth, url string) (err error) {
@@ -202,7 +204,8 @@ func (t *Save) copyFrom(ctx context.Context, m etcd.MemberHealth, url string) (e
 		return err
 	}
 	sum := sha256.New()
-	if err := t.Etcd.Snapshot(ctx, url, io.MultiWriter(t.scratch, sum)); err != nil {
+	out := metered(ctx, io.MultiWriter(t.scratch, sum), "copied", m.Size)
+	if err := pipelined(out, func(w io.Writer) error { return t.Etcd.Snapshot(ctx, url, w) }); err != nil {
 		return err
 	}
 	size, err := t.scratch.Seek(0, io.SeekCurrent)
@@ -235,7 +238,9 @@ func writeArchive(ctx context.Context, t *Save) error {
 	if err := t.Head.check(); err != nil {
 		return err
 	}
-	return t.Host.Create(ctx, t.File, 0o600, func(w io.Writer) error { return write(untilDone{ctx, w}, t.Head, parts, t.Lock) })
+	return t.Host.Create(ctx, t.File, 0o600, func(w io.Writer) error {
+		return write(metered(ctx, w, "written", t.database.Size), t.Head, parts, t.Lock)
+	})
 }
 
 // dropLarge removes the largest files until an archive with the rest can be opened: its database is
@@ -280,17 +285,4 @@ func (t *Save) configuration(ctx context.Context, files map[string][]byte) {
 		}
 		files["cluster/"+name+".yaml"] = data
 	}
-}
-
-// untilDone is a writer that fails once the context has ended.
-type untilDone struct {
-	ctx context.Context
-	w   io.Writer
-}
-
-func (u untilDone) Write(p []byte) (int, error) {
-	if u.ctx.Err() != nil {
-		return 0, context.Cause(u.ctx)
-	}
-	return u.w.Write(p)
 }

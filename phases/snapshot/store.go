@@ -227,6 +227,6 @@ func (t *Removal) early(s Stored) int {
 // firstGood returns the index of the first archive that is not damaged, or -1.
 func (t *Removal) firstGood(ctx context.Context, list []Stored) int {
 	return slices.IndexFunc(list, func(s Stored) bool {
-		return with(ctx, t.Host, s3.Join(t.Dir, s.Name), func(a *archive, _ int64) error { return a.verify() }) == nil
+		return with(ctx, t.Host, s3.Join(t.Dir, s.Name), func(a *archive, _ int64) error { return a.verify(ctx) }) == nil
 	})
 }

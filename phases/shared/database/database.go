@@ -63,12 +63,8 @@ func pathOf(f *os.File) string { return fmt.Sprintf("/proc/self/fd/%d", f.Fd()) 
 // Inspect verifies that etcd can use the copy of a database, and returns its last
 // revision and the number of its keys.
 func Inspect(f *os.File) (revision int64, keys int, err error) {
-	err = guard(func() error {
-		status, err := snapshot.NewV3(zap.NewNop()).Status(pathOf(f))
-		revision, keys = status.Revision, status.TotalKey
-		return err
-	})
-	return revision, keys, err
+	s, err := Summarize(f)
+	return s.Revision, s.Keys, err
 }
 
 // ErrDamaged means that etcd could not use its data either.
@@ -112,7 +108,7 @@ func Restore(db *os.File, name, peerURL string, to Dirs) error {
 		RevisionBump: more, MarkCompacted: true,
 		SkipHashCheck: true, // callers verify what comes from elsewhere
 	})
-	if err == nil {
+	if err == nil && HasAlarms(db) {
 		err = guard(func() error { return endAlarms(file(to.Data)) })
 	}
 	if err != nil {
@@ -152,5 +148,17 @@ func view(file string, read func(*bbolt.Tx) error) error {
 		}
 		defer db.Close()
 		return db.View(read)
+	})
+}
+
+// update changes a copy of a database. Restore writes it to the disk.
+func update(f *os.File, write func(*bbolt.Tx) error) error {
+	return guard(func() error {
+		db, err := bbolt.Open(pathOf(f), 0o600, &bbolt.Options{NoSync: true, NoGrowSync: true, NoFreelistSync: true})
+		if err != nil {
+			return err
+		}
+		defer db.Close()
+		return db.Update(write)
 	})
 }

@@ -35,6 +35,12 @@ func Rebuild(ctx context.Context, from Dirs, name, peerURL string, to Dirs) erro
 		return err
 	}
 	defer in.Close()
+	info, err := in.Stat()
+	if err != nil {
+		return err
+	}
+	defer showGrowth(ctx, "copied", pathOf(db), info.Size())()
+	defer ShowRestore(ctx, to, info.Size())()
 	if _, err := io.Copy(db, in); err != nil {
 		return fmt.Errorf("copy the database of etcd: %w", err)
 	}
@@ -80,7 +86,7 @@ func replay(ctx context.Context, logDir, db string) error {
 // cluster either. Everything else that a log has is about the old cluster.
 func apply(ctx context.Context, log *zap.Logger, store mvcc.KV, leases lease.Lessor, r *pb.InternalRaftRequest) {
 	switch {
-	case r.Put != nil:
+	case len(r.Put.GetKey()) > 0: // a request of the old v2 API can decode as an empty one
 		_, _, _ = txn.Put(ctx, log, leases, store, r.Put)
 	case r.DeleteRange != nil:
 		_, _, _ = txn.DeleteRange(ctx, log, store, r.DeleteRange)
