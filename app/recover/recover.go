@@ -178,7 +178,7 @@ func recovering(ctx context.Context, m *app.Machine, in Input) (*Recovering, err
 			LogEnd: func(ctx context.Context, cluster uint64, member etcd.Member, lost []etcd.Member) (peer.Position, error) {
 				return m.EtcdLogEnd(ctx, m.Host, r.recovery.CertDir, cluster, member, lost)
 			},
-			OwnLogEnd: database.LogEnd, Members: database.Members, Rebuild: database.Rebuild,
+			Connect: m.DialTCP, OwnLogEnd: database.LogEnd, Members: database.Members, Rebuild: database.Rebuild,
 			Serves: func(ctx context.Context) error {
 				ctx, cancel := context.WithTimeout(ctx, app.AnswerLimit)
 				defer cancel()

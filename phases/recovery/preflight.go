@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
 	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/symptom"
 )
 
 // preflight refuses a recovery that is not needed or would lose data, and asks. It changes
@@ -55,6 +56,11 @@ func preflight(ctx context.Context, t *Task) error {
 	if own := t.own(r); own != nil && slices.Contains(own.Alarms, "CORRUPT") {
 		phases.Warn(ctx, "etcd has found that the data of this node differs from that of the others: it is better to recover with the data of another node, or with a snapshot")
 	}
+	if !quorum && !t.resumed {
+		if err := t.checkSpace(ctx, r); err != nil { // it is not needed if the others come back
+			phases.Warn(ctx, err.Error())
+		}
+	}
 	t.describe(r, service.Active)
 	return confirm(ctx, t.Ask, t.DryRun, t.Text())
 }
@@ -82,7 +88,7 @@ func (t *Task) works(ctx context.Context, r etcd.Report) error {
 		}
 	}
 	err := wait.For(ctx, 3*t.Patience, wait.Condition{
-		What: "this node's member and API server answer",
+		What: "this node's member and API server answer", Progress: symptom.NewLoading(t.Host, t.dataDir()).Progress,
 		Check: func(ctx context.Context) (bool, string, error) {
 			if !t.answered {
 				_, _ = t.health(ctx)

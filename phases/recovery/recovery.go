@@ -25,6 +25,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/peer"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -41,6 +42,8 @@ type Task struct {
 	// Presence asks the member behind a peer URL for the voting members and those that run.
 	// A member that starts without a quorum answers there only.
 	Presence func(ctx context.Context, peerURL string) (voters, running []etcd.Member, err error)
+	// Connect opens a TCP connection, to find members that are starting. It may be nil.
+	Connect contact.Dial
 	// LogEnd returns the last entry in the log of a member that runs without a leader. It
 	// takes the place of lost members.
 	LogEnd func(ctx context.Context, cluster uint64, m etcd.Member, lost []etcd.Member) (peer.Position, error)
@@ -78,6 +81,7 @@ type Task struct {
 	finished bool        // an earlier run that was not, as it has turned out
 	resumed  bool        // an earlier run has renamed the manifest
 	placed   bool        // and has written it again
+	surveyed bool        // this node's member has named the others that run
 	answered bool        // this node's member did
 }
 

@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// startLimit is how long this node's member may take to answer.
+	// startLimit is how long this node's member may take to answer, after its last progress.
 	startLimit = time.Minute
 	// etcdGrace is how long etcd may take to end, and grace the others: an API server
 	// without etcd does not end by itself.
@@ -54,7 +54,7 @@ func startAgain(ctx context.Context, t *Task) error {
 		return err
 	}
 	return wait.For(ctx, startLimit, wait.Condition{
-		What: "etcd has a quorum",
+		What: "etcd has a quorum", Progress: symptom.NewLoading(t.Host, t.dataDir()).Progress,
 		Check: func(ctx context.Context) (bool, string, error) {
 			r, err := t.health(ctx)
 			if err != nil && !errors.Is(err, etcd.ErrUnreachable) {
@@ -77,16 +77,23 @@ func start(ctx context.Context, t *Task) error {
 	}
 	var now state
 	var since time.Time // when this node's member began to run
-	err := wait.For(ctx, startLimit, wait.Condition{
-		What: "etcd has a quorum",
+	err := wait.For(ctx, t.loadLimit(ctx), wait.Condition{
+		What: "etcd has a quorum", Progress: symptom.NewLoading(t.Host, t.dataDir()).Progress,
 		Check: func(ctx context.Context) (_ bool, _ string, err error) {
-			if now, err = t.state(ctx); err != nil {
+			seen, err := t.state(ctx)
+			if err != nil || ctx.Err() != nil { // at the limit, everyone seems to be gone
 				return false, "", err
 			}
+			now = seen
 			if since.IsZero() && (t.answered || len(now.running) > 0) {
 				since = time.Now()
 			}
 			alone := !now.enough && !since.IsZero() && time.Since(since) >= t.Patience
+			if alone && !t.Quorum {
+				if err := t.checkNoneStarts(ctx, now); err != nil {
+					return false, err.Error(), nil
+				}
+			}
 			return t.Quorum || alone || crashed(ctx) != nil, "too few members run", nil
 		},
 	})
@@ -100,7 +107,14 @@ func start(ctx context.Context, t *Task) error {
 		return phases.CodeUnsafe.Fault("enough members of etcd run, but they have no quorum", err,
 			"open port 2380 between the control planes, in both directions", "see what etcd says: crictl logs $(crictl ps -a --name etcd -q | head -1)")
 	}
-	return t.compare(ctx, now)
+	t.surveyed = now.voters != nil
+	if err := t.checkNoneStarts(ctx, now); err != nil {
+		return err
+	}
+	if err := t.compare(ctx, now); err != nil {
+		return err
+	}
+	return t.checkSpace(ctx, now.report)
 }
 
 // state is what is known of the members of etcd at one moment.
@@ -193,7 +207,14 @@ func (t *Task) rebuild(ctx context.Context, to database.Dirs, all []string) erro
 	if err != nil && !errors.Is(err, etcd.ErrUnreachable) {
 		return refused(err)
 	}
-	if err := t.compare(ctx, state{report: r}); err != nil {
+	s := state{report: r}
+	if !t.surveyed && !r.HasQuorum() {
+		s = t.survey(ctx, s)
+		if err := t.checkNoneStarts(ctx, s); err != nil {
+			return err
+		}
+	}
+	if err := t.compare(ctx, s); err != nil {
 		return err
 	}
 	if err := t.Host.RemoveAll(ctx, all...); err != nil {
