@@ -69,6 +69,7 @@ func maintain(ctx context.Context, a *app.App, verb string, list []phases.Phase[
 	}
 	defer func() { err = errors.Join(err, hangUp()) }()
 	t := &upkeep.Task{Etcd: cluster, Data: access.Data, Limit: h.memberTask().Timeouts.Etcd, Choices: in.Choices}
+	t.Host, t.DataDir = h.Host, access.DataDir
 	if stacked && !in.DryRun {
 		t.Turn = h.turn
 	}

@@ -1,14 +1,15 @@
 package upkeep
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 func observeSizes(ctx context.Context, t *Task) (phases.State, error) {
@@ -47,6 +48,9 @@ func defragment(ctx context.Context, t *Task) error {
 			t.finished = true
 			return nil
 		}
+		if err := cmp.Or(t.checkSpace(ctx, r), t.checkProbes(ctx, r)); err != nil {
+			return err
+		}
 		if m.Leader && live(r) > small {
 			err := t.Etcd.MoveLeader(ctx, m.ID, 0)
 			if err == nil {
@@ -56,8 +60,7 @@ func defragment(ctx context.Context, t *Task) error {
 				return err
 			}
 		}
-		phases.Report(ctx, fmt.Sprintf("%s defragments its database of %s", m.Title(), report.Size(m.Size)))
-		if err := t.Etcd.Defragment(ctx, m.ID); err != nil {
+		if err := t.pause(ctx, m, t.expected(r)); err != nil {
 			return err
 		}
 		t.defragmented[m.ID] = true
@@ -95,8 +98,15 @@ func live(r etcd.Report) int64 {
 // one of them.
 func (t *Task) inSync(ctx context.Context) (r etcd.Report, err error) {
 	var risk error
+	var least atomic.Uint64 // the smallest lag of the slowest member so far
 	err = wait.For(ctx, t.Limit, wait.Condition{
 		What: "all members of etcd are in sync",
+		Progress: func(context.Context) string {
+			if lag := least.Load(); lag > 0 {
+				return fmt.Sprintf("%d entries are left", lag)
+			}
+			return ""
+		},
 		Check: func(ctx context.Context) (bool, string, error) {
 			if r, err = t.Etcd.Health(ctx); err != nil {
 				return false, err.Error(), ignoreTransient(err)
@@ -106,6 +116,7 @@ func (t *Task) inSync(ctx context.Context) (r etcd.Report, err error) {
 			}
 			for _, m := range r.Members {
 				if m.Err == nil && m.Lag > muchLag {
+					least.Store(min(cmp.Or(least.Load(), m.Lag), m.Lag))
 					return false, fmt.Sprintf("%s is %d entries behind", m.Title(), m.Lag), nil
 				}
 			}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/membership"
 )
 
@@ -25,8 +26,14 @@ type Task struct {
 	Turn func(context.Context) membership.Turn
 	// Limit is how long members may take to get in sync.
 	Limit time.Duration
+	// Host, unless it is nil, is this machine. Its manifests are taken for those of all members.
+	Host host.Host
+	// DataDir is that of this machine's member, "" if it has none.
+	DataDir string
 	Choices
 
+	longest      time.Duration // pause of a member so far
+	warned       bool          // of a long pause
 	before       etcd.Report
 	full         bool            // etcd refuses all writes
 	defragmented map[uint64]bool // members
@@ -164,6 +171,6 @@ func checkWrite(ctx context.Context, t *Task) error {
 		return err
 	}
 	return phases.CodeFailed.Fault("etcd is still full: its data needs more space than the quota allows", err,
-		"delete what is not needed; which resources have most objects: kubectl get --raw /metrics | grep apiserver_resource_objects",
+		"delete what is not needed; which resources have most objects: kubectl get --raw /metrics | grep -E 'apiserver_(resource|storage)_objects'",
 		"or set a larger quota on every member: --quota-backend-bytes, at most 8 GiB", again)
 }
