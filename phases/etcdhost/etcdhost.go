@@ -72,7 +72,7 @@ func (t *Task) ClientURL() string { return etcd.ClientURL(t.Address.String()) }
 func (t *Task) own() *membership.Member {
 	return &membership.Member{
 		Name: t.Name, Address: t.Address,
-		Files: t.Host, DataDir: t.DataDir, LogDir: nodefiles.WAL(t.DataDir),
+		Files: t.Host, Disk: t.Host, DataDir: t.DataDir, LogDir: nodefiles.WAL(t.DataDir),
 		Timeouts: t.Timeouts, Now: t.Now, Dial: t.dial, Refuse: t.refuse,
 		Find:    func(context.Context) ([]string, error) { return t.Endpoints, nil },
 		Machine: membership.Machine{OnDisk: t.onDisk, IsRight: t.isRight, Put: t.put, Halt: t.halt, Crashed: t.crashed},

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/symptom"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -142,6 +143,7 @@ func waitHealthy(ctx context.Context, t *Task) (err error) {
 	defer func() { err = errors.Join(err, hangUp()) }()
 	err = wait.For(ctx, t.Timeouts.ControlPlane, wait.Condition{
 		What: "etcd is healthy at " + t.ClientURL(), LimitName: "timeouts.controlPlaneComponentHealthCheck",
+		Progress: symptom.NewLoading(t.Host, t.DataDir).Progress,
 		Check: func(ctx context.Context) (bool, string, error) {
 			report, err := cluster.Health(ctx)
 			if err != nil {

@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -20,6 +21,8 @@ import (
 // so a use case passes the same one to every call.
 type JoinTask struct {
 	Task
+	// Disk is asked for its free space, unless it is nil.
+	Disk host.Host
 	API  kube.API         // of the cluster that is joined, as administrator
 	Etcd membership.Dial  // with this node's own client certificate
 	Now  func() time.Time // nil means time.Now
@@ -92,7 +95,7 @@ func CheckPhase() phases.Phase[JoinTask] {
 func (t *JoinTask) own() *membership.Member {
 	return &membership.Member{
 		Name: t.NodeName, Address: t.Local.Address,
-		Files: t.Files, DataDir: t.Cluster.Etcd.Local.DataDir, LogDir: t.walDir(),
+		Files: t.Files, Disk: t.Disk, DataDir: t.Cluster.Etcd.Local.DataDir, LogDir: t.walDir(),
 		Timeouts: t.Timeouts, API: t.API, Dial: t.Etcd, Now: t.Now,
 		Find: t.otherMembers,
 		Machine: membership.Machine{

@@ -19,6 +19,7 @@ import (
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/shared/symptom"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -99,6 +100,7 @@ func (t *Task) names() []string {
 // from the manifests.
 func (t *Task) components(ctx context.Context) ([]wait.Condition, error) {
 	var list []wait.Condition
+	loading := symptom.NewLoading(t.Host, config.DefaultEtcdDir)
 	for _, name := range t.names() {
 		pod, err := staticpod.Read(ctx, t.Host, t.Dir, name)
 		if err != nil {
@@ -109,12 +111,15 @@ func (t *Task) components(ctx context.Context) ([]wait.Condition, error) {
 			return nil, phases.CodeFailed.Fault("the manifest of "+name+" has no startup probe with a health URL", nil,
 				"rewrite it with: hactl init phase "+manifestPhase(name))
 		}
-		list = append(list, t.component(ctx, name, pod))
+		if name == membership.PodName { // the first
+			loading = symptom.NewLoading(t.Host, membership.PodFlags(pod)("data-dir"))
+		}
+		list = append(list, t.component(ctx, name, pod, loading))
 	}
 	return list, nil
 }
 
-func (t *Task) component(ctx context.Context, name string, pod *corev1.Pod) wait.Condition {
+func (t *Task) component(ctx context.Context, name string, pod *corev1.Pod, loading *symptom.Loading) wait.Condition {
 	ask := func(ctx context.Context) error { return t.Healthy(ctx, staticpods.HealthURL(pod)) }
 	before := symptom.Dead(ctx, t.Runtime, name)
 	var peek func(context.Context) bool
@@ -128,6 +133,7 @@ func (t *Task) component(ctx context.Context, name string, pod *corev1.Pod) wait
 		What:      name + " is healthy",
 		LimitName: "timeouts.controlPlaneComponentHealthCheck",
 		Peek:      peek,
+		Progress:  loading.Progress,
 		Check: func(ctx context.Context) (bool, string, error) {
 			err := ask(ctx)
 			if err == nil {
@@ -136,7 +142,9 @@ func (t *Task) component(ctx context.Context, name string, pod *corev1.Pod) wait
 			if err == nil {
 				return true, "", nil
 			}
-			if dead := symptom.Dead(ctx, t.Runtime, name); dead.ID != before.ID {
+			if dead := symptom.Dead(ctx, t.Runtime, name); name != membership.PodName && loading.Active() {
+				before = dead // it cannot work without etcd
+			} else if dead.ID != before.ID {
 				if crash := symptom.Crashed(ctx, t.Runtime, dead); crash != nil {
 					return false, "", crash
 				}

@@ -208,7 +208,7 @@ func (t *Task) check(ctx context.Context) (id uint64, err error) {
 		case working && !t.Force:
 			return phases.CodeUnsafe.Fault("etcd member "+t.Member+" works", nil, "to replace it all the same: --force")
 		}
-		return nil
+		return t.member().CheckSpace(ctx, r) // the old data stays
 	})
 	return id, err
 }
@@ -299,7 +299,7 @@ func (t *Task) member() *membership.Member {
 	}
 	status := "hactl etcd status"
 	return &membership.Member{
-		Name: t.Member, Address: t.address, Files: t.Host, DataDir: t.dataDir(), LogDir: t.flags.LogDir(t.dataDir()),
+		Name: t.Member, Address: t.address, Files: t.Host, Disk: t.Host, DataDir: t.dataDir(), LogDir: t.flags.LogDir(t.dataDir()),
 		Timeouts: t.Timeouts, Now: t.Now, Find: t.others, Dial: t.dial, Machine: t.machine(), Made: &t.made,
 		Words: membership.Words{
 			Machine: "machine", Peer: "machine with a member", Again: again, Remove: t.Remove, Leave: t.Remove + " " + t.Member,

@@ -110,6 +110,11 @@ func (m *Member) withState(ctx context.Context, f func(*Join, View, etcd.Course)
 	if err != nil {
 		return err
 	}
+	if course != etcd.CourseResume && v.Data == nil {
+		if err := m.CheckSpace(ctx, v.Report); err != nil {
+			return err
+		}
+	}
 	return f(j, v, course)
 }
 
@@ -182,7 +187,7 @@ func (j *Join) inTurn(ctx context.Context) error {
 // another one pause.
 func (j *Join) serves(ctx context.Context) error {
 	err := wait.For(ctx, j.own.Timeouts.ControlPlane, wait.Condition{
-		What: "this " + j.own.Words.Machine + "'s etcd member answers", LimitName: limitStart,
+		What: "this " + j.own.Words.Machine + "'s etcd member answers", LimitName: limitStart, Progress: j.own.progress(),
 		Check: func(ctx context.Context) (bool, string, error) {
 			err := j.cluster.Serves(ctx, j.own.ClientURL())
 			if errors.Is(err, etcd.ErrUnreachable) {

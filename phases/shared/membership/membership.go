@@ -32,6 +32,8 @@ type Member struct {
 	Name    string
 	Address netip.Addr // where clients and peers reach it
 	Files   host.Files
+	// Disk is asked for its free space, unless it is nil.
+	Disk host.Host
 	// DataDir is etcd's data directory, LogDir that of its write-ahead log.
 	DataDir, LogDir string
 	// Timeouts.Etcd is how long etcd may take for each change, and

@@ -24,7 +24,7 @@ func (j *Join) Promote(ctx context.Context, id uint64) (before int, err error) {
 	defer cancel()
 	err = wait.For(ctx, j.own.Timeouts.Etcd, wait.Condition{
 		What: "this " + j.own.Words.Machine + "'s etcd member is in sync and votes", LimitName: limitEtcd,
-		Wake: ticks(asking, pollInterval),
+		Wake: ticks(asking, pollInterval), Progress: j.own.progress(),
 		Check: func(ctx context.Context) (bool, string, error) {
 			asked := time.Now()
 			all, err := j.tryPromote(ctx, id)

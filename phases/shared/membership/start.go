@@ -119,7 +119,7 @@ func (j *Join) startMember(ctx context.Context, id uint64) error {
 	defer cancel()
 	err := wait.For(ctx, j.own.Timeouts.ControlPlane, wait.Condition{
 		What: "this " + j.own.Words.Machine + "'s etcd member has started", LimitName: limitStart,
-		Wake: ticks(asking, pollInterval),
+		Wake: ticks(asking, pollInterval), Progress: j.own.progress(),
 		Check: func(ctx context.Context) (bool, string, error) {
 			members, err := j.cluster.Members(ctx)
 			if etcd.Transient(err) {
