@@ -12,7 +12,9 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 )
 
 // ErrInterrupted is the cause of a context that ends because the user
@@ -26,6 +28,8 @@ type Explanation struct {
 	Why   string      `json:"why,omitempty"`
 	Fix   []string    `json:"fix,omitempty"`
 	Code  phases.Code `json:"code"`
+	// Reason is a fixed word for errors after which a program can try again later.
+	Reason string `json:"reason,omitempty"`
 
 	list bool // What is a list of problems, one per line
 }
@@ -33,7 +37,7 @@ type Explanation struct {
 // Explain splits an error into what is wrong, in which phase, why, how to fix
 // it, and the exit code that it asks for.
 func Explain(err error) Explanation {
-	x := Explanation{Code: phases.CodeFailed}
+	x := Explanation{Code: phases.CodeFailed, Reason: reasonOf(err)}
 	var inPhase *phases.PhaseError
 	if errors.As(err, &inPhase) {
 		x.Phase, err = inPhase.Phase, inPhase.Err
@@ -73,6 +77,18 @@ func Explain(err error) Explanation {
 		}
 	}
 	return x
+}
+
+func reasonOf(err error) string {
+	var given *nodeinfo.ReasonError
+	var locked *host.LockedError
+	switch {
+	case errors.As(err, &given):
+		return given.Reason
+	case errors.As(err, &locked):
+		return nodeinfo.ReasonBusy
+	}
+	return ""
 }
 
 // problems shows one problem by itself, several as a list.

@@ -25,7 +25,7 @@ var groups = map[string][]string{
 	"app/reset":     nil,
 	"app/token":     nil,
 	"app/etcd":      nil,
-	"app/node":      {"app/lb"},
+	"app/node":      {"app/etcd", "app/lb", "app/status", "app/upgrade"},
 	"app/status":    {"app/etcd"},
 	"app/upgrade":   {"app/certs", "app/lb"},
 	"app/autorenew": {"app/certs", "app/upgrade"},
@@ -46,6 +46,8 @@ var orchestratorArrows = map[string][]string{
 	"plan":        {"spec", "failure"},
 	"observe":     {"spec", "failure", "remote", "fleet", "plan"},
 	"execute":     {"spec", "failure", "remote", "fleet", "plan", "observe"},
+	"bundle":      {"spec", "failure", "plan"},
+	"export":      {"spec", "remote"},
 	"clustertest": {"remote"}, // for tests only
 }
 

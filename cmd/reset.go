@@ -54,6 +54,7 @@ type resetFlags struct {
 
 	config, kubeconfig string
 	forgetIdentity     bool
+	yes                bool
 	docs               *kubeadm.Documents // what --config holds; nil without it
 }
 
@@ -62,7 +63,7 @@ func (f *resetFlags) register(s *pflag.FlagSet) {
 		"cert-dir of reset": &f.CertificatesDir, "cleanup-tmp-dir": &f.CleanupTmpDir, "config": &f.config,
 		"cri-socket": &f.CRISocket, "dry-run": &f.DryRun, "force of reset": &f.Force,
 		"ignore-preflight-errors": &f.IgnorePreflight, "kubeconfig of reset": &f.kubeconfig, "skip-phases": &f.SkipPhases,
-		"forget-identity": &f.forgetIdentity,
+		"forget-identity": &f.forgetIdentity, "yes of reset": &f.yes,
 	})
 }
 
@@ -95,7 +96,7 @@ func (f *resetFlags) input(flags *pflag.FlagSet, h *cli.Program) (reset.Input, e
 
 // withResetConfig are further flags that are allowed together with --config (kubeadm
 // v1.37, apis/kubeadm/validation/validation.go).
-var withResetConfig = []string{"force", "cleanup-tmp-dir", "forget-identity"}
+var withResetConfig = []string{"force", "cleanup-tmp-dir", "forget-identity", "yes"}
 
 // run returns the function that resets the node, or runs only the given phase.
 func (f *resetFlags) run(h *cli.Program, only ...string) cli.Use {
@@ -106,6 +107,9 @@ func (f *resetFlags) run(h *cli.Program, only ...string) cli.Use {
 		}
 		in.Only = only
 		in.Ask = func(ctx context.Context, text string) (bool, error) {
+			if f.yes {
+				return true, nil
+			}
 			if cli.OutputFormat(c) == render.JSON {
 				return false, reset.NeedsForce()
 			}

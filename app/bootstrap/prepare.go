@@ -9,8 +9,10 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/phases/port/download"
 	"github.com/hactl/hactl/internal/phases/prepare"
+	"github.com/hactl/hactl/internal/phases/unfinished"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/datastore"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -79,7 +81,7 @@ func (p *preparation) endsDryRun() bool { return p != nil && p.task.Unprepared()
 // so that a machine that is refused stays as it is.
 func runPrepared[S any](ctx context.Context, p *preparation, list []phases.Phase[S], s *S, node *app.NodeTasks, o phases.Options) error {
 	if p == nil || len(o.Only) > 0 {
-		return phases.Run(ctx, list, s, o)
+		return runMarked(ctx, list, s, node, o)
 	}
 	if err := phases.Run(ctx, list[:1], s, o); err != nil {
 		return err
@@ -93,5 +95,20 @@ func runPrepared[S any](ctx context.Context, p *preparation, list []phases.Phase
 		return nil
 	}
 	node.Datastore.Program = nodefiles.Program(ctx, p.machine.Host, datastore.Program, p.machine.Programs)
-	return phases.Run(ctx, list[1:], s, o)
+	return runMarked(ctx, list[1:], s, node, o)
+}
+
+// runMarked runs the phases, and marks the node as unfinished until all have succeeded once.
+func runMarked[S any](ctx context.Context, list []phases.Phase[S], s *S, node *app.NodeTasks, o phases.Options) error {
+	if len(o.Only) > 0 || node.Preflight.DryRun {
+		return phases.Run(ctx, list, s, o)
+	}
+	role := nodeinfo.ControlPlane
+	if node.Preflight.Worker {
+		role = nodeinfo.Worker
+	}
+	if err := phases.Run(ctx, unfinished.Mark(list, node.Journal.Files, role), s, o); err != nil {
+		return err
+	}
+	return unfinished.Clear(ctx, node.Journal.Files)
 }

@@ -1,4 +1,4 @@
-// Package node has the use cases hactl node remove and approve.
+// Package node has the use cases of hactl node and hactl services.
 package node
 
 import (

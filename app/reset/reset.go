@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/phases/maintenance"
 	"github.com/hactl/hactl/internal/phases/podnetwork"
 	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases"
@@ -228,7 +229,7 @@ func (r *resetter) cleanupTask(c *config.Reset, node string) cleanup.Task {
 		Host: r.Host, Runtime: r.Runtime, NodeName: node,
 		Dir: config.KubernetesDir, CertDir: c.CertificatesDir, KubeletDir: config.KubeletDir,
 		KubeletRoot: r.kubelet.RootDir, KubeletCertDir: r.kubelet.CertDir,
-		Unit: config.KubeletUnit, Record: nodefiles.JournalPath, Notes: []string{rollout.BegunFile}, DataDir: r.Record.EtcdDataDir,
+		Unit: config.KubeletUnit, Record: nodefiles.JournalPath, Notes: []string{rollout.BegunFile, maintenance.NoteFile}, DataDir: r.Record.EtcdDataDir,
 		CleanTmp: c.CleanupTmpDir, ForgetIdentity: r.in.ForgetIdentity, Force: c.Force, DryRun: c.DryRun, Ignore: c.IgnorePreflight,
 		Limit: c.Timeouts.KubernetesAPI, Ask: r.in.Ask, Now: r.Now,
 	}

@@ -133,6 +133,9 @@ func List(ctx context.Context, a *app.App, access app.Access, notify func(phases
 // tokenResult reveals the tokens: the user asked to make and show them.
 func tokenResult(m *app.Machine, in Input, s *creation) *token.Created {
 	r := &token.Created{DryRun: m.Report()}
+	if in.Join != NoJoin {
+		r.CACertHash = certs.Pin(s.info.CAs[0])
+	}
 	if in.Join == UploadedJoin {
 		r.CertificateKey = s.publish.Key.Reveal()
 		r.CertificatesExpire = &s.publish.Expires

@@ -12,6 +12,17 @@ const (
 	ReasonRebooting = "rebooting"
 )
 
+// ReasonError gives an error one of the reasons.
+type ReasonError struct {
+	Reason string
+	Err    error
+}
+
+func (e *ReasonError) Error() string { return e.Err.Error() }
+
+// Unwrap returns the error itself.
+func (e *ReasonError) Unwrap() error { return e.Err }
+
 // HeartbeatLimit is how long node hold keeps its lock without input.
 const HeartbeatLimit = 30 * time.Second
 

@@ -40,6 +40,8 @@ type Created struct {
 	Shown
 	// Further are those that a configuration file asks for beside the first.
 	Further []Shown `json:"further,omitempty"`
+	// CACertHash is the value of --discovery-token-ca-cert-hash; it comes with a join command.
+	CACertHash string `json:"caCertHash,omitempty"`
 	// CertificateKey opens the certificates that this run uploaded.
 	CertificateKey string `json:"certificateKey,omitempty"`
 	// CertificatesExpire is when they are deleted.

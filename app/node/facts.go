@@ -1,0 +1,188 @@
+package node
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"io"
+	"io/fs"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/phases/maintenance"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+)
+
+// probeLimit is how long a program may take to state a fact.
+const probeLimit = 10 * time.Second
+
+// FactsInput is what Facts needs from its caller.
+type FactsInput struct {
+	// Files are absolute paths whose sums are wanted.
+	Files []string
+	// EtcdLog asks for the end of etcd's log, which means reading it.
+	EtcdLog bool
+}
+
+// FactsResult is the result of Facts.
+type FactsResult nodeinfo.Facts
+
+// Text writes the facts as YAML.
+func (r *FactsResult) Text(w io.Writer) error {
+	data, err := yaml.Marshal(r)
+	if err == nil {
+		_, err = w.Write(data)
+	}
+	return err
+}
+
+// Facts describes this machine without the network and without its lock. What cannot be read is
+// listed in the result; the only error is the end of ctx.
+func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error) {
+	m := app.NewMachine(a.Ports, false)
+	defer m.Close()
+	s := inspect(ctx, m)
+	s.readSystem(ctx)
+	s.readBootTime(ctx)
+	s.readLock(ctx)
+	s.readKubeletVersions(ctx)
+	if in.EtcdLog {
+		s.readLogEnd()
+	}
+	for _, file := range in.Files {
+		s.ok(s.sum(ctx, file))
+	}
+	return (*FactsResult)(&s.Facts), context.Cause(ctx)
+}
+
+// survey is the facts of a machine, and what other use cases need beside them.
+type survey struct {
+	nodeinfo.Facts
+	m *app.Machine
+
+	member    membership.Flags // nil without etcd
+	unit      string           // that runs the node or etcd
+	balancers []string         // units
+	certDir   string
+	logDir    string // of etcd
+}
+
+// inspect finds out what the machine is. It runs no program.
+func inspect(ctx context.Context, m *app.Machine) *survey {
+	s := &survey{m: m, Facts: nodeinfo.Facts{Arch: runtime.GOARCH, Role: nodeinfo.None, Files: map[string]string{}}}
+	var err error
+	s.Hostname, err = m.Hostname()
+	s.ok(err)
+	s.BootID = s.text(ctx, "/proc/sys/kernel/random/boot_id")
+	if note, err := maintenance.ReadNote(ctx, m.Host); !s.ok(err) || note.BootID != "" {
+		s.ResumePending, s.Rebooted = true, note.BootID != s.BootID
+	}
+	s.readCluster(ctx)
+	s.readBalancer(ctx)
+	return s
+}
+
+// ok reports whether err is nil. It notes any error but that of a missing file.
+func (s *survey) ok(err error) bool {
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		s.Problems = append(s.Problems, phases.Foreign(err.Error()))
+	}
+	return err == nil
+}
+
+func (s *survey) text(ctx context.Context, file string) string {
+	data, err := s.m.Host.ReadFile(ctx, file)
+	s.ok(err)
+	return strings.TrimSpace(string(data))
+}
+
+func (s *survey) probe(ctx context.Context, argv ...string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, probeLimit)
+	defer cancel()
+	out, err := s.m.Host.Probe(ctx, argv...)
+	return strings.TrimSpace(string(out)), err
+}
+
+func (s *survey) readSystem(ctx context.Context) {
+	s.MachineID = s.text(ctx, "/etc/machine-id")
+	for line := range strings.Lines(s.text(ctx, "/etc/os-release")) {
+		if name, found := strings.CutPrefix(line, "PRETTY_NAME="); found {
+			s.OS = strings.Trim(name, "\"'\r\n")
+		}
+	}
+	prefixes, err := s.m.Addresses()
+	s.ok(err)
+	for _, p := range prefixes {
+		if p.Addr().IsGlobalUnicast() {
+			s.Addresses = append(s.Addresses, p.Addr().Unmap().String())
+		}
+	}
+	// Debian has the file and RHEL the program, whose exit code does not tell "yes" from a failure.
+	advice, _ := s.probe(ctx, "needs-restarting", "-r")
+	s.RebootRequired = nodefiles.Any(ctx, s.m.Host, "/run/reboot-required") || strings.Contains(advice, "Reboot is required")
+}
+
+// readBootTime takes the start of process 1, because a container has the uptime of its host.
+func (s *survey) readBootTime(ctx context.Context) {
+	const startField, tick = 19, 10 * time.Millisecond // after the name; proc_pid_stat(5)
+	seconds, _, _ := strings.Cut(s.text(ctx, "/proc/uptime"), " ")
+	s.Time = s.m.Now().UTC()
+	up, err := time.ParseDuration(seconds + "s")
+	if err != nil {
+		return
+	}
+	stat := s.text(ctx, "/proc/1/stat")
+	if fields := strings.Fields(stat[strings.LastIndex(stat, ")")+1:]); len(fields) > startField {
+		ticks, _ := strconv.ParseInt(fields[startField], 10, 64)
+		if start := time.Duration(ticks) * tick; start <= up {
+			up -= start
+		}
+	}
+	s.BootTime = s.Time.Add(-up)
+}
+
+// readLock does not try the lock, which would make a command fail that begins at that moment.
+// The text of a killed holder stays in the file, so the kernel's list decides.
+func (s *survey) readLock(ctx context.Context) {
+	process, command, found := strings.Cut(s.text(ctx, app.LockPath), ": ")
+	if !found {
+		return
+	}
+	want := []string{"FLOCK", "ADVISORY", "WRITE", strings.TrimPrefix(process, "process ")}
+	for line := range strings.Lines(s.text(ctx, "/proc/locks")) {
+		if fields := strings.Fields(line); len(fields) > len(want) && slices.Equal(fields[1:1+len(want)], want) {
+			s.Busy = command
+		}
+	}
+}
+
+func (s *survey) sum(ctx context.Context, file string) error {
+	info, err := s.m.Host.Stat(ctx, file)
+	if err != nil {
+		return err
+	}
+	if !info.Mode.IsRegular() {
+		return errors.New(file + " is not a regular file")
+	}
+	f, err := s.m.Host.Open(ctx, file)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	hash := sha256.New()
+	if _, err := io.Copy(hash, f); err != nil {
+		return err
+	}
+	s.Files[file] = hex.EncodeToString(hash.Sum(nil))
+	return nil
+}

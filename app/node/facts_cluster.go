@@ -1,0 +1,217 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletunit"
+	"github.com/hactl/hactl/internal/phases/unfinished"
+	"github.com/hactl/hactl/phases/etcdhost"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/loadbalancer"
+	"github.com/hactl/hactl/phases/recovery"
+	"github.com/hactl/hactl/phases/shared/database"
+	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/roster"
+	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/templates/staticpod"
+)
+
+// readCluster reads the machine's part in a cluster. Later sources override earlier ones.
+func (s *survey) readCluster(ctx context.Context) {
+	record := s.readJournal(ctx)
+	s.certDir = cmp.Or(record.Config["clusterConfiguration.certificatesDir"], config.DefaultCertsDir)
+	s.readKubelet(ctx)
+	etcdCA := s.readEtcd(ctx, cmp.Or(record.EtcdDataDir, config.DefaultEtcdDir))
+	etcdCA = cmp.Or(etcdCA, s.readServer(ctx), path.Join(s.certDir, "etcd/ca.crt"))
+	s.EtcdCACertHash = s.pin(etcdCA, s.text(ctx, etcdCA))
+	ca := path.Join(s.certDir, "ca.crt")
+	s.CACertHash = cmp.Or(s.pin(ca, s.text(ctx, ca)), s.CACertHash)
+	if s.Role != nodeinfo.None {
+		s.unit = cmp.Or(s.unit, config.KubeletUnit)
+		s.NodeName = cmp.Or(append(health.Names(ctx, s.m.Host), record.Node, s.NodeName, strings.ToLower(s.Hostname))...)
+	}
+}
+
+func (s *survey) readJournal(ctx context.Context) nodefiles.Record {
+	record, err := nodefiles.ReadJournal(ctx, s.m.Host)
+	if !s.ok(err) || record == nil {
+		return nodefiles.Record{}
+	}
+	role, err := unfinished.Role(ctx, s.m.Host)
+	s.ok(err)
+	s.Journal, s.Unfinished, s.Role = record.Use, role != "", nodeinfo.Worker
+	// An interrupted reset may have removed the manifests.
+	external := strings.Contains(s.text(ctx, config.KubeletDir+"/hactl-reset.yaml"), "externalEtcd: true")
+	if role == nodeinfo.ControlPlane || record.Use == nodefiles.UseInit || record.EtcdDataDir != "" || external {
+		s.Role = nodeinfo.ControlPlane
+	}
+	return *record
+}
+
+var nodeIP = regexp.MustCompile(`--node-ip[= ]([0-9a-fA-F.:]+)`)
+
+func (s *survey) readKubelet(ctx context.Context) {
+	for _, file := range []string{nodefiles.Conf("bootstrap-kubelet.conf"), nodefiles.Conf("kubelet.conf")} {
+		if s.Role == nodeinfo.None && nodefiles.Any(ctx, s.m.Host, file) {
+			s.Role = nodeinfo.Worker
+		}
+		k, err := nodefiles.ReadKubeconfig(ctx, s.m.Host, file)
+		if !s.ok(err) || k.Cluster == nil {
+			continue
+		}
+		ca, err := nodefiles.Content(ctx, s.m.Host, path.Dir(file), k.Cluster.CertificateAuthorityData, k.Cluster.CertificateAuthority)
+		s.ok(err)
+		s.Kubelet.Server, s.CACertHash = k.Cluster.Server, s.pin(file, string(ca))
+	}
+	for _, file := range []string{config.KubeletDir + "/kubeadm-flags.env", "/etc/default/kubelet", "/etc/sysconfig/kubelet"} {
+		for line := range strings.Lines(s.text(ctx, file)) {
+			if flag := nodeIP.FindStringSubmatch(line); flag != nil && !strings.HasPrefix(strings.TrimSpace(line), "#") {
+				s.Address = flag[1]
+			}
+		}
+	}
+}
+
+// readEtcd returns the file of the member's CA, "" without a member.
+func (s *survey) readEtcd(ctx context.Context, dataDir string) (ca string) {
+	files := s.m.Host
+	manifest := func(name string) string { return staticpod.Path(config.ManifestsDir, name) }
+	s.Etcd.Recovering = nodefiles.Any(ctx, files, manifest(nodefiles.EtcdBeforeRecovery), recovery.KeptUnit(etcdhost.UnitFile))
+	var err error
+	if nodefiles.Any(ctx, files, etcdhost.UnitFile, recovery.KeptUnit(etcdhost.UnitFile)) {
+		s.unit = etcdhost.Unit
+		s.member, err = etcdhost.UnitFlags(ctx, files)
+	} else {
+		s.member, err = membership.ReadFlags(ctx, files, config.ManifestsDir)
+	}
+	s.ok(err)
+	if s.Etcd.Recovering || nodefiles.Any(ctx, files, etcdhost.UnitFile, manifest(membership.PodName)) {
+		if s.Role == nodeinfo.None {
+			s.Role = nodeinfo.EtcdHost
+		}
+	}
+	s.logDir = nodefiles.WAL(dataDir)
+	if s.member != nil {
+		s.logDir, ca = s.member.LogDir(dataDir), s.member("trusted-ca-file")
+		s.NodeName, s.Address = s.member("name"), etcd.HostOf(s.member("initial-advertise-peer-urls"))
+	}
+	if ca != "" {
+		s.certDir = path.Dir(path.Dir(ca))
+	}
+	owner, log, err := membership.ReadOwner(ctx, files, s.logDir)
+	s.Etcd.HasData = log != ""
+	if s.ok(err) && owner != nil {
+		s.Etcd.ClusterID = strconv.FormatUint(owner.Cluster, 16)
+	}
+	return ca
+}
+
+func (s *survey) readLogEnd() {
+	if !s.Etcd.HasData {
+		return
+	}
+	end, err := database.LogEnd(database.Dirs{Log: s.logDir})
+	if s.ok(err) {
+		s.Etcd.Term, s.Etcd.Index = end.Term, end.Index
+	}
+}
+
+// readServer returns the file of the CA that the API server trusts for etcd, "" without a server.
+func (s *survey) readServer(ctx context.Context) (etcdCA string) {
+	if nodefiles.Any(ctx, s.m.Host, nodefiles.Manifests()[1:]...) {
+		s.Role, s.unit = nodeinfo.ControlPlane, config.KubeletUnit
+	}
+	pod, err := staticpod.Read(ctx, s.m.Host, config.ManifestsDir, roster.APIServer)
+	if !s.ok(err) {
+		return ""
+	}
+	file := func(flag string) string {
+		inside, _ := staticpod.Flag(pod, flag)
+		outside, _ := staticpod.HostPath(pod, inside)
+		return outside
+	}
+	if address, set := staticpod.Flag(pod, "advertise-address"); set {
+		s.Address = address
+	}
+	if ca := file("client-ca-file"); path.Base(ca) == "ca.crt" {
+		s.certDir = path.Dir(ca)
+	}
+	image, _, _ := strings.Cut(staticpod.Main(pod).Image, "@")
+	_, tag, _ := strings.Cut(path.Base(image), ":")
+	s.APIServerVersion = strings.ReplaceAll(tag, "_", "+") // a tag cannot have a plus
+	return file("etcd-cafile")
+}
+
+func (s *survey) pin(file, pem string) string {
+	if pem == "" {
+		return ""
+	}
+	list, err := certs.ParseCerts([]byte(pem))
+	if err != nil {
+		s.ok(fmt.Errorf("read the CA in %s: %w", file, err))
+		return ""
+	}
+	return certs.Pin(list[0])
+}
+
+func (s *survey) readBalancer(ctx context.Context) {
+	lb := &s.LoadBalancer
+	for _, p := range []loadbalancer.Program{loadbalancer.HAProxy, loadbalancer.Nginx, loadbalancer.Keepalived} {
+		data, err := s.m.Host.ReadFile(ctx, p.File())
+		if !s.ok(err) || lbfiles.OriginOf(data) == lbfiles.Foreign {
+			continue
+		}
+		s.balancers = append(s.balancers, p.Unit())
+		if p.Balances() {
+			lb.Installed = true
+			for _, server := range lbfiles.Servers(data) {
+				lb.Servers = append(lb.Servers, server.String())
+			}
+		}
+	}
+	lb.Running = lb.Installed && !slices.ContainsFunc(s.balancers, func(unit string) bool {
+		status, err := s.m.Host.Services().Status(ctx, unit)
+		return !s.ok(err) || !status.Active
+	})
+}
+
+func (s *survey) readKubeletVersions(ctx context.Context) {
+	version := func(argv ...string) string {
+		out, err := s.probe(ctx, argv...)
+		if !s.ok(err) {
+			return ""
+		}
+		return strings.TrimPrefix(out, "Kubernetes ")
+	}
+	program := kubeletunit.Program(ctx, s.m.Host)
+	installed, err := s.m.Host.Stat(ctx, program)
+	if program == "" || err != nil {
+		return
+	}
+	s.Kubelet.Installed = version(program, "--version")
+	if s.Role == nodeinfo.None { // such a kubelet exits and restarts all the time
+		return
+	}
+	pid, _ := s.probe(ctx, "systemctl", "show", "--property=MainPID", "--value", config.KubeletUnit)
+	process := "/proc/" + pid + "/exe"
+	switch running, err := s.m.Host.Stat(ctx, process); {
+	case err != nil:
+	case running.Size == installed.Size && running.Changed.Equal(installed.Changed):
+		s.Kubelet.Running = s.Kubelet.Installed
+	case s.text(ctx, "/proc/"+pid+"/comm") == "kubelet":
+		// The binary was replaced. One that contains several programs needs its name.
+		s.Kubelet.Running = version("bash", "-c", `exec -a kubelet "$0" --version`, process)
+	}
+}

@@ -1,0 +1,197 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/phases/maintenance"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/staticpods"
+)
+
+// MaintenanceResult says in which state a command has left a machine.
+type MaintenanceResult nodeinfo.Maintenance
+
+// Text writes the result for people.
+func (r *MaintenanceResult) Text(w io.Writer) error {
+	p := report.To(w)
+	switch r.State {
+	case "drained", "stopped", "rebooting", "rebooted":
+		p.Line("%s is %s. To put it back into service, run there: hactl node resume", r.Node, r.State)
+	case "resumed":
+		p.Line("%s is in service.", r.Node)
+	default:
+		p.Line("%s is %s.", r.Node, r.State)
+	}
+	return p.Err
+}
+
+// RebootInput is what Reboot needs from its caller.
+type RebootInput struct {
+	// BootID, if set, is the only boot that is ended.
+	BootID string
+	// Command is a shell command that runs after the drain.
+	Command                string
+	SkipDrain, AllowOutage bool
+	DrainLimit             time.Duration
+}
+
+// Drain cordons a node and evicts its pods. The name "" means this node; only a control plane can
+// drain another.
+func Drain(ctx context.Context, a *app.App, name string, limit time.Duration, notify func(phases.Event)) (*MaintenanceResult, error) {
+	if name != "" && !roster.IsHost(name) {
+		return nil, phases.CodeUsage.Fault(phases.Foreign(name)+" is not the name of a node", nil, "to list them: hactl status")
+	}
+	m := app.NewMachine(a.Ports, false)
+	defer m.Close()
+	s := inspect(ctx, m)
+	t := s.task(ctx)
+	t.Name, t.Limit = cmp.Or(name, t.Name), limit
+	if t.API == nil || t.Name != s.NodeName && s.Role != nodeinfo.ControlPlane {
+		return nil, phases.CodeUsage.Fault("this machine has no credentials to drain "+t.Name, s.unreadable(),
+			"run this as root on that node, or with its name on a control plane")
+	}
+	return s.run(ctx, maintenance.DrainPhases(), t, "drained", notify)
+}
+
+// Reboot takes this machine out of service and has systemd reboot it shortly after the call.
+func Reboot(ctx context.Context, a *app.App, in RebootInput, notify func(phases.Event)) (*MaintenanceResult, error) {
+	m, err := a.Begin(ctx, false, "hactl node reboot")
+	if err != nil {
+		return nil, err
+	}
+	defer m.Close()
+	s := inspect(ctx, m)
+	if err := s.unreadable(); err != nil && !in.AllowOutage {
+		return nil, phases.CodeUnsafe.Fault("cannot tell what this machine runs", err,
+			"run this as root, or repair the files", "to accept an outage: --allow-outage")
+	}
+	t := s.task(ctx)
+	if in.BootID != "" && in.BootID != s.BootID {
+		return &MaintenanceResult{Node: t.Name, State: "rebooted"}, nil
+	}
+	if t.Rebooting(ctx) {
+		return &MaintenanceResult{Node: t.Name, State: "rebooting"}, nil
+	}
+	t.Command, t.Limit = in.Command, in.DrainLimit
+	t.SkipDrain, t.AllowOutage = in.SkipDrain, in.AllowOutage
+	if err := s.addPods(ctx, t); err != nil {
+		return nil, err
+	}
+	return s.run(ctx, maintenance.RebootPhases(), t, "rebooting", notify)
+}
+
+// Stop ends the control plane and the etcd of this machine, whatever that costs the cluster.
+func Stop(ctx context.Context, a *app.App, notify func(phases.Event)) (*MaintenanceResult, error) {
+	m, err := a.Begin(ctx, false, "hactl node stop")
+	if err != nil {
+		return nil, err
+	}
+	defer m.Close()
+	s := inspect(ctx, m)
+	if s.Role == nodeinfo.None && s.unreadable() == nil {
+		return &MaintenanceResult{Node: s.Hostname, State: "stopped"}, nil
+	}
+	if s.Role != nodeinfo.ControlPlane && s.Role != nodeinfo.EtcdHost {
+		return nil, phases.CodeUsage.Fault("this machine is neither a control plane nor an etcd host", s.unreadable(),
+			"to take a worker out of service: hactl node drain")
+	}
+	t := s.localTask()
+	if err := s.addPods(ctx, t); err != nil {
+		return nil, err
+	}
+	return s.run(ctx, maintenance.StopPhases(), t, "stopped", notify)
+}
+
+// Resume puts this machine back into service after Drain, Reboot or Stop.
+func Resume(ctx context.Context, a *app.App, limit time.Duration, notify func(phases.Event)) (*MaintenanceResult, error) {
+	m, err := a.Begin(ctx, false, "hactl node resume")
+	if err != nil {
+		return nil, err
+	}
+	defer m.Close()
+	s := inspect(ctx, m)
+	if err := s.unreadable(); err != nil {
+		return nil, phases.CodeFailed.Fault("cannot tell what this machine runs", err, "run this as root, or repair the files")
+	}
+	t := s.task(ctx)
+	t.Limit = limit
+	if t.Server != nil { // the endpoint may lead to machines that are still down
+		t.API = t.Server
+	}
+	return s.run(ctx, maintenance.ResumePhases(), t, "resumed", notify)
+}
+
+func (s *survey) unreadable() error {
+	if len(s.Problems) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(s.Problems, "\n"))
+}
+
+func (s *survey) localTask() *maintenance.Task {
+	return &maintenance.Task{
+		Host: s.m.Host, Name: cmp.Or(s.NodeName, s.Hostname), BootID: s.BootID, Now: s.m.Now,
+		Unit: s.unit, Balancers: s.balancers,
+		Member: s.member, Etcd: s.m.EtcdWith(s.certDir, etcd.OverlayConfig{}),
+	}
+}
+
+// task is localTask with the API, on a node.
+func (s *survey) task(ctx context.Context) *maintenance.Task {
+	t := s.localTask()
+	if s.Role != nodeinfo.ControlPlane && s.Role != nodeinfo.Worker {
+		return t
+	}
+	own := staticpods.ServerURL(ctx, s.m.Host)
+	s.m.ConnectRunning(ctx, own, "")
+	t.API = s.m.API
+	if own != "" {
+		t.Server = s.m.DialAPI(s.m.Host, own, app.AdminKubeconfigs)
+	}
+	return t
+}
+
+// addPods opens the runtime where static pods are to be stopped.
+func (s *survey) addPods(ctx context.Context, t *maintenance.Task) error {
+	if s.unit != config.KubeletUnit || s.Role == nodeinfo.Worker {
+		return nil
+	}
+	r, err := s.m.Restarter(ctx, s.certDir, t.AllowOutage)
+	if err != nil {
+		return err
+	}
+	t.Pods = &r.Node
+	if s.Role == nodeinfo.ControlPlane {
+		t.Restarter = r
+	} else { // the kubelet of an etcd host does not know the member's name
+		t.Pods.Name = strings.ToLower(s.Hostname)
+	}
+	return nil
+}
+
+func (s *survey) run(
+	ctx context.Context, list []phases.Phase[maintenance.Task], t *maintenance.Task, state string, notify func(phases.Event),
+) (*MaintenanceResult, error) {
+	err := phases.Run(ctx, list, t, phases.Options{Notify: notify, Now: t.Now})
+	switch {
+	case err == nil:
+		return &MaintenanceResult{Node: t.Name, State: state}, nil
+	case t.API == nil:
+		return nil, err
+	case t.Server == nil:
+		return nil, app.Access{Kubeconfigs: []string{nodefiles.Conf("kubelet.conf")}}.ExplainPhase(err)
+	}
+	return nil, app.Access{Kubeconfigs: app.AdminKubeconfigs}.ExplainPhase(err)
+}

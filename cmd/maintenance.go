@@ -1,0 +1,122 @@
+package cmd
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hactl/hactl/app/node"
+	"github.com/hactl/hactl/cmd/cli"
+	"github.com/hactl/hactl/cmd/render"
+)
+
+func newNodeDrain(h *cli.Program) *cobra.Command {
+	var limit time.Duration
+	c := &cobra.Command{
+		Use:   "drain [NAME]",
+		Short: "Cordon a node and evict its pods",
+		Long: cli.Text(`
+			Cordon this node and evict its pods, which deletes their emptyDir volumes. On a
+			control plane, NAME selects another node. PodDisruptionBudgets are respected, and
+			a pod without a controller stops the drain before it begins. If the drain fails,
+			the cordon is lifted; otherwise hactl node resume on that node lifts it.
+		`),
+		Example: "  hactl node drain worker-1",
+		Args:    cli.Arguments(0, 1, "at most one node"),
+		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {
+			name := ""
+			if len(args) > 0 {
+				if name = args[0]; name == "" {
+					return nil, cli.Usage("the name of the node is empty", "leave it out to drain this node")
+				}
+			}
+			return node.Drain(c.Context(), h.App, name, limit, r.Event)
+		}),
+	}
+	cli.Describe(c.Flags(), cli.Vars{"drain-timeout": &limit})
+	return c
+}
+
+func newNodeReboot(h *cli.Program) *cobra.Command {
+	var in node.RebootInput
+	c := &cobra.Command{
+		Use:   "reboot",
+		Short: "Drain this machine and reboot it",
+		Long: cli.Text(`
+			Drain this machine, hand its clients, leaderships and virtual address to others,
+			and reboot it two seconds after the command ends. It is refused if etcd would
+			lose its quorum or no other API server is ready. It also works on etcd and load
+			balancer hosts. After the boot, run hactl node resume.
+		`),
+		Example: "  hactl node reboot --run 'apt-get -y upgrade'",
+		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
+			return node.Reboot(c.Context(), h.App, in, r.Event)
+		}),
+	}
+	cli.Describe(c.Flags(), cli.Vars{
+		"allow-outage of node reboot": &in.AllowOutage, "boot-id": &in.BootID, "drain-timeout": &in.DrainLimit,
+		"run of node reboot": &in.Command, "skip-drain of node reboot": &in.SkipDrain,
+	})
+	return c
+}
+
+func newNodeResume(h *cli.Program) *cobra.Command {
+	var limit time.Duration
+	c := &cobra.Command{
+		Use:   "resume",
+		Short: "Put this machine back into service",
+		Long: cli.Text(`
+			Put this machine back into service after node drain, reboot or stop. It starts
+			the services, waits for etcd, the API server, the load balancer and the Node,
+			and lifts the cordon if hactl has set it.
+		`),
+		Example: "  hactl node resume",
+		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
+			return node.Resume(c.Context(), h.App, limit, r.Event)
+		}),
+	}
+	cli.Describe(c.Flags(), cli.Vars{"timeout of node resume": &limit})
+	return c
+}
+
+func newNodeStop(h *cli.Program) *cobra.Command {
+	var yes bool
+	c := &cobra.Command{
+		Use:   "stop",
+		Short: "Stop the control plane and etcd of this machine",
+		Long: cli.Text(`
+			Stop the kubelet, the control plane and etcd on this machine, so that hactl
+			recover can run on another. It does not check the quorum. Data and other pods
+			are left alone. hactl node resume or a reboot starts everything again.
+		`),
+		Example: "  hactl node stop --yes",
+		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
+			if !yes {
+				return nil, cli.Usage("node stop can cost etcd its quorum", "to accept that: --yes")
+			}
+			return node.Stop(c.Context(), h.App, r.Event)
+		}),
+	}
+	cli.Describe(c.Flags(), cli.Vars{"yes of node stop": &yes})
+	return c
+}
+
+func newNodeHold(h *cli.Program) *cobra.Command {
+	var in node.HoldInput
+	c := &cobra.Command{
+		Use:   "hold",
+		Short: "Lock out other operators (run by hactl cluster)",
+		Long: cli.Text(`
+			Take the lock with which runs of hactl cluster exclude each other. It is held
+			until standard input ends or is silent for 30 seconds. Other commands on this
+			machine are not blocked.
+		`),
+		Example: "  while echo; do sleep 5; done | hactl node hold --holder 'Ada, replacing disks'",
+		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
+			in.Heartbeats = h.In
+			return node.Hold(c.Context(), h.App, in, cli.Lines(c, h, r))
+		}),
+	}
+	cli.Required(c, &in.Holder, "holder")
+	return c
+}

@@ -1,0 +1,57 @@
+package maintenance
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+)
+
+// NoteFile exists from the first change of a reboot or a stop until the end of the resume.
+const NoteFile = "/var/lib/hactl/maintenance.json"
+
+// Note is the content of NoteFile.
+type Note struct {
+	// BootID is that of the boot in which it was written.
+	BootID string `json:"bootID"`
+	// NotReady says that the Node was not Ready before, so the resume does not wait for that.
+	NotReady bool `json:"notReady,omitempty"`
+	// Stopped says that services may have been stopped.
+	Stopped bool `json:"stopped,omitempty"`
+	// Scheduled is when the reboot was requested.
+	Scheduled time.Time `json:"scheduled,omitzero"`
+}
+
+// ReadNote returns the zero Note if there is none.
+func ReadNote(ctx context.Context, files host.Files) (n Note, err error) {
+	data, err := nodefiles.ReadIfExists(ctx, files, NoteFile)
+	if err != nil || data == nil {
+		return n, err
+	}
+	if err := json.Unmarshal(data, &n); err != nil {
+		return Note{}, phases.CodeFailed.Fault(NoteFile+" is damaged", err, "remove it, then: hactl node resume")
+	}
+	return n, nil
+}
+
+// note records that the machine is out of service. Only the first note looks at the Node: later,
+// it may not be Ready because of the maintenance.
+func (t *Task) note(ctx context.Context, change func(*Note)) error {
+	n, err := ReadNote(ctx, t.Host)
+	if err != nil {
+		return err
+	}
+	if n.BootID == "" {
+		n.NotReady = t.notReady(ctx)
+	}
+	n = Note{BootID: t.BootID, NotReady: n.NotReady, Stopped: n.Stopped && n.BootID == t.BootID}
+	change(&n)
+	data, err := json.Marshal(n)
+	if err != nil {
+		return err
+	}
+	return t.Host.WriteFile(ctx, NoteFile, data, 0o600)
+}
