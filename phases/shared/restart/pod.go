@@ -31,6 +31,8 @@ const (
 	// send connections to it again: hactl's check each second, and want two
 	// answers.
 	noticed = 3 * time.Second
+	// slowStart is a start of etcd that can make the API server give up and exit.
+	slowStart = 15 * time.Second
 )
 
 // stopped is a component that was stopped.
@@ -134,9 +136,13 @@ func (r *Restarter) started(ctx context.Context, cl *cluster, s *stopped) error 
 	if s.name == apiServer && cl.api != nil {
 		t.steady = noticed
 	}
-	return wait.For(ctx, r.Timeouts.ControlPlane, wait.Condition{
-		What: s.name + " works again", LimitName: "timeouts.controlPlaneComponentHealthCheck", Check: t.check,
-	})
+	works := wait.Condition{What: s.name + " works again", LimitName: "timeouts.controlPlaneComponentHealthCheck", Check: t.check}
+	if s.name == etcdPod {
+		dir, _ := staticpod.Flag(pod, "data-dir")
+		dir, _ = staticpod.HostPath(pod, dir)
+		works.Progress = symptom.NewLoading(r.Host, dir).Progress
+	}
+	return wait.For(ctx, r.Timeouts.ControlPlane, works)
 }
 
 // trial watches a component that was started.

@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/phases/shared/symptom"
 )
 
 // Restarter restarts static pods of this node. All fields but Now are required.
@@ -196,7 +197,11 @@ func (r *Restarter) follow(ctx context.Context, cl *cluster, show func(), list .
 	if err := r.startChanged(ctx, list...); err != nil {
 		return err
 	}
+	began := r.now()
 	for _, s := range list {
+		if r.now().Sub(began) > slowStart { // it may have exited only because it had to wait
+			s.watch = symptom.NewWatch(r.Runtime, s.name)
+		}
 		if err := r.started(ctx, cl, s); err != nil {
 			return err
 		}
