@@ -78,7 +78,7 @@ func ReadPublished(ctx context.Context, api kube.API, limit time.Duration) (*Pub
 
 // holds reports whether the content is what phase upload-config writes for a configuration.
 func (c content) holds(want *config.Cluster) (bool, error) {
-	cluster, clusterErr := kubeadm.EncodeCluster(want)
+	cluster, clusterErr := kubeadm.EncodeStored(want)
 	kubelet, kubeletErr := kubeadm.EncodeKubelet(want)
 	own, ownErr := kubeadm.EncodeOwn(&want.HighAvailability)
 	noOwn := c.own == "" && want.HighAvailability == (config.HighAvailability{})
