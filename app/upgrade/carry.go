@@ -56,6 +56,9 @@ func (x *session) carryEdits(ctx context.Context, s *Upgrading, in UpgradeInput)
 			return fmt.Errorf("keep the manual changes of %s: %w", file, err)
 		}
 	}
+	if err := x.warnOverridden(s.overriddenInKubelet(ctx, merged[kubeletFile])); err != nil {
+		return err
+	}
 	if in.Overwrite {
 		return x.overwriteEdits(s)
 	}

@@ -20,7 +20,8 @@ func (x *session) effectCheck(s *Upgrading, change *reconfiguration) phases.Chec
 		if change.from == change.to {
 			return nil
 		}
-		return errors.Join(s.foreignSettings(change), x.overriddenSettings(ctx, s, change))
+		overridden, err := s.kubeletFaults(ctx)
+		return errors.Join(err, errors.Join(overridden...), s.foreignSettings(change), x.overriddenSettings(ctx, s, change))
 	}}
 }
 

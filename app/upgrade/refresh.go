@@ -54,6 +54,9 @@ func (x *session) refresh(ctx context.Context, in ReconfigureInput, p *rollout.P
 		whole.KubeProxy, whole.KubeProxyGiven = s.addons.Cluster.KubeProxy, s.addons.Cluster.KubeProxyGiven
 		s.rollout.Config = &whole
 	}
+	if err := x.warnOverridden(s.kubeletFaults(ctx)); err != nil {
+		return nil, err
+	}
 	return x.runRollout(ctx, refreshPhases(), s)
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/keypair"
@@ -150,10 +151,20 @@ func (w *watched) healthy(url string) wait.Condition {
 // patched; "" if it does not.
 func (t *Task) healthURL(ctx context.Context) (string, error) {
 	k, err := t.configuration(ctx)
-	if err != nil || k.HealthzPort == nil || *k.HealthzPort == 0 {
+	if err != nil || k.HealthzPort == nil {
 		return "", err
 	}
-	return fmt.Sprintf("http://%s/healthz", net.JoinHostPort(k.HealthzBindAddress, strconv.Itoa(int(*k.HealthzPort)))), nil
+	address, port := k.HealthzBindAddress, strconv.Itoa(int(*k.HealthzPort))
+	settings := kubeletconf.Read(ctx, t.Host)
+	for field, value := range map[string]*string{"healthzBindAddress": &address, "healthzPort": &port} {
+		if o, found := settings.Override(ctx, t.Host, field); found {
+			*value = o.Value
+		}
+	}
+	if port == "0" {
+		return "", nil
+	}
+	return fmt.Sprintf("http://%s/healthz", net.JoinHostPort(address, port)), nil
 }
 
 // login is what kubelet.conf says.
