@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"strings"
 	"time"
 
 	"github.com/hactl/hactl/e2e/build"
+	clients "github.com/hactl/hactl/e2e/load"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -16,6 +18,9 @@ type upgrade struct {
 	Tool  tool
 	Nodes map[string]float64 // how long each node's command took, in seconds
 	Total float64            // from the first command to the end of the last, in seconds
+	// Requests are those of clients that never retry, Failed those among them that failed.
+	Requests, Failed int
+	Others           float64 // share of the processors that was used outside of the lab, 0 to 1
 }
 
 // measureUpgrades measures the same number of upgrades by each tool, in turn. Each upgrade
@@ -29,9 +34,9 @@ func measureUpgrades(ctx context.Context, o options, r *record) error {
 				if _, err := (&builder{lab: b.lab, tool: kubeadm, endpoint: b.lab.Endpoint()}).build(ctx, serial); err != nil {
 					return err
 				}
-				u, err := upgradeAll(ctx, b.lab, by, b.lab.Next().Kubernetes)
+				u, err := o.upgradeUnderLoad(ctx, b.lab, by)
 				list = append(list, u)
-				o.say("upgrade by %s: %.1f s", by, u.Total)
+				o.say("upgrade by %s: %.1f s %v", by, u.Total, u.Nodes)
 				return err
 			})
 			if err != nil {
@@ -41,6 +46,25 @@ func measureUpgrades(ctx context.Context, o options, r *record) error {
 	}
 	r.Upgrades, r.UpgradesBuild = list, r.build
 	return nil
+}
+
+// upgradeUnderLoad upgrades all nodes while clients use the cluster.
+func (o options) upgradeUnderLoad(ctx context.Context, lab *nodes.Lab, by tool) (upgrade, error) {
+	machine, loadErr := startLoad(lab)
+	admin, err := lab.Node("cp-1").ReadFile(ctx, "/etc/kubernetes/admin.conf")
+	if err := errors.Join(loadErr, err); err != nil {
+		return upgrade{}, err
+	}
+	running, err := clients.Start(ctx, admin, lab.Endpoint(), lab.Dial)
+	if err != nil {
+		return upgrade{}, err
+	}
+	u, err := upgradeAll(ctx, lab, by, lab.Next().Kubernetes)
+	noticed := running.Stop()
+	o.say("clients: %s", noticed)
+	u.Requests, u.Failed = noticed.Requests, len(noticed.Failed)
+	_, u.Others, loadErr = machine.sinceStart()
+	return u, errors.Join(err, loadErr)
 }
 
 // upgradeAll takes all nodes to a version.
@@ -86,4 +110,21 @@ func (r record) writeUpgrades(b *strings.Builder) {
 	write("a control plane", func(u upgrade) []float64 { return []float64{u.Nodes["cp-1"], u.Nodes["cp-2"], u.Nodes["cp-3"]} })
 	write("a worker", func(u upgrade) []float64 { return []float64{u.Nodes["worker-1"]} })
 	write("**all four nodes**", func(u upgrade) []float64 { return []float64{u.Total} })
+	r.writeUpgradeClients(b)
+}
+
+func (r record) writeUpgradeClients(b *strings.Builder) {
+	requests, failed, others := map[tool]int{}, map[tool]int{}, map[tool]float64{}
+	for _, u := range r.Upgrades {
+		requests[u.Tool] += u.Requests
+		failed[u.Tool] += u.Failed
+		others[u.Tool] = max(others[u.Tool], 100*u.Others)
+	}
+	if requests[hactl] == 0 {
+		return // the record was made without clients
+	}
+	fmt.Fprintf(b, "| failed requests | %d of %d | %d of %d | |\n",
+		failed[hactl], requests[hactl], failed[kubeadm], requests[kubeadm])
+	fmt.Fprintf(b, "| CPU used outside of the lab, in the busiest run | %.0f %% | %.0f %% | |\n", others[hactl], others[kubeadm])
+	b.WriteString("\nClients send 50 requests/s through HAProxy, half of them writes, and never retry.\n")
 }
