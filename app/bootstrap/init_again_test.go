@@ -122,7 +122,7 @@ func TestOtherConfiguration(t *testing.T) {
 func TestOtherConfigurationAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := apptest.NewWorld(t)
-		w.Fuse.Store(3) // the identity and the record are written, the CA's key is not
+		w.Fuse.Store(4) // the identity, the mark and the record are written, the CA's key is not
 		if _, _, err := w.Init(t.Context(), apptest.Input(), nil); !errors.Is(err, apptest.ErrFuse) {
 			t.Fatal(err)
 		}

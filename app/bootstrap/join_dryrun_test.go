@@ -63,6 +63,9 @@ func TestJoinDryRun(t *testing.T) {
 				got := promised(dry.DryRun)
 				// In a dry run no kubelet gets in, so its first way in is not closed.
 				delete(w.Done, "remove "+apptest.BootstrapConf)
+				// A dry run leaves out the mark that exists only during the run.
+				delete(w.Done, "write /var/lib/kubelet/hactl-unfinished")
+				delete(w.Done, "remove /var/lib/kubelet/hactl-unfinished")
 				w.Done["reload "] = true // of systemd, which the world does not record
 				want := slices.Sorted(maps.Keys(w.Done))
 				if diff := cmp.Diff(want, got); diff != "" {
