@@ -68,7 +68,7 @@ func SnapshotSave(ctx context.Context, a *app.App, in SnapshotSaveInput, notify 
 	}
 	defer func() { err = errors.Join(err, n.hangUp()) }()
 	t.Etcd, t.Own = n.source, n.own
-	if t.Files, err = ClusterFiles(ctx, m, n.certDir); err != nil {
+	if t.Files, err = ClusterFiles(phases.Reporting(ctx, "archive", notify, m.Now), m, n.certDir); err != nil {
 		return nil, err
 	}
 	if !in.Plain {
@@ -149,7 +149,7 @@ func ClusterFiles(ctx context.Context, m *app.Machine, certDir string) (map[stri
 			paths = append(paths, l.Path(name))
 		}
 	}
-	files := map[string][]byte{}
+	files := snapshot.Extras(ctx, m.Host)
 	for _, dir := range []string{certDir, config.ManifestsDir} {
 		if !nodefiles.Any(ctx, m.Host, dir) {
 			continue

@@ -1,14 +1,13 @@
 package recover
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
-	"time"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/bundle"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/recovery"
@@ -56,7 +55,7 @@ func (s *savedCluster) plan(ctx context.Context, m *app.Machine, in RestoreInput
 	if err != nil {
 		return nil, err
 	}
-	if err := s.content.CheckVersion(roster.Tag(c.Cluster.EtcdImage())); err != nil {
+	if err := s.content.CheckVersion(cmp.Or(c.Cluster.Running.Etcd, c.Cluster.EtcdTag())); err != nil {
 		return nil, err
 	}
 	export := &bundle.Export{Host: s.node, Cluster: &c.Cluster, Extra: true, Now: m.Now}
@@ -66,10 +65,6 @@ func (s *savedCluster) plan(ctx context.Context, m *app.Machine, in RestoreInput
 			fix = "copy all certificates and keys of the cluster to " + c.Cluster.CertificatesDir
 		}
 		return nil, phases.CodeUnsafe.Fault(in.File+" does not have all certificates and keys of its cluster", app.WithoutPhase(err), fix)
-	}
-	s.running = c.Cluster
-	if err := addons.Adopt(ctx, s.api, time.Second, &s.running); err != nil {
-		return nil, err
 	}
 	if n := s.nodeObject(c.Node.Name); n != nil {
 		c.Node.Taints = recovery.LastingTaints(n)

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/phases/controlplane"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/shared/clusterinfo"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -23,8 +24,12 @@ import (
 // its manifests. Further flags and names are then kept as manual changes.
 func (s *savedCluster) deriveConfig(ctx context.Context) error {
 	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "kubeadm-config"}}
+	why := "the snapshot has no ConfigMap kubeadm-config"
 	if err := s.api.Get(ctx, cm); !apierrors.IsNotFound(err) {
-		return err
+		if _, unreadable := publish.FetchCluster(ctx, s.api); err != nil || unreadable == nil || !s.newer {
+			return err
+		}
+		why = "ConfigMap kubeadm-config in the snapshot is too new for this hactl"
 	}
 	server, err := staticpod.Read(ctx, s.node, config.ManifestsDir, roster.APIServer)
 	if err != nil {
@@ -53,8 +58,7 @@ func (s *savedCluster) deriveConfig(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.warnf("the snapshot has no ConfigMap kubeadm-config, so the configuration is derived from its manifests; " +
-		"check it afterwards: hactl config print cluster")
+	s.warnf("%s, so the configuration is derived from its manifests; check it afterwards: hactl config print cluster", why)
 	cm.Data = map[string]string{"ClusterConfiguration": string(data)}
 	completed := kube.NewOverlay(s.api)
 	s.api = completed

@@ -71,6 +71,7 @@ func (s *savedCluster) keepFiles(ctx context.Context, machine host.Files, b *bun
 		case errors.Is(err, fs.ErrNotExist):
 			b.Files[b.Layout.Name(file)] = bundle.Content{Data: data}
 		case !bytes.Equal(have, data):
+			s.foreign = append(s.foreign, file)
 			s.warnf("%s differs from the saved file, and stays as it is", file)
 		}
 	}

@@ -2,6 +2,7 @@ package recover
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -15,6 +16,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/bundle"
 	"github.com/hactl/hactl/phases/etcdhost"
@@ -40,6 +42,7 @@ type savedHost struct {
 	sans []string
 	// images is the repository of its static pods, "" if it has none.
 	images  string
+	image   string // of its own etcd, "" if that was no pod
 	ca, key []byte // of etcd; only the first host has the key
 }
 
@@ -59,6 +62,9 @@ func openSavedHost(ctx context.Context, content *snapshot.Content) (*savedHost, 
 	for _, name := range []string{roster.APIServer, roster.Etcd} {
 		if pod, err := staticpod.Read(ctx, files, config.ManifestsDir, name); err == nil {
 			s.images = path.Dir(pod.Spec.Containers[0].Image)
+			if name == roster.Etcd {
+				s.image = staticpod.Main(pod).Image
+			}
 		}
 	}
 	if flags == nil {
@@ -130,12 +136,21 @@ func restoreHost(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 	if err != nil {
 		return nil, err
 	}
+	if tasks.Member.Runtime != etcdhost.Systemd {
+		ran := config.Cluster{ImageRepository: cmp.Or(saved.images, config.DefaultImageRepository)}
+		ran.Running.Etcd = saved.content.EtcdVersion + "-0"
+		tasks.Member.Image = cmp.Or(saved.image, ran.EtcdImage())
+		tasks.Preflight.Images = []string{tasks.Member.Image}
+	}
 	version, err := tasks.Member.Version(ctx)
 	if err == nil {
 		err = saved.content.CheckVersion(version)
 	}
 	if err != nil {
 		return nil, err
+	}
+	if was, now := saved.content.EtcdVersion, release.Etcd(version).Minor(); now != "" && now != release.Etcd(was).Minor() {
+		notify(m.Warning(fmt.Sprintf("the snapshot is of etcd %s, and this host runs %s: all further members need that version, too", was, version)))
 	}
 	r := &restoringHost{HostTasks: tasks, files: bundle.Import{Host: m.Host, Etcd: true, Bundle: saved.authority(h.In.CertDir)}}
 	result := &RestoredHostResult{Snapshot: saved.content.Stored, Endpoints: etcd.Endpoints(saved.members)}

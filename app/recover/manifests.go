@@ -20,6 +20,7 @@ import (
 	"github.com/hactl/hactl/phases/member"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/patch"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -30,7 +31,8 @@ func (s *savedCluster) keepManifests(ctx context.Context, c *config.Init) error 
 	patches := map[string]string{}
 	for name, content := range s.record.Patches {
 		target, adopted := strings.CutPrefix(name, nodefiles.AdoptedPatches)
-		if !adopted || strings.HasPrefix(target, patch.KubeletConfiguration) { // the manifests have the others
+		ofPod := slices.ContainsFunc(staticpods.Components(), func(c string) bool { return strings.HasPrefix(target, c) })
+		if !adopted || !ofPod { // the manifests have the others
 			patches[name] = content
 		}
 	}
@@ -121,9 +123,6 @@ func (s *savedCluster) forThisMachine(was, made *corev1.Pod, c *config.Init) *co
 		to.Image, to.Command, to.Args, to.Env = from.Image, from.Command, from.Args, from.Env
 	}
 	have, fresh := staticpod.Main(was), staticpod.Main(made)
-	if have.Image != fresh.Image {
-		s.warnf("%s ran the image %s, and gets that of the configuration: %s", made.Name, have.Image, fresh.Image)
-	}
 	for key, value := range made.Annotations {
 		if strings.HasPrefix(key, "kubeadm.kubernetes.io/") { // addresses
 			metav1.SetMetaDataAnnotation(&was.ObjectMeta, key, value)
@@ -173,14 +172,6 @@ func (s *savedCluster) moveFlags(have, fresh *corev1.Container, c *config.Init) 
 	reset := []string{
 		"name", "data-dir", "wal-dir", "force-new-cluster", "initial-cluster", "initial-cluster-state",
 		"initial-cluster-token", "initial-advertise-peer-urls", "etcd-servers",
-	}
-	if have.Name == roster.Etcd && have.Image != fresh.Image {
-		for _, arg := range have.Command { // each minor version removes some
-			if name := patch.FlagName(arg); strings.HasPrefix(name, "experimental-") {
-				s.warnf("etcd --%s is not restored, because another version may refuse it", name)
-				reset = append(reset, name)
-			}
-		}
 	}
 	command := joinValues(slices.Concat(have.Command, have.Args))
 	for i, arg := range command {

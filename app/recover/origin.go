@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"strings"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/bundle"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/s3"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/sealed"
@@ -60,8 +62,14 @@ func openSnapshot(ctx context.Context, a *app.App, in RestoreInput, notify func(
 }
 
 // placesNote lists, for the confirmation, the files that the snapshot puts in unusual places.
-func placesNote(b *bundle.Bundle) (note string) {
-	for _, file := range b.Paths() {
+func placesNote(b *bundle.Bundle, ofKubelet []host.Content) (note string) {
+	paths := b.Paths()
+	for _, f := range ofKubelet {
+		if path.Dir(f.Path) != config.KubeletDir {
+			paths = append(paths, f.Path)
+		}
+	}
+	for _, file := range paths {
 		if nodefiles.MayPlace(file, []string{config.KubernetesDir}) != nil {
 			note += fmt.Sprintf("It also writes %q.\n", file)
 		}

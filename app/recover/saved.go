@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/controlplane"
 	"github.com/hactl/hactl/phases/port/host"
@@ -38,9 +39,13 @@ type savedCluster struct {
 	moved    bool // it gets another endpoint
 	dumped   bool // its datastore was not etcd
 
-	address  netip.Addr     // of the node that saved it
-	own      []netip.Prefix // the addresses of this machine
-	running  config.Cluster // with the addons that it really had
+	address    netip.Addr           // of the node that saved it
+	own        []netip.Prefix       // the addresses of this machine
+	modes      map[string]host.Info // of its files
+	foreign    []string             // files of which this machine has other versions
+	hasKubelet bool                 // the snapshot has the kubelet's files
+	// newer says that its configuration may have fields that hactl does not know.
+	newer    bool
 	warnings []string
 }
 
@@ -62,6 +67,11 @@ func openSaved(ctx context.Context, content *snapshot.Content) (s *savedCluster,
 	if s.planes, err = roster.Nodes(ctx, s.api); err != nil {
 		return nil, err
 	}
+	if s.modes, err = content.Modes(); err != nil {
+		return nil, err
+	}
+	s.hasKubelet = nodefiles.Any(ctx, s.node, kubeletConfig)
+	s.newer = release.TooNew(roster.Tag(s.image(ctx, roster.APIServer)))
 	record, err := nodefiles.ReadJournal(ctx, s.node)
 	s.record = cmp.Or(record, &nodefiles.Record{})
 	return s, err
@@ -98,6 +108,7 @@ func savedConfig(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 		saved.warnf("the configuration names an external etcd, but the saved node ran its own member, and so will this one")
 		cluster.Etcd = config.Etcd{}
 	}
+	cluster.Running.Etcd = saved.etcdTag(ctx)
 	c := in.Config
 	endpoint := c.Cluster.ControlPlaneEndpoint
 	saved.endpoint = cluster.ControlPlaneEndpoint
@@ -115,6 +126,12 @@ func savedConfig(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 	}
 	if err := checkEndpoint(c, saved); err != nil {
 		return nil, err
+	}
+	if saved.newer {
+		if saved.moved {
+			saved.warnf("the cluster is newer than this hactl, which leaves ConfigMap kubeadm-config alone; set controlPlaneEndpoint there")
+		}
+		return c, nil
 	}
 	return c, keepManual(ctx, m, c, saved, notify)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/bundle"
 	"github.com/hactl/hactl/phases/claim"
+	"github.com/hactl/hactl/phases/kubelet"
 	"github.com/hactl/hactl/phases/pki"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -50,6 +51,7 @@ type Restoring struct {
 	files   bundle.Import
 	data    recovery.Snapshot
 	node    recovery.SavedNode
+	kept    recovery.SavedFiles
 	saved   *savedCluster
 }
 
@@ -57,6 +59,7 @@ type Restoring struct {
 func RestorePhases() []phases.Phase[Restoring] {
 	data := func(r *Restoring) *recovery.Snapshot { return &r.data }
 	node := func(r *Restoring) *recovery.SavedNode { return &r.node }
+	kept := func(r *Restoring) *recovery.SavedFiles { return &r.kept }
 	var list []phases.Phase[Restoring]
 	for _, p := range bootstrap.InitPhases() {
 		p := phases.Lift(p, func(r *Restoring) *bootstrap.Initial { return r.Initial })
@@ -71,27 +74,51 @@ func RestorePhases() []phases.Phase[Restoring] {
 			list = append(list, phases.Lift(recovery.ConfirmPhase(), data))
 		case pki.Phase().Name:
 			files := phases.Lift(bundle.InstallPhase(), func(r *Restoring) *bundle.Import { return &r.files })
-			list = append(list, files, phases.Lift(recovery.DirectoriesPhase(), node), phases.Lift(recovery.RestorePhase(), data))
+			list = append(list, phases.Lift(recovery.SavedDirectoriesPhase(), kept), files,
+				phases.Lift(recovery.DirectoriesPhase(), node), phases.Lift(recovery.RestorePhase(), data))
 		case publish.ConfigPhase().Name:
-			own := &p.Phases[len(p.Phases)-1]
-			skip := own.Skip
-			own.Skip = func(r *Restoring) string {
-				if r.saved.dumped { // hactl's own document names the old datastore
-					return ""
-				}
-				return skip(r)
-			}
+			keepStoredConfig(p.Phases)
+		case kubelet.StartPhase().Name:
+			restore := phases.Lift(recovery.SavedKubeletPhase(), kept)
+			restore.Skip = skipIf(func(s *savedCluster) bool { return !s.hasKubelet }, "the snapshot does not have them")
+			p.Skip = skipIf(func(s *savedCluster) bool { return s.hasKubelet }, "it has its saved settings")
+			list = append(list, phases.Lift(recovery.SavedFilesPhase(), kept), restore)
 		case addons.Phase().Name:
-			p.Skip = func(r *Restoring) string {
-				if r.saved.moved {
-					return ""
-				}
-				return "the database has them"
-			}
+			p.Phases = []phases.Phase[Restoring]{phases.Lift(recovery.ProxyPhase(), node)}
+			p.Skip = skipIf(func(s *savedCluster) bool { return !s.moved }, "the database has them")
 		}
 		list = append(list, p)
 	}
 	return append(list, phases.Lift(recovery.LabelsPhase(), node), phases.Lift(recovery.RestoredPhase(), data))
+}
+
+func skipIf(holds func(*savedCluster) bool, reason string) func(*Restoring) string {
+	return func(r *Restoring) string {
+		if holds(r.saved) {
+			return reason
+		}
+		return ""
+	}
+}
+
+// keepStoredConfig skips the uploads that could only lose settings of the database.
+func keepStoredConfig(uploads []phases.Phase[Restoring]) {
+	const reason = "the database has it"
+	for i := range uploads {
+		switch p, usual := &uploads[i], uploads[i].Skip; p.Name {
+		case "kubeadm":
+			p.Skip = skipIf(func(s *savedCluster) bool { return s.newer && !s.dumped }, reason)
+		case "kubelet":
+			p.Skip = func(*Restoring) string { return reason }
+		case "hactl":
+			p.Skip = func(r *Restoring) string {
+				if r.saved.dumped { // it names the old datastore
+					return ""
+				}
+				return usual(r)
+			}
+		}
+	}
 }
 
 // withFiles calls do while the machine seems to have the files of the snapshot.
@@ -174,6 +201,7 @@ func restoring(ctx context.Context, m *app.Machine, in RestoreInput, content *sn
 	}
 	c := in.Config
 	dirs := saved.keepFiles(ctx, m.Host, files, c)
+	kept := saved.savedFiles(ctx, m.Host, c)
 	for _, w := range saved.warnings {
 		notify(m.Warning(w))
 	}
@@ -182,14 +210,18 @@ func restoring(ctx context.Context, m *app.Machine, in RestoreInput, content *sn
 	if err != nil {
 		return nil, init, err
 	}
-	s.Addons.Cluster = &saved.running
-	r := &Restoring{Initial: s, machine: m, saved: saved, files: bundle.Import{Host: m.Host, Bundle: files, Now: m.Now}}
+	if err := saved.keepImages(ctx, s, m.PatchFiles); err != nil {
+		s.PKI.Keys.Close()
+		return nil, init, err
+	}
+	kubeletMove{saved, m.Host, c}.inform(ctx, s)
+	r := &Restoring{Initial: s, machine: m, saved: saved, kept: kept, files: bundle.Import{Host: m.Host, Bundle: files, Now: m.Now}}
 	r.node = recovery.SavedNode{
 		Host: m.Host, Dirs: dirs, API: m.API, Limit: c.Timeouts.KubernetesAPI,
-		Name: c.Node.Name, Was: saved.nodeObject(c.Node.Name),
+		Name: c.Node.Name, Was: saved.nodeObject(c.Node.Name), Endpoint: c.ProxyEndpoint(),
 	}
 	r.data = savedData(m, in, c, saved, files.Files["ca.crt"].Data)
-	r.data.Text += placesNote(files)
+	r.data.Text += placesNote(files, kept.Kubelet)
 	return r, init, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -25,6 +26,8 @@ type SavedNode struct {
 	// Name is this node's. Was is the Node in the snapshot, nil if it is not known.
 	Name string
 	Was  *corev1.Node
+	// Endpoint is where kube-proxy is to find the API.
+	Endpoint config.HostPort
 }
 
 // LastingTaints returns the taints that no controller sets and removes. It is never nil.

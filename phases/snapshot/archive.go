@@ -6,7 +6,8 @@
 // and ends with a line that has the SHA-256 of everything before it. In between is a tar
 // file, which age may have encrypted: first metadata.json, with the size and the SHA-256
 // of each part, then the parts: etcd.db as etcdctl snapshot save writes it, the
-// configuration of the cluster below cluster, and files of the node below node.
+// configuration of the cluster below cluster, files of the node below node, and their modes
+// below attributes.
 package snapshot
 
 import (

@@ -227,6 +227,9 @@ func writeArchive(ctx context.Context, t *Save) error {
 	if t.API != nil {
 		t.configuration(ctx, files)
 	}
+	if err := t.addModes(ctx, files); err != nil {
+		return err
+	}
 	dropLarge(ctx, files)
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if !isPlain(name) {
