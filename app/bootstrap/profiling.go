@@ -31,7 +31,7 @@ func disableProfiling(ctx context.Context, m *app.Machine, c *config.Cluster) er
 		wanted, existing := components[0], components[1]
 		begun := len(existing.ExtraArgs) > 0
 		_, off := staticpod.Extra(existing.ExtraArgs, flag)
-		if r := m.Record; !begun && r != nil && r.Use == nodefiles.UseInit {
+		if r := m.Record; !begun && r != nil && r.Use != nodefiles.UseJoin { // of an init, or the start of a restore
 			begun, off = true, r.Config["clusterConfiguration."+name+".extraArgs["+flag+"].value"] != ""
 		}
 		if _, set := staticpod.Extra(wanted.ExtraArgs, flag); !set && (off || !begun) {

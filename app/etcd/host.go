@@ -210,6 +210,7 @@ func (h *Hoster) Tasks(ctx context.Context, list []phases.Phase[HostTasks]) (*Ho
 			}
 		}
 		h.OpenRuntime(t.CRISocket)
+		t.Image = runningImage(ctx, t)
 	}
 	s.Preflight = h.preflightTask(t)
 	return s, nil

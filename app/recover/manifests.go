@@ -108,7 +108,7 @@ func podPatches(from, to *corev1.Pod) (map[string]string, error) {
 
 func holdsSystemCAs(volume string) bool {
 	return slices.Contains([]string{
-		"etc-pki-ca-trust", "etc-pki-tls-certs", "etc-ca-certificates",
+		"etc-pki", "etc-pki-ca-trust", "etc-pki-tls-certs", "etc-ca-certificates",
 		"usr-share-ca-certificates", "usr-local-share-ca-certificates",
 	}, volume)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/bootstrap"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/snapshot"
 )
@@ -34,6 +35,9 @@ func (r *RestoreResult) Text(w io.Writer) error {
 	} else if len(r.Workers) > 0 {
 		p.Line("Workers that still exist go on by themselves (%s). Of the others, remove", strings.Join(r.Workers, ", "))
 		p.Line("the Nodes: hactl node remove NAME")
+	}
+	if v := r.Snapshot.KubernetesVersion; release.TooOld(v) || release.TooNew(v) {
+		p.Line("This hactl cannot install %s, so run the commands below with the kubeadm of that version.", v)
 	}
 	r.Joins(p)
 	return p.Err

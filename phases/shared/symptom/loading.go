@@ -12,6 +12,8 @@ import (
 )
 
 const (
+	// smallDatabase is loaded at once. Even the file of an empty one has 16 MiB.
+	smallDatabase = 32 << 20
 	// loadStep is how many bytes count as progress. An idle etcd also grows a little.
 	loadStep = 8 << 20
 	// loadPasses bounds how often a starting etcd reads its database, so that every wait ends.
@@ -42,7 +44,7 @@ func (l *Loading) Progress(ctx context.Context) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	stored := l.largestFile(ctx)
-	if stored < loadStep {
+	if stored < smallDatabase {
 		return ""
 	}
 	read := min(l.bytesRead(ctx), loadPasses*stored)

@@ -18,15 +18,15 @@ func TestLoading(t *testing.T) {
 			stored, read int // MiB
 			advances     bool
 		}{
-			{"a small database", 1, 50, false},
-			{"data arrives", 10, 1, true},
-			{"more arrives", 20, 1, true},
-			{"the transfer starts over", 10, 1, false},
-			{"it is where it was", 20, 1, false},
-			{"etcd reads it", 20, 30, true},
-			{"etcd is idle", 20, 31, false},
-			{"etcd reads it again", 20, 80, true},
-			{"etcd grows without end", 20, 900, false},
+			{"a small database", 17, 50, false},
+			{"data arrives", 32, 1, true},
+			{"more arrives", 40, 1, true},
+			{"the transfer starts over", 32, 1, false},
+			{"it is where it was", 40, 1, false},
+			{"etcd reads it", 40, 30, true},
+			{"etcd is idle", 40, 31, false},
+			{"etcd reads it again", 40, 160, true},
+			{"etcd grows without end", 40, 900, false},
 		} {
 			time.Sleep(time.Minute)
 			for file, data := range map[string][]byte{
