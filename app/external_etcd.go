@@ -21,7 +21,7 @@ func (m *Machine) ExternalChecks(cl *config.Cluster, t *external.Task, files fun
 	if cl.ForeignEtcd() == nil {
 		return nil
 	}
-	t.Config = cl.ForeignEtcd()
+	t.Config, t.KubernetesVersion = cl.ForeignEtcd(), cl.Version
 	t.Prefix, _ = staticpod.Extra(cl.APIServer.ExtraArgs, "etcd-prefix")
 	t.Dial = func(ctx context.Context) (etcd.Store, func() error, error) {
 		f, err := files(ctx)

@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/phases/podnetwork"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/claim"
@@ -60,7 +61,7 @@ func (m *Machine) PlaneTasks(t *NodeTasks, c *config.Init, environ []string, own
 		t.ControlPlane.Replace = staticpods.Node{Host: m.Host, Runtime: m.Runtime, Name: c.Node.Name}.Replacer(own, alone)
 	}
 	t.Ready = ready.Task{Host: m.Host, API: own, Runtime: m.Runtime, Cluster: cl, Timeouts: c.Timeouts, Dir: config.ManifestsDir, Healthy: m.Healthy}
-	t.Node = node.Task{API: own, Node: &c.Node, Limit: c.Timeouts.Kubelet}
+	t.Node = node.Task{API: own, Cluster: cl, Node: &c.Node, Limit: c.Timeouts.Kubelet}
 	return member.Task{
 		Files: m.Host, Cluster: cl, Local: c.Local, NodeName: c.Node.Name, Timeouts: c.Timeouts, Environ: environ,
 		Dir: config.ManifestsDir, Accounts: accounts,
@@ -73,7 +74,7 @@ func (m *Machine) PreflightOf(c *config.Init, controlPlane bool) preflight.Task 
 		Host: m.Host, Runtime: m.Runtime, Worker: !controlPlane,
 		NodeName: c.Node.Name, AdvertiseAddress: c.Local.Address, BindPort: int(c.Local.Port),
 		EndpointHost:      c.Cluster.ControlPlaneEndpoint.Host,
-		KubernetesVersion: c.Cluster.Version, Newest: config.Version,
+		KubernetesVersion: c.Cluster.Version, Newest: release.Newest().Version,
 		Subnets:      slices.Concat(c.Cluster.Networking.PodSubnets, c.Cluster.Networking.ServiceSubnets),
 		Manifests:    config.ManifestsDir,
 		ExternalEtcd: c.Cluster.Etcd.External != nil,

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 )
 
 // version is set by the build: go build -ldflags "-X …/cmd.version=v1.2.3".
@@ -29,7 +29,7 @@ func newVersion(h *cli.Program) *cobra.Command {
 	}
 	c.RunE = h.Runs(func(*cobra.Command, []string, render.Renderer) (render.Result, error) {
 		format, err := c.Flags().GetString("output")
-		return versions{buildVersion(), config.Version, h.Kubeadm, format == cli.Short}, err
+		return versions{buildVersion(), release.Newest().Version, h.Kubeadm, format == cli.Short}, err
 	})
 	return c
 }

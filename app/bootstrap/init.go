@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/phases/podnetwork"
 	"github.com/hactl/hactl/internal/phases/prepare"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/autorenew"
@@ -229,6 +230,10 @@ func Prepare(ctx context.Context, m *app.Machine, in InitInput, notify func(phas
 	if err != nil {
 		return nil, err
 	}
+	if err := in.checkVersion(); err != nil {
+		return nil, err
+	}
+	in.Config.ShareTimeout()
 	for _, t := range in.Config.Tokens {
 		m.Secrets = append(m.Secrets, t.Value)
 	}
@@ -317,7 +322,7 @@ func initVersion(ctx context.Context, m *app.Machine, in InitInput, label string
 		return recorded, nil
 	}
 	if !in.needsVersion() {
-		return config.Version, nil
+		return release.Nearest(label).Version, nil
 	}
 	return m.Version(ctx, label, notify)
 }
@@ -326,6 +331,9 @@ func initVersion(ctx context.Context, m *app.Machine, in InitInput, label string
 // else can be said now that the machine is known.
 func warnings(in InitInput) []string {
 	list := slices.Clone(in.Warnings)
+	if len(in.Only) == 0 {
+		list = append(list, etcdAdvice(&in.Config.Cluster)...)
+	}
 	for _, p := range in.Config.Warnings() {
 		// The reader may have reported it already, with its place in the file.
 		if w := p.String(); !slices.ContainsFunc(list, func(have string) bool { return strings.HasSuffix(have, w) }) {
@@ -361,6 +369,9 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 	s.Member = m.PlaneTasks(&s.NodeTasks, c, in.Environ, m.API, len(in.Only) > 0)
 	s.Member.Replace = s.ControlPlane.Replace
 	s.Member.KeepData = true
+	if in.Saved == nil { // only an upgrade replaces the etcd that a node runs
+		cl.Running.Etcd = cmp.Or(cl.Running.Etcd, s.Member.OwnTag(ctx))
+	}
 	if m.Files == nil {
 		s.Node.RestartKubelet = s.Kubelet.RestartForRegistration // the Node may have been deleted
 	}

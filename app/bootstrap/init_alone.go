@@ -77,9 +77,6 @@ func completeAlone(ctx context.Context, m *app.Machine, in InitInput) {
 	// A user who names an addon wants it.
 	live.DNS.Disabled = live.DNS.Disabled && !slices.Contains(in.Only, "addon/coredns")
 	live.ProxyDisabled = live.ProxyDisabled && !slices.Contains(in.Only, "addon/kube-proxy")
-	if !in.needsVersion() {
-		live.Version = config.Version // the cluster's may be one that this hactl cannot make
-	}
 	c.Cluster = *live
 }
 

@@ -25,6 +25,7 @@ import (
 	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/ready"
+	"github.com/hactl/hactl/phases/token"
 )
 
 // JoinInput is what Join needs from its caller.
@@ -84,20 +85,22 @@ func JoinPhases() []phases.Phase[Joining] {
 			},
 		},
 		phases.Lift(datastore.Phase(), func(s *Joining) *datastore.Task { return &s.Datastore }),
-		phases.Lift(member.CheckPhase(), func(s *Joining) *member.JoinTask { return &s.member }),
+		withRunningEtcd(phases.Lift(member.CheckPhase(), func(s *Joining) *member.JoinTask { return &s.member })),
 		choosingBootstrap(phases.Lift(identity.CertificatePhase(), (*Joining).request)),
 		choosingBootstrap(phases.Lift(kubelet.JoinStartPhase(), func(s *Joining) *kubelet.Task { return &s.Kubelet })),
-		phases.Lift(member.JoinPhase(), func(s *Joining) *member.JoinTask { return &s.member }),
+		withRunningEtcd(phases.Lift(member.JoinPhase(), func(s *Joining) *member.JoinTask { return &s.member })),
 		phases.Lift(kubelet.BootstrapPhase(), func(s *Joining) *kubelet.Task { return &s.Kubelet }),
 		{
 			Name:  "control-plane-join",
 			Title: "make the node a control plane",
 			Flags: []string{"patches"}, // as kubeadm has it
 			Phases: []phases.Phase[Joining]{
+				phases.Lift(token.KubeletClientPhase(), (*Joining).rightsTask),
 				phases.Lift(node.MarkPhase(), func(s *Joining) *node.Task { return &s.Node }),
 				app.Hide(phases.Lift(kubelet.FinalizePhase(), func(s *Joining) *kubelet.Task { return &s.Kubelet })),
 			},
 		},
+		phases.Lift(node.SocketPhase(), (*Joining).socketTask),
 		phases.Lift(identity.RegisterPhase(), func(s *Joining) *identity.Task { return &s.Identity }),
 		andThen(phases.Lift(ready.Phase(), func(s *Joining) *ready.Task { return &s.Ready }), func(s *Joining) { s.Endpoint.Start() }),
 		app.BalancingPhase(func(s *Joining) *loadbalancer.OnNode { return &s.Balancing }, func(s *Joining) *kubeconfig.Task { return &s.Kubeconfig }),
@@ -224,6 +227,7 @@ func (j *joiner) list(all []phases.Phase[Joining]) []phases.Phase[Joining] {
 	local := j.worker() && j.config.Cluster.APIBalancer == config.LocalBalancer || len(j.in.Only) > 0
 	return slices.DeleteFunc(all, func(p phases.Phase[Joining]) bool {
 		return j.worker() && !p.Worker ||
+			!j.worker() && p.Name == node.SocketPhase().Name ||
 			dry && p.Name == addons.SpreadPhase().Name ||
 			(dry || !local) && p.Name == localbalancer.JoinPhase().Name
 	})

@@ -91,6 +91,13 @@ func (j *joiner) controlPlaneChecks(t *preflight.Task, s *Joining) {
 			}
 			return claim.MatchRunning(ctx, r.admin, c.Node.Name, pods)
 		}},
+		phases.Check{Name: "VersionSkew", Run: func(ctx context.Context) error {
+			r, err := once(ctx)
+			if err != nil {
+				return nil // another check reports why
+			}
+			return j.checkSkew(ctx, s, r.admin, t.Images)
+		}},
 		phases.Check{Name: "SameLoadBalancer", Run: func(context.Context) error {
 			return claim.SameLoadBalancer(j.in.Config.LoadBalancer, c.Cluster.LoadBalancer)
 		}},

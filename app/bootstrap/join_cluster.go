@@ -105,6 +105,9 @@ func (j *joiner) discover(ctx context.Context, notify func(phases.Event)) error 
 	j.config = &config.Init{
 		Cluster: *cluster, Node: c.Node, PatchesDir: c.PatchesDir, DryRun: c.DryRun, Timeouts: c.Timeouts,
 	}
+	if err := j.checkVersion(); err != nil {
+		return err
+	}
 	if err := j.adoptOwn(ctx); err != nil {
 		return err
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/discovery"
 	"github.com/hactl/hactl/phases/port/host"
@@ -63,7 +64,7 @@ func (j *joiner) useExample(ctx context.Context) error {
 	j.Dial = func(func(context.Context) (*rest.Config, error)) kube.API { return api }
 	j.DialAPI = func(host.Files, string, []string) kube.API { return api }
 
-	c.Cluster.Version = config.Version
+	c.Cluster.Version = release.Newest().Version
 	c.Default()
 	c.Resolve(config.Facts{Hostname: name, Address: netip.MustParseAddr("192.0.2.1")})
 	upload := []phases.Phase[publish.Task]{publish.ConfigPhase()}

@@ -78,7 +78,7 @@ func (x *session) tasks(ctx context.Context, c *config.Init, in UpgradeInput) (*
 	environ := proxies(ctx, m, c.Cluster.APIServer.ExtraEnvs)
 	stored, running := c.Cluster, c.Cluster
 	s.member = m.PlaneTasks(&s.NodeTasks, c, environ, m.API, false)
-	s.local = kubeconfig.Local{Host: m.Host, Endpoint: "https://" + c.Endpoint().String(), Own: x.own}
+	s.local = kubeconfig.Local{Host: m.Host, Endpoint: "https://" + c.Endpoint().String(), Own: x.own, Cluster: &c.Cluster}
 	s.publish = publish.Task{Host: m.Host, Cluster: &stored, Limit: limit, Now: m.Now}
 	s.token = token.Task{Limit: limit, Approver: c.Cluster.NodeIdentity == config.IdentityStrict}
 	s.addons = addons.Task{Cluster: &running, Endpoint: c.ProxyEndpoint(), Environ: environ, Limit: limit, Now: m.Now}

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/release"
 )
 
 // New returns the commands about configuration files.
@@ -67,7 +68,7 @@ const (
 func initDefaults(components []string) ([]byte, error) {
 	c := config.NewInit()
 	c.Tokens = []config.Token{{Value: placeholderToken, TTL: config.DefaultTokenTTL}}
-	c.Cluster.Version = config.Version
+	c.Cluster.Version = release.Newest().Version
 	c.Local.Address = netip.MustParseAddr("1.2.3.4")
 	c.Default()
 	c.Resolve(config.Facts{Hostname: "node", CRISocket: placeholderSocket})

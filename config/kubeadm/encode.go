@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/internal/release"
 )
 
 // EncodeCluster writes a ClusterConfiguration of v1beta4, byte for byte as kubeadm v1.37
@@ -26,13 +27,21 @@ func EncodeCluster(c *config.Cluster) ([]byte, error) {
 // EncodeKubelet writes the KubeletConfiguration for ConfigMap
 // kube-system/kubelet-config.
 func EncodeKubelet(c *config.Cluster) ([]byte, error) {
-	return marshal(KindKubelet, c.Kubelet.DeepCopy())
+	data, err := marshal(KindKubelet, c.Kubelet.DeepCopy())
+	if release.Nearest(c.Version).Traits.Has(release.NoCrashLoopBackOff) {
+		data = bytes.Replace(data, []byte("\ncrashLoopBackOff: {}\n"), []byte("\n"), 1)
+	}
+	return data, err
 }
 
 // EncodeKubeProxy writes the KubeProxyConfiguration for key config.conf of
 // ConfigMap kube-system/kube-proxy.
 func EncodeKubeProxy(c *config.Cluster) ([]byte, error) {
-	return marshal(KindKubeProxy, c.KubeProxy.DeepCopy())
+	p := c.KubeProxy.DeepCopy()
+	if !c.KubeProxyGiven && p.Mode == "iptables" && release.Nearest(c.Version).Traits.Has(release.EmptyProxyMode) {
+		p.Mode = ""
+	}
+	return marshal(KindKubeProxy, p)
 }
 
 // EncodeInit writes an InitConfiguration and a ClusterConfiguration of

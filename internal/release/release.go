@@ -149,6 +149,26 @@ func Older(a, b string) bool {
 	return x != nil && y != nil && x.LessThan(y)
 }
 
+// Compare orders versions as Older does.
+func Compare(a, b string) int {
+	switch {
+	case Older(a, b):
+		return -1
+	case Older(b, a):
+		return 1
+	}
+	return 0
+}
+
+// MinorsApart returns the distance between the minor versions of a and b, 0 unless both are versions.
+func MinorsApart(a, b string) uint {
+	x, y := parse(a), parse(b)
+	if x == nil || y == nil {
+		return 0
+	}
+	return max(x.Minor(), y.Minor()) - min(x.Minor(), y.Minor())
+}
+
 // Minor returns "1.33".
 func (r Release) Minor() string { return minor(parse(r.Version)) }
 

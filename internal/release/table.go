@@ -13,15 +13,15 @@ var table = []Release{
 		Version: "v1.30.3", Etcd: "3.5.12-0", CoreDNS: "v1.11.1", Pause: "3.9",
 		MinExternalEtcd: "3.4.13", StoredAPI: V1beta3,
 		Gates: map[string]Gate{Rootless: Off, ECDSA: Off, LearnerMode: On, WaitForAllOnInit: Off, AddonsFirst: Off},
-		Traits: KubeletClientGroup | FlexVolumeMount | SandboxFlag | NoHTTPEndpoints | SortedFlags | NumberedProbePorts |
-			CachedClusterDomain | SchedulerHealthz | EtcdHealthProbes | WholePKIMount,
+		Traits: EmptyProxyMode | FlexVolumeMount | SandboxFlag | NoHTTPEndpoints | SortedFlags | NumberedProbePorts |
+			NoCrashLoopBackOff | CachedClusterDomain | SchedulerHealthz | EtcdHealthProbes | WholePKIMount,
 	},
 	{
 		Version: "v1.31.4", Etcd: "3.5.15-0", CoreDNS: "v1.11.3", Pause: "3.10",
 		MinExternalEtcd: "3.5.11", StoredAPI: V1beta4,
 		Gates: map[string]Gate{Rootless: Off, ECDSA: Off, LearnerMode: On, WaitForAllOnInit: Off, LocalKubelet: Off},
-		Traits: KubeletClientGroup | FlexVolumeMount | SandboxFlag | NoHTTPEndpoints | SortedFlags | NumberedProbePorts |
-			CachedClusterDomain | SchedulerHealthz,
+		Traits: EmptyProxyMode | FlexVolumeMount | SandboxFlag | NoHTTPEndpoints | SortedFlags | NumberedProbePorts |
+			NoCrashLoopBackOff | CachedClusterDomain | SchedulerHealthz,
 		Steps: []Step{StoreV1beta4},
 	},
 	{
@@ -30,7 +30,7 @@ var table = []Release{
 		Gates: map[string]Gate{
 			Rootless: Off, ECDSA: Off, LearnerMode: Locked, WaitForAllOnInit: Off, LocalKubelet: Off, LocalCRISocket: Off,
 		},
-		Traits:    KubeletClientGroup | FlexVolumeMount | SandboxFlag | NoHTTPEndpoints | SortedFlags | NumberedProbePorts,
+		Traits:    EmptyProxyMode | FlexVolumeMount | SandboxFlag | NoHTTPEndpoints | SortedFlags | NumberedProbePorts,
 		Emulation: SilentEmulation,
 		RemovedAPIs: []API{
 			{"flowcontrol.apiserver.k8s.io/v1beta3", []string{"flowschemas", "prioritylevelconfigurations"}, "v1"},
@@ -40,7 +40,7 @@ var table = []Release{
 		Version: "v1.33.4", Etcd: "3.5.21-0", CoreDNS: "v1.12.0", Pause: "3.10",
 		MinExternalEtcd: "3.5.11", StoredAPI: V1beta4,
 		Gates:     map[string]Gate{Rootless: Off, ECDSA: Off, WaitForAllOnInit: On, LocalKubelet: On, LocalCRISocket: Off},
-		Traits:    KubeletClientGroup | FlexVolumeMount | SandboxFlag | NoHTTPEndpoints | SortedFlags | NumberedProbePorts,
+		Traits:    EmptyProxyMode | FlexVolumeMount | SandboxFlag | NoHTTPEndpoints | SortedFlags | NumberedProbePorts,
 		Emulation: ReportedEmulation,
 		RemovedAPIs: []API{
 			{"authentication.k8s.io/v1beta1", []string{"selfsubjectreviews"}, "v1"},
@@ -51,7 +51,7 @@ var table = []Release{
 		Version: "v1.34.3", Etcd: "3.6.5-0", CoreDNS: "v1.12.1", Pause: "3.10.1",
 		MinExternalEtcd: "3.5.21", StoredAPI: V1beta4,
 		Gates:     map[string]Gate{Rootless: Off, ECDSA: Off, WaitForAllOnInit: Locked, LocalKubelet: On, LocalCRISocket: On},
-		Traits:    KubeletClientGroup | FlexVolumeMount | SandboxFlag | NoHTTPEndpoints | SortedFlags,
+		Traits:    EmptyProxyMode | FlexVolumeMount | SandboxFlag | NoHTTPEndpoints | SortedFlags,
 		Emulation: ReportedEmulation,
 		RemovedAPIs: []API{
 			{"admissionregistration.k8s.io/v1beta1", []string{"validatingadmissionpolicies", "validatingadmissionpolicybindings"}, "v1"},
@@ -62,7 +62,7 @@ var table = []Release{
 		Version: "v1.35.4", Etcd: "3.6.6-0", CoreDNS: "v1.13.1", Pause: "3.10.1",
 		MinExternalEtcd: "3.5.24", StoredAPI: V1beta4,
 		Gates:     map[string]Gate{Rootless: Off, ECDSA: Off, LocalKubelet: Locked, LocalCRISocket: On},
-		Traits:    KubeletClientGroup | FlexVolumeMount,
+		Traits:    EmptyProxyMode | FlexVolumeMount,
 		Emulation: ReportedEmulation,
 		Host:      Host{CgroupV2: true, RuntimeConfig: Announced},
 		RemovedAPIs: []API{
@@ -74,6 +74,7 @@ var table = []Release{
 		Version: "v1.36.5", Etcd: "3.6.8-0", CoreDNS: "v1.14.2", Pause: "3.10.2",
 		MinExternalEtcd: "3.5.24", StoredAPI: V1beta4,
 		Gates:     map[string]Gate{Rootless: Off, ECDSA: Off, LocalCRISocket: Locked},
+		Traits:    EmptyProxyMode,
 		Emulation: ReportedEmulation,
 		Host:      Host{CgroupV2: true, RuntimeConfig: Announced},
 		Steps:     []Step{BindKubeletClient},

@@ -12,6 +12,8 @@ const (
 	SchedulerHealthz
 	// CachedClusterDomain lets CoreDNS cache the names of the cluster's own domain.
 	CachedClusterDomain
+	// NoCrashLoopBackOff does not know the kubelet's setting crashLoopBackOff.
+	NoCrashLoopBackOff
 	// NumberedProbePorts gives probes the number of their port instead of a name.
 	NumberedProbePorts
 	// SortedFlags sorts the user's flags among the defaults, by name and then by value.
@@ -22,8 +24,8 @@ const (
 	SandboxFlag
 	// FlexVolumeMount mounts the flex volume plugins into the controller manager.
 	FlexVolumeMount
-	// KubeletClientGroup puts the API server's kubelet client into kubeadm:cluster-admins.
-	KubeletClientGroup
+	// EmptyProxyMode leaves the mode of kube-proxy empty, which means iptables.
+	EmptyProxyMode
 )
 
 // Has reports whether the set has the trait.
@@ -36,3 +38,6 @@ func (t Traits) With(trait Traits, present bool) Traits {
 	}
 	return t &^ trait
 }
+
+// Follow returns the set with the open traits as they were found.
+func (t Traits) Follow(found, open Traits) Traits { return t&^open | found&open }

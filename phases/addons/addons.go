@@ -52,6 +52,7 @@ type Task struct {
 
 	before       baseline
 	corefileTold bool // once is enough
+	asFound      bool // renders the defaults of the kubeadm that made the addons
 }
 
 // Phase is phase addon with a sub-phase for each addon.

@@ -9,10 +9,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates"
@@ -54,7 +54,7 @@ func Adopt(ctx context.Context, api kube.API, limit time.Duration, cluster *conf
 }
 
 // AdoptVersion keeps the version of CoreDNS that a running cluster has if it is an earlier one than
-// hactl's and the configuration names none: only an upgrade replaces it.
+// the default and the configuration names none: only an upgrade replaces it.
 func AdoptVersion(ctx context.Context, api kube.API, limit time.Duration, cluster *config.Cluster) error {
 	dns := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: templates.CoreDNSName}}
 	err := kube.Patient(api, limit).Get(ctx, dns)
@@ -65,7 +65,7 @@ func AdoptVersion(ctx context.Context, api kube.API, limit time.Duration, cluste
 		return err
 	}
 	tag := roster.Tag(dns.Spec.Template.Spec.Containers[0].Image)
-	if v, err := version.ParseSemantic(tag); err == nil && v.LessThan(version.MustParseSemantic(config.CoreDNSTag)) {
+	if release.Older(tag, cluster.DNSTag()) {
 		cluster.DNS.ImageTag = tag
 	}
 	return nil

@@ -38,7 +38,9 @@ func (t *Task) objects(ctx context.Context) ([]kube.Object, error) {
 
 // Workloads returns the Deployment and the DaemonSet that the task would write, for Task.Bases.
 func Workloads(ctx context.Context, t *Task) (map[string][]byte, error) {
-	objs, err := t.objects(ctx)
+	base := *t
+	base.asFound = true
+	objs, err := base.objects(ctx)
 	found := map[string][]byte{}
 	for _, o := range objs {
 		if isWorkload(o) && err == nil {

@@ -1,15 +1,20 @@
 package addons
 
 import (
+	"cmp"
 	"context"
+	"slices"
+	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates"
 )
 
@@ -20,16 +25,12 @@ const replicas = 2
 // coreDNS returns the objects of CoreDNS that hactl answers for. Without an
 // API they are those of a new cluster.
 func (t *Task) coreDNS(ctx context.Context) ([]kube.Object, error) {
-	count, corefile, err := t.liveCoreDNS(ctx)
+	live, corefile, err := t.liveCoreDNS(ctx)
 	if err != nil {
 		return nil, err
 	}
-	o, err := templates.CoreDNS{
-		Image:     t.Cluster.DNSImage(),
-		Replicas:  count,
-		DNSDomain: t.Cluster.Networking.DNSDomain,
-		Address:   t.Cluster.DNSAddress(),
-	}.Render()
+	dns := t.coreDNSAfter(live)
+	o, err := dns.Render()
 	if err != nil {
 		return nil, err
 	}
@@ -40,6 +41,10 @@ func (t *Task) coreDNS(ctx context.Context) ([]kube.Object, error) {
 	if corefile == "" || corefile == o.ConfigMap.Data[templates.CorefileKey] {
 		return append(objs, o.ConfigMap), nil
 	}
+	dns.Traits ^= release.CachedClusterDomain
+	if other, err := dns.Render(); err != nil || corefile == other.ConfigMap.Data[templates.CorefileKey] {
+		return objs, err // the default of another version of kubeadm
+	}
 	if !t.corefileTold {
 		phases.Warn(ctx, "the Corefile in ConfigMap kube-system/coredns is not the one that hactl writes, and is kept; delete the ConfigMap and run the same command again to get hactl's")
 		t.corefileTold = true
@@ -47,11 +52,34 @@ func (t *Task) coreDNS(ctx context.Context) ([]kube.Object, error) {
 	return objs, nil
 }
 
-// liveCoreDNS returns what is kept of a CoreDNS that is there: the replicas
-// and the Corefile, "" for none.
-func (t *Task) liveCoreDNS(ctx context.Context) (int32, string, error) {
+// coreDNSAfter returns the CoreDNS that follows the live one. It keeps the replicas, a version that
+// is later than the default and, while the version stays, the ports that another kubeadm wrote.
+func (t *Task) coreDNSAfter(live *appsv1.Deployment) templates.CoreDNS {
+	c := *t.Cluster
+	traits := release.Nearest(c.Version).Traits
+	for _, running := range live.Spec.Template.Spec.Containers {
+		if running.Name != CoreDNS {
+			continue
+		}
+		tag := roster.Tag(running.Image)
+		if c.Running.CoreDNS == "" && release.Older(c.DNSTag(), tag) {
+			c.Running.CoreDNS = tag
+		}
+		if t.asFound || tag == c.DNSTag() {
+			named := slices.ContainsFunc(running.Ports, func(p corev1.ContainerPort) bool { return strings.HasSuffix(p.Name, "ness-probe") })
+			traits = traits.With(release.NumberedProbePorts, !named)
+		}
+	}
+	return templates.CoreDNS{
+		Image: c.DNSImage(), Replicas: *cmp.Or(live.Spec.Replicas, new(int32(replicas))),
+		DNSDomain: c.Networking.DNSDomain, Address: c.DNSAddress(), Traits: traits,
+	}
+}
+
+// liveCoreDNS returns the Deployment and the Corefile that the cluster has. Both may be empty.
+func (t *Task) liveCoreDNS(ctx context.Context) (*appsv1.Deployment, string, error) {
 	if t.API == nil {
-		return replicas, "", nil
+		return &appsv1.Deployment{}, "", nil
 	}
 	meta := metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: templates.CoreDNSName}
 	deployment, cm := &appsv1.Deployment{ObjectMeta: meta}, &corev1.ConfigMap{ObjectMeta: meta}
@@ -63,12 +91,5 @@ func (t *Task) liveCoreDNS(ctx context.Context) (int32, string, error) {
 		}
 		return nil
 	})
-	if err != nil {
-		return 0, "", err
-	}
-	count := int32(replicas)
-	if live := deployment.Spec.Replicas; live != nil {
-		count = *live
-	}
-	return count, cm.Data[templates.CorefileKey], nil
+	return deployment, cm.Data[templates.CorefileKey], err
 }

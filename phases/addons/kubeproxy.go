@@ -4,6 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
@@ -16,6 +21,9 @@ func (t *Task) kubeProxy(ctx context.Context) ([]kube.Object, error) {
 	conf, err := kubeadm.EncodeKubeProxy(t.Cluster)
 	if err != nil {
 		return nil, fmt.Errorf("encode kube-proxy's configuration: %w", err)
+	}
+	if conf, err = t.proxyText(ctx, conf); err != nil {
+		return nil, err
 	}
 	name := ""
 	if t.Cluster.APIBalancer == config.LocalBalancer {
@@ -35,6 +43,29 @@ func (t *Task) kubeProxy(ctx context.Context) ([]kube.Object, error) {
 		return nil, err
 	}
 	return []kube.Object{o.ServiceAccount, o.ClusterRoleBinding, o.Role, o.RoleBinding, o.ConfigMap, o.DaemonSet}, nil
+}
+
+// proxyText returns the text that the cluster has if only its spelling differs from conf, as
+// between versions of kubeadm, and kube-proxy keeps its version. Otherwise it returns conf.
+func (t *Task) proxyText(ctx context.Context, conf []byte) ([]byte, error) {
+	if t.API == nil {
+		return conf, nil
+	}
+	api := kube.Patient(t.API, t.Limit)
+	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: KubeProxy}}
+	if err := api.Get(ctx, cm); err != nil && !apierrors.IsNotFound(err) {
+		return nil, err
+	}
+	live := []byte(cm.Data["config.conf"])
+	if !kubeadm.SameKubeProxy(live, conf) {
+		return conf, nil
+	}
+	w, err := readWorkload(ctx, api, KubeProxy)
+	stays := func(c corev1.Container) bool { return c.Image == t.Cluster.Image(KubeProxy) }
+	if w == nil || !slices.ContainsFunc(w.template.Spec.Containers, stays) {
+		return conf, err
+	}
+	return live, err
 }
 
 // patched returns the object with the user's patches for the target.

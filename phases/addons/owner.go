@@ -4,9 +4,9 @@ import (
 	"context"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -50,7 +50,7 @@ func installer(o metav1.Object) string {
 	return ""
 }
 
-// KeepNewerDNS keeps the version of CoreDNS that a cluster runs if it is later than hactl's and the
+// KeepNewerDNS keeps the version of CoreDNS that a cluster runs if it is later than the default and the
 // configuration names none.
 func KeepNewerDNS(ctx context.Context, api kube.API, cluster *config.Cluster) error {
 	w, err := readWorkload(ctx, api, CoreDNS)
@@ -58,8 +58,7 @@ func KeepNewerDNS(ctx context.Context, api kube.API, cluster *config.Cluster) er
 		return err
 	}
 	for _, c := range w.template.Spec.Containers {
-		v, err := version.ParseSemantic(roster.Tag(c.Image))
-		if c.Name == CoreDNS && err == nil && v.GreaterThan(version.MustParseSemantic(config.CoreDNSTag)) {
+		if c.Name == CoreDNS && release.Older(cluster.DNSTag(), roster.Tag(c.Image)) {
 			cluster.DNS.ImageTag = roster.Tag(c.Image)
 		}
 	}

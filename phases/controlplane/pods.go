@@ -1,6 +1,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,15 +14,21 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
+const flexVolumeDir = "/usr/libexec/kubernetes/kubelet-plugins/volume/exec"
+
 // systemCertDirs hold CA certificates on some distributions; links in
 // /etc/ssl/certs point into them (kubeadm v1.37, phases/controlplane/volumes.go).
-var systemCertDirs = [...]string{
-	"/etc/pki/ca-trust", "/etc/pki/tls/certs", "/etc/ca-certificates",
-	"/usr/share/ca-certificates", "/usr/local/share/ca-certificates",
+func systemCertDirs(traits release.Traits) []string {
+	dirs := []string{"/etc/ca-certificates", "/usr/share/ca-certificates", "/usr/local/share/ca-certificates"}
+	if traits.Has(release.WholePKIMount) {
+		return append(dirs, "/etc/pki")
+	}
+	return append(dirs, "/etc/pki/ca-trust", "/etc/pki/tls/certs")
 }
 
 func (t *Task) apiServer(ctx context.Context) (staticpod.Pod, error) {
@@ -34,9 +41,10 @@ func (t *Task) apiServer(ctx context.Context) (staticpod.Pod, error) {
 	if _, ok := staticpod.Extra(extra, "authorization-config"); !ok {
 		flags["authorization-mode"] = "Node,RBAC"
 	}
-	mounts := append(t.certMounts(ctx), t.etcdMounts()...)
+	traits := t.traits(ctx, APIServer)
+	mounts := append(t.certMounts(ctx, traits), t.etcdMounts(traits)...)
 	return staticpod.Pod{
-		Name: APIServer, Image: c.Image(APIServer),
+		Name: APIServer, Image: c.Image(APIServer), Traits: traits,
 		Command:     staticpod.Command(APIServer, flags, extra),
 		Mounts:      withExtra(mounts, c.APIServer),
 		Env:         staticpod.Env(t.Environ, c.APIServer.ExtraEnvs),
@@ -106,12 +114,12 @@ func (t *Task) etcdFlags(flags map[string]string) error {
 
 // etcdMounts returns mounts for the directories of an external etcd's credentials
 // that are not below other mounts.
-func (t *Task) etcdMounts() []staticpod.Mount {
+func (t *Task) etcdMounts(traits release.Traits) []staticpod.Mount {
 	x := t.Cluster.Etcd.External
 	if x == nil {
 		return nil
 	}
-	mounted := append(slices.Clone(systemCertDirs[:]), t.Cluster.CertificatesDir, "/etc/ssl/certs")
+	mounted := append(systemCertDirs(traits), t.Cluster.CertificatesDir, "/etc/ssl/certs")
 	var dirs []string
 	for _, file := range []string{x.CAFile, x.CertFile, x.KeyFile} {
 		if dir := path.Dir(file); file != "" && !slices.ContainsFunc(append(dirs, mounted...), holds(dir)) {
@@ -166,15 +174,19 @@ func (t *Task) controllerManager(ctx context.Context) (staticpod.Pod, error) {
 	if c.Name != "" {
 		flags["cluster-name"] = c.Name
 	}
-	mounts := append(t.certMounts(ctx), staticpod.Same("kubeconfig", kubeconfig, true, corev1.HostPathFileOrCreate))
-	p := t.listener(ControllerManager, c.ControllerManager, ControllerManagerPort)
+	p := t.listener(ctx, ControllerManager, c.ControllerManager, ControllerManagerPort)
+	mounts := append(t.certMounts(ctx, p.Traits), staticpod.Same("kubeconfig", kubeconfig, true, corev1.HostPathFileOrCreate))
+	if p.Traits.Has(release.FlexVolumeMount) {
+		dir, _ := staticpod.Extra(c.ControllerManager.ExtraArgs, "flex-volume-plugin-dir")
+		mounts = append(mounts, staticpod.Same(staticpod.FlexVolume, cmp.Or(dir, flexVolumeDir), false, corev1.HostPathDirectoryOrCreate))
+	}
 	p.Command = staticpod.Command(ControllerManager, flags, c.ControllerManager.ExtraArgs)
 	p.Mounts = withExtra(mounts, c.ControllerManager)
 	p.CPU, p.LivePath, p.StartupPath = "200m", "/healthz", "/healthz"
 	return p, nil
 }
 
-func (t *Task) scheduler(context.Context) (staticpod.Pod, error) {
+func (t *Task) scheduler(ctx context.Context) (staticpod.Pod, error) {
 	c := t.Cluster
 	kubeconfig := path.Join(config.KubernetesDir, "scheduler.conf")
 	flags := map[string]string{
@@ -184,21 +196,24 @@ func (t *Task) scheduler(context.Context) (staticpod.Pod, error) {
 		"kubeconfig":                kubeconfig,
 		"leader-elect":              "true",
 	}
-	p := t.listener(Scheduler, c.Scheduler, SchedulerPort)
+	p := t.listener(ctx, Scheduler, c.Scheduler, SchedulerPort)
 	p.Command = staticpod.Command(Scheduler, flags, c.Scheduler.ExtraArgs)
 	p.Mounts = withExtra([]staticpod.Mount{staticpod.Same("kubeconfig", kubeconfig, true, corev1.HostPathFileOrCreate)}, c.Scheduler)
 	p.CPU, p.LivePath, p.ReadyPath, p.StartupPath = "100m", "/livez", "/readyz", "/livez"
+	if p.Traits.Has(release.SchedulerHealthz) {
+		p.LivePath, p.ReadyPath, p.StartupPath = "/healthz", "", "/healthz"
+	}
 	return p, nil
 }
 
 // listener returns what the components that listen on loopback have in common.
-func (t *Task) listener(name string, c config.Component, port int32) staticpod.Pod {
+func (t *Task) listener(ctx context.Context, name string, c config.Component, port int32) staticpod.Pod {
 	bind := "127.0.0.1"
 	if given, ok := staticpod.Extra(c.ExtraArgs, "bind-address"); ok {
 		bind = given
 	}
 	return staticpod.Pod{
-		Name: name, Image: t.Cluster.Image(name),
+		Name: name, Image: t.Cluster.Image(name), Traits: t.traits(ctx, name),
 		Env:       staticpod.Env(t.Environ, c.ExtraEnvs),
 		ProbeHost: staticpod.ProbeAddress(bind), ProbePort: port, ProbeScheme: corev1.URISchemeHTTPS,
 		StartupLimit: t.Timeouts.ControlPlane,
@@ -206,12 +221,12 @@ func (t *Task) listener(name string, c config.Component, port int32) staticpod.P
 }
 
 // certMounts returns mounts for the cluster's certificates and the system's CAs.
-func (t *Task) certMounts(ctx context.Context) []staticpod.Mount {
+func (t *Task) certMounts(ctx context.Context, traits release.Traits) []staticpod.Mount {
 	mounts := []staticpod.Mount{
 		staticpod.Same("k8s-certs", t.Cluster.CertificatesDir, true, corev1.HostPathDirectoryOrCreate),
 		staticpod.Same("ca-certs", "/etc/ssl/certs", true, corev1.HostPathDirectoryOrCreate),
 	}
-	for _, dir := range systemCertDirs {
+	for _, dir := range systemCertDirs(traits) {
 		if _, err := t.Files.Stat(ctx, dir); err == nil {
 			mounts = append(mounts, staticpod.Same(strings.ReplaceAll(dir[1:], "/", "-"), dir, true, corev1.HostPathDirectoryOrCreate))
 		}

@@ -18,13 +18,11 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 )
 
 const (
-	// leastVersion is the first etcd that Kubernetes may use (kubeadm v1.37,
-	// constants.go, MinExternalEtcdVersion).
-	leastVersion = "3.5.24"
 	// far is how long an answer may take without a warning: half of etcd's own
 	// heartbeat interval. A request of an API server costs several of them.
 	far = 50 * time.Millisecond
@@ -36,6 +34,8 @@ const (
 // Task is what the checks need to know.
 type Task struct {
 	Config *config.ExternalEtcd
+	// KubernetesVersion decides how old etcd may be; "" means the newest.
+	KubernetesVersion string
 	// Prefix is how the cluster's keys begin, "" for DefaultPrefix.
 	Prefix string
 	// Dial opens the etcd cluster with the files of the configuration. The
@@ -192,6 +192,7 @@ func (t *Task) versions(ctx context.Context) error {
 	if err != nil {
 		return nil // another check says it
 	}
+	leastVersion := release.Nearest(t.KubernetesVersion).MinExternalEtcd
 	least := version.MustParseSemantic(leastVersion)
 	var errs []error
 	for _, a := range answers {
@@ -202,6 +203,8 @@ func (t *Task) versions(ctx context.Context) error {
 		switch {
 		case err != nil:
 			errs = append(errs, fault(fmt.Sprintf("etcd at %s does not report a version: %q", a.endpoint, a.probed.Version), nil, "see what runs there"))
+		case have.LessThan(least) && t.Joining: // the cluster runs with it
+			errs = append(errs, phases.Warningf("etcd at %s is %s; upgrade it to %s or later", a.endpoint, have, leastVersion))
 		case have.LessThan(least):
 			errs = append(errs, fault(fmt.Sprintf("etcd at %s is too old: %s", a.endpoint, have), nil, "upgrade it to "+leastVersion+" or later"))
 		}

@@ -12,6 +12,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -23,6 +24,8 @@ type Local struct {
 	// Endpoint is the URL of the control plane, Own that of this node's API server, ""
 	// on a worker.
 	Endpoint, Own string
+	// Cluster, if it is set, limits LocalPhase to the versions whose kubeadm does the same.
+	Cluster *config.Cluster
 	// Earlier are the URLs of the control plane before it got another endpoint, none if it has
 	// not. Reach returns why a URL does not lead to the cluster; Restart restarts the
 	// kubelet. Only EndpointPhase uses them.
@@ -115,7 +118,7 @@ func (t *Local) use(ctx context.Context, file, server string) error {
 }
 
 // LocalPhase is hidden phase kubeconfig of an upgrade. It makes the kubelet of a control
-// plane use the API server of its own node, as init and join do: kubeadm before v1.36 gave
+// plane use the API server of its own node, as init and join do: kubeadm before v1.33 gave
 // it the endpoint, through which it may reach a newer API server than itself.
 func LocalPhase() phases.Phase[Local] {
 	file := nodefiles.Conf("kubelet.conf")
@@ -124,6 +127,9 @@ func LocalPhase() phases.Phase[Local] {
 		Skip: func(t *Local) string {
 			if t.Own == "" {
 				return "this node runs no API server"
+			}
+			if t.Cluster != nil && !t.Cluster.Enabled(release.LocalKubelet) {
+				return "the feature gate " + release.LocalKubelet + " is off"
 			}
 			if t.Own == t.Endpoint {
 				return "the endpoint is this node's API server"

@@ -19,6 +19,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/phases/shared/kubeletunit"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -185,13 +186,22 @@ func (t *Task) files(ctx context.Context) ([]file, error) {
 			return nil, err
 		}
 	}
+	if t.socketInFiles(ctx) {
+		instance := fmt.Appendf(nil, "containerRuntimeEndpoint: %q\n", t.Node.CRISocket)
+		list = append(list, file{path.Join(t.Dir, "instance-config.yaml"), instance, 0o600})
+	}
 	// CIS Kubernetes Benchmark 4.1.9. The kubelet, systemd and kubeadm read them as
 	// root.
 	return append(list,
-		file{path.Join(t.Dir, "instance-config.yaml"), fmt.Appendf(nil, "containerRuntimeEndpoint: %q\n", t.Node.CRISocket), 0o600},
 		file{path.Join(t.Dir, "config.yaml"), data, 0o600},
 		file{path.Join(t.Dir, "kubeadm-flags.env"), []byte(t.FlagsFile()), 0o600},
 	), nil
+}
+
+// socketInFiles reports whether the kubelet's configuration has the CRI socket. Once it is there,
+// it stays: the flag may be gone.
+func (t *Task) socketInFiles(ctx context.Context) bool {
+	return t.Cluster.Enabled(release.LocalCRISocket) || nodefiles.Any(ctx, t.Host, path.Join(t.Dir, "instance-config.yaml"))
 }
 
 // FlagsFile returns the content of kubeadm-flags.env, which has the kubelet's flags.
@@ -208,7 +218,9 @@ func variable(name, value string) string {
 // configuration is the configuration of this node's kubelet, with its patches.
 func (t *Task) configuration(ctx context.Context) (*kubeletconfig.KubeletConfiguration, error) {
 	k := t.Cluster.Kubelet.DeepCopy()
-	k.ContainerRuntimeEndpoint = t.Node.CRISocket
+	if t.socketInFiles(ctx) {
+		k.ContainerRuntimeEndpoint = t.Node.CRISocket
+	}
 	if k.ResolverConfig == nil {
 		// Pods must not be given the stub resolver that systemd-resolved
 		// runs at the node's loopback.
@@ -239,7 +251,18 @@ func (t *Task) flags() []string {
 		}
 		defaults["register-with-taints"] = strings.Join(taints, ",")
 	}
-	return staticpod.Command("kubelet", defaults, t.Node.KubeletArgs)[1:]
+	if !t.Cluster.Enabled(release.LocalCRISocket) {
+		defaults["container-runtime-endpoint"] = t.Node.CRISocket
+	}
+	traits := release.Nearest(t.Cluster.Version).Traits
+	if traits.Has(release.SandboxFlag) {
+		defaults["pod-infra-container-image"] = t.Cluster.PauseImage()
+	}
+	command := staticpod.Command("kubelet", defaults, t.Node.KubeletArgs)
+	if traits.Has(release.SortedFlags) {
+		command = staticpod.Sorted(command)
+	}
+	return command[1:]
 }
 
 // name is what the kubelet calls its node.

@@ -6,11 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"path"
-	"reflect"
-
-	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -74,18 +72,12 @@ func (t *Task) outdated(ctx context.Context) ([]replaced, error) {
 			}
 			if before != nil { // an earlier run was interrupted
 				list = append(list, replaced{f, before})
-			} else if !bytes.Equal(live, f.data) && (path.Ext(f.path) == ".env" || !sameSettings(live, f.data)) {
+			} else if !bytes.Equal(live, f.data) && (path.Ext(f.path) == ".env" || !kubeadm.SameKubelet(live, f.data)) {
 				list = append(list, replaced{f, live})
 			}
 		}
 	}
 	return list, nil
-}
-
-// sameSettings reports whether two YAML documents have the same content.
-func sameSettings(a, b []byte) bool {
-	var x, y any
-	return yaml.Unmarshal(a, &x) == nil && yaml.Unmarshal(b, &y) == nil && reflect.DeepEqual(x, y)
 }
 
 func reconfigure(ctx context.Context, t *Task) error {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -86,7 +87,7 @@ func Pods(t *Task) (finished, plain *corev1.Pod, err error) {
 }
 
 func observe(ctx context.Context, t *Task) (phases.State, error) {
-	same, err := t.pod(t.initial()).OnDisk(ctx, t.Files, t.Dir)
+	same, err := t.podAsFound(ctx, t.initial()).OnDisk(ctx, t.Files, t.Dir)
 	if err != nil || !same {
 		return phases.Missing, err
 	}
@@ -110,7 +111,7 @@ func (t *Task) write(ctx context.Context, in etcd.Initial) error {
 	if err := t.Files.Mkdir(ctx, t.Cluster.Etcd.Local.DataDir, 0o700); err != nil {
 		return fmt.Errorf("make etcd's data directory: %w", err)
 	}
-	if err := t.pod(in).Write(ctx, t.Files, t.Dir); err != nil {
+	if err := t.podAsFound(ctx, in).Write(ctx, t.Files, t.Dir); err != nil {
 		return fmt.Errorf("write the manifest of etcd: %w", err)
 	}
 	return nil
@@ -132,12 +133,20 @@ func (t *Task) initial() etcd.Initial {
 	return etcd.Founding(t.NodeName, t.peerURL())
 }
 
-func (t *Task) pod(in etcd.Initial) staticpod.Pod {
+// podWith returns the pod with those defaults of kubeadm, and the flags of that version of etcd.
+func (t *Task) podWith(in etcd.Initial, traits release.Traits, flagsOf string) staticpod.Pod {
+	if release.Etcd(flagsOf).Minor() == "" { // a tag such as "stable"
+		flagsOf = release.Nearest(t.Cluster.Version).Etcd
+	}
 	l := t.Cluster.Etcd.Local
 	certs := path.Join(t.Cluster.CertificatesDir, "etcd")
-	setup := etcd.Setup{Name: t.NodeName, Address: t.Local.Address, CertDir: certs, DataDir: l.DataDir}
+	setup := etcd.Setup{Name: t.NodeName, Address: t.Local.Address, CertDir: certs, DataDir: l.DataDir, Version: flagsOf}
 	p := membership.Pod(setup, t.Cluster.EtcdImage(), in, l.ExtraArgs, t.Timeouts.ControlPlane)
 	p.Patches, p.Accounts, p.Replace, p.Env = t.Patches, t.Accounts, t.Replace, staticpod.Env(nil, l.ExtraEnvs)
+	p.Traits = traits
+	if traits.Has(release.EtcdHealthProbes) || !release.Etcd(t.Cluster.EtcdTag()).HasLivez() {
+		p.LivePath, p.ReadyPath, p.StartupPath = "/health?exclude=NOSPACE&serializable=true", "", "/health?serializable=false"
+	}
 	if given, ok := staticpod.Extra(l.ExtraArgs, "listen-metrics-urls"); ok {
 		probeAt(&p, given)
 	}

@@ -26,6 +26,10 @@ var labels = [...]string{config.ControlPlaneRole, "node.kubernetes.io/exclude-fr
 type Task struct {
 	API  kube.API
 	Node *config.Node
+	// Cluster, if it is set, decides whether the node records its CRI socket.
+	Cluster *config.Cluster
+	// Worker leaves out the labels and taints.
+	Worker bool
 	// Limit is how long the kubelet may take to register the node.
 	Limit time.Duration
 	// RestartKubelet makes the kubelet register its node now, and says whether it had
@@ -56,7 +60,7 @@ func observe(ctx context.Context, t *Task) (phases.State, error) {
 		}
 		return phases.Missing, fmt.Errorf("read node %s: %w", t.Node.Name, err)
 	}
-	return phases.DoneIf(!mark(n, t.Node.Taints), nil)
+	return phases.DoneIf(!t.update(n), nil)
 }
 
 func apply(ctx context.Context, t *Task) error {
@@ -73,6 +77,9 @@ func apply(ctx context.Context, t *Task) error {
 			}
 			return done, status, err
 		},
+	}
+	if t.Worker {
+		c.What = "node " + t.Node.Name + " is registered by its kubelet"
 	}
 	c.Wake, _ = t.API.Watch(ctx, t.object()) // without, the wait asks now and then
 	return wait.For(ctx, t.Limit, c)
@@ -99,7 +106,7 @@ func (t *Task) try(ctx context.Context) (bool, string, error) {
 	n := t.object()
 	err := t.API.Get(ctx, n)
 	if err == nil {
-		if !mark(n, t.Node.Taints) {
+		if !t.update(n) {
 			return true, "", nil
 		}
 		err = t.API.Update(ctx, n)

@@ -32,7 +32,8 @@ func otherNames() []string {
 		"HTTPProxyCIDR", "CoreDNSUnsupportedPlugins", "CoreDNSMigration", "CreateJob",
 		"ControlPlaneNodesReady", "StaticPodManifest", "ControlPlaneEndpoint", imagePull,
 		"SystemVerification", "Swap", // of nodes, not of hosts that run etcd only
-		"LoadBalancer", // hactl's own, of init only
+		"KubernetesVersion", // join checks it before preflight
+		"LoadBalancer",      // hactl's own, of init only
 	}
 }
 

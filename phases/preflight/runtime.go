@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 )
@@ -35,8 +36,13 @@ func (i *inspection) runtimeReady(context.Context) error {
 // the kubelet needs from 1.38 on (KEP-4033).
 func (i *inspection) runtimeVersion(context.Context) error {
 	status, err := i.runtime()
-	if err != nil || status.CgroupDriver != "" {
+	need := release.Nearest(i.KubernetesVersion).Host.RuntimeConfig
+	if err != nil || status.CgroupDriver != "" || need == release.Optional {
 		return nil
+	}
+	if need == release.Required {
+		return fault("the container runtime is too old for Kubernetes "+i.KubernetesVersion,
+			errors.New("it lacks the CRI method RuntimeConfig"), "install containerd 2.0 or later")
 	}
 	return phases.WarningError("the container runtime does not report its cgroup driver (CRI method RuntimeConfig); Kubernetes 1.38 will need a newer one")
 }

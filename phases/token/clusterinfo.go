@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -60,7 +61,7 @@ func (t *Task) rights() []kube.Object {
 		templates.Bind(getNodes, getNodes, bootstrappers),
 		templates.Bind(postCSRs, "system:node-bootstrapper", bootstrappers),
 		templates.Bind(approveRenewals, csrs+"selfnodeclient", templates.Group(templates.NodesGroup)),
-		templates.Bind(kubeletClient, "system:kubelet-api-admin", templates.User("kube-apiserver-kubelet-client")),
+		kubeletClientBinding(),
 		readInfo, everybody,
 	}
 	if !t.Approver {
@@ -93,6 +94,10 @@ func (t *Task) clusterInfo(ctx context.Context) (info, live *corev1.ConfigMap, e
 		return nil, nil, fmt.Errorf("%s: encode: %w", infoConfigMap, err)
 	}
 	info.Data = map[string]string{infoKey: string(data)}
+	// Earlier versions of kubeadm also write "preferences: {}". The signatures depend on the text.
+	if strings.Replace(live.Data[infoKey], "\npreferences: {}\n", "\n", 1) == string(data) {
+		info.Data[infoKey] = live.Data[infoKey]
+	}
 	return info, live, nil
 }
 

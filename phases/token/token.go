@@ -104,14 +104,14 @@ func (t *Task) granted(ctx context.Context) ([]kube.Object, error) {
 	if live.Data[infoKey] != info.Data[infoKey] {
 		tokens, err := t.live(ctx)
 		sign(info, tokens)
-		return append(t.rights(), info), err
+		return append(t.neededRights(ctx), info), err
 	}
 	for key, value := range live.Data {
 		if key != infoKey {
 			info.Data[key] = value
 		}
 	}
-	return append(t.rights(), info), nil
+	return append(t.neededRights(ctx), info), nil
 }
 
 func observe(ctx context.Context, t *Task) (phases.State, error) {

@@ -1,7 +1,7 @@
 package startup
 
 import (
-	_ "embed"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,51 +9,46 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/release/options"
+	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/templates/staticpod"
 )
 
-//go:embed gates-v1.37.txt
-var gateList string
-
-//go:embed flags-v1.37.txt
-var flagList string
-
-// knownFlags returns the flags of a component of config.Version, nil for a component
-// whose flags are not known here.
-func knownFlags(component string) []string {
-	var names []string
-	for line := range strings.Lines(flagList) {
-		if of, name, _ := strings.Cut(strings.TrimSpace(line), " "); of == component {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
 // unknownFlag returns why a component refuses the flag, and what may be meant; or "".
-// The components read "_" as "-" (component-base v0.37, cli/flag/flags.go,
-// WordSepNormalizeFunc).
-func unknownFlag(known []string, name string) (why, fix string) {
-	name = strings.ReplaceAll(name, "_", "-")
-	if len(known) == 0 || name == "help" || slices.Contains(known, name) {
+func unknownFlag(known options.Set, name string) (why, fix string) {
+	if known.HasFlag(name) {
 		return "", ""
 	}
 	fix = "remove it"
-	if near := kubeadm.Nearest(name, known); near != "" {
+	stable, experimental := strings.CutPrefix(name, "experimental-")
+	switch near := kubeadm.Nearest(name, known.Flags); {
+	case experimental && known.HasFlag(stable):
+		fix = "write " + stable
+	case known.HasFlag("experimental-" + name):
+		fix = "write experimental-" + name
+	case near != "":
 		fix = "did you mean " + near + "?"
 	}
 	return "unknown flag: --" + name, fix
 }
 
+// version returns that of a static pod's program.
+func (j *judge) version(pod *corev1.Pod) string {
+	if pod.Name == etcdMember {
+		return cmp.Or(roster.Tag(staticpod.Main(pod).Image), j.Config.Cluster.EtcdTag())
+	}
+	return j.Config.Cluster.Version
+}
+
 // knowsFlags judges the names of the user's flags of a static pod.
 func (j *judge) knowsFlags(pod *corev1.Pod) {
-	if !j.gatesKnown() {
+	known, ok := options.Of(pod.Name, j.version(pod))
+	if !ok {
 		return
 	}
-	known, plain := knownFlags(pod.Name), flags(j.plain(pod.Name))
+	plain := flags(j.plain(pod.Name))
 	seen := map[string]bool{}
 	for _, f := range flags(pod) {
 		if slices.Contains(plain, f) || seen[f.name] {
@@ -62,52 +57,19 @@ func (j *judge) knowsFlags(pod *corev1.Pod) {
 		seen[f.name] = true
 		if why, fix := unknownFlag(known, f.name); why != "" {
 			at, _ := j.given(pod.Name, f.name)
-			j.refuseNew(at, fix, "%s %s does not start with it: %s", pod.Name, j.Config.Cluster.Version, why)
+			j.refuseNew(at, fix, "%s %s does not start with it: %s", pod.Name, j.version(pod), why)
 		}
 	}
-}
-
-// knownGates returns the gates of config.Version, each with the value that it is
-// locked to, or "".
-func knownGates() map[string]string {
-	known := map[string]string{}
-	for line := range strings.Lines(gateList) {
-		if !strings.HasPrefix(line, "#") {
-			name, locked, _ := strings.Cut(strings.TrimSpace(line), " ")
-			known[name] = locked
-		}
-	}
-	return known
-}
-
-// gatesKnown says whether the gates of the cluster's version are known here.
-func (j *judge) gatesKnown() bool {
-	own := version.MustParseSemantic(config.Version)
-	v, err := version.ParseSemantic(j.Config.Cluster.Version)
-	return err == nil && v.Major() == own.Major() && v.Minor() == own.Minor()
-}
-
-// wrongGate returns why a component refuses the gate (component-base v0.37,
-// featuregate/feature_gate.go), or "".
-func wrongGate(known map[string]string, name string, value bool) string {
-	locked, ok := known[name]
-	switch {
-	case !ok:
-		return "unrecognized feature gate: " + name
-	case locked != "" && locked != strconv.FormatBool(value):
-		return fmt.Sprintf("cannot set feature gate %s to %t, feature is locked to %s", name, value, locked)
-	}
-	return ""
 }
 
 // gates judges --feature-gates of a static pod.
 func (j *judge) gates(pod *corev1.Pod) {
 	value, ok := lastFlag(pod, "feature-gates")
 	_, emulated := lastFlag(pod, "emulated-version")
-	if !ok || emulated || pod.Name == etcdMember || !j.gatesKnown() {
+	known, _ := options.Of(pod.Name, j.version(pod))
+	if !ok || emulated || !known.HasFlag("feature-gates") {
 		return
 	}
-	known := knownGates()
 	at, _ := j.given(pod.Name, "feature-gates")
 	var bare, prefixed string // a gate of each form
 	for _, part := range strings.Split(value, ",") {
@@ -128,14 +90,14 @@ func (j *judge) gates(pod *corev1.Pod) {
 		if !ok || err != nil {
 			why = fmt.Sprintf("invalid value of %s: %q", name, text)
 		} else {
-			why = wrongGate(known, name, enabled)
+			why = known.RefusesGate(name, enabled)
 		}
 		if why != "" {
-			j.refuseNew(at, "remove "+name, "%s %s does not start with it: %s", pod.Name, j.Config.Cluster.Version, why)
+			j.refuseNew(at, "remove "+name, "%s %s does not start with it: %s", pod.Name, j.version(pod), why)
 		}
 	}
 	if bare != "" && prefixed != "" {
-		j.refuseNew(at, "write all gates with kube:, or all without", "%s %s does not start with it: it has %s without a prefix and %s with one", pod.Name, j.Config.Cluster.Version, bare, prefixed)
+		j.refuseNew(at, "write all gates with kube:, or all without", "%s %s does not start with it: it has %s without a prefix and %s with one", pod.Name, j.version(pod), bare, prefixed)
 	}
 }
 
@@ -154,12 +116,12 @@ func (j *judge) kubeProxy() {
 	if !slices.Contains(proxyModes, string(p.Mode)) {
 		j.problem(kubeProxyPath+"mode", "use nftables, iptables or ipvs", "%q is not a mode of kube-proxy, which does not start with it", p.Mode)
 	}
-	if !j.gatesKnown() {
+	known, ok := options.Of("kube-proxy", j.Config.Cluster.Version)
+	if !ok {
 		return
 	}
-	known := knownGates()
 	for _, name := range slices.Sorted(maps.Keys(p.FeatureGates)) {
-		if why := wrongGate(known, name, p.FeatureGates[name]); why != "" {
+		if why := known.RefusesGate(name, p.FeatureGates[name]); why != "" {
 			j.problem(kubeProxyPath+"featureGates."+name, "remove it", "kube-proxy %s does not start with it: %s", j.Config.Cluster.Version, why)
 		}
 	}
@@ -200,17 +162,17 @@ func (j *judge) kubelet() {
 			j.problem(kubeletPath+"evictionSoft."+name, "set evictionSoftGracePeriod."+name, "has no grace period; the kubelet does not start without one")
 		}
 	}
-	if !j.gatesKnown() {
+	known, ok := options.Of("kubelet", j.Config.Cluster.Version)
+	if !ok {
 		return
 	}
 	for i, a := range j.Config.Node.KubeletArgs {
-		if why, fix := unknownFlag(knownFlags("kubelet"), a.Name); why != "" {
+		if why, fix := unknownFlag(known, a.Name); why != "" {
 			j.warning(fmt.Sprintf("nodeRegistration.kubeletExtraArgs[%d]", i), fix, "a kubelet %s does not start with it: %s", j.Config.Cluster.Version, why)
 		}
 	}
-	known := knownGates()
 	for _, name := range slices.Sorted(maps.Keys(k.FeatureGates)) {
-		if why := wrongGate(known, name, k.FeatureGates[name]); why != "" {
+		if why := known.RefusesGate(name, k.FeatureGates[name]); why != "" {
 			j.warning(kubeletPath+"featureGates."+name, "remove it", "a kubelet %s does not start with it: %s", j.Config.Cluster.Version, why)
 		}
 	}

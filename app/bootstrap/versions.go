@@ -1,0 +1,113 @@
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/claim"
+	"github.com/hactl/hactl/phases/node"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/token"
+)
+
+// versionCheck is the preflight check to ignore for a version that hactl does not know.
+// The node then gets the files of the nearest one.
+const versionCheck = "KubernetesVersion"
+
+func acceptsAnyVersion(n *config.Node) bool {
+	return slices.ContainsFunc(n.IgnorePreflight, func(name string) bool {
+		return strings.EqualFold(name, versionCheck) || strings.EqualFold(name, "all")
+	})
+}
+
+// checkVersion refuses what init cannot install. A restore or a migration keeps what exists.
+func (in InitInput) checkVersion() error {
+	c := in.Config
+	problems := c.Cluster.InstallProblems()
+	if acceptsAnyVersion(&c.Node) {
+		problems = c.Cluster.StoreProblems()
+	}
+	if len(problems) == 0 || in.Saved != nil || in.Moves || !in.needsVersion() {
+		return nil
+	}
+	return &config.InvalidError{Problems: problems}
+}
+
+// checkVersion refuses a cluster whose version hactl does not know.
+func (j *joiner) checkVersion() error {
+	version, fix := j.config.Cluster.Version, "use a newer hactl"
+	if acceptsAnyVersion(&j.config.Node) || !release.TooOld(version) && !release.TooNew(version) {
+		return nil
+	}
+	if release.TooOld(version) {
+		fix = "join with kubeadm, or upgrade the cluster to v" + release.Oldest().Minor() + " with it first"
+	}
+	return phases.CodePreflight.Fault("the cluster runs Kubernetes "+phases.Foreign(version),
+		errors.New("this hactl installs "+release.Range()), fix,
+		"or join with the files of v"+release.Nearest(version).Minor()+": --ignore-preflight-errors="+versionCheck)
+}
+
+// checkSkew compares this node's versions with those of the other control planes. It puts their
+// etcd into the images that preflight pulls after its checks.
+func (j *joiner) checkSkew(ctx context.Context, s *Joining, admin kube.API, images []string) error {
+	member, cluster := s.member, j.config.Cluster
+	member.API, member.Etcd = admin, nil // this node has no certificate for etcd yet
+	tag, err := member.RunningTag(ctx)
+	if i := slices.Index(images, cluster.EtcdImage()); i >= 0 {
+		cluster.Running.Etcd = tag
+		images[i] = cluster.EtcdImage()
+	}
+	return errors.Join(err, claim.MatchVersion(ctx, admin, j.config.Node.Name, cluster.Version))
+}
+
+// withRunningEtcd lets a phase render the etcd that the other members run.
+func withRunningEtcd(p phases.Phase[Joining]) phases.Phase[Joining] {
+	observe, apply := p.Observe, p.Apply
+	if observe != nil {
+		p.Observe = func(ctx context.Context, s *Joining) (phases.State, error) {
+			if err := s.chooseEtcd(ctx); err != nil {
+				return phases.Missing, err
+			}
+			return observe(ctx, s)
+		}
+	}
+	p.Apply = func(ctx context.Context, s *Joining) error {
+		if err := s.chooseEtcd(ctx); err != nil {
+			return err
+		}
+		return apply(ctx, s)
+	}
+	return p
+}
+
+func (s *Joining) chooseEtcd(ctx context.Context) (err error) {
+	if running := &s.member.Cluster.Running; running.Etcd == "" {
+		running.Etcd, err = s.member.RunningTag(ctx)
+	}
+	return err
+}
+
+func (s *Joining) rightsTask() *token.Task {
+	return &token.Task{API: s.member.API, Limit: s.member.Timeouts.KubernetesAPI}
+}
+
+// socketTask uses the kubelet's own credentials.
+func (s *Joining) socketTask() *node.Task {
+	return &node.Task{API: s.Identity.API, Cluster: s.Kubelet.Cluster, Node: s.Kubelet.Node, Limit: s.Kubelet.HealthLimit, Worker: true}
+}
+
+// etcdAdvice warns of a default etcd with a published weakness. hactl keeps kubeadm's tag, since
+// mirrors are filled from kubeadm's list.
+func etcdAdvice(c *config.Cluster) []string {
+	weakness, fixedIn := release.Etcd(c.EtcdTag()).Advisory()
+	if weakness == "" || c.Etcd.Local == nil || c.Etcd.Local.ImageTag != "" {
+		return nil
+	}
+	return []string{fmt.Sprintf("etcd %s %s; set etcd.local.imageTag to an image of %s or later", c.EtcdTag(), weakness, fixedIn)}
+}
