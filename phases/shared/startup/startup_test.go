@@ -154,11 +154,11 @@ func TestJudge(t *testing.T) {
 			c.Node.KubeletArgs = append(arg("node-ip", "10.0.0.11"), arg("container-runtime", "remote")...)
 		}, "", "nodeRegistration.kubeletExtraArgs[1]: a kubelet v1.37.1 does not start with it: unknown flag: --container-runtime"},
 		"FlagOfOtherVersion": {"its flags are not known here", func(c *config.Init) {
-			c.Cluster.Version = "v1.36.2"
+			c.Cluster.Version = "v1.99.2"
 			c.Cluster.APIServer.ExtraArgs = arg("insecure-port", "0")
 		}, "", ""},
 		"OtherVersion": {"its gates are not known here", func(c *config.Init) {
-			c.Cluster.Version = "v1.36.2"
+			c.Cluster.Version = "v1.99.2"
 			c.Cluster.Scheduler.ExtraArgs = arg("feature-gates", "Elsewhere=true")
 		}, "", ""},
 		"KubeProxy": {"kube-proxy ends", func(c *config.Init) {
