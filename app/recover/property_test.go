@@ -194,7 +194,8 @@ func fileDiff(old, w *apptest.World, file, want string) string {
 func TestRestoreOfAnyVersion(t *testing.T) {
 	apptest.Cluster(t, func(t *testing.T, old *apptest.World) {
 		for _, c := range []struct{ version, etcd, api string }{
-			{"v1.27.3", "3.4.23", "v1beta3"}, {"v1.36.4", "3.6.5", "v1beta4"}, {"v1.99.0", "3.7.2", "v9"},
+			{"v1.27.3", "3.4.23", "v1beta3"}, {"v1.33.1", "3.5.21", "v1beta4"},
+			{"v1.36.4", "3.6.5", "v1beta4"}, {"v1.99.0", "3.7.2", "v9"},
 		} {
 			files := savedFiles(old)
 			for _, file := range nodefiles.Manifests() {

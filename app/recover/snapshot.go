@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -214,6 +215,8 @@ func restoring(ctx context.Context, m *app.Machine, in RestoreInput, content *sn
 		s.PKI.Keys.Close()
 		return nil, init, err
 	}
+	// These settings have run, whatever hactl knows of their version: only warn of them.
+	s.Preflight.Ignore = append(slices.Clone(s.Preflight.Ignore), "Components")
 	kubeletMove{saved, m.Host, c}.inform(ctx, s)
 	r := &Restoring{Initial: s, machine: m, saved: saved, kept: kept, files: bundle.Import{Host: m.Host, Bundle: files, Now: m.Now}}
 	r.node = recovery.SavedNode{
