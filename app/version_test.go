@@ -25,7 +25,7 @@ func TestVersionLabel(t *testing.T) {
 		"OlderLatest":    {"hactl installs it, too", "latest-1.36", "v1.36.7-rc.0", "v1.36.7-rc.0", nil, false},
 		"OlderOffline":   {"another minor version was asked for", "stable-1.36", "", "", errors.New("no route"), false},
 		"SameOffline":    {"this minor version was asked for", "stable-1.37", "", config.Version, errors.New("no route"), true},
-		"TooOld":         {"hactl cannot install it", "stable-1.35", "v1.35.9", "", nil, false},
+		"TooOld":         {"hactl cannot install it", "stable-1.29", "v1.29.9", "", nil, false},
 		"TooNew":         {"hactl cannot install it", "stable-1.38", "v1.38.0", "", nil, false},
 		"NoSuchMinor":    {"1.3 is not the beginning of 1.37", "stable-1.3", "", "", errors.New("404 Not Found"), false},
 		"NoSuchMajor":    {"there is no such version", "stable-2", "", "", errors.New("404 Not Found"), false},

@@ -59,6 +59,18 @@ func TestInit(t *testing.T) {
 	})
 }
 
+func TestUnitHasTheFlagsOfItsProgram(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newWorld(t).machine(2, etcdhost.Systemd)
+		m.Handle("/usr/bin/etcd", func([]string) ([]byte, error) { return []byte("etcd Version: 3.5.24\n"), nil })
+		m.must(m.join(t.Context()).err)
+		unit, _ := m.ReadFile(t.Context(), etcdhost.UnitFile)
+		if !strings.Contains(string(unit), "--experimental-initial-corrupt-check") || strings.Contains(string(unit), "--feature-gates") {
+			t.Errorf("etcd 3.5 would not start:\n%s", unit)
+		}
+	})
+}
+
 func TestJoin(t *testing.T) {
 	both(t, func(t *testing.T, r etcdhost.Runtime) {
 		w := newWorld(t)
@@ -329,7 +341,7 @@ func TestChecks(t *testing.T) {
 	}{
 		"Good": {reason: "a new etcd on a fast disk", version: "etcd Version: 3.7.0\n", took: 2 * time.Millisecond},
 		"Slow": {reason: "the device is named", version: "etcd Version: 3.6.1\n", took: 60 * time.Millisecond, warns: "/dev/mmcblk0p2"},
-		"Old":  {reason: "it does not know all flags", version: "etcd Version: 3.5.24\n", failed: "EtcdVersion"},
+		"Old":  {reason: "it does not know all flags", version: "etcd Version: 3.4.16\n", failed: "EtcdVersion"},
 		"Odd":  {reason: "that is no etcd", version: "hello\n", failed: "EtcdVersion"},
 	}
 	for name, c := range cases {

@@ -14,18 +14,17 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/roster"
 )
 
 const (
-	// leastVersion is the first etcd that has all flags of the command line.
-	leastVersion = "3.6.0"
 	// programLimit is how long etcd may take to report its version.
 	programLimit = 15 * time.Second
 
-	install = "install etcd " + leastVersion + " or later, or let it run in a container: --runtime static-pod"
+	install = "install a current release of etcd, or let it run in a container: --runtime static-pod"
 )
 
 // Checks are those of an etcd host that preflight does not have by itself.
@@ -80,8 +79,8 @@ func (t *Task) versionFits(ctx context.Context) error {
 	if err != nil {
 		return phases.CodePreflight.Fault(fmt.Sprintf("%s does not report a version: %q", t.Program, text), nil, install)
 	}
-	if have.LessThan(version.MustParseSemantic(leastVersion)) {
-		return phases.CodePreflight.Fault(fmt.Sprintf("%s is too old: %s", t.Program, have), nil, install)
+	if least := release.EtcdMinors()[0].Minor; release.Older(text, least) {
+		return phases.CodePreflight.Fault(fmt.Sprintf("%s is too old: %s", t.Program, have), errors.New("hactl runs etcd "+least+" or later"), install)
 	}
 	return nil
 }

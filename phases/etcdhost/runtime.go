@@ -138,7 +138,7 @@ func (t *Task) isRight(ctx context.Context, in etcd.Initial) (bool, error) {
 	if t.Runtime == StaticPod {
 		return t.pod(in).OnDisk(ctx, t.Host, t.Manifests) // the kubelet has a phase of its own
 	}
-	want, err := t.unit(in)
+	want, err := t.unit(ctx, in)
 	if err != nil {
 		return false, err
 	}

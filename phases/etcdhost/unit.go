@@ -26,11 +26,15 @@ const unitHead = "# Written by hactl etcd. What is to differ: systemctl edit " +
 // unit is the unit file. The service is not of type notify: etcd reports that it
 // is ready only when it has joined its cluster, and systemd would stop it if that
 // took long.
-func (t *Task) unit(in etcd.Initial) ([]byte, error) {
+func (t *Task) unit(ctx context.Context, in etcd.Initial) (data []byte, err error) {
+	setup := t.setup()
+	if setup.Version, err = t.Version(ctx); err != nil {
+		return nil, err
+	}
 	return units.Service{
 		Comment: unitHead, Description: "Member of the etcd that Kubernetes clusters use",
 		Documentation: "https://etcd.io/docs/",
-		Command:       staticpod.Command(t.Program, t.setup().Flags(in), nil), RestartSec: "1s",
+		Command:       staticpod.Command(t.Program, setup.Flags(in), nil), RestartSec: "1s",
 		Unit:    []units.Setting{{Name: "StartLimitIntervalSec", Value: "0"}},
 		Service: []units.Setting{{Name: "LimitNOFILE", Value: "65536"}},
 		// Not strict: a drop-in of the user may name other directories.
@@ -56,7 +60,7 @@ func UnitFlags(ctx context.Context, files host.Files) (membership.Flags, error) 
 
 // startUnit writes the unit and restarts it.
 func (t *Task) startUnit(ctx context.Context, in etcd.Initial) error {
-	data, err := t.unit(in)
+	data, err := t.unit(ctx, in)
 	if err != nil {
 		return err
 	}

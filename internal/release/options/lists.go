@@ -24,6 +24,9 @@ func Parse(text string) Lists {
 		case len(words) == 0, line[0] == '#':
 		case line[0] == '[':
 			list, all = map[string][]string{}, words[1:]
+			for _, minor := range all {
+				list[minor] = nil // a version can have no names
+			}
 			lists[strings.Trim(words[0], "[]")] = list
 		default:
 			for _, minor := range all {

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release/options"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -55,6 +56,7 @@ func (n *Node) Judge() Findings {
 		switch pod.Name {
 		case apiServer:
 			j.family(pod)
+			j.serviceSize(pod)
 		case controllerManager:
 			j.nodeMasks(pod)
 		case etcdMember:
@@ -177,6 +179,24 @@ func (j *judge) family(pod *corev1.Pod) {
 	}
 	j.problem(at, fix, "%s is an %s address, but the first service range, %s, is %s; kube-apiserver does not start, because the two must be of one family",
 		a, familyOf(a), service, familyOf(service.Addr()))
+}
+
+// serviceSize refuses a service range that the API server's earlier allocator cannot hold. That
+// one is in use as long as the gate of its successor can be turned off (KEP-1880).
+func (j *judge) serviceSize(pod *corev1.Pod) {
+	const gate, maxHostBits = "MultiCIDRServiceAllocator", 20
+	known, ok := options.Of(apiServer, j.version(pod))
+	gates := flagOf(pod, "feature-gates")
+	chosen := strings.Contains(gates, gate) || strings.Contains(gates, "DisableAllocatorDualWrite")
+	if !ok || chosen || known.RefusesGate(gate, false) != "" {
+		return
+	}
+	for text := range strings.SplitSeq(flagOf(pod, "service-cluster-ip-range"), ",") {
+		if p, err := netip.ParsePrefix(text); err == nil && p.Addr().BitLen()-p.Bits() > maxHostBits {
+			j.refuseNew("networking.serviceSubnet", fmt.Sprintf("use a /%d or a smaller range", p.Addr().BitLen()-maxHostBits),
+				"%s is too large; kube-apiserver %s does not start with it", p, j.version(pod))
+		}
+	}
 }
 
 func familyOf(a netip.Addr) string {

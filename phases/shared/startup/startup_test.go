@@ -79,6 +79,18 @@ func TestJudge(t *testing.T) {
 	}{
 		"Defaults": {"nothing is wrong", func(*config.Init) {}, "", ""},
 		"Endpoint": {"nor with an endpoint", endpoint, "", ""},
+		"LargeServiceRange": {"the earlier allocator has 20 bits", func(c *config.Init) {
+			c.Cluster.Version, c.Cluster.Networking.ServiceSubnets = "v1.33.4", prefixes("100.64.0.0/10")
+		}, "networking.serviceSubnet: 100.64.0.0/10 is too large", ""},
+		"LargeServiceRangeLater": {"its successor has no limit", func(c *config.Init) {
+			c.Cluster.Version, c.Cluster.Networking.ServiceSubnets = "v1.34.3", prefixes("100.64.0.0/10")
+		}, "", ""},
+		"FlagOfEtcd": {"3.7 has no experimental flags", func(c *config.Init) {
+			c.Cluster.Etcd.Local = &config.LocalEtcd{ExtraArgs: arg("experimental-compaction-batch-limit", "9")}
+		}, "etcd.local.extraArgs[0]: etcd 3.7.0-0 does not start with it", ""},
+		"FlagOfPinnedEtcd": {"etcd's own version counts", func(c *config.Init) {
+			c.Cluster.Etcd.Local = &config.LocalEtcd{ImageTag: "3.5.24-0", ExtraArgs: arg("experimental-compaction-batch-limit", "9")}
+		}, "", ""},
 		"AddressFamily": {"the API server and its Service have one family", func(c *config.Init) {
 			c.Cluster.Networking = config.Networking{ServiceSubnets: prefixes("fd00:96::/108"), PodSubnets: prefixes("fd00:244::/56")}
 		}, "localAPIEndpoint.advertiseAddress: 10.0.0.11 is an IPv4 address, but the first service range, fd00:96::/108, is IPv6", ""},
