@@ -119,6 +119,8 @@ func (n Node) evictAll(ctx context.Context) (bool, string, error) {
 		switch {
 		case apierrors.IsTooManyRequests(err):
 			status = name(p) + ": " + budget(err)
+		case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
+			status = name(p) + " ends with its namespace, which is being deleted"
 		case err != nil && !apierrors.IsNotFound(err) && !apierrors.IsConflict(err):
 			return retried(fmt.Errorf("evict %s: %w", name(p), err))
 		}

@@ -114,3 +114,25 @@ func TestEvict(t *testing.T) {
 		})
 	}
 }
+
+// A namespace that is being deleted refuses evictions, and deletes its pods itself.
+func TestEvictFromTerminatingNamespace(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := cluster(t, false, map[string]string{"app": "ReplicaSet"})
+		api.Intercept(func(v kube.Verb, _ runtime.Object) error {
+			if v != kubetest.Evict {
+				return nil
+			}
+			err := apierrors.NewForbidden(corev1.Resource("pods"), "app", nil)
+			err.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: corev1.NamespaceTerminatingCause}}
+			return err
+		})
+		time.AfterFunc(20*time.Second, func() {
+			_ = api.Delete(t.Context(), &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: "app"}})
+		})
+		err := drain.Node{API: api, Name: "w-1", Limit: time.Minute}.Evict(t.Context())
+		if left := pods(t, api); err != nil || len(left) > 0 {
+			t.Errorf("%q are left: %v", left, err)
+		}
+	})
+}
