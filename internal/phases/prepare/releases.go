@@ -43,6 +43,8 @@ func (t *Task) releases() []release {
 	switch t.Role {
 	case LoadBalancer:
 		return nil
+	case runningNode:
+		return []release{kubernetes("kubelet", t.Cluster.Version, arch), kubernetes("kubectl", t.Cluster.Version, arch)}
 	case EtcdHost:
 		return []release{etcd(arch)}
 	}
