@@ -14,11 +14,13 @@ import (
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/release"
 )
 
 func newUpgrade(h *cli.Program) *cobra.Command {
 	return cli.Group("upgrade", "Upgrade the cluster to another version of Kubernetes",
-		newUpgradePlan(h), newUpgradeDiff(h), newUpgradeApply(h), newUpgradeNode(h), newUpgradeFinish(h), newUpgradeRollback(h))
+		newUpgradePlan(h), newUpgradeDiff(h), newUpgradeApply(h), newUpgradeNode(h),
+		newUpgradeEtcd(h), newUpgradeFinish(h), newUpgradeRollback(h))
 }
 
 var oneVersion = cli.Positional{Usage: " [version]", Check: cli.Arguments(0, 1, "at most one version"), Example: " v1.37.1"}
@@ -29,7 +31,7 @@ const howUpgradesWork = `
 	back. The patches of init and join are reapplied, and the certificates are renewed.
 	The addons follow once all control planes run the new version. The kubelet and
 	kubectl are not replaced: install the new ones last, then run the command again
-	with --kubelet --drain.
+	with --kubelet --drain. Add --replace-kubelet to download them.
 
 	After an interruption, run the same command again: it continues where it stopped.
 `
@@ -72,11 +74,36 @@ func newUpgradeNode(h *cli.Program) *cobra.Command {
 
 			# After installing the new kubelet: drain the node and restart the kubelet
 			hactl upgrade node --kubelet --drain
+
+			# The same for a kubelet in /usr/local/bin, which hactl downloads
+			hactl upgrade node --kubelet --replace-kubelet --drain
 		`),
 		RunE: h.Runs(f.run(h)),
 	}
 	f.register(c.Flags())
 	c.AddCommand(cli.NewPhases(h, "upgrade node", cli.Positional{}, upgrade.UpgradeNodePhases(), upgradePhaseFlags, f.register, f.run))
+	return c
+}
+
+func newUpgradeEtcd(h *cli.Program) *cobra.Command {
+	f := &upgradeFlags{etcdStep: true}
+	f.Etcd = true
+	c := &cobra.Command{
+		Use:   "etcd",
+		Short: "Take this node's member of etcd to its next version",
+		Long: cli.Text(`
+			Take this node's member one step towards the etcd that comes with the cluster's
+			version of Kubernetes. All members need a late patch release before any gets the
+			next minor version. A minor upgrade takes one such step; if another is needed, its
+			result says to run this command on each control plane.
+		`),
+		Example: "  hactl upgrade etcd",
+		RunE:    h.Runs(f.run(h)),
+	}
+	cli.Describe(c.Flags(), cli.Vars{
+		"allow-outage": &f.allowOutage, "dry-run": &f.DryRun,
+		"ignore-preflight-errors": &f.IgnorePreflight, "kubeconfig of upgrade": &f.kubeconfig,
+	})
 	return c
 }
 
@@ -133,8 +160,8 @@ func newUpgradePlan(h *cli.Program) *cobra.Command {
 		Short: "Show current and target versions, and the commands to upgrade",
 		Long: cli.Text(`
 			Compare the versions in the cluster with the target version, by default the newest
-			that this hactl installs, and list the commands to run, in order. Nothing is
-			changed.
+			that this hactl installs, and list the commands to run, in order. Each minor
+			version on the way is one step, shown with what is in its way. Nothing is changed.
 		`),
 		Example: "  hactl upgrade plan v1.37.1",
 		Args:    oneVersion.Check,
@@ -182,6 +209,9 @@ type upgradeFlags struct {
 	force, allowOutage bool
 	emulate, finish    bool
 	kubelet, drain     bool
+	replaceKubelet     bool
+	sources            sourceFlags
+	etcdStep           bool
 	drainLimit         time.Duration
 	docs               *kubeadm.Documents // what --config holds; nil without it
 }
@@ -200,6 +230,7 @@ func (f *upgradeFlags) register(s *pflag.FlagSet) {
 		"etcd-upgrade": &f.Etcd, "ignore-preflight-errors": &f.IgnorePreflight, "kubeconfig of upgrade": &f.kubeconfig,
 		"patches": &f.PatchesDir, "skip-phases": &f.SkipPhases,
 		"kubelet of upgrade": &f.kubelet, "drain of upgrade": &f.drain, "drain-timeout": &f.drainLimit,
+		"replace-kubelet of upgrade": &f.replaceKubelet, "mirror": &f.sources.mirror, "checksum-file": &f.sources.checksumFile,
 	})
 	if f.apply {
 		cli.Describe(s, cli.Vars{
@@ -216,7 +247,7 @@ func (f *upgradeFlags) register(s *pflag.FlagSet) {
 func (f *upgradeFlags) input(flags *pflag.FlagSet, version string, h *cli.Program) (upgrade.UpgradeInput, error) {
 	f.PatchesDir = cli.Absolute(f.PatchesDir)
 	in := upgrade.UpgradeInput{Version: version, Config: f.UpgradeNode, Kubeconfig: cli.Absolute(f.kubeconfig), AllowOutage: f.allowOutage, Emulate: f.emulate, Finish: f.finish}
-	in.Overwrite = h.Kubeadm
+	in.Overwrite, in.EtcdStep = h.Kubeadm, f.etcdStep
 	in.Kubelet, in.Drain, in.DrainLimit = f.kubelet, f.drain, f.drainLimit
 	if f.config != "" {
 		docs, err := h.Load(f.config)
@@ -249,9 +280,26 @@ func (f *upgradeFlags) input(flags *pflag.FlagSet, version string, h *cli.Progra
 		return in, cli.Usage("--drain is for a restart of the kubelet", "add --kubelet, or leave out --drain")
 	}
 	if f.apply && !f.finish && in.Version == "" {
-		return in, cli.Usage("name the version to upgrade to", "for example: hactl upgrade apply "+config.Version)
+		return in, cli.Usage("name the version to upgrade to", "for example: hactl upgrade apply "+release.Newest().Version)
 	}
-	return in, nil
+	err := f.readSources(flags, h, &in)
+	return in, err
+}
+
+// readSources adds where the kubelet comes from.
+func (f *upgradeFlags) readSources(flags *pflag.FlagSet, h *cli.Program, in *upgrade.UpgradeInput) error {
+	whole := flags.Lookup("kubelet") != nil // not a single phase
+	if whole && f.replaceKubelet && !f.kubelet {
+		return cli.Usage("--replace-kubelet is for a restart of the kubelet", "add --kubelet, or leave it out")
+	}
+	for _, name := range []string{"mirror", "checksum-file"} {
+		if whole && !f.replaceKubelet && flags.Changed(name) && flags.Lookup(name).Annotations[cli.SettingSource] == nil {
+			return cli.Usage("--"+name+" has no effect without --replace-kubelet", "add --replace-kubelet, or leave it out")
+		}
+	}
+	sources, err := f.sources.read(h)
+	in.ReplaceKubelet, in.Mirror, in.Checksums = f.replaceKubelet, sources.Mirror, sources.Checksums
+	return err
 }
 
 // over returns the settings of the file with those flags that are set.

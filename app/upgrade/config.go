@@ -6,18 +6,13 @@ import (
 	"strings"
 	"time"
 
-	"k8s.io/apimachinery/pkg/util/version"
-
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/controlplane"
-	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // fetchCluster reads the configuration that all nodes share.
@@ -51,11 +46,8 @@ func (x *session) nodeConfig(ctx context.Context, cluster *config.Cluster, in Up
 	c := config.NewInit()
 	c.Cluster, c.Timeouts, c.DryRun, c.PatchesDir = *cluster, in.Timeouts, in.Config.DryRun, in.Config.PatchesDir
 	c.Node.IgnorePreflight, c.Node.PullPolicy, c.Node.PullSerial = in.Config.IgnorePreflight, in.Config.PullPolicy, in.Config.PullSerial
-	if err := emulate(ctx, m, in, &c.Cluster); err != nil {
+	if err := x.setVersion(ctx, &c.Cluster, in.Version); err != nil {
 		return nil, err
-	}
-	if in.Version != "" {
-		c.Cluster.Version = in.Version
 	}
 	names, err := m.Names(ctx)
 	if err != nil {
@@ -79,62 +71,40 @@ func (x *session) nodeConfig(ctx context.Context, cluster *config.Cluster, in Up
 	if err := m.CompleteInit(ctx, c, func(label string) (string, error) { return m.Version(ctx, label, x.notify) }); err != nil {
 		return nil, err
 	}
-	if err := config.Installable(c.Cluster.Version); err != nil {
-		return nil, phases.CodePreflight.Fault(err.Error(), nil, "use a hactl that was made for that version: hactl version")
+	if err := refuseVersion(cluster.Version, c.Cluster.Version); err != nil {
+		return nil, err
 	}
-	return c, nil
+	c.Cluster.Running.Etcd = x.runningEtcd(ctx, &c.Cluster)
+	return c, x.emulate(in, cluster.Version, &c.Cluster)
 }
 
-// emulate changes what the cluster emulates, before it gets the new version. etcd goes
-// last, because an earlier one does not read the data of a later minor version.
-func emulate(ctx context.Context, m *app.Machine, in UpgradeInput, c *config.Cluster) error {
-	now, to := config.Minor(c.Version), config.Minor(in.Version)
-	switch {
-	case in.Finish && c.Emulated() == "":
-		return phases.CodeUsage.Fault("the cluster does not emulate an earlier version, so there is nothing to finish", nil)
-	case in.Finish:
-		c.Emulate("")
-		if c.Etcd.Local != nil && olderEtcd(c.Etcd.Local.ImageTag) && c.Etcd.Local.ImageRepository == "" {
-			local := *c.Etcd.Local
-			local.ImageTag = ""
-			c.Etcd.Local = &local
-		}
-	case c.Emulated() != "" && c.Emulated() == to: // back to the earlier version
-		c.Emulate("")
-	case !in.Emulate || c.Emulated() != "":
-	case now == to:
-		return phases.CodeUsage.Fault(in.Version+" is of the minor version that the cluster has, so there is nothing to emulate", nil,
-			"upgrade without --emulate")
+// setVersion gives a cluster a version, or the one behind a label. "" changes nothing.
+func (x *session) setVersion(ctx context.Context, c *config.Cluster, version string) (err error) {
+	if version == "" {
+		return nil
+	}
+	if c.Version = version; c.VersionIsLabel() {
+		version, err = x.m.Version(ctx, version, x.notify)
+	}
+	c.SetVersion(version)
+	return err
+}
+
+// refuseVersion refuses a version outside the table, and names a step that is possible.
+func refuseVersion(from, to string) error {
+	err := config.Installable(to)
+	if err == nil {
+		return nil
+	}
+	fixes := []string{"this hactl installs " + release.Range()}
+	switch next, exists := release.Nearest(from).Next(); {
+	case release.TooOld(from):
+		oldest := release.Oldest().Version
+		fixes = append(fixes, "use kubeadm up to the minor version before "+oldest+", then: hactl upgrade apply "+oldest)
+	case exists:
+		fixes = append(fixes, "the next possible step is: hactl upgrade apply "+next.Version)
 	default:
-		c.Emulate(now)
-		if pod, err := staticpod.Read(ctx, m.Host, config.ManifestsDir, membership.PodName); err == nil && c.Etcd.Local != nil {
-			local := *c.Etcd.Local
-			local.ImageTag = roster.Tag(staticpod.Main(pod).Image)
-			c.Etcd.Local = &local
-		}
+		fixes = append(fixes, "use a hactl that was made for that version: hactl version")
 	}
-	return nil
-}
-
-// olderEtcd reports whether a tag is that of an earlier etcd than hactl's.
-func olderEtcd(tag string) bool {
-	v, err := version.ParseSemantic(tag)
-	return err == nil && v.LessThan(version.MustParseSemantic(config.EtcdTag))
-}
-
-// keepEtcd returns the configuration with the etcd that this node runs if that is newer
-// than hactl's: a later kubeadm may have installed it. With older, it also keeps an earlier
-// one, which only an upgrade replaces.
-func keepEtcd(ctx context.Context, files host.Files, c *config.Cluster, older bool) *config.Cluster {
-	pod, err := staticpod.Read(ctx, files, config.ManifestsDir, membership.PodName)
-	if err != nil || c.Etcd.Local == nil || c.Etcd.Local.ImageTag != "" {
-		return c
-	}
-	tag := roster.Tag(staticpod.Main(pod).Image)
-	if _, err := version.ParseSemantic(tag); err != nil || tag == config.EtcdTag || olderEtcd(tag) && !older {
-		return c
-	}
-	own, local := *c, *c.Etcd.Local
-	local.ImageTag, own.Etcd.Local = tag, &local
-	return &own
+	return phases.CodePreflight.Fault(err.Error(), nil, fixes...)
 }

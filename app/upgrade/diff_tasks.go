@@ -73,7 +73,6 @@ func (x *session) configTasks(ctx context.Context, options ReconfigureInput, to 
 	if to.change != nil {
 		to.change.addons(s.addons.Cluster, &c.Cluster)
 	}
-	s.member.Cluster = keepEtcd(ctx, m.Host, &c.Cluster, true)
 	if err := x.renewalTask(ctx, s, in); err != nil {
 		return nil, err
 	}

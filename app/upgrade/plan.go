@@ -28,7 +28,6 @@ func UpgradePlan(ctx context.Context, a *app.App, in UpgradeInput, notify func(p
 	}
 	// Whoever may not read the addons gets a plan without them.
 	_, _ = addons.LeaveForeign(ctx, m.API, &c.Cluster)
-	_ = addons.KeepNewerDNS(ctx, m.API, &c.Cluster)
 	v, err := survey(m, in.Kubeconfig).All(ctx)
 	if err != nil {
 		return nil, err
@@ -37,11 +36,13 @@ func UpgradePlan(ctx context.Context, a *app.App, in UpgradeInput, notify func(p
 	if err != nil {
 		return nil, err
 	}
-	now, err := compare(ctx, a, in.Kubeconfig, target{}, silent())
-	if err == nil {
-		in.Version = c.Cluster.Version
-		err = rehearse(ctx, a, in, p)
+	if in.Version = c.Cluster.Version; len(p.Path) > 0 {
+		in.Version = p.Path[0].Version
 	}
+	if err := rehearse(ctx, a, in, p, v.Newest()); err != nil {
+		p.Report(0, phases.Warningf("what else is in the way is not known: %v", err))
+	}
+	now, err := compare(ctx, a, in.Kubeconfig, target{}, silent())
 	if err != nil {
 		p.Warnings = append(p.Warnings, "changes by hand are not known: "+err.Error())
 		return p, ctx.Err()
@@ -52,8 +53,8 @@ func UpgradePlan(ctx context.Context, a *app.App, in UpgradeInput, notify func(p
 	return p, nil
 }
 
-// rehearse adds to a plan what the upgrade of this node would keep, and why it would be refused.
-func rehearse(ctx context.Context, a *app.App, in UpgradeInput, p *upgrade.Plan) error {
+// rehearse adds to a plan what the first hop would keep on this node, and what is in the way.
+func rehearse(ctx context.Context, a *app.App, in UpgradeInput, p *upgrade.Plan, from string) error {
 	m := app.NewMachine(a.Ports, true)
 	defer m.Close()
 	x, err := connect(ctx, a, m, in.Kubeconfig, silent())
@@ -69,8 +70,9 @@ func rehearse(ctx context.Context, a *app.App, in UpgradeInput, p *upgrade.Plan)
 	if !s.pods.Worker {
 		problems = errors.Join(problems, upgrade.GuardPhase().Apply(ctx, &s.pods), addons.AdmissionCheck(&s.addons).Run(ctx))
 	}
-	for _, problem := range phases.Findings(problems) {
-		p.Problems = append(p.Problems, problem.Error())
+	if len(p.Path) > 0 && x.rises(ctx, &s.config.Cluster) {
+		problems = errors.Join(problems, x.etcdSpreadCheck(&s.config.Cluster).Run(ctx))
 	}
-	return nil
+	p.Report(0, problems)
+	return x.findObstacles(ctx, s, p, from)
 }

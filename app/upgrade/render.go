@@ -19,6 +19,8 @@ import (
 	"github.com/hactl/hactl/phases/kubelet"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/patch"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -67,7 +69,8 @@ func normalize[T corev1.Pod | kubeletconfig.KubeletConfiguration](data []byte) (
 // render returns what the tasks would write. It changes nothing.
 func (s *Upgrading) render(ctx context.Context) (documents, error) {
 	files, task := host.NewOverlay(s.Kubelet.Host), s.Kubelet
-	task.Host, task.Healthy = files, func(context.Context, string) error { return nil }
+	task.Host, task.Healthy = files, assumeHealthy
+	task.Program = nil
 	if err := phases.Run(ctx, []phases.Phase[kubelet.Task]{kubelet.ConfigPhase()}, &task, phases.Options{}); err != nil {
 		return nil, phases.CodePreflight.Fault("the kubelet's configuration cannot be made", app.WithoutPhase(err))
 	}
@@ -100,20 +103,20 @@ func (x *session) renderConfigs(ctx context.Context, fallbackVersion string, con
 	defer dry.close()
 	dry.m.API, dry.m.Record = x.m.API, x.m.Record
 	in, all := UpgradeInput{Config: config.UpgradeNode{Etcd: true}}, renderings{}
-	version := ownVersion(ctx, x.m)
-	if config.Installable(version) != nil || version == "" {
-		version = fallbackVersion
-	}
-	for _, given := range configs {
-		cluster := *given
-		cluster.Version = version
-		c, err := dry.nodeConfig(ctx, &cluster, in)
+	for _, cluster := range x.atOwnVersions(ctx, fallbackVersion, configs) {
+		c, err := dry.nodeConfig(ctx, cluster, in)
 		if err != nil {
 			return nil, err
 		}
 		s, err := dry.tasks(ctx, c, in)
+		if err == nil && !s.pods.Worker {
+			err = addons.AdoptVersion(ctx, x.m.API, s.addons.Limit, s.addons.Cluster)
+		}
 		if err != nil {
 			return nil, err
+		}
+		if !x.configuresSocket(ctx) { // the file is from before the socket moved there
+			c.Node.CRISocket = ""
 		}
 		for _, set := range slices.Compact([]*patch.Set{s.Kubelet.Patches, nil}) {
 			s.setPatches(set)
@@ -127,4 +130,35 @@ func (x *session) renderConfigs(ctx context.Context, fallbackVersion string, con
 		}
 	}
 	return all, nil
+}
+
+func (x *session) configuresSocket(ctx context.Context) bool {
+	var k kubeletconfig.KubeletConfiguration
+	data, err := x.m.Host.ReadFile(ctx, kubeletFile)
+	return err == nil && yaml.Unmarshal(data, &k) == nil && k.ContainerRuntimeEndpoint != ""
+}
+
+// atOwnVersions returns each configuration at the versions in this node's manifests. There are
+// two after an interruption, and none on a worker.
+func (x *session) atOwnVersions(ctx context.Context, fallback string, configs []*config.Cluster) []*config.Cluster {
+	var versions []string
+	for _, component := range staticpods.Components()[1:] {
+		if pod, err := staticpod.Read(ctx, x.m.Host, config.ManifestsDir, component); err == nil {
+			versions = append(versions, roster.Tag(staticpod.Main(pod).Image))
+		}
+	}
+	versions = slices.DeleteFunc(slices.Compact(versions), func(v string) bool { return config.Installable(v) != nil })
+	if len(versions) == 0 {
+		versions = []string{fallback}
+	}
+	var list []*config.Cluster
+	for _, given := range configs {
+		for _, version := range versions {
+			cluster := *given
+			cluster.SetVersion(version)
+			clearEtcdTag(&cluster) // its flags go with the tag that runs
+			list = append(list, &cluster)
+		}
+	}
+	return list
 }

@@ -12,6 +12,8 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/prepare"
+	"github.com/hactl/hactl/internal/phases/shared/etcdstep"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/autosnapshot"
@@ -53,6 +55,12 @@ type UpgradeInput struct {
 	// Overwrite lets the configuration win over manual changes, as kubeadm does. The place of
 	// etcd's data and the encryption keys stay protected.
 	Overwrite bool
+	// EtcdStep takes this node's member of etcd one step towards that of the cluster's release.
+	EtcdStep bool
+	// ReplaceKubelet downloads and installs the kubelet first. Mirror is a URL or an absolute
+	// directory, Checksums the output of sha256sum; "" means what Kubernetes publishes.
+	ReplaceKubelet    bool
+	Mirror, Checksums string
 }
 
 // Upgrading is the data of one run of Upgrade.
@@ -69,6 +77,8 @@ type Upgrading struct {
 	saving  autosnapshot.Setup // only of Diff
 	rollout rollout.Task
 	moved   localbalancer.Move // only of Apply, Refresh and SetEndpoint
+
+	download *prepare.Task // nil unless the kubelet is fetched
 
 	config   *config.Init // what the tasks share
 	adopted  *drift.Objects
@@ -118,6 +128,8 @@ func (in *UpgradeInput) command() ([]phase, string) {
 	switch {
 	case in.Finish:
 		return UpgradeApplyPhases(), "hactl upgrade finish"
+	case in.EtcdStep:
+		return UpgradeNodePhases(), etcdstep.Command
 	case in.Version != "":
 		return UpgradeApplyPhases(), "hactl upgrade apply"
 	}
@@ -130,10 +142,13 @@ func withNeeded(only []string) []string {
 	for _, path := range only {
 		switch name, _, _ := strings.Cut(path, "/"); name {
 		case upgrade.PodsPhase().Name:
-			all = append(all, upgrade.GuardPhase().Name, upgrade.ServingPhase().Name)
+			all = append(all, upgrade.GuardPhase().Name, upgrade.ServingPhase().Name, kubelet.FlagsPhase().Name)
 			all = append(all, backupPhase().Name, rollout.BeginPhase().Name, certsPhase) // kubeadm renews in that phase
 		case kubelet.ConfigPhase().Name:
 			all = append(all, backupPhase().Name, rollout.BeginPhase().Name)
+			all = append(all, kubelet.FlagsPhase().Name, kubelet.SocketPhase().Name)
+		case kubelet.VersionPhase().Name:
+			all = append(all, kubelet.FlagsPhase().Name)
 		case publish.ConfigPhase().Name:
 			all = append(all, rollout.NoteEditsPhase().Name)
 		case addons.Phase().Name:
@@ -149,6 +164,7 @@ func (x *session) upgrade(ctx context.Context, in UpgradeInput, list []phase, o 
 	}
 	o.Only = withNeeded(o.Only)
 	in.Kubelet = in.Kubelet || slices.Contains(o.Only, kubelet.VersionPhase().Name)
+	in.ReplaceKubelet = in.ReplaceKubelet || slices.Contains(o.Only, downloadPhase().Name)
 	s, err := x.upgradeTasks(ctx, in)
 	if err != nil {
 		return nil, err
@@ -172,6 +188,7 @@ func (x *session) upgrade(ctx context.Context, in UpgradeInput, list []phase, o 
 	}
 	return &UpgradeResult{
 		Node: s.Kubelet.Node.Name, Version: s.target, Kubelet: s.Kubelet.Running(ctx, x.m.API),
+		Etcd: x.runningEtcd(ctx, &s.config.Cluster), EtcdRemaining: x.etcdRemaining(ctx, s),
 		Kept:      s.edits.Kept(),
 		Remaining: s.behind, Emulated: s.emulated, DryRun: x.m.Report(), alone: len(o.Only) > 0,
 	}, nil
@@ -222,6 +239,10 @@ type UpgradeResult struct {
 	Kubelet string `json:"kubelet,omitempty"`
 	// Remaining are the control planes that are still to be upgraded.
 	Remaining []string `json:"remaining,omitempty"`
+	// Etcd is the tag of this node's member. EtcdRemaining are the members that still need
+	// "hactl upgrade etcd"; it is set once no control plane remains.
+	Etcd          string   `json:"etcd,omitempty"`
+	EtcdRemaining []string `json:"etcdRemaining,omitempty"`
 	// Kept are the manual changes that were carried over.
 	Kept []upgrade.Kept `json:"kept,omitempty"`
 	// Emulated is the minor version that the cluster emulates, and can go back to.
@@ -257,6 +278,21 @@ func (r *UpgradeResult) Text(w io.Writer) error {
 	} else {
 		p.Line("%s is upgraded to Kubernetes %s.", r.Node, r.Version)
 	}
+	if r.Etcd != "" {
+		p.Line("Its member of etcd is %s.", r.Etcd)
+	}
+	r.printRemaining(p)
+	return p.Err
+}
+
+func (r *UpgradeResult) printRemaining(p *report.Printer) {
+	if len(r.EtcdRemaining) > 0 {
+		p.Line("")
+		p.Line("etcd needs another step to reach the minor version that comes with %s:", r.Version)
+		for _, n := range r.EtcdRemaining {
+			p.Line("  on %s: %s", n, etcdstep.Command)
+		}
+	}
 	if len(r.Remaining) > 0 {
 		p.Line("")
 		p.Line("Upgrade the other control planes, one after the other:")
@@ -269,10 +305,9 @@ func (r *UpgradeResult) Text(w io.Writer) error {
 		p.Line("The cluster behaves like Kubernetes %s until you run: hactl upgrade finish", r.Emulated)
 		p.Line("Until then, it can go back: hactl upgrade apply v%s.x", r.Emulated)
 	}
-	if r.Kubelet != "" && r.Kubelet != r.Version {
+	if r.Kubelet != "" && r.Kubelet != r.Version && r.Emulated == "" {
 		p.Line("")
 		p.Line("The kubelet of this node is still %s. To upgrade it, install the new one, then:", r.Kubelet)
 		p.Line("  hactl upgrade node --kubelet --drain")
 	}
-	return p.Err
 }

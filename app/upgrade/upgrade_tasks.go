@@ -12,6 +12,8 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/prepare"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/claim"
@@ -43,11 +45,22 @@ func (x *session) upgradeTasks(ctx context.Context, in UpgradeInput) (*Upgrading
 	if err != nil {
 		return nil, err
 	}
+	if err := refuseWhileEmulating(in, &c.Cluster); err != nil {
+		return nil, err
+	}
+	if err := x.chooseEtcd(ctx, &c.Cluster, in); err != nil {
+		return nil, err
+	}
 	s, err := x.tasks(ctx, c, in)
 	if err != nil {
 		return nil, err
 	}
-	s.member.Cluster = keepEtcd(ctx, x.m.Host, &c.Cluster, false)
+	if s.download, err = x.downloadTask(&c.Cluster, in); err != nil {
+		return nil, err
+	}
+	if err := x.chooseDNS(ctx, s); err != nil {
+		return nil, err
+	}
 	if err := x.carryEdits(ctx, s, in); err != nil {
 		return nil, err
 	}
@@ -55,12 +68,36 @@ func (x *session) upgradeTasks(ctx context.Context, in UpgradeInput) (*Upgrading
 		return nil, err
 	}
 	x.setChecks(s)
+	x.addVersionChecks(ctx, s, in)
 	s.Preflight.Images = s.keptImages(s.Preflight.Images)
 	s.Preflight.Extra = append(s.Preflight.Extra, phases.Check{Name: manualCheck, Run: s.conflicts})
 	if !s.pods.Worker {
 		s.Preflight.Extra = append(s.Preflight.Extra, addons.AdmissionCheck(&s.addons))
 	}
 	return s, nil
+}
+
+// chooseDNS keeps the version of CoreDNS, unless this run belongs to a minor upgrade.
+func (x *session) chooseDNS(ctx context.Context, s *Upgrading) error {
+	if s.pods.Worker || x.rises(ctx, &s.config.Cluster) || upgrade.CameFromEarlierMinor(ctx, x.m.Host, s.target) {
+		return nil
+	}
+	return addons.AdoptVersion(ctx, x.m.API, s.addons.Limit, s.addons.Cluster)
+}
+
+// addVersionChecks adds the preflight checks of what a new version no longer supports.
+func (x *session) addVersionChecks(ctx context.Context, s *Upgrading, in UpgradeInput) {
+	t, c := &s.Preflight, &s.config.Cluster
+	t.Extra = append(t.Extra, s.kubeletCheck())
+	if in.Emulate || x.rises(ctx, c) {
+		t.Extra = append(t.Extra, s.removedAPIsCheck())
+	}
+	if in.Version != "" && x.rises(ctx, c) {
+		t.Extra = append(t.Extra, x.etcdSpreadCheck(c))
+	}
+	if s.emulated != "" { // no kubelet may be newer
+		t.KubernetesVersion = release.Nearest(s.emulated).Version
+	}
 }
 
 // tasks makes the tasks that all commands share. The journal is loaded.
@@ -87,6 +124,9 @@ func (x *session) tasks(ctx context.Context, c *config.Init, in UpgradeInput) (*
 		Host: m.Host, Cluster: &c.Cluster, Node: &c.Node, Dir: config.KubeletDir, ConfDir: config.KubernetesDir,
 		Healthy: m.Healthy, HealthLimit: c.Timeouts.Kubelet,
 	}
+	if m.Files != nil {
+		s.Kubelet.Healthy = assumeHealthy
+	}
 	if in.Kubelet {
 		s.Kubelet.Program = &kubelet.Program{API: m.API, Version: s.target, Drain: in.Drain, DrainLimit: in.DrainLimit, DryRun: in.Config.DryRun}
 	}
@@ -94,6 +134,8 @@ func (x *session) tasks(ctx context.Context, c *config.Init, in UpgradeInput) (*
 	s.pods.Manifests = func(ctx context.Context) (map[string][]byte, error) {
 		return changedPods(ctx, m, s, in.Config.Etcd)
 	}
+	s.pods.JudgeEtcd = func(ctx context.Context) error { return x.judgeEtcd(ctx, s) }
+	s.pods.PrepareEtcd = func(ctx context.Context) error { return x.prepareEtcd(ctx, s) }
 	s.backup = x.backupTask(s)
 	s.survey = survey(m, x.kubeconfig)
 	s.Journal = claim.Journal{Files: m.Host, Record: upgradedRecord(m, s.target)}
@@ -149,13 +191,22 @@ func (x *session) planeTasks(ctx context.Context, s *Upgrading, in UpgradeInput)
 	if err != nil {
 		return err
 	}
-	r.Timeouts = in.Timeouts
-	r.Timeouts.Default()
+	r.Timeouts = restartTimeouts(in.Timeouts)
 	s.pods.Restarter = r
 	if s.Kubelet.Program != nil {
 		s.Kubelet.Program.Replace = r.RestartKubelet
 	}
 	return nil
+}
+
+// restartTimeouts lets timeouts.upgradeManifests, if it was changed, limit the start of a new pod.
+func restartTimeouts(t config.Timeouts) config.Timeouts {
+	var defaults config.Timeouts
+	defaults.Default()
+	if t.Default(); t.UpgradeManifests != defaults.UpgradeManifests {
+		t.ControlPlane = t.UpgradeManifests
+	}
+	return t
 }
 
 // setChecks makes the task of the preflight checks that all commands share.
@@ -168,7 +219,9 @@ func (x *session) setChecks(s *Upgrading) {
 		t.Extra = append(upgrade.Checks(s.target, s.survey), upgrade.SpaceCheck(&s.backup))
 		t.Images = s.addons.Cluster.Images()
 	}
-	if s.Kubelet.Program != nil {
+	if s.download != nil {
+		t.Extra = append(t.Extra, prepare.KubeletCheck(s.download))
+	} else if s.Kubelet.Program != nil {
 		t.Extra = append(t.Extra, kubelet.InstalledCheck(&s.Kubelet))
 	}
 	t.Extra = append(t.Extra, x.m.StartupChecks(&s.NodeTasks, s.config, etcd, false)...)

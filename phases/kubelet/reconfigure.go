@@ -63,7 +63,7 @@ func (t *Task) outdated(ctx context.Context) ([]replaced, error) {
 			if t.Flags == "" {
 				continue
 			}
-			f.data = []byte(t.Flags)
+			f.data = t.migratedFlags(live)
 			fallthrough
 		case "config.yaml":
 			before, err := nodefiles.ReadIfExists(ctx, t.Host, kept(f.path))
@@ -95,6 +95,9 @@ func reconfigure(ctx context.Context, t *Task) error {
 			return fmt.Errorf("write the kubelet's configuration: %w", err)
 		}
 	}
+	if t.awaitsNewProgram(ctx) {
+		return t.forget(ctx, list)
+	}
 	failed := t.Restart(ctx)
 	if ctx.Err() != nil {
 		return failed // the same command continues
@@ -111,6 +114,17 @@ func reconfigure(ctx context.Context, t *Task) error {
 		err = errors.Join(err, t.Host.WriteFile(ctx, f.path, f.before, f.perm))
 	}
 	return errors.Join(failed, err, t.Restart(ctx), t.forget(ctx, list))
+}
+
+// awaitsNewProgram reports whether a restart would start another kubelet before VersionPhase has
+// drained the node for it.
+func (t *Task) awaitsNewProgram(ctx context.Context) bool {
+	if t.Program == nil {
+		return false
+	}
+	installed, _ := Installed(ctx, t.Host)
+	running := t.Running(ctx, t.Program.API)
+	return installed == t.Program.Version && running != "" && running != installed
 }
 
 func (t *Task) forget(ctx context.Context, list []replaced) (err error) {

@@ -50,6 +50,9 @@ func guard(ctx context.Context, t *Task) error {
 		}
 		if component == roster.Etcd {
 			err = cmp.Or(keepsData(now, next), keepsMembers(next))
+			if err == nil && t.JudgeEtcd != nil {
+				err = t.JudgeEtcd(ctx)
+			}
 		} else {
 			err = cmp.Or(keepsPrefix(now, next), keepsKeys(ctx, t.Host, now, next))
 		}

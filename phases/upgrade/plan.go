@@ -13,7 +13,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -30,6 +29,8 @@ type Plan struct {
 	Configs  []ConfigVersion `json:"configVersions"`
 	// Steps are the commands in their order.
 	Steps []Step `json:"steps"`
+	// Path has the same commands, problems and warnings by the version that they belong to.
+	Path []Hop `json:"path,omitempty"`
 	// ByHand are the files, objects and units that differ from the configuration now.
 	ByHand []string `json:"changedByHand,omitempty"`
 	// Kept are the manual changes that the upgrade of this node would carry over.
@@ -81,22 +82,16 @@ func NewPlan(ctx context.Context, api kube.API, v Versions, c *config.Cluster, f
 			{Group: "kubelet.config.k8s.io", Current: "v1beta1", Preferred: "v1beta1"},
 		},
 	}
-	for _, err := range phases.Findings(v.Judge(c.Version)) {
-		if _, warning := err.(phases.WarningError); warning {
-			p.Warnings = append(p.Warnings, err.Error())
-		} else {
-			p.Problems = append(p.Problems, err.Error())
-		}
-	}
 	all, err := components(ctx, api, v, c, withEtcd)
 	if err != nil {
 		return nil, err
 	}
+	p.chart(v, c, first, all)
 	if !slices.ContainsFunc(all, func(c Component) bool { return c.Current != c.New && c.Name != "kubelet" }) {
+		p.Path, p.Steps = nil, []Step{}
 		return p, nil
 	}
 	p.Upgrades = append(p.Upgrades, Available{"Kubernetes " + c.Version, all})
-	p.Steps = steps(v, first, c.Version)
 	return p, nil
 }
 
@@ -151,26 +146,6 @@ func components(ctx context.Context, api kube.API, v Versions, c *config.Cluster
 	return list, nil
 }
 
-// steps returns the commands that are left: control planes first, the first one among them.
-func steps(v Versions, first, target string) []Step {
-	var list []Step
-	planes := map[string]bool{}
-	for _, p := range v.Servers {
-		planes[p.Node] = true
-		if p.Node == first {
-			list = slices.Insert(list, 0, Step{p.Node, "hactl upgrade apply " + target})
-		} else if p.Version != canonical(target) {
-			list = append(list, Step{p.Node, "hactl upgrade node"})
-		}
-	}
-	for _, k := range v.Kubelets {
-		if !planes[k.Node] {
-			list = append(list, Step{k.Node, "hactl upgrade node"})
-		}
-	}
-	return list
-}
-
 func section(out *report.Printer, title string, list []string) {
 	if len(list) > 0 {
 		out.Line("")
@@ -221,15 +196,22 @@ func (p *Plan) Text(w io.Writer) error {
 		}
 		out.Line("")
 		out.Line("Run these commands, one after the other:")
-		for _, s := range merged(p.Steps, func(s *Step) *string { return &s.Node }) {
-			out.Line("  on %s: %s", s.Node, s.Command)
+		if len(p.Path) > 1 {
+			out.Line("")
+			for i, h := range p.Path {
+				h.print(out, i+1, len(p.Path))
+			}
+		} else {
+			printSteps(out, p.Steps, p.target)
 		}
 		out.Line("Then, on each node, install the kubelet of %s and run: hactl upgrade node --kubelet --drain", p.target)
 	}
 	section(out, "Changed by hand on this node or in the cluster (see hactl diff):", p.ByHand)
 	PrintKept(out, p.Kept)
 	section(out, "This upgrade would be refused:", p.Problems)
-	section(out, "Note:", p.Warnings)
+	section(out, "Note:", slices.DeleteFunc(slices.Clone(p.Warnings), func(text string) bool {
+		return len(p.Path) > 1 && slices.ContainsFunc(p.Path, func(h Hop) bool { return slices.Contains(h.Warnings, text) })
+	}))
 	if out.Err != nil {
 		return out.Err
 	}

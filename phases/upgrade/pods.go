@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/restart"
+	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -28,6 +29,9 @@ type Task struct {
 	Manifests func(ctx context.Context) (map[string][]byte, error)
 	// Restarter replaces them; nil in a dry run, which only writes them.
 	Restarter *restart.Restarter
+	// JudgeEtcd refuses the new version of etcd, and PrepareEtcd readies the running member for
+	// it. Both are called only if its manifest changes, and may be nil.
+	JudgeEtcd, PrepareEtcd func(context.Context) error
 }
 
 // PodsPhase is phase control-plane of an upgrade. It replaces the static pods of this
@@ -111,6 +115,11 @@ func replace(ctx context.Context, t *Task) error {
 				return err
 			}
 			delete(manifests, component) // there is nothing to replace
+		}
+	}
+	if t.Restarter != nil && t.PrepareEtcd != nil && manifests[roster.Etcd] != nil {
+		if err := t.PrepareEtcd(ctx); err != nil {
+			return err
 		}
 	}
 	if t.Restarter != nil {

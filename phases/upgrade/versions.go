@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -18,10 +19,12 @@ import (
 	apiversion "k8s.io/apimachinery/pkg/version"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/templates/staticpod"
 )
 
 const (
@@ -75,7 +78,14 @@ func (s Survey) Servers(ctx context.Context) ([]Program, error) {
 	list := make([]Program, len(pods))
 	var asking sync.WaitGroup
 	for i := range pods {
-		asking.Go(func() { list[i] = server(ctx, pods[i].Spec.NodeName, s.Through(roster.ServerURL(&pods[i]))) })
+		asking.Go(func() {
+			p := server(ctx, pods[i].Spec.NodeName, s.Through(roster.ServerURL(&pods[i])))
+			if release.Nearest(p.Version).Emulation == release.SilentEmulation {
+				flag, _ := staticpod.Flag(&pods[i], config.EmulatedVersion)
+				p.Emulated = config.Minor("v" + strings.TrimPrefix(flag, "kube=") + ".0")
+			}
+			list[i] = p
+		})
 	}
 	asking.Wait()
 	return byNode(list), nil
@@ -156,7 +166,7 @@ func (v Versions) judgeServers(to *version.Version) error {
 		case minors(now, to) > 1:
 			errs = append(errs, phases.CodePreflight.Fault(fmt.Sprintf("from v%s on %s to v%s is more than one minor version", now, p.Node, to),
 				errors.New("an upgrade goes one minor version forward at a time"),
-				fmt.Sprintf("upgrade to v%d.%d first, with a hactl that installs it", now.Major(), now.Minor()+1)))
+				v.nextStep(p, now), "to see all steps: hactl upgrade plan v"+to.String()))
 		case minors(now, to) < 0 && p.Emulated != config.Minor(to.String()):
 			errs = append(errs, phases.CodePreflight.Fault(fmt.Sprintf("v%s is an earlier minor version than that of %s: v%s", to, p.Node, now),
 				errors.New("an earlier API server may not read what this one has stored, unless that was upgraded with --emulate"),
@@ -164,6 +174,19 @@ func (v Versions) judgeServers(to *version.Version) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// nextStep returns what takes a control plane to the minor version after now.
+func (v Versions) nextStep(p Program, now *version.Version) string {
+	minor := fmt.Sprintf("v%d.%d", now.Major(), now.Minor()+1)
+	next, known := release.Of(minor)
+	switch {
+	case !known:
+		return "upgrade to " + minor + " first, with its kubeadm"
+	case config.Minor(v.Newest()) == next.Minor():
+		return "complete the upgrade to " + minor + " first; on " + p.Node + ": " + nodeCommand
+	}
+	return "upgrade to " + minor + " first: hactl upgrade apply " + next.Version
 }
 
 // judgeKubelets names the nodes: their versions are what their kubelets say.

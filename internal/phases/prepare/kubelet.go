@@ -20,6 +20,7 @@ func KubeletPhase() phases.Phase[Task] {
 	p := previewable(binariesPhase())
 	p.Name, p.Title = "download-kubelet", "download, verify and install the kubelet"
 	p.Writes, p.Version, p.Worker = []string{binDir}, true, true
+	p.Flags = []string{"mirror", "checksum-file"}
 	return p
 }
 

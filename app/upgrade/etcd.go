@@ -1,0 +1,184 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/phases/shared/etcdstep"
+	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/templates/staticpod"
+)
+
+// withEtcd calls f with the stacked etcd and the flags of this node's member.
+func (x *session) withEtcd(ctx context.Context, c *config.Cluster, f func(etcd.Cluster, membership.Flags) error) error {
+	flags, err := membership.ReadFlags(ctx, x.m.Host, config.ManifestsDir)
+	if err != nil || flags == nil {
+		return err
+	}
+	cluster, hangUp, err := x.m.DialEtcd(ctx, x.m.Host, c.CertificatesDir, flags.ClientURLs())
+	if err != nil {
+		return err
+	}
+	defer func() { _ = hangUp() }()
+	return f(cluster, flags)
+}
+
+func (x *session) etcdHealth(ctx context.Context, c *config.Cluster) (r etcd.Report, err error) {
+	err = x.withEtcd(ctx, c, func(cluster etcd.Cluster, _ membership.Flags) error {
+		r, err = cluster.Health(ctx)
+		return err
+	})
+	if err != nil {
+		err = phases.CodePreflight.Fault("the versions of etcd's members are not known", err,
+			"see what is wrong: hactl status", "or leave etcd for later: --etcd-upgrade=false")
+	}
+	return r, err
+}
+
+// chooseEtcd takes this node's member one step towards the etcd of the cluster's release. Only a
+// minor upgrade and "upgrade etcd" do that.
+func (x *session) chooseEtcd(ctx context.Context, c *config.Cluster, in UpgradeInput) error {
+	if in.EtcdStep {
+		if err := x.refuseEtcdStep(ctx, c); err != nil {
+			return err
+		}
+	}
+	own, goal := c.Running.Etcd, etcdstep.Goal(release.Nearest(c.Version))
+	if own == "" || !in.Config.Etcd || !in.EtcdStep && !x.rises(ctx, c) {
+		return nil
+	}
+	if c.Etcd.Local.ImageTag != "" {
+		if err := pinnedEtcd(c, c.Version); err != nil {
+			x.notify(x.m.Warning(err.Error()))
+		}
+		return nil
+	}
+	if c.Running.Etcd = etcdstep.Next(own, goal, nil); etcdstep.Minors(own, c.Running.Etcd) == 0 {
+		return nil
+	}
+	health, err := x.etcdHealth(ctx, c)
+	c.Running.Etcd = etcdstep.Next(own, goal, etcdstep.Versions(health))
+	if err == nil && c.Running.Etcd == own {
+		x.notify(x.m.Warning("etcd stays at " + own + " on this node until the other members have caught up"))
+	}
+	return err
+}
+
+// pinnedEtcd warns of a configuration that keeps etcd from following a version of Kubernetes.
+func pinnedEtcd(c *config.Cluster, version string) error {
+	if l := c.Etcd.Local; l != nil && etcdstep.Minors(l.ImageTag, release.Nearest(version).Etcd) > 0 {
+		return phases.Warningf("etcd.local.imageTag keeps etcd at %s; to follow Kubernetes, remove it and run: %s", l.ImageTag, etcdstep.Command)
+	}
+	return nil
+}
+
+func (x *session) refuseEtcdStep(ctx context.Context, c *config.Cluster) error {
+	switch {
+	case x.own == "" || c.Etcd.Local == nil:
+		return phases.CodeUsage.Fault("this node runs no member of a stacked etcd", nil, "run it on a control plane that does")
+	case c.Etcd.Local.ImageTag != "":
+		return phases.CodePreflight.Fault("the configuration sets etcd's version", nil,
+			"change or remove etcd.local.imageTag with: hactl apply")
+	case c.Emulated() != "":
+		return phases.CodePreflight.Fault("etcd stays while the cluster can go back to v"+c.Emulated(), nil, "first run: hactl upgrade finish")
+	case ownVersion(ctx, x.m) != c.Version:
+		return phases.CodePreflight.Fault("this node does not have "+c.Version+" yet", nil, "first run: hactl upgrade node")
+	}
+	return nil
+}
+
+// runningEtcd returns the tag of this node's member, "" if there is none. For an image without a
+// version in its name, it asks the member.
+func (x *session) runningEtcd(ctx context.Context, c *config.Cluster) string {
+	pod, err := staticpod.Read(ctx, x.m.Host, config.ManifestsDir, roster.Etcd)
+	if err != nil || c.Etcd.Local == nil {
+		return ""
+	}
+	if tag := roster.Tag(staticpod.Main(pod).Image); release.Etcd(tag).Minor() != "" {
+		return tag
+	}
+	health, _ := x.etcdHealth(ctx, c)
+	for _, m := range health.Members {
+		if m.Err == nil && m.HasPeer(membership.PodFlags(pod)("initial-advertise-peer-urls")) {
+			return m.Version + "-0"
+		}
+	}
+	return ""
+}
+
+// etcdChange returns the tags of this node's member before and after the run; to is "" if its
+// manifest stays.
+func (x *session) etcdChange(ctx context.Context, s *Upgrading) (from, to string, err error) {
+	manifests, err := s.pods.Manifests(ctx)
+	if err == nil && manifests[roster.Etcd] != nil {
+		var pod corev1.Pod
+		if err = yaml.Unmarshal(manifests[roster.Etcd], &pod); err == nil {
+			to = roster.Tag(staticpod.Main(&pod).Image)
+		}
+	}
+	return x.runningEtcd(ctx, &s.config.Cluster), to, err
+}
+
+// judgeEtcd refuses a new version that breaks etcd's rules, wherever it comes from.
+func (x *session) judgeEtcd(ctx context.Context, s *Upgrading) error {
+	from, to, err := x.etcdChange(ctx, s)
+	if err != nil || etcdstep.Minors(from, to) == 0 {
+		return err
+	}
+	health, err := x.etcdHealth(ctx, &s.config.Cluster)
+	if err != nil {
+		return err
+	}
+	return etcdstep.Judge(from, to, health)
+}
+
+// etcdSpreadCheck is the preflight check EtcdVersions.
+func (x *session) etcdSpreadCheck(c *config.Cluster) phases.Check {
+	return phases.Check{Name: "EtcdVersions", Run: func(ctx context.Context) error {
+		health, _ := x.etcdHealth(ctx, c) // other checks report members that do not answer
+		return etcdstep.JudgeSpread(health)
+	}}
+}
+
+// prepareEtcd gives this node's member the raft snapshot that its new version may need.
+func (x *session) prepareEtcd(ctx context.Context, s *Upgrading) error {
+	from, to, err := x.etcdChange(ctx, s)
+	if minor, _ := release.Etcd(to).Record(); err != nil || !minor.RaftSnapshot || etcdstep.Minors(from, to) <= 0 {
+		return err
+	}
+	return x.withEtcd(ctx, &s.config.Cluster, func(cluster etcd.Cluster, flags membership.Flags) error {
+		log, ok := cluster.(etcdstep.Log)
+		if !ok {
+			return errors.New("this client of etcd cannot make it write a raft snapshot")
+		}
+		return etcdstep.ForceSnapshot(ctx, x.m.Host, flags, from, log)
+	})
+}
+
+// etcdRemaining returns the members that lack the minor version of the release's etcd, once the
+// upgrade of the control planes no longer moves them.
+func (x *session) etcdRemaining(ctx context.Context, s *Upgrading) []string {
+	c := &s.config.Cluster
+	if c.Running.Etcd == "" || c.Etcd.Local.ImageTag != "" || s.addonsWait() != "" || s.rollout.DryRun {
+		return nil
+	}
+	health, err := x.etcdHealth(ctx, c)
+	if err != nil {
+		x.notify(x.m.Warning(err.Error()))
+	}
+	var names []string
+	for _, m := range health.Members {
+		if etcdstep.Minors(m.Version, release.Nearest(c.Version).Etcd) > 0 {
+			names = append(names, m.Title())
+		}
+	}
+	return names
+}

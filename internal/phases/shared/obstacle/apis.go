@@ -1,0 +1,91 @@
+package obstacle
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/roster"
+)
+
+// answerLimit is how long an API server may take for one answer.
+const answerLimit = 5 * time.Second
+
+// Requested has the deprecated resources that clients have used since the API servers started,
+// as "group/version/resource", each with the minor version for which its removal is announced.
+type Requested map[string]string
+
+// requestedLine matches a stable metric. Labels are always sorted.
+var requestedLine = regexp.MustCompile(
+	`apiserver_requested_deprecated_apis\{group="([\w.-]*)",removed_release="([\d.]*)",resource="([\w.-]+)",[^}]*version="(\w+)"\} 1`)
+
+// ReadRequested asks every API server. The error has a warning for each one that does not answer.
+func ReadRequested(ctx context.Context, api kube.API, through func(url string) kube.API) (Requested, error) {
+	used := Requested{}
+	pods, failed := roster.Pods(ctx, api, roster.APIServer)
+	for i, pod := range pods {
+		metrics, err := get(ctx, through(roster.ServerURL(&pods[i])), "/metrics")
+		if err != nil {
+			failed = errors.Join(failed, phases.Warningf("cannot tell which deprecated APIs are used on %s: %v", pod.Spec.NodeName, err))
+		}
+		for _, found := range requestedLine.FindAllStringSubmatch(string(metrics), -1) {
+			used[path.Join(found[1], found[4], found[3])] = found[2]
+		}
+	}
+	return used, failed
+}
+
+// APIs warns of clients that use what a release removes: they may have been updated since. It
+// refuses stored objects that the release cannot read.
+func APIs(ctx context.Context, api kube.API, used Requested, r release.Release) error {
+	var errs []error
+	removed := map[string]bool{}
+	for _, a := range r.RemovedAPIs {
+		for _, resource := range a.Resources {
+			name := path.Join(a.GroupVersion, resource)
+			if removed[name] = true; a.Replacement == "" {
+				errs = append(errs, stored(ctx, api, name, r))
+			}
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(used)) {
+		if removed[name] || used[name] == r.Minor() {
+			errs = append(errs, phases.Warningf(
+				"v%s no longer serves %s, which a client has used: the audit log marks it with k8s.io/deprecated", r.Minor(), name))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func stored(ctx context.Context, api kube.API, resource string, r release.Release) error {
+	var list metav1.PartialObjectMetadataList
+	data, err := get(ctx, api, "/apis/"+resource+"?limit=1")
+	if err == nil {
+		err = json.Unmarshal(data, &list)
+	}
+	switch {
+	case err != nil && !apierrors.IsNotFound(err):
+		return phases.Warningf("cannot tell whether objects of %s exist: %v", resource, err)
+	case len(list.Items) > 0:
+		return phases.CodePreflight.Fault("v"+r.Minor()+" cannot read the stored objects of "+resource, nil,
+			"save and delete them before the upgrade")
+	}
+	return nil
+}
+
+func get(ctx context.Context, api kube.API, path string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	defer cancel()
+	return api.Raw(ctx, path)
+}
