@@ -6,6 +6,7 @@ import (
 	"errors"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -127,6 +129,9 @@ func (t *Migration) redundantSocket(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	socket := strings.Trim(flags[len(flags)-1][1], `\"'`)
+	if used := kubeletconf.Read(ctx, t.Host).Files; !slices.Contains(used, path.Join(t.Dir, "config.yaml")) {
+		return false, nil
+	}
 	for _, name := range []string{"config.yaml", "instance-config.yaml"} {
 		var file struct {
 			Socket string `json:"containerRuntimeEndpoint"`

@@ -1,17 +1,14 @@
 package obstacle
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
-	"path"
 	"strconv"
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/phases/shared/kubeletunit"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
@@ -24,12 +21,20 @@ const configLimit = 1 << 20
 // Kubelet returns why this node's kubelet would no longer start in another version. It reads the
 // unit, its environment files, the configuration and its drop-ins.
 func Kubelet(ctx context.Context, files host.Files, from, to string) error {
-	s := Parse("kubelet", "this node's unit or configuration (systemctl cat kubelet)", kubeletunit.Arguments(ctx, files))
+	unit, err := kubeletconf.ReadUnit(ctx, files)
+	if err != nil {
+		return err
+	}
+	command := unit.Command(ctx, files)
+	if !command.IsKubelet() {
+		command = nil // the flags are those of a wrapper
+	}
+	s := Parse("kubelet", "this node's unit or configuration (systemctl cat kubelet)", command)
 	c := struct {
 		FeatureGates map[string]bool `json:"featureGates"`
 		FailCgroupV1 bool            `json:"failCgroupV1"`
 	}{FailCgroupV1: true}
-	for _, file := range configFiles(ctx, files, s.Flags) {
+	for _, file := range kubeletconf.Read(ctx, files).Files {
 		data, _ := files.ReadHead(ctx, file, configLimit)
 		_ = yaml.Unmarshal(data, &c) // no version of the kubelet starts with a broken file
 	}
@@ -40,25 +45,11 @@ func Kubelet(ctx context.Context, files host.Files, from, to string) error {
 	if fail, err := strconv.ParseBool(s.Flags["fail-cgroupv1"]); err == nil {
 		c.FailCgroupV1 = fail
 	}
-	err := s.Removed(from, to)
+	err = s.Removed(from, to)
 	begins := release.Nearest(to).Host.CgroupV2 && !release.Nearest(from).Host.CgroupV2
 	if begins && c.FailCgroupV1 && nodefiles.Any(ctx, files, "/sys/fs/cgroup/memory/memory.limit_in_bytes") {
 		err = errors.Join(err, phases.CodePreflight.Fault("kubelet "+to+" does not start on this node, which has cgroup v1", nil,
 			"boot with systemd.unified_cgroup_hierarchy=1", "or set failCgroupV1: false in the kubelet's configuration"))
 	}
 	return err
-}
-
-// configFiles returns the kubelet's configuration files. Later ones override earlier ones.
-func configFiles(ctx context.Context, files host.Files, flags map[string]string) []string {
-	list := []string{cmp.Or(flags["config"], path.Join(config.KubeletDir, "config.yaml"))}
-	if dir := flags["config-dir"]; dir != "" {
-		info, _ := files.Stat(ctx, dir)
-		for _, name := range info.Names {
-			if path.Ext(name) == ".conf" {
-				list = append(list, path.Join(dir, name))
-			}
-		}
-	}
-	return list
 }

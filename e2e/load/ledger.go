@@ -1,0 +1,63 @@
+package load
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+)
+
+const (
+	ledgerPath = space + "/secrets"
+	ledgerPace = 250 * time.Millisecond
+)
+
+// Ledger creates objects that nothing overwrites, so that the loss of any one shows. The zero
+// value is ready for use.
+type Ledger struct {
+	sent         int
+	acknowledged []string
+}
+
+// Write creates objects through the connections of a load until stop is called.
+func (g *Ledger) Write(ctx context.Context, l *Load) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var writing sync.WaitGroup
+	writing.Go(func() {
+		for tick := time.Tick(ledgerPace); ctx.Err() == nil; <-tick {
+			g.sent++
+			name := fmt.Sprintf("entry-%d", g.sent)
+			if _, err := l.do(ctx, 1, http.MethodPost, ledgerPath, "application/json", `{"metadata":{"name":"`+name+`"}}`); err == nil {
+				g.acknowledged = append(g.acknowledged, name)
+			}
+		}
+	})
+	return func() { cancel(); writing.Wait() }
+}
+
+// Verify returns how many writes were acknowledged, and an error unless all of them are stored.
+func (g *Ledger) Verify(ctx context.Context, l *Load) (int, error) {
+	var list struct {
+		Items []struct{ Metadata struct{ Name string } }
+	}
+	data, err := l.do(ctx, 1, http.MethodGet, ledgerPath, "", "")
+	if err := errors.Join(err, json.Unmarshal(data, &list)); err != nil {
+		return 0, err
+	}
+	stored := map[string]bool{}
+	for _, item := range list.Items {
+		stored[item.Metadata.Name] = true
+	}
+	if len(g.acknowledged) == 0 {
+		return 0, errors.New("no write was acknowledged")
+	}
+	for _, name := range g.acknowledged {
+		if !stored[name] {
+			err = errors.Join(err, errors.New(name+" is lost"))
+		}
+	}
+	return len(g.acknowledged), err
+}
