@@ -130,7 +130,7 @@ func (c *chain) run(t *testing.T, n *nodes.Node, command string) string {
 // replace empties a control plane, and joins it as a new member.
 func (c *chain) replace(t *testing.T, n *nodes.Node) {
 	c.run(t, n, "hactl reset --force")
-	c.run(t, n, c.run(t, c.lab.Node("cp-1"), "hactl token create --print-join-command --control-plane"))
+	c.run(t, n, c.run(t, c.lab.Node("cp-1"), "hactl token create --control-plane"))
 	network(t, c.lab)
 	c.awaitPods(t)
 }

@@ -64,7 +64,7 @@ func TestUpgradeMinor(t *testing.T) {
 		t.Errorf("data was lost: %q", got)
 	}
 	all("Emulate the previous minor version", 0)
-	all("Finish", 2)
+	all("Finish", 4)
 	runs(versions.to, next.Etcd)
 	underLoad(t, lab, "new kubelets", 2, func() {
 		for _, n := range append(u.controlPlanes(), lab.Node("worker-1")) {

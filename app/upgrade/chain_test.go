@@ -107,7 +107,7 @@ func TestPlanShowsObstacles(t *testing.T) {
 		} {
 			p.API.HandleRaw(path, func() ([]byte, error) { return []byte(answer), nil })
 		}
-		goldentest.Check(t, "testdata/plan.txt", []byte(p.text(p.plan("v1.37.1"))))
+		goldentest.Check(t, "plan.txt", p.text(p.plan("v1.37.1")))
 	})
 }
 

@@ -11,9 +11,10 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/client-go/kubernetes/scheme"
+	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
@@ -58,9 +59,14 @@ func onKubeadm130(t *testing.T, test func(*testing.T, *oldPlane)) {
 			p.must(p.Host.Mkdir(t.Context(), dir, 0o755))
 		}
 		for text := range strings.SplitSeq(recorded("objects.yaml"), "\n---\n") {
-			object, _, err := scheme.Codecs.UniversalDeserializer().Decode([]byte(text), nil, nil)
-			p.must(err)
-			p.must(p.API.Set(object.(kube.Object)))
+			for kind, object := range map[string]kube.Object{
+				"ConfigMap": &corev1.ConfigMap{}, "Deployment": &appsv1.Deployment{}, "DaemonSet": &appsv1.DaemonSet{},
+			} {
+				if strings.Contains(text, "\nkind: "+kind) {
+					p.must(yaml.Unmarshal([]byte(text), object))
+					p.must(p.API.Set(object))
+				}
+			}
 		}
 		p.Gone(nodefiles.JournalPath)
 		p.publish()

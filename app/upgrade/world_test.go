@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -42,7 +43,16 @@ type plane struct {
 
 func onPlane(t *testing.T, test func(*testing.T, *plane)) {
 	t.Helper()
-	apptest.Cluster(t, func(t *testing.T, w *apptest.World) {
+	onPlaneOf(t, apptest.Input().Config.Cluster.Version, test)
+}
+
+func onPlaneOf(t *testing.T, version string, test func(*testing.T, *plane)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		w, first := apptest.NewWorld(t), apptest.Input()
+		first.Config.Cluster.Version = version
+		w.Host.Handle("kubelet", func([]string) ([]byte, error) { return []byte("Kubernetes " + version), nil })
+		w.Must(first)
 		registered := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "cp-1"}}
 		err := w.API.Get(t.Context(), registered)
 		time.Sleep(time.Minute) // the world's kubelet replaces the Node after its last restart

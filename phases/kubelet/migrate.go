@@ -39,7 +39,7 @@ var (
 
 // flagPattern matches a flag in an environment file, with the blanks around it.
 func flagPattern(name string) *regexp.Regexp {
-	return regexp.MustCompile(` *--` + name + `(?:=| +)(\\"[^"]*\\"|'[^']*'|[^\s"'\\]*) *`)
+	return regexp.MustCompile(` *--` + name + `(?:=| +)(\\?"[^\s"]*"|'[^\s']*'|[^\s"'\\]*) *`)
 }
 
 // withoutFlag leaves the rest of the file as it is.
