@@ -104,7 +104,7 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"token-rotate", schematest.Result(token.RotateShared), "token rotate"},
 		{"token-show", schematest.Result(token.ShowShared), "token show"},
 		{"token-show-worker", single("workerSecret"), "token show"},
-		{"upgrade", schematest.Result(upgrade.Upgrade), "upgrade apply, upgrade node, upgrade diff, upgrade finish"},
+		{"upgrade", schematest.Result(upgrade.Upgrade), "upgrade apply, upgrade node, upgrade diff, upgrade etcd, upgrade finish"},
 		{"upgrade-plan", schematest.Result(upgrade.UpgradePlan), "upgrade plan"},
 		{"upgrade-rollback", schematest.Result(upgrade.Rollback), "upgrade rollback"},
 		{"version", schematest.Output[versions](), "version"},
