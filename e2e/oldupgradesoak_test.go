@@ -18,9 +18,9 @@ type plannedStep struct{ Node, Command string }
 
 // chain is a cluster on its way through several releases.
 type chain struct {
-	lab   *nodes.Lab
-	admin []byte   // a kubeconfig
-	rows  []string // the figures of each step
+	lab    *nodes.Lab
+	admin  []byte   // a kubeconfig
+	rows   []string // the figures of each step
 	ledger load.Ledger
 }
 

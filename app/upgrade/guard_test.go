@@ -78,7 +78,7 @@ func TestFlagsThatLoseData(t *testing.T) {
 	onPlane(t, func(t *testing.T, p *plane) {
 		const prefix = clusterDoc + "apiServer: {extraArgs: [{name: etcd-prefix, value: /other}]}\n"
 		p.refused(func() error { return p.apply(prefix) }, phases.CodeUnsafe, "--etcd-prefix=/registry")
-		p.edit(etcdFile, ":"+config.EtcdTag, ":3.6.1-0")
+		p.editConfigMap("kubeadm-config", "ClusterConfiguration", "    dataDir:", "    imageTag: 3.7.1-0\n    dataDir:")
 		p.edit(etcdFile, "    - etcd\n", "    - etcd\n    - --force-new-cluster\n")
 		p.refused(p.upgrade, phases.CodeUnsafe, "--force-new-cluster")
 	})
