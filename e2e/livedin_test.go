@@ -41,10 +41,20 @@ type livedIn struct {
 // sh runs a script in the control plane's directory of manifests.
 func (l *livedIn) sh(t *testing.T, script string) string {
 	t.Helper()
-	return must(t, l.cp, "sh", "-ec", "export "+admin+`; cd /etc/kubernetes/manifests
-ks() { kubectl -n kube-system "$@"; }
-`+script)
+	return must(t, l.cp, "sh", "-ec", editingShell+script)
 }
+
+// editingShell begins a script that edits a control plane. After halt, the kubelet's next start
+// runs all pods from the edited files.
+const editingShell = "export " + admin + `; cd /etc/kubernetes/manifests
+ks() { kubectl -n kube-system "$@"; }
+flag() { sed -i "/^    - $1\$/a\\    - $2" "$1.yaml"; }
+runs() { grep -qa -- "$2" "/proc/$(pidof -s "$1")/cmdline"; }
+halt() {
+  systemctl stop kubelet
+  for task in $(ctr -n k8s.io tasks ls -q); do ctr -n k8s.io tasks kill -s KILL "$task" || true; done
+}
+`
 
 // timer checks that a worker follows a change only while it is as a control plane has signed it.
 func (l *livedIn) timer(t *testing.T) {
@@ -99,8 +109,7 @@ ks patch deployment coredns -p '{"spec": {"template": {"spec": {"nodeSelector": 
   "volumes": [{"name": "zones", "emptyDir": {}}], "containers": [{"name": "coredns",
   "resources": {"limits": {"memory": "600Mi"}}, "volumeMounts": [{"name": "zones", "mountPath": "/zones"}]}]}}}}'
 ks set env daemonset kube-proxy GOMAXPROCS=1
-systemctl stop kubelet
-for task in $(ctr -n k8s.io tasks ls -q); do ctr -n k8s.io tasks kill -s KILL "$task" || true; done
+halt
 cp -a /var/lib/etcd /var/lib/etcd-moved
 sed -i 's|path: /var/lib/etcd$|path: /var/lib/etcd-moved|' etcd.yaml
 sed -i -e 's/plugins=NodeRestriction/&,DenyServiceExternalIPs/' -e 's/cpu: 250m/cpu: 300m/' \
