@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -120,6 +121,20 @@ func TestAddonDown(t *testing.T) {
 			setReady(pods)
 			_, err := p.upgradeWith(UpgradeInput{Version: "v1.37.3"})
 			p.fails(err, "the new pods of kube-proxy do not run")
+		}
+	})
+}
+
+// A single member has no leadership to hand over, and each outage is reported once.
+func TestSingleMemberMessages(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		p.edit(etcdFile, "cpu: 100m", "cpu: 110m")
+		said := ""
+		_, err := Diff(t.Context(), p.app, DiffInput{Drop: true, AllowOutage: true}, func(string) {},
+			func(e phases.Event) { said += fmt.Sprintln(e) })
+		p.must(err)
+		if strings.Contains(said, "new leader") || strings.Count(said, "no other API server") != 1 {
+			t.Error(said)
 		}
 	})
 }

@@ -3,6 +3,7 @@ package restart
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
@@ -116,10 +117,10 @@ func (r *Restarter) mayStop(ctx context.Context, cl *cluster, withEtcd bool) err
 // allows it.
 func (r *Restarter) outage(ctx context.Context, what string, why error, fixes ...string) error {
 	if r.AllowOutage {
-		if r.warned != what {
+		if !slices.Contains(r.warned, what) {
 			phases.Warn(ctx, what)
+			r.warned = append(r.warned, what)
 		}
-		r.warned = what
 		return nil
 	}
 	return phases.CodeUnsafe.Fault(what, why, append(fixes, "to accept an outage of some seconds: "+r.AllowFlag)...)
@@ -177,7 +178,10 @@ func (r *Restarter) moveLeader(ctx context.Context) error {
 		if !own.Leader {
 			return nil
 		}
-		return c.MoveLeader(ctx, own.ID, 0)
+		if err := c.MoveLeader(ctx, own.ID, 0); !errors.Is(err, etcd.ErrLastVoter) {
+			return err
+		}
+		return nil
 	})
 }
 

@@ -43,8 +43,8 @@ type Restarter struct {
 	AllowFlag   string
 	Now         func() time.Time // nil means time.Now
 
-	warned string // of an outage, lately
-	worked string // the container of the API server that has worked last
+	warned []string // the outages that were reported
+	worked string   // the container of the API server that has worked last
 }
 
 const (
