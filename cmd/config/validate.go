@@ -3,12 +3,14 @@ package config
 import (
 	"fmt"
 	"io"
+	"path/filepath"
 
 	"github.com/spf13/cobra"
 
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/app/cluster"
 )
 
 func newValidate(h *cli.Program) *cobra.Command {
@@ -27,7 +29,7 @@ func newValidate(h *cli.Program) *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			docs, err := kubeadm.Load(cli.Name(file), data) // strict under either name
+			docs, err := loadStrictly(file, data)
 			if err != nil {
 				return nil, err
 			}
@@ -35,12 +37,30 @@ func newValidate(h *cli.Program) *cobra.Command {
 				cli.Warn(r, docs.Warnings...)
 				return nil, err
 			}
+			if docs.Hosts != nil { // which uses all documents
+				return validated{Valid: true, Warnings: docs.Warnings}, nil
+			}
 			return validated{Valid: true, Warnings: append(docs.Warnings, docs.UnusedByAll()...)}, nil
 		}),
 	}
 	cli.Required(c, &file, "config")
 	cli.Describe(c.Flags(), cli.Vars{"allow-experimental-api": new(bool), "allow-deprecated-api": new(bool)})
 	return c
+}
+
+// loadStrictly refuses unknown fields under either name of the program. A file with a Hosts
+// document is read as hactl cluster reads it.
+func loadStrictly(file string, data []byte) (*kubeadm.Documents, error) {
+	hasHosts := false
+	docs, err := kubeadm.Load(cli.Name(file), data, func(d *kubeadm.Documents) { hasHosts = d.Hosts != nil })
+	if !hasHosts {
+		return docs, err
+	}
+	s, err := cluster.Load(cli.Name(file), filepath.Dir(file), data)
+	if err != nil {
+		return nil, err
+	}
+	return s.Documents, nil
 }
 
 // validated is the result of config validate.

@@ -32,6 +32,8 @@ type errorLine struct {
 type eventLine struct {
 	Type    string    `json:"type"`
 	Time    time.Time `json:"time"`
+	Host    string    `json:"host,omitempty"` // with Step, only in hactl cluster
+	Step    string    `json:"step,omitempty"`
 	Phase   string    `json:"phase"`
 	Kind    string    `json:"kind"`
 	Seconds float64   `json:"seconds"` // since the phase started
@@ -44,15 +46,19 @@ func (*jsonLines) Title(string) {}
 
 func (*jsonLines) Ask(string) {}
 
-func (j *jsonLines) Event(e phases.Event) {
+func (j *jsonLines) Event(e phases.Event) { WriteHostEvent(j.out, "", "", e) }
+
+// WriteHostEvent writes the JSON line of an event within a step on another host.
+func WriteHostEvent(out io.Writer, host, step string, e phases.Event) {
 	line := eventLine{
+		Host: host, Step: step,
 		Type: "event", Time: e.At.UTC(), Phase: e.Phase, Kind: string(e.Kind),
 		Seconds: e.Elapsed.Seconds(), Reason: e.Reason, Version: SchemaVersion,
 	}
 	if e.Err != nil {
 		line.Error = e.Err.Error()
 	}
-	_ = j.write(line)
+	_ = (&jsonLines{out}).write(line)
 }
 
 func (j *jsonLines) Result(r Result) error {

@@ -88,6 +88,14 @@ func Connect(ctx context.Context, hosts []spec.Host, o Options) (*Fleet, error) 
 // Host returns the session with a host, or nil.
 func (f *Fleet) Host(name string) *Host { return f.byName[name] }
 
+// Select returns the sessions with hosts that have answered.
+func (f *Fleet) Select(names []string) (hosts []*Host) {
+	for _, name := range names {
+		hosts = append(hosts, f.Host(name))
+	}
+	return hosts
+}
+
 // Close removes the temporary copies of hactl and disconnects, even if ctx has ended.
 func (f *Fleet) Close(ctx context.Context) {
 	Each(f.Hosts, func(h *Host) { h.close(ctx) })

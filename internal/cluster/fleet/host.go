@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"io"
+	"path"
 	"strings"
 	"sync"
 	"time"
@@ -100,10 +101,14 @@ func (h *Host) Install(ctx context.Context) error {
 		return err
 	}
 	h.mu.Lock()
+	own := path.Base(h.program)
 	h.program = InstallPath
 	h.mu.Unlock()
-	// This also removes the copies of runs that were killed. What remains only takes up room.
-	_, _ = h.Run(ctx, Call{Argv: []string{"find", "/usr/local/bin/", "-maxdepth", "1", "-name", ".hactl-*", "-delete"}})
+	// This also removes the copies of runs killed over a day ago. What remains only takes up room.
+	_, _ = h.Run(ctx, Call{Argv: []string{
+		"find", "/usr/local/bin/", "-maxdepth", "1",
+		"(", "-name", own, "-o", "-name", ".hactl-*", "-mtime", "+0", ")", "-delete",
+	}})
 	return nil
 }
 

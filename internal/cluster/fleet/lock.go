@@ -47,8 +47,13 @@ func (l *Lock) Acquire(ctx context.Context) error {
 		}
 		err := Retry(ctx, 2*nodeinfo.HeartbeatLimit, func() (bool, error) {
 			err := l.take(ctx, h)
-			ownEarlier := Exit(err).Reason == nodeinfo.ReasonHeld && strings.Contains(err.Error(), l.holder)
-			return ownEarlier || errors.Is(err, remote.ErrDisconnected), err
+			for other := range l.holds {
+				if l.heldFor(other, err) {
+					return false, phases.CodeUnsafe.Fault("it is the same machine as "+other, nil, "list each machine once")
+				}
+			}
+			// After a lost connection, this run's earlier hold lasts until it misses its heartbeats.
+			return l.heldFor(h.Name, err) || errors.Is(err, remote.ErrDisconnected), err
 		})
 		if errors.Is(err, remote.ErrSilent) {
 			silent = append(silent, failure.On(h.Name, err))
@@ -65,6 +70,23 @@ func (l *Lock) Acquire(ctx context.Context) error {
 	what := fmt.Sprintf("too few control planes answer: %d of the %d that are needed", len(l.holds), l.needed)
 	return phases.CodeUnsafe.Fault(what, errors.Join(silent...),
 		"bring them back", "if they are gone for good: hactl cluster recover --lost NAME,…")
+}
+
+func (l *Lock) label(host string) string { return l.holder + " [" + host + "]" }
+
+// heldFor reports whether err says that this run has the lock, under the name of that host.
+func (l *Lock) heldFor(host string, err error) bool {
+	return Exit(err).Reason == nodeinfo.ReasonHeld && strings.Contains(err.Error(), l.label(host))
+}
+
+// Intact reports whether no part of the lock has ended since Acquire.
+func (l *Lock) Intact() bool {
+	for _, h := range l.holds {
+		if h.running.Err() != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // Release ends the lock.
@@ -85,11 +107,12 @@ func (l *Lock) take(ctx context.Context, host *Host) error {
 	h.running, h.end = context.WithCancelCause(context.WithoutCancel(ctx))
 	held := make(chan struct{})
 	confirm := sync.OnceFunc(func() { close(held) })
-	call := Call{Argv: []string{"hactl", "node", "hold", "--holder", l.holder}, Stdin: beats, Events: func(e Event) {
+	call := Call{Argv: []string{"hactl", "node", "hold", "--holder", l.label(host.Name)}, Stdin: beats}
+	call.Events = func(e Event) {
 		if e.Kind == phases.Finished {
 			confirm()
 		}
-	}}
+	}
 	go func() {
 		_, err := host.Run(h.running, call)
 		_ = input.Close()

@@ -39,7 +39,8 @@ type output struct {
 
 	size    int
 	pending []byte
-	last    line // the result or the error
+	result  json.RawMessage
+	failure line
 	stderr  remote.Tail
 }
 
@@ -63,8 +64,10 @@ func (o *output) decode(text []byte) {
 	var l line
 	switch {
 	case json.Unmarshal(text, &l) != nil:
-	case l.Type == "result", l.Type == "error":
-		o.last = l
+	case l.Type == "result":
+		o.result = l.Result
+	case l.Type == "error":
+		o.failure = l
 	case l.Type == "event" && l.Phase != "" && o.events != nil:
 		o.events(Event{
 			Kind: l.Kind, Phase: phases.Foreign(l.Phase), Reason: clip(l.Reason),
@@ -74,9 +77,9 @@ func (o *output) decode(text []byte) {
 }
 
 func (o *output) outcome(argv []string, status int) ([]byte, error) {
-	data, hasResult := o.pending, o.last.Type == "result"
+	data, hasResult := o.pending, o.result != nil && o.failure.Type == ""
 	if o.isJSON {
-		data = o.last.Result
+		data = o.result
 	}
 	switch {
 	case o.size > MaxAnswer:
@@ -86,13 +89,13 @@ func (o *output) outcome(argv []string, status int) ([]byte, error) {
 	case status == 0:
 		return data, nil
 	}
-	return data, &ExitError{Fault: o.fault(argv, status), Status: status, Reason: o.last.Reason, HasResult: hasResult}
+	return data, &ExitError{Fault: o.fault(argv, status), Status: status, Reason: o.failure.Reason, HasResult: hasResult}
 }
 
 func (o *output) fault(argv []string, status int) *phases.Fault {
 	f := &phases.Fault{What: fmt.Sprintf("%s ended with exit code %d", remote.Quote(argv...), status)}
 	why := o.stderr.String()
-	if e := o.last; e.Type == "error" {
+	if e := o.failure; e.Type == "error" {
 		f.What, why = clip(e.What), clip(e.Why)
 		if code := phases.Code(status); code <= phases.CodeUnsafe {
 			f.Exit = code

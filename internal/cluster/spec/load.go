@@ -15,7 +15,6 @@ import (
 type loader struct {
 	Spec
 	dir      string
-	docs     *kubeadm.Documents
 	problems []config.Problem
 }
 
@@ -29,7 +28,7 @@ func Load(source, dir string, data []byte) (*Spec, error) {
 		return nil, err
 	}
 	switch {
-	case l.docs.Hosts != nil && l.docs.Init != nil:
+	case l.Documents.Hosts != nil && l.Documents.Init != nil:
 		l.takeDefaults()
 		l.checkRegistrations()
 	case err == nil: // otherwise, the document may only be unreadable
@@ -45,7 +44,7 @@ func Load(source, dir string, data []byte) (*Spec, error) {
 
 // read gets the documents before they have defaults.
 func (l *loader) read(docs *kubeadm.Documents) {
-	l.docs = docs
+	l.Documents = docs
 	if docs.Join != nil {
 		l.readJoin(docs.Join)
 	}
@@ -62,10 +61,10 @@ func (l *loader) read(docs *kubeadm.Documents) {
 }
 
 func (l *loader) takeDefaults() {
-	l.Cluster, l.Kinds, l.Warnings = l.docs.Init.Cluster, l.docs.Kinds, l.docs.Warnings
-	l.controlPlanes, l.workers = *l.docs.Init, *config.NewJoin()
-	if l.docs.Join != nil {
-		l.workers = *l.docs.Join
+	l.Cluster, l.Kinds, l.Warnings = l.Documents.Init.Cluster, l.Documents.Kinds, l.Documents.Warnings
+	l.controlPlanes, l.workers = *l.Documents.Init, *config.NewJoin()
+	if l.Documents.Join != nil {
+		l.workers = *l.Documents.Join
 	}
 	l.workers.Default()
 }
@@ -77,7 +76,7 @@ func (l *loader) problem(path, fix, format string, args ...any) {
 // addProblems merges the loader's problems into the decoder's. A value that could not be
 // decoded is not also reported as missing.
 func (l *loader) addProblems(e *kubeadm.Error) {
-	l.docs.Locate(l.problems)
+	l.Documents.Locate(l.problems)
 	decoded := e.Problems
 	for _, p := range l.problems {
 		follows := func(d config.Problem) bool { return d.Path != "" && strings.HasPrefix(p.Path+".", d.Path+".") }

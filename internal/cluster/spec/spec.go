@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/config/kubeadm/wire"
 )
 
@@ -51,6 +52,8 @@ type Spec struct {
 	MaxUnavailable int
 
 	Warnings []string
+	// Documents are the decoded documents, which know their places in the file.
+	Documents *kubeadm.Documents
 
 	controlPlanes config.Init     // the defaults of control planes
 	workers       config.JoinNode // and of workers

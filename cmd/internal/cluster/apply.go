@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hactl/hactl/cmd/cli"
+	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/internal/app/cluster"
+)
+
+func newPlan(h *cli.Program) *cobra.Command {
+	f := &flags{}
+	var exitCode bool
+	c := &cobra.Command{
+		Use:   "plan",
+		Short: "Show what hactl cluster apply would do",
+		Long: cli.Text(`
+			Compare the file with the hosts, and show each step with its host, command and
+			reason. Nothing is changed; a host without this version of hactl gets a copy for
+			the time of the command.
+		`),
+		Example: cli.Examples(`
+			hactl cluster plan --config cluster.yaml
+
+			# In CI: fail if the cluster differs from the file
+			hactl cluster plan --config cluster.yaml --exit-code
+		`),
+		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
+			r, err := cluster.Plan(ctx, in)
+			if err == nil {
+				r.FailOnSteps = exitCode
+			}
+			return r, err
+		}),
+	}
+	f.registerDecisions(c)
+	return f.register(c, cli.Vars{"exit-code": &exitCode})
+}
+
+func newApply(h *cli.Program) *cobra.Command {
+	f := &flags{}
+	c := &cobra.Command{
+		Use:   "apply",
+		Short: "Create a cluster, or make it match the file",
+		Long: cli.Text(`
+			Take bare machines to a cluster, and then follow the file: hosts that are added,
+			absent or replaced, another configuration or endpoint, another version. The file
+			has kubeadm's documents and one Hosts document; see docs/cluster.md.
+
+			The command shows its plan and asks. It keeps no state: after a failure or an
+			interruption, run it again, from any machine. A silent host is skipped, with exit
+			code 1; only --lost removes it from the cluster.
+		`),
+		Example: cli.Examples(`
+			hactl cluster apply --config cluster.yaml
+
+			# After cp-2 was reinstalled
+			hactl cluster apply --config cluster.yaml --lost cp-2
+
+			# After kubernetesVersion was changed
+			hactl cluster apply --config cluster.yaml --recipient age1…
+		`),
+		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
+			return cluster.Apply(ctx, in)
+		}),
+	}
+	f.registerDecisions(c)
+	return f.register(c, cli.Vars{"yes of cluster": &f.yes})
+}
+
+// registerDecisions adds the flags that shape the plan of apply.
+func (f *flags) registerDecisions(c *cobra.Command) {
+	cli.Describe(c.Flags(), cli.Vars{
+		"limit":                      &f.Limit,
+		"lost":                       &f.Lost,
+		"allow-outage":               &f.AllowOutage,
+		"emulate of cluster":         &f.Emulate,
+		"forget-old of cluster":      &f.ForgetOld,
+		"recipient of cluster apply": &f.Recipients,
+		"no-snapshot":                &f.NoSnapshot,
+	})
+}

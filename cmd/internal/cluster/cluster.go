@@ -1,0 +1,113 @@
+// Package cluster has the commands of hactl cluster, and shows their progress on many hosts.
+package cluster
+
+import (
+	"context"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hactl/hactl/cmd/cli"
+	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/app/cluster"
+	"github.com/hactl/hactl/internal/textfile"
+)
+
+// New returns hactl cluster.
+func New(h *cli.Program) *cobra.Command {
+	return cli.Group("cluster", "Manage a whole cluster from one file, over SSH",
+		newPlan(h), newApply(h), newImport(h), newStatus(h), newKubeconfig(h),
+		newRenew(h), newReboot(h), newRecover(h), newReset(h))
+}
+
+// flags are those that the commands share.
+type flags struct {
+	cluster.Input
+	ssh              cluster.SSHOptions
+	config           string
+	sudoPasswordFile string
+	binaries         []string
+	yes              bool
+	// byName makes the user confirm with the cluster's name.
+	byName bool
+}
+
+// register adds the flags of every command that reads the file, and the command's own.
+func (f *flags) register(c *cobra.Command, own cli.Vars) *cobra.Command {
+	cli.Required(c, &f.config, "config of cluster")
+	return f.registerAccess(c, own)
+}
+
+func (f *flags) registerAccess(c *cobra.Command, own cli.Vars) *cobra.Command {
+	cli.Describe(c.Flags(), own)
+	cli.Describe(c.Flags(), cli.Vars{
+		"accept-new-host-keys": &f.ssh.AcceptNewHostKeys,
+		"sudo-password-file":   &f.sudoPasswordFile,
+		"node-binary":          &f.binaries,
+	})
+	return c
+}
+
+// useCase runs with the complete input, and the arguments of the command.
+type useCase func(ctx context.Context, in cluster.Input, args []string) (render.Result, error)
+
+// runs returns the RunE of a command.
+func (f *flags) runs(h *cli.Program, use useCase) func(*cobra.Command, []string) error {
+	return h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (_ render.Result, err error) {
+		if err := f.read(h, r); err != nil {
+			return nil, err
+		}
+		v := newView(h.Streams, cli.OutputFormat(c))
+		defer v.Close()
+		defer context.AfterFunc(c.Context(), v.Interrupted)()
+		if f.Access, err = cluster.OverSSH(f.ssh, f.binaries, v.Event); err != nil {
+			return nil, err
+		}
+		f.Confirm = func(ctx context.Context, plan *cluster.Result) error {
+			v.Flush()
+			if cli.OutputFormat(c) == render.JSON && !f.yes {
+				return needsYes()
+			}
+			return f.confirm(ctx, h.Streams, r, plan)
+		}
+		return use(c.Context(), f.Input, args)
+	})
+}
+
+// read reads the files that the flags name.
+func (f *flags) read(h *cli.Program, r render.Renderer) error {
+	if err := cli.OneInput(f.config, f.sudoPasswordFile); err != nil {
+		return err
+	}
+	if err := f.readSudoPassword(h); err != nil || f.config == "" {
+		return err
+	}
+	data, err := h.ReadInput(f.config)
+	if err != nil {
+		return err
+	}
+	if f.Spec, err = cluster.Load(cli.Name(f.config), filepath.Dir(f.config), data); err != nil {
+		return err
+	}
+	cli.Warn(r, f.Spec.Warnings...)
+	f.ssh.User, f.ssh.ConfigFile = f.Spec.SSH.User, f.Spec.SSH.ConfigFile
+	return nil
+}
+
+func (f *flags) readSudoPassword(h *cli.Program) error {
+	if f.sudoPasswordFile == "" {
+		return nil
+	}
+	data, err := h.ReadInput(f.sudoPasswordFile)
+	if err != nil {
+		return err
+	}
+	password := textfile.Line(data)
+	if password == "" || strings.ContainsAny(password, "\r\n") { // a second line would reach the commands
+		return cli.Usage(cli.Name(f.sudoPasswordFile)+" does not have exactly one line", "write only the password into it")
+	}
+	f.ssh.SudoPassword = config.Secret(password)
+	return nil
+}

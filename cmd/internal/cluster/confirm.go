@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/hactl/hactl/cmd/cli"
+	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/internal/app/cluster"
+	"github.com/hactl/hactl/phases"
+)
+
+func needsYes() error {
+	return cli.Usage("the plan needs a confirmation, and hactl cannot ask for it", "to accept it: --yes")
+}
+
+// confirm shows a plan, and returns an error unless the user accepts it.
+func (f *flags) confirm(ctx context.Context, s cli.Streams, r render.Renderer, plan *cluster.Result) error {
+	var text strings.Builder
+	err := plan.Text(&text)
+	r.Ask(text.String() + "\n")
+	accepted := f.yes
+	switch {
+	case accepted || err != nil:
+	case f.byName:
+		r.Ask(fmt.Sprintf("This destroys the cluster and its data. Type its name, %s: ", f.Spec.Cluster.Name))
+		accepted, err = typed(ctx, s, f.Spec.Cluster.Name)
+	default:
+		r.Ask("Run these steps? [y/N] ")
+		accepted, err = cli.Confirmed(ctx, s, needsYes())
+	}
+	if err == nil && !accepted {
+		return phases.CodeFailed.Fault("not confirmed; nothing was changed", nil)
+	}
+	return err
+}
+
+// typed reports whether the next line of input is the word.
+func typed(ctx context.Context, s cli.Streams, word string) (bool, error) {
+	lines, scanned := bufio.NewScanner(s.In), make(chan bool, 1)
+	go func() { scanned <- lines.Scan() }()
+	select {
+	case <-ctx.Done():
+		return false, context.Cause(ctx)
+	case ok := <-scanned:
+		if !ok {
+			return false, needsYes()
+		}
+		return strings.TrimSpace(lines.Text()) == word, nil
+	}
+}

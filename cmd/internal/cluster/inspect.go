@@ -1,0 +1,84 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hactl/hactl/cmd/cli"
+	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/internal/app/cluster"
+	"github.com/hactl/hactl/phases"
+)
+
+func newImport(h *cli.Program) *cobra.Command {
+	f := &flags{}
+	c := &cobra.Command{
+		Use:   "import [USER@]HOST",
+		Short: "Print the file for a running cluster",
+		Long: cli.Text(`
+			Print the file for the cluster of a control plane, whether kubeadm or hactl
+			created it. Manual changes on that control plane are reported as warnings.
+			Nothing is changed, and no other host is contacted.
+		`),
+		Example: cli.Examples(`
+			hactl cluster import admin@10.0.0.11 >cluster.yaml
+		`),
+		Args: cli.Arguments(1, 1, "exactly one control plane"),
+		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, args []string) (render.Result, error) {
+			r, err := cluster.Import(ctx, in.Access, args[0], f.ssh)
+			if err != nil {
+				return nil, err
+			}
+			for _, warning := range r.Warnings {
+				in.Access.Notify(cluster.Event{Kind: phases.Warning, At: h.App.Now(), Host: args[0], Reason: warning})
+			}
+			return r, nil
+		}),
+	}
+	return f.registerAccess(c, cli.Vars{"ssh-config": &f.ssh.ConfigFile})
+}
+
+func newStatus(h *cli.Program) *cobra.Command {
+	f := &flags{}
+	c := &cobra.Command{
+		Use:   "status",
+		Short: "Show the health of the cluster and of its hosts",
+		Long: cli.Text(`
+			Show hactl status of a control plane, and whether each host of the file answers
+			and is in service. The exit code is 1 if something needs attention.
+		`),
+		Example: cli.Examples(`
+			hactl cluster status --config cluster.yaml
+		`),
+		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
+			return cluster.Status(ctx, in)
+		}),
+	}
+	return f.register(c, cli.Vars{"limit": &f.Limit})
+}
+
+func newKubeconfig(h *cli.Program) *cobra.Command {
+	f := &flags{}
+	var user cluster.User
+	c := &cobra.Command{
+		Use:   "kubeconfig",
+		Short: "Print a short-lived kubeconfig for the cluster",
+		Long: cli.Text(`
+			Print a kubeconfig with a new client certificate: by default an administrator's,
+			valid for a day. A certificate cannot be revoked.
+		`),
+		Example: cli.Examples(`
+			(umask 077; hactl cluster kubeconfig --config cluster.yaml >admin.conf)
+		`),
+		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
+			text, err := cluster.Kubeconfig(ctx, in, user)
+			return cli.Single{"kubeconfig": text}, err
+		}),
+	}
+	return f.register(c, cli.Vars{
+		"client-name of cluster":     &user.Name,
+		"org of cluster":             &user.Groups,
+		"validity-period of cluster": &user.Validity,
+	})
+}

@@ -1,0 +1,68 @@
+package cluster
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/internal/app/cluster"
+	"github.com/hactl/hactl/phases"
+)
+
+// live redraws the busy hosts below the lines that stay: one for each stage and each failure.
+type live struct {
+	board
+	out   io.Writer
+	size  func() (columns, rows int)
+	drawn int // lines of the last frame
+}
+
+func (l *live) event(e cluster.Event) {
+	switch {
+	case beginsStage(e):
+		l.flush(e.At)
+	case endsStep(e) && e.Kind == phases.Failed:
+		l.say(outcome(e))
+	}
+	l.update(e)
+}
+
+// tick draws a frame that neither wraps nor scrolls, because the next one could not erase it.
+func (l *live) tick(now time.Time) {
+	if l.stage == "" {
+		return
+	}
+	columns, height := l.size()
+	rows := l.rows(now)
+	if room := max(height-3, 0); len(rows) > room {
+		rows = append(rows[:room], fmt.Sprintf("  and %d more hosts", len(rows)-room))
+	}
+	var frame strings.Builder
+	frame.WriteString(l.erase())
+	for _, line := range append([]string{l.summary(now)}, rows...) {
+		fmt.Fprintf(&frame, "%.*s\n", max(columns-1, 0), render.Visible(line))
+		l.drawn++
+	}
+	fmt.Fprint(l.out, frame.String())
+}
+
+func (l *live) say(text string) { fmt.Fprintln(l.out, l.erase()+render.Visible(text)) }
+
+func (l *live) flush(now time.Time) {
+	fmt.Fprint(l.out, l.erase())
+	if l.stage != "" && !l.routine() {
+		l.say(l.summary(now))
+	}
+	l.board = board{}
+}
+
+// erase returns the control sequence that removes the last frame.
+func (l *live) erase() (sequence string) {
+	if l.drawn > 0 {
+		sequence = fmt.Sprintf("\r\x1b[%dA\x1b[J", l.drawn)
+	}
+	l.drawn = 0
+	return sequence
+}

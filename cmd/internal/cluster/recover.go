@@ -1,0 +1,64 @@
+package cluster
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hactl/hactl/cmd/cli"
+	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/internal/app/cluster"
+)
+
+func newRecover(h *cli.Program) *cobra.Command {
+	f := &flags{}
+	var snapshot snapshotFlags
+	c := &cobra.Command{
+		Use:   "recover",
+		Short: "Bring back a cluster that has lost its quorum or its data",
+		Long: cli.Text(`
+			Recover a stacked etcd from the control plane with the latest data, reset the
+			other control planes, and let them join again. Each silent control plane must be
+			named in --lost, and must stay off. If no control plane has data, name a snapshot.
+
+			If etcd has a quorum or can regain it, nothing is changed and the exit code is 5.
+		`),
+		Example: cli.Examples(`
+			hactl cluster recover --config cluster.yaml --lost cp-1,cp-2
+			hactl cluster recover --config cluster.yaml --snapshot saved.snapshot --identity key.txt
+		`),
+		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
+			from, err := snapshot.read(h, f.config, f.sudoPasswordFile)
+			if err != nil {
+				return nil, err
+			}
+			return cluster.Recover(ctx, in, from)
+		}),
+	}
+	return f.register(c, cli.Vars{
+		"yes of cluster": &f.yes, "lost": &f.Lost, "snapshot of cluster": &snapshot.file,
+		"passphrase-file": &snapshot.passphraseFile, "identity": &snapshot.identity,
+	})
+}
+
+type snapshotFlags struct{ file, passphraseFile, identity string }
+
+// read reads the key. Others are the other files of the command.
+func (f snapshotFlags) read(h *cli.Program, others ...string) (s cluster.Snapshot, err error) {
+	s.File = f.file
+	keyFile := f.passphraseFile
+	switch {
+	case f.passphraseFile == "" && f.identity == "":
+		return s, nil
+	case f.file == "" || f.passphraseFile != "" && f.identity != "":
+		return s, cli.Usage("the key does not go with these flags", "use --snapshot with either --passphrase-file or --identity")
+	case f.identity != "":
+		s.KeyFlag, keyFile = "--identity", f.identity
+	default:
+		s.KeyFlag = "--passphrase-file"
+	}
+	if err = cli.OneInput(append(others, keyFile)...); err == nil {
+		s.Key, err = h.ReadInput(keyFile)
+	}
+	return s, err
+}

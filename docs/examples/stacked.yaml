@@ -1,0 +1,18 @@
+# Three control planes with stacked etcd share the free address 10.0.0.100.
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+kubernetesVersion: v1.37.1
+controlPlaneEndpoint: 10.0.0.100:8443
+---
+apiVersion: hactl.io/v1alpha1
+kind: HighAvailability
+loadBalancer: {virtualIP: 10.0.0.100/24}
+---
+apiVersion: hactl.io/v1alpha1
+kind: Hosts
+podNetwork: flannel
+hosts:
+- {name: cp-1, address: 10.0.0.11, role: control-plane}
+- {name: cp-2, address: 10.0.0.12, role: control-plane}
+- {name: cp-3, address: 10.0.0.13, role: control-plane}
+- {name: worker-1, address: 10.0.0.21}

@@ -1,0 +1,192 @@
+package clustertest
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletunit"
+	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases/rollout"
+)
+
+var changes = commands{
+	"node prepare":            (*process).prepare,
+	"init":                    (*process).initialize,
+	"init phase pod-network":  always(func(p *process) { p.objects[flannel] = true }),
+	"join":                    (*process).join,
+	"token create":            (*process).createToken,
+	"token delete":            (*process).deleteToken,
+	"node drain":              always(func(p *process) { p.node(p.argv[3]).Drained = true }),
+	"reset":                   (*process).reset,
+	"node remove":             (*process).removeMember,
+	"etcd remove":             (*process).removeMember,
+	"etcd init":               (*process).startEtcd,
+	"etcd join":               (*process).startEtcd,
+	"etcd credentials export": (*process).exportCredentials,
+	"etcd snapshot save":      always(func(p *process) { p.m.Disk["snapshot"] = p.Config.Version }),
+	"lb install":              (*process).installBalancer,
+	"apply":                   (*process).apply,
+	"endpoint set":            (*process).setEndpoint,
+	"node refresh":            (*process).refresh,
+	"upgrade":                 (*process).upgrade,
+	"upgrade etcd":            (*process).restart,
+	"certs renew":             (*process).restart,
+	"certs renew all":         always(func(p *process) { p.m.Expired = false }),
+	"node reboot":             (*process).reboot,
+	"node resume":             always((*process).resume),
+	"node stop":               always(func(p *process) { p.m.stopped, p.m.ResumePending = true, true }),
+	"recover":                 (*process).recover,
+}
+
+func always(do func(*process)) func(*process) error {
+	return func(p *process) error {
+		do(p)
+		return nil
+	}
+}
+
+// node returns a Node, or a blank for a host without one.
+func (w *World) node(name string) *Node { return cmp.Or(w.Nodes[name], &Node{}) }
+
+func (p *process) restart() error {
+	if p.votes(p.m) && p.MayFail() < 1 && !p.has("--allow-outage") {
+		return refusal("no other control plane can take over")
+	}
+	p.disrupt(p.m, 10*time.Second)
+	return nil
+}
+
+func (p *process) refresh() error {
+	err := p.restart()
+	if err == nil {
+		p.node(p.m.Hostname).Outdated = false
+	}
+	return err
+}
+
+func (p *process) beginRollout() error {
+	for _, n := range p.Nodes {
+		n.Outdated = true
+	}
+	return p.refresh()
+}
+
+func (p *process) apply() error {
+	docs, err := kubeadm.LoadShared("standard input", p.stdin)
+	if err != nil {
+		return err
+	}
+	to := rollout.Merge(p.Config, &docs.Init.Cluster, docs.Kinds)
+	changed, err := rollout.Compare(p.Config, to)
+	if err := cmp.Or(err, rollout.Refuse(changed, false)); err != nil {
+		return err
+	}
+	p.Config = to
+	return p.beginRollout()
+}
+
+func (p *process) setEndpoint() error {
+	to, err := config.ParseHostPort(p.argv[3])
+	if to == p.Config.ControlPlaneEndpoint {
+		return p.refresh()
+	}
+	for _, name := range []string{to.Host, p.Config.ControlPlaneEndpoint.Host} {
+		if err == nil && name != "" && !slices.Contains(p.Config.APIServerSANs, name) {
+			p.Config.APIServerSANs = append(p.Config.APIServerSANs, name)
+			err = p.beginRollout()
+		}
+	}
+	for _, n := range p.Nodes {
+		if err != nil || n.controlPlane && n.Outdated {
+			p.code = 1
+			return err
+		}
+	}
+	p.Config.ControlPlaneEndpoint = to
+	return p.beginRollout()
+}
+
+// checkSkew refuses an API server version that a kubelet or another API server is too far from.
+func (w *World) checkSkew(version string) error {
+	for name := range w.Nodes {
+		m := w.Machines[name]
+		if k := m.Kubelet.Running; k != "" && k != version && !kubeletunit.Fits(k, version) {
+			return refusal("the kubelet of " + name + " does not fit " + version)
+		}
+		if m.APIServerVersion == "" {
+			continue
+		}
+		if next, ok := release.Nearest(m.APIServerVersion).Next(); ok && release.Older(next.Minor(), config.Minor(version)) {
+			return refusal("the API server of " + name + " is too old for " + version)
+		}
+	}
+	return nil
+}
+
+func (p *process) upgrade() error {
+	to := p.Config.Version
+	if p.has("apply") {
+		to = p.argv[3]
+	}
+	if err := cmp.Or(p.checkSkew(to), p.restart()); err != nil {
+		return err
+	}
+	if p.has("--emulate") {
+		p.Config.Emulate(config.Minor(p.Config.Version))
+	} else if !p.has("node") {
+		p.Config.Emulate("")
+	}
+	p.Config.SetVersion(to)
+	if p.m.Role == nodeinfo.ControlPlane {
+		p.m.APIServerVersion = to
+	}
+	if p.has("--replace-kubelet") {
+		p.m.Kubelet = nodeinfo.Kubelet{Running: to, Installed: to}
+	}
+	return nil
+}
+
+func (p *process) reboot() error {
+	m := p.m
+	if m.BootID != p.value("--boot-id") {
+		return nil
+	}
+	m.ResumePending, m.Rebooted, p.node(m.Hostname).Drained = true, false, true
+	time.AfterFunc(2*time.Second, func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		if m.Off {
+			return
+		}
+		for l := range m.links {
+			l.cut()
+		}
+		m.Off, m.holder, m.BootID = true, "", p.newID()
+		p.disrupt(m, time.Minute)
+		m.Off, m.Rebooted, m.RebootRequired, m.BootTime = m.StaysOff, true, false, time.Now()
+		m.Boots++
+	})
+	return nil
+}
+
+func (p *process) resume() { p.m.ResumePending, p.node(p.m.Hostname).Drained = false, false }
+
+func (p *process) recover() error {
+	switch {
+	case p.MayFail() >= 0:
+		return refusal("etcd has a quorum")
+	case p.has("--dry-run"):
+		return nil
+	case p.has("--snapshot") && p.m.Disk[p.value("--snapshot")] != "sealed with "+string(p.stdin):
+		return refusal("the snapshot does not open")
+	}
+	p.etcdID = p.newID()
+	clear(p.Members)
+	maps.DeleteFunc(p.Nodes, func(_ string, n *Node) bool { return n.controlPlane })
+	return p.register(config.Node{Name: p.m.Hostname}, nodeinfo.ControlPlane)
+}

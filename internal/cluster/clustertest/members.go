@@ -1,0 +1,175 @@
+package clustertest
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/token"
+)
+
+// The secrets of every simulated cluster.
+const (
+	TokenSecret    = "0123456789secret"
+	CertificateKey = "5ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2"
+)
+
+const (
+	flannel   = "flannel"
+	etcdCA    = "/etc/kubernetes/pki/etcd/ca.crt"
+	etcdCAKey = "/etc/kubernetes/pki/etcd/ca.key"
+)
+
+func caHash() string { return "sha256:" + Sum("the cluster's CA") }
+
+func (p *process) prepare() error {
+	docs, err := kubeadm.Load("standard input", p.stdin)
+	if err == nil {
+		p.m.prepared = true
+		p.m.Kubelet.Installed = cmp.Or(p.m.Kubelet.Installed, docs.Init.Cluster.Version)
+	}
+	return err
+}
+
+func (p *process) initialize() error {
+	docs, err := kubeadm.Load("standard input", p.stdin)
+	if err != nil {
+		return err
+	}
+	switch external := docs.Init.Cluster.Etcd.External; {
+	case p.m.Journal == "init":
+	case len(p.Members) > 0 && external == nil:
+		panic("a second cluster is created on " + p.m.Hostname)
+	case external != nil && (p.m.Disk[external.KeyFile] == "" || p.MayFail() < 0):
+		return refusal("the external etcd cannot be used")
+	case external == nil:
+		p.etcdID = p.newID()
+	}
+	p.Config, p.m.Journal = &docs.Init.Cluster, "init"
+	return p.register(docs.Init.Node, nodeinfo.ControlPlane)
+}
+
+func (p *process) register(n config.Node, role nodeinfo.Role) error {
+	if !p.m.prepared {
+		return refusal("the kubelet is not installed")
+	}
+	m := p.m
+	m.Role, m.NodeName, m.CACertHash, m.Unfinished = role, n.Name, caHash(), false
+	m.Kubelet.Running = m.Kubelet.Installed
+	p.Nodes[n.Name] = &Node{registration: n, controlPlane: role == nodeinfo.ControlPlane}
+	if role == nodeinfo.ControlPlane {
+		m.APIServerVersion = p.Config.Version
+		if p.Config.Etcd.External == nil {
+			p.addMember()
+		}
+	}
+	return p.checkSkew(p.Config.Version)
+}
+
+func (p *process) addMember() {
+	p.Members[p.m.Hostname] = true
+	p.m.Etcd = nodeinfo.Etcd{HasData: true, ClusterID: p.etcdID, Term: 2, Index: 100}
+}
+
+func (p *process) join() error {
+	docs, err := kubeadm.Load("standard input", p.stdin)
+	if err != nil {
+		return err
+	}
+	j := docs.Join
+	id, _, _ := config.SplitToken(j.Discovery.Token.Token)
+	switch {
+	case !p.Tokens[id] || !slices.Contains(j.Discovery.Token.CACertHashes, caHash()):
+		return refusal("the token or the CA is wrong")
+	case p.Nodes[j.Node.Name] != nil && p.m.Role == nodeinfo.None:
+		return refusal("another machine has this name")
+	case j.ControlPlane == nil:
+		return p.register(j.Node, nodeinfo.Worker)
+	case j.ControlPlane.CertificateKey != CertificateKey || p.Config.ControlPlaneEndpoint.IsZero() || !p.allVote():
+		return refusal("no control plane can join")
+	}
+	return p.register(j.Node, nodeinfo.ControlPlane)
+}
+
+func (p *process) createToken() error {
+	id := p.newID()
+	created := token.Created{Shown: token.Shown{Token: id + "." + TokenSecret}}
+	if p.has("--control-plane") {
+		created.CertificateKey = CertificateKey
+	}
+	p.Tokens[id], p.result = true, encode(created)
+	return nil
+}
+
+func (p *process) deleteToken() error {
+	id := p.argv[3]
+	if !p.Tokens[id] {
+		p.result, p.code = encode(token.Deleted{NotFound: []string{id}}), 1
+	}
+	delete(p.Tokens, id)
+	return nil
+}
+
+func (p *process) reset() error {
+	m := p.m
+	if n := p.Nodes[m.Hostname]; n != nil && !n.Drained && !p.has("--force") {
+		panic(m.Hostname + " is reset with its pods")
+	}
+	if p.votes(m) {
+		delete(p.Members, m.Hostname)
+	}
+	m.Role, m.CACertHash, m.Journal, m.APIServerVersion, m.Kubelet.Running = nodeinfo.None, "", "", "", ""
+	m.Etcd, m.stopped, m.ResumePending = nodeinfo.Etcd{}, false, false
+	p.remove("/etc/kubernetes/pki")
+	return nil
+}
+
+func (p *process) removeMember() error {
+	switch name := p.argv[3]; {
+	case name == p.m.Hostname || !p.m.runs() || p.Nodes[name] == nil && !p.Members[name]:
+		return refusal("cannot remove " + name + " from here")
+	case p.Machines[name].runs() && !p.has("--force"):
+		return refusal(name + " is alive")
+	default:
+		delete(p.Nodes, name)
+		delete(p.Members, name)
+		return nil
+	}
+}
+
+func (p *process) startEtcd() error {
+	if p.has("init") && p.m.Role == nodeinfo.None {
+		p.etcdID = p.newID()
+		p.m.Disk[etcdCA], p.m.Disk[etcdCAKey] = "CA "+p.etcdID, "key"
+	} else if p.m.Disk[etcdCAKey] == "" || !p.allVote() {
+		return refusal("this host cannot join etcd")
+	}
+	p.m.Role, p.m.Disk["/etc/systemd/system/hactl-etcd.service"] = nodeinfo.EtcdHost, "unit"
+	p.addMember()
+	return nil
+}
+
+func (p *process) exportCredentials() error {
+	dir, disk := p.value("--directory"), p.m.Disk
+	if disk[dir+"etcd/ca.crt"] != "" {
+		return refusal(dir + " exists")
+	}
+	disk[dir+"etcd/ca.crt"] = disk[etcdCA]
+	disk[dir+"apiserver-etcd-client.crt"], disk[dir+"apiserver-etcd-client.key"] = "certificate", "key"
+	return nil
+}
+
+// installBalancer keeps its arguments in a file with the name of the program.
+func (p *process) installBalancer() error {
+	file, content := p.argv[3], strings.TrimSuffix(p.line(), " --dry-run")
+	if !p.has("--dry-run") {
+		p.m.Disk[file], p.m.LoadBalancer = content, nodeinfo.LoadBalancer{Installed: true, Running: true}
+	} else if p.m.Disk[file] != content {
+		p.result = encode(map[string]report.DryRun{"dryRun": {Machine: []report.MachineChange{{Action: "write", Target: file}}}})
+	}
+	return nil
+}

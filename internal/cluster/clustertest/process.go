@@ -1,0 +1,167 @@
+package clustertest
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+)
+
+// process is one command on a machine. It runs with the world locked.
+type process struct {
+	*World
+	m     *Machine
+	argv  []string
+	stdin []byte
+
+	result string // in JSON
+	code   int    // that goes with the result
+}
+
+func refusal(what string) error { return phases.CodeUnsafe.Fault(what, nil) }
+
+func encode[T any](value T) string {
+	data, err := json.Marshal(value)
+	if err != nil {
+		panic(err)
+	}
+	return string(data)
+}
+
+func writeError(out io.Writer, err error, reason string) int {
+	fmt.Fprintln(out, encode(map[string]string{"type": "error", "what": err.Error(), "reason": reason}))
+	if f, ok := errors.AsType[*phases.Fault](err); ok {
+		return int(f.Code())
+	}
+	return 1
+}
+
+func (p *process) line() string { return strings.Join(p.argv, " ") }
+
+func (p *process) has(flag string) bool { return slices.Contains(p.argv, flag) }
+
+func (p *process) value(flag string) string { return p.argv[slices.Index(p.argv, flag)+1] }
+
+func (p *process) record() { p.Changes = append(p.Changes, p.m.Hostname+": "+p.line()) }
+
+func (p *process) run(out io.Writer) int {
+	_, isHactl := p.m.Disk[p.argv[0]]
+	if isHactl {
+		p.argv = append([]string{"hactl"}, p.argv[2:]...)
+	}
+	if p.Before != nil {
+		if err := p.Before(p.m, p.line()); err != nil {
+			return writeError(out, err, "")
+		}
+	}
+	if isHactl {
+		return p.hactl(out)
+	}
+	text, ok := p.tool()
+	if fmt.Fprint(out, text); !ok {
+		return 1
+	}
+	return 0
+}
+
+func (p *process) hactl(out io.Writer) int {
+	do := p.find(queries)
+	if do == nil {
+		do = p.find(changes)
+		if p.m.Busy != "" {
+			return writeError(out, refusal("another hactl is running"), nodeinfo.ReasonBusy)
+		}
+		if !p.has("--dry-run") {
+			p.m.Busy = p.line()
+			defer func() { p.m.Busy = "" }()
+			p.record()
+			p.sleep(time.Second)
+		}
+	}
+	p.result = "{}"
+	if err := do(p); err != nil {
+		return writeError(out, err, "")
+	}
+	fmt.Fprintf(out, `{"type":"result","result":%s}`+"\n", p.result)
+	return p.code
+}
+
+type commands map[string]func(*process) error
+
+// find returns the command with the longest matching name.
+func (p *process) find(in commands) func(*process) error {
+	for n := min(len(p.argv), 4); n > 1; n-- {
+		if do := in[strings.Join(p.argv[1:n], " ")]; do != nil {
+			return do
+		}
+	}
+	return nil
+}
+
+// tool runs a program other than hactl.
+func (p *process) tool() (out string, ok bool) {
+	disk, last := p.m.Disk, p.argv[len(p.argv)-1]
+	content, exists := disk[last]
+	switch p.argv[0] {
+	case "uname":
+		return "Linux x86_64\n", true
+	case "sha256sum":
+		return Sum(content), exists
+	case "cat":
+		return content, exists
+	case "kubectl":
+		return p.kubectl()
+	case "ln":
+		disk[last] = disk[p.argv[2]]
+	case "find":
+		p.remove("/usr/local/bin/.hactl-")
+	case "rm":
+		before := len(disk)
+		if p.remove(p.argv[2:]...); len(disk) == before {
+			return "", true
+		}
+	case "mv":
+		p.m.Etcd = nodeinfo.Etcd{}
+	case "systemctl":
+		p.m.LoadBalancer.Running, p.m.Role = false, nodeinfo.None
+	default:
+		return "", false
+	}
+	if !strings.Contains(p.line(), ".hactl-") {
+		p.record()
+	}
+	return "", true
+}
+
+func (p *process) remove(prefixes ...string) {
+	for _, prefix := range prefixes {
+		maps.DeleteFunc(p.m.Disk, func(name, _ string) bool { return strings.HasPrefix(name, prefix) })
+	}
+}
+
+func (p *process) kubectl() (string, bool) {
+	var out strings.Builder
+	switch {
+	case p.has("diff"):
+		return "", p.objects[string(p.stdin)]
+	case p.has("apply"):
+		p.record()
+		p.objects[string(p.stdin)] = true
+	case p.has("daemonset") && p.objects[flannel]:
+		out.WriteString("daemonset.apps/hactl-flannel\n")
+	case p.has("nodes"):
+		for name, n := range p.Nodes {
+			fmt.Fprintf(&out, "%q [%s] %s", name, encode(n.Annotations), encode(corev1.NodeSpec{Taints: n.registration.Taints}))
+		}
+	}
+	return out.String(), p.serves(p.m)
+}

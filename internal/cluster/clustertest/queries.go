@@ -1,0 +1,124 @@
+package clustertest
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases/drift"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/phases/upgrade"
+)
+
+// Files of a machine with which a test sets what a command prints.
+const (
+	DiffFile       = "diff"
+	KubeconfigFile = "kubeconfig"
+)
+
+var queries = commands{
+	"node facts":   (*process).facts,
+	"status":       (*process).status,
+	"upgrade plan": (*process).upgradePlan,
+	"etcd status": func(p *process) error {
+		p.result = encode(p.etcd())
+		return nil
+	},
+	"config print cluster": func(p *process) error {
+		text, err := rollout.Documents(p.Config)
+		p.result = encode(map[string]string{"config": string(text)})
+		return err
+	},
+	"diff": func(p *process) error {
+		if diff := p.m.Disk[DiffFile]; diff != "" {
+			p.result, p.code = encode(map[string][]drift.Item{"differences": {{Name: "kube-apiserver.yaml", Diff: diff}}}), 1
+		}
+		return nil
+	},
+	"kubeconfig user": func(p *process) error {
+		p.result = encode(map[string]string{"kubeconfig": p.m.Disk[KubeconfigFile]})
+		return nil
+	},
+}
+
+func (p *process) facts() error {
+	f := p.m.Facts
+	f.Time, f.Files, f.EtcdCACertHash = time.Now(), map[string]string{}, p.m.Disk[etcdCA]
+	for _, name := range p.argv[3:] {
+		if content, exists := p.m.Disk[name]; exists {
+			f.Files[name] = Sum(content)
+		}
+	}
+	if !p.has("--etcd-log") {
+		f.Etcd.Term, f.Etcd.Index = 0, 0
+	}
+	p.result = encode(f)
+	return nil
+}
+
+func (w *World) etcd() health.Etcd {
+	e := health.Etcd{Voters: len(w.Members), MayFail: w.MayFail(), External: w.Config == nil || w.Config.Etcd.External != nil}
+	for name := range w.Members {
+		m := health.Member{Name: name, Role: "follower"}
+		if !w.votes(w.Machines[name]) {
+			m.Role, m.Error = "", "no answer"
+		}
+		e.Members = append(e.Members, m)
+	}
+	return e
+}
+
+func (p *process) status() error {
+	r := &health.Report{Node: p.m.Hostname, Etcd: p.etcd()}
+	var outdated []string
+	for _, name := range slices.Sorted(maps.Keys(p.Nodes)) {
+		m := p.Machines[name]
+		n := health.Node{Name: name, Ready: m.runs() && len(p.objects) > 0, Version: m.Kubelet.Running, Address: m.Addresses[0]}
+		if p.Nodes[name].controlPlane {
+			server := health.APIServer{Name: name, URL: "https://" + n.Address + ":6443", State: health.Timeout}
+			if p.serves(m) {
+				server.State = health.OK
+			}
+			n.Roles, r.APIServers.Items = []string{"control-plane"}, append(r.APIServers.Items, server)
+		}
+		if p.Nodes[name].Outdated {
+			outdated = append(outdated, name)
+			r.Rollout = &health.Rollout{Remaining: outdated}
+		}
+		if r.Nodes.Items = append(r.Nodes.Items, n); !n.Ready {
+			p.code = 1
+		}
+	}
+	if !p.serves(p.m) {
+		r.Nodes, p.code = health.Nodes{Error: "the API does not answer"}, 1
+	}
+	p.result = encode(health.Status{Report: r, Healthy: p.code == 0})
+	return nil
+}
+
+// upgradePlan has a hop for each minor version, with a round for etcd where its minor changes.
+func (p *process) upgradePlan() error {
+	var plan upgrade.Plan
+	now, target := p.Config.Version, p.argv[3]
+	stops := []string{target}
+	for _, r := range slices.Backward(release.All()) {
+		if release.Older(config.Minor(now), r.Minor()) && release.Older(r.Minor(), config.Minor(target)) {
+			stops = slices.Insert(stops, 0, r.Version)
+		}
+	}
+	if release.Older(config.Minor(now), config.Minor(target)) {
+		stops = slices.Insert(stops, 0, now)
+	}
+	for _, version := range stops {
+		hop := upgrade.Hop{Version: version}
+		if release.Nearest(now).Etcd[:3] < release.Nearest(version).Etcd[:3] {
+			hop.Steps = []upgrade.Step{{Node: p.m.Hostname, Command: "hactl upgrade etcd"}}
+		}
+		plan.Path, now = append(plan.Path, hop), version
+	}
+	p.result = encode(plan)
+	return nil
+}

@@ -1,0 +1,134 @@
+// Package clustertest has simulated hosts, for tests only. They implement the port remote, read
+// the real configuration files, answer with the real result types, and refuse what real nodes
+// refuse. Commands that change something take a second, so tests run in a synctest bubble.
+package clustertest
+
+import (
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+)
+
+// World is a set of machines with at most one cluster. Tests may use its fields between runs,
+// and within Before.
+type World struct {
+	Machines map[string]*Machine // by name
+	// Config is nil until there is a cluster.
+	Config *config.Cluster
+	Nodes  map[string]*Node
+	// Members are those of etcd, stacked or not.
+	Members map[string]bool
+	Tokens  map[string]bool // by ID
+
+	// Instant makes commands take no time.
+	Instant bool
+	// Before is called before each command. Its error fails the command.
+	Before func(m *Machine, command string) error
+	// Calls are all commands. Changes are those that changed something, as "HOST: COMMAND".
+	Calls   [][]string
+	Changes []string
+	// MostDown is the largest number of nodes of a role that were restarting at once.
+	MostDown map[nodeinfo.Role]int
+
+	mu        sync.Mutex
+	byAddress map[string]*Machine
+	down      map[nodeinfo.Role]int
+	etcdID    string
+	serial    int
+	objects   map[string]bool // the pod network and the manifests
+}
+
+// Machine is one host.
+type Machine struct {
+	nodeinfo.Facts
+	Disk map[string]string
+	Off  bool
+	// StaysOff keeps it from coming back after a reboot.
+	StaysOff bool
+	Boots    int
+	Expired  bool // its certificates
+
+	prepared, stopped bool
+	holder            string
+	links             map[*link]bool
+}
+
+// Node is a Node object.
+type Node struct {
+	Drained     bool
+	Outdated    bool // it has a previous configuration
+	Annotations map[string]string
+
+	controlPlane bool
+	registration config.Node
+}
+
+// NewWorld returns a world without machines.
+func NewWorld() *World {
+	return &World{
+		Machines: map[string]*Machine{}, Nodes: map[string]*Node{}, Members: map[string]bool{}, Tokens: map[string]bool{},
+		MostDown: map[nodeinfo.Role]int{}, down: map[nodeinfo.Role]int{},
+		byAddress: map[string]*Machine{}, objects: map[string]bool{},
+	}
+}
+
+// Install adds a bare machine, or wipes one.
+func (w *World) Install(name, address string) {
+	m := &Machine{Disk: map[string]string{}, links: map[*link]bool{}, Facts: nodeinfo.Facts{
+		Hostname: name, Addresses: []string{address}, Arch: "amd64", Role: nodeinfo.None,
+		MachineID: w.newID(), BootID: w.newID(), BootTime: time.Now().Add(-time.Hour),
+	}}
+	w.Machines[name], w.byAddress[address] = m, m
+}
+
+func (w *World) newID() string {
+	w.serial++
+	return fmt.Sprintf("%06x", w.serial)
+}
+
+// votes reports whether a machine runs a member of the current etcd.
+func (w *World) votes(m *Machine) bool {
+	return m.runs() && w.Members[m.Hostname] && m.Etcd.ClusterID == w.etcdID
+}
+
+func (m *Machine) runs() bool { return !m.Off && !m.stopped && !m.Expired && m.Role != nodeinfo.None }
+
+// MayFail returns how many more members etcd can lose; it is negative without a quorum.
+func (w *World) MayFail() int {
+	n := -(len(w.Members)/2 + 1)
+	for name := range w.Members {
+		if w.votes(w.Machines[name]) {
+			n++
+		}
+	}
+	return n
+}
+
+func (w *World) allVote() bool { return w.MayFail() == (len(w.Members)-1)/2 }
+
+// serves reports whether a machine's API server works.
+func (w *World) serves(m *Machine) bool {
+	return m.Role == nodeinfo.ControlPlane && m.runs() && w.MayFail() >= 0 && (w.votes(m) || w.Config.Etcd.External != nil)
+}
+
+// sleep lets other commands run.
+func (w *World) sleep(d time.Duration) {
+	w.mu.Unlock()
+	defer w.mu.Lock()
+	if !w.Instant {
+		time.Sleep(d)
+	}
+}
+
+// disrupt takes a machine out of service for a while.
+func (w *World) disrupt(m *Machine, d time.Duration) {
+	w.down[m.Role]++
+	w.MostDown[m.Role] = max(w.MostDown[m.Role], w.down[m.Role])
+	m.stopped = true
+	w.sleep(d)
+	m.stopped = false
+	w.down[m.Role]--
+}

@@ -1,0 +1,186 @@
+package execute
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/cluster/failure"
+	"github.com/hactl/hactl/internal/cluster/fleet"
+	"github.com/hactl/hactl/internal/cluster/plan"
+	"github.com/hactl/hactl/internal/cluster/remote"
+	"github.com/hactl/hactl/internal/cluster/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/token"
+)
+
+const (
+	reconnectTimeout = 2 * time.Minute
+	busyTimeout      = 20 * time.Minute
+	bootTimeout      = 15 * time.Minute
+	// maxDisconnects ends the repetition of a command that is killed each time, which looks the same.
+	maxDisconnects = 3
+)
+
+func (x *executor) step(ctx context.Context, t plan.Task, s plan.Step) error {
+	switch s.Action {
+	case plan.Await:
+		_, err := x.await(ctx, s.Host, nodesReady(s.Ready))
+		return err
+	case plan.AwaitAPI:
+		_, err := x.await(ctx, s.Host, controlPlaneWorks(""))
+		return err
+	}
+	err := x.persist(ctx, s, func() error { return x.attempt(context.WithoutCancel(ctx), t, s) })
+	if err == nil && s.Action == plan.Reboot {
+		return x.awaitBoot(ctx, s)
+	}
+	return err
+}
+
+// persist repeats a step whose outcome is unknown. A node command outlives its connection and
+// holds the node's lock, so the repetition waits for it, and then finds nothing left to do.
+func (x *executor) persist(ctx context.Context, s plan.Step, attempt func() error) error {
+	disconnects, lastContact := 0, time.Now()
+	return fleet.Retry(ctx, busyTimeout, func() (again bool, err error) {
+		switch err = attempt(); {
+		case errors.Is(err, remote.ErrSilent):
+			again = time.Since(lastContact) < reconnectTimeout
+		case errors.Is(err, remote.ErrDisconnected):
+			disconnects++
+			again, lastContact = disconnects <= maxDisconnects, time.Now()
+		case fleet.Exit(err).Reason == nodeinfo.ReasonBusy:
+			again, lastContact = true, time.Now()
+		}
+		if again {
+			x.progress(s.Host, "trying again: "+failure.AsFault(err).What)
+		}
+		return again, err
+	})
+}
+
+func (x *executor) attempt(ctx context.Context, t plan.Task, s plan.Step) (err error) {
+	h := x.fleet.Host(s.Host)
+	switch s.Action {
+	case plan.Install:
+		return h.Install(ctx)
+	case plan.Write:
+		return write(ctx, h, s.Path, s.Input)
+	case plan.Upload:
+		return upload(ctx, h, s)
+	case plan.Copy:
+		content, err := x.fleet.Host(s.SourceHost).Query(ctx, fleet.Call{Argv: []string{"cat", s.Source}})
+		if err != nil {
+			return err
+		}
+		return write(ctx, h, s.Path, content)
+	case plan.Export:
+		if _, err := h.Run(ctx, fleet.Call{Argv: []string{"rm", "-rf", s.Path}}); err != nil {
+			return err
+		}
+	case plan.Invite:
+		return x.invite(ctx, s)
+	case plan.Join:
+		if s.Input, err = kubeadm.EncodeJoin(x.spec.Join(h.Host, x.invitation)); err != nil {
+			return err
+		}
+	case plan.Revoke:
+		return x.revoke(ctx, s)
+	case plan.Forget:
+		if status, err := x.await(ctx, s.Host); err != nil || !plan.Knows(status, t.Host) {
+			return err
+		}
+	}
+	_, err = x.command(ctx, s)
+	return err
+}
+
+func (x *executor) command(ctx context.Context, s plan.Step) ([]byte, error) {
+	out, err := x.fleet.Host(s.Host).Run(ctx, fleet.Call{
+		Argv:  s.Command,
+		Stdin: bytes.NewReader(s.Input),
+		Events: func(e fleet.Event) {
+			e.Host, e.Step = s.Host, s.Title()
+			x.fleet.Notify(e)
+		},
+	})
+	if s.Partial && fleet.Exit(err).HasResult {
+		return out, nil
+	}
+	return out, err
+}
+
+func (x *executor) invite(ctx context.Context, s plan.Step) error {
+	facts, err := fleet.Ask[nodeinfo.Facts](ctx, x.fleet.Host(s.Host), "node", "facts")
+	if err != nil {
+		return err
+	}
+	out, err := x.command(ctx, s)
+	if err != nil {
+		return err
+	}
+	var created token.Created
+	err = json.Unmarshal(out, &created)
+	if _, _, valid := config.SplitToken(config.Secret(created.Token)); err != nil || !valid {
+		return errors.New("the result has no valid token")
+	}
+	x.invitation = spec.Invitation{
+		Endpoint: x.plan.Endpoint, CACertHash: facts.CACertHash,
+		Token: config.Secret(created.Token), CertificateKey: config.Secret(created.CertificateKey),
+	}
+	return nil
+}
+
+func (x *executor) revoke(ctx context.Context, s plan.Step) error {
+	id, _, _ := config.SplitToken(x.invitation.Token)
+	s.Command = append(slices.Clip(s.Command), id)
+	out, err := x.command(ctx, s)
+	var deleted token.Deleted
+	if json.Unmarshal(out, &deleted) == nil && slices.Contains(deleted.NotFound, id) {
+		return nil // it has expired, or this is a repetition
+	}
+	return err
+}
+
+func write(ctx context.Context, h *fleet.Host, path string, content []byte) error {
+	sum := fmt.Sprintf("%x", sha256.Sum256(content))
+	return h.Put(ctx, remote.File{Path: path, Mode: 0o600, Content: bytes.NewReader(content), SHA256: sum})
+}
+
+func upload(ctx context.Context, h *fleet.Host, s plan.Step) error {
+	sum, err := fleet.SumFile(s.Source)
+	if err != nil {
+		return err
+	}
+	content, err := os.Open(s.Source)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = content.Close() }()
+	return h.Put(ctx, remote.File{Path: s.Path, Mode: 0o600, Content: content, SHA256: sum})
+}
+
+func (x *executor) awaitBoot(ctx context.Context, s plan.Step) error {
+	x.progress(s.Host, "waiting for the next boot")
+	return fleet.Retry(ctx, bootTimeout, func() (bool, error) {
+		facts, err := fleet.Ask[nodeinfo.Facts](ctx, x.fleet.Host(s.Host), "node", "facts")
+		if err == nil && facts.BootID != "" && facts.BootID != s.BootID {
+			return false, nil
+		}
+		return true, phases.CodeTimeout.Fault(fmt.Sprintf("it has not come back within %s", bootTimeout), err,
+			"look at its console")
+	})
+}
+
+func (x *executor) progress(host, text string) {
+	x.fleet.Notify(fleet.Event{Kind: phases.Progress, Host: host, Reason: phases.Foreign(text)})
+}
