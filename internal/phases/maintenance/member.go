@@ -64,7 +64,7 @@ func (t *Task) checkQuorum(ctx context.Context) error {
 
 func (t *Task) moveLeader(ctx context.Context) {
 	err := t.withMember(ctx, func(m member) error { return m.cluster.MoveLeader(ctx, m.ID, 0) })
-	if err != nil {
+	if err != nil && !errors.Is(err, etcd.ErrLastVoter) {
 		phases.Report(ctx, "etcd elects a new leader: "+err.Error())
 	}
 }
