@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 
+	"github.com/hactl/hactl/internal/cluster/bundle"
 	"github.com/hactl/hactl/internal/cluster/execute"
 	"github.com/hactl/hactl/internal/cluster/fleet"
 	"github.com/hactl/hactl/internal/cluster/observe"
@@ -38,6 +39,8 @@ type Input struct {
 	Limit []string
 	// Confirm gets a plan that has steps. If it returns an error, nothing is changed.
 	Confirm func(context.Context, *Result) error
+
+	bundle *bundle.Bundle // see UseBundle
 }
 
 // Load reads a cluster's file; see spec.Load.
@@ -52,6 +55,14 @@ func OverSSH(o SSHOptions, binaries []string, notify func(Event)) (Access, error
 
 // connect opens the sessions with the hosts that Limit leaves.
 func (in Input) connect(ctx context.Context) (*fleet.Fleet, error) {
+	hosts, err := in.limited()
+	if err != nil {
+		return nil, err
+	}
+	return fleet.Connect(ctx, hosts, in.Access)
+}
+
+func (in Input) limited() ([]spec.Host, error) {
 	for _, name := range slices.Concat(in.Limit, in.Lost) {
 		if !slices.ContainsFunc(in.Spec.Hosts, func(h spec.Host) bool { return h.Name == name }) {
 			return nil, phases.CodeUsage.Fault(fmt.Sprintf("the file has no host %q", name), nil,
@@ -62,7 +73,7 @@ func (in Input) connect(ctx context.Context) (*fleet.Fleet, error) {
 		named := slices.Contains(in.Limit, h.Name) || slices.Contains(in.Lost, h.Name)
 		return h.Role == spec.Worker && len(in.Limit) > 0 && !named
 	})
-	return fleet.Connect(ctx, hosts, in.Access)
+	return hosts, nil
 }
 
 // operation is what distinguishes the use cases that change something.
@@ -120,6 +131,9 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 		return nil, err
 	}
 	p, err := op.plan(state)
+	if err == nil && in.bundle != nil {
+		err = in.bundle.Supply(p, in.Spec, state)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,9 @@ const (
 func caHash() string { return "sha256:" + Sum("the cluster's CA") }
 
 func (p *process) prepare() error {
+	if p.has("images") {
+		return nil
+	}
 	docs, err := kubeadm.Load("standard input", p.stdin)
 	if err == nil {
 		p.m.prepared = true

@@ -20,6 +20,10 @@ const (
 )
 
 var queries = commands{
+	"node support": func(p *process) error {
+		p.result = encode(p.m.Support)
+		return nil
+	},
 	"node facts":   (*process).facts,
 	"status":       (*process).status,
 	"upgrade plan": (*process).upgradePlan,

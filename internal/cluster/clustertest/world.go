@@ -50,6 +50,7 @@ type Machine struct {
 	StaysOff bool
 	Boots    int
 	Expired  bool // its certificates
+	Support  nodeinfo.Support
 
 	prepared, stopped bool
 	holder            string

@@ -77,6 +77,8 @@ func (x *executor) attempt(ctx context.Context, t plan.Task, s plan.Step) (err e
 		return write(ctx, h, s.Path, s.Input)
 	case plan.Upload:
 		return upload(ctx, h, s)
+	case plan.Load:
+		return x.load(ctx, h, s.Parts)
 	case plan.Copy:
 		content, err := x.fleet.Host(s.SourceHost).Query(ctx, fleet.Call{Argv: []string{"cat", s.Source}})
 		if err != nil {

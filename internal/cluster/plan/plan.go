@@ -6,6 +6,7 @@
 package plan
 
 import (
+	"io"
 	"slices"
 	"strings"
 
@@ -87,6 +88,15 @@ type Step struct {
 	BootID string `json:"-"`
 	// Ready names the nodes that Await waits for.
 	Ready []string `json:"-"`
+	// Parts are the files that Load writes.
+	Parts []Part `json:"-"`
+}
+
+// Part is a file from a bundle. Write writes the same content each time.
+type Part struct {
+	Path   string
+	Write  func(io.Writer) error
+	SHA256 func() (string, error)
 }
 
 // Action is a kind of step.
@@ -98,6 +108,7 @@ const (
 	Install  Action = "install"   // installs this version of hactl
 	Write    Action = "write"     // writes Input to Path
 	Upload   Action = "upload"    // streams a large local file to Path
+	Load     Action = "load"      // streams Parts into the directory Path
 	Copy     Action = "copy"      // copies a file from another host to Path
 	Export   Action = "export"    // runs Command, after removing what an earlier attempt has left at Path
 	Invite   Action = "invite"    // runs Command, and keeps the token that it creates
@@ -116,6 +127,8 @@ func (s Step) Title() string {
 		return "install hactl"
 	case Write, Upload:
 		return "write " + s.Path
+	case Load:
+		return "copy software to " + s.Path
 	case Copy:
 		return "copy " + s.Path + " from " + s.SourceHost
 	case Await:

@@ -27,7 +27,11 @@ func (t *Task) download(ctx context.Context, r release, file string) error {
 	if err != nil {
 		return err
 	}
-	phases.Report(ctx, "downloading "+r.name+" "+r.version)
+	return t.Host.Create(ctx, file, 0o755, t.verified(ctx, r, want))
+}
+
+// verified returns a function that downloads a release, and fails unless it has the wanted sum.
+func (t *Task) verified(ctx context.Context, r release, want string) func(io.Writer) error {
 	progress := func(done, total int64) {
 		text := "downloading " + r.name + ": " + report.Size(done)
 		if total > 0 {
@@ -35,7 +39,8 @@ func (t *Task) download(ctx context.Context, r release, file string) error {
 		}
 		phases.Report(ctx, text)
 	}
-	return t.Host.Create(ctx, file, 0o755, func(w io.Writer) error {
+	return func(w io.Writer) error {
+		phases.Report(ctx, "downloading "+r.name+" "+r.version)
 		hash := sha256.New()
 		request := download.Request{Name: r.file, Limit: downloadLimit, Progress: progress}
 		if err := t.Source.Copy(ctx, io.MultiWriter(w, hash), request); err != nil {
@@ -48,7 +53,7 @@ func (t *Task) download(ctx context.Context, r release, file string) error {
 				"otherwise check whether a proxy changes downloads", sameAgain)
 		}
 		return nil
-	})
+	}
 }
 
 // checksum returns the SHA-256 that a release must have, in hexadecimal.

@@ -1,0 +1,88 @@
+package bundle
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/google/go-containerregistry/pkg/authn"
+	"github.com/google/go-containerregistry/pkg/name"
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/remote"
+)
+
+// silenceLimit is how long a registry may send nothing.
+const silenceLimit = time.Minute
+
+// pull returns an image whose layers are downloaded, and verified, as they are read.
+func pull(ctx context.Context, image, arch, mirror string) (v1.Image, error) {
+	via, err := url.Parse(mirror)
+	if err != nil {
+		return nil, err
+	}
+	var options []name.Option
+	if mirror != "" {
+		_, path, _ := strings.Cut(image, "/")
+		image = via.Host + "/" + path
+	}
+	if via.Scheme == "http" {
+		options = append(options, name.Insecure)
+	}
+	ref, err := name.ParseReference(image, options...)
+	if err != nil {
+		return nil, err
+	}
+	network := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dial}
+	img, err := remote.Image(ref, remote.WithContext(ctx), remote.WithTransport(transport{network, via}),
+		remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithPlatform(v1.Platform{OS: "linux", Architecture: arch}))
+	if err != nil {
+		return nil, err
+	}
+	// Without an index, a registry returns its only image for any platform.
+	config, err := img.ConfigFile()
+	if err == nil && config.Architecture != arch {
+		err = errors.New("it exists only for " + config.Architecture)
+	}
+	return img, err
+}
+
+// transport asks a mirror as containerd does. It refuses plain HTTP elsewhere, to which the
+// library would fall back for private addresses.
+type transport struct {
+	network http.RoundTripper
+	mirror  *url.URL
+}
+
+func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Host == t.mirror.Host && strings.HasPrefix(r.URL.Path, "/v2/") {
+		r = r.Clone(r.Context())
+		r.URL.Scheme = t.mirror.Scheme
+		r.URL.Path = strings.TrimSuffix(strings.TrimSuffix(t.mirror.Path, "/"), "/v2") + r.URL.Path
+	}
+	if r.URL.Scheme != "https" && t.mirror.Scheme != "http" {
+		return nil, errors.New("only a registry mirror may use plain HTTP")
+	}
+	return t.network.RoundTrip(r)
+}
+
+func dial(ctx context.Context, network, address string) (net.Conn, error) {
+	conn, err := (&net.Dialer{Timeout: silenceLimit}).DialContext(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return watchedConn{conn}, nil
+}
+
+// watchedConn fails a read after silenceLimit.
+type watchedConn struct{ net.Conn }
+
+func (c watchedConn) Read(p []byte) (int, error) {
+	if err := c.SetReadDeadline(time.Now().Add(silenceLimit)); err != nil {
+		return 0, err
+	}
+	return c.Conn.Read(p)
+}
