@@ -81,7 +81,7 @@ func RenewPhases() []phases.Phase[renewing] {
 	}
 	wait := phases.Lift(ready.Phase(), func(r *renewing) *ready.Task { return &r.ready })
 	wait.Skip = func(r *renewing) string { return r.Renewal.Down() }
-	list = append(list, wait)
+	list = append(list, wait, phases.Lift(renewal.MountsPhase(), part))
 	for _, p := range renewal.FinishPhases() {
 		list = append(list, phases.Lift(p, part))
 	}
@@ -147,7 +147,7 @@ func Renew(ctx context.Context, a *app.App, in RenewInput, notify func(phases.Ev
 	}
 	if r.renewed() > 0 {
 		r.Backup = s.Renewal.Backup()
-		for _, warning := range staleReaders(ctx, m.Host, &s.Renewal, r.Items) {
+		for _, warning := range staleReaders(ctx, m.Host, &s.Renewal) {
 			notify(m.Warning(warning))
 		}
 	}
@@ -202,6 +202,7 @@ func NewRenewal(ctx context.Context, m *app.Machine, in RenewInput) (*renewing, 
 		t.Algorithm, t.Validity, source = recordedKeys(m, source)
 	}
 	t.Items = renewalItems(&p, &k)
+	t.Running.Node = names[0]
 	t.External = map[string]string{}
 	if x := plane.ForeignEtcd(); x != nil {
 		t.Running.EtcdClient = keypair.Files{Cert: x.CertFile, Key: x.KeyFile}

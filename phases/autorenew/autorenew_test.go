@@ -78,6 +78,10 @@ func TestRun(t *testing.T) {
 			reason: "the kubelet should have renewed it", ages: map[string]int{nodecerts.KubeletClientFile: 96}, worker: true,
 			says: "the kubelet has not renewed " + nodecerts.KubeletClientFile,
 		},
+		"ControlPlaneServing": {
+			reason: "the kubelet's own certificate alone starts a renewal", ages: map[string]int{nodecerts.KubeletOwnFile: 71},
+			renewed: []string{"apiserver"}, events: []string{"renew in the turn of cp-1"},
+		},
 		"WorkerServing": {
 			reason: "the kubelet makes a new one when it starts", ages: map[string]int{nodecerts.KubeletOwnFile: 71}, worker: true,
 			renewed: []string{nodecerts.KubeletServing}, events: []string{"kubelet restarts"},
@@ -158,6 +162,25 @@ func TestLocked(t *testing.T) {
 		}
 		if !(membership.Turn{API: api, Name: "cp-1"}).Held(t.Context()) {
 			t.Error("the other command has lost its turn")
+		}
+	})
+}
+
+func TestLostTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		api := kubetest.NewMemory()
+		api.HandleRaw("/readyz", func() ([]byte, error) { return nil, nil })
+		r := &autorenew.Run{Host: node(t, map[string]int{apiCert: 71}), Node: "cp-1", CertDir: pki, API: api, Now: time.Now}
+		r.Renew = func(ctx context.Context) ([]string, error) {
+			other := "cp-2"
+			l := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: membership.LeaseName}}
+			l.Spec.HolderIdentity = &other
+			check(t, api.Set(l))
+			time.Sleep(time.Minute)
+			return nil, ctx.Err()
+		}
+		if err := phases.Run(t.Context(), autorenew.RunPhases(), r, phases.Options{}); !errors.Is(err, membership.ErrTurnLost) {
+			t.Errorf("got %v, want the loss of the turn", err)
 		}
 	})
 }

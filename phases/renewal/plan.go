@@ -35,6 +35,8 @@ type plan struct {
 	ca   certs.Pair
 	// external says that an external CA signs the item: its key is not on this node.
 	external bool
+	// ownCA says that ca was made for this item alone.
+	ownCA bool
 }
 
 // find returns the plan of an item, which is not selected if there is none.
@@ -175,6 +177,9 @@ func (t *Task) examine(ctx context.Context, p *plan) (found bool, err error) {
 		if p.skip = t.early(p); p.skip != "" {
 			return true, nil
 		}
+		if p.selfSigned() && !t.brought() && t.Requests == "" {
+			return true, t.useOwnCA(p)
+		}
 	}
 	if err := t.examineCA(ctx, p); err != nil {
 		return true, err
@@ -268,7 +273,8 @@ func (t *Task) stranger(p *plan, c credential) bool {
 // early returns why it is too early to renew the item, "" if it is not.
 func (t *Task) early(p *plan) string {
 	old, past := p.old.pair.Cert, t.Past
-	if p.Itself && len(t.Only) == 0 {
+	unrotated := p.Name == KubeletServing && p.File != p.Key // a rotated one shares a file with its key
+	if p.Itself && len(t.Only) == 0 && (!unrotated || past == 0) {
 		past = given
 	}
 	if old == nil || past == 0 || p.old.broken() || t.now().Before(old.NotBefore) {
@@ -278,7 +284,7 @@ func (t *Task) early(p *plan) string {
 	if part := float64(age) / float64(whole); part < past {
 		text := fmt.Sprintf("valid until %s, %d %% of its life has passed", old.NotAfter.UTC().Format(time.DateTime), int(part*100))
 		switch {
-		case p.Name == KubeletServing && p.File != p.Key: // a rotated one shares a file with its key
+		case unrotated:
 			text += "; the kubelet does not renew it: hactl certs renew " + KubeletServing
 		case p.Itself:
 			text += "; the kubelet renews it"

@@ -64,6 +64,9 @@ func (t *Task) issue(ctx context.Context, p *plan) (pair certs.Pair, key []byte,
 	if err != nil {
 		return pair, nil, fmt.Errorf("%s: %w", p.Name, err)
 	}
+	if p.ownCA {
+		made.Chain = p.cas()
+	}
 	return *made, key, nil
 }
 

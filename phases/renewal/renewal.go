@@ -155,6 +155,7 @@ func Phases(names []string) []phases.Phase[Task] {
 func RestartPhases() []phases.Phase[Task] {
 	return []phases.Phase[Task]{
 		{Name: "restart", Title: "restart what reads its certificate only once", Skip: (*Task).nothingToRestart, Observe: observeRestart, Apply: applyRestart},
+		workerKubeletPhase(),
 		QuorumPhase(),
 	}
 }

@@ -35,6 +35,8 @@ const (
 
 // Running describes the control plane that runs on this node.
 type Running struct {
+	// Node is the name of this node.
+	Node string
 	// Restarter restarts its components. It is nil in a dry run, and on a host that
 	// runs no API server.
 	Restarter *restart.Restarter
