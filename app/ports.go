@@ -77,6 +77,10 @@ type Ports struct {
 	EtcdPresence func(ctx context.Context, files host.Files, certDir, peerURL string) (voters, present []etcd.Member, err error)
 	// EtcdLogEnd returns the last entry in the log of a member that has no leader.
 	EtcdLogEnd func(ctx context.Context, files host.Files, certDir string, cluster uint64, m etcd.Member, lost []etcd.Member) (peer.Position, error)
+	// UpdateEtcdMember gives the member with the ID of m the peer URLs of m.
+	UpdateEtcdMember func(ctx context.Context, files host.Files, certDir string, endpoints []string, m etcd.Member) error
+	// LockEtcd waits for a lock in etcd itself. The context ends if the lock is lost. It may be nil.
+	LockEtcd func(ctx context.Context, files host.Files, certDir string, endpoints []string) (held context.Context, release func(), err error)
 	// Healthy asks a health URL of this node.
 	Healthy func(ctx context.Context, url string) error
 	// AskServer asks any API server, whose certificate must be signed by the CA.
@@ -229,6 +233,9 @@ func New(lock string) (*App, func()) {
 		Checks: func(*preflight.Task) {},
 
 		AddressIPv6: defaultIPv6,
+
+		UpdateEtcdMember: updateEtcdMember,
+		LockEtcd:         lockEtcd,
 	}}, local.Close
 }
 

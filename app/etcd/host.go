@@ -225,6 +225,11 @@ func (h *Hoster) memberTask() etcdhost.Task {
 		Image: image.EtcdImage(), CRISocket: in.CRISocket,
 		Endpoints: in.Endpoints, Etcd: h.etcd, Reach: h.Reach, Now: h.Now, Imagined: h.Files != nil,
 	}
+	if h.LockEtcd != nil {
+		t.Lock = func(ctx context.Context, endpoints []string) (context.Context, func(), error) {
+			return h.LockEtcd(ctx, h.Host, in.CertDir, endpoints)
+		}
+	}
 	t.Timeouts.Default()
 	return t
 }

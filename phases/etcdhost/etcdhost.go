@@ -42,6 +42,8 @@ type Task struct {
 	// init.
 	Endpoints []string
 	Etcd      membership.Dial // with this host's own client certificate
+	// Lock waits until no other host restarts its member; nil does not wait.
+	Lock func(ctx context.Context, endpoints []string) (held context.Context, release func(), err error)
 	// Reach tries whether a TCP address answers; nil asks the network.
 	Reach func(ctx context.Context, address string) error
 	// Sync measures how long fsync takes in a directory: the 99th percentile
@@ -75,7 +77,7 @@ func (t *Task) own() *membership.Member {
 		Files: t.Host, Disk: t.Host, DataDir: t.DataDir, LogDir: nodefiles.WAL(t.DataDir),
 		Timeouts: t.Timeouts, Now: t.Now, Dial: t.dial, Refuse: t.refuse,
 		Find:    func(context.Context) ([]string, error) { return t.Endpoints, nil },
-		Machine: membership.Machine{OnDisk: t.onDisk, IsRight: t.isRight, Put: t.put, Halt: t.halt, Crashed: t.crashed},
+		Machine: membership.Machine{OnDisk: t.onDisk, IsRight: t.isRight, Put: t.putInTurn, Halt: t.halt, Crashed: t.crashed},
 		Words:   t.words(),
 		Made:    &t.made,
 	}
