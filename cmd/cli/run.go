@@ -118,6 +118,7 @@ func (h *Program) Runs(do Use) func(*cobra.Command, []string) error {
 		}
 		h.renderer = r
 		Warn(r, h.Warnings...)
+		Warn(r, UnusedFlags(c, args)...)
 		result, err := do(c, args, r)
 		if err != nil {
 			x := h.Explain(err)

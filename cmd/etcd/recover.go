@@ -64,7 +64,9 @@ func NewRecover(h *cli.Program) *cobra.Command {
 				return nil, cli.Usage("--ca-cert-hash needs --snapshot", "leave it out to recover with the data of this node")
 			}
 			if saved.File == "" {
-				cli.Warn(r, unusedWithoutSnapshot(c)...)
+				if err := checkUnchanged(c, h); err != nil {
+					return nil, err
+				}
 				return recover.Recover(c.Context(), h.App, in, r.Title, r.Event)
 			}
 			saved.Input = in
@@ -84,14 +86,17 @@ func NewRecover(h *cli.Program) *cobra.Command {
 	return c
 }
 
-// unusedWithoutSnapshot returns a warning for each flag on the command line that only a restore uses.
-func unusedWithoutSnapshot(c *cobra.Command) (warnings []string) {
+// checkUnchanged refuses flags on the command line that ask for what only a restore can do.
+func checkUnchanged(c *cobra.Command, h *cli.Program) error {
 	for _, name := range []string{"apiserver-advertise-address", "control-plane-endpoint", "node-name"} {
-		if f := c.Flags().Lookup(name); f.Changed && f.Annotations[cli.SettingSource] == nil {
-			warnings = append(warnings, "--"+name+" has no effect without --snapshot: this node keeps its name and addresses")
+		if !cli.Typed(c, name) {
+			continue
+		}
+		if err := recover.CheckUnchanged(c.Context(), h.App, name, c.Flag(name).Value.String()); err != nil {
+			return err
 		}
 	}
-	return warnings
+	return nil
 }
 
 // savedFlags are those that need --snapshot.

@@ -68,6 +68,9 @@ func newRotate(h *cli.Program, access *cli.AccessFlags) *cobra.Command {
 			hactl token rotate --shared --shared-secret-file secret
 		`),
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
+			if shared, _ := c.Flags().GetBool("shared"); !shared {
+				return nil, cli.Usage("--shared=false leaves nothing else to rotate", "to replace a token: hactl token create, then hactl token delete")
+			}
 			if err := h.SecretFlag(c.Flags(), "shared-secret-file", &secret.Value); err != nil {
 				return nil, err
 			}
