@@ -22,8 +22,20 @@ func (m *Machine) CheckAddress(ctx context.Context) error {
 	if flags == nil {
 		return nil
 	}
+	for url := range strings.SplitSeq(flags("listen-peer-urls"), ",") {
+		if err := m.CheckOwnURL(url, "at which its etcd listens"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CheckOwnURL returns a *phases.Fault if the host of a URL is an address that the machine does not
+// have. Use says what the address is for.
+func (m *Machine) CheckOwnURL(url, use string) error {
+	address, _ := netip.ParseAddr(etcd.HostOf(url))
 	prefixes, err := m.Addresses()
-	if err != nil {
+	if err != nil || !address.IsGlobalUnicast() {
 		return nil
 	}
 	var own []string
@@ -32,15 +44,15 @@ func (m *Machine) CheckAddress(ctx context.Context) error {
 			own = append(own, p.Addr().String())
 		}
 	}
-	for url := range strings.SplitSeq(flags("listen-peer-urls"), ",") {
-		address, err := netip.ParseAddr(etcd.HostOf(url))
-		if err != nil || !address.IsGlobalUnicast() || slices.Contains(own, address.String()) {
-			continue
-		}
-		return phases.CodeUnsafe.Fault("this machine no longer has the address "+address.String()+", at which its etcd listens",
-			fmt.Errorf("its addresses are: %s", report.Names(own, 4)),
-			"give the machine that address again; a second one will do: ip address add "+address.String()+" dev INTERFACE",
-			"or, if the other control planes have a quorum: hactl node remove on one of them, then hactl reset and hactl join here")
+	if slices.Contains(own, address.String()) {
+		return nil
 	}
-	return nil
+	successor := "ADDRESS"
+	if a, err := m.Address(); err == nil && a.Is4() == address.Is4() && slices.Contains(own, a.String()) {
+		successor = a.String()
+	}
+	return phases.CodeUnsafe.Fault("this machine no longer has the address "+address.String()+", "+use,
+		fmt.Errorf("its addresses are: %s", report.Names(own, 4)),
+		"move the control plane to its new address: hactl node set-address "+successor,
+		"or give the machine the old one again: ip address add "+address.String()+" dev INTERFACE")
 }

@@ -32,7 +32,7 @@ func newStatus(h *cli.Program) *cobra.Command {
 			hactl status -o json
 		`),
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
-			return status.Status(c.Context(), h.App, status.Input{Kubeconfig: cli.Absolute(kubeconfig)})
+			return status.Status(c.Context(), h.App, status.Input{Kubeconfig: cli.Absolute(kubeconfig), ManualChanges: true})
 		}),
 	}
 	cli.NodeKubeconfig(c, &kubeconfig)

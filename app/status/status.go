@@ -27,6 +27,8 @@ type Input struct {
 	// this node's API server or through the control-plane endpoint, whichever
 	// answers.
 	Kubeconfig string
+	// ManualChanges also compares this node with its configuration, if there is time left.
+	ManualChanges bool
 }
 
 // Status reports the health of the cluster, seen from this node. It changes
@@ -49,6 +51,9 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	if err != nil {
 		return nil, err
 	}
+	var advice []string
+	limited, cancel := context.WithTimeout(ctx, diffLimit)
+	defer cancel()
 	t := &health.Task{
 		Files: m.Host, APIs: []kube.API{m.DialAPI(m.Host, "", files)},
 		Kubeconfig: existing(ctx, m, files), Node: names[0], Now: m.Now,
@@ -63,7 +68,9 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		ParseToken: token.Parse, Cluster: publish.FetchCluster, Rollout: rolloutState,
 		Snapshots: func(ctx context.Context, api kube.API) *health.Snapshots { return appetcd.SnapshotState(ctx, m, api) },
 		Joins: func(ctx context.Context, api kube.API) []phases.Finding {
-			return append(joinProblems(ctx, m, api), deadWebhooks(ctx, api)...) // a new node needs its pods
+			advice = removedProxy(ctx, api)
+			// A new node needs the configuration and its pods.
+			return slices.Concat(joinProblems(ctx, m, api), brokenConfig(ctx, api), deadWebhooks(ctx, api))
 		},
 	}
 	if in.Kubeconfig == "" && local != "" {
@@ -79,11 +86,15 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	}
 	s := health.NewStatus(r)
 	s.Findings = slices.Insert(s.Findings, 0, proxyFindings(r, http.ProxyFromEnvironment)...)
-	if err := m.CheckAddress(ctx); err != nil { // first, because it causes the other findings
+	if err := addressProblem(ctx, m, s, local); err != nil { // first, because it causes the other findings
 		s.Healthy, s.Findings = false, slices.Insert(s.Findings, 0, finding(err))
 	}
-	if local != "" {
+	s.Advice = append(s.Advice, advice...)
+	if local != "" || in.Kubeconfig == "" {
 		addTraps(ctx, m.Host, s)
+	}
+	if local != "" && in.ManualChanges && r.Nodes.Error == "" {
+		s.Advice = append(s.Advice, manualChanges(limited, a, in)...)
 	}
 	return s, nil
 }

@@ -3,18 +3,30 @@ package status
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"path"
 	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -24,6 +36,10 @@ func addTraps(ctx context.Context, files host.Files, s *health.Status) {
 	var fault *phases.Fault
 	if errors.As(nodefiles.CheckManifests(ctx, files, staticpods.Components()...), &fault) {
 		s.Healthy, s.Findings = false, append(s.Findings, finding(fault))
+	}
+	if err := kubeletconf.Read(ctx, files).Unreadable; err != nil && !errors.Is(err, fs.ErrPermission) {
+		s.Healthy, s.Findings = false, append(s.Findings, finding(phases.CodeFailed.Fault(
+			"the kubelet's configuration cannot be read", err, "correct it before the kubelet restarts")))
 	}
 	pod, err := staticpod.Read(ctx, files, config.ManifestsDir, membership.PodName)
 	if err != nil {
@@ -49,6 +65,53 @@ func deadWebhooks(ctx context.Context, api kube.API) []phases.Finding {
 		return nil
 	}
 	return []phases.Finding{finding(err)}
+}
+
+// brokenConfig returns a finding for each unusable ConfigMap that joins and upgrades need.
+func brokenConfig(ctx context.Context, api kube.API) (list []phases.Finding) {
+	var fault *phases.Fault
+	if _, err := publish.FetchCluster(ctx, api); errors.As(err, &fault) {
+		list = append(list, finding(fault))
+	}
+	if apierrors.IsNotFound(api.Get(ctx, &corev1.ConfigMap{ObjectMeta: inSystem(rollout.KubeletConfigMap)})) {
+		list = append(list, phases.Finding{
+			What: "ConfigMap kube-system/" + rollout.KubeletConfigMap + " is missing",
+			Fix:  []string{"write it again: hactl init phase upload-config kubelet --config FILE"},
+		})
+	}
+	return list
+}
+
+// removedProxy returns advice if kube-proxy was removed in a way that kubeadm does not notice.
+func removedProxy(ctx context.Context, api kube.API) []string {
+	name := inSystem(addons.KubeProxy)
+	if !apierrors.IsNotFound(api.Get(ctx, &appsv1.DaemonSet{ObjectMeta: name})) || api.Get(ctx, &corev1.ConfigMap{ObjectMeta: name}) != nil {
+		return nil
+	}
+	return []string{"kube-proxy has a ConfigMap but no DaemonSet. An upgrade with kubeadm would install it again."}
+}
+
+func inSystem(name string) metav1.ObjectMeta {
+	return metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: name}
+}
+
+// diffLimit is how long after its start status gives up looking for manual changes.
+const diffLimit = 2500 * time.Millisecond
+
+// manualChanges returns advice about what hactl diff shows.
+func manualChanges(ctx context.Context, a *app.App, in Input) []string {
+	r, err := upgrade.Diff(ctx, a, upgrade.DiffInput{Kubeconfig: in.Kubeconfig}, func(string) {}, func(phases.Event) {})
+	if err != nil {
+		return []string{"manual changes were not checked. To see them: hactl diff"}
+	}
+	var names []string
+	for _, it := range r.Differences {
+		names = append(names, it.Name)
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{"these differ from the cluster's configuration: " + report.Names(names, report.Most) + ". To see how: hactl diff"}
 }
 
 func finding(err error) phases.Finding {

@@ -1,0 +1,140 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/phases/readdress"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/identity"
+	"github.com/hactl/hactl/phases/loadbalancer"
+	"github.com/hactl/hactl/phases/localbalancer"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/ready"
+	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/staticpods"
+)
+
+// AddressInput is what SetAddress needs from its caller.
+type AddressInput struct {
+	// From is the lost address; zero means that of this control plane. To is the new one.
+	From, To netip.Addr
+	DryRun   bool
+}
+
+// readdressing is the data of one run of SetAddress.
+type readdressing struct {
+	task     readdress.Task
+	ready    ready.Task
+	balancer loadbalancer.Machine
+}
+
+// AddressPhases is node set-address, from top to bottom.
+func AddressPhases() []phases.Phase[readdressing] {
+	lift := func(list ...phases.Phase[readdress.Task]) (lifted []phases.Phase[readdressing]) {
+		for _, p := range list {
+			lifted = append(lifted, phases.Lift(p, func(s *readdressing) *readdress.Task { return &s.task }))
+		}
+		return lifted
+	}
+	healthy := phases.Lift(ready.Phase(), func(s *readdressing) *ready.Task { return &s.ready })
+	healthy.Skip = func(s *readdressing) string {
+		if s.ready.Cluster == nil {
+			return "this node is a worker"
+		}
+		return s.task.Idle()
+	}
+	apply := healthy.Apply
+	healthy.Apply = func(ctx context.Context, s *readdressing) error {
+		s.ready.API = s.task.OwnAPI(ctx) // only now does the manifest have the new address
+		return apply(ctx, s)
+	}
+	balancer := phases.Lift(loadbalancer.MovedPhase(), func(s *readdressing) *loadbalancer.Moved {
+		return &loadbalancer.Moved{Machine: s.balancer, Old: s.task.Change.Old}
+	})
+	balancer.Skip = func(s *readdressing) string {
+		if !slices.Contains(s.task.Change.Files, loadbalancer.SyncFile) {
+			return "no balancer of this node has moved"
+		}
+		return s.task.Idle()
+	}
+	return slices.Concat(
+		lift(readdress.LocalPhases()...),
+		lift(readdress.MemberPhase()),
+		[]phases.Phase[readdressing]{healthy, balancer},
+		lift(readdress.ClusterPhases()...),
+	)
+}
+
+// SetAddress replaces a lost IP address with its successor on this node and, if this node's
+// control plane has moved, in etcd and the cluster.
+func SetAddress(ctx context.Context, a *app.App, in AddressInput, notify func(phases.Event)) (*AddressResult, error) {
+	for _, address := range []netip.Addr{in.To, cmp.Or(in.From, in.To)} {
+		if !address.IsGlobalUnicast() || address.Zone() != "" {
+			return nil, phases.CodeUsage.Fault(fmt.Sprintf("%q cannot be the address of a node", address), nil,
+				"name one that other machines can reach, such as 10.0.0.11")
+		}
+	}
+	m, err := a.Begin(ctx, in.DryRun, "hactl node set-address")
+	if err != nil {
+		return nil, err
+	}
+	defer m.Close()
+	s, err := newReaddressing(ctx, m, in)
+	if err != nil {
+		return nil, err
+	}
+	list := AddressPhases()
+	if err := phases.Run(ctx, list, s, phases.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
+		return nil, err
+	}
+	return addressResult(ctx, m, &s.task), nil
+}
+
+func newReaddressing(ctx context.Context, m *app.Machine, in AddressInput) (*readdressing, error) {
+	names, namesErr := m.Names(ctx)
+	hostname, hostErr := m.Hostname()
+	prefixes, addressErr := m.Addresses()
+	plane, planeErr := nodefiles.Cluster(ctx, m.Host, "")
+	socket, socketErr := m.RuntimeSocket(ctx)
+	if err := cmp.Or(namesErr, hostErr, addressErr, planeErr, socketErr); err != nil {
+		return nil, err
+	}
+	m.OpenRuntime(socket)
+	settings := kubeletconf.Read(ctx, m.Host)
+	certDir, users := config.DefaultCertsDir, []string{settings.Kubeconfig}
+	if plane != nil {
+		plane.Default()
+		certDir, users = plane.CertificatesDir, app.AdminKubeconfigs
+	}
+	t := readdress.Task{
+		Node: staticpods.Node{Host: m.Host, Runtime: m.Runtime, Name: names[0]},
+		From: in.From, To: in.To, Hostname: hostname, CertDir: certDir, Kubelet: settings,
+		Records: []string{rollout.AppliedFile, rollout.BegunFile, config.FollowerConf, loadbalancer.SyncFile, localbalancer.ListFile},
+		Units:   []string{loadbalancer.SyncUnit, localbalancer.Unit, identity.Unit},
+		API:     func(server string) kube.API { return m.DialAPI(m.Host, server, users) },
+		Etcd:    m.EtcdWith(certDir, etcd.OverlayConfig{}),
+		Voters: func(ctx context.Context, peerURL string) ([]etcd.Member, []etcd.Member, error) {
+			return m.EtcdPresence(ctx, m.Host, certDir, peerURL)
+		},
+		UpdateMember: func(ctx context.Context, endpoints []string, id uint64, peerURLs []string) error {
+			return m.UpdateEtcdMember(ctx, m.Host, certDir, endpoints, etcd.Member{ID: id, PeerURLs: peerURLs})
+		},
+		Resolve: m.Resolve, Now: m.Now, DryRun: in.DryRun,
+	}
+	t.Timeouts.Default()
+	for _, p := range prefixes {
+		t.Addresses = append(t.Addresses, p.Addr().Unmap())
+	}
+	return &readdressing{task: t, balancer: m.Balancer(), ready: ready.Task{
+		Host: m.Host, Runtime: m.Runtime, Cluster: plane, Timeouts: t.Timeouts, Dir: config.ManifestsDir, Healthy: m.Healthy,
+	}}, nil
+}

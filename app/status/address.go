@@ -1,0 +1,28 @@
+package status
+
+import (
+	"context"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/phases/readdress"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+)
+
+// addressProblem returns a fault if this control plane has lost its address, or its repair was
+// interrupted. Server is the URL of its API server.
+func addressProblem(ctx context.Context, m *app.Machine, s *health.Status, server string) error {
+	if c, _ := readdress.Unfinished(ctx, m.Host); c.New.IsValid() {
+		return phases.CodeFailed.Fault("a change of address is not finished", nil, "continue it: hactl node set-address "+c.New.String())
+	}
+	if err := m.CheckAddress(ctx); err != nil {
+		return err
+	}
+	// An advertised address may be that of a NAT, so it counts only if nothing answers there.
+	for _, one := range s.APIServers.Items {
+		if one.URL == server && (one.State == health.Timeout || one.State == health.Unreachable) {
+			return m.CheckOwnURL(server, "which its API server advertises")
+		}
+	}
+	return nil
+}

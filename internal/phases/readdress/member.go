@@ -1,0 +1,104 @@
+package readdress
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/symptom"
+)
+
+// aloneLimit is how long the other members may stay silent after this node's has started.
+const aloneLimit = 30 * time.Second
+
+// member returns the flags of this node's etcd member and the owner of its data, nil if the node
+// has no member.
+func (t *Task) member(ctx context.Context) (membership.Flags, *etcd.Owner, error) {
+	flags, err := membership.ReadFlags(ctx, t.Host, config.ManifestsDir)
+	if err != nil || flags == nil {
+		return nil, nil, err
+	}
+	dir := flags.LogDir(config.DefaultEtcdDir)
+	owner, _, err := membership.ReadOwner(ctx, t.Host, dir)
+	if owner == nil {
+		return nil, nil, phases.CodeUnsafe.Fault("etcd has no data in "+dir+", and would start empty", err,
+			"if its disk is not mounted, mount it, "+again, "otherwise reset this node, and join it again or restore a snapshot")
+	}
+	return flags, owner, nil
+}
+
+// updateMember runs after the member has started: it connects to its peers itself, so it can
+// vote for the update before they know where it is.
+func updateMember(ctx context.Context, t *Task) error {
+	flags, owner, err := t.member(ctx)
+	if err != nil || flags == nil {
+		return err
+	}
+	peer, _, _ := strings.Cut(flags("initial-advertise-peer-urls"), ",")
+	watch := symptom.NewWatch(t.Runtime, membership.PodName)
+	company := time.Now() // when the member was last not known to be cut off
+	return t.await(ctx, wait.Condition{What: "etcd lists the new peer URL", Check: func(ctx context.Context) (bool, string, error) {
+		voters, present, err := t.Voters(ctx, peer)
+		if err != nil {
+			company = time.Now()
+			return false, "this node's member does not answer yet", watch.Crashed(ctx)
+		}
+		endpoints, answering := strings.Split(flags("advertise-client-urls"), ","), 1
+		for _, m := range present { // a member that lags far behind serves nobody before the update
+			if m.ID != owner.Member {
+				endpoints, answering = append(endpoints, etcd.ClientURL(etcd.HostOf(m.PeerURLs[0]))), answering+1
+			}
+		}
+		if answering >= etcd.Quorum(len(voters)) {
+			company = time.Now()
+		} else if time.Since(company) > aloneLimit {
+			return false, "", phases.CodeFailed.Fault("this node's files have the new address, but its etcd member cannot be updated", etcd.ErrNoQuorum,
+				"start the other control planes, and let this address reach their port 2380",
+				"if they are lost, or all have moved: hactl recover", again)
+		}
+		return t.tryUpdate(ctx, endpoints, owner)
+	}}, "look at the members: hactl status")
+}
+
+// tryUpdate reports whether the member has its new URL and answers. If it has the old one, it
+// tries once to change that.
+func (t *Task) tryUpdate(ctx context.Context, endpoints []string, owner *etcd.Owner) (bool, string, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*answerLimit)
+	defer cancel()
+	cluster, hangUp, err := t.Etcd(ctx, endpoints)
+	if err != nil {
+		return false, "", err
+	}
+	defer func() { _ = hangUp() }()
+	health, err := cluster.Health(ctx)
+	if err != nil {
+		return false, err.Error(), nil
+	}
+	if err := owner.Check(health); err != nil {
+		return false, "", err
+	}
+	own, listed := health.Find(owner.Member)
+	if !listed {
+		return false, "", phases.CodeUnsafe.Fault("this node's member was removed from etcd", nil, "run hactl reset, then hactl join")
+	}
+	urls := strings.Split(t.Change.replace(strings.Join(own.PeerURLs, ",")), ",")
+	if slices.Equal(urls, own.PeerURLs) {
+		return own.Err == nil && health.HasQuorum(), "the member is catching up", nil
+	}
+	for _, other := range etcd.Others(health.Members, own.ID) {
+		if slices.ContainsFunc(urls, other.HasPeer) {
+			return false, "", phases.CodeUnsafe.Fault("etcd still lists "+etcd.Describe(other), nil,
+				"set the address of that node first, or remove it: hactl node remove "+other.Title(), again)
+		}
+	}
+	if err := t.UpdateMember(ctx, endpoints, own.ID, urls); err != nil {
+		return false, err.Error(), nil
+	}
+	return false, "the member was updated", nil
+}

@@ -1,0 +1,57 @@
+package loadbalancer
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/units"
+	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
+)
+
+// MovedPhase gives the programs of a control plane the address that their sync unit now names as
+// the node's own. The unit cannot do that if it knows no other API server.
+func MovedPhase() phases.Phase[Moved] {
+	return phases.Phase[Moved]{Name: "load-balancer", Title: "update this node's HAProxy and Keepalived", Apply: followMove}
+}
+
+// Moved is the input of MovedPhase.
+type Moved struct {
+	Machine
+	// Old are the addresses that this node has lost.
+	Old []netip.Addr
+}
+
+func followMove(ctx context.Context, m *Moved) error {
+	unit, err := nodefiles.ReadIfExists(ctx, m.Host, SyncFile)
+	flag := func(name string) string { return strings.Join(units.Values(unit, name), "") }
+	if err != nil || flag("own-server") == "" {
+		return err
+	}
+	own, ownErr := lbfiles.ParseServer(flag("own-server"))
+	port, portErr := strconv.ParseUint(flag("bind-port"), 10, 16)
+	router, routerErr := strconv.Atoi(flag("router-id"))
+	if err := cmp.Or(ownErr, portErr, routerErr); err != nil {
+		return fmt.Errorf("read %s: %w", SyncFile, err)
+	}
+	servers, _, err := Installed(ctx, m.Host, HAProxy)
+	if err != nil {
+		return err
+	}
+	servers = slices.DeleteFunc(servers, func(s lbfiles.Server) bool {
+		return s.Name == own.Name || s.Address == own.Address || slices.Contains(m.Old, s.Address.Addr())
+	})
+	if servers, err = lbfiles.Sort(append(servers, own)); err != nil {
+		return err
+	}
+	return Rebalance(ctx, m.Machine, Input{
+		OwnServer: own.String(), BindPort: uint16(port), RouterID: router, Check: flag("check"),
+		VirtualIP: flag("virtual-ip"), Interface: flag("interface"), Unicast: slices.Contains(units.Command(unit), "--unicast"),
+	}, servers)
+}
