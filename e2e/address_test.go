@@ -79,17 +79,20 @@ func TestAddressAlone(t *testing.T) {
 // renewsMounted renews a file that a static pod mounts, and a worker's self-signed certificate.
 func renewsMounted(t *testing.T, cp, worker *nodes.Node) {
 	must(t, cp, "sh", "-ec", `cat > /etc/kubernetes/manifests/vip.yaml <<END
-{apiVersion: v1, kind: Pod, metadata: {name: vip}, spec: {hostNetwork: true,
+apiVersion: v1
+kind: Pod
+metadata: {name: vip}
+spec: {hostNetwork: true,
   volumes: [{name: conf, hostPath: {path: /etc/kubernetes/admin.conf}}],
   containers: [{name: vip, image: "$(ctr -n k8s.io images ls -q | grep -m1 /echo:)", imagePullPolicy: Never,
-    volumeMounts: [{name: conf, mountPath: /admin.conf}]}]}}
+    volumeMounts: [{name: conf, mountPath: /admin.conf}]}]}
 END`)
 	served := func() string {
 		return run(t, worker, "sh", "-c", "openssl s_client -connect 127.0.0.1:10250 </dev/null | openssl x509").stdout
 	}
 	before := served()
 	mustHactl(t, worker, "certs", "renew", "kubelet-serving")
-	eventually(t, time.Minute, "the pod, and the kubelet's new certificate", func() (bool, string) {
+	eventually(t, 30*time.Second, "the pod, and the kubelet's new certificate", func() (bool, string) {
 		now := served()
 		return now != "" && now != before && run(t, cp, "pgrep", "-x", "echo").code == 0, now
 	})

@@ -11,7 +11,7 @@ import (
 // What a kubelet creates in its root and certificate directories (kubernetes v1.37,
 // pkg/kubelet/kubelet_getters.go and pkg/kubelet/certificate).
 var (
-	kubeletState = regexp.MustCompile(`^(pods|plugins|plugins_registry|pod-resources|device-plugins|checkpoints|` +
+	kubeletState = regexp.MustCompile(`^(pods|pods-api|plugins|plugins_registry|pod-resources|device-plugins|checkpoints|` +
 		`image_manager|(cpu|memory|dra|pod_status)_manager_state|(allocated|actuated)_pods_state)$`)
 	kubeletCerts = regexp.MustCompile(`^kubelet(\.crt|\.key|-(client|server)-.*\.pem)$`)
 )
