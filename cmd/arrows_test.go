@@ -26,7 +26,7 @@ var groups = map[string][]string{
 	"app/token":     nil,
 	"app/etcd":      nil,
 	"app/node":      {"app/etcd", "app/lb", "app/status", "app/upgrade"},
-	"app/status":    {"app/etcd"},
+	"app/status":    {"app/etcd", "app/upgrade"},
 	"app/upgrade":   {"app/certs", "app/lb"},
 	"app/autorenew": {"app/certs", "app/upgrade"},
 	"app/datastore": {"app/bootstrap"},
