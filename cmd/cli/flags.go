@@ -138,6 +138,7 @@ var Descriptions = map[string]flag{
 	"forget-old":                                  {usage: "remove the name of the previous endpoint from the certificates; refused while a node may still use it", typed: true},
 	"force of upgrade":                            {usage: "upgrade even if preflight reports unsupported version skew", typed: true, short: "f"},
 	"from":                                        {usage: "directory with certificates that an external CA signed for the requests of --csr-dir", typed: true},
+	"from of node set-address":                    {usage: "the address that was lost (default: that of this control plane)", typed: true},
 	"groups":                                      {usage: "groups of the nodes and users that authenticate with the token", value: []string{config.NodeGroup}, typed: true},
 	"identity":                                    {usage: "file with an age private key, or - for standard input", typed: true},
 	"ignore-preflight-errors":                     {usage: "preflight checks whose failures are reported as warnings; all for every check"},
