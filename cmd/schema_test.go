@@ -88,6 +88,7 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"node-prepare", schematest.Result(bootstrap.PrepareNode), "node prepare"},
 		{"node-prepare-files", schematest.Result(bootstrap.ListReleaseFiles), "node prepare"},
 		{"node-remove", schematest.Result(node.Remove), "node remove"},
+		{"node-set-address", schematest.Result(node.SetAddress), "node set-address"},
 		{"phase-list", schematest.Output[cli.PhaseTree](), "phase list"},
 		{"recover", schematest.Result(recover.Recover), "recover"},
 		{"recover-etcd-host", schematest.Output[recover.RestoredHostResult](), "recover"},
