@@ -59,6 +59,15 @@ func startBalanced(t *testing.T, o nodes.Options) *nodes.Lab {
 	return lab
 }
 
+// tolerateStalls makes HAProxy wait longer for the answer to a check. All nodes share one disk
+// and its processors, so a stall of this machine would take every API server out at once. A
+// server that restarts refuses connections, which HAProxy notices as quickly as before.
+func tolerateStalls(t *testing.T, balancer *nodes.Node) {
+	t.Helper()
+	must(t, balancer, "sed", "-i", "s/timeout check .*/timeout check 5s/", "/etc/haproxy/haproxy.cfg")
+	must(t, balancer, "systemctl", "restart", "haproxy")
+}
+
 // oldCAs gives a node CAs that are two days old. A renewal takes a CA of today for one
 // that it has renewed already.
 func oldCAs(t *testing.T, n *nodes.Node) {
