@@ -2,6 +2,7 @@ package bootstrap_test
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -59,4 +60,19 @@ func TestJoinWithoutCluster(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestControlPlaneWithoutCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, in := apptest.NewWorld(t), apptest.Plane()
+		a := &app.App{Ports: w.Ports()}
+		a.Program, in.Config.DryRun = "kubeadm", true
+		r, err := bootstrap.Join(t.Context(), a, in, func(string) {}, apptest.Silent)
+		if err != nil {
+			t.Fatal(app.Explain(err))
+		}
+		if !strings.Contains(fmt.Sprint(r.DryRun.Machine), "example=https://192.0.2.1:2380") || w.Changes.Load() != 0 {
+			t.Errorf("want an etcd manifest, and no change: %+v", r.DryRun.Machine)
+		}
+	})
 }

@@ -7,7 +7,6 @@ import (
 	"k8s.io/client-go/rest"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
-	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
@@ -22,12 +21,12 @@ import (
 // (kubeadm v1.37, util/apiclient/dryrun.go).
 const exampleToken = "abcdef.0123456789abcdef"
 
-// needsExample reports whether this is such a dry run of a worker, and nothing listens at
+// needsExample reports whether this is such a dry run, and nothing listens at
 // the endpoint. Real clusters use that token, too.
 func (j *joiner) needsExample(ctx context.Context) bool {
 	c := j.in.Config
 	t := c.Discovery.Token
-	if j.Program != "kubeadm" || !c.DryRun || !j.worker() || t == nil || t.Token != exampleToken {
+	if j.Program != "kubeadm" || !c.DryRun || t == nil || t.Token != exampleToken {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, contact.DialLimit)
@@ -43,16 +42,16 @@ func (j *joiner) needsExample(ctx context.Context) bool {
 func (j *joiner) useExample(ctx context.Context) error {
 	server := "https://" + j.in.Config.Discovery.Token.Endpoint.String()
 	phases.Warn(ctx, "nothing answers at "+server+", so this dry run shows a join to an example cluster")
-	key, err := certs.NewKey(certs.ECDSAP256)
+	files, err := j.exampleCerts(ctx)
 	if err != nil {
 		return err
 	}
-	ca, err := certs.NewAuthority(certs.AuthoritySpec{CommonName: "kubernetes"}, key, j.Now())
+	ca, err := files.ReadFile(ctx, config.DefaultCertsDir+"/ca.crt")
 	if err != nil {
 		return err
 	}
-	found := &discovery.Found{Server: server, Endpoint: server, CA: certs.EncodeCert(ca.Cert), Token: exampleToken}
-	const name = "example"
+	found := &discovery.Found{Server: server, Endpoint: server, CA: ca, Token: exampleToken}
+	const name = exampleName
 	found.Kubeconfig = &clientcmdapi.Config{
 		CurrentContext: name,
 		Contexts:       map[string]*clientcmdapi.Context{name: {Cluster: name, AuthInfo: name}},
@@ -65,9 +64,17 @@ func (j *joiner) useExample(ctx context.Context) error {
 	j.DialAPI = func(host.Files, string, []string) kube.API { return api }
 
 	c.Cluster.Version = release.Newest().Version
+	c.Cluster.ControlPlaneEndpoint = j.in.Config.Discovery.Token.Endpoint
 	c.Default()
-	c.Resolve(config.Facts{Hostname: name, Address: netip.MustParseAddr("192.0.2.1")})
+	c.Resolve(config.Facts{Hostname: name, Address: netip.MustParseAddr(exampleAddress)})
 	upload := []phases.Phase[publish.Task]{publish.ConfigPhase()}
 	task := &publish.Task{API: api, Cluster: &c.Cluster, Limit: c.Timeouts.KubernetesAPI}
+	if plane := j.in.Config.ControlPlane; plane != nil {
+		task.Host, task.Now, task.Upload, task.Key = files, j.Now, true, plane.CertificateKey
+		upload = append(upload, publish.CertsPhase())
+		if err := j.examplePlane(api); err != nil {
+			return err
+		}
+	}
 	return phases.Run(ctx, upload, task, phases.Options{Now: j.Now})
 }
