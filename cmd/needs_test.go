@@ -118,7 +118,7 @@ func elementOf(of, e ast.Expr) string {
 // there is a flag of a command.
 func TestFlagsAreDescribedOnce(t *testing.T) {
 	var all strings.Builder
-	for _, file := range slices.Concat(sources(t, "*.go"), sources(t, "*/*.go")) {
+	for _, file := range slices.Concat(sources(t, "*.go"), sources(t, "*/*.go"), sources(t, "internal/cluster/*.go")) {
 		data, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)

@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/config"
 	"github.com/hactl/hactl/cmd/etcd"
+	"github.com/hactl/hactl/cmd/internal/cluster"
 	"github.com/hactl/hactl/cmd/lb"
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/cmd/token"
@@ -73,7 +74,7 @@ func newCommand(h *cli.Program) *cobra.Command {
 	for _, name := range []string{"rootfs", "v", "vmodule"} {
 		root.PersistentFlags().Lookup(name).Hidden = true
 	}
-	root.AddCommand(newInit(h), newJoin(h), config.New(h), certs.New(h), token.New(h), newReset(h), newUpgrade(h), newStatus(h), newServices(h), newApply(h), newDiff(h), newEndpoint(h), etcd.NewRecover(h), newNode(h), newKubeconfig(h), lb.New(h), etcd.New(h), etcd.NewDatastore(h), newCompletion(h), newVersion(h))
+	root.AddCommand(newInit(h), cluster.New(h), newJoin(h), config.New(h), certs.New(h), token.New(h), newReset(h), newUpgrade(h), newStatus(h), newServices(h), newApply(h), newDiff(h), newEndpoint(h), etcd.NewRecover(h), newNode(h), newKubeconfig(h), lb.New(h), etcd.New(h), etcd.NewDatastore(h), newCompletion(h), newVersion(h))
 	cli.RefuseArguments(root)
 	return root
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/config/goldentest"
+	"github.com/hactl/hactl/internal/app/cluster"
 	"github.com/hactl/hactl/internal/schematest"
 )
 
@@ -51,6 +52,9 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"certs-renew", schematest.Result(certs.Renew), "certs renew, certs restore"},
 		{"certs-renew-ca", schematest.Result(certs.RenewCA), "certs renew ca, certs renew etcd-ca, certs renew front-proxy-ca"},
 		{"certs-verify", schematest.Result(certs.Verify), "certs verify"},
+		{"cluster-import", schematest.Result(cluster.Import), "cluster import"},
+		{"cluster-plan", schematest.Result(cluster.Plan), "cluster plan, cluster apply, cluster renew, cluster reboot, cluster recover, cluster reset"},
+		{"cluster-status", schematest.Result(cluster.Status), "cluster status"},
 		{"completion", single("script"), "completion"},
 		{"config-images", nil, "config images"},
 		{"config-migrate", nil, "config migrate"},
@@ -76,7 +80,7 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"etcd-status", schematest.Result(etcd.Status), "etcd status"},
 		{"init", schematest.Result(bootstrap.Init), "init, init phase addon coredns, init phase addon kube-proxy"},
 		{"join", schematest.Result(bootstrap.Join), "join"},
-		{"kubeconfig-user", single("kubeconfig"), "kubeconfig user"},
+		{"kubeconfig-user", single("kubeconfig"), "kubeconfig user, cluster kubeconfig"},
 		{"lb-agent", schematest.Result(lb.Agent), "lb agent"},
 		{"lb-check", schematest.Result(lb.Check), "lb check"},
 		{"lb-install", schematest.Result(lb.Install), "lb install"},

@@ -249,6 +249,28 @@ var Descriptions = map[string]flag{
 	"yes of node stop":                            {usage: "accept that etcd may lose its quorum", short: "y", typed: true},
 	"yes of recover":                              {usage: "do not ask: the other members of etcd are lost, or may be given up", typed: true, short: "y"},
 	"yes of reset":                                {usage: "do not ask; unlike with --force, an unsafe reset is still refused", short: "y", typed: true},
+
+	// hactl cluster
+	"accept-new-host-keys":       {usage: "trust and record the SSH key of a host that is not known yet; a changed key is always refused", typed: true},
+	"booted-before":              {usage: "reboot only hosts that booted before this time, in RFC 3339 (default: now)", typed: true},
+	"client-name of cluster":     {usage: "name of the user, which is the common name of the certificate", value: "hactl-cluster-admin", typed: true},
+	"config of cluster":          {usage: "file with kubeadm's documents and a Hosts document, or - for standard input", typed: true},
+	"emulate of cluster":         {usage: "stop the last minor upgrade while it can still be rolled back, before etcd and the kubelets", typed: true},
+	"exit-code":                  {usage: "exit with code 1 if the plan has steps", typed: true},
+	"forget-old of cluster":      {usage: "remove names that the file does not list, such as a previous endpoint, from the API servers' certificates", typed: true},
+	"if-needed":                  {usage: "reboot only hosts whose package manager asks for it", typed: true},
+	"limit":                      {usage: "names of the only workers to contact (default: all)", typed: true},
+	"lost":                       {usage: "names of hosts that are gone for good or were reinstalled; the cluster gives them up", typed: true},
+	"no-snapshot":                {usage: "upgrade without saving a snapshot first", typed: true},
+	"node-binary":                {usage: "Linux build of this version of hactl, for hosts that cannot run this one; can be repeated", typed: true},
+	"org of cluster":             {usage: "organizations in the certificate, which are the user's groups", value: []string{"kubeadm:cluster-admins"}, typed: true},
+	"recipient of cluster apply": {usage: "age or SSH public key for the snapshot before an upgrade", typed: true},
+	"run of cluster reboot":      {usage: "shell command to run on each host after its drain, such as a package upgrade", typed: true},
+	"snapshot of cluster":        {usage: "local snapshot to recover from if no control plane has data", typed: true},
+	"ssh-config":                 {usage: "configuration file of OpenSSH (default: the user's)", typed: true},
+	"sudo-password-file":         {usage: "file with the password for sudo on the hosts, or - for standard input", typed: true},
+	"validity-period of cluster": {usage: "validity period of the certificate", value: 24 * time.Hour, typed: true},
+	"yes of cluster":             {usage: "run the plan without asking", short: "y", typed: true},
 }
 
 // Vars are the variables of flags, by the keys of descriptions.
