@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/cluster/spec"
 	"github.com/hactl/hactl/phases/health"
 )
@@ -36,7 +37,7 @@ func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 		return []Step{hactl(h, "join", "--config", "-").as(Join)}
 	})
 	if len(hosts) == 0 {
-		b.add(Stage{Name: "addons", Pace: Serial}, b.addons())
+		b.add(Stage{Name: "addons", Pace: Serial}, b.addons(cluster))
 		return
 	}
 	token := hactl(b.lead, "token", "create", "--ttl", "2h", "--description", "hactl cluster")
@@ -48,7 +49,7 @@ func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 	}
 	b.add(Stage{Name: "create token", Pace: Serial, OnFailure: SpareWorkers},
 		task(b.lead, "hosts need it to join", token.as(Invite)))
-	b.add(Stage{Name: "join", Pace: Parallel, OnFailure: SpareWorkers}, append([]Task{b.addons()}, joins...)...)
+	b.add(Stage{Name: "join", Pace: Parallel, OnFailure: SpareWorkers}, append([]Task{b.addons(cluster)}, joins...)...)
 	b.add(Stage{Name: "delete token", Pace: Serial, OnFailure: CleanUp},
 		task(b.lead, "the joins have ended", hactl(b.lead, "token", "delete").as(Revoke)))
 	if b.hasPodNetwork() {
@@ -57,14 +58,18 @@ func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 	}
 }
 
-func (b *builder) addons() Task {
+func (b *builder) addons(cluster *config.Cluster) Task {
 	t := task(b.lead, "the cluster lacks the pod network, or differs from a manifest")
 	var now Cluster
 	if b.state.Cluster != nil {
 		now = *b.state.Cluster
 	}
 	if name := b.spec.PodNetwork; name != "" && !now.HasPodNetwork {
-		t.Steps = append(t.Steps, hactl(b.lead, "init", "phase", "pod-network", "--pod-network", name, "--node-name", b.lead.Name))
+		// Without a file, the phase would take defaults if a join made the API unready for a moment.
+		c := b.spec.Init(b.lead)
+		c.Cluster = *cluster
+		step := hactl(b.lead, "init", "phase", "pod-network", "--pod-network", name, "--config", "-")
+		t.Steps = append(t.Steps, step.reading(b.encoded(kubeadm.EncodeInit(c))))
 	}
 	for _, m := range b.spec.Manifests {
 		if !slices.Contains(now.Applied, m.From) {
