@@ -35,6 +35,9 @@ func (s *survey) readCluster(ctx context.Context) {
 	s.readKubelet(ctx)
 	etcdCA := s.readEtcd(ctx, cmp.Or(record.EtcdDataDir, config.DefaultEtcdDir))
 	etcdCA = cmp.Or(etcdCA, s.readServer(ctx), path.Join(s.certDir, "etcd/ca.crt"))
+	if s.Address == "::" || s.Address == "0.0.0.0" { // these only select a family
+		s.Address = ""
+	}
 	s.EtcdCACertHash = s.pin(etcdCA, s.text(ctx, etcdCA))
 	ca := path.Join(s.certDir, "ca.crt")
 	s.CACertHash = cmp.Or(s.pin(ca, s.text(ctx, ca)), s.CACertHash)

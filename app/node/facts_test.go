@@ -39,6 +39,7 @@ func TestFactsOfBareMachine(t *testing.T) {
 		w.File("/proc/uptime", "100.50 7.00\n", 0o444)
 		w.File("/proc/1/stat", "1 (a) b) S"+strings.Repeat(" 0", 18)+" 4050 9\n", 0o444)
 		w.File("/run/reboot-required", "", 0o644)
+		w.File("/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--node-ip=::\n# --node-ip=10.9.9.9\n", 0o644)
 		before := w.Snapshot()
 		got := facts(t, w.Ports(), "/usr/bin/cp", "/missing")
 		want := &FactsResult{
