@@ -73,6 +73,7 @@ func newApply(h *cli.Program) *cobra.Command {
 // registerDecisions adds the flags that shape the plan of apply.
 func (f *flags) registerDecisions(c *cobra.Command) {
 	cli.Describe(c.Flags(), cli.Vars{
+		"bundle":                     &f.bundle,
 		"limit":                      &f.Limit,
 		"lost":                       &f.Lost,
 		"allow-outage":               &f.AllowOutage,

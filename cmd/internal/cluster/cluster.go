@@ -19,14 +19,15 @@ import (
 func New(h *cli.Program) *cobra.Command {
 	return cli.Group("cluster", "Manage a whole cluster from one file, over SSH",
 		newPlan(h), newApply(h), newImport(h), newStatus(h), newKubeconfig(h),
-		newRenew(h), newReboot(h), newRecover(h), newReset(h))
+		newRenew(h), newReboot(h), newRecover(h), newReset(h),
+		newSupport(h), newBundle(h), newExport(h))
 }
 
 // flags are those that the commands share.
 type flags struct {
 	cluster.Input
 	ssh              cluster.SSHOptions
-	config           string
+	config, bundle   string
 	sudoPasswordFile string
 	binaries         []string
 	yes              bool
@@ -58,6 +59,13 @@ func (f *flags) runs(h *cli.Program, use useCase) func(*cobra.Command, []string)
 	return h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (_ render.Result, err error) {
 		if err := f.read(h, r); err != nil {
 			return nil, err
+		}
+		if f.bundle != "" {
+			done, err := f.UseBundle(c.Context(), f.bundle)
+			if err != nil {
+				return nil, err
+			}
+			defer done()
 		}
 		v := newView(h.Streams, cli.OutputFormat(c))
 		defer v.Close()

@@ -36,7 +36,8 @@ func newRecover(h *cli.Program) *cobra.Command {
 		}),
 	}
 	return f.register(c, cli.Vars{
-		"yes of cluster": &f.yes, "lost": &f.Lost, "snapshot of cluster": &snapshot.file,
+		"yes of cluster": &f.yes, "bundle": &f.bundle,
+		"lost": &f.Lost, "snapshot of cluster": &snapshot.file,
 		"passphrase-file": &snapshot.passphraseFile, "identity": &snapshot.identity,
 	})
 }

@@ -81,6 +81,7 @@ func Phases() []phases.Phase[Task] {
 		previewable(kernelPhase()),
 		previewable(swapPhase()),
 		previewable(runtimePhase()),
+		previewable(imagesPhase()),
 		previewable(kubeletUnitPhase()),
 	}
 }
