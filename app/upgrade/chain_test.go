@@ -85,7 +85,6 @@ func TestChain(t *testing.T) {
 		if len(p.plan("v1.37.1").Steps) > 0 {
 			t.Error("steps remain")
 		}
-		t.Log(slices.Compact(slices.Sorted(slices.Values(p.warnings))))
 	})
 }
 

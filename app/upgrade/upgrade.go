@@ -177,7 +177,9 @@ func (x *session) upgrade(ctx context.Context, in UpgradeInput, list []phase, o 
 	if slices.Contains(o.Skip, addons.Phase().Name) {
 		o.Skip = append(o.Skip, addons.RunningPhase().Name)
 	}
-	if len(o.Only) == 0 {
+	if in.EtcdStep {
+		x.title("upgrade of " + s.Kubelet.Node.Name + " to etcd " + s.config.Cluster.EtcdTag())
+	} else if len(o.Only) == 0 {
 		x.title("upgrade of " + s.Kubelet.Node.Name + " to Kubernetes " + s.target)
 	}
 	if err := phases.Run(ctx, list, s, o); err != nil {

@@ -199,11 +199,12 @@ func (x *session) planeTasks(ctx context.Context, s *Upgrading, in UpgradeInput)
 	return nil
 }
 
-// restartTimeouts lets timeouts.upgradeManifests, if it was changed, limit the start of a new pod.
+// restartTimeouts lets timeouts.upgradeManifests limit the start of a new pod, unless only
+// timeouts.controlPlaneComponentHealthCheck was changed.
 func restartTimeouts(t config.Timeouts) config.Timeouts {
 	var defaults config.Timeouts
 	defaults.Default()
-	if t.Default(); t.UpgradeManifests != defaults.UpgradeManifests {
+	if t.Default(); t.UpgradeManifests != defaults.UpgradeManifests || t.ControlPlane == defaults.ControlPlane {
 		t.ControlPlane = t.UpgradeManifests
 	}
 	return t
@@ -239,6 +240,8 @@ func (x *session) renewalTask(ctx context.Context, s *Upgrading, in UpgradeInput
 	switch {
 	case err != nil:
 		return err
+	case in.EtcdStep:
+		s.keep = "only etcd is upgraded"
 	case !in.Config.RenewCertificates:
 		s.keep = "--certificate-renewal=false"
 	case len(changed) == 0:
