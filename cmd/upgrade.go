@@ -230,7 +230,7 @@ func (f *upgradeFlags) register(s *pflag.FlagSet) {
 		"etcd-upgrade": &f.Etcd, "ignore-preflight-errors": &f.IgnorePreflight, "kubeconfig of upgrade": &f.kubeconfig,
 		"patches": &f.PatchesDir, "skip-phases": &f.SkipPhases,
 		"kubelet of upgrade": &f.kubelet, "drain of upgrade": &f.drain, "drain-timeout": &f.drainLimit,
-		"replace-kubelet": &f.replaceKubelet, "mirror": &f.sources.mirror, "checksum-file": &f.sources.checksumFile,
+		"replace-kubelet of upgrade": &f.replaceKubelet, "mirror": &f.sources.mirror, "checksum-file": &f.sources.checksumFile,
 	})
 	if f.apply {
 		cli.Describe(s, cli.Vars{

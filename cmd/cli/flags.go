@@ -207,6 +207,7 @@ var Descriptions = map[string]flag{
 	"scheduler-extra-args":                        {usage: "additional flags of kube-scheduler, as name=value; prefer scheduler.extraArgs in the configuration file"},
 	"server":                                      {usage: "an API server, as name=address:port; can be repeated", typed: true},
 	"server of lb check":                          {usage: "an API server that must be reachable through ADDRESS, as name=address:port; can be repeated", typed: true},
+	"replace-kubelet of upgrade":                  {usage: "with --kubelet: first download the kubelet and kubectl, and replace those in /usr/local/bin", typed: true},
 	"replace-kubelet":                             {usage: "replace a kubelet and kubectl of another version in /usr/local/bin; the running kubelet is not restarted", typed: true},
 	"role":                                        {usage: "what this machine will be: control-plane, worker, etcd or load-balancer", value: "control-plane", typed: true},
 	"service-cidr":                                {usage: "address range of the Services", value: "10.96.0.0/12"},
