@@ -27,6 +27,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/peer"
 	"github.com/hactl/hactl/internal/phases/shared/kubeletunit"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/discovery"
 	"github.com/hactl/hactl/phases/health"
@@ -281,12 +282,13 @@ func (p Ports) Version(ctx context.Context, label string, notify func(phases.Eve
 		}
 		reason = fmt.Sprintf("%s is %.40q, which this hactl does not know", label, version)
 	}
-	if numbered && !strings.HasPrefix(config.Version, "v"+line+".") {
+	newest := release.Newest().Version
+	if numbered && !strings.HasPrefix(newest, "v"+line+".") {
 		return "", phases.CodeUsage.Fault(reason, err,
-			"set the version itself: kubernetesVersion (--kubernetes-version); this hactl installs "+config.MinVersion+" and newer, up to "+config.Version+" and its later patch releases")
+			"set the version itself: kubernetesVersion (--kubernetes-version); this hactl installs "+release.Range())
 	}
-	notify(p.Warning(reason + ": using " + config.Version + "; name one with --kubernetes-version"))
-	return config.Version, nil
+	notify(p.Warning(reason + ": using " + newest + "; name one with --kubernetes-version"))
+	return newest, nil
 }
 
 // Warning is one about the configuration.

@@ -49,7 +49,7 @@ var table = []Release{
 	},
 	{
 		Version: "v1.34.3", Etcd: "3.6.5-0", CoreDNS: "v1.12.1", Pause: "3.10.1",
-		MinExternalEtcd: "3.5.21", StoredAPI: V1beta4,
+		MinExternalEtcd: "3.5.24", StoredAPI: V1beta4,
 		Gates:     map[string]Gate{Rootless: Off, ECDSA: Off, WaitForAllOnInit: Locked, LocalKubelet: On, LocalCRISocket: On},
 		Traits:    EmptyProxyMode | FlexVolumeMount | SandboxFlag | NoHTTPEndpoints | SortedFlags,
 		Emulation: ReportedEmulation,

@@ -46,7 +46,7 @@ func (t *Task) releases() []release {
 	case runningNode:
 		return []release{kubernetes("kubelet", t.Cluster.Version, arch), kubernetes("kubectl", t.Cluster.Version, arch)}
 	case EtcdHost:
-		return []release{etcd(arch)}
+		return []release{etcd(t.Cluster.EtcdTag(), arch)}
 	}
 	list := []release{
 		containerd(arch), runc(arch), cniPlugins(arch),
@@ -119,8 +119,8 @@ func crictl(kubernetesVersion, arch string) release {
 	return release{name: "crictl", version: version, file: file, sums: file + ".sha256", dir: binDir, binaries: []string{"crictl"}}
 }
 
-func etcd(arch string) release {
-	version, _, _ := strings.Cut("v"+config.EtcdTag, "-")
+func etcd(tag, arch string) release {
+	version, _, _ := strings.Cut("v"+strings.TrimPrefix(tag, "v"), "-")
 	at := gitHub("etcd-io/etcd", version)
 	return release{
 		name: "etcd", version: version, file: at + "etcd-" + version + "-linux-" + arch + ".tar.gz", sums: at + "SHA256SUMS",
