@@ -1,6 +1,10 @@
 package release
 
-import "testing"
+import (
+	"os"
+	"strings"
+	"testing"
+)
 
 func TestLookup(t *testing.T) {
 	newest := Newest().Minor()
@@ -57,5 +61,18 @@ func TestGateCountsOnlyWhileItCanBeSet(t *testing.T) {
 func TestImageTagIsNotAPrerelease(t *testing.T) {
 	if !Etcd("3.6.0-0").HasGates() || Etcd("v3.5.32").HasGates() || Older("3.5.32-0", "3.5.32") {
 		t.Error("a tag must count as the release that it is built from")
+	}
+}
+
+func TestDocumentedDefaults(t *testing.T) {
+	page, err := os.ReadFile("../../docs/versions.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range All() {
+		row := strings.Join([]string{r.Version, r.Etcd, r.CoreDNS, r.Pause, r.MinExternalEtcd}, " | ")
+		if !strings.Contains(string(page), row) {
+			t.Errorf("docs/versions.md lacks the row | %s |", row)
+		}
 	}
 }
