@@ -40,6 +40,9 @@ func TestKubeletStartsFirst(t *testing.T) {
 	}
 }
 
+// kubeadmsToken has signed the cluster-info of kubeadm's dry run. It is not the token in its manual.
+const kubeadmsToken = "abcdef.abcdef0123456789"
+
 func TestJoinWithoutCluster(t *testing.T) {
 	for name, c := range map[string]struct {
 		program       string
@@ -53,6 +56,7 @@ func TestJoinWithoutCluster(t *testing.T) {
 			w, in, said := apptest.NewWorld(t), apptest.Worker(), ""
 			a := &app.App{Ports: w.Ports()}
 			a.Program, in.Config.DryRun = c.program, c.dryRun
+			in.Config.Discovery.Token.Token = kubeadmsToken
 			a.Discovery = func(context.Context, *discovery.Task) (*discovery.Found, error) { return nil, apptest.RefusedDial() }
 			_, err := bootstrap.Join(t.Context(), a, in, func(string) {}, func(e phases.Event) { said += e.Reason })
 			if (err == nil) != c.works || strings.Contains(said, "example cluster") != c.works {
@@ -67,6 +71,7 @@ func TestControlPlaneWithoutCluster(t *testing.T) {
 		w, in := apptest.NewWorld(t), apptest.Plane()
 		a := &app.App{Ports: w.Ports()}
 		a.Program, in.Config.DryRun = "kubeadm", true
+		in.Config.Discovery.Token.Token = kubeadmsToken
 		r, err := bootstrap.Join(t.Context(), a, in, func(string) {}, apptest.Silent)
 		if err != nil {
 			t.Fatal(app.Explain(err))

@@ -19,7 +19,7 @@ import (
 
 // exampleToken is the one with which a dry run of kubeadm join needs no cluster
 // (kubeadm v1.37, util/apiclient/dryrun.go).
-const exampleToken = "abcdef.0123456789abcdef"
+const exampleToken = "abcdef.abcdef0123456789"
 
 // needsExample reports whether this is such a dry run, and nothing listens at
 // the endpoint. Real clusters use that token, too.
