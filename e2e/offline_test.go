@@ -1,0 +1,190 @@
+//go:build e2e && soak
+
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"strings"
+	"testing"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/hactl/hactl/e2e/build"
+	"github.com/hactl/hactl/e2e/nodes"
+)
+
+const offlineFile = `apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+kubernetesVersion: %s
+---
+apiVersion: hactl.io/v1alpha1
+kind: Hosts
+ssh: {configFile: ssh_config}
+software: {mirror: "http://10.77.0.1", registryMirror: "http://10.77.0.1:5000", images: [%s]}
+podNetwork: flannel
+files: [{from: ssh_config, to: "/etc/example/{{ literal }}", role: worker}]
+hosts:
+- {name: cp-1, address: %s, role: control-plane}
+`
+
+// offlineSite has a control plane that cannot reach the lab's servers, and two workers that can.
+// The operator's machine is the one that cloud-init's commands join in the end.
+type offlineSite struct {
+	lab                     *nodes.Lab
+	cp, byAnsible, operator *nodes.Node
+}
+
+// TestBundleAndExports creates and upgrades a cluster from a bundle, and leaves its workers to
+// Ansible and cloud-init.
+func TestBundleAndExports(t *testing.T) {
+	s := startOffline(t)
+	from, to := s.lab.Versions().Kubernetes, s.lab.Next().Kubernetes
+	const apply = "hactl cluster apply --config cluster.yaml --bundle software.zip --yes"
+
+	prerequisite(t, "Create", func(t *testing.T) {
+		s.describe(t, to)
+		s.shell(t, "hactl cluster bundle software.zip --config cluster.yaml --arch $(dpkg --print-architecture) --from "+from)
+		s.describe(t, from)
+		s.shell(t, apply)
+	})
+	t.Run("Pinned", func(t *testing.T) {
+		run(t, s.cp, "crictl", "rmi", "--prune")
+		if got := must(t, s.cp, "crictl", "inspecti", build.EchoImage); !strings.Contains(got, `"pinned": true`) {
+			t.Errorf("an unused image is not pinned:\n%s", got)
+		}
+	})
+	t.Run("AnsibleJoins", func(t *testing.T) {
+		s.shell(t, "hactl cluster export ansible workers --config cluster.yaml")
+		s.shell(t, fmt.Sprintf(`printf '[kube_node]\nworker-1 ansible_host=%[1]s ip=%[1]s\n' >more.ini`, s.byAnsible.Address()))
+		s.playbook(t, from)
+		must(t, s.byAnsible, "test", "-f", "/etc/example/{{ literal }}")
+		if tokens := must(t, s.cp, "hactl", "token", "list"); strings.Contains(tokens, "ansible") {
+			t.Error("the token was not deleted")
+		}
+	})
+	t.Run("Upgrade", func(t *testing.T) {
+		s.describe(t, to)
+		s.shell(t, apply+" --no-snapshot --allow-outage")
+		s.runs(t, s.cp, to)
+		must(t, s.cp, "test", "!", "-e", "/var/lib/hactl/bundle")
+	})
+	t.Run("AnsibleUpgrades", func(t *testing.T) { s.playbook(t, to) })
+	t.Run("CloudInit", s.cloudInit)
+	t.Run("Support", s.support)
+}
+
+func startOffline(t *testing.T) *offlineSite {
+	tools, err := build.Automation(t.Context(), build.Options{From: build.PatchBefore, Progress: os.Stderr})
+	if err != nil {
+		t.Fatal(err)
+	}
+	lab := start(t, nodes.Options{Name: "offline", Bare: true, From: build.PatchBefore, ControlPlanes: 1, Workers: 2})
+	s := &offlineSite{lab, lab.Node("cp-1"), lab.Node("worker-1"), lab.Node("worker-2")}
+	key := s.shell(t, `ssh-keygen -q -t ed25519 -N '' -f key; cat key.pub
+		printf 'IdentityFile /root/key\nStrictHostKeyChecking accept-new\n' >ssh_config`)
+	const install, unpack = "apt-get update; apt-get install -y --no-install-recommends ", "tar -C / -xf /root/tools.tar; "
+	setup := map[*nodes.Node]string{
+		s.cp:        install + "iptables; iptables -A OUTPUT -d 10.77.0.1 -p tcp -j REJECT; rm /usr/local/bin/hactl",
+		s.byAnsible: unpack + "rm /usr/local/bin/hactl",
+		s.operator:  unpack + install + "curl",
+	}
+	each(t, []*nodes.Node{s.cp, s.byAnsible, s.operator}, func(n *nodes.Node) error {
+		if err := n.CopyTo(t.Context(), tools, "/root/tools.tar", 0o600); err != nil {
+			return err
+		}
+		_, err := n.Run(t.Context(), "sh", "-ec", `mkdir -p /root/.ssh; echo "$0" >>/root/.ssh/authorized_keys; `+setup[n], key)
+		return err
+	})
+	return s
+}
+
+func (s *offlineSite) shell(t *testing.T, script string) string {
+	t.Helper()
+	o := run(t, s.operator, "sh", "-ec", "cd /root; "+script)
+	if t.Logf("%s (%s)\n%s", script, o.took, o.stderr); o.code != 0 {
+		t.Fatalf("exit code %d\n%s", o.code, o.stdout)
+	}
+	return o.stdout
+}
+
+func (s *offlineSite) describe(t *testing.T, version string) {
+	text := fmt.Appendf(nil, offlineFile, version, strconv.Quote(build.EchoImage), s.cp.Address())
+	if err := s.operator.WriteFile(t.Context(), "/root/cluster.yaml", text, 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// runs checks that a node is in service with a version of the kubelet.
+func (s *offlineSite) runs(t *testing.T, n *nodes.Node, version string) {
+	t.Helper()
+	kubectl(t, s.cp, "wait", "--for=condition=Ready", "node/"+n.Name(), "--timeout=5m")
+	got := kubectl(t, s.cp, "get", "node", n.Name(), "-o", "jsonpath={.status.nodeInfo.kubeletVersion} {.spec.unschedulable}")
+	if got != version {
+		t.Errorf("version and cordon of %s: %q, want %s", n.Name(), got, version)
+	}
+}
+
+func (s *offlineSite) playbook(t *testing.T, version string) {
+	must(t, s.cp, "tar", "-C", "/", "-xf", "/root/tools.tar")
+	t.Log(s.shell(t, "ANSIBLE_PIPELINING=1 python3 /opt/automation/usr/bin/ansible-playbook "+
+		"-i workers/inventory.yaml -i more.ini workers/workers.yaml"))
+	s.runs(t, s.byAnsible, version)
+}
+
+// cloudInit lets cloud-init only validate the user data, because its other commands look for a
+// metadata service. The test writes the files and runs the commands itself.
+func (s *offlineSite) cloudInit(t *testing.T) {
+	var listener net.Listener
+	var err error
+	if entered := s.operator.InNetwork(func() { listener, err = net.Listen("tcp", "127.0.0.1:0") }); entered != nil || err != nil {
+		t.Fatal(entered, err)
+	}
+	defer listener.Close()
+	go http.Serve(listener, http.FileServer(http.Dir("../bin")))
+	text := s.shell(t, "hactl cluster export cloud-init --config cluster.yaml --arch $(dpkg --print-architecture) "+
+		"--hactl-url http://"+listener.Addr().String()+"/hactl >user-data; cat user-data")
+	t.Log(s.shell(t, "python3 /opt/automation/usr/bin/cloud-init schema --config-file user-data"))
+
+	var data struct {
+		Files    []struct{ Path, Permissions, Encoding, Content string } `json:"write_files"`
+		Commands [][]string                                              `json:"runcmd"`
+	}
+	if err := yaml.Unmarshal([]byte(text), &data); err != nil {
+		t.Fatal(err)
+	}
+	for _, f := range data.Files {
+		decode := map[string]string{"": "cat", "b64": "base64 -d"}[f.Encoding]
+		must(t, s.operator, "sh", "-ec", `printf %s "$0" | `+decode+` | install -D -m "$1" /dev/stdin "$2"`, f.Content, f.Permissions, f.Path)
+	}
+	must(t, s.operator, "rm", "/usr/local/bin/hactl")
+	for _, command := range data.Commands {
+		must(t, s.operator, command...)
+	}
+	s.runs(t, s.operator, nodeFacts(t, s.cp).APIServerVersion)
+}
+
+// support runs with etcd stopped and a host off, after secrets have reached a log.
+func (s *offlineSite) support(t *testing.T) {
+	token, key := must(t, s.cp, "hactl", "token", "create"), must(t, s.cp, "sed", "-n", "3p", pkiDir+"/ca.key")
+	must(t, s.cp, "systemd-run", "--wait", "--unit=hactl-leak", "--description=leak", "sh", "-c",
+		"cat "+pkiDir+"/ca.key /etc/kubernetes/admin.conf; echo leaked "+token+" password=hunter2; sleep 1")
+	mustHactl(t, s.cp, "node", "stop", "--yes")
+	if err := s.byAnsible.PowerOff(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	text := s.shell(t, fmt.Sprintf(`echo '- {name: worker-1, address: %s}' >>cluster.yaml
+		hactl cluster support support.tar.gz --config cluster.yaml 2>&1
+		tar -tzf support.tar.gz >&2; tar -xzOf support.tar.gz`, s.byAnsible.Address()))
+	for part, want := range map[string]bool{
+		"note: worker-1": true, "role: control-plane": true, "leaked": true,
+		token: false, key: false, "hunter2": false, "LS0tLS1CRUdJTi": false,
+	} {
+		if strings.Contains(text, part) != want {
+			t.Errorf("%q is in the output or the archive: %t", part, !want)
+		}
+	}
+}
