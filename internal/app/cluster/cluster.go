@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -143,5 +144,6 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 // operator names this run for other operators.
 func operator() string {
 	host, _ := os.Hostname() // the name is only a hint
-	return fmt.Sprintf("%.32s@%.64s (run %.6s)", os.Getenv("USER"), host, rand.Text())
+	user := cmp.Or(os.Getenv("USER"), fmt.Sprint("uid-", os.Getuid()))
+	return fmt.Sprintf("%.32s@%.64s (run %.6s)", user, host, rand.Text())
 }

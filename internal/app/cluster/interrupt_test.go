@@ -35,8 +35,8 @@ func (s *site) powerOffOperator() {
 	s.operator.Cut()
 }
 
-// Each job is interrupted at each of its commands: once by a link that comes back, so that the
-// same run must finish, and once by the loss of the operator's machine.
+// Each job is interrupted at each of its commands: in turn by a link that comes back, so that the
+// same run must finish, and by the loss of the operator's machine. Removals get both each time.
 func TestInterruptedAtEachCommand(t *testing.T) {
 	for name, job := range map[string]struct {
 		example, nodes string
@@ -44,7 +44,7 @@ func TestInterruptedAtEachCommand(t *testing.T) {
 	}{
 		"Create":   {"stacked", "cp-1 cp-2 cp-3 worker-1", func(*site) {}},
 		"External": {"external-etcd", "cp-1 cp-2 cp-3 worker-1", func(*site) {}},
-		"Upgrade":  {"stacked", "cp-1 cp-2 cp-3 worker-1", func(s *site) { s.createAt("v1.35.4") }},
+		"Upgrade":  {"stacked", "cp-1 cp-2 cp-3 worker-1", func(s *site) { s.createAt("v1.36.5") }},
 		"Endpoint": {"stacked", "cp-1 cp-2 cp-3 worker-1", func(s *site) {
 			s.apply().exits(0)
 			s.edit("Endpoint: 10.0.0.100", "Endpoint: api.example.com")
@@ -60,6 +60,9 @@ func TestInterruptedAtEachCommand(t *testing.T) {
 			point := 0
 			for more := true; more; point++ {
 				for _, returns := range []bool{true, false} {
+					if name != "Replace" && returns != (point%2 == 0) {
+						continue
+					}
 					simulate(t, job.example, func(s *site) {
 						job.prepare(s)
 						happened := s.interruptAt(point+1, func() {

@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/token"
 )
@@ -133,7 +134,9 @@ func (p *process) reset() error {
 
 func (p *process) removeMember() error {
 	switch name := p.argv[3]; {
-	case name == p.m.Hostname || !p.m.runs() || p.Nodes[name] == nil && !p.Members[name]:
+	case p.Nodes[name] == nil && !p.Members[name]:
+		return phases.CodeUsage.Fault("found no node named "+name, nil)
+	case name == p.m.Hostname || !p.m.runs():
 		return refusal("cannot remove " + name + " from here")
 	case p.Machines[name].runs() && !p.has("--force"):
 		return refusal(name + " is alive")

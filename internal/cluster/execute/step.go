@@ -98,9 +98,7 @@ func (x *executor) attempt(ctx context.Context, t plan.Task, s plan.Step) (err e
 	case plan.Revoke:
 		return x.revoke(ctx, s)
 	case plan.Forget:
-		if status, err := x.await(ctx, s.Host); err != nil || !plan.Knows(status, t.Host) {
-			return err
-		}
+		return x.forget(ctx, s, t.Host)
 	}
 	_, err = x.command(ctx, s)
 	return err
@@ -149,6 +147,17 @@ func (x *executor) revoke(ctx context.Context, s plan.Step) error {
 	var deleted token.Deleted
 	if json.Unmarshal(out, &deleted) == nil && slices.Contains(deleted.NotFound, id) {
 		return nil // it has expired, or this is a repetition
+	}
+	return err
+}
+
+// forget accepts a failed removal if the node is gone: an earlier attempt may have ended since.
+func (x *executor) forget(ctx context.Context, s plan.Step, node string) error {
+	_, err := x.command(ctx, s)
+	if fleet.Exit(err).Status == int(phases.CodeUsage) { // as for a name that the cluster does not know
+		if status, unknown := x.await(ctx, s.Host); unknown == nil && !plan.Knows(status, node) {
+			return nil
+		}
 	}
 	return err
 }

@@ -114,7 +114,7 @@ const (
 	Invite   Action = "invite"    // runs Command, and keeps the token that it creates
 	Join     Action = "join"      // runs Command with a configuration that has the token
 	Revoke   Action = "revoke"    // runs Command with the token's ID as a further argument
-	Forget   Action = "forget"    // runs Command if the cluster still knows the task's host
+	Forget   Action = "forget"    // runs Command, which may find the task's host removed already
 	Reboot   Action = "reboot"    // runs Command, and waits for the next boot
 	Await    Action = "await"     // waits until the nodes in Ready are
 	AwaitAPI Action = "await-api" // waits until all API servers and etcd members work
