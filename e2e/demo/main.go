@@ -1,5 +1,5 @@
-// Command demo shows hactl to new users: it boots a load balancer and nodes on this
-// machine, creates a highly available cluster with hactl, and powers a control plane
+// Command demo shows hactl to new users: it boots bare nodes on this machine,
+// creates a highly available cluster with hactl cluster, and powers a control plane
 // off. With --datastore sqlite, it shows a small cluster.
 package main
 
@@ -14,8 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
+	"github.com/hactl/hactl/e2e/internal/laptop"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -45,7 +44,7 @@ type demo struct {
 }
 
 var demos = map[string]demo{
-	"etcd":   {nodes.Options{ControlPlanes: 3, Workers: 1, LoadBalancers: 1}, []func(context.Context, *nodes.Lab) error{first, others, ready, loss}},
+	"etcd":   {nodes.Options{ControlPlanes: 3, Workers: 1, Bare: true}, []func(context.Context, *nodes.Lab) error{create, loss}},
 	"sqlite": {nodes.Options{ControlPlanes: 1, Workers: 1}, []func(context.Context, *nodes.Lab) error{alone, worker, ready, powerCut}},
 }
 
@@ -63,7 +62,12 @@ func run(ctx context.Context, hactl, datastore string) error {
 	if err != nil {
 		return err
 	}
-	if err := lab.InstallHactl(ctx, hactl); err != nil {
+	if chosen.nodes.Bare {
+		_, err = laptop.Add(ctx, lab, hactl)
+	} else {
+		err = lab.InstallHactl(ctx, hactl)
+	}
+	if err != nil {
 		return err
 	}
 	for _, chapter := range chosen.chapters {
@@ -78,30 +82,24 @@ Take the lab down:            go run ./e2e/lab down --name %s
 	return nil
 }
 
-// first creates the first control plane.
-func first(ctx context.Context, lab *nodes.Lab) error {
-	return show(ctx, lab.Node("cp-1"), "hactl", "init", "--control-plane-endpoint", lab.Endpoint(), "--upload-certs", "--pod-network-cidr", podCIDR)
-}
-
-// others joins all other nodes at the same time, with the commands that hactl prints
-// on the control plane.
-func others(ctx context.Context, lab *nodes.Lab) error {
-	cp := lab.Node("cp-1")
-	plane, err := cp.Run(ctx, "hactl", "token", "create", "--control-plane")
+// create shows the README's file, and applies it from a machine outside the cluster.
+func create(ctx context.Context, lab *nodes.Lab) error {
+	example, err := os.ReadFile("docs/examples/stacked.yaml")
 	if err != nil {
 		return err
 	}
-	worker, err := cp.Run(ctx, "hactl", "token", "create", "--print-join-command")
-	if err != nil {
+	const file = "/root/cluster.yaml"
+	operator := lab.Node(laptop.Name)
+	if err := operator.WriteFile(ctx, file, []byte(laptop.Localize(lab, string(example))), 0o600); err != nil {
 		return err
 	}
-	commands := map[string][]string{"cp-2": joinCommand(plane.Stdout), "cp-3": joinCommand(plane.Stdout), "worker-1": joinCommand(worker.Stdout)}
-	fmt.Println("\nJoining cp-2, cp-3 and worker-1 at the same time:")
-	var running errgroup.Group
-	for name, argv := range commands {
-		running.Go(func() error { return joinNode(ctx, lab.Node(name), argv) })
+	if err := show(ctx, operator, "cat", file); err != nil {
+		return err
 	}
-	return running.Wait()
+	if err := show(ctx, operator, "hactl", "cluster", "apply", "--config", file, "--yes"); err != nil {
+		return err
+	}
+	return show(ctx, lab.Node("cp-1"), kubectl([]string{"kubectl", "get", "nodes"})...)
 }
 
 // joinCommand returns the join command in hactl's output.
@@ -180,7 +178,7 @@ func attention(err error) bool {
 
 // show prints a command, runs it on the node and shows its output.
 func show(ctx context.Context, n *nodes.Node, argv ...string) error {
-	fmt.Printf("\n%s# ", n.Name())
+	fmt.Printf("\n%s# ", strings.Replace(n.Name(), laptop.Name, "laptop", 1))
 	for _, a := range argv {
 		if a != "env" && a != kubeconfig {
 			fmt.Print(a, " ")
