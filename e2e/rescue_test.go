@@ -27,7 +27,8 @@ import (
 func TestRescue(t *testing.T) {
 	for _, from := range []build.Release{"v1.29", "v1.30", "v1.33"} {
 		t.Run(string(from), func(t *testing.T) {
-			lab := start(t, nodes.Options{Name: "rescue", ControlPlanes: 2, From: from})
+			t.Parallel()
+			lab := start(t, nodes.Options{Name: "rescue" + strings.TrimPrefix(string(from), "v1."), ControlPlanes: 2, From: from})
 			r := &rescued{lab: lab, first: lab.Node("cp-1"), second: lab.Node("cp-2")}
 			prerequisite(t, "Kubeadm", r.create)
 			t.Run("Save", r.save)
