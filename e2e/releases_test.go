@@ -18,11 +18,7 @@ import (
 	"github.com/hactl/hactl/internal/release"
 )
 
-const (
-	releaseConfig = "/root/release.yaml"
-	// kubeadm v1.30 asks for crictl, which the nodes do not have.
-	ignoreCrictl = "--ignore-preflight-errors=FileExisting-crictl"
-)
+const releaseConfig = "/root/release.yaml"
 
 // TestReleases compares hactl with the kubeadm of each release, two at a time.
 func TestReleases(t *testing.T) {
@@ -50,7 +46,7 @@ func sameAsRelease(t *testing.T, lab *nodes.Lab, n *nodes.Node, r release.Releas
 	if diff := cmp.Diff(must(t, n, "sh", "-c", "kubeadm "+images), must(t, n, "sh", "-c", "hactl "+images)); diff != "" {
 		t.Errorf("images: -kubeadm +hactl\n%s", diff)
 	}
-	runKubeadm(t, lab, n, "init", "--config", releaseConfig, ignoreCrictl)
+	runKubeadm(t, lab, n, "init", "--config", releaseConfig, withoutCrictl)
 	mustNotDiffer(t, n)
 	theirFiles, theirObjects := releaseFiles(t, n), releaseObjects(t, n)
 	phases := func(list ...string) {
@@ -148,12 +144,13 @@ func TestOldestRelease(t *testing.T) {
 	oldest := release.Oldest()
 	lab := start(t, nodes.Options{Name: "oldest", ControlPlanes: 2, Workers: 1, From: build.Release("v" + oldest.Minor())})
 	first, second, worker := lab.Node("cp-1"), lab.Node("cp-2"), lab.Node("worker-1")
-	create := []string{"init", "--control-plane-endpoint", lab.Endpoint(), "--upload-certs", "--kubernetes-version", oldest.Version, ignoreCrictl}
+	create := []string{"init", "--control-plane-endpoint", lab.Endpoint(), "--upload-certs", "--kubernetes-version", oldest.Version}
 	kubeadmUpgrades := func(t *testing.T, n *nodes.Node) {
 		mustNotDiffer(t, n)
 		if n != worker {
 			kubectl(t, n, "-n", "kube-system", "wait", "--for=create", "pod/kube-apiserver-"+n.Name(), "--timeout=120s")
-			if diff := must(t, n, "kubeadm", "upgrade", "diff", oldest.Version); strings.Contains(diff, "\n-") {
+			diff := strings.ReplaceAll(must(t, n, "kubeadm", "upgrade", "diff", oldest.Version), "+  creationTimestamp: null", "")
+			if strings.Contains(diff, "\n- ") || strings.Contains(diff, "\n+ ") {
 				t.Errorf("kubeadm would write other manifests:\n%s", diff)
 			}
 		}
@@ -162,7 +159,7 @@ func TestOldestRelease(t *testing.T) {
 		}
 	}
 	t.Run("HactlJoins", func(t *testing.T) {
-		r := printed(t, runKubeadm(t, lab, first, create...))
+		r := printed(t, runKubeadm(t, lab, first, append(create, withoutCrictl)...))
 		mustJoin(t, second, r)
 		mustJoin(t, worker, r)
 		must(t, second, "grep", "-q", "etcd:"+oldest.Etcd, "/etc/kubernetes/manifests/etcd.yaml")
@@ -176,7 +173,7 @@ func TestOldestRelease(t *testing.T) {
 			wipe(t, lab, n)
 		}
 		mustHactl(t, first, append(create, "--ignore-preflight-errors="+lab.IgnoredChecks())...)
-		runKubeadm(t, lab, worker, strings.Fields(must(t, first, "kubeadm", "token", "create", "--print-join-command") + " " + ignoreCrictl)[1:]...)
+		runKubeadm(t, lab, worker, strings.Fields(must(t, first, "kubeadm", "token", "create", "--print-join-command") + " " + withoutCrictl)[1:]...)
 		mustNotDiffer(t, worker)
 		kubeadmUpgrades(t, first)
 	})
