@@ -8,10 +8,12 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/hactl/hactl/internal/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/wait"
 )
 
 // probeLimit is how long a binary may take to print its version.
@@ -89,13 +91,22 @@ func (t *Task) hasKubelet(ctx context.Context) (bool, error) {
 
 // printVersion runs a binary, and returns the words in which it states its version.
 func (t *Task) printVersion(ctx context.Context, binary string) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, probeLimit)
-	defer cancel()
 	argv := []string{binary, "--version"}
 	if path.Base(binary) == "kubectl" {
 		argv = []string{binary, "version", "--client"}
 	}
-	out, err := t.Host.Probe(ctx, argv...)
+	var out []byte
+	err := wait.For(ctx, probeLimit, wait.Condition{
+		What: binary + " prints its version",
+		Check: func(ctx context.Context) (done bool, status string, err error) {
+			// A process that was forked while the file was being written keeps it open
+			// until it runs its own program (go.dev/issue/22315).
+			if out, err = t.Host.Probe(ctx, argv...); errors.Is(err, syscall.ETXTBSY) {
+				return false, "it is open for writing", nil
+			}
+			return true, "", err
+		},
+	})
 	return strings.Fields(string(out)), err
 }
 
