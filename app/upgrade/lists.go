@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/phases/pki"
 	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/renewal"
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/token"
 	"github.com/hactl/hactl/phases/upgrade"
@@ -30,6 +31,7 @@ func UpgradeApplyPhases() []phases.Phase[Upgrading] {
 		renewPhase(),
 		phases.Lift(upgrade.PodsPhase(), podsTask),
 		phases.Lift(upgrade.ServingPhase(), podsTask),
+		phases.Lift(renewal.MountsPhase(), renewalTask),
 		phases.Lift(rollout.NoteEditsPhase(), rolloutTask),
 		phases.Lift(publish.ConfigPhase(), publishTask),
 		phases.Lift(kubeconfig.LocalPhase(), localTask),
@@ -58,6 +60,7 @@ func UpgradeNodePhases() []phases.Phase[Upgrading] {
 		renewPhase(),
 		phases.Lift(upgrade.PodsPhase(), podsTask),
 		phases.Lift(upgrade.ServingPhase(), podsTask),
+		phases.Lift(renewal.MountsPhase(), renewalTask),
 		phases.Lift(kubeconfig.LocalPhase(), localTask),
 		kubeletConfigPhase(),
 		phases.Lift(kubelet.SocketPhase(), migrationTask),

@@ -48,6 +48,7 @@ func pkiTask(s *Upgrading) *pki.Task                  { return &s.PKI }
 func podsTask(s *Upgrading) *upgrade.Task             { return &s.pods }
 func preflightTask(s *Upgrading) *preflight.Task      { return &s.Preflight }
 func publishTask(s *Upgrading) *publish.Task          { return &s.publish }
+func renewalTask(s *Upgrading) *renewal.Task          { return &s.certs }
 func rolloutTask(s *Upgrading) *rollout.Task          { return &s.rollout }
 func tokenTask(s *Upgrading) *token.Task              { return &s.token }
 

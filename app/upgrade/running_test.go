@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
@@ -43,6 +44,22 @@ func TestOldServerStillRuns(t *testing.T) {
 	onPlane(t, func(t *testing.T, p *plane) {
 		p.API.HandleRaw("/version", func() ([]byte, error) { return []byte(`{"gitVersion": "v1.37.1"}`), nil })
 		p.fails(p.upgrade(), "is v1.37.1, although its manifest names v1.37.2")
+	})
+}
+
+func TestUpgradeFindsPodsWithARenewedFile(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		const pod = "metadata: {name: kube-vip}\nspec: {volumes: [{name: v, hostPath: {path: /etc/kubernetes/admin.conf}}], " +
+			"containers: [{image: 'vip:1', imagePullPolicy: Always, volumeMounts: [{name: v}]}]}"
+		p.File(config.ManifestsDir+"/kube-vip.yaml", pod, 0o600)
+		var in UpgradeInput
+		in.Config.RenewCertificates = true
+		_, err := p.upgradeWith(in)
+		p.must(err)
+		said := strings.Join(p.warnings, "\n")
+		if !strings.Contains(said, "keeps the old /etc/kubernetes/admin.conf") {
+			t.Errorf("warnings: %s", said)
+		}
 	})
 }
 
