@@ -37,6 +37,8 @@ type Task struct {
 	// Tokens are those wanted; there may be none. The phase sets Value where
 	// it is empty, and Description and Expires. It changes this list itself.
 	Tokens []config.Token
+
+	justSigned bool // from apply until the next observe
 }
 
 // Phase is phase bootstrap-token.
@@ -115,13 +117,20 @@ func (t *Task) granted(ctx context.Context) ([]kube.Object, error) {
 }
 
 func observe(ctx context.Context, t *Task) (phases.State, error) {
-	info, _, err := t.clusterInfo(ctx)
+	info, live, err := t.clusterInfo(ctx)
 	if err != nil {
 		return phases.Missing, err
 	}
 	missing, err := t.adopt(ctx)
 	if err != nil || len(missing) > 0 {
 		return phases.Missing, err
+	}
+	// The controller-manager removes a new signature if it sees cluster-info before the token's
+	// Secret, and restores it a moment later.
+	if t.justSigned {
+		t.justSigned = false
+		same, err := kube.MatchAll(ctx, t.API, t.Limit, t.rights()...)
+		return phases.DoneIf(same && live.Data[infoKey] == info.Data[infoKey], err)
 	}
 	sign(info, t.Tokens)
 	same, err := kube.MatchAll(ctx, t.API, t.Limit, append(t.rights(), info)...)
@@ -150,7 +159,9 @@ func apply(ctx context.Context, t *Task) error {
 		group.Go(func() { errs[i+1] = kube.Replace(ctx, t.API, t.Limit, Secret(*token.Token, t.Now())) })
 	}
 	group.Wait()
-	return errors.Join(errs...)
+	err = errors.Join(errs...)
+	t.justSigned = err == nil
+	return err
 }
 
 // wanted is a token of the task that the cluster does not have.

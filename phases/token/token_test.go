@@ -1,6 +1,7 @@
 package token
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -91,6 +92,28 @@ func list(t *testing.T, task *Task) []config.Token {
 		t.Fatal(err, malformed)
 	}
 	return tokens
+}
+
+func TestSignerRemovesANewSignature(t *testing.T) {
+	task := newTask(t, config.Token{Value: given})
+	p := Phase()
+	p.Apply = func(ctx context.Context, task *Task) error {
+		if err := apply(ctx, task); err != nil {
+			return err
+		}
+		unsigned, live, err := task.clusterInfo(ctx)
+		if err != nil {
+			return err
+		}
+		live.Data = unsigned.Data
+		return task.API.Update(ctx, live)
+	}
+	if err := phases.Run(t.Context(), []phases.Phase[Task]{p}, task, phases.Options{}); err != nil {
+		t.Fatal(err)
+	}
+	if kind, _ := run(t, task); kind != phases.Finished {
+		t.Errorf("a later run did not sign again: %s", kind)
+	}
 }
 
 func TestGeneratedToken(t *testing.T) {
