@@ -46,7 +46,7 @@ func sameAsRelease(t *testing.T, lab *nodes.Lab, n *nodes.Node, r release.Releas
 	if diff := cmp.Diff(must(t, n, "sh", "-c", "kubeadm "+images), must(t, n, "sh", "-c", "hactl "+images)); diff != "" {
 		t.Errorf("images: -kubeadm +hactl\n%s", diff)
 	}
-	runKubeadm(t, lab, n, "init", "--config", releaseConfig, withoutCrictl)
+	runKubeadm(t, lab, n, "init", "--config", releaseConfig)
 	mustNotDiffer(t, n)
 	theirFiles, theirObjects := releaseFiles(t, n), releaseObjects(t, n)
 	phases := func(list ...string) {
@@ -159,7 +159,7 @@ func TestOldestRelease(t *testing.T) {
 		}
 	}
 	t.Run("HactlJoins", func(t *testing.T) {
-		r := printed(t, runKubeadm(t, lab, first, append(create, withoutCrictl)...))
+		r := printed(t, runKubeadm(t, lab, first, create...))
 		mustJoin(t, second, r)
 		mustJoin(t, worker, r)
 		must(t, second, "grep", "-q", "etcd:"+oldest.Etcd, "/etc/kubernetes/manifests/etcd.yaml")
@@ -173,7 +173,7 @@ func TestOldestRelease(t *testing.T) {
 			wipe(t, lab, n)
 		}
 		mustHactl(t, first, append(create, "--ignore-preflight-errors="+lab.IgnoredChecks())...)
-		runKubeadm(t, lab, worker, strings.Fields(must(t, first, "kubeadm", "token", "create", "--print-join-command") + " " + withoutCrictl)[1:]...)
+		runKubeadm(t, lab, worker, strings.Fields(must(t, first, "kubeadm", "token", "create", "--print-join-command"))[1:]...)
 		mustNotDiffer(t, worker)
 		kubeadmUpgrades(t, first)
 	})

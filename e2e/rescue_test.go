@@ -40,9 +40,6 @@ func TestRescue(t *testing.T) {
 	}
 }
 
-// withoutCrictl is for a kubeadm that checks the runtime with crictl, which the nodes lack.
-const withoutCrictl = "--skip-phases=preflight"
-
 // labByFlags replaces the lab's --config-dir, which the kubelet v1.29 refuses.
 const labByFlags = `echo KUBELET_EXTRA_ARGS=--cgroup-driver=cgroupfs --fail-swap-on=false \
 	'--eviction-hard=memory.available<100Mi' --image-gc-high-threshold=100 >/etc/default/kubelet`
@@ -95,7 +92,7 @@ func (r *rescued) hactl(t *testing.T, n *nodes.Node, args ...string) outcome {
 
 func (r *rescued) create(t *testing.T) {
 	r.sh(t, labByFlags)
-	runKubeadm(t, r.lab, r.first, "init", withoutCrictl, "--control-plane-endpoint", r.first.Address().String(),
+	runKubeadm(t, r.lab, r.first, "init", "--control-plane-endpoint", r.first.Address().String(),
 		"--pod-network-cidr", podCIDR, "--kubernetes-version", r.lab.Versions().Kubernetes)
 	r.join(t)
 }
@@ -106,7 +103,7 @@ func (r *rescued) join(t *testing.T) {
 	}
 	must(t, r.second, "sh", "-c", labByFlags)
 	command := strings.Fields(r.sh(t, "kubeadm token create --print-join-command"))
-	runKubeadm(t, r.lab, r.second, append(command[1:], "--control-plane", withoutCrictl)...)
+	runKubeadm(t, r.lab, r.second, append(command[1:], "--control-plane")...)
 	healthyMembers(t, r.first, "cp-1", "cp-2")
 }
 

@@ -18,16 +18,15 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-// madeByKubeadm creates a cluster of all nodes with their kubeadm. Old ones need crictl for
-// their preflight checks.
+// madeByKubeadm creates a cluster of all nodes with their kubeadm.
 func madeByKubeadm(t *testing.T, lab *nodes.Lab, version string) {
 	t.Helper()
 	r := printed(t, runKubeadm(t, lab, lab.Node("cp-1"), "init", "--control-plane-endpoint", lab.Endpoint(), "--upload-certs",
-		"--pod-network-cidr", podCIDR, "--kubernetes-version", version, "--skip-phases=preflight"))
+		"--pod-network-cidr", podCIDR, "--kubernetes-version", version))
 	for name, command := range map[string]string{
 		"cp-2": r.Join.ControlPlaneCommand, "cp-3": r.Join.ControlPlaneCommand, "worker-1": r.Join.WorkerCommand,
 	} {
-		runKubeadm(t, lab, lab.Node(name), strings.Fields(strings.TrimPrefix(command, "hactl ")+" --skip-phases=preflight")...)
+		runKubeadm(t, lab, lab.Node(name), strings.Fields(strings.TrimPrefix(command, "hactl "))...)
 	}
 	network(t, lab)
 }

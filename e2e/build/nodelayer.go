@@ -35,9 +35,19 @@ func (b *builder) nodeLayer(ctx context.Context, bins binaries) (string, error) 
 		names = append(names, installed[folder]...)
 	}
 	parts := []string{files, bins.key(names...), b.versions.Pause, "1"}
+	crictl, err := b.crictlForKubeadm(ctx)
+	if err != nil {
+		return "", err
+	}
+	if crictl != "" {
+		parts = append(parts, crictl)
+	}
 	key := digest(append(parts, b.others.keys()...)...)
 	return b.cache.ensure(ctx, "node", key, func(_ context.Context, dir string) error {
-		return b.fillNodeLayer(dir, bins)
+		if err := b.fillNodeLayer(dir, bins); err != nil || crictl == "" {
+			return err
+		}
+		return linkOrCopy(crictl, filepath.Join(dir, "usr/local/bin/crictl"))
 	})
 }
 

@@ -15,7 +15,7 @@ import (
 
 const flannelModule = "github.com/flannel-io/flannel"
 
-// nodeTools is the component with flanneld and crictl, which only bare nodes get.
+// nodeTools is the component with flanneld and crictl, which only bare nodes and old releases get.
 func (b *builder) nodeTools(ctx context.Context) component {
 	c := component{
 		name: "nodetools", dir: filepath.Join(b.module, "e2e", "components", "nodetools"), pin: flannelModule,
@@ -24,6 +24,18 @@ func (b *builder) nodeTools(ctx context.Context) component {
 	}
 	c.packages = sync.OnceValues(func() (map[string]bool, error) { return c.list(ctx) })
 	return c
+}
+
+// lastWithCrictl is the last minor version whose kubeadm looks for crictl.
+const lastWithCrictl = 31
+
+// crictlForKubeadm returns the path of crictl, or "" if the nodes' kubeadm does not need it.
+func (b *builder) crictlForKubeadm(ctx context.Context) (string, error) {
+	if _, minor, err := b.from.resolve(b.versions.Kubernetes); err != nil || minor > lastWithCrictl {
+		return "", err
+	}
+	dir, _, err := b.programs(ctx, b.nodeTools(ctx))
+	return filepath.Join(dir, "crictl"), err
 }
 
 // flannelOverlay makes ./flanneld flannel's own main package, without the backends that need a
