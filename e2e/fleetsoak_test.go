@@ -20,7 +20,8 @@ func (f *fleetLab) wipe(t *testing.T, names ...string) {
 	}
 }
 
-// TestFleetExternal creates the external topology, and loses the first host of each role.
+// TestFleetExternal creates the external topology, replaces the first host of each role, and
+// maintains the cluster until its reset.
 func TestFleetExternal(t *testing.T) {
 	o := nodes.Options{Name: "fleet-external", Bare: true, ControlPlanes: 3, Workers: 1, EtcdHosts: 3, LoadBalancers: 2}
 	f := startFleet(t, o, "external-etcd")
@@ -36,15 +37,26 @@ func TestFleetExternal(t *testing.T) {
 	f.cluster(t, "apply --yes", 5, "--lost etcd-1", "--lost cp-1")
 	f.change(t, "apply --lost etcd-1,cp-1,worker-1")
 	f.hasNodes(t, "cp-1", "cp-1 cp-2 cp-3 worker-1")
+	f.maintain(t)
 	f.cluster(t, "renew all --yes", 0)
 	f.change(t, "reset")
 	f.cluster(t, "plan", 0, "there is no etcd yet", "there is no cluster yet")
 }
 
-// TestFleetCare takes a cluster through import, a new setting, a recovery and a reboot.
+// TestFleetCare recovers a cluster that has lost two of three control planes.
 func TestFleetCare(t *testing.T) {
 	f := startFleet(t, nodes.Options{Name: "fleet-care", Bare: true, ControlPlanes: 3, Workers: 1}, "stacked")
 	f.change(t, "apply")
+	f.cluster(t, "recover --yes", 5, "nothing to recover")
+	kubectl(t, f.Node("cp-3"), "create", "namespace", "kept")
+	f.wipe(t, "cp-1", "cp-2")
+	f.change(t, "recover")
+	f.hasNodes(t, "cp-1", "cp-1 cp-2 cp-3 worker-1")
+	kubectl(t, f.Node("cp-1"), "get", "namespace", "kept")
+}
+
+// maintain imports the cluster, changes a setting and reboots the worker.
+func (f *fleetLab) maintain(t *testing.T) {
 	cp, worker := f.Node("cp-3"), f.Node("worker-1")
 	t.Run("Import", func(t *testing.T) {
 		imported := *f
@@ -64,13 +76,5 @@ func TestFleetCare(t *testing.T) {
 		if got := kubectl(t, cp, "get", "node", "worker-1", "-o", "jsonpath={.spec.unschedulable}"); got != "true" {
 			t.Error("a person's cordon was lifted")
 		}
-	})
-	t.Run("Recover", func(t *testing.T) {
-		f.cluster(t, "recover --yes", 5, "nothing to recover")
-		kubectl(t, cp, "create", "namespace", "kept")
-		f.wipe(t, "cp-1", "cp-2")
-		f.change(t, "recover")
-		f.hasNodes(t, "cp-1", "cp-1 cp-2 cp-3 worker-1")
-		kubectl(t, f.Node("cp-1"), "get", "namespace", "kept")
 	})
 }
