@@ -36,7 +36,7 @@ func (s *site) powerOffOperator() {
 }
 
 // Each job is interrupted at each of its commands: in turn by a link that comes back, so that the
-// same run must finish, and by the loss of the operator's machine. Removals get both each time.
+// same run must finish, and by the loss of the operator's machine. Removals and exports get both.
 func TestInterruptedAtEachCommand(t *testing.T) {
 	for name, job := range map[string]struct {
 		example, nodes string
@@ -60,7 +60,7 @@ func TestInterruptedAtEachCommand(t *testing.T) {
 			point := 0
 			for more := true; more; point++ {
 				for _, returns := range []bool{true, false} {
-					if name != "Replace" && returns != (point%2 == 0) {
+					if name != "Replace" && name != "External" && returns != (point%2 == 0) {
 						continue
 					}
 					simulate(t, job.example, func(s *site) {

@@ -86,9 +86,7 @@ func (x *executor) attempt(ctx context.Context, t plan.Task, s plan.Step) (err e
 		}
 		return write(ctx, h, s.Path, content)
 	case plan.Export:
-		if _, err := h.Run(ctx, fleet.Call{Argv: []string{"rm", "-rf", s.Path}}); err != nil {
-			return err
-		}
+		return x.export(ctx, s)
 	case plan.Invite:
 		return x.invite(ctx, s)
 	case plan.Join:
@@ -117,6 +115,21 @@ func (x *executor) command(ctx context.Context, s plan.Step) ([]byte, error) {
 		return out, nil
 	}
 	return out, err
+}
+
+// export runs a command that refuses an existing directory. It gets a second try, because an
+// attempt that lost its connection may have written the directory just after its removal.
+func (x *executor) export(ctx context.Context, s plan.Step) (err error) {
+	for range 2 {
+		if _, err := x.fleet.Host(s.Host).Run(ctx, fleet.Call{Argv: []string{"rm", "-rf", s.Path}}); err != nil {
+			return err
+		}
+		_, err = x.command(ctx, s)
+		if exit := fleet.Exit(err); exit.Status == 0 || exit.Reason == nodeinfo.ReasonBusy {
+			break
+		}
+	}
+	return err
 }
 
 func (x *executor) invite(ctx context.Context, s plan.Step) error {
