@@ -211,7 +211,7 @@ func (l *Lab) introduce(ctx context.Context) error {
 		if !n.Running() {
 			return nil
 		}
-		if err := n.WriteFile(ctx, "/etc/hosts", l.hosts(n), 0o644); err != nil || n.role != LoadBalancer {
+		if err := n.WriteFile(ctx, "/etc/hosts", l.hosts(n), 0o644); err != nil || n.role != LoadBalancer || l.bare() {
 			return err
 		}
 		if err := n.WriteFile(ctx, haproxyFile, haproxyConfig(l.backends()), 0o644); err != nil {
