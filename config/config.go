@@ -90,6 +90,10 @@ type HighAvailability struct {
 	NodeIdentity string
 	// Datastore is nil if the data is in etcd.
 	Datastore *Datastore
+	// Profile adds settings to those that the user gives.
+	Profile Profile
+	// SecretsEncryption asks for encryption at rest. If it is Unset, the profile decides.
+	SecretsEncryption Switch
 }
 
 // LocalBalancer is a value of APIBalancer.

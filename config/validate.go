@@ -96,6 +96,9 @@ func (v *validator) cluster(c *Cluster) {
 	if c.NodeIdentity != "" {
 		oneOf(v, "nodeIdentity", c.NodeIdentity, []string{IdentityCheck, IdentityStrict})
 	}
+	if c.Profile != "" {
+		oneOf(v, "profile", c.Profile, []Profile{ProfileDefault, ProfileHardened})
+	}
 	v.positive("certificateValidityPeriod", c.CertificateValidity)
 	v.positive("caCertificateValidityPeriod", c.CAValidity)
 	v.gates(c)

@@ -16,6 +16,8 @@ type (
 		RenewCertificates bool   `json:"renewCertificates,omitempty"`
 		APIBalancer       string `json:"apiBalancer,omitempty"`
 		NodeIdentity      string `json:"nodeIdentity,omitempty"`
+		Profile           string `json:"profile,omitempty"`
+		SecretsEncryption *bool  `json:"secretsEncryption,omitempty"`
 
 		Datastore *datastore `json:"datastore,omitempty"`
 	}
@@ -43,6 +45,7 @@ type (
 // kube-system/hactl-config.
 func EncodeOwn(h *config.HighAvailability) ([]byte, error) {
 	own := &highAvailability{RenewCertificates: h.RenewCertificates, APIBalancer: h.APIBalancer, NodeIdentity: h.NodeIdentity}
+	own.Profile, own.SecretsEncryption = string(h.Profile), h.SecretsEncryption.Bool()
 	if b := h.LoadBalancer; b != nil {
 		own.LoadBalancer = &loadBalancer{
 			VirtualIP: b.Address(), Interface: b.Interface, RouterID: int32(b.RouterID), Unicast: b.Unicast, Check: b.Check,
@@ -65,7 +68,8 @@ func (r *reader) convertOwn(d *Documents) {
 	}
 	d.HighAvailability = config.HighAvailability{
 		LoadBalancer: r.convertBalancer(), RenewCertificates: r.own.RenewCertificates, APIBalancer: r.own.APIBalancer,
-		NodeIdentity: r.own.NodeIdentity,
+		NodeIdentity: r.own.NodeIdentity, Profile: config.Profile(r.own.Profile),
+		SecretsEncryption: config.SwitchOf(r.own.SecretsEncryption),
 	}
 	if in := r.own.Datastore; in != nil {
 		d.Datastore = &config.Datastore{

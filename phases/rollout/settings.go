@@ -42,6 +42,8 @@ func Merge(cluster, given *config.Cluster, kinds []string) *config.Cluster {
 	if slices.Contains(kinds, kubeadm.KindOwn) {
 		c.HighAvailability = given.HighAvailability
 		c.NodeIdentity, c.Datastore = cmp.Or(given.NodeIdentity, cluster.NodeIdentity), cmp.Or(given.Datastore, cluster.Datastore)
+		c.Profile = cmp.Or(given.Profile, cluster.Profile)
+		c.SecretsEncryption = cmp.Or(given.SecretsEncryption, cluster.SecretsEncryption)
 	}
 	return &c
 }
