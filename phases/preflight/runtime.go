@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"sync"
-	"sync/atomic"
 
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
@@ -86,13 +85,17 @@ func (t *Task) pullImages(ctx context.Context) error {
 
 func (t *Task) pullAll(ctx context.Context, images []string) error {
 	phases.Report(ctx, fmt.Sprintf("pulling %s: %s", count(len(images), "image"), strings.Join(images, ", ")))
-	var done atomic.Int32
+	var progress sync.Mutex // keeps the lines in the order of their numbers
+	done := 0
 	errs := make([]error, len(images))
 	var pulling sync.WaitGroup
 	for i, image := range images {
 		pull := func() {
 			if errs[i] = t.pull(ctx, image); errs[i] == nil {
-				phases.Report(ctx, fmt.Sprintf("pulled %s (%d of %d)", image, done.Add(1), len(images)))
+				progress.Lock()
+				defer progress.Unlock()
+				done++
+				phases.Report(ctx, fmt.Sprintf("pulled %s (%d of %d)", image, done, len(images)))
 			}
 		}
 		if t.PullSerial {
