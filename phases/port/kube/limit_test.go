@@ -2,7 +2,6 @@ package kube
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +14,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 )
 
@@ -107,17 +105,17 @@ func TestListPages(t *testing.T) {
 				if err != nil || r.URL.Query().Get("labelSelector") != "a=b" {
 					t.Errorf("asked %s", r.URL)
 				}
-				list := corev1.SecretList{TypeMeta: metav1.TypeMeta{Kind: "SecretList", APIVersion: "v1"}}
-				to := min(from+limit, c.count)
-				for i := from; i < to; i++ {
-					list.Items = append(list.Items, corev1.Secret{
-						ObjectMeta: metav1.ObjectMeta{Name: strconv.Itoa(i)}, Type: corev1.SecretType(strings.Repeat("x", c.size)),
-					})
-				}
+				to, next := min(from+limit, c.count), ""
 				if to < c.count {
-					list.Continue = strconv.Itoa(to)
+					next = strconv.Itoa(to)
 				}
-				_ = json.NewEncoder(w).Encode(list)
+				// No encoder: under the race detector, it could use up the client's time limit.
+				var items []string
+				for i := from; i < to; i++ {
+					items = append(items, fmt.Sprintf(`{"metadata":{"name":"%d"},"type":"%s"}`, i, strings.Repeat("x", c.size)))
+				}
+				_, _ = fmt.Fprintf(w, `{"kind":"SecretList","apiVersion":"v1","metadata":{"continue":%q},"items":[%s]}`,
+					next, strings.Join(items, ","))
 			})
 			var got corev1.SecretList
 			if err := client.List(t.Context(), &got, "", "a=b"); err != nil {
