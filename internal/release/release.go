@@ -126,12 +126,14 @@ func Of(v string) (Release, bool) {
 // Nearest is Of for any version: the oldest release stands for those before it, and the
 // newest for those after it and for text that is not a version.
 func Nearest(v string) Release {
-	if parsed := parse(v); parsed != nil {
-		for _, r := range table {
-			if parse(r.Minor()).AtLeast(version.MajorMinor(parsed.Major(), parsed.Minor())) {
-				return r
-			}
+	wanted := minor(parse(v))
+	for _, r := range table {
+		if r.Minor() == wanted {
+			return r
 		}
+	}
+	if TooOld(v) {
+		return Oldest()
 	}
 	return Newest()
 }
@@ -170,7 +172,9 @@ func MinorsApart(a, b string) uint {
 }
 
 // Minor returns "1.33".
-func (r Release) Minor() string { return minor(parse(r.Version)) }
+func (r Release) Minor() string {
+	return strings.TrimPrefix(r.Version[:max(0, strings.LastIndexByte(r.Version, '.'))], "v")
+}
 
 // Next returns the following release, if there is one.
 func (r Release) Next() (Release, bool) {
