@@ -1,13 +1,8 @@
 package cli
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"time"
-
-	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/config"
@@ -279,60 +274,6 @@ var Descriptions = map[string]flag{
 	"sudo-password-file":         {usage: "file with the password for sudo on the hosts, or - for standard input", typed: true},
 	"validity-period of cluster": {usage: "validity period of the certificate", value: 24 * time.Hour, typed: true},
 	"yes of cluster":             {usage: "run the plan without asking", short: "y", typed: true},
-}
-
-// Vars are the variables of flags, by the keys of descriptions.
-type Vars map[string]any
-
-// typedOnly is the annotation of flags that only the command line sets.
-const typedOnly = "typed-only"
-
-// Describe adds flags to a set.
-func Describe(s *pflag.FlagSet, variables Vars) {
-	for key, variable := range variables {
-		f, ok := Descriptions[key]
-		if !ok {
-			panic("flag " + key + " is not described")
-		}
-		name, _, _ := strings.Cut(key, " of ")
-		switch v := variable.(type) {
-		case *string:
-			s.StringVarP(v, name, f.short, value[string](f), f.usage)
-		case *config.Secret:
-			s.StringVarP((*string)(v), name, f.short, "", f.usage)
-		case *[]string:
-			s.StringSliceVarP(v, name, f.short, value[[]string](f), f.usage)
-		case *bool:
-			s.BoolVarP(v, name, f.short, value[bool](f), f.usage)
-		case *int:
-			s.IntVarP(v, name, f.short, value[int](f), f.usage)
-		case *uint16:
-			s.Uint16VarP(v, name, f.short, value[uint16](f), f.usage)
-		case *time.Duration:
-			s.DurationVarP(v, name, f.short, value[time.Duration](f), f.usage)
-		default:
-			panic(fmt.Sprintf("--%s: flags of type %T are not supported", name, v))
-		}
-		if f.typed {
-			s.Lookup(name).Annotations = map[string][]string{typedOnly: {"yes"}}
-		}
-	}
-}
-
-func value[T any](f flag) T {
-	v, _ := f.value.(T)
-	return v
-}
-
-// Required adds a flag that must be set, on the command line or as a setting.
-func Required(c *cobra.Command, value *string, flag string) {
-	Describe(c.Flags(), Vars{flag: value})
-	c.PreRunE = func(*cobra.Command, []string) error {
-		if name, _, _ := strings.Cut(flag, " of "); *value == "" {
-			return Usage("--"+name+" is missing", "see: "+c.CommandPath()+" --help")
-		}
-		return nil
-	}
 }
 
 // withConfig are the flags that are allowed together with --config (kubeadm v1.37,
