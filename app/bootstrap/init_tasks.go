@@ -1,6 +1,7 @@
 package bootstrap
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -11,19 +12,99 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/addons"
+	"github.com/hactl/hactl/phases/claim"
 	"github.com/hactl/hactl/phases/controlplane"
 	"github.com/hactl/hactl/phases/endpoint"
+	"github.com/hactl/hactl/phases/external"
 	"github.com/hactl/hactl/phases/identity"
+	"github.com/hactl/hactl/phases/joincommand"
 	"github.com/hactl/hactl/phases/kubeconfig"
+	"github.com/hactl/hactl/phases/kubelet"
 	"github.com/hactl/hactl/phases/member"
 	"github.com/hactl/hactl/phases/pki"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/preflight"
+	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/token"
 	"github.com/hactl/hactl/templates/patch"
 	"github.com/hactl/hactl/templates/staticpod"
 )
+
+// initial makes the tasks. They share the configuration and the ports.
+func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
+	c := in.Config
+	cl := &c.Cluster
+	s := &Initial{
+		Publish: publish.Task{API: m.API, Host: m.Host, Cluster: cl, Key: c.CertificateKey, Upload: in.UploadCerts, Limit: c.Timeouts.KubernetesAPI, Now: m.Now},
+		Addons:  addons.Task{API: m.API, Cluster: cl, Endpoint: c.ProxyEndpoint(), Environ: in.Environ, Limit: c.Timeouts.KubernetesAPI},
+	}
+	s.Kubelet = kubelet.Task{Host: m.Host, Cluster: cl, Node: &c.Node, Dir: config.KubeletDir, ConfDir: config.KubernetesDir}
+	s.Kubelet.StartEarly = m.Program == "kubeadm"
+	s.Member = m.PlaneTasks(&s.NodeTasks, c, in.Environ, m.API, len(in.Only) > 0)
+	s.Member.Replace = s.ControlPlane.Replace
+	s.Member.KeepData = true
+	if in.Saved == nil { // only an upgrade replaces the etcd that a node runs
+		cl.Running.Etcd = cmp.Or(cl.Running.Etcd, s.Member.OwnTag(ctx))
+	}
+	if m.Files == nil {
+		s.Node.RestartKubelet = s.Kubelet.RestartForRegistration // the Node may have been deleted
+	}
+	if !in.UploadCerts && len(in.Only) == 0 {
+		s.Publish.Key = "" // it would open nothing, so it must not be in the join command
+	}
+	keys := pki.KeyFiles
+	if in.Saved != nil {
+		keys = pki.OwnKeyFiles
+	}
+	s.PKI, s.Kubeconfig = m.CertificateTasks(ctx, c, keys, kubeconfig.Files)
+	s.Kubeconfig.Dir = cmp.Or(in.KubeconfigDir, s.Kubeconfig.Dir)
+	tasksOfNodes(m, s, c)
+	shareTasks(m, s, in)
+	if len(in.Only) > 0 {
+		// A phase alone may lack the endpoint; the cluster's configuration has it.
+		s.join.Published = func(ctx context.Context) (config.HostPort, error) { return publishedEndpoint(ctx, m) }
+	}
+	s.claim = claim.Init{Files: m.Host, Cluster: cl, Ignore: c.Node.IgnorePreflight, Before: m.Record, Same: s.manifest}
+	s.Preflight = preflightTask(m, c, s)
+	external := &external.Task{AllowData: in.AllowEtcdData, Begun: s.claim.Begun}
+	s.Preflight.Extra = append(s.Preflight.Extra, m.ExternalChecks(cl, external, func(context.Context) (host.Files, error) { return m.Host, nil })...)
+	s.Preflight.Extra = append(s.Preflight.Extra, phases.Check{Name: "VirtualAddress", Run: func(ctx context.Context) error { return s.Balancing.Problems(ctx) }})
+	s.Preflight.Extra = append(s.Preflight.Extra, m.StartupChecks(&s.NodeTasks, c, &s.Member, false)...)
+	s.Journal.Files = m.Host
+	s.Datastore = datastoreTask(ctx, m, c, false)
+	s.Preflight.Extra = append(s.Preflight.Extra, s.Datastore.Checks()...)
+	s.Balancing = m.Balancing(c, func() kube.API { return m.API })
+	s.Renewal = m.RenewalTimer(cl, "")
+	s.Identity = m.IdentityTask(c)
+	s.addPodNetwork(m, in)
+	return s
+}
+
+func publishedEndpoint(ctx context.Context, m *app.Machine) (config.HostPort, error) {
+	cluster, err := publish.FetchCluster(ctx, m.API)
+	if err != nil {
+		return config.HostPort{}, err
+	}
+	return cluster.ControlPlaneEndpoint, nil
+}
+
+func tasksOfNodes(m *app.Machine, s *Initial, c *config.Init) {
+	s.token = token.Task{
+		API: m.API, Host: m.Host, Tokens: c.Tokens, Kubeconfig: nodefiles.Conf("admin.conf"),
+		Limit: c.Timeouts.KubernetesAPI, Now: m.Now, Approver: c.Cluster.NodeIdentity == config.IdentityStrict,
+	}
+	s.join = joincommand.Task{
+		Program: m.Program, Files: m.Host, CertDir: c.Cluster.CertificatesDir, Endpoint: c.Endpoint(),
+		FixedEndpoint: !c.Cluster.ControlPlaneEndpoint.IsZero(),
+		Token: func(ctx context.Context) (config.Secret, error) {
+			return token.Usable(ctx, s.token.API, s.token.Tokens, m.Now())
+		},
+	}
+}
 
 // identify loads the identity of this machine. If inName is set, the node's name ends with it.
 func identify(ctx context.Context, m *app.Machine, n *config.Node, inName bool) (err error) {
