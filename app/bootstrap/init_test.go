@@ -145,6 +145,8 @@ func TestFailureAtEachChange(t *testing.T) {
 	step := int64(3)
 	if os.Getenv("HACTL_SOAK") != "" {
 		step = 1
+	} else if testing.Short() {
+		step *= 4
 	}
 	for n := int64(1); n <= changes; n += step {
 		synctest.Test(t, func(t *testing.T) {

@@ -24,6 +24,8 @@ func TestJoinFailsAtEachChange(t *testing.T) {
 	step := int64(5)
 	if os.Getenv("HACTL_SOAK") != "" {
 		step = 1
+	} else if testing.Short() {
+		step *= 4
 	}
 	for _, c := range ways() {
 		t.Run(c.name, func(t *testing.T) {
@@ -78,7 +80,10 @@ func TestJoinInterruptedAfterEachPhase(t *testing.T) {
 	for _, c := range ways() {
 		want := c.complete(t)
 		list := c.shown()
-		for _, path := range list[:len(list)-1] {
+		for i, path := range list[:len(list)-1] {
+			if testing.Short() && i%4 != 0 {
+				continue
+			}
 			t.Run(c.name+"/"+strings.ReplaceAll(path, "/", "-"), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					w := apptest.NewJoinWorld(t)

@@ -117,7 +117,11 @@ func (w *moved) verify(before map[string]string, r *AddressResult) {
 // TestSetAddressKilled kills a run at each of its changes. Every other time, the machine moves
 // once more before the next run.
 func TestSetAddressKilled(t *testing.T) {
-	for fuse, killed := int64(1), true; killed && !t.Failed(); fuse++ {
+	step := int64(1)
+	if testing.Short() {
+		step = 5
+	}
+	for fuse, killed := int64(1), true; killed && !t.Failed(); fuse += step {
 		synctest.Test(t, func(t *testing.T) {
 			w := newMoved(t)
 			before := w.Snapshot()

@@ -114,7 +114,10 @@ func mutate(r *rand.Rand, v reflect.Value) {
 // For random edits, an upgrade changes the version and nothing else, or is refused before it
 // changes anything.
 func TestUpgradeKeepsRandomEdits(t *testing.T) {
-	const seeds = 30
+	seeds := 30
+	if testing.Short() {
+		seeds = 5
+	}
 	upgraded := 0
 	for seed := range uint64(seeds) {
 		onPlane(t, func(t *testing.T, p *plane) {

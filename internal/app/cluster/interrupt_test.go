@@ -59,6 +59,9 @@ func TestInterruptedAtEachCommand(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			point := 0
 			for more := true; more; point++ {
+				if testing.Short() && point%5 != 0 {
+					continue
+				}
 				for _, returns := range []bool{true, false} {
 					if name != "Replace" && name != "External" && returns != (point%2 == 0) {
 						continue
