@@ -3,16 +3,16 @@
 package e2e
 
 import (
+	"fmt"
 	"io"
 	"os"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/hactl/hactl/e2e/internal/laptop"
 	"github.com/hactl/hactl/e2e/nodes"
+	"github.com/hactl/hactl/phases/health"
 )
 
 // fleetLab is a lab that a test manages with hactl cluster, from a laptop.
@@ -20,6 +20,7 @@ type fleetLab struct {
 	*nodes.Lab
 	laptop *nodes.Node
 	file   string // with the addresses of the docs
+	flags  string // of every command
 }
 
 // startFleet boots hosts without hactl, and reads a file of docs/examples.
@@ -54,11 +55,17 @@ func (f *fleetLab) put(t *testing.T, name, content string) {
 	}
 }
 
+// commandLine writes the file to the laptop, and returns the script that runs hactl cluster with it.
+func (f *fleetLab) commandLine(t *testing.T, args string) string {
+	t.Helper()
+	f.put(t, "cluster.yaml", laptop.Localize(f.Lab, f.file))
+	return "cd /root; exec hactl cluster " + args + " --config cluster.yaml " + f.flags
+}
+
 // cluster runs hactl cluster with the file, and reports whether its exit code and output are right.
 func (f *fleetLab) cluster(t *testing.T, args string, code int, texts ...string) bool {
 	t.Helper()
-	f.put(t, "cluster.yaml", laptop.Localize(f.Lab, f.file))
-	c, err := f.laptop.Command(t.Context(), "sh", "-c", "cd /root; hactl cluster "+args+" --config cluster.yaml")
+	c, err := f.laptop.Command(t.Context(), "sh", "-c", f.commandLine(t, args))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -93,32 +100,32 @@ func (f *fleetLab) hasNodes(t *testing.T, on, want string) {
 	}
 }
 
-// TestFleet creates the README's cluster on bare machines, and replaces its worker.
-func TestFleet(t *testing.T) {
-	f := startFleet(t, nodes.Options{Name: "fleet", Bare: true, ControlPlanes: 3, Workers: 2}, "stacked")
-	cp := f.Node("cp-2")
-	before := preparedState(t, cp)
-	f.cluster(t, "plan --exit-code", 1, "hactl init --config -")
-	if after := preparedState(t, cp); after != before {
-		t.Errorf("plan changed a host:\n%s", cmp.Diff(before, after))
+// settled checks that all nodes are Ready, and that no cordon, learner or token is left.
+func (f *fleetLab) settled(t *testing.T, on string, members int) {
+	t.Helper()
+	cp := f.Node(on)
+	kubectl(t, cp, "wait", "--for=condition=Ready", "nodes", "--all", "--timeout=3m")
+	if cordoned := kubectl(t, cp, "get", "nodes", "--field-selector=spec.unschedulable=true", "-o", "name"); cordoned != "" {
+		t.Errorf("still cordoned: %s", cordoned)
 	}
-	f.change(t, "apply")
-	kubectl(t, cp, "wait", "--for=condition=Ready", "nodes", "--all", "--timeout=0")
-	f.cluster(t, "apply", 0, "Nothing to do.")
-	f.cluster(t, "status", 0, "1 may fail")
-	f.cluster(t, "kubeconfig >admin.conf", 0)
-	must(t, cp, "sh", "-c", `echo "$0" >/root/own.conf; kubectl --kubeconfig /root/own.conf auth can-i '*' '*'`,
-		must(t, f.laptop, "cat", "/root/admin.conf"))
-
-	f.put(t, "team.yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: team}}")
-	f.edit(t, "hosts:\n", "manifests: [team.yaml]\nhosts:\n- {name: worker-2, address: 10.0.0.22}\n")
-	f.edit(t, "worker-1,", "worker-1, absent: true,")
-	f.change(t, "apply")
-	f.hasNodes(t, "cp-2", "cp-1 cp-2 cp-3 worker-2")
-	kubectl(t, cp, "get", "namespace", "team")
 	if tokens := must(t, cp, "hactl", "token", "list"); strings.Contains(tokens, "hactl cluster") {
 		t.Errorf("a token is left:\n%s", tokens)
 	}
-	startEcho(t, cp, "cp-2", "worker-2")
-	podsReach(t, cp, "worker-2", "cp-2")
+	eventually(t, 10*time.Second, fmt.Sprint(members, " voting members"), func() (bool, string) {
+		var s struct{ Etcd health.Etcd }
+		result(t, hactl(t, cp, "status", "-o", "json").stdout, &s)
+		return len(s.Etcd.Members) == members && s.Etcd.Answering == members, fmt.Sprintf("%+v", s.Etcd)
+	})
+}
+
+// isReset checks that no host runs a part of the cluster, or has its keys.
+func (f *fleetLab) isReset(t *testing.T, hosts ...string) {
+	t.Helper()
+	const script = `ps -o comm= -C kube-apiserver,etcd,kube-proxy,haproxy,keepalived
+		find /etc/kubernetes /var/lib/etcd /var/lib/kubelet/pki -type f`
+	for _, name := range hosts {
+		if left := run(t, f.Node(name), "sh", "-c", script).stdout; left != "" {
+			t.Errorf("%s still has:\n%s", name, left)
+		}
+	}
 }

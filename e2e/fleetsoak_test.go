@@ -5,7 +5,6 @@ package e2e
 import (
 	"errors"
 	"testing"
-	"time"
 
 	"github.com/hactl/hactl/e2e/internal/laptop"
 	"github.com/hactl/hactl/e2e/nodes"
@@ -18,29 +17,6 @@ func (f *fleetLab) wipe(t *testing.T, names ...string) {
 			t.Fatal(err)
 		}
 	}
-}
-
-// TestFleetExternal creates the external topology, replaces the first host of each role, and
-// maintains the cluster until its reset.
-func TestFleetExternal(t *testing.T) {
-	o := nodes.Options{Name: "fleet-external", Bare: true, ControlPlanes: 3, Workers: 1, EtcdHosts: 3, LoadBalancers: 2}
-	f := startFleet(t, o, "external-etcd")
-	f.change(t, "apply")
-	f.cluster(t, "apply", 0, "Nothing to do.")
-	lost := []*nodes.Node{f.Node("lb-1"), f.Node("etcd-1"), f.Node("cp-1"), f.Node("worker-1")}
-	each(t, lost, func(n *nodes.Node) error { return n.PowerOff(t.Context()) })
-	eventually(t, 2*time.Minute, "a write through the virtual address", func() (bool, string) {
-		o := run(t, f.Node("cp-2"), "env", admin, "kubectl", "label", "--overwrite", "namespace/default", "alive=yes", "--request-timeout=3s")
-		return o.code == 0, o.stderr
-	})
-	f.wipe(t, "lb-1", "etcd-1", "cp-1", "worker-1")
-	f.cluster(t, "apply --yes", 5, "--lost etcd-1", "--lost cp-1")
-	f.change(t, "apply --lost etcd-1,cp-1,worker-1")
-	f.hasNodes(t, "cp-1", "cp-1 cp-2 cp-3 worker-1")
-	f.maintain(t)
-	f.cluster(t, "renew all --yes", 0)
-	f.change(t, "reset")
-	f.cluster(t, "plan", 0, "there is no etcd yet", "there is no cluster yet")
 }
 
 // TestFleetCare recovers a cluster that has lost two of three control planes.

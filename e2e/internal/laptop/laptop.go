@@ -30,6 +30,24 @@ func Add(ctx context.Context, lab *nodes.Lab, hactl string) (*nodes.Node, error)
 	return laptop, err
 }
 
+// AddSecond boots another operator's machine. It has hactl and the laptop's SSH settings, but
+// nothing that a run has left on the laptop.
+func AddSecond(ctx context.Context, lab *nodes.Lab, hactl string) (*nodes.Node, error) {
+	settings, err := lab.Node(Name).Run(ctx, "tar", "-C", "/root", "-c", ".ssh")
+	if err != nil {
+		return nil, err
+	}
+	second, err := lab.AddNode(ctx, "worker-98")
+	if err != nil {
+		return nil, err
+	}
+	if err := second.WriteFile(ctx, "/run/ssh.tar", settings.Stdout, 0o600); err != nil {
+		return nil, err
+	}
+	_, err = second.Run(ctx, "tar", "-C", "/root", "-xf", "/run/ssh.tar")
+	return second, errors.Join(err, second.CopyTo(ctx, hactl, "/usr/local/bin/hactl", 0o755))
+}
+
 // Admit exchanges the SSH keys of the laptop and a new or wiped node, and gives the node
 // hactl's settings for this machine's kernel.
 func Admit(ctx context.Context, lab *nodes.Lab, n *nodes.Node) error {

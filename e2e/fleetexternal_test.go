@@ -1,0 +1,65 @@
+//go:build e2e && soak
+
+package e2e
+
+import (
+	"testing"
+	"time"
+
+	"github.com/hactl/hactl/e2e/nodes"
+)
+
+// TestFleetExternal creates the external topology with one command, and then loses, replaces
+// and retires hosts of each role.
+func TestFleetExternal(t *testing.T) {
+	o := nodes.Options{Name: "fleet-external", Bare: true, ControlPlanes: 3, Workers: 1, EtcdHosts: 3, LoadBalancers: 2}
+	f := startFleet(t, o, "external-etcd")
+	f.change(t, "apply")
+	f.cluster(t, "apply", 0, "Nothing to do.")
+	f.cluster(t, "status", 0, "1 may fail")
+	prerequisite(t, "Replace", f.replaceOneOfEachRole)
+	t.Run("Renew", func(t *testing.T) {
+		const cert = "/etc/kubernetes/pki/apiserver-etcd-client.crt"
+		before := must(t, f.Node("cp-3"), "cat", cert)
+		f.change(t, "renew all")
+		if must(t, f.Node("cp-3"), "cat", cert) == before {
+			t.Error("cp-3 has kept its certificate for etcd")
+		}
+	})
+	t.Run("Retire", func(t *testing.T) {
+		f.edit(t, "etcd-1,", "etcd-1, absent: true,")
+		f.edit(t, "lb-1,", "lb-1, absent: true,")
+		f.killAt(t, "apply", "etcd remove etcd-1: preflight started", "etcd-1: systemctl disable: finished")
+		f.change(t, "apply")
+		f.isReset(t, "etcd-1", "lb-1")
+		must(t, f.Node("etcd-1"), "ls", "/var/lib/etcd-member.old/snap/db")
+		waitEndpoint(t, f.Node("cp-2"))
+		f.settled(t, "cp-2", 2)
+	})
+	t.Run("Reset", func(t *testing.T) {
+		f.change(t, "reset")
+		f.isReset(t, "lb-1", "lb-2", "etcd-1", "etcd-2", "etcd-3", "cp-1", "cp-2", "cp-3", "worker-1")
+		f.cluster(t, "plan", 0, "there is no etcd yet", "there is no cluster yet")
+	})
+}
+
+func (f *fleetLab) replaceOneOfEachRole(t *testing.T) {
+	cp, balancer := f.Node("cp-2"), "lb-1"
+	if must(t, f.Node(balancer), "ip", "address", "show", "to", nodes.SpareAddress.String()) == "" {
+		balancer = "lb-2"
+	}
+	kubectl(t, cp, "create", "namespace", "kept")
+	lost := []*nodes.Node{f.Node(balancer), f.Node("etcd-1"), f.Node("cp-1"), f.Node("worker-1")}
+	each(t, lost, func(n *nodes.Node) error { return n.PowerOff(t.Context()) })
+	began := time.Now()
+	waitEndpoint(t, cp)
+	t.Logf("a write through the virtual address succeeded after %.1f s", time.Since(began).Seconds())
+	f.cluster(t, "status", 1, balancer, "etcd-1", "cp-1", "worker-1")
+
+	f.wipe(t, balancer, "etcd-1", "cp-1", "worker-1")
+	f.cluster(t, "apply --yes", 5, "--lost etcd-1", "--lost cp-1", "--lost worker-1")
+	f.change(t, "apply --lost etcd-1,cp-1,worker-1")
+	f.hasNodes(t, "cp-1", "cp-1 cp-2 cp-3 worker-1")
+	f.settled(t, "cp-1", 3)
+	kubectl(t, f.Node("cp-1"), "get", "namespace", "kept")
+}

@@ -1,0 +1,86 @@
+//go:build e2e && soak
+
+package e2e
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/hactl/hactl/e2e/internal/budget"
+	"github.com/hactl/hactl/e2e/nodes"
+)
+
+// TestFleetInterrupted kills hactl cluster, drops its connections and cuts its machine off,
+// while it creates a cluster and removes hosts.
+func TestFleetInterrupted(t *testing.T) {
+	o := nodes.Options{Name: "fleet-interrupted", Bare: true, ControlPlanes: 3, Workers: 2, LoadBalancers: 2}
+	f := startFleet(t, o, "stacked")
+	second := f.secondOperator(t)
+	second.useJumpHosts(t)
+
+	f.killAt(t, "apply", "connect: finished", "node facts: finished", "install hactl: started",
+		"node prepare: binaries started", "node facts: progress", "init: certs started",
+		"token create: finished")
+	f.powerCutDuringJoins(t, second)
+	second.change(t, "apply")
+	f.hasNodes(t, "cp-2", "cp-1 cp-2 cp-3 worker-1")
+	f.settled(t, "cp-2", 3)
+
+	t.Run("DroppedConnections", func(t *testing.T) {
+		f.file += "- {name: worker-2, address: 10.0.0.22}\n"
+		f.edit(t, "worker-1,", "worker-1, absent: true,")
+		second.file = f.file
+		code := second.interrupt(t, "apply", func(func()) { f.dropConnections(t) },
+			"node prepare: binaries started", "token create: started", "join: kubelet-start started",
+			"token delete: started", "node drain worker-1: drain started", "reset: cleanup-node started",
+			"node remove worker-1: preflight started")
+		if code != 0 {
+			t.Errorf("the run has not outlasted its connections: exit code %d", code)
+		}
+		f.isReset(t, "worker-1")
+		f.hasNodes(t, "cp-2", "cp-1 cp-2 cp-3 worker-2")
+		f.settled(t, "cp-2", 3)
+	})
+	t.Run("Removal", func(t *testing.T) {
+		f.edit(t, "cp-1,", "cp-1, absent: true,")
+		f.edit(t, "worker-2,", "worker-2, absent: true,")
+		f.killAt(t, "apply", "node drain cp-1: drain started", "cp-1: reset: remove-etcd-member started",
+			"node drain worker-2: drain started", "worker-2: reset: preflight started")
+		second.file = f.file
+		second.cluster(t, "apply --yes", 0)
+		f.isReset(t, "cp-1", "worker-1", "worker-2")
+		f.hasNodes(t, "cp-2", "cp-2 cp-3")
+		f.settled(t, "cp-2", 2)
+	})
+	t.Run("Reset", func(t *testing.T) {
+		f.killAt(t, "reset", "cp-2: reset: preflight started")
+		second.change(t, "reset")
+		f.isReset(t, "cp-1", "cp-2", "cp-3", "worker-1", "worker-2")
+	})
+}
+
+// powerCutDuringJoins takes the laptop away without a word to the hosts. The second operator is
+// told who has the lock until it expires, and is killed as soon as it has the lock.
+func (f *fleetLab) powerCutDuringJoins(t *testing.T, second *fleetLab) {
+	var cut time.Time
+	f.interrupt(t, "apply", func(func()) {
+		second.cluster(t, "apply --yes", 5, "another operator", "root@"+f.laptop.Name())
+		cut = time.Now()
+		if err := errors.Join(f.laptop.CutOff(t.Context()), f.laptop.PowerOff(t.Context())); err != nil {
+			t.Error(err)
+		}
+	}, "cp-.: join: preflight started")
+	second.cluster(t, "apply --yes", 5, "another operator")
+	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
+		must(t, f.Node(name), "flock", "--timeout=120", "/run/hactl-operator.lock", "true")
+	}
+	second.killAt(t, "apply", "observe: started")
+	took := time.Since(cut)
+	if t.Logf("the second operator had the lock after %.1f s", took.Seconds()); took > budget.Time(40*time.Second) {
+		t.Error("that is too late")
+	}
+	if err := f.laptop.Boot(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+}
