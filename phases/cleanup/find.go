@@ -146,6 +146,7 @@ func (t *Task) findCerts(ctx context.Context, f *found) error {
 		return err
 	}
 	names := append(certNames(pairs), "sa.key", "sa.pub", "etcd")
+	names = append(names, nodefiles.RotationState, nodefiles.RotationKey, nodefiles.SignerCert)
 	return t.findCertsIn(ctx, f, t.CertDir, names)
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -159,6 +160,9 @@ func (t *Task) controllerManager(ctx context.Context) (staticpod.Pod, error) {
 		"root-ca-file":                     ca,
 		"service-account-private-key-file": path.Join(c.CertificatesDir, "sa.key"),
 		"use-service-account-credentials":  "true",
+	}
+	if signer := path.Join(c.CertificatesDir, nodefiles.SignerCert); nodefiles.Any(ctx, t.Files, signer) {
+		flags["cluster-signing-cert-file"] = signer
 	}
 	if external, err := t.externalCA(ctx); err != nil {
 		return staticpod.Pod{}, err

@@ -19,12 +19,30 @@ const noticeLimit = time.Minute
 // putInTurn is put. If that restarts a member that others rely on, it first waits until no other
 // host does the same, and returns only when the member works again.
 func (t *Task) putInTurn(ctx context.Context, in etcd.Initial) error {
+	put := func(ctx context.Context) error { return t.put(ctx, in) }
+	return t.inTurn(ctx, put, func(ctx context.Context, cluster etcd.Cluster) error { return t.restart(ctx, cluster, in) })
+}
+
+// RestartInTurn calls restart when etcd can do without this host's member, and returns when the
+// member works again.
+func (t *Task) RestartInTurn(ctx context.Context, restart func(context.Context) error) error {
+	cycle := func(ctx context.Context) error {
+		if err := restart(ctx); err != nil {
+			return err
+		}
+		return waitHealthy(ctx, t)
+	}
+	return t.inTurn(ctx, cycle, func(ctx context.Context, _ etcd.Cluster) error { return cycle(ctx) })
+}
+
+// inTurn calls alone if no other member relies on this host's, and otherwise locked.
+func (t *Task) inTurn(ctx context.Context, alone func(context.Context) error, locked func(context.Context, etcd.Cluster) error) error {
 	data, err := t.Data(ctx)
 	if err != nil {
 		return err
 	}
 	if data == nil || t.Imagined || t.Lock == nil {
-		return t.put(ctx, in)
+		return alone(ctx)
 	}
 	cluster, hangUp, err := t.dial(ctx, append([]string{t.ClientURL()}, t.Endpoints...))
 	if err != nil {
@@ -33,7 +51,7 @@ func (t *Task) putInTurn(ctx context.Context, in etcd.Initial) error {
 	defer func() { _ = hangUp() }()
 	r, _ := cluster.Health(ctx) // a member that is down is started at once
 	if voters, _ := r.Voters(); voters < 2 || !r.Answers(data.Member) || !r.HasQuorum() {
-		return t.put(ctx, in)
+		return alone(ctx)
 	}
 	phases.Report(ctx, "waiting until no other host restarts its member")
 	held, release, err := t.Lock(ctx, etcd.Endpoints(etcd.Others(r.Members, 0)))
@@ -42,7 +60,8 @@ func (t *Task) putInTurn(ctx context.Context, in etcd.Initial) error {
 	}
 	defer release()
 	if err = t.awaitOthers(held, cluster, data.Member); err == nil {
-		err = t.restart(held, cluster, in, data.Member)
+		_ = cluster.MoveLeader(held, data.Member, 0) // otherwise the others elect one
+		err = locked(held, cluster)
 	}
 	if err != nil {
 		return cmp.Or(context.Cause(held), err)
@@ -74,8 +93,7 @@ func (t *Task) awaitOthers(ctx context.Context, cluster etcd.Cluster, id uint64)
 	return err
 }
 
-func (t *Task) restart(ctx context.Context, cluster etcd.Cluster, in etcd.Initial, id uint64) error {
-	_ = cluster.MoveLeader(ctx, id, 0) // otherwise the others elect one
+func (t *Task) restart(ctx context.Context, cluster etcd.Cluster, in etcd.Initial) error {
 	if err := t.put(ctx, in); err != nil {
 		return err
 	}

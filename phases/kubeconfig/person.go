@@ -51,6 +51,6 @@ func ForPerson(ctx context.Context, t *Task, p Person) (data []byte, until time.
 			return nil, until, err
 		}
 	}
-	data, err = t.document(p.Name, t.Endpoint, ca, auth)
+	data, err = t.document(ctx, p.Name, t.Endpoint, ca, auth)
 	return data, until, err
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/x509"
 	"fmt"
+	"path"
 	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
@@ -13,6 +14,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/keypair"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // perm keeps other users from reading the private keys.
@@ -109,7 +111,7 @@ func (t *Task) issue(ctx context.Context, ca certs.Pair, leaf certs.Leaf, algori
 }
 
 func (t *Task) write(ctx context.Context, u user, ca certs.Pair, auth *api.AuthInfo) error {
-	data, err := t.document(u.commonName(t), u.server(t), ca, auth)
+	data, err := t.document(ctx, u.commonName(t), u.server(t), ca, auth)
 	if err != nil {
 		return fmt.Errorf("%s: %w", t.file(u), err)
 	}
@@ -124,10 +126,13 @@ func (t *Task) put(ctx context.Context, file string, data []byte) error {
 }
 
 // document names cluster, user and context as kubeadm does.
-func (t *Task) document(userName, server string, ca certs.Pair, auth *api.AuthInfo) ([]byte, error) {
+func (t *Task) document(ctx context.Context, userName, server string, ca certs.Pair, auth *api.AuthInfo) ([]byte, error) {
 	cluster := &api.Cluster{Server: server}
 	if ca.Cert != nil {
 		cluster.CertificateAuthorityData = certs.EncodeCert(ca.Cert)
+	}
+	if nodefiles.Any(ctx, t.Host, path.Join(t.CertDir, nodefiles.SignerCert)) { // servers may use either CA
+		cluster.CertificateAuthorityData = append(cluster.CertificateAuthorityData, certs.EncodeCert(ca.Chain...)...)
 	}
 	config := api.NewConfig()
 	config.Clusters[t.ClusterName] = cluster

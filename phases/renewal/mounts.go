@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
@@ -41,6 +42,17 @@ func MountsPhase() phases.Phase[Task] {
 			return nil
 		},
 	}
+}
+
+// RestartMounters is MountsPhase for files that were replaced outside a renewal. It returns the
+// pods that it has restarted.
+func RestartMounters(ctx context.Context, h host.Host, running Running, files []string) ([]string, error) {
+	t := &Task{Host: h, Running: running, served: true}
+	for _, file := range files {
+		t.plans = append(t.plans, &plan{old: credential{file: file}})
+	}
+	err := MountsPhase().Apply(ctx, t)
+	return t.outcome.Restarted, err
 }
 
 // otherPods returns this node's pods apart from the control plane. Static pods come from their

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/phases"
@@ -63,6 +64,11 @@ func (t *Task) issue(ctx context.Context, p *plan) (pair certs.Pair, key []byte,
 	made, err := authority.Issue(t.leaf(p), private, t.now())
 	if err != nil {
 		return pair, nil, fmt.Errorf("%s: %w", p.Name, err)
+	}
+	if len(p.ca.Chain) > 0 { // during a rotation, clients that know only the old CA need its cross-signature
+		if i := slices.IndexFunc(p.old.pair.Chain, certs.SameAuthorityAs(p.ca.Cert)); i >= 0 {
+			made.Chain = p.old.pair.Chain[i : i+1]
+		}
 	}
 	if p.ownCA {
 		made.Chain = p.cas()
