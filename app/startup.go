@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/profile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/controlplane"
 	"github.com/hactl/hactl/phases/member"
@@ -68,7 +69,7 @@ func (t *NodeTasks) judge(ctx context.Context, c *config.Init, etcd *member.Task
 // StartupChecks are the checks of what this node's components will be started with,
 // and of the files of the machine that they need.
 func (m *Machine) StartupChecks(t *NodeTasks, c *config.Init, etcd *member.Task, joining bool) []phases.Check {
-	return []phases.Check{
+	return append([]phases.Check{
 		{Name: componentsCheck, Run: func(ctx context.Context) error {
 			n, err := t.judge(ctx, c, etcd, joining)
 			if err != nil {
@@ -89,9 +90,9 @@ func (m *Machine) StartupChecks(t *NodeTasks, c *config.Init, etcd *member.Task,
 			if err != nil {
 				return nil // the other check reports why
 			}
-			return preflight.ComponentFiles(ctx, m.Host, n.NeededFiles(), joining)
+			return preflight.ComponentFiles(ctx, m.Host, profile.NotProvided(&c.Cluster, n.NeededFiles()), joining)
 		}},
-	}
+	}, t.signerChecks(c, etcd)...)
 }
 
 // findings judges the components, and the file that the controller manager signs with.

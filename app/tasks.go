@@ -174,6 +174,7 @@ func (m *Machine) IdentityTask(c *config.Init) identity.Task {
 		Host: m.Host, Key: m.Identity, Node: c.Node.Name, Strict: c.Cluster.NodeIdentity == config.IdentityStrict,
 		Executable: m.Executable, DryRun: m.Files != nil, Now: m.Now, API: m.DialAPI(m.Host, "", []string{nodefiles.Conf("kubelet.conf")}),
 	}
+	t.Serving = c.Cluster.Hardened()
 	if m.Objects != nil {
 		t.API = m.Objects
 	}

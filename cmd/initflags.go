@@ -48,6 +48,7 @@ func (f *initFlags) register(s *pflag.FlagSet) {
 		"service-dns-domain": &c.Cluster.Networking.DNSDomain, "skip-certificate-key-print": &f.HideKey,
 		"skip-phases": &f.Skip, "skip-token-print": &f.HideToken, "token": &f.token.Value,
 		"shared-secret-file": &f.Shared.File, "shared-secret-ttl": &f.Shared.TTL, "allow-weak-shared-secret": &f.Shared.AllowWeak,
+		"profile":     (*string)(&c.Cluster.Profile),
 		"renew-certs": &c.Cluster.RenewCertificates, "api-balancer": &c.Cluster.APIBalancer, "with-node-id": &f.WithNodeID, "token-ttl": &f.token.TTL, "upload-certs": &f.UploadCerts, cli.AllowEtcdData: &f.AllowEtcdData,
 	})
 	f.etcd.Register(s)

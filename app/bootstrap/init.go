@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/hardening"
 	"github.com/hactl/hactl/internal/phases/podnetwork"
 	"github.com/hactl/hactl/internal/phases/prepare"
 	"github.com/hactl/hactl/internal/release"
@@ -104,6 +105,7 @@ func InitPhases() []phases.Phase[Initial] {
 		phases.Lift(kubeconfig.Phase(), func(s *Initial) *kubeconfig.Task { return &s.Kubeconfig }),
 		phases.Lift(member.Phase(), func(s *Initial) *member.Task { return &s.Member }),
 		phases.Lift(datastore.Phase(), func(s *Initial) *datastore.Task { return &s.Datastore }),
+		phases.Lift(hardening.FilesPhase(), (*Initial).HardeningTask),
 		phases.Lift(controlplane.Phase(), func(s *Initial) *controlplane.Task { return &s.ControlPlane }),
 		phases.Lift(kubelet.StartPhase(), func(s *Initial) *kubelet.Task { return &s.Kubelet }),
 		andThen(phases.Lift(ready.Phase(), func(s *Initial) *ready.Task { return &s.Ready }), func(s *Initial) { s.Endpoint.Start() }),
@@ -120,6 +122,7 @@ func InitPhases() []phases.Phase[Initial] {
 		phases.Lift(podnetwork.Phase(), func(s *Initial) *podnetwork.Task { return &s.PodNetwork }),
 		phases.Lift(autorenew.EnablePhase(), func(s *Initial) *autorenew.Setup { return &s.Renewal }),
 		phases.Lift(identity.ApproverPhase(), func(s *Initial) *identity.Task { return &s.Identity }),
+		phases.Lift(hardening.KubeletPhase(), (*Initial).HardeningTask),
 		phases.Lift(joincommand.Phase(), (*Initial).joinTask),
 	}
 }
@@ -229,6 +232,7 @@ func Prepare(ctx context.Context, m *app.Machine, in InitInput, notify func(phas
 	if err := in.checkVersion(); err != nil {
 		return nil, err
 	}
+	in.addProfile()
 	in.Config.ShareTimeout()
 	for _, t := range in.Config.Tokens {
 		m.Secrets = append(m.Secrets, t.Value)

@@ -36,7 +36,7 @@ func leaves() []string {
 // optional says whether a phase runs only for those who ask for it: a balancer on this
 // node, a pod network, the timer that renews certificates, or the approver of certificates.
 func optional(path string) bool {
-	return strings.HasPrefix(path, "load-balancer/") || path == "pod-network" || path == "renew-certs" || path == "datastore" || path == "node-approver" || strings.HasPrefix(path, "lb-agent")
+	return strings.HasPrefix(path, "load-balancer/") || path == "pod-network" || strings.HasPrefix(path, "harden") || path == "renew-certs" || path == "datastore" || path == "node-approver" || strings.HasPrefix(path, "lb-agent")
 }
 
 // always are the phases that run every time: they check or show.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/hardening"
 	"github.com/hactl/hactl/internal/phases/prepare"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
@@ -81,6 +82,7 @@ func JoinPhases() []phases.Phase[Joining] {
 				phases.Lift(publish.DownloadPhase(), func(s *Joining) *publish.Task { return &s.download }),
 				app.HideSubphases(phases.Lift(pki.JoinPhase(), func(s *Joining) *pki.Task { return &s.PKI })),
 				app.HideSubphases(phases.Lift(kubeconfig.JoinPhase(), func(s *Joining) *kubeconfig.Task { return &s.Kubeconfig })),
+				app.Hide(phases.Lift(hardening.FilesPhase(), (*Joining).HardeningTask)),
 				app.HideSubphases(phases.Lift(controlplane.Phase(), func(s *Joining) *controlplane.Task { return &s.ControlPlane })),
 			},
 		},
@@ -106,6 +108,7 @@ func JoinPhases() []phases.Phase[Joining] {
 		app.BalancingPhase(func(s *Joining) *loadbalancer.OnNode { return &s.Balancing }, func(s *Joining) *kubeconfig.Task { return &s.Kubeconfig }),
 		phases.Lift(autorenew.EnablePhase(), func(s *Joining) *autorenew.Setup { return &s.Renewal }),
 		phases.Lift(identity.ApproverPhase(), func(s *Joining) *identity.Task { return &s.Identity }),
+		phases.Lift(hardening.KubeletPhase(), (*Joining).HardeningTask),
 		phases.Lift(addons.SpreadPhase(), func(s *Joining) *addons.Spread { return &s.spread }),
 		app.HideSubphases(phases.Lift(localbalancer.JoinPhase(), func(s *Joining) *localbalancer.Task { return &s.local })),
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/phases/hardening"
 	"github.com/hactl/hactl/internal/phases/podnetwork"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
@@ -24,7 +25,9 @@ func Configured[S any](list []phases.Phase[S], t *app.NodeTasks, only []string) 
 		return len(only) == 0 && (t.Balancing.LB == nil && p.Name == loadbalancer.NodePhase().Name ||
 			!t.PodNetwork.Wanted && p.Name == podnetwork.Phase().Name ||
 			!t.Renewal.Wanted && p.Name == autorenew.EnablePhase().Name ||
-			!t.Identity.Strict && p.Name == identity.ApproverPhase().Name ||
+			!t.HardeningTask().NeedsFiles() && p.Name == hardening.FilesPhase().Name ||
+			!t.Identity.Serving && p.Name == hardening.KubeletPhase().Name ||
+			!t.Identity.NeedsApprover() && p.Name == identity.ApproverPhase().Name ||
 			t.Datastore.Datastore == nil && p.Name == datastore.Phase().Name ||
 			t.Datastore.Datastore != nil && (p.Name == member.Phase().Name || p.Name == member.JoinPhase().Name))
 	})

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/lb"
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/identity"
 )
@@ -28,7 +29,8 @@ func Approve(ctx context.Context, a *app.App, notify func(phases.Event)) (*lb.Sy
 	api := m.DialAPI(m.Host, own, app.AdminKubeconfigs)
 	approver := identity.Approver{
 		API: api, Node: names[0], Now: m.Now,
-		Strict: func(ctx context.Context) (bool, error) { return app.StrictIdentity(ctx, api) },
+		Strict:   func(ctx context.Context) (bool, error) { return app.StrictIdentity(ctx, api) },
+		Hardened: func(ctx context.Context) (*config.Cluster, error) { return app.HardenedCluster(ctx, api) },
 		Report: func(kind phases.Kind, text string) {
 			notify(phases.Event{Phase: "approver", Title: "approve the certificates of new nodes", Kind: kind, At: m.Now(), Reason: text})
 		},

@@ -109,8 +109,11 @@ func existing(ctx context.Context, m *app.Machine, files []string) string {
 	return files[0]
 }
 
-// joinProblems returns what status shows if no control plane approves certificates.
+// joinProblems returns what status shows if kubelets cannot get their certificates.
 func joinProblems(ctx context.Context, m *app.Machine, api kube.API) []phases.Finding {
+	if c, _ := app.HardenedCluster(ctx, api); c != nil {
+		return append(identity.Unattended(ctx, api, m.Now()), identity.WaitingKubelets(ctx, api, c, m.Now())...)
+	}
 	if strict, err := app.StrictIdentity(ctx, api); err != nil || !strict {
 		return nil
 	}

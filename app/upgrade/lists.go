@@ -29,6 +29,7 @@ func UpgradeApplyPhases() []phases.Phase[Upgrading] {
 		phases.Lift(rollout.BeginPhase(), rolloutTask),
 		phases.Lift(kubelet.FlagsPhase(), migrationTask),
 		renewPhase(),
+		hardeningFilesPhase(),
 		phases.Lift(upgrade.PodsPhase(), podsTask),
 		phases.Lift(upgrade.ServingPhase(), podsTask),
 		phases.Lift(renewal.MountsPhase(), renewalTask),
@@ -44,6 +45,7 @@ func UpgradeApplyPhases() []phases.Phase[Upgrading] {
 		addonPhase(),
 		journalPhase(),
 		endPhase(),
+		hardenKubeletPhase(),
 		addonsRunningPhase(),
 	}
 }
@@ -58,6 +60,7 @@ func UpgradeNodePhases() []phases.Phase[Upgrading] {
 		phases.Lift(rollout.BeginPhase(), rolloutTask),
 		phases.Lift(kubelet.FlagsPhase(), migrationTask),
 		renewPhase(),
+		hardeningFilesPhase(),
 		phases.Lift(upgrade.PodsPhase(), podsTask),
 		phases.Lift(upgrade.ServingPhase(), podsTask),
 		phases.Lift(renewal.MountsPhase(), renewalTask),
@@ -70,6 +73,7 @@ func UpgradeNodePhases() []phases.Phase[Upgrading] {
 		addonPhase(),
 		journalPhase(),
 		endPhase(),
+		hardenKubeletPhase(),
 		addonsRunningPhase(),
 	}
 }
@@ -82,6 +86,7 @@ func driftPhases() []phase {
 		namesPhase(),
 		phases.Lift(pki.JoinPhase(), pkiTask),
 		kubeconfigsPhase(),
+		hardeningFilesPhase(),
 		phases.Lift(upgrade.PodsPhase(), podsTask),
 		phases.Lift(kubeconfig.LocalPhase(), localTask),
 		phases.Lift(kubelet.ConfigPhase(), kubeletTask),
@@ -109,6 +114,7 @@ func reconfigurePhases() []phase {
 		namesPhase(),
 		phases.Lift(pki.JoinPhase(), pkiTask),
 		kubeconfigsPhase(),
+		hardeningFilesPhase(),
 		phases.Lift(upgrade.PodsPhase(), podsTask),
 		phases.Lift(kubeconfig.LocalPhase(), localTask),
 		phases.Lift(kubelet.ConfigPhase(), kubeletTask),
@@ -126,6 +132,7 @@ func reconfigurePhases() []phase {
 		surveyPhase(),
 		addonPhase(),
 		phases.Lift(addons.RestartPhase(), addonsTask),
+		hardenKubeletPhase(),
 		phases.Lift(rollout.FollowedPhase(), rolloutTask),
 		endPhase(),
 		addonsRunningPhase(),
@@ -143,6 +150,7 @@ func refreshPhases() []phase {
 		namesPhase(),
 		phases.Lift(pki.JoinPhase(), pkiTask),
 		kubeconfigsPhase(),
+		hardeningFilesPhase(),
 		phases.Lift(upgrade.PodsPhase(), podsTask),
 		phases.Lift(kubeconfig.LocalPhase(), localTask),
 		phases.Lift(kubelet.ConfigPhase(), kubeletTask),
@@ -156,6 +164,7 @@ func refreshPhases() []phase {
 		phases.Lift(kubeconfig.EndpointPhase(), localTask),
 		phases.Lift(localbalancer.EndpointPhase(), moveTask),
 		phases.Lift(addons.RestartPhase(), addonsTask),
+		hardenKubeletPhase(),
 		phases.Lift(rollout.FollowedPhase(), rolloutTask),
 		endPhase(),
 	})

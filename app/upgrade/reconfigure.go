@@ -80,6 +80,7 @@ func Apply(ctx context.Context, a *app.App, in ApplyInput, title func(string), n
 	if err := x.checkBalancers(ctx, from, to); err != nil {
 		return nil, err
 	}
+	x.warnOfProfile(from, to)
 	r, err := x.reconfigure(ctx, in.ReconfigureInput, &reconfiguration{from: from, to: to})
 	if r != nil {
 		r.Changes = changes

@@ -184,6 +184,7 @@ var Descriptions = map[string]flag{
 	"print-join-command":                          {usage: "print the command that joins a node instead of the token", typed: true},
 	"prepare":                                     {usage: "first install what this machine lacks, as hactl node prepare does"},
 	"print-manifest":                              {usage: "print the manifest of the addon, without changing anything"},
+	"profile":                                     {usage: "set of settings: default, which are those of kubeadm, or hardened, which follows the CIS benchmark"},
 	"priority":                                    {usage: "this host's priority for the virtual address, different on each host (default: by the position in --balancer, or by --state)", typed: true},
 	"recipient":                                   {usage: "age or SSH public key to encrypt the archive for", typed: true},
 	"recipients-file":                             {usage: "file with age or SSH public keys, one per line", typed: true},
@@ -299,12 +300,13 @@ func Secret(flag string) bool {
 
 // FlagOf maps the path of a setting in a file to the flag that sets it.
 var FlagOf = map[string]string{
-	"apiBalancer":                                       "--api-balancer",
-	"bootstrapTokens[0].token":                          "--token",
-	"bootstrapTokens[0].ttl":                            "--token-ttl",
-	"certificateKey":                                    "--certificate-key",
-	"certificatesDir":                                   "--cert-dir",
-	"controlPlane.certificateKey":                       "--certificate-key",
+	"apiBalancer":                 "--api-balancer",
+	"profile":                     "--profile",
+	"bootstrapTokens[0].token":    "--token",
+	"bootstrapTokens[0].ttl":      "--token-ttl",
+	"certificateKey":              "--certificate-key",
+	"certificatesDir":             "--cert-dir",
+	"controlPlane.certificateKey": "--certificate-key",
 	"controlPlane.localAPIEndpoint.advertiseAddress":    "--apiserver-advertise-address",
 	"controlPlaneEndpoint":                              "--control-plane-endpoint",
 	"criSocket":                                         "--cri-socket",

@@ -49,14 +49,18 @@ type Approver struct {
 	// Node is the name of the control plane that it runs on.
 	Node string
 	// Strict reports whether the cluster has config.IdentityStrict. If not, the approver
-	// decides nothing.
+	// decides about no client certificate.
 	Strict func(ctx context.Context) (bool, error)
-	Now    func() time.Time
+	// Hardened, if set, returns the configuration of a cluster with config.ProfileHardened, and nil
+	// for any other. With one, the approver also decides about serving certificates.
+	Hardened func(ctx context.Context) (*config.Cluster, error)
+	Now      func() time.Time
 	// Report gets each decision, and what goes wrong. It may be called for the same error again.
 	Report func(kind phases.Kind, text string)
 
 	machines *registry
 	pruned   time.Time
+	seen     map[string]verdict // by the name of a serving request
 }
 
 // Run works until ctx ends.
@@ -91,7 +95,7 @@ func (a *Approver) work(ctx context.Context, turn membership.Turn, changes <-cha
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for turn.Held(ctx) {
-		if err := a.look(ctx); err != nil && ctx.Err() == nil {
+		if err := errors.Join(a.look(ctx), a.lookServing(ctx)); err != nil && ctx.Err() == nil {
 			a.Report(phases.Warning, err.Error())
 		}
 		select {

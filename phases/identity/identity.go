@@ -108,6 +108,8 @@ type Task struct {
 	Node string
 	// Strict says that the cluster has config.IdentityStrict.
 	Strict bool
+	// Serving says that the control planes approve the serving certificates of kubelets.
+	Serving bool
 	// Executable returns hactl's own path.
 	Executable func() (string, error)
 	// DryRun says that no kubelet is really started.

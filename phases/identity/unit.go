@@ -18,14 +18,17 @@ const (
 
 const comment = "# Written by hactl for nodeIdentity: strict; hactl reset removes it."
 
+// NeedsApprover reports whether the control planes run an Approver.
+func (t *Task) NeedsApprover() bool { return t.Strict || t.Serving }
+
 // ApproverPhase starts the approver of this control plane, or removes it if the cluster
-// does not have config.IdentityStrict.
+// needs none.
 func ApproverPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "node-approver", Title: "approve the certificates of new nodes only", Writes: []string{unitFile},
 		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
 			have, err := nodefiles.ReadIfExists(ctx, t.Host, unitFile)
-			if err != nil || !t.Strict {
+			if err != nil || !t.NeedsApprover() {
 				return phases.DoneIf(have == nil, err)
 			}
 			want, err := t.unit(ctx, have)
@@ -35,7 +38,7 @@ func ApproverPhase() phases.Phase[Task] {
 			return phases.DoneIf(units.Runs(ctx, t.Host, Unit, host.Content{Path: unitFile, Data: want}))
 		},
 		Apply: func(ctx context.Context, t *Task) error {
-			if !t.Strict {
+			if !t.NeedsApprover() {
 				return units.Remove(ctx, t.Host, unitFile)
 			}
 			have, err := nodefiles.ReadIfExists(ctx, t.Host, unitFile)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/phases/shared/profile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -45,6 +46,7 @@ func Merge(cluster, given *config.Cluster, kinds []string) *config.Cluster {
 		c.Profile = cmp.Or(given.Profile, cluster.Profile)
 		c.SecretsEncryption = cmp.Or(given.SecretsEncryption, cluster.SecretsEncryption)
 	}
+	profile.Follow(cluster, &c)
 	return &c
 }
 
