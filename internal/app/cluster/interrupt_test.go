@@ -49,6 +49,11 @@ func TestInterruptedAtEachCommand(t *testing.T) {
 			s.apply().exits(0)
 			s.edit("Endpoint: 10.0.0.100", "Endpoint: api.example.com")
 		}},
+		"Retire": {"external-etcd", "cp-1 cp-2 cp-3 worker-1", func(s *site) {
+			s.add("etcd-4", "etcd")
+			s.apply().exits(0)
+			s.markAbsent("etcd-1")
+		}},
 		"Replace": {"stacked", "cp-2 cp-3 cp-4", func(s *site) {
 			s.apply().exits(0)
 			s.add("cp-4", "control-plane")
@@ -63,7 +68,7 @@ func TestInterruptedAtEachCommand(t *testing.T) {
 					continue
 				}
 				for _, returns := range []bool{true, false} {
-					if name != "Replace" && name != "External" && returns != (point%2 == 0) {
+					if name != "Replace" && name != "External" && name != "Retire" && returns != (point%2 == 0) {
 						continue
 					}
 					simulate(t, job.example, func(s *site) {
@@ -80,12 +85,22 @@ func TestInterruptedAtEachCommand(t *testing.T) {
 						last.exits(0).allRun("v1.37.1")
 						equal(s, "nodes", job.nodes, keys(s.Nodes))
 						equal(s, "members", 3, len(s.Members))
+						equal(s, "tokens", "", keys(s.Tokens))
 					})
 				}
 			}
 			t.Logf("%d points", point-1)
 		})
 	}
+}
+
+func TestOnlyTokensOfEarlierRunsAreDeleted(t *testing.T) {
+	simulate(t, "single", func(s *site) {
+		s.apply().exits(0)
+		s.Tokens = map[string]string{"abcdef": "hactl cluster", "--help": "hactl cluster", "theirs": "cloud-init"}
+		s.apply().exits(0)
+		equal(s, "commands", []string{"cp-1: hactl token delete abcdef"}, s.Changes)
+	})
 }
 
 func TestOneOperatorAtATime(t *testing.T) {

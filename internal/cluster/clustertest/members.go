@@ -87,7 +87,7 @@ func (p *process) join() error {
 	j := docs.Join
 	id, _, _ := config.SplitToken(j.Discovery.Token.Token)
 	switch {
-	case !p.Tokens[id] || !slices.Contains(j.Discovery.Token.CACertHashes, caHash()):
+	case p.Tokens[id] == "" || !slices.Contains(j.Discovery.Token.CACertHashes, caHash()):
 		return refusal("the token or the CA is wrong")
 	case p.Nodes[j.Node.Name] != nil && p.m.Role == nodeinfo.None:
 		return refusal("another machine has this name")
@@ -105,17 +105,18 @@ func (p *process) createToken() error {
 	if p.has("--control-plane") {
 		created.CertificateKey = CertificateKey
 	}
-	p.Tokens[id], p.result = true, encode(created)
+	p.Tokens[id], p.result = p.value("--description"), encode(created)
 	return nil
 }
 
-func (p *process) deleteToken() error {
-	id := p.argv[3]
-	if !p.Tokens[id] {
-		p.result, p.code = encode(token.Deleted{NotFound: []string{id}}), 1
+func (p *process) deleteToken() (err error) {
+	for _, id := range p.argv[3:] {
+		if _, exists := p.Tokens[id]; !exists {
+			err = phases.CodeFailed.Fault("the cluster has no bootstrap token with the ID "+id, nil)
+		}
+		delete(p.Tokens, id)
 	}
-	delete(p.Tokens, id)
-	return nil
+	return err
 }
 
 func (p *process) reset() error {
@@ -134,6 +135,8 @@ func (p *process) reset() error {
 
 func (p *process) removeMember() error {
 	switch name := p.argv[3]; {
+	case p.has("etcd") && !p.Members[name]:
+		return nil
 	case p.Nodes[name] == nil && !p.Members[name]:
 		return phases.CodeUsage.Fault("found no node named "+name, nil)
 	case name == p.m.Hostname || !p.m.runs():

@@ -114,7 +114,7 @@ func (p *process) tool() (out string, ok bool) {
 	switch p.argv[0] {
 	case "uname":
 		return "Linux x86_64\n", true
-	case "sha256sum":
+	case "sh": // the script that prints a sum
 		return Sum(content), exists
 	case "cat":
 		return content, exists
@@ -129,7 +129,7 @@ func (p *process) tool() (out string, ok bool) {
 		if p.remove(p.argv[2:]...); len(disk) == before {
 			return "", true
 		}
-	case "mv":
+	case "flock": // the script that moves etcd's data
 		p.m.Etcd = nodeinfo.Etcd{}
 	case "systemctl":
 		p.m.LoadBalancer.Running, p.m.Role = false, nodeinfo.None

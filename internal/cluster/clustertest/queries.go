@@ -77,6 +77,9 @@ func (w *World) etcd() health.Etcd {
 
 func (p *process) status() error {
 	r := &health.Report{Node: p.m.Hostname, Etcd: p.etcd()}
+	for id, description := range p.Tokens {
+		r.Tokens.Items = append(r.Tokens.Items, health.Token{ID: id, Description: description})
+	}
 	var outdated []string
 	for _, name := range slices.Sorted(maps.Keys(p.Nodes)) {
 		m := p.Machines[name]

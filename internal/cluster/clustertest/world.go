@@ -21,7 +21,7 @@ type World struct {
 	Nodes  map[string]*Node
 	// Members are those of etcd, stacked or not.
 	Members map[string]bool
-	Tokens  map[string]bool // by ID
+	Tokens  map[string]string // descriptions by ID
 
 	// Instant makes commands take no time.
 	Instant bool
@@ -70,7 +70,7 @@ type Node struct {
 // NewWorld returns a world without machines.
 func NewWorld() *World {
 	return &World{
-		Machines: map[string]*Machine{}, Nodes: map[string]*Node{}, Members: map[string]bool{}, Tokens: map[string]bool{},
+		Machines: map[string]*Machine{}, Nodes: map[string]*Node{}, Members: map[string]bool{}, Tokens: map[string]string{},
 		MostDown: map[nodeinfo.Role]int{}, down: map[nodeinfo.Role]int{},
 		byAddress: map[string]*Machine{}, objects: map[string]bool{},
 	}

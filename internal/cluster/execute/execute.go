@@ -21,7 +21,9 @@ type executor struct {
 	plan  *plan.Plan
 
 	invitation spec.Invitation
-	failures   failure.List
+	// invites counts the attempts to create its token.
+	invites  int
+	failures failure.List
 	// halted means that something other than a new worker has failed.
 	halted atomic.Bool
 }

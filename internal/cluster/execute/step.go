@@ -9,12 +9,14 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/cluster/failure"
 	"github.com/hactl/hactl/internal/cluster/fleet"
+	"github.com/hactl/hactl/internal/cluster/observe"
 	"github.com/hactl/hactl/internal/cluster/plan"
 	"github.com/hactl/hactl/internal/cluster/remote"
 	"github.com/hactl/hactl/internal/cluster/spec"
@@ -95,6 +97,8 @@ func (x *executor) attempt(ctx context.Context, t plan.Task, s plan.Step) (err e
 		}
 	case plan.Revoke:
 		return x.revoke(ctx, s)
+	case plan.Discard:
+		return x.discard(ctx, s)
 	case plan.Forget:
 		return x.forget(ctx, s, t.Host)
 	}
@@ -107,6 +111,9 @@ func (x *executor) command(ctx context.Context, s plan.Step) ([]byte, error) {
 		Argv:  s.Command,
 		Stdin: bytes.NewReader(s.Input),
 		Events: func(e fleet.Event) {
+			if e.Kind == phases.Warning && s.Mute != "" && strings.Contains(e.Reason, s.Mute) {
+				return
+			}
 			e.Host, e.Step = s.Host, s.Title()
 			x.fleet.Notify(e)
 		},
@@ -137,6 +144,7 @@ func (x *executor) invite(ctx context.Context, s plan.Step) error {
 	if err != nil {
 		return err
 	}
+	x.invites++
 	out, err := x.command(ctx, s)
 	if err != nil {
 		return err
@@ -155,11 +163,28 @@ func (x *executor) invite(ctx context.Context, s plan.Step) error {
 
 func (x *executor) revoke(ctx context.Context, s plan.Step) error {
 	id, _, _ := config.SplitToken(x.invitation.Token)
-	s.Command = append(slices.Clip(s.Command), id)
-	out, err := x.command(ctx, s)
-	var deleted token.Deleted
-	if json.Unmarshal(out, &deleted) == nil && slices.Contains(deleted.NotFound, id) {
-		return nil // it has expired, or this is a repetition
+	ids := []string{id}
+	// An attempt whose answer was lost has left a token too. Without the lock, it may be another run's.
+	if x.invites > 1 && x.lock.Acquire(ctx) == nil {
+		if status, _, err := observe.Status(ctx, x.fleet.Select(x.plan.Observers)); err == nil {
+			ids = append(ids, plan.JoinTokens(status)...)
+		}
+	}
+	slices.Sort(ids)
+	s.Command = slices.Concat(s.Command, slices.Compact(ids))
+	return x.discard(ctx, s)
+}
+
+// discard accepts a failed deletion if its tokens are gone: they expire, and steps are repeated.
+func (x *executor) discard(ctx context.Context, s plan.Step) error {
+	_, err := x.command(ctx, s)
+	if fleet.Exit(err).Status != int(phases.CodeFailed) {
+		return err
+	}
+	named := func(id string) bool { return slices.Contains(s.Command, id) }
+	status, _, unknown := observe.Status(ctx, x.fleet.Select([]string{s.Host}))
+	if unknown == nil && status.Tokens.Error == "" && !slices.ContainsFunc(plan.JoinTokens(status), named) {
+		return nil
 	}
 	return err
 }

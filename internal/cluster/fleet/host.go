@@ -20,6 +20,8 @@ const (
 	InstallPath = "/usr/local/bin/hactl"
 	// temporaryPrefix is next to it, because /tmp may be mounted noexec or emptied by a reboot.
 	temporaryPrefix = "/usr/local/bin/.hactl-"
+	// printSum prefers OpenSSL, because many builds of sha256sum do not use the processor's SHA instructions.
+	printSum = `openssl dgst -sha256 -r "$0" || sha256sum "$0"`
 
 	cleanupTimeout = 15 * time.Second
 )
@@ -59,7 +61,7 @@ func (h *Host) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	sum, _ := h.Query(ctx, Call{Argv: []string{"sha256sum", InstallPath}}) // fails if there is none
+	sum, _ := h.Query(ctx, Call{Argv: []string{"sh", "-c", printSum, InstallPath}}) // fails if there is none
 	if strings.HasPrefix(string(sum), binary.SHA256) {
 		return nil
 	}

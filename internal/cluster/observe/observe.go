@@ -49,8 +49,10 @@ func State(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (*pla
 	if err := o.hosts(ctx); err != nil {
 		return nil, cmp.Or(context.Cause(ctx), err)
 	}
-	o.etcd(ctx)
+	var etcd sync.WaitGroup
+	etcd.Go(func() { o.etcd(ctx) })
 	err := o.cluster(ctx)
+	etcd.Wait()
 	return &o.state, cmp.Or(context.Cause(ctx), err)
 }
 
@@ -102,7 +104,7 @@ func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Fa
 		args = append(args, "--etcd-log")
 	}
 	if h.Role == spec.Etcd {
-		args = append(args, plan.EtcdCAKey, plan.EtcdUnit)
+		args = append(args, plan.EtcdCAKey, plan.EtcdUnit, plan.SnapshotTimer)
 	}
 	for _, f := range o.spec.FilesOf(h.Host) {
 		args = append(args, f.To)

@@ -62,7 +62,7 @@ func (b *builder) balance(hosts []spec.Host, reason string, leaving ...spec.Host
 	stage := Stage{Name: "balance", Pace: Serial, OnFailure: SpareWorkers}
 	b.add(stage, tasks(hosts, reason, func(h spec.Host) (steps []Step) {
 		for _, args := range BalancerCommands(b.spec, leaving...) {
-			steps = append(steps, hactl(h, args...))
+			steps = append(steps, hactl(h, args...).muting("without --kubeconfig the list is as given"))
 		}
 		return steps
 	})...)

@@ -12,9 +12,10 @@ import (
 
 const (
 	pki = config.DefaultCertsDir + "/"
-	// EtcdCAKey and EtcdUnit are the files that the facts of an etcd host must include.
-	EtcdCAKey = pki + "etcd/ca.key"
-	EtcdUnit  = "/etc/systemd/system/hactl-etcd.service"
+	// These are the files that the facts of an etcd host must include.
+	EtcdCAKey     = pki + "etcd/ca.key"
+	EtcdUnit      = "/etc/systemd/system/hactl-etcd.service"
+	SnapshotTimer = "/etc/systemd/system/hactl-snapshots.timer"
 
 	exportDir = "/run/hactl-etcd-client/"
 )
@@ -87,7 +88,7 @@ func (b *builder) growEtcd() {
 			return []Step{
 				copyFile(signer, pki+spec.EtcdCA, h, pki+spec.EtcdCA),
 				copyFile(signer, EtcdCAKey, h, EtcdCAKey),
-				etcd(h, "join", signer.EtcdURL()),
+				etcd(h, "join", signer.EtcdURL()).muting(b.evenForNow(spec.Etcd)),
 			}
 		})...)
 }
@@ -110,13 +111,18 @@ func (b *builder) etcdClientCredentials(h spec.Host) []Step {
 // stopEtcd follows "Remove an etcd host" in docs/external-etcd.md. The data is moved aside.
 func (b *builder) stopEtcd(h spec.Host) (steps []Step) {
 	f := b.facts(h)
+	if f.Files[SnapshotTimer] != "" {
+		steps = append(steps, hactl(h, "etcd", "snapshot", "schedule", "disable"))
+	}
 	if f.Files[EtcdUnit] != "" {
 		steps = append(steps, command(h, "systemctl", "disable", "--now", "hactl-etcd"))
 	} else if !f.bare() {
 		b.refuse(h, "hactl-etcd.service does not run its etcd", "remove the host as docs/external-etcd.md describes")
 	}
 	if f.Etcd.HasData {
-		steps = append(steps, command(h, "mv", "--backup=numbered", "-T", "/var/lib/etcd/member", "/var/lib/etcd-member.old"))
+		// A repetition waits for an attempt that has lost its connection, and may then find nothing.
+		steps = append(steps, command(h, "flock", "/var/lib/etcd", "-c",
+			"test ! -e /var/lib/etcd/member || mv --backup=numbered -T /var/lib/etcd/member /var/lib/etcd-member.old"))
 	}
 	return append(steps,
 		command(h, "rm", "-rf", EtcdUnit, pki+spec.EtcdClientCert, pki+spec.EtcdClientKey, pki+"etcd"),

@@ -32,15 +32,16 @@ func (b *builder) newcomers() []spec.Host {
 // pod network and the manifests at the same time.
 func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 	b.Endpoint = (&config.Init{Cluster: *cluster, Local: b.spec.APIServer(b.lead)}).Endpoint()
+	b.deleteLeftTokens()
 	joins := tasks(hosts, "it is not a node yet", func(h spec.Host) []Step {
 		b.members[h.Name] = true
-		return []Step{hactl(h, "join", "--config", "-").as(Join)}
+		return []Step{hactl(h, "join", "--config", "-").as(Join).muting(b.evenForNow(spec.ControlPlane))}
 	})
 	if len(hosts) == 0 {
 		b.add(Stage{Name: "addons", Pace: Serial}, b.addons(cluster))
 		return
 	}
-	token := hactl(b.lead, "token", "create", "--ttl", "2h", "--description", "hactl cluster")
+	token := hactl(b.lead, "token", "create", "--ttl", "2h", "--description", tokenDescription)
 	if slices.ContainsFunc(hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane }) {
 		token.Command = append(token.Command, "--control-plane")
 		if c := b.state.Cluster; c != nil && c.Status.Uploaded.There {
@@ -56,6 +57,14 @@ func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 		b.add(Stage{Name: "wait", Pace: Serial},
 			task(b.lead, "hosts have joined", Step{Host: b.lead.Name, Action: Await, Ready: names(hosts)}))
 	}
+}
+
+// evenForNow returns the warning about an even number of etcd members, unless that will stay so.
+func (b *builder) evenForNow(members spec.Role) string {
+	if len(b.spec.Present(members))%2 == 0 {
+		return ""
+	}
+	return "voting members: an even number"
 }
 
 func (b *builder) addons(cluster *config.Cluster) Task {

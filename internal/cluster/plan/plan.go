@@ -84,6 +84,8 @@ type Step struct {
 	Input []byte `json:"-"`
 	// Partial accepts a result with a failing exit code, because later steps do the rest.
 	Partial bool `json:"-"`
+	// Mute is part of a warning that is right for the command alone, but not within this plan.
+	Mute string `json:"-"`
 	// BootID is that of the boot which Reboot ends.
 	BootID string `json:"-"`
 	// Ready names the nodes that Await waits for.
@@ -114,11 +116,17 @@ const (
 	Invite   Action = "invite"    // runs Command, and keeps the token that it creates
 	Join     Action = "join"      // runs Command with a configuration that has the token
 	Revoke   Action = "revoke"    // runs Command with the token's ID as a further argument
+	Discard  Action = "discard"   // runs Command, which may find its tokens deleted already
 	Forget   Action = "forget"    // runs Command, which may find the task's host removed already
 	Reboot   Action = "reboot"    // runs Command, and waits for the next boot
 	Await    Action = "await"     // waits until the nodes in Ready are
 	AwaitAPI Action = "await-api" // waits until all API servers and etcd members work
 )
+
+func (s Step) muting(warning string) Step {
+	s.Mute = warning
+	return s
+}
 
 // Title names a step in a few words.
 func (s Step) Title() string {

@@ -52,7 +52,8 @@ func (b *builder) removeLost() {
 // forgetAfterReset deletes the Node of a host that has just been reset. It still looks Ready
 // for most of a minute; --force skips only that check, not the one of etcd's quorum.
 func (b *builder) forgetAfterReset(h spec.Host) Step {
-	return hactl(b.lead, "node", "remove", h.Name, "--force").as(Forget)
+	return hactl(b.lead, "node", "remove", h.Name, "--force").as(Forget).
+		muting("is alive (its kubelet reports that it is ready)")
 }
 
 func (b *builder) removeAbsentNodes() {

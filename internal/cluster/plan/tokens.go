@@ -1,0 +1,33 @@
+package plan
+
+import (
+	"regexp"
+
+	"github.com/hactl/hactl/phases/health"
+)
+
+// tokenDescription marks the tokens that exist only while a run lets hosts join.
+const tokenDescription = "hactl cluster"
+
+var tokenID = regexp.MustCompile(`^[a-z0-9]{6}$`)
+
+// JoinTokens returns the IDs of the tokens that runs have created and not deleted.
+func JoinTokens(s *health.Status) (ids []string) {
+	for _, t := range s.Tokens.Items {
+		if t.Description == tokenDescription && tokenID.MatchString(t.ID) {
+			ids = append(ids, t.ID)
+		}
+	}
+	return ids
+}
+
+func (b *builder) deleteLeftTokens() {
+	if b.state.Cluster == nil {
+		return
+	}
+	if ids := JoinTokens(b.state.Cluster.Status); len(ids) > 0 {
+		step := hactl(b.lead, append([]string{"token", "delete"}, ids...)...).as(Discard)
+		b.add(Stage{Name: "delete old tokens", Pace: Serial, OnFailure: SpareWorkers},
+			task(b.lead, "an interrupted run has left them", step))
+	}
+}
