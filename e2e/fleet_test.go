@@ -75,6 +75,11 @@ func (f *fleetLab) cluster(t *testing.T, args string, code int, texts ...string)
 	began := time.Now()
 	err = c.Run()
 	t.Logf("hactl cluster %s took %.1f s", args, time.Since(began).Seconds())
+	for _, misleading := range []string{"is alive (", "the list is as given"} {
+		if strings.Contains(out.String(), misleading) {
+			t.Errorf("hactl cluster %s warns of what its plan takes care of: %q", args, misleading)
+		}
+	}
 	ok := c.ProcessState.ExitCode() == code
 	for _, text := range texts {
 		ok = ok && strings.Contains(out.String(), text)
@@ -118,11 +123,11 @@ func (f *fleetLab) settled(t *testing.T, on string, members int) {
 	})
 }
 
-// isReset checks that no host runs a part of the cluster, or has its keys.
+// isReset checks that no host runs a part of the cluster, or has its keys. A machine keeps its own.
 func (f *fleetLab) isReset(t *testing.T, hosts ...string) {
 	t.Helper()
 	const script = `ps -o comm= -C kube-apiserver,etcd,kube-proxy,haproxy,keepalived
-		find /etc/kubernetes /var/lib/etcd /var/lib/kubelet/pki -type f`
+		find /etc/kubernetes /var/lib/etcd/member /var/lib/kubelet/pki -type f ! -name identity.key`
 	for _, name := range hosts {
 		if left := run(t, f.Node(name), "sh", "-c", script).stdout; left != "" {
 			t.Errorf("%s still has:\n%s", name, left)

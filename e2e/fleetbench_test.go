@@ -77,12 +77,16 @@ func timeOnLaptop(b *testing.B, scripts ...string) (seconds []float64) {
 	}
 	for _, script := range scripts {
 		began := time.Now()
-		if _, err := operator.Run(ctx, "env", "-C", "/root", "version="+version, "endpoint="+lab.Endpoint(),
-			"ignore=--ignore-preflight-errors="+lab.IgnoredChecks(), "sh", "-ec", laptop.Localize(lab, script)); err != nil {
+		r, err := operator.Run(ctx, "env", "-C", "/root", "version="+version, "endpoint="+lab.Endpoint(),
+			"ignore=--ignore-preflight-errors="+lab.IgnoredChecks(), "sh", "-ec", laptop.Localize(lab, script))
+		if err != nil {
 			b.Fatal(err)
 		}
 		seconds = append(seconds, time.Since(began).Seconds())
 		b.Logf("%.12s: %.1f s", script, seconds[len(seconds)-1])
+		if testing.Verbose() {
+			b.Logf("%s", r.Stderr)
+		}
 	}
 	return seconds
 }

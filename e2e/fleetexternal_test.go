@@ -27,12 +27,19 @@ func TestFleetExternal(t *testing.T) {
 		}
 	})
 	t.Run("Retire", func(t *testing.T) {
+		retired := f.Node("etcd-1")
+		recordCommands(t, retired, "/root")
+		mustHactl(t, retired, "etcd", "snapshot", "schedule", "enable", "--plain", "--verify-every=0")
 		f.edit(t, "etcd-1,", "etcd-1, absent: true,")
 		f.edit(t, "lb-1,", "lb-1, absent: true,")
-		f.killAt(t, "apply", "etcd remove etcd-1: preflight started", "etcd-1: systemctl disable: finished")
+		f.killAt(t, "apply", "etcd remove etcd-1: preflight started", "etcd-1: etcd snapshot schedule disable: finished")
 		f.change(t, "apply")
 		f.isReset(t, "etcd-1", "lb-1")
-		must(t, f.Node("etcd-1"), "ls", "/var/lib/etcd-member.old/snap/db")
+		// As after a lost connection, the host gets the command that moves its data once more.
+		must(t, retired, "sh", "-ec", `move=$(grep flock "$0"); sh -c "$move"; ls /var/lib/etcd-member.old/snap/db`, commandRecord)
+		if units := must(t, retired, "find", "/etc/systemd/system", "-name", "hactl-*"); units != "" {
+			t.Errorf("units are left:\n%s", units)
+		}
 		waitEndpoint(t, f.Node("cp-2"))
 		f.settled(t, "cp-2", 2)
 	})

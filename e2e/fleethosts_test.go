@@ -14,7 +14,7 @@ import (
 	"github.com/hactl/hactl/phases/health"
 )
 
-// TestFleet creates a stacked cluster on bare machines, and adds, loses and replaces hosts. It
+// TestFleet creates a stacked cluster on bare machines, and adds, loses and removes workers. It
 // works through two jump hosts, with a sudo password and a login script that prints text.
 func TestFleet(t *testing.T) {
 	f := startFleet(t, nodes.Options{Name: "fleet", Bare: true, ControlPlanes: 4, Workers: 4, LoadBalancers: 2}, "stacked")
@@ -23,7 +23,7 @@ func TestFleet(t *testing.T) {
 	f.requireSudo(t, append(first, "cp-4", "worker-4")...)
 	f.put(t, ".ssh/password", sudoPassword+"\n")
 	f.flags = "--sudo-password-file .ssh/password"
-	f.put(t, "team.yaml", teamManifest)
+	f.put(t, "team.yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: team}}")
 	f.edit(t, "hosts:\n", "ssh: {user: admin}\nmanifests: [team.yaml]\nhosts:\n")
 	f.file += "- {name: worker-2, address: 10.0.0.22}\n"
 
@@ -37,25 +37,12 @@ func TestFleet(t *testing.T) {
 		startEcho(t, cp, "cp-2", "worker-2")
 		podsReach(t, cp, "worker-2", "cp-2")
 	})
-	t.Run("SecondApply", func(t *testing.T) {
-		second := f.secondOperator(t)
-		second.put(t, "team.yaml", teamManifest)
-		head, list, _ := strings.Cut(f.file, "\nhosts:\n")
-		hosts := slices.Collect(strings.Lines(list))
-		slices.Reverse(hosts)
-		second.file = head + "\nhosts:\n" + strings.Join(hosts, "")
-		f.leavesAlone(t, []string{"worker-1", "worker-2"}, func() { second.cluster(t, "apply", 0, "Nothing to do.") })
-	})
+	f.cluster(t, "apply", 0, "Nothing to do.")
 	t.Run("Workers", f.silentAndUnlistedWorkers)
 	t.Run("OtherCluster", f.refusesOtherCluster)
-	prerequisite(t, "Reinstalled", f.reinstalledControlPlane)
-	t.Run("Replace", f.replaceUnderLoad)
 }
 
-const (
-	teamManifest       = "{apiVersion: v1, kind: Namespace, metadata: {name: team}}"
-	fourthControlPlane = "- {name: cp-4, address: 10.0.0.14, role: control-plane}\n"
-)
+const fourthControlPlane = "- {name: cp-4, address: 10.0.0.14, role: control-plane}\n"
 
 // giveHactl returns a host that the test sets up without hactl cluster.
 func (f *fleetLab) giveHactl(t *testing.T, name string) *nodes.Node {
@@ -114,7 +101,6 @@ func (f *fleetLab) refusesOtherCluster(t *testing.T) {
 
 func (f *fleetLab) reinstalledControlPlane(t *testing.T) {
 	f.wipe(t, "cp-1")
-	f.requireSudo(t, "cp-1")
 	waitEndpoint(t, f.Node("cp-2"))
 	f.leavesAlone(t, []string{"cp-1"}, func() {
 		f.cluster(t, "apply --yes", 5, "--lost cp-1")

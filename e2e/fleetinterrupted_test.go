@@ -4,6 +4,8 @@ package e2e
 
 import (
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,9 +14,9 @@ import (
 )
 
 // TestFleetInterrupted kills hactl cluster, drops its connections and cuts its machine off,
-// while it creates a cluster and removes hosts.
+// while it creates a cluster and removes hosts. In between, it replaces a control plane twice.
 func TestFleetInterrupted(t *testing.T) {
-	o := nodes.Options{Name: "fleet-interrupted", Bare: true, ControlPlanes: 3, Workers: 2, LoadBalancers: 2}
+	o := nodes.Options{Name: "fleet-interrupted", Bare: true, ControlPlanes: 4, Workers: 2, LoadBalancers: 2}
 	f := startFleet(t, o, "stacked")
 	second := f.secondOperator(t)
 	second.useJumpHosts(t)
@@ -23,10 +25,23 @@ func TestFleetInterrupted(t *testing.T) {
 		"node prepare: binaries started", "node facts: progress", "init: certs started",
 		"token create: finished")
 	f.powerCutDuringJoins(t, second)
-	second.change(t, "apply")
+	second.change(t, "apply", "an interrupted run has left them")
 	f.hasNodes(t, "cp-2", "cp-1 cp-2 cp-3 worker-1")
 	f.settled(t, "cp-2", 3)
 
+	t.Run("SecondApply", func(t *testing.T) {
+		head, list, _ := strings.Cut(f.file, "\nhosts:\n")
+		hosts := slices.Collect(strings.Lines(list))
+		slices.Reverse(hosts)
+		f.file = head + "\nhosts:\n" + strings.Join(hosts, "")
+		f.cluster(t, "apply", 0, "Nothing to do.")
+		if kept := must(t, f.laptop, "find", "/root", "-type", "f", "-newer", "/usr/local/bin/hactl",
+			"!", "-name", "known_hosts*", "!", "-name", "cluster.yaml"); kept != "" {
+			t.Errorf("the runs have kept state:\n%s", kept)
+		}
+	})
+	prerequisite(t, "Reinstalled", f.reinstalledControlPlane)
+	t.Run("Replace", f.replaceUnderLoad)
 	t.Run("DroppedConnections", func(t *testing.T) {
 		f.file += "- {name: worker-2, address: 10.0.0.22}\n"
 		f.edit(t, "worker-1,", "worker-1, absent: true,")
@@ -39,25 +54,33 @@ func TestFleetInterrupted(t *testing.T) {
 			t.Errorf("the run has not outlasted its connections: exit code %d", code)
 		}
 		f.isReset(t, "worker-1")
-		f.hasNodes(t, "cp-2", "cp-1 cp-2 cp-3 worker-2")
+		f.lacksNodes(t, "worker-1")
+		kubectl(t, f.Node("cp-2"), "get", "node", "worker-2")
 		f.settled(t, "cp-2", 3)
 	})
 	t.Run("Removal", func(t *testing.T) {
-		f.edit(t, "cp-1,", "cp-1, absent: true,")
+		f.edit(t, "cp-3,", "cp-3, absent: true,")
 		f.edit(t, "worker-2,", "worker-2, absent: true,")
-		f.killAt(t, "apply", "node drain cp-1: drain started", "cp-1: reset: remove-etcd-member started",
+		f.killAt(t, "apply", "node drain cp-3: drain started", "cp-3: reset: remove-etcd-member started",
 			"node drain worker-2: drain started", "worker-2: reset: preflight started")
 		second.file = f.file
 		second.cluster(t, "apply --yes", 0)
-		f.isReset(t, "cp-1", "worker-1", "worker-2")
-		f.hasNodes(t, "cp-2", "cp-2 cp-3")
+		f.isReset(t, "cp-3", "worker-2")
+		f.lacksNodes(t, "cp-3", "worker-2")
 		f.settled(t, "cp-2", 2)
 	})
 	t.Run("Reset", func(t *testing.T) {
-		f.killAt(t, "reset", "cp-2: reset: preflight started")
+		f.killAt(t, "reset", "cp-.: reset: preflight started")
 		second.change(t, "reset")
-		f.isReset(t, "cp-1", "cp-2", "cp-3", "worker-1", "worker-2")
+		f.isReset(t, "cp-1", "cp-2", "cp-3", "cp-4", "worker-1", "worker-2")
 	})
+}
+
+func (f *fleetLab) lacksNodes(t *testing.T, names ...string) {
+	t.Helper()
+	if left := kubectl(t, f.Node("cp-2"), append([]string{"get", "nodes", "--ignore-not-found"}, names...)...); left != "" {
+		t.Errorf("the cluster still lists:\n%s", left)
+	}
 }
 
 // powerCutDuringJoins takes the laptop away without a word to the hosts. The second operator is
