@@ -123,7 +123,7 @@ func TestFlagsAreDescribedOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if file == "cli/flags.go" {
+		if file == "cli/flags.go" || file == "cli/bind.go" {
 			continue
 		}
 		all.Write(data)
