@@ -207,6 +207,17 @@ func TestExternalHostsAreReplaced(t *testing.T) {
 	})
 }
 
+func TestNewEtcdHostGetsVersionOfMembers(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		s.Machines["etcd-2"].EtcdVersion, s.Machines["etcd-3"].EtcdVersion = "3.6.5", "3.5.21"
+		s.wipe("etcd-1")
+		s.in.Lost = []string{"etcd-1"}
+		s.apply().exits(0)
+		equal(s, "version", "3.5.21", s.Machines["etcd-1"].EtcdVersion)
+	})
+}
+
 func TestLimitContactsNoOtherWorker(t *testing.T) {
 	calls := map[int]int{}
 	for _, workers := range []int{2, 197} {

@@ -34,6 +34,7 @@ func (p *process) prepare() error {
 	docs, err := kubeadm.Load("standard input", p.stdin)
 	if err == nil {
 		p.m.prepared = true
+		p.m.EtcdVersion, _, _ = strings.Cut(docs.Init.Cluster.EtcdTag(), "-")
 		p.m.Kubelet.Installed = cmp.Or(p.m.Kubelet.Installed, docs.Init.Cluster.Version)
 	}
 	return err

@@ -67,6 +67,9 @@ func (w *World) etcd() health.Etcd {
 	e := health.Etcd{Voters: len(w.Members), MayFail: w.MayFail(), External: w.Config == nil || w.Config.Etcd.External != nil}
 	for name := range w.Members {
 		m := health.Member{Name: name, Role: "follower"}
+		if e.External {
+			m.Version = w.Machines[name].EtcdVersion
+		}
 		if !w.votes(w.Machines[name]) {
 			m.Role, m.Error = "", "no answer"
 		}

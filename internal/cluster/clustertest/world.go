@@ -51,6 +51,8 @@ type Machine struct {
 	Boots    int
 	Expired  bool // its certificates
 	Support  nodeinfo.Support
+	// EtcdVersion is what node prepare has installed.
+	EtcdVersion string
 
 	prepared, stopped bool
 	holder            string

@@ -154,5 +154,8 @@ func (b *builder) software(h spec.Host, cluster *config.Cluster, part ...string)
 		c.Cluster.ControlPlaneEndpoint = b.spec.Cluster.ControlPlaneEndpoint
 		c.Cluster.LoadBalancer = b.spec.Cluster.LoadBalancer
 	}
+	if h.Role == spec.Etcd {
+		b.matchEtcdMembers(&c.Cluster)
+	}
 	return hactl(h, args...).reading(b.encoded(kubeadm.EncodeInit(c)))
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/cluster/spec"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
@@ -61,6 +62,23 @@ func (b *builder) etcdSigner() spec.Host {
 	b.fail(phases.CodeUnsafe.Fault("no etcd member that answers and stays has "+EtcdCAKey, nil,
 		"copy it to one of them, or replace fewer hosts at once"))
 	return spec.Host{}
+}
+
+// matchEtcdMembers makes node prepare install the minor version that the members run. They keep
+// theirs when Kubernetes is upgraded, and an etcd that is two minor versions ahead cannot join.
+func (b *builder) matchEtcdMembers(c *config.Cluster) {
+	if b.state.Etcd == nil {
+		return
+	}
+	var oldest string
+	for _, m := range b.state.Etcd.Members {
+		if config.Minor(m.Version) != "" && (oldest == "" || release.Older(m.Version, oldest)) {
+			oldest = m.Version
+		}
+	}
+	if release.MinorsApart(oldest, c.EtcdTag()) > 0 {
+		c.Etcd = config.Etcd{Local: &config.LocalEtcd{ImageTag: oldest, DataDir: config.DefaultEtcdDir}}
+	}
 }
 
 // growEtcd makes all etcd hosts voting members. Each gets the CA's key, as a control plane with
