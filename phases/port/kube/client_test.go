@@ -277,6 +277,15 @@ type disk struct{}
 
 func (disk) ReadFile(_ context.Context, path string) ([]byte, error) { return os.ReadFile(path) }
 
+// When a write fails, as after a virtual address has moved, net/http closes the whole connection.
+func TestClosedConnectionIsUnreachable(t *testing.T) {
+	for _, text := range []string{"connection lost", "connection force closed via ClientConn.Close", "conn is closed"} {
+		if err := errors.New("http2: client " + text); !Unreachable(err) {
+			t.Errorf("%v counts as an answer", err)
+		}
+	}
+}
+
 func TestUnreachable(t *testing.T) {
 	closed := httptest.NewServer(nil)
 	closed.Close()

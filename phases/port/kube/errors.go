@@ -85,7 +85,7 @@ func Unreachable(err error) bool {
 	var timeout net.Error
 	var dns *net.DNSError
 	return errors.As(err, &timeout) && timeout.Timeout() || errors.As(err, &dns) ||
-		utilnet.IsProbableEOF(err) || utilnet.IsHTTP2ConnectionLost(err)
+		utilnet.IsProbableEOF(err) || strings.Contains(err.Error(), "http2: client conn") // lost, closed or force closed
 }
 
 // Temporary reports whether the same request may soon succeed: no API server answered, or one
