@@ -120,3 +120,55 @@ func newNodeHold(h *cli.Program) *cobra.Command {
 	cli.Required(c, &in.Holder, "holder")
 	return c
 }
+
+func newNodeReload(h *cli.Program) *cobra.Command {
+	var in node.ReloadInput
+	c := &cobra.Command{
+		Use:   "reload FILE...",
+		Short: "Restart the components that read changed files",
+		Long: cli.Text(`
+			Restart those components of this machine that read a FILE, and started before it
+			changed: the control plane, etcd, the kubelet or the container runtime. Clients
+			and leaderships move to other machines first.
+
+			With --from, the command also writes the files, of up to 4 MiB each. If a
+			component fails with them, the previous files come back.
+		`),
+		Example: cli.Examples(`
+			hactl node reload /etc/kubernetes/audit.yaml
+
+			# Try new/etc/kubernetes/audit.yaml
+			hactl node reload /etc/kubernetes/audit.yaml --from new
+		`),
+		Args: cli.Arguments(1, cli.AnyNumber, "at least one file"),
+		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {
+			for _, file := range args {
+				in.Files = append(in.Files, cli.Absolute(file))
+			}
+			if in.From != "" {
+				in.From = cli.Absolute(in.From)
+			}
+			return node.Reload(c.Context(), h.App, in, r.Event)
+		}),
+	}
+	cli.Describe(c.Flags(), cli.Vars{
+		"allow-outage": &in.AllowOutage, "from of node reload": &in.From, "timeout of node resume": &in.Limit,
+	})
+	return c
+}
+
+func newNodeAdoptKubelet(h *cli.Program) *cobra.Command {
+	return &cobra.Command{
+		Use:   "adopt-kubelet",
+		Short: "Let hactl upgrade a kubelet that came from a package",
+		Long: cli.Text(`
+			Copy the kubelet to /usr/local/bin, where upgrades can replace it, and add a
+			drop-in that starts the copy with the same arguments. Nothing restarts. Keep the
+			package installed for its unit; its upgrades no longer affect the node.
+		`),
+		Example: "  hactl node adopt-kubelet",
+		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
+			return node.AdoptKubelet(c.Context(), h.App, r.Event)
+		}),
+	}
+}

@@ -91,7 +91,7 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"lb-render", schematest.Result(lb.Render), "lb render"},
 		{"lb-sync", schematest.Result(lb.Sync), "lb sync, lb agent run, node approve"},
 		{"node-facts", schematest.Result(node.Facts), "node facts"},
-		{"node-maintenance", schematest.Result(node.Drain), "node drain, node hold, node reboot, node resume, node stop"},
+		{"node-maintenance", schematest.Result(node.Drain), "node adopt-kubelet, node drain, node hold, node reboot, node reload, node resume, node stop"},
 		{"node-support", schematest.Result(node.Support), "node support"},
 		{"node-prepare", schematest.Result(bootstrap.PrepareNode), "node prepare"},
 		{"node-prepare-files", schematest.Result(bootstrap.ListReleaseFiles), "node prepare"},

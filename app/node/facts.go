@@ -56,12 +56,15 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	s.readBootTime(ctx)
 	s.readLock(ctx)
 	s.readKubeletVersions(ctx)
+	s.readKubeletExpiry(ctx)
+	s.readEtcdVersion(ctx)
 	if in.EtcdLog {
 		s.readLogEnd()
 	}
 	for _, file := range in.Files {
 		s.ok(s.sum(ctx, file))
 	}
+	s.findReaders(ctx, in.Files)
 	return (*FactsResult)(&s.Facts), context.Cause(ctx)
 }
 

@@ -3,7 +3,9 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"regexp"
 	"slices"
@@ -23,7 +25,9 @@ import (
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/restart"
 	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/staticpods"
 	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -121,6 +125,17 @@ func (s *survey) readEtcd(ctx context.Context, dataDir string) (ca string) {
 	return ca
 }
 
+func (s *survey) readEtcdVersion(ctx context.Context) {
+	program := nodefiles.Program(ctx, s.m.Host, membership.PodName, kubeletunit.ProgramDirs())
+	if s.unit != etcdhost.Unit || program == "" {
+		return
+	}
+	service := etcdhost.Task{Host: s.m.Host, Runtime: etcdhost.Systemd, Program: program}
+	if version, err := service.Version(ctx); s.ok(err) {
+		s.Etcd.Installed = version
+	}
+}
+
 func (s *survey) readLogEnd() {
 	if !s.Etcd.HasData {
 		return
@@ -154,6 +169,9 @@ func (s *survey) readServer(ctx context.Context) (etcdCA string) {
 	image, _, _ := strings.Cut(staticpod.Main(pod).Image, "@")
 	_, tag, _ := strings.Cut(path.Base(image), ":")
 	s.APIServerVersion = strings.ReplaceAll(tag, "_", "+") // a tag cannot have a plus
+	emulated, _ := staticpod.Flag(pod, config.EmulatedVersion)
+	s.EmulatedVersion = strings.TrimPrefix(emulated, "kube=")
+	s.OnTrial = slices.ContainsFunc(staticpods.Components(), func(c string) bool { return restart.Interrupted(ctx, s.m.Host, c) })
 	return file("etcd-cafile")
 }
 
@@ -204,6 +222,7 @@ func (s *survey) readKubeletVersions(ctx context.Context) {
 		return
 	}
 	s.Kubelet.Installed = version(program, "--version")
+	s.Kubelet.Packaged = program != kubeletunit.OwnProgram
 	if s.Role == nodeinfo.None { // such a kubelet exits and restarts all the time
 		return
 	}
@@ -217,4 +236,15 @@ func (s *survey) readKubeletVersions(ctx context.Context) {
 		// The binary was replaced. One that contains several programs needs its name.
 		s.Kubelet.Running = version("bash", "-c", `exec -a kubelet "$0" --version`, process)
 	}
+}
+
+func (s *survey) readKubeletExpiry(ctx context.Context) {
+	k, err := nodefiles.ReadKubeconfig(ctx, s.m.Host, nodefiles.Conf("kubelet.conf"))
+	if err != nil || k.User == nil { // readKubelet has noted why
+		return
+	}
+	data, err := nodefiles.Content(ctx, s.m.Host, config.KubernetesDir, k.User.ClientCertificateData, k.User.ClientCertificate)
+	list, _ := certs.ParseCerts(data)
+	s.ok(err)
+	s.Kubelet.Expired = errors.Is(err, fs.ErrNotExist) || len(list) > 0 && s.m.Now().After(list[0].NotAfter)
 }

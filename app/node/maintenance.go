@@ -29,6 +29,10 @@ func (r *MaintenanceResult) Text(w io.Writer) error {
 	switch r.State {
 	case "drained", "stopped", "rebooting", "rebooted":
 		p.Line("%s is %s. To put it back into service, run there: hactl node resume", r.Node, r.State)
+	case "reloaded":
+		p.Line("No component of %s has an outdated version of the files.", r.Node)
+	case "adopted":
+		p.Line("hactl can now replace the kubelet of %s: hactl upgrade node --kubelet --replace-kubelet", r.Node)
 	case "resumed":
 		p.Line("%s is in service.", r.Node)
 	default:
@@ -131,6 +135,17 @@ func Resume(ctx context.Context, a *app.App, limit time.Duration, notify func(ph
 		t.API = t.Server
 	}
 	return s.run(ctx, maintenance.ResumePhases(), t, "resumed", notify)
+}
+
+// AdoptKubelet lets upgrades replace a kubelet that a package has installed. It restarts nothing.
+func AdoptKubelet(ctx context.Context, a *app.App, notify func(phases.Event)) (*MaintenanceResult, error) {
+	m, err := a.Begin(ctx, false, "hactl node adopt-kubelet")
+	if err != nil {
+		return nil, err
+	}
+	defer m.Close()
+	s := inspect(ctx, m)
+	return s.run(ctx, maintenance.AdoptKubeletPhases(), s.localTask(), "adopted", notify)
 }
 
 func (s *survey) unreadable() error {

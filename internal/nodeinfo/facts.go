@@ -49,6 +49,10 @@ type Facts struct {
 	EtcdCACertHash string `json:"etcdCACertHash,omitempty"`
 	// APIServerVersion is the tag of the image in the manifest.
 	APIServerVersion string `json:"apiServerVersion,omitempty"`
+	// EmulatedVersion is the minor version that the manifest has the API server emulate: "1.36".
+	EmulatedVersion string `json:"emulatedVersion,omitempty"`
+	// OnTrial says that a command has replaced a manifest, and has not seen it work yet.
+	OnTrial bool `json:"onTrial,omitempty"`
 
 	Kubelet      Kubelet      `json:"kubelet,omitzero"`
 	Etcd         Etcd         `json:"etcd,omitzero"`
@@ -56,6 +60,10 @@ type Facts struct {
 
 	// Files has the SHA-256, in hexadecimal, of each file that was asked for and exists.
 	Files map[string]string `json:"files,omitempty"`
+	// Readers has the components that read each file that was asked for, or would if it existed.
+	Readers map[string][]string `json:"readers,omitempty"`
+	// Unread are the files that have changed since one of their readers started.
+	Unread []string `json:"unread,omitempty"`
 	// Problems lists what could not be read. A machine with problems may not be as bare as
 	// the other fields suggest.
 	Problems []string `json:"problems,omitempty"`
@@ -66,6 +74,10 @@ type Kubelet struct {
 	// Running is the version of the process, Installed that of the binary that would start next.
 	Running   string `json:"running,omitempty"`
 	Installed string `json:"installed,omitempty"`
+	// Packaged says that hactl does not replace the binary, because it is not in /usr/local/bin.
+	Packaged bool `json:"packaged,omitempty"`
+	// Expired says that the client certificate of kubelet.conf has expired, or is missing.
+	Expired bool `json:"expired,omitempty"`
 	// Server is the URL in kubelet.conf.
 	Server string `json:"server,omitempty"`
 }
@@ -73,6 +85,8 @@ type Kubelet struct {
 // Etcd describes a machine's own member of etcd.
 type Etcd struct {
 	HasData bool `json:"hasData,omitempty"`
+	// Installed is the version of the binary, where etcd is a service.
+	Installed string `json:"installed,omitempty"`
 	// ClusterID is in hexadecimal.
 	ClusterID string `json:"clusterID,omitempty"`
 	// Term and Index are the end of the log, only with --etcd-log.

@@ -26,10 +26,10 @@ func (e *ReasonError) Unwrap() error { return e.Err }
 // HeartbeatLimit is how long node hold keeps its lock without input.
 const HeartbeatLimit = 30 * time.Second
 
-// Maintenance is the result of node drain, reboot, stop, resume and hold.
+// Maintenance is the result of node drain, reboot, stop, resume, hold, reload and adopt-kubelet.
 type Maintenance struct {
 	Node string `json:"node"`
-	// State is drained, rebooting, rebooted, stopped, resumed or released.
+	// State is drained, rebooting, rebooted, stopped, resumed, released, reloaded or adopted.
 	State string `json:"state"`
 }
 

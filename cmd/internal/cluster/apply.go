@@ -80,6 +80,8 @@ func (f *flags) registerDecisions(c *cobra.Command) {
 		"emulate of cluster":         &f.Emulate,
 		"forget-old of cluster":      &f.ForgetOld,
 		"recipient of cluster apply": &f.Recipients,
+		"adopt-kubelets":             &f.AdoptKubelets,
+		"drain-timeout of cluster":   &f.DrainLimit,
 		"no-snapshot":                &f.NoSnapshot,
 	})
 }

@@ -19,7 +19,8 @@ func newRenew(h *cli.Program) *cobra.Command {
 		Short: "Renew the certificates, or a CA, on all hosts",
 		Long: cli.Text(`
 			Run hactl certs renew on one host after the other. With all, that also works
-			after the certificates have expired. A renewed CA keeps its key.
+			after the certificates have expired, including those of the workers' kubelets. A
+			renewed CA keeps its key.
 		`),
 		Example: cli.Examples(`
 			hactl cluster renew all --config cluster.yaml
@@ -63,6 +64,7 @@ func newReboot(h *cli.Program) *cobra.Command {
 	return f.register(c, cli.Vars{
 		"yes of cluster": &f.yes, "limit": &f.Limit, "allow-outage": &f.AllowOutage,
 		"if-needed": &o.IfNeeded, "run of cluster reboot": &o.Run, "booted-before": &before,
+		"drain-timeout of cluster": &f.DrainLimit,
 	})
 }
 

@@ -17,9 +17,9 @@ func newRecover(h *cli.Program) *cobra.Command {
 		Use:   "recover",
 		Short: "Bring back a cluster that has lost its quorum or its data",
 		Long: cli.Text(`
-			Recover a stacked etcd from the control plane with the latest data, reset the
-			other control planes, and let them join again. Each silent control plane must be
-			named in --lost, and must stay off. If no control plane has data, name a snapshot.
+			Recover etcd from the control plane or etcd host with the latest data, reset the
+			other members, and let them join again. Each silent member must be named in
+			--lost, and must stay off. If a stacked etcd has no data left, name a snapshot.
 
 			If etcd has a quorum or can regain it, nothing is changed and the exit code is 5.
 		`),

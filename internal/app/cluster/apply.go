@@ -39,7 +39,7 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 	if err != nil {
 		return err
 	}
-	r.Skipped, r.Notes = rest.Skipped, rest.Notes
+	r.Skipped, r.Notes = rest.Skipped, append(rest.Notes, r.Caveats...)
 	var left []error
 	for _, s := range rest.Stages {
 		left = append(left, fmt.Errorf("%s on %s: %s", s.Name, s.Tasks[0].Host, s.Tasks[0].Reason))

@@ -22,7 +22,7 @@ func Reboot(ctx context.Context, in Input, o RebootOptions) (*Result, error) {
 		began = err == nil
 		return err
 	}
-	r, err := in.change(ctx, operation{plan: func(s *plan.State) (*plan.Plan, error) {
+	r, err := in.change(ctx, operation{depth: observe.Nodes, plan: func(s *plan.State) (*plan.Plan, error) {
 		return plan.RebootAll(in.Spec, s, in.Options, o)
 	}})
 	if err == nil || !began {

@@ -99,16 +99,82 @@ func TestRecoverFromASnapshot(t *testing.T) {
 }
 
 func TestRenewAfterExpiry(t *testing.T) {
-	for example, refusal := range map[string]string{"stacked": "can regain its quorum", "external-etcd": "only a stacked etcd"} {
+	for _, example := range []string{"stacked", "external-etcd"} {
 		simulate(t, example, func(s *site) {
 			s.apply().exits(0)
 			for _, m := range s.Machines {
 				m.Expired = m.Role != nodeinfo.Worker
 			}
 			s.apply().exits(5, "hactl cluster renew").unchanged()
-			equal(s, "recover refuses", true, strings.Contains(s.recover(cluster.Snapshot{}).text, refusal))
+			s.recover(cluster.Snapshot{}).exits(5, "can regain its quorum").unchanged()
 			s.saw(cluster.Renew(s.Context(), s.input(), "all")).exits(0)
 			s.saw(cluster.Renew(s.Context(), s.input(), "ca")).exits(0).ran("cp-3: certs renew ca", "worker-1: certs renew ca")
 		})
 	}
+}
+
+func TestExpiredWorkerKeepsItsServer(t *testing.T) {
+	const bootstrap, server = "/etc/kubernetes/bootstrap-kubelet.conf", "https://127.0.0.1:6443"
+	simulate(t, "stacked", func(s *site) {
+		s.addWorkers(2)
+		s.apply().exits(0)
+		worker, lent := s.Machines["worker-1"], ""
+		worker.Kubelet.Expired, worker.Kubelet.Server = true, server
+		s.saw(cluster.Renew(s.Context(), s.input(), "all")).exits(1, "worker-1: on cp-1", "not a kubeconfig")
+		s.Machines["cp-1"].Disk[clustertest.KubeconfigFile] = "clusters: [{name: a, cluster: {server: 'https://endpoint'}}]"
+		s.Before = func(*clustertest.Machine, string) error {
+			lent += worker.Disk[bootstrap]
+			return nil
+		}
+		s.saw(cluster.Renew(s.Context(), s.input(), "all")).exits(0).neverRan("worker-2")
+		equal(s, "expired", false, worker.Kubelet.Expired)
+		equal(s, "the server is kept", true, strings.Contains(lent, server))
+		equal(s, "what is left", "", worker.Disk[bootstrap])
+	})
+}
+
+func TestWorkerThatStaysOffEndsAContinuedReboot(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.addWorkers(3)
+		s.set("Hosts", "maxUnavailable: 3")
+		s.apply().exits(0)
+		s.Machines["worker-1"].StaysOff = true
+		s.Machines["worker-3"].Off = true // not by a reboot
+		o := cluster.RebootOptions{BootedBefore: time.Now()}
+		s.reboot(o).exits(4, "worker-1: node reboot: it has not come back")
+		s.reboot(o).exits(1, "worker-1 may not have come back").unchanged()
+		s.Machines["worker-1"].Off = false
+		s.reboot(o).exits(1, "worker-3 does not answer").ran("worker-1: node resume", "worker-2: node reboot")
+	})
+}
+
+func TestEtcdHostsAreMaintained(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.add("etcd-4", "etcd")
+		s.add("etcd-5", "etcd")
+		s.apply().exits(0)
+		s.saw(cluster.Renew(s.Context(), s.input(), "etcd-ca")).exits(0).
+			ran("etcd-1: certs renew etcd-ca", "etcd-1: node reload", "etcd-5: node reload", "cp-3: node reload")
+		s.recover(cluster.Snapshot{}).exits(5, "nothing to recover").unchanged()
+		s.Machines["etcd-1"].Off = true
+		s.wipe("etcd-2")
+		s.wipe("etcd-3")
+		s.Machines["etcd-5"].Etcd.Index++
+		s.Machines["etcd-5"].EtcdVersion = "3.6.8"
+		s.recover(cluster.Snapshot{}).exits(5, "--lost etcd-1").unchanged()
+		s.in.Lost = []string{"etcd-1"}
+		s.recover(cluster.Snapshot{File: s.writeLocal("saved", "")}).exits(2, "only from their own data").unchanged()
+		s.Before = func(_ *clustertest.Machine, line string) error {
+			if line == "hactl recover --yes" {
+				s.powerOffOperator()
+			}
+			return nil
+		}
+		s.recover(cluster.Snapshot{}).exits(1).ran("etcd-4: node stop", "etcd-5: recover --yes")
+		s.recover(cluster.Snapshot{}).exits(0).ran("etcd-4: systemctl disable", "etcd-4: etcd join")
+		equal(s, "members", "etcd-2 etcd-3 etcd-4 etcd-5", keys(s.Members))
+		s.wipe("etcd-1")
+		equal(s, "etcd of a new member", s.Machines["etcd-5"].EtcdVersion, s.Machines["etcd-2"].EtcdVersion)
+		s.apply().exits(0, "does not upgrade etcd hosts")
+	})
 }

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"errors"
 	"testing"
+	"time"
 
 	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/internal/app/cluster"
@@ -103,7 +104,10 @@ func TestEmulation(t *testing.T) {
 		s.edit("v1.36.5", "v1.37.1")
 		s.apply().exits(0)
 		s.in.Emulate = false
-		s.apply().exits(0).ran("cp-1: upgrade finish", "worker-1: upgrade node --kubelet")
+		s.failOn("cp-2", "upgrade node", errors.New("it was rolled back"))
+		s.apply().exits(1).ran("cp-1: upgrade finish")
+		s.Before = nil
+		s.apply().exits(0).ran("cp-3: upgrade node", "cp-1: upgrade etcd", "cp-1: upgrade node --kubelet")
 	})
 }
 
@@ -130,5 +134,45 @@ func TestWorkersThatAreDownCount(t *testing.T) {
 		s.set("Hosts", "maxUnavailable: 3")
 		s.apply().exits(1, "worker-5 does not answer")
 		equal(s, "workers restarted at once", 2, s.MostDown[nodeinfo.Worker])
+	})
+}
+
+func TestPackagedKubelets(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.createAt("v1.33.4")
+		kubelet := &s.Machines["worker-1"].Kubelet
+		kubelet.Packaged = true
+		s.saw(cluster.Plan(s.Context(), s.input())).exits(1, "kubelet on worker-1", "kubelet='1.36.5-*'")
+		s.apply().exits(1, "stops before the kubelets of v1.36.5").neverRan("v1.37")
+		kubelet.Installed = "v1.36.5"
+		s.apply().exits(1, "stops before the kubelets of v1.37.1").neverRan("adopt")
+		s.in.AdoptKubelets, s.in.DrainLimit = true, time.Hour
+		s.apply().exits(0).ran("worker-1: node adopt-kubelet",
+			"worker-1: upgrade node --kubelet --replace-kubelet --drain --drain-timeout 1h")
+		s.allRun("v1.37.1")
+	})
+}
+
+func TestFileInUseRollsOut(t *testing.T) {
+	const file = "/etc/audit.yaml"
+	simulate(t, "stacked", func(s *site) {
+		s.writeLocal("audit.yaml", "old")
+		s.set("Hosts", "files: [{from: audit.yaml, to: "+file+"}]")
+		s.apply().exits(0)
+		for name := range s.Members {
+			s.Machines[name].Readers = map[string][]string{file: {"kube-apiserver"}}
+		}
+		s.writeLocal("audit.yaml", "wrong")
+		s.failOn("cp-1", "node reload", errors.New("the previous file is back"))
+		s.apply().exits(1)
+		equal(s, "the file of the next host", "old", s.Machines["cp-2"].Disk[file])
+		s.writeLocal("audit.yaml", "new")
+		s.Before = nil
+		s.apply().exits(0, "restarts nothing").neverRan("worker-1: hactl")
+		s.ran("cp-1: node reload", "cp-2: node reload", "cp-3: node reload")
+		equal(s, "down at once", 1, s.MostDown[nodeinfo.ControlPlane])
+		s.Machines["cp-2"].Unread = []string{file}
+		s.apply().exits(0).ran("cp-2: node reload")
+		s.neverRan("cp-1")
 	})
 }

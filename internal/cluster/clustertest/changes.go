@@ -37,6 +37,8 @@ var changes = commands{
 	"upgrade etcd":            (*process).restart,
 	"certs renew":             (*process).restart,
 	"certs renew all":         always(func(p *process) { p.m.Expired = false }),
+	"node reload":             (*process).reload,
+	"node adopt-kubelet":      always(func(p *process) { p.m.Kubelet.Packaged = false }),
 	"node reboot":             (*process).reboot,
 	"node resume":             always((*process).resume),
 	"node stop":               always(func(p *process) { p.m.stopped, p.m.ResumePending = true, true }),
@@ -143,12 +145,35 @@ func (p *process) upgrade() error {
 	}
 	p.Config.SetVersion(to)
 	if p.m.Role == nodeinfo.ControlPlane {
-		p.m.APIServerVersion = to
+		p.m.APIServerVersion, p.m.EmulatedVersion = to, p.Config.Emulated()
 	}
 	if p.has("--replace-kubelet") {
-		p.m.Kubelet = nodeinfo.Kubelet{Running: to, Installed: to}
+		return p.replaceKubelet(to)
 	}
 	return nil
+}
+
+func (p *process) replaceKubelet(to string) error {
+	if k := p.m.Kubelet; k.Packaged && k.Installed != to {
+		return refusal("the package's kubelet is " + k.Installed)
+	}
+	for name := range p.Nodes {
+		if p.Machines[name].EmulatedVersion != "" {
+			return refusal("the kubelet would be newer than the API server of " + name)
+		}
+	}
+	p.m.Kubelet.Running, p.m.Kubelet.Installed = to, to
+	return nil
+}
+
+func (p *process) reload() error {
+	for _, file := range p.argv[5:] {
+		if content, staged := p.m.Disk[p.value("--from")+file]; staged {
+			p.m.Disk[file] = content
+		}
+	}
+	p.m.Unread = nil
+	return p.restart()
 }
 
 func (p *process) reboot() error {
@@ -174,7 +199,9 @@ func (p *process) reboot() error {
 	return nil
 }
 
-func (p *process) resume() { p.m.ResumePending, p.node(p.m.Hostname).Drained = false, false }
+func (p *process) resume() {
+	p.m.ResumePending, p.m.stopped, p.node(p.m.Hostname).Drained = false, false, false
+}
 
 func (p *process) recover() error {
 	switch {
@@ -187,6 +214,10 @@ func (p *process) recover() error {
 	}
 	p.etcdID = p.newID()
 	clear(p.Members)
+	if p.m.Role == nodeinfo.EtcdHost {
+		p.addMember()
+		return nil
+	}
 	maps.DeleteFunc(p.Nodes, func(_ string, n *Node) bool { return n.controlPlane })
 	return p.register(config.Node{Name: p.m.Hostname}, nodeinfo.ControlPlane)
 }

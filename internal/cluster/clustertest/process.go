@@ -132,6 +132,10 @@ func (p *process) tool() (out string, ok bool) {
 	case "flock": // the script that moves etcd's data
 		p.m.Etcd = nodeinfo.Etcd{}
 	case "systemctl":
+		if last == "kubelet" {
+			p.m.Kubelet.Expired = p.m.Kubelet.Expired && disk["/etc/kubernetes/bootstrap-kubelet.conf"] == ""
+			break
+		}
 		p.m.LoadBalancer.Running, p.m.Role = false, nodeinfo.None
 	default:
 		return "", false
@@ -160,7 +164,8 @@ func (p *process) kubectl() (string, bool) {
 		out.WriteString("daemonset.apps/hactl-flannel\n")
 	case p.has("nodes"):
 		for name, n := range p.Nodes {
-			fmt.Fprintf(&out, "%q [%s] %s", name, encode(n.Annotations), encode(corev1.NodeSpec{Taints: n.registration.Taints}))
+			spec := corev1.NodeSpec{Taints: n.registration.Taints, Unschedulable: n.Drained}
+			fmt.Fprintf(&out, "%q [%s] %s", name, encode(n.Annotations), encode(spec))
 		}
 	}
 	return out.String(), p.serves(p.m)

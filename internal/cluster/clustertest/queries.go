@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/health"
@@ -55,6 +56,9 @@ func (p *process) facts() error {
 		if content, exists := p.m.Disk[name]; exists {
 			f.Files[name] = Sum(content)
 		}
+	}
+	if f.Role == nodeinfo.EtcdHost {
+		f.Etcd.Installed = p.m.EtcdVersion
 	}
 	if !p.has("--etcd-log") {
 		f.Etcd.Term, f.Etcd.Index = 0, 0
@@ -114,6 +118,10 @@ func (p *process) upgradePlan() error {
 	var plan upgrade.Plan
 	now, target := p.Config.Version, p.argv[3]
 	stops := []string{target}
+	behind := func(m *Machine) bool { return m.APIServerVersion != "" && m.APIServerVersion != target }
+	if p.Config.Emulated() == "" && !slices.ContainsFunc(slices.Collect(maps.Values(p.Machines)), behind) {
+		stops = nil // kubelets alone make no path
+	}
 	for _, r := range slices.Backward(release.All()) {
 		if release.Older(config.Minor(now), r.Minor()) && release.Older(r.Minor(), config.Minor(target)) {
 			stops = slices.Insert(stops, 0, r.Version)

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/hactl/hactl/internal/cluster/failure"
@@ -26,6 +27,8 @@ type executor struct {
 	failures failure.List
 	// halted means that something other than a new worker has failed.
 	halted atomic.Bool
+	// lending keeps parallel tasks within the ten sessions that sshd allows a connection.
+	lending sync.Mutex
 }
 
 // Run returns the errors of all hosts together. After a failure, or when ctx ends, the steps

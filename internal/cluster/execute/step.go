@@ -38,6 +38,8 @@ func (x *executor) step(ctx context.Context, t plan.Task, s plan.Step) error {
 	case plan.Await:
 		_, err := x.await(ctx, s.Host, nodesReady(s.Ready))
 		return err
+	case plan.AwaitKubelet:
+		return x.awaitKubelet(ctx, x.fleet.Host(s.Host))
 	case plan.AwaitAPI:
 		_, err := x.await(ctx, s.Host, controlPlaneWorks(""))
 		return err
@@ -89,6 +91,8 @@ func (x *executor) attempt(ctx context.Context, t plan.Task, s plan.Step) (err e
 		return write(ctx, h, s.Path, content)
 	case plan.Export:
 		return x.export(ctx, s)
+	case plan.Lend:
+		return x.lend(ctx, s, x.fleet.Host(t.Host))
 	case plan.Invite:
 		return x.invite(ctx, s)
 	case plan.Join:

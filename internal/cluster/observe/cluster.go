@@ -88,6 +88,9 @@ func (o *observer) cluster(ctx context.Context) error {
 		return nil
 	}
 	o.state.Cluster = &plan.Cluster{Via: via.Name, Status: status}
+	if o.depth == Nodes {
+		return failure.On(via.Name, o.nodes(ctx, via))
+	}
 	if o.depth != Full {
 		return nil
 	}

@@ -32,6 +32,7 @@ type Depth int
 const (
 	Basic    Depth = iota
 	EtcdLogs       // for plan.Recover
+	Nodes          // for plan.RebootAll
 	Full           // for plan.Apply
 )
 
@@ -100,7 +101,7 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *plan.HostStat
 
 func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Facts, err error) {
 	args := []string{"node", "facts"}
-	if o.depth == EtcdLogs && h.Role == spec.ControlPlane {
+	if o.depth == EtcdLogs && (h.Role == spec.ControlPlane || h.Role == spec.Etcd) {
 		args = append(args, "--etcd-log")
 	}
 	if h.Role == spec.Etcd {

@@ -64,6 +64,7 @@ func (b *builder) update() {
 	if !needsEndpoint {
 		b.moveEndpoint(&cluster)
 	}
+	b.reloadFiles()
 	b.configure(&cluster)
 	b.removeAbsentServers()
 	b.upgrade()
@@ -118,11 +119,7 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 	for _, h := range b.present(allRoles...) {
 		f := b.facts(h)
 		t := task(h, "it lacks this version of hactl, or of a file", b.install(h)...)
-		for _, file := range b.spec.FilesOf(h) {
-			if f.Files[file.To] != file.SHA256 {
-				t.Steps = append(t.Steps, Step{Host: h.Name, Action: Write, Path: file.To, Source: file.From, Input: file.Content})
-			}
-		}
+		t.Steps = append(t.Steps, b.writeFiles(h)...)
 		if isNew[h.Name] || h.Role == spec.Etcd && f.Role == nodeinfo.None ||
 			h.Role == spec.LoadBalancer && !f.LoadBalancer.Installed {
 			t.Reason, t.Steps = "it is new", append(t.Steps, b.software(h, cluster))

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/hactl/hactl/internal/cluster/failure"
 	"github.com/hactl/hactl/internal/cluster/spec"
@@ -18,9 +19,13 @@ type Options struct {
 	Lost []string
 	// AllowOutage permits restarts that no other control plane can cover.
 	AllowOutage bool
+	// DrainLimit is how long the pods of a node may take to leave it; zero means the node's default.
+	DrainLimit time.Duration
 
 	// The rest is for Apply.
 
+	// AdoptKubelets lets an upgrade take over the kubelets that packages have installed.
+	AdoptKubelets bool
 	// Emulate stops a minor upgrade while it can still be rolled back.
 	Emulate bool
 	// ForgetOld removes the names from the API servers' certificates that the file does not list.
@@ -159,6 +164,14 @@ func (b *builder) roll(name, reason string, hosts []spec.Host, args ...string) {
 	b.add(Stage{Name: name, Pace: Rolling}, tasks(hosts, reason, func(h spec.Host) []Step {
 		return []Step{b.restart(h, args...)}
 	})...)
+}
+
+// draining adds the user's limit to a step that evicts pods.
+func (b *builder) draining(s Step) Step {
+	if limit := b.options.DrainLimit; limit != 0 {
+		s.Command = append(s.Command, "--drain-timeout", limit.String())
+	}
+	return s
 }
 
 func command(h spec.Host, argv ...string) Step { return Step{Host: h.Name, Action: Run, Command: argv} }

@@ -67,11 +67,14 @@ func (b *builder) etcdSigner() spec.Host {
 // matchEtcdMembers makes node prepare install the minor version that the members run. They keep
 // theirs when Kubernetes is upgraded, and an etcd that is two minor versions ahead cannot join.
 func (b *builder) matchEtcdMembers(c *config.Cluster) {
-	if b.state.Etcd == nil {
-		return
+	var members []health.Member
+	if b.state.Etcd != nil {
+		members = b.state.Etcd.Members
+	} else if b.lead.Role == spec.Etcd { // the survivor of a recovery
+		members = []health.Member{{Version: b.facts(b.lead).Etcd.Installed}}
 	}
 	var oldest string
-	for _, m := range b.state.Etcd.Members {
+	for _, m := range members {
 		if config.Minor(m.Version) != "" && (oldest == "" || release.Older(m.Version, oldest)) {
 			oldest = m.Version
 		}
@@ -101,6 +104,10 @@ func (b *builder) growEtcd() {
 	}
 	b.add(Stage{Name: "remove lost", Pace: Serial, OnFailure: SpareWorkers},
 		tasks(gone, "it is named in --lost", func(h spec.Host) []Step { return []Step{etcd(signer, "remove", h.Name)} })...)
+	b.joinEtcd(signer, newcomers)
+}
+
+func (b *builder) joinEtcd(signer spec.Host, newcomers []spec.Host) {
 	b.add(Stage{Name: "join etcd", Pace: Parallel, OnFailure: SpareWorkers},
 		tasks(newcomers, "it is not a voting member yet", func(h spec.Host) []Step {
 			return []Step{

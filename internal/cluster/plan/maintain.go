@@ -7,7 +7,7 @@ import (
 
 	"github.com/hactl/hactl/internal/cluster/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // RebootOptions select the hosts to reboot.
@@ -30,7 +30,7 @@ func (b *builder) inService(roles ...spec.Role) []spec.Host {
 	})
 }
 
-// RebootAll returns the plan that reboots the hosts in turn.
+// RebootAll returns the plan that reboots the hosts in turn. The state must include the Nodes.
 func RebootAll(s *spec.Spec, state *State, o Options, r RebootOptions) (*Plan, error) {
 	return build(s, state, o, func(b *builder) {
 		b.checkOneEtcd()
@@ -52,9 +52,26 @@ func RebootAll(s *spec.Spec, state *State, o Options, r RebootOptions) (*Plan, e
 		}
 		steps := func(h spec.Host) []Step { return b.reboot(h, r.Run) }
 		b.add(Stage{Name: "resume", Pace: Serial}, tasks(interrupted, "its reboot was interrupted", steps)...)
+		if len(due) > 0 && b.someStayedOff() {
+			return
+		}
 		reason := "it booted before " + r.BootedBefore.UTC().Format(time.RFC3339)
 		b.add(Stage{Name: "reboot", Pace: Rolling}, tasks(due, reason, steps)...)
 	})
+}
+
+// someStayedOff reports whether a silent host may be one that an earlier run has rebooted, and
+// then skips the reboot: whatever keeps it from booting would hit the next hosts, too.
+func (b *builder) someStayedOff() bool {
+	off := where(b.spec.Present(spec.LoadBalancer, spec.Worker), func(h spec.Host) bool {
+		c := b.state.Cluster
+		return b.silent(h) && (h.Role == spec.LoadBalancer || c == nil || c.Nodes[h.Name].Spec.Unschedulable)
+	})
+	if len(off) > 0 {
+		b.skip("the reboot has to wait", report.Names(names(off), report.Most)+" may not have come back from a reboot",
+			"look at the console", "to go on without a host, leave it out of the file for this run")
+	}
+	return len(off) > 0
 }
 
 func (b *builder) reboot(h spec.Host, run string) []Step {
@@ -76,53 +93,10 @@ func (b *builder) reboot(h spec.Host, run string) []Step {
 	}
 	if len(b.nodes) == 1 { // pods have nowhere to go
 		step.Command = append(step.Command, "--skip-drain")
+	} else {
+		step = b.draining(step)
 	}
 	return []Step{step, resume}
-}
-
-// Renew returns the plan that renews all certificates, or one CA as hactl certs renew names it.
-// It needs no API, because expired certificates take that down.
-func Renew(s *spec.Spec, state *State, o Options, name string) (*Plan, error) {
-	return build(s, state, o, func(b *builder) {
-		b.checkOneEtcd()
-		b.skipSilent()
-		planes := b.joined(spec.ControlPlane)
-		if len(planes) == 0 {
-			b.failUnavailable()
-			return
-		}
-		if name != "all" {
-			b.renewCA(name)
-			return
-		}
-		const reason = "it has certificates"
-		b.add(Stage{Name: "renew", Pace: Serial}, tasks(b.inService(spec.Etcd, spec.ControlPlane), reason, func(h spec.Host) []Step {
-			renew := hactl(h, "certs", "renew", "all")
-			if h.Role == spec.Etcd {
-				return []Step{renew}
-			}
-			return append(b.etcdClientCredentials(h), renew)
-		})...)
-		if len(b.Skipped) == 0 {
-			b.awaitControlPlane(planes[0])
-		}
-	})
-}
-
-func (b *builder) renewCA(name string) {
-	if name == "etcd-ca" && b.spec.Cluster.Etcd.External != nil {
-		b.fail(phases.CodeUsage.Fault("hactl cluster does not renew the CA of an external etcd", nil))
-	}
-	hosts := b.joined(spec.ControlPlane)
-	if name == "ca" {
-		hosts = b.joined(spec.ControlPlane, spec.Worker)
-	}
-	if b.state.Cluster == nil {
-		b.fail(phases.CodeUnsafe.Fault("a CA is renewed through the API, which does not answer", b.state.Unavailable,
-			"if the CA has expired, follow docs/certificate-renewal.md"))
-	} else if !b.blocked("the renewal") {
-		b.roll("renew "+name, "it has the CA's certificate", hosts, "certs", "renew", name)
-	}
 }
 
 func (b *builder) awaitControlPlane(on spec.Host) {

@@ -22,6 +22,8 @@ type Plan struct {
 	Skipped []phases.Finding `json:"skipped,omitempty"`
 	Notes   []string         `json:"notes,omitempty"`
 
+	// Caveats are those notes that still hold after the run, although no later plan has them.
+	Caveats []string `json:"-"`
 	// Observers are the control planes to ask for the cluster's status.
 	Observers []string `json:"-"`
 	// Endpoint is where hosts join.
@@ -121,6 +123,9 @@ const (
 	Reboot   Action = "reboot"    // runs Command, and waits for the next boot
 	Await    Action = "await"     // waits until the nodes in Ready are
 	AwaitAPI Action = "await-api" // waits until all API servers and etcd members work
+
+	Lend         Action = "lend"          // runs Command, and writes the kubeconfig that it issues to Path on the task's host
+	AwaitKubelet Action = "await-kubelet" // waits until the kubelet has a valid certificate
 )
 
 func (s Step) muting(warning string) Step {
@@ -141,6 +146,8 @@ func (s Step) Title() string {
 		return "copy " + s.Path + " from " + s.SourceHost
 	case Await:
 		return "wait until the nodes are Ready"
+	case AwaitKubelet:
+		return "wait for a new certificate"
 	case AwaitAPI:
 		return "wait for the control plane"
 	}

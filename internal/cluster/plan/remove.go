@@ -75,7 +75,7 @@ func (b *builder) removeAbsentNodes() {
 	b.add(Stage{Name: "remove", Pace: Rolling}, tasks(leaving, isAbsent, func(h spec.Host) (steps []Step) {
 		// Without a kubelet that reports, evicted pods would never finish terminating.
 		if b.facts(h).Kubelet.Running != "" && b.nodes[h.Name].Ready && !b.wasReset(h) {
-			steps = append(steps, hactl(b.lead, "node", "drain", h.Name))
+			steps = append(steps, b.draining(hactl(b.lead, "node", "drain", h.Name)))
 		}
 		if !b.wasReset(h) {
 			steps = append(steps, hactl(h, "reset", "--yes"))

@@ -1,10 +1,12 @@
-// Package maintenance takes a machine out of service and back: drain, stop, reboot and resume.
+// Package maintenance takes a machine out of service and back: drain, stop, reboot, resume, reload.
 // It changes no data and no membership, and lifts only the cordon that hactl has set.
 package maintenance
 
 import (
+	"context"
 	"time"
 
+	"github.com/hactl/hactl/internal/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -68,4 +70,12 @@ func ResumePhases() []phases.Phase[Task] {
 		{Name: "wait", Title: "wait until the machine serves again", Apply: await},
 		{Name: "uncordon", Title: "lift the cordon that hactl has set", Apply: uncordon},
 	}
+}
+
+// AdoptKubeletPhases is node adopt-kubelet.
+func AdoptKubeletPhases() []phases.Phase[Task] {
+	return []phases.Phase[Task]{{
+		Name: "adopt-kubelet", Title: "copy the kubelet to " + kubeletunit.OwnProgram,
+		Apply: func(ctx context.Context, t *Task) error { return kubeletunit.Adopt(ctx, t.Host) },
+	}}
 }

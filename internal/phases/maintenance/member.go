@@ -40,7 +40,7 @@ func (t *Task) withMember(ctx context.Context, f func(member) error) error {
 }
 
 // checkQuorum refuses to stop a member that the quorum needs.
-func (t *Task) checkQuorum(ctx context.Context) error {
+func (t *Task) checkQuorum(ctx context.Context, verb string) error {
 	if t.AllowOutage {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (t *Task) checkQuorum(ctx context.Context) error {
 	var fixes []string
 	err := t.withMember(ctx, func(m member) error {
 		if m.Err == nil && !m.Learner && m.report.HasQuorum() {
-			what, fixes = membership.Pause(m.report, "reboots")
+			what, fixes = membership.Pause(m.report, verb)
 		}
 		return nil
 	})

@@ -16,7 +16,7 @@ const grace = 3 * time.Second
 
 func preflight(ctx context.Context, t *Task) error {
 	if t.Member != nil {
-		if err := t.checkQuorum(ctx); err != nil {
+		if err := t.checkQuorum(ctx, "reboots"); err != nil {
 			return err
 		}
 	}

@@ -106,10 +106,19 @@ var (
 // CommandLine is a program and its arguments. It is empty if nothing is started.
 type CommandLine []string
 
-// Command returns what the unit starts, with variables expanded.
-func (d Unit) Command(ctx context.Context, files host.Files, without ...string) CommandLine {
+// ExecStart returns the setting as it is written, "" if there is none.
+func (d Unit) ExecStart(without ...string) string {
 	starts := d.values("ExecStart", without)
 	if len(starts) == 0 {
+		return ""
+	}
+	return starts[len(starts)-1]
+}
+
+// Command returns what the unit starts, with variables expanded.
+func (d Unit) Command(ctx context.Context, files host.Files, without ...string) CommandLine {
+	start := d.ExecStart(without...)
+	if start == "" {
 		return nil
 	}
 	variables := map[string]string{}
@@ -123,7 +132,7 @@ func (d Unit) Command(ctx context.Context, files host.Files, without ...string) 
 			variables[found[1]] = found[2]
 		}
 	}
-	line := strings.TrimLeft(starts[len(starts)-1], "-+!:")
+	line := strings.TrimLeft(start, "-+!:")
 	return strings.Fields(unquote.Replace(os.Expand(line, func(name string) string { return variables[name] })))
 }
 

@@ -23,7 +23,7 @@ func Fits(kubelet, controlPlane string) bool {
 // HowToInstall returns the commands that replace a kubelet by another version, and leave the
 // running one alone.
 func HowToInstall(binary, wanted string) []string {
-	if binary == "/usr/local/bin/kubelet" {
+	if binary == OwnProgram {
 		return []string{"hactl node prepare --replace-kubelet --kubernetes-version " + wanted}
 	}
 	number := strings.TrimPrefix(wanted, "v")

@@ -1,0 +1,186 @@
+package maintenance
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+)
+
+const (
+	// unitTrial is how long a unit must run until its settings count as accepted.
+	unitTrial = 10 * time.Second
+	// fileLimit is the size of the largest file that a reload replaces, in bytes.
+	fileLimit = 4 << 20
+)
+
+// reload is the data of one run of ReloadPhases.
+type reload struct {
+	files []string
+	from  string
+
+	// next and previous are the files that change. One that does not exist has nil as its Data.
+	next, previous []host.Content
+	readers        []string
+}
+
+// ReloadPhases is node reload. The new content of each file is at its path below from, unless
+// that is "".
+func ReloadPhases(files []string, from string) []phases.Phase[Task] {
+	r := &reload{files: files, from: from}
+	return []phases.Phase[Task]{
+		{Name: "preflight", Title: "find what reads the files, and check that it may restart", Apply: r.preflight},
+		{Name: "restart", Title: "write the files, and restart what reads them", Apply: r.apply},
+	}
+}
+
+func (r *reload) preflight(ctx context.Context, t *Task) error {
+	for _, file := range r.files {
+		changes, err := r.stage(ctx, t.Host, file)
+		readers := t.Readers(ctx, file)
+		if err == nil && !changes {
+			readers, err = t.Outdated(ctx, file)
+		}
+		if err != nil {
+			return err
+		}
+		r.readers = append(r.readers, readers...)
+	}
+	slices.Sort(r.readers) // which puts the runtime before the kubelet
+	r.readers = slices.Compact(r.readers)
+	if slices.ContainsFunc(r.readers, t.isEtcdHostMember) {
+		return t.checkQuorum(ctx, "restarts")
+	}
+	if pods := r.pods(); len(pods) > 0 && t.Restarter != nil {
+		return t.Restarter.Check(ctx, pods...)
+	}
+	return nil
+}
+
+// stage reads both versions of a file, and reports whether they differ.
+func (r *reload) stage(ctx context.Context, files host.Files, file string) (bool, error) {
+	if r.from == "" {
+		return false, nil
+	}
+	next, err := readLimited(ctx, files, path.Join(r.from, file))
+	if err != nil {
+		return false, err
+	}
+	previous, err := readLimited(ctx, files, file)
+	if !errors.Is(err, fs.ErrNotExist) && (err != nil || bytes.Equal(previous, next)) {
+		return false, err
+	}
+	r.next = append(r.next, host.Content{Path: file, Data: next})
+	r.previous = append(r.previous, host.Content{Path: file, Data: previous})
+	return true, nil
+}
+
+func readLimited(ctx context.Context, files host.Files, file string) ([]byte, error) {
+	data, err := files.ReadHead(ctx, file, fileLimit+1)
+	if err != nil {
+		return nil, err
+	}
+	if len(data) > fileLimit {
+		return nil, phases.CodeUsage.Fault(file+" is larger than 4 MiB", nil, "replace the file yourself, and leave out --from")
+	}
+	return append([]byte{}, data...), nil // not nil, even if it is empty
+}
+
+func (r *reload) pods() []string {
+	return slices.DeleteFunc(slices.Clone(r.readers), func(reader string) bool { return !IsPod(reader) })
+}
+
+func (t *Task) isEtcdHostMember(reader string) bool {
+	return t.Restarter == nil && t.Member != nil && (reader == membership.PodName || reader == t.Unit && reader != config.KubeletUnit)
+}
+
+func (r *reload) apply(ctx context.Context, t *Task) error {
+	failed := r.switchTo(ctx, t, r.next)
+	if failed == nil || len(r.previous) == 0 || ctx.Err() != nil {
+		return failed
+	}
+	if err := r.switchTo(ctx, t, r.previous); err != nil {
+		return errors.Join(failed, fmt.Errorf("roll back to the previous files: %w", err))
+	}
+	phases.Warn(ctx, "the previous files are back, and work")
+	return failed
+}
+
+func (r *reload) switchTo(ctx context.Context, t *Task, files []host.Content) error {
+	for _, f := range files {
+		if err := put(ctx, t.Host, f); err != nil {
+			return fmt.Errorf("write %s: %w", f.Path, err)
+		}
+	}
+	for _, reader := range r.readers {
+		var err error
+		if t.isEtcdHostMember(reader) {
+			err = t.restartMember(ctx, reader)
+		} else if !IsPod(reader) {
+			err = t.restartUnit(ctx, reader)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if pods := r.pods(); len(pods) > 0 && t.Restarter != nil {
+		return t.Restarter.Restart(ctx, pods...)
+	}
+	return nil
+}
+
+// put keeps the owner of an existing file, which may be a component's own user.
+func put(ctx context.Context, files host.Files, f host.Content) error {
+	switch {
+	case f.Data == nil:
+		return files.Remove(ctx, f.Path)
+	case nodefiles.Any(ctx, files, f.Path):
+		return files.ReplaceFiles(ctx, f)
+	}
+	return files.WriteFile(ctx, f.Path, f.Data, 0o600)
+}
+
+func (t *Task) restartMember(ctx context.Context, reader string) (err error) {
+	if t.moveLeader(ctx); IsPod(reader) {
+		err = t.Pods.Recreate(ctx, reader, grace)
+	} else {
+		err = t.restartUnit(ctx, reader)
+	}
+	if err != nil {
+		return err
+	}
+	return wait.For(ctx, t.Limit, t.steady("this machine's etcd is in sync", 0, t.memberServes))
+}
+
+func (t *Task) restartUnit(ctx context.Context, unit string) error {
+	phases.Report(ctx, "restarting "+unit)
+	services := t.Host.Services()
+	if err := services.Reload(ctx); err != nil {
+		return err
+	}
+	exited := func(why error) error {
+		return phases.CodeFailed.Fault(unit+" does not run with these files", why, "see why: journalctl -u "+unit)
+	}
+	if err := services.Restart(ctx, unit); err != nil {
+		return exited(err)
+	}
+	began := t.Now()
+	return wait.For(ctx, 2*unitTrial, wait.Condition{What: unit + " keeps running", Check: func(ctx context.Context) (bool, string, error) {
+		s, err := services.Status(ctx, unit)
+		if err == nil && (!s.Active || s.Started.After(began)) {
+			err = exited(errors.New("it has exited"))
+		}
+		return err == nil && t.Now().Sub(began) >= unitTrial, "", err
+	}})
+}
