@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/rotation"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/authority"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -44,6 +45,12 @@ func RenewCA(ctx context.Context, a *app.App, in CAInput, title func(string), no
 	t, err := authorityTask(ctx, m, in)
 	if err != nil {
 		return nil, err
+	}
+	if t.API != nil {
+		// An expired CA must stay renewable, so a record that cannot be read is no obstacle.
+		if r, _ := (rotation.Store{API: t.API, Limit: app.AnswerLimit}).Read(ctx); r != nil && r.Kind == rotation.CA {
+			return nil, r.Refusal("the renewal of a CA")
+		}
 	}
 	title("renewal of " + t.Title)
 	if err := phases.Run(ctx, authority.Phases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {

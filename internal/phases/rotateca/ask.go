@@ -1,0 +1,126 @@
+package rotateca
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases/shared/contact"
+)
+
+const (
+	// askLimit is how long a server may take to answer, and answerLimit how many bytes are read.
+	askLimit    = 5 * time.Second
+	answerLimit = 64 << 10
+	// preface begins an HTTP/2 connection, with empty settings (RFC 9113, 3.4).
+	preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+)
+
+// Credential is a client certificate with its key, in PEM, or headers, or both.
+type Credential struct {
+	Cert   []byte      `json:"cert,omitempty"`
+	Key    []byte      `json:"key,omitempty"`
+	Header http.Header `json:"header,omitempty"`
+}
+
+// Question is one request on a connection of its own.
+type Question struct {
+	Credential
+	Address string
+	// Path is empty for etcd, which decides in the handshake. With a Body, the request is a POST.
+	Path, Body string
+	// Roots verify an API server before it gets headers. Without them, any server is asked.
+	Roots *x509.CertPool
+}
+
+// Answer says whether a server has authenticated the client.
+type Answer struct {
+	Accepted bool
+	// Served is the server's certificate. It may be nil after a refusal.
+	Served *x509.Certificate
+	Body   []byte
+}
+
+// Network returns the function that asks real servers. Anything but a clear yes or no is an error.
+func Network(dial contact.Dial) func(context.Context, Question) (Answer, error) {
+	return func(ctx context.Context, q Question) (Answer, error) {
+		ctx, cancel := context.WithTimeout(ctx, askLimit)
+		defer cancel()
+		settings := &tls.Config{InsecureSkipVerify: true}
+		if q.Roots != nil {
+			settings = &tls.Config{RootCAs: q.Roots, ServerName: config.ServerName}
+		}
+		if q.Cert != nil {
+			pair, err := tls.X509KeyPair(q.Cert, q.Key)
+			if err != nil {
+				return Answer{}, err
+			}
+			// Certificates would be withheld from a server that names other CAs.
+			settings.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+		}
+		if q.Path == "" {
+			return handshake(ctx, dial, q.Address, settings)
+		}
+		return roundTrip(ctx, &http.Transport{DialContext: dial, TLSClientConfig: settings, DisableKeepAlives: true}, q)
+	}
+}
+
+// handshake waits for the server's first byte: with TLS 1.3, a refusal follows the handshake.
+func handshake(ctx context.Context, dial contact.Dial, address string, settings *tls.Config) (Answer, error) {
+	raw, err := dial(ctx, "tcp", address)
+	if err != nil {
+		return Answer{}, err
+	}
+	context.AfterFunc(ctx, func() { _ = raw.Close() })
+	settings.NextProtos = []string{"h2", "http/1.1"}
+	conn := tls.Client(raw, settings)
+	_, _ = io.WriteString(conn, preface) // Read reports the reason
+	var alert *net.OpError
+	switch _, err := conn.Read(make([]byte, 1)); {
+	case errors.As(err, &alert) && alert.Op == "remote error":
+		return Answer{}, nil
+	case err != nil:
+		return Answer{}, err
+	}
+	return Answer{Accepted: true, Served: conn.ConnectionState().PeerCertificates[0]}, nil
+}
+
+func roundTrip(ctx context.Context, transport http.RoundTripper, q Question) (Answer, error) {
+	method := http.MethodGet
+	if q.Body != "" {
+		method = http.MethodPost
+	}
+	request, err := http.NewRequestWithContext(ctx, method, "https://"+q.Address+q.Path, strings.NewReader(q.Body))
+	if err != nil {
+		return Answer{}, err
+	}
+	maps.Copy(request.Header, q.Header)
+	request.Header.Set("Content-Type", "application/json")
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return Answer{}, err
+	}
+	defer response.Body.Close()
+	a := Answer{Served: response.TLS.PeerCertificates[0]}
+	a.Body, err = io.ReadAll(io.LimitReader(response.Body, answerLimit))
+	switch response.StatusCode {
+	case http.StatusOK, http.StatusCreated:
+		a.Accepted = true
+	case http.StatusForbidden:
+		a.Accepted = !bytes.Contains(a.Body, []byte("system:anonymous"))
+	case http.StatusUnauthorized:
+	default:
+		return a, fmt.Errorf("it answers with status %d", response.StatusCode)
+	}
+	return a, err
+}
