@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/netip"
+	"slices"
 	"strings"
 
 	"github.com/hactl/hactl/config"
@@ -90,7 +91,8 @@ func (m *Machine) StartupChecks(t *NodeTasks, c *config.Init, etcd *member.Task,
 			if err != nil {
 				return nil // the other check reports why
 			}
-			return preflight.ComponentFiles(ctx, m.Host, profile.NotProvided(&c.Cluster, n.NeededFiles()), joining)
+			needed := slices.DeleteFunc(n.NeededFiles(), func(file string) bool { return file == t.Encryption.File() })
+			return preflight.ComponentFiles(ctx, m.Host, profile.NotProvided(&c.Cluster, needed), joining)
 		}},
 	}, t.signerChecks(c, etcd)...)
 }

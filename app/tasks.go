@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/encryption"
 	"github.com/hactl/hactl/internal/phases/podnetwork"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
@@ -50,6 +51,7 @@ type NodeTasks struct {
 	Renewal      autorenew.Setup
 	Identity     identity.Task
 	PodNetwork   podnetwork.Task
+	Encryption   encryption.Setup
 }
 
 // PlaneTasks sets the tasks of a control plane that init and join share, and

@@ -19,19 +19,20 @@ var leaves = []string{"certs", "etcd", "etcd/peer", "templates", "templates/stat
 // groups are the packages with the use cases of a group of commands, and the
 // other groups that each of them uses.
 var groups = map[string][]string{
-	"app/bootstrap": nil,
-	"app/certs":     nil,
-	"app/lb":        nil,
-	"app/reset":     nil,
-	"app/token":     nil,
-	"app/etcd":      nil,
-	"app/node":      {"app/etcd", "app/lb", "app/status", "app/upgrade"},
-	"app/status":    {"app/etcd", "app/upgrade"},
-	"app/upgrade":   {"app/certs", "app/lb"},
-	"app/autorenew": {"app/certs", "app/upgrade"},
-	"app/datastore": {"app/bootstrap"},
-	"app/recover":   {"app/bootstrap", "app/etcd"},
-	"app/apptest":   {"app/bootstrap"}, // for tests only
+	"app/bootstrap":  nil,
+	"app/certs":      nil,
+	"app/lb":         nil,
+	"app/reset":      nil,
+	"app/token":      nil,
+	"app/etcd":       nil,
+	"app/encryption": nil,
+	"app/node":       {"app/etcd", "app/lb", "app/status", "app/upgrade"},
+	"app/status":     {"app/etcd", "app/upgrade"},
+	"app/upgrade":    {"app/certs", "app/lb"},
+	"app/autorenew":  {"app/certs", "app/upgrade"},
+	"app/datastore":  {"app/bootstrap"},
+	"app/recover":    {"app/bootstrap", "app/etcd"},
+	"app/apptest":    {"app/bootstrap"}, // for tests only
 }
 
 const orchestrator = "internal/cluster/"
@@ -56,6 +57,8 @@ var orchestratorArrows = map[string][]string{
 func mayImport(pkg, to string) (allowed, known bool) {
 	// Packages below internal/phases follow the arrows of those below phases.
 	pkg, to = strings.Replace(pkg, "internal/phases/", "phases/", 1), strings.Replace(to, "internal/phases/", "phases/", 1)
+	asGroup := strings.NewReplacer("internal/app/encryption", "app/encryption")
+	pkg, to = asGroup.Replace(pkg), asGroup.Replace(to)
 	leaf := slices.Contains(leaves, to)
 	engine := to == "phases"
 	port := strings.HasPrefix(to, "phases/port/")

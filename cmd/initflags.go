@@ -25,7 +25,7 @@ type initFlags struct {
 	certificateKeyFile                                  string
 	token                                               config.Token
 	apiServerArgs, controllerManagerArgs, schedulerArgs []string
-	printManifest                                       bool
+	printManifest, secretsEncryption                    bool
 	etcd                                                cli.EtcdFlags
 	virtual                                             virtualFlags
 	sources                                             sourceFlags
@@ -51,6 +51,7 @@ func (f *initFlags) register(s *pflag.FlagSet) {
 		"profile":     (*string)(&c.Cluster.Profile),
 		"renew-certs": &c.Cluster.RenewCertificates, "api-balancer": &c.Cluster.APIBalancer, "with-node-id": &f.WithNodeID, "token-ttl": &f.token.TTL, "upload-certs": &f.UploadCerts, cli.AllowEtcdData: &f.AllowEtcdData,
 	})
+	cli.Describe(s, cli.Vars{"secrets-encryption": &f.secretsEncryption})
 	f.etcd.Register(s)
 	f.virtual.register(s)
 	f.sources.registerOptional(s)
@@ -134,6 +135,9 @@ func (f *initFlags) fromFlags() (*config.Init, error) {
 	c.Cluster.Networking.ServiceSubnets = p.Prefixes("--service-cidr", f.serviceCIDR)
 	c.Local.Address = p.Address("--apiserver-advertise-address", f.advertiseAddress)
 	c.Local.Port = p.Port("--apiserver-bind-port", f.bindPort)
+	if f.secretsEncryption {
+		c.Cluster.SecretsEncryption = config.On
+	}
 	c.Tokens = []config.Token{f.token}
 	c.Cluster.Etcd.External = f.etcd.External(p, c.Cluster.CertificatesDir)
 	c.Cluster.LoadBalancer = f.virtual.balancer(p)

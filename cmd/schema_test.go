@@ -26,6 +26,7 @@ import (
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/internal/app/cluster"
+	"github.com/hactl/hactl/internal/app/encryption"
 	"github.com/hactl/hactl/internal/schematest"
 )
 
@@ -68,6 +69,8 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"datastore-load", schematest.Result(datastore.Load), "datastore load"},
 		{"datastore-migrate", schematest.Result(datastore.Migrate), "datastore migrate"},
 		{"diff", schematest.Result(upgrade.Diff), "diff"},
+		{"encryption", schematest.Result(encryption.Change), "encryption enable, encryption rotate, encryption disable"},
+		{"encryption-status", schematest.Result(encryption.Status), "encryption status"},
 		{"etcd-credentials-export", schematest.Result(etcd.Export), "etcd credentials export"},
 		{"etcd-credentials-import", schematest.Result(etcd.Import), "etcd credentials import"},
 		{"etcd-init", schematest.Result(etcd.Init), "etcd init, etcd join"},

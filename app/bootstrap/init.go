@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/encryption"
 	"github.com/hactl/hactl/internal/phases/hardening"
 	"github.com/hactl/hactl/internal/phases/podnetwork"
 	"github.com/hactl/hactl/internal/phases/prepare"
@@ -17,7 +18,6 @@ import (
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/claim"
-	"github.com/hactl/hactl/phases/controlplane"
 	"github.com/hactl/hactl/phases/datastore"
 	"github.com/hactl/hactl/phases/identity"
 	"github.com/hactl/hactl/phases/joincommand"
@@ -106,11 +106,11 @@ func InitPhases() []phases.Phase[Initial] {
 		phases.Lift(member.Phase(), func(s *Initial) *member.Task { return &s.Member }),
 		phases.Lift(datastore.Phase(), func(s *Initial) *datastore.Task { return &s.Datastore }),
 		phases.Lift(hardening.FilesPhase(), (*Initial).HardeningTask),
-		phases.Lift(controlplane.Phase(), func(s *Initial) *controlplane.Task { return &s.ControlPlane }),
+		phases.Lift(controlPlanePhase(encryption.CreatePhase()), func(s *Initial) *app.NodeTasks { return &s.NodeTasks }),
 		phases.Lift(kubelet.StartPhase(), func(s *Initial) *kubelet.Task { return &s.Kubelet }),
 		andThen(phases.Lift(ready.Phase(), func(s *Initial) *ready.Task { return &s.Ready }), func(s *Initial) { s.Endpoint.Start() }),
 		unchangedPhase(),
-		phases.Lift(publish.ConfigPhase(), func(s *Initial) *publish.Task { return &s.Publish }),
+		uploadConfigPhase(),
 		app.BalancingPhase(func(s *Initial) *loadbalancer.OnNode { return &s.Balancing }, func(s *Initial) *kubeconfig.Task { return &s.Kubeconfig }),
 		phases.Lift(publish.CertsPhase(), func(s *Initial) *publish.Task { return &s.Publish }),
 		phases.Lift(node.MarkPhase(), func(s *Initial) *node.Task { return &s.Node }),
@@ -255,7 +255,9 @@ func Prepare(ctx context.Context, m *app.Machine, in InitInput, notify func(phas
 	if err != nil {
 		return nil, err
 	}
+	chooseEncryption(ctx, m, in)
 	s := initial(ctx, m, in)
+	s.Encryption = encryption.Setup{Files: m.Host, API: m.API, Cluster: &in.Config.Cluster}
 	s.patch(set)
 	s.claim.Now = record
 	if !in.Moves && in.Saved == nil {

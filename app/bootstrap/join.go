@@ -6,13 +6,13 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/encryption"
 	"github.com/hactl/hactl/internal/phases/hardening"
 	"github.com/hactl/hactl/internal/phases/prepare"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/claim"
-	"github.com/hactl/hactl/phases/controlplane"
 	"github.com/hactl/hactl/phases/datastore"
 	"github.com/hactl/hactl/phases/discovery"
 	"github.com/hactl/hactl/phases/identity"
@@ -83,7 +83,7 @@ func JoinPhases() []phases.Phase[Joining] {
 				app.HideSubphases(phases.Lift(pki.JoinPhase(), func(s *Joining) *pki.Task { return &s.PKI })),
 				app.HideSubphases(phases.Lift(kubeconfig.JoinPhase(), func(s *Joining) *kubeconfig.Task { return &s.Kubeconfig })),
 				app.Hide(phases.Lift(hardening.FilesPhase(), (*Joining).HardeningTask)),
-				app.HideSubphases(phases.Lift(controlplane.Phase(), func(s *Joining) *controlplane.Task { return &s.ControlPlane })),
+				app.HideSubphases(phases.Lift(controlPlanePhase(encryption.FetchPhase()), func(s *Joining) *app.NodeTasks { return &s.NodeTasks })),
 			},
 		},
 		phases.Lift(datastore.Phase(), func(s *Joining) *datastore.Task { return &s.Datastore }),

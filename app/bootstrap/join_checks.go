@@ -89,7 +89,7 @@ func (j *joiner) controlPlaneChecks(t *preflight.Task, s *Joining) {
 			if err != nil || err2 != nil {
 				return nil // another check reports why
 			}
-			return claim.MatchRunning(ctx, r.admin, c.Node.Name, pods)
+			return errors.Join(claim.MatchRunning(ctx, r.admin, c.Node.Name, pods), r.fetchKey(ctx, s.Encryption))
 		}},
 		phases.Check{Name: "VersionSkew", Run: func(ctx context.Context) error {
 			r, err := once(ctx)

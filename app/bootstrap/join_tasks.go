@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/encryption"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/claim"
@@ -38,6 +39,9 @@ func (j *joiner) tasks(ctx context.Context, notify func(phases.Event)) (*Joining
 		if err := claimed.Judge(ctx); err != nil {
 			return nil, err
 		}
+	}
+	if err := j.refuseDuringRotation(ctx); err != nil {
+		return nil, err
 	}
 	var set *patch.Set
 	if phases.Needed(JoinPhases(), j.in.Only, patches[Joining]) {
@@ -127,6 +131,7 @@ func (j *joiner) controlPlane(ctx context.Context, s *Joining, set *patch.Set) {
 	}
 	s.Datastore = datastoreTask(ctx, j.Machine, c, true)
 	s.Datastore.Current = func(ctx context.Context) error { return publish.CheckMoving(ctx, j.boot, c.Timeouts.KubernetesAPI) }
+	s.Encryption = encryption.Setup{Files: j.Host, API: others, Cluster: cl}
 	s.spread = addons.Spread{API: others, NodeName: c.Node.Name, Limit: spreadLimit}
 	s.Balancing = j.Balancing(c, func() kube.API { return others })
 	s.PKI, s.Kubeconfig = j.CertificateTasks(ctx, c, pki.OwnKeyFiles, kubeconfig.JoinFiles)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/atrest"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/controlplane"
@@ -108,6 +109,7 @@ func savedConfig(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 		saved.warnf("the configuration names an external etcd, but the saved node ran its own member, and so will this one")
 		cluster.Etcd = config.Etcd{}
 	}
+	atrest.FollowNode(ctx, saved.node, cluster) // during a change, the configuration is ahead of the node
 	cluster.Running.Etcd = saved.etcdTag(ctx)
 	c := in.Config
 	endpoint := c.Cluster.ControlPlaneEndpoint

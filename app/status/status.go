@@ -52,6 +52,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		return nil, err
 	}
 	var advice []string
+	var keys keyState
 	limited, cancel := context.WithTimeout(ctx, diffLimit)
 	defer cancel()
 	t := &health.Task{
@@ -68,6 +69,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		ParseToken: token.Parse, Cluster: publish.FetchCluster, Rollout: rolloutState,
 		Snapshots: func(ctx context.Context, api kube.API) *health.Snapshots { return appetcd.SnapshotState(ctx, m, api) },
 		Joins: func(ctx context.Context, api kube.API) []phases.Finding {
+			keys = readKeyState(ctx, api)
 			advice = removedProxy(ctx, api)
 			// A new node needs the configuration and its pods.
 			return slices.Concat(joinProblems(ctx, m, api), brokenConfig(ctx, api), deadWebhooks(ctx, api))
@@ -90,10 +92,11 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		s.Healthy, s.Findings = false, slices.Insert(s.Findings, 0, finding(err))
 	}
 	s.Advice = append(s.Advice, advice...)
+	keys.addTo(s)
 	if local != "" || in.Kubeconfig == "" {
 		addTraps(ctx, m.Host, s)
 	}
-	if local != "" && in.ManualChanges && r.Nodes.Error == "" {
+	if local != "" && in.ManualChanges && s.Rotation == nil && r.Nodes.Error == "" {
 		s.Advice = append(s.Advice, manualChanges(limited, a, in)...)
 	}
 	return s, nil

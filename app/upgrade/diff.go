@@ -108,6 +108,9 @@ func adoptChanges(ctx context.Context, a *app.App, in DiffInput, out output) err
 	if err != nil {
 		return err
 	}
+	if err := x.refuseDuringRotation(ctx, "hactl diff --adopt"); err != nil {
+		return err
+	}
 	// What was adopted before is recorded again, with what has changed since.
 	found, err := compare(ctx, a, in.Kubeconfig, target{withoutAdopted: true}, out)
 	if err != nil {
@@ -133,6 +136,9 @@ func dropChanges(ctx context.Context, a *app.App, in DiffInput, out output) erro
 		return err
 	}
 	defer x.close()
+	if err := x.refuseDuringRotation(ctx, "hactl diff --drop"); err != nil {
+		return err
+	}
 	found, err := compare(ctx, a, in.Kubeconfig, target{withoutAdopted: in.All}, out)
 	if err != nil {
 		return err

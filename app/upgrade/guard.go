@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/atrest"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/rollout"
@@ -30,7 +31,8 @@ func (x *session) refuseByHand(ctx context.Context, to target, latest *rollout.R
 	}
 	for i := 0; i < len(known) && len(lost) > 0; i++ {
 		c := *known[i]
-		c.Version = to.cluster.Version // with another one, the addons would not be compared
+		c.Version = to.cluster.Version       // with another one, the addons would not be compared
+		atrest.FollowNode(ctx, x.m.Host, &c) // hactl encryption changes its flag without a rollout
 		r, err := compare(ctx, x.app, x.kubeconfig, (&reconfiguration{from: &c, to: &c}).target(), silent())
 		if err != nil {
 			return err

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/atrest"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/localbalancer"
@@ -84,6 +85,9 @@ func Apply(ctx context.Context, a *app.App, in ApplyInput, title func(string), n
 	r, err := x.reconfigure(ctx, in.ReconfigureInput, &reconfiguration{from: from, to: to})
 	if r != nil {
 		r.Changes = changes
+		if advice := atrest.Advice(to); advice != "" {
+			notify(x.m.Warning(advice))
+		}
 	}
 	return r, err
 }
@@ -143,6 +147,9 @@ func (x *session) reconfigure(ctx context.Context, in ReconfigureInput, change *
 // rolloutTasks makes the tasks that begin or follow a rollout, unless they would undo a
 // manual change.
 func (x *session) rolloutTasks(ctx context.Context, in ReconfigureInput, to target, p *rollout.Published) (*Upgrading, error) {
+	if err := x.refuseDuringRotation(ctx, "a change of the configuration"); err != nil {
+		return nil, err
+	}
 	signed, err := p.Verify(ctx, x.m.Host, x.m.Now())
 	if err != nil {
 		signed = x.m.Now() // what a user applies outdates all that was signed before

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/rotation"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/rollout"
@@ -96,6 +97,12 @@ func (x *session) recorded(ctx context.Context) (*config.Cluster, error) {
 func (x *session) published(ctx context.Context) (*rollout.Published, error) {
 	p, err := rollout.ReadPublished(phases.Reporting(ctx, "connect", x.notify, x.m.Now), x.m.API, apiLimit())
 	return p, explainSilence(err)
+}
+
+// refuseDuringRotation returns a fault while the cluster's keys are being replaced.
+func (x *session) refuseDuringRotation(ctx context.Context, what string) error {
+	ctx = phases.Reporting(ctx, "connect", x.notify, x.m.Now)
+	return explainSilence(rotation.Store{API: x.m.API, Limit: apiLimit()}.Refuse(ctx, what))
 }
 
 // apiLimit is the default of timeouts.kubernetesAPICall.

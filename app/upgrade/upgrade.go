@@ -162,6 +162,9 @@ func (x *session) upgrade(ctx context.Context, in UpgradeInput, list []phase, o 
 	for _, w := range in.Warnings {
 		x.notify(x.m.Warning(w))
 	}
+	if err := x.refuseDuringRotation(ctx, "an upgrade"); err != nil {
+		return nil, err
+	}
 	o.Only = withNeeded(o.Only)
 	in.Kubelet = in.Kubelet || slices.Contains(o.Only, kubelet.VersionPhase().Name)
 	in.ReplaceKubelet = in.ReplaceKubelet || slices.Contains(o.Only, downloadPhase().Name)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -147,6 +148,7 @@ func (t *Task) findCerts(ctx context.Context, f *found) error {
 	}
 	names := append(certNames(pairs), "sa.key", "sa.pub", "etcd")
 	names = append(names, nodefiles.RotationState, nodefiles.RotationKey, nodefiles.SignerCert)
+	names = append(names, atrest.FileName, atrest.HistoryName)
 	return t.findCertsIn(ctx, f, t.CertDir, names)
 }
 

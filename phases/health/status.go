@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -22,6 +23,10 @@ type Status struct {
 	Findings []phases.Finding `json:"needsAttention"`
 	// Advice is what a person should know, though nothing is wrong.
 	Advice []string `json:"advice,omitempty"`
+	// Encryption is "enabled" if hactl configures encryption at rest, "custom" if the user does.
+	Encryption string `json:"encryption,omitempty"`
+	// Rotation is the change of keys that is under way.
+	Rotation *nodeinfo.Rotation `json:"rotation,omitempty"`
 }
 
 // NewStatus judges a report.

@@ -57,7 +57,7 @@ func checkEmpty(ctx context.Context, t *Load) error {
 		return err
 	}
 	t.present = map[string]bool{}
-	_, err = t.To.each(ctx, func(kv *mvccpb.KeyValue) error {
+	_, err = t.To.each(ctx, registry, func(kv *mvccpb.KeyValue) error {
 		key := string(kv.Key)
 		if want, ok := keys[key]; kv.Lease == 0 && (!ok || want != sha256.Sum256(kv.Value)) {
 			return phases.CodeUnsafe.Fault("the datastore has the data of a cluster", fmt.Errorf("for example the key %q, which the snapshot does not have with this value", phases.Foreign(key)),
@@ -90,7 +90,7 @@ func load(ctx context.Context, t *Load) error {
 		}
 		missing := maps.Clone(keys)
 		t.present = map[string]bool{}
-		_, err := t.To.each(ctx, func(kv *mvccpb.KeyValue) error {
+		_, err := t.To.each(ctx, registry, func(kv *mvccpb.KeyValue) error {
 			key := string(kv.Key)
 			if t.present[key] = true; keys[key] == sha256.Sum256(kv.Value) {
 				delete(missing, key)

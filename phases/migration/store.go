@@ -119,7 +119,7 @@ func (s Store) Copy(ctx context.Context, db *os.File) (sum database.Sum, err err
 		}
 	}
 	return sum, database.Build(db, func(put database.Put) (int64, error) {
-		return s.each(ctx, func(kv *mvccpb.KeyValue) error {
+		return s.each(ctx, registry, func(kv *mvccpb.KeyValue) error {
 			left, err := int64(0), error(nil)
 			if kv.Lease != 0 {
 				if left, err = ttl(kv.Lease); err != nil {
@@ -132,9 +132,18 @@ func (s Store) Copy(ctx context.Context, db *os.File) (sum database.Sum, err err
 	})
 }
 
-// each calls visit for all keys of the API server, in order, as they are at one revision, which
+// Scan calls visit for all keys with a prefix, which ends in a slash, at the latest revision.
+func (s Store) Scan(ctx context.Context, prefix string, visit func(key string, value []byte)) error {
+	_, err := s.each(ctx, prefix, func(kv *mvccpb.KeyValue) error {
+		visit(string(kv.Key), kv.Value)
+		return nil
+	})
+	return err
+}
+
+// each calls visit for all keys with a prefix, in order, as they are at one revision, which
 // it returns.
-func (s Store) each(ctx context.Context, visit func(*mvccpb.KeyValue) error) (revision int64, err error) {
+func (s Store) each(ctx context.Context, prefix string, visit func(*mvccpb.KeyValue) error) (revision int64, err error) {
 	read := func(kvs []*mvccpb.KeyValue) error {
 		for _, kv := range kvs {
 			if string(kv.Key) == health {
@@ -149,14 +158,14 @@ func (s Store) each(ctx context.Context, visit func(*mvccpb.KeyValue) error) (re
 	}
 	ctx, cancel := context.WithCancel(ctx) // visit can end the stream early
 	defer cancel()
-	stream, err := s.Keys().GetStream(ctx, registry, clientv3.WithPrefix())
+	stream, err := s.Keys().GetStream(ctx, prefix, clientv3.WithPrefix())
 	if err != nil {
 		return 0, fmt.Errorf("read the datastore: %w", err)
 	}
 	for r := range stream {
 		switch err := r.Err(); {
 		case status.Code(err) == codes.Unimplemented: // before etcd 3.7
-			return s.pages(ctx, read)
+			return s.pages(ctx, prefix, read)
 		case ctx.Err() != nil:
 			return 0, context.Cause(ctx)
 		case err != nil:
@@ -176,9 +185,9 @@ func (s Store) each(ctx context.Context, visit func(*mvccpb.KeyValue) error) (re
 const page = 10
 
 // pages reads all keys at one revision.
-func (s Store) pages(ctx context.Context, read func([]*mvccpb.KeyValue) error) (revision int64, err error) {
-	for from, more := registry, true; more; {
-		r, err := s.Keys().Get(ctx, from, clientv3.WithRange(clientv3.GetPrefixRangeEnd(registry)), clientv3.WithLimit(page), clientv3.WithRev(revision))
+func (s Store) pages(ctx context.Context, prefix string, read func([]*mvccpb.KeyValue) error) (revision int64, err error) {
+	for from, more := prefix, true; more; {
+		r, err := s.Keys().Get(ctx, from, clientv3.WithRange(clientv3.GetPrefixRangeEnd(prefix)), clientv3.WithLimit(page), clientv3.WithRev(revision))
 		if err != nil {
 			return 0, fmt.Errorf("read the datastore: %w", err)
 		}

@@ -95,7 +95,7 @@ func fill(t *testing.T, s Store) int64 {
 func contents(t *testing.T, s Store, revisions bool) map[string]string {
 	t.Helper()
 	all := map[string]string{}
-	_, err := s.each(t.Context(), func(kv *mvccpb.KeyValue) error {
+	_, err := s.each(t.Context(), registry, func(kv *mvccpb.KeyValue) error {
 		all[string(kv.Key)] = string(kv.Value)
 		if revisions {
 			all[string(kv.Key)] += fmt.Sprint(" at ", kv.ModRevision)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/phases/shared/atrest"
 	"github.com/hactl/hactl/internal/phases/shared/profile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -77,6 +78,7 @@ func keepFixed(c, cluster *config.Cluster) {
 	keep(&c.Networking.DNSDomain, cluster.Networking.DNSDomain, usual.Networking.DNSDomain)
 	keep(&c.CertificatesDir, cluster.CertificatesDir, usual.CertificatesDir)
 	keep(&c.CAValidity, cluster.CAValidity, usual.CAValidity)
+	atrest.Set(c, atrest.ModeOf(cluster))
 }
 
 // keepArgs keeps the arguments that init and upgrade add to those of the user.

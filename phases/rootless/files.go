@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
@@ -44,6 +45,9 @@ func (a *Accounts) files(pod string, d *database) []file {
 		}
 		if a.Cluster.ForeignEtcd() == nil {
 			list = append(list, etcdCerts, key(pki("apiserver-etcd-client.key")))
+		}
+		if atrest.ModeOf(a.Cluster) == atrest.Enabled {
+			list = append(list, key(atrest.File(a.Cluster)))
 		}
 		return list
 	case managerUser:

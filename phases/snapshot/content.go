@@ -18,6 +18,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/phases/shared/atrest"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -173,7 +174,9 @@ func (c *Content) Forget(node string, gone []string) error {
 // storageKeys returns the keys of all encryption configurations.
 func (a archived) storageKeys() (list []storageKey) {
 	for _, name := range slices.Sorted(maps.Keys(a)) {
-		list = append(list, storageKeys(a[name])...)
+		if path.Base(name) != atrest.HistoryName { // no API server reads it
+			list = append(list, storageKeys(a[name])...)
+		}
 	}
 	return list
 }

@@ -134,11 +134,14 @@ var (
 	// A real run signs another kubeconfig, with another CA.
 	signature   = regexp.MustCompile(`(?m)^(\s*jws-kubeconfig-[a-z0-9]{6}: ).*$`)
 	secretField = regexp.MustCompile(`(?m)^(\s*(?:- )?"?(?:client-key-data|token|password)"?: |KINE_ENDPOINT=).*$`)
+	// A key of an EncryptionConfiguration has at least 16 bytes, in base64.
+	storageKey = regexp.MustCompile(`(\bsecret"?:\s*["']?)[A-Za-z0-9+/=]{24,}`)
 )
 
 // text is data without what must not or cannot be shown.
 func (s shower) text(data []byte) string {
 	text := hideLogins(blocks(string(textfile.Decode(data))))
+	text = storageKey.ReplaceAllString(text, "${1}[key]")
 	text = signature.ReplaceAllString(text, "${1}[signature]")
 	text = encodedBlock.ReplaceAllStringFunc(text, func(encoded string) string {
 		block, err := base64.StdEncoding.DecodeString(encoded)

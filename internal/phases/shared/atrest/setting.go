@@ -84,3 +84,14 @@ func FollowNode(ctx context.Context, files host.Files, c *config.Cluster) bool {
 	}
 	return err == nil
 }
+
+// Advice says what to run if the cluster is not as secretsEncryption or its profile asks, else "".
+func Advice(c *config.Cluster) string {
+	switch mode := ModeOf(c); {
+	case mode == Disabled && c.WantsEncryption():
+		return "the configuration asks for encryption at rest, which is still off. Next: hactl encryption enable"
+	case mode == Enabled && c.SecretsEncryption == config.Off:
+		return "the configuration turns encryption at rest off, but it is still on. Next: hactl encryption disable"
+	}
+	return ""
+}

@@ -32,6 +32,16 @@ func (s Store) Progress(ctx context.Context, r *Record) (nodeinfo.Rotation, erro
 	return p, err
 }
 
+// Current returns the progress of the rotation that is under way, nil if there is none.
+func (s Store) Current(ctx context.Context) (*nodeinfo.Rotation, error) {
+	r, err := s.Read(ctx)
+	if err != nil || r == nil {
+		return nil, err
+	}
+	p, err := s.Progress(ctx, r)
+	return &p, err
+}
+
 // Describe returns two sentences for people: the stage, and the next command. The second
 // is empty if the rotation is finished.
 func Describe(p nodeinfo.Rotation) (stage, next string) {

@@ -1,0 +1,55 @@
+package bootstrap
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/phases/encryption"
+	"github.com/hactl/hactl/internal/phases/shared/atrest"
+	"github.com/hactl/hactl/internal/phases/shared/rotation"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/controlplane"
+	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+)
+
+// chooseEncryption gives the API server of a new cluster the key file if the configuration asks
+// for it. One that exists stays as it is: only hactl encryption can change that safely.
+func chooseEncryption(ctx context.Context, m *app.Machine, in InitInput) {
+	c := &in.Config.Cluster
+	if in.Saved != nil || atrest.FollowNode(ctx, m.Host, c) {
+		return
+	}
+	if c.WantsEncryption() || nodefiles.Any(ctx, m.Host, atrest.File(c)) {
+		atrest.Set(c, atrest.Enabled)
+	}
+}
+
+// controlPlanePhase writes the manifests, after key has provided the API server's key file.
+func controlPlanePhase(key phases.Phase[encryption.Setup]) phases.Phase[app.NodeTasks] {
+	p := phases.Lift(controlplane.Phase(), func(t *app.NodeTasks) *controlplane.Task { return &t.ControlPlane })
+	p.Phases = slices.Insert(p.Phases, 0, phases.Lift(key, func(t *app.NodeTasks) *encryption.Setup { return &t.Encryption }))
+	return p
+}
+
+// uploadConfigPhase stores the configuration, and the sealed key that goes with it.
+func uploadConfigPhase() phases.Phase[Initial] {
+	p := phases.Lift(publish.ConfigPhase(), func(s *Initial) *publish.Task { return &s.Publish })
+	p.Phases = append(p.Phases, phases.Lift(encryption.SharePhase(), func(s *Initial) *encryption.Setup { return &s.Encryption }))
+	return p
+}
+
+// refuseDuringRotation keeps a control plane from joining with keys that are being replaced.
+func (j *joiner) refuseDuringRotation(ctx context.Context) error {
+	if j.worker() {
+		return nil
+	}
+	return rotation.Store{API: j.boot, Limit: j.config.Timeouts.KubernetesAPI}.Refuse(ctx, "the join of a control plane")
+}
+
+// fetchKey finds out whether the node will get the key for encryption at rest.
+func (r *rehearsal) fetchKey(ctx context.Context, t encryption.Setup) error {
+	t.Files, t.API = r.files, r.admin
+	return app.WithoutPhase(phases.Run(ctx, []phases.Phase[encryption.Setup]{encryption.FetchPhase()}, &t, phases.Options{}))
+}

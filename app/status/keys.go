@@ -1,0 +1,45 @@
+package status
+
+import (
+	"context"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/phases/shared/atrest"
+	"github.com/hactl/hactl/internal/phases/shared/rotation"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/publish"
+)
+
+// keyState is what status shows of encryption at rest and of a rotation.
+type keyState struct {
+	mode     atrest.Mode
+	wish     string
+	rotation *nodeinfo.Rotation
+	err      error
+}
+
+func readKeyState(ctx context.Context, api kube.API) (k keyState) {
+	k.rotation, k.err = rotation.Store{API: api, Limit: app.AnswerLimit}.Current(ctx)
+	if c, err := publish.FetchCluster(ctx, api); err == nil && publish.FetchOwn(ctx, api, app.AnswerLimit, c) == nil {
+		k.mode, k.wish = atrest.ModeOf(c), atrest.Advice(c)
+	}
+	return k
+}
+
+func (k keyState) addTo(s *health.Status) {
+	if k.mode != atrest.Disabled {
+		s.Encryption = string(k.mode)
+	}
+	switch s.Rotation = k.rotation; {
+	case k.err != nil:
+		s.Advice = append(s.Advice, "it is not known whether keys are being rotated: "+phases.Foreign(k.err.Error()))
+	case k.rotation != nil:
+		stage, next := rotation.Describe(*k.rotation)
+		s.Advice = append(s.Advice, stage+" "+next)
+	case k.wish != "":
+		s.Advice = append(s.Advice, k.wish)
+	}
+}
