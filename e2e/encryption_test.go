@@ -22,23 +22,16 @@ import (
 
 const wantsEncryption = "---\napiVersion: hactl.io/v1alpha1\nkind: HighAvailability\nsecretsEncryption: true\n"
 
-func threeWithSecret(t *testing.T, name, settings string) (*atRest, initResult) {
-	lab, r := balanced(t, name, 0, settings)
-	if t.Failed() {
-		t.FailNow()
-	}
-	return plantSecret(t, lab, lab.Node("cp-1"), lab.Node("cp-2"), lab.Node("cp-3")), r
-}
-
-// TestEncryption enables encryption on three control planes as the docs show it. Each later
-// subtest leaves it enabled, but for the last.
+// TestEncryption encrypts 10,000 Secrets of 1 KiB on three control planes, as the docs show it.
+// The subtests can run alone.
 func TestEncryption(t *testing.T) {
-	t.Parallel()
-	a, r := threeWithSecret(t, "encrypt", "")
+	lab, r := balanced(t, "encrypt", 0, "")
+	a := plantSecret(t, lab, lab.Node("cp-1"), lab.Node("cp-2"), lab.Node("cp-3"))
 	cp, last := a.planes[0], a.planes[2]
 	a.plain(t)
 	p := openPage(t, a.lab, "encryption.md")
-	underLoad(t, a.lab, "enable", 0, func() { p.section(t, "Enable it on a running cluster") })
+	a.createSecrets(t, 10_000)
+	a.measure(t, "enable", func() { p.section(t, "Enable it on a running cluster") })
 	p.section(t, "Check it")
 	a.encrypted(t)
 	t.Run("Kept", func(t *testing.T) {
@@ -46,6 +39,13 @@ func TestEncryption(t *testing.T) {
 		mustHactl(t, last, "node", "refresh")
 		mustHactl(t, last, "upgrade", "node", "--certificate-renewal=false")
 		a.encrypted(t)
+	})
+	t.Run("Rotate", func(t *testing.T) {
+		first := a.encrypted(t)
+		a.measure(t, "rotate", func() { a.drive(t, cp, "rotate") })
+		if a.encrypted(t) == first {
+			t.Error("the key has not changed")
+		}
 	})
 	t.Run("Killed", a.killedInEachStage)
 	t.Run("Join", func(t *testing.T) { // with the certificates that were uploaded before there was a key
@@ -88,26 +88,26 @@ func (a *atRest) killedInEachStage(t *testing.T) {
 	}
 }
 
-// TestEncryptionMany rotates the key of 10,000 Secrets of 1 KiB under load.
-func TestEncryptionMany(t *testing.T) {
-	a, _ := threeWithSecret(t, "encrypt-many", wantsEncryption)
-	a.createSecrets(t, 10_000)
-	first := a.encrypted(t)
-	underLoad(t, a.lab, "rotate", 0, func() {
-		began := time.Now()
-		for _, n := range append(a.planes, a.planes[0]) {
-			a.step(t, n, "rotate")
+// measure runs a change under load. It reports the longest run of hactl on the node that rewrites
+// the Secrets, which includes restarts, and its peak memory.
+func (a *atRest) measure(t *testing.T, what string, change func()) {
+	const watch = `while sleep 0.5; do for p in $(pgrep -x hactl); do
+		echo $(ps -o etimes= $p) $(grep VmHWM /proc/$p/status); done; done >/root/samples`
+	n, began := a.planes[1], time.Now()
+	fatalIf(t, n.WriteFile(t.Context(), "/root/watch", []byte(watch), 0o600))
+	must(t, n, "systemd-run", "-q", "--unit=watch-"+what, "sh", "/root/watch")
+	underLoad(t, a.lab, what, 0, change)
+	must(t, n, "systemctl", "stop", "watch-"+what)
+	var longest, peak int
+	for line := range strings.Lines(must(t, n, "cat", "/root/samples")) {
+		var seconds, kibibytes int
+		if _, err := fmt.Sscanf(line, "%d VmHWM: %d", &seconds, &kibibytes); err == nil {
+			longest, peak = max(longest, seconds), max(peak, kibibytes<<10)
 		}
-		o, peak := measured(t, a.planes[1], "encryption", "rotate", "--continue")
-		t.Logf("the run that rewrites took %.1f s and %d MB\n%s%s", o.took.Seconds(), peak/1e6, o.stdout, o.stderr)
-		if o.code != 0 || budget.Strict() && (o.took > 2*time.Minute || peak > 100e6) {
-			t.Errorf("exit code %d; want 0 within 2 minutes and 100 MB", o.code)
-		}
-		a.drive(t, a.planes[0], "rotate --continue")
-		t.Logf("the rotation took %.0f s", time.Since(began).Seconds())
-	})
-	if a.encrypted(t) == first {
-		t.Error("the key has not changed")
+	}
+	t.Logf("%s took %.0f s; the run that rewrites took %d s and %d MB", what, time.Since(began).Seconds(), longest, peak/1e6)
+	if peak == 0 || budget.Strict() && (longest > 120 || peak > 100e6) {
+		t.Error("want a measurement within 2 minutes and 100 MB")
 	}
 }
 
