@@ -67,7 +67,7 @@ func TestUnusedFlags(t *testing.T) {
 // no other code mentions.
 func TestEveryFlagIsRead(t *testing.T) {
 	unbound := []string{
-		"output", "shared", "token-file", // read from the flag set
+		"output", "shared", "token-file", "key-file of rotate-ca", // read from the flag set
 		"context-lines", "kubeconfig of config", "print-config", // see cli.UnusedFlags
 		// Flags of kubeadm that ask for what hactl always does.
 		"allow-deprecated-api", "allow-experimental-api", "allow-experimental-upgrades", "allow-missing-template-keys",

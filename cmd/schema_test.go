@@ -52,6 +52,7 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"certs-import", schematest.Result(certs.Import), "certs import"},
 		{"certs-renew", schematest.Result(certs.Renew), "certs renew, certs restore"},
 		{"certs-renew-ca", schematest.Result(certs.RenewCA), "certs renew ca, certs renew etcd-ca, certs renew front-proxy-ca"},
+		{"certs-rotate-ca", schematest.Result(certs.RotateCA), "certs rotate-ca"},
 		{"certs-verify", schematest.Result(certs.Verify), "certs verify"},
 		{"cluster-import", schematest.Result(cluster.Import), "cluster import"},
 		{"cluster-plan", schematest.Result(cluster.Plan), "cluster plan, cluster apply, cluster renew, cluster reboot, cluster recover, cluster reset"},

@@ -11,7 +11,7 @@ import (
 
 // New returns the commands about certificates.
 func New(h *cli.Program) *cobra.Command {
-	c := cli.Group("certs", "Manage certificates", newGenerateCSR(h), newExport(h), newImport(h), newVerify(h), newExpiration(h), newAuto(h), newRenew(h), newRestore(h), &cobra.Command{
+	c := cli.Group("certs", "Manage certificates", newGenerateCSR(h), newExport(h), newImport(h), newVerify(h), newExpiration(h), newAuto(h), newRenew(h), newRestore(h), newRotateCA(h), &cobra.Command{
 		Use:   "certificate-key",
 		Short: "Generate a key for uploaded certificates",
 		Long: cli.Text(`
