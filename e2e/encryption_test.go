@@ -29,7 +29,7 @@ func TestEncryption(t *testing.T) {
 	a := plantSecret(t, lab, lab.Node("cp-1"), lab.Node("cp-2"), lab.Node("cp-3"))
 	cp, last := a.planes[0], a.planes[2]
 	a.plain(t)
-	p := openPage(t, a.lab, "encryption.md")
+	p := openPage(t, lab, "encryption.md")
 	a.createSecrets(t, 10_000)
 	a.measure(t, "enable", func() { p.section(t, "Enable it on a running cluster") })
 	p.section(t, "Check it")
