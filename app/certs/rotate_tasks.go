@@ -45,10 +45,7 @@ func (x rotating) complete(ctx context.Context) error {
 	if own == "" && !nodefiles.Any(ctx, m.Host, kubeconfig) {
 		return x.etcdHost(ctx)
 	}
-	if nodefiles.Any(ctx, m.Host, etcdhost.UnitFile) {
-		return phases.CodeUnsafe.Fault("a CA rotation does not support a node that is also a host of the external etcd", nil,
-			"move the member to a host of its own: hactl etcd join, then hactl etcd remove")
-	}
+	t.EtcdUnit = nodefiles.Any(ctx, m.Host, etcdhost.UnitFile)
 	names, err := m.Names(ctx)
 	if err != nil {
 		return err
@@ -127,7 +124,8 @@ func (x rotating) settled(ctx context.Context, api kube.API) (*config.Cluster, e
 		return nil, err
 	}
 	if behind := latest.Remaining(nodes.Items); len(behind) > 0 {
-		return nil, phases.CodeUnsafe.Fault("the cluster's configuration has not reached "+report.Names(behind, report.Most), nil, "run there: hactl node refresh")
+		return nil, phases.CodeUnsafe.Fault("the cluster's configuration has not reached "+report.Names(behind, report.Most), nil,
+			"run there: hactl node refresh")
 	}
 	return publish.FetchCluster(ctx, api)
 }
@@ -171,7 +169,8 @@ func (x rotating) findMember(ctx context.Context) (flags membership.Flags, unit 
 		return flags, etcdhost.Unit, err
 	}
 	if flags, err = membership.ReadFlags(ctx, x.m.Host, config.ManifestsDir); err != nil || flags == nil {
-		return nil, "", phases.CodeUsage.Fault("this machine is neither a node nor an etcd host that hactl knows", err, "run this as root on one of them", withoutEtcd)
+		return nil, "", phases.CodeUsage.Fault("this machine is neither a node nor an etcd host that hactl knows", err,
+			"run this as root on one of them", withoutEtcd)
 	}
 	socket, err := x.m.RuntimeSocket(ctx)
 	if err == nil {

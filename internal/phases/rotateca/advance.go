@@ -60,8 +60,10 @@ func (t *Task) mayLeave(ctx context.Context) error {
 			return err
 		}
 		if c.Bridge == nil && !t.Force {
-			return phases.CodeUnsafe.Fault("the old CA cannot vouch for the new one, so clients must trust both before it signs", certs.ErrPathLength,
-				"restart the pods that use the API, and put the new "+t.file("ca.crt")+" into all kubeconfigs", "then: hactl certs rotate-ca --force")
+			return phases.CodeUnsafe.Fault("the old CA cannot vouch for the new one, so clients must trust both before it signs",
+				certs.ErrPathLength,
+				"restart the pods that use the API, and put the new "+t.file("ca.crt")+" into all kubeconfigs",
+				"then: hactl certs rotate-ca --force")
 		}
 	}
 	if s == sign && !t.Force {

@@ -95,7 +95,8 @@ func (t *Task) current(ctx context.Context, k Key) (anchor, error) {
 		if i := slices.IndexFunc(list, func(a anchor) bool { return a.issued(client) }); i >= 0 {
 			return list[i], nil
 		}
-		return anchor{}, phases.CodeUnsafe.Fault("etcd-ca cannot be rotated: the external etcd does not use one CA for servers and clients", nil, fix)
+		return anchor{}, phases.CodeUnsafe.Fault("etcd-ca cannot be rotated: the external etcd does not use one CA for servers and clients",
+			nil, fix)
 	}
 	file := k.files(t.CertDir).Key
 	key := t.pair(ctx, keypair.Files{Key: file}).Key
@@ -105,7 +106,8 @@ func (t *Task) current(ctx context.Context, k Key) (anchor, error) {
 	}
 	i := slices.IndexFunc(list, anchor{public: key.Public()}.sameKey)
 	if i < 0 {
-		return anchor{}, phases.CodeUnsafe.Fault(fmt.Sprintf("%s does not belong to %q, which the API server trusts", file, t.layout.anchors[k]), nil,
+		return anchor{}, phases.CodeUnsafe.Fault(fmt.Sprintf("%s does not belong to %q, which the API server trusts", file, t.layout.anchors[k]),
+			nil,
 			"check the files: hactl certs verify")
 	}
 	return list[i], nil
@@ -171,10 +173,12 @@ func (t *Task) supplied(ctx context.Context, c change) (certs.Pair, error) {
 		}
 	}
 	if len(problems) > 0 {
-		return pair, phases.CodeUsage.Fault(fmt.Sprintf("the supplied %s cannot be used", c.Key), problems, problems.Fixes("correct the files in "+t.From)...)
+		return pair, phases.CodeUsage.Fault(fmt.Sprintf("the supplied %s cannot be used", c.Key), problems,
+			problems.Fixes("correct the files in "+t.From)...)
 	}
 	if certs.AlgorithmOf(pair.Key.Public()) == "" {
-		return pair, phases.CodeUsage.Fault(f.Key+" has an unsupported size", nil, "use RSA with 2048, 3072 or 4096 bits, or ECDSA P-256 or P-384")
+		return pair, phases.CodeUsage.Fault(f.Key+" has an unsupported size", nil,
+			"use RSA with 2048, 3072 or 4096 bits, or ECDSA P-256 or P-384")
 	}
 	if len(pair.Chain) > 0 {
 		phases.Warn(ctx, "only the first certificate of "+f.Cert+" is used: its issuers would let in every client that they have signed")
@@ -221,11 +225,13 @@ func (t *Task) checkDistinct(ctx context.Context, changes []change) error {
 			trusted := t.anchorsOf(ctx, k)
 			used = used || slices.ContainsFunc(trusted, next.sameKey)
 			if k != c.Key && slices.ContainsFunc(trusted, c.Anchors[oldKey].sameKey) {
-				return phases.CodeUnsafe.Fault(fmt.Sprintf("%s cannot be rotated, because it also serves as %s", c.Key, k), nil, "rotate only the other keys")
+				return phases.CodeUnsafe.Fault(fmt.Sprintf("%s cannot be rotated, because it also serves as %s", c.Key, k), nil,
+					"rotate only the other keys")
 			}
 		}
 		if used {
-			return phases.CodeUsage.Fault(fmt.Sprintf("the supplied %s has a key that is in use already", c.Key), nil, "give each CA a new key of its own")
+			return phases.CodeUsage.Fault(fmt.Sprintf("the supplied %s has a key that is in use already", c.Key), nil,
+				"give each CA a new key of its own")
 		}
 	}
 	return nil

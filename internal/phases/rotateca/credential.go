@@ -80,7 +80,8 @@ func (t *Task) firstOf(flag string) string {
 // token signs what an API server would (kubernetes v1.37, pkg/serviceaccount/claims.go).
 func (t *Task) token(ctx context.Context, key crypto.Signer, validity time.Duration) (Credential, error) {
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespacePublic, Name: probeAccount}}
-	if err := retry(ctx, apiLimit, kube.Title(account)+" exists", func(ctx context.Context) error { return t.api.Get(ctx, account) }); err != nil {
+	get := func(ctx context.Context) error { return t.api.Get(ctx, account) }
+	if err := retry(ctx, apiLimit, kube.Title(account)+" exists", get); err != nil {
 		return Credential{}, err
 	}
 	var method jwt.SigningMethod = jwt.SigningMethodRS256

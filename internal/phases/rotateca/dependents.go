@@ -31,7 +31,8 @@ func (t *Task) oldPods(ctx context.Context, namespace string) ([]corev1.Pod, err
 	err := t.api.List(ctx, list, namespace, "")
 	return slices.DeleteFunc(list.Items, func(p corev1.Pod) bool {
 		ended := p.DeletionTimestamp != nil || p.Status.Phase == corev1.PodSucceeded || p.Status.Phase == corev1.PodFailed
-		return ended || p.Spec.NodeName == "" || !p.CreationTimestamp.Time.Before(t.switched()) || !slices.ContainsFunc(p.Spec.Volumes, t.holdsKeys)
+		return ended || p.Spec.NodeName == "" || !p.CreationTimestamp.Time.Before(t.switched()) ||
+			!slices.ContainsFunc(p.Spec.Volumes, t.holdsKeys)
 	}), err
 }
 

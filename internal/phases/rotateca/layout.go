@@ -45,7 +45,9 @@ type layout struct {
 // signingFlags returns the prefixes of the controller manager's flags for signing pairs.
 func signingFlags() []string {
 	const prefix = "cluster-signing"
-	return []string{prefix, prefix + "-kubelet-client", prefix + "-kubelet-serving", prefix + "-kube-apiserver-client", prefix + "-legacy-unknown"}
+	return []string{
+		prefix, prefix + "-kubelet-client", prefix + "-kubelet-serving", prefix + "-kube-apiserver-client", prefix + "-legacy-unknown",
+	}
 }
 
 // flag returns the value of a component's flag, "" without the component.
@@ -142,7 +144,8 @@ func (t *Task) addComponents() {
 		l.signers = append(l.signers, t.flagFile(controller, prefix+"-cert-file"))
 		l.keys = append(l.keys, t.flagFile(controller, prefix+"-key-file"))
 	}
-	l.keys = append(l.keys, t.flagFile(apiServer, "service-account-signing-key-file"), t.flagFile(controller, "service-account-private-key-file"))
+	l.keys = append(l.keys, t.flagFile(apiServer, "service-account-signing-key-file"),
+		t.flagFile(controller, "service-account-private-key-file"))
 	l.leaves = append(l.leaves, l.etcdClient,
 		t.flagPair(apiServer, "kubelet-client-certificate", "kubelet-client-key"),
 		t.flagPair(apiServer, "proxy-client-cert-file", "proxy-client-key-file"),

@@ -31,7 +31,8 @@ func TestBundleKeepsUnrelatedCAs(t *testing.T) {
 func TestParsePlanRefuses(t *testing.T) {
 	ca := string(must(json.Marshal(string(certs.EncodeCert(newCA("ca").Cert)))))
 	for _, text := range []string{
-		``, `[]`, `[{"key":"ca"}]`, `[{"key":"ca","anchors":[CA,"x"]}]`, `[{"key":"sa","anchors":[CA,CA]}]`, `[{"key":"../x","anchors":[CA,CA]}]`,
+		``, `[]`, `[{"key":"ca"}]`, `[{"key":"ca","anchors":[CA,"x"]}]`,
+		`[{"key":"sa","anchors":[CA,CA]}]`, `[{"key":"../x","anchors":[CA,CA]}]`,
 	} {
 		if _, err := parsePlan(strings.ReplaceAll(text, "CA", ca)); err == nil {
 			t.Errorf("%q is accepted", text)

@@ -120,7 +120,8 @@ func (t *Task) checkGoal(ctx context.Context) error {
 	case t.Goal == s.goal():
 		return nil
 	case s.goal() != Switch:
-		return phases.CodeUnsafe.Fault(fmt.Sprintf("the rotation is in stage %q, which cannot be turned back", s), nil, "continue it: "+s.goal().command())
+		return phases.CodeUnsafe.Fault(fmt.Sprintf("the rotation is in stage %q, which cannot be turned back", s), nil,
+			"continue it: "+s.goal().command())
 	case t.Plane == nil:
 		return phases.CodeUnsafe.Fault(fmt.Sprintf("the rotation is in stage %q, and %s must begin on a control plane", s, t.Goal), nil,
 			"see there what is next: hactl certs rotate-ca --status")
@@ -169,7 +170,8 @@ func (t *Task) checkOrder(ctx context.Context) error {
 	if joined := t.isWorker() && t.state.Stage == ""; joined || s.mayFollow(t.state.Stage) {
 		return nil
 	}
-	return phases.CodeUnsafe.Fault(fmt.Sprintf("the cluster is in stage %q, which cannot follow stage %q of %s", s, t.state.Stage, t.Name), nil,
+	return phases.CodeUnsafe.Fault(fmt.Sprintf("the cluster is in stage %q, which cannot follow stage %q of %s", s, t.state.Stage, t.Name),
+		nil,
 		"find out who has changed ConfigMap kube-system/"+rotation.ConfigMap,
 		"if the cluster or this host was restored, reset this host and join it again")
 }

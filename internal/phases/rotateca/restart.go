@@ -25,7 +25,7 @@ func (t *Task) readers(s stage) (pods, units []string) {
 	}
 	ca, account, etcdCA := t.plan.has(ClusterCA), t.plan.has(ServiceAccount), t.plan.has(EtcdCA)
 	// etcd reads its own certificates for each connection.
-	add(&pods, etcdCA && !s.switches() && t.layout.pods[etcdPod] != nil, etcdPod)
+	add(&pods, etcdCA && !s.switches() && !t.isWorker() && t.layout.pods[etcdPod] != nil, etcdPod)
 	if t.Member != nil {
 		add(&units, !s.switches() && t.Member.Unit != "", t.Member.Unit)
 		return pods, units
@@ -81,6 +81,10 @@ func (t *Task) containers(ctx context.Context, component string) ([]cri.Containe
 
 // checkRestarts returns why this host must not enter a stage now.
 func (t *Task) checkRestarts(ctx context.Context, s stage) error {
+	if t.plan.has(EtcdCA) && s != withdraw && (t.EtcdUnit || t.isWorker() && t.layout.pods[etcdPod] != nil) {
+		return phases.CodeUnsafe.Fault("etcd-ca cannot be rotated, because "+t.Name+" is both a node and a host of the external etcd", nil,
+			"if the rotation has begun: "+Rollback.command(), "then rotate only the other keys, or move the member to a host of its own")
+	}
 	if _, err := t.signerManifest(ctx, s); err != nil {
 		return err
 	}

@@ -54,14 +54,19 @@ func (m *machine) complete(r Request) *Result {
 }
 
 func (m *machine) reaches(server *machine) bool {
-	if !server.isPlane() {
+	const etcdCA = pki + "etcd/ca.crt"
+	if member, client := server.loaded[etcdPod], m.loaded[apiServer]; member != nil && client != nil {
+		if !trusts(member[etcdCA], client[pki+"apiserver-etcd-client.crt"]) || !trusts(client[etcdCA], server.read(pki+"etcd/server.crt")) {
+			return false
+		}
+	}
+	if !server.isPlane() || m.loaded[kubelet] == nil {
 		return true
 	}
 	conf := must(nodefiles.ParseKubeconfig(m.loaded[kubelet][nodefiles.Conf("kubelet.conf")]))
 	_, err := tls.X509KeyPair(server.read(pki+"apiserver.crt"), server.read(pki+"apiserver.key"))
 	return err == nil && trusts(conf.Cluster.CertificateAuthorityData, server.read(pki+"apiserver.crt")) &&
-		trusts(server.read(pki+"ca.crt"), m.loaded[kubelet][kubeletClient]) &&
-		(!m.isPlane() || trusts(server.loaded[etcdPod][pki+"etcd/ca.crt"], m.read(pki+"etcd/server.crt")))
+		trusts(server.read(pki+"ca.crt"), m.loaded[kubelet][kubeletClient])
 }
 
 // drive follows the results, from the first control plane on.
@@ -178,7 +183,9 @@ func TestRotation(t *testing.T) {
 		}
 		check(w.api.Set(pod))
 		for _, name := range []string{"old", "new"} {
-			w.secrets.Items = append(w.secrets.Items, corev1.Secret{ObjectMeta: inSystem(name), Data: map[string][]byte{"token": []byte(cp.token())}})
+			w.secrets.Items = append(w.secrets.Items, corev1.Secret{
+				ObjectMeta: inSystem(name), Data: map[string][]byte{"token": []byte(cp.token())},
+			})
 			w.drive(only(ServiceAccount))
 		}
 		want := []Dependent{{"Pod", "shop/web", "restart"}, {"Secret", "kube-system/old", "recreate"}}
@@ -231,6 +238,13 @@ func TestRefusals(t *testing.T) {
 		w.loseRecord()
 		w.drive(Request{})
 		w.ends(Finish, finished, ClusterCA)
+	})
+	simulate(t, "EtcdOnWorker", "cp worker", func(w *world, cp *machine) {
+		const manifest = config.ManifestsDir + "/etcd.yaml"
+		w.machine("worker").write(manifest, cp.read(manifest))
+		cp.complete(only(ClusterCA, EtcdCA))
+		w.machine("worker").refuses(Request{}, unsafe, "both a node and a host")
+		w.ends(Rollback, rolledBack)
 	})
 	simulate(t, "ExternalCA", "cp", func(w *world, cp *machine) {
 		check(cp.Remove(w.t.Context(), pki+"ca.key"))

@@ -87,7 +87,7 @@ func verifyHost(ctx context.Context, t *Task) error {
 func (t *Task) ownEtcd() []server {
 	clients := t.flag(etcdPod, "advertise-client-urls")
 	switch {
-	case !t.plan.has(EtcdCA):
+	case !t.plan.has(EtcdCA), t.isWorker():
 		return nil
 	case t.Plane != nil && t.Plane.Members == nil:
 		return []server{serverAt(t.Name, etcdPod, config.KineURL)}

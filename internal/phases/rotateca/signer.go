@@ -56,7 +56,8 @@ func (t *Task) signerManifest(ctx context.Context, s stage) ([]byte, error) {
 			continue
 		}
 		argument, next := []byte("--"+flag+"="+value), path.Join(path.Dir(value), to)
-		if mounted, _ := staticpod.HostPath(t.layout.pods[controller], next); named != t.file(from) || mounted != t.file(to) || !bytes.Contains(want, argument) {
+		mounted, _ := staticpod.HostPath(t.layout.pods[controller], next)
+		if named != t.file(from) || mounted != t.file(to) || !bytes.Contains(want, argument) {
 			return nil, phases.CodeUnsafe.Fault("hactl cannot change --"+flag+" in "+file, nil,
 				"write it as --"+flag+"="+t.file(from)+", and mount all of "+t.CertDir)
 		}

@@ -96,6 +96,8 @@ type Task struct {
 	Name, CertDir string
 	Plane         *ControlPlane
 	Member        *EtcdHost
+	// EtcdUnit says that a node also runs a member of the external etcd as a service.
+	EtcdUnit bool
 	// Runtime is nil on a host without static pods of the control plane.
 	Runtime cri.Runtime
 	// Connect returns the API with the credentials that the node has now.

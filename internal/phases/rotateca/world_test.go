@@ -63,6 +63,7 @@ type world struct {
 	cas      map[Key]*certs.Authority
 	secret   config.Secret
 	secrets  corev1.SecretList
+	external *keyValues // nil with a stacked etcd
 	// fails is asked before each change of a machine.
 	fails func(change string) bool
 }
@@ -99,11 +100,15 @@ func newWorld(t *testing.T, names ...string) *world {
 	w.api.HandleRaw("/api/v1/secrets", func() ([]byte, error) { return json.Marshal(w.secrets) })
 	w.api.Intercept(w.signRequest)
 	for _, name := range names {
-		m := &machine{Memory: hosttest.NewMemory(), w: w, name: name, started: map[string]time.Time{}, loaded: map[string]map[string][]byte{}}
-		w.machines = append(w.machines, m)
-		m.install()
+		w.add(name).install()
 	}
 	return w
+}
+
+func (w *world) add(name string) *machine {
+	m := &machine{Memory: hosttest.NewMemory(), w: w, name: name, started: map[string]time.Time{}, loaded: map[string]map[string][]byte{}}
+	w.machines = append(w.machines, m)
+	return m
 }
 
 func (w *world) signRequest(verb kube.Verb, obj runtime.Object) error {
@@ -115,7 +120,8 @@ func (w *world) signRequest(verb kube.Verb, obj runtime.Object) error {
 	request, cp := must(certs.ParseRequest(r.Spec.Request)), w.machines[0]
 	template := &x509.Certificate{Subject: request.Subject, NotBefore: time.Now(), NotAfter: time.Now().AddDate(1, 0, 0)}
 	ca, key := must(certs.ParseCerts(cp.read(pki + nodefiles.SignerCert)))[0], must(certs.ParseKey(cp.read(pki+"ca.key")))
-	r.Status.Certificate = certs.EncodeCert(&x509.Certificate{Raw: must(x509.CreateCertificate(rand.Reader, template, ca, request.PublicKey, key))})
+	der := must(x509.CreateCertificate(rand.Reader, template, ca, request.PublicKey, key))
+	r.Status.Certificate = certs.EncodeCert(&x509.Certificate{Raw: der})
 	return w.api.Set(r)
 }
 
@@ -132,6 +138,12 @@ func (m *machine) write(file string, data []byte) {
 func (m *machine) writeCA(f keypair.Files, ca *certs.Authority) {
 	m.write(f.Cert, certs.EncodeCert(ca.Cert))
 	m.write(f.Key, must(certs.EncodeKey(ca.Key)))
+}
+
+func (m *machine) writeLeaf(base string, k Key) {
+	c := issue(m.w.cas[k], base)
+	m.write(pki+base+".crt", c.Cert)
+	m.write(pki+base+".key", c.Key)
 }
 
 func (m *machine) kubeconfig(name, user string) {
@@ -162,17 +174,18 @@ func (m *machine) installPlane() {
 	}
 	m.write(pki+"sa.pub", must(certs.EncodePublicKey(m.w.cas[ServiceAccount].Key.Public())))
 	for base, k := range map[string]Key{"apiserver": ClusterCA, "front-proxy-client": FrontProxyCA, "etcd/server": EtcdCA} {
-		c := issue(m.w.cas[k], base)
-		m.write(pki+base+".crt", c.Cert)
-		m.write(pki+base+".key", c.Key)
+		m.writeLeaf(base, k)
 	}
+	m.writeLeaf("apiserver-etcd-client", EtcdCA)
 	admin := issue(m.w.cas[ClusterCA], "admin")
-	m.kubeconfig("admin.conf", fmt.Sprintf("client-certificate-data: %s, client-key-data: %s", must(json.Marshal(admin.Cert)), must(json.Marshal(admin.Key))))
+	m.kubeconfig("admin.conf", fmt.Sprintf("client-certificate-data: %s, client-key-data: %s",
+		must(json.Marshal(admin.Cert)), must(json.Marshal(admin.Key))))
 	for component, flags := range map[string]string{
 		etcdPod: "--advertise-client-urls=https://HOST:2379, --trusted-ca-file=~etcd/ca.crt",
 		apiServer: `--advertise-address=HOST, --secure-port=6443, --client-ca-file=~ca.crt, --etcd-cafile=~etcd/ca.crt,
  --tls-cert-file=~apiserver.crt, --tls-private-key-file=~apiserver.key, --service-account-key-file=~sa.pub,
  --requestheader-client-ca-file=~front-proxy-ca.crt, --requestheader-username-headers=User,
+ --etcd-certfile=~apiserver-etcd-client.crt, --etcd-keyfile=~apiserver-etcd-client.key,
  --proxy-client-cert-file=~front-proxy-client.crt, --proxy-client-key-file=~front-proxy-client.key`,
 		controller: "--cluster-signing-cert-file=~ca.crt",
 	} {
@@ -265,12 +278,13 @@ func (m *machine) run(r Request) (*Result, error) {
 			Settled:         func(context.Context, kube.API) (*config.Cluster, error) { return &config.Cluster{}, nil },
 		}
 	}
+	m.connectExternal(t)
 	return Run(m.w.t.Context(), t, phases.Options{})
 }
 
 func (w *world) members(context.Context) (list []etcd.Member, _ error) {
 	for _, m := range w.machines {
-		if m.isPlane() {
+		if m.loaded[etcdPod] != nil {
 			list = append(list, etcd.Member{Name: m.name, ClientURLs: []string{etcd.ClientURL(m.name)}})
 		}
 	}
