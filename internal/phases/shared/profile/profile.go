@@ -129,7 +129,17 @@ func Follow(from, to *config.Cluster) {
 	if from.Hardened() && !to.Hardened() {
 		remove(to)
 	}
-	Add(to)
+	// A cluster that was hardened before v1.32 must ask for the authentication file: its version
+	// rises with the first control plane, and the others would not start with that file.
+	lacks := func(c *config.Cluster) bool {
+		_, given := config.LastArg(c.APIServer.ExtraArgs, authenticationFlag)
+		return !given
+	}
+	upgraded := from.Hardened() && canLimitAnonymous(from) && lacks(from) && lacks(to)
+	if Add(to); upgraded {
+		removeArgs(&to.APIServer, arg(authenticationFlag, authenticationFile))
+		syncVolumes(&to.APIServer)
+	}
 	if to.Hardened() {
 		keepOrder(&to.APIServer, from.APIServer)
 		keepOrder(&to.ControllerManager, from.ControllerManager)

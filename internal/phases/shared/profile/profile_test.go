@@ -119,3 +119,16 @@ func TestFollowKeepsTheOrderOfArguments(t *testing.T) {
 		t.Errorf("-want +got\n%s", diff)
 	}
 }
+
+func TestAnUpgradeAloneAddsNoSetting(t *testing.T) {
+	from, same, asking := cluster("v1.31.4"), cluster("v1.32.3"), cluster("v1.32.3", arg(authenticationFlag, authenticationFile))
+	Add(from)
+	from.Version = same.Version
+	Follow(from, same)
+	if diff := cmp.Diff(stored(t, from), stored(t, same)); diff != "" {
+		t.Errorf("-want +got\n%s", diff)
+	}
+	if Follow(from, asking); len(Files(asking)) != len(FileNames()) {
+		t.Errorf("the authentication file is missing:\n%s", stored(t, asking))
+	}
+}
