@@ -50,7 +50,7 @@ func TestHardened(t *testing.T) {
 		runKubeadm(t, lab, other, joinCommand(r, other)[1:]...)
 		reachesKubelet(t, cp, other.Name(), "PodList")
 
-		const restart = `echo "KUBELET_EXTRA_ARGS=$0" >/etc/default/kubelet; systemctl restart kubelet`
+		const restart = `sed -i "s/ .*//; s/$/ $0/" /etc/default/kubelet; systemctl restart kubelet`
 		must(t, other, "sh", "-ec", restart, "--rotate-server-certificates=false")
 		reachesKubelet(t, cp, other.Name(), "x509")
 

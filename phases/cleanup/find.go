@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/phases/shared/atrest"
+	"github.com/hactl/hactl/internal/phases/shared/profile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -61,7 +62,7 @@ func (f *found) nothing() bool {
 func (t *Task) find(ctx context.Context) (*found, error) {
 	f := &found{}
 	for _, look := range []func(context.Context, *found) error{
-		t.findEvidence, t.findManifests, t.findConfs, t.findCerts, t.findTmp, t.findNotes,
+		t.findEvidence, t.findManifests, t.findConfs, t.findCerts, t.findHardening, t.findTmp, t.findNotes,
 		t.findMovedKubelet, // first, because the files in the usual directory say where the others are
 		t.findKubelet, t.findData,
 	} {
@@ -134,6 +135,7 @@ func (t *Task) findConfs(ctx context.Context, f *found) error {
 			if !t.ForgetIdentity {
 				f.leave(p, "the identity of this machine, with which it can join again under its name; to remove it too: --forget-identity")
 			}
+		case p == profile.Dir: // see findHardening
 		case p == nodefiles.KineSettings, p == nodefiles.KineBeforeMigration: // phase datastore removes it
 		case p != t.manifestDir() && p != path.Join(t.Dir, "tmp") && p != t.CertDir:
 			f.leave(p, foreign)
@@ -190,6 +192,13 @@ func (t *Task) findCertsIn(ctx context.Context, f *found, dir string, names []st
 		f.certDirs = append(f.certDirs, dir)
 	}
 	return nil
+}
+
+func (t *Task) findHardening(ctx context.Context, f *found) error {
+	if nodefiles.Any(ctx, t.Host, profile.LogDir) {
+		f.leave(profile.LogDir, "the audit log")
+	}
+	return t.findCertsIn(ctx, f, profile.Dir, profile.FileNames())
 }
 
 func (t *Task) findTmp(ctx context.Context, f *found) error {

@@ -1,0 +1,49 @@
+package upgrade
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/hactl/hactl/internal/phases/shared/profile"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/identity"
+	"github.com/hactl/hactl/phases/port/host"
+)
+
+const profileDoc = "apiVersion: hactl.io/v1alpha1\nkind: HighAvailability\nprofile: "
+
+func TestApplyProfile(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		const policy = profile.Dir + "/audit-policy.yaml"
+		files := func() string { return string(p.Read(serverFile)) + string(p.Read(kubeletFile)) }
+		p.Host.SetService(identity.Unit, host.ServiceStatus{Exists: true})
+		plain := files()
+		p.must(p.apply(profileDoc + "hardened\nnodeIdentity: check"))
+		hardened := files()
+		if !p.has(serverFile, policy) || !p.has(kubeletFile, "serverTLSBootstrap: true") || !identity.Approves(t.Context(), p.Host) {
+			t.Errorf("a setting or the approver is missing:\n%s", hardened)
+		}
+		if !slices.ContainsFunc(p.warnings, func(w string) bool { return strings.Contains(w, "no serving certificate") }) {
+			t.Errorf("this kubelet gets no certificate, but the warnings are %q", p.warnings)
+		}
+
+		p.edit(policy, "level: Request", "level: RequestResponse")
+		p.must(p.apply(clusterDoc + "---\n" + profileDoc + `""`))
+		if files() != hardened || !p.has(policy, "RequestResponse") {
+			t.Errorf("a file without the profile changed the node:\n%s", files())
+		}
+
+		p.must(p.apply(profileDoc + "default"))
+		if files() != plain || identity.Approves(t.Context(), p.Host) {
+			t.Errorf("a setting or the approver is left:\n%s", files())
+		}
+	})
+}
+
+func TestProfileNeedsASigner(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		const file = clusterDoc + "controllerManager: {extraArgs: [{name: cluster-signing-cert-file, value: ''}]}\n---\n"
+		p.refused(func() error { return p.apply(file + profileDoc + "hardened") }, phases.CodePreflight, "kubelet-certificate-authority")
+	})
+}
