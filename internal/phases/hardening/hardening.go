@@ -33,7 +33,7 @@ type Task struct {
 // NeedsFiles reports whether FilesPhase has work in this cluster. An argument may still name one
 // of the files after the cluster has left the profile.
 func (t *Task) NeedsFiles() bool {
-	return len(profile.Files(t.Cluster)) > 0 || profile.UsesLogDir(t.Cluster)
+	return len(profile.Files(t.Cluster)) > 0 || t.preparesLogDir()
 }
 
 // FilesPhase writes the files without which a hardened API server does not start. It never
@@ -41,7 +41,7 @@ func (t *Task) NeedsFiles() bool {
 func FilesPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "hardening", Title: "write the files of the hardened profile", Version: true,
-		Writes: []string{profile.Dir, profile.LogDir},
+		Writes: []string{profile.Dir, "with RootlessControlPlane, the directory of the audit log"},
 		Skip: func(t *Task) string {
 			if !t.NeedsFiles() {
 				return "the API server uses no file of the hardened profile"
@@ -62,7 +62,8 @@ func FilesPhase() phases.Phase[Task] {
 				}
 			}
 			if err := t.makeLogDir(ctx); err != nil {
-				return fmt.Errorf("create the directory of the audit log: %w", err)
+				return phases.CodeFailed.Fault("cannot give "+profile.LogDir+" to the API server", err,
+					"a timer may not write there; in that case run: hactl node refresh")
 			}
 			return nil
 		},
@@ -78,27 +79,31 @@ func (t *Task) missing(ctx context.Context) (list []host.Content) {
 	return list
 }
 
+// preparesLogDir reports whether the API server needs the log directory under its own user. Otherwise
+// the kubelet creates it, which the sandboxed timer that follows a configuration change could not.
+func (t *Task) preparesLogDir() bool { return t.Accounts != nil && profile.UsesLogDir(t.Cluster) }
+
 func (t *Task) logDirReady(ctx context.Context) (bool, error) {
-	if !profile.UsesLogDir(t.Cluster) {
+	if !t.preparesLogDir() {
 		return true, nil
 	}
 	info, err := t.Host.Stat(ctx, profile.LogDir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	if err != nil || t.Accounts == nil {
-		return true, err
+	if err != nil {
+		return false, err
 	}
 	account, err := t.Accounts.Find(ctx, roster.APIServer)
 	return account != nil && info.Owner.User == account.User, err
 }
 
 func (t *Task) makeLogDir(ctx context.Context) error {
-	if !profile.UsesLogDir(t.Cluster) {
+	if !t.preparesLogDir() {
 		return nil
 	}
 	err := errors.Join(t.Host.Mkdir(ctx, path.Dir(profile.LogDir), 0o755), t.Host.Mkdir(ctx, profile.LogDir, 0o700))
-	if err != nil || t.Accounts == nil {
+	if err != nil {
 		return err
 	}
 	account, err := t.Accounts.Give(ctx, roster.APIServer)
