@@ -30,7 +30,7 @@ func (f *fleetLab) useJumpHosts(t *testing.T) {
 // dropConnections ends all sessions on a jump host.
 func (f *fleetLab) dropConnections(t *testing.T) {
 	t.Helper()
-	must(t, f.Node(outerJumpHost), "sh", "-ec", "systemctl kill ssh; systemctl restart ssh")
+	must(t, f.Node(outerJumpHost), "sh", "-ec", "systemctl reset-failed ssh; systemctl kill ssh; systemctl restart ssh")
 }
 
 const sudoPassword = "it's a secret"

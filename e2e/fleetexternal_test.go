@@ -3,14 +3,15 @@
 package e2e
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-// TestFleetExternal creates the external topology with one command, and then loses, replaces
-// and retires hosts of each role.
+// TestFleetExternal creates the external topology with one command, and then loses and
+// replaces a host of each role.
 func TestFleetExternal(t *testing.T) {
 	o := nodes.Options{Name: "fleet-external", Bare: true, ControlPlanes: 3, Workers: 1, EtcdHosts: 3, LoadBalancers: 2}
 	f := startFleet(t, o, "external-etcd")
@@ -25,23 +26,6 @@ func TestFleetExternal(t *testing.T) {
 		if must(t, f.Node("cp-3"), "cat", cert) == before {
 			t.Error("cp-3 has kept its certificate for etcd")
 		}
-	})
-	t.Run("Retire", func(t *testing.T) {
-		retired := f.Node("etcd-1")
-		recordCommands(t, retired, "/root")
-		mustHactl(t, retired, "etcd", "snapshot", "schedule", "enable", "--plain", "--verify-every=0")
-		f.edit(t, "etcd-1,", "etcd-1, absent: true,")
-		f.edit(t, "lb-1,", "lb-1, absent: true,")
-		f.killAt(t, "apply", "etcd remove etcd-1: preflight started", "etcd-1: etcd snapshot schedule disable: finished")
-		f.change(t, "apply")
-		f.isReset(t, "etcd-1", "lb-1")
-		// As after a lost connection, the host gets the command that moves its data once more.
-		must(t, retired, "sh", "-ec", `move=$(grep flock "$0"); sh -c "$move"; ls /var/lib/etcd-member.old/snap/db`, commandRecord)
-		if units := must(t, retired, "find", "/etc/systemd/system", "-name", "hactl-*"); units != "" {
-			t.Errorf("units are left:\n%s", units)
-		}
-		waitEndpoint(t, f.Node("cp-2"))
-		f.settled(t, "cp-2", 2)
 	})
 	t.Run("Reset", func(t *testing.T) {
 		f.change(t, "reset")
@@ -69,4 +53,34 @@ func (f *fleetLab) replaceOneOfEachRole(t *testing.T) {
 	f.hasNodes(t, "cp-1", "cp-1 cp-2 cp-3 worker-1")
 	f.settled(t, "cp-1", 3)
 	kubectl(t, f.Node("cp-1"), "get", "namespace", "kept")
+}
+
+// TestFleetRetire kills hactl cluster while it creates and removes etcd hosts and load balancers.
+func TestFleetRetire(t *testing.T) {
+	o := nodes.Options{Name: "fleet-retire", Bare: true, ControlPlanes: 1, EtcdHosts: 3, LoadBalancers: 2}
+	f := startFleet(t, o, "external-etcd")
+	f.file, _, _ = strings.Cut(f.file, "- {name: cp-2")
+	f.killAt(t, "apply", "etcd init: .+ started", "etcd join .*: .+ started",
+		"lb install haproxy: finished", "etcd credentials export: finished")
+	f.change(t, "apply")
+	f.cluster(t, "status", 0, "1 may fail")
+
+	retired := f.Node("etcd-1")
+	recordCommands(t, retired, "/root")
+	mustHactl(t, retired, "etcd", "snapshot", "schedule", "enable", "--plain", "--verify-every=0")
+	f.edit(t, "etcd-1,", "etcd-1, absent: true,")
+	f.edit(t, "lb-1,", "lb-1, absent: true,")
+	f.killAt(t, "apply --allow-outage", "etcd remove etcd-1: preflight started", "etcd-1: etcd snapshot schedule disable: finished")
+	f.change(t, "apply --allow-outage")
+	f.isReset(t, "etcd-1", "lb-1")
+	// As after a lost connection, the host gets the command that moves its data once more.
+	must(t, retired, "sh", "-ec", `move=$(grep flock "$0"); sh -c "$move"; ls /var/lib/etcd-member.old/snap/db`, commandRecord)
+	if units := must(t, retired, "find", "/etc/systemd/system", "-name", "hactl-*"); units != "" {
+		t.Errorf("units are left:\n%s", units)
+	}
+	waitEndpoint(t, f.Node("cp-1"))
+	f.settled(t, "cp-1", 2)
+
+	f.change(t, "reset")
+	f.isReset(t, "lb-2", "etcd-2", "etcd-3", "cp-1")
 }

@@ -21,11 +21,14 @@ func TestFleetInterrupted(t *testing.T) {
 	second := f.secondOperator(t)
 	second.useJumpHosts(t)
 
-	f.killAt(t, "apply", "connect: finished", "node facts: finished", "install hactl: started",
-		"node prepare: binaries started", "node facts: progress", "init: certs started",
-		"token create: finished")
-	f.powerCutDuringJoins(t, second)
-	second.change(t, "apply", "an interrupted run has left them")
+	prerequisite(t, "Create", func(t *testing.T) {
+		f.killAt(t, "apply", "connect: finished", "node facts: finished", "install hactl: started",
+			"node prepare: binaries started", "node facts: progress", "init: certs started",
+			"token create: finished")
+		f.powerCutDuringJoins(t, second)
+		second.change(t, "apply", "an interrupted run has left them")
+	})
+	f.cluster(t, "apply --yes", 0) // creates the cluster if that subtest is not selected
 	f.hasNodes(t, "cp-2", "cp-1 cp-2 cp-3 worker-1")
 	f.settled(t, "cp-2", 3)
 
@@ -46,12 +49,16 @@ func TestFleetInterrupted(t *testing.T) {
 		f.file += "- {name: worker-2, address: 10.0.0.22}\n"
 		f.edit(t, "worker-1,", "worker-1, absent: true,")
 		second.file = f.file
+		recordCommands(t, f.Node("worker-2"), "/root")
 		code := second.interrupt(t, "apply", func(func()) { f.dropConnections(t) },
 			"node prepare: binaries started", "token create: started", "join: kubelet-start started",
 			"token delete: started", "node drain worker-1: drain started", "reset: cleanup-node started",
 			"node remove worker-1: preflight started")
 		if code != 0 {
 			t.Errorf("the run has not outlasted its connections: exit code %d", code)
+		}
+		if commands := recordedChanges(t, f.Node("worker-2")); len(commands) <= 2 {
+			t.Errorf("no command was repeated, so no connection was lost: %q", commands)
 		}
 		f.isReset(t, "worker-1")
 		f.lacksNodes(t, "worker-1")
