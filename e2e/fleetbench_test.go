@@ -6,9 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
+	"syscall"
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/internal/laptop"
 	"github.com/hactl/hactl/e2e/nodes"
 )
@@ -20,6 +23,7 @@ controlPlaneEndpoint: %s
 ---
 apiVersion: hactl.io/v1alpha1
 kind: Hosts
+software: {mirror: /mnt} # empty, because prepared nodes download nothing
 hosts:
 - {name: cp-1, address: 10.0.0.11, role: control-plane}
 - {name: cp-2, address: 10.0.0.12, role: control-plane}
@@ -54,6 +58,22 @@ func BenchmarkFleet(b *testing.B) {
 	b.ReportMetric(create/kubeadm, "apply/kubeadm")
 }
 
+// installCrictl adds the one binary that node prepare would miss on the lab's nodes.
+func installCrictl(b *testing.B, lab *nodes.Lab) {
+	bare, err := build.EnsureBare(b.Context(), build.Options{})
+	if err != nil {
+		b.Fatal(err)
+	}
+	dir := b.TempDir()
+	const unpack = `tar -C "$0" -xf "$(find "$1" -name 'crictl-*.tar.gz' | sort | tail -1)"`
+	if out, err := exec.Command("sh", "-c", unpack, dir, bare.Mirror.Files).CombinedOutput(); err != nil {
+		b.Fatalf("%v: %s", err, out)
+	}
+	if err := lab.Install(b.Context(), dir+"/crictl", "/usr/local/bin/crictl", 0o755); err != nil {
+		b.Fatal(err)
+	}
+}
+
 // timeOnLaptop runs scripts in a new lab, and returns the seconds of each.
 func timeOnLaptop(b *testing.B, scripts ...string) (seconds []float64) {
 	ctx := b.Context()
@@ -66,6 +86,7 @@ func timeOnLaptop(b *testing.B, scripts ...string) (seconds []float64) {
 			b.Error(err)
 		}
 	}()
+	installCrictl(b, lab)
 	operator, err := laptop.Add(ctx, lab, binary)
 	if err != nil {
 		b.Fatal(err)
@@ -75,6 +96,7 @@ func timeOnLaptop(b *testing.B, scripts ...string) (seconds []float64) {
 	if err := errors.Join(lab.InstallHactl(ctx, binary), operator.WriteFile(ctx, "/root/cluster.yaml", []byte(file), 0o600)); err != nil {
 		b.Fatal(err)
 	}
+	syscall.Sync() // or writing out the lab would delay etcd
 	for _, script := range scripts {
 		began := time.Now()
 		r, err := operator.Run(ctx, "env", "-C", "/root", "version="+version, "endpoint="+lab.Endpoint(),
