@@ -125,9 +125,9 @@ func Resume(ctx context.Context, a *app.App, limit time.Duration, notify func(ph
 		return nil, err
 	}
 	defer m.Close()
-	s := inspect(ctx, m)
-	if err := s.unreadable(); err != nil {
-		return nil, phases.CodeFailed.Fault("cannot tell what this machine runs", err, "run this as root, or repair the files")
+	s, err := inspectFully(ctx, m)
+	if err != nil {
+		return nil, err
 	}
 	t := s.task(ctx)
 	t.Limit = limit
@@ -146,6 +146,15 @@ func AdoptKubelet(ctx context.Context, a *app.App, notify func(phases.Event)) (*
 	defer m.Close()
 	s := inspect(ctx, m)
 	return s.run(ctx, maintenance.AdoptKubeletPhases(), s.localTask(), "adopted", notify)
+}
+
+// inspectFully is inspect for commands that must not act on a partial picture.
+func inspectFully(ctx context.Context, m *app.Machine) (*survey, error) {
+	s := inspect(ctx, m)
+	if err := s.unreadable(); err != nil {
+		return nil, phases.CodeFailed.Fault("cannot tell what this machine runs", err, "run this as root, or repair the files")
+	}
+	return s, nil
 }
 
 func (s *survey) unreadable() error {

@@ -28,9 +28,9 @@ func Reload(ctx context.Context, a *app.App, in ReloadInput, notify func(phases.
 		return nil, err
 	}
 	defer m.Close()
-	s := inspect(ctx, m)
-	if err := s.unreadable(); err != nil {
-		return nil, phases.CodeFailed.Fault("cannot tell what this machine runs", err, "run this as root, or repair the files")
+	s, err := inspectFully(ctx, m)
+	if err != nil {
+		return nil, err
 	}
 	t := s.localTask()
 	t.AllowOutage, t.Limit = in.AllowOutage, in.Limit

@@ -38,17 +38,22 @@ func newRecover(h *cli.Program) *cobra.Command {
 	return f.register(c, cli.Vars{
 		"yes of cluster": &f.yes, "bundle": &f.bundle,
 		"lost": &f.Lost, "snapshot of cluster": &snapshot.file,
-		"passphrase-file": &snapshot.passphraseFile, "identity": &snapshot.identity,
+		"passphrase-file": &snapshot.passphraseFile, "identity": &snapshot.identity, "ca-cert-hash": &snapshot.pins,
 	})
 }
 
-type snapshotFlags struct{ file, passphraseFile, identity string }
+type snapshotFlags struct {
+	file, passphraseFile, identity string
+	pins                           []string
+}
 
 // read reads the key. Others are the other files of the command.
 func (f snapshotFlags) read(h *cli.Program, others ...string) (s cluster.Snapshot, err error) {
-	s.File = f.file
+	s.File, s.Pins = f.file, f.pins
 	keyFile := f.passphraseFile
 	switch {
+	case f.file == "" && len(f.pins) > 0:
+		return s, cli.Usage("--ca-cert-hash needs --snapshot", "leave it out to recover with the data of the hosts")
 	case f.passphraseFile == "" && f.identity == "":
 		return s, nil
 	case f.file == "" || f.passphraseFile != "" && f.identity != "":

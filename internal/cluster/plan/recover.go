@@ -21,6 +21,8 @@ type Snapshot struct {
 	// KeyFlag is the flag of hactl recover that reads Key; "" for a snapshot that is not encrypted.
 	KeyFlag string
 	Key     []byte
+	// Pins are hashes of which the CA in the snapshot must have one; none means any.
+	Pins []string
 }
 
 // Recover returns the plan that brings back an etcd without a quorum: from the member
@@ -162,6 +164,9 @@ func (b *builder) restore(from Snapshot, survivors []spec.Host) {
 	}
 	restore := hactl(b.lead, "recover", "--yes", "--snapshot", snapshotPath,
 		"--node-name", b.lead.Name, "--apiserver-advertise-address", b.lead.Address.String())
+	for _, pin := range from.Pins {
+		restore.Command = append(restore.Command, "--ca-cert-hash", pin)
+	}
 	if from.KeyFlag != "" {
 		restore.Command, restore.Input = append(restore.Command, from.KeyFlag, "-"), from.Key
 	}
@@ -209,7 +214,7 @@ func (b *builder) rejoin(stale []spec.Host) {
 		return
 	}
 	b.add(Stage{Name: "reset", Pace: Serial}, tasks(stale, isStale, func(h spec.Host) []Step {
-		return []Step{hactl(h, "reset", "--force"), b.forgetAfterReset(h)}
+		return []Step{hactl(h, "reset", "--force").muting("would keep counting it as dead"), b.forgetAfterReset(h)}
 	})...)
 	b.join(&b.spec.Cluster, b.outsiders())
 	b.awaitControlPlane(b.lead)
