@@ -59,7 +59,7 @@ func BenchmarkFleet(b *testing.B) {
 }
 
 // installCrictl adds the one binary that node prepare would miss on the lab's nodes.
-func installCrictl(b *testing.B, lab *nodes.Lab) {
+func installCrictl(b testing.TB, lab *nodes.Lab) {
 	bare, err := build.EnsureBare(b.Context(), build.Options{})
 	if err != nil {
 		b.Fatal(err)

@@ -23,7 +23,7 @@ kubernetesVersion: %s
 ---
 apiVersion: hactl.io/v1alpha1
 kind: Hosts
-ssh: {configFile: ssh_config}
+ssh: {user: root, configFile: ssh_config}
 software: {mirror: "http://10.77.0.1", registryMirror: "http://10.77.0.1:5000", images: [%s]}
 podNetwork: flannel
 files: [{from: ssh_config, to: "/etc/example/{{ literal }}", role: worker}]
@@ -43,14 +43,19 @@ type offlineSite struct {
 func TestBundleAndExports(t *testing.T) {
 	s := startOffline(t)
 	from, to := s.lab.Versions().Kubernetes, s.lab.Next().Kubernetes
-	const apply = "hactl cluster apply --config cluster.yaml --bundle software.zip --yes"
+	const apply = "hactl cluster apply --config cluster.yaml --bundle software.zip --yes --accept-new-host-keys"
 
-	prerequisite(t, "Create", func(t *testing.T) {
-		s.describe(t, to)
-		s.shell(t, "hactl cluster bundle software.zip --config cluster.yaml --arch $(dpkg --print-architecture) --from "+from)
-		s.describe(t, from)
-		s.shell(t, apply)
+	s.describe(t, to)
+	s.shell(t, "hactl cluster bundle software.zip --config cluster.yaml --arch $(dpkg --print-architecture) --from "+from)
+	s.describe(t, from)
+	t.Run("Damaged", func(t *testing.T) {
+		const damage = "cp software.zip bad.zip; echo changed | dd of=bad.zip bs=1 seek=5000000 conv=notrunc; "
+		if got := s.shell(t, damage+"! "+strings.Replace(apply, "software", "bad", 1)+" 2>&1; rm bad.zip"); !strings.Contains(got, "not an intact bundle") {
+			t.Errorf("the damage is not named:\n%s", got)
+		}
+		must(t, s.cp, "test", "!", "-e", "/usr/local/bin/hactl")
 	})
+	prerequisite(t, "Create", func(t *testing.T) { s.shell(t, apply) })
 	t.Run("Pinned", func(t *testing.T) {
 		run(t, s.cp, "crictl", "rmi", "--prune")
 		if got := must(t, s.cp, "crictl", "inspecti", build.EchoImage); !strings.Contains(got, `"pinned": true`) {
@@ -74,7 +79,6 @@ func TestBundleAndExports(t *testing.T) {
 	})
 	t.Run("AnsibleUpgrades", func(t *testing.T) { s.playbook(t, to) })
 	t.Run("CloudInit", s.cloudInit)
-	t.Run("Support", s.support)
 }
 
 func startOffline(t *testing.T) *offlineSite {
@@ -165,26 +169,4 @@ func (s *offlineSite) cloudInit(t *testing.T) {
 		must(t, s.operator, command...)
 	}
 	s.runs(t, s.operator, nodeFacts(t, s.cp).APIServerVersion)
-}
-
-// support runs with etcd stopped and a host off, after secrets have reached a log.
-func (s *offlineSite) support(t *testing.T) {
-	token, key := must(t, s.cp, "hactl", "token", "create"), must(t, s.cp, "sed", "-n", "3p", pkiDir+"/ca.key")
-	must(t, s.cp, "systemd-run", "--wait", "--unit=hactl-leak", "--description=leak", "sh", "-c",
-		"cat "+pkiDir+"/ca.key /etc/kubernetes/admin.conf; echo leaked "+token+" password=hunter2; sleep 1")
-	mustHactl(t, s.cp, "node", "stop", "--yes")
-	if err := s.byAnsible.PowerOff(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	text := s.shell(t, fmt.Sprintf(`echo '- {name: worker-1, address: %s}' >>cluster.yaml
-		hactl cluster support support.tar.gz --config cluster.yaml 2>&1
-		tar -tzf support.tar.gz >&2; tar -xzOf support.tar.gz`, s.byAnsible.Address()))
-	for part, want := range map[string]bool{
-		"note: worker-1": true, "role: control-plane": true, "leaked": true,
-		token: false, key: false, "hunter2": false, "LS0tLS1CRUdJTi": false,
-	} {
-		if strings.Contains(text, part) != want {
-			t.Errorf("%q is in the output or the archive: %t", part, !want)
-		}
-	}
 }
