@@ -47,3 +47,19 @@ func TestProfileNeedsASigner(t *testing.T) {
 		p.refused(func() error { return p.apply(file + profileDoc + "hardened") }, phases.CodePreflight, "kubelet-certificate-authority")
 	})
 }
+
+func TestUpgradeKeepsProfile(t *testing.T) {
+	onKubeadm130(t, func(t *testing.T, p *oldPlane) {
+		p.Host.SetService(identity.Unit, host.ServiceStatus{Exists: true})
+		p.must(p.apply(profileDoc + "hardened"))
+		p.differences()
+		p.run("upgrade apply v1.31.4")
+		p.run(fetchKubelet)
+		p.differences()
+		if !p.has(serverFile, "audit-policy-file") || p.has(serverFile, "authentication-config") || !p.has(kubeletFile, "seccompDefault: true") {
+			t.Errorf("after the upgrade:\n%s%s", p.Read(serverFile), p.Read(kubeletFile))
+		}
+		p.Gone(profile.Dir + "/admission.yaml")
+		p.differences(profile.Dir + "/admission.yaml")
+	})
+}
