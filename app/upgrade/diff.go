@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"slices"
@@ -85,7 +86,7 @@ func compare(ctx context.Context, a *app.App, kubeconfig string, with target, ou
 		files, objects := len(m.Files.Changes()), len(m.Objects.Changes())
 		err := phases.Run(ctx, []phases.Phase[Upgrading]{p}, s, phases.Options{Now: m.Now})
 		if ctx.Err() != nil {
-			return nil, err
+			return nil, cmp.Or(err, context.Cause(ctx))
 		}
 		if err != nil {
 			r.addProblem(err)

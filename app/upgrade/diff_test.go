@@ -4,8 +4,10 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	appsv1 "k8s.io/api/apps/v1"
@@ -123,6 +125,27 @@ func TestDiff(t *testing.T) {
 		}
 		if diff := cmp.Diff(want, names(DiffInput{All: true})); diff != "" {
 			t.Errorf("with what was adopted: -want +got\n%s", diff)
+		}
+	})
+}
+
+// The time that status gives Diff may end just as a phase succeeds.
+func TestDiffEndsBetweenPhases(t *testing.T) {
+	apptest.Cluster(t, func(t *testing.T, w *apptest.World) {
+		for moment := range int32(20) {
+			ctx, cancel := context.WithCancel(t.Context())
+			a := &app.App{Ports: w.Ports()}
+			var readings atomic.Int32
+			a.Now = func() time.Time { // each event reads the clock
+				if readings.Add(1) > moment {
+					cancel()
+				}
+				return w.Now()
+			}
+			if _, err := Diff(ctx, a, DiffInput{}, func(string) {}, apptest.Silent); err == nil {
+				t.Errorf("at moment %d: an incomplete comparison has succeeded", moment)
+			}
+			cancel()
 		}
 	})
 }
