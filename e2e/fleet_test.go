@@ -123,11 +123,12 @@ func (f *fleetLab) settled(t *testing.T, on string, members int) {
 	})
 }
 
-// isReset checks that no host runs a part of the cluster, or has its keys. A machine keeps its own.
+// isReset checks that no host runs a part of the cluster, or has its keys. A machine keeps its
+// own key and its backups.
 func (f *fleetLab) isReset(t *testing.T, hosts ...string) {
 	t.Helper()
 	const script = `ps -o comm= -C kube-apiserver,etcd,kube-proxy,haproxy,keepalived
-		find /etc/kubernetes /var/lib/etcd/member /var/lib/kubelet/pki -type f ! -name identity.key`
+		find /etc/kubernetes /var/lib/etcd/member /var/lib/kubelet/pki -type f ! -name identity.key ! -path '*/tmp/*'`
 	for _, name := range hosts {
 		if left := run(t, f.Node(name), "sh", "-c", script).stdout; left != "" {
 			t.Errorf("%s still has:\n%s", name, left)

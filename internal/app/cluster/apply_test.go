@@ -43,6 +43,7 @@ func TestExamplesRunAsPlanned(t *testing.T) {
 			s.saw(cluster.Reset(s.Context(), s.input())).exits(0)
 			for name, m := range s.Machines {
 				equal(s, name+" is in use", false, m.Role != nodeinfo.None || m.Etcd.HasData || m.LoadBalancer.Running)
+				equal(s, name+" has keys", false, strings.Contains(keys(m.Disk), "/pki/"))
 			}
 		})
 	}
@@ -201,6 +202,7 @@ func TestExternalHostsAreReplaced(t *testing.T) {
 		s.apply().exits(0).ran("etcd-4: etcd join", "lb-4: lb install", "cp-4: join", "cp-1: reset",
 			"cp-2: apply", "cp-4: node refresh", "etcd-2: etcd remove etcd-1", "lb-1: systemctl disable")
 		equal(s, "members", "etcd-2 etcd-3 etcd-4", keys(s.Members))
+		equal(s, "cp-1 has keys", false, strings.Contains(keys(s.Machines["cp-1"].Disk), "/pki/"))
 		equal(s, "HAProxy has cp-1", false, strings.Contains(s.Machines["lb-2"].Disk["haproxy"], "cp-1"))
 		s.edit("10.0.0.100", "10.0.0.101")
 		s.apply().exits(5, "would stop serving").unchanged()

@@ -130,7 +130,9 @@ func (p *process) reset() error {
 	}
 	m.Role, m.CACertHash, m.Journal, m.APIServerVersion, m.Kubelet.Running = nodeinfo.None, "", "", "", ""
 	m.Etcd, m.stopped, m.ResumePending = nodeinfo.Etcd{}, false, false
-	p.remove("/etc/kubernetes/pki")
+	if p.Config == nil || p.Config.Etcd.External == nil { // whose credentials stay
+		p.remove("/etc/kubernetes/pki")
+	}
 	return nil
 }
 

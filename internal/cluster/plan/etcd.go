@@ -133,6 +133,15 @@ func (b *builder) etcdClientCredentials(h spec.Host) []Step {
 	return append(steps, command(signer, "rm", "-rf", exportDir))
 }
 
+// dropEtcdCredentials removes what hactl reset leaves on a control plane, because it may be the
+// user's. They would give access to the etcd hosts, and conflict with those of the next cluster.
+func (b *builder) dropEtcdCredentials(h spec.Host) []Step {
+	if h.Role != spec.ControlPlane || len(b.spec.Present(spec.Etcd)) == 0 {
+		return nil
+	}
+	return []Step{command(h, "rm", "-f", pki+spec.EtcdClientKey, pki+spec.EtcdClientCert, pki+spec.EtcdCA)}
+}
+
 // stopEtcd follows "Remove an etcd host" in docs/external-etcd.md. The data is moved aside.
 func (b *builder) stopEtcd(h spec.Host) (steps []Step) {
 	f := b.facts(h)

@@ -111,7 +111,7 @@ func Reset(s *spec.Spec, state *State) (*Plan, error) {
 			if f := b.facts(h); f.bare() && f.CACertHash == "" && f.EtcdCACertHash == "" {
 				return nil
 			}
-			return []Step{hactl(h, "reset", "--force")}
+			return append([]Step{hactl(h, "reset", "--force")}, b.dropEtcdCredentials(h)...)
 		}
 		b.checkOneEtcd()
 		b.skipSilent()

@@ -80,6 +80,7 @@ func (b *builder) removeAbsentNodes() {
 		if !b.wasReset(h) {
 			steps = append(steps, hactl(h, "reset", "--yes"))
 		}
+		steps = append(steps, b.dropEtcdCredentials(h)...)
 		return append(steps, b.forgetAfterReset(h))
 	})...)
 	b.dropFromBalancers(leaving)
