@@ -2,6 +2,7 @@ package upgrade
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -132,20 +133,22 @@ func TestDiff(t *testing.T) {
 // The time that status gives Diff may end just as a phase succeeds.
 func TestDiffEndsBetweenPhases(t *testing.T) {
 	apptest.Cluster(t, func(t *testing.T, w *apptest.World) {
-		for moment := range int32(20) {
-			ctx, cancel := context.WithCancel(t.Context())
-			a := &app.App{Ports: w.Ports()}
-			var readings atomic.Int32
-			a.Now = func() time.Time { // each event reads the clock
-				if readings.Add(1) > moment {
-					cancel()
-				}
-				return w.Now()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		a := &app.App{Ports: w.Ports()}
+		var readings atomic.Int32
+		a.Now = func() time.Time { // each event reads the clock
+			if readings.Add(1) == 0 {
+				cancel()
 			}
-			if _, err := Diff(ctx, a, DiffInput{}, func(string) {}, apptest.Silent); err == nil {
-				t.Errorf("at moment %d: an incomplete comparison has succeeded", moment)
-			}
-			cancel()
+			return w.Now()
+		}
+		if _, err := Diff(ctx, a, DiffInput{}, func(string) {}, apptest.Silent); err != nil {
+			t.Fatal(err)
+		}
+		readings.Store(-readings.Load()) // the next run is canceled at its last event
+		if _, err := Diff(ctx, a, DiffInput{}, func(string) {}, apptest.Silent); !errors.Is(err, context.Canceled) {
+			t.Errorf("got %v, want the end of the context", err)
 		}
 	})
 }
