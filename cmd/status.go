@@ -10,6 +10,7 @@ import (
 
 func newStatus(h *cli.Program) *cobra.Command {
 	var kubeconfig string
+	var skipDiff bool
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "Show cluster health and what needs attention",
@@ -32,9 +33,10 @@ func newStatus(h *cli.Program) *cobra.Command {
 			hactl status -o json
 		`),
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
-			return status.Status(c.Context(), h.App, status.Input{Kubeconfig: cli.Absolute(kubeconfig), ManualChanges: true})
+			return status.Status(c.Context(), h.App, status.Input{Kubeconfig: cli.Absolute(kubeconfig), ManualChanges: !skipDiff})
 		}),
 	}
 	cli.NodeKubeconfig(c, &kubeconfig)
+	cli.Describe(c.Flags(), cli.Vars{"skip-diff": &skipDiff})
 	return c
 }

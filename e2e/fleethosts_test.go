@@ -131,7 +131,7 @@ func (f *fleetLab) replaceUnderLoad(t *testing.T) {
 	var voters []int
 	tolerates := func(func()) {
 		var s struct{ Etcd health.Etcd }
-		result(t, hactl(t, cp, "status", "-o", "json").stdout, &s)
+		result(t, hactl(t, cp, "status", "--skip-diff", "-o", "json").stdout, &s)
 		if voters = append(voters, s.Etcd.Voters); s.Etcd.MayFail < 1 {
 			t.Errorf("etcd cannot lose a member: %+v", s.Etcd)
 		}

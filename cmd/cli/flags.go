@@ -232,6 +232,7 @@ var Descriptions = map[string]flag{
 	"workers-only":                                {usage: "print only a secret with which workers can join, but no control planes", typed: true},
 	"show-managed-fields":                         {usage: "accepted for compatibility with kubeadm; has no effect"},
 	"skip-certificate-key-print":                  {usage: "do not show the certificate key, neither in the text nor in JSON nor in the join command"},
+	"skip-diff":                                   {usage: "do not look for manual changes on this node, which saves time"},
 	"skip-phases":                                 {usage: "phases to skip, such as preflight"},
 	"skip-phases of lb install":                   {usage: "phases to skip, such as preflight", typed: true},
 	"skip-phases of node prepare":                 {usage: "phases to skip, such as swap", typed: true},

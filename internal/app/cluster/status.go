@@ -49,7 +49,7 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 		}
 	}
 	planes := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Role != spec.ControlPlane })
-	if r.Cluster, _, err = observe.Status(ctx, planes); err != nil {
+	if r.Cluster, _, err = observe.FullStatus(ctx, planes); err != nil {
 		r.Error = err.Error()
 	}
 	fleet.Each(r.Hosts, func(h *HostStatus) { h.Problem = phases.Foreign(r.inspect(ctx, f, h)) })

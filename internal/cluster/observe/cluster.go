@@ -25,10 +25,19 @@ import (
 
 // Status returns the status from the first of the control planes that reaches the API. If none
 // does, it returns an error, and also a partial status if there is one.
-func Status(ctx context.Context, planes []*fleet.Host) (status *health.Status, via *fleet.Host, err error) {
+func Status(ctx context.Context, planes []*fleet.Host) (*health.Status, *fleet.Host, error) {
+	return firstStatus(ctx, planes, "status", "--skip-diff")
+}
+
+// FullStatus is Status with advice on manual changes, which takes longer.
+func FullStatus(ctx context.Context, planes []*fleet.Host) (*health.Status, *fleet.Host, error) {
+	return firstStatus(ctx, planes, "status")
+}
+
+func firstStatus(ctx context.Context, planes []*fleet.Host, args ...string) (status *health.Status, _ *fleet.Host, _ error) {
 	var problems failure.List
 	for _, h := range planes {
-		s, err := fleet.Ask[health.Status](ctx, h, "status")
+		s, err := fleet.Ask[health.Status](ctx, h, args...)
 		switch {
 		case err != nil:
 		case s.Report == nil:
