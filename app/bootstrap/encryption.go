@@ -16,14 +16,21 @@ import (
 
 // chooseEncryption gives the API server of a new cluster the key file if the configuration asks
 // for it. One that exists stays as it is: only hactl encryption can change that safely.
-func chooseEncryption(ctx context.Context, m *app.Machine, in InitInput) {
+func chooseEncryption(ctx context.Context, m *app.Machine, in InitInput) error {
 	c := &in.Config.Cluster
 	if in.Saved != nil || atrest.FollowNode(ctx, m.Host, c) {
-		return
+		return nil
 	}
-	if c.WantsEncryption() || nodefiles.Any(ctx, m.Host, atrest.File(c)) {
+	hasKey := nodefiles.Any(ctx, m.Host, atrest.File(c))
+	if c.WantsEncryption() || hasKey {
 		atrest.Set(c, atrest.Enabled)
 	}
+	if in.AllowEtcdData && !hasKey && atrest.ModeOf(c) == atrest.Enabled {
+		return phases.CodeUnsafe.Fault("a new encryption key would not fit the existing data of etcd", nil,
+			"if that data is encrypted, copy its key to "+atrest.File(c)+"; hactl reset keeps it in "+atrest.SavedDir,
+			"if not, run init without encryption, and then: hactl encryption enable")
+	}
+	return nil
 }
 
 // controlPlanePhase writes the manifests, after key has provided the API server's key file.

@@ -35,6 +35,11 @@ func TestInitEncrypts(t *testing.T) {
 		if err != nil || !strings.Contains(fmt.Sprint(r.DryRun), `secret: "[key]"`) {
 			t.Errorf("the dry run does not show the file without its key: %v", err)
 		}
+		reusing := encryptingInit()
+		reusing.AllowEtcdData = true
+		if _, _, err := w.Init(t.Context(), reusing, nil); err == nil || !strings.Contains(err.Error(), "would not fit") {
+			t.Errorf("init makes a new key for existing data: %v", err)
+		}
 		w.Must(encryptingInit())
 		ring, err := atrest.Decode(w.Read(atRestFile))
 		key := ring.Keys[ring.Write]

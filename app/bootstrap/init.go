@@ -255,7 +255,9 @@ func Prepare(ctx context.Context, m *app.Machine, in InitInput, notify func(phas
 	if err != nil {
 		return nil, err
 	}
-	chooseEncryption(ctx, m, in)
+	if err := chooseEncryption(ctx, m, in); err != nil {
+		return nil, err
+	}
 	s := initial(ctx, m, in)
 	s.Encryption = encryption.Setup{Files: m.Host, API: m.API, Cluster: &in.Config.Cluster}
 	s.patch(set)

@@ -15,6 +15,9 @@ func (t *Task) removeManifests(ctx context.Context, f *found) error {
 
 // removeFiles removes certificates, kubeconfig files and what is temporary.
 func (t *Task) removeFiles(ctx context.Context, f *found) error {
+	if err := t.saveKeys(ctx, f); err != nil {
+		return err
+	}
 	if err := t.Host.RemoveAll(ctx, slices.Concat(f.confs, f.certs, f.tmp)...); err != nil {
 		return err
 	}

@@ -262,6 +262,9 @@ func LeftAlone(ctx context.Context, t *Task) ([]Left, error) {
 	if len(names) > 0 {
 		list = append(list, Left{"/etc/cni/net.d", "the pod network's settings; its interfaces and /var/lib/cni stay too"})
 	}
+	if nodefiles.Any(ctx, t.Host, atrest.SavedDir) {
+		list = append(list, Left{atrest.SavedDir, "copies of the keys for encryption at rest; delete them once no data or backup needs them"})
+	}
 	if t.hasUsers(ctx) {
 		list = append(list, Left{"users and groups kubeadm-*", "etcd's data that was moved aside is theirs; once it is gone, too: userdel and groupdel"})
 	}

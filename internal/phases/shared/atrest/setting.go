@@ -27,6 +27,9 @@ const (
 	HistoryName = "hactl-encryption-history.yaml"
 )
 
+// SavedDir is where a reset keeps copies of both files.
+const SavedDir = "/var/lib/hactl/encryption-keys"
+
 // Mode says who configures encryption at rest.
 type Mode string
 
