@@ -105,7 +105,7 @@ func timeOnLaptop(b *testing.B, scripts ...string) (seconds []float64) {
 			b.Fatal(err)
 		}
 		seconds = append(seconds, time.Since(began).Seconds())
-		b.Logf("%.12s: %.1f s", script, seconds[len(seconds)-1])
+		b.Logf("%.12q: %.1f s", script, seconds[len(seconds)-1])
 		if testing.Verbose() {
 			b.Logf("%s", r.Stderr)
 		}

@@ -114,8 +114,8 @@ func (f *fleetLab) reinstalledControlPlane(t *testing.T) {
 	f.settled(t, "cp-1", 3)
 }
 
-// replaceUnderLoad adds cp-4 and removes cp-1 in one edit. Whenever either of them has changed
-// etcd's members or finished a step, etcd must be able to lose a member.
+// replaceUnderLoad adds cp-4 and removes cp-1 in one edit. Before, during and after each
+// change of its members, etcd must be able to lose a member.
 func (f *fleetLab) replaceUnderLoad(t *testing.T) {
 	cp := f.Node("cp-2")
 	kubeconfig := must(t, cp, "cat", "/etc/kubernetes/admin.conf")
