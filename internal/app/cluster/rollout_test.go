@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"errors"
+	"strings"
 	"testing"
 	"time"
 
@@ -174,5 +175,8 @@ func TestFileInUseRollsOut(t *testing.T) {
 		s.Machines["cp-2"].Unread = []string{file}
 		s.apply().exits(0).ran("cp-2: node reload")
 		s.neverRan("cp-1")
+		s.edit("files: [", "files: [{from: audit.yaml, to: /etc/more/a, role: control-plane}, ")
+		s.set("ClusterConfiguration", "scheduler: {extraVolumes: [{name: more, hostPath: /etc/more, mountPath: /more}]}")
+		equal(s, "a note on a file in a new volume", false, strings.Contains(s.apply().exits(0).text, "restarts nothing"))
 	})
 }

@@ -42,7 +42,13 @@ func (b *builder) noteNoRestart(h spec.Host, file spec.File) {
 	if file.From == "" || file.To == spec.ChecksumPath { // only hactl reads these
 		return
 	}
-	note := "no component is known to read " + file.To + " so far, so writing it restarts nothing"
+	c := &b.spec.Cluster
+	for _, v := range slices.Concat(c.APIServer.ExtraVolumes, c.ControllerManager.ExtraVolumes, c.Scheduler.ExtraVolumes) {
+		if h.Role == spec.ControlPlane && strings.HasPrefix(file.To+"/", strings.TrimSuffix(v.HostPath, "/")+"/") {
+			return // the component restarts for its new volume
+		}
+	}
+	note := "no component is known to read " + file.To + ", so writing it restarts nothing"
 	if dir := b.spec.Join(h, spec.Invitation{}).PatchesDir; dir != "" && strings.HasPrefix(file.To, dir) {
 		note = "joined nodes keep their patches; to replace those, run on each: hactl upgrade node --patches " + dir
 	}
