@@ -28,6 +28,9 @@ func newNodeApprove(h *cli.Program) *cobra.Command {
 			hactl-node-approver.service runs this command on each control plane; one of them
 			decides at a time. A certificate is approved if no node has its name yet, or if
 			the request proves that it comes from the machine of that node.
+
+			With profile: hardened, it also approves the serving certificates of kubelets,
+			unless they have a name or an address that belongs to something else.
 		`),
 		Example: "  hactl node approve",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {

@@ -26,10 +26,8 @@ echo_pid() { pgrep -of '^/[a-z/]*echo'; }
 // what it must print.
 type cisRow struct{ checks, script, want string }
 
-const anonymousRow = "1.2.1"
-
 var controlPlaneRows = []cisRow{
-	{anonymousRow, `code $api/version; code $api/readyz; code $api/api/v1/namespaces/kube-public/configmaps/cluster-info`, "401 200 200"},
+	{"1.2.1", `code $api/version; code $api/readyz; code $api/api/v1/namespaces/kube-public/configmaps/cluster-info`, "401 200 200"},
 	{"1.2.3", `k expose pod on-worker-1 --name outside --external-ip 192.0.2.1 --dry-run=server 2>&1 | grep -c 'external IPs is denied'`, "1"},
 	{"1.2.5", `for n in $(k get nodes -o name); do k get --raw /api/v1/nodes/${n#node/}/proxy/healthz 2>&1; echo; done | sort -u
 		flags kube-apiserver | grep -c kubelet-certificate-authority=$ca`, "ok 1"},

@@ -61,6 +61,12 @@ func RotateCA(ctx context.Context, a *app.App, in RotateInput, notify func(phase
 	return rotateca.Run(ctx, t, phases.Options{Notify: notify, Now: m.Now})
 }
 
+// Validate returns a usage fault if a key is unknown, or options contradict each other.
+func (in RotateInput) Validate() error {
+	_, err := in.request()
+	return err
+}
+
 func (in RotateInput) request() (rotateca.Request, error) {
 	r := rotateca.Request{From: in.From, Secret: in.Secret, Force: in.Force}
 	usage := func(what, fix string) (rotateca.Request, error) { return r, phases.CodeUsage.Fault(what, nil, fix) }

@@ -184,6 +184,11 @@ func (s *survey) pin(file, pem string) string {
 		s.ok(fmt.Errorf("read the CA in %s: %w", file, err))
 		return ""
 	}
+	for _, other := range list[1:] {
+		if hash := certs.Pin(other); !slices.Contains(s.OtherCACertHashes, hash) {
+			s.OtherCACertHashes = append(s.OtherCACertHashes, hash)
+		}
+	}
 	return certs.Pin(list[0])
 }
 

@@ -47,6 +47,8 @@ type Facts struct {
 	// CACertHash and EtcdCACertHash are as for --discovery-token-ca-cert-hash.
 	CACertHash     string `json:"caCertHash,omitempty"`
 	EtcdCACertHash string `json:"etcdCACertHash,omitempty"`
+	// OtherCACertHashes are of the further CAs in the same files, as during a rotation.
+	OtherCACertHashes []string `json:"otherCACertHashes,omitempty"`
 	// APIServerVersion is the tag of the image in the manifest.
 	APIServerVersion string `json:"apiServerVersion,omitempty"`
 	// EmulatedVersion is the minor version that the manifest has the API server emulate: "1.36".

@@ -35,6 +35,8 @@ var changes = commands{
 	"node refresh":            (*process).refresh,
 	"upgrade":                 (*process).upgrade,
 	"upgrade etcd":            (*process).restart,
+	"encryption":              (*process).changeEncryption,
+	"certs rotate-ca":         (*process).rotateCA,
 	"certs renew":             (*process).restart,
 	"certs renew all":         always(func(p *process) { p.m.Expired = false }),
 	"node reload":             (*process).reload,

@@ -21,6 +21,8 @@ const (
 )
 
 var queries = commands{
+	"certs rotate-ca --status": (*process).reportRotation,
+	"encryption status":        (*process).reportRotation,
 	"node support": func(p *process) error {
 		p.result = encode(p.m.Support)
 		return nil
@@ -109,7 +111,7 @@ func (p *process) status() error {
 	if !p.serves(p.m) {
 		r.Nodes, p.code = health.Nodes{Error: "the API does not answer"}, 1
 	}
-	p.result = encode(health.Status{Report: r, Healthy: p.code == 0})
+	p.result = encode(health.Status{Report: r, Healthy: p.code == 0, Rotation: p.Rotation()})
 	return nil
 }
 

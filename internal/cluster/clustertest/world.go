@@ -38,6 +38,8 @@ type World struct {
 	down      map[nodeinfo.Role]int
 	etcdID    string
 	serial    int
+	change    *keyChange
+	outcome   string          // of the last CA rotation
 	objects   map[string]bool // the pod network and the manifests
 }
 

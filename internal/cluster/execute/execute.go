@@ -55,6 +55,9 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 }
 
 func (x *executor) stage(ctx context.Context, s plan.Stage) error {
+	if s.Pace == plan.Staged {
+		return x.staged(ctx, s)
+	}
 	x.fleet.BeginStage(s.Name, s.Steps())
 	switch s.Pace {
 	case plan.Parallel:

@@ -50,6 +50,7 @@ func (b *builder) update() {
 	cluster := *b.state.Cluster.Config // as it is after the stages so far
 	b.skipSilent()
 	b.noteDifferences()
+	b.respectCARotation()
 	newcomers := b.newcomers()
 	b.prepare(&cluster, newcomers)
 	b.removeLost() // a dead member blocks joins
@@ -66,6 +67,7 @@ func (b *builder) update() {
 	}
 	b.reloadFiles()
 	b.configure(&cluster)
+	b.followEncryption(&cluster)
 	b.removeAbsentServers()
 	b.upgrade()
 }

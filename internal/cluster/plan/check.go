@@ -48,8 +48,8 @@ func (b *builder) checkIdentities() {
 		}
 		machines[machine] = h.Name
 	}
-	b.checkSame("CA", func(f *HostState) string { return f.CACertHash })
-	b.checkSame("etcd CA", func(f *HostState) string { return f.EtcdCACertHash })
+	b.checkSameCA("CA", func(f *HostState) string { return f.CACertHash })
+	b.checkSameCA("etcd CA", func(f *HostState) string { return f.EtcdCACertHash })
 }
 
 // checkSame refuses hosts that have different values of a cluster's identity.

@@ -85,7 +85,7 @@ func (b *builder) configure(from *config.Cluster) {
 		input = slices.Concat(input, []byte("---\n"), b.encoded(kubeadm.EncodeOwn(&to.HighAvailability)))
 	}
 	b.add(Stage{Name: "configure", Pace: Rolling}, task(b.lead, "the file changes "+report.Names(settings, report.Most),
-		b.restart(b.lead, "apply", "--config", "-").reading(input)))
+		b.restart(b.lead, "apply", "--config", "-").reading(input).muting("Next: hactl encryption enable")))
 	b.roll("refresh", hasOldConfig, b.followers(spec.ControlPlane, spec.Worker), "node", "refresh")
 }
 

@@ -37,6 +37,10 @@ type Stage struct {
 	Tasks []Task `json:"tasks"`
 
 	OnFailure OnFailure `json:"-"`
+	// KeyFile is where control planes keep the secret of a Staged CA rotation. Resumes says that
+	// the rotation has begun already.
+	KeyFile string `json:"-"`
+	Resumes bool   `json:"-"`
 }
 
 // Pace says when the tasks of a stage begin.
