@@ -69,22 +69,33 @@ func Network(dial contact.Dial) func(context.Context, Question) (Answer, error) 
 			settings.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 		}
 		if q.Path == "" {
-			return handshake(ctx, dial, q.Address, settings)
+			return askEtcd(ctx, dial, q.Address, settings)
 		}
 		return roundTrip(ctx, &http.Transport{DialContext: dial, TLSClientConfig: settings, DisableKeepAlives: true}, q)
 	}
 }
 
+// askEtcd tries both versions of HTTP: gRPC needs the second, on which the peer port of etcd 3.5
+// hangs up.
+func askEtcd(ctx context.Context, dial contact.Dial, address string, settings *tls.Config) (Answer, error) {
+	settings.NextProtos = []string{"h2", "http/1.1"}
+	a, err := handshake(ctx, dial, address, settings.Clone(), preface)
+	if err == nil || ctx.Err() != nil {
+		return a, err
+	}
+	settings.NextProtos = nil
+	return handshake(ctx, dial, address, settings, "GET /version HTTP/1.1\r\nHost: etcd\r\n\r\n")
+}
+
 // handshake waits for the server's first byte: with TLS 1.3, a refusal follows the handshake.
-func handshake(ctx context.Context, dial contact.Dial, address string, settings *tls.Config) (Answer, error) {
+func handshake(ctx context.Context, dial contact.Dial, address string, settings *tls.Config, greeting string) (Answer, error) {
 	raw, err := dial(ctx, "tcp", address)
 	if err != nil {
 		return Answer{}, err
 	}
 	context.AfterFunc(ctx, func() { _ = raw.Close() })
-	settings.NextProtos = []string{"h2", "http/1.1"}
 	conn := tls.Client(raw, settings)
-	_, _ = io.WriteString(conn, preface) // Read reports the reason
+	_, _ = io.WriteString(conn, greeting) // Read reports the reason
 	var alert *net.OpError
 	switch _, err := conn.Read(make([]byte, 1)); {
 	case errors.As(err, &alert) && alert.Op == "remote error":
