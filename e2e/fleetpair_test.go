@@ -22,6 +22,7 @@ func TestFleetPair(t *testing.T) {
 	f.addAudit(t)
 	f.change(t, "apply")
 	network(t, f.Lab)
+	f.addBudget(t)
 
 	t.Run("Support", f.supportWithoutQuorum)
 	f.flags = "--allow-outage --no-snapshot --adopt-kubelets"
@@ -45,7 +46,11 @@ func TestFleetPair(t *testing.T) {
 			t.Errorf("the API server was %s, and is %s", during, after)
 		}
 	})
-	t.Run("Budget", func(t *testing.T) { f.finishDespiteBudget(t, "cp-1") })
+	t.Run("Budget", func(t *testing.T) {
+		f.killAt(t, "apply", "cp-1: upgrade apply.*: control-plane started",
+			"cp-1: upgrade etcd: control-plane started", "cp-1: upgrade node: kubelet started")
+		f.finishDespiteBudget(t, "cp-1")
+	})
 }
 
 func (f *fleetLab) changeFiles(t *testing.T) {

@@ -92,6 +92,7 @@ hosts:
 // a crash, ten killed operators and a PodDisruptionBudget.
 func TestFleetUpgrade(t *testing.T) {
 	f := createBalanced(t)
+	f.addBudget(t)
 	t.Run("Configure", f.configure)
 	f.edit(t, "kind: Hosts\n", localMirror)
 	f.flags = "--no-snapshot --adopt-kubelets"
@@ -129,12 +130,18 @@ func (f *fleetLab) crashSecondServer(t *testing.T) {
 	}
 }
 
+// addBudget starts a pod on the worker that must not be evicted.
+func (f *fleetLab) addBudget(t *testing.T) {
+	cp := f.Node("cp-1")
+	kubectl(t, cp, "create", "deployment", "db", "--image", build.EchoImage, "--replicas=0")
+	kubectl(t, cp, "patch", "deployment", "db", "-p", `{"spec": {"replicas": 1, "template": {"spec": {"terminationGracePeriodSeconds": 0}}}}`)
+	kubectl(t, cp, "create", "poddisruptionbudget", "keep-db", "--selector=app=db", "--min-available=1")
+	kubectl(t, cp, "rollout", "status", "deployment/db", "--timeout=3m")
+}
+
 // finishDespiteBudget completes the upgrade, in which the worker's drain fails at first.
 func (f *fleetLab) finishDespiteBudget(t *testing.T, planes ...string) {
 	cp := f.Node("cp-1")
-	kubectl(t, cp, "create", "deployment", "db", "--image", build.EchoImage)
-	kubectl(t, cp, "create", "poddisruptionbudget", "keep-db", "--selector=app=db", "--min-available=1")
-	kubectl(t, cp, "rollout", "status", "deployment/db", "--timeout=3m")
 	f.cluster(t, "apply --yes --drain-timeout 5s", 4, "worker-1: upgrade node", "keep-db")
 	kubectl(t, cp, "delete", "poddisruptionbudget", "keep-db")
 	f.change(t, "apply")
