@@ -124,6 +124,7 @@ func TestClusterVirtualAddress(t *testing.T) {
 	prerequisite(t, "Join", h.join)
 	t.Run("Again", h.again)
 	t.Run("Sandbox", h.sandbox)
+	t.Run("SlowServers", h.slowServers)
 	t.Run("Expiration", func(t *testing.T) { sameAsKubeadm(t, cp) })
 	t.Run("ManualChanges", func(t *testing.T) { adoptAndDrop(t, p) })
 	t.Run("RenewCA", func(t *testing.T) { renewCA(t, h.hosts) })

@@ -28,6 +28,7 @@ func TestHighAvailability(t *testing.T) {
 		{"Join", h.join},
 		{"Again", h.again},
 		{"Sandbox", h.sandbox},
+		{"SlowServers", h.slowServers},
 		{"Takeover", h.takeover},
 		{"Upgrade", h.upgrade},
 		{"Leaves", h.resets},

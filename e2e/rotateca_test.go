@@ -25,7 +25,7 @@ func TestRotateCA(t *testing.T) {
 	r.startClient(t)
 	r.leak(t)
 	r.leakWorks(t, true, hosts...)
-	clients := &rotationClients{lab: lab}
+	clients := &rotationClients{lab: lab, endpoint: lab.Endpoint()}
 
 	prerequisite(t, "Trust", func(t *testing.T) {
 		clients.during(t, func() { p.section(t, "1. Trust both") })
@@ -71,6 +71,7 @@ func TestRotateCA(t *testing.T) {
 // rotationClients use the cluster with the admin.conf from before each stage.
 type rotationClients struct {
 	lab              *nodes.Lab
+	endpoint         string
 	ledger           load.Ledger
 	took             time.Duration
 	requests, failed int
@@ -79,7 +80,7 @@ type rotationClients struct {
 func (c *rotationClients) during(t *testing.T, stage func()) {
 	t.Helper()
 	conf := must(t, c.lab.Node("cp-1"), "cat", "/etc/kubernetes/admin.conf")
-	l, err := load.Start(t.Context(), []byte(conf), c.lab.Endpoint(), c.lab.Dial)
+	l, err := load.Start(t.Context(), []byte(conf), c.endpoint, c.lab.Dial)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -108,7 +108,7 @@ func driftTasks(ctx context.Context, m *app.Machine, s *Upgrading, to target) {
 	s.saving = autosnapshot.Setup{Host: m.Host, Dir: snapshot.Dir}
 	s.saving.Recorded(ctx)
 	s.Balancing = m.Balancing(c, func() kube.API { return s.publish.API })
-	s.Balancing.Force = true
+	s.Balancing.Force, s.Balancing.KeepBackends = true, true
 	if unit, err := m.Host.ReadFile(ctx, loadbalancer.SyncFile); err == nil {
 		if command := units.Command(unit); len(command) > 0 {
 			s.Balancing.Executable = func() (string, error) { return command[0], nil }

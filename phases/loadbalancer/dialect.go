@@ -16,8 +16,9 @@ import (
 
 // dialect is how a balancer's file must differ on this host.
 type dialect struct {
-	ipv6    bool             // clients connect over IPv6
-	haproxy *version.Version // nil if unknown
+	ipv6            bool             // clients connect over IPv6
+	haproxy         *version.Version // nil if unknown
+	withoutFallback bool             // see OnNode.KeepBackends
 }
 
 func (b *Balancer) findDialect(ctx context.Context) dialect {

@@ -28,6 +28,9 @@ type OnNode struct {
 	API func() kube.API
 	// Force replaces files that were changed by hand; copies are kept.
 	Force bool
+	// KeepBackends adds no fallback to a file from an earlier hactl, because a comparison would
+	// take its absence for a manual change.
+	KeepBackends bool
 	// Limit is how long API may take to grant the unit its right.
 	Limit time.Duration
 
@@ -136,6 +139,10 @@ func (b *OnNode) makeTasks(ctx context.Context, servers []lbfiles.Server) error 
 			return err
 		}
 		one.dialect = one.findDialect(ctx)
+		if b.KeepBackends && p == HAProxy {
+			have, _ := nodefiles.ReadIfExists(ctx, b.Host, p.File()) // the phase reports an error
+			one.dialect.withoutFallback = lbfiles.OfNode(have) && !lbfiles.HasFallback(have)
+		}
 		t, err := one.Task(servers, b.Force)
 		if err != nil {
 			return err

@@ -125,6 +125,8 @@ type HAProxy struct {
 	IPv6 bool
 	// Version is that of the HAProxy that loads the file; nil means a current one.
 	Version *version.Version
+	// WithoutFallback leaves out the backend for overloaded API servers; see HasFallback.
+	WithoutFallback bool
 }
 
 // before reports whether the file is for a version older than the given one.
@@ -160,6 +162,9 @@ func (h HAProxy) Render() ([]byte, error) {
 	values["Log"], values["Limits"] = h.logTarget(), h.limits()
 	if h.OfNode {
 		values["OfNode"] = ofNode
+	}
+	if values["UseFallback"], values["Fallback"], err = h.fallback(); err != nil {
+		return nil, err
 	}
 	return balancing("haproxy.cfg", values, h.Servers)
 }
