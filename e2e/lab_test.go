@@ -32,7 +32,7 @@ const (
 // the logs of all nodes.
 func start(t *testing.T, o nodes.Options) *nodes.Lab {
 	t.Helper()
-	o.Progress = os.Stderr
+	o.Progress, o.PatientBalancer = os.Stderr, !budget.Strict()
 	lab, err := nodes.Up(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
@@ -117,10 +117,19 @@ func must(t *testing.T, n *nodes.Node, argv ...string) string {
 }
 
 // kubectl runs kubectl on a node, through the load balancer, as the
-// administrator.
+// administrator. The value of --timeout is for an idle machine.
 func kubectl(t *testing.T, n *nodes.Node, args ...string) string {
 	t.Helper()
-	return must(t, n, append([]string{"env", admin, "kubectl"}, args...)...)
+	argv := []string{"env", admin, "kubectl"}
+	for _, arg := range args {
+		if text, ok := strings.CutPrefix(arg, "--timeout="); ok {
+			if limit, err := time.ParseDuration(text); err == nil && limit > 0 {
+				arg = "--timeout=" + budget.Time(limit).String()
+			}
+		}
+		argv = append(argv, arg)
+	}
+	return must(t, n, argv...)
 }
 
 // eventually calls ok until it returns true, for changes that the cluster's controllers

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/e2e/build"
-	"github.com/hactl/hactl/e2e/load"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -130,7 +129,7 @@ func TestLivedInHA(t *testing.T) {
 	tenChanges.makeOn(t, planes)
 
 	writes := startWriterOf(t, cp, lab.Endpoint(), newObjects)
-	clients, err := load.Start(t.Context(), []byte(must(t, cp, "cat", "/etc/kubernetes/admin.conf")), lab.Endpoint(), lab.Dial)
+	clients, err := loadProfile().Start(t.Context(), []byte(must(t, cp, "cat", "/etc/kubernetes/admin.conf")), lab.Endpoint(), lab.Dial)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -86,7 +86,7 @@ func (c *chain) awaitPods(t *testing.T) {
 
 // measure runs a step under load, and checks that all acknowledged writes so far are there.
 func (c *chain) measure(t *testing.T, what string, do func()) {
-	l, err := load.Start(t.Context(), c.admin, c.lab.Endpoint(), c.lab.Dial)
+	l, err := loadProfile().Start(t.Context(), c.admin, c.lab.Endpoint(), c.lab.Dial)
 	if err != nil {
 		t.Fatal(err)
 	}

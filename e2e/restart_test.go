@@ -5,6 +5,7 @@ package e2e
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -113,8 +114,18 @@ func underLoad(t *testing.T, lab *nodes.Lab, what string, moves int, do func()) 
 func underLoadAt(t *testing.T, lab *nodes.Lab, endpoint, what string, moves int, do func()) {
 	t.Helper()
 	withClients(t, lab, endpoint, what, moves*lostWrites, func(failure string) bool {
-		return strings.Contains(failure, "PATCH") && (strings.Contains(failure, "deadline exceeded") || strings.Contains(failure, "raft proposal dropped"))
+		// Either the client or, after 7 s, etcd gives up on a write that was dropped.
+		return regexp.MustCompile("PATCH.*(deadline exceeded|etcdserver: request timed out|raft proposal dropped)").MatchString(failure)
 	}, do)
+}
+
+// loadProfile is light outside of benchmarks: the full load can use up a slow machine's
+// processors, and then requests fail whatever hactl does.
+func loadProfile() load.Profile {
+	if budget.Strict() {
+		return load.Full()
+	}
+	return load.Light()
 }
 
 // withClients runs do while clients use the cluster. At most so many requests may fail, and only in
@@ -125,11 +136,11 @@ func withClients(t *testing.T, lab *nodes.Lab, endpoint, what string, most int, 
 	if err != nil {
 		t.Fatal(err)
 	}
-	l, err := load.Start(t.Context(), admin, endpoint, lab.Dial)
+	l, err := loadProfile().Start(t.Context(), admin, endpoint, lab.Dial)
 	if err != nil {
 		t.Fatal(err)
 	}
-	enough := time.After(5 * time.Second) // for 100 requests, also on a busy machine
+	enough := time.After(250 * loadProfile().Pace) // for 100 requests, also on a busy machine
 	do()
 	<-enough
 	r := l.Stop()

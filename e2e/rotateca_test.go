@@ -80,7 +80,7 @@ type rotationClients struct {
 func (c *rotationClients) during(t *testing.T, stage func()) {
 	t.Helper()
 	conf := must(t, c.lab.Node("cp-1"), "cat", "/etc/kubernetes/admin.conf")
-	l, err := load.Start(t.Context(), []byte(conf), c.endpoint, c.lab.Dial)
+	l, err := loadProfile().Start(t.Context(), []byte(conf), c.endpoint, c.lab.Dial)
 	if err != nil {
 		t.Fatal(err)
 	}

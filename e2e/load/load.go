@@ -23,16 +23,9 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 )
 
-const (
-	// pace is the time between two requests: 50 each second, half of them writes.
-	pace    = 20 * time.Millisecond
-	watches = 20
-	// answerLimit is how long a request may take.
-	answerLimit = 5 * time.Second
-)
-
 // Load is the load on one cluster.
 type Load struct {
+	profile Profile
 	address string
 	// clients take turns: one opens a connection for each request, as kubectl does,
 	// one has a connection for all (HTTP/2), as controllers do. There is none that
@@ -64,9 +57,14 @@ type Report struct {
 	Behind []string
 }
 
+// Start begins the Full load.
+func Start(ctx context.Context, kubeconfig []byte, address string, dial func(ctx context.Context, network, address string) (net.Conn, error)) (*Load, error) {
+	return Full().Start(ctx, kubeconfig, address, dial)
+}
+
 // Start begins the load as the administrator of a kubeconfig. The address is that of
 // the load balancer. Each client opens its connections with dial.
-func Start(ctx context.Context, kubeconfig []byte, address string, dial func(ctx context.Context, network, address string) (net.Conn, error)) (*Load, error) {
+func (p Profile) Start(ctx context.Context, kubeconfig []byte, address string, dial func(ctx context.Context, network, address string) (net.Conn, error)) (*Load, error) {
 	rest, err := clientcmd.RESTConfigFromKubeConfig(kubeconfig)
 	if err != nil {
 		return nil, err
@@ -77,7 +75,7 @@ func Start(ctx context.Context, kubeconfig []byte, address string, dial func(ctx
 	}
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(rest.CAData)
-	l := &Load{address: address}
+	l := &Load{profile: p, address: address}
 	for i := range l.clients {
 		l.clients[i] = &http.Client{Transport: &http.Transport{
 			DialContext: dial, TLSClientConfig: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}},
@@ -90,7 +88,7 @@ func Start(ctx context.Context, kubeconfig []byte, address string, dial func(ctx
 	l.last = time.Now()
 	ctx, l.stop = context.WithCancel(ctx)
 	l.running.Go(func() { l.requests(ctx) })
-	for i := range watches {
+	for i := range p.Watches {
 		l.running.Go(func() { l.watch(ctx, i) })
 	}
 	return l, nil
@@ -127,7 +125,7 @@ func (l *Load) begin(ctx context.Context) error {
 }
 
 func (l *Load) do(ctx context.Context, client int, method, path, kind, body string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, l.profile.Timeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, method, "https://"+l.address+path, strings.NewReader(body))
 	if err != nil {
@@ -148,7 +146,7 @@ func (l *Load) do(ctx context.Context, client int, method, path, kind, body stri
 
 // requests sends a write and a read in turn, without waiting for answers.
 func (l *Load) requests(ctx context.Context) {
-	tick := time.NewTicker(pace)
+	tick := time.NewTicker(l.profile.Pace)
 	defer tick.Stop()
 	var sent sync.WaitGroup
 	defer sent.Wait()
@@ -187,14 +185,13 @@ func (l *Load) record(began time.Time, number int, what string, err error) {
 	}
 }
 
-// watch follows the object until it has seen the last write, or for a second after
-// the load has stopped. Like client-go, it continues an ended watch from the last
-// version.
+// watch follows the objects until shortly after the load has stopped. Like client-go, it
+// continues an ended watch from the last version.
 func (l *Load) watch(ctx context.Context, number int) {
 	// A watch outlives the requests by a moment, to see the last write.
 	watching, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	context.AfterFunc(ctx, func() { time.AfterFunc(time.Second, cancel) })
+	context.AfterFunc(ctx, func() { time.AfterFunc(l.profile.WatchDelay, cancel) })
 	version, seen := "0", 0
 	for watching.Err() == nil {
 		// Without a pause, the handshakes of refused watches keep a slow server down.

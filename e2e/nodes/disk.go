@@ -95,7 +95,7 @@ func (n *Node) identity() map[string][]byte {
 	}
 	switch {
 	case n.role == LoadBalancer && !n.lab.bare():
-		files[strings.TrimPrefix(haproxyFile, "/")] = haproxyConfig(n.lab.backends())
+		files[strings.TrimPrefix(haproxyFile, "/")] = n.lab.balancerConfig()
 	case !n.lab.groups.unified:
 		files["etc/hactl-lab/kubelet.conf.d/20-cgroup-v1.conf"] = []byte(`# This machine has cgroup v1, which the kubelet refuses by default.
 apiVersion: kubelet.config.k8s.io/v1beta1

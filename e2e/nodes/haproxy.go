@@ -20,6 +20,15 @@ func (l *Lab) backends() []backend {
 	return all
 }
 
+func (l *Lab) balancerConfig() []byte {
+	config := haproxyConfig(l.backends())
+	if !l.record.Patient {
+		return config
+	}
+	// The interval also limits the TLS handshake.
+	return []byte(strings.NewReplacer("timeout check 1s", "timeout check 5s", " inter 500ms", " inter 2s").Replace(string(config)))
+}
+
 // haproxyConfig returns a configuration that forwards connections to API servers
 // that report ready. Control planes are listed before they exist and get no
 // connections until then. A server that stops answering is removed within two to

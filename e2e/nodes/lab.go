@@ -32,6 +32,9 @@ type Options struct {
 	Bare          bool          // the nodes have no Kubernetes software; the lab serves it
 	Keep          bool          // the lab outlives this process, until Down
 	Progress      io.Writer     // nil prints nothing
+	// PatientBalancer makes the lab's HAProxy keep API servers that are slow because this machine
+	// is. It notices failed ones later.
+	PatientBalancer bool
 }
 
 // Lab is a running lab.
@@ -214,7 +217,7 @@ func (l *Lab) introduce(ctx context.Context) error {
 		if err := n.WriteFile(ctx, "/etc/hosts", l.hosts(n), 0o644); err != nil || n.role != LoadBalancer || l.bare() {
 			return err
 		}
-		if err := n.WriteFile(ctx, haproxyFile, haproxyConfig(l.backends()), 0o644); err != nil {
+		if err := n.WriteFile(ctx, haproxyFile, l.balancerConfig(), 0o644); err != nil {
 			return err
 		}
 		_, err := n.Run(ctx, "systemctl", "reload", "haproxy.service")

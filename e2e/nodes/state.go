@@ -20,6 +20,7 @@ import (
 type record struct {
 	Name      string
 	Keep      bool
+	Patient   bool // see Options.PatientBalancer
 	Keeper    process
 	Nodes     []string
 	Artifacts build.Artifacts

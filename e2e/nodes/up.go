@@ -66,7 +66,7 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 	if r, err := readRecord(o.Name); err == nil && r.Keeper.alive() {
 		return nil, fmt.Errorf("lab %s is already running: take it down first", o.Name)
 	}
-	r := record{Name: o.Name, Keep: o.Keep, Nodes: names, Artifacts: *artifacts, Upgrades: upgrades}
+	r := record{Name: o.Name, Keep: o.Keep, Patient: o.PatientBalancer, Nodes: names, Artifacts: *artifacts, Upgrades: upgrades}
 	// Remove what a lab of this name left when the machine stopped.
 	if err := removeLab(ctx, r, groups); err != nil {
 		return nil, err
