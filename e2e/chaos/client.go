@@ -28,9 +28,9 @@ const answerLimit = time.Second
 // administrator. Each request uses a new connection, so that none is affected by
 // the state of an earlier one.
 type client struct {
-	lab  *nodes.Lab
-	http *http.Client
-	etcd *tls.Config
+	lab       *nodes.Lab
+	http      *http.Client
+	api, etcd *tls.Config
 }
 
 // newClient uses the credentials of a control plane.
@@ -47,10 +47,7 @@ func newClient(ctx context.Context, lab *nodes.Lab, n *nodes.Node) (*client, err
 	if err != nil {
 		return nil, err
 	}
-	c := &client{lab: lab, http: &http.Client{
-		Timeout:   answerLimit,
-		Transport: &http.Transport{DialContext: lab.Dial, TLSClientConfig: api, DisableKeepAlives: true},
-	}}
+	c := apiClient(lab, api)
 	const pki = "/etc/kubernetes/pki/etcd/"
 	var files [3][]byte
 	for i, name := range []string{"ca.crt", "healthcheck-client.crt", "healthcheck-client.key"} {
@@ -60,6 +57,21 @@ func newClient(ctx context.Context, lab *nodes.Lab, n *nodes.Node) (*client, err
 	}
 	c.etcd, err = tlsConfig(files[0], files[1], files[2])
 	return c, err
+}
+
+func apiClient(lab *nodes.Lab, api *tls.Config) *client {
+	return &client{lab: lab, api: api, http: &http.Client{
+		Timeout:   answerLimit,
+		Transport: &http.Transport{DialContext: lab.Dial, TLSClientConfig: api, DisableKeepAlives: true},
+	}}
+}
+
+// withCertificateOf returns a client of the API that trusts the same CAs. It presents the other
+// client's certificate even if the server does not ask for its issuer.
+func (c *client) withCertificateOf(other *client) *client {
+	api := c.api.Clone()
+	api.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &other.api.Certificates[0], nil }
+	return apiClient(c.lab, api)
 }
 
 func tlsConfig(ca, cert, key []byte) (*tls.Config, error) {

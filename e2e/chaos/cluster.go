@@ -62,10 +62,11 @@ type cluster struct {
 	joins  joinCommands
 	usual  map[string]time.Duration // how long each command took last
 
-	id       uint64    // the cluster ID of etcd
-	space    string    // the UID of namespace kube-system
-	version  string    // of Kubernetes
-	faultEnd time.Time // when the last fault ended
+	id        uint64    // the cluster ID of etcd
+	space     string    // the UID of namespace kube-system
+	version   string    // of Kubernetes
+	encrypted bool      // at rest
+	faultEnd  time.Time // when the last fault ended
 }
 
 // joinCommands are part of the result of init.
@@ -78,6 +79,7 @@ func newCluster(lab *nodes.Lab, log *journal, hactl string) *cluster {
 	return &cluster{lab: lab, log: log, hactl: hactl, usual: map[string]time.Duration{
 		"init": 6 * time.Second, "join": 8 * time.Second, "reset": 3 * time.Second, "certs": 12 * time.Second,
 		"etcd": 8 * time.Second, "apply": 15 * time.Second, "upgrade": 20 * time.Second,
+		"encryption": 10 * time.Second, "node": 12 * time.Second, "cluster": 12 * time.Second,
 	}}
 }
 
@@ -99,7 +101,7 @@ func (c *cluster) prepareNodes(ctx context.Context) error {
 		}
 	}
 	c.used = true
-	c.client, c.load, c.id, c.space = nil, nil, 0, ""
+	c.client, c.load, c.id, c.space, c.encrypted = nil, nil, 0, "", false
 	c.version = c.lab.Versions().Kubernetes
 	lb := c.node(balancer)
 	if err := lb.WriteFile(ctx, balancerFile, []byte(balancerText), 0o644); err != nil {
@@ -121,7 +123,33 @@ func (c *cluster) equip(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := c.installSoftware(ctx); err != nil {
+		return err
+	}
 	return c.lab.PodNetwork(ctx, podCIDR)
+}
+
+// renewJoinCommands replaces those of init, after their token or certificate key was revoked.
+func (c *cluster) renewJoinCommands(ctx context.Context) error {
+	var worker, plane struct{ JoinCommand, CertificateKey string }
+	n := c.node(planes[0])
+	first, err := c.must(ctx, n, "token", "create", "--print-join-command")
+	if err != nil {
+		return err
+	}
+	second, err := c.must(ctx, n, "token", "create", "--print-join-command", "--control-plane")
+	if err := errors.Join(err, json.Unmarshal(first.result, &worker), json.Unmarshal(second.result, &plane)); err != nil {
+		return err
+	}
+	c.joins.CertificateKey = plane.CertificateKey
+	c.joins.Join.WorkerCommand, c.joins.Join.ControlPlaneCommand = worker.JoinCommand, plane.JoinCommand
+	return c.giveKey(ctx)
+}
+
+// useClient gives the checks and the load other credentials.
+func (c *cluster) useClient(next *client) {
+	defer c.load.pause()()
+	c.client, c.load.client = next, next
 }
 
 // giveKey writes the certificate key where each control plane finds it.

@@ -20,7 +20,7 @@ const (
 	yearsOff       = "clock years off"
 )
 
-// lifeKinds take minutes, so they only occur if --only names them.
+// lifeKinds take minutes or need another lab, so they only occur if --only names them.
 func lifeKinds() []kind {
 	list := []kind{
 		{name: upgradeKilled, run: versionChange},
@@ -29,7 +29,11 @@ func lifeKinds() []kind {
 		{name: yearsOff, variants: []string{"ten months ahead", "three years ahead", "a year behind"}, run: renewWithWrongClock},
 	}
 	for i := range list {
-		list[i].weight, list[i].nodes = 1, planes
+		list[i].nodes = planes
+	}
+	list = slices.Concat(list, keyKinds(), bareKinds())
+	for i := range list {
+		list[i].weight = 1
 	}
 	return list
 }

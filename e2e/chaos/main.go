@@ -128,7 +128,7 @@ func runSession(ctx context.Context, o options, list []fault, save func(record) 
 			return r, err
 		}
 	}
-	size := nodes.Options{Name: o.lab, ControlPlanes: len(planes), Workers: len(workers), LoadBalancers: 1, Progress: os.Stderr}
+	size := nodes.Options{Name: o.lab, ControlPlanes: len(planes), Workers: len(workers), LoadBalancers: 1, Bare: needsBareLab(list), Progress: os.Stderr}
 	if needsUpgrade(list) {
 		size.From = build.PatchBefore
 	}

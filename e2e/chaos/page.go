@@ -79,6 +79,9 @@ A gap is the longest time without an acknowledged write through the load balance
 - **Two of three control planes are lost** with their disks: `+"`hactl recover`"+` makes a new etcd cluster of the third, and two empty machines join.
 - **An upgrade** of the control planes to the next patch release, or back, is killed. In the lab, both releases are the same code with different version numbers.
 - **All control planes are lost** with their disks: `+"`hactl recover --snapshot`"+` restores the cluster on one empty machine, and two others join.
+- **A change of keys** is killed, or loses power, each time that it is one node's turn: the rotation of all CAs and the service account key, to its end or with a rollback, and a change of encryption at rest. Afterwards, distrusted certificates must be refused, and a Secret must be readable only through the API.
+- **The preparation** of a reinstalled machine is killed, or loses power.
+- **The orchestrator**, `+"`hactl cluster apply`"+`, is killed while it removes a node, and while it adds it again.
 - **A clock is months or years off** on the control plane that renews its certificates.
 - **etcd is full**: one member has reached its quota, so etcd refuses all writes until `+"`hactl etcd alarm disarm`"+`.
 - **All certificates** of a control plane expire while it has no power.
@@ -109,7 +112,7 @@ The requirements are those of the lab (see e2e/README.md). The seed determines t
 
     go run ./e2e/chaos --seed 1 --from 17 --faults 1
 
-Kinds that take minutes only occur if they are named:
+Kinds that take minutes only occur if they are named. With those of the preparation or the orchestrator, the lab has bare machines:
 
     go run ./e2e/chaos --seed 5 --from 502 --faults 10 --only "` + lifeNames() + `"
 
