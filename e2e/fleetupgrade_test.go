@@ -58,7 +58,7 @@ func TestFleetTakeover(t *testing.T) {
 // that is not in the file.
 func createBalanced(t *testing.T) *fleetLab {
 	t.Helper()
-	f := &fleetLab{Lab: startBalanced(t, nodes.Options{Name: "fleet-upgrade", Workers: 1, From: build.MinorBefore})}
+	f := &fleetLab{Lab: startBalanced(t, nodes.Options{Name: "fleet-upgrade", Workers: 1, From: "v1.33", To: "v1.34"})}
 	must(t, f.Node("lb-1"), "cp", "/etc/haproxy/haproxy.cfg", "/root")
 	installCrictl(t, f.Lab)
 	var err error
