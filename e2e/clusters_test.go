@@ -107,8 +107,8 @@ func TestClusterRecovery(t *testing.T) {
 
 // TestClusterVirtualAddress has the load balancers on its control planes and a local one on
 // its worker. It renews a CA, handles manual changes, and loses the node with the address.
+// It runs alone: beside another cluster, its parallel joins overload a slow machine.
 func TestClusterVirtualAddress(t *testing.T) {
-	t.Parallel()
 	lab := start(t, nodes.Options{Name: "clustervirtual", ControlPlanes: 3, Workers: 1})
 	cp, worker, vip := lab.Node("cp-1"), lab.Node("worker-1"), nodes.SpareAddress.String()
 	h := &highAvailability{
