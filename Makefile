@@ -40,6 +40,9 @@ export CGO_ENABLED := 0
 export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -tags=$(TAGS)
 # With less garbage collection, compilers need a sixth less time.
 QUICK   := GOGC=$${GOGC:-400}
+# The race detector would spend most of its time in the inner loops of scrypt and the YAML parsers.
+# Decoded values are still watched, because encoding/json writes them.
+RACE    := -race -gcflags=golang.org/x/crypto/scrypt=-race=false -gcflags=go.yaml.in/yaml/...=-race=false
 
 help: ## show this help
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -78,7 +81,7 @@ lint:
 race: root
 	@mkdir -p $(LOGS)
 	@$(QUICK) $(TOOL) gotestsum --jsonfile $(LOGS)/check.json --raw-command -- \
-		env CGO_ENABLED=1 $(GO) test -json -race -short -vet=off -tags $(TAGS),root -timeout 30m ./...
+		env CGO_ENABLED=1 $(GO) test -json $(RACE) -short -vet=off -tags $(TAGS),root -timeout 30m ./...
 	@$(GO) run ./e2e/internal/tiers skips $(LOGS)/check.json
 	@$(GO) -C e2e/timeline test -vet=off ./...
 
