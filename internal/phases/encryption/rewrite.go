@@ -20,7 +20,8 @@ import (
 
 const (
 	// writers is how many Secrets are rewritten at once. It bounds memory and the load on etcd.
-	writers = 4
+	// With fewer, etcd syncs its disk for nearly each Secret instead of for a batch.
+	writers = 16
 	// passes is how often a Secret is tried.
 	passes = 3
 	// reportEvery is the number of Secrets between two reports of progress.
