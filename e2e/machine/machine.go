@@ -84,15 +84,18 @@ type Version struct{ Of, Is string }
 // Versions returns the versions of the programs on the lab's first control plane.
 func Versions(ctx context.Context, lab *nodes.Lab) ([]Version, error) {
 	list := []Version{{"Kubernetes", lab.Versions().Kubernetes}, {"etcd", lab.Versions().Etcd}}
-	for _, p := range []struct {
+	type program struct {
 		of   string
 		argv []string
-	}{
-		{"hactl", []string{"hactl", "version"}},
-		{"kubeadm", []string{"kubeadm", "version", "-o", "short"}},
-		{"containerd", []string{"containerd", "--version"}},
-		{"runc", []string{"runc", "--version"}},
-	} {
+	}
+	programs := []program{{"hactl", []string{"hactl", "version"}}}
+	if lab.MirrorEnv() == nil { // bare machines have none of these
+		programs = append(programs,
+			program{"kubeadm", []string{"kubeadm", "version", "-o", "short"}},
+			program{"containerd", []string{"containerd", "--version"}},
+			program{"runc", []string{"runc", "--version"}})
+	}
+	for _, p := range programs {
 		r, err := lab.Node("cp-1").Run(ctx, p.argv...)
 		if err != nil {
 			return nil, err
