@@ -41,7 +41,7 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -tags=$(TAGS)
 # With less garbage collection, compilers need a sixth less time.
 QUICK   := GOGC=$${GOGC:-400}
 # The race detector would spend most of its time in the inner loops of scrypt and the YAML parsers.
-# Decoded values are still watched, because encoding/json writes them.
+# It therefore misses what yaml/v3 writes into a value, but not what sigs.k8s.io/yaml does.
 RACE    := -race -gcflags=golang.org/x/crypto/scrypt=-race=false -gcflags=go.yaml.in/yaml/...=-race=false
 
 help: ## show this help
