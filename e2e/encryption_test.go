@@ -22,15 +22,25 @@ import (
 
 const wantsEncryption = "---\napiVersion: hactl.io/v1alpha1\nkind: HighAvailability\nsecretsEncryption: true\n"
 
-// TestEncryption encrypts 10,000 Secrets of 1 KiB on three control planes, as the docs show it.
-// The subtests can run alone.
+// TestEncryptionMany measures how three control planes encrypt 10,000 Secrets of 1 KiB.
+func TestEncryptionMany(t *testing.T) {
+	lab, _ := balanced(t, "encrypt-many", 0, "")
+	a := plantSecret(t, lab, lab.Node("cp-1"), lab.Node("cp-2"), lab.Node("cp-3"))
+	a.createSecrets(t, 10_000, 1<<10)
+	p := openPage(t, lab, "encryption.md")
+	a.measure(t, "enable", func() { p.section(t, "Enable it on a running cluster") })
+	a.encrypted(t)
+}
+
+// TestEncryption encrypts the Secrets of three control planes, as the docs show it. Some have the
+// largest size that is allowed. The subtests can run alone.
 func TestEncryption(t *testing.T) {
 	lab, r := balanced(t, "encrypt", 0, "")
 	a := plantSecret(t, lab, lab.Node("cp-1"), lab.Node("cp-2"), lab.Node("cp-3"))
 	cp, last := a.planes[0], a.planes[2]
 	a.plain(t)
 	p := openPage(t, lab, "encryption.md")
-	a.createSecrets(t, 10_000)
+	a.createSecrets(t, 32, corev1.MaxSecretSize)
 	a.measure(t, "enable", func() { p.section(t, "Enable it on a running cluster") })
 	p.section(t, "Check it")
 	a.encrypted(t)
@@ -42,7 +52,7 @@ func TestEncryption(t *testing.T) {
 	})
 	t.Run("Rotate", func(t *testing.T) {
 		first := a.encrypted(t)
-		a.measure(t, "rotate", func() { a.drive(t, cp, "rotate") })
+		underLoad(t, lab, "rotate", 0, func() { a.drive(t, cp, "rotate") })
 		if a.encrypted(t) == first {
 			t.Error("the key has not changed")
 		}
@@ -111,7 +121,7 @@ func (a *atRest) measure(t *testing.T, what string, change func()) {
 	}
 }
 
-func (a *atRest) createSecrets(t *testing.T, count int) {
+func (a *atRest) createSecrets(t *testing.T, count, size int) {
 	settings, err := clientcmd.RESTConfigFromKubeConfig([]byte(must(t, a.planes[0], "cat", "/etc/kubernetes/admin.conf")))
 	fatalIf(t, err)
 	settings.Dial, settings.Proxy = a.lab.Dial, http.ProxyURL(nil)
@@ -122,7 +132,7 @@ func (a *atRest) createSecrets(t *testing.T, count int) {
 		group.Go(func() error {
 			return api.Create(t.Context(), &corev1.Secret{
 				ObjectMeta: metav1.ObjectMeta{Namespace: "default", Name: fmt.Sprint("many-", i)},
-				Data:       map[string][]byte{"a": make([]byte, 1<<10)},
+				Data:       map[string][]byte{"a": make([]byte, size)},
 			})
 		})
 	}

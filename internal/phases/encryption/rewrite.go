@@ -19,7 +19,7 @@ import (
 )
 
 const (
-	// writers is how many Secrets are rewritten at once. It bounds memory and the load on etcd.
+	// writers is how many Secrets are rewritten at once. It bounds the load on etcd.
 	// With fewer, etcd syncs its disk for nearly each Secret instead of for a batch.
 	writers = 16
 	// passes is how often a Secret is tried.
@@ -78,16 +78,12 @@ func rewriteAll(ctx context.Context, api kube.API, names []string) error {
 	return context.Cause(ctx)
 }
 
-// rewrite updates a Secret without changing it. An API server stores such an update if it read
-// the object with another key than it writes with (k8s.io/apiserver v0.37, storage/etcd3).
+// rewrite has the API server store a Secret with the key that it writes with. If the Secret has
+// been deleted meanwhile, the error does not count, because the next census lacks it.
 func rewrite(ctx context.Context, api kube.API, title string) error {
 	namespace, name, _ := strings.Cut(title, "/")
 	return kube.Retry(ctx, api, apiLimit, "Secret "+phases.Foreign(title), func(ctx context.Context) error {
-		s := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
-		if err := api.Get(ctx, s); err != nil {
-			return unlessNotFound(err)
-		}
-		err := api.Update(ctx, s)
+		err := kube.Touch(ctx, api, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}})
 		switch {
 		case err == nil, apierrors.IsConflict(err): // the other writer has used the new key
 			return nil
@@ -98,15 +94,11 @@ func rewrite(ctx context.Context, api kube.API, title string) error {
 	})
 }
 
-func unlessNotFound(err error) error {
-	if apierrors.IsNotFound(err) {
-		return nil
-	}
-	return err
-}
-
 func remove(ctx context.Context, api kube.API, s *corev1.Secret) error {
 	return kube.Retry(ctx, api, apiLimit, kube.Title(s), func(ctx context.Context) error {
-		return unlessNotFound(api.Delete(ctx, s))
+		if err := api.Delete(ctx, s); !apierrors.IsNotFound(err) {
+			return err
+		}
+		return nil
 	})
 }

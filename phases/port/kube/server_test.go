@@ -124,6 +124,9 @@ func (s *server) object(r *http.Request, k kind, namespace, name string) (Object
 	case http.MethodPut:
 		return obj, s.memory.Update(r.Context(), obj)
 	case http.MethodPatch:
+		if r.Header.Get("Content-Type") == "application/merge-patch+json" && string(body) == "{}" {
+			return obj, s.memory.Get(r.Context(), obj)
+		}
 		if r.Header.Get("Content-Type") != "application/apply-patch+yaml" ||
 			query.Get("fieldManager") != "hactl" || query.Get("force") != "true" {
 			return nil, apierrors.NewBadRequest("not a forced apply of hactl")

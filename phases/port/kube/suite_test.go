@@ -50,6 +50,7 @@ func testAPI(t *testing.T, api func() kube.API) {
 		"Update":         {"Update replaces the whole object", update},
 		"UpdateStale":    {"Update of what has changed since is IsConflict", updateStale},
 		"UpdateBlind":    {"Update without a resourceVersion is IsConflict", updateBlind},
+		"Touch":          {"Touch changes no content, and creates nothing", touch},
 		"Create":         {"Create makes what is not there, and IsAlreadyExists otherwise", create},
 		"Approve":        {"Update of a signing request changes its metadata and conditions, not what it asks for", approve},
 		"Delete":         {"what is deleted is gone, and a second time IsNotFound", deleteTwice},
@@ -243,6 +244,15 @@ func update(t *testing.T, api kube.API) {
 		t.Errorf("Update fills the new resourceVersion, got %q", cm.ResourceVersion)
 	}
 	wantData(t, api, map[string]string{"y": "2"})
+}
+
+func touch(t *testing.T, api kube.API) {
+	if err := kube.Touch(t.Context(), api, configMap("a", nil)); !apierrors.IsNotFound(err) {
+		t.Errorf("want IsNotFound, got %v", err)
+	}
+	must(t, api.Put(t.Context(), configMap("a", map[string]string{"x": "1"})))
+	must(t, kube.Touch(t.Context(), api, configMap("a", map[string]string{"y": "2"})))
+	wantData(t, api, map[string]string{"x": "1"})
 }
 
 func updateStale(t *testing.T, api kube.API) {
