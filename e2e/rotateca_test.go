@@ -42,6 +42,7 @@ func TestRotateCA(t *testing.T) {
 	})
 	t.Run("OldClients", func(t *testing.T) {
 		kubectl(t, cp, "--kubeconfig", leaked+"/admin.conf", "get", "nodes")
+		r.leakWorks(t, true, hosts...)
 		r.podLogsIn(t, worker)
 		refusesUnchanged(t, cp, "default/client-", r.args("--finish")...)
 	})
@@ -140,6 +141,7 @@ func TestRotateCAExternal(t *testing.T) {
 	t.Run("Finish", func(t *testing.T) {
 		r.leak(t)
 		r.drive(t, "all")
+		r.leakWorks(t, true, hosts...)
 		r.ends(t, "finished", "--finish", "--force")
 		r.leakWorks(t, false, hosts...)
 		for _, n := range hosts {

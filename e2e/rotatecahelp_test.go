@@ -121,11 +121,14 @@ func (r rotator) leakWorks(t *testing.T, want bool, hosts ...*nodes.Node) {
 			curl("6443/api", `-H "Authorization: Bearer $(cat `+leaked+`/token)"`)
 		}
 		if address := n.Address().String(); has("pki/etcd/server.crt") {
+			trusted := pkiDir // so that only the server can refuse
 			if has("kine.env") {
 				address = "127.0.0.1"
+			} else if want { // clients of etcd on other hosts know only the copied CA
+				trusted = leaked + "/pki"
 			}
 			o := run(t, r.cp, "sh", "-c", fmt.Sprintf("etcdctl --command-timeout 2s --endpoints https://%s:2379 --cacert %s/etcd/ca.crt %s get /registry/health",
-				address, pkiDir, pair("apiserver-etcd-client")))
+				address, trusted, pair("apiserver-etcd-client")))
 			if (o.code == 0) != want {
 				t.Errorf("etcd of %s: exit code %d\n%s", n.Name(), o.code, o.stderr)
 			}

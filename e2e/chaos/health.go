@@ -36,9 +36,13 @@ func (c *cluster) waitHealthy(ctx context.Context, on string) error {
 	})
 }
 
-// waitOthersHealthy waits until all nodes except one are healthy.
+// waitOthersHealthy waits until all nodes are healthy, except the named one, if any.
 func (c *cluster) waitOthersHealthy(ctx context.Context, name string) error {
-	return waitFor(ctx, healthyLimit, "all nodes except "+name+" are healthy", func(ctx context.Context) error {
+	what := "all nodes are healthy"
+	if name != "" {
+		what = "all nodes except " + name + " are healthy"
+	}
+	return waitFor(ctx, healthyLimit, what, func(ctx context.Context) error {
 		looking, ctx := errgroup.WithContext(ctx)
 		c.checkServices(ctx, looking, name)
 		for _, other := range planes {

@@ -66,6 +66,17 @@ func (t *Task) mayLeave(ctx context.Context) error {
 				"then: hactl certs rotate-ca --force")
 		}
 	}
+	if t.plan.has(EtcdCA) && s == trust && !t.Force {
+		if err := t.fetchBridge(ctx); err != nil {
+			return err
+		}
+		if c, _ := t.plan.find(EtcdCA); c.Bridge == nil {
+			return phases.CodeUnsafe.Fault("the old etcd-ca cannot vouch for the new one, so other clients of etcd must trust both before it signs",
+				errors.New("no host has its key, or its path length constraint forbids CAs below it"),
+				"if there are such clients, such as backup jobs or other clusters, give them the new "+t.layout.anchors[EtcdCA],
+				"then: hactl certs rotate-ca --force")
+		}
+	}
 	if s == sign && !t.Force {
 		list, err := t.dependents(ctx)
 		if err != nil {

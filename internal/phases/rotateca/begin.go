@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -201,19 +200,11 @@ func (t *Task) setNew(ctx context.Context, c *change, pair certs.Pair) error {
 		public, err := certs.EncodePublicKey(pair.Key.Public())
 		return cmp.Or(err, c.Anchors[newKey].UnmarshalText(public))
 	}
-	if err := c.Anchors[newKey].UnmarshalText(certs.EncodeCert(pair.Cert)); err != nil || c.Key != ClusterCA {
-		return err
+	err := c.Anchors[newKey].UnmarshalText(certs.EncodeCert(pair.Cert))
+	if err == nil {
+		c.Bridge, err = t.crossSign(ctx, *c)
 	}
-	old := certs.Authority{Cert: c.Anchors[oldKey].cert, Key: t.private(ctx, *c, oldKey)}
-	bridge, err := old.CrossSign(pair.Cert)
-	if errors.Is(err, certs.ErrPathLength) {
-		return nil // see mayLeave
-	}
-	if err != nil {
-		return err
-	}
-	c.Bridge = &anchor{}
-	return c.Bridge.UnmarshalText(certs.EncodeCert(bridge))
+	return err
 }
 
 // checkDistinct refuses a key with two purposes: a file would not show which one it serves.

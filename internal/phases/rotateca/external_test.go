@@ -4,8 +4,10 @@ import (
 	"context"
 	"testing"
 
+	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/membership"
 )
@@ -52,7 +54,10 @@ func (m *machine) connectExternal(t *Task) {
 	}
 	if !m.isPlane() {
 		t.Connect, t.Runtime = nil, nil
-		flags := []string{"--trusted-ca-file=" + pki + "etcd/ca.crt", "--advertise-client-urls=" + etcd.ClientURL(m.name)}
+		flags := []string{
+			"--trusted-ca-file=" + pki + "etcd/ca.crt", "--advertise-client-urls=" + etcd.ClientURL(m.name),
+			"--cert-file=" + pki + "etcd/server.crt", "--key-file=" + pki + "etcd/server.key",
+		}
 		t.Member = &EtcdHost{
 			Flags: membership.WordFlags(flags), Unit: etcdUnit, Check: context.Cause,
 			InTurn: func(ctx context.Context, restart func(context.Context) error) error { return restart(ctx) },
@@ -66,12 +71,25 @@ func TestExternalEtcd(t *testing.T) {
 		w.drive(only(EtcdCA, ServiceAccount))
 		w.ends(Rollback, rolledBack)
 		w.drive(only(ClusterCA, EtcdCA))
+		w.machine("etcd-1").servesOldClients(EtcdCA, "etcd/server.crt")
+		w.machine("etcd-2").servesOldClients(EtcdCA, "etcd/server.crt")
 		w.ends(Finish, finished, ClusterCA, EtcdCA)
 		for _, m := range w.machines {
 			if has := m.read(pki+"etcd/ca.key") != nil; has != (m.name == "etcd-1") {
 				w.t.Errorf("%s has the key of etcd's CA: %t", m.name, has)
 			}
 		}
+	})
+	simulate(t, "KeyOnNoHost", "cp", func(w *world, cp *machine) {
+		w.moveEtcd(cp)
+		check(w.machine("etcd-1").Remove(w.t.Context(), pki+"etcd/ca.key"))
+		w.external.values[bridgeKey] = certs.EncodeCert(must(w.cas[EtcdCA].CrossSign(newCA("of an earlier rotation").Cert)))
+		for _, m := range w.machines {
+			m.complete(only(EtcdCA))
+		}
+		cp.refuses(Request{}, phases.CodeUnsafe, "other clients of etcd must trust both")
+		w.drive(Request{Force: true})
+		w.ends(Finish, finished, EtcdCA)
 	})
 	simulate(t, "HostsWithoutHactl", "cp", func(w *world, cp *machine) {
 		w.moveEtcd(cp)

@@ -165,13 +165,7 @@ func (e *editor) leafFiles(ctx context.Context, f keypair.Files) error {
 	} else if !bytes.Equal(cert, haveCert) {
 		cert = slices.Concat(cert, key)
 	}
-	if c, _ := e.plan.find(ClusterCA); c.Bridge != nil && f.Cert == e.flagFile(apiServer, "tls-cert-file") {
-		cert = bytes.ReplaceAll(cert, c.Bridge.encode(), nil)
-		if e.stage() == sign {
-			cert = append(cert, c.Bridge.encode()...)
-		}
-	}
-	e.set(f.Cert, haveCert, cert)
+	e.set(f.Cert, haveCert, e.bridged(f.Cert, cert))
 	return nil
 }
 

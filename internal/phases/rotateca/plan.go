@@ -87,7 +87,7 @@ func (a anchor) issued(c *x509.Certificate) bool {
 type change struct {
 	Key     Key       `json:"key"`
 	Anchors [2]anchor `json:"anchors"` // by side
-	// Bridge is the new cluster CA, signed by the old one.
+	// Bridge is the new CA, signed by the old one.
 	Bridge *anchor `json:"bridge,omitempty"`
 }
 

@@ -103,7 +103,10 @@ func (t *Task) readRecord(ctx context.Context) (err error) {
 		return phases.CodeFailed.Fault("the record of the rotation is not valid", err,
 			"delete ConfigMap kube-system/"+rotation.ConfigMap+", and run the same command on the control plane that is furthest")
 	}
-	return nil
+	if t.Member == nil {
+		return nil
+	}
+	return t.fetchBridge(ctx)
 }
 
 // hasEtcdHosts reports whether this control plane leads etcd hosts through the rotation.
@@ -137,6 +140,9 @@ func acknowledge(ctx context.Context, t *Task) error {
 		}
 		return t.store().Acknowledge(ctx, t.record, t.Name)
 	case t.Member != nil:
+		if err := t.publishBridge(ctx); err != nil {
+			return err
+		}
 		return t.writeEtcd(ctx, mirrorKey+"/"+t.Name, []byte(t.receipt()))
 	}
 	return edit(ctx, t.api, t.node, func(n *corev1.Node) error {

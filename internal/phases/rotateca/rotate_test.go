@@ -69,6 +69,13 @@ func (m *machine) reaches(server *machine) bool {
 		trusts(server.read(pki+"ca.crt"), m.loaded[kubelet][kubeletClient])
 }
 
+func (m *machine) servesOldClients(k Key, file string) {
+	m.w.t.Helper()
+	if !trusts(certs.EncodeCert(m.w.cas[k].Cert), m.read(pki+file)) {
+		m.w.t.Errorf("%s locks out clients that know only the old %s before --finish", m.name, k)
+	}
+}
+
 // drive follows the results, from the first control plane on.
 func (w *world) drive(r Request) *Result {
 	w.t.Helper()
@@ -135,9 +142,8 @@ func only(keys ...Key) Request { return Request{Keys: keys} }
 func TestRotation(t *testing.T) {
 	simulate(t, "All", "cp-1 cp-2 worker", func(w *world, cp *machine) {
 		w.drive(only(Keys()...))
-		if !trusts(certs.EncodeCert(w.cas[ClusterCA].Cert), cp.read(pki+"apiserver.crt")) {
-			w.t.Error("clients that know only the old CA are locked out before --finish")
-		}
+		cp.servesOldClients(ClusterCA, "apiserver.crt")
+		cp.servesOldClients(EtcdCA, "etcd/server.crt")
 		if again := cp.complete(Request{}); len(again.Restarted) > 0 {
 			w.t.Errorf("a repeated run restarts %v", again.Restarted)
 		}

@@ -181,7 +181,8 @@ func (m *machine) installPlane() {
 	m.kubeconfig("admin.conf", fmt.Sprintf("client-certificate-data: %s, client-key-data: %s",
 		must(json.Marshal(admin.Cert)), must(json.Marshal(admin.Key))))
 	for component, flags := range map[string]string{
-		etcdPod: "--advertise-client-urls=https://HOST:2379, --trusted-ca-file=~etcd/ca.crt",
+		etcdPod: "--advertise-client-urls=https://HOST:2379, --trusted-ca-file=~etcd/ca.crt, " +
+			"--cert-file=~etcd/server.crt, --key-file=~etcd/server.key",
 		apiServer: `--advertise-address=HOST, --secure-port=6443, --client-ca-file=~ca.crt, --etcd-cafile=~etcd/ca.crt,
  --tls-cert-file=~apiserver.crt, --tls-private-key-file=~apiserver.key, --service-account-key-file=~sa.pub,
  --requestheader-client-ca-file=~front-proxy-ca.crt, --requestheader-username-headers=User,
