@@ -2,10 +2,11 @@ package load
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 )
@@ -18,7 +19,6 @@ const (
 // Ledger creates objects that nothing overwrites, so that the loss of any one shows. The zero
 // value is ready for use.
 type Ledger struct {
-	sent         int
 	acknowledged []string
 }
 
@@ -28,8 +28,7 @@ func (g *Ledger) Write(ctx context.Context, l *Load) (stop func()) {
 	var writing sync.WaitGroup
 	writing.Go(func() {
 		for tick := time.Tick(ledgerPace); ctx.Err() == nil; <-tick {
-			g.sent++
-			name := fmt.Sprintf("entry-%d", g.sent)
+			name := "entry-" + strings.ToLower(rand.Text()) // other ledgers may have written to this cluster
 			if _, err := l.do(ctx, 1, http.MethodPost, ledgerPath, "application/json", `{"metadata":{"name":"`+name+`"}}`); err == nil {
 				g.acknowledged = append(g.acknowledged, name)
 			}
