@@ -28,7 +28,10 @@ func TestEncryptionMany(t *testing.T) {
 	a := plantSecret(t, lab, lab.Node("cp-1"), lab.Node("cp-2"), lab.Node("cp-3"))
 	a.createSecrets(t, 10_000, 1<<10)
 	p := openPage(t, lab, "encryption.md")
-	a.measure(t, "enable", func() { p.section(t, "Enable it on a running cluster") })
+	longest, peak := a.measure(t, "enable", func() { p.section(t, "Enable it on a running cluster") })
+	if budget.Strict() && (longest > 120 || peak > 100e6) {
+		t.Error("want at most 2 minutes and 100 MB")
+	}
 	a.encrypted(t)
 }
 
@@ -98,9 +101,9 @@ func (a *atRest) killedInEachStage(t *testing.T) {
 	}
 }
 
-// measure runs a change under load. It reports the longest run of hactl on the node that rewrites
-// the Secrets, which includes restarts, and its peak memory.
-func (a *atRest) measure(t *testing.T, what string, change func()) {
+// measure runs a change under load. It returns the seconds of the longest run of hactl on the node
+// that rewrites the Secrets, which includes restarts, and its peak memory in bytes.
+func (a *atRest) measure(t *testing.T, what string, change func()) (longest, peak int) {
 	const watch = `while sleep 0.5; do for p in $(pgrep -x hactl); do
 		echo $(ps -o etimes= $p) $(grep VmHWM /proc/$p/status); done; done >/root/samples`
 	n, began := a.planes[1], time.Now()
@@ -108,7 +111,6 @@ func (a *atRest) measure(t *testing.T, what string, change func()) {
 	must(t, n, "systemd-run", "-q", "--unit=watch-"+what, "sh", "/root/watch")
 	underLoad(t, a.lab, what, 0, change)
 	must(t, n, "systemctl", "stop", "watch-"+what)
-	var longest, peak int
 	for line := range strings.Lines(must(t, n, "cat", "/root/samples")) {
 		var seconds, kibibytes int
 		if _, err := fmt.Sscanf(line, "%d VmHWM: %d", &seconds, &kibibytes); err == nil {
@@ -116,9 +118,10 @@ func (a *atRest) measure(t *testing.T, what string, change func()) {
 		}
 	}
 	t.Logf("%s took %.0f s; the run that rewrites took %d s and %d MB", what, time.Since(began).Seconds(), longest, peak/1e6)
-	if peak == 0 || budget.Strict() && (longest > 120 || peak > 100e6) {
-		t.Error("want a measurement within 2 minutes and 100 MB")
+	if peak == 0 {
+		t.Error("no run of hactl was measured")
 	}
+	return longest, peak
 }
 
 func (a *atRest) createSecrets(t *testing.T, count, size int) {
