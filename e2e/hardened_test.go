@@ -41,8 +41,8 @@ func TestHardened(t *testing.T) {
 			checkRows(t, n, kubeletRows)
 			mustNotDiffer(t, n)
 		}
-		waitHealthy(t, cp)
 		reset(t, second)
+		waitHealthy(t, cp) // two members of etcd need attention
 		isClean(t, second)
 		must(t, second, "sh", "-ec", "test -s /var/log/kubernetes/audit/audit.log; test ! -e /etc/kubernetes/hardening")
 	})
