@@ -130,7 +130,7 @@ func (a *atRest) createSecrets(t *testing.T, count, size int) {
 	settings.Dial, settings.Proxy = a.lab.Dial, http.ProxyURL(nil)
 	api := kube.NewClient(func(context.Context) (*rest.Config, error) { return settings, nil })
 	var group errgroup.Group
-	group.SetLimit(16)
+	group.SetLimit(min(16, corev1.MaxSecretSize/size)) // more would overload the cluster
 	for i := range count {
 		group.Go(func() error {
 			return api.Create(t.Context(), &corev1.Secret{
