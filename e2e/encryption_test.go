@@ -27,8 +27,7 @@ func TestEncryptionMany(t *testing.T) {
 	lab, _ := balanced(t, "encrypt-many", 0, "")
 	a := plantSecret(t, lab, lab.Node("cp-1"), lab.Node("cp-2"), lab.Node("cp-3"))
 	a.createSecrets(t, 10_000, 1<<10)
-	p := openPage(t, lab, "encryption.md")
-	longest, peak := a.measure(t, "enable", func() { p.section(t, "Enable it on a running cluster") })
+	longest, peak := a.measure(t, "enable", func() { a.drive(t, a.planes[0], "enable") })
 	if budget.Strict() && (longest > 120 || peak > 100e6) {
 		t.Error("want at most 2 minutes and 100 MB")
 	}
