@@ -42,6 +42,7 @@ func TestHardened(t *testing.T) {
 			mustNotDiffer(t, n)
 		}
 		reset(t, second)
+		mustHactl(t, cp, "node", "remove", second.Name())
 		waitHealthy(t, cp) // two members of etcd need attention
 		isClean(t, second)
 		must(t, second, "sh", "-ec", "test -s /var/log/kubernetes/audit/audit.log; test ! -e /etc/kubernetes/hardening")
