@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
 
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
@@ -18,19 +19,22 @@ import (
 	"github.com/hactl/hactl/phases/port/wait"
 )
 
-// renewal is the longest time from one renewal of a node's lease to the next
-// while the kubelet is well: a quarter of the lease's 40 s (kubernetes v1.37,
-// pkg/kubelet), and half as much again.
-const renewal = 15 * time.Second
+const (
+	// leaseSeconds is the default duration of a node's lease (kubernetes v1.37, pkg/kubelet).
+	leaseSeconds = 40
+	// renewal is the longest time from one renewal of such a lease to the next while the kubelet
+	// is well: a quarter of its duration, and half as much again.
+	renewal = 15 * time.Second
+)
 
 // alive refuses a node that still runs, unless it is forced.
 func (t *Task) alive(ctx context.Context, node *corev1.Node, own []etcd.MemberHealth) error {
 	var signs []string
 	if node != nil && kube.NodeReady(*node) {
 		renews := true
-		if !t.Force && (t.Silent || len(own) > 0) && !slices.ContainsFunc(own, func(m etcd.MemberHealth) bool { return m.Err == nil }) {
+		if !t.Force && !slices.ContainsFunc(own, func(m etcd.MemberHealth) bool { return m.Err == nil }) {
 			var err error
-			if renews, err = t.renews(ctx); err != nil {
+			if renews, err = t.renews(ctx, t.Silent || len(own) > 0); err != nil {
 				return err
 			}
 		}
@@ -54,27 +58,32 @@ func (t *Task) alive(ctx context.Context, node *corev1.Node, own []etcd.MemberHe
 	fixes := []string{"on " + t.Name + ", which cleans up there too: hactl reset"}
 	if t.Result.Worker {
 		fixes = append([]string{"move its pods away: " + drain(t.Name)}, fixes...)
-		fixes = append(fixes, "if its machine died just now, wait a minute and run the same command again")
+	}
+	if len(own) == 0 {
+		fixes = append(fixes, "if its machine was reset or died just now, wait a minute and run the same command again")
 	}
 	return phases.CodeUnsafe.Fault(t.Name+" is alive: removing it from here costs more than a reset there",
 		fmt.Errorf("%s; %s", strings.Join(signs, ", "), cost),
 		append(fixes, "or accept what it costs: --force")...)
 }
 
-// renews watches whether the kubelet renews its node's lease. A node whose
-// machine died stays ready for most of a minute; if its etcd member is dead
-// too, a shorter wait will do. Clocks are not compared: that of the other machine
-// may be wrong.
-func (t *Task) renews(ctx context.Context) (bool, error) {
+// renews watches whether the kubelet renews its node's lease, because a node whose machine died
+// or was reset stays ready for most of a minute. Unless its etcd member is silent too, a node
+// counts as alive if it has no lease, or one that is renewed less often. Clocks are not compared:
+// that of the other machine may be wrong.
+func (t *Task) renews(ctx context.Context, memberSilent bool) (bool, error) {
 	var began, seen time.Time // of the first and the last answer
 	var first *metav1.MicroTime
 	err := wait.For(ctx, renewal, wait.Condition{
-		What: "a sign of life of " + t.Name + ", whose etcd member is silent",
+		What: "a sign of life of " + t.Name,
 		Check: func(ctx context.Context) (bool, string, error) {
 			l := lease(corev1.NamespaceNodeLease, t.Name)
 			err := t.call(ctx, "Lease "+l.Namespace+"/"+l.Name, func(ctx context.Context) error { return t.API.Get(ctx, l) })
 			if err != nil && !apierrors.IsNotFound(err) {
 				return false, "", err
+			}
+			if !memberSilent && (l.Spec.RenewTime == nil || ptr.Deref(l.Spec.LeaseDurationSeconds, 0) > leaseSeconds) {
+				return true, "", nil
 			}
 			seen = time.Now()
 			if began.IsZero() {

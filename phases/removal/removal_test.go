@@ -167,6 +167,16 @@ func TestRemove(t *testing.T) {
 			gone:   []string{"lease apiserver-bbb", "lease cp-2", "lease hactl-etcd-join", "member cp-2", "node cp-2"},
 			before: 3, after: 2,
 		},
+		"WorkerJustReset": {
+			reason: "reset names this command, and the node still looks ready",
+			name:   "w-1", change: func(w *world) { w.renew("w-1") },
+			gone: []string{"lease w-1", "node w-1"}, before: 3, after: 3,
+		},
+		"ControlPlaneJustReset": {
+			reason: "the same without a member, which reset has removed",
+			name:   "cp-4", change: func(w *world) { w.node("cp-4", "10.0.0.14", true); w.renew("cp-4") },
+			gone: []string{"lease cp-4", "node cp-4"}, before: 3, after: 3,
+		},
 		"NodeGone": {
 			reason: "somebody deleted the Node: the member goes by its name",
 			name:   "cp-3", change: func(w *world) { w.burn(3); w.without("cp-3") },
@@ -298,6 +308,16 @@ func TestRefuse(t *testing.T) {
 		"Renews": {"only its etcd is dead", "cp-2", func(w *world) {
 			w.dies(2)
 			time.AfterFunc(9*time.Second, func() { w.renew("cp-2") })
+		}, phases.CodeUnsafe, "its kubelet reports that it is ready"},
+		"WorkerRenews": {"its kubelet is alive", "w-1", func(w *world) {
+			w.renew("w-1")
+			time.AfterFunc(9*time.Second, func() { w.renew("w-1") })
+		}, phases.CodeUnsafe, "its kubelet reports that it is ready"},
+		"LongLease": {"its kubelet renews only every 30 s", "w-1", func(w *world) {
+			w.set(&coordinationv1.Lease{
+				ObjectMeta: metav1.ObjectMeta{Namespace: "kube-node-lease", Name: "w-1"},
+				Spec:       coordinationv1.LeaseSpec{LeaseDurationSeconds: new(int32(120)), RenewTime: new(metav1.NowMicro())},
+			})
 		}, phases.CodeUnsafe, "its kubelet reports that it is ready"},
 		"NoQuorum": {"etcd cannot change anything", "cp-2", func(w *world) { w.burn(2); w.burn(3) }, phases.CodeUnsafe, "1 of 3 voting members answer"},
 		"Forced": {"force does not buy a quorum", "cp-3", func(w *world) {
