@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 )
@@ -78,8 +79,12 @@ func deletedNode(ctx context.Context, c *cluster, f fault) error {
 	}
 	c.faultEnded()
 	o, err := c.run(ctx, n, c.joinArgs(f.Node)...)
-	if err == nil && o.failedWith(5, "hactl init made it") == nil {
-		o, err = c.run(ctx, n, c.initArgs()...)
+	if err != nil || o.failedWith(5, "hactl init made it") != nil {
+		return errors.Join(err, o.err())
 	}
-	return errors.Join(err, o.err())
+	if o, err = c.must(ctx, n, c.initArgs()...); err != nil {
+		return err
+	}
+	// It has uploaded the certificates again, with another key.
+	return errors.Join(json.Unmarshal(o.result, &c.joins), c.giveKey(ctx))
 }
