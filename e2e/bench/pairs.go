@@ -21,6 +21,9 @@ func measureClusters(ctx context.Context, o options, r *record) error {
 		return err
 	}
 	return o.inLab(ctx, r, nodes.Options{ControlPlanes: 3, Workers: 1, LoadBalancers: 1}, func(b *bench) error {
+		if err := r.checkOneBuild(list); err != nil {
+			return err
+		}
 		for n := range o.warmUp {
 			o.say("warm-up: pair %d of %d", n+1, o.warmUp)
 			if _, err := b.pair(ctx); err != nil {

@@ -85,6 +85,18 @@ func hactlBuild(ctx context.Context, lab *nodes.Lab) (string, error) {
 	return "", err
 }
 
+// checkOneBuild returns an error if measuring these settings would leave rows of two builds in
+// the summary.
+func (r record) checkOneBuild(measured []setting) error {
+	for _, s := range r.Series {
+		again := slices.ContainsFunc(measured, func(m setting) bool { return m.balancer.name == s.Balancer && m.speed.name == s.Speed })
+		if s.Build != r.build && !again {
+			return fmt.Errorf("the row %s, %s is of hactl %s, not %s; a table has one build, so measure that row as well", s.Balancer, s.Speed, s.Build, r.build)
+		}
+	}
+	return nil
+}
+
 // replace puts a series in its place, instead of an earlier one of the same setting.
 func (r *record) replace(s series) {
 	r.Series = append(slices.DeleteFunc(r.Series, func(old series) bool { return old.Balancer == s.Balancer && old.Speed == s.Speed }), s)

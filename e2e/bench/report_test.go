@@ -55,7 +55,7 @@ func exampleRecord() record {
 	r.Ways = []way{{Name: "no balancer", Median: 5, Slowest: 12.5, Requests: 2000}, {Name: "HAProxy", Median: 6, Slowest: 14, Requests: 1900.4, Rest: 9e6, Held: 60e6, CPU: 0.004}}
 	for _, of := range []tool{hactl, kubeadm} {
 		slow := map[tool]float64{hactl: 1, kubeadm: 2.5}[of]
-		r.Upgrades = append(r.Upgrades, upgrade{Tool: of, Requests: 5000, Failed: int(slow) - 1, Others: 0.02, Total: 110 * slow, Nodes: map[string]float64{"cp-1": 36 * slow, "cp-2": 35 * slow, "cp-3": 38 * slow, "worker-1": slow}})
+		r.Upgrades = append(r.Upgrades, upgrade{Tool: of, Requests: 5000, Failed: int(slow) - 1, Gap: 0.3 * slow, Others: 0.02, Total: 110 * slow, Nodes: map[string]float64{"cp-1": 36 * slow, "cp-2": 35 * slow, "cp-3": 38 * slow, "worker-1": slow}})
 	}
 	return r
 }
@@ -94,6 +94,29 @@ func TestValuesMatch(t *testing.T) {
 	}
 	if diff := cmp.Diff([]float64{5, 5, 6, 6, 4.5, 4.5}, r.values(planeTime, hactl)); diff != "" {
 		t.Errorf("%s: -want +got\n%s", planeTime.name, diff)
+	}
+}
+
+func TestRowsAreOfOneBuild(t *testing.T) {
+	for _, c := range []struct {
+		name, build, balancers, machines string
+		refused                          bool
+	}{
+		{"SameBuild", "v0.1.0", "tcp", "as-is", false},
+		{"OtherBuildOneRow", "v0.2.0", "tcp", "as-is", true},
+		{"OtherBuildAllRows", "v0.2.0", "", "", false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			list, err := settings(c.balancers, c.machines)
+			if err != nil {
+				t.Fatal(err)
+			}
+			r := exampleRecord()
+			r.build = c.build
+			if err := r.checkOneBuild(list); (err != nil) != c.refused {
+				t.Errorf("got %v, want refused = %t", err, c.refused)
+			}
+		})
 	}
 }
 

@@ -20,6 +20,7 @@ type upgrade struct {
 	Total float64            // from the first command to the end of the last, in seconds
 	// Requests are those of clients that never retry, Failed those among them that failed.
 	Requests, Failed int
+	Gap              float64 // the longest time without an acknowledged write, in seconds
 	Others           float64 // share of the processors that was used outside of the lab, 0 to 1
 }
 
@@ -62,7 +63,7 @@ func (o options) upgradeUnderLoad(ctx context.Context, lab *nodes.Lab, by tool) 
 	u, err := upgradeAll(ctx, lab, by, lab.Next().Kubernetes)
 	noticed := running.Stop()
 	o.say("clients: %s", noticed)
-	u.Requests, u.Failed = noticed.Requests, len(noticed.Failed)
+	u.Requests, u.Failed, u.Gap = noticed.Requests, len(noticed.Failed), noticed.Gap.Seconds()
 	_, u.Others, loadErr = machine.sinceStart()
 	return u, errors.Join(err, loadErr)
 }
@@ -99,7 +100,7 @@ func (r record) writeUpgrades(b *strings.Builder) {
 	if len(r.Upgrades) == 0 {
 		return
 	}
-	fmt.Fprintf(b, "\n## Upgrade to the next patch release\n\nNodes are upgraded one after the other. Both releases are the same code with different version numbers.\n\n| | hactl | kubeadm | ratio |\n|---|---|---|---|\n")
+	fmt.Fprintf(b, "\n## Upgrade to the next patch release\n\nEach tool upgrades a new cluster of three control planes and a worker that kubeadm has created, one node after the other. Both releases are the same code with different version numbers, so etcd does not change. The kubelets are not upgraded. Runs of each: %d.\n\n| | hactl | kubeadm | ratio |\n|---|---|---|---|\n", len(r.Upgrades)/2)
 	write := func(name string, of func(upgrade) []float64) {
 		values := map[tool][]float64{}
 		for _, u := range r.Upgrades {
@@ -110,6 +111,7 @@ func (r record) writeUpgrades(b *strings.Builder) {
 	write("a control plane", func(u upgrade) []float64 { return []float64{u.Nodes["cp-1"], u.Nodes["cp-2"], u.Nodes["cp-3"]} })
 	write("a worker", func(u upgrade) []float64 { return []float64{u.Nodes["worker-1"]} })
 	write("**all four nodes**", func(u upgrade) []float64 { return []float64{u.Total} })
+	write("longest gap between writes", func(u upgrade) []float64 { return []float64{u.Gap} })
 	r.writeUpgradeClients(b)
 }
 
@@ -120,11 +122,8 @@ func (r record) writeUpgradeClients(b *strings.Builder) {
 		failed[u.Tool] += u.Failed
 		others[u.Tool] = max(others[u.Tool], 100*u.Others)
 	}
-	if requests[hactl] == 0 {
-		return // the record was made without clients
-	}
 	fmt.Fprintf(b, "| failed requests | %d of %d | %d of %d | |\n",
 		failed[hactl], requests[hactl], failed[kubeadm], requests[kubeadm])
 	fmt.Fprintf(b, "| CPU used outside of the lab, in the busiest run | %.0f %% | %.0f %% | |\n", others[hactl], others[kubeadm])
-	b.WriteString("\nClients send 50 requests/s through HAProxy, half of them writes, and never retry.\n")
+	b.WriteString("\nClients send 50 requests/s through HAProxy, half of them writes, and hold 20 watches. They never retry.\n")
 }
