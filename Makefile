@@ -18,6 +18,7 @@ BENCH   ?=
 FAULTS  ?= 200
 SEED    ?= 1
 FROM    ?= 1
+SLOW    ?= true
 DATASTORE ?= etcd
 FUZZTIME ?= 60s
 FUZZERS ?= 2
@@ -121,8 +122,8 @@ bench-limits: host build ## start time, and the limits on time and memory in the
 	@$(GO) test -vet=off -count=1 ./etcd
 	@$(if $(SHARD),$(GO) run ./e2e/internal/tiers soak $(SHARD))
 
-chaos: host build ## inject FAULTS=200 faults, chosen by SEED=1, into real clusters under load; FROM=201 adds to them
-	@$(GO) run ./e2e/chaos --seed $(SEED) --from $(FROM) --faults $(FAULTS) --raw $(LOGS)/chaos.json --log $(LOGS)/chaos.jsonl --logs $(LOGS)/chaos --report docs/reliability.md
+chaos: host build ## inject FAULTS=200 faults, chosen by SEED=1, and each slow kind into real clusters under load; FROM=2 continues a run
+	@$(GO) run ./e2e/chaos --seed $(SEED) --from $(FROM) --faults $(FAULTS) --slow=$(SLOW) --raw $(LOGS)/chaos.json --log $(LOGS)/chaos.jsonl --logs $(LOGS)/chaos --report docs/reliability.md
 
 golden: ## update the golden files, docs/commands.md and docs/schemas
 	@$(GO) test $$(grep -rl 'goldentest\.Check(' --include='*_test.go' */ | xargs -n1 dirname | sort -u | sed 's|^|./|') -update

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"slices"
 	"strings"
 
 	"github.com/hactl/hactl/e2e/internal/laptop"
@@ -18,13 +17,6 @@ func bareKinds() []kind {
 		{name: "power-off during a preparation", nodes: members, run: duringPreparation(powerOff)},
 		{name: "orchestrator killed", nodes: members, run: killOrchestrator},
 	}
-}
-
-func needsBareLab(list []fault) bool {
-	return slices.ContainsFunc(list, func(f fault) bool {
-		_, err := kindByName(bareKinds(), f.Kind)
-		return err == nil
-	})
 }
 
 func (c *cluster) prepareArgs(name string) []string {

@@ -34,12 +34,12 @@ type journal struct {
 	err   error
 }
 
-// openJournal truncates the file. The caller must close the journal.
+// openJournal appends to the file. The caller must close the journal.
 func openJournal(name string) (*journal, error) {
 	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
 		return nil, err
 	}
-	file, err := os.Create(name)
+	file, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		return nil, err
 	}

@@ -20,7 +20,8 @@ const (
 	yearsOff       = "clock years off"
 )
 
-// lifeKinds take minutes or need another lab, so they only occur if --only names them.
+// lifeKinds take minutes or need another lab, so they are not drawn at random unless --only
+// names them. --slow adds each of them once.
 func lifeKinds() []kind {
 	list := []kind{
 		{name: upgradeKilled, run: versionChange},
@@ -38,12 +39,12 @@ func lifeKinds() []kind {
 	return list
 }
 
-// allKinds returns also those that only occur if they are named.
+// allKinds returns also those that are not drawn at random.
 func allKinds() []kind { return append(kinds(), lifeKinds()...) }
 
-// needsUpgrade reports whether the nodes need two releases of Kubernetes.
-func needsUpgrade(list []fault) bool {
-	return slices.ContainsFunc(list, func(f fault) bool { return f.Kind == upgradeKilled || f.Kind == rollbackKilled })
+// isSlow reports whether the fault is of one of lifeKinds.
+func (f fault) isSlow() bool {
+	return slices.ContainsFunc(lifeKinds(), func(k kind) bool { return k.name == f.Kind })
 }
 
 // versionChange takes all nodes to the next patch release or back, and kills the first command.

@@ -12,6 +12,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io/fs"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -21,7 +22,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/machine"
 	"github.com/hactl/hactl/e2e/nodes"
 )
@@ -31,6 +31,7 @@ type options struct {
 	seed         uint64
 	from, faults int
 	only         string
+	slow         bool
 	lab, hactl   string
 	log, raw     string
 	report       string
@@ -43,11 +44,12 @@ func main() {
 	flag.Uint64Var(&o.seed, "seed", 1, "seed that determines the faults")
 	flag.IntVar(&o.from, "from", 1, "the number of the first fault")
 	flag.IntVar(&o.faults, "faults", 200, "number of faults")
-	flag.StringVar(&o.only, "only", "", "only these kinds of faults, separated by commas; this changes the faults of a seed; only by name: "+lifeNames())
+	flag.StringVar(&o.only, "only", "", "only these kinds of faults, separated by commas; this changes the faults of a seed; slow kinds: "+lifeNames())
+	flag.BoolVar(&o.slow, "slow", false, "also inject each slow kind once; not with --only")
 	flag.StringVar(&o.lab, "lab", "chaos", "name of the lab, which only one run can use at a time")
 	flag.StringVar(&o.hactl, "hactl", "bin/hactl", "the hactl to test")
 	flag.StringVar(&o.log, "log", "logs/chaos.jsonl", "log file of the run")
-	flag.StringVar(&o.raw, "raw", "", "file for all results; a run that does not begin with fault 1 adds its results to the others")
+	flag.StringVar(&o.raw, "raw", "", "file for all results; a run that does not begin with fault 1 adds the faults that it lacks")
 	flag.StringVar(&o.logsDir, "logs", "logs/chaos", "directory for the nodes' logs after a failure")
 	flag.StringVar(&o.report, "report", "", "report to write; none if empty")
 	flag.Parse()
@@ -60,23 +62,27 @@ func main() {
 }
 
 func run(ctx context.Context, o options) error {
-	chosen, err := o.kinds()
+	list, err := o.plan()
 	if err != nil {
 		return err
 	}
-	list, err := plan(o.seed, o.from, o.faults, chosen)
+	r, err := o.openRecord()
 	if err != nil {
 		return err
 	}
-	earlier, err := readRecord(o.raw, o.seed, o.from, o.faults)
-	if err != nil {
-		return err
+	if len(r.Results) == 0 { // a new record has a new log
+		if err := os.Remove(o.log); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
-	var r record
-	if len(list) > 0 { // else only the report is written
-		r, err = runSession(ctx, o, list, func(r record) error { return earlier.with(r).save(o.raw) })
+	// Without a new fault, only the report is written.
+	for _, part := range byLab(r.lacks(list)) {
+		var more record
+		more, err = runSession(ctx, o, part, func(more record) error { return r.with(more).save(o.raw) })
+		if r = r.with(more); err != nil {
+			break
+		}
 	}
-	r = earlier.with(r)
 	if len(r.Results) > 0 {
 		fmt.Print("\n", r.table())
 	}
@@ -85,6 +91,23 @@ func run(ctx context.Context, o options) error {
 		err = errors.Join(err, os.WriteFile(o.report, []byte(r.page()), 0o644))
 	}
 	return errors.Join(err, r.verdict())
+}
+
+// plan returns the faults that the flags select.
+func (o options) plan() ([]fault, error) {
+	if o.slow && o.only != "" {
+		return nil, errors.New("--slow adds kinds that --only leaves out: use one of the two")
+	}
+	chosen, err := o.kinds()
+	if err != nil {
+		return nil, err
+	}
+	list, err := plan(o.seed, o.from, o.faults, chosen)
+	if err != nil || !o.slow {
+		return list, err
+	}
+	slow, err := planSlow(o.seed)
+	return append(list, slow...), err
 }
 
 // kinds returns the kinds of faults that the flags select.
@@ -108,9 +131,8 @@ func (o options) kinds() ([]kind, error) {
 	return list, nil
 }
 
-// runSession runs the faults in a new lab. It calls save after each fault.
+// runSession runs faults that need the same type of lab in a new one. It calls save after each fault.
 func runSession(ctx context.Context, o options, list []fault, save func(record) error) (r record, err error) {
-	r.Seed = o.seed
 	log, err := openJournal(o.log)
 	if err != nil {
 		return r, err
@@ -128,10 +150,8 @@ func runSession(ctx context.Context, o options, list []fault, save func(record) 
 			return r, err
 		}
 	}
-	size := nodes.Options{Name: o.lab, ControlPlanes: len(planes), Workers: len(workers), LoadBalancers: 1, Bare: needsBareLab(list), Progress: os.Stderr}
-	if needsUpgrade(list) {
-		size.From = build.PatchBefore
-	}
+	size := labFor(list[0]).layout()
+	size.Name, size.Progress = o.lab, os.Stderr
 	lab, err := nodes.Up(ctx, size)
 	if err != nil {
 		return r, err
@@ -139,9 +159,6 @@ func runSession(ctx context.Context, o options, list []fault, save func(record) 
 	// The lab is taken down even if ctx is done.
 	defer func() { err = errors.Join(err, lab.Down(context.WithoutCancel(ctx))) }()
 	if err := lab.InstallHactl(ctx, o.hactl); err != nil {
-		return r, err
-	}
-	if r.Machine, err = machine.This(); err != nil {
 		return r, err
 	}
 	if r.Versions, err = machine.Versions(ctx, lab); err != nil {

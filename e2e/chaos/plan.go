@@ -86,6 +86,23 @@ func plan(seed uint64, from, count int, kinds []kind) ([]fault, error) {
 	return list, nil
 }
 
+// firstSlow is the number of the first fault of planSlow, however many others there are.
+// It is the second of an epoch.
+const firstSlow = 40*epoch + 2
+
+// planSlow returns one fault of each kind that is not drawn at random.
+func planSlow(seed uint64) ([]fault, error) {
+	var list []fault
+	for i, k := range lifeKinds() {
+		f, err := drawFault(seed, firstSlow+i, []kind{k})
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, f)
+	}
+	return list, nil
+}
+
 // kindByName returns the kind of that name.
 func kindByName(kinds []kind, name string) (kind, error) {
 	for _, k := range kinds {

@@ -2,10 +2,13 @@ package main
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/hactl/hactl/e2e/build"
 )
 
 func TestPlanRepeats(t *testing.T) {
@@ -71,6 +74,44 @@ func TestPlanIsWithinTheKinds(t *testing.T) {
 				t.Errorf("%s %s never occurs", k.name, v)
 			}
 		}
+	}
+}
+
+// TestSlowKinds checks that --slow adds each kind once, and that the printed command repeats it.
+func TestSlowKinds(t *testing.T) {
+	o := options{seed: 7, from: 1, faults: 30, slow: true}
+	list, err := o.plan()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var names []string
+	for _, f := range list[o.faults:] {
+		names = append(names, f.Kind)
+		again, err := options{seed: f.Seed, from: f.Number, faults: 1, only: f.Kind}.plan()
+		if err != nil || !slices.Equal(again, []fault{f}) {
+			t.Errorf("%s alone is %v, %v", f, again, err)
+		}
+		if command := o.repeatCommand(f); !strings.HasSuffix(command, `--only "`+f.Kind+`"`) {
+			t.Errorf("%s does not repeat %s", command, f)
+		}
+	}
+	if got := strings.Join(names, ","); got != lifeNames() {
+		t.Errorf("the slow faults are %s, want %s", got, lifeNames())
+	}
+}
+
+func TestEachFaultGetsItsLab(t *testing.T) {
+	bare, upgrade, rollback := fault{Kind: "orchestrator killed"}, fault{Kind: upgradeKilled}, fault{Kind: rollbackKilled}
+	plain, keys := fault{Kind: "cut off"}, fault{Kind: "CA rotation killed"}
+	got := byLab([]fault{bare, upgrade, plain, rollback, keys})
+	if diff := cmp.Diff([][]fault{{plain, keys}, {upgrade, rollback}, {bare}}, got); diff != "" {
+		t.Errorf("-want +got\n%s", diff)
+	}
+	if o := labFor(bare).layout(); !o.Bare || o.From != build.Current {
+		t.Errorf("the lab for %s is %+v", bare.Kind, o)
+	}
+	if o := labFor(upgrade).layout(); o.Bare || o.From != build.PatchBefore {
+		t.Errorf("the lab for %s is %+v", upgrade.Kind, o)
 	}
 }
 

@@ -1,18 +1,11 @@
 package main
 
 import (
-	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"slices"
 	"strings"
 	"text/tabwriter"
-	"time"
-
-	"github.com/hactl/hactl/e2e/machine"
 )
 
 // result is the result of one fault.
@@ -31,79 +24,6 @@ func (r result) line() string {
 		word = "FAILED: " + r.Problem
 	}
 	return fmt.Sprintf("%4d %-62s %6.1f s, gap %4.1f s  %s", r.Number, r.fault, r.Seconds, r.Gap, word)
-}
-
-// record is the result of a run.
-type record struct {
-	Machine       machine.Machine
-	Versions      []machine.Version
-	Seed          uint64
-	Results       []result
-	Writes, Reads int // the answered ones
-	Took          time.Duration
-	OtherErrors   []string // errors outside of a fault
-	Repeated      []int    `json:",omitempty"` // the numbers of faults that were not survived at first
-}
-
-// readRecord returns the record of all faults of a seed but count, beginning with the number from.
-// It is empty if that is 1: a run that begins with the first fault replaces all earlier ones.
-func readRecord(file string, seed uint64, from, count int) (r record, err error) {
-	if file == "" || from <= 1 {
-		return record{}, nil
-	}
-	data, err := os.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return record{}, nil
-	}
-	if err != nil {
-		return record{}, err
-	}
-	if err := json.Unmarshal(data, &r); err != nil {
-		return record{}, fmt.Errorf("%s: %w", file, err)
-	}
-	if r.Seed != seed {
-		return record{}, nil
-	}
-	r.Results = slices.DeleteFunc(r.Results, func(x result) bool {
-		replaced := x.Number >= from && x.Number < from+count
-		if replaced && x.Problem != "" && !slices.Contains(r.Repeated, x.Number) {
-			r.Repeated = append(r.Repeated, x.Number)
-		}
-		return replaced
-	})
-	slices.Sort(r.Repeated)
-	return r, nil
-}
-
-// save writes the record to a file, if it is to have one.
-func (r record) save(file string) error {
-	if file == "" {
-		return nil
-	}
-	data, err := json.MarshalIndent(r, "", " ")
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(file, data, 0o644)
-}
-
-// with returns the record together with that of a later run, in the order of the faults.
-func (r record) with(later record) record {
-	if len(r.Results) == 0 {
-		return later
-	}
-	if later.Seed != 0 {
-		r.Machine = later.Machine
-	}
-	for _, v := range later.Versions {
-		if !slices.Contains(r.Versions, v) {
-			r.Versions = append(slices.Clip(r.Versions), v)
-		}
-	}
-	r.Results = slices.SortedFunc(slices.Values(slices.Concat(r.Results, later.Results)), func(x, y result) int { return cmp.Compare(x.Number, y.Number) })
-	r.Writes, r.Reads, r.Took = r.Writes+later.Writes, r.Reads+later.Reads, r.Took+later.Took
-	r.OtherErrors = slices.Concat(r.OtherErrors, later.OtherErrors)
-	return r
 }
 
 // group is the summary of all faults of one kind.

@@ -3,7 +3,6 @@ package main
 import (
 	"bytes"
 	"encoding/json"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -42,49 +41,6 @@ func TestReport(t *testing.T) {
 	}
 	goldentest.Check(t, "page.golden", r.page())
 	goldentest.Check(t, "table.golden", lines.String()+"\n"+r.table())
-}
-
-func TestContinued(t *testing.T) {
-	r := exampleRecord()
-	file := t.TempDir() + "/chaos.json"
-	if err := r.save(file); err != nil {
-		t.Fatal(err)
-	}
-	later := exampleRecord()
-	later.Results, later.Versions = later.Results[2:], []machine.Version{{Of: "hactl", Is: "v0.2.0"}}
-	earlier, err := readRecord(file, 5, 3, 2)
-	if err != nil {
-		t.Fatal(err)
-	}
-	all := earlier.with(later)
-	if !slices.Equal(all.Results, r.Results) {
-		t.Errorf("results: %v, want %v", all.Results, r.Results)
-	}
-	if !slices.Equal(all.Repeated, []int{4}) || !strings.Contains(all.page(), "a later version of hactl: 4.") {
-		t.Errorf("faults %v were repeated, want 4", all.Repeated)
-	}
-	if all.Writes != 2*r.Writes || all.Took != 2*r.Took || len(all.Versions) != 3 {
-		t.Errorf("%d writes in %s by %v", all.Writes, all.Took, all.Versions)
-	}
-	for _, x := range []struct {
-		seed uint64
-		from int
-	}{{5, 1}, {6, 3}} {
-		if r, err := readRecord(file, x.seed, x.from, 1); err != nil || len(r.Results) > 0 {
-			t.Errorf("seed %d from %d has %d results, %v", x.seed, x.from, len(r.Results), err)
-		}
-	}
-}
-
-func TestHeadlineCountsFirstAttempts(t *testing.T) {
-	r := exampleRecord()
-	r.Repeated = []int{2, 4} // 2 passed when it was repeated, 4 failed again
-	r.Versions = append(r.Versions, machine.Version{Of: "hactl", Is: "v0.2.0"})
-	for _, want := range []string{"**2 of 4 faults", "hactl in 2 builds"} {
-		if !strings.Contains(r.page(), want) {
-			t.Errorf("the page does not say %q", want)
-		}
-	}
 }
 
 func TestVerdict(t *testing.T) {

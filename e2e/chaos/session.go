@@ -148,8 +148,11 @@ func (p *session) collectLogs(ctx context.Context, f fault) {
 // repeatCommand returns the command that repeats one fault.
 func (o options) repeatCommand(f fault) string {
 	text := fmt.Sprintf("go run ./e2e/chaos --seed %d --from %d --faults 1", f.Seed, f.Number)
-	if o.only != "" {
+	switch {
+	case o.only != "":
 		text += fmt.Sprintf(" --only %q", o.only)
+	case f.isSlow():
+		text += fmt.Sprintf(" --only %q", f.Kind)
 	}
 	return text
 }
