@@ -86,9 +86,10 @@ func run(ctx context.Context, o options) error {
 	if len(r.Results) > 0 {
 		fmt.Print("\n", r.table())
 	}
-	// An interrupted run reports the faults that it completed.
-	if (err == nil || ctx.Err() != nil) && len(r.Results) > 0 && o.report != "" {
-		err = errors.Join(err, os.WriteFile(o.report, []byte(r.page()), 0o644))
+	// An interrupted run writes no report: a changed file would give the next build another
+	// version, and the run could not be continued.
+	if err == nil && len(r.Results) > 0 && o.report != "" {
+		err = os.WriteFile(o.report, []byte(r.page()), 0o644)
 	}
 	return errors.Join(err, r.verdict())
 }

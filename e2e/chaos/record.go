@@ -49,7 +49,7 @@ func (o options) openRecord() (record, error) {
 		return record{}, fmt.Errorf("%s: %w", o.raw, err)
 	}
 	if r.Seed != empty.Seed || r.Build != empty.Build || r.Machine.String() != this.String() {
-		return record{}, fmt.Errorf("%s is of another seed, build of hactl or machine, and one table cannot mix them: begin with fault 1, or move the file", o.raw)
+		return record{}, fmt.Errorf("%s is of another seed, build of hactl or machine, and one table cannot mix them: begin with fault 1, or build the same commit without changed files", o.raw)
 	}
 	return r, nil
 }
