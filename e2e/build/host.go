@@ -45,6 +45,9 @@ func InspectHost(ctx context.Context) ([]string, error) {
 	}
 	isolated := &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWNET | syscall.CLONE_NEWPID}
 	if err := output(ctx, isolated, "true"); err != nil {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
 		return nil, fmt.Errorf("%w: it must create namespaces; use a machine or a privileged container: %w", ErrHost, err)
 	}
 	mounts, err := os.ReadFile("/proc/self/mounts")
