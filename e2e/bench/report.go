@@ -66,8 +66,11 @@ func writeMeasure(b *strings.Builder, m measure, ours, theirs []float64) {
 	fmt.Fprintf(b, "| %s | %s %s | %s %s | %s |\n", m.name, cell(spreadOf(ours)), m.unit, cell(spreadOf(theirs)), m.unit, cell(spreadOf(ratios(ours, theirs))))
 }
 
-// cell returns "median (minimum to maximum)".
+// cell returns "median (minimum to maximum)", or the only value.
 func cell(s spread) string {
+	if s.Min == s.Max {
+		return number(s.Median)
+	}
 	return fmt.Sprintf("%s (%s to %s)", number(s.Median), number(s.Min), number(s.Max))
 }
 
@@ -125,7 +128,7 @@ func (s series) breakdown(b *strings.Builder) {
 	for _, p := range s.Pairs {
 		one, all = append(one, p.Key*1000), append(all, p.KeyAtOnce*1000)
 	}
-	fmt.Fprintf(b, "\n## CPU time and memory in detail\n\nBoth tools generate the same RSA keys: %d in init, %d when a control plane joins. A key of %d bits takes %s ms of CPU time here if the keys are generated one at a time, as kubeadm does, and %s ms if all processors generate keys, as hactl does to finish sooner. The rest is the work of the tool itself:\n\n", meter.KeysOfInit, meter.KeysOfJoin, meter.KeyBits, cell(spreadOf(one)), cell(spreadOf(all)))
+	fmt.Fprintf(b, "\n## CPU time and memory in detail\n\nBoth tools generate the same RSA keys: %d in init, %d when a control plane joins. A key of %d bits takes %s ms of CPU time here if the keys are generated one at a time, as kubeadm does, and %s ms if all processors generate keys, as hactl does to finish sooner. The rest is the work of the tool itself. It is an estimate and can be negative, because the time for a key is random:\n\n", meter.KeysOfInit, meter.KeysOfJoin, meter.KeyBits, cell(spreadOf(one)), cell(spreadOf(all)))
 	fmt.Fprintf(b, "| medians | hactl, keys | hactl, the rest | kubeadm, keys | kubeadm, the rest |\n|---|--:|--:|--:|--:|\n")
 	for _, c := range []struct {
 		name  string

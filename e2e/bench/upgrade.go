@@ -125,5 +125,5 @@ func (r record) writeUpgradeClients(b *strings.Builder) {
 	fmt.Fprintf(b, "| failed requests | %d of %d | %d of %d | |\n",
 		failed[hactl], requests[hactl], failed[kubeadm], requests[kubeadm])
 	fmt.Fprintf(b, "| CPU used outside of the lab, in the busiest run | %.0f %% | %.0f %% | |\n", others[hactl], others[kubeadm])
-	b.WriteString("\nClients send 50 requests/s through HAProxy, half of them writes, and hold 20 watches. They never retry.\n")
+	b.WriteString("\nClients send 50 requests/s through HAProxy, half of them writes, and hold 20 watches. They never retry. The lab's HAProxy checks twice as often as one that hactl sets up, which [leaves less time to drain an API server](load-balancer.md#check-any-load-balancer).\n")
 }
