@@ -5,11 +5,16 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
+	"github.com/hactl/hactl/phases/identity"
+	"github.com/hactl/hactl/phases/node"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/staticpods"
 )
 
 // clusterFlags copy the setting of each flag that describes the cluster.
@@ -65,6 +70,7 @@ func completeAlone(ctx context.Context, m *app.Machine, in InitInput) {
 	}
 	c := in.Config
 	completeNode(m, in)
+	completeRegistered(ctx, m, in)
 	live := liveCluster(ctx, m, in)
 	if live == nil {
 		return
@@ -103,6 +109,21 @@ func completeNode(m *app.Machine, in InitInput) {
 	}
 	if n, err := strconv.ParseUint(recorded("apiserver-bind-port", "localAPIEndpoint.bindPort"), 10, 16); err == nil {
 		c.Local.Port = uint16(n)
+	}
+}
+
+// completeRegistered is for the phases that only change this machine's Node. They use the
+// kubelet's name and the API server that runs here, whichever command or tool set them up.
+func completeRegistered(ctx context.Context, m *app.Machine, in InitInput) {
+	if slices.ContainsFunc(in.Only, func(p string) bool { return p != node.MarkPhase().Name && p != identity.RegisterPhase().Name }) {
+		return
+	}
+	if name := kubeletconf.NodeName(ctx, m.Host); name != "" && !slices.Contains(in.SetFlags, "node-name") {
+		in.Config.Node.Name = name
+	}
+	server, err := netip.ParseAddrPort(strings.TrimPrefix(staticpods.ServerURL(ctx, m.Host), "https://"))
+	if err == nil && server.Addr().IsGlobalUnicast() {
+		in.Config.Local.Address, in.Config.Local.Port = server.Addr(), server.Port()
 	}
 }
 

@@ -8,12 +8,15 @@ import (
 	"testing/synctest"
 
 	"github.com/google/go-cmp/cmp"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // A phase alone that is told nothing works on the cluster as it is: it
@@ -65,6 +68,36 @@ func TestPhaseAloneAsksTheCluster(t *testing.T) {
 		pod, err = w.Host.ReadFile(t.Context(), "/etc/kubernetes/manifests/kube-scheduler.yaml")
 		if err != nil || strings.Contains(string(pod), "--v=3") {
 			t.Errorf("%v\n%s", err, pod)
+		}
+	})
+}
+
+// A control plane that joined, or that kubeadm made, has no record of an init, and its Node may
+// not have the name of the host.
+func TestMarkAloneUsesTheKubeletsName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := apptest.NewWorld(t)
+		whole := apptest.Input()
+		whole.Config.Node.Name, w.NodeName = "other-name", "other-name"
+		w.Must(whole)
+		w.Gone(nodefiles.JournalPath)
+		w.File("/var/lib/kubelet/pki/kubelet-client-current.pem", apptest.NewAuthority(t, w.Now(), "system:node:other-name").PEM, 0o600)
+		n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "other-name"}}
+		if err := w.API.Set(n); err != nil {
+			t.Fatal(err)
+		}
+
+		for _, phase := range []string{"mark-control-plane", "register-identity"} {
+			c := &config.Init{}
+			c.Cluster.Version, c.Local.Port = "stable-1", 6443
+			w.Must(bootstrap.InitInput{Config: c, Only: []string{phase}, SetFlags: []string{}})
+		}
+
+		if err := w.API.Get(t.Context(), n); err != nil {
+			t.Fatal(err)
+		}
+		if !metav1.HasLabel(n.ObjectMeta, config.ControlPlaneRole) || !metav1.HasAnnotation(n.ObjectMeta, "hactl.io/node-identity") {
+			t.Errorf("labels %v, annotations %v", n.Labels, n.Annotations)
 		}
 	})
 }

@@ -56,7 +56,7 @@ A gap is the longest time without an acknowledged write through the load balance
 - **etcd is full**: one member has reached its quota, so etcd refuses all writes until `+"`hactl etcd alarm disarm`"+`.
 - **All certificates** of a control plane expire while it has no power.
 - **etcd's database** is overwritten on one member, and `+"`hactl etcd member replace`"+` rebuilds it.
-- **A Node object** is deleted. The same init or join brings it back.
+- **A Node object** is deleted. The same init or join brings it back, or names the commands that do.
 - **The local balancer** of a worker is killed, also while the load balancer is off, or its list of API servers is damaged, or one of them loses power.
 - **The uploaded certificates** are deleted or altered before or during a join.
 - **Two operators** run join and reset at the same time, on one node or on two.

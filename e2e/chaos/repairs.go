@@ -71,7 +71,8 @@ sed -i '/^scheduler:/,/^[^ ]/{/^ /d}; s/^scheduler:.*/scheduler:\n  extraArgs:\n
 }
 
 // deletedNode deletes the Node object. The kubelet registers it again when the same init or join
-// runs.
+// runs. Init refuses a node whose manifests an earlier repair has changed, and names the phases
+// to run instead.
 func deletedNode(ctx context.Context, c *cluster, f fault) error {
 	n := c.node(f.Node)
 	if _, err := n.Run(ctx, "env", kubeconfig, "kubectl", "delete", "node", f.Node, "--timeout=10s"); err != nil {
@@ -82,7 +83,16 @@ func deletedNode(ctx context.Context, c *cluster, f fault) error {
 	if err != nil || o.failedWith(5, "hactl init made it") != nil {
 		return errors.Join(err, o.err())
 	}
-	if o, err = c.must(ctx, n, c.initArgs()...); err != nil {
+	if o, err = c.run(ctx, n, c.initArgs()...); err != nil {
+		return err
+	}
+	if o.failedWith(5, "hactl init phase mark-control-plane && hactl init phase register-identity") == nil {
+		if _, err = c.must(ctx, n, "init", "phase", "mark-control-plane"); err == nil {
+			_, err = c.must(ctx, n, "init", "phase", "register-identity")
+		}
+		return err
+	}
+	if err := o.err(); err != nil {
 		return err
 	}
 	// It has uploaded the certificates again, with another key.

@@ -172,6 +172,7 @@ func foreign(v inventory, ours bool) error {
 		return phases.CodeUnsafe.Fault("this machine is a control plane already, and something has changed it since",
 			v.found("not as this configuration, with this version of hactl, makes them: "+names),
 			"if it was upgraded or changed on purpose, there is nothing to do: init is over",
+			"if its Node was deleted: hactl init phase mark-control-plane && hactl init phase register-identity",
 			"to rewrite one of them, such as the API server's: hactl init phase control-plane apiserver",
 			"if the cluster is no longer wanted: hactl reset, then the same command again")
 	}

@@ -128,6 +128,27 @@ func TestGatherAndJudge(t *testing.T) {
 				w.t.Fatal(err)
 			}
 		}, []string{"etcd member cp-3 does not belong to a node"}},
+		"Unmarked": {"its kubelet registered the deleted node again", func(w *world) {
+			w.set(node("cp-3", "10.0.0.13"))
+		}, []string{"cp-3 runs a control plane, but its Node lacks the label"}},
+		"WorkerWithItsAddress": {"a kubelet can report any address", func(w *world) {
+			w.set(node("w-1", "10.0.0.13"))
+		}, nil},
+		"NoNodes": {"the only control plane's node was deleted", func(w *world) {
+			for _, name := range []string{"cp-1", "cp-2", "cp-3", "w-1"} {
+				if err := w.api.Delete(w.t.Context(), node(name, "")); err != nil {
+					w.t.Fatal(err)
+				}
+			}
+		}, []string{"cp-1 runs a control plane, but the cluster has no Node of that name"}},
+		"UnmarkedWithExternalEtcd": {"no member runs on it", func(w *world) {
+			w.set(node("cp-1", "10.0.0.11"))
+			if err := w.host.Remove(w.t.Context(), "/etc/kubernetes/manifests/etcd.yaml"); err != nil {
+				w.t.Fatal(err)
+			}
+			w.manifest("kube-apiserver", "--advertise-address=10.0.0.11", "--secure-port=6443", "--client-ca-file=/etc/kubernetes/pki/ca.crt",
+				"--etcd-servers=https://10.0.0.34:2379", "--etcd-cafile=/etc/etcd/ca.crt")
+		}, []string{"cp-1 runs a control plane, but its Node lacks the label"}},
 		"Removed": {"the pods of a removed node stay for a minute", func(w *world) {
 			report, _ := w.etcd.Health(w.t.Context())
 			if err := errors.Join(w.api.Delete(w.t.Context(), node("cp-3", "")), w.etcd.Remove(w.t.Context(), report.Members[2].ID)); err != nil {

@@ -36,7 +36,7 @@ const (
 // Judge returns what needs attention, the most urgent first. The list is empty,
 // not nil, if nothing does.
 func Judge(r *Report) []phases.Finding {
-	list := slices.Concat(r.etcd(), r.Datastore.findings(), r.machines(), r.endpointProblems(), r.expiries(), r.renewal(), r.snapshots(), r.Services.Findings(), r.clocks(), r.versions(), r.joins)
+	list := slices.Concat(r.etcd(), r.Datastore.findings(), r.machines(), r.planes(), r.endpointProblems(), r.expiries(), r.renewal(), r.snapshots(), r.Services.Findings(), r.clocks(), r.versions(), r.joins)
 	if list == nil {
 		return []phases.Finding{}
 	}
@@ -91,7 +91,8 @@ func (r *Report) member(m Member, add func(what string, fix ...string)) {
 	case m.Lag > muchLag:
 		add(fmt.Sprintf("%s is %d entries behind the leader", name, m.Lag), "check the disk and the network of "+m.Title())
 	case !r.Etcd.External && len(r.Nodes.Items) > 0 && !r.hasNode(m):
-		add(name+" does not belong to a node of the cluster", "if its machine is gone for good: hactl node remove "+m.Title())
+		add(name+" does not belong to a node of the cluster",
+			"if only its Node was deleted, on its machine: "+restoreNode, "if its machine is gone for good: hactl node remove "+m.Title())
 	}
 }
 

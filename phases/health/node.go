@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
@@ -113,12 +112,8 @@ func loopback(urls []string) bool {
 // certificate and the name of its etcd member, if they exist.
 func Names(ctx context.Context, files host.Files) []string {
 	var names []string
-	if data, err := files.ReadFile(ctx, kubeletconf.Read(ctx, files).ClientCert()); err == nil {
-		if list, err := certs.ParseCerts(data); err == nil {
-			if name, ok := strings.CutPrefix(list[0].Subject.CommonName, "system:node:"); ok {
-				names = append(names, name)
-			}
-		}
+	if name := kubeletconf.NodeName(ctx, files); name != "" {
+		names = append(names, name)
 	}
 	if pod, err := staticpod.Read(ctx, files, config.ManifestsDir, etcdPod); err == nil {
 		if name, ok := staticpod.Flag(pod, "name"); ok {
