@@ -44,8 +44,8 @@ func (c clocks) ahead(ctx context.Context) (by time.Duration, server string) {
 		asking.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, app.AnswerLimit)
 			defer cancel()
-			got, err := c.show(ctx, address)
-			if err != nil || got.Date.IsZero() || self != nil && got.Leaf.Equal(self.Leaf) || got.Leaf.VerifyHostname("kubernetes") != nil {
+			got := c.another(ctx, address, self)
+			if got == nil || got.Date.IsZero() || got.Leaf.VerifyHostname("kubernetes") != nil {
 				return
 			}
 			pair := certs.Pair{Cert: got.Leaf, Chain: got.CAs}
@@ -63,6 +63,34 @@ func (c clocks) ahead(ctx context.Context) (by time.Duration, server string) {
 	return by, server
 }
 
+// another returns the answer of an API server at address other than self, or nil. A load balancer
+// may choose this node, so it is asked several times.
+func (c clocks) another(ctx context.Context, address string, self *contact.Contact) *contact.Contact {
+	const tries = 10
+	for range tries {
+		got, err := c.show(ctx, address)
+		if err != nil {
+			return nil
+		}
+		if self == nil || !got.Leaf.Equal(self.Leaf) {
+			return got
+		}
+	}
+	return nil
+}
+
+// dialledPeers returns the peer URLs to which this machine has connections, in any state. With a
+// wrong clock, etcd does not list its members, and the first member's manifest names no other.
+func (c clocks) dialledPeers(ctx context.Context) (urls []string) {
+	out, _ := c.machine.Host.Probe(ctx, "ss", "-Htna", "dport = :2380") // without ss, there are none
+	for line := range strings.Lines(string(out)) {
+		if fields := strings.Fields(line); len(fields) >= 5 {
+			urls = append(urls, "https://"+fields[4])
+		}
+	}
+	return urls
+}
+
 // others returns the addresses of API servers: the endpoint, which may lead to this node, and
 // those on the hosts of the other members of etcd.
 func (c clocks) others(ctx context.Context) []string {
@@ -75,7 +103,8 @@ func (c clocks) others(ctx context.Context) []string {
 		peers = etcd.InitialPeers(flags("initial-cluster"))
 	}
 	if c.voters != nil {
-		all, _, _ := c.voters(ctx) // without an answer, the initial members remain
+		peers = append(peers, c.dialledPeers(ctx)...)
+		all, _, _ := c.voters(ctx) // without an answer, the other sources remain
 		for _, m := range all {
 			peers = append(peers, m.PeerURLs...)
 		}
