@@ -53,6 +53,11 @@ func duringPreparation(h disruption) func(context.Context, *cluster, fault) erro
 		if err := c.leave(ctx, f.Node); err != nil {
 			return err
 		}
+		if n.Role() == nodes.Worker { // it cannot delete its Node, which keeps the name for the old identity
+			if _, err := c.must(ctx, c.node(planes[0]), "node", "remove", f.Node); err != nil {
+				return err
+			}
+		}
 		if err := n.Wipe(ctx); err != nil {
 			return err
 		}
