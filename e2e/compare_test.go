@@ -24,11 +24,8 @@ import (
 
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/e2e/nodes"
+	"github.com/hactl/hactl/internal/release"
 )
-
-// differences maps configuration files for which hactl differs on purpose to the
-// reason.
-var differences = map[string]string{}
 
 // TestSameAsKubeadm runs kubeadm and hactl with the same configuration files on one
 // node, and compares their certificates and static pods.
@@ -71,14 +68,8 @@ func TestSameAsKubeadm(t *testing.T) {
 			theirs, ours := made(t, cp, "kubeadm", data, docs.Init.Cluster.CertificatesDir), made(t, cp, "hactl", data, docs.Init.Cluster.CertificatesDir)
 			withoutProfiling(t, ours)
 			withoutProfiling(t, theirs)
-			diff := cmp.Diff(theirs, ours)
-			if why, ok := differences[filepath.Base(file)]; ok {
-				if diff == "" {
-					t.Error("there is no difference any more: " + why)
-				}
-				return
-			}
-			if diff != "" {
+			withOwnEtcd(theirs, lab.Versions().Kubernetes, docs.Init.Cluster.Version)
+			if diff := cmp.Diff(theirs, ours); diff != "" {
 				t.Errorf("-kubeadm +hactl\n%s", diff)
 			}
 		})
@@ -100,6 +91,16 @@ func withoutProfiling(t *testing.T, made map[string]any) {
 				list[1].(*corev1.Pod).Spec.Containers[0] = c
 			}
 		}
+	}
+}
+
+// withOwnEtcd gives a cluster of an earlier minor version the etcd of that version's kubeadm, as
+// hactl does. kubeadm installs its own.
+func withOwnEtcd(made map[string]any, kubeadmVersion, clusterVersion string) {
+	own, known := release.Of(clusterVersion)
+	if file, ok := made["etc/kubernetes/manifests/etcd.yaml"].([]any); ok && known {
+		etcd := &file[1].(*corev1.Pod).Spec.Containers[0]
+		etcd.Image = strings.Replace(etcd.Image, ":"+release.Nearest(kubeadmVersion).Etcd, ":"+own.Etcd, 1)
 	}
 }
 

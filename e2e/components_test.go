@@ -157,6 +157,7 @@ type refusal struct {
 	warns   bool   // the kubelet of a machine may be of another version: a warning
 	where   string // shell: prints what the component says
 	sign    string // which has this
+	byHand  string // shell: makes the change, if the phase refuses it as unsafe whatever is ignored
 }
 
 // The newest log of a static pod; the kubelet's is the journal since its last start.
@@ -222,7 +223,10 @@ func (c *componentLab) refuses(t *testing.T, r refusal) {
 	began := time.Now()
 	c.write(t, file+accepted)
 	o = hactl(t, c.cp, append(alone, "--config", configFile)...)
-	if o.code != 0 && r.phase != "kubelet-start" {
+	switch {
+	case r.byHand != "" && o.code == 5:
+		must(t, c.cp, "sh", "-c", r.byHand)
+	case r.byHand != "", o.code != 0 && r.phase != "kubelet-start":
 		t.Fatalf("exit code %d\n%s%s", o.code, o.stdout, o.stderr)
 	}
 	c.restart(t, r.phase)
@@ -287,6 +291,7 @@ func (c *componentLab) dataDirectory(t *testing.T) {
 		cluster: "etcd: {local: {extraArgs: [{name: data-dir, value: /srv/etcd}]}}\n",
 		says:    "etcd would write into its container and lose the data with it", phase: "etcd local",
 		where: count, sign: `"Count" : 0`,
+		byHand: "sed 's,--data-dir=.*,--data-dir=/srv/etcd,' /etc/kubernetes/manifests/etcd.yaml > /root/etcd.yaml && mv /root/etcd.yaml /etc/kubernetes/manifests/",
 	})
 	kubectl(t, c.cp, "get", "namespace", "precious")
 }
