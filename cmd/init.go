@@ -53,8 +53,8 @@ func newInitPhases(h *cli.Program, f *initFlags) *cobra.Command {
 
 		A phase needs only its own inputs; if one is missing, the error names it and
 		the phase that creates it. Without --config, settings that are not given as
-		flags are read from the cluster and from init's record on this node once both
-		exist, and are the defaults before that.
+		flags are read from the cluster, and from what runs on this node. If there is
+		no cluster yet, or it does not answer, they have their defaults.
 	`)
 	return c
 }

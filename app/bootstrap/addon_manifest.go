@@ -38,7 +38,7 @@ func AddonManifest(ctx context.Context, a *app.App, in InitInput, notify func(ph
 	if err := m.LoadJournal(ctx); err != nil {
 		return nil, err
 	}
-	completeAlone(ctx, m, in)
+	completeAlone(ctx, m, in, notify)
 	c := in.Config
 	if err := m.CompleteOffline(ctx, c); err != nil {
 		return nil, err

@@ -218,7 +218,7 @@ func Prepare(ctx context.Context, m *app.Machine, in InitInput, notify func(phas
 			notify(m.Warning(w))
 		}
 	}
-	completeAlone(ctx, m, in)
+	completeAlone(ctx, m, in, notify)
 	if err := identify(ctx, m, &in.Config.Node, in.WithNodeID); err != nil {
 		return nil, err
 	}

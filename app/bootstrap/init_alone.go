@@ -10,8 +10,9 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/identity"
-	"github.com/hactl/hactl/phases/node"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/staticpods"
@@ -60,19 +61,28 @@ func copyDatastore(to, from *config.Cluster) { to.Datastore = from.Datastore }
 func copyBalancer(to, from *config.Cluster) { to.LoadBalancer = from.LoadBalancer }
 
 // completeAlone gives a phase that runs alone the settings that its flags do not
-// set: of the node, from the record of the run before; of the cluster, from the
-// cluster itself.
+// set: of the node, from what runs here or else from the record of the run before;
+// of the cluster, from the cluster itself.
 // Otherwise a phase that gets half of the settings would undo the other half.
-// Where neither exists yet, the defaults apply.
-func completeAlone(ctx context.Context, m *app.Machine, in InitInput) {
+// Where none of these exists yet, the defaults apply.
+func completeAlone(ctx context.Context, m *app.Machine, in InitInput, notify func(phases.Event)) {
 	if len(in.Only) == 0 || in.SetFlags == nil {
 		return
 	}
 	c := in.Config
 	completeNode(m, in)
-	completeRegistered(ctx, m, in)
-	live := liveCluster(ctx, m, in)
+	completeServer(ctx, m, in)
+	name := kubeletconf.NodeName(ctx, m.Host)
+	registered := name != ""
+	if registered && !slices.Contains(in.SetFlags, "node-name") {
+		c.Node.Name = name
+	}
+	live := liveCluster(ctx, m, in, registered)
 	if live == nil {
+		if registered {
+			notify(m.Warning("the cluster's configuration could not be read, so settings without a flag have their defaults, " +
+				"including the version, the endpoint and the subnets; to use other values, pass --config"))
+		}
 		return
 	}
 	for _, flag := range in.SetFlags {
@@ -112,42 +122,75 @@ func completeNode(m *app.Machine, in InitInput) {
 	}
 }
 
-// completeRegistered is for the phases that only change this machine's Node. They use the
-// kubelet's name and the API server that runs here, whichever command or tool set them up.
-func completeRegistered(ctx context.Context, m *app.Machine, in InitInput) {
-	if slices.ContainsFunc(in.Only, func(p string) bool { return p != node.MarkPhase().Name && p != identity.RegisterPhase().Name }) {
+// completeServer takes over the address and port of this node's API server, whichever command or
+// tool set it up. An address that the machine no longer has is ignored.
+func completeServer(ctx context.Context, m *app.Machine, in InitInput) {
+	server, err := netip.ParseAddrPort(strings.TrimPrefix(ownServer(ctx, m.Host), "https://"))
+	if err != nil || !server.Addr().IsGlobalUnicast() {
 		return
 	}
-	if name := kubeletconf.NodeName(ctx, m.Host); name != "" && !slices.Contains(in.SetFlags, "node-name") {
-		in.Config.Node.Name = name
+	if !slices.Contains(in.SetFlags, "apiserver-bind-port") {
+		in.Config.Local.Port = server.Port()
 	}
-	server, err := netip.ParseAddrPort(strings.TrimPrefix(staticpods.ServerURL(ctx, m.Host), "https://"))
-	if err == nil && server.Addr().IsGlobalUnicast() {
-		in.Config.Local.Address, in.Config.Local.Port = server.Addr(), server.Port()
+	if slices.Contains(in.SetFlags, "apiserver-advertise-address") {
+		return
+	}
+	own, err := m.Addresses()
+	if err != nil || slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Addr() == server.Addr() }) {
+		in.Config.Local.Address = server.Addr()
 	}
 }
 
-// liveCluster is the configuration that the cluster of this node has, nil if
-// it cannot be read.
-func liveCluster(ctx context.Context, m *app.Machine, in InitInput) *config.Cluster {
+// ownServer returns the URL of this node's API server, or "". If its manifest is lost, the
+// scheduler's kubeconfig has it, unless that names the endpoint like admin.conf.
+func ownServer(ctx context.Context, files host.Files) string {
+	if server := staticpods.ServerURL(ctx, files); server != "" {
+		return server
+	}
+	serverOf := func(name string) string {
+		if conf, err := nodefiles.ReadKubeconfig(ctx, files, nodefiles.Conf(name)); err == nil && conf.Cluster != nil {
+			return conf.Cluster.Server
+		}
+		return ""
+	}
+	if server, endpoint := serverOf("scheduler.conf"), serverOf("admin.conf"); endpoint != "" && server != endpoint {
+		return server
+	}
+	return ""
+}
+
+// liveCluster is the configuration that the cluster of this node has, nil if it cannot be read.
+// A registered node asks the endpoint if its own API server does not answer.
+func liveCluster(ctx context.Context, m *app.Machine, in InitInput, registered bool) *config.Cluster {
 	files := app.Kubeconfigs(in.Kubeconfig, app.InitKubeconfigs)
 	if !nodefiles.Any(ctx, m.Host, files...) {
 		return nil
 	}
-	server := ""
-	if local := in.Config.Local; in.Kubeconfig == "" {
-		if !local.Address.IsValid() {
-			address, err := m.Address()
-			if err != nil {
-				return nil // CompleteInit reports it
-			}
-			local.Address = address
-		}
-		server = local.URL()
+	if in.Kubeconfig != "" {
+		return askCluster(ctx, m.DialAPI(m.Host, "", files))
 	}
+	local := in.Config.Local
+	if !local.Address.IsValid() {
+		address, err := m.Address()
+		if err != nil {
+			return nil // CompleteInit reports it
+		}
+		local.Address = address
+	}
+	cluster := askCluster(ctx, m.DialAPI(m.Host, local.URL(), files))
+	// A load balancer may still send a connection to this node.
+	for try := 0; cluster == nil && registered && try < endpointTries; try++ {
+		cluster = askCluster(ctx, m.DialAPI(m.Host, "", files))
+	}
+	return cluster
+}
+
+const endpointTries = 3
+
+// askCluster returns nil unless the API answers promptly with the cluster's configuration.
+func askCluster(ctx context.Context, api kube.API) *config.Cluster {
 	ctx, cancel := context.WithTimeout(ctx, app.AnswerLimit)
 	defer cancel()
-	api := m.DialAPI(m.Host, server, files)
 	if _, err := api.Raw(ctx, "/readyz"); err != nil {
 		return nil
 	}

@@ -1,9 +1,11 @@
 package bootstrap_test
 
 import (
+	"context"
 	"net/netip"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 
@@ -16,6 +18,8 @@ import (
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
@@ -101,3 +105,81 @@ func TestMarkAloneUsesTheKubeletsName(t *testing.T) {
 		}
 	})
 }
+
+// A control plane without a record of init, with two addresses and a Node that does not have the
+// host's name, has lost the manifest of its API server.
+func TestPhaseAloneReadsTheNode(t *testing.T) {
+	const manifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+	cases := map[string]struct {
+		reason   string
+		flags    []string
+		machine  string // its second address
+		endpoint bool   // answers
+		want     []string
+	}{
+		"AsBefore":  {"the endpoint knows the cluster, and the node its address", nil, "10.1.0.11/24", true, nil},
+		"Flag":      {"a flag counts", []string{"apiserver-bind-port"}, "10.1.0.11/24", true, []string{"--advertise-address=10.1.0.11", "--secure-port=6443"}},
+		"Moved":     {"the machine has lost that address", nil, "10.2.0.11/24", true, []string{"--advertise-address=10.0.0.11", "--secure-port=7443"}},
+		"NoCluster": {"defaults apply, with a warning", nil, "10.1.0.11/24", false, []string{"--advertise-address=10.1.0.11", "--service-cluster-ip-range=10.96.0.0/12"}},
+	}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := apptest.NewWorld(t)
+				ports := w.Ports()
+				second := "10.1.0.11/24"
+				ports.Addresses = func() ([]netip.Prefix, error) {
+					return []netip.Prefix{netip.MustParsePrefix("10.0.0.11/24"), netip.MustParsePrefix(second)}, nil
+				}
+				var log apptest.Log
+				run := func(in bootstrap.InitInput) {
+					t.Helper()
+					log = apptest.Log{}
+					note := func(e phases.Event) { log.Events = append(log.Events, e) }
+					if _, err := bootstrap.Init(t.Context(), &app.App{Ports: ports}, in, func(string) {}, note); err != nil {
+						t.Fatal(app.Explain(err))
+					}
+				}
+				whole := apptest.Input()
+				whole.Skip = []string{"preflight"}
+				whole.Config.Node.Name, w.NodeName = "other-name", "other-name"
+				whole.Config.Local = config.Endpoint{Address: netip.MustParseAddr("10.1.0.11"), Port: 7443}
+				whole.Config.Cluster.Networking.ServiceSubnets = []netip.Prefix{netip.MustParsePrefix("10.200.0.0/16")}
+				run(whole)
+				before := string(w.MustRead(manifest))
+				w.Gone(nodefiles.JournalPath)
+				w.Gone(manifest)
+				w.File("/var/lib/kubelet/pki/kubelet-client-current.pem", apptest.NewAuthority(t, w.Now(), "system:node:other-name").PEM, 0o600)
+				second = c.machine
+				ports.DialAPI = func(_ host.Files, server string, _ []string) kube.API {
+					if server == "" && c.endpoint {
+						return w.API
+					}
+					return silentAPI{w.API}
+				}
+
+				alone := &config.Init{}
+				alone.Cluster.Version, alone.Local.Port = "stable-1", 6443
+				run(bootstrap.InitInput{Config: alone, Only: []string{"control-plane/apiserver"}, SetFlags: append([]string{}, c.flags...)})
+
+				after := string(w.MustRead(manifest))
+				if diff := cmp.Diff(before, after); c.want == nil && diff != "" {
+					t.Errorf("%s: -before +after\n%s", c.reason, diff)
+				}
+				for _, want := range c.want {
+					if !strings.Contains(after, want) {
+						t.Errorf("%s: no %s in\n%s", c.reason, want, after)
+					}
+				}
+				if alone.Node.Name != "other-name" || log.Warns("have their defaults") == c.endpoint {
+					t.Errorf("%s: node %s, events %v", c.reason, alone.Node.Name, log.Events)
+				}
+			})
+		})
+	}
+}
+
+// silentAPI is an API server that is not ready.
+type silentAPI struct{ kube.API }
+
+func (silentAPI) Raw(context.Context, string) ([]byte, error) { return nil, syscall.ECONNREFUSED }
