@@ -89,6 +89,11 @@ func awaitFile(t *testing.T, name string) {
 
 // TestOpenSSH needs root, and the packages openssh-server, openssl and sudo.
 func TestOpenSSH(t *testing.T) {
+	for _, program := range []string{"/usr/sbin/sshd", "openssl", "sudo"} {
+		if _, err := exec.LookPath(program); err != nil {
+			t.Fatalf("this test needs %s: apt-get install openssh-server openssl sudo", program)
+		}
+	}
 	file, stop := startServer(t)
 	dialer := New(Options{ConfigFile: file, User: "root", SudoPassword: "right one"})
 	for _, destination := range []string{"host", "free@host", "asked@far"} {
