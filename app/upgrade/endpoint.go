@@ -139,7 +139,7 @@ func serversWithout(ctx context.Context, m *app.Machine, name string) ([]string,
 
 // forgetEndpoint drops the name of the earlier endpoint, if nobody uses it any more.
 func (x *session) forgetEndpoint(ctx context.Context, in EndpointInput, from *config.Cluster) (*ReconfigureResult, error) {
-	latest, err := rollout.Read(ctx, x.m.API, app.AnswerLimit)
+	latest, err := rollout.Read(ctx, x.m.API, apiLimit())
 	if err != nil {
 		return nil, err
 	}

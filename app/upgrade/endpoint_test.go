@@ -2,17 +2,24 @@ package upgrade
 
 import (
 	"context"
+	"crypto/x509"
+	"errors"
 	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/roster"
 )
 
@@ -66,4 +73,55 @@ func TestUnnamedDown(t *testing.T) {
 			t.Errorf("only %v lack the name, and cp-2 was not asked: %v", list, err)
 		}
 	})
+}
+
+// behindEndpoint is an API that gives its answers to /readyz in turn, each after a delay, and
+// repeats the last one.
+type behindEndpoint struct {
+	kube.API
+	delay   time.Duration
+	answers []error
+}
+
+func (b *behindEndpoint) Raw(ctx context.Context, _ string) ([]byte, error) {
+	select {
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-time.After(b.delay):
+	}
+	answer := b.answers[0]
+	if len(b.answers) > 1 {
+		b.answers = b.answers[1:]
+	}
+	return nil, answer
+}
+
+func TestLeadsToCluster(t *testing.T) {
+	notReady := apierrors.NewInternalError(errors.New("[-]etcd failed"))
+	for name, c := range map[string]struct {
+		api  behindEndpoint
+		says string // "" if the endpoint works
+	}{
+		"Busy":         {api: behindEndpoint{delay: 5 * time.Second, answers: []error{nil}}},
+		"Restarting":   {api: behindEndpoint{answers: []error{apptest.RefusedDial(), notReady, nil}}},
+		"Refused":      {api: behindEndpoint{answers: []error{apptest.RefusedDial()}}, says: "connection refused"},
+		"Silent":       {api: behindEndpoint{delay: time.Hour, answers: []error{nil}}, says: "timed out"},
+		"OtherCluster": {api: behindEndpoint{answers: []error{x509.UnknownAuthorityError{}, nil}}, says: "unknown authority"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := apptest.NewWorld(t).Ports()
+				p.DialAPI = func(host.Files, string, []string) kube.API { return &c.api }
+				m := app.NewMachine(p, false)
+				defer m.Close()
+				err := leadsToCluster(t.Context(), m, "https://lb2.example.com:6443")
+				var fault interface{ Code() phases.Code }
+				switch {
+				case c.says == "" && err == nil:
+				case c.says == "" || !errors.As(err, &fault) || fault.Code() != phases.CodePreflight || !strings.Contains(err.Error(), c.says):
+					t.Errorf("want %q, got %v", c.says, err)
+				}
+			})
+		})
+	}
 }

@@ -13,7 +13,9 @@ import (
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/localbalancer"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -187,7 +189,7 @@ func (x *session) runRollout(ctx context.Context, list []phase, s *Upgrading) (r
 
 // remaining returns the nodes that still have an earlier configuration.
 func remaining(ctx context.Context, m *app.Machine) ([]string, error) {
-	latest, err := rollout.Read(ctx, m.API, app.AnswerLimit)
+	latest, err := rollout.Read(ctx, m.API, apiLimit())
 	if err != nil {
 		return nil, err
 	}
@@ -202,9 +204,19 @@ func leadsToCluster(ctx context.Context, m *app.Machine, url string) error {
 	if !nodefiles.Any(ctx, m.Host, file) {
 		file = nodefiles.Conf("kubelet.conf")
 	}
-	ctx, cancel := context.WithTimeout(ctx, app.AnswerLimit)
-	defer cancel()
-	if _, err := m.DialAPI(m.Host, url, []string{file}).Raw(ctx, "/readyz"); err != nil {
+	api := m.DialAPI(m.Host, url, []string{file})
+	// A load balancer may send the first connection to a server that is busy or restarts.
+	err := wait.For(ctx, contact.BusyLimit, wait.Condition{
+		What: "an API server is ready",
+		Check: func(ctx context.Context) (bool, string, error) {
+			_, err := api.Raw(ctx, "/readyz")
+			if kube.Temporary(err) {
+				return false, err.Error(), nil
+			}
+			return err == nil, "", err
+		},
+	})
+	if err != nil {
 		return phases.CodePreflight.Fault("no API server of this cluster answers at "+url, err, "see why: hactl lb check "+strings.TrimPrefix(url, "https://"))
 	}
 	return nil

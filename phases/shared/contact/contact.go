@@ -24,6 +24,9 @@ const (
 	// seconds to detect a dead control plane and chooses another one.
 	DialLimit   = 2 * time.Second
 	AnswerLimit = 5 * time.Second
+	// BusyLimit is how long a busy API server gets to answer if its silence would end a
+	// command or switch off a guard.
+	BusyLimit = 15 * time.Second
 )
 
 // Dial makes a connection, as net.Dialer does.

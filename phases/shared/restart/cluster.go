@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
@@ -26,6 +27,8 @@ const answerLimit = 2 * time.Second
 type cluster struct {
 	own kube.API // this node's, nil if it does not answer
 	api kube.API // another node's, nil if none is ready
+	// late says that a request timed out.
+	late bool
 }
 
 // any returns an API server that answers, nil if there is none.
@@ -53,15 +56,26 @@ func (o *others) Get(ctx context.Context, obj kube.Object) error {
 	return err
 }
 
-// survey finds the API servers that are ready.
+// survey finds the API servers that are ready. Busy ones get a second chance: a cluster that is
+// taken for dead loses the protection of its guards.
 func (r *Restarter) survey(ctx context.Context) *cluster {
+	c := r.surveyWithin(ctx, answerLimit)
+	if c.api == nil && c.late && ctx.Err() == nil {
+		return r.surveyWithin(ctx, contact.BusyLimit)
+	}
+	return c
+}
+
+// surveyWithin gives each request the limit.
+func (r *Restarter) surveyWithin(ctx context.Context, limit time.Duration) *cluster {
 	c := &cluster{}
 	url := staticpods.ServerURL(ctx, r.Host)
 	own := r.API(url)
 	var pods []corev1.Pod
 	for _, api := range []kube.API{own, r.API("")} {
-		limited, cancel := context.WithTimeout(ctx, answerLimit)
+		limited, cancel := context.WithTimeout(ctx, limit)
 		list, err := roster.Pods(limited, api, roster.APIServer)
+		c.late = c.late || limited.Err() != nil
 		cancel()
 		if err == nil {
 			if api == own {
@@ -71,7 +85,7 @@ func (r *Restarter) survey(ctx context.Context) *cluster {
 			break
 		}
 	}
-	ready := make(chan kube.API, len(pods))
+	ready := make(chan cluster, len(pods))
 	asked := 0
 	for i := range pods {
 		other := roster.ServerURL(&pods[i])
@@ -80,17 +94,18 @@ func (r *Restarter) survey(ctx context.Context) *cluster {
 		}
 		asked++
 		go func() {
-			limited, cancel := context.WithTimeout(ctx, answerLimit)
+			limited, cancel := context.WithTimeout(ctx, limit)
 			defer cancel()
 			api := r.API(other)
 			if _, err := api.Raw(limited, "/readyz"); err != nil {
 				api = nil
 			}
-			ready <- api
+			ready <- cluster{api: api, late: limited.Err() != nil}
 		}()
 	}
 	for ; asked > 0 && c.api == nil; asked-- {
-		c.api = <-ready
+		found := <-ready
+		c.api, c.late = found.api, c.late || found.late
 	}
 	return c
 }

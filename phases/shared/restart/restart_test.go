@@ -47,6 +47,7 @@ type node struct {
 	events []string
 	works  map[string]time.Time // since when components answer
 	dead   []string             // API servers that do not answer, by URL
+	busy   time.Time            // until when API servers take 4 s for a List or a Raw
 }
 
 func url(n int) string { return fmt.Sprintf("https://10.0.0.%d:6443", n) }
@@ -201,8 +202,20 @@ func (s server) up() error {
 	return nil
 }
 
+// inTime is up, but slow while the servers are busy.
+func (s server) inTime(ctx context.Context) error {
+	if time.Now().Before(s.n.busy) {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(4 * time.Second):
+		}
+	}
+	return s.up()
+}
+
 func (s server) Raw(ctx context.Context, path string) ([]byte, error) {
-	if err := s.up(); err != nil {
+	if err := s.inTime(ctx); err != nil {
 		return nil, err
 	}
 	return s.API.Raw(ctx, path)
@@ -220,7 +233,7 @@ func (s server) Update(ctx context.Context, obj kube.Object) error {
 }
 
 func (s server) List(ctx context.Context, list runtime.Object, namespace, selector string) error {
-	return errors.Join(s.up(), s.API.List(ctx, list, namespace, selector))
+	return errors.Join(s.inTime(ctx), s.API.List(ctx, list, namespace, selector))
 }
 
 func (n *node) restarter() *restart.Restarter {
@@ -278,6 +291,18 @@ func TestRestart(t *testing.T) {
 		},
 		"OnlyServer": {
 			reason: "clients would notice", components: []string{"kube-apiserver"}, set: func(n *node, _ *restart.Restarter) { n.dead = []string{url(2), url(3)} },
+			code: phases.CodeUnsafe, says: "no other API server is ready",
+		},
+		"Busy": {
+			reason: "slow servers are not dead, so the nodes take turns", components: []string{"kube-apiserver"},
+			set:  func(n *node, _ *restart.Restarter) { n.busy = time.Now().Add(time.Minute) },
+			want: []string{"kube-apiserver ends in the turn of cp-1"},
+		},
+		"BusyOnlyServer": {
+			reason: "clients would notice, however slow it is", components: []string{"kube-apiserver"},
+			set: func(n *node, _ *restart.Restarter) {
+				n.busy, n.dead = time.Now().Add(time.Minute), []string{url(2), url(3)}
+			},
 			code: phases.CodeUnsafe, says: "no other API server is ready",
 		},
 		"OnlyLeaders": {
