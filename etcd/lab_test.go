@@ -26,7 +26,7 @@ import (
 type lab struct {
 	t       *testing.T
 	dir     string
-	prefix  string // "127.31.7."
+	prefix  string // "127.231.7."
 	running map[string]*embed.Etcd
 	// adjust changes a member's settings before it starts; nil for none.
 	adjust func(*embed.Config)
@@ -39,7 +39,7 @@ func newLab(t *testing.T, members int, adjust func(*embed.Config)) *lab {
 	t.Helper()
 	l := &lab{
 		t: t, dir: t.TempDir(), running: map[string]*embed.Etcd{}, adjust: adjust,
-		prefix: fmt.Sprintf("127.%d.%d.", 16+os.Getpid()%200, labs.Add(1)),
+		prefix: fmt.Sprintf("127.%d.%d.", 216+os.Getpid()%39, labs.Add(1)), // other packages stay below 216
 	}
 	t.Cleanup(func() {
 		var all sync.WaitGroup

@@ -150,6 +150,9 @@ func (n *node) end() {
 	if n.etcd != nil {
 		n.etcd.Server.HardStop() // without a quorum, it would not end otherwise
 		n.etcd.Close()
+		for _, p := range n.etcd.Peers {
+			_ = p.Close() // right after a start, etcd leaves this to a goroutine
+		}
 		n.etcd = nil
 	}
 }
