@@ -23,6 +23,7 @@ import (
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -92,6 +93,16 @@ func answers(ctx context.Context, api kube.API) error {
 		return nil
 	}
 	return err
+}
+
+// Readiness returns a function that asks an API server whether it is ready. A busy one is, too.
+func Readiness(api kube.API) func(context.Context) error {
+	return func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, contact.BusyLimit)
+		defer cancel()
+		_, err := api.Raw(ctx, "/readyz")
+		return err
+	}
 }
 
 // noServer reports whether a load balancer answers that has no API server to forward to, or

@@ -30,6 +30,7 @@ import (
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/ready"
 	"github.com/hactl/hactl/phases/rootless"
+	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -186,6 +187,6 @@ func (m *Machine) IdentityTask(c *config.Init) identity.Task {
 // StrictIdentity reports whether the cluster has config.IdentityStrict.
 func StrictIdentity(ctx context.Context, api kube.API) (bool, error) {
 	c := &config.Cluster{}
-	err := publish.FetchOwn(ctx, api, AnswerLimit, c)
+	err := publish.FetchOwn(ctx, api, contact.BusyLimit, c)
 	return c.NodeIdentity == config.IdentityStrict, err
 }

@@ -2,12 +2,15 @@ package certs
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/phases/shared/rotation"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
@@ -47,6 +50,22 @@ func TestRenewExpiredCAs(t *testing.T) {
 		}
 		if !slices.Contains(r.Restarted, "kubelet") {
 			t.Errorf("restarted: %q", r.Restarted)
+		}
+	})
+}
+
+// TestRenewCADuringRotation: the refusal does not depend on how fast the API server answers.
+func TestRenewCADuringRotation(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newRenewWorld(t)
+		record := &rotation.Record{Kind: rotation.CA, Stages: []string{"trust"}, Command: []string{"certs", "rotate-ca"}}
+		if err := (rotation.Store{API: w.API, Limit: time.Second}).Begin(t.Context(), record); err != nil {
+			t.Fatal(err)
+		}
+		a := &app.App{Ports: apptest.Busy(w.app().Ports)}
+		_, err := RenewCA(t.Context(), a, CAInput{Item: "ca"}, func(string) {}, func(phases.Event) {})
+		if err == nil || !strings.Contains(err.Error(), "the renewal of a CA must wait") {
+			t.Errorf("want a refusal, got %v", err)
 		}
 	})
 }

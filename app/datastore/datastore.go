@@ -200,12 +200,7 @@ func newTask(ctx context.Context, m *app.Machine, name string) *migration.Task {
 			x := app.DatastoreOf(ctx, m.Host)
 			return m.DialDatastore(ctx, m.Host, app.Credentials(x), x.Endpoints)
 		},
-		Serves: func(ctx context.Context) error {
-			ctx, cancel := context.WithTimeout(ctx, app.AnswerLimit)
-			defer cancel()
-			_, err := own.Raw(ctx, "/readyz")
-			return err
-		},
+		Serves: app.Readiness(own),
 		ControlPlanes: func(ctx context.Context) (names []string, err error) {
 			nodes, err := roster.Nodes(ctx, own)
 			if err != nil {

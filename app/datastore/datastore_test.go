@@ -44,6 +44,20 @@ func TestMigrationJoined(t *testing.T) {
 	})
 }
 
+// TestMigrationBusy: a slow API server accepts writes. If it counted as one that does not start,
+// the migration would go back to the old data and lose them.
+func TestMigrationBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := apptest.NewWorld(t)
+		w.Up.Store(true)
+		m := app.NewMachine(apptest.Busy(w.Ports()), false)
+		defer m.Close()
+		if err := newTask(t.Context(), m, "cp-1").Serves(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // TestMigrationHidden: an API server whose Node was deleted, or that is just joining, would go on with
 // the old data behind the load balancer.
 func TestMigrationHidden(t *testing.T) {

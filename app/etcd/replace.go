@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/replacement"
+	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -93,7 +94,7 @@ func newReplacement(ctx context.Context, m *app.Machine, in ReplaceInput) (*repl
 // and whose turn it is. Without an answer, the task has to do without.
 func otherServers(ctx context.Context, m *app.Machine, t *replacement.Task) {
 	api := m.DialAPI(m.Host, "", app.AdminKubeconfigs)
-	_ = wait.For(ctx, 2*app.AnswerLimit, wait.Condition{
+	_ = wait.For(ctx, contact.BusyLimit, wait.Condition{
 		What: "an API server answers", // the load balancer may choose this node's at first
 		Check: func(ctx context.Context) (bool, string, error) {
 			pods, err := roster.Pods(ctx, api, "")

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/etcd/etcdtest"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/etcdhost"
+	"github.com/hactl/hactl/phases/replacement"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
@@ -89,5 +90,18 @@ func TestEtcdReplace(t *testing.T) {
 		}
 		in.Force = true
 		refused(in, phases.CodeUnsafe, "etcd cannot replace a member now: 1 of the 2 others answer")
+	})
+}
+
+// TestReplaceBusy: a control plane waits for its turn even if the other API servers are slow.
+func TestReplaceBusy(t *testing.T) {
+	apptest.ThreeNodes(t, func(t *testing.T, c *apptest.Trio) {
+		m := app.NewMachine(apptest.Busy(c.Ports()), false)
+		defer m.Close()
+		task := &replacement.Task{}
+		task.Name = "cp-1"
+		if otherServers(t.Context(), m, task); task.Turn.API == nil {
+			t.Error("the member would be replaced without a turn")
+		}
 	})
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // TestBalancerNeeded: where kube-proxy uses the local balancer of a worker, that can be neither
-// removed nor moved to another port.
+// removed nor moved to another port, even if the API server is slow to say so.
 func TestBalancerNeeded(t *testing.T) {
 	for name, in := range map[string]AgentInput{"Remove": {Remove: true}, "Port": {Port: 7443}} {
 		t.Run(name, func(t *testing.T) {
@@ -26,7 +26,7 @@ func TestBalancerNeeded(t *testing.T) {
 				w.File(apptest.KubeletConf, apptest.KubeconfigText(t, apptest.KubeconfigOf("https://127.0.0.1:6443", []byte("ca"), &api.AuthInfo{Token: "t"})), 0o600)
 				w.File("/etc/systemd/system/"+localbalancer.Unit, "[Service]\nExecStart=/usr/bin/hactl lb agent run --bind-port=6443 --endpoint=lb.example.com:6443\n", 0o644)
 				w.File(localbalancer.ListFile, `{"servers":[{"address":"10.0.0.11:6443"}]}`, 0o644)
-				p := w.Ports()
+				p := apptest.Busy(w.Ports())
 				p.Listen = func(string) error { return nil }
 				_, err := Agent(t.Context(), &app.App{Ports: p}, in, func(phases.Event) {})
 				if x := app.Explain(err); err == nil || x.Code != phases.CodeUnsafe || !strings.Contains(x.What, "kube-proxy uses the local balancer") {

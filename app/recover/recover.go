@@ -179,13 +179,8 @@ func recovering(ctx context.Context, m *app.Machine, in Input) (*Recovering, err
 				return m.EtcdLogEnd(ctx, m.Host, r.recovery.CertDir, cluster, member, lost)
 			},
 			Connect: m.DialTCP, OwnLogEnd: database.LogEnd, Members: database.Members, Rebuild: database.Rebuild,
-			Serves: func(ctx context.Context) error {
-				ctx, cancel := context.WithTimeout(ctx, app.AnswerLimit)
-				defer cancel()
-				_, err := own.Raw(ctx, "/readyz")
-				return err
-			},
-			Ask: in.Ask, DryRun: in.DryRun, Patience: recoveryPatience, Now: m.Now,
+			Serves: app.Readiness(own),
+			Ask:    in.Ask, DryRun: in.DryRun, Patience: recoveryPatience, Now: m.Now,
 		},
 		ready: ready.Task{Host: m.Host, API: own, Runtime: m.Runtime, Cluster: plane, Dir: config.ManifestsDir, Healthy: m.Healthy},
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/phases/shared/contact"
 )
 
 // Refresh gives this node the configuration that the cluster has.
@@ -96,7 +97,7 @@ func rolloutDue(ctx context.Context, a *app.App, out output) bool {
 	if err != nil {
 		return false
 	}
-	p, err := rollout.ReadPublished(ctx, m.API, app.AnswerLimit)
+	p, err := rollout.ReadPublished(ctx, m.API, contact.BusyLimit)
 	if err != nil {
 		return false
 	}

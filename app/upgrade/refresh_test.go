@@ -9,6 +9,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -101,6 +103,16 @@ func TestApplySignsAgain(t *testing.T) {
 		p.missed("1")
 		if !MustFollow(t.Context(), p.app) {
 			t.Error("the rollout is not signed")
+		}
+	})
+}
+
+// A node of a cluster that is always busy must not stay behind.
+func TestFollowBusy(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		p.missed("1")
+		if !MustFollow(t.Context(), &app.App{Ports: apptest.Busy(p.app.Ports)}) {
+			t.Error("the rollout is not due")
 		}
 	})
 }

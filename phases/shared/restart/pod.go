@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/shared/symptom"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -243,7 +244,7 @@ func (s *stopped) follows(c cri.Container) bool {
 // enough that it lives.
 func (r *Restarter) answers(ctx context.Context, component, url string, own kube.API) error {
 	if component == apiServer {
-		limited, cancel := context.WithTimeout(ctx, answerLimit)
+		limited, cancel := context.WithTimeout(ctx, contact.BusyLimit)
 		defer cancel()
 		answer, err := own.Raw(limited, "/readyz")
 		var status apierrors.APIStatus

@@ -47,7 +47,7 @@ type node struct {
 	events []string
 	works  map[string]time.Time // since when components answer
 	dead   []string             // API servers that do not answer, by URL
-	busy   time.Time            // until when API servers take 4 s for a List or a Raw
+	busy   bool                 // API servers take 4 s for a List or a Raw
 }
 
 func url(n int) string { return fmt.Sprintf("https://10.0.0.%d:6443", n) }
@@ -204,7 +204,7 @@ func (s server) up() error {
 
 // inTime is up, but slow while the servers are busy.
 func (s server) inTime(ctx context.Context) error {
-	if time.Now().Before(s.n.busy) {
+	if s.n.busy {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
@@ -295,13 +295,13 @@ func TestRestart(t *testing.T) {
 		},
 		"Busy": {
 			reason: "slow servers are not dead, so the nodes take turns", components: []string{"kube-apiserver"},
-			set:  func(n *node, _ *restart.Restarter) { n.busy = time.Now().Add(time.Minute) },
+			set:  func(n *node, _ *restart.Restarter) { n.busy = true },
 			want: []string{"kube-apiserver ends in the turn of cp-1"},
 		},
 		"BusyOnlyServer": {
 			reason: "clients would notice, however slow it is", components: []string{"kube-apiserver"},
 			set: func(n *node, _ *restart.Restarter) {
-				n.busy, n.dead = time.Now().Add(time.Minute), []string{url(2), url(3)}
+				n.busy, n.dead = true, []string{url(2), url(3)}
 			},
 			code: phases.CodeUnsafe, says: "no other API server is ready",
 		},
