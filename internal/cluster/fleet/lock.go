@@ -69,7 +69,8 @@ func (l *Lock) Acquire(ctx context.Context) error {
 	}
 	what := fmt.Sprintf("too few control planes answer: %d of the %d that are needed", len(l.holds), l.needed)
 	return phases.CodeUnsafe.Fault(what, errors.Join(silent...),
-		"bring them back", "if they are gone for good: hactl cluster recover --lost NAME,…")
+		"bring them back", "if they are only slow, raise ConnectTimeout in your SSH configuration",
+		"if they are gone for good: hactl cluster recover --lost NAME,…")
 }
 
 func (l *Lock) label(host string) string { return l.holder + " [" + host + "]" }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -23,7 +24,11 @@ const (
 	// maxLogins stays below sshd's default MaxStartups of 10, beyond which a jump host drops logins.
 	maxLogins     = 8
 	loginAttempts = 4
-	loginTimeout  = time.Minute
+	// defaultConnectTimeout applies unless the user's configuration sets ConnectTimeout. It
+	// includes the logins at jump hosts.
+	defaultConnectTimeout = 10 * time.Second
+	// loginTimeout is the time that a login has in addition.
+	loginTimeout = 50 * time.Second
 )
 
 // Options are the same for all hosts. Empty ones are left to the user's SSH configuration.
@@ -52,13 +57,15 @@ func (d *Dialer) Dial(ctx context.Context, destination string) (remote.Conn, err
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, loginTimeout, fmt.Errorf("%w within %s", remote.ErrSilent, loginTimeout))
+	connect := d.connectTimeout(ctx, destination)
+	limit := connect + loginTimeout
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w within %s", remote.ErrSilent, limit))
 	defer cancel()
-	c, err := d.login(ctx, destination)
+	c, err := d.login(ctx, destination, connect)
 	for attempt := 1; errors.Is(err, errDropped) && attempt < loginAttempts; attempt++ {
 		select {
 		case <-time.After(time.Duration(attempt) * 300 * time.Millisecond):
-			c, err = d.login(ctx, destination)
+			c, err = d.login(ctx, destination, connect)
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		}
@@ -73,9 +80,24 @@ func (d *Dialer) Dial(ctx context.Context, destination string) (remote.Conn, err
 	return c, nil
 }
 
+// connectTimeout returns the user's ConnectTimeout for a host, or the default. If the
+// configuration is broken, the login says why.
+func (d *Dialer) connectTimeout(ctx context.Context, destination string) time.Duration {
+	ctx, cancel := context.WithTimeout(ctx, defaultConnectTimeout) // Match exec and canonical names can hang
+	defer cancel()
+	settings, _ := command(ctx, append(d.flags(destination), "-G", "--", destination)...).Output()
+	for line := range strings.Lines(string(settings)) {
+		value, found := strings.CutPrefix(strings.TrimSpace(line), "connecttimeout ")
+		if seconds, err := strconv.Atoi(value); found && err == nil && seconds > 0 {
+			return time.Duration(seconds) * time.Second
+		}
+	}
+	return defaultConnectTimeout
+}
+
 // login starts the process that holds the connection. Its session reads a pipe of this
 // process, so that it ends even if hactl is killed.
-func (d *Dialer) login(ctx context.Context, destination string) (*conn, error) {
+func (d *Dialer) login(ctx context.Context, destination string, connect time.Duration) (*conn, error) {
 	// Not in TMPDIR: the path of a socket may have only about 100 bytes.
 	dir, err := os.MkdirTemp("/tmp", "hactl-ssh-")
 	if err != nil {
@@ -84,7 +106,8 @@ func (d *Dialer) login(ctx context.Context, destination string) (*conn, error) {
 	lifetime, hangUp := context.WithCancel(context.WithoutCancel(ctx))
 	c := &conn{socket: filepath.Join(dir, "socket"), hangUp: hangUp, closed: make(chan struct{})}
 	ready, stderr := make(chan struct{}), &remote.Tail{}
-	master := command(lifetime, append(d.flags(destination), "-M", "-S", c.socket, "--", destination, script("cat"))...)
+	flags := append(d.flags(destination), fmt.Sprintf("-oConnectTimeout=%.0f", connect.Seconds()))
+	master := command(lifetime, append(flags, "-M", "-S", c.socket, "--", destination, script("cat"))...)
 	master.Stdout, master.Stderr = &afterMarker{found: func() { close(ready) }}, stderr
 	go func() {
 		defer close(c.closed)
@@ -117,7 +140,7 @@ func (d *Dialer) flags(destination string) []string {
 		"-oStrictHostKeyChecking=" + hostKeys, "-oBatchMode=yes", "-oLogLevel=INFO",
 		"-oForwardAgent=no", "-oForwardX11=no", "-oClearAllForwardings=yes",
 		"-oControlPersist=no", "-oRemoteCommand=none",
-		"-oConnectTimeout=10", "-oServerAliveInterval=5", "-oServerAliveCountMax=4",
+		"-oServerAliveInterval=5", "-oServerAliveCountMax=4",
 	}
 	if d.options.ConfigFile != "" {
 		flags = append(flags, "-F", d.options.ConfigFile)

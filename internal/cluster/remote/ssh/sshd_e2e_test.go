@@ -34,6 +34,10 @@ Host behind-*
   ProxyJump jump
 Host far
   ProxyJump jump,second-jump
+Host slow-allowed
+  ConnectTimeout 60
+Host slow*
+  ProxyCommand sh -c 'sleep 12; exec ssh -F $PWD/config -W %h:%p jump'
 Host *
   HostName 127.0.0.1
   Port $0
@@ -108,6 +112,17 @@ func TestOpenSSH(t *testing.T) {
 		})
 	}
 	t.Run("Refusals", func(t *testing.T) { refusals(t, file) })
+	t.Run("ConnectTimeout", func(t *testing.T) {
+		for destination, want := range map[string]error{"slow": remote.ErrSilent, "slow-allowed": nil} {
+			c, err := dialer.Dial(t.Context(), destination)
+			if err == nil {
+				c.Close()
+			}
+			if !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", destination, err, want)
+			}
+		}
+	})
 	t.Run("200BehindAJumpHost", func(t *testing.T) {
 		var logins sync.WaitGroup
 		for i := range 200 {
