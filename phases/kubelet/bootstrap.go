@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/keypair"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -54,7 +55,21 @@ func observeBootstrap(ctx context.Context, t *Task) (phases.State, error) {
 		return phases.Missing, err
 	}
 	url, err := t.healthURL(ctx)
-	return phases.DoneIf(err == nil && (url == "" || t.Healthy(ctx, url) == nil), err)
+	return phases.DoneIf(err == nil && (url == "" || t.answersHealthy(ctx, url)), err)
+}
+
+// answersHealthy asks again after a timeout: a kubelet that has just joined is busy.
+func (t *Task) answersHealthy(ctx context.Context, url string) bool {
+	return wait.For(ctx, contact.BusyLimit, wait.Condition{
+		What: "the kubelet answers",
+		Check: func(ctx context.Context) (bool, string, error) {
+			err := t.Healthy(ctx, url)
+			if late, ok := errors.AsType[net.Error](err); ok && late.Timeout() {
+				return false, err.Error(), nil
+			}
+			return err == nil, "", err
+		},
+	}) == nil
 }
 
 func applyBootstrap(ctx context.Context, t *Task) error {

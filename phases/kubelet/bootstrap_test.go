@@ -76,6 +76,24 @@ func TestBootstrap(t *testing.T) {
 	})
 }
 
+// A healthy kubelet that misses a probe right afterwards has still joined.
+func TestBootstrapBusy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, ca, _ := started(t)
+		probes := 0
+		m.task.Healthy = func(context.Context, string) error {
+			if probes++; probes == 2 {
+				return context.DeadlineExceeded
+			}
+			return nil
+		}
+		m.got(t, ca)
+		if end, _, err := m.run(t, kubelet.BootstrapPhase()); err != nil || end != phases.Finished || probes != 3 {
+			t.Errorf("the end is %s after %d probes, %v", end, probes, err)
+		}
+	})
+}
+
 // A kubelet whose health is turned off is not asked.
 func TestBootstrapWithoutHealth(t *testing.T) {
 	m, ca, _ := started(t)
