@@ -18,6 +18,9 @@ const (
 	// pageSize is how many objects an answer to List has at most, and
 	// smallestPage how many always fit into an answer.
 	pageSize, smallestPage = 500, 4
+	// nodePageSize is smaller, because Nodes arrive with their images, and a page is in memory
+	// several times while it is decoded.
+	nodePageSize = 200
 	// asLists and asMetadata are the forms in which a server may answer: errors are JSON if it
 	// does not know the others.
 	asLists    = runtime.ContentTypeProtobuf + ", " + runtime.ContentTypeJSON
@@ -34,14 +37,18 @@ func (c *Client) List(ctx context.Context, list runtime.Object, namespace, selec
 		return err
 	}
 	r := call{method: http.MethodGet, path: k.path(namespace, ""), query: url.Values{}, accept: asLists}
-	if _, ok := list.(*NodeMetaList); ok {
+	size := pageSize
+	switch list.(type) {
+	case *NodeMetaList:
 		r.accept = asMetadata
+	case *corev1.NodeList:
+		size = nodePageSize
 	}
 	if selector != "" {
 		r.query.Set("labelSelector", selector)
 	}
 	var earlier reflect.Value // the items of earlier pages
-	for size := pageSize; ; {
+	for {
 		r.query.Set("limit", strconv.Itoa(size))
 		page := reflect.New(reflect.TypeOf(list).Elem())
 		err := c.into(ctx, r, page.Interface().(runtime.Object))
