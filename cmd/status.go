@@ -1,16 +1,20 @@
 package cmd
 
 import (
+	"time"
+
 	"github.com/spf13/cobra"
 
 	"github.com/hactl/hactl/app/status"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/phases"
 )
 
 func newStatus(h *cli.Program) *cobra.Command {
 	var kubeconfig string
 	var skipDiff bool
+	var timeout time.Duration
 	c := &cobra.Command{
 		Use:   "status",
 		Short: "Show cluster health and what needs attention",
@@ -20,9 +24,10 @@ func newStatus(h *cli.Program) *cobra.Command {
 			each API server and the control-plane endpoint; this node's certificates;
 			clocks; bootstrap tokens (never their secrets) and uploaded certificates.
 
-			All checks run at the same time and take at most three seconds. The command
-			also works without quorum and while this node's API server is down: a check
-			that cannot be made says why. Nothing is changed.
+			All checks run at the same time and take at most three seconds; give a slow
+			cluster more with --timeout. The command also works without quorum and while
+			this node's API server is down: a check that cannot be made says why. Nothing
+			is changed.
 
 			The exit code is 1 if something needs attention. Each finding comes with a fix.
 		`),
@@ -33,10 +38,13 @@ func newStatus(h *cli.Program) *cobra.Command {
 			hactl status -o json
 		`),
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
-			return status.Status(c.Context(), h.App, status.Input{Kubeconfig: cli.Absolute(kubeconfig), ManualChanges: !skipDiff})
+			if timeout < time.Second || timeout > time.Hour {
+				return nil, phases.CodeUsage.Fault("--timeout must be between 1s and 1h, not "+timeout.String(), nil, "for example: hactl status --timeout 30s")
+			}
+			return status.Status(c.Context(), h.App, status.Input{Kubeconfig: cli.Absolute(kubeconfig), ManualChanges: !skipDiff, Timeout: timeout})
 		}),
 	}
 	cli.NodeKubeconfig(c, &kubeconfig)
-	cli.Describe(c.Flags(), cli.Vars{"skip-diff": &skipDiff})
+	cli.Describe(c.Flags(), cli.Vars{"skip-diff": &skipDiff, "timeout of status": &timeout})
 	return c
 }

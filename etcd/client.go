@@ -31,7 +31,7 @@ type Config struct {
 	// URL is dialed.
 	TLS *tls.Config
 	// Limit is the longest time that one method may take; zero means 10 s.
-	// Health takes two seconds at most, whatever the limit.
+	// Health takes two seconds at most, unless SetHealthLimit says otherwise.
 	Limit time.Duration
 }
 
@@ -52,6 +52,8 @@ type Client struct {
 	etcd  *clientv3.Client
 	tls   *tls.Config // unless it is nil, only https is spoken
 	limit time.Duration
+	// patience is how long Health waits for a member.
+	patience time.Duration
 
 	mu      sync.Mutex
 	given   []string           // the endpoints of the Config
@@ -102,8 +104,9 @@ func Dial(c Config) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("etcd client: %w", err)
 	}
+	limit := cmp.Or(c.Limit, defaultLimit)
 	return &Client{
-		etcd: etcd, tls: c.TLS, limit: cmp.Or(c.Limit, defaultLimit),
+		etcd: etcd, tls: c.TLS, limit: limit, patience: min(healthLimit, limit),
 		given: slices.Clone(c.Endpoints), members: map[string]*member{},
 	}, nil
 }

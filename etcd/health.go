@@ -52,6 +52,9 @@ func (s survey) voters(without uint64) []voter {
 	return voters
 }
 
+// SetHealthLimit sets how long Health waits for a member. Call it before the Client is used.
+func (c *Client) SetHealthLimit(limit time.Duration) { c.patience = limit }
+
 // Health implements Cluster.
 func (c *Client) Health(ctx context.Context) (Report, error) {
 	s, err := c.survey(ctx)
@@ -94,7 +97,7 @@ func (c *Client) survey(ctx context.Context) (survey, error) {
 	if ctx.Err() != nil {
 		return survey{}, context.Cause(ctx)
 	}
-	inner, cancel := c.bounded(ctx, min(healthLimit, c.limit))
+	inner, cancel := c.bounded(ctx, c.patience)
 	defer cancel()
 	answers := make(chan answer)
 	asked := map[string]answer{}

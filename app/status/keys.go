@@ -2,8 +2,8 @@ package status
 
 import (
 	"context"
+	"time"
 
-	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/phases/shared/atrest"
 	"github.com/hactl/hactl/internal/phases/shared/rotation"
@@ -21,9 +21,9 @@ type keyState struct {
 	err      error
 }
 
-func readKeyState(ctx context.Context, api kube.API) (k keyState) {
-	k.rotation, k.err = rotation.Store{API: api, Limit: app.AnswerLimit}.Current(ctx)
-	if c, err := publish.FetchCluster(ctx, api); err == nil && publish.FetchOwn(ctx, api, app.AnswerLimit, c) == nil {
+func readKeyState(ctx context.Context, api kube.API, limit time.Duration) (k keyState) {
+	k.rotation, k.err = rotation.Store{API: api, Limit: limit}.Current(ctx)
+	if c, err := publish.FetchCluster(ctx, api); err == nil && publish.FetchOwn(ctx, api, limit, c) == nil {
 		k.mode, k.wish = atrest.ModeOf(c), atrest.Advice(c)
 	}
 	return k

@@ -2,9 +2,11 @@
 package status
 
 import (
+	"cmp"
 	"context"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/hactl/hactl/app"
 	appetcd "github.com/hactl/hactl/app/etcd"
@@ -29,10 +31,12 @@ type Input struct {
 	Kubeconfig string
 	// ManualChanges also compares this node with its configuration, if there is time left.
 	ManualChanges bool
+	// Timeout is how long the checks may take; zero means health.DefaultTimeout.
+	Timeout time.Duration
 }
 
 // Status reports the health of the cluster, seen from this node. It changes
-// nothing and takes three seconds at most. What cannot be read is reported in
+// nothing and returns within the timeout. What cannot be read is reported in
 // the result; the error is of a node without a cluster.
 func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	m := app.NewMachine(a.Ports, false)
@@ -53,23 +57,23 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	}
 	var advice []string
 	var keys keyState
-	limited, cancel := context.WithTimeout(ctx, diffLimit)
+	// Manual changes are looked for last, with the time that is left.
+	limited, cancel := context.WithTimeout(ctx, cmp.Or(in.Timeout, health.DefaultTimeout)*5/6)
 	defer cancel()
+	limit := health.TimeoutsOf(in.Timeout).Source
 	t := &health.Task{
 		Files: m.Host, APIs: []kube.API{m.DialAPI(m.Host, "", files)},
-		Kubeconfig: existing(ctx, m, files), Node: names[0], Now: m.Now,
+		Kubeconfig: existing(ctx, m, files), Node: names[0], Now: m.Now, Timeout: in.Timeout,
 		Dial: func(ctx context.Context, a health.EtcdAccess) (etcd.Cluster, func() error, error) {
-			if a.External != nil {
-				return m.DialExternalEtcd(ctx, m.Host, a.External)
-			}
-			return m.DialEtcd(ctx, m.Host, a.CertDir, a.Endpoints)
+			return dialEtcd(ctx, m, a, limit)
 		},
 		Sync:       m.MemberSync,
 		Ask:        m.AskServer,
-		ParseToken: token.Parse, Cluster: publish.FetchCluster, Rollout: rolloutState,
+		ParseToken: token.Parse, Cluster: publish.FetchCluster,
+		Rollout:   func(ctx context.Context, api kube.API) *health.Rollout { return rolloutState(ctx, api, limit) },
 		Snapshots: func(ctx context.Context, api kube.API) *health.Snapshots { return appetcd.SnapshotState(ctx, m, api) },
 		Joins: func(ctx context.Context, api kube.API) []phases.Finding {
-			keys = readKeyState(ctx, api)
+			keys = readKeyState(ctx, api, limit)
 			advice = removedProxy(ctx, api)
 			// A new node needs the configuration and its pods.
 			return slices.Concat(joinProblems(ctx, m, api), brokenConfig(ctx, api), deadWebhooks(ctx, api))
@@ -102,6 +106,19 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	return s, nil
 }
 
+// dialEtcd returns a cluster whose members get limit to report their health.
+func dialEtcd(ctx context.Context, m *app.Machine, a health.EtcdAccess, limit time.Duration) (cluster etcd.Cluster, hangUp func() error, err error) {
+	if a.External != nil {
+		cluster, hangUp, err = m.DialExternalEtcd(ctx, m.Host, a.External)
+	} else {
+		cluster, hangUp, err = m.DialEtcd(ctx, m.Host, a.CertDir, a.Endpoints)
+	}
+	if client, ok := cluster.(*etcd.Client); ok {
+		client.SetHealthLimit(limit)
+	}
+	return cluster, hangUp, err
+}
+
 // existing is the first of the files that exists, or else the first.
 func existing(ctx context.Context, m *app.Machine, files []string) string {
 	for _, f := range files {
@@ -124,8 +141,8 @@ func joinProblems(ctx context.Context, m *app.Machine, api kube.API) []phases.Fi
 }
 
 // rolloutState returns what status shows of the latest change, nil if all nodes have it.
-func rolloutState(ctx context.Context, api kube.API) *health.Rollout {
-	latest, err := rollout.Read(ctx, api, app.AnswerLimit)
+func rolloutState(ctx context.Context, api kube.API, limit time.Duration) *health.Rollout {
+	latest, err := rollout.Read(ctx, api, limit)
 	if err != nil || latest.ID == "" {
 		return nil
 	}

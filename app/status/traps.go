@@ -6,7 +6,6 @@ import (
 	"io/fs"
 	"path"
 	"strings"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -94,9 +93,6 @@ func removedProxy(ctx context.Context, api kube.API) []string {
 func inSystem(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: name}
 }
-
-// diffLimit is how long after its start status gives up looking for manual changes.
-const diffLimit = 2500 * time.Millisecond
 
 // manualChanges returns advice about what hactl diff shows.
 func manualChanges(ctx context.Context, a *app.App, in Input) []string {

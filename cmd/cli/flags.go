@@ -228,6 +228,7 @@ var Descriptions = map[string]flag{
 	"shared-secret-ttl":                           {usage: "how long nodes can join with the shared secret; 0 means that it never expires", value: config.DefaultTokenTTL},
 	"skip-drain of node reboot":                   {usage: "do not cordon the node or evict its pods", typed: true},
 	"timeout of node resume":                      {usage: "how long to wait until the machine serves again", value: 5 * time.Minute, typed: true},
+	"timeout of status":                           {usage: "how long the checks may take", value: 3 * time.Second, typed: true},
 	"ttl of cloud-init":                           {usage: "how long machines can join with this user data", value: 2 * time.Hour, typed: true},
 	"workers-only":                                {usage: "print only a secret with which workers can join, but no control planes", typed: true},
 	"show-managed-fields":                         {usage: "accepted for compatibility with kubeadm; has no effect"},

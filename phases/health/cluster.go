@@ -22,7 +22,7 @@ import (
 // chooseAPI returns the first API that reports ready, or else one that answers.
 // Otherwise it returns the error of the first API.
 func (t *Task) chooseAPI(ctx context.Context) (kube.API, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, t.timeouts().Source)
 	defer cancel()
 	answers := make([]*future[bool], len(t.APIs))
 	for i, a := range t.APIs {
@@ -69,42 +69,31 @@ func best(ctx context.Context, apis []kube.API, answers []*future[bool]) (kube.A
 }
 
 // ask makes one call to the chosen API within the limit.
-func ask(ctx context.Context, api *future[kube.API], call func(context.Context, kube.API) error) error {
+func (t *Task) ask(ctx context.Context, api *future[kube.API], call func(context.Context, kube.API) error) error {
 	chosen, err := api.wait(ctx)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, t.timeouts().Source)
 	defer cancel()
 	return call(ctx, chosen)
-}
-
-// describe returns the text of err for a report.
-func describe(err error) string {
-	switch {
-	case err == nil:
-		return ""
-	case errors.Is(err, context.DeadlineExceeded):
-		return "no answer within " + limit.String()
-	}
-	return err.Error()
 }
 
 // pods lists the static pods of control-plane nodes, whose annotations have the
 // addresses of API servers and members. The pods of a deleted node remain for a
 // minute and are left out.
-func pods(ctx context.Context, api *future[kube.API]) (list []corev1.Pod, err error) {
-	err = ask(ctx, api, func(ctx context.Context, a kube.API) (err error) {
+func (t *Task) pods(ctx context.Context, api *future[kube.API]) (list []corev1.Pod, err error) {
+	err = t.ask(ctx, api, func(ctx context.Context, a kube.API) (err error) {
 		list, err = roster.Pods(ctx, a, "")
 		return err
 	})
 	return list, err
 }
 
-func nodes(ctx context.Context, api *future[kube.API]) Nodes {
+func (t *Task) nodes(ctx context.Context, api *future[kube.API]) Nodes {
 	list := &corev1.NodeList{}
-	err := ask(ctx, api, func(ctx context.Context, a kube.API) error { return a.List(ctx, list, "", "") })
-	n := Nodes{Error: describe(err), Items: []Node{}}
+	err := t.ask(ctx, api, func(ctx context.Context, a kube.API) error { return a.List(ctx, list, "", "") })
+	n := Nodes{Error: t.describe(err), Items: []Node{}}
 	for i := range list.Items {
 		n.Items = append(n.Items, shown(&list.Items[i]))
 	}
@@ -150,10 +139,10 @@ func shown(n *corev1.Node) Node {
 // secrets lists the tokens and looks for the uploaded certificates.
 func (t *Task) secrets(ctx context.Context, api *future[kube.API]) (Tokens, Uploaded) {
 	list := &corev1.SecretList{}
-	err := ask(ctx, api, func(ctx context.Context, a kube.API) error {
+	err := t.ask(ctx, api, func(ctx context.Context, a kube.API) error {
 		return a.List(ctx, list, metav1.NamespaceSystem, "")
 	})
-	tokens, uploaded := Tokens{Error: describe(err), Items: []Token{}}, Uploaded{Error: describe(err)}
+	tokens, uploaded := Tokens{Error: t.describe(err), Items: []Token{}}, Uploaded{Error: t.describe(err)}
 	for i := range list.Items {
 		s := &list.Items[i]
 		if s.Name == templates.CertsSecret {
@@ -198,9 +187,9 @@ func uploadEnds(s *corev1.Secret, all []corev1.Secret) *time.Time {
 }
 
 // noPods says why the list of API servers is incomplete.
-func noPods(err error) string {
+func (t *Task) noPods(err error) string {
 	if err == nil {
 		return ""
 	}
-	return fmt.Sprintf("the API servers could not be listed: %s", describe(err))
+	return fmt.Sprintf("the API servers could not be listed: %s", t.describe(err))
 }

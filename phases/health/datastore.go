@@ -28,7 +28,7 @@ func (t *Task) datastore(ctx context.Context, kind config.DatastoreType, certDir
 		CAFile:    in("etcd/ca.crt"), CertFile: in("apiserver-etcd-client.crt"), KeyFile: in("apiserver-etcd-client.key"),
 	}})
 	if err != nil {
-		d.Error = describe(err)
+		d.Error = t.describe(err)
 		return d
 	}
 	defer func() { _ = done() }()
@@ -37,7 +37,7 @@ func (t *Task) datastore(ctx context.Context, kind config.DatastoreType, certDir
 		err = m.Err
 		d.Seconds, d.Size = m.Latency.Seconds(), m.Size
 	}
-	d.Error = describe(err)
+	d.Error = t.describe(err)
 	return d
 }
 

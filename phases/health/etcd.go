@@ -28,7 +28,7 @@ func (t *Task) access(ctx context.Context, n thisNode, api *future[kube.API], po
 	if a.External != nil {
 		return a
 	}
-	ctx, cancel := context.WithTimeout(ctx, leadLimit)
+	ctx, cancel := context.WithTimeout(ctx, t.timeouts().lead)
 	defer cancel()
 	list, _ := pods.wait(ctx)
 	for _, e := range roster.EtcdURLs(list) {
@@ -59,7 +59,7 @@ func (t *Task) configured(ctx context.Context, a EtcdAccess, api *future[kube.AP
 
 func (t *Task) etcd(ctx context.Context, a EtcdAccess) Etcd {
 	e := Etcd{External: a.External != nil, Members: []Member{}}
-	limited, cancel := context.WithTimeout(ctx, limit)
+	limited, cancel := context.WithTimeout(ctx, t.timeouts().Source)
 	defer cancel()
 	cluster, done, err := t.Dial(ctx, a)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -67,7 +67,7 @@ func (t *Task) etcd(ctx context.Context, a EtcdAccess) Etcd {
 		return e
 	}
 	if err != nil {
-		e.Error = describe(err)
+		e.Error = t.describe(err)
 		return e
 	}
 	defer func() { _ = done() }()
@@ -75,7 +75,7 @@ func (t *Task) etcd(ctx context.Context, a EtcdAccess) Etcd {
 	if err == nil {
 		err = a.Data.Check(report)
 	}
-	e.Error = describe(err)
+	e.Error = t.describe(err)
 	e.Voters, e.Answering = report.Voters()
 	if e.Voters > 0 {
 		e.Quorum, e.Tolerance = etcd.Quorum(e.Voters), etcd.Tolerance(e.Voters)
@@ -85,7 +85,7 @@ func (t *Task) etcd(ctx context.Context, a EtcdAccess) Etcd {
 	var asking sync.WaitGroup
 	for i, m := range report.Members {
 		asking.Go(func() {
-			e.Members[i] = shownMember(m)
+			e.Members[i] = t.shownMember(m)
 			if t.Sync == nil || m.Err != nil || len(m.ClientURLs) == 0 {
 				return
 			}
@@ -103,7 +103,7 @@ func (t *Task) etcd(ctx context.Context, a EtcdAccess) Etcd {
 	return e
 }
 
-func shownMember(m etcd.MemberHealth) Member {
+func (t *Task) shownMember(m etcd.MemberHealth) Member {
 	s := Member{
 		ID: strconv.FormatUint(m.ID, 16), Name: m.Name, Version: m.Version, Role: Follower,
 		Lag: m.Lag, Size: m.Size, InUse: m.InUse, Quota: m.Quota, Alarms: m.Alarms,
@@ -123,7 +123,7 @@ func shownMember(m etcd.MemberHealth) Member {
 		s.Role = Leader
 	}
 	if m.Err != nil {
-		s.Error = describe(m.Err)
+		s.Error = t.describe(m.Err)
 		if !m.Started() {
 			s.Error = "it has never started"
 		}

@@ -15,15 +15,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
-const (
-	// limit is the time limit of one source, totalLimit that of all together.
-	limit      = 2 * time.Second
-	totalLimit = 2900 * time.Millisecond
-	// leadLimit is how long to wait for the list of etcd members from the API
-	// server. After that, only the members that this node knows are asked.
-	leadLimit = 700 * time.Millisecond
-)
-
 // Task is the input of Gather.
 type Task struct {
 	Files host.Files
@@ -35,6 +26,8 @@ type Task struct {
 	// Node is the name of this node.
 	Node string
 	Now  func() time.Time
+	// Timeout is how long Gather may take; zero means DefaultTimeout.
+	Timeout time.Duration
 	// Dial connects to an etcd cluster and returns a function that disconnects.
 	Dial func(context.Context, EtcdAccess) (etcd.Cluster, func() error, error)
 	// Ask queries an API server, whose certificate must be signed by the CA; nil
@@ -72,22 +65,22 @@ type EtcdAccess struct {
 	DataDir string
 }
 
-// Gather queries all sources concurrently and returns after at most three seconds.
+// Gather queries all sources concurrently and returns within the task's timeout.
 // It does not return an error: each part of the report has its own.
 func Gather(ctx context.Context, t *Task) *Report {
-	ctx, cancel := context.WithTimeout(ctx, totalLimit)
+	ctx, cancel := context.WithTimeout(ctx, t.timeouts().Total)
 	defer cancel()
-	r := &Report{At: t.Now().UTC(), Node: t.Node}
+	r := &Report{At: t.Now().UTC(), Node: t.Node, timeout: t.Timeout}
 	local := t.readNode(ctx)
 	r.Endpoint = local.endpoint
 	api := start(func() (kube.API, error) { return t.chooseAPI(ctx) })
-	pods := start(func() ([]corev1.Pod, error) { return pods(ctx, api) })
+	pods := start(func() ([]corev1.Pod, error) { return t.pods(ctx, api) })
 	var group sync.WaitGroup
 	group.Go(func() { r.Certificates = t.certificates(ctx, local) })
-	group.Go(func() { r.Nodes = nodes(ctx, api) })
+	group.Go(func() { r.Nodes = t.nodes(ctx, api) })
 	group.Go(func() { r.Tokens, r.Uploaded = t.secrets(ctx, api) })
 	group.Go(func() {
-		_ = ask(ctx, api, func(ctx context.Context, a kube.API) error { // the nodes show the same error
+		_ = t.ask(ctx, api, func(ctx context.Context, a kube.API) error { // the nodes show the same error
 			if t.Snapshots != nil {
 				r.Snapshots = t.Snapshots(ctx, a)
 			}
@@ -97,6 +90,7 @@ func Gather(ctx context.Context, t *Task) *Report {
 			if t.Joins != nil {
 				r.joins = t.Joins(ctx, a)
 			}
+			r.Incomplete = ctx.Err() != nil // these parts have no error of their own
 			return nil
 		})
 	})
@@ -115,6 +109,7 @@ func Gather(ctx context.Context, t *Task) *Report {
 		r.Etcd = t.etcd(ctx, a)
 	})
 	group.Wait()
+	r.Incomplete = r.Incomplete || r.unanswered()
 	return r
 }
 

@@ -46,7 +46,7 @@ func (t *Task) readNode(ctx context.Context) thisNode {
 
 // certificates lists the certificates of this node.
 func (t *Task) certificates(ctx context.Context, n thisNode) Certificates {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, t.timeouts().Source)
 	defer cancel()
 	c := Certificates{Items: nodecerts.Read(ctx, t.Files, n.certDir)}
 	if !slices.ContainsFunc(c.Items, func(c nodecerts.Certificate) bool { return strings.HasPrefix(c.Path, n.certDir+"/") }) {

@@ -93,7 +93,7 @@ func (t *Task) servers(ctx context.Context, n thisNode, pods *future[[]corev1.Po
 		}
 	}
 	slices.SortFunc(all, func(a, b APIServer) int { return strings.Compare(a.Name, b.Name) })
-	return APIServers{Error: noPods(err), Items: all}
+	return APIServers{Error: t.noPods(err), Items: all}
 }
 
 // peers returns the API servers of the pods except the one at own.
@@ -109,7 +109,7 @@ func peers(pods []corev1.Pod, own string) []APIServer {
 
 // reach queries one server and fills in the result.
 func (t *Task) reach(ctx context.Context, s *APIServer, ca []byte) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, t.timeouts().Source)
 	defer cancel()
 	asked := t.Ask
 	if asked == nil {

@@ -40,8 +40,11 @@ type Report struct {
 	Rollout  *Rollout `json:"rollout,omitempty"`
 	Tokens   Tokens   `json:"bootstrapTokens"`
 	Uploaded Uploaded `json:"uploadedCertificates"`
+	// Incomplete says that a part is missing because time ran out.
+	Incomplete bool `json:"incomplete,omitempty"`
 
-	joins []phases.Finding // what keeps nodes from joining
+	joins   []phases.Finding // what keeps nodes from joining
+	timeout time.Duration    // that of the Task
 }
 
 // Rollout is a change of the cluster's configuration that some nodes still lack.

@@ -48,6 +48,9 @@ type ServiceCheck struct {
 	Records map[string]string
 }
 
+// servicesLimit is how long systemd may take to report on all services.
+const servicesLimit = 2 * time.Second
+
 // Read returns the services of this machine, nil if it has none.
 func (c ServiceCheck) Read(ctx context.Context) (Services, error) {
 	own, err := units.ListOwn(ctx, c.Host)
@@ -55,7 +58,7 @@ func (c ServiceCheck) Read(ctx context.Context) (Services, error) {
 		return nil, err
 	}
 	current := units.ProgramIsCurrent(ctx, c.Host)
-	ctx, cancel := context.WithTimeout(ctx, limit)
+	ctx, cancel := context.WithTimeout(ctx, servicesLimit)
 	defer cancel()
 	var list Services
 	for _, o := range own {

@@ -33,6 +33,9 @@ type Status struct {
 func NewStatus(r *Report) *Status {
 	s := &Status{Report: r, Findings: Judge(r)}
 	s.Healthy = len(s.Findings) == 0
+	if r.Incomplete {
+		s.Advice = append(s.Advice, r.waitLonger())
+	}
 	if advice := r.Etcd.Advice(); advice != "" {
 		s.Advice = append(s.Advice, advice)
 	}
