@@ -27,6 +27,16 @@ func TestImportedFileOnlyInstallsHactl(t *testing.T) {
 	}
 }
 
+func TestSlowClusterGetsMoreTime(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.Slow = true
+		s.apply().exits(0)
+		r, err := cluster.Status(s.Context(), s.input())
+		equal(s, "error", nil, err)
+		equal(s, "healthy", true, r.Healthy)
+	})
+}
+
 func TestStatusCoversEveryRole(t *testing.T) {
 	simulate(t, "external-etcd", func(s *site) {
 		s.apply().exits(0)

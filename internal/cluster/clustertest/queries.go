@@ -108,6 +108,9 @@ func (p *process) status() error {
 			p.code = 1
 		}
 	}
+	if p.Slow && !p.has("--timeout") {
+		r.Nodes, r.Incomplete, p.code = health.Nodes{Error: "no answer within 2s"}, true, 1
+	}
 	if !p.serves(p.m) {
 		r.Nodes, p.code = health.Nodes{Error: "the API does not answer"}, 1
 	}

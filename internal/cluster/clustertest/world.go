@@ -25,6 +25,8 @@ type World struct {
 
 	// Instant makes commands take no time.
 	Instant bool
+	// Slow makes status run out of time, unless it has --timeout.
+	Slow bool
 	// Before is called before each command. Its error fails the command.
 	Before func(m *Machine, command string) error
 	// Calls are all commands. Changes are those that changed something, as "HOST: COMMAND".

@@ -34,10 +34,25 @@ func FullStatus(ctx context.Context, planes []*fleet.Host) (*health.Status, *fle
 	return firstStatus(ctx, planes, "status")
 }
 
+// patientStatus is how long a second attempt at a status may take.
+const patientStatus = "15s"
+
+// onlySlow reports whether more time could complete a status.
+func onlySlow(s *health.Status) bool {
+	return s.Report != nil && s.Incomplete && s.Etcd.MayFail >= 0
+}
+
 func firstStatus(ctx context.Context, planes []*fleet.Host, args ...string) (status *health.Status, _ *fleet.Host, _ error) {
 	var problems failure.List
+	waited := false
 	for _, h := range planes {
 		s, err := fleet.Ask[health.Status](ctx, h, args...)
+		if err == nil && !waited && onlySlow(s) {
+			waited = true
+			if again, err := fleet.Ask[health.Status](ctx, h, append(args, "--timeout", patientStatus)...); err == nil {
+				s = again
+			}
+		}
 		switch {
 		case err != nil:
 		case s.Report == nil:
