@@ -137,7 +137,7 @@ func (d *disasters) write(t *testing.T) {
 	for _, file := range []string{"/etc/kubernetes/admin.conf", pkiDir + "/ca.crt"} {
 		copyFile(t, d.planes[0], file, n, file)
 	}
-	c, err := n.Command(t.Context(), "sh", "-c", ackScript, "sh", d.lab.Endpoint())
+	c, err := n.Command(t.Context(), "sh", "-c", ackScript, "sh", d.lab.Endpoint(), writeLimit())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -131,14 +131,7 @@ func (f *fleetLab) replaceUnderLoad(t *testing.T) {
 	var voters []int
 	tolerates := func(func()) {
 		var s struct{ Etcd health.Etcd }
-		// status gives etcd two seconds, which a saturated machine can miss.
-		for range 3 {
-			s.Etcd = health.Etcd{}
-			if result(t, hactl(t, cp, "status", "--skip-diff", "-o", "json").stdout, &s); s.Etcd.Error == "" {
-				break
-			}
-			t.Log("status could not read etcd:", s.Etcd.Error)
-		}
+		result(t, hactl(t, cp, "status", "--skip-diff", "-o", "json").stdout, &s)
 		if voters = append(voters, s.Etcd.Voters); s.Etcd.MayFail < 1 {
 			t.Errorf("etcd cannot lose a member: %+v", s.Etcd)
 		}

@@ -36,11 +36,20 @@ write() { i=$((i+1)); api -H 'Content-Type: application/json' -d "{\"metadata\":
 	acknowledgedWrites = "/run/acknowledged-writes"
 )
 
+// writeLimit is how many seconds a script waits for one write. On a saturated machine, the TLS
+// handshake alone can take more than the benchmarks' one second.
+func writeLimit() string {
+	if budget.Strict() {
+		return "1"
+	}
+	return "5"
+}
+
 // writerScript writes until stopWrites exists. Each write uses a new connection. It
 // prints the number of answered writes, the longest time between two of them in
 // milliseconds, and when that ended.
-const writerScript = `umask 077; cd /run
-api() { curl -sf -m 1 --cacert /etc/kubernetes/pki/ca.crt --cert writer.crt --key writer.key "$@" >/dev/null; }
+const writerScript = `umask 077; cd /run; limit=$2
+api() { curl -sf -m "$limit" --cacert /etc/kubernetes/pki/ca.crt --cert writer.crt --key writer.key "$@" >/dev/null; }
 sed -n 's/.*client-certificate-data: //p' /etc/kubernetes/admin.conf | base64 -d >writer.crt
 sed -n 's/.*client-key-data: //p' /etc/kubernetes/admin.conf | base64 -d >writer.key
 last=$(date +%s%3N); max=0; n=0; at=-
@@ -71,7 +80,7 @@ func startWriterOf(t *testing.T, n *nodes.Node, endpoint, what string) *writer {
 	})
 	must(t, n, "rm", "-f", stopWrites)
 	must(t, n, "truncate", "--size=0", acknowledgedWrites)
-	c, err := n.Command(t.Context(), "sh", "-c", what+"\n"+writerScript, "sh", endpoint)
+	c, err := n.Command(t.Context(), "sh", "-c", what+"\n"+writerScript, "sh", endpoint, writeLimit())
 	if err != nil {
 		t.Fatal(err)
 	}

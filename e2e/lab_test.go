@@ -64,10 +64,17 @@ type outcome struct {
 	took           time.Duration
 }
 
-// hactl runs hactl on a node.
+// hactl runs hactl on a node. If status runs out of time, as it can on a machine that runs
+// several clusters, it follows the advice to wait longer.
 func hactl(t *testing.T, n *nodes.Node, args ...string) outcome {
 	t.Helper()
-	return run(t, n, append([]string{"hactl"}, args...)...)
+	argv := append([]string{"hactl"}, args...)
+	o := run(t, n, argv...)
+	if len(args) > 0 && args[0] == "status" && !budget.Strict() && strings.Contains(o.stdout, "some checks ran out of time") {
+		t.Logf("status on %s ran out of time", n.Name())
+		return run(t, n, append(argv, "--timeout", "30s")...)
+	}
+	return o
 }
 
 // run runs a command on a node, whatever its exit code.

@@ -3,6 +3,9 @@
 package e2e
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -79,7 +82,7 @@ sed -n 's/.*client-key-data: //p' /etc/kubernetes/admin.conf | base64 -d >writer
 n=0
 while [ ! -e ` + stopWrites + ` ]; do
   n=$((n+1))
-  if curl -sf -m 1 --cacert /etc/kubernetes/pki/ca.crt --cert writer.crt --key writer.key -X POST -H 'Content-Type: application/json' \
+  if curl -sf -m "$2" --cacert /etc/kubernetes/pki/ca.crt --cert writer.crt --key writer.key -X POST -H 'Content-Type: application/json' \
     -d "{\"metadata\":{\"name\":\"write-$n\"}}" https://$1/api/v1/namespaces/default/configmaps >/dev/null; then
     echo write-$n
   else
@@ -90,18 +93,29 @@ done`
 // lose cuts the power of two control planes while a client writes.
 func (s *recovered) lose(t *testing.T) {
 	must(t, s.left, "rm", "-f", stopWrites)
-	c, err := s.left.Command(t.Context(), "sh", "-c", ackScript, "sh", s.lab.Endpoint())
+	c, err := s.left.Command(t.Context(), "sh", "-c", ackScript, "sh", s.lab.Endpoint(), writeLimit())
 	if err != nil {
 		t.Fatal(err)
 	}
-	var out strings.Builder
-	c.Stdout = &out
+	out, err := os.Create(filepath.Join(t.TempDir(), "confirmed"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer out.Close()
+	c.Stdout = out
+	confirmed := func() []string {
+		names, err := os.ReadFile(out.Name())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.Fields(string(names))
+	}
 	if err := c.Start(); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, time.Minute, "100 writes", func() (bool, string) {
-		o := run(t, s.left, "env", admin, "kubectl", "get", "configmaps", "-o", "name")
-		return strings.Count(o.stdout, "/write-") >= 100, o.stderr
+	eventually(t, time.Minute, "50 confirmed writes", func() (bool, string) {
+		n := len(confirmed())
+		return n >= 50, fmt.Sprint(n)
 	})
 	var off sync.WaitGroup
 	for _, n := range s.lost {
@@ -117,11 +131,8 @@ func (s *recovered) lose(t *testing.T) {
 	if err := c.Wait(); err != nil {
 		t.Fatal(err)
 	}
-	s.acked = strings.Fields(out.String())
+	s.acked = confirmed()
 	t.Logf("%d writes were confirmed", len(s.acked))
-	if len(s.acked) < 20 {
-		t.Error("too few")
-	}
 }
 
 func (s *recovered) recover(t *testing.T) {
