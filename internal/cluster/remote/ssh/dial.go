@@ -24,8 +24,8 @@ const (
 	// maxLogins stays below sshd's default MaxStartups of 10, beyond which a jump host drops logins.
 	maxLogins     = 8
 	loginAttempts = 4
-	// defaultConnectTimeout applies unless the user's configuration sets ConnectTimeout. It
-	// includes the logins at jump hosts.
+	// defaultConnectTimeout applies unless the user's configuration sets ConnectTimeout. ssh
+	// counts the logins at jump hosts towards it, so each of them adds as much again.
 	defaultConnectTimeout = 10 * time.Second
 	// loginTimeout is the time that a login has in addition.
 	loginTimeout = 50 * time.Second
@@ -86,13 +86,25 @@ func (d *Dialer) connectTimeout(ctx context.Context, destination string) time.Du
 	ctx, cancel := context.WithTimeout(ctx, defaultConnectTimeout) // Match exec and canonical names can hang
 	defer cancel()
 	settings, _ := command(ctx, append(d.flags(destination), "-G", "--", destination)...).Output()
-	for line := range strings.Lines(string(settings)) {
-		value, found := strings.CutPrefix(strings.TrimSpace(line), "connecttimeout ")
-		if seconds, err := strconv.Atoi(value); found && err == nil && seconds > 0 {
-			return time.Duration(seconds) * time.Second
+	return timeoutFor(string(settings))
+}
+
+// timeoutFor returns the connect timeout for the output of ssh -G.
+func timeoutFor(settings string) time.Duration {
+	hops := 1
+	for line := range strings.Lines(settings) {
+		switch name, value, _ := strings.Cut(strings.TrimSpace(line), " "); name {
+		case "connecttimeout":
+			if seconds, err := strconv.Atoi(value); err == nil && seconds > 0 {
+				return time.Duration(seconds) * time.Second
+			}
+		case "proxyjump":
+			hops += len(strings.Split(value, ","))
+		case "proxycommand":
+			hops++
 		}
 	}
-	return defaultConnectTimeout
+	return time.Duration(hops) * defaultConnectTimeout
 }
 
 // login starts the process that holds the connection. Its session reads a pipe of this

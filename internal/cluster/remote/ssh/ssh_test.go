@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"time"
 
 	"github.com/hactl/hactl/internal/cluster/remote"
 )
@@ -23,6 +24,20 @@ func TestScriptKeepsWordsAndDropsGreetings(t *testing.T) {
 	_, err = io.Copy(&afterMarker{to: &out}, iotest.OneByteReader(strings.NewReader(string(printed))))
 	if want := strings.Join(awkward, "|") + "|"; err != nil || out.String() != want {
 		t.Errorf("got %q, %v; want %q", &out, err, want)
+	}
+}
+
+func TestConnectTimeoutGrowsWithJumpHosts(t *testing.T) {
+	for settings, want := range map[string]time.Duration{
+		"": 10 * time.Second,
+		"proxyusefdpass no\nconnecttimeout none\n":         10 * time.Second,
+		"connecttimeout none\nproxycommand nc %h %p\n":     20 * time.Second,
+		"connecttimeout none\nproxyjump root@a,[::1]:22\n": 30 * time.Second,
+		"connecttimeout 7\nproxyjump a\n":                  7 * time.Second,
+	} {
+		if got := timeoutFor(settings); got != want {
+			t.Errorf("%q: %s, want %s", settings, got, want)
+		}
 	}
 }
 

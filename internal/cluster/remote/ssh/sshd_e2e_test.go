@@ -37,7 +37,7 @@ Host far
 Host slow-allowed
   ConnectTimeout 60
 Host slow*
-  ProxyCommand sh -c 'sleep 12; exec ssh -F $PWD/config -W %h:%p jump'
+  ProxyCommand sh -c 'sleep 22; exec ssh -F $PWD/config -W %h:%p jump'
 Host *
   HostName 127.0.0.1
   Port $0
