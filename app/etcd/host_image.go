@@ -6,6 +6,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -39,7 +40,7 @@ func oldestMember(ctx context.Context, t *etcdhost.Task) (oldest string) {
 		return ""
 	}
 	defer hangUp()
-	r, _ := cluster.Health(ctx)
+	r, _ := etcd.AwaitHealth(ctx, cluster)
 	for _, m := range r.Members {
 		if v, err := version.ParseGeneric(m.Version); err == nil && (oldest == "" || release.Older(m.Version, oldest)) {
 			oldest = v.String()

@@ -77,7 +77,7 @@ func quorumHere(ctx context.Context, m *app.Machine) error {
 		return nil // another member may do
 	}
 	defer func() { _ = done() }()
-	report, err := cluster.Health(ctx)
+	report, err := etcd.AwaitHealth(ctx, cluster)
 	if err != nil {
 		return nil
 	}

@@ -33,7 +33,7 @@ func (x *session) withEtcd(ctx context.Context, c *config.Cluster, f func(etcd.C
 
 func (x *session) etcdHealth(ctx context.Context, c *config.Cluster) (r etcd.Report, err error) {
 	err = x.withEtcd(ctx, c, func(cluster etcd.Cluster, _ membership.Flags) error {
-		r, err = cluster.Health(ctx)
+		r, err = etcd.AwaitHealth(ctx, cluster)
 		return err
 	})
 	if err != nil {

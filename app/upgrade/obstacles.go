@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/phases/shared/etcdstep"
 	"github.com/hactl/hactl/internal/phases/shared/obstacle"
 	"github.com/hactl/hactl/internal/release"
@@ -97,6 +98,6 @@ func (x *session) externalVersions(ctx context.Context, c *config.Cluster) []str
 		return nil
 	}
 	defer func() { _ = hangUp() }()
-	health, _ := cluster.Health(ctx)
+	health, _ := etcd.AwaitHealth(ctx, cluster)
 	return etcdstep.Versions(health)
 }

@@ -49,7 +49,7 @@ func (t *Task) inTurn(ctx context.Context, alone func(context.Context) error, lo
 		return err
 	}
 	defer func() { _ = hangUp() }()
-	r, _ := cluster.Health(ctx) // a member that is down is started at once
+	r, _ := etcd.AwaitHealth(ctx, cluster) // a member that is down is started at once
 	if voters, _ := r.Voters(); voters < 2 || !r.Answers(data.Member) || !r.HasQuorum() {
 		return alone(ctx)
 	}

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 
+	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -91,7 +92,7 @@ func (t *JoinTask) reportedTags(ctx context.Context) (tags []string) {
 		return nil
 	}
 	defer func() { _ = hangUp() }()
-	report, _ := cluster.Health(ctx)
+	report, _ := etcd.AwaitHealth(ctx, cluster)
 	for _, m := range report.Members {
 		if !m.Learner {
 			tags = append(tags, m.Version+"-0")

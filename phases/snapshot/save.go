@@ -89,7 +89,7 @@ func (t *Save) Close() {
 const maxLag = 1000
 
 func copyDatabase(ctx context.Context, t *Save) error {
-	r, err := t.Etcd.Health(ctx)
+	r, err := etcd.AwaitHealth(ctx, t.Etcd)
 	if err == nil {
 		err = t.Own.Check(r)
 	}

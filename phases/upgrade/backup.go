@@ -103,7 +103,7 @@ func (t *Backup) withMember(ctx context.Context, f func(s Source, url string, si
 		return false, ctx.Err()
 	}
 	defer func() { _ = hangUp() }()
-	health, _ := source.Health(ctx)
+	health, _ := etcd.AwaitHealth(ctx, source)
 	for _, m := range health.Members {
 		if m.Err == nil && m.HasPeer(flags("initial-advertise-peer-urls")) {
 			return true, f(source, own[0], m.Size)

@@ -16,7 +16,7 @@ func observeSizes(ctx context.Context, t *Task) (phases.State, error) {
 	if t.finished {
 		return phases.Done, nil
 	}
-	r, err := t.Etcd.Health(ctx)
+	r, err := etcd.AwaitHealth(ctx, t.Etcd)
 	_, found := t.next(r)
 	return phases.DoneIf(!found, err)
 }

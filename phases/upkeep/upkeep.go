@@ -115,7 +115,7 @@ func unneeded(t *Task) string {
 
 // inspect reads the health of etcd, and refuses an etcd that cannot change anything.
 func (t *Task) inspect(ctx context.Context) (etcd.Report, error) {
-	r, err := t.Etcd.Health(ctx)
+	r, err := etcd.AwaitHealth(ctx, t.Etcd)
 	if err == nil {
 		err = t.Data.Check(r)
 	}

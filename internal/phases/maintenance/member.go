@@ -27,7 +27,7 @@ func (t *Task) withMember(ctx context.Context, f func(member) error) error {
 		return fmt.Errorf("connect to etcd: %w", err)
 	}
 	defer func() { _ = hangUp() }()
-	report, err := cluster.Health(ctx)
+	report, err := etcd.AwaitHealth(ctx, cluster)
 	if err != nil {
 		return fmt.Errorf("read the health of etcd: %w", err)
 	}

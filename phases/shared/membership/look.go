@@ -86,7 +86,7 @@ func Inspect(ctx context.Context, c etcd.Cluster, limit time.Duration, words Wor
 	err := wait.For(ctx, limit, wait.Condition{
 		What: "etcd lists its members", LimitName: limitEtcd,
 		Check: func(ctx context.Context) (_ bool, _ string, err error) {
-			v.Report, err = c.Health(ctx)
+			v.Report, err = etcd.AwaitHealth(ctx, c)
 			if errors.Is(err, etcd.ErrNoQuorum) && time.Since(began) < settles {
 				return false, err.Error(), nil
 			}

@@ -156,7 +156,7 @@ func (r *Restarter) member(ctx context.Context, f func(etcd.Cluster, etcd.Report
 		return err
 	}
 	defer func() { _ = hangUp() }()
-	report, err := c.Health(ctx)
+	report, err := etcd.AwaitHealth(ctx, c)
 	if err != nil {
 		return err
 	}
