@@ -204,10 +204,7 @@ func (k *killing) interruptJoin(t *testing.T) {
 // powerCutJoin cuts the node's power in the same phase. The node is then removed like a
 // lost machine.
 func (k *killing) powerCutJoin(t *testing.T) {
-	if o := hactl(t, k.node, "reset", "--force"); o.code != 0 {
-		t.Fatalf("reset: exit code %d\n%s%s", o.code, o.stdout, o.stderr)
-	}
-	k.checkReset(t)
+	k.resetUnderLoad(t)
 	interruptAt(t, k.node, point{"etcd-join", "started", 600 * time.Millisecond}, func(*running) {
 		if err := k.node.PowerOff(t.Context()); err != nil {
 			t.Error(err)
@@ -220,8 +217,15 @@ func (k *killing) powerCutJoin(t *testing.T) {
 		t.Fatal(err)
 	}
 	k.checkJoined(t)
-	if o := hactl(t, k.node, "reset", "--force"); o.code != 0 {
-		t.Fatalf("reset: exit code %d\n%s%s", o.code, o.stdout, o.stderr)
-	}
+	k.resetUnderLoad(t)
+}
+
+// resetUnderLoad takes the node out of the cluster, which its clients must not notice.
+func (k *killing) resetUnderLoad(t *testing.T) {
+	underLoad(t, k.lab, "reset", 1, func() {
+		if o := mustHactl(t, k.node, "reset", "--force"); strings.Contains(o.stderr, "without being drained") {
+			t.Error(o.stderr)
+		}
+	})
 	k.checkReset(t)
 }

@@ -33,6 +33,7 @@ import (
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/restart"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/shared/units"
 )
@@ -177,7 +178,8 @@ func (r *resetter) prepare(ctx context.Context, notify func(phases.Event)) (*Res
 	}
 	s.member = r.memberTask(ctx, c, s.cleanup.NodeName, of)
 	if r.Files == nil {
-		s.member.Leave = staticpods.Node{Host: r.Host, Runtime: r.Runtime, Name: s.cleanup.NodeName}.Leave
+		node := staticpods.Node{Host: r.Host, Runtime: r.Runtime, Name: s.cleanup.NodeName}
+		s.member.Leave = func(ctx context.Context) error { return restart.Leave(ctx, node) }
 		s.cleanup.Leave = s.member.Leave
 	}
 	s.cleanup.MemberGone = func(ctx context.Context) (bool, error) {

@@ -110,6 +110,14 @@ func (h resetHost) RemoveAll(ctx context.Context, paths ...string) error {
 	return nil
 }
 
+// Exec runs only the programs that drain an API server.
+func (h resetHost) Exec(ctx context.Context, argv ...string) ([]byte, error) {
+	if argv[0] != "iptables" && argv[0] != "kill" {
+		return h.Counted.Exec(ctx, argv...)
+	}
+	return h.Memory.Exec(ctx, argv...)
+}
+
 func (h resetHost) Rename(ctx context.Context, from, to string) error {
 	if err := h.W.Change(); err != nil {
 		return err

@@ -8,10 +8,12 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/listeners"
 	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // An API server that is told to end refuses requests that arrive before its clients
@@ -39,6 +41,17 @@ const (
 	told = 100 * time.Millisecond
 )
 
+// Leave stops the API server of a node that leaves its cluster, after its clients have moved to
+// other servers. If they cannot be moved, it warns and stops the server anyway.
+func Leave(ctx context.Context, n staticpods.Node) error {
+	return n.LeaveAfter(ctx, func() {
+		r := Restarter{Node: n}
+		if err := r.drain(ctx); err != nil && ctx.Err() == nil {
+			warnUndrained(ctx, phases.Foreign(err.Error()), "check that iptables and kill work")
+		}
+	})
+}
+
 // drain makes the clients of the API server leave it, and ends it. Without a packet
 // filter, clients may have to repeat a request.
 func (r *Restarter) drain(ctx context.Context) error {
@@ -46,7 +59,11 @@ func (r *Restarter) drain(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	port, _ := strconv.Atoi(u.Port())
+	port, err := strconv.Atoi(u.Port())
+	if err != nil {
+		warnUndrained(ctx, "its address is unknown", "set --advertise-address and --secure-port in "+staticpod.Path(config.ManifestsDir, apiServer))
+		return nil
+	}
 	find := func(ctx context.Context) []listeners.Listener {
 		return slices.DeleteFunc(listeners.Find(ctx, r.Host, port), func(l listeners.Listener) bool { return l.Name != apiServer })
 	}
@@ -109,7 +126,7 @@ func (r *Restarter) warnIfListening(ctx context.Context, port string) {
 }
 
 func warnUndrained(ctx context.Context, why, fix string) {
-	phases.Warn(ctx, "the API server restarts without being drained, so requests may fail: "+why+"; "+fix)
+	phases.Warn(ctx, "the API server stops without being drained, so requests may fail: "+why+"; "+fix)
 }
 
 // hide makes the API server refuse connections until the returned function is called.

@@ -137,7 +137,15 @@ const leaveLimit = 3 * time.Second
 // pkg/controlplane/controller/kubernetesservice). One that is killed stays there for 15 s, and
 // pods that use the Service reach nothing in some of their attempts.
 func (n Node) Leave(ctx context.Context) error {
-	return n.stop(ctx, "kube-apiserver", leaveLimit, func() { phases.Report(ctx, "stopping the API server of this node") })
+	return n.LeaveAfter(ctx, func() {})
+}
+
+// LeaveAfter is Leave, but calls drain first if the API server runs.
+func (n Node) LeaveAfter(ctx context.Context, drain func()) error {
+	return n.stop(ctx, "kube-apiserver", leaveLimit, func() {
+		phases.Report(ctx, "stopping the API server of this node")
+		drain()
+	})
 }
 
 // Recreate ends the component's container, which may take as long as the grace
