@@ -19,6 +19,7 @@ import (
 	"go.uber.org/zap"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/porttest"
 )
 
 // lab is a cluster of real members in this process. Each lab has loopback
@@ -89,6 +90,7 @@ func (l *lab) config(name, initial, state string) *embed.Config {
 
 func (l *lab) launch(c *embed.Config) *embed.Etcd {
 	l.t.Helper()
+	porttest.AwaitFree(l.t, c.ListenPeerUrls[0], c.ListenClientUrls[0])
 	e, err := embed.StartEtcd(c)
 	check(l.t, err)
 	l.running[c.Name] = e

@@ -21,6 +21,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
 	"github.com/hactl/hactl/etcd/peer"
+	"github.com/hactl/hactl/internal/porttest"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/cri/critest"
@@ -140,6 +141,7 @@ func (n *node) boot() {
 	c.TickMs, c.ElectionMs = 10, 100
 	c.PeerAutoTLS, c.UnsafeNoFsync = true, true
 	c.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.NewNop())
+	porttest.AwaitFree(n.t, c.ListenPeerUrls[0], c.ListenClientUrls[0])
 	e, err := embed.StartEtcd(c)
 	check(n.t, err)
 	n.etcd = e
