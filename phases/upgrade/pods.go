@@ -130,6 +130,9 @@ func replace(ctx context.Context, t *Task) error {
 		if err := t.Host.WriteFile(ctx, staticpod.Path(config.ManifestsDir, component), data, 0o600); err != nil {
 			return err
 		}
+		if err := restart.EndTrial(ctx, t.Host, component); err != nil {
+			return err
+		}
 	}
 	return nil
 }

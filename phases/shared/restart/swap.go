@@ -191,6 +191,15 @@ func Interrupted(ctx context.Context, files host.Files, component string) bool {
 	return nodefiles.Any(ctx, files, kept(component))
 }
 
+// EndTrial removes the manifest that an interrupted Swap has kept, as a Swap does that succeeds.
+// It is for dry runs, which only write the manifests.
+func EndTrial(ctx context.Context, files host.Host, component string) error {
+	if !Interrupted(ctx, files, component) {
+		return nil
+	}
+	return files.Remove(ctx, kept(component))
+}
+
 // kept is where the earlier manifest of a component is kept. The kubelet ignores files
 // whose names begin with a dot (kubernetes v1.37, pkg/kubelet/config/file.go).
 func kept(component string) string {
