@@ -46,6 +46,11 @@ func (a *atRest) step(t *testing.T, n *nodes.Node, command string) nodeinfo.Rota
 	o := mustHactl(t, n, a.arguments(command)...)
 	result(t, o.stdout, &r)
 	t.Logf("%s on %s took %.1f s: %+v", command, n.Name(), o.took.Seconds(), r.Rotation)
+	for _, e := range events(t, o.stdout) {
+		if e.Phase == "write/rewrite" && e.Kind == "finished" {
+			t.Logf("of that, rewriting the Secrets took %.1f s", e.Seconds)
+		}
+	}
 	a.readable(t)
 	return r.Rotation
 }

@@ -224,6 +224,7 @@ func normalizedKubeconfig(t *testing.T, h *tar.Header, data []byte) any {
 type event struct {
 	Type, Phase, Kind, Reason, Error string
 	Result                           json.RawMessage
+	Seconds                          float64
 	Code                             int
 	Fix                              []string
 }
