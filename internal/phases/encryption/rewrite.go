@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// writers is how many Secrets are rewritten at once. etcd commits them in batches, so with
-	// fewer, it does more work for each.
-	writers = 64
+	// writers is how many Secrets are rewritten at once. With fewer, etcd syncs its disk for
+	// nearly each Secret instead of for a batch.
+	writers = 16
 	// inFlight is how many bytes they may have together. Sixteen large Secrets, such as Helm's
 	// releases, can stall etcd until the API servers are no longer ready.
 	inFlight = 1 << 20

@@ -34,8 +34,8 @@ func (s *slowWrites) Update(context.Context, kube.Object) error {
 }
 
 func TestLargeSecretsTakeTurns(t *testing.T) {
-	const count = 100
-	for size, want := range map[int64]int{1 << 10: 64, 256 << 10: 4, 1500 << 10: 1} {
+	const count = 40
+	for size, want := range map[int64]int{1 << 10: 16, 256 << 10: 4, 1500 << 10: 1} {
 		synctest.Test(t, func(t *testing.T) {
 			var stale staleSecrets
 			for i := range count {
