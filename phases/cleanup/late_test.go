@@ -137,3 +137,25 @@ func TestLateComerCutShort(t *testing.T) {
 		}
 	})
 }
+
+// TestStartingContainer: a container that is starting would go on to run in its stopped pod.
+func TestStartingContainer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, began := newNode(t), time.Now()
+		n.worker()
+		n.runtime.SetSandbox(cri.Sandbox{ID: "slow", Namespace: "default", Pod: "slow", Ready: true})
+		n.runtime.SetContainer(cri.Container{ID: "starting", Namespace: "default", Pod: "slow", State: cri.Created})
+		n.runtime.OnSandbox(func(action cri.SandboxAction, s cri.Sandbox) error {
+			if action == cri.Remove && s.ID == "slow" && time.Since(began) < 3*time.Second {
+				return errors.New("container is in starting state, can't be removed")
+			}
+			return nil
+		})
+		if warnings, err := run(t.Context(), n.task(n.host), Phase()); err != nil || len(warnings) > 0 {
+			t.Errorf("%v, warnings %q", err, warnings)
+		}
+		if left, err := n.runtime.Containers(t.Context(), cri.Filter{Pod: "slow"}); err != nil || len(left) > 0 {
+			t.Errorf("containers left: %+v, %v", left, err)
+		}
+	})
+}

@@ -161,7 +161,24 @@ func (t *Task) removeAll(ctx context.Context, list []cri.Sandbox) map[string]err
 func (t *Task) removePod(ctx context.Context, s cri.Sandbox) error {
 	limited, cancel := context.WithTimeout(ctx, t.Limit)
 	defer cancel()
-	return staticpods.Remove(limited, t.Runtime, s.ID)
+	err := staticpods.Remove(limited, t.Runtime, s.ID)
+	// Other failures, such as those of a network plugin, would delay every pod.
+	if err != nil && t.mayRun(limited, s) {
+		return staticpods.RemoveRetrying(limited, t.Runtime, s)
+	}
+	return err
+}
+
+// mayRun reports whether a container of the pod runs or may be starting.
+func (t *Task) mayRun(ctx context.Context, s cri.Sandbox) bool {
+	runtime, ok := t.Runtime.(cri.Runtime)
+	if !ok {
+		return false
+	}
+	list, err := runtime.Containers(ctx, cri.Filter{Namespace: s.Namespace, Pod: s.Pod})
+	return err == nil && slices.ContainsFunc(list, func(c cri.Container) bool {
+		return c.PodUID == s.PodUID && (c.State == cri.Created || c.State == cri.Running)
+	})
 }
 
 // judge warns of stopped pods that cannot be removed, and refuses to continue

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
@@ -67,7 +68,7 @@ func TestRefusals(t *testing.T) {
 		},
 	}
 	for name, c := range cases {
-		t.Run(name, func(t *testing.T) {
+		check := func(t *testing.T) {
 			n := newNode(t)
 			c.node(n)
 			_, err := run(t.Context(), n.task(n.host), Phase())
@@ -99,7 +100,8 @@ func TestRefusals(t *testing.T) {
 			if _, err := n.host.Stat(t.Context(), "/etc/kubernetes/admin.conf"); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("with force: admin.conf is still there: %v", err)
 			}
-		})
+		}
+		t.Run(name, func(t *testing.T) { synctest.Test(t, check) })
 	}
 }
 

@@ -249,8 +249,8 @@ func replace(ctx context.Context, t *Task) error {
 	return t.Host.Remove(ctx, t.kept())
 }
 
-// evict stops the old member, removes it from etcd and moves its data aside. If etcd has come
-// to need it, it starts again.
+// evict stops the old member, removes it from etcd and moves its data aside. If it does not
+// stop, or etcd has come to need it, it starts again.
 func (t *Task) evict(ctx context.Context) error {
 	id, err := t.check(ctx)
 	if err != nil && !errors.Is(err, etcd.ErrClusters) {
@@ -263,10 +263,13 @@ func (t *Task) evict(ctx context.Context) error {
 		return err
 	}
 	phases.Report(ctx, "stopping the member")
-	if err := t.halt(ctx); err != nil {
+	configured := nodefiles.Any(ctx, t.Host, t.File)
+	if err = t.halt(ctx); err == nil {
+		id, err = t.check(ctx)
+	} else if !configured { // an earlier run may have moved its data: it would found an empty cluster
 		return err
 	}
-	if id, err = t.check(ctx); err == nil && id != 0 {
+	if err == nil && id != 0 {
 		err = t.ask(ctx, func(c etcd.Cluster) error { return t.remove(ctx, c, id) })
 	}
 	if err != nil {

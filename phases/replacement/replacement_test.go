@@ -2,6 +2,7 @@ package replacement
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -10,6 +11,8 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/cri/critest"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/host/hosttest"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -95,6 +98,31 @@ func TestAddressReused(t *testing.T) {
 	}
 	if list, err := cluster.Members(t.Context()); err != nil || len(list) != 3 || !nodefiles.Any(t.Context(), task.Host, log) {
 		t.Errorf("members %v, %v; the data is at its place: %t", list, err, nodefiles.Any(t.Context(), task.Host, log))
+	}
+}
+
+// TestDoesNotStop: if the old pod cannot be removed, the member and its manifest stay as they were found.
+func TestDoesNotStop(t *testing.T) {
+	for name, manifest := range map[string]string{"First": before, "Resumed": ""} {
+		t.Run(name, func(t *testing.T) {
+			cluster := etcdtest.NewMemory("cp-2", "https://10.0.0.12:2380")
+			cluster.Join("cp-3", "https://10.0.0.13:2380")
+			cluster.Join("cp-1", "https://10.0.0.11:2380")
+			task, runtime, mute := newTask(t, manifest, cluster), critest.NewMemory(), errors.New("no answer")
+			task.Host.(*hosttest.Memory).SetService(config.KubeletUnit, host.ServiceStatus{Exists: true, Active: true})
+			runtime.Break(mute)
+			task.Runtime, task.Force, task.Now = runtime, true, time.Now
+			task.Timeouts.Default()
+			if err := phases.Run(t.Context(), Phases(), task, phases.Options{}); !errors.Is(err, mute) {
+				t.Fatalf("got %v, want %v", err, mute)
+			}
+			if now, err := nodefiles.ReadIfExists(t.Context(), task.Host, task.File); err != nil || string(now) != manifest {
+				t.Errorf("the manifest is %q, %v; want %q", now, err, manifest)
+			}
+			if list, err := cluster.Members(t.Context()); err != nil || len(list) != 3 || !task.Found(t.Context()) {
+				t.Errorf("members %v, %v; the command can be repeated: %t", list, err, task.Found(t.Context()))
+			}
+		})
 	}
 }
 

@@ -98,10 +98,8 @@ func (n Node) Forget(ctx context.Context, seen bool) error {
 	if err := n.Host.Services().Stop(ctx, config.KubeletUnit); err != nil {
 		return err
 	}
-	if err := n.remove(ctx, Components()...); err != nil {
-		return err
-	}
-	return n.Host.Services().Start(ctx, config.KubeletUnit)
+	err = n.remove(ctx, Components()...)
+	return errors.Join(err, n.Host.Services().Start(context.WithoutCancel(ctx), config.KubeletUnit))
 }
 
 // Restart stops the component's running container; the kubelet starts another.
@@ -175,16 +173,7 @@ func (n Node) End(ctx context.Context, grace time.Duration, pods ...cri.Sandbox)
 				return err
 			}
 		}
-		// The kubelet may be starting the next container there, which cannot be
-		// removed at that moment.
-		err = wait.For(ctx, removeLimit, wait.Condition{
-			What: "the pod " + p.Pod + " is removed",
-			Check: func(ctx context.Context) (bool, string, error) {
-				err := Remove(ctx, n.Runtime, p.ID)
-				return err == nil, fmt.Sprint(err), nil
-			},
-		})
-		if err != nil {
+		if err := RemoveRetrying(ctx, n.Runtime, p); err != nil {
 			return err
 		}
 	}
@@ -202,11 +191,23 @@ func (n Node) remove(ctx context.Context, components ...string) error {
 		return err
 	}
 	for _, p := range pods {
-		if err := Remove(ctx, n.Runtime, p.ID); err != nil {
+		if err := RemoveRetrying(ctx, n.Runtime, p); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// RemoveRetrying repeats Remove for up to 20 s. containerd neither stops nor removes a
+// container that is starting, and the start can outlast the kubelet that asked for it.
+func RemoveRetrying(ctx context.Context, runtime cri.Sandboxes, pod cri.Sandbox) error {
+	return wait.For(ctx, removeLimit, wait.Condition{
+		What: "the pod " + pod.Pod + " is removed",
+		Check: func(ctx context.Context) (bool, string, error) {
+			err := Remove(ctx, runtime, pod.ID)
+			return err == nil, fmt.Sprint(err), nil
+		},
+	})
 }
 
 // Remove stops a pod and removes it from the runtime. It tries to remove the pod

@@ -3,7 +3,10 @@ package staticpods_test
 import (
 	"errors"
 	"slices"
+	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -129,5 +132,44 @@ func TestForget(t *testing.T) {
 				t.Errorf("%s: the kubelet: -want +got\n%s", c.reason, diff)
 			}
 		})
+	}
+}
+
+// TestStartingContainer: the runtime refuses to remove a pod while one of its containers is
+// starting. The kubelet runs again even if that never ends.
+func TestStartingContainer(t *testing.T) {
+	const refusal = "container is in starting state, can't be removed"
+	for name, remove := range map[string]func(*testing.T, staticpods.Node) error{
+		"Forget": func(t *testing.T, n staticpods.Node) error { return n.Forget(t.Context(), true) },
+		"ReplaceOffline": func(t *testing.T, n staticpods.Node) error {
+			return n.ReplaceOffline(t.Context(), "etcd", true, func() error { return nil })
+		},
+		"Recreate": func(t *testing.T, n staticpods.Node) error { return n.Recreate(t.Context(), "etcd", 0) },
+	} {
+		for start, removed := range map[time.Duration]bool{3 * time.Second: true, time.Hour: false} {
+			t.Run(name+"/"+start.String(), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					machine, runtime, began := hosttest.NewMemory(), critest.NewMemory(), time.Now()
+					machine.SetService(config.KubeletUnit, host.ServiceStatus{Exists: true, Active: true})
+					runtime.SetSandbox(cri.Sandbox{ID: "a", Namespace: "kube-system", Pod: "etcd-cp-3", Ready: true})
+					runtime.OnSandbox(func(action cri.SandboxAction, _ cri.Sandbox) error {
+						if action == cri.Remove && time.Since(began) < start {
+							return errors.New(refusal)
+						}
+						return nil
+					})
+					err := remove(t, staticpods.Node{Host: machine, Runtime: runtime, Name: "cp-3"})
+					if (err == nil) != removed || err != nil && !strings.Contains(err.Error(), refusal) {
+						t.Errorf("got %v", err)
+					}
+					if left := podsLeft(t, runtime); (len(left) == 0) != removed {
+						t.Errorf("pods left: %v", left)
+					}
+					if kubelet, err := machine.Services().Status(t.Context(), config.KubeletUnit); err != nil || !kubelet.Active {
+						t.Errorf("the kubelet is %+v, %v; want it active", kubelet, err)
+					}
+				})
+			})
+		}
 	}
 }
