@@ -105,7 +105,7 @@ func etcdHostReplaced(t *testing.T, lab *nodes.Lab) {
 	first, second := lab.Node("worker-1"), lab.Node("worker-2")
 	all := []string{"worker-1", "worker-2", "worker-3"}
 	etcdctl(t, first, "put", "/kept", "value")
-	damage(t, second)
+	delayNextStart(t, second, func() { damage(t, second) })
 	o := mustHactl(t, second, "etcd", "member", "replace", "worker-2")
 	t.Logf("the static pod took %.1f s\n%s%s", o.took.Seconds(), o.stderr, o.stdout)
 	replaced(t, second, all...)
@@ -118,6 +118,21 @@ func etcdHostReplaced(t *testing.T, lab *nodes.Lab) {
 	replaced(t, first, all...)
 	etcdctl(t, first, "del", "/kept")
 	mustHactl(t, first, "etcd", "status")
+}
+
+// delayNextStart calls crash, and returns while the runtime is starting the next container,
+// which then takes 5 s.
+func delayNextStart(t *testing.T, n *nodes.Node, crash func()) {
+	t.Helper()
+	const wrapper = "/usr/local/sbin/runc" // it precedes the real one in PATH, and removes itself
+	const script = `#!/bin/sh
+case " $* " in *" start "*) rm "$0"; sleep 5;; esac
+exec /usr/sbin/runc "$@"`
+	must(t, n, "sh", "-ec", `printf '%s\n' "$1" >"$0"; chmod +x "$0"`, wrapper, script)
+	crash()
+	eventually(t, time.Minute, "a container to be starting", func() (bool, string) {
+		return run(t, n, "test", "-e", wrapper).code != 0, ""
+	})
 }
 
 // etcdHostRenewed renews the certificates of a host with the CA's key, and those of a
