@@ -2,6 +2,7 @@ package cleanup
 
 import (
 	"context"
+	"errors"
 	"path"
 	"regexp"
 	"slices"
@@ -15,6 +16,15 @@ var (
 		`image_manager|(cpu|memory|dra|pod_status)_manager_state|(allocated|actuated)_pods_state)$`)
 	kubeletCerts = regexp.MustCompile(`^kubelet(\.crt|\.key|-(client|server)-.*\.pem)$`)
 )
+
+// findLateFiles lists the kubelet's files again once it has stopped. Until then it may add some,
+// such as its checkpoints or, after a join, its kubeconfig.
+func (t *Task) findLateFiles(ctx context.Context, f *found) error {
+	now := &found{says: f.says}
+	err := errors.Join(t.findConfs(ctx, now), t.findMovedKubelet(ctx, now), t.findKubelet(ctx, now))
+	f.confs, f.kubelet = now.confs, now.kubelet
+	return err
+}
 
 // findMovedKubelet finds the kubelet's files outside its usual directory. Such a directory may
 // be shared with other programs, so only what a kubelet creates is removed there.

@@ -159,3 +159,28 @@ func TestStartingContainer(t *testing.T) {
 		}
 	})
 }
+
+// TestLateFiles: the kubelet writes until it has stopped, above all just after a join.
+func TestLateFiles(t *testing.T) {
+	n := newNode(t)
+	n.files("/etc/kubernetes/bootstrap-kubelet.conf", "token")
+	n.host.SetService(unit, host.ServiceStatus{Exists: true, Active: true, Detail: "active/running"})
+	late := []string{"/etc/kubernetes/kubelet.conf", "/var/lib/kubelet/actuated_pods_state", "/data/kubelet/cpu_manager_state"}
+	n.host.HandleService(unit, func(host.ServiceAction) error {
+		for _, file := range late {
+			n.files(file, "written at the last moment")
+		}
+		return nil
+	})
+	task := n.task(n.host)
+	task.KubeletRoot = "/data/kubelet"
+	if _, err := run(t.Context(), task, Phase()); err != nil {
+		t.Error(err)
+	}
+	left := n.snapshot()
+	for _, file := range late {
+		if _, ok := left[file]; ok {
+			t.Errorf("%s is still there", file)
+		}
+	}
+}
