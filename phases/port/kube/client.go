@@ -53,6 +53,8 @@ type Client struct {
 type connection struct {
 	http *http.Client
 	base *url.URL
+	// certFile is the client certificate, if it is read from a file.
+	certFile string
 }
 
 // NewClient returns a client. It calls load at the first call, and at later
@@ -83,7 +85,7 @@ func (c *Client) connect(ctx context.Context) (*connection, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.conn = &connection{http: client, base: base}
+	c.conn = &connection{http: client, base: base, certFile: config.CertFile}
 	return c.conn, nil
 }
 
@@ -109,12 +111,8 @@ type call struct {
 	body         any // encoded as JSON; nil means none
 }
 
-// send returns the response, whatever its status. The caller closes the body.
-func (c *Client) send(ctx context.Context, r call) (*http.Response, error) {
-	conn, err := c.connect(ctx)
-	if err != nil {
-		return nil, err
-	}
+// sendOnce returns the response, whatever its status. The caller closes the body.
+func (c *connection) sendOnce(ctx context.Context, r call) (*http.Response, error) {
 	var body io.Reader
 	if r.body != nil {
 		data, err := json.Marshal(r.body)
@@ -123,11 +121,12 @@ func (c *Client) send(ctx context.Context, r call) (*http.Response, error) {
 		}
 		body = bytes.NewReader(data)
 	}
-	to := *conn.base
-	to.RawQuery = r.query.Encode()
-	if to.Path, err = url.PathUnescape(strings.TrimSuffix(to.Path, "/") + r.path); err != nil {
+	to := *c.base
+	path, err := url.PathUnescape(strings.TrimSuffix(to.Path, "/") + r.path)
+	if err != nil {
 		return nil, err
 	}
+	to.Path, to.RawQuery = path, r.query.Encode()
 	req, err := http.NewRequestWithContext(ctx, r.method, to.String(), body)
 	if err != nil {
 		return nil, err
@@ -136,7 +135,7 @@ func (c *Client) send(ctx context.Context, r call) (*http.Response, error) {
 	if r.contentType != "" {
 		req.Header.Set("Content-Type", r.contentType)
 	}
-	return conn.http.Do(req)
+	return c.http.Do(req)
 }
 
 // do returns the body, and an error if the status is one. It repeats a read whose
@@ -145,10 +144,8 @@ func (c *Client) send(ctx context.Context, r call) (*http.Response, error) {
 func (c *Client) do(ctx context.Context, r call) ([]byte, error) {
 	data, err := c.once(ctx, r)
 	for pause := lostPause; r.method == http.MethodGet && lost(err) && pause < lostPause<<lostRetries; pause *= 2 {
-		select {
-		case <-ctx.Done():
+		if !sleep(ctx, pause) {
 			return nil, context.Cause(ctx)
-		case <-time.After(pause):
 		}
 		data, err = c.once(ctx, r)
 	}

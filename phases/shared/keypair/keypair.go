@@ -14,6 +14,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"k8s.io/client-go/tools/clientcmd/api"
@@ -161,6 +162,9 @@ func decode[T any](p *Problems, read Read, file, kind string, parse func([]byte)
 // its key. A file that does not exist leaves nil. The problems are
 // *UnreadableError and errors of read.
 func Load(read Read, f Files) (pair certs.Pair, problems Problems) {
+	if f.Cert == f.Key {
+		read = readOnce(read, f.Cert)
+	}
 	parse := func(data []byte) ([]*x509.Certificate, error) {
 		pair.KeyInCert = certs.HoldsKey(data)
 		return certs.ParseCerts(data)
@@ -170,6 +174,13 @@ func Load(read Read, f Files) (pair certs.Pair, problems Problems) {
 	}
 	pair.Key = decode(&problems, read, f.Key, "private key", certs.ParseKey)
 	return pair, problems
+}
+
+// readOnce returns a Read that always gives the same content, that of file. A kubelet
+// may replace the file with its certificate and key between two reads.
+func readOnce(read Read, file string) Read {
+	content := sync.OnceValues(func() ([]byte, error) { return read(file) })
+	return func(string) ([]byte, error) { return content() }
 }
 
 // UserFiles names the client certificate and the key of a kubeconfig in problems.
@@ -183,6 +194,9 @@ func OfUser(ctx context.Context, files host.Files, dir string, user *api.AuthInf
 			return nodefiles.Content(ctx, files, dir, user.ClientKeyData, user.ClientKey)
 		}
 		return nodefiles.Content(ctx, files, dir, user.ClientCertificateData, user.ClientCertificate)
+	}
+	if user.ClientCertificate == user.ClientKey && len(user.ClientCertificateData)+len(user.ClientKeyData) == 0 {
+		return Load(readOnce(read, UserFiles().Cert), UserFiles())
 	}
 	return Load(read, UserFiles())
 }
