@@ -5,13 +5,13 @@ import (
 	"errors"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/phases/hardening"
-	"github.com/hactl/hactl/internal/phases/shared/profile"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/hardening"
 	"github.com/hactl/hactl/phases/member"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/shared/contact"
+	"github.com/hactl/hactl/phases/shared/profile"
 )
 
 // HardeningTask returns the task of the hardened profile, which follows from the others.

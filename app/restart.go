@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/restart"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 )

@@ -8,11 +8,11 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/phases/shared/profile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/controlplane"
 	"github.com/hactl/hactl/phases/member"
 	"github.com/hactl/hactl/phases/preflight"
+	"github.com/hactl/hactl/phases/shared/profile"
 	"github.com/hactl/hactl/phases/shared/startup"
 	"github.com/hactl/hactl/templates/patch"
 )

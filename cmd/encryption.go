@@ -3,9 +3,9 @@ package cmd
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/hactl/hactl/app/encryption"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/internal/app/encryption"
 )
 
 func newEncryption(h *cli.Program) *cobra.Command {

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/app/datastore"
+	"github.com/hactl/hactl/app/encryption"
 	"github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/app/lb"
 	"github.com/hactl/hactl/app/node"
@@ -26,7 +27,6 @@ import (
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/internal/app/cluster"
-	"github.com/hactl/hactl/internal/app/encryption"
 	"github.com/hactl/hactl/internal/schematest"
 )
 

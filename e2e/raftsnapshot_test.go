@@ -15,8 +15,8 @@ import (
 
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/phases/shared/etcdstep"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/etcdstep"
 	"github.com/hactl/hactl/phases/shared/membership"
 )
 

@@ -5,13 +5,13 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/internal/phases/encryption"
-	"github.com/hactl/hactl/internal/phases/shared/atrest"
-	"github.com/hactl/hactl/internal/phases/shared/rotation"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/controlplane"
+	"github.com/hactl/hactl/phases/encryption"
 	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/rotation"
 )
 
 // chooseEncryption gives the API server of a new cluster the key file if the configuration asks

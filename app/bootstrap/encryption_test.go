@@ -10,10 +10,10 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/phases/shared/atrest"
-	"github.com/hactl/hactl/internal/phases/shared/rotation"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/shared/atrest"
+	"github.com/hactl/hactl/phases/shared/rotation"
 )
 
 const (

@@ -9,11 +9,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/phases/encryption"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/claim"
 	"github.com/hactl/hactl/phases/discovery"
+	"github.com/hactl/hactl/phases/encryption"
 	"github.com/hactl/hactl/phases/identity"
 	"github.com/hactl/hactl/phases/kubeconfig"
 	"github.com/hactl/hactl/phases/kubelet"

@@ -5,14 +5,14 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/internal/phases/hardening"
-	"github.com/hactl/hactl/internal/phases/podnetwork"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/datastore"
+	"github.com/hactl/hactl/phases/hardening"
 	"github.com/hactl/hactl/phases/identity"
 	"github.com/hactl/hactl/phases/loadbalancer"
 	"github.com/hactl/hactl/phases/member"
+	"github.com/hactl/hactl/phases/podnetwork"
 )
 
 // patches says that a phase writes what users can patch.

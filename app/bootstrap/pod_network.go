@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/internal/phases/podnetwork"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/podnetwork"
 )
 
 // choosePodNetwork checks the name of the pod network, and gives a new cluster with one the

@@ -10,12 +10,12 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/phases/port/download"
-	"github.com/hactl/hactl/internal/phases/prepare"
-	"github.com/hactl/hactl/internal/phases/unfinished"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/datastore"
+	"github.com/hactl/hactl/phases/port/download"
+	"github.com/hactl/hactl/phases/prepare"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/unfinished"
 )
 
 // Sources say where the software of a machine comes from. The zero value means the projects'

@@ -1,6 +1,6 @@
 package bootstrap
 
-import "github.com/hactl/hactl/internal/phases/shared/profile"
+import "github.com/hactl/hactl/phases/shared/profile"
 
 // addProfile adds the profile's settings to a configuration that the user gave. One that comes
 // from a cluster or a snapshot has them, and must not gain those of a later version here.

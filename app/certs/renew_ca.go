@@ -9,7 +9,6 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/phases/shared/rotation"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/authority"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -17,6 +16,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/rotation"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/phases/rotateca"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/rotateca"
 )
 
 // RotateInput is what RotateCA needs from its caller.

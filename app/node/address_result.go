@@ -10,7 +10,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/phases/readdress"
+	"github.com/hactl/hactl/phases/readdress"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"

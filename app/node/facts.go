@@ -17,8 +17,8 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/phases/maintenance"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/maintenance"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/internal/phases/maintenance"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/maintenance"
 )
 
 // ReloadInput is what Reload needs from its caller.

@@ -11,9 +11,9 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
-	"github.com/hactl/hactl/internal/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/kubeletunit"
 )
 
 func TestReadersOfFiles(t *testing.T) {

@@ -11,9 +11,9 @@ import (
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/phases/support"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/support"
 )
 
 // SupportResult is the result of Support.

@@ -5,7 +5,7 @@ import (
 	"testing/synctest"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
+	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 

@@ -4,9 +4,9 @@ import (
 	"context"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/internal/phases/readdress"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/readdress"
 )
 
 // addressProblem returns a fault if this control plane has lost its address, or its repair was

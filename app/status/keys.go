@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/phases/shared/atrest"
-	"github.com/hactl/hactl/internal/phases/shared/rotation"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/shared/atrest"
+	"github.com/hactl/hactl/phases/shared/rotation"
 )
 
 // keyState is what status shows of encryption at rest and of a rotation.

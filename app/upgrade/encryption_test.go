@@ -4,10 +4,10 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/phases/shared/atrest"
-	"github.com/hactl/hactl/internal/phases/shared/rotation"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/shared/atrest"
+	"github.com/hactl/hactl/phases/shared/rotation"
 )
 
 // Encryption is enabled after the node has recorded a configuration without it.

@@ -9,9 +9,9 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/phases/shared/etcdstep"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/etcdstep"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates/staticpod"

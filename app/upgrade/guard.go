@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/phases/shared/atrest"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/token"
 )
 

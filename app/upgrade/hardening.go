@@ -3,9 +3,9 @@ package upgrade
 import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/phases/hardening"
-	"github.com/hactl/hactl/internal/phases/shared/profile"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/hardening"
+	"github.com/hactl/hactl/phases/shared/profile"
 )
 
 func hardeningTask(s *Upgrading) *hardening.Task {

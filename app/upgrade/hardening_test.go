@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/internal/phases/shared/profile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/identity"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/profile"
 )
 
 const profileDoc = "apiVersion: hactl.io/v1alpha1\nkind: HighAvailability\nprofile: "

@@ -4,13 +4,13 @@ import (
 	"context"
 	"runtime"
 
+	"github.com/hactl/hactl/app/upgrade/internal/obstacle"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/phases/port/download"
-	"github.com/hactl/hactl/internal/phases/prepare"
-	"github.com/hactl/hactl/internal/phases/shared/obstacle"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/kubelet"
+	"github.com/hactl/hactl/phases/port/download"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/prepare"
 )
 
 func migrationTask(s *Upgrading) *kubelet.Migration {

@@ -8,13 +8,13 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hactl/hactl/app/upgrade/internal/obstacle"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/phases/shared/etcdstep"
-	"github.com/hactl/hactl/internal/phases/shared/obstacle"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
+	"github.com/hactl/hactl/phases/shared/etcdstep"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/upgrade"
 	"github.com/hactl/hactl/templates/staticpod"

@@ -10,10 +10,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/internal/phases/shared/atrest"
-	"github.com/hactl/hactl/internal/phases/shared/profile"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/profile"
 )
 
 // The files that init and join make, hactl's and kubeadm's alike (kubeadm

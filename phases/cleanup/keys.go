@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"path"
 
-	"github.com/hactl/hactl/internal/phases/shared/atrest"
+	"github.com/hactl/hactl/phases/shared/atrest"
 )
 
 // saveKeys copies the keys for encryption at rest, because the data outlives a reset: it is

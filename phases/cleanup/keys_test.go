@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/hactl/hactl/internal/phases/shared/atrest"
+	"github.com/hactl/hactl/phases/shared/atrest"
 )
 
 func TestEncryptionKeysOutliveResets(t *testing.T) {

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hactl/hactl/internal/phases/shared/firewall"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/firewall"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/hactl/hactl/internal/phases/shared/firewall"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/firewall"
 )
 
 // etcdMetricsPort is where etcd serves its health (kubeadm v1.37,

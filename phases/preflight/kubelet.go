@@ -9,8 +9,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
-	"github.com/hactl/hactl/internal/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/kubeletunit"
 )
 
 // kubeletVersion runs kubelet --version, which prints "Kubernetes v1.37.1".

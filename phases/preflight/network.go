@@ -13,8 +13,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
-	"github.com/hactl/hactl/internal/phases/shared/firewall"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/firewall"
 )
 
 const (

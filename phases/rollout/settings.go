@@ -15,10 +15,10 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
-	"github.com/hactl/hactl/internal/phases/shared/atrest"
-	"github.com/hactl/hactl/internal/phases/shared/profile"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/profile"
 )
 
 // Merge returns the configuration of a cluster with what a file says of it. Kinds are the

@@ -8,8 +8,8 @@ import (
 	"path"
 
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/atrest"
 )
 
 // file is a file or directory with the owner and mode that a component needs.

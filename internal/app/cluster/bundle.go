@@ -11,12 +11,12 @@ import (
 
 	"github.com/hactl/hactl/internal/cluster/bundle"
 	"github.com/hactl/hactl/internal/cluster/spec"
-	"github.com/hactl/hactl/internal/phases/port/download"
-	"github.com/hactl/hactl/internal/phases/prepare"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/download"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/prepare"
 )
 
 // BundleInput is what Bundle needs beside the cluster's file.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"io"
 
-	"github.com/hactl/hactl/internal/app/encryption"
+	"github.com/hactl/hactl/app/encryption"
 	"github.com/hactl/hactl/internal/cluster/failure"
 	"github.com/hactl/hactl/internal/cluster/fleet"
 	"github.com/hactl/hactl/internal/cluster/plan"

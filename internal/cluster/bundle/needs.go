@@ -5,10 +5,10 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/cluster/spec"
-	"github.com/hactl/hactl/internal/phases/podnetwork"
-	"github.com/hactl/hactl/internal/phases/prepare"
-	"github.com/hactl/hactl/internal/phases/shared/etcdstep"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/phases/shared/etcdstep"
 )
 
 // Demand is what a host has to do.

@@ -14,8 +14,8 @@ import (
 
 	"github.com/hactl/hactl/internal/cluster/plan"
 	"github.com/hactl/hactl/internal/cluster/spec"
-	"github.com/hactl/hactl/internal/phases/prepare"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/prepare"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 

@@ -12,8 +12,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/partial"
 
 	"github.com/hactl/hactl/internal/cluster/spec"
-	"github.com/hactl/hactl/internal/phases/prepare"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/prepare"
 )
 
 // Order says what a bundle is for, and where its content comes from.

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/phases/shared/atrest"
+	"github.com/hactl/hactl/phases/shared/atrest"
 )
 
 // RotationKey is the secret that opens the new keys of a CA rotation.

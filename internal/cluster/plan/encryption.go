@@ -5,8 +5,8 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/cluster/spec"
-	"github.com/hactl/hactl/internal/phases/shared/atrest"
-	"github.com/hactl/hactl/internal/phases/shared/rotation"
+	"github.com/hactl/hactl/phases/shared/atrest"
+	"github.com/hactl/hactl/phases/shared/rotation"
 )
 
 // EncryptionAction is a subcommand of hactl encryption that changes something.

@@ -7,10 +7,10 @@ import (
 
 	"github.com/hactl/hactl/internal/cluster/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/phases/shared/rotation"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/rotation"
 )
 
 // suppliedKeysDir is in memory, so that the user's keys do not outlast a reboot there.

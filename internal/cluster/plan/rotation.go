@@ -6,8 +6,8 @@ import (
 
 	"github.com/hactl/hactl/internal/cluster/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/phases/shared/rotation"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/rotation"
 )
 
 // Staged tasks change the cluster's keys. The first step of the first task begins that. Then each

@@ -9,9 +9,9 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/cluster/spec"
-	"github.com/hactl/hactl/internal/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/upgrade"
 )

@@ -15,10 +15,10 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/keypair"
+	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 

@@ -1,0 +1,162 @@
+package encryption
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/atrest"
+	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/rotation"
+)
+
+func begin(ctx context.Context, t *Task) error {
+	n, err := t.readNode(ctx)
+	switch {
+	case err != nil:
+		return err
+	case t.Rollback:
+		return t.turnBack(ctx)
+	case t.Record.Stage != "":
+		return t.reseal(ctx, n.ring)
+	case t.Continue:
+		return t.confirmFinished(ctx, n)
+	case t.Action == Rotate && n.ring.Write == atrest.Plain:
+		return phases.CodeUsage.Fault("there is no key to rotate: Secrets are not encrypted at rest", nil, "run: hactl encryption enable")
+	}
+	census, err := TakeCensus(ctx, t.Data)
+	if err != nil {
+		return err
+	}
+	if lacking := census.Unreadable(n.ring); len(lacking) > 0 {
+		return t.otherKeys(t.Node, fmt.Errorf("stored Secrets need %q", lacking))
+	}
+	if err := t.checkReaders(ctx); err != nil {
+		return err
+	}
+	if !t.reached(n, census) {
+		return t.start(ctx, n.ring)
+	}
+	if err := t.Configure(ctx, n.mode); err != nil {
+		return err
+	}
+	return t.share(ctx, n.ring.Write)
+}
+
+// confirmFinished does not take a missing record for proof that the change is finished.
+func (t *Task) confirmFinished(ctx context.Context, n node) error {
+	census, err := TakeCensus(ctx, t.Data)
+	if err != nil || n.settled(census) {
+		return err
+	}
+	return phases.CodeFailed.Fault("no change of encryption at rest is under way, but the last one is incomplete", nil,
+		"see which keys are in use: hactl encryption status", "begin again: run the command without --continue")
+}
+
+// settled reports whether the node has no key but the one, if any, that all Secrets are stored with.
+func (n node) settled(c Census) bool {
+	if n.ring.Write == atrest.Plain {
+		return n.mode == atrest.Disabled && len(c.Without(atrest.Plain)) == 0
+	}
+	return len(n.ring.Keys) == 1 && len(c.Without(n.ring.Write)) == 0
+}
+
+// reached reports whether the cluster already is as the action would leave it.
+func (t *Task) reached(n node, c Census) bool {
+	return n.settled(c) && (t.Action == Enable && n.mode == atrest.Enabled || t.Action == Disable && n.mode == atrest.Disabled)
+}
+
+// start records a new change.
+func (t *Task) start(ctx context.Context, ring atrest.Keyring) (err error) {
+	if err := rotation.CheckVersions(t.servers); err != nil {
+		return err
+	}
+	if err := t.MayBegin(ctx); err != nil {
+		return err
+	}
+	if err := t.Restarter.Check(ctx, roster.APIServer); err != nil {
+		return err
+	}
+	r := t.Record
+	r.Command = []string{"encryption", string(t.Action), "--continue"}
+	r.Data = map[string]string{dataAction: string(t.Action), dataFrom: ring.Write, dataTo: atrest.Plain}
+	r.Stages = []string{stageWrite, stageDrop} // every API server reads plain data
+	if t.Action != Disable {
+		key := atrest.NewKey()
+		r.Data[dataTo], r.Stages = key.Name(), []string{stageRead, stageWrite}
+		if len(ring.Keys) > 0 {
+			r.Stages = append(r.Stages, stageDrop)
+		}
+		if r.Keys, err = t.seal(ctx, key); err != nil {
+			return err
+		}
+	}
+	return t.Store().Begin(ctx, r)
+}
+
+// turnBack makes the change one to the key that it began with, which all nodes still have.
+func (t *Task) turnBack(ctx context.Context) error {
+	from, to := t.from(), t.to()
+	switch {
+	case t.Record.Stage == "":
+		return phases.CodeUsage.Fault("there is nothing to roll back: no change of encryption at rest is under way", nil,
+			"see the current state: hactl encryption status")
+	case t.Record.Data[dataRollback] != "":
+		return nil
+	case t.Record.Stage == stageDrop:
+		return phases.CodeUnsafe.Fault("it is too late for a rollback",
+			errors.New("all Secrets are rewritten, and control planes may have dropped the old key"),
+			"finish the change: hactl encryption "+string(t.Action)+" --continue")
+	}
+	if err := t.Restarter.Check(ctx, roster.APIServer); err != nil {
+		return err
+	}
+	return t.Store().Redirect(ctx, t.Record, []string{stageWrite, stageDrop}, func(r *rotation.Record) {
+		r.Data[dataFrom], r.Data[dataTo], r.Data[dataRollback], r.Keys = to, from, "true", nil
+	})
+}
+
+func (t *Task) seal(ctx context.Context, key atrest.Key) (*rotation.Envelope, error) {
+	id, err := rotation.ReadIdentity(ctx, t.Host)
+	if err != nil {
+		return nil, err
+	}
+	recipients, err := t.Recipients(ctx, t.servers)
+	if err != nil {
+		return nil, err
+	}
+	return id.Seal(key[:], recipients)
+}
+
+// reseal seals the new key again, for control planes whose certificates were renewed meanwhile.
+func (t *Task) reseal(ctx context.Context, ring atrest.Keyring) error {
+	key, has := ring.Keys[t.to()]
+	if !has || t.Record.Stage != stageRead {
+		return nil
+	}
+	e, err := t.seal(ctx, key)
+	if err != nil {
+		return err
+	}
+	return t.Store().Update(ctx, t.Record, func(r *rotation.Record) { r.Keys = e })
+}
+
+// receive opens the new key.
+func (t *Task) receive(ctx context.Context) (key atrest.Key, err error) {
+	id, err := rotation.ReadIdentity(ctx, t.Host)
+	if err != nil {
+		return key, err
+	}
+	plain, err := id.Open(t.Record.Keys)
+	copy(key[:], plain)
+	switch {
+	case key.Name() == t.to():
+		return key, nil
+	case t.Record.Stage != stageRead:
+		return key, t.otherKeys(t.Node, fmt.Errorf("it lacks %q", t.to()))
+	}
+	return key, phases.CodeFailed.Fault(t.Node+" cannot open the new key", err,
+		"run the same command on a control plane that has completed this stage, and then here again",
+		"if there is none: hactl encryption "+string(t.Action)+" --rollback")
+}

@@ -1,0 +1,81 @@
+// Package maintenance takes a machine out of service and back: drain, stop, reboot, resume, reload.
+// It changes no data and no membership, and lifts only the cordon that hactl has set.
+package maintenance
+
+import (
+	"context"
+	"time"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/kubeletunit"
+	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/restart"
+	"github.com/hactl/hactl/phases/shared/staticpods"
+)
+
+// Task is what the phases work from. What a machine does not have is nil.
+type Task struct {
+	Host   host.Host
+	Name   string
+	BootID string
+	// API has the Node, and Server is this machine's own API server.
+	API, Server kube.API
+	// Restarter ends a control plane.
+	Restarter *restart.Restarter
+	// Pods are the static pods of a control plane or of an etcd host.
+	Pods *staticpods.Node
+	// Member are the flags of this machine's etcd, and Etcd connects to it.
+	Member membership.Flags
+	Etcd   membership.Dial
+	// Unit is the kubelet's or, where etcd is a service, that of etcd.
+	Unit string
+	// Balancers are the units of the load balancer, in the order in which they start.
+	Balancers []string
+
+	// Command is a shell command to run before the reboot.
+	Command                string
+	SkipDrain, AllowOutage bool
+	// Limit is how long a drain or each wait of a resume may take.
+	Limit time.Duration
+	Now   func() time.Time
+}
+
+// DrainPhases is node drain.
+func DrainPhases() []phases.Phase[Task] {
+	return []phases.Phase[Task]{{Name: "drain", Title: "cordon the node and evict its pods", Apply: evict}}
+}
+
+// RebootPhases is node reboot.
+func RebootPhases() []phases.Phase[Task] {
+	return []phases.Phase[Task]{
+		{Name: "preflight", Title: "check that the cluster can do without this machine", Apply: preflight},
+		{Name: "drain", Title: "cordon the node and evict its pods", Skip: skipDrain, Apply: evictForReboot},
+		{Name: "run", Title: "run the command", Skip: skipCommand, Apply: runCommand},
+		{Name: "hand-over", Title: "hand clients and leaderships to other machines", Apply: handOver, Undo: start},
+		{Name: "reboot", Title: "schedule the reboot", Apply: reboot},
+	}
+}
+
+// StopPhases is node stop.
+func StopPhases() []phases.Phase[Task] {
+	return []phases.Phase[Task]{{Name: "stop", Title: "stop the control plane and etcd", Apply: stop}}
+}
+
+// ResumePhases is node resume.
+func ResumePhases() []phases.Phase[Task] {
+	return []phases.Phase[Task]{
+		{Name: "start", Title: "start the services", Apply: startUnlessRebooting},
+		{Name: "wait", Title: "wait until the machine serves again", Apply: await},
+		{Name: "uncordon", Title: "lift the cordon that hactl has set", Apply: uncordon},
+	}
+}
+
+// AdoptKubeletPhases is node adopt-kubelet.
+func AdoptKubeletPhases() []phases.Phase[Task] {
+	return []phases.Phase[Task]{{
+		Name: "adopt-kubelet", Title: "copy the kubelet to " + kubeletunit.OwnProgram,
+		Apply: func(ctx context.Context, t *Task) error { return kubeletunit.Adopt(ctx, t.Host) },
+	}}
+}

@@ -1,0 +1,92 @@
+package prepare
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"strings"
+
+	kubeletconfig "k8s.io/kubelet/config/v1beta1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/kubeletunit"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+)
+
+const (
+	fstab = "/etc/fstab"
+	// disabledSwap goes before a line of fstab, and makes it a comment.
+	disabledSwap = "# disabled by hactl: "
+)
+
+func swapPhase() phases.Phase[Task] {
+	return phases.Phase[Task]{
+		Name: "swap", Title: "turn swap off",
+		Writes: []string{fstab, "swap.target: masked"},
+		Skip: func(t *Task) string {
+			if acceptsSwap(&t.Cluster.Kubelet) {
+				return "failSwapOn is false"
+			}
+			return unlessNode(t)
+		},
+		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
+			if t.inContainer(ctx) || t.kubeletAcceptsSwap(ctx) {
+				return phases.Done, nil
+			}
+			on := strings.Contains(strings.TrimSpace(t.text(ctx, "/proc/swaps")), "\n") // more than the heading
+			table := t.text(ctx, fstab)
+			return phases.DoneIf(!on && withoutSwap(table) == table, nil)
+		},
+		Apply: disableSwap,
+	}
+}
+
+func acceptsSwap(k *kubeletconfig.KubeletConfiguration) bool {
+	return k.FailSwapOn != nil && !*k.FailSwapOn
+}
+
+// kubeletAcceptsSwap reports whether this is a node already, and meant to have swap.
+func (t *Task) kubeletAcceptsSwap(ctx context.Context) bool {
+	var k kubeletconfig.KubeletConfiguration
+	err := yaml.Unmarshal([]byte(t.text(ctx, path.Join(config.KubeletDir, "config.yaml"))), &k)
+	return err == nil && acceptsSwap(&k) || kubeletunit.HasArgument(ctx, t.Host, "--fail-swap-on=false")
+}
+
+// disableSwap turns swap off last, so that the next run finds an interrupted one unfinished.
+func disableSwap(ctx context.Context, t *Task) error {
+	// Generators add swap that fstab does not have: zram, and partitions by their type.
+	if err := t.run(ctx, "systemctl", "mask", "swap.target"); err != nil {
+		return err
+	}
+	table, err := nodefiles.ReadIfExists(ctx, t.Host, fstab)
+	if err != nil {
+		return fmt.Errorf("look for swap: %w", err)
+	}
+	if edited := withoutSwap(string(table)); edited != string(table) {
+		if err := t.Host.ReplaceFiles(ctx, host.Content{Path: fstab, Data: []byte(edited)}); err != nil {
+			return diskFault(path.Dir(fstab), err)
+		}
+		if err := t.Host.Services().Reload(ctx); err != nil {
+			return err
+		}
+	}
+	if err := t.run(ctx, "swapoff", "-a"); err != nil {
+		return phases.CodeFailed.Fault("cannot turn swap off", err, "free enough memory for what is swapped out, or reboot", sameAgain)
+	}
+	return nil
+}
+
+// withoutSwap returns an fstab in which the lines for swap are comments.
+func withoutSwap(table string) string {
+	var edited strings.Builder
+	for line := range strings.Lines(table) {
+		if fields := strings.Fields(line); len(fields) > 2 && fields[2] == "swap" && !strings.HasPrefix(fields[0], "#") {
+			edited.WriteString(disabledSwap)
+		}
+		edited.WriteString(line)
+	}
+	return edited.String()
+}

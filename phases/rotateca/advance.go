@@ -1,0 +1,113 @@
+package rotateca
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/atrest"
+	"github.com/hactl/hactl/phases/shared/rotation"
+)
+
+// advance proves a stage that all hosts have reported, and enters the next one if the goal allows it.
+func advance(ctx context.Context, t *Task) error {
+	s := t.stage()
+	planes, others, err := t.pending(ctx)
+	if err != nil {
+		return err
+	}
+	err = t.store().Update(ctx, t.record, func(r *rotation.Record) {
+		r.Others, r.Paused, r.Command = others, false, s.goal().args()
+		if s.switches() && len(planes) == 0 && r.Data[switchedField] == "" {
+			r.Data[switchedField] = t.Now().UTC().Format(time.RFC3339)
+		}
+	})
+	if err != nil || len(planes)+len(others) > 0 {
+		return err
+	}
+	if err := t.proveCluster(ctx, s); err != nil {
+		return err
+	}
+	if s.final() {
+		return t.end(ctx)
+	}
+	if s == sign {
+		err := t.store().Update(ctx, t.record, func(r *rotation.Record) { r.Paused, r.Command = true, Finish.args() })
+		if err != nil {
+			return err
+		}
+	}
+	if err := t.restartAddons(ctx); err != nil || s == sign && t.Goal != Finish {
+		return err
+	}
+	if err := t.mayLeave(ctx); err != nil {
+		return err
+	}
+	if err := t.store().Advance(ctx, t.record); err != nil {
+		return err
+	}
+	return t.mirror(ctx)
+}
+
+// mayLeave returns why the next stage would lock clients out, or could not begin here.
+func (t *Task) mayLeave(ctx context.Context) error {
+	s := t.stage()
+	if c, ok := t.plan.find(ClusterCA); ok && s == trust {
+		if err := t.awaitRootCA(ctx, c); err != nil {
+			return err
+		}
+		if c.Bridge == nil && !t.Force {
+			return phases.CodeUnsafe.Fault("the old CA cannot vouch for the new one, so clients must trust both before it signs",
+				certs.ErrPathLength,
+				"restart the pods that use the API, and put the new "+t.file("ca.crt")+" into all kubeconfigs",
+				"then: hactl certs rotate-ca --force")
+		}
+	}
+	if t.plan.has(EtcdCA) && s == trust && !t.Force {
+		if err := t.fetchBridge(ctx); err != nil {
+			return err
+		}
+		if c, _ := t.plan.find(EtcdCA); c.Bridge == nil {
+			return phases.CodeUnsafe.Fault("the old etcd-ca cannot vouch for the new one, so other clients of etcd must trust both before it signs",
+				errors.New("no host has its key, or its path length constraint forbids CAs below it"),
+				"if there are such clients, such as backup jobs or other clusters, give them the new "+t.layout.anchors[EtcdCA],
+				"then: hactl certs rotate-ca --force")
+		}
+	}
+	if s == sign && !t.Force {
+		list, err := t.dependents(ctx)
+		if err != nil {
+			return err
+		}
+		if len(list) > 0 {
+			return phases.CodeUnsafe.Fault("some clients may still depend on the old keys", errors.New(strings.Join(summarize(list), "; ")),
+				"see them all: hactl certs rotate-ca --status -o json", "or finish although they may lose access: --force")
+		}
+	}
+	return t.checkRestarts(ctx, stage(s.onward()[1]))
+}
+
+// end removes what is left of the distrusted keys in the cluster, and then the record.
+func (t *Task) end(ctx context.Context) error {
+	for _, step := range []func(context.Context) error{t.pruneDelegatedTrust, t.revokeJoins} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	if err := atrest.Publish(ctx, t.api, t.Host); err != nil { // it is sealed with the service account key
+		return err
+	}
+	if t.hasEtcdHosts() {
+		if err := t.writeEtcd(ctx, mirrorKey, nil); err != nil {
+			return err
+		}
+	}
+	if err := t.store().Advance(ctx, t.record); err != nil {
+		return err
+	}
+	t.record = nil
+	return nil
+}

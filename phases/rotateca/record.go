@@ -1,0 +1,213 @@
+package rotateca
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/rotation"
+)
+
+// The fields of the record's Data.
+const (
+	planField = "plan"
+	keysField = "keys"
+	// switchedField is when all control planes had changed their signer.
+	switchedField = "switched"
+	// uploadField is the version of the uploaded certificates before the rotation.
+	uploadField = "upload"
+)
+
+const (
+	// annotation of a Node says which stage the worker has reached. It only tells when to probe.
+	annotation = "hactl.io/ca-rotation"
+	// mirrorKey holds the record in an external etcd, whose hosts have no kubeconfig. They report
+	// their stages in the keys below it.
+	mirrorKey = "/hactl/ca-rotation"
+)
+
+// retry calls try until it succeeds.
+func retry(ctx context.Context, limit time.Duration, what string, try func(context.Context) error) error {
+	return wait.For(ctx, limit, wait.Condition{What: what, Remote: true, Check: func(ctx context.Context) (bool, string, error) {
+		if err := try(ctx); err != nil {
+			return false, err.Error(), nil
+		}
+		return true, "", nil
+	}})
+}
+
+// connect opens the API with the host's current credentials.
+func (t *Task) connect(ctx context.Context) error {
+	if t.Member != nil {
+		return nil
+	}
+	return retry(ctx, startLimit, "an API server is ready", func(ctx context.Context) error {
+		api := t.Connect(ctx)
+		t.api = kube.Patient(api, apiLimit)
+		_, err := api.Raw(ctx, "/readyz")
+		return err
+	})
+}
+
+func (t *Task) withEtcd(ctx context.Context, do func(context.Context, etcd.Store) error) error {
+	store, hangUp, err := t.ExternalEtcd(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = hangUp() }()
+	return retry(ctx, apiLimit, "etcd answers for "+mirrorKey, func(ctx context.Context) error { return do(ctx, store) })
+}
+
+func (t *Task) readEtcd(ctx context.Context, key string) (value []byte, err error) {
+	err = t.withEtcd(ctx, func(ctx context.Context, s etcd.Store) (err error) {
+		value, _, err = s.Read(ctx, key)
+		return err
+	})
+	return value, err
+}
+
+func (t *Task) writeEtcd(ctx context.Context, key string, value []byte) error {
+	return t.withEtcd(ctx, func(ctx context.Context, s etcd.Store) error {
+		_, err := s.Write(ctx, key, value)
+		return err
+	})
+}
+
+func (t *Task) readRecord(ctx context.Context) (err error) {
+	if t.Member != nil {
+		var data []byte
+		if data, err = t.readEtcd(ctx, mirrorKey); len(data) > 0 {
+			err = json.Unmarshal(data, &t.record)
+		}
+	} else if err = t.connect(ctx); err == nil {
+		t.record, err = t.store().Read(ctx)
+	}
+	if err != nil || t.record == nil {
+		return err
+	}
+	if t.record.Kind != rotation.CA {
+		return t.record.Refusal("a CA rotation")
+	}
+	if t.plan, err = parsePlan(t.record.Data[planField]); err != nil || t.stage().onward() == nil {
+		return phases.CodeFailed.Fault("the record of the rotation is not valid", err,
+			"delete ConfigMap kube-system/"+rotation.ConfigMap+", and run the same command on the control plane that is furthest")
+	}
+	if t.Member == nil {
+		return nil
+	}
+	return t.fetchBridge(ctx)
+}
+
+// hasEtcdHosts reports whether this control plane leads etcd hosts through the rotation.
+func (t *Task) hasEtcdHosts() bool {
+	return t.Plane != nil && t.ExternalEtcd != nil && t.plan.has(EtcdCA)
+}
+
+func (t *Task) mirror(ctx context.Context) error {
+	if !t.hasEtcdHosts() {
+		return nil
+	}
+	data, err := json.Marshal(t.record)
+	if err != nil {
+		return err
+	}
+	return t.writeEtcd(ctx, mirrorKey, data)
+}
+
+func (t *Task) receipt() string { return t.plan.id + "/" + t.record.Stage }
+
+func (t *Task) node() *corev1.Node { return &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: t.Name}} }
+
+func acknowledge(ctx context.Context, t *Task) error {
+	if err := t.settleSecrets(ctx); err != nil {
+		return err
+	}
+	switch {
+	case t.Plane != nil:
+		if err := t.updateClusterInfo(ctx); err != nil {
+			return err
+		}
+		return t.store().Acknowledge(ctx, t.record, t.Name)
+	case t.Member != nil:
+		if err := t.publishBridge(ctx); err != nil {
+			return err
+		}
+		return t.writeEtcd(ctx, mirrorKey+"/"+t.Name, []byte(t.receipt()))
+	}
+	return edit(ctx, t.api, t.node, func(n *corev1.Node) error {
+		metav1.SetMetaDataAnnotation(&n.ObjectMeta, annotation, t.receipt())
+		return nil
+	})
+}
+
+// settleSecrets removes the keys that the host no longer needs.
+func (t *Task) settleSecrets(ctx context.Context) error {
+	if t.stage() == trust && t.Plane != nil {
+		return nil // other hosts may still need the key file
+	}
+	if err := t.Host.Remove(ctx, t.file(nodefiles.RotationKey)); err != nil || !t.stage().final() {
+		return err
+	}
+	if err := t.Host.Remove(ctx, t.file(nodefiles.SignerCert)); err != nil {
+		return err
+	}
+	t.state.Secrets = nil
+	return t.saveState(ctx)
+}
+
+// pending returns the control planes, and the etcd hosts and workers, that have not reported the stage.
+func (t *Task) pending(ctx context.Context) (planes, others []string, err error) {
+	if planes, err = t.store().Pending(ctx, t.record); err != nil {
+		return nil, nil, err
+	}
+	if others, err = t.pendingEtcdHosts(ctx); err != nil || !t.plan.affectsPods() {
+		return planes, others, err
+	}
+	nodes := &kube.NodeMetaList{}
+	err = t.api.List(ctx, nodes, "", "!"+config.ControlPlaneRole)
+	for _, n := range nodes.Items {
+		if n.Annotations[annotation] != t.receipt() {
+			others = append(others, n.Name)
+		}
+	}
+	return planes, others, err
+}
+
+func (t *Task) pendingEtcdHosts(ctx context.Context) (names []string, err error) {
+	if !t.hasEtcdHosts() {
+		return nil, nil
+	}
+	members, err := t.members(ctx)
+	for _, m := range members {
+		receipt, err := t.readEtcd(ctx, mirrorKey+"/"+m.Name)
+		if err != nil {
+			return nil, err
+		}
+		// A host on which hactl cannot run must not block the way back.
+		untouched := t.stage() == withdraw && !strings.HasPrefix(string(receipt), t.plan.id)
+		if string(receipt) != t.receipt() && !untouched {
+			names = append(names, phases.Foreign(m.Title()))
+		}
+	}
+	slices.Sort(names)
+	return names, err
+}
+
+func (t *Task) members(ctx context.Context) (list []etcd.Member, err error) {
+	err = retry(ctx, apiLimit, "etcd lists its members", func(ctx context.Context) (err error) {
+		list, err = t.Plane.Members(ctx)
+		return err
+	})
+	return list, err
+}
