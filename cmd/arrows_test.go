@@ -35,7 +35,7 @@ var groups = map[string][]string{
 	"app/apptest":    {"app/bootstrap"}, // for tests only
 }
 
-const orchestrator = "internal/cluster/"
+const orchestrator = "app/cluster/internal/"
 
 // orchestratorArrows are the packages of hactl cluster, and those of them that each one uses.
 // The planner has no way to a host.
@@ -55,10 +55,6 @@ var orchestratorArrows = map[string][]string{
 // mayImport reports whether a package of ours may import another one. The
 // second result is false for a package that no rule covers.
 func mayImport(pkg, to string) (allowed, known bool) {
-	// Packages below internal/phases follow the arrows of those below phases.
-	pkg, to = strings.Replace(pkg, "internal/phases/", "phases/", 1), strings.Replace(to, "internal/phases/", "phases/", 1)
-	asGroup := strings.NewReplacer("internal/app/encryption", "app/encryption")
-	pkg, to = asGroup.Replace(pkg), asGroup.Replace(to)
 	leaf := slices.Contains(leaves, to)
 	engine := to == "phases"
 	port := strings.HasPrefix(to, "phases/port/")
@@ -80,10 +76,14 @@ func mayImport(pkg, to string) (allowed, known bool) {
 		}
 		// Families only lend their result types and pure functions.
 		return engine || leaf || strings.HasPrefix(to, "config/") || strings.HasPrefix(to, "phases/") && !port, known
-	case pkg == "internal/app/cluster":
+	case pkg == "app/cluster":
 		return !strings.HasPrefix(to, "cmd") && !strings.HasPrefix(to, "e2e"), true
-	case to == "internal/app/cluster", strings.HasPrefix(to, orchestrator):
-		return strings.HasPrefix(pkg, "cmd/") && to == "internal/app/cluster", true
+	case to == "app/cluster", strings.HasPrefix(to, orchestrator):
+		return strings.HasPrefix(pkg, "cmd/") && to == "app/cluster", true
+	case strings.HasPrefix(pkg, "app/") && strings.Contains(pkg, "/internal/"): // like shared logic, for one group
+		return engine || port || shared || leaf, true
+	case strings.HasPrefix(to, pkg+"/internal/"):
+		return true, true
 	case pkg == "cmd/internal/dist":
 		return to == "cmd" || to == "cmd/internal/manual", true
 	case pkg == "cmd/hactl":

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/autorenew"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/app/certs"
+	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/datastore"
 	"github.com/hactl/hactl/app/encryption"
 	"github.com/hactl/hactl/app/etcd"
@@ -26,7 +27,6 @@ import (
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/internal/app/cluster"
 	"github.com/hactl/hactl/internal/schematest"
 )
 

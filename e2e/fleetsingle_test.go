@@ -9,10 +9,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
-	"github.com/hactl/hactl/internal/cluster/plan"
-	"github.com/hactl/hactl/internal/cluster/remote"
 )
 
 // TestFleetSingle takes one bare machine to a cluster over SSH, and back.
@@ -65,14 +64,14 @@ func recordCommands(t *testing.T, n *nodes.Node, home string) {
 // applyAsPlanned checks that plan leaves the hosts alone, and that apply sends them the plan's commands.
 func (f *fleetLab) applyAsPlanned(t *testing.T, hosts ...string) {
 	t.Helper()
-	var p plan.Plan
+	var p cluster.Result
 	f.leavesAlone(t, hosts, func() { result(t, must(t, f.laptop, "sh", "-c", f.commandLine(t, "plan -o json")), &p) })
 	planned := map[string][]string{}
 	for _, stage := range p.Stages {
 		for _, task := range stage.Tasks {
 			for _, step := range task.Steps {
 				if step.Command != nil {
-					planned[step.Host] = append(planned[step.Host], remote.Quote(step.Command...))
+					planned[step.Host] = append(planned[step.Host], strings.Join(step.Command, " "))
 				}
 			}
 		}
@@ -85,7 +84,8 @@ func (f *fleetLab) applyAsPlanned(t *testing.T, hosts ...string) {
 	}
 }
 
-// recordedChanges returns a host's commands, without queries and the installation of hactl.
+// recordedChanges returns a host's commands, without their quotes, and without queries and the
+// installation of hactl.
 func recordedChanges(t *testing.T, n *nodes.Node) (commands []string) {
 	t.Helper()
 	program := regexp.MustCompile(`^/usr/local/bin/\S+ --output=json`)
@@ -95,7 +95,7 @@ func recordedChanges(t *testing.T, n *nodes.Node) (commands []string) {
 	for line := range strings.Lines(must(t, n, "cat", commandRecord)) {
 		_, command, _ := strings.Cut(strings.TrimSpace(line), `exec "$@"' sh `)
 		if command = program.ReplaceAllString(command, "hactl"); !ignored.MatchString(command) {
-			commands = append(commands, tokenID.ReplaceAllString(command, "$1"))
+			commands = append(commands, tokenID.ReplaceAllString(strings.ReplaceAll(command, "'", ""), "$1"))
 		}
 	}
 	return commands

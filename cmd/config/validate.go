@@ -7,10 +7,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config/kubeadm"
-	"github.com/hactl/hactl/internal/app/cluster"
 )
 
 func newValidate(h *cli.Program) *cobra.Command {

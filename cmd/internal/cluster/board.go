@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hactl/hactl/internal/app/cluster"
+	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/phases"
 )
 

@@ -8,10 +8,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/internal/app/cluster"
 	"github.com/hactl/hactl/internal/textfile"
 )
 

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/internal/app/cluster"
 	"github.com/hactl/hactl/phases"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/internal/app/cluster"
 	"github.com/hactl/hactl/phases"
 )
 

@@ -5,8 +5,8 @@ import (
 	"io"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/internal/app/cluster"
 	"github.com/hactl/hactl/phases"
 )
 

@@ -5,9 +5,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/internal/app/cluster"
 )
 
 func newRecover(h *cli.Program) *cobra.Command {

@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/term"
 
+	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/internal/app/cluster"
 	"github.com/hactl/hactl/phases"
 )
 

@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config/goldentest"
-	"github.com/hactl/hactl/internal/app/cluster"
 	"github.com/hactl/hactl/phases"
 )
 

@@ -1,0 +1,52 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/phases"
+)
+
+// Plan returns what Apply would do. It takes no lock, and leaves nothing behind on the hosts.
+func Plan(ctx context.Context, in Input) (*Result, error) {
+	f, err := in.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close(ctx)
+	return in.decide(ctx, f, in.apply())
+}
+
+// Apply makes the hosts what the file describes.
+func Apply(ctx context.Context, in Input) (*Result, error) { return in.change(ctx, in.apply()) }
+
+func (in Input) apply() operation {
+	return operation{
+		depth:  observe.Full,
+		plan:   func(s *plan.State) (*plan.Plan, error) { return plan.Apply(in.Spec, s, in.Options) },
+		verify: in.converged,
+	}
+}
+
+// converged plans again: commands that succeed do not prove that the cluster matches the file.
+func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error {
+	in.Lost = nil
+	rest, err := in.decide(ctx, f, in.apply())
+	if err != nil {
+		return err
+	}
+	r.Skipped, r.Notes = rest.Skipped, append(rest.Notes, r.Caveats...)
+	var left []error
+	for _, s := range rest.Stages {
+		left = append(left, fmt.Errorf("%s on %s: %s", s.Name, s.Tasks[0].Host, s.Tasks[0].Reason))
+	}
+	if len(left) == 0 {
+		return nil
+	}
+	return phases.CodeFailed.Fault("all steps have run, but the cluster still differs from the file", errors.Join(left...),
+		"see what is left: hactl cluster plan")
+}

@@ -1,0 +1,98 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/bundle"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/download"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/prepare"
+)
+
+// BundleInput is what Bundle needs beside the cluster's file.
+type BundleInput struct {
+	File  string // absolute
+	Archs []string
+	// From is the version that the cluster has now, "" for the file's.
+	From string
+	// Mirror and RegistryMirror override those of the file.
+	Mirror, RegistryMirror string
+}
+
+// Bundled is the result of Bundle.
+type Bundled struct {
+	File string `json:"file"`
+	bundle.Contents
+}
+
+// Text writes the result for people.
+func (r *Bundled) Text(w io.Writer) error {
+	_, err := fmt.Fprintf(w, "%s has %d release files and %d images, for Kubernetes %s on %s.\n",
+		r.File, r.Files, r.Images, strings.Join(r.Versions, ", "), strings.Join(r.Archs, " and "))
+	return err
+}
+
+// Bundle downloads the software of a cluster into one file. It contacts none of the hosts.
+func Bundle(ctx context.Context, s *Spec, in BundleInput, notify func(phases.Event)) (*Bundled, error) {
+	o := bundle.Order{
+		Spec: s, Archs: slices.Compact(slices.Sorted(slices.Values(in.Archs))),
+		From:           "v" + strings.TrimPrefix(cmp.Or(in.From, s.Cluster.Version), "v"),
+		RegistryMirror: cmp.Or(in.RegistryMirror, s.Software.RegistryMirror),
+	}
+	local := host.NewLocal("")
+	defer local.Close()
+	source, err := download.New(cmp.Or(in.Mirror, s.Software.Mirror), local, nil)
+	if err := cmp.Or(err, checkOrder(o)); err != nil {
+		return nil, err
+	}
+	o.Releases = &prepare.Task{Source: source}
+	for _, f := range s.Files {
+		if f.To == spec.ChecksumPath {
+			o.Releases.Checksums = string(textfile.Decode(f.Content))
+		}
+	}
+	r := &Bundled{File: in.File}
+	return r, phases.Run(ctx, []phases.Phase[Bundled]{{
+		Name: "download", Title: "download and verify release files and images",
+		Apply: func(ctx context.Context, r *Bundled) error {
+			return createFile(ctx, r.File, func(w io.Writer) (err error) {
+				r.Contents, err = bundle.Write(ctx, w, o)
+				return err
+			})
+		},
+	}}, r, phases.Options{Notify: notify})
+}
+
+var releaseVersion = regexp.MustCompile(`^v\d+\.\d+\.\d+(-[\w.]+)?$`)
+
+func checkOrder(o bundle.Order) error {
+	if len(o.Archs) == 0 || slices.ContainsFunc(o.Archs, func(a string) bool { return a != "amd64" && a != "arm64" }) {
+		return phases.CodeUsage.Fault(fmt.Sprintf("hactl has no software for %q", o.Archs), nil, "use --arch amd64, arm64 or both")
+	}
+	if to := o.Spec.Cluster.Version; !releaseVersion.MatchString(o.From) || release.TooOld(o.From) || release.Older(to, o.From) {
+		return phases.CodeUsage.Fault(fmt.Sprintf("there is no upgrade from %q to %s", o.From, to), nil,
+			"set --from to the exact version that the cluster has now, within "+release.Range())
+	}
+	return prepare.CheckRegistryMirror(o.RegistryMirror)
+}
+
+// UseBundle verifies a bundle, and makes the hosts get their software from it until done is called.
+func (in *Input) UseBundle(ctx context.Context, file string) (done func(), err error) {
+	if err := bundle.Redirect(in.Spec); err != nil {
+		return nil, err
+	}
+	if in.bundle, err = bundle.Open(ctx, file); err != nil {
+		return nil, err
+	}
+	return in.bundle.Close, nil
+}

@@ -1,0 +1,149 @@
+// Package cluster has the use cases of hactl cluster. Those that change something all take the
+// same course: connect, lock, observe, plan, ask, execute.
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/bundle"
+	"github.com/hactl/hactl/app/cluster/internal/execute"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/remote/ssh"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
+)
+
+// The types that callers need.
+type (
+	Spec          = spec.Spec
+	Access        = fleet.Options
+	Event         = fleet.Event
+	SSHOptions    = ssh.Options
+	RebootOptions = plan.RebootOptions
+	Snapshot      = plan.Snapshot
+)
+
+// Input is what all use cases need from their caller.
+type Input struct {
+	Spec   *Spec
+	Access Access
+	plan.Options
+	// Limit names the only workers to contact; none means all.
+	Limit []string
+	// Confirm gets a plan that has steps. If it returns an error, nothing is changed.
+	Confirm func(context.Context, *Result) error
+
+	bundle *bundle.Bundle // see UseBundle
+}
+
+// Load reads a cluster's file; see spec.Load.
+func Load(source, dir string, data []byte) (*Spec, error) { return spec.Load(source, dir, data) }
+
+// OverSSH returns the access to real hosts. Binaries are builds of hactl for hosts that cannot
+// run this one.
+func OverSSH(o SSHOptions, binaries []string, notify func(Event)) (Access, error) {
+	found, err := fleet.FindBinaries(binaries)
+	return Access{Dialer: ssh.New(o), Binary: found.For, Notify: notify}, err
+}
+
+// connect opens the sessions with the hosts that Limit leaves.
+func (in Input) connect(ctx context.Context) (*fleet.Fleet, error) {
+	hosts, err := in.limited()
+	if err != nil {
+		return nil, err
+	}
+	return fleet.Connect(ctx, hosts, in.Access)
+}
+
+func (in Input) limited() ([]spec.Host, error) {
+	for _, name := range slices.Concat(in.Limit, in.Lost) {
+		if !slices.ContainsFunc(in.Spec.Hosts, func(h spec.Host) bool { return h.Name == name }) {
+			return nil, phases.CodeUsage.Fault(fmt.Sprintf("the file has no host %q", name), nil,
+				"check --limit and --lost; a lost host stays in the file until it is removed")
+		}
+	}
+	hosts := slices.DeleteFunc(slices.Clone(in.Spec.Hosts), func(h spec.Host) bool {
+		named := slices.Contains(in.Limit, h.Name) || slices.Contains(in.Lost, h.Name)
+		return h.Role == spec.Worker && len(in.Limit) > 0 && !named
+	})
+	return hosts, nil
+}
+
+// operation is what distinguishes the use cases that change something.
+type operation struct {
+	depth observe.Depth
+	plan  func(*plan.State) (*plan.Plan, error)
+	// minority lets it run although most control planes are silent.
+	minority bool
+	// verify checks the outcome of a plan that has run; it may be nil.
+	verify func(context.Context, *fleet.Fleet, *Result) error
+}
+
+func (in Input) change(ctx context.Context, op operation) (*Result, error) {
+	f, err := in.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close(ctx)
+	needed := len(in.Spec.Present(spec.ControlPlane))/2 + 1
+	if op.minority {
+		needed = 0
+	}
+	lock := f.NewLock(operator(), needed)
+	defer lock.Release()
+	if err := lock.Acquire(ctx); err != nil {
+		return nil, err
+	}
+	r, err := in.decide(ctx, f, op)
+	if err != nil || len(r.Stages) == 0 {
+		return r, err
+	}
+	if err := in.Confirm(ctx, r); err != nil {
+		return nil, err
+	}
+	if !lock.Intact() { // as after a laptop has slept
+		return nil, phases.CodeUnsafe.Fault("the cluster may have changed while the plan was waiting",
+			errors.New("the connection to a control plane was lost"), "run the same command again")
+	}
+	if err := execute.Run(ctx, f, lock, in.Spec, &r.Plan); err != nil {
+		if fault, ok := errors.AsType[*phases.Fault](err); ok {
+			fault.Fixes = append(fault.Fixes, "to continue, run the same hactl cluster command again")
+		}
+		return nil, err
+	}
+	r.Done = true
+	if op.verify != nil {
+		err = op.verify(ctx, f, r)
+	}
+	return r, err
+}
+
+func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Result, error) {
+	state, err := observe.State(ctx, f, in.Spec, op.depth)
+	if err != nil {
+		return nil, err
+	}
+	p, err := op.plan(state)
+	if err == nil && in.bundle != nil {
+		err = in.bundle.Supply(p, in.Spec, state)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return &Result{Plan: *p}, nil
+}
+
+// operator names this run for other operators.
+func operator() string {
+	host, _ := os.Hostname() // the name is only a hint
+	user := cmp.Or(os.Getenv("USER"), fmt.Sprint("uid-", os.Getuid()))
+	return fmt.Sprintf("%.32s@%.64s (run %.6s)", user, host, rand.Text())
+}

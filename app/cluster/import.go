@@ -1,0 +1,135 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/drift"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/rollout"
+)
+
+// Imported is the result of Import.
+type Imported struct {
+	Config string `json:"config"`
+	// Warnings name what the file does not describe, such as manual changes on that control plane.
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Document says that the text is a file.
+func (*Imported) Document() {}
+
+// Text writes the file.
+func (r *Imported) Text(w io.Writer) error {
+	_, err := io.WriteString(w, r.Config)
+	return err
+}
+
+// Import returns the file for the running cluster of a control plane, and changes nothing. It
+// contacts no other host: their addresses come from kubelets, and the user has not seen them yet.
+func Import(ctx context.Context, access Access, destination string, o SSHOptions) (*Imported, error) {
+	if !spec.IsDestination(destination) {
+		return nil, phases.CodeUsage.Fault(fmt.Sprintf("%q is not an SSH destination", destination), nil, "write [USER@]HOST")
+	}
+	f, err := fleet.Connect(ctx, []spec.Host{{Name: destination, Destination: destination}}, access)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close(ctx)
+	if err := f.Silent[destination]; err != nil {
+		return nil, failure.On(destination, err)
+	}
+	status, h, err := observe.Status(ctx, f.Hosts)
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := observe.Config(ctx, h)
+	if err != nil {
+		return nil, failure.On(destination, err)
+	}
+	documents, err := rollout.Documents(cluster)
+	if err != nil {
+		return nil, err
+	}
+	hosts, err := yaml.Marshal(hostsDocument(status, destination, o))
+	if err != nil {
+		return nil, err
+	}
+	r := &Imported{Config: string(hosts) + bindPortDocument(status) + "---\n" + string(documents)}
+	if _, err := spec.Load("the file", ".", []byte(r.Config)); err != nil {
+		r.Warnings = append(r.Warnings, "edit it before use: "+err.Error())
+	}
+	r.Warnings = append(r.Warnings, manualChanges(ctx, h)...)
+	return r, context.Cause(ctx)
+}
+
+func hostsDocument(status *health.Status, destination string, o SSHOptions) wire.Hosts {
+	d := wire.Hosts{TypeMeta: wire.TypeMeta{APIVersion: "hactl.io/v1alpha1", Kind: kubeadm.KindHosts}}
+	d.SSH.ConfigFile = o.ConfigFile
+	if user, _, named := strings.Cut(strings.TrimPrefix(destination, "ssh://"), "@"); named {
+		d.SSH.User = user
+	}
+	for _, n := range status.Nodes.Items {
+		h := wire.Host{Name: n.Name, Address: n.Address}
+		if n.ControlPlane() {
+			h.Role = string(spec.ControlPlane)
+			// On a machine with several networks, the kubelet may report another address.
+			if server := apiServerOf(status, n.Name); !server.IsZero() {
+				h.Address = server.Host
+			}
+		}
+		if n.Name == status.Node && strings.TrimPrefix(destination, d.SSH.User+"@") != h.Address {
+			h.SSH = destination
+		}
+		d.Hosts = append(d.Hosts, h)
+	}
+	return d
+}
+
+// apiServerOf returns the zero value if the address is not known.
+func apiServerOf(status *health.Status, node string) (address config.HostPort) {
+	for _, s := range status.APIServers.Items {
+		if s.Name == node {
+			address, _ = config.ParseHostPort(strings.TrimPrefix(s.URL, "https://"))
+		}
+	}
+	return address
+}
+
+func bindPortDocument(status *health.Status) string {
+	port := apiServerOf(status, status.Node).Port
+	if port == 0 || port == config.DefaultBindPort {
+		return ""
+	}
+	return fmt.Sprintf("---\napiVersion: kubeadm.k8s.io/%s\nkind: %s\nlocalAPIEndpoint:\n  bindPort: %d\n",
+		kubeadm.Version, kubeadm.KindInit, port)
+}
+
+func manualChanges(ctx context.Context, h *fleet.Host) (warnings []string) {
+	diff, err := fleet.Ask[struct {
+		Differences []drift.Item
+		Problems    []phases.Finding
+	}](ctx, h, "diff")
+	if err != nil {
+		return []string{"manual changes are not known: " + err.Error()}
+	}
+	for _, p := range diff.Problems {
+		warnings = append(warnings, "not compared: "+p.What)
+	}
+	for _, d := range diff.Differences {
+		warnings = append(warnings, d.Name+" was changed manually; hactl diff on each node shows and adopts such changes\n"+d.Diff)
+	}
+	return warnings
+}

@@ -1,0 +1,84 @@
+package bundle
+
+import (
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/phases/shared/etcdstep"
+)
+
+// Demand is what a host has to do.
+type Demand struct {
+	Role spec.Role
+	Arch string
+	// From is the cluster's version now. A New host joins at that version.
+	From string
+	New  bool
+}
+
+// needs is the software for a Demand. Images are as the runtime names them.
+type needs struct {
+	files  []prepare.File
+	images []string
+}
+
+func needsOf(s *spec.Spec, d Demand) (n needs, err error) {
+	for i, version := range way(d.From, s.Cluster.Version) {
+		c := s.Cluster
+		c.SetVersion(version)
+		t := prepare.Task{Role: prepare.Role(d.Role), Arch: d.Arch, Cluster: &c}
+		switch {
+		case i == 0 && d.New:
+			n.files = t.Files()
+		case i == 0 && version != s.Cluster.Version: // the host has it
+			n.images = etcdOnTheWay(c, d.Role)
+			continue
+		case d.Role.IsNode():
+			n.files = append(n.files, t.ForUpgrade().Files()...)
+		}
+		n.images = slices.Concat(n.images, imagesOf(&c, d.Role), etcdOnTheWay(c, d.Role))
+	}
+	if !d.Role.IsNode() {
+		return needs{files: n.files}, nil
+	}
+	if s.PodNetwork != "" {
+		n.images = append(n.images, podnetwork.Image(&s.Cluster))
+	}
+	named, err := manifestImages(s.Manifests)
+	if err != nil {
+		return n, err
+	}
+	n.images, err = canonical(slices.Concat(n.images, named, s.Software.Images))
+	return n, err
+}
+
+// way returns the versions of an upgrade, with both ends.
+func way(from, to string) []string {
+	list := []string{from}
+	for _, r := range release.All() {
+		if release.Older(config.Minor(from), r.Minor()) && release.Older(r.Minor(), config.Minor(to)) {
+			list = append(list, r.Version)
+		}
+	}
+	return slices.Compact(append(list, to))
+}
+
+func imagesOf(c *config.Cluster, role spec.Role) []string {
+	everywhere := []string{c.Image("kube-proxy"), c.DNSImage(), c.PauseImage()}
+	return slices.DeleteFunc(c.Images(), func(image string) bool {
+		return role != spec.ControlPlane && !slices.Contains(everywhere, image)
+	})
+}
+
+// etcdOnTheWay returns the image that a member needs before the next minor version of etcd, if any.
+func etcdOnTheWay(c config.Cluster, role spec.Role) []string {
+	r := release.Nearest(c.Version)
+	if c.Running.Etcd = etcdstep.Goal(r); role != spec.ControlPlane || c.Etcd.Local == nil || c.Running.Etcd == r.Etcd {
+		return nil
+	}
+	return []string{c.EtcdImage()}
+}

@@ -1,0 +1,102 @@
+package bundle
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+)
+
+const (
+	// hostDir is the hosts' mirror while a plan runs.
+	hostDir = "/var/lib/hactl/bundle"
+	// imageList has the images that a node got last. The planner compares it like any file, and
+	// so notices a new image even if nothing else changes.
+	imageList = "/var/lib/hactl/images.txt"
+)
+
+// Redirect makes the plans for a description take their software from where Supply puts it.
+func Redirect(s *spec.Spec) error {
+	s.Software.Mirror = hostDir
+	for _, role := range []spec.Role{spec.ControlPlane, spec.Worker} {
+		n, err := needsOf(s, Demand{Role: role, From: s.Cluster.Version})
+		if err != nil {
+			return err
+		}
+		list := []byte(strings.Join(n.images, "\n") + "\n")
+		s.Files = append(s.Files, spec.File{To: imageList, Role: role, Content: list, SHA256: fmt.Sprintf("%x", sha256.Sum256(list))})
+	}
+	return nil
+}
+
+// Supply adds the stages that bring each host what the plan needs there, and that remove the files
+// at the end. It returns what the bundle lacks for all hosts together.
+func (b *Bundle) Supply(p *plan.Plan, s *spec.Spec, state *plan.State) error {
+	load := plan.Stage{Name: "load", Pace: plan.Parallel}
+	clean := plan.Stage{Name: "clean up", Pace: plan.Parallel, OnFailure: plan.CleanUp}
+	users, from := softwareUsers(p), presentVersion(s, state)
+	shared := map[Demand][]plan.Part{}
+	var problems failure.List
+	for _, h := range s.Present(spec.ControlPlane, spec.Worker, spec.Etcd) {
+		isNew, uses := users[h.Name]
+		if !uses {
+			continue
+		}
+		d := Demand{Role: h.Role, Arch: state.Hosts[h.Name].Arch, From: from, New: isNew}
+		if shared[d] == nil {
+			parts, err := b.parts(s, d)
+			problems.Add(h.Name, err)
+			shared[d] = parts
+		}
+		run := func(argv ...string) plan.Step { return plan.Step{Host: h.Name, Action: plan.Run, Command: argv} }
+		steps := []plan.Step{{Host: h.Name, Action: plan.Load, Path: hostDir, Parts: shared[d]}}
+		if !isNew { // otherwise that is part of node prepare
+			steps = append(steps, run("hactl", "node", "prepare", "phase", "images",
+				"--kubernetes-version", s.Cluster.Version, "--mirror", hostDir))
+		}
+		load.Tasks = append(load.Tasks, plan.Task{Host: h.Name, Role: h.Role, Reason: "it needs software", Steps: steps})
+		clean.Tasks = append(clean.Tasks, plan.Task{
+			Host: h.Name, Role: h.Role, Reason: "it has files of the bundle", Steps: []plan.Step{run("rm", "-rf", hostDir)},
+		})
+	}
+	if len(load.Tasks) > 0 {
+		if first := &p.Stages[0]; first.Name == "prepare" { // a worker that fails does not stop other joins
+			first.OnFailure = plan.SpareWorkers
+		}
+		p.Stages = slices.Concat([]plan.Stage{load}, p.Stages, []plan.Stage{clean})
+	}
+	return problems.Err()
+}
+
+// softwareUsers returns the hosts that need something, and whether they are prepared as new ones.
+func softwareUsers(p *plan.Plan) map[string]bool {
+	isNew := map[string]bool{}
+	for _, stage := range p.Stages {
+		for _, t := range stage.Tasks {
+			for _, s := range t.Steps {
+				title := s.Title()
+				if prepares := title == "node prepare"; prepares || strings.HasPrefix(title, "upgrade ") || s.Path == imageList {
+					isNew[s.Host] = isNew[s.Host] || prepares
+				}
+			}
+		}
+	}
+	return isNew
+}
+
+func presentVersion(s *spec.Spec, state *plan.State) (version string) {
+	if c := state.Cluster; c != nil && c.Config != nil {
+		return c.Config.Version
+	}
+	for _, h := range s.Hosts { // the survivors of a recovery
+		if f := state.Hosts[h.Name]; h.Role == spec.ControlPlane && f.Joined() {
+			version = cmp.Or(version, f.APIServerVersion)
+		}
+	}
+	return cmp.Or(version, s.Cluster.Version)
+}

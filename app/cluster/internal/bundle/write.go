@@ -1,0 +1,169 @@
+package bundle
+
+import (
+	"archive/zip"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+
+	v1 "github.com/google/go-containerregistry/pkg/v1"
+	"github.com/google/go-containerregistry/pkg/v1/partial"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/prepare"
+)
+
+// Order says what a bundle is for, and where its content comes from.
+type Order struct {
+	Spec  *spec.Spec
+	Archs []string
+	// From is the version that an upgrade begins with, or else the file's.
+	From string
+	// Releases has its Source and Checksums set.
+	Releases *prepare.Task
+	// RegistryMirror, if set, is the only registry that is asked.
+	RegistryMirror string
+}
+
+// Contents says what a bundle has.
+type Contents struct {
+	Versions []string `json:"versions"`
+	Archs    []string `json:"architectures"`
+	Files    int      `json:"files"`
+	Images   int      `json:"images"`
+}
+
+type writer struct {
+	Order
+	index
+	archive *zip.Writer
+	written map[v1.Hash]bool
+}
+
+// Write downloads and verifies what hosts of all roles need. After an error, w has no valid bundle.
+func Write(ctx context.Context, to io.Writer, o Order) (Contents, error) {
+	w := &writer{Order: o, archive: zip.NewWriter(to), written: map[v1.Hash]bool{}}
+	w.index = index{Format: format, Files: map[string]v1.Hash{}, Images: map[string]map[string]image{}}
+	c := Contents{Versions: way(o.From, o.Spec.Cluster.Version), Archs: o.Archs}
+	for _, arch := range o.Archs {
+		w.Images[arch] = map[string]image{}
+		for _, d := range o.demands(arch) {
+			if err := w.add(ctx, d); err != nil {
+				return c, err
+			}
+		}
+		c.Files, c.Images = len(w.Files), c.Images+len(w.Images[arch])
+	}
+	entry, err := w.archive.CreateHeader(&zip.FileHeader{Name: indexName})
+	if err != nil {
+		return c, err
+	}
+	return c, errors.Join(json.NewEncoder(entry).Encode(w.index), w.archive.Close())
+}
+
+// demands cover hosts that join before the upgrade and after it. A worker needs nothing that a
+// control plane does not.
+func (o Order) demands(arch string) (list []Demand) {
+	for _, from := range []string{o.From, o.Spec.Cluster.Version} {
+		list = append(list, Demand{Role: spec.ControlPlane, Arch: arch, From: from, New: true})
+		if len(o.Spec.Present(spec.Etcd)) > 0 {
+			list = append(list, Demand{Role: spec.Etcd, Arch: arch, From: from, New: true})
+		}
+	}
+	return list
+}
+
+func (w *writer) add(ctx context.Context, d Demand) error {
+	n, err := needsOf(w.Spec, d)
+	if err != nil {
+		return err
+	}
+	for _, f := range n.files {
+		if err := w.addFile(ctx, f); err != nil {
+			return err
+		}
+	}
+	for _, name := range n.images {
+		if err := w.addImage(ctx, name, d.Arch); err != nil {
+			return phases.CodeFailed.Fault("cannot copy the image "+name+" for "+d.Arch, errors.New(phases.Foreign(err.Error())),
+				"check its name; a private registry needs a login in ~/.docker/config.json")
+		}
+	}
+	return nil
+}
+
+func (w *writer) addFile(ctx context.Context, f prepare.File) error {
+	if _, done := w.Files[f.Name]; done {
+		return nil
+	}
+	sum, fetch, err := w.Releases.Fetch(ctx, f)
+	if err != nil {
+		return err
+	}
+	w.Files[f.Name] = v1.Hash{Algorithm: "sha256", Hex: sum}
+	return w.addBlob(w.Files[f.Name], fetch)
+}
+
+func (w *writer) addImage(ctx context.Context, name, arch string) error {
+	if _, done := w.Images[arch][name]; done {
+		return nil
+	}
+	phases.Report(ctx, "downloading "+name+" for "+arch)
+	img, err := pull(ctx, name, arch, w.RegistryMirror)
+	if err != nil {
+		return err
+	}
+	descriptor, err := partial.Descriptor(img)
+	if err != nil {
+		return err
+	}
+	manifest, err := img.Manifest()
+	if err != nil {
+		return err
+	}
+	stored := image{Manifest: v1.Descriptor{MediaType: descriptor.MediaType, Size: descriptor.Size, Digest: descriptor.Digest}}
+	for _, part := range append([]v1.Descriptor{manifest.Config}, manifest.Layers...) {
+		if err := w.addLayer(img, part); err != nil {
+			return err
+		}
+		stored.Blobs = append(stored.Blobs, part.Digest)
+	}
+	stored.Blobs = append(stored.Blobs, descriptor.Digest)
+	w.Images[arch][name] = stored
+	return w.addBlob(descriptor.Digest, func(to io.Writer) error {
+		raw, err := img.RawManifest()
+		if err == nil {
+			_, err = to.Write(raw)
+		}
+		return err
+	})
+}
+
+func (w *writer) addLayer(img v1.Image, part v1.Descriptor) error {
+	if part.Size < 0 || part.Size > maxBlob || len(part.URLs) > 0 {
+		return fmt.Errorf("layer %s is not in the registry, or is larger than %d GiB", part.Digest, maxBlob>>30)
+	}
+	layer, err := img.LayerByDigest(part.Digest)
+	if err != nil {
+		return err
+	}
+	return w.addBlob(part.Digest, func(to io.Writer) error { return copyFrom(to, layer.Compressed) })
+}
+
+// addBlob stores content once. Write verifies it.
+func (w *writer) addBlob(sum v1.Hash, write func(io.Writer) error) error {
+	if w.written[sum] {
+		return nil
+	}
+	if w.written[sum] = true; len(w.written) >= maxEntries || sum.Algorithm != "sha256" {
+		return fmt.Errorf("a bundle holds at most %d entries, each with a SHA-256", maxEntries)
+	}
+	entry, err := w.archive.CreateHeader(&zip.FileHeader{Name: blobDir + sum.Hex})
+	if err != nil {
+		return err
+	}
+	return write(entry)
+}

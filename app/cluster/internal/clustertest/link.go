@@ -1,0 +1,150 @@
+package clustertest
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/internal/nodeinfo"
+)
+
+// Operator is the machine that runs hactl cluster. It implements remote.Dialer.
+type Operator struct {
+	World *World
+	// Offline fails new connections.
+	Offline bool
+}
+
+// link is a connection.
+type link struct {
+	operator *Operator
+	machine  *Machine
+	broken   chan struct{}
+}
+
+// Dial connects to the machine with that address.
+func (o *Operator) Dial(_ context.Context, destination string) (remote.Conn, error) {
+	o.World.mu.Lock()
+	defer o.World.mu.Unlock()
+	m := o.World.byAddress[destination]
+	if m == nil || m.Off || o.Offline {
+		return nil, fmt.Errorf("%w: no route to host", remote.ErrSilent)
+	}
+	l := &link{operator: o, machine: m, broken: make(chan struct{})}
+	m.links[l] = true
+	return l, nil
+}
+
+// Cut breaks the operator's connections without a word to the hosts, whose commands go on.
+// Call it within World.Before.
+func (o *Operator) Cut() {
+	for _, m := range o.World.Machines {
+		for l := range m.links {
+			if l.operator == o {
+				l.cut()
+			}
+		}
+	}
+}
+
+func (l *link) cut() {
+	if l.machine.links[l] {
+		delete(l.machine.links, l)
+		close(l.broken)
+	}
+}
+
+func (l *link) Close() {
+	l.operator.World.mu.Lock()
+	defer l.operator.World.mu.Unlock()
+	l.cut()
+}
+
+func (l *link) Put(_ context.Context, f remote.File) error {
+	content, err := io.ReadAll(f.Content)
+	l.operator.World.mu.Lock()
+	defer l.operator.World.mu.Unlock()
+	switch {
+	case !l.machine.links[l]:
+		return remote.ErrDisconnected
+	case err != nil || Sum(string(content)) != f.SHA256:
+		return errors.New("the content arrived damaged")
+	}
+	l.machine.Disk[f.Path] = string(content)
+	return nil
+}
+
+// Sum returns a SHA-256 in hexadecimal.
+func Sum(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(content))) }
+
+func (l *link) Run(_ context.Context, c remote.Command) (int, error) {
+	w := l.operator.World
+	w.mu.Lock()
+	if !l.machine.links[l] {
+		w.mu.Unlock()
+		return 0, remote.ErrDisconnected
+	}
+	w.Calls = append(w.Calls, c.Argv)
+	if slices.Contains(c.Argv, "hold") {
+		defer w.mu.Unlock()
+		return l.hold(c)
+	}
+	p := &process{World: w, m: l.machine, argv: c.Argv}
+	if c.Stdin != nil {
+		p.stdin, _ = io.ReadAll(c.Stdin)
+	}
+	var stdout bytes.Buffer
+	exit := make(chan int, 1)
+	go func() {
+		defer w.mu.Unlock()
+		if code := p.run(&stdout); l.machine.links[l] {
+			exit <- code
+		}
+	}()
+	select {
+	case <-l.broken:
+		return 0, remote.ErrDisconnected
+	case code := <-exit:
+		_, err := stdout.WriteTo(c.Stdout)
+		return code, err
+	}
+}
+
+// hold is hactl node hold. After a broken connection, its lock lasts until heartbeats are missed.
+func (l *link) hold(c remote.Command) (code int, err error) {
+	w, m, holder := l.operator.World, l.machine, c.Argv[len(c.Argv)-1]
+	if m.holder != "" {
+		return writeError(c.Stdout, refusal("the cluster is held by "+m.holder), nodeinfo.ReasonHeld), nil
+	}
+	m.holder = holder
+	boot, ended := m.BootID, make(chan struct{})
+	release := func() {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if m.BootID == boot {
+			m.holder = ""
+		}
+	}
+	w.mu.Unlock()
+	defer w.mu.Lock()
+	fmt.Fprintln(c.Stdout, `{"type":"event","phase":"hold","kind":"finished"}`)
+	go func() {
+		_, _ = io.Copy(io.Discard, c.Stdin)
+		close(ended)
+	}()
+	select {
+	case <-l.broken:
+		time.AfterFunc(nodeinfo.HeartbeatLimit, release)
+		return 0, remote.ErrDisconnected
+	case <-ended:
+		release()
+		fmt.Fprintln(c.Stdout, `{"type":"result","result":{}}`)
+		return 0, nil
+	}
+}

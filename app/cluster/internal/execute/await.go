@@ -1,0 +1,78 @@
+package execute
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+const settleTimeout = 5 * time.Minute
+
+// condition returns what a cluster still lacks. It reads single fields of the status, whose
+// verdict also covers matters such as a certificate that expires next month.
+type condition func(*health.Status) error
+
+// await returns the first status that meets all conditions. Progress is reported for the host.
+func (x *executor) await(ctx context.Context, host string, conditions ...condition) (status *health.Status, err error) {
+	observers := x.fleet.Select(x.plan.Observers)
+	err = fleet.Retry(ctx, settleTimeout, func() (bool, error) {
+		status, _, err = observe.Status(ctx, observers)
+		for i := 0; err == nil && i < len(conditions); i++ {
+			err = conditions[i](status)
+		}
+		if err == nil {
+			return false, nil
+		}
+		x.progress(host, "waiting: "+err.Error())
+		return true, phases.CodeTimeout.Fault(fmt.Sprintf("timed out after %s waiting for the cluster", settleTimeout), err,
+			"see what is wrong: hactl cluster status")
+	})
+	return status, err
+}
+
+func readiness(s *health.Status) map[string]bool {
+	ready := map[string]bool{}
+	for _, n := range s.Nodes.Items {
+		ready[n.Name] = n.Ready
+	}
+	return ready
+}
+
+func nodesReady(names []string) condition {
+	return func(s *health.Status) error {
+		ready := readiness(s)
+		if late := slices.DeleteFunc(slices.Clone(names), func(n string) bool { return ready[n] }); len(late) > 0 {
+			return fmt.Errorf("not Ready: %s", report.Names(late, report.Most))
+		}
+		return nil
+	}
+}
+
+// controlPlaneWorks requires all etcd members and API servers, except those of one host: its
+// next step may be what repairs or removes it.
+func controlPlaneWorks(except string) condition {
+	counts := func(name string) bool { return except == "" || name != except }
+	return func(s *health.Status) error {
+		if s.Datastore == nil && len(s.Etcd.Members) == 0 {
+			return fmt.Errorf("etcd's members are not known: %s", phases.Foreign(s.Etcd.Error))
+		}
+		for _, m := range s.Etcd.Members {
+			if counts(m.Name) && (m.Error != "" || m.Role == "learner") {
+				return fmt.Errorf("etcd member %s does not vote", phases.Foreign(m.Name+" at "+m.Address))
+			}
+		}
+		for _, server := range s.APIServers.Items {
+			if server.Name != "" && counts(server.Name) && server.State != health.OK {
+				return fmt.Errorf("the API server of %s", phases.Foreign(server.Name+": "+string(server.State)))
+			}
+		}
+		return nil
+	}
+}

@@ -1,0 +1,105 @@
+// Package execute runs a plan: exactly its steps, at the pace of each stage. It never rolls
+// anything back; a node does that for itself.
+package execute
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+)
+
+type executor struct {
+	fleet *fleet.Fleet
+	lock  *fleet.Lock
+	spec  *spec.Spec
+	plan  *plan.Plan
+
+	invitation spec.Invitation
+	// invites counts the attempts to create its token.
+	invites  int
+	failures failure.List
+	// halted means that something other than a new worker has failed.
+	halted atomic.Bool
+	// lending keeps parallel tasks within the ten sessions that sshd allows a connection.
+	lending sync.Mutex
+}
+
+// Run returns the errors of all hosts together. After a failure, or when ctx ends, the steps
+// that are running finish, and only what the plan allows for begins.
+func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p *plan.Plan) error {
+	x := &executor{fleet: f, lock: lock, spec: s, plan: p}
+	var stopped error // by a cause that is not a task's
+	for _, stage := range p.Stages {
+		switch {
+		case stage.OnFailure == plan.CleanUp:
+			f.BeginStage(stage.Name, stage.Steps())
+			fleet.Each(stage.Tasks, func(t plan.Task) { x.task(context.WithoutCancel(ctx), t) })
+		case stopped != nil || ctx.Err() != nil || x.halted.Load():
+		case x.failures.Err() == nil:
+			stopped = x.stage(ctx, stage)
+		case stage.OnFailure == plan.SpareWorkers:
+			stage.Tasks = slices.DeleteFunc(slices.Clone(stage.Tasks), func(t plan.Task) bool { return x.failures.Has(t.Host) })
+			stopped = x.stage(ctx, stage)
+		default:
+			x.halted.Store(true) // later stages may depend on this one
+		}
+	}
+	return cmp.Or(x.failures.Err(), context.Cause(ctx), stopped)
+}
+
+func (x *executor) stage(ctx context.Context, s plan.Stage) error {
+	if s.Pace == plan.Staged {
+		return x.staged(ctx, s)
+	}
+	x.fleet.BeginStage(s.Name, s.Steps())
+	switch s.Pace {
+	case plan.Parallel:
+		return x.wave(ctx, s.Tasks...)
+	case plan.Rolling:
+		return x.roll(ctx, s.Tasks)
+	}
+	for _, t := range s.Tasks {
+		if err := x.wave(ctx, t); err != nil || x.halted.Load() || s.OnFailure == plan.Stop && x.failures.Has(t.Host) {
+			return err
+		}
+	}
+	return nil
+}
+
+// wave runs tasks in parallel, unless another operator has taken over.
+func (x *executor) wave(ctx context.Context, tasks ...plan.Task) error {
+	if err := x.lock.Acquire(ctx); err != nil {
+		return err
+	}
+	fleet.Each(tasks, func(t plan.Task) { x.task(ctx, t) })
+	return context.Cause(ctx)
+}
+
+func (x *executor) task(ctx context.Context, t plan.Task) {
+	for _, s := range t.Steps {
+		if ctx.Err() != nil || s.Action == plan.Revoke && x.invitation.Token == "" {
+			return
+		}
+		err := x.fleet.Track(s.Host, s.Title(), func() error { return x.step(ctx, t, s) })
+		if err == nil || err == context.Cause(ctx) {
+			continue
+		}
+		fault := failure.AsFault(err)
+		fault.What = s.Title() + ": " + fault.What
+		if s.Host != t.Host {
+			fault.What = "on " + s.Host + ", " + fault.What
+		}
+		x.failures.Add(t.Host, fault)
+		if t.Role != spec.Worker {
+			x.halted.Store(true)
+		}
+		return
+	}
+}

@@ -1,0 +1,56 @@
+package execute
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+)
+
+// lend gives a worker a bootstrap kubeconfig. The kubelet copies its server into kubelet.conf, so
+// it gets the one that the worker uses now, which may be a local balancer.
+func (x *executor) lend(ctx context.Context, s plan.Step, worker *fleet.Host) error {
+	facts, err := fleet.Ask[nodeinfo.Facts](ctx, worker, "node", "facts")
+	if err != nil {
+		return err
+	}
+	x.lending.Lock()
+	out, err := x.command(ctx, s)
+	x.lending.Unlock()
+	if err != nil {
+		return err
+	}
+	var issued struct{ Kubeconfig string }
+	undecodable := json.Unmarshal(out, &issued)
+	conf, err := clientcmd.Load([]byte(issued.Kubeconfig))
+	if undecodable != nil || err != nil || len(conf.Clusters) == 0 {
+		return errors.New("its answer is not a kubeconfig") // the cause could quote the key
+	}
+	for _, c := range conf.Clusters {
+		c.Server = cmp.Or(facts.Kubelet.Server, c.Server)
+	}
+	content, err := clientcmd.Write(*conf)
+	if err != nil {
+		return err
+	}
+	return write(ctx, worker, s.Path, content)
+}
+
+func (x *executor) awaitKubelet(ctx context.Context, h *fleet.Host) error {
+	return fleet.Retry(ctx, settleTimeout, func() (bool, error) {
+		facts, err := fleet.Ask[nodeinfo.Facts](ctx, h, "node", "facts")
+		if err == nil && !facts.Kubelet.Expired && facts.Kubelet.Running != "" {
+			return false, nil
+		}
+		return true, phases.CodeTimeout.Fault(fmt.Sprintf("the kubelet has no valid certificate after %s", settleTimeout), err,
+			"see why: journalctl -u kubelet", "look for a pending request: kubectl get csr")
+	})
+}

@@ -1,0 +1,87 @@
+package execute
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// roll runs tasks that disrupt their hosts: other roles one at a time, then one worker alone,
+// then as many workers as maxUnavailable leaves room for.
+func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
+	for width := 1; len(tasks) > 0; {
+		next := tasks[0]
+		wave, mayBegin := tasks[:1], controlPlaneWorks(next.Host)
+		if next.Role == spec.Worker {
+			mayBegin = func(s *health.Status) (err error) {
+				wave, err = x.nextWorkers(s, tasks, width)
+				return err
+			}
+		}
+		before, err := x.await(ctx, next.Host, mayBegin)
+		if err != nil {
+			return err
+		}
+		if err := x.wave(ctx, wave...); err != nil || x.failures.Err() != nil {
+			x.halted.Store(true)
+			return err
+		}
+		recovered := []condition{nodesReady(x.mustReturn(before, wave))}
+		if next.Role == spec.Worker {
+			width = x.spec.MaxUnavailable
+		} else {
+			recovered = append(recovered, controlPlaneWorks(""))
+		}
+		if _, err := x.await(ctx, next.Host, recovered...); err != nil {
+			return err
+		}
+		tasks = slices.DeleteFunc(slices.Clone(tasks), func(t plan.Task) bool {
+			return slices.ContainsFunc(wave, func(done plan.Task) bool { return done.Host == t.Host })
+		})
+	}
+	return nil
+}
+
+// nextWorkers returns up to width tasks. Workers that are down already count against
+// maxUnavailable, and their own tasks cost nothing more.
+func (x *executor) nextWorkers(s *health.Status, tasks []plan.Task, width int) (wave []plan.Task, err error) {
+	ready := readiness(s)
+	down := map[string]bool{}
+	for _, h := range x.spec.Hosts {
+		if isReady, listed := ready[h.Name]; h.Role == spec.Worker && listed && (!isReady || x.fleet.Silent[h.Name] != nil) {
+			down[h.Name] = true
+		}
+	}
+	room := x.spec.MaxUnavailable - len(down)
+	for _, t := range tasks {
+		switch {
+		case len(wave) == width:
+		case !ready[t.Host]:
+			wave = append(wave, t)
+		case room > 0:
+			wave, room = append(wave, t), room-1
+		}
+	}
+	if len(wave) == 0 {
+		return nil, fmt.Errorf("maxUnavailable is %d, and these workers are down: %s",
+			x.spec.MaxUnavailable, report.Names(slices.Sorted(maps.Keys(down)), report.Most))
+	}
+	return wave, nil
+}
+
+// mustReturn names the nodes of a wave that were Ready before it, and stay in the cluster.
+func (x *executor) mustReturn(before *health.Status, wave []plan.Task) (names []string) {
+	ready := readiness(before)
+	for _, t := range wave {
+		if ready[t.Host] && !x.fleet.Host(t.Host).Absent {
+			names = append(names, t.Host)
+		}
+	}
+	return names
+}

@@ -1,0 +1,239 @@
+package execute
+
+import (
+	"bytes"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/token"
+)
+
+const (
+	reconnectTimeout = 2 * time.Minute
+	busyTimeout      = 20 * time.Minute
+	bootTimeout      = 15 * time.Minute
+	// maxDisconnects ends the repetition of a command that is killed each time, which looks the same.
+	maxDisconnects = 3
+)
+
+func (x *executor) step(ctx context.Context, t plan.Task, s plan.Step) error {
+	switch s.Action {
+	case plan.Await:
+		_, err := x.await(ctx, s.Host, nodesReady(s.Ready))
+		return err
+	case plan.AwaitKubelet:
+		return x.awaitKubelet(ctx, x.fleet.Host(s.Host))
+	case plan.AwaitAPI:
+		_, err := x.await(ctx, s.Host, controlPlaneWorks(""))
+		return err
+	}
+	err := x.persist(ctx, s, func() error { return x.attempt(context.WithoutCancel(ctx), t, s) })
+	if err == nil && s.Action == plan.Reboot {
+		return x.awaitBoot(ctx, s)
+	}
+	return err
+}
+
+// persist repeats a step whose outcome is unknown. A node command outlives its connection and
+// holds the node's lock, so the repetition waits for it, and then finds nothing left to do.
+func (x *executor) persist(ctx context.Context, s plan.Step, attempt func() error) error {
+	disconnects, lastContact := 0, time.Now()
+	return fleet.Retry(ctx, busyTimeout, func() (again bool, err error) {
+		switch err = attempt(); {
+		case errors.Is(err, remote.ErrSilent):
+			again = time.Since(lastContact) < reconnectTimeout
+		case errors.Is(err, remote.ErrDisconnected):
+			disconnects++
+			again, lastContact = disconnects <= maxDisconnects, time.Now()
+		case fleet.Exit(err).Reason == nodeinfo.ReasonBusy:
+			again, lastContact = true, time.Now()
+		}
+		if again {
+			x.progress(s.Host, "trying again: "+failure.AsFault(err).What)
+		}
+		return again, err
+	})
+}
+
+func (x *executor) attempt(ctx context.Context, t plan.Task, s plan.Step) (err error) {
+	h := x.fleet.Host(s.Host)
+	switch s.Action {
+	case plan.Install:
+		return h.Install(ctx)
+	case plan.Write:
+		return write(ctx, h, s.Path, s.Input)
+	case plan.Upload:
+		return upload(ctx, h, s)
+	case plan.Load:
+		return x.load(ctx, h, s.Parts)
+	case plan.Copy:
+		content, err := x.fleet.Host(s.SourceHost).Query(ctx, fleet.Call{Argv: []string{"cat", s.Source}})
+		if err != nil {
+			return err
+		}
+		return write(ctx, h, s.Path, content)
+	case plan.Export:
+		return x.export(ctx, s)
+	case plan.Lend:
+		return x.lend(ctx, s, x.fleet.Host(t.Host))
+	case plan.Invite:
+		return x.invite(ctx, s)
+	case plan.Join:
+		if s.Input, err = kubeadm.EncodeJoin(x.spec.Join(h.Host, x.invitation)); err != nil {
+			return err
+		}
+	case plan.Revoke:
+		return x.revoke(ctx, s)
+	case plan.Discard:
+		return x.discard(ctx, s)
+	case plan.Forget:
+		return x.forget(ctx, s, t.Host)
+	}
+	_, err = x.command(ctx, s)
+	return err
+}
+
+func (x *executor) command(ctx context.Context, s plan.Step) ([]byte, error) {
+	out, err := x.fleet.Host(s.Host).Run(ctx, fleet.Call{
+		Argv:  s.Command,
+		Stdin: bytes.NewReader(s.Input),
+		Events: func(e fleet.Event) {
+			if e.Kind == phases.Warning && s.Mute != "" && strings.Contains(e.Reason, s.Mute) {
+				return
+			}
+			e.Host, e.Step = s.Host, s.Title()
+			x.fleet.Notify(e)
+		},
+	})
+	if s.Partial && fleet.Exit(err).HasResult {
+		return out, nil
+	}
+	return out, err
+}
+
+// export runs a command that refuses an existing directory. It gets a second try, because an
+// attempt that lost its connection may have written the directory just after its removal.
+func (x *executor) export(ctx context.Context, s plan.Step) (err error) {
+	for range 2 {
+		if _, err := x.fleet.Host(s.Host).Run(ctx, fleet.Call{Argv: []string{"rm", "-rf", s.Path}}); err != nil {
+			return err
+		}
+		_, err = x.command(ctx, s)
+		if exit := fleet.Exit(err); exit.Status == 0 || exit.Reason == nodeinfo.ReasonBusy {
+			break
+		}
+	}
+	return err
+}
+
+func (x *executor) invite(ctx context.Context, s plan.Step) error {
+	facts, err := fleet.Ask[nodeinfo.Facts](ctx, x.fleet.Host(s.Host), "node", "facts")
+	if err != nil {
+		return err
+	}
+	x.invites++
+	out, err := x.command(ctx, s)
+	if err != nil {
+		return err
+	}
+	var created token.Created
+	err = json.Unmarshal(out, &created)
+	if _, _, valid := config.SplitToken(config.Secret(created.Token)); err != nil || !valid {
+		return errors.New("the result has no valid token")
+	}
+	x.invitation = spec.Invitation{
+		Endpoint: x.plan.Endpoint, CACertHash: facts.CACertHash,
+		Token: config.Secret(created.Token), CertificateKey: config.Secret(created.CertificateKey),
+	}
+	return nil
+}
+
+func (x *executor) revoke(ctx context.Context, s plan.Step) error {
+	id, _, _ := config.SplitToken(x.invitation.Token)
+	ids := []string{id}
+	// An attempt whose answer was lost has left a token too. Without the lock, it may be another run's.
+	if x.invites > 1 && x.lock.Acquire(ctx) == nil {
+		if status, _, err := observe.Status(ctx, x.fleet.Select(x.plan.Observers)); err == nil {
+			ids = append(ids, plan.JoinTokens(status)...)
+		}
+	}
+	slices.Sort(ids)
+	s.Command = slices.Concat(s.Command, slices.Compact(ids))
+	return x.discard(ctx, s)
+}
+
+// discard accepts a failed deletion if its tokens are gone: they expire, and steps are repeated.
+func (x *executor) discard(ctx context.Context, s plan.Step) error {
+	_, err := x.command(ctx, s)
+	if fleet.Exit(err).Status != int(phases.CodeFailed) {
+		return err
+	}
+	named := func(id string) bool { return slices.Contains(s.Command, id) }
+	status, _, unknown := observe.Status(ctx, x.fleet.Select([]string{s.Host}))
+	if unknown == nil && status.Tokens.Error == "" && !slices.ContainsFunc(plan.JoinTokens(status), named) {
+		return nil
+	}
+	return err
+}
+
+// forget accepts a failed removal if the node is gone: an earlier attempt may have ended since.
+func (x *executor) forget(ctx context.Context, s plan.Step, node string) error {
+	_, err := x.command(ctx, s)
+	if fleet.Exit(err).Status == int(phases.CodeUsage) { // as for a name that the cluster does not know
+		if status, unknown := x.await(ctx, s.Host); unknown == nil && !plan.Knows(status, node) {
+			return nil
+		}
+	}
+	return err
+}
+
+func write(ctx context.Context, h *fleet.Host, path string, content []byte) error {
+	sum := fmt.Sprintf("%x", sha256.Sum256(content))
+	return h.Put(ctx, remote.File{Path: path, Mode: 0o600, Content: bytes.NewReader(content), SHA256: sum})
+}
+
+func upload(ctx context.Context, h *fleet.Host, s plan.Step) error {
+	sum, err := fleet.SumFile(s.Source)
+	if err != nil {
+		return err
+	}
+	content, err := os.Open(s.Source)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = content.Close() }()
+	return h.Put(ctx, remote.File{Path: s.Path, Mode: 0o600, Content: content, SHA256: sum})
+}
+
+func (x *executor) awaitBoot(ctx context.Context, s plan.Step) error {
+	x.progress(s.Host, "waiting for the next boot")
+	return fleet.Retry(ctx, bootTimeout, func() (bool, error) {
+		facts, err := fleet.Ask[nodeinfo.Facts](ctx, x.fleet.Host(s.Host), "node", "facts")
+		if err == nil && facts.BootID != "" && facts.BootID != s.BootID {
+			return false, nil
+		}
+		return true, phases.CodeTimeout.Fault(fmt.Sprintf("it has not come back within %s", bootTimeout), err,
+			"look at its console")
+	})
+}
+
+func (x *executor) progress(host, text string) {
+	x.fleet.Notify(fleet.Event{Kind: phases.Progress, Host: host, Reason: phases.Foreign(text)})
+}

@@ -1,0 +1,155 @@
+// Package fleet holds the sessions with the hosts of a cluster: it connects, brings hactl along,
+// runs commands and decodes their output. It does not decide what to run.
+package fleet
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
+)
+
+// maxParallel is how many hosts work at once.
+const maxParallel = 50
+
+// Event is progress on a host. Without a Host, it is the start of a stage.
+type Event struct {
+	Kind phases.Kind
+	At   time.Time
+	Host string
+	// Step names the step, or the stage. Phase is set if the event comes from within a node command.
+	Step, Phase string
+	Elapsed     time.Duration
+	Reason      string
+	// Steps is the number of steps in a stage.
+	Steps int
+}
+
+// Options say how hosts are reached.
+type Options struct {
+	Dialer remote.Dialer
+	// Binary returns hactl for Linux on an architecture, as Go names it.
+	Binary func(arch string) (Binary, error)
+	// Notify gets one event at a time.
+	Notify func(Event)
+}
+
+// Fleet is a set of sessions.
+type Fleet struct {
+	// Hosts are those that have answered, in the order given. Silent says why the others have not.
+	Hosts  []*Host
+	Silent map[string]error
+
+	options  Options
+	byName   map[string]*Host
+	notifyMu sync.Mutex
+}
+
+// Connect opens a session with each host. A silent host is not an error; all other problems are
+// returned together. The caller closes the fleet.
+func Connect(ctx context.Context, hosts []spec.Host, o Options) (*Fleet, error) {
+	f := &Fleet{Silent: map[string]error{}, options: o, byName: map[string]*Host{}}
+	var mu sync.Mutex
+	var problems failure.List
+	f.BeginStage("connect", len(hosts))
+	Each(hosts, func(described spec.Host) {
+		h := &Host{Host: described, fleet: f, program: InstallPath}
+		err := f.Track(h.Name, "connect", func() error { return h.open(ctx) })
+		mu.Lock()
+		defer mu.Unlock()
+		switch {
+		case err == nil:
+			f.byName[h.Name] = h
+		case errors.Is(err, remote.ErrSilent), errors.Is(err, remote.ErrDisconnected):
+			f.Silent[h.Name] = err
+		default:
+			problems.Add(h.Name, err)
+		}
+	})
+	for _, described := range hosts {
+		if h := f.Host(described.Name); h != nil {
+			f.Hosts = append(f.Hosts, h)
+		}
+	}
+	if err := errors.Join(context.Cause(ctx), problems.Err()); err != nil {
+		f.Close(ctx)
+		return nil, err
+	}
+	return f, nil
+}
+
+// Host returns the session with a host, or nil.
+func (f *Fleet) Host(name string) *Host { return f.byName[name] }
+
+// Select returns the sessions with hosts that have answered.
+func (f *Fleet) Select(names []string) (hosts []*Host) {
+	for _, name := range names {
+		hosts = append(hosts, f.Host(name))
+	}
+	return hosts
+}
+
+// Close removes the temporary copies of hactl and disconnects, even if ctx has ended.
+func (f *Fleet) Close(ctx context.Context) {
+	Each(f.Hosts, func(h *Host) { h.close(ctx) })
+}
+
+// BeginStage reports the start of a stage with a number of steps.
+func (f *Fleet) BeginStage(name string, steps int) {
+	f.Notify(Event{Kind: phases.Started, Step: name, Steps: steps})
+}
+
+// Track runs a step, and reports its start and its end.
+func (f *Fleet) Track(host, step string, do func() error) error {
+	began := time.Now()
+	f.Notify(Event{Kind: phases.Started, Host: host, Step: step})
+	err := do()
+	end := Event{Kind: phases.Finished, Host: host, Step: step, Elapsed: time.Since(began)}
+	if err != nil {
+		end.Kind, end.Reason = phases.Failed, phases.Foreign(failure.AsFault(err).What)
+	}
+	f.Notify(end)
+	return err
+}
+
+// Notify reports an event. It is safe for concurrent use.
+func (f *Fleet) Notify(e Event) {
+	f.notifyMu.Lock()
+	defer f.notifyMu.Unlock()
+	e.At = time.Now()
+	f.options.Notify(e)
+}
+
+// Each calls do for all items in parallel, and waits.
+func Each[T any](items []T, do func(T)) {
+	var group errgroup.Group
+	group.SetLimit(maxParallel)
+	for _, item := range items {
+		group.Go(func() error {
+			do(item)
+			return nil
+		})
+	}
+	_ = group.Wait()
+}
+
+// Retry calls try once a second while it asks for that, up to a limit, and returns its last error.
+// Unlike in package wait, the limit never cuts an attempt short: a node command must finish.
+func Retry(ctx context.Context, limit time.Duration, try func() (again bool, err error)) error {
+	again, err := try()
+	for deadline := time.Now().Add(limit); again && time.Now().Before(deadline); again, err = try() {
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(time.Second):
+		}
+	}
+	return err
+}

@@ -1,0 +1,152 @@
+package fleet
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"io"
+	"path"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
+)
+
+const (
+	// InstallPath is where hosts have hactl.
+	InstallPath = "/usr/local/bin/hactl"
+	// temporaryPrefix is next to it, because /tmp may be mounted noexec or emptied by a reboot.
+	temporaryPrefix = "/usr/local/bin/.hactl-"
+	// printSum prefers OpenSSL, because many builds of sha256sum do not use the processor's SHA instructions.
+	printSum = `openssl dgst -sha256 -r "$0" || sha256sum "$0"`
+
+	cleanupTimeout = 15 * time.Second
+)
+
+// Host is the session with one host. It is safe for concurrent use, and connects again after
+// the connection was lost.
+type Host struct {
+	spec.Host
+	// Arch is the architecture, as Go names it.
+	Arch string
+
+	fleet   *Fleet
+	mu      sync.Mutex
+	conn    remote.Conn
+	program string // the path of this version of hactl
+}
+
+// open connects, and uploads a temporary copy of hactl unless the same one is installed.
+func (h *Host) open(ctx context.Context) (err error) {
+	defer func() {
+		if err != nil {
+			h.close(ctx)
+		}
+	}()
+	if _, err := h.connection(ctx); err != nil { // its wait for a turn is not part of a query's time
+		return err
+	}
+	system, err := h.Query(ctx, Call{Argv: []string{"uname", "-sm"}})
+	if err != nil {
+		return err
+	}
+	h.Arch = map[string]string{"Linux x86_64\n": "amd64", "Linux aarch64\n": "arm64"}[string(system)]
+	if h.Arch == "" {
+		return phases.CodePreflight.Fault("it runs "+phases.Foreign(string(system)), nil, "use Linux on amd64 or arm64")
+	}
+	binary, err := h.fleet.options.Binary(h.Arch)
+	if err != nil {
+		return err
+	}
+	sum, _ := h.Query(ctx, Call{Argv: []string{"sh", "-c", printSum, InstallPath}}) // fails if there is none
+	if strings.HasPrefix(string(sum), binary.SHA256) {
+		return nil
+	}
+	content, err := binary.Open()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = content.Close() }()
+	h.program = temporaryPrefix + rand.Text()
+	return h.Put(ctx, remote.File{Path: h.program, Mode: 0o755, Content: content, SHA256: binary.SHA256})
+}
+
+func (h *Host) close(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+	defer cancel()
+	if !h.Installed() {
+		if _, err := h.Run(ctx, Call{Argv: []string{"rm", "-f", h.path()}}); err != nil {
+			h.fleet.Notify(Event{Kind: phases.Warning, Host: h.Name, Reason: "could not remove " + h.path()})
+		}
+	}
+	if h.conn != nil {
+		h.conn.Close()
+	}
+}
+
+func (h *Host) path() string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.program
+}
+
+// Installed reports whether the host has this version of hactl at InstallPath.
+func (h *Host) Installed() bool { return h.path() == InstallPath }
+
+// Install makes the temporary copy of hactl the installed one.
+func (h *Host) Install(ctx context.Context) error {
+	// A link, unlike a rename, can be repeated after a lost connection.
+	if _, err := h.Run(ctx, Call{Argv: []string{"ln", "-fT", h.path(), InstallPath}}); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	own := path.Base(h.program)
+	h.program = InstallPath
+	h.mu.Unlock()
+	// This also removes the copies of runs killed over a day ago. What remains only takes up room.
+	_, _ = h.Run(ctx, Call{Argv: []string{
+		"find", "/usr/local/bin/", "-maxdepth", "1",
+		"(", "-name", own, "-o", "-name", ".hactl-*", "-mtime", "+0", ")", "-delete",
+	}})
+	return nil
+}
+
+// Put writes a file.
+func (h *Host) Put(ctx context.Context, f remote.File) error {
+	return h.use(ctx, func(c remote.Conn) error { return c.Put(ctx, f) })
+}
+
+func (h *Host) connection(ctx context.Context) (_ remote.Conn, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.conn == nil {
+		h.conn, err = h.fleet.options.Dialer.Dial(ctx, h.Destination)
+	}
+	return h.conn, err
+}
+
+// use calls do with the connection, and forgets a connection that was lost.
+func (h *Host) use(ctx context.Context, do func(remote.Conn) error) error {
+	conn, err := h.connection(ctx)
+	if err != nil {
+		return err
+	}
+	if err = do(conn); errors.Is(err, remote.ErrDisconnected) {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		if h.conn == conn {
+			conn.Close()
+			h.conn = nil
+		}
+	}
+	return err
+}
+
+// Binary is a build of hactl.
+type Binary struct {
+	SHA256 string // hexadecimal
+	Open   func() (io.ReadCloser, error)
+}

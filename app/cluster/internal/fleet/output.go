@@ -1,0 +1,118 @@
+package fleet
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/phases"
+)
+
+// Limits of what a host may answer to one command.
+const (
+	MaxAnswer    = 16 << 20 // bytes
+	maxErrorText = 4096     // bytes of a warning, and of each part of an error
+	maxFixes     = 10
+)
+
+var errTooLarge = fmt.Errorf("the answer is larger than the limit of %d MiB", MaxAnswer>>20)
+
+// line is a line of hactl's JSON output (docs/json.md).
+type line struct {
+	Type, Phase, Reason string
+	Kind                phases.Kind
+	Seconds             float64
+	Result              json.RawMessage
+	What, Why           string
+	Fix                 []string
+}
+
+// output collects what a command prints, and decodes hactl's lines as they arrive.
+type output struct {
+	isJSON   bool
+	events   func(Event)
+	overflow func(error)
+
+	size    int
+	pending []byte
+	result  json.RawMessage
+	failure line
+	stderr  remote.Tail
+}
+
+func (o *output) Write(p []byte) (int, error) {
+	if o.size += len(p); o.size > MaxAnswer {
+		o.overflow(errTooLarge)
+		return 0, errTooLarge
+	}
+	for part := range bytes.Lines(p) {
+		o.pending = append(o.pending, part...)
+		if o.isJSON && part[len(part)-1] == '\n' {
+			o.decode(o.pending)
+			o.pending = o.pending[:0]
+		}
+	}
+	return len(p), nil
+}
+
+// decode ignores other text. If that replaces the result, outcome reports it.
+func (o *output) decode(text []byte) {
+	var l line
+	switch {
+	case json.Unmarshal(text, &l) != nil:
+	case l.Type == "result":
+		o.result = l.Result
+	case l.Type == "error":
+		o.failure = l
+	case l.Type == "event" && l.Phase != "" && o.events != nil:
+		o.events(Event{
+			Kind: l.Kind, Phase: phases.Foreign(l.Phase), Reason: clip(l.Reason),
+			Elapsed: time.Duration(l.Seconds * float64(time.Second)),
+		})
+	}
+}
+
+func (o *output) outcome(argv []string, status int) ([]byte, error) {
+	data, hasResult := o.pending, o.result != nil && o.failure.Type == ""
+	if o.isJSON {
+		data = o.result
+	}
+	switch {
+	case o.size > MaxAnswer:
+		return nil, errTooLarge
+	case status == 0 && o.isJSON && !hasResult:
+		return nil, errors.New(remote.Quote(argv...) + " ended without a result")
+	case status == 0:
+		return data, nil
+	}
+	return data, &ExitError{Fault: o.fault(argv, status), Status: status, Reason: o.failure.Reason, HasResult: hasResult}
+}
+
+func (o *output) fault(argv []string, status int) *phases.Fault {
+	f := &phases.Fault{What: fmt.Sprintf("%s ended with exit code %d", remote.Quote(argv...), status)}
+	why := o.stderr.String()
+	if e := o.failure; e.Type == "error" {
+		f.What, why = clip(e.What), clip(e.Why)
+		if code := phases.Code(status); code <= phases.CodeUnsafe {
+			f.Exit = code
+		}
+		for _, fix := range e.Fix[:min(len(e.Fix), maxFixes)] {
+			f.Fixes = append(f.Fixes, clip(fix))
+		}
+	}
+	if why != "" {
+		f.Why = errors.New(why)
+	}
+	return f
+}
+
+func clip(text string) string {
+	if len(text) > maxErrorText {
+		return strings.ToValidUTF8(text[:maxErrorText], "") + "…"
+	}
+	return text
+}

@@ -1,0 +1,173 @@
+package observe
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/upgrade"
+)
+
+// Status returns the status from the first of the control planes that reaches the API. If none
+// does, it returns an error, and also a partial status if there is one.
+func Status(ctx context.Context, planes []*fleet.Host) (*health.Status, *fleet.Host, error) {
+	return firstStatus(ctx, planes, "status", "--skip-diff")
+}
+
+// FullStatus is Status with advice on manual changes, which takes longer.
+func FullStatus(ctx context.Context, planes []*fleet.Host) (*health.Status, *fleet.Host, error) {
+	return firstStatus(ctx, planes, "status")
+}
+
+// patientStatus is how long a second attempt at a status may take.
+const patientStatus = "15s"
+
+// onlySlow reports whether more time could complete a status.
+func onlySlow(s *health.Status) bool {
+	return s.Report != nil && s.Incomplete && s.Etcd.MayFail >= 0
+}
+
+func firstStatus(ctx context.Context, planes []*fleet.Host, args ...string) (status *health.Status, _ *fleet.Host, _ error) {
+	var problems failure.List
+	waited := false
+	for _, h := range planes {
+		s, err := fleet.Ask[health.Status](ctx, h, args...)
+		if err == nil && !waited && onlySlow(s) {
+			waited = true
+			if again, err := fleet.Ask[health.Status](ctx, h, append(args, "--timeout", patientStatus)...); err == nil {
+				s = again
+			}
+		}
+		switch {
+		case err != nil:
+		case s.Report == nil:
+			err = errors.New("its status is empty")
+		case s.Nodes.Error != "":
+			status, err = s, errors.New(phases.Foreign(s.Nodes.Error))
+		default:
+			return s, h, nil
+		}
+		problems.Add(h.Name, err)
+	}
+	return status, nil, cmp.Or(problems.Err(), errors.New("no host that answers is a control plane"))
+}
+
+// Config returns the configuration that a cluster has recorded.
+func Config(ctx context.Context, h *fleet.Host) (*config.Cluster, error) {
+	printed, err := fleet.Ask[struct{ Config string }](ctx, h, "config", "print", "cluster")
+	if err != nil {
+		return nil, err
+	}
+	docs, err := kubeadm.DecodeStored("the cluster's configuration", []byte(printed.Config))
+	if err != nil || docs.Init == nil {
+		return nil, cmp.Or(err, errors.New("the cluster's configuration has no ClusterConfiguration"))
+	}
+	docs.Init.Cluster.Default()
+	return &docs.Init.Cluster, nil
+}
+
+func (o *observer) etcd(ctx context.Context) {
+	for _, h := range o.fleet.Hosts {
+		if f := o.state.Hosts[h.Name]; f == nil || h.Role != spec.Etcd || f.Role != nodeinfo.EtcdHost {
+			continue
+		}
+		etcd, err := fleet.Ask[health.Etcd](ctx, h, plan.EtcdArgs(h.Host, "status")...)
+		if err == nil && etcd.Voters > 0 && etcd.MayFail >= 0 {
+			o.state.Etcd = etcd
+			return
+		}
+	}
+}
+
+// cluster asks one control plane, preferably one that stays. Workers are never asked.
+func (o *observer) cluster(ctx context.Context) error {
+	var staying, leaving []*fleet.Host
+	for _, h := range o.fleet.Hosts {
+		switch {
+		case h.Role != spec.ControlPlane || !o.state.Hosts[h.Name].Joined():
+		case h.Absent:
+			leaving = append(leaving, h)
+		default:
+			staying = append(staying, h)
+		}
+	}
+	status, via, err := Status(ctx, append(staying, leaving...))
+	if err != nil {
+		o.state.Unavailable = err
+		return nil
+	}
+	o.state.Cluster = &plan.Cluster{Via: via.Name, Status: status}
+	if o.depth == Nodes {
+		return failure.On(via.Name, o.nodes(ctx, via))
+	}
+	if o.depth != Full {
+		return nil
+	}
+	var group errgroup.Group
+	group.Go(func() error { return o.versions(ctx, via) })
+	group.Go(func() error { return o.nodes(ctx, via) })
+	group.Go(func() error { return o.addons(ctx, via) })
+	return failure.On(via.Name, group.Wait())
+}
+
+func (o *observer) versions(ctx context.Context, via *fleet.Host) (err error) {
+	c := o.state.Cluster
+	if c.Config, err = Config(ctx, via); err == nil && plan.UpgradeDue(o.spec, &o.state) {
+		c.Upgrade, err = fleet.Ask[upgrade.Plan](ctx, via, "upgrade", "plan", o.spec.Cluster.Version)
+	}
+	return err
+}
+
+// nodes leaves out each Node's status, which is most of its size.
+func (o *observer) nodes(ctx context.Context, via *fleet.Host) error {
+	const parts = `jsonpath={range .items[*]}"{.metadata.name}" [{.metadata.annotations}] {.spec}{end}`
+	out, err := via.Query(ctx, fleet.Call{Argv: plan.Kubectl(o.spec, via.Host, "get", "nodes", "--output", parts)})
+	if err != nil {
+		return err
+	}
+	nodes := map[string]corev1.Node{}
+	for values := json.NewDecoder(bytes.NewReader(out)); values.More(); {
+		var n corev1.Node
+		var annotations [1]map[string]string
+		if err := errors.Join(values.Decode(&n.Name), values.Decode(&annotations), values.Decode(&n.Spec)); err != nil {
+			return fmt.Errorf("read the list of nodes: %w", err)
+		}
+		n.Annotations = annotations[0]
+		nodes[n.Name] = n
+	}
+	o.state.Cluster.Nodes = nodes
+	return nil
+}
+
+func (o *observer) addons(ctx context.Context, via *fleet.Host) error {
+	c := o.state.Cluster
+	for _, m := range o.spec.Manifests {
+		// The comparison also fails if a namespace or a kind does not exist yet.
+		diff := fleet.Call{Argv: plan.ManifestCommand(o.spec, via.Host, "diff"), Stdin: bytes.NewReader(m.Content)}
+		if _, err := via.Query(ctx, diff); err == nil {
+			c.Applied = append(c.Applied, m.From)
+		}
+	}
+	if o.spec.PodNetwork == "" {
+		return nil
+	}
+	out, err := via.Query(ctx, fleet.Call{Argv: plan.Kubectl(o.spec, via.Host,
+		"get", "daemonset", "hactl-flannel", "--namespace", "kube-system", "--ignore-not-found", "--output", "name")})
+	c.HasPodNetwork = len(out) > 0
+	return err
+}

@@ -1,0 +1,134 @@
+// Package observe asks the hosts for what the planner needs. It changes nothing.
+package observe
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+const (
+	kubeletFlagsFile = "/var/lib/kubelet/kubeadm-flags.env"
+	// busyTimeout is how long the command of an earlier run may take to end.
+	busyTimeout = 20 * time.Minute
+)
+
+// Depth says what to ask for besides facts and status.
+type Depth int
+
+// The depths.
+const (
+	Basic    Depth = iota
+	EtcdLogs       // for plan.Recover
+	Nodes          // for plan.RebootAll
+	Full           // for plan.Apply
+)
+
+type observer struct {
+	fleet *fleet.Fleet
+	spec  *spec.Spec
+	depth Depth
+	state plan.State
+}
+
+// State returns what the hosts report. It waits for node commands that are still running.
+func State(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (*plan.State, error) {
+	o := &observer{fleet: f, spec: s, depth: depth}
+	f.BeginStage("observe", len(f.Hosts))
+	if err := o.hosts(ctx); err != nil {
+		return nil, cmp.Or(context.Cause(ctx), err)
+	}
+	var etcd sync.WaitGroup
+	etcd.Go(func() { o.etcd(ctx) })
+	err := o.cluster(ctx)
+	etcd.Wait()
+	return &o.state, cmp.Or(context.Cause(ctx), err)
+}
+
+func (o *observer) hosts(ctx context.Context) error {
+	o.state.Hosts, o.state.Silent = map[string]*plan.HostState{}, map[string]string{}
+	for name, err := range o.fleet.Silent {
+		o.state.Silent[name] = err.Error()
+	}
+	var mu sync.Mutex
+	var problems failure.List
+	fleet.Each(o.fleet.Hosts, func(h *fleet.Host) {
+		state := &plan.HostState{Installed: h.Installed()}
+		err := o.fleet.Track(h.Name, "node facts", func() error { return o.host(ctx, h, state) })
+		mu.Lock()
+		defer mu.Unlock()
+		switch {
+		case err == nil:
+			o.state.Hosts[h.Name] = state
+		case errors.Is(err, remote.ErrSilent), errors.Is(err, remote.ErrDisconnected):
+			o.state.Silent[h.Name] = err.Error()
+		default:
+			problems.Add(h.Name, err)
+		}
+	})
+	return problems.Err()
+}
+
+func (o *observer) host(ctx context.Context, h *fleet.Host, state *plan.HostState) error {
+	facts, err := o.facts(ctx, h)
+	if err != nil {
+		return err
+	}
+	state.Facts = *facts
+	state.BootedAt = time.Now().Add(facts.BootTime.Sub(facts.Time))
+	switch {
+	case o.depth != Full || h.Absent:
+	case h.Role == spec.LoadBalancer && facts.LoadBalancer.Running:
+		state.BalancerCurrent = o.balancerCurrent(ctx, h)
+	case state.Joined() && len(o.spec.Registration(h.Host).KubeletArgs) > 1: // more than node-ip
+		flags, _ := h.Query(ctx, fleet.Call{Argv: []string{"cat", kubeletFlagsFile}}) // no file, no flags
+		state.KubeletFlags = string(flags)
+	}
+	return nil
+}
+
+func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Facts, err error) {
+	args := []string{"node", "facts"}
+	if o.depth == EtcdLogs && (h.Role == spec.ControlPlane || h.Role == spec.Etcd) {
+		args = append(args, "--etcd-log")
+	}
+	if h.Role == spec.Etcd {
+		args = append(args, plan.EtcdCAKey, plan.EtcdUnit, plan.SnapshotTimer)
+	}
+	for _, f := range o.spec.FilesOf(h.Host) {
+		args = append(args, f.To)
+	}
+	err = fleet.Retry(ctx, busyTimeout, func() (bool, error) {
+		if facts, err = fleet.Ask[nodeinfo.Facts](ctx, h, args...); err != nil || facts.Busy == "" {
+			return false, err
+		}
+		busy := "another command is still running: " + phases.Foreign(facts.Busy)
+		o.fleet.Notify(fleet.Event{Kind: phases.Progress, Host: h.Name, Step: "node facts", Reason: busy})
+		return true, phases.CodeTimeout.Fault(busy, nil, "wait for it, or stop it")
+	})
+	return facts, err
+}
+
+// balancerCurrent is false after an error, which the real command then reports.
+func (o *observer) balancerCurrent(ctx context.Context, h *fleet.Host) bool {
+	writes := func(c report.MachineChange) bool { return c.Action == "write" }
+	for _, args := range plan.BalancerCommands(o.spec) {
+		result, err := fleet.Ask[struct{ DryRun report.DryRun }](ctx, h, append(args, "--dry-run")...)
+		if err != nil || slices.ContainsFunc(result.DryRun.Machine, writes) {
+			return false
+		}
+	}
+	return true
+}

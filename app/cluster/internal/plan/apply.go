@@ -1,0 +1,160 @@
+package plan
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+)
+
+// Apply returns the plan that makes the hosts what the file describes.
+func Apply(s *spec.Spec, state *State, o Options) (*Plan, error) {
+	return build(s, state, o, func(b *builder) {
+		if b.checkOneEtcd(); !b.refused() {
+			b.checkLost()
+		}
+		switch {
+		case b.refused():
+		case state.Cluster != nil:
+			b.update()
+		case len(b.joined(spec.ControlPlane)) > 0:
+			b.failUnavailable()
+		default:
+			b.create()
+		}
+	})
+}
+
+// create makes a cluster of bare hosts.
+func (b *builder) create() {
+	if b.chooseFounder(); b.refused() {
+		return
+	}
+	cluster := &b.spec.Cluster
+	if problems := cluster.InstallProblems(); len(problems) > 0 {
+		b.fail(&config.InvalidError{Problems: problems})
+	}
+	b.prepare(cluster, b.newcomers())
+	b.growEtcd()
+	b.installBalancers()
+	b.initialize()
+	b.join(cluster, b.newcomers())
+}
+
+// update changes a running cluster. It adds before it removes, and restarts last.
+func (b *builder) update() {
+	cluster := *b.state.Cluster.Config // as it is after the stages so far
+	b.skipSilent()
+	b.noteDifferences()
+	b.respectCARotation()
+	newcomers := b.newcomers()
+	b.prepare(&cluster, newcomers)
+	b.removeLost() // a dead member blocks joins
+	b.growEtcd()
+	b.installBalancers()
+	needsEndpoint := cluster.ControlPlaneEndpoint.IsZero() // before a second control plane can join
+	if needsEndpoint {
+		b.moveEndpoint(&cluster)
+	}
+	b.join(&cluster, newcomers)
+	b.removeAbsentNodes()
+	if !needsEndpoint {
+		b.moveEndpoint(&cluster)
+	}
+	b.reloadFiles()
+	b.configure(&cluster)
+	b.followEncryption(&cluster)
+	b.removeAbsentServers()
+	b.upgrade()
+}
+
+// chooseFounder picks the host for init. Any doubt that the cluster is new is a refusal.
+func (b *builder) chooseFounder() {
+	b.lead = b.spec.Present(spec.ControlPlane)[0]
+	began := func(h spec.Host) bool { return b.facts(h).Unfinished && b.facts(h).Journal == "init" }
+	if interrupted := where(b.present(spec.ControlPlane), began); len(interrupted) > 0 {
+		b.lead = interrupted[0]
+	}
+	for _, h := range b.spec.Hosts {
+		switch f := b.facts(h); {
+		case b.silent(h):
+			b.refusals.Add(h.Name, phases.CodeUnsafe.Fault("a cluster is created only if every host answers",
+				errors.New(b.state.Silent[h.Name]), "bring the host back, or remove it from the file"))
+		case f == nil:
+			b.fail(phases.CodeUsage.Fault("a cluster is created only if every host is asked", nil, "leave out --limit"))
+		case !h.Role.IsNode(), h.Name == b.lead.Name && began(h):
+		case len(f.Problems) > 0:
+			b.refuse(h, "it may belong to a cluster: "+phases.Foreign(f.Problems[0]), "see there: hactl node facts")
+		case !f.bare() || f.CACertHash != "" && !b.getsCA(h):
+			b.refuse(h, "it belongs to a cluster that has no control plane left",
+				"restore that cluster: hactl cluster recover --snapshot FILE", "or give it up: hactl cluster reset")
+		}
+	}
+}
+
+// getsCA reports whether the CA on a host is one that the user supplies with the file.
+func (b *builder) getsCA(h spec.Host) bool {
+	return slices.ContainsFunc(b.spec.FilesOf(h), func(f spec.File) bool {
+		return f.To == b.spec.Cluster.CertificatesDir+"/ca.crt" && b.facts(h).Files[f.To] == f.SHA256
+	})
+}
+
+func (b *builder) initialize() {
+	input := b.encoded(kubeadm.EncodeInit(b.spec.Init(b.lead)))
+	steps := append(b.etcdClientCredentials(b.lead),
+		hactl(b.lead, "init", "--config", "-", "--skip-token-print").reading(input))
+	b.add(Stage{Name: "create", Pace: Serial, OnFailure: SpareWorkers}, task(b.lead, "there is no cluster yet", steps...))
+	b.members[b.lead.Name] = true
+}
+
+// prepare gives all hosts hactl and their files, and new hosts the software for the cluster.
+func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
+	isNew := map[string]bool{}
+	for _, h := range newNodes {
+		isNew[h.Name] = true
+	}
+	var list []Task
+	for _, h := range b.present(allRoles...) {
+		f := b.facts(h)
+		t := task(h, "it lacks this version of hactl, or of a file", b.install(h)...)
+		t.Steps = append(t.Steps, b.writeFiles(h)...)
+		if isNew[h.Name] || h.Role == spec.Etcd && f.Role == nodeinfo.None ||
+			h.Role == spec.LoadBalancer && !f.LoadBalancer.Installed {
+			t.Reason, t.Steps = "it is new", append(t.Steps, b.software(h, cluster))
+		}
+		list = append(list, t)
+	}
+	b.add(Stage{Name: "prepare", Pace: Parallel}, list...)
+}
+
+func (b *builder) install(h spec.Host) []Step {
+	if b.facts(h).Installed {
+		return nil
+	}
+	return []Step{{Host: h.Name, Action: Install}}
+}
+
+// software returns node prepare, or the part of it that the arguments select.
+func (b *builder) software(h spec.Host, cluster *config.Cluster, part ...string) Step {
+	args := slices.Concat([]string{"node", "prepare"}, part, []string{"--role", string(h.Role), "--config", "-"})
+	if len(part) == 0 {
+		args = append(args, b.spec.SourceFlags()...)
+		if mirror := b.spec.Software.RegistryMirror; mirror != "" && h.Role.IsNode() {
+			args = append(args, "--registry-mirror", mirror)
+		}
+	}
+	c := b.spec.Init(h)
+	c.Cluster = *cluster
+	if cluster.ControlPlaneEndpoint.IsZero() { // it gets the file's before any host joins
+		c.Cluster.ControlPlaneEndpoint = b.spec.Cluster.ControlPlaneEndpoint
+		c.Cluster.LoadBalancer = b.spec.Cluster.LoadBalancer
+	}
+	if h.Role == spec.Etcd {
+		b.matchEtcdMembers(&c.Cluster)
+	}
+	return hactl(h, args...).reading(b.encoded(kubeadm.EncodeInit(c)))
+}

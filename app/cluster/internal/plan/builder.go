@@ -1,0 +1,218 @@
+package plan
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+)
+
+// Options are the user's decisions that no plan implies.
+type Options struct {
+	// Lost names hosts whose disks are gone for good.
+	Lost []string
+	// AllowOutage permits restarts that no other control plane can cover.
+	AllowOutage bool
+	// DrainLimit is how long the pods of a node may take to leave it; zero means the node's default.
+	DrainLimit time.Duration
+
+	// The rest is for Apply.
+
+	// AdoptKubelets lets an upgrade take over the kubelets that packages have installed.
+	AdoptKubelets bool
+	// Emulate stops a minor upgrade while it can still be rolled back.
+	Emulate bool
+	// ForgetOld removes the names from the API servers' certificates that the file does not list.
+	ForgetOld bool
+	// Recipients are the public keys for the snapshot before an upgrade.
+	Recipients []string
+	NoSnapshot bool
+}
+
+// builder collects the stages of a plan.
+type builder struct {
+	Plan
+	spec    *spec.Spec
+	state   *State
+	options Options
+
+	nodes map[string]health.Node // as the cluster lists them now
+	// members are the hosts that answer and are nodes, after the stages so far.
+	members map[string]bool
+	// lead is the control plane that runs the commands for the whole cluster.
+	lead spec.Host
+
+	refusals failure.List // of single hosts
+	err      error
+}
+
+// build checks that the hosts belong together, and then lets describe add the stages.
+func build(s *spec.Spec, state *State, o Options, describe func(*builder)) (*Plan, error) {
+	b := &builder{spec: s, state: state, options: o, nodes: map[string]health.Node{}, members: map[string]bool{}}
+	b.Stages = []Stage{}
+	for _, h := range s.Hosts {
+		b.members[h.Name] = b.facts(h).Joined()
+		if state.Cluster != nil && state.Cluster.Via == h.Name {
+			b.lead = h
+		}
+	}
+	if state.Cluster != nil {
+		for _, n := range state.Cluster.Status.Nodes.Items {
+			b.nodes[n.Name] = n
+		}
+	}
+	if b.checkIdentities(); !b.refused() {
+		describe(b)
+	}
+	if b.refused() {
+		return nil, cmp.Or(b.refusals.Err(), b.err)
+	}
+	b.Observers = names(b.joined(spec.ControlPlane))
+	return &b.Plan, nil
+}
+
+func (b *builder) refused() bool { return b.err != nil || b.refusals.Err() != nil }
+
+// fail ends the plan with the first error that is not nil.
+func (b *builder) fail(err error) { b.err = cmp.Or(b.err, err) }
+
+func (b *builder) refuse(h spec.Host, what string, fixes ...string) {
+	b.refusals.Add(h.Name, phases.CodeUnsafe.Fault(what, nil, fixes...))
+}
+
+func (b *builder) skip(what, why string, fixes ...string) {
+	b.Skipped = append(b.Skipped, phases.Finding{What: what, Why: why, Fix: fixes})
+}
+
+func (b *builder) note(format string, args ...any) {
+	b.Notes = append(b.Notes, fmt.Sprintf(format, args...))
+}
+
+// encoded returns the data of an encoder, and records its error.
+func (b *builder) encoded(data []byte, err error) []byte {
+	b.fail(err)
+	return data
+}
+
+// add appends a stage with those tasks that have steps, if there are any.
+func (b *builder) add(s Stage, tasks ...Task) {
+	s.Tasks = where(tasks, func(t Task) bool { return len(t.Steps) > 0 })
+	if len(s.Tasks) > 0 {
+		b.Stages = append(b.Stages, s)
+	}
+}
+
+// facts returns nil for a host that was not asked, or does not answer.
+func (b *builder) facts(h spec.Host) *HostState { return b.state.Hosts[h.Name] }
+
+func (b *builder) silent(h spec.Host) bool { return b.state.Silent[h.Name] != "" }
+
+func (b *builder) lost(h spec.Host) bool { return slices.Contains(b.options.Lost, h.Name) }
+
+// answering returns the hosts that answer, in the order of the roles.
+func (b *builder) answering(roles ...spec.Role) (hosts []spec.Host) {
+	for _, role := range roles {
+		hosts = append(hosts, where(b.spec.Hosts, func(h spec.Host) bool { return h.Role == role && b.facts(h) != nil })...)
+	}
+	return hosts
+}
+
+// present is answering without the absent hosts.
+func (b *builder) present(roles ...spec.Role) []spec.Host {
+	return where(b.answering(roles...), func(h spec.Host) bool { return !h.Absent })
+}
+
+// joined is answering for the members.
+func (b *builder) joined(roles ...spec.Role) []spec.Host {
+	return where(b.answering(roles...), func(h spec.Host) bool { return b.members[h.Name] })
+}
+
+// followers is joined without the lead.
+func (b *builder) followers(roles ...spec.Role) []spec.Host {
+	return where(b.joined(roles...), func(h spec.Host) bool { return h.Name != b.lead.Name })
+}
+
+// known reports whether the cluster, or the etcd of the etcd hosts, lists a host now.
+func (b *builder) known(h spec.Host) bool {
+	if h.Role == spec.Etcd {
+		return b.etcdMember(h) != nil
+	}
+	_, isNode := b.nodes[h.Name]
+	return isNode || h.Role == spec.ControlPlane && b.state.Cluster != nil && Knows(b.state.Cluster.Status, h.Name)
+}
+
+// restart returns a step that may restart a node's components.
+func (b *builder) restart(h spec.Host, args ...string) Step {
+	if h.Role != spec.Worker && b.options.AllowOutage {
+		args = append(slices.Clip(args), "--allow-outage")
+	}
+	if h.Role == spec.ControlPlane && !b.options.AllowOutage && len(b.joined(spec.ControlPlane)) == 1 {
+		b.fail(phases.CodeUnsafe.Fault("the API may be unavailable while "+h.Name+" restarts",
+			errors.New("it is the only control plane"), "to accept that: --allow-outage"))
+	}
+	return hactl(h, args...)
+}
+
+// roll adds a rolling stage that runs the same command on each host.
+func (b *builder) roll(name, reason string, hosts []spec.Host, args ...string) {
+	b.add(Stage{Name: name, Pace: Rolling}, tasks(hosts, reason, func(h spec.Host) []Step {
+		return []Step{b.restart(h, args...)}
+	})...)
+}
+
+// draining adds the user's limit to a step that evicts pods.
+func (b *builder) draining(s Step) Step {
+	if limit := b.options.DrainLimit; limit != 0 {
+		s.Command = append(s.Command, "--drain-timeout", limit.String())
+	}
+	return s
+}
+
+func command(h spec.Host, argv ...string) Step { return Step{Host: h.Name, Action: Run, Command: argv} }
+
+func hactl(h spec.Host, args ...string) Step {
+	return command(h, append([]string{"hactl"}, args...)...)
+}
+
+func (s Step) as(a Action) Step {
+	s.Action = a
+	return s
+}
+
+func (s Step) reading(input []byte) Step {
+	s.Input = input
+	return s
+}
+
+func task(h spec.Host, reason string, steps ...Step) Task {
+	return Task{Host: h.Name, Role: h.Role, Reason: reason, Steps: steps}
+}
+
+func tasks(hosts []spec.Host, reason string, steps func(spec.Host) []Step) (list []Task) {
+	for _, h := range hosts {
+		list = append(list, task(h, reason, steps(h)...))
+	}
+	return list
+}
+
+func where[T any](list []T, keep func(T) bool) (kept []T) {
+	for _, item := range list {
+		if keep(item) {
+			kept = append(kept, item)
+		}
+	}
+	return kept
+}
+
+func names(hosts []spec.Host) (list []string) {
+	for _, h := range hosts {
+		list = append(list, h.Name)
+	}
+	return list
+}

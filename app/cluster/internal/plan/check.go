@@ -1,0 +1,166 @@
+package plan
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/drain"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// clusterAPIOwner is the annotation of a Node that a Machine of Cluster API manages.
+const clusterAPIOwner = "cluster.x-k8s.io/machine"
+
+var allRoles = []spec.Role{spec.Etcd, spec.LoadBalancer, spec.ControlPlane, spec.Worker}
+
+// checkIdentities refuses hosts that are not what the file says, or belong to different clusters.
+func (b *builder) checkIdentities() {
+	const rejoin = "correct the file; to change a node, first apply it with absent: true"
+	machines := map[string]string{}
+	for _, h := range b.answering(allRoles...) {
+		f := b.facts(h)
+		// Clones of an image often share the machine ID, and containers the boot ID.
+		machine, inUse := f.MachineID+f.BootID, f.Role != nodeinfo.None
+		switch {
+		case machine != "" && machines[machine] != "":
+			b.refuse(h, "it is the same machine as "+machines[machine], "list each machine once")
+		case !slices.Contains(f.Addresses, h.Address.String()):
+			b.refuse(h, fmt.Sprintf("it has no address %s, only %s", h.Address, phases.Foreign(strings.Join(f.Addresses, ", "))),
+				"set address to its own; one behind NAT belongs in the field ssh")
+		case inUse && string(f.Role) != string(h.Role):
+			b.refuse(h, fmt.Sprintf("its role is %s, not %s", phases.Foreign(string(f.Role)), h.Role), rejoin)
+		case inUse && f.NodeName != "" && f.NodeName != h.Name:
+			b.refuse(h, "it has joined under the name "+phases.Foreign(f.NodeName), rejoin)
+		case inUse && f.Address != "" && !slices.Contains(strings.Split(f.Address, ","), h.Address.String()):
+			b.refuse(h, "it has joined with the address "+phases.Foreign(f.Address), rejoin)
+		case b.state.Cluster != nil && b.state.Cluster.Nodes[h.Name].Annotations[clusterAPIOwner] != "":
+			b.refuse(h, "Cluster API manages its Node", "remove the host from the file")
+		}
+		machines[machine] = h.Name
+	}
+	b.checkSameCA("CA", func(f *HostState) string { return f.CACertHash })
+	b.checkSameCA("etcd CA", func(f *HostState) string { return f.EtcdCACertHash })
+}
+
+// checkSame refuses hosts that have different values of a cluster's identity.
+func (b *builder) checkSame(what string, value func(*HostState) string, fixes ...string) {
+	hosts := map[string][]string{}
+	for _, h := range b.answering(allRoles...) {
+		if v := value(b.facts(h)); v != "" {
+			hosts[v] = append(hosts[v], h.Name)
+		}
+	}
+	if len(hosts) < 2 {
+		return
+	}
+	var groups []error
+	for _, v := range slices.Sorted(maps.Keys(hosts)) {
+		groups = append(groups, fmt.Errorf("%s: %s %s", report.Names(hosts[v], report.Most), what, phases.Foreign(v)))
+	}
+	b.fail(phases.CodeUnsafe.Fault("the hosts belong to different clusters", errors.Join(groups...),
+		append(fixes, "remove the wrong hosts from the file, or run hactl reset on them")...))
+}
+
+// checkOneEtcd refuses members from before a recovery, and two clusters that share a CA.
+func (b *builder) checkOneEtcd() {
+	b.checkSame("etcd cluster", func(f *HostState) string { return f.Etcd.ClusterID },
+		"to finish a recovery: hactl cluster recover")
+}
+
+// skipSilent reports the silent hosts, except those that are meant to be gone.
+func (b *builder) skipSilent() {
+	for _, h := range where(b.spec.Hosts, b.silent) {
+		if !h.Absent || b.known(h) && !b.lost(h) {
+			b.skip(h.Name+" does not answer", b.state.Silent[h.Name], "bring it back, and run the same command again",
+				"if it is gone for good, set absent: true and run: hactl cluster apply --lost "+h.Name)
+		}
+	}
+}
+
+// blocked reports whether a control plane or an etcd host is silent, and then skips the work.
+func (b *builder) blocked(work string) bool {
+	silent := where(b.spec.Hosts, func(h spec.Host) bool {
+		return (h.Role == spec.ControlPlane || h.Role == spec.Etcd) && b.silent(h) && !b.lost(h) && b.known(h)
+	})
+	if len(silent) > 0 {
+		b.skip(work+" has to wait", "no answer from "+report.Names(names(silent), report.Most))
+	}
+	return len(silent) > 0
+}
+
+func (b *builder) failUnavailable() {
+	b.fail(phases.CodeUnsafe.Fault("no control plane can reach the cluster's API", b.state.Unavailable,
+		"see what is wrong: hactl cluster status",
+		"if certificates have expired: hactl cluster renew all",
+		"if control planes are gone for good: hactl cluster recover"))
+}
+
+// noteDifferences names what differs from the file, and stays so.
+func (b *builder) noteDifferences() {
+	b.Notes = append(b.Notes, Unready(b.state.Cluster.Status)...)
+	if !b.hasPodNetwork() && len(b.spec.Manifests) == 0 {
+		b.note("nodes need a pod network: set podNetwork: flannel, or list the manifest of another one")
+	}
+	unlisted := maps.Clone(b.nodes)
+	for _, h := range b.spec.Hosts {
+		delete(unlisted, h.Name)
+		if !h.Absent && b.facts(h).Joined() {
+			b.noteRegistration(h)
+		}
+	}
+	if len(unlisted) > 0 {
+		b.note("left alone, because the file does not list them: %s",
+			report.Names(slices.Sorted(maps.Keys(unlisted)), report.Most))
+	}
+}
+
+// Unready returns a note on the nodes that are not Ready, if there are any.
+func Unready(s *health.Status) []string {
+	var names []string
+	var reason string
+	for _, n := range s.Nodes.Items {
+		if !n.Ready {
+			names, reason = append(names, n.Name), cmp.Or(reason, n.Reason)
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("not Ready: %s (%s)", report.Names(names, report.Most), phases.Foreign(reason))}
+}
+
+func (b *builder) noteRegistration(h spec.Host) {
+	var missing []string
+	wanted := b.spec.Registration(h)
+	node, listed := b.state.Cluster.Nodes[h.Name]
+	for _, taint := range wanted.Taints {
+		same := func(t corev1.Taint) bool { return t.ToString() == taint.ToString() }
+		if listed && !slices.ContainsFunc(node.Spec.Taints, same) {
+			missing = append(missing, "the taint "+taint.ToString())
+		}
+	}
+	flags := strings.NewReplacer(`"`, " ", "\n", " ").Replace(b.facts(h).KubeletFlags)
+	for _, arg := range wanted.KubeletArgs {
+		if arg.Name != "node-ip" && !strings.Contains(flags, "--"+arg.Name+"="+arg.Value+" ") {
+			missing = append(missing, "the file's value of the kubelet flag --"+arg.Name)
+		}
+	}
+	if len(missing) > 0 {
+		b.note("%s lacks %s: nodeRegistration takes effect only in a join", h.Name, strings.Join(missing, " and "))
+	}
+	if b.facts(h).ResumePending {
+		b.note("%s has not been resumed after a reboot: hactl cluster reboot --if-needed", h.Name)
+	} else if drain.Pending(&node) {
+		b.note("%s is still drained; to end that, run there: hactl node resume", h.Name)
+	}
+}

@@ -1,0 +1,138 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+const hasOldConfig = "it has the previous configuration"
+
+func (b *builder) endpointMoves(from *config.Cluster) bool {
+	to := b.spec.Cluster.ControlPlaneEndpoint
+	return !to.IsZero() && to != from.ControlPlaneEndpoint
+}
+
+// moveEndpoint follows "Change the endpoint" in docs/configuration.md, and updates cluster.
+func (b *builder) moveEndpoint(cluster *config.Cluster) {
+	if !b.endpointMoves(cluster) || b.blocked("the new endpoint") {
+		return
+	}
+	to := b.spec.Cluster.ControlPlaneEndpoint
+	for _, name := range []string{to.Host, cluster.ControlPlaneEndpoint.Host} {
+		if name != "" && !slices.Contains(cluster.APIServerSANs, name) {
+			cluster.APIServerSANs = append(slices.Clip(cluster.APIServerSANs), name)
+		}
+	}
+	cluster.ControlPlaneEndpoint = to
+	args := []string{"endpoint", "set", to.String()}
+	if lb := b.spec.Cluster.LoadBalancer; lb != nil {
+		cluster.LoadBalancer = lb
+		args = append(args, virtualIPFlags(lb)...)
+		b.add(Stage{Name: "prepare", Pace: Parallel},
+			tasks(b.joined(spec.ControlPlane), "it needs HAProxy and Keepalived", func(h spec.Host) []Step {
+				return []Step{b.software(h, cluster, "phase", "packages")}
+			})...)
+	}
+	if others := b.followers(spec.ControlPlane); len(others) > 0 {
+		const reason = "its certificate needs the new endpoint's name"
+		first := b.restart(b.lead, args...)
+		first.Partial = true
+		b.add(Stage{Name: "name endpoint", Pace: Rolling}, task(b.lead, reason, first))
+		b.roll("refresh", reason, others, "node", "refresh")
+	}
+	b.roll("move endpoint", "the file has another endpoint", []spec.Host{b.lead}, args...)
+	b.roll("refresh", "it uses the previous endpoint", b.followers(spec.ControlPlane, spec.Worker), "node", "refresh")
+}
+
+func virtualIPFlags(lb *config.LoadBalancer) []string {
+	flags := []string{"--virtual-ip", lb.Address(), "--virtual-router-id", fmt.Sprint(lb.RouterID)}
+	if lb.Interface != "" {
+		flags = append(flags, "--virtual-ip-interface", lb.Interface)
+	}
+	if lb.Unicast {
+		flags = append(flags, "--virtual-ip-unicast")
+	}
+	return flags
+}
+
+// configure applies the file's other settings, with the comparison of hactl apply.
+func (b *builder) configure(from *config.Cluster) {
+	to := b.wanted(from)
+	changes, err := rollout.Compare(from, to)
+	b.fail(err)
+	b.fail(rollout.Refuse(changes, (from.Etcd.External == nil) != (to.Etcd.External == nil)))
+	if len(changes) == 0 {
+		b.finishRollout()
+		return
+	}
+	if b.blocked("the new configuration") {
+		return
+	}
+	var settings []string
+	for _, c := range changes {
+		settings = append(settings, c.Setting)
+	}
+	input := b.encoded(rollout.Documents(to))
+	if to.HighAvailability == (config.HighAvailability{}) { // without the document, the cluster's would stay
+		input = slices.Concat(input, []byte("---\n"), b.encoded(kubeadm.EncodeOwn(&to.HighAvailability)))
+	}
+	b.add(Stage{Name: "configure", Pace: Rolling}, task(b.lead, "the file changes "+report.Names(settings, report.Most),
+		b.restart(b.lead, "apply", "--config", "-").reading(input).muting("Next: hactl encryption enable")))
+	b.roll("refresh", hasOldConfig, b.followers(spec.ControlPlane, spec.Worker), "node", "refresh")
+}
+
+// wanted returns the file's configuration, without what other stages change.
+func (b *builder) wanted(from *config.Cluster) *config.Cluster {
+	given := b.spec.Cluster
+	given.Version, given.ControlPlaneEndpoint = from.Version, from.ControlPlaneEndpoint
+	if given.Etcd.Local != nil { // Merge may write to it
+		given.Etcd.Local = new(*given.Etcd.Local)
+	}
+	given.APIServerSANs = b.certificateNames(from)
+	to := rollout.Merge(from, &given, b.spec.Kinds)
+	to.SetVersion(from.Version)
+	return to
+}
+
+// certificateNames keeps the names that the cluster has, unless the user gives them up: clients
+// that hactl cannot see may still use a previous endpoint.
+func (b *builder) certificateNames(from *config.Cluster) []string {
+	listed := b.spec.Cluster.APIServerSANs
+	isOld := func(name string) bool {
+		return !slices.Contains(listed, name) && name != from.ControlPlaneEndpoint.Host
+	}
+	all := slices.Concat(from.APIServerSANs, where(listed, func(n string) bool { return !slices.Contains(from.APIServerSANs, n) }))
+	old := strings.Join(where(all, isOld), ", ")
+	switch c := b.state.Cluster; {
+	case old == "":
+	case !b.options.ForgetOld:
+		b.note("the API servers' certificates keep %s; when no client uses that any more: --forget-old", old)
+	case b.endpointMoves(c.Config) || c.Status.Rollout != nil:
+		b.fail(phases.CodeUnsafe.Fault("nodes may still use "+old, nil, "first apply the file without --forget-old"))
+	default:
+		return slices.DeleteFunc(all, isOld)
+	}
+	return all
+}
+
+// finishRollout refreshes the nodes that an earlier run has not reached.
+func (b *builder) finishRollout() {
+	c := b.state.Cluster
+	if c.Status.Rollout == nil || b.endpointMoves(c.Config) {
+		return
+	}
+	behind := where(b.joined(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
+		return slices.Contains(c.Status.Rollout.Remaining, h.Name)
+	})
+	if len(behind) > 0 && !b.blocked("the new configuration") {
+		b.roll("refresh", hasOldConfig, behind, "node", "refresh")
+	}
+}

@@ -1,0 +1,164 @@
+package plan
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+)
+
+const (
+	pki = config.DefaultCertsDir + "/"
+	// These are the files that the facts of an etcd host must include.
+	EtcdCAKey     = pki + "etcd/ca.key"
+	EtcdUnit      = "/etc/systemd/system/hactl-etcd.service"
+	SnapshotTimer = "/etc/systemd/system/hactl-snapshots.timer"
+
+	exportDir = "/run/hactl-etcd-client/"
+)
+
+// EtcdArgs returns the arguments of a command of hactl etcd on an etcd host.
+func EtcdArgs(h spec.Host, args ...string) []string {
+	return slices.Concat([]string{"etcd"}, args, []string{"--node-name", h.Name, "--advertise-address", h.Address.String()})
+}
+
+func etcd(h spec.Host, args ...string) Step { return hactl(h, EtcdArgs(h, args...)...) }
+
+func copyFile(from spec.Host, source string, to spec.Host, path string) Step {
+	return Step{Host: to.Name, Action: Copy, SourceHost: from.Name, Source: source, Path: path}
+}
+
+func (b *builder) etcdMember(h spec.Host) *health.Member {
+	if b.state.Etcd != nil {
+		for _, m := range b.state.Etcd.Members {
+			if m.Name == h.Name {
+				return &m
+			}
+		}
+	}
+	return nil
+}
+
+func (b *builder) votes(h spec.Host) bool {
+	m := b.etcdMember(h)
+	return m != nil && m.Role != "learner" && !b.gone(h)
+}
+
+// etcdSigner returns an etcd host that stays and has the key of the CA, or will create it.
+func (b *builder) etcdSigner() spec.Host {
+	hosts := b.present(spec.Etcd)
+	for _, h := range hosts {
+		if b.facts(h).Files[EtcdCAKey] != "" && (b.state.Etcd == nil || b.votes(h)) {
+			return h
+		}
+	}
+	if b.state.Etcd == nil && len(hosts) > 0 {
+		return hosts[0]
+	}
+	b.fail(phases.CodeUnsafe.Fault("no etcd member that answers and stays has "+EtcdCAKey, nil,
+		"copy it to one of them, or replace fewer hosts at once"))
+	return spec.Host{}
+}
+
+// matchEtcdMembers makes node prepare install the minor version that the members run. They keep
+// theirs when Kubernetes is upgraded, and an etcd that is two minor versions ahead cannot join.
+func (b *builder) matchEtcdMembers(c *config.Cluster) {
+	var members []health.Member
+	if b.state.Etcd != nil {
+		members = b.state.Etcd.Members
+	} else if b.lead.Role == spec.Etcd { // the survivor of a recovery
+		members = []health.Member{{Version: b.facts(b.lead).Etcd.Installed}}
+	}
+	var oldest string
+	for _, m := range members {
+		if config.Minor(m.Version) != "" && (oldest == "" || release.Older(m.Version, oldest)) {
+			oldest = m.Version
+		}
+	}
+	if release.MinorsApart(oldest, c.EtcdTag()) > 0 {
+		c.Etcd = config.Etcd{Local: &config.LocalEtcd{ImageTag: oldest, DataDir: config.DefaultEtcdDir}}
+	}
+}
+
+// growEtcd makes all etcd hosts voting members. Each gets the CA's key, as a control plane with
+// stacked etcd does, so that any of them can be lost.
+func (b *builder) growEtcd() {
+	gone := where(b.spec.Hosts, func(h spec.Host) bool { return h.Role == spec.Etcd && b.gone(h) })
+	newcomers := where(b.present(spec.Etcd), func(h spec.Host) bool { return !b.votes(h) })
+	if len(gone)+len(newcomers) == 0 || b.blocked("the change of etcd's members") {
+		return
+	}
+	signer := b.etcdSigner()
+	newcomers = where(newcomers, func(h spec.Host) bool { return h.Name != signer.Name })
+	if b.state.Etcd == nil {
+		if b.state.Cluster != nil || slices.ContainsFunc(newcomers, func(h spec.Host) bool { return !b.facts(h).bare() }) {
+			b.fail(phases.CodeUnsafe.Fault("the etcd hosts do not report a working etcd",
+				errors.New("a new one would not have the cluster's data"), "see on one of them: hactl etcd status"))
+		}
+		b.add(Stage{Name: "create etcd", Pace: Serial, OnFailure: SpareWorkers},
+			task(signer, "there is no etcd yet", etcd(signer, "init")))
+	}
+	b.add(Stage{Name: "remove lost", Pace: Serial, OnFailure: SpareWorkers},
+		tasks(gone, "it is named in --lost", func(h spec.Host) []Step { return []Step{etcd(signer, "remove", h.Name)} })...)
+	b.joinEtcd(signer, newcomers)
+}
+
+func (b *builder) joinEtcd(signer spec.Host, newcomers []spec.Host) {
+	b.add(Stage{Name: "join etcd", Pace: Parallel, OnFailure: SpareWorkers},
+		tasks(newcomers, "it is not a voting member yet", func(h spec.Host) []Step {
+			return []Step{
+				copyFile(signer, pki+spec.EtcdCA, h, pki+spec.EtcdCA),
+				copyFile(signer, EtcdCAKey, h, EtcdCAKey),
+				etcd(h, "join", signer.EtcdURL()).muting(b.evenForNow(spec.Etcd)),
+			}
+		})...)
+}
+
+// etcdClientCredentials returns the steps that let a control plane use the etcd hosts, if any.
+func (b *builder) etcdClientCredentials(h spec.Host) []Step {
+	if len(b.spec.Present(spec.Etcd)) == 0 {
+		return nil
+	}
+	signer := b.etcdSigner()
+	export := etcd(signer, "credentials", "export", "--directory", exportDir).as(Export)
+	export.Path = exportDir
+	steps := []Step{export}
+	for _, name := range []string{spec.EtcdCA, spec.EtcdClientKey, spec.EtcdClientCert} {
+		steps = append(steps, copyFile(signer, exportDir+name, h, pki+name))
+	}
+	return append(steps, command(signer, "rm", "-rf", exportDir))
+}
+
+// dropEtcdCredentials removes what hactl reset leaves on a control plane, because it may be the
+// user's. They would give access to the etcd hosts, and conflict with those of the next cluster.
+func (b *builder) dropEtcdCredentials(h spec.Host) []Step {
+	if h.Role != spec.ControlPlane || len(b.spec.Present(spec.Etcd)) == 0 {
+		return nil
+	}
+	return []Step{command(h, "rm", "-f", pki+spec.EtcdClientKey, pki+spec.EtcdClientCert, pki+spec.EtcdCA)}
+}
+
+// stopEtcd follows "Remove an etcd host" in docs/external-etcd.md. The data is moved aside.
+func (b *builder) stopEtcd(h spec.Host) (steps []Step) {
+	f := b.facts(h)
+	if f.Files[SnapshotTimer] != "" {
+		steps = append(steps, hactl(h, "etcd", "snapshot", "schedule", "disable"))
+	}
+	if f.Files[EtcdUnit] != "" {
+		steps = append(steps, command(h, "systemctl", "disable", "--now", "hactl-etcd"))
+	} else if !f.bare() {
+		b.refuse(h, "hactl-etcd.service does not run its etcd", "remove the host as docs/external-etcd.md describes")
+	}
+	if f.Etcd.HasData {
+		// A repetition waits for an attempt that has lost its connection, and may then find nothing.
+		steps = append(steps, command(h, "flock", "/var/lib/etcd", "-c",
+			"test ! -e /var/lib/etcd/member || mv --backup=numbered -T /var/lib/etcd/member /var/lib/etcd-member.old"))
+	}
+	return append(steps,
+		command(h, "rm", "-rf", EtcdUnit, pki+spec.EtcdClientCert, pki+spec.EtcdClientKey, pki+"etcd"),
+		command(h, "systemctl", "daemon-reload"))
+}

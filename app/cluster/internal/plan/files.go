@@ -1,0 +1,99 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// stagingDir has the new content of files until hactl node reload has tried it.
+const stagingDir = "/run/hactl-staged"
+
+func write(h spec.Host, file spec.File, path string) Step {
+	return Step{Host: h.Name, Action: Write, Path: path, Source: file.From, Input: file.Content}
+}
+
+// serves reports whether a restart on a host can affect the cluster.
+func (h *HostState) serves() bool { return h.Joined() || h.Role == nodeinfo.EtcdHost }
+
+// writeFiles returns the steps for the files of a host, except those that reloadFiles rolls out.
+func (b *builder) writeFiles(h spec.Host) (steps []Step) {
+	f := b.facts(h)
+	for _, file := range b.spec.FilesOf(h) {
+		if f.Files[file.To] == file.SHA256 || len(f.Readers[file.To]) > 0 {
+			continue
+		}
+		steps = append(steps, write(h, file, file.To))
+		if f.serves() || f.LoadBalancer.Running {
+			b.noteNoRestart(h, file)
+		}
+	}
+	if !f.serves() {
+		steps = append(steps, b.reloadTask(h).Steps...)
+	}
+	return steps
+}
+
+func (b *builder) noteNoRestart(h spec.Host, file spec.File) {
+	if file.From == "" || file.To == spec.ChecksumPath { // only hactl reads these
+		return
+	}
+	c := &b.spec.Cluster
+	for _, v := range slices.Concat(c.APIServer.ExtraVolumes, c.ControllerManager.ExtraVolumes, c.Scheduler.ExtraVolumes) {
+		if h.Role == spec.ControlPlane && strings.HasPrefix(file.To+"/", strings.TrimSuffix(v.HostPath, "/")+"/") {
+			return // the component restarts for its new volume
+		}
+	}
+	note := "no component is known to read " + file.To + ", so writing it restarts nothing"
+	if dir := b.spec.Join(h, spec.Invitation{}).PatchesDir; dir != "" && strings.HasPrefix(file.To, dir) {
+		note = "joined nodes keep their patches; to replace those, run on each: hactl upgrade node --patches " + dir
+	}
+	if !slices.Contains(b.Caveats, note) {
+		b.Caveats, b.Notes = append(b.Caveats, note), append(b.Notes, note)
+	}
+}
+
+// reloadFiles changes the files that components read one host after the other, so that a wrong
+// file reaches only the first.
+func (b *builder) reloadFiles() {
+	var list []Task
+	for _, h := range where(b.present(allRoles...), func(h spec.Host) bool { return b.facts(h).serves() }) {
+		if t := b.reloadTask(h); len(t.Steps) > 0 {
+			list = append(list, t)
+		}
+	}
+	if len(list) > 0 && !b.blocked("the change of files") {
+		b.add(Stage{Name: "reload", Pace: Rolling}, list...)
+	}
+}
+
+func (b *builder) reloadTask(h spec.Host) Task {
+	f, t := b.facts(h), task(h, "")
+	var paths, readers []string
+	for _, file := range b.spec.FilesOf(h) {
+		if len(f.Readers[file.To]) > 0 && (f.Files[file.To] != file.SHA256 || slices.Contains(f.Unread, file.To)) {
+			t.Steps = append(t.Steps, write(h, file, stagingDir+file.To))
+			paths, readers = append(paths, file.To), append(readers, f.Readers[file.To]...)
+		}
+	}
+	if len(paths) > 0 {
+		slices.Sort(readers)
+		t.Reason = "new content for " + phases.Foreign(report.Names(slices.Compact(readers), report.Most))
+		t.Steps = append(t.Steps, b.reload(h, paths...)...)
+	}
+	return t
+}
+
+// reload returns the steps that put files of stagingDir into use.
+func (b *builder) reload(h spec.Host, paths ...string) []Step {
+	args := append([]string{"node", "reload", "--from", stagingDir}, paths...)
+	step := hactl(h, args...)
+	if b.facts(h).serves() {
+		step = b.restart(h, args...)
+	}
+	return []Step{step, command(h, "rm", "-rf", stagingDir)}
+}

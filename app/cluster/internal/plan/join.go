@@ -1,0 +1,97 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/phases/health"
+)
+
+// Kubectl returns a command line for kubectl on a control plane. It uses that host's own API
+// server, because a load balancer may not have noticed a new one yet.
+func Kubectl(s *spec.Spec, h spec.Host, args ...string) []string {
+	return slices.Concat([]string{"kubectl"}, args,
+		[]string{"--kubeconfig", config.KubernetesDir + "/admin.conf", "--server", s.APIServer(h).URL()})
+}
+
+// ManifestCommand returns kubectl's apply or diff for a manifest on standard input.
+func ManifestCommand(s *spec.Spec, h spec.Host, verb string) []string {
+	return Kubectl(s, h, verb, "--server-side", "--field-manager", "hactl-cluster", "--filename", "-")
+}
+
+// newcomers returns the hosts that have yet to become nodes, and can do so now.
+func (b *builder) newcomers() []spec.Host {
+	return where(b.present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
+		return !b.members[h.Name] && (h.Role == spec.Worker || !b.blocked("the join of "+h.Name))
+	})
+}
+
+// join adds hosts to the cluster, with a token that exists only meanwhile. The lead installs the
+// pod network and the manifests at the same time.
+func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
+	b.Endpoint = (&config.Init{Cluster: *cluster, Local: b.spec.APIServer(b.lead)}).Endpoint()
+	b.deleteLeftTokens()
+	joins := tasks(hosts, "it is not a node yet", func(h spec.Host) []Step {
+		b.members[h.Name] = true
+		return []Step{hactl(h, "join", "--config", "-").as(Join).muting(b.evenForNow(spec.ControlPlane))}
+	})
+	if len(hosts) == 0 {
+		b.add(Stage{Name: "addons", Pace: Serial}, b.addons(cluster))
+		return
+	}
+	token := hactl(b.lead, "token", "create", "--ttl", "2h", "--description", tokenDescription)
+	if slices.ContainsFunc(hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane }) {
+		token.Command = append(token.Command, "--control-plane")
+		if c := b.state.Cluster; c != nil && c.Status.Uploaded.There {
+			b.note("the uploaded certificates get a new key, so earlier keys and shared secrets join no more control planes")
+		}
+	}
+	b.add(Stage{Name: "create token", Pace: Serial, OnFailure: SpareWorkers},
+		task(b.lead, "hosts need it to join", token.as(Invite)))
+	b.add(Stage{Name: "join", Pace: Parallel, OnFailure: SpareWorkers}, append([]Task{b.addons(cluster)}, joins...)...)
+	b.add(Stage{Name: "delete token", Pace: Serial, OnFailure: CleanUp},
+		task(b.lead, "the joins have ended", hactl(b.lead, "token", "delete").as(Revoke)))
+	if b.hasPodNetwork() {
+		b.add(Stage{Name: "wait", Pace: Serial},
+			task(b.lead, "hosts have joined", Step{Host: b.lead.Name, Action: Await, Ready: names(hosts)}))
+	}
+}
+
+// evenForNow returns the warning about an even number of etcd members, unless that will stay so.
+func (b *builder) evenForNow(members spec.Role) string {
+	if len(b.spec.Present(members))%2 == 0 {
+		return ""
+	}
+	return "voting members: an even number"
+}
+
+func (b *builder) addons(cluster *config.Cluster) Task {
+	t := task(b.lead, "the cluster lacks the pod network, or differs from a manifest")
+	var now Cluster
+	if b.state.Cluster != nil {
+		now = *b.state.Cluster
+	}
+	if name := b.spec.PodNetwork; name != "" && !now.HasPodNetwork {
+		// Without a file, the phase would take defaults if a join made the API unready for a moment.
+		c := b.spec.Init(b.lead)
+		c.Cluster = *cluster
+		step := hactl(b.lead, "init", "phase", "pod-network", "--pod-network", name, "--config", "-")
+		t.Steps = append(t.Steps, step.reading(b.encoded(kubeadm.EncodeInit(c))))
+	}
+	for _, m := range b.spec.Manifests {
+		if !slices.Contains(now.Applied, m.From) {
+			step := command(b.lead, ManifestCommand(b.spec, b.lead, "apply")...).reading(m.Content)
+			step.Source = m.From
+			t.Steps = append(t.Steps, step)
+		}
+	}
+	return t
+}
+
+// hasPodNetwork reports whether new nodes are known to become Ready.
+func (b *builder) hasPodNetwork() bool {
+	return b.spec.PodNetwork != "" || b.state.Cluster != nil &&
+		slices.ContainsFunc(b.state.Cluster.Status.Nodes.Items, func(n health.Node) bool { return n.Ready })
+}

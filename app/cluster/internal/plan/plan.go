@@ -1,0 +1,171 @@
+// Package plan decides what to run on which host. A plan is a pure function of the file and of
+// what the hosts report: this package does no I/O, and keeps no state between runs.
+//
+// A plan only orders commands that a person could type. Each node still decides whether its
+// command is safe.
+package plan
+
+import (
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+)
+
+// Plan is a list of stages, each of which begins when the previous one has ended.
+type Plan struct {
+	Stages []Stage `json:"stages"`
+	// Skipped is what the file asks for, but cannot be done now.
+	Skipped []phases.Finding `json:"skipped,omitempty"`
+	Notes   []string         `json:"notes,omitempty"`
+
+	// Caveats are those notes that still hold after the run, although no later plan has them.
+	Caveats []string `json:"-"`
+	// Observers are the control planes to ask for the cluster's status.
+	Observers []string `json:"-"`
+	// Endpoint is where hosts join.
+	Endpoint config.HostPort `json:"-"`
+}
+
+// Stage is a set of tasks, at most one for each host.
+type Stage struct {
+	Name  string `json:"name"`
+	Pace  Pace   `json:"pace"`
+	Tasks []Task `json:"tasks"`
+
+	OnFailure OnFailure `json:"-"`
+	// KeyFile is where control planes keep the secret of a Staged CA rotation. Resumes says that
+	// the rotation has begun already.
+	KeyFile string `json:"-"`
+	Resumes bool   `json:"-"`
+}
+
+// Pace says when the tasks of a stage begin.
+type Pace string
+
+const (
+	// Parallel tasks all begin at once.
+	Parallel Pace = "parallel"
+	// Serial tasks run one after the other.
+	Serial Pace = "serial"
+	// Rolling tasks disrupt their hosts. They run one at a time, and for workers then in waves,
+	// each when the cluster has recovered from the previous one.
+	Rolling Pace = "rolling"
+)
+
+// OnFailure says whether a stage still runs after a task has failed.
+type OnFailure int
+
+const (
+	// Stop skips the stage.
+	Stop OnFailure = iota
+	// SpareWorkers runs it if only workers have failed, without those.
+	SpareWorkers
+	// CleanUp always runs it.
+	CleanUp
+)
+
+// Task is a sequence of steps for the sake of one host. Some of them may run on other hosts.
+type Task struct {
+	Host   string    `json:"host"`
+	Role   spec.Role `json:"role"`
+	Reason string    `json:"reason"`
+	Steps  []Step    `json:"steps"`
+}
+
+// Step is one action on one host.
+type Step struct {
+	Host    string   `json:"host"`
+	Action  Action   `json:"action"`
+	Command []string `json:"command,omitempty"`
+	// Path is the file to write. Source is where its content is: on SourceHost, or else locally.
+	Path       string `json:"path,omitempty"`
+	Source     string `json:"source,omitempty"`
+	SourceHost string `json:"sourceHost,omitempty"`
+
+	// Input is the standard input of Command, or the content of Path. It may be secret.
+	Input []byte `json:"-"`
+	// Partial accepts a result with a failing exit code, because later steps do the rest.
+	Partial bool `json:"-"`
+	// Mute is part of a warning that is right for the command alone, but not within this plan.
+	Mute string `json:"-"`
+	// BootID is that of the boot which Reboot ends.
+	BootID string `json:"-"`
+	// Ready names the nodes that Await waits for.
+	Ready []string `json:"-"`
+	// Parts are the files that Load writes.
+	Parts []Part `json:"-"`
+}
+
+// Part is a file from a bundle. Write writes the same content each time.
+type Part struct {
+	Path   string
+	Write  func(io.Writer) error
+	SHA256 func() (string, error)
+}
+
+// Action is a kind of step.
+type Action string
+
+// The actions.
+const (
+	Run      Action = "run"       // runs Command
+	Install  Action = "install"   // installs this version of hactl
+	Write    Action = "write"     // writes Input to Path
+	Upload   Action = "upload"    // streams a large local file to Path
+	Load     Action = "load"      // streams Parts into the directory Path
+	Copy     Action = "copy"      // copies a file from another host to Path
+	Export   Action = "export"    // runs Command, after removing what an earlier attempt has left at Path
+	Invite   Action = "invite"    // runs Command, and keeps the token that it creates
+	Join     Action = "join"      // runs Command with a configuration that has the token
+	Revoke   Action = "revoke"    // runs Command with the token's ID as a further argument
+	Discard  Action = "discard"   // runs Command, which may find its tokens deleted already
+	Forget   Action = "forget"    // runs Command, which may find the task's host removed already
+	Reboot   Action = "reboot"    // runs Command, and waits for the next boot
+	Await    Action = "await"     // waits until the nodes in Ready are
+	AwaitAPI Action = "await-api" // waits until all API servers and etcd members work
+
+	Lend         Action = "lend"          // runs Command, and writes the kubeconfig that it issues to Path on the task's host
+	AwaitKubelet Action = "await-kubelet" // waits until the kubelet has a valid certificate
+)
+
+func (s Step) muting(warning string) Step {
+	s.Mute = warning
+	return s
+}
+
+// Title names a step in a few words.
+func (s Step) Title() string {
+	switch s.Action {
+	case Install:
+		return "install hactl"
+	case Write, Upload:
+		return "write " + s.Path
+	case Load:
+		return "copy software to " + s.Path
+	case Copy:
+		return "copy " + s.Path + " from " + s.SourceHost
+	case Await:
+		return "wait until the nodes are Ready"
+	case AwaitKubelet:
+		return "wait for a new certificate"
+	case AwaitAPI:
+		return "wait for the control plane"
+	}
+	words := s.Command
+	if i := slices.IndexFunc(words, func(w string) bool { return strings.HasPrefix(w, "-") }); i > 0 {
+		words = words[:i]
+	}
+	return strings.TrimPrefix(strings.Join(words, " "), "hactl ")
+}
+
+// Steps returns the number of steps.
+func (s Stage) Steps() (n int) {
+	for _, t := range s.Tasks {
+		n += len(t.Steps)
+	}
+	return n
+}

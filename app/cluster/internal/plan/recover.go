@@ -1,0 +1,236 @@
+package plan
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
+)
+
+const (
+	snapshotPath = "/var/lib/hactl/recover.snapshot"
+	isStale      = "its member belongs to the old etcd"
+)
+
+// Snapshot is a local snapshot to recover from.
+type Snapshot struct {
+	File string
+	// KeyFlag is the flag of hactl recover that reads Key; "" for a snapshot that is not encrypted.
+	KeyFlag string
+	Key     []byte
+	// Pins are hashes of which the CA in the snapshot must have one; none means any.
+	Pins []string
+}
+
+// Recover returns the plan that brings back an etcd without a quorum: from the member
+// with the latest data, or from the snapshot if it has a File. The facts must include etcd's log.
+func Recover(s *spec.Spec, state *State, o Options, from Snapshot) (*Plan, error) {
+	// Addons are part of the recovered data.
+	withoutAddons := *s
+	withoutAddons.PodNetwork, withoutAddons.Manifests = "", nil
+	return build(&withoutAddons, state, o, func(b *builder) {
+		survivors := where(b.answering(b.memberRole()), func(h spec.Host) bool { return b.facts(h).Etcd.HasData })
+		b.checkRecoverable()
+		switch working := b.workingMember(survivors); {
+		case b.refused():
+		case working.Name != "" && !b.facts(working).Etcd.Recovering:
+			b.lead = working
+			b.finishRecovery(survivors)
+		case b.memberRole() == spec.Etcd && (from.File != "" || len(survivors) == 0):
+			b.fail(phases.CodeUsage.Fault("hactl cluster recovers etcd hosts only from their own data", nil,
+				"restore a snapshot on one of them, as docs/recovery.md describes", "then add the others: hactl cluster apply"))
+		case from.File != "":
+			b.restore(from, survivors)
+		default:
+			b.recoverFromLog(survivors)
+		}
+	})
+}
+
+// memberRole is the role of the hosts that run etcd.
+func (b *builder) memberRole() spec.Role {
+	if len(b.spec.Present(spec.Etcd)) > 0 {
+		return spec.Etcd
+	}
+	return spec.ControlPlane
+}
+
+// workingMember returns a host whose etcd has a quorum, or the zero value.
+func (b *builder) workingMember(survivors []spec.Host) spec.Host {
+	if b.memberRole() == spec.ControlPlane {
+		return b.lead
+	}
+	for _, h := range survivors {
+		if m := b.etcdMember(h); m != nil && m.Error == "" {
+			return h
+		}
+	}
+	return spec.Host{}
+}
+
+func (b *builder) checkRecoverable() {
+	if b.spec.Cluster.Etcd.Local == nil && b.memberRole() != spec.Etcd || b.spec.Cluster.Datastore != nil {
+		b.fail(phases.CodeUsage.Fault("hactl cluster recovers only an etcd whose hosts are in the file", nil,
+			"run hactl recover on the host, as docs/recovery.md describes"))
+	}
+	for _, h := range where(b.spec.Hosts, b.silent) {
+		if h.Role == b.memberRole() && !b.lost(h) {
+			b.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it may have newer data, or still serve clients",
+				errors.New(b.state.Silent[h.Name]), "bring it back", "or make sure that it stays off, and add: --lost "+h.Name))
+		} else if !h.Absent {
+			b.note("%s does not answer; when it is back or replaced: hactl cluster apply", h.Name)
+		}
+	}
+	if len(b.present(spec.ControlPlane)) == 0 {
+		b.fail(phases.CodeUnsafe.Fault("no control plane of the file answers", nil, "add a new one to the file"))
+	}
+}
+
+func (b *builder) recoverFromLog(survivors []spec.Host) {
+	if len(survivors) == 0 {
+		b.fail(phases.CodeUnsafe.Fault("no control plane has data of etcd", nil, "name a snapshot: --snapshot FILE"))
+		return
+	}
+	reason := "its recovery was interrupted"
+	if i := slices.IndexFunc(survivors, func(h spec.Host) bool { return b.facts(h).Etcd.Recovering }); i >= 0 {
+		b.lead = survivors[i]
+	} else {
+		b.lead = b.latest(survivors)
+		log := b.facts(b.lead).Etcd
+		reason = fmt.Sprintf("its log ends last, at term %d and index %d", log.Term, log.Index)
+		b.add(Stage{Name: "check", Pace: Serial}, task(b.lead, "it refuses a needless recovery", hactl(b.lead, "recover", "--dry-run")))
+	}
+	stale := b.usedHosts()
+	b.prepareRejoin(stale)
+	b.add(Stage{Name: "stop", Pace: Parallel}, tasks(stale, "it must not serve its old data", func(h spec.Host) []Step {
+		return []Step{hactl(h, "node", "stop", "--yes")}
+	})...)
+	b.add(Stage{Name: "recover", Pace: Serial}, task(b.lead, reason, hactl(b.lead, "recover", "--yes")))
+	b.rejoin(stale)
+}
+
+// latest compares logs as an election does, so that no confirmed write is lost.
+func (b *builder) latest(survivors []spec.Host) spec.Host {
+	b.checkOneEtcd()
+	gone := where(b.spec.Hosts, func(h spec.Host) bool {
+		return h.Role == b.memberRole() && (b.lost(h) || b.facts(h) != nil && !h.Absent && !b.facts(h).Etcd.HasData)
+	})
+	intact := where(survivors, func(h spec.Host) bool { return !b.lost(h) })
+	if len(intact) > len(gone) {
+		b.fail(phases.CodeUnsafe.Fault("most members have their data, so etcd can regain its quorum", b.state.Unavailable,
+			"see what is wrong: hactl cluster status", "keep lost hosts in the file, and name them in --lost"))
+	}
+	for _, h := range intact {
+		if b.facts(h).Etcd.Index == 0 {
+			b.refuse(h, "the end of its etcd log cannot be read", "to give up its data: --lost "+h.Name)
+		}
+	}
+	if len(intact) == 0 {
+		b.fail(phases.CodeUsage.Fault("--lost names every host that has data", nil, "leave out the one to keep"))
+		return survivors[0]
+	}
+	return slices.MaxFunc(intact, func(x, y spec.Host) int {
+		p, q := b.facts(x).Etcd, b.facts(y).Etcd
+		return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index))
+	})
+}
+
+// finishRecovery replaces the members that an interrupted run has stopped, but not yet reset.
+func (b *builder) finishRecovery(survivors []spec.Host) {
+	stale := where(survivors, func(h spec.Host) bool { return b.facts(h).Etcd.ClusterID != b.facts(b.lead).Etcd.ClusterID })
+	if len(stale) == 0 {
+		b.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, so there is nothing to recover", nil,
+			"to add or replace hosts: hactl cluster apply"))
+	}
+	for _, h := range stale {
+		if !b.facts(h).ResumePending && !b.lost(h) {
+			b.refuse(h, "it has another etcd than "+b.lead.Name+", which works", "to give up its data: --lost "+h.Name)
+		}
+	}
+	b.prepareRejoin(stale)
+	b.rejoin(stale)
+}
+
+func (b *builder) restore(from Snapshot, survivors []spec.Host) {
+	b.lead = b.present(spec.ControlPlane)[0]
+	for _, h := range survivors {
+		if f := b.facts(h); h.Name != b.lead.Name || f.Joined() && !f.Etcd.Recovering {
+			b.refuse(h, "it has data of etcd, which may be newer than the snapshot",
+				"leave out --snapshot, or first run there: hactl reset --force")
+		}
+	}
+	restore := hactl(b.lead, "recover", "--yes", "--snapshot", snapshotPath,
+		"--node-name", b.lead.Name, "--apiserver-advertise-address", b.lead.Address.String())
+	for _, pin := range from.Pins {
+		restore.Command = append(restore.Command, "--ca-cert-hash", pin)
+	}
+	if from.KeyFlag != "" {
+		restore.Command, restore.Input = append(restore.Command, from.KeyFlag, "-"), from.Key
+	}
+	stale := b.usedHosts()
+	b.prepareRejoin(stale)
+	b.add(Stage{Name: "restore", Pace: Serial}, task(b.lead, "no control plane has data",
+		Step{Host: b.lead.Name, Action: Upload, Source: from.File, Path: snapshotPath}, restore))
+	b.add(Stage{Name: "clean up", Pace: Serial, OnFailure: CleanUp},
+		task(b.lead, "the snapshot has the cluster's keys", command(b.lead, "rm", "-f", snapshotPath)))
+	b.rejoin(stale)
+}
+
+// usedHosts returns the hosts of etcd besides the lead that have something of the old cluster.
+func (b *builder) usedHosts() []spec.Host {
+	return where(b.answering(b.memberRole()), func(h spec.Host) bool { return h.Name != b.lead.Name && !b.facts(h).bare() })
+}
+
+func (b *builder) outsiders() []spec.Host {
+	return where(b.present(spec.ControlPlane), func(h spec.Host) bool { return !b.members[h.Name] })
+}
+
+// prepareRejoin installs software for the version that the survivor runs, which an unfinished
+// upgrade may have left behind the file's.
+func (b *builder) prepareRejoin(stale []spec.Host) {
+	cluster := b.spec.Cluster
+	if b.lead.Role == spec.Etcd {
+		b.prepare(&cluster, nil)
+		return
+	}
+	if version := b.facts(b.lead).APIServerVersion; exactVersion.MatchString(version) {
+		cluster.SetVersion(version)
+	}
+	b.prepare(&cluster, b.outsiders())
+	b.balance(b.present(spec.LoadBalancer), "it must reach the recovered control plane", where([]spec.Host{b.lead},
+		func(h spec.Host) bool { return h.Absent })...)
+	for _, h := range stale {
+		b.members[h.Name] = false
+	}
+	b.members[b.lead.Name] = true
+}
+
+func (b *builder) rejoin(stale []spec.Host) {
+	if b.lead.Role == spec.Etcd {
+		b.rejoinEtcdHosts(stale)
+		return
+	}
+	b.add(Stage{Name: "reset", Pace: Serial}, tasks(stale, isStale, func(h spec.Host) []Step {
+		return []Step{hactl(h, "reset", "--force").muting("would keep counting it as dead"), b.forgetAfterReset(h)}
+	})...)
+	b.join(&b.spec.Cluster, b.outsiders())
+	b.awaitControlPlane(b.lead)
+}
+
+func (b *builder) rejoinEtcdHosts(stale []spec.Host) {
+	if b.facts(b.lead).Files[EtcdCAKey] == "" {
+		b.refuse(b.lead, "it lacks "+EtcdCAKey+", so no other host could join it", "copy that file to it")
+	}
+	b.add(Stage{Name: "reset", Pace: Serial}, tasks(stale, isStale, func(h spec.Host) []Step {
+		return append(b.stopEtcd(h), hactl(h, "node", "resume"))
+	})...)
+	b.joinEtcd(b.lead, where(b.present(spec.Etcd), func(h spec.Host) bool {
+		return b.facts(h).bare() || slices.Contains(names(stale), h.Name)
+	}))
+	if len(b.joined(spec.ControlPlane)) == len(b.spec.Present(spec.ControlPlane)) {
+		b.awaitControlPlane(b.lead)
+	}
+}

@@ -1,0 +1,90 @@
+package plan
+
+import (
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+)
+
+const (
+	bootstrapConf = config.KubernetesDir + "/bootstrap-kubelet.conf"
+	hasCA         = "it has the CA's certificate"
+)
+
+// Renew returns the plan that renews all certificates, or one CA as hactl certs renew names it.
+// It needs no API, because expired certificates take that down.
+func Renew(s *spec.Spec, state *State, o Options, name string) (*Plan, error) {
+	return build(s, state, o, func(b *builder) {
+		b.checkOneEtcd()
+		b.skipSilent()
+		switch planes := b.joined(spec.ControlPlane); {
+		case len(planes) == 0:
+			b.failUnavailable()
+		case name == "all":
+			b.lead = planes[0]
+			b.renewAll()
+		default:
+			b.renewCA(name)
+		}
+	})
+}
+
+func (b *builder) renewAll() {
+	const reason = "it has certificates"
+	b.add(Stage{Name: "renew", Pace: Serial}, tasks(b.inService(spec.Etcd, spec.ControlPlane), reason, func(h spec.Host) []Step {
+		renew := hactl(h, "certs", "renew", "all")
+		if h.Role == spec.Etcd {
+			return []Step{renew}
+		}
+		return append(b.etcdClientCredentials(h), renew)
+	})...)
+	if len(where(b.spec.Present(spec.Etcd, spec.ControlPlane), b.silent)) == 0 {
+		b.awaitControlPlane(b.lead)
+	}
+	b.readmitWorkers()
+}
+
+// readmitWorkers lends each expired kubelet a short-lived certificate, with which it requests its
+// own. Another join would do that too, but replace the kubelet's settings.
+func (b *builder) readmitWorkers() {
+	expired := where(b.joined(spec.Worker), func(h spec.Host) bool { return b.facts(h).Kubelet.Expired && !h.Absent })
+	b.add(Stage{Name: "renew kubelets", Pace: Parallel}, tasks(expired, "its kubelet's certificate has expired", func(h spec.Host) []Step {
+		lend := hactl(b.lead, "kubeconfig", "user", "--client-name", "system:node:"+h.Name,
+			"--org", "system:nodes", "--validity-period", "1h").as(Lend)
+		lend.Path = bootstrapConf
+		return []Step{
+			lend, command(h, "systemctl", "restart", "kubelet"),
+			{Host: h.Name, Action: AwaitKubelet}, command(h, "rm", "-f", bootstrapConf),
+		}
+	})...)
+}
+
+func (b *builder) renewCA(name string) {
+	hosts := b.joined(spec.ControlPlane)
+	if name == "ca" {
+		hosts = b.joined(spec.ControlPlane, spec.Worker)
+	}
+	external := name == "etcd-ca" && b.spec.Cluster.Etcd.External != nil
+	switch {
+	case external && len(b.spec.Present(spec.Etcd)) == 0:
+		b.fail(phases.CodeUsage.Fault("etcd is external, and the file does not list its hosts", nil, "renew the CA where its key is"))
+	case b.state.Cluster == nil:
+		b.fail(phases.CodeUnsafe.Fault("a CA is renewed through the API, which does not answer", b.state.Unavailable,
+			"if the CA has expired, follow docs/certificate-renewal.md"))
+	case b.blocked("the renewal"):
+	case external:
+		b.renewEtcdHostsCA()
+	default:
+		b.roll("renew "+name, hasCA, hosts, "certs", "renew", name)
+	}
+}
+
+// renewEtcdHostsCA copies the new certificate, because etcd hosts cannot publish it in the API.
+func (b *builder) renewEtcdHostsCA() {
+	const file = pki + spec.EtcdCA
+	signer := b.etcdSigner()
+	b.add(Stage{Name: "renew etcd-ca", Pace: Serial}, task(signer, "it has the CA's key", hactl(signer, "certs", "renew", "etcd-ca")))
+	b.add(Stage{Name: "reload", Pace: Rolling}, tasks(b.inService(spec.Etcd, spec.ControlPlane), hasCA, func(h spec.Host) []Step {
+		return append([]Step{copyFile(signer, file, h, stagingDir+file)}, b.reload(h, file)...)
+	})...)
+}

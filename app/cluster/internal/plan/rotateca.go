@@ -1,0 +1,152 @@
+package plan
+
+import (
+	"maps"
+	"path"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/rotation"
+)
+
+// suppliedKeysDir is in memory, so that the user's keys do not outlast a reboot there.
+const suppliedKeysDir = "/run/hactl-new-keys"
+
+// CARotation holds the arguments of hactl certs rotate-ca.
+type CARotation struct {
+	// Keys begin a rotation; without them, it continues.
+	Keys []string
+	// Supplied are the user's new keys and certificates, by their names in Files.
+	Supplied                map[string][]byte
+	Finish, Rollback, Force bool
+}
+
+func (r CARotation) names(key string) bool {
+	return slices.Contains(r.Keys, key) || slices.Contains(r.Keys, "all")
+}
+
+// Files returns the files of the named keys, relative to the certificates directory.
+func (r CARotation) Files() (list []string) {
+	for key, files := range map[string][]string{
+		"ca":             {"ca.crt", "ca.key"},
+		"front-proxy-ca": {"front-proxy-ca.crt", "front-proxy-ca.key"},
+		"etcd-ca":        {"etcd/ca.crt", "etcd/ca.key"},
+		"sa":             {"sa.key", "sa.pub"},
+	} {
+		if r.names(key) {
+			list = append(list, files...)
+		}
+	}
+	slices.Sort(list)
+	return list
+}
+
+// roles returns those that may take part. Only the nodes know the keys of a rotation that continues.
+func (r CARotation) roles() []spec.Role {
+	roles, continues := []spec.Role{spec.ControlPlane}, len(r.Keys) == 0
+	if continues || r.names("etcd-ca") {
+		roles = append(roles, spec.Etcd)
+	}
+	if continues || r.names("ca") || r.names("sa") {
+		roles = append(roles, spec.Worker)
+	}
+	return roles
+}
+
+func (r CARotation) flags() (list []string) {
+	for flag, set := range map[string]bool{"--finish": r.Finish, "--rollback": r.Rollback, "--force": r.Force} {
+		if set {
+			list = append(list, flag)
+		}
+	}
+	slices.Sort(list)
+	return list
+}
+
+// RotateCA returns the plan that takes all hosts through a CA rotation, as far as r allows.
+func RotateCA(s *spec.Spec, state *State, o Options, r CARotation) (*Plan, error) {
+	return build(s, state, o, func(b *builder) {
+		if len(r.Keys) == 0 && !r.Finish && !r.Rollback && state.Cluster != nil && b.rotation(rotation.CA) == nil {
+			b.fail(phases.CodeUsage.Fault("no CA rotation is under way", nil, "to begin one, name the keys: hactl cluster rotate-ca all"))
+		}
+		if b.refuseListedKeys(r); !b.prepareRotation(r.roles()...) {
+			return
+		}
+		b.noteUnlisted(r)
+		rotate, starter := []string{"certs", "rotate-ca"}, b.starter()
+		first, then := slices.Concat(rotate, r.Keys, r.flags()), slices.Concat(rotate, r.flags())
+		var supply, cleanUp []Step
+		if len(r.Supplied) > 0 {
+			first, cleanUp = append(first, "--from", suppliedKeysDir), []Step{command(starter, "rm", "-rf", suppliedKeysDir)}
+		}
+		for _, name := range slices.Sorted(maps.Keys(r.Supplied)) {
+			supply = append(supply, Step{Host: starter.Name, Action: Write, Path: path.Join(suppliedKeysDir, name), Input: r.Supplied[name]})
+		}
+		b.add(Stage{Name: "supply keys", Pace: Serial}, task(starter, "it begins the rotation", slices.Concat(cleanUp, supply)...))
+		stage := Stage{Name: "rotate", KeyFile: path.Join(s.Cluster.CertificatesDir, nodefiles.RotationKey)}
+		stage.Resumes = b.rotation(rotation.CA) != nil
+		b.staged(stage, "it uses the cluster's keys", b.inService(r.roles()...), first, then)
+		b.add(Stage{Name: "clean up", Pace: Serial, OnFailure: CleanUp}, task(starter, "it has a copy of your keys", cleanUp...))
+		if r.Finish {
+			b.note("the old keys, and all kubeconfigs and tokens of them, are refused for good")
+		}
+	})
+}
+
+// refuseListedKeys refuses a file with which Apply would write the old keys back.
+func (b *builder) refuseListedKeys(r CARotation) {
+	for _, h := range b.spec.Hosts {
+		for _, f := range b.spec.FilesOf(h) {
+			if slices.ContainsFunc(r.Files(), func(name string) bool { return f.To == path.Join(b.spec.Cluster.CertificatesDir, name) }) {
+				b.fail(phases.CodeUnsafe.Fault("hactl cluster apply would write the old "+f.To+" back", nil,
+					"remove it from files: only the creation of the cluster needed it"))
+			}
+		}
+	}
+}
+
+func (b *builder) noteUnlisted(r CARotation) {
+	unlisted := maps.Clone(b.nodes)
+	for _, h := range b.spec.Hosts {
+		delete(unlisted, h.Name)
+	}
+	if len(unlisted) > 0 && slices.Contains(r.roles(), spec.Worker) {
+		b.note("each stage may stop for nodes that the file does not list: %s", report.Names(slices.Sorted(maps.Keys(unlisted)), report.Most))
+	}
+}
+
+// respectCARotation reminds Apply's user of a rotation, and refuses etcd hosts that would miss it.
+// Nodes refuse their own commands.
+func (b *builder) respectCARotation() {
+	if b.rotation(rotation.CA) == nil {
+		return
+	}
+	b.note("a CA rotation is under way: hactl cluster rotate-ca --status")
+	for _, h := range b.present(spec.Etcd) {
+		if b.facts(h).Role == nodeinfo.None {
+			b.refuse(h, "etcd cannot grow during a CA rotation", "first: hactl cluster rotate-ca --finish")
+		}
+	}
+}
+
+// checkSameCA is checkSame for a CA. While it is rotated, hosts sign with different ones, but each
+// trusts them both.
+func (b *builder) checkSameCA(what string, signer func(*HostState) string) {
+	hosts := where(b.answering(allRoles...), func(h spec.Host) bool { return signer(b.facts(h)) != "" })
+	signers := map[string]bool{}
+	for _, h := range hosts {
+		signers[signer(b.facts(h))] = true
+	}
+	for _, h := range hosts {
+		for hash := range signers {
+			if f := b.facts(h); hash != signer(f) && !slices.Contains(f.OtherCACertHashes, hash) {
+				b.checkSame(what, signer)
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package plan
+
+import (
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/upgrade"
+)
+
+// State is what the hosts report. A host that is in neither map was left out with --limit.
+type State struct {
+	Hosts map[string]*HostState
+	// Silent says why a host does not answer.
+	Silent map[string]string
+	// Cluster is nil if no API server answers; Unavailable then says why.
+	Cluster     *Cluster
+	Unavailable error
+	// Etcd is what the hosts with the role etcd say about themselves, or nil.
+	Etcd *health.Etcd
+}
+
+// HostState is what one host reports.
+type HostState struct {
+	nodeinfo.Facts
+	// Installed means that it has this version of hactl.
+	Installed bool
+	// BootedAt is by the operator's clock.
+	BootedAt time.Time
+	// BalancerCurrent means that BalancerCommands would change nothing.
+	BalancerCurrent bool
+	// KubeletFlags is read only where the file sets some.
+	KubeletFlags string
+}
+
+// Cluster is what one control plane reports about the whole cluster. Only Apply needs more
+// than Via and Status.
+type Cluster struct {
+	Via    string
+	Status *health.Status
+
+	Config *config.Cluster
+	// Nodes have only their metadata and specification.
+	Nodes map[string]corev1.Node
+	// Upgrade is nil unless UpgradeDue.
+	Upgrade       *upgrade.Plan
+	HasPodNetwork bool
+	// Applied are the manifests that would change nothing.
+	Applied []string
+}
+
+// Joined reports whether a host has finished becoming a node.
+func (h *HostState) Joined() bool {
+	return h != nil && !h.Unfinished && spec.Role(h.Role).IsNode()
+}
+
+// bare reports whether a host is known to have nothing of a cluster.
+func (h *HostState) bare() bool {
+	return h != nil && h.Role == nodeinfo.None && !h.Etcd.HasData && len(h.Problems) == 0
+}
+
+// Knows reports whether a cluster has a Node or a stacked etcd member of that name.
+func Knows(s *health.Status, name string) bool {
+	return slices.ContainsFunc(s.Nodes.Items, func(n health.Node) bool { return n.Name == name }) ||
+		!s.Etcd.External && slices.ContainsFunc(s.Etcd.Members, func(m health.Member) bool { return m.Name == name })
+}

@@ -1,0 +1,219 @@
+package plan
+
+import (
+	"cmp"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/kubeletunit"
+	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/upgrade"
+)
+
+var exactVersion = regexp.MustCompile(`^v\d+\.\d+\.\d+[\w.+-]{0,64}$`)
+
+// UpgradeDue reports whether Apply needs the result of hactl upgrade plan.
+func UpgradeDue(s *spec.Spec, state *State) bool {
+	want, c := s.Cluster.Version, state.Cluster.Config
+	differs := func(h spec.Host) bool {
+		f := state.Hosts[h.Name]
+		return f.Joined() && (f.behind(c) || f.kubeletVersion() != want)
+	}
+	return c.Version != want || c.Emulated() != "" || slices.ContainsFunc(s.Present(spec.ControlPlane), differs)
+}
+
+// behind reports whether a control plane has yet to follow the cluster's version or emulation.
+func (h *HostState) behind(c *config.Cluster) bool {
+	return h.APIServerVersion != c.Version || h.EmulatedVersion != c.Emulated()
+}
+
+func (h *HostState) kubeletVersion() string { return cmp.Or(h.Kubelet.Running, h.Kubelet.Installed) }
+
+// upgrader adds the stages of an upgrade, and tracks the versions after them.
+type upgrader struct {
+	*builder
+	version          string            // of the cluster's configuration
+	kubelets         map[string]string // by host
+	adopted          map[string]bool   // hosts whose kubelets hactl has taken over
+	behind           []spec.Host       // control planes that an earlier run has not completed
+	emulating, saved bool
+}
+
+// upgrade takes the cluster to the file's version, along the path that a control plane has
+// worked out. Of that answer it uses only the versions and the number of rounds for etcd.
+func (b *builder) upgrade() {
+	c, want := b.state.Cluster, b.spec.Cluster.Version
+	u := upgrader{builder: b, version: c.Config.Version, emulating: c.Config.Emulated() != ""}
+	u.kubelets, u.adopted = map[string]string{}, map[string]bool{}
+	for _, h := range b.joined(spec.ControlPlane, spec.Worker) {
+		f := b.facts(h)
+		u.kubelets[h.Name] = cmp.Or(f.kubeletVersion(), u.version)
+		if h.Role == spec.ControlPlane && f.Joined() && (f.behind(c.Config) || f.OnTrial) {
+			u.behind = append(u.behind, h)
+		}
+	}
+	b.noteEtcdHosts()
+	if c.Upgrade != nil && (b.blocked("the upgrade") || !u.follow(*c.Upgrade)) {
+		return
+	}
+	if u.emulating {
+		b.note("the cluster emulates the previous version: apply without --emulate to finish, or the previous file to go back")
+		return
+	}
+	u.replaceKubelets(func(h spec.Host) bool { return u.kubelets[h.Name] != want })
+}
+
+// follow reports whether the control plane reaches the end of the path.
+func (u *upgrader) follow(p upgrade.Plan) bool {
+	want := u.spec.Cluster.Version
+	if len(p.Path) == 0 { // all images are right, but kubelets or flags may not be
+		p.Path = []upgrade.Hop{{Version: want}}
+	}
+	switch {
+	case len(p.Problems) > 0:
+		u.fail(phases.CodePreflight.Fault("the cluster cannot go to "+want, errors.New(strings.Join(p.Problems, "\n")),
+			"for details, run on "+u.state.Cluster.Via+": hactl upgrade plan "+want))
+	case p.Path[len(p.Path)-1].Version != want ||
+		slices.ContainsFunc(p.Path, func(h upgrade.Hop) bool { return !exactVersion.MatchString(h.Version) }):
+		u.fail(errors.New("hactl upgrade plan on " + u.state.Cluster.Via + " has no valid path to " + want))
+	}
+	u.Notes = append(u.Notes, p.Warnings...)
+	for i, hop := range p.Path {
+		tooOld := func(h spec.Host) bool {
+			return release.Older(u.kubelets[h.Name], u.version) && !kubeletunit.Fits(u.kubelets[h.Name], hop.Version)
+		}
+		if !u.replaceKubelets(tooOld) {
+			return false
+		}
+		u.hop(hop, u.options.Emulate && i == len(p.Path)-1)
+	}
+	return true
+}
+
+func (u *upgrader) hop(hop upgrade.Hop, emulate bool) {
+	to := hop.Version
+	// An earlier run may have ended the emulation on only some control planes.
+	finishes := u.version == to && !u.emulating && slices.ContainsFunc(u.behind, func(h spec.Host) bool {
+		return u.facts(h).APIServerVersion == to && u.facts(h).EmulatedVersion != ""
+	})
+	switch {
+	case u.version != to:
+		args := []string{"upgrade", "apply", to}
+		if config.Minor(u.version) != config.Minor(to) {
+			u.emulating = emulate && release.Older(u.version, to)
+		}
+		if u.emulating {
+			args = append(args, "--emulate")
+		}
+		u.round("upgrade to "+to, "the cluster has "+u.version, args...)
+	case len(u.behind) > 0:
+		u.roll("upgrade to "+to, "it is behind the cluster", append(u.behind, u.joined(spec.Worker)...), "upgrade", "node")
+	}
+	u.version, u.behind = to, nil
+	if u.emulating && !emulate {
+		u.round("finish "+to, "the cluster emulates the previous version", "upgrade", "finish")
+		u.emulating, finishes = false, true
+	}
+	rounds := etcdRounds(hop)
+	if local := u.spec.Cluster.Etcd.Local; finishes && local != nil && local.ImageTag == "" {
+		rounds = max(rounds, 1) // the path does not look beyond an emulation
+	}
+	for ; rounds > 0 && !u.emulating; rounds-- {
+		u.roll("upgrade etcd", "etcd takes one step at a time", u.joined(spec.ControlPlane), "upgrade", "etcd")
+	}
+}
+
+// round runs a command on the lead, and lets all other nodes follow.
+func (u *upgrader) round(name, reason string, args ...string) {
+	u.snapshot()
+	follow := tasks(u.followers(spec.ControlPlane, spec.Worker), reason, func(h spec.Host) []Step {
+		return []Step{u.restart(h, "upgrade", "node")}
+	})
+	u.add(Stage{Name: name, Pace: Rolling}, append([]Task{task(u.lead, reason, u.restart(u.lead, args...))}, follow...)...)
+}
+
+func etcdRounds(hop upgrade.Hop) (rounds int) {
+	count := map[string]int{}
+	for _, s := range hop.Steps {
+		if s.Command == "hactl upgrade etcd" {
+			count[s.Node]++
+			rounds = max(rounds, count[s.Node])
+		}
+	}
+	return rounds
+}
+
+func (u *upgrader) snapshot() {
+	if u.saved || u.options.NoSnapshot {
+		return
+	}
+	u.saved = true
+	if len(u.options.Recipients) == 0 {
+		u.fail(phases.CodeUsage.Fault("an upgrade begins with a snapshot, which needs a key", nil,
+			"name an age or SSH public key: --recipient KEY", "or go without: --no-snapshot"))
+	}
+	args := []string{"etcd", "snapshot", "save"}
+	if u.state.Cluster.Config.Datastore != nil {
+		args = []string{"datastore", "dump"}
+	}
+	for _, key := range u.options.Recipients {
+		args = append(args, "--recipient", key)
+	}
+	u.add(Stage{Name: "snapshot", Pace: Serial}, task(u.lead, "an upgrade follows", hactl(u.lead, args...)))
+}
+
+// replaceKubelets gives the due kubelets the cluster's version, and reports whether all get it.
+func (u *upgrader) replaceKubelets(due func(spec.Host) bool) bool {
+	nodes := where(u.joined(spec.ControlPlane, spec.Worker), due)
+	if len(nodes) > 0 && u.blocked("the upgrade of the kubelets") {
+		return false
+	}
+	var packaged []string
+	u.add(Stage{Name: "kubelet " + u.version, Pace: Rolling}, tasks(nodes, "its kubelet has not been upgraded", func(h spec.Host) (steps []Step) {
+		if k := u.facts(h).Kubelet; k.Packaged && k.Installed != u.version && !u.adopted[h.Name] {
+			if !u.options.AdoptKubelets {
+				packaged = append(packaged, h.Name)
+				return nil
+			}
+			steps, u.adopted[h.Name] = []Step{hactl(h, "node", "adopt-kubelet")}, true
+		}
+		u.kubelets[h.Name] = u.version
+		return append(steps, u.replaceKubelet(h))
+	})...)
+	if len(packaged) > 0 {
+		u.skip("the upgrade stops before the kubelets of "+u.version,
+			"a package has installed the kubelet on "+report.Names(packaged, report.Most),
+			append([]string{
+				"let hactl install the kubelets from now on: --adopt-kubelets",
+				"or upgrade the package once the control plane has " + u.version + ", and apply again",
+			}, kubeletunit.HowToInstall("", u.version)...)...)
+	}
+	return len(packaged) == 0
+}
+
+func (u *upgrader) replaceKubelet(h spec.Host) Step {
+	args := append([]string{"upgrade", "node", "--kubelet", "--replace-kubelet"}, u.spec.SourceFlags()...)
+	if max(len(u.kubelets), len(u.nodes)) == 1 { // pods have nowhere to go
+		return u.restart(h, args...)
+	}
+	return u.draining(u.restart(h, append(args, "--drain")...))
+}
+
+// noteEtcdHosts names the etcd hosts that are a minor version behind the file's release.
+func (b *builder) noteEtcdHosts() {
+	goal := release.Nearest(b.spec.Cluster.Version).Etcd
+	old := where(b.present(spec.Etcd), func(h spec.Host) bool {
+		m := b.etcdMember(h)
+		return m != nil && release.Older(m.Version, config.Minor(goal))
+	})
+	if len(old) > 0 {
+		b.note("hactl does not upgrade etcd hosts: %s stay behind etcd %s, which comes with %s",
+			report.Names(names(old), report.Most), release.Etcd(goal).Minor(), b.spec.Cluster.Version)
+	}
+}

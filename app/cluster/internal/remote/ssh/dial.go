@@ -1,0 +1,174 @@
+// Package ssh reaches hosts with the system's OpenSSH client, so that the user's keys, agent and
+// jump hosts work. Each host has one connection, which all commands share. Host keys are always
+// checked, whatever the user's configuration says.
+package ssh
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+)
+
+const (
+	// maxLogins stays below sshd's default MaxStartups of 10, beyond which a jump host drops logins.
+	maxLogins     = 8
+	loginAttempts = 4
+	// defaultConnectTimeout applies unless the user's configuration sets ConnectTimeout. ssh
+	// counts the logins at jump hosts towards it, so each of them adds as much again.
+	defaultConnectTimeout = 10 * time.Second
+	// loginTimeout is the time that a login has in addition.
+	loginTimeout = 50 * time.Second
+)
+
+// Options are the same for all hosts. Empty ones are left to the user's SSH configuration.
+type Options struct {
+	User, ConfigFile string
+	// AcceptNewHostKeys trusts and records the key of an unknown host, but never a changed key.
+	AcceptNewHostKeys bool
+	// SudoPassword is used only on hosts where sudo asks for one.
+	SudoPassword config.Secret
+}
+
+// Dialer implements remote.Dialer.
+type Dialer struct {
+	options Options
+	logins  chan struct{}
+}
+
+// New returns a Dialer.
+func New(o Options) *Dialer { return &Dialer{options: o, logins: make(chan struct{}, maxLogins)} }
+
+// Dial logs in, and finds out how to become root.
+func (d *Dialer) Dial(ctx context.Context, destination string) (remote.Conn, error) {
+	select {
+	case d.logins <- struct{}{}:
+		defer func() { <-d.logins }()
+	case <-ctx.Done():
+		return nil, context.Cause(ctx)
+	}
+	connect := d.connectTimeout(ctx, destination)
+	limit := connect + loginTimeout
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w within %s", remote.ErrSilent, limit))
+	defer cancel()
+	c, err := d.login(ctx, destination, connect)
+	for attempt := 1; errors.Is(err, errDropped) && attempt < loginAttempts; attempt++ {
+		select {
+		case <-time.After(time.Duration(attempt) * 300 * time.Millisecond):
+			c, err = d.login(ctx, destination, connect)
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := c.becomeRoot(ctx, d.options.SudoPassword); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// connectTimeout returns the user's ConnectTimeout for a host, or the default. If the
+// configuration is broken, the login says why.
+func (d *Dialer) connectTimeout(ctx context.Context, destination string) time.Duration {
+	ctx, cancel := context.WithTimeout(ctx, defaultConnectTimeout) // Match exec and canonical names can hang
+	defer cancel()
+	settings, _ := command(ctx, append(d.flags(destination), "-G", "--", destination)...).Output()
+	return timeoutFor(string(settings))
+}
+
+// timeoutFor returns the connect timeout for the output of ssh -G.
+func timeoutFor(settings string) time.Duration {
+	hops := 1
+	for line := range strings.Lines(settings) {
+		switch name, value, _ := strings.Cut(strings.TrimSpace(line), " "); name {
+		case "connecttimeout":
+			if seconds, err := strconv.Atoi(value); err == nil && seconds > 0 {
+				return time.Duration(seconds) * time.Second
+			}
+		case "proxyjump":
+			hops += len(strings.Split(value, ","))
+		case "proxycommand":
+			hops++
+		}
+	}
+	return time.Duration(hops) * defaultConnectTimeout
+}
+
+// login starts the process that holds the connection. Its session reads a pipe of this
+// process, so that it ends even if hactl is killed.
+func (d *Dialer) login(ctx context.Context, destination string, connect time.Duration) (*conn, error) {
+	// Not in TMPDIR: the path of a socket may have only about 100 bytes.
+	dir, err := os.MkdirTemp("/tmp", "hactl-ssh-")
+	if err != nil {
+		return nil, fmt.Errorf("create a directory for ssh's socket: %w", err)
+	}
+	lifetime, hangUp := context.WithCancel(context.WithoutCancel(ctx))
+	c := &conn{socket: filepath.Join(dir, "socket"), hangUp: hangUp, closed: make(chan struct{})}
+	ready, stderr := make(chan struct{}), &remote.Tail{}
+	flags := append(d.flags(destination), fmt.Sprintf("-oConnectTimeout=%.0f", connect.Seconds()))
+	master := command(lifetime, append(flags, "-M", "-S", c.socket, "--", destination, script("cat"))...)
+	master.Stdout, master.Stderr = &afterMarker{found: func() { close(ready) }}, stderr
+	go func() {
+		defer close(c.closed)
+		if _, err = master.StdinPipe(); err == nil {
+			err = master.Run()
+		}
+		_ = os.RemoveAll(dir)
+	}()
+	select {
+	case <-ready:
+		return c, nil
+	case <-ctx.Done():
+		c.Close()
+		return nil, context.Cause(ctx)
+	case <-c.closed:
+		c.Close()
+	}
+	if master.Process == nil {
+		return nil, phases.CodePreflight.Fault("cannot start ssh", err, "install the OpenSSH client")
+	}
+	return nil, loginError(destination, stderr.String())
+}
+
+func (d *Dialer) flags(destination string) []string {
+	hostKeys := "yes"
+	if d.options.AcceptNewHostKeys {
+		hostKeys = "accept-new"
+	}
+	flags := []string{
+		"-oStrictHostKeyChecking=" + hostKeys, "-oBatchMode=yes", "-oLogLevel=INFO",
+		"-oForwardAgent=no", "-oForwardX11=no", "-oClearAllForwardings=yes",
+		"-oControlPersist=no", "-oRemoteCommand=none",
+		"-oServerAliveInterval=5", "-oServerAliveCountMax=4",
+	}
+	if d.options.ConfigFile != "" {
+		flags = append(flags, "-F", d.options.ConfigFile)
+	}
+	if d.options.User != "" && !strings.Contains(destination, "@") {
+		flags = append(flags, "-l", d.options.User)
+	}
+	return flags
+}
+
+// command returns ssh in a session of its own: Ctrl-C does not reach it, and the client for a
+// jump host, which does not inherit BatchMode, has no terminal to ask on.
+func command(ctx context.Context, args ...string) *exec.Cmd {
+	c := exec.CommandContext(ctx, "ssh", append([]string{"-T"}, args...)...)
+	c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
+	c.Cancel = func() error { return syscall.Kill(-c.Process.Pid, syscall.SIGTERM) }
+	c.WaitDelay = 5 * time.Second
+	return c
+}

@@ -1,0 +1,98 @@
+package cluster
+
+import (
+	"cmp"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// Result is a plan, before or after it has run.
+type Result struct {
+	plan.Plan
+	// Done means that the stages have run.
+	Done bool `json:"done"`
+	// FailOnSteps makes a plan with steps a failure, for --exit-code.
+	FailOnSteps bool `json:"-"`
+}
+
+// Code is 1 if something that the file asks for had to be skipped.
+func (r *Result) Code() phases.Code {
+	if len(r.Skipped) > 0 || r.FailOnSteps && len(r.Stages) > 0 {
+		return phases.CodeFailed
+	}
+	return 0
+}
+
+// Text writes the steps of a plan that has not run, and what is left to the user.
+func (r *Result) Text(w io.Writer) error {
+	p := report.To(w)
+	if !r.Done {
+		for i, s := range r.Stages {
+			printStage(p, i+1, s)
+		}
+	}
+	for _, note := range r.Notes {
+		p.Line("note: %s", note)
+	}
+	for _, s := range r.Skipped {
+		p.Line("skipped: %s", s.What)
+		p.Line("  why    %s", s.Why)
+		for _, fix := range s.Fix {
+			p.Line("  fix    %s", fix)
+		}
+	}
+	switch {
+	case len(r.Skipped) > 0 && r.Done:
+		p.Line("Everything else is done.")
+	case r.Done:
+		p.Line("Done.")
+	case len(r.Skipped) == 0 && len(r.Stages) == 0:
+		p.Line("Nothing to do.")
+	}
+	return p.Err
+}
+
+// printStage merges neighbors that have the same reason and steps. It names every host.
+func printStage(p *report.Printer, number int, s plan.Stage) {
+	pace := ""
+	if len(s.Tasks) > 1 {
+		pace = " (" + string(s.Pace) + ")"
+	}
+	p.Line("%d. %s%s", number, s.Name, pace)
+	var hosts []string
+	for i, t := range s.Tasks {
+		hosts = append(hosts, t.Host)
+		if lines := describeTask(t); i+1 == len(s.Tasks) || !slices.Equal(describeTask(s.Tasks[i+1]), lines) {
+			p.Line("   %s: %s", strings.Join(hosts, ", "), lines[0])
+			for _, step := range lines[1:] {
+				p.Line("     %s", step)
+			}
+			hosts = nil
+		}
+	}
+}
+
+// describeTask returns the reason, and a line for each step.
+func describeTask(t plan.Task) []string {
+	lines := []string{t.Reason}
+	for _, s := range t.Steps {
+		line := cmp.Or(remote.Quote(s.Command...), s.Title())
+		switch {
+		case s.Action == plan.Revoke:
+			line += " ID"
+		case s.Action == plan.Run && s.Source != "":
+			line += " <" + remote.Quote(s.Source)
+		}
+		if s.Host != t.Host {
+			line = "on " + s.Host + ": " + line
+		}
+		lines = append(lines, line)
+	}
+	return lines
+}

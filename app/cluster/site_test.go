@@ -1,0 +1,206 @@
+package cluster_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/cluster"
+	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/cmd"
+	"github.com/hactl/hactl/phases"
+)
+
+// site is a file from docs/examples, and simulated machines for its hosts.
+type site struct {
+	testing.TB
+	*clustertest.World
+	file, dir string
+	// in has the options of the next runs, and operator is the machine of the latest one.
+	in       cluster.Input
+	operator *clustertest.Operator
+}
+
+func newSite(t testing.TB, example string) *site {
+	file, err := os.ReadFile("../../docs/examples/" + example + ".yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return &site{TB: t, World: clustertest.NewWorld(), file: string(file), dir: t.TempDir()}
+}
+
+// simulate runs a test in simulated time, and then checks every command line that a host got.
+func simulate(t *testing.T, example string, test func(*site)) {
+	t.Helper()
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, example)
+		defer time.Sleep(time.Hour) // for commands that have lost their connection
+		test(s)
+		for _, argv := range s.Calls {
+			checkCommandLine(t, argv)
+		}
+	})
+}
+
+var commandTree = sync.OnceValue(cmd.Tree)
+
+func checkCommandLine(t *testing.T, argv []string) {
+	line := strings.Join(argv, " ")
+	if strings.Contains(line, clustertest.TokenSecret) || strings.Contains(line, clustertest.CertificateKey) {
+		t.Errorf("a secret is in the process list: %s", line)
+	}
+	if !strings.Contains(argv[0], "hactl") {
+		return
+	}
+	c, rest, err := commandTree().Find(argv[1:])
+	if err == nil {
+		err = c.ParseFlags(rest)
+	}
+	if err == nil {
+		err = c.ValidateArgs(c.Flags().Args())
+	}
+	if err != nil || c.Annotations["group"] != "" {
+		t.Fatalf("hactl does not accept %q: %v", line, err)
+	}
+}
+
+// input reads the file as a new operator, and installs machines for new hosts.
+func (s *site) input() cluster.Input {
+	s.Helper()
+	in := s.in
+	var err error
+	if in.Spec, err = cluster.Load("cluster.yaml", s.dir, []byte(s.file)); err != nil {
+		s.Fatal(err)
+	}
+	for _, h := range in.Spec.Hosts {
+		if s.Machines[h.Name] == nil {
+			s.Install(h.Name, h.Address.String())
+		}
+	}
+	open := func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("hactl")), nil }
+	binaries := fleet.Binaries{"amd64": {SHA256: clustertest.Sum("hactl"), Open: open}}
+	s.operator, s.Changes = &clustertest.Operator{World: s.World}, nil
+	in.Access = cluster.Access{Dialer: s.operator, Binary: binaries.For, Notify: func(cluster.Event) {}}
+	in.Confirm = func(context.Context, *cluster.Result) error { return nil }
+	return in
+}
+
+func (s *site) edit(old, replacement string) {
+	s.Helper()
+	if !strings.Contains(s.file, old) {
+		s.Fatalf("the file has no %q", old)
+	}
+	s.file = strings.ReplaceAll(s.file, old, replacement)
+}
+
+// set adds a line to the document of a kind.
+func (s *site) set(kind, line string) { s.edit("kind: "+kind+"\n", "kind: "+kind+"\n"+line+"\n") }
+
+func (s *site) add(name, role string) {
+	n := strings.Count(s.file, "- {name")
+	s.edit("\nhosts:\n", fmt.Sprintf("\nhosts:\n- {name: %s, address: 10.1.%d.%d, role: %s}\n", name, n/200, n%200+1, role))
+}
+
+// addWorkers adds worker-2 to worker-N.
+func (s *site) addWorkers(n int) {
+	for i := 2; i <= n; i++ {
+		s.add(fmt.Sprint("worker-", i), "worker")
+	}
+}
+
+func (s *site) markAbsent(name string) { s.edit("name: "+name+",", "name: "+name+", absent: true,") }
+
+func (s *site) wipe(name string) { s.Install(name, s.Machines[name].Addresses[0]) }
+
+func (s *site) writeLocal(name, content string) string {
+	name = filepath.Join(s.dir, name)
+	if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+		s.Fatal(err)
+	}
+	return name
+}
+
+// outcome is what a user sees of a run.
+type outcome struct {
+	*site
+	text string
+	code phases.Code
+}
+
+func (s *site) saw(r *cluster.Result, err error) outcome {
+	if err != nil {
+		x := app.Explain(err)
+		return outcome{s, x.String(), x.Code}
+	}
+	var text strings.Builder
+	if err := r.Text(&text); err != nil {
+		s.Fatal(err)
+	}
+	return outcome{s, text.String(), r.Code()}
+}
+
+func (s *site) apply() outcome { return s.saw(cluster.Apply(s.Context(), s.input())) }
+
+func (o outcome) exits(code phases.Code, texts ...string) outcome {
+	o.Helper()
+	if o.code != code || slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(o.text, text) }) {
+		o.Fatalf("exit code %d, want %d and %q:\n%s\nafter:\n%s", o.code, code, texts, o.text, strings.Join(o.Changes, "\n"))
+	}
+	return o
+}
+
+// ran checks that the last run's changes include commands with these beginnings, in order.
+func (s *site) ran(commands ...string) {
+	s.Helper()
+	for _, change := range s.Changes {
+		if len(commands) > 0 && strings.HasPrefix(strings.Replace(change, "hactl ", "", 1), commands[0]) {
+			commands = commands[1:]
+		}
+	}
+	if len(commands) > 0 {
+		s.Fatalf("%q is missing or out of order:\n%s", commands[0], strings.Join(s.Changes, "\n"))
+	}
+}
+
+func (s *site) neverRan(part string) {
+	s.Helper()
+	for _, change := range s.Changes {
+		if strings.Contains(change, part) {
+			s.Fatalf("this should not have run: %s", change)
+		}
+	}
+}
+
+func (s *site) unchanged() {
+	s.Helper()
+	s.neverRan("")
+}
+
+// failOn makes a host's commands with that beginning fail.
+func (s *site) failOn(host, command string, err error) {
+	s.Before = func(m *clustertest.Machine, line string) error {
+		if m.Hostname == host && strings.HasPrefix(line, "hactl "+command) {
+			return err
+		}
+		return nil
+	}
+}
+
+func equal[T any](t testing.TB, what string, want, got T) {
+	t.Helper()
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Fatalf("%s (-want +got):\n%s", what, diff)
+	}
+}

@@ -1,0 +1,114 @@
+package cluster
+
+import (
+	"context"
+	"io"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// StatusResult is the result of Status.
+type StatusResult struct {
+	Hosts []*HostStatus `json:"hosts"`
+	// Cluster is the result of hactl status on a control plane. Error says why none reaches the API.
+	Cluster *health.Status `json:"cluster,omitempty"`
+	Error   string         `json:"error,omitempty"`
+	Healthy bool           `json:"healthy"`
+}
+
+// HostStatus is how one host of the file is.
+type HostStatus struct {
+	Name    string    `json:"name"`
+	Role    spec.Role `json:"role"`
+	Address string    `json:"address"`
+	// Problem is "" for a host that is in service.
+	Problem        string `json:"problem,omitempty"`
+	RebootRequired bool   `json:"rebootRequired,omitempty"`
+}
+
+// Status asks all hosts and one control plane. It takes no lock, so it works during an apply.
+func Status(ctx context.Context, in Input) (*StatusResult, error) {
+	f, err := in.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close(ctx)
+	r := &StatusResult{}
+	for _, h := range in.Spec.Hosts {
+		if !h.Absent && (f.Host(h.Name) != nil || f.Silent[h.Name] != nil) {
+			r.Hosts = append(r.Hosts, &HostStatus{Name: h.Name, Role: h.Role, Address: h.Address.String()})
+		}
+	}
+	planes := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Role != spec.ControlPlane })
+	if r.Cluster, _, err = observe.FullStatus(ctx, planes); err != nil {
+		r.Error = err.Error()
+	}
+	fleet.Each(r.Hosts, func(h *HostStatus) { h.Problem = phases.Foreign(r.inspect(ctx, f, h)) })
+	r.Healthy = err == nil && r.Cluster.Healthy &&
+		!slices.ContainsFunc(r.Hosts, func(h *HostStatus) bool { return h.Problem != "" })
+	return r, context.Cause(ctx)
+}
+
+func (r *StatusResult) inspect(ctx context.Context, f *fleet.Fleet, h *HostStatus) (problem string) {
+	if err := f.Silent[h.Name]; err != nil {
+		return err.Error()
+	}
+	facts, err := fleet.Ask[nodeinfo.Facts](ctx, f.Host(h.Name), "node", "facts")
+	if err != nil {
+		return failure.AsFault(err).What
+	}
+	h.RebootRequired = facts.RebootRequired
+	switch {
+	case facts.Busy != "":
+		return "busy with " + facts.Busy
+	case facts.ResumePending:
+		return "not resumed after a reboot or a stop"
+	case h.Role == spec.LoadBalancer && !facts.LoadBalancer.Running:
+		return "its load balancer does not run"
+	case h.Role != spec.LoadBalancer && (facts.Unfinished || string(facts.Role) != string(h.Role)):
+		return "has not joined with this role"
+	case h.Role.IsNode() && r.Error == "" && !plan.Knows(r.Cluster, h.Name):
+		return "not a node of this cluster"
+	}
+	return ""
+}
+
+// Code is 1 if something needs attention.
+func (r *StatusResult) Code() phases.Code {
+	if r.Healthy {
+		return 0
+	}
+	return phases.CodeFailed
+}
+
+// Text writes the cluster's status, and then the hosts.
+func (r *StatusResult) Text(w io.Writer) error {
+	p := report.To(w)
+	if r.Cluster != nil {
+		p.Err = r.Cluster.Text(w)
+	} else {
+		p.Line("no status of the cluster: %s", r.Error)
+	}
+	p.Line("")
+	p.Table("HOST\tROLE\tADDRESS\tSTATE", func(row func(...string)) {
+		for _, h := range r.Hosts {
+			state := "ok"
+			if h.Problem != "" {
+				state = h.Problem
+			} else if h.RebootRequired {
+				state = "ok, asks for a reboot"
+			}
+			row(h.Name, string(h.Role), h.Address, state)
+		}
+	})
+	return p.Err
+}
