@@ -114,7 +114,7 @@ func elementOf(of, e ast.Expr) string {
 	return s
 }
 
-// Every flag is described in flags.go, and nowhere else; what is described
+// Every flag is described in the tables of cli, and nowhere else; what is described
 // there is a flag of a command.
 func TestFlagsAreDescribedOnce(t *testing.T) {
 	var all strings.Builder
@@ -123,12 +123,12 @@ func TestFlagsAreDescribedOnce(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if file == "cli/flags.go" || file == "cli/bind.go" {
+		if strings.HasPrefix(file, "cli/flags") || file == "cli/bind.go" {
 			continue
 		}
 		all.Write(data)
 		if at := regexp.MustCompile(`Flags\(\)\.\w+VarP?\(|\bs\.\w+VarP?\(`).FindIndex(data); at != nil {
-			t.Errorf("%s describes a flag: do it in flags.go", file)
+			t.Errorf("%s describes a flag: do it in cli/flags.go", file)
 		}
 	}
 	for key := range cli.Descriptions {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -21,7 +22,17 @@ type flag struct {
 
 // Descriptions has every flag of hactl, once. A key is the flag's name or, where
 // its meaning depends on the command, "NAME of COMMAND".
-var Descriptions = map[string]flag{
+var Descriptions = merged(nodeFlags, clusterFlags, keyFlags)
+
+func merged(tables ...map[string]flag) map[string]flag {
+	all := map[string]flag{}
+	for _, t := range tables {
+		maps.Copy(all, t)
+	}
+	return all
+}
+
+var nodeFlags = map[string]flag{
 	"adopt":                                       {usage: "keep the manual changes, even across upgrades", typed: true},
 	"all of diff":                                 {usage: "also show or revert adopted changes", typed: true},
 	"drop":                                        {usage: "revert the manual changes, restarting components where needed", typed: true},
@@ -44,14 +55,11 @@ var Descriptions = map[string]flag{
 	"apiserver-cert-extra-sans":                   {usage: "additional names and addresses for the API server's certificate"},
 	"apiserver-extra-args":                        {usage: "additional flags of kube-apiserver, as name=value; prefer apiServer.extraArgs in the configuration file"},
 	"arch":                                        {usage: "architecture for --print-urls: amd64 or arm64 (default: that of this machine)", typed: true},
-	"arch of cloud-init":                          {usage: "architecture of the new machines: amd64 or arm64", value: "amd64", typed: true},
-	"arch of cluster bundle":                      {usage: "architectures of the hosts: amd64, arm64 or both", value: []string{"amd64"}, typed: true},
 	"balancer":                                    {usage: "addresses of all hosts that can hold the virtual address, in the same order on each host; the first host holds it first"},
 	"balancer of lb check":                        {usage: "addresses of the hosts that can hold ADDRESS; each host is checked separately"},
 	"bind-port":                                   {usage: "port to listen on (default: that of the endpoint, or 6443)"},
 	"bind-port of lb agent":                       {usage: "port of the loopback address to listen on (default: the one in use, or that of the API servers; on a control plane, the next one)", typed: true},
 	"boot-id":                                     {usage: "do nothing unless this is still the bootID that hactl node facts shows", typed: true},
-	"bundle":                                      {usage: "file of hactl cluster bundle, from which the hosts get their software", typed: true},
 	"ca-cert-hash":                                {usage: "hash that the cluster's CA must have, as in the join command: sha256:…", typed: true},
 	"ca-cert-hash of etcd credentials":            {usage: "hash that etcd's CA must have, as printed by the export: sha256:…", typed: true},
 	"ca-cert-hash of lb check":                    {usage: "hash of the cluster's CA, as in the join command: sha256:…"},
@@ -78,7 +86,6 @@ var Descriptions = map[string]flag{
 	"config of lb":                                {usage: "kubeadm configuration file with the endpoint and the first control plane, or - for standard input"},
 	"config of token create":                      {usage: "kubeadm configuration file whose bootstrapTokens are created, or - for standard input"},
 	"context-lines":                               {usage: "accepted for compatibility with kubeadm; has no effect", value: 3, short: "c"},
-	"continue of encryption":                      {usage: "continue the change that is under way, and never begin one", typed: true},
 	"control-plane":                               {usage: "join as an additional control plane instead of a worker"},
 	"control-plane of token create":               {usage: "upload the certificates and print the command that joins a control plane", typed: true},
 	"control-plane-endpoint of recover":           {usage: "host or host:port of the load balancer in front of all control planes, with --snapshot (default: as in the snapshot)"},
@@ -103,16 +110,12 @@ var Descriptions = map[string]flag{
 	"discovery-token-ca-cert-hash":                {usage: "hash of the cluster's CA: sha256:…"},
 	"discovery-token-unsafe-skip-ca-verification": {usage: "trust the CA of any server that answers; anyone who knows the token can then impersonate the cluster"},
 	"drain of upgrade":                            {usage: "with --kubelet: evict the pods of this node first, which deletes their emptyDir volumes", typed: true},
-	"adopt-kubelets":                              {usage: "in an upgrade, take over kubelets that came from packages, as hactl node adopt-kubelet does", typed: true},
-	"drain-timeout of cluster":                    {usage: "how long to wait for the evicted pods of a node (default: 5m)", typed: true},
 	"from of node reload":                         {usage: "directory that has the new content of each file, at the file's path", typed: true},
 	"drain-timeout":                               {usage: "how long to wait for evicted pods to terminate", value: 5 * time.Minute, typed: true},
 	"dry-run":                                     {usage: "show what would be done, without changing anything"},
 	"emulate":                                     {usage: "emulate the current minor version, so that the upgrade can be rolled back until hactl upgrade finish"},
 	"endpoint":                                    {usage: "address that clients connect to, as host or host:port (default: the control-plane endpoint from --config or from the cluster)"},
 	"etcd-log":                                    {usage: "also read the term and index at which the log of etcd ends", typed: true},
-	"from of cluster bundle":                      {usage: "version that the cluster has now, for an upgrade (default: that of the file)", typed: true},
-	"hactl-url":                                   {usage: "address from which new machines download this build of hactl", typed: true},
 	"holder":                                      {usage: "text that tells other operators who holds the lock", typed: true},
 	"prefer-endpoint":                             {usage: "use the endpoint, the API server of this node, as long as it works"},
 	"endpoint of lb agent run":                    {usage: "address through which this node has joined, as host:port; it is the last resort", typed: true},
@@ -140,12 +143,6 @@ var Descriptions = map[string]flag{
 	"force of reset":                              {usage: "do not ask, and continue even if etcd may lose its quorum or its last data, or keep a dead member (the data is moved aside, not deleted), or if containers may keep running", typed: true, short: "f"},
 	"forget-identity":                             {usage: "also remove the identity of this machine, without which it cannot join again under its name until its node is removed", typed: true},
 	"forget-old":                                  {usage: "remove the name of the previous endpoint from the certificates; refused while a node may still use it", typed: true},
-	"force of rotate-ca":                          {usage: "continue even if clients may still depend on the old keys", typed: true},
-	"finish of rotate-ca":                         {usage: "distrust the old keys; this cannot be rolled back", typed: true},
-	"rollback of rotate-ca":                       {usage: "return to the old keys, and distrust the new ones", typed: true},
-	"status of rotate-ca":                         {usage: "show the stage and what depends on the old keys; change nothing", typed: true},
-	"from of rotate-ca":                           {usage: "directory with the new CAs and keys, named as in the certificates directory", typed: true},
-	"key-file of rotate-ca":                       {usage: "file with the key of the rotation, or - for standard input (default: rotation.key in the certificates directory)", typed: true},
 	"force of upgrade":                            {usage: "upgrade even if preflight reports unsupported version skew", typed: true, short: "f"},
 	"from":                                        {usage: "directory with certificates that an external CA signed for the requests of --csr-dir", typed: true},
 	"from of node set-address":                    {usage: "the address that was lost (default: that of this control plane)", typed: true},
@@ -198,8 +195,6 @@ var Descriptions = map[string]flag{
 	"priority":                                    {usage: "this host's priority for the virtual address, different on each host (default: by the position in --balancer, or by --state)", typed: true},
 	"recipient":                                   {usage: "age or SSH public key to encrypt the archive for", typed: true},
 	"recipients-file":                             {usage: "file with age or SSH public keys, one per line", typed: true},
-	"registry-mirror of cluster bundle":           {usage: "URL of a registry to take all images from (default: software.registryMirror, or else their own)", typed: true},
-	"rollback of encryption":                      {usage: "take back the change that is under way; possible until its stage drop", typed: true},
 	"rootfs":                                      {usage: "directory to use as the root of all paths, such as that of the host in a container", typed: true},
 	"print-urls":                                  {usage: "only list the release files that a mirror must have", typed: true},
 	"registry-mirror":                             {usage: "URL of a registry that containerd asks first for every image"},
@@ -269,26 +264,11 @@ var Descriptions = map[string]flag{
 	"yes of reset":                                {usage: "do not ask; unlike with --force, an unsafe reset is still refused", short: "y", typed: true},
 
 	// hactl cluster
-	"accept-new-host-keys":       {usage: "trust and record the SSH key of a host that is not known yet; a changed key is always refused", typed: true},
-	"booted-before":              {usage: "reboot only hosts that booted before this time, in RFC 3339 (default: now)", typed: true},
-	"client-name of cluster":     {usage: "name of the user, which is the common name of the certificate", value: "hactl-cluster-admin", typed: true},
-	"config of cluster":          {usage: "file with kubeadm's documents and a Hosts document, or - for standard input", typed: true},
-	"emulate of cluster":         {usage: "stop the last minor upgrade while it can still be rolled back, before etcd and the kubelets", typed: true},
-	"exit-code":                  {usage: "exit with code 1 if the plan has steps", typed: true},
-	"forget-old of cluster":      {usage: "remove names that the file does not list, such as a previous endpoint, from the API servers' certificates", typed: true},
-	"if-needed":                  {usage: "reboot only hosts whose package manager asks for it", typed: true},
-	"limit":                      {usage: "names of the only workers to contact (default: all)", typed: true},
-	"lost":                       {usage: "names of hosts that are gone for good or were reinstalled; the cluster gives them up", typed: true},
-	"no-snapshot":                {usage: "upgrade without saving a snapshot first", typed: true},
-	"node-binary":                {usage: "Linux build of this version of hactl, for hosts that cannot run this one; can be repeated", typed: true},
-	"org of cluster":             {usage: "organizations in the certificate, which are the user's groups", value: []string{"kubeadm:cluster-admins"}, typed: true},
-	"recipient of cluster apply": {usage: "age or SSH public key for the snapshot before an upgrade", typed: true},
-	"run of cluster reboot":      {usage: "shell command to run on each host after its drain, such as a package upgrade", typed: true},
-	"snapshot of cluster":        {usage: "local snapshot to recover from if no control plane has data", typed: true},
-	"ssh-config":                 {usage: "configuration file of OpenSSH (default: the user's)", typed: true},
-	"sudo-password-file":         {usage: "file with the password for sudo on the hosts, or - for standard input", typed: true},
-	"validity-period of cluster": {usage: "validity period of the certificate", value: 24 * time.Hour, typed: true},
-	"yes of cluster":             {usage: "run the plan without asking", short: "y", typed: true},
+	"booted-before":      {usage: "reboot only hosts that booted before this time, in RFC 3339 (default: now)", typed: true},
+	"exit-code":          {usage: "exit with code 1 if the plan has steps", typed: true},
+	"if-needed":          {usage: "reboot only hosts whose package manager asks for it", typed: true},
+	"ssh-config":         {usage: "configuration file of OpenSSH (default: the user's)", typed: true},
+	"sudo-password-file": {usage: "file with the password for sudo on the hosts, or - for standard input", typed: true},
 }
 
 // withConfig are the flags that are allowed together with --config (kubeadm v1.37,

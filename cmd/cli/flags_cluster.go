@@ -1,0 +1,30 @@
+package cli
+
+import "time"
+
+// clusterFlags are those that only hactl cluster has.
+var clusterFlags = map[string]flag{
+	"accept-new-host-keys":              {usage: "trust and record the SSH key of a host that is not known yet; a changed key is always refused", typed: true},
+	"adopt-kubelets":                    {usage: "in an upgrade, take over kubelets that came from packages, as hactl node adopt-kubelet does", typed: true},
+	"arch of cloud-init":                {usage: "architecture of the new machines: amd64 or arm64", value: "amd64", typed: true},
+	"arch of cluster bundle":            {usage: "architectures of the hosts: amd64, arm64 or both", value: []string{"amd64"}, typed: true},
+	"bundle":                            {usage: "file of hactl cluster bundle, from which the hosts get their software", typed: true},
+	"client-name of cluster":            {usage: "name of the user, which is the common name of the certificate", value: "hactl-cluster-admin", typed: true},
+	"config of cluster":                 {usage: "file with kubeadm's documents and a Hosts document, or - for standard input", typed: true},
+	"drain-timeout of cluster":          {usage: "how long to wait for the evicted pods of a node (default: 5m)", typed: true},
+	"emulate of cluster":                {usage: "stop the last minor upgrade while it can still be rolled back, before etcd and the kubelets", typed: true},
+	"forget-old of cluster":             {usage: "remove names that the file does not list, such as a previous endpoint, from the API servers' certificates", typed: true},
+	"from of cluster bundle":            {usage: "version that the cluster has now, for an upgrade (default: that of the file)", typed: true},
+	"hactl-url":                         {usage: "address from which new machines download this build of hactl", typed: true},
+	"limit":                             {usage: "names of the only workers to contact (default: all)", typed: true},
+	"lost":                              {usage: "names of hosts that are gone for good or were reinstalled; the cluster gives them up", typed: true},
+	"no-snapshot":                       {usage: "upgrade without saving a snapshot first", typed: true},
+	"node-binary":                       {usage: "Linux build of this version of hactl, for hosts that cannot run this one; can be repeated", typed: true},
+	"org of cluster":                    {usage: "organizations in the certificate, which are the user's groups", value: []string{"kubeadm:cluster-admins"}, typed: true},
+	"recipient of cluster apply":        {usage: "age or SSH public key for the snapshot before an upgrade", typed: true},
+	"registry-mirror of cluster bundle": {usage: "URL of a registry to take all images from (default: software.registryMirror, or else their own)", typed: true},
+	"run of cluster reboot":             {usage: "shell command to run on each host after its drain, such as a package upgrade", typed: true},
+	"snapshot of cluster":               {usage: "local snapshot to recover from if no control plane has data", typed: true},
+	"validity-period of cluster":        {usage: "validity period of the certificate", value: 24 * time.Hour, typed: true},
+	"yes of cluster":                    {usage: "run the plan without asking", short: "y", typed: true},
+}
