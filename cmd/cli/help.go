@@ -3,6 +3,7 @@ package cli
 import (
 	"strings"
 
+	"github.com/lithammer/dedent"
 	"github.com/spf13/cobra"
 )
 
@@ -19,11 +20,8 @@ func IsGroup() map[string]string { return map[string]string{"group": "yes"} }
 // ShowHelp is the RunE of a group.
 func ShowHelp(c *cobra.Command, _ []string) error { return c.Help() }
 
-// Text removes the first line break of a raw string, and the tabs of its first line from all lines.
-func Text(s string) string {
-	margin := strings.TrimSuffix(s, strings.TrimLeft(s[1:], "\t"))
-	return strings.TrimRight(strings.ReplaceAll(s, margin, "\n")[1:], "\t")
-}
+// Text removes the first line break of a raw string, and the indentation that all its lines share.
+func Text(s string) string { return strings.TrimPrefix(dedent.Dedent(s), "\n") }
 
 // Examples is text with the indentation of examples in the help.
 func Examples(s string) string {
