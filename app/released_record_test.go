@@ -11,9 +11,11 @@ import (
 	"io/fs"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/rogpeppe/go-internal/txtar"
@@ -36,12 +38,41 @@ import (
 	"github.com/hactl/hactl/phases/snapshot"
 )
 
-// The files in testdata/released were written by the code of commit ed6b4eb, with this
-// flag. make golden does not rewrite them. Their keys belong to no real cluster.
-var record = flag.Bool("record", false, "rewrite testdata/released; only for a new release")
+// Each directory in testdata/released was written by the code of the commit that it is named after,
+// with this flag. make golden does not rewrite them. Their keys belong to no real cluster.
+var record = flag.String("record", "", "write testdata/released/`COMMIT`; only for a new release")
+
+// release is the directory with the files of one release.
+type release string
+
+// eachRelease runs a test for the releases that have stored a file. With -record, it adds one first.
+func eachRelease(t *testing.T, file string, recordIt, test func(*testing.T, release)) {
+	if *record != "" {
+		r := release(filepath.Join("testdata", "released", *record))
+		succeed(t, os.MkdirAll(string(r), 0o755))
+		synctest.Test(t, func(t *testing.T) { recordIt(t, r) })
+	}
+	found, err := filepath.Glob(filepath.Join("testdata", "released", "*", file))
+	if len(found) == 0 {
+		t.Fatalf("no release has %s: %v", file, err)
+	}
+	for _, name := range found {
+		dir := filepath.Dir(name)
+		t.Run(filepath.Base(dir), func(t *testing.T) { test(t, release(dir)) })
+	}
+}
+
+func (r release) read(t *testing.T, name string) []byte {
+	data, err := os.ReadFile(filepath.Join(string(r), name))
+	succeed(t, err)
+	return data
+}
+
+func (r release) write(t *testing.T, name string, data []byte) {
+	succeed(t, os.WriteFile(filepath.Join(string(r), name), data, 0o644))
+}
 
 const (
-	releasedDir        = "testdata/released/"
 	releasedPassphrase = "the passphrase of the release"
 	schedulerManifest  = "/etc/kubernetes/manifests/kube-scheduler.yaml"
 )
@@ -50,17 +81,19 @@ const (
 type releasedNode struct {
 	*apptest.BalancedMachine
 	app *app.App
+	of  release
 }
 
-func newReleasedNode(t *testing.T) releasedNode {
+func newReleasedNode(t *testing.T, of release) releasedNode {
 	b := apptest.NewBalanced(apptest.NewWorld(t), "10.0.0.11")
 	b.Host.SetService("hactl-certs.timer", host.ServiceStatus{})
 	b.Host.SetService("hactl-snapshots.timer", host.ServiceStatus{})
+	b.Host.SetService("hactl-snapshots.service", host.ServiceStatus{})
 	p := b.With(b.Ports())
 	p.DialSource = func(context.Context, host.Files, etcd.Credentials, []string) (snapshot.Source, func() error, error) {
 		return trimmedSource{b.Store("3.7.0")}, func() error { return nil }, nil
 	}
-	return releasedNode{b, &app.App{Ports: p}}
+	return releasedNode{b, &app.App{Ports: p}, of}
 }
 
 // trimmedSource leaves out most of the 16 MB of empty pages at the end of a new database.
@@ -93,8 +126,8 @@ func succeed(t *testing.T, err error) {
 func noTitle(string) {}
 
 // recordRelease creates a cluster, uses it, and saves everything that hactl stored.
-func recordRelease(t *testing.T) {
-	n, ctx := newReleasedNode(t), t.Context()
+func recordRelease(t *testing.T, r release) {
+	n, ctx := newReleasedNode(t, r), t.Context()
 	n.MustInit(releasedInput())
 
 	current, err := upgrade.ClusterConfig(ctx, n.app, "")
@@ -116,67 +149,80 @@ func recordRelease(t *testing.T) {
 	succeed(t, err)
 
 	n.File("/etc/hactl/passphrase", releasedPassphrase+"\n", 0o600)
-	saved, err := appetcd.SnapshotSchedule(ctx, n.app, appetcd.SnapshotScheduleInput{
+	schedule := appetcd.SnapshotScheduleInput{
 		Directory: appetcd.SnapshotDir, Every: 12 * time.Hour, Keep: 3,
 		Passphrase: releasedPassphrase, PassphraseFile: "/etc/hactl/passphrase",
-	}, apptest.Silent)
+	}
+	n.Host.HandleService("hactl-snapshots.service", func(host.ServiceAction) error {
+		_, err := appetcd.SnapshotScheduleRun(ctx, n.app, schedule, apptest.Silent)
+		return err
+	})
+	saved, err := appetcd.SnapshotSchedule(ctx, n.app, schedule, apptest.Silent)
 	succeed(t, err)
 	_, err = certs.Export(ctx, n.app, certs.ExportInput{File: "/certs.age", Passphrase: releasedPassphrase}, apptest.Silent)
 	succeed(t, err)
 	for name, file := range map[string]string{"cluster.snapshot": saved.Saved, "certs.age": "/certs.age"} {
-		succeed(t, os.WriteFile(releasedDir+name, n.Read(file), 0o644))
+		r.write(t, name, n.Read(file))
 		n.Gone(file)
 	}
-	succeed(t, os.WriteFile(releasedDir+"node.txtar", txtar.Format(n.dump(t)), 0o644))
+	r.write(t, "node.txtar", txtar.Format(&txtar.Archive{Files: slices.Concat(dumpFiles(t, n.World), dumpObjects(t, n.World))}))
 }
 
-// dump returns the node's files, named "PATH MODE SIZE", and the cluster's objects,
-// named "KIND NAMESPACE/NAME".
-func (n releasedNode) dump(t *testing.T) *txtar.Archive {
-	a := &txtar.Archive{}
-	for _, name := range slices.Sorted(maps.Keys(n.Snapshot())) {
-		switch {
-		case strings.HasPrefix(name, "/etc/"), strings.HasPrefix(name, "/var/"):
-			info, err := n.Host.Stat(t.Context(), name)
-			succeed(t, err)
-			var data []byte
-			if !info.Mode.IsDir() {
-				data = n.Read(name)
-			}
-			a.Files = append(a.Files, txtar.File{Name: fmt.Sprintf("%s %o %d", name, info.Mode, len(data)), Data: data})
-		case name[0] != '/':
-			object := objectNamed(name)
-			succeed(t, n.API.Get(t.Context(), object))
-			data, err := json.Marshal(object)
-			succeed(t, err)
-			a.Files = append(a.Files, txtar.File{Name: name, Data: data})
+// dumpFiles returns a machine's files, named "PATH MODE SIZE".
+func dumpFiles(t *testing.T, w *apptest.World) (files []txtar.File) {
+	for _, name := range slices.Sorted(maps.Keys(w.Snapshot())) {
+		if !strings.HasPrefix(name, "/etc/") && !strings.HasPrefix(name, "/var/") {
+			continue
 		}
+		info, err := w.Host.Stat(t.Context(), name)
+		succeed(t, err)
+		var data []byte
+		if !info.Mode.IsDir() {
+			data = w.Read(name)
+		}
+		files = append(files, txtar.File{Name: fmt.Sprintf("%s %o %d", name, info.Mode, len(data)), Data: data})
 	}
-	return a
+	return files
+}
+
+// dumpObjects returns the cluster's objects, named "KIND NAMESPACE/NAME".
+func dumpObjects(t *testing.T, w *apptest.World) (files []txtar.File) {
+	for _, name := range slices.Sorted(maps.Keys(w.Objects())) {
+		object := objectNamed(name)
+		succeed(t, w.API.Get(t.Context(), object))
+		object.SetResourceVersion("")
+		data, err := json.Marshal(object)
+		succeed(t, err)
+		files = append(files, txtar.File{Name: name, Data: data})
+	}
+	return files
+}
+
+// restore puts back a file of dumpFiles or an object of dumpObjects.
+func restore(t *testing.T, w *apptest.World, f txtar.File) {
+	if f.Name[0] != '/' {
+		object := objectNamed(f.Name)
+		succeed(t, json.Unmarshal(f.Data, object))
+		succeed(t, w.API.Set(object))
+		return
+	}
+	var name string
+	var mode fs.FileMode
+	var size int
+	_, err := fmt.Sscanf(f.Name, "%s %o %d", &name, &mode, &size)
+	succeed(t, err)
+	if mode.IsDir() {
+		succeed(t, w.Host.Mkdir(t.Context(), name, mode.Perm()))
+	} else {
+		w.File(name, string(f.Data[:size]), mode)
+	}
 }
 
 // loadRelease returns the running node that recordRelease saved.
-func loadRelease(t *testing.T) releasedNode {
-	n := newReleasedNode(t)
-	a, err := txtar.ParseFile(releasedDir + "node.txtar")
-	succeed(t, err)
-	for _, f := range a.Files {
-		if f.Name[0] != '/' {
-			object := objectNamed(f.Name)
-			succeed(t, json.Unmarshal(f.Data, object))
-			succeed(t, n.API.Set(object))
-			continue
-		}
-		var name string
-		var mode fs.FileMode
-		var size int
-		_, err := fmt.Sscanf(f.Name, "%s %o %d", &name, &mode, &size)
-		succeed(t, err)
-		if mode.IsDir() {
-			succeed(t, n.Host.Mkdir(t.Context(), name, mode.Perm()))
-		} else {
-			n.File(name, string(f.Data[:size]), mode)
-		}
+func loadRelease(t *testing.T, r release) releasedNode {
+	n := newReleasedNode(t, r)
+	for _, f := range txtar.Parse(r.read(t, "node.txtar")).Files {
+		restore(t, n.World, f)
 	}
 	for _, unit := range []string{
 		config.KubeletUnit, "haproxy.service", "keepalived.service",

@@ -2,7 +2,6 @@ package app_test
 
 import (
 	"bytes"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -22,11 +21,10 @@ import (
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
-// TestReleasedData runs the current code on what the release stored.
-func TestReleasedData(t *testing.T) {
-	if *record {
-		synctest.Test(t, recordRelease)
-	}
+// TestReleasedData runs the current code on what each release stored on a node.
+func TestReleasedData(t *testing.T) { eachRelease(t, "node.txtar", recordRelease, useRelease) }
+
+func useRelease(t *testing.T, r release) {
 	for name, test := range map[string]func(releasedNode, *testing.T){
 		"Snapshot":           releasedNode.restoresSnapshot,
 		"CertificateArchive": releasedNode.importsCertificates,
@@ -36,27 +34,25 @@ func TestReleasedData(t *testing.T) {
 		"NoDrift":            releasedNode.findsNoDrift,
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { test(loadRelease(t), t) })
+			synctest.Test(t, func(t *testing.T) { test(loadRelease(t, r), t) })
 		})
 	}
 }
 
 // emptyNodeWith returns a machine without a cluster that has a released file at /archive.
-func emptyNodeWith(t *testing.T, name string) releasedNode {
-	data, err := os.ReadFile(releasedDir + name)
-	succeed(t, err)
-	n := newReleasedNode(t)
-	n.File("/archive", string(data), 0o600)
+func emptyNodeWith(t *testing.T, r release, name string) releasedNode {
+	n := newReleasedNode(t, r)
+	n.File("/archive", string(r.read(t, name)), 0o600)
 	time.Sleep(time.Hour) // simulated: the recording is over
 	return n
 }
 
 func askPassphrase() (config.Secret, error) { return releasedPassphrase, nil }
 
-func (releasedNode) restoresSnapshot(t *testing.T) {
+func (n releasedNode) restoresSnapshot(t *testing.T) {
 	in := recover.RestoreInput{File: "/archive", Config: config.NewInit(), Passphrase: askPassphrase}
 	in.DryRun = true
-	r, err := recover.Restore(t.Context(), emptyNodeWith(t, "cluster.snapshot").app, in, noTitle, apptest.Silent)
+	r, err := recover.Restore(t.Context(), emptyNodeWith(t, n.of, "cluster.snapshot").app, in, noTitle, apptest.Silent)
 	succeed(t, err)
 	got := r.(*recover.RestoreResult)
 	if got.Endpoint != apptest.Virtual || !slices.Equal(got.Workers, []string{"worker-1"}) {
@@ -65,7 +61,7 @@ func (releasedNode) restoresSnapshot(t *testing.T) {
 }
 
 func (n releasedNode) importsCertificates(t *testing.T) {
-	other := emptyNodeWith(t, "certs.age")
+	other := emptyNodeWith(t, n.of, "certs.age")
 	_, err := certs.Import(t.Context(), other.app, certs.ImportInput{From: "/archive", Passphrase: askPassphrase}, apptest.Silent)
 	succeed(t, err)
 	for _, name := range []string{"ca.crt", "ca.key", "front-proxy-ca.key", "etcd/ca.key", "sa.key"} {
