@@ -1,6 +1,6 @@
 // Package addons puts CoreDNS and kube-proxy into the cluster, and leaves
 // alone what users may change of them: the number of CoreDNS replicas and
-// the Corefile.
+// the Corefile, which only an upgrade of CoreDNS migrates.
 package addons
 
 import (
@@ -50,9 +50,10 @@ type Task struct {
 	// Overwrite also removes the elements that users have added to lists of the workloads.
 	Overwrite bool
 
-	before       baseline
-	corefileTold bool // once is enough
-	asFound      bool // renders the defaults of the kubeadm that made the addons
+	before         baseline
+	corefileEdited bool // as coreDNS last found it
+	corefileTold   bool // once is enough
+	asFound        bool // renders the defaults of the kubeadm that made the addons
 }
 
 // Phase is phase addon with a sub-phase for each addon.

@@ -168,6 +168,9 @@ func (t *Task) write(ctx context.Context, objs []kube.Object) error {
 		if c, err = t.carry(ctx, objs); err == nil && t.Overwrite {
 			c.update, err = t.overwritten(ctx, objs)
 		}
+		if err == nil {
+			err = t.followVersion(ctx, c)
+		}
 		for _, o := range c.update {
 			if err == nil {
 				err = t.API.Update(ctx, o)
