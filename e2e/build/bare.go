@@ -7,6 +7,7 @@ import (
 	_ "embed"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 )
 
@@ -47,9 +48,30 @@ func EnsureBare(ctx context.Context, o Options) (*Artifacts, error) {
 	if mirror.Images, err = b.registryStorage(ctx, a.Root, mirror, bins); err != nil {
 		return nil, err
 	}
+	if b.suite != nodeSuite() {
+		if bare, mirror.Files, err = b.otherDebian(ctx, a.NodeLayer, mirror.Files); err != nil {
+			return nil, err
+		}
+	}
 	a.Root, a.NodeLayer, a.Containerd = filepath.Join(bare, "root"), filepath.Join(bare, "layer"), filepath.Join(bare, "empty")
 	a.Mirror = mirror
 	return a, nil
+}
+
+// otherDebian returns the bare node of b.suite, and the mirror's files with the packages of that
+// release. Images and release files are the same for every Debian.
+func (b *builder) otherDebian(ctx context.Context, layer, files string) (bare, mirror string, err error) {
+	root, err := b.rootOf(ctx, b.suite)
+	if err != nil {
+		return "", "", err
+	}
+	bare, err = b.script(ctx, "bare", bareScript, "ROOT="+filepath.Join(root, "root"), "NODE="+layer)
+	if err != nil {
+		return "", "", err
+	}
+	const replace = `set -eu; cp -al "$FILES/." .; rm -r debian; cp -al "$BARE/debian" debian`
+	mirror, err = b.script(ctx, "releases", replace, "FILES="+files, "BARE="+bare)
+	return bare, mirror, err
 }
 
 // mirrorBinaries returns the binaries of all nodes, and those that only the mirror has.
@@ -102,6 +124,11 @@ var machineScript string
 // without any setting of the lab. It takes its address from lab.address on the kernel's command
 // line, and admits root with the SSH key beside the disk, "key".
 func VirtualMachine(ctx context.Context, o Options) (kernel, disk string, err error) {
+	return VirtualMachineWith(ctx, o)
+}
+
+// VirtualMachineWith is VirtualMachine with these packages of Debian installed.
+func VirtualMachineWith(ctx context.Context, o Options, packages ...string) (kernel, disk string, err error) {
 	bare, err := EnsureBare(ctx, o)
 	if err != nil {
 		return "", "", err
@@ -110,6 +137,7 @@ func VirtualMachine(ctx context.Context, o Options) (kernel, disk string, err er
 	if err != nil {
 		return "", "", err
 	}
-	dir, err := b.script(ctx, "machine", machineScript, "ROOT="+bare.Root, "ARCH="+b.arch, "NODE="+bare.NodeLayer)
+	dir, err := b.script(ctx, "machine", machineScript,
+		"ROOT="+bare.Root, "ARCH="+b.arch, "NODE="+bare.NodeLayer, "PACKAGES="+strings.Join(packages, " "))
 	return filepath.Join(dir, "kernel"), filepath.Join(dir, "disk"), err
 }

@@ -24,6 +24,8 @@ type Options struct {
 	// programs of each minor version on the way. "" is none, but Current for PatchBefore
 	// and MinorBefore.
 	To Release
+	// Debian is the release of bare nodes, 12 or 13; 0 is that of all other nodes.
+	Debian int
 }
 
 // Artifacts are the results of a build that nodes use. Every path is a directory or
@@ -104,6 +106,7 @@ type builder struct {
 	goVer    string
 	arch     string
 	versions Versions
+	suite    string // of bare nodes, such as trixie
 	from     Release
 	path     []string   // see upgradePath
 	others   releaseSet // set by binaries
@@ -134,6 +137,9 @@ func newBuilder(ctx context.Context, o Options) (*builder, error) {
 		b.ready = os.Getenv("LAB_BINARIES")
 	}
 	if b.versions, err = pinnedVersions(b.components()); err != nil {
+		return nil, err
+	}
+	if b.suite, err = suiteOf(o.Debian); err != nil {
 		return nil, err
 	}
 	b.from = o.From

@@ -39,8 +39,10 @@ var masked = []string{
 }
 
 // root returns an entry whose directory "root" is the nodes' root file system.
-func (b *builder) root(ctx context.Context) (string, error) {
-	suite := cmp.Or(hostCodename(), defaultSuite)
+func (b *builder) root(ctx context.Context) (string, error) { return b.rootOf(ctx, nodeSuite()) }
+
+// rootOf is root for any release of Debian.
+func (b *builder) rootOf(ctx context.Context, suite string) (string, error) {
 	key := digest(suite, b.arch, strings.Join(rootPackages, " "), strings.Join(disabled, " "), strings.Join(masked, " "))
 	return b.cache.ensure(ctx, "debian", key, func(ctx context.Context, dir string) error {
 		return b.bootstrap(ctx, suite, filepath.Join(dir, "root"))
@@ -48,7 +50,7 @@ func (b *builder) root(ctx context.Context) (string, error) {
 }
 
 func (b *builder) bootstrap(ctx context.Context, suite, root string) error {
-	mirror, err := debianMirror(ctx, suite)
+	mirror, err := debianMirror(ctx)
 	if err != nil {
 		return err
 	}
@@ -87,6 +89,22 @@ func (b *builder) bootstrap(ctx context.Context, suite, root string) error {
 // defaultSuite is the Debian release of the nodes on a machine that does not run Debian.
 const defaultSuite = "bookworm"
 
+// nodeSuite returns the Debian release that nodes have unless a lab asks for another.
+func nodeSuite() string { return cmp.Or(hostCodename(), defaultSuite) }
+
+// suiteOf returns the code name for Options.Debian.
+func suiteOf(release int) (string, error) {
+	switch release {
+	case 0:
+		return nodeSuite(), nil
+	case 12:
+		return "bookworm", nil
+	case 13:
+		return "trixie", nil
+	}
+	return "", fmt.Errorf("the lab has no Debian %d: want 12 or 13", release)
+}
+
 // hostCodename returns the Debian release of this machine, or "" on another distribution.
 func hostCodename() string {
 	data, err := os.ReadFile("/etc/os-release")
@@ -111,9 +129,10 @@ func debianCodename(osRelease string) string {
 }
 
 // debianMirror returns $HACTL_LAB_MIRROR, or the mirror that this machine's apt uses for
-// the release. On another distribution it returns "", for debootstrap's default.
-func debianMirror(ctx context.Context, suite string) (string, error) {
-	if mirror := os.Getenv("HACTL_LAB_MIRROR"); mirror != "" || hostCodename() != suite {
+// its own release. On another distribution it returns "", for debootstrap's default.
+func debianMirror(ctx context.Context) (string, error) {
+	suite := hostCodename()
+	if mirror := os.Getenv("HACTL_LAB_MIRROR"); mirror != "" || suite == "" {
 		return mirror, nil
 	}
 	ask := func() (string, error) {

@@ -20,7 +20,7 @@ func Sudo(ctx context.Context, o Options) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	debian, err := b.root(ctx)
+	debian, err := b.rootOf(ctx, b.suite)
 	if err != nil {
 		return "", err
 	}

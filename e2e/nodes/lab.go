@@ -30,6 +30,7 @@ type Options struct {
 	From          build.Release // that the nodes run
 	To            build.Release // up to which they can be upgraded, see build.Options
 	Bare          bool          // the nodes have no Kubernetes software; the lab serves it
+	Debian        int           // the release of bare nodes, 12 or 13; 0 is that of all other nodes
 	Keep          bool          // the lab outlives this process, until Down
 	Progress      io.Writer     // nil prints nothing
 	// PatientBalancer makes the lab's HAProxy keep API servers that are slow because this machine

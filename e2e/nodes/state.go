@@ -21,6 +21,7 @@ type record struct {
 	Name      string
 	Keep      bool
 	Patient   bool // see Options.PatientBalancer
+	Debian    int  // see Options.Debian
 	Keeper    process
 	Nodes     []string
 	Artifacts build.Artifacts

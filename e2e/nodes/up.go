@@ -38,11 +38,14 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.Debian != 0 && !o.Bare {
+		return nil, errors.New("only bare nodes can have another release of Debian")
+	}
 	ensure := build.Ensure
 	if o.Bare {
 		ensure = build.EnsureBare
 	}
-	wanted := build.Options{Progress: o.Progress, From: o.From, To: o.To}
+	wanted := build.Options{Progress: o.Progress, From: o.From, To: o.To, Debian: o.Debian}
 	artifacts, err := ensure(ctx, wanted)
 	if err != nil {
 		return nil, err
@@ -66,7 +69,7 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 	if r, err := readRecord(o.Name); err == nil && r.Keeper.alive() {
 		return nil, fmt.Errorf("lab %s is already running: take it down first", o.Name)
 	}
-	r := record{Name: o.Name, Keep: o.Keep, Patient: o.PatientBalancer, Nodes: names, Artifacts: *artifacts, Upgrades: upgrades}
+	r := record{Name: o.Name, Keep: o.Keep, Patient: o.PatientBalancer, Debian: o.Debian, Nodes: names, Artifacts: *artifacts, Upgrades: upgrades}
 	// Remove what a lab of this name left when the machine stopped.
 	if err := removeLab(ctx, r, groups); err != nil {
 		return nil, err

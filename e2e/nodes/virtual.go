@@ -25,11 +25,17 @@ type VirtualMachine struct {
 // BootVirtualMachine starts the lab's one virtual machine, and waits for its SSH server. It is
 // emulated, and ends with the lab. Its disk outlasts reboots, but not the lab.
 func (l *Lab) BootVirtualMachine(ctx context.Context) (VirtualMachine, error) {
+	return l.BootVirtualMachineWith(ctx)
+}
+
+// BootVirtualMachineWith is BootVirtualMachine for a machine on which these packages of the
+// lab's Debian are installed already, such as containerd.
+func (l *Lab) BootVirtualMachineWith(ctx context.Context, packages ...string) (VirtualMachine, error) {
 	qemu, err := exec.LookPath("qemu-system-x86_64")
 	if err != nil || runtime.GOARCH != "amd64" {
 		return VirtualMachine{}, errors.New("a virtual machine needs QEMU on amd64: apt-get install --no-install-recommends qemu-system-x86")
 	}
-	kernel, disk, err := build.VirtualMachine(ctx, build.Options{})
+	kernel, disk, err := build.VirtualMachineWith(ctx, build.Options{Debian: l.record.Debian}, packages...)
 	if err != nil {
 		return VirtualMachine{}, err
 	}

@@ -1,10 +1,18 @@
-# Makes the kernel, the disk and the SSH key of a virtual machine of the bare root $ROOT.
+# Makes the kernel, the disk and the SSH key of a virtual machine of the bare root $ROOT,
+# with $PACKAGES installed.
 set -eu
 cp -a "$ROOT" root
 cp /etc/resolv.conf root/etc/resolv.conf
+mount -t proc proc root/proc
 chroot root sh -euc '
 	cd /tmp
 	apt-get -q update
+	# No service may start on this machine.
+	printf "#!/bin/sh\nexit 101\n" >/usr/sbin/policy-rc.d
+	chmod 755 /usr/sbin/policy-rc.d
+	apt-get -q install -y --no-install-recommends $PACKAGES
+	apt-get clean
+	rm /usr/sbin/policy-rc.d
 	apt-get -q download "$(apt-cache depends "linux-image-cloud-$ARCH" | sed -n "s/^ *Depends: //p")"
 	dpkg-deb -x linux-image-*.deb kernel
 	mv kernel/boot/* /boot
@@ -15,6 +23,7 @@ chroot root sh -euc '
 	mv /key.pub /root/.ssh/authorized_keys
 	systemctl unmask systemd-modules-load.service
 	systemctl mask serial-getty@ttyS0.service'
+umount root/proc
 mv root/boot/vmlinuz-* kernel
 mv root/key key
 rm -rf root/tmp/* root/var/lib/apt/lists/* root/var/cache/apt/*.bin
