@@ -47,6 +47,7 @@ func newUp() *cobra.Command {
 	flags.IntVar(&o.ControlPlanes, "control-planes", 1, "nodes named cp-1, cp-2, …")
 	releaseFlags(command, &o.From, &o.To)
 	flags.BoolVar(&o.Bare, "bare", false, "nodes without Kubernetes software, for hactl node prepare")
+	flags.IntVar(&o.Debian, "debian", 0, "with --bare, the release of Debian: 12 or 13 (default: this machine's)")
 	flags.IntVar(&o.Workers, "workers", 0, "nodes named worker-1, …")
 	flags.IntVar(&o.EtcdHosts, "etcd-hosts", 0, "nodes named etcd-1, …, for etcd outside of the cluster")
 	flags.IntVar(&o.LoadBalancers, "load-balancers", 0, "nodes named lb-1, …, with HAProxy in front of the control planes")
@@ -228,12 +229,16 @@ func newBuild() *cobra.Command {
 	}
 	kubeadm := command.Flags().Bool("kubeadm", false, "print the path of the built kubeadm")
 	extras := command.Flags().Bool("extras", false, "also build what only some tests need: earlier releases, kine, databases, S3, bare nodes")
+	conformance := command.Flags().Bool("conformance", false, "also build Kubernetes' tests of SIG Network, and their images")
 	var from, to build.Release
 	releaseFlags(command, &from, &to)
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		artifacts, err := build.Ensure(command.Context(), build.Options{Progress: command.ErrOrStderr(), From: from, To: to})
 		if err == nil && *extras {
 			err = buildExtras(command.Context(), build.Options{Progress: command.ErrOrStderr()})
+		}
+		if err == nil && *conformance {
+			_, err = build.EnsureConformance(command.Context(), build.Options{Progress: command.ErrOrStderr()})
 		}
 		if err == nil && *kubeadm {
 			fmt.Fprintln(command.OutOrStdout(), filepath.Join(artifacts.NodeLayer, "usr/bin/kubeadm"))
