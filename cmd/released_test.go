@@ -17,6 +17,7 @@ import (
 
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/schematest"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -152,6 +153,13 @@ func TestReleasedEventKinds(t *testing.T) {
 		phases.Skipped, phases.Finished, phases.Failed, phases.Undone,
 	})
 	if want := "[started progress warning unchanged skipped finished failed undone]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestReleasedErrorReasons(t *testing.T) {
+	got := fmt.Sprint([]string{nodeinfo.ReasonBusy, nodeinfo.ReasonHeld, nodeinfo.ReasonRebooting})
+	if want := "[busy held rebooting]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

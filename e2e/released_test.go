@@ -14,11 +14,17 @@ import (
 	"github.com/hactl/hactl/internal/schematest"
 )
 
-// TestReleasedCluster creates and uses a cluster with the released hactl, and then
+// TestReleasedCluster creates and uses a cluster with each released hactl, and then
 // replaces the binary with the current one.
 func TestReleasedCluster(t *testing.T) {
+	for _, commit := range released.Commits() {
+		t.Run(commit[:7], func(t *testing.T) { takeOverFrom(t, commit) })
+	}
+}
+
+func takeOverFrom(t *testing.T, commit string) {
 	source := t.TempDir()
-	if err := released.Extract(t.Context(), "..", source); err != nil {
+	if err := released.Extract(t.Context(), "..", commit, source); err != nil {
 		t.Fatal(err)
 	}
 	hostShell(t, source, "make build VERSION=released")

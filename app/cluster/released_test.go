@@ -65,6 +65,26 @@ func TestReleasedHosts(t *testing.T) {
 	})
 }
 
+func TestReleasedExitCodes(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		plan := func(exitCode bool) outcome {
+			r, err := cluster.Plan(s.Context(), s.input())
+			noError(t, err)
+			r.FailOnSteps = exitCode
+			return s.saw(r, nil)
+		}
+		plan(false).exits(0)
+		plan(true).exits(1)
+		s.applyBundle(s.writeLocal("damaged.zip", "")).exits(3)
+		s.apply().exits(0)
+		plan(true).exits(0)
+		s.Machines["worker-1"].Off = true
+		s.apply().exits(1)
+		s.Machines["worker-1"].Off, s.Machines["cp-3"].CACertHash = false, "sha256:"+clustertest.Sum("another cluster")
+		s.apply().exits(5)
+	})
+}
+
 // TestReleasedBundle creates a cluster from each stored bundle. All its files and images must reach a host.
 func TestReleasedBundle(t *testing.T) {
 	if *recordBundle != "" {

@@ -1,5 +1,6 @@
-// Command apicheck fails if an exported Go name of the release was removed or changed
-// incompatibly. It runs in the root of the repository.
+// Command apicheck fails if an exported Go name of a release was removed or changed
+// incompatibly. It runs in the root of the repository. Its argument is a commit, by default the
+// latest release.
 package main
 
 import (
@@ -16,19 +17,23 @@ import (
 const module = "github.com/hactl/hactl"
 
 func main() {
-	if err := check(context.Background()); err != nil {
+	commit := released.Latest
+	if len(os.Args) > 1 {
+		commit = os.Args[1]
+	}
+	if err := check(context.Background(), commit); err != nil {
 		fmt.Fprintln(os.Stderr, "apicheck:", err)
 		os.Exit(1)
 	}
 }
 
-func check(ctx context.Context) error {
+func check(ctx context.Context, commit string) error {
 	dir, err := os.MkdirTemp("", "hactl-released-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(dir)
-	if err := released.Extract(ctx, ".", dir); err != nil {
+	if err := released.Extract(ctx, ".", commit, dir); err != nil {
 		return err
 	}
 	apidiff, api := filepath.Join(dir, "apidiff"), filepath.Join(dir, "api")
@@ -44,7 +49,7 @@ func check(ctx context.Context) error {
 	}
 	if changes := breaking(report); changes != "" {
 		return fmt.Errorf("incompatible with commit %.7s:\n%skeep the released names, and add new ones beside them",
-			released.Commit, changes)
+			commit, changes)
 	}
 	return nil
 }
@@ -54,11 +59,19 @@ func check(ctx context.Context) error {
 func breaking(report string) string {
 	var b strings.Builder
 	for line := range strings.Lines(report) {
-		if !strings.Contains(line, ": value changed from ") {
+		if !strings.Contains(line, ": value changed from ") && !onlyMoved(line) {
 			b.WriteString(line)
 		}
 	}
 	return b.String()
+}
+
+// onlyMoved reports whether a line is about a type that has left internal/phases, where no caller
+// could name it. A signature with an alias of such a type reads the same on both sides.
+func onlyMoved(line string) bool {
+	_, change, _ := strings.Cut(strings.TrimSpace(line), ": changed from ")
+	from, to, found := strings.Cut(change, " to ")
+	return found && strings.ReplaceAll(from, module+"/internal/phases/", module+"/phases/") == to
 }
 
 // run returns the output of a command. It sets the options of make build, so that

@@ -1,4 +1,4 @@
-// Package released provides the source of the release that hactl stays compatible with.
+// Package released provides the source of the releases that hactl stays compatible with.
 package released
 
 import (
@@ -8,23 +8,26 @@ import (
 	"os/exec"
 )
 
-// Commit is the release.
-const Commit = "ed6b4ebad72762635ada1303044d86bd83f8f365"
+// Latest is the newest release. It has all commands, fields and Go names of the earlier ones.
+const Latest = "4583e6758ae19537c34f869ff04d2fe99f89eb7e"
 
-// Extract writes the source of the release, from the repository at root, into dir.
-func Extract(ctx context.Context, root, dir string) error {
+// Commits returns all releases, the oldest first.
+func Commits() []string { return []string{"ed6b4ebad72762635ada1303044d86bd83f8f365", Latest} }
+
+// Extract writes the source of a release, from the repository at root, into dir.
+func Extract(ctx context.Context, root, commit, dir string) error {
 	var stderr bytes.Buffer
-	git := exec.CommandContext(ctx, "git", "-C", root, "archive", Commit)
+	git := exec.CommandContext(ctx, "git", "-C", root, "archive", commit)
 	git.Stderr = &stderr
 	archive, err := git.Output()
 	if err != nil {
 		return fmt.Errorf("read commit %.7s: %w: %sthis needs a clone with history: git fetch --unshallow",
-			Commit, err, &stderr)
+			commit, err, &stderr)
 	}
 	tar := exec.CommandContext(ctx, "tar", "-xf", "-", "-C", dir)
 	tar.Stdin = bytes.NewReader(archive)
 	if out, err := tar.CombinedOutput(); err != nil {
-		return fmt.Errorf("extract commit %.7s: %w: %s", Commit, err, out)
+		return fmt.Errorf("extract commit %.7s: %w: %s", commit, err, out)
 	}
 	return nil
 }
