@@ -11,7 +11,9 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/encryption"
 	"github.com/hactl/hactl/phases/migration"
+	"github.com/hactl/hactl/phases/shared/capacity"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -85,4 +87,24 @@ func (d datastore) Read(ctx context.Context, dir, name string) (value []byte, er
 		return err
 	})
 	return value, err
+}
+
+// Health implements encryption.Space.
+func (d datastore) Health(ctx context.Context) (r etcd.Report, err error) {
+	err = d.with(ctx, encryption.Secrets, func(s migration.Store, _ string) (err error) {
+		r, err = etcd.AwaitHealth(ctx, s.Client)
+		return err
+	})
+	return r, err
+}
+
+// Compact implements encryption.Space.
+func (d datastore) Compact(ctx context.Context) error {
+	return d.with(ctx, encryption.Secrets, func(s migration.Store, _ string) error { return s.Compact(ctx) })
+}
+
+// checkAlarm returns a fault if etcd is full. Later steps report one that does not answer.
+func (d datastore) checkAlarm(ctx context.Context) error {
+	r, _ := d.Health(ctx)
+	return capacity.CheckAlarm(r)
 }

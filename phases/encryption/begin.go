@@ -1,6 +1,7 @@
 package encryption
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +20,7 @@ func begin(ctx context.Context, t *Task) error {
 	case t.Rollback:
 		return t.turnBack(ctx)
 	case t.Record.Stage != "":
-		return t.reseal(ctx, n.ring)
+		return t.resume(ctx, n.ring)
 	case t.Continue:
 		return t.confirmFinished(ctx, n)
 	case t.Action == Rotate && n.ring.Write == atrest.Plain:
@@ -42,6 +43,21 @@ func begin(ctx context.Context, t *Task) error {
 		return err
 	}
 	return t.share(ctx, n.ring.Write)
+}
+
+// resume prepares this node's turn in a change that has begun.
+func (t *Task) resume(ctx context.Context, ring atrest.Keyring) error {
+	if t.Record.Stage == stageDrop {
+		return nil
+	}
+	stale, err := findStale(ctx, t.Data, t.to())
+	if err == nil {
+		err = t.checkDisk(ctx, stale)
+	}
+	if err != nil {
+		return err
+	}
+	return t.reseal(ctx, ring)
 }
 
 // confirmFinished does not take a missing record for proof that the change is finished.
@@ -69,9 +85,6 @@ func (t *Task) reached(n node, c Census) bool {
 
 // start records a new change.
 func (t *Task) start(ctx context.Context, ring atrest.Keyring) (err error) {
-	if err := rotation.CheckVersions(t.servers); err != nil {
-		return err
-	}
 	if err := t.MayBegin(ctx); err != nil {
 		return err
 	}
@@ -81,16 +94,20 @@ func (t *Task) start(ctx context.Context, ring atrest.Keyring) (err error) {
 	r := t.Record
 	r.Command = []string{"encryption", string(t.Action), "--continue"}
 	r.Data = map[string]string{dataAction: string(t.Action), dataFrom: ring.Write, dataTo: atrest.Plain}
-	r.Stages = []string{stageWrite, stageDrop} // every API server reads plain data
 	if t.Action != Disable {
 		key := atrest.NewKey()
-		r.Data[dataTo], r.Stages = key.Name(), []string{stageRead, stageWrite}
-		if len(ring.Keys) > 0 {
-			r.Stages = append(r.Stages, stageDrop)
-		}
+		r.Data[dataTo] = key.Name()
 		if r.Keys, err = t.seal(ctx, key); err != nil {
 			return err
 		}
+	}
+	r.Stages = stagesTo(t.to(), len(ring.Keys) > 0)
+	stale, err := findStale(ctx, t.Data, t.to())
+	if err != nil {
+		return err
+	}
+	if err := cmp.Or(t.checkQuota(ctx, stale), t.checkDisk(ctx, stale)); err != nil {
+		return err
 	}
 	return t.Store().Begin(ctx, r)
 }
@@ -102,8 +119,12 @@ func (t *Task) turnBack(ctx context.Context) error {
 	case t.Record.Stage == "":
 		return phases.CodeUsage.Fault("there is nothing to roll back: no change of encryption at rest is under way", nil,
 			"see the current state: hactl encryption status")
-	case t.Record.Data[dataRollback] != "":
-		return nil
+	case t.rollsBack(): // an earlier hactl may have begun it, without a proof
+		proof, err := t.rollbackProof(ctx, from, to)
+		if err != nil || t.Record.Data[dataProof] == proof {
+			return err
+		}
+		return t.Store().Update(ctx, t.Record, func(r *rotation.Record) { r.Data[dataProof] = proof })
 	case t.Record.Stage == stageDrop:
 		return phases.CodeUnsafe.Fault("it is too late for a rollback",
 			errors.New("all Secrets are rewritten, and control planes may have dropped the old key"),
@@ -112,8 +133,12 @@ func (t *Task) turnBack(ctx context.Context) error {
 	if err := t.Restarter.Check(ctx, roster.APIServer); err != nil {
 		return err
 	}
-	return t.Store().Redirect(ctx, t.Record, []string{stageWrite, stageDrop}, func(r *rotation.Record) {
-		r.Data[dataFrom], r.Data[dataTo], r.Data[dataRollback], r.Keys = to, from, "true", nil
+	proof, err := t.rollbackProof(ctx, to, from)
+	if err != nil {
+		return err
+	}
+	return t.Store().Redirect(ctx, t.Record, rollbackStages(), func(r *rotation.Record) {
+		r.Data[dataFrom], r.Data[dataTo], r.Data[dataRollback], r.Data[dataProof], r.Keys = to, from, "true", proof, nil
 	})
 }
 
@@ -126,7 +151,7 @@ func (t *Task) seal(ctx context.Context, key atrest.Key) (*rotation.Envelope, er
 	if err != nil {
 		return nil, err
 	}
-	return id.Seal(key[:], recipients)
+	return id.Seal(append(key[:], t.purpose()...), recipients)
 }
 
 // reseal seals the new key again, for control planes whose certificates were renewed meanwhile.
@@ -149,10 +174,10 @@ func (t *Task) receive(ctx context.Context) (key atrest.Key, err error) {
 		return key, err
 	}
 	plain, err := id.Open(t.Record.Keys)
-	copy(key[:], plain)
+	purpose := plain[copy(key[:], plain):]
 	switch {
 	case key.Name() == t.to():
-		return key, nil
+		return key, t.checkFresh(ctx, key, purpose)
 	case t.Record.Stage != stageRead:
 		return key, t.otherKeys(t.Node, fmt.Errorf("it lacks %q", t.to()))
 	}

@@ -42,6 +42,8 @@ func check(ctx context.Context, t *Task) (err error) {
 	} else if r.Kind != rotation.Encryption || r.Data[dataAction] != string(t.Action) ||
 		r.Data[dataRollback] != "" && !t.Rollback && !t.Continue {
 		return r.Refusal("hactl encryption " + string(t.Action))
+	} else if err := t.checkRecord(ctx); err != nil {
+		return err
 	}
 	n, err := t.readNode(ctx)
 	switch {

@@ -21,8 +21,10 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/host/hosttest"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -51,6 +53,7 @@ type cluster struct {
 	planes []*plane
 	mode   atrest.Mode // of the configuration
 	denied string      // a Secret whose updates are refused
+	member etcd.MemberHealth
 
 	mu     sync.Mutex
 	stored map[string]string // the key of each Secret
@@ -58,7 +61,7 @@ type cluster struct {
 
 type plane struct {
 	name, address string
-	disk          host.Host
+	disk          *hosttest.Memory
 	serving       crypto.Signer
 	running       atrest.Keyring
 	off           bool
@@ -67,9 +70,10 @@ type plane struct {
 func withCluster(t *testing.T, size int, test func(*cluster)) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &cluster{t: t, api: kube.NewMemory(), stored: map[string]string{}, mode: atrest.Disabled}
+		c.member = etcd.MemberHealth{Size: 1 << 20, Quota: 1 << 30}
 		account := c.newKey()
 		for i := range size {
-			p := &plane{name: fmt.Sprint("cp-", i+1), address: fmt.Sprint("192.0.2.", i+1), disk: host.NewMemory(), serving: c.newKey()}
+			p := &plane{name: fmt.Sprint("cp-", i+1), address: fmt.Sprint("192.0.2.", i+1), disk: hosttest.NewMemory(), serving: c.newKey()}
 			c.write(p, manifestFile, []byte(manifest))
 			c.writeKey(p, "/pki/sa.key", account)
 			c.writeKey(p, "/pki/apiserver.key", p.serving)
@@ -163,6 +167,12 @@ func (c *cluster) Read(_ context.Context, _, name string) ([]byte, error) {
 	}
 }
 
+func (c *cluster) Health(context.Context) (etcd.Report, error) {
+	return etcd.Report{Members: []etcd.MemberHealth{c.member}}, nil
+}
+
+func (c *cluster) Compact(context.Context) error { return errors.New("these Secrets fit at once") }
+
 func (c *cluster) record() *rotation.Record {
 	r, err := rotation.Store{API: c.api}.Read(c.t.Context())
 	c.must(err)
@@ -224,7 +234,7 @@ func (c *cluster) run(p *plane, r Request, before func() error) error {
 		servers["https://"+p.address+":6443"], recipients[p.name] = server{c.api, p, x}, p.serving.Public()
 	}
 	return phases.Run(c.t.Context(), Phases(), &Task{
-		Request: r, Host: x, Node: p.name, File: keyFile, API: server{c.api, p, x}, Data: c, Restarter: x,
+		Request: r, Host: x, Node: p.name, File: keyFile, API: server{c.api, p, x}, Data: c, Space: c, Restarter: x,
 		Dial:       func(url string) kube.API { return servers[url] },
 		Recipients: func(context.Context, []rotation.Server) (map[string]crypto.PublicKey, error) { return recipients, nil },
 		MayBegin:   func(context.Context) error { return nil },

@@ -42,6 +42,7 @@ const (
 	dataFrom     = "from" // the name of a key
 	dataTo       = "to"
 	dataRollback = "rollback" // "true" once from and to are exchanged
+	dataProof    = "proof"    // of a rollback
 )
 
 // apiLimit is how long a request is retried.
@@ -72,10 +73,11 @@ type Task struct {
 	API       kube.API
 	Dial      func(url string) kube.API
 	Data      Datastore
+	Space     Space
 	Restarter Restarter
 	// Recipients returns the keys for which a new key is sealed.
 	Recipients func(context.Context, []rotation.Server) (map[string]crypto.PublicKey, error)
-	// MayBegin returns why the cluster's configuration does not allow a change now.
+	// MayBegin returns a fault while another change is in progress.
 	MayBegin func(context.Context) error
 	// Configure stores a mode in the cluster's configuration.
 	Configure func(context.Context, atrest.Mode) error

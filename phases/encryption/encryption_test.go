@@ -85,7 +85,6 @@ func TestRefusedWithoutChange(t *testing.T) {
 		"Edited":         {"not as hactl wrote", false, func(c *cluster) { c.write(c.planes[0], keyFile, []byte("resources: []")) }},
 		"FlagRemoved":    {"does not use its key", false, func(c *cluster) { c.write(c.planes[0], manifestFile, []byte(manifest)) }},
 		"UsersOwn":       {"cp-2 has its own", false, mirror(corev1.Container{Args: []string{"--" + atrest.Flag, "/kms.yaml"}})},
-		"Upgrade":        {"cp-2 runs v1.36.5", false, mirror(corev1.Container{Image: "kube-apiserver:v1.36.5"})},
 		"OtherAction":    {"must wait", false, func(c *cluster) { c.on(Disable, 2) }},
 		"NothingBegun":   {"nothing to roll back", true, func(*cluster) {}},
 		"TooLate":        {"too late", true, func(c *cluster) { c.on(Rotate, 1, 2, 1) }},
@@ -176,5 +175,20 @@ func TestHistoryOpensOldBackup(t *testing.T) {
 		}
 		c.readable()
 		c.complete(Enable)
+	})
+}
+
+// A restore copies the history over the key file, also after an enable that dropped no key.
+func TestHistoryHasCurrentKey(t *testing.T) {
+	withCluster(t, 2, func(c *cluster) {
+		first := c.complete(Enable)
+		c.complete(Disable)
+		current := c.complete(Enable)
+		for _, p := range c.planes {
+			history, err := atrest.Read(c.t.Context(), p.disk, "/pki/"+atrest.HistoryName)
+			if err != nil || !history.Reads(first) || history.Write != current {
+				t.Errorf("the history of %s has %q and writes with %s: %v", p.name, history.Names(), history.Write, err)
+			}
+		}
 	})
 }

@@ -7,16 +7,19 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/atrest"
+	"github.com/hactl/hactl/phases/shared/capacity"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -36,13 +39,13 @@ const (
 // staleSecrets are those that are stored with another key than the target.
 type staleSecrets struct {
 	names []string // as NAMESPACE/NAME
-	sizes []int64  // in bytes
+	sizes []int64  // in the database, in bytes
 }
 
-func findStale(ctx context.Context, t *Task) (s staleSecrets, err error) {
-	err = t.Data.Each(ctx, Secrets, func(name string, value []byte) {
-		if atrest.KeyOf(value) != t.to() {
-			s.names, s.sizes = append(s.names, name), append(s.sizes, int64(len(value)))
+func findStale(ctx context.Context, data Datastore, key string) (s staleSecrets, err error) {
+	err = data.Each(ctx, Secrets, func(name string, value []byte) {
+		if atrest.KeyOf(value) != key {
+			s.names, s.sizes = append(s.names, name), append(s.sizes, capacity.Stored(len(Secrets+name)+len(value)))
 		}
 	})
 	return s, err
@@ -52,7 +55,7 @@ func findStale(ctx context.Context, t *Task) (s staleSecrets, err error) {
 func rewriteSecrets(ctx context.Context, t *Task) error {
 	var refusal error
 	for pass := 0; ; pass++ {
-		stale, err := findStale(ctx, t)
+		stale, err := findStale(ctx, t.Data, t.to())
 		if err != nil || len(stale.names) == 0 {
 			return err
 		}
@@ -60,9 +63,8 @@ func rewriteSecrets(ctx context.Context, t *Task) error {
 			return phases.CodeFailed.Fault("these Secrets could not be rewritten: "+phases.Foreign(report.Names(stale.names, report.Most)),
 				refusal, "let admission webhooks and policies accept their update, or delete them; then run the same command again")
 		}
-		refusal = rewriteAll(ctx, t.API, stale)
-		if timedOut(refusal) || ctx.Err() != nil {
-			return errors.Join(refusal, context.Cause(ctx))
+		if refusal, err = t.rewriteInBatches(ctx, stale); err != nil {
+			return err
 		}
 	}
 }
@@ -72,7 +74,7 @@ func timedOut(err error) bool {
 	return errors.As(err, &late)
 }
 
-// rewriteAll goes on after a Secret is refused, but not if the API is silent.
+// rewriteAll goes on after a Secret is refused, but not if the API is silent or etcd is full.
 func rewriteAll(ctx context.Context, api kube.API, stale staleSecrets) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
@@ -87,11 +89,11 @@ func rewriteAll(ctx context.Context, api kube.API, stale staleSecrets) error {
 		group.Go(func() error {
 			defer room.Release(share)
 			err := rewrite(ctx, api, name)
-			if timedOut(err) {
+			if timedOut(err) || errors.Is(err, etcd.ErrNoSpace) {
 				stop(err)
 			}
 			if n := done.Add(1); n%reportEvery == 0 {
-				phases.Report(ctx, fmt.Sprintf("%d of %d", n, len(stale.names)))
+				phases.Report(ctx, fmt.Sprintf("%d of %d in this batch", n, len(stale.names)))
 			}
 			return err
 		})
@@ -111,6 +113,8 @@ func rewrite(ctx context.Context, api kube.API, title string) error {
 		switch {
 		case err == nil, apierrors.IsConflict(err): // the other writer has used the new key
 			return nil
+		case strings.Contains(err.Error(), rpctypes.ErrNoSpace.Error()): // API servers pass on only the text
+			return etcd.ErrNoSpace
 		case apierrors.IsForbidden(err), apierrors.IsNotFound(err): // Retry would wait for rights or a namespace
 			return errors.New(err.Error())
 		}

@@ -130,14 +130,19 @@ func (t *Task) retire(ctx context.Context, ring atrest.Keyring) error {
 	if err := rewriteSecrets(ctx, t); err != nil || len(ring.Keys) == 0 {
 		return err
 	}
-	file := path.Join(path.Dir(t.File), atrest.HistoryName)
-	history, err := atrest.Read(ctx, t.Host, file)
+	return t.addToHistory(ctx, ring)
+}
+
+func (t *Task) historyFile() string { return path.Join(path.Dir(t.File), atrest.HistoryName) }
+
+func (t *Task) addToHistory(ctx context.Context, ring atrest.Keyring) error {
+	history, err := atrest.Read(ctx, t.Host, t.historyFile())
 	if err != nil {
 		return err
 	}
 	maps.Copy(history.Keys, ring.Keys)
 	history.Write = ring.Write
-	return t.Host.WriteFile(ctx, file, history.Encode(), 0o600)
+	return t.Host.WriteFile(ctx, t.historyFile(), history.Encode(), 0o600)
 }
 
 // writeKeys writes the key file for the user that the API server runs as.
@@ -152,7 +157,10 @@ func (t *Task) writeKeys(ctx context.Context, pod *corev1.Pod, ring atrest.Keyri
 	if err != nil {
 		return fmt.Errorf("write the encryption keys: %w", err)
 	}
-	return nil
+	if !nodefiles.Any(ctx, t.Host, t.historyFile()) {
+		return nil
+	}
+	return t.addToHistory(ctx, ring) // a restore copies it over the key file
 }
 
 // reload has the API server start with the key file, or without. All else in its manifest stays.

@@ -9,10 +9,14 @@ import (
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/capacity"
 	"github.com/hactl/hactl/phases/shared/database"
 )
 
@@ -22,6 +26,8 @@ type Load struct {
 	Each func(ctx context.Context, visit database.Put) error
 	// To is the datastore that gets the keys.
 	To Store
+	// Host is this machine if the datastore may be on its disk, else nil.
+	Host host.Host
 
 	// Loaded is how many keys this run has written, Present how many an interrupted run has.
 	Loaded, Present int
@@ -33,6 +39,7 @@ type Load struct {
 func LoadPhases() []phases.Phase[Load] {
 	return []phases.Phase[Load]{
 		{Name: "check", Title: "check that the datastore is empty", Apply: checkEmpty},
+		{Name: "space", Title: "check that the keys fit into the datastore", Apply: checkRoom},
 		{Name: "load", Title: "write the keys of the snapshot, and verify them", Apply: load},
 	}
 }
@@ -70,6 +77,34 @@ func checkEmpty(ctx context.Context, t *Load) error {
 	return err
 }
 
+// checkRoom refuses keys that would fill etcd or this machine's disk.
+func checkRoom(ctx context.Context, t *Load) error {
+	var need int64
+	err := t.Each(ctx, func(kv *mvccpb.KeyValue, _ int64) error {
+		if key := string(kv.Key); strings.HasPrefix(key, registry) && !t.present[key] {
+			need += capacity.Stored(len(key) + len(kv.Value))
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	r, err := etcd.AwaitHealth(ctx, t.To.Client)
+	if err != nil {
+		return fmt.Errorf("read the size of the datastore: %w", err)
+	}
+	if err := capacity.CheckAlarm(r); err != nil {
+		return err
+	}
+	if room := capacity.Room(r); need > room {
+		return capacity.Short("load the snapshot", room, need)
+	}
+	if t.Host == nil {
+		return nil
+	}
+	return capacity.CheckDisk(ctx, t.Host, "the keys of the snapshot", need)
+}
+
 const (
 	// writers is how many keys are written at once: kine takes one in a transaction.
 	writers = 32
@@ -85,7 +120,9 @@ func load(ctx context.Context, t *Load) error {
 		return err
 	}
 	for round := range rounds {
-		if err := t.write(ctx, max(1, writers>>(2*round))); err != nil {
+		if err := t.write(ctx, max(1, writers>>(2*round))); errors.Is(err, rpctypes.ErrNoSpace) {
+			return capacity.Full()
+		} else if err != nil {
 			return err
 		}
 		missing := maps.Clone(keys)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/capacity"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -46,6 +47,8 @@ type Task struct {
 	staticpods.Node
 	// Open opens the datastore. The caller calls the returned function to close it.
 	Open func(context.Context) (Source, func() error, error)
+	// Stored is Store.Stored of the datastore. Nil means that its whole size counts.
+	Stored func(context.Context) (int64, error)
 	// Serves returns nil if this node's API server is ready.
 	Serves func(context.Context) error
 	// ControlPlanes returns the names of the control planes without a member of etcd. One that has
@@ -129,7 +132,7 @@ func resume(ctx context.Context, t *Task) error {
 }
 
 // CheckPhase refuses a migration after which a second API server would go on with the old data,
-// and one for which the disk may be too small.
+// and one for which the disk or the quota may be too small.
 func CheckPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "check", Title: "check the other control planes and the free space", Reads: []string{"Nodes", "the datastore"},
@@ -180,7 +183,22 @@ func (t *Task) checkSpace(ctx context.Context) (err error) {
 				"make room there, or mount a larger disk there", "run the same command again; nothing was changed")
 		}
 	}
-	return nil
+	return t.checkQuota(ctx, size)
+}
+
+// checkQuota refuses data with which the new etcd would be full from its start. The old datastore
+// has size bytes, with its history.
+func (t *Task) checkQuota(ctx context.Context, size int64) (err error) {
+	usable := capacity.Usable(capacity.DefaultQuota)
+	if t.Stored != nil && 2*size > usable { // half of a page of etcd can stay empty
+		size, err = t.Stored(ctx)
+	}
+	if err != nil || size <= usable {
+		return err
+	}
+	return phases.CodeUnsafe.Fault("the data does not fit into the quota of a new etcd",
+		fmt.Errorf("it would take %s of %s", report.Size(size), report.Size(capacity.DefaultQuota)),
+		"delete objects that are not needed, such as old Helm releases", "run the same command again; nothing was changed")
 }
 
 // FinishPhase removes kine, and moves the old data aside.

@@ -20,6 +20,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/phases/shared/capacity"
 	"github.com/hactl/hactl/phases/shared/database"
 )
 
@@ -71,6 +72,12 @@ func (s Store) Size(ctx context.Context) (int64, error) {
 		size, err = max(size, m.Size), errors.Join(err, m.Err)
 	}
 	return size, err
+}
+
+// Stored estimates how many bytes the current objects take in a database of etcd.
+func (s Store) Stored(ctx context.Context) (sum int64, err error) {
+	err = s.Scan(ctx, registry, func(key string, value []byte) { sum += capacity.Stored(len(key) + len(value)) })
+	return sum, err
 }
 
 // Snapshot is that of an etcd. With kine, which has none, it writes a database of etcd with the

@@ -164,7 +164,7 @@ func TestLoad(t *testing.T) {
 	_, err = run(func(ctx context.Context, visit database.Put) error {
 		calls++
 		return database.Each(ctx, db, func(kv *mvccpb.KeyValue, ttl int64) error {
-			if calls == 3 && string(kv.Key) > registry+"pods/5" {
+			if calls == 4 && string(kv.Key) > registry+"pods/5" {
 				return errKilled
 			}
 			return visit(kv, ttl)

@@ -1,0 +1,157 @@
+package encryption
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.etcd.io/etcd/server/v3/embed"
+	"go.uber.org/zap"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/rotation"
+)
+
+func TestRefusedWithoutRoom(t *testing.T) {
+	for says, arrange := range map[string]func(*cluster){
+		"too little room":  func(c *cluster) { c.member.Size = c.member.Quota / 100 * 96 },
+		"etcd is full":     func(c *cluster) { c.member.Alarms = []string{etcd.NoSpace} },
+		"not enough space": func(c *cluster) { c.fillDisk(c.planes[0]) },
+	} {
+		withCluster(t, 2, func(c *cluster) {
+			arrange(c)
+			err := c.run(c.planes[0], Request{Action: Enable}, func() error { return errors.New("the run changes something") })
+			if fault, ok := errors.AsType[*phases.Fault](err); !ok || fault.Code() != phases.CodeUnsafe || c.record() != nil {
+				t.Errorf("got %v, and the record %+v", err, c.record())
+			}
+			c.fails(err, says)
+		})
+	}
+}
+
+func TestEachDiskIsChecked(t *testing.T) {
+	withCluster(t, 2, func(c *cluster) {
+		c.fillDisk(c.planes[1])
+		c.on(Enable, 1)
+		c.fails(c.finish(), "not enough space")
+		c.must(c.run(c.planes[0], Request{Action: Enable, Rollback: true}, nil))
+		c.must(c.finish())
+		c.settled()
+	})
+}
+
+// fillDisk gives a control plane an etcd member with a megabyte of free space.
+func (c *cluster) fillDisk(p *plane) {
+	c.write(p, config.ManifestsDir+"/etcd.yaml", []byte(`spec:
+  containers: [{command: [etcd, --data-dir=/data], volumeMounts: [{name: data, mountPath: /data}]}]
+  volumes: [{name: data, hostPath: {path: /data}}]`))
+	p.disk.Handle("df", func([]string) ([]byte, error) { return []byte("/dev/sda1 5000000 1 1000 99% /\n"), nil })
+}
+
+// realEtcd is the datastore, and an API server that writes with the key "hactl-new".
+type realEtcd struct {
+	kube.API
+	*etcd.Client
+}
+
+const newPrefix = "k8s:enc:secretbox:v1:hactl-new:"
+
+func startEtcd(t *testing.T, quota int64) realEtcd {
+	c, anyPort := embed.NewConfig(), []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}
+	socket := []url.URL{{Scheme: "http", Host: freeAddress(t)}}
+	c.Dir, c.QuotaBackendBytes, c.UnsafeNoFsync = t.TempDir(), quota, true
+	c.ListenPeerUrls, c.ListenClientUrls, c.AdvertiseClientUrls = anyPort, socket, socket
+	c.TickMs, c.ElectionMs, c.ZapLoggerBuilder = 10, 100, embed.NewZapLoggerBuilder(zap.NewNop())
+	e, err := embed.StartEtcd(c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(e.Close)
+	select {
+	case <-e.Server.ReadyNotify():
+	case <-time.After(time.Minute):
+		t.Fatal("etcd does not get ready")
+	}
+	client, err := etcd.Dial(etcd.Config{Endpoints: []string{socket[0].String()}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = client.Close() })
+	return realEtcd{Client: client}
+}
+
+func freeAddress(t *testing.T) string {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	return l.Addr().String()
+}
+
+func (e realEtcd) Each(ctx context.Context, dir string, visit func(string, []byte)) error {
+	r, err := e.Keys().Get(ctx, dir, clientv3.WithPrefix(), clientv3.WithKeysOnly())
+	if err != nil {
+		return err
+	}
+	for _, kv := range r.Kvs {
+		name := strings.TrimPrefix(string(kv.Key), dir)
+		value, err := e.Read(ctx, dir, name)
+		if err != nil {
+			return err
+		}
+		visit(name, value)
+	}
+	return nil
+}
+
+func (e realEtcd) Read(ctx context.Context, dir, name string) ([]byte, error) {
+	value, _, err := e.Client.Read(ctx, dir+name)
+	return value, err
+}
+
+func (e realEtcd) Get(context.Context, kube.Object) error { return nil }
+
+func (e realEtcd) Update(ctx context.Context, obj kube.Object) error {
+	value, err := e.Read(ctx, Secrets, title(obj))
+	if err == nil {
+		_, err = e.Keys().Put(ctx, Secrets+title(obj), newPrefix+string(value))
+	}
+	if err != nil {
+		return apierrors.NewInternalError(errors.New(err.Error()))
+	}
+	return nil
+}
+
+func TestRewriteStaysBelowQuota(t *testing.T) {
+	const quota, count, size = 48 << 20, 90, 256 << 10
+	e, ctx := startEtcd(t, quota), t.Context()
+	for i := range count {
+		if _, err := e.Keys().Put(ctx, fmt.Sprint(Secrets, "default/", i*37%count), strings.Repeat("x", size)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	task := &Task{API: e, Data: e, Space: e, Record: &rotation.Record{Data: map[string]string{dataTo: "hactl-new"}}}
+	if err := errors.Join(rewriteSecrets(ctx, task), e.CheckWrite(ctx)); err != nil {
+		t.Fatal(err)
+	}
+
+	// All at once, they fill it. That ends the rewrite without retries.
+	stale, err := findStale(ctx, e, "other")
+	for i := 0; err == nil && i < 3; i++ {
+		err = rewriteAll(ctx, e, stale)
+	}
+	if !errors.Is(err, etcd.ErrNoSpace) {
+		t.Errorf("without batches: got %v, want a full etcd", err)
+	}
+}
