@@ -134,7 +134,8 @@ func TestRotateCAExternal(t *testing.T) {
 		r.drive(t, "all")
 		r.leak(t)
 		r.leakWorks(t, true, hosts...)
-		r.ends(t, "rolled-back", "--rollback")
+		forced := rotator{lab: lab, cp: cp, flags: []string{"--allow-outage", "--force"}} // the client gets a new token file
+		forced.ends(t, "rolled-back", "--rollback")
 		r.leakWorks(t, false, hosts...)
 		r.podLogsIn(t, worker)
 	})

@@ -23,7 +23,8 @@ func newRotateCA(h *cli.Program) *cobra.Command {
 			  finish  the old keys are refused; this needs --finish
 
 			A stage ends when connections to all servers have proven it. --rollback works
-			until --finish. After an interruption, run the same command again.
+			until --finish. Both stop while pods or other objects depend on the keys that
+			they would distrust. After an interruption, run the same command again.
 
 			The old keys give full access until the rotation is finished. After a leak, first
 			cut their holder off from the cluster's network.

@@ -3,8 +3,6 @@ package rotateca
 import (
 	"context"
 	"errors"
-	"strings"
-	"time"
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/phases"
@@ -22,7 +20,7 @@ func advance(ctx context.Context, t *Task) error {
 	err = t.store().Update(ctx, t.record, func(r *rotation.Record) {
 		r.Others, r.Paused, r.Command = others, false, s.goal().args()
 		if s.switches() && len(planes) == 0 && r.Data[switchedField] == "" {
-			r.Data[switchedField] = t.Now().UTC().Format(time.RFC3339)
+			r.Data[switchedField] = t.timestamp()
 		}
 	})
 	if err != nil || len(planes)+len(others) > 0 {
@@ -35,8 +33,7 @@ func advance(ctx context.Context, t *Task) error {
 		return t.end(ctx)
 	}
 	if s == sign {
-		err := t.store().Update(ctx, t.record, func(r *rotation.Record) { r.Paused, r.Command = true, Finish.args() })
-		if err != nil {
+		if err := t.pause(ctx, Finish); err != nil {
 			return err
 		}
 	}
@@ -50,6 +47,11 @@ func advance(ctx context.Context, t *Task) error {
 		return err
 	}
 	return t.mirror(ctx)
+}
+
+// pause leaves the next run, towards this goal, to the user.
+func (t *Task) pause(ctx context.Context, g Goal) error {
+	return t.store().Update(ctx, t.record, func(r *rotation.Record) { r.Paused, r.Command = true, g.args() })
 }
 
 // mayLeave returns why the next stage would lock clients out, or could not begin here.
@@ -77,14 +79,9 @@ func (t *Task) mayLeave(ctx context.Context) error {
 				"then: hactl certs rotate-ca --force")
 		}
 	}
-	if s == sign && !t.Force {
-		list, err := t.dependents(ctx)
-		if err != nil {
+	if !t.Force {
+		if err := t.checkDependents(ctx); err != nil {
 			return err
-		}
-		if len(list) > 0 {
-			return phases.CodeUnsafe.Fault("some clients may still depend on the old keys", errors.New(strings.Join(summarize(list), "; ")),
-				"see them all: hactl certs rotate-ca --status -o json", "or finish although they may lose access: --force")
 		}
 	}
 	return t.checkRestarts(ctx, stage(s.onward()[1]))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -18,6 +19,9 @@ import (
 
 // begin checks the cluster, and publishes a rotation with new keys.
 func (t *Task) begin(ctx context.Context) error {
+	if _, err := t.store().Servers(ctx); err != nil { // their mirror pods show an upgrade
+		return err
+	}
 	cluster, err := t.Plane.Settled(ctx, t.api)
 	if err != nil {
 		return err
@@ -47,7 +51,7 @@ func (t *Task) begin(ctx context.Context) error {
 	if err := t.saveSecret(ctx); err != nil {
 		return err
 	}
-	return t.publish(ctx, trust, map[string]string{planField: text, keysField: sealed, uploadField: upload})
+	return t.publish(ctx, trust, map[string]string{planField: text, keysField: sealed, uploadField: upload, beganField: t.timestamp()})
 }
 
 func (t *Task) publish(ctx context.Context, s stage, data map[string]string) error {
@@ -129,12 +133,20 @@ func (t *Task) newPair(ctx context.Context, c change, cluster *config.Cluster) (
 	if err != nil || c.Key == ServiceAccount {
 		return certs.Pair{Key: key}, err
 	}
-	ca, err := certs.NewAuthority(certs.AuthoritySpec{CommonName: c.Key.commonName(), Validity: cluster.CAValidity}, key, t.Now())
+	name := c.Key.commonName()
+	if c.needsOtherName() {
+		name += "-" + t.Now().UTC().Format("20060102-150405")
+	}
+	ca, err := certs.NewAuthority(certs.AuthoritySpec{CommonName: name, Validity: cluster.CAValidity}, key, t.Now())
 	if err != nil {
 		return certs.Pair{}, err
 	}
 	return certs.Pair{Cert: ca.Cert, Key: key}, nil
 }
+
+// needsOtherName reports whether only names can tell the two CAs apart. OpenSSL takes the first
+// issuer whose name and key identifier fit, and Go gave CAs none before 1.15 (golang/go#26676).
+func (c change) needsOtherName() bool { return len(c.Anchors[oldKey].cert.SubjectKeyId) == 0 }
 
 func (k Key) commonName() string {
 	if k == ClusterCA {
@@ -178,6 +190,10 @@ func (t *Task) supplied(ctx context.Context, c change) (certs.Pair, error) {
 	if certs.AlgorithmOf(pair.Key.Public()) == "" {
 		return pair, phases.CodeUsage.Fault(f.Key+" has an unsupported size", nil,
 			"use RSA with 2048, 3072 or 4096 bits, or ECDSA P-256 or P-384")
+	}
+	if pair.Cert != nil && c.needsOtherName() && pair.Cert.Subject.String() == c.Anchors[oldKey].cert.Subject.String() {
+		return pair, phases.CodeUsage.Fault(f.Cert+" has the subject of the old CA, which has no key identifier",
+			errors.New("clients that use OpenSSL could not tell them apart"), "give the new CA another subject")
 	}
 	if len(pair.Chain) > 0 {
 		phases.Warn(ctx, "only the first certificate of "+f.Cert+" is used: its issuers would let in every client that they have signed")

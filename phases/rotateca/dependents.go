@@ -2,26 +2,54 @@ package rotateca
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
-// Dependent is a client that may lose access when the old keys are distrusted.
+// Dependent is an object that may stop working in the next stage, or keeps a key trusted beyond it.
 type Dependent struct {
-	// Kind is "Pod" or "Secret", and Name begins with the namespace.
+	// Kind is that of the object. The Name of a Pod or Secret begins with the namespace.
 	Kind string `json:"kind"`
 	Name string `json:"name"`
 	Fix  string `json:"fix"`
 }
 
-func (t *Task) switched() time.Time {
-	at, _ := time.Parse(time.RFC3339, t.record.Data[switchedField])
-	return at
+func restartPod(p *corev1.Pod) Dependent {
+	return Dependent{"Pod", p.Namespace + "/" + p.Name, "restart"}
+}
+
+func (t *Task) switched() time.Time { return t.timeOf(switchedField) }
+
+// checkDependents pauses the rotation while the next stage could break what runs in the cluster.
+func (t *Task) checkDependents(ctx context.Context) error {
+	s := t.stage()
+	if c, ok := t.plan.find(FrontProxyCA); ok && s == trust {
+		if err := t.awaitDelegatedTrust(ctx, c); err != nil {
+			return err
+		}
+	}
+	list, err := t.dependents(ctx)
+	if err != nil || len(list) == 0 {
+		return err
+	}
+	what := "some clients may still depend on the " + s.signer().other().String() + " keys"
+	if s == trust {
+		what = "some aggregated API servers may not accept the new front-proxy-ca yet"
+	}
+	if err := t.pause(ctx, t.Goal); err != nil {
+		return err
+	}
+	return phases.CodeUnsafe.Fault(what, errors.New(strings.Join(summarize(list), "; ")),
+		"do that, then run the same command again; to see them all: hactl certs rotate-ca --status -o json",
+		"or continue although they may stop working: --force")
 }
 
 // oldPods returns the pods that were given the cluster's CA or a token before the signer changed.
@@ -37,7 +65,7 @@ func (t *Task) oldPods(ctx context.Context, namespace string) ([]corev1.Pod, err
 }
 
 func (t *Task) holdsKeys(v corev1.Volume) bool {
-	ca := t.plan.has(ClusterCA)
+	ca := t.plan.has(ClusterCA) && t.stage() != revert // pods have never been without the old CA
 	if v.Projected == nil {
 		return ca && v.ConfigMap != nil && v.ConfigMap.Name == rootCA
 	}
@@ -46,20 +74,34 @@ func (t *Task) holdsKeys(v corev1.Volume) bool {
 	})
 }
 
-func (t *Task) dependents(ctx context.Context) (list []Dependent, err error) {
+// dependents returns what stands in the way of the next stage, in either direction.
+func (t *Task) dependents(ctx context.Context) ([]Dependent, error) {
+	if t.stage() == trust {
+		return t.unpreparedServers(ctx)
+	}
+	clients, err := t.staleClients(ctx)
+	if err != nil {
+		return nil, err
+	}
+	bundles, err := t.staleBundles(ctx)
+	return append(clients, bundles...), err
+}
+
+// staleClients returns the pods and Secrets that may hold something of the keys that no longer sign.
+func (t *Task) staleClients(ctx context.Context) (list []Dependent, err error) {
 	if !t.plan.affectsPods() {
 		return nil, nil
 	}
 	pods, err := t.oldPods(ctx, "")
-	for _, p := range pods {
-		list = append(list, Dependent{"Pod", p.Namespace + "/" + p.Name, "restart"})
+	for i := range pods {
+		list = append(list, restartPod(&pods[i]))
 	}
 	c, ok := t.plan.find(ServiceAccount)
 	if err != nil || !ok {
 		return list, err
 	}
 	err = t.eachSecret(ctx, corev1.SecretTypeServiceAccountToken, func(s *corev1.Secret) error {
-		if c.Anchors[oldKey].signedToken(string(s.Data[corev1.ServiceAccountTokenKey])) {
+		if c.Anchors[t.stage().signer().other()].signedToken(string(s.Data[corev1.ServiceAccountTokenKey])) {
 			list = append(list, Dependent{"Secret", s.Namespace + "/" + s.Name, "recreate"})
 		}
 		return nil
@@ -78,8 +120,14 @@ func summarize(list []Dependent) (lines []string) {
 	return lines
 }
 
-// unseenDependents describes the clients of the old keys that the API does not list.
+// unseenDependents describes the dependents that the API does not list.
 func (t *Task) unseenDependents() (notes []string) {
+	switch t.stage() {
+	case trust:
+		return nil
+	case revert:
+		return []string{"Replace the kubeconfigs, certificates and tokens that were issued while the new keys signed."}
+	}
 	for _, k := range t.plan.keys() {
 		notes = append(notes, map[Key]string{
 			ClusterCA:      "Replace all copies of admin.conf and other kubeconfigs, also on separate load balancers.",

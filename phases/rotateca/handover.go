@@ -74,8 +74,12 @@ func newSecrets() *secrets {
 // adopt prepares the state for a rotation that this host has not seen yet.
 func (t *Task) adopt(ctx context.Context) (err error) {
 	t.state = state{Data: t.record.Data, Secrets: newSecrets()}
-	if fit, _ := t.filesFit(ctx); fit && t.stage() == withdraw {
+	switch fit, _ := t.filesFit(ctx); {
+	case fit && t.stage() == withdraw:
 		return nil // nothing to undo, and the secret may be lost
+	case fit && t.stage() == finish && t.Plane != nil && t.hasNewKeys(ctx):
+		t.state.Stage = finish // it has joined while the record was lost
+		return nil
 	}
 	var h handover
 	needsKeys := !t.isWorker()
@@ -100,6 +104,12 @@ func (t *Task) adopt(ctx context.Context) (err error) {
 		}
 	}
 	return nil
+}
+
+func (t *Task) hasNewKeys(ctx context.Context) bool {
+	return !slices.ContainsFunc(t.plan.changes, func(c change) bool {
+		return !slices.ContainsFunc(t.anchorsOf(ctx, c.Key), c.Anchors[newKey].sameKey)
+	})
 }
 
 // checkFits refuses a change that does not start from this host's key, or cannot serve the host.

@@ -85,14 +85,15 @@ func (t *Task) awaitRootCA(ctx context.Context, c change) error {
 	})
 }
 
+func delegatedTrust() *corev1.ConfigMap {
+	return &corev1.ConfigMap{ObjectMeta: inSystem("extension-apiserver-authentication")}
+}
+
 // pruneDelegatedTrust takes the distrusted CAs from the scheduler and aggregated API servers. API
 // servers add to this ConfigMap, but remove only what has expired (kubernetes v1.37,
 // pkg/controlplane/controller/clusterauthenticationtrust).
 func (t *Task) pruneDelegatedTrust(ctx context.Context) error {
-	empty := func() *corev1.ConfigMap {
-		return &corev1.ConfigMap{ObjectMeta: inSystem("extension-apiserver-authentication")}
-	}
-	return edit(ctx, t.api, empty, func(cm *corev1.ConfigMap) error {
+	return edit(ctx, t.api, delegatedTrust, func(cm *corev1.ConfigMap) error {
 		for field, text := range cm.Data {
 			cm.Data[field] = string(t.plan.bundle([]byte(text), t.stage()))
 		}
@@ -131,25 +132,32 @@ func (t *Task) revokeJoins(ctx context.Context) error {
 
 // eachSecret visits the Secrets of one type, without loading the others.
 func (t *Task) eachSecret(ctx context.Context, kind corev1.SecretType, visit func(*corev1.Secret) error) error {
-	query := url.Values{"fieldSelector": {"type=" + string(kind)}, "limit": {"250"}}
+	return eachItem(ctx, t.api, "/api/v1/secrets", url.Values{"fieldSelector": {"type=" + string(kind)}, "limit": {"250"}}, visit)
+}
+
+// eachItem visits the objects at a path of the API, page by page.
+func eachItem[T any](ctx context.Context, api kube.API, path string, query url.Values, visit func(*T) error) error {
 	for {
-		var page corev1.SecretList
-		data, err := t.api.Raw(ctx, "/api/v1/secrets?"+query.Encode())
+		var page struct {
+			Metadata metav1.ListMeta
+			Items    []T
+		}
+		data, err := api.Raw(ctx, path+"?"+query.Encode())
 		if err == nil {
 			err = json.Unmarshal(data, &page)
 		}
 		if err != nil {
-			return fmt.Errorf("list Secrets of type %s: %w", kind, err)
+			return fmt.Errorf("list %s: %w", path, err)
 		}
 		for i := range page.Items {
 			if err := visit(&page.Items[i]); err != nil {
 				return err
 			}
 		}
-		if page.Continue == "" {
+		if page.Metadata.Continue == "" {
 			return nil
 		}
-		query.Set("continue", page.Continue)
+		query.Set("continue", page.Metadata.Continue)
 	}
 }
 

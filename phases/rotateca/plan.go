@@ -136,6 +136,12 @@ func (p *plan) has(k Key) bool { return slices.Contains(p.keys(), k) }
 // affectsPods reports whether pods and kubelets use any of the keys.
 func (p *plan) affectsPods() bool { return p.has(ClusterCA) || p.has(ServiceAccount) }
 
+// trustsOther reports whether PEM data has a key of the other side than the signer.
+func (p *plan) trustsOther(data []byte, signer side) bool {
+	list := parseAnchors(data)
+	return slices.ContainsFunc(p.changes, func(c change) bool { return slices.ContainsFunc(list, c.Anchors[signer.other()].sameKey) })
+}
+
 // bundle returns a file of trusted anchors as a stage needs it: the signer takes the place of
 // either side. Unrelated anchors stay, and so does a file that has neither side.
 func (p *plan) bundle(data []byte, s stage) []byte {

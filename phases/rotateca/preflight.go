@@ -3,6 +3,7 @@ package rotateca
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -59,25 +60,24 @@ func (t *Task) repair(ctx context.Context) error {
 }
 
 // findRotation handles a cluster without a record.
-func (t *Task) findRotation(ctx context.Context) (err error) {
-	switch {
-	case t.record != nil:
+func (t *Task) findRotation(ctx context.Context) error {
+	if t.record != nil {
 		return nil
-	case t.state.unfinished() && t.Plane != nil:
-		phases.Warn(ctx, "the cluster has lost its record of the rotation; restoring it from this node")
-		if t.plan, err = parsePlan(t.state.Data[planField]); err != nil {
-			return err
-		}
-		return t.publish(ctx, t.state.Stage, t.state.Data)
-	case t.state.unfinished():
-		return t.lostRecord()
+	}
+	err := t.findLoss(ctx)
+	loss, lost := errors.AsType[lossError](err)
+	switch {
+	case lost:
+		return t.restoreRecord(ctx, loss)
+	case err != nil:
+		return err
 	case t.Goal == Switch && len(t.Keys) > 0 && t.Plane != nil:
 		return t.begin(ctx)
 	case t.Goal != Switch && t.Goal == t.state.Stage.goal() && t.endedRecently(ctx):
-		if t.plan, err = parsePlan(t.state.Data[planField]); err != nil || t.Plane == nil {
-			return err
+		if t.Plane == nil {
+			return nil
 		}
-		return t.proveCluster(ctx, t.state.Stage) // the old keys could have deleted the record
+		return t.proveCluster(ctx, t.state.Stage) // the old keys could have forged the other signs
 	}
 	return phases.CodeUnsafe.Fault("no CA rotation is in progress", nil, "to begin one, on a control plane: hactl certs rotate-ca all")
 }
@@ -86,12 +86,6 @@ func (t *Task) findRotation(ctx context.Context) (err error) {
 func (t *Task) endedRecently(ctx context.Context) bool {
 	info, err := t.Host.Stat(ctx, t.file(nodefiles.RotationState))
 	return err == nil && t.Now().Sub(info.Changed) < 24*time.Hour
-}
-
-func (t *Task) lostRecord() error {
-	return phases.CodeUnsafe.Fault(fmt.Sprintf("%s is in stage %q of a rotation that the cluster does not know", t.Name, t.state.Stage), nil,
-		"restore the record, on a control plane that took part: "+t.state.Stage.goal().command(),
-		"if the cluster was restored from an older snapshot, reset this host and join it again")
 }
 
 // checkSame refuses a request for another rotation than the one in progress.
@@ -107,7 +101,7 @@ func (t *Task) checkSame(ctx context.Context) error {
 	case !same:
 		return t.record.Refusal("a rotation of other keys")
 	case !t.adopted() && t.state.unfinished():
-		return t.lostRecord()
+		return t.lostRecord(nil)
 	}
 	return nil
 }

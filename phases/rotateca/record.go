@@ -25,17 +25,29 @@ const (
 	keysField = "keys"
 	// switchedField is when all control planes had changed their signer.
 	switchedField = "switched"
+	// beganField is when the rotation began.
+	beganField = "began"
+	// delegatedField is when aggregated API servers could read the new front-proxy-ca.
+	delegatedField = "delegated"
 	// uploadField is the version of the uploaded certificates before the rotation.
 	uploadField = "upload"
 )
 
 const (
-	// annotation of a Node says which stage the worker has reached. It only tells when to probe.
+	// annotation of a Node says which stage it has reached. It only tells when to probe.
 	annotation = "hactl.io/ca-rotation"
 	// mirrorKey holds the record in an external etcd, whose hosts have no kubeconfig. They report
 	// their stages in the keys below it.
 	mirrorKey = "/hactl/ca-rotation"
 )
+
+func (t *Task) timestamp() string { return t.Now().UTC().Format(time.RFC3339) }
+
+// timeOf returns the time in a field of the record, zero if it has none.
+func (t *Task) timeOf(field string) time.Time {
+	at, _ := time.Parse(time.RFC3339, t.record.Data[field])
+	return at
+}
 
 // retry calls try until it succeeds.
 func retry(ctx context.Context, limit time.Duration, what string, try func(context.Context) error) error {
@@ -138,6 +150,9 @@ func acknowledge(ctx context.Context, t *Task) error {
 		if err := t.updateClusterInfo(ctx); err != nil {
 			return err
 		}
+		if err := t.annotate(ctx, t.receipt()); err != nil { // it outlasts a lost record
+			return err
+		}
 		return t.store().Acknowledge(ctx, t.record, t.Name)
 	case t.Member != nil:
 		if err := t.publishBridge(ctx); err != nil {
@@ -145,8 +160,12 @@ func acknowledge(ctx context.Context, t *Task) error {
 		}
 		return t.writeEtcd(ctx, mirrorKey+"/"+t.Name, []byte(t.receipt()))
 	}
+	return t.annotate(ctx, t.receipt())
+}
+
+func (t *Task) annotate(ctx context.Context, receipt string) error {
 	return edit(ctx, t.api, t.node, func(n *corev1.Node) error {
-		metav1.SetMetaDataAnnotation(&n.ObjectMeta, annotation, t.receipt())
+		metav1.SetMetaDataAnnotation(&n.ObjectMeta, annotation, receipt)
 		return nil
 	})
 }
@@ -177,11 +196,18 @@ func (t *Task) pending(ctx context.Context) (planes, others []string, err error)
 	nodes := &kube.NodeMetaList{}
 	err = t.api.List(ctx, nodes, "", "!"+config.ControlPlaneRole)
 	for _, n := range nodes.Items {
-		if n.Annotations[annotation] != t.receipt() {
+		joined := !t.timeOf(beganField).IsZero() && n.CreationTimestamp.After(t.timeOf(beganField)) // it was given both CAs
+		if receipt := n.Annotations[annotation]; receipt != t.receipt() && (joined || !t.untouched(receipt)) {
 			others = append(others, n.Name)
 		}
 	}
 	return planes, others, err
+}
+
+// untouched reports whether a host has nothing to roll back. One on which hactl cannot run must
+// not block the way back.
+func (t *Task) untouched(receipt string) bool {
+	return t.stage() == withdraw && !strings.HasPrefix(receipt, t.plan.id)
 }
 
 func (t *Task) pendingEtcdHosts(ctx context.Context) (names []string, err error) {
@@ -194,9 +220,7 @@ func (t *Task) pendingEtcdHosts(ctx context.Context) (names []string, err error)
 		if err != nil {
 			return nil, err
 		}
-		// A host on which hactl cannot run must not block the way back.
-		untouched := t.stage() == withdraw && !strings.HasPrefix(string(receipt), t.plan.id)
-		if string(receipt) != t.receipt() && !untouched {
+		if string(receipt) != t.receipt() && !t.untouched(string(receipt)) {
 			names = append(names, phases.Foreign(m.Title()))
 		}
 	}

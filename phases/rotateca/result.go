@@ -65,6 +65,9 @@ func (t *Task) reportEnd(ctx context.Context) {
 			r.Notes = append(r.Notes, fmt.Sprintf("%s also trusts %d unrelated keys: check them.", t.layout.anchors[k], others))
 		}
 	}
+	if p.has(FrontProxyCA) {
+		r.Notes = append(r.Notes, "Restart aggregated API servers that read front-proxy-ca only when they start: they still accept the old one.")
+	}
 	r.Notes = append(r.Notes,
 		"Older snapshots restore the old keys. Save a new one: hactl etcd snapshot save",
 		"To join nodes again: hactl token create --print-join-command, or hactl token rotate --shared")

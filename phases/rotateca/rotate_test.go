@@ -221,7 +221,8 @@ func TestRefusals(t *testing.T) {
 		cp.refuses(Request{Goal: Rollback}, unsafe, "cannot be turned back")
 		w.forge(func(r *rotation.Record) { r.Stage = string(trust) })
 		cp.refuses(Request{}, unsafe, "cannot follow")
-		w.loseRecord()
+		w.emptyRecord()
+		check(w.api.Set(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "worker"}})) // without its report
 		cp.refuses(Request{Goal: Finish}, unsafe, "still accepts the old ca")
 	})
 	simulate(t, "FalseReport", "cp worker", func(w *world, cp *machine) {

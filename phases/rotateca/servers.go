@@ -13,8 +13,9 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/rotation"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 )
 
@@ -141,8 +142,7 @@ func (t *Task) proveCluster(ctx context.Context, s stage) error {
 
 // checkCluster refuses to begin unless all hosts work, with this node's keys.
 func (t *Task) checkCluster(ctx context.Context) error {
-	planes, err := t.store().Servers(ctx)
-	if err := cmp.Or(err, rotation.CheckVersions(planes)); err != nil {
+	if err := t.checkSystems(ctx); err != nil {
 		return err
 	}
 	if t.hasEtcdHosts() {
@@ -152,4 +152,22 @@ func (t *Task) checkCluster(ctx context.Context) error {
 		}
 	}
 	return t.proveCluster(ctx, "")
+}
+
+// checkSystems refuses nodes that would have to take part, and on which hactl does not run.
+func (t *Task) checkSystems(ctx context.Context) error {
+	if !t.plan.affectsPods() {
+		return nil
+	}
+	nodes := &kube.NodeMetaList{}
+	err := t.api.List(ctx, nodes, "", corev1.LabelOSStable+","+corev1.LabelOSStable+"!=linux")
+	var names []string
+	for _, n := range nodes.Items {
+		names = append(names, n.Name)
+	}
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	return phases.CodeUnsafe.Fault("all nodes take part in a rotation of ca or sa, and these do not run Linux: "+report.Names(names, report.Most), nil,
+		"drain them and delete their Nodes, and join them again afterwards", "or rotate only front-proxy-ca and etcd-ca")
 }

@@ -64,6 +64,23 @@ func (t *Task) readState(ctx context.Context) error {
 	return nil
 }
 
+// Local is what a host's own files say of a rotation.
+type Local struct {
+	// Command continues it. It is "" unless the host is in the middle of one.
+	Command string
+	// Torn says that a run was interrupted while it replaced keys and certificates.
+	Torn bool
+}
+
+// ReadLocal reads the state in a certificates directory. It needs no cluster.
+func ReadLocal(ctx context.Context, h host.Host, certDir string) (Local, error) {
+	t := &Task{Host: h, CertDir: certDir}
+	if err := t.readState(ctx); err != nil || !t.state.unfinished() {
+		return Local{}, err
+	}
+	return Local{Command: t.state.Stage.goal().command(), Torn: len(t.state.Redo) > 0}, nil
+}
+
 func (t *Task) saveState(ctx context.Context) error {
 	data, err := json.Marshal(t.state)
 	if err != nil {

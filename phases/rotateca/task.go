@@ -6,6 +6,7 @@ package rotateca
 
 import (
 	"context"
+	"errors"
 	"path"
 	"time"
 
@@ -54,7 +55,7 @@ type Request struct {
 	// Secret encrypts the new keys in the cluster. Empty means the content of the node's key file
 	// or, for a new rotation, a random value.
 	Secret config.Secret
-	// Force continues although clients depend on the old keys.
+	// Force continues although there are dependents.
 	Force bool
 }
 
@@ -71,7 +72,7 @@ type ControlPlane struct {
 	Healthy func(ctx context.Context, url string) error
 	// RestartMounters restarts other pods that mount one of the files, and returns their names.
 	RestartMounters func(ctx context.Context, files []string) ([]string, error)
-	// Settled returns the cluster's configuration, or a fault while that is being changed.
+	// Settled returns the cluster's configuration, or a fault while another change is in progress.
 	Settled func(ctx context.Context, api kube.API) (*config.Cluster, error)
 	// Members lists the members of etcd. It is nil with kine.
 	Members func(ctx context.Context) ([]etcd.Member, error)
@@ -128,7 +129,7 @@ type Result struct {
 	// KeyFile has the secret that other control planes and etcd hosts need for their first run.
 	KeyFile   string   `json:"keyFile,omitempty"`
 	Restarted []string `json:"restarted,omitempty"`
-	// Dependents stand in the way of --finish. Notes are what hactl cannot check or do.
+	// Dependents stand in the way of the next stage. Notes are what hactl cannot check or do.
 	Dependents []Dependent `json:"dependents,omitempty"`
 	Notes      []string    `json:"notes,omitempty"`
 }
@@ -175,8 +176,14 @@ func Status(ctx context.Context, t *Task) (*Result, error) {
 	if err := t.readRecord(ctx); err != nil {
 		return nil, err
 	}
-	if t.record == nil && t.state.unfinished() {
-		return nil, t.lostRecord()
+	if t.record == nil {
+		err := t.findLoss(ctx)
+		if loss, lost := errors.AsType[lossError](err); lost {
+			err = t.lostRecord(loss)
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
 	return t.report(ctx)
 }

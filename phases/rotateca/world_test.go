@@ -64,6 +64,8 @@ type world struct {
 	secret   config.Secret
 	secrets  corev1.SecretList
 	external *keyValues // nil with a stacked etcd
+	// pods answer at their addresses.
+	pods map[string]func(context.Context, Question) (Answer, error)
 	// fails is asked before each change of a machine.
 	fails func(change string) bool
 }
@@ -98,6 +100,10 @@ func newWorld(t *testing.T, names ...string) *world {
 	}
 	check(w.api.Set(&corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespacePublic, Name: probeAccount}}))
 	w.api.HandleRaw("/api/v1/secrets", func() ([]byte, error) { return json.Marshal(w.secrets) })
+	for _, path := range []string{apiServicesPath, crdPath, mutatingPath, validatingPath} {
+		w.list(path, "")
+	}
+	w.pods = map[string]func(context.Context, Question) (Answer, error){}
 	w.api.Intercept(w.signRequest)
 	for _, name := range names {
 		w.add(name).install()
@@ -241,8 +247,20 @@ func (m *machine) ReplaceFiles(_ context.Context, files ...host.Content) error {
 			return errPower
 		}
 		m.write(f.Path, f.Data)
+		if f.Path == pki+"front-proxy-ca.crt" {
+			m.w.delegate(f.Data)
+		}
 	}
 	return nil
+}
+
+// delegate publishes CAs to aggregated API servers. As real API servers do, it removes none.
+func (w *world) delegate(bundle []byte) {
+	const field = "requestheader-client-ca-file"
+	cm := delegatedTrust()
+	check(ignoreNotFound(w.api.Get(w.t.Context(), cm)))
+	cm.Data = map[string]string{field: cm.Data[field] + string(bundle)}
+	check(w.api.Set(cm))
 }
 
 func (m *machine) Containers(_ context.Context, f cri.Filter) ([]cri.Container, error) {
@@ -267,6 +285,12 @@ func (m *machine) Swap(_ context.Context, manifests map[string][]byte) error {
 
 func (m *machine) run(r Request) (*Result, error) {
 	time.Sleep(time.Second)
+	return Run(m.w.t.Context(), m.task(r), phases.Options{})
+}
+
+func (m *machine) status() (*Result, error) { return Status(m.w.t.Context(), m.task(Request{})) }
+
+func (m *machine) task(r Request) *Task {
 	r.Secret = cmp.Or(r.Secret, m.w.secret)
 	t := &Task{
 		Request: r, Host: m, Name: m.name, CertDir: config.DefaultCertsDir, Runtime: m, Ask: m.w.ask, Now: time.Now,
@@ -280,7 +304,7 @@ func (m *machine) run(r Request) (*Result, error) {
 		}
 	}
 	m.connectExternal(t)
-	return Run(m.w.t.Context(), t, phases.Options{})
+	return t
 }
 
 func (w *world) members(context.Context) (list []etcd.Member, _ error) {
@@ -312,7 +336,10 @@ func (m *machine) token() string {
 	return must(jwt.New(jwt.SigningMethodES256).SignedString(must(certs.ParseKey(m.loaded[apiServer][pki+"sa.key"]))))
 }
 
-func (w *world) ask(_ context.Context, q Question) (a Answer, _ error) {
+func (w *world) ask(ctx context.Context, q Question) (a Answer, _ error) {
+	if pod := w.pods[q.Address]; pod != nil {
+		return pod(ctx, q)
+	}
 	name, port, _ := net.SplitHostPort(q.Address)
 	m := w.machine(name)
 	if m.off {
