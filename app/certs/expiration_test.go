@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"net"
+	"path"
 	"slices"
 	"strings"
 	"testing"
@@ -113,5 +114,47 @@ func listed(t *testing.T, r *expiry.Info) {
 		"etcd-peer", "etcd-server", "front-proxy-client", "scheduler.conf", "super-admin.conf", "ca", "etcd-ca", "front-proxy-ca",
 	}, names); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
+	}
+}
+
+// With Within, a certificate that the node needs and lacks fails the check.
+func TestExpirationOfMissing(t *testing.T) {
+	const dir = "/etc/kubernetes/"
+	for name, c := range map[string]struct {
+		gone []string
+		in   ExpirationInput
+		want string // one of the unchecked ones, "" for none
+	}{
+		"Joined":   {gone: []string{"super-admin.conf"}},
+		"Leaf":     {gone: []string{"pki/apiserver.crt"}, want: "apiserver"},
+		"Etcd":     {gone: []string{"pki/etcd/peer.crt"}, want: "etcd-peer"},
+		"Conf":     {gone: []string{"scheduler.conf"}, want: "scheduler.conf"},
+		"WrongDir": {in: ExpirationInput{CertDir: "/typo"}, want: "ca"},
+		"Worker": {gone: []string{
+			"manifests", "admin.conf", "super-admin.conf", "scheduler.conf", "controller-manager.conf", "pki/etcd", "pki/apiserver.crt",
+			"pki/apiserver-etcd-client.crt", "pki/apiserver-kubelet-client.crt", "pki/front-proxy-client.crt", "pki/front-proxy-ca.crt",
+		}},
+		"NoNode": {gone: []string{"", "../../var/lib/kubelet"}, want: "apiserver"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			apptest.Cluster(t, func(t *testing.T, w *apptest.World) {
+				issued(w, "/var/lib/kubelet/pki/kubelet-client-current.pem", "ca", certs.Leaf{CommonName: "system:node:cp-1", Usages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
+				for _, file := range c.gone {
+					if err := w.Host.RemoveAll(t.Context(), path.Join(dir, file)); err != nil {
+						t.Fatal(err)
+					}
+				}
+				for _, within := range []*time.Duration{nil, new(time.Hour)} {
+					c.in.Local, c.in.Within = true, within
+					r, err := Expiration(t.Context(), &app.App{Ports: w.Ports()}, c.in)
+					if err != nil {
+						t.Fatal(app.Explain(err))
+					}
+					if fails := within != nil && c.want != ""; (r.Code() != 0) != fails || slices.Contains(r.Unchecked, c.want) != fails {
+						t.Errorf("within %v: code %d, unchecked %q", within, r.Code(), r.Unchecked)
+					}
+				}
+			})
+		})
 	}
 }

@@ -29,7 +29,8 @@ func newExpiration(h *cli.Program) *cobra.Command {
 			server that does not answer within three seconds has no date.
 
 			The exit code is 0, even for expired certificates. With --within, it is 1 if
-			a certificate expires within this time or has expired.
+			a certificate expires within this time or has expired, or if one that this
+			node needs is missing or cannot be read.
 		`),
 		Example: cli.Examples(`
 			hactl certs check-expiration

@@ -58,8 +58,11 @@ type Info struct {
 	// Unlisted says why the other nodes are not known.
 	Unlisted string `json:"otherNodesError,omitempty"`
 	// Ending names what ends within the time that was asked for; nil without one.
-	Ending   []string         `json:"ending,omitempty"`
-	Findings []phases.Finding `json:"needsAttention"`
+	Ending []string `json:"ending,omitempty"`
+	// Unchecked names the certificates that this node needs, and that are missing or cannot be
+	// read; nil if no time was asked for.
+	Unchecked []string         `json:"unchecked,omitempty"`
+	Findings  []phases.Finding `json:"needsAttention"`
 
 	within *time.Duration
 }
@@ -78,9 +81,9 @@ type Certificate struct {
 	Path     string `json:"path,omitempty"`
 }
 
-// Code is 1 if something ends within the time that was asked for.
+// Code is 1 if something ends within the time that was asked for, or could not be checked.
 func (i *Info) Code() phases.Code {
-	if len(i.Ending) > 0 {
+	if len(i.Ending)+len(i.Unchecked) > 0 {
 		return phases.CodeFailed
 	}
 	return 0
@@ -121,6 +124,9 @@ func Check(ctx context.Context, t *Task) *Info {
 		}
 	}
 	c.served()
+	if t.Within != nil {
+		c.info.Unchecked = c.unchecked()
+	}
 	return c.info
 }
 

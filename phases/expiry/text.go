@@ -82,6 +82,10 @@ func (i *Info) attention(p *report.Printer) {
 		p.Line("")
 		p.Line("Within %s, these end: %s", duration.HumanDuration(*i.within), strings.Join(i.Ending, ", "))
 	}
+	if len(i.Unchecked) > 0 {
+		p.Line("")
+		p.Line("These are missing or cannot be read, so they were not checked: %s", strings.Join(i.Unchecked, ", "))
+	}
 }
 
 func yes(b bool) string {
