@@ -6,8 +6,10 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -265,30 +267,53 @@ func defaultAddress() (netip.Addr, error) {
 
 const versionLimit = 3 * time.Second
 
-// Version looks up the version behind a label such as "stable-1". Without an
-// answer, or with one that this hactl cannot install, it returns the version
-// that this hactl is made for, with a warning, if the label allows it; otherwise a
-// fault: a label with a minor version never results in another minor version.
+// Version looks up the version behind a label such as "stable-1". If this hactl cannot install
+// it, it returns the newest patch release of the newest minor version that it knows; without an
+// answer, the version that it is made for. Both come with a warning, and only if the label allows
+// it; otherwise a fault: a label with a minor version never results in another minor version.
 func (p Ports) Version(ctx context.Context, label string, notify func(phases.Event)) (string, error) {
+	return p.VersionFrom(ctx, label, "", notify)
+}
+
+// VersionFrom is Version for a cluster that runs a version. It returns none below that, unless the
+// label names an earlier minor version.
+func (p Ports) VersionFrom(ctx context.Context, label, running string, notify func(phases.Event)) (string, error) {
+	version, reason, err := p.lookUp(ctx, label)
+	_, line, numbered := strings.Cut(label, "-")
+	allows := func(v string) bool { return !numbered || strings.HasPrefix(v, "v"+line+".") }
+	if newest := release.Newest(); reason != "" {
+		if !allows(newest.Version) {
+			return "", phases.CodeUsage.Fault(reason, err,
+				"set the version itself: kubernetesVersion (--kubernetes-version); this hactl installs "+release.Range())
+		}
+		version = newest.Version
+		if own := "stable-" + newest.Minor(); label != own && !errors.Is(err, context.DeadlineExceeded) {
+			if patch, failure, _ := p.lookUp(ctx, own); failure == "" {
+				version = patch
+			}
+		}
+	}
+	if allows(running) && release.Older(version, running) {
+		reason, version = cmp.Or(reason, label+" is "+version+", which is older than the cluster"), running
+	}
+	if reason != "" {
+		notify(p.Warning(reason + ": using " + version + "; name one with --kubernetes-version"))
+	}
+	return version, nil
+}
+
+// lookUp returns the version behind a label, or the reason why it has none that this hactl installs.
+func (p Ports) lookUp(ctx context.Context, label string) (version, reason string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, versionLimit)
 	defer cancel()
-	version, err := p.Release(ctx, label)
-	reason := label + " could not be looked up"
+	if version, err = p.Release(ctx, label); err != nil {
+		return "", label + " could not be looked up", err
+	}
 	_, line, numbered := strings.Cut(label, "-")
-	if err == nil {
-		err = config.Installable(version)
-		if err == nil && (!numbered || strings.HasPrefix(version, "v"+line+".")) {
-			return version, nil
-		}
-		reason = fmt.Sprintf("%s is %.40q, which this hactl does not know", label, version)
+	if err = config.Installable(version); err == nil && (!numbered || strings.HasPrefix(version, "v"+line+".")) {
+		return version, "", nil
 	}
-	newest := release.Newest().Version
-	if numbered && !strings.HasPrefix(newest, "v"+line+".") {
-		return "", phases.CodeUsage.Fault(reason, err,
-			"set the version itself: kubernetesVersion (--kubernetes-version); this hactl installs "+release.Range())
-	}
-	notify(p.Warning(reason + ": using " + newest + "; name one with --kubernetes-version"))
-	return newest, nil
+	return "", fmt.Sprintf("%s is %.40q, which this hactl does not know", label, version), err
 }
 
 // Warning is one about the configuration.

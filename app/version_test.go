@@ -38,7 +38,7 @@ func TestVersionLabel(t *testing.T) {
 			var warnings []string
 			p := app.Ports{Now: time.Now, Release: func(_ context.Context, label string) (string, error) {
 				if label != c.label {
-					t.Errorf("asked for %s", label)
+					return "", errors.New("404 Not Found")
 				}
 				return c.answer, c.err
 			}}
@@ -48,6 +48,34 @@ func TestVersionLabel(t *testing.T) {
 			}
 			if err != nil && app.Explain(err).Code != phases.CodeUsage {
 				t.Errorf("%s: exit code %d", c.reason, app.Explain(err).Code)
+			}
+		})
+	}
+}
+
+func TestVersionFrom(t *testing.T) {
+	online := map[string]string{"stable": "v1.38.0", "stable-1": "v1.38.0", "stable-1.37": "v1.37.3", "stable-1.36": "v1.36.6"}
+	for name, c := range map[string]struct {
+		reason, label, running, want string
+		answers                      map[string]string
+	}{
+		"TooNew":       {"the newest patch release that hactl supports", "stable-1", "", "v1.37.3", online},
+		"Upgrade":      {"likewise", "stable", "v1.37.1", "v1.37.3", online},
+		"Offline":      {"the built-in version is older than the cluster", "stable-1", "v1.37.3", "v1.37.3", nil},
+		"StaleMirror":  {"so is the answer", "stable-1.37", "v1.37.4", "v1.37.4", online},
+		"OlderMinor":   {"an unnumbered label never goes back", "stable", "v1.37.1", "v1.37.1", map[string]string{"stable": "v1.36.6"}},
+		"NamedMinor":   {"an emulating cluster can go back", "stable-1.36", "v1.37.1", "v1.36.6", online},
+		"OfflineMinor": {"the built-in version is newer than the cluster", "stable", "v1.36.6", config.Version, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			p := app.Ports{Now: time.Now, Release: func(_ context.Context, label string) (string, error) {
+				if version := c.answers[label]; version != "" {
+					return version, nil
+				}
+				return "", errors.New("no route")
+			}}
+			if got, err := p.VersionFrom(t.Context(), c.label, c.running, func(phases.Event) {}); got != c.want || err != nil {
+				t.Errorf("%s: got %q, %v, want %q", c.reason, got, err, c.want)
 			}
 		})
 	}

@@ -3,6 +3,7 @@ package upgrade
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/hactl/hactl/phases/controlplane"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/upgrade"
 )
 
 // fetchCluster reads the configuration that all nodes share.
@@ -35,7 +37,7 @@ func upgradeConfig(ctx context.Context, m *app.Machine, in UpgradeInput, own str
 	if err != nil {
 		return nil, err
 	}
-	x := session{m: m, own: own, output: eventsOnly(notify)}
+	x := session{m: m, own: own, kubeconfig: in.Kubeconfig, output: eventsOnly(notify)}
 	return x.nodeConfig(ctx, cluster, in)
 }
 
@@ -83,8 +85,12 @@ func (x *session) setVersion(ctx context.Context, c *config.Cluster, version str
 	if version == "" {
 		return nil
 	}
+	stored := c.Version
 	if c.Version = version; c.VersionIsLabel() {
-		version, err = x.m.Version(ctx, version, x.notify)
+		// An interrupted upgrade is ahead of the configuration. Preflight names servers that do not answer.
+		servers, _ := survey(x.m, x.kubeconfig).Servers(ctx)
+		running := slices.MaxFunc([]string{stored, upgrade.Versions{Servers: servers}.Newest()}, release.Compare)
+		version, err = x.m.VersionFrom(ctx, version, running, x.notify)
 	}
 	c.SetVersion(version)
 	return err
