@@ -21,7 +21,7 @@ type RotateInput struct {
 	Secret config.Secret
 	// At most one of these is set. Status changes nothing.
 	Finish, Rollback, Status bool
-	// Force continues although clients depend on the old keys.
+	// Force continues although clients depend on the keys that are to be distrusted.
 	Force       bool
 	AllowOutage bool
 }
@@ -52,7 +52,8 @@ func RotateCA(ctx context.Context, a *app.App, in RotateInput, notify func(phase
 		}
 	}
 	t := &rotateca.Task{Request: request, Host: m.Host, Ask: rotateca.Network(m.DialTCP), Now: m.Now}
-	if err := (rotating{m, t, in.AllowOutage}).complete(ctx); err != nil {
+	follows := !in.Status && len(in.Keys) == 0 && request.Goal == rotateca.Switch
+	if err := (rotating{m, t, in.AllowOutage, follows}).complete(ctx); err != nil {
 		return nil, err
 	}
 	if in.Status {

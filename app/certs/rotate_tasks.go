@@ -5,7 +5,6 @@ import (
 	"context"
 	"net/netip"
 	"path"
-	"slices"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
@@ -19,13 +18,10 @@ import (
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/renewal"
-	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/rotateca"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/restart"
 )
 
 // rotating completes the task of a rotation for the role of this host.
@@ -33,6 +29,8 @@ type rotating struct {
 	m           *app.Machine
 	t           *rotateca.Task
 	allowOutage bool
+	// follows says that the user runs the command as a rotation asks of its other hosts.
+	follows bool
 }
 
 func (x rotating) complete(ctx context.Context) error {
@@ -113,19 +111,9 @@ func (x rotating) useExternal(client *config.ExternalEtcd) {
 	}
 }
 
-// settled also waits for workers: the old CA vouches for the change that they have yet to follow.
 func (x rotating) settled(ctx context.Context, api kube.API) (*config.Cluster, error) {
-	if slices.ContainsFunc(nodefiles.StaticPods(), func(c string) bool { return restart.Interrupted(ctx, x.m.Host, c) }) {
-		return nil, phases.CodeUnsafe.Fault("an upgrade or a change of the configuration was interrupted on "+x.t.Name, nil, "run that command again first")
-	}
-	nodes := &kube.NodeMetaList{}
-	latest, err := rollout.Read(ctx, api, app.RemovalAPILimit)
-	if err := cmp.Or(err, api.List(ctx, nodes, "", "")); err != nil {
+	if err := x.m.MayBegin(ctx, app.CARotation, api); err != nil {
 		return nil, err
-	}
-	if behind := latest.Remaining(nodes.Items); len(behind) > 0 {
-		return nil, phases.CodeUnsafe.Fault("the cluster's configuration has not reached "+report.Names(behind, report.Most), nil,
-			"run there: hactl node refresh")
 	}
 	return publish.FetchCluster(ctx, api)
 }
@@ -169,8 +157,11 @@ func (x rotating) findMember(ctx context.Context) (flags membership.Flags, unit 
 		return flags, etcdhost.Unit, err
 	}
 	if flags, err = membership.ReadFlags(ctx, x.m.Host, config.ManifestsDir); err != nil || flags == nil {
-		return nil, "", phases.CodeUsage.Fault("this machine is neither a node nor an etcd host that hactl knows", err,
-			"run this as root on one of them", withoutEtcd)
+		fixes := []string{"run this as root on one of them", "or from here, over SSH: hactl cluster rotate-ca"}
+		if x.follows {
+			fixes = append(fixes, withoutEtcd)
+		}
+		return nil, "", phases.CodeUsage.Fault("this machine is neither a node nor an etcd host that hactl knows", err, fixes...)
 	}
 	socket, err := x.m.RuntimeSocket(ctx)
 	if err == nil {

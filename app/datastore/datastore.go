@@ -76,6 +76,9 @@ func Load(ctx context.Context, a *app.App, in LoadInput, notify func(phases.Even
 	}
 	defer func() { _ = hangUp() }()
 	t := &migration.Load{Each: content.Each, To: store}
+	if slices.Equal(to.Endpoints, own.Endpoints) {
+		t.Host = m.Host
+	}
 	if err := phases.Run(ctx, migration.LoadPhases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
@@ -170,6 +173,9 @@ func Migrate(ctx context.Context, a *app.App, in MigrateInput, title func(string
 			return nil, err
 		}
 	}
+	if err := mayMigrate(ctx, m); err != nil {
+		return nil, err
+	}
 	if s.Initial, err = stacked(ctx, m, in, t.Name, notify); err != nil {
 		return nil, err
 	}
@@ -189,6 +195,15 @@ func Migrate(ctx context.Context, a *app.App, in MigrateInput, title func(string
 	return r, nil
 }
 
+// mayMigrate returns a fault if a new migration has to wait. One that has copied the data must end.
+func mayMigrate(ctx context.Context, m *app.Machine) error {
+	url := staticpods.ServerURL(ctx, m.Host)
+	if url == "" || nodefiles.Migrating(ctx, m.Host) {
+		return nil
+	}
+	return m.MayBegin(ctx, app.Migration, m.DialAPI(m.Host, url, app.AdminKubeconfigs))
+}
+
 // newTask makes the task that moves the data.
 func newTask(ctx context.Context, m *app.Machine, name string) *migration.Task {
 	own := m.DialAPI(m.Host, staticpods.ServerURL(ctx, m.Host), app.AdminKubeconfigs)
@@ -199,6 +214,15 @@ func newTask(ctx context.Context, m *app.Machine, name string) *migration.Task {
 		Open: func(ctx context.Context) (migration.Source, func() error, error) {
 			x := app.DatastoreOf(ctx, m.Host)
 			return m.DialDatastore(ctx, m.Host, app.Credentials(x), x.Endpoints)
+		},
+		Stored: func(ctx context.Context) (int64, error) {
+			x := app.DatastoreOf(ctx, m.Host)
+			store, hangUp, err := m.DialDatastore(ctx, m.Host, app.Credentials(x), x.Endpoints)
+			if err != nil {
+				return 0, err
+			}
+			defer func() { _ = hangUp() }()
+			return store.Stored(ctx)
 		},
 		Serves: app.Readiness(own),
 		ControlPlanes: func(ctx context.Context) (names []string, err error) {

@@ -2,6 +2,7 @@ package datastore
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/rotation"
 )
 
 // TestMigrationJoined: a control plane that has joined with a member of etcd, after an interrupted
@@ -86,4 +88,23 @@ func TestMigrationHidden(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A new migration waits for a change of keys. One that has copied the data must be able to end.
+func TestMigrationDuringRotation(t *testing.T) {
+	apptest.Cluster(t, func(t *testing.T, w *apptest.World) {
+		if err := (rotation.Store{API: w.API}).Begin(t.Context(), &rotation.Record{Kind: rotation.CA, Stages: []string{"trust"}}); err != nil {
+			t.Fatal(err)
+		}
+		w.File(nodefiles.KineSettings, "", 0o600)
+		_, err := Migrate(t.Context(), &app.App{Ports: w.Ports()}, MigrateInput{DryRun: true}, func(string) {}, apptest.Silent)
+		if err == nil || !strings.Contains(err.Error(), "must wait until the CA rotation") {
+			t.Errorf("got %v, want a refusal", err)
+		}
+		w.Gone(nodefiles.KineSettings)
+		w.File(nodefiles.KineBeforeMigration, "", 0o600)
+		if err := mayMigrate(t.Context(), app.NewMachine(w.Ports(), false)); err != nil {
+			t.Error(err)
+		}
+	})
 }

@@ -2,6 +2,7 @@
 package encryption
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"io"
@@ -52,6 +53,10 @@ func Change(ctx context.Context, a *app.App, in Input, title func(string), notif
 	if err != nil {
 		return nil, err
 	}
+	data := datastore{m, pod}
+	if err := data.checkAlarm(ctx); err != nil { // no API server would start again
+		return nil, err
+	}
 	r, err := m.Restarter(ctx, config.DefaultCertsDir, in.AllowOutage)
 	if err != nil {
 		return nil, err
@@ -68,9 +73,9 @@ func Change(ctx context.Context, a *app.App, in Input, title func(string), notif
 	if err != nil {
 		return nil, access().Explain(err)
 	}
-	t.Request, t.Data = in.Request, datastore{m, pod}
+	t.Request, t.Data, t.Space = in.Request, data, data
 	if err := phases.Run(ctx, encryption.Phases(), t, o); err != nil {
-		return nil, err
+		return nil, cmp.Or(data.checkAlarm(ctx), err) // a full etcd looks like a slow one
 	}
 	ring, err := atrest.Read(ctx, m.Host, t.File)
 	if err != nil {
@@ -107,7 +112,8 @@ func newTask(ctx context.Context, m *app.Machine, r *restart.Restarter) (*encryp
 	}
 	return &encryption.Task{
 		Host: m.Host, Node: r.Name, File: atrest.File(c), API: m.API, Dial: r.API, Restarter: r,
-		MayBegin: stored.checkSettled, Configure: stored.setMode,
+		MayBegin:  func(ctx context.Context) error { return m.MayBegin(ctx, app.EncryptionChange, m.API) },
+		Configure: stored.setMode,
 		Recipients: func(ctx context.Context, servers []rotation.Server) (map[string]crypto.PublicKey, error) {
 			ca, err := m.Host.ReadFile(ctx, path.Join(c.CertificatesDir, "ca.crt"))
 			if err != nil {

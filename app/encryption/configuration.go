@@ -2,20 +2,15 @@ package encryption
 
 import (
 	"context"
-	"errors"
-	"strings"
 	"time"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/restart"
-	"github.com/hactl/hactl/phases/shared/staticpods"
 )
 
 // apiLimit is how long a request is retried.
@@ -60,27 +55,4 @@ func (s configuration) setMode(ctx context.Context, mode atrest.Mode) error {
 	}
 	t := &publish.Task{API: s.m.API, Cluster: c, Limit: apiLimit}
 	return app.WithoutPhase(phases.Run(ctx, []phases.Phase[publish.Task]{note, upload}, t, phases.Options{Only: only, Now: s.m.Now}))
-}
-
-// checkSettled refuses while control planes are in the middle of another change.
-func (s configuration) checkSettled(ctx context.Context) error {
-	for _, component := range staticpods.Components() {
-		if restart.Interrupted(ctx, s.m.Host, component) {
-			return phases.CodeUnsafe.Fault("an upgrade or a change of "+component+" was interrupted on this node", nil,
-				"run that command again first")
-		}
-	}
-	latest, err := rollout.Read(ctx, s.m.API, apiLimit)
-	if err != nil {
-		return err
-	}
-	planes := &kube.NodeMetaList{}
-	if err := kube.Patient(s.m.API, apiLimit).List(ctx, planes, "", config.ControlPlaneRole); err != nil {
-		return err
-	}
-	if behind := latest.Remaining(planes.Items); len(behind) > 0 {
-		return phases.CodeUnsafe.Fault("keys cannot change while the cluster's configuration does",
-			errors.New("the latest one is not on "+strings.Join(behind, ", ")), "run there: hactl node refresh")
-	}
-	return nil
 }

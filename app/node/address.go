@@ -20,7 +20,9 @@ import (
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // AddressInput is what SetAddress needs from its caller.
@@ -88,6 +90,9 @@ func SetAddress(ctx context.Context, a *app.App, in AddressInput, notify func(ph
 		return nil, err
 	}
 	defer m.Close()
+	if err := m.MayBegin(ctx, app.AddressChange, nil); err != nil {
+		return nil, err
+	}
 	s, err := newReaddressing(ctx, m, in)
 	if err != nil {
 		return nil, err
@@ -118,10 +123,13 @@ func newReaddressing(ctx context.Context, m *app.Machine, in AddressInput) (*rea
 	t := readdress.Task{
 		Node: staticpods.Node{Host: m.Host, Runtime: m.Runtime, Name: names[0]},
 		From: in.From, To: in.To, Hostname: hostname, CertDir: certDir, Kubelet: settings,
-		Records: []string{rollout.AppliedFile, rollout.BegunFile, config.FollowerConf, loadbalancer.SyncFile, localbalancer.ListFile},
-		Units:   []string{loadbalancer.SyncUnit, localbalancer.Unit, identity.Unit},
-		API:     func(server string) kube.API { return m.DialAPI(m.Host, server, users) },
-		Etcd:    m.EtcdWith(certDir, etcd.OverlayConfig{}),
+		Records: []string{
+			rollout.AppliedFile, rollout.BegunFile, config.FollowerConf, loadbalancer.SyncFile, localbalancer.ListFile,
+			staticpod.Path(nodefiles.MigrationDir, roster.Etcd),
+		},
+		Units: []string{loadbalancer.SyncUnit, localbalancer.Unit, identity.Unit},
+		API:   func(server string) kube.API { return m.DialAPI(m.Host, server, users) },
+		Etcd:  m.EtcdWith(certDir, etcd.OverlayConfig{}),
 		Voters: func(ctx context.Context, peerURL string) ([]etcd.Member, []etcd.Member, error) {
 			return m.EtcdPresence(ctx, m.Host, certDir, peerURL)
 		},

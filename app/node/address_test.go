@@ -182,3 +182,20 @@ func TestSetAddressChangesNothing(t *testing.T) {
 		})
 	}
 }
+
+// Only keys that are half replaced stop a change of address: it would reissue a certificate for the wrong key.
+func TestSetAddressDuringRotation(t *testing.T) {
+	const state = config.DefaultCertsDir + "/rotation.json"
+	synctest.Test(t, func(t *testing.T) {
+		w := newMoved(t)
+		w.File(state, `{"stage": "sign", "secrets": {}, "redo": [{}]}`, 0o600)
+		before := w.Snapshot()
+		if _, err := w.set(newAddress); err == nil || app.Explain(err).Code != phases.CodeUnsafe || !cmp.Equal(before, w.Snapshot()) {
+			t.Errorf("got %v, want a refusal without a change", err)
+		}
+		w.File(state, `{"stage": "sign", "secrets": {}}`, 0o600)
+		if _, err := w.set(newAddress); err != nil {
+			t.Error(app.Explain(err))
+		}
+	})
+}

@@ -109,7 +109,7 @@ func adoptChanges(ctx context.Context, a *app.App, in DiffInput, out output) err
 	if err != nil {
 		return err
 	}
-	if err := x.refuseDuringRotation(ctx, "hactl diff --adopt"); err != nil {
+	if err := x.mayBegin(ctx, app.Reconfiguration); err != nil {
 		return err
 	}
 	// What was adopted before is recorded again, with what has changed since.
@@ -137,7 +137,7 @@ func dropChanges(ctx context.Context, a *app.App, in DiffInput, out output) erro
 		return err
 	}
 	defer x.close()
-	if err := x.refuseDuringRotation(ctx, "hactl diff --drop"); err != nil {
+	if err := x.mayBegin(ctx, app.Reconfiguration); err != nil {
 		return err
 	}
 	found, err := compare(ctx, a, in.Kubeconfig, target{withoutAdopted: in.All}, out)

@@ -63,3 +63,20 @@ func TestUpgradeKeepsProfile(t *testing.T) {
 		p.differences(profile.Dir + "/admission.yaml")
 	})
 }
+
+func TestProfileWarnsOfStaleTokens(t *testing.T) {
+	const keeps = clusterDoc + "apiServer: {extraArgs: [{name: service-account-extend-token-expiration, value: 'true'}]}\n---\n"
+	for _, c := range []struct {
+		count, file string
+		warns       bool
+	}{{"1.2e+06", "", true}, {"0", "", false}, {"7", keeps, false}} {
+		onOldPlane(t, "v1.37.1", func(t *testing.T, p *oldPlane) {
+			p.Host.SetService(identity.Unit, host.ServiceStatus{Exists: true})
+			p.API.HandleRaw("/metrics", func() ([]byte, error) { return []byte("a 1\nserviceaccount_stale_tokens_total " + c.count + "\n"), nil })
+			p.must(p.apply(c.file + profileDoc + "hardened"))
+			if slices.ContainsFunc(p.warnings, func(w string) bool { return strings.Contains(w, "Multus") }) != c.warns {
+				t.Errorf("%+v: the warnings are %q", c, p.warnings)
+			}
+		})
+	}
+}

@@ -84,6 +84,7 @@ func Apply(ctx context.Context, a *app.App, in ApplyInput, title func(string), n
 		return nil, err
 	}
 	x.warnOfProfile(from, to)
+	x.warnOfStaleTokens(ctx, from, to)
 	r, err := x.reconfigure(ctx, in.ReconfigureInput, &reconfiguration{from: from, to: to})
 	if r != nil {
 		r.Changes = changes
@@ -149,7 +150,7 @@ func (x *session) reconfigure(ctx context.Context, in ReconfigureInput, change *
 // rolloutTasks makes the tasks that begin or follow a rollout, unless they would undo a
 // manual change.
 func (x *session) rolloutTasks(ctx context.Context, in ReconfigureInput, to target, p *rollout.Published) (*Upgrading, error) {
-	if err := x.refuseDuringRotation(ctx, "a change of the configuration"); err != nil {
+	if err := x.mayBegin(ctx, app.Reconfiguration); err != nil {
 		return nil, err
 	}
 	signed, err := p.Verify(ctx, x.m.Host, x.m.Now())

@@ -11,7 +11,6 @@ import (
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/restart"
-	"github.com/hactl/hactl/phases/shared/rotation"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/upgrade"
 )
@@ -99,10 +98,10 @@ func (x *session) published(ctx context.Context) (*rollout.Published, error) {
 	return p, explainSilence(err)
 }
 
-// refuseDuringRotation returns a fault while the cluster's keys are being replaced.
-func (x *session) refuseDuringRotation(ctx context.Context, what string) error {
+// mayBegin returns a fault if a change has to wait for another one.
+func (x *session) mayBegin(ctx context.Context, c app.Change) error {
 	ctx = phases.Reporting(ctx, "connect", x.notify, x.m.Now)
-	return explainSilence(rotation.Store{API: x.m.API, Limit: apiLimit()}.Refuse(ctx, what))
+	return explainSilence(x.m.MayBegin(ctx, c, x.m.API))
 }
 
 // apiLimit is the default of timeouts.kubernetesAPICall.

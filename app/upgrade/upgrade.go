@@ -162,7 +162,7 @@ func (x *session) upgrade(ctx context.Context, in UpgradeInput, list []phase, o 
 	for _, w := range in.Warnings {
 		x.notify(x.m.Warning(w))
 	}
-	if err := x.refuseDuringRotation(ctx, "an upgrade"); err != nil {
+	if err := x.mayBegin(ctx, app.Upgrade); err != nil {
 		return nil, err
 	}
 	o.Only = withNeeded(o.Only)

@@ -69,19 +69,3 @@ func CheckReady(ctx context.Context, servers []Server, dial func(url string) kub
 	return phases.CodeUnsafe.Fault("keys change only while all control planes work, and these do not: "+strings.Join(names, ", "),
 		errors.Join(causes...), "start them, then run the same command again", "or remove one that is lost: hactl node remove "+names[0])
 }
-
-// CheckVersions returns a fault if the API servers show that an upgrade is not finished.
-func CheckVersions(servers []Server) error {
-	var tags, list []string
-	for _, s := range servers {
-		if c := s.Pod.Spec.Containers; len(c) > 0 && roster.Tag(c[0].Image) != "" {
-			tag := phases.Foreign(roster.Tag(c[0].Image))
-			tags, list = append(tags, tag), append(list, s.Node+" runs "+tag)
-		}
-	}
-	if len(slices.Compact(tags)) <= 1 {
-		return nil
-	}
-	return phases.CodeUnsafe.Fault("keys cannot change during an upgrade", errors.New(strings.Join(list, ", ")),
-		"finish it on the control planes that are behind: hactl upgrade node")
-}
