@@ -90,7 +90,7 @@ func TestChain(t *testing.T) {
 
 func TestPlanShowsObstacles(t *testing.T) {
 	onKubeadm130(t, func(t *testing.T, p *oldPlane) {
-		p.edit(serverFile, "- --allow-priv", "- --cloud-provider=external\n    - --feature-gates=ValidatingAdmissionPolicy=true\n    - --allow-priv")
+		p.edit(serverFile, "- --allow-priv", "- --cloud-provider=external\n    - --runtime-config=api/all=true,resource.k8s.io/v1alpha2=false\n    - --feature-gates=ValidatingAdmissionPolicy=true\n    - --allow-priv")
 		p.edit(etcdFile, "- --name", "- --experimental-compaction-batch-limit=500\n    - --name")
 		p.File("/etc/default/kubelet", "KUBELET_EXTRA_ARGS=--keep-terminated-pod-volumes --pod-infra-container-image pause\n", 0o644)
 		p.File("/sys/fs/cgroup/memory/memory.limit_in_bytes", "", 0o644)
@@ -107,6 +107,21 @@ func TestPlanShowsObstacles(t *testing.T) {
 			p.API.HandleRaw(path, func() ([]byte, error) { return []byte(answer), nil })
 		}
 		goldentest.Check(t, "plan.txt", p.text(p.plan("v1.37.1")))
+	})
+}
+
+// The API server exits if --runtime-config names an API version that it no longer knows.
+func TestDroppedRuntimeConfig(t *testing.T) {
+	onOldPlane(t, "v1.36.5", func(t *testing.T, p *oldPlane) {
+		const dropped = "scheduling.k8s.io/v1alpha2"
+		p.edit(serverFile, "- --allow-priv", "- --runtime-config=storage.k8s.io/v1beta1=true,"+dropped+"/workloads=true\n    - --allow-priv")
+		p.publish()
+		if problems := p.plan("v1.37.1").Problems; len(problems) != 1 || !strings.Contains(problems[0], dropped) {
+			t.Errorf("the plan has the problems %q", problems)
+		}
+		p.refused(p.command("apply v1.37.1"), phases.CodePreflight, dropped)
+		p.edit(serverFile, ","+dropped+"/workloads=true", "")
+		p.run("apply v1.37.1")
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/app/upgrade/internal/obstacle"
 	"github.com/hactl/hactl/config"
@@ -24,8 +25,25 @@ import (
 func (s *Upgrading) removedAPIsCheck() phases.Check {
 	return phases.Check{Name: "RemovedAPIs", Run: func(ctx context.Context) error {
 		used, err := obstacle.ReadRequested(ctx, s.survey.API, s.survey.Through)
-		return errors.Join(err, obstacle.APIs(ctx, s.survey.API, used, release.Nearest(s.target)))
+		return errors.Join(err, obstacle.APIs(ctx, s.survey.API, used, release.Nearest(s.target)), s.checkRuntimeConfig(ctx))
 	}}
+}
+
+// checkRuntimeConfig judges the manifest that this node's API server is about to get.
+func (s *Upgrading) checkRuntimeConfig(ctx context.Context) error {
+	if s.pods.Worker {
+		return nil
+	}
+	manifests, err := s.pods.Manifests(ctx)
+	if err != nil || manifests[roster.APIServer] == nil {
+		return err
+	}
+	var pod corev1.Pod
+	if err := yaml.Unmarshal(manifests[roster.APIServer], &pod); err != nil {
+		return err
+	}
+	main := staticpod.Main(&pod)
+	return obstacle.Parse(roster.APIServer, "its manifest", slices.Concat(main.Command, main.Args)).RuntimeConfig(s.target)
 }
 
 // findObstacles adds to each hop what works before it, and not afterwards.
@@ -64,6 +82,9 @@ func (c *component) advance(hop upgrade.Hop) error {
 	from := c.version
 	if c.version = hop.Version; c.Component == roster.Etcd {
 		c.version = hop.Etcd
+	}
+	if c.Component == roster.Etcd {
+		return errors.Join(c.Removed(from, c.version), obstacle.EtcdV2(from, c.version))
 	}
 	return c.Removed(from, c.version)
 }

@@ -8,6 +8,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strconv"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -33,17 +34,38 @@ var requestedLine = regexp.MustCompile(
 // ReadRequested asks every API server. The error has a warning for each one that does not answer.
 func ReadRequested(ctx context.Context, api kube.API, through func(url string) kube.API) (Requested, error) {
 	used := Requested{}
+	return used, eachMetrics(ctx, api, through, "which deprecated APIs are used", func(metrics string) {
+		for _, found := range requestedLine.FindAllStringSubmatch(metrics, -1) {
+			used[path.Join(found[1], found[4], found[3])] = found[2]
+		}
+	})
+}
+
+var staleTokensLine = regexp.MustCompile(`(?m)^serviceaccount_stale_tokens_total (\S+)$`)
+
+// StaleTokens returns how many requests since the API servers started came with a token that its
+// client should have read again. The error is as that of ReadRequested.
+func StaleTokens(ctx context.Context, api kube.API, through func(url string) kube.API) (sum float64, err error) {
+	err = eachMetrics(ctx, api, through, "whether clients keep their tokens for more than an hour", func(metrics string) {
+		if found := staleTokensLine.FindStringSubmatch(metrics); found != nil {
+			count, _ := strconv.ParseFloat(found[1], 64)
+			sum += count
+		}
+	})
+	return sum, err
+}
+
+// eachMetrics visits the metrics of every API server. Question completes "cannot tell".
+func eachMetrics(ctx context.Context, api kube.API, through func(url string) kube.API, question string, visit func(string)) error {
 	pods, failed := roster.Pods(ctx, api, roster.APIServer)
 	for i, pod := range pods {
 		metrics, err := get(ctx, through(roster.ServerURL(&pods[i])), "/metrics")
 		if err != nil {
-			failed = errors.Join(failed, phases.Warningf("cannot tell which deprecated APIs are used on %s: %v", pod.Spec.NodeName, err))
+			failed = errors.Join(failed, phases.Warningf("cannot tell %s on %s: %v", question, pod.Spec.NodeName, err))
 		}
-		for _, found := range requestedLine.FindAllStringSubmatch(string(metrics), -1) {
-			used[path.Join(found[1], found[4], found[3])] = found[2]
-		}
+		visit(string(metrics))
 	}
-	return used, failed
+	return failed
 }
 
 // APIs warns of clients that use what a release removes: they may have been updated since. It

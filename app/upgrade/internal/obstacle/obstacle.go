@@ -39,6 +39,9 @@ func Parse(component, place string, words []string) Settings {
 		if !hasValue && i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
 			value = words[i+1]
 		}
+		if earlier := s.Flags[name]; name == runtimeConfig && earlier != "" { // it adds up
+			value = earlier + "," + value
+		}
 		if s.Flags[name] = value; name != "feature-gates" {
 			continue
 		}
@@ -68,6 +71,11 @@ func (s Settings) Removed(from, to string) error {
 			refuse("--" + name)
 		}
 	}
+	for _, api := range s.droppedAPIs(to) {
+		if !release.DropsAPI(from, api) {
+			refuse(api + " in --runtime-config")
+		}
+	}
 	for _, name := range slices.Sorted(maps.Keys(s.Gates)) {
 		on := s.Gates[name]
 		if (!compared || before.RefusesGate(name, on) == "") && after.RefusesGate(name, on) != "" {
@@ -75,6 +83,41 @@ func (s Settings) Removed(from, to string) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+const runtimeConfig = "runtime-config"
+
+// droppedAPIs returns the API versions in --runtime-config with which an API server of this version
+// exits, even if they are turned off (k8s.io/apiserver v0.37, pkg/server/resourceconfig/helpers.go).
+func (s Settings) droppedAPIs(version string) (list []string) {
+	for entry := range strings.SplitSeq(s.Flags[runtimeConfig], ",") {
+		key, _, _ := strings.Cut(strings.TrimSpace(entry), "=")
+		group, rest, _ := strings.Cut(key, "/")
+		name, _, _ := strings.Cut(rest, "/") // a resource may follow
+		if api := group + "/" + name; release.DropsAPI(version, api) && !slices.Contains(list, api) {
+			list = append(list, api)
+		}
+	}
+	return list
+}
+
+// RuntimeConfig refuses an API server of this version whose --runtime-config it would not start with.
+func (s Settings) RuntimeConfig(version string) error {
+	if dropped := s.droppedAPIs(version); len(dropped) > 0 {
+		return phases.CodePreflight.Fault(
+			fmt.Sprintf("%s %s does not start with %s in --runtime-config", s.Component, version, strings.Join(dropped, ", ")), nil,
+			"remove it from "+s.Place+", and from the cluster's configuration if that has it")
+	}
+	return nil
+}
+
+// EtcdV2 warns before the step to etcd 3.6, which does not start with data of the v2 API (etcd's
+// guide to that upgrade).
+func EtcdV2(from, to string) error {
+	if release.Etcd(from).Minor() != "3.5" || release.Older(to, "3.6") || to == "" {
+		return nil
+	}
+	return phases.Warningf("etcd 3.6 has no v2 API: if that was ever used with --enable-v2, check each member first: etcdutl check v2store")
 }
 
 // Runtimes names the nodes whose container runtime a release deprecates or refuses.
