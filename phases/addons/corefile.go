@@ -14,9 +14,9 @@ import (
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
-// corefileLimit is the largest Corefile that is migrated, in bytes. Its ConfigMap holds 1 MiB, and
-// also gets the previous one.
-const corefileLimit = 256 << 10
+// corefileLimit is the largest Corefile that is migrated, in bytes. The library takes seconds for
+// thousands of lines, which counts against the limit of a call to the API.
+const corefileLimit = 64 << 10
 
 // errCorefileSyntax is for what the library would read wrongly, or drop when it writes: blocks on
 // one line, empty or deeply nested ones, and some quotes (corefile-migration v1.0.36, corefile.go).
