@@ -152,8 +152,15 @@ func (h *releasedHost) acceptsToken(token string) bool {
 	return false
 }
 
-// serveAPI adds what the API in memory lacks: lists of Secrets by type, and the signer of requests.
+// serveAPI adds what the API in memory lacks: lists of extensions and of Secrets by type, and the
+// signer of requests.
 func (c *releasedCluster) serveAPI() {
+	for _, list := range []string{
+		"apiregistration.k8s.io/v1/apiservices", "apiextensions.k8s.io/v1/customresourcedefinitions",
+		"admissionregistration.k8s.io/v1/mutatingwebhookconfigurations", "admissionregistration.k8s.io/v1/validatingwebhookconfigurations",
+	} {
+		c.api.HandleRaw("/apis/"+list, func() ([]byte, error) { return []byte(`{"items":[]}`), nil })
+	}
 	c.api.HandleRaw("/api/v1/secrets", func() ([]byte, error) {
 		var list corev1.SecretList
 		if err := c.api.List(context.Background(), &list, "", ""); err != nil {
