@@ -88,6 +88,10 @@ func (m *Machine) PreflightOf(c *config.Init, controlPlane bool) preflight.Task 
 		DryRun:          c.DryRun,
 		Now:             m.Now,
 	}
+	t.PodSubnets = c.Cluster.Networking.PodSubnets
+	if m.Program != "kubeadm" {
+		t.Cluster, t.Patched = &c.Cluster, c.PatchesDir != ""
+	}
 	if controlPlane {
 		t.Images = c.Cluster.Images()
 		if l := c.Cluster.Etcd.Local; l != nil {

@@ -54,6 +54,8 @@ type Commands struct {
 	SharedSecretFile string
 	// Prepare says that the commands also prepare their machine.
 	Prepare bool
+	// OpenFirewall says that this includes its firewall.
+	OpenFirewall bool
 }
 
 // Phase is phase show-join-command.
@@ -112,6 +114,9 @@ func (c Commands) Worker() config.Secret {
 	}
 	if c.Prepare {
 		join += " --prepare"
+	}
+	if c.OpenFirewall {
+		join += " --open-firewall"
 	}
 	return config.Secret(join)
 }

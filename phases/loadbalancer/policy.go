@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,6 +41,10 @@ func (t *Task) selinux(ctx context.Context) error {
 		boolean = "httpd_can_network_connect"
 		label = fmt.Sprintf(" && semanage port -a -t http_port_t -p tcp %d", t.Port)
 	}
+	// The policy lets Keepalived's check reach the ports of HTTP servers.
+	if t.Program == Keepalived && slices.Contains([]uint16{80, 443, 8443}, t.Port) {
+		return nil
+	}
 	if !is("enforce", "1") || !is("booleans/"+boolean, "0") {
 		return nil
 	}
@@ -51,11 +57,14 @@ func (t *Task) selinux(ctx context.Context) error {
 const takeover = 4 * time.Second
 
 // soleHolder returns a *wait.TimeoutError if this host and another one keep holding the
-// virtual address, as they do when firewalld drops VRRP. A connection cannot show that,
-// because each host reaches itself. It checks at the first start, and needs IPv4 and the
-// arping of iputils.
+// virtual address, as they do when a firewall or the network drops VRRP.
+// A connection cannot show that, because each host reaches itself. It checks at the first start,
+// and needs IPv4 and the arping of iputils.
 func (t *Task) soleHolder(ctx context.Context) error {
-	if !t.Address.Is4() || !firewall.Active(ctx, t.Host) {
+	if !t.Address.Is4() {
+		return nil
+	}
+	if _, err := t.Host.Probe(ctx, "arping", "-V"); errors.Is(err, exec.ErrNotFound) {
 		return nil
 	}
 	if p, err := t.pending(ctx); err != nil || p == nil || p.Active {
@@ -74,7 +83,10 @@ func (t *Task) soleHolder(ctx context.Context) error {
 				return true, "", err
 			}
 			out, _ := t.Host.Probe(ctx, "arping", "-D", "-c", "1", "-w", "1", "-I", t.Interface, t.Address.String())
-			status := "another host holds it too; on each host: " + firewall.Command(firewall.VRRP)
+			status := "another host holds it too"
+			if kind := firewall.Active(ctx, t.Host); kind != firewall.None {
+				status += "; on each host: " + kind.Command(firewall.VRRP)
+			}
 			return !bytes.Contains(out, []byte("reply from")), status, ctx.Err()
 		},
 	})

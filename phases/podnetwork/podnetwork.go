@@ -8,13 +8,17 @@ import (
 	"fmt"
 	"net/netip"
 	"path"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/runtimeconf"
 )
 
 const (
@@ -34,6 +38,8 @@ type Task struct {
 	Config *config.Init
 	// Wanted says that the user has asked for the pod network.
 	Wanted bool
+	// Runtime, if set, says where CNI plugins must be.
+	Runtime cri.Runtime
 }
 
 // Phase is phase pod-network. It ends when this node is ready and CoreDNS runs.
@@ -120,9 +126,29 @@ func (t *Task) checkAlone(ctx context.Context) error {
 
 func (t *Task) checkMachine(ctx context.Context) error {
 	const fix = "add --prepare, or run: hactl node prepare"
+	var status cri.Status
+	if t.Runtime != nil {
+		status, _ = t.Runtime.Status(ctx) // another check reports the error
+	}
+	configured := filepath.SplitList(status.CNIDirs)
 	for _, plugin := range []string{"bridge", "host-local", "portmap"} {
-		if nodefiles.Program(ctx, t.Host, plugin, []string{"/opt/cni/bin", "/usr/lib/cni", "/usr/libexec/cni"}) == "" {
+		found := nodefiles.Program(ctx, t.Host, plugin, append(configured, "/opt/cni/bin", "/usr/lib/cni", "/usr/libexec/cni"))
+		if found == "" {
 			return phases.CodePreflight.Fault("flannel needs the CNI plugin "+plugin+", which is not installed", nil, fix)
+		}
+		if fault := runtimeconf.Plugins(status, path.Dir(found)); fault != nil {
+			return fault
+		}
+	}
+	if _, err := t.Host.Probe(ctx, "modprobe", "--dry-run", "vxlan"); err != nil && strings.Contains(err.Error(), "vxlan not found") &&
+		!nodefiles.Any(ctx, t.Host, "/sys/module/vxlan", "/run/systemd/container") {
+		return phases.CodePreflight.Fault("flannel needs the kernel module vxlan, which is not installed", err,
+			"install the extra modules of your kernel, on Ubuntu for a Raspberry Pi linux-modules-extra-raspi")
+	}
+	for _, subnet := range t.Config.Cluster.Networking.PodSubnets {
+		if own := t.Config.Local.Address; subnet.Contains(own) {
+			return phases.CodePreflight.Fault(fmt.Sprintf("the pod subnet %s overlaps the network of this node, %s", subnet, own),
+				errors.New("flannel's routes would cut the nodes off from each other"), "choose a range that no host uses: --pod-network-cidr")
 		}
 	}
 	if !nodefiles.Any(ctx, t.Host, "/proc/sys/net/bridge") {

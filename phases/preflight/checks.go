@@ -85,6 +85,7 @@ func (i *inspection) commonChecks() []phases.Check {
 		{Name: "KubeletVersion", Run: i.kubeletFits},
 		{Name: "Service-kubelet", Run: i.kubeletService},
 	}
+	list = append(list, i.environmentChecks()...)
 	for _, tool := range append([]string{"losetup", "mount", "cp"}, i.Tools...) {
 		list = append(list, phases.Check{Name: "FileExisting-" + tool, Run: func(ctx context.Context) error { return i.inPath(ctx, tool) }})
 	}

@@ -89,16 +89,21 @@ func (t *Task) hostname(ctx context.Context) error {
 
 // firewall warns of a firewall that closes ports by default.
 func (t *Task) firewall(ctx context.Context) error {
-	const podNetwork = " (and the ports of your pod network)"
-	kubelet, api := firewall.TCP(kubeletPort), firewall.TCP(t.BindPort)
+	what, openings := "the kubelet", []firewall.Opening{firewall.TCP(kubeletPort)}
 	switch {
 	case t.Worker:
-		return firewall.Check(ctx, t.Host, "the kubelet"+podNetwork, kubelet)
 	case t.ExternalEtcd:
-		return firewall.Check(ctx, t.Host, "the API server and the kubelet"+podNetwork, api, kubelet)
+		what, openings = "the API server and the kubelet", slices.Insert(openings, 0, firewall.TCP(t.BindPort))
+	default:
+		what, openings = "the API server, the kubelet and etcd", slices.Insert(openings, 0, firewall.TCP(t.BindPort))
+		openings = append(openings, firewall.TCP(etcdClientPort), firewall.TCP(etcdPeerPort))
 	}
-	return firewall.Check(ctx, t.Host, "the API server, the kubelet and etcd"+podNetwork,
-		api, kubelet, firewall.TCP(etcdClientPort), firewall.TCP(etcdPeerPort))
+	if t.Flannel {
+		what, openings = "flannel, "+what, append(openings, firewall.Flannel)
+	} else {
+		what += " (and the ports of your pod network, such as " + string(firewall.Flannel) + " of flannel)"
+	}
+	return firewall.Check(ctx, t.Host, what, append(openings, firewall.Subnets(t.PodSubnets...)...)...)
 }
 
 // proxied warns of a proxy between this machine and its own API server or the

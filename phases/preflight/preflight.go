@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
@@ -38,6 +39,13 @@ type Task struct {
 	Newest string
 	// Subnets are those of Pods and Services.
 	Subnets []netip.Prefix
+	// PodSubnets are those of Pods alone. Flannel says that hactl installs it as their network.
+	PodSubnets []netip.Prefix
+	Flannel    bool
+	// Cluster, if set, adds the checks of the resolver and the runtime's cgroup driver. Joining says
+	// that it exists already, and Patched that patches may change the kubelet's configuration.
+	Cluster          *config.Cluster
+	Joining, Patched bool
 	// Bind holds the addresses that extra arguments make components listen
 	// on, by port. A port that is absent is tested on all addresses.
 	Bind map[int]string

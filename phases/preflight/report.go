@@ -113,7 +113,7 @@ func (r *Report) IgnoreFlag() string {
 func ignorable() []string {
 	return []string{
 		"NumCPU", "Mem", "ClockSane", "Swap", "SystemVerification", "FileExisting-", "FileContent-",
-		"ControlPlaneEndpoint", "HTTPProxy", imagePull,
+		"ControlPlaneEndpoint", "HTTPProxy", imagePull, "Resolver", "CgroupDriver",
 	}
 }
 

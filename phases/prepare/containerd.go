@@ -58,6 +58,12 @@ func (t *Task) containerdFiles(ctx context.Context) ([]configFile, error) {
 		const sandbox = "version = 3\n\n[plugins.'io.containerd.cri.v1.images'.pinned_images]\n  sandbox = %q\n"
 		files = append(files, configFile{sandboxConfig, header + fmt.Sprintf(sandbox, t.Cluster.PauseImage()), 0o644})
 	}
+	access, err := t.registryFiles(ctx)
+	return append(files, access...), err
+}
+
+// registryFiles returns those that tell containerd how to reach registries.
+func (t *Task) registryFiles(ctx context.Context) (files []configFile, _ error) {
 	if t.RegistryMirror != "" {
 		if have := t.text(ctx, mirrorConfig); have != "" && !strings.HasPrefix(have, header) {
 			return nil, phases.CodeUnsafe.Fault(mirrorConfig+" has other settings already", nil,

@@ -42,10 +42,10 @@ func (t *Task) requirements(ctx context.Context) []requirement {
 			list = append(list, requirement{"apparmor_parser", "apparmor", "apparmor-parser"})
 		}
 	}
-	if t.Role == LoadBalancer || t.Role == ControlPlane && t.Cluster.LoadBalancer != nil {
+	if t.balances() {
 		list = append(list, []requirement{
 			{"haproxy", "haproxy", "haproxy"}, {"keepalived", "keepalived", "keepalived"},
-			{"killall", "psmisc", "psmisc"}, {"curl", "curl", "curl"},
+			{"killall", "psmisc", "psmisc"}, {"curl", "curl", "curl"}, {"arping", "iputils-arping", "iputils"},
 		}...)
 	}
 	return list

@@ -1,11 +1,12 @@
 // Package prepare gives a bare machine what init and join need: packages, kernel settings,
 // release binaries, a container runtime and the kubelet's unit. It keeps what already works,
-// and changes neither the firewall nor SELinux.
+// and changes the firewall only on request.
 package prepare
 
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
 
 	"github.com/hactl/hactl/config"
@@ -57,6 +58,16 @@ type Task struct {
 	// ReplaceKubelet allows replacing a kubelet and kubectl of another version.
 	ReplaceKubelet bool
 	DryRun         bool
+	// Ignore names the checks that refuse nothing, or is "all".
+	Ignore []string
+
+	// Address is the one at which the other hosts reach this one, with the length of its network, and
+	// Interface is the interface that has it. Both are zero if they are not known.
+	Address   netip.Prefix
+	Interface string
+	// OpenFirewall opens the role's ports, APIPort among them, and with Flannel that of the pod network.
+	OpenFirewall, Flannel bool
+	APIPort               uint16
 
 	// Installed lists what the run has installed or, in a dry run, would install.
 	Installed []Software
@@ -83,6 +94,8 @@ func Phases() []phases.Phase[Task] {
 		previewable(runtimePhase()),
 		previewable(imagesPhase()),
 		previewable(kubeletUnitPhase()),
+		previewable(selinuxPhase()),
+		FirewallPhase(),
 	}
 }
 
@@ -143,8 +156,13 @@ func (t *Task) check(ctx context.Context) error {
 	if _, err := t.Host.Services().Status(ctx, config.KubeletUnit); err != nil {
 		return err
 	}
-	_, err := t.missingReleases(ctx)
-	return err
+	if _, err := t.missingReleases(ctx); err != nil {
+		return err
+	}
+	if err := t.checkEnvironment(ctx); err != nil {
+		return err
+	}
+	return t.checkPackaged(ctx)
 }
 
 func kubeletUnitPhase() phases.Phase[Task] {

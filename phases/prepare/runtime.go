@@ -3,7 +3,6 @@ package prepare
 import (
 	"context"
 	"errors"
-	"slices"
 	"strings"
 	"time"
 
@@ -72,19 +71,21 @@ func observeRuntime(ctx context.Context, t *Task) (phases.State, error) {
 	if err != nil || t.runtimeReady(ctx) != nil || t.usesContainerd() && status.Exists && !status.Enabled {
 		return phases.Missing, err
 	}
+	if t.managesPackaged(ctx) {
+		files, err := t.packagedFiles(ctx)
+		return phases.DoneIf(t.hasRead(ctx, files), err)
+	}
 	if !t.ownsContainerd(ctx) {
+		if err := t.checkPackaged(ctx); err != nil { // it may not have run before
+			return phases.Missing, err
+		}
 		if t.RegistryMirror != "" {
 			phases.Warn(ctx, "--registry-mirror is not applied, because the container runtime keeps its own configuration: add the mirror there")
 		}
 		return phases.Done, nil
 	}
 	files, err := t.containerdFiles(ctx)
-	// A run may have been killed before the restart.
-	unread := slices.ContainsFunc(files, func(f configFile) bool {
-		info, err := t.Host.Stat(ctx, f.path)
-		return err == nil && status.Started.Before(info.Changed)
-	})
-	return phases.DoneIf(len(t.outdated(ctx, files)) == 0 && !unread, err)
+	return phases.DoneIf(t.hasRead(ctx, files), err) // a run may have been killed before the restart
 }
 
 func startRuntime(ctx context.Context, t *Task) error {
@@ -97,13 +98,23 @@ func startRuntime(ctx context.Context, t *Task) error {
 		return err
 	}
 	if status.Exists && status.Unknown == nil && !t.ownsContainerd(ctx) {
-		err = errors.Join(services.Enable(ctx, containerdUnit), services.Start(ctx, containerdUnit))
-	} else {
-		if err := t.configureContainerd(ctx); err != nil {
+		// Only a runtime that runs shows its settings.
+		err = t.awaitRuntime(ctx, errors.Join(services.Enable(ctx, containerdUnit), services.Start(ctx, containerdUnit)))
+		if err != nil || !t.managesPackaged(ctx) {
 			return err
 		}
-		err = units.Restart(ctx, services, containerdUnit) // containers keep running
+		err = t.configurePackaged(ctx)
+	} else {
+		err = t.configureContainerd(ctx)
 	}
+	if err != nil {
+		return err
+	}
+	return t.awaitRuntime(ctx, units.Restart(ctx, services, containerdUnit)) // containers keep running
+}
+
+// awaitRuntime waits for containerd, unless its start has ended with an error.
+func (t *Task) awaitRuntime(ctx context.Context, err error) error {
 	if err != nil {
 		return phases.CodeFailed.Fault(containerdUnit+" does not start", err, "see why: journalctl -u containerd -n 50", sameAgain)
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 
 	kubeletconfig "k8s.io/kubelet/config/v1beta1"
@@ -38,7 +39,7 @@ func swapPhase() phases.Phase[Task] {
 			}
 			on := strings.Contains(strings.TrimSpace(t.text(ctx, "/proc/swaps")), "\n") // more than the heading
 			table := t.text(ctx, fstab)
-			return phases.DoneIf(!on && withoutSwap(table) == table, nil)
+			return phases.DoneIf(!on && withoutSwap(table) == table && len(t.swapServices(ctx)) == 0, nil)
 		},
 		Apply: disableSwap,
 	}
@@ -55,11 +56,24 @@ func (t *Task) kubeletAcceptsSwap(ctx context.Context) bool {
 	return err == nil && acceptsSwap(&k) || kubeletunit.HasArgument(ctx, t.Host, "--fail-swap-on=false")
 }
 
+// swapServices returns the enabled services that turn swap on by themselves, at each boot.
+func (t *Task) swapServices(ctx context.Context) []string {
+	return slices.DeleteFunc([]string{"dphys-swapfile.service", "zramswap.service", "zram-config.service"}, func(unit string) bool {
+		status, err := t.Host.Services().Status(ctx, unit)
+		return err != nil || !status.Enabled
+	})
+}
+
 // disableSwap turns swap off last, so that the next run finds an interrupted one unfinished.
 func disableSwap(ctx context.Context, t *Task) error {
 	// Generators add swap that fstab does not have: zram, and partitions by their type.
 	if err := t.run(ctx, "systemctl", "mask", "swap.target"); err != nil {
 		return err
+	}
+	for _, unit := range t.swapServices(ctx) {
+		if err := t.run(ctx, "systemctl", "disable", unit); err != nil {
+			return err
+		}
 	}
 	table, err := nodefiles.ReadIfExists(ctx, t.Host, fstab)
 	if err != nil {

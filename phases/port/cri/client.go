@@ -3,7 +3,6 @@ package cri
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io/fs"
 	"net"
@@ -87,7 +86,8 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 	if err != nil {
 		return Status{}, err
 	}
-	s := Status{SandboxImage: sandboxImage(r.GetInfo())}
+	var s Status
+	s.readSettings(r.GetInfo())
 	for _, cond := range r.GetStatus().GetConditions() {
 		if cond.GetType() == runtimeapi.RuntimeReady {
 			s.Runtime = Condition{Met: cond.GetStatus(), Reason: cond.GetReason(), Message: cond.GetMessage()}
@@ -106,15 +106,6 @@ func (c *Client) Status(ctx context.Context) (Status, error) {
 		s.CgroupDriver = strings.ToLower(linux.GetCgroupDriver().String())
 	}
 	return s, nil
-}
-
-// sandboxImage reads the pause image from a verbose status, where kubeadm looks for it.
-func sandboxImage(info map[string]string) string {
-	var config struct {
-		SandboxImage string `json:"sandboxImage"`
-	}
-	_ = json.Unmarshal([]byte(info["config"]), &config) // the CRI does not define its format
-	return config.SandboxImage
 }
 
 // ImageExists implements Runtime.

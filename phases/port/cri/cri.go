@@ -54,6 +54,11 @@ type Status struct {
 	// SandboxImage is the pause image in the runtime's configuration, or "" if the
 	// runtime does not report it.
 	SandboxImage string
+	// ConfiguredDriver is the cgroup driver in containerd's configuration, "" if it is not known.
+	ConfiguredDriver string
+	// CNIDirs are the directories in which containerd looks for CNI plugins, separated by colons;
+	// "" if they are not known.
+	CNIDirs string
 }
 
 // Filter selects containers. An empty field matches all.

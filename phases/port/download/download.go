@@ -132,7 +132,7 @@ func (s *Source) fixes(name string, err error) []string {
 	}
 	return []string{
 		"run the same command again",
-		"behind a proxy: export HTTPS_PROXY=http://HOST:PORT (sudo keeps it with -E)",
+		"behind a proxy: sudo env HTTPS_PROXY=http://HOST:PORT hactl …",
 		"without Internet access: --mirror URL or --mirror DIRECTORY",
 	}
 }

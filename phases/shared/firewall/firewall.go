@@ -1,8 +1,12 @@
-// Package firewall says what a host must open in firewalld. It changes no rule.
+// Package firewall says what a host must open, and opens it in firewalld and ufw. It never closes
+// anything, and never turns a firewall on or off.
 package firewall
 
 import (
 	"context"
+	"net/netip"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -10,39 +14,85 @@ import (
 	"github.com/hactl/hactl/phases/port/host"
 )
 
-// Opening is traffic that must reach a host: "6443/tcp", or the name of an IP protocol.
+// Opening is traffic that must reach a host: "6443/tcp", the name of an IP protocol, or a subnet
+// whose traffic is trusted.
 type Opening string
 
-// VRRP is the protocol by which Keepalived's hosts agree on who holds an address.
-const VRRP Opening = "vrrp"
+const (
+	// VRRP is the protocol by which Keepalived's hosts agree on who holds an address.
+	VRRP Opening = "vrrp"
+	// Flannel is the port of flannel's VXLAN.
+	Flannel Opening = "8472/udp"
+)
 
 // TCP returns the opening of a TCP port.
 func TCP(port int) Opening { return Opening(strconv.Itoa(port) + "/tcp") }
 
-// Active reports whether firewalld runs.
-func Active(ctx context.Context, h host.Host) bool {
-	status, err := h.Services().Status(ctx, "firewalld.service")
-	return err == nil && status.Active
+// Subnets returns the openings for the traffic of pods and Services.
+func Subnets(list ...netip.Prefix) (openings []Opening) {
+	for _, p := range list {
+		openings = append(openings, Opening(p.Masked().String()))
+	}
+	return openings
+}
+
+func (o Opening) isSubnet() bool {
+	_, err := netip.ParsePrefix(string(o))
+	return err == nil
+}
+
+// Kind is a program that manages a host's firewall.
+type Kind string
+
+// The kinds.
+const (
+	None      Kind = ""
+	Firewalld Kind = "firewalld"
+	UFW       Kind = "ufw"
+)
+
+var ufwEnabled = regexp.MustCompile(`(?mi)^\s*ENABLED=["']?yes`)
+
+// Active returns the firewall that is on. The unit of ufw is active even while it filters nothing.
+func Active(ctx context.Context, h host.Host) Kind {
+	if status, err := h.Services().Status(ctx, "firewalld.service"); err == nil && status.Active {
+		return Firewalld
+	}
+	if settings, _ := h.ReadHead(ctx, "/etc/ufw/ufw.conf", 64<<10); ufwEnabled.Match(settings) {
+		return UFW
+	}
+	return None
 }
 
 // Command returns the shell command that permanently allows the traffic.
-func Command(openings ...Opening) string {
-	words := []string{"firewall-cmd", "--permanent"}
-	for _, o := range openings {
-		flag := "--add-protocol="
-		if strings.Contains(string(o), "/") {
-			flag = "--add-port="
+func (k Kind) Command(openings ...Opening) string {
+	var commands []string
+	if k == UFW {
+		for _, o := range openings {
+			for _, rule := range ufwRules(o) {
+				commands = append(commands, "ufw "+rule)
+			}
 		}
-		words = append(words, flag+string(o))
+		return strings.Join(commands, " && ")
 	}
-	return strings.Join(words, " ") + " && firewall-cmd --reload"
+	for _, args := range firewalldArguments("", openings) {
+		commands = append(commands, strings.Join(slices.Concat([]string{"firewall-cmd", "--permanent"}, args), " "))
+	}
+	return strings.Join(append(commands, "firewall-cmd --reload"), " && ")
 }
 
-// Check returns a phases.WarningError if firewalld runs. What names the services that
-// need the openings.
+// Check returns a phases.WarningError if a firewall is on that may drop the traffic. What names the
+// services that need the openings.
 func Check(ctx context.Context, h host.Host, what string, openings ...Opening) error {
-	if !Active(ctx, h) {
+	kind := Active(ctx, h)
+	if kind == None {
 		return nil
 	}
-	return phases.Warningf("firewalld is active; other hosts must reach %s: %s", what, Command(openings...))
+	if missing, err := kind.Missing(ctx, h, "", openings...); err == nil {
+		openings = missing
+	}
+	if len(openings) == 0 {
+		return nil
+	}
+	return phases.Warningf("%s is active; other hosts must reach %s: %s", kind, what, kind.Command(openings...))
 }

@@ -38,13 +38,15 @@ type Settings struct {
 	RootDir, CertDir, Kubeconfig string `json:"-"`
 
 	// The following are zero if they are not set.
-	StaticPodPath      string `json:"staticPodPath"`
-	CRISocket          string `json:"containerRuntimeEndpoint"`
-	Address            string `json:"address"`
-	Port               int    `json:"port"`
-	TLSCertFile        string `json:"tlsCertFile"`
-	TLSKeyFile         string `json:"tlsPrivateKeyFile"`
-	ServerTLSBootstrap bool   `json:"serverTLSBootstrap"`
+	StaticPodPath      string  `json:"staticPodPath"`
+	CRISocket          string  `json:"containerRuntimeEndpoint"`
+	Address            string  `json:"address"`
+	Port               int     `json:"port"`
+	TLSCertFile        string  `json:"tlsCertFile"`
+	TLSKeyFile         string  `json:"tlsPrivateKeyFile"`
+	ServerTLSBootstrap bool    `json:"serverTLSBootstrap"`
+	CgroupDriver       string  `json:"cgroupDriver"`
+	ResolvConf         *string `json:"resolvConf"`
 }
 
 // Read returns the settings of the running kubelet or, if none runs, of the one that its unit
@@ -156,6 +158,10 @@ func (s *Settings) applyFlags() {
 	s.Kubeconfig = cmp.Or(s.Kubeconfig, config.KubernetesDir+"/kubelet.conf")
 	set(&s.CRISocket, "container-runtime-endpoint")
 	set(&s.Address, "address")
+	set(&s.CgroupDriver, "cgroup-driver")
+	if file, ok := s.Command.Flag("resolv-conf"); ok {
+		s.ResolvConf = &file
+	}
 	if port, ok := s.Command.Flag("port"); ok {
 		s.Port, _ = strconv.Atoi(port)
 	}

@@ -1,0 +1,39 @@
+package prepare
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/proxyenv"
+	"github.com/hactl/hactl/phases/shared/resolver"
+)
+
+// checkEnvironment refuses settings of a new node that only their owner can correct. A node that
+// runs has shown that it works with them.
+func (t *Task) checkEnvironment(ctx context.Context) error {
+	if !t.isNode() || t.exists(ctx, nodefiles.Conf("kubelet.conf")) {
+		return nil
+	}
+	if fault := resolver.Loop(ctx, t.Host, t.Cluster.Kubelet.ResolverConfig); fault != nil && !t.Cluster.DNS.Disabled && !t.ignores(resolver.CheckName) {
+		fault.Fixes = append(fault.Fixes,
+			"or, if the Corefile forwards elsewhere, add "+resolver.CheckName+" to --ignore-preflight-errors or nodeRegistration.ignorePreflightErrors")
+		return fault
+	}
+	if t.ignores(proxyenv.CheckName) {
+		return nil
+	}
+	own := []string{strings.Trim(t.Cluster.ControlPlaneEndpoint.Host, "[]")}
+	if t.Address.IsValid() {
+		own = append(own, t.Address.String())
+	}
+	for _, subnet := range slices.Concat(t.Cluster.Networking.PodSubnets, t.Cluster.Networking.ServiceSubnets) {
+		own = append(own, subnet.String())
+	}
+	return proxyenv.Exempt(t.Environ, own...)
+}
+
+func (t *Task) ignores(check string) bool {
+	return slices.ContainsFunc(t.Ignore, func(name string) bool { return strings.EqualFold(name, check) || strings.EqualFold(name, "all") })
+}

@@ -1,0 +1,108 @@
+package prepare
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/firewall"
+)
+
+const (
+	kubeletPort    = 10250
+	etcdClientPort = 2379
+	etcdPeerPort   = 2380
+	// connectAny is the SELinux boolean without which HAProxy cannot reach port 6443, which has no
+	// type in the policy (fedora-selinux/selinux-policy, rhcs.te).
+	connectAny = "haproxy_connect_any"
+)
+
+// balances reports whether the machine runs HAProxy and Keepalived.
+func (t *Task) balances() bool {
+	return t.Role == LoadBalancer || t.Role == ControlPlane && t.Cluster.LoadBalancer != nil
+}
+
+// openings returns what other hosts must reach on this one.
+func (t *Task) openings() (list []firewall.Opening) {
+	api := int(t.APIPort)
+	if api == 0 {
+		api = config.DefaultBindPort
+	}
+	if t.Role == ControlPlane {
+		list = append(list, firewall.TCP(api))
+	}
+	if t.Role == EtcdHost || t.Role == ControlPlane && t.Cluster.Etcd.External == nil && t.Cluster.Datastore == nil {
+		list = append(list, firewall.TCP(etcdClientPort), firewall.TCP(etcdPeerPort))
+	}
+	if t.balances() {
+		if port := int(t.Cluster.ControlPlaneEndpoint.Port); port != 0 {
+			api = port
+		}
+		list = append(list, firewall.TCP(api), firewall.VRRP)
+	}
+	if !t.isNode() {
+		return list
+	}
+	list = append(list, firewall.TCP(kubeletPort))
+	if t.Flannel {
+		list = append(list, firewall.Flannel)
+	}
+	// Packets to a Service have a pod's address by the time they are filtered.
+	return slices.Concat(list, firewall.Subnets(t.Cluster.Networking.PodSubnets...))
+}
+
+func (t *Task) closed(ctx context.Context) (firewall.Kind, []firewall.Opening, error) {
+	kind := firewall.Active(ctx, t.Host)
+	if kind == firewall.None {
+		return kind, nil, nil
+	}
+	missing, err := kind.Missing(ctx, t.Host, t.Interface, t.openings()...)
+	return kind, missing, err
+}
+
+// FirewallPhase opens the ports of the machine's role in firewalld or ufw, if one of them is on.
+func FirewallPhase() phases.Phase[Task] {
+	return previewable(phases.Phase[Task]{
+		Name: "firewall", Title: "open the cluster's ports in firewalld or ufw",
+		Flags:  []string{"open-firewall", "pod-network"},
+		Writes: []string{"rules of firewalld or ufw"},
+		Skip: func(t *Task) string {
+			if t.OpenFirewall {
+				return ""
+			}
+			return "not requested: --open-firewall"
+		},
+		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
+			_, missing, err := t.closed(ctx)
+			return phases.DoneIf(len(missing) == 0, err)
+		},
+		Apply: func(ctx context.Context, t *Task) error {
+			kind, missing, err := t.closed(ctx)
+			if err != nil {
+				return err
+			}
+			if err := kind.Open(ctx, t.Host, t.Interface, missing...); err != nil {
+				return phases.CodeFailed.Fault("cannot open the ports in "+string(kind), err, "open them yourself: "+kind.Command(missing...), sameAgain)
+			}
+			return nil
+		},
+	})
+}
+
+func selinuxPhase() phases.Phase[Task] {
+	return phases.Phase[Task]{
+		Name: "selinux", Title: "let HAProxy reach the API servers under SELinux", Hidden: true,
+		Writes: []string{"the SELinux boolean " + connectAny},
+		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
+			value := t.text(ctx, "/sys/fs/selinux/booleans/"+connectAny)
+			return phases.DoneIf(!t.balances() || value == "" || value[0] != '0', nil)
+		},
+		Apply: func(ctx context.Context, t *Task) error {
+			if err := t.run(ctx, "setsebool", "-P", connectAny, "on"); err != nil {
+				return phases.CodeFailed.Fault("cannot set the SELinux boolean "+connectAny, err, "install policycoreutils", sameAgain)
+			}
+			return nil
+		},
+	}
+}

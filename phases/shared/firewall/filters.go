@@ -1,0 +1,64 @@
+package firewall
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+)
+
+// Filter is a firewall, or one of its rules, that may drop a cluster's traffic.
+type Filter struct{ What, Fix string }
+
+// mostFilters is how many rules Filters returns.
+const mostFilters = 4
+
+var (
+	dropRule = regexp.MustCompile(`^(:(INPUT|FORWARD|OUTPUT) DROP|-A .* -j (DROP|REJECT))`)
+	// Kubernetes and its pod networks drop packets on purpose.
+	ownChain = regexp.MustCompile(`^-A (KUBE-|FLANNEL|CNI-|cali-|CILIUM|DOCKER)`)
+	nftTable = regexp.MustCompile(`(?m)^table (\w+) (\S+)$`)
+	nftDrop  = regexp.MustCompile(`(?m)^\s*(.*\b(drop|reject)\b.*)$`)
+	// These are iptables' tables, and those of Kubernetes and its pod networks.
+	ownTable = regexp.MustCompile(`^ip6? (filter|nat|mangle|raw|security)$| (kube-proxy|flannel|calico|cni_)`)
+)
+
+// Filters returns the firewall that is on or, without one, the first rules that drop packets.
+func Filters(ctx context.Context, h host.Host) (list []Filter) {
+	if kind := Active(ctx, h); kind != None {
+		return []Filter{{
+			string(kind) + " is active",
+			"open the cluster's ports: openFirewall: true in the cluster's file, or hactl node prepare phase firewall --open-firewall --role ROLE --config FILE",
+		}}
+	}
+	for _, tool := range []string{"iptables", "ip6tables"} {
+		for _, table := range []string{"filter", "raw", "mangle"} {
+			rules, _ := h.Probe(ctx, tool+"-save", "-t", table) // a machine may have neither the program nor the table
+			for line := range strings.Lines(string(rules)) {
+				if !dropRule.MatchString(line) || ownChain.MatchString(line) {
+					continue
+				}
+				what := fmt.Sprintf("%s has the rule %s", tool, phases.Foreign(line))
+				if chain, isPolicy := strings.CutPrefix(strings.Fields(line)[0], ":"); isPolicy {
+					what = fmt.Sprintf("the firewall drops what %s does not allow in %s", tool, chain)
+				}
+				list = append(list, Filter{what, "see the rules: " + tool + " -t " + table + " -S"})
+			}
+		}
+	}
+	tables, _ := h.Probe(ctx, "nft", "list", "tables")
+	for _, t := range nftTable.FindAllStringSubmatch(string(tables), -1) {
+		name := t[1] + " " + t[2]
+		if ownTable.MatchString(name) {
+			continue
+		}
+		rules, _ := h.Probe(ctx, "nft", "--terse", "list", "table", t[1], t[2])
+		if rule := nftDrop.FindSubmatch(rules); rule != nil {
+			list = append(list, Filter{phases.Foreign("the nftables table " + name + " has: " + string(rule[1])), "see the rules: nft list ruleset"})
+		}
+	}
+	return list[:min(len(list), mostFilters)]
+}

@@ -1,0 +1,132 @@
+package firewall
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/phases/port/host"
+)
+
+// ufwProgram is outside the PATH of some logins.
+const ufwProgram = "/usr/sbin/ufw"
+
+// ufwRules returns the rules as ufw show added prints them.
+func ufwRules(o Opening) []string {
+	switch {
+	case o == VRRP:
+		return []string{"allow to 0.0.0.0/0 proto vrrp"}
+	case o.isSubnet():
+		return []string{"allow from " + string(o), "route allow from " + string(o), "route allow to " + string(o)}
+	}
+	return []string{"allow " + string(o)}
+}
+
+// firewalldArguments returns those for the zone of the ports, "" for the default one, and those
+// for the zone trusted.
+func firewalldArguments(zone string, openings []Opening) (calls [][]string) {
+	var ports, sources []string
+	for _, o := range openings {
+		switch {
+		case o.isSubnet():
+			sources = append(sources, "--add-source="+string(o))
+		case strings.Contains(string(o), "/"):
+			ports = append(ports, "--add-port="+string(o))
+		default:
+			ports = append(ports, "--add-protocol="+string(o))
+		}
+	}
+	if len(ports) > 0 && zone != "" {
+		ports = slices.Insert(ports, 0, "--zone="+zone)
+	}
+	if len(sources) > 0 {
+		sources = slices.Insert(sources, 0, "--zone=trusted")
+	}
+	return slices.DeleteFunc([][]string{ports, sources}, func(args []string) bool { return len(args) == 0 })
+}
+
+// zoneOf returns firewalld's zone of an interface, "" for the default one.
+func zoneOf(ctx context.Context, h host.Host, device string) string {
+	if device == "" {
+		return ""
+	}
+	zone, err := h.Probe(ctx, "firewall-cmd", "--get-zone-of-interface="+device)
+	if err != nil { // "no zone"
+		return ""
+	}
+	return strings.TrimSpace(string(zone))
+}
+
+// Missing returns the openings that the firewall has no rule of that form for. Device is the
+// interface by which the other hosts reach this one, "" if it is not known.
+func (k Kind) Missing(ctx context.Context, h host.Host, device string, openings ...Opening) ([]Opening, error) {
+	queries := [][]string{{ufwProgram, "show", "added"}}
+	if k == Firewalld {
+		queries = [][]string{{"firewall-cmd", "--list-all"}, {"firewall-cmd", "--zone=trusted", "--list-sources"}}
+		if zone := zoneOf(ctx, h, device); zone != "" {
+			queries[0] = append(queries[0], "--zone="+zone)
+		}
+	}
+	var have []string
+	for _, argv := range queries {
+		out, err := h.Probe(ctx, argv...)
+		if err != nil {
+			return nil, fmt.Errorf("read the rules of %s: %w", k, err)
+		}
+		if k == Firewalld {
+			have = append(have, strings.Fields(string(out))...)
+			continue
+		}
+		for line := range strings.Lines(string(out)) {
+			rule, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "ufw "), " comment ")
+			have = append(have, rule)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(openings), func(o Opening) bool {
+		if k == Firewalld {
+			return slices.Contains(have, string(o))
+		}
+		if o == VRRP {
+			return slices.ContainsFunc(have, func(rule string) bool {
+				return strings.HasPrefix(rule, "allow ") && (strings.Contains(rule, "vrrp") || rule == ufwVRRPGroup)
+			})
+		}
+		return !slices.ContainsFunc(ufwRules(o), func(rule string) bool { return !slices.Contains(have, rule) })
+	}), nil
+}
+
+// ufwVRRPGroup lets VRRP's multicast pass where ufw, before 0.36.2, does not know the protocol.
+const ufwVRRPGroup = "allow to 224.0.0.18"
+
+// Open allows the traffic now and after a reboot. It does not reload the firewall, which would drop
+// the rules of others.
+func (k Kind) Open(ctx context.Context, h host.Host, device string, openings ...Opening) error {
+	if k == Firewalld {
+		for _, args := range firewalldArguments(zoneOf(ctx, h, device), openings) {
+			// Missing reads the running rules, so these come last.
+			for _, scope := range [][]string{{"firewall-cmd", "--permanent"}, {"firewall-cmd"}} {
+				if _, err := h.Exec(ctx, slices.Concat(scope, args)...); err != nil {
+					return err
+				}
+			}
+		}
+		return nil
+	}
+	add := func(rule string) error {
+		_, err := h.Exec(ctx, slices.Concat([]string{ufwProgram}, strings.Fields(rule), []string{"comment", "hactl"})...)
+		return err
+	}
+	for _, o := range openings {
+		for _, rule := range ufwRules(o) {
+			err := add(rule)
+			if err != nil && o == VRRP {
+				err = add(ufwVRRPGroup)
+			}
+			if err != nil {
+				return fmt.Errorf("ufw %s: %w", rule, err)
+			}
+		}
+	}
+	return nil
+}
