@@ -72,6 +72,9 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		ParseToken: token.Parse, Cluster: publish.FetchCluster,
 		Rollout:   func(ctx context.Context, api kube.API) *health.Rollout { return rolloutState(ctx, api, limit) },
 		Snapshots: func(ctx context.Context, api kube.API) *health.Snapshots { return appetcd.SnapshotState(ctx, m, api) },
+		Workloads: func(ctx context.Context, api kube.API, nodes []health.Node) []phases.Finding {
+			return workloadProblems(ctx, api, nodes, m.Now(), limit)
+		},
 		Joins: func(ctx context.Context, api kube.API) []phases.Finding {
 			keys = readKeyState(ctx, api, limit)
 			advice = removedProxy(ctx, api)

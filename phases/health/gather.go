@@ -44,6 +44,8 @@ type Task struct {
 	Rollout func(context.Context, kube.API) *Rollout
 	// Joins returns what keeps nodes from joining; nil if that is not wanted.
 	Joins func(context.Context, kube.API) []phases.Finding
+	// Workloads returns what keeps pods from working on the nodes; nil if that is not wanted.
+	Workloads func(context.Context, kube.API, []Node) []phases.Finding
 	// Cluster reads the cluster's configuration. It is called if this node's
 	// files do not say where etcd is.
 	Cluster func(context.Context, kube.API) (*config.Cluster, error)
@@ -77,7 +79,14 @@ func Gather(ctx context.Context, t *Task) *Report {
 	pods := start(func() ([]corev1.Pod, error) { return t.pods(ctx, api) })
 	var group sync.WaitGroup
 	group.Go(func() { r.Certificates = t.certificates(ctx, local) })
-	group.Go(func() { r.Nodes = t.nodes(ctx, api) })
+	group.Go(func() {
+		if r.Nodes = t.nodes(ctx, api); t.Workloads != nil && r.Nodes.Error == "" {
+			_ = t.ask(ctx, api, func(ctx context.Context, a kube.API) error {
+				r.workloads = t.Workloads(ctx, a, r.Nodes.Items)
+				return nil
+			})
+		}
+	})
 	group.Go(func() { r.Tokens, r.Uploaded = t.secrets(ctx, api) })
 	group.Go(func() {
 		_ = t.ask(ctx, api, func(ctx context.Context, a kube.API) error { // the nodes show the same error

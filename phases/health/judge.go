@@ -36,7 +36,7 @@ const (
 // Judge returns what needs attention, the most urgent first. The list is empty,
 // not nil, if nothing does.
 func Judge(r *Report) []phases.Finding {
-	list := slices.Concat(r.etcd(), r.Datastore.findings(), r.machines(), r.planes(), r.endpointProblems(), r.expiries(), r.renewal(), r.snapshots(), r.Services.Findings(), r.clocks(), r.versions(), r.joins)
+	list := slices.Concat(r.etcd(), r.Datastore.findings(), r.machines(), r.planes(), r.endpointProblems(), r.workloads, r.expiries(), r.renewal(), r.snapshots(), r.Services.Findings(), r.clocks(), r.versions(), r.joins)
 	if list == nil {
 		return []phases.Finding{}
 	}

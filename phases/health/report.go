@@ -43,8 +43,9 @@ type Report struct {
 	// Incomplete says that a part is missing because time ran out.
 	Incomplete bool `json:"incomplete,omitempty"`
 
-	joins   []phases.Finding // what keeps nodes from joining
-	timeout time.Duration    // that of the Task
+	joins     []phases.Finding // what keeps nodes from joining
+	workloads []phases.Finding
+	timeout   time.Duration // that of the Task
 }
 
 // Rollout is a change of the cluster's configuration that some nodes still lack.

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -53,6 +54,8 @@ type Client struct {
 type connection struct {
 	http *http.Client
 	base *url.URL
+	// config is what both were made of.
+	config *rest.Config
 	// certFile is the client certificate, if it is read from a file.
 	certFile string
 }
@@ -85,7 +88,7 @@ func (c *Client) connect(ctx context.Context) (*connection, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.conn = &connection{http: client, base: base, certFile: config.CertFile}
+	c.conn = &connection{http: client, base: base, config: config, certFile: config.CertFile}
 	return c.conn, nil
 }
 
@@ -228,7 +231,11 @@ func (c *Client) Delete(ctx context.Context, obj Object) error {
 	if err != nil {
 		return err
 	}
-	_, err = c.do(ctx, call{method: http.MethodDelete, path: k.pathOf(obj)})
+	r := call{method: http.MethodDelete, path: k.pathOf(obj)}
+	if k.Group == batchv1.GroupName { // by default, a Job leaves its pods behind
+		r.query = url.Values{"propagationPolicy": {string(metav1.DeletePropagationBackground)}}
+	}
+	_, err = c.do(ctx, r)
 	return err
 }
 

@@ -9,6 +9,7 @@ import (
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	certificatesv1 "k8s.io/api/certificates/v1"
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -49,6 +50,7 @@ var table = []kind{
 	row(corev1.SchemeGroupVersion, namespaced, &corev1.Event{}, &corev1.EventList{}),
 	row(appsv1.SchemeGroupVersion, namespaced, &appsv1.Deployment{}, &appsv1.DeploymentList{}),
 	row(appsv1.SchemeGroupVersion, namespaced, &appsv1.DaemonSet{}, &appsv1.DaemonSetList{}),
+	row(batchv1.SchemeGroupVersion, namespaced, &batchv1.Job{}, &batchv1.JobList{}),
 	row(rbacv1.SchemeGroupVersion, namespaced, &rbacv1.Role{}, &rbacv1.RoleList{}),
 	row(rbacv1.SchemeGroupVersion, namespaced, &rbacv1.RoleBinding{}, &rbacv1.RoleBindingList{}),
 	row(rbacv1.SchemeGroupVersion, cluster, &rbacv1.ClusterRole{}, &rbacv1.ClusterRoleList{}),
@@ -57,6 +59,7 @@ var table = []kind{
 	row(coordinationv1.SchemeGroupVersion, namespaced, &coordinationv1.Lease{}, &coordinationv1.LeaseList{}),
 	row(discoveryv1.SchemeGroupVersion, namespaced, &discoveryv1.EndpointSlice{}, &discoveryv1.EndpointSliceList{}),
 	row(networkingv1.SchemeGroupVersion, cluster, &networkingv1.IPAddress{}, &networkingv1.IPAddressList{}),
+	row(networkingv1.SchemeGroupVersion, namespaced, &networkingv1.NetworkPolicy{}, &networkingv1.NetworkPolicyList{}),
 	row(admissionv1.SchemeGroupVersion, cluster, &admissionv1.ValidatingAdmissionPolicy{}, &admissionv1.ValidatingAdmissionPolicyList{}),
 	row(admissionv1.SchemeGroupVersion, cluster, &admissionv1.ValidatingAdmissionPolicyBinding{}, &admissionv1.ValidatingAdmissionPolicyBindingList{}),
 }

@@ -1,0 +1,209 @@
+// Package check has the use cases that prove that a cluster works: hactl check, its parts that
+// hactl cluster runs, and hactl node try-network.
+package check
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/network"
+	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/reach"
+	"github.com/hactl/hactl/phases/shared/contact"
+	"github.com/hactl/hactl/phases/shared/kubeletconf"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// Input is what the use cases need from their caller. See check.Task for the fields of the same name.
+type Input struct {
+	// Kubeconfig is an administrator's file; "" means this node's.
+	Kubeconfig       string
+	Only, Probed     []string
+	Namespace, Image string
+	Limit            time.Duration
+	// OwnNode checks only this node.
+	OwnNode bool
+}
+
+// LongestLimit is the largest Input.Limit.
+const LongestLimit = time.Hour
+
+func (in Input) validate() error {
+	if in.Limit < time.Second || in.Limit > LongestLimit {
+		return phases.CodeUsage.Fault("--timeout must be between 1s and 1h, not "+in.Limit.String(), nil, "for example: --timeout 1m")
+	}
+	if in.Namespace != "" && len(validation.IsDNS1123Label(in.Namespace)) > 0 {
+		return phases.CodeUsage.Fault(fmt.Sprintf("%q is not the name of a namespace", in.Namespace), nil, "list them: kubectl get namespaces")
+	}
+	return nil
+}
+
+// Check proves the cluster from this machine. On a worker, it can check only that node.
+func Check(ctx context.Context, a *app.App, in Input, notify func(phases.Event)) (*check.Result, error) {
+	m := app.NewMachine(a.Ports, false)
+	defer m.Close()
+	t, err := in.task(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	t.PID, t.Probed = os.Getpid(), []string{t.Node}
+	list := []phases.Phase[check.Task]{check.StartPhase(), check.ProbePhase(), check.FinishPhase()}
+	kubeletFile := kubeletconf.Read(ctx, m.Host).Kubeconfig
+	switch {
+	case in.Kubeconfig != "" || t.Node == "" || nodefiles.Any(ctx, m.Host, app.AdminKubeconfigs...):
+		err = in.connect(ctx, m, t)
+	case len(in.Only) > 0 || in.Namespace != "":
+		err = phases.CodeUsage.Fault("a worker can check only itself, in its own way", nil, "leave out --node and --namespace, or run this on a control plane")
+	default:
+		list, t.API = check.StaticPodPhases(), m.DialAPI(m.Host, "", []string{kubeletFile})
+		t.ClusterImage = pauseImage(ctx, m, t.API)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if in.OwnNode {
+		t.Only = []string{t.Node}
+		list = []phases.Phase[check.Task]{{Name: "check", Title: "check that pods work on this node", Phases: list}}
+	}
+	if err := phases.Run(ctx, list, t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+		return nil, err
+	}
+	return check.Judge(t.Setup, map[string]check.Observation{t.Node: t.Seen}), nil
+}
+
+// task has this machine's side. Only root can enter a pod.
+func (in Input) task(ctx context.Context, m *app.Machine) (*check.Task, error) {
+	t := &check.Task{
+		Host: m.Host, Network: network.Namespace{}, Enter: func(pid int) check.Network { return network.OfProcess(pid) },
+		Only: in.Only, Probed: in.Probed, OwnNode: in.OwnNode, Namespace: in.Namespace, Image: in.Image, Limit: in.Limit,
+	}
+	if os.Geteuid() == 0 {
+		t.Node = kubeletconf.NodeName(ctx, m.Host)
+	}
+	if t.Node != "" {
+		m.OpenRuntime(cmp.Or(kubeletconf.Read(ctx, m.Host).CRISocket, cri.DefaultSocket))
+		t.Runtime = m.Runtime
+	}
+	return t, in.validate()
+}
+
+func (in Input) connect(ctx context.Context, m *app.Machine, t *check.Task) error {
+	files := app.Kubeconfigs(in.Kubeconfig, app.AdminKubeconfigs)
+	if err := m.OpenNearAPI(ctx, in.Kubeconfig, app.Access{Kubeconfigs: files}); err != nil {
+		return err
+	}
+	t.API, t.ClusterImage = m.API, pauseImage(ctx, m, m.API)
+	t.DialServer = func(url string) kube.API { return m.DialAPI(m.Host, url, files) }
+	return nil
+}
+
+// pauseImage returns that of this node's runtime, or else of the cluster's configuration.
+func pauseImage(ctx context.Context, m *app.Machine, api kube.API) string {
+	ctx, cancel := context.WithTimeout(ctx, contact.BusyLimit)
+	defer cancel()
+	if m.Runtime != nil {
+		if status, err := m.Runtime.Status(ctx); err == nil && status.SandboxImage != "" {
+			return status.SandboxImage
+		}
+	}
+	c, err := publish.FetchCluster(ctx, api)
+	if err != nil { // not every cluster is kubeadm's
+		c = &config.Cluster{ImageRepository: config.DefaultImageRepository}
+	}
+	return c.PauseImage()
+}
+
+// Started is the result of Start.
+type Started struct{ check.Setup }
+
+// Text says how to go on.
+func (s *Started) Text(w io.Writer) error {
+	p := report.To(w)
+	p.Line("%d test pods run. To remove them: hactl check finish %s", len(s.Pods), s.ID)
+	return p.Err
+}
+
+// Start runs phase start alone. Its objects stay until Finish, or until they expire.
+func Start(ctx context.Context, a *app.App, in Input, notify func(phases.Event)) (*Started, error) {
+	t, err := in.alone(ctx, a, check.StartPhase(), notify, in.connect)
+	if err != nil {
+		return nil, err
+	}
+	return &Started{t.Setup}, nil
+}
+
+// Probed is the result of Probe.
+type Probed struct{ check.Observation }
+
+// Text writes a line for each path.
+func (r *Probed) Text(w io.Writer) error {
+	p := report.To(w)
+	p.Table("PATH\tTO\tSTATE\tDETAIL", func(row func(...string)) {
+		for _, path := range r.Paths {
+			row(string(path.Kind), cmp.Or(path.To, "-"), string(path.State), path.Detail)
+		}
+	})
+	return p.Err
+}
+
+// Probe runs phase probe alone. Started is the result of Start, in JSON.
+func Probe(ctx context.Context, a *app.App, in Input, started []byte, notify func(phases.Event)) (*Probed, error) {
+	t, err := in.alone(ctx, a, check.ProbePhase(), notify, func(_ context.Context, _ *app.Machine, t *check.Task) error {
+		if err := json.Unmarshal(started, &t.Setup); err != nil || t.Setup.ID == "" {
+			return phases.CodeUsage.Fault("standard input is not the result of hactl check start", err, "get it with: hactl check start -o jsonpath={}")
+		}
+		if t.Node == "" {
+			return phases.CodeUsage.Fault("this machine is not a node, or you are not root", nil, "run this on a node, with sudo")
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &Probed{t.Seen}, nil
+}
+
+// Finish removes the objects of the check with that ID.
+func Finish(ctx context.Context, a *app.App, in Input, id string, notify func(phases.Event)) error {
+	in.Limit = contact.BusyLimit
+	_, err := in.alone(ctx, a, check.FinishPhase(), notify, func(ctx context.Context, m *app.Machine, t *check.Task) error {
+		t.Setup.ID = id
+		return in.connect(ctx, m, t)
+	})
+	return err
+}
+
+func (in Input) alone(ctx context.Context, a *app.App, p phases.Phase[check.Task], notify func(phases.Event),
+	complete func(context.Context, *app.Machine, *check.Task) error,
+) (*check.Task, error) {
+	m := app.NewMachine(a.Ports, false)
+	defer m.Close()
+	t, err := in.task(ctx, m)
+	if err == nil {
+		err = complete(ctx, m, t)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return t, phases.Run(ctx, []phases.Phase[check.Task]{p}, t, phases.Options{Notify: notify, Now: m.Now})
+}
+
+// TryNetwork takes part in a trial of the network between hosts; see package reach for the input.
+func TryNetwork(ctx context.Context, a *app.App, input io.Reader, notify func(phases.Event)) (*reach.Report, error) {
+	t := &reach.Task{Host: a.Host, Input: input}
+	return &t.Report, phases.Run(ctx, reach.Phases(), t, phases.Options{Notify: notify, Now: a.Now})
+}

@@ -1,0 +1,29 @@
+package status
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/port/kube"
+)
+
+// workloadProblems returns what shows, without a change, that pods do not work.
+func workloadProblems(ctx context.Context, api kube.API, nodes []health.Node, now time.Time, limit time.Duration) []phases.Finding {
+	var ready []string
+	for _, n := range nodes {
+		if n.Ready {
+			ready = append(ready, n.Name)
+		}
+	}
+	var pods []phases.Finding
+	var reading sync.WaitGroup
+	reading.Go(func() { pods = check.FailingPods(ctx, api, now) })
+	kubelets := check.UnreachableKubelets(ctx, api, ready, limit)
+	reading.Wait()
+	return slices.Concat(pods, kubelets)
+}

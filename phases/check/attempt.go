@@ -1,0 +1,84 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/hactl/hactl/phases"
+)
+
+const (
+	// The first try of a path is short, because a lost packet should not cost much. Each later one
+	// gets twice as long, so that a slow path is not taken for a broken one.
+	firstTry   = time.Second
+	longestTry = 8 * time.Second
+	tryPause   = 250 * time.Millisecond
+	mostTries  = 64 // at once
+)
+
+// attempt tries a path.
+type attempt struct {
+	Path
+	try func(context.Context) error
+}
+
+// notTried ends the tries of a path, which then has that state.
+type notTried struct {
+	state State
+	why   string
+}
+
+func (e *notTried) Error() string { return e.why }
+
+// tryAll repeats the attempts until each has worked once, or none has for the limit. Each gets
+// at least two tries.
+func tryAll(ctx context.Context, limit time.Duration, attempts []attempt) []Path {
+	paths, pending := make([]Path, len(attempts)), make([]int, len(attempts))
+	for i, a := range attempts {
+		paths[i], pending[i] = a.with(Unchecked, "interrupted"), i
+	}
+	deadline := time.Now().Add(limit)
+	for allowed := firstTry; ctx.Err() == nil; allowed = min(2*allowed, longestTry, max(time.Until(deadline), 2*firstTry)) {
+		var group errgroup.Group
+		group.SetLimit(mostTries)
+		for _, i := range pending {
+			group.Go(func() error {
+				paths[i] = attempts[i].once(ctx, allowed)
+				return nil
+			})
+		}
+		_ = group.Wait()
+		before := len(pending)
+		pending = slices.DeleteFunc(pending, func(i int) bool { return paths[i].State != Broken })
+		if len(pending) < before && allowed > firstTry {
+			deadline = time.Now().Add(limit)
+		}
+		if len(pending) == 0 || allowed > firstTry && time.Now().After(deadline) {
+			break
+		}
+		phases.Report(ctx, fmt.Sprintf("trying again: %s", describe(paths[pending[0]])))
+		select {
+		case <-ctx.Done():
+		case <-time.After(tryPause):
+		}
+	}
+	return paths
+}
+
+func (a attempt) once(ctx context.Context, limit time.Duration) Path {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	err := a.try(ctx)
+	if skipped, is := errors.AsType[*notTried](err); is {
+		return a.with(skipped.state, phases.Foreign(skipped.why))
+	}
+	if err != nil {
+		return a.with(Broken, phases.Foreign(err.Error()))
+	}
+	return a.with(Works, "")
+}

@@ -1,0 +1,134 @@
+package check
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/hactl/hactl/phases/shared/firewall"
+	"github.com/hactl/hactl/phases/shared/kubeletconf"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/resolver"
+)
+
+// hostCauses returns what this machine has that can break paths.
+func (p *prober) hostCauses(ctx context.Context) (causes []Cause) {
+	add := func(breaks []Kind, what, fix string) {
+		causes = append(causes, Cause{Node: p.Node, Breaks: breaks, What: what, Fix: fix})
+	}
+	if p.setting(ctx, "/proc/sys/net/ipv4/ip_forward") == "0" {
+		add(podTraffic(), "it does not forward packets", "sysctl -w net.ipv4.ip_forward=1, and look in /etc/sysctl.d for what turns it off")
+	}
+	if nodefiles.Any(ctx, p.Host, "/sys/class/net/cni0") && p.setting(ctx, "/proc/sys/net/bridge/bridge-nf-call-iptables") != "1" {
+		add(serviceTraffic(), "packets on its bridge bypass the rules of Services",
+			"modprobe br_netfilter; sysctl -w net.bridge.bridge-nf-call-iptables=1")
+	}
+	if !hasCNIConfig(ctx, p.Host) {
+		add([]Kind{PodStart}, cniDir+" has no configuration of a pod network", "install a pod network, or restart its pod on this node")
+	}
+	for _, device := range []string{"flannel.1", "vxlan.calico", "cilium_vxlan", "cni0"} {
+		const up = 1 // IFF_UP
+		if flags, err := strconv.ParseUint(p.setting(ctx, "/sys/class/net/"+device+"/flags"), 0, 32); err == nil && flags&up == 0 {
+			add(podTraffic(), "its device "+device+" is down", "ip link set "+device+" up, and restart the pod network's pod on this node")
+		}
+	}
+	if what, fix := p.mtuProblem(ctx); what != "" {
+		add([]Kind{FullSize}, what, fix)
+	}
+	if what := p.routeProblem(); what != "" {
+		add(podTraffic(), what, "compare ip route with that of another node; restarting the pod network's pod on this node restores its routes")
+	}
+	if dns := p.resolver.Servers; len(dns) > 0 && p.Setup.APIService.IsValid() && !near(dns[0], p.Setup.APIService.Addr()) {
+		add([]Kind{DNS}, fmt.Sprintf("its kubelet gives pods the name server %s, which is not the address of a Service", dns[0]),
+			"see clusterDNS in /var/lib/kubelet/config.yaml")
+	}
+	if fault := resolver.Loop(ctx, p.Host, kubeletconf.Read(ctx, p.Host).ResolvConf); fault != nil {
+		add([]Kind{DNS, NodeToService}, fault.What, fault.Fixes[0])
+	}
+	for _, f := range firewall.Filters(ctx, p.Host) {
+		causes = append(causes, Cause{Node: p.Node, Breaks: append(podTraffic(), Kubelet, Endpoint), What: f.What, Fix: f.Fix, Vague: true})
+	}
+	return causes
+}
+
+// near reports whether two addresses can be in one service subnet, which has at most 20 bits.
+func near(a, b netip.Addr) bool { return netip.PrefixFrom(b, b.BitLen()-20).Contains(a) }
+
+// setting returns the value in a file of the kernel, "" if there is none.
+func (p *prober) setting(ctx context.Context, file string) string {
+	data, _ := p.Host.ReadHead(ctx, file, 64)
+	return strings.TrimSpace(string(data))
+}
+
+func (p *prober) peerAddress() (netip.Addr, bool) {
+	i := slices.IndexFunc(p.Setup.Pods, func(t Target) bool { return t.Node != p.Node && len(t.Addresses) > 0 })
+	if i < 0 {
+		return netip.Addr{}, false
+	}
+	return p.Setup.Pods[i].Addresses[0], true
+}
+
+// mtuProblem compares the pod's MTU with those of the devices that its packets pass.
+func (p *prober) mtuProblem(ctx context.Context) (what, fix string) {
+	peer, found := p.peerAddress()
+	if !found || p.pod == nil {
+		return "", ""
+	}
+	pod, err := p.pod.Route(peer)
+	if err != nil {
+		return "", ""
+	}
+	const vxlanHeaders = 50
+	needs := map[string]int{"cni0": pod.Interface.MTU, "flannel.1": pod.Interface.MTU}
+	if underlay := p.underlay(); underlay != "" {
+		needs[underlay] = pod.Interface.MTU
+		if nodefiles.Any(ctx, p.Host, "/sys/class/net/flannel.1", "/sys/class/net/vxlan.calico") {
+			needs[underlay] += vxlanHeaders
+		}
+	}
+	for device, need := range needs {
+		if has, err := strconv.Atoi(p.setting(ctx, "/sys/class/net/"+device+"/mtu")); err == nil && has < need {
+			return fmt.Sprintf("its device %s has the MTU %d, but the packets of pods need %d", device, has, need),
+				"give all nodes the same MTU, then restart the pod network's pods and the others"
+		}
+	}
+	return "", ""
+}
+
+// underlay names the interface that leads to the other nodes.
+func (p *prober) underlay() string {
+	candidates := slices.DeleteFunc(slices.Clone(p.Setup.APIServers), func(t Target) bool { return len(t.Addresses) == 0 })
+	if endpoint, err := netip.ParseAddrPort(p.Setup.Endpoint); err == nil {
+		candidates = append(candidates, Target{Addresses: []netip.Addr{endpoint.Addr()}})
+	}
+	for _, server := range candidates {
+		if route, err := p.Network.Route(server.Addresses[0]); err == nil && !route.Source.IsLoopback() {
+			return route.Interface.Name
+		}
+	}
+	return ""
+}
+
+// routeProblem finds a pod that the machine has no route to, or one that bypasses flannel's device.
+func (p *prober) routeProblem() string {
+	devices := map[string][]Target{}
+	for _, peer := range p.Setup.Pods {
+		if peer.Node == p.Node || len(peer.Addresses) == 0 {
+			continue
+		}
+		route, err := p.Network.Route(peer.Addresses[0])
+		if err != nil {
+			return "it has no route to the pods of " + peer.Node
+		}
+		devices[route.Interface.Name] = append(devices[route.Interface.Name], peer)
+	}
+	for device, peers := range devices {
+		if device != "flannel.1" && len(devices["flannel.1"]) > 0 {
+			return "its route to the pods of " + peers[0].Node + " leads to " + device + ", not to flannel.1"
+		}
+	}
+	return ""
+}

@@ -1,0 +1,291 @@
+package check
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// Result says whether a cluster works.
+type Result struct {
+	// Works means that no path is broken, and that nothing has prevented the check of one.
+	Works bool     `json:"works"`
+	Nodes []string `json:"nodes"`
+	// NoPodNetwork says that the cluster has none yet.
+	NoPodNetwork bool `json:"noPodNetwork,omitempty"`
+	// Problems are the broken and the prevented paths, by the node that is most likely at fault.
+	Problems []Problem `json:"problems"`
+	// Unchecked says which paths were not tried, and why.
+	Unchecked []string `json:"unchecked,omitempty"`
+	Notes     []string `json:"notes,omitempty"`
+	Paths     []Path   `json:"paths"`
+
+	causes []Cause
+}
+
+// Problem is a set of paths of one kind that do not work.
+type Problem struct {
+	Kind  Kind  `json:"kind"`
+	State State `json:"state"`
+	// Nodes are at the ends of the paths. The one that is most likely at fault comes first.
+	Nodes []string `json:"nodes,omitempty"`
+	phases.Finding
+	// Causes are what the cluster and these nodes have that would explain it.
+	Causes []string `json:"causes,omitempty"`
+}
+
+// Limits of what one node may report.
+const (
+	mostPaths  = 1 << 15
+	mostCauses = 20
+)
+
+// Judge combines what phase start has seen with what phase probe has seen on each node. A node can
+// report only its own paths.
+func Judge(s Setup, seen map[string]Observation) *Result {
+	r := &Result{NoPodNetwork: s.NoPodNetwork, Nodes: s.Nodes, Notes: s.Notes, causes: s.Causes}
+	paths := slices.Clone(s.Paths)
+	inScope, known := map[string]bool{}, map[string]bool{"": true}
+	for _, node := range s.Nodes {
+		inScope[node] = true
+	}
+	for _, t := range slices.Concat(s.Pods, s.APIServers) {
+		known[t.Node] = true
+	}
+	for node, o := range seen {
+		for _, p := range o.Paths[:min(len(o.Paths), mostPaths)] {
+			if p.From, p.Detail = node, phases.Foreign(p.Detail); known[p.To] && p.Kind.rank() >= 0 && p.State.rank() >= 0 {
+				paths = append(paths, p)
+			}
+		}
+		for _, c := range o.Causes[:min(len(o.Causes), mostCauses)] {
+			c.Node, c.What, c.Fix = node, phases.Foreign(c.What), phases.Foreign(c.Fix)
+			r.causes = append(r.causes, c)
+		}
+	}
+	paths = slices.DeleteFunc(paths, func(p Path) bool {
+		return len(p.nodes()) > 0 && !inScope[p.From] && !inScope[p.To]
+	})
+	r.Paths = s.complete(merge(paths))
+	r.summarize()
+	return r
+}
+
+func (p Path) key() Path { return p.with("", "") }
+
+// merge sorts the paths. Of one that was tried several times, as for both IP families, it keeps the worst.
+func merge(paths []Path) []Path {
+	slices.SortStableFunc(paths, func(a, b Path) int {
+		return cmp.Or(a.Kind.rank()-b.Kind.rank(), cmp.Compare(a.From, b.From), cmp.Compare(a.To, b.To), a.State.rank()-b.State.rank())
+	})
+	return slices.CompactFunc(paths, func(a, b Path) bool { return a.key() == b.key() })
+}
+
+// complete adds the paths that nobody has tried, and drops failures that only repeat another one.
+func (s *Setup) complete(paths []Path) []Path {
+	tried, cut := map[Path]bool{}, map[Path]bool{}
+	for _, p := range paths {
+		tried[Path{Kind: p.Kind, From: p.From}] = true
+		if p.Kind == PodToPod && p.State == Broken {
+			cut[Path{Kind: FullSize, From: p.From, To: p.To}] = true
+		}
+	}
+	paths = slices.DeleteFunc(paths, func(p Path) bool { return cut[p.key()] })
+	for i, p := range paths {
+		switch {
+		case p.State != Broken:
+		case s.Isolated != "" && p.Kind != NodeToService && slices.Contains(podTraffic(), p.Kind):
+			paths[i] = p.with(Prevented, "NetworkPolicy "+s.Isolated+" applies to the test pods")
+		case p.Kind == FullSize && p.Detail == errFiltered.Error():
+			paths[i].State = Unchecked
+		}
+	}
+	running := map[string]bool{}
+	for _, pod := range s.Pods {
+		running[pod.Node] = true
+	}
+	for _, node := range s.Nodes {
+		why := "hactl did not run there; to try it, use hactl cluster check, or hactl check on that node"
+		if !running[node] {
+			why = "no test pod runs there"
+		}
+		for _, kind := range []Kind{Endpoint, Service, PodToAPI, DNS} {
+			if p := (Path{Kind: kind, From: node}); !tried[p] && !tried[Path{Kind: kind}] {
+				paths = append(paths, p.with(Unchecked, why))
+			}
+		}
+	}
+	if len(s.Pods) > 1 && !slices.ContainsFunc(paths, func(p Path) bool { return p.Kind == PodToPod }) {
+		paths = append(paths, Path{Kind: PodToPod}.with(Unchecked, "hactl did not run on a node with a test pod"))
+	}
+	return merge(paths)
+}
+
+func (r *Result) summarize() {
+	r.Problems, r.Unchecked = []Problem{}, nil
+	var untried []Path
+	for _, paths := range groupBy(r.Paths, func(p Path) Kind { return p.Kind }) {
+		r.Problems = append(r.Problems, r.blame(paths)...)
+		for _, same := range groupBy(inState(paths, Prevented), func(p Path) string { return p.Detail }) {
+			r.Problems = append(r.Problems, prevented(same))
+		}
+		untried = append(untried, inState(paths, Unchecked)...)
+	}
+	for _, same := range groupBy(untried, func(p Path) string { return p.Detail }) {
+		var kinds []string
+		for _, p := range same {
+			kinds = append(kinds, string(p.Kind))
+		}
+		r.Unchecked = append(r.Unchecked, fmt.Sprintf("%s%s: %s", report.Names(slices.Compact(kinds), report.Most), forNodes(same), same[0].Detail))
+	}
+	r.Works = len(r.Problems) == 0
+}
+
+func inState(paths []Path, s State) []Path {
+	return slices.DeleteFunc(slices.Clone(paths), func(p Path) bool { return p.State != s })
+}
+
+func endsOf(paths []Path) (nodes []string) {
+	for _, p := range paths {
+		nodes = append(nodes, p.nodes()...)
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+func forNodes(paths []Path) string {
+	if nodes := endsOf(paths); len(nodes) > 0 {
+		return " for " + listNodes(nodes)
+	}
+	return ""
+}
+
+func prevented(paths []Path) Problem {
+	kind := paths[0].Kind
+	return Problem{Kind: kind, State: Prevented, Nodes: endsOf(paths), Finding: phases.Finding{
+		What: "could not check that " + kind.words().title + forNodes(paths), Why: paths[0].Detail,
+		Fix: []string{"allow the test pods, or name another place or image for them: hactl check --namespace NAME --image IMAGE"},
+	}}
+}
+
+// blame returns the problems of the paths of one kind. A path between two nodes counts against the
+// one of whose paths the larger share is broken.
+func (r *Result) blame(paths []Path) (problems []Problem) {
+	var single, pairs []Path
+	total := map[string]int{}
+	for _, p := range paths {
+		for _, node := range p.nodes() {
+			total[node]++
+		}
+		if p.State == Broken && p.From != "" && p.To != "" {
+			pairs = append(pairs, p)
+		} else if p.State == Broken {
+			single = append(single, p)
+		}
+	}
+	if len(single) > 0 {
+		problems = append(problems, r.problem(single, endsOf(single), nil))
+	}
+	broken := map[string][]Path{}
+	for _, p := range pairs {
+		for _, node := range p.nodes() {
+			broken[node] = append(broken[node], p)
+		}
+	}
+	worse := func(a, b string) int { return len(broken[b])*total[a] - len(broken[a])*total[b] }
+	suspects := endsOf(pairs)
+	slices.SortStableFunc(suspects, func(a, b string) int {
+		return cmp.Or(worse(a, b), len(broken[b])-len(broken[a]), len(r.causesOf(pairs[0].Kind, b))-len(r.causesOf(pairs[0].Kind, a)))
+	})
+	explained := map[Path]bool{}
+	for _, node := range suspects {
+		own := slices.DeleteFunc(slices.Clone(broken[node]), func(p Path) bool { return explained[p] })
+		if len(own) == 0 {
+			continue
+		}
+		for _, p := range own {
+			explained[p] = true
+		}
+		others := slices.DeleteFunc(endsOf(own), func(n string) bool { return n == node })
+		problems = append(problems, r.problem(own, []string{node}, others))
+	}
+	return problems
+}
+
+func (r *Result) causesOf(kind Kind, nodes ...string) []Cause {
+	var list []Cause
+	for _, c := range r.causes {
+		if slices.Contains(c.Breaks, kind) && slices.Contains(nodes, c.Node) {
+			list = append(list, c)
+		}
+	}
+	return list
+}
+
+// mostShown is how many causes a problem lists.
+const mostShown = 5
+
+// problem takes the causes of the other nodes only if the suspects have no definite one.
+func (r *Result) problem(paths []Path, suspects, others []string) Problem {
+	kind := paths[0].Kind
+	p := Problem{Kind: kind, State: Broken, Nodes: slices.Concat(suspects, others)}
+	p.What, p.Why = describe(paths...), paths[0].Detail
+	causes := r.causesOf(kind, append(slices.Clip(suspects), "")...)
+	definite := func(c Cause) bool { return !c.Vague }
+	if !slices.ContainsFunc(causes, definite) {
+		causes = append(causes, r.causesOf(kind, others...)...)
+	}
+	if slices.ContainsFunc(causes, definite) {
+		causes = slices.DeleteFunc(causes, func(c Cause) bool { return c.Vague })
+	}
+	groups := groupBy(causes, func(c Cause) string { return c.What })
+	for _, same := range groups[:min(len(groups), mostShown)] {
+		var nodes []string
+		for _, c := range same {
+			nodes = append(nodes, c.Node)
+		}
+		where := ""
+		if same[0].Node != "" {
+			where = listNodes(nodes) + ": "
+		}
+		p.Causes = append(p.Causes, where+same[0].What)
+		if fix := where + same[0].Fix; !slices.Contains(p.Fix, fix) {
+			p.Fix = append(p.Fix, fix)
+		}
+	}
+	if !slices.ContainsFunc(causes, definite) {
+		p.Fix = append(p.Fix, kind.words().fix)
+	}
+	return p
+}
+
+// Since returns the result without what did not work before a change either. Before may be nil.
+func (r *Result) Since(before *Result) *Result {
+	if before == nil {
+		return r
+	}
+	failed, worked := map[Path]bool{}, map[Path]bool{}
+	for _, p := range before.Paths {
+		record := map[State]map[Path]bool{Works: worked, Broken: failed, Prevented: failed}[p.State]
+		if record == nil {
+			continue
+		}
+		record[p.key()], record[Path{Kind: p.Kind}] = true, true
+		for _, node := range p.nodes() {
+			record[Path{Kind: p.Kind, From: node, To: node}] = true
+		}
+	}
+	never := func(p Path) bool { return failed[p] && !worked[p] }
+	fresh := &Result{Nodes: r.Nodes, Notes: r.Notes, causes: r.causes}
+	fresh.Paths = slices.DeleteFunc(slices.Clone(r.Paths), func(p Path) bool {
+		return (p.State == Broken || p.State == Prevented) && (failed[p.key()] || never(Path{Kind: p.Kind}) ||
+			slices.ContainsFunc(p.nodes(), func(n string) bool {
+				return never(Path{Kind: p.Kind, From: n, To: n}) || never(Path{Kind: PodStart, From: n, To: n})
+			}))
+	})
+	fresh.summarize()
+	return fresh
+}

@@ -1,0 +1,60 @@
+package check
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
+)
+
+// mostKubelets are asked in one status, which has seconds for any number of nodes.
+const mostKubelets = 50
+
+// UnreachableKubelets asks the kubelets of Ready nodes for their health, through the API server. It
+// takes at most the limit. In a large cluster it asks a part, which moves on with the time.
+func UnreachableKubelets(ctx context.Context, api kube.API, nodes []string, limit time.Duration) []phases.Finding {
+	if len(nodes) > mostKubelets {
+		from := int(time.Now().Unix()) * mostKubelets % len(nodes)
+		nodes = slices.Concat(nodes[from:], nodes[:from])[:mostKubelets]
+	}
+	asking, cancel := context.WithTimeout(ctx, limit*4/5)
+	defer cancel()
+	errs := make([]error, len(nodes))
+	var group sync.WaitGroup
+	for i, node := range nodes {
+		group.Go(func() { _, errs[i] = api.Raw(asking, "/api/v1/nodes/"+node+"/proxy/healthz/ping") })
+	}
+	group.Wait()
+	// Silence says something about a kubelet only if the API server itself is quick.
+	control, cancel := context.WithTimeout(ctx, limit/20)
+	defer cancel()
+	_, slow := api.Raw(control, "/api/v1/namespaces/default")
+	var names []string
+	why := ""
+	for i, err := range errs {
+		switch {
+		case errors.Is(err, context.DeadlineExceeded) && slow == nil:
+			err = fmt.Errorf("no answer within %s", limit*4/5)
+		case apierrors.IsServiceUnavailable(err) && strings.Contains(err.Error(), "error trying to reach"):
+		default:
+			continue
+		}
+		names, why = append(names, nodes[i]), afterColon(err.Error(), "service: ")
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return []phases.Finding{{
+		What: "the API server does not reach the kubelet of " + listNodes(names) + ", so logs and exec fail there",
+		Why:  phases.Foreign(why),
+		Fix:  []string{"check that port 10250/tcp is open there, and the node's address: kubectl get nodes -o wide", "look for the cause: hactl check"},
+	}}
+}

@@ -1,0 +1,183 @@
+package check
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+const (
+	// mostEvents are read in one request.
+	mostEvents = "200"
+	// recent is how old a failure may be, and lasting how long it must have gone on.
+	recent  = 3 * time.Minute
+	lasting = 30 * time.Second
+)
+
+// unreadyAgents returns the pods of the pod network and of kube-proxy that are not ready. It reads
+// the pods of a DaemonSet only if that reports some.
+func unreadyAgents(ctx context.Context, api kube.API, sets []appsv1.DaemonSet) (unready []corev1.Pod) {
+	for _, set := range sets {
+		var pods corev1.PodList
+		if set.Status.NumberUnavailable == 0 || !isNetworkAgent(set.Spec.Template.Labels, set.Spec.Template.Spec) ||
+			api.List(ctx, &pods, set.Namespace, metav1.FormatLabelSelector(set.Spec.Selector)) != nil {
+			continue
+		}
+		unready = append(unready, slices.DeleteFunc(pods.Items, ready)...)
+	}
+	return unready
+}
+
+// failure returns why a pod keeps failing, "" if it may only be starting.
+func failure(p corev1.Pod) string {
+	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
+		waiting, ended := c.State.Waiting, c.State.Terminated
+		switch {
+		case waiting != nil && (strings.Contains(waiting.Reason, "BackOff") || strings.Contains(waiting.Reason, "Err")):
+			return phases.Foreign(waiting.Reason)
+		case ended != nil && ended.ExitCode != 0 && c.RestartCount > 1:
+			return "CrashLoopBackOff"
+		}
+	}
+	return ""
+}
+
+func logCommand(p corev1.Pod) string {
+	return "see why: kubectl -n " + p.Namespace + " logs --all-containers " + p.Name + ", or describe the pod"
+}
+
+func appOf(p corev1.Pod) string {
+	if p.Labels["k8s-app"] == dnsName {
+		return "cluster DNS"
+	}
+	return cmp.Or(strings.TrimSuffix(p.GenerateName, "-"), p.Name)
+}
+
+func agentCause(p corev1.Pod) Cause {
+	breaks := append(podTraffic(), PodStart)
+	if p.Labels["k8s-app"] == proxyName {
+		breaks = append(serviceTraffic(), PodStart)
+	}
+	return Cause{
+		Node: p.Spec.NodeName, Breaks: breaks, Fix: logCommand(p),
+		What: "the pod of " + appOf(p) + " does not work: " + cmp.Or(failure(p), "not ready"),
+	}
+}
+
+// events returns the warnings that match a field selector, the newest first.
+func events(ctx context.Context, api kube.API, collection, selector string) []corev1.Event {
+	var list corev1.EventList
+	data, err := api.Raw(ctx, collection+"?"+url.Values{"fieldSelector": {"type=Warning," + selector}, "limit": {mostEvents}}.Encode())
+	if err != nil || json.Unmarshal(data, &list) != nil {
+		return nil
+	}
+	slices.SortStableFunc(list.Items, func(a, b corev1.Event) int { return b.LastTimestamp.Compare(a.LastTimestamp.Time) })
+	return list.Items
+}
+
+// lastWarning returns the latest about a pod, or about one of its containers.
+func lastWarning(ctx context.Context, api kube.API, p *corev1.Pod, container string) string {
+	for _, e := range events(ctx, api, "/api/v1/namespaces/"+p.Namespace+"/events", "involvedObject.name="+p.Name) {
+		if container == "" || strings.Contains(e.InvolvedObject.FieldPath, "{"+container+"}") {
+			return lastCause(e.Message)
+		}
+	}
+	return ""
+}
+
+// lastCause drops what the kubelet and the runtime put before the reason, which would not fit in a line.
+func lastCause(message string) string {
+	if i := strings.LastIndex(message, "for sandbox "); i >= 0 {
+		return "no sandbox: " + afterColon(message[i:], ": ")
+	}
+	return afterColon(message, " desc = ")
+}
+
+// FailingPods returns, without a change, the pods of DNS and of the network that keep failing, and
+// the nodes on which pods get no sandbox. What cannot be read is left out.
+func FailingPods(ctx context.Context, api kube.API, now time.Time) []phases.Finding {
+	var sets appsv1.DaemonSetList
+	var dns corev1.PodList
+	_ = api.List(ctx, &sets, "", "")
+	_ = api.List(ctx, &dns, metav1.NamespaceSystem, dnsSelector)
+	var findings []phases.Finding
+	failing := slices.DeleteFunc(append(unreadyAgents(ctx, api, sets.Items), dns.Items...), func(p corev1.Pod) bool {
+		return p.DeletionTimestamp != nil || failure(p) == ""
+	})
+	for _, pods := range groupBy(failing, appOf) {
+		findings = append(findings, phases.Finding{
+			What: fmt.Sprintf("the pods of %s fail on %s: %s", appOf(pods[0]), nodesOf(pods), failure(pods[0])),
+			Fix:  []string{logCommand(pods[0]), "see what it breaks: hactl check"},
+		})
+	}
+	return append(findings, withoutSandbox(ctx, api, now)...)
+}
+
+func withoutSandbox(ctx context.Context, api kube.API, now time.Time) []phases.Finding {
+	const mostPods = 20
+	var stuck []corev1.Pod
+	why, asked := "", map[string]bool{}
+	for _, e := range events(ctx, api, "/api/v1/events", "reason=FailedCreatePodSandBox") {
+		about := e.InvolvedObject
+		if now.Sub(e.LastTimestamp.Time) > recent || asked[about.Name] || len(asked) == mostPods {
+			continue
+		}
+		asked[about.Name] = true
+		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: about.Name, Namespace: about.Namespace}}
+		if api.Get(ctx, &p) == nil && p.DeletionTimestamp == nil && now.Sub(p.CreationTimestamp.Time) > lasting && lacksSandbox(p) {
+			stuck, why = append(stuck, p), cmp.Or(why, lastCause(e.Message))
+		}
+	}
+	if len(stuck) == 0 {
+		return nil
+	}
+	return []phases.Finding{{
+		What: "pods do not start on " + nodesOf(stuck), Why: phases.Foreign(why),
+		Fix: []string{"see the events: kubectl -n " + stuck[0].Namespace + " describe pod " + stuck[0].Name, "look for the cause: hactl check"},
+	}}
+}
+
+func lacksSandbox(p corev1.Pod) bool {
+	return (p.Status.Phase == corev1.PodPending || p.Status.Phase == corev1.PodRunning) &&
+		slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+			return c.Type == corev1.PodReadyToStartContainers && c.Status == corev1.ConditionFalse
+		})
+}
+
+func nodesOf(pods []corev1.Pod) string {
+	var names []string
+	for _, p := range pods {
+		names = append(names, p.Spec.NodeName)
+	}
+	return listNodes(names)
+}
+
+func listNodes(names []string) string {
+	return report.Names(slices.Compact(slices.Sorted(slices.Values(names))), report.Most)
+}
+
+// groupBy keeps the order in which the keys first occur.
+func groupBy[T any, K comparable](list []T, key func(T) K) (groups [][]T) {
+	index := map[K]int{}
+	for _, item := range list {
+		k := key(item)
+		if _, seen := index[k]; !seen {
+			index[k], groups = len(groups), append(groups, nil)
+		}
+		groups[index[k]] = append(groups[index[k]], item)
+	}
+	return groups
+}

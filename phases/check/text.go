@@ -1,0 +1,202 @@
+package check
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// words describe a kind of path.
+type words struct {
+	kind  Kind
+	title string
+	// broken has FROM and TO for the nodes.
+	broken string
+	// fix is the advice without a definite cause.
+	fix string
+}
+
+// vocabulary has the kinds in the order of a report: earlier failures can cause later ones.
+var vocabulary = []words{
+	{PodStart, "a pod starts", "no pod starts on FROM",
+		"on that node: journalctl -u kubelet -u containerd -n 50"},
+	{Scheduling, "an ordinary pod is scheduled", "an ordinary pod is not scheduled",
+		"see the scheduler and the controller manager: kubectl -n kube-system get pods"},
+	{Endpoint, "nodes reach the endpoint", "the control-plane endpoint cannot be reached from FROM",
+		"on that node, see the firewall and the name of the endpoint, and ask the load balancer: hactl lb check"},
+	{PodToPod, "pods reach pods on other nodes", "pods on FROM do not reach pods on TO",
+		"let the pod network's traffic pass every firewall between the nodes: 8472/udp for flannel and Cilium, 179/tcp and IP-in-IP or 4789/udp for Calico"},
+	{FullSize, "full-size packets pass", "full-size packets are lost between pods on FROM and pods on TO",
+		"lower the MTU of the nodes' interfaces to that of the network between them, then restart the pod network's pods and the others"},
+	{Service, "pods reach a new Service", "pods on FROM do not reach a new Service",
+		"restart kube-proxy on that node, and see its log: kubectl -n kube-system logs -l k8s-app=kube-proxy --prefix"},
+	{NodeToService, "nodes reach Services", "a Service cannot be reached from FROM",
+		"see the log of kube-proxy on that node; for more causes, run hactl check there"},
+	{PodToAPI, "pods reach the API", "pods on FROM do not reach the API on TO",
+		"let the pod subnet and the nodes reach the API servers' port, and see the log of kube-proxy"},
+	{DNS, "pods resolve names", "pods on FROM resolve no names",
+		"let pods reach port 53 of the DNS pods, over UDP and TCP"},
+	{Kubelet, "API servers reach kubelets (logs, exec)", "the API server on FROM does not reach the kubelet of TO, so logs and exec fail",
+		"open 10250/tcp for the control planes, and compare the node's address with its interfaces: kubectl get nodes -o wide"},
+	{APIToPod, "API servers reach pods (webhooks)", "the API server on FROM does not reach pods on TO, so webhooks fail",
+		"let the control planes reach the pod subnet: they need the pod network too"},
+}
+
+// rank is -1 for a kind that is not known.
+func (k Kind) rank() int {
+	return slices.IndexFunc(vocabulary, func(w words) bool { return w.kind == k })
+}
+
+func (k Kind) words() words { return vocabulary[k.rank()] }
+
+// rank has the worst state first, and is -1 for one that is not known.
+func (s State) rank() int { return slices.Index([]State{Broken, Prevented, Unchecked, Works}, s) }
+
+// describe says that paths of one kind are broken.
+func describe(paths ...Path) string {
+	var from, to []string
+	for _, p := range paths {
+		from, to = append(from, p.From), append(to, p.To)
+	}
+	text := paths[0].Kind.words().broken
+	// Failures in both directions are told from the side of the node that they all share.
+	for _, node := range paths[0].nodes() {
+		shared := !slices.ContainsFunc(paths, func(p Path) bool { return p.From != node && p.To != node })
+		if shared && slices.Contains(from, node) && slices.Contains(to, node) && (paths[0].Kind == PodToPod || paths[0].Kind == FullSize) {
+			from, to = []string{node}, slices.DeleteFunc(endsOf(paths), func(n string) bool { return n == node })
+			text += ", in both directions"
+			break
+		}
+	}
+	for placeholder, nodes := range map[string][]string{"FROM": from, "TO": to} {
+		if nodes = slices.DeleteFunc(nodes, func(n string) bool { return n == "" }); len(nodes) == 0 {
+			text = strings.Replace(text, " on "+placeholder, "", 1)
+		}
+		text = strings.Replace(text, placeholder, listNodes(nodes), 1)
+	}
+	return text
+}
+
+// Code is 1 unless the cluster works.
+func (r *Result) Code() phases.Code {
+	if r.Works {
+		return 0
+	}
+	return phases.CodeFailed
+}
+
+// Text writes a row for each kind of path, then the problems, and what was not checked.
+func (r *Result) Text(w io.Writer) error {
+	p := report.To(w)
+	p.Line("")
+	p.Table("PATH\tCHECK\tRESULT", func(row func(...string)) {
+		for _, paths := range groupBy(r.Paths, func(p Path) Kind { return p.Kind }) {
+			row(string(paths[0].Kind), paths[0].Kind.words().title, tally(paths))
+		}
+	})
+	said := map[string]bool{}
+	for _, problem := range r.Problems {
+		p.Line("")
+		p.Line("%s: %s", problem.Kind, problem.What)
+		for _, part := range []struct {
+			label string
+			lines []string
+		}{{"why  ", []string{problem.Why}}, {"cause", problem.Causes}, {"fix  ", problem.Fix}} {
+			for _, line := range part.lines {
+				if !said[line] && line != "" {
+					p.Line("  %s  %s", part.label, line)
+				}
+				said[line] = part.label != "why  "
+			}
+		}
+	}
+	p.Line("")
+	r.printLimits(p)
+	switch {
+	case !r.Works && !slices.ContainsFunc(r.Problems, func(p Problem) bool { return p.State == Broken }):
+		p.Line("It is not known whether the cluster works.")
+	case !r.Works:
+		p.Line("The cluster does not work as it should.")
+	case len(r.Unchecked) > 0:
+		p.Line("All that was checked works, on %s.", listNodes(r.Nodes))
+	default:
+		p.Line("The cluster works, on %s.", listNodes(r.Nodes))
+	}
+	return p.Err
+}
+
+// Summary writes what was checked and what was not, for the result of another command.
+func (r *Result) Summary(p *report.Printer) {
+	if proven := r.proven(); proven != "" {
+		p.Line("Checked on %s: %s.", listNodes(r.Nodes), proven)
+	}
+	for _, problem := range r.Problems {
+		p.Line("warning: %s: %s", problem.What, problem.Why)
+		for _, fix := range problem.Fix {
+			p.Line("  fix    %s", fix)
+		}
+	}
+	r.printLimits(p)
+}
+
+func (r *Result) printLimits(p *report.Printer) {
+	for _, line := range r.Unchecked {
+		p.Line("not checked: %s", line)
+	}
+	for _, note := range r.Notes {
+		p.Line("note: %s", note)
+	}
+}
+
+func tally(paths []Path) string {
+	var parts []string
+	for _, state := range []State{Broken, Prevented, Works, Unchecked} {
+		if n := len(inState(paths, state)); n > 0 {
+			parts = append(parts, fmt.Sprint(n, " ", cmp.Or(map[State]string{Works: "ok", Broken: "BROKEN", Unchecked: "not checked"}[state], string(state))))
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
+// proven names the kinds of paths that were tried and all work, in one line.
+func (r *Result) proven() string {
+	var titles []string
+	for _, paths := range groupBy(r.Paths, func(p Path) Kind { return p.Kind }) {
+		if works := len(inState(paths, Works)); works > 0 && works+len(inState(paths, Unchecked)) == len(paths) {
+			titles = append(titles, paths[0].Kind.words().title)
+		}
+	}
+	return strings.Join(titles, "; ")
+}
+
+// Err returns nil, or a *phases.Fault with the broken paths. What says what that means for the
+// caller's command.
+func (r *Result) Err(what string) error {
+	var lines, fixes []string
+	for _, p := range r.Problems {
+		if p.State != Broken {
+			continue
+		}
+		lines = append(lines, p.What+": "+p.Why)
+		for _, cause := range p.Causes {
+			if line := "  likely cause: " + cause; !slices.Contains(lines, line) {
+				lines = append(lines, line)
+			}
+		}
+		for _, fix := range p.Fix {
+			if !slices.Contains(fixes, fix) {
+				fixes = append(fixes, fix)
+			}
+		}
+	}
+	if len(lines) == 0 {
+		return nil
+	}
+	return phases.CodeFailed.Fault(what, errors.New(strings.Join(lines, "\n")), fixes...)
+}

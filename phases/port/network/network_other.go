@@ -1,0 +1,22 @@
+//go:build !linux
+
+package network
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+)
+
+func (n Namespace) enter(do func() error) error {
+	if n.path != "" {
+		return errors.ErrUnsupported
+	}
+	return do()
+}
+
+// Neighbor needs Linux.
+func (Namespace) Neighbor(context.Context, net.Interface, netip.Addr) (net.HardwareAddr, error) {
+	return nil, errors.ErrUnsupported
+}
