@@ -19,7 +19,8 @@ var leaves = []string{"certs", "etcd", "etcd/peer", "templates", "templates/stat
 // groups are the packages with the use cases of a group of commands, and the
 // other groups that each of them uses.
 var groups = map[string][]string{
-	"app/bootstrap":  nil,
+	"app/bootstrap":  {"app/check"},
+	"app/check":      nil,
 	"app/certs":      nil,
 	"app/lb":         nil,
 	"app/reset":      nil,
@@ -46,7 +47,8 @@ var orchestratorArrows = map[string][]string{
 	"fleet":       {"spec", "failure", "remote"},
 	"plan":        {"spec", "failure"},
 	"observe":     {"spec", "failure", "remote", "fleet", "plan"},
-	"execute":     {"spec", "failure", "remote", "fleet", "plan", "observe"},
+	"execute":     {"spec", "failure", "remote", "fleet", "plan", "observe", "proof"},
+	"proof":       {"failure", "remote", "fleet"},
 	"bundle":      {"spec", "failure", "plan"},
 	"export":      {"spec", "remote"},
 	"clustertest": {"remote"}, // for tests only

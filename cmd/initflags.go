@@ -25,7 +25,7 @@ type initFlags struct {
 	certificateKeyFile                                  string
 	token                                               config.Token
 	apiServerArgs, controllerManagerArgs, schedulerArgs []string
-	printManifest, secretsEncryption                    bool
+	printManifest, secretsEncryption, skipCheck         bool
 	etcd                                                cli.EtcdFlags
 	virtual                                             virtualFlags
 	sources                                             sourceFlags
@@ -51,7 +51,7 @@ func (f *initFlags) register(s *pflag.FlagSet) {
 		"profile":     (*string)(&c.Cluster.Profile),
 		"renew-certs": &c.Cluster.RenewCertificates, "api-balancer": &c.Cluster.APIBalancer, "with-node-id": &f.WithNodeID, "token-ttl": &f.token.TTL, "upload-certs": &f.UploadCerts, cli.AllowEtcdData: &f.AllowEtcdData,
 	})
-	cli.Describe(s, cli.Vars{"secrets-encryption": &f.secretsEncryption})
+	cli.Describe(s, cli.Vars{"secrets-encryption": &f.secretsEncryption, "skip-check": &f.skipCheck})
 	f.etcd.Register(s)
 	f.virtual.register(s)
 	f.sources.registerOptional(s)
@@ -71,7 +71,7 @@ func (f *initFlags) registerAlone(s *pflag.FlagSet) {
 // input makes the use case's input from the configuration file or the flags.
 func (f *initFlags) input(flags *pflag.FlagSet, h *cli.Program) (in bootstrap.InitInput, err error) {
 	in = f.InitInput
-	in.Environ = os.Environ()
+	in.Environ, in.Check = os.Environ(), !f.skipCheck && !h.Kubeadm
 	if f.config != "" {
 		in.Config, in.Warnings, err = f.fromFile(flags, h)
 	} else {

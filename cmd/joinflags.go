@@ -22,7 +22,7 @@ type joinFlags struct {
 	discovery                                config.TokenDiscovery
 	config, advertiseAddress                 string
 	bindPort                                 int
-	controlPlane, withNodeID                 bool
+	controlPlane, withNodeID, skipCheck      bool
 	certificateKey, token, tlsBootstrapToken config.Secret
 	certificateKeyFile, tokenFile            string
 	sharedSecretFile                         string
@@ -46,13 +46,14 @@ func (f *joinFlags) register(s *pflag.FlagSet) {
 		"skip-phases": &j.SkipPhases, "tls-bootstrap-token": &f.tlsBootstrapToken, "token of join": &f.token,
 		"shared-secret-file": &f.sharedSecretFile, "token-file": &f.tokenFile, "renew-certs": &j.RenewCertificates, "api-balancer": &j.APIBalancer, "with-node-id": &f.withNodeID,
 	})
+	cli.Describe(s, cli.Vars{"skip-check": &f.skipCheck})
 	f.virtual.register(s)
 	f.sources.registerOptional(s)
 }
 
 // input makes the use case's input from the configuration file or the flags.
 func (f *joinFlags) input(flags *pflag.FlagSet, endpoint string, h *cli.Program) (in bootstrap.JoinInput, err error) {
-	in = bootstrap.JoinInput{Environ: os.Environ(), Skip: f.flags.SkipPhases, WithNodeID: f.withNodeID}
+	in = bootstrap.JoinInput{Environ: os.Environ(), Skip: f.flags.SkipPhases, WithNodeID: f.withNodeID, Check: !f.skipCheck && !h.Kubeadm}
 	for _, dir := range f.allowDirs {
 		in.AllowDirs = append(in.AllowDirs, cli.Absolute(dir))
 	}

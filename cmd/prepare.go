@@ -23,7 +23,8 @@ func newNodePrepare(h *cli.Program) *cobra.Command {
 			Install what this machine needs to become a node: containerd, runc, the CNI
 			plugins, the kubelet, kubectl and crictl, kernel modules and sysctls, and with
 			--config also kine, HAProxy and Keepalived if the cluster uses them. Swap is
-			turned off. init and join do the same with --prepare.
+			turned off, and with --open-firewall the ports are opened. init and join do the
+			same with --prepare.
 
 			What already works is kept. Binaries come from the projects' release files and
 			are verified by SHA-256; none is installed unless all of them are good. After an
@@ -66,7 +67,8 @@ func (f *prepareFlags) register(s *pflag.FlagSet) {
 		"arch": &f.arch, "config": &f.config, "cri-socket": &c.Node.CRISocket, "dry-run": &c.DryRun,
 		"image-repository": &c.Cluster.ImageRepository, "kubernetes-version of node prepare": &c.Cluster.Version,
 		"print-urls": &f.printURLs, "replace-kubelet": &f.ReplaceKubelet, "role": &f.Role,
-		"skip-phases of node prepare": &f.Skip,
+		"skip-phases of node prepare": &f.Skip, "pod-network of node prepare": &f.PodNetwork,
+		"ignore-preflight-errors of node prepare": &c.Node.IgnorePreflight,
 	})
 	f.sources.register(s)
 }
@@ -106,6 +108,7 @@ func (f *prepareFlags) input(flags *pflag.FlagSet, h *cli.Program, r render.Rend
 	}
 	cli.Warn(r, slices.Concat(unused, f.docs.Warnings)...)
 	in.Config = f.docs.Init
+	in.Config.Node.IgnorePreflight = ignored(in.Config.Node.IgnorePreflight, f.flags.Node.IgnorePreflight)
 	in.Config.DryRun = in.Config.DryRun || f.flags.DryRun
 	return in, nil
 }

@@ -74,7 +74,7 @@ func newCommand(h *cli.Program) *cobra.Command {
 	for _, name := range []string{"rootfs", "v", "vmodule"} {
 		root.PersistentFlags().Lookup(name).Hidden = true
 	}
-	root.AddCommand(newInit(h), cluster.New(h), newJoin(h), config.New(h), certs.New(h), token.New(h), newReset(h), newUpgrade(h), newStatus(h), newServices(h), newApply(h), newDiff(h), newEndpoint(h), newEncryption(h), etcd.NewRecover(h), newNode(h), newKubeconfig(h), lb.New(h), etcd.New(h), etcd.NewDatastore(h), newCompletion(h), newVersion(h))
+	root.AddCommand(newInit(h), cluster.New(h), newJoin(h), config.New(h), certs.New(h), token.New(h), newReset(h), newUpgrade(h), newStatus(h), newCheck(h), newServices(h), newApply(h), newDiff(h), newEndpoint(h), newEncryption(h), etcd.NewRecover(h), newNode(h), newKubeconfig(h), lb.New(h), etcd.New(h), etcd.NewDatastore(h), newCompletion(h), newVersion(h))
 	cli.RefuseArguments(root)
 	return root
 }

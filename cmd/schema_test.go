@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/autorenew"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/app/certs"
+	"github.com/hactl/hactl/app/check"
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/datastore"
 	"github.com/hactl/hactl/app/encryption"
@@ -54,6 +55,10 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"certs-renew-ca", schematest.Result(certs.RenewCA), "certs renew ca, certs renew etcd-ca, certs renew front-proxy-ca"},
 		{"certs-rotate-ca", schematest.Result(certs.RotateCA), "certs rotate-ca, cluster rotate-ca"},
 		{"certs-verify", schematest.Result(certs.Verify), "certs verify"},
+		{"check", schematest.Result(check.Check), "check, cluster check"},
+		{"check-finish", single("removed"), "check finish"},
+		{"check-probe", schematest.Result(check.Probe), "check probe"},
+		{"check-start", schematest.Result(check.Start), "check start"},
 		{"cluster-import", schematest.Result(cluster.Import), "cluster import"},
 		{"cluster-plan", schematest.Result(cluster.Plan), "cluster plan, cluster apply, cluster renew, cluster reboot, cluster recover, cluster reset, " +
 			"cluster rotate-ca, cluster encryption"},
@@ -98,6 +103,7 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"lb-sync", schematest.Result(lb.Sync), "lb sync, lb agent run, node approve"},
 		{"node-facts", schematest.Result(node.Facts), "node facts"},
 		{"node-maintenance", schematest.Result(node.Drain), "node adopt-kubelet, node drain, node hold, node reboot, node reload, node resume, node stop"},
+		{"node-try-network", schematest.Result(check.TryNetwork), "node try-network"},
 		{"node-support", schematest.Result(node.Support), "node support"},
 		{"node-prepare", schematest.Result(bootstrap.PrepareNode), "node prepare"},
 		{"node-prepare-files", schematest.Result(bootstrap.ListReleaseFiles), "node prepare"},

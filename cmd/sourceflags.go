@@ -13,11 +13,12 @@ import (
 // sourceFlags say where the software of a machine comes from.
 type sourceFlags struct {
 	mirror, registryMirror, checksumFile string
+	openFirewall                         bool
 	prepare                              bool // of init and join
 }
 
 func (f *sourceFlags) register(s *pflag.FlagSet) {
-	cli.Describe(s, cli.Vars{"mirror": &f.mirror, "registry-mirror": &f.registryMirror, "checksum-file": &f.checksumFile})
+	cli.Describe(s, cli.Vars{"mirror": &f.mirror, "registry-mirror": &f.registryMirror, "checksum-file": &f.checksumFile, "open-firewall": &f.openFirewall})
 }
 
 // registerOptional also adds --prepare.
@@ -27,7 +28,7 @@ func (f *sourceFlags) registerOptional(s *pflag.FlagSet) {
 }
 
 func (f *sourceFlags) read(h *cli.Program) (bootstrap.Sources, error) {
-	sources := bootstrap.Sources{Mirror: f.mirror, RegistryMirror: f.registryMirror}
+	sources := bootstrap.Sources{Mirror: f.mirror, RegistryMirror: f.registryMirror, OpenFirewall: f.openFirewall}
 	if !strings.Contains(f.mirror, "://") {
 		sources.Mirror = cli.Absolute(f.mirror)
 	}
@@ -51,7 +52,7 @@ func (f *sourceFlags) readOptional(flags *pflag.FlagSet, h *cli.Program) (*boots
 		sources, err := f.read(h)
 		return &sources, err
 	}
-	for _, name := range []string{"mirror", "registry-mirror", "checksum-file"} {
+	for _, name := range []string{"mirror", "registry-mirror", "checksum-file", "open-firewall"} {
 		if flags.Changed(name) && flags.Lookup(name).Annotations[cli.SettingSource] == nil {
 			return nil, cli.Usage("--"+name+" has no effect without --prepare", "add --prepare, or leave it out")
 		}

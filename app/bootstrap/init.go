@@ -57,6 +57,8 @@ type InitInput struct {
 	Prepare *Sources
 	// PodNetwork is "flannel", or "" to install none.
 	PodNetwork string
+	// Check ends a whole run that installs a pod network with the proof that pods work on this node.
+	Check bool
 	// WithNodeID appends the identity of this machine to its name.
 	WithNodeID bool
 	// HideToken and HideKey keep the secrets out of the result.
@@ -150,6 +152,8 @@ func (s *Initial) joinTask() *joincommand.Task {
 // phase ran that has none.
 func Init(ctx context.Context, a *app.App, in InitInput, title func(string), notify func(phases.Event)) (*InitResult, error) {
 	list := InitPhases()
+	var warned warningLog
+	notify = warned.record(notify)
 	o, err := app.Options(list, in.Only, in.Skip, notify, a.Now)
 	if err != nil {
 		return nil, err
@@ -185,8 +189,11 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 	defer s.Endpoint.Stop()
 	reportDisk := measureDisk(ctx, m, in.Config, in.Only)
 	preparing.configure(in.Config, prepare.ControlPlane)
+	if preparing != nil {
+		preparing.task.Flannel = s.PodNetwork.Wanted
+	}
 	if err := runPrepared(ctx, preparing, Configured(list, &s.NodeTasks, in.Only), s, &s.NodeTasks, o); err != nil {
-		return nil, err
+		return nil, warned.explain(err)
 	}
 	if preparing.endsDryRun() {
 		in.Only = []string{prepare.Phase().Name}
@@ -197,7 +204,13 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 	if err := m.NotePatches(ctx, in.Only, in.Config.PatchesDir); err != nil {
 		return nil, err
 	}
-	return Result(ctx, m, in, s)
+	r, err := Result(ctx, m, in, s)
+	if err == nil && s.PodNetwork.Wanted && wantsCheck(in.Check, m, o) {
+		if r.Check, err = checkNode(ctx, a, in.Config, notify); err != nil {
+			return nil, err
+		}
+	}
+	return r, err
 }
 
 // Prepare makes the configuration whole and the tasks of it. It changes
@@ -225,6 +238,7 @@ func Prepare(ctx context.Context, m *app.Machine, in InitInput, notify func(phas
 	if err := disableProfiling(ctx, m, &in.Config.Cluster); err != nil {
 		return nil, err
 	}
+	chooseAddress(ctx, m, in.Config)
 	err := m.CompleteInit(ctx, in.Config, func(label string) (string, error) { return initVersion(ctx, m, in, label, notify) })
 	if err != nil {
 		return nil, err

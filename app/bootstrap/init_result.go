@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/joincommand"
 	"github.com/hactl/hactl/phases/pki"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -31,6 +32,8 @@ type InitResult struct {
 	// CertificatesExpire is when the uploaded certificates are deleted.
 	CertificatesExpire *time.Time     `json:"uploadedCertificatesExpire,omitempty"`
 	DryRun             *report.DryRun `json:"dryRun,omitempty"`
+	// Check is the proof that pods work on this node.
+	Check *check.Result `json:"check,omitempty"`
 
 	only     bool // a phase ran alone
 	external bool // the CA's key is not on this node
@@ -66,6 +69,7 @@ func Result(ctx context.Context, m *app.Machine, in InitInput, s *Initial) (*Ini
 	}
 	if s.join.Result.Token != "" {
 		s.join.Result.Prepare = in.Prepare != nil
+		s.join.Result.OpenFirewall = in.Prepare != nil && in.Prepare.OpenFirewall
 		r.Join = joinResult(s.join.Result, in.HideToken, in.HideKey)
 	}
 	if s.Publish.Key != "" && in.UploadCerts {
@@ -111,6 +115,9 @@ func (r *InitResult) Text(w io.Writer) error {
 	if !r.only {
 		p.Line("")
 		p.Line("The control plane of %s is up: %s, Kubernetes %s.", r.Endpoint, r.Node, r.KubernetesVersion)
+		if r.Check != nil {
+			r.Check.Summary(p)
+		}
 		p.Line("")
 		p.Line("Use the cluster:")
 		p.Line("  export KUBECONFIG=%s", r.Kubeconfig)
@@ -118,6 +125,7 @@ func (r *InitResult) Text(w io.Writer) error {
 		p.Line("")
 		if r.PodNetwork == "" {
 			p.Line("Pods need a pod network before they can run: apply the one of your choice.")
+			p.Line("Then see that the cluster works: hactl check")
 		} else {
 			p.Line("The pod network is %s. Your pods run on workers; to run them on this node too:", r.PodNetwork)
 			p.Line("  kubectl taint node %s node-role.kubernetes.io/control-plane-", r.Node)

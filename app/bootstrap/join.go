@@ -52,6 +52,8 @@ type JoinInput struct {
 	Prepare *Sources
 	// WithNodeID appends the identity of this machine to its name.
 	WithNodeID bool
+	// Check ends a whole run with the proof that pods work on this node, if the cluster has a pod network.
+	Check bool
 }
 
 // Joining is the data of one run of join: a task for each phase family.
@@ -160,6 +162,8 @@ func (s *Joining) chooseKubeletBootstrap(ctx context.Context) error {
 // Title gets the title of the run, notify its events.
 func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), notify func(phases.Event)) (*Joined, error) {
 	list := JoinPhases()
+	var warned warningLog
+	notify = warned.record(notify)
 	o, err := app.Options(list, in.Only, in.Skip, notify, a.Now)
 	if err != nil {
 		return nil, err
@@ -208,7 +212,7 @@ func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), not
 	}
 	preparing.configure(j.config, role)
 	if err := runPrepared(ctx, preparing, Configured(j.list(list), &s.NodeTasks, in.Only), s, &s.NodeTasks, o); err != nil {
-		return nil, err
+		return nil, warned.explain(err)
 	}
 	if preparing.endsDryRun() {
 		j.in.Only = []string{prepare.Phase().Name}
@@ -219,7 +223,14 @@ func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), not
 	if err := m.NotePatches(ctx, in.Only, in.Config.PatchesDir); err != nil {
 		return nil, err
 	}
-	return j.result(ctx, s)
+	r, err := j.result(ctx, s)
+	if err == nil {
+		err = j.joinPodNetwork(ctx, a, preparing, o, r)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
 }
 
 // list leaves out the phases that this run has no use for: those of control planes on a

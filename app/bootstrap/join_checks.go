@@ -27,6 +27,7 @@ import (
 func (j *joiner) preflightTask(s *Joining) preflight.Task {
 	c := j.config
 	t := j.PreflightOf(c, !j.worker())
+	t.Joining = true
 	t.Absent = []string{
 		path.Join(config.KubernetesDir, "kubelet.conf"), path.Join(config.KubernetesDir, "bootstrap-kubelet.conf"), j.in.Config.CACertPath,
 	}

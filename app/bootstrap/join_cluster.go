@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net/url"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
@@ -33,6 +34,8 @@ type joiner struct {
 	// fromFiles says that the cluster is known only from what an earlier run
 	// left on this node.
 	fromFiles bool
+	// givenAddress says that the user has named the address of the API server.
+	givenAddress bool
 }
 
 func (j *joiner) role() string {
@@ -55,6 +58,7 @@ func (j *joiner) complete(ctx context.Context) error {
 	if cp == nil {
 		f, err = j.Facts(ctx, false, c.Node.CRISocket == "")
 	} else {
+		j.givenAddress = cp.Local.Address.IsValid()
 		f, err = j.NodeFacts(ctx, cp.Local.Address, c.Node.CRISocket == "")
 	}
 	if err != nil {
@@ -117,6 +121,9 @@ func (j *joiner) discover(ctx context.Context, notify func(phases.Event)) error 
 		if t := c.Discovery.Token; t != nil {
 			j.Secrets = append(j.Secrets, t.Token)
 		}
+	}
+	if server, err := url.Parse(found.Endpoint); err == nil {
+		j.chooseAddress(ctx, server.Hostname())
 	}
 	if c.ControlPlane == nil {
 		return nil

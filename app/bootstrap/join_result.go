@@ -4,6 +4,7 @@ import (
 	"context"
 	"io"
 
+	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/pki"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -19,8 +20,11 @@ type Joined struct {
 	Kubeconfig        string            `json:"kubeconfig,omitempty"`
 	Certificates      []pki.Certificate `json:"certificates,omitempty"`
 	DryRun            *report.DryRun    `json:"dryRun,omitempty"`
+	// Check is the proof that pods work on this node.
+	Check *check.Result `json:"check,omitempty"`
 
-	only bool // a phase ran alone
+	only         bool // a phase ran alone
+	lacksNetwork bool // the cluster has no pod network
 }
 
 func (j *joiner) result(ctx context.Context, s *Joining) (*Joined, error) {
@@ -59,6 +63,14 @@ func (r *Joined) Text(w io.Writer) error {
 		p.Line("")
 		p.Line("%s is a worker of %s. See it on a control-plane node:", r.Node, r.Endpoint)
 		p.Line("  kubectl get nodes")
+	}
+	if r.Check != nil {
+		p.Line("")
+		r.Check.Summary(p)
+	}
+	if r.lacksNetwork {
+		p.Line("")
+		p.Line("The cluster has no pod network, so pods cannot run yet. Next: install one, then run hactl check.")
 	}
 	return p.Err
 }

@@ -27,6 +27,8 @@ type Sources struct {
 	RegistryMirror string
 	// Checksums is the output of sha256sum for all release files; "" means the published sums.
 	Checksums string
+	// OpenFirewall also opens the ports of the machine's role in firewalld or ufw.
+	OpenFirewall bool
 }
 
 // labelLimit is the largest size of the file that has the version behind a label.
@@ -56,7 +58,7 @@ func newPreparation(m *app.Machine, from *Sources, environ []string) (*preparati
 	}
 	return &preparation{machine: m, task: prepare.Task{
 		Host: m.Host, Arch: runtime.GOARCH, Programs: m.Programs, Environ: environ, DryRun: m.Files != nil,
-		Source: source, Checksums: from.Checksums, RegistryMirror: from.RegistryMirror,
+		Source: source, Checksums: from.Checksums, RegistryMirror: from.RegistryMirror, OpenFirewall: from.OpenFirewall,
 	}}, prepare.CheckRegistryMirror(from.RegistryMirror)
 }
 
@@ -71,6 +73,8 @@ func (p *preparation) configure(c *config.Init, role prepare.Role) {
 	p.task.Cluster = &c.Cluster
 	p.task.Runtime = p.machine.Runtime
 	p.task.Socket = c.Node.CRISocket
+	p.task.Ignore, p.task.APIPort = c.Node.IgnorePreflight, c.Local.Port
+	p.task.Address, p.task.Interface = nodeAddress(p.machine, c)
 }
 
 // endsDryRun reports whether a dry run stops after the preparation: later phases would have to

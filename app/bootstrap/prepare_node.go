@@ -22,6 +22,8 @@ type PrepareInput struct {
 	Config *config.Init
 	// Role is control-plane, worker, etcd or load-balancer.
 	Role string
+	// PodNetwork is "flannel" if the cluster has it, or will.
+	PodNetwork string
 	// ReplaceKubelet allows replacing a kubelet and kubectl of another version.
 	ReplaceKubelet bool
 	// Only and Skip are paths as users type them.
@@ -88,11 +90,14 @@ func (in PrepareInput) task(ctx context.Context, m *app.Machine, notify func(pha
 	if err != nil {
 		return nil, err
 	}
+	if err := choosePodNetwork(in.PodNetwork, &in.Config.Cluster); err != nil {
+		return nil, err
+	}
 	if err := completeCluster(ctx, m.Ports, in.Config, notify); err != nil {
 		return nil, err
 	}
 	p.configure(in.Config, prepare.Role(in.Role))
-	p.task.ReplaceKubelet = in.ReplaceKubelet
+	p.task.ReplaceKubelet, p.task.Flannel = in.ReplaceKubelet, in.PodNetwork != ""
 	return &p.task, nil
 }
 
@@ -148,12 +153,16 @@ type ReleaseFiles struct {
 // ListReleaseFiles returns the files that a mirror must have to prepare a bare machine. An arch
 // of "" is that of this machine.
 func ListReleaseFiles(ctx context.Context, a *app.App, in PrepareInput, arch string, notify func(phases.Event)) (*ReleaseFiles, error) {
+	label := cmp.Or(in.Config.Cluster.Version, config.DefaultVersion)
 	task, err := in.task(ctx, app.NewMachine(a.Ports, true), notify)
 	if err != nil {
 		return nil, err
 	}
 	task.Arch = cmp.Or(arch, task.Arch)
 	urls, err := task.URLs()
+	if (&config.Cluster{Version: label}).VersionIsLabel() { // the machine will look it up in the mirror
+		urls = append(urls, "https://dl.k8s.io/release/"+label+".txt")
+	}
 	return &ReleaseFiles{URLs: urls}, err
 }
 
