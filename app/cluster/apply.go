@@ -39,7 +39,13 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 	if err != nil {
 		return err
 	}
-	r.Skipped, r.Notes = rest.Skipped, append(rest.Notes, r.Caveats...)
+	r.Skipped, r.Notes = append(rest.Skipped, r.Broken...), append(rest.Notes, r.Caveats...)
+	if status, _, err := observe.Status(ctx, f.Select(rest.Observers)); err == nil {
+		r.Cluster = summarize(in.Spec, status)
+	}
+	if rest.CheckStep() != nil { // the result says why nodes are still unchecked
+		rest.Stages = rest.Stages[:len(rest.Stages)-1]
+	}
 	var left []error
 	for _, s := range rest.Stages {
 		left = append(left, fmt.Errorf("%s on %s: %s", s.Name, s.Tasks[0].Host, s.Tasks[0].Reason))

@@ -17,6 +17,8 @@ type Result struct {
 	plan.Plan
 	// Done means that the stages have run.
 	Done bool `json:"done"`
+	// Cluster is what the user has after an apply.
+	Cluster *Summary `json:"cluster,omitempty"`
 	// FailOnSteps makes a plan with steps a failure, for --exit-code.
 	FailOnSteps bool `json:"-"`
 }
@@ -36,6 +38,9 @@ func (r *Result) Text(w io.Writer) error {
 		for i, s := range r.Stages {
 			printStage(p, i+1, s)
 		}
+	}
+	if r.Cluster != nil {
+		r.Cluster.print(p, r.Check)
 	}
 	for _, note := range r.Notes {
 		p.Line("note: %s", note)

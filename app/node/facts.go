@@ -19,6 +19,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/maintenance"
+	"github.com/hactl/hactl/phases/shared/firewall"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -130,6 +131,7 @@ func (s *survey) readSystem(ctx context.Context) {
 			s.Addresses = append(s.Addresses, p.Addr().Unmap().String())
 		}
 	}
+	s.Firewall = string(firewall.Active(ctx, s.m.Host))
 	// Debian has the file and RHEL the program, whose exit code does not tell "yes" from a failure.
 	advice, _ := s.probe(ctx, "needs-restarting", "-r")
 	s.RebootRequired = nodefiles.Any(ctx, s.m.Host, "/run/reboot-required") || strings.Contains(advice, "Reboot is required")

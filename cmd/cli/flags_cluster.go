@@ -26,5 +26,6 @@ var clusterFlags = map[string]flag{
 	"run of cluster reboot":             {usage: "shell command to run on each host after its drain, such as a package upgrade", typed: true},
 	"snapshot of cluster":               {usage: "local snapshot to recover from if no control plane has data", typed: true},
 	"validity-period of cluster":        {usage: "validity period of the certificate", value: 24 * time.Hour, typed: true},
+	"skip-check of cluster":             {usage: "neither try the network between new hosts, nor check that pods work", typed: true},
 	"yes of cluster":                    {usage: "run the plan without asking", short: "y", typed: true},
 }

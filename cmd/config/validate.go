@@ -60,6 +60,9 @@ func loadStrictly(file string, data []byte) (*kubeadm.Documents, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(s.Unbuildable) > 0 {
+		return nil, &kubeadm.Error{Source: s.Source, Problems: s.Unbuildable}
+	}
 	return s.Documents, nil
 }
 

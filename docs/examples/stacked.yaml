@@ -11,6 +11,7 @@ loadBalancer: {virtualIP: 10.0.0.100/24}
 apiVersion: hactl.io/v1alpha1
 kind: Hosts
 podNetwork: flannel
+openFirewall: true
 hosts:
 - {name: cp-1, address: 10.0.0.11, role: control-plane}
 - {name: cp-2, address: 10.0.0.12, role: control-plane}

@@ -22,6 +22,8 @@ type Facts struct {
 	OS        string   `json:"os,omitempty"`
 	Arch      string   `json:"arch"` // as Go names it
 	Addresses []string `json:"addresses,omitempty"`
+	// Firewall is "firewalld" or "ufw" if one of them is on.
+	Firewall string `json:"firewall,omitempty"`
 
 	BootID string `json:"bootID,omitempty"`
 	// BootTime and Time are by the machine's clock.

@@ -49,6 +49,9 @@ func newApply(h *cli.Program) *cobra.Command {
 			absent or replaced, another configuration or endpoint, another version. The file
 			has kubeadm's documents and one Hosts document; see docs/cluster.md.
 
+			New hosts first try the network between them, and the run ends with a check that
+			pods work on the nodes that it has created or restarted.
+
 			The command shows its plan and asks. It keeps no state: after a failure or an
 			interruption, run it again, from any machine. A silent host is skipped, with exit
 			code 1; only --lost removes it from the cluster.
@@ -82,6 +85,7 @@ func (f *flags) registerDecisions(c *cobra.Command) {
 		"recipient of cluster apply": &f.Recipients,
 		"adopt-kubelets":             &f.AdoptKubelets,
 		"drain-timeout of cluster":   &f.DrainLimit,
+		"skip-check of cluster":      &f.SkipCheck,
 		"no-snapshot":                &f.NoSnapshot,
 	})
 }

@@ -13,6 +13,7 @@ type (
 		Software       Software            `json:"software,omitzero"`
 		Keepalived     Keepalived          `json:"keepalived,omitzero"`
 		PodNetwork     string              `json:"podNetwork,omitempty"`
+		OpenFirewall   bool                `json:"openFirewall,omitempty"`
 		Manifests      []string            `json:"manifests,omitempty"`
 		Files          []HostFile          `json:"files,omitempty"`
 		MaxUnavailable *intstr.IntOrString `json:"maxUnavailable,omitempty"`

@@ -95,6 +95,10 @@ func (l *link) Run(_ context.Context, c remote.Command) (int, error) {
 		defer w.mu.Unlock()
 		return l.hold(c)
 	}
+	if slices.Contains(c.Argv, "try-network") {
+		defer w.mu.Unlock()
+		return l.tryNetwork(c)
+	}
 	p := &process{World: w, m: l.machine, argv: c.Argv}
 	if c.Stdin != nil {
 		p.stdin, _ = io.ReadAll(c.Stdin)

@@ -28,6 +28,9 @@ const (
 func caHash() string { return "sha256:" + Sum("the cluster's CA") }
 
 func (p *process) prepare() error {
+	if p.has("firewall") {
+		return p.openFirewall()
+	}
 	if p.has("images") {
 		return nil
 	}

@@ -140,7 +140,7 @@ func (p *process) tool() (out string, ok bool) {
 	default:
 		return "", false
 	}
-	if !strings.Contains(p.line(), ".hactl-") {
+	if !strings.Contains(p.line(), ".hactl-") && !strings.HasSuffix(last, "hactl-unchecked") {
 		p.record()
 	}
 	return "", true

@@ -27,6 +27,9 @@ var queries = commands{
 		p.result = encode(p.m.Support)
 		return nil
 	},
+	"check start":  (*process).startCheck,
+	"check probe":  (*process).probe,
+	"check finish": func(*process) error { return nil },
 	"node facts":   (*process).facts,
 	"status":       (*process).status,
 	"upgrade plan": (*process).upgradePlan,
@@ -53,7 +56,7 @@ var queries = commands{
 
 func (p *process) facts() error {
 	f := p.m.Facts
-	f.Time, f.Files, f.EtcdCACertHash = time.Now(), map[string]string{}, p.m.Disk[etcdCA]
+	f.Time, f.Files, f.EtcdCACertHash = time.Now().Add(p.m.ClockAhead), map[string]string{}, p.m.Disk[etcdCA]
 	for _, name := range p.argv[3:] {
 		if content, exists := p.m.Disk[name]; exists {
 			f.Files[name] = Sum(content)

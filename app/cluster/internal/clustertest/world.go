@@ -10,6 +10,9 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/phases/reach"
+	"github.com/hactl/hactl/phases/shared/firewall"
 )
 
 // World is a set of machines with at most one cluster. Tests may use its fields between runs,
@@ -32,6 +35,8 @@ type World struct {
 	// Calls are all commands. Changes are those that changed something, as "HOST: COMMAND".
 	Calls   [][]string
 	Changes []string
+	// Checked has the nodes of each check, separated by commas.
+	Checked []string
 	// MostDown is the largest number of nodes of a role that were restarting at once.
 	MostDown map[nodeinfo.Role]int
 
@@ -57,7 +62,13 @@ type Machine struct {
 	Support  nodeinfo.Support
 	// EtcdVersion is what node prepare has installed.
 	EtcdVersion string
+	// Closed is the traffic that does not reach it, and Breaks the kind of path that fails on it.
+	Closed     []firewall.Opening
+	Breaks     check.Kind
+	ClockAhead time.Duration
 
+	listens           []uint16
+	heard             []reach.Traffic
 	prepared, stopped bool
 	holder            string
 	links             map[*link]bool

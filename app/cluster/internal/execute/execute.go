@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases/check"
 )
 
 type executor struct {
@@ -25,8 +26,14 @@ type executor struct {
 	// invites counts the attempts to create its token.
 	invites  int
 	failures failure.List
+	// verdict is the failure of a trial or a check.
+	verdict error
 	// halted means that something other than a new worker has failed.
 	halted atomic.Bool
+	// baseline is the check before the changes. Blind says that it has failed to run, so that it is
+	// not known what was broken then.
+	baseline *check.Result
+	blind    bool
 	// lending keeps parallel tasks within the ten sessions that sshd allows a connection.
 	lending sync.Mutex
 }
@@ -36,7 +43,11 @@ type executor struct {
 func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p *plan.Plan) error {
 	x := &executor{fleet: f, lock: lock, spec: s, plan: p}
 	var stopped error // by a cause that is not a task's
-	for _, stage := range p.Stages {
+	begin := sync.OnceValue(func() error { return x.beforeChanges(ctx) })
+	for i, stage := range p.Stages {
+		if i >= p.Preliminary && stopped == nil && x.failures.Err() == nil && !x.halted.Load() {
+			stopped = begin()
+		}
 		switch {
 		case stage.OnFailure == plan.CleanUp:
 			f.BeginStage(stage.Name, stage.Steps())
@@ -51,7 +62,7 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 			x.halted.Store(true) // later stages may depend on this one
 		}
 	}
-	return cmp.Or(x.failures.Err(), context.Cause(ctx), stopped)
+	return cmp.Or(x.failures.Err(), context.Cause(ctx), x.verdict, stopped)
 }
 
 func (x *executor) stage(ctx context.Context, s plan.Stage) error {
@@ -92,6 +103,11 @@ func (x *executor) task(ctx context.Context, t plan.Task) {
 			continue
 		}
 		fault := failure.AsFault(err)
+		if s.Action == plan.Try || s.Action == plan.Check { // these are about all hosts
+			x.verdict = fault
+			x.halted.Store(true)
+			return
+		}
 		fault.What = s.Title() + ": " + fault.What
 		if s.Host != t.Host {
 			fault.What = "on " + s.Host + ", " + fault.What

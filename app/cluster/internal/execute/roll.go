@@ -44,6 +44,11 @@ func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
 		tasks = slices.DeleteFunc(slices.Clone(tasks), func(t plan.Task) bool {
 			return slices.ContainsFunc(wave, func(done plan.Task) bool { return done.Host == t.Host })
 		})
+		if next.Role == spec.Worker && len(tasks) > 0 {
+			if err := x.checkWave(ctx, x.mustReturn(before, wave)); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }

@@ -38,6 +38,10 @@ func (x *executor) step(ctx context.Context, t plan.Task, s plan.Step) error {
 	case plan.Await:
 		_, err := x.await(ctx, s.Host, nodesReady(s.Ready))
 		return err
+	case plan.Try:
+		return x.tryNetwork(ctx, s.Orders)
+	case plan.Check:
+		return x.checkAll(ctx, s)
 	case plan.AwaitKubelet:
 		return x.awaitKubelet(ctx, x.fleet.Host(s.Host))
 	case plan.AwaitAPI:

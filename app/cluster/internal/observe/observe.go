@@ -2,8 +2,10 @@
 package observe
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 	"sync"
@@ -82,9 +84,15 @@ func (o *observer) hosts(ctx context.Context) error {
 }
 
 func (o *observer) host(ctx context.Context, h *fleet.Host, state *plan.HostState) error {
+	asked := time.Now()
 	facts, err := o.facts(ctx, h)
 	if err != nil {
 		return err
+	}
+	state.ClockError = time.Since(asked) / 2
+	state.ClockAhead = facts.Time.Sub(asked.Add(state.ClockError))
+	if o.depth == Full && o.spec.OpenFirewall && facts.Firewall != "" && !h.Absent {
+		state.FirewallClosed = o.firewallClosed(ctx, h)
 	}
 	state.Facts = *facts
 	state.BootedAt = time.Now().Add(facts.BootTime.Sub(facts.Time))
@@ -106,6 +114,9 @@ func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Fa
 	}
 	if h.Role == spec.Etcd {
 		args = append(args, plan.EtcdCAKey, plan.EtcdUnit, plan.SnapshotTimer)
+	}
+	if o.depth == Full && h.Role.IsNode() {
+		args = append(args, plan.UncheckedFile)
 	}
 	for _, f := range o.spec.FilesOf(h.Host) {
 		args = append(args, f.To)
@@ -131,4 +142,15 @@ func (o *observer) balancerCurrent(ctx context.Context, h *fleet.Host) bool {
 		}
 	}
 	return true
+}
+
+// firewallClosed is true after an error, which the real command then reports.
+func (o *observer) firewallClosed(ctx context.Context, h *fleet.Host) bool {
+	var result struct{ DryRun report.DryRun }
+	var out []byte
+	args, input, err := plan.FirewallCommand(o.spec, h.Host)
+	if err == nil {
+		out, err = h.Query(ctx, fleet.Call{Argv: slices.Concat([]string{"hactl"}, args, []string{"--dry-run"}), Stdin: bytes.NewReader(input)})
+	}
+	return err != nil || json.Unmarshal(out, &result) != nil || len(result.DryRun.Machine) > 0
 }

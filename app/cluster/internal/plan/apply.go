@@ -26,6 +26,7 @@ func Apply(s *spec.Spec, state *State, o Options) (*Plan, error) {
 		default:
 			b.create()
 		}
+		b.prove()
 	})
 }
 
@@ -35,7 +36,7 @@ func (b *builder) create() {
 		return
 	}
 	cluster := &b.spec.Cluster
-	if problems := cluster.InstallProblems(); len(problems) > 0 {
+	if problems := append(cluster.InstallProblems(), b.spec.Unbuildable...); len(problems) > 0 {
 		b.fail(&config.InvalidError{Problems: problems})
 	}
 	b.prepare(cluster, b.newcomers())
@@ -117,13 +118,17 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 	for _, h := range newNodes {
 		isNew[h.Name] = true
 	}
+	lacksSoftware := func(h spec.Host) bool {
+		f := b.facts(h)
+		return isNew[h.Name] || h.Role == spec.Etcd && f.Role == nodeinfo.None || h.Role == spec.LoadBalancer && !f.LoadBalancer.Installed
+	}
+	b.tryNetwork(lacksSoftware)
+	b.Preliminary = len(b.Stages)
 	var list []Task
 	for _, h := range b.present(allRoles...) {
-		f := b.facts(h)
 		t := task(h, "it lacks this version of hactl, or of a file", b.install(h)...)
 		t.Steps = append(t.Steps, b.writeFiles(h)...)
-		if isNew[h.Name] || h.Role == spec.Etcd && f.Role == nodeinfo.None ||
-			h.Role == spec.LoadBalancer && !f.LoadBalancer.Installed {
+		if lacksSoftware(h) {
 			t.Reason, t.Steps = "it is new", append(t.Steps, b.software(h, cluster))
 		}
 		list = append(list, t)

@@ -33,6 +33,8 @@ type Options struct {
 	// Recipients are the public keys for the snapshot before an upgrade.
 	Recipients []string
 	NoSnapshot bool
+	// SkipCheck leaves out the trial of the network, and the check that pods work.
+	SkipCheck bool
 }
 
 // builder collects the stages of a plan.

@@ -35,7 +35,7 @@ func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 	b.deleteLeftTokens()
 	joins := tasks(hosts, "it is not a node yet", func(h spec.Host) []Step {
 		b.members[h.Name] = true
-		return []Step{hactl(h, "join", "--config", "-").as(Join).muting(b.evenForNow(spec.ControlPlane))}
+		return []Step{hactl(h, "join", "--config", "-", "--skip-check").as(Join).muting(b.evenForNow(spec.ControlPlane))}
 	})
 	if len(hosts) == 0 {
 		b.add(Stage{Name: "addons", Pace: Serial}, b.addons(cluster))

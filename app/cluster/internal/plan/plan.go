@@ -13,6 +13,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/phases/reach"
 )
 
 // Plan is a list of stages, each of which begins when the previous one has ended.
@@ -21,7 +23,15 @@ type Plan struct {
 	// Skipped is what the file asks for, but cannot be done now.
 	Skipped []phases.Finding `json:"skipped,omitempty"`
 	Notes   []string         `json:"notes,omitempty"`
+	// Check is the proof that pods work, once the plan has run.
+	Check *check.Result `json:"check,omitempty"`
 
+	// Broken is what Check has found, and was broken before the run too.
+	Broken []phases.Finding `json:"-"`
+	// Preliminary is the number of stages that come before the first change to the cluster.
+	Preliminary int `json:"-"`
+	// Baseline is the check before the first change, nil if there is none.
+	Baseline *Step `json:"-"`
 	// Caveats are those notes that still hold after the run, although no later plan has them.
 	Caveats []string `json:"-"`
 	// Observers are the control planes to ask for the cluster's status.
@@ -94,8 +104,10 @@ type Step struct {
 	Mute string `json:"-"`
 	// BootID is that of the boot which Reboot ends.
 	BootID string `json:"-"`
-	// Ready names the nodes that Await waits for.
+	// Ready names the nodes that Await waits for, or Check checks.
 	Ready []string `json:"-"`
+	// Orders are what the hosts do in Try, by name.
+	Orders map[string]*reach.Order `json:"-"`
 	// Parts are the files that Load writes.
 	Parts []Part `json:"-"`
 }
@@ -130,6 +142,9 @@ const (
 
 	Lend         Action = "lend"          // runs Command, and writes the kubeconfig that it issues to Path on the task's host
 	AwaitKubelet Action = "await-kubelet" // waits until the kubelet has a valid certificate
+
+	Try   Action = "try-network" // lets the hosts in Orders send to each other
+	Check Action = "check"       // proves that pods work on the nodes in Ready
 )
 
 func (s Step) muting(warning string) Step {
@@ -150,6 +165,10 @@ func (s Step) Title() string {
 		return "copy " + s.Path + " from " + s.SourceHost
 	case Await:
 		return "wait until the nodes are Ready"
+	case Try:
+		return "try ports, MTU and virtual address"
+	case Check:
+		return "check that pods work"
 	case AwaitKubelet:
 		return "wait for a new certificate"
 	case AwaitAPI:

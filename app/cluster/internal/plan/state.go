@@ -32,6 +32,10 @@ type HostState struct {
 	Installed bool
 	// BootedAt is by the operator's clock.
 	BootedAt time.Time
+	// ClockAhead is how far its clock is ahead of the operator's, give or take ClockError.
+	ClockAhead, ClockError time.Duration
+	// FirewallClosed means that the file asks to open ports, and FirewallCommand would.
+	FirewallClosed bool
 	// BalancerCurrent means that BalancerCommands would change nothing.
 	BalancerCurrent bool
 	// KubeletFlags is read only where the file sets some.

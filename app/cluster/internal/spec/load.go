@@ -21,7 +21,7 @@ type loader struct {
 // Load reads the content of a file. Source names it in messages, and the local paths in it are
 // relative to dir. The error is a *kubeadm.Error with every mistake.
 func Load(source, dir string, data []byte) (*Spec, error) {
-	l := &loader{dir: dir}
+	l := &loader{dir: dir, Spec: Spec{Source: source}}
 	_, err := kubeadm.Load(source, data, l.read)
 	failure := &kubeadm.Error{Source: source}
 	if err != nil && !errors.As(err, &failure) {
@@ -31,6 +31,7 @@ func Load(source, dir string, data []byte) (*Spec, error) {
 	case l.Documents.Hosts != nil && l.Documents.Init != nil:
 		l.takeDefaults()
 		l.checkRegistrations()
+		l.checkSubnets()
 	case err == nil: // otherwise, the document may only be unreadable
 		l.problem("", "start from a file in docs/examples, or from: hactl cluster import HOST",
 			"needs a ClusterConfiguration and a Hosts document")

@@ -18,6 +18,7 @@ import (
 
 func (l *loader) readSettings(w *wire.Hosts) {
 	l.SSH, l.Software, l.Keepalived, l.PodNetwork = w.SSH, w.Software, w.Keepalived, w.PodNetwork
+	l.OpenFirewall = w.OpenFirewall
 	if w.SSH.User != "" && !IsDestination(w.SSH.User) {
 		l.problem("ssh.user", "", "%q is not a user name", w.SSH.User)
 	}

@@ -46,12 +46,18 @@ type Spec struct {
 	Software   wire.Software
 	Keepalived wire.Keepalived
 	PodNetwork string
-	Manifests  []File
-	Files      []File
+	// OpenFirewall lets hactl open the ports in firewalld and ufw.
+	OpenFirewall bool
+	Manifests    []File
+	Files        []File
 	// MaxUnavailable is how many workers may be down at once; at least one.
 	MaxUnavailable int
 
+	// Source is the name of the file in messages.
+	Source   string
 	Warnings []string
+	// Unbuildable says why no new cluster can be made of the file.
+	Unbuildable []config.Problem
 	// Documents are the decoded documents, which know their places in the file.
 	Documents *kubeadm.Documents
 

@@ -1,0 +1,51 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/proof"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/check"
+)
+
+// CheckOptions select what Check checks.
+type CheckOptions = proof.Options
+
+// Check proves that the cluster works, with traffic from each host of the file. It takes no lock.
+func Check(ctx context.Context, in Input, o CheckOptions) (*check.Result, error) {
+	f, err := in.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close(ctx)
+	planes := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Role != spec.ControlPlane })
+	status, lead, err := observe.Status(ctx, planes)
+	if err != nil {
+		fault := failure.AsFault(err)
+		return nil, phases.CodeFailed.Fault("no control plane reaches the API", fault, "see what is wrong: hactl cluster status")
+	}
+	var r *check.Result
+	f.BeginStage("check", 1)
+	err = f.Track(lead.Name, "check", func() (err error) {
+		r, err = proof.Run(ctx, f, lead, o)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range in.Spec.Present(spec.ControlPlane, spec.Worker) {
+		if len(o.Nodes) == 0 && !plan.Knows(status, h.Name) {
+			r.Works, r.Problems = false, append(r.Problems, check.Problem{
+				Kind: check.PodStart, State: check.Broken, Nodes: []string{h.Name},
+				Finding: phases.Finding{What: h.Name + " is in the file, but is not a node", Fix: []string{"hactl cluster apply"}},
+			})
+		}
+	}
+	return r, nil
+}

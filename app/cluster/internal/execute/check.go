@@ -1,0 +1,112 @@
+package execute
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/proof"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/check"
+)
+
+// baselineLimit is short, because nothing has just restarted.
+const baselineLimit = 20 * time.Second
+
+// beforeChanges finds out what is broken already, and marks the nodes that the run will have to check.
+func (x *executor) beforeChanges(ctx context.Context) error {
+	final := x.plan.CheckStep()
+	if final == nil || len(x.plan.Stages) == 1 {
+		return nil
+	}
+	if s := x.plan.Baseline; s != nil {
+		x.fleet.BeginStage("check before the changes", 1)
+		err := x.fleet.Track(s.Host, s.Title(), func() (err error) {
+			x.baseline, err = proof.Run(ctx, x.fleet, x.fleet.Host(s.Host), proof.Options{Nodes: s.Ready, Limit: baselineLimit})
+			return err
+		})
+		x.blind = err != nil
+		if err == nil {
+			for _, p := range x.baseline.Problems {
+				x.fleet.Notify(fleet.Event{Kind: phases.Warning, Host: s.Host, Reason: "before this run: " + p.What})
+			}
+		}
+	}
+	var problems failure.List
+	fleet.Each(x.fleet.Select(final.Ready), func(h *fleet.Host) {
+		// A worker that fails here fails its own task, too, and that stops no other.
+		if err := write(ctx, h, plan.UncheckedFile, []byte("hactl cluster apply will check this node.\n")); h.Name == final.Host {
+			problems.Add(h.Name, err)
+		}
+	})
+	return problems.Err()
+}
+
+// checkWave keeps a change that breaks pods from reaching further workers.
+func (x *executor) checkWave(ctx context.Context, nodes []string) error {
+	final := x.plan.CheckStep()
+	if final == nil || len(nodes) == 0 || x.blind {
+		return nil
+	}
+	r, err := x.check(ctx, final.Host, nodes)
+	if err != nil {
+		return err
+	}
+	return withoutTaints(r.Since(x.baseline)).Err("pods no longer work as they should, so no further worker is changed")
+}
+
+func (x *executor) check(ctx context.Context, host string, nodes []string) (r *check.Result, err error) {
+	err = x.persist(ctx, plan.Step{Host: host}, func() (err error) {
+		r, err = proof.Run(ctx, x.fleet, x.fleet.Host(host), proof.Options{Nodes: nodes, Limit: settleTimeout})
+		return err
+	})
+	return r, err
+}
+
+// checkAll is the step Check. What was broken before fails no step, but the run does not end as done.
+func (x *executor) checkAll(ctx context.Context, s plan.Step) error {
+	r, err := x.check(ctx, s.Host, s.Ready)
+	if err != nil {
+		return err
+	}
+	if r.NoPodNetwork {
+		x.plan.Caveats = append(x.plan.Caveats, plan.NoPodNetwork)
+		return nil
+	}
+	if err := withoutTaints(r.Since(x.baseline)).Err("the cluster does not work as it should"); err != nil {
+		return err
+	}
+	x.plan.Check = r
+	failing := map[string]bool{}
+	for _, p := range withoutTaints(r).Problems {
+		if p.State == check.Broken {
+			p.What = "broken since before this run: " + p.What
+		} else if !strings.HasPrefix(p.Why, proof.HostFailed) {
+			continue // a rule of the cluster, which the result names
+		}
+		x.plan.Broken = append(x.plan.Broken, p.Finding)
+		for _, node := range append(p.Nodes, s.Host) {
+			failing[node] = true
+		}
+	}
+	fleet.Each(x.fleet.Select(s.Ready), func(h *fleet.Host) {
+		if !failing[h.Name] {
+			_, _ = h.Run(ctx, fleet.Call{Argv: []string{"rm", "-f", plan.UncheckedFile}}) // if it stays, the next run checks again
+		}
+	})
+	return nil
+}
+
+// withoutTaints accepts a cluster whose nodes are all tainted: its workers may be still to come, or
+// reserved. The result keeps the warning.
+func withoutTaints(r *check.Result) *check.Result {
+	accepted := *r
+	accepted.Problems = slices.DeleteFunc(slices.Clone(r.Problems), func(p check.Problem) bool {
+		return p.Kind == check.Scheduling && strings.HasPrefix(p.Why, check.AllTainted)
+	})
+	return &accepted
+}

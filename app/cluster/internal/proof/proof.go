@@ -1,0 +1,127 @@
+// Package proof runs the parts of hactl check on the hosts, so that traffic comes from every node.
+package proof
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/check"
+)
+
+// HostFailed begins the reason of paths that were prevented because hactl has failed on their node.
+const HostFailed = "hactl has failed there: "
+
+// Options select what is checked; see check.Task.
+type Options struct {
+	// Nodes are the only ones to check; none means all of the cluster, listed or not.
+	Nodes            []string
+	Namespace, Image string
+	Limit            time.Duration
+}
+
+// Run checks the cluster of a control plane. A host that fails leaves its own paths unproven.
+func Run(ctx context.Context, f *fleet.Fleet, lead *fleet.Host, o Options) (*check.Result, error) {
+	hosts := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool {
+		return h != lead && (!h.Role.IsNode() || len(o.Nodes) > 0 && !slices.Contains(o.Nodes, h.Name))
+	})
+	var place []string
+	if o.Namespace != "" {
+		place = []string{"--namespace", o.Namespace}
+	}
+	setup, err := run[check.Setup](ctx, f, lead, nil, slices.Concat(o.startArguments(hosts), place)...)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+		defer cancel()
+		// Whatever stays expires.
+		_, _ = lead.Run(ctx, fleet.Call{Argv: slices.Concat([]string{"hactl", "check", "finish"}, place, []string{"--", setup.ID})})
+	}()
+	var mu sync.Mutex
+	seen := map[string]check.Observation{}
+	hosts = slices.DeleteFunc(hosts, func(h *fleet.Host) bool {
+		return setup.NoPodNetwork || !slices.Contains(setup.Nodes, h.Name) && !setup.Runs(h.Name)
+	})
+	fleet.Each(hosts, func(h *fleet.Host) {
+		observed := probe(ctx, f, h, setup.For(h.Name, lead.Name), o.Limit)
+		mu.Lock()
+		defer mu.Unlock()
+		seen[h.Name] = observed
+	})
+	return check.Judge(*setup, seen), context.Cause(ctx)
+}
+
+// mostArgument is the length up to which names go into one argument; Linux takes 128 KiB.
+const mostArgument = 32 << 10
+
+func (o Options) startArguments(probed []*fleet.Host) []string {
+	args := []string{"start", "--timeout", o.Limit.String()}
+	add := func(flag string, names []string) {
+		for part := range slices.Chunk(names, mostArgument/256) {
+			args = append(args, flag, strings.Join(part, ","))
+		}
+	}
+	var names []string
+	for _, h := range probed {
+		names = append(names, h.Name)
+	}
+	add("--probed", names)
+	add("--node", o.Nodes)
+	if o.Image != "" {
+		args = append(args, "--image", o.Image)
+	}
+	return args
+}
+
+func probe(ctx context.Context, f *fleet.Fleet, h *fleet.Host, setup check.Setup, limit time.Duration) check.Observation {
+	// A host that hangs must not hold up the result of the others.
+	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	defer cancel()
+	input, err := json.Marshal(setup)
+	if err == nil {
+		var seen *check.Observation
+		if seen, err = run[check.Observation](ctx, f, h, input, "probe", "--timeout", limit.String()); err == nil {
+			return *seen
+		}
+	}
+	var seen check.Observation
+	for _, kind := range []check.Kind{check.Endpoint, check.PodToPod, check.Service, check.PodToAPI, check.DNS} {
+		seen.Paths = append(seen.Paths, check.Path{Kind: kind, State: check.Prevented, Detail: HostFailed + failure.AsFault(err).What})
+	}
+	return seen
+}
+
+// run runs a part of hactl check, and shows what it waits for.
+func run[T check.Setup | check.Observation](ctx context.Context, f *fleet.Fleet, h *fleet.Host, input []byte, args ...string) (*T, error) {
+	call := fleet.Call{Argv: append([]string{"hactl", "check"}, args...), Stdin: bytes.NewReader(input), Events: func(e fleet.Event) {
+		if e.Kind == phases.Progress || e.Kind == phases.Warning {
+			e.Host, e.Step = h.Name, "check"
+			f.Notify(e)
+		}
+	}}
+	data, err := h.Run(ctx, call)
+	if errors.Is(err, remote.ErrDisconnected) {
+		call.Stdin = bytes.NewReader(input)
+		data, err = h.Run(ctx, call)
+	}
+	if err != nil {
+		return nil, err
+	}
+	result := new(T)
+	if err := json.Unmarshal(data, result); err != nil {
+		return nil, fmt.Errorf("read the result of hactl check %s: %w", args[0], err)
+	}
+	return result, nil
+}
