@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,52 +13,46 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-// joinPoints returns moments of a whole join of a control plane: both ends of every
-// phase, and moments in phases that write or wait. In etcd-join, the member is added,
+// joinSteps returns the steps of a control plane's join. In etcd-join, the member is added,
 // started, synced and promoted.
-func joinPoints() []point {
-	list := phaseEnds([]string{
-		"discovery", "claim", "preflight", "control-plane-prepare/download-certs", "control-plane-prepare/certs",
-		"control-plane-prepare/kubeconfig", "control-plane-prepare/control-plane", "kubelet-start",
-	})
-	list = append(list, phaseMoments("etcd-join", 1, 50, 100, 200, 300, 450, 600, 800, 1000, 1300, 1600, 2000)...)
-	list = append(list, point{"etcd-join", "finished", 0})
-	list = append(list, phaseEnds([]string{"control-plane-join/mark-control-plane"})...)
-	list = append(list, phaseMoments("wait-control-plane", 1, 300, 1000)...)
-	return list
+func joinSteps(t *testing.T, n *nodes.Node) []killStep {
+	const prepare = "control-plane-prepare/"
+	// A learner does not list the members.
+	members := strings.Replace(strings.Join(etcdctlCommand("member", "list"), " "), "127.0.0.1", "cp-1", 1)
+	votes := fmt.Sprintf("%s | grep -q ', %s, .*false$'", members, n.Name())
+	return slices.Concat(
+		atEvents("started", prepare+"download-certs"), // the journal is written
+		atEvents("finished", prepare+"download-certs", prepare+"certs", prepare+"kubeconfig", prepare+"control-plane", "kubelet-start"),
+		[]killStep{
+			// The first sign of the new member is the temporary file of its manifest.
+			inPhase("etcd-join", "added", "set -- "+manifestsDir+".etcd.yaml*; [ -e $1 -o -e "+manifestsDir+"etcd.yaml ]"),
+			inPhase("etcd-join", "manifest", "[ -e "+manifestsDir+"etcd.yaml ]"),
+			inPhase("etcd-join", "has-data", "[ -d /var/lib/etcd/member/wal ]"),
+			inPhase("etcd-join", "votes", votes),
+		},
+		atEvents("finished", "etcd-join", "control-plane-join/mark-control-plane"),
+		atEvents("started", "wait-control-plane"),
+		[]killStep{seededMoment(t, point{"etcd-join", "started", 2 * time.Second}, point{"wait-control-plane", "started", time.Second})})
 }
 
-// resetPoints returns such moments of a reset.
-func resetPoints() []point {
-	list := phaseEnds([]string{"preflight"})
-	list = append(list, phaseMoments("remove-etcd-member", 1, 20, 50, 100, 150, 200, 300)...)
-	list = append(list, point{"remove-etcd-member", "finished", 0})
-	var later []int
-	for ms := 5; ms < 600; ms = ms*7/6 + 1 {
-		later = append(later, ms)
+// resetSteps returns those of a reset.
+func resetSteps(t *testing.T) []killStep {
+	const remove, cleanup = "remove-etcd-member", "cleanup-node"
+	return []killStep{
+		{point: point{remove, "started", 0}},
+		inPhase(remove, "draining", drainSeen+" || ! pgrep -x kube-apiserver"),
+		{point: point{remove, "finished", 0}},
+		inPhase(cleanup, "no-manifests", "[ ! -e "+manifestsDir+"kube-scheduler.yaml ]"),
+		inPhase(cleanup, "kubelet-stopped", kubeletStoppedSeen),
+		{point: point{cleanup, "progress", 0}}, // the first pod is removed
+		inPhase(cleanup, "data-moved", "[ ! -d /var/lib/etcd/member ]"),
+		inPhase(cleanup, "no-certificates", "[ ! -e /etc/kubernetes/pki/ca.crt ]"),
+		inPhase(cleanup, "no-kubelet-files", "[ ! -e /var/lib/kubelet/config.yaml ]"),
+		seededMoment(t, point{remove, "started", 300 * time.Millisecond}, point{cleanup, "started", 600 * time.Millisecond}),
 	}
-	return append(list, phaseMoments("cleanup-node", later...)...)
 }
 
-// phaseEnds returns both ends of the phases.
-func phaseEnds(phases []string) []point {
-	var list []point
-	for _, p := range phases {
-		list = append(list, point{p, "started", 0}, point{p, "finished", 0})
-	}
-	return list
-}
-
-// phaseMoments returns moments of a phase, in milliseconds after its start.
-func phaseMoments(phase string, later ...int) []point {
-	list := []point{{phase, "started", 0}}
-	for _, ms := range later {
-		list = append(list, point{phase, "started", time.Duration(ms) * time.Millisecond})
-	}
-	return list
-}
-
-// TestJoinKill interrupts joins and resets of a control plane at many moments, in
+// TestJoinKill interrupts joins and resets of a control plane after each step, in
 // several ways, and runs the same command again: each join must end with exactly the
 // right members, each reset with a clean node and without its member. Another control
 // plane must accept writes all the time.
@@ -83,8 +78,9 @@ func TestJoinKill(t *testing.T) {
 	defer w.stop()
 	t.Run("Interrupt", k.interruptJoin)
 	t.Run("PowerCut", k.powerCutJoin)
-	joins, resets := sample(t, joinPoints()), sample(t, resetPoints())
-	for i := range max(len(joins), len(resets)) {
+	joins, resets := sample(t, joinSteps(t, k.node)), sample(t, resetSteps(t))
+	rounds := max(len(joins), len(resets))
+	for i := range rounds {
 		p, q := joins[i%len(joins)], resets[i%len(resets)]
 		if !t.Run("Join/"+p.String(), func(t *testing.T) { k.join(t, p) }) {
 			k.startOver(t)
@@ -95,8 +91,7 @@ func TestJoinKill(t *testing.T) {
 		}
 	}
 	t.Logf("%d joins and %d resets were killed", k.joins, k.resets)
-	_, parts := shardPart(t)
-	if least := 3; k.joins < least || k.resets < least || soak() && min(k.joins, k.resets) < 30/parts {
+	if inTime := min(k.joins, k.resets); inTime < 3 || soak() && inTime < rounds*5/6 {
 		t.Error("too few runs were killed in time")
 	}
 }
@@ -112,8 +107,8 @@ type killing struct {
 }
 
 // join kills a join and runs it again.
-func (k *killing) join(t *testing.T, p point) {
-	o := interruptAt(t, k.node, p, func(r *running) { r.signal(syscall.SIGKILL) }, k.joinArgs()...)
+func (k *killing) join(t *testing.T, s killStep) {
+	o := interruptAfter(t, k.node, s, func(r *running) { r.signal(syscall.SIGKILL) }, k.joinArgs()...)
 	k.joins += killed(t, o)
 	k.checkJoined(t)
 }
@@ -160,8 +155,8 @@ func (k *killing) checkJoined(t *testing.T) {
 }
 
 // reset kills a reset and runs it again.
-func (k *killing) reset(t *testing.T, p point) {
-	o := interruptAt(t, k.node, p, func(r *running) { r.signal(syscall.SIGKILL) }, "reset", "--force", "-o", "json")
+func (k *killing) reset(t *testing.T, s killStep) {
+	o := interruptAfter(t, k.node, s, func(r *running) { r.signal(syscall.SIGKILL) }, "reset", "--force", "-o", "json")
 	k.resets += killed(t, o)
 	if o := hactl(t, k.node, "reset", "--force"); o.code != 0 {
 		t.Fatalf("the second run: exit code %d\n%s%s", o.code, o.stdout, o.stderr)

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -27,29 +28,19 @@ func (p point) String() string {
 	return fmt.Sprintf("%s-%s+%s", strings.ReplaceAll(p.phase, "/", "."), p.kind, p.later)
 }
 
-// points returns moments of the whole run: both ends of every phase, and moments in
-// phases that write or wait. The last phase only prints and may end too early to be
-// killed.
-func points() []point {
-	var list []point
-	for _, leaf := range leaves {
-		if leaf == "show-join-command" {
-			continue
-		}
-		list = append(list, point{leaf, "started", 0})
-		switch leaf {
-		case "etcd/local", "control-plane/apiserver", "bootstrap-token", "upload-certs", "addon/coredns":
-			list = append(list, point{leaf, "started", 2 * time.Millisecond}, point{leaf, "started", 10 * time.Millisecond})
-		case "kubelet-start":
-			list = append(list, point{leaf, "started", 5 * time.Millisecond}, point{leaf, "started", 30 * time.Millisecond})
-		case "wait-control-plane":
-			for _, ms := range []int{50, 200, 400, 700, 1000, 1400, 1800, 2300} {
-				list = append(list, point{leaf, "started", time.Duration(ms) * time.Millisecond})
-			}
-		}
-		list = append(list, point{leaf, "finished", 0})
+// initSteps returns the steps of init. The first phase only checks. The last one only prints, and
+// may end too early to be killed.
+func initSteps(t *testing.T) []killStep {
+	const ms = time.Millisecond
+	spans := []point{
+		{"etcd/local", "started", 10 * ms}, {"control-plane/apiserver", "started", 10 * ms}, {"kubelet-start", "started", 30 * ms},
+		{"wait-control-plane", "started", 2300 * ms},
+		{"upload-certs", "started", 10 * ms}, {"bootstrap-token", "started", 10 * ms}, {"addon/coredns", "started", 10 * ms},
 	}
-	return list
+	return slices.Concat(
+		atEvents("started", leaves[1]), // the journal is written
+		atEvents("finished", leaves[1:len(leaves)-1]...),
+		[]killStep{inPhase("wait-control-plane", "etcd-has-data", "[ -d /var/lib/etcd/member ]"), seededMoment(t, spans...)})
 }
 
 // soak reports whether the tests may take hours.
@@ -58,7 +49,12 @@ func soak() bool { return os.Getenv("HACTL_SOAK") == "1" }
 // seeded returns the random numbers of the seed in HACTL_SEED.
 func seeded(t *testing.T) *rand.Rand {
 	t.Helper()
-	seed := uint64(1)
+	return seededOr(t, 1)
+}
+
+// seededOr is seeded with the seed for a run without HACTL_SEED.
+func seededOr(t *testing.T, seed uint64) *rand.Rand {
+	t.Helper()
 	if s, err := strconv.ParseUint(os.Getenv("HACTL_SEED"), 10, 64); err == nil {
 		seed = s
 	}
@@ -66,26 +62,7 @@ func seeded(t *testing.T) *rand.Rand {
 	return rand.New(rand.NewPCG(seed, 0))
 }
 
-// sample returns all of the shard's points in a soak, otherwise one of each fifth of them.
-func sample(t *testing.T, all []point) []point {
-	t.Helper()
-	if len(all) < 30 {
-		t.Fatalf("only %d points", len(all))
-	}
-	if soak() {
-		return shardPoints(t, all)
-	}
-	random := seeded(t)
-	const parts = 5
-	var list []point
-	for i := range parts {
-		from, to := i*len(all)/parts, (i+1)*len(all)/parts
-		list = append(list, all[from+random.IntN(to-from)])
-	}
-	return list
-}
-
-// TestKill interrupts init at many moments, in several ways, and runs the same
+// TestKill interrupts init after each step, in several ways, and runs the same
 // command again: each time the node becomes healthy without a reset.
 func TestKill(t *testing.T) {
 	t.Parallel()
@@ -101,10 +78,10 @@ func TestKill(t *testing.T) {
 	}
 	t.Run("Interrupt", func(t *testing.T) { fresh(t); interrupt(t, lab, cp, flags) })
 	t.Run("PowerCut", func(t *testing.T) { fresh(t); powerCut(t, lab, cp, flags) })
-	for _, p := range sample(t, points()) {
-		t.Run(p.String(), func(t *testing.T) {
+	for _, s := range sample(t, initSteps(t)) {
+		t.Run(s.String(), func(t *testing.T) {
 			fresh(t)
-			o := interruptAt(t, cp, p, func(r *running) { r.signal(syscall.SIGKILL) }, flags...)
+			o := interruptAfter(t, cp, s, func(r *running) { r.signal(syscall.SIGKILL) }, flags...)
 			if o.code != 128+int(syscall.SIGKILL) {
 				t.Fatalf("the kill came too late or not at all: exit code %d\n%s%s", o.code, o.stdout, o.stderr)
 			}
@@ -127,35 +104,53 @@ func wipe(t *testing.T, lab *nodes.Lab, n *nodes.Node) {
 // running is a run of hactl that can be interrupted.
 type running struct {
 	t     *testing.T
-	stdin *os.File
+	shell *os.File // a socket to signalScript
 }
 
 // signal sends a signal to hactl through the shell that started it.
 func (r *running) signal(s syscall.Signal) {
-	if _, err := fmt.Fprintln(r.stdin, int(s)); err != nil {
+	if _, err := fmt.Fprintln(r.shell, int(s)); err != nil {
 		r.t.Error(err)
 	}
 }
 
-// signalScript starts hactl and sends it the signal that it reads. Background
+// stopWhen suspends hactl as soon as a command succeeds on the node. It reports false if the run
+// ends before that.
+func (r *running) stopWhen(command string) bool {
+	_, err := fmt.Fprintln(r.shell, "STOP", command)
+	if err == nil {
+		_, err = r.shell.Read(make([]byte, 1))
+	}
+	return err == nil
+}
+
+// signalScript starts hactl and sends it the signal that it reads, once the command after it
+// succeeds. It confirms STOP, and then reads another signal. Background
 // processes of a shell ignore interrupts, and those of a test under nohup SIGHUP; env
 // restores the defaults.
 const signalScript = `env --default-signal=INT,HUP hactl "$@" </dev/null & pid=$!
 exec >/dev/null 2>&1
-read signal && kill -$signal $pid
+while read -r signal condition; do
+	until eval "$condition"; do kill -0 $pid || break 2; done
+	kill -$signal $pid
+	[ $signal = STOP ] || break
+	echo >&0
+done
 wait $pid`
 
 // interruptAt runs hactl with -o json and calls end at point p.
 func interruptAt(t *testing.T, n *nodes.Node, p point, end func(*running), args ...string) outcome {
 	t.Helper()
-	c, err := n.Command(t.Context(), append([]string{"sh", "-c", signalScript, "sh"}, args...)...)
+	// With a socket as its input, bash would read .bashrc.
+	c, err := n.Command(t.Context(), append([]string{"bash", "--norc", "-c", signalScript, "bash"}, args...)...)
 	if err != nil {
 		t.Fatal(err)
 	}
-	stdin, signals, err := os.Pipe()
+	pair, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
+	stdin, signals := os.NewFile(uintptr(pair[0]), "stdin"), os.NewFile(uintptr(pair[1]), "signals")
 	defer signals.Close()
 	c.Stdin = stdin
 	var stderr, said strings.Builder

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -18,29 +18,32 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-// migratePoints returns 20 moments that are spread over a whole migration. At the first progress of
-// phase copy, all data is copied; then come the moment from which on only etcd is used, and the start
-// of the API server.
-func migratePoints(random *rand.Rand) []point {
-	var list []point
-	for _, p := range []struct {
-		phase, kind string
-		kills       int
-		length      time.Duration
-	}{
-		{"check", "started", 1, 100 * time.Millisecond}, {"etcd", "started", 1, 0}, {"copy", "started", 5, 2 * time.Second},
-		{"copy", "progress", 4, 300 * time.Millisecond}, {"copy", "progress", 5, 7 * time.Second},
-		{"upload-config", "started", 2, 300 * time.Millisecond}, {"finish", "started", 2, 300 * time.Millisecond},
-	} {
-		for i := range p.kills {
-			later := (float64(i) + random.Float64()) / float64(p.kills) * float64(p.length)
-			list = append(list, point{p.phase, p.kind, time.Duration(later).Truncate(time.Millisecond)})
-		}
-	}
-	return list
+// migrateSteps returns the steps of a migration. At the first progress of phase copy, all data is
+// copied; from the turning point on, only etcd is used.
+func migrateSteps(t *testing.T) []killStep {
+	const (
+		placed = "[ -d /var/lib/etcd/member ]"
+		turned = "[ ! -e /etc/kubernetes/kine.env ]"
+	)
+	return slices.Concat(
+		atEvents("started", "etcd", "copy"), // the checks have passed; the manifest is prepared
+		[]killStep{
+			inPhase("copy", "kubelet-stopped", kubeletStoppedSeen+" || "+turned),
+			inPhase("copy", "copying", "[ -d /var/lib/etcd/migration ] || "+placed),
+			{point: point{"copy", "progress", 0}},
+			inPhase("copy", "turning-point", turned),
+			inPhase("copy", "data-placed", placed),
+			inPhase("copy", "manifest", "[ -e "+manifestsDir+"etcd.yaml ]"),
+		},
+		atEvents("started", "upload-config", "finish"),
+		[]killStep{
+			inPhase("finish", "no-unit", "[ ! -e /etc/systemd/system/hactl-kine.service ]"),
+			seededMoment(t, point{"check", "started", 100 * time.Millisecond}, point{"copy", "started", 2 * time.Second},
+				point{"copy", "progress", 7 * time.Second}, point{"upload-config", "started", 300 * time.Millisecond}),
+		})
 }
 
-// TestMigrateKilled kills 20 migrations from SQLite to etcd, or cuts the power meanwhile. There are two
+// TestMigrateKilled kills a migration from SQLite to etcd after each step, or cuts the power. There are two
 // control planes with a cluster each, at the same time.
 func TestMigrateKilled(t *testing.T) {
 	t.Parallel()
@@ -52,7 +55,7 @@ func TestMigrateKilled(t *testing.T) {
 	if err := lab.Install(t.Context(), forgetful, "/usr/local/bin/forgetful", 0o755); err != nil {
 		t.Fatal(err)
 	}
-	points := migratePoints(seeded(t))
+	steps := migrateSteps(t)
 	for _, n := range lab.Nodes() {
 		(&killedTest{migrateTest{lab: lab, cp: n}}).init(t)
 	}
@@ -61,7 +64,7 @@ func TestMigrateKilled(t *testing.T) {
 			t.Run(n.Name(), func(t *testing.T) {
 				t.Parallel()
 				k := &killedTest{migrateTest{lab: lab, cp: n}}
-				for number, p := range points {
+				for number, p := range steps {
 					if number%2 == i {
 						k.kill(t, p, number%3 == 0)
 					}
@@ -133,12 +136,12 @@ func (k *killedTest) ready(t *testing.T) {
 
 // kill kills a migration, or cuts the power meanwhile. What serves then has all data, and after the
 // same command every write is there that was ever acknowledged.
-func (k *killedTest) kill(t *testing.T, p point, power bool) {
+func (k *killedTest) kill(t *testing.T, p killStep, power bool) {
 	began, what := time.Now(), k.cp.Name()+": killed at "+p.String()
 	migrate := []string{"datastore", "migrate", "--to", "etcd"}
 	kubectl(t, k.cp, "create", "configmap", "marker")
 	writes := k.write(t)
-	o := interruptAt(t, k.cp, p, func(r *running) {
+	o := interruptAfter(t, k.cp, p, func(r *running) {
 		if power {
 			what += ", without power"
 			k.reboot(t)

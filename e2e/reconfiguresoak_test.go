@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,8 +13,8 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-// TestReconfigureKilled interrupts changes of the configuration and of the endpoint at 20
-// points. The same command then ends well, or the earlier one takes the change back.
+// TestReconfigureKilled interrupts changes of the configuration and of the endpoint after each
+// step. The same command then ends well, or the earlier one takes the change back.
 func TestReconfigureKilled(t *testing.T) {
 	lab, _ := balancedFrom(t, nodes.Options{Name: "reconfigurekilled", LoadBalancers: 2}, "")
 	cp, lb := lab.Node("cp-1"), lab.Node("lb-2")
@@ -34,11 +35,11 @@ func TestReconfigureKilled(t *testing.T) {
 	}
 	mustHactl(t, lb, flags...)
 	endpoints = [2][]string{{"endpoint", "set", address}, {"endpoint", "set", lab.Endpoint()}}
-	kill := func(commands [2][]string, points []point) {
-		for i, p := range points {
+	kill := func(commands [2][]string, steps []killStep) {
+		for i, p := range steps {
 			command, earlier := commands[i%2], commands[1-i%2]
 			t.Run(command[0]+"/"+p.String(), func(t *testing.T) {
-				interruptAt(t, cp, p, func(r *running) { r.signal(syscall.SIGKILL) }, append(command, "-o", "json")...)
+				interruptAfter(t, cp, p, func(r *running) { r.signal(syscall.SIGKILL) }, append(command, "-o", "json")...)
 				if i%5 == 4 {
 					mustHactl(t, cp, earlier...)
 				}
@@ -48,12 +49,18 @@ func TestReconfigureKilled(t *testing.T) {
 			})
 		}
 	}
-	points := phaseMoments("control-plane", 500, 1000, 2000, 3000, 5000, 8000)
-	for _, phase := range []string{"kubelet-config", "record", "upload-config", "addon", "restart-kube-proxy"} {
-		points = append(points, point{phase, "started", 0})
-	}
+	// After every fifth step, the change is taken back.
+	steps := slices.Concat(
+		atEvents("started", "record", "control-plane"),
+		[]killStep{
+			manifestKept("kube-scheduler"), seededMoment(t, point{"control-plane", "started", 8 * time.Second}),
+			manifestReplaced("kube-scheduler"),
+		},
+		atEvents("started", "kubelet-config", "addon", "restart-kube-proxy"),
+		atEvents("finished", "control-plane"),
+		atEvents("started", "upload-config"))
 	mustHactl(t, cp, changes[1]...)
-	kill(changes, points)
+	kill(changes, steps)
 
 	if o := hactl(t, cp, endpoints[0]...); o.code != 1 {
 		t.Fatalf("the first step: exit code %d\n%s%s", o.code, o.stdout, o.stderr)
@@ -61,11 +68,9 @@ func TestReconfigureKilled(t *testing.T) {
 	for _, n := range others {
 		mustHactl(t, n, "node", "refresh")
 	}
-	points = nil
-	for _, phase := range []string{"preflight", "record", "upload-config", "endpoint", "bootstrap-token", "addon", "restart-kube-proxy", "followed"} {
-		points = append(points, point{phase, "started", 0})
-	}
-	kill(endpoints, append(points, point{"endpoint", "started", 100 * time.Millisecond}))
+	// The number of steps is odd, so that the cluster ends with the new endpoint.
+	steps = atEvents("started", "preflight", "record", "upload-config", "endpoint", "bootstrap-token", "addon", "restart-kube-proxy", "followed")
+	kill(endpoints, append(steps, seededMoment(t, point{"endpoint", "started", 100 * time.Millisecond})))
 	for _, n := range others {
 		mustHactl(t, n, "node", "refresh")
 	}

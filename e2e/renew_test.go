@@ -21,7 +21,7 @@ import (
 )
 
 // TestRenew renews the certificates and the CAs of three control planes while clients use
-// the cluster, kills a renewal at many points, and lets everything expire while all nodes
+// the cluster, kills a renewal after each step, and lets everything expire while all nodes
 // are off. The subtests run in order. The worker keeps the earlier CA.
 func TestRenew(t *testing.T) {
 	lab, r := balanced(t, "renew", 1, "encryptionAlgorithm: ECDSA-P256\ncertificateValidityPeriod: 9000h0m0s\n")
@@ -192,19 +192,16 @@ func (s *renewed) cas(t *testing.T) {
 
 // killed kills a renewal at many points; the same command then ends well.
 func (s *renewed) killed(t *testing.T) {
-	var all []point
-	for _, phase := range []string{"backup", "certs/apiserver", "certs/etcd-server", "certs/etcd-peer", "certs/admin.conf", "certs/scheduler.conf"} {
-		all = append(all, point{phase, "started", 0}, point{phase, "started", 5 * time.Millisecond}, point{phase, "finished", 0})
-	}
-	all = append(all, point{"restart", "started", 0}, point{"restart", "started", 500 * time.Millisecond}, point{"served", "started", 0})
-	if !soak() {
-		all = []point{all[1], all[4], all[9], all[19]}
-	}
+	all := slices.Concat(
+		atEvents("finished", "backup", "certs/apiserver", "certs/etcd-server", "certs/etcd-peer", "certs/admin.conf", "certs/scheduler.conf"),
+		atEvents("started", "restart", "served"),
+		[]killStep{seededMoment(t, point{"backup", "started", 5 * time.Millisecond},
+			point{"certs/apiserver", "started", 5 * time.Millisecond}, point{"restart", "started", 500 * time.Millisecond})})
 	n := s.lab.Node("cp-2")
-	for _, p := range all {
+	for _, p := range sample(t, all) {
 		t.Run(p.String(), func(t *testing.T) {
 			before := serials(t, n)
-			interruptAt(t, n, p, func(r *running) { r.signal(syscall.SIGKILL) }, "certs", "renew", "all", "-o", "json")
+			interruptAfter(t, n, p, func(r *running) { r.signal(syscall.SIGKILL) }, "certs", "renew", "all", "-o", "json")
 			half := serials(t, n)
 			mustHactl(t, n, "certs", "renew", "all")
 			for file, now := range serials(t, n) {

@@ -42,8 +42,8 @@ func shardPart(t *testing.T) (part, parts int) {
 	return part, parts
 }
 
-// shardPoints returns the points of this shard: with HACTL_PART=1/2, every second one.
-func shardPoints(t *testing.T, all []point) (own []point) {
+// ownPart returns what this shard runs of a list: with HACTL_PART=1/2, every second element.
+func ownPart[T any](t *testing.T, all []T) (own []T) {
 	t.Helper()
 	part, parts := shardPart(t)
 	for i := part - 1; i < len(all); i += parts {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -117,25 +118,39 @@ func (u *upgraded) newKubelet(t *testing.T, n *nodes.Node) {
 	u.hasNewKubelet(t, n)
 }
 
-// TestUpgradeKilled interrupts upgrades at 20 points of apply and of node, by SIGKILL and by a
+// upgradeSteps returns the steps that upgrade apply and upgrade node have in common. Their
+// number is even.
+func upgradeSteps(t *testing.T) []killStep {
+	server := manifestReplaced("kube-apiserver")
+	return slices.Concat(
+		atEvents("started", "certs", "control-plane"), // there is a backup; the certificates are renewed
+		[]killStep{
+			manifestKept("kube-apiserver"), inPhase("control-plane", "draining", drainSeen+" || "+server.seen),
+			server, manifestReplaced("kube-scheduler"),
+		},
+		atEvents("finished", "control-plane"),
+		atEvents("started", "kubelet-config", "post-upgrade"),
+		[]killStep{seededMoment(t, point{"control-plane", "started", 25 * time.Second})})
+}
+
+// TestUpgradeKilled interrupts upgrades after each step of apply and of node, by SIGKILL and by a
 // power cut in turn. The same command then ends well.
 func TestUpgradeKilled(t *testing.T) {
 	o := nodes.Options{Name: "upgradekilled", From: build.PatchBefore}
 	versions := upgradeVersions(t, o.From)
 	lab, _ := balancedFrom(t, o, "kubernetesVersion: "+versions.from+"\n")
 	u := &upgraded{lab: lab, upgradeFrom: versions}
-	points := []point{{"certs", "started", 0}, {"control-plane", "started", 0}}
-	for ms := 500; len(points) < 18; ms += ms/8 + 500 {
-		points = append(points, point{"control-plane", "started", time.Duration(ms) * time.Millisecond})
+	// Each pair of steps ends with the version of cp-3.
+	var steps []killStep
+	for _, pair := range ownPart(t, slices.Collect(slices.Chunk(upgradeSteps(t), 2))) {
+		steps = append(steps, pair...)
 	}
-	points = append(points, point{"kubelet-config", "started", 0}, point{"post-upgrade", "started", 0})
-	// A shard needs an even number of points, to end with the version of cp-3.
-	for i, p := range shardPoints(t, points) {
+	for i, p := range steps {
 		version := []string{u.to, u.from}[i%2]
 		for j, args := range [][]string{{"apply", version}, {"node"}} {
 			n, cut := u.controlPlanes()[j], (i/2+j)%2 == 1
 			t.Run(fmt.Sprintf("%s/%s/cut=%v", args[0], p, cut), func(t *testing.T) {
-				interruptAt(t, n, p, func(r *running) {
+				interruptAfter(t, n, p, func(r *running) {
 					if !cut {
 						r.signal(syscall.SIGKILL)
 					} else if err := n.PowerOff(t.Context()); err != nil {
@@ -155,7 +170,9 @@ func TestUpgradeKilled(t *testing.T) {
 		}
 	}
 	healthyStatus(t, lab.Node("cp-1"))
-	t.Run("Together", u.together)
+	if part, parts := shardPart(t); part == parts {
+		t.Run("Together", u.together)
+	}
 }
 
 // together upgrades a node while another's scheduler does not start, and then two nodes at
