@@ -25,6 +25,7 @@ FUZZERS ?= 2
 BEGAN   := $(shell date +%s)
 RUN     ?=
 SHARD   ?=
+SINCE   ?=
 DIST    ?= dist
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # bin/hactl is for the nodes. The processor of a Mac says nothing about theirs.
@@ -98,8 +99,8 @@ e2e: host build ## the shared clusters, on real nodes; RUN=TestClusterUpgrade ru
 		$(if $(RUN),-tags $(ALL_TAGS) -run '^$(RUN)$$',-tags $(E2E_TAGS) -skip '^($(SHARDED))$$') ./e2e
 	@grep -q '"Action":"run"' $(LOGS)/e2e.json || { echo "there is no test $(RUN)"; exit 1; }
 
-soak: $(if $(SHARD),host build) ## one SHARD of the long tests; without SHARD, list them
-	@$(GO) run ./e2e/internal/tiers soak $(SHARD)
+soak: $(if $(SHARD),host build) ## one SHARD of the long tests; without SHARD, list them; SINCE=main lists those that your changes touch
+	@$(GO) run ./e2e/internal/tiers $(if $(SHARD),soak $(SHARD),$(if $(SINCE),touched '$(SINCE)',soak))
 
 # fuzztest.Within fails a target whose input allocates more than 256 MiB.
 fuzz: ## run each fuzz target for FUZZTIME=60s with 256 MiB of memory

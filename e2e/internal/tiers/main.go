@@ -1,5 +1,6 @@
 // Command tiers helps the Makefile, from the root of the repository: it runs a shard of
-// the long tests, and finds skipped tests. Its tests check that every test has a target.
+// the long tests, names those that a change touches, and finds skipped tests. Its tests check
+// that every test and every package has a target.
 package main
 
 import (
@@ -20,6 +21,8 @@ func run(args []string) error {
 	switch {
 	case len(args) > 0 && args[0] == "soak":
 		return soak(strings.Join(args[1:], " "))
+	case len(args) == 2 && args[0] == "touched":
+		return printTouched(os.Stdout, args[1])
 	case len(args) == 2 && args[0] == "skips":
 		events, err := os.Open(args[1])
 		if err != nil {
@@ -28,5 +31,5 @@ func run(args []string) error {
 		defer events.Close()
 		return refuseSkips(events)
 	}
-	return errors.New("usage: tiers soak SHARD | tiers skips FILE")
+	return errors.New("usage: tiers soak [SHARD] | tiers touched COMMIT | tiers skips FILE")
 }
