@@ -17,7 +17,6 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/token"
 	"github.com/hactl/hactl/phases/upgrade"
@@ -42,8 +41,8 @@ func (x *session) carryEdits(ctx context.Context, s *Upgrading, in UpgradeInput)
 	if err != nil {
 		return err
 	}
-	s.edits, s.addons.Bases = upgrade.Edits{}, bases
-	if err := x.carryObjects(ctx, s, in); err != nil {
+	s.addons.Bases = bases
+	if err := x.carryAddons(ctx, s); err != nil {
 		return err
 	}
 	set, merged := s.Kubelet.Patches, documents{}
@@ -66,29 +65,22 @@ func (x *session) carryEdits(ctx context.Context, s *Upgrading, in UpgradeInput)
 	return s.keepKubeletText(ctx, live[kubeletFile], merged[kubeletFile])
 }
 
-// carryObjects finds the manual changes of the cluster's objects.
-func (x *session) carryObjects(ctx context.Context, s *Upgrading, in UpgradeInput) (err error) {
+// carryAddons finds the manual changes of the addons.
+func (x *session) carryAddons(ctx context.Context, s *Upgrading) error {
 	if s.pods.Worker {
 		return nil
 	}
-	if s.edits, err = addons.Edits(ctx, &s.addons); err != nil {
+	edits, err := addons.Edits(ctx, &s.addons)
+	if err != nil {
 		return err
 	}
-	if in.Version != "" || in.Finish { // only the first node writes the rights
-		rights, err := x.editedRights(ctx, s)
-		if err != nil {
-			return err
-		}
-		s.leaveAlone(x.m.API, func(o kube.Object) bool {
-			return s.adopted.Leave(o) || !in.Overwrite && slices.Contains(rights, kube.Title(o))
-		})
-	}
-	return x.readAddons(ctx, s)
+	maps.Copy(s.edits, edits)
+	return x.readAddons(ctx, &s.common)
 }
 
 // readAddons notes which addons are down before the run.
-func (x *session) readAddons(ctx context.Context, s *Upgrading) error {
-	if s.rollout.DryRun {
+func (x *session) readAddons(ctx context.Context, s *common) error {
+	if s.dryRun {
 		return nil
 	}
 	return s.addons.ReadBaseline(ctx, x.m.Host)

@@ -30,25 +30,36 @@ func fetchCluster(ctx context.Context, m *app.Machine, api kube.API, limit time.
 	return cluster, explainSilence(err)
 }
 
-// upgradeConfig returns the configuration that an upgrade gives this node.
-func upgradeConfig(ctx context.Context, m *app.Machine, in UpgradeInput, own string, notify func(phases.Event)) (*config.Init, error) {
+// upgradeConfig returns the configuration that an upgrade gives this node, and the version that the
+// cluster has stored.
+func (x *session) upgradeConfig(ctx context.Context, in UpgradeInput) (c *config.Init, stored string, err error) {
 	in.Timeouts.Default()
-	cluster, err := fetchCluster(ctx, m, m.API, in.Timeouts.KubernetesAPI, notify)
+	cluster, err := fetchCluster(ctx, x.m, x.m.API, in.Timeouts.KubernetesAPI, x.notify)
+	if err != nil {
+		return nil, "", err
+	}
+	c, err = x.nodeConfig(ctx, cluster, in.Version, in.options())
+	return c, cluster.Version, err
+}
+
+// applyConfig is upgradeConfig with what the cluster emulates at in.Version.
+func (x *session) applyConfig(ctx context.Context, in UpgradeInput) (*config.Init, error) {
+	c, stored, err := x.upgradeConfig(ctx, in)
 	if err != nil {
 		return nil, err
 	}
-	x := session{m: m, own: own, kubeconfig: in.Kubeconfig, output: eventsOnly(notify)}
-	return x.nodeConfig(ctx, cluster, in)
+	return c, x.emulate(in, stored, &c.Cluster)
 }
 
-// nodeConfig completes a configuration of the cluster with what is known of this node.
-func (x *session) nodeConfig(ctx context.Context, cluster *config.Cluster, in UpgradeInput) (*config.Init, error) {
+// nodeConfig completes a configuration of the cluster with what is known of this node, and gives it
+// a version unless that is "".
+func (x *session) nodeConfig(ctx context.Context, cluster *config.Cluster, version string, o options) (*config.Init, error) {
 	m, own := x.m, x.own
-	in.Timeouts.Default()
+	o.Timeouts.Default()
 	c := config.NewInit()
-	c.Cluster, c.Timeouts, c.DryRun, c.PatchesDir = *cluster, in.Timeouts, in.Config.DryRun, in.Config.PatchesDir
-	c.Node.IgnorePreflight, c.Node.PullPolicy, c.Node.PullSerial = in.Config.IgnorePreflight, in.Config.PullPolicy, in.Config.PullSerial
-	if err := x.setVersion(ctx, &c.Cluster, in.Version); err != nil {
+	c.Cluster, c.Timeouts, c.DryRun, c.PatchesDir = *cluster, o.Timeouts, o.DryRun, o.PatchesDir
+	c.Node.IgnorePreflight, c.Node.PullPolicy, c.Node.PullSerial = o.IgnorePreflight, o.PullPolicy, o.PullSerial
+	if err := x.setVersion(ctx, &c.Cluster, version); err != nil {
 		return nil, err
 	}
 	names, err := m.Names(ctx)
@@ -77,7 +88,7 @@ func (x *session) nodeConfig(ctx context.Context, cluster *config.Cluster, in Up
 		return nil, err
 	}
 	c.Cluster.Running.Etcd = x.runningEtcd(ctx, &c.Cluster)
-	return c, x.emulate(in, cluster.Version, &c.Cluster)
+	return c, nil
 }
 
 // setVersion gives a cluster a version, or the one behind a label. "" changes nothing.

@@ -84,7 +84,7 @@ func compare(ctx context.Context, a *app.App, kubeconfig string, with target, ou
 	}
 	for _, p := range driftPhases() {
 		files, objects := len(m.Files.Changes()), len(m.Objects.Changes())
-		err := phases.Run(ctx, []phases.Phase[Upgrading]{p}, s, phases.Options{Now: m.Now})
+		err := phases.Run(ctx, []phases.Phase[configuring]{p}, s, phases.Options{Now: m.Now})
 		if ctx.Err() != nil {
 			return nil, cmp.Or(err, context.Cause(ctx))
 		}
@@ -159,7 +159,7 @@ func dropChanges(ctx context.Context, a *app.App, in DiffInput, out output) erro
 	if slices.Contains(only, pods) { // before anything adopted is forgotten
 		s, err := x.dropTasks(ctx, in, target{withoutAdopted: in.All})
 		if err == nil {
-			err = x.run(ctx, []phase{phases.Lift(upgrade.GuardPhase(), podsTask)}, s)
+			err = x.run(ctx, inConfig(phases.Lift(upgrade.GuardPhase(), podsTask)), s)
 		}
 		if err != nil {
 			return err
@@ -179,7 +179,7 @@ func dropChanges(ctx context.Context, a *app.App, in DiffInput, out output) erro
 }
 
 // dropTasks makes tasks that replace only the selected manifests.
-func (x *session) dropTasks(ctx context.Context, in DiffInput, to target) (*Upgrading, error) {
+func (x *session) dropTasks(ctx context.Context, in DiffInput, to target) (*configuring, error) {
 	s, err := x.configTasks(ctx, ReconfigureInput{AllowOutage: in.AllowOutage}, to)
 	if err != nil {
 		return nil, err

@@ -39,7 +39,7 @@ type target struct {
 
 // configTasks makes the tasks that bring this node to a target. They leave the ConfigMaps with
 // the configuration alone.
-func (x *session) configTasks(ctx context.Context, options ReconfigureInput, to target) (s *Upgrading, err error) {
+func (x *session) configTasks(ctx context.Context, in ReconfigureInput, to target) (s *configuring, err error) {
 	m := x.m
 	if err := m.LoadJournal(ctx); err != nil {
 		return nil, err
@@ -52,13 +52,12 @@ func (x *session) configTasks(ctx context.Context, options ReconfigureInput, to 
 			return nil, err
 		}
 	}
-	in := UpgradeInput{AllowOutage: options.AllowOutage}
-	in.Config = config.UpgradeNode{Etcd: true, DryRun: options.DryRun, IgnorePreflight: options.IgnorePreflight}
-	c, err := x.nodeConfig(ctx, to.cluster, in)
+	c, err := x.nodeConfig(ctx, to.cluster, "", in.options())
 	if err != nil {
 		return nil, err
 	}
-	if s, err = x.tasks(ctx, c, in); err != nil {
+	s = &configuring{common: common{NodeTasks: &app.NodeTasks{}}}
+	if err := x.fillTasks(ctx, &s.common, c, in.options()); err != nil {
 		return nil, err
 	}
 	if to.withoutAdopted {
@@ -73,16 +72,16 @@ func (x *session) configTasks(ctx context.Context, options ReconfigureInput, to 
 	if to.change != nil {
 		to.change.addons(s.addons.Cluster, &c.Cluster)
 	}
-	if err := x.renewalTask(ctx, s, in); err != nil {
+	if _, err := x.renewalTask(ctx, &s.common); err != nil {
 		return nil, err
 	}
 	driftTasks(ctx, m, s, to)
-	x.setChecks(s)
+	x.setChecks(&s.common)
 	return s, nil
 }
 
-// driftTasks completes the tasks of an upgrade with those that only a comparison has.
-func driftTasks(ctx context.Context, m *app.Machine, s *Upgrading, to target) {
+// driftTasks completes the common tasks with those that only a comparison has.
+func driftTasks(ctx context.Context, m *app.Machine, s *configuring, to target) {
 	c := s.config
 	if version := ownVersion(ctx, m); version != "" {
 		c.Cluster.Version = version // the upgrade of this node is yet to come
@@ -135,7 +134,7 @@ func ownVersion(ctx context.Context, m *app.Machine) string {
 }
 
 // isConfiguration reports whether an object holds the configuration that Diff compares with.
-func (s *Upgrading) isConfiguration(o kube.Object) bool {
+func (s *configuring) isConfiguration(o kube.Object) bool {
 	switch kube.Title(o) {
 	case "ConfigMap kube-system/kubeadm-config", "ConfigMap kube-system/kubelet-config", "ConfigMap kube-system/hactl-config":
 		return true

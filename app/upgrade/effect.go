@@ -15,7 +15,7 @@ import (
 
 // effectCheck is the preflight check SettingsInEffect. It refuses a change that Apply would report
 // although nothing would run with it.
-func (x *session) effectCheck(s *Upgrading, change *reconfiguration) phases.Check {
+func (x *session) effectCheck(s *common, change *reconfiguration) phases.Check {
 	return phases.Check{Name: "SettingsInEffect", Run: func(ctx context.Context) error {
 		if change.from == change.to {
 			return nil
@@ -26,7 +26,7 @@ func (x *session) effectCheck(s *Upgrading, change *reconfiguration) phases.Chec
 }
 
 // foreignSettings refuses settings of addons that hactl leaves alone.
-func (s *Upgrading) foreignSettings(change *reconfiguration) error {
+func (s *common) foreignSettings(change *reconfiguration) error {
 	changes, err := rollout.Compare(change.from, change.to)
 	for _, c := range changes {
 		addon := ""
@@ -45,7 +45,7 @@ func (s *Upgrading) foreignSettings(change *reconfiguration) error {
 }
 
 // overriddenSettings refuses settings that a patch or an adopted change of this node overrides.
-func (x *session) overriddenSettings(ctx context.Context, s *Upgrading, change *reconfiguration) error {
+func (x *session) overriddenSettings(ctx context.Context, s *common, change *reconfiguration) error {
 	if s.Kubelet.Patches == nil {
 		return nil
 	}

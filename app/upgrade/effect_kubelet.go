@@ -12,7 +12,7 @@ import (
 
 // overriddenInKubelet returns a fault for each value that the run gives the kubelet's file, and
 // that the kubelet would not use.
-func (s *Upgrading) overriddenInKubelet(ctx context.Context, next []byte) ([]error, error) {
+func (s *common) overriddenInKubelet(ctx context.Context, next []byte) ([]error, error) {
 	files := s.Kubelet.Host
 	live, err := readDocuments(ctx, files)
 	if err != nil || live[kubeletFile] == nil {
@@ -39,7 +39,7 @@ func (s *Upgrading) overriddenInKubelet(ctx context.Context, next []byte) ([]err
 }
 
 // kubeletFaults is overriddenInKubelet for what the tasks would write.
-func (s *Upgrading) kubeletFaults(ctx context.Context) ([]error, error) {
+func (s *common) kubeletFaults(ctx context.Context) ([]error, error) {
 	next, err := s.render(ctx)
 	if err != nil {
 		return nil, err

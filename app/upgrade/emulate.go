@@ -17,11 +17,8 @@ import (
 func (x *session) emulate(in UpgradeInput, from string, c *config.Cluster) error {
 	now, to, emulated := config.Minor(from), config.Minor(c.Version), c.Emulated()
 	switch {
-	case in.Finish && emulated == "":
-		return phases.CodeUsage.Fault("the cluster does not emulate an earlier version, so there is nothing to finish", nil)
-	case in.Finish, in.Version != "" && emulated == to:
-		x.unpinEtcd(c)
-		c.Emulate("")
+	case emulated == to:
+		x.endEmulation(c)
 	case !in.Emulate || emulated != "":
 	case now == to:
 		return phases.CodeUsage.Fault(in.Version+" is of the minor version that the cluster has, so there is nothing to emulate", nil,
@@ -35,13 +32,14 @@ func (x *session) emulate(in UpgradeInput, from string, c *config.Cluster) error
 	return nil
 }
 
-// unpinEtcd removes the tag with which earlier versions of hactl held etcd during an emulation.
+// endEmulation also removes the tag with which earlier versions of hactl held etcd meanwhile.
 // It is recognized as the default of the emulated release; any other tag is the user's.
-func (x *session) unpinEtcd(c *config.Cluster) {
+func (x *session) endEmulation(c *config.Cluster) {
 	if c.Etcd.Local != nil && c.Etcd.Local.ImageTag == release.Nearest(c.Emulated()).Etcd {
 		x.notify(x.m.Warning("etcd.local.imageTag is removed from the configuration: it is the default of v" + c.Emulated()))
 		clearEtcdTag(c)
 	}
+	c.Emulate("")
 }
 
 func clearEtcdTag(c *config.Cluster) {
@@ -51,17 +49,19 @@ func clearEtcdTag(c *config.Cluster) {
 	}
 }
 
-// refuseWhileEmulating refuses what would close the way back.
+// refuseWhileEmulating refuses a new kubelet, which would close the way back.
 func refuseWhileEmulating(in UpgradeInput, c *config.Cluster) error {
-	emulated := c.Emulated()
-	switch {
-	case emulated == "":
-		return nil
-	case in.Kubelet, in.ReplaceKubelet:
+	if emulated := c.Emulated(); emulated != "" && (in.Kubelet || in.ReplaceKubelet) {
 		return phases.CodePreflight.Fault("a kubelet must not be newer than v"+emulated+", which the cluster emulates", nil,
 			"upgrade the kubelets after: hactl upgrade finish")
 	}
-	if next, ok := release.Nearest(emulated).Next(); ok && in.Version != "" && release.Older(next.Minor(), config.Minor(c.Version)) {
+	return nil
+}
+
+// refuseBeyondEmulation refuses a version that cannot emulate what the cluster does.
+func refuseBeyondEmulation(c *config.Cluster) error {
+	emulated := c.Emulated()
+	if next, ok := release.Nearest(emulated).Next(); ok && emulated != "" && release.Older(next.Minor(), config.Minor(c.Version)) {
 		return phases.CodePreflight.Fault(c.Version+" is more than one minor version after v"+emulated+", which it would emulate", nil,
 			"complete the upgrade to v"+next.Minor()+" first, with hactl upgrade apply and hactl upgrade finish")
 	}

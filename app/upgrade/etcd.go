@@ -43,16 +43,11 @@ func (x *session) etcdHealth(ctx context.Context, c *config.Cluster) (r etcd.Rep
 	return r, err
 }
 
-// chooseEtcd takes this node's member one step towards the etcd of the cluster's release. Only a
+// stepEtcd takes this node's member one step towards the etcd of the cluster's release. Only a
 // minor upgrade and "upgrade etcd" do that.
-func (x *session) chooseEtcd(ctx context.Context, c *config.Cluster, in UpgradeInput) error {
-	if in.EtcdStep {
-		if err := x.refuseEtcdStep(ctx, c); err != nil {
-			return err
-		}
-	}
+func (x *session) stepEtcd(ctx context.Context, c *config.Cluster, in UpgradeInput) error {
 	own, goal := c.Running.Etcd, etcdstep.Goal(release.Nearest(c.Version))
-	if own == "" || !in.Config.Etcd || !in.EtcdStep && !x.rises(ctx, c) {
+	if own == "" || !in.Config.Etcd {
 		return nil
 	}
 	if c.Etcd.Local.ImageTag != "" {
@@ -116,7 +111,7 @@ func (x *session) runningEtcd(ctx context.Context, c *config.Cluster) string {
 
 // etcdChange returns the tags of this node's member before and after the run; to is "" if its
 // manifest stays.
-func (x *session) etcdChange(ctx context.Context, s *Upgrading) (from, to string, err error) {
+func (x *session) etcdChange(ctx context.Context, s *common) (from, to string, err error) {
 	manifests, err := s.pods.Manifests(ctx)
 	if err == nil && manifests[roster.Etcd] != nil {
 		var pod corev1.Pod
@@ -128,7 +123,7 @@ func (x *session) etcdChange(ctx context.Context, s *Upgrading) (from, to string
 }
 
 // judgeEtcd refuses a new version that breaks etcd's rules, wherever it comes from.
-func (x *session) judgeEtcd(ctx context.Context, s *Upgrading) error {
+func (x *session) judgeEtcd(ctx context.Context, s *common) error {
 	from, to, err := x.etcdChange(ctx, s)
 	if err != nil || etcdstep.Minors(from, to) == 0 {
 		return err
@@ -149,7 +144,7 @@ func (x *session) etcdSpreadCheck(c *config.Cluster) phases.Check {
 }
 
 // prepareEtcd gives this node's member the raft snapshot that its new version may need.
-func (x *session) prepareEtcd(ctx context.Context, s *Upgrading) error {
+func (x *session) prepareEtcd(ctx context.Context, s *common) error {
 	from, to, err := x.etcdChange(ctx, s)
 	if minor, _ := release.Etcd(to).Record(); err != nil || !minor.RaftSnapshot || etcdstep.Minors(from, to) <= 0 {
 		return err
@@ -165,9 +160,9 @@ func (x *session) prepareEtcd(ctx context.Context, s *Upgrading) error {
 
 // etcdRemaining returns the members that lack the minor version of the release's etcd, once the
 // upgrade of the control planes no longer moves them.
-func (x *session) etcdRemaining(ctx context.Context, s *Upgrading) []string {
+func (x *session) etcdRemaining(ctx context.Context, s *common) []string {
 	c := &s.config.Cluster
-	if c.Running.Etcd == "" || c.Etcd.Local.ImageTag != "" || s.addonsWait() != "" || s.rollout.DryRun {
+	if c.Running.Etcd == "" || c.Etcd.Local.ImageTag != "" || s.addonsWait() != "" || s.dryRun {
 		return nil
 	}
 	health, err := x.etcdHealth(ctx, c)

@@ -12,14 +12,14 @@ import (
 	"github.com/hactl/hactl/phases/shared/profile"
 )
 
-func hardeningTask(s *Upgrading) *hardening.Task {
+func hardeningTask(s *common) *hardening.Task {
 	t := s.HardeningTask()
-	t.DryRun = s.rollout.DryRun
+	t.DryRun = s.dryRun
 	return t
 }
 
 func hardeningFilesPhase() phase {
-	return byRole([]phase{app.Hide(phases.Lift(hardening.FilesPhase(), hardeningTask))})[0]
+	return planeOnly(app.Hide(phases.Lift(hardening.FilesPhase(), hardeningTask)), podsTask)
 }
 
 func hardenKubeletPhase() phase { return phases.Lift(hardening.KubeletPhase(), hardeningTask) }

@@ -13,11 +13,11 @@ import (
 	"github.com/hactl/hactl/phases/prepare"
 )
 
-func migrationTask(s *Upgrading) *kubelet.Migration {
+func migrationTask(s *common) *kubelet.Migration {
 	return &kubelet.Migration{Task: &s.Kubelet, API: s.survey.API, Limit: s.config.Timeouts.KubernetesAPI}
 }
 
-func downloadPhase() phase {
+func downloadPhase() phases.Phase[Upgrading] {
 	p := phases.Lift(prepare.KubeletPhase(), func(s *Upgrading) *prepare.Task { return s.download })
 	p.Skip = skipIf("not requested: --replace-kubelet", func(s *Upgrading) bool { return s.download == nil })
 	return p

@@ -28,53 +28,56 @@ import (
 	"github.com/hactl/hactl/phases/upgrade"
 )
 
-type phase = phases.Phase[Upgrading]
-
 // The phases that others need.
 const (
 	certsPhase    = "certs"    // renews the certificates
 	versionsPhase = "versions" // finds the control planes that are still to be upgraded
 )
 
-func addonsTask(s *Upgrading) *addons.Task            { return &s.addons }
-func balancingTask(s *Upgrading) *loadbalancer.OnNode { return &s.Balancing }
-func identityTask(s *Upgrading) *identity.Task        { return &s.Identity }
-func kubeconfigTask(s *Upgrading) *kubeconfig.Task    { return &s.Kubeconfig }
-func kubeletTask(s *Upgrading) *kubelet.Task          { return &s.Kubelet }
-func localTask(s *Upgrading) *kubeconfig.Local        { return &s.local }
-func moveTask(s *Upgrading) *localbalancer.Move       { return &s.moved }
-func nodeTask(s *Upgrading) *node.Task                { return &s.Node }
-func pkiTask(s *Upgrading) *pki.Task                  { return &s.PKI }
-func podsTask(s *Upgrading) *upgrade.Task             { return &s.pods }
-func preflightTask(s *Upgrading) *preflight.Task      { return &s.Preflight }
-func publishTask(s *Upgrading) *publish.Task          { return &s.publish }
-func renewalTask(s *Upgrading) *renewal.Task          { return &s.certs }
-func rolloutTask(s *Upgrading) *rollout.Task          { return &s.rollout }
-func tokenTask(s *Upgrading) *token.Task              { return &s.token }
+func addonsTask(s *common) *addons.Task            { return &s.addons }
+func balancingTask(s *common) *loadbalancer.OnNode { return &s.Balancing }
+func identityTask(s *common) *identity.Task        { return &s.Identity }
+func kubeconfigTask(s *common) *kubeconfig.Task    { return &s.Kubeconfig }
+func kubeletTask(s *common) *kubelet.Task          { return &s.Kubelet }
+func localTask(s *common) *kubeconfig.Local        { return &s.local }
+func moveTask(s *configuring) *localbalancer.Move  { return &s.moved }
+func nodeTask(s *common) *node.Task                { return &s.Node }
+func pkiTask(s *common) *pki.Task                  { return &s.PKI }
+func podsTask(s *common) *upgrade.Task             { return &s.pods }
+func preflightTask(s *common) *preflight.Task      { return &s.Preflight }
+func publishTask(s *common) *publish.Task          { return &s.publish }
+func renewalTask(s *common) *renewal.Task          { return &s.certs }
+func rolloutTask(s *common) *rollout.Task          { return &s.rollout }
+func tokenTask(s *common) *token.Task              { return &s.token }
 
-func signingTask(s *Upgrading) *rollout.Signing {
+func signingTask(s *common) *rollout.Signing {
 	return &rollout.Signing{Task: &s.rollout, Now: s.publish.Now}
 }
 
-// byRole makes a worker skip the phases that are only for control planes.
-func byRole(list []phase) []phase {
-	for i, p := range list {
-		if p.Worker {
-			continue
-		}
-		list[i].Skip = func(s *Upgrading) string {
-			if reason := s.pods.NoPods(); reason != "" || p.Skip == nil {
+// planeOnly makes a worker skip a phase that is only for control planes.
+func planeOnly[S any](p phases.Phase[S], pods func(*S) *upgrade.Task) phases.Phase[S] {
+	if skip := p.Skip; !p.Worker {
+		p.Skip = func(s *S) string {
+			if reason := pods(s).NoPods(); reason != "" || skip == nil {
 				return reason
 			}
-			return p.Skip(s)
+			return skip(s)
 		}
+	}
+	return p
+}
+
+// byRole is planeOnly for each phase.
+func byRole(list []phases.Phase[configuring]) []phases.Phase[configuring] {
+	for i, p := range list {
+		list[i] = planeOnly(p, func(s *configuring) *upgrade.Task { return &s.pods })
 	}
 	return list
 }
 
 // skipIf returns a Skip function.
-func skipIf(reason string, skip func(*Upgrading) bool) func(*Upgrading) string {
-	return func(s *Upgrading) string {
+func skipIf[S any](reason string, skip func(*S) bool) func(*S) string {
+	return func(s *S) string {
 		if skip(s) {
 			return reason
 		}
@@ -83,8 +86,8 @@ func skipIf(reason string, skip func(*Upgrading) bool) func(*Upgrading) string {
 }
 
 // renewPhase renews the certificates. The components read them when they are replaced.
-func renewPhase() phase {
-	return phase{
+func renewPhase() phases.Phase[Upgrading] {
+	return phases.Phase[Upgrading]{
 		Name: certsPhase, Title: "renew the certificates",
 		Skip: func(s *Upgrading) string { return s.keep },
 		Apply: func(ctx context.Context, s *Upgrading) error {
@@ -99,16 +102,16 @@ func renewPhase() phase {
 func namesPhase() phase {
 	return phase{
 		Name: "names", Title: "renew the certificates that have other names",
-		Skip: skipIf("the certificates have the right names", func(s *Upgrading) bool { return len(s.certs.Only) == 0 }),
-		Apply: func(ctx context.Context, s *Upgrading) error {
+		Skip: skipIf("the certificates have the right names", func(s *common) bool { return len(s.certs.Only) == 0 }),
+		Apply: func(ctx context.Context, s *common) error {
 			list := append(renewal.Phases(certs.RenewableItems()), renewal.FinishPhases()...)
 			return phases.Run(ctx, list, &s.certs, phases.Options{Now: s.certs.Now})
 		},
 	}
 }
 
-func kubeletConfigPhase() phase {
-	p := phases.Lift(kubelet.ConfigPhase(), kubeletTask)
+func kubeletConfigPhase() phases.Phase[Upgrading] {
+	p := upgradePhase(phases.Lift(kubelet.ConfigPhase(), kubeletTask))
 	p.Skip = skipIf("no setting changes", func(s *Upgrading) bool { return s.kubeletStays })
 	return p
 }
@@ -120,14 +123,14 @@ func kubeconfigsPhase() phase {
 }
 
 func renewalTimerPhase() phase {
-	p := phases.Lift(autorenew.EnablePhase(), func(s *Upgrading) *autorenew.Setup { return &s.Renewal })
-	p.Skip = skipIf("this node has no timer for it", func(s *Upgrading) bool { return !s.Renewal.Wanted })
+	p := phases.Lift(autorenew.EnablePhase(), func(s *common) *autorenew.Setup { return &s.Renewal })
+	p.Skip = skipIf("this node has no timer for it", func(s *common) bool { return !s.Renewal.Wanted })
 	return p
 }
 
-func snapshotTimerPhase() phase {
-	p := phases.Lift(autosnapshot.EnablePhase(), func(s *Upgrading) *autosnapshot.Setup { return &s.saving })
-	p.Skip = skipIf("this node has no schedule", func(s *Upgrading) bool { return s.saving.Every == 0 })
+func snapshotTimerPhase() phases.Phase[configuring] {
+	p := phases.Lift(autosnapshot.EnablePhase(), func(s *configuring) *autosnapshot.Setup { return &s.saving })
+	p.Skip = skipIf("this node has no schedule", func(s *configuring) bool { return s.saving.Every == 0 })
 	return p
 }
 
@@ -136,7 +139,7 @@ func uploadChangePhase() phase {
 	p := phases.Lift(publish.ConfigPhase(), publishTask)
 	own := &p.Phases[len(p.Phases)-1]
 	skip := own.Skip
-	own.Skip = func(s *Upgrading) string {
+	own.Skip = func(s *common) string {
 		if s.rollout.From.HighAvailability != (config.HighAvailability{}) {
 			return ""
 		}
@@ -148,12 +151,12 @@ func uploadChangePhase() phase {
 func surveyPhase() phase {
 	return phase{
 		Name: versionsPhase, Title: "look for control planes with another version", Hidden: true,
-		Skip:  func(s *Upgrading) string { return s.pods.NoPods() },
+		Skip:  func(s *common) string { return s.pods.NoPods() },
 		Apply: findBehind,
 	}
 }
 
-func findBehind(ctx context.Context, s *Upgrading) error {
+func findBehind(ctx context.Context, s *common) error {
 	servers, err := s.survey.Servers(ctx)
 	if err != nil {
 		return err
@@ -170,9 +173,9 @@ func findBehind(ctx context.Context, s *Upgrading) error {
 
 func addonPhase() phase {
 	p := phases.Lift(addons.Phase(), addonsTask)
-	p.Skip = (*Upgrading).addonsWait
+	p.Skip = (*common).addonsWait
 	for i, addon := range p.Phases {
-		p.Phases[i].Skip = func(s *Upgrading) string {
+		p.Phases[i].Skip = func(s *common) string {
 			if reason := addon.Skip(s); reason != "" {
 				return cmp.Or(s.foreign[addon.Name], reason)
 			}
@@ -184,26 +187,34 @@ func addonPhase() phase {
 
 func addonsRunningPhase() phase {
 	p := phases.Lift(addons.RunningPhase(), addonsTask)
-	p.Skip = skipIf("this run starts no pods of addons", func(s *Upgrading) bool { return s.rollout.DryRun || s.addonsWait() != "" })
+	p.Skip = skipIf("this run starts no pods of addons", func(s *common) bool { return s.dryRun || s.addonsWait() != "" })
 	return p
 }
 
 func journalPhase() phase {
-	p := phases.Lift(claim.JournalPhase(), func(s *Upgrading) *claim.Journal { return &s.Journal })
+	p := phases.Lift(claim.JournalPhase(), func(s *common) *claim.Journal { return &s.Journal })
 	p.Name, p.Title, p.Hidden = "post-upgrade", "record the version on this node", false
-	p.Skip = skipIf("this node has no journal of hactl", func(s *Upgrading) bool { return s.Journal.Record.Use == "" })
+	p.Skip = skipIf("this node has no journal of hactl", func(s *common) bool { return s.Journal.Record.Use == "" })
 	return p
 }
 
+const leavesFilesOut = "this run leaves files out"
+
 func endPhase() phase {
 	p := phases.Lift(rollout.EndPhase(), rolloutTask)
-	p.Skip = skipIf("this run leaves files out", func(s *Upgrading) bool { return s.partial || s.rollout.DryRun })
+	p.Skip = skipIf(leavesFilesOut, func(s *common) bool { return s.dryRun })
+	return p
+}
+
+func endUpgradePhase() phases.Phase[Upgrading] {
+	p := upgradePhase(endPhase())
+	p.Skip = skipIf(leavesFilesOut, func(s *Upgrading) bool { return s.partial || s.dryRun })
 	return p
 }
 
 // addonsWait returns why the addons are not upgraded yet: they may need the new version
 // of every API server.
-func (s *Upgrading) addonsWait() string {
+func (s *common) addonsWait() string {
 	if len(s.behind) > 0 {
 		return "other control planes come first: " + strings.Join(s.behind, ", ")
 	}

@@ -22,7 +22,7 @@ func UpgradePlan(ctx context.Context, a *app.App, in UpgradeInput, notify func(p
 		return nil, err
 	}
 	in.Version = cmp.Or(in.Version, config.DefaultVersion)
-	c, err := upgradeConfig(ctx, m, in, x.own, notify)
+	c, err := x.applyConfig(ctx, in)
 	if err != nil {
 		return nil, err
 	}
@@ -61,7 +61,10 @@ func rehearse(ctx context.Context, a *app.App, in UpgradeInput, p *upgrade.Plan,
 	if err != nil {
 		return err
 	}
-	s, err := x.upgradeTasks(ctx, in)
+	if err := m.LoadJournal(ctx); err != nil {
+		return err
+	}
+	s, err := x.applyTasks(ctx, in)
 	if err != nil {
 		return err
 	}

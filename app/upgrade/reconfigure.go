@@ -140,8 +140,8 @@ func (x *session) reconfigure(ctx context.Context, in ReconfigureInput, change *
 	s.rollout.From, s.rollout.To = change.from, change.to
 	s.rollout.Server, s.rollout.Forget = change.server, change.forget
 	s.Preflight.Extra = append(s.Preflight.Extra, changeChecks(x.m, s.config, change)...)
-	s.Preflight.Extra = append(s.Preflight.Extra, addons.AdmissionCheck(&s.addons), x.effectCheck(s, change))
-	if err := x.readAddons(ctx, s); err != nil {
+	s.Preflight.Extra = append(s.Preflight.Extra, addons.AdmissionCheck(&s.addons), x.effectCheck(&s.common, change))
+	if err := x.readAddons(ctx, &s.common); err != nil {
 		return nil, err
 	}
 	return x.runRollout(ctx, reconfigurePhases(), s)
@@ -149,7 +149,7 @@ func (x *session) reconfigure(ctx context.Context, in ReconfigureInput, change *
 
 // rolloutTasks makes the tasks that begin or follow a rollout, unless they would undo a
 // manual change.
-func (x *session) rolloutTasks(ctx context.Context, in ReconfigureInput, to target, p *rollout.Published) (*Upgrading, error) {
+func (x *session) rolloutTasks(ctx context.Context, in ReconfigureInput, to target, p *rollout.Published) (*configuring, error) {
 	if err := x.mayBegin(ctx, app.Reconfiguration); err != nil {
 		return nil, err
 	}
@@ -176,7 +176,7 @@ func (x *session) rolloutTasks(ctx context.Context, in ReconfigureInput, to targ
 	return s, nil
 }
 
-func (x *session) runRollout(ctx context.Context, list []phase, s *Upgrading) (r *ReconfigureResult, err error) {
+func (x *session) runRollout(ctx context.Context, list []phases.Phase[configuring], s *configuring) (r *ReconfigureResult, err error) {
 	x.title("configuration of " + s.Kubelet.Node.Name)
 	if err := x.run(ctx, list, s); err != nil {
 		return nil, err

@@ -207,7 +207,7 @@ func TestTimerFollows(t *testing.T) {
 	}
 	_, paths, _ := strings.Cut(string(unit), "\nReadWritePaths=")
 	paths, _, _ = strings.Cut(paths, "\n")
-	phases.Walk(refreshPhases(), func(name string, p *phases.Phase[Upgrading]) {
+	phases.Walk(refreshPhases(), func(name string, p *phases.Phase[configuring]) {
 		for _, file := range p.Writes {
 			if strings.HasPrefix(file, "/") && !slices.ContainsFunc(strings.Fields(paths), func(dir string) bool { return strings.HasPrefix(file, strings.TrimPrefix(dir, "-")+"/") }) {
 				t.Errorf("%s cannot write %s: only %s", name, file, paths)

@@ -67,7 +67,7 @@ func normalize[T corev1.Pod | kubeletconfig.KubeletConfiguration](data []byte) (
 }
 
 // render returns what the tasks would write. It changes nothing.
-func (s *Upgrading) render(ctx context.Context) (documents, error) {
+func (s *common) render(ctx context.Context) (documents, error) {
 	files, task := host.NewOverlay(s.Kubelet.Host), s.Kubelet
 	task.Host, task.Healthy = files, assumeHealthy
 	task.Program = nil
@@ -102,13 +102,14 @@ func (x *session) renderConfigs(ctx context.Context, fallbackVersion string, con
 	dry.m, dry.output = app.NewMachine(x.app.Ports, true), silent()
 	defer dry.close()
 	dry.m.API, dry.m.Record = x.m.API, x.m.Record
-	in, all := UpgradeInput{Config: config.UpgradeNode{Etcd: true}}, renderings{}
+	o, all := options{UpgradeNode: config.UpgradeNode{Etcd: true}}, renderings{}
 	for _, cluster := range x.atOwnVersions(ctx, fallbackVersion, configs) {
-		c, err := dry.nodeConfig(ctx, cluster, in)
+		c, err := dry.nodeConfig(ctx, cluster, "", o)
 		if err != nil {
 			return nil, err
 		}
-		s, err := dry.tasks(ctx, c, in)
+		s := &common{NodeTasks: &app.NodeTasks{}}
+		err = dry.fillTasks(ctx, s, c, o)
 		if err == nil && !s.pods.Worker {
 			err = addons.AdoptVersion(ctx, x.m.API, s.addons.Limit, s.addons.Cluster)
 		}

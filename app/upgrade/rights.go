@@ -20,10 +20,22 @@ import (
 // Without it, kubectl logs and exec can fail (github.com/kubernetes/kubeadm/issues/3310).
 const kubeletClientBinding = "kubeadm:apiserver-kubelet-client"
 
+// keepRights makes the first node, which alone writes the rights, keep their manual changes.
+func (x *session) keepRights(ctx context.Context, s *Upgrading, in UpgradeInput) error {
+	if s.pods.Worker {
+		return nil
+	}
+	rights, err := x.editedRights(ctx, s)
+	s.leaveAlone(x.m.API, func(o kube.Object) bool {
+		return s.adopted.Leave(o) || !in.Overwrite && slices.Contains(rights, kube.Title(o))
+	})
+	return err
+}
+
 // editedRights adds kubeadm's roles and bindings that were changed or removed to the manual
 // changes, and returns their titles. They do not depend on the version, so each counts as a whole.
 func (x *session) editedRights(ctx context.Context, s *Upgrading) (titles []string, err error) {
-	objects, dry := kube.NewOverlay(x.m.API), *s
+	objects, dry := kube.NewOverlay(x.m.API), s.common
 	dry.leaveAlone(objects, func(o kube.Object) bool { return !isKubeadmRight(o) || s.adopted.Leave(o) })
 	list := []phase{phases.Lift(publish.ConfigPhase(), publishTask), phases.Lift(token.RightsPhase(), tokenTask)}
 	if err := phases.Run(ctx, list, &dry, phases.Options{Now: x.m.Now}); err != nil {

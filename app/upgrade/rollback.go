@@ -12,8 +12,8 @@ import (
 // Rollback is Upgrade to the version that this control plane had before its last upgrade. It
 // ignores in.Version.
 func Rollback(ctx context.Context, a *app.App, in UpgradeInput, title func(string), notify func(phases.Event)) (*UpgradeResult, error) {
-	list := UpgradeApplyPhases()
-	o, err := app.Options(list, in.Only, in.Config.SkipPhases, notify, a.Now)
+	cmd := applyCommand()
+	o, err := app.Options(cmd.phases, in.Only, in.Config.SkipPhases, notify, a.Now)
 	if err != nil {
 		return nil, err
 	}
@@ -29,7 +29,7 @@ func Rollback(ctx context.Context, a *app.App, in UpgradeInput, title func(strin
 	if in.Version, err = upgrade.PreviousVersion(ctx, x.m.Host, cluster); err != nil {
 		return nil, err
 	}
-	r, err := x.upgrade(ctx, in, list, o)
+	r, err := x.upgrade(ctx, in, cmd, o)
 	if r != nil {
 		r.rolledBack = true
 	}
@@ -37,17 +37,17 @@ func Rollback(ctx context.Context, a *app.App, in UpgradeInput, title func(strin
 }
 
 func backupPhase() phase {
-	p := phases.Lift(upgrade.BackupPhase(), func(s *Upgrading) *upgrade.Backup { return &s.backup })
-	p.Skip = skipIf("a dry run changes nothing", func(s *Upgrading) bool { return s.rollout.DryRun })
+	p := phases.Lift(upgrade.BackupPhase(), func(s *common) *upgrade.Backup { return &s.backup })
+	p.Skip = skipIf("a dry run changes nothing", func(s *common) bool { return s.dryRun })
 	return p
 }
 
-func (x *session) backupTask(s *Upgrading) upgrade.Backup {
+func (x *session) backupTask(s *common) upgrade.Backup {
 	return upgrade.Backup{
 		Task: &s.pods, Now: x.m.Now,
 		KubeletChanges: func(ctx context.Context) (bool, error) {
 			state, err := kubelet.ConfigPhase().Observe(ctx, &s.Kubelet)
-			return state != phases.Done && !s.kubeletStays, err
+			return state != phases.Done, err
 		},
 		Dial: func(ctx context.Context, endpoints []string) (upgrade.Source, func() error, error) {
 			return x.m.DialSource(ctx, x.m.Host, app.StackedCredentials(s.config.Cluster.CertificatesDir), endpoints)

@@ -79,7 +79,7 @@ func recoverServer(ctx context.Context, m *app.Machine, in ReconfigureInput, out
 }
 
 // run runs the phases that only names, or all of the list.
-func (x *session) run(ctx context.Context, list []phase, s *Upgrading, only ...string) error {
+func (x *session) run(ctx context.Context, list []phases.Phase[configuring], s *configuring, only ...string) error {
 	return phases.Run(ctx, list, s, phases.Options{Only: only, Notify: app.Visible(list, x.notify), Now: x.m.Now})
 }
 

@@ -14,20 +14,12 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
-	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/drift"
-	"github.com/hactl/hactl/phases/kubeconfig"
 	"github.com/hactl/hactl/phases/kubelet"
-	"github.com/hactl/hactl/phases/localbalancer"
-	"github.com/hactl/hactl/phases/member"
 	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/prepare"
 	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/renewal"
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/etcdstep"
 	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/token"
 	"github.com/hactl/hactl/phases/upgrade"
 )
 
@@ -63,56 +55,24 @@ type UpgradeInput struct {
 	Mirror, Checksums string
 }
 
-// Upgrading is the data of one run of Upgrade.
-type Upgrading struct {
-	app.NodeTasks
-	certs   renewal.Task
-	member  member.Task
-	pods    upgrade.Task
-	backup  upgrade.Backup
-	publish publish.Task
-	token   token.Task
-	addons  addons.Task
-	local   kubeconfig.Local
-	saving  autosnapshot.Setup // only of Diff
-	rollout rollout.Task
-	moved   localbalancer.Move // only of Apply, Refresh and SetEndpoint
-
-	download *prepare.Task // nil unless the kubelet is fetched
-
-	config   *config.Init // what the tasks share
-	adopted  *drift.Objects
-	partial  bool   // some files do not get the configuration
-	keep     string // why the certificates are not renewed, "" if they are
-	survey   upgrade.Survey
-	target   string
-	emulated string   // the minor version that the cluster emulates, "" if none
-	behind   []string // the nodes whose API servers have another version
-
-	foreign      map[string]string // why hactl leaves addons alone, by addon
-	edits        upgrade.Edits     // the manual changes that an upgrade has found
-	kubeletStays bool              // the kubelet's file is right, and to write it would lose fields
-	unwritable   []string          // those fields, if it has to be written
-}
-
 // Upgrade takes this node to another version of Kubernetes. Title gets the title of the
 // run, notify its events.
 func Upgrade(ctx context.Context, a *app.App, in UpgradeInput, title func(string), notify func(phases.Event)) (*UpgradeResult, error) {
-	list, use := in.command()
-	o, err := app.Options(list, in.Only, in.Config.SkipPhases, notify, a.Now)
+	cmd := in.command()
+	o, err := app.Options(cmd.phases, in.Only, in.Config.SkipPhases, notify, a.Now)
 	if err != nil {
 		return nil, err
 	}
-	x, err := begin(ctx, a, app.Command(use, o.Only), in.access(), output{title, notify})
+	x, err := begin(ctx, a, app.Command(cmd.name, o.Only), in.access(), output{title, notify})
 	if err != nil {
 		return nil, err
 	}
 	defer x.close()
-	if x.own == "" && (in.Version != "" || in.Finish) {
+	if x.own == "" && cmd.begins {
 		return nil, phases.CodeUsage.Fault("an upgrade begins on a control plane, and this node is a worker", nil,
 			"run it on a control plane", "then run on this node: hactl upgrade node")
 	}
-	r, err := x.upgrade(ctx, in, list, o)
+	r, err := x.upgrade(ctx, in, cmd, o)
 	if err == nil && len(o.Only) == 0 {
 		x.updateServices(ctx)
 	}
@@ -121,19 +81,6 @@ func Upgrade(ctx context.Context, a *app.App, in UpgradeInput, title func(string
 
 func (in *UpgradeInput) access() ReconfigureInput {
 	return ReconfigureInput{DryRun: in.Config.DryRun, AllowOutage: in.AllowOutage, Kubeconfig: in.Kubeconfig}
-}
-
-// command returns the phases and the name of the command that the input stands for.
-func (in *UpgradeInput) command() ([]phase, string) {
-	switch {
-	case in.Finish:
-		return UpgradeApplyPhases(), "hactl upgrade finish"
-	case in.EtcdStep:
-		return UpgradeNodePhases(), etcdstep.Command
-	case in.Version != "":
-		return UpgradeApplyPhases(), "hactl upgrade apply"
-	}
-	return UpgradeNodePhases(), "hactl upgrade node"
 }
 
 // withNeeded adds to phases that run alone those that belong to them.
@@ -158,7 +105,7 @@ func withNeeded(only []string) []string {
 	return all
 }
 
-func (x *session) upgrade(ctx context.Context, in UpgradeInput, list []phase, o phases.Options) (*UpgradeResult, error) {
+func (x *session) upgrade(ctx context.Context, in UpgradeInput, cmd command, o phases.Options) (*UpgradeResult, error) {
 	for _, w := range in.Warnings {
 		x.notify(x.m.Warning(w))
 	}
@@ -168,7 +115,10 @@ func (x *session) upgrade(ctx context.Context, in UpgradeInput, list []phase, o 
 	o.Only = withNeeded(o.Only)
 	in.Kubelet = in.Kubelet || slices.Contains(o.Only, kubelet.VersionPhase().Name)
 	in.ReplaceKubelet = in.ReplaceKubelet || slices.Contains(o.Only, downloadPhase().Name)
-	s, err := x.upgradeTasks(ctx, in)
+	if err := x.m.LoadJournal(ctx); err != nil {
+		return nil, err
+	}
+	s, err := cmd.build(x, ctx, in)
 	if err != nil {
 		return nil, err
 	}
@@ -180,12 +130,10 @@ func (x *session) upgrade(ctx context.Context, in UpgradeInput, list []phase, o 
 	if slices.Contains(o.Skip, addons.Phase().Name) {
 		o.Skip = append(o.Skip, addons.RunningPhase().Name)
 	}
-	if in.EtcdStep {
-		x.title("upgrade of " + s.Kubelet.Node.Name + " to etcd " + s.config.Cluster.EtcdTag())
-	} else if len(o.Only) == 0 {
-		x.title("upgrade of " + s.Kubelet.Node.Name + " to Kubernetes " + s.target)
+	if len(o.Only) == 0 {
+		x.title("upgrade of " + s.Kubelet.Node.Name + " to " + s.goal)
 	}
-	if err := phases.Run(ctx, list, s, o); err != nil {
+	if err := phases.Run(ctx, cmd.phases, s, o); err != nil {
 		return nil, err
 	}
 	if err := x.m.NotePatches(ctx, in.Only, in.Config.PatchesDir); err != nil {
@@ -193,7 +141,7 @@ func (x *session) upgrade(ctx context.Context, in UpgradeInput, list []phase, o 
 	}
 	return &UpgradeResult{
 		Node: s.Kubelet.Node.Name, Version: s.target, Kubelet: s.Kubelet.Running(ctx, x.m.API),
-		Etcd: x.runningEtcd(ctx, &s.config.Cluster), EtcdRemaining: x.etcdRemaining(ctx, s),
+		Etcd: x.runningEtcd(ctx, &s.config.Cluster), EtcdRemaining: x.etcdRemaining(ctx, &s.common),
 		Kept:      s.edits.Kept(),
 		Remaining: s.behind, Emulated: s.emulated, DryRun: x.m.Report(), alone: len(o.Only) > 0,
 	}, nil
@@ -218,8 +166,8 @@ func (x *session) judgeWithoutPreflight(ctx context.Context, s *Upgrading, o pha
 // changes nothing.
 func UpgradeDiff(ctx context.Context, a *app.App, in UpgradeInput, notify func(phases.Event)) (*UpgradeResult, error) {
 	in.Config.DryRun, in.Config.RenewCertificates = true, false
-	list, _ := in.command()
-	o, err := app.Options(list, in.Only, append(in.Config.SkipPhases, preflight.UpgradePhase().Name), notify, a.Now)
+	cmd := in.command()
+	o, err := app.Options(cmd.phases, in.Only, append(in.Config.SkipPhases, preflight.UpgradePhase().Name), notify, a.Now)
 	if err != nil {
 		return nil, err
 	}
@@ -229,7 +177,7 @@ func UpgradeDiff(ctx context.Context, a *app.App, in UpgradeInput, notify func(p
 	if err != nil {
 		return nil, err
 	}
-	r, err := x.upgrade(ctx, in, list, o)
+	r, err := x.upgrade(ctx, in, cmd, o)
 	if r != nil {
 		r.diff = true
 	}

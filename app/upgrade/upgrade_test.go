@@ -88,7 +88,8 @@ func TestUpgradeUnanswered(t *testing.T) {
 		time.Sleep(time.Minute) // the kubelet has started everything
 		w.Up.Store(false)
 		told := ""
-		_, err := upgradeConfig(t.Context(), m, UpgradeInput{}, "", func(e phases.Event) { told += e.Reason })
+		x := session{m: m, output: eventsOnly(func(e phases.Event) { told += e.Reason })}
+		_, _, err := x.upgradeConfig(t.Context(), UpgradeInput{})
 		if err == nil {
 			t.Fatal("no error")
 		}
