@@ -69,7 +69,7 @@ func (t *Task) restoreRecord(ctx context.Context, loss lossError) error {
 func (t *Task) recordDeleted(ctx context.Context) error {
 	cm := &corev1.ConfigMap{ObjectMeta: inSystem(rotation.ConfigMap)}
 	err := t.api.Get(ctx, cm)
-	if apierrors.IsNotFound(err) {
+	if apierrors.IsNotFound(err) || apierrors.IsForbidden(err) { // nodes get the right with the first record
 		return lossError(kube.Title(cm) + " was deleted")
 	}
 	return err
