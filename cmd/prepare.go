@@ -38,8 +38,8 @@ func newNodePrepare(h *cli.Program) *cobra.Command {
 			hactl node prepare --role etcd
 
 			# Without Internet access: fill a directory elsewhere, then install from it
-			hactl node prepare --print-urls | wget -x -P releases -i -
-			hactl node prepare --mirror releases --registry-mirror https://registry.example.com
+			hactl node prepare --kubernetes-version v1.37.1 --print-urls | wget -x -P releases -i -
+			hactl node prepare --kubernetes-version v1.37.1 --mirror releases --registry-mirror https://registry.example.com
 		`),
 		RunE: h.Runs(f.run(h)),
 	}

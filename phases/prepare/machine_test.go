@@ -165,7 +165,7 @@ func (m *machine) Exec(_ context.Context, argv ...string) ([]byte, error) {
 		switch last := argv[len(argv)-1]; {
 		case slices.Contains(argv, "install"):
 			for _, name := range argv[slices.Index(argv, "install")+1:] {
-				m.put("/usr/sbin/"+strings.Replace(name, "psmisc", "killall", 1), "")
+				m.put("/usr/sbin/"+strings.NewReplacer("psmisc", "killall", "iputils-arping", "arping", "iputils", "arping").Replace(name), "")
 			}
 		case last == "overlay":
 			m.put("/proc/filesystems", "nodev\toverlay\n")

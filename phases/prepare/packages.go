@@ -45,8 +45,12 @@ func (t *Task) requirements(ctx context.Context) []requirement {
 	if t.balances() {
 		list = append(list, []requirement{
 			{"haproxy", "haproxy", "haproxy"}, {"keepalived", "keepalived", "keepalived"},
-			{"killall", "psmisc", "psmisc"}, {"curl", "curl", "curl"}, {"arping", "iputils-arping", "iputils"},
+			{"killall", "psmisc", "psmisc"}, {"curl", "curl", "curl"},
 		}...)
+		// arping only adds a check, so a machine that needs no other package does without.
+		if t.find(ctx, "keepalived") == "" {
+			list = append(list, requirement{"arping", "iputils-arping", "iputils"})
+		}
 	}
 	return list
 }

@@ -66,10 +66,10 @@ func TestInterruptedAtEachChange(t *testing.T) {
 
 func TestRoles(t *testing.T) {
 	for role, want := range map[Role]string{
-		ControlPlane: "curl haproxy iptables keepalived psmisc containerd runc cni-plugins kubelet kubectl crictl kine",
+		ControlPlane: "curl haproxy iptables ARPING keepalived psmisc containerd runc cni-plugins kubelet kubectl crictl kine",
 		Worker:       "iptables containerd runc cni-plugins kubelet kubectl crictl",
 		EtcdHost:     "etcd",
-		LoadBalancer: "curl haproxy keepalived psmisc",
+		LoadBalancer: "curl haproxy ARPING keepalived psmisc",
 	} {
 		for _, manager := range []string{apt, "dnf"} {
 			m := newMachine(t, manager)
@@ -80,6 +80,7 @@ func TestRoles(t *testing.T) {
 			for _, s := range m.task.Installed {
 				got = append(got, s.Name)
 			}
+			want := strings.Replace(want, "ARPING", map[string]string{apt: "iputils-arping", "dnf": "iputils"}[manager], 1)
 			if strings.Join(got, " ") != want {
 				t.Errorf("%s with %s: installed %s, want %s", role, manager, got, want)
 			}
