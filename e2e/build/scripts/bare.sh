@@ -1,17 +1,18 @@
 # Makes a bare node of the root file system $ROOT and the layer $NODE:
 #   root, layer  the same without Kubernetes software, packet filters and load balancers
-#   debian       an apt repository with the packages that were removed
+#   debian       an apt repository with the packages that were removed, and those that tests add
 #   busybox, docker-registry
 set -eu
 export DEBIAN_FRONTEND=noninteractive
 offered="iptables nftables haproxy keepalived psmisc curl"
+added="apparmor iputils-arping ufw firewalld containerd containernetworking-plugins"
 cp -a "$ROOT" root
 mkdir debian empty layer
 mount -t proc proc root/proc
 cp /etc/resolv.conf root/etc/resolv.conf
 chroot root apt-get -q update
 chroot root apt-get -q purge -y $offered runc conntrack ethtool socat 'nginx*' 'libnginx*'
-chroot root apt-get -q install -y --download-only --no-install-recommends $offered apparmor
+chroot root apt-get -q install -y --download-only --no-install-recommends $offered $added
 for deb in root/var/cache/apt/archives/*.deb; do
 	name=$(chroot root dpkg-deb -f "${deb#root}" Package).deb
 	chroot root dpkg-deb -f "${deb#root}"
