@@ -3,7 +3,6 @@ package check
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -42,7 +41,8 @@ func tryAll(ctx context.Context, limit time.Duration, attempts []attempt) []Path
 	for i, a := range attempts {
 		paths[i], pending[i] = a.with(Unchecked, "interrupted"), i
 	}
-	deadline := time.Now().Add(limit)
+	began := time.Now()
+	deadline := began.Add(limit)
 	for allowed := firstTry; ctx.Err() == nil; allowed = min(2*allowed, longestTry, max(time.Until(deadline), 2*firstTry)) {
 		var group errgroup.Group
 		group.SetLimit(mostTries)
@@ -61,7 +61,9 @@ func tryAll(ctx context.Context, limit time.Duration, attempts []attempt) []Path
 		if len(pending) == 0 || allowed > firstTry && time.Now().After(deadline) {
 			break
 		}
-		phases.Report(ctx, fmt.Sprintf("trying again: %s", describe(paths[pending[0]])))
+		if time.Since(began) > 2*firstTry {
+			phases.Report(ctx, "trying again: "+describe(paths[pending[0]]))
+		}
 		select {
 		case <-ctx.Done():
 		case <-time.After(tryPause):

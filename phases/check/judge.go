@@ -228,7 +228,7 @@ func (r *Result) causesOf(kind Kind, nodes ...string) []Cause {
 // mostShown is how many causes a problem lists.
 const mostShown = 5
 
-// problem takes the causes of the other nodes only if the suspects have no definite one.
+// problem takes the causes of the other nodes only if they are better than those of the suspects.
 func (r *Result) problem(paths []Path, suspects, others []string) Problem {
 	kind := paths[0].Kind
 	p := Problem{Kind: kind, State: Broken, Nodes: slices.Concat(suspects, others)}
@@ -236,7 +236,8 @@ func (r *Result) problem(paths []Path, suspects, others []string) Problem {
 	causes := r.causesOf(kind, append(slices.Clip(suspects), "")...)
 	definite := func(c Cause) bool { return !c.Vague }
 	if !slices.ContainsFunc(causes, definite) {
-		causes = append(causes, r.causesOf(kind, others...)...)
+		hasOwn := len(r.causesOf(kind, suspects...)) > 0
+		causes = append(causes, slices.DeleteFunc(r.causesOf(kind, others...), func(c Cause) bool { return c.Vague && hasOwn })...)
 	}
 	if slices.ContainsFunc(causes, definite) {
 		causes = slices.DeleteFunc(causes, func(c Cause) bool { return c.Vague })

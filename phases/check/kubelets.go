@@ -32,11 +32,17 @@ func UnreachableKubelets(ctx context.Context, api kube.API, nodes []string, limi
 	for i, node := range nodes {
 		group.Go(func() { _, errs[i] = api.Raw(asking, "/api/v1/nodes/"+node+"/proxy/healthz/ping") })
 	}
+	// Silence says something about a kubelet only if the API server answers a later request first.
+	control := make(chan error, 1)
+	late := time.AfterFunc(limit/2, func() {
+		_, err := api.Raw(asking, "/api/v1/namespaces/default")
+		control <- err
+	})
 	group.Wait()
-	// Silence says something about a kubelet only if the API server itself is quick.
-	control, cancel := context.WithTimeout(ctx, limit/20)
-	defer cancel()
-	_, slow := api.Raw(control, "/api/v1/namespaces/default")
+	slow := ctx.Err()
+	if !late.Stop() {
+		slow = <-control
+	}
 	var names []string
 	why := ""
 	for i, err := range errs {

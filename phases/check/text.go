@@ -133,8 +133,11 @@ func (r *Result) Text(w io.Writer) error {
 
 // Summary writes what was checked and what was not, for the result of another command.
 func (r *Result) Summary(p *report.Printer) {
-	if proven := r.proven(); proven != "" {
-		p.Line("Checked on %s: %s.", listNodes(r.Nodes), proven)
+	if proven := r.proven(); len(proven) > 0 {
+		p.Line("Checked on %s:", listNodes(r.Nodes))
+		for row := range slices.Chunk(proven, 3) {
+			p.Line("  %s", strings.Join(row, "; "))
+		}
 	}
 	for _, problem := range r.Problems {
 		p.Line("warning: %s: %s", problem.What, problem.Why)
@@ -164,15 +167,14 @@ func tally(paths []Path) string {
 	return strings.Join(parts, ", ")
 }
 
-// proven names the kinds of paths that were tried and all work, in one line.
-func (r *Result) proven() string {
-	var titles []string
+// proven names the kinds of paths that were tried and all work.
+func (r *Result) proven() (titles []string) {
 	for _, paths := range groupBy(r.Paths, func(p Path) Kind { return p.Kind }) {
 		if works := len(inState(paths, Works)); works > 0 && works+len(inState(paths, Unchecked)) == len(paths) {
 			titles = append(titles, paths[0].Kind.words().title)
 		}
 	}
-	return strings.Join(titles, "; ")
+	return titles
 }
 
 // Err returns nil, or a *phases.Fault with the broken paths. What says what that means for the
