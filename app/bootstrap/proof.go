@@ -20,7 +20,7 @@ import (
 func checkNode(ctx context.Context, a *app.App, c *config.Init, notify func(phases.Event)) (*check.Result, error) {
 	r, err := appcheck.Check(ctx, a, appcheck.Input{OwnNode: true, Limit: min(c.Timeouts.ControlPlane, appcheck.LongestLimit)}, notify)
 	if err == nil {
-		err = r.Err(c.Node.Name + " is part of the cluster, but pods do not work on it as they should")
+		err = r.Blaming(c.Node.Name).Err(c.Node.Name + " is part of the cluster, but pods do not work on it as they should")
 	}
 	if fault, is := errors.AsType[*phases.Fault](err); is {
 		fault.Fixes = append(fault.Fixes, "then check again: hactl check", "init and join can be repeated, and then show their result")

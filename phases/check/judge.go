@@ -1,6 +1,7 @@
 package check
 
 import (
+	"strings"
 	"cmp"
 	"fmt"
 	"slices"
@@ -118,8 +119,8 @@ func (s *Setup) complete(paths []Path) []Path {
 			}
 		}
 	}
-	if len(s.Pods) > 1 && !slices.ContainsFunc(paths, func(p Path) bool { return p.Kind == PodToPod }) {
-		paths = append(paths, Path{Kind: PodToPod}.with(Unchecked, "hactl did not run on a node with a test pod"))
+	if (len(s.Pods) > 1 || len(s.Pods) == 1 && len(inState(s.Paths, Broken)) > 0) && !slices.ContainsFunc(paths, func(p Path) bool { return p.Kind == PodToPod }) {
+		paths = append(paths, Path{Kind: PodToPod}.with(Unchecked, "hactl did not run on a node with a test pod, or no other node got one"))
 	}
 	return merge(paths)
 }
@@ -163,11 +164,18 @@ func forNodes(paths []Path) string {
 	return ""
 }
 
+// NotProbed begins the detail of paths that were prevented by a failure of hactl on their node.
+const NotProbed = "hactl could not send traffic there: "
+
 func prevented(paths []Path) Problem {
 	kind := paths[0].Kind
+	fix := "allow the test pods, or name another place or image for them: hactl check --namespace NAME --image IMAGE"
+	if strings.HasPrefix(paths[0].Detail, NotProbed) {
+		fix = "on that node, as root: hactl check"
+	}
 	return Problem{Kind: kind, State: Prevented, Nodes: endsOf(paths), Finding: phases.Finding{
 		What: "could not check that " + kind.words().title + forNodes(paths), Why: paths[0].Detail,
-		Fix: []string{"allow the test pods, or name another place or image for them: hactl check --namespace NAME --image IMAGE"},
+		Fix: []string{fix},
 	}}
 }
 
@@ -289,4 +297,16 @@ func (r *Result) Since(before *Result) *Result {
 	})
 	fresh.summarize()
 	return fresh
+}
+
+// Blaming returns the result with only those problems that a node can be at fault for. Another node
+// is, if it is the first suspect and this one has a working path of that kind.
+func (r *Result) Blaming(node string) *Result {
+	own := *r
+	own.Problems = slices.DeleteFunc(slices.Clone(r.Problems), func(p Problem) bool {
+		return len(p.Nodes) > 0 && p.Nodes[0] != node && slices.ContainsFunc(r.Paths, func(path Path) bool {
+			return path.Kind == p.Kind && path.State == Works && slices.Contains(path.nodes(), node)
+		})
+	})
+	return &own
 }

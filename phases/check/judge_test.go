@@ -180,3 +180,21 @@ func TestSlowIsNotBroken(t *testing.T) {
 		}
 	})
 }
+
+func TestBrokenPeerFailsNoJoin(t *testing.T) {
+	for _, c := range []struct {
+		nodes  []string
+		broken string
+		fails  bool
+	}{
+		{[]string{"new", "a", "b"}, "a", false},
+		{[]string{"new", "a", "b"}, "new", true},
+		{[]string{"new", "a"}, "a", true}, // nothing shows which of the two it is
+	} {
+		s, seen := mesh(c.nodes, c.nodes[:1], touches(c.broken))
+		s.Nodes = c.nodes[:1]
+		if err := Judge(s, seen).Blaming("new").Err("it fails"); (err != nil) != c.fails {
+			t.Errorf("%s broken among %s: %v", c.broken, c.nodes, err)
+		}
+	}
+}

@@ -103,7 +103,7 @@ type Setup struct {
 	// ID is the name of the Job that owns the objects, and of the Service.
 	ID        string `json:"id"`
 	Namespace string `json:"namespace"`
-	// Nodes are those that the check is about. Pods may have one more, as their peer.
+	// Nodes are those that the check is about. Pods may have two more, as their peers.
 	Nodes []string `json:"nodes"`
 	// Pods are the test pods that run.
 	Pods       []Target `json:"pods"`

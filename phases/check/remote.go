@@ -127,6 +127,11 @@ func (s *starter) reachableServers(ctx context.Context) (servers []apiServer, ot
 			others = append(others, Path{Kind: kind, From: server.node}.with(Unchecked, "this machine does not reach that API server directly"))
 		}
 	}
+	if s.OwnNode { // a server that is down is not this node's fault
+		s.Setup.APIServers = slices.DeleteFunc(s.Setup.APIServers, func(t Target) bool {
+			return !slices.ContainsFunc(servers, func(a apiServer) bool { return a.node == t.Node })
+		})
+	}
 	if len(servers) == 0 {
 		servers = []apiServer{{"", s.API}}
 	}

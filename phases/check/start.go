@@ -1,6 +1,7 @@
 package check
 
 import (
+	"time"
 	"cmp"
 	"context"
 	"errors"
@@ -20,8 +21,12 @@ import (
 	"github.com/hactl/hactl/phases/port/wait"
 )
 
-// mostWrites is how many objects are created or deleted at once.
-const mostWrites = 16
+const (
+	// mostWrites is how many objects are created or deleted at once.
+	mostWrites = 16
+	// peerLimit is how long the check waits for the pod of a peer, whose node may have just failed.
+	peerLimit = 15 * time.Second
+)
 
 // starter is one run of phase start.
 type starter struct {
@@ -223,6 +228,7 @@ func (s *starter) awaitPods(ctx context.Context, nodes []string) error {
 	var pods map[string]corev1.Pod
 	var mu sync.Mutex
 	progress := ""
+	var onlyPeers time.Time // since when the nodes of the check have their pods
 	err := wait.For(ctx, s.Limit, wait.Condition{
 		What: "the test pods run",
 		Check: func(ctx context.Context) (bool, string, error) {
@@ -235,7 +241,10 @@ func (s *starter) awaitPods(ctx context.Context, nodes []string) error {
 			mu.Lock()
 			defer mu.Unlock()
 			progress = fmt.Sprintf("%d of %d", len(nodes)-len(late), len(nodes))
-			return len(late) == 0, progress, nil
+			if slices.ContainsFunc(late, func(n string) bool { return slices.Contains(s.Setup.Nodes, n) }) || onlyPeers.IsZero() {
+				onlyPeers = time.Now()
+			}
+			return len(late) == 0 || time.Since(onlyPeers) > peerLimit, progress, nil
 		},
 		Progress: func(context.Context) string {
 			mu.Lock()

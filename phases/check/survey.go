@@ -114,12 +114,12 @@ func (s *starter) chooseNodes() (chosen []corev1.Node, _ error) {
 			return nil, phases.CodeUsage.Fault(fmt.Sprintf("the cluster has no node %q", name), nil, "list the nodes: hactl status")
 		}
 	}
-	var peer *corev1.Node
+	var peers []corev1.Node
 	closed := map[string][]string{}
 	for _, n := range all {
 		if len(s.Only) > 0 && !slices.Contains(s.Only, n.Name) {
-			if isLinux(n) && kube.NodeReady(n) && (peer == nil || s.rankAsPeer(n) > s.rankAsPeer(*peer)) {
-				peer = &n
+			if isLinux(n) && kube.NodeReady(n) {
+				peers = append(peers, n)
 			}
 			continue
 		}
@@ -140,8 +140,9 @@ func (s *starter) chooseNodes() (chosen []corev1.Node, _ error) {
 		s.Setup.Notes = append(s.Setup.Notes, fmt.Sprintf("ordinary pods do not go to %s: %s", report.Names(names, report.Most), why))
 	}
 	slices.Sort(s.Setup.Notes)
-	if peer != nil && len(chosen) > 0 {
-		chosen = append(chosen, *peer)
+	if len(chosen) > 0 { // with two peers, one that is broken shows as such
+		slices.SortStableFunc(peers, func(a, b corev1.Node) int { return s.rankAsPeer(b) - s.rankAsPeer(a) })
+		chosen = append(chosen, peers[:min(len(peers), neighbors)]...)
 	}
 	return chosen, nil
 }

@@ -85,7 +85,7 @@ func (x *executor) checkAll(ctx context.Context, s plan.Step) error {
 	for _, p := range withoutTaints(r).Problems {
 		if p.State == check.Broken {
 			p.What = "broken since before this run: " + p.What
-		} else if !strings.HasPrefix(p.Why, proof.HostFailed) {
+		} else if !strings.HasPrefix(p.Why, check.NotProbed) {
 			continue // a rule of the cluster, which the result names
 		}
 		x.plan.Broken = append(x.plan.Broken, p.Finding)

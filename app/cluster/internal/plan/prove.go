@@ -67,8 +67,10 @@ func changesCluster(s Stage) bool {
 
 // CheckStep returns the step that checks the cluster, nil if the plan has none.
 func (p *Plan) CheckStep() *Step {
-	if n := len(p.Stages); n > 0 && p.Stages[n-1].Tasks[0].Steps[0].Action == Check {
-		return &p.Stages[n-1].Tasks[0].Steps[0]
+	for _, s := range p.Stages {
+		if step := &s.Tasks[0].Steps[0]; step.Action == Check {
+			return step
+		}
 	}
 	return nil
 }

@@ -19,9 +19,6 @@ import (
 	"github.com/hactl/hactl/phases/check"
 )
 
-// HostFailed begins the reason of paths that were prevented because hactl has failed on their node.
-const HostFailed = "hactl has failed there: "
-
 // Options select what is checked; see check.Task.
 type Options struct {
 	// Nodes are the only ones to check; none means all of the cluster, listed or not.
@@ -98,7 +95,7 @@ func probe(ctx context.Context, f *fleet.Fleet, h *fleet.Host, setup check.Setup
 	}
 	var seen check.Observation
 	for _, kind := range []check.Kind{check.Endpoint, check.PodToPod, check.Service, check.PodToAPI, check.DNS} {
-		seen.Paths = append(seen.Paths, check.Path{Kind: kind, State: check.Prevented, Detail: HostFailed + failure.AsFault(err).What})
+		seen.Paths = append(seen.Paths, check.Path{Kind: kind, State: check.Prevented, Detail: check.NotProbed + failure.AsFault(err).What})
 	}
 	return seen
 }
