@@ -1,6 +1,10 @@
 package cmd
 
 import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -39,7 +43,8 @@ func newApply(h *cli.Program) *cobra.Command {
 			document, so start from the output of hactl config print cluster. Changes that
 			a running cluster cannot make are refused, with advice.
 
-			After an interruption, run the same command again.
+			After an interruption, run the same command again. To change all nodes from your
+			own machine, use hactl cluster apply.
 		`),
 		Example: cli.Examples(`
 			hactl config print cluster > cluster.yaml
@@ -55,6 +60,11 @@ func newApply(h *cli.Program) *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
+			if docs.Hosts != nil && !mayBeControlPlane() {
+				return nil, cli.Usage(cli.Name(file)+" describes a whole cluster, and this machine is not a control plane",
+					"to apply it to all hosts: hactl cluster apply --config "+file,
+					"to see what would be done: hactl cluster plan --config "+file)
+			}
 			if !slices.ContainsFunc(docs.Kinds, func(kind string) bool {
 				return slices.Contains([]string{kubeadm.KindCluster, kubeadm.KindKubelet, kubeadm.KindKubeProxy, kubeadm.KindOwn}, kind)
 			}) {
@@ -69,6 +79,15 @@ func newApply(h *cli.Program) *cobra.Command {
 	cli.Required(c, &file, "config of apply")
 	reconfigureFlags(c.Flags(), &in.ReconfigureInput)
 	return c
+}
+
+// mayBeControlPlane is false only if this machine certainly has neither an API server nor
+// an administrator's kubeconfig.
+func mayBeControlPlane() bool {
+	return slices.ContainsFunc([]string{"manifests/kube-apiserver.yaml", "admin.conf"}, func(name string) bool {
+		_, err := os.Stat(filepath.Join(config.KubernetesDir, name))
+		return !errors.Is(err, fs.ErrNotExist)
+	})
 }
 
 func newNodeRefresh(h *cli.Program) *cobra.Command {

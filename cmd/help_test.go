@@ -60,6 +60,7 @@ func TestHelp(t *testing.T) {
 					t.Errorf("%s --help does not say %q", c.CommandPath(), must)
 				}
 			}
+			checkLayout(t, c, help)
 		})
 	})
 	entries, err := os.ReadDir("testdata/help")

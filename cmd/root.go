@@ -18,7 +18,6 @@ import (
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/config"
 	"github.com/hactl/hactl/cmd/etcd"
-	"github.com/hactl/hactl/cmd/internal/cluster"
 	"github.com/hactl/hactl/cmd/lb"
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/cmd/token"
@@ -34,16 +33,22 @@ func newCommand(h *cli.Program) *cobra.Command {
 		Long: cli.Text(`
 			hactl sets up and maintains highly available Kubernetes control planes.
 
-			It reads kubeadm's configuration files, accepts kubeadm's flags and writes
+			hactl reads kubeadm's configuration files, accepts kubeadm's flags and writes
 			the same files and objects, so that either tool can manage a cluster that
 			the other one created.
 		`),
 		Example: cli.Examples(`
-			# Create a cluster behind a load balancer
+			# Create, change or upgrade a whole cluster from one file, over SSH
+			hactl cluster apply --config cluster.yaml
+
+			# Or node by node: create a cluster behind a load balancer
 			hactl init --control-plane-endpoint lb.example.com:6443 --upload-certs
 
-			# Run a single phase
-			hactl init phase certs apiserver
+			# Prove that it works
+			hactl check
+
+			# Back it up; hactl recover restores the snapshot
+			hactl etcd snapshot save --recipient age1…
 		`),
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -67,14 +72,12 @@ func newCommand(h *cli.Program) *cobra.Command {
 	root.SetErr(h.Err)
 	root.SetUsageFunc(cli.WriteUsage)
 	root.SetHelpFunc(cli.WriteHelp)
-	root.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
-		return cli.Usage(err.Error(), append(cli.SimilarFlag(c, err), cli.SeeHelp(c))...)
-	})
+	root.SetFlagErrorFunc(cli.FlagError)
 	cli.Describe(root.PersistentFlags(), cli.Vars{"output": new(string), "rootfs": &rootfs, "v": new(int), "vmodule": new(string)})
 	for _, name := range []string{"rootfs", "v", "vmodule"} {
 		root.PersistentFlags().Lookup(name).Hidden = true
 	}
-	root.AddCommand(newInit(h), cluster.New(h), newJoin(h), config.New(h), certs.New(h), token.New(h), newReset(h), newUpgrade(h), newStatus(h), newCheck(h), newServices(h), newApply(h), newDiff(h), newEndpoint(h), newEncryption(h), etcd.NewRecover(h), newNode(h), newKubeconfig(h), lb.New(h), etcd.New(h), etcd.NewDatastore(h), newCompletion(h), newVersion(h))
+	root.AddCommand(newInit(h), newCluster(h), newJoin(h), config.New(h), certs.New(h), token.New(h), newReset(h), newUpgrade(h), newStatus(h), newCheck(h), newServices(h), newApply(h), newDiff(h), newEndpoint(h), newEncryption(h), etcd.NewRecover(h), newNode(h), newKubeconfig(h), lb.New(h), etcd.New(h), etcd.NewDatastore(h), newCompletion(h), newVersion(h))
 	cli.RefuseArguments(root)
 	return root
 }

@@ -33,11 +33,11 @@ func noArgs(c *cobra.Command, args []string) error {
 	if len(args) == 0 {
 		return nil
 	}
-	var fixes []string
+	fixes := slices.Clone(pointers[c.CommandPath()+" "+args[0]])
 	if c.SuggestionsMinimumDistance <= 0 {
 		c.SuggestionsMinimumDistance = 2 // cobra's own default
 	}
-	if near := c.SuggestionsFor(args[0]); len(near) > 0 {
+	if near := c.SuggestionsFor(args[0]); len(near) > 0 && len(fixes) == 0 {
 		fixes = append(fixes, "did you mean: "+c.CommandPath()+" "+strings.Join(near, ", "))
 	}
 	return Usage("unknown command or argument: "+args[0], append(fixes, SeeHelp(c))...)

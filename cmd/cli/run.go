@@ -27,8 +27,10 @@ type Streams struct {
 
 // width returns the number of columns of the terminal of Err, 0 if Err is not a
 // terminal.
-func (s Streams) width() int {
-	f, ok := s.Err.(*os.File)
+func (s Streams) width() int { return terminalWidth(s.Err) }
+
+func terminalWidth(w io.Writer) int {
+	f, ok := w.(*os.File)
 	if !ok || os.Getenv("TERM") == "dumb" || !term.IsTerminal(int(f.Fd())) {
 		return 0
 	}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"cmp"
-	"fmt"
 	"io"
 	"strings"
 	"unicode"
@@ -11,64 +10,96 @@ import (
 )
 
 // Every help text ends with the settings and the exit codes.
-const (
-	settingsHelp = `
-Settings, in order of precedence: flags, environment variables (HACTL_NODE_NAME
-  for --node-name), /etc/hactl/config.yaml (keys are flag names), defaults.
-Exit codes:
-`
-	exitCodes = `  0 done   1 failed   2 usage or configuration error   3 preflight check failed
-  4 timed out   5 refused as unsafe   130 interrupted
-`
-	kubeadmExitCodes = `  0 done   1 failed   2 preflight check failed   3 setting not valid   130 interrupted
-`
-)
+const settingsHelp = `Settings, in order of precedence: flags, environment variables (HACTL_NODE_NAME
+for --node-name), /etc/hactl/config.yaml (keys are flag names), defaults.`
 
-// WriteHelp writes the help of a command.
-func WriteHelp(c *cobra.Command, _ []string) {
-	help := c.UsageString()
-	if text := trimmed(cmp.Or(c.Long, c.Short)); text != "" {
-		help = text + "\n\n" + help
-	}
-	if c.Root().Name() == KubeadmName {
-		help = kubeadmWords(help)
-	}
-	io.WriteString(c.OutOrStdout(), help)
+var exitCodes = []string{
+	"0 done", "1 failed", "2 usage or configuration error", "3 preflight check failed",
+	"4 timed out", "5 refused as unsafe", "130 interrupted",
 }
 
-// WriteUsage writes the usage of a command after an error.
+// WriteHelp writes the help of a command, wrapped to the terminal.
+func WriteHelp(c *cobra.Command, _ []string) {
+	out, description := c.OutOrStdout(), trimmed(cmp.Or(c.Long, c.Short))
+	if c.Root().Name() == KubeadmName {
+		io.WriteString(out, kubeadmWords(description+"\n\n"+kubeadmUsage(c)))
+		return
+	}
+	io.WriteString(out, help(c, description, helpWidth(out)))
+}
+
+// WriteUsage writes the help of a command without its description.
 func WriteUsage(c *cobra.Command) error {
+	out, usage := c.OutOrStderr(), kubeadmUsage(c)
+	if c.Root().Name() != KubeadmName {
+		usage = help(c, "", helpWidth(out))
+	}
+	_, err := io.WriteString(out, usage)
+	return err
+}
+
+// help puts first what most readers look for: the examples follow the first paragraph
+// of the description, and its list of phases comes after the flags.
+func help(c *cobra.Command, description string, width int) string {
 	// First, because these two complete the flags that UseLine reads.
 	local, inherited := c.LocalFlags(), c.InheritedFlags()
-	var b strings.Builder
-	b.WriteString("Usage:")
-	if c.Annotations["group"] == "" {
-		b.WriteString("\n  " + c.UseLine())
-	}
-	if c.HasAvailableSubCommands() {
-		b.WriteString("\n  " + c.CommandPath() + " [command]\n\nCommands:")
-		for _, sub := range c.Commands() {
-			if sub.IsAvailableCommand() {
-				fmt.Fprintf(&b, "\n  %-*s %s", sub.NamePadding(), sub.Name(), sub.Short)
-			}
+	var parts []string
+	add := func(heading, text string) {
+		if strings.TrimSpace(text) != "" {
+			parts = append(parts, heading+text)
 		}
 	}
-	if c.HasExample() {
-		b.WriteString("\n\nExamples:\n" + trimmed(c.Example))
+	addLists := func(lists []list) {
+		for _, l := range lists {
+			add(l.title+":\n", table(l.rows, width))
+		}
 	}
-	if local.HasAvailableFlags() {
-		b.WriteString("\n\nFlags:\n" + trimmed(local.FlagUsages()))
+	description, phaseList, _ := strings.Cut(description, "\nPhases:\n")
+	summary, details := firstParagraph(description)
+	add("", reflow(summary, width))
+	add("Examples:\n", wrapComments(c.Example, width))
+	add("Usage:\n", useLines(c))
+	add("", reflow(details, width))
+	addLists(commandLists(c))
+	addLists(flagLists("Flags", local))
+	addLists(flagLists("Global flags", inherited))
+	add("Phases:\n", reflow(phaseList, width))
+	add("", reflow(settingsHelp, width)+"Exit codes:\n"+exitCodeLines(width))
+	return strings.Join(parts, "\n")
+}
+
+// firstParagraph splits a description. A paragraph that ends with a colon keeps what it
+// introduces.
+func firstParagraph(text string) (first, rest string) {
+	first, rest, _ = strings.Cut(text, "\n\n")
+	if strings.HasSuffix(first, ":") && rest != "" {
+		next, after := firstParagraph(rest)
+		return first + "\n\n" + next, after
 	}
-	if inherited.HasAvailableFlags() {
-		b.WriteString("\n\nGlobal flags:\n" + trimmed(inherited.FlagUsages()))
+	return first, rest
+}
+
+func useLines(c *cobra.Command) string {
+	var lines string
+	if c.Annotations["group"] == "" {
+		lines += "  " + c.UseLine() + "\n"
 	}
-	codes := exitCodes
-	if c.Root().Name() == KubeadmName {
-		codes = kubeadmExitCodes
+	if c.HasAvailableSubCommands() {
+		lines += "  " + c.CommandPath() + " [command]\n"
 	}
-	b.WriteString("\n" + settingsHelp + codes)
-	_, err := io.WriteString(c.OutOrStderr(), b.String())
-	return err
+	return lines
+}
+
+func exitCodeLines(width int) string {
+	lines := []string{"  " + exitCodes[0]}
+	for _, code := range exitCodes[1:] {
+		if last := &lines[len(lines)-1]; len(*last+"   "+code) <= width {
+			*last += "   " + code
+		} else {
+			lines = append(lines, "  "+code)
+		}
+	}
+	return strings.Join(lines, "\n") + "\n"
 }
 
 func trimmed(s string) string { return strings.TrimRightFunc(s, unicode.IsSpace) }

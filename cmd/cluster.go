@@ -1,0 +1,51 @@
+package cmd
+
+import (
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hactl/hactl/cmd/cli"
+	"github.com/hactl/hactl/cmd/internal/cluster"
+)
+
+// newCluster returns hactl cluster. Its help has a whole file, because a user of the
+// binary may not have the manual.
+func newCluster(h *cli.Program) *cobra.Command {
+	c := cluster.New(h)
+	c.Long = cli.Text(`
+		Manage a whole cluster from one file, over SSH. To add, replace or upgrade nodes,
+		edit the file and run hactl cluster apply again.
+
+		The file has kubeadm's documents and one Hosts document. Here, three control planes
+		share the free address 10.0.0.100:
+
+		  apiVersion: kubeadm.k8s.io/v1beta4
+		  kind: ClusterConfiguration
+		  kubernetesVersion: v1.37.1
+		  controlPlaneEndpoint: 10.0.0.100:8443
+		  ---
+		  apiVersion: hactl.io/v1alpha1
+		  kind: HighAvailability
+		  loadBalancer: {virtualIP: 10.0.0.100/24}
+		  ---
+		  apiVersion: hactl.io/v1alpha1
+		  kind: Hosts
+		  podNetwork: flannel
+		  openFirewall: true
+		  hosts:
+		  - {name: cp-1, address: 10.0.0.11, role: control-plane}
+		  - {name: cp-2, address: 10.0.0.12, role: control-plane}
+		  - {name: cp-3, address: 10.0.0.13, role: control-plane}
+		  - {name: worker-1, address: 10.0.0.21}
+	`)
+	c.Example = cli.Examples(`
+		hactl cluster plan --config cluster.yaml
+		hactl cluster apply --config cluster.yaml
+		(umask 077; hactl cluster kubeconfig --config cluster.yaml >admin.conf)
+	`)
+	for _, sub := range c.Commands() {
+		sub.Long = strings.ReplaceAll(sub.Long, "docs/cluster.md", "hactl cluster --help")
+	}
+	return c
+}
