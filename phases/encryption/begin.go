@@ -1,7 +1,6 @@
 package encryption
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -106,7 +105,10 @@ func (t *Task) start(ctx context.Context, ring atrest.Keyring) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(t.checkQuota(ctx, stale), t.checkDisk(ctx, stale)); err != nil {
+	if err := t.checkDisk(ctx, stale); err != nil {
+		return err
+	}
+	if err := t.checkQuota(ctx, stale); err != nil {
 		return err
 	}
 	return t.Store().Begin(ctx, r)

@@ -37,25 +37,36 @@ type Space interface {
 	Compact(ctx context.Context) error
 }
 
-// room returns by how many bytes the database may grow.
-func (t *Task) room(ctx context.Context) (int64, error) {
+// room measures by how many bytes the database may grow.
+func (t *Task) room(ctx context.Context, measure func(etcd.Report) int64) (int64, error) {
 	r, err := t.Space.Health(ctx)
 	if err != nil {
 		return 0, fmt.Errorf("read the size of the datastore: %w", err)
 	}
-	return capacity.Room(r), capacity.CheckAlarm(r)
+	return measure(r), capacity.CheckAlarm(r)
 }
 
-// checkQuota refuses to begin a change whose batches would not fit.
+// checkQuota refuses to begin a change whose batches would not fit. If there will be several, it
+// compacts etcd and measures again: the first compaction copies all Secrets of the last minutes
+// that share a page with a superseded revision.
 func (t *Task) checkQuota(ctx context.Context, stale staleSecrets) error {
-	room, err := t.room(ctx)
-	if err != nil || len(stale.sizes) == 0 {
-		return err
+	if len(stale.sizes) == 0 {
+		return nil
 	}
-	if need := roomPerBatch*min(stale.stored(), leastBatch) + scatter*slices.Max(stale.sizes); room < need {
+	need := roomPerBatch*min(stale.stored(), leastBatch) + scatter*slices.Max(stale.sizes)
+	room, err := t.room(ctx, capacity.Room)
+	if err == nil && room >= need && room/roomPerBatch < stale.stored() {
+		phases.Report(ctx, "etcd discards superseded revisions")
+		if err := t.Space.Compact(ctx); err != nil {
+			return phases.CodeUnsafe.Fault("the Secrets fit into etcd's quota only in batches, and etcd cannot be compacted between them", err,
+				"allow the API server's user to compact etcd, or raise --quota-backend-bytes of each member")
+		}
+		room, err = t.room(ctx, capacity.Room)
+	}
+	if err == nil && room < need {
 		return capacity.Short(rewriting, room, need)
 	}
-	return nil
+	return err
 }
 
 // checkDisk runs on each control plane before the Secrets are rewritten: none sees the disks of the others.
@@ -84,7 +95,7 @@ func (s staleSecrets) split(bytes int64) (batch, rest staleSecrets) {
 // not rewritten; err ends the run.
 func (t *Task) rewriteInBatches(ctx context.Context, stale staleSecrets) (refusal, err error) {
 	for all := len(stale.names); ; {
-		room, err := t.room(ctx)
+		room, err := t.room(ctx, capacity.RoomLeft)
 		if err != nil {
 			return nil, err
 		}

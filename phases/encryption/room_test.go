@@ -133,21 +133,38 @@ func (e realEtcd) Update(ctx context.Context, obj kube.Object) error {
 	return nil
 }
 
-func TestRewriteStaysBelowQuota(t *testing.T) {
-	const quota, count, size = 48 << 20, 90, 256 << 10
-	e, ctx := startEtcd(t, quota), t.Context()
+// fill stores Secrets between the revisions of a Lease, and returns the task that rewrites them.
+func (e realEtcd) fill(t *testing.T, count, size int) *Task {
 	for i := range count {
-		if _, err := e.Keys().Put(ctx, fmt.Sprint(Secrets, "default/", i*37%count), strings.Repeat("x", size)); err != nil {
+		_, err := e.Keys().Put(t.Context(), fmt.Sprint(Secrets, "default/", i*37%count), strings.Repeat("x", size))
+		if err == nil && i%5 == 0 {
+			_, err = e.Keys().Put(t.Context(), "lease", "renewed")
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
 	}
-	task := &Task{API: e, Data: e, Space: e, Record: &rotation.Record{Data: map[string]string{dataTo: "hactl-new"}}}
+	return &Task{API: e, Data: e, Space: e, Record: &rotation.Record{Data: map[string]string{dataTo: "hactl-new"}}}
+}
+
+// A database that is more than half full is rewritten, at the latest after the advised defragmentation.
+func TestRewriteStaysBelowQuota(t *testing.T) {
+	e, ctx := startEtcd(t, 64<<20), t.Context()
+	task := e.fill(t, 125, 256<<10)
+	stale, err := findStale(ctx, e, task.to())
+	if err == nil && task.checkQuota(ctx, stale) != nil {
+		r, _ := e.Health(ctx)
+		err = errors.Join(e.Compact(ctx), e.Defragment(ctx, r.Members[0].ID))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 	if err := errors.Join(rewriteSecrets(ctx, task), e.CheckWrite(ctx)); err != nil {
 		t.Fatal(err)
 	}
 
 	// All at once, they fill it. That ends the rewrite without retries.
-	stale, err := findStale(ctx, e, "other")
+	stale, err = findStale(ctx, e, "other")
 	for i := 0; err == nil && i < 3; i++ {
 		err = rewriteAll(ctx, e, stale)
 	}

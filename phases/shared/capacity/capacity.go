@@ -28,6 +28,20 @@ func Usable(quota int64) int64 { return quota - quota/20 }
 // Room returns by how many bytes the database of the fullest member may grow; math.MaxInt64 if
 // there is no quota, as with kine. Free pages do not count, because etcd compares the size of the file.
 func Room(r etcd.Report) int64 {
+	return least(r, func(m etcd.MemberHealth, quota int64) int64 { return Usable(quota) - m.Size })
+}
+
+// RoomLeft is Room for work that has begun. It leaves the cluster's own writes to the free pages,
+// as far as there are some.
+func RoomLeft(r etcd.Report) int64 {
+	const request = 2 << 20 // etcd refuses one that would not fit behind the end of the file
+	return max(Room(r), least(r, func(m etcd.MemberHealth, quota int64) int64 {
+		return min(Usable(quota)-m.InUse, quota-m.Size-request)
+	}))
+}
+
+// least returns the least room among the members that answer and have a quota.
+func least(r etcd.Report, roomOf func(m etcd.MemberHealth, quota int64) int64) int64 {
 	room := int64(math.MaxInt64)
 	for _, m := range r.Members {
 		quota := m.Quota
@@ -35,7 +49,7 @@ func Room(r etcd.Report) int64 {
 			quota = DefaultQuota
 		}
 		if m.Err == nil && quota > 0 {
-			room = min(room, max(0, Usable(quota)-m.Size))
+			room = min(room, max(0, roomOf(m, quota)))
 		}
 	}
 	return room

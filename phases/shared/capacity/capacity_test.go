@@ -26,3 +26,12 @@ func TestRoom(t *testing.T) {
 		}
 	}
 }
+
+func TestRoomLeft(t *testing.T) {
+	for inUse, want := range map[int64]int64{500 << 20: 18 << 20, 945 << 20: 5 << 20, 980 << 20: 0} {
+		r := etcd.Report{Members: []etcd.MemberHealth{{Size: 980 << 20, InUse: inUse, Quota: 1000 << 20}}}
+		if got := RoomLeft(r); got != want {
+			t.Errorf("with %d bytes in use: got %d, want %d", inUse, got, want)
+		}
+	}
+}
