@@ -88,6 +88,17 @@ func (c *Client) Compact(ctx context.Context) error {
 	return nil
 }
 
+// CompactTo discards the revisions that were superseded by then, unless that is done. It returns
+// when one member has freed their space.
+func (c *Client) CompactTo(ctx context.Context, revision int64) error {
+	ctx, cancel := c.bounded(ctx, slowLimit(Report{}))
+	defer cancel()
+	if _, err := c.Keys().Compact(ctx, revision, clientv3.WithCompactPhysical()); err != nil && !is(err, rpctypes.ErrCompacted) {
+		return fmt.Errorf("compact etcd: %w", err)
+	}
+	return nil
+}
+
 // Defragment implements Upkeep.
 func (c *Client) Defragment(ctx context.Context, id uint64) error {
 	s, err := c.surveyForChange(ctx)

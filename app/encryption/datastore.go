@@ -103,6 +103,11 @@ func (d datastore) Compact(ctx context.Context) error {
 	return d.with(ctx, encryption.Secrets, func(s migration.Store, _ string) error { return s.Compact(ctx) })
 }
 
+// CompactInSteps implements encryption.Space.
+func (d datastore) CompactInSteps(ctx context.Context, dir string, bytes int64) error {
+	return d.with(ctx, dir, func(s migration.Store, prefix string) error { return s.CompactInSteps(ctx, prefix, bytes) })
+}
+
 // checkAlarm returns a fault if etcd is full. Later steps report one that does not answer.
 func (d datastore) checkAlarm(ctx context.Context) error {
 	r, _ := d.Health(ctx)

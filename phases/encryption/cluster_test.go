@@ -173,6 +173,8 @@ func (c *cluster) Health(context.Context) (etcd.Report, error) {
 
 func (c *cluster) Compact(context.Context) error { return errors.New("these Secrets fit at once") }
 
+func (c *cluster) CompactInSteps(ctx context.Context, _ string, _ int64) error { return c.Compact(ctx) }
+
 func (c *cluster) record() *rotation.Record {
 	r, err := rotation.Store{API: c.api}.Read(c.t.Context())
 	c.must(err)

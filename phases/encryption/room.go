@@ -35,6 +35,8 @@ type Space interface {
 	Health(ctx context.Context) (etcd.Report, error)
 	// Compact discards all superseded revisions.
 	Compact(ctx context.Context) error
+	// CompactInSteps does the same in steps, each of which copies about that many bytes of a directory.
+	CompactInSteps(ctx context.Context, dir string, bytes int64) error
 }
 
 // room measures by how many bytes the database may grow.
@@ -47,7 +49,7 @@ func (t *Task) room(ctx context.Context, measure func(etcd.Report) int64) (int64
 }
 
 // checkQuota refuses to begin a change whose batches would not fit. If there will be several, it
-// compacts etcd and measures again: the first compaction copies all Secrets of the last minutes
+// compacts etcd and measures again: the first compaction copies the Secrets of the last minutes
 // that share a page with a superseded revision.
 func (t *Task) checkQuota(ctx context.Context, stale staleSecrets) error {
 	if len(stale.sizes) == 0 {
@@ -57,10 +59,11 @@ func (t *Task) checkQuota(ctx context.Context, stale staleSecrets) error {
 	room, err := t.room(ctx, capacity.Room)
 	if err == nil && room >= need && room/roomPerBatch < stale.stored() {
 		phases.Report(ctx, "etcd discards superseded revisions")
-		if err := t.Space.Compact(ctx); err != nil {
+		if err := t.Space.CompactInSteps(ctx, Secrets, room/roomPerBatch); err != nil {
 			return phases.CodeUnsafe.Fault("the Secrets fit into etcd's quota only in batches, and etcd cannot be compacted between them", err,
 				"allow the API server's user to compact etcd, or raise --quota-backend-bytes of each member")
 		}
+		need /= 2 // the batches reuse the pages that it has added
 		room, err = t.room(ctx, capacity.Room)
 	}
 	if err == nil && room < need {

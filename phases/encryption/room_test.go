@@ -1,6 +1,7 @@
 package encryption
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/migration"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/rotation"
 )
@@ -61,7 +62,7 @@ func (c *cluster) fillDisk(p *plane) {
 // realEtcd is the datastore, and an API server that writes with the key "hactl-new".
 type realEtcd struct {
 	kube.API
-	*etcd.Client
+	migration.Store
 }
 
 const newPrefix = "k8s:enc:secretbox:v1:hactl-new:"
@@ -87,7 +88,7 @@ func startEtcd(t *testing.T, quota int64) realEtcd {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = client.Close() })
-	return realEtcd{Client: client}
+	return realEtcd{Store: migration.Store{Client: client}}
 }
 
 func freeAddress(t *testing.T) string {
@@ -100,19 +101,7 @@ func freeAddress(t *testing.T) string {
 }
 
 func (e realEtcd) Each(ctx context.Context, dir string, visit func(string, []byte)) error {
-	r, err := e.Keys().Get(ctx, dir, clientv3.WithPrefix(), clientv3.WithKeysOnly())
-	if err != nil {
-		return err
-	}
-	for _, kv := range r.Kvs {
-		name := strings.TrimPrefix(string(kv.Key), dir)
-		value, err := e.Read(ctx, dir, name)
-		if err != nil {
-			return err
-		}
-		visit(name, value)
-	}
-	return nil
+	return e.Scan(ctx, dir, func(key string, value []byte) { visit(strings.TrimPrefix(key, dir), value) })
 }
 
 func (e realEtcd) Read(ctx context.Context, dir, name string) ([]byte, error) {
@@ -144,20 +133,25 @@ func (e realEtcd) fill(t *testing.T, count, size int) *Task {
 			t.Fatal(err)
 		}
 	}
-	return &Task{API: e, Data: e, Space: e, Record: &rotation.Record{Data: map[string]string{dataTo: "hactl-new"}}}
-}
-
-// A database that is more than half full is rewritten, at the latest after the advised defragmentation.
-func TestRewriteStaysBelowQuota(t *testing.T) {
-	e, ctx := startEtcd(t, 64<<20), t.Context()
-	task := e.fill(t, 125, 256<<10)
-	stale, err := findStale(ctx, e, task.to())
-	if err == nil && task.checkQuota(ctx, stale) != nil {
-		r, _ := e.Health(ctx)
-		err = errors.Join(e.Compact(ctx), e.Defragment(ctx, r.Members[0].ID))
+	r, err := e.Health(t.Context())
+	if err == nil {
+		err = e.Defragment(t.Context(), r.Members[0].ID) // otherwise the size depends on when etcd commits
 	}
 	if err != nil {
 		t.Fatal(err)
+	}
+	return &Task{API: e, Data: e, Space: e, Record: &rotation.Record{Data: map[string]string{dataTo: "hactl-new"}}}
+}
+
+func TestRewriteStaysBelowQuota(t *testing.T) {
+	e, ctx := startEtcd(t, 80<<20), t.Context()
+	task := e.fill(t, 160, 256<<10) // more than half of it
+	stale, err := findStale(ctx, e, task.to())
+	if err := cmp.Or(err, task.checkQuota(ctx, stale)); err != nil {
+		t.Fatal(err)
+	}
+	if r, err := e.Health(ctx); err != nil || r.LargestSize() > 52<<20 {
+		t.Errorf("the first compaction has copied too much at once: %d bytes, %v", r.LargestSize(), err)
 	}
 	if err := errors.Join(rewriteSecrets(ctx, task), e.CheckWrite(ctx)); err != nil {
 		t.Fatal(err)
