@@ -120,6 +120,10 @@ func listed(t *testing.T, r *expiry.Info) {
 // With Within, a certificate that the node needs and lacks fails the check.
 func TestExpirationOfMissing(t *testing.T) {
 	const dir = "/etc/kubernetes/"
+	onlyEtcd := []string{
+		"manifests", "admin.conf", "kubelet.conf", "scheduler.conf", "pki/ca.crt", "pki/apiserver.crt", "pki/etcd/healthcheck-client.crt",
+		"super-admin.conf", "controller-manager.conf", "../../var/lib/kubelet",
+	}
 	for name, c := range map[string]struct {
 		gone []string
 		in   ExpirationInput
@@ -134,7 +138,9 @@ func TestExpirationOfMissing(t *testing.T) {
 			"manifests", "admin.conf", "super-admin.conf", "scheduler.conf", "controller-manager.conf", "pki/etcd", "pki/apiserver.crt",
 			"pki/apiserver-etcd-client.crt", "pki/apiserver-kubelet-client.crt", "pki/front-proxy-client.crt", "pki/front-proxy-ca.crt",
 		}},
-		"NoNode": {gone: []string{"", "../../var/lib/kubelet"}, want: "apiserver"},
+		"EtcdHost":       {gone: onlyEtcd},
+		"BrokenEtcdHost": {gone: append(onlyEtcd, "pki/etcd/server.crt"), want: "etcd-server"},
+		"NoNode":         {gone: []string{"", "../../var/lib/kubelet"}, want: "apiserver"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			apptest.Cluster(t, func(t *testing.T, w *apptest.World) {

@@ -5,7 +5,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -29,7 +28,7 @@ func (c *check) unchecked() (names []string) {
 			return bytes.Contains(manifests, []byte("kube-apiserver"))
 		case path.Ext(name) == ".conf":
 			return bytes.Contains(manifests, []byte(nodefiles.Conf(name)))
-		case strings.HasPrefix(name, "etcd/") && !isNode && c.files["etcd/ca"] != nil: // a service runs the member
+		case (name == "etcd/server" || name == "etcd/peer") && !isNode && c.files["etcd/ca"] != nil: // a service runs the member
 			return true
 		}
 		return bytes.Contains(manifests, []byte(path.Join(c.CertDir, name+".crt")))
