@@ -39,10 +39,9 @@ func TestConformance(t *testing.T) {
 	fatalIf(t, err)
 	f := startFleet(t, nodes.Options{Name: "conformance", Bare: true, ControlPlanes: 3, Workers: 2}, "stacked")
 	f.file += "- {name: worker-2, address: 10.0.0.22}\n"
-	// All nodes share the processors and the disk. If the tests' pods starve etcd, the load
-	// balancers close the suite's connections, and it does not repeat its requests.
+	// All nodes share one disk. If etcd has to wait for it, the load balancers
+	// close the suite's connections, and it does not repeat its requests.
 	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
-		f.Node(name).Prioritize()
 		must(t, f.Node(name), "mount", "-t", "tmpfs", "-o", "mode=700", "etcd", "/var/lib/etcd")
 	}
 	f.change(t, "apply")

@@ -146,13 +146,6 @@ func (n *Node) Resume() error {
 	return n.lab.groups.thaw(n.lab.name, n.name)
 }
 
-// Prioritize gives the node four times the CPU weight of the others, until it goes off.
-func (n *Node) Prioritize() {
-	for _, group := range n.lab.groups.dirs(n.lab.name, n.name) {
-		raiseCPUWeight(group)
-	}
-}
-
 // CutOff disconnects the node's network. Run and the file methods still work, because
 // they do not use the network.
 func (n *Node) CutOff(ctx context.Context) error {
