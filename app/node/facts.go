@@ -59,6 +59,9 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	s.readKubeletVersions(ctx)
 	s.readKubeletExpiry(ctx)
 	s.readEtcdVersion(ctx)
+	s.readEtcdClients(ctx)
+	s.readAdmin(ctx)
+	s.readInstalled(ctx)
 	if in.EtcdLog {
 		s.readLogEnd()
 	}

@@ -67,7 +67,7 @@ func (s *survey) readJournal(ctx context.Context) nodefiles.Record {
 	return *record
 }
 
-var nodeIP = regexp.MustCompile(`--node-ip[= ]([0-9a-fA-F.:]+)`)
+var nodeIP = regexp.MustCompile(`--node-ip[= ]([0-9a-fA-F.:,]+)`)
 
 func (s *survey) readKubelet(ctx context.Context) {
 	for _, file := range []string{nodefiles.Conf("bootstrap-kubelet.conf"), nodefiles.Conf("kubelet.conf")} {
@@ -192,6 +192,8 @@ func (s *survey) pin(file, pem string) string {
 	return certs.Pin(list[0])
 }
 
+var virtualAddress = regexp.MustCompile(`virtual_ipaddress \{\s*([0-9a-fA-F.:]+)`)
+
 func (s *survey) readBalancer(ctx context.Context) {
 	lb := &s.LoadBalancer
 	for _, p := range []loadbalancer.Program{loadbalancer.HAProxy, loadbalancer.Nginx, loadbalancer.Keepalived} {
@@ -200,8 +202,11 @@ func (s *survey) readBalancer(ctx context.Context) {
 			continue
 		}
 		s.balancers = append(s.balancers, p.Unit())
+		if address := virtualAddress.FindSubmatch(data); address != nil {
+			lb.VirtualIP = string(address[1])
+		}
 		if p.Balances() {
-			lb.Installed = true
+			lb.Installed, lb.Port = true, lbfiles.Port(data)
 			for _, server := range lbfiles.Servers(data) {
 				lb.Servers = append(lb.Servers, server.String())
 			}

@@ -58,6 +58,12 @@ type Facts struct {
 	// OnTrial says that a command has replaced a manifest, and has not seen it work yet.
 	OnTrial bool `json:"onTrial,omitempty"`
 
+	// EtcdClients are the addresses of other machines that are connected to the member of an etcd host.
+	EtcdClients []string `json:"etcdClients,omitempty"`
+	// Hactl is the one at InstallPath, unless that is the one which reports these facts.
+	Hactl Build `json:"hactl,omitzero"`
+
+	Cluster      Cluster      `json:"cluster,omitzero"`
 	Kubelet      Kubelet      `json:"kubelet,omitzero"`
 	Etcd         Etcd         `json:"etcd,omitzero"`
 	LoadBalancer LoadBalancer `json:"loadBalancer,omitzero"`
@@ -71,6 +77,13 @@ type Facts struct {
 	// Problems lists what could not be read. A machine with problems may not be as bare as
 	// the other fields suggest.
 	Problems []string `json:"problems,omitempty"`
+}
+
+// Cluster is what a control plane's admin.conf says.
+type Cluster struct {
+	Name string `json:"name,omitempty"`
+	// Server is a URL.
+	Server string `json:"server,omitempty"`
 }
 
 // Kubelet describes a machine's kubelet.
@@ -107,4 +120,7 @@ type LoadBalancer struct {
 	Running bool `json:"running,omitempty"`
 	// Servers are NAME=ADDRESS:PORT.
 	Servers []string `json:"servers,omitempty"`
+	// Port is where it listens, and VirtualIP the address that Keepalived holds for it.
+	Port      uint16 `json:"port,omitempty"`
+	VirtualIP string `json:"virtualIP,omitempty"`
 }

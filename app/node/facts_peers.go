@@ -1,0 +1,71 @@
+package node
+
+import (
+	"context"
+	"debug/buildinfo"
+	"encoding/binary"
+	"encoding/hex"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+)
+
+// readAdmin reads what a control plane knows of its cluster without the API.
+func (s *survey) readAdmin(ctx context.Context) {
+	if s.Role != nodeinfo.ControlPlane {
+		return
+	}
+	// An administrator may have removed or replaced the file, which is not a problem of the node.
+	if k, err := nodefiles.ReadKubeconfig(ctx, s.m.Host, nodefiles.Conf("admin.conf")); err == nil && k.Cluster != nil {
+		s.Cluster = nodeinfo.Cluster{Name: k.Contexts[k.CurrentContext].Cluster, Server: k.Cluster.Server}
+	}
+}
+
+// readEtcdClients reads the kernel's established connections to etcd's client port; see proc_net(5).
+func (s *survey) readEtcdClients(ctx context.Context) {
+	const clientPort, established = ":094B", "01"
+	if s.Role != nodeinfo.EtcdHost {
+		return
+	}
+	for line := range strings.Lines(s.text(ctx, "/proc/net/tcp") + "\n" + s.text(ctx, "/proc/net/tcp6")) {
+		f := strings.Fields(line)
+		if len(f) < 4 || !strings.HasSuffix(f[1], clientPort) || f[3] != established {
+			continue
+		}
+		if client := kernelAddress(f[2]); client.IsGlobalUnicast() && !slices.Contains(s.Addresses, client.String()) {
+			s.EtcdClients = append(s.EtcdClients, client.String())
+		}
+	}
+	slices.Sort(s.EtcdClients)
+	s.EtcdClients = slices.Compact(s.EtcdClients)
+}
+
+// kernelAddress reads ADDRESS:PORT in hexadecimal, in which each 32 bits have the machine's byte order.
+func kernelAddress(text string) netip.Addr {
+	digits, _, _ := strings.Cut(text, ":")
+	raw, _ := hex.DecodeString(digits) // anything else has no valid length
+	for i := 0; i+4 <= len(raw); i += 4 {
+		binary.NativeEndian.PutUint32(raw[i:], binary.BigEndian.Uint32(raw[i:]))
+	}
+	address, _ := netip.AddrFromSlice(raw)
+	return address.Unmap()
+}
+
+// readInstalled describes the installed hactl, unless that is the one which runs.
+func (s *survey) readInstalled(ctx context.Context) {
+	if own, _ := os.Executable(); own == nodeinfo.InstallPath || !nodefiles.Any(ctx, s.m.Host, nodeinfo.InstallPath) {
+		return
+	}
+	version, err := s.probe(ctx, nodeinfo.InstallPath, "version", "--output", "short")
+	if err != nil { // a damaged copy is worth replacing
+		return
+	}
+	s.Hactl.Version = version
+	if info, err := buildinfo.ReadFile(nodeinfo.InstallPath); err == nil {
+		s.Hactl.Committed = nodeinfo.CommitTime(info)
+	}
+}
