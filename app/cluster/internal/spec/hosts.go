@@ -21,6 +21,12 @@ var destination = regexp.MustCompile(`^[\w:][\w.@:/\[\]-]{0,254}$`)
 // IsDestination reports whether a text may be passed to ssh as a destination or a user.
 func IsDestination(s string) bool { return destination.MatchString(s) && !strings.Contains(s, "@-") }
 
+// withPort matches [USER@]HOST:PORT, which ssh would take for the name of a host.
+var withPort = regexp.MustCompile(`^([^:/]+|[^:/]*\[.+\]):\d+$`)
+
+// HasPort reports whether a destination has a port, but lacks the ssh:// that this needs.
+func HasPort(s string) bool { return withPort.MatchString(s) }
+
 // IsName reports whether a text can name a host.
 func IsName(s string) bool { return len(validation.IsDNS1123Subdomain(s)) == 0 }
 
@@ -68,6 +74,8 @@ func (l *loader) readHost(at string, w wire.Host) Host {
 	if w.SSH != "" && !IsDestination(w.SSH) {
 		l.problem(at+".ssh", "write [USER@]HOST or ssh://[USER@]HOST:PORT; options belong in ssh.configFile",
 			"%q is not an SSH destination", w.SSH)
+	} else if HasPort(w.SSH) {
+		l.problem(at+".ssh", "write ssh://"+w.SSH, "ssh takes a port only in a URL")
 	}
 	if w.Node != nil {
 		h.registration = *w.Node

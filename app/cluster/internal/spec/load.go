@@ -32,6 +32,8 @@ func Load(source, dir string, data []byte) (*Spec, error) {
 		l.takeDefaults()
 		l.checkRegistrations()
 		l.checkSubnets()
+		l.checkUsable()
+		l.checkKeys()
 	case err == nil: // otherwise, the document may only be unreadable
 		l.problem("", "start from a file in docs/examples, or from: hactl cluster import HOST",
 			"needs a ClusterConfiguration and a Hosts document")
@@ -79,6 +81,7 @@ func (l *loader) problem(path, fix, format string, args ...any) {
 func (l *loader) addProblems(e *kubeadm.Error) {
 	l.Documents.Locate(l.problems)
 	decoded := e.Problems
+	addHints(decoded)
 	for _, p := range l.problems {
 		follows := func(d config.Problem) bool { return d.Path != "" && strings.HasPrefix(p.Path+".", d.Path+".") }
 		if !slices.ContainsFunc(decoded, follows) {

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"net/url"
+	"os"
 	"path"
 	"path/filepath"
 	"slices"
@@ -111,6 +112,11 @@ func (l *loader) readFile(at, name string) File {
 }
 
 func (l *loader) local(name string) string {
+	if rest, inHome := strings.CutPrefix(name, "~/"); inHome {
+		if home, err := os.UserHomeDir(); err == nil {
+			return filepath.Join(home, rest)
+		}
+	}
 	if filepath.IsAbs(name) {
 		return name
 	}

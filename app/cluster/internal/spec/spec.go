@@ -58,6 +58,8 @@ type Spec struct {
 	Warnings []string
 	// Unbuildable says why no new cluster can be made of the file.
 	Unbuildable []config.Problem
+	// Unjoinable has those of these problems that keep a host from joining a running cluster, by its name.
+	Unjoinable map[string][]config.Problem
 	// Documents are the decoded documents, which know their places in the file.
 	Documents *kubeadm.Documents
 
@@ -99,7 +101,7 @@ func (s *Spec) Present(roles ...Role) []Host {
 // FilesOf returns the files that a host gets.
 func (s *Spec) FilesOf(h Host) []File {
 	return slices.DeleteFunc(slices.Clone(s.Files), func(f File) bool {
-		return h.Absent || f.Role != "" && f.Role != h.Role
+		return h.Absent || f.Role != "" && f.Role != h.Role || s.withholds(f, h.Role)
 	})
 }
 
@@ -118,3 +120,6 @@ func (s *Spec) SourceFlags() (flags []string) {
 	}
 	return flags
 }
+
+// Stacked reports whether the control planes have the cluster's data in their own etcd.
+func (s *Spec) Stacked() bool { return s.Cluster.Etcd.External == nil && s.Cluster.Datastore == nil }

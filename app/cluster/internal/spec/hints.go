@@ -1,0 +1,35 @@
+package spec
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/hactl/hactl/config"
+)
+
+const sshSpelling = "write ssh: USER@HOST, or ssh: ssh://USER@HOST:PORT; a key belongs in ssh.configFile"
+
+// hints say what to write instead of the fields that other installers have, by path without indexes.
+var hints = map[string]string{
+	"hosts.labels":      "use nodeRegistration: {kubeletExtraArgs: [{name: node-labels, value: KEY=VALUE}]}",
+	"hosts.taints":      "use nodeRegistration: {taints: [{key: KEY, effect: NoSchedule}]}",
+	"hosts.state":       "to remove a host, write absent: true",
+	"hosts.ssh":         sshSpelling,
+	"hosts.port":        sshSpelling,
+	"hosts.user":        sshSpelling,
+	"ssh.keyPath":       "load the key with ssh-add, or name it as IdentityFile in ssh.configFile",
+	"ssh.port":          "set Port in ssh.configFile, or give each host ssh: ssh://HOST:PORT",
+	"kubernetesVersion": "write an exact version such as v1.37.1",
+}
+
+var index = regexp.MustCompile(`\[\d+\]`)
+
+// addHints replaces the decoder's advice where it knows less than this package.
+func addHints(decoded []config.Problem) {
+	for i, p := range decoded {
+		if hint := hints[index.ReplaceAllString(p.Path, "")]; hint != "" &&
+			(strings.Contains(p.What, "does not have field") || strings.HasPrefix(p.What, "expected a string")) {
+			decoded[i].Fix = hint
+		}
+	}
+}
