@@ -25,8 +25,8 @@ func pull(ctx context.Context, image, arch, mirror string) (v1.Image, error) {
 		return nil, err
 	}
 	var options []name.Option
+	origin, path, _ := strings.Cut(image, "/")
 	if mirror != "" {
-		_, path, _ := strings.Cut(image, "/")
 		image = via.Host + "/" + path
 	}
 	if via.Scheme == "http" {
@@ -37,7 +37,7 @@ func pull(ctx context.Context, image, arch, mirror string) (v1.Image, error) {
 		return nil, err
 	}
 	network := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dial}
-	img, err := remote.Image(ref, remote.WithContext(ctx), remote.WithTransport(transport{network, via}),
+	img, err := remote.Image(ref, remote.WithContext(ctx), remote.WithTransport(transport{network, via, origin}),
 		remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithPlatform(v1.Platform{OS: "linux", Architecture: arch}))
 	if err != nil {
 		return nil, err
@@ -50,16 +50,31 @@ func pull(ctx context.Context, image, arch, mirror string) (v1.Image, error) {
 	return img, err
 }
 
+// pullFix returns the advice for an error of pull.
+func pullFix(err error) string {
+	// The library has no type for it (go-containerregistry v0.22.1, transport/bearer.go).
+	if strings.Contains(err.Error(), "is a private or link-local address") {
+		return "let the registry name its token server by a DNS name, not by a private IP address"
+	}
+	return "check its name; a private registry needs a login in ~/.docker/config.json"
+}
+
 // transport asks a mirror as containerd does. It refuses plain HTTP elsewhere, to which the
 // library would fall back for private addresses.
 type transport struct {
 	network http.RoundTripper
 	mirror  *url.URL
+	// origin is the registry that the image names.
+	origin string
 }
 
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Host == t.mirror.Host && strings.HasPrefix(r.URL.Path, "/v2/") {
 		r = r.Clone(r.Context())
+		if query := r.URL.Query(); r.URL.Path != "/v2/" && t.origin != t.mirror.Host && !query.Has("ns") {
+			// A mirror of several registries routes by it (containerd v2, core/remotes/docker/resolver.go).
+			r.URL.RawQuery = strings.TrimPrefix(r.URL.RawQuery+"&ns="+url.QueryEscape(t.origin), "&")
+		}
 		r.URL.Scheme = t.mirror.Scheme
 		r.URL.Path = strings.TrimSuffix(strings.TrimSuffix(t.mirror.Path, "/"), "/v2") + r.URL.Path
 	}

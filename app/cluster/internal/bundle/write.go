@@ -88,8 +88,7 @@ func (w *writer) add(ctx context.Context, d Demand) error {
 	}
 	for _, name := range n.images {
 		if err := w.addImage(ctx, name, d.Arch); err != nil {
-			return phases.CodeFailed.Fault("cannot copy the image "+name+" for "+d.Arch, errors.New(phases.Foreign(err.Error())),
-				"check its name; a private registry needs a login in ~/.docker/config.json")
+			return phases.CodeFailed.Fault("cannot copy the image "+name+" for "+d.Arch, errors.New(phases.Foreign(err.Error())), pullFix(err))
 		}
 	}
 	return nil

@@ -16,7 +16,16 @@ var (
 	ErrSilent = errors.New("no answer")
 	// ErrDisconnected means that the outcome of a command is unknown. It may still be running.
 	ErrDisconnected = errors.New("the connection was lost")
+	// ErrCredentials is in the fault of a host that has refused the user's key or password.
+	ErrCredentials = errors.New("wrong credentials")
 )
+
+// Denied returns an error with the text of why that is ErrCredentials.
+func Denied(why error) error { return denied{why} }
+
+type denied struct{ error }
+
+func (denied) Is(target error) bool { return target == ErrCredentials }
 
 // Dialer connects to hosts. It is safe for concurrent use.
 type Dialer interface {

@@ -2,6 +2,7 @@ package ssh
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,7 +52,9 @@ func (c *conn) Close() {
 func (c *conn) Run(ctx context.Context, r remote.Command) (int, error) {
 	// Without the socket, ssh would open a connection of its own; ProxyCommand prevents that.
 	ssh := command(ctx, "-F", os.DevNull, "-S", c.socket, "-oProxyCommand=false", "--", "host", c.sudo+script(r.Argv...))
-	ssh.Stdout, ssh.Stderr = &afterMarker{to: r.Stdout}, r.Stderr
+	var stderr remote.Tail
+	stdout := &afterMarker{to: r.Stdout}
+	ssh.Stdout, ssh.Stderr = stdout, io.MultiWriter(&stderr, cmp.Or(r.Stderr, io.Discard))
 	stdin, err := ssh.StdinPipe()
 	if err != nil {
 		return 0, fmt.Errorf("run ssh: %w", err)
@@ -69,6 +72,8 @@ func (c *conn) Run(ctx context.Context, r remote.Command) (int, error) {
 		return 0, nil
 	case ctx.Err() != nil:
 		return 0, context.Cause(ctx)
+	case code == exitUnknown && !stdout.passed && strings.Contains(stderr.String(), refusedSession):
+		return 0, tooFewSessions()
 	case code == exitUnknown:
 		return 0, remote.ErrDisconnected
 	case code > 0:
@@ -108,10 +113,11 @@ func (c *conn) becomeRoot(ctx context.Context, password config.Secret) error {
 		}
 		why = stderr.String()
 	}
-	if password != "" {
-		why = strings.ReplaceAll(why, password.Reveal(), password.String())
+	if password == "" {
+		return phases.CodePreflight.Fault("cannot become root", errors.New(phases.Foreign(why)), fix)
 	}
-	return phases.CodePreflight.Fault("cannot become root", errors.New(phases.Foreign(why)), fix)
+	why = strings.ReplaceAll(why, password.Reveal(), password.String())
+	return phases.CodePreflight.Fault("cannot become root", remote.Denied(errors.New(phases.Foreign(why))), fix)
 }
 
 // afterMarker drops everything up to the marker's line. Both to and found may be nil.

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -117,10 +118,10 @@ func (d *Dialer) login(ctx context.Context, destination string, connect time.Dur
 	}
 	lifetime, hangUp := context.WithCancel(context.WithoutCancel(ctx))
 	c := &conn{socket: filepath.Join(dir, "socket"), hangUp: hangUp, closed: make(chan struct{})}
-	ready, stderr := make(chan struct{}), &remote.Tail{}
+	ready, stdout, stderr := make(chan struct{}), &remote.Tail{}, &remote.Tail{}
 	flags := append(d.flags(destination), fmt.Sprintf("-oConnectTimeout=%.0f", connect.Seconds()))
 	master := command(lifetime, append(flags, "-M", "-S", c.socket, "--", destination, script("cat"))...)
-	master.Stdout, master.Stderr = &afterMarker{found: func() { close(ready) }}, stderr
+	master.Stdout, master.Stderr = io.MultiWriter(stdout, &afterMarker{found: func() { close(ready) }}), stderr
 	go func() {
 		defer close(c.closed)
 		if _, err = master.StdinPipe(); err == nil {
@@ -140,7 +141,7 @@ func (d *Dialer) login(ctx context.Context, destination string, connect time.Dur
 	if master.Process == nil {
 		return nil, phases.CodePreflight.Fault("cannot start ssh", err, "install the OpenSSH client")
 	}
-	return nil, loginError(destination, stderr.String())
+	return nil, loginError(append(d.loginFlags(destination), destination), stdout.String(), stderr.String())
 }
 
 func (d *Dialer) flags(destination string) []string {
@@ -154,6 +155,11 @@ func (d *Dialer) flags(destination string) []string {
 		"-oControlPersist=no", "-oRemoteCommand=none",
 		"-oServerAliveInterval=5", "-oServerAliveCountMax=4",
 	}
+	return append(flags, d.loginFlags(destination)...)
+}
+
+// loginFlags are those that decide where and as whom ssh logs in.
+func (d *Dialer) loginFlags(destination string) (flags []string) {
 	if d.options.ConfigFile != "" {
 		flags = append(flags, "-F", d.options.ConfigFile)
 	}

@@ -1,0 +1,40 @@
+package bundle
+
+import (
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+)
+
+func TestMirrorLearnsTheRegistry(t *testing.T) {
+	t.Setenv("HOME", t.TempDir()) // without logins
+	asked := make(chan string, 10)
+	mirror := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v2/" {
+			asked <- r.URL.RequestURI()
+			http.NotFound(w, r)
+		}
+	}))
+	defer mirror.Close()
+	if _, err := pull(t.Context(), "registry.k8s.io/pause:3.10", "amd64", mirror.URL); err == nil || len(asked) == 0 {
+		t.Fatalf("the mirror was not asked: %v", err)
+	}
+	if got, want := <-asked, "/v2/pause/manifests/3.10?ns=registry.k8s.io"; got != want {
+		t.Errorf("the mirror got %s, want %s", got, want)
+	}
+}
+
+func TestPrivateTokenServerIsNamed(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	tokens := httptest.NewServer(http.NotFoundHandler())
+	defer tokens.Close()
+	mirror := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("WWW-Authenticate", `Bearer realm="`+tokens.URL+`/token"`)
+		w.WriteHeader(http.StatusUnauthorized)
+	}))
+	defer mirror.Close()
+	if _, err := pull(t.Context(), "registry.k8s.io/pause:3.10", "amd64", mirror.URL); err == nil || !strings.Contains(pullFix(err), "DNS name") {
+		t.Errorf("the advice blames the login: %v", err)
+	}
+}
