@@ -40,7 +40,7 @@ func TestFleetPair(t *testing.T) {
 		f.change(t, "apply --emulate", "emulates")
 		kubectl(t, cp, "create", "namespace", "meanwhile")
 		during := kubectl(t, cp, "get", "--raw", "/version")
-		earlier.change(t, "apply")
+		earlier.change(t, "apply --allow-downgrade", "warning: downgrade")
 		kubectl(t, cp, "get", "namespace", "meanwhile")
 		if after := kubectl(t, cp, "get", "--raw", "/version"); !strings.Contains(during, to) || !strings.Contains(after, from) {
 			t.Errorf("the API server was %s, and is %s", during, after)

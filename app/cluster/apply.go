@@ -4,11 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
 )
 
 // Plan returns what Apply would do. It takes no lock, and leaves nothing behind on the hosts.
@@ -35,12 +37,13 @@ func (in Input) apply() operation {
 // converged plans again: commands that succeed do not prove that the cluster matches the file.
 func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error {
 	in.Lost = nil
+	status, _ := awaitEndpoint(ctx, f, r.Observers) // the new plan says what is wrong
 	rest, err := in.decide(ctx, f, in.apply())
 	if err != nil {
 		return err
 	}
 	r.Skipped, r.Notes = append(rest.Skipped, r.Broken...), append(rest.Notes, r.Caveats...)
-	if status, _, err := observe.Status(ctx, f.Select(rest.Observers)); err == nil {
+	if status != nil {
 		r.Cluster = summarize(in.Spec, status)
 	}
 	if rest.CheckStep() != nil { // the result says why nodes are still unchecked
@@ -55,4 +58,19 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 	}
 	return phases.CodeFailed.Fault("all steps have run, but the cluster still differs from the file", errors.Join(left...),
 		"see what is left: hactl cluster plan")
+}
+
+// endpointTimeout gives a load balancer the time to notice a change.
+const endpointTimeout = time.Minute
+
+// awaitEndpoint returns a status in which the endpoint works, or else the last one.
+func awaitEndpoint(ctx context.Context, f *fleet.Fleet, planes []string) (status *health.Status, err error) {
+	err = fleet.Retry(ctx, endpointTimeout, func() (again bool, err error) {
+		status, _, err = observe.Status(ctx, f.Select(planes))
+		return err == nil && plan.DeadEndpoint(status) != nil, err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return status, nil
 }

@@ -195,6 +195,7 @@ func TestExternalHostsAreReplaced(t *testing.T) {
 		s.apply().exits(5, "--lost etcd-1").unchanged()
 		s.in.Lost = []string{"etcd-1"}
 		s.apply().exits(0).ran("etcd-2: etcd remove etcd-1", "etcd-1: etcd join")
+		s.in.Lost = nil
 		for prefix, role := range map[string]string{"etcd": "etcd", "lb": "load-balancer", "cp": "control-plane"} {
 			s.add(prefix+"-4", role)
 			s.markAbsent(prefix + "-1")

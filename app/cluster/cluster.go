@@ -10,12 +10,14 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/bundle"
 	"github.com/hactl/hactl/app/cluster/internal/execute"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/remote/ssh"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
@@ -40,6 +42,10 @@ type Input struct {
 	Limit []string
 	// Confirm gets a plan that has steps. If it returns an error, nothing is changed.
 	Confirm func(context.Context, *Result) error
+	// AllowDowngrade accepts the Downgrades of a plan. Without it, ConfirmDowngrade is asked after
+	// Confirm; if that is nil too, such a plan is refused.
+	AllowDowngrade   bool
+	ConfirmDowngrade func(context.Context, *Result) error
 
 	bundle *bundle.Bundle // see UseBundle
 }
@@ -60,7 +66,18 @@ func (in Input) connect(ctx context.Context) (*fleet.Fleet, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fleet.Connect(ctx, hosts, in.Access)
+	// Its address may be another machine's by now, or the machine may be in other hands.
+	givenUp := func(h spec.Host) bool { return h.Absent && slices.Contains(in.Lost, h.Name) }
+	f, err := fleet.Connect(ctx, slices.DeleteFunc(slices.Clone(hosts), givenUp), in.Access)
+	if err != nil {
+		return nil, err
+	}
+	for _, h := range hosts {
+		if givenUp(h) {
+			f.Silent[h.Name] = fmt.Errorf("%w: it is absent and lost, so it was not contacted", remote.ErrSilent)
+		}
+	}
+	return f, nil
 }
 
 func (in Input) limited() ([]spec.Host, error) {
@@ -93,11 +110,7 @@ func (in Input) change(ctx context.Context, op operation) (*Result, error) {
 		return nil, err
 	}
 	defer f.Close(ctx)
-	needed := len(in.Spec.Present(spec.ControlPlane))/2 + 1
-	if op.minority {
-		needed = 0
-	}
-	lock := f.NewLock(operator(), needed)
+	lock := in.newLock(f, op)
 	defer lock.Release()
 	if err := lock.Acquire(ctx); err != nil {
 		return nil, err
@@ -106,7 +119,7 @@ func (in Input) change(ctx context.Context, op operation) (*Result, error) {
 	if err != nil || len(r.Stages) == 0 {
 		return r, err
 	}
-	if err := in.Confirm(ctx, r); err != nil {
+	if err := in.confirm(ctx, r); err != nil {
 		return nil, err
 	}
 	if !lock.Intact() { // as after a laptop has slept
@@ -124,6 +137,43 @@ func (in Input) change(ctx context.Context, op operation) (*Result, error) {
 		err = op.verify(ctx, f, r)
 	}
 	return r, err
+}
+
+// newLock returns a lock that needs most of the control planes that are not lost.
+func (in Input) newLock(f *fleet.Fleet, op operation) *fleet.Lock {
+	var staying int
+	var missing []string
+	planes := in.Spec.Present(spec.ControlPlane)
+	for _, h := range planes {
+		if !slices.Contains(in.Lost, h.Name) {
+			staying++
+		}
+		if f.Host(h.Name) == nil {
+			missing = append(missing, h.Name)
+		}
+	}
+	needed, lost := staying/2+1, strings.Join(missing, ",")
+	fix := "if they are gone for good, set absent: true for " + lost + " and run: hactl cluster apply --lost " + lost
+	if in.Spec.Stacked() {
+		needed, fix = cmp.Or(staying, len(planes))/2+1, "if they are gone for good: hactl cluster recover --lost "+cmp.Or(lost, "NAME,…")
+	}
+	if op.minority {
+		needed = 0
+	}
+	return f.NewLock(operator(), needed, fix)
+}
+
+// confirm asks for the plan, and separately for its downgrades.
+func (in Input) confirm(ctx context.Context, r *Result) error {
+	downgrades := len(r.Downgrades) > 0 && !in.AllowDowngrade
+	if downgrades && in.ConfirmDowngrade == nil {
+		return phases.CodeUnsafe.Fault("the plan is a downgrade", errors.New(strings.Join(r.Downgrades, "\n")),
+			"check that the file and this hactl are up to date", "if this is intentional: --allow-downgrade")
+	}
+	if err := in.Confirm(ctx, r); err != nil || !downgrades {
+		return err
+	}
+	return in.ConfirmDowngrade(ctx, r)
 }
 
 func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Result, error) {

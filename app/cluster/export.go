@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
@@ -133,10 +134,8 @@ func (in Input) inviteWorkers(ctx context.Context, f *fleet.Fleet, ttl time.Dura
 	}
 	via := state.Cluster.Via
 	i.Endpoint, i.CACertHash = export.Endpoint(in.Spec), state.Hosts[via].CACertHash
-	for name, h := range state.Hosts {
-		if h.Joined() && (h.CACertHash != i.CACertHash || h.NodeName != name) {
-			return i, phases.CodeUnsafe.Fault(name+" has another name or cluster than the file says", nil, "see: hactl cluster plan")
-		}
+	if err := plan.Describes(in.Spec, state); err != nil {
+		return i, err
 	}
 	created, err := fleet.Ask[token.Created](ctx, f.Host(via), "token", "create", "--ttl", ttl.String(), "--description", "cloud-init")
 	if err != nil {

@@ -43,6 +43,9 @@ func Import(ctx context.Context, access Access, destination string, o SSHOptions
 	if !spec.IsDestination(destination) {
 		return nil, phases.CodeUsage.Fault(fmt.Sprintf("%q is not an SSH destination", destination), nil, "write [USER@]HOST")
 	}
+	if spec.HasPort(destination) {
+		return nil, phases.CodeUsage.Fault("ssh takes a port only in a URL", nil, "write ssh://"+destination)
+	}
 	f, err := fleet.Connect(ctx, []spec.Host{{Name: destination, Destination: destination}}, access)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -39,8 +40,10 @@ func Reboot(ctx context.Context, in Input, o RebootOptions) (*Result, error) {
 // Renew renews "all" certificates, or the CA with that name.
 func Renew(ctx context.Context, in Input, name string) (*Result, error) {
 	return in.change(ctx, operation{
-		plan:   func(s *plan.State) (*plan.Plan, error) { return plan.Renew(in.Spec, s, in.Options, name) },
-		verify: noteUnready,
+		depth:    observe.Urgent,
+		minority: name == "all",
+		plan:     func(s *plan.State) (*plan.Plan, error) { return plan.Renew(in.Spec, s, in.Options, name) },
+		verify:   noteUnready,
 	})
 }
 
@@ -63,15 +66,17 @@ func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 func Reset(ctx context.Context, in Input) (*Result, error) {
 	return in.change(ctx, operation{
 		minority: true,
-		plan:     func(s *plan.State) (*plan.Plan, error) { return plan.Reset(in.Spec, s) },
+		plan:     func(s *plan.State) (*plan.Plan, error) { return plan.Reset(in.Spec, s, in.Options) },
 	})
 }
 
-// noteUnready names the nodes that have not come back with the control plane.
+// noteUnready names the nodes that have not come back with the control plane, and a dead endpoint.
 func noteUnready(ctx context.Context, f *fleet.Fleet, r *Result) error {
-	status, _, err := observe.Status(ctx, f.Select(r.Observers))
-	if err == nil {
-		r.Notes = append(r.Notes, plan.Unready(status)...)
+	status, err := awaitEndpoint(ctx, f, r.Observers)
+	if err != nil {
+		return cmp.Or(context.Cause(ctx), error(phases.CodeFailed.Fault("all steps have run, but no control plane reaches the API", err,
+			"see what is wrong: hactl cluster status", "if control planes are gone for good: hactl cluster recover")))
 	}
-	return err
+	r.Notes, r.Skipped = append(r.Notes, plan.Unready(status)...), append(r.Skipped, plan.DeadEndpoint(status)...)
+	return nil
 }

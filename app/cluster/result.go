@@ -2,9 +2,12 @@ package cluster
 
 import (
 	"cmp"
+	"fmt"
 	"io"
 	"slices"
 	"strings"
+
+	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
@@ -38,6 +41,12 @@ func (r *Result) Text(w io.Writer) error {
 		for i, s := range r.Stages {
 			printStage(p, i+1, s)
 		}
+		if len(r.Stages) > 0 && r.Target != nil {
+			printTarget(p, r.Target)
+		}
+		for _, d := range r.Downgrades {
+			p.Line("warning: downgrade: %s", d)
+		}
 	}
 	if r.Cluster != nil {
 		r.Cluster.print(p, r.Check)
@@ -61,6 +70,26 @@ func (r *Result) Text(w io.Writer) error {
 		p.Line("Nothing to do.")
 	}
 	return p.Err
+}
+
+// printTarget comes after the steps, so that it is still on the screen with the question.
+func printTarget(p *report.Printer, id *plan.Identity) {
+	age, nodes := "not known", "not known, because the API does not answer"
+	if id.Age > 0 {
+		age = duration.HumanDuration(id.Age)
+	}
+	if len(id.Nodes) > 0 {
+		nodes = fmt.Sprintf("%d: %s", len(id.Nodes), report.Names(id.Nodes, report.Most))
+	}
+	p.Line("")
+	p.Line("The cluster on these hosts:")
+	p.Line("  name      %s", cmp.Or(phases.Foreign(id.Name), "not known"))
+	p.Line("  endpoint  %s", cmp.Or(id.Endpoint, "not known"))
+	p.Line("  age       %s", age)
+	p.Line("  Nodes     %s", nodes)
+	if len(id.Unlisted) > 0 {
+		p.Line("  not in the file: %s", report.Names(id.Unlisted, report.Most))
+	}
 }
 
 // printStage merges neighbors that have the same reason and steps. It names every host.

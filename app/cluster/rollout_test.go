@@ -101,7 +101,10 @@ func TestEmulation(t *testing.T) {
 		s.in.Emulate, s.in.NoSnapshot = true, true
 		s.apply().exits(0, "emulates").neverRan("--kubelet")
 		s.edit("v1.37.1", "v1.36.5")
+		s.apply().exits(5, "--allow-downgrade").unchanged()
+		s.in.AllowDowngrade = true
 		s.apply().exits(0).allRun("v1.36.5")
+		s.in.AllowDowngrade = false
 		s.edit("v1.36.5", "v1.37.1")
 		s.apply().exits(0)
 		s.in.Emulate = false

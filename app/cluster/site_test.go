@@ -31,6 +31,8 @@ type site struct {
 	// in has the options of the next runs, and operator is the machine of the latest one.
 	in       cluster.Input
 	operator *clustertest.Operator
+	// neighbor has the machines of another cluster, or is nil.
+	neighbor *clustertest.World
 }
 
 func newSite(t testing.TB, example string) *site {
@@ -85,16 +87,33 @@ func (s *site) input() cluster.Input {
 		s.Fatal(err)
 	}
 	for _, h := range in.Spec.Hosts {
-		if s.Machines[h.Name] == nil {
+		if s.Machines[h.Name] == nil && s.at(h.Address.String()) == nil {
 			s.Install(h.Name, h.Address.String())
 		}
 	}
 	open := func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader("hactl")), nil }
 	binaries := fleet.Binaries{"amd64": {SHA256: clustertest.Sum("hactl"), Open: open}}
-	s.operator, s.Changes = &clustertest.Operator{World: s.World}, nil
-	in.Access = cluster.Access{Dialer: s.operator, Binary: binaries.For, Notify: func(cluster.Event) {}}
+	s.operator, s.Changes = &clustertest.Operator{World: s.World, Neighbor: s.neighbor}, nil
+	in.Access = cluster.Access{Dialer: s.operator, Binary: binaries.For, Version: ownVersion, Notify: func(cluster.Event) {}}
 	in.Confirm = func(context.Context, *cluster.Result) error { return nil }
 	return in
+}
+
+const ownVersion = "v1.2.0"
+
+// at returns the machine with an address, in either cluster, or nil.
+func (s *site) at(address string) *clustertest.Machine {
+	for _, w := range []*clustertest.World{s.World, s.neighbor} {
+		if w == nil {
+			continue
+		}
+		for _, m := range w.Machines {
+			if m.Addresses[0] == address {
+				return m
+			}
+		}
+	}
+	return nil
 }
 
 func (s *site) edit(old, replacement string) {

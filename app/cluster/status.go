@@ -33,6 +33,8 @@ type HostStatus struct {
 	// Problem is "" for a host that is in service.
 	Problem        string `json:"problem,omitempty"`
 	RebootRequired bool   `json:"rebootRequired,omitempty"`
+	// Fix is the advice for the problem.
+	Fix []string `json:"fix,omitempty"`
 }
 
 // Status asks all hosts and one control plane. It takes no lock, so it works during an apply.
@@ -60,6 +62,10 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 
 func (r *StatusResult) inspect(ctx context.Context, f *fleet.Fleet, h *HostStatus) (problem string) {
 	if err := f.Silent[h.Name]; err != nil {
+		if h.Fix = failure.AsFault(err).Fixes; len(h.Fix) == 0 {
+			h.Fix = []string{"bring " + h.Name + " back"}
+		}
+		h.Fix = append(h.Fix, "if it is gone for good, "+plan.GiveUp(h.Name))
 		return err.Error()
 	}
 	facts, err := fleet.Ask[nodeinfo.Facts](ctx, f.Host(h.Name), "node", "facts")
@@ -71,12 +77,16 @@ func (r *StatusResult) inspect(ctx context.Context, f *fleet.Fleet, h *HostStatu
 	case facts.Busy != "":
 		return "busy with " + facts.Busy
 	case facts.ResumePending:
+		h.Fix = []string{"hactl cluster reboot --if-needed"}
 		return "not resumed after a reboot or a stop"
 	case h.Role == spec.LoadBalancer && !facts.LoadBalancer.Running:
+		h.Fix = []string{"to set it up: hactl cluster apply"}
 		return "its load balancer does not run"
 	case h.Role != spec.LoadBalancer && (facts.Unfinished || string(facts.Role) != string(h.Role)):
+		h.Fix = []string{"to let it join, or to see why it cannot: hactl cluster apply"}
 		return "has not joined with this role"
 	case h.Role.IsNode() && r.Error == "" && !plan.Knows(r.Cluster, h.Name):
+		h.Fix = []string{"see what differs: hactl cluster plan"}
 		return "not a node of this cluster"
 	}
 	return ""
@@ -110,5 +120,10 @@ func (r *StatusResult) Text(w io.Writer) error {
 			row(h.Name, string(h.Role), h.Address, state)
 		}
 	})
+	for _, h := range r.Hosts {
+		for _, fix := range h.Fix {
+			p.Line("fix for %s: %s", h.Name, fix)
+		}
+	}
 	return p.Err
 }

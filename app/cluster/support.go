@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -72,18 +71,22 @@ type collector struct {
 }
 
 func (c *collector) write(ctx context.Context, in Input, w io.Writer) error {
-	hosts, err := in.limited()
+	f, err := in.connect(ctx)
 	if err != nil {
 		return err
 	}
+	defer f.Close(ctx)
+	for name, err := range f.Silent {
+		c.Notes = append(c.Notes, name+": "+phases.Foreign(err.Error()))
+	}
 	compressed := gzip.NewWriter(w)
 	c.archive = tar.NewWriter(compressed)
-	in.Access.Notify(Event{Kind: phases.Started, At: time.Now(), Step: "collect", Steps: len(hosts)})
+	f.BeginStage("collect", len(f.Hosts))
 	turns := make(chan struct{}, supportWidth)
-	fleet.Each(hosts, func(h spec.Host) {
+	fleet.Each(f.Hosts, func(h *fleet.Host) {
 		turns <- struct{}{}
 		defer func() { <-turns }()
-		c.collect(ctx, h, in.Access)
+		_ = f.Track(h.Name, "node support", func() error { return c.collect(ctx, h) }) // it becomes a note
 	})
 	slices.Sort(c.Hosts)
 	slices.Sort(c.Notes)
@@ -95,40 +98,24 @@ func (c *collector) write(ctx context.Context, in Input, w io.Writer) error {
 	return cmp.Or(context.Cause(ctx), c.err, c.archive.Close(), compressed.Close())
 }
 
-func (c *collector) collect(ctx context.Context, h spec.Host, access Access) {
-	e := Event{Kind: phases.Started, At: time.Now(), Host: h.Name, Step: "node support"}
-	c.mu.Lock()
-	access.Notify(e)
-	c.mu.Unlock()
-	answer, err := askSupport(ctx, h, access)
+func (c *collector) collect(ctx context.Context, h *fleet.Host) error {
+	answer, err := askSupport(ctx, h)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	e.Kind, e.At, e.Elapsed = phases.Finished, time.Now(), time.Since(e.At)
 	if err != nil {
-		e.Kind, e.Reason = phases.Failed, phases.Foreign(strings.TrimPrefix(err.Error(), h.Name+": "))
-		c.Notes = append(c.Notes, h.Name+": "+e.Reason)
-	} else {
-		c.Hosts = append(c.Hosts, h.Name)
-		for _, f := range answer.Files {
-			c.add(h.Name+"/"+f.Name, f.Text)
-		}
-		c.addNotes(h.Name+"/NOTES.txt", answer.Notes)
+		c.Notes = append(c.Notes, h.Name+": "+phases.Foreign(err.Error()))
+		return err
 	}
-	access.Notify(e)
+	c.Hosts = append(c.Hosts, h.Name)
+	for _, f := range answer.Files {
+		c.add(h.Name+"/"+f.Name, f.Text)
+	}
+	c.addNotes(h.Name+"/NOTES.txt", answer.Notes)
+	return nil
 }
 
-// askSupport connects to each host separately, because a fleet fails if one refuses the login.
-func askSupport(ctx context.Context, h spec.Host, access Access) (*nodeinfo.Support, error) {
-	access.Notify = func(Event) {}
-	f, err := fleet.Connect(ctx, []spec.Host{h}, access)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close(ctx)
-	if err := f.Silent[h.Name]; err != nil {
-		return nil, err
-	}
-	answer, err := fleet.Ask[nodeinfo.Support](ctx, f.Host(h.Name), "node", "support")
+func askSupport(ctx context.Context, h *fleet.Host) (*nodeinfo.Support, error) {
+	answer, err := fleet.Ask[nodeinfo.Support](ctx, h, "node", "support")
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import "time"
 var clusterFlags = map[string]flag{
 	"accept-new-host-keys":              {usage: "trust and record the SSH key of a host that is not known yet; a changed key is always refused", typed: true},
 	"adopt-kubelets":                    {usage: "in an upgrade, take over kubelets that came from packages, as hactl node adopt-kubelet does", typed: true},
+	"allow-downgrade":                   {usage: "accept a plan that gives hosts a lower version of Kubernetes or hactl, without a question of its own", typed: true},
 	"arch of cloud-init":                {usage: "architecture of the new machines: amd64 or arm64", value: "amd64", typed: true},
 	"arch of cluster bundle":            {usage: "architectures of the hosts: amd64, arm64 or both", value: []string{"amd64"}, typed: true},
 	"bundle":                            {usage: "file of hactl cluster bundle, from which the hosts get their software", typed: true},
@@ -17,7 +18,7 @@ var clusterFlags = map[string]flag{
 	"from of cluster bundle":            {usage: "version that the cluster has now, for an upgrade (default: that of the file)", typed: true},
 	"hactl-url":                         {usage: "address from which new machines download this build of hactl", typed: true},
 	"limit":                             {usage: "names of the only workers to contact (default: all)", typed: true},
-	"lost":                              {usage: "names of hosts that are gone for good or were reinstalled; the cluster gives them up", typed: true},
+	"lost":                              {usage: "names of hosts that are gone for good or were reinstalled; the cluster gives them up, and those that are also absent are not contacted", typed: true},
 	"no-snapshot":                       {usage: "upgrade without saving a snapshot first", typed: true},
 	"node-binary":                       {usage: "Linux build of this version of hactl, for hosts that cannot run this one; can be repeated", typed: true},
 	"org of cluster":                    {usage: "organizations in the certificate, which are the user's groups", value: []string{"kubeadm:cluster-admins"}, typed: true},

@@ -54,7 +54,9 @@ func newApply(h *cli.Program) *cobra.Command {
 
 			The command shows its plan and asks. It keeps no state: after a failure or an
 			interruption, run it again, from any machine. A silent host is skipped, with exit
-			code 1; only --lost removes it from the cluster.
+			code 1; only --lost removes it from the cluster. A plan that would cut nodes off,
+			cost etcd its quorum or change a host of another cluster is refused, with exit
+			code 5. A downgrade has a question of its own; with --yes, add --allow-downgrade.
 		`),
 		Example: cli.Examples(`
 			hactl cluster apply --config cluster.yaml
@@ -80,6 +82,7 @@ func (f *flags) registerDecisions(c *cobra.Command) {
 		"limit":                      &f.Limit,
 		"lost":                       &f.Lost,
 		"allow-outage":               &f.AllowOutage,
+		"allow-downgrade":            &f.AllowDowngrade,
 		"emulate of cluster":         &f.Emulate,
 		"forget-old of cluster":      &f.ForgetOld,
 		"recipient of cluster apply": &f.Recipients,

@@ -73,12 +73,18 @@ func (f *flags) runs(h *cli.Program, use useCase) func(*cobra.Command, []string)
 		if f.Access, err = cluster.OverSSH(f.ssh, f.binaries, v.Event); err != nil {
 			return nil, err
 		}
+		f.Access.Version = c.Root().Version
+		answers := h.Streams
+		answers.In = oneByOne(h.Streams.In)
+		if !f.yes && cli.OutputFormat(c) != render.JSON {
+			f.ConfirmDowngrade = func(ctx context.Context, _ *cluster.Result) error { return confirmDowngrade(ctx, answers, r) }
+		}
 		f.Confirm = func(ctx context.Context, plan *cluster.Result) error {
 			v.Flush()
 			if cli.OutputFormat(c) == render.JSON && !f.yes {
 				return needsYes()
 			}
-			return f.confirm(ctx, h.Streams, r, plan)
+			return f.confirm(ctx, answers, r, plan)
 		}
 		return use(c.Context(), f.Input, args)
 	})

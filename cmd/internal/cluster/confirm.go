@@ -4,7 +4,11 @@ import (
 	"bufio"
 	"context"
 	"fmt"
+	"io"
+	"os"
 	"strings"
+
+	"golang.org/x/term"
 
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/cli"
@@ -32,10 +36,34 @@ func (f *flags) confirm(ctx context.Context, s cli.Streams, r render.Renderer, p
 		accepted, err = cli.Confirmed(ctx, s, needsYes())
 	}
 	if err == nil && !accepted {
-		return phases.CodeFailed.Fault("not confirmed; nothing was changed", nil)
+		return notConfirmed()
 	}
 	return err
 }
+
+func notConfirmed() error { return phases.CodeFailed.Fault("not confirmed; nothing was changed", nil) }
+
+func confirmDowngrade(ctx context.Context, s cli.Streams, r render.Renderer) error {
+	r.Ask("This is a downgrade. Is the lower version what you want? [y/N] ")
+	unanswered := phases.CodeUnsafe.Fault("the downgrade needs a confirmation of its own", nil, "if this is intentional: --allow-downgrade")
+	accepted, err := cli.Confirmed(ctx, s, unanswered)
+	if err == nil && !accepted {
+		return notConfirmed()
+	}
+	return err
+}
+
+// oneByOne keeps the reader of one answer from consuming the next, as it would from a file or a pipe.
+func oneByOne(in io.Reader) io.Reader {
+	if f, ok := in.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
+		return in
+	}
+	return bytewise{in}
+}
+
+type bytewise struct{ in io.Reader }
+
+func (b bytewise) Read(p []byte) (int, error) { return b.in.Read(p[:min(len(p), 1)]) }
 
 // typed reports whether the next line of input is the word.
 func typed(ctx context.Context, s cli.Streams, word string) (bool, error) {

@@ -52,5 +52,7 @@ func newEncryptionChange(h *cli.Program, action cluster.EncryptionAction, short 
 			return cluster.ChangeEncryption(ctx, in, change)
 		}),
 	}
-	return f.register(c, cli.Vars{"yes of cluster": &f.yes, "allow-outage": &f.AllowOutage, "rollback of encryption": &change.Rollback})
+	return f.register(c, cli.Vars{
+		"yes of cluster": &f.yes, "allow-outage": &f.AllowOutage, "allow-downgrade": &f.AllowDowngrade, "rollback of encryption": &change.Rollback,
+	})
 }

@@ -87,7 +87,9 @@ func newReset(h *cli.Program) *cobra.Command {
 		Short: "Destroy the cluster on all hosts",
 		Long: cli.Text(`
 			Run hactl reset --force on all nodes, and stop the etcd hosts and load balancers.
-			The installed software stays. The command asks for the cluster's name.
+			The installed software stays. The command shows the name, endpoint, age and Nodes
+			that the cluster reports, and asks for the name. If the file has another name or
+			endpoint, nothing is changed and the exit code is 5.
 		`),
 		Example: cli.Examples(`
 			hactl cluster reset --config cluster.yaml

@@ -57,18 +57,26 @@ func always(do func(*process)) func(*process) error {
 // node returns a Node, or a blank for a host without one.
 func (w *World) node(name string) *Node { return cmp.Or(w.Nodes[name], &Node{}) }
 
-func (p *process) restart() error {
+func (p *process) mayRestart() error {
 	if p.votes(p.m) && p.MayFail() < 1 && !p.has("--allow-outage") {
-		return refusal("no other control plane can take over")
+		return refusal("no other control plane can take over", seeStatus, "to accept that: --allow-outage")
 	}
-	p.disrupt(p.m, 10*time.Second)
 	return nil
+}
+
+func (p *process) restart() error {
+	err := p.mayRestart()
+	if err == nil {
+		p.disrupt(p.m, 10*time.Second)
+	}
+	return err
 }
 
 func (p *process) refresh() error {
 	err := p.restart()
 	if err == nil {
 		p.node(p.m.Hostname).Outdated = false
+		p.follow()
 	}
 	return err
 }
@@ -99,6 +107,9 @@ func (p *process) setEndpoint() error {
 	if to == p.Config.ControlPlaneEndpoint {
 		return p.refresh()
 	}
+	if err := p.mayRestart(); err != nil {
+		return err
+	}
 	for _, name := range []string{to.Host, p.Config.ControlPlaneEndpoint.Host} {
 		if err == nil && name != "" && !slices.Contains(p.Config.APIServerSANs, name) {
 			p.Config.APIServerSANs = append(p.Config.APIServerSANs, name)
@@ -111,6 +122,7 @@ func (p *process) setEndpoint() error {
 			return err
 		}
 	}
+	p.previous = p.Endpoint()
 	p.Config.ControlPlaneEndpoint = to
 	return p.beginRollout()
 }
@@ -194,6 +206,7 @@ func (p *process) reboot() error {
 			l.cut()
 		}
 		m.Off, m.holder, m.BootID = true, "", p.newID()
+		p.changed(m.Hostname + " goes down")
 		p.disrupt(m, time.Minute)
 		m.Off, m.Rebooted, m.RebootRequired, m.BootTime = m.StaysOff, true, false, time.Now()
 		m.Boots++

@@ -12,11 +12,14 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
 )
 
 // Operator is the machine that runs hactl cluster. It implements remote.Dialer.
 type Operator struct {
 	World *World
+	// Neighbor has further machines that the operator can reach; it may be nil.
+	Neighbor *World
 	// Offline fails new connections.
 	Offline bool
 }
@@ -29,12 +32,18 @@ type link struct {
 }
 
 // Dial connects to the machine with that address.
-func (o *Operator) Dial(_ context.Context, destination string) (remote.Conn, error) {
+func (o *Operator) Dial(ctx context.Context, destination string) (remote.Conn, error) {
+	if o.Neighbor != nil && o.Neighbor.byAddress[destination] != nil {
+		return (&Operator{World: o.Neighbor}).Dial(ctx, destination)
+	}
 	o.World.mu.Lock()
 	defer o.World.mu.Unlock()
 	m := o.World.byAddress[destination]
 	if m == nil || m.Off || o.Offline {
 		return nil, fmt.Errorf("%w: no route to host", remote.ErrSilent)
+	}
+	if m.Logins++; m.LoginError != nil {
+		return nil, m.LoginError
 	}
 	l := &link{operator: o, machine: m, broken: make(chan struct{})}
 	m.links[l] = true
@@ -73,6 +82,8 @@ func (l *link) Put(_ context.Context, f remote.File) error {
 	switch {
 	case !l.machine.links[l]:
 		return remote.ErrDisconnected
+	case l.machine.DiskFull:
+		return phases.CodeFailed.Fault("cannot write "+f.Path, errors.New("no space left on device"), "check that its file system is writable and has room")
 	case err != nil || Sum(string(content)) != f.SHA256:
 		return errors.New("the content arrived damaged")
 	}
@@ -107,7 +118,11 @@ func (l *link) Run(_ context.Context, c remote.Command) (int, error) {
 	exit := make(chan int, 1)
 	go func() {
 		defer w.mu.Unlock()
-		if code := p.run(&stdout); l.machine.links[l] {
+		code := p.run(&stdout)
+		if p.recorded {
+			w.changed(p.m.Hostname + ": " + p.line())
+		}
+		if l.machine.links[l] {
 			exit <- code
 		}
 	}()

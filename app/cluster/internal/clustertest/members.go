@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
@@ -21,11 +22,10 @@ const (
 
 const (
 	flannel   = "flannel"
+	seeStatus = "see what is wrong: hactl status"
 	etcdCA    = "/etc/kubernetes/pki/etcd/ca.crt"
 	etcdCAKey = "/etc/kubernetes/pki/etcd/ca.key"
 )
-
-func caHash() string { return "sha256:" + Sum("the cluster's CA") }
 
 func (p *process) prepare() error {
 	if p.has("firewall") {
@@ -57,7 +57,7 @@ func (p *process) initialize() error {
 	case external == nil:
 		p.etcdID = p.newID()
 	}
-	p.Config, p.m.Journal = &docs.Init.Cluster, "init"
+	p.Config, p.m.Journal, p.founder, p.created = &docs.Init.Cluster, "init", p.m.Addresses[0], time.Now()
 	return p.register(docs.Init.Node, nodeinfo.ControlPlane)
 }
 
@@ -66,10 +66,11 @@ func (p *process) register(n config.Node, role nodeinfo.Role) error {
 		return refusal("the kubelet is not installed")
 	}
 	m := p.m
-	m.Role, m.NodeName, m.CACertHash, m.Unfinished = role, n.Name, caHash(), false
+	m.Role, m.NodeName, m.CACertHash, m.Unfinished = role, n.Name, p.ca, false
 	m.Kubelet.Running = m.Kubelet.Installed
-	p.Nodes[n.Name] = &Node{registration: n, controlPlane: role == nodeinfo.ControlPlane}
-	if role == nodeinfo.ControlPlane {
+	p.Nodes[n.Name] = &Node{registration: n, controlPlane: role == nodeinfo.ControlPlane, Created: time.Now()}
+	if p.follow(); role == nodeinfo.ControlPlane {
+		p.planes[m.Addresses[0]] = true
 		m.APIServerVersion = p.Config.Version
 		if p.Config.Etcd.External == nil {
 			p.addMember()
@@ -91,14 +92,14 @@ func (p *process) join() error {
 	j := docs.Join
 	id, _, _ := config.SplitToken(j.Discovery.Token.Token)
 	switch {
-	case p.Tokens[id] == "" || !slices.Contains(j.Discovery.Token.CACertHashes, caHash()):
+	case p.Tokens[id] == "" || !slices.Contains(j.Discovery.Token.CACertHashes, p.ca):
 		return refusal("the token or the CA is wrong")
 	case p.Nodes[j.Node.Name] != nil && p.m.Role == nodeinfo.None:
 		return refusal("another machine has this name")
 	case j.ControlPlane == nil:
 		return p.register(j.Node, nodeinfo.Worker)
 	case j.ControlPlane.CertificateKey != CertificateKey || p.Config.ControlPlaneEndpoint.IsZero() || !p.allVote():
-		return refusal("no control plane can join")
+		return refusal("no control plane can join", seeStatus)
 	}
 	return p.register(j.Node, nodeinfo.ControlPlane)
 }
@@ -132,6 +133,7 @@ func (p *process) reset() error {
 		delete(p.Members, m.Hostname)
 	}
 	m.Role, m.CACertHash, m.Journal, m.APIServerVersion, m.Kubelet.Running = nodeinfo.None, "", "", "", ""
+	m.Kubelet.Server, m.Cluster, m.Unfinished, m.MemberDown = "", nodeinfo.Cluster{}, false, false
 	m.Etcd, m.stopped, m.ResumePending = nodeinfo.Etcd{}, false, false
 	if p.Config == nil || p.Config.Etcd.External == nil { // whose credentials stay
 		p.remove("/etc/kubernetes/pki")
@@ -161,7 +163,7 @@ func (p *process) startEtcd() error {
 		p.etcdID = p.newID()
 		p.m.Disk[etcdCA], p.m.Disk[etcdCAKey] = "CA "+p.etcdID, "key"
 	} else if p.m.Disk[etcdCAKey] == "" || !p.allVote() {
-		return refusal("this host cannot join etcd")
+		return refusal("this host cannot join etcd", seeStatus)
 	}
 	p.m.Role, p.m.Disk["/etc/systemd/system/hactl-etcd.service"] = nodeinfo.EtcdHost, "unit"
 	p.addMember()
@@ -182,7 +184,8 @@ func (p *process) exportCredentials() error {
 func (p *process) installBalancer() error {
 	file, content := p.argv[3], strings.TrimSuffix(p.line(), " --dry-run")
 	if !p.has("--dry-run") {
-		p.m.Disk[file], p.m.LoadBalancer = content, nodeinfo.LoadBalancer{Installed: true, Running: true}
+		p.m.Disk[file] = content
+		p.startBalancer()
 	} else if p.m.Disk[file] != content {
 		p.result = encode(map[string]report.DryRun{"dryRun": {Machine: []report.MachineChange{{Action: "write", Target: file}}}})
 	}

@@ -25,9 +25,11 @@ type process struct {
 
 	result string // in JSON
 	code   int    // that goes with the result
+
+	recorded bool
 }
 
-func refusal(what string) error { return phases.CodeUnsafe.Fault(what, nil) }
+func refusal(what string, fixes ...string) error { return phases.CodeUnsafe.Fault(what, nil, fixes...) }
 
 func encode[T any](value T) string {
 	data, err := json.Marshal(value)
@@ -38,11 +40,10 @@ func encode[T any](value T) string {
 }
 
 func writeError(out io.Writer, err error, reason string) int {
-	fmt.Fprintln(out, encode(map[string]string{"type": "error", "what": err.Error(), "reason": reason}))
-	if f, ok := errors.AsType[*phases.Fault](err); ok {
-		return int(f.Code())
-	}
-	return 1
+	f := &phases.Fault{}
+	_ = errors.As(err, &f)
+	fmt.Fprintf(out, `{"type":"error","what":%s,"reason":%q,"fix":%s}`+"\n", encode(err.Error()), reason, encode(f.Fixes))
+	return int(f.Code())
 }
 
 func (p *process) line() string { return strings.Join(p.argv, " ") }
@@ -51,7 +52,9 @@ func (p *process) has(flag string) bool { return slices.Contains(p.argv, flag) }
 
 func (p *process) value(flag string) string { return p.argv[slices.Index(p.argv, flag)+1] }
 
-func (p *process) record() { p.Changes = append(p.Changes, p.m.Hostname+": "+p.line()) }
+func (p *process) record() {
+	p.Changes, p.recorded = append(p.Changes, p.m.Hostname+": "+p.line()), true
+}
 
 func (p *process) run(out io.Writer) int {
 	_, isHactl := p.m.Disk[p.argv[0]]
@@ -62,6 +65,10 @@ func (p *process) run(out io.Writer) int {
 		if err := p.Before(p.m, p.line()); err != nil {
 			return writeError(out, err, "")
 		}
+	}
+	if isHactl && p.has("version") {
+		fmt.Fprintln(out, p.m.Disk[VersionFile])
+		return 0
 	}
 	if isHactl {
 		return p.hactl(out)
@@ -118,10 +125,12 @@ func (p *process) tool() (out string, ok bool) {
 		return Sum(content), exists
 	case "cat":
 		return content, exists
+	case "getent":
+		return p.Names[last] + " STREAM " + last + "\n", p.Names[last] != ""
 	case "kubectl":
 		return p.kubectl()
 	case "ln":
-		disk[last] = disk[p.argv[2]]
+		disk[last], p.m.Hactl = disk[p.argv[2]], nodeinfo.Build{}
 	case "find":
 		p.remove("/usr/local/bin/.hactl-")
 	case "rm":
@@ -162,6 +171,12 @@ func (p *process) kubectl() (string, bool) {
 		p.objects[string(p.stdin)] = true
 	case p.has("daemonset") && p.objects[flannel]:
 		out.WriteString("daemonset.apps/hactl-flannel\n")
+	case p.has("namespace"):
+		out.WriteString(p.created.UTC().Format(time.RFC3339))
+	case strings.Contains(p.line(), "creationTimestamp"):
+		for name, n := range p.Nodes {
+			fmt.Fprintf(&out, "%s=%s ", name, n.Created.UTC().Format(time.RFC3339))
+		}
 	case p.has("nodes"):
 		for name, n := range p.Nodes {
 			spec := corev1.NodeSpec{Taints: n.registration.Taints, Unschedulable: n.Drained}

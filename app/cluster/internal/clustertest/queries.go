@@ -18,6 +18,7 @@ import (
 const (
 	DiffFile       = "diff"
 	KubeconfigFile = "kubeconfig"
+	VersionFile    = "version"
 )
 
 var queries = commands{
@@ -63,7 +64,7 @@ func (p *process) facts() error {
 		}
 	}
 	if f.Role == nodeinfo.EtcdHost {
-		f.Etcd.Installed = p.m.EtcdVersion
+		f.Etcd.Installed, f.EtcdClients = p.m.EtcdVersion, p.etcdClients()
 	}
 	if !p.has("--etcd-log") {
 		f.Etcd.Term, f.Etcd.Index = 0, 0
@@ -88,7 +89,13 @@ func (w *World) etcd() health.Etcd {
 }
 
 func (p *process) status() error {
-	r := &health.Report{Node: p.m.Hostname, Etcd: p.etcd()}
+	r := &health.Report{At: time.Now(), Node: p.m.Hostname, Etcd: p.etcd()}
+	if url := p.m.Cluster.Server; url != "" {
+		r.APIServers.Items = []health.APIServer{{URL: url, State: health.OK}}
+		if !p.Leads(url) {
+			r.APIServers.Items[0].State, p.code = health.Refused, 1
+		}
+	}
 	for id, description := range p.Tokens {
 		r.Tokens.Items = append(r.Tokens.Items, health.Token{ID: id, Description: description})
 	}
@@ -105,7 +112,7 @@ func (p *process) status() error {
 		}
 		if p.Nodes[name].Outdated {
 			outdated = append(outdated, name)
-			r.Rollout = &health.Rollout{Remaining: outdated}
+			r.Rollout = &health.Rollout{Remaining: outdated, Server: p.previous}
 		}
 		if r.Nodes.Items = append(r.Nodes.Items, n); !n.Ready {
 			p.code = 1

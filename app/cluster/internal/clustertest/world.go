@@ -32,6 +32,10 @@ type World struct {
 	Slow bool
 	// Before is called before each command. Its error fails the command.
 	Before func(m *Machine, command string) error
+	// After is called after each change, and when a machine has gone down for a reboot.
+	After func(change string)
+	// Names has the address of each name that hosts can resolve.
+	Names map[string]string
 	// Calls are all commands. Changes are those that changed something, as "HOST: COMMAND".
 	Calls   [][]string
 	Changes []string
@@ -46,8 +50,14 @@ type World struct {
 	etcdID    string
 	serial    int
 	change    *keyChange
-	outcome   string          // of the last CA rotation
-	objects   map[string]bool // the pod network and the manifests
+	created   time.Time
+	founder   string // the address of the first control plane
+	previous  string // the URL of the endpoint before its last change
+	ca        string
+	planes    map[string]bool          // addresses that control planes have had
+	fronted   map[config.HostPort]bool // and those that load balancers have served
+	outcome   string                   // of the last CA rotation
+	objects   map[string]bool          // the pod network and the manifests
 }
 
 // Machine is one host.
@@ -55,6 +65,11 @@ type Machine struct {
 	nodeinfo.Facts
 	Disk map[string]string
 	Off  bool
+	// LoginError refuses each login, and Logins counts the attempts.
+	LoginError error
+	Logins     int
+	// DiskFull fails each upload, and MemberDown stops only its etcd.
+	DiskFull, MemberDown bool
 	// StaysOff keeps it from coming back after a reboot.
 	StaysOff bool
 	Boots    int
@@ -79,6 +94,7 @@ type Node struct {
 	Drained     bool
 	Outdated    bool // it has a previous configuration
 	Annotations map[string]string
+	Created     time.Time
 
 	controlPlane bool
 	registration config.Node
@@ -90,6 +106,21 @@ func NewWorld() *World {
 		Machines: map[string]*Machine{}, Nodes: map[string]*Node{}, Members: map[string]bool{}, Tokens: map[string]string{},
 		MostDown: map[nodeinfo.Role]int{}, down: map[nodeinfo.Role]int{},
 		byAddress: map[string]*Machine{}, objects: map[string]bool{},
+		Names: map[string]string{}, planes: map[string]bool{}, fronted: map[config.HostPort]bool{},
+		ca: "sha256:" + Sum("the cluster's CA"),
+	}
+}
+
+// NewNeighbor returns a world whose machines, CA and etcd differ from those of NewWorld.
+func NewNeighbor() *World {
+	w := NewWorld()
+	w.serial, w.ca = 1<<20, "sha256:"+Sum("the neighbor's CA")
+	return w
+}
+
+func (w *World) changed(change string) {
+	if w.After != nil {
+		w.After(change)
 	}
 }
 
@@ -109,7 +140,7 @@ func (w *World) newID() string {
 
 // votes reports whether a machine runs a member of the current etcd.
 func (w *World) votes(m *Machine) bool {
-	return m.runs() && w.Members[m.Hostname] && m.Etcd.ClusterID == w.etcdID
+	return m.runs() && !m.MemberDown && w.Members[m.Hostname] && m.Etcd.ClusterID == w.etcdID
 }
 
 func (m *Machine) runs() bool { return !m.Off && !m.stopped && !m.Expired && m.Role != nodeinfo.None }

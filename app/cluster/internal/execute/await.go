@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -72,6 +73,18 @@ func controlPlaneWorks(except string) condition {
 			if server.Name != "" && counts(server.Name) && server.State != health.OK {
 				return fmt.Errorf("the API server of %s", phases.Foreign(server.Name+": "+string(server.State)))
 			}
+		}
+		return nil
+	}
+}
+
+// endpointStillWorks catches what a plan cannot foresee, such as a load balancer of the user's
+// that knows only one control plane.
+func endpointStillWorks(before *health.Status) condition {
+	return func(s *health.Status) error {
+		was, is := plan.EndpointEntry(before), plan.EndpointEntry(s)
+		if was != nil && was.State == health.OK && is != nil && is.State != health.OK {
+			return fmt.Errorf("the endpoint %s", phases.Foreign(is.URL+": "+string(is.State)))
 		}
 		return nil
 	}

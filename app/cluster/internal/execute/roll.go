@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases/health"
@@ -36,7 +37,7 @@ func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
 		if next.Role == spec.Worker {
 			width = x.spec.MaxUnavailable
 		} else {
-			recovered = append(recovered, controlPlaneWorks(""))
+			recovered = append(recovered, controlPlaneWorks(""), endpointStillWorks(before))
 		}
 		if _, err := x.await(ctx, next.Host, recovered...); err != nil {
 			return err
@@ -59,7 +60,7 @@ func (x *executor) nextWorkers(s *health.Status, tasks []plan.Task, width int) (
 	ready := readiness(s)
 	down := map[string]bool{}
 	for _, h := range x.spec.Hosts {
-		if isReady, listed := ready[h.Name]; h.Role == spec.Worker && listed && (!isReady || x.fleet.Silent[h.Name] != nil) {
+		if isReady, listed := ready[h.Name]; h.Role == spec.Worker && listed && (!isReady || fleet.IsSilence(x.fleet.Silent[h.Name])) {
 			down[h.Name] = true
 		}
 	}

@@ -71,6 +71,24 @@
     diff: false
     loop: "{{ hactl_files }}"
 
+  # A token could get a compromised worker the certificate of any node.
+  - name: Ask when its Node was created
+    when: not joined
+    ansible.builtin.command:
+      argv: [sh, -c, 'PATH=$PATH:/usr/local/bin exec kubectl "$@"', kubectl, --kubeconfig=/etc/kubernetes/admin.conf,
+        get, node, "{{ inventory_hostname }}", --ignore-not-found, "--output=jsonpath={.metadata.creationTimestamp}"]
+    delegate_to: "{{ via }}"
+    throttle: 8
+    changed_when: false
+    register: existing
+
+  - name: Refuse a token to a host whose Node is older than a day
+    when: not joined and existing.stdout != ''
+    ansible.builtin.assert:
+      quiet: true
+      that: ((cluster.time[:19] | to_datetime('%Y-%m-%dT%H:%M:%S')) - (existing.stdout[:19] | to_datetime('%Y-%m-%dT%H:%M:%S'))).days < 1
+      fail_msg: "If it was reinstalled, first run on a control plane: hactl node remove {{ inventory_hostname }}"
+
   - name: Join
     when: not joined
     vars:

@@ -2,38 +2,64 @@ package fleet
 
 import (
 	"crypto/sha256"
+	"debug/buildinfo"
 	"debug/elf"
 	"fmt"
 	"io"
 	"os"
 	"runtime"
+	"runtime/debug"
+	"slices"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
 // Binaries are builds of hactl for Linux, by architecture.
 type Binaries map[string]Binary
 
+// module is in the build information of every program that contains hactl.
+const module = "github.com/hactl/hactl"
+
 // FindBinaries returns the builds in the files, and this program if it can run on hosts.
 func FindBinaries(files []string) (Binaries, error) {
-	if own, err := os.Executable(); err == nil && runtime.GOOS == "linux" {
-		files = append([]string{own}, files...)
-	}
 	found := Binaries{}
-	for _, file := range files {
-		program, err := elf.Open(file)
-		if err != nil {
-			return nil, phases.CodeUsage.Fault(file+" is not a program for Linux", err, "name a Linux build of hactl")
-		}
-		arch := map[elf.Machine]string{elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64"}[program.Machine]
-		_ = program.Close()
-		sum, err := SumFile(file)
-		if err != nil {
+	if own, err := os.Executable(); err == nil && runtime.GOOS == "linux" {
+		if err := found.add(own, ""); err != nil {
 			return nil, err
 		}
-		found[arch] = Binary{SHA256: sum, Open: func() (io.ReadCloser, error) { return os.Open(file) }}
+	}
+	for _, file := range files {
+		if err := found.add(file, file); err != nil {
+			return nil, err
+		}
 	}
 	return found, nil
+}
+
+func (b Binaries) add(file, named string) error {
+	const fix = "name a Linux build of hactl"
+	sum, err := SumFile(file)
+	if err != nil {
+		return err
+	}
+	program, err := elf.Open(file)
+	if err != nil {
+		return phases.CodeUsage.Fault(file+" is not a program for Linux", err, fix)
+	}
+	arch := map[elf.Machine]string{elf.EM_X86_64: "amd64", elf.EM_AARCH64: "arm64"}[program.Machine]
+	_ = program.Close()
+	isHactl := func(m *debug.Module) bool { return m.Path == module }
+	info, err := buildinfo.ReadFile(file)
+	if err != nil || !slices.ContainsFunc(append(info.Deps, &info.Main), isHactl) {
+		if named != "" {
+			return phases.CodeUsage.Fault(file+" is not hactl", nil, fix)
+		}
+		info = &debug.BuildInfo{} // the program that runs is, whatever has built it
+	}
+	open := func() (io.ReadCloser, error) { return os.Open(file) }
+	b[arch] = Binary{SHA256: sum, Open: open, Committed: nodeinfo.CommitTime(info), Named: named}
+	return nil
 }
 
 // For returns the build for an architecture.

@@ -5,6 +5,7 @@ package fleet
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -37,52 +38,69 @@ type Options struct {
 	Dialer remote.Dialer
 	// Binary returns hactl for Linux on an architecture, as Go names it.
 	Binary func(arch string) (Binary, error)
+	// Version is that of the operator's hactl, "" if it is not known.
+	Version string
 	// Notify gets one event at a time.
 	Notify func(Event)
 }
 
 // Fleet is a set of sessions.
 type Fleet struct {
-	// Hosts are those that have answered, in the order given. Silent says why the others have not.
+	// Hosts are those that can be used, in the order given. Silent says why the others cannot:
+	// they do not answer (see IsSilence), or they answer with an error.
 	Hosts  []*Host
 	Silent map[string]error
 
 	options  Options
 	byName   map[string]*Host
+	planes   []string // all control planes that are not absent
 	notifyMu sync.Mutex
 }
 
-// Connect opens a session with each host. A silent host is not an error; all other problems are
-// returned together. The caller closes the fleet.
+// Connect opens a session with each host. A host that fails does not keep it from the others: the
+// errors of hosts that answer are returned only if no host can be used. The caller closes the fleet.
 func Connect(ctx context.Context, hosts []spec.Host, o Options) (*Fleet, error) {
 	f := &Fleet{Silent: map[string]error{}, options: o, byName: map[string]*Host{}}
+	for _, described := range hosts {
+		h := &Host{Host: described, fleet: f, program: InstallPath}
+		h.login = sync.OnceValue(func() error {
+			_, err := h.connection(ctx)
+			return err
+		})
+		f.Hosts = append(f.Hosts, h)
+		if h.Role == spec.ControlPlane && !h.Absent {
+			f.planes = append(f.planes, h.Name)
+		}
+	}
 	var mu sync.Mutex
 	var problems failure.List
 	f.BeginStage("connect", len(hosts))
-	Each(hosts, func(described spec.Host) {
-		h := &Host{Host: described, fleet: f, program: InstallPath}
+	tryCredentials(ctx, f.Hosts)
+	Each(f.Hosts, func(h *Host) {
 		err := f.Track(h.Name, "connect", func() error { return h.open(ctx) })
 		mu.Lock()
 		defer mu.Unlock()
-		switch {
-		case err == nil:
+		if err == nil {
 			f.byName[h.Name] = h
-		case errors.Is(err, remote.ErrSilent), errors.Is(err, remote.ErrDisconnected):
-			f.Silent[h.Name] = err
-		default:
+		} else if f.Silent[h.Name] = err; !IsSilence(err) {
 			problems.Add(h.Name, err)
 		}
 	})
-	for _, described := range hosts {
-		if h := f.Host(described.Name); h != nil {
-			f.Hosts = append(f.Hosts, h)
-		}
+	f.Hosts = slices.DeleteFunc(f.Hosts, func(h *Host) bool { return f.Silent[h.Name] != nil })
+	err := context.Cause(ctx)
+	if err == nil && len(f.Hosts) == 0 {
+		err = problems.Err()
 	}
-	if err := errors.Join(context.Cause(ctx), problems.Err()); err != nil {
+	if err != nil {
 		f.Close(ctx)
 		return nil, err
 	}
 	return f, nil
+}
+
+// IsSilence reports whether an error only says that a host has not answered.
+func IsSilence(err error) bool {
+	return errors.Is(err, remote.ErrSilent) || errors.Is(err, remote.ErrDisconnected)
 }
 
 // Host returns the session with a host, or nil.

@@ -6,18 +6,20 @@ import (
 	"errors"
 	"io"
 	"path"
+	"regexp"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
 const (
 	// InstallPath is where hosts have hactl.
-	InstallPath = "/usr/local/bin/hactl"
+	InstallPath = nodeinfo.InstallPath
 	// temporaryPrefix is next to it, because /tmp may be mounted noexec or emptied by a reboot.
 	temporaryPrefix = "/usr/local/bin/.hactl-"
 	// printSum prefers OpenSSL, because many builds of sha256sum do not use the processor's SHA instructions.
@@ -32,8 +34,11 @@ type Host struct {
 	spec.Host
 	// Arch is the architecture, as Go names it.
 	Arch string
+	// Build is the hactl that it runs for this fleet.
+	Build nodeinfo.Build
 
 	fleet   *Fleet
+	login   func() error // makes the first connection, once
 	mu      sync.Mutex
 	conn    remote.Conn
 	program string // the path of this version of hactl
@@ -46,7 +51,7 @@ func (h *Host) open(ctx context.Context) (err error) {
 			h.close(ctx)
 		}
 	}()
-	if _, err := h.connection(ctx); err != nil { // its wait for a turn is not part of a query's time
+	if err := h.login(); err != nil { // its wait for a turn is not part of a query's time
 		return err
 	}
 	system, err := h.Query(ctx, Call{Argv: []string{"uname", "-sm"}})
@@ -61,6 +66,34 @@ func (h *Host) open(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	h.Build = nodeinfo.Build{Version: h.fleet.options.Version, Committed: binary.Committed}
+	if err := h.provide(ctx, binary); err != nil || binary.Named == "" {
+		return err
+	}
+	return h.checkVersion(ctx, binary.Named)
+}
+
+var versionLine = regexp.MustCompile(`^[\w.+()-]{1,64}\n$`)
+
+// checkVersion asks a build that the user has named for its version, which its file does not tell.
+func (h *Host) checkVersion(ctx context.Context, file string) error {
+	out, err := h.Query(ctx, Call{Argv: []string{h.path(), "--output=short", "version"}})
+	own := h.Build.Version
+	if err != nil || own == "" || !versionLine.Match(out) {
+		return err
+	}
+	h.Build.Version = strings.TrimSpace(string(out))
+	what := "--node-binary " + file + " is hactl " + h.Build.Version + ", but this is " + own
+	if (nodeinfo.Build{Version: own}).Compare(h.Build) != 0 {
+		return phases.CodeUsage.Fault(what, nil, "name the Linux build of "+own)
+	}
+	if h.Build.Version != own { // without tags, both may be of one commit
+		h.fleet.Notify(Event{Kind: phases.Warning, Host: h.Name, Reason: what})
+	}
+	return nil
+}
+
+func (h *Host) provide(ctx context.Context, binary Binary) error {
 	sum, _ := h.Query(ctx, Call{Argv: []string{"sh", "-c", printSum, InstallPath}}) // fails if there is none
 	if strings.HasPrefix(string(sum), binary.SHA256) {
 		return nil
@@ -149,4 +182,8 @@ func (h *Host) use(ctx context.Context, do func(remote.Conn) error) error {
 type Binary struct {
 	SHA256 string // hexadecimal
 	Open   func() (io.ReadCloser, error)
+	// Committed is the time of its commit, zero if that is not known.
+	Committed time.Time
+	// Named is the file that the user has named, "" for the program that runs.
+	Named string
 }

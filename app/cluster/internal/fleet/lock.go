@@ -28,49 +28,65 @@ type Lock struct {
 	fleet  *Fleet
 	holder string
 	needed int
+	fix    string
 	holds  map[string]*hold
 }
 
 // NewLock returns a lock that needs a number of control planes. Holder names this run uniquely.
-func (f *Fleet) NewLock(holder string, needed int) *Lock {
-	return &Lock{fleet: f, holder: holder, needed: needed, holds: map[string]*hold{}}
+// Fix is the advice for when too few of them answer.
+func (f *Fleet) NewLock(holder string, needed int, fix string) *Lock {
+	return &Lock{fleet: f, holder: holder, needed: needed, fix: fix, holds: map[string]*hold{}}
 }
 
 // Acquire takes the lock, or those parts of it that a reboot or a lost connection has ended.
 // All operators take them in the order of the hosts' names, so that one of them wins.
 func (l *Lock) Acquire(ctx context.Context) error {
 	maps.DeleteFunc(l.holds, func(_ string, h *hold) bool { return h.running.Err() != nil })
-	var silent []error
+	missing := maps.Clone(l.fleet.Silent)
 	for _, h := range l.fleet.Hosts {
 		if h.Role != spec.ControlPlane || l.holds[h.Name] != nil {
 			continue
 		}
 		err := Retry(ctx, 2*nodeinfo.HeartbeatLimit, func() (bool, error) {
 			err := l.take(ctx, h)
-			for other := range l.holds {
-				if l.heldFor(other, err) {
-					return false, phases.CodeUnsafe.Fault("it is the same machine as "+other, nil, "list each machine once")
-				}
-			}
 			// After a lost connection, this run's earlier hold lasts until it misses its heartbeats.
 			return l.heldFor(h.Name, err) || errors.Is(err, remote.ErrDisconnected), err
 		})
-		if errors.Is(err, remote.ErrSilent) {
-			silent = append(silent, failure.On(h.Name, err))
-		} else if err != nil {
+		for other := range l.holds {
+			if other != h.Name && l.heldFor(other, err) {
+				return failure.On(h.Name, phases.CodeUnsafe.Fault("it is the same machine as "+other, nil, "list each machine once"))
+			}
+		}
+		if ctx.Err() != nil || Exit(err).Reason == nodeinfo.ReasonHeld {
 			return cmp.Or(context.Cause(ctx), failure.On(h.Name, err))
+		}
+		if err != nil {
+			missing[h.Name] = err
 		}
 	}
 	if len(l.holds) >= l.needed {
 		return nil
 	}
-	for _, name := range slices.Sorted(maps.Keys(l.fleet.Silent)) {
-		silent = append(silent, failure.On(name, l.fleet.Silent[name]))
+	return l.tooFew(missing)
+}
+
+// tooFew names the errors of hosts that answer first: those hosts are not gone.
+func (l *Lock) tooFew(missing map[string]error) error {
+	var silent []error
+	var refusals failure.List
+	for _, name := range l.fleet.planes {
+		if err := missing[name]; IsSilence(err) {
+			silent = append(silent, failure.On(name, err))
+		} else {
+			refusals.Add(name, err)
+		}
+	}
+	if err := refusals.Err(); err != nil {
+		return err
 	}
 	what := fmt.Sprintf("too few control planes answer: %d of the %d that are needed", len(l.holds), l.needed)
 	return phases.CodeUnsafe.Fault(what, errors.Join(silent...),
-		"bring them back", "if they are only slow, raise ConnectTimeout in your SSH configuration",
-		"if they are gone for good: hactl cluster recover --lost NAME,…")
+		"bring them back", "if they are only slow, raise ConnectTimeout in your SSH configuration", l.fix)
 }
 
 func (l *Lock) label(host string) string { return l.holder + " [" + host + "]" }

@@ -20,7 +20,6 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/upgrade"
 )
 
 // Status returns the status from the first of the control planes that reaches the API. If none
@@ -112,25 +111,15 @@ func (o *observer) cluster(ctx context.Context) error {
 		return nil
 	}
 	o.state.Cluster = &plan.Cluster{Via: via.Name, Status: status}
-	if o.depth == Nodes {
-		return failure.On(via.Name, o.nodes(ctx, via))
-	}
-	if o.depth != Full {
-		return nil
-	}
 	var group errgroup.Group
-	group.Go(func() error { return o.versions(ctx, via) })
-	group.Go(func() error { return o.nodes(ctx, via) })
-	group.Go(func() error { return o.addons(ctx, via) })
-	return failure.On(via.Name, group.Wait())
-}
-
-func (o *observer) versions(ctx context.Context, via *fleet.Host) (err error) {
-	c := o.state.Cluster
-	if c.Config, err = Config(ctx, via); err == nil && plan.UpgradeDue(o.spec, &o.state) {
-		c.Upgrade, err = fleet.Ask[upgrade.Plan](ctx, via, "upgrade", "plan", o.spec.Cluster.Version)
+	group.Go(func() error { return o.identity(ctx, via) })
+	if o.depth >= Nodes {
+		group.Go(func() error { return o.nodes(ctx, via) })
 	}
-	return err
+	if o.depth == Full {
+		group.Go(func() error { return o.addons(ctx, via) })
+	}
+	return failure.On(via.Name, group.Wait())
 }
 
 // nodes leaves out each Node's status, which is most of its size.
@@ -151,6 +140,7 @@ func (o *observer) nodes(ctx context.Context, via *fleet.Host) error {
 		nodes[n.Name] = n
 	}
 	o.state.Cluster.Nodes = nodes
+	o.nodeAges(ctx, via)
 	return nil
 }
 

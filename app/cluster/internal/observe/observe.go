@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"slices"
 	"sync"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -25,6 +23,8 @@ const (
 	kubeletFlagsFile = "/var/lib/kubelet/kubeadm-flags.env"
 	// busyTimeout is how long the command of an earlier run may take to end.
 	busyTimeout = 20 * time.Minute
+	// urgentTimeout is that time for a worker while the control plane may be down.
+	urgentTimeout = 30 * time.Second
 )
 
 // Depth says what to ask for besides facts and status.
@@ -33,6 +33,7 @@ type Depth int
 // The depths.
 const (
 	Basic    Depth = iota
+	Urgent         // for plan.Renew: Basic with little patience for workers
 	EtcdLogs       // for plan.Recover
 	Nodes          // for plan.RebootAll
 	Full           // for plan.Apply
@@ -49,8 +50,8 @@ type observer struct {
 func State(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (*plan.State, error) {
 	o := &observer{fleet: f, spec: s, depth: depth}
 	f.BeginStage("observe", len(f.Hosts))
-	if err := o.hosts(ctx); err != nil {
-		return nil, cmp.Or(context.Cause(ctx), err)
+	if o.hosts(ctx); ctx.Err() != nil {
+		return nil, context.Cause(ctx)
 	}
 	var etcd sync.WaitGroup
 	etcd.Go(func() { o.etcd(ctx) })
@@ -59,28 +60,28 @@ func State(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (*pla
 	return &o.state, cmp.Or(context.Cause(ctx), err)
 }
 
-func (o *observer) hosts(ctx context.Context) error {
-	o.state.Hosts, o.state.Silent = map[string]*plan.HostState{}, map[string]string{}
+func (o *observer) hosts(ctx context.Context) {
+	o.state.Hosts, o.state.Silent, o.state.Faults = map[string]*plan.HostState{}, map[string]string{}, map[string]*phases.Fault{}
+	unusable := func(name string, err error) {
+		if o.state.Silent[name] = err.Error(); !fleet.IsSilence(err) {
+			o.state.Faults[name] = failure.AsFault(err)
+		}
+	}
 	for name, err := range o.fleet.Silent {
-		o.state.Silent[name] = err.Error()
+		unusable(name, err)
 	}
 	var mu sync.Mutex
-	var problems failure.List
 	fleet.Each(o.fleet.Hosts, func(h *fleet.Host) {
-		state := &plan.HostState{Installed: h.Installed()}
+		state := &plan.HostState{Installed: h.Installed(), Offered: h.Build}
 		err := o.fleet.Track(h.Name, "node facts", func() error { return o.host(ctx, h, state) })
 		mu.Lock()
 		defer mu.Unlock()
-		switch {
-		case err == nil:
+		if err == nil {
 			o.state.Hosts[h.Name] = state
-		case errors.Is(err, remote.ErrSilent), errors.Is(err, remote.ErrDisconnected):
-			o.state.Silent[h.Name] = err.Error()
-		default:
-			problems.Add(h.Name, err)
+		} else {
+			unusable(h.Name, err)
 		}
 	})
-	return problems.Err()
 }
 
 func (o *observer) host(ctx context.Context, h *fleet.Host, state *plan.HostState) error {
@@ -96,6 +97,9 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *plan.HostStat
 	}
 	state.Facts = *facts
 	state.BootedAt = time.Now().Add(facts.BootTime.Sub(facts.Time))
+	if o.depth >= Nodes {
+		state.ServerAddresses = resolve(ctx, h, plan.ServerOf(facts.Kubelet.Server).Host)
+	}
 	switch {
 	case o.depth != Full || h.Absent:
 	case h.Role == spec.LoadBalancer && facts.LoadBalancer.Running:
@@ -121,7 +125,11 @@ func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Fa
 	for _, f := range o.spec.FilesOf(h.Host) {
 		args = append(args, f.To)
 	}
-	err = fleet.Retry(ctx, busyTimeout, func() (bool, error) {
+	patience := busyTimeout
+	if h.Role == spec.Worker && (o.depth == Urgent || o.depth == EtcdLogs) {
+		patience = urgentTimeout
+	}
+	err = fleet.Retry(ctx, patience, func() (bool, error) {
 		if facts, err = fleet.Ask[nodeinfo.Facts](ctx, h, args...); err != nil || facts.Busy == "" {
 			return false, err
 		}

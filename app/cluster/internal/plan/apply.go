@@ -13,7 +13,7 @@ import (
 
 // Apply returns the plan that makes the hosts what the file describes.
 func Apply(s *spec.Spec, state *State, o Options) (*Plan, error) {
-	return build(s, state, o, func(b *builder) {
+	return build(s, state, o, converge, func(b *builder) {
 		if b.checkOneEtcd(); !b.refused() {
 			b.checkLost()
 		}
@@ -62,6 +62,9 @@ func (b *builder) update() {
 		b.moveEndpoint(&cluster)
 	}
 	b.join(&cluster, newcomers)
+	if !needsEndpoint && b.endpointLeaves(&cluster) {
+		b.moveEndpoint(&cluster)
+	}
 	b.removeAbsentNodes()
 	if !needsEndpoint {
 		b.moveEndpoint(&cluster)
@@ -71,6 +74,9 @@ func (b *builder) update() {
 	b.followEncryption(&cluster)
 	b.removeAbsentServers()
 	b.upgrade()
+	if len(b.Stages) == 0 { // otherwise they may repair it, and the plan after the run has this
+		b.Skipped = append(b.Skipped, DeadEndpoint(b.state.Cluster.Status)...)
+	}
 }
 
 // chooseFounder picks the host for init. Any doubt that the cluster is new is a refusal.
@@ -80,21 +86,46 @@ func (b *builder) chooseFounder() {
 	if interrupted := where(b.present(spec.ControlPlane), began); len(interrupted) > 0 {
 		b.lead = interrupted[0]
 	}
+	if !b.stacked() && slices.ContainsFunc(b.spec.Hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane && b.lost(h) }) {
+		b.fail(noControlPlane("no control plane is left that others could join"))
+		return
+	}
 	for _, h := range b.spec.Hosts {
 		switch f := b.facts(h); {
+		case b.state.Faults[h.Name] != nil:
+			b.refusals.Add(h.Name, b.state.Faults[h.Name])
 		case b.silent(h):
 			b.refusals.Add(h.Name, phases.CodeUnsafe.Fault("a cluster is created only if every host answers",
-				errors.New(b.state.Silent[h.Name]), "bring the host back, or remove it from the file"))
+				errors.New(b.state.Silent[h.Name]), append(b.comeBack(h), "or remove "+h.Name+" from the file")...))
 		case f == nil:
 			b.fail(phases.CodeUsage.Fault("a cluster is created only if every host is asked", nil, "leave out --limit"))
 		case !h.Role.IsNode(), h.Name == b.lead.Name && began(h):
 		case len(f.Problems) > 0:
 			b.refuse(h, "it may belong to a cluster: "+phases.Foreign(f.Problems[0]), "see there: hactl node facts")
 		case !f.bare() || f.CACertHash != "" && !b.getsCA(h):
-			b.refuse(h, "it belongs to a cluster that has no control plane left",
-				"restore that cluster: hactl cluster recover --snapshot FILE", "or give it up: hactl cluster reset")
+			b.refuseOrphan(h)
 		}
 	}
+}
+
+// refuseOrphan refuses a node of a cluster that has no control plane in the file.
+func (b *builder) refuseOrphan(h spec.Host) {
+	const what = "it belongs to a cluster that has no control plane left"
+	switch server := ServerOf(b.facts(h).Kubelet.Server); {
+	case !server.IsZero() && !b.isDirect(server) && server != b.endpointOf(&b.spec.Cluster):
+		b.refuse(h, "it belongs to the cluster at "+server.String(), "remove "+h.Name+" from the file",
+			"if that cluster is gone, first run there: hactl reset --force")
+	case b.stacked():
+		b.refuse(h, what, "restore that cluster: hactl cluster recover --snapshot FILE", "or give it up: hactl cluster reset")
+	default:
+		b.refusals.Add(h.Name, noControlPlane(what))
+	}
+}
+
+// noControlPlane is the refusal for a cluster whose data has outlasted all its control planes.
+func noControlPlane(what string) error {
+	return phases.CodeUnsafe.Fault(what, errors.New("the cluster's data is elsewhere, and a new control plane needs the old keys for it"),
+		"follow docs/cluster.md#all-control-planes-are-lost")
 }
 
 // getsCA reports whether the CA on a host is one that the user supplies with the file.
@@ -121,6 +152,13 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 	lacksSoftware := func(h spec.Host) bool {
 		f := b.facts(h)
 		return isNew[h.Name] || h.Role == spec.Etcd && f.Role == nodeinfo.None || h.Role == spec.LoadBalancer && !f.LoadBalancer.Installed
+	}
+	var problems []config.Problem
+	for _, h := range where(b.present(allRoles...), lacksSoftware) {
+		problems = append(problems, where(b.spec.Unjoinable[h.Name], func(p config.Problem) bool { return !slices.Contains(problems, p) })...)
+	}
+	if len(problems) > 0 {
+		b.fail(&config.InvalidError{Problems: problems})
 	}
 	b.tryNetwork(lacksSoftware)
 	b.Preliminary = len(b.Stages)

@@ -43,12 +43,6 @@ func BalancerCommands(s *spec.Spec, leaving ...spec.Host) [][]string {
 func (b *builder) installBalancers() {
 	leaving := where(b.joined(spec.ControlPlane), func(h spec.Host) bool { return h.Absent })
 	outdated := where(b.present(spec.LoadBalancer), func(h spec.Host) bool { return !b.facts(h).BalancerCurrent })
-	if c := b.state.Cluster; c != nil && !c.Config.ControlPlaneEndpoint.IsZero() && b.endpointMoves(c.Config) {
-		for _, h := range where(outdated, func(h spec.Host) bool { return b.facts(h).LoadBalancer.Running }) {
-			b.refuse(h, "it would stop serving the endpoint that the nodes still use",
-				"set absent: true for it, and add new load balancers with another keepalived.routerID")
-		}
-	}
 	b.balance(outdated, "it does not serve the control planes of the file", leaving...)
 }
 

@@ -2,8 +2,8 @@ package plan
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -35,6 +35,8 @@ type Options struct {
 	NoSnapshot bool
 	// SkipCheck leaves out the trial of the network, and the check that pods work.
 	SkipCheck bool
+
+	unchecked Invariant
 }
 
 // builder collects the stages of a plan.
@@ -43,6 +45,7 @@ type builder struct {
 	spec    *spec.Spec
 	state   *State
 	options Options
+	intent  intent
 
 	nodes map[string]health.Node // as the cluster lists them now
 	// members are the hosts that answer and are nodes, after the stages so far.
@@ -54,9 +57,49 @@ type builder struct {
 	err      error
 }
 
-// build checks that the hosts belong together, and then lets describe add the stages.
-func build(s *spec.Spec, state *State, o Options, describe func(*builder)) (*Plan, error) {
-	b := &builder{spec: s, state: state, options: o, nodes: map[string]health.Node{}, members: map[string]bool{}}
+// build checks that the hosts belong together, lets describe add the stages, and verifies the
+// invariants. If they hold only without some workers or load balancers, it plans again without those.
+func build(s *spec.Spec, state *State, o Options, i intent, describe func(*builder)) (*Plan, error) {
+	var skipped []*violation
+	if i == rescue || i == rebuild {
+		skipped = newBuilder(s, state, o, i).strangers()
+	}
+	for {
+		rest := *state
+		rest.Hosts = maps.Clone(state.Hosts)
+		for _, v := range skipped {
+			delete(rest.Hosts, v.host)
+		}
+		b := newBuilder(s, &rest, o, i)
+		if b.checkIdentities(); !b.refused() && b.checks(Ownership) {
+			b.checkDescribed()
+		}
+		if !b.refused() {
+			describe(b)
+		}
+		var found []*violation
+		if !b.refused() {
+			found = b.verify(state)
+		}
+		for _, v := range where(found, func(v *violation) bool { return !v.skippable }) {
+			b.refusals.Add(v.host, v.fault)
+		}
+		if b.refused() {
+			return nil, cmp.Or(b.refusals.Err(), b.err)
+		}
+		if skipped = append(skipped, found...); len(found) > 0 {
+			continue
+		}
+		for _, v := range skipped {
+			b.skip(v.host+" is left alone", v.fault.Error(), v.fault.Fixes...)
+		}
+		b.Observers = names(b.joined(spec.ControlPlane))
+		return &b.Plan, nil
+	}
+}
+
+func newBuilder(s *spec.Spec, state *State, o Options, i intent) *builder {
+	b := &builder{spec: s, state: state, options: o, intent: i, nodes: map[string]health.Node{}, members: map[string]bool{}}
 	b.Stages = []Stage{}
 	for _, h := range s.Hosts {
 		b.members[h.Name] = b.facts(h).Joined()
@@ -69,14 +112,16 @@ func build(s *spec.Spec, state *State, o Options, describe func(*builder)) (*Pla
 			b.nodes[n.Name] = n
 		}
 	}
-	if b.checkIdentities(); !b.refused() {
-		describe(b)
+	b.Target = b.identify()
+	return b
+}
+
+// stacked reports whether the control planes have the cluster's data in their own etcd.
+func (b *builder) stacked() bool {
+	if c := b.state.Cluster; c != nil && c.Config != nil {
+		return c.Config.Etcd.External == nil && c.Config.Datastore == nil
 	}
-	if b.refused() {
-		return nil, cmp.Or(b.refusals.Err(), b.err)
-	}
-	b.Observers = names(b.joined(spec.ControlPlane))
-	return &b.Plan, nil
+	return b.spec.Stacked()
 }
 
 func (b *builder) refused() bool { return b.err != nil || b.refusals.Err() != nil }
@@ -93,7 +138,16 @@ func (b *builder) skip(what, why string, fixes ...string) {
 }
 
 func (b *builder) note(format string, args ...any) {
-	b.Notes = append(b.Notes, fmt.Sprintf(format, args...))
+	if note := fmt.Sprintf(format, args...); !slices.Contains(b.Notes, note) {
+		b.Notes = append(b.Notes, note)
+	}
+}
+
+// caveat adds a note that still holds after the run.
+func (b *builder) caveat(note string) {
+	if !slices.Contains(b.Caveats, note) {
+		b.Caveats, b.Notes = append(b.Caveats, note), append(b.Notes, note)
+	}
 }
 
 // encoded returns the data of an encoder, and records its error.
@@ -154,11 +208,9 @@ func (b *builder) restart(h spec.Host, args ...string) Step {
 	if h.Role != spec.Worker && b.options.AllowOutage {
 		args = append(slices.Clip(args), "--allow-outage")
 	}
-	if h.Role == spec.ControlPlane && !b.options.AllowOutage && len(b.joined(spec.ControlPlane)) == 1 {
-		b.fail(phases.CodeUnsafe.Fault("the API may be unavailable while "+h.Name+" restarts",
-			errors.New("it is the only control plane"), "to accept that: --allow-outage"))
-	}
-	return hactl(h, args...)
+	step := hactl(h, args...)
+	step.restarts = true
+	return step
 }
 
 // roll adds a rolling stage that runs the same command on each host.

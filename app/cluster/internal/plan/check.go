@@ -23,33 +23,80 @@ const clusterAPIOwner = "cluster.x-k8s.io/machine"
 
 var allRoles = []spec.Role{spec.Etcd, spec.LoadBalancer, spec.ControlPlane, spec.Worker}
 
+// GiveUp is the advice for a host that is lost or cannot be trusted.
+func GiveUp(name string) string {
+	return "set absent: true for " + name + " and run: hactl cluster apply --lost " + name
+}
+
 // checkIdentities refuses hosts that are not what the file says, or belong to different clusters.
 func (b *builder) checkIdentities() {
-	const rejoin = "correct the file; to change a node, first apply it with absent: true"
+	for _, v := range b.misdescribed() {
+		b.refusals.Add(v.host, v.fault)
+	}
+	b.checkSameCA("CA", func(f *HostState) string { return f.CACertHash })
+	b.checkSameCA("etcd CA", func(f *HostState) string { return f.EtcdCACertHash })
+}
+
+func (b *builder) misdescribed() (found []*violation) {
 	machines := map[string]string{}
 	for _, h := range b.answering(allRoles...) {
 		f := b.facts(h)
+		refuse := func(what string, fixes ...string) {
+			if h.Role == spec.Worker {
+				fixes = append(fixes, "if it cannot be trusted, "+GiveUp(h.Name))
+			}
+			found = append(found, violates(h.Name, what, nil, fixes...))
+		}
+		differs := func(what, field, value string) {
+			refuse(what, fmt.Sprintf("in the file, give the host at %s %s: %s", h.Address, field, phases.Foreign(value)),
+				"to change a node, then apply it with absent: true, and add it again")
+		}
 		// Clones of an image often share the machine ID, and containers the boot ID.
 		machine, inUse := f.MachineID+f.BootID, f.Role != nodeinfo.None
 		switch {
 		case machine != "" && machines[machine] != "":
-			b.refuse(h, "it is the same machine as "+machines[machine], "list each machine once")
+			refuse("it is the same machine as "+machines[machine], "list each machine once")
 		case !slices.Contains(f.Addresses, h.Address.String()):
-			b.refuse(h, fmt.Sprintf("it has no address %s, only %s", h.Address, phases.Foreign(strings.Join(f.Addresses, ", "))),
+			refuse(fmt.Sprintf("it has no address %s, only %s", h.Address, phases.Foreign(strings.Join(f.Addresses, ", "))),
 				"set address to its own; one behind NAT belongs in the field ssh")
+		case inUse && f.NodeName != h.Name && slices.Contains(names(b.spec.Hosts), f.NodeName):
+			refuse("it has joined as "+f.NodeName+", for which the file has another address",
+				"in the file, exchange the addresses of "+h.Name+" and "+f.NodeName+", or correct them")
 		case inUse && string(f.Role) != string(h.Role):
-			b.refuse(h, fmt.Sprintf("its role is %s, not %s", phases.Foreign(string(f.Role)), h.Role), rejoin)
+			differs(fmt.Sprintf("its role is %s, not %s", phases.Foreign(string(f.Role)), h.Role), "role", string(f.Role))
 		case inUse && f.NodeName != "" && f.NodeName != h.Name:
-			b.refuse(h, "it has joined under the name "+phases.Foreign(f.NodeName), rejoin)
+			differs("it has joined under the name "+phases.Foreign(f.NodeName), "name", f.NodeName)
 		case inUse && f.Address != "" && !slices.Contains(strings.Split(f.Address, ","), h.Address.String()):
-			b.refuse(h, "it has joined with the address "+phases.Foreign(f.Address), rejoin)
+			first, _, _ := strings.Cut(f.Address, ",")
+			differs("it has joined with the address "+phases.Foreign(f.Address), "address", first)
 		case b.state.Cluster != nil && b.state.Cluster.Nodes[h.Name].Annotations[clusterAPIOwner] != "":
-			b.refuse(h, "Cluster API manages its Node", "remove the host from the file")
+			found = append(found, violates(h.Name, "Cluster API manages its Node", nil, "remove "+h.Name+" from the file"))
 		}
 		machines[machine] = h.Name
 	}
-	b.checkSameCA("CA", func(f *HostState) string { return f.CACertHash })
-	b.checkSameCA("etcd CA", func(f *HostState) string { return f.EtcdCACertHash })
+	return found
+}
+
+// strangers returns the workers that checkIdentities would refuse.
+func (b *builder) strangers() []*violation {
+	workers := b.answering(spec.Worker)
+	found := where(b.misdescribed(), func(v *violation) bool { return slices.Contains(names(workers), v.host) })
+	var trusted []string
+	var etcdCA string
+	for _, h := range b.answering(spec.ControlPlane) {
+		if f := b.facts(h); f.CACertHash != "" {
+			trusted = append(append(trusted, f.CACertHash), f.OtherCACertHashes...)
+			etcdCA = cmp.Or(etcdCA, f.EtcdCACertHash)
+		}
+	}
+	for _, h := range workers {
+		f := b.facts(h)
+		otherCA := len(trusted) > 0 && f.CACertHash != "" && !slices.Contains(trusted, f.CACertHash)
+		if (otherCA || etcdCA != "" && f.EtcdCACertHash != "" && f.EtcdCACertHash != etcdCA || f.Etcd.ClusterID != "") && !slices.ContainsFunc(found, func(v *violation) bool { return v.host == h.Name }) {
+			found = append(found, violates(h.Name, "it belongs to another cluster", nil, "remove "+h.Name+" from the file"))
+		}
+	}
+	return found
 }
 
 // checkSame refuses hosts that have different values of a cluster's identity.
@@ -77,13 +124,25 @@ func (b *builder) checkOneEtcd() {
 		"to finish a recovery: hactl cluster recover")
 }
 
+// comeBack returns the advice that makes a silent host usable.
+func (b *builder) comeBack(h spec.Host) []string {
+	if fault := b.state.Faults[h.Name]; fault != nil && len(fault.Fixes) > 0 {
+		return slices.Clone(fault.Fixes)
+	}
+	return []string{"bring " + h.Name + " back, and run the same command again"}
+}
+
 // skipSilent reports the silent hosts, except those that are meant to be gone.
 func (b *builder) skipSilent() {
 	for _, h := range where(b.spec.Hosts, b.silent) {
-		if !h.Absent || b.known(h) && !b.lost(h) {
-			b.skip(h.Name+" does not answer", b.state.Silent[h.Name], "bring it back, and run the same command again",
-				"if it is gone for good, set absent: true and run: hactl cluster apply --lost "+h.Name)
+		if h.Absent && (!b.known(h) || b.lost(h)) {
+			continue
 		}
+		what := h.Name + " does not answer"
+		if b.state.Faults[h.Name] != nil {
+			what = h.Name + " cannot be used"
+		}
+		b.skip(what, b.state.Silent[h.Name], append(b.comeBack(h), "if it is gone for good, "+GiveUp(h.Name))...)
 	}
 }
 
@@ -111,16 +170,13 @@ func (b *builder) noteDifferences() {
 	if !b.hasPodNetwork() && len(b.spec.Manifests) == 0 {
 		b.note("nodes need a pod network: set podNetwork: flannel, or list the manifest of another one")
 	}
-	unlisted := maps.Clone(b.nodes)
 	for _, h := range b.spec.Hosts {
-		delete(unlisted, h.Name)
 		if !h.Absent && b.facts(h).Joined() {
 			b.noteRegistration(h)
 		}
 	}
-	if len(unlisted) > 0 {
-		b.note("left alone, because the file does not list them: %s",
-			report.Names(slices.Sorted(maps.Keys(unlisted)), report.Most))
+	if unlisted := b.unlisted(); len(unlisted) > 0 {
+		b.note("left alone, because the file does not list them: %s", report.Names(unlisted, report.Most))
 	}
 }
 

@@ -20,6 +20,14 @@ func (b *builder) endpointMoves(from *config.Cluster) bool {
 	return !to.IsZero() && to != from.ControlPlaneEndpoint
 }
 
+// endpointLeaves reports whether a cluster's endpoint is the address of an absent control plane.
+func (b *builder) endpointLeaves(c *config.Cluster) bool {
+	targets := b.route(b.endpointOf(c)).targets()
+	return slices.ContainsFunc(b.joined(spec.ControlPlane), func(h spec.Host) bool {
+		return h.Absent && slices.ContainsFunc(targets, func(t config.HostPort) bool { return t.Host == h.Address.String() })
+	})
+}
+
 // moveEndpoint follows "Change the endpoint" in docs/configuration.md, and updates cluster.
 func (b *builder) moveEndpoint(cluster *config.Cluster) {
 	if !b.endpointMoves(cluster) || b.blocked("the new endpoint") {

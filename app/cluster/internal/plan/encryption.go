@@ -27,7 +27,7 @@ type EncryptionChange struct {
 
 // ChangeEncryption returns the plan that takes all control planes through a change.
 func ChangeEncryption(s *spec.Spec, state *State, o Options, c EncryptionChange) (*Plan, error) {
-	return build(s, state, o, func(b *builder) {
+	return build(s, state, o, maintain, func(b *builder) {
 		if !b.prepareRotation(spec.ControlPlane) {
 			return
 		}

@@ -87,7 +87,7 @@ func (b *builder) matchEtcdMembers(c *config.Cluster) {
 // growEtcd makes all etcd hosts voting members. Each gets the CA's key, as a control plane with
 // stacked etcd does, so that any of them can be lost.
 func (b *builder) growEtcd() {
-	gone := where(b.spec.Hosts, func(h spec.Host) bool { return h.Role == spec.Etcd && b.gone(h) })
+	gone := b.deadFirst(where(b.spec.Hosts, func(h spec.Host) bool { return h.Role == spec.Etcd && b.gone(h) }))
 	newcomers := where(b.present(spec.Etcd), func(h spec.Host) bool { return !b.votes(h) })
 	if len(gone)+len(newcomers) == 0 || b.blocked("the change of etcd's members") {
 		return
@@ -103,7 +103,13 @@ func (b *builder) growEtcd() {
 			task(signer, "there is no etcd yet", etcd(signer, "init")))
 	}
 	b.add(Stage{Name: "remove lost", Pace: Serial, OnFailure: SpareWorkers},
-		tasks(gone, "it is named in --lost", func(h spec.Host) []Step { return []Step{etcd(signer, "remove", h.Name)} })...)
+		tasks(gone, "it is named in --lost", func(h spec.Host) []Step {
+			if h.Absent && b.answers(h) {
+				b.caveat(h.Name + stillValid)
+				return []Step{etcd(signer, "remove", h.Name, "--force")}
+			}
+			return []Step{etcd(signer, "remove", h.Name)}
+		})...)
 	b.joinEtcd(signer, newcomers)
 }
 

@@ -52,9 +52,7 @@ func (b *builder) noteNoRestart(h spec.Host, file spec.File) {
 	if dir := b.spec.Join(h, spec.Invitation{}).PatchesDir; dir != "" && strings.HasPrefix(file.To, dir) {
 		note = "joined nodes keep their patches; to replace those, run on each: hactl upgrade node --patches " + dir
 	}
-	if !slices.Contains(b.Caveats, note) {
-		b.Caveats, b.Notes = append(b.Caveats, note), append(b.Notes, note)
-	}
+	b.caveat(note)
 }
 
 // reloadFiles changes the files that components read one host after the other, so that a wrong

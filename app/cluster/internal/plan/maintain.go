@@ -2,7 +2,6 @@ package plan
 
 import (
 	"regexp"
-	"slices"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -32,7 +31,7 @@ func (b *builder) inService(roles ...spec.Role) []spec.Host {
 
 // RebootAll returns the plan that reboots the hosts in turn. The state must include the Nodes.
 func RebootAll(s *spec.Spec, state *State, o Options, r RebootOptions) (*Plan, error) {
-	return build(s, state, o, func(b *builder) {
+	return build(s, state, o, maintain, func(b *builder) {
 		b.checkOneEtcd()
 		b.skipSilent()
 		if b.blocked("the reboot") {
@@ -82,10 +81,6 @@ func (b *builder) reboot(h spec.Host, run string) []Step {
 	if !bootID.MatchString(f.BootID) {
 		b.refuse(h, "it reports no valid boot ID", "see there: hactl node facts")
 	}
-	standsIn := func(other spec.Host) bool { return other.Name != h.Name && b.facts(other).LoadBalancer.Running }
-	if h.Role == spec.LoadBalancer && !b.options.AllowOutage && !slices.ContainsFunc(b.present(spec.LoadBalancer), standsIn) {
-		b.refuse(h, "no other load balancer can serve while it reboots", "to accept that: --allow-outage")
-	}
 	step := b.restart(h, "node", "reboot", "--boot-id", f.BootID).as(Reboot)
 	step.BootID = f.BootID
 	if run != "" {
@@ -104,8 +99,8 @@ func (b *builder) awaitControlPlane(on spec.Host) {
 }
 
 // Reset returns the plan that destroys the cluster.
-func Reset(s *spec.Spec, state *State) (*Plan, error) {
-	return build(s, state, Options{}, func(b *builder) {
+func Reset(s *spec.Spec, state *State, o Options) (*Plan, error) {
+	return build(s, state, o, destroy, func(b *builder) {
 		const reason = "the cluster is given up"
 		reset := func(h spec.Host) []Step {
 			if f := b.facts(h); f.bare() && f.CACertHash == "" && f.EtcdCACertHash == "" {

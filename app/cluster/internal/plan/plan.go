@@ -1,8 +1,8 @@
 // Package plan decides what to run on which host. A plan is a pure function of the file and of
 // what the hosts report: this package does no I/O, and keeps no state between runs.
 //
-// A plan only orders commands that a person could type. Each node still decides whether its
-// command is safe.
+// A plan only orders commands that a person could type. Each finished plan is checked against the
+// invariants, and each node still decides whether its command is safe.
 package plan
 
 import (
@@ -23,6 +23,10 @@ type Plan struct {
 	// Skipped is what the file asks for, but cannot be done now.
 	Skipped []phases.Finding `json:"skipped,omitempty"`
 	Notes   []string         `json:"notes,omitempty"`
+	// Target is what the cluster on the hosts says about itself, nil if there is none.
+	Target *Identity `json:"target,omitempty"`
+	// Downgrades has a line for each program that gets a lower version.
+	Downgrades []string `json:"downgrades,omitempty"`
 	// Check is the proof that pods work, once the plan has run.
 	Check *check.Result `json:"check,omitempty"`
 
@@ -110,6 +114,8 @@ type Step struct {
 	Orders map[string]*reach.Order `json:"-"`
 	// Parts are the files that Load writes.
 	Parts []Part `json:"-"`
+
+	restarts bool // it may restart the host or its components
 }
 
 // Part is a file from a bundle. Write writes the same content each time.

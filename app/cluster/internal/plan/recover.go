@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
@@ -31,7 +32,7 @@ func Recover(s *spec.Spec, state *State, o Options, from Snapshot) (*Plan, error
 	// Addons are part of the recovered data.
 	withoutAddons := *s
 	withoutAddons.PodNetwork, withoutAddons.Manifests = "", nil
-	return build(&withoutAddons, state, o, func(b *builder) {
+	return build(&withoutAddons, state, o, rebuild, func(b *builder) {
 		survivors := where(b.answering(b.memberRole()), func(h spec.Host) bool { return b.facts(h).Etcd.HasData })
 		b.checkRecoverable()
 		switch working := b.workingMember(survivors); {
@@ -79,7 +80,9 @@ func (b *builder) checkRecoverable() {
 	for _, h := range where(b.spec.Hosts, b.silent) {
 		if h.Role == b.memberRole() && !b.lost(h) {
 			b.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it may have newer data, or still serve clients",
-				errors.New(b.state.Silent[h.Name]), "bring it back", "or make sure that it stays off, and add: --lost "+h.Name))
+				errors.New(b.state.Silent[h.Name]), append(b.comeBack(h), "or make sure that it stays off, and add: --lost "+h.Name)...))
+		} else if !h.Absent && b.lost(h) {
+			b.note("once %s is reinstalled: hactl cluster apply --lost %[1]s; if it will not be, set absent: true for it", h.Name)
 		} else if !h.Absent {
 			b.note("%s does not answer; when it is back or replaced: hactl cluster apply", h.Name)
 		}
@@ -141,9 +144,18 @@ func (b *builder) latest(survivors []spec.Host) spec.Host {
 // finishRecovery replaces the members that an interrupted run has stopped, but not yet reset.
 func (b *builder) finishRecovery(survivors []spec.Host) {
 	stale := where(survivors, func(h spec.Host) bool { return b.facts(h).Etcd.ClusterID != b.facts(b.lead).Etcd.ClusterID })
-	if len(stale) == 0 {
-		b.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, so there is nothing to recover", nil,
-			"to add or replace hosts: hactl cluster apply"))
+	switch apply := "to add or replace hosts: hactl cluster apply"; {
+	case len(stale) > 0:
+	case len(b.joined(spec.ControlPlane)) == 0:
+		b.fail(noControlPlane("etcd has a quorum, but no control plane is left"))
+	case b.state.Cluster == nil: // apply would send the user back here
+		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so there is nothing to recover, but no API server works", b.state.Unavailable,
+			"see what is wrong: hactl cluster status", "if certificates have expired: hactl cluster renew all"))
+	default:
+		if len(b.options.Lost) > 0 {
+			apply += " --lost " + strings.Join(b.options.Lost, ",")
+		}
+		b.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, so there is nothing to recover", nil, apply))
 	}
 	for _, h := range stale {
 		if !b.facts(h).ResumePending && !b.lost(h) {

@@ -1,11 +1,20 @@
 package plan
 
 import (
+	"net/netip"
+	"slices"
+
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/report"
 )
 
-const isAbsent = "it is absent in the file"
+const (
+	isAbsent   = "it is absent in the file"
+	stillValid = " may still run, and its certificates stay valid: see docs/security.md#a-compromised-host"
+)
 
 // checkLost refuses hosts on which the host and the cluster disagree, until the user decides.
 func (b *builder) checkLost() {
@@ -13,8 +22,11 @@ func (b *builder) checkLost() {
 		f := b.facts(h)
 		switch {
 		case b.lost(h) && b.known(h) && !f.bare():
-			// The same command may be running again, after it has replaced the host.
-			b.note("%s is kept despite --lost, because it answers and has its files", h.Name)
+			if f.serves() { // the same command may be running again, after it has replaced the host
+				b.note("%s is kept despite --lost, because it answers and has its files; to remove it anyway, set absent: true", h.Name)
+			}
+		case f.bare() && b.livesElsewhere(h):
+			b.refuseElsewhere(h)
 		case f.bare() && b.known(h) && !b.lost(h) && !b.wasReset(h):
 			b.refuse(h, "the cluster lists it, but the machine has nothing of the cluster",
 				"check its address", "if it was reinstalled: --lost "+h.Name)
@@ -23,6 +35,29 @@ func (b *builder) checkLost() {
 				"to let it join again, first run there: hactl reset")
 		}
 	}
+	for _, h := range where(b.spec.Hosts, b.silent) {
+		if b.lost(h) && b.livesElsewhere(h) {
+			b.refuseElsewhere(h)
+		}
+	}
+}
+
+// hasAddress reports whether the cluster's Node of a host has an address that the file gives it.
+func (b *builder) hasAddress(h spec.Host) bool {
+	address, _ := netip.ParseAddr(b.nodes[h.Name].Address)
+	return address == h.Address || slices.Contains(b.spec.NodeAddresses(h), address)
+}
+
+// livesElsewhere reports whether another machine than the file's runs the Node with a host's name.
+func (b *builder) livesElsewhere(h spec.Host) bool {
+	return b.nodes[h.Name].Ready && b.nodes[h.Name].Address != "" && !b.hasAddress(h)
+}
+
+func (b *builder) refuseElsewhere(h spec.Host) {
+	address := phases.Foreign(b.nodes[h.Name].Address)
+	b.refuse(h, "the cluster's Node of this name is Ready, and has the address "+address,
+		"in the file, give the host at "+h.Address.String()+" address: "+address,
+		"if that machine has just been lost, wait a minute and run the same command again")
 }
 
 // wasReset reports whether only the last step of a host's removal is left.
@@ -30,7 +65,7 @@ func (b *builder) wasReset(h spec.Host) bool { return h.Absent && b.emptied(h) }
 
 // emptied reports whether the machine at a Node's address is bare, which proves that Node dead.
 func (b *builder) emptied(h spec.Host) bool {
-	return b.facts(h).bare() && b.nodes[h.Name].Address == h.Address.String()
+	return b.facts(h).bare() && b.hasAddress(h)
 }
 
 // gone reports whether the cluster still lists a host that is lost.
@@ -39,21 +74,39 @@ func (b *builder) gone(h spec.Host) bool {
 }
 
 func (b *builder) removeLost() {
-	nodes := where(b.spec.Hosts, func(h spec.Host) bool { return h.Role.IsNode() && b.gone(h) })
+	nodes := b.deadFirst(where(b.spec.Hosts, func(h spec.Host) bool { return h.Role.IsNode() && b.gone(h) }))
 	stage := Stage{Name: "remove lost", Pace: Serial, OnFailure: SpareWorkers}
 	b.add(stage, tasks(nodes, "it is named in --lost", func(h spec.Host) []Step {
 		if b.emptied(h) {
+			return []Step{b.forgetAfterReset(h)}
+		}
+		if h.Absent && b.answers(h) {
+			b.caveat(h.Name + stillValid)
 			return []Step{b.forgetAfterReset(h)}
 		}
 		return []Step{hactl(b.lead, "node", "remove", h.Name).as(Forget)}
 	})...)
 }
 
-// forgetAfterReset deletes the Node of a host that has just been reset. It still looks Ready
-// for most of a minute; --force skips only that check, not the one of etcd's quorum.
+// deadFirst orders hosts so that etcd does not lose members that vote while it counts dead ones.
+func (b *builder) deadFirst(hosts []spec.Host) []spec.Host {
+	return append(where(hosts, func(h spec.Host) bool { return !b.answers(h) }), where(hosts, b.answers)...)
+}
+
+// answers reports whether the cluster has heard from a host's kubelet or etcd member.
+func (b *builder) answers(h spec.Host) bool {
+	etcd := b.state.Etcd
+	if h.Role != spec.Etcd {
+		etcd = &b.state.Cluster.Status.Etcd
+	}
+	return b.nodes[h.Name].Ready || slices.ContainsFunc(etcd.Members, func(m health.Member) bool { return m.Name == h.Name && m.Error == "" })
+}
+
+// forgetAfterReset deletes the Node of a host that has just been reset or given up. It still looks
+// Ready for most of a minute; --force skips only that check, not the one of etcd's quorum.
 func (b *builder) forgetAfterReset(h spec.Host) Step {
 	return hactl(b.lead, "node", "remove", h.Name, "--force").as(Forget).
-		muting("is alive (its kubelet reports that it is ready)")
+		muting("is alive (")
 }
 
 func (b *builder) removeAbsentNodes() {
@@ -88,12 +141,10 @@ func (b *builder) removeAbsentNodes() {
 
 // removeAbsentServers retires etcd hosts and load balancers, once no node uses them any more.
 func (b *builder) removeAbsentServers() {
-	allFollowed := len(b.Skipped) == 0 && len(b.state.Hosts)+len(b.state.Silent) == len(b.spec.Hosts)
 	leaving := where(b.answering(spec.Etcd, spec.LoadBalancer), func(h spec.Host) bool { return h.Absent })
 	b.add(Stage{Name: "retire", Pace: Serial}, tasks(leaving, isAbsent, func(h spec.Host) []Step {
 		steps := b.stopServer(h)
-		if len(steps) > 0 && !allFollowed {
-			b.skip("the removal of "+h.Name+" has to wait", "hosts that were skipped or left out may still use it")
+		if len(steps) > 0 && h.Role == spec.Etcd && (b.blocked("the removal of "+h.Name) || b.awaitsUnlisted(h)) {
 			return nil
 		}
 		if h.Role == spec.Etcd && b.known(h) && !b.gone(h) {
@@ -101,6 +152,21 @@ func (b *builder) removeAbsentServers() {
 		}
 		return steps
 	})...)
+}
+
+// awaitsUnlisted reports whether control planes that the file does not list may still use an etcd
+// host, and then skips its removal.
+func (b *builder) awaitsUnlisted(h spec.Host) bool {
+	c := b.state.Cluster
+	listed := c.Config.Etcd.External != nil && slices.Contains(c.Config.Etcd.External.Endpoints, h.EtcdURL())
+	behind := where(b.unlisted(), func(name string) bool {
+		return b.nodes[name].ControlPlane() && (listed || c.Status.Rollout != nil && slices.Contains(c.Status.Rollout.Remaining, name))
+	})
+	if len(behind) > 0 {
+		b.skip("the removal of "+h.Name+" has to wait", "these control planes may still use it: "+report.Names(behind, report.Most),
+			"follow docs/cluster.md#nodes-use-an-old-address")
+	}
+	return len(behind) > 0
 }
 
 // stopServer returns the steps that take an etcd host or a load balancer out of service.

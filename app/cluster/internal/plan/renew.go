@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
@@ -14,7 +16,7 @@ const (
 // Renew returns the plan that renews all certificates, or one CA as hactl certs renew names it.
 // It needs no API, because expired certificates take that down.
 func Renew(s *spec.Spec, state *State, o Options, name string) (*Plan, error) {
-	return build(s, state, o, func(b *builder) {
+	return build(s, state, o, rescue, func(b *builder) {
 		b.checkOneEtcd()
 		b.skipSilent()
 		switch planes := b.joined(spec.ControlPlane); {
@@ -38,7 +40,8 @@ func (b *builder) renewAll() {
 		}
 		return append(b.etcdClientCredentials(h), renew)
 	})...)
-	if len(where(b.spec.Present(spec.Etcd, spec.ControlPlane), b.silent)) == 0 {
+	missing := func(h spec.Host) bool { return b.facts(h) == nil || !b.facts(h).serves() }
+	if !slices.ContainsFunc(b.spec.Present(spec.Etcd, spec.ControlPlane), missing) {
 		b.awaitControlPlane(b.lead)
 	}
 	b.readmitWorkers()

@@ -69,7 +69,7 @@ func (r CARotation) flags() (list []string) {
 
 // RotateCA returns the plan that takes all hosts through a CA rotation, as far as r allows.
 func RotateCA(s *spec.Spec, state *State, o Options, r CARotation) (*Plan, error) {
-	return build(s, state, o, func(b *builder) {
+	return build(s, state, o, maintain, func(b *builder) {
 		if len(r.Keys) == 0 && !r.Finish && !r.Rollback && state.Cluster != nil && b.rotation(rotation.CA) == nil {
 			b.fail(phases.CodeUsage.Fault("no CA rotation is under way", nil, "to begin one, name the keys: hactl cluster rotate-ca all"))
 		}
@@ -110,12 +110,8 @@ func (b *builder) refuseListedKeys(r CARotation) {
 }
 
 func (b *builder) noteUnlisted(r CARotation) {
-	unlisted := maps.Clone(b.nodes)
-	for _, h := range b.spec.Hosts {
-		delete(unlisted, h.Name)
-	}
-	if len(unlisted) > 0 && slices.Contains(r.roles(), spec.Worker) {
-		b.note("each stage may stop for nodes that the file does not list: %s", report.Names(slices.Sorted(maps.Keys(unlisted)), report.Most))
+	if unlisted := b.unlisted(); len(unlisted) > 0 && slices.Contains(r.roles(), spec.Worker) {
+		b.note("each stage may stop for nodes that the file does not list: %s", report.Names(unlisted, report.Most))
 	}
 }
 

@@ -29,8 +29,7 @@ func (b *builder) prepareRotation(roles ...spec.Role) bool {
 	for _, h := range where(b.spec.Hosts, b.silent) {
 		if slices.Contains(roles, h.Role) && (b.known(h) || b.state.Cluster == nil && !h.Absent) {
 			b.refusals.Add(h.Name, phases.CodeUnsafe.Fault("keys change only if every host that needs them answers",
-				errors.New(b.state.Silent[h.Name]), "bring it back",
-				"if it is gone for good, set absent: true and run: hactl cluster apply --lost "+h.Name))
+				errors.New(b.state.Silent[h.Name]), append(b.comeBack(h), "if it is gone for good, "+GiveUp(h.Name))...))
 		}
 	}
 	if len(b.joined(spec.ControlPlane)) == 0 {

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"net/netip"
 	"slices"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/upgrade"
 )
@@ -16,8 +18,9 @@ import (
 // State is what the hosts report. A host that is in neither map was left out with --limit.
 type State struct {
 	Hosts map[string]*HostState
-	// Silent says why a host does not answer.
+	// Silent says why a host cannot be used. Faults has those of them that answer, but with an error.
 	Silent map[string]string
+	Faults map[string]*phases.Fault
 	// Cluster is nil if no API server answers; Unavailable then says why.
 	Cluster     *Cluster
 	Unavailable error
@@ -30,6 +33,10 @@ type HostState struct {
 	nodeinfo.Facts
 	// Installed means that it has this version of hactl.
 	Installed bool
+	// Offered is the hactl that it would get.
+	Offered nodeinfo.Build
+	// ServerAddresses are those that the name of the kubelet's server has on this host.
+	ServerAddresses []netip.Addr
 	// BootedAt is by the operator's clock.
 	BootedAt time.Time
 	// ClockAhead is how far its clock is ahead of the operator's, give or take ClockError.
@@ -42,13 +49,16 @@ type HostState struct {
 	KubeletFlags string
 }
 
-// Cluster is what one control plane reports about the whole cluster. Only Apply needs more
-// than Via and Status.
+// Cluster is what one control plane reports about the whole cluster. Only Apply needs all of it.
 type Cluster struct {
 	Via    string
 	Status *health.Status
 
-	Config *config.Cluster
+	// Config is nil, and Created zero, if they cannot be read.
+	Config  *config.Cluster
+	Created time.Time
+	// Addresses has those of the cluster's endpoint and the file's, if they are names.
+	Addresses map[string][]netip.Addr
 	// Nodes have only their metadata and specification.
 	Nodes map[string]corev1.Node
 	// Upgrade is nil unless UpgradeDue.

@@ -111,9 +111,9 @@ func (u *upgrader) hop(hop upgrade.Hop, emulate bool) {
 		if u.emulating {
 			args = append(args, "--emulate")
 		}
-		u.round("upgrade to "+to, "the cluster has "+u.version, args...)
+		u.round(direction(u.version, to)+" to "+to, "the cluster has "+u.version, args...)
 	case len(u.behind) > 0:
-		u.roll("upgrade to "+to, "it is behind the cluster", append(u.behind, u.joined(spec.Worker)...), "upgrade", "node")
+		u.roll(direction(u.facts(u.behind[0]).APIServerVersion, to)+" to "+to, "it is behind the cluster", append(u.behind, u.joined(spec.Worker)...), "upgrade", "node")
 	}
 	u.version, u.behind = to, nil
 	if u.emulating && !emulate {
@@ -127,6 +127,13 @@ func (u *upgrader) hop(hop upgrade.Hop, emulate bool) {
 	for ; rounds > 0 && !u.emulating; rounds-- {
 		u.roll("upgrade etcd", "etcd takes one step at a time", u.joined(spec.ControlPlane), "upgrade", "etcd")
 	}
+}
+
+func direction(from, to string) string {
+	if release.Older(to, from) {
+		return "downgrade"
+	}
+	return "upgrade"
 }
 
 // round runs a command on the lead, and lets all other nodes follow.
@@ -154,8 +161,12 @@ func (u *upgrader) snapshot() {
 		return
 	}
 	u.saved = true
+	change := "an upgrade"
+	if want := u.spec.Cluster.Version; release.Older(want, u.version) {
+		change = "a downgrade from " + u.version + " to " + want
+	}
 	if len(u.options.Recipients) == 0 {
-		u.fail(phases.CodeUsage.Fault("an upgrade begins with a snapshot, which needs a key", nil,
+		u.fail(phases.CodeUsage.Fault(change+" begins with a snapshot, which needs a key", nil,
 			"name an age or SSH public key: --recipient KEY", "or go without: --no-snapshot"))
 	}
 	args := []string{"etcd", "snapshot", "save"}
@@ -165,7 +176,7 @@ func (u *upgrader) snapshot() {
 	for _, key := range u.options.Recipients {
 		args = append(args, "--recipient", key)
 	}
-	u.add(Stage{Name: "snapshot", Pace: Serial}, task(u.lead, "an upgrade follows", hactl(u.lead, args...)))
+	u.add(Stage{Name: "snapshot", Pace: Serial}, task(u.lead, change+" follows", hactl(u.lead, args...)))
 }
 
 // replaceKubelets gives the due kubelets the cluster's version, and reports whether all get it.
@@ -175,7 +186,11 @@ func (u *upgrader) replaceKubelets(due func(spec.Host) bool) bool {
 		return false
 	}
 	var packaged []string
-	u.add(Stage{Name: "kubelet " + u.version, Pace: Rolling}, tasks(nodes, "its kubelet has not been upgraded", func(h spec.Host) (steps []Step) {
+	reason := "its kubelet has not been upgraded"
+	if slices.ContainsFunc(nodes, func(h spec.Host) bool { return release.Older(u.version, u.kubelets[h.Name]) }) {
+		reason = "its kubelet has another version"
+	}
+	u.add(Stage{Name: "kubelet " + u.version, Pace: Rolling}, tasks(nodes, reason, func(h spec.Host) (steps []Step) {
 		if k := u.facts(h).Kubelet; k.Packaged && k.Installed != u.version && !u.adopted[h.Name] {
 			if !u.options.AdoptKubelets {
 				packaged = append(packaged, h.Name)

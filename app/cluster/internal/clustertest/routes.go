@@ -1,0 +1,86 @@
+package clustertest
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+)
+
+// Endpoint returns the URL of the cluster's endpoint.
+func (w *World) Endpoint() string {
+	endpoint := w.Config.ControlPlaneEndpoint
+	if endpoint.IsZero() {
+		endpoint.Host = w.founder
+	}
+	if endpoint.Port == 0 {
+		endpoint.Port = config.DefaultBindPort
+	}
+	return "https://" + endpoint.String()
+}
+
+// Leads reports whether a client of that URL reaches an API server now. An address that no machine
+// has ever served belongs to a load balancer outside the world, which knows all control planes.
+func (w *World) Leads(url string) bool {
+	to, _ := config.ParseHostPort(strings.TrimPrefix(url, "https://"))
+	if address, known := w.Names[to.Host]; known {
+		to.Host = address
+	}
+	if w.planes[to.Host] {
+		return w.serves(w.byAddress[to.Host])
+	}
+	for _, m := range w.Machines {
+		if !w.fronted[to] && w.serves(m) || m.fronts(to) && slices.ContainsFunc(m.LoadBalancer.Servers, w.backendServes) {
+			return true
+		}
+	}
+	return false
+}
+
+func (m *Machine) fronts(to config.HostPort) bool {
+	lb := m.LoadBalancer
+	return lb.Running && !m.Off && lb.Port == to.Port && (lb.VirtualIP == to.Host || m.Addresses[0] == to.Host)
+}
+
+func (w *World) backendServes(server string) bool {
+	_, address, _ := strings.Cut(server, "=")
+	m := w.byAddress[strings.TrimSuffix(address, ":6443")]
+	return m != nil && w.serves(m)
+}
+
+// follow points a node's kubeconfigs at the endpoint.
+func (p *process) follow() {
+	if p.m.Kubelet.Server = p.Endpoint(); p.m.Role == nodeinfo.ControlPlane {
+		p.m.Cluster = nodeinfo.Cluster{Name: p.Config.Name, Server: p.Endpoint()}
+	}
+}
+
+// startBalancer is the effect of lb install.
+func (p *process) startBalancer() {
+	lb := &p.m.LoadBalancer
+	endpoint, _ := config.ParseHostPort(p.value("--endpoint"))
+	lb.Installed, lb.Running, lb.Port = true, true, endpoint.Port
+	switch {
+	case p.has("haproxy"):
+		lb.Servers = p.values("--server")
+	case p.has("--virtual-ip"):
+		lb.VirtualIP, _, _ = strings.Cut(p.value("--virtual-ip"), "/")
+	default:
+		lb.VirtualIP = endpoint.Host
+	}
+	for _, host := range []string{lb.VirtualIP, p.m.Addresses[0]} {
+		p.fronted[config.HostPort{Host: host, Port: lb.Port}] = true
+	}
+}
+
+// etcdClients returns the addresses of the control planes that use the etcd hosts.
+func (w *World) etcdClients() (list []string) {
+	for _, m := range w.Machines {
+		if m.Role == nodeinfo.ControlPlane && m.runs() {
+			list = append(list, m.Addresses[0])
+		}
+	}
+	slices.Sort(list)
+	return list
+}

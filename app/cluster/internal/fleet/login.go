@@ -1,0 +1,62 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
+)
+
+const (
+	// maxRefusals is above one, so that a single host cannot keep hactl from the others. sshd
+	// locks a client out from the third failed login on (OpenSSH 9.8, PerSourcePenalties).
+	maxRefusals = 2
+	// firstLogins is how many hosts are tried alone, and headStart how long each of them is.
+	firstLogins = 3
+	headStart   = 5 * time.Second
+)
+
+// tryCredentials logs in to one host after the other until one accepts, so that a wrong key or
+// password does not lock the user out of a jump host or an account. If the first hosts refuse,
+// the others are not tried.
+func tryCredentials(ctx context.Context, hosts []*Host) {
+	hosts = slices.Clone(hosts)
+	rank := func(h *Host) int {
+		if h.Role == spec.ControlPlane && !h.Absent {
+			return 0
+		}
+		return 1
+	}
+	slices.SortStableFunc(hosts, func(a, b *Host) int { return rank(a) - rank(b) })
+	results, refusals := make(chan error, firstLogins), 0
+	for i, h := range hosts[:min(len(hosts), firstLogins)] {
+		go func() { results <- h.login() }()
+		var err error
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(headStart):
+			continue
+		case err = <-results:
+		}
+		if err == nil {
+			return
+		}
+		if errors.Is(err, remote.ErrCredentials) {
+			refusals++
+		}
+		if refusals == maxRefusals {
+			untried := phases.CodePreflight.Fault("not tried, because the first hosts have refused the login or sudo", nil,
+				failure.AsFault(err).Fixes[:1]...)
+			for _, other := range hosts[i+1:] {
+				other.login = func() error { return untried }
+			}
+			return
+		}
+	}
+}

@@ -1,0 +1,256 @@
+package plan
+
+import (
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases/health"
+)
+
+// forecast is the cluster after the steps so far. It knows only their commands, not what a planner
+// meant by them, and includes the Nodes and members that the file does not list.
+type forecast struct {
+	*builder
+	state *State
+	hosts map[string]spec.Host
+
+	servers   map[string]*apiServer
+	balancers map[string]*balancer // those that run
+	// owners has the control plane of each address, and fronted what balancers have ever served.
+	// Any other address is taken to belong to a load balancer of the user's, which follows by itself.
+	owners  map[netip.Addr]string
+	fronted map[config.HostPort]bool
+
+	endpoint route
+	uses     map[string]route // by Node
+	// earlier are the routes of Nodes that may not have followed a change of the endpoint.
+	earlier map[string]route
+
+	voters  map[string]bool // whether each member of etcd answers
+	stacked bool
+
+	version string
+	lowered map[downgrade][]string // hosts
+}
+
+// apiServer counts even if it does not work now, because it may only be slow.
+type apiServer struct {
+	address netip.Addr
+	works   bool
+}
+
+type balancer struct {
+	fronts  []config.HostPort
+	servers []netip.Addr
+}
+
+func newForecast(b *builder, state *State) *forecast {
+	f := &forecast{
+		builder: b, state: state, hosts: map[string]spec.Host{}, stacked: b.stacked(),
+		servers: map[string]*apiServer{}, balancers: map[string]*balancer{}, owners: map[netip.Addr]string{},
+		fronted: map[config.HostPort]bool{}, uses: map[string]route{}, earlier: map[string]route{},
+		voters: map[string]bool{}, lowered: map[downgrade][]string{},
+	}
+	for _, h := range b.spec.Hosts {
+		f.hosts[h.Name] = h
+	}
+	f.endpoint = f.route(b.spec.Init(b.spec.Present(spec.ControlPlane)[0]).Endpoint())
+	etcd := state.Etcd
+	if c := state.Cluster; c != nil {
+		if c.Config != nil {
+			f.endpoint, f.version = f.route(b.endpointOf(c.Config)), c.Config.Version
+		}
+		if etcd == nil {
+			etcd = &c.Status.Etcd
+		}
+		f.readUses(c.Status)
+	}
+	if etcd != nil {
+		for _, m := range etcd.Members {
+			if m.Role != health.Learner {
+				f.voters[m.Title()] = m.Error == ""
+			}
+		}
+	}
+	f.readServers()
+	f.readBalancers()
+	return f
+}
+
+func (f *forecast) readUses(status *health.Status) {
+	for _, n := range status.Nodes.Items {
+		f.uses[n.Name] = f.endpoint
+		if facts := f.state.Hosts[n.Name]; facts != nil && !ServerOf(facts.Kubelet.Server).IsZero() {
+			f.uses[n.Name] = route{ServerOf(facts.Kubelet.Server), facts.ServerAddresses}
+		} else if r := status.Rollout; r != nil && r.Server != "" && slices.Contains(r.Remaining, n.Name) {
+			f.earlier[n.Name] = f.route(ServerOf(r.Server))
+		}
+	}
+}
+
+func (f *forecast) readServers() {
+	for _, h := range f.spec.Hosts {
+		if h.Role == spec.ControlPlane {
+			f.owners[h.Address] = h.Name
+			if f.state.Hosts[h.Name].Joined() {
+				f.servers[h.Name] = &apiServer{address: h.Address}
+			}
+		}
+	}
+	if f.state.Cluster == nil {
+		return
+	}
+	status := f.state.Cluster.Status
+	for _, n := range where(status.Nodes.Items, health.Node.ControlPlane) {
+		server := &apiServer{works: n.Ready}
+		server.address, _ = netip.ParseAddr(n.Address)
+		for _, item := range where(status.APIServers.Items, func(s health.APIServer) bool { return s.Name == n.Name }) {
+			server.works = item.State == health.OK
+			if advertised, err := netip.ParseAddr(ServerOf(item.URL).Host); err == nil {
+				server.address = advertised
+			}
+		}
+		if f.owners[server.address] = n.Name; server.works || !f.gone(f.hosts[n.Name]) {
+			f.servers[n.Name] = server
+		}
+	}
+	if entry := EndpointEntry(status); entry != nil && entry.State == health.OK {
+		// Another machine may have taken over the address of a lost control plane.
+		for _, target := range f.endpoint.targets() {
+			if address, _ := netip.ParseAddr(target.Host); f.servers[f.owners[address]] == nil && len(f.endpoint.targets()) == 1 {
+				delete(f.owners, address)
+			}
+		}
+	}
+}
+
+func (f *forecast) readBalancers() {
+	for _, h := range f.spec.Hosts {
+		if facts := f.state.Hosts[h.Name]; h.Role == spec.LoadBalancer && facts != nil && facts.LoadBalancer.Running {
+			lb := facts.LoadBalancer
+			f.startBalancer(h, lb.VirtualIP, lb.Port, lb.Servers)
+		}
+	}
+}
+
+// startBalancer takes a balancer to serve whatever it cannot rule out: names without a known
+// address, and every address if its port is not known.
+func (f *forecast) startBalancer(h spec.Host, virtualIP string, port uint16, servers []string) {
+	lb := &balancer{servers: serverAddresses(servers)}
+	for _, host := range []string{h.Address.String(), virtualIP} {
+		lb.fronts = append(lb.fronts, config.HostPort{Host: host, Port: port})
+	}
+	for _, r := range f.routes() {
+		for _, target := range r.targets() {
+			if _, err := netip.ParseAddr(target.Host); port == 0 || err != nil && target.Port == port {
+				lb.fronts = append(lb.fronts, target)
+			}
+		}
+	}
+	for _, front := range lb.fronts {
+		f.fronted[front] = true
+	}
+	f.balancers[h.Name] = lb
+}
+
+// serverAddresses reads NAME=ADDRESS:PORT.
+func serverAddresses(servers []string) (list []netip.Addr) {
+	for _, server := range servers {
+		if address, err := netip.ParseAddrPort(server[strings.LastIndex(server, "=")+1:]); err == nil {
+			list = append(list, address.Addr())
+		}
+	}
+	return list
+}
+
+// runs reports whether the command of a step begins with these words.
+func (s Step) runs(words ...string) bool {
+	return len(s.Command) >= len(words) && slices.Equal(s.Command[:len(words)], words)
+}
+
+// values returns those of a flag in the command of a step.
+func (s Step) values(flag string) (list []string) {
+	for i := 1; i < len(s.Command); i++ {
+		if s.Command[i-1] == flag {
+			list = append(list, s.Command[i])
+		}
+	}
+	return list
+}
+
+// apply makes the lasting changes of a step.
+func (f *forecast) apply(s Step) {
+	switch h := f.hosts[s.Host]; {
+	case s.Action == Join, s.runs("hactl", "init", "--config"):
+		f.uses[h.Name] = f.endpoint
+		if h.Role == spec.ControlPlane {
+			f.servers[h.Name], f.owners[h.Address] = &apiServer{h.Address, true}, h.Name
+			if f.stacked {
+				f.voters[h.Name] = true
+			}
+		}
+	case s.runs("hactl", "reset"):
+		f.dropNode(h.Name)
+	case s.runs("hactl", "node", "remove"):
+		f.dropNode(s.Command[3])
+	case s.runs("hactl", "etcd", "init"), s.runs("hactl", "etcd", "join"):
+		f.voters[h.Name] = true
+	case s.runs("hactl", "etcd", "remove"):
+		delete(f.voters, s.Command[3])
+	case s.runs("hactl", "node", "stop"), s.runs("systemctl", "disable"):
+		delete(f.balancers, h.Name)
+		f.setRunning(h.Name, false)
+	case s.runs("hactl", "node", "resume"):
+		f.setRunning(h.Name, true)
+	case s.runs("hactl", "lb", "install", "haproxy"):
+		var virtualIP string
+		if address := f.spec.VirtualIP(); address.IsValid() { // the next step sets it up
+			virtualIP = address.String()
+		}
+		f.startBalancer(h, virtualIP, ServerOf(s.values("--endpoint")[0]).Port, s.values("--server"))
+	case s.runs("hactl", "endpoint", "set") && !s.Partial:
+		f.endpoint = f.route(f.endpointOf(&f.spec.Cluster))
+		f.follow(h.Name)
+	case s.runs("hactl", "node", "refresh"):
+		f.follow(h.Name)
+	case s.runs("hactl", "upgrade", "apply"):
+		f.version = s.Command[3]
+	}
+}
+
+func (f *forecast) setRunning(name string, running bool) {
+	if _, isVoter := f.voters[name]; isVoter {
+		f.voters[name] = running
+	}
+	if server := f.servers[name]; server != nil {
+		server.works = running
+	}
+}
+
+func (f *forecast) dropNode(name string) {
+	delete(f.uses, name)
+	delete(f.earlier, name)
+	delete(f.servers, name)
+	if f.stacked {
+		delete(f.voters, name)
+	}
+}
+
+func (f *forecast) follow(name string) {
+	f.uses[name] = f.endpoint
+	delete(f.earlier, name)
+}
+
+// hasQuorum reports whether most voters answer, even without the named one.
+func (f *forecast) hasQuorum(without string) bool {
+	answering := 0
+	for name, answers := range f.voters {
+		if answers && name != without {
+			answering++
+		}
+	}
+	return answering > len(f.voters)/2
+}
