@@ -180,7 +180,7 @@ var fileReactions = []reaction{
 	on(`(?:set|keep) controlPlaneEndpoint: (\S+)`, always(func(u *user, m []string) { u.file.endpoint = m[1] })),
 	on(`set controlPlaneEndpoint to an address that works without cp-1`, func(u *user, _ []string) bool {
 		h := u.file.find("cp-2")
-		if h == nil || h.absent || u.file.has("load-balancer") || u.file.endpoint == h.address+":6443" {
+		if h == nil || h.absent || u.gone[h.address] || u.file.has("load-balancer") || u.file.endpoint == h.address+":6443" {
 			return false
 		}
 		u.file.endpoint = h.address + ":6443"

@@ -56,8 +56,12 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 	if len(left) == 0 {
 		return nil
 	}
+	var fixes []string
+	for _, s := range rest.Skipped { // which may be the cause
+		left, fixes = append(left, errors.New(s.What)), append(fixes, s.Fix...)
+	}
 	return phases.CodeFailed.Fault("all steps have run, but the cluster still differs from the file", errors.Join(left...),
-		"see what is left: hactl cluster plan")
+		append(fixes, "see what is left: hactl cluster plan")...)
 }
 
 // endpointTimeout gives a load balancer the time to notice a change.

@@ -27,6 +27,7 @@ type watch struct {
 	*scenario
 	// What was so before the run.
 	quorum, endpoint bool
+	named            bool // a control plane was left, so that the cluster's name could be known
 	connected        map[*clustertest.Machine]bool
 	versions         map[string]string
 
@@ -52,6 +53,7 @@ func (c *scenario) watch(command string) *watch {
 	}
 	for name := range c.Nodes {
 		m := c.Machines[name]
+		w.named = w.named || m.Cluster.Name != "" && !m.Off && m.LoginError == nil && !m.DiskFull
 		w.connected[m] = m.Kubelet.Server != "" && c.Leads(m.Kubelet.Server)
 	}
 	if c.After = w.judge; c.neighbor != nil {
@@ -67,7 +69,7 @@ func (w *watch) found(i plan.Invariant, what string) {
 }
 
 func (w *watch) judge(change string) {
-	if w.strange {
+	if w.strange && w.named {
 		w.found(plan.Ownership, "the file is another cluster's, but: "+change)
 	}
 	for what, version := range w.scenario.versions() {

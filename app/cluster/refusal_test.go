@@ -110,6 +110,15 @@ func TestOldBalancersWaitForUnlistedWorkers(t *testing.T) {
 	})
 }
 
+func TestEndpointMovesOnlyWithAllControlPlanes(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.edit("- {name: cp-3, address: 10.0.0.13, role: control-plane}\n", "")
+		s.edit("Endpoint: 10.0.0.100", "Endpoint: api.example.com")
+		s.apply().exits(5, "does not list cp-3", "add them to the file").unchanged()
+	})
+}
+
 func TestResetBelievesTheCluster(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.set("ClusterConfiguration", "clusterName: production")

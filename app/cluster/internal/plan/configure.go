@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,6 +21,15 @@ func (b *builder) endpointMoves(from *config.Cluster) bool {
 	return !to.IsZero() && to != from.ControlPlaneEndpoint
 }
 
+// unlistedPlanes returns the control planes outside the file that lack the cluster's configuration,
+// or all of them if the plan changes that.
+func (b *builder) unlistedPlanes(all bool) []string {
+	behind := b.state.Cluster.Status.Rollout
+	return where(b.unlisted(), func(name string) bool {
+		return b.nodes[name].ControlPlane() && (all || behind != nil && slices.Contains(behind.Remaining, name))
+	})
+}
+
 // endpointLeaves reports whether a cluster's endpoint is the address of an absent control plane.
 func (b *builder) endpointLeaves(c *config.Cluster) bool {
 	targets := b.route(b.endpointOf(c)).targets()
@@ -34,6 +44,10 @@ func (b *builder) moveEndpoint(cluster *config.Cluster) {
 		return
 	}
 	to := b.spec.Cluster.ControlPlaneEndpoint
+	if unnamed := b.unlistedPlanes(!slices.Contains(cluster.APIServerSANs, to.Host)); len(unnamed) > 0 {
+		b.fail(phases.CodeUnsafe.Fault("the endpoint moves only when all control planes have its name in their certificates",
+			errors.New("the file does not list "+report.Names(unnamed, report.Most)), "add them to the file"))
+	}
 	for _, name := range []string{to.Host, cluster.ControlPlaneEndpoint.Host} {
 		if name != "" && !slices.Contains(cluster.APIServerSANs, name) {
 			cluster.APIServerSANs = append(slices.Clip(cluster.APIServerSANs), name)

@@ -63,7 +63,7 @@ func newForecast(b *builder, state *State) *forecast {
 		if c.Config != nil {
 			f.endpoint, f.version = f.route(b.endpointOf(c.Config)), c.Config.Version
 		}
-		if etcd == nil {
+		if etcd == nil && c.Status.Datastore == nil {
 			etcd = &c.Status.Etcd
 		}
 		f.readUses(c.Status)

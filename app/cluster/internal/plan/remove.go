@@ -158,10 +158,7 @@ func (b *builder) removeAbsentServers() {
 // host, and then skips its removal.
 func (b *builder) awaitsUnlisted(h spec.Host) bool {
 	c := b.state.Cluster
-	listed := c.Config.Etcd.External != nil && slices.Contains(c.Config.Etcd.External.Endpoints, h.EtcdURL())
-	behind := where(b.unlisted(), func(name string) bool {
-		return b.nodes[name].ControlPlane() && (listed || c.Status.Rollout != nil && slices.Contains(c.Status.Rollout.Remaining, name))
-	})
+	behind := b.unlistedPlanes(c.Config.Etcd.External != nil && slices.Contains(c.Config.Etcd.External.Endpoints, h.EtcdURL()))
 	if len(behind) > 0 {
 		b.skip("the removal of "+h.Name+" has to wait", "these control planes may still use it: "+report.Names(behind, report.Most),
 			"follow docs/cluster.md#nodes-use-an-old-address")
