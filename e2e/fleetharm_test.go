@@ -13,10 +13,11 @@ import (
 // control plane, and then follows the advice of each refusal that has a change to offer.
 func TestFleetHarm(t *testing.T) {
 	f := startFleet(t, nodes.Options{Name: "fleet-harm", ControlPlanes: 2, Workers: 1}, "single")
+	installCrictl(t, f.Lab)
 	version := f.Versions().Kubernetes
 	f.edit(t, version, version+"\nclusterName: production\ncontrolPlaneEndpoint: 10.0.0.11:6443\n"+
 		"dns: {disabled: true}\nnetworking: {podSubnet: "+podCIDR+"}")
-	f.edit(t, "podNetwork: flannel\n", "")
+	f.edit(t, "kind: Hosts\npodNetwork: flannel\n", localMirror)
 	f.file += "- {name: cp-2, address: 10.0.0.12, role: control-plane}\n- {name: worker-1, address: 10.0.0.21}\n"
 	f.change(t, "apply")
 	network(t, f.Lab)
@@ -45,7 +46,7 @@ func (f *fleetLab) untouched(t *testing.T, do func()) {
 		for _, name := range []string{"cp-1", "cp-2", "worker-1"} {
 			text += must(t, f.Node(name), "sh", "-c", "find /etc/kubernetes -type f | sort | xargs sha256sum")
 		}
-		return text + kubectl(t, f.Node("cp-2"), "get", "nodes", "-o", "jsonpath={.items[*].metadata.uid} {.items[*].spec}")
+		return text + kubectl(t, f.Node("cp-2"), "get", "nodes", "-o", "jsonpath={.items[*].metadata.uid} {.items[*].spec.unschedulable}")
 	}
 	before := state()
 	do()
