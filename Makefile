@@ -85,7 +85,6 @@ race: root
 	@$(QUICK) $(TOOL) gotestsum --jsonfile $(LOGS)/check.json --raw-command -- \
 		env CGO_ENABLED=1 $(GO) test -json $(RACE) -short -vet=off -tags $(TAGS),root -timeout 30m ./...
 	@$(GO) run ./e2e/internal/tiers skips $(LOGS)/check.json
-	@$(GO) -C e2e/timeline test -vet=off ./...
 
 host:
 	@$(GO) run ./e2e/lab check
@@ -114,8 +113,7 @@ demo: host build ## show hactl on nodes on this machine
 
 # BENCH has more flags: '--from logs/bench.json --only agent' measures one part again.
 bench: host build ## compare hactl with kubeadm; needs an idle machine
-	@$(GO) run ./e2e/bench --pairs $(PAIRS) --raw $(LOGS)/bench.json --timeline $(LOGS)/timeline.json --report docs/benchmarks.md $(BENCH)
-	@$(GO) -C e2e/timeline run . $(LOGS)/timeline.json $(CURDIR)/docs/benchmarks.svg
+	@$(GO) run ./e2e/bench --pairs $(PAIRS) --raw $(LOGS)/bench.json --report docs/measurements.md $(BENCH)
 
 bench-limits: export HACTL_LIMITS := 1
 bench-limits: host build ## start time, and the limits on time and memory in the tests of a SHARD; needs an idle machine
@@ -124,7 +122,7 @@ bench-limits: host build ## start time, and the limits on time and memory in the
 	@$(if $(SHARD),$(GO) run ./e2e/internal/tiers soak $(SHARD))
 
 chaos: host build ## inject FAULTS=200 faults, chosen by SEED=1, and each slow kind into real clusters under load; FROM=2 continues a run
-	@$(GO) run ./e2e/chaos --seed $(SEED) --from $(FROM) --faults $(FAULTS) --slow=$(SLOW) --raw $(LOGS)/chaos.json --log $(LOGS)/chaos.jsonl --logs $(LOGS)/chaos --report docs/reliability.md
+	@$(GO) run ./e2e/chaos --seed $(SEED) --from $(FROM) --faults $(FAULTS) --slow=$(SLOW) --raw $(LOGS)/chaos.json --log $(LOGS)/chaos.jsonl --logs $(LOGS)/chaos --report docs/measurements.md
 
 golden: ## update the golden files, docs/commands.md and docs/schemas
 	@$(GO) test $$(grep -rl 'goldentest\.Check(' --include='*_test.go' */ | xargs -n1 dirname | sort -u | sed 's|^|./|') -update

@@ -208,7 +208,7 @@ func (r record) writeWays(b *strings.Builder) {
 	if len(r.Ways) == 0 {
 		return
 	}
-	fmt.Fprintf(b, "\n## The local balancer of a worker\n\n`hactl lb agent` beside HAProxy on the same worker. Both check `/readyz` of three API servers, whose own time is in these figures.\n\n")
+	fmt.Fprintf(b, "\n### The local balancer\n\nhactl %s, beside HAProxy on the same worker. The times include those of the API servers.\n\n", r.WaysBuild)
 	fmt.Fprintf(b, "| | new connection with a request | 99th percentile | requests/s over %d connections | memory at rest | with %d connections | CPU at rest |\n|---|--:|--:|--:|--:|--:|--:|\n", keptConnections, heldConnections)
 	for _, w := range r.Ways {
 		fmt.Fprintf(b, "| %s | %s ms | %s ms | %.0f |", w.Name, number(w.Median), number(w.Slowest), w.Requests)

@@ -109,13 +109,13 @@ func (r record) writeDatastores(b *strings.Builder) {
 	if len(r.Datastores) == 0 {
 		return
 	}
-	fmt.Fprintf(b, "\n## One node: SQLite and etcd\n\n`hactl init --datastore sqlite` beside `hactl init`, each on a clean node. Runs of each: %d. The memory was read %.0f s after all pods were ready.\n\n", len(r.Datastores)/len(datastores), restAfter.Seconds())
+	fmt.Fprintf(b, "\n### SQLite and etcd\n\nhactl %s; one node; runs of each: %d. Memory is read %.0f s after all pods are ready.\n\n", r.DatastoresBuild, len(r.Datastores)/len(datastores), restAfter.Seconds())
 	fmt.Fprintf(b, "| | SQLite | etcd |\n|---|--:|--:|\n")
 	for _, line := range []struct {
 		name, unit string
 		of         func(oneNode) float64
 	}{
-		{"from the start of init until the node is Ready", "s", func(one oneNode) float64 { return one.Ready }},
+		{"init until Ready", "s", func(one oneNode) float64 { return one.Ready }},
 		{"memory of the datastore's process", "MB", func(one oneNode) float64 { return float64(one.Process) / 1e6 }},
 		{"memory of all processes on the node", "MB", func(one oneNode) float64 { return float64(one.Node) / 1e6 }},
 	} {
@@ -127,7 +127,7 @@ func (r record) writeDatastores(b *strings.Builder) {
 					values = append(values, line.of(one))
 				}
 			}
-			fmt.Fprintf(b, " %s %s |", cell(spreadOf(values)), line.unit)
+			fmt.Fprintf(b, " %s %s |", number(spreadOf(values).Median), line.unit)
 		}
 		fmt.Fprintln(b)
 	}

@@ -2,8 +2,8 @@
 // images, settings and Kubernetes build, each time on clean nodes.
 //
 // The requirements are those of the lab (see e2e/README.md) and an otherwise
-// idle machine. It writes all measurements to a JSON file, a report, and the
-// data of the timeline that e2e/timeline draws.
+// idle machine. It writes all measurements to a JSON file, with the times of the
+// phases, and a summary into a page.
 //
 // The measurements have several parts, which --only selects, and the clusters are
 // measured in several settings. With --from, a part or a setting can be added to an
@@ -27,6 +27,7 @@ import (
 	"github.com/hactl/hactl/e2e/bench/meter"
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
+	"github.com/hactl/hactl/e2e/pages"
 )
 
 // options are the flags.
@@ -36,7 +37,7 @@ type options struct {
 	balancers, machines       string
 	hactl                     string
 	only, from                string
-	raw, report, timeline     string
+	raw, report               string
 
 	began time.Time
 }
@@ -44,10 +45,6 @@ type options struct {
 func main() {
 	if len(os.Args) > 2 && os.Args[1] == meter.Command {
 		exit(meter.Run(os.Args[2:], os.Stdout))
-		return
-	}
-	if len(os.Args) > 2 && os.Args[1] == meter.KeysCommand {
-		exit(meter.MakeKeys(os.Args[2]))
 		return
 	}
 	o := options{began: time.Now()}
@@ -61,8 +58,7 @@ func main() {
 	flag.StringVar(&o.only, "only", "", "parts to measure, of "+names(parts)+"; default: all, or none with --from")
 	flag.StringVar(&o.from, "from", "", "an earlier record; what is measured now replaces the same part of it")
 	flag.StringVar(&o.raw, "raw", "logs/bench.json", "file for all measurements")
-	flag.StringVar(&o.report, "report", "logs/benchmarks.md", "file for the report")
-	flag.StringVar(&o.timeline, "timeline", "logs/timeline.json", "file for the data of the timeline")
+	flag.StringVar(&o.report, "report", "logs/benchmarks.md", "page whose generated part gets the report")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, unix.SIGTERM)
 	defer cancel()
@@ -125,15 +121,14 @@ func run(ctx context.Context, o options) (err error) {
 	return errors.Join(append(errs, publish(o, r))...)
 }
 
-// publish writes the report and the timeline, or only prints what there is if no clusters
-// were measured.
+// publish writes the report, or only prints it if no clusters were measured.
 func publish(o options, r record) error {
 	text := report(r)
 	fmt.Print(text)
 	if len(r.Series) == 0 {
 		return nil
 	}
-	return errors.Join(write(o.report, []byte(text)), writeJSON(o.timeline, timelineOf(r.Series[0])))
+	return pages.WriteGenerated(o.report, "make bench", text)
 }
 
 // inLab calls measure with a new lab that has hactl and the meter.

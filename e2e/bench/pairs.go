@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"runtime"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
@@ -77,7 +76,7 @@ func (b *bench) series(ctx context.Context, r *record) error {
 	return nil
 }
 
-// pair measures both tools in both modes, and the floor.
+// pair measures both tools in both modes.
 func (b *bench) pair(ctx context.Context) (p pair, err error) {
 	b.commands = nil
 	for _, how := range []mode{serial, atOnce} {
@@ -89,22 +88,7 @@ func (b *bench) pair(ctx context.Context) (p pair, err error) {
 			p.Clusters = append(p.Clusters, c)
 		}
 	}
-	kept, err := collectFiles(ctx, b.lab.Node("cp-1"))
-	if err != nil {
-		return p, err
-	}
-	if err := b.prepareNodes(ctx); err != nil {
-		return p, err
-	}
-	if p.Key, err = meter.KeyTime(ctx, b.lab.Node("cp-1"), 1); err != nil {
-		return p, err
-	}
-	if p.KeyAtOnce, err = meter.KeyTime(ctx, b.lab.Node("cp-1"), runtime.NumCPU()); err != nil {
-		return p, err
-	}
-	p.Floor, err = floor(ctx, b.lab.Node("cp-1"), kept)
-	b.say("  floor: %.1f s; an RSA key: %.0f ms, %.0f ms if all processors generate keys", p.Floor, p.Key*1000, p.KeyAtOnce*1000)
-	return p, err
+	return p, nil
 }
 
 // attempts is how often a failed cluster is tried. The report counts failures;

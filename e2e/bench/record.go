@@ -112,11 +112,7 @@ func (s series) place() int {
 // pair has the measurements that were made close to each other in time.
 type pair struct {
 	Clusters []cluster
-	Floor    float64 // seconds from the kubelet's start to /readyz with all files in place
-	// Seconds of CPU time for an RSA key of 2048 bits: generated one at a time,
-	// and on all processors at once.
-	Key, KeyAtOnce float64
-	Failed         []tool // the tools of failed clusters, which were created again
+	Failed   []tool // the tools of failed clusters, which were created again
 }
 
 // cluster is one cluster of three control planes and a worker, on clean nodes.

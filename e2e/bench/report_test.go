@@ -41,7 +41,7 @@ func exampleRecord() record {
 	}{{"readyz", "half", 0.6, []float64{2}}, {"tcp", "as-is", 0.9, []float64{1, 1.1}}, {"readyz", "as-is", 0.5, []float64{1, 1.2, 0.9}}} {
 		one := series{Balancer: s.balancer, Speed: s.speed, Build: "v0.1.0", Commands: []string{"hactl init -o json", "kubeadm init"}}
 		for _, noise := range s.noise {
-			one.Pairs = append(one.Pairs, pair{Floor: 4 * noise, Key: 0.01 * noise, KeyAtOnce: 0.015 * noise, Clusters: []cluster{
+			one.Pairs = append(one.Pairs, pair{Clusters: []cluster{
 				exampleCluster(hactl, serial, s.slow*noise), exampleCluster(kubeadm, serial, noise), exampleCluster(hactl, atOnce, (s.slow-0.1)*noise), exampleCluster(kubeadm, atOnce, 5*noise),
 			}})
 		}
@@ -84,12 +84,10 @@ func TestReportOfBusyMachine(t *testing.T) {
 // measure, in the order of the runs, because they are divided one by one.
 func TestValuesMatch(t *testing.T) {
 	r := exampleRecord().Series[0]
-	for _, s := range sections() {
-		for _, m := range s.measures {
-			ours, theirs := r.values(m, hactl), r.values(m, kubeadm)
-			if len(ours) == 0 || len(ours) != len(theirs) {
-				t.Errorf("%s: %s: %d values and %d", s.title, m.name, len(ours), len(theirs))
-			}
+	for _, m := range measures {
+		ours, theirs := r.values(m, hactl), r.values(m, kubeadm)
+		if len(ours) == 0 || len(ours) != len(theirs) {
+			t.Errorf("%s: %d values and %d", m.name, len(ours), len(theirs))
 		}
 	}
 	if diff := cmp.Diff([]float64{5, 5, 6, 6, 4.5, 4.5}, r.values(planeTime, hactl)); diff != "" {
@@ -128,9 +126,6 @@ func TestBest(t *testing.T) {
 	if got := r.best(kubeadm); got != serial {
 		t.Errorf("kubeadm's best mode is %s", got)
 	}
-	if got := r.typical(hactl, serial).Ready; got != 21 {
-		t.Errorf("the typical cluster took %v, want the median 21", got)
-	}
 }
 
 func TestSpread(t *testing.T) {
@@ -148,27 +143,5 @@ func TestSpread(t *testing.T) {
 				t.Errorf("%s: got %v, want %v", c.reason, got, c.want)
 			}
 		})
-	}
-}
-
-func TestGrouped(t *testing.T) {
-	got := grouped([]span{
-		{"control-plane-prepare/certs/apiserver", 0, 1}, {"control-plane-prepare/certs/sa", 1, 2},
-		{"kubelet-start", 2, 3}, {"control-plane-prepare/certs/late", 3, 4},
-	})
-	want := []span{{"certs", 0, 2}, {"kubelet-start", 2, 3}, {"certs", 3, 4}}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("-want +got\n%s", diff)
-	}
-}
-
-func TestTimeline(t *testing.T) {
-	got := timelineOf(exampleRecord().Series[0])
-	if len(got.Panels) != 4 || got.Panels[0].Title != "hactl, joins at once" || len(got.Panels[0].Rows) != 4 {
-		t.Fatalf("got %+v", got)
-	}
-	want := row{Node: "cp-1", End: 5, Bars: []bar{{"preflight", "look", 0, 1.25}, {"certs", "files", 1.25, 3.75}}}
-	if diff := cmp.Diff(want, got.Panels[2].Rows[0]); diff != "" {
-		t.Errorf("-want +got\n%s", diff)
 	}
 }

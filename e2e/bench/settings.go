@@ -27,15 +27,15 @@ var balancers = []balancer{
 	{name: "readyz", title: "HAProxy that checks `/readyz`"},
 	// This is how many guides for kubeadm configure it. A server is used ten seconds
 	// after its port is open, and then gets few connections at first: others wait.
-	{name: "tcp", title: "HAProxy that checks the port, as in many guides",
+	{name: "tcp", title: "HAProxy that checks only the port",
 		change: regexp.MustCompile(`(?s)option httpchk.*?default-server [^\n]*`),
 		to:     "option tcp-check\n    default-server check inter 10s downinter 5s rise 2 fall 2 slowstart 60s maxconn 250 maxqueue 256 weight 100"},
 	// No request has a megabyte at its start, so a connection that was accepted too early
 	// is never forwarded.
-	{name: "silent", title: "accepts connections and never answers them while no server is ready",
+	{name: "silent", title: "a balancer that never answers early connections",
 		change: regexp.MustCompile(`bind :6443`),
 		to:     "bind :6443\n    tcp-request inspect-delay 1h\n    tcp-request content accept if { nbsrv(control-planes) gt 0 }\n    tcp-request content accept if { req.len gt 1000000 }"},
-	{name: "virtual", title: "none: a virtual address on the first control plane", virtual: true},
+	{name: "virtual", title: "no balancer: an address on the first control plane", virtual: true},
 }
 
 // A speed is the share of the machine that the nodes get.
@@ -48,8 +48,8 @@ type speed struct {
 func (s speed) String() string { return s.name }
 
 var speeds = []speed{
-	{name: "as-is", title: "all", share: 1},
-	{name: "half", title: "half", share: 0.5},
+	{name: "as-is", share: 1},
+	{name: "half", title: "half the processor time", share: 0.5},
 }
 
 // A setting is one row of the summary.

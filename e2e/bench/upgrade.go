@@ -100,7 +100,7 @@ func (r record) writeUpgrades(b *strings.Builder) {
 	if len(r.Upgrades) == 0 {
 		return
 	}
-	fmt.Fprintf(b, "\n## Upgrade to the next patch release\n\nEach tool upgrades a new cluster of three control planes and a worker that kubeadm has created, one node after the other. Both releases are the same code with different version numbers, so etcd does not change. The kubelets are not upgraded. Runs of each: %d.\n\n| | hactl | kubeadm | ratio |\n|---|---|---|---|\n", len(r.Upgrades)/2)
+	fmt.Fprintf(b, "\n### Upgrade to the next patch release\n\nhactl %s; pairs of runs: %d.\n\n%s", r.UpgradesBuild, len(r.Upgrades)/2, comparisonHead)
 	write := func(name string, of func(upgrade) []float64) {
 		values := map[tool][]float64{}
 		for _, u := range r.Upgrades {
@@ -108,9 +108,8 @@ func (r record) writeUpgrades(b *strings.Builder) {
 		}
 		writeMeasure(b, measure{name: name, unit: "s"}, values[hactl], values[kubeadm])
 	}
-	write("a control plane", func(u upgrade) []float64 { return []float64{u.Nodes["cp-1"], u.Nodes["cp-2"], u.Nodes["cp-3"]} })
+	write("all four nodes", func(u upgrade) []float64 { return []float64{u.Total} })
 	write("a worker", func(u upgrade) []float64 { return []float64{u.Nodes["worker-1"]} })
-	write("**all four nodes**", func(u upgrade) []float64 { return []float64{u.Total} })
 	write("longest gap between writes", func(u upgrade) []float64 { return []float64{u.Gap} })
 	r.writeUpgradeClients(b)
 }
@@ -124,6 +123,5 @@ func (r record) writeUpgradeClients(b *strings.Builder) {
 	}
 	fmt.Fprintf(b, "| failed requests | %d of %d | %d of %d | |\n",
 		failed[hactl], requests[hactl], failed[kubeadm], requests[kubeadm])
-	fmt.Fprintf(b, "| CPU used outside of the lab, in the busiest run | %.0f %% | %.0f %% | |\n", others[hactl], others[kubeadm])
-	b.WriteString("\nClients send 50 requests/s through HAProxy, half of them writes, and hold 20 watches. They never retry. The lab's HAProxy checks twice as often as one that hactl sets up, which [leaves less time to drain an API server](load-balancer.md#check-any-load-balancer).\n")
+	fmt.Fprintf(b, "| CPU used outside of the lab | %.0f %% | %.0f %% | |\n", others[hactl], others[kubeadm])
 }

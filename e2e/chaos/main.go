@@ -24,6 +24,7 @@ import (
 
 	"github.com/hactl/hactl/e2e/machine"
 	"github.com/hactl/hactl/e2e/nodes"
+	"github.com/hactl/hactl/e2e/pages"
 )
 
 // options are the flags.
@@ -51,7 +52,7 @@ func main() {
 	flag.StringVar(&o.log, "log", "logs/chaos.jsonl", "log file of the run")
 	flag.StringVar(&o.raw, "raw", "", "file for all results; a run that does not begin with fault 1 adds the faults that it lacks")
 	flag.StringVar(&o.logsDir, "logs", "logs/chaos", "directory for the nodes' logs after a failure")
-	flag.StringVar(&o.report, "report", "", "report to write; none if empty")
+	flag.StringVar(&o.report, "report", "", "page whose generated part gets the report; none if empty")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt, unix.SIGTERM)
 	defer cancel()
@@ -89,7 +90,7 @@ func run(ctx context.Context, o options) error {
 	// An interrupted run writes no report: a changed file would give the next build another
 	// version, and the run could not be continued.
 	if err == nil && len(r.Results) > 0 && o.report != "" {
-		err = os.WriteFile(o.report, []byte(r.page()), 0o644)
+		err = pages.WriteGenerated(o.report, "make chaos", r.page())
 	}
 	return errors.Join(err, r.verdict())
 }

@@ -27,7 +27,7 @@ func exampleRecord() record {
 		Results: []result{
 			example(1, "init killed", "", 0, ""),
 			example(2, "etcd killed", atRest, 1, ""),
-			example(3, "power-off", whileItJoins, 2.5, ""),
+			example(3, "power-off", whileItJoins, 12.5, ""),
 			example(4, "etcd killed", whileAnotherJoins, 3, "2 of 900 acknowledged writes are missing"),
 		},
 	}
