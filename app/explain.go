@@ -12,9 +12,11 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/capacity"
 )
 
 // ErrInterrupted is the cause of a context that ends because the user
@@ -56,6 +58,10 @@ func Explain(err error) Explanation {
 	}
 	if len(x.Fix) == 0 {
 		x.Fix = diskFix(err)
+	}
+	// An API server passes on only the text of etcd's error, and callers take it for a passing one.
+	if strings.Contains(err.Error(), "database space exceeded") && !errors.Is(err, etcd.ErrNoSpace) {
+		x.Fix = Explain(capacity.Full()).Fix
 	}
 	var coder interface{ Code() phases.Code }
 	var invalid *config.InvalidError

@@ -97,3 +97,10 @@ func TestExplain(t *testing.T) {
 	}
 	goldentest.Check(t, "explain.golden", all.String())
 }
+
+func TestFullEtcdIsNotSlow(t *testing.T) {
+	late := &wait.TimeoutError{What: "the Secret is written", Limit: time.Minute, LimitName: "timeouts.kubernetesAPICall", Last: "etcdserver: mvcc: database space exceeded"}
+	if fix := strings.Join(app.Explain(late).Fix, "\n"); !strings.Contains(fix, "hactl etcd alarm disarm") || strings.Contains(fix, late.LimitName) {
+		t.Errorf("the advice is:\n%s", fix)
+	}
+}
