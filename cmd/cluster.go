@@ -1,8 +1,6 @@
 package cmd
 
 import (
-	"strings"
-
 	"github.com/spf13/cobra"
 
 	"github.com/hactl/hactl/cmd/cli"
@@ -44,8 +42,5 @@ func newCluster(h *cli.Program) *cobra.Command {
 		hactl cluster apply --config cluster.yaml
 		(umask 077; hactl cluster kubeconfig --config cluster.yaml >admin.conf)
 	`)
-	for _, sub := range c.Commands() {
-		sub.Long = strings.ReplaceAll(sub.Long, "docs/cluster.md", "hactl cluster --help")
-	}
 	return c
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
@@ -46,9 +47,7 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 	if status != nil {
 		r.Cluster = summarize(in.Spec, status)
 	}
-	if rest.CheckStep() != nil { // the result says why nodes are still unchecked
-		rest.Stages = rest.Stages[:len(rest.Stages)-1]
-	}
+	rest.Stages = slices.DeleteFunc(rest.Stages, plan.Stage.Checks) // the result says why nodes are still unchecked
 	var left []error
 	for _, s := range rest.Stages {
 		left = append(left, fmt.Errorf("%s on %s: %s", s.Name, s.Tasks[0].Host, s.Tasks[0].Reason))

@@ -148,7 +148,9 @@ func TestRefusalsBeforeCreation(t *testing.T) {
 	}{
 		"Clock":          {func(s *site) { s.Machines["cp-2"].ClockAhead = 2 * time.Minute }, phases.CodePreflight, "its clock differs from that of cp-1 by 2m0s"},
 		"VirtualAddress": {func(s *site) { s.Install("printer", "10.0.0.100") }, phases.CodePreflight, "10.0.0.100 is not free"},
-		"PodSubnet":      {func(s *site) { s.set("ClusterConfiguration", "networking: {podSubnet: 10.0.0.0/26}\ncontrollerManager: {extraArgs: [{name: node-cidr-mask-size, value: \"28\"}]}") }, phases.CodeUsage, "overlaps the hosts' network"},
+		"PodSubnet": {func(s *site) {
+			s.set("ClusterConfiguration", "networking: {podSubnet: 10.0.0.0/26}\ncontrollerManager: {extraArgs: [{name: node-cidr-mask-size, value: \"28\"}]}")
+		}, phases.CodeUsage, "overlaps the hosts' network"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, "stacked", func(s *site) {

@@ -47,7 +47,7 @@ func newApply(h *cli.Program) *cobra.Command {
 		Long: cli.Text(`
 			Take bare machines to a cluster, and then follow the file: hosts that are added,
 			absent or replaced, another configuration or endpoint, another version. The file
-			has kubeadm's documents and one Hosts document; see docs/cluster.md.
+			has kubeadm's documents and one Hosts document; see hactl cluster --help.
 
 			New hosts first try the network between them, and the run ends with a check that
 			pods work on the nodes that it has created or restarted.

@@ -65,10 +65,10 @@ func (b *Bundle) Supply(p *plan.Plan, s *spec.Spec, state *plan.State) error {
 		})
 	}
 	if len(load.Tasks) > 0 {
-		if first := &p.Stages[0]; first.Name == "prepare" { // a worker that fails does not stop other joins
+		if first := &p.Stages[p.Preliminary]; first.Name == "prepare" { // a worker that fails does not stop other joins
 			first.OnFailure = plan.SpareWorkers
 		}
-		p.Stages = slices.Concat([]plan.Stage{load}, p.Stages, []plan.Stage{clean})
+		p.Stages = slices.Concat(p.Stages[:p.Preliminary], []plan.Stage{load}, p.Stages[p.Preliminary:], []plan.Stage{clean})
 	}
 	return problems.Err()
 }

@@ -17,6 +17,9 @@ func Endpoint(s *spec.Spec) config.HostPort {
 
 func joinFlags(s *spec.Spec) []string {
 	flags := append([]string{"--prepare"}, s.SourceFlags()...)
+	if s.OpenFirewall {
+		flags = append(flags, "--open-firewall")
+	}
 	if mirror := s.Software.RegistryMirror; mirror != "" {
 		flags = append(flags, "--registry-mirror", mirror)
 	}

@@ -65,11 +65,14 @@ func changesCluster(s Stage) bool {
 	})
 }
 
+// Checks reports whether this is the stage that checks the cluster.
+func (s Stage) Checks() bool { return s.Tasks[0].Steps[0].Action == Check }
+
 // CheckStep returns the step that checks the cluster, nil if the plan has none.
 func (p *Plan) CheckStep() *Step {
 	for _, s := range p.Stages {
-		if step := &s.Tasks[0].Steps[0]; step.Action == Check {
-			return step
+		if s.Checks() {
+			return &s.Tasks[0].Steps[0]
 		}
 	}
 	return nil
