@@ -65,10 +65,10 @@ timeouts: {controlPlaneComponentHealthCheck: 15m, kubeletHealthCheck: 15m, kuber
 `
 
 // TestVirtualMachine shows what containers cannot: cgroup v2 with the systemd driver, swap and
-// kernel modules, before and after a reboot. No preflight check is ignored.
+// kernel modules, with Debian's own containerd, before and after a reboot. No preflight check is ignored.
 func TestVirtualMachine(t *testing.T) {
 	lab := start(t, nodes.Options{Name: "virtual", Bare: true, Workers: 1})
-	vm, err := lab.BootVirtualMachine(t.Context())
+	vm, err := lab.BootVirtualMachineWith(t.Context(), "containerd")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,12 +91,13 @@ func TestVirtualMachine(t *testing.T) {
 	must(t, client, "scp", "-o", "StrictHostKeyChecking=accept-new", "/usr/local/bin/hactl", vm.Address.String()+":/usr/local/bin")
 	expect(kernel, "1 0 0")
 
-	t.Log(must(t, client, ssh("echo '"+slowMachine+"' | hactl init --config - --prepare --pod-network flannel --skip-token-print 2>&1")...))
+	t.Log(must(t, client, ssh("echo '"+slowMachine+"' | hactl init --config - --prepare --open-firewall --pod-network flannel --skip-token-print 2>&1")...))
 	must(t, client, ssh("kubectl run echo --image "+build.EchoImage+` --overrides '{"spec": {"nodeName": "vm"}}'`)...)
 	works := func() {
 		t.Helper()
 		expect(kernel, "0 2 1")
 		expect("kubectl exec echo -- /echo resolve kubernetes.default", "10.96.0.1")
+		expect("readlink /proc/$(pgrep -x containerd)/exe", "/usr/bin/containerd")
 		expect(`grep -c '^0::/kubepods.slice/.*\.scope$' /proc/$(pgrep -x etcd)/cgroup`, "1")
 	}
 	works()

@@ -89,8 +89,8 @@ func (f *fleetLab) applyAsPlanned(t *testing.T, hosts ...string) {
 func recordedChanges(t *testing.T, n *nodes.Node) (commands []string) {
 	t.Helper()
 	program := regexp.MustCompile(`^/usr/local/bin/\S+ --output=json`)
-	ignored := regexp.MustCompile(`^(cat$|id -u|uname|kubectl (get|diff)|hactl (node facts|node hold|status|config print))` +
-		`|/usr/local/bin/`)
+	ignored := regexp.MustCompile(`^(cat$|id -u|uname|kubectl (get|diff)|hactl (node facts|node hold|node try-network|check|status|config print))` +
+		`|/usr/local/bin/|hactl-unchecked`)
 	tokenID := regexp.MustCompile(`(token delete) \w+`)
 	for line := range strings.Lines(must(t, n, "cat", commandRecord)) {
 		_, command, _ := strings.Cut(strings.TrimSpace(line), `exec "$@"' sh `)
