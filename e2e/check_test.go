@@ -20,7 +20,7 @@ import (
 // breakage harms a cluster, and leaves its nodes Ready.
 type breakage struct {
 	name string
-	// harm and mend run on the node, with its name as $0. With onAPI, they run on a control plane.
+	// harm and mend run on the node. With onAPI, they run on a control plane.
 	harm, mend string
 	onAPI      bool
 	// kind is the path that must be reported, and cause a part of one of its causes.
@@ -45,7 +45,8 @@ var breakages = []breakage{
 	rule("APIDroppedForPods", "FORWARD -i cni0 -p tcp -m conntrack --ctorigdst 10.96.0.1 --ctstate NEW -j DROP", podcheck.PodToAPI, ""),
 	rule("EndpointDropped", "OUTPUT -d "+nodes.SpareAddress.String()+" -p tcp --syn -j DROP", podcheck.Endpoint, podcheck.Endpoint),
 	{
-		name: "NoForwarding", harm: "sysctl -w net.ipv4.ip_forward=0", mend: "sysctl -w net.ipv4.ip_forward=1",
+		// The bridge plugin turns net.ipv4.ip_forward on again for each new pod.
+		name: "NoForwarding", harm: "sysctl -w net/ipv4/conf/flannel.1/forwarding=0", mend: "sysctl -w net/ipv4/conf/flannel.1/forwarding=1",
 		kind: podcheck.PodToPod, afar: podcheck.PodToPod, cause: "does not forward",
 	},
 	{name: "ProxyFrozen", harm: "pkill -STOP -x kube-proxy", mend: "pkill -CONT -x kube-proxy", kind: podcheck.Service, afar: podcheck.NodeToService},

@@ -85,6 +85,7 @@ func (s *starter) dnsCauses(ctx context.Context) []Cause {
 			cause.What += "; its log ends with: " + line
 		}
 	default:
+		cause.Breaks = []Kind{DNS}
 		cause.What, cause.Vague = "cluster DNS runs on "+nodesOf(pods.Items)+", so it needs the pod network to there", true
 		cause.Fix = "see its log and its Corefile: kubectl -n kube-system logs -l " + dnsSelector
 	}

@@ -19,8 +19,11 @@ func (p *prober) hostCauses(ctx context.Context) (causes []Cause) {
 	add := func(breaks []Kind, what, fix string) {
 		causes = append(causes, Cause{Node: p.Node, Breaks: breaks, What: what, Fix: fix})
 	}
-	if p.setting(ctx, "/proc/sys/net/ipv4/ip_forward") == "0" {
-		add(podTraffic(), "it does not forward packets", "sysctl -w net.ipv4.ip_forward=1, and look in /etc/sysctl.d for what turns it off")
+	for _, key := range []string{"net/ipv4/ip_forward", "net/ipv4/conf/flannel.1/forwarding", "net/ipv4/conf/cni0/forwarding"} {
+		if p.setting(ctx, "/proc/sys/"+key) == "0" {
+			add(podTraffic(), "it does not forward packets: "+key+" is 0", "sysctl -w "+key+"=1, and look in /etc/sysctl.d for what turns it off")
+			break
+		}
 	}
 	if nodefiles.Any(ctx, p.Host, "/sys/class/net/cni0") && p.setting(ctx, "/proc/sys/net/bridge/bridge-nf-call-iptables") != "1" {
 		add(serviceTraffic(), "packets on its bridge bypass the rules of Services",

@@ -1,10 +1,10 @@
 package check
 
 import (
-	"strings"
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"

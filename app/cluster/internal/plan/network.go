@@ -4,12 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/reach"
@@ -83,18 +81,6 @@ func (b *builder) balances(h spec.Host) bool {
 	return h.Role == spec.LoadBalancer || h.Role == spec.ControlPlane && b.spec.Cluster.LoadBalancer != nil
 }
 
-// virtualAddress returns the address that Keepalived holds, zero if there is none.
-func (b *builder) virtualAddress() netip.Addr {
-	if lb := b.spec.Cluster.LoadBalancer; lb != nil {
-		return lb.VirtualIP
-	}
-	if len(b.spec.Present(spec.LoadBalancer)) == 0 || !b.spec.HasVirtualIP() {
-		return netip.Addr{}
-	}
-	address, _, _ := config.ParseVirtualIP(cmp.Or(b.spec.Keepalived.VirtualIP, b.spec.Cluster.ControlPlaneEndpoint.Host))
-	return address
-}
-
 // traffic returns what one host sends to another.
 func (b *builder) traffic(from, to spec.Host) reach.Peer {
 	c, p := &b.spec.Cluster, reach.Peer{Address: to.Address}
@@ -121,7 +107,7 @@ func (b *builder) traffic(from, to spec.Host) reach.Peer {
 	if b.spec.PodNetwork != "" && from.Role.IsNode() && to.Role.IsNode() {
 		p.Send = append(p.Send, firewall.Flannel)
 	}
-	if b.balances(from) && b.balances(to) && b.virtualAddress().IsValid() && b.virtualAddress().Is4() == from.Address.Is4() {
+	if b.balances(from) && b.balances(to) && b.spec.VirtualIP().IsValid() && b.spec.VirtualIP().Is4() == from.Address.Is4() {
 		p.Send = append(p.Send, firewall.VRRP)
 	}
 	return p
@@ -172,7 +158,7 @@ func (b *builder) orders(all []spec.Host, isNew func(spec.Host) bool) map[string
 	}
 	balancers := where(all, b.balances)
 	running := slices.ContainsFunc(b.answering(allRoles...), func(h spec.Host) bool { return b.facts(h).LoadBalancer.Installed })
-	if free := b.virtualAddress(); free.IsValid() && b.state.Cluster == nil && len(balancers) > 0 && !running {
+	if free := b.spec.VirtualIP(); free.IsValid() && b.state.Cluster == nil && len(balancers) > 0 && !running {
 		orderOf(balancers[0]).Free = free
 	}
 	return orders
