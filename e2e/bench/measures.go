@@ -47,7 +47,6 @@ func isPlane(c command) bool { return strings.HasPrefix(c.Node, "cp-") && !isIni
 
 func named(name string) func(command) bool { return func(c command) bool { return c.Node == name } }
 
-func cpu(c command) float64  { return c.CPU }
 func peak(c command) float64 { return float64(c.Peak) / 1e6 }
 
 func allCPU(c cluster) []float64 {

@@ -18,7 +18,7 @@ var errDropped = fmt.Errorf("%w", remote.ErrSilent)
 const refusedSession = "Session open refused by peer"
 
 func tooFewSessions() error {
-	return phases.CodePreflight.Fault("the SSH server allows too few commands at once", errors.New(refusedSession),
+	return phases.CodePreflight.Fault("the SSH server allows too few commands at once", errors.New("ssh reports: "+refusedSession),
 		"set MaxSessions in its sshd_config to 10, which is the default")
 }
 
