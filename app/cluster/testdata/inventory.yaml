@@ -20,6 +20,7 @@ all:
         upgradeManifests: 5m0s
     hactl_join_flags:
       - --prepare
+      - --open-firewall
     hactl_source_flags: []
     hactl_files:
       - from: file-1
