@@ -30,7 +30,7 @@ func UnreachableKubelets(ctx context.Context, api kube.API, nodes []string, limi
 	errs := make([]error, len(nodes))
 	var group sync.WaitGroup
 	for i, node := range nodes {
-		group.Go(func() { _, errs[i] = api.Raw(asking, "/api/v1/nodes/"+node+"/proxy/healthz/ping") })
+		group.Go(func() { errs[i] = askKubelet(asking, api, node) })
 	}
 	// Silence says something about a kubelet only if the API server answers a later request first.
 	control := make(chan error, 1)
@@ -44,12 +44,12 @@ func UnreachableKubelets(ctx context.Context, api kube.API, nodes []string, limi
 		slow = <-control
 	}
 	var names []string
-	why := ""
+	why, silent := "", false
 	for i, err := range errs {
 		switch {
 		case errors.Is(err, context.DeadlineExceeded) && slow == nil:
-			err = fmt.Errorf("no answer within %s", limit*4/5)
-		case apierrors.IsServiceUnavailable(err) && strings.Contains(err.Error(), "error trying to reach"):
+			err, silent = fmt.Errorf("no answer within %s", limit*4/5), true
+		case notReached(err):
 		default:
 			continue
 		}
@@ -58,9 +58,30 @@ func UnreachableKubelets(ctx context.Context, api kube.API, nodes []string, limi
 	if len(names) == 0 {
 		return nil
 	}
+	fixes := []string{"check that port 10250/tcp is open there, and the node's address: kubectl get nodes -o wide", "look for the cause: hactl check"}
+	if silent {
+		fixes = append(fixes, "some checks ran out of time. If the node is only slow, wait longer: hactl status --timeout 30s")
+	}
 	return []phases.Finding{{
 		What: "the API server does not reach the kubelet of " + listNodes(names) + ", so logs and exec fail there",
 		Why:  phases.Foreign(why),
-		Fix:  []string{"check that port 10250/tcp is open there, and the node's address: kubectl get nodes -o wide", "look for the cause: hactl check"},
+		Fix:  fixes,
 	}}
+}
+
+func notReached(err error) bool {
+	return apierrors.IsServiceUnavailable(err) && strings.Contains(err.Error(), "error trying to reach")
+}
+
+// askKubelet returns only an error that repeats. An API server whose client certificate was renewed
+// closes its connections to the kubelets when it first uses the new one.
+func askKubelet(ctx context.Context, api kube.API, node string) (err error) {
+	const tries, pause = 4, 100 * time.Millisecond
+	for range tries {
+		if _, err = api.Raw(ctx, "/api/v1/nodes/"+node+"/proxy/healthz/ping"); !notReached(err) {
+			break
+		}
+		time.Sleep(pause)
+	}
+	return err
 }
