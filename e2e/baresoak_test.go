@@ -82,14 +82,14 @@ func TestVirtualMachine(t *testing.T) {
 	}
 	expect := func(script, want string) {
 		t.Helper()
-		eventually(t, 10*time.Minute, script+" to print "+want, func() (bool, string) {
+		eventually(t, 4*time.Minute, script+" to print "+want, func() (bool, string) {
 			o := run(t, client, ssh(script+" || sleep 10")...)
 			return strings.Join(strings.Fields(o.stdout), " ") == want, o.stdout + o.stderr
 		})
 	}
 	const kernel = "tail -n +2 /proc/swaps | wc -l; lsmod | grep -E '^(overlay|br_netfilter) ' | wc -l; sysctl -n net.ipv4.ip_forward"
 	must(t, client, "scp", "-o", "StrictHostKeyChecking=accept-new", "/usr/local/bin/hactl", vm.Address.String()+":/usr/local/bin")
-	expect(kernel, "1 0 0")
+	expect(kernel, "1 1 0") // the unit of Debian's containerd loads overlay
 
 	t.Log(must(t, client, ssh("echo '"+slowMachine+"' | hactl init --config - --prepare --open-firewall --pod-network flannel --skip-token-print 2>&1")...))
 	must(t, client, ssh("kubectl run echo --image "+build.EchoImage+` --overrides '{"spec": {"nodeName": "vm"}}'`)...)
