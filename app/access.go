@@ -23,7 +23,6 @@ import (
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -36,10 +35,6 @@ type Access struct {
 	// DryRun changes nothing in the cluster.
 	DryRun bool
 }
-
-// apiLimit is how long a command that needs the cluster waits for an API server: as long as
-// timeouts.kubernetesAPICall by default, which these commands do not have.
-const apiLimit = time.Minute
 
 // OpenAPI opens the API of a running cluster and checks that it answers. Server,
 // if not empty, takes the place of the one in the kubeconfig.
@@ -55,7 +50,7 @@ func (m *Machine) OpenAPI(ctx context.Context, server string, a Access) error {
 func (m *Machine) AwaitAPI(ctx context.Context, a Access, notify func(phases.Event)) error {
 	m.API = m.DialAPI(m.Host, "", a.Kubeconfigs)
 	var last error
-	err := wait.For(phases.Reporting(ctx, "connect", notify, m.Now), apiLimit, wait.Condition{
+	err := wait.For(phases.Reporting(ctx, "connect", notify, m.Now), wait.Outage, wait.Condition{
 		What: "an API server answers", Remote: true,
 		Check: func(ctx context.Context) (bool, string, error) {
 			err := answers(ctx, m.API)
@@ -71,7 +66,7 @@ func (m *Machine) AwaitAPI(ctx context.Context, a Access, notify func(phases.Eve
 	m.overlayAPI()
 	var timeout *wait.TimeoutError
 	if errors.As(err, &timeout) {
-		return phases.CodeTimeout.Fault(fmt.Sprintf("no API server has answered for %s", apiLimit), last, a.Silent()...)
+		return phases.CodeTimeout.Fault(fmt.Sprintf("no API server has answered for %s", wait.Outage), last, a.Silent()...)
 	}
 	return a.Explain(err)
 }
@@ -87,22 +82,16 @@ func (m *Machine) overlayAPI() {
 // answers returns nil if an API server answers and accepts the credentials. Whether it is
 // ready is shown by the first request.
 func answers(ctx context.Context, api kube.API) error {
-	_, err := api.Raw(ctx, "/readyz")
-	var status apierrors.APIStatus
-	if errors.As(err, &status) && !apierrors.IsUnauthorized(err) && !noServer(err) {
+	r := kube.Probe(ctx, api, wait.Busy)
+	if r.Answered && !noServer(r.Err) {
 		return nil
 	}
-	return err
+	return r.Err
 }
 
 // Readiness returns a function that asks an API server whether it is ready. A busy one is, too.
 func Readiness(api kube.API) func(context.Context) error {
-	return func(ctx context.Context) error {
-		ctx, cancel := context.WithTimeout(ctx, contact.BusyLimit)
-		defer cancel()
-		_, err := api.Raw(ctx, "/readyz")
-		return err
-	}
+	return func(ctx context.Context) error { return kube.Probe(ctx, api, wait.Busy).Err }
 }
 
 // noServer reports whether a load balancer answers that has no API server to forward to, or
@@ -219,8 +208,7 @@ func (a Access) ExplainPhase(err error) error {
 	return err
 }
 
-// AnswerLimit is how long a phase alone waits for the cluster's configuration;
-// before init, the cluster does not exist.
+// AnswerLimit is how long a command waits for a cluster that probably does not exist yet.
 const AnswerLimit = 2 * time.Second
 
 // How long etcd may take for a change of membership, and the API server for
@@ -288,12 +276,8 @@ func (m *Machine) ConnectRunning(ctx context.Context, own, given string) {
 		server = ""
 	}
 	m.API = m.DialAPI(m.Host, server, files)
-	if server != "" {
-		limited, cancel := context.WithTimeout(ctx, AnswerLimit)
-		defer cancel()
-		if _, err := m.API.Raw(limited, "/readyz"); err != nil {
-			m.API = m.DialAPI(m.Host, "", files)
-		}
+	if server != "" && kube.Probe(ctx, m.API, wait.Prompt).State != kube.Ready {
+		m.API = m.DialAPI(m.Host, "", files)
 	}
 	if m.Files != nil {
 		m.Objects = kube.NewOverlay(m.API)

@@ -38,6 +38,7 @@ import (
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/s3"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/disk"
@@ -344,10 +345,10 @@ func fetchRelease(ctx context.Context, label string) (string, error) {
 // health with ones that they make themselves, and nothing secret is sent.
 func healthClient() *http.Client {
 	return &http.Client{
-		Timeout: 2 * time.Second,
+		Timeout: wait.Prompt,
 		Transport: &http.Transport{
 			TLSClientConfig: &tls.Config{InsecureSkipVerify: true},
-			DialContext:     (&net.Dialer{Timeout: time.Second}).DialContext,
+			DialContext:     (&net.Dialer{Timeout: wait.Connect}).DialContext,
 		},
 	}
 }

@@ -29,6 +29,22 @@ func AwaitHealth(ctx context.Context, c Reporter) (Report, error) {
 	if !errors.Is(err, ErrUnreachable) && !errors.Is(err, ErrNoQuorum) || time.Since(began) < silence {
 		return r, err
 	}
+	return awaitAll(ctx, c, began, r, err)
+}
+
+// ConfirmHealth is AwaitHealth for a caller that would remove a silent member, or let one stop
+// because others are silent. It also asks again if only some members have not answered in time.
+func ConfirmHealth(ctx context.Context, c Reporter) (Report, error) {
+	began := time.Now()
+	r, err := c.Health(ctx)
+	if err != nil && !errors.Is(err, ErrUnreachable) && !errors.Is(err, ErrNoQuorum) || time.Since(began) < silence {
+		return r, err
+	}
+	return awaitAll(ctx, c, began, r, err)
+}
+
+// awaitAll replaces a report until all members answer, or busyLimit has passed.
+func awaitAll(ctx context.Context, c Reporter, began time.Time, r Report, err error) (Report, error) {
 	missing := func(m MemberHealth) bool { return m.Err != nil && m.Started() }
 	for (err != nil || slices.ContainsFunc(r.Members, missing)) && time.Since(began) < busyLimit {
 		select {

@@ -59,3 +59,37 @@ func TestAwaitHealth(t *testing.T) {
 		})
 	}
 }
+
+// stalling is a cluster of three in which one member keeps Health waiting until its time has come.
+type stalling struct{ waking }
+
+func (s stalling) Health(ctx context.Context) (etcd.Report, error) {
+	r, err := s.waking.Health(ctx)
+	if _, answering := r.Voters(); answering < 3 {
+		time.Sleep(s.delay)
+	}
+	return r, err
+}
+
+func TestConfirmHealth(t *testing.T) {
+	const s, never = time.Second, time.Hour
+	for name, c := range map[string]struct {
+		from, delay time.Duration
+		answering   int
+		within      time.Duration
+	}{
+		"OneStalls":   {6 * s, 2 * s, 3, 9 * s},
+		"OneIsSilent": {never, 2 * s, 2, 13 * s},
+		"OneRefuses":  {never, 0, 2, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+				r, err := etcd.ConfirmHealth(t.Context(), stalling{waking{began, []time.Duration{0, 0, c.from}, c.delay}})
+				if _, answering := r.Voters(); answering != c.answering || time.Since(began) > c.within || err != nil {
+					t.Errorf("%d members answer after %s, error %v", answering, time.Since(began), err)
+				}
+			})
+		})
+	}
+}

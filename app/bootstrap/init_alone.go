@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -187,18 +188,17 @@ func liveCluster(ctx context.Context, m *app.Machine, in InitInput, registered b
 
 const endpointTries = 3
 
-// askCluster returns nil unless the API answers promptly with the cluster's configuration.
+// askCluster returns nil unless the API answers with the cluster's configuration. A busy server is
+// waited for, because the phase would otherwise write defaults to a running cluster.
 func askCluster(ctx context.Context, api kube.API) *config.Cluster {
-	ctx, cancel := context.WithTimeout(ctx, app.AnswerLimit)
-	defer cancel()
-	if _, err := api.Raw(ctx, "/readyz"); err != nil {
+	if kube.Confirm(ctx, api).State != kube.Ready {
 		return nil
 	}
-	cluster, _, err := publish.FetchJoin(ctx, api, app.AnswerLimit)
+	cluster, _, err := publish.FetchJoin(ctx, api, wait.Busy)
 	if err != nil {
 		return nil
 	}
-	if err := publish.FetchOwn(ctx, api, app.AnswerLimit, cluster); err != nil {
+	if err := publish.FetchOwn(ctx, api, wait.Busy, cluster); err != nil {
 		return nil
 	}
 	return cluster

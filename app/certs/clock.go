@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/keypair"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -42,7 +43,7 @@ func (c clocks) ahead(ctx context.Context) (by time.Duration, server string) {
 	var asking sync.WaitGroup
 	for _, address := range c.others(ctx) {
 		asking.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, app.AnswerLimit)
+			ctx, cancel := context.WithTimeout(ctx, wait.Prompt)
 			defer cancel()
 			got := c.another(ctx, address, self)
 			if got == nil || got.Date.IsZero() || got.Leaf.VerifyHostname("kubernetes") != nil {

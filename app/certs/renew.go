@@ -20,6 +20,7 @@ import (
 	"github.com/hactl/hactl/phases/kubeconfig"
 	"github.com/hactl/hactl/phases/pki"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/ready"
 	"github.com/hactl/hactl/phases/renewal"
@@ -317,13 +318,13 @@ func renewalConfig(ctx context.Context, m *app.Machine, in RenewInput, own strin
 }
 
 // renewalCluster asks this node's API server and that of the kubeconfig at the same time. It
-// returns the first answer, nil if neither answers within app.AnswerLimit.
+// returns the first answer, nil if neither answers within wait.Busy.
 func renewalCluster(ctx context.Context, m *app.Machine, in RenewInput, own string) *config.Cluster {
 	servers := []string{own, ""}
 	if own == "" || in.Kubeconfig != "" {
 		servers = servers[1:]
 	}
-	ctx, cancel := context.WithTimeout(ctx, app.AnswerLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Busy)
 	defer cancel()
 	answers := make(chan *config.Cluster, len(servers))
 	for _, server := range servers {

@@ -2,32 +2,29 @@ package encryption
 
 import (
 	"context"
-	"time"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/atrest"
 )
 
-// apiLimit is how long a request is retried.
-const apiLimit = time.Minute
-
 // configuration is what the cluster stores in kubeadm-config and hactl-config.
 type configuration struct{ m *app.Machine }
 
 func (s configuration) fetch(ctx context.Context) (*config.Cluster, error) {
-	c, _, err := publish.FetchJoin(ctx, s.m.API, apiLimit)
+	c, _, err := publish.FetchJoin(ctx, s.m.API, wait.Outage)
 	if err != nil {
 		return nil, err
 	}
 	if release.TooNew(c.Version) { // storing it would lose the fields that hactl does not know
 		return nil, phases.CodeUnsafe.Fault("Kubernetes "+phases.Foreign(c.Version)+" is newer than this hactl knows", nil, "use a newer hactl")
 	}
-	return c, publish.FetchOwn(ctx, s.m.API, apiLimit, c)
+	return c, publish.FetchOwn(ctx, s.m.API, wait.Outage, c)
 }
 
 // setMode writes the documents that say otherwise. It begins no rollout: the stages bring the
@@ -38,7 +35,7 @@ func (s configuration) setMode(ctx context.Context, mode atrest.Mode) error {
 		return err
 	}
 	note := phases.Lift(rollout.NoteEditsPhase(), func(*publish.Task) *rollout.Task {
-		return &rollout.Task{API: s.m.API, Limit: apiLimit}
+		return &rollout.Task{API: s.m.API, Limit: wait.Outage}
 	})
 	upload := publish.ConfigPhase()
 	var only []string
@@ -53,6 +50,6 @@ func (s configuration) setMode(ctx context.Context, mode atrest.Mode) error {
 	if len(only) == 0 {
 		return nil
 	}
-	t := &publish.Task{API: s.m.API, Cluster: c, Limit: apiLimit}
+	t := &publish.Task{API: s.m.API, Cluster: c, Limit: wait.Outage}
 	return app.WithoutPhase(phases.Run(ctx, []phases.Phase[publish.Task]{note, upload}, t, phases.Options{Only: only, Now: s.m.Now}))
 }

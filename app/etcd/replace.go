@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/etcdhost"
+	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/replacement"
 	"github.com/hactl/hactl/phases/shared/contact"
@@ -104,7 +105,7 @@ func otherServers(ctx context.Context, m *app.Machine, t *replacement.Task) {
 					continue
 				}
 				other := m.DialAPI(m.Host, url, app.AdminKubeconfigs)
-				if _, err := other.Raw(ctx, "/readyz"); err == nil && !t.Imagined {
+				if kube.Probe(ctx, other, wait.Busy).State == kube.Ready && !t.Imagined {
 					t.Turn = membership.Turn{
 						API: other, Name: t.Name, Now: m.Now, What: "this node may replace its etcd member",
 						Limit: t.Timeouts.ControlPlane + 2*t.Timeouts.Etcd, Again: "then run the same command again",

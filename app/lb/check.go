@@ -57,7 +57,7 @@ func Inspection(ctx context.Context, m *app.Machine, in CheckInput, tell func(ph
 		address.Port = config.DefaultBindPort
 	}
 	i := &endpoint.Inspection{
-		Address: address, Failover: in.Failover, Dial: m.DialTCP, Resolve: m.Resolve, Now: m.Now,
+		Address: address, Failover: in.Failover, Files: m.Host, Dial: m.DialTCP, Resolve: m.Resolve, Now: m.Now,
 		CAHashes: in.CAHashes, Virtual: loadbalancer.HoldsVirtual(ctx, m.Host, address.Host),
 		Report: func(text string) { tell(phases.Progress, text) },
 	}

@@ -161,6 +161,10 @@ func (r *InstallResult) Text(w io.Writer) error {
 // tick is how often the cluster is asked where no event reports a change.
 const tick = 30 * time.Second
 
+// linger outlasts a restart of an API server, and what is left of HAProxy's patience with a frozen one
+// when the cluster drops it, after 5 s at the earliest.
+const linger = 25 * time.Second
+
 // SyncInput is what Sync needs from its caller.
 type SyncInput struct {
 	Input
@@ -206,6 +210,7 @@ func Sync(ctx context.Context, a *app.App, in SyncInput, notify func(phases.Even
 			}
 			return list, err
 		},
+		Outdated: func(ctx context.Context) bool { return loadbalancer.Outdated(ctx, m.Host, program) },
 		Apply: func(ctx context.Context, servers []lbfiles.Server) error {
 			return apply(ctx, a.Ports, in.Input, servers)
 		},
@@ -214,6 +219,7 @@ func Sync(ctx context.Context, a *app.App, in SyncInput, notify func(phases.Even
 		},
 	}
 	if !in.Once {
+		f.Linger = linger
 		return &SyncResult{}, f.Run(ctx)
 	}
 	changed, err := f.Once(ctx)

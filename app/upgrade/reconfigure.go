@@ -15,7 +15,6 @@ import (
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/atrest"
-	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -207,16 +206,7 @@ func leadsToCluster(ctx context.Context, m *app.Machine, url string) error {
 	}
 	api := m.DialAPI(m.Host, url, []string{file})
 	// A load balancer may send the first connection to a server that is busy or restarts.
-	err := wait.For(ctx, contact.BusyLimit, wait.Condition{
-		What: "an API server is ready",
-		Check: func(ctx context.Context) (bool, string, error) {
-			_, err := api.Raw(ctx, "/readyz")
-			if kube.Temporary(err) {
-				return false, err.Error(), nil
-			}
-			return err == nil, "", err
-		},
-	})
+	err := wait.For(ctx, wait.Busy, wait.Succeeds("an API server is ready", app.Readiness(api), kube.Temporary))
 	if err != nil {
 		return phases.CodePreflight.Fault("no API server of this cluster answers at "+url, err, "see why: hactl lb check "+strings.TrimPrefix(url, "https://"))
 	}

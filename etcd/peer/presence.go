@@ -15,7 +15,7 @@ import (
 )
 
 // presenceLimit is the timeout of one question to a peer URL.
-const presenceLimit = 2 * time.Second
+const presenceLimit = 5 * time.Second
 
 // Presence asks the member behind a peer URL for the voting members, and each of them
 // whether it runs with a certificate that is valid now. Peer URLs answer without a

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
 )
 
@@ -116,7 +117,7 @@ func event(ctx context.Context, r *Run) error {
 		Reason:         "CertificateRenewalFailed", Type: corev1.EventTypeWarning, Message: r.Record.Error,
 		Source: corev1.EventSource{Component: "hactl", Host: r.Node}, FirstTimestamp: at, LastTimestamp: at, Count: 1,
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Prompt)
 	defer cancel()
 	if err := r.API.Put(ctx, e); err != nil {
 		phases.Warn(ctx, "could not report the failure to the cluster: "+err.Error())

@@ -18,10 +18,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/nodecerts"
 )
 
-// answerLimit is how long an API server may take to answer before a run goes on
-// without the other nodes.
-const answerLimit = 5 * time.Second
-
 // Run is the input of RunPhases and ReportPhases.
 type Run struct {
 	Host host.Host
@@ -73,9 +69,7 @@ func renew(ctx context.Context, r *Run) error {
 	if len(due) == 0 {
 		return nil
 	}
-	answers, cancel := context.WithTimeout(ctx, answerLimit)
-	_, err := r.API.Raw(answers, "/readyz")
-	cancel()
+	err := kube.Confirm(ctx, r.API).Err
 	taking, stop := context.WithCancel(ctx)
 	defer stop()
 	held, end := ctx, func() {}

@@ -10,11 +10,11 @@ import (
 	"context"
 	"crypto"
 	"slices"
-	"time"
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/rotation"
 )
@@ -44,9 +44,6 @@ const (
 	dataRollback = "rollback" // "true" once from and to are exchanged
 	dataProof    = "proof"    // of a rollback
 )
-
-// apiLimit is how long a request is retried.
-const apiLimit = time.Minute
 
 // Restarter is the part of *restart.Restarter that the phases use.
 type Restarter interface {
@@ -90,7 +87,7 @@ type Task struct {
 }
 
 // Store returns the store of the record.
-func (t *Task) Store() rotation.Store { return rotation.Store{API: t.API, Limit: apiLimit} }
+func (t *Task) Store() rotation.Store { return rotation.Store{API: t.API, Limit: wait.Outage} }
 
 func (t *Task) from() string { return t.Record.Data[dataFrom] }
 func (t *Task) to() string   { return t.Record.Data[dataTo] }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/atrest"
 )
 
@@ -36,7 +37,7 @@ func (t *Task) writeKeyOf(ctx context.Context, api kube.API) (string, error) {
 	if err := remove(ctx, api, probe); err != nil { // of an interrupted run
 		return "", err
 	}
-	if err := kube.PutAll(ctx, api, apiLimit, probe.DeepCopy()); err != nil {
+	if err := kube.PutAll(ctx, api, wait.Outage, probe.DeepCopy()); err != nil {
 		return "", err
 	}
 	value, err := t.Data.Read(ctx, Secrets, probe.Namespace+"/"+probe.Name)

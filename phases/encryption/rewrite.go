@@ -108,7 +108,7 @@ func rewriteAll(ctx context.Context, api kube.API, stale staleSecrets) error {
 // been deleted meanwhile, the error does not count, because the next pass does not find it.
 func rewrite(ctx context.Context, api kube.API, title string) error {
 	namespace, name, _ := strings.Cut(title, "/")
-	return kube.Retry(ctx, api, apiLimit, "Secret "+phases.Foreign(title), func(ctx context.Context) error {
+	return kube.Retry(ctx, api, wait.Outage, "Secret "+phases.Foreign(title), func(ctx context.Context) error {
 		err := kube.Touch(ctx, api, &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}})
 		switch {
 		case err == nil, apierrors.IsConflict(err): // the other writer has used the new key
@@ -123,7 +123,7 @@ func rewrite(ctx context.Context, api kube.API, title string) error {
 }
 
 func remove(ctx context.Context, api kube.API, s *corev1.Secret) error {
-	return kube.Retry(ctx, api, apiLimit, kube.Title(s), func(ctx context.Context) error {
+	return kube.Retry(ctx, api, wait.Outage, kube.Title(s), func(ctx context.Context) error {
 		if err := api.Delete(ctx, s); !apierrors.IsNotFound(err) {
 			return err
 		}

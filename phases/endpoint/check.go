@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/contact"
 	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
 )
@@ -38,6 +39,8 @@ type Inspection struct {
 	Virtual bool
 	// Failover is how long to measure, zero for not at all.
 	Failover time.Duration
+	// Files are those of this host, which may be a balancer; nil leaves them out.
+	Files host.Files
 
 	// Dial makes connections, Resolve finds the addresses of a name.
 	Dial    contact.Dial
@@ -76,6 +79,9 @@ func Inspect(ctx context.Context, i Inspection) (*Report, error) {
 		i.balancers(ctx)
 		i.failover(ctx)
 	}
+	if i.Files != nil {
+		i.ownFile(ctx)
+	}
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -113,9 +119,9 @@ func (i *Inspection) resolve(ctx context.Context) bool {
 	return false
 }
 
-// rounds is how many connections are made: with round robin, each of several
-// servers is met, even while others use the balancer too.
-func (i *Inspection) rounds() int { return max(12, 6*len(i.Servers)) }
+// rounds is how many connections are made: each of several servers is met,
+// even if the balancer chooses at random.
+func (i *Inspection) rounds() int { return 12 * max(1, len(i.Servers)) }
 
 // first makes one connection to each address of the name. It is false if
 // none of them leads to an API server.
@@ -201,8 +207,8 @@ func (i *Inspection) failed(address string, err error) Finding {
 	case at.Stage != contact.Dialling:
 		return noAPIServer(address, err)
 	}
-	host, _, _ := net.SplitHostPort(address)
-	return Unreachable.finding(address+" cannot be reached", err, "see the route to it: ip route get "+host)
+	name, _, _ := net.SplitHostPort(address)
+	return Unreachable.finding(address+" cannot be reached", err, "see the route to it: ip route get "+name)
 }
 
 // noAPIServer is for a server that does not answer as an API server does.

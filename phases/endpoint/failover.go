@@ -59,6 +59,7 @@ func (i *Inspection) failover(ctx context.Context) {
 	if i.Failover <= 0 {
 		return
 	}
+	defer i.watchStalls(ctx)()
 	i.Report(fmt.Sprintf("measuring for %s: make a balancer or a control plane fail now", i.Failover))
 	m := measurement{gap: &Gap{}, began: time.Now()}
 	m.good = m.began

@@ -54,12 +54,14 @@ const (
 	SingleBalancer Answer = "single-balancer"
 	// Unverified says that no CA was given to verify certificates with.
 	Unverified Answer = "unverified"
+	// CutsSlow says that the balancer closes the connections of an API server that only stalls.
+	CutsSlow Answer = "cuts-slow"
 )
 
 // Code is the exit code of an answer: zero for what needs nothing.
 func (a Answer) Code() phases.Code {
 	switch a {
-	case Good, BackendDown, SingleBalancer, Unverified:
+	case Good, BackendDown, SingleBalancer, Unverified, CutsSlow:
 		return 0
 	case Refused, NothingBehind:
 		return phases.CodePreflight

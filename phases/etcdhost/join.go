@@ -8,7 +8,6 @@ import (
 	"net/url"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
@@ -18,10 +17,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/symptom"
 	"github.com/hactl/hactl/templates/staticpod"
 )
-
-// reachLimit is how long a peer may take to accept a connection: a second for
-// the way, and one for a lost packet.
-const reachLimit = 2 * time.Second
 
 // JoinPhase is phase etcd-join of etcd join: it adds this host's member to
 // etcd as a learner, starts it, and gives it its vote when it is in sync.
@@ -94,7 +89,7 @@ func (t *Task) reach(ctx context.Context, urls []string) error {
 			continue
 		}
 		running.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, reachLimit)
+			ctx, cancel := context.WithTimeout(ctx, wait.Connect)
 			defer cancel()
 			errs[i] = dial(ctx, u.Host)
 		})

@@ -41,7 +41,7 @@ func RemovePhases() []phases.Phase[RemoveTask] {
 // that is alive without force.
 func checkRemoval(ctx context.Context, t *RemoveTask) error {
 	t.Is, t.Unsafe = t.is, t.unsafe
-	report, err := etcd.AwaitHealth(ctx, t.Etcd)
+	report, err := etcd.ConfirmHealth(ctx, t.Etcd)
 	if err != nil {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	bootstrap "k8s.io/cluster-bootstrap/token/api"
 
@@ -27,12 +26,11 @@ func (t *Task) chooseAPI(ctx context.Context) (kube.API, error) {
 	answers := make([]*future[bool], len(t.APIs))
 	for i, a := range t.APIs {
 		answers[i] = start(func() (ready bool, err error) {
-			_, err = a.Raw(ctx, "/readyz")
-			var status apierrors.APIStatus
-			if errors.As(err, &status) && !apierrors.IsUnauthorized(err) {
-				return false, nil
+			r := kube.Probe(ctx, a, t.timeouts().Source)
+			if r.Answered {
+				return r.State == kube.Ready, nil
 			}
-			return err == nil, err
+			return false, r.Err
 		})
 	}
 	return best(ctx, t.APIs, answers)

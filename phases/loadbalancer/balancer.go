@@ -169,7 +169,7 @@ func (b *Balancer) Render(servers []lbfiles.Server) ([]byte, error) {
 	case HAProxy:
 		data, err = lbfiles.HAProxy{
 			Port: b.Port, Servers: servers, Check: b.check, OfNode: b.ofNode,
-			IPv6: b.dialect.ipv6, Version: b.dialect.haproxy, WithoutFallback: b.dialect.withoutFallback,
+			IPv6: b.dialect.ipv6, Version: b.dialect.haproxy,
 		}.Render()
 	case Nginx:
 		if file := (lbfiles.Nginx{Port: b.Port, Servers: servers}); b.dialect.ipv6 {

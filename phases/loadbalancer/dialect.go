@@ -16,9 +16,8 @@ import (
 
 // dialect is how a balancer's file must differ on this host.
 type dialect struct {
-	ipv6            bool             // clients connect over IPv6
-	haproxy         *version.Version // nil if unknown
-	withoutFallback bool             // see OnNode.KeepBackends
+	ipv6    bool             // clients connect over IPv6
+	haproxy *version.Version // nil if unknown
 }
 
 func (b *Balancer) findDialect(ctx context.Context) dialect {

@@ -1,8 +1,11 @@
 package loadbalancer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -26,8 +29,14 @@ type Follower struct {
 	Tick time.Duration
 	// Report gets a line for each thing of interest.
 	Report func(kind phases.Kind, text string)
+	// Outdated, if set, reports whether the balancer's files must be written although the list is right.
+	Outdated func(context.Context) bool
+	// Linger is how long a server stays in the list after it has left the cluster's. One that restarts
+	// or stalls leaves it too, and after a reload HAProxy no longer checks the server's connections.
+	Linger time.Duration
 
-	last string // the last line that was reported
+	last    string                       // the last line that was reported
+	missing map[netip.AddrPort]time.Time // since when servers linger
 }
 
 // Once makes the list right once. It says whether it had to be changed; while
@@ -42,14 +51,43 @@ func (f *Follower) Once(ctx context.Context) (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if slices.Equal(current, wanted) {
+	switch wanted = f.withLingering(current, wanted); {
+	case !slices.Equal(current, wanted):
+		f.report(phases.Progress, describe(current, wanted))
+	case f.Outdated != nil && f.Outdated(ctx):
+		f.report(phases.Progress, "updating the files of an earlier hactl")
+	default:
 		return false, nil
 	}
-	f.report(phases.Progress, describe(current, wanted))
 	if err := f.Apply(ctx, wanted); err != nil {
 		return false, err
 	}
 	return true, nil
+}
+
+// withLingering adds the current servers that have left only lately, unless another has taken their name.
+func (f *Follower) withLingering(current, listed []loadbalancer.Server) []loadbalancer.Server {
+	before := f.missing
+	f.missing = map[netip.AddrPort]time.Time{}
+	for _, s := range current {
+		since := cmp.Or(before[s.Address], time.Now())
+		if time.Since(since) >= f.Linger || slices.ContainsFunc(listed, func(l loadbalancer.Server) bool { return l.Address == s.Address }) {
+			continue
+		}
+		if longer, err := loadbalancer.Sort(append(slices.Clip(listed), s)); err == nil {
+			listed, f.missing[s.Address] = longer, since
+		}
+	}
+	return listed
+}
+
+// nextLeave returns a channel that fires when a lingering server is due, nil if there is none.
+func (f *Follower) nextLeave() <-chan time.Time {
+	if len(f.missing) == 0 {
+		return nil
+	}
+	first := slices.MinFunc(slices.Collect(maps.Values(f.missing)), time.Time.Compare)
+	return time.After(max(f.Linger-time.Since(first), time.Second)) // the cluster may not answer then
 }
 
 // ask asks one way to the cluster after another.
@@ -108,6 +146,7 @@ func (f *Follower) Run(ctx context.Context) error {
 				wake = nil
 			}
 		case <-tick.C:
+		case <-f.nextLeave():
 		}
 	}
 }

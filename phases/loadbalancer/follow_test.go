@@ -228,6 +228,31 @@ func TestFollow(t *testing.T) {
 	})
 }
 
+// TestLinger: a server that restarts causes no reload, and one that has left goes when its time is up.
+func TestLinger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFollower(t)
+		f.Linger, f.list = 25*time.Second, append(f.list, server(t, "cp-2=10.0.0.12:6443"))
+		endpoints(t, f.api, "10.0.0.11", "10.0.0.12")
+		go func() { _ = f.Run(t.Context()) }()
+		after := func(d time.Duration, listed []string, want ...[]string) {
+			t.Helper()
+			endpoints(t, f.api, listed...)
+			time.Sleep(d)
+			f.locked(func() {
+				if diff := cmp.Diff(want, f.applied); diff != "" {
+					t.Errorf("%s after the cluster listed %s: -want +got\n%s", d, listed, diff)
+				}
+			})
+		}
+		one, both := []string{"10.0.0.11"}, []string{"10.0.0.11", "10.0.0.12"}
+		after(20*time.Second, one)
+		after(time.Second, both)
+		after(24*time.Second, one)
+		after(2*time.Second, one, []string{"cp-1=10.0.0.11:6443"})
+	})
+}
+
 func TestFollowOnce(t *testing.T) {
 	cases := map[string]struct {
 		reason  string
@@ -235,8 +260,12 @@ func TestFollowOnce(t *testing.T) {
 		changed bool
 		fails   bool
 	}{
-		"Same":  {"nothing to do", func(t *testing.T, f *follower) { endpoints(t, f.api, "10.0.0.11") }, false, false},
-		"New":   {"a server joined", func(t *testing.T, f *follower) { endpoints(t, f.api, "10.0.0.11", "10.0.0.12") }, true, false},
+		"Same": {"nothing to do", func(t *testing.T, f *follower) { endpoints(t, f.api, "10.0.0.11") }, false, false},
+		"New":  {"a server joined", func(t *testing.T, f *follower) { endpoints(t, f.api, "10.0.0.11", "10.0.0.12") }, true, false},
+		"Outdated": {"the list is right, but an earlier hactl wrote the file", func(t *testing.T, f *follower) {
+			endpoints(t, f.api, "10.0.0.11")
+			f.Outdated = func(context.Context) bool { return true }
+		}, true, false},
 		"Empty": {"nobody is never the answer", func(t *testing.T, f *follower) { endpoints(t, f.api) }, false, true},
 		"None":  {"no cluster answers", func(_ *testing.T, f *follower) { down(f.api, true); down(f.direct, true) }, false, true},
 	}

@@ -28,8 +28,8 @@ type OnNode struct {
 	API func() kube.API
 	// Force replaces files that were changed by hand; copies are kept.
 	Force bool
-	// KeepBackends adds no fallback to a file from an earlier hactl, because a comparison would
-	// take its absence for a manual change.
+	// KeepBackends leaves to the sync unit what it maintains in hactl's own files: the list, and the
+	// form of an earlier hactl. A comparison would take either for a manual change.
 	KeepBackends bool
 	// Limit is how long API may take to grant the unit its right.
 	Limit time.Duration
@@ -139,13 +139,13 @@ func (b *OnNode) makeTasks(ctx context.Context, servers []lbfiles.Server) error 
 			return err
 		}
 		one.dialect = one.findDialect(ctx)
-		if b.KeepBackends && p == HAProxy {
-			have, _ := nodefiles.ReadIfExists(ctx, b.Host, p.File()) // the phase reports an error
-			one.dialect.withoutFallback = lbfiles.OfNode(have) && !lbfiles.HasFallback(have)
-		}
 		t, err := one.Task(servers, b.Force)
 		if err != nil {
 			return err
+		}
+		have, _ := nodefiles.ReadIfExists(ctx, b.Host, p.File()) // the phase reports an error
+		if b.KeepBackends && lbfiles.OfNode(have) && lbfiles.Outdated(have) {
+			t.Config = have
 		}
 		tasks[p] = &t
 		if p == HAProxy {
@@ -170,11 +170,11 @@ func keepalived() phases.Phase[OnNode] {
 // servers are those that the cluster names, or else those in HAProxy's file,
 // and this node's own.
 func (b *OnNode) servers(ctx context.Context) ([]lbfiles.Server, error) {
-	list, _, err := Installed(ctx, b.Host, HAProxy)
+	list, origin, err := Installed(ctx, b.Host, HAProxy)
 	if err != nil {
 		return nil, err
 	}
-	if b.API != nil {
+	if b.API != nil && (!b.KeepBackends || origin != lbfiles.Own) {
 		ctx, cancel := context.WithTimeout(ctx, AskLimit)
 		defer cancel()
 		api := b.API()

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/templates/loadbalancer"
 )
 
@@ -86,4 +87,10 @@ func (t *Task) stock(ctx context.Context, data []byte) bool {
 		}
 	}
 	return err == nil || len(out) > 0
+}
+
+// Outdated reports whether a program's file is as an earlier hactl wrote it, and should be replaced.
+func Outdated(ctx context.Context, files host.Files, p Program) bool {
+	data, err := files.ReadFile(ctx, p.File())
+	return err == nil && loadbalancer.Outdated(data)
 }

@@ -133,7 +133,7 @@ func (t *Task) holds(ctx context.Context) (bool, string, error) {
 }
 
 func (t *Task) accepts(ctx context.Context, address string) (bool, string, error) {
-	ctx, cancel := context.WithTimeout(ctx, contact.DialLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Connect)
 	defer cancel()
 	conn, err := t.Dial(ctx, "tcp", address)
 	if err != nil {

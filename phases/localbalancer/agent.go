@@ -27,6 +27,8 @@ const (
 	interval = 5 * time.Second
 	// answerLimit is how long an answer may take.
 	answerLimit = 3 * time.Second
+	// downAfter is how long a server keeps its connections while it is not ready, or not listed.
+	downAfter = 20 * time.Second
 )
 
 // health is what the last look at a server has found, the best first.
@@ -70,6 +72,7 @@ type server struct {
 	name   string // the address to dial
 	api    kube.API
 	health health
+	good   time.Time // when it was ready last, or first looked at
 	links  map[*link]bool
 }
 
@@ -171,35 +174,34 @@ func (a *Agent) all() []*server {
 
 // check asks a server whether it is ready.
 func (a *Agent) check(ctx context.Context, s *server) {
-	limited, cancel := context.WithTimeout(ctx, answerLimit)
-	defer cancel()
-	_, err := s.api.Raw(limited, "/readyz")
+	found := kube.Probe(ctx, s.api, answerLimit)
 	if ctx.Err() != nil {
 		return
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	before := s.health
-	s.health = judge(before, err, limited.Err() != nil)
+	if s.health = judge(before, found); s.health == ready || s.good.IsZero() {
+		s.good = a.Now()
+	}
 	if (s.health == ready) != (before == ready) {
 		text := s.name + " is ready"
-		if err != nil {
-			text = s.name + " is not ready: " + err.Error()
+		if found.Err != nil {
+			text = s.name + " is not ready: " + found.Err.Error()
 		}
 		a.Report(phases.Progress, text)
 	}
 }
 
-// judge returns the health of a server after the answer err. One that is late may only be
-// slow, and to move all its clients to the next server could slow that one down as well.
-func judge(before health, err error, late bool) health {
+// judge returns the health of a server after a probe, which orders the servers for new connections.
+func judge(before health, found kube.Readiness) health {
 	var untrusted *tls.CertificateVerificationError
 	switch {
-	case err == nil: // a server that has just started forbids the question
+	case found.State == kube.Ready:
 		return ready
-	case errors.As(err, &untrusted):
+	case errors.As(found.Err, &untrusted):
 		return foreign
-	case kube.Unreachable(err) && !late:
+	case found.State == kube.Down && kube.Unreachable(found.Err):
 		return dead
 	case before == ready:
 		return doubtful
@@ -269,8 +271,9 @@ func (a *Agent) candidates(registration *server) []*server {
 	return slices.Concat(listed, []*server{registration}, left)
 }
 
-// closeFailed closes the connections to servers that fail or that the cluster no longer
-// lists, so that clients connect again at once. It closes none while no server is ready.
+// closeFailed closes the connections to servers that have not been ready or listed for long. A server
+// that stalls or ends may still answer what it has, and to move all its clients could slow the next
+// one down. It closes none while no server is ready.
 func (a *Agent) closeFailed() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -278,7 +281,8 @@ func (a *Agent) closeFailed() {
 		return
 	}
 	for _, s := range a.servers {
-		if s.Left != nil || s.health >= failing {
+		gone := s.Left != nil && a.Now().Sub(*s.Left) >= downAfter
+		if gone || s.health == foreign || s.health >= failing && a.Now().Sub(s.good) >= downAfter {
 			for l := range s.links {
 				l.close()
 			}

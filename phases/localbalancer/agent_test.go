@@ -13,11 +13,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host/hosttest"
@@ -73,6 +75,7 @@ type balancer struct {
 	address string
 	cluster *kubetest.Memory
 	host    *hosttest.Memory
+	passed  atomic.Int64 // is added to the agent's clock
 }
 
 func start(t *testing.T, backends ...*backend) *balancer {
@@ -90,7 +93,8 @@ func start(t *testing.T, backends ...*backend) *balancer {
 		servers = append(servers, newServer(Server{Address: netip.MustParseAddrPort(s.Addr().String())}))
 	}
 	b.Agent = &Agent{
-		Files: b.host, Registration: "127.0.0.1:1", Now: time.Now, servers: servers, Report: func(_ phases.Kind, text string) { t.Log(text) },
+		Files: b.host, Registration: "127.0.0.1:1", servers: servers, Report: func(_ phases.Kind, text string) { t.Log(text) },
+		Now: func() time.Time { return time.Now().Add(time.Duration(b.passed.Load())) },
 		API: func(address string) kube.API {
 			if api := apis[address]; api != nil {
 				return api
@@ -124,8 +128,8 @@ func (b *balancer) connect(t *testing.T) (*bufio.Reader, net.Conn, string) {
 	return r, conn, strings.TrimSpace(line)
 }
 
-// TestFailingServer: the connections to a server that fails are closed, and others are not.
-// New ones lead to the other server. Without a server that is ready, none is closed.
+// TestFailingServer: new connections avoid a server that fails at once. Its open ones are closed
+// only after a long time, and never while no other server is ready.
 func TestFailingServer(t *testing.T) {
 	t.Parallel()
 	one, two := newBackend(t), newBackend(t)
@@ -146,6 +150,12 @@ func TestFailingServer(t *testing.T) {
 	}
 	echo()
 	failing.set(syscall.ECONNREFUSED)
+	b.look(t.Context(), b.address)
+	if _, _, name := b.connect(t); name != other.Addr().String() {
+		t.Errorf("a new connection leads to the server that has just failed")
+	}
+	echo() // it may be ending, and still answer what it has
+	b.passed.Store(int64(downAfter))
 	other.set(syscall.ECONNREFUSED)
 	b.look(t.Context(), b.address)
 	echo() // no server is ready, but this one works
@@ -229,23 +239,24 @@ func TestUnreachable(t *testing.T) {
 // TestJudge: one that is slow gets a second chance, and one of another cluster none.
 func TestJudge(t *testing.T) {
 	t.Parallel()
-	down := errors.New("500 Internal Server Error")
+	down := apierrors.NewInternalError(errors.New("etcd failed"))
 	for name, c := range map[string]struct {
 		before health
 		err    error
-		late   bool
 		want   health
 	}{
-		"Ready":    {dead, nil, false, ready},
-		"Refused":  {ready, syscall.ECONNREFUSED, false, dead},
-		"Silent":   {ready, syscall.ETIMEDOUT, false, dead},
-		"Late":     {ready, context.DeadlineExceeded, true, doubtful},
-		"LateNow":  {doubtful, context.DeadlineExceeded, true, failing},
-		"NotReady": {ready, down, false, doubtful},
-		"Fails":    {doubtful, down, false, failing},
-		"OtherCA":  {ready, &tls.CertificateVerificationError{Err: errors.New("unknown authority")}, false, foreign},
+		"Ready":    {dead, nil, ready},
+		"Refused":  {ready, syscall.ECONNREFUSED, dead},
+		"Silent":   {ready, syscall.ETIMEDOUT, dead},
+		"Late":     {ready, context.DeadlineExceeded, doubtful},
+		"LateNow":  {doubtful, context.DeadlineExceeded, failing},
+		"NotReady": {ready, down, doubtful},
+		"Fails":    {doubtful, down, failing},
+		"OtherCA":  {ready, &tls.CertificateVerificationError{Err: errors.New("unknown authority")}, foreign},
 	} {
-		if got := judge(c.before, c.err, c.late); got != c.want {
+		api := kubetest.NewMemory()
+		api.HandleRaw("/readyz", func() ([]byte, error) { return nil, c.err })
+		if got := judge(c.before, kube.Probe(t.Context(), api, time.Hour)); got != c.want {
 			t.Errorf("%s: %d, want %d", name, got, c.want)
 		}
 	}

@@ -53,7 +53,11 @@ func (a *Agent) forward(ctx context.Context, client *net.TCPConn, registration *
 	go send(l.server, l.client)
 	err = <-ended
 	if errors.Is(err, syscall.ETIMEDOUT) {
-		a.silent(ctx, l, to)
+		// Its other connections find out for themselves: the kernel also gives one up when a busy
+		// server takes no data from it.
+		a.mu.Lock()
+		to.health = max(to.health, doubtful)
+		a.mu.Unlock()
 	}
 	if err != nil {
 		return // which ends the other direction
@@ -61,26 +65,6 @@ func (a *Agent) forward(ctx context.Context, client *net.TCPConn, registration *
 	half := time.Now().Add(halfLimit)
 	_, _ = l.client.SetDeadline(half), l.server.SetDeadline(half)
 	<-ended
-}
-
-// silent ends a connection whose server has acknowledged nothing for a while. It closes the other
-// connections to the server, too, unless that accepts a new one: the kernel also gives up a
-// connection when a busy server takes no data from it.
-func (a *Agent) silent(ctx context.Context, l *link, s *server) {
-	a.mu.Lock()
-	s.health = max(s.health, doubtful)
-	a.mu.Unlock()
-	l.close()
-	ctx, cancel := context.WithTimeout(ctx, patience)
-	defer cancel()
-	if conn, err := dial(ctx, "tcp", s.name); err == nil {
-		_ = conn.Close()
-		return
-	}
-	a.mu.Lock()
-	s.health = max(s.health, dead)
-	a.mu.Unlock()
-	a.closeFailed()
 }
 
 // connect connects to the first server that accepts. It returns the errors of all if none

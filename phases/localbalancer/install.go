@@ -295,7 +295,7 @@ func startAgent(ctx context.Context, t *Task) error {
 	}
 	api := t.API(Address(t.Port))
 	err = wait.For(ctx, startLimit, wait.Condition{What: "an API server answers through the local balancer", Check: func(ctx context.Context) (bool, string, error) {
-		if _, err := api.Raw(ctx, "/readyz"); err != nil {
+		if err := kube.Probe(ctx, api, wait.Busy).Err; err != nil {
 			return false, err.Error(), nil
 		}
 		servers, err := ReadList(ctx, t.Host)

@@ -19,6 +19,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/units"
 )
@@ -156,20 +157,11 @@ func Access(files kube.Reader, address string) func(context.Context) (*rest.Conf
 	}
 }
 
-const (
-	// dialLimit is how long a server may take to accept a connection. The kernel repeats a
-	// lost packet after a second.
-	dialLimit = 2 * time.Second
-	// silence is how long data may remain unacknowledged before a connection is closed. It
-	// is the kernel of the server that acknowledges, also for an API server that is slow,
-	// until its buffer is full.
-	silence = 750 * time.Millisecond
-)
-
-// dial connects to a server. If the server loses power, a client that waits for an answer
-// notices that after silence.
+// dial connects to a server. The connection ends when the server's kernel has acknowledged nothing
+// for wait.Connect. It does so for a slow API server too, until its buffer is full.
 func dial(ctx context.Context, network, address string) (net.Conn, error) {
-	d := net.Dialer{Timeout: dialLimit, KeepAlive: -1}
+	probes := net.KeepAliveConfig{Enable: true, Idle: time.Second, Interval: time.Second, Count: 3}
+	d := net.Dialer{Timeout: wait.Connect, KeepAliveConfig: probes}
 	conn, err := d.DialContext(ctx, network, address)
 	if err != nil {
 		return nil, err
@@ -178,7 +170,7 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	raw, err := conn.(*net.TCPConn).SyscallConn()
 	if err == nil {
 		err = raw.Control(func(fd uintptr) {
-			_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout, int(silence.Milliseconds()))
+			_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout, int(wait.Connect.Milliseconds()))
 		})
 	}
 	if err != nil {

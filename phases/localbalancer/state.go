@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -57,12 +59,10 @@ func (t *Task) Read(ctx context.Context) (*State, error) {
 		return nil, err
 	}
 	s.Servers = make([]ServerState, len(servers))
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
-	defer cancel()
 	var asked sync.WaitGroup
 	for i, server := range servers {
 		asked.Go(func() {
-			_, err := t.API(server.Address.String()).Raw(ctx, "/readyz")
+			err := kube.Probe(ctx, t.API(server.Address.String()), wait.Prompt).Err
 			s.Servers[i] = ServerState{Server: server, Ready: err == nil}
 			if err != nil {
 				s.Servers[i].Error = err.Error()

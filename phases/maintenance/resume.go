@@ -90,10 +90,7 @@ func (t *Task) steady(what string, period time.Duration, check func(context.Cont
 }
 
 func (t *Task) serverReady(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
-	defer cancel()
-	_, err := t.Server.Raw(ctx, "/readyz")
-	return err
+	return kube.Probe(ctx, t.Server, wait.Busy).Err
 }
 
 func (t *Task) balancersRun(ctx context.Context) error {

@@ -11,16 +11,12 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/roster"
 )
-
-// peerLimit is how long a peer may take to accept a connection: a second for
-// the way, and one for a lost packet.
-const peerLimit = 2 * time.Second
 
 // Peer is another control-plane node of the cluster.
 type Peer struct {
@@ -117,7 +113,7 @@ func (t *Task) unreachable(p Peer, closed []peerPath) error {
 }
 
 func (t *Task) dial(ctx context.Context, a netip.Addr, port int) error {
-	ctx, cancel := context.WithTimeout(ctx, peerLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Connect)
 	defer cancel()
 	return t.Dial(ctx, t.AdvertiseAddress, net.JoinHostPort(a.String(), strconv.Itoa(port)))
 }

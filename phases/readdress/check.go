@@ -8,11 +8,12 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -20,9 +21,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
 )
-
-// answerLimit is how long one request may take.
-const answerLimit = 5 * time.Second
 
 // check determines the change, and refuses one that cannot succeed.
 func check(ctx context.Context, t *Task) error {
@@ -159,13 +157,13 @@ func (t *Task) checkEndpoint(ctx context.Context) error {
 }
 
 func (t *Task) checkServer(ctx context.Context, server string) error {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Busy)
 	defer cancel()
 	if moved := t.Change.replace(server); moved != server {
 		if t.Change.ControlPlane {
 			return nil
 		}
-		if _, err := t.API(moved).Raw(ctx, "/readyz"); err != nil {
+		if err := kube.Probe(ctx, t.API(moved), wait.Busy).Err; err != nil {
 			return phases.CodePreflight.Fault("this node's cluster does not answer at "+moved, err,
 				"begin on the control plane that has moved: hactl node set-address "+t.To.String(), again)
 		}

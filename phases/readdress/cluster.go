@@ -117,7 +117,7 @@ func (t *Task) Leftovers(ctx context.Context) (list []string) {
 	if t.notMoved() != "" {
 		return list
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Busy)
 	defer cancel()
 	api, settings, sets := t.OwnAPI(ctx), &corev1.ConfigMapList{}, &appsv1.DaemonSetList{}
 	_ = api.List(ctx, settings, metav1.NamespaceSystem, "")

@@ -69,7 +69,7 @@ func updateMember(ctx context.Context, t *Task) error {
 // tryUpdate reports whether the member has its new URL and answers. If it has the old one, it
 // tries once to change that.
 func (t *Task) tryUpdate(ctx context.Context, endpoints []string, owner *etcd.Owner) (bool, string, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Busy)
 	defer cancel()
 	cluster, hangUp, err := t.Etcd(ctx, endpoints)
 	if err != nil {

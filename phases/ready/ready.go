@@ -126,7 +126,7 @@ func (t *Task) component(ctx context.Context, name string, pod *corev1.Pod, load
 	if name == "kube-apiserver" {
 		// As administrator: other users may not read its health until the
 		// default roles exist. Peek, because it is the last to become healthy.
-		ask = func(ctx context.Context) error { _, err := t.API.Raw(ctx, "/readyz"); return err }
+		ask = func(ctx context.Context) error { return kube.Probe(ctx, t.API, wait.Busy).Err }
 		peek = func(ctx context.Context) bool { return ask(ctx) == nil }
 	}
 	return wait.Condition{

@@ -12,13 +12,11 @@ import (
 
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
-
-// connectLimit is how long a member's machine may take to accept a connection.
-const connectLimit = 2 * time.Second
 
 // listening returns the members whose peer port is open. etcd opens it first, and answers there
 // only when it has loaded its data.
@@ -26,7 +24,7 @@ func (t *Task) listening(ctx context.Context, members []etcd.Member) (found []et
 	if t.Connect == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, connectLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Connect)
 	defer cancel()
 	open := make([]bool, len(members))
 	var running sync.WaitGroup

@@ -106,7 +106,7 @@ func (t *Task) checkEtcd(ctx context.Context) (etcd.Report, error) {
 	if t.Etcd == nil {
 		return etcd.Report{}, nil
 	}
-	r, err := etcd.AwaitHealth(ctx, t.Etcd)
+	r, err := etcd.ConfirmHealth(ctx, t.Etcd)
 	if err != nil {
 		return r, phases.CodeFailed.Fault("etcd cannot be asked for its members", err,
 			"run this on a control-plane node whose etcd runs: crictl ps -a --name etcd")

@@ -163,7 +163,7 @@ func (t *Task) others(context.Context) ([]string, error) {
 // only the last step of that run was missing, and now the new member has to be replaced.
 func (t *Task) broken(ctx context.Context) (broken bool) {
 	_ = t.ask(ctx, func(c etcd.Cluster) error { // if nobody answers, the earlier run continues, and says so
-		r, err := c.Health(ctx)
+		r, err := etcd.ConfirmHealth(ctx, c)
 		broken = slices.ContainsFunc(r.Members, func(m etcd.MemberHealth) bool { return t.isOwn(m) && !m.Learner && !works(m) })
 		return err
 	})
@@ -181,7 +181,7 @@ func works(m etcd.MemberHealth) bool {
 func (t *Task) check(ctx context.Context) (id uint64, err error) {
 	data, _, _ := membership.ReadOwner(ctx, t.Host, t.flags.LogDir(t.dataDir())) // damaged data may not say whose it is
 	err = t.ask(ctx, func(c etcd.Cluster) error {
-		r, err := c.Health(ctx)
+		r, err := etcd.ConfirmHealth(ctx, c)
 		if err != nil {
 			return err
 		}

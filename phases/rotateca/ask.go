@@ -12,16 +12,15 @@ import (
 	"net"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/contact"
 )
 
 const (
-	// askLimit is how long a server may take to answer, and answerLimit how many bytes are read.
-	askLimit    = 5 * time.Second
-	answerLimit = 64 << 10
+	// sizeLimit is how many bytes of an answer are read.
+	sizeLimit = 64 << 10
 	// preface begins an HTTP/2 connection, with empty settings (RFC 9113, 3.4).
 	preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 )
@@ -54,7 +53,7 @@ type Answer struct {
 // Network returns the function that asks real servers. Anything but a clear yes or no is an error.
 func Network(dial contact.Dial) func(context.Context, Question) (Answer, error) {
 	return func(ctx context.Context, q Question) (Answer, error) {
-		ctx, cancel := context.WithTimeout(ctx, askLimit)
+		ctx, cancel := context.WithTimeout(ctx, wait.Prompt)
 		defer cancel()
 		settings := &tls.Config{InsecureSkipVerify: true}
 		if q.Roots != nil {
@@ -123,7 +122,7 @@ func roundTrip(ctx context.Context, transport http.RoundTripper, q Question) (An
 	}
 	defer response.Body.Close()
 	a := Answer{Served: response.TLS.PeerCertificates[0]}
-	a.Body, err = io.ReadAll(io.LimitReader(response.Body, answerLimit))
+	a.Body, err = io.ReadAll(io.LimitReader(response.Body, sizeLimit))
 	switch response.StatusCode {
 	case http.StatusOK, http.StatusCreated:
 		a.Accepted = true

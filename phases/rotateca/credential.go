@@ -18,6 +18,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/keypair"
 )
 
@@ -81,7 +82,7 @@ func (t *Task) firstOf(flag string) string {
 func (t *Task) token(ctx context.Context, key crypto.Signer, validity time.Duration) (Credential, error) {
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespacePublic, Name: probeAccount}}
 	get := func(ctx context.Context) error { return t.api.Get(ctx, account) }
-	if err := retry(ctx, apiLimit, kube.Title(account)+" exists", get); err != nil {
+	if err := retry(ctx, wait.Outage, kube.Title(account)+" exists", get); err != nil {
 		return Credential{}, err
 	}
 	var method jwt.SigningMethod = jwt.SigningMethodRS256

@@ -123,11 +123,11 @@ func (t *Task) signingRequest(file string, old *x509.Certificate, key []byte) (*
 
 // awaitAnswer submits a request, and returns when it is signed or refused.
 func (t *Task) awaitAnswer(ctx context.Context, r *certificatesv1.CertificateSigningRequest) error {
-	err := kube.Retry(ctx, t.api, apiLimit, kube.Title(r), func(ctx context.Context) error { return t.api.Create(ctx, r.DeepCopy()) })
+	err := kube.Retry(ctx, t.api, wait.Outage, kube.Title(r), func(ctx context.Context) error { return t.api.Create(ctx, r.DeepCopy()) })
 	if err != nil && !apierrors.IsAlreadyExists(err) {
 		return err
 	}
-	return wait.For(ctx, apiLimit, wait.Condition{
+	return wait.For(ctx, wait.Outage, wait.Condition{
 		What: "request " + r.Name + " is approved and signed", Remote: true,
 		Check: func(ctx context.Context) (bool, string, error) {
 			err := t.api.Get(ctx, r)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/clusterinfo"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -38,7 +39,7 @@ func ignoreNotFound(err error) error {
 
 // edit changes an object, if it exists. Empty returns one with only its name.
 func edit[T kube.Object](ctx context.Context, api kube.API, empty func() T, change func(T) error) error {
-	return kube.Retry(ctx, api, apiLimit, kube.Title(empty()), func(ctx context.Context) error {
+	return kube.Retry(ctx, api, wait.Outage, kube.Title(empty()), func(ctx context.Context) error {
 		obj := empty()
 		if err := api.Get(ctx, obj); err != nil {
 			return ignoreNotFound(err)
@@ -113,7 +114,7 @@ func (t *Task) uploadVersion(ctx context.Context) (string, error) {
 // rolled back, all bootstrap tokens: the old keys could read them, and they yield new certificates.
 func (t *Task) revokeJoins(ctx context.Context) error {
 	remove := func(s *corev1.Secret) error {
-		return kube.Retry(ctx, t.api, apiLimit, kube.Title(s), func(ctx context.Context) error { return ignoreNotFound(t.api.Delete(ctx, s)) })
+		return kube.Retry(ctx, t.api, wait.Outage, kube.Title(s), func(ctx context.Context) error { return ignoreNotFound(t.api.Delete(ctx, s)) })
 	}
 	if t.stage() == finish {
 		return errors.Join(remove(uploadedCerts()), t.eachSecret(ctx, corev1.SecretTypeBootstrapToken, func(s *corev1.Secret) error {

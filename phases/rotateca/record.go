@@ -51,12 +51,9 @@ func (t *Task) timeOf(field string) time.Time {
 
 // retry calls try until it succeeds.
 func retry(ctx context.Context, limit time.Duration, what string, try func(context.Context) error) error {
-	return wait.For(ctx, limit, wait.Condition{What: what, Remote: true, Check: func(ctx context.Context) (bool, string, error) {
-		if err := try(ctx); err != nil {
-			return false, err.Error(), nil
-		}
-		return true, "", nil
-	}})
+	succeeds := wait.Succeeds(what, try, nil)
+	succeeds.Remote = true
+	return wait.For(ctx, limit, succeeds)
 }
 
 // connect opens the API with the host's current credentials.
@@ -66,9 +63,8 @@ func (t *Task) connect(ctx context.Context) error {
 	}
 	return retry(ctx, startLimit, "an API server is ready", func(ctx context.Context) error {
 		api := t.Connect(ctx)
-		t.api = kube.Patient(api, apiLimit)
-		_, err := api.Raw(ctx, "/readyz")
-		return err
+		t.api = kube.Patient(api, wait.Outage)
+		return kube.Probe(ctx, api, wait.Busy).Err
 	})
 }
 
@@ -78,7 +74,7 @@ func (t *Task) withEtcd(ctx context.Context, do func(context.Context, etcd.Store
 		return err
 	}
 	defer func() { _ = hangUp() }()
-	return retry(ctx, apiLimit, "etcd answers for "+mirrorKey, func(ctx context.Context) error { return do(ctx, store) })
+	return retry(ctx, wait.Outage, "etcd answers for "+mirrorKey, func(ctx context.Context) error { return do(ctx, store) })
 }
 
 func (t *Task) readEtcd(ctx context.Context, key string) (value []byte, err error) {
@@ -229,7 +225,7 @@ func (t *Task) pendingEtcdHosts(ctx context.Context) (names []string, err error)
 }
 
 func (t *Task) members(ctx context.Context) (list []etcd.Member, err error) {
-	err = retry(ctx, apiLimit, "etcd lists its members", func(ctx context.Context) (err error) {
+	err = retry(ctx, wait.Outage, "etcd lists its members", func(ctx context.Context) (err error) {
 		list, err = t.Plane.Members(ctx)
 		return err
 	})

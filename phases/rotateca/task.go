@@ -17,13 +17,12 @@ import (
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/rotation"
 )
 
 const (
-	// apiLimit is how long a request to the API or to etcd is retried.
-	apiLimit = time.Minute
 	// startLimit is how long components and pods may take to start.
 	startLimit = 2 * time.Minute
 )
@@ -137,7 +136,7 @@ type Result struct {
 func (t *Task) file(name string) string { return path.Join(t.CertDir, name) }
 func (t *Task) isWorker() bool          { return t.Plane == nil && t.Member == nil }
 func (t *Task) stage() stage            { return stage(t.record.Stage) }
-func (t *Task) store() rotation.Store   { return rotation.Store{API: t.api, Limit: apiLimit} }
+func (t *Task) store() rotation.Store   { return rotation.Store{API: t.api, Limit: wait.Outage} }
 
 // StagePhases take a host to the cluster's stage.
 func StagePhases() []phases.Phase[Task] {

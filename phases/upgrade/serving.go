@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -30,7 +31,7 @@ func ServingPhase() phases.Phase[Task] {
 			if err != nil {
 				return err
 			}
-			api := kube.Patient(t.Restarter.API(staticpods.ServerURL(ctx, t.Host)), answerLimit)
+			api := kube.Patient(t.Restarter.API(staticpods.ServerURL(ctx, t.Host)), wait.Busy)
 			want, noTag := version.ParseGeneric(canonical(roster.Tag(staticpod.Main(pod).Image)))
 			got, noAnswer := version.ParseGeneric(server(ctx, "", api).Version)
 			switch {

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/version"
@@ -22,14 +21,13 @@ import (
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
 const (
-	// answerLimit is how long an API server may take to tell its version.
-	answerLimit = 3 * time.Second
 	// olderKubelet is how many minor versions a kubelet may be behind the API servers
 	// (https://kubernetes.io/releases/version-skew-policy/).
 	olderKubelet = 3
@@ -98,7 +96,7 @@ func byNode(list []Program) []Program {
 
 // server asks an API server for its versions. They are empty if it does not answer.
 func server(ctx context.Context, node string, api kube.API) Program {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Busy)
 	defer cancel()
 	data, err := api.Raw(ctx, "/version")
 	var answer apiversion.Info

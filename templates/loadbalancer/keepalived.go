@@ -28,7 +28,7 @@ type Keepalived struct {
 	// Process is the load balancer's program ("haproxy"), Port where it listens.
 	Process   string
 	Port      uint16
-	Check     Check
+	Check     Check // has no effect: any answer of an API server counts
 	Interface string
 	State     State
 	Priority  int          // 1 to 254, different on each host
@@ -83,15 +83,12 @@ func (k Keepalived) Render() ([]byte, error) {
 		}
 	}
 	values := form.Values{
-		"OfNode": "", "Process": k.Process, "Fail": " --fail", "Probe": k.probe(), "Weight": strconv.Itoa(k.Weight()),
+		"OfNode": "", "Process": k.Process, "Probe": k.probe(), "Weight": strconv.Itoa(k.Weight()),
 		"Interface": k.Interface, "State": string(k.State), "Priority": strconv.Itoa(k.Priority),
 		"RouterID": strconv.Itoa(k.RouterID), "Unicast": k.unicast(), "Address": k.Address.String(),
 	}
 	if k.OfNode {
 		values["OfNode"] = ofNode
-	}
-	if k.Check == CheckTCP {
-		values["Fail"] = "" // any answer is enough, even if the server is not ready
 	}
 	return signed("keepalived.conf", values)
 }

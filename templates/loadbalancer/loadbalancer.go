@@ -11,6 +11,7 @@ import (
 	"embed"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -125,7 +126,7 @@ type HAProxy struct {
 	IPv6 bool
 	// Version is that of the HAProxy that loads the file; nil means a current one.
 	Version *version.Version
-	// WithoutFallback leaves out the backend for overloaded API servers; see HasFallback.
+	// WithoutFallback refuses connections while no API server is ready; see HasFallback.
 	WithoutFallback bool
 }
 
@@ -158,13 +159,11 @@ func (h HAProxy) Render() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	values := form.Values{"OfNode": "", "Connect": h.connect(), "Bind": h.bind(), "Check": string(check), "Servers": lines(h.Servers, "server %[1]s %[2]s check")}
+	values := form.Values{"OfNode": "", "Connect": h.connect(), "Bind": h.bind(), "Check": string(check)}
+	maps.Copy(values, h.states())
 	values["Log"], values["Limits"] = h.logTarget(), h.limits()
 	if h.OfNode {
 		values["OfNode"] = ofNode
-	}
-	if values["UseFallback"], values["Fallback"], err = h.fallback(); err != nil {
-		return nil, err
 	}
 	return balancing("haproxy.cfg", values, h.Servers)
 }

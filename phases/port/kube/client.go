@@ -26,11 +26,12 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/wait"
 )
 
 const (
 	// callLimit is the timeout of one call, in case the server hangs.
-	callLimit = 10 * time.Second
+	callLimit = wait.Busy
 	// sizeLimit is the largest answer, and the largest event of a watch, in bytes.
 	// Objects have less than 2 MiB (etcd v3.7, --max-request-bytes).
 	sizeLimit = 16 << 20

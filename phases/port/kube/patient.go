@@ -22,16 +22,9 @@ type patient struct {
 }
 
 func (p patient) read(ctx context.Context, call func(context.Context) error) error {
-	return wait.For(ctx, p.limit, wait.Condition{
-		What: "an API server answers", LimitName: limitName, Remote: true,
-		Check: func(ctx context.Context) (bool, string, error) {
-			err := call(ctx)
-			if Temporary(err) {
-				return false, err.Error(), nil
-			}
-			return err == nil, "", err
-		},
-	})
+	answers := wait.Succeeds("an API server answers", call, Temporary)
+	answers.LimitName, answers.Remote = limitName, true
+	return wait.For(ctx, p.limit, answers)
 }
 
 // Get implements API.

@@ -5,7 +5,6 @@ import (
 	"crypto"
 	"errors"
 	"io/fs"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -15,6 +14,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/rotation"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -27,7 +27,6 @@ const SecretName = "hactl-encryption"
 
 const (
 	secretKey = "sealed"
-	apiLimit  = time.Minute
 )
 
 // ErrNotShared means that the cluster has no copy of the key that this node can open.
@@ -41,7 +40,7 @@ func Secret() *corev1.Secret {
 // Fetch returns the shared key, or ErrNotShared.
 func Fetch(ctx context.Context, api kube.API, serviceAccount crypto.Signer) (Key, error) {
 	s := Secret()
-	if err := kube.Patient(api, apiLimit).Get(ctx, s); err != nil && !apierrors.IsNotFound(err) {
+	if err := kube.Patient(api, wait.Outage).Get(ctx, s); err != nil && !apierrors.IsNotFound(err) {
 		return Key{}, err
 	}
 	outer, err := rotation.SharedKey(serviceAccount, []byte(SecretName))
@@ -62,7 +61,7 @@ func Publish(ctx context.Context, api kube.API, files host.Files) error {
 	if err != nil || s == nil {
 		return err
 	}
-	return kube.PutAll(ctx, api, apiLimit, s)
+	return kube.PutAll(ctx, api, wait.Outage, s)
 }
 
 // Unpublished returns what Publish would write, nil for nothing.

@@ -16,17 +16,20 @@ import (
 	"slices"
 	"syscall"
 	"time"
+
+	"github.com/hactl/hactl/phases/port/wait"
 )
 
 const (
-	// DialLimit is the timeout of a connection, AnswerLimit that of the
-	// handshake and the answer. It suffices for a balancer that takes two
-	// seconds to detect a dead control plane and chooses another one.
-	DialLimit   = 2 * time.Second
-	AnswerLimit = 5 * time.Second
-	// BusyLimit is how long a busy API server gets to answer if its silence would end a
-	// command or switch off a guard.
-	BusyLimit = 15 * time.Second
+	// DialLimit was the timeout of a connection.
+	//
+	// Deprecated: use wait.Connect.
+	DialLimit = 2 * time.Second
+	// AnswerLimit is the timeout of the handshake and the answer. It suffices for a balancer that
+	// takes two seconds to detect a dead control plane and chooses another one.
+	AnswerLimit = wait.Prompt
+	// BusyLimit is wait.Busy.
+	BusyLimit = wait.Busy
 )
 
 // Dial makes a connection, as net.Dialer does.
@@ -111,7 +114,7 @@ func Shown(ctx context.Context, dial Dial, address string, client *tls.Certifica
 // shake connects, makes a TLS handshake and calls then. It returns the certificates
 // that the server presented, also after an error.
 func shake(ctx context.Context, dial Dial, address string, settings *tls.Config, then func(context.Context, *tls.Conn) error) (shown []*x509.Certificate, err error) {
-	dialled, cancel := context.WithTimeout(ctx, DialLimit)
+	dialled, cancel := context.WithTimeout(ctx, wait.Connect)
 	defer cancel()
 	raw, err := dial(dialled, "tcp", address)
 	if err != nil {

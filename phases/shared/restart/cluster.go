@@ -14,21 +14,16 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/contact"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 )
 
-// answerLimit is how long an API server may take to say whether it is ready.
-const answerLimit = 2 * time.Second
-
 // cluster is what is known of the API servers.
 type cluster struct {
 	own kube.API // this node's, nil if it does not answer
 	api kube.API // another node's, nil if none is ready
-	// late says that a request timed out.
-	late bool
 }
 
 // any returns an API server that answers, nil if there is none.
@@ -56,26 +51,16 @@ func (o *others) Get(ctx context.Context, obj kube.Object) error {
 	return err
 }
 
-// survey finds the API servers that are ready. Busy ones get a second chance: a cluster that is
-// taken for dead loses the protection of its guards.
+// survey finds the API servers that are ready. Busy ones are waited for: one that is taken for dead
+// is stopped without a drain, and a cluster that is loses the protection of its guards.
 func (r *Restarter) survey(ctx context.Context) *cluster {
-	c := r.surveyWithin(ctx, answerLimit)
-	if c.api == nil && c.late && ctx.Err() == nil {
-		return r.surveyWithin(ctx, contact.BusyLimit)
-	}
-	return c
-}
-
-// surveyWithin gives each request the limit.
-func (r *Restarter) surveyWithin(ctx context.Context, limit time.Duration) *cluster {
 	c := &cluster{}
 	url := staticpods.ServerURL(ctx, r.Host)
 	own := r.API(url)
 	var pods []corev1.Pod
 	for _, api := range []kube.API{own, r.API("")} {
-		limited, cancel := context.WithTimeout(ctx, limit)
+		limited, cancel := context.WithTimeout(ctx, wait.Busy)
 		list, err := roster.Pods(limited, api, roster.APIServer)
-		c.late = c.late || limited.Err() != nil
 		cancel()
 		if err == nil {
 			if api == own {
@@ -85,7 +70,9 @@ func (r *Restarter) surveyWithin(ctx context.Context, limit time.Duration) *clus
 			break
 		}
 	}
-	ready := make(chan cluster, len(pods))
+	asking, stop := context.WithCancel(phases.Reporting(ctx, "", func(phases.Event) {}, r.now))
+	defer stop()
+	ready := make(chan kube.API, len(pods))
 	asked := 0
 	for i := range pods {
 		other := roster.ServerURL(&pods[i])
@@ -94,18 +81,15 @@ func (r *Restarter) surveyWithin(ctx context.Context, limit time.Duration) *clus
 		}
 		asked++
 		go func() {
-			limited, cancel := context.WithTimeout(ctx, limit)
-			defer cancel()
 			api := r.API(other)
-			if _, err := api.Raw(limited, "/readyz"); err != nil {
+			if kube.Confirm(asking, api).State != kube.Ready {
 				api = nil
 			}
-			ready <- cluster{api: api, late: limited.Err() != nil}
+			ready <- api
 		}()
 	}
 	for ; asked > 0 && c.api == nil; asked-- {
-		found := <-ready
-		c.api, c.late = found.api, c.late || found.late
+		c.api = <-ready
 	}
 	return c
 }
@@ -144,6 +128,11 @@ func (r *Restarter) outage(ctx context.Context, what string, why error, fixes ..
 // member connects to etcd and finds this node's member in its report. The error is
 // that of the connection, or says that etcd does not list the member.
 func (r *Restarter) member(ctx context.Context, f func(etcd.Cluster, etcd.Report, etcd.MemberHealth) error) error {
+	return r.memberBy(ctx, etcd.AwaitHealth, f)
+}
+
+// memberBy is member with another way to get the report.
+func (r *Restarter) memberBy(ctx context.Context, health func(context.Context, etcd.Reporter) (etcd.Report, error), f func(etcd.Cluster, etcd.Report, etcd.MemberHealth) error) error {
 	flags, err := membership.ReadFlags(ctx, r.Host, config.ManifestsDir)
 	if err != nil {
 		return err
@@ -156,7 +145,7 @@ func (r *Restarter) member(ctx context.Context, f func(etcd.Cluster, etcd.Report
 		return err
 	}
 	defer func() { _ = hangUp() }()
-	report, err := etcd.AwaitHealth(ctx, c)
+	report, err := health(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -172,7 +161,11 @@ func (r *Restarter) member(ctx context.Context, f func(etcd.Cluster, etcd.Report
 // member. An etcd that has none has nothing to lose.
 func (r *Restarter) mayStopEtcd(ctx context.Context) error {
 	var risk error
-	err := r.member(ctx, func(_ etcd.Cluster, report etcd.Report, own etcd.MemberHealth) error {
+	health := etcd.ConfirmHealth
+	if r.AllowOutage { // then only a warning depends on it
+		health = etcd.AwaitHealth
+	}
+	err := r.memberBy(ctx, health, func(_ etcd.Cluster, report etcd.Report, own etcd.MemberHealth) error {
 		if own.Err != nil || own.Learner || !report.HasQuorum() {
 			return nil
 		}
@@ -202,7 +195,7 @@ func (r *Restarter) moveLeader(ctx context.Context) error {
 
 // leaseOf returns the Lease of a component, nil if it cannot be read.
 func leaseOf(ctx context.Context, api kube.API, component string) *coordinationv1.Lease {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Busy)
 	defer cancel()
 	l := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: component}}
 	if api.Get(ctx, l) != nil {

@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/hactl/hactl/config"
@@ -22,23 +24,24 @@ import (
 // the packet filter makes them use another server first:
 //
 //  1. New connections are refused, so that load balancers choose another server.
-//  2. After a moment, requests on open connections are held back. The server answers what
-//     it has, ends, and closes HTTP/2 connections with a GOAWAY. The clients then send
-//     what the server did not read to another one. Acknowledgements pass: without them,
-//     TCP would hold back the GOAWAY behind the events of watches.
+//  2. When those that have begun have sent their request, further requests are held back. The
+//     server answers what it has, ends, and closes HTTP/2 connections with a GOAWAY. The clients
+//     then send what the server did not read to another one. Acknowledgements pass: without
+//     them, TCP would hold back the GOAWAY behind the events of watches.
 //
-// All that has to be quick: a load balancer of hactl notices after 500 ms at the earliest
-// that new connections are refused, and then closes all. So the process gets its signal
-// directly. Through the runtime, that takes up to 400 ms.
+// hactl's load balancers leave the connections open meanwhile, but take data that is held back for
+// wait.Connect as the sign of a dead host. Others may close them when their check fails. So the
+// process gets its signal directly; through the runtime, that takes up to 400 ms.
 const (
-	// settle is how long a connection that has begun may take until its request is
-	// answered.
+	// settle is how long the last connections take to show up.
 	settle = 100 * time.Millisecond
 	// closes is how long an API server may take to close its port.
 	closes = 2 * time.Second
+	// beforeEnd is how long before the end of --shutdown-delay-duration the rules are set up.
+	beforeEnd = time.Second
 	// told is how long an API server that has closed its port takes to tell its
 	// clients.
-	told = 100 * time.Millisecond
+	told = 400 * time.Millisecond
 )
 
 // Leave stops the API server of a node that leaves its cluster, after its clients have moved to
@@ -72,6 +75,16 @@ func (r *Restarter) drain(ctx context.Context) error {
 		r.warnIfListening(ctx, u.Port())
 		return nil
 	}
+	// A second signal would end it at once, with the requests that it still answers.
+	terminate := sync.OnceValue(func() error { return r.terminate(ctx, servers) })
+	if delay := r.shutdownDelay(ctx, servers[0]); delay > beforeEnd { // it serves as usual until then
+		if err := terminate(); err != nil {
+			return err
+		}
+		if err := pass(ctx, delay-beforeEnd); err != nil {
+			return err
+		}
+	}
 	f, err := r.open(ctx, u.Hostname(), drainLasts)
 	defer f.close(ctx)
 	if err == nil {
@@ -81,18 +94,15 @@ func (r *Restarter) drain(ctx context.Context) error {
 		warnUndrained(ctx, phases.Foreign(err.Error()), "check that "+f.tool+" is installed and works")
 		return nil
 	}
-	if err := pass(ctx, settle); err != nil {
+	if err := r.awaitArrivals(ctx, u.Port()); err != nil {
 		return err
 	}
 	// The last packet of whatever a client sends has the flag PSH (RFC 9293, 3.9.1.2).
 	if err := f.add(ctx, "--dport", u.Port(), "--tcp-flags", "PSH", "PSH", "-j", "DROP"); err != nil {
 		return err
 	}
-	for _, s := range servers {
-		_, err := r.Host.Exec(ctx, "kill", "-TERM", s.PID)
-		if _, gone := r.Host.Stat(ctx, "/proc/"+s.PID); err != nil && gone == nil {
-			return err
-		}
+	if err := terminate(); err != nil {
+		return err
 	}
 	_ = wait.For(ctx, closes, wait.Condition{What: "the API server closes its port", Check: func(ctx context.Context) (bool, string, error) {
 		return len(find(ctx)) == 0, "", nil
@@ -101,7 +111,6 @@ func (r *Restarter) drain(ctx context.Context) error {
 		return err
 	}
 	_ = f.run(ctx, "-D", chain, "2") // so that the server learns that its clients have left
-	// A second signal would end it at once, with the requests that it still answers.
 	_ = wait.For(ctx, grace, wait.Condition{What: "the API server ends", Check: func(ctx context.Context) (bool, string, error) {
 		for _, s := range servers {
 			if _, err := r.Host.Stat(ctx, "/proc/"+s.PID); err == nil {
@@ -111,6 +120,27 @@ func (r *Restarter) drain(ctx context.Context) error {
 		return true, "", nil
 	}})
 	return ctx.Err()
+}
+
+func (r *Restarter) terminate(ctx context.Context, servers []listeners.Listener) error {
+	for _, s := range servers {
+		_, err := r.Host.Exec(ctx, "kill", "-TERM", s.PID)
+		if _, gone := r.Host.Stat(ctx, "/proc/"+s.PID); err != nil && gone == nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// shutdownDelay returns how long a running API server goes on after its signal, up to wait.Outage.
+func (r *Restarter) shutdownDelay(ctx context.Context, s listeners.Listener) (delay time.Duration) {
+	args, _ := r.Host.ReadFile(ctx, "/proc/"+s.PID+"/cmdline") // it may have ended
+	for arg := range strings.SplitSeq(string(args), "\x00") {
+		if value, found := strings.CutPrefix(arg, "--shutdown-delay-duration="); found {
+			delay, _ = time.ParseDuration(value)
+		}
+	}
+	return min(delay, wait.Outage)
 }
 
 // warnIfListening warns unless the port is known to be closed, which leaves nothing to drain.
@@ -144,8 +174,7 @@ func (r *Restarter) hide(ctx context.Context) (show func()) {
 	return func() { f.close(ctx) }
 }
 
-// pass waits for d. Each further moment would bring the load balancers closer to
-// closing the connections.
+// pass waits for d.
 func pass(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():

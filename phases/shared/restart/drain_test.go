@@ -61,3 +61,29 @@ func TestDrainOnOtherHosts(t *testing.T) {
 		})
 	}
 }
+
+// TestDrainWithDelay: a server that goes on after its signal gets its requests until shortly before
+// it ends. A balancer would take data that is held back for longer as the sign of a dead host.
+func TestDrainWithDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, f := newNode(t), &filter{}
+		time.Sleep(2 * time.Second)
+		n.check(n.host.WriteFile(t.Context(), "/proc/42/cmdline", []byte("kube-apiserver\x00--shutdown-delay-duration=20s\x00"), 0o444))
+		var signals []time.Time
+		var held time.Time
+		n.host.Handle("kill", func([]string) ([]byte, error) { signals = append(signals, time.Now()); return nil, nil })
+		n.host.Handle("ss", func([]string) ([]byte, error) {
+			return []byte(`LISTEN 0 4096 *:6443 *:* users:(("kube-apiserver",pid=42,fd=3))`), nil
+		})
+		n.host.Handle("iptables", func(argv []string) ([]byte, error) {
+			if slices.Contains(argv, "DROP") {
+				held = time.Now()
+			}
+			return f.run(argv)
+		})
+		n.check(n.restarter().Restart(t.Context(), "kube-apiserver"))
+		if len(signals) != 1 || held.Sub(signals[0]) < 19*time.Second || held.Sub(signals[0]) >= 20*time.Second {
+			t.Errorf("signals at %v, requests held back from %v", signals, held)
+		}
+	})
+}

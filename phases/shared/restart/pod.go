@@ -3,11 +3,12 @@ package restart
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
@@ -15,7 +16,6 @@ import (
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/shared/symptom"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -82,15 +82,15 @@ func (r *Restarter) stop(ctx context.Context, cl *cluster, component string, cha
 }
 
 func (r *Restarter) end(ctx context.Context, cl *cluster, s *stopped, change func() error) error {
-	if change != nil && cl.own == nil { // such a kubelet may not end the earlier pod
-		err := r.ReplaceOffline(ctx, s.name, true, change)
-		s.changed = r.now()
-		return err
-	}
 	if s.name == apiServer && cl.api != nil {
 		if err := r.drain(ctx); err != nil {
 			return err
 		}
+	}
+	if change != nil && cl.own == nil { // such a kubelet may not end the earlier pod
+		err := r.ReplaceOffline(ctx, s.name, true, change)
+		s.changed = r.now()
+		return err
 	}
 	if change == nil {
 		return r.Recreate(ctx, s.name, grace)
@@ -138,6 +138,9 @@ func (r *Restarter) started(ctx context.Context, cl *cluster, s *stopped) error 
 		t.steady = noticed
 	}
 	works := wait.Condition{What: s.name + " works again", LimitName: "timeouts.controlPlaneComponentHealthCheck", Check: t.check}
+	if s.name == apiServer {
+		works.Progress = t.progress
+	}
 	if s.name == etcdPod {
 		dir, _ := staticpod.Flag(pod, "data-dir")
 		dir, _ = staticpod.HostPath(pod, dir)
@@ -158,6 +161,15 @@ type trial struct {
 	first   time.Time
 	failing string // what the API server says of itself since then
 	since   time.Time
+	fewest  atomic.Int64 // the lowest number of checks that have failed at once
+}
+
+// progress changes whenever a starting API server has fewer failing checks than ever before.
+func (t *trial) progress(context.Context) string {
+	if n := t.fewest.Load(); n > 0 {
+		return fmt.Sprintf("%d of its checks do not pass yet", n)
+	}
+	return ""
 }
 
 func (t *trial) check(ctx context.Context) (bool, string, error) {
@@ -196,6 +208,9 @@ func (t *trial) stuck(err error) error {
 	if !errors.As(err, &u) || u.failing != t.failing {
 		t.failing, t.since = u.failing, t.r.now()
 	}
+	if n := int64(len(strings.Fields(u.all))); n > 0 && (t.fewest.Load() == 0 || n < t.fewest.Load()) {
+		t.fewest.Store(n)
+	}
 	if t.failing == "" || t.r.now().Sub(t.since) < stuckLimit {
 		return nil
 	}
@@ -218,18 +233,10 @@ func whyUnready(err error) string {
 	return "it does not answer yet"
 }
 
-func notReady(err error, answer []byte) error {
-	var failing, all []string
-	for line := range strings.Lines(string(answer)) { // k8s.io/apiserver v0.37, pkg/server/healthz
-		name, found := strings.CutPrefix(line, "[-]")
-		name, _, _ = strings.Cut(name, " ")
-		if found {
-			all = append(all, name)
-		}
-		if found && !strings.HasPrefix(name, "poststarthook/") && !strings.HasPrefix(name, "informer-sync") {
-			failing = append(failing, name)
-		}
-	}
+func notReady(err error, all []string) error {
+	failing := slices.DeleteFunc(slices.Clone(all), func(name string) bool {
+		return strings.HasPrefix(name, "poststarthook/") || strings.HasPrefix(name, "informer-sync")
+	})
 	return unready{err, phases.Foreign(strings.Join(failing, ", ")), phases.Foreign(strings.Join(all, ", "))}
 }
 
@@ -244,15 +251,11 @@ func (s *stopped) follows(c cri.Container) bool {
 // enough that it lives.
 func (r *Restarter) answers(ctx context.Context, component, url string, own kube.API) error {
 	if component == apiServer {
-		limited, cancel := context.WithTimeout(ctx, contact.BusyLimit)
-		defer cancel()
-		answer, err := own.Raw(limited, "/readyz")
-		var status apierrors.APIStatus
-		if err == nil || kube.Unreachable(err) {
-			return err
-		}
-		if errors.As(err, &status) && !apierrors.IsUnauthorized(err) {
-			return notReady(err, answer)
+		switch found := kube.Probe(ctx, own, wait.Busy); {
+		case found.Err == nil || kube.Unreachable(found.Err):
+			return found.Err
+		case found.Answered:
+			return notReady(found.Err, found.Failing)
 		}
 	}
 	return r.healthy(ctx, url)

@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -116,7 +117,7 @@ func (r *Restarter) publishProof(ctx context.Context, f fingerprint) {
 	if f == nil {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Prompt)
 	defer cancel()
 	if api := r.survey(ctx).api; api != nil {
 		cm := proofObject()
@@ -128,7 +129,7 @@ func (r *Restarter) publishProof(ctx context.Context, f fingerprint) {
 // provenBy returns the control plane whose API server has passed the full trial with the image
 // and settings of this node's, has not restarted since, and is ready. It returns "" for none.
 func (r *Restarter) provenBy(ctx context.Context, api kube.API, f fingerprint) string {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Prompt)
 	defer cancel()
 	cm := proofObject()
 	if f == nil || api.Get(ctx, cm) != nil {
@@ -148,7 +149,7 @@ func (r *Restarter) provenBy(ctx context.Context, api kube.API, f fingerprint) s
 	if url == "" || ownImage == "" || ownImage != provenImage { // a tag can name two images
 		return ""
 	}
-	if _, err := r.API(url).Raw(ctx, "/readyz"); err != nil {
+	if kube.Probe(ctx, r.API(url), wait.Prompt).State != kube.Ready {
 		return ""
 	}
 	return node

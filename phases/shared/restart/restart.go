@@ -271,7 +271,7 @@ func (r *Restarter) leads(ctx context.Context, api kube.API, component string) s
 
 const (
 	// handOverLimit bounds the release of a Lease, which ends by itself after 15 s.
-	handOverLimit = 3 * time.Second
+	handOverLimit = wait.Prompt
 	// workLimit is how long the next leader may take until it renews its Lease, which it
 	// does every 2 s. Until then it is busy with its start, and so is the cluster.
 	workLimit = 10 * time.Second

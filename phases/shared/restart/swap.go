@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -350,20 +351,31 @@ func (r *Restarter) ready(ctx context.Context) bool {
 	return err == nil && r.answers(ctx, apiServer, staticpods.HealthURL(pod), r.API(staticpods.ServerURL(ctx, r.Host))) == nil
 }
 
-// works reports whether a component answers its health check.
+// errNotRunning is the error of a component without a running container.
+var errNotRunning = errors.New("it does not run")
+
+// works reports whether a component passes its health check. One that may only be busy is asked
+// again, because the answer decides what is rolled back.
 func (r *Restarter) works(ctx context.Context, component string) bool {
 	pod, err := staticpod.Read(ctx, r.Host, config.ManifestsDir, component)
 	if err != nil {
 		return false
 	}
-	list, err := r.containers(ctx, component)
-	if err != nil || len(list) == 0 || list[0].State != cri.Running {
-		return false
+	ask := func(ctx context.Context) error {
+		list, err := r.containers(ctx, component)
+		switch url := staticpods.HealthURL(pod); {
+		case err != nil:
+			return err
+		case len(list) == 0 || list[0].State != cri.Running:
+			return errNotRunning
+		case component == apiServer && sendsHeaders(pod):
+			return r.answers(ctx, apiServer, url, r.API(staticpods.ServerURL(ctx, r.Host)))
+		default:
+			return r.healthy(ctx, url)
+		}
 	}
-	if component == apiServer && sendsHeaders(pod) {
-		return r.ready(ctx)
-	}
-	return r.healthy(ctx, staticpods.HealthURL(pod)) == nil
+	busy := func(err error) bool { return !errors.Is(err, errNotRunning) && !errors.Is(err, syscall.ECONNREFUSED) }
+	return wait.For(ctx, wait.Busy, wait.Succeeds(component+" is healthy", ask, busy)) == nil
 }
 
 // healthy gets the health URL of a component. One that has none only has to run.

@@ -21,8 +21,6 @@ const (
 	fullTrial = 35 * time.Second
 	// shortTrial takes its place if another control plane has proven the image and the settings.
 	shortTrial = 10 * time.Second
-	// silence is how long it may not answer meanwhile.
-	silence = 5 * time.Second
 )
 
 // lasts waits until the new API server has run for long enough, and returns a fault if it
@@ -34,7 +32,7 @@ func (r *Restarter) lasts(ctx context.Context) (fingerprint, error) {
 	}
 	own, url, answered := r.API(staticpods.ServerURL(ctx, r.Host)), staticpods.HealthURL(pod), r.now()
 	settings, prover, asked := r.fingerprint(ctx, pod), "", time.Time{}
-	err = wait.For(ctx, 2*fullTrial, wait.Condition{What: "the new kube-apiserver keeps running", Check: func(ctx context.Context) (bool, string, error) {
+	err = wait.For(ctx, fullTrial+2*stuckLimit, wait.Condition{What: "the new kube-apiserver keeps running", Check: func(ctx context.Context) (bool, string, error) {
 		list, err := r.containers(ctx, apiServer)
 		if err != nil {
 			return false, err.Error(), nil
@@ -45,7 +43,7 @@ func (r *Restarter) lasts(ctx context.Context) (fingerprint, error) {
 		}
 		if err = r.answers(ctx, apiServer, url, own); err == nil {
 			answered = r.now()
-		} else if r.now().Sub(answered) > silence {
+		} else if r.now().Sub(answered) > stuckLimit {
 			return false, "", phases.CodeFailed.Fault("the new kube-apiserver worked, and then stopped answering", err)
 		}
 		if err != nil {

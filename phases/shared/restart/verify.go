@@ -63,13 +63,8 @@ func sendsHeaders(pod *corev1.Pod) bool {
 // verify returns an error unless the new pods do what the previous ones did.
 func (r *Restarter) verify(ctx context.Context, b baseline) error {
 	for _, component := range b.probed {
-		err := wait.For(ctx, stuckLimit, wait.Condition{
-			What: "the new " + component + " passes the kubelet's probes",
-			Check: func(ctx context.Context) (bool, string, error) {
-				err := r.probe(ctx, component)
-				return err == nil, fmt.Sprint(err), nil
-			},
-		})
+		probe := func(ctx context.Context) error { return r.probe(ctx, component) }
+		err := wait.For(ctx, stuckLimit, wait.Succeeds("the new "+component+" passes the kubelet's probes", probe, nil))
 		if err != nil {
 			return phases.CodeFailed.Fault("the kubelet would end the new "+component+", which fails its probes", err,
 				"the probes send no credentials: allow anonymous requests for their paths, or change them with a patch")
@@ -78,13 +73,8 @@ func (r *Restarter) verify(ctx context.Context, b baseline) error {
 	if b.cluster == 0 {
 		return nil
 	}
-	return wait.For(ctx, stuckLimit, wait.Condition{
-		What: "etcd has the data that it had before",
-		Check: func(ctx context.Context) (bool, string, error) {
-			err := r.member(ctx, b.sameData)
-			return err == nil, fmt.Sprint(err), nil
-		},
-	})
+	compare := func(ctx context.Context) error { return r.member(ctx, b.sameData) }
+	return wait.For(ctx, stuckLimit, wait.Succeeds("etcd has the data that it had before", compare, nil))
 }
 
 func (b baseline) sameData(_ etcd.Cluster, report etcd.Report, own etcd.MemberHealth) error {

@@ -12,7 +12,6 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/roster"
 )
 
@@ -56,10 +55,7 @@ func CheckReady(ctx context.Context, servers []Server, dial func(url string) kub
 	var names []string
 	var causes []error
 	for _, s := range servers {
-		limited, cancel := context.WithTimeout(ctx, contact.AnswerLimit)
-		_, err := dial(s.URL).Raw(limited, "/readyz")
-		cancel()
-		if err != nil {
+		if err := kube.Confirm(ctx, dial(s.URL)).Err; err != nil {
 			names, causes = append(names, s.Node), append(causes, fmt.Errorf("%s: %w", s.Node, err))
 		}
 	}

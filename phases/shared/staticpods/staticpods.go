@@ -5,7 +5,6 @@ package staticpods
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -35,10 +34,6 @@ type Node struct {
 	Name    string
 }
 
-// servesLimit is the timeout of this node's API server for its readiness. Without
-// etcd, it does not answer at all.
-const servesLimit = 2 * time.Second
-
 // Replacer returns a function that replaces an earlier manifest. A kubelet stops
 // the earlier pod only if it has reached its API server; until then, it does not
 // start the new pod either (kubernetes v1.37, pkg/kubelet, deletePod and
@@ -48,7 +43,7 @@ const servesLimit = 2 * time.Second
 // alone is set, it starts the kubelet again; otherwise a later phase does.
 func (n Node) Replacer(own kube.API, alone bool) staticpod.Replacer {
 	return func(ctx context.Context, component string, write func() error) error {
-		if serves(ctx, own) {
+		if kube.Confirm(ctx, own).State == kube.Ready {
 			return write()
 		}
 		return n.ReplaceOffline(ctx, component, alone, write)
@@ -77,13 +72,6 @@ func (n Node) ReplaceOffline(ctx context.Context, component string, alone bool, 
 		return err
 	}
 	return errors.Join(err, services.Start(context.WithoutCancel(ctx), config.KubeletUnit))
-}
-
-func serves(ctx context.Context, own kube.API) bool {
-	ctx, cancel := context.WithTimeout(ctx, servesLimit)
-	defer cancel()
-	_, err := own.Raw(ctx, "/readyz")
-	return err == nil
 }
 
 // Forget removes this node's control-plane pods if one of them is etcd, without
@@ -201,13 +189,8 @@ func (n Node) remove(ctx context.Context, components ...string) error {
 // RemoveRetrying repeats Remove for up to 20 s. containerd neither stops nor removes a
 // container that is starting, and the start can outlast the kubelet that asked for it.
 func RemoveRetrying(ctx context.Context, runtime cri.Sandboxes, pod cri.Sandbox) error {
-	return wait.For(ctx, removeLimit, wait.Condition{
-		What: "the pod " + pod.Pod + " is removed",
-		Check: func(ctx context.Context) (bool, string, error) {
-			err := Remove(ctx, runtime, pod.ID)
-			return err == nil, fmt.Sprint(err), nil
-		},
-	})
+	remove := func(ctx context.Context) error { return Remove(ctx, runtime, pod.ID) }
+	return wait.For(ctx, removeLimit, wait.Succeeds("the pod "+pod.Pod+" is removed", remove, nil))
 }
 
 // Remove stops a pod and removes it from the runtime. It tries to remove the pod

@@ -9,7 +9,6 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
-	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -17,11 +16,9 @@ import (
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/roster"
 )
-
-// answerLimit is how long an API server may take for one answer.
-const answerLimit = 5 * time.Second
 
 // Requested has the deprecated resources that clients have used since the API servers started,
 // as "group/version/resource", each with the minor version for which its removal is announced.
@@ -107,7 +104,7 @@ func stored(ctx context.Context, api kube.API, resource string, r release.Releas
 }
 
 func get(ctx context.Context, api kube.API, path string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Busy)
 	defer cancel()
 	return api.Raw(ctx, path)
 }
