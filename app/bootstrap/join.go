@@ -22,10 +22,13 @@ import (
 	"github.com/hactl/hactl/phases/member"
 	"github.com/hactl/hactl/phases/node"
 	"github.com/hactl/hactl/phases/pki"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/prepare"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/ready"
+	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/token"
 )
 
@@ -222,6 +225,12 @@ func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), not
 	s.Endpoint.Report(notify)
 	if err := m.NotePatches(ctx, in.Only, in.Config.PatchesDir); err != nil {
 		return nil, err
+	}
+	if j.Files == nil && len(o.Only) == 0 {
+		api := j.DialAPI(j.Host, "", []string{nodefiles.Conf("kubelet.conf")})
+		if err := rollout.Joined(ctx, api, wait.Prompt, j.config.Node.Name); err != nil {
+			notify(phases.Event{Kind: phases.Warning, Reason: "status may say that this node has an earlier configuration: " + err.Error()})
+		}
 	}
 	r, err := j.result(ctx, s)
 	if err == nil {
