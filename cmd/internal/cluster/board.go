@@ -35,7 +35,10 @@ func endsStep(e cluster.Event) bool {
 func (b *board) update(e cluster.Event) {
 	switch {
 	case beginsStage(e):
-		*b = board{stage: e.Step, began: e.At, steps: e.Steps, running: map[string]*activity{}}
+		going := map[string]*activity{} // steps that this stage does not wait for
+		maps.Copy(going, b.running)
+		maps.DeleteFunc(going, func(_ string, a *activity) bool { return a.step == "" })
+		*b = board{stage: e.Step, began: e.At, steps: e.Steps + len(going), running: going}
 	case b.stage == "":
 	case endsStep(e):
 		delete(b.running, e.Host)

@@ -22,7 +22,9 @@ type live struct {
 func (l *live) event(e cluster.Event) {
 	switch {
 	case beginsStage(e):
+		running := l.running
 		l.flush(e.At)
+		l.running = running
 	case endsStep(e) && e.Kind == phases.Failed:
 		l.say(outcome(e))
 	}

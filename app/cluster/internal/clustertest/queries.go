@@ -31,9 +31,11 @@ var queries = commands{
 	"check start":  (*process).startCheck,
 	"check probe":  (*process).probe,
 	"check finish": func(*process) error { return nil },
-	"node facts":   (*process).facts,
-	"status":       (*process).status,
-	"upgrade plan": (*process).upgradePlan,
+	// Images are nothing that a plan depends on.
+	"config images pull": func(*process) error { return nil },
+	"node facts":         (*process).facts,
+	"status":             (*process).status,
+	"upgrade plan":       (*process).upgradePlan,
 	"etcd status": func(p *process) error {
 		p.result = encode(p.etcd())
 		return nil

@@ -14,7 +14,12 @@ import (
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
-const settleTimeout = 5 * time.Minute
+const (
+	// settleTimeout is how long a wait goes on without progress.
+	settleTimeout = 5 * time.Minute
+	// settleMost also ends one whose nodes come and go.
+	settleMost = 30 * time.Minute
+)
 
 // condition returns what a cluster still lacks. It reads single fields of the status, whose
 // verdict also covers matters such as a certificate that expires next month.
@@ -23,17 +28,20 @@ type condition func(*health.Status) error
 // await returns the first status that meets all conditions. Progress is reported for the host.
 func (x *executor) await(ctx context.Context, host string, conditions ...condition) (status *health.Status, err error) {
 	observers := x.fleet.Select(x.plan.Observers)
-	err = fleet.Retry(ctx, settleTimeout, func() (bool, error) {
+	began, progressed, seen := time.Now(), time.Now(), map[string]bool{}
+	err = fleet.Retry(ctx, settleMost, func() (bool, error) {
 		status, _, err = observe.Status(ctx, observers)
 		for i := 0; err == nil && i < len(conditions); i++ {
-			err = conditions[i](status)
+			if err = conditions[i](status); err != nil && !seen[err.Error()] {
+				seen[err.Error()], progressed = true, time.Now()
+			}
 		}
 		if err == nil {
 			return false, nil
 		}
 		x.progress(host, "waiting: "+err.Error())
-		return true, phases.CodeTimeout.Fault(fmt.Sprintf("timed out after %s waiting for the cluster", settleTimeout), err,
-			"see what is wrong: hactl cluster status")
+		what := fmt.Sprintf("timed out after %s waiting for the cluster", time.Since(began).Round(time.Minute))
+		return time.Since(progressed) < settleTimeout, phases.CodeTimeout.Fault(what, err, "see what is wrong: hactl cluster status")
 	})
 	return status, err
 }

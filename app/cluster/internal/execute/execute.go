@@ -36,6 +36,7 @@ type executor struct {
 	blind    bool
 	// lending keeps parallel tasks within the ten sessions that sshd allows a connection.
 	lending sync.Mutex
+	ahead   ahead
 }
 
 // Run returns the errors of all hosts together. After a failure, or when ctx ends, the steps
@@ -53,6 +54,8 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 			f.BeginStage(stage.Name, stage.Steps())
 			fleet.Each(stage.Tasks, func(t plan.Task) { x.task(context.WithoutCancel(ctx), t) })
 		case stopped != nil || ctx.Err() != nil || x.halted.Load():
+		case x.failures.Err() == nil && i == p.Preliminary && p.Target == nil && stage.Pace == plan.Parallel:
+			stopped = x.prepareNew(ctx, stage, p.Stages[i+1:])
 		case x.failures.Err() == nil:
 			stopped = x.stage(ctx, stage)
 		case stage.OnFailure == plan.SpareWorkers:
@@ -62,6 +65,7 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 			x.halted.Store(true) // later stages may depend on this one
 		}
 	}
+	x.ahead.finish()
 	return cmp.Or(x.failures.Err(), context.Cause(ctx), x.verdict, stopped)
 }
 
@@ -89,7 +93,11 @@ func (x *executor) wave(ctx context.Context, tasks ...plan.Task) error {
 	if err := x.lock.Acquire(ctx); err != nil {
 		return err
 	}
-	fleet.Each(tasks, func(t plan.Task) { x.task(ctx, t) })
+	fleet.Each(tasks, func(t plan.Task) {
+		if x.caughtUp(t.Host) {
+			x.task(ctx, t)
+		}
+	})
 	return context.Cause(ctx)
 }
 
