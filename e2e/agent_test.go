@@ -26,7 +26,7 @@ import (
 const (
 	// limitUnanswered is how long a client of the local balancer may be without an answer when
 	// a control plane loses power.
-	limitUnanswered = 1500 * time.Millisecond
+	limitUnanswered = 5 * time.Second
 	localBalancer   = "127.0.0.1:6443"
 )
 

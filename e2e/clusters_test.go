@@ -22,7 +22,6 @@ func TestClusterUpgrade(t *testing.T) {
 	o := nodes.Options{Name: "clusterupgrade", Workers: 1, From: build.PatchBefore}
 	versions := upgradeVersions(t, o.From)
 	lab, r := balancedFrom(t, o, "kubernetesVersion: "+versions.from+"\n")
-	tolerateStalls(t, lab.Node("lb-1"))
 	cp, worker := lab.Node("cp-1"), lab.Node("worker-1")
 	mustJoin(t, worker, r)
 	p := openPage(t, lab, "upgrade.md")

@@ -69,7 +69,7 @@ func createBalanced(t *testing.T) *fleetLab {
 		t.Fatal(err)
 	}
 	must(t, f.Node("lb-1"), "cp", "/root/haproxy.cfg", "/etc/haproxy") // the lab replaces it when it adds a node
-	tolerateStalls(t, f.Node("lb-1"))
+	must(t, f.Node("lb-1"), "systemctl", "restart", "haproxy")
 	f.file = `apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 kubernetesVersion: ` + f.Versions().Kubernetes + `

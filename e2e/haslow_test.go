@@ -21,7 +21,7 @@ func (h *highAvailability) slowServers(t *testing.T) {
 		})
 	}
 	log := func() string { return must(t, holder, "journalctl", "-u", "haproxy", "-o", "cat") }
-	const allDown = "backend k8s-api-backend has no server available"
+	const allDown = "backend k8s-api-ready has no server available"
 	eventually(t, time.Minute, "the API to answer at the virtual address", func() (bool, string) {
 		o := hactl(t, holder, "lb", "check", h.endpoint)
 		return o.code == 0, o.stdout + o.stderr

@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -58,15 +56,6 @@ func startBalanced(t *testing.T, o nodes.Options) *nodes.Lab {
 	}
 	mustHactl(t, lab.Node("lb-1"), flags...)
 	return lab
-}
-
-// tolerateStalls makes HAProxy wait longer for the answer to a check. All nodes share one disk
-// and its processors, so a stall of this machine would take every API server out at once. A
-// server that restarts refuses connections, which HAProxy notices as quickly as before.
-func tolerateStalls(t *testing.T, balancer *nodes.Node) {
-	t.Helper()
-	must(t, balancer, "sed", "-i", "s/timeout check .*/timeout check 5s/", "/etc/haproxy/haproxy.cfg")
-	must(t, balancer, "systemctl", "restart", "haproxy")
 }
 
 // oldCAs gives a node CAs that are two days old. A renewal takes a CA of today for one
@@ -145,9 +134,6 @@ func withClients(t *testing.T, lab *nodes.Lab, endpoint, what string, most int, 
 	<-enough
 	r := l.Stop()
 	t.Logf("%s: %s", what, r)
-	if i := slices.IndexFunc(r.Failed, refusedLate); i >= 0 {
-		r.Failed = slices.Delete(r.Failed, i, i+1)
-	}
 	lost := 0
 	for _, f := range r.Failed {
 		if excused(f) {
@@ -157,12 +143,4 @@ func withClients(t *testing.T, lab *nodes.Lab, endpoint, what string, most int, 
 	if len(r.Failed)-min(lost, most)+len(r.Broken)+len(r.Behind) > 0 || r.Gap > budget.Time(limitSilent) || r.Requests < 100 {
 		t.Errorf("%s: clients noticed it", what)
 	}
-}
-
-// refusedLate reports whether HAProxy may have closed a connection that it was just opening.
-// Usually, it uses another server for one that is refused. But it closes those that it is
-// opening in the moment when it marks the server as down (HAProxy 2.6.12 logs them as "DC").
-// With 500 new connections each second, that was one in 17 restarts. The load here opens 25.
-func refusedLate(failure string) bool {
-	return strings.Contains(failure, "by client 0") && strings.HasSuffix(failure, ": EOF")
 }

@@ -16,7 +16,6 @@ import (
 // TestRotateCA follows the page on three control planes and a worker, under load.
 func TestRotateCA(t *testing.T) {
 	lab, joins := balanced(t, "rotateca", 2, "")
-	tolerateStalls(t, lab.Node("lb-1"))
 	cp, worker := lab.Node("cp-1"), lab.Node("worker-1")
 	hosts := []*nodes.Node{cp, lab.Node("cp-2"), lab.Node("cp-3"), worker}
 	mustJoin(t, worker, joins)

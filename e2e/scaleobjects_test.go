@@ -13,6 +13,7 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
 	"google.golang.org/grpc"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -80,6 +81,7 @@ func etcdClient(t *testing.T, lab *nodes.Lab, cp *nodes.Node) *clientv3.Client {
 	roots.AppendCertsFromPEM(read("ca.crt"))
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints: []string{"https://" + cp.Address().String() + ":2379"}, TLS: &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}},
+		Logger:      zap.NewNop(),
 		DialOptions: []grpc.DialOption{grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) { return lab.Dial(ctx, "tcp", address) })},
 	})
 	if err != nil {

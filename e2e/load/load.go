@@ -12,8 +12,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
+	"net/http/httptrace"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -39,13 +42,16 @@ type Load struct {
 	report Report
 	last   time.Time // of the last acknowledged write
 	done   int       // the number that it wrote
+	notes  []note
+	moves  []time.Time // of etcd's leader
 }
 
 // Report is what clients have noticed.
 type Report struct {
 	Requests int
-	// Failed has a line for each failed request: when, which, and why.
-	Failed []string
+	// Failed has a line for each of the Failures.
+	Failed   []string
+	Failures []Failure
 	// Gap is the longest time between two acknowledged writes, GapEnd when it ended.
 	Gap    time.Duration
 	GapEnd time.Time
@@ -162,19 +168,23 @@ func (l *Load) requests(ctx context.Context) {
 			if i%2 == 0 {
 				method, kind, body = http.MethodPatch, "application/merge-patch+json", fmt.Sprintf(`{"data":{"n":"%d"}}`, i)
 			}
-			_, err := l.do(context.WithoutCancel(ctx), client, method, object(i/2), kind, body)
-			l.record(began, i, fmt.Sprintf("%s by client %d", method, client), err)
+			var to route
+			_, err := l.do(httptrace.WithClientTrace(context.WithoutCancel(ctx), to.trace()), client, method, object(i/2), kind, body)
+			to.mu.Lock()
+			defer to.mu.Unlock()
+			l.record(i, Failure{At: began, Took: time.Since(began), Method: method, Client: client, Server: to.server, Port: to.port, Err: err})
 		})
 	}
 }
 
-func (l *Load) record(began time.Time, number int, what string, err error) {
+// record counts a request, which has succeeded if it has no error.
+func (l *Load) record(number int, f Failure) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.report.Requests++
 	now := time.Now()
-	if err != nil {
-		l.report.Failed = append(l.report.Failed, fmt.Sprintf("%s after %s: %s: %v", began.Format("15:04:05.000"), now.Sub(began).Round(time.Millisecond), what, err))
+	if f.Err != nil {
+		l.report.Failures = append(l.report.Failures, f)
 		return
 	}
 	if number%2 == 0 {
@@ -257,7 +267,13 @@ func (l *Load) Stop() Report {
 	l.running.Wait()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.report
+	r := l.report
+	r.Failures = nil
+	for _, f := range l.report.Failures {
+		f = explain(f, l.notes, l.moves)
+		r.Failures, r.Failed = append(r.Failures, f), append(r.Failed, f.String())
+	}
+	return r
 }
 
 // String returns the report in one line, with the first errors below it.
@@ -265,6 +281,10 @@ func (r Report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d requests, %d failed; longest time without a write %d ms (until %s); %d watches moved, %d broke, %d missed the last write",
 		r.Requests, len(r.Failed), r.Gap.Milliseconds(), r.GapEnd.Format("15:04:05.000"), r.Moved, len(r.Broken), len(r.Behind))
+	classes := r.Classes()
+	for _, class := range slices.Sorted(maps.Keys(classes)) {
+		fmt.Fprintf(&b, "; %s: %d", class, classes[class])
+	}
 	for _, list := range [][]string{r.Failed, r.Broken, r.Behind} {
 		for i, line := range list {
 			if i == 10 {
