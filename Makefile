@@ -28,10 +28,9 @@ SHARD   ?=
 SINCE   ?=
 DIST    ?= dist
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
-# bin/hactl is for the nodes. The processor of a Mac says nothing about theirs.
-THIS_MACHINE := $(shell $(GO) env GOHOSTOS GOHOSTARCH)
-NODE_OS   := $(or $(GOOS),linux)
-NODE_ARCH := $(or $(GOARCH),$(if $(filter $(NODE_OS),$(THIS_MACHINE)),$(lastword $(THIS_MACHINE)),amd64))
+# The architectures of hosts that cannot run bin/hactl, which finds their builds beside itself.
+PLATFORM := $(shell $(GO) env GOOS GOARCH)
+NODES   ?= $(if $(filter linux,$(PLATFORM)),$(filter-out $(PLATFORM),amd64),amd64 arm64)
 E2E_TAGS := $(TAGS),e2e
 ALL_TAGS := $(E2E_TAGS),soak,root
 # The tests of package e2e that are left to make soak, as A|B|C.
@@ -49,10 +48,11 @@ RACE    := -race -gcflags=golang.org/x/crypto/scrypt=-race=false -gcflags=go.yam
 help: ## show this help
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
 
-build: ## build bin/hactl, for Linux
-	@$(QUICK) GOOS=$(NODE_OS) GOARCH=$(NODE_ARCH) $(GO) build -ldflags '$(LDFLAGS)' -o bin/hactl ./cmd/hactl
-	@[ "$(NODE_OS) $(NODE_ARCH)" = "$(THIS_MACHINE)" ] || \
-		echo "bin/hactl is for $(NODE_OS)/$(NODE_ARCH). For other nodes, set GOARCH; for this machine: go install ./cmd/hactl"
+build: ## build bin/hactl, and bin/hactl-linux-ARCH for hosts that cannot run it; NODES=arm64 chooses those
+	@$(QUICK) $(GO) build -ldflags '$(LDFLAGS)' -o bin/hactl ./cmd/hactl
+	@rm -f bin/hactl-linux-*
+	@set -e; for arch in $(NODES); do \
+		$(QUICK) GOOS=linux GOARCH=$$arch $(GO) build -ldflags '$(LDFLAGS)' -o bin/hactl-linux-$$arch ./cmd/hactl; done
 
 dist: ## build archives, packages, SBOMs and checksums in dist/; PLATFORMS=linux/amd64 builds only one
 	@$(QUICK) GOOS= GOARCH= $(GO) run ./cmd/internal/dist -version '$(VERSION)' -out '$(DIST)' $(PLATFORMS)

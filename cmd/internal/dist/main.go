@@ -32,7 +32,7 @@ func dist(ctx context.Context, version, out string, platformNames []string) erro
 	if err != nil {
 		return err
 	}
-	r := &release{version: version}
+	r := &release{version: version, nodes: nodePlatforms(platforms), binaries: map[platform][]byte{}}
 	if r.date, err = sourceDate(ctx); err != nil {
 		return err
 	}

@@ -18,6 +18,9 @@ type release struct {
 	date      time.Time
 	documents []file
 	scratch   string // a temporary directory
+	// nodes are the platforms of the hosts, whose binaries each archive has.
+	nodes    []platform
+	binaries map[platform][]byte
 }
 
 // file is a file in the archives and packages.
@@ -55,7 +58,11 @@ func (r *release) build(ctx context.Context, p platform, artifacts map[string][]
 	}
 	files := append([]file{{"hactl", "/usr/bin/hactl", "/usr/bin/hactl", 0o755, binary}}, r.documents...)
 	base := strings.Join([]string{"hactl", strings.TrimPrefix(r.version, "v"), p.os, p.arch}, "_")
-	if artifacts[base+".tar.gz"], err = archive(files, r.date); err != nil {
+	neighbors, err := r.neighbors(ctx, p)
+	if err != nil {
+		return err
+	}
+	if artifacts[base+".tar.gz"], err = archive(slices.Concat(files, neighbors), r.date); err != nil {
 		return err
 	}
 	if artifacts[base+".cdx.json"], err = r.sbom(binary); err != nil {
@@ -72,8 +79,35 @@ func (r *release) build(ctx context.Context, p platform, artifacts map[string][]
 	return nil
 }
 
+// nodePlatforms returns those for Linux or, if there are none, all that hosts can have.
+func nodePlatforms(platforms []platform) []platform {
+	list := slices.DeleteFunc(slices.Clone(platforms), func(p platform) bool { return p.os != "linux" })
+	if len(list) == 0 {
+		return []platform{{"linux", "amd64"}, {"linux", "arm64"}}
+	}
+	return list
+}
+
+// neighbors returns the binaries that hactl cluster looks for beside itself.
+func (r *release) neighbors(ctx context.Context, p platform) (files []file, _ error) {
+	for _, node := range r.nodes {
+		if node == p {
+			continue
+		}
+		binary, err := r.compile(ctx, node)
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, file{name: "hactl-linux-" + node.arch, mode: 0o755, data: binary})
+	}
+	return files, nil
+}
+
 // compile returns the binary. It overrides the user's Go settings that would change it.
 func (r *release) compile(ctx context.Context, p platform) ([]byte, error) {
+	if binary := r.binaries[p]; binary != nil {
+		return binary, nil
+	}
 	env := []string{
 		"GOOS=" + p.os, "GOARCH=" + p.arch, "GOAMD64=v1", "GOARM64=v8.0",
 		"CGO_ENABLED=0", "GOWORK=off", "GOEXPERIMENT=", "GOFIPS140=off",
@@ -84,5 +118,7 @@ func (r *release) compile(ctx context.Context, p platform) ([]byte, error) {
 	if _, err := run(ctx, env, "go", "build", "-ldflags", ldflags, "-o", binary, "./cmd/hactl"); err != nil {
 		return nil, err
 	}
-	return os.ReadFile(binary)
+	data, err := os.ReadFile(binary)
+	r.binaries[p] = data
+	return data, err
 }

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"sync"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -62,12 +64,44 @@ func (b Binaries) add(file, named string) error {
 	return nil
 }
 
+// neighborPrefix and an architecture name a build for the hosts beside this program.
+const neighborPrefix = "hactl-linux-"
+
+// WithNeighbors returns For, with the builds beside this program for the architectures that b lacks.
+func (b Binaries) WithNeighbors() func(arch string) (Binary, error) {
+	own, err := os.Executable()
+	if err == nil {
+		own, err = filepath.EvalSymlinks(own)
+	}
+	if err != nil {
+		return b.For
+	}
+	return b.orIn(filepath.Dir(own))
+}
+
+// orIn reads a build only once a host needs it.
+func (b Binaries) orIn(dir string) func(arch string) (Binary, error) {
+	var mu sync.Mutex
+	return func(arch string) (Binary, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		file := filepath.Join(dir, neighborPrefix+arch)
+		if _, missing := os.Stat(file); missing == nil && b[arch].Open == nil {
+			if err := b.add(file, file); err != nil {
+				return Binary{}, err
+			}
+		}
+		return b.For(arch)
+	}
+}
+
 // For returns the build for an architecture.
 func (b Binaries) For(arch string) (Binary, error) {
 	binary, ok := b[arch]
 	if !ok {
 		return binary, phases.CodePreflight.Fault("it needs hactl for linux/"+arch, nil,
-			"name that build of this version: --node-binary FILE")
+			"put "+neighborPrefix+arch+" beside this program: release archives have it, and make build NODES="+arch+" writes it",
+			"or name that build of this version: --node-binary FILE")
 	}
 	return binary, nil
 }
