@@ -27,7 +27,7 @@ func newNodeFacts(h *cli.Program) *cobra.Command {
 			return node.Facts(c.Context(), h.App, in)
 		}),
 	}
-	cli.Describe(c.Flags(), cli.Vars{"etcd-log": &in.EtcdLog})
+	cli.Describe(c.Flags(), cli.Vars{"etcd-log": &in.EtcdLog, "software of node facts": &in.Software})
 	return c
 }
 

@@ -51,7 +51,7 @@ func (f *initFlags) register(s *pflag.FlagSet) {
 		"profile":     (*string)(&c.Cluster.Profile),
 		"renew-certs": &c.Cluster.RenewCertificates, "api-balancer": &c.Cluster.APIBalancer, "with-node-id": &f.WithNodeID, "token-ttl": &f.token.TTL, "upload-certs": &f.UploadCerts, cli.AllowEtcdData: &f.AllowEtcdData,
 	})
-	cli.Describe(s, cli.Vars{"secrets-encryption": &f.secretsEncryption, "skip-check": &f.skipCheck})
+	cli.Describe(s, cli.Vars{"secrets-encryption": &f.secretsEncryption, "skip-check": &f.skipCheck, "flannel-version": &f.FlannelVersion})
 	f.etcd.Register(s)
 	f.virtual.register(s)
 	f.sources.registerOptional(s)

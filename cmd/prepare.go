@@ -1,7 +1,6 @@
 package cmd
 
 import (
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -92,7 +91,7 @@ func (f *prepareFlags) run(h *cli.Program, only ...string) cli.Use {
 
 func (f *prepareFlags) input(flags *pflag.FlagSet, h *cli.Program, r render.Renderer) (in bootstrap.PrepareInput, err error) {
 	in = f.PrepareInput
-	in.Config, in.Environ = &f.flags, os.Environ()
+	in.Config, in.Environ = &f.flags, h.LoginEnviron()
 	if f.arch != "" && !f.printURLs {
 		return in, cli.Usage("--arch is only for --print-urls", "leave it out: a machine gets the binaries of its own architecture")
 	}

@@ -60,6 +60,7 @@ func newCommand(h *cli.Program) *cobra.Command {
 			if h.Warnings, err = cli.ApplySettings(c, h.Settings); err != nil {
 				return err
 			}
+			h.UseHostProxy(c)
 			_, err = h.Renderer(c, cli.OutputFormat(c)) // also of commands that only show their help
 			return err
 		},

@@ -13,12 +13,13 @@ import (
 // sourceFlags say where the software of a machine comes from.
 type sourceFlags struct {
 	mirror, registryMirror, checksumFile string
+	software                             []string
 	openFirewall                         bool
 	prepare                              bool // of init and join
 }
 
 func (f *sourceFlags) register(s *pflag.FlagSet) {
-	cli.Describe(s, cli.Vars{"mirror": &f.mirror, "registry-mirror": &f.registryMirror, "checksum-file": &f.checksumFile, "open-firewall": &f.openFirewall})
+	cli.Describe(s, cli.Vars{"mirror": &f.mirror, "registry-mirror": &f.registryMirror, "checksum-file": &f.checksumFile, "open-firewall": &f.openFirewall, "software": &f.software})
 }
 
 // registerOptional also adds --prepare.
@@ -28,7 +29,7 @@ func (f *sourceFlags) registerOptional(s *pflag.FlagSet) {
 }
 
 func (f *sourceFlags) read(h *cli.Program) (bootstrap.Sources, error) {
-	sources := bootstrap.Sources{Mirror: f.mirror, RegistryMirror: f.registryMirror, OpenFirewall: f.openFirewall}
+	sources := bootstrap.Sources{Mirror: f.mirror, RegistryMirror: f.registryMirror, OpenFirewall: f.openFirewall, Software: strings.Join(f.software, ",")}
 	if !strings.Contains(f.mirror, "://") {
 		sources.Mirror = cli.Absolute(f.mirror)
 	}
@@ -52,7 +53,7 @@ func (f *sourceFlags) readOptional(flags *pflag.FlagSet, h *cli.Program) (*boots
 		sources, err := f.read(h)
 		return &sources, err
 	}
-	for _, name := range []string{"mirror", "registry-mirror", "checksum-file", "open-firewall"} {
+	for _, name := range []string{"mirror", "registry-mirror", "checksum-file", "open-firewall", "software"} {
 		if flags.Changed(name) && flags.Lookup(name).Annotations[cli.SettingSource] == nil {
 			return nil, cli.Usage("--"+name+" has no effect without --prepare", "add --prepare, or leave it out")
 		}

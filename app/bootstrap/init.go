@@ -57,6 +57,8 @@ type InitInput struct {
 	Prepare *Sources
 	// PodNetwork is "flannel", or "" to install none.
 	PodNetwork string
+	// FlannelVersion is "" for the default.
+	FlannelVersion string
 	// Check ends a whole run that installs a pod network with the proof that pods work on this node.
 	Check bool
 	// WithNodeID appends the identity of this machine to its name.

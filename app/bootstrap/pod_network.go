@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/podnetwork"
 )
@@ -14,6 +15,13 @@ import (
 // choosePodNetwork checks the name of the pod network, and gives a new cluster with one the
 // default pod subnet.
 func (in *InitInput) choosePodNetwork() error {
+	if in.FlannelVersion != "" {
+		versions := nodeinfo.Versions{}
+		if err := versions.Set(nodeinfo.Flannel, in.FlannelVersion); err != nil || in.PodNetwork == "" {
+			return phases.CodeUsage.Fault("--flannel-version needs --pod-network flannel and an exact version", err, "correct it, or leave it out")
+		}
+		in.FlannelVersion = versions[nodeinfo.Flannel]
+	}
 	return choosePodNetwork(in.PodNetwork, &in.Config.Cluster)
 }
 
@@ -31,10 +39,10 @@ func choosePodNetwork(name string, c *config.Cluster) error {
 // addPodNetwork sets the task of the pod network, and what preflight does for it.
 func (s *Initial) addPodNetwork(m *app.Machine, in InitInput) {
 	wanted := in.PodNetwork != "" && !slices.Contains(in.Skip, podnetwork.Phase().Name)
-	s.PodNetwork = podnetwork.Task{Host: m.Host, API: m.API, Config: in.Config, Wanted: wanted, Runtime: m.Runtime}
+	s.PodNetwork = podnetwork.Task{Host: m.Host, API: m.API, Config: in.Config, Wanted: wanted, Version: in.FlannelVersion, Runtime: m.Runtime}
 	s.Preflight.Flannel = wanted
 	if wanted {
-		s.Preflight.Images = append(s.Preflight.Images, podnetwork.Image(&in.Config.Cluster))
+		s.Preflight.Images = append(s.Preflight.Images, podnetwork.ImageAt(&in.Config.Cluster, in.FlannelVersion))
 		s.Preflight.Extra = append(s.Preflight.Extra, podnetwork.Check(&s.PodNetwork))
 	}
 }

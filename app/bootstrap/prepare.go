@@ -29,6 +29,8 @@ type Sources struct {
 	Checksums string
 	// OpenFirewall also opens the ports of the machine's role in firewalld or ufw.
 	OpenFirewall bool
+	// Software has other versions than the defaults: NAME=VERSION, separated by commas.
+	Software string
 }
 
 // labelLimit is the largest size of the file that has the version behind a label.
@@ -50,6 +52,11 @@ func newPreparation(m *app.Machine, from *Sources, environ []string) (*preparati
 	if err != nil {
 		return nil, err
 	}
+	versions, err := nodeinfo.ParseVersions(strings.FieldsFunc(from.Software, func(r rune) bool { return r == ',' }))
+	if err != nil || versions[nodeinfo.Flannel] != "" {
+		return nil, phases.CodeUsage.Fault("--software takes versions of containerd, runc and cni-plugins", err,
+			"for example: --software containerd=v2.4.3,runc=v1.5.2")
+	}
 	if from.Mirror != "" {
 		m.Release = func(ctx context.Context, label string) (string, error) {
 			version, err := source.Text(ctx, "dl.k8s.io/release/"+label+".txt", labelLimit)
@@ -58,7 +65,7 @@ func newPreparation(m *app.Machine, from *Sources, environ []string) (*preparati
 	}
 	return &preparation{machine: m, task: prepare.Task{
 		Host: m.Host, Arch: runtime.GOARCH, Programs: m.Programs, Environ: environ, DryRun: m.Files != nil,
-		Source: source, Checksums: from.Checksums, RegistryMirror: from.RegistryMirror, OpenFirewall: from.OpenFirewall,
+		Versions: versions, Source: source, Checksums: from.Checksums, RegistryMirror: from.RegistryMirror, OpenFirewall: from.OpenFirewall,
 	}}, prepare.CheckRegistryMirror(from.RegistryMirror)
 }
 

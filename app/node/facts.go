@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"runtime"
@@ -18,6 +19,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/maintenance"
 	"github.com/hactl/hactl/phases/shared/firewall"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -33,6 +35,8 @@ type FactsInput struct {
 	Files []string
 	// EtcdLog asks for the end of etcd's log, which means reading it.
 	EtcdLog bool
+	// Software asks for the versions of containerd, runc and the CNI plugins, which means running them.
+	Software bool
 }
 
 // FactsResult is the result of Facts.
@@ -65,6 +69,10 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	if in.EtcdLog {
 		s.readLogEnd()
 	}
+	if in.Software {
+		s.Software = s.preparation(ctx).Survey(ctx)
+	}
+	s.Snapshots = autosnapshot.Flags(ctx, m.Host)
 	for _, file := range in.Files {
 		s.ok(s.sum(ctx, file))
 	}
@@ -86,7 +94,7 @@ type survey struct {
 
 // inspect finds out what the machine is. It runs no program.
 func inspect(ctx context.Context, m *app.Machine) *survey {
-	s := &survey{m: m, Facts: nodeinfo.Facts{Arch: runtime.GOARCH, Role: nodeinfo.None, Files: map[string]string{}}}
+	s := &survey{m: m, Facts: nodeinfo.Facts{Arch: runtime.GOARCH, Role: nodeinfo.None, Files: map[string]string{}, Modes: map[string]string{}}}
 	var err error
 	s.Hostname, err = m.Hostname()
 	s.ok(err)
@@ -191,6 +199,6 @@ func (s *survey) sum(ctx context.Context, file string) error {
 	if _, err := io.Copy(hash, f); err != nil {
 		return err
 	}
-	s.Files[file] = hex.EncodeToString(hash.Sum(nil))
+	s.Files[file], s.Modes[file] = hex.EncodeToString(hash.Sum(nil)), fmt.Sprintf("%04o", info.Mode.Perm())
 	return nil
 }

@@ -46,6 +46,7 @@ func TestFactsOfBareMachine(t *testing.T) {
 			Hostname: "cp-1", Arch: got.Arch, Addresses: []string{"10.0.0.11"}, Role: nodeinfo.None,
 			Time: w.Now(), BootTime: w.Now().Add(-time.Minute), RebootRequired: true,
 			Files: map[string]string{"/usr/bin/cp": "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"},
+			Modes: map[string]string{"/usr/bin/cp": "0755"},
 		}
 		if diff := cmp.Diff(want, got) + cmp.Diff(before, w.Snapshot()); diff != "" {
 			t.Errorf("-want +got\n%s", diff)

@@ -22,7 +22,7 @@ type flag struct {
 
 // Descriptions has every flag of hactl, once. A key is the flag's name or, where
 // its meaning depends on the command, "NAME of COMMAND".
-var Descriptions = merged(nodeFlags, clusterFlags, keyFlags)
+var Descriptions = merged(nodeFlags, clusterFlags, keyFlags, softwareFlags)
 
 func merged(tables ...map[string]flag) map[string]flag {
 	all := map[string]flag{}
@@ -286,7 +286,7 @@ var withConfig = []string{
 	"allow-dir", "config", "ignore-preflight-errors", "dry-run", "kubeconfig", "node-name", "kubeconfig-dir", "upload-certs",
 	"print-manifest", "output", "print-join-command", "skip-phases", "skip-token-print", "skip-certificate-key-print", "certificate-key-file",
 	"shared-secret-file", "shared-secret-ttl", "allow-weak-shared-secret",
-	"prepare", "mirror", "registry-mirror", "checksum-file", "pod-network", "open-firewall", "skip-check",
+	"prepare", "mirror", "registry-mirror", "checksum-file", "pod-network", "open-firewall", "skip-check", "software", "flannel-version",
 	"allow-missing-template-keys", "show-managed-fields", "rootfs", "v", "vmodule",
 }
 

@@ -24,7 +24,7 @@ var commandGroups = map[string][]group{
 		{"Back up and repair", "etcd recover"},
 	},
 	"hactl cluster": {
-		{"Create, change and upgrade", "plan apply import bundle export"},
+		{"Create, change and upgrade", "new plan apply import bundle export"},
 		{"Use and inspect", "kubeconfig status check support"},
 		{"Certificates and keys", "renew rotate-ca encryption"},
 		{"Reboot, repair and destroy", "reboot recover reset"},
@@ -38,21 +38,21 @@ var commandGroups = map[string][]group{
 		{"Run etcd on dedicated hosts", "init join remove credentials"},
 	},
 	"hactl node": {
-		{"Set up and change", "prepare adopt-kubelet refresh reload"},
+		{"Set up and change", "prepare update adopt-kubelet refresh reload"},
 		{"Maintain and repair", "drain reboot stop resume set-address remove"},
 		{"Inspect", "facts support"},
-		{"Run by hactl cluster or systemd", "approve hold try-network"},
+		{"Run by hactl cluster or systemd", "approve configure chart hold try-network"},
 	},
 }
 
 // flagGroups has patterns of flag names. Flags in no group come first, as "Flags".
 var flagGroups = []group{
 	{"This node", "node-name with-node-id apiserver-advertise-address apiserver-bind-port cri-socket cert-dir kubeconfig patches"},
-	{"The cluster", "kubernetes-version image-repository feature-gates profile secrets-encryption renew-certs pod-network* service-* apiserver-cert-extra-sans *-extra-args"},
+	{"The cluster", "kubernetes-version image-repository feature-gates profile secrets-encryption renew-certs pod-network* flannel-version service-* apiserver-cert-extra-sans *-extra-args"},
 	{"Endpoint and load balancing", "control-plane-endpoint api-balancer virtual-* balancer interface priority router-id state unicast"},
 	{"Datastore", "datastore* etcd-endpoints etcd-*file allow-existing-etcd-data"},
 	{"Joining", "token* discovery-* tls-bootstrap-token *shared-secret* upload-certs certificate-key* allow-dir skip-*-print"},
-	{"Software and firewall", "prepare open-firewall mirror registry-mirror checksum-file bundle"},
+	{"Software and firewall", "prepare software open-firewall mirror registry-mirror checksum-file bundle"},
 	{"Kubelets and draining", "kubelet replace-kubelet adopt-kubelets drain*"},
 	{"Encryption of snapshots", "recipient* identity passphrase-file plain no-snapshot"},
 	{"S3 storage", "s3-*"},

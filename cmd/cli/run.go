@@ -66,6 +66,8 @@ type Program struct {
 	App      *app.App
 	Kubeadm  bool     // the program is called kubeadm
 	Warnings []string // about the settings file
+
+	login []string // the environment before UseProxy
 }
 
 // Name is the program's name in help texts and commands.

@@ -68,8 +68,15 @@ type Facts struct {
 	Etcd         Etcd         `json:"etcd,omitzero"`
 	LoadBalancer LoadBalancer `json:"loadBalancer,omitzero"`
 
+	// Software has containerd, runc and cni-plugins, only with --software.
+	Software map[string]Program `json:"software,omitempty"`
+	// Snapshots are the flags of the timer that saves them, if it is active.
+	Snapshots []string `json:"snapshots,omitempty"`
+
 	// Files has the SHA-256, in hexadecimal, of each file that was asked for and exists.
 	Files map[string]string `json:"files,omitempty"`
+	// Modes has their permissions, such as "0644".
+	Modes map[string]string `json:"modes,omitempty"`
 	// Readers has the components that read each file that was asked for, or would if it existed.
 	Readers map[string][]string `json:"readers,omitempty"`
 	// Unread are the files that have changed since one of their readers started.

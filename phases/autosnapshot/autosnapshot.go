@@ -122,6 +122,18 @@ func Every(ctx context.Context, files host.Files) time.Duration {
 	return every
 }
 
+// Flags returns those of the timer's command, nil unless the timer is active.
+func Flags(ctx context.Context, h host.Host) []string {
+	service, _ := nodefiles.ReadIfExists(ctx, h, serviceFile)
+	if service == nil {
+		return nil
+	}
+	if timer, err := h.Services().Status(ctx, unit+".timer"); err != nil || !timer.Active {
+		return nil
+	}
+	return slices.DeleteFunc(units.Command(service), func(word string) bool { return !strings.HasPrefix(word, "--") })
+}
+
 // Recorded completes the input with what the unit on this machine has, which is the record
 // of the schedule. It reports whether there is one.
 func (s *Setup) Recorded(ctx context.Context) bool {

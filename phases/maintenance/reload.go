@@ -119,7 +119,7 @@ func (r *reload) apply(ctx context.Context, t *Task) error {
 
 func (r *reload) switchTo(ctx context.Context, t *Task, files []host.Content) error {
 	for _, f := range files {
-		if err := put(ctx, t.Host, f); err != nil {
+		if err := r.put(ctx, t.Host, f); err != nil {
 			return fmt.Errorf("write %s: %w", f.Path, err)
 		}
 	}
@@ -140,15 +140,20 @@ func (r *reload) switchTo(ctx context.Context, t *Task, files []host.Content) er
 	return nil
 }
 
-// put keeps the owner of an existing file, which may be a component's own user.
-func put(ctx context.Context, files host.Files, f host.Content) error {
+// put keeps the owner of an existing file, which may be a component's own user. A new one gets
+// the mode that it has below from.
+func (r *reload) put(ctx context.Context, files host.Files, f host.Content) error {
 	switch {
 	case f.Data == nil:
 		return files.Remove(ctx, f.Path)
 	case nodefiles.Any(ctx, files, f.Path):
 		return files.ReplaceFiles(ctx, f)
 	}
-	return files.WriteFile(ctx, f.Path, f.Data, 0o600)
+	staged, err := files.Stat(ctx, path.Join(r.from, f.Path))
+	if err != nil {
+		return err
+	}
+	return files.WriteFile(ctx, f.Path, f.Data, staged.Mode.Perm())
 }
 
 func (t *Task) restartMember(ctx context.Context, reader string) (err error) {

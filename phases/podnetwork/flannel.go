@@ -1,6 +1,7 @@
 package podnetwork
 
 import (
+	"cmp"
 	_ "embed"
 	"encoding/json"
 	"errors"
@@ -34,12 +35,15 @@ var (
 )
 
 // Image returns the image of flannel. A cluster with its own repository has it there.
-func Image(c *config.Cluster) string {
+func Image(c *config.Cluster) string { return ImageAt(c, "") }
+
+// ImageAt is Image for a version; "" means the default.
+func ImageAt(c *config.Cluster, version string) string {
 	repository := c.ImageRepository
 	if repository == config.DefaultImageRepository {
 		repository = "ghcr.io/flannel-io"
 	}
-	return repository + "/flannel:" + flannelVersion
+	return repository + "/flannel:" + cmp.Or(version, flannelVersion)
 }
 
 // netConf is flanneld's net-conf.json (flannel v0.28.11, pkg/subnet/config.go).
@@ -63,14 +67,14 @@ func netConfOf(c *config.Cluster) netConf {
 }
 
 // objects returns all objects of flannel.
-func objects(c *config.Cluster) ([]kube.Object, error) {
+func objects(c *config.Cluster, version string) ([]kube.Object, error) {
 	daemonSet, policy := &appsv1.DaemonSet{}, &admissionv1.ValidatingAdmissionPolicy{}
 	conf, err := json.MarshalIndent(netConfOf(c), "", "  ")
 	if err = errors.Join(err, yaml.UnmarshalStrict(daemonSetYAML, daemonSet), yaml.UnmarshalStrict(policyYAML, policy)); err != nil {
 		return nil, fmt.Errorf("render the manifests of flannel: %w", err)
 	}
 	container := &daemonSet.Spec.Template.Spec.Containers[0]
-	container.Image = Image(c)
+	container.Image = ImageAt(c, version)
 	if c.Networking.PodSubnets[0].Addr().Is4() {
 		// By itself, flanneld takes any address of the default route's interface, even a virtual one.
 		container.Args = append(container.Args, "--iface=$(NODE_IP)")

@@ -38,6 +38,8 @@ type Task struct {
 	Config *config.Init
 	// Wanted says that the user has asked for the pod network.
 	Wanted bool
+	// Version is that of flannel, "" for the default.
+	Version string
 	// Runtime, if set, says where CNI plugins must be.
 	Runtime cri.Runtime
 }
@@ -46,7 +48,7 @@ type Task struct {
 func Phase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "pod-network", Title: "install flannel as the pod network",
-		Flags: []string{"kubeconfig", "image-repository", "node-name", "pod-network"},
+		Flags: []string{"kubeconfig", "image-repository", "node-name", "pod-network", "flannel-version"},
 		Writes: []string{
 			"DaemonSet, ConfigMap and ServiceAccount kube-system/" + objectName,
 			"ClusterRole, ValidatingAdmissionPolicy and their bindings " + objectName,
@@ -66,7 +68,7 @@ func observe(ctx context.Context, t *Task) (phases.State, error) {
 	if err := t.checkCluster(); err != nil {
 		return phases.Missing, err
 	}
-	list, err := objects(&t.Config.Cluster)
+	list, err := objects(&t.Config.Cluster, t.Version)
 	if err != nil {
 		return phases.Missing, err
 	}
@@ -81,7 +83,7 @@ func apply(ctx context.Context, t *Task) error {
 	if err := t.checkAlone(ctx); err != nil {
 		return err
 	}
-	list, err := objects(&t.Config.Cluster)
+	list, err := objects(&t.Config.Cluster, t.Version)
 	if err != nil {
 		return err
 	}

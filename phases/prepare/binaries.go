@@ -28,7 +28,7 @@ func (t *Task) stagingDirs(ctx context.Context) []string {
 func binariesPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "binaries", Title: "download, verify and install the binaries",
-		Flags:  []string{"mirror", "checksum-file", "replace-kubelet"},
+		Flags:  []string{"mirror", "checksum-file", "replace-kubelet", "software"},
 		Reads:  []string{"release files and their SHA-256 sums"},
 		Writes: []string{binDir, cniDir},
 		Observe: func(ctx context.Context, t *Task) (phases.State, error) {

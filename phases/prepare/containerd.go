@@ -19,6 +19,7 @@ const (
 	sandboxConfig      = "/etc/containerd/conf.d/10-hactl-sandbox.toml"
 	mirrorConfig       = "/etc/containerd/certs.d/_default/hosts.toml"
 	proxyConfig        = "/etc/containerd/proxy.env"
+	mirrorTable        = "[host.%q]\n  capabilities = ['pull', 'resolve']\n"
 	crictlConfig       = "/etc/crictl.yaml"
 )
 
@@ -69,8 +70,7 @@ func (t *Task) registryFiles(ctx context.Context) (files []configFile, _ error) 
 			return nil, phases.CodeUnsafe.Fault(mirrorConfig+" has other settings already", nil,
 				"add the mirror to that file, and leave --registry-mirror out")
 		}
-		const mirror = "[host.%q]\n  capabilities = ['pull', 'resolve']\n"
-		files = append(files, configFile{mirrorConfig, header + fmt.Sprintf(mirror, t.RegistryMirror), 0o644})
+		files = append(files, configFile{mirrorConfig, header + fmt.Sprintf(mirrorTable, t.RegistryMirror), 0o644})
 	}
 	proxies := ""
 	for _, v := range staticpod.Env(t.Environ, nil) {

@@ -94,6 +94,8 @@ func (t *Task) printVersion(ctx context.Context, binary string) ([]string, error
 	argv := []string{binary, "--version"}
 	if path.Base(binary) == "kubectl" {
 		argv = []string{binary, "version", "--client"}
+	} else if path.Base(binary) == "helm" {
+		argv = []string{binary, "version"}
 	}
 	var out []byte
 	err := wait.For(ctx, probeLimit, wait.Condition{

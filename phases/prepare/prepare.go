@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/download"
@@ -51,6 +52,8 @@ type Task struct {
 	Source *download.Source
 	// Checksums is the output of sha256sum for all release files; "" means the published sums.
 	Checksums string
+	// Versions are those of containerd, runc and the CNI plugins that differ from the defaults.
+	Versions nodeinfo.Versions
 	// RegistryMirror is the URL of a registry that containerd asks first, "" for none.
 	RegistryMirror string
 	// Environ is hactl's environment; its proxy settings go to containerd.

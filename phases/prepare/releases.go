@@ -1,11 +1,13 @@
 package prepare
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -15,6 +17,7 @@ const (
 	runcVersion       = "v1.5.2" // containerd v2.4.2, script/setup/runc-version
 	cniVersion        = "v1.9.1"
 	kineVersion       = "v0.17.8"
+	helmVersion       = "v4.2.0"
 )
 
 const (
@@ -48,15 +51,27 @@ func (t *Task) releases() []release {
 	case EtcdHost:
 		return []release{etcd(t.Cluster.EtcdTag(), arch)}
 	}
-	list := []release{
-		containerd(arch), runc(arch), cniPlugins(arch),
+	list := append(t.updatable(),
 		kubernetes("kubelet", t.Cluster.Version, arch), kubernetes("kubectl", t.Cluster.Version, arch),
 		crictl(t.Cluster.Version, arch),
-	}
+	)
 	if t.Role == ControlPlane && t.Cluster.Datastore != nil {
 		list = append(list, kine(arch))
 	}
 	return list
+}
+
+// version returns the one that the user has named, or else the default.
+func (t *Task) version(name string) string {
+	defaults := nodeinfo.Versions{nodeinfo.Containerd: containerdVersion, nodeinfo.Runc: runcVersion, nodeinfo.CNIPlugins: cniVersion}
+	return cmp.Or(t.Versions[name], defaults[name])
+}
+
+// updatable returns the releases whose versions users can name.
+func (t *Task) updatable() []release {
+	return []release{
+		containerd(t.version(nodeinfo.Containerd), t.Arch), runc(t.version(nodeinfo.Runc), t.Arch), cniPlugins(t.version(nodeinfo.CNIPlugins), t.Arch),
+	}
 }
 
 // URLs returns the addresses of all files that the role needs, at the projects' own servers.
@@ -87,27 +102,27 @@ func kubernetes(name, version, arch string) release {
 }
 
 // containerd is the static build: the other one needs a newer C library than RHEL 9 has.
-func containerd(arch string) release {
-	file := gitHub("containerd/containerd", containerdVersion) +
-		"containerd-static-" + strings.TrimPrefix(containerdVersion, "v") + "-linux-" + arch + ".tar.gz"
+func containerd(version, arch string) release {
+	file := gitHub("containerd/containerd", version) +
+		"containerd-static-" + strings.TrimPrefix(version, "v") + "-linux-" + arch + ".tar.gz"
 	return release{
-		name: "containerd", version: containerdVersion, file: file, sums: file + ".sha256sum",
+		name: nodeinfo.Containerd, version: version, file: file, sums: file + ".sha256sum",
 		dir: binDir, binaries: []string{"containerd", "containerd-shim-runc-v2", "ctr"},
 	}
 }
 
-func runc(arch string) release {
-	at := gitHub("opencontainers/runc", runcVersion)
+func runc(version, arch string) release {
+	at := gitHub("opencontainers/runc", version)
 	return release{
-		name: "runc", version: runcVersion, file: at + "runc." + arch, sums: at + "runc.sha256sum",
+		name: nodeinfo.Runc, version: version, file: at + "runc." + arch, sums: at + "runc.sha256sum",
 		dir: binDir, binaries: []string{"runc"},
 	}
 }
 
-func cniPlugins(arch string) release {
-	file := gitHub("containernetworking/plugins", cniVersion) + "cni-plugins-linux-" + arch + "-" + cniVersion + ".tgz"
+func cniPlugins(version, arch string) release {
+	file := gitHub("containernetworking/plugins", version) + "cni-plugins-linux-" + arch + "-" + version + ".tgz"
 	return release{
-		name: "cni-plugins", version: cniVersion, file: file, sums: file + ".sha256",
+		name: nodeinfo.CNIPlugins, version: version, file: file, sums: file + ".sha256",
 		dir: cniDir, binaries: []string{"bridge", "host-local", "loopback", "portmap"}, whole: true,
 	}
 }
@@ -134,4 +149,9 @@ func kine(arch string) release {
 		name: "kine", version: kineVersion, file: at + "kine-" + arch, sums: at + "sha256sum-" + arch + ".txt",
 		dir: binDir, binaries: []string{"kine"},
 	}
+}
+
+func helm(system, arch, dir string) release {
+	file := "get.helm.sh/helm-" + helmVersion + "-" + system + "-" + arch + ".tar.gz"
+	return release{name: "helm", version: helmVersion, file: file, sums: file + ".sha256sum", dir: dir, binaries: []string{"helm"}}
 }

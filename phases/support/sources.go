@@ -19,6 +19,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/proxyenv"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -107,6 +108,11 @@ func (m Machine) knownSecrets(ctx context.Context) (known []string) {
 	for _, name := range nodefiles.StaticPods() {
 		_, values, _ := m.manifest(ctx, name) // its source reports the error
 		known = append(known, values...)
+	}
+	for _, variable := range proxyenv.Read(ctx, m.Host) {
+		if login := databasePassword.FindStringSubmatch(variable); login != nil {
+			known = append(known, login[1])
+		}
 	}
 	settings, _ := m.Host.ReadFile(ctx, nodefiles.KineSettings)
 	if login := databasePassword.FindStringSubmatch(string(settings)); login != nil {

@@ -1,0 +1,215 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/claim"
+	"github.com/hactl/hactl/phases/kubelet"
+	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/phases/shared/kubeletconf"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/proxyenv"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// ConfigureInput is what Configure needs from its caller.
+type ConfigureInput struct {
+	DryRun bool
+
+	settings nodeinfo.Settings
+}
+
+// ReadSettings decodes and validates the input of Configure, in YAML or JSON.
+func ReadSettings(data []byte) (in ConfigureInput, err error) {
+	const fix = "see the fields in docs/cluster-hosts.md"
+	if yaml.UnmarshalStrict(textfile.Decode(data), &in.settings) != nil { // whose text may quote a password
+		return in, phases.CodeUsage.Fault("the settings are not YAML, or have an unknown field or a wrong type", nil, fix)
+	}
+	if err := in.settings.Validate(); err != nil {
+		return in, phases.CodeUsage.Fault("the settings are not valid", err, fix)
+	}
+	return in, nil
+}
+
+// ProxyEnviron returns the variables of the input's proxy, which the installation of packages needs.
+func (in ConfigureInput) ProxyEnviron() []string { return prepare.ProxyEnviron(in.settings.Proxy) }
+
+// HostProxy returns the variables of the proxy that Configure has given this machine.
+func HostProxy(ctx context.Context, a *app.App) []string { return proxyenv.Read(ctx, a.Host) }
+
+// ConfigureResult is the result of Configure.
+type ConfigureResult nodeinfo.Configured
+
+// Text writes the result for people.
+func (r *ConfigureResult) Text(w io.Writer) error {
+	p := report.To(w)
+	for _, note := range r.Notes {
+		p.Line("note: %s", note)
+	}
+	switch list := strings.Join(r.Changes, ", "); {
+	case list == "":
+		p.Line("This machine has the settings already.")
+	case r.DryRun:
+		p.Line("This would change: %s", list)
+	default:
+		p.Line("Changed: %s", list)
+	}
+	return p.Err
+}
+
+// Configure gives this machine its settings. It changes nothing if one of them is known not to work.
+func Configure(ctx context.Context, a *app.App, in ConfigureInput, notify func(phases.Event)) (*ConfigureResult, error) {
+	m, err := a.Begin(ctx, in.DryRun, "hactl node configure")
+	if err != nil {
+		return nil, err
+	}
+	defer m.Close()
+	s, r := inspect(ctx, m), &ConfigureResult{Changes: []string{}, DryRun: in.DryRun}
+	c := &prepare.Configuration{Task: s.preparation(ctx), Settings: &in.settings}
+	if err := c.Load(ctx); err != nil {
+		return nil, err
+	}
+	parts := c.Parts()
+	if s.joined() {
+		if r.OldPatches, err = s.compareJoin(ctx, c); err != nil {
+			return nil, err
+		}
+		parts = append(parts, s.kubeletPart(ctx, c))
+	} else if in.settings.Address != "" { // it will be a node
+		c.Role, c.Socket = prepare.Worker, cmp.Or(in.settings.CRISocket, c.Socket)
+	}
+	for _, p := range parts {
+		differences, err := p.Differences(ctx)
+		if err != nil {
+			return nil, err
+		}
+		r.Changes = append(r.Changes, differences...)
+		r.Disruptive = r.Disruptive || len(differences) > 0 && (p.Harmless == nil || !p.Harmless(ctx))
+	}
+	if r.Notes = slices.Clone(c.Notes); in.DryRun {
+		return r, nil
+	}
+	m.OpenRuntime(c.Socket)
+	c.Runtime = m.Runtime
+	list := configurePhases(parts)
+	return r, phases.Run(ctx, list, c, phases.Options{Notify: app.Visible(list, notify), Now: m.Now})
+}
+
+func configurePhases(parts []prepare.Part) []phases.Phase[prepare.Configuration] {
+	list := []phases.Phase[prepare.Configuration]{{
+		Name: "record", Title: "record what hactl sets", Hidden: true,
+		Apply: func(ctx context.Context, c *prepare.Configuration) error {
+			if err := c.OwnRegistries(ctx); err != nil {
+				return err
+			}
+			return c.Save(ctx)
+		},
+	}}
+	for _, p := range parts {
+		list = append(list, phases.Phase[prepare.Configuration]{
+			Name: p.Name, Title: p.Title,
+			Observe: func(ctx context.Context, _ *prepare.Configuration) (phases.State, error) {
+				differences, err := p.Differences(ctx)
+				return phases.DoneIf(len(differences) == 0, err)
+			},
+			Apply: func(ctx context.Context, _ *prepare.Configuration) error { return p.Apply(ctx) },
+		})
+	}
+	return append(list, phases.Phase[prepare.Configuration]{
+		Name: "forget", Title: "forget what hactl no longer sets", Hidden: true,
+		Apply: func(ctx context.Context, c *prepare.Configuration) error {
+			c.Record.KubeletFlags = flagNames(c.Settings.KubeletFlags)
+			return c.Save(ctx)
+		},
+	})
+}
+
+func flagNames(flags []string) (names []string) {
+	for _, f := range flags {
+		names = append(names, kubelet.FlagName(f))
+	}
+	return slices.Compact(slices.Sorted(slices.Values(names)))
+}
+
+func (s *survey) joined() bool {
+	return !s.Unfinished && (s.Role == nodeinfo.ControlPlane || s.Role == nodeinfo.Worker)
+}
+
+// preparation returns the task for the software of this machine as it is, without a runtime.
+func (s *survey) preparation(ctx context.Context) *prepare.Task {
+	t := &prepare.Task{Host: s.m.Host, Arch: s.Arch, Programs: s.m.Programs, Role: prepare.Role(s.Role), Socket: cri.DefaultSocket}
+	if s.joined() {
+		t.Socket = cmp.Or(config.SocketURL(kubeletconf.Read(ctx, s.m.Host).CRISocket), t.Socket)
+	}
+	return t
+}
+
+// compareJoin refuses another runtime than the node has joined with, and reports other patches.
+func (s *survey) compareJoin(ctx context.Context, c *prepare.Configuration) (oldPatches bool, _ error) {
+	short := strings.NewReplacer("///var/run/", "///run/").Replace
+	if want := c.Settings.CRISocket; want != "" && short(want) != short(c.Socket) {
+		return false, phases.CodeUnsafe.Fault("it has joined with the runtime at "+c.Socket+", not "+want,
+			errors.New("a node cannot change its runtime"), "set criSocket back", "to change a node, apply it with absent: true, and add it again")
+	}
+	journal, err := nodefiles.ReadJournal(ctx, s.m.Host)
+	if err != nil || journal == nil || c.Settings.PatchesDir == "" {
+		return false, err
+	}
+	now, unusable := claim.ReadPatches(ctx, s.m.Host, c.Settings.PatchesDir, journal)
+	return unusable != nil || !maps.Equal(now.Files, journal.Patches), nil
+}
+
+func (s *survey) kubeletPart(ctx context.Context, c *prepare.Configuration) prepare.Part {
+	var usual config.Init
+	usual.Default()
+	_ = yaml.Unmarshal([]byte(s.text(ctx, config.KubeletDir+"/config.yaml")), &usual.Cluster.Kubelet) // for another health port
+	change := &kubelet.FlagChange{
+		Task: &kubelet.Task{
+			Host: s.m.Host, Cluster: &usual.Cluster, Node: &usual.Node, Dir: config.KubeletDir,
+			Healthy: s.m.Healthy, HealthLimit: usual.Timeouts.Kubelet,
+		},
+		Wanted: c.Settings.KubeletFlags, Owned: c.Record.KubeletFlags, Address: c.Settings.Address,
+	}
+	return prepare.Part{
+		Name: "kubelet", Title: "change the kubelet's flags, and restart it",
+		Differences: func(ctx context.Context) (list []string, _ error) {
+			due, edited, err := change.Compare(ctx)
+			for _, name := range due {
+				list = append(list, "the kubelet's --"+name)
+			}
+			for _, name := range edited {
+				c.Notes = append(c.Notes, "the kubelet's --"+name+" was changed manually, and stays; see there: hactl diff")
+			}
+			if len(list) == 0 && change.Interrupted(ctx) {
+				list = []string{"the kubelet's flags"}
+			}
+			return list, err
+		},
+		Apply: func(ctx context.Context) error {
+			due, _, err := change.Compare(ctx)
+			c.Record.KubeletFlags = slices.Concat(change.Owned, due)
+			if err := cmp.Or(err, c.Save(ctx)); err != nil {
+				return err
+			}
+			if err = change.Apply(ctx); err != nil && !change.Interrupted(ctx) { // it is rolled back
+				c.Record.KubeletFlags = change.Owned
+				err = errors.Join(err, c.Save(ctx))
+			}
+			return err
+		},
+	}
+}

@@ -1,0 +1,57 @@
+package node
+
+import (
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/apptest"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/kubeletconf"
+)
+
+func TestConfigureKubeletFlags(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, in := apptest.NewWorld(t), apptest.Input()
+		in.Config.Node.KubeletArgs = []config.Arg{{Name: "v", Value: "2"}, {Name: "other", Value: `a"b$c`}}
+		_, _, err := w.Init(t.Context(), in, nil)
+		must(t, err)
+		flags := func() string { return string(w.Read(kubeletconf.FlagsFile)) }
+		w.Host.HandleService(config.KubeletUnit, func(host.ServiceAction) error {
+			if strings.Contains(flags(), "--wrong") {
+				return errors.New("it has exited")
+			}
+			return nil
+		})
+		configure := func(text string, want ...string) error {
+			t.Helper()
+			in, err := ReadSettings([]byte(text))
+			must(t, err)
+			r, err := Configure(t.Context(), &app.App{Ports: w.Ports()}, in, apptest.Silent)
+			if err == nil && !cmp.Equal(strings.Join(want, ", "), strings.Join(r.Changes, ", ")) {
+				t.Errorf("%s changes %q, want %q", text, r.Changes, want)
+			}
+			return err
+		}
+		joined := flags()
+		must(t, configure(`kubeletFlags: [--v=2, '--other=a"b$c']`))
+		refused(t, configure(`kubeletFlags: [--v=2, '--other=a"b$c', --wrong=1]`), phases.CodeFailed, "")
+		refused(t, configure("criSocket: unix:///run/crio.sock"), phases.CodeUnsafe, "")
+		if flags() != joined {
+			t.Errorf("the flags are %s, want %s", flags(), joined)
+		}
+
+		w.File(kubeletconf.FlagsFile, strings.Replace(joined, "--v=2", "--v=2 --manual=1", 1), 0o600)
+		must(t, configure("kubeletFlags: [--v=4]", "the kubelet's --other", "the kubelet's --v"))
+		must(t, configure("kubeletFlags: [--v=4]"))
+		if got := flags(); !strings.Contains(got, "--manual=1 --v=4") || strings.Contains(got, "--other") {
+			t.Errorf("the flags are %s", got)
+		}
+	})
+}

@@ -1,0 +1,95 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"time"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/phases/port/download"
+	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/phases/shared/drain"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// UpdateInput is what Update needs from its caller.
+type UpdateInput struct {
+	// Versions have the form NAME=VERSION.
+	Versions []string
+	// Mirror and Checksums are as for node prepare.
+	Mirror, Checksums   string
+	Rollback, SkipDrain bool
+	DrainLimit          time.Duration
+	// MaxUnavailable is how many nodes get a new flannel at once.
+	MaxUnavailable int
+}
+
+// UpdateResult is the result of Update.
+type UpdateResult struct {
+	Updated []prepare.Updated `json:"updated"`
+	// RolledBack says that the binaries from before an update have come back.
+	RolledBack bool `json:"rolledBack,omitempty"`
+}
+
+// Text writes the result for people.
+func (r *UpdateResult) Text(w io.Writer) error {
+	p := report.To(w)
+	for _, u := range r.Updated {
+		p.Line("%s went from %s to %s.", u.Name, cmp.Or(u.From, "an unknown version"), u.To)
+	}
+	if len(r.Updated) == 0 && r.RolledBack {
+		p.Line("The previous binaries are back.")
+	} else if len(r.Updated) == 0 {
+		p.Line("Nothing to do.")
+	}
+	return p.Err
+}
+
+// Update replaces the software of this machine, and then the cluster's flannel. What does not work
+// is rolled back.
+func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(phases.Event)) (*UpdateResult, error) {
+	versions, err := nodeinfo.ParseVersions(in.Versions)
+	if err != nil || in.Rollback == (len(versions) > 0) || in.MaxUnavailable < 1 {
+		return nil, phases.CodeUsage.Fault("node update takes either versions or --rollback, and a positive --max-unavailable", err,
+			"for example: hactl node update containerd=v2.4.3")
+	}
+	m, err := a.Begin(ctx, false, "hactl node update")
+	if err != nil {
+		return nil, err
+	}
+	defer m.Close()
+	s, err := inspectFully(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	flannel := &podnetwork.Update{API: s.task(ctx).API, Version: versions[nodeinfo.Flannel], MaxUnavailable: in.MaxUnavailable}
+	if flannel.Version != "" && s.Role != nodeinfo.ControlPlane {
+		return nil, phases.CodeUsage.Fault("only a control plane can update flannel", nil, "run this on one of them")
+	}
+	r, o := &UpdateResult{Updated: []prepare.Updated{}}, phases.Options{Notify: notify, Now: m.Now}
+	if own := versions.OfHosts(); len(own) > 0 || in.Rollback {
+		u := &prepare.Update{Task: s.preparation(ctx), Rollback: in.Rollback, SkipDrain: in.SkipDrain}
+		if u.Source, err = download.New(in.Mirror, m.Host, m.Downloads); err != nil {
+			return nil, err
+		}
+		m.OpenRuntime(u.Socket)
+		if u.Runtime, u.Versions, u.Checksums = m.Runtime, own, in.Checksums; s.joined() {
+			u.Node = &drain.Node{API: flannel.API, Name: s.NodeName, Limit: in.DrainLimit}
+		}
+		if err := phases.Run(ctx, prepare.UpdatePhases(), u, o); err != nil {
+			return nil, err
+		}
+		r.Updated, r.RolledBack = append(r.Updated, u.Updated...), u.RolledBack
+	}
+	if flannel.Version != "" {
+		err = phases.Run(ctx, []phases.Phase[podnetwork.Update]{podnetwork.UpdatePhase()}, flannel, o)
+	}
+	if flannel.From != "" {
+		r.Updated = append(r.Updated, prepare.Updated{Name: nodeinfo.Flannel, From: flannel.From, To: flannel.Version})
+	}
+	return r, err
+}

@@ -1,0 +1,18 @@
+package cli
+
+import "time"
+
+// softwareFlags are those of the commands that install, update and configure software.
+var softwareFlags = map[string]flag{
+	"config of node configure":  {usage: "file with the settings in YAML or JSON, or - for standard input", typed: true},
+	"flannel-version":           {usage: "version of flannel for --pod-network (default: the one that hactl was tested with)"},
+	"max-unavailable":           {usage: "how many nodes get a new flannel at once, after the first", value: 1, typed: true},
+	"namespace":                 {usage: "namespace of the release, which is created if it is missing", typed: true},
+	"origin":                    {usage: "where the archive is from, which identifies the release together with its values (default: its digest)", typed: true},
+	"rollback of node update":   {usage: "bring back the binaries from before the last update", typed: true},
+	"skip-drain of node update": {usage: "do not drain the node for another minor version", typed: true},
+	"software":                  {usage: "other versions than the defaults, as NAME=VERSION, of containerd, runc and cni-plugins"},
+	"software of node facts":    {usage: "also show the versions of containerd, runc and the CNI plugins", typed: true},
+	"timeout of node chart":     {usage: "how long to wait until the release is ready", value: 5 * time.Minute, typed: true},
+	"values":                    {usage: "file with the chart's values, or - for standard input", typed: true},
+}

@@ -1,0 +1,161 @@
+package podnetwork
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
+)
+
+const (
+	// PreviousImage is an annotation of the DaemonSet until an update has reached all nodes.
+	PreviousImage = "hactl.io/previous-image"
+	// trialSeconds is how long a new pod must stay ready before the next one is replaced.
+	trialSeconds = 5
+	// stallLimit is how long an update may take without reaching another node.
+	stallLimit = 5 * time.Minute
+)
+
+// Update is the input of UpdatePhase.
+type Update struct {
+	API     kube.API
+	Version string
+	// MaxUnavailable is how many nodes change at once, after the first.
+	MaxUnavailable int
+
+	// From is the version before, if the phase has changed it.
+	From string
+}
+
+// VersionOf returns the tag of an image of flannel.
+func VersionOf(image string) string { return image[strings.LastIndex(image, ":")+1:] }
+
+// UpdatePhase gives all nodes another version of flannel, or else brings the previous one back.
+func UpdatePhase() phases.Phase[Update] {
+	return phases.Phase[Update]{
+		Name: "flannel", Title: "update flannel on one node, and then on the others",
+		Observe: func(ctx context.Context, u *Update) (phases.State, error) {
+			d, err := u.read(ctx)
+			return phases.DoneIf(err == nil && VersionOf(*imageOf(d)) == u.Version && d.Annotations[PreviousImage] == "", err)
+		},
+		Apply: func(ctx context.Context, u *Update) error { return u.apply(ctx) },
+	}
+}
+
+func imageOf(d *appsv1.DaemonSet) *string { return &d.Spec.Template.Spec.Containers[0].Image }
+
+func (u *Update) read(ctx context.Context) (*appsv1.DaemonSet, error) {
+	d := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: objectName, Namespace: metav1.NamespaceSystem}}
+	err := u.API.Get(ctx, d)
+	if apierrors.IsNotFound(err) {
+		return nil, phases.CodeUnsafe.Fault("this cluster has no flannel that hactl has installed", nil, "update its pod network as it was installed")
+	}
+	return d, err
+}
+
+func (u *Update) apply(ctx context.Context) error {
+	d, err := u.read(ctx)
+	if err != nil {
+		return err
+	}
+	previous := d.Annotations[PreviousImage]
+	if previous == "" {
+		previous = *imageOf(d)
+	}
+	u.From = VersionOf(previous)
+	image := strings.TrimSuffix(previous, u.From) + u.Version
+	failed := u.roll(ctx, image, previous, 1, func(s appsv1.DaemonSetStatus) bool {
+		return s.UpdatedNumberScheduled > 1 || complete(s) // the controller goes on only if the first works
+	})
+	if failed == nil {
+		failed = u.roll(ctx, image, previous, u.MaxUnavailable, complete)
+	}
+	if failed == nil {
+		return u.change(ctx, image, "", 1)
+	}
+	if ctx.Err() != nil {
+		return failed // the same command continues
+	}
+	if err := u.roll(ctx, previous, previous, u.MaxUnavailable, func(s appsv1.DaemonSetStatus) bool {
+		return s.UpdatedNumberScheduled == s.DesiredNumberScheduled && s.NumberUnavailable <= d.Status.NumberUnavailable
+	}); err != nil {
+		return errors.Join(failed, fmt.Errorf("roll back to flannel %s: %w", u.From, err))
+	}
+	return errors.Join(phases.CodeFailed.Fault("flannel "+u.Version+" does not work, so "+u.From+" is back", errors.New(failed.Error()),
+		"check the version, that the nodes can pull "+image+", and that all of them are Ready"), u.change(ctx, previous, "", 1))
+}
+
+func complete(s appsv1.DaemonSetStatus) bool {
+	return s.UpdatedNumberScheduled == s.DesiredNumberScheduled && s.NumberAvailable == s.DesiredNumberScheduled
+}
+
+// change sets the image, the annotation unless previous is "", and the pace.
+func (u *Update) change(ctx context.Context, image, previous string, width int) error {
+	return wait.For(ctx, time.Minute, wait.Condition{What: "flannel's DaemonSet is changed", Check: func(ctx context.Context) (bool, string, error) {
+		d, err := u.read(ctx)
+		if err == nil {
+			if delete(d.Annotations, PreviousImage); previous != "" {
+				metav1.SetMetaDataAnnotation(&d.ObjectMeta, PreviousImage, previous)
+			}
+			*imageOf(d), d.Spec.MinReadySeconds = image, trialSeconds
+			d.Spec.UpdateStrategy = appsv1.DaemonSetUpdateStrategy{
+				Type:          appsv1.RollingUpdateDaemonSetStrategyType,
+				RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: new(intstr.FromInt(width))},
+			}
+			err = u.API.Update(ctx, d)
+		}
+		if apierrors.IsConflict(err) || kube.Temporary(err) {
+			return false, err.Error(), nil
+		}
+		return true, "", err
+	}})
+}
+
+func (u *Update) roll(ctx context.Context, image, previous string, width int, done func(appsv1.DaemonSetStatus) bool) error {
+	if err := u.change(ctx, image, previous, width); err != nil {
+		return err
+	}
+	var progress string
+	return wait.For(ctx, stallLimit, wait.Condition{
+		What: "the nodes run " + image, Remote: true,
+		Progress: func(context.Context) string { return progress },
+		Check: func(ctx context.Context) (bool, string, error) {
+			d, err := u.read(ctx)
+			if err != nil {
+				return false, phases.Foreign(err.Error()), nil
+			}
+			if image != previous {
+				err = u.failure(ctx, image)
+			}
+			progress = fmt.Sprintf("%d of %d nodes", d.Status.UpdatedNumberScheduled, d.Status.DesiredNumberScheduled)
+			return err == nil && d.Status.ObservedGeneration >= d.Generation && done(d.Status), progress, err
+		},
+	})
+}
+
+// failure returns why a pod with the image will not work, if that is known.
+func (u *Update) failure(ctx context.Context, image string) error {
+	var pods corev1.PodList
+	_ = u.API.List(ctx, &pods, metav1.NamespaceSystem, "k8s-app="+objectName) // the next check tries again
+	for _, pod := range pods.Items {
+		for _, c := range pod.Status.ContainerStatuses {
+			w := c.State.Waiting
+			if pod.Spec.Containers[0].Image == image && w != nil && slices.Contains([]string{"ImagePullBackOff", "InvalidImageName", "CrashLoopBackOff"}, w.Reason) {
+				return errors.New(phases.Foreign("on " + pod.Spec.NodeName + ": " + w.Reason + ": " + w.Message))
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,156 @@
+package prepare
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+)
+
+const (
+	hostsDir    = "/etc/containerd/certs.d"
+	defaultHost = "_default"
+	caName      = "hactl-ca.crt"
+)
+
+// hostsFiles returns the files that containerd reads for each pull from a registry (containerd
+// v2.4.2, docs/hosts.md). The CAs come first, because the others refer to them.
+func (c *Configuration) hostsFiles(ctx context.Context) (files []configFile, _ error) {
+	s := c.Settings
+	ours := c.ownsContainerd(ctx) || c.usesContainerd() && strings.HasPrefix(c.text(ctx, containerdConfig), packagedHeader)
+	reads := ours || c.usesContainerd() && strings.Contains(c.text(ctx, containerdConfig), hostsDir)
+	if len(s.Registries) > 0 && !reads {
+		return nil, phases.CodeUnsafe.Fault("the container runtime does not read "+hostsDir+", so registries would have no effect", nil,
+			"in "+containerdConfig+", in the table that ends with registry, set: config_path = '"+hostsDir+"'", "then: systemctl restart containerd")
+	}
+	var fallback []string
+	if s.RegistryMirror != "" {
+		fallback = []string{s.RegistryMirror}
+	}
+	var hosts []configFile
+	for _, r := range s.Registries {
+		if r.CA != "" {
+			files = append(files, configFile{path.Join(hostsDir, r.Name, caName), r.CA, 0o644})
+		}
+		if len(r.Mirrors) == 0 && hostOf(s.RegistryMirror) != r.Name { // containerd then ignores defaultHost
+			r.Mirrors = fallback
+		}
+		hosts = append(hosts, c.hostsFile(r))
+	}
+	if f := c.hostsFile(nodeinfo.Registry{Name: defaultHost, Mirrors: fallback}); fallback != nil && c.managesMirror(ctx, ours, f) {
+		hosts = append(hosts, f)
+	}
+	for _, f := range hosts {
+		if have := c.text(ctx, f.path); have != "" && !strings.HasPrefix(have, header) && !strings.HasPrefix(have, settingsHeader) {
+			return nil, phases.CodeUnsafe.Fault(f.path+" has other settings already", nil, "remove that file, or the registry from the cluster's file")
+		}
+	}
+	return append(files, hosts...), nil
+}
+
+// managesMirror leaves the mirror of all registries to the user of another runtime, and to one who
+// has edited what node prepare wrote.
+func (c *Configuration) managesMirror(ctx context.Context, ours bool, f configFile) bool {
+	have, simple := c.text(ctx, f.path), len(c.Settings.Registries) == 0
+	edited := strings.Count(have, "\n") != 3 || !strings.HasPrefix(have, header)
+	switch {
+	case !simple || slices.Contains(c.Record.RegistryFiles, f.path):
+		return true
+	case ours && (have == "" || !edited):
+		return true
+	case !strings.Contains(have, fmt.Sprintf("%q", c.Settings.RegistryMirror)):
+		const note = "software.registryMirror is not applied, because the container runtime keeps its own configuration"
+		if !slices.Contains(c.Notes, note) {
+			c.Notes = append(c.Notes, note)
+		}
+	}
+	return false
+}
+
+func hostOf(server string) string {
+	u, err := url.Parse(server)
+	if err != nil {
+		return ""
+	}
+	return u.Host
+}
+
+// hostsFile relies on Settings.Validate: for ASCII, Go's quoting is that of TOML.
+func (c *Configuration) hostsFile(r nodeinfo.Registry) configFile {
+	access := func(r nodeinfo.Registry, indent, table string) (text string) {
+		if r.CA != "" {
+			text = fmt.Sprintf("%sca = %q\n", indent, path.Join(hostsDir, r.Name, caName))
+		}
+		if r.Login != "" { // which containerd also sends to the registry's token server
+			text += fmt.Sprintf("[%sheader]\n  Authorization = %q\n", table, "Basic "+base64.StdEncoding.EncodeToString([]byte(r.Login)))
+		}
+		return text
+	}
+	f := configFile{path.Join(hostsDir, r.Name, "hosts.toml"), settingsHeader + access(r, "", ""), 0o600}
+	if r.Name == defaultHost { // as node prepare writes it
+		f.text = header
+	}
+	for _, mirror := range r.Mirrors {
+		f.text += fmt.Sprintf(mirrorTable, mirror) + access(c.Settings.Registry(hostOf(mirror)), "  ", fmt.Sprintf("host.%q.", mirror))
+	}
+	return f
+}
+
+// registryChanges returns the wanted files, and without a text the recorded ones that are not.
+func (c *Configuration) registryChanges(ctx context.Context) (wanted, obsolete []configFile, err error) {
+	wanted, err = c.hostsFiles(ctx)
+	for _, file := range slices.Backward(c.Record.RegistryFiles) {
+		if strings.HasPrefix(file, hostsDir+"/") && !slices.ContainsFunc(wanted, func(f configFile) bool { return f.path == file }) {
+			obsolete = append(obsolete, configFile{path: file})
+		}
+	}
+	return wanted, obsolete, err
+}
+
+func (c *Configuration) registryDifferences(ctx context.Context) (list []string, _ error) {
+	wanted, obsolete, err := c.registryChanges(ctx)
+	for _, f := range append(c.outdated(ctx, wanted), obsolete...) {
+		name := strings.Replace("registry "+path.Base(path.Dir(f.path)), defaultHost, "mirror", 1)
+		if !slices.Contains(list, name) {
+			list = append(list, name)
+		}
+	}
+	return list, err
+}
+
+// OwnRegistries adds the wanted files to Record, also those that are right already.
+func (c *Configuration) OwnRegistries(ctx context.Context) error {
+	wanted, err := c.hostsFiles(ctx)
+	for _, f := range wanted {
+		if !slices.Contains(c.Record.RegistryFiles, f.path) {
+			c.Record.RegistryFiles = append(c.Record.RegistryFiles, f.path)
+		}
+	}
+	return err
+}
+
+func (c *Configuration) applyRegistries(ctx context.Context) error {
+	wanted, obsolete, err := c.registryChanges(ctx)
+	if err != nil {
+		return err
+	}
+	if err := c.sync(ctx, append(wanted, obsolete...)...); err != nil {
+		return err
+	}
+	for _, f := range obsolete {
+		// Even an empty directory would hide defaultHost.
+		if dir, err := c.Host.Stat(ctx, path.Dir(f.path)); err == nil && len(dir.Names) == 0 {
+			if err := c.Host.Remove(ctx, path.Dir(f.path)); err != nil {
+				return err
+			}
+		}
+		c.Record.RegistryFiles = slices.DeleteFunc(c.Record.RegistryFiles, func(file string) bool { return file == f.path })
+	}
+	return c.Save(ctx)
+}
