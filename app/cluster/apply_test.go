@@ -152,9 +152,7 @@ func TestDifferencesThatStayAreNamed(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0)
 		s.edit("- {name: worker-1, address: 10.0.0.21}\n", "")
-		s.edit("name: cp-2,", "name: cp-2, nodeRegistration: {taints: [{key: gpu, effect: NoSchedule}], "+
-			"kubeletExtraArgs: [{name: v, value: '4'}]},")
-		s.apply().exits(0, "does not list them: worker-1", "cp-2 lacks the taint gpu:NoSchedule", "flag --v").unchanged()
+		s.apply().exits(0, "does not list them: worker-1").unchanged()
 	})
 }
 

@@ -5,7 +5,10 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"regexp"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -14,6 +17,7 @@ import (
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/port/download"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/prepare"
@@ -37,8 +41,12 @@ type Bundled struct {
 
 // Text writes the result for people.
 func (r *Bundled) Text(w io.Writer) error {
-	_, err := fmt.Fprintf(w, "%s has %d release files and %d images, for Kubernetes %s on %s.\n",
-		r.File, r.Files, r.Images, strings.Join(r.Versions, ", "), strings.Join(r.Archs, " and "))
+	charts := ""
+	if r.Charts > 0 {
+		charts = fmt.Sprintf(", %d charts", r.Charts)
+	}
+	_, err := fmt.Fprintf(w, "%s has %d release files%s and %d images, for Kubernetes %s on %s.\n",
+		r.File, r.Files, charts, r.Images, strings.Join(r.Versions, ", "), strings.Join(r.Archs, " and "))
 	return err
 }
 
@@ -61,6 +69,12 @@ func Bundle(ctx context.Context, s *Spec, in BundleInput, notify func(phases.Eve
 			o.Releases.Checksums = string(textfile.Decode(f.Content))
 		}
 	}
+	scratch, err := os.MkdirTemp("", "hactl-bundle-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.RemoveAll(scratch) }()
+	o.Render = renderer(*o.Releases, local, scratch, s.Cluster.Version)
 	r := &Bundled{File: in.File}
 	return r, phases.Run(ctx, []phases.Phase[Bundled]{{
 		Name: "download", Title: "download and verify release files and images",
@@ -71,6 +85,23 @@ func Bundle(ctx context.Context, s *Spec, in BundleInput, notify func(phases.Eve
 			})
 		},
 	}}, r, phases.Options{Notify: notify})
+}
+
+// renderer returns bundle.Order.Render, which runs the hosts' version of helm in a directory of
+// this machine.
+func renderer(helm prepare.Task, local host.Host, dir, version string) func(context.Context, *spec.Chart, []byte) ([]byte, error) {
+	helm.Host, helm.Arch = local, runtime.GOARCH
+	return func(ctx context.Context, c *spec.Chart, archive []byte) ([]byte, error) {
+		program, err := helm.InstallHelm(ctx, runtime.GOOS, dir)
+		if err != nil {
+			return nil, err
+		}
+		t := chart.Task{Host: local, Name: c.Name, Namespace: c.Namespace, Archive: filepath.Join(dir, "chart.tgz"), Values: c.Values}
+		if err := local.WriteFile(ctx, t.Archive, archive, 0o600); err != nil {
+			return nil, err
+		}
+		return t.Render(ctx, program, dir, version)
+	}
 }
 
 var releaseVersion = regexp.MustCompile(`^v\d+\.\d+\.\d+(-[\w.]+)?$`)
@@ -88,10 +119,11 @@ func checkOrder(o bundle.Order) error {
 
 // UseBundle verifies a bundle, and makes the hosts get their software from it until done is called.
 func (in *Input) UseBundle(ctx context.Context, file string) (done func(), err error) {
-	if err := bundle.Redirect(in.Spec); err != nil {
+	if in.bundle, err = bundle.Open(ctx, file); err != nil {
 		return nil, err
 	}
-	if in.bundle, err = bundle.Open(ctx, file); err != nil {
+	if err := in.bundle.Redirect(in.Spec); err != nil {
+		in.bundle.Close()
 		return nil, err
 	}
 	return in.bundle.Close, nil

@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/registry"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/remote/ssh"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -57,7 +58,7 @@ func Load(source, dir string, data []byte) (*Spec, error) { return spec.Load(sou
 // run this one.
 func OverSSH(o SSHOptions, binaries []string, notify func(Event)) (Access, error) {
 	found, err := fleet.FindBinaries(binaries)
-	return Access{Dialer: ssh.New(o), Binary: found.For, Notify: notify}, err
+	return Access{Dialer: ssh.New(o), Binary: found.WithNeighbors(), Notify: notify}, err
 }
 
 // connect opens the sessions with the hosts that Limit leaves.
@@ -185,10 +186,35 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 	if err == nil && in.bundle != nil {
 		err = in.bundle.Supply(p, in.Spec, state)
 	}
+	if err == nil {
+		err = in.fetchCharts(ctx, p)
+	}
 	if err != nil {
 		return nil, err
 	}
 	return &Result{Plan: *p}, nil
+}
+
+// fetchCharts gives a plan the archives that it installs, so that a missing one is found before any
+// change, and a plan without charts needs no registry.
+func (in Input) fetchCharts(ctx context.Context, p *plan.Plan) (err error) {
+	fetch := registry.New(in.Spec).Chart
+	if in.bundle != nil {
+		fetch = in.bundle.Chart
+	}
+	for _, stage := range p.Stages {
+		for _, t := range stage.Tasks {
+			for i, s := range t.Steps {
+				if s.Chart == nil {
+					continue
+				}
+				if t.Steps[i].Input, err = fetch(ctx, s.Chart); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
 }
 
 // operator names this run for other operators.

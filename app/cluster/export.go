@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/export"
@@ -39,6 +40,7 @@ func ExportAnsible(ctx context.Context, in Input, dir string) (_ *Exported, err 
 	if err := errors.Join(err, checkNew(dir)); err != nil {
 		return nil, err
 	}
+	in.warnOfOmitted()
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -56,6 +58,12 @@ func ExportAnsible(ctx context.Context, in Input, dir string) (_ *Exported, err 
 		}
 	}
 	return &Exported{filepath.Join(dir, "inventory.yaml"), filepath.Join(dir, "workers.yaml")}, in.copyBinaries(ctx, dir)
+}
+
+func (in Input) warnOfOmitted() {
+	if fields := export.Omitted(in.Spec); len(fields) > 0 {
+		in.Access.Notify(Event{Kind: phases.Warning, At: time.Now(), Host: "export", Reason: "leaves out " + strings.Join(fields, ", ") + ": set those with your engine"})
+	}
 }
 
 func (in Input) copyBinaries(ctx context.Context, dir string) error {
@@ -117,6 +125,7 @@ func ExportCloudInit(ctx context.Context, in Input, c CloudInitInput) (string, e
 	if err != nil {
 		return "", err
 	}
+	in.warnOfOmitted()
 	for _, file := range in.Spec.FilesOf(spec.Host{Role: spec.Worker}) {
 		f.Notify(Event{Kind: phases.Warning, Host: "user data", Reason: "contains " + file.From + ", readable on each machine"})
 	}

@@ -164,6 +164,9 @@ func (s *strict) structure(n *yaml.Node, v reflect.Value, at location) {
 			s.unknown(e.Key, v.Type(), fields, at)
 			continue
 		}
+		if embedded := v.Field(f.Index[0]); len(f.Index) > 1 && embedded.Kind() == reflect.Pointer && embedded.IsNil() {
+			embedded.Set(reflect.New(embedded.Type().Elem()))
+		}
 		s.value(e.Value, v.FieldByIndex(f.Index), at.child(f.Name, document.ValueUse(!f.Secret)))
 	}
 }

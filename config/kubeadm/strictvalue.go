@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config/kubeadm/document"
+	"github.com/hactl/hactl/config/kubeadm/wire"
 )
 
 func (s *strict) scalar(n *yaml.Node, v reflect.Value, at location) {
@@ -118,8 +119,8 @@ func (s *strict) plain(n *yaml.Node, at location) any {
 	switch n = document.Resolve(n); n.Kind {
 	case yaml.MappingNode:
 		m := map[string]any{}
-		for _, e := range document.Entries(n) {
-			if !s.spend(e.Key, at, len(e.Key.Value)) {
+		for _, e := range s.unique(n, at) {
+			if s.full {
 				return nil
 			}
 			m[e.Key.Value] = s.plain(e.Value, at)
@@ -156,6 +157,8 @@ func expectation(t reflect.Type) string {
 	switch {
 	case t == reflect.TypeFor[metav1.Time]():
 		return "a time such as 2026-12-31T23:59:59Z"
+	case t == reflect.TypeFor[wire.SysctlValue]():
+		return "a whole number or a string"
 	case t.Kind() == reflect.String:
 		return "a string"
 	case t.Kind() == reflect.Bool:

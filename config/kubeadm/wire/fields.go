@@ -40,7 +40,8 @@ func FieldsOf(t reflect.Type) []Field {
 		sf := t.Field(i)
 		name, options, _ := strings.Cut(sf.Tag.Get("json"), ",")
 		if sf.Anonymous && name == "" {
-			for _, f := range FieldsOf(sf.Type) {
+			embedded, _ := nested(sf.Type)
+			for _, f := range FieldsOf(embedded) {
 				f.Index = append([]int{i}, f.Index...)
 				list = append(list, f)
 			}

@@ -18,6 +18,14 @@ type (
 		Files          []HostFile          `json:"files,omitempty"`
 		MaxUnavailable *intstr.IntOrString `json:"maxUnavailable,omitempty"`
 		Hosts          []Host              `json:"hosts"`
+
+		Machine    `json:",inline"`
+		Roles      Roles      `json:"roles,omitzero"`
+		RunPods    *bool      `json:"runPodsOnControlPlanes,omitempty"`
+		Charts     []Chart    `json:"charts,omitempty"`
+		Registries []Registry `json:"registries,omitempty"`
+		Proxy      *HTTPProxy `json:"proxy,omitempty"`
+		Snapshots  *Snapshots `json:"snapshots,omitempty"`
 	}
 
 	SSH struct {
@@ -30,6 +38,10 @@ type (
 		RegistryMirror string   `json:"registryMirror,omitempty" secret:"true"`
 		ChecksumFile   string   `json:"checksumFile,omitempty"`
 		Images         []string `json:"images,omitempty"`
+		Containerd     string   `json:"containerd,omitempty"`
+		Runc           string   `json:"runc,omitempty"`
+		CNIPlugins     string   `json:"cniPlugins,omitempty"`
+		Flannel        string   `json:"flannel,omitempty"`
 	}
 
 	Keepalived struct {
@@ -42,6 +54,7 @@ type (
 		From string `json:"from"`
 		To   string `json:"to"`
 		Role string `json:"role,omitempty"`
+		Mode string `json:"mode,omitempty"`
 	}
 
 	Host struct {
@@ -51,6 +64,8 @@ type (
 		SSH     string            `json:"ssh,omitempty"`
 		Absent  bool              `json:"absent,omitempty"`
 		Node    *HostRegistration `json:"nodeRegistration,omitempty"`
+
+		*HostSettings `json:",inline"` // a pointer, so that hosts can be compared with ==
 	}
 
 	HostRegistration struct {

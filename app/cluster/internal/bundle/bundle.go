@@ -17,6 +17,7 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/chart"
 )
 
 const (
@@ -36,6 +37,8 @@ type index struct {
 	Files map[string]v1.Hash `json:"files"`
 	// Images are by architecture and name.
 	Images map[string]map[string]image `json:"images"`
+	// Charts are by their origins.
+	Charts map[string]storedChart `json:"charts,omitempty"`
 }
 
 type image struct {
@@ -89,6 +92,11 @@ func (b *Bundle) verify(ctx context.Context) error {
 	for name, sum := range b.Files {
 		if b.blobs[sum.Hex] == nil {
 			return errors.New("it lacks " + phases.Foreign(name))
+		}
+	}
+	for origin, c := range b.Charts {
+		if f := b.blobs[c.Archive.Hex]; f == nil || f.UncompressedSize64 > chart.MaxArchive {
+			return errors.New("it lacks the chart " + phases.Foreign(origin))
 		}
 	}
 	for _, images := range b.Images {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/prepare"
@@ -18,6 +19,8 @@ type Demand struct {
 	// From is the cluster's version now. A New host joins at that version.
 	From string
 	New  bool
+	// OnlyHelm says that the host installs charts, and needs nothing else.
+	OnlyHelm bool
 }
 
 // needs is the software for a Demand. Images are as the runtime names them.
@@ -27,10 +30,21 @@ type needs struct {
 }
 
 func needsOf(s *spec.Spec, d Demand) (n needs, err error) {
+	named := prepare.Task{Arch: d.Arch, Versions: s.Versions}
+	var tools []prepare.File
+	if d.Role == spec.ControlPlane && len(s.Charts) > 0 {
+		tools = append(tools, named.HelmFile())
+	}
+	if d.OnlyHelm {
+		return needs{files: tools}, nil
+	}
+	if d.Role.IsNode() && !d.New {
+		tools = append(tools, named.UpdateFiles()...)
+	}
 	for i, version := range way(d.From, s.Cluster.Version) {
 		c := s.Cluster
 		c.SetVersion(version)
-		t := prepare.Task{Role: prepare.Role(d.Role), Arch: d.Arch, Cluster: &c}
+		t := prepare.Task{Role: prepare.Role(d.Role), Arch: d.Arch, Cluster: &c, Versions: s.Versions}
 		switch {
 		case i == 0 && d.New:
 			n.files = t.Files()
@@ -42,17 +56,17 @@ func needsOf(s *spec.Spec, d Demand) (n needs, err error) {
 		}
 		n.images = slices.Concat(n.images, imagesOf(&c, d.Role), etcdOnTheWay(c, d.Role))
 	}
-	if !d.Role.IsNode() {
+	if n.files = append(n.files, tools...); !d.Role.IsNode() {
 		return needs{files: n.files}, nil
 	}
 	if s.PodNetwork != "" {
-		n.images = append(n.images, podnetwork.Image(&s.Cluster))
+		n.images = append(n.images, podnetwork.ImageAt(&s.Cluster, s.Versions[nodeinfo.Flannel]))
 	}
-	named, err := manifestImages(s.Manifests)
+	listed, err := manifestImages(s.AllManifests())
 	if err != nil {
 		return n, err
 	}
-	n.images, err = canonical(slices.Concat(n.images, named, s.Software.Images))
+	n.images, err = canonical(slices.Concat(n.images, listed, s.Software.Images))
 	return n, err
 }
 

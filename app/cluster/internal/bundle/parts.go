@@ -32,7 +32,7 @@ func (b *Bundle) parts(s *spec.Spec, d Demand) (list []plan.Part, _ error) {
 	now := s.Cluster
 	now.SetVersion(d.From)
 	for _, f := range (prepare.Task{Arch: d.Arch, Cluster: &now}).ForUpgrade().Files() {
-		if _, has := b.Files[f.Name]; has && !d.New && d.From != s.Cluster.Version {
+		if _, has := b.Files[f.Name]; has && !d.New && !d.OnlyHelm && d.From != s.Cluster.Version {
 			n.files = append(n.files, f)
 		}
 	}

@@ -3,23 +3,19 @@ package bundle
 import (
 	"context"
 	"errors"
-	"net"
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
 
-	"github.com/google/go-containerregistry/pkg/authn"
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/remote"
+
+	"github.com/hactl/hactl/app/cluster/internal/registry"
 )
 
-// silenceLimit is how long a registry may send nothing.
-const silenceLimit = time.Minute
-
 // pull returns an image whose layers are downloaded, and verified, as they are read.
-func pull(ctx context.Context, image, arch, mirror string) (v1.Image, error) {
+func pull(ctx context.Context, client *registry.Client, image, arch, mirror string) (v1.Image, error) {
 	via, err := url.Parse(mirror)
 	if err != nil {
 		return nil, err
@@ -36,9 +32,8 @@ func pull(ctx context.Context, image, arch, mirror string) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	network := &http.Transport{Proxy: http.ProxyFromEnvironment, DialContext: dial}
-	img, err := remote.Image(ref, remote.WithContext(ctx), remote.WithTransport(transport{network, via, origin}),
-		remote.WithAuthFromKeychain(authn.DefaultKeychain), remote.WithPlatform(v1.Platform{OS: "linux", Architecture: arch}))
+	img, err := remote.Image(ref, remote.WithContext(ctx), remote.WithTransport(transport{client, via, origin}),
+		remote.WithAuthFromKeychain(client), remote.WithPlatform(v1.Platform{OS: "linux", Architecture: arch}))
 	if err != nil {
 		return nil, err
 	}
@@ -56,7 +51,7 @@ func pullFix(err error) string {
 	if strings.Contains(err.Error(), "is a private or link-local address") {
 		return "let the registry name its token server by a DNS name, not by a private IP address"
 	}
-	return "check its name; a private registry needs a login in ~/.docker/config.json"
+	return "check its name; a private registry needs an entry in registries, or a login in ~/.docker/config.json"
 }
 
 // transport asks a mirror as containerd does. It refuses plain HTTP elsewhere, to which the
@@ -82,22 +77,4 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, errors.New("only a registry mirror may use plain HTTP")
 	}
 	return t.network.RoundTrip(r)
-}
-
-func dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := (&net.Dialer{Timeout: silenceLimit}).DialContext(ctx, network, address)
-	if err != nil {
-		return nil, err
-	}
-	return watchedConn{conn}, nil
-}
-
-// watchedConn fails a read after silenceLimit.
-type watchedConn struct{ net.Conn }
-
-func (c watchedConn) Read(p []byte) (int, error) {
-	if err := c.SetReadDeadline(time.Now().Add(silenceLimit)); err != nil {
-		return 0, err
-	}
-	return c.Conn.Read(p)
 }

@@ -5,6 +5,9 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/hactl/hactl/app/cluster/internal/registry"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
 )
 
 func TestMirrorLearnsTheRegistry(t *testing.T) {
@@ -17,7 +20,7 @@ func TestMirrorLearnsTheRegistry(t *testing.T) {
 		}
 	}))
 	defer mirror.Close()
-	if _, err := pull(t.Context(), "registry.k8s.io/pause:3.10", "amd64", mirror.URL); err == nil || len(asked) == 0 {
+	if _, err := pull(t.Context(), registry.New(&spec.Spec{}), "registry.k8s.io/pause:3.10", "amd64", mirror.URL); err == nil || len(asked) == 0 {
 		t.Fatalf("the mirror was not asked: %v", err)
 	}
 	if got, want := <-asked, "/v2/pause/manifests/3.10?ns=registry.k8s.io"; got != want {
@@ -34,7 +37,7 @@ func TestPrivateTokenServerIsNamed(t *testing.T) {
 		w.WriteHeader(http.StatusUnauthorized)
 	}))
 	defer mirror.Close()
-	if _, err := pull(t.Context(), "registry.k8s.io/pause:3.10", "amd64", mirror.URL); err == nil || !strings.Contains(pullFix(err), "DNS name") {
+	if _, err := pull(t.Context(), registry.New(&spec.Spec{}), "registry.k8s.io/pause:3.10", "amd64", mirror.URL); err == nil || !strings.Contains(pullFix(err), "DNS name") {
 		t.Errorf("the advice blames the login: %v", err)
 	}
 }

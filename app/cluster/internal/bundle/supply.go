@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
 )
 
 const (
@@ -21,8 +22,15 @@ const (
 )
 
 // Redirect makes the plans for a description take their software from where Supply puts it.
-func Redirect(s *spec.Spec) error {
+func (b *Bundle) Redirect(s *spec.Spec) error {
 	s.Software.Mirror = hostDir
+	for _, c := range s.Charts {
+		stored, has := b.Charts[c.Origin()]
+		if !has {
+			return phases.CodePreflight.Fault(s.Place(&c)+": the bundle lacks this chart", nil, "make a new one from this file: hactl cluster bundle FILE")
+		}
+		s.Software.Images = append(s.Software.Images, stored.Images...)
+	}
 	for _, role := range []spec.Role{spec.ControlPlane, spec.Worker} {
 		n, err := needsOf(s, Demand{Role: role, From: s.Cluster.Version})
 		if err != nil {
@@ -43,11 +51,11 @@ func (b *Bundle) Supply(p *plan.Plan, s *spec.Spec, state *plan.State) error {
 	shared := map[Demand][]plan.Part{}
 	var problems failure.List
 	for _, h := range s.Present(spec.ControlPlane, spec.Worker, spec.Etcd) {
-		isNew, uses := users[h.Name]
+		d, uses := users[h.Name]
 		if !uses {
 			continue
 		}
-		d := Demand{Role: h.Role, Arch: state.Hosts[h.Name].Arch, From: from, New: isNew}
+		d.Role, d.Arch, d.From = h.Role, state.Hosts[h.Name].Arch, from
 		if shared[d] == nil {
 			parts, err := b.parts(s, d)
 			problems.Add(h.Name, err)
@@ -55,7 +63,7 @@ func (b *Bundle) Supply(p *plan.Plan, s *spec.Spec, state *plan.State) error {
 		}
 		run := func(argv ...string) plan.Step { return plan.Step{Host: h.Name, Action: plan.Run, Command: argv} }
 		steps := []plan.Step{{Host: h.Name, Action: plan.Load, Path: hostDir, Parts: shared[d]}}
-		if !isNew { // otherwise that is part of node prepare
+		if !d.New && !d.OnlyHelm { // otherwise that is part of node prepare
 			steps = append(steps, run("hactl", "node", "prepare", "phase", "images",
 				"--kubernetes-version", s.Cluster.Version, "--mirror", hostDir))
 		}
@@ -73,20 +81,25 @@ func (b *Bundle) Supply(p *plan.Plan, s *spec.Spec, state *plan.State) error {
 	return problems.Err()
 }
 
-// softwareUsers returns the hosts that need something, and whether they are prepared as new ones.
-func softwareUsers(p *plan.Plan) map[string]bool {
-	isNew := map[string]bool{}
+// softwareUsers returns the hosts that need something, each with New and OnlyHelm.
+func softwareUsers(p *plan.Plan) map[string]Demand {
+	users := map[string]Demand{}
 	for _, stage := range p.Stages {
 		for _, t := range stage.Tasks {
 			for _, s := range t.Steps {
-				title := s.Title()
-				if prepares := title == "node prepare"; prepares || strings.HasPrefix(title, "upgrade ") || s.Path == imageList {
-					isNew[s.Host] = isNew[s.Host] || prepares
+				d, known := users[s.Host]
+				switch title := s.Title(); {
+				case title == "node prepare":
+					users[s.Host] = Demand{New: true}
+				case strings.HasPrefix(title, "upgrade "), strings.HasPrefix(title, "node update "), s.Path == imageList:
+					users[s.Host] = Demand{New: d.New}
+				case strings.HasPrefix(title, "node chart ") && !known:
+					users[s.Host] = Demand{OnlyHelm: true}
 				}
 			}
 		}
 	}
-	return isNew
+	return users
 }
 
 func presentVersion(s *spec.Spec, state *plan.State) (version string) {

@@ -7,10 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 	"github.com/google/go-containerregistry/pkg/v1/partial"
 
+	"github.com/hactl/hactl/app/cluster/internal/registry"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/prepare"
@@ -24,8 +27,10 @@ type Order struct {
 	From string
 	// Releases has its Source and Checksums set.
 	Releases *prepare.Task
-	// RegistryMirror, if set, is the only registry that is asked.
+	// RegistryMirror, if set, is asked instead of the images' own registries.
 	RegistryMirror string
+	// Render returns the manifest that helm makes of a chart.
+	Render func(ctx context.Context, c *spec.Chart, archive []byte) ([]byte, error)
 }
 
 // Contents says what a bundle has.
@@ -34,6 +39,7 @@ type Contents struct {
 	Archs    []string `json:"architectures"`
 	Files    int      `json:"files"`
 	Images   int      `json:"images"`
+	Charts   int      `json:"charts,omitempty"`
 }
 
 type writer struct {
@@ -41,13 +47,17 @@ type writer struct {
 	index
 	archive *zip.Writer
 	written map[v1.Hash]bool
+	client  *registry.Client
 }
 
 // Write downloads and verifies what hosts of all roles need. After an error, w has no valid bundle.
 func Write(ctx context.Context, to io.Writer, o Order) (Contents, error) {
-	w := &writer{Order: o, archive: zip.NewWriter(to), written: map[v1.Hash]bool{}}
+	w := &writer{Order: o, archive: zip.NewWriter(to), written: map[v1.Hash]bool{}, client: registry.New(o.Spec)}
 	w.index = index{Format: format, Files: map[string]v1.Hash{}, Images: map[string]map[string]image{}}
-	c := Contents{Versions: way(o.From, o.Spec.Cluster.Version), Archs: o.Archs}
+	c := Contents{Versions: way(o.From, o.Spec.Cluster.Version), Archs: o.Archs, Charts: len(o.Spec.Charts)}
+	if err := w.addCharts(ctx); err != nil {
+		return c, err
+	}
 	for _, arch := range o.Archs {
 		w.Images[arch] = map[string]image{}
 		for _, d := range o.demands(arch) {
@@ -111,7 +121,7 @@ func (w *writer) addImage(ctx context.Context, name, arch string) error {
 		return nil
 	}
 	phases.Report(ctx, "downloading "+name+" for "+arch)
-	img, err := pull(ctx, name, arch, w.RegistryMirror)
+	img, err := w.find(ctx, name, arch)
 	if err != nil {
 		return err
 	}
@@ -139,6 +149,28 @@ func (w *writer) addImage(ctx context.Context, name, arch string) error {
 		}
 		return err
 	})
+}
+
+// find asks for the image of a registry that the file lists as the hosts do: its mirrors in turn, and
+// then itself. A mirror that only this command was given replaces all of them.
+func (w *writer) find(ctx context.Context, name, arch string) (v1.Image, error) {
+	origin, _, _ := strings.Cut(name, "/")
+	mirrors := []string{w.RegistryMirror}
+	if r := w.Spec.Registry(origin); r.Name != "" && w.RegistryMirror == w.Spec.Software.RegistryMirror {
+		if len(r.Mirrors) > 0 {
+			mirrors = r.Mirrors
+		}
+		mirrors = slices.Compact(slices.Concat(mirrors, []string{""}))
+	}
+	var failures []error
+	for _, mirror := range mirrors {
+		img, err := pull(ctx, w.client, name, arch, mirror)
+		if err == nil {
+			return img, nil
+		}
+		failures = append(failures, err)
+	}
+	return nil, errors.Join(failures...)
 }
 
 func (w *writer) addLayer(img v1.Image, part v1.Descriptor) error {

@@ -16,8 +16,12 @@ import (
 
 var changes = commands{
 	"node prepare":            (*process).prepare,
+	"node configure":          (*process).configure,
 	"init":                    (*process).initialize,
-	"init phase pod-network":  always(func(p *process) { p.objects[flannel] = true }),
+	"init phase pod-network":  always((*process).installFlannel),
+	"node update":             (*process).update,
+	"node chart":              (*process).installChart,
+	"etcd snapshot schedule":  always((*process).schedule),
 	"join":                    (*process).join,
 	"token create":            (*process).createToken,
 	"token delete":            (*process).deleteToken,

@@ -87,7 +87,7 @@ func (l *link) Put(_ context.Context, f remote.File) error {
 	case err != nil || Sum(string(content)) != f.SHA256:
 		return errors.New("the content arrived damaged")
 	}
-	l.machine.Disk[f.Path] = string(content)
+	l.machine.Disk[f.Path], l.machine.Modes[f.Path] = string(content), fmt.Sprintf("%04o", f.Mode)
 	return nil
 }
 

@@ -37,6 +37,7 @@ func (p *process) prepare() error {
 	docs, err := kubeadm.Load("standard input", p.stdin)
 	if err == nil {
 		p.m.prepared = true
+		p.installSoftware()
 		p.m.EtcdVersion, _, _ = strings.Cut(docs.Init.Cluster.EtcdTag(), "-")
 		p.m.Kubelet.Installed = cmp.Or(p.m.Kubelet.Installed, docs.Init.Cluster.Version)
 	}
@@ -52,12 +53,16 @@ func (p *process) initialize() error {
 	case p.m.Journal == "init":
 	case len(p.Members) > 0 && external == nil:
 		panic("a second cluster is created on " + p.m.Hostname)
+	case docs.Init.Cluster.Datastore != nil: // it counts as an etcd of one member
+		p.etcdID = p.newID()
+		p.addMember()
 	case external != nil && (p.m.Disk[external.KeyFile] == "" || p.MayFail() < 0):
 		return refusal("the external etcd cannot be used")
 	case external == nil:
 		p.etcdID = p.newID()
 	}
 	p.Config, p.m.Journal, p.founder, p.created = &docs.Init.Cluster, "init", p.m.Addresses[0], time.Now()
+	p.m.patches = docs.Init.PatchesDir
 	return p.register(docs.Init.Node, nodeinfo.ControlPlane)
 }
 
@@ -68,7 +73,8 @@ func (p *process) register(n config.Node, role nodeinfo.Role) error {
 	m := p.m
 	m.Role, m.NodeName, m.CACertHash, m.Unfinished = role, n.Name, p.ca, false
 	m.Kubelet.Running = m.Kubelet.Installed
-	p.Nodes[n.Name] = &Node{registration: n, controlPlane: role == nodeinfo.ControlPlane, Created: time.Now()}
+	p.Nodes[n.Name] = &Node{controlPlane: role == nodeinfo.ControlPlane, Created: time.Now()}
+	p.startKubelet(n)
 	if p.follow(); role == nodeinfo.ControlPlane {
 		p.planes[m.Addresses[0]] = true
 		m.APIServerVersion = p.Config.Version
@@ -90,6 +96,7 @@ func (p *process) join() error {
 		return err
 	}
 	j := docs.Join
+	p.m.patches = j.PatchesDir
 	id, _, _ := config.SplitToken(j.Discovery.Token.Token)
 	switch {
 	case p.Tokens[id] == "" || !slices.Contains(j.Discovery.Token.CACertHashes, p.ca):
@@ -134,7 +141,7 @@ func (p *process) reset() error {
 	}
 	m.Role, m.CACertHash, m.Journal, m.APIServerVersion, m.Kubelet.Running = nodeinfo.None, "", "", "", ""
 	m.Kubelet.Server, m.Cluster, m.Unfinished, m.MemberDown = "", nodeinfo.Cluster{}, false, false
-	m.Etcd, m.stopped, m.ResumePending = nodeinfo.Etcd{}, false, false
+	m.Etcd, m.stopped, m.ResumePending, m.Snapshots = nodeinfo.Etcd{}, false, false, nil
 	if p.Config == nil || p.Config.Etcd.External == nil { // whose credentials stay
 		p.remove("/etc/kubernetes/pki")
 	}

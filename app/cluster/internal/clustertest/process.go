@@ -131,6 +131,8 @@ func (p *process) tool() (out string, ok bool) {
 		return p.kubectl()
 	case "ln":
 		disk[last], p.m.Hactl = disk[p.argv[2]], nodeinfo.Build{}
+	case "chmod":
+		p.m.Modes[last] = p.argv[1]
 	case "find":
 		p.remove("/usr/local/bin/.hactl-")
 	case "rm":
@@ -164,13 +166,27 @@ func (p *process) remove(prefixes ...string) {
 func (p *process) kubectl() (string, bool) {
 	var out strings.Builder
 	switch {
+	case strings.Contains(string(p.stdin), `"hactl-node-marks"`):
+		var record corev1.ConfigMap
+		if p.record(); json.Unmarshal(p.stdin, &record) != nil {
+			return "", false
+		}
+		p.Marks = encode(record.Data)
+	case p.has("configmap"):
+		out.WriteString(p.Marks)
 	case p.has("diff"):
 		return "", p.objects[string(p.stdin)]
 	case p.has("apply"):
 		p.record()
 		p.objects[string(p.stdin)] = true
 	case p.has("daemonset") && p.objects[flannel]:
-		out.WriteString("daemonset.apps/hactl-flannel\n")
+		out.WriteString("ghcr.io/flannel-io/flannel:" + p.Flannel + " ")
+	case p.argv[1] == "label", p.argv[1] == "taint":
+		return "", p.mark()
+	case p.has("secrets"):
+		out.WriteString(p.listReleases())
+	case p.has("rollout"), p.has("wait"):
+		p.record()
 	case p.has("namespace"):
 		out.WriteString(p.created.UTC().Format(time.RFC3339))
 	case strings.Contains(p.line(), "creationTimestamp"):
@@ -179,8 +195,8 @@ func (p *process) kubectl() (string, bool) {
 		}
 	case p.has("nodes"):
 		for name, n := range p.Nodes {
-			spec := corev1.NodeSpec{Taints: n.registration.Taints, Unschedulable: n.Drained}
-			fmt.Fprintf(&out, "%q [%s] %s", name, encode(n.Annotations), encode(spec))
+			spec := corev1.NodeSpec{Taints: n.Taints, Unschedulable: n.Drained}
+			fmt.Fprintf(&out, "%q [%s] [%s] %s", name, encode(n.Annotations), encode(n.Labels), encode(spec))
 		}
 	}
 	return out.String(), p.serves(p.m)

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"maps"
+	"net"
 	"slices"
 	"time"
 
@@ -68,6 +69,9 @@ func (p *process) facts() error {
 	if f.Role == nodeinfo.EtcdHost {
 		f.Etcd.Installed, f.EtcdClients = p.m.EtcdVersion, p.etcdClients()
 	}
+	if !p.has("--software") {
+		f.Software = nil
+	}
 	if !p.has("--etcd-log") {
 		f.Etcd.Term, f.Etcd.Index = 0, 0
 	}
@@ -106,7 +110,7 @@ func (p *process) status() error {
 		m := p.Machines[name]
 		n := health.Node{Name: name, Ready: m.runs() && len(p.objects) > 0, Version: m.Kubelet.Running, Address: m.Addresses[0]}
 		if p.Nodes[name].controlPlane {
-			server := health.APIServer{Name: name, URL: "https://" + n.Address + ":6443", State: health.Timeout}
+			server := health.APIServer{Name: name, URL: "https://" + net.JoinHostPort(n.Address, "6443"), State: health.Timeout}
 			if p.serves(m) {
 				server.State = health.OK
 			}

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/check"
@@ -25,6 +27,13 @@ type World struct {
 	// Members are those of etcd, stacked or not.
 	Members map[string]bool
 	Tokens  map[string]string // descriptions by ID
+
+	// Flannel is the version of hactl's own pod network.
+	Flannel string
+	// Releases have the labels of each latest revision, by NAMESPACE/NAME.
+	Releases map[string]map[string]string
+	// Marks is the data of the ConfigMap with the Nodes' labels and taints.
+	Marks string
 
 	// Instant makes commands take no time.
 	Instant bool
@@ -82,6 +91,11 @@ type Machine struct {
 	Breaks     check.Kind
 	ClockAhead time.Duration
 
+	// Settings are those in effect.
+	Settings nodeinfo.Settings
+
+	patches           string
+	previous          map[string]nodeinfo.Program
 	listens           []uint16
 	heard             []reach.Traffic
 	prepared, stopped bool
@@ -94,10 +108,11 @@ type Node struct {
 	Drained     bool
 	Outdated    bool // it has a previous configuration
 	Annotations map[string]string
+	Labels      map[string]string
+	Taints      []corev1.Taint
 	Created     time.Time
 
 	controlPlane bool
-	registration config.Node
 }
 
 // NewWorld returns a world without machines.
@@ -106,7 +121,8 @@ func NewWorld() *World {
 		Machines: map[string]*Machine{}, Nodes: map[string]*Node{}, Members: map[string]bool{}, Tokens: map[string]string{},
 		MostDown: map[nodeinfo.Role]int{}, down: map[nodeinfo.Role]int{},
 		byAddress: map[string]*Machine{}, objects: map[string]bool{},
-		Names: map[string]string{}, planes: map[string]bool{}, fronted: map[config.HostPort]bool{},
+		Releases: map[string]map[string]string{},
+		Names:    map[string]string{}, planes: map[string]bool{}, fronted: map[config.HostPort]bool{},
 		ca: "sha256:" + Sum("the cluster's CA"),
 	}
 }
@@ -127,7 +143,7 @@ func (w *World) changed(change string) {
 // Install adds a bare machine, or wipes one.
 func (w *World) Install(name, address string) {
 	m := &Machine{Disk: map[string]string{}, links: map[*link]bool{}, Facts: nodeinfo.Facts{
-		Hostname: name, Addresses: []string{address}, Arch: "amd64", Role: nodeinfo.None,
+		Hostname: name, Addresses: []string{address}, Arch: "amd64", Role: nodeinfo.None, Modes: map[string]string{},
 		MachineID: w.newID(), BootID: w.newID(), BootTime: time.Now().Add(-time.Hour),
 	}}
 	w.Machines[name], w.byAddress[address] = m, m

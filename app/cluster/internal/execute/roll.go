@@ -1,11 +1,13 @@
 package execute
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -45,13 +47,32 @@ func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
 		tasks = slices.DeleteFunc(slices.Clone(tasks), func(t plan.Task) bool {
 			return slices.ContainsFunc(wave, func(done plan.Task) bool { return done.Host == t.Host })
 		})
-		if next.Role == spec.Worker && len(tasks) > 0 {
+		if (next.Role == spec.Worker || next.Canary) && (len(tasks) > 0 || len(next.Undo) > 0) {
 			if err := x.checkWave(ctx, x.mustReturn(before, wave)); err != nil {
-				return err
+				return x.undo(ctx, wave, err)
 			}
 		}
 	}
 	return nil
+}
+
+// undo takes back a wave after which the check has failed, if its tasks say how.
+func (x *executor) undo(ctx context.Context, wave []plan.Task, failed error) error {
+	if len(wave[0].Undo) == 0 || ctx.Err() != nil {
+		return failed
+	}
+	var steps []plan.Task
+	var hosts []string
+	for _, t := range wave {
+		steps, hosts = append(steps, plan.Task{Host: t.Host, Role: t.Role, Steps: t.Undo}), append(hosts, t.Host)
+	}
+	x.fleet.BeginStage("roll back", len(steps))
+	if err := x.wave(ctx, steps...); err != nil || x.failures.Err() != nil {
+		return cmp.Or(err, failed)
+	}
+	fault := failure.AsFault(failed)
+	fault.What += "; rolled back: " + report.Names(hosts, report.Most)
+	return fault
 }
 
 // nextWorkers returns up to width tasks. Workers that are down already count against
@@ -67,7 +88,7 @@ func (x *executor) nextWorkers(s *health.Status, tasks []plan.Task, width int) (
 	room := x.spec.MaxUnavailable - len(down)
 	for _, t := range tasks {
 		switch {
-		case len(wave) == width:
+		case len(wave) == width, t.Role != spec.Worker:
 		case !ready[t.Host]:
 			wave = append(wave, t)
 		case room > 0:

@@ -2,11 +2,13 @@ package execute
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"slices"
 	"strings"
@@ -22,6 +24,7 @@ import (
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/token"
 )
 
@@ -38,6 +41,9 @@ func (x *executor) step(ctx context.Context, t plan.Task, s plan.Step) error {
 	case plan.Await:
 		_, err := x.await(ctx, s.Host, nodesReady(s.Ready))
 		return err
+	case plan.AwaitNodes:
+		_, err := x.await(ctx, s.Host, nodesExist(s.Ready))
+		return err
 	case plan.Try:
 		return x.tryNetwork(ctx, s.Orders)
 	case plan.Check:
@@ -53,6 +59,18 @@ func (x *executor) step(ctx context.Context, t plan.Task, s plan.Step) error {
 		return x.awaitBoot(ctx, s)
 	}
 	return err
+}
+
+func nodesExist(names []string) condition {
+	return func(s *health.Status) error {
+		listed := readiness(s)
+		for _, name := range names {
+			if _, exists := listed[name]; !exists {
+				return errors.New(name + " has not registered")
+			}
+		}
+		return nil
+	}
 }
 
 // persist repeats a step whose outcome is unknown. A node command outlives its connection and
@@ -82,7 +100,7 @@ func (x *executor) attempt(ctx context.Context, t plan.Task, s plan.Step) (err e
 	case plan.Install:
 		return h.Install(ctx)
 	case plan.Write:
-		return write(ctx, h, s.Path, s.Input)
+		return writeAs(ctx, h, s.Path, s.Input, cmp.Or(s.Mode, 0o600))
 	case plan.Upload:
 		return upload(ctx, h, s)
 	case plan.Load:
@@ -209,8 +227,12 @@ func (x *executor) forget(ctx context.Context, s plan.Step, node string) error {
 }
 
 func write(ctx context.Context, h *fleet.Host, path string, content []byte) error {
+	return writeAs(ctx, h, path, content, 0o600)
+}
+
+func writeAs(ctx context.Context, h *fleet.Host, path string, content []byte, mode fs.FileMode) error {
 	sum := fmt.Sprintf("%x", sha256.Sum256(content))
-	return h.Put(ctx, remote.File{Path: path, Mode: 0o600, Content: bytes.NewReader(content), SHA256: sum})
+	return h.Put(ctx, remote.File{Path: path, Mode: mode, Content: bytes.NewReader(content), SHA256: sum})
 }
 
 func upload(ctx context.Context, h *fleet.Host, s plan.Step) error {

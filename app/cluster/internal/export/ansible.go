@@ -40,7 +40,10 @@ type clusterVars struct {
 	Files       []copied   `yaml:"hactl_files"`
 }
 
-type copied struct{ From, To string }
+type copied struct {
+	From, To string
+	Mode     string `yaml:"mode,omitempty"`
+}
 
 type hostVars struct {
 	Host string     `yaml:"ansible_host"`
@@ -63,7 +66,11 @@ func Ansible(s *spec.Spec) (map[string][]byte, error) {
 	}
 	for i, f := range s.FilesOf(anyWorker()) {
 		name := fmt.Sprintf("file-%d", i+1)
-		files["files/"+name], vars.Files = f.Content, append(vars.Files, copied{name, f.To})
+		entry := copied{From: name, To: f.To}
+		if f.Mode != 0 {
+			entry.Mode = fmt.Sprintf("%04o", f.Mode)
+		}
+		files["files/"+name], vars.Files = f.Content, append(vars.Files, entry)
 	}
 	groups, err := groupsOf(s)
 	if err != nil {

@@ -2,6 +2,7 @@ package export
 
 import (
 	"encoding/base64"
+	"fmt"
 	"slices"
 
 	"sigs.k8s.io/yaml"
@@ -58,7 +59,7 @@ func CloudInit(s *spec.Spec, in spec.Invitation, hactl Download) (string, error)
 		Commands: [][]string{slices.Concat([]string{"sh", scriptFile, hactl.URL, hactl.SHA256}, joinFlags(s))},
 	}
 	for _, f := range s.FilesOf(anyWorker()) {
-		c.Files = append(c.Files, cloudFile{f.To, "0600", "b64", base64.StdEncoding.EncodeToString(f.Content)})
+		c.Files = append(c.Files, cloudFile{f.To, fmt.Sprintf("%04o", f.Perm()), "b64", base64.StdEncoding.EncodeToString(f.Content)})
 	}
 	data, err := yaml.Marshal(c)
 	return "#cloud-config\n" + string(data), err

@@ -3,6 +3,9 @@
 package export
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 )
@@ -16,7 +19,7 @@ func Endpoint(s *spec.Spec) config.HostPort {
 }
 
 func joinFlags(s *spec.Spec) []string {
-	flags := append([]string{"--prepare"}, s.SourceFlags()...)
+	flags := slices.Concat([]string{"--prepare"}, s.SourceFlags(), s.SoftwareFlags())
 	if s.OpenFirewall {
 		flags = append(flags, "--open-firewall")
 	}
@@ -24,4 +27,20 @@ func joinFlags(s *spec.Spec) []string {
 		flags = append(flags, "--registry-mirror", mirror)
 	}
 	return flags
+}
+
+// Omitted names the settings of the file that another engine does not give its workers.
+func Omitted(s *spec.Spec) (fields []string) {
+	w := s.Settings(anyWorker())
+	for field, isSet := range map[string]bool{
+		"labels":  slices.ContainsFunc(s.Marks(anyWorker()).Lasting, func(mark string) bool { return !strings.Contains(mark, ":") }),
+		"sysctls": len(w.Sysctls) > 0, "modules": len(w.Modules) > 0, "packages": len(w.Packages) > 0,
+		"registries": len(w.Registries) > 0, "proxy": w.Proxy != nil,
+	} {
+		if isSet {
+			fields = append(fields, field)
+		}
+	}
+	slices.Sort(fields)
+	return fields
 }

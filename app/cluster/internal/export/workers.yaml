@@ -67,7 +67,7 @@
     ansible.builtin.copy:
       src: "{{ item.from }}"
       dest: "{{ item.to }}"
-      mode: "0600"
+      mode: "{{ item.mode | default('0600') }}"
     diff: false
     loop: "{{ hactl_files }}"
 

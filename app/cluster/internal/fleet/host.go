@@ -83,9 +83,9 @@ func (h *Host) checkVersion(ctx context.Context, file string) error {
 		return err
 	}
 	h.Build.Version = strings.TrimSpace(string(out))
-	what := "--node-binary " + file + " is hactl " + h.Build.Version + ", but this is " + own
+	what := file + " is hactl " + h.Build.Version + ", but this is " + own
 	if (nodeinfo.Build{Version: own}).Compare(h.Build) != 0 {
-		return phases.CodeUsage.Fault(what, nil, "name the Linux build of "+own)
+		return phases.CodeUsage.Fault(what, nil, "name the Linux build of "+own+": --node-binary FILE")
 	}
 	if h.Build.Version != own { // without tags, both may be of one commit
 		h.fleet.Notify(Event{Kind: phases.Warning, Host: h.Name, Reason: what})

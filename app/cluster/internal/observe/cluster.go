@@ -111,20 +111,36 @@ func (o *observer) cluster(ctx context.Context) error {
 		return nil
 	}
 	o.state.Cluster = &plan.Cluster{Via: via.Name, Status: status}
+	if err := o.checkPort(via, status); err != nil {
+		return failure.On(via.Name, err)
+	}
 	var group errgroup.Group
 	group.Go(func() error { return o.identity(ctx, via) })
 	if o.depth >= Nodes {
 		group.Go(func() error { return o.nodes(ctx, via) })
 	}
 	if o.depth == Full {
-		group.Go(func() error { return o.addons(ctx, via) })
+		for _, read := range []func(context.Context, *fleet.Host) error{o.manifests, o.flannel, o.marks, o.releases} {
+			group.Go(func() error { return read(ctx, via) })
+		}
 	}
 	return failure.On(via.Name, group.Wait())
 }
 
+// checkPort refuses another port than the API servers have, to which kubectl would get no connection.
+func (o *observer) checkPort(via *fleet.Host, status *health.Status) error {
+	for _, s := range status.APIServers.Items {
+		if port := plan.ServerOf(s.URL).Port; o.depth == Full && s.Name == via.Name && port != 0 && port != o.spec.APIServer(via.Host).Port {
+			return phases.CodeUsage.Fault(fmt.Sprintf("its API server has the port %d, which cannot change", port), nil,
+				fmt.Sprintf("in the InitConfiguration, set localAPIEndpoint: {bindPort: %d}", port))
+		}
+	}
+	return nil
+}
+
 // nodes leaves out each Node's status, which is most of its size.
 func (o *observer) nodes(ctx context.Context, via *fleet.Host) error {
-	const parts = `jsonpath={range .items[*]}"{.metadata.name}" [{.metadata.annotations}] {.spec}{end}`
+	const parts = `jsonpath={range .items[*]}"{.metadata.name}" [{.metadata.annotations}] [{.metadata.labels}] {.spec}{end}`
 	out, err := via.Query(ctx, fleet.Call{Argv: plan.Kubectl(o.spec, via.Host, "get", "nodes", "--output", parts)})
 	if err != nil {
 		return err
@@ -132,32 +148,14 @@ func (o *observer) nodes(ctx context.Context, via *fleet.Host) error {
 	nodes := map[string]corev1.Node{}
 	for values := json.NewDecoder(bytes.NewReader(out)); values.More(); {
 		var n corev1.Node
-		var annotations [1]map[string]string
-		if err := errors.Join(values.Decode(&n.Name), values.Decode(&annotations), values.Decode(&n.Spec)); err != nil {
+		var annotations, labels [1]map[string]string
+		if err := errors.Join(values.Decode(&n.Name), values.Decode(&annotations), values.Decode(&labels), values.Decode(&n.Spec)); err != nil {
 			return fmt.Errorf("read the list of nodes: %w", err)
 		}
-		n.Annotations = annotations[0]
+		n.Annotations, n.Labels = annotations[0], labels[0]
 		nodes[n.Name] = n
 	}
 	o.state.Cluster.Nodes = nodes
 	o.nodeAges(ctx, via)
 	return nil
-}
-
-func (o *observer) addons(ctx context.Context, via *fleet.Host) error {
-	c := o.state.Cluster
-	for _, m := range o.spec.Manifests {
-		// The comparison also fails if a namespace or a kind does not exist yet.
-		diff := fleet.Call{Argv: plan.ManifestCommand(o.spec, via.Host, "diff"), Stdin: bytes.NewReader(m.Content)}
-		if _, err := via.Query(ctx, diff); err == nil {
-			c.Applied = append(c.Applied, m.From)
-		}
-	}
-	if o.spec.PodNetwork == "" {
-		return nil
-	}
-	out, err := via.Query(ctx, fleet.Call{Argv: plan.Kubectl(o.spec, via.Host,
-		"get", "daemonset", "hactl-flannel", "--namespace", "kube-system", "--ignore-not-found", "--output", "name")})
-	c.HasPodNetwork = len(out) > 0
-	return err
 }

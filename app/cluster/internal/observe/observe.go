@@ -100,11 +100,14 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *plan.HostStat
 	if o.depth >= Nodes {
 		state.ServerAddresses = resolve(ctx, h, plan.ServerOf(facts.Kubelet.Server).Host)
 	}
+	if o.depth == Full && !h.Absent && state.InService() {
+		o.settings(ctx, h, state)
+	}
 	switch {
 	case o.depth != Full || h.Absent:
 	case h.Role == spec.LoadBalancer && facts.LoadBalancer.Running:
 		state.BalancerCurrent = o.balancerCurrent(ctx, h)
-	case state.Joined() && len(o.spec.Registration(h.Host).KubeletArgs) > 1: // more than node-ip
+	case state.Joined() && len(o.spec.Marks(h.Host).Initial) > 0:
 		flags, _ := h.Query(ctx, fleet.Call{Argv: []string{"cat", kubeletFlagsFile}}) // no file, no flags
 		state.KubeletFlags = string(flags)
 	}
@@ -119,8 +122,14 @@ func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Fa
 	if h.Role == spec.Etcd {
 		args = append(args, plan.EtcdCAKey, plan.EtcdUnit, plan.SnapshotTimer)
 	}
+	if o.depth == Full {
+		args = append(args, nodeinfo.SettingsFile, plan.SnapshotsFile)
+	}
 	if o.depth == Full && h.Role.IsNode() {
-		args = append(args, plan.UncheckedFile)
+		args = append(args, plan.UncheckedFile, plan.UnawaitedFile, nodeinfo.UpdateFile)
+	}
+	if h.Role.IsNode() && (o.depth == Full || o.depth == EtcdLogs) && len(o.spec.Versions.OfHosts()) > 0 {
+		args = append(args, "--software")
 	}
 	for _, f := range o.spec.FilesOf(h.Host) {
 		args = append(args, f.To)
@@ -138,6 +147,22 @@ func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Fa
 		return true, phases.CodeTimeout.Fault(busy, nil, "wait for it, or stop it")
 	})
 	return facts, err
+}
+
+// settings asks what node configure would change, unless the file has never set anything.
+func (o *observer) settings(ctx context.Context, h *fleet.Host, state *plan.HostState) {
+	wanted := o.spec.Settings(h.Host)
+	if wanted.Empty() && wanted.CRISocket+wanted.PatchesDir == "" && state.Files[nodeinfo.SettingsFile] == "" {
+		return
+	}
+	var out []byte
+	input, err := json.Marshal(wanted)
+	if err == nil {
+		out, err = h.Query(ctx, fleet.Call{Argv: append(plan.ConfigureCommand(), "--dry-run"), Stdin: bytes.NewReader(input)})
+	}
+	if err = cmp.Or(err, json.Unmarshal(out, &state.Settings)); err != nil {
+		state.SettingsFault = failure.AsFault(err)
+	}
 }
 
 // balancerCurrent is false after an error, which the real command then reports.

@@ -44,6 +44,8 @@ func (b *builder) create() {
 	b.installBalancers()
 	b.initialize()
 	b.join(cluster, b.newcomers())
+	b.addons()
+	b.scheduleSnapshots()
 }
 
 // update changes a running cluster. It adds before it removes, and restarts last.
@@ -62,6 +64,10 @@ func (b *builder) update() {
 		b.moveEndpoint(&cluster)
 	}
 	b.join(&cluster, newcomers)
+	unsettled := b.unsettled()
+	if len(unsettled) == 0 { // otherwise the addons may need the new settings
+		b.addons()
+	}
 	if !needsEndpoint && b.endpointLeaves(&cluster) {
 		b.moveEndpoint(&cluster)
 	}
@@ -72,7 +78,12 @@ func (b *builder) update() {
 	b.reloadFiles()
 	b.configure(&cluster)
 	b.followEncryption(&cluster)
+	b.rollSettings(unsettled)
+	b.updateSoftware()
+	b.updateFlannel()
+	b.addons()
 	b.removeAbsentServers()
+	b.scheduleSnapshots()
 	b.upgrade()
 	if len(b.Stages) == 0 { // otherwise they may repair it, and the plan after the run has this
 		b.Skipped = append(b.Skipped, DeadEndpoint(b.state.Cluster.Status)...)
@@ -167,7 +178,9 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 		t := task(h, "it lacks this version of hactl, or of a file", b.install(h)...)
 		t.Steps = append(t.Steps, b.writeFiles(h)...)
 		if lacksSoftware(h) {
-			t.Reason, t.Steps = "it is new", append(t.Steps, b.software(h, cluster))
+			t.Reason, t.Steps = "it is new", append(t.Steps, b.setUp(h, cluster)...)
+		} else if changes := b.harmlessSettings(h); changes != "" {
+			t.Reason, t.Steps = "the file changes "+changes, append(t.Steps, b.configureHost(h, b.spec.Settings(h)))
 		}
 		list = append(list, t)
 	}
@@ -185,7 +198,9 @@ func (b *builder) install(h spec.Host) []Step {
 func (b *builder) software(h spec.Host, cluster *config.Cluster, part ...string) Step {
 	args := slices.Concat([]string{"node", "prepare"}, part, []string{"--role", string(h.Role), "--config", "-"})
 	if len(part) == 0 {
-		args = append(args, b.spec.SourceFlags()...)
+		if args = append(args, b.spec.SourceFlags()...); h.Role.IsNode() {
+			args = append(args, b.spec.SoftwareFlags()...)
+		}
 		if mirror := b.spec.Software.RegistryMirror; mirror != "" && h.Role.IsNode() {
 			args = append(args, "--registry-mirror", mirror)
 		}

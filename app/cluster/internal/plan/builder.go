@@ -53,8 +53,12 @@ type builder struct {
 	// lead is the control plane that runs the commands for the whole cluster.
 	lead spec.Host
 
-	refusals failure.List // of single hosts
-	err      error
+	// joining are the hosts that the plan makes nodes, until it has waited for them.
+	joining []spec.Host
+	// addonsDone says that the plan has the stages for charts and manifests.
+	addonsDone bool
+	refusals   failure.List // of single hosts
+	err        error
 }
 
 // build checks that the hosts belong together, lets describe add the stages, and verifies the

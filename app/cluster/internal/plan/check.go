@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -167,12 +165,15 @@ func (b *builder) failUnavailable() {
 // noteDifferences names what differs from the file, and stays so.
 func (b *builder) noteDifferences() {
 	b.Notes = append(b.Notes, Unready(b.state.Cluster.Status)...)
-	if !b.hasPodNetwork() && len(b.spec.Manifests) == 0 {
-		b.note("nodes need a pod network: set podNetwork: flannel, or list the manifest of another one")
+	if !b.mayGetPodNetwork() {
+		b.note("nodes need a pod network: set podNetwork to flannel, or to the name of a chart")
 	}
 	for _, h := range b.spec.Hosts {
 		if !h.Absent && b.facts(h).Joined() {
-			b.noteRegistration(h)
+			b.noteMaintenance(h)
+			for _, p := range b.spec.Unjoinable[h.Name] {
+				b.note("%s could not join again: %s", h.Name, p.What)
+			}
 		}
 	}
 	if unlisted := b.unlisted(); len(unlisted) > 0 {
@@ -195,28 +196,11 @@ func Unready(s *health.Status) []string {
 	return []string{fmt.Sprintf("not Ready: %s (%s)", report.Names(names, report.Most), phases.Foreign(reason))}
 }
 
-func (b *builder) noteRegistration(h spec.Host) {
-	var missing []string
-	wanted := b.spec.Registration(h)
-	node, listed := b.state.Cluster.Nodes[h.Name]
-	for _, taint := range wanted.Taints {
-		same := func(t corev1.Taint) bool { return t.ToString() == taint.ToString() }
-		if listed && !slices.ContainsFunc(node.Spec.Taints, same) {
-			missing = append(missing, "the taint "+taint.ToString())
-		}
-	}
-	flags := strings.NewReplacer(`"`, " ", "\n", " ").Replace(b.facts(h).KubeletFlags)
-	for _, arg := range wanted.KubeletArgs {
-		if arg.Name != "node-ip" && !strings.Contains(flags, "--"+arg.Name+"="+arg.Value+" ") {
-			missing = append(missing, "the file's value of the kubelet flag --"+arg.Name)
-		}
-	}
-	if len(missing) > 0 {
-		b.note("%s lacks %s: nodeRegistration takes effect only in a join", h.Name, strings.Join(missing, " and "))
-	}
+func (b *builder) noteMaintenance(h spec.Host) {
+	node := b.state.Cluster.Nodes[h.Name]
 	if b.facts(h).ResumePending {
 		b.note("%s has not been resumed after a reboot: hactl cluster reboot --if-needed", h.Name)
-	} else if drain.Pending(&node) {
+	} else if drain.Pending(&node) && b.facts(h).Files[nodeinfo.UpdateFile] == "" {
 		b.note("%s is still drained; to end that, run there: hactl node resume", h.Name)
 	}
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -14,7 +15,7 @@ import (
 const stagingDir = "/run/hactl-staged"
 
 func write(h spec.Host, file spec.File, path string) Step {
-	return Step{Host: h.Name, Action: Write, Path: path, Source: file.From, Input: file.Content}
+	return Step{Host: h.Name, Action: Write, Path: path, Source: file.From, Input: file.Content, Mode: file.Mode}
 }
 
 // serves reports whether a restart on a host can affect the cluster.
@@ -25,6 +26,9 @@ func (b *builder) writeFiles(h spec.Host) (steps []Step) {
 	f := b.facts(h)
 	for _, file := range b.spec.FilesOf(h) {
 		if f.Files[file.To] == file.SHA256 || len(f.Readers[file.To]) > 0 {
+			if mode := fmt.Sprintf("%04o", file.Mode); file.Mode != 0 && f.Files[file.To] != "" && f.Modes[file.To] != mode {
+				steps = append(steps, command(h, "chmod", mode, file.To))
+			}
 			continue
 		}
 		steps = append(steps, write(h, file, file.To))

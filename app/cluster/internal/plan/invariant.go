@@ -26,7 +26,7 @@ const (
 	Quorum Invariant = "quorum"
 	// Ownership: each host that changes belongs to the file's cluster, or to none.
 	Ownership Invariant = "ownership"
-	// Versions: each lower version of Kubernetes or hactl is in Plan.Downgrades.
+	// Versions: each lower version of Kubernetes, hactl or the hosts' software is in Plan.Downgrades.
 	Versions Invariant = "versions"
 	// Secrets: a key or a token goes only to a host that needs it.
 	Secrets Invariant = "secrets"
@@ -217,6 +217,8 @@ func (f *forecast) noteDowngrade(s Step) {
 		lower("hactl", facts.Hactl.Version, facts.Offered.Version)
 	case s.runs("hactl", "upgrade", "apply") && release.Older(s.Command[3], f.version):
 		lower("the control plane", f.version, s.Command[3])
+	case s.runs("hactl", "node", "update"):
+		f.lowerSoftware(s, lower)
 	case s.runs("hactl", "upgrade", "node"):
 		if release.Older(f.version, facts.APIServerVersion) {
 			lower("the control plane", facts.APIServerVersion, f.version)

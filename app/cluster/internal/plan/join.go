@@ -1,11 +1,13 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -28,8 +30,8 @@ func (b *builder) newcomers() []spec.Host {
 	})
 }
 
-// join adds hosts to the cluster, with a token that exists only meanwhile. The lead installs the
-// pod network and the manifests at the same time.
+// join adds hosts to the cluster, with a token that exists only meanwhile. The lead installs
+// flannel at the same time. Then all nodes get their labels and taints.
 func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 	b.Endpoint = (&config.Init{Cluster: *cluster, Local: b.spec.APIServer(b.lead)}).Endpoint()
 	b.deleteLeftTokens()
@@ -38,7 +40,8 @@ func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 		return []Step{hactl(h, "join", "--config", "-", "--skip-check").as(Join).muting(b.evenForNow(spec.ControlPlane))}
 	})
 	if len(hosts) == 0 {
-		b.add(Stage{Name: "addons", Pace: Serial}, b.addons(cluster))
+		b.add(Stage{Name: "pod network", Pace: Serial}, b.flannel(cluster))
+		b.markNodes(nil)
 		return
 	}
 	token := hactl(b.lead, "token", "create", "--ttl", "2h", "--description", tokenDescription)
@@ -50,12 +53,12 @@ func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 	}
 	b.add(Stage{Name: "create token", Pace: Serial, OnFailure: SpareWorkers},
 		task(b.lead, "hosts need it to join", token.as(Invite)))
-	b.add(Stage{Name: "join", Pace: Parallel, OnFailure: SpareWorkers}, append([]Task{b.addons(cluster)}, joins...)...)
+	b.add(Stage{Name: "join", Pace: Parallel, OnFailure: SpareWorkers}, append([]Task{b.flannel(cluster)}, joins...)...)
 	b.add(Stage{Name: "delete token", Pace: Serial, OnFailure: CleanUp},
 		task(b.lead, "the joins have ended", hactl(b.lead, "token", "delete").as(Revoke)))
-	if b.hasPodNetwork() {
-		b.add(Stage{Name: "wait", Pace: Serial},
-			task(b.lead, "hosts have joined", Step{Host: b.lead.Name, Action: Await, Ready: names(hosts)}))
+	b.markNodes(hosts)
+	if b.joining = hosts; b.hasPodNetwork() {
+		b.awaitJoined()
 	}
 }
 
@@ -67,31 +70,42 @@ func (b *builder) evenForNow(members spec.Role) string {
 	return "voting members: an even number"
 }
 
-func (b *builder) addons(cluster *config.Cluster) Task {
-	t := task(b.lead, "the cluster lacks the pod network, or differs from a manifest")
-	var now Cluster
-	if b.state.Cluster != nil {
-		now = *b.state.Cluster
-	}
-	if name := b.spec.PodNetwork; name != "" && !now.HasPodNetwork {
+// flannel returns the task that installs hactl's own pod network, if that is missing.
+func (b *builder) flannel(cluster *config.Cluster) Task {
+	t := task(b.lead, "the cluster lacks the pod network")
+	if name := b.spec.PodNetwork; name != "" && b.now().Flannel == "" {
 		// Without a file, the phase would take defaults if a join made the API unready for a moment.
 		c := b.spec.Init(b.lead)
 		c.Cluster = *cluster
 		step := hactl(b.lead, "init", "phase", "pod-network", "--pod-network", name, "--config", "-")
-		t.Steps = append(t.Steps, step.reading(b.encoded(kubeadm.EncodeInit(c))))
-	}
-	for _, m := range b.spec.Manifests {
-		if !slices.Contains(now.Applied, m.From) {
-			step := command(b.lead, ManifestCommand(b.spec, b.lead, "apply")...).reading(m.Content)
-			step.Source = m.From
-			t.Steps = append(t.Steps, step)
+		if version := b.spec.Versions[nodeinfo.Flannel]; version != "" {
+			step.Command = append(step.Command, "--flannel-version", version)
 		}
+		t.Steps = []Step{step.reading(b.encoded(kubeadm.EncodeInit(c)))}
 	}
 	return t
 }
 
-// hasPodNetwork reports whether new nodes are known to become Ready.
+// now returns what the cluster reports, which is nothing before its creation.
+func (b *builder) now() *Cluster {
+	return cmp.Or(b.state.Cluster, &Cluster{Status: &health.Status{Report: &health.Report{}}})
+}
+
+// awaitJoined waits until the new nodes are Ready.
+func (b *builder) awaitJoined() {
+	if len(b.joining) > 0 {
+		b.add(Stage{Name: "wait", Pace: Serial},
+			task(b.lead, "hosts have joined", Step{Host: b.lead.Name, Action: Await, Ready: names(b.joining)}))
+	}
+	b.joining = nil
+}
+
+// hasPodNetwork reports whether new nodes are known to become Ready without further addons.
 func (b *builder) hasPodNetwork() bool {
-	return b.spec.PodNetwork != "" || b.state.Cluster != nil &&
-		slices.ContainsFunc(b.state.Cluster.Status.Nodes.Items, func(n health.Node) bool { return n.Ready })
+	return b.spec.PodNetwork != "" || slices.ContainsFunc(b.now().Status.Nodes.Items, func(n health.Node) bool { return n.Ready })
+}
+
+// mayGetPodNetwork also counts the addons of the file.
+func (b *builder) mayGetPodNetwork() bool {
+	return b.hasPodNetwork() || len(b.spec.Manifests)+len(b.spec.Charts) > 0
 }

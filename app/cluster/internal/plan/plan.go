@@ -7,6 +7,7 @@ package plan
 
 import (
 	"io"
+	"io/fs"
 	"slices"
 	"strings"
 
@@ -88,6 +89,11 @@ type Task struct {
 	Role   spec.Role `json:"role"`
 	Reason string    `json:"reason"`
 	Steps  []Step    `json:"steps"`
+
+	// Canary says that pods are checked after this Rolling task, whatever its role. Undo runs if that
+	// check, or the one after a wave of workers, fails.
+	Canary bool   `json:"-"`
+	Undo   []Step `json:"-"`
 }
 
 // Step is one action on one host.
@@ -115,8 +121,23 @@ type Step struct {
 	// Parts are the files that Load writes.
 	Parts []Part `json:"-"`
 
+	// Mode is that of Path; zero means 0600.
+	Mode fs.FileMode `json:"-"`
+	// Chart is the one whose archive Write needs as its Input, which is fetched after the planning.
+	Chart *spec.Chart `json:"-"`
+
 	restarts bool // it may restart the host or its components
+	reach    extent
 }
+
+// extent says which pods a step can break, if that does not follow from its command.
+type extent int
+
+const (
+	noPods extent = iota + 1
+	somePods
+	allPods // as a change of the pod network can
+)
 
 // Part is a file from a bundle. Write writes the same content each time.
 type Part struct {
@@ -130,21 +151,22 @@ type Action string
 
 // The actions.
 const (
-	Run      Action = "run"       // runs Command
-	Install  Action = "install"   // installs this version of hactl
-	Write    Action = "write"     // writes Input to Path
-	Upload   Action = "upload"    // streams a large local file to Path
-	Load     Action = "load"      // streams Parts into the directory Path
-	Copy     Action = "copy"      // copies a file from another host to Path
-	Export   Action = "export"    // runs Command, after removing what an earlier attempt has left at Path
-	Invite   Action = "invite"    // runs Command, and keeps the token that it creates
-	Join     Action = "join"      // runs Command with a configuration that has the token
-	Revoke   Action = "revoke"    // runs Command with the token's ID as a further argument
-	Discard  Action = "discard"   // runs Command, which may find its tokens deleted already
-	Forget   Action = "forget"    // runs Command, which may find the task's host removed already
-	Reboot   Action = "reboot"    // runs Command, and waits for the next boot
-	Await    Action = "await"     // waits until the nodes in Ready are
-	AwaitAPI Action = "await-api" // waits until all API servers and etcd members work
+	Run        Action = "run"         // runs Command
+	Install    Action = "install"     // installs this version of hactl
+	Write      Action = "write"       // writes Input to Path
+	Upload     Action = "upload"      // streams a large local file to Path
+	Load       Action = "load"        // streams Parts into the directory Path
+	Copy       Action = "copy"        // copies a file from another host to Path
+	Export     Action = "export"      // runs Command, after removing what an earlier attempt has left at Path
+	Invite     Action = "invite"      // runs Command, and keeps the token that it creates
+	Join       Action = "join"        // runs Command with a configuration that has the token
+	Revoke     Action = "revoke"      // runs Command with the token's ID as a further argument
+	Discard    Action = "discard"     // runs Command, which may find its tokens deleted already
+	Forget     Action = "forget"      // runs Command, which may find the task's host removed already
+	Reboot     Action = "reboot"      // runs Command, and waits for the next boot
+	Await      Action = "await"       // waits until the nodes in Ready are
+	AwaitNodes Action = "await-nodes" // waits until the nodes in Ready exist
+	AwaitAPI   Action = "await-api"   // waits until all API servers and etcd members work
 
 	Lend         Action = "lend"          // runs Command, and writes the kubeconfig that it issues to Path on the task's host
 	AwaitKubelet Action = "await-kubelet" // waits until the kubelet has a valid certificate
@@ -171,6 +193,8 @@ func (s Step) Title() string {
 		return "copy " + s.Path + " from " + s.SourceHost
 	case Await:
 		return "wait until the nodes are Ready"
+	case AwaitNodes:
+		return "wait until the nodes have registered"
 	case Try:
 		return "try ports, MTU and virtual address"
 	case Check:
@@ -181,6 +205,12 @@ func (s Step) Title() string {
 		return "wait for the control plane"
 	}
 	words := s.Command
+	switch {
+	case s.runs("hactl", "node", "chart"):
+		words = words[:4]
+	case s.runs("kubectl", "label"), s.runs("kubectl", "taint"):
+		words = words[:2]
+	}
 	if i := slices.IndexFunc(words, func(w string) bool { return strings.HasPrefix(w, "-") }); i > 0 {
 		words = words[:i]
 	}

@@ -17,23 +17,24 @@ const NoPodNetwork = "the cluster has no pod network, so pods cannot run yet. Ne
 // prove ends the plan with a check of the nodes that it creates or restarts, and of those that an
 // earlier run has left unchecked.
 func (b *builder) prove() {
-	touched := map[string]bool{}
+	touched, all := map[string]bool{}, false
 	for _, s := range b.Stages {
 		for _, t := range s.Tasks {
 			touched[t.Host] = touched[t.Host] || s.Pace == Rolling || s.Pace == Staged
+			all = all || slices.ContainsFunc(t.Steps, func(step Step) bool { return step.reach == allPods })
 		}
 	}
 	stays := func(h spec.Host) bool { return !h.Absent }
 	nodes := where(where(b.joined(spec.ControlPlane, spec.Worker), stays), func(h spec.Host) bool {
 		f := b.facts(h)
-		return touched[h.Name] || !f.Joined() || f.Files[UncheckedFile] != "" ||
+		return all || touched[h.Name] || !f.Joined() || f.Files[UncheckedFile] != "" ||
 			h.Name == b.lead.Name && slices.ContainsFunc(b.Stages, changesCluster)
 	})
 	planes := where(b.joined(spec.ControlPlane), stays)
 	switch {
 	case len(nodes) == 0 || len(planes) == 0 || b.refused():
 		return
-	case !b.hasPodNetwork() && len(b.spec.Manifests) == 0:
+	case !b.mayGetPodNetwork():
 		b.Caveats = append(b.Caveats, NoPodNetwork)
 		return
 	case b.options.SkipCheck:
@@ -60,6 +61,9 @@ func (b *builder) isNode(h spec.Host) bool {
 func changesCluster(s Stage) bool {
 	return slices.ContainsFunc(s.Tasks, func(t Task) bool {
 		return t.Role.IsNode() && slices.ContainsFunc(t.Steps, func(step Step) bool {
+			if step.reach != 0 {
+				return step.reach != noPods
+			}
 			return len(step.Command) > 1 && slices.Contains([]string{"apply", "upgrade", "endpoint", "init"}, step.Command[1])
 		})
 	})

@@ -31,7 +31,7 @@ type Snapshot struct {
 func Recover(s *spec.Spec, state *State, o Options, from Snapshot) (*Plan, error) {
 	// Addons are part of the recovered data.
 	withoutAddons := *s
-	withoutAddons.PodNetwork, withoutAddons.Manifests = "", nil
+	withoutAddons.PodNetwork, withoutAddons.Manifests, withoutAddons.Charts, withoutAddons.NetworkCharts = "", nil, nil, 0
 	return build(&withoutAddons, state, o, rebuild, func(b *builder) {
 		survivors := where(b.answering(b.memberRole()), func(h spec.Host) bool { return b.facts(h).Etcd.HasData })
 		b.checkRecoverable()
@@ -230,6 +230,7 @@ func (b *builder) rejoin(stale []spec.Host) {
 	})...)
 	b.join(&b.spec.Cluster, b.outsiders())
 	b.awaitControlPlane(b.lead)
+	b.scheduleSnapshots()
 }
 
 func (b *builder) rejoinEtcdHosts(stale []spec.Host) {

@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/upgrade"
 )
@@ -45,8 +46,12 @@ type HostState struct {
 	FirewallClosed bool
 	// BalancerCurrent means that BalancerCommands would change nothing.
 	BalancerCurrent bool
-	// KubeletFlags is read only where the file sets some.
+	// KubeletFlags is read only where the file has initial labels or taints.
 	KubeletFlags string
+	// Settings is what node configure would change on a host in service, nil if it has nothing to
+	// compare. SettingsFault says why that is not known.
+	Settings      *nodeinfo.Configured
+	SettingsFault *phases.Fault
 }
 
 // Cluster is what one control plane reports about the whole cluster. Only Apply needs all of it.
@@ -62,8 +67,15 @@ type Cluster struct {
 	// Nodes have only their metadata and specification.
 	Nodes map[string]corev1.Node
 	// Upgrade is nil unless UpgradeDue.
-	Upgrade       *upgrade.Plan
-	HasPodNetwork bool
+	Upgrade *upgrade.Plan
+	// Flannel is the image of hactl's flannel, "" if there is none. FlannelUpdating says that an
+	// update has not ended.
+	Flannel         string
+	FlannelUpdating bool
+	// Marks are those that earlier runs have given the Nodes.
+	Marks map[string]spec.Marks
+	// Releases are Helm's, by NAMESPACE/NAME; they are read only if the file has charts.
+	Releases map[string]chart.Release
 	// Applied are the manifests that would change nothing.
 	Applied []string
 }
@@ -71,6 +83,11 @@ type Cluster struct {
 // Joined reports whether a host has finished becoming a node.
 func (h *HostState) Joined() bool {
 	return h != nil && !h.Unfinished && spec.Role(h.Role).IsNode()
+}
+
+// InService reports whether a host has been set up for its role.
+func (h *HostState) InService() bool {
+	return h.serves() || h.Role == nodeinfo.None && h.LoadBalancer.Installed
 }
 
 // bare reports whether a host is known to have nothing of a cluster.

@@ -165,13 +165,16 @@ func (u *upgrader) snapshot() {
 	if want := u.spec.Cluster.Version; release.Older(want, u.version) {
 		change = "a downgrade from " + u.version + " to " + want
 	}
-	if len(u.options.Recipients) == 0 {
+	if len(u.options.Recipients) == 0 && u.spec.Snapshots == nil {
 		u.fail(phases.CodeUsage.Fault(change+" begins with a snapshot, which needs a key", nil,
-			"name an age or SSH public key: --recipient KEY", "or go without: --no-snapshot"))
+			"name an age or SSH public key: --recipient KEY, or snapshots.recipients in the file", "or go without: --no-snapshot"))
 	}
 	args := []string{"etcd", "snapshot", "save"}
 	if u.state.Cluster.Config.Datastore != nil {
 		args = []string{"datastore", "dump"}
+	}
+	if s := u.spec.Snapshots; s != nil {
+		args = append(args, s.Save...)
 	}
 	for _, key := range u.options.Recipients {
 		args = append(args, "--recipient", key)

@@ -42,7 +42,7 @@ func (l *loader) readInit(c *config.Init) {
 		"certificateKey":                    c.CertificateKey != "",
 		"dryRun":                            c.DryRun,
 	})
-	if len(l.Hosts) == 1 && c.Node.Taints == nil { // pods have nowhere else to run
+	if l.planeTaints = c.Node.Taints != nil; len(l.Hosts) == 1 && c.Node.Taints == nil { // pods have nowhere else to run
 		c.Node.Taints = []corev1.Taint{}
 	}
 }
@@ -76,7 +76,10 @@ func (l *loader) readCluster(c *config.Cluster) {
 	if several && c.Datastore != nil && c.Datastore.Type == "sqlite" {
 		l.problem("datastore.type", "remove datastore to use etcd", "sqlite serves only one control plane")
 	}
-	if l.PodNetwork != "" && len(c.Networking.PodSubnets) == 0 {
+	if l.Snapshots != nil && c.Datastore != nil {
+		l.problem("snapshots", "remove it, and run hactl datastore dump regularly", "are only for etcd")
+	}
+	if l.NamesPodNetwork() && len(c.Networking.PodSubnets) == 0 {
 		c.Networking.PodSubnets = []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}
 	}
 	l.addEtcdHosts(c)

@@ -11,8 +11,11 @@ const sshSpelling = "write ssh: USER@HOST, or ssh: ssh://USER@HOST:PORT; a key b
 
 // hints say what to write instead of the fields that other installers have, by path without indexes.
 var hints = map[string]string{
-	"hosts.labels":      "use nodeRegistration: {kubeletExtraArgs: [{name: node-labels, value: KEY=VALUE}]}",
-	"hosts.taints":      "use nodeRegistration: {taints: [{key: KEY, effect: NoSchedule}]}",
+	"labels":            "set them for a role, as in roles: {worker: {labels: {KEY: VALUE}}}, or for a host",
+	"taints":            "set them for a role, as in roles: {worker: {taints: [{key: KEY, effect: NoSchedule}]}}, or for a host",
+	"hooks":             "hactl runs no scripts; use sysctls, modules, packages and files",
+	"charts.repo":       "write repository",
+	"files.mode":        `write it in quotes, such as "0644"`,
 	"hosts.state":       "to remove a host, write absent: true",
 	"hosts.ssh":         sshSpelling,
 	"hosts.port":        sshSpelling,

@@ -77,6 +77,10 @@ func (l *loader) readHost(at string, w wire.Host) Host {
 	} else if HasPort(w.SSH) {
 		l.problem(at+".ssh", "write ssh://"+w.SSH, "ssh takes a port only in a URL")
 	}
+	if w.HostSettings != nil {
+		h.own = *w.HostSettings
+		l.checkSettings(at+".", h.Role, h.own)
+	}
 	if w.Node != nil {
 		h.registration = *w.Node
 		if h.Role == Etcd || h.Role == LoadBalancer {
@@ -97,6 +101,7 @@ func (l *loader) role(at, name string) Role {
 func (l *loader) checkRegistrations() {
 	var noDefaults Spec
 	for i, h := range l.Hosts {
+		h.own = wire.HostSettings{} // checkSettings has seen these
 		join := config.JoinNode{Node: noDefaults.Registration(h)}
 		join.Default()
 		for _, p := range join.Validate() {

@@ -58,9 +58,12 @@ func (s *Spec) withholds(f File, role Role) bool {
 // checkKeys names the entries of files that would send a key to hosts that do not need it.
 func (l *loader) checkKeys() {
 	var list []config.Problem
-	first := len(l.Files) - min(len(l.Documents.Hosts.Files), MaxFiles) // after the checksums
+	first := len(l.Files) - min(len(l.Documents.Hosts.Files), MaxFiles) // after those that other fields name
 	for i, f := range l.Files[first:] {
 		exposed := func(h Host) bool { return !h.Absent && (f.Role == "" || f.Role == h.Role) && l.withholds(f, h.Role) }
+		if f.Mode&0o044 != 0 && !l.MayHold(Worker, f.To) {
+			l.problem(fmt.Sprintf("files[%d].mode", i), `remove it, or write "0600"`, "would let other users read the secret %s", f.To)
+		}
 		if slices.ContainsFunc(l.Hosts, exposed) {
 			list = append(list, config.Problem{
 				Path: fmt.Sprintf("files[%d].to", i), What: f.To + " is secret, and goes only to hosts whose role needs it",

@@ -31,6 +31,7 @@ func Load(source, dir string, data []byte) (*Spec, error) {
 	case l.Documents.Hosts != nil && l.Documents.Init != nil:
 		l.takeDefaults()
 		l.checkRegistrations()
+		l.checkPlaneTaints()
 		l.checkSubnets()
 		l.checkUsable()
 		l.checkKeys()
@@ -56,6 +57,11 @@ func (l *loader) read(docs *kubeadm.Documents) {
 	}
 	l.readHosts(docs.Hosts.Hosts)
 	l.readSettings(docs.Hosts)
+	l.readMachines(docs.Hosts)
+	l.readRegistries(docs.Hosts.Registries)
+	l.readProxy(docs.Hosts.Proxy)
+	l.readCharts(docs.Hosts)
+	l.readSnapshots(docs.Hosts.Snapshots)
 	l.readFiles(docs.Hosts)
 	if docs.Init != nil {
 		l.readInit(docs.Init)

@@ -30,6 +30,7 @@ func (s *Spec) Registration(h Host) config.Node {
 	if own.Taints != nil {
 		node.Taints = own.Taints
 	}
+	node.Taints = s.withLastingTaints(h, node.Taints)
 	node.KubeletArgs = slices.Clone(node.KubeletArgs)
 	for _, a := range own.KubeletArgs {
 		node.KubeletArgs = append(node.KubeletArgs, config.Arg{Name: a.Name, Value: a.Value})

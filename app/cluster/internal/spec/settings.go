@@ -1,24 +1,28 @@
 package spec
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"fmt"
+	"io/fs"
 	"net/url"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/textfile"
 )
 
 func (l *loader) readSettings(w *wire.Hosts) {
-	l.SSH, l.Software, l.Keepalived, l.PodNetwork = w.SSH, w.Software, w.Keepalived, w.PodNetwork
+	l.SSH, l.Software, l.Keepalived = w.SSH, w.Software, w.Keepalived
 	l.OpenFirewall = w.OpenFirewall
 	if w.SSH.User != "" && !IsDestination(w.SSH.User) {
 		l.problem("ssh.user", "", "%q is not a user name", w.SSH.User)
@@ -31,10 +35,7 @@ func (l *loader) readSettings(w *wire.Hosts) {
 		l.checkURL("software.mirror", w.Software.Mirror)
 	}
 	l.checkURL("software.registryMirror", w.Software.RegistryMirror)
-	if w.PodNetwork != "" && w.PodNetwork != "flannel" {
-		l.problem("podNetwork", "use flannel, or list that network's manifest in manifests",
-			"hactl cannot install %q", w.PodNetwork)
-	}
+	l.readVersions(w.Software)
 	l.MaxUnavailable = l.scale(intstr.ValueOrDefault(w.MaxUnavailable, intstr.FromString("10%")))
 }
 
@@ -64,24 +65,16 @@ func (l *loader) checkURL(at, value string) {
 }
 
 func (l *loader) readFiles(w *wire.Hosts) {
-	for at, n := range map[string]int{"files": len(w.Files), "manifests": len(w.Manifests)} {
-		if n > MaxFiles {
-			l.problem(at, "", "has %d entries; the limit is %d", n, MaxFiles)
-		}
-	}
-	for i, name := range w.Manifests[:min(len(w.Manifests), MaxFiles)] {
-		f := l.readFile(fmt.Sprintf("manifests[%d]", i), name)
-		l.Manifests = append(l.Manifests, File{From: name, Content: textfile.Decode(f.Content)})
-	}
+	l.Manifests = l.readManifests("manifests", w.Manifests)
 	if name := w.Software.ChecksumFile; name != "" {
 		f := l.readFile("software.checksumFile", name)
 		f.To = ChecksumPath
 		l.Files = append(l.Files, f)
 	}
-	for i, entry := range w.Files[:min(len(w.Files), MaxFiles)] {
+	for i, entry := range limited(l, "files", w.Files) {
 		at := fmt.Sprintf("files[%d]", i)
 		f := l.readFile(at+".from", entry.From)
-		f.To, f.Role = entry.To, l.role(at, entry.Role)
+		f.To, f.Role, f.Mode = entry.To, l.role(at, entry.Role), l.mode(at+".mode", entry.Mode)
 		switch {
 		case !isHostPath(f.To):
 			l.problem(at+".to", "write one such as /etc/kubernetes/audit.yaml, without commas or quotes",
@@ -92,6 +85,48 @@ func (l *loader) readFiles(w *wire.Hosts) {
 		l.Files = append(l.Files, f)
 	}
 }
+
+// limited returns at most MaxFiles entries, and reports more.
+func limited[T any](l *loader, at string, list []T) []T {
+	if len(list) > MaxFiles {
+		l.problem(at, "", "has %d entries; the limit is %d", len(list), MaxFiles)
+	}
+	return list[:min(len(list), MaxFiles)]
+}
+
+func (l *loader) readManifests(at string, names []string) (list []File) {
+	for i, name := range limited(l, at, names) {
+		f := l.readFile(fmt.Sprintf("%s[%d]", at, i), name)
+		list = append(list, File{From: name, Content: textfile.Decode(f.Content)})
+	}
+	return list
+}
+
+func (l *loader) mode(at, text string) fs.FileMode {
+	mode, err := strconv.ParseUint(text, 8, 32)
+	if text != "" && (err != nil || mode > 0o777 || mode&0o400 == 0 || mode&0o002 != 0) {
+		l.problem(at, `write one such as "0644"`, "%q is not a mode that lets root read, and keeps other users from writing", text)
+	}
+	return fs.FileMode(mode).Perm()
+}
+
+func (l *loader) readVersions(w wire.Software) {
+	l.Versions = nodeinfo.Versions{}
+	for _, v := range []struct{ field, name, version string }{
+		{"containerd", nodeinfo.Containerd, w.Containerd}, {"runc", nodeinfo.Runc, w.Runc},
+		{"cniPlugins", nodeinfo.CNIPlugins, w.CNIPlugins}, {"flannel", nodeinfo.Flannel, w.Flannel},
+	} {
+		if v.version == "" {
+			continue
+		}
+		if err := l.Versions.Set(v.name, v.version); err != nil {
+			l.problem("software."+v.field, "", "%v", err)
+		}
+	}
+}
+
+// Perm returns the mode with which the file is written.
+func (f File) Perm() fs.FileMode { return cmp.Or(f.Mode, 0o600) }
 
 func (f File) overlaps(other File) bool {
 	return f.To == other.To && (f.Role == other.Role || f.Role == "" || other.Role == "")

@@ -3,12 +3,14 @@
 package spec
 
 import (
+	"io/fs"
 	"net/netip"
 	"slices"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
 // Limits of a Hosts document.
@@ -45,11 +47,19 @@ type Spec struct {
 	SSH        wire.SSH // ConfigFile is relative to the working directory
 	Software   wire.Software
 	Keepalived wire.Keepalived
+	// PodNetwork is "flannel" if hactl installs its own; see also NetworkCharts.
 	PodNetwork string
 	// OpenFirewall lets hactl open the ports in firewalld and ufw.
 	OpenFirewall bool
 	Manifests    []File
 	Files        []File
+	// Charts are in the order of the file. The first NetworkCharts of them make the pod network.
+	Charts        []Chart
+	NetworkCharts int
+	Registries    []nodeinfo.Registry
+	// Versions are those that the file names.
+	Versions  nodeinfo.Versions
+	Snapshots *Snapshots
 	// MaxUnavailable is how many workers may be down at once; at least one.
 	MaxUnavailable int
 
@@ -65,6 +75,12 @@ type Spec struct {
 
 	controlPlanes config.Init     // the defaults of control planes
 	workers       config.JoinNode // and of workers
+	all           wire.Machine
+	roles         map[Role]wire.HostSettings
+	proxy         *nodeinfo.Proxy
+	runPods       *bool
+	// planeTaints says that the file itself lists the taints with which control planes register.
+	planeTaints bool
 }
 
 // Host is one machine.
@@ -78,6 +94,7 @@ type Host struct {
 	Absent bool
 
 	registration wire.HostRegistration
+	own          wire.HostSettings
 }
 
 // EtcdURL returns the client URL of an etcd host.
@@ -86,7 +103,8 @@ func (h Host) EtcdURL() string { return config.Endpoint{Address: h.Address, Port
 // File is a local file. A manifest has only From and Content.
 type File struct {
 	From, To string
-	Role     Role // "" means all hosts
+	Role     Role        // "" means all hosts
+	Mode     fs.FileMode // zero means 0600 for a new file, and otherwise any
 	Content  []byte
 	SHA256   string // hexadecimal
 }

@@ -38,6 +38,14 @@ func TestAllMistakesTogether(t *testing.T) {
 	goldentest.Check(t, "mistakes.golden", fmt.Appendln(nil, err))
 }
 
+func TestMistakesInSettings(t *testing.T) {
+	_, err := load(read(t, "testdata/settings.yaml"))
+	goldentest.Check(t, "settings.golden", fmt.Appendln(nil, err))
+	if strings.Contains(strings.ToLower(strings.ReplaceAll(err.Error(), "USER:PASSWORD", "")), "password") {
+		t.Error("a secret is shown")
+	}
+}
+
 func TestOneMistakeIsOneProblem(t *testing.T) {
 	single, external := example(t, "single"), example(t, "external-etcd")
 	for text, path := range map[string]string{

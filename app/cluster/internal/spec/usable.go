@@ -106,7 +106,7 @@ func (l *loader) kubeletProblems(at string, h Host) (list []config.Problem) {
 			if key, _, _ := strings.Cut(strings.TrimSpace(label), "="); isReservedLabel(key) {
 				list = append(list, config.Problem{
 					Path: path, What: fmt.Sprintf("the kubelet does not start with the label %q in node-labels", key),
-					Fix: "remove it, and set it after the join: kubectl label node",
+					Fix: "move it to the labels of the host or its role",
 				})
 			}
 		}

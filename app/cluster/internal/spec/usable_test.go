@@ -59,8 +59,6 @@ func TestMistakesNameTheWayForward(t *testing.T) {
 	single := example(t, "single")
 	host := func(field string) string { return single + "- {name: w, address: 10.0.0.21, " + field + "}\n" }
 	for text, want := range map[string]string{
-		host("labels: {a: b}"):                        "node-labels",
-		host("taints: []"):                            "nodeRegistration: {taints",
 		host("state: absent"):                         "absent: true",
 		host("ssh: {address: a, user: root}"):         "ssh://",
 		host("ssh: 'root@192.0.2.4:2222'"):            "write ssh://root@192.0.2.4:2222",

@@ -1,0 +1,200 @@
+package clustertest
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/chart"
+	"github.com/hactl/hactl/phases/check"
+)
+
+// Versions of any software with a fault. A node notices the first itself, and only a check the second.
+const (
+	DoesNotStart = "v9.0.0"
+	BreaksPods   = "v9.0.1"
+)
+
+// installSoftware is the part of node prepare that keeps what a machine has.
+func (p *process) installSoftware() {
+	if p.has("--registry-mirror") {
+		p.m.Settings.RegistryMirror = p.value("--registry-mirror")
+	}
+	if p.m.Software == nil {
+		named, _ := nodeinfo.ParseVersions(p.values("--software"))
+		p.m.Software = map[string]nodeinfo.Program{}
+		for name, usual := range map[string]string{nodeinfo.Containerd: "v2.4.2", nodeinfo.Runc: "v1.5.2", nodeinfo.CNIPlugins: "v1.9.1"} {
+			p.m.Software[name] = nodeinfo.Program{Version: cmp.Or(named[name], usual)}
+		}
+	}
+}
+
+// startKubelet gives a machine and its new Node what a join does.
+func (p *process) startKubelet(n config.Node) {
+	node, s := p.Nodes[n.Name], &p.m.Settings
+	node.Taints, node.Labels = n.Taints, map[string]string{}
+	s.CRISocket, s.KubeletFlags = cmp.Or(n.CRISocket, "unix:///var/run/containerd/containerd.sock"), nil
+	for _, a := range n.KubeletArgs {
+		if a.Name != "node-ip" || a.Value != p.m.Addresses[0] {
+			s.KubeletFlags = append(s.KubeletFlags, "--"+a.Name+"="+a.Value)
+		}
+		for label := range strings.SplitSeq(a.Value, ",") {
+			if key, value, _ := strings.Cut(label, "="); a.Name == "node-labels" {
+				node.Labels[key] = value
+			}
+		}
+	}
+	flags := slices.Clone(s.KubeletFlags)
+	for _, t := range n.Taints {
+		if !node.controlPlane {
+			flags = append(flags, "--register-with-taints="+t.ToString())
+		}
+	}
+	if len(flags) > 0 {
+		p.m.Disk["/var/lib/kubelet/kubeadm-flags.env"] = fmt.Sprintf("KUBELET_KUBEADM_ARGS=%q\n", strings.Join(flags, " "))
+	}
+}
+
+func (p *process) configure() error {
+	var want nodeinfo.Settings
+	if err := cmp.Or(json.Unmarshal(p.stdin, &want), want.Validate()); err != nil {
+		return phases.CodeUsage.Fault("the settings are not valid", err)
+	}
+	have, r := p.m.Settings, nodeinfo.Configured{}
+	if p.Nodes[p.m.Hostname] != nil && want.CRISocket != "" && want.CRISocket != have.CRISocket {
+		return refusal("a node cannot change its runtime")
+	}
+	if _, wanted := want.Sysctls["vm.missing"]; wanted {
+		return phases.CodePreflight.Fault("the kernel has no setting vm.missing", nil)
+	}
+	note := func(change string, differs, disruptive bool) {
+		if differs {
+			r.Changes, r.Disruptive = append(r.Changes, change), r.Disruptive || disruptive
+		}
+	}
+	ofRuntime := func(s nodeinfo.Settings) string {
+		proxy := cmp.Or(s.Proxy, &nodeinfo.Proxy{})
+		return fmt.Sprint(proxy.URL, proxy.NoProxy)
+	}
+	want.Packages = slices.Compact(slices.Sorted(slices.Values(slices.Concat(want.Packages, have.Packages)))) // none is removed
+	note("the proxy", encode(want.Proxy) != encode(have.Proxy), ofRuntime(want) != ofRuntime(have))
+	note("packages", !slices.Equal(want.Packages, have.Packages), true)
+	note("modules", !slices.Equal(want.Modules, have.Modules), true)
+	note("sysctls", !maps.Equal(want.Sysctls, have.Sysctls), true)
+	note("registries", want.RegistryMirror != have.RegistryMirror || encode(want.Registries) != encode(have.Registries), false)
+	note("the kubelet's flags", !slices.Equal(want.KubeletFlags, have.KubeletFlags), true)
+	r.OldPatches = p.Nodes[p.m.Hostname] != nil && want.PatchesDir != "" && want.PatchesDir != p.m.patches
+	if !p.has("--dry-run") {
+		want.CRISocket = have.CRISocket
+		p.m.Settings, p.m.Disk[nodeinfo.SettingsFile] = want, "{}"
+	}
+	p.result = encode(r)
+	return nil
+}
+
+func (p *process) installFlannel() {
+	p.objects[flannel], p.Flannel = true, cmp.Or(strings.Join(p.values("--flannel-version"), ""), "v0.28.11")
+}
+
+func (p *process) update() error {
+	m := p.m
+	if delete(m.Disk, nodeinfo.UpdateFile); p.has("--rollback") {
+		if m.previous != nil {
+			m.Software, m.Breaks, m.previous = m.previous, "", nil
+		}
+		return nil
+	}
+	versions, err := nodeinfo.ParseVersions(slices.DeleteFunc(slices.Clone(p.argv[3:]), func(word string) bool { return !strings.Contains(word, "=") }))
+	if err != nil {
+		return err
+	}
+	if p.Flannel = cmp.Or(versions[nodeinfo.Flannel], p.Flannel); len(versions.OfHosts()) == 0 {
+		return nil
+	}
+	p.disrupt(m, 5*time.Second)
+	updated := maps.Clone(m.Software)
+	for name, version := range versions.OfHosts() {
+		switch {
+		case m.Software[name].Foreign:
+			return refusal("hactl has not installed " + name)
+		case version == DoesNotStart:
+			return phases.CodeFailed.Fault("the node does not work with "+name, nil)
+		case version == BreaksPods:
+			m.Breaks = check.Service
+		}
+		updated[name] = nodeinfo.Program{Version: version}
+	}
+	m.Software, m.previous = updated, m.Software
+	return nil
+}
+
+// schedule is etcd snapshot schedule enable, and disable.
+func (p *process) schedule() {
+	if p.m.Snapshots = nil; p.has("enable") {
+		p.m.Snapshots = p.argv[5:]
+	}
+}
+
+func (p *process) installChart() error {
+	if err := chart.CheckArchive([]byte(p.m.Disk[p.argv[4]]), ""); err != nil {
+		return err
+	}
+	key := p.value("--namespace") + "/" + p.argv[3]
+	revision := fmt.Sprint(chart.Release{}.With(p.Releases[key]).Revision + 1)
+	p.objects[key], p.Releases[key] = true, map[string]string{
+		"name": p.argv[3], "owner": "helm", "status": chart.Deployed, "version": revision,
+		chart.RevisionLabel: revision, chart.IDLabel: chart.ID(p.value("--origin"), p.stdin),
+	}
+	return nil
+}
+
+func (w *World) listReleases() (table string) {
+	for key, labels := range w.Releases {
+		var pairs []string
+		for name, value := range labels {
+			pairs = append(pairs, name+"="+value)
+		}
+		table += strings.Replace(key, "/", " sh.helm.release.v1.", 1) + " helm.sh/release.v1 1 5m " + strings.Join(pairs, ",") + "\n"
+	}
+	return table
+}
+
+// mark is kubectl label and kubectl taint, which fails to remove a taint that is not there.
+func (p *process) mark() bool {
+	p.record()
+	words := p.argv[3:slices.Index(p.argv, "--overwrite")]
+	first := slices.IndexFunc(words, func(word string) bool { return strings.ContainsAny(word, "=:") || strings.HasSuffix(word, "-") })
+	for _, name := range words[:first] {
+		n := p.Nodes[name]
+		if n == nil {
+			return false
+		}
+		for _, word := range words[first:] {
+			word, removes := strings.CutSuffix(word, "-")
+			pair, effect, isTaint := strings.Cut(word, ":")
+			key, value, _ := strings.Cut(pair, "=")
+			taint, before := corev1.Taint{Key: key, Value: value, Effect: corev1.TaintEffect(effect)}, len(n.Taints)
+			n.Taints = slices.DeleteFunc(n.Taints, func(t corev1.Taint) bool { return t.MatchTaint(&taint) })
+			switch {
+			case isTaint && removes && len(n.Taints) == before:
+				return false
+			case isTaint && !removes:
+				n.Taints = append(n.Taints, taint)
+			case !isTaint && removes:
+				delete(n.Labels, key)
+			case !isTaint:
+				n.Labels[key] = value
+			}
+		}
+	}
+	return true
+}

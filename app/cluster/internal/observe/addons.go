@@ -1,0 +1,88 @@
+package observe
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases/chart"
+	"github.com/hactl/hactl/phases/podnetwork"
+)
+
+func (o *observer) kubectl(ctx context.Context, via *fleet.Host, args ...string) ([]byte, error) {
+	return via.Query(ctx, fleet.Call{Argv: plan.Kubectl(o.spec, via.Host, args...)})
+}
+
+func (o *observer) manifests(ctx context.Context, via *fleet.Host) error {
+	c := o.state.Cluster
+	for _, m := range o.spec.AllManifests() {
+		// The comparison also fails if a namespace or a kind does not exist yet.
+		diff := fleet.Call{Argv: plan.ManifestCommand(o.spec, via.Host, "diff"), Stdin: bytes.NewReader(m.Content)}
+		if _, err := via.Query(ctx, diff); err == nil {
+			c.Applied = append(c.Applied, m.From)
+		}
+	}
+	return nil
+}
+
+func (o *observer) flannel(ctx context.Context, via *fleet.Host) error {
+	if !o.spec.NamesPodNetwork() {
+		return nil
+	}
+	parts := "jsonpath={.spec.template.spec.containers[0].image} {.metadata.annotations." + strings.ReplaceAll(podnetwork.PreviousImage, ".", `\.`) + "}"
+	out, err := o.kubectl(ctx, via, "get", "daemonset", "hactl-flannel", "--namespace", "kube-system", "--ignore-not-found", "--output", parts)
+	if images := strings.Fields(string(out)); len(images) > 0 {
+		o.state.Cluster.Flannel, o.state.Cluster.FlannelUpdating = images[0], len(images) > 1
+	}
+	return err
+}
+
+func (o *observer) marks(ctx context.Context, via *fleet.Host) error {
+	out, err := o.kubectl(ctx, via, "get", "configmap", plan.MarksRecord, "--namespace", "kube-system", "--ignore-not-found", "--output", "jsonpath={.data}")
+	if err != nil || len(out) == 0 {
+		return err
+	}
+	var entries map[string]string
+	err = json.Unmarshal(out, &entries)
+	o.state.Cluster.Marks = map[string]spec.Marks{}
+	for name, text := range entries {
+		var m spec.Marks
+		if err == nil {
+			err = json.Unmarshal([]byte(text), &m)
+		}
+		o.state.Cluster.Marks[name] = m
+	}
+	if err != nil {
+		return fmt.Errorf("read ConfigMap kube-system/%s: %w", plan.MarksRecord, err)
+	}
+	return nil
+}
+
+// releases asks for a table, so that the server leaves out the content of the Secrets.
+func (o *observer) releases(ctx context.Context, via *fleet.Host) error {
+	if len(o.spec.Charts) == 0 {
+		return nil
+	}
+	out, err := o.kubectl(ctx, via, "get", "secrets", "--all-namespaces", "--selector", chart.Selector, "--show-labels", "--no-headers")
+	releases := map[string]chart.Release{}
+	for line := range strings.Lines(string(out)) { // NAMESPACE NAME TYPE DATA AGE LABELS
+		columns := strings.Fields(line)
+		if len(columns) < 2 {
+			continue
+		}
+		labels := map[string]string{}
+		for label := range strings.SplitSeq(columns[len(columns)-1], ",") {
+			key, value, _ := strings.Cut(label, "=")
+			labels[key] = value
+		}
+		key := columns[0] + "/" + labels["name"]
+		releases[key] = releases[key].With(labels)
+	}
+	o.state.Cluster.Releases = releases
+	return err
+}

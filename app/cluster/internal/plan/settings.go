@@ -1,0 +1,134 @@
+package plan
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// SnapshotsFile says that the cluster's file has set up a host's timer, and with which settings.
+const SnapshotsFile = "/var/lib/hactl/snapshots-from-file"
+
+// leastFirst is the order of the roles for a change that no node has tried yet.
+var leastFirst = []spec.Role{spec.Worker, spec.LoadBalancer, spec.Etcd, spec.ControlPlane}
+
+// ConfigureCommand returns the one that reads a host's settings from standard input.
+func ConfigureCommand() []string { return []string{"hactl", "node", "configure", "--config", "-"} }
+
+func (b *builder) configureHost(h spec.Host, s *nodeinfo.Settings) Step {
+	return command(h, ConfigureCommand()...).reading(b.encoded(json.Marshal(s)))
+}
+
+// setUp returns the steps that give a new host its software and its settings.
+func (b *builder) setUp(h spec.Host, cluster *config.Cluster) (steps []Step) {
+	s, used := b.spec.Settings(h), b.facts(h).Files[nodeinfo.SettingsFile] != ""
+	if s.Proxy != nil || used { // the downloads need the proxy, and the other settings need the software
+		steps = append(steps, b.configureHost(h, &nodeinfo.Settings{Proxy: s.Proxy, Address: s.Address, CRISocket: s.CRISocket}))
+	}
+	if steps = append(steps, b.software(h, cluster)); !s.Empty() {
+		steps = append(steps, b.configureHost(h, s))
+	}
+	if due := b.outdated(h); len(due) > 0 && !b.facts(h).Joined() { // node prepare keeps what a host has
+		steps = append(steps, b.updateHost(h, due))
+	}
+	return steps
+}
+
+// harmlessSettings names the changes of a host in service, if none of them can affect its pods. It
+// also reports what cannot change.
+func (b *builder) harmlessSettings(h spec.Host) string {
+	f := b.facts(h)
+	switch fault := f.SettingsFault; {
+	case fault != nil && slices.Contains([]phases.Code{phases.CodeUsage, phases.CodePreflight, phases.CodeUnsafe}, fault.Code()):
+		b.refusals.Add(h.Name, fault)
+	case fault != nil:
+		b.skip("the settings of "+h.Name+" are not known", fault.Error(), fault.Fixes...)
+	case f.Settings != nil:
+		for _, note := range f.Settings.Notes[:min(len(f.Settings.Notes), report.Most)] {
+			b.note("%s: %s", h.Name, phases.Foreign(note))
+		}
+		if dir := b.spec.Settings(h).PatchesDir; f.Settings.OldPatches {
+			b.skip(h.Name+" has other patches than those in "+dir, "a joined node keeps its patches",
+				"run there, on one node after the other: hactl upgrade node --patches "+dir)
+		}
+		if !f.Settings.Disruptive {
+			return changesOf(f)
+		}
+	}
+	return ""
+}
+
+func changesOf(f *HostState) string {
+	return phases.Foreign(report.Names(f.Settings.Changes, report.Most))
+}
+
+// unsettled returns the hosts whose new settings can affect pods.
+func (b *builder) unsettled() []spec.Host {
+	return where(b.present(leastFirst...), func(h spec.Host) bool { return b.facts(h).Settings != nil && b.facts(h).Settings.Disruptive })
+}
+
+// rollSettings changes one host after the other, so that a harmful setting reaches only the first.
+func (b *builder) rollSettings(hosts []spec.Host) {
+	if len(hosts) == 0 || b.blocked("the change of the hosts' settings") {
+		return
+	}
+	var list []Task
+	for _, h := range hosts {
+		// Only the kubelet's flags can have such problems on a host that has joined.
+		f, ofKubelet := b.facts(h), func(change string) bool { return strings.HasPrefix(change, "the kubelet's") }
+		if problems := b.spec.Unjoinable[h.Name]; len(problems) > 0 && slices.ContainsFunc(f.Settings.Changes, ofKubelet) {
+			// For a file that has always had them, and sets nothing else, a note is enough.
+			if f.Files[nodeinfo.SettingsFile] != "" || len(where(f.Settings.Changes, ofKubelet)) < len(f.Settings.Changes) {
+				b.skip(h.Name+" keeps its settings", problems[0].String())
+			}
+			continue
+		}
+		list = append(list, task(h, "the file changes "+changesOf(b.facts(h)), b.configureHost(h, b.spec.Settings(h))))
+	}
+	if i := slices.IndexFunc(list, func(t Task) bool { return t.Role.IsNode() }); i >= 0 {
+		list[i].Canary = true
+	}
+	b.add(Stage{Name: "settings", Pace: Rolling}, list...)
+}
+
+// scheduleSnapshots gives the timer to all hosts that have the cluster's data or keys. It comes after
+// removals, so that the first run saves a snapshot if the latest has left with its host.
+func (b *builder) scheduleSnapshots() {
+	hosts := append(b.joined(spec.ControlPlane), b.present(spec.Etcd)...)
+	list := tasks(where(hosts, func(h spec.Host) bool { return !h.Absent }), "it does not save snapshots as the file says", b.schedule)
+	b.add(Stage{Name: "schedule snapshots", Pace: Serial}, list...)
+	if s := b.spec.Snapshots; s != nil && b.state.Cluster == nil && !slices.ContainsFunc(s.Save, func(flag string) bool { return strings.HasPrefix(flag, "--directory=s3:") }) {
+		b.caveat("the snapshots are on the hosts: copy them elsewhere, or name a bucket in snapshots.directory")
+	}
+}
+
+func (b *builder) schedule(h spec.Host) []Step {
+	f, s := b.facts(h), b.spec.Snapshots
+	if s == nil {
+		if f.Files[SnapshotsFile] == "" { // a timer is then the user's own
+			return nil
+		}
+		return []Step{hactl(h, "etcd", "snapshot", "schedule", "disable"), command(h, "rm", "-f", SnapshotsFile)}
+	}
+	flags := slices.Concat(s.Schedule, s.Save)
+	proxy, err := json.Marshal(b.spec.Settings(h).Proxy) // which the service gets too
+	b.fail(err)
+	mark := fmt.Appendf(nil, "%x\n", sha256.Sum256(fmt.Append(proxy, flags, s.Access)))
+	lacks := func(flag string) bool { return !slices.Contains(f.Snapshots, flag) }
+	if f.Files[SnapshotsFile] == fmt.Sprintf("%x", sha256.Sum256(mark)) && !slices.ContainsFunc(flags, lacks) {
+		return nil
+	}
+	// The mark comes last, because the command leaves the timer even if its first run fails.
+	return []Step{
+		hactl(h, append([]string{"etcd", "snapshot", "schedule", "enable"}, flags...)...),
+		{Host: h.Name, Action: Write, Path: SnapshotsFile, Input: mark},
+	}
+}

@@ -1,0 +1,128 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/templates/staticpod"
+)
+
+// maxEntries is the limit of each list or map of settings.
+const maxEntries = 256
+
+// fixedSysctls have the only values that work on a node. The kubelet sets all but the first two
+// whenever it starts (kubernetes v1.37, pkg/kubelet/cm/container_manager_linux.go).
+var fixedSysctls = map[string]wire.SysctlValue{
+	"net.ipv4.ip_forward": "1", "net.bridge.bridge-nf-call-iptables": "1",
+	"vm.overcommit_memory": "1", "vm.panic_on_oom": "0", "kernel.panic": "10", "kernel.panic_on_oops": "1",
+	"kernel.keys.root_maxkeys": "1000000", "kernel.keys.root_maxbytes": "25000000",
+}
+
+func (l *loader) readMachines(w *wire.Hosts) {
+	l.all, l.runPods = w.Machine, w.RunPods
+	l.roles = map[Role]wire.HostSettings{
+		ControlPlane: w.Roles.ControlPlane, Worker: w.Roles.Worker,
+		Etcd: {Machine: w.Roles.Etcd}, LoadBalancer: {Machine: w.Roles.LoadBalancer},
+	}
+	l.checkSettings("", ControlPlane, wire.HostSettings{Machine: l.all})
+	for role, s := range l.roles {
+		l.checkSettings("roles."+string(role)+".", role, s)
+	}
+}
+
+// checkSettings validates those whose paths begin with a prefix.
+func (l *loader) checkSettings(prefix string, role Role, s wire.HostSettings) {
+	for field, n := range map[string]int{
+		"sysctls": len(s.Sysctls), "modules": len(s.Modules), "packages": len(s.Packages), "labels": len(s.Labels), "taints": len(s.Taints),
+	} {
+		if n > maxEntries {
+			l.problem(prefix+field, "", "has %d entries; the limit is %d", n, maxEntries)
+			return
+		}
+		if n > 0 && !role.IsNode() && (field == "labels" || field == "taints") {
+			l.problem(prefix+field, "remove it", "a host with the role %s is not a node", role)
+		}
+	}
+	for key, value := range s.Sysctls {
+		at := prefix + "sysctls." + key
+		l.check(at, cmp.Or(nodeinfo.SysctlKey.Check(key), nodeinfo.SysctlValue.Check(string(value))))
+		if fixed, is := fixedSysctls[strings.ReplaceAll(key, "/", ".")]; is && role.IsNode() && value != fixed {
+			l.problem(at, "remove it, or set it only for hosts that are not nodes", "must be %s on a node", fixed)
+		}
+	}
+	l.checkAll(prefix+"modules", nodeinfo.ModuleName, s.Modules)
+	l.checkAll(prefix+"packages", nodeinfo.PackageName, s.Packages)
+	l.checkLabels(prefix+"labels", s.Labels)
+	l.checkTaints(prefix+"taints", s.Taints)
+}
+
+func (l *loader) check(at string, err error) {
+	if err != nil {
+		l.problem(at, "", "%v", err)
+	}
+}
+
+func (l *loader) checkAll(at string, form nodeinfo.Form, values []string) {
+	for i, value := range values {
+		l.check(fmt.Sprintf("%s[%d]", at, i), form.Check(value))
+	}
+}
+
+// Settings returns the input of hactl node configure for a host: the settings of all hosts, then
+// those of its role, then its own.
+func (s *Spec) Settings(h Host) *nodeinfo.Settings {
+	out := &nodeinfo.Settings{Sysctls: map[string]string{}, Proxy: s.proxyOf(h)}
+	for _, m := range []wire.Machine{s.all, s.roles[h.Role].Machine, h.own.Machine} {
+		for _, key := range slices.Sorted(maps.Keys(m.Sysctls)) {
+			out.Sysctls[dotted(key)] = string(m.Sysctls[key])
+		}
+		out.Modules, out.Packages = append(out.Modules, m.Modules...), append(out.Packages, m.Packages...)
+	}
+	out.Modules, out.Packages = sortedSet(out.Modules), sortedSet(out.Packages)
+	if !h.Role.IsNode() {
+		return out
+	}
+	node := s.Registration(h)
+	out.RegistryMirror, out.Registries = s.Software.RegistryMirror, s.Registries
+	out.Address, out.CRISocket, out.PatchesDir = h.Address.String(), node.CRISocket, s.Join(h, Invitation{}).PatchesDir
+	// A node keeps its name and its runtime, and only a join knows the defaults that a value is merged with.
+	if endpoint, set := config.LastArg(node.KubeletArgs, "container-runtime-endpoint"); set {
+		out.CRISocket = config.SocketURL(endpoint.Value)
+	}
+	fixed := []string{"hostname-override", "container-runtime-endpoint"}
+	for _, a := range node.KubeletArgs {
+		if a.Merge != config.MergeReplace {
+			fixed = append(fixed, a.Name)
+		}
+	}
+	args := slices.DeleteFunc(node.KubeletArgs, func(a config.Arg) bool {
+		return slices.Contains(fixed, a.Name) || a.Name == "node-ip" && a.Value == out.Address
+	})
+	out.KubeletFlags = staticpod.Command("kubelet", nil, args)[1:]
+	return out
+}
+
+// dotted returns a sysctl's name with dots between its parts, and slashes for the dots within
+// them (sysctl.d(5)).
+func dotted(key string) string {
+	if i := strings.IndexAny(key, "./"); i < 0 || key[i] == '.' {
+		return key
+	}
+	return strings.NewReplacer("/", ".", ".", "/").Replace(key)
+}
+
+func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
+
+// SoftwareFlags returns the flag that gives a new node the versions of the file, if it names any.
+func (s *Spec) SoftwareFlags() []string {
+	if entries := s.Versions.OfHosts().Entries(); len(entries) > 0 {
+		return []string{"--software", strings.Join(entries, ",")}
+	}
+	return nil
+}

@@ -1,0 +1,113 @@
+package spec
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"time"
+
+	"k8s.io/utils/ptr"
+
+	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/phases/shared/sealed"
+	"github.com/hactl/hactl/phases/snapshot"
+)
+
+// Where the hosts that save snapshots get the files for a bucket.
+const (
+	bucketCredentials = "/etc/hactl/snapshots-s3-credentials"
+	bucketCA          = "/etc/hactl/snapshots-s3-ca.crt"
+)
+
+// Snapshots has the flags of hactl etcd snapshot, each as --NAME=VALUE.
+type Snapshots struct {
+	// Save says where snapshots go, and for whom. Schedule says when.
+	Save, Schedule []string
+	// Access identifies the content of the files for a bucket.
+	Access string
+}
+
+var (
+	bucket = regexp.MustCompile(`^s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[\w.=+-]+)*$`)
+	region = regexp.MustCompile(`^[\w-]{0,64}$`)
+)
+
+func (l *loader) readSnapshots(w *wire.Snapshots) {
+	if w == nil {
+		return
+	}
+	every, keep, verify := 24*time.Hour, ptr.Deref(w.Keep, 5), ptr.Deref(w.VerifyEvery, 7)
+	if w.Every != nil {
+		every = w.Every.Duration
+	}
+	if every < time.Hour || every > 720*time.Hour {
+		l.problem("snapshots.every", "", "must be from 1h to 720h")
+	}
+	if keep < 2 {
+		l.problem("snapshots.keep", "", "must be at least 2, because the last snapshot stays until the next one is complete")
+	}
+	if verify < 0 {
+		l.problem("snapshots.verifyEvery", "write 0 to verify none", "cannot be negative")
+	}
+	dir := strings.TrimSuffix(cmp.Or(w.Directory, snapshot.Dir), "/")
+	l.Snapshots = &Snapshots{
+		Save:     append(l.recipientFlags(w.Recipients), "--directory="+dir),
+		Schedule: []string{"--every=" + every.String(), fmt.Sprint("--keep=", keep), fmt.Sprint("--verify-every=", verify)},
+	}
+	switch {
+	case bucket.MatchString(dir):
+		l.readBucket(w.S3)
+	case !isHostPath(dir):
+		l.problem("snapshots.directory", "write one such as /backup or s3://BUCKET/PREFIX", "%.80q is neither a directory of the hosts nor in a bucket", w.Directory)
+	case w.S3 != wire.S3{}:
+		l.problem("snapshots.s3", "set directory: s3://BUCKET/PREFIX", "has no effect on the directory %s", dir)
+	}
+}
+
+func (l *loader) recipientFlags(given []string) (flags []string) {
+	if len(given) == 0 {
+		l.problem("snapshots.recipients", "list the public key that age-keygen prints, or an SSH public key", "is required")
+	}
+	var keys []string
+	for i, text := range limited(l, "snapshots.recipients", given) {
+		words := strings.Fields(text)
+		key := strings.Join(words[:min(len(words), 2)], " ") // without the comment of an SSH key
+		// The error would quote the text, which may be the private key.
+		if _, err := sealed.Encrypt(io.Discard, sealed.Lock{Recipients: append(keys, key)}); err != nil {
+			l.problem(fmt.Sprintf("snapshots.recipients[%d]", i), "write age1… or the line of a .pub file; age1pq1… does not mix with other kinds",
+				"is not a usable public key")
+			continue
+		}
+		keys, flags = append(keys, key), append(flags, "--recipient="+key)
+	}
+	return flags
+}
+
+func (l *loader) readBucket(w wire.S3) {
+	s := l.Snapshots
+	if w.Endpoint != "" && l.checkServer("snapshots.s3.endpoint", w.Endpoint, "put the keys into credentialsFile") != nil {
+		s.Save = append(s.Save, "--s3-endpoint="+w.Endpoint)
+	}
+	if !region.MatchString(w.Region) {
+		l.problem("snapshots.s3.region", "", "%.80q is not a region", w.Region)
+	} else if w.Region != "" {
+		s.Save = append(s.Save, "--s3-region="+w.Region)
+	}
+	if w.CredentialsFile == "" {
+		l.problem("snapshots.s3.credentialsFile", "name a local file in the format of AWS", "is required for a bucket")
+	}
+	for _, given := range []struct{ field, flag, from, to string }{
+		{"caFile", "--s3-ca-file=", w.CAFile, bucketCA}, {"credentialsFile", "--s3-credentials-file=", w.CredentialsFile, bucketCredentials},
+	} {
+		if given.from == "" {
+			continue
+		}
+		f := l.readFile("snapshots.s3."+given.field, given.from)
+		s.Save, s.Access = append(s.Save, given.flag+given.to), s.Access+f.SHA256
+		for _, role := range []Role{ControlPlane, Etcd} {
+			l.Files = append(l.Files, File{To: given.to, Role: role, Content: f.Content, SHA256: f.SHA256})
+		}
+	}
+}

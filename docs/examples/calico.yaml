@@ -1,0 +1,40 @@
+# stacked.yaml with Calico as the pod network. It has not run on nodes.
+# In a firewall, open 4789/udp and 5473/tcp between the nodes yourself.
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+kubernetesVersion: v1.37.1
+controlPlaneEndpoint: 10.0.0.100:8443
+networking: {podSubnet: 10.244.0.0/16}
+---
+apiVersion: hactl.io/v1alpha1
+kind: HighAvailability
+loadBalancer: {virtualIP: 10.0.0.100/24}
+---
+apiVersion: hactl.io/v1alpha1
+kind: Hosts
+podNetwork: calico
+charts:
+- name: calico-crds
+  namespace: tigera-operator
+  repository: https://docs.tigera.io/calico/charts
+  chart: crd.projectcalico.org.v1
+  version: v3.32.1
+- name: calico
+  namespace: tigera-operator
+  repository: https://docs.tigera.io/calico/charts
+  chart: tigera-operator
+  version: v3.32.1
+  timeout: 10m
+  values:
+    installation:
+      calicoNetwork:
+        bgp: Disabled
+        nodeAddressAutodetectionV4: {kubernetes: NodeInternalIP}
+        ipPools: [{cidr: 10.244.0.0/16, encapsulation: VXLAN}] # podSubnet
+    goldmane: {enabled: false}
+    whisker: {enabled: false}
+hosts:
+- {name: cp-1, address: 10.0.0.11, role: control-plane}
+- {name: cp-2, address: 10.0.0.12, role: control-plane}
+- {name: cp-3, address: 10.0.0.13, role: control-plane}
+- {name: worker-1, address: 10.0.0.21}

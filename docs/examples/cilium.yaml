@@ -1,0 +1,36 @@
+# stacked.yaml with Cilium as the pod network, and without kube-proxy. It has not run on nodes.
+# In a firewall, open 8472/udp and 4240/tcp between the nodes yourself.
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+kubernetesVersion: v1.37.1
+controlPlaneEndpoint: 10.0.0.100:8443
+networking: {podSubnet: 10.244.0.0/16}
+proxy: {disabled: true}
+---
+apiVersion: hactl.io/v1alpha1
+kind: HighAvailability
+loadBalancer: {virtualIP: 10.0.0.100/24}
+---
+apiVersion: hactl.io/v1alpha1
+kind: Hosts
+podNetwork: cilium
+charts:
+- name: cilium
+  namespace: kube-system
+  chart: oci://quay.io/cilium/charts/cilium
+  version: 1.20.5
+  timeout: 10m
+  values:
+    ipam: {mode: kubernetes}
+    kubeProxyReplacement: true
+    # controlPlaneEndpoint, because no Service works before Cilium runs.
+    k8sServiceHost: 10.0.0.100
+    k8sServicePort: 8443
+    # Restart the pods when these values change.
+    rollOutCiliumPods: true
+    operator: {rollOutPods: true}
+hosts:
+- {name: cp-1, address: 10.0.0.11, role: control-plane}
+- {name: cp-2, address: 10.0.0.12, role: control-plane}
+- {name: cp-3, address: 10.0.0.13, role: control-plane}
+- {name: worker-1, address: 10.0.0.21}
