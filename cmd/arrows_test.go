@@ -49,7 +49,8 @@ var orchestratorArrows = map[string][]string{
 	"observe":     {"spec", "failure", "remote", "fleet", "plan"},
 	"execute":     {"spec", "failure", "remote", "fleet", "plan", "observe", "proof"},
 	"proof":       {"failure", "remote", "fleet"},
-	"bundle":      {"spec", "failure", "plan"},
+	"registry":    {"spec"},
+	"bundle":      {"spec", "failure", "plan", "registry"},
 	"export":      {"spec", "remote"},
 	"clustertest": {"remote"}, // for tests only
 }

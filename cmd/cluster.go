@@ -38,6 +38,7 @@ func newCluster(h *cli.Program) *cobra.Command {
 		  - {name: worker-1, address: 10.0.0.21}
 	`)
 	c.Example = cli.Examples(`
+		hactl cluster new 10.0.0.11 10.0.0.12 10.0.0.13 --virtual-ip 10.0.0.100/24 >cluster.yaml
 		hactl cluster plan --config cluster.yaml
 		hactl cluster apply --config cluster.yaml
 		(umask 077; hactl cluster kubeconfig --config cluster.yaml >admin.conf)

@@ -35,7 +35,7 @@ func TestEveryCommandChecksTheFormat(t *testing.T) {
 
 // acceptedArguments returns arguments that the command takes.
 func acceptedArguments(t *testing.T, c *cobra.Command) []string {
-	for _, args := range [][]string{nil, c.ValidArgs[:min(1, len(c.ValidArgs))], {"x"}} {
+	for _, args := range [][]string{nil, c.ValidArgs[:min(1, len(c.ValidArgs))], {"x"}, {"x", "y"}} {
 		if c.Args(c, args) == nil {
 			return args
 		}

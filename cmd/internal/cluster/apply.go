@@ -41,13 +41,14 @@ func newPlan(h *cli.Program) *cobra.Command {
 
 func newApply(h *cli.Program) *cobra.Command {
 	f := &flags{}
+	var dryRun bool
 	c := &cobra.Command{
 		Use:   "apply",
 		Short: "Create a cluster, or make it match the file",
 		Long: cli.Text(`
 			Take bare machines to a cluster, and then follow the file: hosts that are added,
-			absent or replaced, another configuration or endpoint, another version. The file
-			has kubeadm's documents and one Hosts document; see hactl cluster --help.
+			absent or replaced, their settings and labels, charts, snapshots, another
+			configuration or endpoint, other versions. hactl cluster new writes a first file.
 
 			New hosts first try the network between them, and the run ends with a check that
 			pods work on the nodes that it has created or restarted.
@@ -68,11 +69,14 @@ func newApply(h *cli.Program) *cobra.Command {
 			hactl cluster apply --config cluster.yaml --recipient age1…
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
+			if dryRun {
+				return cluster.Plan(ctx, in)
+			}
 			return cluster.Apply(ctx, in)
 		}),
 	}
 	f.registerDecisions(c)
-	return f.register(c, cli.Vars{"yes of cluster": &f.yes})
+	return f.register(c, cli.Vars{"yes of cluster": &f.yes, "dry-run of cluster": &dryRun})
 }
 
 // registerDecisions adds the flags that shape the plan of apply.

@@ -61,22 +61,35 @@ func newStatus(h *cli.Program) *cobra.Command {
 func newKubeconfig(h *cli.Program) *cobra.Command {
 	f := &flags{}
 	var user cluster.User
+	var merge bool
+	var name string
 	c := &cobra.Command{
 		Use:   "kubeconfig",
 		Short: "Print a short-lived kubeconfig for the cluster",
 		Long: cli.Text(`
 			Print a kubeconfig with a new client certificate: by default an administrator's,
 			valid for a day. A certificate cannot be revoked.
+
+			With --merge, it becomes a context of your own kubeconfig, which $KUBECONFIG or
+			~/.kube/config names. It becomes the current one only if there is none yet.
 		`),
 		Example: cli.Examples(`
 			(umask 077; hactl cluster kubeconfig --config cluster.yaml >admin.conf)
+			hactl cluster kubeconfig --config cluster.yaml --merge
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
+			if merge {
+				return cluster.MergeKubeconfig(ctx, in, user, name)
+			}
+			if name != "" {
+				return nil, cli.Usage("--context has no effect without --merge", "add --merge, or leave it out")
+			}
 			text, err := cluster.Kubeconfig(ctx, in, user)
 			return cli.Single{"kubeconfig": text}, err
 		}),
 	}
 	return f.register(c, cli.Vars{
+		"merge of cluster": &merge, "context of cluster": &name,
 		"client-name of cluster":     &user.Name,
 		"org of cluster":             &user.Groups,
 		"validity-period of cluster": &user.Validity,

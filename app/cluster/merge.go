@@ -1,0 +1,90 @@
+package cluster
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/hactl/hactl/app/cluster/internal/export"
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+)
+
+// Merged is the result of MergeKubeconfig.
+type Merged struct {
+	File    string `json:"file"`
+	Context string `json:"context"`
+	// Current says that kubectl uses the context by default.
+	Current bool `json:"current"`
+}
+
+// Text writes the result for people.
+func (r *Merged) Text(w io.Writer) error {
+	next := "kubectl get nodes"
+	if !r.Current {
+		next = remote.Quote("kubectl", "config", "use-context", r.Context)
+	}
+	_, err := fmt.Fprintf(w, "%s has the context %s. Next: %s\n", r.File, r.Context, next)
+	return err
+}
+
+// MergeKubeconfig adds the result of Kubeconfig to the user's own, as a cluster, a user and a context
+// of one name; "" chooses it. It replaces no entry of another cluster.
+func MergeKubeconfig(ctx context.Context, in Input, u User, name string) (*Merged, error) {
+	var usual config.Cluster
+	if usual.Default(); name == "" && in.Spec.Cluster.Name == usual.Name {
+		name = "hactl-" + export.Endpoint(in.Spec).Host
+	}
+	name = cmp.Or(name, in.Spec.Cluster.Name)
+	text, err := Kubeconfig(ctx, in, u)
+	if err != nil {
+		return nil, err
+	}
+	issued, err := clientcmd.Load([]byte(text))
+	if err != nil {
+		return nil, err
+	}
+	chosen := cmp.Or(issued.Contexts[issued.CurrentContext], &clientcmdapi.Context{})
+	cluster, user := issued.Clusters[chosen.Cluster], issued.AuthInfos[chosen.AuthInfo]
+	if cluster == nil || user == nil {
+		return nil, errors.New("the control plane's kubeconfig has no current context")
+	}
+	files := clientcmd.NewDefaultPathOptions()
+	own, err := files.GetStartingConfig()
+	if err != nil {
+		return nil, phases.CodeUsage.Fault("cannot read your kubeconfig", errors.New(phases.Foreign(err.Error())), "correct it, or name another in KUBECONFIG")
+	}
+	if takenByOther(own, name, cluster) {
+		return nil, phases.CodeUnsafe.Fault("your kubeconfig uses the name "+name+" for another cluster", nil, "choose another one: --context NAME")
+	}
+	// Entries that exist keep their other settings, such as a proxy or a namespace, and their file.
+	entry := cmp.Or(own.Clusters[name], clientcmdapi.NewCluster())
+	entry.Server, entry.CertificateAuthorityData, entry.CertificateAuthority = cluster.Server, cluster.CertificateAuthorityData, ""
+	login := cmp.Or(own.AuthInfos[name], clientcmdapi.NewAuthInfo())
+	login.ClientCertificateData, login.ClientKeyData, login.ClientCertificate, login.ClientKey = user.ClientCertificateData, user.ClientKeyData, "", ""
+	own.Clusters[name], own.AuthInfos[name] = entry, login
+	own.Contexts[name] = cmp.Or(own.Contexts[name], &clientcmdapi.Context{Cluster: name, AuthInfo: name})
+	own.CurrentContext = cmp.Or(own.CurrentContext, name)
+	r := &Merged{File: cmp.Or(login.LocationOfOrigin, files.GetDefaultFilename()), Context: name, Current: own.CurrentContext == name}
+	if err := clientcmd.ModifyConfig(files, *own, false); err != nil {
+		return nil, fmt.Errorf("write %s: %w", r.File, err)
+	}
+	return r, nil
+}
+
+// takenByOther lets a cluster keep its name after its endpoint or its CA has changed.
+func takenByOther(own *clientcmdapi.Config, name string, cluster *clientcmdapi.Cluster) bool {
+	entry, context := own.Clusters[name], own.Contexts[name]
+	if entry == nil {
+		return context != nil || own.AuthInfos[name] != nil
+	}
+	same := entry.Server == cluster.Server || bytes.Equal(entry.CertificateAuthorityData, cluster.CertificateAuthorityData)
+	return !same || context != nil && (context.Cluster != name || context.AuthInfo != name)
+}

@@ -1,0 +1,59 @@
+# Create or change this cluster: hactl cluster apply --config cluster.yaml
+# All fields are described in docs/cluster.md.
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+# To upgrade, change the version and apply the file.
+kubernetesVersion: {{.Version}}
+{{- if .Endpoint}}
+controlPlaneEndpoint: {{printf "%q" .Endpoint}}
+{{- end}}
+# No host may have an address in these ranges, and they cannot change later.
+{{- if .IPv6}}
+networking: {podSubnet: "fd00:10:244::/56", serviceSubnet: "fd00:10:96::/112"}
+{{- else}}
+networking: {podSubnet: 10.244.0.0/16, serviceSubnet: 10.96.0.0/12}
+{{- end}}
+---
+apiVersion: hactl.io/v1alpha1
+kind: HighAvailability
+# A timer on each control plane renews its certificates.
+renewCertificates: true
+{{- if .VirtualIP}}
+# The control planes share this address, which no machine may have.
+loadBalancer: {virtualIP: {{printf "%q" .VirtualIP}}}
+{{- end}}
+---
+apiVersion: hactl.io/v1alpha1
+kind: Hosts
+# flannel, or the name of one of the charts.
+podNetwork: flannel
+# Opens the cluster's ports in firewalld or ufw, where one of them is on.
+openFirewall: true
+# Whether ordinary pods may run on the control planes.
+runPodsOnControlPlanes: {{eq .ControlPlanes (len .Machines)}}
+# To remove a host, add absent: true, apply the file, and then delete its line.
+hosts:
+{{- range .Machines}}
+- {name: {{printf "%q" .Name}}, address: {{printf "%q" .Address}}{{with .Role}}, role: {{.}}{{end}}{{if .User}}, ssh: "{{.User}}@{{.Address}}"{{end}}}
+{{- end}}
+
+# Without snapshots, a lost cluster is lost for good. age-keygen prints a recipient.
+#snapshots:
+#  every: 12h
+#  recipients: [age1…]
+
+#roles:
+#  worker:
+#    labels: {node-role.kubernetes.io/worker: ""}
+#    sysctls: {vm.max_map_count: 262144}
+
+#registries:
+#- {name: docker.io, mirrors: ["https://mirror.example.com"]}
+
+#charts:
+#- name: metrics-server
+#  namespace: kube-system
+#  repository: https://kubernetes-sigs.github.io/metrics-server
+#  chart: metrics-server
+#  version: 3.13.0
+#  values: {args: [--kubelet-insecure-tls]}
