@@ -4,8 +4,9 @@ package build
 
 import "context"
 
+const metricsModule = "sigs.k8s.io/metrics-server"
+
 // MetricsServer is Storage for metrics-server, an aggregated API server.
 func MetricsServer(ctx context.Context, o Options) (string, error) {
-	const module = "sigs.k8s.io/metrics-server"
-	return extra(ctx, o, "metrics", module, module+"/cmd/metrics-server")
+	return extra(ctx, o, "metrics", metricsModule, metricsModule+"/cmd/metrics-server")
 }

@@ -50,19 +50,23 @@ func (b *builder) registryStorage(ctx context.Context, root string, mirror Mirro
 			return err
 		}
 		layers["flannel"] = flannelLayer(layers["proxy"], bins.path("flanneld"), mirror.Busybox)
-		store := imageStore{dir: dir, compressed: map[string]descriptor{}, plain: map[string]written{}}
-		for name, l := range layers {
-			if err := store.addLayer(name, l); err != nil {
-				return fmt.Errorf("layer %s: %w", name, err)
-			}
-		}
-		for _, img := range images {
-			if err := store.addImage(b.arch, img); err != nil {
-				return fmt.Errorf("image %s: %w", img.name, err)
-			}
-		}
-		return nil
+		return fillRegistry(dir, b.arch, layers, images)
 	})
+}
+
+func fillRegistry(dir, arch string, layers map[string]layer, images []image) error {
+	store := imageStore{dir: dir, compressed: map[string]descriptor{}, plain: map[string]written{}}
+	for name, l := range layers {
+		if err := store.addLayer(name, l); err != nil {
+			return fmt.Errorf("layer %s: %w", name, err)
+		}
+	}
+	for _, img := range images {
+		if err := store.addImage(arch, img); err != nil {
+			return fmt.Errorf("image %s: %w", img.name, err)
+		}
+	}
+	return nil
 }
 
 // flannelLayer has, like flannel's own image, BusyBox and the packet filter's tools.

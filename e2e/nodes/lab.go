@@ -30,6 +30,7 @@ type Options struct {
 	From          build.Release // that the nodes run
 	To            build.Release // up to which they can be upgraded, see build.Options
 	Bare          bool          // the nodes have no Kubernetes software; the lab serves it
+	MoreSoftware  bool          // with Bare, it serves the files of build.Software
 	Debian        int           // the release of bare nodes, 12 or 13; 0 is that of all other nodes
 	Keep          bool          // the lab outlives this process, until Down
 	Progress      io.Writer     // nil prints nothing

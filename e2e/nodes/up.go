@@ -50,6 +50,13 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.Bare && o.MoreSoftware {
+		more, err := build.EnsureSoftware(ctx, wanted)
+		if err != nil {
+			return nil, err
+		}
+		artifacts.Mirror.Files = more.Files
+	}
 	upgrades, err := build.Upgrades(ctx, wanted)
 	if err != nil {
 		return nil, err
