@@ -1,0 +1,3 @@
+image: hactl.lab/echo:1
+replicas: 1
+minReadySeconds: 0
