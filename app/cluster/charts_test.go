@@ -187,3 +187,22 @@ func TestNetworkExamples(t *testing.T) {
 		equal(t, example+": problems", 0, len(s.Warnings)+len(s.Unbuildable))
 	}
 }
+
+func TestValuesFiles(t *testing.T) {
+	for _, c := range []struct{ text, values, problem string }{
+		{text: "\ufeffa: {b: 1, c: 10000000000}\r\n", values: `{"a":{"b":2,"c":10000000000}}`},
+		{text: "# none\n", values: `{"a":{"b":2}}`},
+		{text: "", problem: "values.yaml is empty"},
+		{text: "a:\u00a0b\nc: d\n", problem: "line 1 has a non-breaking space"},
+		{text: "a: b\n---\nc: d\n", problem: "is not one YAML map"},
+	} {
+		s := newSite(t, "single")
+		s.writeLocal("values.yaml", c.text)
+		s.addChart("app", "valuesFiles: [values.yaml], values: {a: {b: 2}}")
+		if c.problem == "" {
+			equal(t, "values", c.values, string(s.input().Spec.Charts[0].Values))
+		} else if _, err := cluster.Load("cluster.yaml", s.dir, []byte(s.file)); !strings.Contains(fmt.Sprint(err), c.problem) {
+			t.Errorf("%q: %v, want %q", c.text, err, c.problem)
+		}
+	}
+}

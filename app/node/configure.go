@@ -1,11 +1,13 @@
 package node
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +15,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
@@ -33,11 +36,19 @@ type ConfigureInput struct {
 	settings nodeinfo.Settings
 }
 
+var unknownField = regexp.MustCompile(`unknown field "\w{1,40}"`)
+
 // ReadSettings decodes and validates the input of Configure, in YAML or JSON.
 func ReadSettings(data []byte) (in ConfigureInput, err error) {
 	const fix = "see the fields in docs/cluster-hosts.md"
-	if yaml.UnmarshalStrict(textfile.Decode(data), &in.settings) != nil { // whose text may quote a password
-		return in, phases.CodeUsage.Fault("the settings are not YAML, or have an unknown field or a wrong type", nil, fix)
+	if data = textfile.Decode(data); len(bytes.TrimSpace(data)) == 0 {
+		return in, phases.CodeUsage.Fault("the settings are empty", nil, "to undo all that hactl has set, write: {}")
+	}
+	if err := yaml.UnmarshalStrict(data, &in.settings); err != nil { // whose text may quote a password
+		if field := unknownField.FindString(err.Error()); field != "" {
+			return in, phases.CodeUsage.Fault("the settings have the "+field, nil, fix)
+		}
+		return in, phases.CodeUsage.Fault("the settings are not YAML, or have a wrong type", nil, kubeadm.YAMLAdvice(data, err), fix)
 	}
 	if err := in.settings.Validate(); err != nil {
 		return in, phases.CodeUsage.Fault("the settings are not valid", err, fix)

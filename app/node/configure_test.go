@@ -55,3 +55,22 @@ func TestConfigureKubeletFlags(t *testing.T) {
 		}
 	})
 }
+
+func TestReadSettingsRefuses(t *testing.T) {
+	for text, want := range map[string]string{
+		" \n":                            "are empty",
+		"sysctl: {vm.swappiness: 1}":     `unknown field "sysctl"`,
+		"proxy: http://a:password@b":     "a wrong type",
+		"```yaml\nmodules: [nfs]\n```\n": "line 1 is a Markdown code fence",
+		"modules:\n\t- nfs\n":            "correct line 2",
+	} {
+		_, err := ReadSettings([]byte(text))
+		fault, is := errors.AsType[*phases.Fault](err)
+		if !is {
+			t.Fatalf("%q: %v", text, err)
+		}
+		if said := fault.Error() + strings.Join(fault.Fixes, " "); !strings.Contains(said, want) || strings.Contains(said, "password") {
+			t.Errorf("%q: %s; want %q", text, said, want)
+		}
+	}
+}

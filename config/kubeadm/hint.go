@@ -2,6 +2,7 @@ package kubeadm
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -46,6 +47,15 @@ func (r *reader) hint(p *config.Problem) {
 	if found != "" {
 		p.Fix = found
 	}
+}
+
+var errorLine = regexp.MustCompile(`line \d+`)
+
+// YAMLAdvice returns what to do about another kind of YAML file that was refused with err. It
+// quotes neither the text nor the error, which may have secrets.
+func YAMLAdvice(text []byte, err error) string {
+	lines := bytes.Split(text, []byte("\n"))
+	return cmp.Or(leftover(lines, 0, len(lines)), "correct "+cmp.Or(errorLine.FindString(err.Error()), "it"))
 }
 
 // leftover returns what to do about the first leftover in some lines, "" if there

@@ -2,7 +2,6 @@ package spec
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"regexp"
@@ -14,6 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/config/kubeadm/wire"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/textfile"
@@ -73,7 +73,6 @@ var (
 	chartName    = regexp.MustCompile(`^[a-zA-Z0-9][\w.-]{0,127}$`)
 	ociReference = regexp.MustCompile(`^oci://[a-z0-9][a-z0-9.-]*(:\d+)?(/[a-z0-9][a-z0-9._-]*)+$`)
 	digest       = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
-	errorLine    = regexp.MustCompile(`line \d+`)
 )
 
 func (l *loader) readCharts(w *wire.Hosts) {
@@ -161,10 +160,12 @@ func (l *loader) readValues(at string, w wire.Chart) []byte {
 	all := map[string]any{}
 	for i, name := range limited(l, at+".valuesFiles", w.ValuesFiles) {
 		field := fmt.Sprintf("%s.valuesFiles[%d]", at, i)
-		values, err := decodeValues(textfile.Decode(l.readFile(field, name).Content))
-		if err != nil { // whose text may quote a value
-			l.problem(field, "correct "+cmp.Or(errorLine.FindString(err.Error()), "it"),
-				"%s is not one YAML map of up to %d MiB", name, chart.MaxValues>>20)
+		text := textfile.Decode(l.readFile(field, name).Content)
+		values, err := decodeValues(text)
+		if err != nil {
+			l.problem(field, kubeadm.YAMLAdvice(text, err), "%s is not one YAML map of up to %d MiB", name, chart.MaxValues>>20)
+		} else if text != nil && len(bytes.TrimSpace(text)) == 0 { // as after a failed decryption
+			l.problem(field, "if the chart is to get its defaults, write {} into it", "%s is empty", name)
 		}
 		mergeValues(all, values)
 	}
