@@ -123,9 +123,16 @@ func TestUpdateTakesOneNodeFirst(t *testing.T) {
 		s.set("Hosts", "maxUnavailable: 3\nsoftware: {containerd: v2.4.2}")
 		s.apply().exits(0)
 		file := s.file
-		for version, want := range map[string]string{clustertest.DoesNotStart: "does not work with containerd", clustertest.BreaksPods: "rolled back: worker-1"} {
+		for version, want := range map[string]struct {
+			code phases.Code
+			text string
+		}{
+			clustertest.DoesNotStart: {phases.CodeFailed, "does not work with containerd"},
+			clustertest.BreaksPods:   {phases.CodeFailed, "rolled back: worker-1"},
+			clustertest.NeverReady:   {phases.CodeTimeout, "rolled back: worker-1"},
+		} {
 			s.edit("v2.4.2", version)
-			s.apply().exits(1, want)
+			s.apply().exits(want.code, want.text)
 			equal(s, "other hosts were changed", false, slices.ContainsFunc(s.Changes, func(c string) bool { return !strings.HasPrefix(c, "worker-1: ") }))
 			s.file = file
 			s.apply().exits(0).unchanged()

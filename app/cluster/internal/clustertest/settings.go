@@ -18,10 +18,12 @@ import (
 	"github.com/hactl/hactl/phases/check"
 )
 
-// Versions of any software with a fault. A node notices the first itself, and only a check the second.
+// Versions of any software with a fault. A node notices the first itself, a check the second, and the
+// cluster the third.
 const (
 	DoesNotStart = "v9.0.0"
 	BreaksPods   = "v9.0.1"
+	NeverReady   = "v9.0.2"
 )
 
 // installSoftware is the part of node prepare that keeps what a machine has.
@@ -109,7 +111,7 @@ func (p *process) update() error {
 	m := p.m
 	if delete(m.Disk, nodeinfo.UpdateFile); p.has("--rollback") {
 		if m.previous != nil {
-			m.Software, m.Breaks, m.previous = m.previous, "", nil
+			m.Software, m.Breaks, m.stopped, m.previous = m.previous, "", false, nil
 		}
 		return nil
 	}
@@ -130,6 +132,8 @@ func (p *process) update() error {
 			return phases.CodeFailed.Fault("the node does not work with "+name, nil)
 		case version == BreaksPods:
 			m.Breaks = check.Service
+		case version == NeverReady:
+			m.stopped = true
 		}
 		updated[name] = nodeinfo.Program{Version: version}
 	}

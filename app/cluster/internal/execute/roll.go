@@ -42,7 +42,7 @@ func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
 			recovered = append(recovered, controlPlaneWorks(""), endpointStillWorks(before))
 		}
 		if _, err := x.await(ctx, next.Host, recovered...); err != nil {
-			return err
+			return x.undo(ctx, wave, err)
 		}
 		tasks = slices.DeleteFunc(slices.Clone(tasks), func(t plan.Task) bool {
 			return slices.ContainsFunc(wave, func(done plan.Task) bool { return done.Host == t.Host })
@@ -56,7 +56,7 @@ func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
 	return nil
 }
 
-// undo takes back a wave after which the check has failed, if its tasks say how.
+// undo takes back a wave after which its nodes do not work, if its tasks say how.
 func (x *executor) undo(ctx context.Context, wave []plan.Task, failed error) error {
 	if len(wave[0].Undo) == 0 || ctx.Err() != nil {
 		return failed

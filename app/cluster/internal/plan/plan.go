@@ -90,8 +90,8 @@ type Task struct {
 	Reason string    `json:"reason"`
 	Steps  []Step    `json:"steps"`
 
-	// Canary says that pods are checked after this Rolling task, whatever its role. Undo runs if that
-	// check, or the one after a wave of workers, fails.
+	// Canary says that pods are checked after this Rolling task, whatever its role. Undo runs if the
+	// node does not become Ready again, or if that check or the one after a wave of workers fails.
 	Canary bool   `json:"-"`
 	Undo   []Step `json:"-"`
 }
