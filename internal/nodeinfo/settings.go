@@ -1,6 +1,7 @@
 package nodeinfo
 
 import (
+	"sync"
 	"errors"
 	"fmt"
 	"net/url"
@@ -78,24 +79,29 @@ func (s *Settings) Registry(name string) Registry {
 
 // Form is what a value must look like, so that it stays text wherever it is written.
 type Form struct {
-	pattern *regexp.Regexp
+	pattern func() *regexp.Regexp
 	name    string
+}
+
+// newForm compiles the pattern when it is needed, because most commands check no setting.
+func newForm(pattern, name string) Form {
+	return Form{sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) }), name}
 }
 
 // The forms of the settings.
 var (
-	SysctlKey    = Form{regexp.MustCompile(`^[a-z]+([./][\w:@+][\w:@+-]{0,63}){1,8}$`), "the name of a sysctl, such as vm.max_map_count"}
-	SysctlValue  = Form{regexp.MustCompile(`^[!-~]([ \t!-~]{0,254}[!-~])?$`), "one line of at most 256 ASCII characters, without blanks around it"}
-	ModuleName   = Form{regexp.MustCompile(`^\w[\w-]{0,54}$`), "the name of a kernel module"}
-	PackageName  = Form{regexp.MustCompile(`^[a-zA-Z0-9][\w+.-]{0,126}[\w+]$`), "the name of a package, without a version"}
-	RegistryName = Form{regexp.MustCompile(`^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?(:\d{1,5})?$`), "a registry's HOST or HOST:PORT, such as docker.io"}
-	Exception    = Form{regexp.MustCompile(`^[\w.*:\[][\w.:/\[\]-]{0,252}$`), "one host, domain, address or network"}
-	KubeletFlag  = Form{regexp.MustCompile(`^--\w[\w.-]*=\PC*$`), "one flag of the kubelet with its value"}
+	SysctlKey    = newForm(`^[a-z]+([./][\w:@+][\w:@+-]{0,63}){1,8}$`, "the name of a sysctl, such as vm.max_map_count")
+	SysctlValue  = newForm(`^[!-~]([ \t!-~]{0,254}[!-~])?$`, "one line of at most 256 ASCII characters, without blanks around it")
+	ModuleName   = newForm(`^\w[\w-]{0,54}$`, "the name of a kernel module")
+	PackageName  = newForm(`^[a-zA-Z0-9][\w+.-]{0,126}[\w+]$`, "the name of a package, without a version")
+	RegistryName = newForm(`^[a-z0-9]([a-z0-9.-]{0,251}[a-z0-9])?(:\d{1,5})?$`, "a registry's HOST or HOST:PORT, such as docker.io")
+	Exception    = newForm(`^[\w.*:\[][\w.:/\[\]-]{0,252}$`, "one host, domain, address or network")
+	KubeletFlag  = newForm(`^--\w[\w.-]*=\PC*$`, "one flag of the kubelet with its value")
 )
 
 // Check returns an error that says what the value should be.
 func (f Form) Check(value string) error {
-	if f.pattern.MatchString(value) {
+	if f.pattern().MatchString(value) {
 		return nil
 	}
 	return fmt.Errorf("%.80q is not %s", value, f.name)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
 )
 
@@ -75,6 +76,10 @@ func (t *Task) runTrial(ctx context.Context, trial *podTrial) error {
 	}
 	defer t.removeTrials(context.WithoutCancel(ctx))
 	_, err = t.Host.Exec(ctx, cmp.Or(t.find(ctx, "crictl"), "crictl"), "--runtime-endpoint", t.Socket, "runp", "--cancel-timeout", trialLimit.String(), trialFile)
+	if exit, failed := errors.AsType[*host.ExitError](err); failed && exit.Stderr != "" {
+		said := strings.TrimSpace(exit.Stderr) // whose last line repeats those before
+		err = errors.New(said[strings.LastIndex(said, "\n")+1:])
+	}
 	if err != nil {
 		return errors.New("a pod does not start: " + err.Error())
 	}
