@@ -23,6 +23,7 @@ import (
 const wholeFile = `podNetwork: flannel
 runPodsOnControlPlanes: true
 sysctls: {net.core.somaxconn: 5000}
+modules: [overlay]
 roles:
   worker:
     labels: {node-role.kubernetes.io/worker: "", tier: gold}
@@ -87,9 +88,11 @@ func TestFileCharts(t *testing.T) {
 	f.edit(t, "charts:\n", fmt.Sprintf(`snapshots:
   recipients: [%q]
   directory: s3://backup/site
-  s3: {endpoint: "https://%s:9000", caFile: ca.crt, credentialsFile: s3-credentials}
+  s3: {endpoint: "https://%[2]s:9000", caFile: ca.crt, credentialsFile: s3-credentials}
+proxy: {url: "http://%[3]s", loginFile: login, noProxy: [%[2]s]}
 charts:
-`, must(t, f.laptop, "cat", "/root/.ssh/id_ed25519.pub"), f.laptop.Address()))
+`, must(t, f.laptop, "cat", "/root/.ssh/id_ed25519.pub"), f.laptop.Address(), f.startProxy(t).address))
+	f.edit(t, "kind: Hosts\n", "kind: Hosts\n  containerd: v2.4.2\n  cniPlugins: v1.9.1\n") // below the lab's software
 
 	t.Run("MissingCharts", func(t *testing.T) {
 		f.with(t, "version: 3.13.0", "version: 3.99.0").cluster(t, "apply --yes", 3, "charts[2]", "does not have this version")
