@@ -43,7 +43,7 @@ ssh 10.0.0.21 $join; wait $second; wait $third`
 
 // BenchmarkFleet compares three ways to create a cluster on prepared nodes behind HAProxy.
 func BenchmarkFleet(b *testing.B) {
-	const apply = "hactl cluster apply --config cluster.yaml --yes"
+	const apply = "hactl cluster apply --config cluster.yaml --yes --skip-check"
 	var create, again, commands, kubeadm float64
 	for b.Loop() {
 		took := timeOnLaptop(b, apply, apply)

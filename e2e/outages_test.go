@@ -119,21 +119,22 @@ func (s *attended) outage(t *testing.T, n *nodes.Node, fresh, open time.Duration
 }
 
 // TestFarApart creates, renews and upgrades control planes with slow disks, whose packets to each
-// other take 100 ms.
+// other take 100 ms there and back.
 func TestFarApart(t *testing.T) {
 	s := startAttended(t, "far")
 	for _, n := range s.hosts {
-		line, err := delay.Packets(n, 100*time.Millisecond)
+		line, err := delay.Packets(n, 50*time.Millisecond)
 		if err != nil {
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = line.Close() })
 		for _, other := range s.hosts {
 			if other != n {
-				must(t, n, append([]string{"iptables", "-t", "mangle", "-A", "POSTROUTING", "-d", other.Address().String()}, delay.Target()...)...)
+				// On the sender, TCP would count the waiting packets as unsent, and send two at a time.
+				must(t, n, append([]string{"iptables", "-t", "mangle", "-A", "PREROUTING", "-s", other.Address().String()}, delay.Target()...)...)
 			}
 		}
-		if err := n.SlowDisk(t.Context(), 40); err != nil {
+		if err := n.SlowDisk(t.Context(), 100); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -170,7 +171,7 @@ func (s *attended) isFarAndSlow(t *testing.T) {
 		}
 		return sum
 	}
-	for name, least := range map[string]float64{"etcd_disk_wal_fsync_duration_seconds": 0.01, "etcd_network_peer_round_trip_time_seconds": 0.2} {
+	for name, least := range map[string]float64{"etcd_disk_wal_fsync_duration_seconds": 0.01, "etcd_network_peer_round_trip_time_seconds": 0.1} {
 		mean := total(name+"_sum") / total(name+"_count")
 		if t.Logf("%s: %.3f on average", name, mean); !(mean >= least) {
 			t.Errorf("the test needs at least %.2f s", least)

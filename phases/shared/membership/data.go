@@ -52,11 +52,14 @@ func ReadOwner(ctx context.Context, files host.Files, dir string) (_ *etcd.Owner
 	return &o, file, nil
 }
 
-// hasSnapshot reports whether the member has received a snapshot from the leader (etcd v3.7,
-// server/etcdserver/api/snap/snapshotter.go).
+// hasSnapshot reports whether the member has applied a snapshot from the leader. Until then, the
+// database in it has a name of its own, and a restart discards it (etcd v3.7, etcdserver/api/snap).
 func (m *Member) hasSnapshot(ctx context.Context) bool {
 	info, err := m.Files.Stat(ctx, path.Join(m.DataDir, "member/snap"))
-	return err == nil && slices.ContainsFunc(info.Names, func(name string) bool { return strings.HasSuffix(name, ".snap") })
+	has := func(suffix string) bool {
+		return slices.ContainsFunc(info.Names, func(name string) bool { return strings.HasSuffix(name, suffix) })
+	}
+	return err == nil && has(".snap") && !has(".snap.db")
 }
 
 // removeData removes the rest of etcd's data, and the data directory if this run

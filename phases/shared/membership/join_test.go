@@ -169,6 +169,22 @@ func TestSilentLearner(t *testing.T) {
 	})
 }
 
+// On a slow disk, a learner takes long to apply its snapshot. A restart would discard it.
+func TestSlowLearnerIsNotRestarted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBox(t)
+		b.log(b.learner(2))
+		b.must(errors.Join(b.etcd.Start(peer(2), "etcd-2"), b.etcd.Sync("etcd-2"), b.etcd.Kill("etcd-2")))
+		for _, name := range []string{"0000000000000002-0000000000000165.snap", "0000000000000165.snap.db"} {
+			b.must(b.WriteFile(t.Context(), dataDir+"/member/snap/"+name, nil, 0o600))
+		}
+		b.idle = true
+		if o := b.run(t.Context()); codeOf(o.err) != phases.CodeTimeout || b.restarts != 0 {
+			t.Errorf("restarted %d times: %v", b.restarts, o.err)
+		}
+	})
+}
+
 // TestBusyAfterwards: that etcd does not answer for some seconds after the member got its vote is
 // no failure.
 func TestBusyAfterwards(t *testing.T) {
