@@ -206,3 +206,17 @@ func TestValuesFiles(t *testing.T) {
 		}
 	}
 }
+
+func TestSecondNetworkIsRefused(t *testing.T) {
+	simulate(t, "single", func(s *site) {
+		s.edit("podNetwork: flannel", "podNetwork: one")
+		s.addChart("one", "")
+		s.apply().exits(0)
+		s.edit("podNetwork: one", "podNetwork: two")
+		s.addChart("two", "")
+		s.apply().exits(phases.CodeUnsafe, "Ready without the release kube-system/two").unchanged()
+		s.edit("podNetwork: two\n", "")
+		s.set("ClusterConfiguration", "networking: {podSubnet: 10.244.0.0/16}")
+		s.apply().exits(0).ran("cp-1: node chart two")
+	})
+}

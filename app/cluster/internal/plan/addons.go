@@ -34,9 +34,8 @@ func (b *builder) addons() {
 	}
 	b.addonsDone = true
 	network, others := b.spec.Charts[:b.spec.NetworkCharts], b.spec.Charts[b.spec.NetworkCharts:]
-	if len(network) > 0 && b.now().Flannel != "" {
-		b.fail(phases.CodeUnsafe.Fault("a running cluster cannot change its pod network", errors.New("it has the flannel that hactl has installed"),
-			"set podNetwork: flannel, and remove the other network from charts"))
+	if len(network) > 0 {
+		b.refuseSecondNetwork(&network[len(network)-1])
 	}
 	b.noteReleases()
 	for i := range network {
@@ -52,6 +51,22 @@ func (b *builder) addons() {
 	b.add(Stage{Name: "clean up", Pace: Serial}, tasks(b.unawaited(), "the workloads of the manifests are ready", func(h spec.Host) []Step {
 		return []Step{command(h, "rm", "-f", UnawaitedFile)}
 	})...)
+}
+
+// refuseSecondNetwork keeps a chart from becoming the pod network of a cluster that has another one.
+func (b *builder) refuseSecondNetwork(c *spec.Chart) {
+	const what = "a running cluster cannot change its pod network"
+	// Before its first check, a node may be Ready only with what an earlier cluster has left.
+	checked := b.facts(b.lead).Files[UncheckedFile] == ""
+	switch {
+	case b.now().Flannel != "":
+		b.fail(phases.CodeUnsafe.Fault(what, errors.New("it has the flannel that hactl has installed"),
+			"set podNetwork: flannel, and remove the other network from charts"))
+	case b.hasPodNetwork() && checked && b.now().Releases[c.Namespace+"/"+c.Name].Revision == 0:
+		b.fail(phases.CodeUnsafe.Fault(what, errors.New("its nodes are Ready without the release "+c.Namespace+"/"+c.Name),
+			"give the chart the name and the namespace of the release that the cluster has",
+			"or, if this is intentional: leave out podNetwork until the chart is installed, and set podSubnet"))
+	}
 }
 
 // unawaited returns the control planes on which an earlier run has left UnawaitedFile.
