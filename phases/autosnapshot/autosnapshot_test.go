@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/host/hosttest"
@@ -251,5 +252,24 @@ func TestEnvironment(t *testing.T) {
 	check(t, DisablePhase().Apply(ctx, s))
 	if nodefiles.Any(ctx, h, environmentFile) {
 		t.Error("the password is left")
+	}
+}
+
+// TestRemovedNode: its snapshot no longer counts, unlike that of a node that is only down.
+func TestRemovedNode(t *testing.T) {
+	for latestOn, saves := range map[string]bool{"cp-2": false, "cp-3": true} {
+		api, now := kubetest.NewMemory(), time.Date(2030, 1, 1, 1, 0, 0, 0, time.UTC)
+		for _, name := range []string{"cp-1", "cp-2"} {
+			check(t, api.Set(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{config.ControlPlaneRole: ""}}}))
+		}
+		check(t, change(t.Context(), api, now, func(r Record) { r[latestOn] = Entry{Time: now, Every: 24 * time.Hour} }))
+		r := &Run{API: api, Node: "cp-1", Own: Entry{Every: 24 * time.Hour}, Now: func() time.Time { return now }}
+		r.Save = func(context.Context) (time.Time, string, error) { return now, "a", nil }
+		check(t, phases.Run(t.Context(), RunPhases(), r, phases.Options{}))
+		record, err := ReadRecord(t.Context(), api)
+		check(t, err)
+		if _, kept := record[latestOn]; r.Saved != saves || kept == saves {
+			t.Errorf("with the latest on %s: saved: %t; record %v", latestOn, r.Saved, record)
+		}
 	}
 }

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
@@ -134,6 +136,7 @@ type Run struct {
 	// Saved says that this run has saved a snapshot.
 	Saved    bool
 	recorded Entry
+	gone     []string // nodes in the record
 	due      bool
 	unproven bool
 }
@@ -148,6 +151,10 @@ func RunPhases() []phases.Phase[Run] {
 				if record, err = ReadRecord(ctx, r.API); err != nil {
 					phases.Warn(ctx, "this node does not wait for others: "+phases.Foreign(err.Error()))
 				}
+			}
+			r.gone = r.removedNodes(ctx, record)
+			for _, node := range r.gone {
+				delete(record, node)
 			}
 			r.recorded = record[r.Node]
 			if r.Own.Since = r.recorded.Since; r.Own.Since.IsZero() {
@@ -206,13 +213,34 @@ func RunPhases() []phases.Phase[Run] {
 				return ""
 			},
 			Apply: func(ctx context.Context, r *Run) error {
-				if err := change(ctx, r.API, r.Now(), func(all Record) { all[r.Node] = r.Own }); err != nil {
+				if err := change(ctx, r.API, r.Now(), func(all Record) {
+					maps.DeleteFunc(all, func(node string, _ Entry) bool { return slices.Contains(r.gone, node) })
+					all[r.Node] = r.Own
+				}); err != nil {
 					phases.Warn(ctx, "the next run records the snapshot: "+phases.Foreign(err.Error()))
 				}
 				return nil
 			},
 		},
 	}
+}
+
+// removedNodes returns the nodes of a record that have left the cluster, maybe with its only snapshots.
+// It returns none if that is not known.
+func (r *Run) removedNodes(ctx context.Context, record Record) []string {
+	if len(record) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerLimit)
+	defer cancel()
+	var planes corev1.NodeList
+	exists := func(name string) bool {
+		return slices.ContainsFunc(planes.Items, func(n corev1.Node) bool { return n.Name == name })
+	}
+	if err := r.API.List(ctx, &planes, "", config.ControlPlaneRole); err != nil || !exists(r.Node) {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Collect(maps.Keys(record)), exists)
 }
 
 // change edits the record, which other nodes may do at the same time, and removes the
