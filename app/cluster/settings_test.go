@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -57,6 +58,8 @@ func TestNewHostsInheritTheSettings(t *testing.T) {
 		for _, exception := range []string{"10.0.0.100", "10.244.0.0/16", "10.96.0.0/12", ".svc", "10.0.0.21", s.Machines["cp-4"].Addresses[0]} {
 			equal(s, "an exception for "+exception, true, slices.Contains(slices.Concat(proxy.NoProxy, proxy.Peers), exception))
 		}
+		s.apply().exits(0).unchanged()
+		s.file = regexp.MustCompile(`- .*name: cp-1,.*\n`).ReplaceAllString(s.file, "")
 		s.apply().exits(0).unchanged()
 	})
 }

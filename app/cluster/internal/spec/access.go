@@ -119,7 +119,7 @@ func (s *Spec) proxyOf(h Host) *nodeinfo.Proxy {
 	}
 	p.Peers = []string{strings.Trim(c.ControlPlaneEndpoint.Host, "[]")}
 	for _, other := range s.Hosts {
-		if other.Role != Worker {
+		if other.Role != Worker && !other.Absent {
 			p.Peers = append(p.Peers, other.Address.String())
 		}
 	}
