@@ -23,7 +23,6 @@ import (
 const wholeFile = `podNetwork: flannel
 runPodsOnControlPlanes: true
 sysctls: {net.core.somaxconn: 5000}
-modules: [overlay]
 roles:
   worker:
     labels: {node-role.kubernetes.io/worker: "", tier: gold}
