@@ -14,6 +14,8 @@ apiVersion: hactl.io/v1alpha1
 kind: Hosts
 podNetwork: calico
 charts:
+# This release fills nine tenths of helm's Secret. If a later one does not fit, apply the
+# output of helm template yourself.
 - name: calico-crds
   namespace: tigera-operator
   repository: https://docs.tigera.io/calico/charts
