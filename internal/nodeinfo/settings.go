@@ -1,13 +1,13 @@
 package nodeinfo
 
 import (
-	"sync"
 	"errors"
 	"fmt"
 	"net/url"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 )
 
