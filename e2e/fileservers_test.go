@@ -4,9 +4,12 @@ package e2e
 
 import (
 	"encoding/base64"
+	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/http/httputil"
+	"net/url"
 	"os"
 	"os/exec"
 	"strings"
@@ -113,4 +116,39 @@ func (f *fleetLab) startProxy(t *testing.T) *siteProxy {
 	go server.Serve(listener)
 	t.Cleanup(func() { server.Close() })
 	return p
+}
+
+// TestFileTokenServer gives one host, without a cluster, a mirror that takes the login only at its
+// token server, as most public registries do. That server is the test's own.
+func TestFileTokenServer(t *testing.T) {
+	lab := start(t, nodes.Options{Name: "file-token", Bare: true, ControlPlanes: 1})
+	n := lab.Node("cp-1")
+	address := n.Address().String() + ":5001"
+	var listener net.Listener
+	var err error
+	fatalIf(t, n.InNetwork(func() { listener, err = net.Listen("tcp", address) }))
+	fatalIf(t, err)
+	images := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: "10.77.0.1:5000"})
+	images.Transport = &http.Transport{DialContext: lab.Dial}
+	server := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch _, password, _ := r.BasicAuth(); {
+		case r.URL.Path == "/token" && password == sitePassword:
+			io.WriteString(w, `{"token": "granted"}`)
+		case r.Header.Get("Authorization") == "Bearer granted":
+			images.ServeHTTP(w, r)
+		default:
+			w.Header().Set("WWW-Authenticate", `Bearer realm="http://`+address+`/token",service="site"`)
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+	})}
+	go server.Serve(listener)
+	defer server.Close()
+
+	mustHactl(t, n, "node", "prepare", "--role", "worker")
+	for _, c := range []struct{ password, want string }{{"wrong", ""}, {sitePassword, "pulled"}} {
+		settings := fmt.Sprintf(`registries: [{name: hactl.lab, mirrors: ["http://%s"]}, {name: %[1]q, login: %q}]`, address, "robot:"+c.password)
+		fatalIf(t, n.WriteFile(t.Context(), "/root/settings.yaml", []byte(settings), 0o600))
+		mustHactl(t, n, "node", "configure", "--config", "/root/settings.yaml")
+		prints(t, n, "crictl pull "+build.EchoImage+" >/dev/null && echo pulled", c.want)
+	}
 }
