@@ -10,6 +10,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -187,18 +188,26 @@ func TestUnnoticed(t *testing.T) {
 	s.maintain(t)
 }
 
-// TestUnnoticedCrowded does the same beside a process that takes one processor.
+// TestUnnoticedCrowded does the same beside a process that takes one of two processors. The other
+// one just carries four nodes with the full load, and never catches up after a stall. So the load is a fifth.
 func TestUnnoticedCrowded(t *testing.T) {
 	s := startAttended(t, "crowded")
 	s.operate(t, "apply")
-	// The lab has four times the usual weight, so an ordinary process would get little.
-	busy, began := exec.CommandContext(t.Context(), "nice", "-n", "-10", "sh", "-c", `while [ -e /proc/$PPID ]; do :; done`), time.Now()
+	// The lab has four times the usual weight, so an ordinary process would get little. Where the
+	// kernel groups processes by session, only the session's priority counts.
+	const script = `[ ! -e /proc/$$/autogroup ] || echo -20 >/proc/$$/autogroup; while [ -e /proc/$PPID ]; do :; done`
+	busy, began := exec.CommandContext(t.Context(), "nice", "-n", "-20", "sh", "-c", script), time.Now()
+	busy.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := busy.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() {
 		_ = busy.Wait() // it has been killed
-		t.Logf("the competing process had %.2f processors", (busy.ProcessState.UserTime()+busy.ProcessState.SystemTime()).Seconds()/time.Since(began).Seconds())
+		share := (busy.ProcessState.UserTime() + busy.ProcessState.SystemTime()).Seconds() / time.Since(began).Seconds()
+		if t.Logf("the competing process had %.2f processors", share); share < 0.8 {
+			t.Error("the test needs nearly a whole one")
+		}
 	})
+	s.profile.Pace *= 5
 	s.maintain(t)
 }
