@@ -14,12 +14,15 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/bootstrap"
+	"github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/renewal"
+	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // surface returns the command line of kubeadm v1.37.1, one command per line, as its
@@ -125,6 +128,17 @@ func TestSentencesOfKubeadm(t *testing.T) {
 		var b strings.Builder
 		if err := cli.AsKubeadm(find(root, path), c.result).Text(&b); err != nil || !strings.HasPrefix(b.String(), c.want) {
 			t.Errorf("%s: %q (%v), want %q", path, b.String(), err, c.want)
+		}
+	}
+	renewed := []renewal.Result{{Name: "apiserver", State: renewal.Renewed}, {Name: "super-admin.conf", State: renewal.Absent}}
+	for want, result := range map[string]render.Result{
+		"has initialized successfully!":    &bootstrap.InitResult{DryRun: &report.DryRun{}},
+		"This node has joined the cluster": &bootstrap.Joined{DryRun: &report.DryRun{}},
+		"certificate for serving the Kubernetes API renewed\nMISSING! certificate embedded in the kubeconfig file for the super-admin\n": &certs.RenewResult{Items: renewed},
+	} {
+		var b strings.Builder
+		if err := cli.AsKubeadm(root, result).Text(&b); err != nil || !strings.Contains(b.String(), want) {
+			t.Errorf("%q (%v), want %q", b.String(), err, want)
 		}
 	}
 	var b strings.Builder

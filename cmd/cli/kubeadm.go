@@ -5,12 +5,14 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/sys/unix"
 
 	"github.com/hactl/hactl/app/bootstrap"
+	"github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config"
@@ -62,6 +64,8 @@ func AsKubeadm(c *cobra.Command, result render.Result) render.Result {
 		if !single {
 			return joinAsKubeadm{r}
 		}
+	case *certs.RenewResult:
+		return renewAsKubeadm{r, strings.HasSuffix(c.CommandPath(), " all") || slices.Contains(c.Flags().Args(), "all")}
 	case *upgrade.UpgradeResult:
 		if !single && strings.Contains(c.CommandPath(), " apply") {
 			return upgradeAsKubeadm{r}
@@ -79,12 +83,11 @@ type initAsKubeadm struct {
 // third line and the last, where scripts look for it.
 func (r initAsKubeadm) Text(w io.Writer) error {
 	switch {
-	case r.DryRun != nil:
 	case !r.single:
 		if _, err := io.WriteString(w, "\nYour Kubernetes control-plane has initialized successfully!\n"); err != nil {
 			return err
 		}
-	case r.CertificateKey != "" && r.Join == nil:
+	case r.DryRun == nil && r.CertificateKey != "" && r.Join == nil:
 		_, err := fmt.Fprintf(w, "[upload-certs] Stored as a Secret in the Namespace kube-system\n[upload-certs] Using certificate key:\n%s\n", r.CertificateKey)
 		return err
 	}
@@ -99,10 +102,8 @@ func (r joinAsKubeadm) Text(w io.Writer) error {
 	if r.ControlPlane {
 		sentence += " and a new control plane instance was created"
 	}
-	if r.DryRun == nil {
-		if _, err := fmt.Fprintf(w, "\n%s:\n", sentence); err != nil {
-			return err
-		}
+	if _, err := fmt.Fprintf(w, "\n%s:\n", sentence); err != nil {
+		return err
 	}
 	return r.Joined.Text(w)
 }
