@@ -97,10 +97,7 @@ func renderer(helm prepare.Task, local host.Host, dir, version string) func(cont
 			return nil, err
 		}
 		t := chart.Task{Host: local, Name: c.Name, Namespace: c.Namespace, Archive: filepath.Join(dir, "chart.tgz"), Values: c.Values}
-		if err := local.WriteFile(ctx, t.Archive, archive, 0o600); err != nil {
-			return nil, err
-		}
-		return t.Render(ctx, program, dir, version)
+		return t.Render(ctx, program, dir, version, archive)
 	}
 }
 

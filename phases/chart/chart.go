@@ -149,9 +149,12 @@ func (t *Task) command(ctx context.Context, helm, verb, dir string) ([]string, e
 	}, t.Host.WriteFile(ctx, dir+"/values", t.Values, 0o600)
 }
 
-// Render returns the release's manifest for a version of Kubernetes. It needs no cluster, and leaves
-// the values in dir.
-func (t *Task) Render(ctx context.Context, helm, dir, version string) ([]byte, error) {
+// Render returns the release's manifest for a version of Kubernetes. It needs no cluster. It leaves
+// the archive at t.Archive, and the values in dir.
+func (t *Task) Render(ctx context.Context, helm, dir, version string, archive []byte) ([]byte, error) {
+	if err := t.Host.WriteFile(ctx, t.Archive, archive, 0o600); err != nil {
+		return nil, err
+	}
 	argv, err := t.command(ctx, helm, "template", dir)
 	if err != nil {
 		return nil, err
