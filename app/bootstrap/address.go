@@ -8,7 +8,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases/shared/contact"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -49,7 +49,7 @@ func (c *addressChooser) towards(ctx context.Context, host string, virtual netip
 	if c == nil || host == "" {
 		return netip.Addr{}
 	}
-	ctx, cancel := context.WithTimeout(ctx, contact.DialLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Connect)
 	defer cancel()
 	target, err := netip.ParseAddr(strings.Trim(host, "[]"))
 	if err != nil {

@@ -13,8 +13,8 @@ import (
 	"github.com/hactl/hactl/phases/discovery"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/publish"
-	"github.com/hactl/hactl/phases/shared/contact"
 )
 
 // exampleToken is the one with which a dry run of kubeadm join needs no cluster
@@ -29,7 +29,7 @@ func (j *joiner) needsExample(ctx context.Context) bool {
 	if j.Program != "kubeadm" || !c.DryRun || t == nil || t.Token != exampleToken {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, contact.DialLimit)
+	ctx, cancel := context.WithTimeout(ctx, wait.Connect)
 	defer cancel()
 	conn, err := j.DialTCP(ctx, "tcp", t.Endpoint.String())
 	if err == nil {
