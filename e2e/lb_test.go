@@ -291,7 +291,7 @@ func (b *balancers) waitListed(t *testing.T, names ...string) {
 	began := time.Now()
 	for _, n := range b.hosts {
 		eventually(t, 60*time.Second, n.Name()+" to list "+strings.Join(names, ", "), func() (bool, string) {
-			got := strings.Fields(must(t, n, "sed", "-nE", `s/^ *server [^ :]+ ([^ ]+) check$/\1/p`, "/etc/haproxy/haproxy.cfg"))
+			got := strings.Fields(must(t, n, "sed", "-nE", `s/^ *server [^ :]+ ([^ ]+) check\b.*/\1/p`, "/etc/haproxy/haproxy.cfg"))
 			return slices.Equal(got, want), fmt.Sprint(got)
 		})
 	}
