@@ -282,15 +282,19 @@ func (p Ports) VersionFrom(ctx context.Context, label, running string, notify fu
 	version, reason, err := p.lookUp(ctx, label)
 	_, line, numbered := strings.Cut(label, "-")
 	allows := func(v string) bool { return !numbered || strings.HasPrefix(v, "v"+line+".") }
-	if newest := release.Newest(); reason != "" {
-		if !allows(newest.Version) {
+	if usual := release.Default(); reason != "" {
+		if !allows(usual.Version) {
 			return "", phases.CodeUsage.Fault(reason, err,
 				"set the version itself: kubernetesVersion (--kubernetes-version); this hactl installs "+release.Range())
 		}
-		version = newest.Version
-		if own := "stable-" + newest.Minor(); label != own && !errors.Is(err, context.DeadlineExceeded) {
-			if patch, failure, _ := p.lookUp(ctx, own); failure == "" {
-				version = patch
+		version = usual.Version
+		for _, minor := range slices.Compact([]string{release.Newest().Minor(), usual.Minor()}) {
+			if own := "stable-" + minor; label != own && allows("v"+minor+".") && !errors.Is(err, context.DeadlineExceeded) {
+				var patch, failure string
+				if patch, failure, err = p.lookUp(ctx, own); failure == "" {
+					version = patch
+					break
+				}
 			}
 		}
 	}

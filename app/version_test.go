@@ -18,7 +18,7 @@ func TestVersionLabel(t *testing.T) {
 		warns                       bool
 	}{
 		"Known":          {"the newest patch of a minor version that hactl knows", "stable-1", "v1.37.9", "v1.37.9", nil, false},
-		"Newer":          {"hactl does not know it", "stable-1", "v1.38.0", config.Version, nil, true},
+		"Newer":          {"hactl does not know it", "stable-1", "v1.39.0", config.Version, nil, true},
 		"Offline":        {"nobody answers", "stable-1", "", config.Version, errors.New("no route"), true},
 		"OfflinePlain":   {"nobody answers", "stable", "", config.Version, errors.New("no route"), true},
 		"Older":          {"hactl installs it, too", "stable-1.36", "v1.36.6", "v1.36.6", nil, false},
@@ -26,7 +26,7 @@ func TestVersionLabel(t *testing.T) {
 		"OlderOffline":   {"another minor version was asked for", "stable-1.36", "", "", errors.New("no route"), false},
 		"SameOffline":    {"this minor version was asked for", "stable-1.37", "", config.Version, errors.New("no route"), true},
 		"TooOld":         {"hactl cannot install it", "stable-1.29", "v1.29.9", "", nil, false},
-		"TooNew":         {"hactl cannot install it", "stable-1.38", "v1.38.0", "", nil, false},
+		"TooNew":         {"hactl cannot install it", "stable-1.39", "v1.39.0", "", nil, false},
 		"NoSuchMinor":    {"1.3 is not the beginning of 1.37", "stable-1.3", "", "", errors.New("404 Not Found"), false},
 		"NoSuchMajor":    {"there is no such version", "stable-2", "", "", errors.New("404 Not Found"), false},
 		"OtherAnswer":    {"the answer is another version than the label's", "stable-1.36", "v1.37.2", "", nil, false},
@@ -54,12 +54,13 @@ func TestVersionLabel(t *testing.T) {
 }
 
 func TestVersionFrom(t *testing.T) {
-	online := map[string]string{"stable": "v1.38.0", "stable-1": "v1.38.0", "stable-1.37": "v1.37.3", "stable-1.36": "v1.36.6"}
+	online := map[string]string{"stable": "v1.39.0", "stable-1": "v1.39.0", "stable-1.37": "v1.37.3", "stable-1.36": "v1.36.6"}
 	for name, c := range map[string]struct {
 		reason, label, running, want string
 		answers                      map[string]string
 	}{
 		"TooNew":       {"the newest patch release that hactl supports", "stable-1", "", "v1.37.3", online},
+		"NewestMinor":  {"likewise", "stable", "", "v1.38.2", map[string]string{"stable": "v1.39.0", "stable-1.38": "v1.38.2", "stable-1.37": "v1.37.3"}},
 		"Upgrade":      {"likewise", "stable", "v1.37.1", "v1.37.3", online},
 		"Offline":      {"the built-in version is older than the cluster", "stable-1", "v1.37.3", "v1.37.3", nil},
 		"StaleMirror":  {"so is the answer", "stable-1.37", "v1.37.4", "v1.37.4", online},

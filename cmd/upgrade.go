@@ -280,7 +280,7 @@ func (f *upgradeFlags) input(flags *pflag.FlagSet, version string, h *cli.Progra
 		return in, cli.Usage("--drain is for a restart of the kubelet", "add --kubelet, or leave out --drain")
 	}
 	if f.apply && !f.finish && in.Version == "" {
-		return in, cli.Usage("name the version to upgrade to", "for example: hactl upgrade apply "+release.Newest().Version)
+		return in, cli.Usage("name the version to upgrade to", "for example: hactl upgrade apply "+release.Default().Version)
 	}
 	err := f.readSources(flags, h, &in)
 	return in, err

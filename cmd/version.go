@@ -29,7 +29,7 @@ func newVersion(h *cli.Program) *cobra.Command {
 	}
 	c.RunE = h.Runs(func(*cobra.Command, []string, render.Renderer) (render.Result, error) {
 		format, err := c.Flags().GetString("output")
-		return versions{buildVersion(), release.Newest().Version, h.Kubeadm, format == cli.Short}, err
+		return versions{buildVersion(), release.Default().Version, h.Kubeadm, format == cli.Short}, err
 	})
 	return c
 }

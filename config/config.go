@@ -70,8 +70,16 @@ type Cluster struct {
 	KubeletGiven   bool
 	KubeProxy      kubeproxy.KubeProxyConfiguration
 	KubeProxyGiven bool
+	// KubeletKeys belong to Kubelet, whose type lacks them.
+	KubeletKeys KubeletKeys
 
 	HighAvailability
+}
+
+// KubeletKeys are the algorithms of the keys that a kubelet of v1.38 or later makes; "" means its default.
+type KubeletKeys struct {
+	Client string `json:"clientCertificateKeyAlgorithm,omitempty"`
+	Server string `json:"serverCertificateKeyAlgorithm,omitempty"`
 }
 
 // HighAvailability holds the settings that kubeadm does not have. They are stored in the

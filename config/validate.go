@@ -92,7 +92,7 @@ func (v *validator) cluster(c *Cluster) {
 	v.absolute("certificatesDir", c.CertificatesDir)
 	v.repository("imageRepository", c.ImageRepository)
 	v.repository("dns.imageRepository", c.DNS.ImageRepository)
-	oneOf(v, "encryptionAlgorithm", c.EncryptionAlgorithm, algorithms)
+	v.algorithms(c)
 	if c.NodeIdentity != "" {
 		oneOf(v, "nodeIdentity", c.NodeIdentity, []string{IdentityCheck, IdentityStrict})
 	}
@@ -116,11 +116,11 @@ func (v *validator) version(field, s string) {
 		return
 	}
 	if strings.HasPrefix(s, "ci/") {
-		v.add(field, "write a release, such as "+release.Newest().Version, "%q is a test build; hactl only installs releases", s)
+		v.add(field, "write a release, such as "+release.Default().Version, "%q is a test build; hactl only installs releases", s)
 		return
 	}
 	if !isVersion(s) {
-		v.add(field, "write it as "+release.Newest().Version+", or a label such as stable-1", "%q is not a version", s)
+		v.add(field, "write it as "+release.Default().Version+", or a label such as stable-1", "%q is not a version", s)
 	}
 }
 

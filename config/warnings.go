@@ -154,7 +154,9 @@ func (v *validator) kubeletWarnings(c *Cluster) {
 	needs.defaultKubelet()
 	got, want := &c.Kubelet, &needs.Kubelet
 	v.recommend(kubeletPath+"staticPodPath", got.StaticPodPath, want.StaticPodPath)
-	v.recommend(kubeletPath+"clusterDNS", strings.Join(got.ClusterDNS, ","), strings.Join(want.ClusterDNS, ","))
+	if !c.DNS.Disabled {
+		v.recommend(kubeletPath+"clusterDNS", strings.Join(got.ClusterDNS, ","), strings.Join(want.ClusterDNS, ","))
+	}
 	v.recommend(kubeletPath+"clusterDomain", got.ClusterDomain, want.ClusterDomain)
 	v.recommend(kubeletPath+"authentication.x509.clientCAFile", got.Authentication.X509.ClientCAFile, want.Authentication.X509.ClientCAFile)
 	v.recommend(kubeletPath+"authentication.anonymous.enabled", text(got.Authentication.Anonymous.Enabled), text(want.Authentication.Anonymous.Enabled))

@@ -25,13 +25,13 @@ func TestReleases(t *testing.T) {
 	t.Parallel()
 	lab := start(t, nodes.Options{
 		Name: "releases", ControlPlanes: 1, Workers: 1,
-		From: build.Release("v" + release.Oldest().Minor()), To: build.Release("v" + release.Newest().Minor()),
+		From: build.Release("v" + release.Oldest().Minor()), To: build.Release("v" + release.Default().Minor()),
 	})
 	var running sync.WaitGroup
 	for half, n := range []*nodes.Node{lab.Node("cp-1"), lab.Node("worker-1")} {
 		running.Go(func() {
 			for i, r := range release.All() {
-				if i%2 == half {
+				if i%2 == half && r.Candidate == "" { // TestNextRelease has that
 					t.Run(r.Version, func(t *testing.T) { sameAsRelease(t, lab, n, r) })
 				}
 			}

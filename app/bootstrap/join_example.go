@@ -63,7 +63,7 @@ func (j *joiner) useExample(ctx context.Context) error {
 	j.Dial = func(func(context.Context) (*rest.Config, error)) kube.API { return api }
 	j.DialAPI = func(host.Files, string, []string) kube.API { return api }
 
-	c.Cluster.Version = release.Newest().Version
+	c.Cluster.Version = release.Default().Version
 	c.Cluster.ControlPlaneEndpoint = j.in.Config.Discovery.Token.Endpoint
 	c.Default()
 	c.Resolve(config.Facts{Hostname: name, Address: netip.MustParseAddr(exampleAddress)})

@@ -68,7 +68,7 @@ const (
 func initDefaults(components []string) ([]byte, error) {
 	c := config.NewInit()
 	c.Tokens = []config.Token{{Value: placeholderToken, TTL: config.DefaultTokenTTL}}
-	c.Cluster.Version = release.Newest().Version
+	c.Cluster.Version = release.Default().Version
 	c.Local.Address = netip.MustParseAddr("1.2.3.4")
 	c.Default()
 	c.Resolve(config.Facts{Hostname: "node", CRISocket: placeholderSocket})

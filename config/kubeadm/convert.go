@@ -31,7 +31,7 @@ func (r *reader) convertInit() *config.Init {
 		}
 	}
 	if r.kubelet != nil {
-		c.Cluster.Kubelet, c.Cluster.KubeletGiven = *r.kubelet, true
+		c.Cluster.Kubelet, c.Cluster.KubeletKeys, c.Cluster.KubeletGiven = r.kubelet.KubeletConfiguration, r.kubelet.KubeletKeys, true
 	}
 	if r.kubeProxy != nil {
 		c.Cluster.KubeProxy, c.Cluster.KubeProxyGiven = *r.kubeProxy, true

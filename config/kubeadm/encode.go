@@ -27,7 +27,7 @@ func EncodeCluster(c *config.Cluster) ([]byte, error) {
 // EncodeKubelet writes the KubeletConfiguration for ConfigMap
 // kube-system/kubelet-config.
 func EncodeKubelet(c *config.Cluster) ([]byte, error) {
-	data, err := marshal(KindKubelet, c.Kubelet.DeepCopy())
+	data, err := marshal(KindKubelet, &kubeletDocument{*c.Kubelet.DeepCopy(), c.KubeletKeys})
 	if release.Nearest(c.Version).Traits.Has(release.NoCrashLoopBackOff) {
 		data = bytes.Replace(data, []byte("\ncrashLoopBackOff: {}\n"), []byte("\n"), 1)
 	}

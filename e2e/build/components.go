@@ -26,6 +26,8 @@ type component struct {
 	ldflags  func(version string) string
 	patch    bool // has the number of the patch release before
 	jobs     int  // how many compilers run at the same time
+	// toolchain is a value of GOTOOLCHAIN, "" for the Go of this machine.
+	toolchain string
 	// overlay, if set, writes a file for go build -overlay into dir, and returns its path.
 	overlay func(ctx context.Context, c component, dir string) (string, error)
 	// packages lists the import paths of the programs' packages, and downloads
@@ -225,6 +227,9 @@ func (c component) goCommand(ctx context.Context, argv ...string) *exec.Cmd {
 	// twice the memory.
 	command.Env = append([]string{"GOGC=400"}, os.Environ()...)
 	command.Env = append(command.Env, "CGO_ENABLED=0", "GOWORK=off")
+	if c.toolchain != "" {
+		command.Env = append(command.Env, "GOTOOLCHAIN="+c.toolchain)
+	}
 	return command
 }
 

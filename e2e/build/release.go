@@ -32,10 +32,16 @@ const (
 // olderPatches are the patch releases that stand for the minor versions before the current one.
 var olderPatches = map[int]int{29: 4, 30: 3, 31: 4, 32: 3, 33: 4, 34: 3, 35: 4, 36: 5}
 
+// candidates stand for the minor versions after the current one, whose release the lab cannot build yet.
+var candidates = map[int]string{38: "v1.38.0-rc.0"}
+
+// toolchains are for the minor versions that need a newer Go than hactl.
+var toolchains = map[int]string{38: "go1.27.3"}
+
 // etcdSteps are the tags from which etcd may go on to its next minor version.
 var etcdSteps = map[string]string{"3.5": "3.5.32-0", "3.6": "3.6.16-0"}
 
-var releaseName = regexp.MustCompile(`^v1\.(\d{1,3})(\.\d{1,3})?$`)
+var releaseName = regexp.MustCompile(`^v1\.(\d{1,3})(\.\d{1,3}(?:-rc\.\d{1,2})?)?$`)
 
 // resolve returns the patch release that r stands for, and its minor version.
 func (r Release) resolve(current string) (version string, minor int, err error) {
@@ -56,6 +62,9 @@ func (r Release) resolve(current string) (version string, minor int, err error) 
 	minor, _ = strconv.Atoi(parts[1])
 	if parts[2] != "" {
 		return string(r), minor, nil
+	}
+	if candidate := candidates[minor]; candidate != "" {
+		return candidate, minor, nil
 	}
 	patch, known := olderPatches[minor]
 	if !known {

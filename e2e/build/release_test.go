@@ -20,6 +20,7 @@ func TestUpgradePath(t *testing.T) {
 		"OneMinor":     {"v1.32", "", "v1.32.3"},
 		"TwoPatches":   {"v1.32.2", "v1.32", "v1.32.2 v1.32.3"},
 		"ToTheCurrent": {"v1.34", "v1.37", "v1.34.3 v1.35.4 v1.36.5 v1.37.1"},
+		"ToTheNext":    {Current, "v1.38", "v1.37.1 v1.38.0-rc.0"},
 		"Backwards":    {"v1.34", "v1.33", ""},
 		"UnknownMinor": {"v1.12", "", ""},
 		"NoVersion":    {"../v1.32", "", ""},

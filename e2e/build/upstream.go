@@ -56,8 +56,10 @@ func (b *builder) kubernetesPrograms(ctx context.Context, version string) (strin
 	for _, name := range releasePrograms {
 		c.programs[c.pin+"/cmd/"+name] = name
 	}
+	_, minor, _ := Release(version).resolve(b.versions.Kubernetes)
+	c.toolchain = toolchains[minor]
 	return b.cache.ensure(ctx, c.name, b.arch, func(ctx context.Context, dir string) error {
-		if _, minor, _ := Release(version).resolve(b.versions.Kubernetes); minor <= newestPackaged {
+		if minor <= newestPackaged {
 			err := b.installPackaged(ctx, version, dir)
 			if err == nil || ctx.Err() != nil {
 				return err

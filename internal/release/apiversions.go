@@ -13,6 +13,7 @@ func DropsAPI(version, groupVersion string) bool {
 		"autoscaling/v2beta2":              "1.36",
 		"scheduling.k8s.io/v1alpha1":       "1.36",
 		"scheduling.k8s.io/v1alpha2":       "1.37",
+		"apidiscovery.k8s.io/v2beta1":      "1.38",
 	}[groupVersion]
 	own := minor(parse(version))
 	return dropped && own != "" && !Older(own, since)

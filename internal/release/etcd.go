@@ -1,6 +1,12 @@
 package release
 
-import "slices"
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
 
 // EtcdMinor is one minor version of etcd, with what an upgrade to it requires (etcd's
 // upgrade guides).
@@ -72,4 +78,30 @@ func (e Etcd) Advisory() (weakness, fixedIn string) {
 		return "does not limit unfinished TLS handshakes (GHSA-6vch-q96h-7gc3)", "3.7.1"
 	}
 	return "", ""
+}
+
+var etcdRelease = regexp.MustCompile(`^v?(\d\.\d{1,2}\.\d{1,3})(-\d{1,2})?$`)
+
+// ParseEtcd returns the version in a name such as v3.7.3 or 3.7.3-0, and the tag of its image.
+func ParseEtcd(name string) (version, tag string, err error) {
+	parts := etcdRelease.FindStringSubmatch(name)
+	if _, known := Etcd(name).Record(); parts == nil || !known {
+		minors := EtcdMinors()
+		return "", "", fmt.Errorf("%.40q is not a release of etcd %s to %s, such as %s",
+			name, minors[0].Minor, minors[len(minors)-1].Minor, strings.TrimSuffix(Newest().Etcd, "-0"))
+	}
+	return parts[1], parts[1] + cmp.Or(parts[2], "-0"), nil
+}
+
+// SafeEtcd returns the tag of a later release of a version's etcd, if that has a published weakness.
+func (r Release) SafeEtcd() string {
+	if weakness, _ := Etcd(r.Etcd).Advisory(); weakness == "" {
+		return ""
+	}
+	for _, later := range All() {
+		if weakness, _ := Etcd(later.Etcd).Advisory(); weakness == "" && Etcd(later.Etcd).Minor() == Etcd(r.Etcd).Minor() {
+			return later.Etcd
+		}
+	}
+	return ""
 }

@@ -15,6 +15,8 @@ import (
 type Release struct {
 	// Version is the patch release that hactl is tested with, and takes by default.
 	Version string
+	// Candidate is the release candidate that hactl is tested with instead, if any.
+	Candidate string
 	// Etcd, CoreDNS and Pause are the image tags of that patch release's kubeadm.
 	Etcd, CoreDNS, Pause string
 	// MinExternalEtcd is the oldest external etcd that its kubeadm accepts.
@@ -113,6 +115,16 @@ func Oldest() Release { return table[0] }
 // Newest returns the last release that hactl installs.
 func Newest() Release { return table[len(table)-1] }
 
+// Default returns the release that hactl takes if nothing names one: the newest that is tested
+// with more than a candidate.
+func Default() Release {
+	last := len(table) - 1
+	for table[last].Candidate != "" {
+		last--
+	}
+	return table[last]
+}
+
 // Range returns "v1.30 to v1.37".
 func Range() string { return "v" + Oldest().Minor() + " to v" + Newest().Minor() }
 
@@ -123,8 +135,8 @@ func Of(v string) (Release, bool) {
 	return r, minor(parse(v)) == r.Minor()
 }
 
-// Nearest is Of for any version: the oldest release stands for those before it, and the
-// newest for those after it and for text that is not a version.
+// Nearest is Of for any version: the oldest release stands for those before it, the newest for
+// those after it, and the default for text that is not a version.
 func Nearest(v string) Release {
 	wanted := minor(parse(v))
 	for _, r := range table {
@@ -132,10 +144,13 @@ func Nearest(v string) Release {
 			return r
 		}
 	}
-	if TooOld(v) {
+	switch {
+	case TooOld(v):
 		return Oldest()
+	case TooNew(v):
+		return Newest()
 	}
-	return Newest()
+	return Default()
 }
 
 // TooOld reports whether v is a version before the table.

@@ -20,7 +20,7 @@ func TestLookup(t *testing.T) {
 		{"v" + newest + ".99", newest, true, false, false},
 		{"v1.99.0", newest, false, false, true},
 		{"v2.30.0", newest, false, false, true},
-		{"stable-1", newest, false, false, false},
+		{"stable-1", Default().Minor(), false, false, false},
 	} {
 		r, known := Of(c.version)
 		if r.Minor() != c.nearest || known != c.known || TooOld(c.version) != c.old || TooNew(c.version) != c.later {

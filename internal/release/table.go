@@ -91,4 +91,15 @@ var table = []Release{
 			{"storage.k8s.io/v1beta1", []string{"volumeattributesclasses"}, "v1"},
 		},
 	},
+	{
+		Version: "v1.38.0", Candidate: "v1.38.0-rc.0", Etcd: "3.7.3-0", CoreDNS: "v1.15.0", Pause: "3.10.2",
+		MinExternalEtcd: "3.5.24", StoredAPI: V1beta4,
+		Gates:     map[string]Gate{Rootless: Off},
+		Emulation: ReportedEmulation,
+		Host:      Host{CgroupV2: true, RuntimeConfig: Announced},
+		RemovedAPIs: []API{
+			{"certificates.k8s.io/v1alpha1", []string{"clustertrustbundles"}, "v1"},
+			{"resource.k8s.io/v1beta1", []string{"deviceclasses", "resourceclaims", "resourceclaimtemplates", "resourceslices"}, "v1"},
+		},
+	},
 }

@@ -41,3 +41,6 @@ func (t Traits) With(trait Traits, present bool) Traits {
 
 // Follow returns the set with the open traits as they were found.
 func (t Traits) Follow(found, open Traits) Traits { return t&^open | found&open }
+
+// HasKubeletKeys reports whether a version's kubelet lets users choose the algorithms of its keys.
+func HasKubeletKeys(version string) bool { return !Older(version, "1.38") }

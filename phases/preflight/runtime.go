@@ -32,7 +32,7 @@ func (i *inspection) runtimeReady(context.Context) error {
 }
 
 // runtimeVersion warns of a runtime that does not report its cgroup driver, which
-// the kubelet needs from 1.38 on (KEP-4033).
+// the kubelet needs in a later version (KEP-4033).
 func (i *inspection) runtimeVersion(context.Context) error {
 	status, err := i.runtime()
 	need := release.Nearest(i.KubernetesVersion).Host.RuntimeConfig
@@ -43,7 +43,7 @@ func (i *inspection) runtimeVersion(context.Context) error {
 		return fault("the container runtime is too old for Kubernetes "+i.KubernetesVersion,
 			errors.New("it lacks the CRI method RuntimeConfig"), "install containerd 2.0 or later")
 	}
-	return phases.WarningError("the container runtime does not report its cgroup driver (CRI method RuntimeConfig); Kubernetes 1.38 will need a newer one")
+	return phases.WarningError("the container runtime does not report its cgroup driver (CRI method RuntimeConfig); a later Kubernetes will need a newer one")
 }
 
 // ImagesPhase returns a phase that pulls the images of its task that are

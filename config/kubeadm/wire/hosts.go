@@ -42,6 +42,7 @@ type (
 		Runc           string   `json:"runc,omitempty"`
 		CNIPlugins     string   `json:"cniPlugins,omitempty"`
 		Flannel        string   `json:"flannel,omitempty"`
+		Etcd           string   `json:"etcd,omitempty"`
 	}
 
 	Keepalived struct {
