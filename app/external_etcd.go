@@ -5,6 +5,9 @@ import (
 	"errors"
 	"io/fs"
 	"path"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
@@ -51,4 +54,18 @@ func (m *Machine) ExternalChecks(cl *config.Cluster, t *external.Task, files fun
 		}})
 	}
 	return list
+}
+
+// EtcdOfServer returns how the pod of an API server reaches etcd, with the paths of its node.
+func EtcdOfServer(pod *corev1.Pod) *config.ExternalEtcd {
+	file := func(flag string) string {
+		inside, _ := staticpod.Flag(pod, flag)
+		outside, _ := staticpod.HostPath(pod, inside)
+		return outside
+	}
+	urls, _ := staticpod.Flag(pod, "etcd-servers")
+	return &config.ExternalEtcd{
+		Endpoints: strings.FieldsFunc(urls, func(r rune) bool { return r == ',' }),
+		CAFile:    file("etcd-cafile"), CertFile: file("etcd-certfile"), KeyFile: file("etcd-keyfile"),
+	}
 }

@@ -119,14 +119,20 @@ func (s *NodeTasks) StartupLimit(ctx context.Context, name string) (time.Duratio
 	return limit, nil
 }
 
+// AlgorithmOf returns that of a cluster's new keys.
+func AlgorithmOf(c *config.Cluster) certs.Algorithm {
+	algorithm, err := certs.ParseAlgorithm(c.EncryptionAlgorithm)
+	if err != nil {
+		return certs.RSA2048 // of a cluster that knows more than this hactl
+	}
+	return algorithm
+}
+
 // CertificateTasks are the tasks of what a control plane signs for itself, with
 // keys that are made ahead for the files that are to be written.
 func (m *Machine) CertificateTasks(ctx context.Context, c *config.Init, keys func(*pki.Task) []string, confs func(*kubeconfig.Task) []string) (pki.Task, kubeconfig.Task) {
 	cl := &c.Cluster
-	algorithm, err := certs.ParseAlgorithm(cl.EncryptionAlgorithm)
-	if err != nil {
-		algorithm = certs.RSA2048 // of a cluster that knows more than this hactl
-	}
+	algorithm := AlgorithmOf(cl)
 	p := pki.Task{
 		Host: m.Host, Dir: cl.CertificatesDir, Algorithm: algorithm,
 		CAValidity: cl.CAValidity, Validity: cl.CertificateValidity,

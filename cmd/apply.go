@@ -78,6 +78,7 @@ func newApply(h *cli.Program) *cobra.Command {
 	}
 	cli.Required(c, &file, "config of apply")
 	reconfigureFlags(c.Flags(), &in.ReconfigureInput)
+	cli.Describe(c.Flags(), cli.Vars{"move-etcd": &in.MoveEtcd})
 	return c
 }
 

@@ -30,7 +30,7 @@ func startFleet(t *testing.T, o nodes.Options, example string) *fleetLab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fleetLab{Lab: start(t, o), file: string(file)}
+	f := &fleetLab{Lab: start(t, o), file: laptop.DefaultEtcd(string(file))}
 	for _, n := range f.Nodes() {
 		must(t, n, "rm", "/usr/local/bin/hactl")
 	}

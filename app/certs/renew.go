@@ -212,6 +212,7 @@ func NewRenewal(ctx context.Context, m *app.Machine, in RenewInput) (*renewing, 
 				t.External[it.Name] = "etcd is external"
 			}
 		}
+		locateEtcdService(ctx, m.Host, t)
 	}
 	locateKubelet(ctx, m.Host, t)
 	return s, source, renewalPlane(ctx, m, s, plane, own)

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/health"
@@ -73,6 +74,10 @@ func Import(ctx context.Context, access Access, destination string, o SSHOptions
 	r := &Imported{Config: string(hosts) + bindPortDocument(status) + "---\n" + string(documents)}
 	if _, err := spec.Load("the file", ".", []byte(r.Config)); err != nil {
 		r.Warnings = append(r.Warnings, "edit it before use: "+err.Error())
+	}
+	if facts, err := fleet.Ask[nodeinfo.Facts](ctx, h, "node", "facts"); err == nil && facts.Etcd.Service {
+		r.Warnings = append(r.Warnings, "etcd runs as a service on the control planes, which hactl does not upgrade; "+
+			"to make it stacked etcd, replace the section etcd by etcd: {local: {}}, and apply the file")
 	}
 	r.Warnings = append(r.Warnings, manualChanges(ctx, h)...)
 	return r, context.Cause(ctx)

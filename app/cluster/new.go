@@ -25,7 +25,7 @@ type NewInput struct {
 	ControlPlanes int
 	// VirtualIP or else Endpoint is needed for several control planes.
 	VirtualIP, Endpoint string
-	// Version is "" for the newest that hactl knows.
+	// Version is "" for the newest that hactl is tested with.
 	Version string
 }
 
@@ -42,16 +42,17 @@ func New(in NewInput) (*Imported, error) {
 	if err := cmp.Or(err, in.chooseEndpoint()); err != nil {
 		return nil, err
 	}
-	in.Version = "v" + strings.TrimPrefix(cmp.Or(in.Version, release.Newest().Version), "v")
+	in.Version = "v" + strings.TrimPrefix(cmp.Or(in.Version, release.Default().Version), "v")
 	if !releaseVersion.MatchString(in.Version) {
-		return nil, phases.CodeUsage.Fault("--kubernetes-version is not an exact version", nil, "write one such as "+release.Newest().Version)
+		return nil, phases.CodeUsage.Fault("--kubernetes-version is not an exact version", nil, "write one such as "+release.Default().Version)
 	}
 	var text strings.Builder
 	if err := template.Must(template.New("").Parse(newFile)).Execute(&text, struct {
 		NewInput
 		Machines []newHost
 		IPv6     bool
-	}{in, hosts, strings.Contains(hosts[0].Address, ":")}); err != nil {
+		SafeEtcd string
+	}{in, hosts, strings.Contains(hosts[0].Address, ":"), release.Nearest(in.Version).SafeEtcd()}); err != nil {
 		return nil, err
 	}
 	s, err := spec.Load("the new file", ".", []byte(text.String()))

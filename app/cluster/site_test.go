@@ -6,6 +6,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -35,12 +36,15 @@ type site struct {
 	neighbor *clustertest.World
 }
 
+// namedEtcd is the line with which an example names etcd's version. Most tests change that of Kubernetes.
+var namedEtcd = regexp.MustCompile(`(?m)^(etcd|software): \{.*\} #.*\n`)
+
 func newSite(t testing.TB, example string) *site {
 	file, err := os.ReadFile("../../docs/examples/" + example + ".yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &site{TB: t, World: clustertest.NewWorld(), file: string(file), dir: t.TempDir()}
+	return &site{TB: t, World: clustertest.NewWorld(), file: namedEtcd.ReplaceAllString(string(file), ""), dir: t.TempDir()}
 }
 
 // simulate runs a test in simulated time, and then checks every command line that a host got.

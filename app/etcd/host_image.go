@@ -14,12 +14,12 @@ import (
 )
 
 // runningImage returns the task's image, unless this host or the cluster that it joins runs another
-// minor version of etcd, as one that was restored from an older snapshot does.
+// minor version of etcd, as one that was restored from an older snapshot does, or has been upgraded.
 func runningImage(ctx context.Context, t *etcdhost.Task) string {
 	usual := roster.Tag(t.Image)
 	differs := func(tag string) bool { return release.Etcd(tag).Minor() != release.Etcd(usual).Minor() }
 	if pod, err := staticpod.Read(ctx, t.Host, t.Manifests, roster.Etcd); err == nil {
-		if image := staticpod.Main(pod).Image; differs(roster.Tag(image)) {
+		if image := staticpod.Main(pod).Image; differs(roster.Tag(image)) || release.Older(usual, roster.Tag(image)) {
 			return image
 		}
 		return t.Image

@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/etcdservice"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -42,12 +43,16 @@ type SnapshotSaveInput struct {
 }
 
 // SnapshotSave writes an archive with everything that the cluster of this node is.
-func SnapshotSave(ctx context.Context, a *app.App, in SnapshotSaveInput, notify func(phases.Event)) (_ *SnapshotSaveResult, err error) {
+func SnapshotSave(ctx context.Context, a *app.App, in SnapshotSaveInput, notify func(phases.Event)) (*SnapshotSaveResult, error) {
 	m, err := a.Begin(ctx, false, "hactl etcd snapshot save")
 	if err != nil {
 		return nil, err
 	}
 	defer m.Close()
+	return saveSnapshot(ctx, m, in, notify)
+}
+
+func saveSnapshot(ctx context.Context, m *app.Machine, in SnapshotSaveInput, notify func(phases.Event)) (_ *SnapshotSaveResult, err error) {
 	names, err := m.Names(ctx)
 	if err != nil {
 		return nil, err
@@ -134,6 +139,12 @@ func openNode(ctx context.Context, m *app.Machine, api kube.API) (n node, err er
 // ClusterFiles reads the files of this node that belong to the cluster.
 func ClusterFiles(ctx context.Context, m *app.Machine, certDir string) (map[string][]byte, error) {
 	paths := append(snapshot.Mounted(ctx, m.Host), nodefiles.JournalPath, etcdhost.UnitFile)
+	if s := etcdservice.Find(ctx, m.Host); s != nil && s.Authority().Cert != "" {
+		paths = append(append(paths, s.Files...), s.Authority().Cert, s.Authority().Key)
+		for _, f := range s.Leaves() {
+			paths = append(paths, f.Cert, f.Key)
+		}
+	}
 	c, err := nodefiles.Cluster(ctx, m.Host, "")
 	if err != nil {
 		return nil, err

@@ -19,8 +19,10 @@ import (
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/loadbalancer"
+	"github.com/hactl/hactl/phases/prepare"
 	"github.com/hactl/hactl/phases/recovery"
 	"github.com/hactl/hactl/phases/shared/database"
+	"github.com/hactl/hactl/phases/shared/etcdservice"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -109,6 +111,8 @@ func (s *survey) readEtcd(ctx context.Context, dataDir string) (ca string) {
 			s.Role = nodeinfo.EtcdHost
 		}
 	}
+	s.Etcd.Service = etcdservice.Find(ctx, files) != nil
+	s.Etcd.StaticPod = nodefiles.Any(ctx, files, manifest(membership.PodName))
 	s.logDir = nodefiles.WAL(dataDir)
 	if s.member != nil {
 		s.logDir, ca = s.member.LogDir(dataDir), s.member("trusted-ca-file")
@@ -132,7 +136,7 @@ func (s *survey) readEtcdVersion(ctx context.Context) {
 	}
 	service := etcdhost.Task{Host: s.m.Host, Runtime: etcdhost.Systemd, Program: program}
 	if version, err := service.Version(ctx); s.ok(err) {
-		s.Etcd.Installed = version
+		s.Etcd.Installed, s.Etcd.Packaged = version, program != prepare.EtcdProgram
 	}
 }
 

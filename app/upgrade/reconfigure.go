@@ -35,6 +35,8 @@ type ApplyInput struct {
 	// Given is the configuration in a file, Kinds are the kinds of its documents.
 	Given *config.Cluster
 	Kinds []string
+	// MoveEtcd lets the API servers change between stacked and external members of one etcd.
+	MoveEtcd bool
 }
 
 // reconfiguration is a change of the cluster's configuration.
@@ -68,11 +70,7 @@ func Apply(ctx context.Context, a *app.App, in ApplyInput, title func(string), n
 	if err != nil {
 		return nil, err
 	}
-	to := rollout.Merge(from, in.Given, in.Kinds)
-	changes, err := rollout.Compare(from, to)
-	if err == nil {
-		err = rollout.Refuse(changes, (from.Etcd.External == nil) != (to.Etcd.External == nil))
-	}
+	to, changes, err := in.wanted(from)
 	if err != nil {
 		return nil, err
 	}

@@ -79,6 +79,7 @@ func (x *session) fillTasks(ctx context.Context, s *common, c *config.Init, o op
 		return changedPods(ctx, m, s, o.Etcd)
 	}
 	s.pods.JudgeEtcd = func(ctx context.Context) error { return x.judgeEtcd(ctx, s) }
+	s.pods.JudgeSwitch = x.judgeSwitch
 	s.pods.PrepareEtcd = func(ctx context.Context) error { return x.prepareEtcd(ctx, s) }
 	s.backup = x.backupTask(s)
 	s.survey = survey(m, x.kubeconfig)

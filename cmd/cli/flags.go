@@ -92,6 +92,8 @@ var nodeFlags = map[string]flag{
 	"checksum-file":                        {usage: "output of sha256sum for all release files, to trust instead of the published sums"},
 	"config":                               {usage: "kubeadm configuration file, or - for standard input"},
 	"config of apply":                      {usage: "kubeadm configuration file with the new settings, or - for standard input"},
+	"config of etcd move in":               {usage: "kubeadm configuration file with the settings of the member in etcd.local, or - for standard input"},
+	"move-etcd":                            {usage: "let the API servers change between stacked and external members of the same etcd", typed: true},
 	"config of lb":                         {usage: "kubeadm configuration file with the endpoint and the first control plane, or - for standard input"},
 	"config of token create":               {usage: "kubeadm configuration file whose bootstrapTokens are created, or - for standard input"},
 	"context-lines":                        {usage: "accepted for compatibility with kubeadm; has no effect", value: 3, short: "c"},

@@ -34,8 +34,8 @@ var commandGroups = map[string][]group{
 		{"Copy and issue", "export import verify certificate-key generate-csr"},
 	},
 	"hactl etcd": {
-		{"Back up and maintain any etcd", "status snapshot member defrag compact alarm"},
-		{"Run etcd on dedicated hosts", "init join remove credentials"},
+		{"Back up and maintain any etcd", "status snapshot member defrag compact alarm move"},
+		{"Run etcd on dedicated hosts", "init join upgrade remove credentials"},
 	},
 	"hactl node": {
 		{"Set up and change", "prepare update adopt-kubelet refresh reload"},

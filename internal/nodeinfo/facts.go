@@ -111,6 +111,12 @@ type Etcd struct {
 	HasData bool `json:"hasData,omitempty"`
 	// Installed is the version of the binary, where etcd is a service.
 	Installed string `json:"installed,omitempty"`
+	// Packaged says that hactl does not replace that binary, because it is not in /usr/local/bin.
+	Packaged bool `json:"packaged,omitempty"`
+	// Service says that another installer runs the member as etcd.service.
+	Service bool `json:"service,omitempty"`
+	// StaticPod says that the member has a manifest.
+	StaticPod bool `json:"staticPod,omitempty"`
 	// ClusterID is in hexadecimal.
 	ClusterID string `json:"clusterID,omitempty"`
 	// Term and Index are the end of the log, only with --etcd-log.

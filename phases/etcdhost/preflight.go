@@ -59,11 +59,15 @@ func (t *Task) Version(ctx context.Context) (string, error) {
 	if t.Runtime != Systemd {
 		return roster.Tag(t.Image), nil
 	}
+	return t.versionOf(ctx, t.Program)
+}
+
+func (t *Task) versionOf(ctx context.Context, program string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, programLimit)
 	defer cancel()
-	out, err := t.Host.Probe(ctx, t.Program, "--version") // "etcd Version: 3.7.0"
+	out, err := t.Host.Probe(ctx, program, "--version") // "etcd Version: 3.7.0"
 	if err != nil {
-		return "", phases.CodePreflight.Fault(t.Program+" does not report its version", err, install)
+		return "", phases.CodePreflight.Fault(program+" does not report its version", err, install)
 	}
 	first, _, _ := strings.Cut(string(out), "\n")
 	_, text, _ := strings.Cut(first, ":")

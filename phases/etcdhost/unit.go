@@ -31,10 +31,14 @@ func (t *Task) unit(ctx context.Context, in etcd.Initial) (data []byte, err erro
 	if setup.Version, err = t.Version(ctx); err != nil {
 		return nil, err
 	}
+	return t.unitOf(staticpod.Command(t.Program, setup.Flags(in), nil))
+}
+
+func (t *Task) unitOf(command []string) ([]byte, error) {
 	return units.Service{
 		Comment: unitHead, Description: "Member of the etcd that Kubernetes clusters use",
 		Documentation: "https://etcd.io/docs/",
-		Command:       staticpod.Command(t.Program, setup.Flags(in), nil), RestartSec: "1s",
+		Command:       command, RestartSec: "1s",
 		Unit:    []units.Setting{{Name: "StartLimitIntervalSec", Value: "0"}},
 		Service: []units.Setting{{Name: "LimitNOFILE", Value: "65536"}},
 		// Not strict: a drop-in of the user may name other directories.

@@ -92,7 +92,8 @@ func (r *Report) member(m Member, add func(what string, fix ...string)) {
 		add(fmt.Sprintf("%s is %d entries behind the leader", name, m.Lag), "check the disk and the network of "+m.Title())
 	case !r.Etcd.External && len(r.Nodes.Items) > 0 && !r.hasNode(m):
 		add(name+" does not belong to a node of the cluster",
-			"if only its Node was deleted, on its machine: "+restoreNode, "if its machine is gone for good: hactl node remove "+m.Title())
+			"if only its Node was deleted, on its machine: "+restoreNode, "if its machine is gone for good: hactl node remove "+m.Title(),
+			"if etcd is moving to or from etcd hosts, finish that: hactl etcd move --help")
 	}
 }
 

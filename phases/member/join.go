@@ -26,6 +26,8 @@ type JoinTask struct {
 	API  kube.API         // of the cluster that is joined, as administrator
 	Etcd membership.Dial  // with this node's own client certificate
 	Now  func() time.Time // nil means time.Now
+	// Endpoints are members to join; nil means those on the other control planes.
+	Endpoints []string
 	// Restart ends this node's etcd, which the kubelet then restarts. Nil
 	// means that it is never done.
 	Restart func(ctx context.Context) error
@@ -166,6 +168,9 @@ func (t *Task) walDir() string {
 // otherMembers returns the client URLs of the other nodes' members, or this node's
 // own one if it is the only one. It retries until an API server answers.
 func (t *JoinTask) otherMembers(ctx context.Context) (urls []string, err error) {
+	if t.Endpoints != nil {
+		return t.Endpoints, nil
+	}
 	err = wait.For(ctx, t.Timeouts.KubernetesAPI, wait.Condition{
 		What: "the API server lists the pods of etcd", LimitName: "timeouts.kubernetesAPICall",
 		Check: func(ctx context.Context) (bool, string, error) {

@@ -106,6 +106,9 @@ func apply(ctx context.Context, t *Task) error {
 	return t.write(ctx, t.initial())
 }
 
+// Write makes the data directory and the manifest of a member that begins with an initial cluster.
+func (t *Task) Write(ctx context.Context, in etcd.Initial) error { return t.write(ctx, in) }
+
 // write makes the data directory and then the manifest.
 func (t *Task) write(ctx context.Context, in etcd.Initial) error {
 	if err := t.Files.Mkdir(ctx, t.Cluster.Etcd.Local.DataDir, 0o700); err != nil {

@@ -96,6 +96,7 @@ func fetchKubelet(ctx context.Context, api kube.API, cluster *config.Cluster) (w
 		return nil, keptKubelet.bad("holds no KubeletConfiguration", nil)
 	}
 	cluster.Kubelet, cluster.KubeletGiven = docs.Init.Cluster.Kubelet, !templates.Signed(cm)
+	cluster.KubeletKeys = docs.Init.Cluster.KubeletKeys
 	cluster.Default()
 	return docs.Warnings, nil
 }

@@ -311,7 +311,7 @@ func (t *Task) leaf(p *plan) certs.Leaf {
 	if l.Validity == 0 {
 		l.Validity = (old.NotAfter.Sub(old.NotBefore) - backdate).Round(time.Minute)
 	}
-	if t.Exact && !p.Itself {
+	if t.Exact && !p.Itself && !p.KeepsNames {
 		return l
 	}
 	l.DNSNames, l.IPs = slices.Concat(l.DNSNames, old.DNSNames), slices.Clone(l.IPs)
@@ -329,7 +329,7 @@ func (t *Task) Misnamed(ctx context.Context, adopted map[string]string) []string
 	var list []string
 	for _, it := range t.Items {
 		c, err := t.load(ctx, it, "")
-		if err != nil || c.pair.Cert == nil || it.Itself || t.External[it.Name] != "" {
+		if err != nil || c.pair.Cert == nil || it.Itself || it.KeepsNames || t.External[it.Name] != "" {
 			continue
 		}
 		names, want := namesOf(c.pair.Cert), slices.Clone(it.Want.DNSNames)

@@ -45,6 +45,8 @@ type Item struct {
 	// Itself means that the kubelet renews the certificate, so that hactl does it
 	// only if the kubelet has not.
 	Itself bool
+	// KeepsNames means that another installer has chosen the names, so that Task.Exact does not apply.
+	KeepsNames bool
 }
 
 // Task is the input of the phases.

@@ -29,14 +29,14 @@ func Merge(cluster, given *config.Cluster, kinds []string) *config.Cluster {
 	if slices.Contains(kinds, kubeadm.KindCluster) {
 		c = *given
 		c.Kubelet, c.KubeletGiven, c.KubeProxy, c.KubeProxyGiven = cluster.Kubelet, cluster.KubeletGiven, cluster.KubeProxy, cluster.KubeProxyGiven
-		c.HighAvailability = cluster.HighAvailability
+		c.HighAvailability, c.KubeletKeys = cluster.HighAvailability, cluster.KubeletKeys
 		keepFixed(&c, cluster)
 	}
 	if slices.Contains(kinds, kubeadm.KindKubelet) {
-		c.Kubelet = *given.Kubelet.DeepCopy()
+		c.Kubelet, c.KubeletKeys = *given.Kubelet.DeepCopy(), given.KubeletKeys
 		underive(&c.Kubelet, given)
 		c.Default()
-		c.KubeletGiven = c.KubeletGiven || !reflect.DeepEqual(c.Kubelet, cluster.Kubelet)
+		c.KubeletGiven = c.KubeletGiven || !reflect.DeepEqual(c.Kubelet, cluster.Kubelet) || c.KubeletKeys != cluster.KubeletKeys
 	}
 	if slices.Contains(kinds, kubeadm.KindKubeProxy) {
 		c.KubeProxy, c.KubeProxyGiven = given.KubeProxy, true
@@ -180,6 +180,11 @@ var fixed = []struct{ setting, why, fix string }{
 	{"etcd.local.dataDir", "the data would stay in the old directory", "mount the other disk at the old directory, on one node at a time"},
 }
 
+// BesidesEtcd returns the changes without those that a move of etcd brings.
+func BesidesEtcd(changes []Change) []Change {
+	return slices.DeleteFunc(slices.Clone(changes), func(c Change) bool { return strings.HasPrefix(c.Setting, "etcd.") })
+}
+
 // Refuse returns a fault that names the changes which a running cluster cannot make, nil if
 // there are none. Moves says that etcd would move between the control planes and other hosts.
 func Refuse(changes []Change, moves bool) error {
@@ -188,7 +193,7 @@ func Refuse(changes []Change, moves bool) error {
 		settings, reasons, fixes = append(settings, setting), append(reasons, setting+": "+why), append(fixes, setting+": "+fix)
 	}
 	if moves {
-		add("etcd", "the data would stay where it is", "keep the etcd that the cluster has")
+		add("etcd", "the data would stay where it is", "move its members first, and pass --move-etcd: hactl etcd move --help")
 	}
 	for _, f := range fixed {
 		i := slices.IndexFunc(changes, func(c Change) bool { return c.Setting == f.setting || strings.HasPrefix(c.Setting, f.setting+".") })

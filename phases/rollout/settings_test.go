@@ -59,7 +59,7 @@ apiServer: {certSANs: [old.example.com], extraArgs: [{name: profiling, value: 'f
 		"CA":          {"the CAs exist", made + "caCertificateValidityPeriod: 100000h0m0s\n", nil, "hactl certs renew ca"},
 		"EtcdData":    {"it would stay", made + "etcd: {local: {dataDir: /srv/etcd}}\n", nil, "mount"},
 		"Datastore":   {"the data would not move", own + "datastore: {type: postgres, endpoint: 'db.example.com:5432', user: k, passwordFile: /p}\n", nil, "hactl datastore migrate"},
-		"EtcdMoves":   {"the data would not", made + "etcd: {external: {endpoints: ['https://10.0.0.31:2379'], caFile: /a, certFile: /b, keyFile: /c}}\n", nil, "keep the etcd"},
+		"EtcdMoves":   {"the data would not", made + "etcd: {external: {endpoints: ['https://10.0.0.31:2379'], caFile: /a, certFile: /b, keyFile: /c}}\n", nil, "--move-etcd"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -55,6 +55,9 @@ func guard(ctx context.Context, t *Task) error {
 			}
 		} else {
 			err = cmp.Or(keepsPrefix(now, next), keepsKeys(ctx, t.Host, now, next))
+			if err == nil && t.JudgeSwitch != nil {
+				err = t.JudgeSwitch(ctx, now, next)
+			}
 		}
 		if err != nil {
 			return err

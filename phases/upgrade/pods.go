@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
@@ -32,6 +34,8 @@ type Task struct {
 	// JudgeEtcd refuses the new version of etcd, and PrepareEtcd readies the running member for
 	// it. Both are called only if its manifest changes, and may be nil.
 	JudgeEtcd, PrepareEtcd func(context.Context) error
+	// JudgeSwitch refuses an API server that would use another etcd. It may be nil.
+	JudgeSwitch func(ctx context.Context, now, next *corev1.Pod) error
 }
 
 // PodsPhase is phase control-plane of an upgrade. It replaces the static pods of this

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 
 	"github.com/hactl/hactl/e2e/nodes"
@@ -82,5 +83,10 @@ func Localize(lab *nodes.Lab, file string) string {
 		fields := strings.NewReplacer("HACTL_MIRROR=", "  mirror: ", "HACTL_REGISTRY_MIRROR=", "  registryMirror: ")
 		pairs = append(pairs, "kind: Hosts\n", "kind: Hosts\nsoftware:\n"+fields.Replace(strings.Join(env, "\n"))+"\n")
 	}
-	return strings.NewReplacer(pairs...).Replace(file)
+	return strings.NewReplacer(pairs...).Replace(DefaultEtcd(file))
 }
+
+var namedEtcd = regexp.MustCompile(`(?m)^(etcd|software): \{.*3\.7\.3.*\} #.*\n`)
+
+// DefaultEtcd drops the version of etcd that an example names. The lab has each release's own.
+func DefaultEtcd(file string) string { return namedEtcd.ReplaceAllString(file, "") }

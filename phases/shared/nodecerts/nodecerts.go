@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/etcdservice"
 	"github.com/hactl/hactl/phases/shared/keypair"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -68,6 +70,7 @@ func Read(ctx context.Context, files host.Files, certDir string, more ...string)
 			list = append(list, c)
 		}
 	}
+	list = withEtcdService(ctx, files, list)
 	settings := kubeletconf.Read(ctx, files)
 	kubelet, pointed := settings.ClientCert(), false
 	var paths []string
@@ -89,6 +92,22 @@ func Read(ctx context.Context, files host.Files, certDir string, more ...string)
 	}
 	if file, _ := settings.ServingPair(ctx, files); nodefiles.Any(ctx, files, file) {
 		list = append(list, read(ctx, files, KubeletServing, file))
+	}
+	return list
+}
+
+// withEtcdService adds the certificates of an etcd that another installer runs here.
+func withEtcdService(ctx context.Context, files host.Files, list []Certificate) []Certificate {
+	s := etcdservice.Find(ctx, files)
+	if s == nil || s.Authority().Cert == "" {
+		return list
+	}
+	pairs := s.Leaves()
+	pairs["etcd/ca"] = s.Authority()
+	for _, name := range slices.Sorted(maps.Keys(pairs)) {
+		if !slices.ContainsFunc(list, func(c Certificate) bool { return c.Name == name }) {
+			list = append(list, read(ctx, files, name, pairs[name].Cert))
+		}
 	}
 	return list
 }

@@ -44,6 +44,9 @@ func needsOf(s *spec.Spec, d Demand) (n needs, err error) {
 	for i, version := range way(d.From, s.Cluster.Version) {
 		c := s.Cluster
 		c.SetVersion(version)
+		if d.Role == spec.Etcd {
+			s.PinEtcd(&c)
+		}
 		t := prepare.Task{Role: prepare.Role(d.Role), Arch: d.Arch, Cluster: &c, Versions: s.Versions}
 		switch {
 		case i == 0 && d.New:

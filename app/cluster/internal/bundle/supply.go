@@ -23,7 +23,7 @@ const (
 
 // Redirect makes the plans for a description take their software from where Supply puts it.
 func (b *Bundle) Redirect(s *spec.Spec) error {
-	s.Software.Mirror = hostDir
+	s.Software.Mirror, s.FromBundle = hostDir, true
 	for _, c := range s.Charts {
 		stored, has := b.Charts[c.Origin()]
 		if !has {

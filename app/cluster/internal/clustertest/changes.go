@@ -29,6 +29,9 @@ var changes = commands{
 	"reset":                   (*process).reset,
 	"node remove":             (*process).removeMember,
 	"etcd remove":             (*process).removeMember,
+	"etcd move in":            (*process).moveIn,
+	"etcd move out":           (*process).moveOut,
+	"etcd upgrade":            (*process).upgradeEtcdHost,
 	"etcd init":               (*process).startEtcd,
 	"etcd join":               (*process).startEtcd,
 	"etcd credentials export": (*process).exportCredentials,
@@ -99,6 +102,10 @@ func (p *process) apply() error {
 	}
 	to := rollout.Merge(p.Config, &docs.Init.Cluster, docs.Kinds)
 	changed, err := rollout.Compare(p.Config, to)
+	if p.has("--move-etcd") {
+		to.Etcd, changed = docs.Init.Cluster.Etcd, rollout.BesidesEtcd(changed)
+		defer p.checkMembers()
+	}
 	if err := cmp.Or(err, rollout.Refuse(changed, false)); err != nil {
 		return err
 	}

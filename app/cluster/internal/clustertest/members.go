@@ -87,7 +87,7 @@ func (p *process) register(n config.Node, role nodeinfo.Role) error {
 
 func (p *process) addMember() {
 	p.Members[p.m.Hostname] = true
-	p.m.Etcd = nodeinfo.Etcd{HasData: true, ClusterID: p.etcdID, Term: 2, Index: 100}
+	p.m.Etcd = nodeinfo.Etcd{HasData: true, ClusterID: p.etcdID, Term: 2, Index: 100, StaticPod: p.m.Role == nodeinfo.ControlPlane}
 }
 
 func (p *process) join() error {

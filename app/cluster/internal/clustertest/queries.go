@@ -34,6 +34,7 @@ var queries = commands{
 	"check finish": func(*process) error { return nil },
 	// Images are nothing that a plan depends on.
 	"config images pull": func(*process) error { return nil },
+	"etcd move check":    func(*process) error { return nil },
 	"node facts":         (*process).facts,
 	"status":             (*process).status,
 	"upgrade plan":       (*process).upgradePlan,
@@ -82,8 +83,8 @@ func (p *process) facts() error {
 func (w *World) etcd() health.Etcd {
 	e := health.Etcd{Voters: len(w.Members), MayFail: w.MayFail(), External: w.Config == nil || w.Config.Etcd.External != nil}
 	for name := range w.Members {
-		m := health.Member{Name: name, Role: "follower"}
-		if e.External {
+		m := health.Member{Name: name, Role: "follower", Address: w.Machines[name].Addresses[0]}
+		if w.Machines[name].Role == nodeinfo.EtcdHost {
 			m.Version = w.Machines[name].EtcdVersion
 		}
 		if !w.votes(w.Machines[name]) {

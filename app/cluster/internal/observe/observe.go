@@ -57,7 +57,14 @@ func State(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (*pla
 	etcd.Go(func() { o.etcd(ctx) })
 	err := o.cluster(ctx)
 	etcd.Wait()
+	if c := o.state.Cluster; o.state.Etcd == nil && depth == Full && c != nil && listsEtcdHosts(s) && c.Status.Datastore == nil && !c.Status.Etcd.External {
+		o.state.Etcd = &c.Status.Etcd // they join it, or have left it
+	}
 	return &o.state, cmp.Or(context.Cause(ctx), err)
+}
+
+func listsEtcdHosts(s *spec.Spec) bool {
+	return slices.ContainsFunc(s.Hosts, func(h spec.Host) bool { return h.Role == spec.Etcd })
 }
 
 func (o *observer) hosts(ctx context.Context) {
@@ -121,6 +128,9 @@ func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Fa
 	}
 	if h.Role == spec.Etcd {
 		args = append(args, plan.EtcdCAKey, plan.EtcdUnit, plan.SnapshotTimer)
+	}
+	if o.depth == Full && h.Role == spec.ControlPlane {
+		args = append(args, plan.EtcdCAKey, plan.EtcdMovedOut)
 	}
 	if o.depth == Full {
 		args = append(args, nodeinfo.SettingsFile, plan.SnapshotsFile)

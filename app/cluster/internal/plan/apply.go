@@ -56,6 +56,7 @@ func (b *builder) update() {
 	b.respectCARotation()
 	newcomers := b.newcomers()
 	b.prepare(&cluster, newcomers)
+	b.checkMove()
 	b.removeLost() // a dead member blocks joins
 	b.growEtcd()
 	b.installBalancers()
@@ -76,7 +77,9 @@ func (b *builder) update() {
 		b.moveEndpoint(&cluster)
 	}
 	b.reloadFiles()
+	b.moveEtcdIn()
 	b.configure(&cluster)
+	b.moveEtcdOut()
 	b.followEncryption(&cluster)
 	b.rollSettings(unsettled)
 	b.updateSoftware()

@@ -90,7 +90,13 @@ func (b *builder) configure(from *config.Cluster) {
 	to := b.wanted(from)
 	changes, err := rollout.Compare(from, to)
 	b.fail(err)
-	b.fail(rollout.Refuse(changes, (from.Etcd.External == nil) != (to.Etcd.External == nil)))
+	args := []string{"apply", "--config", "-"}
+	if b.movesEtcd() {
+		args = append(args, "--move-etcd")
+		b.fail(rollout.Refuse(rollout.BesidesEtcd(changes), false))
+	} else {
+		b.fail(rollout.Refuse(changes, (from.Etcd.External == nil) != (to.Etcd.External == nil)))
+	}
 	if len(changes) == 0 {
 		b.finishRollout()
 		return
@@ -107,7 +113,7 @@ func (b *builder) configure(from *config.Cluster) {
 		input = slices.Concat(input, []byte("---\n"), b.encoded(kubeadm.EncodeOwn(&to.HighAvailability)))
 	}
 	b.add(Stage{Name: "configure", Pace: Rolling}, task(b.lead, "the file changes "+report.Names(settings, report.Most),
-		b.restart(b.lead, "apply", "--config", "-").reading(input).muting("Next: hactl encryption enable")))
+		b.restart(b.lead, args...).reading(input).muting("Next: hactl encryption enable")))
 	b.roll("refresh", hasOldConfig, b.followers(spec.ControlPlane, spec.Worker), "node", "refresh")
 }
 
@@ -120,6 +126,9 @@ func (b *builder) wanted(from *config.Cluster) *config.Cluster {
 	}
 	given.APIServerSANs = b.certificateNames(from)
 	to := rollout.Merge(from, &given, b.spec.Kinds)
+	if b.movesEtcd() {
+		to.Etcd = given.Etcd
+	}
 	to.SetVersion(from.Version)
 	return to
 }

@@ -59,14 +59,19 @@ func (b *builder) etcdSigner() spec.Host {
 	if b.state.Etcd == nil && len(hosts) > 0 {
 		return hosts[0]
 	}
+	if plane, found := b.planeWithEtcdKey(); found {
+		return plane
+	}
 	b.fail(phases.CodeUnsafe.Fault("no etcd member that answers and stays has "+EtcdCAKey, nil,
 		"copy it to one of them, or replace fewer hosts at once"))
 	return spec.Host{}
 }
 
-// matchEtcdMembers makes node prepare install the minor version that the members run. They keep
-// theirs when Kubernetes is upgraded, and an etcd that is two minor versions ahead cannot join.
+// matchEtcdMembers makes node prepare install a version that fits the members. They keep
+// may be behind Kubernetes, and an etcd that is two minor versions ahead cannot join. Nor does a
+// newcomer go without the fixes that all members have.
 func (b *builder) matchEtcdMembers(c *config.Cluster) {
+	b.spec.PinEtcd(c)
 	var members []health.Member
 	if b.state.Etcd != nil {
 		members = b.state.Etcd.Members
@@ -79,7 +84,8 @@ func (b *builder) matchEtcdMembers(c *config.Cluster) {
 			oldest = m.Version
 		}
 	}
-	if release.MinorsApart(oldest, c.EtcdTag()) > 0 {
+	patched := release.Older(c.EtcdTag(), oldest) && !b.spec.FromBundle
+	if release.MinorsApart(oldest, c.EtcdTag()) > 0 || patched {
 		c.Etcd = config.Etcd{Local: &config.LocalEtcd{ImageTag: oldest, DataDir: config.DefaultEtcdDir}}
 	}
 }
@@ -89,7 +95,7 @@ func (b *builder) matchEtcdMembers(c *config.Cluster) {
 func (b *builder) growEtcd() {
 	gone := b.deadFirst(where(b.spec.Hosts, func(h spec.Host) bool { return h.Role == spec.Etcd && b.gone(h) }))
 	newcomers := where(b.present(spec.Etcd), func(h spec.Host) bool { return !b.votes(h) })
-	if len(gone)+len(newcomers) == 0 || b.blocked("the change of etcd's members") {
+	if len(gone)+len(newcomers) == 0 || b.wantsStacked() || b.blocked("the change of etcd's members") {
 		return
 	}
 	signer := b.etcdSigner()

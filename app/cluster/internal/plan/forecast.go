@@ -198,6 +198,15 @@ func (f *forecast) apply(s Step) {
 		f.dropNode(s.Command[3])
 	case s.runs("hactl", "etcd", "init"), s.runs("hactl", "etcd", "join"):
 		f.voters[h.Name] = true
+	case s.runs("hactl", "etcd", "move", "in"):
+		if m := f.memberOn(h); m != nil { // it may have another name
+			delete(f.voters, m.Title())
+		}
+		f.voters[h.Name] = true
+	case s.runs("hactl", "etcd", "move", "out"):
+		delete(f.voters, h.Name)
+	case s.runs("hactl", "apply") && slices.Contains(s.Command, "--move-etcd"):
+		f.stacked = !f.stacked
 	case s.runs("hactl", "etcd", "remove"):
 		delete(f.voters, s.Command[3])
 	case s.runs("hactl", "node", "stop"), s.runs("systemctl", "disable"):

@@ -158,7 +158,7 @@ func (f *forecast) checkQuorum(t Task, s Step) *violation {
 		why = fmt.Errorf("%w, and these do not vote: %s", why, phases.Foreign(report.Names(down, report.Most)))
 		fixes = []string{"first bring those back; see what is wrong: hactl cluster status"}
 	}
-	switch stops := s.Action == Reboot || s.runs("hactl", "upgrade", "etcd"); {
+	switch stops := s.Action == Reboot || s.runs("hactl", "upgrade", "etcd") || s.runs("hactl", "etcd", "upgrade"); {
 	case !f.hasQuorum(""):
 		return violates(t.Host, "etcd would lose its quorum without it", why, append(fixes, "remove absent: true from "+t.Host)...)
 	case stops && !f.options.AllowOutage && !f.hasQuorum(s.Host):
@@ -217,6 +217,10 @@ func (f *forecast) noteDowngrade(s Step) {
 		lower("hactl", facts.Hactl.Version, facts.Offered.Version)
 	case s.runs("hactl", "upgrade", "apply") && release.Older(s.Command[3], f.version):
 		lower("the control plane", f.version, s.Command[3])
+	case s.runs("hactl", "etcd", "upgrade"):
+		if m := f.etcdMember(f.hosts[s.Host]); m != nil && release.Older(s.Command[3], m.Version) {
+			lower("etcd", m.Version, s.Command[3])
+		}
 	case s.runs("hactl", "node", "update"):
 		f.lowerSoftware(s, lower)
 	case s.runs("hactl", "upgrade", "node"):

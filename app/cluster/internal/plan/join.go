@@ -67,8 +67,10 @@ func (b *builder) evenForNow(members spec.Role) string {
 	if len(b.spec.Present(members))%2 == 0 {
 		return ""
 	}
-	return "voting members: an even number"
+	return evenNumber
 }
+
+const evenNumber = "voting members: an even number"
 
 // flannel returns the task that installs hactl's own pod network, if that is missing.
 func (b *builder) flannel(cluster *config.Cluster) Task {

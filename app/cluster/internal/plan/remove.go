@@ -141,6 +141,10 @@ func (b *builder) removeAbsentNodes() {
 
 // removeAbsentServers retires etcd hosts and load balancers, once no node uses them any more.
 func (b *builder) removeAbsentServers() {
+	if b.wantsStacked() { // otherwise growEtcd has removed them
+		gone := where(b.spec.Hosts, func(h spec.Host) bool { return h.Role == spec.Etcd && b.gone(h) })
+		b.add(Stage{Name: "remove lost", Pace: Serial}, tasks(gone, "it is named in --lost", func(h spec.Host) []Step { return []Step{b.removeEtcdHost(h)} })...)
+	}
 	leaving := where(b.answering(spec.Etcd, spec.LoadBalancer), func(h spec.Host) bool { return h.Absent })
 	b.add(Stage{Name: "retire", Pace: Serial}, tasks(leaving, isAbsent, func(h spec.Host) []Step {
 		steps := b.stopServer(h)
@@ -148,7 +152,7 @@ func (b *builder) removeAbsentServers() {
 			return nil
 		}
 		if h.Role == spec.Etcd && b.known(h) && !b.gone(h) {
-			steps = append([]Step{etcd(b.etcdSigner(), "remove", h.Name, "--force")}, steps...)
+			steps = append([]Step{b.removeEtcdHost(h)}, steps...)
 		}
 		return steps
 	})...)

@@ -40,6 +40,7 @@ type upgrader struct {
 	*builder
 	version          string            // of the cluster's configuration
 	kubelets         map[string]string // by host
+	etcd             map[string]string // by etcd host
 	adopted          map[string]bool   // hosts whose kubelets hactl has taken over
 	behind           []spec.Host       // control planes that an earlier run has not completed
 	emulating, saved bool
@@ -58,7 +59,9 @@ func (b *builder) upgrade() {
 			u.behind = append(u.behind, h)
 		}
 	}
-	b.noteEtcdHosts()
+	u.etcd = b.etcdVersions()
+	u.followNamedEtcd()
+	defer u.noteEtcdHosts()
 	if c.Upgrade != nil && (b.blocked("the upgrade") || !u.follow(*c.Upgrade)) {
 		return
 	}
@@ -90,6 +93,9 @@ func (u *upgrader) follow(p upgrade.Plan) bool {
 		}
 		if !u.replaceKubelets(tooOld) {
 			return false
+		}
+		if release.Older(config.Minor(u.version), config.Minor(hop.Version)) {
+			u.upgradeEtcdHosts(hop.Version)
 		}
 		u.hop(hop, u.options.Emulate && i == len(p.Path)-1)
 	}
@@ -221,17 +227,4 @@ func (u *upgrader) replaceKubelet(h spec.Host) Step {
 		return u.restart(h, args...)
 	}
 	return u.draining(u.restart(h, append(args, "--drain")...))
-}
-
-// noteEtcdHosts names the etcd hosts that are a minor version behind the file's release.
-func (b *builder) noteEtcdHosts() {
-	goal := release.Nearest(b.spec.Cluster.Version).Etcd
-	old := where(b.present(spec.Etcd), func(h spec.Host) bool {
-		m := b.etcdMember(h)
-		return m != nil && release.Older(m.Version, config.Minor(goal))
-	})
-	if len(old) > 0 {
-		b.note("hactl does not upgrade etcd hosts: %s stay behind etcd %s, which comes with %s",
-			report.Names(names(old), report.Most), release.Etcd(goal).Minor(), b.spec.Cluster.Version)
-	}
 }

@@ -82,6 +82,7 @@ func (l *loader) readCluster(c *config.Cluster) {
 	if l.NamesPodNetwork() && len(c.Networking.PodSubnets) == 0 {
 		c.Networking.PodSubnets = []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}
 	}
+	l.LocalEtcd = c.Etcd.Local != nil
 	l.addEtcdHosts(c)
 	l.checkBalancers(c)
 }
@@ -89,10 +90,13 @@ func (l *loader) readCluster(c *config.Cluster) {
 func (l *loader) addEtcdHosts(c *config.Cluster) {
 	hosts := l.Present(Etcd)
 	if len(hosts) == 0 {
+		if l.EtcdVersion != "" {
+			l.problem("software.etcd", "remove it; for stacked etcd, set etcd.local.imageTag", "is only for hosts with the role etcd")
+		}
 		return
 	}
 	if c.Etcd != (config.Etcd{}) || c.Datastore != nil {
-		l.problem("etcd", "remove etcd and datastore, or those hosts", "follows from the hosts with the role etcd")
+		l.problem("etcd", "remove etcd and datastore, or those hosts; software.etcd names their version", "follows from the hosts with the role etcd")
 		return
 	}
 	external := &config.ExternalEtcd{
@@ -135,4 +139,11 @@ func (s *Spec) HasVirtualIP() bool {
 	address, err := netip.ParseAddr(s.Cluster.ControlPlaneEndpoint.Host)
 	owns := func(h Host) bool { return h.Address == address }
 	return s.Keepalived.VirtualIP != "" || err == nil && !slices.ContainsFunc(s.Hosts, owns)
+}
+
+// PinEtcd makes node prepare install the file's version on an etcd host.
+func (s *Spec) PinEtcd(c *config.Cluster) {
+	if s.EtcdVersion != "" {
+		c.Etcd = config.Etcd{Local: &config.LocalEtcd{ImageTag: s.EtcdVersion, DataDir: config.DefaultEtcdDir}}
+	}
 }

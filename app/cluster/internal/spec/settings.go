@@ -18,6 +18,7 @@ import (
 
 	"github.com/hactl/hactl/config/kubeadm/wire"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/internal/textfile"
 )
 
@@ -122,6 +123,13 @@ func (l *loader) readVersions(w wire.Software) {
 		if err := l.Versions.Set(v.name, v.version); err != nil {
 			l.problem("software."+v.field, "", "%v", err)
 		}
+	}
+	if w.Etcd == "" {
+		return
+	}
+	var err error
+	if l.EtcdVersion, _, err = release.ParseEtcd(w.Etcd); err != nil {
+		l.problem("software.etcd", "", "%v", err)
 	}
 }
 

@@ -60,6 +60,12 @@ type Spec struct {
 	// Versions are those that the file names.
 	Versions  nodeinfo.Versions
 	Snapshots *Snapshots
+	// EtcdVersion is that of the etcd hosts, "" if it follows Kubernetes.
+	EtcdVersion string
+	// LocalEtcd says that the file itself sets etcd.local.
+	LocalEtcd bool
+	// FromBundle says that the hosts get their software from a bundle.
+	FromBundle bool
 	// MaxUnavailable is how many workers may be down at once; at least one.
 	MaxUnavailable int
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -21,7 +22,8 @@ func read(t testing.TB, name string) string {
 }
 
 func example(t testing.TB, name string) string {
-	return read(t, "../../../../docs/examples/"+name+".yaml")
+	namedEtcd := regexp.MustCompile(`(?m)^(etcd|software): \{.*\} #.*\n`) // tests add their own
+	return namedEtcd.ReplaceAllString(read(t, "../../../../docs/examples/"+name+".yaml"), "")
 }
 
 func load(text string) (*Spec, error) { return Load("cluster.yaml", "testdata", []byte(text)) }

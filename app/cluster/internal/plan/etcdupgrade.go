@@ -1,0 +1,119 @@
+package plan
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/etcdstep"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// etcdVersions returns those of the etcd hosts after the stages so far, by name.
+func (b *builder) etcdVersions() map[string]string {
+	versions, fresh := map[string]string{}, *b.state.Cluster.Config
+	b.matchEtcdMembers(&fresh)
+	for _, h := range b.present(spec.Etcd) {
+		if m := b.etcdMember(h); m != nil && release.Etcd(m.Version).Minor() != "" {
+			versions[h.Name] = m.Version
+		} else if !b.votes(h) {
+			versions[h.Name], _, _ = strings.Cut(fresh.EtcdTag(), "-")
+		}
+	}
+	return versions
+}
+
+// upgradeEtcdHosts gives the etcd hosts the etcd of a version of Kubernetes, if they lack its minor
+// version or are too old for it. It comes before the API servers, as with stacked etcd.
+func (u *upgrader) upgradeEtcdHosts(version string) {
+	r := release.Nearest(version)
+	goal, behind := etcdstep.Goal(r), false
+	for _, v := range u.etcd {
+		behind = behind || etcdstep.Minors(v, r.Etcd) > 0 || release.Older(v, r.MinExternalEtcd)
+		if etcdstep.Minors(goal, v) > 0 { // somebody has begun to go further
+			goal = v
+		}
+	}
+	if behind && u.spec.EtcdVersion == "" && u.whyEtcdStays() == "" {
+		u.takeEtcdHosts(strings.TrimSuffix(goal, "-0"), version)
+	}
+}
+
+// whyEtcdStays says why this run cannot replace the program of the etcd hosts, "" if it can.
+func (u *upgrader) whyEtcdStays() string {
+	switch {
+	case slices.ContainsFunc(u.present(spec.Etcd), func(h spec.Host) bool { return u.facts(h).Etcd.Packaged }):
+		return "a package has installed it"
+	case u.spec.FromBundle:
+		return "a bundle has etcd only for new hosts"
+	}
+	return ""
+}
+
+// followNamedEtcd gives the etcd hosts the version that the file names.
+func (u *upgrader) followNamedEtcd() {
+	goal := u.spec.EtcdVersion
+	others := where(slices.Collect(maps.Values(u.etcd)), func(v string) bool { return release.Compare(v, goal) != 0 })
+	if goal == "" || len(others) == 0 {
+		return
+	}
+	newest := slices.MaxFunc(others, release.Compare)
+	what := "software.etcd is " + goal + ", and a member runs " + phases.Foreign(newest)
+	switch why := u.whyEtcdStays(); {
+	case etcdstep.Minors(goal, newest) > 0:
+		u.fail(phases.CodeUnsafe.Fault(what, errors.New("etcd cannot go back a minor version"), "name the version that runs"))
+	case why != "":
+		u.skip("the etcd hosts keep their version", why, "run on each in turn: hactl etcd upgrade "+goal)
+	default:
+		u.takeEtcdHosts(goal, "software.etcd")
+	}
+}
+
+// takeEtcdHosts adds a stage for each step on the way to a version of etcd.
+func (u *upgrader) takeEtcdHosts(goal, cause string) {
+	hosts := u.present(spec.Etcd)
+	if u.blocked("the upgrade of etcd") {
+		return
+	}
+	if len(u.etcd) < len(hosts) {
+		u.fail(phases.CodePreflight.Fault(cause+" calls for an upgrade of etcd, and not all of its members answer", nil, "see what is wrong: hactl cluster status"))
+		return
+	}
+	for {
+		var round []Task
+		var to string
+		for _, h := range hosts {
+			from := u.etcd[h.Name]
+			next, _, _ := strings.Cut(etcdstep.Next(from, goal, slices.Collect(maps.Values(u.etcd))), "-")
+			if u.spec.EtcdVersion != "" && release.Older(goal, from) {
+				next = goal
+			}
+			if next == from || to != "" && next != to {
+				continue
+			}
+			step := hactl(h, slices.Concat([]string{"etcd", "upgrade", next}, u.spec.SourceFlags())...)
+			if u.options.NoSnapshot || len(round) > 0 {
+				step.Command = append(step.Command, "--no-snapshot")
+			}
+			round, to, u.etcd[h.Name] = append(round, task(h, "it runs etcd "+from, step)), next, next
+		}
+		if len(round) == 0 {
+			return
+		}
+		u.add(Stage{Name: "etcd " + to, Pace: Serial}, round...)
+	}
+}
+
+// noteEtcdHosts names the etcd hosts that stay a minor version behind the file's release.
+func (u *upgrader) noteEtcdHosts() {
+	goal, _, _ := strings.Cut(etcdstep.Goal(release.Nearest(u.spec.Cluster.Version)), "-")
+	old := where(slices.Sorted(maps.Keys(u.etcd)), func(name string) bool { return etcdstep.Minors(u.etcd[name], goal) > 0 })
+	if len(old) > 0 && u.spec.EtcdVersion == "" {
+		u.note("%s stay behind etcd %s, which comes with %s; to follow, run there in turn: hactl etcd upgrade %s",
+			report.Names(old, report.Most), release.Etcd(goal).Minor(), u.spec.Cluster.Version, goal)
+	}
+}
