@@ -76,39 +76,64 @@ func installCrictl(b testing.TB, lab *nodes.Lab) {
 
 // timeOnLaptop runs scripts in a new lab, and returns the seconds of each.
 func timeOnLaptop(b *testing.B, scripts ...string) (seconds []float64) {
+	f := startBench(b, nodes.Options{Name: "bench-fleet", ControlPlanes: 3, Workers: 1, LoadBalancers: 1}, benchedFleet)
+	defer f.down()
+	for _, script := range scripts {
+		seconds = append(seconds, f.time(script))
+	}
+	return seconds
+}
+
+// benchLab is a lab with a laptop, which has /root/cluster.yaml.
+type benchLab struct {
+	*nodes.Lab
+	b        *testing.B
+	operator *nodes.Node
+}
+
+// startBench takes the format of the file, with places for the version and the endpoint.
+func startBench(b *testing.B, o nodes.Options, format string) *benchLab {
 	ctx := b.Context()
-	lab, err := nodes.Up(ctx, nodes.Options{Name: "bench-fleet", ControlPlanes: 3, Workers: 1, LoadBalancers: 1})
+	lab, err := nodes.Up(ctx, o)
 	if err != nil {
 		b.Fatal(err)
 	}
-	defer func() {
-		if err := lab.Down(context.WithoutCancel(ctx)); err != nil {
-			b.Error(err)
-		}
-	}()
+	f := &benchLab{Lab: lab, b: b}
+	b.Cleanup(f.down)
 	installCrictl(b, lab)
-	operator, err := laptop.Add(ctx, lab, binary)
-	if err != nil {
+	if f.operator, err = laptop.Add(ctx, lab, binary); err != nil {
 		b.Fatal(err)
 	}
-	version := lab.Versions().Kubernetes
-	file := laptop.Localize(lab, fmt.Sprintf(benchedFleet, version, lab.Endpoint()))
-	if err := errors.Join(lab.InstallHactl(ctx, binary), operator.WriteFile(ctx, "/root/cluster.yaml", []byte(file), 0o600)); err != nil {
+	file := laptop.Localize(lab, fmt.Sprintf(format, lab.Versions().Kubernetes, lab.Endpoint()))
+	if err := errors.Join(lab.InstallHactl(ctx, binary), f.operator.WriteFile(ctx, "/root/cluster.yaml", []byte(file), 0o600)); err != nil {
 		b.Fatal(err)
 	}
 	syscall.Sync() // or writing out the lab would delay etcd
-	for _, script := range scripts {
-		began := time.Now()
-		r, err := operator.Run(ctx, "env", "-C", "/root", "version="+version, "endpoint="+lab.Endpoint(),
-			"ignore=--ignore-preflight-errors="+lab.IgnoredChecks(), "sh", "-ec", laptop.Localize(lab, script))
-		if err != nil {
-			b.Fatal(err)
-		}
-		seconds = append(seconds, time.Since(began).Seconds())
-		b.Logf("%.12q: %.1f s", script, seconds[len(seconds)-1])
-		if testing.Verbose() {
-			b.Logf("%s", r.Stderr)
-		}
+	return f
+}
+
+func (f *benchLab) down() {
+	if f.Lab == nil {
+		return
+	}
+	if err := f.Down(context.WithoutCancel(f.b.Context())); err != nil {
+		f.b.Error(err)
+	}
+	f.Lab = nil
+}
+
+// time runs a script on the laptop, and returns its seconds.
+func (f *benchLab) time(script string) float64 {
+	began := time.Now()
+	r, err := f.operator.Run(f.b.Context(), "env", "-C", "/root", "version="+f.Versions().Kubernetes, "endpoint="+f.Endpoint(),
+		"ignore=--ignore-preflight-errors="+f.IgnoredChecks(), "sh", "-ec", laptop.Localize(f.Lab, script))
+	if err != nil {
+		f.b.Fatal(err)
+	}
+	seconds := time.Since(began).Seconds()
+	f.b.Logf("%.12q: %.1f s", script, seconds)
+	if testing.Verbose() {
+		f.b.Logf("%s", r.Stderr)
 	}
 	return seconds
 }

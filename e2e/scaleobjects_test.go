@@ -64,7 +64,7 @@ func fill(t *testing.T, client *clientv3.Client) {
 	t.Logf("%d nodes and %d pods were created in %.0f s", manyNodes, manyPods, time.Since(began).Seconds())
 }
 
-func etcdClient(t *testing.T, lab *nodes.Lab, cp *nodes.Node) *clientv3.Client {
+func etcdClient(t testing.TB, lab *nodes.Lab, cp *nodes.Node) *clientv3.Client {
 	t.Helper()
 	read := func(name string) []byte {
 		data, err := cp.ReadFile(t.Context(), "/etc/kubernetes/pki/etcd/"+name)

@@ -1,0 +1,42 @@
+//go:build e2e && soak
+
+package e2e
+
+import (
+	"cmp"
+	"testing"
+
+	"github.com/hactl/hactl/e2e/build"
+	"github.com/hactl/hactl/e2e/nodes"
+	"github.com/hactl/hactl/internal/release"
+)
+
+// nextRelease returns the newest release, as far as it can be had. The lab builds it with another Go.
+func nextRelease() release.Release {
+	r := release.Newest()
+	r.Version = cmp.Or(r.Candidate, r.Version)
+	return r
+}
+
+// TestNextRelease takes a cluster to the newest release.
+func TestNextRelease(t *testing.T) {
+	r := nextRelease()
+	f := startFleet(t, nodes.Options{Name: "next", ControlPlanes: 3, Workers: 1, To: build.Release(r.Version)}, "stacked")
+	installCrictl(t, f.Lab)
+	f.edit(t, "kind: Hosts\n", localMirror)
+	f.useLabNetwork(t)
+	f.change(t, "apply --skip-check")
+	f.edit(t, f.Versions().Kubernetes, r.Version)
+	f.besideClients(t, nodes.SpareAddress.String()+":8443", f.Node("cp-1"), func() { f.change(t, "apply --no-snapshot --adopt-kubelets") })
+	for _, name := range []string{"cp-1", "cp-2", "cp-3", "worker-1"} {
+		runsRelease(t, f.Node(name), f.Next())
+	}
+	mustNotDiffer(t, f.Node("cp-2"))
+}
+
+// TestNextKubeadm compares hactl with the kubeadm of the newest release.
+func TestNextKubeadm(t *testing.T) {
+	r := nextRelease()
+	lab := start(t, nodes.Options{Name: "next-kubeadm", ControlPlanes: 1, To: build.Release(r.Version)})
+	sameAsRelease(t, lab, lab.Node("cp-1"), r)
+}
