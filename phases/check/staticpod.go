@@ -10,6 +10,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -57,13 +58,16 @@ func startStatic(ctx context.Context, t *Task) error {
 		s.Paths = append(s.Paths, started.with(Unchecked, "the kubelet runs no static pods; "+workerCannot))
 		return nil
 	}
-	if err := t.writeManifest(ctx, kubelet.StaticPodPath); err != nil {
+	remind, err := t.writeManifest(ctx, kubelet.StaticPodPath)
+	if err != nil {
 		return err
 	}
 	name := s.ID + "-" + t.Node
-	err := wait.For(ctx, t.Limit, wait.Condition{What: "the test pod runs", Check: func(ctx context.Context) (bool, string, error) {
-		_, err := t.process(ctx, name)
-		return err == nil, "", nil
+	err = wait.For(ctx, t.Limit, wait.Condition{What: "the test pod runs", Check: func(ctx context.Context) (bool, string, error) {
+		if _, err := t.process(ctx, name); err != nil {
+			return false, "", remind(ctx)
+		}
+		return true, "", nil
 	}})
 	if _, late := errors.AsType[*wait.TimeoutError](err); late {
 		s.Paths = append(s.Paths, started.with(Broken, cmp.Or(t.kubeletError(ctx, name), fmt.Sprintf("it does not run after %s", t.Limit))))
@@ -76,8 +80,15 @@ func startStatic(ctx context.Context, t *Task) error {
 
 const workerCannot = "only a control plane can try this: hactl check"
 
-func (t *Task) writeManifest(ctx context.Context, dir string) error {
-	listing, _ := t.Host.Stat(ctx, dir) // it may not exist yet
+// watchRetry is how often a kubelet tries to watch a directory of manifests that does not exist. It
+// finds the files from before the watch only at its next listing, up to 20 s later (kubernetes v1.37,
+// pkg/kubelet/config/file_linux.go).
+const watchRetry = time.Second
+
+// writeManifest returns a function to call while the pod does not run. That writes the file again if
+// the kubelet may have missed it.
+func (t *Task) writeManifest(ctx context.Context, dir string) (remind func(context.Context) error, _ error) {
+	listing, missing := t.Host.Stat(ctx, dir)
 	for _, name := range listing.Names {
 		if process, ours := strings.CutPrefix(strings.TrimSuffix(name, ".yaml"), namePrefix); ours && t.hasEnded(ctx, process) {
 			_ = t.Host.Remove(ctx, path.Join(dir, name)) // the write below reports what is wrong with the directory
@@ -89,12 +100,22 @@ func (t *Task) writeManifest(ctx context.Context, dir string) error {
 	}
 	data, err := yaml.Marshal(pod)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	// If hactl is killed, systemd removes the file; without systemd, the next check does.
 	_, _ = t.Host.Exec(ctx, "systemd-run", "--quiet", "--collect", "--unit", t.Setup.ID, "--timer-property", "AccuracySec=1s",
 		fmt.Sprintf("--on-active=%.0f", t.lifetime(1).Seconds()), "rm", "-f", t.manifest(ctx))
-	return t.Host.WriteFile(ctx, t.manifest(ctx), data, 0o600)
+	var written time.Time
+	write := func(ctx context.Context) error {
+		written = time.Now()
+		return t.Host.WriteFile(ctx, t.manifest(ctx), data, 0o600)
+	}
+	return func(ctx context.Context) error {
+		if missing == nil || time.Since(written) < watchRetry {
+			return nil
+		}
+		return write(ctx)
+	}, write(ctx)
 }
 
 func removeStatic(ctx context.Context, t *Task) error {
