@@ -78,6 +78,17 @@ func TestMoveContinuesOrTurnsBack(t *testing.T) {
 	}
 }
 
+func TestFileFromBeforeAMoveDoesNotUndoIt(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		before := s.file
+		s.createStacked()
+		s.apply().exits(0)
+		s.file = before
+		s.edit("controlPlaneEndpoint:", "etcd: {local: {imageTag: 3.7.3-0}}\ncontrolPlaneEndpoint:")
+		s.apply().exits(5, "from before a move").unchanged()
+	})
+}
+
 func TestMoveComesAlone(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.createStacked()

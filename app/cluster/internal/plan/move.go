@@ -62,7 +62,23 @@ func (b *builder) checkMove() {
 		b.fail(phases.CodeUnsafe.Fault("etcd moves only while all control planes are in the file, answer, and stay",
 			errors.New("that is not true of "+report.Names(others, report.Most)), "apply the changes of the control planes first, and then the move"))
 	}
+	if unlisted := b.unlistedEndpoints(); len(unlisted) > 0 {
+		b.fail(phases.CodeUnsafe.Fault("the file has stacked etcd, and the cluster uses etcd hosts that it does not list",
+			errors.New("the file may be from before a move: "+phases.Foreign(report.Names(unlisted, report.Most))),
+			"add them with role: etcd, and remove the section etcd", "to move etcd to the control planes, also give them absent: true"))
+	}
 	b.add(Stage{Name: "check etcd", Pace: Serial}, task(b.lead, "etcd is to move", hactl(b.lead, "etcd", "move", "check")))
+}
+
+// unlistedEndpoints returns those of an external etcd that belong to no host of the file.
+func (b *builder) unlistedEndpoints() []string {
+	external := b.state.Cluster.Config.Etcd.External
+	if external == nil {
+		return nil
+	}
+	return where(external.Endpoints, func(url string) bool {
+		return !slices.ContainsFunc(b.spec.Hosts, func(h spec.Host) bool { return url == h.EtcdURL() })
+	})
 }
 
 // planeWithEtcdKey returns a control plane from which the first etcd hosts get the CA and the data.
