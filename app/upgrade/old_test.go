@@ -115,8 +115,9 @@ func (p *oldPlane) installKubelet(version string) {
 	p.File("/usr/bin/kubectl", "", 0o755)
 	p.File(kubeletunit.UnitFile, "[Service]\nEnvironmentFile="+flagsFile+"\nEnvironmentFile=/etc/default/kubelet\nExecStart="+
 		kubeletBinary+" --config="+kubeletFile+" $KUBELET_KUBEADM_ARGS $KUBELET_EXTRA_ARGS\n", 0o644)
-	for _, name := range []string{"kubelet", kubeletBinary, "/usr/local/bin/.hactl-staging/kubelet/kubelet", "/usr/bin/kubectl"} {
-		p.Host.Handle(name, func([]string) ([]byte, error) { return append([]byte("Kubernetes "), p.Read(kubeletBinary)...), nil })
+	const staged = "/usr/local/bin/.hactl-staging/kubelet/kubelet"
+	for name, file := range map[string]string{"kubelet": kubeletBinary, kubeletBinary: kubeletBinary, "/usr/bin/kubectl": kubeletBinary, staged: staged} {
+		p.Host.Handle(name, func([]string) ([]byte, error) { return append([]byte("Kubernetes "), p.Read(file)...), nil })
 	}
 	for _, r := range release.All() {
 		file := "/mirror/dl.k8s.io/release/" + r.Version + "/bin/linux/" + runtime.GOARCH + "/kubelet"

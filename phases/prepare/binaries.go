@@ -7,10 +7,12 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/kubeletunit"
 )
 
 // stagingName is the directory, beside the final place, in which releases are downloaded,
@@ -115,12 +117,30 @@ func (t *Task) stage(ctx context.Context, r release) error {
 			return err
 		}
 	}
-	if _, err := t.printVersion(ctx, first); err != nil {
+	words, err := t.printVersion(ctx, first)
+	if err != nil {
 		return phases.CodeFailed.Fault("the downloaded "+r.binaries[0]+" does not run on this machine", err,
 			"check that "+t.Source.Address(r.file)+" is for "+t.Arch,
 			"check that the file system is not mounted with noexec: findmnt -T "+r.dir)
 	}
+	if !t.accepts(r, words) {
+		return t.wrongVersion(r, versionIn(strings.Join(words, " ")))
+	}
 	return nil
+}
+
+// accepts reports whether a download that states its version in these words may be installed. One
+// that replaces a binary must have the version that was asked for.
+func (t *Task) accepts(r release, words []string) bool {
+	if t.replaces(path.Join(r.dir, r.binaries[0])) {
+		return slices.Contains(words, r.version)
+	}
+	return r.name != "kubelet" || slices.ContainsFunc(words, func(word string) bool { return kubeletunit.Fits(word, r.version) })
+}
+
+func (t *Task) wrongVersion(r release, said string) error {
+	return phases.CodeFailed.Fault(fmt.Sprintf("%s reports the version %q, not %s", t.Source.Address(r.file), said, r.version), nil,
+		"copy it and its checksum again from https://"+r.file)
 }
 
 // commit moves the staged binaries of a release to their place.

@@ -129,6 +129,24 @@ func TestLaterSettings(t *testing.T) {
 	}
 }
 
+// TestWrongDownloadReplacesNothing: a mirror has another release under the wanted name, with its sum.
+func TestWrongDownloadReplacesNothing(t *testing.T) {
+	for _, name := range []string{"kubelet", "kubectl"} {
+		m := newMachine(t, apt)
+		m.mustPrepare()
+		working := map[string]string{binDir + "/kubelet": "Kubernetes v1.37.0", binDir + "/kubectl": "Kubernetes v1.37.0"}
+		for file, content := range working {
+			m.put(file, content)
+		}
+		m.task.ReplaceKubelet = true
+		m.publish(kubernetes(name, "v1.37.1", "arm64"), "Kubernetes v1.36.5")
+		if err := m.prepare(); err == nil || !strings.Contains(err.Error(), name+` reports the version "v1.36.5", not v1.37.1`) {
+			t.Errorf("%s: %v", name, err)
+		}
+		m.checkFiles(working)
+	}
+}
+
 func TestContainerLeavesTheKernelAlone(t *testing.T) {
 	m := newMachine(t, apt)
 	m.put("/run/systemd/container", "lxc")
@@ -159,6 +177,7 @@ func TestRefusals(t *testing.T) {
 		"no SHA-256 sum for kubelet":   func(m *machine) { m.put("/mirror/"+kubelet.sums, "<html>") },
 		"--checksum-file cannot":       func(m *machine) { m.task.Checksums = strings.Repeat("0", 64) + "  other" },
 		"does not run on this machine": func(m *machine) { m.publish(kubelet, "broken") },
+		`"v1.38.0", not v1.37.1`:       func(m *machine) { m.publish(kubelet, "Kubernetes v1.38.0") },
 		`"../crictl" leads out`:        archive(tar.Header{Name: "../crictl"}),
 		`"/crictl" leads out`:          archive(tar.Header{Name: "/crictl"}),
 		"has no file crictl":           archive(tar.Header{Name: "crictl", Typeflag: tar.TypeSymlink, Linkname: "/bin/sh"}),

@@ -80,6 +80,11 @@ func (t *Task) versionOf(ctx context.Context, binary string) string {
 		words, _ := t.printVersion(ctx, binary)
 		said = strings.Join(words, " ")
 	}
+	return versionIn(said)
+}
+
+// versionIn returns the first version in what a binary has printed, or "".
+func versionIn(said string) string {
 	if number := versionNumber.FindString(said); number != "" {
 		return "v" + number
 	}
@@ -212,8 +217,7 @@ func stageUpdate(ctx context.Context, u *Update) error {
 			return err
 		}
 		if said := u.versionOf(ctx, r.staged(r.binaries[0])); said != r.version {
-			return phases.CodeFailed.Fault(fmt.Sprintf("%s reports the version %q, not %s", u.Source.Address(r.file), said, r.version), nil,
-				"copy it and its checksum again from https://"+r.file)
+			return u.wrongVersion(r, said)
 		}
 	}
 	return nil
