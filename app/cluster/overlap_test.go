@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 	"github.com/hactl/hactl/phases"
 )
@@ -51,5 +52,22 @@ func TestSlowHostFails(t *testing.T) {
 		}
 		s.Before = nil
 		s.apply().exits(0)
+	})
+}
+
+func TestFailedRunBeginsNoEmptyStage(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.busyUntil("cp-1", 0, errors.New("the disk is full"))
+		in := s.input()
+		var stages []string
+		in.Access.Notify = func(e cluster.Event) {
+			if e.Host == "" {
+				stages = append(stages, e.Step)
+			}
+		}
+		s.saw(cluster.Apply(s.Context(), in)).exits(phases.CodeFailed, "the disk is full")
+		if len(stages) == 0 || slices.Contains(stages, "delete token") {
+			t.Errorf("without a token, these stages began: %q", stages)
+		}
 	})
 }

@@ -51,8 +51,7 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 		}
 		switch {
 		case stage.OnFailure == plan.CleanUp:
-			f.BeginStage(stage.Name, stage.Steps())
-			fleet.Each(stage.Tasks, func(t plan.Task) { x.task(context.WithoutCancel(ctx), t) })
+			x.cleanUp(context.WithoutCancel(ctx), stage)
 		case stopped != nil || ctx.Err() != nil || x.halted.Load():
 		case x.failures.Err() == nil && i == p.Preliminary && p.Target == nil && stage.Pace == plan.Parallel:
 			stopped = x.prepareNew(ctx, stage, p.Stages[i+1:])
@@ -88,6 +87,17 @@ func (x *executor) stage(ctx context.Context, s plan.Stage) error {
 	return nil
 }
 
+// cleanUp runs a stage that follows failures too, unless it would only delete a token that was never created.
+func (x *executor) cleanUp(ctx context.Context, s plan.Stage) {
+	s.Tasks = slices.DeleteFunc(slices.Clone(s.Tasks), func(t plan.Task) bool {
+		return x.invitation.Token == "" && slices.ContainsFunc(t.Steps, func(s plan.Step) bool { return s.Action == plan.Revoke })
+	})
+	if len(s.Tasks) > 0 {
+		x.fleet.BeginStage(s.Name, s.Steps())
+		fleet.Each(s.Tasks, func(t plan.Task) { x.task(ctx, t) })
+	}
+}
+
 // wave runs tasks in parallel, unless another operator has taken over.
 func (x *executor) wave(ctx context.Context, tasks ...plan.Task) error {
 	if err := x.lock.Acquire(ctx); err != nil {
@@ -103,7 +113,7 @@ func (x *executor) wave(ctx context.Context, tasks ...plan.Task) error {
 
 func (x *executor) task(ctx context.Context, t plan.Task) {
 	for _, s := range t.Steps {
-		if ctx.Err() != nil || s.Action == plan.Revoke && x.invitation.Token == "" {
+		if ctx.Err() != nil {
 			return
 		}
 		err := x.fleet.Track(s.Host, s.Title(), func() error { return x.step(ctx, t, s) })
