@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -54,59 +53,37 @@ func takes(c *cobra.Command, name string) *pflag.Flag {
 	return f
 }
 
-// TestKubeadmsCommandLine compares the command line with kubeadm's, and the list of
-// the differences with the one in the documentation.
+// TestKubeadmsCommandLine checks that hactl takes each command and flag of kubeadm, and that the
+// manual lists those without an effect.
 func TestKubeadmsCommandLine(t *testing.T) {
 	root := newCommand(&cli.Program{Kubeadm: true})
-	var accepted, noEffect, missingFlags, missing []string
+	var b strings.Builder
 	for _, line := range surface(t) {
 		path, flags, _ := strings.Cut(line, " :")
-		if slices.ContainsFunc(missing, func(m string) bool { return strings.HasPrefix(path, m) }) {
-			continue // below a command that is missing
-		}
 		c := find(root, path)
 		if c == nil {
-			missing = append(missing, path)
+			t.Errorf("%s is missing", path)
 			continue
 		}
-		var has, lacks []string
+		var noEffect []string
 		for name := range strings.FieldsSeq(flags) {
-			f := takes(c, name[2:])
-			switch {
+			switch f := takes(c, name[2:]); {
 			case f == nil:
-				lacks = append(lacks, name)
+				t.Errorf("%s lacks %s", path, name)
 			case strings.Contains(f.Usage, "has no effect") || strings.HasPrefix(f.Usage, "accepted for"):
-				noEffect = append(noEffect, "`"+path+"`: `"+name+"`")
-			default:
-				has = append(has, name)
+				noEffect = append(noEffect, name)
 			}
 		}
-		if len(lacks) > 0 {
-			missingFlags = append(missingFlags, "`"+path+"`: `"+strings.Join(lacks, "` `")+"`")
-		}
-		if len(has) > 0 && !strings.Contains(path, " phase ") {
-			accepted = append(accepted, "`"+path+"`: `"+strings.Join(has, "` `")+"`")
+		if len(noEffect) > 0 {
+			fmt.Fprintf(&b, "- `%s`: `%s`\n", path, strings.Join(noEffect, "` `"))
 		}
 	}
-	var b strings.Builder
-	section := func(title string, list []string) {
-		if len(list) == 0 {
-			return
-		}
-		fmt.Fprintf(&b, "### %s\n\n- %s\n\n", title, strings.Join(list, "\n- "))
-	}
-	section("Accepted", append(accepted, "`kubeadm … phase …`: all phases of the commands above, with their flags"))
-	section("Accepted, without effect", noEffect)
-	for i, path := range missing {
-		missing[i] = "`" + path + "`, with all below it"
-	}
-	section("Not supported", append(missing, missingFlags...))
 	page, err := os.ReadFile("../docs/kubeadm.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	list := regexp.MustCompile(`(?s)(<!-- Made by TestKubeadmsCommandLine\. -->\n).*(<!-- End\. -->)`)
-	goldentest.Check(t, "../../docs/kubeadm.md", list.ReplaceAllString(string(page), "${1}\n"+strings.ReplaceAll(b.String(), "$", "$$")+"${2}"))
+	goldentest.Check(t, "../../docs/kubeadm.md", list.ReplaceAllString(string(page), "${1}\n"+strings.ReplaceAll(b.String(), "$", "$$")+"\n${2}"))
 }
 
 // Scripts look for these sentences, and for the key on the third line or the last.
