@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/hactl/hactl/e2e/machine"
 )
 
 // idle is the share of the processors, in percent, that may be used outside of the
@@ -26,13 +28,8 @@ func report(r record) string {
 
 // writeCircumstances writes what all figures depend on.
 func (r record) writeCircumstances(b *strings.Builder) {
-	var versions []string
-	for _, v := range r.Versions {
-		if v.Of != string(hactl) {
-			versions = append(versions, v.Of+" "+v.Is)
-		}
-	}
-	fmt.Fprintf(b, "Measured on %s, with %s.\n", r.Machine, strings.Join(versions, ", "))
+	versions := slices.DeleteFunc(slices.Clone(r.Versions), func(v machine.Version) bool { return v.Of == string(hactl) })
+	fmt.Fprintf(b, "Measured on %s, with %s.\n", r.Machine, machine.Describe(versions))
 	if others := r.others(); others.Median > idle {
 		fmt.Fprintf(b, "\n**The machine was not idle: other programs took %s %% of it. These numbers are rough.**\n", cell(others))
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/hactl/hactl/e2e/machine"
 )
 
 // page returns the record in Markdown, as a part of docs/measurements.md.
@@ -13,11 +15,7 @@ func (r record) page() string {
 	drawn := len(slices.DeleteFunc(slices.Clone(r.Results), result.isSlow))
 	fmt.Fprintf(&b, "**%d of %d faults of %d kinds passed at the first attempt**: %d random ones and %d slow ones, with %d acknowledged writes and %d answered reads.\n",
 		total.passed, total.count, len(r.groups()), drawn, len(r.Results)-drawn, r.Writes, r.Reads)
-	var versions []string
-	for _, v := range r.Versions {
-		versions = append(versions, v.Of+" "+v.Is)
-	}
-	fmt.Fprintf(&b, "\nMeasured by `make chaos FAULTS=%d SEED=%d` on %s, with %s.\n", drawn, r.Seed, r.Machine, strings.Join(versions, ", "))
+	fmt.Fprintf(&b, "\nMeasured by `make chaos FAULTS=%d SEED=%d` on %s, with %s.\n", drawn, r.Seed, r.Machine, machine.Describe(r.Versions))
 	r.writeFailures(&b)
 	r.writeGaps(&b)
 	fmt.Fprintf(&b, "\nA new cluster is created after every %d faults. One client writes and one reads, each at most ten times per second, with a new connection and a timeout of %s. A run with fewer than %.0f answers per second fails. A fault fails if the cluster is not healthy within %s, or if a gap exceeds %s, unless it affects the only load balancer, one of two voting members, or all of etcd.\n",

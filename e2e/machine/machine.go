@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -81,6 +82,19 @@ func (m Machine) String() string {
 // Version is one line of a list of versions.
 type Version struct{ Of, Is string }
 
+// Describe returns the versions as a part of a sentence, with each program once.
+func Describe(list []Version) string {
+	var programs, parts []string
+	for _, v := range list {
+		if at := slices.Index(programs, v.Of); at >= 0 {
+			parts[at] += " and " + v.Is
+		} else {
+			programs, parts = append(programs, v.Of), append(parts, v.Of+" "+v.Is)
+		}
+	}
+	return strings.Join(parts, ", ")
+}
+
 // Versions returns the versions of the programs on the lab's first control plane.
 func Versions(ctx context.Context, lab *nodes.Lab) ([]Version, error) {
 	list := []Version{{"Kubernetes", lab.Versions().Kubernetes}, {"etcd", lab.Versions().Etcd}}
@@ -102,7 +116,7 @@ func Versions(ctx context.Context, lab *nodes.Lab) ([]Version, error) {
 		}
 		is := firstVersion(string(r.Stdout))
 		if p.of == "hactl" {
-			is += commit(ctx)
+			is += strings.TrimSuffix(commit(ctx), ", commit "+is) // without a tag, the version is the commit
 		}
 		list = append(list, Version{p.of, is})
 	}

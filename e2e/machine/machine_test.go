@@ -26,3 +26,10 @@ func TestFieldOf(t *testing.T) {
 		}
 	}
 }
+
+func TestDescribe(t *testing.T) {
+	got := Describe([]Version{{"Kubernetes", "v1.37.1"}, {"etcd", "3.7.0"}, {"Kubernetes", "v1.37.0"}})
+	if want := "Kubernetes v1.37.1 and v1.37.0, etcd 3.7.0"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
