@@ -1,5 +1,5 @@
-// Package execute runs a plan: exactly its steps, at the pace of each stage. It never rolls
-// anything back; a node does that for itself.
+// Package execute runs a plan: exactly its steps, at the pace of each stage, except that a join's
+// images may be pulled early. It never rolls anything back; a node does that for itself.
 package execute
 
 import (
