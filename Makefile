@@ -73,7 +73,7 @@ root:
 
 compat: ## check that everything in the release still works; needs git history, but no root
 	@$(QUICK) $(GO) test -vet=off -run '^Test(Released|Schema)|^TestScripts$$/^released$$' \
-		./app ./app/cluster ./cmd ./cmd/config ./cmd/render ./config/kubeadm
+		./app ./app/cluster ./cmd ./cmd/config ./cmd/render ./config/kubeadm ./phases/prepare
 	@echo "apidiff"; $(QUICK) $(GO) run ./e2e/internal/apicheck
 
 lint:

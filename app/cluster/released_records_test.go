@@ -1,0 +1,73 @@
+package cluster_test
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/hactl/hactl/app/cluster"
+)
+
+// records are what hactl cluster apply has stored for the cluster.yaml beside them.
+type records struct {
+	Marks string `json:"marks"`
+	// Snapshots is the content of snapshotsRecord.
+	Snapshots string `json:"snapshots"`
+	// ChartID is a label of the release.
+	ChartID string `json:"chartID"`
+}
+
+const snapshotsRecord = "/var/lib/hactl/snapshots-from-file"
+
+// applyWithoutCharts creates the cluster of a release's file. The charts come last in it.
+func (s *site) applyWithoutCharts(dir string) {
+	file, err := os.ReadFile(filepath.Join(dir, "cluster.yaml"))
+	noError(s, err)
+	s.dir = dir
+	s.file, _, _ = strings.Cut(string(file), "\ncharts:")
+	s.apply().exits(0)
+	s.file = string(file)
+}
+
+// A record that today's hactl read differently would make it upgrade a chart, or set labels again.
+func TestReleasedRecords(t *testing.T) {
+	if *recordBundle != "" {
+		simulate(t, "single", func(s *site) {
+			dir := filepath.Join("testdata/released", *recordBundle)
+			s.applyWithoutCharts(dir)
+			data, err := json.MarshalIndent(records{s.Marks, s.Machines["cp-1"].Disk[snapshotsRecord], s.input().Spec.Charts[0].ID()}, "", " ")
+			noError(t, err)
+			noError(t, os.WriteFile(filepath.Join(dir, "records.json"), append(data, '\n'), 0o644))
+		})
+	}
+	files, err := filepath.Glob("testdata/released/*/records.json")
+	if len(files) == 0 {
+		t.Fatalf("no release has records: %v", err)
+	}
+	for _, file := range files {
+		simulate(t, "single", func(s *site) {
+			var stored records
+			data, err := os.ReadFile(file)
+			noError(t, err)
+			noError(t, json.Unmarshal(data, &stored))
+			s.applyWithoutCharts(filepath.Dir(file))
+			s.Marks, s.Machines["cp-1"].Disk[snapshotsRecord] = stored.Marks, stored.Snapshots
+			s.Releases["monitoring/metrics"] = map[string]string{
+				"name": "metrics", "owner": "helm", "status": "deployed", "version": "1",
+				"hactl.io/revision": "1", "hactl.io/id": stored.ChartID,
+			}
+			s.saw(cluster.Plan(s.Context(), s.input())).exits(0, "Nothing to do.")
+			equal(t, "a setting of the worker", "262144", s.Machines["worker-1"].Settings.Sysctls["vm.max_map_count"])
+		})
+	}
+}
+
+func TestReleasedMoveContinues(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		s.Machines["cp-1"].Disk["/etc/kubernetes/manifests/.etcd-moved-out.yaml"] = "the member's manifest"
+		s.saw(cluster.Plan(s.Context(), s.input())).exits(0, "hactl etcd move out")
+	})
+}
