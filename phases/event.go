@@ -31,13 +31,15 @@ type Event struct {
 	At      time.Time
 	Elapsed time.Duration // since Started; zero in Started itself
 	Reason  string
-	Err     error
+	// Code names the kind of a warning for programs, whatever its wording. Most warnings have none.
+	Code string
+	Err  error
 }
 
 type reporterKey struct{}
 
 // reporter sends events of one phase.
-type reporter func(kind Kind, reason string)
+type reporter func(kind Kind, code, reason string)
 
 func withReporter(ctx context.Context, r reporter) context.Context {
 	return context.WithValue(ctx, reporterKey{}, r)
@@ -48,24 +50,27 @@ func withReporter(ctx context.Context, r reporter) context.Context {
 func Reporting(ctx context.Context, phase string, notify func(Event), now func() time.Time) context.Context {
 	var one sync.Mutex
 	began := now()
-	return withReporter(ctx, func(kind Kind, text string) {
+	return withReporter(ctx, func(kind Kind, code, text string) {
 		one.Lock()
 		defer one.Unlock()
 		at := now()
-		notify(Event{Phase: phase, Kind: kind, At: at, Elapsed: at.Sub(began), Reason: text})
+		notify(Event{Phase: phase, Kind: kind, At: at, Elapsed: at.Sub(began), Reason: text, Code: code})
 	})
 }
 
 // Report sends a Progress event: what the running phase does or waits for.
 // Outside a run it does nothing.
-func Report(ctx context.Context, text string) { send(ctx, Progress, text) }
+func Report(ctx context.Context, text string) { send(ctx, Progress, "", text) }
 
 // Warn sends a Warning event. Warnings are shown together at the end of a run.
 // Outside a run it does nothing.
-func Warn(ctx context.Context, text string) { send(ctx, Warning, text) }
+func Warn(ctx context.Context, text string) { send(ctx, Warning, "", text) }
 
-func send(ctx context.Context, kind Kind, text string) {
+// WarnAs is Warn for a warning that programs recognize by its code.
+func WarnAs(ctx context.Context, code, text string) { send(ctx, Warning, code, text) }
+
+func send(ctx context.Context, kind Kind, code, text string) {
 	if r, ok := ctx.Value(reporterKey{}).(reporter); ok {
-		r(kind, text)
+		r(kind, code, text)
 	}
 }

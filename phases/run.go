@@ -49,7 +49,7 @@ type run[S any] struct {
 
 type applied[S any] struct {
 	phase *Phase[S]
-	emit  func(Kind, string, error)
+	emit  func(Event)
 }
 
 // list runs the phases. It returns Unchanged if all phases that ran are
@@ -78,30 +78,30 @@ func (r *run[S]) list(ctx context.Context, parent string, depth int, list []Phas
 func (r *run[S]) one(ctx context.Context, path string, depth int, p *Phase[S]) (Kind, error) {
 	emit := r.emitter(path, depth, p)
 	if within(path, r.o.Skip) {
-		emit(Skipped, "--skip-phases", nil)
+		emit(Event{Kind: Skipped, Reason: "--skip-phases"})
 		return Skipped, nil
 	}
 	if p.Skip != nil {
 		if reason := p.Skip(r.s); reason != "" {
-			emit(Skipped, reason, nil)
+			emit(Event{Kind: Skipped, Reason: reason})
 			return Skipped, nil
 		}
 	}
-	emit(Started, "", nil)
+	emit(Event{Kind: Started})
 	kind, err := r.work(ctx, path, depth, p, emit)
 	if err != nil {
-		emit(Failed, "", err)
+		emit(Event{Kind: Failed, Err: err})
 		if p.Apply == nil {
 			return Failed, err // it has the path of the sub-phase
 		}
 		return Failed, &PhaseError{Phase: path, Err: err}
 	}
-	emit(kind, "", nil)
+	emit(Event{Kind: kind})
 	return kind, nil
 }
 
 // work runs Observe and Apply, or the sub-phases, and returns the last event.
-func (r *run[S]) work(ctx context.Context, path string, depth int, p *Phase[S], emit func(Kind, string, error)) (Kind, error) {
+func (r *run[S]) work(ctx context.Context, path string, depth int, p *Phase[S], emit func(Event)) (Kind, error) {
 	if p.Apply == nil { // a group, perhaps an empty one
 		r.begin(p, emit)
 		return r.list(ctx, path, depth+1, p.Phases)
@@ -109,7 +109,7 @@ func (r *run[S]) work(ctx context.Context, path string, depth int, p *Phase[S], 
 	if ctx.Err() != nil {
 		return Failed, context.Cause(ctx)
 	}
-	ctx = withReporter(ctx, func(k Kind, text string) { emit(k, text, nil) })
+	ctx = withReporter(ctx, func(k Kind, code, text string) { emit(Event{Kind: k, Code: code, Reason: text}) })
 	if p.Observe == nil {
 		r.begin(p, emit)
 		return Finished, p.Apply(ctx, r.s)
@@ -136,7 +136,7 @@ func (r *run[S]) work(ctx context.Context, path string, depth int, p *Phase[S], 
 }
 
 // begin records that the phase must be rolled back if the run fails.
-func (r *run[S]) begin(p *Phase[S], emit func(Kind, string, error)) {
+func (r *run[S]) begin(p *Phase[S], emit func(Event)) {
 	if p.Undo != nil {
 		r.applied = append(r.applied, applied[S]{p, emit})
 	}
@@ -150,26 +150,26 @@ func (r *run[S]) undo(ctx context.Context) {
 	for i := len(r.applied) - 1; i >= 0; i-- {
 		a := r.applied[i]
 		if err := a.phase.Undo(ctx, r.s); err != nil {
-			a.emit(Warning, fmt.Sprintf("could not roll back: %v", err), nil)
+			a.emit(Event{Kind: Warning, Reason: fmt.Sprintf("could not roll back: %v", err)})
 			continue
 		}
-		a.emit(Undone, "", nil)
+		a.emit(Event{Kind: Undone})
 	}
 }
 
-func (r *run[S]) emitter(path string, depth int, p *Phase[S]) func(Kind, string, error) {
+func (r *run[S]) emitter(path string, depth int, p *Phase[S]) func(Event) {
 	start := r.o.Now()
-	return func(kind Kind, reason string, err error) {
+	return func(e Event) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		now := r.o.Now()
-		if kind == Started {
+		if e.Kind == Started {
 			start = now
 		}
 		r.o.Notify(Event{
 			Phase: path, Title: p.Title, Depth: depth, Group: len(p.Phases) > 0,
-			Kind: kind, At: now, Elapsed: now.Sub(start),
-			Reason: strings.TrimSpace(reason), Err: err,
+			Kind: e.Kind, At: now, Elapsed: now.Sub(start),
+			Reason: strings.TrimSpace(e.Reason), Code: e.Code, Err: e.Err,
 		})
 	}
 }

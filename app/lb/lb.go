@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/loadbalancer"
 	"github.com/hactl/hactl/phases/port/host"
@@ -323,7 +324,11 @@ func Render(ctx context.Context, a *app.App, in Input, notify func(phases.Event)
 // reportWarnings sends the warnings as events.
 func reportWarnings(b *loadbalancer.Balancer, notify func(phases.Event)) {
 	for _, w := range b.Warnings {
-		notify(phases.Event{Phase: "lb", Kind: phases.Warning, At: b.Now(), Reason: w})
+		e := phases.Event{Phase: "lb", Kind: phases.Warning, At: b.Now(), Reason: w}
+		if w == loadbalancer.FixedServers {
+			e.Code = nodeinfo.WarnFixedServers
+		}
+		notify(e)
 	}
 }
 

@@ -109,6 +109,9 @@ func Configure(ctx context.Context, a *app.App, in ConfigureInput, notify func(p
 			return nil, err
 		}
 		r.Changes = append(r.Changes, differences...)
+		if len(differences) > 0 {
+			r.Parts = append(r.Parts, p.Name)
+		}
 		r.Disruptive = r.Disruptive || len(differences) > 0 && (p.Harmless == nil || !p.Harmless(ctx))
 	}
 	if r.Notes = slices.Clone(c.Notes); in.DryRun {
@@ -196,7 +199,7 @@ func (s *survey) kubeletPart(ctx context.Context, c *prepare.Configuration) prep
 		Wanted: c.Settings.KubeletFlags, Owned: c.Record.KubeletFlags, Address: c.Settings.Address,
 	}
 	return prepare.Part{
-		Name: "kubelet", Title: "change the kubelet's flags, and restart it",
+		Name: nodeinfo.PartKubelet, Title: "change the kubelet's flags, and restart it",
 		Differences: func(ctx context.Context) (list []string, _ error) {
 			due, edited, err := change.Compare(ctx)
 			for _, name := range due {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/localbalancer"
@@ -86,7 +87,11 @@ func Apply(ctx context.Context, a *app.App, in ApplyInput, title func(string), n
 	if r != nil {
 		r.Changes = changes
 		if advice := atrest.Advice(to); advice != "" {
-			notify(x.m.Warning(advice))
+			warning := x.m.Warning(advice)
+			if to.WantsEncryption() && atrest.ModeOf(to) == atrest.Disabled {
+				warning.Code = nodeinfo.WarnEncryptionOff
+			}
+			notify(warning)
 		}
 	}
 	return r, err

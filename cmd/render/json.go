@@ -38,6 +38,7 @@ type eventLine struct {
 	Kind    string    `json:"kind"`
 	Seconds float64   `json:"seconds"` // since the phase started
 	Reason  string    `json:"reason,omitempty"`
+	Code    string    `json:"code,omitempty"` // of some warnings
 	Error   string    `json:"error,omitempty"`
 	Version int       `json:"schemaVersion"`
 }
@@ -53,7 +54,7 @@ func WriteHostEvent(out io.Writer, host, step string, e phases.Event) {
 	line := eventLine{
 		Host: host, Step: step,
 		Type: "event", Time: e.At.UTC(), Phase: e.Phase, Kind: string(e.Kind),
-		Seconds: e.Elapsed.Seconds(), Reason: e.Reason, Version: SchemaVersion,
+		Seconds: e.Elapsed.Seconds(), Reason: e.Reason, Code: e.Code, Version: SchemaVersion,
 	}
 	if e.Err != nil {
 		line.Error = e.Err.Error()

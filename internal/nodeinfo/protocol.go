@@ -12,6 +12,20 @@ const (
 	ReasonRebooting = "rebooting"
 )
 
+// Values of the field code of a warning.
+const (
+	// WarnEvenMembers means that etcd has an even number of voting members.
+	WarnEvenMembers = "even-members"
+	// WarnStillAlive means that a node was removed although it seems to run.
+	WarnStillAlive = "still-alive"
+	// WarnMemberStays means that a reset has left the node's member in etcd.
+	WarnMemberStays = "member-stays"
+	// WarnFixedServers means that a load balancer does not learn of new control planes.
+	WarnFixedServers = "fixed-servers"
+	// WarnEncryptionOff means that the configuration asks for encryption at rest, which is off.
+	WarnEncryptionOff = "encryption-off"
+)
+
 // ReasonError gives an error one of the reasons.
 type ReasonError struct {
 	Reason string

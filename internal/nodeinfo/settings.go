@@ -55,6 +55,8 @@ type Proxy struct {
 type Configured struct {
 	// Changes name the settings that differed, without their values.
 	Changes []string `json:"changes"`
+	// Parts are the codes of the parts to which these settings belong, such as PartKubelet.
+	Parts []string `json:"parts,omitempty"`
 	// Disruptive says that one of them can affect running pods.
 	Disruptive bool `json:"disruptive,omitempty"`
 	// OldPatches says that the node has other patches than PatchesDir.
@@ -63,6 +65,9 @@ type Configured struct {
 	Notes  []string `json:"notes,omitempty"`
 	DryRun bool     `json:"dryRun,omitempty"`
 }
+
+// PartKubelet is the code of the kubelet's flags in Configured.Parts.
+const PartKubelet = "kubelet"
 
 // Empty reports whether there is nothing to set.
 func (s *Settings) Empty() bool {

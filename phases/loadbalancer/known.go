@@ -153,13 +153,16 @@ func (b *Balancer) names() []string {
 	return slices.Compact(names)
 }
 
+// FixedServers is the warning for a balancer that does not follow the cluster.
+const FixedServers = "without --kubeconfig the list is as given: a control plane that joins later gets no connections until it is added"
+
 // warn collects warnings about a file that is correct all the same.
 func (b *Balancer) warn(ctx context.Context) {
 	if b.Program == Nginx {
 		b.Warnings = append(b.Warnings, "one nginx is a single point of failure: while its host is down, the API cannot be reached there; use two hosts and keepalived to avoid that")
 	}
 	if b.Program.Balances() && b.in.Kubeconfig == "" {
-		b.Warnings = append(b.Warnings, "without --kubeconfig the list is as given: a control plane that joins later gets no connections until it is added")
+		b.Warnings = append(b.Warnings, FixedServers)
 	}
 	if a := b.Keep.Address.Addr(); a.IsValid() && !HoldsVirtual(ctx, b.Host, a.String()) {
 		if here, err := b.Interfaces(); err == nil && isHere(here, a) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -223,22 +224,22 @@ func applyRemove(ctx context.Context, t *RemoveTask) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	case errors.As(err, &unsafe):
-		return t.unlessForced(ctx, unsafe.Fault)
+		return t.unlessForced(ctx, unsafe.Fault, "")
 	case id.unsure:
 		phases.Warn(ctx, fmt.Sprintf("etcd does not say whether it has a member of %s that has never started: %v; if so, no other control plane can join; on one that works: %s %s",
 			t.NodeName, err, words().Remove, t.Advertise))
 		t.done = true
 		return nil
 	}
-	return t.unlessForced(ctx, t.cannotAsk(err))
+	return t.unlessForced(ctx, t.cannotAsk(err), nodeinfo.WarnMemberStays)
 }
 
-// unlessForced returns the refusal; with Force it only warns.
-func (t *RemoveTask) unlessForced(ctx context.Context, refusal *phases.Fault) error {
+// unlessForced returns the refusal; with Force it only warns, with that code.
+func (t *RemoveTask) unlessForced(ctx context.Context, refusal *phases.Fault, code string) error {
 	if !t.Force {
 		return refusal
 	}
-	phases.Warn(ctx, "--force: "+refusal.What)
+	phases.WarnAs(ctx, code, "--force: "+refusal.What)
 	t.done = true
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -52,7 +53,7 @@ func (t *Task) alive(ctx context.Context, node *corev1.Node, own []etcd.MemberHe
 	}
 	cost := t.cost()
 	if t.Force {
-		phases.Warn(ctx, fmt.Sprintf("%s is alive (%s): %s", t.Name, strings.Join(signs, ", "), cost))
+		phases.WarnAs(ctx, nodeinfo.WarnStillAlive, fmt.Sprintf("%s is alive (%s): %s", t.Name, strings.Join(signs, ", "), cost))
 		return nil
 	}
 	fixes := []string{"on " + t.Name + ", which cleans up there too: hactl reset"}

@@ -34,6 +34,8 @@ type Hop struct {
 	// Migrations are what hactl changes besides images and manifests.
 	Migrations []string `json:"migrations,omitempty"`
 	Steps      []Step   `json:"steps"`
+	// EtcdRounds is how often the steps upgrade the member of etcd that is furthest behind.
+	EtcdRounds int `json:"etcdRounds,omitempty"`
 	// Problems must be solved before this hop; Warnings do not stop it.
 	Problems []string `json:"problems,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
@@ -151,7 +153,7 @@ func (w *walk) hop(version, next string) {
 		if rises {
 			w.raise(&h)
 		}
-		h.Steps = append(h.Steps, w.etcdRounds(release.Nearest(version))...)
+		w.addEtcdRounds(&h, release.Nearest(version))
 	}
 	w.arrive(&h, next)
 	if len(h.Steps) > 0 || last || findings != nil {
@@ -205,18 +207,19 @@ func (w *walk) stepEtcd(node string, r release.Release) bool {
 	return w.etcd[node] != own
 }
 
-// etcdRounds returns the commands that give all members the minor version of a release's etcd.
-func (w *walk) etcdRounds(r release.Release) []Step {
-	var list []Step
-	for before := -1; before < len(list); {
-		before = len(list)
+// addEtcdRounds adds the commands that give all members the minor version of a release's etcd.
+func (w *walk) addEtcdRounds(h *Hop, r release.Release) {
+	rounds := map[string]int{}
+	for before := -1; before < len(h.Steps); {
+		before = len(h.Steps)
 		for _, s := range w.Servers {
 			if etcdstep.Minors(w.etcd[s.Node], r.Etcd) > 0 && w.stepEtcd(s.Node, r) {
-				list = append(list, Step{s.Node, etcdstep.Command})
+				h.Steps = append(h.Steps, Step{s.Node, etcdstep.Command})
+				rounds[s.Node]++
+				h.EtcdRounds = max(h.EtcdRounds, rounds[s.Node])
 			}
 		}
 	}
-	return list
 }
 
 // arrive ends a hop.

@@ -124,7 +124,7 @@ type jsonLines struct{ out io.Writer }
 
 func (j jsonLines) event(e cluster.Event) {
 	render.WriteHostEvent(j.out, e.Host, e.Step,
-		phases.Event{Phase: e.Phase, Kind: e.Kind, At: e.At, Elapsed: e.Elapsed, Reason: e.Reason})
+		phases.Event{Phase: e.Phase, Kind: e.Kind, At: e.At, Elapsed: e.Elapsed, Reason: e.Reason, Code: e.Code})
 }
 
 func (jsonLines) tick(time.Time)  {}

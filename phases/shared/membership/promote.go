@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 )
@@ -81,7 +82,8 @@ func (j *Join) reportVote(ctx context.Context, before int) error {
 	}
 	n := etcd.Voters(members)
 	if n%2 == 0 && n == len(members) && err == nil {
-		phases.Warn(ctx, fmt.Sprintf("etcd has %d voting members: an even number tolerates no more failures than one fewer (%d); add one more %s",
+		phases.WarnAs(ctx, nodeinfo.WarnEvenMembers, fmt.Sprintf(
+			"etcd has %d voting members: an even number tolerates no more failures than one fewer (%d); add one more %s",
 			n, etcd.Tolerance(n), j.own.Words.Peer))
 	}
 	return err

@@ -61,19 +61,19 @@ func (b *Bundle) Supply(p *plan.Plan, s *spec.Spec, state *plan.State) error {
 			problems.Add(h.Name, err)
 			shared[d] = parts
 		}
-		run := func(argv ...string) plan.Step { return plan.Step{Host: h.Name, Action: plan.Run, Command: argv} }
-		steps := []plan.Step{{Host: h.Name, Action: plan.Load, Path: hostDir, Parts: shared[d]}}
+		steps := []plan.Step{plan.NewLoad(h, hostDir, shared[d])}
 		if !d.New && !d.OnlyHelm { // otherwise that is part of node prepare
-			steps = append(steps, run("hactl", "node", "prepare", "phase", "images",
+			steps = append(steps, plan.NewCommand(h, plan.PullsImages, "hactl", "node", "prepare", "phase", "images",
 				"--kubernetes-version", s.Cluster.Version, "--mirror", hostDir))
 		}
 		load.Tasks = append(load.Tasks, plan.Task{Host: h.Name, Role: h.Role, Reason: "it needs software", Steps: steps})
 		clean.Tasks = append(clean.Tasks, plan.Task{
-			Host: h.Name, Role: h.Role, Reason: "it has files of the bundle", Steps: []plan.Step{run("rm", "-rf", hostDir)},
+			Host: h.Name, Role: h.Role, Reason: "it has files of the bundle",
+			Steps: []plan.Step{plan.NewCommand(h, plan.WritesFiles, "rm", "-rf", hostDir)},
 		})
 	}
 	if len(load.Tasks) > 0 {
-		if first := &p.Stages[p.Preliminary]; first.Name == "prepare" { // a worker that fails does not stop other joins
+		if first := &p.Stages[p.Preliminary]; first.Prepares { // a worker that fails does not stop other joins
 			first.OnFailure = plan.SpareWorkers
 		}
 		p.Stages = slices.Concat(p.Stages[:p.Preliminary], []plan.Stage{load}, p.Stages[p.Preliminary:], []plan.Stage{clean})
@@ -88,12 +88,12 @@ func softwareUsers(p *plan.Plan) map[string]Demand {
 		for _, t := range stage.Tasks {
 			for _, s := range t.Steps {
 				d, known := users[s.Host]
-				switch title := s.Title(); {
-				case title == "node prepare":
+				switch {
+				case s.Has(plan.InstallsSoftware):
 					users[s.Host] = Demand{New: true}
-				case strings.HasPrefix(title, "upgrade "), strings.HasPrefix(title, "node update "), s.Path == imageList:
+				case s.Has(plan.NeedsRelease), s.Path == imageList:
 					users[s.Host] = Demand{New: d.New}
-				case strings.HasPrefix(title, "node chart ") && !known:
+				case s.Has(plan.NeedsHelm) && !known:
 					users[s.Host] = Demand{OnlyHelm: true}
 				}
 			}

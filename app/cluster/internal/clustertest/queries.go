@@ -155,7 +155,7 @@ func (p *process) upgradePlan() error {
 	for _, version := range stops {
 		hop := upgrade.Hop{Version: version}
 		if release.Nearest(now).Etcd[:3] < release.Nearest(version).Etcd[:3] {
-			hop.Steps = []upgrade.Step{{Node: p.m.Hostname, Command: "hactl upgrade etcd"}}
+			hop.EtcdRounds = 1
 		}
 		plan.Path, now = append(plan.Path, hop), version
 	}

@@ -78,8 +78,10 @@ func (p *process) configure() error {
 	if _, wanted := want.Sysctls["vm.missing"]; wanted {
 		return phases.CodePreflight.Fault("the kernel has no setting vm.missing", nil)
 	}
-	note := func(change string, differs, disruptive bool) {
+	note := func(part string, differs, disruptive bool) {
 		if differs {
+			change := cmp.Or(map[string]string{"proxy": "the proxy", nodeinfo.PartKubelet: "the kubelet's flags"}[part], part)
+			r.Parts = append(r.Parts, part)
 			r.Changes, r.Disruptive = append(r.Changes, change), r.Disruptive || disruptive
 		}
 	}
@@ -88,12 +90,12 @@ func (p *process) configure() error {
 		return fmt.Sprint(proxy.URL, proxy.NoProxy)
 	}
 	want.Packages = slices.Compact(slices.Sorted(slices.Values(slices.Concat(want.Packages, have.Packages)))) // none is removed
-	note("the proxy", encode(want.Proxy) != encode(have.Proxy), ofRuntime(want) != ofRuntime(have))
+	note("proxy", encode(want.Proxy) != encode(have.Proxy), ofRuntime(want) != ofRuntime(have))
 	note("packages", !slices.Equal(want.Packages, have.Packages), true)
 	note("modules", !slices.Equal(want.Modules, have.Modules), true)
 	note("sysctls", !maps.Equal(want.Sysctls, have.Sysctls), true)
 	note("registries", want.RegistryMirror != have.RegistryMirror || encode(want.Registries) != encode(have.Registries), false)
-	note("the kubelet's flags", !slices.Equal(want.KubeletFlags, have.KubeletFlags), true)
+	note(nodeinfo.PartKubelet, !slices.Equal(want.KubeletFlags, have.KubeletFlags), true)
 	r.OldPatches = p.Nodes[p.m.Hostname] != nil && want.PatchesDir != "" && want.PatchesDir != p.m.patches
 	if !p.has("--dry-run") {
 		want.CRISocket = have.CRISocket

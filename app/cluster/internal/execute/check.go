@@ -60,7 +60,7 @@ func (x *executor) checkWave(ctx context.Context, nodes []string) error {
 }
 
 func (x *executor) check(ctx context.Context, host string, nodes []string) (r *check.Result, err error) {
-	err = x.persist(ctx, plan.Step{Host: host}, func() (err error) {
+	err = x.persist(ctx, host, func() (err error) {
 		r, err = proof.Run(ctx, x.fleet, x.fleet.Host(host), proof.Options{Nodes: nodes, Limit: settleTimeout})
 		return err
 	})

@@ -115,7 +115,7 @@ func (r *rotator) turn(ctx context.Context, t plan.Task) error {
 		s.Command, s.Input = append(slices.Clip(s.Command), "--key-file", "-"), r.key
 	}
 	var out []byte
-	err := r.persist(ctx, s, func() (err error) {
+	err := r.persist(ctx, s.Host, func() (err error) {
 		out, err = r.command(context.WithoutCancel(ctx), s)
 		return err
 	})

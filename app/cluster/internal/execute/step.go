@@ -11,7 +11,6 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
@@ -54,7 +53,7 @@ func (x *executor) step(ctx context.Context, t plan.Task, s plan.Step) error {
 		_, err := x.await(ctx, s.Host, controlPlaneWorks(""))
 		return err
 	}
-	err := x.persist(ctx, s, func() error { return x.attempt(context.WithoutCancel(ctx), t, s) })
+	err := x.persist(ctx, s.Host, func() error { return x.attempt(context.WithoutCancel(ctx), t, s) })
 	if err == nil && s.Action == plan.Reboot {
 		return x.awaitBoot(ctx, s)
 	}
@@ -75,7 +74,7 @@ func nodesExist(names []string) condition {
 
 // persist repeats a step whose outcome is unknown. A node command outlives its connection and
 // holds the node's lock, so the repetition waits for it, and then finds nothing left to do.
-func (x *executor) persist(ctx context.Context, s plan.Step, attempt func() error) error {
+func (x *executor) persist(ctx context.Context, host string, attempt func() error) error {
 	disconnects, lastContact := 0, time.Now()
 	return fleet.Retry(ctx, busyTimeout, func() (again bool, err error) {
 		switch err = attempt(); {
@@ -88,7 +87,7 @@ func (x *executor) persist(ctx context.Context, s plan.Step, attempt func() erro
 			again, lastContact = true, time.Now()
 		}
 		if again {
-			x.progress(s.Host, "trying again: "+failure.AsFault(err).What)
+			x.progress(host, "trying again: "+failure.AsFault(err).What)
 		}
 		return again, err
 	})
@@ -137,7 +136,7 @@ func (x *executor) command(ctx context.Context, s plan.Step) ([]byte, error) {
 		Argv:  s.Command,
 		Stdin: bytes.NewReader(s.Input),
 		Events: func(e fleet.Event) {
-			if e.Kind == phases.Warning && s.Mute != "" && strings.Contains(e.Reason, s.Mute) {
+			if e.Kind == phases.Warning && s.Mute != "" && e.Code == s.Mute {
 				return
 			}
 			e.Host, e.Step = s.Host, s.Title()
@@ -197,7 +196,8 @@ func (x *executor) revoke(ctx context.Context, s plan.Step) error {
 		}
 	}
 	slices.Sort(ids)
-	s.Command = slices.Concat(s.Command, slices.Compact(ids))
+	s.Tokens = slices.Compact(ids)
+	s.Command = slices.Concat(s.Command, s.Tokens)
 	return x.discard(ctx, s)
 }
 
@@ -207,7 +207,7 @@ func (x *executor) discard(ctx context.Context, s plan.Step) error {
 	if fleet.Exit(err).Status != int(phases.CodeFailed) {
 		return err
 	}
-	named := func(id string) bool { return slices.Contains(s.Command, id) }
+	named := func(id string) bool { return slices.Contains(s.Tokens, id) }
 	status, _, unknown := observe.Status(ctx, x.fleet.Select([]string{s.Host}))
 	if unknown == nil && status.Tokens.Error == "" && !slices.ContainsFunc(plan.JoinTokens(status), named) {
 		return nil

@@ -29,6 +29,8 @@ type Event struct {
 	Step, Phase string
 	Elapsed     time.Duration
 	Reason      string
+	// Code names the kind of a warning, if it has one.
+	Code string
 	// Steps is the number of steps in a stage.
 	Steps int
 }

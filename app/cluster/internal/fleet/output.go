@@ -24,6 +24,7 @@ var errTooLarge = fmt.Errorf("the answer is larger than the limit of %d MiB", Ma
 // line is a line of hactl's JSON output (docs/json.md).
 type line struct {
 	Type, Phase, Reason string
+	Code                string
 	Kind                phases.Kind
 	Seconds             float64
 	Result              json.RawMessage
@@ -70,7 +71,7 @@ func (o *output) decode(text []byte) {
 		o.failure = l
 	case l.Type == "event" && l.Phase != "" && o.events != nil:
 		o.events(Event{
-			Kind: l.Kind, Phase: phases.Foreign(l.Phase), Reason: clip(l.Reason),
+			Kind: l.Kind, Phase: phases.Foreign(l.Phase), Reason: clip(l.Reason), Code: phases.Foreign(l.Code),
 			Elapsed: time.Duration(l.Seconds * float64(time.Second)),
 		})
 	}

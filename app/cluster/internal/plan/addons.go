@@ -39,17 +39,17 @@ func (b *builder) addons() {
 	}
 	b.noteReleases()
 	for i := range network {
-		b.addChart(&network[i], allPods)
+		b.addChart(&network[i], AffectsNetwork)
 	}
 	if len(network) > 0 {
 		b.awaitJoined()
 	}
 	b.add(Stage{Name: "manifests", Pace: Serial}, b.manifests(b.spec.Manifests))
 	for i := range others {
-		b.addChart(&others[i], somePods)
+		b.addChart(&others[i], AffectsPods)
 	}
 	b.add(Stage{Name: "clean up", Pace: Serial}, tasks(b.unawaited(), "the workloads of the manifests are ready", func(h spec.Host) []Step {
-		return []Step{command(h, "rm", "-f", UnawaitedFile)}
+		return []Step{removeFile(h, UnawaitedFile)}
 	})...)
 }
 
@@ -74,18 +74,20 @@ func (b *builder) unawaited() []spec.Host {
 	return where(b.joined(spec.ControlPlane), func(h spec.Host) bool { return b.facts(h).Files[UnawaitedFile] != "" })
 }
 
-func (b *builder) addChart(c *spec.Chart, reach extent) {
+func (b *builder) addChart(c *spec.Chart, reach EffectKind) {
 	if reason := b.whyChart(c); reason != "" {
-		install := hactl(b.lead, "node", "chart", c.Name, chartFile, "--namespace", c.Namespace, "--origin", c.Origin(), "--values", "-").reading(c.Values)
-		if install.Command, install.reach = append(install.Command, b.spec.SourceFlags()...), reach; c.Timeout != 0 {
-			install.Command = append(install.Command, "--timeout", c.Timeout.String())
+		install := hactl(b.lead, "node", "chart", c.Name, chartFile, "--namespace", c.Namespace, "--origin", c.Origin(), "--values", "-").
+			does(reach, NeedsHelm).with(b.spec.SourceFlags()...).reading(c.Values).titled("node chart " + c.Name)
+		if c.Timeout != 0 {
+			install = install.with("--timeout", c.Timeout.String())
 		}
-		archive := Step{Host: b.lead.Name, Action: Write, Path: chartFile, Chart: c}
+		archive := writeFile(b.lead, chartFile, nil)
+		archive.Chart = c
 		stage := Stage{Name: "chart " + c.Name, Pace: Serial}
-		if reach == allPods { // the nodes that have joined need it
+		if reach == AffectsNetwork { // the nodes that have joined need it
 			stage.OnFailure = SpareWorkers
 		}
-		b.add(stage, task(b.lead, reason, archive, install, command(b.lead, "rm", "-f", chartFile)))
+		b.add(stage, task(b.lead, reason, archive, install, removeFile(b.lead, chartFile)))
 	}
 	b.add(Stage{Name: "manifests of " + c.Name, Pace: Serial}, b.manifests(c.Manifests))
 }
@@ -147,7 +149,7 @@ func (b *builder) manifests(list []spec.File) Task {
 			continue
 		}
 		if !applied {
-			step := command(b.lead, ManifestCommand(b.spec, b.lead, "apply")...).reading(m.Content)
+			step := command(b.lead, ManifestCommand(b.spec, b.lead, "apply")...).does(AffectsPods).reading(m.Content)
 			step.Source = m.From
 			t.Steps = append(t.Steps, step)
 		}
@@ -157,11 +159,12 @@ func (b *builder) manifests(list []spec.File) Task {
 			t.Steps, late = append(t.Steps, late...), nil
 		}
 	}
-	if t.Steps = append(t.Steps, late...); again {
+	t.Steps = append(t.Steps, late...)
+	if again {
 		t.Reason = "an earlier run has not seen the workloads of the manifests become ready"
 	} else if awaits {
-		mark := Step{Host: b.lead.Name, Action: Write, Path: UnawaitedFile, Input: []byte("hactl cluster apply will wait for the manifests.\n")}
-		t.Steps = slices.Concat([]Step{mark}, t.Steps, []Step{command(b.lead, "rm", "-f", UnawaitedFile)})
+		mark := writeFile(b.lead, UnawaitedFile, []byte("hactl cluster apply will wait for the manifests.\n"))
+		t.Steps = slices.Concat([]Step{mark}, t.Steps, []Step{removeFile(b.lead, UnawaitedFile)})
 	}
 	return t
 }
@@ -205,12 +208,12 @@ func (b *builder) waitsFor(m spec.File) (kinds, workloads []Step) {
 			definitions = append(definitions, "crd/"+o.Metadata.Name)
 		case o.APIVersion != "apps/v1", o.Spec.Paused, o.Spec.UpdateStrategy.Type == "OnDelete":
 		case o.Kind == "Deployment", o.Kind == "StatefulSet", o.Kind == "DaemonSet" && !someDown:
-			workloads = append(workloads, command(b.lead, Kubectl(b.spec, b.lead, "rollout", "status", name, "--namespace", namespace, limit)...))
+			workloads = append(workloads, b.kubectl("rollout", "status", name, "--namespace", namespace, limit).does(Reads))
 		}
 	}
 	if len(definitions) > 0 {
 		args := slices.Concat([]string{"wait", "--for=condition=Established", limit}, definitions)
-		kinds = []Step{command(b.lead, Kubectl(b.spec, b.lead, args...)...)}
+		kinds = []Step{b.kubectl(args...).does(Reads)}
 	}
 	return kinds, workloads
 }

@@ -14,7 +14,8 @@ import (
 // Apply returns the plan that makes the hosts what the file describes.
 func Apply(s *spec.Spec, state *State, o Options) (*Plan, error) {
 	return build(s, state, o, converge, func(b *builder) {
-		if b.checkOneEtcd(); !b.refused() {
+		b.checkOneEtcd()
+		if !b.refused() {
 			b.checkLost()
 		}
 		switch {
@@ -32,7 +33,8 @@ func Apply(s *spec.Spec, state *State, o Options) (*Plan, error) {
 
 // create makes a cluster of bare hosts.
 func (b *builder) create() {
-	if b.chooseFounder(); b.refused() {
+	b.chooseFounder()
+	if b.refused() {
 		return
 	}
 	cluster := &b.spec.Cluster
@@ -65,8 +67,8 @@ func (b *builder) update() {
 		b.moveEndpoint(&cluster)
 	}
 	b.join(&cluster, newcomers)
-	unsettled := b.unsettled()
-	if len(unsettled) == 0 { // otherwise the addons may need the new settings
+	disrupted := b.withDisruptiveSettings()
+	if len(disrupted) == 0 { // otherwise the addons may need the new settings
 		b.addons()
 	}
 	if !needsEndpoint && b.endpointLeaves(&cluster) {
@@ -81,7 +83,7 @@ func (b *builder) update() {
 	b.configure(&cluster)
 	b.moveEtcdOut()
 	b.followEncryption(&cluster)
-	b.rollSettings(unsettled)
+	b.rollSettings(disrupted)
 	b.updateSoftware()
 	b.updateFlannel()
 	b.addons()
@@ -151,8 +153,8 @@ func (b *builder) getsCA(h spec.Host) bool {
 
 func (b *builder) initialize() {
 	input := b.encoded(kubeadm.EncodeInit(b.spec.Init(b.lead)))
-	steps := append(b.etcdClientCredentials(b.lead),
-		hactl(b.lead, "init", "--config", "-", "--skip-token-print").reading(input))
+	create := hactl(b.lead, "init", "--config", "-", "--skip-token-print").does(AddsNode, AffectsPods)
+	steps := append(b.etcdClientCredentials(b.lead), create.reading(input))
 	b.add(Stage{Name: "create", Pace: Serial, OnFailure: SpareWorkers}, task(b.lead, "there is no cluster yet", steps...))
 	b.members[b.lead.Name] = true
 }
@@ -187,21 +189,24 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 		}
 		list = append(list, t)
 	}
-	b.add(Stage{Name: "prepare", Pace: Parallel}, list...)
+	b.add(Stage{Name: "prepare", Pace: Parallel, Prepares: true}, list...)
 }
 
 func (b *builder) install(h spec.Host) []Step {
 	if b.facts(h).Installed {
 		return nil
 	}
-	return []Step{{Host: h.Name, Action: Install}}
+	return []Step{action(h, Install).does(setsVersion(programHactl, b.facts(h).Offered.Version))}
 }
 
 // software returns node prepare, or the part of it that the arguments select.
 func (b *builder) software(h spec.Host, cluster *config.Cluster, part ...string) Step {
 	args := slices.Concat([]string{"node", "prepare"}, part, []string{"--role", string(h.Role), "--config", "-"})
+	effect := WritesFiles
 	if len(part) == 0 {
-		if args = append(args, b.spec.SourceFlags()...); h.Role.IsNode() {
+		effect = InstallsSoftware
+		args = append(args, b.spec.SourceFlags()...)
+		if h.Role.IsNode() {
 			args = append(args, b.spec.SoftwareFlags()...)
 		}
 		if mirror := b.spec.Software.RegistryMirror; mirror != "" && h.Role.IsNode() {
@@ -217,5 +222,5 @@ func (b *builder) software(h spec.Host, cluster *config.Cluster, part ...string)
 	if h.Role == spec.Etcd {
 		b.matchEtcdMembers(&c.Cluster)
 	}
-	return hactl(h, args...).reading(b.encoded(kubeadm.EncodeInit(c)))
+	return hactl(h, args...).does(effect).reading(b.encoded(kubeadm.EncodeInit(c)))
 }

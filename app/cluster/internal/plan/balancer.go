@@ -6,20 +6,20 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
 // BalancerCommands returns the arguments of hactl that set up a load balancer host for the
 // control planes of the file, and for those that have yet to leave.
 func BalancerCommands(s *spec.Spec, leaving ...spec.Host) [][]string {
-	servers := append(s.Present(spec.ControlPlane), leaving...)
-	endpoint := s.Init(servers[0]).Endpoint().String()
+	endpoint := balancedEndpoint(s).String()
 	var check []string
 	if a, _ := config.LastArg(s.Cluster.APIServer.ExtraArgs, "anonymous-auth"); a.Value == "false" {
 		check = []string{"--check", "tcp"}
 	}
 	haproxy := append([]string{"lb", "install", "haproxy", "--endpoint", endpoint}, check...)
-	for _, h := range servers {
-		haproxy = append(haproxy, "--server", h.Name+"="+s.APIServer(h).String())
+	for _, server := range balancedServers(s, leaving) {
+		haproxy = append(haproxy, "--server", server)
 	}
 	if !s.HasVirtualIP() {
 		return [][]string{haproxy}
@@ -40,6 +40,18 @@ func BalancerCommands(s *spec.Spec, leaving ...spec.Host) [][]string {
 	return [][]string{haproxy, keepalived}
 }
 
+func balancedEndpoint(s *spec.Spec) config.HostPort {
+	return s.Init(s.Present(spec.ControlPlane)[0]).Endpoint()
+}
+
+// balancedServers returns the control planes as NAME=ADDRESS:PORT.
+func balancedServers(s *spec.Spec, leaving []spec.Host) (servers []string) {
+	for _, h := range append(s.Present(spec.ControlPlane), leaving...) {
+		servers = append(servers, h.Name+"="+s.APIServer(h).String())
+	}
+	return servers
+}
+
 func (b *builder) installBalancers() {
 	leaving := where(b.joined(spec.ControlPlane), func(h spec.Host) bool { return h.Absent })
 	outdated := where(b.present(spec.LoadBalancer), func(h spec.Host) bool { return !b.facts(h).BalancerCurrent })
@@ -54,9 +66,10 @@ func (b *builder) dropFromBalancers(left []spec.Host) {
 
 func (b *builder) balance(hosts []spec.Host, reason string, leaving ...spec.Host) {
 	stage := Stage{Name: "balance", Pace: Serial, OnFailure: SpareWorkers}
+	starts := Effect{Kind: StartsBalancer, port: balancedEndpoint(b.spec).Port, servers: balancedServers(b.spec, leaving)}
 	b.add(stage, tasks(hosts, reason, func(h spec.Host) (steps []Step) {
 		for _, args := range BalancerCommands(b.spec, leaving...) {
-			steps = append(steps, hactl(h, args...).muting("without --kubeconfig the list is as given"))
+			steps = append(steps, hactl(h, args...).does(starts).muting(nodeinfo.WarnFixedServers))
 		}
 		return steps
 	})...)

@@ -75,7 +75,8 @@ func build(s *spec.Spec, state *State, o Options, i intent, describe func(*build
 			delete(rest.Hosts, v.host)
 		}
 		b := newBuilder(s, &rest, o, i)
-		if b.checkIdentities(); !b.refused() && b.checks(Ownership) {
+		b.checkIdentities()
+		if !b.refused() && b.checks(Ownership) {
 			b.checkDescribed()
 		}
 		if !b.refused() {
@@ -91,7 +92,8 @@ func build(s *spec.Spec, state *State, o Options, i intent, describe func(*build
 		if b.refused() {
 			return nil, cmp.Or(b.refusals.Err(), b.err)
 		}
-		if skipped = append(skipped, found...); len(found) > 0 {
+		if len(found) > 0 {
+			skipped = append(skipped, found...)
 			continue
 		}
 		for _, v := range skipped {
@@ -212,40 +214,22 @@ func (b *builder) restart(h spec.Host, args ...string) Step {
 	if h.Role != spec.Worker && b.options.AllowOutage {
 		args = append(slices.Clip(args), "--allow-outage")
 	}
-	step := hactl(h, args...)
-	step.restarts = true
-	return step
+	return hactl(h, args...).does(Restarts)
 }
 
-// roll adds a rolling stage that runs the same command on each host.
-func (b *builder) roll(name, reason string, hosts []spec.Host, args ...string) {
+// roll adds a rolling stage with one step for each host.
+func (b *builder) roll(name, reason string, hosts []spec.Host, step func(spec.Host) Step) {
 	b.add(Stage{Name: name, Pace: Rolling}, tasks(hosts, reason, func(h spec.Host) []Step {
-		return []Step{b.restart(h, args...)}
+		return []Step{step(h)}
 	})...)
 }
 
-// draining adds the user's limit to a step that evicts pods.
-func (b *builder) draining(s Step) Step {
+// draining declares that a step evicts the pods of a node, and adds the user's limit for that.
+func (b *builder) draining(s Step, node spec.Host) Step {
 	if limit := b.options.DrainLimit; limit != 0 {
-		s.Command = append(s.Command, "--drain-timeout", limit.String())
+		s = s.with("--drain-timeout", limit.String())
 	}
-	return s
-}
-
-func command(h spec.Host, argv ...string) Step { return Step{Host: h.Name, Action: Run, Command: argv} }
-
-func hactl(h spec.Host, args ...string) Step {
-	return command(h, append([]string{"hactl"}, args...)...)
-}
-
-func (s Step) as(a Action) Step {
-	s.Action = a
-	return s
-}
-
-func (s Step) reading(input []byte) Step {
-	s.Input = input
-	return s
+	return s.also(EvictsPods.of(node.Name))
 }
 
 func task(h spec.Host, reason string, steps ...Step) Task {

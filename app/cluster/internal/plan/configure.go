@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -65,13 +66,20 @@ func (b *builder) moveEndpoint(cluster *config.Cluster) {
 	}
 	if others := b.followers(spec.ControlPlane); len(others) > 0 {
 		const reason = "its certificate needs the new endpoint's name"
-		first := b.restart(b.lead, args...)
+		first := b.restart(b.lead, args...).also(NeedsEndpoint, AffectsPods)
 		first.Partial = true
 		b.add(Stage{Name: "name endpoint", Pace: Rolling}, task(b.lead, reason, first))
-		b.roll("refresh", reason, others, "node", "refresh")
+		b.roll("refresh", reason, others, b.refresh)
 	}
-	b.roll("move endpoint", "the file has another endpoint", []spec.Host{b.lead}, args...)
-	b.roll("refresh", "it uses the previous endpoint", b.followers(spec.ControlPlane, spec.Worker), "node", "refresh")
+	b.roll("move endpoint", "the file has another endpoint", []spec.Host{b.lead}, func(h spec.Host) Step {
+		return b.restart(h, args...).also(NeedsEndpoint, MovesEndpoint, FollowsEndpoint, AffectsPods)
+	})
+	b.roll("refresh", "it uses the previous endpoint", b.followers(spec.ControlPlane, spec.Worker), b.refresh)
+}
+
+// refresh returns the step that gives a node the cluster's configuration.
+func (b *builder) refresh(h spec.Host) Step {
+	return b.restart(h, "node", "refresh").also(FollowsEndpoint)
 }
 
 func virtualIPFlags(lb *config.LoadBalancer) []string {
@@ -90,9 +98,9 @@ func (b *builder) configure(from *config.Cluster) {
 	to := b.wanted(from)
 	changes, err := rollout.Compare(from, to)
 	b.fail(err)
-	args := []string{"apply", "--config", "-"}
+	args, effects := []string{"apply", "--config", "-"}, []declaration{AffectsPods}
 	if b.movesEtcd() {
-		args = append(args, "--move-etcd")
+		args, effects = append(args, "--move-etcd"), append(effects, MovesEtcd)
 		b.fail(rollout.Refuse(rollout.BesidesEtcd(changes), false))
 	} else {
 		b.fail(rollout.Refuse(changes, (from.Etcd.External == nil) != (to.Etcd.External == nil)))
@@ -113,8 +121,8 @@ func (b *builder) configure(from *config.Cluster) {
 		input = slices.Concat(input, []byte("---\n"), b.encoded(kubeadm.EncodeOwn(&to.HighAvailability)))
 	}
 	b.add(Stage{Name: "configure", Pace: Rolling}, task(b.lead, "the file changes "+report.Names(settings, report.Most),
-		b.restart(b.lead, args...).reading(input).muting("Next: hactl encryption enable")))
-	b.roll("refresh", hasOldConfig, b.followers(spec.ControlPlane, spec.Worker), "node", "refresh")
+		b.restart(b.lead, args...).also(effects...).reading(input).muting(nodeinfo.WarnEncryptionOff)))
+	b.roll("refresh", hasOldConfig, b.followers(spec.ControlPlane, spec.Worker), b.refresh)
 }
 
 // wanted returns the file's configuration, without what other stages change.
@@ -164,6 +172,6 @@ func (b *builder) finishRollout() {
 		return slices.Contains(c.Status.Rollout.Remaining, h.Name)
 	})
 	if len(behind) > 0 && !b.blocked("the new configuration") {
-		b.roll("refresh", hasOldConfig, behind, "node", "refresh")
+		b.roll("refresh", hasOldConfig, behind, b.refresh)
 	}
 }

@@ -62,7 +62,8 @@ func (b *builder) followEncryption(from *config.Cluster) {
 		action, due = DisableEncryption, mode == atrest.Enabled
 	}
 	if r := b.rotation(rotation.Encryption); r != nil {
-		if due = slices.Contains(r.Command, string(action)); !due {
+		due = slices.Contains(r.Command, string(action))
+		if !due {
 			b.skip("a change of encryption at rest is unfinished", "the file does not ask for it",
 				"run the same hactl cluster encryption command again")
 		}

@@ -26,11 +26,7 @@ func EtcdArgs(h spec.Host, args ...string) []string {
 	return slices.Concat([]string{"etcd"}, args, []string{"--node-name", h.Name, "--advertise-address", h.Address.String()})
 }
 
-func etcd(h spec.Host, args ...string) Step { return hactl(h, EtcdArgs(h, args...)...) }
-
-func copyFile(from spec.Host, source string, to spec.Host, path string) Step {
-	return Step{Host: to.Name, Action: Copy, SourceHost: from.Name, Source: source, Path: path}
-}
+func etcd(h spec.Host, args ...string) draft { return hactl(h, EtcdArgs(h, args...)...) }
 
 func (b *builder) etcdMember(h spec.Host) *health.Member {
 	if b.state.Etcd != nil {
@@ -67,7 +63,7 @@ func (b *builder) etcdSigner() spec.Host {
 	return spec.Host{}
 }
 
-// matchEtcdMembers makes node prepare install a version that fits the members. They keep
+// matchEtcdMembers makes node prepare install a version that fits the members. They
 // may be behind Kubernetes, and an etcd that is two minor versions ahead cannot join. Nor does a
 // newcomer go without the fixes that all members have.
 func (b *builder) matchEtcdMembers(c *config.Cluster) {
@@ -106,15 +102,16 @@ func (b *builder) growEtcd() {
 				errors.New("a new one would not have the cluster's data"), "see on one of them: hactl etcd status"))
 		}
 		b.add(Stage{Name: "create etcd", Pace: Serial, OnFailure: SpareWorkers},
-			task(signer, "there is no etcd yet", etcd(signer, "init")))
+			task(signer, "there is no etcd yet", etcd(signer, "init").does(AddsMember, CreatesKey.of(EtcdCAKey))))
 	}
 	b.add(Stage{Name: "remove lost", Pace: Serial, OnFailure: SpareWorkers},
 		tasks(gone, "it is named in --lost", func(h spec.Host) []Step {
+			args := []string{"remove", h.Name}
 			if h.Absent && b.answers(h) {
 				b.caveat(h.Name + stillValid)
-				return []Step{etcd(signer, "remove", h.Name, "--force")}
+				args = append(args, "--force")
 			}
-			return []Step{etcd(signer, "remove", h.Name)}
+			return []Step{etcd(signer, args...).does(RemovesMember.of(h.Name))}
 		})...)
 	b.joinEtcd(signer, newcomers)
 }
@@ -125,7 +122,7 @@ func (b *builder) joinEtcd(signer spec.Host, newcomers []spec.Host) {
 			return []Step{
 				copyFile(signer, pki+spec.EtcdCA, h, pki+spec.EtcdCA),
 				copyFile(signer, EtcdCAKey, h, EtcdCAKey),
-				etcd(h, "join", signer.EtcdURL()).muting(b.evenForNow(spec.Etcd)),
+				etcd(h, "join", signer.EtcdURL()).does(AddsMember).muting(b.evenForNow(spec.Etcd)),
 			}
 		})...)
 }
@@ -136,13 +133,13 @@ func (b *builder) etcdClientCredentials(h spec.Host) []Step {
 		return nil
 	}
 	signer := b.etcdSigner()
-	export := etcd(signer, "credentials", "export", "--directory", exportDir).as(Export)
+	export := etcd(signer, "credentials", "export", "--directory", exportDir).does(WritesFiles).as(Export)
 	export.Path = exportDir
 	steps := []Step{export}
 	for _, name := range []string{spec.EtcdCA, spec.EtcdClientKey, spec.EtcdClientCert} {
 		steps = append(steps, copyFile(signer, exportDir+name, h, pki+name))
 	}
-	return append(steps, command(signer, "rm", "-rf", exportDir))
+	return append(steps, removeDir(signer, exportDir))
 }
 
 // dropEtcdCredentials removes what hactl reset leaves on a control plane, because it may be the
@@ -151,26 +148,26 @@ func (b *builder) dropEtcdCredentials(h spec.Host) []Step {
 	if h.Role != spec.ControlPlane || len(b.spec.Present(spec.Etcd)) == 0 {
 		return nil
 	}
-	return []Step{command(h, "rm", "-f", pki+spec.EtcdClientKey, pki+spec.EtcdClientCert, pki+spec.EtcdCA)}
+	return []Step{command(h, "rm", "-f", pki+spec.EtcdClientKey, pki+spec.EtcdClientCert, pki+spec.EtcdCA).does(WritesFiles)}
 }
 
 // stopEtcd follows "Remove an etcd host" in docs/external-etcd.md. The data is moved aside.
 func (b *builder) stopEtcd(h spec.Host) (steps []Step) {
 	f := b.facts(h)
 	if f.Files[SnapshotTimer] != "" {
-		steps = append(steps, hactl(h, "etcd", "snapshot", "schedule", "disable"))
+		steps = append(steps, hactl(h, "etcd", "snapshot", "schedule", "disable").does(WritesFiles))
 	}
 	if f.Files[EtcdUnit] != "" {
-		steps = append(steps, command(h, "systemctl", "disable", "--now", "hactl-etcd"))
+		steps = append(steps, command(h, "systemctl", "disable", "--now", "hactl-etcd").does(Stops))
 	} else if !f.bare() {
 		b.refuse(h, "hactl-etcd.service does not run its etcd", "remove the host as docs/external-etcd.md describes")
 	}
 	if f.Etcd.HasData {
 		// A repetition waits for an attempt that has lost its connection, and may then find nothing.
 		steps = append(steps, command(h, "flock", "/var/lib/etcd", "-c",
-			"test ! -e /var/lib/etcd/member || mv --backup=numbered -T /var/lib/etcd/member /var/lib/etcd-member.old"))
+			"test ! -e /var/lib/etcd/member || mv --backup=numbered -T /var/lib/etcd/member /var/lib/etcd-member.old").does(DeletesData))
 	}
 	return append(steps,
-		command(h, "rm", "-rf", EtcdUnit, pki+spec.EtcdClientCert, pki+spec.EtcdClientKey, pki+"etcd"),
-		command(h, "systemctl", "daemon-reload"))
+		command(h, "rm", "-rf", EtcdUnit, pki+spec.EtcdClientCert, pki+spec.EtcdClientKey, pki+"etcd").does(DeletesKey.of(EtcdCAKey)),
+		command(h, "systemctl", "daemon-reload").does(WritesFiles))
 }

@@ -95,11 +95,12 @@ func (u *upgrader) takeEtcdHosts(goal, cause string) {
 			if next == from || to != "" && next != to {
 				continue
 			}
-			step := hactl(h, slices.Concat([]string{"etcd", "upgrade", next}, u.spec.SourceFlags())...)
+			step := hactl(h, "etcd", "upgrade", next).does(PausesMember, setsVersion(programEtcd, next)).with(u.spec.SourceFlags()...)
 			if u.options.NoSnapshot || len(round) > 0 {
-				step.Command = append(step.Command, "--no-snapshot")
+				step = step.with("--no-snapshot")
 			}
-			round, to, u.etcd[h.Name] = append(round, task(h, "it runs etcd "+from, step)), next, next
+			round = append(round, task(h, "it runs etcd "+from, step))
+			to, u.etcd[h.Name] = next, next
 		}
 		if len(round) == 0 {
 			return

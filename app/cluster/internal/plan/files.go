@@ -15,7 +15,9 @@ import (
 const stagingDir = "/run/hactl-staged"
 
 func write(h spec.Host, file spec.File, path string) Step {
-	return Step{Host: h.Name, Action: Write, Path: path, Source: file.From, Input: file.Content, Mode: file.Mode}
+	s := writeFile(h, path, file.Content)
+	s.Source, s.Mode = file.From, file.Mode
+	return s
 }
 
 // serves reports whether a restart on a host can affect the cluster.
@@ -27,7 +29,7 @@ func (b *builder) writeFiles(h spec.Host) (steps []Step) {
 	for _, file := range b.spec.FilesOf(h) {
 		if f.Files[file.To] == file.SHA256 || len(f.Readers[file.To]) > 0 {
 			if mode := fmt.Sprintf("%04o", file.Mode); file.Mode != 0 && f.Files[file.To] != "" && f.Modes[file.To] != mode {
-				steps = append(steps, command(h, "chmod", mode, file.To))
+				steps = append(steps, command(h, "chmod", mode, file.To).does(WritesFiles))
 			}
 			continue
 		}
@@ -93,9 +95,9 @@ func (b *builder) reloadTask(h spec.Host) Task {
 // reload returns the steps that put files of stagingDir into use.
 func (b *builder) reload(h spec.Host, paths ...string) []Step {
 	args := append([]string{"node", "reload", "--from", stagingDir}, paths...)
-	step := hactl(h, args...)
+	step := hactl(h, args...).does(RestartsServices)
 	if b.facts(h).serves() {
 		step = b.restart(h, args...)
 	}
-	return []Step{step, command(h, "rm", "-rf", stagingDir)}
+	return []Step{step, removeDir(h, stagingDir)}
 }

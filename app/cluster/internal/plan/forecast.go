@@ -10,7 +10,7 @@ import (
 	"github.com/hactl/hactl/phases/health"
 )
 
-// forecast is the cluster after the steps so far. It knows only their commands, not what a planner
+// forecast is the cluster after the steps so far. It knows only their effects, not what a planner
 // meant by them, and includes the Nodes and members that the file does not list.
 type forecast struct {
 	*builder
@@ -19,10 +19,10 @@ type forecast struct {
 
 	servers   map[string]*apiServer
 	balancers map[string]*balancer // those that run
-	// owners has the control plane of each address, and fronted what balancers have ever served.
+	// owners has the control plane of each address, and everBalanced what balancers have ever served.
 	// Any other address is taken to belong to a load balancer of the user's, which follows by itself.
-	owners  map[netip.Addr]string
-	fronted map[config.HostPort]bool
+	owners       map[netip.Addr]string
+	everBalanced map[config.HostPort]bool
 
 	endpoint route
 	uses     map[string]route // by Node
@@ -51,7 +51,7 @@ func newForecast(b *builder, state *State) *forecast {
 	f := &forecast{
 		builder: b, state: state, hosts: map[string]spec.Host{}, stacked: b.stacked(),
 		servers: map[string]*apiServer{}, balancers: map[string]*balancer{}, owners: map[netip.Addr]string{},
-		fronted: map[config.HostPort]bool{}, uses: map[string]route{}, earlier: map[string]route{},
+		everBalanced: map[config.HostPort]bool{}, uses: map[string]route{}, earlier: map[string]route{},
 		voters: map[string]bool{}, lowered: map[downgrade][]string{},
 	}
 	for _, h := range b.spec.Hosts {
@@ -113,7 +113,8 @@ func (f *forecast) readServers() {
 				server.address = advertised
 			}
 		}
-		if f.owners[server.address] = n.Name; server.works || !f.gone(f.hosts[n.Name]) {
+		f.owners[server.address] = n.Name
+		if server.works || !f.gone(f.hosts[n.Name]) {
 			f.servers[n.Name] = server
 		}
 	}
@@ -151,7 +152,7 @@ func (f *forecast) startBalancer(h spec.Host, virtualIP string, port uint16, ser
 		}
 	}
 	for _, front := range lb.fronts {
-		f.fronted[front] = true
+		f.everBalanced[front] = true
 	}
 	f.balancers[h.Name] = lb
 }
@@ -166,68 +167,62 @@ func serverAddresses(servers []string) (list []netip.Addr) {
 	return list
 }
 
-// runs reports whether the command of a step begins with these words.
-func (s Step) runs(words ...string) bool {
-	return len(s.Command) >= len(words) && slices.Equal(s.Command[:len(words)], words)
-}
-
-// values returns those of a flag in the command of a step.
-func (s Step) values(flag string) (list []string) {
-	for i := 1; i < len(s.Command); i++ {
-		if s.Command[i-1] == flag {
-			list = append(list, s.Command[i])
-		}
-	}
-	return list
-}
-
 // apply makes the lasting changes of a step.
 func (f *forecast) apply(s Step) {
-	switch h := f.hosts[s.Host]; {
-	case s.Action == Join, s.runs("hactl", "init", "--config"):
-		f.uses[h.Name] = f.endpoint
-		if h.Role == spec.ControlPlane {
-			f.servers[h.Name], f.owners[h.Address] = &apiServer{h.Address, true}, h.Name
-			if f.stacked {
-				f.voters[h.Name] = true
+	for _, e := range s.Effects {
+		name := s.subject(e)
+		switch e.Kind {
+		case AddsNode:
+			f.addNode(f.hosts[name])
+		case RemovesNode:
+			f.dropNode(name)
+		case AddsMember:
+			f.addMember(f.hosts[name])
+		case RemovesMember:
+			delete(f.voters, name)
+		case MovesEtcd:
+			f.stacked = !f.stacked
+		case Stops:
+			delete(f.balancers, name)
+			f.setRunning(name, false)
+		case Resumes:
+			f.setRunning(name, true)
+		case StartsBalancer:
+			var virtualIP string
+			if address := f.spec.VirtualIP(); address.IsValid() {
+				virtualIP = address.String()
+			}
+			f.startBalancer(f.hosts[name], virtualIP, e.port, e.servers)
+		case MovesEndpoint:
+			f.endpoint = f.route(f.endpointOf(&f.spec.Cluster))
+		case FollowsEndpoint:
+			f.follow(name)
+		case SetsVersion:
+			if e.Subject == programCluster {
+				f.version = e.Version
 			}
 		}
-	case s.runs("hactl", "reset"):
-		f.dropNode(h.Name)
-	case s.runs("hactl", "node", "remove"):
-		f.dropNode(s.Command[3])
-	case s.runs("hactl", "etcd", "init"), s.runs("hactl", "etcd", "join"):
+	}
+}
+
+func (f *forecast) addNode(h spec.Host) {
+	f.uses[h.Name] = f.endpoint
+	if h.Role != spec.ControlPlane {
+		return
+	}
+	f.servers[h.Name], f.owners[h.Address] = &apiServer{h.Address, true}, h.Name
+	if f.stacked {
 		f.voters[h.Name] = true
-	case s.runs("hactl", "etcd", "move", "in"):
+	}
+}
+
+func (f *forecast) addMember(h spec.Host) {
+	if h.Role == spec.ControlPlane {
 		if m := f.memberOn(h); m != nil { // it may have another name
 			delete(f.voters, m.Title())
 		}
-		f.voters[h.Name] = true
-	case s.runs("hactl", "etcd", "move", "out"):
-		delete(f.voters, h.Name)
-	case s.runs("hactl", "apply") && slices.Contains(s.Command, "--move-etcd"):
-		f.stacked = !f.stacked
-	case s.runs("hactl", "etcd", "remove"):
-		delete(f.voters, s.Command[3])
-	case s.runs("hactl", "node", "stop"), s.runs("systemctl", "disable"):
-		delete(f.balancers, h.Name)
-		f.setRunning(h.Name, false)
-	case s.runs("hactl", "node", "resume"):
-		f.setRunning(h.Name, true)
-	case s.runs("hactl", "lb", "install", "haproxy"):
-		var virtualIP string
-		if address := f.spec.VirtualIP(); address.IsValid() { // the next step sets it up
-			virtualIP = address.String()
-		}
-		f.startBalancer(h, virtualIP, ServerOf(s.values("--endpoint")[0]).Port, s.values("--server"))
-	case s.runs("hactl", "endpoint", "set") && !s.Partial:
-		f.endpoint = f.route(f.endpointOf(&f.spec.Cluster))
-		f.follow(h.Name)
-	case s.runs("hactl", "node", "refresh"):
-		f.follow(h.Name)
-	case s.runs("hactl", "upgrade", "apply"):
-		f.version = s.Command[3]
 	}
+	f.voters[h.Name] = true
 }
 
 func (f *forecast) setRunning(name string, running bool) {

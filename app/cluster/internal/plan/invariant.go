@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -80,6 +79,9 @@ func (b *builder) verify(state *State) (found []*violation) {
 	for _, stage := range b.Stages {
 		for _, t := range stage.Tasks {
 			for _, s := range t.Steps {
+				if len(s.Effects) == 0 {
+					return []*violation{violates(s.Host, "this is a bug of hactl: a step of the plan declares no effects", nil)}
+				}
 				if s.Action == Try || s.Action == Check {
 					continue
 				}
@@ -158,10 +160,10 @@ func (f *forecast) checkQuorum(t Task, s Step) *violation {
 		why = fmt.Errorf("%w, and these do not vote: %s", why, phases.Foreign(report.Names(down, report.Most)))
 		fixes = []string{"first bring those back; see what is wrong: hactl cluster status"}
 	}
-	switch stops := s.Action == Reboot || s.runs("hactl", "upgrade", "etcd") || s.runs("hactl", "etcd", "upgrade"); {
+	switch {
 	case !f.hasQuorum(""):
 		return violates(t.Host, "etcd would lose its quorum without it", why, append(fixes, "remove absent: true from "+t.Host)...)
-	case stops && !f.options.AllowOutage && !f.hasQuorum(s.Host):
+	case s.Has(PausesMember, Reboots) && !f.options.AllowOutage && !f.hasQuorum(s.Host):
 		return violates(s.Host, "etcd would have no quorum while it restarts", why, append(fixes, allowOutage)...)
 	}
 	return nil
@@ -200,44 +202,4 @@ func (f *forecast) joinedLongAgo(h spec.Host) bool {
 	}
 	node, listed := f.state.Cluster.Nodes[h.Name]
 	return listed && (node.CreationTimestamp.IsZero() || f.state.Cluster.Status.At.Sub(node.CreationTimestamp.Time) > resumeLimit)
-}
-
-// downgrade is a change of one program to a lower version.
-type downgrade struct{ program, from, to string }
-
-func (f *forecast) noteDowngrade(s Step) {
-	facts := f.state.Hosts[s.Host]
-	lower := func(program, from, to string) {
-		if d := (downgrade{program, from, to}); !slices.Contains(f.lowered[d], s.Host) {
-			f.lowered[d] = append(f.lowered[d], s.Host)
-		}
-	}
-	switch {
-	case s.Action == Install && facts.Offered.Compare(facts.Hactl) < 0:
-		lower("hactl", facts.Hactl.Version, facts.Offered.Version)
-	case s.runs("hactl", "upgrade", "apply") && release.Older(s.Command[3], f.version):
-		lower("the control plane", f.version, s.Command[3])
-	case s.runs("hactl", "etcd", "upgrade"):
-		if m := f.etcdMember(f.hosts[s.Host]); m != nil && release.Older(s.Command[3], m.Version) {
-			lower("etcd", m.Version, s.Command[3])
-		}
-	case s.runs("hactl", "node", "update"):
-		f.lowerSoftware(s, lower)
-	case s.runs("hactl", "upgrade", "node"):
-		if release.Older(f.version, facts.APIServerVersion) {
-			lower("the control plane", facts.APIServerVersion, f.version)
-		}
-		if slices.Contains(s.Command, "--replace-kubelet") && release.Older(f.version, facts.kubeletVersion()) {
-			lower("the kubelet", facts.kubeletVersion(), f.version)
-		}
-	}
-}
-
-func (f *forecast) downgrades() (list []string) {
-	for d, hosts := range f.lowered {
-		list = append(list, fmt.Sprintf("%s goes from %s back to %s on %s", d.program, phases.Foreign(d.from), d.to,
-			report.Names(slices.Sorted(slices.Values(hosts)), report.Most)))
-	}
-	slices.Sort(list)
-	return list
 }

@@ -18,6 +18,11 @@ func Kubectl(s *spec.Spec, h spec.Host, args ...string) []string {
 		[]string{"--kubeconfig", config.KubernetesDir + "/admin.conf", "--server", s.APIServer(h).URL()})
 }
 
+// kubectl drafts a step that runs kubectl on the lead.
+func (b *builder) kubectl(args ...string) draft {
+	return command(b.lead, Kubectl(b.spec, b.lead, args...)...)
+}
+
 // ManifestCommand returns kubectl's apply or diff for a manifest on standard input.
 func ManifestCommand(s *spec.Spec, h spec.Host, verb string) []string {
 	return Kubectl(s, h, verb, "--server-side", "--field-manager", "hactl-cluster", "--filename", "-")
@@ -37,16 +42,17 @@ func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 	b.deleteLeftTokens()
 	joins := tasks(hosts, "it is not a node yet", func(h spec.Host) []Step {
 		b.members[h.Name] = true
-		return []Step{hactl(h, "join", "--config", "-", "--skip-check").as(Join).muting(b.evenForNow(spec.ControlPlane))}
+		join := hactl(h, "join", "--config", "-", "--skip-check").does(AddsNode)
+		return []Step{join.as(Join).muting(b.evenForNow(spec.ControlPlane))}
 	})
 	if len(hosts) == 0 {
 		b.add(Stage{Name: "pod network", Pace: Serial}, b.flannel(cluster))
 		b.markNodes(nil)
 		return
 	}
-	token := hactl(b.lead, "token", "create", "--ttl", "2h", "--description", tokenDescription)
+	token := hactl(b.lead, "token", "create", "--ttl", "2h", "--description", tokenDescription).does(WritesObjects)
 	if slices.ContainsFunc(hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane }) {
-		token.Command = append(token.Command, "--control-plane")
+		token = token.with("--control-plane")
 		if c := b.state.Cluster; c != nil && c.Status.Uploaded.There {
 			b.note("the uploaded certificates get a new key, so earlier keys and shared secrets join no more control planes")
 		}
@@ -55,22 +61,21 @@ func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 		task(b.lead, "hosts need it to join", token.as(Invite)))
 	b.add(Stage{Name: "join", Pace: Parallel, OnFailure: SpareWorkers}, append([]Task{b.flannel(cluster)}, joins...)...)
 	b.add(Stage{Name: "delete token", Pace: Serial, OnFailure: CleanUp},
-		task(b.lead, "the joins have ended", hactl(b.lead, "token", "delete").as(Revoke)))
+		task(b.lead, "the joins have ended", hactl(b.lead, "token", "delete").does(WritesObjects).as(Revoke)))
 	b.markNodes(hosts)
-	if b.joining = hosts; b.hasPodNetwork() {
+	b.joining = hosts
+	if b.hasPodNetwork() {
 		b.awaitJoined()
 	}
 }
 
-// evenForNow returns the warning about an even number of etcd members, unless that will stay so.
+// evenForNow returns the code of the warning about an even number of etcd members, unless that will stay so.
 func (b *builder) evenForNow(members spec.Role) string {
 	if len(b.spec.Present(members))%2 == 0 {
 		return ""
 	}
-	return evenNumber
+	return nodeinfo.WarnEvenMembers
 }
-
-const evenNumber = "voting members: an even number"
 
 // flannel returns the task that installs hactl's own pod network, if that is missing.
 func (b *builder) flannel(cluster *config.Cluster) Task {
@@ -79,9 +84,9 @@ func (b *builder) flannel(cluster *config.Cluster) Task {
 		// Without a file, the phase would take defaults if a join made the API unready for a moment.
 		c := b.spec.Init(b.lead)
 		c.Cluster = *cluster
-		step := hactl(b.lead, "init", "phase", "pod-network", "--pod-network", name, "--config", "-")
+		step := hactl(b.lead, "init", "phase", "pod-network", "--pod-network", name, "--config", "-").does(AffectsPods)
 		if version := b.spec.Versions[nodeinfo.Flannel]; version != "" {
-			step.Command = append(step.Command, "--flannel-version", version)
+			step = step.with("--flannel-version", version)
 		}
 		t.Steps = []Step{step.reading(b.encoded(kubeadm.EncodeInit(c)))}
 	}
@@ -97,7 +102,7 @@ func (b *builder) now() *Cluster {
 func (b *builder) awaitJoined() {
 	if len(b.joining) > 0 {
 		b.add(Stage{Name: "wait", Pace: Serial},
-			task(b.lead, "hosts have joined", Step{Host: b.lead.Name, Action: Await, Ready: names(b.joining)}))
+			task(b.lead, "hosts have joined", watch(b.lead, Await, names(b.joining))))
 	}
 	b.joining = nil
 }

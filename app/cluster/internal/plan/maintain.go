@@ -74,28 +74,28 @@ func (b *builder) someStayedOff() bool {
 }
 
 func (b *builder) reboot(h spec.Host, run string) []Step {
-	f, resume := b.facts(h), hactl(h, "node", "resume")
+	f, resume := b.facts(h), hactl(h, "node", "resume").does(Resumes)
 	if f.ResumePending && f.Rebooted {
 		return []Step{resume}
 	}
 	if !bootID.MatchString(f.BootID) {
 		b.refuse(h, "it reports no valid boot ID", "see there: hactl node facts")
 	}
-	step := b.restart(h, "node", "reboot", "--boot-id", f.BootID).as(Reboot)
+	step := b.restart(h, "node", "reboot", "--boot-id", f.BootID).also(Reboots).as(Reboot)
 	step.BootID = f.BootID
 	if run != "" {
-		step.Command = append(step.Command, "--run", run)
+		step = step.with("--run", run)
 	}
 	if len(b.nodes) == 1 { // pods have nowhere to go
-		step.Command = append(step.Command, "--skip-drain")
+		step = step.with("--skip-drain")
 	} else {
-		step = b.draining(step)
+		step = b.draining(step, h)
 	}
 	return []Step{step, resume}
 }
 
 func (b *builder) awaitControlPlane(on spec.Host) {
-	b.add(Stage{Name: "wait", Pace: Serial}, task(on, "components have restarted", Step{Host: on.Name, Action: AwaitAPI}))
+	b.add(Stage{Name: "wait", Pace: Serial}, task(on, "components have restarted", watch(on, AwaitAPI, nil)))
 }
 
 // Reset returns the plan that destroys the cluster.
@@ -106,7 +106,7 @@ func Reset(s *spec.Spec, state *State, o Options) (*Plan, error) {
 			if f := b.facts(h); f.bare() && f.CACertHash == "" && f.EtcdCACertHash == "" {
 				return nil
 			}
-			return append([]Step{hactl(h, "reset", "--force")}, b.dropEtcdCredentials(h)...)
+			return append([]Step{resetNode(h, "--force")}, b.dropEtcdCredentials(h)...)
 		}
 		b.checkOneEtcd()
 		b.skipSilent()

@@ -77,21 +77,41 @@ func (b *builder) markNodes(newcomers []spec.Host) {
 			e.labels = where(want.Lasting, func(mark string) bool { return !isTaint(mark) })
 			due = due || recorded || h.Role == spec.ControlPlane || len(want.Lasting)+len(want.Initial) > 0
 		}
-		if record[h.Name] = want; len(e.labels)+len(e.taints) > 0 {
+		record[h.Name] = want
+		if len(e.labels)+len(e.taints) > 0 {
 			edits[h.Name], due = e, true
 		}
 	}
 	var steps []Step
 	if unregistered := where(newcomers, func(h spec.Host) bool { return len(edits[h.Name].labels) > 0 }); len(unregistered) > 0 {
-		steps = append(steps, Step{Host: b.lead.Name, Action: AwaitNodes, Ready: names(unregistered)})
+		steps = append(steps, watch(b.lead, AwaitNodes, names(unregistered)))
 	}
-	steps = append(steps, b.markSteps("label", hosts, func(h spec.Host) []string { return edits[h.Name].labels })...)
-	steps = append(steps, b.markSteps("taint", hosts, func(h spec.Host) []string { return edits[h.Name].taints })...)
+	steps = append(steps, b.markSteps("label", WritesObjects, hosts, func(h spec.Host) []string { return edits[h.Name].labels })...)
+	steps = append(steps, b.markSteps("taint", AffectsPods, hosts, func(h spec.Host) []string { return edits[h.Name].taints })...)
 	b.add(Stage{Name: "label and taint", Pace: Serial}, task(b.lead, "Nodes differ from the file", steps...))
 	if due {
 		b.add(Stage{Name: "record", Pace: Serial, OnFailure: SpareWorkers},
 			task(b.lead, "later runs remove only the labels and taints that the file has set", b.recordMarks(record)))
 	}
+}
+
+// planeRule is what a file says about the taint of a control plane.
+type planeRule int
+
+const (
+	unmanaged   planeRule = iota // nothing
+	asListed                     // the Node has the taint if it would register with it
+	schedulable                  // the Node must not have the taint
+)
+
+func ruleOf(m spec.Marks) planeRule {
+	switch {
+	case m.RunsPods:
+		return schedulable
+	case m.Decides:
+		return asListed
+	}
+	return unmanaged
 }
 
 // editMarks compares a Node with what the file wants now, and wanted before.
@@ -104,11 +124,15 @@ func (b *builder) editMarks(h spec.Host, want spec.Marks) (e markEdit) {
 	set := slices.Concat(want.Lasting, where(want.Initial, func(mark string) bool { return !slices.Contains(old.Initial, mark) }))
 	unset := slices.Concat(old.Lasting, old.Initial)
 	registers := slices.ContainsFunc(b.spec.Registration(h).Taints, func(t corev1.Taint) bool { return t.ToString() == spec.PlaneTaint })
+	before, after := ruleOf(old), ruleOf(want)
 	switch {
 	case h.Role != spec.ControlPlane:
-	case want.RunsPods, want.Decides && !old.Decides && !registers:
+	case after == schedulable:
 		unset = append(unset, spec.PlaneTaint)
-	case old.Decides && registers && (!want.Decides || old.RunsPods):
+	case after == before:
+	case before == unmanaged && !registers: // the file's first list of taints lacks it
+		unset = append(unset, spec.PlaneTaint)
+	case before != unmanaged && registers:
 		set = append(set, spec.PlaneTaint)
 	}
 	for _, mark := range set {
@@ -147,15 +171,16 @@ func (b *builder) guessMarks(h spec.Host, want spec.Marks, has []string) (old sp
 			old.Initial = append(old.Initial, mark)
 		}
 	}
-	if old.Decides = want.Decides; want.Decides && !want.RunsPods && slices.Contains(has, spec.PlaneTaint) &&
-		!slices.Contains(slices.Concat(want.Initial, want.Lasting), spec.PlaneTaint) {
+	old.Decides = want.Decides
+	listed := slices.Contains(slices.Concat(want.Initial, want.Lasting), spec.PlaneTaint)
+	if want.Decides && !want.RunsPods && slices.Contains(has, spec.PlaneTaint) && !listed {
 		b.note("%s has the taint %s; to remove it, set runPodsOnControlPlanes: true", h.Name, spec.PlaneTaint)
 	}
 	return old
 }
 
 // markSteps returns one command of kubectl for all hosts that need the same arguments.
-func (b *builder) markSteps(verb string, hosts []spec.Host, arguments func(spec.Host) []string) (steps []Step) {
+func (b *builder) markSteps(verb string, effect EffectKind, hosts []spec.Host, arguments func(spec.Host) []string) (steps []Step) {
 	var order []string
 	groups := map[string][]string{}
 	for _, h := range hosts {
@@ -168,10 +193,7 @@ func (b *builder) markSteps(verb string, hosts []spec.Host, arguments func(spec.
 	}
 	for _, key := range order {
 		args := slices.Concat([]string{verb, "nodes"}, groups[key], strings.Fields(key), []string{"--overwrite"})
-		step := command(b.lead, Kubectl(b.spec, b.lead, args...)...)
-		if verb == "taint" {
-			step.reach = somePods
-		}
+		step := b.kubectl(args...).does(effect).titled("kubectl " + verb)
 		if strings.Contains(key+" ", ":"+string(corev1.TaintEffectNoExecute)+" ") {
 			b.note("a taint with NoExecute deletes the pods that do not tolerate it at once, whatever their disruption budgets")
 		}
@@ -189,7 +211,7 @@ func (b *builder) recordMarks(record map[string]spec.Marks) Step {
 	for name, m := range record {
 		c.Data[name] = string(b.encoded(json.Marshal(m)))
 	}
-	step := command(b.lead, ManifestCommand(b.spec, b.lead, "apply")...).reading(b.encoded(json.Marshal(c)))
-	step.Source, step.reach = MarksRecord, noPods
+	step := command(b.lead, ManifestCommand(b.spec, b.lead, "apply")...).does(WritesObjects).reading(b.encoded(json.Marshal(c)))
+	step.Source = MarksRecord
 	return step
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/rollout"
@@ -67,7 +68,7 @@ func (b *builder) checkMove() {
 			errors.New("the file may be from before a move: "+phases.Foreign(report.Names(unlisted, report.Most))),
 			"add them with role: etcd, and remove the section etcd", "to move etcd to the control planes, also give them absent: true"))
 	}
-	b.add(Stage{Name: "check etcd", Pace: Serial}, task(b.lead, "etcd is to move", hactl(b.lead, "etcd", "move", "check")))
+	b.add(Stage{Name: "check etcd", Pace: Serial}, task(b.lead, "etcd is to move", hactl(b.lead, "etcd", "move", "check").does(Reads)))
 }
 
 // unlistedEndpoints returns those of an external etcd that belong to no host of the file.
@@ -104,12 +105,13 @@ func (b *builder) moveEtcdIn() {
 			return nil
 		}
 		if f.Files[EtcdMovedOut] != "" {
-			steps = append(steps, hactl(h, "etcd", "move", "out"))
+			steps = append(steps, moveMemberOut(h))
 		}
 		if f.Files[EtcdCAKey] == "" && len(holders) > 0 { // otherwise the command looks for it, or says so
 			steps = append(steps, copyFile(holders[0], EtcdCAKey, h, EtcdCAKey))
 		}
-		return append(steps, hactl(h, "etcd", "move", "in", "--config", "-").reading(input).muting(evenNumber))
+		moveIn := hactl(h, "etcd", "move", "in", "--config", "-").does(AddsMember)
+		return append(steps, moveIn.reading(input).muting(nodeinfo.WarnEvenMembers))
 	})...)
 }
 
@@ -127,14 +129,18 @@ func (b *builder) moveEtcdOut() {
 		return
 	}
 	b.add(Stage{Name: "move etcd out", Pace: Serial}, tasks(leaving, "etcd has hosts of its own", func(h spec.Host) []Step {
-		return []Step{command(h, "rm", "-f", EtcdCAKey), hactl(h, "etcd", "move", "out")}
+		return []Step{command(h, "rm", "-f", EtcdCAKey).does(DeletesKey.of(EtcdCAKey)), moveMemberOut(h)}
 	})...)
+}
+
+func moveMemberOut(h spec.Host) Step {
+	return hactl(h, "etcd", "move", "out").does(RemovesMember, DeletesData)
 }
 
 // removeEtcdHost returns the step that takes the member of an etcd host out.
 func (b *builder) removeEtcdHost(h spec.Host) Step {
 	if b.wantsStacked() {
-		return hactl(b.lead, "node", "remove", h.Name, "--force").muting("is alive (")
+		return hactl(b.lead, "node", "remove", h.Name, "--force").does(RemovesMember.of(h.Name)).muting(nodeinfo.WarnStillAlive)
 	}
-	return etcd(b.etcdSigner(), "remove", h.Name, "--force")
+	return etcd(b.etcdSigner(), "remove", h.Name, "--force").does(RemovesMember.of(h.Name))
 }

@@ -42,7 +42,7 @@ func (b *builder) tryNetwork(isNew func(spec.Host) bool) {
 	closed := where(all, func(h spec.Host) bool { return b.facts(h).FirewallClosed })
 	b.add(Stage{Name: "open firewall", Pace: Parallel}, tasks(closed, "its firewall lacks ports of its role", func(h spec.Host) []Step {
 		args, input, err := FirewallCommand(b.spec, h)
-		return []Step{hactl(h, args...).reading(b.encoded(input, err))}
+		return []Step{hactl(h, args...).does(WritesFiles).reading(b.encoded(input, err))}
 	})...)
 	fresh := where(all, isNew)
 	if len(fresh) == 0 || b.options.SkipCheck {
@@ -51,8 +51,9 @@ func (b *builder) tryNetwork(isNew func(spec.Host) bool) {
 	b.compareClocks(all, fresh)
 	orders := b.orders(all, isNew)
 	if len(orders) > 0 {
-		b.add(Stage{Name: "try network", Pace: Serial},
-			task(fresh[0], "hosts are new", Step{Host: fresh[0].Name, Action: Try, Orders: orders}))
+		trial := action(fresh[0], Try).does(Reads)
+		trial.Orders = orders
+		b.add(Stage{Name: "try network", Pace: Serial}, task(fresh[0], "hosts are new", trial))
 	}
 }
 
@@ -151,7 +152,8 @@ func (b *builder) orders(all []spec.Host, isNew func(spec.Host) bool) map[string
 	}
 	for _, server := range servers {
 		for _, other := range all {
-			if pair(server, other); other.Role == spec.Worker {
+			pair(server, other)
+			if other.Role == spec.Worker {
 				pair(other, server)
 			}
 		}

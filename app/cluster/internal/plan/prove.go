@@ -21,7 +21,7 @@ func (b *builder) prove() {
 	for _, s := range b.Stages {
 		for _, t := range s.Tasks {
 			touched[t.Host] = touched[t.Host] || s.Pace == Rolling || s.Pace == Staged
-			all = all || slices.ContainsFunc(t.Steps, func(step Step) bool { return step.reach == allPods })
+			all = all || t.Has(AffectsNetwork)
 		}
 	}
 	stays := func(h spec.Host) bool { return !h.Absent }
@@ -46,10 +46,10 @@ func (b *builder) prove() {
 		on = planes[0]
 	}
 	if len(b.Stages) > 0 && b.state.Cluster != nil {
-		b.Baseline = &Step{Host: b.lead.Name, Action: Check, Ready: names(where(append(nodes, b.lead), b.isNode))}
+		b.Baseline = new(watch(b.lead, Check, names(where(append(nodes, b.lead), b.isNode))))
 	}
 	b.add(Stage{Name: "check", Pace: Serial},
-		task(on, "nodes are new or have restarted, and have not been checked since", Step{Host: on.Name, Action: Check, Ready: names(nodes)}))
+		task(on, "nodes are new or have restarted, and have not been checked since", watch(on, Check, names(nodes))))
 }
 
 func (b *builder) isNode(h spec.Host) bool {
@@ -59,14 +59,7 @@ func (b *builder) isNode(h spec.Host) bool {
 
 // changesCluster reports whether a stage can change what pods experience.
 func changesCluster(s Stage) bool {
-	return slices.ContainsFunc(s.Tasks, func(t Task) bool {
-		return t.Role.IsNode() && slices.ContainsFunc(t.Steps, func(step Step) bool {
-			if step.reach != 0 {
-				return step.reach != noPods
-			}
-			return len(step.Command) > 1 && slices.Contains([]string{"apply", "upgrade", "endpoint", "init"}, step.Command[1])
-		})
-	})
+	return slices.ContainsFunc(s.Tasks, func(t Task) bool { return t.Role.IsNode() && t.Has(AffectsPods, AffectsNetwork) })
 }
 
 // Checks reports whether this is the stage that checks the cluster.

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -104,14 +105,15 @@ func (b *builder) recoverFromLog(survivors []spec.Host) {
 		b.lead = b.latest(survivors)
 		log := b.facts(b.lead).Etcd
 		reason = fmt.Sprintf("its log ends last, at term %d and index %d", log.Term, log.Index)
-		b.add(Stage{Name: "check", Pace: Serial}, task(b.lead, "it refuses a needless recovery", hactl(b.lead, "recover", "--dry-run")))
+		rehearsal := hactl(b.lead, "recover", "--dry-run").does(Reads)
+		b.add(Stage{Name: "check", Pace: Serial}, task(b.lead, "it refuses a needless recovery", rehearsal))
 	}
 	stale := b.usedHosts()
 	b.prepareRejoin(stale)
 	b.add(Stage{Name: "stop", Pace: Parallel}, tasks(stale, "it must not serve its old data", func(h spec.Host) []Step {
-		return []Step{hactl(h, "node", "stop", "--yes")}
+		return []Step{hactl(h, "node", "stop", "--yes").does(Stops)}
 	})...)
-	b.add(Stage{Name: "recover", Pace: Serial}, task(b.lead, reason, hactl(b.lead, "recover", "--yes")))
+	b.add(Stage{Name: "recover", Pace: Serial}, task(b.lead, reason, hactl(b.lead, "recover", "--yes").does(RecoversEtcd)))
 	b.rejoin(stale)
 }
 
@@ -175,19 +177,20 @@ func (b *builder) restore(from Snapshot, survivors []spec.Host) {
 		}
 	}
 	restore := hactl(b.lead, "recover", "--yes", "--snapshot", snapshotPath,
-		"--node-name", b.lead.Name, "--apiserver-advertise-address", b.lead.Address.String())
+		"--node-name", b.lead.Name, "--apiserver-advertise-address", b.lead.Address.String()).does(RecoversEtcd)
 	for _, pin := range from.Pins {
-		restore.Command = append(restore.Command, "--ca-cert-hash", pin)
+		restore = restore.with("--ca-cert-hash", pin)
 	}
 	if from.KeyFlag != "" {
-		restore.Command, restore.Input = append(restore.Command, from.KeyFlag, "-"), from.Key
+		restore = restore.with(from.KeyFlag, "-").reading(from.Key)
 	}
 	stale := b.usedHosts()
 	b.prepareRejoin(stale)
-	b.add(Stage{Name: "restore", Pace: Serial}, task(b.lead, "no control plane has data",
-		Step{Host: b.lead.Name, Action: Upload, Source: from.File, Path: snapshotPath}, restore))
+	upload := action(b.lead, Upload).does(WritesFiles)
+	upload.Source, upload.Path = from.File, snapshotPath
+	b.add(Stage{Name: "restore", Pace: Serial}, task(b.lead, "no control plane has data", upload, restore))
 	b.add(Stage{Name: "clean up", Pace: Serial, OnFailure: CleanUp},
-		task(b.lead, "the snapshot has the cluster's keys", command(b.lead, "rm", "-f", snapshotPath)))
+		task(b.lead, "the snapshot has the cluster's keys", removeFile(b.lead, snapshotPath)))
 	b.rejoin(stale)
 }
 
@@ -226,7 +229,7 @@ func (b *builder) rejoin(stale []spec.Host) {
 		return
 	}
 	b.add(Stage{Name: "reset", Pace: Serial}, tasks(stale, isStale, func(h spec.Host) []Step {
-		return []Step{hactl(h, "reset", "--force").muting("would keep counting it as dead"), b.forgetAfterReset(h)}
+		return []Step{resetNode(h, "--force").muting(nodeinfo.WarnMemberStays), b.forgetAfterReset(h)}
 	})...)
 	b.join(&b.spec.Cluster, b.outsiders())
 	b.awaitControlPlane(b.lead)
@@ -238,7 +241,7 @@ func (b *builder) rejoinEtcdHosts(stale []spec.Host) {
 		b.refuse(b.lead, "it lacks "+EtcdCAKey+", so no other host could join it", "copy that file to it")
 	}
 	b.add(Stage{Name: "reset", Pace: Serial}, tasks(stale, isStale, func(h spec.Host) []Step {
-		return append(b.stopEtcd(h), hactl(h, "node", "resume"))
+		return append(b.stopEtcd(h), hactl(h, "node", "resume").does(Resumes))
 	})...)
 	b.joinEtcd(b.lead, where(b.present(spec.Etcd), func(h spec.Host) bool {
 		return b.facts(h).bare() || slices.Contains(names(stale), h.Name)

@@ -84,7 +84,7 @@ func (b *builder) removeLost() {
 			b.caveat(h.Name + stillValid)
 			return []Step{b.forgetAfterReset(h)}
 		}
-		return []Step{hactl(b.lead, "node", "remove", h.Name).as(Forget)}
+		return []Step{b.forget(h)}
 	})...)
 }
 
@@ -102,11 +102,24 @@ func (b *builder) answers(h spec.Host) bool {
 	return b.nodes[h.Name].Ready || slices.ContainsFunc(etcd.Members, func(m health.Member) bool { return m.Name == h.Name && m.Error == "" })
 }
 
+// forget returns the step that deletes the Node of a host, and its member of a stacked etcd.
+func (b *builder) forget(h spec.Host) Step {
+	return hactl(b.lead, "node", "remove", h.Name).does(RemovesNode.of(h.Name)).as(Forget)
+}
+
+// resetNode returns the step that undoes the join of a host. The flag says what it may give up.
+func resetNode(h spec.Host, flag string) Step {
+	s := hactl(h, "reset", flag).does(RemovesNode)
+	if h.Role == spec.ControlPlane {
+		s = s.also(DeletesData, DeletesKey.of(EtcdCAKey))
+	}
+	return s
+}
+
 // forgetAfterReset deletes the Node of a host that has just been reset or given up. It still looks
 // Ready for most of a minute; --force skips only that check, not the one of etcd's quorum.
 func (b *builder) forgetAfterReset(h spec.Host) Step {
-	return hactl(b.lead, "node", "remove", h.Name, "--force").as(Forget).
-		muting("is alive (")
+	return b.forget(h).with("--force").muting(nodeinfo.WarnStillAlive)
 }
 
 func (b *builder) removeAbsentNodes() {
@@ -128,10 +141,10 @@ func (b *builder) removeAbsentNodes() {
 	b.add(Stage{Name: "remove", Pace: Rolling}, tasks(leaving, isAbsent, func(h spec.Host) (steps []Step) {
 		// Without a kubelet that reports, evicted pods would never finish terminating.
 		if b.facts(h).Kubelet.Running != "" && b.nodes[h.Name].Ready && !b.wasReset(h) {
-			steps = append(steps, b.draining(hactl(b.lead, "node", "drain", h.Name)))
+			steps = append(steps, b.draining(hactl(b.lead, "node", "drain", h.Name).does(Cordons.of(h.Name)), h))
 		}
 		if !b.wasReset(h) {
-			steps = append(steps, hactl(h, "reset", "--yes"))
+			steps = append(steps, resetNode(h, "--yes"))
 		}
 		steps = append(steps, b.dropEtcdCredentials(h)...)
 		return append(steps, b.forgetAfterReset(h))
@@ -174,7 +187,7 @@ func (b *builder) awaitsUnlisted(h spec.Host) bool {
 func (b *builder) stopServer(h spec.Host) []Step {
 	switch f := b.facts(h); {
 	case h.Role == spec.LoadBalancer && f.LoadBalancer.Running:
-		return []Step{command(h, "systemctl", "disable", "--now", "keepalived", "haproxy")}
+		return []Step{command(h, "systemctl", "disable", "--now", "keepalived", "haproxy").does(Stops)}
 	case h.Role == spec.Etcd && (f.Role == nodeinfo.EtcdHost || f.EtcdCACertHash != ""):
 		return b.stopEtcd(h)
 	}

@@ -34,7 +34,7 @@ func Renew(s *spec.Spec, state *State, o Options, name string) (*Plan, error) {
 func (b *builder) renewAll() {
 	const reason = "it has certificates"
 	b.add(Stage{Name: "renew", Pace: Serial}, tasks(b.inService(spec.Etcd, spec.ControlPlane), reason, func(h spec.Host) []Step {
-		renew := hactl(h, "certs", "renew", "all")
+		renew := hactl(h, "certs", "renew", "all").does(RestartsServices)
 		if h.Role == spec.Etcd {
 			return []Step{renew}
 		}
@@ -53,11 +53,11 @@ func (b *builder) readmitWorkers() {
 	expired := where(b.joined(spec.Worker), func(h spec.Host) bool { return b.facts(h).Kubelet.Expired && !h.Absent })
 	b.add(Stage{Name: "renew kubelets", Pace: Parallel}, tasks(expired, "its kubelet's certificate has expired", func(h spec.Host) []Step {
 		lend := hactl(b.lead, "kubeconfig", "user", "--client-name", "system:node:"+h.Name,
-			"--org", "system:nodes", "--validity-period", "1h").as(Lend)
+			"--org", "system:nodes", "--validity-period", "1h").does(WritesFiles).as(Lend)
 		lend.Path = bootstrapConf
 		return []Step{
-			lend, command(h, "systemctl", "restart", "kubelet"),
-			{Host: h.Name, Action: AwaitKubelet}, command(h, "rm", "-f", bootstrapConf),
+			lend, command(h, "systemctl", "restart", "kubelet").does(RestartsServices),
+			watch(h, AwaitKubelet, nil), removeFile(h, bootstrapConf),
 		}
 	})...)
 }
@@ -78,7 +78,7 @@ func (b *builder) renewCA(name string) {
 	case external:
 		b.renewEtcdHostsCA()
 	default:
-		b.roll("renew "+name, hasCA, hosts, "certs", "renew", name)
+		b.roll("renew "+name, hasCA, hosts, func(h spec.Host) Step { return b.restart(h, "certs", "renew", name) })
 	}
 }
 
@@ -86,7 +86,8 @@ func (b *builder) renewCA(name string) {
 func (b *builder) renewEtcdHostsCA() {
 	const file = pki + spec.EtcdCA
 	signer := b.etcdSigner()
-	b.add(Stage{Name: "renew etcd-ca", Pace: Serial}, task(signer, "it has the CA's key", hactl(signer, "certs", "renew", "etcd-ca")))
+	renew := hactl(signer, "certs", "renew", "etcd-ca").does(RestartsServices)
+	b.add(Stage{Name: "renew etcd-ca", Pace: Serial}, task(signer, "it has the CA's key", renew))
 	b.add(Stage{Name: "reload", Pace: Rolling}, tasks(b.inService(spec.Etcd, spec.ControlPlane), hasCA, func(h spec.Host) []Step {
 		return append([]Step{copyFile(signer, file, h, stagingDir+file)}, b.reload(h, file)...)
 	})...)

@@ -73,7 +73,8 @@ func RotateCA(s *spec.Spec, state *State, o Options, r CARotation) (*Plan, error
 		if len(r.Keys) == 0 && !r.Finish && !r.Rollback && state.Cluster != nil && b.rotation(rotation.CA) == nil {
 			b.fail(phases.CodeUsage.Fault("no CA rotation is under way", nil, "to begin one, name the keys: hactl cluster rotate-ca all"))
 		}
-		if b.refuseListedKeys(r); !b.prepareRotation(r.roles()...) {
+		b.refuseListedKeys(r)
+		if !b.prepareRotation(r.roles()...) {
 			return
 		}
 		b.noteUnlisted(r)
@@ -81,10 +82,10 @@ func RotateCA(s *spec.Spec, state *State, o Options, r CARotation) (*Plan, error
 		first, then := slices.Concat(rotate, r.Keys, r.flags()), slices.Concat(rotate, r.flags())
 		var supply, cleanUp []Step
 		if len(r.Supplied) > 0 {
-			first, cleanUp = append(first, "--from", suppliedKeysDir), []Step{command(starter, "rm", "-rf", suppliedKeysDir)}
+			first, cleanUp = append(first, "--from", suppliedKeysDir), []Step{removeDir(starter, suppliedKeysDir)}
 		}
 		for _, name := range slices.Sorted(maps.Keys(r.Supplied)) {
-			supply = append(supply, Step{Host: starter.Name, Action: Write, Path: path.Join(suppliedKeysDir, name), Input: r.Supplied[name]})
+			supply = append(supply, writeFile(starter, path.Join(suppliedKeysDir, name), r.Supplied[name]))
 		}
 		b.add(Stage{Name: "supply keys", Pace: Serial}, task(starter, "it begins the rotation", slices.Concat(cleanUp, supply)...))
 		stage := Stage{Name: "rotate", KeyFile: path.Join(s.Cluster.CertificatesDir, nodefiles.RotationKey)}

@@ -35,7 +35,7 @@ func (b *builder) prepareRotation(roles ...spec.Role) bool {
 	if len(b.joined(spec.ControlPlane)) == 0 {
 		b.failUnavailable()
 	}
-	b.add(Stage{Name: "prepare", Pace: Parallel}, tasks(b.inService(roles...), "it lacks this version of hactl", b.install)...)
+	b.add(Stage{Name: "prepare", Pace: Parallel, Prepares: true}, tasks(b.inService(roles...), "it lacks this version of hactl", b.install)...)
 	return !b.refused()
 }
 

@@ -126,7 +126,7 @@ func (f *forecast) ways(r route) (list []way) {
 				if owner == name {
 					list = append(list, way{server: name})
 				}
-			case !f.fronted[target] || address.IsLoopback():
+			case !f.everBalanced[target] || address.IsLoopback():
 				list = append(list, way{server: name})
 			default:
 				for via, lb := range f.balancers {
@@ -194,7 +194,7 @@ func (f *forecast) cutOff(h spec.Host, r route, isEndpoint bool) *violation {
 
 // checkNeeds refuses a step on a node that has no way to the API. It runs after apply.
 func (f *forecast) checkNeeds(s Step) *violation {
-	if f.state.Cluster == nil || s.Action != Join && !s.runs("hactl", "endpoint", "set") {
+	if f.state.Cluster == nil || s.Action != Join && !s.Has(NeedsEndpoint) {
 		return nil
 	}
 	needed := f.endpoint
@@ -210,10 +210,10 @@ func (f *forecast) checkNeeds(s Step) *violation {
 // checkOutage refuses a restart for which no other host stands in.
 func (f *forecast) checkOutage(s Step) *violation {
 	switch alone := f.works(f.endpoint, "") && !f.works(f.endpoint, s.Host); {
-	case !s.restarts || f.options.AllowOutage:
+	case !s.Has(Restarts) || f.options.AllowOutage:
 	case f.servers[s.Host] != nil && len(f.servers) == 1:
 		return violates(s.Host, "the API may be unavailable while it restarts", errors.New("it is the only control plane"), allowOutage)
-	case alone && s.Action == Reboot:
+	case alone && s.Has(Reboots):
 		return violates(s.Host, "no other host can serve the endpoint "+f.endpoint.String()+" while it reboots", nil, allowOutage)
 	case alone && f.servers[s.Host] != nil:
 		f.note("only %s serves the endpoint, so clients have to wait if its API server restarts", s.Host)

@@ -24,7 +24,7 @@ var leastFirst = []spec.Role{spec.Worker, spec.LoadBalancer, spec.Etcd, spec.Con
 func ConfigureCommand() []string { return []string{"hactl", "node", "configure", "--config", "-"} }
 
 func (b *builder) configureHost(h spec.Host, s *nodeinfo.Settings) Step {
-	return command(h, ConfigureCommand()...).reading(b.encoded(json.Marshal(s)))
+	return command(h, ConfigureCommand()...).does(RestartsServices).reading(b.encoded(json.Marshal(s)))
 }
 
 // setUp returns the steps that give a new host its software and its settings.
@@ -33,7 +33,8 @@ func (b *builder) setUp(h spec.Host, cluster *config.Cluster) (steps []Step) {
 	if s.Proxy != nil || used { // the downloads need the proxy, and the other settings need the software
 		steps = append(steps, b.configureHost(h, &nodeinfo.Settings{Proxy: s.Proxy, Address: s.Address, CRISocket: s.CRISocket}))
 	}
-	if steps = append(steps, b.software(h, cluster)); !s.Empty() {
+	steps = append(steps, b.software(h, cluster))
+	if !s.Empty() {
 		steps = append(steps, b.configureHost(h, s))
 	}
 	if due := b.outdated(h); len(due) > 0 && !b.facts(h).Joined() { // node prepare keeps what a host has
@@ -70,8 +71,8 @@ func changesOf(f *HostState) string {
 	return phases.Foreign(report.Names(f.Settings.Changes, report.Most))
 }
 
-// unsettled returns the hosts whose new settings can affect pods.
-func (b *builder) unsettled() []spec.Host {
+// withDisruptiveSettings returns the hosts whose new settings can affect pods.
+func (b *builder) withDisruptiveSettings() []spec.Host {
 	return where(b.present(leastFirst...), func(h spec.Host) bool { return b.facts(h).Settings != nil && b.facts(h).Settings.Disruptive })
 }
 
@@ -83,10 +84,10 @@ func (b *builder) rollSettings(hosts []spec.Host) {
 	var list []Task
 	for _, h := range hosts {
 		// Only the kubelet's flags can have such problems on a host that has joined.
-		f, ofKubelet := b.facts(h), func(change string) bool { return strings.HasPrefix(change, "the kubelet's") }
-		if problems := b.spec.Unjoinable[h.Name]; len(problems) > 0 && slices.ContainsFunc(f.Settings.Changes, ofKubelet) {
+		f, problems := b.facts(h), b.spec.Unjoinable[h.Name]
+		if len(problems) > 0 && slices.Contains(f.Settings.Parts, nodeinfo.PartKubelet) {
 			// For a file that has always had them, and sets nothing else, a note is enough.
-			if f.Files[nodeinfo.SettingsFile] != "" || len(where(f.Settings.Changes, ofKubelet)) < len(f.Settings.Changes) {
+			if f.Files[nodeinfo.SettingsFile] != "" || len(f.Settings.Parts) > 1 {
 				b.skip(h.Name+" keeps its settings", problems[0].String())
 			}
 			continue
@@ -116,7 +117,7 @@ func (b *builder) schedule(h spec.Host) []Step {
 		if f.Files[SnapshotsFile] == "" { // a timer is then the user's own
 			return nil
 		}
-		return []Step{hactl(h, "etcd", "snapshot", "schedule", "disable"), command(h, "rm", "-f", SnapshotsFile)}
+		return []Step{hactl(h, "etcd", "snapshot", "schedule", "disable").does(WritesFiles), removeFile(h, SnapshotsFile)}
 	}
 	flags := slices.Concat(s.Schedule, s.Save)
 	proxy, err := json.Marshal(b.spec.Settings(h).Proxy) // which the service gets too
@@ -128,7 +129,7 @@ func (b *builder) schedule(h spec.Host) []Step {
 	}
 	// The mark comes last, because the command leaves the timer even if its first run fails.
 	return []Step{
-		hactl(h, append([]string{"etcd", "snapshot", "schedule", "enable"}, flags...)...),
-		{Host: h.Name, Action: Write, Path: SnapshotsFile, Input: mark},
+		hactl(h, "etcd", "snapshot", "schedule", "enable").does(WritesFiles).with(flags...),
+		writeFile(h, SnapshotsFile, mark),
 	}
 }

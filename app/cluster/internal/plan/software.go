@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"k8s.io/apimachinery/pkg/util/version"
-
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -30,19 +28,40 @@ func (b *builder) outdated(h spec.Host) nodeinfo.Versions {
 }
 
 func (b *builder) updateHost(h spec.Host, due nodeinfo.Versions) Step {
-	step := hactl(h, slices.Concat([]string{"node", "update"}, due.Entries(), b.spec.SourceFlags())...)
-	if len(b.nodes) == 1 { // pods have nowhere to go
-		step.Command = append(step.Command, "--skip-drain")
-		return step
+	step := hactl(h, "node", "update").does(RestartsServices, NeedsRelease).with(due.Entries()...).with(b.spec.SourceFlags()...)
+	for _, name := range slices.Sorted(maps.Keys(due)) {
+		step = step.also(setsVersion(name, due[name]))
 	}
-	return b.draining(step)
+	return b.drainingFor(step, h, due)
+}
+
+// drainingFor completes a step of node update, which drains the node for another minor version.
+func (b *builder) drainingFor(step Step, h spec.Host, due nodeinfo.Versions) Step {
+	switch {
+	case len(b.nodes) == 1: // pods have nowhere to go
+		return step.with("--skip-drain")
+	case b.needsDrain(h, due):
+		return b.draining(step, h)
+	}
+	return step
+}
+
+func (b *builder) needsDrain(h spec.Host, due nodeinfo.Versions) bool {
+	f := b.facts(h)
+	for name, want := range due {
+		// After an interruption, the node first goes back to a version that is not known here.
+		if f.Joined() && (prepare.NeedsDrain(name, f.Software[name].Version, want) || f.Files[nodeinfo.UpdateFile] != "") {
+			return true
+		}
+	}
+	return false
 }
 
 // updateSoftware tries new versions on one node, a worker if there is one, before any other gets them.
 func (b *builder) updateSoftware() {
 	var list []Task
 	for _, h := range where(b.joined(spec.Worker, spec.ControlPlane), func(h spec.Host) bool { return !h.Absent && b.facts(h).Joined() }) {
-		rollback := hactl(h, "node", "update", "--rollback")
+		rollback := hactl(h, "node", "update", "--rollback").does(RestartsServices)
 		if due := b.outdated(h); len(due) > 0 {
 			t := task(h, b.whyUpdate(h, due), b.updateHost(h, due))
 			t.Undo = []Step{rollback}
@@ -51,7 +70,8 @@ func (b *builder) updateSoftware() {
 			list = append(list, task(h, "an update was interrupted", rollback))
 		}
 	}
-	if b.skipForeignSoftware(); len(list) > 0 && !b.blocked("the update of the hosts' software") {
+	b.skipForeignSoftware()
+	if len(list) > 0 && !b.blocked("the update of the hosts' software") {
 		list[0].Canary = true
 		b.add(Stage{Name: "update", Pace: Rolling}, list...)
 	}
@@ -62,7 +82,8 @@ func (b *builder) whyUpdate(h spec.Host, due nodeinfo.Versions) string {
 	drains := ""
 	for _, name := range slices.Sorted(maps.Keys(due)) {
 		from := b.facts(h).Software[name].Version
-		if has = append(has, name+" "+cmp.Or(phases.Foreign(from), "that does not run")); len(b.nodes) > 1 && prepare.NeedsDrain(name, from, due[name]) {
+		has = append(has, name+" "+cmp.Or(phases.Foreign(from), "that does not run"))
+		if len(b.nodes) > 1 && prepare.NeedsDrain(name, from, due[name]) {
 			drains = ", and is drained for another minor version"
 		}
 	}
@@ -93,24 +114,7 @@ func (b *builder) updateFlannel() {
 		b.skip("the update of flannel has to wait", unready[0], "bring these nodes back, or remove them")
 		return
 	}
-	step := hactl(b.lead, "node", "update", nodeinfo.Flannel+"="+want, "--max-unavailable", fmt.Sprint(b.spec.MaxUnavailable))
-	step.reach = allPods
+	step := hactl(b.lead, "node", "update", nodeinfo.Flannel+"="+want, "--max-unavailable", fmt.Sprint(b.spec.MaxUnavailable)).
+		does(AffectsNetwork, NeedsRelease, setsVersion(nodeinfo.Flannel, want))
 	b.add(Stage{Name: "update flannel", Pace: Serial}, task(b.lead, "the cluster has flannel "+phases.Foreign(have), step))
-}
-
-// lowerSoftware calls lower for each program that a step of node update takes to an earlier version.
-func (f *forecast) lowerSoftware(s Step, lower func(program, from, to string)) {
-	for _, word := range s.Command[3:] {
-		name, to, _ := strings.Cut(word, "=")
-		from := f.state.Hosts[s.Host].Software[name].Version
-		if name == nodeinfo.Flannel {
-			from = podnetwork.VersionOf(f.now().Flannel)
-		}
-		// After an interruption, the higher version may be the one that has failed.
-		interrupted := f.state.Hosts[s.Host].Files[nodeinfo.UpdateFile] != "" || name == nodeinfo.Flannel && f.now().FlannelUpdating
-		have, unknown := version.ParseSemantic(from)
-		if want, err := version.ParseSemantic(to); cmp.Or(unknown, err) == nil && want.LessThan(have) && !interrupted {
-			lower(name, from, to)
-		}
-	}
 }

@@ -26,7 +26,8 @@ func (b *builder) deleteLeftTokens() {
 		return
 	}
 	if ids := JoinTokens(b.state.Cluster.Status); len(ids) > 0 {
-		step := hactl(b.lead, append([]string{"token", "delete"}, ids...)...).as(Discard)
+		step := hactl(b.lead, "token", "delete").does(WritesObjects).with(ids...).as(Discard)
+		step.Tokens = ids
 		b.add(Stage{Name: "delete old tokens", Pace: Serial, OnFailure: SpareWorkers},
 			task(b.lead, "an interrupted run has left them", step))
 	}

@@ -110,28 +110,32 @@ func (u *upgrader) hop(hop upgrade.Hop, emulate bool) {
 	})
 	switch {
 	case u.version != to:
-		args := []string{"upgrade", "apply", to}
+		args := []string{"apply", to}
 		if config.Minor(u.version) != config.Minor(to) {
 			u.emulating = emulate && release.Older(u.version, to)
 		}
 		if u.emulating {
 			args = append(args, "--emulate")
 		}
-		u.round(direction(u.version, to)+" to "+to, "the cluster has "+u.version, args...)
+		u.round(direction(u.version, to)+" to "+to, "the cluster has "+u.version,
+			u.upgradeStep(u.lead, args...).also(setsVersion(programCluster, to)))
 	case len(u.behind) > 0:
-		u.roll(direction(u.facts(u.behind[0]).APIServerVersion, to)+" to "+to, "it is behind the cluster", append(u.behind, u.joined(spec.Worker)...), "upgrade", "node")
+		name := direction(u.facts(u.behind[0]).APIServerVersion, to) + " to " + to
+		u.roll(name, "it is behind the cluster", append(u.behind, u.joined(spec.Worker)...), u.upgradeNode)
 	}
 	u.version, u.behind = to, nil
 	if u.emulating && !emulate {
-		u.round("finish "+to, "the cluster emulates the previous version", "upgrade", "finish")
+		u.round("finish "+to, "the cluster emulates the previous version", u.upgradeStep(u.lead, "finish"))
 		u.emulating, finishes = false, true
 	}
-	rounds := etcdRounds(hop)
+	rounds := hop.EtcdRounds
 	if local := u.spec.Cluster.Etcd.Local; finishes && local != nil && local.ImageTag == "" {
 		rounds = max(rounds, 1) // the path does not look beyond an emulation
 	}
 	for ; rounds > 0 && !u.emulating; rounds-- {
-		u.roll("upgrade etcd", "etcd takes one step at a time", u.joined(spec.ControlPlane), "upgrade", "etcd")
+		u.roll("upgrade etcd", "etcd takes one step at a time", u.joined(spec.ControlPlane), func(h spec.Host) Step {
+			return u.upgradeStep(h, "etcd").also(PausesMember)
+		})
 	}
 }
 
@@ -142,24 +146,23 @@ func direction(from, to string) string {
 	return "upgrade"
 }
 
-// round runs a command on the lead, and lets all other nodes follow.
-func (u *upgrader) round(name, reason string, args ...string) {
-	u.snapshot()
-	follow := tasks(u.followers(spec.ControlPlane, spec.Worker), reason, func(h spec.Host) []Step {
-		return []Step{u.restart(h, "upgrade", "node")}
-	})
-	u.add(Stage{Name: name, Pace: Rolling}, append([]Task{task(u.lead, reason, u.restart(u.lead, args...))}, follow...)...)
+// upgradeStep returns a step that runs a subcommand of hactl upgrade.
+func (u *upgrader) upgradeStep(h spec.Host, args ...string) Step {
+	return u.restart(h, append([]string{"upgrade"}, args...)...).also(NeedsRelease, AffectsPods)
 }
 
-func etcdRounds(hop upgrade.Hop) (rounds int) {
-	count := map[string]int{}
-	for _, s := range hop.Steps {
-		if s.Command == "hactl upgrade etcd" {
-			count[s.Node]++
-			rounds = max(rounds, count[s.Node])
-		}
-	}
-	return rounds
+// upgradeNode returns the step with which a node follows the cluster's version.
+func (u *upgrader) upgradeNode(h spec.Host) Step {
+	return u.upgradeStep(h, "node").also(setsVersion(programAPIServer, ""))
+}
+
+// round runs a step on the lead, and lets all other nodes follow.
+func (u *upgrader) round(name, reason string, first Step) {
+	u.snapshot()
+	follow := tasks(u.followers(spec.ControlPlane, spec.Worker), reason, func(h spec.Host) []Step {
+		return []Step{u.upgradeNode(h)}
+	})
+	u.add(Stage{Name: name, Pace: Rolling}, append([]Task{task(u.lead, reason, first)}, follow...)...)
 }
 
 func (u *upgrader) snapshot() {
@@ -185,7 +188,7 @@ func (u *upgrader) snapshot() {
 	for _, key := range u.options.Recipients {
 		args = append(args, "--recipient", key)
 	}
-	u.add(Stage{Name: "snapshot", Pace: Serial}, task(u.lead, change+" follows", hactl(u.lead, args...)))
+	u.add(Stage{Name: "snapshot", Pace: Serial}, task(u.lead, change+" follows", hactl(u.lead, args...).does(WritesFiles)))
 }
 
 // replaceKubelets gives the due kubelets the cluster's version, and reports whether all get it.
@@ -205,7 +208,7 @@ func (u *upgrader) replaceKubelets(due func(spec.Host) bool) bool {
 				packaged = append(packaged, h.Name)
 				return nil
 			}
-			steps, u.adopted[h.Name] = []Step{hactl(h, "node", "adopt-kubelet")}, true
+			steps, u.adopted[h.Name] = []Step{hactl(h, "node", "adopt-kubelet").does(WritesFiles)}, true
 		}
 		u.kubelets[h.Name] = u.version
 		return append(steps, u.replaceKubelet(h))
@@ -222,9 +225,10 @@ func (u *upgrader) replaceKubelets(due func(spec.Host) bool) bool {
 }
 
 func (u *upgrader) replaceKubelet(h spec.Host) Step {
-	args := append([]string{"upgrade", "node", "--kubelet", "--replace-kubelet"}, u.spec.SourceFlags()...)
+	args := append([]string{"node", "--kubelet", "--replace-kubelet"}, u.spec.SourceFlags()...)
+	versions := []declaration{setsVersion(programAPIServer, ""), setsVersion(programKubelet, "")}
 	if max(len(u.kubelets), len(u.nodes)) == 1 { // pods have nowhere to go
-		return u.restart(h, args...)
+		return u.upgradeStep(h, args...).also(versions...)
 	}
-	return u.draining(u.restart(h, append(args, "--drain")...))
+	return u.draining(u.upgradeStep(h, append(args, "--drain")...).also(versions...), h)
 }

@@ -1,0 +1,76 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// downgrade is a change of one program to a lower version.
+type downgrade struct{ program, from, to string }
+
+// noteDowngrade records each program that a step takes to a lower version.
+func (f *forecast) noteDowngrade(s Step) {
+	for _, e := range where(s.Effects, func(e Effect) bool { return e.Kind == SetsVersion }) {
+		d, lower := f.compareVersions(s.Host, e.Subject, cmp.Or(e.Version, f.version))
+		if lower && !slices.Contains(f.lowered[d], s.Host) {
+			f.lowered[d] = append(f.lowered[d], s.Host)
+		}
+	}
+}
+
+// compareVersions returns the change that a version means for a program of a host, and whether the
+// version is lower than the present one.
+func (f *forecast) compareVersions(host, program, to string) (d downgrade, lower bool) {
+	facts := f.state.Hosts[host]
+	switch program {
+	case programHactl:
+		return downgrade{program, facts.Hactl.Version, facts.Offered.Version}, facts.Offered.Compare(facts.Hactl) < 0
+	case programCluster:
+		d = downgrade{"the control plane", f.version, to}
+	case programAPIServer:
+		d = downgrade{"the control plane", facts.APIServerVersion, to}
+	case programKubelet:
+		d = downgrade{"the kubelet", facts.kubeletVersion(), to}
+	case programEtcd:
+		member := f.etcdMember(f.hosts[host])
+		if member == nil {
+			return d, false
+		}
+		d = downgrade{program, member.Version, to}
+	default:
+		return f.compareSoftware(facts, program, to)
+	}
+	return d, release.Older(d.to, d.from)
+}
+
+// compareSoftware is compareVersions for the runtime, the plugins and flannel.
+func (f *forecast) compareSoftware(facts *HostState, program, to string) (d downgrade, lower bool) {
+	d = downgrade{program, facts.Software[program].Version, to}
+	// After an interruption, the higher version may be the one that has failed.
+	interrupted := facts.Files[nodeinfo.UpdateFile] != ""
+	if program == nodeinfo.Flannel {
+		d.from = podnetwork.VersionOf(f.now().Flannel)
+		interrupted = interrupted || f.now().FlannelUpdating
+	}
+	have, unknownFrom := version.ParseSemantic(d.from)
+	want, unknownTo := version.ParseSemantic(d.to)
+	return d, unknownFrom == nil && unknownTo == nil && want.LessThan(have) && !interrupted
+}
+
+func (f *forecast) downgrades() (list []string) {
+	for d, hosts := range f.lowered {
+		list = append(list, fmt.Sprintf("%s goes from %s back to %s on %s", d.program, phases.Foreign(d.from), d.to,
+			report.Names(slices.Sorted(slices.Values(hosts)), report.Most)))
+	}
+	slices.Sort(list)
+	return list
+}

@@ -1,0 +1,215 @@
+package plan
+
+import (
+	"io"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases/reach"
+)
+
+// Step is one action on one host. Only the functions of this file make one, and each of them asks for
+// the step's effects.
+type Step struct {
+	Host    string   `json:"host"`
+	Action  Action   `json:"action"`
+	Command []string `json:"command,omitempty"`
+	Effects []Effect `json:"effects"`
+	// Path is the file to write. Source is where its content is: on SourceHost, or else locally.
+	Path       string `json:"path,omitempty"`
+	Source     string `json:"source,omitempty"`
+	SourceHost string `json:"sourceHost,omitempty"`
+
+	// Input is the standard input of Command, or the content of Path. It may be secret.
+	Input []byte `json:"-"`
+	// Partial accepts a result with a failing exit code, because later steps do the rest.
+	Partial bool `json:"-"`
+	// Mute is the code of a warning that is right for the command alone, but not within this plan.
+	Mute string `json:"-"`
+	// BootID is that of the boot which Reboot ends.
+	BootID string `json:"-"`
+	// Ready names the nodes that Await waits for, or Check checks.
+	Ready []string `json:"-"`
+	// Tokens are the IDs of those that Discard deletes.
+	Tokens []string `json:"-"`
+	// Orders are what the hosts do in Try, by name.
+	Orders map[string]*reach.Order `json:"-"`
+	// Parts are the files that Load writes.
+	Parts []Part `json:"-"`
+
+	// Mode is that of Path; zero means 0600.
+	Mode fs.FileMode `json:"-"`
+	// Chart is the one whose archive Write needs as its Input, which is fetched after the planning.
+	Chart *spec.Chart `json:"-"`
+
+	// title replaces the first words of Command in Title.
+	title string
+}
+
+// Part is a file from a bundle. Write writes the same content each time.
+type Part struct {
+	Path   string
+	Write  func(io.Writer) error
+	SHA256 func() (string, error)
+}
+
+// Action says how a step is carried out.
+type Action string
+
+// The actions.
+const (
+	Run        Action = "run"         // runs Command
+	Install    Action = "install"     // installs this version of hactl
+	Write      Action = "write"       // writes Input to Path
+	Upload     Action = "upload"      // streams a large local file to Path
+	Load       Action = "load"        // streams Parts into the directory Path
+	Copy       Action = "copy"        // copies a file from another host to Path
+	Export     Action = "export"      // runs Command, after removing what an earlier attempt has left at Path
+	Invite     Action = "invite"      // runs Command, and keeps the token that it creates
+	Join       Action = "join"        // runs Command with a configuration that has the token
+	Revoke     Action = "revoke"      // runs Command with the token's ID as a further argument
+	Discard    Action = "discard"     // runs Command, which may find its tokens deleted already
+	Forget     Action = "forget"      // runs Command, which may find the task's host removed already
+	Reboot     Action = "reboot"      // runs Command, and waits for the next boot
+	Await      Action = "await"       // waits until the nodes in Ready are
+	AwaitNodes Action = "await-nodes" // waits until the nodes in Ready exist
+	AwaitAPI   Action = "await-api"   // waits until all API servers and etcd members work
+
+	Lend         Action = "lend"          // runs Command, and writes the kubeconfig that it issues to Path on the task's host
+	AwaitKubelet Action = "await-kubelet" // waits until the kubelet has a valid certificate
+
+	Try   Action = "try-network" // lets the hosts in Orders send to each other
+	Check Action = "check"       // proves that pods work on the nodes in Ready
+)
+
+// draft is a step whose effects are not declared yet. No task takes one.
+type draft struct{ step Step }
+
+// does makes a step of a draft.
+func (d draft) does(first declaration, more ...declaration) Step {
+	return d.step.also(first).also(more...)
+}
+
+// also adds effects.
+func (s Step) also(effects ...declaration) Step {
+	s.Effects = slices.Clip(s.Effects)
+	for _, e := range effects {
+		s.Effects = append(s.Effects, e.effect())
+	}
+	return s
+}
+
+// command drafts a step that runs a program.
+func command(h spec.Host, argv ...string) draft {
+	return draft{Step{Host: h.Name, Action: Run, Command: argv}}
+}
+
+// hactl drafts a step that runs a node command.
+func hactl(h spec.Host, args ...string) draft {
+	return command(h, append([]string{"hactl"}, args...)...)
+}
+
+// action drafts a step without a command.
+func action(h spec.Host, a Action) draft { return draft{Step{Host: h.Name, Action: a}} }
+
+// NewCommand returns a step that runs a program, for stages that are added to a finished plan.
+func NewCommand(h spec.Host, effect EffectKind, argv ...string) Step {
+	return command(h, argv...).does(effect)
+}
+
+// NewLoad returns a step that streams files into a directory.
+func NewLoad(h spec.Host, dir string, parts []Part) Step {
+	s := action(h, Load).does(WritesFiles)
+	s.Path, s.Parts = dir, parts
+	return s
+}
+
+// writeFile returns a step that writes a file which no running component reads.
+func writeFile(h spec.Host, path string, content []byte) Step {
+	s := action(h, Write).does(WritesFiles)
+	s.Path, s.Input = path, content
+	return s
+}
+
+// copyFile returns a step that copies a file from one host to another.
+func copyFile(from spec.Host, source string, to spec.Host, path string) Step {
+	s := action(to, Copy).does(WritesFiles)
+	s.SourceHost, s.Source, s.Path = from.Name, source, path
+	return s
+}
+
+// removeFile returns a step that removes a file which no running component reads.
+func removeFile(h spec.Host, path string) Step { return command(h, "rm", "-f", path).does(WritesFiles) }
+
+// removeDir is removeFile for a directory.
+func removeDir(h spec.Host, path string) Step { return command(h, "rm", "-rf", path).does(WritesFiles) }
+
+// watch returns a step that waits for some nodes, or checks them.
+func watch(h spec.Host, a Action, nodes []string) Step {
+	s := action(h, a).does(Reads)
+	s.Ready = nodes
+	return s
+}
+
+func (s Step) as(a Action) Step {
+	s.Action = a
+	return s
+}
+
+// with appends arguments to the command.
+func (s Step) with(args ...string) Step {
+	s.Command = slices.Concat(s.Command, args)
+	return s
+}
+
+func (s Step) reading(input []byte) Step {
+	s.Input = input
+	return s
+}
+
+func (s Step) muting(warningCode string) Step {
+	s.Mute = warningCode
+	return s
+}
+
+func (s Step) titled(title string) Step {
+	s.title = title
+	return s
+}
+
+// Title names a step in a few words, for people only.
+func (s Step) Title() string {
+	if s.title != "" {
+		return s.title
+	}
+	switch s.Action {
+	case Install:
+		return "install hactl"
+	case Write, Upload:
+		return "write " + s.Path
+	case Load:
+		return "copy software to " + s.Path
+	case Copy:
+		return "copy " + s.Path + " from " + s.SourceHost
+	case Await:
+		return "wait until the nodes are Ready"
+	case AwaitNodes:
+		return "wait until the nodes have registered"
+	case Try:
+		return "try ports, MTU and virtual address"
+	case Check:
+		return "check that pods work"
+	case AwaitKubelet:
+		return "wait for a new certificate"
+	case AwaitAPI:
+		return "wait for the control plane"
+	}
+	words := s.Command
+	firstFlag := slices.IndexFunc(words, func(w string) bool { return strings.HasPrefix(w, "-") })
+	if firstFlag > 0 {
+		words = words[:firstFlag]
+	}
+	return strings.TrimPrefix(strings.Join(words, " "), "hactl ")
+}
