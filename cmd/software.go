@@ -79,15 +79,16 @@ func newNodeChart(h *cli.Program) *cobra.Command {
 	var sources sourceFlags
 	var values string
 	c := &cobra.Command{
-		Use:   "chart NAME ARCHIVE",
+		Use:   "chart NAME [ARCHIVE]",
 		Short: "Install or upgrade a Helm chart from a control plane",
 		Long: cli.Text(`
 			Install or upgrade a release with hactl's own copy of helm, and wait until it is
 			ready. A failed upgrade is rolled back, and a revision that a killed run has left
-			pending is discarded. Nothing is ever uninstalled.
+			pending is discarded. The chart gets back the fields that it sets, whoever has
+			changed them. Nothing is ever uninstalled.
 		`),
 		Example: "  hactl node chart metrics-server metrics-server-3.13.0.tgz --namespace kube-system",
-		Args:    cli.Arguments(2, 2, "the name of the release and the chart's archive"),
+		Args:    cli.Arguments(1, 2, "the name of the release and the chart's archive"),
 		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {
 			from, err := sources.read(h)
 			if err == nil && values != "" {
@@ -96,13 +97,17 @@ func newNodeChart(h *cli.Program) *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			in.Name, in.Archive, in.Mirror, in.Checksums = args[0], cli.Absolute(args[1]), from.Mirror, from.Checksums
+			in.Name, in.Mirror, in.Checksums = args[0], from.Mirror, from.Checksums
+			if len(args) == 2 {
+				in.Archive = cli.Absolute(args[1])
+			}
 			return node.Chart(c.Context(), h.App, in, r.Event)
 		}),
 	}
 	cli.Required(c, &in.Namespace, "namespace")
 	cli.Describe(c.Flags(), cli.Vars{
 		"values": &values, "origin": &in.Origin, "timeout of node chart": &in.Limit,
+		"no-wait": &in.NoWait, "rollback-to": &in.RollbackTo,
 		"mirror": &sources.mirror, "checksum-file": &sources.checksumFile,
 	})
 	return c

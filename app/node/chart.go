@@ -29,6 +29,10 @@ type ChartInput struct {
 	Values          []byte
 	// Limit is how long the release may take to become ready.
 	Limit time.Duration
+	// NoWait ends as soon as the objects exist.
+	NoWait bool
+	// RollbackTo, unless it is zero, is the revision to go back to. Archive is then "".
+	RollbackTo int
 	// Mirror and Checksums are as for node prepare, and used for helm.
 	Mirror, Checksums string
 }
@@ -70,9 +74,13 @@ func Chart(ctx context.Context, a *app.App, in ChartInput, notify func(phases.Ev
 		Host: m.Host, API: kube.Patient(m.DialAPI(m.Host, server, app.AdminKubeconfigs), time.Minute), Server: server,
 		Helm: func(ctx context.Context) (string, error) { return tools.InstallHelm(ctx, "linux", helmDir) },
 		Name: in.Name, Namespace: in.Namespace, Archive: in.Archive, Values: in.Values, Limit: in.Limit, Now: m.Now,
-		ID: chart.ID(cmp.Or(in.Origin, chart.Digest(archive)), in.Values),
+		ID: chart.ID(cmp.Or(in.Origin, chart.Digest(archive)), in.Values), NoWait: in.NoWait, RollbackTo: in.RollbackTo,
 	}
-	if err := phases.Run(ctx, chart.Phases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+	list := chart.Phases()
+	if in.RollbackTo != 0 {
+		list = chart.RollbackPhases()
+	}
+	if err := phases.Run(ctx, list, t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	return &ChartResult{Name: in.Name, Namespace: in.Namespace, Revision: t.Release.Revision}, nil
@@ -83,6 +91,14 @@ func (in ChartInput) check(ctx context.Context, a *app.App) ([]byte, error) {
 	if !chart.IsReleaseName(in.Name) || len(validation.IsDNS1123Label(in.Namespace)) > 0 {
 		return nil, phases.CodeUsage.Fault(fmt.Sprintf("%.80q in %.80q cannot be a release", in.Name, in.Namespace), nil,
 			"use lower-case letters, digits and -, at most 53 for the name")
+	}
+	switch {
+	case in.RollbackTo != 0 && (in.Archive != "" || in.Origin != "" || len(in.Values) > 0):
+		return nil, phases.CodeUsage.Fault("a rollback takes the chart and the values from its revision", nil, "leave out the archive, --origin and --values")
+	case in.RollbackTo != 0:
+		return nil, nil
+	case in.Archive == "":
+		return nil, phases.CodeUsage.Fault("the chart's archive is missing", nil, "name it after the release, or add --rollback-to")
 	}
 	archive, err := a.Host.ReadHead(ctx, in.Archive, chart.MaxArchive+1)
 	if err == nil && (len(archive) > chart.MaxArchive || len(in.Values) > chart.MaxValues) {

@@ -50,23 +50,21 @@ type Task struct {
 	ID      string
 	// Limit is how long the release may take to become ready.
 	Limit time.Duration
-	Now   func() time.Time
+	// NoWait ends as soon as the objects exist, for charts whose hooks their pods wait for.
+	NoWait bool
+	// RollbackTo is the revision that RollbackPhases go back to.
+	RollbackTo int
+	Now        func() time.Time
 
 	// Release is the state that the phases have seen last.
 	Release Release
-	latest  corev1.Secret
+	// revisions are the Secrets of the release, by their numbers.
+	revisions map[int]corev1.Secret
 }
 
-// Phases is node chart.
+// Phases returns the phases of node chart.
 func Phases() []phases.Phase[Task] {
-	return []phases.Phase[Task]{{
-		Name: "repair", Title: "discard a revision that was left pending",
-		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
-			err := t.read(ctx)
-			return phases.DoneIf(!t.Release.Pending(), err)
-		},
-		Apply: repair,
-	}, {
+	return []phases.Phase[Task]{repairPhase(), {
 		Name: "release", Title: "install or upgrade the release, and wait for it",
 		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
 			err := t.read(ctx)
@@ -76,16 +74,26 @@ func Phases() []phases.Phase[Task] {
 	}}
 }
 
+func repairPhase() phases.Phase[Task] {
+	return phases.Phase[Task]{
+		Name: "repair", Title: "discard a revision that was left pending",
+		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
+			err := t.read(ctx)
+			return phases.DoneIf(!t.Release.Pending(), err)
+		},
+		Apply: repair,
+	}
+}
+
 func (t *Task) read(ctx context.Context) error {
 	var secrets corev1.SecretList
-	if err := t.API.List(ctx, &secrets, t.Namespace, Selector+",name="+t.Name); err != nil {
+	if err := t.API.List(ctx, &secrets, t.Namespace, "owner=helm,name="+t.Name); err != nil {
 		return fmt.Errorf("read the release %s: %w", t.Name, err)
 	}
-	t.Release = Release{}
+	t.Release, t.revisions = Release{}, map[int]corev1.Secret{}
 	for _, s := range secrets.Items {
-		if t.Release = t.Release.With(s.Labels); s.Labels["version"] == strconv.Itoa(t.Release.Revision) {
-			t.latest = s
-		}
+		number, _ := strconv.Atoi(s.Labels["version"]) // as in With
+		t.Release, t.revisions[number] = t.Release.With(s.Labels), s
 	}
 	return nil
 }
@@ -99,54 +107,79 @@ func repair(ctx context.Context, t *Task) error {
 	if err := t.read(ctx); err != nil || !t.Release.Pending() {
 		return err
 	}
-	r := t.Release
+	r, latest := t.Release, t.revisions[t.Release.Revision]
 	own := r.Own || r.Status == "pending-rollback" && r.ID != ""
-	if !own && t.Now().Sub(t.latest.CreationTimestamp.Time) < abandoned {
+	if !own && t.Now().Sub(latest.CreationTimestamp.Time) < abandoned {
 		return phases.CodeUnsafe.Fault("another tool is changing the release "+t.Name, errors.New("its status is "+phases.Foreign(r.Status)),
 			"wait for it; if that tool is to keep the release, set handOver: true",
-			"if it was killed: kubectl delete secret --namespace "+t.Namespace+" "+t.latest.Name)
+			"if it was killed: kubectl delete secret --namespace "+t.Namespace+" "+latest.Name)
 	}
-	if err := t.API.Delete(ctx, &t.latest); err != nil && !apierrors.IsNotFound(err) {
+	if err := t.API.Delete(ctx, &latest); err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("delete the pending revision %d: %w", r.Revision, err)
 	}
 	return nil
 }
 
-func upgrade(ctx context.Context, t *Task) (err error) {
+func upgrade(ctx context.Context, t *Task) error {
+	return t.withHelm(ctx, func(helm string) error {
+		waits, err := t.decideWait(ctx, helm)
+		if err != nil {
+			return err
+		}
+		argv, err := t.command(ctx, helm, "upgrade", workDir)
+		if err != nil {
+			return err
+		}
+		before := t.Release
+		labels := fmt.Sprintf("%s=%s,%s=%d", IDLabel, t.ID, RevisionLabel, before.Revision+1)
+		phases.Report(ctx, "helm upgrade --install "+t.Name)
+		err = t.run(ctx, slices.Concat(argv, waits, []string{"--install", "--create-namespace", "--reset-values", "--labels", labels}))
+		if _, failed := errors.AsType[*helmError](err); failed {
+			return t.undoUpgrade(ctx, helm, before, err)
+		}
+		return err
+	})
+}
+
+// withHelm calls do with the path of the program, and then removes helm's files.
+func (t *Task) withHelm(ctx context.Context, do func(helm string) error) error {
 	helm, err := t.Helm(ctx)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, t.Host.RemoveAll(context.WithoutCancel(ctx), workDir)) }()
-	argv, err := t.command(ctx, helm, "upgrade", workDir)
-	if err != nil {
-		return err
-	}
-	argv = append(append([]string{"flock", "--no-fork", lockFile}, argv...),
-		"--install", "--create-namespace", "--reset-values", "--wait", "--wait-for-jobs", "--timeout", t.Limit.String(),
-		"--labels", fmt.Sprintf("%s=%s,%s=%d", IDLabel, t.ID, RevisionLabel, t.Release.Revision+1),
+	err = do(helm)
+	return errors.Join(err, t.Host.RemoveAll(context.WithoutCancel(ctx), workDir))
+}
+
+// helmError is helm's message, without the values.
+type helmError struct{ message string }
+
+func (e *helmError) Error() string { return e.message }
+
+// run runs a command of helm that changes the release. The release gets back each field that it
+// sets, whoever has changed that since. Helm accepts --force-conflicts for a release of helm 3 only
+// beside --server-side (helm v4.2.0, pkg/kube/client.go).
+func (t *Task) run(ctx context.Context, argv []string) error {
+	_, err := t.Host.Exec(ctx, slices.Concat([]string{"flock", "--no-fork", lockFile}, argv, []string{
+		"--server-side=true", "--force-conflicts", "--timeout", t.Limit.String(),
 		"--kubeconfig", nodefiles.Conf("admin.conf"), "--kube-apiserver", t.Server,
-	)
-	if t.Release.Works { // for a first installation, that would uninstall
-		argv = append(argv, "--rollback-on-failure")
-	}
-	phases.Report(ctx, "helm upgrade --install "+t.Name)
-	_, err = t.Host.Exec(ctx, argv...)
+	})...)
 	if exit, failed := errors.AsType[*host.ExitError](err); failed {
-		return phases.CodeFailed.Fault("helm cannot deploy the release "+t.Name, errors.New(t.message(exit.Stderr)),
-			"correct its values or its version; if it only needs more time, raise its timeout",
-			"see why pods do not start: kubectl events --types Warning --namespace "+t.Namespace)
+		return &helmError{t.message(exit.Stderr)}
 	}
 	return err
 }
 
-// command writes the values to a directory, and returns a command line of helm that reads no
-// settings of the user's.
+// isolated returns the start of a command line of helm that reads no settings of the user's.
+func isolated(helm, dir string) []string {
+	return []string{"env", "HELM_DRIVER=secret", "HELM_CACHE_HOME=" + dir, "HELM_CONFIG_HOME=" + dir, "HELM_DATA_HOME=" + dir, helm}
+}
+
+// command writes the values to a directory, and returns a command line of helm for the chart.
 func (t *Task) command(ctx context.Context, helm, verb, dir string) ([]string, error) {
-	return []string{
-		"env", "HELM_DRIVER=secret", "HELM_CACHE_HOME=" + dir, "HELM_CONFIG_HOME=" + dir, "HELM_DATA_HOME=" + dir,
-		helm, verb, t.Name, t.Archive, "--namespace", t.Namespace, "--values", dir + "/values",
-	}, t.Host.WriteFile(ctx, dir+"/values", t.Values, 0o600)
+	argv := append(isolated(helm, dir), verb, t.Name, t.Archive, "--namespace", t.Namespace, "--values", dir+"/values")
+	// Helm ignores a last line without an end if its length is a multiple of 4096 (helm/helm#32506).
+	return argv, t.Host.WriteFile(ctx, dir+"/values", slices.Concat(t.Values, []byte("\n")), 0o600)
 }
 
 // Render returns the release's manifest for a version of Kubernetes. It needs no cluster. It leaves
@@ -155,6 +188,10 @@ func (t *Task) Render(ctx context.Context, helm, dir, version string, archive []
 	if err := t.Host.WriteFile(ctx, t.Archive, archive, 0o600); err != nil {
 		return nil, err
 	}
+	return t.template(ctx, helm, dir, version)
+}
+
+func (t *Task) template(ctx context.Context, helm, dir, version string) ([]byte, error) {
 	argv, err := t.command(ctx, helm, "template", dir)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package chart
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strings"
@@ -62,5 +63,23 @@ func TestValuesStayOutOfArguments(t *testing.T) {
 	}
 	if info, err := task.Host.Stat(t.Context(), argv[slices.Index(argv, "--values")+1]); err != nil || info.Mode.Perm() != 0o600 {
 		t.Errorf("the file of the values: %v, %v", info.Mode, err)
+	}
+}
+
+func TestValuesEndWithNewline(t *testing.T) {
+	task := Task{Host: hosttest.NewMemory(), Values: bytes.Repeat([]byte("a"), 4096)}
+	_, err := task.command(t.Context(), "helm", "upgrade", workDir)
+	written, unread := task.Host.ReadFile(t.Context(), workDir+"/values")
+	if err != nil || unread != nil || !bytes.HasSuffix(written, []byte("a\n")) {
+		t.Errorf("%d bytes: %v, %v", len(written), err, unread)
+	}
+}
+
+func TestCompareValues(t *testing.T) {
+	dropped, changed := CompareValues(
+		[]byte(`{"a": {"b": 1, "c": [{"x": 1, "y": 2}], "d": "x"}, "e": null, "f": {}, "g": "<"}`),
+		[]byte(`{"a":{"b":2,"c":[{"y":2,"x":1}]},"g":"\u003c","h":1}`))
+	if got, want := fmt.Sprint(dropped, changed), "[a.d e] [a.b]"; got != want {
+		t.Errorf("got %s, want %s", got, want)
 	}
 }

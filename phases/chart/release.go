@@ -62,13 +62,21 @@ type Release struct {
 	Own bool
 	// Works says that some revision is deployed.
 	Works bool
+	// InEffect is the number of the last revision that is deployed, and InEffectOwn says that hactl
+	// has made it.
+	InEffect    int
+	InEffectOwn bool
 }
 
 // With returns the state with one more revision, which has these labels.
 func (r Release) With(labels map[string]string) Release {
-	r.Works = r.Works || labels["status"] == Deployed
-	if number, _ := strconv.Atoi(labels["version"]); number > r.Revision {
-		r.Revision, r.Status, r.ID, r.Own = number, labels["status"], labels[IDLabel], labels[RevisionLabel] == labels["version"]
+	number, _ := strconv.Atoi(labels["version"]) // a Secret without one is no revision
+	own := labels[RevisionLabel] == labels["version"]
+	if labels["status"] == Deployed && number > r.InEffect {
+		r.Works, r.InEffect, r.InEffectOwn = true, number, own
+	}
+	if number > r.Revision {
+		r.Revision, r.Status, r.ID, r.Own = number, labels["status"], labels[IDLabel], own
 	}
 	return r
 }
@@ -81,14 +89,23 @@ func (r Release) Pending() bool { return strings.HasPrefix(r.Status, "pending-")
 
 // CheckArchive returns an error unless the data is a packaged chart, of that version if it is set.
 func CheckArchive(archive []byte, version string) error {
+	has, err := VersionOf(archive)
+	if err == nil && version != "" && !SameVersion(has, version) {
+		return fmt.Errorf("it has the version %.80q, not %s", has, version)
+	}
+	return err
+}
+
+// VersionOf returns the version of a packaged chart.
+func VersionOf(archive []byte) (string, error) {
 	plain, err := gzip.NewReader(bytes.NewReader(archive))
 	if err != nil {
-		return errors.New("it is not a compressed archive")
+		return "", errors.New("it is not a compressed archive")
 	}
 	for entries := tar.NewReader(io.LimitReader(plain, maxUnpacked)); ; {
 		entry, err := entries.Next()
 		if err != nil {
-			return fmt.Errorf("it has no Chart.yaml within %d MiB", maxUnpacked>>20)
+			return "", fmt.Errorf("it has no Chart.yaml within %d MiB", maxUnpacked>>20)
 		}
 		if found, _ := path.Match("*/Chart.yaml", entry.Name); !found {
 			continue
@@ -96,12 +113,9 @@ func CheckArchive(archive []byte, version string) error {
 		var metadata struct{ Name, Version string }
 		text, err := io.ReadAll(io.LimitReader(entries, MaxValues))
 		if err != nil || yaml.Unmarshal(text, &metadata) != nil || metadata.Name == "" {
-			return errors.New("its Chart.yaml is damaged")
+			return "", errors.New("its Chart.yaml is damaged")
 		}
-		if version != "" && !SameVersion(metadata.Version, version) {
-			return fmt.Errorf("it has the version %.80q, not %s", metadata.Version, version)
-		}
-		return nil
+		return metadata.Version, nil
 	}
 }
 
