@@ -39,7 +39,7 @@ func newCheck(h *cli.Program) *cobra.Command {
 		}),
 	}
 	registerCheck(c, &in)
-	c.AddCommand(newCheckStart(h), newCheckProbe(h), newCheckFinish(h))
+	c.AddCommand(newCheckStart(h), newCheckProbe(h), newCheckFinish(h), newCheckPodNetwork(h))
 	return c
 }
 
@@ -107,6 +107,26 @@ func newCheckFinish(h *cli.Program) *cobra.Command {
 	}
 	cli.NodeKubeconfig(c, &in.Kubeconfig)
 	cli.Describe(c.Flags(), cli.Vars{"namespace of check": &in.Namespace})
+	return c
+}
+
+func newCheckPodNetwork(h *cli.Program) *cobra.Command {
+	var in check.Input
+	c := &cobra.Command{
+		Use:   "pod-network",
+		Short: "Wait for the pods of the pod network (run by hactl cluster)",
+		Long: cli.Text(`
+			Wait until each DaemonSet that writes a CNI configuration runs its latest pods on
+			all nodes that are up. An operator gets 25 s to begin a rollout.
+		`),
+		Example: "  hactl check pod-network --timeout 10m",
+		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
+			in.Kubeconfig = cli.Absolute(in.Kubeconfig)
+			return cli.Single{"podNetwork": "rolled out"}, check.AwaitPodNetwork(c.Context(), h.App, in, r.Event)
+		}),
+	}
+	cli.NodeKubeconfig(c, &in.Kubeconfig)
+	cli.Describe(c.Flags(), cli.Vars{"timeout of check pod-network": &in.Limit})
 	return c
 }
 

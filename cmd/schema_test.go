@@ -57,6 +57,7 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"certs-verify", schematest.Result(certs.Verify), "certs verify"},
 		{"check", schematest.Result(check.Check), "check, cluster check"},
 		{"check-finish", single("removed"), "check finish"},
+		{"check-pod-network", single("podNetwork"), "check pod-network"},
 		{"check-probe", schematest.Result(check.Probe), "check probe"},
 		{"check-start", schematest.Result(check.Start), "check start"},
 		{"cluster-import", schematest.Result(cluster.Import), "cluster import, cluster new"},

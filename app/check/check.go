@@ -187,6 +187,12 @@ func Finish(ctx context.Context, a *app.App, in Input, id string, notify func(ph
 	return err
 }
 
+// AwaitPodNetwork waits until the DaemonSets of the pod network are rolled out.
+func AwaitPodNetwork(ctx context.Context, a *app.App, in Input, notify func(phases.Event)) error {
+	_, err := in.alone(ctx, a, check.RolloutPhase(), notify, in.connect)
+	return err
+}
+
 func (in Input) alone(ctx context.Context, a *app.App, p phases.Phase[check.Task], notify func(phases.Event),
 	complete func(context.Context, *app.Machine, *check.Task) error,
 ) (*check.Task, error) {

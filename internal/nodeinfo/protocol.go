@@ -37,6 +37,9 @@ func (e *ReasonError) Error() string { return e.Err.Error() }
 // Unwrap returns the error itself.
 func (e *ReasonError) Unwrap() error { return e.Err }
 
+// UninitializedTaint is on a Node with an external cloud provider until that has initialized it.
+const UninitializedTaint = "node.cloudprovider.kubernetes.io/uninitialized"
+
 // HeartbeatLimit is how long node hold keeps its lock without input.
 const HeartbeatLimit = 30 * time.Second
 

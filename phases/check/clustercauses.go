@@ -22,7 +22,8 @@ import (
 
 // clusterCauses returns what the API shows that can break paths. What cannot be read is left out.
 func (s *starter) clusterCauses(ctx context.Context) []Cause {
-	return slices.Concat(s.agentCauses(ctx), s.dnsCauses(ctx), s.policyCauses(ctx), s.cluster.nodeCauses(), s.proxyCauses(ctx))
+	return slices.Concat(s.agentCauses(ctx), s.dnsCauses(ctx), s.policyCauses(ctx), s.vendorPolicyCauses(ctx),
+		s.cluster.nodeCauses(), s.proxyCauses(ctx))
 }
 
 func (s *starter) agentCauses(ctx context.Context) (causes []Cause) {
@@ -102,6 +103,8 @@ func (s *starter) lastLogLine(ctx context.Context, p corev1.Pod) string {
 	return phases.Foreign(string(line))
 }
 
+const allowDNS = "let it allow port 53 from all pods, and DNS's own connections to the API"
+
 // policyCauses also notes the policies that apply to the test pods, and to ordinary ones.
 func (s *starter) policyCauses(ctx context.Context) (causes []Cause) {
 	selecting := func(namespace string, pod labels.Set) string {
@@ -128,7 +131,7 @@ func (s *starter) policyCauses(ctx context.Context) (causes []Cause) {
 	if names := selecting(metav1.NamespaceSystem, labels.Set{"k8s-app": dnsName}); names != "" {
 		causes = append(causes, Cause{
 			Breaks: []Kind{DNS, NodeToService}, What: "NetworkPolicy " + names + " applies to cluster DNS",
-			Fix: "let it allow port 53 from all pods, and DNS's own connections to the API",
+			Fix: allowDNS,
 		})
 	}
 	return causes

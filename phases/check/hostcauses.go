@@ -85,9 +85,9 @@ func (p *prober) mtuProblem(ctx context.Context) (what, fix string) {
 		return "", ""
 	}
 	const vxlanHeaders = 50
-	needs := map[string]int{"cni0": pod.Interface.MTU, "flannel.1": pod.Interface.MTU}
+	needs := map[string]int{"cni0": pod.PacketSize(), "flannel.1": pod.PacketSize()}
 	if underlay := p.underlay(); underlay != "" {
-		needs[underlay] = pod.Interface.MTU
+		needs[underlay] = pod.PacketSize()
 		if nodefiles.Any(ctx, p.Host, "/sys/class/net/flannel.1", "/sys/class/net/vxlan.calico") {
 			needs[underlay] += vxlanHeaders
 		}

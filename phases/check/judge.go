@@ -98,8 +98,8 @@ func (s *Setup) complete(paths []Path) []Path {
 	for i, p := range paths {
 		switch {
 		case p.State != Broken:
-		case s.Isolated != "" && p.Kind != NodeToService && slices.Contains(podTraffic(), p.Kind):
-			paths[i] = p.with(Prevented, "NetworkPolicy "+s.Isolated+" applies to the test pods")
+		case s.isolation() != "" && p.Kind != NodeToService && slices.Contains(podTraffic(), p.Kind):
+			paths[i] = p.with(Prevented, s.isolation()+" applies to the test pods")
 		case p.Kind == FullSize && p.Detail == errFiltered.Error():
 			paths[i].State = Unchecked
 		}
@@ -109,7 +109,7 @@ func (s *Setup) complete(paths []Path) []Path {
 		running[pod.Node] = true
 	}
 	for _, node := range s.Nodes {
-		why := "hactl did not run there; to try it, use hactl cluster check, or hactl check on that node"
+		why := "hactl did not run there; to try it, run hactl check on that node, or hactl cluster check with a file that lists it"
 		if !running[node] {
 			why = "no test pod runs there"
 		}

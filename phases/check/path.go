@@ -120,6 +120,8 @@ type Setup struct {
 	NoDNS string `json:"noDNS,omitempty"`
 	// Isolated names the NetworkPolicies that apply to the test pods.
 	Isolated string `json:"isolated,omitempty"`
+	// VendorPolicies names, with their kinds, the policies of Calico and Cilium that do.
+	VendorPolicies string `json:"vendorPolicies,omitempty"`
 	// Notes are what users should know, though nothing is broken.
 	Notes []string `json:"notes,omitempty"`
 	Observation

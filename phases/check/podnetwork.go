@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"errors"
+	"fmt"
 	"path"
 	"slices"
 	"strings"
@@ -11,13 +12,15 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/cnifiles"
 )
 
 const (
-	cniDir    = "/etc/cni/net.d"
+	cniDir    = cnifiles.Dir
 	proxyName = "kube-proxy"
 	// bindLimit is how long the controllers may take to give a new node its DaemonSets' pods.
 	bindLimit = 10 * time.Second
@@ -41,6 +44,20 @@ func hasCNIConfig(ctx context.Context, files host.Files) bool {
 		return slices.Contains([]string{".conf", ".conflist", ".json"}, path.Ext(name)) &&
 			!strings.Contains(name, "podman") && !strings.Contains(name, "loopback")
 	})
+}
+
+// cniCauses names the configuration that hides the others, as one of an earlier cluster does.
+// Networks that chain others, such as Multus, have several on purpose.
+func (p *prober) cniCauses(ctx context.Context) []Cause {
+	names := cnifiles.List(ctx, p.Host)
+	if len(names) < 2 {
+		return nil
+	}
+	return []Cause{{
+		Node: p.Node, Breaks: append(podTraffic(), PodStart), Vague: p.pod != nil,
+		What: phases.Foreign(fmt.Sprintf("its runtime uses %s/%s, which comes before %s", cniDir, names[0], strings.Join(names[1:], ", "))),
+		Fix:  "if that file is left from another pod network, remove it, and reboot",
+	}}
 }
 
 // PodNetwork returns the name of the pod network that a node has or is about to get: that of its

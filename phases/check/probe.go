@@ -42,7 +42,7 @@ func probe(ctx context.Context, t *Task) error {
 		}
 	}
 	var causes sync.WaitGroup
-	causes.Go(func() { t.Seen.Causes = p.hostCauses(ctx) })
+	causes.Go(func() { t.Seen.Causes = append(p.hostCauses(ctx), p.cniCauses(ctx)...) })
 	paths := tryAll(ctx, t.patience(), attempts)
 	causes.Wait()
 	t.Seen.Paths = slices.Concat(t.Seen.Paths, paths, p.rejectedFromHost(ctx))
@@ -107,8 +107,8 @@ func about(address netip.Addr, err error) error {
 	return err
 }
 
-// fullSize sends an echo request as large as the pod's MTU. Its loss says nothing about the size
-// unless a small one passes.
+// fullSize sends an echo request as large as the MTU of the pod's route: a larger one would leave in
+// fragments, which Cilium drops. Its loss says nothing about the size unless a small one passes.
 func (p *prober) fullSize(to netip.Addr) func(context.Context) error {
 	const enough = 3 // tries in which only TCP passes
 	filtered := 0
@@ -121,13 +121,13 @@ func (p *prober) fullSize(to netip.Addr) func(context.Context) error {
 		var controls sync.WaitGroup
 		controls.Go(func() { small = p.pod.Ping(ctx, to, 0) })
 		controls.Go(func() { tcp = p.pod.Knock(ctx, to) })
-		err = p.pod.Ping(ctx, to, route.Interface.MTU)
+		err = p.pod.Ping(ctx, to, route.PacketSize())
 		controls.Wait()
 		switch {
 		case err == nil:
 			return nil
 		case small == nil:
-			return fmt.Errorf("small packets reach %s, but not those of %d bytes, the pod's MTU", to, route.Interface.MTU)
+			return fmt.Errorf("small packets reach %s, but not those of %d bytes, the pod's MTU", to, route.PacketSize())
 		case tcp == nil:
 			if filtered++; filtered == enough {
 				return &notTried{Unchecked, errFiltered.Error()}

@@ -31,7 +31,8 @@ var vocabulary = []words{
 	{Endpoint, "nodes reach the endpoint", "the control-plane endpoint cannot be reached from FROM",
 		"on that node, see the firewall and the name of the endpoint, and ask the load balancer: hactl lb check"},
 	{PodToPod, "pods reach pods on other nodes", "pods on FROM do not reach pods on TO",
-		"let the pod network's traffic pass every firewall between the nodes: 8472/udp for flannel and Cilium, 179/tcp and IP-in-IP or 4789/udp for Calico"},
+		"let the pod network's traffic pass every firewall between the nodes: 8472/udp for flannel and Cilium; " +
+			"for Calico 5473/tcp, and 4789/udp or 179/tcp with IP-in-IP"},
 	{FullSize, "full-size packets pass", "full-size packets are lost between pods on FROM and pods on TO",
 		"lower the MTU of the nodes' interfaces to that of the network between them, then restart the pod network's pods and the others"},
 	{Service, "pods reach a new Service", "pods on FROM do not reach a new Service",

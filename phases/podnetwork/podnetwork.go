@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"path"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/hactl/hactl/config"
@@ -17,6 +16,7 @@ import (
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/cnifiles"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/runtimeconf"
 )
@@ -114,11 +114,8 @@ func (t *Task) checkCluster() error {
 
 // checkAlone refuses a node that has another pod network.
 func (t *Task) checkAlone(ctx context.Context) error {
-	dir, _ := t.Host.Stat(ctx, path.Dir(ConfigFile)) // a bare machine does not have it
-	for _, name := range dir.Names {
-		// Podman's bridge and a loopback network are not pod networks, and sort after ours.
-		harmless := name == path.Base(ConfigFile) || name == "87-podman-bridge.conflist" || name == "99-loopback.conf"
-		if !harmless && slices.Contains([]string{".conf", ".conflist", ".json"}, path.Ext(name)) {
+	for _, name := range cnifiles.List(ctx, t.Host) {
+		if name != path.Base(ConfigFile) {
 			return phases.CodeUnsafe.Fault("this node has another pod network", fmt.Errorf("%s has %q", path.Dir(ConfigFile), name),
 				"to keep it, leave --pod-network out", "if it is left from a previous cluster, remove that file")
 		}

@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -44,7 +45,8 @@ func (t *Task) pending(ctx context.Context) string {
 	if !kube.NodeReady(*node) {
 		return "the node is not ready"
 	}
-	if t.Config.Cluster.DNS.Disabled || slices.ContainsFunc(t.Config.Node.Taints, repelsCoreDNS) {
+	if t.Config.Cluster.DNS.Disabled || slices.ContainsFunc(t.Config.Node.Taints, repelsCoreDNS) ||
+		slices.ContainsFunc(node.Spec.Taints, awaitsCloudProvider) {
 		return ""
 	}
 	if why := t.unready(ctx, "kube-dns", ""); why != "" {
@@ -52,6 +54,10 @@ func (t *Task) pending(ctx context.Context) string {
 	}
 	return ""
 }
+
+// awaitsCloudProvider recognizes the taint that keeps CoreDNS waiting for a cloud provider, whose
+// chart can only come after this phase.
+func awaitsCloudProvider(taint corev1.Taint) bool { return taint.Key == nodeinfo.UninitializedTaint }
 
 // repelsCoreDNS reports whether a taint keeps CoreDNS waiting for another node.
 func repelsCoreDNS(taint corev1.Taint) bool {

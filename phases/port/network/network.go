@@ -3,6 +3,7 @@
 package network
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,12 @@ type Route struct {
 	Source netip.Addr
 	// Interface is the one that has Source.
 	Interface net.Interface
+	// MTU is that of the route, which may be lower than that of Interface; zero if it is not known.
+	MTU int
 }
+
+// PacketSize returns the size of the largest packet that takes the route in one piece.
+func (r Route) PacketSize() int { return cmp.Or(r.MTU, r.Interface.MTU) }
 
 // Route asks the kernel, and sends nothing.
 func (n Namespace) Route(to netip.Addr) (r Route, err error) {
@@ -53,6 +59,7 @@ func (n Namespace) Route(to netip.Addr) (r Route, err error) {
 			return err
 		}
 		r.Source = local.Addr().Unmap()
+		r.MTU = routeMTU(conn, to)
 		r.Interface, err = interfaceWith(r.Source)
 		return err
 	})

@@ -38,6 +38,23 @@ func (n Namespace) enter(do func() error) error {
 	return <-done
 }
 
+// routeMTU returns the MTU of a connected socket's route, or zero (ip(7), ipv6(7)).
+func routeMTU(conn *net.UDPConn, to netip.Addr) (mtu int) {
+	level, option := unix.IPPROTO_IPV6, unix.IPV6_MTU
+	if to.Unmap().Is4() {
+		level, option = unix.IPPROTO_IP, unix.IP_MTU
+	}
+	socket, err := conn.SyscallConn()
+	if err != nil {
+		return 0
+	}
+	_ = socket.Control(func(fd uintptr) { mtu, err = unix.GetsockoptInt(int(fd), level, option) }) // a closed one leaves zero
+	if err != nil {
+		return 0
+	}
+	return mtu
+}
+
 // Neighbor returns the hardware address of another machine that has an IPv4 address on the link
 // of an interface, or ErrNoAnswer. No IP firewall keeps that machine from answering. The request
 // is a probe, which changes no machine's cache (RFC 5227, section 2.1.1).

@@ -16,6 +16,8 @@ func (n Namespace) enter(do func() error) error {
 	return do()
 }
 
+func routeMTU(*net.UDPConn, netip.Addr) int { return 0 }
+
 // Neighbor needs Linux.
 func (Namespace) Neighbor(context.Context, net.Interface, netip.Addr) (net.HardwareAddr, error) {
 	return nil, errors.ErrUnsupported
