@@ -13,13 +13,14 @@ import (
 // sourceFlags say where the software of a machine comes from.
 type sourceFlags struct {
 	mirror, registryMirror, checksumFile string
-	software                             []string
+	software, ports                      []string
 	openFirewall                         bool
 	prepare                              bool // of init and join
 }
 
 func (f *sourceFlags) register(s *pflag.FlagSet) {
 	cli.Describe(s, cli.Vars{"mirror": &f.mirror, "registry-mirror": &f.registryMirror, "checksum-file": &f.checksumFile, "open-firewall": &f.openFirewall, "software": &f.software})
+	cli.Describe(s, cli.Vars{"open-port": &f.ports})
 }
 
 // registerOptional also adds --prepare.
@@ -30,6 +31,7 @@ func (f *sourceFlags) registerOptional(s *pflag.FlagSet) {
 
 func (f *sourceFlags) read(h *cli.Program) (bootstrap.Sources, error) {
 	sources := bootstrap.Sources{Mirror: f.mirror, RegistryMirror: f.registryMirror, OpenFirewall: f.openFirewall, Software: strings.Join(f.software, ",")}
+	sources.Ports = strings.Join(f.ports, ",")
 	if !strings.Contains(f.mirror, "://") {
 		sources.Mirror = cli.Absolute(f.mirror)
 	}
@@ -53,7 +55,7 @@ func (f *sourceFlags) readOptional(flags *pflag.FlagSet, h *cli.Program) (*boots
 		sources, err := f.read(h)
 		return &sources, err
 	}
-	for _, name := range []string{"mirror", "registry-mirror", "checksum-file", "open-firewall", "software"} {
+	for _, name := range []string{"mirror", "registry-mirror", "checksum-file", "open-firewall", "open-port", "software"} {
 		if flags.Changed(name) && flags.Lookup(name).Annotations[cli.SettingSource] == nil {
 			return nil, cli.Usage("--"+name+" has no effect without --prepare", "add --prepare, or leave it out")
 		}

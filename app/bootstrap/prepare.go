@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/phases/datastore"
 	"github.com/hactl/hactl/phases/port/download"
 	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/phases/shared/firewall"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/unfinished"
 )
@@ -29,6 +30,8 @@ type Sources struct {
 	Checksums string
 	// OpenFirewall also opens the ports of the machine's role in firewalld or ufw.
 	OpenFirewall bool
+	// Ports are further ones for OpenFirewall, such as "4789/udp", separated by commas.
+	Ports string
 	// Software has other versions than the defaults: NAME=VERSION, separated by commas.
 	Software string
 }
@@ -57,6 +60,9 @@ func newPreparation(m *app.Machine, from *Sources, environ []string) (*preparati
 		return nil, phases.CodeUsage.Fault("--software takes versions of containerd, runc and cni-plugins", err,
 			"for example: --software containerd=v2.4.3,runc=v1.5.2")
 	}
+	if err := from.checkPorts(); err != nil {
+		return nil, err
+	}
 	if from.Mirror != "" {
 		m.Release = func(ctx context.Context, label string) (string, error) {
 			version, err := source.Text(ctx, "dl.k8s.io/release/"+label+".txt", labelLimit)
@@ -66,7 +72,23 @@ func newPreparation(m *app.Machine, from *Sources, environ []string) (*preparati
 	return &preparation{machine: m, task: prepare.Task{
 		Host: m.Host, Arch: runtime.GOARCH, Programs: m.Programs, Environ: environ, DryRun: m.Files != nil,
 		Versions: versions, Source: source, Checksums: from.Checksums, RegistryMirror: from.RegistryMirror, OpenFirewall: from.OpenFirewall,
+		Ports: from.Ports,
 	}}, prepare.CheckRegistryMirror(from.RegistryMirror)
+}
+
+func (s *Sources) checkPorts() error {
+	if s.Ports == "" {
+		return nil
+	}
+	if !s.OpenFirewall {
+		return phases.CodeUsage.Fault("--open-port has no effect without --open-firewall", nil, "add --open-firewall, or leave it out")
+	}
+	for port := range strings.SplitSeq(s.Ports, ",") {
+		if _, err := firewall.ParsePort(port); err != nil {
+			return phases.CodeUsage.Fault("--open-port is not valid", err, "for example: --open-port 4789/udp,5473/tcp")
+		}
+	}
+	return nil
 }
 
 // configure completes the task, once the configuration is complete and the runtime is open.

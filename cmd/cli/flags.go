@@ -288,7 +288,7 @@ var withConfig = []string{
 	"allow-dir", "config", "ignore-preflight-errors", "dry-run", "kubeconfig", "node-name", "kubeconfig-dir", "upload-certs",
 	"print-manifest", "output", "print-join-command", "skip-phases", "skip-token-print", "skip-certificate-key-print", "certificate-key-file",
 	"shared-secret-file", "shared-secret-ttl", "allow-weak-shared-secret",
-	"prepare", "mirror", "registry-mirror", "checksum-file", "pod-network", "open-firewall", "skip-check", "software", "flannel-version",
+	"prepare", "mirror", "registry-mirror", "checksum-file", "pod-network", "open-firewall", "open-port", "skip-check", "software", "flannel-version",
 	"allow-missing-template-keys", "show-managed-fields", "rootfs", "v", "vmodule",
 }
 

@@ -19,9 +19,21 @@ const (
 	sandboxConfig      = "/etc/containerd/conf.d/10-hactl-sandbox.toml"
 	mirrorConfig       = "/etc/containerd/certs.d/_default/hosts.toml"
 	proxyConfig        = "/etc/containerd/proxy.env"
-	mirrorTable        = "[host.%q]\n  capabilities = ['pull', 'resolve']\n"
 	crictlConfig       = "/etc/crictl.yaml"
 )
+
+// wholePath keeps containerd from appending /v2 to the URL of a mirror (containerd v2.4.2, docs/hosts.md).
+const wholePath = "  override_path = true\n"
+
+// mirrorTable returns the entry of a mirror in hosts.toml. A URL such as that of a project in Harbor,
+// https://HOST/v2/PROJECT, is the whole path of the API.
+func mirrorTable(mirror string) string {
+	table := fmt.Sprintf("[host.%q]\n  capabilities = ['pull', 'resolve']\n", mirror)
+	if u, err := url.Parse(mirror); err == nil && strings.Contains(strings.TrimSuffix(u.Path, "/"), "/v2/") {
+		table += wholePath
+	}
+	return table
+}
 
 // CheckRegistryMirror returns a *phases.Fault unless mirror is "" or the URL of a registry.
 func CheckRegistryMirror(mirror string) error {
@@ -70,7 +82,7 @@ func (t *Task) registryFiles(ctx context.Context) (files []configFile, _ error) 
 			return nil, phases.CodeUnsafe.Fault(mirrorConfig+" has other settings already", nil,
 				"add the mirror to that file, and leave --registry-mirror out")
 		}
-		files = append(files, configFile{mirrorConfig, header + fmt.Sprintf(mirrorTable, t.RegistryMirror), 0o644})
+		files = append(files, configFile{mirrorConfig, header + mirrorTable(t.RegistryMirror), 0o644})
 	}
 	proxies := ""
 	for _, v := range staticpod.Env(t.Environ, nil) {

@@ -3,6 +3,7 @@ package prepare
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
@@ -48,6 +49,11 @@ func (t *Task) openings() (list []firewall.Opening) {
 	if t.Flannel {
 		list = append(list, firewall.Flannel)
 	}
+	for port := range strings.SplitSeq(t.Ports, ",") {
+		if port != "" && !slices.Contains(list, firewall.Opening(port)) {
+			list = append(list, firewall.Opening(port))
+		}
+	}
 	// Packets to a Service have a pod's address by the time they are filtered.
 	return slices.Concat(list, firewall.Subnets(t.Cluster.Networking.PodSubnets...))
 }
@@ -65,7 +71,7 @@ func (t *Task) closed(ctx context.Context) (firewall.Kind, []firewall.Opening, e
 func FirewallPhase() phases.Phase[Task] {
 	return previewable(phases.Phase[Task]{
 		Name: "firewall", Title: "open the cluster's ports in firewalld or ufw",
-		Flags:  []string{"open-firewall", "pod-network"},
+		Flags:  []string{"open-firewall", "open-port", "pod-network"},
 		Writes: []string{"rules of firewalld or ufw"},
 		Skip: func(t *Task) string {
 			if t.OpenFirewall {

@@ -135,7 +135,8 @@ func (t *Task) kernelFiles(ctx context.Context) []configFile {
 		files = append(files, configFile{modulesFile, header + "overlay\nbr_netfilter\n", 0o644})
 	}
 	if t.exists(ctx, path.Dir(networkManagerFile)) {
-		const unmanaged = "[device-hactl]\nmatch-device=interface-name:cni0;interface-name:flannel*\nmanaged=0\n"
+		devices := []string{"cni0", "flannel*", "cali*", "tunl*", "vxlan*.calico", "wireguard.cali", "wg-v6.cali", "cilium_*"}
+		unmanaged := "[device-hactl]\nmatch-device=interface-name:" + strings.Join(devices, ";interface-name:") + "\nmanaged=0\n"
 		files = append(files, configFile{networkManagerFile, header + unmanaged, 0o644})
 	}
 	return files

@@ -70,7 +70,9 @@ type Task struct {
 	Interface string
 	// OpenFirewall opens the role's ports, APIPort among them, and with Flannel that of the pod network.
 	OpenFirewall, Flannel bool
-	APIPort               uint16
+	// Ports are further ones that a node opens, such as "4789/udp", separated by commas.
+	Ports   string
+	APIPort uint16
 
 	// Installed lists what the run has installed or, in a dry run, would install.
 	Installed []Software

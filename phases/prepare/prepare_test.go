@@ -224,3 +224,10 @@ func TestFindSum(t *testing.T) {
 		}
 	}
 }
+
+func TestMirrorOfControlPlanesHasHelm(t *testing.T) {
+	task := Task{Role: ControlPlane, Arch: "amd64", Cluster: &config.Cluster{Version: "v1.37.1"}}
+	if urls, err := task.URLs(); err != nil || !slices.Contains(urls, "https://"+task.HelmFile().Name) {
+		t.Errorf("%v: %s", err, urls)
+	}
+}

@@ -76,8 +76,11 @@ func (t *Task) updatable() []release {
 
 // URLs returns the addresses of all files that the role needs, at the projects' own servers.
 func (t *Task) URLs() ([]string, error) {
-	list := []string{}
-	for _, r := range t.releases() {
+	list, needed := []string{}, t.releases()
+	if t.Role == ControlPlane { // for the first chart
+		needed = append(needed, helm("linux", t.Arch, ""))
+	}
+	for _, r := range needed {
 		list = append(list, "https://"+r.file, "https://"+r.sums)
 	}
 	return list, t.checkArch()

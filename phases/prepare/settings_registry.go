@@ -3,13 +3,16 @@ package prepare
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"net/url"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	releases "github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -58,7 +61,7 @@ func (c *Configuration) hostsFiles(ctx context.Context) (files []configFile, _ e
 // has edited what node prepare wrote.
 func (c *Configuration) managesMirror(ctx context.Context, ours bool, f configFile) bool {
 	have, simple := c.text(ctx, f.path), len(c.Settings.Registries) == 0
-	edited := strings.Count(have, "\n") != 3 || !strings.HasPrefix(have, header)
+	edited := strings.Count(strings.TrimSuffix(have, wholePath), "\n") != 3 || !strings.HasPrefix(have, header)
 	switch {
 	case !simple || slices.Contains(c.Record.RegistryFiles, f.path):
 		return true
@@ -97,7 +100,7 @@ func (c *Configuration) hostsFile(r nodeinfo.Registry) configFile {
 		f.text = header
 	}
 	for _, mirror := range r.Mirrors {
-		f.text += fmt.Sprintf(mirrorTable, mirror) + access(c.Settings.Registry(hostOf(mirror)), "  ", fmt.Sprintf("host.%q.", mirror))
+		f.text += mirrorTable(mirror) + access(c.Settings.Registry(hostOf(mirror)), "  ", fmt.Sprintf("host.%q.", mirror))
 	}
 	return f
 }
@@ -115,6 +118,9 @@ func (c *Configuration) registryChanges(ctx context.Context) (wanted, obsolete [
 
 func (c *Configuration) registryDifferences(ctx context.Context) (list []string, _ error) {
 	wanted, obsolete, err := c.registryChanges(ctx)
+	if err == nil {
+		err = c.checkLogins(ctx, wanted)
+	}
 	for _, f := range append(c.outdated(ctx, wanted), obsolete...) {
 		name := strings.Replace("registry "+path.Base(path.Dir(f.path)), defaultHost, "mirror", 1)
 		if !slices.Contains(list, name) {
@@ -122,6 +128,40 @@ func (c *Configuration) registryDifferences(ctx context.Context) (list []string,
 		}
 	}
 	return list, err
+}
+
+// loginsSince is the first containerd that gives a login in hosts.toml to a registry's token server
+// (containerd/containerd, commit 10b4eb4a9).
+const loginsSince = "v2.1.0"
+
+var loginLine = regexp.MustCompile(`(?m)^  Authorization = .*$`)
+
+// checkLogins refuses a new login that containerd would not use with most registries. One that the
+// machine has already gets a note: it may be for a registry without a token server.
+func (c *Configuration) checkLogins(ctx context.Context, wanted []configFile) error {
+	if !slices.ContainsFunc(c.Settings.Registries, func(r nodeinfo.Registry) bool { return r.Login != "" }) {
+		return nil
+	}
+	binary := c.find(ctx, "containerd")
+	if binary == "" {
+		return nil
+	}
+	version := c.versionOf(ctx, binary)
+	if version == "" || !releases.Older(version, loginsSince) {
+		return nil
+	}
+	why := "containerd " + version + " does not send logins to token servers, such as those of Docker Hub, GHCR, Harbor and GitLab"
+	for _, f := range wanted {
+		if loginLine.MatchString(f.text) && !loginLine.MatchString(c.text(ctx, f.path)) {
+			return phases.CodePreflight.Fault("the login for "+path.Base(path.Dir(f.path))+" would be ignored", errors.New(why),
+				"first update containerd to "+loginsSince+" or later, in a run without that loginFile",
+				"or leave out loginFile, and give the pods imagePullSecrets")
+		}
+	}
+	if !slices.Contains(c.Notes, why) {
+		c.Notes = append(c.Notes, why)
+	}
+	return nil
 }
 
 // OwnRegistries adds the wanted files to Record, also those that are right already.

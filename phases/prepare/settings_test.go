@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/proxyenv"
 )
@@ -133,5 +136,38 @@ func TestProxyRestartsContainerdOnlyForItsOwnPart(t *testing.T) {
 	m.converges(nodeinfo.Settings{}, "the proxy of containerd")
 	if restarts != 2 || proxyenv.Read(t.Context(), m) != nil {
 		t.Errorf("%d restarts, and the proxy %q", restarts, proxyenv.Read(t.Context(), m))
+	}
+}
+
+func TestLoginThatContainerdIgnores(t *testing.T) {
+	m := preparedMachine(t)
+	s := nodeinfo.Settings{RegistryMirror: m.task.RegistryMirror, Registries: []nodeinfo.Registry{{Name: "ghcr.io", Login: "a:b"}}}
+	m.put(binDir+"/containerd", "containerd github.com/containerd/containerd 1.6.20~ds1")
+	_, err := m.configure(s)
+	if fault, is := errors.AsType[*phases.Fault](err); !is || fault.Code() != phases.CodePreflight {
+		t.Errorf("with containerd 1.6: %v", err)
+	}
+	m.put(binDir+"/containerd", "containerd github.com/containerd/containerd/v2 v2.1.0")
+	m.converges(s, "registry ghcr.io")
+	m.put(binDir+"/containerd", "containerd github.com/containerd/containerd/v2 v2.0.11")
+	m.converges(s) // a login that the machine has stops no other change
+}
+
+func TestMirrorWithProjectPath(t *testing.T) {
+	for mirror, whole := range map[string]bool{
+		"https://harbor.example.com/v2/hub": true, "https://example.com/v2/": false, "https://example.com/cache": false,
+	} {
+		if table := mirrorTable(mirror); strings.Contains(table, "override_path = true") != whole {
+			t.Errorf("%s:\n%s", mirror, table)
+		}
+	}
+}
+
+func TestFurtherPorts(t *testing.T) {
+	for role, opens := range map[Role]bool{Worker: true, ControlPlane: true, EtcdHost: false} {
+		task := Task{Role: role, Cluster: &config.Cluster{}, Ports: "4789/udp,5473/tcp"}
+		if list := task.openings(); slices.Contains(list, "4789/udp") != opens || slices.Contains(list, "5473/tcp") != opens {
+			t.Errorf("%s opens %s", role, list)
+		}
 	}
 }

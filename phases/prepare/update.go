@@ -14,6 +14,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -64,6 +65,27 @@ type updateProgress struct {
 // containerd and runc take over the containers that run.
 func NeedsDrain(name, from, to string) bool {
 	return name != nodeinfo.CNIPlugins && config.Minor(from) != config.Minor(to)
+}
+
+// nextLongTerm has the next release with long-term support for each such release of containerd 2
+// (containerd v2.4.2, RELEASES.md, "Upgrade Path").
+var nextLongTerm = map[uint]uint{0: 3, 3: 6}
+
+// skippedContainerd returns the minor version that an update must pass first, "" if there is none.
+func skippedContainerd(from, to string) string {
+	have, unknown := version.ParseGeneric(from)
+	want, err := version.ParseGeneric(to)
+	if unknown != nil || err != nil || have.Major() != 2 || want.Major() != 2 {
+		return ""
+	}
+	next := have.Minor() + 1
+	if longTerm, has := nextLongTerm[have.Minor()]; has && longTerm <= want.Minor() {
+		next = longTerm
+	}
+	if want.Minor() <= next {
+		return ""
+	}
+	return fmt.Sprint("v2.", next)
 }
 
 var versionNumber = regexp.MustCompile(`\d+\.\d+\.\d+(-(rc|beta|alpha)\.\d+)?`)
@@ -205,6 +227,10 @@ func stageUpdate(ctx context.Context, u *Update) error {
 		case !has || p.Foreign:
 			return phases.CodeUnsafe.Fault("hactl has not installed "+r.name+" on this machine, so it does not replace it", nil,
 				"update it as it was installed, such as with the package manager")
+		case u.Node != nil && r.name == nodeinfo.Containerd && skippedContainerd(p.Version, r.version) != "":
+			return phases.CodeUnsafe.Fault("containerd supports no update from "+p.Version+" to "+r.version,
+				errors.New("it supports those to the next minor version, and to the next one with long-term support"),
+				"first update to a release of "+skippedContainerd(p.Version, r.version))
 		default:
 			u.due, u.Updated = append(u.due, r), append(u.Updated, Updated{r.name, p.Version, r.version})
 		}

@@ -96,3 +96,14 @@ func TestUpdateInterruptedAtEachChange(t *testing.T) {
 		}
 	})
 }
+
+func TestContainerdSkipsNoVersion(t *testing.T) {
+	for _, c := range [][3]string{
+		{"v2.3.1", "v2.4.2", ""}, {"v2.0.11", "v2.3.0", ""}, {"v2.4.2", "v2.1.0", ""}, {"", "v2.4.2", ""},
+		{"v2.1.0", "v2.4.2", "v2.2"}, {"v2.0.11", "v2.4.2", "v2.3"}, {"v2.0.11", "v2.2.0", "v2.1"},
+	} {
+		if got := skippedContainerd(c[0], c[1]); got != c[2] {
+			t.Errorf("from %s to %s: got %q, want %q", c[0], c[1], got, c[2])
+		}
+	}
+}

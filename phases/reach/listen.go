@@ -19,8 +19,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/firewall"
 )
 
-const flannelPort = 8472
-
 // vrrpGroup returns the multicast address of VRRP (RFC 9568, section 5.1).
 func vrrpGroup(own netip.Addr) netip.Addr {
 	if own.Is4() {
@@ -79,6 +77,7 @@ func (t *Task) hear(what firewall.Opening) error {
 			return err
 		}
 	}
+	port, _ := what.Port()
 	marker := []byte(t.order.Token + " ")
 	t.hearing.Go(func() {
 		for buffer := make([]byte, 256); ; {
@@ -88,7 +87,7 @@ func (t *Task) hear(what firewall.Opening) error {
 			}
 			_, sender, found := bytes.Cut(buffer[:n], marker)
 			peer, err := netip.ParseAddr(string(sender))
-			if found && err == nil && (what == firewall.VRRP || binary.BigEndian.Uint16(buffer[2:]) == flannelPort) {
+			if found && err == nil && (what == firewall.VRRP || binary.BigEndian.Uint16(buffer[2:]) == port) {
 				t.record(&t.Report.Heard, Traffic{Peer: peer, What: what})
 			}
 		}

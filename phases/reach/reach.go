@@ -42,7 +42,7 @@ type Order struct {
 	Address netip.Addr `json:"address"`
 	// Listen are the TCP ports to listen on. A host whose components run must get none.
 	Listen []uint16 `json:"listen,omitempty"`
-	// Hear says which datagrams to wait for: firewall.Flannel or firewall.VRRP.
+	// Hear says which datagrams to wait for: those for a UDP port, or firewall.VRRP.
 	Hear  []firewall.Opening `json:"hear,omitempty"`
 	Peers []Peer             `json:"peers,omitempty"`
 	// Unicast sends VRRP to each peer instead of its multicast group.

@@ -94,7 +94,8 @@ func (t *Task) sendDatagrams(ctx context.Context, to netip.Addr, what firewall.O
 		}
 		conn, err = net.DialIP(rawNetwork(own, what), &net.IPAddr{IP: own.AsSlice()}, target) // the source selects the interface
 	} else {
-		conn, err = net.DialUDP("udp", &net.UDPAddr{IP: own.AsSlice()}, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, flannelPort)))
+		port, _ := what.Port()
+		conn, err = net.DialUDP("udp", &net.UDPAddr{IP: own.AsSlice()}, net.UDPAddrFromAddrPort(netip.AddrPortFrom(to, port)))
 	}
 	if err != nil {
 		return err

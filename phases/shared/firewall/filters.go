@@ -13,8 +13,12 @@ import (
 // Filter is a firewall, or one of its rules, that may drop a cluster's traffic.
 type Filter struct{ What, Fix string }
 
-// mostFilters is how many rules Filters returns.
-const mostFilters = 4
+const (
+	// mostFilters is how many rules Filters returns.
+	mostFilters = 4
+	// kubeletPort is open on each node whose firewall has the ports of Kubernetes.
+	kubeletPort = 10250
+)
 
 var (
 	dropRule = regexp.MustCompile(`^(:(INPUT|FORWARD|OUTPUT) DROP|-A .* -j (DROP|REJECT))`)
@@ -29,10 +33,11 @@ var (
 // Filters returns the firewall that is on or, without one, the first rules that drop packets.
 func Filters(ctx context.Context, h host.Host) (list []Filter) {
 	if kind := Active(ctx, h); kind != None {
-		return []Filter{{
-			string(kind) + " is active",
-			"open the cluster's ports: openFirewall: true in the cluster's file, or hactl node prepare phase firewall --open-firewall --role ROLE --config FILE",
-		}}
+		fix := "open the cluster's ports: openFirewall: true in the cluster's file, or hactl node prepare phase firewall --open-firewall --role ROLE --config FILE"
+		if missing, err := kind.Missing(ctx, h, "", TCP(kubeletPort)); err == nil && len(missing) == 0 {
+			fix = "open the ports of the pod network too: list them in ports in the cluster's file, or add --open-port to hactl node prepare phase firewall"
+		}
+		return []Filter{{string(kind) + " is active", fix}}
 	}
 	for _, tool := range []string{"iptables", "ip6tables"} {
 		for _, table := range []string{"filter", "raw", "mangle"} {

@@ -4,6 +4,7 @@ package firewall
 
 import (
 	"context"
+	"fmt"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -27,6 +28,24 @@ const (
 
 // TCP returns the opening of a TCP port.
 func TCP(port int) Opening { return Opening(strconv.Itoa(port) + "/tcp") }
+
+// ParsePort reads the opening of a port, such as "4789/udp".
+func ParsePort(text string) (Opening, error) {
+	if _, protocol := Opening(text).Port(); protocol == "" {
+		return "", fmt.Errorf("%.40q is not a port with its protocol, such as 4789/udp or 5473/tcp", text)
+	}
+	return Opening(text), nil
+}
+
+// Port returns the number and "tcp" or "udp". For other openings, the protocol is "".
+func (o Opening) Port() (number uint16, protocol string) {
+	digits, protocol, _ := strings.Cut(string(o), "/")
+	n, err := strconv.ParseUint(digits, 10, 16)
+	if err != nil || digits[0] == '0' || protocol != "tcp" && protocol != "udp" {
+		return 0, ""
+	}
+	return uint16(n), protocol
+}
 
 // Subnets returns the openings for the traffic of pods and Services.
 func Subnets(list ...netip.Prefix) (openings []Opening) {
