@@ -234,6 +234,9 @@ func (r *DiffResult) Text(w io.Writer) error {
 		}
 	}
 	switch {
+	case len(r.Differences) > 0 && !slices.ContainsFunc(r.Differences, drift.Item.Adoptable):
+		p.Line("")
+		p.Line("To repair that: hactl diff --drop.")
 	case len(r.Differences) > 0:
 		p.Line("")
 		p.Line("To keep what exists: hactl diff --adopt. To have what the configuration says: hactl diff --drop.")

@@ -103,8 +103,9 @@ func driftTasks(ctx context.Context, m *app.Machine, s *configuring, to target) 
 	s.token.Host, s.token.Kubeconfig = m.Host, nodefiles.Conf("admin.conf")
 	s.Renewal = m.RenewalTimer(&c.Cluster, "")
 	s.Renewal.Wanted = s.Renewal.Recorded(ctx)
+	s.Renewal.Host = drift.KeepStopped(s.Renewal.Host, record.Adopted)
 	s.Identity = m.IdentityTask(c)
-	s.saving = autosnapshot.Setup{Host: m.Host, Dir: snapshot.Dir}
+	s.saving = autosnapshot.Setup{Host: drift.KeepStopped(m.Host, record.Adopted), Dir: snapshot.Dir}
 	s.saving.Recorded(ctx)
 	s.Balancing = m.Balancing(c, func() kube.API { return s.publish.API })
 	s.Balancing.Force, s.Balancing.KeepBackends = true, true

@@ -46,8 +46,24 @@ func (x *session) refuseByHand(ctx context.Context, to target, latest *rollout.R
 	for _, it := range lost {
 		names = append(names, it.Name)
 	}
-	return phases.CodeUnsafe.Fault("this would undo what was changed by hand: "+strings.Join(names, ", "), nil,
-		"to keep it: hactl diff --adopt", "to take it back: hactl diff --drop")
+	return phases.CodeUnsafe.Fault("this would undo what was changed by hand: "+strings.Join(names, ", "), nil, settling(lost)...)
+}
+
+// settling returns the commands that settle differences. It offers no adoption of damage.
+func settling(items []drift.Item) (fixes []string) {
+	var damaged []string
+	for _, it := range items {
+		if !it.Adoptable() {
+			damaged = append(damaged, it.Name)
+		}
+	}
+	if len(damaged) < len(items) {
+		fixes = []string{"to keep it: hactl diff --adopt", "to take it back: hactl diff --drop"}
+	}
+	if len(damaged) > 0 {
+		fixes = append(fixes, "to repair what is missing, stopped or not usable: hactl diff --drop "+strings.Join(damaged, " "))
+	}
+	return fixes
 }
 
 // explains reports whether an item was compared and does not differ.

@@ -139,6 +139,9 @@ func (x *session) reconfigure(ctx context.Context, in ReconfigureInput, change *
 		return nil, err
 	}
 	s.leaveAlone(x.m.API, s.adopted.Leave) // this run writes the configuration, too
+	if err := x.keepProxyServer(ctx, s, change, p.Rollout.Servers()); err != nil {
+		return nil, err
+	}
 	s.rollout.From, s.rollout.To = change.from, change.to
 	s.rollout.Server, s.rollout.Forget = change.server, change.forget
 	s.Preflight.Extra = append(s.Preflight.Extra, changeChecks(x.m, s.config, change)...)

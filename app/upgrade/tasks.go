@@ -105,6 +105,10 @@ func (s *common) setPatches(set *patch.Set) {
 
 // leaveAlone sets which objects the phases neither compare nor write.
 func (s *common) leaveAlone(api kube.API, leave func(kube.Object) bool) {
+	if own, wrapped := s.Node.API.(kube.Except); wrapped {
+		s.Node.API = own.API
+	}
+	s.Node.API = kube.Except{API: s.Node.API, Leave: leave}
 	api = kube.Except{API: api, Leave: leave}
 	s.publish.API, s.token.API, s.addons.API = api, api, api
 }

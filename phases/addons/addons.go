@@ -34,6 +34,9 @@ type Task struct {
 	Cluster *config.Cluster
 	// Endpoint is where kube-proxy finds the API (config.Init.ProxyEndpoint).
 	Endpoint config.HostPort
+	// OwnServers, unless it is nil, makes kube-proxy keep a server that is none of these URLs: someone
+	// else has chosen it.
+	OwnServers []string
 	// Environ is hactl's environment; its proxy settings go to kube-proxy.
 	Environ []string
 	// Patch applies the user's patches for a target to a manifest in JSON

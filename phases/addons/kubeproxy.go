@@ -5,14 +5,17 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/templates"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -39,10 +42,53 @@ func (t *Task) kubeProxy(ctx context.Context) ([]kube.Object, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := t.keepServer(ctx, o.ConfigMap); err != nil {
+		return nil, err
+	}
 	if o.DaemonSet, err = patched(ctx, t, TargetKubeProxy, o.DaemonSet); err != nil {
 		return nil, err
 	}
 	return []kube.Object{o.ServiceAccount, o.ClusterRoleBinding, o.Role, o.RoleBinding, o.ConfigMap, o.DaemonSet}, nil
+}
+
+// proxyKubeconfig is the key of kube-proxy's ConfigMap that names its server.
+const proxyKubeconfig = "kubeconfig.conf"
+
+// keepServer gives the wanted ConfigMap the kubeconfig that the cluster has, if someone else has
+// chosen its server. kubespray, for one, points it to a proxy on each node.
+func (t *Task) keepServer(ctx context.Context, want *corev1.ConfigMap) error {
+	if t.API == nil || t.OwnServers == nil {
+		return nil
+	}
+	_, kubeconfig, err := t.ForeignServer(ctx)
+	if kubeconfig != "" {
+		want.Data[proxyKubeconfig] = kubeconfig
+		delete(want.Annotations, templates.HashAnnotation)
+	}
+	return err
+}
+
+// ForeignServer returns kube-proxy's server and its kubeconfig, unless hactl has written that server:
+// as one of OwnServers, as Endpoint, or for the local balancers.
+func (t *Task) ForeignServer(ctx context.Context) (server, kubeconfig string, _ error) {
+	live := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: KubeProxy}}
+	err := kube.Patient(t.API, t.Limit).Get(ctx, live)
+	switch {
+	case apierrors.IsNotFound(err), err == nil && templates.Signed(live):
+		return "", "", nil
+	case err != nil:
+		return "", "", fmt.Errorf("read ConfigMap kube-system/%s: %w", KubeProxy, err)
+	}
+	conf, unreadable := clientcmd.Load([]byte(live.Data[proxyKubeconfig]))
+	if unreadable != nil { // kube-proxy cannot use it either
+		return "", "", nil
+	}
+	cluster := nodefiles.Current(conf).Cluster
+	if cluster == nil || cluster.Server == "https://"+t.Endpoint.String() || slices.Contains(t.OwnServers, cluster.Server) ||
+		cluster.TLSServerName == config.ServerName && strings.HasPrefix(cluster.Server, "https://127.0.0.1:") {
+		return "", "", nil
+	}
+	return cluster.Server, live.Data[proxyKubeconfig], nil
 }
 
 // proxyText returns the text that the cluster has if only its spelling differs from conf, as

@@ -108,8 +108,12 @@ func fileOf(target string) string {
 }
 
 func (t *Adoption) recordFile(ctx context.Context, r *nodefiles.Record, it Item) error {
-	if it.file == nil || it.file.Old == nil {
-		phases.Warn(ctx, it.Name+" does not exist or does not run, which cannot be adopted")
+	if !it.Adoptable() {
+		phases.Warn(ctx, it.Name+" is missing, stopped or not usable as it is; to repair it: hactl diff --drop "+it.Name)
+		return nil
+	}
+	if isTimer(it.Name) {
+		adopt(r, it.Name, stopped)
 		return nil
 	}
 	want, live := it.file.New, it.file.Old
@@ -126,18 +130,31 @@ func (t *Adoption) recordFile(ctx context.Context, r *nodefiles.Record, it Item)
 		}
 		return err
 	}
-	switch {
-	case slices.Contains(texts, it.Name):
+	if slices.Contains(texts, it.Name) {
 		return t.Host.WriteFile(ctx, changeOf(it.Name), textChange(want, live), 0o600)
-	case strings.HasSuffix(it.Name, ".crt"), path.Ext(it.Name) == ".env":
-		if r.Adopted == nil {
-			r.Adopted = map[string]string{}
-		}
-		r.Adopted[it.Name] = string(live)
-	default:
-		phases.Warn(ctx, "a change of "+it.Name+" cannot be adopted")
 	}
+	adopt(r, it.Name, string(live))
 	return nil
+}
+
+func adopt(r *nodefiles.Record, name, state string) {
+	if r.Adopted == nil {
+		r.Adopted = map[string]string{}
+	}
+	r.Adopted[name] = state
+}
+
+// Adoptable reports whether the item is a choice that can stay. The others are damage: a file that
+// is missing, a kubeconfig that does not fit the node, a service that does not run.
+func (it Item) Adoptable() bool {
+	switch {
+	case it.object != nil, isTimer(it.Name):
+		return true
+	case it.file == nil || it.file.Old == nil:
+		return false
+	}
+	isPatched := slices.ContainsFunc(patch.Targets(), func(target string) bool { return fileOf(target) == it.Name })
+	return isPatched || slices.Contains(texts, it.Name) || path.Ext(it.Name) == ".crt" || path.Ext(it.Name) == ".env"
 }
 
 // between returns the patches that make of what the configuration says what exists, both in

@@ -18,7 +18,7 @@ import (
 // starts as units read the changes, too, but not the journal.
 var texts = []string{
 	"/etc/haproxy/haproxy.cfg", "/etc/keepalived/keepalived.conf",
-	"/etc/systemd/system/hactl-lb-sync.service",
+	"/etc/systemd/system/hactl-lb-sync.service", "/etc/systemd/system/hactl-node-approver.service",
 	"/etc/systemd/system/hactl-certs.service", "/etc/systemd/system/hactl-certs.timer",
 	"/etc/systemd/system/hactl-snapshots.service", "/etc/systemd/system/hactl-snapshots.timer",
 }

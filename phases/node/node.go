@@ -18,10 +18,6 @@ import (
 	"github.com/hactl/hactl/phases/port/wait"
 )
 
-// labels mark a control-plane node (kubeadm v1.37,
-// phases/markcontrolplane/markcontrolplane.go).
-var labels = [...]string{config.ControlPlaneRole, "node.kubernetes.io/exclude-from-external-load-balancers"}
-
 // Task is what the phase works from.
 type Task struct {
 	API  kube.API
@@ -60,7 +56,13 @@ func observe(ctx context.Context, t *Task) (phases.State, error) {
 		}
 		return phases.Missing, fmt.Errorf("read node %s: %w", t.Node.Name, err)
 	}
-	return phases.DoneIf(!t.update(n), nil)
+	return phases.DoneIf(t.isLeftAlone(n) || !t.update(n), nil)
+}
+
+// isLeftAlone reports whether the changes of the node were adopted.
+func (t *Task) isLeftAlone(n *corev1.Node) bool {
+	except, ok := t.API.(kube.Except)
+	return ok && except.Leave(n)
 }
 
 func apply(ctx context.Context, t *Task) error {
@@ -132,11 +134,13 @@ func (t *Task) object() *corev1.Node {
 // node. Other taints stay; of a key and effect there can be only one.
 func mark(n *corev1.Node, taints []corev1.Taint) bool {
 	changed := false
-	for _, label := range labels {
-		if value, ok := n.Labels[label]; !ok || value != "" {
-			metav1.SetMetaDataLabel(&n.ObjectMeta, label, "")
-			changed = true
-		}
+	role, marked := n.Labels[config.ControlPlaneRole]
+	if !marked { // only once, as kubeadm does: users remove it for MetalLB
+		metav1.SetMetaDataLabel(&n.ObjectMeta, corev1.LabelNodeExcludeBalancers, "")
+	}
+	if !marked || role != "" {
+		metav1.SetMetaDataLabel(&n.ObjectMeta, config.ControlPlaneRole, "")
+		changed = true
 	}
 	for _, taint := range taints {
 		at := slices.IndexFunc(n.Spec.Taints, func(live corev1.Taint) bool { return live.MatchTaint(&taint) })
