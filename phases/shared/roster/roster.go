@@ -126,11 +126,19 @@ func nodeURLs(nodes []corev1.Node) []string {
 
 // Addresses returns the internal addresses of a node, as its kubelet reports
 // them: each an address or a DNS name, and addresses in their shortest form.
-// Anything else is left out.
+// Anything else is left out. If it has none, as with some cloud providers, its
+// external addresses count.
 func Addresses(n *corev1.Node) []string {
+	if internal := addressesOfType(n, corev1.NodeInternalIP); len(internal) > 0 {
+		return internal
+	}
+	return addressesOfType(n, corev1.NodeExternalIP)
+}
+
+func addressesOfType(n *corev1.Node, kind corev1.NodeAddressType) []string {
 	var list []string
 	for _, a := range n.Status.Addresses {
-		if a.Type != corev1.NodeInternalIP || !IsHost(a.Address) {
+		if a.Type != kind || !IsHost(a.Address) {
 			continue
 		}
 		if ip, err := netip.ParseAddr(a.Address); err == nil {
