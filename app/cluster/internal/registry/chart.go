@@ -134,8 +134,11 @@ func (c *Client) fromRepository(ctx context.Context, ch *spec.Chart) (d download
 		case file.Scheme != "https" && ch.Digest == "" && e.Digest == "":
 			return d, errors.New("the index has neither an HTTPS address nor a digest for it")
 		}
-		if d.archive, err = c.get(ctx, file, chart.MaxArchive); err == nil && e.Digest != "" && chart.Digest(d.archive) != "sha256:"+strings.TrimPrefix(e.Digest, "sha256:") {
-			err = errors.New("its archive does not match the digest in the index")
+		d.archive, err = c.get(ctx, file, chart.MaxArchive)
+		// Real indexes have wrong digests, so that of the file decides where there is one.
+		listed := "sha256:" + strings.TrimPrefix(e.Digest, "sha256:")
+		if err == nil && ch.Digest == "" && e.Digest != "" && chart.Digest(d.archive) != listed {
+			err = errors.New("its archive does not match the digest in the index; if you trust it, set digest: " + chart.Digest(d.archive))
 		}
 		return d, err
 	}
