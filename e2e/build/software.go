@@ -52,7 +52,7 @@ func EnsureSoftware(ctx context.Context, o Options) (s Software, _ error) {
 	if err != nil {
 		return s, err
 	}
-	packaged, err := b.cache.ensure(ctx, "packaged", digest(helmVersion, OtherRunc, b.arch), b.installHelmAndRunc)
+	packaged, err := b.packaged(ctx)
 	if err != nil {
 		return s, err
 	}
@@ -82,6 +82,21 @@ func EnsureSoftware(ctx context.Context, o Options) (s Software, _ error) {
 	}
 	s.Files, err = b.script(ctx, "software", softwareScript, variables...)
 	return s, err
+}
+
+// Helm returns the path of the program, without building the rest of Software. It needs micromamba.
+func Helm(ctx context.Context, o Options) (string, error) {
+	b, err := newBuilder(ctx, o)
+	if err != nil {
+		return "", err
+	}
+	packaged, err := b.packaged(ctx)
+	return filepath.Join(packaged, "helm"), err
+}
+
+// packaged returns the directory with the programs from conda-forge.
+func (b *builder) packaged(ctx context.Context) (string, error) {
+	return b.cache.ensure(ctx, "packaged", digest(helmVersion, OtherRunc, b.arch), b.installHelmAndRunc)
 }
 
 func (b *builder) installHelmAndRunc(ctx context.Context, dir string) (err error) {
