@@ -42,6 +42,10 @@ func structSchema(t reflect.Type, version string) *jsonSchema {
 		if f.In(version) {
 			s.Properties[f.Name] = valueSchema(f.Type, version)
 		}
+		if long, has := t.FieldByName(f.Long); has {
+			list := s.Properties[f.Name]
+			list.Items = &jsonSchema{AnyOf: []*jsonSchema{list.Items, structSchema(long.Type.Elem(), version)}}
+		}
 	}
 	return s
 }

@@ -167,7 +167,30 @@ func (s *strict) structure(n *yaml.Node, v reflect.Value, at location) {
 		if embedded := v.Field(f.Index[0]); len(f.Index) > 1 && embedded.Kind() == reflect.Pointer && embedded.IsNil() {
 			embedded.Set(reflect.New(embedded.Type().Elem()))
 		}
-		s.value(e.Value, v.FieldByIndex(f.Index), at.child(f.Name, document.ValueUse(!f.Secret)))
+		place := at.child(f.Name, document.ValueUse(!f.Secret))
+		if f.Long != "" && document.Resolve(e.Value).Kind == yaml.SequenceNode {
+			s.shortOrLong(e.Value, v.FieldByIndex(f.Index), v.FieldByName(f.Long), place)
+			continue
+		}
+		s.value(e.Value, v.FieldByIndex(f.Index), place)
+	}
+}
+
+// shortOrLong decodes a list whose entries are strings or maps into both of its fields; see wire.Field.
+func (s *strict) shortOrLong(n *yaml.Node, short, long reflect.Value, at location) {
+	s.places[at.path] = n
+	for i, item := range document.Resolve(n).Content {
+		if s.full {
+			return
+		}
+		entry := reflect.New(long.Type().Elem()).Elem()
+		if document.Resolve(item).Kind == yaml.MappingNode {
+			s.value(item, entry, at.item(i))
+		} else {
+			s.value(item, entry.Field(0), at.item(i))
+		}
+		short.Set(reflect.Append(short, entry.Field(0)))
+		long.Set(reflect.Append(long, entry))
 	}
 }
 

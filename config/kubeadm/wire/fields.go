@@ -19,6 +19,9 @@ type Field struct {
 	Versions  []string // that have it; nil for all
 	OmitEmpty bool
 	Secret    bool
+	// Long is set for a list of strings whose entries may also be maps. It is the Go name of the list
+	// of structs that gets them; a string stands for the first field of such a struct.
+	Long string
 }
 
 // In reports whether a version of the file format has the field.
@@ -54,6 +57,7 @@ func FieldsOf(t reflect.Type) []Field {
 			Name: name, GoName: sf.Name, Index: []int{i}, Type: sf.Type,
 			OmitEmpty: options == "omitempty", Secret: sf.Tag.Get("secret") != "" || secretFields[t][name],
 		}
+		f.Long = sf.Tag.Get("long")
 		if in := sf.Tag.Get("in"); in != "" {
 			f.Versions = strings.Fields(in)
 		}

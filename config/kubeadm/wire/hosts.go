@@ -14,7 +14,7 @@ type (
 		Keepalived     Keepalived          `json:"keepalived,omitzero"`
 		PodNetwork     string              `json:"podNetwork,omitempty"`
 		OpenFirewall   bool                `json:"openFirewall,omitempty"`
-		Manifests      []string            `json:"manifests,omitempty"`
+		Manifests      []string            `json:"manifests,omitempty" long:"ManifestEntries"`
 		Files          []HostFile          `json:"files,omitempty"`
 		MaxUnavailable *intstr.IntOrString `json:"maxUnavailable,omitempty"`
 		Hosts          []Host              `json:"hosts"`
@@ -26,6 +26,11 @@ type (
 		Registries []Registry `json:"registries,omitempty"`
 		Proxy      *HTTPProxy `json:"proxy,omitempty"`
 		Snapshots  *Snapshots `json:"snapshots,omitempty"`
+
+		Ports         []string `json:"ports,omitempty"`
+		CloudProvider string   `json:"cloudProvider,omitempty"`
+		// ManifestEntries are the entries of which Manifests has the paths. Only the decoder sets them.
+		ManifestEntries []Manifest `json:"-"`
 	}
 
 	SSH struct {

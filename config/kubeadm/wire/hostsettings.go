@@ -44,9 +44,19 @@ type (
 		Digest      string           `json:"digest,omitempty"`
 		ValuesFiles []string         `json:"valuesFiles,omitempty"`
 		Values      map[string]any   `json:"values,omitempty" secret:"true"`
-		Manifests   []string         `json:"manifests,omitempty"`
+		Manifests   []string         `json:"manifests,omitempty" long:"ManifestEntries"`
 		Timeout     *metav1.Duration `json:"timeout,omitempty"`
 		HandOver    bool             `json:"handOver,omitempty"`
+		Wait        *bool            `json:"wait,omitempty"`
+		// ManifestEntries are as in Hosts.
+		ManifestEntries []Manifest `json:"-"`
+	}
+
+	// Manifest is an entry of manifests, which may also be just its path.
+	Manifest struct {
+		Path      string `json:"path"`
+		Namespace string `json:"namespace,omitempty"`
+		HandOver  bool   `json:"handOver,omitempty"`
 	}
 
 	Registry struct {
