@@ -41,18 +41,19 @@ const orchestrator = "app/cluster/internal/"
 // orchestratorArrows are the packages of hactl cluster, and those of them that each one uses.
 // The planner has no way to a host.
 var orchestratorArrows = map[string][]string{
-	"spec":        nil,
+	"manifest":    nil,
+	"spec":        {"manifest"},
 	"failure":     nil,
 	"remote":      {"remote"},
 	"fleet":       {"spec", "failure", "remote"},
-	"plan":        {"spec", "failure"},
-	"observe":     {"spec", "failure", "remote", "fleet", "plan"},
+	"plan":        {"manifest", "spec", "failure"},
+	"observe":     {"manifest", "spec", "failure", "remote", "fleet", "plan"},
 	"execute":     {"spec", "failure", "remote", "fleet", "plan", "observe", "proof"},
 	"proof":       {"failure", "remote", "fleet"},
 	"registry":    {"spec"},
-	"bundle":      {"spec", "failure", "plan", "registry"},
+	"bundle":      {"manifest", "spec", "failure", "plan", "registry"},
 	"export":      {"spec", "remote"},
-	"clustertest": {"remote"}, // for tests only
+	"clustertest": {"manifest", "remote"}, // for tests only
 }
 
 // mayImport reports whether a package of ours may import another one. The

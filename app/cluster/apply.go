@@ -25,7 +25,10 @@ func Plan(ctx context.Context, in Input) (*Result, error) {
 }
 
 // Apply makes the hosts what the file describes.
-func Apply(ctx context.Context, in Input) (*Result, error) { return in.change(ctx, in.apply()) }
+func Apply(ctx context.Context, in Input) (*Result, error) {
+	in.HoldTakeovers = !in.AllowTakeover && in.ConfirmTakeover == nil
+	return in.change(ctx, in.apply())
+}
 
 func (in Input) apply() operation {
 	return operation{
@@ -50,6 +53,10 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 	rest.Stages = slices.DeleteFunc(rest.Stages, plan.Stage.Checks) // the result says why nodes are still unchecked
 	var left []error
 	for _, s := range rest.Stages {
+		if isPostponed(s, &r.Plan) {
+			r.Skipped = append(r.Skipped, phases.Finding{What: s.Name + " has not run", Why: "it had to wait for this run", Fix: []string{"run the same command again"}})
+			continue
+		}
 		left = append(left, fmt.Errorf("%s on %s: %s", s.Name, s.Tasks[0].Host, s.Tasks[0].Reason))
 	}
 	if len(left) == 0 {
@@ -61,6 +68,13 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 	}
 	return phases.CodeFailed.Fault("all steps have run, but the cluster still differs from the file", errors.Join(left...),
 		append(fixes, "see what is left: hactl cluster plan")...)
+}
+
+// isPostponed reports whether a stage is that of an addon which an earlier plan has left out, or needs one.
+func isPostponed(s plan.Stage, earlier *plan.Plan) bool {
+	return s.Addon != "" && slices.ContainsFunc(append(slices.Clip(s.Needs), s.Addon), func(a plan.Addon) bool {
+		return slices.Contains(earlier.Postponed, a)
+	})
 }
 
 // endpointTimeout gives a load balancer the time to notice a change.

@@ -141,6 +141,9 @@ func TestAddonsComeInOrder(t *testing.T) {
 		s.failOn("cp-1", "node chart network", phases.CodeFailed.Fault("it does not start", nil))
 		s.apply().exits(1, "it does not start").ran("worker-1: join", "cp-1: node chart definitions")
 		s.neverRan("rollout status")
+		s.neverRan("node chart issuer")
+		first, err := cluster.Plan(s.Context(), s.input())
+		shown := s.saw(first, err).exits(0, "node chart issuer").text + encodeJSON(s, first)
 
 		s.Before = func(_ *clustertest.Machine, line string) error {
 			if strings.HasPrefix(line, "kubectl rollout") {
@@ -148,13 +151,13 @@ func TestAddonsComeInOrder(t *testing.T) {
 			}
 			return nil
 		}
-		s.apply().exits(1).ran("cp-1: node chart network", "cp-1: kubectl apply")
+		s.apply().exits(1).ran("cp-1: node chart network", "cp-1: kubectl apply", "cp-1: node chart issuer", "cp-1: kubectl apply", "cp-1: kubectl wait")
 		s.neverRan("node chart definitions")
 
 		s.Before = nil
 		r, err := cluster.Plan(s.Context(), s.input())
-		shown := s.saw(r, err).exits(0, "has not seen the workloads").text + encodeJSON(s, r)
-		s.apply().exits(0).ran("cp-1: kubectl rollout status deployment/web", "cp-1: node chart issuer", "cp-1: kubectl apply", "cp-1: kubectl wait")
+		shown += s.saw(r, err).exits(0, "has not seen the workloads").text + encodeJSON(s, r)
+		s.apply().exits(0).ran("cp-1: kubectl rollout status deployment/web")
 		equal(s, "a value is shown", false, strings.Contains(shown+fmt.Sprint(s.Calls), chartPassword))
 		equal(s, "hactl's own flannel", "", s.Flannel)
 		s.apply().exits(0).unchanged()

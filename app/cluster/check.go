@@ -40,6 +40,15 @@ func Check(ctx context.Context, in Input, o CheckOptions) (*check.Result, error)
 		return nil, err
 	}
 	for _, h := range in.Spec.Present(spec.ControlPlane, spec.Worker) {
+		if silence := f.Silent[h.Name]; silence != nil && slices.Contains(r.Nodes, h.Name) {
+			r.Works, r.Problems = false, append(r.Problems, check.Problem{
+				Kind: check.PodToPod, State: check.Prevented, Nodes: []string{h.Name},
+				Finding: phases.Finding{
+					What: "could not send traffic from " + h.Name + ", which does not answer", Why: phases.Foreign(silence.Error()),
+					Fix: []string{"repair the SSH login to it, or run on its console: hactl check"},
+				},
+			})
+		}
 		if len(o.Nodes) == 0 && !plan.Knows(status, h.Name) {
 			r.Works, r.Problems = false, append(r.Problems, check.Problem{
 				Kind: check.PodStart, State: check.Broken, Nodes: []string{h.Name},

@@ -17,7 +17,6 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/registry"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/remote/ssh"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -47,6 +46,10 @@ type Input struct {
 	// Confirm; if that is nil too, such a plan is refused.
 	AllowDowngrade   bool
 	ConfirmDowngrade func(context.Context, *Result) error
+	// AllowTakeover accepts the Takeovers of a plan. Without it, ConfirmTakeover is asked after Confirm;
+	// if that is nil too, Apply skips them.
+	AllowTakeover   bool
+	ConfirmTakeover func(context.Context, *Result) error
 
 	bundle *bundle.Bundle // see UseBundle
 }
@@ -164,14 +167,18 @@ func (in Input) newLock(f *fleet.Fleet, op operation) *fleet.Lock {
 	return f.NewLock(operator(), needed, fix)
 }
 
-// confirm asks for the plan, and separately for its downgrades.
+// confirm asks for the plan, and separately for its takeovers and its downgrades.
 func (in Input) confirm(ctx context.Context, r *Result) error {
 	downgrades := len(r.Downgrades) > 0 && !in.AllowDowngrade
 	if downgrades && in.ConfirmDowngrade == nil {
 		return phases.CodeUnsafe.Fault("the plan is a downgrade", errors.New(strings.Join(r.Downgrades, "\n")),
 			"check that the file and this hactl are up to date", "if this is intentional: --allow-downgrade")
 	}
-	if err := in.Confirm(ctx, r); err != nil || !downgrades {
+	err := in.Confirm(ctx, r)
+	if err == nil && len(r.Takeovers) > 0 && !in.AllowTakeover {
+		err = in.ConfirmTakeover(ctx, r)
+	}
+	if err != nil || !downgrades {
 		return err
 	}
 	return in.ConfirmDowngrade(ctx, r)
@@ -182,39 +189,14 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 	if err != nil {
 		return nil, err
 	}
-	p, err := op.plan(state)
+	p, err := in.planWithCharts(ctx, state, op)
 	if err == nil && in.bundle != nil {
 		err = in.bundle.Supply(p, in.Spec, state)
-	}
-	if err == nil {
-		err = in.fetchCharts(ctx, p)
 	}
 	if err != nil {
 		return nil, err
 	}
 	return &Result{Plan: *p}, nil
-}
-
-// fetchCharts gives a plan the archives that it installs, so that a missing one is found before any
-// change, and a plan without charts needs no registry.
-func (in Input) fetchCharts(ctx context.Context, p *plan.Plan) (err error) {
-	fetch := registry.New(in.Spec).Chart
-	if in.bundle != nil {
-		fetch = in.bundle.Chart
-	}
-	for _, stage := range p.Stages {
-		for _, t := range stage.Tasks {
-			for i, s := range t.Steps {
-				if s.Chart == nil {
-					continue
-				}
-				if t.Steps[i].Input, err = fetch(ctx, s.Chart); err != nil {
-					return err
-				}
-			}
-		}
-	}
-	return nil
 }
 
 // operator names this run for other operators.

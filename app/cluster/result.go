@@ -44,6 +44,12 @@ func (r *Result) Text(w io.Writer) error {
 		if len(r.Stages) > 0 && r.Target != nil {
 			printTarget(p, r.Target)
 		}
+		for _, o := range r.Overrides {
+			p.Line("overrides: %s", o)
+		}
+		for _, t := range r.Takeovers {
+			p.Line("warning: takeover of %s", t)
+		}
 		for _, d := range r.Downgrades {
 			p.Line("warning: downgrade: %s", d)
 		}

@@ -16,7 +16,7 @@ func TestReconfigure(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0)
 		s.writeLocal("audit.yaml", "rules")
-		s.writeLocal("app.yaml", "kind: Namespace")
+		s.writeLocal("app.yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: app}}")
 		s.set("Hosts", "manifests: [app.yaml]\nfiles: [{from: audit.yaml, to: /etc/audit.yaml, role: control-plane}]")
 		s.set("ClusterConfiguration", "apiServer: {extraArgs: [{name: audit-policy-file, value: /etc/audit.yaml}]}")
 		s.edit("Endpoint: 10.0.0.100", "Endpoint: api.example.com")

@@ -21,6 +21,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/maintenance"
+	"github.com/hactl/hactl/phases/shared/cnifiles"
 	"github.com/hactl/hactl/phases/shared/firewall"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -142,6 +143,7 @@ func (s *survey) readSystem(ctx context.Context) {
 			s.Addresses = append(s.Addresses, p.Addr().Unmap().String())
 		}
 	}
+	s.CNIFiles = cnifiles.List(ctx, s.m.Host)
 	s.Firewall = string(firewall.Active(ctx, s.m.Host))
 	// Debian has the file and RHEL the program, whose exit code does not tell "yes" from a failure.
 	advice, _ := s.probe(ctx, "needs-restarting", "-r")

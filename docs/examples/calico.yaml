@@ -1,5 +1,4 @@
-# stacked.yaml with Calico as the pod network. It has not run on nodes.
-# In a firewall, open 4789/udp and 5473/tcp between the nodes yourself.
+# stacked.yaml with Calico as the pod network. docs/charts.md says how far it is tested.
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 kubernetesVersion: v1.37.1
@@ -14,6 +13,8 @@ loadBalancer: {virtualIP: 10.0.0.100/24}
 apiVersion: hactl.io/v1alpha1
 kind: Hosts
 podNetwork: calico
+openFirewall: true
+ports: [4789/udp, 5473/tcp] # VXLAN and Typha
 charts:
 # This release fills nine tenths of helm's Secret. If a later one does not fit, apply the
 # output of helm template yourself.

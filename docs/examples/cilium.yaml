@@ -1,5 +1,4 @@
 # stacked.yaml with Cilium as the pod network, and without kube-proxy. It has not run on nodes.
-# In a firewall, open 8472/udp and 4240/tcp between the nodes yourself.
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 kubernetesVersion: v1.37.1
@@ -15,6 +14,8 @@ loadBalancer: {virtualIP: 10.0.0.100/24}
 apiVersion: hactl.io/v1alpha1
 kind: Hosts
 podNetwork: cilium
+openFirewall: true
+ports: [8472/udp, 4240/tcp] # VXLAN and health checks
 charts:
 - name: cilium
   namespace: kube-system
@@ -29,7 +30,7 @@ charts:
     k8sServicePort: 8443
     # Restart the pods when these values change.
     rollOutCiliumPods: true
-    operator: {rollOutPods: true}
+    operator: {rollOutPods: true} # with only one node, add replicas: 1
 hosts:
 - {name: cp-1, address: 10.0.0.11, role: control-plane}
 - {name: cp-2, address: 10.0.0.12, role: control-plane}

@@ -25,6 +25,9 @@ type Facts struct {
 	// Firewall is "firewalld" or "ufw" if one of them is on.
 	Firewall string `json:"firewall,omitempty"`
 
+	// CNIFiles are the names of the configurations of pod networks. The runtime uses the first.
+	CNIFiles []string `json:"cniFiles,omitempty"`
+
 	BootID string `json:"bootID,omitempty"`
 	// BootTime and Time are by the machine's clock.
 	BootTime       time.Time `json:"bootTime,omitzero"`

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -78,6 +79,18 @@ func CompareValues(have, want []byte) (dropped, changed []string) {
 		}
 	}
 	return dropped, changed
+}
+
+// KeysWithHost returns the keys of the values that contain an address or a name as a whole word.
+func KeysWithHost(values []byte, host string) (keys []string) {
+	leaves, word := map[string]string{}, regexp.MustCompile(`(^|[^\w.-])`+regexp.QuoteMeta(host)+`([^\w.-]|$)`)
+	flatten(values, "", leaves)
+	for _, key := range slices.Sorted(maps.Keys(leaves)) {
+		if host != "" && word.MatchString(leaves[key]) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 // flatten adds the values below an object to leaves, each in a canonical form.

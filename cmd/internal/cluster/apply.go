@@ -58,6 +58,8 @@ func newApply(h *cli.Program) *cobra.Command {
 			code 1; only --lost removes it from the cluster. A plan that would cut nodes off,
 			cost etcd its quorum or change a host of another cluster is refused, with exit
 			code 5. A downgrade has a question of its own; with --yes, add --allow-downgrade.
+			So has the takeover of someone else's release or objects: add --take-over. A chart
+			or manifest that fails stops only what needs it, and the exit code is 1.
 		`),
 		Example: cli.Examples(`
 			hactl cluster apply --config cluster.yaml
@@ -87,6 +89,7 @@ func (f *flags) registerDecisions(c *cobra.Command) {
 		"lost":                       &f.Lost,
 		"allow-outage":               &f.AllowOutage,
 		"allow-downgrade":            &f.AllowDowngrade,
+		"take-over":                  &f.AllowTakeover,
 		"emulate of cluster":         &f.Emulate,
 		"forget-old of cluster":      &f.ForgetOld,
 		"recipient of cluster apply": &f.Recipients,

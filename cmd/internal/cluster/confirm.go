@@ -46,6 +46,18 @@ func notConfirmed() error { return phases.CodeFailed.Fault("not confirmed; nothi
 func confirmDowngrade(ctx context.Context, s cli.Streams, r render.Renderer) error {
 	r.Ask("This is a downgrade. Is the lower version what you want? [y/N] ")
 	unanswered := phases.CodeUnsafe.Fault("the downgrade needs a confirmation of its own", nil, "if this is intentional: --allow-downgrade")
+	return confirmAgain(ctx, s, unanswered)
+}
+
+func confirmTakeover(ctx context.Context, s cli.Streams, r render.Renderer) error {
+	r.Ask("This is a takeover. Shall the file replace what another tool has installed? [y/N] ")
+	unanswered := phases.CodeUnsafe.Fault("the takeover needs a confirmation of its own", nil,
+		"if this is intentional: --take-over", "to run only the other steps: --yes")
+	return confirmAgain(ctx, s, unanswered)
+}
+
+// confirmAgain reads the answer to a question that follows that for the plan.
+func confirmAgain(ctx context.Context, s cli.Streams, unanswered error) error {
 	accepted, err := cli.Confirmed(ctx, s, unanswered)
 	if err == nil && !accepted {
 		return notConfirmed()

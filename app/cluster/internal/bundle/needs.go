@@ -3,6 +3,7 @@ package bundle
 import (
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/manifest"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -65,7 +66,11 @@ func needsOf(s *spec.Spec, d Demand) (n needs, err error) {
 	if s.PodNetwork != "" {
 		n.images = append(n.images, podnetwork.ImageAt(&s.Cluster, s.Versions[nodeinfo.Flannel]))
 	}
-	listed, err := manifestImages(s.AllManifests())
+	var manifests []spec.File
+	for _, m := range s.AllManifests() {
+		manifests = append(manifests, spec.File{From: m.From, Content: manifest.Encode(m.Objects)})
+	}
+	listed, err := manifestImages(manifests)
 	if err != nil {
 		return n, err
 	}

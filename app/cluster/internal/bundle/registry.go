@@ -63,6 +63,19 @@ type transport struct {
 	origin string
 }
 
+// mirrorPath returns the path of a request at a mirror. One such as /v2/PROJECT replaces /v2.
+func mirrorPath(mirror, request string) string {
+	mirror = strings.TrimSuffix(mirror, "/")
+	root, _, hasProject := strings.Cut(mirror, "/v2/")
+	switch {
+	case !hasProject:
+		return strings.TrimSuffix(mirror, "/v2") + request
+	case request == "/v2/": // asks how to log in
+		return root + request
+	}
+	return mirror + strings.TrimPrefix(request, "/v2")
+}
+
 func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.URL.Host == t.mirror.Host && strings.HasPrefix(r.URL.Path, "/v2/") {
 		r = r.Clone(r.Context())
@@ -71,7 +84,7 @@ func (t transport) RoundTrip(r *http.Request) (*http.Response, error) {
 			r.URL.RawQuery = strings.TrimPrefix(r.URL.RawQuery+"&ns="+url.QueryEscape(t.origin), "&")
 		}
 		r.URL.Scheme = t.mirror.Scheme
-		r.URL.Path = strings.TrimSuffix(strings.TrimSuffix(t.mirror.Path, "/"), "/v2") + r.URL.Path
+		r.URL.Path = mirrorPath(t.mirror.Path, r.URL.Path)
 	}
 	if r.URL.Scheme != "https" && t.mirror.Scheme != "http" {
 		return nil, errors.New("only a registry mirror may use plain HTTP")

@@ -41,3 +41,14 @@ func TestPrivateTokenServerIsNamed(t *testing.T) {
 		t.Errorf("the advice blames the login: %v", err)
 	}
 }
+
+func TestMirrorPath(t *testing.T) {
+	for _, c := range [][3]string{
+		{"", "/v2/a/tags", "/v2/a/tags"}, {"/cache/v2/", "/v2/a/tags", "/cache/v2/a/tags"},
+		{"/v2/hub", "/v2/a/tags", "/v2/hub/a/tags"}, {"/v2/hub", "/v2/", "/v2/"},
+	} {
+		if got := mirrorPath(c[0], c[1]); got != c[2] {
+			t.Errorf("%s at %s: got %s, want %s", c[1], c[0], got, c[2])
+		}
+	}
+}

@@ -2,7 +2,7 @@ package clustertest
 
 import (
 	"cmp"
-	"slices"
+	"encoding/base64"
 	"strings"
 	"time"
 
@@ -97,9 +97,10 @@ func (p *process) join() error {
 	}
 	j := docs.Join
 	p.m.patches = j.PatchesDir
-	id, _, _ := config.SplitToken(j.Discovery.Token.Token)
+	id, _, _ := config.SplitToken(j.Discovery.TLSBootstrapToken)
+	trusted := p.m.Disk[j.Discovery.File.Kubeconfig]
 	switch {
-	case p.Tokens[id] == "" || !slices.Contains(j.Discovery.Token.CACertHashes, p.ca):
+	case p.Tokens[id] == "" || !strings.Contains(trusted, base64.StdEncoding.EncodeToString([]byte(p.ca))):
 		return refusal("the token or the CA is wrong")
 	case p.Nodes[j.Node.Name] != nil && p.m.Role == nodeinfo.None:
 		return refusal("another machine has this name")

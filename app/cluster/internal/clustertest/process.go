@@ -124,6 +124,9 @@ func (p *process) tool() (out string, ok bool) {
 	case "sh": // the script that prints a sum
 		return Sum(content), exists
 	case "cat":
+		if strings.HasSuffix(last, "/ca.crt") && !strings.HasSuffix(last, "/etcd/ca.crt") && p.m.Role == nodeinfo.ControlPlane {
+			return p.ca, true
+		}
 		return content, exists
 	case "getent":
 		return p.Names[last] + " STREAM " + last + "\n", p.Names[last] != ""
@@ -174,11 +177,11 @@ func (p *process) kubectl() (string, bool) {
 		p.Marks = encode(record.Data)
 	case p.has("configmap"):
 		out.WriteString(p.Marks)
-	case p.has("diff"):
-		return "", p.objects[string(p.stdin)]
-	case p.has("apply"):
-		p.record()
-		p.objects[string(p.stdin)] = true
+	case p.has("--filename"):
+		return p.manifest()
+	case p.has("--show-managed-fields"), strings.Contains(p.line(), nodeinfo.UninitializedTaint):
+	case p.has("secret"):
+		out.WriteString(p.storedRevision())
 	case p.has("daemonset") && p.objects[flannel]:
 		out.WriteString("ghcr.io/flannel-io/flannel:" + p.Flannel + " ")
 	case p.argv[1] == "label", p.argv[1] == "taint":
@@ -196,6 +199,9 @@ func (p *process) kubectl() (string, bool) {
 	case p.has("nodes"):
 		for name, n := range p.Nodes {
 			spec := corev1.NodeSpec{Taints: n.Taints, Unschedulable: n.Drained}
+			if m := p.Machines[name]; m != nil && m.Off {
+				spec.Taints = append(slices.Clip(spec.Taints), corev1.Taint{Key: corev1.TaintNodeUnreachable, Effect: corev1.TaintEffectNoSchedule})
+			}
 			fmt.Fprintf(&out, "%q [%s] [%s] %s", name, encode(n.Annotations), encode(n.Labels), encode(spec))
 		}
 	}

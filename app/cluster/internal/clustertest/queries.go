@@ -29,9 +29,10 @@ var queries = commands{
 		p.result = encode(p.m.Support)
 		return nil
 	},
-	"check start":  (*process).startCheck,
-	"check probe":  (*process).probe,
-	"check finish": func(*process) error { return nil },
+	"check start":       (*process).startCheck,
+	"check pod-network": (*process).awaitNetwork,
+	"check probe":       (*process).probe,
+	"check finish":      func(*process) error { return nil },
 	// Images are nothing that a plan depends on.
 	"config images pull": func(*process) error { return nil },
 	"etcd move check":    func(*process) error { return nil },

@@ -14,7 +14,6 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/check"
 )
 
@@ -148,30 +147,6 @@ func (p *process) schedule() {
 	if p.m.Snapshots = nil; p.has("enable") {
 		p.m.Snapshots = p.argv[5:]
 	}
-}
-
-func (p *process) installChart() error {
-	if err := chart.CheckArchive([]byte(p.m.Disk[p.argv[4]]), ""); err != nil {
-		return err
-	}
-	key := p.value("--namespace") + "/" + p.argv[3]
-	revision := fmt.Sprint(chart.Release{}.With(p.Releases[key]).Revision + 1)
-	p.objects[key], p.Releases[key] = true, map[string]string{
-		"name": p.argv[3], "owner": "helm", "status": chart.Deployed, "version": revision,
-		chart.RevisionLabel: revision, chart.IDLabel: chart.ID(p.value("--origin"), p.stdin),
-	}
-	return nil
-}
-
-func (w *World) listReleases() (table string) {
-	for key, labels := range w.Releases {
-		var pairs []string
-		for name, value := range labels {
-			pairs = append(pairs, name+"="+value)
-		}
-		table += strings.Replace(key, "/", " sh.helm.release.v1.", 1) + " helm.sh/release.v1 1 5m " + strings.Join(pairs, ",") + "\n"
-	}
-	return table
 }
 
 // mark is kubectl label and kubectl taint, which fails to remove a taint that is not there.

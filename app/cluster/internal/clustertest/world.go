@@ -32,6 +32,9 @@ type World struct {
 	Flannel string
 	// Releases have the labels of each latest revision, by NAMESPACE/NAME.
 	Releases map[string]map[string]string
+	// Deployed has what is in effect of each, and Objects those of manifests, by "KIND NAMESPACE/NAME".
+	Deployed map[string]Release
+	Objects  map[string]Object
 	// Marks is the data of the ConfigMap with the Nodes' labels and taints.
 	Marks string
 
@@ -54,6 +57,8 @@ type World struct {
 	MostDown map[nodeinfo.Role]int
 
 	mu        sync.Mutex
+	revisions map[string]revision // by "NAMESPACE/NAME NUMBER"
+	brokenBy  string              // the release that breaks Services
 	byAddress map[string]*Machine
 	down      map[nodeinfo.Role]int
 	etcdID    string
@@ -121,8 +126,8 @@ func NewWorld() *World {
 		Machines: map[string]*Machine{}, Nodes: map[string]*Node{}, Members: map[string]bool{}, Tokens: map[string]string{},
 		MostDown: map[nodeinfo.Role]int{}, down: map[nodeinfo.Role]int{},
 		byAddress: map[string]*Machine{}, objects: map[string]bool{},
-		Releases: map[string]map[string]string{},
-		Names:    map[string]string{}, planes: map[string]bool{}, fronted: map[config.HostPort]bool{},
+		Releases: map[string]map[string]string{}, Deployed: map[string]Release{}, Objects: map[string]Object{}, revisions: map[string]revision{},
+		Names: map[string]string{}, planes: map[string]bool{}, fronted: map[config.HostPort]bool{},
 		ca: "sha256:" + Sum("the cluster's CA"),
 	}
 }

@@ -35,8 +35,9 @@ type executor struct {
 	baseline *check.Result
 	blind    bool
 	// lending keeps parallel tasks within the ten sessions that sshd allows a connection.
-	lending sync.Mutex
-	ahead   ahead
+	lending  sync.Mutex
+	ahead    ahead
+	troubles troubles
 }
 
 // Run returns the errors of all hosts together. After a failure, or when ctx ends, the steps
@@ -53,6 +54,7 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 		case stage.OnFailure == plan.CleanUp:
 			x.cleanUp(context.WithoutCancel(ctx), stage)
 		case stopped != nil || ctx.Err() != nil || x.halted.Load():
+		case x.troubles.blocks(stage):
 		case x.failures.Err() == nil && i == p.Preliminary && p.Target == nil && stage.Pace == plan.Parallel:
 			stopped = x.prepareNew(ctx, stage, p.Stages[i+1:])
 		case x.failures.Err() == nil:
@@ -65,10 +67,13 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 		}
 	}
 	x.ahead.finish()
-	return cmp.Or(x.failures.Err(), context.Cause(ctx), x.verdict, stopped)
+	return x.troubles.with(cmp.Or(x.failures.Err(), context.Cause(ctx), x.verdict, stopped))
 }
 
 func (x *executor) stage(ctx context.Context, s plan.Stage) error {
+	if s.Addon != "" {
+		return x.addon(ctx, s)
+	}
 	if s.Pace == plan.Staged {
 		return x.staged(ctx, s)
 	}

@@ -117,7 +117,7 @@ func (x *executor) attempt(ctx context.Context, t plan.Task, s plan.Step) (err e
 	case plan.Invite:
 		return x.invite(ctx, s)
 	case plan.Join:
-		if s.Input, err = kubeadm.EncodeJoin(x.spec.Join(h.Host, x.invitation)); err != nil {
+		if s.Input, err = x.introduce(ctx, h, s.Path); err != nil {
 			return err
 		}
 	case plan.Revoke:
@@ -165,7 +165,7 @@ func (x *executor) export(ctx context.Context, s plan.Step) (err error) {
 }
 
 func (x *executor) invite(ctx context.Context, s plan.Step) error {
-	facts, err := fleet.Ask[nodeinfo.Facts](ctx, x.fleet.Host(s.Host), "node", "facts")
+	ca, err := x.fleet.Host(s.Host).Query(ctx, fleet.Call{Argv: []string{"cat", x.spec.Cluster.CertificatesDir + "/ca.crt"}})
 	if err != nil {
 		return err
 	}
@@ -180,10 +180,22 @@ func (x *executor) invite(ctx context.Context, s plan.Step) error {
 		return errors.New("the result has no valid token")
 	}
 	x.invitation = spec.Invitation{
-		Endpoint: x.plan.Endpoint, CACertHash: facts.CACertHash,
+		Endpoint: x.plan.Endpoint, CA: ca,
 		Token: config.Secret(created.Token), CertificateKey: config.Secret(created.CertificateKey),
 	}
 	return nil
+}
+
+// introduce gives a host the file by which it finds the cluster, and returns its configuration.
+func (x *executor) introduce(ctx context.Context, h *fleet.Host, file string) ([]byte, error) {
+	kubeconfig, err := x.invitation.Kubeconfig()
+	if err == nil {
+		err = write(ctx, h, file, kubeconfig)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return kubeadm.EncodeJoin(x.spec.Join(h.Host, x.invitation))
 }
 
 func (x *executor) revoke(ctx context.Context, s plan.Step) error {

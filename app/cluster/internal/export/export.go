@@ -21,7 +21,7 @@ func Endpoint(s *spec.Spec) config.HostPort {
 func joinFlags(s *spec.Spec) []string {
 	flags := slices.Concat([]string{"--prepare"}, s.SourceFlags(), s.SoftwareFlags())
 	if s.OpenFirewall {
-		flags = append(flags, "--open-firewall")
+		flags = append(flags, s.FirewallFlags()...)
 	}
 	if mirror := s.Software.RegistryMirror; mirror != "" {
 		flags = append(flags, "--registry-mirror", mirror)

@@ -1,7 +1,6 @@
 package observe
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -16,18 +15,6 @@ import (
 
 func (o *observer) kubectl(ctx context.Context, via *fleet.Host, args ...string) ([]byte, error) {
 	return via.Query(ctx, fleet.Call{Argv: plan.Kubectl(o.spec, via.Host, args...)})
-}
-
-func (o *observer) manifests(ctx context.Context, via *fleet.Host) error {
-	c := o.state.Cluster
-	for _, m := range o.spec.AllManifests() {
-		// The comparison also fails if a namespace or a kind does not exist yet.
-		diff := fleet.Call{Argv: plan.ManifestCommand(o.spec, via.Host, "diff"), Stdin: bytes.NewReader(m.Content)}
-		if _, err := via.Query(ctx, diff); err == nil {
-			c.Applied = append(c.Applied, m.From)
-		}
-	}
-	return nil
 }
 
 func (o *observer) flannel(ctx context.Context, via *fleet.Host) error {
@@ -84,5 +71,8 @@ func (o *observer) releases(ctx context.Context, via *fleet.Host) error {
 		releases[key] = releases[key].With(labels)
 	}
 	o.state.Cluster.Releases = releases
-	return err
+	if err != nil {
+		return err
+	}
+	return o.installed(ctx, via)
 }

@@ -117,7 +117,12 @@ func (o *observer) cluster(ctx context.Context) error {
 	var group errgroup.Group
 	group.Go(func() error { return o.identity(ctx, via) })
 	if o.depth >= Nodes {
-		group.Go(func() error { return o.nodes(ctx, via) })
+		group.Go(func() error {
+			if err := o.nodes(ctx, via); err != nil || o.depth != Full {
+				return err
+			}
+			return o.managed(ctx, via)
+		})
 	}
 	if o.depth == Full {
 		for _, read := range []func(context.Context, *fleet.Host) error{o.manifests, o.flannel, o.marks, o.releases} {

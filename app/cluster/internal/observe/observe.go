@@ -132,6 +132,11 @@ func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Fa
 	if o.depth == Full && h.Role == spec.ControlPlane {
 		args = append(args, plan.EtcdCAKey, plan.EtcdMovedOut)
 	}
+	if o.depth == Full && h.Role == spec.ControlPlane {
+		for _, m := range o.spec.AllManifests() {
+			args = append(args, plan.UnawaitedFileOf(m))
+		}
+	}
 	if o.depth == Full {
 		args = append(args, nodeinfo.SettingsFile, plan.SnapshotsFile)
 	}

@@ -1,219 +1,194 @@
 package plan
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/json"
-	"errors"
-	"maps"
+	"fmt"
 	"slices"
-	"strings"
+	"time"
 
-	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
-const (
-	// UnawaitedFile exists on a control plane from before it applies a manifest until the workloads in
-	// that are ready, so that a run after a failed one does not find nothing to do.
-	UnawaitedFile = config.KubeletDir + "/hactl-unawaited"
-	// chartFile is in memory, and has the archive of the chart that is being installed.
-	chartFile = "/run/hactl-chart.tgz"
-)
+// Addon names a chart, a manifest or a wait for them, for Stage.Needs and for people.
+type Addon string
 
-// addons installs, in this order: the charts of the pod network, the manifests, and the other charts.
-// Only the first call adds stages.
-func (b *builder) addons() {
+// defaultChartTimeout is that of hactl node chart.
+const defaultChartTimeout = 5 * time.Minute
+
+// addonPlanner adds the stages for charts and manifests.
+type addonPlanner struct {
+	*builder
+	// endpoint is the host of the cluster's endpoint after the stages so far.
+	endpoint string
+	// inNetwork says that the addons now being planned make the pod network, or may do so.
+	inNetwork bool
+	// holdsWaits says that no ordinary pod can start yet. Held are the stages that wait for some.
+	holdsWaits bool
+	held       []Stage
+	// changed says that the plan has a stage for an addon.
+	changed bool
+}
+
+// addons installs, in this order: the cloud provider, the charts of the pod network, the manifests,
+// and the other charts. Only the first call adds stages.
+func (b *builder) addons(cluster *config.Cluster) {
 	if b.addonsDone {
 		return
 	}
 	b.addonsDone = true
-	network, others := b.spec.Charts[:b.spec.NetworkCharts], b.spec.Charts[b.spec.NetworkCharts:]
-	if len(network) > 0 {
-		b.refuseSecondNetwork(&network[len(network)-1])
+	p := &addonPlanner{builder: b, endpoint: cluster.ControlPlaneEndpoint.Host}
+	p.noteReleases()
+	provider, network, others := p.sortCharts()
+	uninitialized := p.hasUninitializedNodes()
+
+	p.holdsWaits = uninitialized
+	installsProvider := provider != nil && p.cloudProvider(provider)
+	p.podNetwork(network)
+
+	// Without a pod network in the file, any addon may be that.
+	p.inNetwork = !b.hasPodNetwork() && !b.spec.NamesPodNetwork()
+	p.holdsWaits = uninitialized || p.inNetwork
+	p.manifests("manifests", b.spec.Manifests, nil)
+	if installsProvider {
+		p.awaitProvider(provider)
 	}
-	b.noteReleases()
-	for i := range network {
-		b.addChart(&network[i], AffectsNetwork)
+	// If the file does not name the provider, any chart may be that.
+	p.holdsWaits = uninitialized && provider == nil
+	if !p.holdsWaits {
+		p.addHeldWaits()
 	}
-	if len(network) > 0 {
-		b.awaitJoined()
+	for _, c := range others {
+		p.chart(c, AffectsPods)
+		p.manifests("manifests of "+c.Name, c.Manifests, c)
 	}
-	b.add(Stage{Name: "manifests", Pace: Serial}, b.manifests(b.spec.Manifests))
-	for i := range others {
-		b.addChart(&others[i], AffectsPods)
-	}
-	b.add(Stage{Name: "clean up", Pace: Serial}, tasks(b.unawaited(), "the workloads of the manifests are ready", func(h spec.Host) []Step {
-		return []Step{removeFile(h, UnawaitedFile)}
-	})...)
+	p.addHeldWaits()
+	p.forgetUnawaited()
 }
 
-// refuseSecondNetwork keeps a chart from becoming the pod network of a cluster that has another one.
-func (b *builder) refuseSecondNetwork(c *spec.Chart) {
-	const what = "a running cluster cannot change its pod network"
-	// Before its first check, a node may be Ready only with what an earlier cluster has left.
-	checked := b.facts(b.lead).Files[UncheckedFile] == ""
-	switch {
-	case b.now().Flannel != "":
-		b.fail(phases.CodeUnsafe.Fault(what, errors.New("it has the flannel that hactl has installed"),
-			"set podNetwork: flannel, and remove the other network from charts"))
-	case b.hasPodNetwork() && checked && b.now().Releases[c.Namespace+"/"+c.Name].Revision == 0:
-		b.fail(phases.CodeUnsafe.Fault(what, errors.New("its nodes are Ready without the release "+c.Namespace+"/"+c.Name),
-			"give the chart the name and the namespace of the release that the cluster has",
-			"or, if this is intentional: leave out podNetwork until the chart is installed, and set podSubnet"))
-	}
-}
-
-// unawaited returns the control planes on which an earlier run has left UnawaitedFile.
-func (b *builder) unawaited() []spec.Host {
-	return where(b.joined(spec.ControlPlane), func(h spec.Host) bool { return b.facts(h).Files[UnawaitedFile] != "" })
-}
-
-func (b *builder) addChart(c *spec.Chart, reach EffectKind) {
-	if reason := b.whyChart(c); reason != "" {
-		install := hactl(b.lead, "node", "chart", c.Name, chartFile, "--namespace", c.Namespace, "--origin", c.Origin(), "--values", "-").
-			does(reach, NeedsHelm).with(b.spec.SourceFlags()...).reading(c.Values).titled("node chart " + c.Name)
-		if c.Timeout != 0 {
-			install = install.with("--timeout", c.Timeout.String())
-		}
-		archive := writeFile(b.lead, chartFile, nil)
-		archive.Chart = c
-		stage := Stage{Name: "chart " + c.Name, Pace: Serial}
-		if reach == AffectsNetwork { // the nodes that have joined need it
-			stage.OnFailure = SpareWorkers
-		}
-		b.add(stage, task(b.lead, reason, archive, install, removeFile(b.lead, chartFile)))
-	}
-	b.add(Stage{Name: "manifests of " + c.Name, Pace: Serial}, b.manifests(c.Manifests))
-}
-
-// whyChart returns "" for a release that stays as it is.
-func (b *builder) whyChart(c *spec.Chart) string {
-	r := b.now().Releases[c.Namespace+"/"+c.Name]
-	switch {
-	case r.Is(c.ID()):
-		return ""
-	case r.Revision == 0:
-		return "the cluster lacks the release"
-	case c.HandOver && (r.Works || !r.Own):
-		if r.ID != "" && r.ID != c.ID() {
-			b.note("%s is handed over, so the file's version and values for it have no effect", c.Name)
-		}
-		return ""
-	case r.Status != chart.Deployed:
-		return "its latest revision is " + phases.Foreign(r.Status)
-	case r.ID != c.ID() && r.ID != "":
-		return "the file has another version or other values"
-	}
-	return "its latest revision is a rollback, or another tool's"
-}
-
-// noteReleases names those that hactl has installed and the file no longer lists. It refuses to
-// install one of them a second time.
-func (b *builder) noteReleases() {
-	var unlisted []string
-	releases := b.now().Releases
-	for _, key := range slices.Sorted(maps.Keys(releases)) {
-		if releases[key].ID == "" || slices.ContainsFunc(b.spec.Charts, func(c spec.Chart) bool { return c.Namespace+"/"+c.Name == key }) {
-			continue
-		}
-		unlisted = append(unlisted, phases.Foreign(key))
-		namespace, name, _ := strings.Cut(key, "/")
-		for _, c := range b.spec.Charts {
-			if c.Name == name && releases[c.Namespace+"/"+name].Revision == 0 {
-				b.fail(phases.CodeUnsafe.Fault(b.spec.Place(&c)+": a release cannot move to another namespace",
-					errors.New("the cluster has "+phases.Foreign(key)), "set namespace: "+phases.Foreign(namespace),
-					"or first remove it: helm uninstall "+name+" --namespace "+phases.Foreign(namespace)))
-			}
+// sortCharts returns the file's charts by their part. A provider that is the pod network counts as that.
+func (p *addonPlanner) sortCharts() (provider *spec.Chart, network, others []*spec.Chart) {
+	for i := range p.spec.Charts {
+		switch c := &p.spec.Charts[i]; {
+		case c.Name == p.spec.CloudProvider && provider == nil && i != p.spec.NetworkCharts-1:
+			provider = c
+		case i < p.spec.NetworkCharts:
+			network = append(network, c)
+		default:
+			others = append(others, c)
 		}
 	}
-	if len(unlisted) > 0 {
-		b.note("these releases stay, although the file no longer lists them: %s", report.Names(unlisted, report.Most))
+	return provider, network, others
+}
+
+// addStage adds the stage of an addon. It runs unless one of the needed addons has failed, or the
+// pod network is missing after all.
+func (p *addonPlanner) addStage(s Stage, t Task) {
+	if len(t.Steps) == 0 {
+		return
+	}
+	s.Pace, s.Needs = Serial, slices.Concat(s.Needs, p.networkAddons)
+	if p.inNetwork && p.spec.NetworkCharts > 0 { // the nodes that have joined need it
+		s.OnFailure = SpareWorkers
+	}
+	if p.inNetwork && !p.hasPodNetwork() {
+		p.networkAddons = append(slices.Clip(p.networkAddons), s.Addon)
+	}
+	p.changed = true
+	p.add(s, t)
+}
+
+// postpone leaves an addon out of the plan, and with it the stages that need it.
+func (p *addonPlanner) postpone(a Addon, what, why string, fixes ...string) {
+	p.skip(what, why, fixes...)
+	p.Postponed = append(p.Postponed, a)
+	if p.inNetwork && p.spec.NetworkCharts > 0 && !p.hasPodNetwork() {
+		p.networkAddons = append(slices.Clip(p.networkAddons), a)
 	}
 }
 
-// manifests applies those that differ, and waits for each. Without a pod network, one of them may be
-// that, so it then waits for workloads only after the last.
-func (b *builder) manifests(list []spec.File) Task {
-	t, again := task(b.lead, "the cluster differs from a manifest"), len(b.unawaited()) > 0
-	var late []Step
-	awaits := false
-	for _, m := range list {
-		applied := slices.Contains(b.now().Applied, m.From)
-		if applied && !again {
-			continue
-		}
-		if !applied {
-			step := command(b.lead, ManifestCommand(b.spec, b.lead, "apply")...).does(AffectsPods).reading(m.Content)
-			step.Source = m.From
-			t.Steps = append(t.Steps, step)
-		}
-		kinds, workloads := b.waitsFor(m)
-		t.Steps, late, awaits = append(t.Steps, kinds...), append(late, workloads...), awaits || len(workloads) > 0
-		if b.hasPodNetwork() || b.spec.NamesPodNetwork() {
-			t.Steps, late = append(t.Steps, late...), nil
-		}
+// takeOver reports whether the plan may take an addon from someone else. Loss says what that costs.
+func (p *addonPlanner) takeOver(a Addon, loss string, keep string) bool {
+	if p.options.HoldTakeovers {
+		p.postpone(a, "the takeover of "+string(a)+" needs a confirmation of its own", loss,
+			keep, "to leave it to its owner, set handOver: true", "if this is intentional: --take-over")
+		return false
 	}
-	t.Steps = append(t.Steps, late...)
-	if again {
-		t.Reason = "an earlier run has not seen the workloads of the manifests become ready"
-	} else if awaits {
-		mark := writeFile(b.lead, UnawaitedFile, []byte("hactl cluster apply will wait for the manifests.\n"))
-		t.Steps = slices.Concat([]Step{mark}, t.Steps, []Step{removeFile(b.lead, UnawaitedFile)})
-	}
-	return t
+	p.Takeovers = append(p.Takeovers, string(a)+": "+loss+"; "+keep)
+	return true
 }
 
-// object is what waitsFor reads of one in a manifest.
-type object struct {
-	APIVersion, Kind string
-	Metadata         struct{ Name, Namespace string }
-	Spec             struct {
-		Paused         bool
-		UpdateStrategy struct{ Type string }
+// addonsMustWait reports whether a later stage has to come before the addons: the removal of a node
+// that is down, or the move of the endpoint to where an installed chart is to find it.
+func (b *builder) addonsMustWait(cluster *config.Cluster) bool {
+	if !b.hasPodNetwork() {
+		return false
 	}
-	Items []object
+	for _, h := range b.answering(spec.ControlPlane, spec.Worker) {
+		if h.Absent && chart.Unreachable(b.now().Nodes[h.Name]) {
+			return true
+		}
+	}
+	return b.endpointMoves(cluster) && slices.ContainsFunc(b.spec.Charts, b.followsEndpoint)
 }
 
-// objectsIn ignores what it cannot read, which kubectl reports.
-func objectsIn(m spec.File) (list []object) {
-	text := bytes.ReplaceAll(m.Content, []byte("\r\n"), []byte("\n"))
-	for documents := utilyaml.NewYAMLOrJSONDecoder(bytes.NewReader(text), 4096); ; {
-		var raw json.RawMessage
-		if documents.Decode(&raw) != nil {
-			return list
+// followsEndpoint reports whether an upgrade gives a release the file's endpoint. A first installation
+// does not count, because it may be what provides that address.
+func (b *builder) followsEndpoint(c spec.Chart) bool {
+	r := b.now().Releases[c.Key()]
+	return r.Works && !r.Is(c.ID()) && !c.HandOver && len(chart.KeysWithHost(c.Values, b.spec.Cluster.ControlPlaneEndpoint.Host)) > 0
+}
+
+// noteOldEndpoint names the values that keep the address which the cluster is about to give up.
+func (b *builder) noteOldEndpoint(cluster *config.Cluster) {
+	old := cluster.ControlPlaneEndpoint.Host
+	if !b.endpointMoves(cluster) || old == b.spec.Cluster.ControlPlaneEndpoint.Host {
+		return
+	}
+	for _, c := range b.spec.Charts {
+		if keys := chart.KeysWithHost(c.Values, old); len(keys) > 0 {
+			b.caveat(fmt.Sprintf("the chart %s has the previous endpoint in %s; change that before this address goes away", c.Name, listKeys(keys)))
 		}
-		var o object
-		_ = json.Unmarshal(raw, &o) // a custom resource may have other types in these fields
-		list = append(append(list, o), o.Items...)
 	}
 }
 
-// waitsFor returns the steps that wait for the new kinds and for the workloads of a manifest.
-func (b *builder) waitsFor(m spec.File) (kinds, workloads []Step) {
-	const limit = "--timeout=5m"
-	var definitions []string
-	// A DaemonSet never becomes ready on a node that is down.
-	someDown := b.hasPodNetwork() && len(Unready(b.now().Status)) > 0
-	for _, o := range objectsIn(m) {
-		name, namespace := strings.ToLower(o.Kind)+"/"+o.Metadata.Name, cmp.Or(o.Metadata.Namespace, "default")
-		switch {
-		case !spec.IsName(o.Metadata.Name) || !spec.IsName(namespace):
-		case o.Kind == "CustomResourceDefinition":
-			definitions = append(definitions, "crd/"+o.Metadata.Name)
-		case o.APIVersion != "apps/v1", o.Spec.Paused, o.Spec.UpdateStrategy.Type == "OnDelete":
-		case o.Kind == "Deployment", o.Kind == "StatefulSet", o.Kind == "DaemonSet" && !someDown:
-			workloads = append(workloads, b.kubectl("rollout", "status", name, "--namespace", namespace, limit).does(Reads))
-		}
+func listKeys(keys []string) string { return phases.Foreign(report.Names(keys, report.Most)) }
+
+// hasUninitializedNodes reports whether a cloud provider's taint keeps pods off some nodes, or will.
+func (p *addonPlanner) hasUninitializedNodes() bool {
+	tainted := func(t corev1.Taint) bool { return t.Key == nodeinfo.UninitializedTaint }
+	return slices.ContainsFunc(p.present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
+		return !p.facts(h).Joined() && p.spec.HasExternalProvider(h) || slices.ContainsFunc(p.now().Nodes[h.Name].Spec.Taints, tainted)
+	})
+}
+
+// cloudProvider adds the provider's chart, and reports whether that is its first installation. That
+// one does not wait: the provider may need the pod network, or a Secret from the manifests.
+func (p *addonPlanner) cloudProvider(c *spec.Chart) (first bool) {
+	installed, stages := *c, len(p.Stages)
+	first = !p.now().Releases[c.Key()].Works
+	installed.NoWait = c.NoWait || first
+	first = p.chart(&installed, AffectsPods) && first
+	p.manifests("manifests of "+c.Name, c.Manifests, c)
+	for i := stages; i < len(p.Stages); i++ { // as for the pod network, which comes next
+		p.Stages[i].OnFailure = SpareWorkers
 	}
-	if len(definitions) > 0 {
-		args := slices.Concat([]string{"wait", "--for=condition=Established", limit}, definitions)
-		kinds = []Step{b.kubectl(args...).does(Reads)}
+	return first
+}
+
+func (p *addonPlanner) awaitProvider(c *spec.Chart) {
+	const tainted = `jsonpath={range .items[*]}{.metadata.name}={.spec.taints[?(@.key=="` + nodeinfo.UninitializedTaint + `")].key} {end}`
+	step := p.kubectl("get", "nodes", "--output", tainted).does(Reads).as(AwaitProvider).titled("wait for the cloud provider")
+	step.Patience = cmp.Or(c.Timeout, defaultChartTimeout)
+	const addon = "the initialization of the Nodes"
+	p.addStage(Stage{Name: "wait for " + c.Name, Addon: addon, Needs: []Addon{chartAddon(c)}}, task(p.lead, "its taint keeps pods off the nodes", step))
+	if p.now().Status.Nodes.Items == nil { // without it, no pod would start in the new cluster
+		p.networkAddons = append(slices.Clip(p.networkAddons), addon)
 	}
-	return kinds, workloads
 }

@@ -46,7 +46,7 @@ func (b *builder) create() {
 	b.installBalancers()
 	b.initialize()
 	b.join(cluster, b.newcomers())
-	b.addons()
+	b.addons(cluster)
 	b.scheduleSnapshots()
 }
 
@@ -68,12 +68,18 @@ func (b *builder) update() {
 	}
 	b.join(&cluster, newcomers)
 	disrupted := b.withDisruptiveSettings()
-	if len(disrupted) == 0 { // otherwise the addons may need the new settings
-		b.addons()
+	earlyAddons := func() {
+		if len(disrupted) == 0 && !b.addonsMustWait(&cluster) { // they may need the hosts' new settings
+			b.addons(&cluster)
+		}
 	}
+	b.noteOldEndpoint(&cluster)
+	earlyAddons()
 	if !needsEndpoint && b.endpointLeaves(&cluster) {
 		b.moveEndpoint(&cluster)
+		earlyAddons() // before the previous endpoint goes away
 	}
+	b.noteCNIFiles(where(b.joined(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return h.Absent }))
 	b.removeAbsentNodes()
 	if !needsEndpoint {
 		b.moveEndpoint(&cluster)
@@ -86,7 +92,7 @@ func (b *builder) update() {
 	b.rollSettings(disrupted)
 	b.updateSoftware()
 	b.updateFlannel()
-	b.addons()
+	b.addons(&cluster)
 	b.removeAbsentServers()
 	b.scheduleSnapshots()
 	b.upgrade()
@@ -176,6 +182,7 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 	if len(problems) > 0 {
 		b.fail(&config.InvalidError{Problems: problems})
 	}
+	b.checkCNIFiles(newNodes)
 	b.tryNetwork(lacksSoftware)
 	b.Preliminary = len(b.Stages)
 	var list []Task

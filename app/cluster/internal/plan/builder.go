@@ -35,6 +35,8 @@ type Options struct {
 	NoSnapshot bool
 	// SkipCheck leaves out the trial of the network, and the check that pods work.
 	SkipCheck bool
+	// HoldTakeovers skips the releases and manifests that the plan would take from someone else.
+	HoldTakeovers bool
 
 	unchecked Invariant
 }
@@ -57,8 +59,10 @@ type builder struct {
 	joining []spec.Host
 	// addonsDone says that the plan has the stages for charts and manifests.
 	addonsDone bool
-	refusals   failure.List // of single hosts
-	err        error
+	// networkAddons are those without which the cluster has no pod network.
+	networkAddons []Addon
+	refusals      failure.List // of single hosts
+	err           error
 }
 
 // build checks that the hosts belong together, lets describe add the stages, and verifies the
@@ -165,6 +169,10 @@ func (b *builder) encoded(data []byte, err error) []byte {
 // add appends a stage with those tasks that have steps, if there are any.
 func (b *builder) add(s Stage, tasks ...Task) {
 	s.Tasks = where(tasks, func(t Task) bool { return len(t.Steps) > 0 })
+	if slices.ContainsFunc(s.Needs, func(a Addon) bool { return slices.Contains(b.Postponed, a) }) {
+		b.Postponed = append(b.Postponed, s.Addon)
+		return
+	}
 	if len(s.Tasks) > 0 {
 		b.Stages = append(b.Stages, s)
 	}

@@ -116,6 +116,7 @@ func (b *builder) configure(from *config.Cluster) {
 	for _, c := range changes {
 		settings = append(settings, c.Setting)
 	}
+	b.noteConfigOverrides(settings)
 	input := b.encoded(rollout.Documents(to))
 	if to.HighAvailability == (config.HighAvailability{}) { // without the document, the cluster's would stay
 		input = slices.Concat(input, []byte("---\n"), b.encoded(kubeadm.EncodeOwn(&to.HighAvailability)))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"k8s.io/apimachinery/pkg/util/version"
 
@@ -31,6 +32,10 @@ func (f *forecast) noteDowngrade(s Step) {
 // version is lower than the present one.
 func (f *forecast) compareVersions(host, program, to string) (d downgrade, lower bool) {
 	facts := f.state.Hosts[host]
+	if key, isChart := strings.CutPrefix(program, programChart); isChart {
+		d = downgrade{"the chart of " + key, f.now().Installed[key].Version, to}
+		return d, isLower(d)
+	}
 	switch program {
 	case programHactl:
 		return downgrade{program, facts.Hactl.Version, facts.Offered.Version}, facts.Offered.Compare(facts.Hactl) < 0
@@ -61,9 +66,14 @@ func (f *forecast) compareSoftware(facts *HostState, program, to string) (d down
 		d.from = podnetwork.VersionOf(f.now().Flannel)
 		interrupted = interrupted || f.now().FlannelUpdating
 	}
+	return d, isLower(d) && !interrupted
+}
+
+// isLower is false if a version is not known.
+func isLower(d downgrade) bool {
 	have, unknownFrom := version.ParseSemantic(d.from)
 	want, unknownTo := version.ParseSemantic(d.to)
-	return d, unknownFrom == nil && unknownTo == nil && want.LessThan(have) && !interrupted
+	return unknownFrom == nil && unknownTo == nil && want.LessThan(have)
 }
 
 func (f *forecast) downgrades() (list []string) {

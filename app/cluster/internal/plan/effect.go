@@ -106,6 +106,8 @@ const (
 	programAPIServer = "kube-apiserver"
 	programKubelet   = "kubelet"
 	programEtcd      = "etcd"
+	// programChart is followed by NAMESPACE/NAME of a release.
+	programChart = "chart "
 )
 
 // declaration is an Effect, or an EffectKind that needs no subject.

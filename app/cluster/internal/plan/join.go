@@ -23,9 +23,12 @@ func (b *builder) kubectl(args ...string) draft {
 	return command(b.lead, Kubectl(b.spec, b.lead, args...)...)
 }
 
-// ManifestCommand returns kubectl's apply or diff for a manifest on standard input.
-func ManifestCommand(s *spec.Spec, h spec.Host, verb string) []string {
-	return Kubectl(s, h, verb, "--server-side", "--field-manager", "hactl-cluster", "--filename", "-")
+// FieldManager is the name under which the API server knows what hactl cluster has applied.
+const FieldManager = "hactl-cluster"
+
+// apply drafts a step that applies the manifest on its standard input.
+func (b *builder) apply(flags ...string) draft {
+	return b.kubectl(slices.Concat([]string{"apply", "--server-side", "--field-manager", FieldManager}, flags, []string{"--filename", "-"})...)
 }
 
 // newcomers returns the hosts that have yet to become nodes, and can do so now.
@@ -43,6 +46,7 @@ func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 	joins := tasks(hosts, "it is not a node yet", func(h spec.Host) []Step {
 		b.members[h.Name] = true
 		join := hactl(h, "join", "--config", "-", "--skip-check").does(AddsNode)
+		join.Path = spec.DiscoveryFile
 		return []Step{join.as(Join).muting(b.evenForNow(spec.ControlPlane))}
 	})
 	if len(hosts) == 0 {
@@ -101,7 +105,7 @@ func (b *builder) now() *Cluster {
 // awaitJoined waits until the new nodes are Ready.
 func (b *builder) awaitJoined() {
 	if len(b.joining) > 0 {
-		b.add(Stage{Name: "wait", Pace: Serial},
+		b.add(Stage{Name: "wait", Pace: Serial, Needs: b.networkAddons},
 			task(b.lead, "hosts have joined", watch(b.lead, Await, names(b.joining))))
 	}
 	b.joining = nil

@@ -110,6 +110,7 @@ func Reset(s *spec.Spec, state *State, o Options) (*Plan, error) {
 		}
 		b.checkOneEtcd()
 		b.skipSilent()
+		b.noteCNIFiles(b.answering(spec.ControlPlane, spec.Worker))
 		b.add(Stage{Name: "reset workers", Pace: Parallel}, tasks(b.answering(spec.Worker), reason, reset)...)
 		b.add(Stage{Name: "reset control planes", Pace: Serial}, tasks(b.answering(spec.ControlPlane), reason, reset)...)
 		b.add(Stage{Name: "retire", Pace: Parallel}, tasks(b.answering(spec.Etcd, spec.LoadBalancer), reason, b.stopServer)...)

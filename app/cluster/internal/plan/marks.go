@@ -17,6 +17,9 @@ import (
 // given each Node. An annotation would let a kubelet choose what is removed from its Node.
 const MarksRecord = "hactl-node-marks"
 
+// excludedFromBalancers is the label that a control plane gets when it joins.
+const excludedFromBalancers = corev1.LabelNodeExcludeBalancers + "="
+
 // markEdit is the arguments of kubectl label and kubectl taint for one Node.
 type markEdit struct{ labels, taints []string }
 
@@ -71,10 +74,16 @@ func (b *builder) markNodes(newcomers []spec.Host) {
 		var e markEdit
 		if b.facts(h).Joined() {
 			e = b.editMarks(h, want)
+			if want.Balanced && !old.Balanced && len(e.labels) == 0 { // that alone is not worth a new record
+				old.Balanced = true
+			}
 			// A cluster from before the record gets one only when the file asks for something new.
 			due = due || recorded && !reflect.DeepEqual(old, want) || !recorded && (len(want.Lasting) > 0 || want.RunsPods)
 		} else { // it registers with all the others
 			e.labels = where(want.Lasting, func(mark string) bool { return !isTaint(mark) })
+			if want.Balanced {
+				e.add(corev1.LabelNodeExcludeBalancers + "-")
+			}
 			due = due || recorded || h.Role == spec.ControlPlane || len(want.Lasting)+len(want.Initial) > 0
 		}
 		record[h.Name] = want
@@ -135,9 +144,15 @@ func (b *builder) editMarks(h spec.Host, want spec.Marks) (e markEdit) {
 	case before != unmanaged && registers:
 		set = append(set, spec.PlaneTaint)
 	}
+	if want.Balanced && !old.Balanced {
+		unset = append(unset, excludedFromBalancers)
+	} else if old.Balanced && !want.RunsPods {
+		set = append(set, excludedFromBalancers)
+	}
 	for _, mark := range set {
 		if !slices.Contains(has, mark) {
 			e.add(mark)
+			b.noteMarkOverride(h, mark, has, old)
 		}
 	}
 	for _, mark := range unset {
@@ -211,7 +226,7 @@ func (b *builder) recordMarks(record map[string]spec.Marks) Step {
 	for name, m := range record {
 		c.Data[name] = string(b.encoded(json.Marshal(m)))
 	}
-	step := command(b.lead, ManifestCommand(b.spec, b.lead, "apply")...).does(WritesObjects).reading(b.encoded(json.Marshal(c)))
+	step := b.apply().does(WritesObjects).reading(b.encoded(json.Marshal(c)))
 	step.Source = MarksRecord
 	return step
 }

@@ -27,7 +27,7 @@ const (
 
 // FirewallCommand returns the arguments that open a host's ports, and their standard input.
 func FirewallCommand(s *spec.Spec, h spec.Host) (args []string, input []byte, err error) {
-	args = []string{"node", "prepare", "phase", "firewall", "--open-firewall", "--role", string(h.Role), "--config", "-"}
+	args = slices.Concat([]string{"node", "prepare", "phase", "firewall"}, s.FirewallFlags(), []string{"--role", string(h.Role), "--config", "-"})
 	if s.PodNetwork != "" {
 		args = append(args, "--pod-network", s.PodNetwork)
 	}
@@ -104,8 +104,18 @@ func (b *builder) traffic(from, to spec.Host) reach.Peer {
 	if from.Role.IsNode() && b.balances(to) {
 		p.TCP = append(p.TCP, cmp.Or(c.ControlPlaneEndpoint.Port, api))
 	}
+	for _, port := range b.spec.Ports {
+		number, protocol := port.Port()
+		switch {
+		case !from.Role.IsNode() || !to.Role.IsNode():
+		case protocol == "tcp":
+			p.TCP = append(p.TCP, number)
+		default:
+			p.Send = append(p.Send, port)
+		}
+	}
 	p.TCP = slices.Compact(slices.Sorted(slices.Values(p.TCP)))
-	if b.spec.PodNetwork != "" && from.Role.IsNode() && to.Role.IsNode() {
+	if b.spec.PodNetwork != "" && from.Role.IsNode() && to.Role.IsNode() && !slices.Contains(p.Send, firewall.Flannel) {
 		p.Send = append(p.Send, firewall.Flannel)
 	}
 	if b.balances(from) && b.balances(to) && b.spec.VirtualIP().IsValid() && b.spec.VirtualIP().Is4() == from.Address.Is4() {

@@ -22,6 +22,10 @@ type Plan struct {
 	Target *Identity `json:"target,omitempty"`
 	// Downgrades has a line for each program that gets a lower version.
 	Downgrades []string `json:"downgrades,omitempty"`
+	// Takeovers has a line for each release or manifest that the plan takes from someone else.
+	Takeovers []string `json:"takeovers,omitempty"`
+	// Overrides has a line for each change of someone else's that the plan undoes.
+	Overrides []string `json:"overrides,omitempty"`
 	// Check is the proof that pods work, once the plan has run.
 	Check *check.Result `json:"check,omitempty"`
 
@@ -33,6 +37,8 @@ type Plan struct {
 	Baseline *Step `json:"-"`
 	// Caveats are those notes that still hold after the run, although no later plan has them.
 	Caveats []string `json:"-"`
+	// Postponed are the addons that Skipped has.
+	Postponed []Addon `json:"-"`
 	// Observers are the control planes to ask for the cluster's status.
 	Observers []string `json:"-"`
 	// Endpoint is where hosts join.
@@ -46,6 +52,9 @@ type Stage struct {
 	Tasks []Task `json:"tasks"`
 
 	OnFailure OnFailure `json:"-"`
+	// Addon is set for a stage whose failure stops only the stages that have it in Needs.
+	Addon Addon   `json:"-"`
+	Needs []Addon `json:"-"`
 	// Prepares says that the stage gives the hosts hactl, their files and their software.
 	Prepares bool `json:"-"`
 	// KeyFile is where control planes keep the secret of a Staged CA rotation. Resumes says that

@@ -48,7 +48,7 @@ func (b *builder) prove() {
 	if len(b.Stages) > 0 && b.state.Cluster != nil {
 		b.Baseline = new(watch(b.lead, Check, names(where(append(nodes, b.lead), b.isNode))))
 	}
-	b.add(Stage{Name: "check", Pace: Serial},
+	b.add(Stage{Name: "check", Pace: Serial, Needs: b.networkAddons},
 		task(on, "nodes are new or have restarted, and have not been checked since", watch(on, Check, names(nodes))))
 }
 

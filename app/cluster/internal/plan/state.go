@@ -7,6 +7,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hactl/hactl/app/cluster/internal/manifest"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -76,8 +77,26 @@ type Cluster struct {
 	Marks map[string]spec.Marks
 	// Releases are Helm's, by NAMESPACE/NAME; they are read only if the file has charts.
 	Releases map[string]chart.Release
-	// Applied are the manifests that would change nothing.
-	Applied []string
+	// Installed describes the revision in effect of each release that differs from the file.
+	Installed map[string]Installed
+	// Unfetched says why the archive of a chart is not available. Both have the keys of Releases.
+	Unfetched map[string]*phases.Fault
+	// Manifests are the differences from those of the file, by their IDs.
+	Manifests map[string]manifest.Difference
+	// Managed has the metadata of the ConfigMaps with the configuration, and of the Nodes on which
+	// someone has given one of the file's labels or taints another value.
+	Managed []manifest.Live
+}
+
+// Installed compares the revision of a release that is in effect with the file.
+type Installed struct {
+	// Chart and Version are "" if the revision cannot be read.
+	Chart, Version string
+	// Dropped are the keys of the values that the file lacks, and Changed those that it changes.
+	Dropped, Changed []string
+	HasDaemonSet     bool
+	// Overrides are the changes of its objects that the next revision undoes.
+	Overrides []manifest.Override
 }
 
 // Joined reports whether a host has finished becoming a node.

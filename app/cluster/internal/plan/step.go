@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases/reach"
@@ -44,6 +45,9 @@ type Step struct {
 	// Chart is the one whose archive Write needs as its Input, which is fetched after the planning.
 	Chart *spec.Chart `json:"-"`
 
+	// Patience is how long a Run that fails is repeated, or how long AwaitProvider waits.
+	Patience time.Duration `json:"-"`
+
 	// title replaces the first words of Command in Title.
 	title string
 }
@@ -68,7 +72,7 @@ const (
 	Copy       Action = "copy"        // copies a file from another host to Path
 	Export     Action = "export"      // runs Command, after removing what an earlier attempt has left at Path
 	Invite     Action = "invite"      // runs Command, and keeps the token that it creates
-	Join       Action = "join"        // runs Command with a configuration that has the token
+	Join       Action = "join"        // writes the endpoint and the CA to Path, and runs Command with a configuration that has the token
 	Revoke     Action = "revoke"      // runs Command with the token's ID as a further argument
 	Discard    Action = "discard"     // runs Command, which may find its tokens deleted already
 	Forget     Action = "forget"      // runs Command, which may find the task's host removed already
@@ -79,6 +83,9 @@ const (
 
 	Lend         Action = "lend"          // runs Command, and writes the kubeconfig that it issues to Path on the task's host
 	AwaitKubelet Action = "await-kubelet" // waits until the kubelet has a valid certificate
+
+	AwaitProvider Action = "await-provider" // runs Command until it prints no Node as uninitialized
+	CheckNetwork  Action = "check-network"  // fails if a path is broken that worked before the run
 
 	Try   Action = "try-network" // lets the hosts in Orders send to each other
 	Check Action = "check"       // proves that pods work on the nodes in Ready
@@ -201,6 +208,8 @@ func (s Step) Title() string {
 		return "try ports, MTU and virtual address"
 	case Check:
 		return "check that pods work"
+	case CheckNetwork:
+		return "check that the network is no worse"
 	case AwaitKubelet:
 		return "wait for a new certificate"
 	case AwaitAPI:

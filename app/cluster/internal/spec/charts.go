@@ -29,10 +29,11 @@ type Chart struct {
 	Archive               []byte
 	// Values are one JSON object, which may have secrets.
 	Values    []byte
-	Manifests []File
+	Manifests []*Manifest
 	// Timeout is zero for the default.
 	Timeout  time.Duration
 	HandOver bool
+	NoWait   bool
 
 	at string
 }
@@ -52,14 +53,8 @@ func (c *Chart) ID() string { return chart.ID(c.Origin(), c.Values) }
 // NamesPodNetwork reports whether the file says what the pod network is.
 func (s *Spec) NamesPodNetwork() bool { return s.PodNetwork != "" || s.NetworkCharts > 0 }
 
-// AllManifests returns those of the file and of its charts.
-func (s *Spec) AllManifests() []File {
-	list := slices.Clone(s.Manifests)
-	for _, c := range s.Charts {
-		list = append(list, c.Manifests...)
-	}
-	return list
-}
+// Key names the release as plan.Cluster does.
+func (c *Chart) Key() string { return c.Namespace + "/" + c.Name }
 
 // Place returns the file, the line and the path of a chart's entry, for messages.
 func (s *Spec) Place(c *Chart) string {
@@ -92,6 +87,10 @@ func (l *loader) readCharts(w *wire.Hosts) {
 	default:
 		l.problem("podNetwork", "write flannel, or the name of an entry of charts", "hactl cannot install %q", w.PodNetwork)
 	}
+	l.CloudProvider = w.CloudProvider
+	if w.CloudProvider != "" && !slices.ContainsFunc(l.Charts, func(c Chart) bool { return c.Name == w.CloudProvider }) {
+		l.problem("cloudProvider", "write the name of an entry of charts", "no chart has the name %.80q", w.CloudProvider)
+	}
 	if w.Software.Flannel != "" && l.PodNetwork == "" {
 		l.problem("software.flannel", "remove it", "is only for the flannel that hactl installs: podNetwork: flannel")
 	}
@@ -101,7 +100,8 @@ func (l *loader) readChart(at string, w wire.Chart) Chart {
 	c := Chart{
 		Name: w.Name, Namespace: w.Namespace, Reference: w.Chart, Repository: strings.TrimSuffix(w.Repository, "/"),
 		Version: w.Version, Digest: w.Digest, HandOver: w.HandOver, at: at,
-		Values: l.readValues(at, w), Manifests: l.readManifests(at+".manifests", w.Manifests),
+		Values: l.readValues(at, w), Manifests: l.readManifests(at+".manifests", w.ManifestEntries),
+		NoWait: w.Wait != nil && !*w.Wait,
 	}
 	if !chart.IsReleaseName(c.Name) {
 		l.problem(at+".name", "use up to 53 lower-case letters, digits and -", "%.80q is not the name of a release", c.Name)
@@ -152,6 +152,8 @@ func (l *loader) readArchive(c *Chart) {
 		l.problem(c.at+".digest", "check where the archive is from", "%s has the digest %s", c.Reference, sum)
 	} else if err := chart.CheckArchive(c.Archive, c.Version); err != nil {
 		l.problem(c.at+".chart", "name a file that helm package or helm pull has written", "%s: %v", c.Reference, err)
+	} else {
+		c.Version, _ = chart.VersionOf(c.Archive) // which CheckArchive has read
 	}
 }
 

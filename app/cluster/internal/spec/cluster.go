@@ -4,7 +4,6 @@ import (
 	"net/netip"
 	"path"
 	"slices"
-	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -55,11 +54,7 @@ func (l *loader) readJoin(c *config.JoinNode) {
 		"dryRun":       c.DryRun,
 	})
 	// Validation requires a discovery. Join replaces it.
-	c.Discovery = Invitation{
-		Endpoint:   config.HostPort{Host: "cluster.invalid", Port: config.DefaultBindPort},
-		Token:      "000000.0000000000000000",
-		CACertHash: "sha256:" + strings.Repeat("0", 64),
-	}.discovery()
+	c.Discovery = Invitation{Token: "000000.0000000000000000"}.discovery()
 }
 
 // readCluster checks that the cluster's configuration fits the hosts, and adds what follows from them.

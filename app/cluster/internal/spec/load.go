@@ -33,6 +33,7 @@ func Load(source, dir string, data []byte) (*Spec, error) {
 		l.checkRegistrations()
 		l.checkPlaneTaints()
 		l.checkSubnets()
+		l.completeManifests()
 		l.checkUsable()
 		l.checkKeys()
 	case err == nil: // otherwise, the document may only be unreadable

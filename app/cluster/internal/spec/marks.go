@@ -26,6 +26,8 @@ type Marks struct {
 	// must not have it.
 	Decides  bool `json:"decides,omitempty"`
 	RunsPods bool `json:"runsPods,omitempty"`
+	// Balanced says that a control plane runs pods, so that load balancers such as MetalLB must use it.
+	Balanced bool `json:"balanced,omitempty"`
 }
 
 // Marks returns those of a host, sorted.
@@ -58,6 +60,8 @@ func (s *Spec) Marks(h Host) (m Marks) {
 	m.Lasting, m.Initial = sortedSet(m.Lasting), sortedSet(m.Initial)
 	if h.Role == ControlPlane {
 		m.Decides, m.RunsPods = listed || s.runPods != nil, s.runPods != nil && *s.runPods
+		_, excluded := labels[corev1.LabelNodeExcludeBalancers]
+		m.Balanced = m.RunsPods && !excluded
 	}
 	return m
 }

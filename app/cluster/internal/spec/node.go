@@ -5,16 +5,24 @@ import (
 	"slices"
 	"time"
 
+	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
 	"github.com/hactl/hactl/config"
 )
 
 // initTokenTTL is the lifetime of the token that init always creates. No host joins with it.
 const initTokenTTL = 10 * time.Minute
 
+// DiscoveryFile is where a host finds Invitation.Kubeconfig when it joins. It has no secret.
+const DiscoveryFile = "/run/hactl-discovery.conf"
+
 // Invitation is what hosts need to join a cluster.
 type Invitation struct {
-	Endpoint              config.HostPort
+	Endpoint config.HostPort
+	// CA is the content of the cluster's ca.crt. CACertHash stands in for it where hactl writes no files.
 	CACertHash            string
+	CA                    []byte
 	Token, CertificateKey config.Secret
 }
 
@@ -67,8 +75,22 @@ func (s *Spec) Join(h Host, in Invitation) *config.JoinNode {
 	return &c
 }
 
+// discovery prefers a file, because discovery by token needs anonymous requests, which a cluster may refuse.
 func (in Invitation) discovery() config.Discovery {
-	return config.Discovery{Token: &config.TokenDiscovery{
-		Token: in.Token, Endpoint: in.Endpoint, CACertHashes: []string{in.CACertHash},
-	}}
+	if in.CACertHash != "" {
+		return config.Discovery{Token: &config.TokenDiscovery{Token: in.Token, Endpoint: in.Endpoint, CACertHashes: []string{in.CACertHash}}}
+	}
+	return config.Discovery{File: &config.FileDiscovery{Kubeconfig: DiscoveryFile}, TLSBootstrapToken: in.Token}
+}
+
+// Kubeconfig returns the content of DiscoveryFile.
+func (in Invitation) Kubeconfig() ([]byte, error) {
+	cluster := &clientcmdapi.Cluster{Server: "https://" + in.Endpoint.String(), CertificateAuthorityData: in.CA}
+	return clientcmd.Write(clientcmdapi.Config{Clusters: map[string]*clientcmdapi.Cluster{"": cluster}})
+}
+
+// HasExternalProvider reports whether a host's Node waits for a cloud provider after its join.
+func (s *Spec) HasExternalProvider(h Host) bool {
+	provider, _ := config.LastArg(s.Registration(h).KubeletArgs, "cloud-provider")
+	return provider.Value == "external"
 }

@@ -20,11 +20,13 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/phases/shared/firewall"
 )
 
 func (l *loader) readSettings(w *wire.Hosts) {
 	l.SSH, l.Software, l.Keepalived = w.SSH, w.Software, w.Keepalived
 	l.OpenFirewall = w.OpenFirewall
+	l.readPorts(w.Ports)
 	if w.SSH.User != "" && !IsDestination(w.SSH.User) {
 		l.problem("ssh.user", "", "%q is not a user name", w.SSH.User)
 	}
@@ -66,7 +68,7 @@ func (l *loader) checkURL(at, value string) {
 }
 
 func (l *loader) readFiles(w *wire.Hosts) {
-	l.Manifests = l.readManifests("manifests", w.Manifests)
+	l.Manifests = l.readManifests("manifests", w.ManifestEntries)
 	if name := w.Software.ChecksumFile; name != "" {
 		f := l.readFile("software.checksumFile", name)
 		f.To = ChecksumPath
@@ -95,12 +97,15 @@ func limited[T any](l *loader, at string, list []T) []T {
 	return list[:min(len(list), MaxFiles)]
 }
 
-func (l *loader) readManifests(at string, names []string) (list []File) {
-	for i, name := range limited(l, at, names) {
-		f := l.readFile(fmt.Sprintf("%s[%d]", at, i), name)
-		list = append(list, File{From: name, Content: textfile.Decode(f.Content)})
+func (l *loader) readPorts(ports []string) {
+	for i, text := range limited(l, "ports", ports) {
+		port, err := firewall.ParsePort(text)
+		if err != nil {
+			l.problem(fmt.Sprintf("ports[%d]", i), "", "%v", err)
+		} else if !slices.Contains(l.Ports, port) {
+			l.Ports = append(l.Ports, port)
+		}
 	}
-	return list
 }
 
 func (l *loader) mode(at, text string) fs.FileMode {

@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/config/kubeadm/wire"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/shared/firewall"
 )
 
 // Limits of a Hosts document.
@@ -51,11 +52,15 @@ type Spec struct {
 	PodNetwork string
 	// OpenFirewall lets hactl open the ports in firewalld and ufw.
 	OpenFirewall bool
-	Manifests    []File
-	Files        []File
+	// Ports are further ones that nodes must reach on each other.
+	Ports     []firewall.Opening
+	Manifests []*Manifest
+	Files     []File
 	// Charts are in the order of the file. The first NetworkCharts of them make the pod network.
 	Charts        []Chart
 	NetworkCharts int
+	// CloudProvider is the name of the chart that initializes the Nodes, or "".
+	CloudProvider string
 	Registries    []nodeinfo.Registry
 	// Versions are those that the file names.
 	Versions  nodeinfo.Versions
@@ -106,7 +111,7 @@ type Host struct {
 // EtcdURL returns the client URL of an etcd host.
 func (h Host) EtcdURL() string { return config.Endpoint{Address: h.Address, Port: 2379}.URL() }
 
-// File is a local file. A manifest has only From and Content.
+// File is a local file.
 type File struct {
 	From, To string
 	Role     Role        // "" means all hosts
@@ -141,6 +146,15 @@ func (s *Spec) SourceFlags() (flags []string) {
 	}
 	if s.Software.ChecksumFile != "" {
 		flags = append(flags, "--checksum-file", ChecksumPath)
+	}
+	return flags
+}
+
+// FirewallFlags returns the flags with which a node command opens the ports of a node.
+func (s *Spec) FirewallFlags() []string {
+	flags := []string{"--open-firewall"}
+	for _, port := range s.Ports {
+		flags = append(flags, "--open-port", string(port))
 	}
 	return flags
 }

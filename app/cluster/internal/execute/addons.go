@@ -1,0 +1,176 @@
+package execute
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// troubles are the failures of charts and manifests. They stop only the stages that need them.
+type troubles struct {
+	faults []*phases.Fault
+	// missing are the addons that have failed, or were left out for that.
+	missing []plan.Addon
+	// leftOut names the stages that have not run.
+	leftOut []string
+}
+
+// blocks reports whether a stage needs a missing addon, and then records it as left out.
+func (t *troubles) blocks(s plan.Stage) bool {
+	if !slices.ContainsFunc(s.Needs, func(a plan.Addon) bool { return slices.Contains(t.missing, a) }) {
+		return false
+	}
+	t.missing = append(t.missing, s.Addon)
+	if !slices.Contains(t.leftOut, s.Name) {
+		t.leftOut = append(t.leftOut, s.Name)
+	}
+	return true
+}
+
+// with returns the error of a run. Other is what else has ended it, or nil.
+func (t *troubles) with(other error) error {
+	if len(t.faults) == 0 {
+		return other
+	}
+	faults := t.faults
+	if other != nil {
+		if _, isFault := errors.AsType[*phases.Fault](other); !isFault { // such as an interruption
+			return other
+		}
+		faults = append([]*phases.Fault{failure.AsFault(other)}, faults...)
+	}
+	all := faults[0]
+	var lines []string
+	if all.Why != nil {
+		lines = []string{all.Why.Error()}
+	}
+	for _, f := range faults[1:] {
+		lines, all.Fixes = append(lines, "also "+f.Error()), append(all.Fixes, f.Fixes...)
+	}
+	if len(t.leftOut) > 0 {
+		lines = append(lines, "these stages need that, and have not run: "+report.Names(t.leftOut, report.Most))
+	}
+	if other == nil {
+		all.Exit, lines = phases.CodeFailed, append(lines, "all other stages have run")
+	}
+	all.Why = errors.New(strings.Join(lines, "\n"))
+	return all
+}
+
+// addon runs the stage of a chart or a manifest, which has one task.
+func (x *executor) addon(ctx context.Context, s plan.Stage) error {
+	x.fleet.BeginStage(s.Name, s.Steps())
+	if err := x.lock.Acquire(ctx); err != nil || len(s.Tasks) == 0 {
+		return err
+	}
+	t := s.Tasks[0]
+	fault := x.addonSteps(ctx, t, t.Steps)
+	if fault != nil && len(t.Undo) > 0 {
+		x.fleet.BeginStage("roll back", len(t.Undo))
+		if failed := x.addonSteps(ctx, t, t.Undo); failed != nil {
+			fault.Why = errors.Join(fault.Why, fmt.Errorf("the rollback has failed too: %w", failed))
+		} else if ctx.Err() == nil && !x.halted.Load() {
+			fault.What += "; the release was rolled back"
+		}
+	}
+	if fault != nil {
+		fault.What = t.Host + ": " + fault.What
+		x.troubles.faults, x.troubles.missing = append(x.troubles.faults, fault), append(x.troubles.missing, s.Addon)
+	}
+	return context.Cause(ctx)
+}
+
+// addonSteps returns the fault of the first step that fails. A host that stops answering is not the
+// addon's trouble, and ends the run.
+func (x *executor) addonSteps(ctx context.Context, t plan.Task, steps []plan.Step) *phases.Fault {
+	for _, s := range steps {
+		if ctx.Err() != nil {
+			return nil
+		}
+		err := x.fleet.Track(s.Host, s.Title(), func() error { return x.addonStep(ctx, t, s) })
+		if err == nil || err == context.Cause(ctx) {
+			continue
+		}
+		fault := failure.AsFault(err)
+		fault.What = strings.TrimSpace(s.Title()+" "+s.Source) + ": " + fault.What
+		if errors.Is(err, remote.ErrSilent) || errors.Is(err, remote.ErrDisconnected) {
+			x.failures.Add(s.Host, fault)
+			x.halted.Store(true)
+			return nil
+		}
+		return fault
+	}
+	return nil
+}
+
+func (x *executor) addonStep(ctx context.Context, t plan.Task, s plan.Step) error {
+	switch {
+	case s.Action == plan.CheckNetwork:
+		return x.checkNetwork(ctx)
+	case s.Action == plan.AwaitProvider:
+		return x.awaitProvider(ctx, s)
+	case s.Patience == 0:
+		return x.step(ctx, t, s)
+	}
+	return fleet.Retry(ctx, s.Patience, func() (again bool, _ error) {
+		err := x.step(ctx, t, s)
+		again = fleet.Exit(err).Status != 0
+		if again {
+			x.progress(s.Host, "trying again: "+fmt.Sprint(failure.AsFault(err).Why))
+		}
+		return again, err
+	})
+}
+
+// checkNetwork returns a fault if a path that worked before the run no longer does. A policy is no
+// excuse here, because the path passed that policy before.
+func (x *executor) checkNetwork(ctx context.Context) error {
+	if x.baseline == nil {
+		return nil
+	}
+	r, err := x.check(ctx, x.plan.Baseline.Host, x.plan.Baseline.Ready)
+	if err != nil {
+		return err
+	}
+	worse := withoutTaints(r.Since(x.baseline))
+	for i, p := range worse.Problems {
+		if !strings.HasPrefix(p.Why, check.NotProbed) {
+			worse.Problems[i].State = check.Broken
+		}
+	}
+	return worse.Err("the pod network has got worse")
+}
+
+// awaitProvider waits until no Node is uninitialized. The step prints NAME=TAINT for each.
+func (x *executor) awaitProvider(ctx context.Context, s plan.Step) error {
+	return fleet.Retry(ctx, s.Patience, func() (again bool, _ error) {
+		out, err := x.fleet.Host(s.Host).Query(ctx, fleet.Call{Argv: s.Command})
+		if err != nil {
+			return true, err
+		}
+		var waiting []string
+		for word := range strings.FieldsSeq(string(out)) {
+			if node, taint, _ := strings.Cut(word, "="); taint != "" {
+				waiting = append(waiting, node)
+			}
+		}
+		if len(waiting) == 0 {
+			return false, nil
+		}
+		why := "not initialized: " + phases.Foreign(report.Names(waiting, report.Most))
+		x.progress(s.Host, "waiting: "+why)
+		return true, phases.CodeTimeout.Fault(fmt.Sprintf("timed out after %s", s.Patience), errors.New(why),
+			"see the log of the provider's pod",
+			"if the provider does not know the hosts' addresses, give the kubelets node-ip: 0.0.0.0 in kubeletExtraArgs")
+	})
+}

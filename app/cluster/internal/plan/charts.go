@@ -1,0 +1,209 @@
+package plan
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/chart"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// chartFile is in memory, and has the archive of the chart that is being installed.
+const chartFile = "/run/hactl-chart.tgz"
+
+func chartAddon(c *spec.Chart) Addon { return Addon("the release " + c.Key()) }
+
+// podNetwork adds the charts of the pod network, and then waits for what they, or their operator, deploy.
+func (p *addonPlanner) podNetwork(charts []*spec.Chart) {
+	if len(charts) == 0 {
+		return
+	}
+	last := charts[len(charts)-1]
+	p.refuseSecondNetwork(last)
+	p.inNetwork = true
+	deploys := false
+	for _, c := range charts {
+		deploys = p.chart(c, AffectsNetwork)
+		p.manifests("manifests of "+c.Name, c.Manifests, c)
+	}
+	if (deploys || !p.hasPodNetwork()) && !last.NoWait {
+		p.awaitNetwork(last, deploys)
+	}
+	p.inNetwork = false
+	p.awaitJoined()
+}
+
+// awaitNetwork waits for the network's DaemonSet. After an upgrade, it also checks the network, and
+// goes back to the previous revision if either fails.
+func (p *addonPlanner) awaitNetwork(c *spec.Chart, deploys bool) {
+	await := withTimeout(hactl(p.lead, "check", "pod-network").does(Reads), c)
+	t := task(p.lead, "an operator may deploy it after helm has ended", await)
+	if r := p.now().Releases[c.Key()]; deploys && r.Works {
+		if !p.options.SkipCheck {
+			t.Steps = append(t.Steps, watch(p.lead, CheckNetwork, nil))
+		}
+		rollback := hactl(p.lead, "node", "chart", c.Name, "--namespace", c.Namespace, "--rollback-to", strconv.Itoa(r.InEffect)).does(AffectsNetwork)
+		t.Undo = []Step{withTimeout(rollback.with(p.spec.SourceFlags()...), c), await}
+	}
+	p.addStage(Stage{Name: "wait for " + c.Name, Addon: "the pod network", Needs: []Addon{chartAddon(c)}}, t)
+}
+
+func withTimeout(s Step, c *spec.Chart) Step {
+	if c.Timeout == 0 {
+		return s
+	}
+	return s.with("--timeout", c.Timeout.String())
+}
+
+// refuseSecondNetwork keeps a chart from becoming the pod network of a cluster that has another one.
+func (b *builder) refuseSecondNetwork(c *spec.Chart) {
+	const what = "a running cluster cannot change its pod network"
+	// Before its first check, a node may be Ready only with what an earlier cluster has left.
+	checked := b.facts(b.lead).Files[UncheckedFile] == ""
+	switch {
+	case b.now().Flannel != "":
+		b.fail(phases.CodeUnsafe.Fault(what, errors.New("it has the flannel that hactl has installed"),
+			"set podNetwork: flannel, and remove the other network from charts"))
+	case b.hasPodNetwork() && checked && b.now().Releases[c.Key()].Revision == 0:
+		b.fail(phases.CodeUnsafe.Fault(what, errors.New("its nodes are Ready without the release "+c.Key()),
+			"give the chart the name and the namespace of the release that the cluster has",
+			"or, if this is intentional: leave out podNetwork until the chart is installed, and set podSubnet"))
+	}
+}
+
+// chart adds the stage that installs or upgrades a release, and reports whether there is one.
+func (p *addonPlanner) chart(c *spec.Chart, reach EffectKind) bool {
+	reason := p.whyChart(c)
+	if reason == "" || !p.mayDeploy(c, reach) {
+		return false
+	}
+	p.overrideFields(p.now().Installed[c.Key()].Overrides)
+	install := hactl(p.lead, "node", "chart", c.Name, chartFile, "--namespace", c.Namespace, "--origin", c.Origin(), "--values", "-").
+		does(reach, NeedsHelm, setsVersion(programChart+c.Key(), c.Version)).
+		with(p.spec.SourceFlags()...).reading(c.Values).titled("node chart " + c.Name)
+	if c.NoWait {
+		install = install.with("--no-wait")
+	}
+	archive := writeFile(p.lead, chartFile, nil)
+	archive.Chart = c
+	p.addStage(Stage{Name: "chart " + c.Name, Addon: chartAddon(c)},
+		task(p.lead, reason, archive, withTimeout(install, c), removeFile(p.lead, chartFile)))
+	return true
+}
+
+// whyChart returns "" for a release that stays as it is.
+func (b *builder) whyChart(c *spec.Chart) string {
+	r := b.now().Releases[c.Key()]
+	switch {
+	case r.Is(c.ID()):
+		return ""
+	case r.Revision == 0:
+		return "the cluster lacks the release"
+	case c.HandOver && (r.Works || !r.Own):
+		if r.ID != "" && r.ID != c.ID() {
+			b.note("%s is handed over, so the file's version and values for it have no effect", c.Name)
+		}
+		return ""
+	case r.Status != chart.Deployed:
+		return "its latest revision is " + phases.Foreign(r.Status)
+	case r.ID != c.ID() && r.ID != "":
+		return "the file has another version or other values"
+	}
+	return "its latest revision is a rollback, or another tool's"
+}
+
+// mayDeploy reports whether a release can change in this run. Otherwise it postpones that.
+func (p *addonPlanner) mayDeploy(c *spec.Chart, reach EffectKind) bool {
+	addon, r, installed := chartAddon(c), p.now().Releases[c.Key()], p.now().Installed[c.Key()]
+	upgrade := "the upgrade of " + string(addon) + " has to wait"
+	isNetwork := reach == AffectsNetwork && c.Name == p.spec.Charts[p.spec.NetworkCharts-1].Name
+	down := p.nodesThatStayDown()
+	switch fault := p.now().Unfetched[c.Key()]; {
+	case fault != nil:
+		p.postpone(addon, fault.What, cmp.Or(fault.Why, error(fault)).Error(), fault.Fixes...)
+	case p.endpoint != p.spec.Cluster.ControlPlaneEndpoint.Host && p.hasPodNetwork() && p.followsEndpoint(*c):
+		p.postpone(addon, upgrade, "its values have the new endpoint, which has to move first")
+	// A release that has failed may be what the file repairs, so that does not wait.
+	case len(down) > 0 && r.Status == chart.Deployed && (installed.HasDaemonSet || isNetwork) && !c.NoWait:
+		p.postpone(addon, upgrade, "its DaemonSet cannot be rolled out while these nodes are down: "+report.Names(down, report.Most),
+			"bring these nodes back, or remove them")
+	case r.Works && !r.InEffectOwn:
+		return p.takeOverRelease(c, r, installed)
+	default:
+		return true
+	}
+	return false
+}
+
+// nodesThatStayDown returns the Nodes that the cluster does not reach, and that the plan does not remove.
+func (b *builder) nodesThatStayDown() (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(b.now().Nodes)) {
+		leaves := slices.ContainsFunc(b.spec.Hosts, func(h spec.Host) bool {
+			return h.Name == name && (b.lost(h) || h.Absent && b.facts(h) != nil)
+		})
+		if chart.Unreachable(b.now().Nodes[name]) && !leaves {
+			names = append(names, phases.Foreign(name))
+		}
+	}
+	return names
+}
+
+// takeOverRelease is for a release whose revision in effect is someone else's. If hactl has installed
+// it, and the file has all its values and its version, the plan only names what it overrides.
+func (p *addonPlanner) takeOverRelease(c *spec.Chart, r chart.Release, installed Installed) bool {
+	if r.ID == "" || len(installed.Dropped) > 0 || !chart.SameVersion(installed.Version, c.Version) {
+		loss := "another tool has installed a revision that cannot be read"
+		if installed.Version != "" {
+			loss = fmt.Sprintf("another tool has installed %s, and the file has %s", phases.Foreign(installed.Chart+" "+installed.Version), phases.Foreign(c.Version))
+		}
+		if len(installed.Dropped) > 0 {
+			loss += "; these values would go: " + phases.Foreign(report.Names(installed.Dropped, mostKeys))
+		}
+		if len(installed.Changed) > 0 {
+			loss += "; these would change: " + listKeys(installed.Changed)
+		}
+		return p.takeOver(chartAddon(c), loss, "to keep its values, copy them into the file: helm get values "+c.Name+" --namespace "+c.Namespace)
+	}
+	if len(installed.Changed) > 0 {
+		p.override("another tool has set the values %s of the release %s", listKeys(installed.Changed), c.Key())
+	}
+	return true
+}
+
+// mostKeys is how many keys of dropped values a plan names.
+const mostKeys = 20
+
+// noteReleases names those that hactl has installed and the file no longer lists. It refuses to
+// install one of them a second time.
+func (b *builder) noteReleases() {
+	var unlisted []string
+	releases := b.now().Releases
+	for _, key := range slices.Sorted(maps.Keys(releases)) {
+		if releases[key].ID == "" || slices.ContainsFunc(b.spec.Charts, func(c spec.Chart) bool { return c.Key() == key }) {
+			continue
+		}
+		unlisted = append(unlisted, phases.Foreign(key))
+		namespace, name, _ := strings.Cut(key, "/")
+		if !releases[key].Works {
+			b.note("the release %s has never worked; to remove what it has left: helm uninstall %s --namespace %s",
+				phases.Foreign(key), phases.Foreign(name), phases.Foreign(namespace))
+		}
+		for _, c := range b.spec.Charts {
+			if c.Name == name && releases[c.Namespace+"/"+name].Revision == 0 {
+				b.fail(phases.CodeUnsafe.Fault(b.spec.Place(&c)+": a release cannot move to another namespace",
+					errors.New("the cluster has "+phases.Foreign(key)), "set namespace: "+phases.Foreign(namespace),
+					"or first remove it: helm uninstall "+name+" --namespace "+phases.Foreign(namespace)))
+			}
+		}
+	}
+	if len(unlisted) > 0 {
+		b.note("these releases stay, although the file no longer lists them: %s", report.Names(unlisted, report.Most))
+	}
+}

@@ -1,0 +1,176 @@
+package plan
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/manifest"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+)
+
+const (
+	// UnawaitedFile is UnawaitedFileOf for all manifests together, as earlier releases write it.
+	UnawaitedFile = config.KubeletDir + "/hactl-unawaited"
+	// webhookPatience is how long a manifest is repeated after a change of another addon, whose webhook
+	// or API may still be starting.
+	webhookPatience = time.Minute
+	waitLimit       = "--timeout=5m"
+)
+
+// UnawaitedFileOf returns the file that exists on a control plane from before it applies a manifest
+// until the workloads in that are ready, so that a run after a failed one does not find nothing to do.
+func UnawaitedFileOf(m *spec.Manifest) string {
+	return fmt.Sprintf("%s-%.6x", UnawaitedFile, sha256.Sum256([]byte(m.ID())))
+}
+
+func manifestAddon(m *spec.Manifest) Addon { return Addon("the manifest " + m.ID()) }
+
+// holders returns the control planes on which an earlier run has left a file.
+func (b *builder) holders(file string) []spec.Host {
+	return where(b.joined(spec.ControlPlane), func(h spec.Host) bool { return b.facts(h).Files[file] != "" })
+}
+
+// manifests adds a stage for each manifest that differs. After is the chart that they follow, or nil.
+func (p *addonPlanner) manifests(name string, list []*spec.Manifest, after *spec.Chart) {
+	for _, m := range list {
+		stage, patience := Stage{Name: name, Addon: manifestAddon(m)}, time.Duration(0)
+		if p.changed {
+			patience = webhookPatience
+		}
+		if after != nil {
+			stage.Needs = []Addon{chartAddon(after)}
+		}
+		// The operator in a chart can need all of the chart's time to serve its kinds.
+		if after != nil && slices.ContainsFunc(p.Stages, func(s Stage) bool { return s.Addon == chartAddon(after) }) {
+			patience = cmp.Or(after.Timeout, defaultChartTimeout)
+		}
+		p.manifest(m, stage, patience)
+	}
+}
+
+func (p *addonPlanner) manifest(m *spec.Manifest, stage Stage, patience time.Duration) {
+	if m.Problem != nil {
+		p.postpone(stage.Addon, string(stage.Addon)+" cannot be applied", m.Problem.What, m.Problem.Fix)
+		return
+	}
+	marker := UnawaitedFileOf(m)
+	unfinished := len(p.holders(marker)) > 0 || len(p.holders(UnawaitedFile)) > 0 && !m.HandOver
+	d := p.differenceOf(m, unfinished)
+	if len(d.Due) == 0 && !unfinished || !p.mayApply(stage, d) {
+		return
+	}
+	t := task(p.lead, "the cluster differs from a manifest", p.applySteps(m, d, patience)...)
+	waits := p.workloadWaits(d.Due)
+	if unfinished {
+		t.Reason, waits = "an earlier run has not seen the workloads of the manifests become ready", p.workloadWaits(m.Objects)
+	}
+	markers := p.holders(marker)
+	// The marker also tells a first installation that has failed from one that is handed over.
+	if len(markers) == 0 && len(d.Due) > 0 && (len(waits) > 0 || m.HandOver) {
+		markers = []spec.Host{p.lead}
+		t.Steps = slices.Insert(t.Steps, 0, writeFile(p.lead, marker, []byte("hactl cluster apply will wait for a manifest.\n")))
+	}
+	for _, h := range markers {
+		waits = append(waits, removeFile(h, marker))
+	}
+	if p.holdsWaits && len(waits) > 0 {
+		later := Stage{Name: "wait for " + m.From, Addon: "the workloads of " + stage.Addon, Needs: append(slices.Clip(stage.Needs), stage.Addon)}
+		later.Tasks = []Task{task(p.lead, "its pods could not start before", waits...)}
+		p.held, waits = append(p.held, later), nil
+	}
+	t.Steps = append(t.Steps, waits...)
+	p.addStage(stage, t)
+}
+
+// differenceOf returns what to apply of a manifest. One that is handed over is only ever completed.
+func (p *addonPlanner) differenceOf(m *spec.Manifest, unfinished bool) manifest.Difference {
+	d, compared := p.now().Manifests[m.ID()]
+	switch {
+	case !compared:
+		return manifest.Compare(m.Objects, nil)
+	case !m.HandOver, unfinished:
+		return d
+	case d.Installed:
+		return manifest.Difference{}
+	}
+	return manifest.Difference{Due: d.Missing}
+}
+
+// mayApply reports whether a manifest can be applied in this run. Otherwise it postpones that.
+func (p *addonPlanner) mayApply(stage Stage, d manifest.Difference) bool {
+	foreign := where(d.Overrides, func(o manifest.Override) bool { return !o.Marked })
+	if len(foreign) > 0 {
+		loss := foreign[0].String() + ", to which the manifest gives another value"
+		if len(foreign) > 1 {
+			loss += fmt.Sprintf("; there are %d more such changes", len(foreign)-1)
+		}
+		if !p.takeOver(stage.Addon, loss, "to keep that, copy it into the manifest") {
+			return false
+		}
+	}
+	p.overrideFields(d.Overrides)
+	return true
+}
+
+// applySteps applies namespaces and definitions before the objects that may need them.
+func (p *addonPlanner) applySteps(m *spec.Manifest, d manifest.Difference, patience time.Duration) (steps []Step) {
+	var flags []string
+	// Without its dry run, the plan may not know all that it overrides; but hactl's own objects it may change.
+	if len(d.Overrides) > 0 || len(d.Edited) > 0 && !d.Unmarked {
+		flags = []string{"--force-conflicts"}
+	}
+	apply := func(objects []manifest.Object) {
+		if len(objects) > 0 {
+			step := p.apply(flags...).does(AffectsPods).reading(manifest.Encode(objects))
+			step.Source, step.Patience = m.From, patience
+			steps = append(steps, step)
+		}
+	}
+	apply(where(d.Due, manifest.Object.IsFoundation))
+	var definitions []string
+	for _, o := range d.Due {
+		if o.IsDefinition() && spec.IsName(o.Name) {
+			definitions = append(definitions, "crd/"+o.Name)
+		}
+	}
+	if len(definitions) > 0 {
+		steps = append(steps, p.kubectl(slices.Concat([]string{"wait", "--for=condition=Established", waitLimit}, definitions)...).does(Reads))
+	}
+	apply(where(d.Due, func(o manifest.Object) bool { return !o.IsFoundation() }))
+	return steps
+}
+
+func (p *addonPlanner) workloadWaits(objects []manifest.Object) (steps []Step) {
+	// A DaemonSet never becomes ready on a node that is down.
+	someDown := p.hasPodNetwork() && len(Unready(p.now().Status)) > 0
+	for _, o := range objects {
+		if o.RollsOut && spec.IsName(o.Name) && spec.IsName(o.Namespace) && (o.Kind != "DaemonSet" || !someDown) {
+			steps = append(steps, p.kubectl("rollout", "status", strings.ToLower(o.Kind)+"/"+o.Name, "--namespace", o.Namespace, waitLimit).does(Reads))
+		}
+	}
+	return steps
+}
+
+func (p *addonPlanner) addHeldWaits() {
+	for _, s := range p.held {
+		p.addStage(s, s.Tasks[0])
+	}
+	p.held = nil
+}
+
+// forgetUnawaited removes UnawaitedFile once all manifests have been waited for.
+func (p *addonPlanner) forgetUnawaited() {
+	stage := Stage{Name: "clean up", Pace: Serial}
+	for _, m := range p.spec.AllManifests() {
+		addon := manifestAddon(m)
+		stage.Needs = append(stage.Needs, addon, "the workloads of "+addon)
+	}
+	p.add(stage, tasks(p.holders(UnawaitedFile), "the workloads of the manifests are ready", func(h spec.Host) []Step {
+		return []Step{removeFile(h, UnawaitedFile)}
+	})...)
+}
