@@ -116,8 +116,12 @@ func Reset(ctx context.Context, a *app.App, in Input, title func(string), notify
 	if list, err = r.list(ctx, list); err != nil {
 		return nil, err
 	}
+	virtual := r.virtualAddress(ctx)
 	if err := phases.Run(ctx, list, s, o); err != nil {
 		return nil, err
+	}
+	if left := r.leftAddress(virtual); left != "" && len(in.Only) == 0 && !in.Config.DryRun {
+		notify(r.Warning(left))
 	}
 	return r.result(ctx, s)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
@@ -43,12 +44,32 @@ func (t *Task) unmount(ctx context.Context, f *found) error {
 			return err
 		}
 		for _, point := range slices.Backward(points) {
-			if err := t.Host.Unmount(ctx, point, t.UnmountFlags...); err != nil {
-				return inUse(point, err)
+			if err := t.unmountOne(ctx, point); err != nil {
+				return err
 			}
 		}
 	}
 	return nil
+}
+
+// unmountLimit is how long one volume may take to be unmounted. One whose storage is gone, such as a
+// Ceph whose pods have ended, never is.
+const unmountLimit = time.Minute
+
+func (t *Task) unmountOne(ctx context.Context, point string) error {
+	limited, cancel := context.WithTimeout(ctx, unmountLimit)
+	defer cancel()
+	err := t.Host.Unmount(limited, point, t.UnmountFlags...)
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case limited.Err() != nil:
+		return phases.CodeTimeout.Fault("gave up unmounting "+point+" after "+unmountLimit.String(),
+			errors.New("the storage behind it does not answer"), "reboot this machine, and run the same command again")
+	}
+	return inUse(point, err)
 }
 
 func inUse(point string, err error) *phases.Fault {

@@ -9,16 +9,21 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 )
 
 // together is how many pods are stopped at the same time.
 const together = 8
+
+// staticPodGrace is how long a static pod of the user's may take to end.
+const staticPodGrace = 10 * time.Second
 
 // kubeletRuns reports whether the kubelet runs or is about to be started again.
 func (t *Task) kubeletRuns(ctx context.Context) (bool, error) {
@@ -161,12 +166,31 @@ func (t *Task) removeAll(ctx context.Context, list []cri.Sandbox) map[string]err
 func (t *Task) removePod(ctx context.Context, s cri.Sandbox) error {
 	limited, cancel := context.WithTimeout(ctx, t.Limit)
 	defer cancel()
+	t.endGracefully(limited, s)
 	err := staticpods.Remove(limited, t.Runtime, s.ID)
 	// Other failures, such as those of a network plugin, would delay every pod.
 	if err != nil && t.mayRun(limited, s) {
 		return staticpods.RemoveRetrying(limited, t.Runtime, s)
 	}
 	return err
+}
+
+// endGracefully lets a static pod of the user's end by itself. Such a pod may have changed the host:
+// kube-vip gives up the endpoint's address only on SIGTERM. What is left is killed with its sandbox.
+func (t *Task) endGracefully(ctx context.Context, s cri.Sandbox) {
+	runtime, ok := t.Runtime.(cri.Runtime)
+	name, static := strings.CutSuffix(s.Pod, "-"+t.NodeName)
+	if !ok || !static || !s.Ready || t.DryRun || slices.Contains(nodefiles.StaticPods(), name) {
+		return
+	}
+	containers, _ := runtime.Containers(ctx, cri.Filter{Namespace: s.Namespace, Pod: s.Pod})
+	var stopping sync.WaitGroup
+	for _, c := range containers {
+		if c.State == cri.Running && c.PodUID == s.PodUID {
+			stopping.Go(func() { _ = runtime.StopContainer(ctx, c.ID, staticPodGrace) })
+		}
+	}
+	stopping.Wait()
 }
 
 // mayRun reports whether a container of the pod runs or may be starting.

@@ -121,6 +121,12 @@ func (l *Local) Unmount(ctx context.Context, path string, flags ...UnmountFlag) 
 		}
 		bits |= bit
 	}
+	if _, limited := ctx.Deadline(); limited && bits&unix.MNT_EXPIRE == 0 {
+		unmounted, err := l.unmountInChild(ctx, path, real, bits)
+		if unmounted || err != nil {
+			return err
+		}
+	}
 	err = unix.Unmount(real, bits)
 	if errors.Is(err, unix.EAGAIN) && bits&unix.MNT_EXPIRE != 0 {
 		err = unix.Unmount(real, bits) // the first call only marks the mount as expired
