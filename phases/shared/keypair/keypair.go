@@ -12,9 +12,11 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"k8s.io/client-go/tools/clientcmd/api"
@@ -34,6 +36,8 @@ func From(ctx context.Context, files host.Files) Read {
 		switch {
 		case errors.Is(err, fs.ErrNotExist):
 			return nil, nil
+		case errors.Is(err, syscall.EISDIR) && path.Base(file) == "super-admin.conf":
+			return nil, nil // only one control plane has the file; on the others, a pod that mounts it makes a directory
 		case err != nil:
 			return nil, fmt.Errorf("read %s: %w", file, err)
 		case data == nil:
