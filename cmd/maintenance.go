@@ -10,33 +10,6 @@ import (
 	"github.com/hactl/hactl/cmd/render"
 )
 
-func newNodeDrain(h *cli.Program) *cobra.Command {
-	var limit time.Duration
-	c := &cobra.Command{
-		Use:   "drain [NAME]",
-		Short: "Cordon a node and evict its pods",
-		Long: cli.Text(`
-			Cordon this node and evict its pods, which deletes their emptyDir volumes. On a
-			control plane, NAME selects another node. PodDisruptionBudgets are respected, and
-			a pod without a controller stops the drain before it begins. If the drain fails,
-			the cordon is lifted; otherwise hactl node resume on that node lifts it.
-		`),
-		Example: "  hactl node drain worker-1",
-		Args:    cli.Arguments(0, 1, "at most one node"),
-		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {
-			name := ""
-			if len(args) > 0 {
-				if name = args[0]; name == "" {
-					return nil, cli.Usage("the name of the node is empty", "leave it out to drain this node")
-				}
-			}
-			return node.Drain(c.Context(), h.App, name, limit, r.Event)
-		}),
-	}
-	cli.Describe(c.Flags(), cli.Vars{"drain-timeout": &limit})
-	return c
-}
-
 func newNodeReboot(h *cli.Program) *cobra.Command {
 	var in node.RebootInput
 	c := &cobra.Command{
@@ -45,8 +18,9 @@ func newNodeReboot(h *cli.Program) *cobra.Command {
 		Long: cli.Text(`
 			Drain this machine, hand its clients, leaderships and virtual address to others,
 			and reboot it two seconds after the command ends. It is refused if etcd would
-			lose its quorum or no other API server is ready. It also works on etcd and load
-			balancer hosts. After the boot, run hactl node resume.
+			lose its quorum, if no other API server is ready, or if hactl node drain would
+			refuse. It also works on etcd and load balancer hosts. After the boot, run
+			hactl node resume.
 		`),
 		Example: "  hactl node reboot --run 'apt-get -y upgrade'",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
@@ -56,6 +30,7 @@ func newNodeReboot(h *cli.Program) *cobra.Command {
 	cli.Describe(c.Flags(), cli.Vars{
 		"allow-outage of node reboot": &in.AllowOutage, "boot-id": &in.BootID, "drain-timeout": &in.DrainLimit,
 		"run of node reboot": &in.Command, "skip-drain of node reboot": &in.SkipDrain,
+		"allow-disruption": &in.Consent.AllowDisruption, "evict-unmanaged": &in.Consent.EvictUnmanaged,
 	})
 	return c
 }
@@ -132,7 +107,8 @@ func newNodeReload(h *cli.Program) *cobra.Command {
 			and leaderships move to other machines first.
 
 			With --from, the command also writes the files, of up to 4 MiB each. If a
-			component fails with them, the previous files come back.
+			component fails with them, the previous files come back. So does the manifest of
+			a static pod of your own, unless its pod keeps running and the endpoint works.
 		`),
 		Example: cli.Examples(`
 			hactl node reload /etc/kubernetes/audit.yaml

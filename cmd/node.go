@@ -13,7 +13,8 @@ import (
 
 func newNode(h *cli.Program) *cobra.Command {
 	return cli.Group("node", "Manage the nodes of the cluster",
-		newNodeApprove(h), newNodeDrain(h), newNodeFacts(h), newNodeHold(h), newNodePrepare(h), newNodeReboot(h),
+		newNodeApprove(h), newNodeAwaitWorkloads(h), newNodeDrain(h),
+		newNodeFacts(h), newNodeHold(h), newNodePrepare(h), newNodeReboot(h),
 		newNodeRefresh(h), newNodeRemove(h), newNodeResume(h), newNodeSetAddress(h), newNodeStop(h), newNodeSupport(h),
 		newNodeAdoptKubelet(h), newNodeReload(h), newNodeTryNetwork(h), newNodeConfigure(h), newNodeUpdate(h), newNodeChart(h))
 }
@@ -77,7 +78,7 @@ func newNodeRemove(h *cli.Program) *cobra.Command {
 		}
 		return names, err
 	})
-	cli.Describe(c.Flags(), cli.Vars{"dry-run": &in.DryRun, "force of node remove": &in.Force})
+	cli.Describe(c.Flags(), cli.Vars{"dry-run": &in.DryRun, "force of node remove": &in.Force, "powered-off of node remove": &in.PoweredOff})
 	cli.NodeKubeconfig(c, &in.Kubeconfig)
 	return c
 }

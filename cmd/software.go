@@ -70,6 +70,7 @@ func newNodeUpdate(h *cli.Program) *cobra.Command {
 	cli.Describe(c.Flags(), cli.Vars{
 		"mirror": &sources.mirror, "checksum-file": &sources.checksumFile, "rollback of node update": &in.Rollback,
 		"drain-timeout": &in.DrainLimit, "skip-drain of node update": &in.SkipDrain, "max-unavailable": &in.MaxUnavailable,
+		"allow-disruption": &in.Consent.AllowDisruption, "evict-unmanaged": &in.Consent.EvictUnmanaged,
 	})
 	return c
 }

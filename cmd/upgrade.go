@@ -213,6 +213,7 @@ type upgradeFlags struct {
 	sources            sourceFlags
 	etcdStep           bool
 	drainLimit         time.Duration
+	consent            upgrade.Consent
 	docs               *kubeadm.Documents // what --config holds; nil without it
 }
 
@@ -230,6 +231,7 @@ func (f *upgradeFlags) register(s *pflag.FlagSet) {
 		"etcd-upgrade": &f.Etcd, "ignore-preflight-errors": &f.IgnorePreflight, "kubeconfig of upgrade": &f.kubeconfig,
 		"patches": &f.PatchesDir, "skip-phases": &f.SkipPhases,
 		"kubelet of upgrade": &f.kubelet, "drain of upgrade": &f.drain, "drain-timeout": &f.drainLimit,
+		"allow-disruption": &f.consent.AllowDisruption, "evict-unmanaged": &f.consent.EvictUnmanaged,
 		"replace-kubelet of upgrade": &f.replaceKubelet, "mirror": &f.sources.mirror, "checksum-file": &f.sources.checksumFile,
 	})
 	if f.apply {
@@ -248,7 +250,7 @@ func (f *upgradeFlags) input(flags *pflag.FlagSet, version string, h *cli.Progra
 	f.PatchesDir = cli.Absolute(f.PatchesDir)
 	in := upgrade.UpgradeInput{Version: version, Config: f.UpgradeNode, Kubeconfig: cli.Absolute(f.kubeconfig), AllowOutage: f.allowOutage, Emulate: f.emulate, Finish: f.finish}
 	in.Overwrite, in.EtcdStep = h.Kubeadm, f.etcdStep
-	in.Kubelet, in.Drain, in.DrainLimit = f.kubelet, f.drain, f.drainLimit
+	in.Kubelet, in.Drain, in.DrainLimit, in.Consent = f.kubelet, f.drain, f.drainLimit, f.consent
 	if f.config != "" {
 		docs, err := h.Load(f.config)
 		if err != nil {

@@ -28,6 +28,8 @@ type MoveInput struct {
 	// Local has the settings of a new member; nil means those of the cluster, or the defaults.
 	Local  *config.LocalEtcd
 	DryRun bool
+	// AllowOutage lets a member that runs as a service restart although etcd has no quorum without it.
+	AllowOutage bool
 }
 
 // mover is a control plane while etcd moves.
@@ -224,6 +226,7 @@ func (v *mover) fillMember(ctx context.Context, in MoveInput, notify func(phases
 		API: m.API, Name: t.Name, Now: m.Now, What: "this node may restart its etcd member",
 		Limit: 2 * c.Timeouts.ControlPlane, Again: "then run the same command again",
 	}}
+	v.service.AllowOutage = in.AllowOutage
 	return nil
 }
 

@@ -14,9 +14,9 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/maintenance"
+	"github.com/hactl/hactl/phases/shared/drain"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 )
 
@@ -33,6 +33,8 @@ func (r *MaintenanceResult) Text(w io.Writer) error {
 		p.Line("No component of %s has an outdated version of the files.", r.Node)
 	case "adopted":
 		p.Line("hactl can now replace the kubelet of %s: hactl upgrade node --kubelet --replace-kubelet", r.Node)
+	case "available":
+		p.Line("The workloads of %s are available.", r.Node)
 	case "resumed":
 		p.Line("%s is in service.", r.Node)
 	default:
@@ -49,24 +51,7 @@ type RebootInput struct {
 	Command                string
 	SkipDrain, AllowOutage bool
 	DrainLimit             time.Duration
-}
-
-// Drain cordons a node and evicts its pods. The name "" means this node; only a control plane can
-// drain another.
-func Drain(ctx context.Context, a *app.App, name string, limit time.Duration, notify func(phases.Event)) (*MaintenanceResult, error) {
-	if name != "" && !roster.IsHost(name) {
-		return nil, phases.CodeUsage.Fault(phases.Foreign(name)+" is not the name of a node", nil, "to list them: hactl status")
-	}
-	m := app.NewMachine(a.Ports, false)
-	defer m.Close()
-	s := inspect(ctx, m)
-	t := s.task(ctx)
-	t.Name, t.Limit = cmp.Or(name, t.Name), limit
-	if t.API == nil || t.Name != s.NodeName && s.Role != nodeinfo.ControlPlane {
-		return nil, phases.CodeUsage.Fault("this machine has no credentials to drain "+t.Name, s.unreadable(),
-			"run this as root on that node, or with its name on a control plane")
-	}
-	return s.run(ctx, maintenance.DrainPhases(), t, "drained", notify)
+	Consent                drain.Consent
 }
 
 // Reboot takes this machine out of service and has systemd reboot it shortly after the call.
@@ -88,7 +73,7 @@ func Reboot(ctx context.Context, a *app.App, in RebootInput, notify func(phases.
 	if t.Rebooting(ctx) {
 		return &MaintenanceResult{Node: t.Name, State: "rebooting"}, nil
 	}
-	t.Command, t.Limit = in.Command, in.DrainLimit
+	t.Command, t.Limit, t.Consent = in.Command, in.DrainLimit, in.Consent
 	t.SkipDrain, t.AllowOutage = in.SkipDrain, in.AllowOutage
 	if err := s.addPods(ctx, t); err != nil {
 		return nil, err

@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/maintenance"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // ReloadInput is what Reload needs from its caller.
@@ -36,6 +38,15 @@ func Reload(ctx context.Context, a *app.App, in ReloadInput, notify func(phases.
 	t.AllowOutage, t.Limit = in.AllowOutage, in.Limit
 	if err := s.addPods(ctx, t); err != nil {
 		return nil, err
+	}
+	if m.Runtime == nil {
+		m.OpenRuntime(s.preparation(ctx).Socket)
+	}
+	t.Runtime = m.Runtime
+	if s.Role == nodeinfo.ControlPlane {
+		t.Endpoint = m.DialAPI(m.Host, "", app.AdminKubeconfigs)
+	} else if s.Role == nodeinfo.Worker {
+		t.Endpoint = m.DialAPI(m.Host, "", []string{nodefiles.Conf("kubelet.conf")})
 	}
 	if t.Restarter != nil {
 		t.Restarter.Timeouts.ControlPlane = in.Limit

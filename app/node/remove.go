@@ -26,6 +26,8 @@ type RemoveInput struct {
 	// Force removes a node that is alive.
 	Force  bool
 	DryRun bool
+	// PoweredOff says that no pod runs on the machine any more.
+	PoweredOff bool
 }
 
 // RemovePhases is node remove, from top to bottom.
@@ -52,7 +54,7 @@ func Remove(ctx context.Context, a *app.App, in RemoveInput, title func(string),
 		}
 	}
 	t := &removal.Task{
-		API: m.API, Name: in.Name, Here: here, Force: in.Force,
+		API: m.API, Name: in.Name, Here: here, Force: in.Force, PoweredOff: in.PoweredOff && !in.DryRun,
 		EtcdLimit: app.RemovalEtcdLimit, APILimit: app.RemovalAPILimit,
 	}
 	if err := removalEtcd(ctx, m, t); err != nil {

@@ -24,6 +24,7 @@ type UpdateInput struct {
 	Mirror, Checksums   string
 	Rollback, SkipDrain bool
 	DrainLimit          time.Duration
+	Consent             drain.Consent
 	// MaxUnavailable is how many nodes get a new flannel at once.
 	MaxUnavailable int
 }
@@ -77,8 +78,9 @@ func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(phases.
 			return nil, err
 		}
 		m.OpenRuntime(u.Socket)
-		if u.Runtime, u.Versions, u.Checksums = m.Runtime, own, in.Checksums; s.joined() {
-			u.Node = &drain.Node{API: flannel.API, Name: s.NodeName, Limit: in.DrainLimit}
+		u.Runtime, u.Versions, u.Checksums = m.Runtime, own, in.Checksums
+		if s.joined() {
+			u.Node = &drain.Node{API: flannel.API, Name: s.NodeName, Limit: in.DrainLimit, Consent: in.Consent}
 		}
 		if err := phases.Run(ctx, prepare.UpdatePhases(), u, o); err != nil {
 			return nil, err

@@ -18,10 +18,14 @@ import (
 	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/phases/shared/drain"
 	"github.com/hactl/hactl/phases/shared/etcdstep"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/upgrade"
 )
+
+// Consent is what the operator accepts of a drain.
+type Consent = drain.Consent
 
 // UpgradeInput is what Upgrade needs from its caller.
 type UpgradeInput struct {
@@ -41,6 +45,7 @@ type UpgradeInput struct {
 	// the node before that, within DrainLimit.
 	Kubelet, Drain bool
 	DrainLimit     time.Duration
+	Consent        Consent
 	Warnings       []string
 	// Only is a path as users type it.
 	Only []string

@@ -32,7 +32,10 @@ func (x *session) newUpgrading(ctx context.Context, c *config.Init, in UpgradeIn
 		return nil, err
 	}
 	if in.Kubelet {
-		s.Kubelet.Program = &kubelet.Program{API: x.m.API, Version: s.target, Drain: in.Drain, DrainLimit: in.DrainLimit, DryRun: in.Config.DryRun}
+		s.Kubelet.Program = &kubelet.Program{
+			API: x.m.API, Version: s.target, DryRun: in.Config.DryRun,
+			Drain: in.Drain, DrainLimit: in.DrainLimit, Consent: in.Consent,
+		}
 		if s.restarter != nil {
 			s.Kubelet.Program.Replace = s.restarter.RestartKubelet
 		}

@@ -22,7 +22,7 @@ type flag struct {
 
 // Descriptions has every flag of hactl, once. A key is the flag's name or, where
 // its meaning depends on the command, "NAME of COMMAND".
-var Descriptions = merged(nodeFlags, clusterFlags, keyFlags, softwareFlags)
+var Descriptions = merged(nodeFlags, clusterFlags, drainFlags, keyFlags, softwareFlags)
 
 func merged(tables ...map[string]flag) map[string]flag {
 	all := map[string]flag{}
@@ -122,7 +122,7 @@ var nodeFlags = map[string]flag{
 	"discovery-token-unsafe-skip-ca-verification": {usage: "trust the CA of any server that answers; anyone who knows the token can then impersonate the cluster"},
 	"drain of upgrade":                            {usage: "with --kubelet: evict the pods of this node first, which deletes their emptyDir volumes", typed: true},
 	"from of node reload":                         {usage: "directory that has the new content of each file, at the file's path", typed: true},
-	"drain-timeout":                               {usage: "how long to wait for evicted pods to terminate", value: 5 * time.Minute, typed: true},
+	"drain-timeout":                               {usage: "how long to wait for evicted pods to terminate, and for their replacements", value: 5 * time.Minute, typed: true},
 	"dry-run":                                     {usage: "show what would be done, without changing anything"},
 	"emulate":                                     {usage: "emulate the current minor version, so that the upgrade can be rolled back until hactl upgrade finish"},
 	"endpoint":                                    {usage: "address that clients connect to, as host or host:port (default: the control-plane endpoint from --config or from the cluster)"},

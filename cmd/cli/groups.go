@@ -41,7 +41,7 @@ var commandGroups = map[string][]group{
 		{"Set up and change", "prepare update adopt-kubelet refresh reload"},
 		{"Maintain and repair", "drain reboot stop resume set-address remove"},
 		{"Inspect", "facts support"},
-		{"Run by hactl cluster or systemd", "approve configure chart hold try-network"},
+		{"Run by hactl cluster or systemd", "approve await-workloads configure chart hold try-network"},
 	},
 }
 
@@ -53,7 +53,7 @@ var flagGroups = []group{
 	{"Datastore", "datastore* etcd-endpoints etcd-*file allow-existing-etcd-data"},
 	{"Joining", "token* discovery-* tls-bootstrap-token *shared-secret* upload-certs certificate-key* allow-dir skip-*-print"},
 	{"Software and firewall", "prepare software open-firewall open-port mirror registry-mirror checksum-file bundle"},
-	{"Kubelets and draining", "kubelet replace-kubelet adopt-kubelets drain*"},
+	{"Kubelets and draining", "kubelet replace-kubelet adopt-kubelets drain* allow-disruption evict-unmanaged"},
 	{"Encryption of snapshots", "recipient* identity passphrase-file plain no-snapshot"},
 	{"S3 storage", "s3-*"},
 	{"SSH", "accept-new-host-keys sudo-password-file node-binary"},

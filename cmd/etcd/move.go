@@ -49,7 +49,7 @@ func newMove(h *cli.Program) *cobra.Command {
 				learner until it is in sync. This needs the key of etcd's CA on this node.
 				After an interruption, run the same command again.
 			`),
-		}, etcd.MoveIn, cli.Vars{"config of etcd move in": &file, "dry-run": &in.DryRun}),
+		}, etcd.MoveIn, cli.Vars{"config of etcd move in": &file, "dry-run": &in.DryRun, "allow-outage": &in.AllowOutage}),
 		step(&cobra.Command{
 			Use: "out", Short: "Remove this control plane's member, once etcd is external",
 			Long: cli.Text(`

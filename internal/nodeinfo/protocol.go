@@ -40,13 +40,17 @@ func (e *ReasonError) Unwrap() error { return e.Err }
 // UninitializedTaint is on a Node with an external cloud provider until that has initialized it.
 const UninitializedTaint = "node.cloudprovider.kubernetes.io/uninitialized"
 
+// StaticPodReader is the only entry in Facts.Readers for the manifest of a static pod of the user's.
+const StaticPodReader = "a static pod"
+
 // HeartbeatLimit is how long node hold keeps its lock without input.
 const HeartbeatLimit = 30 * time.Second
 
-// Maintenance is the result of node drain, reboot, stop, resume, hold, reload and adopt-kubelet.
+// Maintenance is the result of node drain, reboot, stop, resume, hold, reload, adopt-kubelet and
+// await-workloads.
 type Maintenance struct {
 	Node string `json:"node"`
-	// State is drained, rebooting, rebooted, stopped, resumed, released, reloaded or adopted.
+	// State is drained, rebooting, rebooted, stopped, resumed, released, reloaded, adopted or available.
 	State string `json:"state"`
 }
 

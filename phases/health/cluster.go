@@ -112,6 +112,7 @@ const roleLabel = "node-role.kubernetes.io/"
 
 func shown(n *corev1.Node) Node {
 	s := Node{Name: n.Name, Roles: []string{}, Version: n.Status.NodeInfo.KubeletVersion, Reason: "its kubelet has not reported yet"}
+	s.Cordoned, s.Volumes = n.Spec.Unschedulable, len(n.Status.VolumesAttached)
 	for label := range n.Labels {
 		if role, ok := strings.CutPrefix(label, roleLabel); ok && role != "" {
 			s.Roles = append(s.Roles, role)

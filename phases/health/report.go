@@ -86,6 +86,10 @@ type Node struct {
 	Version string `json:"version"`
 	// Address is the first internal address.
 	Address string `json:"address,omitempty"`
+	// Cordoned says that the node takes no new pods.
+	Cordoned bool `json:"cordoned,omitempty"`
+	// Volumes is the number of volumes that are attached to it.
+	Volumes int `json:"volumes,omitempty"`
 }
 
 // ControlPlane says whether the node has that role.

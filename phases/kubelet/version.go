@@ -25,6 +25,7 @@ type Program struct {
 	// Drain evicts the pods of the node first, which may take DrainLimit.
 	Drain      bool
 	DrainLimit time.Duration
+	Consent    drain.Consent
 	DryRun     bool
 	// Replace restarts a kubelet of another minor version on a control plane, after it has
 	// called prepare. It is nil on a worker.
@@ -36,7 +37,7 @@ type Program struct {
 func VersionPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "kubelet", Title: "start the new kubelet", Version: true, Worker: true,
-		Flags:  []string{"drain", "drain-timeout"},
+		Flags:  []string{"drain", "drain-timeout", "allow-disruption", "evict-unmanaged"},
 		Reads:  []string{"the installed kubelet"},
 		Writes: []string{config.KubeletUnit, "Node: unschedulable meanwhile"},
 		Skip: func(t *Task) string {
@@ -98,7 +99,7 @@ func (t *Task) replaceProgram(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	n := drain.Node{API: p.API, Name: t.Node.Name, Limit: p.DrainLimit}
+	n := drain.Node{API: p.API, Name: t.Node.Name, Limit: p.DrainLimit, Consent: p.Consent}
 	evict := func(ctx context.Context) error {
 		if !p.Drain {
 			return nil

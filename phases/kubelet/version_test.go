@@ -95,7 +95,7 @@ func TestVersionPhaseDrain(t *testing.T) {
 	m.task.Healthy, m.task.HealthLimit = func(context.Context, string) error { return nil }, 10*time.Second
 	m.task.Program = &kubelet.Program{API: api, Version: "v1.37.1", Drain: true, DrainLimit: time.Minute}
 	end, _, err := m.run(t, kubelet.VersionPhase())
-	if want := []string{"evict", "evict", "restart"}; end != phases.Finished || err != nil || !slices.Equal(steps, want) {
+	if want := []string{"evict", "restart"}; end != phases.Finished || err != nil || !slices.Equal(slices.Compact(steps), want) {
 		t.Errorf("the end is %s, %v after %q", end, err, steps)
 	}
 	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: m.task.Node.Name}}

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -45,12 +43,7 @@ func evict(ctx context.Context, t *Task) error {
 		phases.Warn(ctx, "the cluster has no Node "+t.Name+", so there is nothing to drain")
 		return nil
 	}
-	err := drain.Node{API: t.API, Name: t.Name, Limit: t.Limit}.Evict(ctx)
-	var fault *phases.Fault
-	if errors.As(err, &fault) { // that flag belongs to upgrade
-		fault.Fixes = slices.DeleteFunc(fault.Fixes, func(fix string) bool { return strings.HasSuffix(fix, "--drain") })
-	}
-	return err
+	return drain.Node{API: t.API, Name: t.Name, Limit: t.Limit, Consent: t.Consent}.EvictBeforeRemoval(ctx, t.Leaving)
 }
 
 func skipDrain(t *Task) string {

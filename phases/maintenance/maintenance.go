@@ -7,8 +7,10 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/drain"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/restart"
@@ -26,6 +28,9 @@ type Task struct {
 	Restarter *restart.Restarter
 	// Pods are the static pods of a control plane or of an etcd host.
 	Pods *staticpods.Node
+	// Runtime and Endpoint show a reload whether a static pod of the user's works.
+	Runtime  cri.Runtime
+	Endpoint kube.API
 	// Member are the flags of this machine's etcd, and Etcd connects to it.
 	Member membership.Flags
 	Etcd   membership.Dial
@@ -37,6 +42,9 @@ type Task struct {
 	// Command is a shell command to run before the reboot.
 	Command                string
 	SkipDrain, AllowOutage bool
+	// Consent and Leaving are for a drain; see drain.Node.EvictBeforeRemoval.
+	Consent drain.Consent
+	Leaving []string
 	// Limit is how long a drain or each wait of a resume may take.
 	Limit time.Duration
 	Now   func() time.Time

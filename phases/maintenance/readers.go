@@ -10,8 +10,10 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -24,6 +26,9 @@ const (
 // Readers returns the units and static pods of this machine that read a file when they start.
 // The file need not exist yet.
 func (t *Task) Readers(ctx context.Context, file string) (readers []string) {
+	if t.runsAsPod(ctx, file) {
+		return []string{nodeinfo.StaticPodReader}
+	}
 	for _, unit := range []string{containerdUnit, crioUnit, t.Unit} {
 		if unit == "" || !t.unitReads(ctx, unit, file) {
 			continue
@@ -88,6 +93,12 @@ func flagValues(words []string) (values []string) {
 
 // Outdated returns those readers of a file that started before it changed. Static pods need Pods.
 func (t *Task) Outdated(ctx context.Context, file string) (readers []string, err error) {
+	if t.runsAsPod(ctx, file) { // the kubelet follows the file by itself
+		if nodefiles.Any(ctx, t.Host, keptManifest(file)) {
+			readers = []string{nodeinfo.StaticPodReader}
+		}
+		return readers, nil
+	}
 	info, err := t.Host.Stat(ctx, file)
 	if err != nil || info.Changed.After(t.Now()) { // no restart would catch up with a wrong clock
 		return nil, err

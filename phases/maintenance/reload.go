@@ -33,6 +33,8 @@ type reload struct {
 	// next and previous are the files that change. One that does not exist has nil as its Data.
 	next, previous []host.Content
 	readers        []string
+	// manifests are the static pods of the user's among the files.
+	manifests []*manifest
 }
 
 // ReloadPhases is node reload. The new content of each file is at its path below from, unless
@@ -47,6 +49,16 @@ func ReloadPhases(files []string, from string) []phases.Phase[Task] {
 
 func (r *reload) preflight(ctx context.Context, t *Task) error {
 	for _, file := range r.files {
+		if t.runsAsPod(ctx, file) {
+			m, err := r.stageManifest(ctx, t, file)
+			if err != nil {
+				return err
+			}
+			if m != nil {
+				r.manifests = append(r.manifests, m)
+			}
+			continue
+		}
 		changes, err := r.stage(ctx, t.Host, file)
 		readers := t.Readers(ctx, file)
 		if err == nil && !changes {
@@ -106,6 +118,18 @@ func (t *Task) isEtcdHostMember(reader string) bool {
 }
 
 func (r *reload) apply(ctx context.Context, t *Task) error {
+	if err := r.replaceFiles(ctx, t); err != nil {
+		return err
+	}
+	for _, m := range r.manifests {
+		if err := r.replaceManifest(ctx, t, m); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *reload) replaceFiles(ctx context.Context, t *Task) error {
 	failed := r.switchTo(ctx, t, r.next)
 	if failed == nil || len(r.previous) == 0 || ctx.Err() != nil {
 		return failed
@@ -157,7 +181,8 @@ func (r *reload) put(ctx context.Context, files host.Files, f host.Content) erro
 }
 
 func (t *Task) restartMember(ctx context.Context, reader string) (err error) {
-	if t.moveLeader(ctx); IsPod(reader) {
+	t.moveLeader(ctx)
+	if IsPod(reader) {
 		err = t.Pods.Recreate(ctx, reader, grace)
 	} else {
 		err = t.restartUnit(ctx, reader)

@@ -12,8 +12,6 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/hactl/hactl/config"
@@ -176,6 +174,7 @@ func rollBack(ctx context.Context, u *Update) error {
 	if err != nil {
 		return err
 	}
+	u.drainForRollback(ctx)
 	return u.restore(ctx)
 }
 
@@ -278,11 +277,9 @@ func switchBinaries(ctx context.Context, u *Update) error {
 func (u *Update) prepareSwitch(ctx context.Context) error {
 	drains := u.Node != nil && !u.SkipDrain && slices.ContainsFunc(u.Updated, func(c Updated) bool { return NeedsDrain(c.Name, c.From, c.To) })
 	if drains {
-		n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: u.Node.Name}}
-		if err := u.Node.API.Get(ctx, n); err != nil {
-			return fmt.Errorf("read Node %s: %w", n.Name, err)
+		if err := u.noteCordon(ctx); err != nil {
+			return err
 		}
-		u.progress.Cordoned = !n.Spec.Unschedulable
 	}
 	if err := u.note(ctx); err != nil {
 		return err
@@ -298,9 +295,6 @@ func (u *Update) prepareSwitch(ctx context.Context) error {
 	if drains {
 		phases.Report(ctx, "draining the node for another minor version")
 		if err := u.Node.Evict(ctx); err != nil {
-			if fault, is := errors.AsType[*phases.Fault](err); is {
-				fault.Fixes = slices.DeleteFunc(fault.Fixes, func(fix string) bool { return strings.HasSuffix(fix, "--drain") })
-			}
 			return err
 		}
 	}

@@ -35,6 +35,9 @@ func observeNode(ctx context.Context, t *Task) (phases.State, error) {
 // removeNode also deletes the requests for certificates of the node's kubelet: until then, the
 // name is not free for another machine if the cluster protects names (phases/identity).
 func removeNode(ctx context.Context, t *Task) error {
+	if err := t.releaseVolumes(ctx); err != nil {
+		return err
+	}
 	list := &certificatesv1.CertificateSigningRequestList{}
 	err := t.call(ctx, "signing requests", func(ctx context.Context) error { return t.API.List(ctx, list, "", "") })
 	if err != nil {

@@ -29,6 +29,8 @@ type Task struct {
 	Here []string
 	// Force removes a node that is alive.
 	Force bool
+	// PoweredOff says that no pod runs on the node any more, so that its volumes may be detached.
+	PoweredOff bool
 	// Silent says that the node's etcd member did not answer before it was lost.
 	Silent bool
 	// EtcdLimit is how long etcd may take for a change of membership, and

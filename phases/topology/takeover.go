@@ -31,6 +31,8 @@ type Takeover struct {
 	// Crashed returns why the pod will not start, nil while it may.
 	Crashed func(context.Context) error
 	Turn    membership.Turn
+	// AllowOutage permits the restart of a member without which etcd has no quorum.
+	AllowOutage bool
 }
 
 // CheckService refuses settings with which the pod could not continue the service's member.
@@ -112,8 +114,12 @@ func (t *Takeover) handOver(ctx context.Context) error {
 	if err := t.checkMembers(ctx); err != nil {
 		return err
 	}
-	if what, _ := membership.Pause(t.Report, "restarts"); what != "" {
-		phases.Warn(ctx, what) // all members answer, so there are fewer than three
+	what, _ := membership.Pause(t.Report, "restarts") // all members answer, so there are fewer than three
+	if what != "" && !t.AllowOutage {
+		return phases.CodeUnsafe.Fault(what, nil, "to accept an outage of about half a minute: --allow-outage")
+	}
+	if what != "" {
+		phases.Warn(ctx, what)
 	}
 	for _, m := range t.Report.Members {
 		if t.isOwn(m.Member) {

@@ -1,0 +1,105 @@
+package nodeinfo
+
+import "fmt"
+
+// DrainForecast is the result of node drain --dry-run, and the input of node await-workloads.
+type DrainForecast struct {
+	Nodes []Drain `json:"nodes"`
+}
+
+// Drain is what the drain of one node would do, as the cluster is now.
+type Drain struct {
+	Node string `json:"node"`
+	// Leaves says that the node does not come back.
+	Leaves bool `json:"leaves,omitempty"`
+	// Workloads are those that have a ready pod on the node.
+	Workloads []Workload `json:"workloads,omitempty"`
+	// Unmanaged are the pods without a controller, as NAMESPACE/NAME.
+	Unmanaged []string `json:"unmanaged,omitempty"`
+	// Volumes are those whose only copy is on a node that leaves.
+	Volumes []Volume `json:"volumes,omitempty"`
+	// Partial says that only a kubelet's credentials were at hand, which show neither other nodes
+	// nor their pods. The workloads then count only the pods of this node.
+	Partial bool `json:"partial,omitempty"`
+}
+
+// Volume is a PersistentVolume.
+type Volume struct {
+	Name string `json:"name"`
+	// Claim is NAMESPACE/NAME.
+	Claim string `json:"claim"`
+}
+
+// Workload is a Deployment, or any other controller of pods.
+type Workload struct {
+	APIVersion string `json:"apiVersion"`
+	Kind       string `json:"kind"`
+	Namespace  string `json:"namespace"`
+	Name       string `json:"name"`
+	// Custom says that the controller is not one of Kubernetes' own, so its rules are not known.
+	Custom bool `json:"custom,omitempty"`
+
+	// Desired and Ready count its pods in the whole cluster.
+	Desired int `json:"desired"`
+	Ready   int `json:"ready"`
+	// Here is the number of its ready pods on the node, and Movable how many of them another node would take.
+	Here    int `json:"here"`
+	Movable int `json:"movable"`
+
+	// Obstacle is what keeps it from moving unnoticed, and Detail says more for people.
+	Obstacle Obstacle `json:"obstacle,omitempty"`
+	Detail   string   `json:"detail,omitempty"`
+}
+
+// Obstacle is the code of a reason why the pods of a workload cannot simply move.
+type Obstacle string
+
+// The obstacles.
+const (
+	// Refused means that the API server would not admit a replacement.
+	Refused Obstacle = "refused"
+	// Pinned means that a volume of the pod is on this node alone.
+	Pinned Obstacle = "pinned"
+	// Tied means that no other node may take the pod, by its selectors, affinities and tolerations.
+	Tied Obstacle = "tied"
+	// NoRoom means that the nodes which may take the pod are full, cordoned or not Ready.
+	NoRoom Obstacle = "no-room"
+	// Degraded means that the workload's other replicas have long not been ready.
+	Degraded Obstacle = "degraded"
+	// Starting means that its other replicas are not ready yet.
+	Starting Obstacle = "starting"
+	// Tolerant means that replacements may return to the node, because they tolerate the cordon.
+	Tolerant Obstacle = "tolerant"
+)
+
+// Title returns the kind and the name.
+func (w Workload) Title() string { return fmt.Sprintf("%s %s/%s", w.Kind, w.Namespace, w.Name) }
+
+// Exposed reports whether all ready pods of the workload are on the node.
+func (w Workload) Exposed() bool { return w.Here >= w.Ready }
+
+// Down reports whether the drain would leave the workload without a ready pod, if only for a moment.
+func (w Workload) Down() bool {
+	switch {
+	case !w.Exposed(), w.Obstacle == Starting:
+		return false
+	case w.Obstacle == Refused, w.Obstacle == Degraded, w.Obstacle == Tolerant:
+		return true
+	}
+	return w.Desired <= 1 || w.Movable == 0
+}
+
+// Blocks reports whether the workload forbids the drain. One that has a single replica, or is tied to
+// a node that comes back, has chosen to be down with that node.
+func (d Drain) Blocks(w Workload) bool {
+	stranded := w.Exposed() && w.Movable == 0
+	switch w.Obstacle {
+	case Refused, Degraded:
+		return true
+	case NoRoom:
+		return stranded && (w.Desired > 1 || d.Leaves)
+	case Tied:
+		return stranded && d.Leaves && !w.Custom
+	}
+	return false
+}

@@ -1,0 +1,185 @@
+package drain
+
+import (
+	"context"
+	"path"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/port/kube"
+)
+
+// controller is what owns pods.
+type controller struct {
+	// Workload has the name, Custom, Desired and Ready.
+	nodeinfo.Workload
+	// selector finds the pods of a controller of Kubernetes. Those of a custom one are found by their owner.
+	selector string
+	// template is that of the next pod, nil for a custom controller.
+	template *corev1.PodTemplateSpec
+}
+
+// appsObject has the fields that Deployments, ReplicaSets and StatefulSets share.
+type appsObject struct {
+	Metadata metav1.ObjectMeta `json:"metadata"`
+	Spec     struct {
+		Replicas int                    `json:"replicas"`
+		Selector *metav1.LabelSelector  `json:"selector"`
+		Template corev1.PodTemplateSpec `json:"template"`
+	} `json:"spec"`
+	Status struct {
+		ReadyReplicas int `json:"readyReplicas"`
+	} `json:"status"`
+}
+
+// ownerOf names the controller of a pod. It returns false for a pod without one, and for that of a
+// Job, which serves nobody and starts again.
+func ownerOf(p *corev1.Pod) (nodeinfo.Workload, bool) {
+	ref := metav1.GetControllerOf(p)
+	if ref == nil || ref.APIVersion == "batch/v1" {
+		return nodeinfo.Workload{}, false
+	}
+	w := nodeinfo.Workload{APIVersion: ref.APIVersion, Kind: ref.Kind, Namespace: p.Namespace, Name: ref.Name}
+	w.Custom = ref.APIVersion != "apps/v1"
+	return w, true
+}
+
+// pathOf guesses the resource of a kind as Kubernetes' own tools do without discovery.
+func pathOf(w nodeinfo.Workload) string {
+	kind := schema.FromAPIVersionAndKind(w.APIVersion, w.Kind)
+	resource, _ := meta.UnsafeGuessKindToResource(kind)
+	root := "/apis"
+	if kind.Group == "" {
+		root = "/api"
+	}
+	return path.Join(root, w.APIVersion, "namespaces", w.Namespace, resource.Resource, w.Name)
+}
+
+// readController reads a workload's controller as it is now, or returns nil if that is gone. A
+// ReplicaSet stands for its Deployment, which may have pods in another one, too.
+func readController(ctx context.Context, api kube.API, w nodeinfo.Workload) (*controller, error) {
+	if w.Custom {
+		return readCustom(ctx, api, w)
+	}
+	object, err := get[appsObject](ctx, api, pathOf(w), nil)
+	if apierrors.IsNotFound(err) || err == nil && object.Metadata.DeletionTimestamp != nil {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	selector, err := metav1.LabelSelectorAsSelector(object.Spec.Selector)
+	if err != nil {
+		selector = labels.Nothing()
+	}
+	c := &controller{Workload: w, selector: selector.String(), template: &object.Spec.Template}
+	c.Desired, c.Ready = object.Spec.Replicas, object.Status.ReadyReplicas
+	owner := metav1.GetControllerOf(&object.Metadata)
+	if owner == nil || owner.APIVersion != "apps/v1" || owner.Kind != "Deployment" || w.Kind != "ReplicaSet" {
+		return c, nil
+	}
+	w.Kind, w.Name = owner.Kind, owner.Name
+	deployment, err := readController(ctx, api, w)
+	if deployment != nil {
+		deployment.template = c.template
+	}
+	return deployment, err
+}
+
+// readCustom counts the pods of a controller whose object hactl does not understand.
+func readCustom(ctx context.Context, api kube.API, w nodeinfo.Workload) (*controller, error) {
+	c := &controller{Workload: w}
+	c.Desired, c.Ready = 0, 0
+	err := c.eachPod(ctx, api, func(p *corev1.Pod) bool {
+		if p.DeletionTimestamp == nil {
+			c.Desired++
+		}
+		if ready(p) {
+			c.Ready++
+		}
+		return true
+	})
+	if err != nil || c.Desired > 0 {
+		return c, err
+	}
+	_, err = get[metav1.PartialObjectMetadata](ctx, api, pathOf(w), nil)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	return c, err
+}
+
+// eachPod visits the controller's pods that have not ended, until visit returns false.
+func (c *controller) eachPod(ctx context.Context, api kube.API, visit func(*corev1.Pod) bool) error {
+	return each(ctx, api, inNamespace(c.Namespace, "pods"), c.selector, func(p *corev1.Pod) bool {
+		owner, owned := ownerOf(p)
+		if !owned || ended(p) || c.Custom && owner.Title() != c.Title() {
+			return true
+		}
+		return visit(p)
+	})
+}
+
+// serving counts up to most pods of the controller that are ready and are accepted by counts. A pod
+// stays ready for a while after its Node has been deleted, so that is asked, too.
+func (c *controller) serving(ctx context.Context, api kube.API, most int, counts func(*corev1.Pod) bool) (n int, err error) {
+	exists := map[string]bool{}
+	var nodeErr error
+	err = c.eachPod(ctx, api, func(p *corev1.Pod) bool {
+		if !ready(p) || !counts(p) {
+			return true
+		}
+		if _, asked := exists[p.Spec.NodeName]; !asked {
+			_, err := getNode(ctx, api, p.Spec.NodeName)
+			exists[p.Spec.NodeName] = err == nil
+			if !apierrors.IsNotFound(err) {
+				nodeErr = err
+			}
+		}
+		if exists[p.Spec.NodeName] {
+			n++
+		}
+		return n < most && nodeErr == nil
+	})
+	if err == nil {
+		err = nodeErr
+	}
+	return n, err
+}
+
+// replacement returns the pod that the controller would create in the place of one.
+func (c *controller) replacement(old *corev1.Pod) *corev1.Pod {
+	p := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: old.Namespace, Name: old.Name, OwnerReferences: old.OwnerReferences}}
+	if c.template == nil {
+		p.Labels, p.Annotations, p.Spec = old.Labels, old.Annotations, *old.Spec.DeepCopy()
+		p.Spec.NodeName, p.Spec.EphemeralContainers = "", nil
+		return p
+	}
+	p.Labels, p.Annotations, p.Spec = c.template.Labels, c.template.Annotations, *c.template.Spec.DeepCopy()
+	if c.Kind != "StatefulSet" {
+		return p
+	}
+	// The template of a StatefulSet lacks the volumes of its claims.
+	for _, v := range old.Spec.Volumes {
+		if v.PersistentVolumeClaim != nil {
+			p.Spec.Volumes = withVolume(p.Spec.Volumes, v)
+		}
+	}
+	return p
+}
+
+func withVolume(volumes []corev1.Volume, v corev1.Volume) []corev1.Volume {
+	for i := range volumes {
+		if volumes[i].Name == v.Name {
+			volumes[i] = v
+			return volumes
+		}
+	}
+	return append(volumes, v)
+}
