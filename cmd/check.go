@@ -122,7 +122,10 @@ func newCheckPodNetwork(h *cli.Program) *cobra.Command {
 		Example: "  hactl check pod-network --timeout 10m",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
 			in.Kubeconfig = cli.Absolute(in.Kubeconfig)
-			return cli.Single{"podNetwork": "rolled out"}, check.AwaitPodNetwork(c.Context(), h.App, in, r.Event)
+			if err := check.AwaitPodNetwork(c.Context(), h.App, in, r.Event); err != nil {
+				return nil, err
+			}
+			return cli.Single{"podNetwork": "rolled out"}, nil
 		}),
 	}
 	cli.NodeKubeconfig(c, &in.Kubeconfig)

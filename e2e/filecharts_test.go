@@ -218,7 +218,7 @@ func (f *fleetLab) lifeOfRelease(t *testing.T) {
 	}
 	demo.with(t, "values: {minReadySeconds: 5", "timeout: 15s, values: {image: hactl.lab/none:1").cluster(t, "apply --yes --skip-check", 1, "rolled back")
 	prints(t, cp, ready, "1 "+build.EchoImage)
-	demo.change(t, "apply --skip-check")
+	demo.cluster(t, "apply --skip-check", 0, "Nothing to do.")
 
 	demo.cluster(t, "support report.tar.gz", 0)
 	shown := must(t, f.laptop, "tar", "-xOf", "/root/report.tar.gz") +

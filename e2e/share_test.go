@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"net/http"
@@ -77,6 +78,7 @@ func TestShare(t *testing.T) {
 	t.Run("Ports", f.triesFurtherPorts)
 	prerequisite(t, "Create", func(t *testing.T) { f.change(t, "apply") })
 	t.Run("RouteMTU", f.checksRouteMTU)
+	t.Run("HiddenNetwork", f.namesHidingFile)
 	t.Run("Scaled", f.overridesScale)
 	t.Run("Takeover", f.takesOverRelease)
 	t.Run("OperatorsField", f.editsNetwork)
@@ -116,11 +118,25 @@ func startShared(t *testing.T) *fleetLab {
 	return f
 }
 
+// leaveForeignFile gives the worker another network's file until the test ends, and returns its path.
+func (f *fleetLab) leaveForeignFile(t *testing.T) string {
+	const file, content = "/etc/cni/net.d/10-a.conflist", `{"cniVersion": "1.0.0", "name": "a", "plugins": [{"type": "missing"}]}`
+	worker := f.Node("worker-1")
+	fatalIf(t, worker.WriteFile(t.Context(), file, []byte(content), 0o600))
+	t.Cleanup(func() {
+		if _, err := worker.Run(context.Background(), "rm", file); err != nil {
+			t.Error(err)
+		}
+	})
+	return file
+}
+
+func (f *fleetLab) namesHidingFile(t *testing.T) {
+	f.cluster(t, "check --timeout 10s", 1, "no pod starts on worker-1", "its runtime uses "+f.leaveForeignFile(t))
+}
+
 func (f *fleetLab) refusesForeignNetwork(t *testing.T) {
-	const file = "/etc/cni/net.d/10-a.conflist"
-	fatalIf(t, f.Node("worker-1").WriteFile(t.Context(), file, []byte(`{"name": "a", "plugins": [{"type": "missing"}]}`), 0o600))
-	defer must(t, f.Node("worker-1"), "rm", file)
-	f.cluster(t, "apply --yes", 5, "worker-1", file)
+	f.cluster(t, "apply --yes", 5, "worker-1", f.leaveForeignFile(t))
 	must(t, f.Node("cp-1"), "test", "!", "-e", "/usr/local/bin/hactl")
 }
 

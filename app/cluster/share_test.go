@@ -104,6 +104,7 @@ func TestManifestThatOthersChange(t *testing.T) {
 		noError(s, os.Mkdir(s.dir+"/shop", 0o700))
 		s.writeLocal("shop/web.yaml", webManifest)
 		s.writeLocal("shop/.web.yaml", "\x00")
+		s.writeLocal("shop/old.json", `{"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}}`) // which the later file replaces
 		s.writeLocal("shop/README.md", "# Shop")
 		s.set("Hosts", "manifests: [{path: shop, namespace: shop, handOver: false}]")
 		s.apply().exits(0)
@@ -191,6 +192,9 @@ func TestFilesOfAnotherNetwork(t *testing.T) {
 		s.apply().exits(phases.CodeUnsafe, "worker-1", "/etc/cni/net.d/10-calico.conflist").unchanged()
 		s.edit("podNetwork: flannel", "podNetwork: calico")
 		s.addChart("calico", "")
+		s.Machines["cp-2"].CNIFiles = []string{"10-a.conflist"}
+		s.apply().exits(phases.CodeUnsafe, "cp-2: it has another pod network").unchanged()
+		s.Machines["cp-2"].CNIFiles = nil
 		s.apply().exits(0)
 		s.saw(cluster.Reset(s.Context(), s.input())).exits(0, "leaves /etc/cni/net.d/10-calico.conflist on worker-1", "reboot")
 	})

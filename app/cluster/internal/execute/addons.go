@@ -62,6 +62,7 @@ func (t *troubles) with(other error) error {
 	}
 	if other == nil {
 		all.Exit, lines = phases.CodeFailed, append(lines, "all other stages have run")
+		all.Fixes = append(all.Fixes, "to give this change up, apply the previous file")
 	}
 	all.Why = errors.New(strings.Join(lines, "\n"))
 	return all

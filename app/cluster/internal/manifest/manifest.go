@@ -96,7 +96,8 @@ func parseDocument(document json.RawMessage, namespace string) (list []Object, _
 	}
 	o := Object{APIVersion: head.APIVersion, Kind: head.Kind, Name: head.Metadata.Name, Namespace: cmp.Or(head.Metadata.Namespace, namespace)}
 	o.content = content.with(quoted(o.Namespace), "metadata", "namespace")
-	o.Hash, o.RollsOut = fmt.Sprintf("%.16x", sha256.Sum256(o.content.encode())), rollsOut(head, content)
+	// The hash leaves out the given namespace, so that an object without one is the same in each entry.
+	o.Hash, o.RollsOut = fmt.Sprintf("%.16x", sha256.Sum256(content.encode())), rollsOut(head, content)
 	return []Object{o}, nil
 }
 
@@ -131,6 +132,21 @@ func (f fields) with(value json.RawMessage, path ...string) fields {
 	maps.Copy(changed, f)
 	changed[path[0]] = value
 	return changed
+}
+
+// Distinct keeps only the last of several objects with one name, as applying them in turn would.
+func Distinct(objects []Object) (list []Object) {
+	type identity struct{ group, kind, namespace, name string }
+	place := map[identity]int{}
+	for _, o := range objects {
+		id := identity{group(o.APIVersion), o.Kind, o.Namespace, o.Name}
+		if i, seen := place[id]; seen {
+			list[i] = o
+			continue
+		}
+		place[id], list = len(list), append(list, o)
+	}
+	return list
 }
 
 // Namespace returns a namespace that only has to exist.

@@ -18,7 +18,7 @@ import (
 
 const (
 	// mostQueries leaves room for the other queries within the ten sessions that sshd allows a connection.
-	mostQueries = 3
+	mostQueries = 2
 	// helmManager is the field manager of helm 3 and 4.
 	helmManager = "helm"
 )

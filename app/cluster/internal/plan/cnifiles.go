@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
@@ -64,10 +65,15 @@ func (b *builder) checkCNIFiles(hosts []spec.Host) {
 // isNamedAfterNetwork recognizes a file such as 10-calico.conflist as that of the chart calico, which
 // will replace it.
 func (b *builder) isNamedAfterNetwork(file string) bool {
-	network := strings.TrimLeft(strings.TrimSuffix(file, path.Ext(file)), "0123456789-")
-	return network != "" && slices.ContainsFunc(b.spec.Charts[:b.spec.NetworkCharts], func(c spec.Chart) bool {
-		return strings.Contains(c.Name+" "+path.Base(c.Reference), network)
-	})
+	words := func(text string) []string {
+		return strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) })
+	}
+	var ofCharts []string
+	for _, c := range b.spec.Charts[:b.spec.NetworkCharts] {
+		ofCharts = append(ofCharts, words(c.Name+" "+path.Base(c.Reference))...)
+	}
+	ofFile := words(strings.TrimSuffix(file, path.Ext(file)))
+	return len(ofFile) > 0 && !slices.ContainsFunc(ofFile, func(word string) bool { return !slices.Contains(ofCharts, word) })
 }
 
 // noteCNIFiles says what the pod network leaves on hosts that are reset.

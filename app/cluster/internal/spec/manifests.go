@@ -78,7 +78,7 @@ func (l *loader) readManifest(at string, w wire.Manifest) *Manifest {
 		}
 		texts, m.Objects = append(texts, text), append(m.Objects, objects...)
 	}
-	m.Content = bytes.Join(texts, []byte("\n---\n"))
+	m.Content, m.Objects = bytes.Join(texts, []byte("\n---\n")), manifest.Distinct(m.Objects)
 	if m.Problem == nil && len(m.Objects) == 0 {
 		m.Problem = &config.Problem{Path: at, What: w.Path + " has no objects", Fix: "remove the entry; in a directory, only *.yaml, *.yml and *.json count"}
 	}
