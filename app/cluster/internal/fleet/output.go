@@ -24,12 +24,13 @@ var errTooLarge = fmt.Errorf("the answer is larger than the limit of %d MiB", Ma
 // line is a line of hactl's JSON output (docs/json.md).
 type line struct {
 	Type, Phase, Reason string
-	Code                string
-	Kind                phases.Kind
-	Seconds             float64
-	Result              json.RawMessage
-	What, Why           string
-	Fix                 []string
+	// Code is a name in an event, and a number in an error.
+	Code      json.RawMessage
+	Kind      phases.Kind
+	Seconds   float64
+	Result    json.RawMessage
+	What, Why string
+	Fix       []string
 }
 
 // output collects what a command prints, and decodes hactl's lines as they arrive.
@@ -70,8 +71,10 @@ func (o *output) decode(text []byte) {
 	case l.Type == "error":
 		o.failure = l
 	case l.Type == "event" && l.Phase != "" && o.events != nil:
+		var code string
+		_ = json.Unmarshal(l.Code, &code) // most events have none
 		o.events(Event{
-			Kind: l.Kind, Phase: phases.Foreign(l.Phase), Reason: clip(l.Reason), Code: phases.Foreign(l.Code),
+			Kind: l.Kind, Phase: phases.Foreign(l.Phase), Reason: clip(l.Reason), Code: phases.Foreign(code),
 			Elapsed: time.Duration(l.Seconds * float64(time.Second)),
 		})
 	}
