@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
@@ -78,6 +79,11 @@ func (s *starter) dnsCauses(ctx context.Context) []Cause {
 	switch i := slices.IndexFunc(pods.Items, func(p corev1.Pod) bool { return !ready(p) }); {
 	case len(pods.Items) == 0:
 		cause.What, cause.Fix = "cluster DNS has no pods", "see its replicas: kubectl -n kube-system get deployment coredns"
+		coreDNS := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "coredns"}}
+		if apierrors.IsNotFound(s.API.Get(ctx, coreDNS)) {
+			cause.What += ", and the Deployment coredns is missing"
+			cause.Fix = "hactl cluster repair, or on a control plane: hactl init phase addon coredns"
+		}
 	case i >= 0:
 		p := pods.Items[i]
 		cause.What = fmt.Sprintf("the DNS pod %s does not work: %s", p.Name, cmp.Or(failure(p), "not ready"))

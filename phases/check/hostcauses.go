@@ -19,9 +19,9 @@ func (p *prober) hostCauses(ctx context.Context) (causes []Cause) {
 	add := func(breaks []Kind, what, fix string) {
 		causes = append(causes, Cause{Node: p.Node, Breaks: breaks, What: what, Fix: fix})
 	}
-	for _, key := range []string{"net/ipv4/ip_forward", "net/ipv4/conf/flannel.1/forwarding", "net/ipv4/conf/cni0/forwarding"} {
+	for _, key := range []string{forwardingKey, "net/ipv4/conf/flannel.1/forwarding", "net/ipv4/conf/cni0/forwarding"} {
 		if p.setting(ctx, "/proc/sys/"+key) == "0" {
-			add(podTraffic(), "it does not forward packets: "+key+" is 0", "sysctl -w "+key+"=1, and look in /etc/sysctl.d for what turns it off")
+			add(podTraffic(), noForwarding(key), "sysctl -w "+key+"=1, and look in /etc/sysctl.d for what turns it off")
 			break
 		}
 	}

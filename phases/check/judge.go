@@ -72,6 +72,7 @@ func Judge(s Setup, seen map[string]Observation) *Result {
 	})
 	r.Paths = s.complete(merge(paths))
 	r.summarize()
+	r.addForwarding(s)
 	return r
 }
 

@@ -124,6 +124,8 @@ type Setup struct {
 	VendorPolicies string `json:"vendorPolicies,omitempty"`
 	// Notes are what users should know, though nothing is broken.
 	Notes []string `json:"notes,omitempty"`
+	// NotForwarding are the nodes whose ForwardingFile was 0 before their test pods started.
+	NotForwarding []string `json:"notForwarding,omitempty"`
 	Observation
 }
 

@@ -44,6 +44,7 @@ type starter struct {
 func start(ctx context.Context, t *Task) error {
 	s := &starter{Task: t, api: kube.Patient(t.API, t.Limit), remote: map[string][]remoteProbe{}}
 	t.Setup = Setup{ID: newID(), Namespace: cmp.Or(t.Namespace, metav1.NamespaceSystem), Pods: []Target{}, Observation: Observation{Paths: []Path{}}}
+	s.readForwarding(ctx)
 	var err error
 	if s.cluster, err = s.survey(ctx); err != nil {
 		return err
@@ -80,7 +81,7 @@ func start(ctx context.Context, t *Task) error {
 	others.Go(func() { s.saw(s.awaitRemoteProbes(ctx)...) })
 	s.saw(s.tryFromServers(ctx)...)
 	others.Wait()
-	t.Setup.Causes = append(t.Setup.Causes, s.clusterCauses(ctx)...)
+	t.Setup.Causes = slices.Concat(t.Setup.Causes, webhookCauses(t.Setup.Paths), s.clusterCauses(ctx))
 	return context.Cause(ctx)
 }
 
@@ -104,8 +105,28 @@ func (s *starter) create(ctx context.Context, obj kube.Object) error {
 	})
 }
 
+// failedWebhook is how an API server says that it could not ask a webhook. The status has no other sign of it.
+const failedWebhook = "failed calling webhook"
+
 func deadWebhook(err error) bool {
-	return err != nil && strings.Contains(err.Error(), "failed calling webhook")
+	return err != nil && strings.Contains(err.Error(), failedWebhook)
+}
+
+// webhookCauses returns a cause for each path whose test object a dead webhook has kept out. Neither
+// the nodes nor the scheduler are at fault then.
+func webhookCauses(paths []Path) (causes []Cause) {
+	for _, p := range inState(paths, Broken) {
+		_, rest, found := strings.Cut(p.Detail, failedWebhook+" ")
+		if !found {
+			continue
+		}
+		name, _, _ := strings.Cut(rest, ":")
+		causes = append(causes, Cause{
+			Breaks: []Kind{p.Kind}, What: "the admission webhook " + name + " does not answer, so the API accepts no test object",
+			Fix: "bring its server back, or remove it; to find it: kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations",
+		})
+	}
+	return causes
 }
 
 // refusal describes a path whose test object was not created. A cluster that refuses on purpose

@@ -36,10 +36,12 @@ func Run(ctx context.Context, f *fleet.Fleet, lead *fleet.Host, o Options) (*che
 	if o.Namespace != "" {
 		place = []string{"--namespace", o.Namespace}
 	}
+	idle := notForwarding(ctx, hosts, lead)
 	setup, err := run[check.Setup](ctx, f, lead, nil, slices.Concat(o.startArguments(hosts), place)...)
 	if err != nil {
 		return nil, err
 	}
+	setup.NotForwarding = append(setup.NotForwarding, idle...)
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
 		defer cancel()
@@ -58,6 +60,25 @@ func Run(ctx context.Context, f *fleet.Fleet, lead *fleet.Host, o Options) (*che
 		seen[h.Name] = observed
 	})
 	return check.Judge(*setup, seen), context.Cause(ctx)
+}
+
+// notForwarding reads the hosts' state before the test pods change it. The lead reads its own.
+func notForwarding(ctx context.Context, hosts []*fleet.Host, lead *fleet.Host) (names []string) {
+	ctx, cancel := context.WithTimeout(ctx, 10*time.Second) // a host that hangs shows in the check
+	defer cancel()
+	var mu sync.Mutex
+	fleet.Each(hosts, func(h *fleet.Host) {
+		if h == lead {
+			return
+		}
+		value, _ := h.Query(ctx, fleet.Call{Argv: []string{"cat", check.ForwardingFile}})
+		mu.Lock()
+		defer mu.Unlock()
+		if strings.TrimSpace(string(value)) == "0" {
+			names = append(names, h.Name)
+		}
+	})
+	return names
 }
 
 // mostArgument is the length up to which names go into one argument; Linux takes 128 KiB.

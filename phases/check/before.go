@@ -1,0 +1,47 @@
+package check
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/phases"
+)
+
+// ForwardingFile has 0 on a machine that does not forward packets of IPv4. The bridge plugin sets it
+// to 1 for each new pod, so it must be read before the test pods start.
+const ForwardingFile = "/proc/sys/net/ipv4/ip_forward"
+
+// readForwarding notes the state of this node before its test pod changes it.
+func (s *starter) readForwarding(ctx context.Context) {
+	if s.Node == "" || s.Host == nil {
+		return
+	}
+	if value, _ := s.Host.ReadHead(ctx, ForwardingFile, 8); strings.TrimSpace(string(value)) == "0" {
+		s.Setup.NotForwarding = []string{s.Node}
+	}
+}
+
+// addForwarding reports the nodes on which only the check's own pod has made the traffic pass.
+func (r *Result) addForwarding(s Setup) {
+	var nodes []string
+	for _, pod := range s.Pods {
+		blamed := slices.ContainsFunc(r.causes, func(c Cause) bool { return c.Node == pod.Node && c.What == noForwarding(forwardingKey) })
+		if slices.Contains(s.NotForwarding, pod.Node) && slices.ContainsFunc(pod.Addresses, netip.Addr.Is4) && !blamed {
+			nodes = append(nodes, pod.Node)
+		}
+	}
+	if len(nodes) == 0 {
+		return
+	}
+	r.Works, r.Problems = false, append(r.Problems, Problem{Kind: PodToPod, State: Broken, Nodes: nodes, Finding: phases.Finding{
+		What: "no packets were forwarded on " + listNodes(nodes) + " when the check began",
+		Why:  "net.ipv4.ip_forward was 0; the test pod has turned it on, which lasts until the settings are loaded again",
+		Fix:  []string{"find and disable what turns it off: hactl cluster repair, or on that node: hactl node repair"},
+	}})
+}
+
+const forwardingKey = "net/ipv4/ip_forward"
+
+func noForwarding(key string) string { return "it does not forward packets: " + key + " is 0" }
