@@ -6,6 +6,7 @@ import (
 	"github.com/hactl/hactl/app/node"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
 func newNodeFacts(h *cli.Program) *cobra.Command {
@@ -24,10 +25,13 @@ func newNodeFacts(h *cli.Program) *cobra.Command {
 			for _, file := range args {
 				in.Files = append(in.Files, cli.Absolute(file))
 			}
+			if !in.Diagnose.Valid() || in.Diagnose == nodeinfo.ScopeCluster {
+				return nil, cli.Usage("--diagnose is neither host nor load-balancer", "for example: --diagnose host")
+			}
 			return node.Facts(c.Context(), h.App, in)
 		}),
 	}
-	cli.Describe(c.Flags(), cli.Vars{"etcd-log": &in.EtcdLog, "software of node facts": &in.Software})
+	cli.Describe(c.Flags(), cli.Vars{"etcd-log": &in.EtcdLog, "diagnose": (*string)(&in.Diagnose), "software of node facts": &in.Software})
 	return c
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/hactl/hactl/app/lb"
 	"github.com/hactl/hactl/app/node"
 	"github.com/hactl/hactl/app/recover"
+	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/app/reset"
 	"github.com/hactl/hactl/app/status"
 	"github.com/hactl/hactl/app/token"
@@ -65,6 +66,7 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"cluster-plan", schematest.Result(cluster.Plan), "cluster plan, cluster apply, cluster renew, cluster reboot, cluster recover, cluster reset, " +
 			"cluster rotate-ca, cluster encryption"},
 		{"cluster-encryption-status", schematest.Result(cluster.EncryptionStatus), "cluster encryption status"},
+		{"cluster-repair", schematest.Result(cluster.Repair), "cluster repair"},
 		{"cluster-status", schematest.Result(cluster.Status), "cluster status"},
 		{"cluster-bundle", schematest.Result(cluster.Bundle), "cluster bundle"},
 		{"cluster-export-ansible", schematest.Result(cluster.ExportAnsible), "cluster export ansible"},
@@ -115,6 +117,7 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"node-support", schematest.Result(node.Support), "node support"},
 		{"node-prepare", schematest.Result(bootstrap.PrepareNode), "node prepare"},
 		{"node-prepare-files", schematest.Result(bootstrap.ListReleaseFiles), "node prepare"},
+		{"node-repair", schematest.Result(repair.Repair), "node repair"},
 		{"node-remove", schematest.Result(node.Remove), "node remove"},
 		{"node-set-address", schematest.Result(node.SetAddress), "node set-address"},
 		{"phase-list", schematest.Output[cli.PhaseTree](), "phase list"},

@@ -22,7 +22,9 @@ func newStatus(h *cli.Program) *cobra.Command {
 			Show the health of the cluster as seen from this control-plane node: nodes;
 			etcd members with their roles, lag and alarms, and how many of them can fail;
 			each API server and the control-plane endpoint; this node's certificates;
-			clocks; bootstrap tokens (never their secrets) and uploaded certificates.
+			clocks; bootstrap tokens (never their secrets) and uploaded certificates. It also
+			names the damage of this node and of the cluster's objects, which hactl node
+			repair mends.
 
 			All checks run at the same time and take at most three seconds; give a slow
 			cluster more with --timeout. The command also works without quorum and while
@@ -41,7 +43,7 @@ func newStatus(h *cli.Program) *cobra.Command {
 			if timeout < time.Second || timeout > time.Hour {
 				return nil, phases.CodeUsage.Fault("--timeout must be between 1s and 1h, not "+timeout.String(), nil, "for example: hactl status --timeout 30s")
 			}
-			return status.Status(c.Context(), h.App, status.Input{Kubeconfig: cli.Absolute(kubeconfig), ManualChanges: !skipDiff, Timeout: timeout})
+			return status.Status(c.Context(), h.App, status.Input{Kubeconfig: cli.Absolute(kubeconfig), ManualChanges: !skipDiff, Diagnose: !skipDiff, Timeout: timeout})
 		}),
 	}
 	cli.NodeKubeconfig(c, &kubeconfig)

@@ -21,7 +21,8 @@ func Plan(ctx context.Context, in Input) (*Result, error) {
 		return nil, err
 	}
 	defer f.Close(ctx)
-	return in.decide(ctx, f, in.apply())
+	r, err := in.decide(ctx, f, in.apply())
+	return in.withDamage(ctx, f, r, err)
 }
 
 // Apply makes the hosts what the file describes.
@@ -32,9 +33,10 @@ func Apply(ctx context.Context, in Input) (*Result, error) {
 
 func (in Input) apply() operation {
 	return operation{
-		depth:  observe.Full,
-		plan:   func(s *plan.State) (*plan.Plan, error) { return plan.Apply(in.Spec, s, in.Options) },
-		verify: in.converged,
+		depth:    observe.Full,
+		plan:     func(s *plan.State) (*plan.Plan, error) { return plan.Apply(in.Spec, s, in.Options) },
+		verify:   in.converged,
+		diagnose: true,
 	}
 }
 

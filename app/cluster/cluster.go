@@ -106,6 +106,8 @@ type operation struct {
 	minority bool
 	// verify checks the outcome of a plan that has run; it may be nil.
 	verify func(context.Context, *fleet.Fleet, *Result) error
+	// diagnose ends it with a search for damage.
+	diagnose bool
 }
 
 func (in Input) change(ctx context.Context, op operation) (*Result, error) {
@@ -119,6 +121,14 @@ func (in Input) change(ctx context.Context, op operation) (*Result, error) {
 	if err := lock.Acquire(ctx); err != nil {
 		return nil, err
 	}
+	r, err := in.carryOut(ctx, f, lock, op)
+	if op.diagnose {
+		return in.withDamage(ctx, f, r, err)
+	}
+	return r, err
+}
+
+func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, op operation) (*Result, error) {
 	r, err := in.decide(ctx, f, op)
 	if err != nil || len(r.Stages) == 0 {
 		return r, err
@@ -126,14 +136,7 @@ func (in Input) change(ctx context.Context, op operation) (*Result, error) {
 	if err := in.confirm(ctx, r); err != nil {
 		return nil, err
 	}
-	if !lock.Intact() { // as after a laptop has slept
-		return nil, phases.CodeUnsafe.Fault("the cluster may have changed while the plan was waiting",
-			errors.New("the connection to a control plane was lost"), "run the same command again")
-	}
-	if err := execute.Run(ctx, f, lock, in.Spec, &r.Plan); err != nil {
-		if fault, ok := errors.AsType[*phases.Fault](err); ok {
-			fault.Fixes = append(fault.Fixes, "to continue, run the same hactl cluster command again")
-		}
+	if err := in.runPlan(ctx, f, lock, &r.Plan); err != nil {
 		return nil, err
 	}
 	r.Done = true
@@ -141,6 +144,19 @@ func (in Input) change(ctx context.Context, op operation) (*Result, error) {
 		err = op.verify(ctx, f, r)
 	}
 	return r, err
+}
+
+// runPlan executes a plan that the user has accepted.
+func (in Input) runPlan(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, p *plan.Plan) error {
+	if !lock.Intact() { // as after a laptop has slept
+		return phases.CodeUnsafe.Fault("the cluster may have changed while the plan was waiting",
+			errors.New("the connection to a control plane was lost"), "run the same command again")
+	}
+	err := execute.Run(ctx, f, lock, in.Spec, p)
+	if fault, ok := errors.AsType[*phases.Fault](err); ok {
+		fault.Fixes = append(fault.Fixes, "to continue, run the same hactl cluster command again")
+	}
+	return err
 }
 
 // newLock returns a lock that needs most of the control planes that are not lost.

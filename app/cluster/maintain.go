@@ -44,6 +44,7 @@ func Renew(ctx context.Context, in Input, name string) (*Result, error) {
 		minority: name == "all",
 		plan:     func(s *plan.State) (*plan.Plan, error) { return plan.Renew(in.Spec, s, in.Options, name) },
 		verify:   noteUnready,
+		diagnose: true,
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -22,13 +23,18 @@ type Result struct {
 	Done bool `json:"done"`
 	// Cluster is what the user has after an apply.
 	Cluster *Summary `json:"cluster,omitempty"`
+	// Damage is what needs hactl cluster repair, or the user.
+	Damage []nodeinfo.Damage `json:"damage,omitempty"`
 	// FailOnSteps makes a plan with steps a failure, for --exit-code.
 	FailOnSteps bool `json:"-"`
+
+	// treats says that the stages are those of a repair.
+	treats bool
 }
 
-// Code is 1 if something that the file asks for had to be skipped.
+// Code is 1 if something that the file asks for had to be skipped, or if the cluster is damaged.
 func (r *Result) Code() phases.Code {
-	if len(r.Skipped) > 0 || r.FailOnSteps && len(r.Stages) > 0 {
+	if len(r.Skipped)+len(r.Damage) > 0 || r.FailOnSteps && len(r.Stages) > 0 {
 		return phases.CodeFailed
 	}
 	return 0
@@ -37,6 +43,9 @@ func (r *Result) Code() phases.Code {
 // Text writes the steps of a plan that has not run, and what is left to the user.
 func (r *Result) Text(w io.Writer) error {
 	p := report.To(w)
+	if r.treats {
+		printTreatment(p, r.Damage)
+	}
 	if !r.Done {
 		for i, s := range r.Stages {
 			printStage(p, i+1, s)
@@ -61,13 +70,13 @@ func (r *Result) Text(w io.Writer) error {
 		p.Line("note: %s", note)
 	}
 	for _, s := range r.Skipped {
-		p.Line("skipped: %s", s.What)
-		p.Line("  why    %s", s.Why)
-		for _, fix := range s.Fix {
-			p.Line("  fix    %s", fix)
-		}
+		printFinding(p, "skipped", s)
 	}
 	switch {
+	case r.treats:
+	case len(r.Damage) > 0:
+		printDamage(p, r.Damage)
+		p.Line("The cluster is damaged.")
 	case len(r.Skipped) > 0 && r.Done:
 		p.Line("Everything else is done.")
 	case r.Done:

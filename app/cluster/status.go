@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"slices"
 
@@ -22,7 +23,9 @@ type StatusResult struct {
 	// Cluster is the result of hactl status on a control plane. Error says why none reaches the API.
 	Cluster *health.Status `json:"cluster,omitempty"`
 	Error   string         `json:"error,omitempty"`
-	Healthy bool           `json:"healthy"`
+	// Damage are the causes that the hosts and the cluster's objects show.
+	Damage  []nodeinfo.Damage `json:"damage,omitempty"`
+	Healthy bool              `json:"healthy"`
 }
 
 // HostStatus is how one host of the file is.
@@ -50,17 +53,23 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 			r.Hosts = append(r.Hosts, &HostStatus{Name: h.Name, Role: h.Role, Address: h.Address.String()})
 		}
 	}
-	planes := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Role != spec.ControlPlane })
-	if r.Cluster, _, err = observe.FullStatus(ctx, planes); err != nil {
-		r.Error = err.Error()
+	seen := observe.Examine(ctx, f, in.Spec)
+	if r.Cluster = seen.Report; seen.Unavailable != nil {
+		r.Error = seen.Unavailable.Error()
 	}
-	fleet.Each(r.Hosts, func(h *HostStatus) { h.Problem = phases.Foreign(r.inspect(ctx, f, h)) })
-	r.Healthy = err == nil && r.Cluster.Healthy &&
+	r.Damage = seen.Damage()
+	for _, h := range r.Hosts {
+		h.Problem = phases.Foreign(r.inspect(f, seen, h))
+	}
+	if r.Cluster != nil && r.Cluster.Report != nil {
+		r.Cluster.Explain(r.Damage, plan.RepairCommand)
+	}
+	r.Healthy = seen.Unavailable == nil && r.Cluster.Healthy &&
 		!slices.ContainsFunc(r.Hosts, func(h *HostStatus) bool { return h.Problem != "" })
 	return r, context.Cause(ctx)
 }
 
-func (r *StatusResult) inspect(ctx context.Context, f *fleet.Fleet, h *HostStatus) (problem string) {
+func (r *StatusResult) inspect(f *fleet.Fleet, seen *observe.Examination, h *HostStatus) (problem string) {
 	if err := f.Silent[h.Name]; err != nil {
 		if h.Fix = failure.AsFault(err).Fixes; len(h.Fix) == 0 {
 			h.Fix = []string{"bring " + h.Name + " back"}
@@ -68,10 +77,11 @@ func (r *StatusResult) inspect(ctx context.Context, f *fleet.Fleet, h *HostStatu
 		h.Fix = append(h.Fix, "if it is gone for good, "+plan.GiveUp(h.Name))
 		return err.Error()
 	}
-	facts, err := fleet.Ask[nodeinfo.Facts](ctx, f.Host(h.Name), "node", "facts")
-	if err != nil {
+	if err := seen.Failures[h.Name]; err != nil {
 		return failure.AsFault(err).What
 	}
+	facts := seen.Hosts[h.Name]
+	own := slices.DeleteFunc(slices.Clone(r.Damage), func(d nodeinfo.Damage) bool { return d.Node != h.Name })
 	h.RebootRequired = facts.RebootRequired
 	switch {
 	case facts.Busy != "":
@@ -79,6 +89,8 @@ func (r *StatusResult) inspect(ctx context.Context, f *fleet.Fleet, h *HostStatu
 	case facts.ResumePending:
 		h.Fix = []string{"hactl cluster reboot --if-needed"}
 		return "not resumed after a reboot or a stop"
+	case len(own) > 0 && !facts.Unfinished:
+		return describeDamage(own)
 	case h.Role == spec.LoadBalancer && !facts.LoadBalancer.Running:
 		h.Fix = []string{"to set it up: hactl cluster apply"}
 		return "its load balancer does not run"
@@ -90,6 +102,16 @@ func (r *StatusResult) inspect(ctx context.Context, f *fleet.Fleet, h *HostStatu
 		return "not a node of this cluster"
 	}
 	return ""
+}
+
+// describeDamage names the first damage of a host. The findings have all of it.
+func describeDamage(own []nodeinfo.Damage) string {
+	first := own[0]
+	first.Node = ""
+	if len(own) > 1 {
+		return fmt.Sprintf("%s, and %d more", first.What(), len(own)-1)
+	}
+	return first.What()
 }
 
 // Code is 1 if something needs attention.
@@ -107,6 +129,7 @@ func (r *StatusResult) Text(w io.Writer) error {
 		p.Err = r.Cluster.Text(w)
 	} else {
 		p.Line("no status of the cluster: %s", r.Error)
+		printDamage(p, r.Damage)
 	}
 	p.Line("")
 	p.Table("HOST\tROLE\tADDRESS\tSTATE", func(row func(...string)) {

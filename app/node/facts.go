@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"runtime"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
@@ -38,6 +38,8 @@ type FactsInput struct {
 	EtcdLog bool
 	// Software asks for the versions of containerd, runc and the CNI plugins, which means running them.
 	Software bool
+	// Diagnose asks for the damage of that scope, "" for none.
+	Diagnose nodeinfo.Scope
 }
 
 // FactsResult is the result of Facts.
@@ -52,7 +54,7 @@ func (r *FactsResult) Text(w io.Writer) error {
 	return err
 }
 
-// Facts describes this machine without the network and without its lock. What cannot be read is
+// Facts describes this machine without its lock, and uses the network only for Diagnose. What cannot be read is
 // listed in the result; the only error is the end of ctx.
 func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error) {
 	m := app.NewMachine(a.Ports, false)
@@ -60,7 +62,7 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	s := inspect(ctx, m)
 	s.readSystem(ctx)
 	s.readBootTime(ctx)
-	s.readLock(ctx)
+	s.Busy = m.LockHolder(ctx)
 	s.readKubeletVersions(ctx)
 	s.readKubeletExpiry(ctx)
 	s.readEtcdVersion(ctx)
@@ -78,6 +80,9 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 		s.ok(s.sum(ctx, file))
 	}
 	s.findReaders(ctx, in.Files)
+	if in.Diagnose != "" && s.Busy == "" {
+		s.Damage, s.Shared = repair.DiagnoseForCluster(ctx, a, in.Diagnose)
+	}
 	return (*FactsResult)(&s.Facts), context.Cause(ctx)
 }
 
@@ -167,21 +172,6 @@ func (s *survey) readBootTime(ctx context.Context) {
 		}
 	}
 	s.BootTime = s.Time.Add(-up)
-}
-
-// readLock does not try the lock, which would make a command fail that begins at that moment.
-// The text of a killed holder stays in the file, so the kernel's list decides.
-func (s *survey) readLock(ctx context.Context) {
-	process, command, found := strings.Cut(s.text(ctx, app.LockPath), ": ")
-	if !found {
-		return
-	}
-	want := []string{"FLOCK", "ADVISORY", "WRITE", strings.TrimPrefix(process, "process ")}
-	for line := range strings.Lines(s.text(ctx, "/proc/locks")) {
-		if fields := strings.Fields(line); len(fields) > len(want) && slices.Equal(fields[1:1+len(want)], want) {
-			s.Busy = command
-		}
-	}
 }
 
 func (s *survey) sum(ctx context.Context, file string) error {

@@ -21,6 +21,7 @@ import (
 	"github.com/hactl/hactl/phases/loadbalancer"
 	"github.com/hactl/hactl/phases/prepare"
 	"github.com/hactl/hactl/phases/recovery"
+	"github.com/hactl/hactl/phases/repair"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/etcdservice"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
@@ -47,9 +48,17 @@ func (s *survey) readCluster(ctx context.Context) {
 	s.EtcdCACertHash = s.pin(etcdCA, s.text(ctx, etcdCA))
 	ca := path.Join(s.certDir, "ca.crt")
 	s.CACertHash = cmp.Or(s.pin(ca, s.text(ctx, ca)), s.CACertHash)
+	// The files that show the role and the name may be the damaged ones.
+	meant := repair.Identify(ctx, s.m.Host, s.Hostname)
+	if s.Role == nodeinfo.None && meant.IsNode() || s.Role == nodeinfo.Worker && meant.Role == nodeinfo.ControlPlane {
+		s.Role = meant.Role
+	}
+	if s.Role == nodeinfo.None && meant.EtcdService && s.Etcd.HasData {
+		s.Role, s.unit = nodeinfo.EtcdHost, etcdhost.Unit
+	}
 	if s.Role != nodeinfo.None {
 		s.unit = cmp.Or(s.unit, config.KubeletUnit)
-		s.NodeName = cmp.Or(append(health.Names(ctx, s.m.Host), record.Node, s.NodeName, strings.ToLower(s.Hostname))...)
+		s.NodeName = cmp.Or(append(health.Names(ctx, s.m.Host), record.Node, s.NodeName, meant.Name)...)
 	}
 }
 
@@ -258,7 +267,8 @@ func (s *survey) readKubeletExpiry(ctx context.Context) {
 		return
 	}
 	data, err := nodefiles.Content(ctx, s.m.Host, config.KubernetesDir, k.User.ClientCertificateData, k.User.ClientCertificate)
-	list, _ := certs.ParseCerts(data)
+	list, unusable := certs.ParseCerts(data)
 	s.ok(err)
-	s.Kubelet.Expired = errors.Is(err, fs.ErrNotExist) || len(list) > 0 && s.m.Now().After(list[0].NotAfter)
+	damaged := err == nil && k.User.ClientCertificate != "" && unusable != nil
+	s.Kubelet.Expired = errors.Is(err, fs.ErrNotExist) || damaged || len(list) > 0 && s.m.Now().After(list[0].NotAfter)
 }

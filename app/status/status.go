@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app"
 	appetcd "github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/identity"
@@ -31,6 +32,8 @@ type Input struct {
 	Kubeconfig string
 	// ManualChanges also compares this node with its configuration, if there is time left.
 	ManualChanges bool
+	// Diagnose also looks for damage on this node and among the cluster's objects.
+	Diagnose bool
 	// Timeout is how long the checks may take; zero means health.DefaultTimeout.
 	Timeout time.Duration
 }
@@ -85,6 +88,10 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	if in.Kubeconfig == "" && local != "" {
 		t.APIs = slices.Insert(t.APIs, 0, m.DialAPI(m.Host, local, files))
 	}
+	damage := func() ([]nodeinfo.Damage, bool) { return nil, false }
+	if in.Diagnose && in.Kubeconfig == "" {
+		damage = startDiagnosis(limited, a)
+	}
 	r := health.Gather(ctx, t)
 	if renewal, err := m.RenewalState(ctx); err == nil && (renewal.Enabled || renewal.Last != nil) {
 		r.Renewal = renewal
@@ -106,6 +113,11 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	if local != "" && in.ManualChanges && s.Rotation == nil && r.Nodes.Error == "" {
 		s.Advice = append(s.Advice, manualChanges(limited, a, in)...)
 	}
+	found, late := damage()
+	if late && !r.Incomplete {
+		r.Incomplete, s.Advice = true, append(s.Advice, "the search for damage has not ended in time; give it more: --timeout 15s")
+	}
+	s.Explain(withoutKnownWebhooks(found, s.Findings), "hactl node repair")
 	return s, nil
 }
 

@@ -112,6 +112,6 @@ func manualChanges(ctx context.Context, a *app.App, in Input) []string {
 
 func finding(err error) phases.Finding {
 	x := app.Explain(err)
-	// The text of status has no place for Why.
+	// Scripts read the cause from What.
 	return phases.Finding{What: strings.TrimSuffix(x.What+": "+phases.Foreign(x.Why), ": "), Fix: x.Fix}
 }

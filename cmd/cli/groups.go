@@ -27,7 +27,7 @@ var commandGroups = map[string][]group{
 		{"Create, change and upgrade", "new plan apply import bundle export"},
 		{"Use and inspect", "kubeconfig status check support"},
 		{"Certificates and keys", "renew rotate-ca encryption"},
-		{"Reboot, repair and destroy", "reboot recover reset"},
+		{"Reboot, repair and destroy", "reboot repair recover reset"},
 	},
 	"hactl certs": {
 		{"Renew and replace", "check-expiration renew auto restore rotate-ca"},
@@ -39,7 +39,7 @@ var commandGroups = map[string][]group{
 	},
 	"hactl node": {
 		{"Set up and change", "prepare update adopt-kubelet refresh reload"},
-		{"Maintain and repair", "drain reboot stop resume set-address remove"},
+		{"Maintain and repair", "repair drain reboot stop resume set-address remove"},
 		{"Inspect", "facts support"},
 		{"Run by hactl cluster or systemd", "approve await-workloads configure chart hold try-network"},
 	},

@@ -12,7 +12,7 @@ import (
 
 // downloading are the commands that use the proxy of hactl node configure. Init and join do not,
 // because they would pass it on to the control plane.
-var downloading = []string{"node prepare", "node update", "node chart", "upgrade node", "etcd snapshot", "datastore dump"}
+var downloading = []string{"node prepare", "node update", "node repair", "node chart", "upgrade node", "etcd snapshot", "datastore dump"}
 
 // UseHostProxy gives a command that downloads or uploads the proxy that this machine was given.
 func (h *Program) UseHostProxy(c *cobra.Command) {

@@ -84,6 +84,10 @@ type Facts struct {
 	Readers map[string][]string `json:"readers,omitempty"`
 	// Unread are the files that have changed since one of their readers started.
 	Unread []string `json:"unread,omitempty"`
+	// Damage is what --diagnose has found.
+	Damage []Damage `json:"damage,omitempty"`
+	// Shared are the intact files that other hosts may have lost, only with --diagnose.
+	Shared []string `json:"shared,omitempty"`
 	// Problems lists what could not be read. A machine with problems may not be as bare as
 	// the other fields suggest.
 	Problems []string `json:"problems,omitempty"`
@@ -103,7 +107,7 @@ type Kubelet struct {
 	Installed string `json:"installed,omitempty"`
 	// Packaged says that hactl does not replace the binary, because it is not in /usr/local/bin.
 	Packaged bool `json:"packaged,omitempty"`
-	// Expired says that the client certificate of kubelet.conf has expired, or is missing.
+	// Expired says that the client certificate of kubelet.conf has expired, or is missing or unreadable.
 	Expired bool `json:"expired,omitempty"`
 	// Server is the URL in kubelet.conf.
 	Server string `json:"server,omitempty"`

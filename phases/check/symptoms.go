@@ -114,7 +114,8 @@ func FailingPods(ctx context.Context, api kube.API, now time.Time) []phases.Find
 	_ = api.List(ctx, &sets, "", "")
 	_ = api.List(ctx, &dns, metav1.NamespaceSystem, dnsSelector)
 	var findings []phases.Finding
-	failing := slices.DeleteFunc(append(unreadyAgents(ctx, api, sets.Items), dns.Items...), func(p corev1.Pod) bool {
+	agents := unreadyAgents(ctx, api, sets.Items)
+	failing := slices.DeleteFunc(slices.Concat(agents, dns.Items), func(p corev1.Pod) bool {
 		return p.DeletionTimestamp != nil || failure(p) == ""
 	})
 	for _, pods := range groupBy(failing, appOf) {
@@ -123,7 +124,38 @@ func FailingPods(ctx context.Context, api kube.API, now time.Time) []phases.Find
 			Fix:  []string{logCommand(pods[0]), "see what it breaks: hactl check"},
 		})
 	}
-	return append(findings, withoutSandbox(ctx, api, now)...)
+	return slices.Concat(findings, stuckAgents(ctx, api, agents, now), withoutSandbox(ctx, api, now))
+}
+
+// stuckAgents returns the pods of the network that cannot mount a volume, so that no container of theirs ever fails.
+func stuckAgents(ctx context.Context, api kube.API, agents []corev1.Pod, now time.Time) (findings []phases.Finding) {
+	pending := slices.DeleteFunc(agents, func(p corev1.Pod) bool {
+		return p.DeletionTimestamp != nil || p.Status.Phase != corev1.PodPending || failure(p) != "" || now.Sub(p.CreationTimestamp.Time) < lasting
+	})
+	for _, pods := range groupBy(pending, appOf) {
+		p := pods[0]
+		warnings := events(ctx, api, "/api/v1/namespaces/"+p.Namespace+"/events", "reason=FailedMount,involvedObject.name="+p.Name)
+		if len(warnings) > 0 && lacksSandbox(p) {
+			findings = append(findings, phases.Finding{
+				What: fmt.Sprintf("the pods of %s do not start on %s", appOf(p), nodesOf(pods)),
+				Why:  p.Name + ": " + phases.Foreign(warnings[0].Message),
+				Fix:  []string{"see the events: kubectl -n " + p.Namespace + " describe pod " + p.Name},
+			})
+		}
+	}
+	return findings
+}
+
+// PodNetworks returns the names of the DaemonSets that install a pod network, none if they cannot be read.
+func PodNetworks(ctx context.Context, api kube.API) (names []string) {
+	var sets appsv1.DaemonSetList
+	_ = api.List(ctx, &sets, "", "")
+	for _, set := range sets.Items {
+		if writesCNI(set.Spec.Template.Spec) {
+			names = append(names, set.Name)
+		}
+	}
+	return names
 }
 
 func withoutSandbox(ctx context.Context, api kube.API, now time.Time) []phases.Finding {

@@ -10,9 +10,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	bootstrap "k8s.io/cluster-bootstrap/token/api"
 
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates"
@@ -91,7 +93,7 @@ func (t *Task) pods(ctx context.Context, api *future[kube.API]) (list []corev1.P
 func (t *Task) nodes(ctx context.Context, api *future[kube.API]) Nodes {
 	list := &corev1.NodeList{}
 	err := t.ask(ctx, api, func(ctx context.Context, a kube.API) error { return a.List(ctx, list, "", "") })
-	n := Nodes{Error: t.describe(err), Items: []Node{}}
+	n := Nodes{Error: t.describe(err), Forbidden: apierrors.IsForbidden(err), Items: []Node{}}
 	for i := range list.Items {
 		n.Items = append(n.Items, shown(&list.Items[i]))
 	}
@@ -123,6 +125,9 @@ func shown(n *corev1.Node) Node {
 		s.Address = list[0]
 	}
 	for _, c := range n.Status.Conditions {
+		if c.Type == corev1.NodeNetworkUnavailable && c.Status == corev1.ConditionTrue {
+			s.NoNetwork = phases.Foreign(cmp.Or(c.Message, c.Reason, string(c.Type)))
+		}
 		if c.Type != corev1.NodeReady {
 			continue
 		}

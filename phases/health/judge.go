@@ -36,7 +36,7 @@ const (
 // Judge returns what needs attention, the most urgent first. The list is empty,
 // not nil, if nothing does.
 func Judge(r *Report) []phases.Finding {
-	list := slices.Concat(r.etcd(), r.Datastore.findings(), r.machines(), r.planes(), r.endpointProblems(), r.workloads, r.expiries(), r.renewal(), r.snapshots(), r.Services.Findings(), r.clocks(), r.versions(), r.joins)
+	list := slices.Concat(r.etcd(), r.Datastore.findings(), r.unlisted(), r.machines(), r.planes(), r.endpointProblems(), r.workloads, r.expiries(), r.renewal(), r.snapshots(), r.Services.Findings(), r.clocks(), r.versions(), r.joins)
 	if list == nil {
 		return []phases.Finding{}
 	}
@@ -177,16 +177,25 @@ func (t *trouble) ofMany(names []string) phases.Finding {
 	return f
 }
 
+// unlisted says why the nodes cannot be listed.
+func (r *Report) unlisted() []phases.Finding {
+	if r.Nodes.Error == "" {
+		return nil
+	}
+	fix := []string{
+		"check whether the API server of this node runs: crictl ps -a --name kube-apiserver",
+		"and whether etcd has a quorum (see above)",
+	}
+	if r.Nodes.Forbidden {
+		fix = []string{"the API works, but refuses this user; if that is an administrator, restore the binding: hactl node repair"}
+	}
+	return []phases.Finding{{What: "the nodes cannot be listed: " + r.Nodes.Error, Fix: fix}}
+}
+
 // machines returns one finding for each machine, because several problems of one
 // machine often have the same cause, and one for many machines with the same problem.
 func (r *Report) machines() []phases.Finding {
 	var list []phases.Finding
-	if r.Nodes.Error != "" {
-		list = append(list, phases.Finding{What: "the nodes cannot be listed: " + r.Nodes.Error, Fix: []string{
-			"check whether the API server of this node runs: crictl ps -a --name kube-apiserver",
-			"and whether etcd has a quorum (see above)",
-		}})
-	}
 	troubles := r.troubles()
 	same := map[string][]string{}
 	for _, name := range slices.Sorted(maps.Keys(troubles)) {
@@ -230,6 +239,9 @@ func (r *Report) troubles() map[string]*trouble {
 		}
 		if !n.Ready {
 			add(n.Name, "the node is not ready ("+strings.TrimSuffix(n.Reason, ".")+")", fix, !network)
+		} else if n.NoNetwork != "" {
+			add(n.Name, "the node has no pod network ("+strings.TrimSuffix(n.NoNetwork, ".")+")",
+				"see whether the pod network has a pod there: crictl pods; and its DaemonSet: kubectl get daemonsets -A", false)
 		}
 	}
 	for _, m := range r.Etcd.Members {

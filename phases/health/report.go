@@ -71,7 +71,9 @@ func (r *Rollout) advice() string {
 // Nodes are the cluster's nodes, control planes first, by name.
 type Nodes struct {
 	Error string `json:"error,omitempty"`
-	Items []Node `json:"items"`
+	// Forbidden says that the API works, but has refused the user.
+	Forbidden bool   `json:"forbidden,omitempty"`
+	Items     []Node `json:"items"`
 }
 
 // Node is one node as the API server knows it.
@@ -82,6 +84,8 @@ type Node struct {
 	Ready bool     `json:"ready"`
 	// Reason says why the node is not ready.
 	Reason string `json:"reason,omitempty"`
+	// NoNetwork says why the node has the condition NetworkUnavailable, "" if it has not.
+	NoNetwork string `json:"noNetwork,omitempty"`
 	// Version is the kubelet's.
 	Version string `json:"version"`
 	// Address is the first internal address.

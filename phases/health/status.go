@@ -21,6 +21,8 @@ type Status struct {
 	Healthy bool `json:"healthy"`
 	// Findings are what needs attention, the most urgent first.
 	Findings []phases.Finding `json:"needsAttention"`
+	// Damage are the causes that were found. Each is among the first Findings, too.
+	Damage []nodeinfo.Damage `json:"damage,omitempty"`
 	// Advice is what a person should know, though nothing is wrong.
 	Advice []string `json:"advice,omitempty"`
 	// Encryption is "enabled" if hactl configures encryption at rest, "custom" if the user does.
@@ -301,6 +303,9 @@ func (r *Status) attention(p *report.Printer) {
 	for _, f := range r.Findings {
 		for i, line := range folded(strings.Fields(f.What), textWidth) {
 			p.Line("%s%s", strings.Repeat("  ", 1+min(i, 1)), line)
+		}
+		if f.Why != "" {
+			p.Line("    why  %s", f.Why)
 		}
 		for _, fix := range f.Fix {
 			p.Line("    fix  %s", fix)

@@ -18,7 +18,7 @@ import (
 // New returns hactl cluster.
 func New(h *cli.Program) *cobra.Command {
 	return cli.Group("cluster", "Manage a whole cluster from one file, over SSH",
-		newNew(h), newPlan(h), newApply(h), newImport(h), newStatus(h), newCheck(h), newKubeconfig(h),
+		newNew(h), newPlan(h), newApply(h), newImport(h), newStatus(h), newCheck(h), newRepair(h), newKubeconfig(h),
 		newRenew(h), newRotateCA(h), newEncryption(h), newReboot(h), newRecover(h), newReset(h),
 		newSupport(h), newBundle(h), newExport(h))
 }

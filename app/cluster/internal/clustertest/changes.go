@@ -15,6 +15,7 @@ import (
 )
 
 var changes = commands{
+	"node repair":             (*process).repair,
 	"node prepare":            (*process).prepare,
 	"node configure":          (*process).configure,
 	"init":                    (*process).initialize,

@@ -74,6 +74,9 @@ func (p *process) facts() error {
 	if !p.has("--software") {
 		f.Software = nil
 	}
+	if !p.has("--diagnose") {
+		f.Damage, f.Shared = nil, nil
+	}
 	if !p.has("--etcd-log") {
 		f.Etcd.Term, f.Etcd.Index = 0, 0
 	}
@@ -132,7 +135,11 @@ func (p *process) status() error {
 	if !p.serves(p.m) {
 		r.Nodes, p.code = health.Nodes{Error: "the API does not answer"}, 1
 	}
-	p.result = encode(health.Status{Report: r, Healthy: p.code == 0, Rotation: p.Rotation()})
+	status := health.Status{Report: r, Healthy: p.code == 0, Rotation: p.Rotation()}
+	if p.serves(p.m) && !p.has("--skip-diff") {
+		status.Explain(p.Damage, "hactl node repair")
+	}
+	p.result = encode(status)
 	return nil
 }
 

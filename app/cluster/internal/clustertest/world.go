@@ -38,6 +38,9 @@ type World struct {
 	// Marks is the data of the ConfigMap with the Nodes' labels and taints.
 	Marks string
 
+	// Damage is that of the cluster's objects.
+	Damage []nodeinfo.Damage
+
 	// Instant makes commands take no time.
 	Instant bool
 	// Slow makes status run out of time, unless it has --timeout.
@@ -84,6 +87,8 @@ type Machine struct {
 	Logins     int
 	// DiskFull fails each upload, and MemberDown stops only its etcd.
 	DiskFull, MemberDown bool
+	// BeyondRepair makes each remedy for its Damage fail.
+	BeyondRepair bool
 	// StaysOff keeps it from coming back after a reboot.
 	StaysOff bool
 	Boots    int

@@ -23,7 +23,8 @@ const (
 	// temporaryPrefix is next to it, because /tmp may be mounted noexec or emptied by a reboot.
 	temporaryPrefix = "/usr/local/bin/.hactl-"
 	// printSum prefers OpenSSL, because many builds of sha256sum do not use the processor's SHA instructions.
-	printSum = `openssl dgst -sha256 -r "$0" || sha256sum "$0"`
+	// A program that cannot run counts as not installed.
+	printSum = `test -x "$0" || exit; openssl dgst -sha256 -r "$0" || sha256sum "$0"`
 
 	cleanupTimeout = 15 * time.Second
 )

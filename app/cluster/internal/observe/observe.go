@@ -124,7 +124,7 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *plan.HostStat
 func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Facts, err error) {
 	args := []string{"node", "facts"}
 	if o.depth == EtcdLogs && (h.Role == spec.ControlPlane || h.Role == spec.Etcd) {
-		args = append(args, "--etcd-log")
+		args = append(args, "--etcd-log", "--diagnose", string(nodeinfo.ScopeHost))
 	}
 	if h.Role == spec.Etcd {
 		args = append(args, plan.EtcdCAKey, plan.EtcdUnit, plan.SnapshotTimer)

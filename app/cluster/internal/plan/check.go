@@ -155,9 +155,20 @@ func (b *builder) blocked(work string) bool {
 	return len(silent) > 0
 }
 
+// ErrNoAPI is in the error of a plan that needs the cluster's API, which does not work.
+var ErrNoAPI = errors.New("the API does not work")
+
+// noAPI marks a cause as ErrNoAPI, and keeps its text.
+type noAPI struct{ error }
+
+func (noAPI) Is(target error) bool { return target == ErrNoAPI }
+
+func (b *builder) unavailable() error { return noAPI{cmp.Or(b.state.Unavailable, ErrNoAPI)} }
+
 func (b *builder) failUnavailable() {
-	b.fail(phases.CodeUnsafe.Fault("no control plane can reach the cluster's API", b.state.Unavailable,
+	b.fail(phases.CodeUnsafe.Fault("no control plane can reach the cluster's API", b.unavailable(),
 		"see what is wrong: hactl cluster status",
+		"mend it: "+RepairCommand,
 		"if certificates have expired: hactl cluster renew all",
 		"if control planes are gone for good: hactl cluster recover"))
 }

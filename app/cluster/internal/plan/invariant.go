@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -175,7 +176,8 @@ func (f *forecast) leak(t Task, s Step) *violation {
 	switch s.Action {
 	case Write, Copy, Upload:
 		isArchive := s.Action == Upload || strings.HasPrefix(s.Path, suppliedKeysDir)
-		if !f.spec.MayHold(h.Role, strings.TrimPrefix(s.Path, stagingDir)) || isArchive && h.Role != spec.ControlPlane {
+		destination := strings.TrimPrefix(strings.TrimPrefix(s.Path, stagingDir), nodeinfo.IncomingDir)
+		if !f.spec.MayHold(h.Role, destination) || isArchive && h.Role != spec.ControlPlane {
 			return violates(h.Name, fmt.Sprintf("a host with the role %s must not get %s", h.Role, s.Path), nil, "set role: control-plane for that file")
 		}
 	case Lend:

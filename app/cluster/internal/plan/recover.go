@@ -33,9 +33,10 @@ func Recover(s *spec.Spec, state *State, o Options, from Snapshot) (*Plan, error
 	// Addons are part of the recovered data.
 	withoutAddons := *s
 	withoutAddons.PodNetwork, withoutAddons.Manifests, withoutAddons.Charts, withoutAddons.NetworkCharts = "", nil, nil, 0
-	return build(&withoutAddons, state, o, rebuild, func(b *builder) {
+	return build(&withoutAddons, withoutMisleading(state, damageOfData(s, state)), o, rebuild, func(b *builder) {
 		survivors := where(b.answering(b.memberRole()), func(h spec.Host) bool { return b.facts(h).Etcd.HasData })
 		b.checkRecoverable()
+		b.refuseFullDisks()
 		switch working := b.workingMember(survivors); {
 		case b.refused():
 		case working.Name != "" && !b.facts(working).Etcd.Recovering:
@@ -50,6 +51,47 @@ func Recover(s *spec.Spec, state *State, o Options, from Snapshot) (*Plan, error
 			b.recoverFromLog(survivors)
 		}
 	})
+}
+
+// damageOfData returns that of the members' data, as their hosts report it.
+func damageOfData(s *spec.Spec, state *State) (list []nodeinfo.Damage) {
+	for _, h := range s.Hosts {
+		if f := state.Hosts[h.Name]; f != nil && f.damagedData() != nil {
+			list = append(list, nodeinfo.Damage{Node: h.Name, Kind: nodeinfo.KindEtcdData})
+		}
+	}
+	return list
+}
+
+// damagedData returns why the data of a host's member is of no use, or nil.
+func (h *HostState) damagedData() *nodeinfo.Damage {
+	i := slices.IndexFunc(h.Damage, isEtcdData)
+	if i < 0 || h.Etcd.Recovering {
+		return nil
+	}
+	return new(printable(h.Damage[i]))
+}
+
+// whyDamaged returns the evidence for the damaged data of some hosts, nil if there is none.
+func (b *builder) whyDamaged(hosts []spec.Host) error {
+	var list []error
+	for _, h := range hosts {
+		if d := b.facts(h).damagedData(); d != nil {
+			list = append(list, errors.New(h.Name+": "+strings.Join(d.Evidence, "\n")))
+		}
+	}
+	return errors.Join(list...)
+}
+
+// refuseFullDisks names a cause that a recovery would not remove, and that keeps the data intact.
+func (b *builder) refuseFullDisks() {
+	for _, h := range b.present(b.memberRole()) {
+		for _, d := range b.facts(h).Damage {
+			if d = printable(d); d.Kind == nodeinfo.KindDisk && !b.lost(h) {
+				b.refusals.Add(h.Name, phases.CodeUnsafe.Fault(d.Thing+" is full", errors.New(strings.Join(d.Evidence, "\n")), d.Fix...))
+			}
+		}
+	}
 }
 
 // memberRole is the role of the hosts that run etcd.
@@ -98,6 +140,11 @@ func (b *builder) recoverFromLog(survivors []spec.Host) {
 		b.fail(phases.CodeUnsafe.Fault("no control plane has data of etcd", nil, "name a snapshot: --snapshot FILE"))
 		return
 	}
+	if !slices.ContainsFunc(survivors, func(h spec.Host) bool { return b.facts(h).damagedData() == nil }) {
+		b.fail(phases.CodeUnsafe.Fault("the data of every member that answers is damaged", b.whyDamaged(survivors),
+			"name a snapshot: --snapshot FILE", "without one, see what can be saved, on that host: hactl recover --dry-run"))
+		return
+	}
 	reason := "its recovery was interrupted"
 	if i := slices.IndexFunc(survivors, func(h spec.Host) bool { return b.facts(h).Etcd.Recovering }); i >= 0 {
 		b.lead = survivors[i]
@@ -120,13 +167,17 @@ func (b *builder) recoverFromLog(survivors []spec.Host) {
 // latest compares logs as an election does, so that no confirmed write is lost.
 func (b *builder) latest(survivors []spec.Host) spec.Host {
 	b.checkOneEtcd()
+	usable := func(h spec.Host) bool { return b.facts(h).Etcd.HasData && b.facts(h).damagedData() == nil }
 	gone := where(b.spec.Hosts, func(h spec.Host) bool {
-		return h.Role == b.memberRole() && (b.lost(h) || b.facts(h) != nil && !h.Absent && !b.facts(h).Etcd.HasData)
+		return h.Role == b.memberRole() && (b.lost(h) || b.facts(h) != nil && !h.Absent && !usable(h))
 	})
-	intact := where(survivors, func(h spec.Host) bool { return !b.lost(h) })
+	intact := where(survivors, func(h spec.Host) bool { return !b.lost(h) && usable(h) })
 	if len(intact) > len(gone) {
 		b.fail(phases.CodeUnsafe.Fault("most members have their data, so etcd can regain its quorum", b.state.Unavailable,
-			"see what is wrong: hactl cluster status", "keep lost hosts in the file, and name them in --lost"))
+			"see what is wrong: hactl cluster status", "mend it: "+RepairCommand, "keep lost hosts in the file, and name them in --lost"))
+	}
+	for _, h := range where(survivors, func(h spec.Host) bool { return !usable(h) }) {
+		b.caveat("the data of " + h.Name + " is damaged, so writes that only the damaged members had are lost")
 	}
 	for _, h := range intact {
 		if b.facts(h).Etcd.Index == 0 {
@@ -145,14 +196,20 @@ func (b *builder) latest(survivors []spec.Host) spec.Host {
 
 // finishRecovery replaces the members that an interrupted run has stopped, but not yet reset.
 func (b *builder) finishRecovery(survivors []spec.Host) {
-	stale := where(survivors, func(h spec.Host) bool { return b.facts(h).Etcd.ClusterID != b.facts(b.lead).Etcd.ClusterID })
+	stale := where(survivors, func(h spec.Host) bool {
+		f := b.facts(h)
+		return f.Etcd.ClusterID != b.facts(b.lead).Etcd.ClusterID && (f.ResumePending || b.whyDamaged([]spec.Host{h, b.lead}) == nil)
+	})
 	switch apply := "to add or replace hosts: hactl cluster apply"; {
 	case len(stale) > 0:
+	case b.whyDamaged(survivors) != nil:
+		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so a damaged member can get its data from the others",
+			b.whyDamaged(survivors), RepairCommand))
 	case len(b.joined(spec.ControlPlane)) == 0:
 		b.fail(noControlPlane("etcd has a quorum, but no control plane is left"))
 	case b.state.Cluster == nil: // apply would send the user back here
 		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so there is nothing to recover, but no API server works", b.state.Unavailable,
-			"see what is wrong: hactl cluster status", "if certificates have expired: hactl cluster renew all"))
+			"see what is wrong: hactl cluster status", "mend it: "+RepairCommand, "if certificates have expired: hactl cluster renew all"))
 	default:
 		if len(b.options.Lost) > 0 {
 			apply += " --lost " + strings.Join(b.options.Lost, ",")
@@ -171,7 +228,8 @@ func (b *builder) finishRecovery(survivors []spec.Host) {
 func (b *builder) restore(from Snapshot, survivors []spec.Host) {
 	b.lead = b.present(spec.ControlPlane)[0]
 	for _, h := range survivors {
-		if f := b.facts(h); h.Name != b.lead.Name || f.Joined() && !f.Etcd.Recovering {
+		f := b.facts(h)
+		if f.damagedData() == nil && (h.Name != b.lead.Name || f.Joined() && !f.Etcd.Recovering) {
 			b.refuse(h, "it has data of etcd, which may be newer than the snapshot",
 				"leave out --snapshot, or first run there: hactl reset --force")
 		}

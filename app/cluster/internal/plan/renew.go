@@ -52,14 +52,19 @@ func (b *builder) renewAll() {
 func (b *builder) readmitWorkers() {
 	expired := where(b.joined(spec.Worker), func(h spec.Host) bool { return b.facts(h).Kubelet.Expired && !h.Absent })
 	b.add(Stage{Name: "renew kubelets", Pace: Parallel}, tasks(expired, "its kubelet's certificate has expired", func(h spec.Host) []Step {
-		lend := hactl(b.lead, "kubeconfig", "user", "--client-name", "system:node:"+h.Name,
-			"--org", "system:nodes", "--validity-period", "1h").does(WritesFiles).as(Lend)
-		lend.Path = bootstrapConf
 		return []Step{
-			lend, command(h, "systemctl", "restart", "kubelet").does(RestartsServices),
+			lend(b.lead, h), command(h, "systemctl", "restart", "kubelet").does(RestartsServices),
 			watch(h, AwaitKubelet, nil), removeFile(h, bootstrapConf),
 		}
 	})...)
+}
+
+// lend returns the step with which a control plane lends a node a certificate of its own name.
+func lend(signer, node spec.Host) Step {
+	step := hactl(signer, "kubeconfig", "user", "--client-name", "system:node:"+node.Name,
+		"--org", "system:nodes", "--validity-period", "1h").does(WritesFiles).as(Lend)
+	step.Path = bootstrapConf
+	return step
 }
 
 func (b *builder) renewCA(name string) {

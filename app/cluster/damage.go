@@ -1,0 +1,107 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// passingLimit is how long a component that a run has restarted may still fail.
+const passingLimit = time.Minute
+
+// withDamage completes the outcome of a command that does not repair, so that it neither calls a
+// damaged cluster fine, nor fails without the cause.
+func (in Input) withDamage(ctx context.Context, f *fleet.Fleet, r *Result, err error) (*Result, error) {
+	if err != nil {
+		return r, in.explain(ctx, f, err)
+	}
+	var limit time.Duration
+	if r.Done {
+		limit = passingLimit
+	}
+	var found []nodeinfo.Damage
+	err = fleet.Retry(ctx, limit, func() (bool, error) {
+		found = in.damage(ctx, f)
+		return slices.ContainsFunc(found, mayPass), context.Cause(ctx)
+	})
+	for _, d := range found {
+		// These are no part of what the file describes, or do no harm yet.
+		if d.Kind == nodeinfo.KindExtension || d.Latent {
+			r.Notes = append(r.Notes, d.What()+"; see: hactl cluster status")
+		} else {
+			r.Damage = append(r.Damage, d)
+		}
+	}
+	return r, err
+}
+
+func mayPass(d nodeinfo.Damage) bool {
+	return d.Condition == nodeinfo.Failing || d.Kind == nodeinfo.KindPodNetwork
+}
+
+// damage leaves out interrupted commands, which plans finish or name themselves.
+func (in Input) damage(ctx context.Context, f *fleet.Fleet) []nodeinfo.Damage {
+	return slices.DeleteFunc(observe.Examine(ctx, f, in.Spec).Damage(), func(d nodeinfo.Damage) bool { return d.Kind == nodeinfo.KindCommand })
+}
+
+// explain gives the error of a cluster that does not work the damage as its cause, and the advice for that.
+func (in Input) explain(ctx context.Context, f *fleet.Fleet, err error) error {
+	fault, is := errors.AsType[*phases.Fault](err)
+	if !is || ctx.Err() != nil || !errors.Is(err, plan.ErrNoAPI) && fault.Code() != phases.CodeTimeout {
+		return err
+	}
+	found := in.damage(ctx, f)
+	if len(found) == 0 {
+		return err
+	}
+	var causes []error
+	var fixes []string
+	for _, d := range found[:min(len(found), report.Most)] {
+		finding := health.Finding(d, plan.RepairCommand)
+		causes = append(causes, errors.New(strings.TrimSpace(finding.What+"\n"+finding.Why)))
+		for _, fix := range finding.Fix {
+			if !slices.Contains(fixes, fix) {
+				fixes = append(fixes, fix)
+			}
+		}
+	}
+	if errors.Is(err, plan.ErrNoAPI) { // its cause is only the symptom, and its advice a guess
+		return fault.Code().Fault(fault.What, errors.Join(causes...), fixes...)
+	}
+	return fault.Code().Fault(fault.What, errors.Join(fault.Why, errors.Join(causes...)), append(fixes, fault.Fixes...)...)
+}
+
+// printTreatment writes damage with the remedies that a repair would apply.
+func printTreatment(p *report.Printer, damage []nodeinfo.Damage) {
+	for _, d := range damage {
+		health.PrintPlanned(p, d)
+	}
+	p.Line("")
+}
+
+// printDamage writes damage with the advice for it.
+func printDamage(p *report.Printer, damage []nodeinfo.Damage) {
+	for _, d := range damage {
+		printFinding(p, "damage", health.Finding(d, plan.RepairCommand))
+	}
+}
+
+func printFinding(p *report.Printer, heading string, f phases.Finding) {
+	p.Line("%s: %s", heading, f.What)
+	if f.Why != "" {
+		p.Line("  why    %s", f.Why)
+	}
+	for _, fix := range f.Fix {
+		p.Line("  fix    %s", fix)
+	}
+}

@@ -1,0 +1,117 @@
+package observe
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+)
+
+// Examination is a diagnosis, with the reasons for what it lacks.
+type Examination struct {
+	plan.Diagnosis
+	// Failures has the errors of the hosts that are connected, but have reported no facts.
+	Failures map[string]error
+	// Report is the status of a control plane. Unavailable says why it is nil, or only partial.
+	Report      *health.Status
+	Unavailable error
+}
+
+// Examine lets each host look for its damage, and one control plane for that of the cluster's
+// objects. It waits for no command that is running.
+func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
+	e := &Examination{Diagnosis: plan.Diagnosis{Spec: s, Hosts: map[string]*nodeinfo.Facts{}}, Failures: map[string]error{}}
+	present := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Absent })
+	var cluster sync.WaitGroup
+	cluster.Go(func() { e.examineCluster(ctx, f) })
+	var mu sync.Mutex
+	fleet.Each(present, func(h *fleet.Host) {
+		args := []string{"node", "facts", "--diagnose", string(plan.HostScope(h.Host))}
+		if h.Role == spec.Etcd {
+			args = append(args, plan.EtcdCAKey)
+		}
+		for _, file := range s.FilesOf(h.Host) {
+			args = append(args, file.To)
+		}
+		facts, err := fleet.Ask[nodeinfo.Facts](ctx, h, args...)
+		mu.Lock()
+		defer mu.Unlock()
+		if err != nil {
+			e.Failures[h.Name] = err
+			return
+		}
+		e.Hosts[h.Name] = facts
+	})
+	cluster.Wait()
+	return e
+}
+
+// ForRepair is Examine with the state that a plan needs. It waits for node commands that are still running.
+func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec) (*plan.State, *Examination, error) {
+	e := Examine(ctx, f, s)
+	if slices.ContainsFunc(f.Hosts, func(h *fleet.Host) bool { return e.Hosts[h.Name] != nil && e.Hosts[h.Name].Busy != "" }) {
+		if _, err := State(ctx, f, s, Urgent); err != nil {
+			return nil, nil, err
+		}
+		e = Examine(ctx, f, s)
+	}
+	o := &observer{fleet: f, spec: s, depth: Urgent}
+	o.state = plan.State{
+		Hosts: map[string]*plan.HostState{}, Silent: map[string]string{}, Faults: map[string]*phases.Fault{}, Unavailable: e.Unavailable,
+	}
+	unusable := maps.Clone(e.Failures)
+	maps.Copy(unusable, f.Silent)
+	for _, h := range f.Hosts {
+		if facts := e.Hosts[h.Name]; facts != nil && facts.Busy != "" {
+			unusable[h.Name] = phases.CodeTimeout.Fault("another command is still running: "+phases.Foreign(facts.Busy), nil, "wait for it, or stop it")
+		} else if facts != nil {
+			o.state.Hosts[h.Name] = &plan.HostState{Facts: *facts, Installed: h.Installed(), Offered: h.Build}
+		}
+	}
+	for name, err := range unusable {
+		if o.state.Silent[name] = err.Error(); !fleet.IsSilence(err) {
+			o.state.Faults[name] = failure.AsFault(err)
+		}
+	}
+	if e.Status != nil {
+		o.state.Cluster = &plan.Cluster{Via: e.Examiner, Status: e.Status}
+	}
+	if len(e.Damage()) > 0 { // only a plan with steps needs more
+		if e.Status != nil {
+			_ = o.identity(ctx, f.Host(e.Examiner)) // without it, the hosts' files say which cluster this is
+		}
+		o.etcd(ctx)
+	}
+	return &o.state, e, context.Cause(ctx)
+}
+
+func (e *Examination) examineCluster(ctx context.Context, f *fleet.Fleet) {
+	planes := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Role != spec.ControlPlane })
+	var via *fleet.Host
+	e.Report, via, e.Unavailable = FullStatus(ctx, planes)
+	if e.Report == nil {
+		return
+	}
+	// Even a status that the API has refused may name the binding that is missing.
+	e.Objects, e.Examiner = e.Report.Damage, e.Report.Node
+	if via == nil {
+		return
+	}
+	e.Status, e.Examiner = e.Report, via.Name
+	if !slices.ContainsFunc(e.Spec.Hosts, func(h spec.Host) bool { return len(e.Spec.Marks(h).Lasting) > 0 }) {
+		return
+	}
+	o := &observer{fleet: f, spec: e.Spec, state: plan.State{Cluster: &plan.Cluster{}}}
+	o.state.Hosts = map[string]*plan.HostState{}
+	if o.nodes(ctx, via) == nil && o.marks(ctx, via) == nil { // what cannot be read is not known to be lost
+		e.Nodes, e.Marks = o.state.Cluster.Nodes, o.state.Cluster.Marks
+	}
+}

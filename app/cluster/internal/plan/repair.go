@@ -1,0 +1,284 @@
+package plan
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// Treatment is one round of a repair. What it mends may uncover more damage, or make it mendable.
+type Treatment struct {
+	Plan
+	// Treated is the damage that the stages are for, and Left all other damage.
+	Treated, Left []nodeinfo.Damage
+}
+
+// repairer adds the stages of a repair.
+type repairer struct {
+	*builder
+	diagnosis *Diagnosis
+	treated   []nodeinfo.Damage
+}
+
+// Repair returns the plan that mends the damage of a diagnosis, except that which is given up. It
+// needs no API. Each host chooses and verifies its own remedies; the plan orders the hosts, and brings
+// them what only another host or the file has.
+func Repair(s *spec.Spec, state *State, o Options, d *Diagnosis, givenUp []nodeinfo.Damage) (*Treatment, error) {
+	all := d.Damage()
+	var r *repairer
+	p, err := build(s, withoutMisleading(state, all), o, rescue, func(b *builder) {
+		r = &repairer{builder: b, diagnosis: d}
+		r.treated = where(all, func(damage nodeinfo.Damage) bool {
+			return r.treats(damage) && !slices.ContainsFunc(givenUp, damage.Same)
+		})
+		b.checkOneEtcd()
+		b.skipSilent()
+		r.skipOutsiders()
+		r.mendHosts("repair etcd hosts", Serial, spec.Etcd)
+		r.mendBalancers()
+		r.mendHosts("repair control planes", Serial, spec.ControlPlane)
+		r.mendObjects()
+		r.lendToPlanes()
+		r.mendHosts("repair workers", Parallel, spec.Worker)
+		r.restoreMarks()
+	})
+	if err != nil {
+		return nil, err
+	}
+	left := where(all, func(damage nodeinfo.Damage) bool { return !slices.ContainsFunc(r.treated, damage.Same) })
+	return &Treatment{Plan: *p, Treated: r.treated, Left: left}, nil
+}
+
+// withoutMisleading leaves out the facts that damage has falsified, for which a plan would be refused:
+// a host with another address, and the etcd cluster of a member that has lost its data.
+func withoutMisleading(state *State, damage []nodeinfo.Damage) *State {
+	rest := *state
+	rest.Hosts = maps.Clone(state.Hosts)
+	for _, d := range damage {
+		if d.Kind == nodeinfo.KindAddress {
+			delete(rest.Hosts, d.Node)
+		} else if f := rest.Hosts[d.Node]; f != nil && isEtcdData(d) {
+			rest.Hosts[d.Node] = new(*f)
+			rest.Hosts[d.Node].Etcd.ClusterID = ""
+		}
+	}
+	return &rest
+}
+
+// treats reports whether this round can do something about damage.
+func (r *repairer) treats(d nodeinfo.Damage) bool {
+	switch {
+	case len(d.Remedies) == 0:
+		return false
+	case d.Node == "":
+		return r.state.Hosts[r.diagnosis.Examiner] != nil
+	case d.Has(nodeinfo.Lend) && r.state.Cluster == nil: // only the API can say that it is a node
+		return false
+	}
+	return r.state.Hosts[d.Node] != nil
+}
+
+func (r *repairer) damageOf(name string) []nodeinfo.Damage {
+	return where(r.treated, func(d nodeinfo.Damage) bool { return d.Node == name })
+}
+
+// needs reports whether any of the damage has a remedy.
+func needs(damage []nodeinfo.Damage, remedy nodeinfo.Remedy) bool {
+	return slices.ContainsFunc(damage, func(d nodeinfo.Damage) bool { return d.Has(remedy) })
+}
+
+// skipOutsiders names the hosts of the file that have nothing to repair, because they were never set up.
+func (r *repairer) skipOutsiders() {
+	for _, h := range r.present(allRoles...) {
+		if f := r.facts(h); !f.InService() && len(r.diagnosis.ofHost(h)) == 0 {
+			fix := "hactl cluster apply"
+			if r.known(h) {
+				fix = "if it was reinstalled: hactl cluster apply --lost " + h.Name
+			}
+			r.skip(h.Name+" is not in service", "it has not been set up for the role "+string(h.Role), fix)
+		}
+	}
+}
+
+func (r *repairer) mendHosts(name string, pace Pace, role spec.Role) {
+	// A member gets its data from the others, so those must work first.
+	var first, last []Task
+	for _, h := range r.present(role) {
+		damage := r.damageOf(h.Name)
+		t := task(h, reasonOf(damage), r.mendHost(h, damage)...)
+		if slices.ContainsFunc(damage, isEtcdData) {
+			last = append(last, t)
+		} else {
+			first = append(first, t)
+		}
+	}
+	r.add(Stage{Name: name, Pace: pace}, append(first, last...)...)
+}
+
+func reasonOf(damage []nodeinfo.Damage) string {
+	var things []string
+	for _, d := range damage {
+		things = append(things, d.Thing)
+	}
+	return "for " + report.Names(things, 3)
+}
+
+func (r *repairer) mendHost(h spec.Host, damage []nodeinfo.Damage) (steps []Step) {
+	var own []nodeinfo.Damage
+	for _, d := range damage {
+		switch {
+		case d.Thing == nodeinfo.InstallPath && r.facts(h).Installed:
+			steps = append(steps, command(h, "chmod", "0755", nodeinfo.InstallPath).does(WritesFiles))
+		case d.Thing == nodeinfo.InstallPath:
+			steps = append(steps, r.install(h)...)
+		case d.Has(nodeinfo.Mark):
+		case d.Has(nodeinfo.Lend) && h.Role == spec.ControlPlane: // lendToPlanes waits for the objects
+		default:
+			steps, own = append(steps, r.supply(h, d)...), append(own, d)
+		}
+	}
+	if needs(own, nodeinfo.EtcdClient) {
+		steps = append(steps, r.etcdClientCredentials(h)...)
+	}
+	if needs(own, nodeinfo.Lend) {
+		steps = append(steps, r.loan(h))
+	}
+	if len(own) > 0 {
+		steps = append(steps, r.repairStep(h, own))
+	}
+	if needs(own, nodeinfo.Configure) {
+		steps = append(steps, r.configureHost(h, r.spec.Settings(h)))
+	}
+	if needs(own, nodeinfo.Schedule) {
+		steps = append(steps, r.schedule(h)...)
+	}
+	return steps
+}
+
+// supply returns the steps that bring a host a file which it cannot make itself.
+func (r *repairer) supply(h spec.Host, d nodeinfo.Damage) (steps []Step) {
+	if d.Has(nodeinfo.Copy) {
+		steps = append(steps, copyFile(r.diagnosis.source(h, d.Thing), d.Thing, h, nodeinfo.IncomingDir+d.Thing))
+	}
+	if d.Has(nodeinfo.EtcdClient) && d.Condition != nodeinfo.Missing {
+		steps = append(steps, command(h, "cp", "-p", "--backup=numbered", "--", d.Thing, d.Thing+".before-repair").does(WritesFiles))
+	}
+	for _, file := range r.spec.FilesOf(h) {
+		if d.Has(nodeinfo.Supply) && file.To == d.Thing {
+			steps = append(steps, write(h, file, file.To))
+		}
+	}
+	return steps
+}
+
+// loan returns the step that gives a host a certificate for the name that the file has for it,
+// whatever the host says.
+func (r *repairer) loan(h spec.Host) Step { return lend(r.diagnosis.signer(h), h) }
+
+// lendToPlanes serves the control planes that cannot sign the certificate of their kubelet.
+func (r *repairer) lendToPlanes() {
+	var list []Task
+	for _, h := range r.present(spec.ControlPlane) {
+		if damage := where(r.damageOf(h.Name), func(d nodeinfo.Damage) bool { return d.Has(nodeinfo.Lend) }); len(damage) > 0 {
+			list = append(list, task(h, reasonOf(damage), r.loan(h), r.repairStep(h, damage)))
+		}
+	}
+	r.add(Stage{Name: "renew kubelets", Pace: Serial}, list...)
+}
+
+// repairStep returns hactl node repair. Damage that it leaves is no failure: a later step or round may mend it.
+func (r *repairer) repairStep(h spec.Host, damage []nodeinfo.Damage) Step {
+	scope := HostScope(h)
+	if damage[0].Node == "" {
+		scope = nodeinfo.ScopeCluster
+	}
+	step := hactl(h, "node", "repair", "--yes", "--scope", string(scope)).does(RestartsServices)
+	step.Partial = true
+	if h.Role.IsNode() {
+		step = step.with("--config", "-").reading(r.encoded(kubeadm.EncodeInit(r.spec.Init(h))))
+	}
+	if peers := r.peers(h); len(peers) > 0 && h.Role != spec.LoadBalancer {
+		step = step.with("--peer", strings.Join(peers, ","))
+	}
+	if needs(damage, nodeinfo.Download) {
+		step = step.also(InstallsSoftware)
+	}
+	if scope == nodeinfo.ScopeHost { // the host may find that it needs a download only on the way
+		step = step.with(r.spec.SourceFlags()...).with(r.spec.SoftwareFlags()...)
+	}
+	if r.options.AllowOutage && h.Role == spec.ControlPlane {
+		step = step.with("--allow-outage")
+	}
+	for _, d := range damage {
+		switch {
+		case isEtcdData(d):
+			step = step.also(DeletesData, AddsMember)
+		case d.Kind == nodeinfo.KindRuntimeData && h.Role == spec.ControlPlane && r.stacked():
+			step = step.also(AffectsPods, PausesMember)
+		case d.Kind == nodeinfo.KindRuntimeData:
+			step = step.also(AffectsPods)
+		}
+	}
+	return step
+}
+
+// HostScope returns the scope in which a host is examined and repaired.
+func HostScope(h spec.Host) nodeinfo.Scope {
+	if h.Role == spec.LoadBalancer {
+		return nodeinfo.ScopeBalancer
+	}
+	return nodeinfo.ScopeHost
+}
+
+// peers returns the addresses at which a host finds the API, or etcd, without the endpoint.
+func (r *repairer) peers(h spec.Host) (addresses []string) {
+	role := spec.ControlPlane
+	if h.Role == spec.Etcd {
+		role = spec.Etcd
+	}
+	for _, other := range r.present(role) {
+		if other.Name != h.Name {
+			addresses = append(addresses, other.Address.String())
+		}
+	}
+	return addresses
+}
+
+func (r *repairer) mendBalancers() {
+	r.mendHosts("repair load balancers", Serial, spec.LoadBalancer)
+	lost := where(r.present(spec.LoadBalancer), func(h spec.Host) bool { return needs(r.damageOf(h.Name), nodeinfo.Balance) })
+	leaving := where(r.joined(spec.ControlPlane), func(h spec.Host) bool { return h.Absent })
+	r.balance(lost, "it has lost its configuration", leaving...)
+}
+
+func (r *repairer) mendObjects() {
+	damage := r.damageOf("")
+	for _, h := range r.present(spec.ControlPlane) {
+		if h.Name != r.diagnosis.Examiner || len(damage) == 0 {
+			continue
+		}
+		step := r.repairStep(h, damage).also(WritesObjects, AffectsPods)
+		if unwanted := UnwantedAddons(r.spec); len(unwanted) > 0 {
+			step = step.with("--without", strings.Join(unwanted, ","))
+		}
+		if version := r.spec.Versions[nodeinfo.Flannel]; version != "" {
+			step = step.with("--software", nodeinfo.Flannel+"="+version)
+		}
+		r.add(Stage{Name: "repair objects", Pace: Serial}, task(h, reasonOf(damage), step))
+	}
+}
+
+func (r *repairer) restoreMarks() {
+	hosts := where(r.present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return needs(r.damageOf(h.Name), nodeinfo.Mark) })
+	labels := func(h spec.Host) []string {
+		return where(r.diagnosis.lostMarks(h), func(mark string) bool { return !isTaint(mark) })
+	}
+	taints := func(h spec.Host) []string { return where(r.diagnosis.lostMarks(h), isTaint) }
+	steps := append(r.markSteps("label", WritesObjects, hosts, labels), r.markSteps("taint", AffectsPods, hosts, taints)...)
+	r.add(Stage{Name: "label and taint", Pace: Serial}, task(r.lead, "Nodes have lost those of the file", steps...))
+}

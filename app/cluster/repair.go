@@ -1,0 +1,311 @@
+package cluster
+
+import (
+	"context"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/proof"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+const (
+	// mostRounds ends a repair in which each remedy uncovers more damage.
+	mostRounds = 6
+	// recoveryLimit is how long what was repaired may take to work.
+	recoveryLimit = 2 * time.Minute
+	// briefLimit is that time while other damage may keep it from working.
+	briefLimit = 20 * time.Second
+)
+
+// RepairResult is the result of Repair. Its stages are those that have run, or else those that would.
+type RepairResult struct {
+	plan.Plan
+	// Mended is what was damaged, and no longer is.
+	Mended []nodeinfo.Damage `json:"mended"`
+	// Damage is what is still damaged.
+	Damage []nodeinfo.Damage `json:"damage"`
+	// Findings is what needs attention although no damage explains it.
+	Findings []phases.Finding `json:"needsAttention,omitempty"`
+	DryRun   bool             `json:"dryRun,omitempty"`
+}
+
+// repairRun is one run of Repair.
+type repairRun struct {
+	Input
+	fleet *fleet.Fleet
+	lock  *fleet.Lock
+	// treated has the damage of each round so far, and stages their stages.
+	treated [][]nodeinfo.Damage
+	stages  []plan.Stage
+}
+
+// Repair finds the damage of the hosts and of the cluster's objects, mends it, and ends with the
+// check. It works in rounds, because some damage shows, or can be mended, only once other damage is
+// gone. Damage that is left is part of the result, not an error.
+func Repair(ctx context.Context, in Input, dryRun bool) (*RepairResult, error) {
+	f, err := in.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close(ctx)
+	run := &repairRun{Input: in, fleet: f}
+	if !dryRun {
+		run.lock = in.newLock(f, operation{minority: true})
+		defer run.lock.Release()
+		if err := run.lock.Acquire(ctx); err != nil {
+			return nil, err
+		}
+	}
+	t, seen, err := run.survey(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for !dryRun && len(t.Stages) > 0 {
+		if err := run.treat(ctx, t); err != nil {
+			return nil, err
+		}
+		if t, seen, err = run.resurvey(ctx, t); err != nil {
+			return nil, err
+		}
+	}
+	r := run.result(t, seen)
+	if r.DryRun = dryRun; dryRun {
+		return r, nil
+	}
+	return r, run.prove(ctx, r, seen)
+}
+
+// survey examines the cluster, and plans the next round.
+func (run *repairRun) survey(ctx context.Context) (*plan.Treatment, *observe.Examination, error) {
+	state, seen, err := observe.ForRepair(ctx, run.fleet, run.Spec)
+	if err != nil {
+		return nil, nil, err
+	}
+	t, err := plan.Repair(run.Spec, state, run.Options, &seen.Diagnosis, run.givenUp(seen.Damage()))
+	return t, seen, err
+}
+
+// givenUp returns the damage that gets no further round. Damage gets a second one only if the first
+// has mended something else, which may have been in its way.
+func (run *repairRun) givenUp(present []nodeinfo.Damage) (list []nodeinfo.Damage) {
+	if len(run.treated) == 0 {
+		return nil
+	}
+	if len(run.treated) >= mostRounds {
+		return present
+	}
+	stays := func(d nodeinfo.Damage) bool { return slices.ContainsFunc(present, d.Unchanged) }
+	last := run.treated[len(run.treated)-1]
+	progress := slices.ContainsFunc(last, func(d nodeinfo.Damage) bool { return !stays(d) })
+	for _, d := range present {
+		rounds := 0
+		for _, round := range run.treated {
+			if slices.ContainsFunc(round, d.Unchanged) {
+				rounds++
+			}
+		}
+		if rounds > 1 || rounds == 1 && !progress {
+			list = append(list, d)
+		}
+	}
+	return list
+}
+
+// treat runs a round. It asks unless the user has already accepted the repair of all its damage.
+func (run *repairRun) treat(ctx context.Context, t *plan.Treatment) error {
+	accepted := slices.Concat(run.treated...)
+	isNew := func(d nodeinfo.Damage) bool { return !slices.ContainsFunc(accepted, d.Same) }
+	if slices.ContainsFunc(t.Treated, isNew) {
+		shown := &Result{Plan: t.Plan, Damage: slices.Concat(t.Treated, t.Left), treats: true}
+		if err := run.confirm(ctx, shown); err != nil {
+			return run.afterEarlierRounds(err)
+		}
+	}
+	if err := run.runPlan(ctx, run.fleet, run.lock, &t.Plan); err != nil {
+		return err
+	}
+	run.treated, run.stages = append(run.treated, t.Treated), append(run.stages, t.Stages...)
+	return nil
+}
+
+// afterEarlierRounds corrects the error of a confirmation, which says that nothing was changed.
+func (run *repairRun) afterEarlierRounds(err error) error {
+	if len(run.treated) == 0 {
+		return err
+	}
+	return phases.CodeFailed.Fault("the further steps were not confirmed; the earlier ones have run", nil, "to continue: "+plan.RepairCommand)
+}
+
+// resurvey is survey after a round. It gives what was repaired the time to work, and keeps looking
+// for damage meanwhile.
+func (run *repairRun) resurvey(ctx context.Context, done *plan.Treatment) (t *plan.Treatment, seen *observe.Examination, err error) {
+	began := time.Now()
+	for {
+		if t, seen, err = run.survey(ctx); err != nil || len(t.Stages) > 0 {
+			return t, seen, err
+		}
+		limit := recoveryLimit
+		// The API may be all that a kubelet's new certificate waits for.
+		if len(t.Skipped) > 0 || slices.ContainsFunc(t.Left, func(d nodeinfo.Damage) bool { return !d.Has(nodeinfo.Lend) }) {
+			limit = briefLimit
+		}
+		lacks := awaited(seen.Report, seen.Unavailable, done.Treated)
+		if lacks == "" || time.Since(began) >= limit {
+			return t, seen, nil
+		}
+		run.awaitRecovery(ctx, done.Treated, min(limit-time.Since(began), briefLimit))
+	}
+}
+
+// awaitRecovery waits for a while, with a cheaper question than a survey.
+func (run *repairRun) awaitRecovery(ctx context.Context, repaired []nodeinfo.Damage, limit time.Duration) {
+	_ = fleet.Retry(ctx, limit, func() (bool, error) { // the next survey has the result
+		status, _, err := observe.Status(ctx, run.planes())
+		lacks := awaited(status, err, repaired)
+		if lacks != "" {
+			run.fleet.Notify(Event{Kind: phases.Progress, Host: run.Spec.Present(spec.ControlPlane)[0].Name, Reason: "waiting: " + lacks})
+		}
+		return lacks != "", nil
+	})
+}
+
+func (run *repairRun) planes() []*fleet.Host {
+	return slices.DeleteFunc(slices.Clone(run.fleet.Hosts), func(h *fleet.Host) bool { return h.Role != spec.ControlPlane })
+}
+
+// awaited returns what does not work yet after a repair, "" if all of it does.
+func awaited(s *health.Status, unavailable error, repaired []nodeinfo.Damage) string {
+	if unavailable != nil {
+		return "no control plane reaches the API"
+	}
+	concerns := func(name string) bool {
+		return slices.ContainsFunc(repaired, func(d nodeinfo.Damage) bool { return d.Node == name || d.Node == "" })
+	}
+	for _, n := range s.Nodes.Items {
+		if concerns(n.Name) && !n.Ready {
+			return phases.Foreign(n.Name) + " is not Ready"
+		}
+	}
+	for _, m := range s.Etcd.Members {
+		if concerns(m.Name) && (m.Error != "" || m.Role == health.Learner) {
+			return "the etcd member " + phases.Foreign(m.Name) + " does not vote"
+		}
+	}
+	for _, server := range s.APIServers.Items {
+		if (server.Name == "" || concerns(server.Name)) && server.State != health.OK { // the endpoint has no name
+			return phases.Foreign(server.URL + ": " + string(server.State))
+		}
+	}
+	return ""
+}
+
+func (run *repairRun) result(last *plan.Treatment, seen *observe.Examination) *RepairResult {
+	r := &RepairResult{Plan: last.Plan, Mended: []nodeinfo.Damage{}, Damage: []nodeinfo.Damage{}}
+	r.Stages, r.Damage = append(r.Stages, run.stages...), append(append(r.Damage, last.Treated...), last.Left...)
+	for _, d := range slices.Concat(run.treated...) {
+		unknown := d.Node == "" && seen.Report == nil || d.Node != "" && seen.Hosts[d.Node] == nil
+		if !unknown && !slices.ContainsFunc(slices.Concat(r.Damage, r.Mended), d.Same) {
+			r.Mended = append(r.Mended, d)
+		}
+	}
+	if seen.Unavailable != nil && len(r.Damage) == 0 {
+		r.Findings = append(r.Findings, phases.Finding{
+			What: "no control plane reaches the API, and no host that answers shows why", Why: seen.Unavailable.Error(),
+			Fix: []string{"see etcd and the API servers: hactl cluster status", "if control planes are gone for good: hactl cluster recover"},
+		})
+	}
+	return r
+}
+
+// prove runs the check, and adds what status still finds.
+func (run *repairRun) prove(ctx context.Context, r *RepairResult, seen *observe.Examination) error {
+	if seen.Unavailable != nil {
+		return nil
+	}
+	explained, limit := len(r.Damage)+len(r.Skipped) > 0, briefLimit
+	if !explained && len(r.Mended) > 0 {
+		limit = recoveryLimit
+	}
+	if !run.SkipCheck {
+		lead := run.fleet.Host(seen.Examiner)
+		run.fleet.BeginStage("check", 1)
+		err := run.fleet.Track(lead.Name, "check", func() (err error) {
+			r.Check, err = proof.Run(ctx, run.fleet, lead, proof.Options{Limit: limit})
+			return err
+		})
+		if err != nil {
+			fault := failure.AsFault(err)
+			r.Findings = append(r.Findings, phases.Finding{What: "the check could not run", Why: fault.Error(), Fix: fault.Fixes})
+		}
+	}
+	if explained || seen.Report.Healthy {
+		return context.Cause(ctx)
+	}
+	if len(r.Mended) == 0 {
+		limit = 0
+	}
+	findings := seen.Report.Findings[min(len(seen.Report.Damage), len(seen.Report.Findings)):]
+	err := fleet.Retry(ctx, min(limit, time.Minute), func() (bool, error) {
+		if status, _, err := observe.Status(ctx, run.planes()); err == nil {
+			findings = status.Findings
+		}
+		return len(findings) > 0, nil
+	})
+	r.Findings = append(r.Findings, findings...)
+	return err
+}
+
+// Code is 1 unless the cluster works, and nothing is left.
+func (r *RepairResult) Code() phases.Code {
+	if len(r.Damage)+len(r.Skipped)+len(r.Findings) > 0 || r.Check != nil && !r.Check.Works {
+		return phases.CodeFailed
+	}
+	return 0
+}
+
+// Text writes the check, what was mended, and last what is left to the user.
+func (r *RepairResult) Text(w io.Writer) error {
+	if r.DryRun && len(r.Stages) > 0 {
+		return (&Result{Plan: r.Plan, Damage: r.Damage, treats: true}).Text(w)
+	}
+	p := report.To(w)
+	if r.Check != nil && r.Check.Works {
+		r.Check.Summary(p)
+	} else if r.Check != nil {
+		p.Err = r.Check.Text(w)
+	}
+	if r.Check != nil {
+		p.Line("")
+	}
+	for _, d := range r.Mended {
+		p.Line("mended: %s", d.What())
+	}
+	for _, note := range r.Notes {
+		p.Line("note: %s", note)
+	}
+	for _, d := range r.Damage {
+		health.PrintLeft(p, d)
+	}
+	for _, f := range slices.Concat(r.Skipped, r.Findings) {
+		printFinding(p, "left to you", f)
+	}
+	switch {
+	case r.Code() != 0:
+		p.Line("The cluster still needs attention.")
+	case len(r.Mended) > 0:
+		p.Line("Repaired. The hosts keep whatever was replaced, under names with before-repair.")
+	default:
+		p.Line("Found no damage, and changed nothing.")
+	}
+	return p.Err
+}

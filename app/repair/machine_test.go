@@ -1,0 +1,252 @@
+package repair_test
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/netip"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	bolt "go.etcd.io/bbolt"
+	"k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/apptest"
+	"github.com/hactl/hactl/app/bootstrap"
+	"github.com/hactl/hactl/app/repair"
+	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/templates/staticpod"
+)
+
+const (
+	pki        = apptest.PKIDir + "/"
+	kubeletPEM = "/var/lib/kubelet/pki/kubelet-client-current.pem"
+	etcdFile   = "/var/lib/etcd/member/snap/db"
+	containerd = "containerd.service"
+)
+
+// machine is a node that has joined a simulated cluster.
+type machine struct {
+	*apptest.JoinWorld
+	// written has the files that the join has made, with their modes and contents.
+	written map[string]string
+	// scope is that of diagnoses and repairs.
+	scope nodeinfo.Scope
+}
+
+// joined must be called in a bubble of testing/synctest.
+func joined(t *testing.T, in bootstrap.JoinInput) *machine {
+	first := apptest.NewWorld(t)
+	first.Must(apptest.Input())
+	m := &machine{JoinWorld: apptest.NewJoinWorldBeside(first), written: map[string]string{}}
+	before := m.Snapshot()
+	m.MustJoin(in)
+	time.Sleep(time.Minute)
+	for name, content := range m.Snapshot() {
+		if _, old := before[name]; !old && strings.HasPrefix(name, "/") && strings.HasPrefix(content, "-") {
+			m.written[name] = content
+		}
+	}
+	m.addFlannel()
+	m.File("/usr/local/bin/kubelet", "#!/bin/sh\n", 0o755)
+	if in.Config.ControlPlane != nil {
+		m.File(etcdFile, emptyDatabase(t), 0o600)
+	}
+	m.File("/proc/net/route", "eth0\t00000000\t0100000A\n", 0o444)
+	m.Host.SetService(containerd, host.ServiceStatus{Active: true, Enabled: true})
+	m.Host.Handle("sysctl", func(argv []string) ([]byte, error) {
+		key, value, _ := strings.Cut(argv[len(argv)-1], "=")
+		m.File("/proc/sys/"+strings.ReplaceAll(key, ".", "/"), value+"\n", 0o644)
+		return nil, nil
+	})
+	go m.runStaticPods(t.Context())
+	time.Sleep(2 * time.Second)
+	return m
+}
+
+// addFlannel runs its phase without the wait for pods, which nothing here would start.
+func (m *machine) addFlannel() {
+	c := apptest.Input().Config
+	c.Default()
+	c.DryRun = true
+	task := &podnetwork.Task{Host: m.Host, API: m.API, Config: c, Wanted: true}
+	if err := phases.Run(m.T.Context(), []phases.Phase[podnetwork.Task]{podnetwork.Phase()}, task, phases.Options{}); err != nil {
+		m.T.Fatal(err)
+	}
+}
+
+func emptyDatabase(t *testing.T) string {
+	file := filepath.Join(t.TempDir(), "db")
+	db, err := bolt.Open(file, 0o600, &bolt.Options{NoSync: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := db.Close(); err != nil {
+		t.Fatal(err)
+	}
+	data, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(data)
+}
+
+// runStaticPods gives each manifest a running container, as a kubelet does.
+func (m *machine) runStaticPods(ctx context.Context) {
+	for serial := 0; ; serial++ {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Second):
+		}
+		pods, _ := m.Runtime.Sandboxes(ctx)
+		for _, name := range []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
+			pod := name + "-" + m.NodeName
+			if slices.ContainsFunc(pods, func(p cri.Sandbox) bool { return p.Pod == pod }) || !m.Running.Load() {
+				continue
+			}
+			if _, err := staticpod.Read(ctx, m.Host, config.ManifestsDir, name); err != nil {
+				continue
+			}
+			id := fmt.Sprint(name, serial)
+			m.Runtime.SetSandbox(cri.Sandbox{ID: id, Namespace: "kube-system", Pod: pod, PodUID: id, Ready: true, CreatedAt: time.Now()})
+			m.Runtime.SetContainer(cri.Container{
+				ID: id, Namespace: "kube-system", Pod: pod, PodUID: id, Name: name, State: cri.Running, CreatedAt: time.Now(),
+			})
+			if name == "etcd" && !m.Has(etcdFile) {
+				m.File(etcdFile, emptyDatabase(m.T), 0o600)
+			}
+		}
+	}
+}
+
+// withPrograms is a machine that can run programs.
+type withPrograms struct {
+	host.Host
+	m *machine
+}
+
+func (h withPrograms) Exec(ctx context.Context, argv ...string) ([]byte, error) {
+	return h.m.Host.Exec(ctx, argv...)
+}
+
+type noNetwork struct{}
+
+func (noNetwork) RoundTrip(*http.Request) (*http.Response, error) {
+	return nil, errors.New("no network")
+}
+
+func (m *machine) app() *app.App {
+	ports := m.Ports()
+	ports.Host, ports.Downloads = withPrograms{ports.Host, m}, noNetwork{}
+	return &app.App{Ports: ports}
+}
+
+func (m *machine) diagnose() []nodeinfo.Damage {
+	m.T.Helper()
+	list, _ := repair.DiagnoseForCluster(m.T.Context(), m.app(), nodeinfo.ScopeHost)
+	if m.scope == nodeinfo.ScopeHost {
+		return list
+	}
+	objects, _ := repair.DiagnoseObjects(m.T.Context(), m.app()) // the damage of the host may prevent it
+	return append(list, objects...)
+}
+
+func (m *machine) input() repair.Input {
+	in := repair.Input{Scope: m.scope, Config: apptest.Input().Config, Confirm: func(context.Context, *repair.Result) error { return nil }}
+	in.Mirror = "/mirror" // on the simulated machine, so that no download leaves the test
+	return in
+}
+
+// repair does what hactl cluster repair does for one host: it brings what the host asks for, and
+// lets it repair itself.
+func (m *machine) repair() *repair.Result {
+	m.T.Helper()
+	found, _ := repair.DiagnoseForCluster(m.T.Context(), m.app(), nodeinfo.ScopeHost)
+	for _, d := range found {
+		if d.Has(nodeinfo.Copy) {
+			m.File(nodeinfo.IncomingDir+d.Thing, string(m.First.Read(d.Thing)), 0o600)
+		}
+		if d.Has(nodeinfo.Lend) {
+			cert, key := m.issue("system:node:"+m.NodeName, m.Now())
+			user := &api.AuthInfo{ClientCertificateData: cert, ClientKeyData: key}
+			m.File(apptest.BootstrapConf, apptest.KubeconfigText(m.T, apptest.KubeconfigOf("https://lb.example.com:6443", m.First.Read(pki+"ca.crt"), user)), 0o600)
+		}
+	}
+	r, err := repair.Repair(m.T.Context(), m.app(), m.input(), apptest.Silent)
+	if err != nil {
+		m.T.Fatal(app.Explain(err))
+	}
+	return r
+}
+
+func (m *machine) authority(base string) *certs.Authority {
+	list, err := certs.ParseCerts(m.First.Read(pki + base + ".crt"))
+	if err != nil {
+		m.T.Fatal(err)
+	}
+	key, err := certs.ParseKey(m.First.Read(pki + base + ".key"))
+	if err != nil {
+		m.T.Fatal(err)
+	}
+	return &certs.Authority{Cert: list[0], Key: key}
+}
+
+// issue returns a client certificate of the cluster with its key.
+func (m *machine) issue(name string, at time.Time) (cert, key []byte) {
+	signer, err := certs.NewKey(certs.ECDSAP256)
+	if err != nil {
+		m.T.Fatal(err)
+	}
+	pair, err := m.authority("ca").Issue(certs.Leaf{CommonName: name, Usages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}}, signer, at)
+	if err != nil {
+		m.T.Fatal(err)
+	}
+	if key, err = certs.EncodeKey(signer); err != nil {
+		m.T.Fatal(err)
+	}
+	return certs.EncodeCert(pair.Cert), key
+}
+
+func (m *machine) text(file string) string {
+	data, _ := m.Host.ReadFile(m.T.Context(), file)
+	return string(data)
+}
+
+// kept returns the contents that repairs have saved of a file.
+func (m *machine) kept(file string) (contents []string) {
+	for name := range m.Snapshot() {
+		if strings.Contains(name, "before-repair") && strings.HasPrefix(path.Base(name), path.Base(file)) {
+			contents = append(contents, m.text(name))
+		}
+	}
+	return contents
+}
+
+func (m *machine) at(address string) *app.App {
+	a := m.app()
+	a.Addresses = func() ([]netip.Prefix, error) { return []netip.Prefix{netip.MustParsePrefix(address + "/24")}, nil }
+	return a
+}
+
+func whats(list []nodeinfo.Damage) string {
+	var lines []string
+	for _, d := range list {
+		lines = append(lines, strings.Join(slices.Concat([]string{d.What()}, d.Evidence, d.Tried), "; "))
+	}
+	return strings.Join(lines, "\n")
+}

@@ -1,0 +1,237 @@
+// Package repair has the use case hactl node repair, and the diagnosis that status shares with it.
+package repair
+
+import (
+	"context"
+	"io"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/bootstrap"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/repair"
+	"github.com/hactl/hactl/phases/shared/kubeletunit"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/roster"
+)
+
+// Input is what Repair needs from its caller.
+type Input struct {
+	Scope nodeinfo.Scope
+	// Config has no defaults yet. It counts only for what the cluster cannot say, and may be nil.
+	Config *config.Init
+	// Peers are the addresses of the other control planes or etcd hosts.
+	Peers []string
+	// Without names the addons that must stay away.
+	Without []string
+	// Sources say where programs come from.
+	bootstrap.Sources
+	AllowOutage, DryRun bool
+	// Confirm gets the damage before the first change. If it returns an error, nothing is changed.
+	Confirm func(context.Context, *Result) error
+}
+
+// Result is the result of Repair.
+type Result nodeinfo.Repaired
+
+// Repair mends this machine and, on a control plane, the objects of its cluster. Damage that is left
+// is part of the result, not an error.
+func Repair(ctx context.Context, a *app.App, in Input, notify func(phases.Event)) (*Result, error) {
+	if err := in.validate(); err != nil {
+		return nil, err
+	}
+	m := app.NewMachine(a.Ports, false)
+	defer m.Close()
+	if !in.DryRun {
+		if err := m.Acquire(ctx, "hactl node repair"); err != nil {
+			return nil, err
+		}
+	}
+	s := newSession(ctx, a, m, in)
+	s.notify, s.task.OwnAPI = notify, s.ownAPI
+	if err := s.refuse(ctx); err != nil {
+		return nil, err
+	}
+	found, unread := s.diagnose(ctx)
+	r := &Result{Mended: []nodeinfo.Damage{}, Damage: append([]nodeinfo.Damage{}, certain(found)...), DryRun: in.DryRun}
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	if in.DryRun || !slices.ContainsFunc(r.Damage, func(d nodeinfo.Damage) bool { return len(d.Remedies) > 0 }) {
+		if unread != nil && len(r.Damage) == 0 {
+			return nil, unread
+		}
+		return r, nil
+	}
+	if err := in.Confirm(ctx, r); err != nil {
+		return nil, err
+	}
+	return s.mend(ctx, phases.Options{Notify: notify, Now: m.Now})
+}
+
+func (in Input) validate() error {
+	if !in.Scope.Valid() {
+		return phases.CodeUsage.Fault("--scope is none of host, load-balancer and cluster", nil, "leave it out to repair this host and the cluster's objects")
+	}
+	for _, peer := range in.Peers {
+		if !roster.IsHost(peer) {
+			return phases.CodeUsage.Fault("--peer "+phases.Foreign(peer)+" is not an address", nil, "for example: --peer 10.0.0.12,10.0.0.13")
+		}
+	}
+	for _, name := range in.Without {
+		if !slices.Contains(addonNames, name) {
+			return phases.CodeUsage.Fault("--without "+phases.Foreign(name)+" is not an addon", nil, "use one of: "+strings.Join(addonNames, ", "))
+		}
+	}
+	_, err := in.versions()
+	return err
+}
+
+func (in Input) versions() (nodeinfo.Versions, error) {
+	versions, err := nodeinfo.ParseVersions(strings.FieldsFunc(in.Software, func(r rune) bool { return r == ',' }))
+	if err != nil {
+		return nil, phases.CodeUsage.Fault("--software is not a list of versions", err, "for example: --software runc=v1.5.2")
+	}
+	return versions, nil
+}
+
+// refuse returns a fault if there is nothing here that could be repaired.
+func (s *session) refuse(ctx context.Context) error {
+	status, _ := s.m.Host.ReadFile(ctx, "/proc/self/status")
+	if _, ids, found := strings.Cut(string(status), "Uid:"); found && strings.Fields(ids)[1] != "0" {
+		return phases.CodePreflight.Fault("not root", nil, "run the same command with sudo")
+	}
+	if s.task.Role == nodeinfo.None && !s.task.Balancer {
+		return phases.CodeUsage.Fault("this machine has nothing of a cluster, so there is nothing to repair", nil,
+			"to make it a node: hactl join", "if it was reinstalled: hactl cluster apply --lost "+s.task.Name)
+	}
+	if s.in.Scope == nodeinfo.ScopeCluster && s.task.Role != nodeinfo.ControlPlane {
+		return phases.CodeUsage.Fault("only a control plane can repair the cluster's objects", nil, "run this on one of them")
+	}
+	return nil
+}
+
+func (s *session) coversObjects() bool {
+	return s.task.Role == nodeinfo.ControlPlane && (s.in.Scope == "" || s.in.Scope == nodeinfo.ScopeCluster)
+}
+
+// diagnose returns the damage of the scope, and why the objects could not be examined.
+func (s *session) diagnose(ctx context.Context) (list []nodeinfo.Damage, _ error) {
+	if s.in.Scope != nodeinfo.ScopeCluster {
+		list = s.task.WithTried(ctx, s.task.Diagnose(ctx))
+	}
+	if !s.coversObjects() {
+		return list, nil
+	}
+	objects, err := s.objects(ctx)
+	if err != nil {
+		return list, err
+	}
+	more, err := objects.Diagnose(ctx)
+	return append(list, s.task.WithTried(ctx, more)...), err
+}
+
+func (s *session) mend(ctx context.Context, o phases.Options) (*Result, error) {
+	var mended, left []nodeinfo.Damage
+	var err error
+	if s.in.Scope != nodeinfo.ScopeCluster {
+		if mended, left, err = s.task.Mend(ctx, o); err != nil {
+			return nil, err
+		}
+	}
+	if left = certain(left); s.coversObjects() {
+		done, rest, err := s.mendObjects(ctx, o)
+		if err != nil && len(left) == 0 { // otherwise the damage says why the API does not answer
+			return nil, err
+		}
+		mended, left = append(mended, done...), append(left, rest...)
+	}
+	if err := s.task.RecordTried(ctx, s.in.Scope, left); err != nil {
+		return nil, err
+	}
+	return &Result{Mended: append([]nodeinfo.Damage{}, mended...), Damage: append([]nodeinfo.Damage{}, left...), Kept: s.task.Kept}, nil
+}
+
+func (s *session) mendObjects(ctx context.Context, o phases.Options) (mended, left []nodeinfo.Damage, _ error) {
+	objects, err := s.objects(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	return objects.Mend(ctx, o)
+}
+
+// certain leaves out the damage that only other hosts could confirm.
+func certain(list []nodeinfo.Damage) []nodeinfo.Damage {
+	return slices.DeleteFunc(list, func(d nodeinfo.Damage) bool { return d.Doubtful })
+}
+
+// Code is 1 if damage is left.
+func (r *Result) Code() phases.Code { return app.FailedUnless(len(r.Damage) == 0) }
+
+// Text writes what was mended, and what is damaged.
+func (r *Result) Text(w io.Writer) error {
+	p := report.To(w)
+	for _, d := range r.Mended {
+		p.Line("mended: %s", d.What())
+	}
+	for _, place := range r.Kept {
+		p.Line("note: what was replaced is in %s", place)
+	}
+	for _, d := range r.Damage {
+		if r.DryRun {
+			health.PrintPlanned(p, d)
+		} else {
+			health.PrintLeft(p, d)
+		}
+	}
+	switch {
+	case len(r.Damage) > 0:
+	case len(r.Mended) > 0:
+		p.Line("Repaired. To prove that pods work: hactl check")
+	default:
+		p.Line("Found no damage. To prove that pods work: hactl check")
+	}
+	return p.Err
+}
+
+// Diagnose returns the damage of this machine, none while a command is changing it. It changes nothing.
+func Diagnose(ctx context.Context, a *app.App) []nodeinfo.Damage {
+	m := app.NewMachine(a.Ports, false)
+	defer m.Close()
+	if m.LockHolder(ctx) != "" {
+		return nil
+	}
+	s := newSession(ctx, a, m, Input{})
+	return s.task.WithTried(ctx, certain(s.task.Diagnose(ctx)))
+}
+
+// DiagnoseForCluster is Diagnose with the damage that only hactl cluster can confirm or mend. It
+// also returns the intact files that other hosts may have lost.
+func DiagnoseForCluster(ctx context.Context, a *app.App, scope nodeinfo.Scope) (list []nodeinfo.Damage, shared []string) {
+	m := app.NewMachine(a.Ports, false)
+	defer m.Close()
+	s := newSession(ctx, a, m, Input{Scope: scope})
+	// Only hactl cluster relies on that path. Users may run their own hactl from anywhere.
+	elsewhere := nodefiles.Program(ctx, m.Host, path.Base(nodeinfo.InstallPath), kubeletunit.ProgramDirs()[2:]) != ""
+	if s.task.Journal.Use != "" && !elsewhere && s.preparation(nil).Prepared(ctx) {
+		s.extra = []repair.File{{Path: nodeinfo.InstallPath, Form: repair.Program, Mode: 0o755, Remedy: nodeinfo.Install}}
+	}
+	return s.task.WithTried(ctx, s.task.Diagnose(ctx)), s.task.Shared(ctx)
+}
+
+// DiagnoseObjects returns the damage of the cluster's objects. It changes nothing.
+func DiagnoseObjects(ctx context.Context, a *app.App) ([]nodeinfo.Damage, error) {
+	m := app.NewMachine(a.Ports, false)
+	defer m.Close()
+	s := newSession(ctx, a, m, Input{Scope: nodeinfo.ScopeCluster})
+	if command, _ := s.unfinished(ctx); command != "" || m.LockHolder(ctx) != "" {
+		return nil, nil // it may be about to create them
+	}
+	return s.diagnose(ctx)
+}

@@ -1,0 +1,256 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hactl/hactl/app"
+	appetcd "github.com/hactl/hactl/app/etcd"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/etcdhost"
+	"github.com/hactl/hactl/phases/identity"
+	"github.com/hactl/hactl/phases/kubelet"
+	"github.com/hactl/hactl/phases/loadbalancer"
+	"github.com/hactl/hactl/phases/maintenance"
+	"github.com/hactl/hactl/phases/node"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/readdress"
+	"github.com/hactl/hactl/phases/recovery"
+	"github.com/hactl/hactl/phases/repair"
+	"github.com/hactl/hactl/phases/rootless"
+	"github.com/hactl/hactl/phases/shared/database"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/restart"
+	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/units"
+	"github.com/hactl/hactl/phases/unfinished"
+	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
+	"github.com/hactl/hactl/templates/staticpod"
+)
+
+// session is one diagnosis or repair of this machine.
+type session struct {
+	app    *app.App
+	m      *app.Machine
+	in     Input
+	task   *repair.Task
+	notify func(phases.Event)
+	// extra are files that only some callers expect.
+	extra []repair.File
+	// api is the connection that has worked last, or nil.
+	api kube.API
+}
+
+func newSession(ctx context.Context, a *app.App, m *app.Machine, in Input) *session {
+	s := &session{app: a, m: m, in: in, notify: func(phases.Event) {}}
+	hostname, _ := m.Hostname() // the files have the name, too
+	t := &repair.Task{
+		Host: m.Host, Machine: repair.Identify(ctx, m.Host, hostname), Now: m.Now, Healthy: m.Healthy,
+		Software: s.software, Kernel: s.kernel, Refusal: m.CheckAddress, Unfinished: s.unfinished,
+		VerifyDatabase: database.Verify, EmptyCluster: s.servesEmptyCluster,
+		VerifyLog: func(dir string) error {
+			_, err := database.LogEnd(database.Dirs{Log: dir})
+			return err
+		},
+		Remedies: repair.Remedies{
+			Render: s.render, Download: s.download, Prepare: s.prepare, Written: s.giveFiles,
+			FinalizeKubelet: s.finalizeKubelet, ReplaceMember: s.replaceMember, MarkNode: s.markNode, MayStop: s.mayStop,
+			UpdateServices: func(ctx context.Context) error { return m.RunOnServices(ctx, units.UpdatePhase(), s.warnings()) },
+		},
+	}
+	s.task = t
+	t.Balancer = in.Scope == nodeinfo.ScopeBalancer || in.Scope == "" && t.Role == nodeinfo.None && s.hasBalancer(ctx)
+	if t.RunsPods() {
+		m.OpenRuntime(t.Socket)
+		t.Runtime = m.Runtime
+	}
+	return s
+}
+
+func (s *session) hasBalancer(ctx context.Context) bool {
+	return slices.ContainsFunc([]loadbalancer.Program{loadbalancer.HAProxy, loadbalancer.Nginx, loadbalancer.Keepalived}, func(p loadbalancer.Program) bool {
+		data, _ := s.m.Host.ReadFile(ctx, p.File())
+		return lbfiles.OriginOf(data) != lbfiles.Foreign
+	})
+}
+
+func (s *session) warnings() func(phases.Event) { return app.OnlyWarnings(s.notify) }
+
+// run runs a phase of another family within a remedy.
+func run[T any](ctx context.Context, s *session, p phases.Phase[T], task *T, only ...string) error {
+	return app.WithoutPhase(phases.Run(ctx, []phases.Phase[T]{p}, task, phases.Options{Only: only, Now: s.m.Now}))
+}
+
+// unfinished names a command that has stopped in the middle of its work, or has stopped services on purpose.
+func (s *session) unfinished(ctx context.Context) (command, fix string) {
+	const again = "run it again, or the command of hactl cluster that has run it"
+	files := s.m.Host
+	has := func(paths ...string) bool { return nodefiles.Any(ctx, files, paths...) }
+	role, _ := unfinished.Role(ctx, files)
+	note, _ := maintenance.ReadNote(ctx, files)
+	move, _ := readdress.Unfinished(ctx, files)
+	onTrial := slices.ContainsFunc(nodefiles.StaticPods(), func(c string) bool { return restart.Interrupted(ctx, files, c) })
+	switch {
+	case has(config.KubeletDir + "/hactl-reset.yaml"):
+		return "hactl reset", again
+	case role != "":
+		return "hactl " + s.task.Journal.Use, again
+	case has(staticpod.Path(config.ManifestsDir, nodefiles.EtcdBeforeRecovery), recovery.KeptUnit(etcdhost.UnitFile)):
+		return "hactl recover", again
+	case note.BootID != "":
+		return "hactl node reboot or hactl node stop", "put the host back into service, there: hactl node resume"
+	case move.New.IsValid():
+		return "hactl node set-address", "finish it there: hactl node set-address " + move.New.String()
+	case nodefiles.Migrating(ctx, files):
+		return "hactl datastore migrate", "finish it there: hactl datastore migrate --to etcd"
+	case has(nodeinfo.UpdateFile):
+		return "hactl node update", again
+	case onTrial:
+		return "an upgrade or a change of the configuration", again
+	}
+	return "", ""
+}
+
+// giveFiles gives the components that do not run as root the files that they read.
+func (s *session) giveFiles(ctx context.Context) error {
+	var users []string
+	for _, component := range nodefiles.StaticPods() {
+		pod := repair.ReadPod(ctx, s.m.Host, component)
+		if pod != nil && pod.Spec.SecurityContext != nil && pod.Spec.SecurityContext.RunAsUser != nil {
+			users = append(users, component)
+		}
+	}
+	passwd, _ := s.m.Host.ReadFile(ctx, "/etc/passwd")
+	if len(users) == 0 || !strings.Contains(string(passwd), "kubeadm-kas:") { // a patch may name users of its own
+		return nil
+	}
+	c := &config.Cluster{CertificatesDir: s.task.CertDir}
+	c.Etcd.Local = &config.LocalEtcd{DataDir: s.task.EtcdDataDir(ctx)}
+	if !s.task.Member && !s.task.Kine {
+		c.Etcd = config.Etcd{External: app.DatastoreOf(ctx, s.m.Host)}
+	}
+	accounts := &rootless.Accounts{Host: s.m.Host, Cluster: c}
+	for _, component := range users {
+		_, _ = accounts.Give(ctx, component) // it fails while another of its files is missing, and runs again after that one
+	}
+	return nil
+}
+
+func (s *session) finalizeKubelet(ctx context.Context) error {
+	registration := &config.Node{KubeletArgs: []config.Arg{{Name: "cert-dir", Value: s.task.Kubelet.CertDir}}}
+	return run(ctx, s, kubelet.FinalizePhase(), &kubelet.Task{
+		Host: s.m.Host, Node: registration, Dir: config.KubeletDir, ConfDir: path.Dir(s.task.Kubelet.Kubeconfig),
+	})
+}
+
+func (s *session) replaceMember(ctx context.Context) error {
+	name := repair.EtcdFlags(ctx, s.m.Host)("name")
+	// Force, because a member may still answer from files that are gone.
+	in := appetcd.ReplaceInput{Member: cmp.Or(name, s.task.Name), Force: true}
+	for _, peer := range s.in.Peers {
+		in.Endpoints = append(in.Endpoints, etcd.ClientURL(peer))
+	}
+	locked := *s.app
+	locked.Lock = func(context.Context, string) (func() error, error) { return func() error { return nil }, nil }
+	r, err := appetcd.Replace(ctx, &locked, in, func(string) {}, func(e phases.Event) {
+		if e.Kind == phases.Progress {
+			phases.Report(ctx, e.Reason)
+		}
+	})
+	if err == nil && r.Backup != "" {
+		s.task.Kept = append(s.task.Kept, r.Backup)
+	}
+	s.api = nil
+	return app.WithoutPhase(err)
+}
+
+// markNode gives a Node what its kubelet does not register. Only one that has lost both labels of a
+// control plane is new, and gets the taints: users may have removed those.
+func (s *session) markNode(ctx context.Context) error {
+	key, err := identity.Load(ctx, s.m.Host)
+	if err != nil {
+		return err
+	}
+	if s.task.Role == nodeinfo.ControlPlane {
+		api, err := s.connect(ctx)
+		if err != nil {
+			return err
+		}
+		live := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: s.task.Name}}
+		if err := kube.Patient(api, wait.Outage).Get(ctx, live); err != nil {
+			return err
+		}
+		if _, marked := live.Labels[config.ControlPlaneRole]; !marked {
+			task := &node.Task{API: api, Node: &config.Node{Name: live.Name, Taints: s.taints(ctx, api, live)}, Limit: wait.Outage}
+			if err := run(ctx, s, node.MarkPhase(), task); err != nil {
+				return err
+			}
+		}
+	}
+	own := s.m.DialAPI(s.m.Host, "", []string{s.task.Kubelet.Kubeconfig})
+	return run(ctx, s, identity.RegisterPhase(), &identity.Task{Host: s.m.Host, Key: key, Node: s.task.Name, API: own})
+}
+
+func (s *session) taints(ctx context.Context, api kube.API, live *corev1.Node) []corev1.Taint {
+	if _, old := live.Labels[corev1.LabelNodeExcludeBalancers]; old {
+		return nil
+	}
+	if s.in.Config != nil && s.in.Config.Node.Taints != nil {
+		return s.in.Config.Node.Taints
+	}
+	var nodes kube.NodeMetaList
+	if err := api.List(ctx, &nodes, "", "!"+config.ControlPlaneRole); err == nil && len(nodes.Items) <= 1 {
+		return nil // without workers, pods have nowhere else to run
+	}
+	return []corev1.Taint{{Key: config.ControlPlaneRole, Effect: corev1.TaintEffectNoSchedule}}
+}
+
+// mayStop refuses to stop a control plane that still serves, unless others can take over.
+func (s *session) mayStop(ctx context.Context) error {
+	if s.in.AllowOutage || s.task.Role != nodeinfo.ControlPlane {
+		return nil
+	}
+	own := s.m.DialAPI(s.m.Host, s.ownServer(ctx), app.AdminKubeconfigs)
+	if kube.Probe(ctx, own, wait.Busy).State == kube.Down && !s.task.Member {
+		return nil
+	}
+	refuse := func(why error) error {
+		return phases.CodeUnsafe.Fault("its control plane would stop, and no other can take over", why,
+			"repair the other control planes first", "or accept a short outage: --allow-outage")
+	}
+	if !s.task.Member {
+		if planes, err := roster.Nodes(ctx, own); err != nil || len(slices.DeleteFunc(planes, func(n corev1.Node) bool {
+			return n.Name == s.task.Name || !kube.NodeReady(n)
+		})) == 0 {
+			return refuse(err)
+		}
+		return nil
+	}
+	flags := repair.EtcdFlags(ctx, s.m.Host)
+	cluster, hangUp, err := s.m.DialEtcd(ctx, s.m.Host, s.task.CertDir, flags.ClientURLs()[:1])
+	if err != nil {
+		return refuse(err)
+	}
+	defer func() { _ = hangUp() }()
+	health, err := etcd.ConfirmHealth(ctx, cluster)
+	if errors.Is(err, etcd.ErrUnreachable) { // its member is down already
+		return nil
+	}
+	voters, answering := health.Voters()
+	if err == nil && health.HasQuorum() && answering-1 < etcd.Quorum(voters) {
+		return refuse(fmt.Errorf("%d of %d members of etcd answer", answering, voters))
+	}
+	return nil
+}

@@ -1,0 +1,109 @@
+package repair
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	admissionv1 "k8s.io/api/admissionregistration/v1"
+	corev1 "k8s.io/api/core/v1"
+	discoveryv1 "k8s.io/api/discovery/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
+)
+
+// deadExtensions returns the webhooks and aggregated APIs whose Service has no ready pod. They
+// belong to others, so they have no remedy.
+func deadExtensions(ctx context.Context, api kube.API) []nodeinfo.Damage {
+	return slices.Concat(
+		deadWebhooks(ctx, api, "validatingwebhookconfiguration"),
+		deadWebhooks(ctx, api, "mutatingwebhookconfiguration"),
+		deadAPIs(ctx, api))
+}
+
+func deadWebhooks(ctx context.Context, api kube.API, kind string) (list []nodeinfo.Damage) {
+	var configurations admissionv1.ValidatingWebhookConfigurationList // both kinds have the fields that count
+	data, err := api.Raw(ctx, "/apis/admissionregistration.k8s.io/v1/"+kind+"s")
+	if err != nil || json.Unmarshal(data, &configurations) != nil {
+		return nil
+	}
+	for _, c := range configurations.Items {
+		for _, hook := range c.Webhooks {
+			service := hook.ClientConfig.Service
+			if service == nil || len(hook.Rules) == 0 || hook.FailurePolicy != nil && *hook.FailurePolicy == admissionv1.Ignore {
+				continue
+			}
+			if why := unserved(ctx, api, service.Namespace, service.Name); why != "" {
+				list = append(list, nodeinfo.Damage{
+					Kind: nodeinfo.KindExtension, Thing: "the webhook " + phases.Foreign(hook.Name), Condition: nodeinfo.NoServer,
+					Evidence: []string{why, phases.Foreign(fmt.Sprintf("so the API refuses %v of %v", hook.Rules[0].Operations, hook.Rules[0].Resources))},
+					Fix: []string{
+						"bring its pods back: kubectl -n " + service.Namespace + " get pods",
+						"if it is no longer needed: kubectl delete " + kind + " " + c.Name,
+					},
+				})
+			}
+		}
+	}
+	return list
+}
+
+// apiService has the fields that count of an APIService (apiregistration.k8s.io/v1).
+type apiService struct {
+	Metadata metav1.ObjectMeta
+	Spec     struct {
+		Service *struct{ Namespace, Name string }
+	}
+	Status struct{ Conditions []metav1.Condition }
+}
+
+func deadAPIs(ctx context.Context, api kube.API) (list []nodeinfo.Damage) {
+	var services struct{ Items []apiService }
+	data, err := api.Raw(ctx, "/apis/apiregistration.k8s.io/v1/apiservices")
+	if err != nil || json.Unmarshal(data, &services) != nil {
+		return nil
+	}
+	for _, s := range services.Items {
+		available := slices.ContainsFunc(s.Status.Conditions, func(c metav1.Condition) bool {
+			return c.Type == "Available" && c.Status == metav1.ConditionTrue
+		})
+		if s.Spec.Service == nil || available {
+			continue
+		}
+		if why := unserved(ctx, api, s.Spec.Service.Namespace, s.Spec.Service.Name); why != "" {
+			list = append(list, nodeinfo.Damage{
+				Kind: nodeinfo.KindExtension, Thing: "the aggregated API " + phases.Foreign(s.Metadata.Name), Condition: nodeinfo.NoServer,
+				Evidence: []string{why, "so discovery is incomplete, and no namespace can be deleted"},
+				Fix: []string{
+					"bring its pods back: kubectl -n " + s.Spec.Service.Namespace + " get pods",
+					"if it is no longer needed: kubectl delete apiservice " + s.Metadata.Name,
+				},
+			})
+		}
+	}
+	return list
+}
+
+// unserved says why a Service leads nowhere, "" if it has a ready endpoint or that is not known.
+func unserved(ctx context.Context, api kube.API, namespace, name string) string {
+	service := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: name}}
+	err := api.Get(ctx, service)
+	if apierrors.IsNotFound(err) {
+		return phases.Foreign(kube.Title(service)) + " does not exist"
+	}
+	var endpoints discoveryv1.EndpointSliceList
+	if err != nil || service.Spec.Type == corev1.ServiceTypeExternalName || api.List(ctx, &endpoints, namespace, discoveryv1.LabelServiceName+"="+name) != nil {
+		return ""
+	}
+	for _, slice := range endpoints.Items {
+		if slices.ContainsFunc(slice.Endpoints, func(e discoveryv1.Endpoint) bool { return e.Conditions.Ready == nil || *e.Conditions.Ready }) {
+			return ""
+		}
+	}
+	return kube.Title(service) + " has no ready pod"
+}

@@ -1,0 +1,175 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+)
+
+const (
+	forwarding = "net/ipv4/ip_forward"
+	// ownSysctls is written by the preparation of a machine, and settingsSysctls by hactl node configure.
+	ownSysctls      = "/etc/sysctl.d/99-zz-hactl.conf"
+	settingsSysctls = "/etc/sysctl.d/99-zzz-hactl-settings.conf"
+	settingsModules = "/etc/modules-load.d/hactl-settings.conf"
+	// disabledSetting goes before a line that would undo a setting, and makes it a comment.
+	disabledSetting = "# disabled by hactl: "
+)
+
+// assignment is a line of a sysctl file. Its key has slashes.
+type assignment struct {
+	file       string
+	line       int
+	key, value string
+}
+
+// assignments reads a file as sysctl.d(5) describes it.
+func (t *Task) assignments(ctx context.Context, file string) (list []assignment) {
+	for i, line := range strings.Split(t.text(ctx, file), "\n") {
+		key, value, found := strings.Cut(line, "=")
+		key = strings.TrimPrefix(strings.TrimSpace(key), "-")
+		if !found || key == "" || key[0] == '#' || key[0] == ';' {
+			continue
+		}
+		if at := strings.IndexAny(key, "./"); at >= 0 && key[at] == '.' {
+			key = strings.NewReplacer(".", "/", "/", ".").Replace(key)
+		}
+		if key == "net/ipv4/conf/all/forwarding" { // another name of the same switch
+			key = forwarding
+		}
+		list = append(list, assignment{file, i + 1, key, strings.Join(strings.Fields(value), " ")})
+	}
+	return list
+}
+
+// lastAssignments returns, by key, those that sysctl --system leaves in effect.
+func (t *Task) lastAssignments(ctx context.Context) map[string]assignment {
+	byName := map[string]string{}
+	for _, dir := range []string{"/lib/sysctl.d", "/usr/lib/sysctl.d", "/usr/local/lib/sysctl.d", "/run/sysctl.d", "/etc/sysctl.d"} {
+		for _, name := range t.names(ctx, dir) {
+			if path.Ext(name) == ".conf" {
+				byName[name] = path.Join(dir, name)
+			}
+		}
+	}
+	var files []string
+	for _, name := range slices.Sorted(maps.Keys(byName)) {
+		files = append(files, byName[name])
+	}
+	last := map[string]assignment{}
+	for _, file := range append(files, "/etc/sysctl.conf") {
+		for _, a := range t.assignments(ctx, file) {
+			last[a.key] = a
+		}
+	}
+	return last
+}
+
+// wantedSysctls returns the settings that hactl has made, and forwarding, which every node needs.
+func (t *Task) wantedSysctls(ctx context.Context) map[string]string {
+	wanted := map[string]string{}
+	files := []string{settingsSysctls}
+	if t.IsNode() {
+		files = append(files, ownSysctls, strings.TrimSuffix(ownSysctls, ".conf")+"-ipv6.conf")
+		if strings.Contains(t.text(ctx, "/proc/net/route"), "\t00000000\t") { // it has a default route of IPv4
+			wanted[forwarding] = "1"
+		}
+	}
+	for _, file := range files {
+		for _, a := range t.assignments(ctx, file) {
+			if a.value != "" {
+				wanted[a.key] = a.value
+			}
+		}
+	}
+	return wanted
+}
+
+func (t *Task) examineKernel(ctx context.Context) (list findings) {
+	swap, modules := t.Kernel(ctx)
+	if swap {
+		list.add(t.found(nodeinfo.KindKernel, "swap", nodeinfo.Changed, "it is on, and the kubelet refuses to start with it").
+			breaking(config.KubeletUnit).with(nodeinfo.Write, func(ctx context.Context) error {
+			return errors.Join(t.keepCopy(ctx, "/etc/fstab"), t.Prepare(ctx, "swap"))
+		}))
+	}
+	for _, module := range append(modules, t.unloadedModules(ctx)...) {
+		list.add(t.found(nodeinfo.KindKernel, "the kernel module "+module, nodeinfo.Missing).
+			with(nodeinfo.Start, func(ctx context.Context) error {
+				_, err := t.Host.Exec(ctx, "modprobe", module)
+				return err
+			}).orElse("install the modules of the running kernel; after a kernel update, reboot"))
+	}
+	wanted, last := t.wantedSysctls(ctx), t.lastAssignments(ctx)
+	for _, key := range slices.Sorted(maps.Keys(wanted)) {
+		list.add(t.examineSysctl(ctx, assignment{key: key, value: wanted[key]}, last[key]))
+	}
+	return list
+}
+
+// unloadedModules returns those that hactl node configure has loaded, and that are gone.
+func (t *Task) unloadedModules(ctx context.Context) (list []string) {
+	for line := range strings.Lines(t.text(ctx, settingsModules)) {
+		name := strings.TrimSpace(line)
+		if nodeinfo.ModuleName.Check(name) != nil || t.exists(ctx, "/sys/module/"+strings.ReplaceAll(name, "-", "_")) {
+			continue
+		}
+		// It prints nothing for a module that is built in, or loaded under another name.
+		if out, err := t.Host.Probe(ctx, "modprobe", "--dry-run", "--verbose", name); err == nil && len(out) > 0 {
+			list = append(list, name)
+		}
+	}
+	return list
+}
+
+func (t *Task) examineSysctl(ctx context.Context, want, last assignment) *finding {
+	now := strings.Join(strings.Fields(t.text(ctx, "/proc/sys/"+want.key)), " ")
+	wrongNow, wrongLater := now != "" && now != want.value, last.file != "" && last.value != want.value
+	if !wrongNow && !wrongLater {
+		return nil
+	}
+	f := t.found(nodeinfo.KindKernel, strings.NewReplacer("/", ".", ".", "/").Replace(want.key), nodeinfo.Changed)
+	f.Latent = !wrongNow
+	if wrongNow {
+		f.Evidence = append(f.Evidence, fmt.Sprintf("it is %s, and must be %s", phases.Foreign(now), want.value))
+	}
+	if wrongLater {
+		f.Evidence = append(f.Evidence, fmt.Sprintf("%s:%d sets it to %s whenever the settings are loaded",
+			phases.Foreign(last.file), last.line, phases.Foreign(last.value)))
+	}
+	return f.with(nodeinfo.Write, func(ctx context.Context) error { return t.setSysctl(ctx, want) }).
+		orElse("set it to " + want.value + " with sysctl -w, and in the files of /etc/sysctl.d")
+}
+
+// setSysctl disables the lines that win against a setting, and then sets it.
+func (t *Task) setSysctl(ctx context.Context, want assignment) error {
+	for {
+		last := t.lastAssignments(ctx)[want.key]
+		if last.file == "" || last.value == want.value {
+			break
+		}
+		lines := strings.Split(t.text(ctx, last.file), "\n")
+		lines[last.line-1] = disabledSetting + lines[last.line-1]
+		edited := host.Content{Path: last.file, Data: []byte(strings.Join(lines, "\n"))}
+		if !strings.HasPrefix(last.file, "/etc/") { // a file of a package is overridden under its own name
+			edited.Path = path.Join("/etc/sysctl.d", path.Base(last.file))
+		}
+		if err := t.replace(ctx, File{Path: edited.Path, Mode: 0o644}, edited); err != nil {
+			return err
+		}
+	}
+	if strings.Join(strings.Fields(t.text(ctx, "/proc/sys/"+want.key)), " ") == want.value {
+		return nil
+	}
+	_, err := t.Host.Exec(ctx, "sysctl", "-w", want.key+"="+want.value)
+	return err
+}

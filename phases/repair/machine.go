@@ -1,0 +1,244 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"net/netip"
+	"path"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/yaml"
+
+	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/etcdservice"
+	"github.com/hactl/hactl/phases/shared/kubeletconf"
+	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/units"
+	"github.com/hactl/hactl/templates/staticpod"
+)
+
+const (
+	controllerManager = "kube-controller-manager"
+	scheduler         = "kube-scheduler"
+	etcdUnit          = "hactl-etcd.service"
+	// textLimit is how much of a file is read, in bytes.
+	textLimit = 4 << 20
+)
+
+// Machine is what a machine is meant to be. No single file decides that, because any may be damaged.
+type Machine struct {
+	Role nodeinfo.Role
+	// Name is that of its Node or its etcd member, or else of the host.
+	Name            string
+	CertDir, Socket string
+	// Member says that it runs a member of etcd, as a static pod or with EtcdService as hactl's service.
+	Member, EtcdService bool
+	// Kine says that it runs kine.
+	Kine bool
+	// Balancer says that it is meant to run HAProxy, even if no file shows that.
+	Balancer bool
+	// Journal is the zero value if there is none.
+	Journal nodefiles.Record
+	Kubelet kubeletconf.Settings
+}
+
+// IsNode reports whether the machine's kubelet belongs to a cluster.
+func (m *Machine) IsNode() bool { return m.Role == nodeinfo.ControlPlane || m.Role == nodeinfo.Worker }
+
+// Identify reads from the files of a machine what it is.
+func Identify(ctx context.Context, files host.Files, hostname string) Machine {
+	m := Machine{Role: nodeinfo.None, Kubelet: kubeletconf.Read(ctx, files)}
+	if record, _ := nodefiles.ReadJournal(ctx, files); record != nil { // a damaged one is found later
+		m.Journal = *record
+	}
+	m.Socket = cmp.Or(m.Kubelet.CRISocket, m.Journal.Config["initConfiguration.nodeRegistration.criSocket"])
+	if m.Socket == "" {
+		detected, _ := cri.Detect(ctx, files)
+		m.Socket = cmp.Or(detected, cri.DefaultSocket)
+	}
+	m.CertDir = m.findCertDir(ctx, files)
+	m.EtcdService = hasUnit(ctx, files, etcdUnit)
+	m.Role = m.findRole(ctx, files)
+	m.Kine = m.Role == nodeinfo.ControlPlane && (hasUnit(ctx, files, nodefiles.KineUnit) || nodefiles.Any(ctx, files, nodefiles.KineSettings))
+	m.Member = m.Role == nodeinfo.EtcdHost || m.Role == nodeinfo.ControlPlane && !m.Kine && m.hasStackedEtcd(ctx, files)
+
+	override, _ := m.Kubelet.Command.Flag("hostname-override")
+	m.Name = cmp.Or(kubeletconf.NodeName(ctx, files), m.Journal.Node, strings.ToLower(override))
+	if m.Name == "" && m.Member {
+		m.Name = cmp.Or(EtcdFlags(ctx, files)("name"), commonName(ctx, files, path.Join(m.CertDir, "etcd/peer.crt")))
+	}
+	m.Name = cmp.Or(m.Name, strings.ToLower(hostname))
+	return m
+}
+
+func (m *Machine) findRole(ctx context.Context, files host.Files) nodeinfo.Role {
+	count := func(paths ...string) (n int) {
+		for _, file := range paths {
+			if nodefiles.Any(ctx, files, file) {
+				n++
+			}
+		}
+		return n
+	}
+	ofPlane := count(nodefiles.Manifests()[1:]...) +
+		count(nodefiles.Conf("controller-manager.conf"), nodefiles.Conf("scheduler.conf"), path.Join(m.CertDir, "apiserver.crt"))
+	started := count(nodefiles.JournalPath, m.Kubelet.ClientCert(), config.KubeletDir+"/config.yaml")
+	joined := started+count(m.Kubelet.Kubeconfig) >= 2
+	switch {
+	case joined && ofPlane >= 2:
+		return nodeinfo.ControlPlane
+	case joined:
+		return nodeinfo.Worker
+	case m.EtcdService, count(manifest(roster.Etcd)) == 1 && ofPlane == 0:
+		return nodeinfo.EtcdHost
+	}
+	return nodeinfo.None
+}
+
+func (m *Machine) findCertDir(ctx context.Context, files host.Files) string {
+	for _, component := range []string{roster.APIServer, controllerManager} {
+		if pod := ReadPod(ctx, files, component); pod != nil {
+			if ca := flagFile(pod, "client-ca-file"); path.Base(ca) == "ca.crt" {
+				return path.Dir(ca)
+			}
+		}
+	}
+	if ca := EtcdFlags(ctx, files)("trusted-ca-file"); strings.HasSuffix(ca, "/etcd/ca.crt") {
+		return path.Dir(path.Dir(ca))
+	}
+	return cmp.Or(m.Journal.Config["clusterConfiguration.certificatesDir"], config.DefaultCertsDir)
+}
+
+// hasStackedEtcd reports whether a control plane has, or has lost, a static pod of etcd.
+func (m *Machine) hasStackedEtcd(ctx context.Context, files host.Files) bool {
+	if nodefiles.Any(ctx, files, manifest(roster.Etcd), interruptedReplacement(manifest(roster.Etcd))) {
+		return true
+	}
+	if etcdservice.Find(ctx, files) != nil || !nodefiles.Any(ctx, files, path.Join(m.CertDir, "etcd/peer.crt"), path.Join(m.CertDir, "etcd/peer.key")) {
+		return false
+	}
+	server := ReadPod(ctx, files, roster.APIServer)
+	if server == nil {
+		return nodefiles.Any(ctx, files, nodefiles.WAL(cmp.Or(m.Journal.EtcdDataDir, config.DefaultEtcdDir)))
+	}
+	urls, _ := staticpod.Flag(server, "etcd-servers")
+	address, _ := netip.ParseAddr(etcd.HostOf(urls))
+	return !strings.Contains(urls, ",") && address.IsLoopback()
+}
+
+// components returns the static pods that the machine must run.
+func (m *Machine) components() (list []string) {
+	if m.Member && !m.EtcdService {
+		list = append(list, roster.Etcd)
+	}
+	if m.Role == nodeinfo.ControlPlane {
+		list = append(list, roster.APIServer, controllerManager, scheduler)
+	}
+	return list
+}
+
+// RunsPods reports whether the machine needs a kubelet and a container runtime.
+func (m *Machine) RunsPods() bool { return m.IsNode() || len(m.components()) > 0 }
+
+func manifest(component string) string { return staticpod.Path(config.ManifestsDir, component) }
+
+func interruptedReplacement(file string) string {
+	return path.Join(path.Dir(file), nodefiles.BeforeReplacement+path.Base(file))
+}
+
+// ReadPod returns the manifest of a component, nil if it is missing or damaged. Like the kubelet, it
+// accepts unknown fields.
+func ReadPod(ctx context.Context, files host.Files, component string) *corev1.Pod {
+	data, _ := files.ReadHead(ctx, manifest(component), textLimit)
+	return parsePod(data)
+}
+
+func parsePod(data []byte) *corev1.Pod {
+	pod := &corev1.Pod{}
+	if yaml.Unmarshal(data, pod) != nil || incomplete(pod) != "" {
+		return nil
+	}
+	return pod
+}
+
+// pod is ReadPod, but parses the same content only once. Callers must not change the result.
+func (t *Task) pod(ctx context.Context, component string) *corev1.Pod {
+	content := t.text(ctx, manifest(component))
+	pod, known := t.pods[content]
+	if !known {
+		if t.pods == nil {
+			t.pods = map[string]*corev1.Pod{}
+		}
+		pod = parsePod([]byte(content))
+		t.pods[content] = pod
+	}
+	return pod
+}
+
+func (t *Task) etcdFlags(ctx context.Context) membership.Flags {
+	if pod := t.pod(ctx, roster.Etcd); pod != nil {
+		return membership.PodFlags(pod)
+	}
+	return EtcdFlags(ctx, t.Host)
+}
+
+// flagFile returns the path on the machine of the file that a flag names, "" without the flag.
+func flagFile(pod *corev1.Pod, flag string) string {
+	inside, _ := staticpod.Flag(pod, flag)
+	outside, _ := staticpod.HostPath(pod, inside)
+	return outside
+}
+
+// EtcdFlags returns those of this machine's member. They are all "" if its manifest or unit is damaged.
+func EtcdFlags(ctx context.Context, files host.Files) membership.Flags {
+	if pod := ReadPod(ctx, files, roster.Etcd); pod != nil {
+		return membership.PodFlags(pod)
+	}
+	data, _ := files.ReadHead(ctx, units.Dir+etcdUnit, textLimit)
+	if judgeUnit(data).condition != "" {
+		data = nil
+	}
+	return membership.WordFlags(units.Command(data))
+}
+
+// hasUnit reports whether a unit is installed, or is still enabled although its file is gone.
+func hasUnit(ctx context.Context, files host.Files, unit string) bool {
+	return slices.ContainsFunc([]string{"", "multi-user.target.wants", "timers.target.wants"}, func(dir string) bool {
+		info, _ := files.Stat(ctx, units.Dir+dir)
+		return slices.Contains(info.Names, unit)
+	})
+}
+
+func commonName(ctx context.Context, files host.Files, file string) string {
+	data, _ := files.ReadHead(ctx, file, textLimit)
+	list, err := certs.ParseCerts(data)
+	if err != nil {
+		return ""
+	}
+	return list[0].Subject.CommonName
+}
+
+// text returns the content of a file, "" if it cannot be read.
+func (t *Task) text(ctx context.Context, file string) string {
+	data, _ := t.Host.ReadHead(ctx, file, textLimit)
+	return string(data)
+}
+
+func (t *Task) exists(ctx context.Context, paths ...string) bool {
+	return nodefiles.Any(ctx, t.Host, paths...)
+}
+
+// names returns the entries of a directory, none if it cannot be read.
+func (t *Task) names(ctx context.Context, dir string) []string {
+	info, _ := t.Host.Stat(ctx, dir)
+	return info.Names
+}

@@ -1,0 +1,262 @@
+package repair
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/symptom"
+	"github.com/hactl/hactl/phases/shared/units"
+)
+
+const (
+	// ContainerdUnit is the runtime that hactl installs.
+	ContainerdUnit = "containerd.service"
+	updateService  = "hactl-update.service"
+	updateTrigger  = "hactl-update.path"
+
+	// outdatedDir has a file for each unit or pod that must restart, so that the next run knows after
+	// an interruption. A reboot restarts all of them, and empties it.
+	outdatedDir = "/run/hactl-repair/restart"
+
+	// serviceSteady is how long a service must stay up to count as working.
+	serviceSteady = 3 * time.Second
+	serviceLimit  = 2 * time.Minute
+)
+
+// runtimeUnit returns the service behind the runtime's socket, "" if it is not a known one.
+func (t *Task) runtimeUnit() string {
+	return map[string]string{
+		"containerd.sock": ContainerdUnit, "crio.sock": "crio.service",
+	}[path.Base(t.Socket)]
+}
+
+// Units returns the units that must be active, each after those that it needs.
+func (t *Task) Units(ctx context.Context) (list []string) {
+	if t.RunsPods() && t.runtimeUnit() != "" {
+		list = append(list, t.runtimeUnit())
+	}
+	for _, name := range []string{etcdUnit, nodefiles.KineUnit, agentUnit} {
+		if hasUnit(ctx, t.Host, name) {
+			list = append(list, name)
+		}
+	}
+	for _, f := range t.balancerFiles(ctx) {
+		// A load balancer that has left the cluster's file keeps its configuration.
+		if t.Balancer || f.Remedy == nodeinfo.Write {
+			list = append(list, f.Readers...)
+		}
+	}
+	if t.RunsPods() {
+		list = append(list, config.KubeletUnit)
+	}
+	for _, name := range []string{syncUnit, "hactl-node-approver.service", "hactl-certs.timer", "hactl-snapshots.timer", updateTrigger} {
+		if hasUnit(ctx, t.Host, name) {
+			list = append(list, name)
+		}
+	}
+	return list
+}
+
+// dependents returns what cannot work while a unit is down.
+func (t *Task) dependents(unit string) []string {
+	switch unit {
+	case t.runtimeUnit():
+		return []string{unit, config.KubeletUnit, AnyPod}
+	case config.KubeletUnit:
+		return []string{unit, AnyPod}
+	case nodefiles.KineUnit:
+		return []string{unit, roster.APIServer}
+	}
+	return []string{unit}
+}
+
+// AnyPod stands for all pods among what a finding breaks.
+const AnyPod = "pods"
+
+// masks returns the links to /dev/null that keep a unit from starting.
+func (t *Task) masks(ctx context.Context, unit string) (links []string) {
+	for _, dir := range []string{units.Dir, "/run/systemd/system/"} {
+		if info, err := t.Host.Stat(ctx, dir+unit); err == nil && isMask(info) {
+			links = append(links, dir+unit)
+		}
+	}
+	return links
+}
+
+func (t *Task) examineService(ctx context.Context, unit string, files []File, causes findings) *finding {
+	found := func(c nodeinfo.Condition, evidence ...string) *finding {
+		return t.found(nodeinfo.KindService, unit, c, evidence...)
+	}
+	if links := t.masks(ctx, unit); len(links) > 0 {
+		return found(nodeinfo.Masked, links[0]+" leads to /dev/null").breaking(t.dependents(unit)...).
+			with(nodeinfo.Start, func(ctx context.Context) error { return t.unmask(ctx, links) })
+	}
+	status, err := t.Host.Services().Status(ctx, unit)
+	if err != nil || status.Unknown != nil || !status.Exists {
+		return nil
+	}
+	problem := t.runtimeProblem(ctx, unit, status.Active, status.Started)
+	starting := strings.HasPrefix(status.Detail, "activating/start") || strings.HasPrefix(status.Detail, "deactivating")
+	down := !status.Active && !starting || problem != nil
+	restart := func(ctx context.Context) error { return t.restartService(ctx, unit) }
+	switch {
+	case causes.explain(unit):
+		if down {
+			causes[slices.IndexFunc(causes, func(f *finding) bool { return slices.Contains(f.breaks, unit) })].
+				breaking(t.dependents(unit)...)
+		}
+		return nil
+	case t.isOutdated(ctx, unit):
+		return found(nodeinfo.Outdated, "its files were repaired").breaking(t.dependents(unit)...).with(nodeinfo.Start, restart)
+	case down && (status.Failed || problem != nil):
+		f := found(nodeinfo.Failing, "systemd says: "+status.Detail).breaking(t.dependents(unit)...)
+		if problem != nil {
+			f.Evidence = []string{phases.Foreign(problem.Error())}
+		}
+		return t.prescribeFailing(ctx, f, files, restart)
+	case down:
+		return found(nodeinfo.Stopped, "systemd says: "+status.Detail).breaking(t.dependents(unit)...).with(nodeinfo.Start, restart)
+	case !status.Enabled:
+		return found(nodeinfo.Disabled, "it would not start after a reboot").
+			with(nodeinfo.Start, func(ctx context.Context) error { return t.Host.Services().Enable(ctx, unit) })
+	}
+	return nil
+}
+
+func (t *Task) prescribeFailing(ctx context.Context, f *finding, files []File, restart cure) *finding {
+	unit := f.Thing
+	lines := symptom.Journal(ctx, t.Host, unit)
+	f.Evidence = append(f.Evidence, quote(lines)...)
+	f.with(nodeinfo.Start, restart)
+	f.with(nodeinfo.Write, func(ctx context.Context) error { return t.rewriteOnTrial(ctx, unit, files, restart) })
+	switch unit {
+	case config.KubeletUnit:
+		f.with(nodeinfo.Rebuild, t.discardCheckpoints)
+	case etcdUnit:
+		f.with(nodeinfo.Rebuild, t.replaceMember)
+	}
+	return f.orElse(symptom.Hints(lines)...).
+		orElse("read its log, and the files that start it: journalctl -u " + unit + " -n 50; systemctl cat " + unit)
+}
+
+// quote returns log lines as evidence. Their ends name the cause, so a long one loses its middle.
+func quote(lines []string) (evidence []string) {
+	const head, tail = 40, 140
+	for _, line := range lines {
+		text := []rune(strings.Join(strings.Fields(line), " "))
+		if len(text) > head+tail {
+			text = slices.Concat(text[:head], []rune("…"), text[len(text)-tail:])
+		}
+		evidence = append(evidence, "log: "+string(text))
+	}
+	return evidence
+}
+
+// runtimeProblem returns why a runtime that has been active for a while cannot be used. One that
+// does not answer in time is only slow.
+func (t *Task) runtimeProblem(ctx context.Context, unit string, active bool, started time.Time) error {
+	if unit != t.runtimeUnit() || !active || t.Now().Sub(started) < serviceSteady {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait.Prompt)
+	defer cancel()
+	_, err := t.Runtime.Status(ctx)
+	if errors.Is(err, cri.ErrNoCRI) || errors.Is(err, cri.ErrNoSocket) || errors.Is(err, cri.ErrRefused) {
+		return err
+	}
+	return nil
+}
+
+// unmask only removes the links. The next examination finds a unit file that a link has replaced.
+func (t *Task) unmask(ctx context.Context, links []string) error {
+	for _, link := range links {
+		if err := t.moveAside(ctx, link); err != nil {
+			return err
+		}
+	}
+	return t.Host.Services().Reload(ctx)
+}
+
+// restartService starts or restarts a unit, and waits until it stays up.
+func (t *Task) restartService(ctx context.Context, unit string) error {
+	services := t.Host.Services()
+	_, _ = t.Host.Exec(ctx, "systemctl", "reset-failed", unit) // it may have reached its limit of starts
+	if err := t.clearOutdatedAfter(ctx, unit, services.Restart(ctx, unit)); err != nil {
+		return err
+	}
+	began := time.Now()
+	return wait.For(ctx, serviceLimit, wait.Condition{
+		What: unit + " stays up",
+		Check: func(ctx context.Context) (bool, string, error) {
+			status, err := services.Status(ctx, unit)
+			if err != nil {
+				return false, "", err
+			}
+			if !status.Active {
+				return false, "", fmt.Errorf("%s has exited (%s)", unit, status.Detail)
+			}
+			if unit != t.runtimeUnit() {
+				return path.Ext(unit) != ".service" || time.Since(began) >= serviceSteady, "", nil
+			}
+			_, err = t.Runtime.Status(ctx)
+			if errors.Is(err, cri.ErrNoCRI) {
+				return false, "", err
+			}
+			return err == nil, "", nil
+		},
+	})
+}
+
+// keepsOldFiles are the readers that do not notice a repaired file by themselves. The others either
+// follow their files, or have exited and are found failing.
+func keepsOldFiles(reader string) bool {
+	return slices.Contains([]string{
+		config.KubeletUnit, ContainerdUnit, syncUnit, roster.APIServer, controllerManager, scheduler, flannelPod,
+	}, reader)
+}
+
+func (t *Task) markOutdated(ctx context.Context, readers ...string) error {
+	for _, reader := range readers {
+		// With other files, it may start although it has not before.
+		for a := range t.tried {
+			if a.thing == reader && a.remedy == nodeinfo.Start && a.condition == nodeinfo.Outdated {
+				delete(t.tried, a)
+			}
+		}
+		if !keepsOldFiles(reader) {
+			continue
+		}
+		if err := t.Host.WriteFile(ctx, path.Join(outdatedDir, reader), []byte("\n"), 0o600); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *Task) isOutdated(ctx context.Context, reader string) bool {
+	return t.exists(ctx, path.Join(outdatedDir, reader))
+}
+
+func (t *Task) clearOutdated(ctx context.Context, reader string) error {
+	if !t.isOutdated(ctx, reader) {
+		return nil
+	}
+	return t.Host.Remove(ctx, path.Join(outdatedDir, reader))
+}
+
+// clearOutdatedAfter returns the error of a restart. Even one that has failed has ended the old process.
+func (t *Task) clearOutdatedAfter(ctx context.Context, reader string, restart error) error {
+	return errors.Join(restart, t.clearOutdated(ctx, reader))
+}

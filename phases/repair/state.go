@@ -1,0 +1,305 @@
+package repair
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/database"
+	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/symptom"
+	"github.com/hactl/hactl/phases/shared/units"
+)
+
+// EtcdDataDir returns the directory that this machine's member uses, or has used.
+func (t *Task) EtcdDataDir(ctx context.Context) string {
+	return cmp.Or(t.etcdFlags(ctx)("data-dir"), t.Journal.EtcdDataDir, config.DefaultEtcdDir)
+}
+
+// etcdName is the unit or the component that runs this machine's member.
+func (t *Task) etcdName() string {
+	if t.EtcdService {
+		return etcdUnit
+	}
+	return roster.Etcd
+}
+
+// etcdFails reports whether this machine's member has exited with an error, and its last log lines.
+func (t *Task) etcdFails(ctx context.Context) (bool, []string) {
+	if t.EtcdService {
+		if status, _ := t.Host.Services().Status(ctx, etcdUnit); status.Failed {
+			return true, symptom.Journal(ctx, t.Host, etcdUnit)
+		}
+	} else if dead := t.crashed(ctx, roster.Etcd); dead != nil {
+		return true, symptom.LastWords(ctx, t.Runtime, *dead)
+	}
+	return false, nil
+}
+
+func (t *Task) examineEtcdData(ctx context.Context, causes findings) *finding {
+	if !t.Member || slices.ContainsFunc(causes, func(f *finding) bool { return f.Kind == nodeinfo.KindDisk }) {
+		return nil
+	}
+	dir, flags := t.EtcdDataDir(ctx), t.etcdFlags(ctx)
+	v := verdict{nodeinfo.Interrupted, "the replacement of the member has not ended"}
+	if !t.exists(ctx, interruptedReplacement(manifest(roster.Etcd)), interruptedReplacement(units.Dir+etcdUnit)) {
+		if flags("name") == "" { // without its manifest, it is not known where the data is
+			return nil
+		}
+		v = t.judgeEtcdData(ctx, dir, flags)
+	}
+	if v.condition == "" {
+		return nil
+	}
+	f := t.found(nodeinfo.KindEtcdData, "the data of its etcd member in "+dir, v.condition, v.why)
+	if _, lines := t.etcdFails(ctx); len(lines) > 0 {
+		f.Evidence = append(f.Evidence, quote(lines)...)
+	}
+	f.breaking(t.etcdName(), roster.APIServer, controllerManager, scheduler)
+	// A new member needs its certificates, and a kubelet that starts it.
+	if causes.explain(t.etcdName()) || causes.explain(AnyPod) {
+		return f.with(nodeinfo.Rebuild, nil)
+	}
+	return f.with(nodeinfo.Rebuild, t.replaceMember)
+}
+
+func (t *Task) judgeEtcdData(ctx context.Context, dir string, flags membership.Flags) verdict {
+	logDir, db := flags.LogDir(dir), path.Join(dir, "member/snap/db")
+	_, log, err := membership.ReadOwner(ctx, t.Host, logDir)
+	switch {
+	case errors.Is(err, etcd.ErrNoLog):
+		return corrupt(log + " is not a log of etcd")
+	case err != nil:
+		return verdict{}
+	case log == "":
+		return verdict{nodeinfo.Missing, logDir + " has no log"}
+	}
+	if v := t.judgeDatabase(ctx, db); v.condition != "" {
+		return v
+	}
+	if fails, _ := t.etcdFails(ctx); fails {
+		if err := t.VerifyDatabase(ctx, db); errors.Is(err, database.ErrDamaged) {
+			return corrupt(db + ": " + phases.Foreign(err.Error()))
+		}
+		if err := t.VerifyLog(logDir); err != nil && !errors.Is(err, fs.ErrPermission) {
+			return corrupt(logDir + ": " + phases.Foreign(err.Error()))
+		}
+	}
+	// Only a founder starts without the data of others.
+	if flags.Initial().State != etcd.StateExisting && t.Role == nodeinfo.ControlPlane && t.EmptyCluster(ctx) {
+		return verdict{nodeinfo.Empty, "etcd has started without its data, and has founded a new cluster"}
+	}
+	return verdict{}
+}
+
+func (t *Task) replaceMember(ctx context.Context) error {
+	_ = t.releaseKubelet(ctx) // without that, the new member only starts later
+	err := t.ReplaceMember(ctx)
+	if err != nil {
+		return phases.CodeFailed.Fault("the member was not replaced", err,
+			"if the other members can be brought back, do that, and repair again",
+			"otherwise: hactl cluster recover, or on this host: hactl recover --dry-run")
+	}
+	return nil
+}
+
+// judgeDatabase reads the headers of a bbolt file, which is safe while a program uses it
+// (go.etcd.io/bbolt v1.4, internal/common/meta.go).
+func (t *Task) judgeDatabase(ctx context.Context, file string) verdict {
+	const largestPage, pageHeader, checked, slack = 64 << 10, 16, 56, 16
+	head, err := t.Host.ReadHead(ctx, file, largestPage+pageHeader+checked+8)
+	if errors.Is(err, fs.ErrNotExist) {
+		return verdict{nodeinfo.Missing, file + " does not exist"}
+	}
+	info, unknown := t.Host.Stat(ctx, file) // after the header, because the file only grows
+	if err != nil || unknown != nil {
+		return verdict{}
+	}
+	if len(head) == 0 {
+		return verdict{nodeinfo.Empty, file + " has no bytes"}
+	}
+	for _, page := range []int{0, 4 << 10, 16 << 10, largestPage} { // either of the first two pages will do
+		if len(head) < page+pageHeader+checked+8 {
+			break
+		}
+		meta, sum := head[page+pageHeader:], fnv.New64a()
+		sum.Write(meta[:checked])
+		if binary.NativeEndian.Uint64(meta[checked:]) != sum.Sum64() {
+			continue
+		}
+		pageSize, pages := int64(binary.NativeEndian.Uint32(meta[8:])), int64(binary.NativeEndian.Uint64(meta[40:]))
+		if info.Size < (pages-slack)*pageSize || info.Size < 4*pageSize {
+			return cutOff(fmt.Sprintf("%s has %d of %d bytes", file, info.Size, pages*pageSize))
+		}
+		return verdict{}
+	}
+	return corrupt(file + " has no valid header")
+}
+
+const (
+	containerdConfig = "/etc/containerd/config.toml"
+	containerdState  = "/run/containerd"
+	// taskDir has a directory for each container that runs, and runcRoot runc's own state of it.
+	taskDir  = containerdState + "/io.containerd.runtime.v2.task/k8s.io"
+	runcRoot = containerdState + "/runc/k8s.io"
+)
+
+var rootSetting = regexp.MustCompile(`(?m)^root *= *["'](/[^"']+)["']`)
+
+func (t *Task) containerdRoot(ctx context.Context) string {
+	if match := rootSetting.FindStringSubmatch(t.text(ctx, containerdConfig)); match != nil {
+		return match[1]
+	}
+	return "/var/lib/containerd"
+}
+
+// rebuildingMark exists while the state of containerd is being moved aside.
+func (t *Task) rebuildingMark(ctx context.Context) string {
+	return path.Join(t.containerdRoot(ctx), ".hactl-rebuilding")
+}
+
+func (t *Task) examineRuntimeData(ctx context.Context) *finding {
+	if !t.RunsPods() || t.runtimeUnit() != ContainerdUnit {
+		return nil
+	}
+	root := t.containerdRoot(ctx)
+	v := t.judgeRuntimeData(ctx, root)
+	if v.condition == "" {
+		return nil
+	}
+	f := t.found(nodeinfo.KindRuntimeData, "the database of containerd in "+root, v.condition, v.why)
+	f.Evidence = append(f.Evidence, "rebuilding it restarts all pods of this host, and pulls their images again")
+	return f.breaking(t.dependents(ContainerdUnit)...).with(nodeinfo.Rebuild, t.rebuildRuntime)
+}
+
+func (t *Task) judgeRuntimeData(ctx context.Context, root string) verdict {
+	if t.exists(ctx, t.rebuildingMark(ctx)) {
+		return verdict{nodeinfo.Interrupted, "an earlier repair has begun to move it aside"}
+	}
+	status, err := t.Host.Services().Status(ctx, ContainerdUnit)
+	if err != nil {
+		return verdict{}
+	}
+	fails := status.Failed || t.runtimeProblem(ctx, ContainerdUnit, status.Active, status.Started) != nil
+	for _, name := range []string{"io.containerd.metadata.v1.bolt/meta.db", "io.containerd.snapshotter.v1.overlayfs/metadata.db"} {
+		file := path.Join(root, name)
+		v := t.judgeDatabase(ctx, file)
+		lost := v.condition == nodeinfo.Missing || v.condition == nodeinfo.Empty
+		if lost && len(t.names(ctx, path.Join(root, "io.containerd.snapshotter.v1.overlayfs/snapshots"))) == 0 {
+			continue // it has had nothing to record, or uses another snapshotter
+		}
+		if v.condition != "" {
+			return v
+		}
+		if !fails {
+			continue
+		}
+		if err := t.VerifyDatabase(ctx, file); errors.Is(err, database.ErrDamaged) {
+			return corrupt(file + " has broken pages")
+		}
+	}
+	if status.Active && t.hasForgottenContainers(ctx) {
+		return verdict{nodeinfo.Empty, "containerd knows none of the containers that ran before it started"}
+	}
+	return verdict{}
+}
+
+// hasForgottenContainers reports whether containerd has started with a new database beside running containers.
+func (t *Task) hasForgottenContainers(ctx context.Context) bool {
+	status, _ := t.Host.Services().Status(ctx, ContainerdUnit)
+	var earlier []string
+	for _, id := range t.names(ctx, taskDir) {
+		pid := path.Join(taskDir, id, "init.pid")
+		info, err := t.Host.Stat(ctx, pid)
+		if err == nil && info.Changed.Before(status.Started) && t.exists(ctx, path.Join("/proc", t.text(ctx, pid), "stat")) {
+			earlier = append(earlier, id)
+		}
+	}
+	if len(earlier) < 2 { // a pod has at least two
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, wait.Prompt)
+	defer cancel()
+	pods, err := t.Runtime.Sandboxes(ctx)
+	return err == nil && !slices.ContainsFunc(pods, func(p cri.Sandbox) bool { return p.CreatedAt.Before(status.Started) })
+}
+
+// rebuildRuntime ends all containers, which containerd can no longer do, and gives it empty
+// directories. The next examinations start the services.
+func (t *Task) rebuildRuntime(ctx context.Context) error {
+	mark := t.rebuildingMark(ctx)
+	if !t.exists(ctx, mark) {
+		if err := t.MayStop(ctx); err != nil {
+			return err
+		}
+	}
+	services := t.Host.Services()
+	err := errors.Join(t.Host.WriteFile(ctx, mark, []byte("\n"), 0o600), services.Stop(ctx, config.KubeletUnit), services.Stop(ctx, ContainerdUnit))
+	if err != nil {
+		return err
+	}
+	if err := t.endContainers(ctx); err != nil {
+		return err
+	}
+	// Both may be mount points, so their entries move.
+	for _, dir := range []string{containerdState, t.containerdRoot(ctx)} {
+		kept := path.Join(dir, t.suffix())
+		if err := t.Host.Mkdir(ctx, kept, 0o700); err != nil {
+			return err
+		}
+		for _, name := range t.names(ctx, dir) {
+			if !strings.HasPrefix(name, "io.containerd.") && name != "runc" {
+				continue
+			}
+			if err := t.Host.Rename(ctx, path.Join(dir, name), path.Join(kept, name)); err != nil {
+				return err
+			}
+		}
+	}
+	t.noteKept(path.Join(t.containerdRoot(ctx), t.suffix()))
+	if err := t.releaseLeases(ctx, t.leases(ctx)); err != nil {
+		return err
+	}
+	return t.Host.Remove(ctx, mark)
+}
+
+// endContainers kills the containers and their shims, and releases their mounts and networks.
+func (t *Task) endContainers(ctx context.Context) error {
+	for _, id := range t.names(ctx, runcRoot) {
+		if _, err := t.Host.Exec(ctx, "runc", "--root", runcRoot, "delete", "--force", id); err != nil && t.exists(ctx, path.Join(runcRoot, id)) {
+			return fmt.Errorf("end the container %s: %w", id, err)
+		}
+	}
+	_, _ = t.Host.Exec(ctx, "systemctl", "kill", "--signal=KILL", ContainerdUnit) // fails if no shim is left
+	for _, dir := range []string{containerdState, t.containerdRoot(ctx), "/run/netns"} {
+		points, err := t.Host.MountPoints(ctx, dir)
+		if err != nil {
+			return err
+		}
+		for _, point := range slices.Backward(points) {
+			if point == dir || dir == "/run/netns" && !strings.HasPrefix(path.Base(point), "cni-") {
+				continue
+			}
+			if err := t.Host.Unmount(ctx, point, host.UnmountDetach); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
