@@ -70,9 +70,9 @@ anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}, {path: 
 `
 )
 
-// TestShare manages a cluster that it shares with an operator, with helm and with kubectl. Each
+// TestOtherHands manages a cluster that it shares with an operator, with helm and with kubectl. Each
 // subtest after Create can run without the others.
-func TestShare(t *testing.T) {
+func TestOtherHands(t *testing.T) {
 	f := startShared(t)
 	t.Run("ForeignNetwork", f.refusesForeignNetwork)
 	t.Run("Ports", f.triesFurtherPorts)

@@ -70,6 +70,8 @@ type Difference struct {
 	Unmarked bool
 	// Overrides are what applying Edited takes from others. Compare does not set them.
 	Overrides []Override
+	// Unknown says why the cluster's objects could not be read. The other fields then mean nothing.
+	Unknown error
 }
 
 // Compare ignores what others have changed in an object that has not been edited.

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"sync"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -21,6 +22,8 @@ const (
 	mostQueries = 2
 	// helmManager is the field manager of helm 3 and 4.
 	helmManager = "helm"
+	// compareLimit is how long one question about an addon may take: a dead webhook delays each object.
+	compareLimit = time.Minute
 )
 
 // live runs kubectl, and returns the metadata of the objects that it prints. kubectl also fails for a
@@ -30,6 +33,8 @@ func (o *observer) live(ctx context.Context, via *fleet.Host, objects []manifest
 	if objects != nil {
 		call.Argv, call.Stdin = append(call.Argv, "--filename", "-"), bytes.NewReader(manifest.Encode(objects))
 	}
+	ctx, cancel := context.WithTimeoutCause(ctx, compareLimit, fmt.Errorf("kubectl has not ended within %s", compareLimit))
+	defer cancel()
 	out, err := via.Query(ctx, call)
 	if err != nil && fleet.Exit(err).Status == 0 {
 		return nil, err
@@ -45,12 +50,13 @@ func (o *observer) existing(ctx context.Context, via *fleet.Host, objects []mani
 }
 
 // overrides asks the API server, in a dry run, whose fields a manager would take by applying objects.
-func (o *observer) overrides(ctx context.Context, via *fleet.Host, objects []manifest.Object, before []manifest.Live, manager string) ([]manifest.Override, error) {
+// It returns none if the dry run fails; the real one then reports why.
+func (o *observer) overrides(ctx context.Context, via *fleet.Host, objects []manifest.Object, before []manifest.Live, manager string) []manifest.Override {
 	if len(objects) == 0 {
-		return nil, nil
+		return nil
 	}
-	after, err := o.live(ctx, via, objects, "apply", "--dry-run=server", "--server-side", "--force-conflicts", "--field-manager", manager)
-	return manifest.Overrides(before, after, manager), err
+	after, _ := o.live(ctx, via, objects, "apply", "--dry-run=server", "--server-side", "--force-conflicts", "--field-manager", manager)
+	return manifest.Overrides(before, after, manager)
 }
 
 func (o *observer) manifests(ctx context.Context, via *fleet.Host) error {
@@ -62,11 +68,9 @@ func (o *observer) manifests(ctx context.Context, via *fleet.Host) error {
 		group.Go(func() error {
 			live, err := o.existing(ctx, via, m.Objects)
 			d := manifest.Compare(m.Objects, live)
+			d.Unknown = err
 			if err == nil && !m.HandOver {
-				d.Overrides, err = o.overrides(ctx, via, d.Edited, live, plan.FieldManager)
-			}
-			if err != nil {
-				return fmt.Errorf("compare the manifest %s: %w", m.From, err)
+				d.Overrides = o.overrides(ctx, via, d.Edited, live, plan.FieldManager)
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -100,7 +104,7 @@ func (o *observer) installed(ctx context.Context, via *fleet.Host) error {
 func (o *observer) revision(ctx context.Context, via *fleet.Host, wanted *spec.Chart, number int) (in plan.Installed, _ error) {
 	out, err := o.kubectl(ctx, via, "get", "secret", chart.SecretName(wanted.Name, number), "--namespace", wanted.Namespace,
 		"--ignore-not-found", "--output", "jsonpath={.data.release}")
-	if err != nil {
+	if err != nil && fleet.Exit(err).Status == 0 {
 		return in, err
 	}
 	stored, _ := base64.StdEncoding.DecodeString(string(out)) // then DecodeRevision fails too
@@ -111,11 +115,10 @@ func (o *observer) revision(ctx context.Context, via *fleet.Host, wanted *spec.C
 	in.Chart, in.Version, in.HasDaemonSet = revision.Chart, revision.Version, chart.HasDaemonSet(revision.Manifest)
 	in.Dropped, in.Changed = chart.CompareValues(revision.Values, wanted.Values)
 	objects, _ := manifest.Parse(revision.Manifest, wanted.Namespace) // without them, the plan names no override
-	live, err := o.existing(ctx, via, objects)
-	if err == nil {
-		in.Overrides, err = o.overrides(ctx, via, objects, live, helmManager)
+	if live, err := o.existing(ctx, via, objects); err == nil {
+		in.Overrides = o.overrides(ctx, via, objects, live, helmManager)
 	}
-	return in, err
+	return in, nil
 }
 
 // managed reads who has set the fields that the file competes for. It needs the Nodes.

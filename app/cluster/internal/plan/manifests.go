@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/manifest"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
 )
 
 const (
@@ -56,6 +57,11 @@ func (p *addonPlanner) manifests(name string, list []*spec.Manifest, after *spec
 func (p *addonPlanner) manifest(m *spec.Manifest, stage Stage, patience time.Duration) {
 	if m.Problem != nil {
 		p.postpone(stage.Addon, string(stage.Addon)+" cannot be applied", m.Problem.What, m.Problem.Fix)
+		return
+	}
+	if err := p.now().Manifests[m.ID()].Unknown; err != nil {
+		p.postpone(stage.Addon, string(stage.Addon)+" cannot be compared with the cluster", phases.Foreign(err.Error()),
+			"see whether an extension of the API is down: kubectl get apiservices")
 		return
 	}
 	marker := UnawaitedFileOf(m)

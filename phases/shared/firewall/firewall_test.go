@@ -1,0 +1,32 @@
+package firewall
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/hactl/hactl/phases/port/host/hosttest"
+)
+
+func TestParsePort(t *testing.T) {
+	for text, valid := range map[string]bool{
+		"4789/udp": true, "65535/tcp": true,
+		"": false, "4789": false, "0/tcp": false, "080/tcp": false, "65536/tcp": false, "53/UDP": false, "1-2/tcp": false, "1/tcp; reboot": false,
+	} {
+		if _, err := ParsePort(text); (err == nil) != valid {
+			t.Errorf("%q: %v", text, err)
+		}
+	}
+}
+
+func TestAdviceNamesWhatIsStillClosed(t *testing.T) {
+	for rules, want := range map[string]string{"": "openFirewall: true", "ufw allow 10250/tcp comment 'hactl'\n": "list them in ports"} {
+		h := hosttest.NewMemory()
+		if err := h.WriteFile(t.Context(), "/etc/ufw/ufw.conf", []byte("ENABLED=yes\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		h.Handle(ufwProgram, func([]string) ([]byte, error) { return []byte(rules), nil })
+		if list := Filters(t.Context(), h); len(list) != 1 || !strings.Contains(list[0].Fix, want) {
+			t.Errorf("with %q: %q", rules, list)
+		}
+	}
+}
