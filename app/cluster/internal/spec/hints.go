@@ -20,6 +20,7 @@ var hints = map[string]string{
 	"hosts.ssh":         sshSpelling,
 	"hosts.port":        sshSpelling,
 	"hosts.user":        sshSpelling,
+	"ports":             "add the protocol, as in 4789/udp",
 	"ssh.keyPath":       "load the key with ssh-add, or name it as IdentityFile in ssh.configFile",
 	"ssh.port":          "set Port in ssh.configFile, or give each host ssh: ssh://HOST:PORT",
 	"kubernetesVersion": "write an exact version such as v1.37.1",
