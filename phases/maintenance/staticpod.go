@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,7 +16,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"sigs.k8s.io/yaml"
+	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
@@ -86,9 +87,14 @@ func (r *reload) stageManifest(ctx context.Context, t *Task, file string) (*mani
 	return m, t.pullImages(ctx, m)
 }
 
+// decodePod reads a manifest as the kubelet does, which takes one that begins with a brace for JSON.
 func decodePod(data []byte) (*corev1.Pod, error) {
 	pod := &corev1.Pod{}
-	if err := yaml.Unmarshal(data, pod); err != nil {
+	data, err := utilyaml.ToJSON(data)
+	if err == nil {
+		err = json.Unmarshal(data, pod)
+	}
+	if err != nil {
 		return nil, errors.New(phases.Foreign(err.Error()))
 	}
 	if pod.Kind != "Pod" || pod.Name == "" || len(pod.Spec.Containers) == 0 {
