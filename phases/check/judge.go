@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -31,6 +30,8 @@ type Result struct {
 type Problem struct {
 	Kind  Kind  `json:"kind"`
 	State State `json:"state"`
+	// Code is that of its first path.
+	Code Code `json:"code,omitempty"`
 	// Nodes are at the ends of the paths. The one that is most likely at fault comes first.
 	Nodes []string `json:"nodes,omitempty"`
 	phases.Finding
@@ -171,10 +172,10 @@ const NotProbed = "hactl could not send traffic there: "
 func prevented(paths []Path) Problem {
 	kind := paths[0].Kind
 	fix := "allow the test pods, or name another place or image for them: hactl check --namespace NAME --image IMAGE"
-	if strings.HasPrefix(paths[0].Detail, NotProbed) {
+	if paths[0].Code == CodeNotProbed {
 		fix = "on that node, as root: hactl check"
 	}
-	return Problem{Kind: kind, State: Prevented, Nodes: endsOf(paths), Finding: phases.Finding{
+	return Problem{Kind: kind, State: Prevented, Code: paths[0].Code, Nodes: endsOf(paths), Finding: phases.Finding{
 		What: "could not check that " + kind.words().title + forNodes(paths), Why: paths[0].Detail,
 		Fix: []string{fix},
 	}}
@@ -240,7 +241,7 @@ const mostShown = 5
 // problem takes the causes of the other nodes only if they are better than those of the suspects.
 func (r *Result) problem(paths []Path, suspects, others []string) Problem {
 	kind := paths[0].Kind
-	p := Problem{Kind: kind, State: Broken, Nodes: slices.Concat(suspects, others)}
+	p := Problem{Kind: kind, State: Broken, Code: paths[0].Code, Nodes: slices.Concat(suspects, others)}
 	p.What, p.Why = describe(paths...), paths[0].Detail
 	causes := r.causesOf(kind, append(slices.Clip(suspects), "")...)
 	definite := func(c Cause) bool { return !c.Vague }

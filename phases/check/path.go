@@ -51,6 +51,24 @@ type Path struct {
 	State State  `json:"state"`
 	// Detail says why it does not work, or was not tried.
 	Detail string `json:"detail,omitempty"`
+	// Code is set for those details that programs tell apart.
+	Code Code `json:"code,omitempty"`
+}
+
+// Code names a reason why a path does not work, whatever its wording.
+type Code string
+
+// The codes.
+const (
+	// CodeNotProbed means that hactl has failed on the node, so nothing is known of the path.
+	CodeNotProbed Code = "not-probed"
+	// CodeAllTainted means that no node takes an ordinary pod.
+	CodeAllTainted Code = "all-tainted"
+)
+
+// Unprobed returns a path that a failure of hactl has kept a node from trying.
+func Unprobed(kind Kind, from, why string) Path {
+	return Path{Kind: kind, From: from, State: Prevented, Detail: NotProbed + why, Code: CodeNotProbed}
 }
 
 func (p Path) with(state State, detail string) Path {

@@ -36,6 +36,7 @@ func takesOrdinaryPods(n corev1.Node) bool {
 func (s *starter) schedule(ctx context.Context) Path {
 	path := Path{Kind: Scheduling}
 	if !slices.ContainsFunc(s.cluster.nodes, takesOrdinaryPods) {
+		path.Code = CodeAllTainted
 		return path.with(Broken, AllTainted)
 	}
 	job := s.job(s.ordinaryJob(), 1, ordinarySpec(s.pauseImage(ctx, nil)))

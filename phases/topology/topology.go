@@ -95,7 +95,7 @@ func (t *Task) checkMembers(ctx context.Context) (err error) {
 }
 
 // checkTenants counts the keys that are neither the cluster's nor those of hactl. Counts are not
-// taken at one revision, so it takes the lowest of several.
+// taken at one revision, so it counts again until two counts agree and leave no key over.
 func (t *Task) checkTenants(ctx context.Context) error {
 	const attempts = 10
 	prefix := path.Join("/", t.Prefix) + "/"
