@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -80,11 +79,6 @@ func (f *fleetLab) applyAsPlanned(t *testing.T, hosts ...string) {
 	f.change(t, "apply")
 	for _, name := range hosts {
 		received := recordedChanges(t, f.Node(name))
-		// A host may pull the images for its join while it waits for the first control plane.
-		const pull, join = "hactl config images pull --config -", "hactl join "
-		if i := slices.Index(received, pull); i >= 0 && i+1 < len(received) && strings.HasPrefix(received[i+1], join) {
-			received = slices.Delete(received, i, i+1)
-		}
 		if diff := cmp.Diff(planned[name], received); diff != "" {
 			t.Errorf("the commands on %s (-planned +received):\n%s", name, diff)
 		}

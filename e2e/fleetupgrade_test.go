@@ -142,7 +142,7 @@ func (f *fleetLab) addBudget(t *testing.T) {
 // finishDespiteBudget completes the upgrade, in which the worker's drain fails at first.
 func (f *fleetLab) finishDespiteBudget(t *testing.T, planes ...string) {
 	cp := f.Node("cp-1")
-	f.cluster(t, "apply --yes --drain-timeout 5s", 4, "worker-1: upgrade node", "keep-db")
+	f.cluster(t, "apply --yes --drain-timeout 5s", 4, "node drain worker-1", "keep-db")
 	kubectl(t, cp, "delete", "poddisruptionbudget", "keep-db")
 	f.change(t, "apply")
 	for _, name := range append(planes, "worker-1") {

@@ -24,13 +24,20 @@ func TestExamplesRunAsPlanned(t *testing.T) {
 			for name, m := range s.Machines {
 				equal(s, "files that plan left on "+name, "", keys(m.Disk))
 			}
+			var harmless []string
+			s.Before = func(m *clustertest.Machine, line string) error {
+				if strings.HasPrefix(line, "hactl config images") || strings.HasPrefix(line, "hactl node prepare") && strings.HasSuffix(line, "--dry-run") {
+					harmless = append(harmless, m.Hostname+": "+line)
+				}
+				return nil
+			}
 			s.apply().exits(0, "Done.")
 			for i, change := range s.Changes {
 				if before, _, found := strings.Cut(change, "token delete "); found {
 					s.Changes[i] = before + "token delete"
 				}
 			}
-			equal(s, "commands", plannedCommands(plan), slices.Sorted(slices.Values(s.Changes)))
+			equal(s, "commands", plannedCommands(plan), slices.Sorted(slices.Values(append(harmless, s.Changes...))))
 			equal(s, "tokens", "", keys(s.Tokens))
 
 			head, list, _ := strings.Cut(s.file, "\nhosts:\n")

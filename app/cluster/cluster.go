@@ -46,6 +46,9 @@ type Input struct {
 	// Confirm; if that is nil too, such a plan is refused.
 	AllowDowngrade   bool
 	ConfirmDowngrade func(context.Context, *Result) error
+	// AllowDataLoss and ConfirmDataLoss are the same for the DataLoss of a plan.
+	AllowDataLoss   bool
+	ConfirmDataLoss func(context.Context, *Result) error
 	// AllowTakeover accepts the Takeovers of a plan. Without it, ConfirmTakeover is asked after Confirm;
 	// if that is nil too, Apply skips them.
 	AllowTakeover   bool
@@ -85,6 +88,9 @@ func (in Input) connect(ctx context.Context) (*fleet.Fleet, error) {
 }
 
 func (in Input) limited() ([]spec.Host, error) {
+	if in.PoweredOff && len(in.Lost) == 0 {
+		return nil, phases.CodeUsage.Fault("--powered-off is about the hosts of --lost", nil, "name them: --lost NAME")
+	}
 	for _, name := range slices.Concat(in.Limit, in.Lost) {
 		if !slices.ContainsFunc(in.Spec.Hosts, func(h spec.Host) bool { return h.Name == name }) {
 			return nil, phases.CodeUsage.Fault(fmt.Sprintf("the file has no host %q", name), nil,
@@ -140,6 +146,7 @@ func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, 
 		return nil, err
 	}
 	r.Done = true
+	r.addFindingsOfCheck()
 	if op.verify != nil {
 		err = op.verify(ctx, f, r)
 	}
@@ -183,14 +190,22 @@ func (in Input) newLock(f *fleet.Fleet, op operation) *fleet.Lock {
 	return f.NewLock(operator(), needed, fix)
 }
 
-// confirm asks for the plan, and separately for its takeovers and its downgrades.
+// confirm asks for the plan, and separately for its loss of data, its takeovers and its downgrades.
 func (in Input) confirm(ctx context.Context, r *Result) error {
 	downgrades := len(r.Downgrades) > 0 && !in.AllowDowngrade
 	if downgrades && in.ConfirmDowngrade == nil {
 		return phases.CodeUnsafe.Fault("the plan is a downgrade", errors.New(strings.Join(r.Downgrades, "\n")),
 			"check that the file and this hactl are up to date", "if this is intentional: --allow-downgrade")
 	}
+	losesData := len(r.DataLoss) > 0 && !in.AllowDataLoss
+	if losesData && in.ConfirmDataLoss == nil {
+		return phases.CodeUnsafe.Fault("the plan removes the only copy of a volume", errors.New(strings.Join(r.DataLoss, "\n")),
+			"first move the data to another host, and delete its PersistentVolume", "or, if this is intentional: --allow-data-loss")
+	}
 	err := in.Confirm(ctx, r)
+	if err == nil && losesData {
+		err = in.ConfirmDataLoss(ctx, r)
+	}
 	if err == nil && len(r.Takeovers) > 0 && !in.AllowTakeover {
 		err = in.ConfirmTakeover(ctx, r)
 	}
@@ -205,7 +220,7 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 	if err != nil {
 		return nil, err
 	}
-	p, err := in.planWithCharts(ctx, state, op)
+	p, err := in.planWithCharts(ctx, state, op.withDrains(ctx, f))
 	if err == nil && in.bundle != nil {
 		err = in.bundle.Supply(p, in.Spec, state)
 	}
@@ -213,6 +228,23 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 		return nil, err
 	}
 	return &Result{Plan: *p}, nil
+}
+
+// withDrains returns an operation whose plans are judged by what their drains would do. Only a plan
+// that drains or removes a node asks for that.
+func (op operation) withDrains(ctx context.Context, f *fleet.Fleet) operation {
+	describe := op.plan
+	op.plan = func(state *plan.State) (*plan.Plan, error) {
+		p, err := describe(state)
+		if err != nil || len(p.Questions.Nodes) == 0 || state.Cluster.Drains != nil {
+			return p, err
+		}
+		if err := observe.Drains(ctx, f, state, p.Questions); err != nil {
+			return nil, err
+		}
+		return describe(state)
+	}
+	return op
 }
 
 // operator names this run for other operators.

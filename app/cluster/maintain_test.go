@@ -41,7 +41,8 @@ func TestHostThatStaysOffEndsTheReboot(t *testing.T) {
 		s.Machines["cp-2"].StaysOff = true
 		o := cluster.RebootOptions{BootedBefore: time.Now(), IfNeeded: true}
 		s.reboot(o).exits(4, "cp-2: node reboot: it has not come back")
-		equal(s, "commands", 1, len(s.Changes))
+		s.ran("cp-2: node drain cp-2", "cp-2: node reboot")
+		equal(s, "commands", 2, len(s.Changes))
 		s.reboot(o).exits(1, "the reboot has to wait").unchanged()
 	})
 }

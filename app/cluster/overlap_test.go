@@ -18,7 +18,7 @@ func (s *site) busyUntil(host string, d time.Duration, then error) map[string]ti
 	s.Before = func(m *clustertest.Machine, line string) error {
 		name, _, _ := strings.Cut(strings.TrimPrefix(line, "hactl "), " --")
 		first[m.Hostname+": "+name] = time.Since(began)
-		if m.Hostname != host || name != "node prepare" {
+		if m.Hostname != host || name != "node prepare" || strings.HasSuffix(line, "--dry-run") {
 			return nil
 		}
 		if m.Busy = "download"; time.Since(began) < d {

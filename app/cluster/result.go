@@ -40,6 +40,16 @@ func (r *Result) Code() phases.Code {
 	return 0
 }
 
+// addFindingsOfCheck adds what the check at the end of a run has left to the user.
+func (r *Result) addFindingsOfCheck() {
+	r.Skipped = append(r.Skipped, r.Broken...)
+	for _, caveat := range r.Caveats {
+		if !slices.Contains(r.Notes, caveat) {
+			r.Notes = append(r.Notes, caveat)
+		}
+	}
+}
+
 // Text writes the steps of a plan that has not run, and what is left to the user.
 func (r *Result) Text(w io.Writer) error {
 	p := report.To(w)
@@ -48,6 +58,9 @@ func (r *Result) Text(w io.Writer) error {
 	}
 	if !r.Done {
 		for i, s := range r.Stages {
+			if b := r.Baseline; b != nil && i == r.Preliminary {
+				p.Line("   %s: %s, before the changes", b.Host, b.Title())
+			}
 			printStage(p, i+1, s)
 		}
 		if len(r.Stages) > 0 && r.Target != nil {
@@ -58,6 +71,9 @@ func (r *Result) Text(w io.Writer) error {
 		}
 		for _, t := range r.Takeovers {
 			p.Line("warning: takeover of %s", t)
+		}
+		for _, line := range slices.Concat(r.Consequences, r.DataLoss) {
+			p.Line("warning: %s", line)
 		}
 		for _, d := range r.Downgrades {
 			p.Line("warning: downgrade: %s", d)
@@ -107,6 +123,9 @@ func printTarget(p *report.Printer, id *plan.Identity) {
 	}
 }
 
+// anyHost stands for the name of a task's host in steps that several hosts share.
+const anyHost = "HOST"
+
 // printStage merges neighbors that have the same reason and steps. It names every host.
 func printStage(p *report.Printer, number int, s plan.Stage) {
 	pace := ""
@@ -117,31 +136,51 @@ func printStage(p *report.Printer, number int, s plan.Stage) {
 	var hosts []string
 	for i, t := range s.Tasks {
 		hosts = append(hosts, t.Host)
-		if lines := describeTask(t); i+1 == len(s.Tasks) || !slices.Equal(describeTask(s.Tasks[i+1]), lines) {
-			p.Line("   %s: %s", strings.Join(hosts, ", "), lines[0])
-			for _, step := range lines[1:] {
-				p.Line("     %s", step)
-			}
-			hosts = nil
+		lines := describeTask(t, anyHost)
+		if i+1 < len(s.Tasks) && slices.Equal(describeTask(s.Tasks[i+1], anyHost), lines) {
+			continue
 		}
+		if len(hosts) == 1 {
+			lines = describeTask(t, t.Host)
+		}
+		p.Line("   %s: %s", strings.Join(hosts, ", "), lines[0])
+		for _, step := range lines[1:] {
+			p.Line("     %s", step)
+		}
+		hosts = nil
 	}
 }
 
-// describeTask returns the reason, and a line for each step.
-func describeTask(t plan.Task) []string {
+// describeTask returns the reason, and a line for each step. A drain calls the task's host by that name.
+func describeTask(t plan.Task, name string) []string {
 	lines := []string{t.Reason}
 	for _, s := range t.Steps {
-		line := cmp.Or(remote.Quote(s.Command...), s.Title())
-		switch {
-		case s.Action == plan.Revoke:
-			line += " ID"
-		case s.Action == plan.Run && s.Source != "":
-			line += " <" + remote.Quote(s.Source)
-		}
-		if s.Host != t.Host {
-			line = "on " + s.Host + ": " + line
-		}
-		lines = append(lines, line)
+		lines = append(lines, describeStep(t, s, name))
+	}
+	for _, s := range slices.Concat(t.AfterFailure, t.Undo) {
+		lines = append(lines, "after a failure: "+describeStep(t, s, name))
 	}
 	return lines
+}
+
+func describeStep(t plan.Task, s plan.Step, name string) string {
+	words := slices.Clone(s.Command)
+	if i := slices.Index(words, t.Host); i >= 0 && (s.Action == plan.Forecast || s.Action == plan.Drain) {
+		words[i] = name
+	}
+	line := cmp.Or(remote.Quote(words...), s.Title())
+	switch {
+	case s.Action == plan.Revoke:
+		line += " ID"
+	case s.Action == plan.Export:
+		line = remote.Quote("rm", "-rf", s.Path) + "; " + line
+	case s.Action == plan.Pull:
+		line += " &"
+	case s.Action == plan.Run && s.Source != "":
+		line += " <" + remote.Quote(s.Source)
+	}
+	if s.Host != t.Host {
+		line = "on " + s.Host + ": " + line
+	}
+	return line
 }

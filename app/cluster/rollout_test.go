@@ -151,8 +151,8 @@ func TestPackagedKubelets(t *testing.T) {
 		kubelet.Installed = "v1.36.5"
 		s.apply().exits(1, "stops before the kubelets of v1.37.1").neverRan("adopt")
 		s.in.AdoptKubelets, s.in.DrainLimit = true, time.Hour
-		s.apply().exits(0).ran("worker-1: node adopt-kubelet",
-			"worker-1: upgrade node --kubelet --replace-kubelet --drain --drain-timeout 1h")
+		s.apply().exits(0).ran("cp-1: node drain worker-1 --drain-timeout 1h", "worker-1: node adopt-kubelet",
+			"worker-1: upgrade node --kubelet --replace-kubelet")
 		s.allRun("v1.37.1")
 	})
 }

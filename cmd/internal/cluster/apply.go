@@ -56,8 +56,11 @@ func newApply(h *cli.Program) *cobra.Command {
 			The command shows its plan and asks. It keeps no state: after a failure or an
 			interruption, run it again, from any machine. A silent host is skipped, with exit
 			code 1; only --lost removes it from the cluster. A plan that would cut nodes off,
-			cost etcd its quorum or change a host of another cluster is refused, with exit
-			code 5. A downgrade has a question of its own; with --yes, add --allow-downgrade.
+			cost etcd its quorum, take an application down or change a host of another
+			cluster is refused, with exit code 5.
+
+			A downgrade has a question of its own; with --yes, add --allow-downgrade. So has
+			the removal of a host with the only copy of a volume: add --allow-data-loss.
 			So has the takeover of someone else's release or objects: add --take-over. A chart
 			or manifest that fails stops only what needs it, and the exit code is 1.
 		`),
@@ -88,6 +91,10 @@ func (f *flags) registerDecisions(c *cobra.Command) {
 		"limit":                      &f.Limit,
 		"lost":                       &f.Lost,
 		"allow-outage":               &f.AllowOutage,
+		"allow-disruption":           &f.AllowDisruption,
+		"evict-unmanaged":            &f.EvictUnmanaged,
+		"allow-data-loss":            &f.AllowDataLoss,
+		"powered-off of cluster":     &f.PoweredOff,
 		"allow-downgrade":            &f.AllowDowngrade,
 		"take-over":                  &f.AllowTakeover,
 		"emulate of cluster":         &f.Emulate,

@@ -78,6 +78,7 @@ func (f *flags) runs(h *cli.Program, use useCase) func(*cobra.Command, []string)
 		answers.In = oneByOne(h.Streams.In)
 		if !f.yes && cli.OutputFormat(c) != render.JSON {
 			f.ConfirmDowngrade = func(ctx context.Context, _ *cluster.Result) error { return confirmDowngrade(ctx, answers, r) }
+			f.ConfirmDataLoss = func(ctx context.Context, _ *cluster.Result) error { return confirmDataLoss(ctx, answers, r) }
 			f.ConfirmTakeover = func(ctx context.Context, _ *cluster.Result) error { return confirmTakeover(ctx, answers, r) }
 		}
 		f.Confirm = func(ctx context.Context, plan *cluster.Result) error {

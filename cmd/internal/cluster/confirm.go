@@ -49,6 +49,12 @@ func confirmDowngrade(ctx context.Context, s cli.Streams, r render.Renderer) err
 	return confirmAgain(ctx, s, unanswered)
 }
 
+func confirmDataLoss(ctx context.Context, s cli.Streams, r render.Renderer) error {
+	r.Ask("This removes the only copy of a volume. Can the cluster do without its data? [y/N] ")
+	unanswered := phases.CodeUnsafe.Fault("the loss of a volume needs a confirmation of its own", nil, "if this is intentional: --allow-data-loss")
+	return confirmAgain(ctx, s, unanswered)
+}
+
 func confirmTakeover(ctx context.Context, s cli.Streams, r render.Renderer) error {
 	r.Ask("This is a takeover. Shall the file replace what another tool has installed? [y/N] ")
 	unanswered := phases.CodeUnsafe.Fault("the takeover needs a confirmation of its own", nil,

@@ -54,5 +54,6 @@ func newEncryptionChange(h *cli.Program, action cluster.EncryptionAction, short 
 	}
 	return f.register(c, cli.Vars{
 		"yes of cluster": &f.yes, "allow-outage": &f.AllowOutage, "allow-downgrade": &f.AllowDowngrade, "rollback of encryption": &change.Rollback,
+		"skip-check of cluster": &f.SkipCheck,
 	})
 }

@@ -31,7 +31,7 @@ func newRenew(h *cli.Program) *cobra.Command {
 			return cluster.Renew(ctx, in, args[0])
 		}),
 	}
-	return f.register(c, cli.Vars{"yes of cluster": &f.yes, "allow-outage": &f.AllowOutage})
+	return f.register(c, cli.Vars{"yes of cluster": &f.yes, "allow-outage": &f.AllowOutage, "skip-check of cluster": &f.SkipCheck})
 }
 
 func newReboot(h *cli.Program) *cobra.Command {
@@ -44,8 +44,11 @@ func newReboot(h *cli.Program) *cobra.Command {
 		Long: cli.Text(`
 			Drain, reboot and resume the hosts: etcd hosts, load balancers and control planes
 			one at a time, then one worker, then up to maxUnavailable workers. A host that
-			does not come back ends the run. To continue a run, add the --booted-before
-			that it has printed.
+			does not come back ends the run, and so does a workload. To continue a run, add
+			the --booted-before that it has printed.
+
+			The plan names each application that will be down, such as one with a single
+			replica. If pods could not come back, it is refused, with exit code 5.
 		`),
 		Example: cli.Examples(`
 			hactl cluster reboot --config cluster.yaml --if-needed
@@ -64,7 +67,8 @@ func newReboot(h *cli.Program) *cobra.Command {
 	return f.register(c, cli.Vars{
 		"yes of cluster": &f.yes, "limit": &f.Limit, "allow-outage": &f.AllowOutage,
 		"if-needed": &o.IfNeeded, "run of cluster reboot": &o.Run, "booted-before": &before,
-		"drain-timeout of cluster": &f.DrainLimit,
+		"drain-timeout of cluster": &f.DrainLimit, "skip-check of cluster": &f.SkipCheck,
+		"allow-disruption": &f.AllowDisruption, "evict-unmanaged": &f.EvictUnmanaged,
 	})
 }
 

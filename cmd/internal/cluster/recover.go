@@ -37,7 +37,7 @@ func newRecover(h *cli.Program) *cobra.Command {
 	}
 	return f.register(c, cli.Vars{
 		"yes of cluster": &f.yes, "bundle": &f.bundle, "allow-downgrade": &f.AllowDowngrade,
-		"lost": &f.Lost, "snapshot of cluster": &snapshot.file,
+		"skip-check of cluster": &f.SkipCheck, "lost": &f.Lost, "snapshot of cluster": &snapshot.file,
 		"passphrase-file": &snapshot.passphraseFile, "identity": &snapshot.identity, "ca-cert-hash": &snapshot.pins,
 	})
 }

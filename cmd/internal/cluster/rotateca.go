@@ -50,6 +50,7 @@ func newRotateCA(h *cli.Program) *cobra.Command {
 	return f.register(c, cli.Vars{
 		"yes of cluster": &f.yes, "allow-outage": &f.AllowOutage, "from of rotate-ca": &o.From, "force of rotate-ca": &o.Force,
 		"finish of rotate-ca": &o.Finish, "rollback of rotate-ca": &o.Rollback, "status of rotate-ca": &o.Status,
-		"allow-downgrade": &f.AllowDowngrade,
+		"skip-check of cluster": &f.SkipCheck,
+		"allow-downgrade":       &f.AllowDowngrade,
 	})
 }

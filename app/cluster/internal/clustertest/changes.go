@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 )
@@ -26,7 +27,7 @@ var changes = commands{
 	"join":                    (*process).join,
 	"token create":            (*process).createToken,
 	"token delete":            (*process).deleteToken,
-	"node drain":              always(func(p *process) { p.node(p.argv[3]).Drained = true }),
+	"node drain":              (*process).drain,
 	"reset":                   (*process).reset,
 	"node remove":             (*process).removeMember,
 	"etcd remove":             (*process).removeMember,
@@ -50,7 +51,7 @@ var changes = commands{
 	"node reload":             (*process).reload,
 	"node adopt-kubelet":      always(func(p *process) { p.m.Kubelet.Packaged = false }),
 	"node reboot":             (*process).reboot,
-	"node resume":             always((*process).resume),
+	"node resume":             (*process).resume,
 	"node stop":               always(func(p *process) { p.m.stopped, p.m.ResumePending = true, true }),
 	"recover":                 (*process).recover,
 }
@@ -188,7 +189,7 @@ func (p *process) replaceKubelet(to string) error {
 			return refusal("the kubelet would be newer than the API server of " + name)
 		}
 	}
-	p.m.Kubelet.Running, p.m.Kubelet.Installed = to, to
+	p.m.Kubelet.Running, p.m.Kubelet.Installed, p.node(p.m.Hostname).Drained = to, to, false
 	return nil
 }
 
@@ -207,7 +208,10 @@ func (p *process) reboot() error {
 	if m.BootID != p.value("--boot-id") {
 		return nil
 	}
-	m.ResumePending, m.Rebooted, p.node(m.Hostname).Drained = true, false, true
+	m.ResumePending, m.Rebooted = true, false
+	if n := p.node(m.Hostname); !p.has("--skip-drain") && !n.Cordoned {
+		n.Drained = true
+	}
 	time.AfterFunc(2*time.Second, func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -222,12 +226,17 @@ func (p *process) reboot() error {
 		p.disrupt(m, time.Minute)
 		m.Off, m.Rebooted, m.RebootRequired, m.BootTime = m.StaysOff, true, false, time.Now()
 		m.Boots++
+		p.Applications.Advance()
 	})
 	return nil
 }
 
-func (p *process) resume() {
+func (p *process) resume() error {
+	if p.m.stopped && p.m.previous != nil { // by its new software
+		return phases.CodeTimeout.Fault("the Node is not Ready", nil)
+	}
 	p.m.ResumePending, p.m.stopped, p.node(p.m.Hostname).Drained = false, false, false
+	return nil
 }
 
 func (p *process) recover() error {

@@ -31,7 +31,7 @@ func (p *process) prepare() error {
 	if p.has("firewall") {
 		return p.openFirewall()
 	}
-	if p.has("images") {
+	if p.has("images") || p.has("--dry-run") {
 		return nil
 	}
 	docs, err := kubeadm.Load("standard input", p.stdin)
@@ -134,7 +134,7 @@ func (p *process) deleteToken() (err error) {
 
 func (p *process) reset() error {
 	m := p.m
-	if n := p.Nodes[m.Hostname]; n != nil && !n.Drained && !p.has("--force") {
+	if n := p.Nodes[m.Hostname]; n != nil && !n.unschedulable() && !p.has("--force") {
 		panic(m.Hostname + " is reset with its pods")
 	}
 	if p.votes(m) {

@@ -198,11 +198,11 @@ func (p *process) kubectl() (string, bool) {
 		}
 	case p.has("nodes"):
 		for name, n := range p.Nodes {
-			spec := corev1.NodeSpec{Taints: n.Taints, Unschedulable: n.Drained}
+			spec := corev1.NodeSpec{Taints: n.Taints, Unschedulable: n.unschedulable()}
 			if m := p.Machines[name]; m != nil && m.Off {
 				spec.Taints = append(slices.Clip(spec.Taints), corev1.Taint{Key: corev1.TaintNodeUnreachable, Effect: corev1.TaintEffectNoSchedule})
 			}
-			fmt.Fprintf(&out, "%q [%s] [%s] %s", name, encode(n.Annotations), encode(n.Labels), encode(spec))
+			fmt.Fprintf(&out, "%q [%s] [%s] %s", name, encode(n.annotations()), encode(n.Labels), encode(spec))
 		}
 	}
 	return out.String(), p.serves(p.m)

@@ -34,11 +34,12 @@ var queries = commands{
 	"check probe":       (*process).probe,
 	"check finish":      func(*process) error { return nil },
 	// Images are nothing that a plan depends on.
-	"config images pull": func(*process) error { return nil },
-	"etcd move check":    func(*process) error { return nil },
-	"node facts":         (*process).facts,
-	"status":             (*process).status,
-	"upgrade plan":       (*process).upgradePlan,
+	"config images pull":   func(*process) error { return nil },
+	"etcd move check":      func(*process) error { return nil },
+	"node await-workloads": (*process).awaitWorkloads,
+	"node facts":           (*process).facts,
+	"status":               (*process).status,
+	"upgrade plan":         (*process).upgradePlan,
 	"etcd status": func(p *process) error {
 		p.result = encode(p.etcd())
 		return nil
@@ -114,6 +115,7 @@ func (p *process) status() error {
 	for _, name := range slices.Sorted(maps.Keys(p.Nodes)) {
 		m := p.Machines[name]
 		n := health.Node{Name: name, Ready: m.runs() && len(p.objects) > 0, Version: m.Kubelet.Running, Address: m.Addresses[0]}
+		n.Cordoned, n.Volumes = p.Nodes[name].unschedulable(), p.Nodes[name].Volumes
 		if p.Nodes[name].controlPlane {
 			server := health.APIServer{Name: name, URL: "https://" + net.JoinHostPort(n.Address, "6443"), State: health.Timeout}
 			if p.serves(m) {

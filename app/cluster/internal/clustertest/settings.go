@@ -80,6 +80,9 @@ func (p *process) configure() error {
 	note := func(part string, differs, disruptive bool) {
 		if differs {
 			change := cmp.Or(map[string]string{"proxy": "the proxy", nodeinfo.PartKubelet: "the kubelet's flags"}[part], part)
+			if p.Reworded {
+				change = "something"
+			}
 			r.Parts = append(r.Parts, part)
 			r.Changes, r.Disruptive = append(r.Changes, change), r.Disruptive || disruptive
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/reach"
+	"github.com/hactl/hactl/phases/shared/drain/draintest"
 	"github.com/hactl/hactl/phases/shared/firewall"
 )
 
@@ -27,6 +28,9 @@ type World struct {
 	// Members are those of etcd, stacked or not.
 	Members map[string]bool
 	Tokens  map[string]string // descriptions by ID
+
+	// Applications are the pods on the Nodes, at first none.
+	Applications *draintest.Cluster
 
 	// Flannel is the version of hactl's own pod network.
 	Flannel string
@@ -43,6 +47,8 @@ type World struct {
 
 	// Instant makes commands take no time.
 	Instant bool
+	// Reworded gives the answers of the hosts other texts, but the same codes.
+	Reworded bool
 	// Slow makes status run out of time, unless it has --timeout.
 	Slow bool
 	// Before is called before each command. Its error fails the command.
@@ -92,8 +98,10 @@ type Machine struct {
 	// StaysOff keeps it from coming back after a reboot.
 	StaysOff bool
 	Boots    int
-	Expired  bool // its certificates
-	Support  nodeinfo.Support
+	// CPU is the number of its cores; zero means four.
+	CPU     int64
+	Expired bool // its certificates
+	Support nodeinfo.Support
 	// EtcdVersion is what node prepare has installed.
 	EtcdVersion string
 	// Closed is the traffic that does not reach it, and Breaks the kind of path that fails on it.
@@ -115,7 +123,10 @@ type Machine struct {
 
 // Node is a Node object.
 type Node struct {
-	Drained     bool
+	// Drained means that hactl has cordoned it, and Cordoned that someone else has.
+	Drained, Cordoned bool
+	// Volumes is the number of those that are attached.
+	Volumes     int
 	Outdated    bool // it has a previous configuration
 	Annotations map[string]string
 	Labels      map[string]string
@@ -127,7 +138,7 @@ type Node struct {
 
 // NewWorld returns a world without machines.
 func NewWorld() *World {
-	return &World{
+	w := &World{
 		Machines: map[string]*Machine{}, Nodes: map[string]*Node{}, Members: map[string]bool{}, Tokens: map[string]string{},
 		MostDown: map[nodeinfo.Role]int{}, down: map[nodeinfo.Role]int{},
 		byAddress: map[string]*Machine{}, objects: map[string]bool{},
@@ -135,6 +146,8 @@ func NewWorld() *World {
 		Names: map[string]string{}, planes: map[string]bool{}, fronted: map[config.HostPort]bool{},
 		ca: "sha256:" + Sum("the cluster's CA"),
 	}
+	w.Applications = &draintest.Cluster{Lock: &w.mu, Nodes: worldNodes{w}}
+	return w
 }
 
 // NewNeighbor returns a world whose machines, CA and etcd differ from those of NewWorld.
@@ -145,6 +158,9 @@ func NewNeighbor() *World {
 }
 
 func (w *World) changed(change string) {
+	if len(w.Applications.Apps) > 0 {
+		w.Applications.Advance()
+	}
 	if w.After != nil {
 		w.After(change)
 	}

@@ -145,7 +145,7 @@ func (x *executor) checkNetwork(ctx context.Context) error {
 	}
 	worse := withoutTaints(r.Since(x.baseline))
 	for i, p := range worse.Problems {
-		if !strings.HasPrefix(p.Why, check.NotProbed) {
+		if p.Code != check.CodeNotProbed {
 			worse.Problems[i].State = check.Broken
 		}
 	}

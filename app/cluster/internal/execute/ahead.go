@@ -5,62 +5,67 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"time"
-
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/config/kubeadm"
 )
-
-// refusalTime is how long the first control plane still waits for hosts that it does not need. One
-// that is unfit says so at the beginning, and then no cluster is created.
-const refusalTime = time.Second
 
 // ahead is what hosts do for their join while the cluster is created.
 type ahead struct {
 	// prepared has a channel for each of them, which is closed when its preparation has ended.
-	prepared  map[string]chan struct{}
-	running   sync.WaitGroup
+	prepared map[string]chan struct{}
+	running  sync.WaitGroup
+	// pulling ends with the run.
+	pulling   context.Context
 	stopPulls context.CancelFunc
 }
 
-// prepareNew runs the first stage of a new cluster. It returns when the hosts are prepared that
-// are needed before the joins.
+func (a *ahead) begin(ctx context.Context) { a.pulling, a.stopPulls = context.WithCancel(ctx) }
+
+// prepareNew runs the first stage of a new cluster. It returns when the hosts are prepared that are
+// needed before the joins, and the others have passed their gates.
 func (x *executor) prepareNew(ctx context.Context, s plan.Stage, later []plan.Stage) error {
 	x.fleet.BeginStage(s.Name, s.Steps())
 	if err := x.lock.Acquire(ctx); err != nil {
 		return err
 	}
 	var needed, joining []plan.Task
+	var gates sync.WaitGroup
 	prepared := map[string]chan struct{}{}
 	for _, t := range s.Tasks {
-		if nextAction(later, t.Host) == plan.Join {
-			joining, prepared[t.Host] = append(joining, t), make(chan struct{})
-		} else {
+		if nextAction(later, t.Host) != plan.Join {
 			needed = append(needed, t)
+			continue
+		}
+		joining, prepared[t.Host] = append(joining, t), make(chan struct{})
+		if gateOf(t) >= 0 {
+			gates.Add(1)
 		}
 	}
-	pulling, stop := context.WithCancel(ctx)
-	x.ahead.prepared, x.ahead.stopPulls = prepared, stop
-	ended := make(chan struct{})
+	x.ahead.prepared = prepared
+	// Hosts with a gate come first, so that no download of another host delays them.
+	slices.SortStableFunc(joining, func(a, b plan.Task) int { return gateOf(b) - gateOf(a) })
 	x.ahead.running.Go(func() {
-		defer close(ended)
 		fleet.Each(joining, func(t plan.Task) {
 			defer close(prepared[t.Host])
-			if x.task(ctx, t); t.Role == spec.ControlPlane && !x.halted.Load() {
-				x.ahead.running.Go(func() { x.pull(pulling, t.Host) })
+			rest := gateOf(t) + 1
+			passed := x.steps(ctx, t, t.Steps[:rest])
+			if rest > 0 {
+				gates.Done()
+			}
+			if passed {
+				x.steps(ctx, t, t.Steps[rest:])
 			}
 		})
 	})
 	fleet.Each(needed, func(t plan.Task) { x.task(ctx, t) })
-	select {
-	case <-ended:
-	case <-time.After(refusalTime):
-	}
+	gates.Wait()
 	return context.Cause(ctx)
+}
+
+// gateOf returns the index of a task's gate, -1 if it has none.
+func gateOf(t plan.Task) int {
+	return slices.IndexFunc(t.Steps, func(s plan.Step) bool { return s.Gate })
 }
 
 // nextAction returns that of the first step that involves a host, "" if none does.
@@ -76,13 +81,14 @@ func nextAction(stages []plan.Stage, host string) plan.Action {
 	return ""
 }
 
-// pull fetches the images of a control plane early. Its join pulls what is missing, and reports errors.
-func (x *executor) pull(ctx context.Context, host string) {
-	h := x.fleet.Host(host)
-	c := x.spec.Init(h.Host)
-	if input, err := kubeadm.EncodeInit(c); err == nil && c.Node.PullPolicy != corev1.PullNever && ctx.Err() == nil {
-		_, _ = h.Run(ctx, fleet.Call{Argv: []string{"hactl", "config", "images", "pull", "--config", "-"}, Stdin: bytes.NewReader(input)})
+// pull is the step Pull. The host's join pulls what is missing, and reports errors.
+func (x *executor) pull(s plan.Step) {
+	if x.halted.Load() {
+		return
 	}
+	x.ahead.running.Go(func() {
+		_, _ = x.fleet.Host(s.Host).Run(x.ahead.pulling, fleet.Call{Argv: s.Command, Stdin: bytes.NewReader(s.Input)})
+	})
 }
 
 // caughtUp waits for a host's preparation, and reports whether its next task may begin.
@@ -96,8 +102,6 @@ func (x *executor) caughtUp(host string) bool {
 }
 
 func (a *ahead) finish() {
-	if a.stopPulls != nil {
-		a.stopPulls()
-	}
+	a.stopPulls()
 	a.running.Wait()
 }

@@ -1,9 +1,10 @@
 package execute
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
@@ -23,38 +24,67 @@ func (x *executor) beforeChanges(ctx context.Context) error {
 	if final == nil || len(x.plan.Stages) == 1 {
 		return nil
 	}
-	if s := x.plan.Baseline; s != nil {
-		x.fleet.BeginStage("check before the changes", 1)
-		err := x.fleet.Track(s.Host, s.Title(), func() (err error) {
-			x.baseline, err = proof.Run(ctx, x.fleet, x.fleet.Host(s.Host), proof.Options{Nodes: s.Ready, Limit: baselineLimit})
-			return err
-		})
-		x.blind = err != nil
-		if err == nil {
-			for _, p := range x.baseline.Problems {
-				x.fleet.Notify(fleet.Event{Kind: phases.Warning, Host: s.Host, Reason: "before this run: " + p.What})
-			}
-		}
+	if err := x.checkBaseline(ctx); err != nil {
+		return err
 	}
 	var problems failure.List
 	fleet.Each(x.fleet.Select(final.Ready), func(h *fleet.Host) {
-		// A worker that fails here fails its own task, too, and that stops no other.
-		if err := write(ctx, h, plan.UncheckedFile, []byte("hactl cluster apply will check this node.\n")); h.Name == final.Host {
-			problems.Add(h.Name, err)
+		mark := func() error {
+			return write(ctx, h, plan.UncheckedFile, []byte("hactl cluster apply will check this node.\n"))
 		}
+		if h.Name == final.Host {
+			problems.Add(h.Name, x.persist(ctx, h.Name, mark))
+			return
+		}
+		_ = mark() // a host that fails here fails its own task, too
 	})
 	return problems.Err()
+}
+
+// checkBaseline returns an error if the check cannot run although the plan relies on it to stop in time.
+func (x *executor) checkBaseline(ctx context.Context) error {
+	s := x.plan.Baseline
+	if s == nil {
+		return nil
+	}
+	x.fleet.BeginStage("check before the changes", 1)
+	err := x.fleet.Track(s.Host, s.Title(), func() error {
+		return x.persist(ctx, s.Host, func() (err error) {
+			x.baseline, err = proof.Run(ctx, x.fleet, x.fleet.Host(s.Host), proof.Options{Nodes: s.Ready, Limit: baselineLimit})
+			return err
+		})
+	})
+	if err != nil {
+		if ctx.Err() != nil || !x.plan.ChecksWaves() {
+			return context.Cause(ctx)
+		}
+		return cannotCheck("the check that pods work cannot run, so nothing has been changed", failure.AsFault(err))
+	}
+	for _, p := range x.baseline.Problems {
+		x.fleet.Notify(fleet.Event{Kind: phases.Warning, Host: s.Host, Reason: "before this run: " + p.What})
+	}
+	return nil
+}
+
+func cannotCheck(what string, why error) error {
+	return phases.CodeFailed.Fault(what, why, "see what is wrong: hactl cluster check", "to go on without checks: --skip-check")
 }
 
 // checkWave keeps a change that breaks pods from reaching further workers.
 func (x *executor) checkWave(ctx context.Context, nodes []string) error {
 	final := x.plan.CheckStep()
-	if final == nil || len(nodes) == 0 || x.blind {
+	if final == nil || len(nodes) == 0 {
 		return nil
 	}
+	const unknown = "the check that pods work cannot run, so no further worker is changed"
 	r, err := x.check(ctx, final.Host, nodes)
 	if err != nil {
-		return err
+		return cmp.Or(context.Cause(ctx), cannotCheck(unknown, failure.AsFault(err)))
+	}
+	for _, p := range r.Problems {
+		if p.Code == check.CodeNotProbed {
+			return cannotCheck(unknown, errors.New(p.Why))
+		}
 	}
 	return withoutTaints(r.Since(x.baseline)).Err("pods no longer work as they should, so no further worker is changed")
 }
@@ -85,7 +115,7 @@ func (x *executor) checkAll(ctx context.Context, s plan.Step) error {
 	for _, p := range withoutTaints(r).Problems {
 		if p.State == check.Broken {
 			p.What = "broken since before this run: " + p.What
-		} else if !strings.HasPrefix(p.Why, check.NotProbed) {
+		} else if p.Code != check.CodeNotProbed {
 			continue // a rule of the cluster, which the result names
 		}
 		x.plan.Broken = append(x.plan.Broken, p.Finding)
@@ -106,7 +136,7 @@ func (x *executor) checkAll(ctx context.Context, s plan.Step) error {
 func withoutTaints(r *check.Result) *check.Result {
 	accepted := *r
 	accepted.Problems = slices.DeleteFunc(slices.Clone(r.Problems), func(p check.Problem) bool {
-		return p.Kind == check.Scheduling && strings.HasPrefix(p.Why, check.AllTainted)
+		return p.Code == check.CodeAllTainted
 	})
 	return &accepted
 }

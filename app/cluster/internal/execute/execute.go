@@ -1,5 +1,5 @@
-// Package execute runs a plan: exactly its steps, at the pace of each stage, except that a join's
-// images may be pulled early. It never rolls anything back; a node does that for itself.
+// Package execute runs a plan: exactly its steps, at the pace of each stage. It rolls back only
+// what the plan says how to; otherwise a node does that for itself.
 package execute
 
 import (
@@ -26,14 +26,15 @@ type executor struct {
 	// invites counts the attempts to create its token.
 	invites  int
 	failures failure.List
+	// harmed are the nodes that have not come back from a change which can be undone.
+	harmed failure.List
 	// verdict is the failure of a trial or a check.
 	verdict error
 	// halted means that something other than a new worker has failed.
 	halted atomic.Bool
-	// baseline is the check before the changes. Blind says that it has failed to run, so that it is
-	// not known what was broken then.
+	// baseline is the check before the changes, nil if there was none.
 	baseline *check.Result
-	blind    bool
+	drains   drains
 	// lending keeps parallel tasks within the ten sessions that sshd allows a connection.
 	lending  sync.Mutex
 	ahead    ahead
@@ -43,7 +44,8 @@ type executor struct {
 // Run returns the errors of all hosts together. After a failure, or when ctx ends, the steps
 // that are running finish, and only what the plan allows for begins.
 func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p *plan.Plan) error {
-	x := &executor{fleet: f, lock: lock, spec: s, plan: p}
+	x := &executor{fleet: f, lock: lock, spec: s, plan: p, drains: newDrains()}
+	x.ahead.begin(ctx)
 	var stopped error // by a cause that is not a task's
 	begin := sync.OnceValue(func() error { return x.beforeChanges(ctx) })
 	for i, stage := range p.Stages {
@@ -116,10 +118,13 @@ func (x *executor) wave(ctx context.Context, tasks ...plan.Task) error {
 	return context.Cause(ctx)
 }
 
-func (x *executor) task(ctx context.Context, t plan.Task) {
-	for _, s := range t.Steps {
+func (x *executor) task(ctx context.Context, t plan.Task) { x.steps(ctx, t, t.Steps) }
+
+// steps runs some steps of a task, and reports whether all have succeeded.
+func (x *executor) steps(ctx context.Context, t plan.Task, steps []plan.Step) bool {
+	for _, s := range steps {
 		if ctx.Err() != nil {
-			return
+			return false
 		}
 		err := x.fleet.Track(s.Host, s.Title(), func() error { return x.step(ctx, t, s) })
 		if err == nil || err == context.Cause(ctx) {
@@ -129,16 +134,22 @@ func (x *executor) task(ctx context.Context, t plan.Task) {
 		if s.Action == plan.Try || s.Action == plan.Check { // these are about all hosts
 			x.verdict = fault
 			x.halted.Store(true)
-			return
+			return false
 		}
+		x.afterFailure(ctx, t, s, err)
 		fault.What = s.Title() + ": " + fault.What
 		if s.Host != t.Host {
 			fault.What = "on " + s.Host + ", " + fault.What
+		}
+		if len(t.Undo) > 0 && (s.Has(plan.Resumes) || s.Action == plan.AwaitWorkloads) {
+			x.harmed.Add(t.Host, fault)
+			return false
 		}
 		x.failures.Add(t.Host, fault)
 		if t.Role != spec.Worker {
 			x.halted.Store(true)
 		}
-		return
+		return false
 	}
+	return ctx.Err() == nil
 }

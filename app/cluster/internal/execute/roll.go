@@ -31,7 +31,14 @@ func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
 		if err != nil {
 			return err
 		}
-		if err := x.wave(ctx, wave...); err != nil || x.failures.Err() != nil {
+		if err = x.lock.Acquire(ctx); err == nil {
+			wave = x.drainInTurn(ctx, wave)
+			err = x.wave(ctx, wave...)
+		}
+		if harm := x.harmed.Err(); harm != nil && err == nil {
+			return x.undo(ctx, slices.DeleteFunc(wave, func(t plan.Task) bool { return x.failures.Has(t.Host) }), harm)
+		}
+		if err != nil || x.failures.Err() != nil {
 			x.halted.Store(true)
 			return err
 		}
@@ -76,12 +83,17 @@ func (x *executor) undo(ctx context.Context, wave []plan.Task, failed error) err
 }
 
 // nextWorkers returns up to width tasks. Workers that are down already count against
-// maxUnavailable, and their own tasks cost nothing more.
+// maxUnavailable, and their own tasks cost nothing more. Before a drain, so do those that are cordoned.
 func (x *executor) nextWorkers(s *health.Status, tasks []plan.Task, width int) (wave []plan.Task, err error) {
 	ready := readiness(s)
-	down := map[string]bool{}
+	down, cordoned := map[string]bool{}, map[string]bool{}
+	for _, n := range s.Nodes.Items {
+		cordoned[n.Name] = n.Cordoned && tasks[0].Has(plan.EvictsPods) && !x.plan.Regardless
+	}
 	for _, h := range x.spec.Hosts {
-		if isReady, listed := ready[h.Name]; h.Role == spec.Worker && listed && (!isReady || fleet.IsSilence(x.fleet.Silent[h.Name])) {
+		isReady, listed := ready[h.Name]
+		unavailable := !isReady || fleet.IsSilence(x.fleet.Silent[h.Name]) || cordoned[h.Name] && !h.Absent
+		if h.Role == spec.Worker && listed && unavailable {
 			down[h.Name] = true
 		}
 	}
@@ -89,14 +101,14 @@ func (x *executor) nextWorkers(s *health.Status, tasks []plan.Task, width int) (
 	for _, t := range tasks {
 		switch {
 		case len(wave) == width, t.Role != spec.Worker:
-		case !ready[t.Host]:
+		case !ready[t.Host], cordoned[t.Host]:
 			wave = append(wave, t)
 		case room > 0:
 			wave, room = append(wave, t), room-1
 		}
 	}
 	if len(wave) == 0 {
-		return nil, fmt.Errorf("maxUnavailable is %d, and these workers are down: %s",
+		return nil, fmt.Errorf("maxUnavailable is %d, and these workers are down or cordoned: %s",
 			x.spec.MaxUnavailable, report.Names(slices.Sorted(maps.Keys(down)), report.Most))
 	}
 	return wave, nil

@@ -47,6 +47,13 @@ func (x *executor) step(ctx context.Context, t plan.Task, s plan.Step) error {
 		return x.tryNetwork(ctx, s.Orders)
 	case plan.Check:
 		return x.checkAll(ctx, s)
+	case plan.Forecast:
+		return x.persist(ctx, s.Host, func() error { return x.forecast(ctx, s, t.Host) })
+	case plan.AwaitWorkloads:
+		return x.awaitWorkloads(ctx, s, t.Host)
+	case plan.Pull:
+		x.pull(s)
+		return nil
 	case plan.AwaitKubelet:
 		return x.awaitKubelet(ctx, x.fleet.Host(s.Host))
 	case plan.AwaitAPI:

@@ -140,8 +140,11 @@ func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Fa
 	if o.depth == Full {
 		args = append(args, nodeinfo.SettingsFile, plan.SnapshotsFile)
 	}
+	if h.Role.IsNode() {
+		args = append(args, plan.UncheckedFile)
+	}
 	if o.depth == Full && h.Role.IsNode() {
-		args = append(args, plan.UncheckedFile, plan.UnawaitedFile, nodeinfo.UpdateFile)
+		args = append(args, plan.UnawaitedFile, nodeinfo.UpdateFile)
 	}
 	if h.Role.IsNode() && (o.depth == Full || o.depth == EtcdLogs) && len(o.spec.Versions.OfHosts()) > 0 {
 		args = append(args, "--software")

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
@@ -191,12 +193,31 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 		t.Steps = append(t.Steps, b.writeFiles(h)...)
 		if lacksSoftware(h) {
 			t.Reason, t.Steps = "it is new", append(t.Steps, b.setUp(h, cluster)...)
+			t.Steps = b.aheadOfCreation(h, t.Steps)
 		} else if changes := b.harmlessSettings(h); changes != "" {
 			t.Reason, t.Steps = "the file changes "+changes, append(t.Steps, b.configureHost(h, b.spec.Settings(h)))
 		}
 		list = append(list, t)
 	}
 	b.add(Stage{Name: "prepare", Pace: Parallel, Prepares: true}, list...)
+}
+
+// aheadOfCreation completes the preparation of a control plane that joins a new cluster, which runs while
+// the first control plane is created. Only the host's checks must have passed before that.
+func (b *builder) aheadOfCreation(h spec.Host, steps []Step) []Step {
+	if b.intent != converge || b.state.Cluster != nil || h.Role != spec.ControlPlane || h.Name == b.lead.Name || b.spec.FromBundle {
+		return steps
+	}
+	at := slices.IndexFunc(steps, func(s Step) bool { return s.Has(InstallsSoftware) })
+	checks := command(h, steps[at].Command...).does(Reads).with("--dry-run").reading(steps[at].Input).titled("check the host")
+	checks.Gate = true
+	steps = slices.Insert(steps, at, checks)
+	c := b.spec.Init(h)
+	if c.Node.PullPolicy == corev1.PullNever {
+		return steps
+	}
+	pull := hactl(h, "config", "images", "pull", "--config", "-").does(PullsImages).as(Pull)
+	return append(steps, pull.reading(b.encoded(kubeadm.EncodeInit(c))))
 }
 
 func (b *builder) install(h spec.Host) []Step {

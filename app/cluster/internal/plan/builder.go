@@ -21,6 +21,13 @@ type Options struct {
 	AllowOutage bool
 	// DrainLimit is how long the pods of a node may take to leave it; zero means the node's default.
 	DrainLimit time.Duration
+	// AllowDisruption drains nodes even if applications go down, and EvictUnmanaged also evicts pods
+	// without a controller.
+	AllowDisruption, EvictUnmanaged bool
+	// PoweredOff says that the Lost hosts are switched off.
+	PoweredOff bool
+	// SkipCheck leaves out the trial of the network, and the check that pods work.
+	SkipCheck bool
 
 	// The rest is for Apply.
 
@@ -33,8 +40,6 @@ type Options struct {
 	// Recipients are the public keys for the snapshot before an upgrade.
 	Recipients []string
 	NoSnapshot bool
-	// SkipCheck leaves out the trial of the network, and the check that pods work.
-	SkipCheck bool
 	// HoldTakeovers skips the releases and manifests that the plan would take from someone else.
 	HoldTakeovers bool
 
@@ -103,6 +108,7 @@ func build(s *spec.Spec, state *State, o Options, i intent, describe func(*build
 		for _, v := range skipped {
 			b.skip(v.host+" is left alone", v.fault.Error(), v.fault.Fixes...)
 		}
+		b.Questions, b.Regardless = b.questions(), b.regardless()
 		b.Observers = names(b.joined(spec.ControlPlane))
 		return &b.Plan, nil
 	}
@@ -230,14 +236,6 @@ func (b *builder) roll(name, reason string, hosts []spec.Host, step func(spec.Ho
 	b.add(Stage{Name: name, Pace: Rolling}, tasks(hosts, reason, func(h spec.Host) []Step {
 		return []Step{step(h)}
 	})...)
-}
-
-// draining declares that a step evicts the pods of a node, and adds the user's limit for that.
-func (b *builder) draining(s Step, node spec.Host) Step {
-	if limit := b.options.DrainLimit; limit != 0 {
-		s = s.with("--drain-timeout", limit.String())
-	}
-	return s.also(EvictsPods.of(node.Name))
 }
 
 func task(h spec.Host, reason string, steps ...Step) Task {

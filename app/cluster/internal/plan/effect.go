@@ -38,10 +38,14 @@ const (
 	AffectsPods EffectKind = "affects-pods"
 	// AffectsNetwork can break all pods, as a change of the pod network can.
 	AffectsNetwork EffectKind = "affects-network"
-	// Cordons keeps new pods off a node for the rest of the run.
+	// MarksNodes changes labels or taints, and with them where pods may run.
+	MarksNodes EffectKind = "marks-nodes"
+	// Cordons keeps new pods off a node.
 	Cordons EffectKind = "cordons"
 	// EvictsPods moves the pods of a node to other nodes.
 	EvictsPods EffectKind = "evicts-pods"
+	// MayEvictPods tries that for the sake of a rollback, which no application can forbid.
+	MayEvictPods EffectKind = "may-evict-pods"
 )
 
 // Effects on hosts and their services.

@@ -36,6 +36,7 @@ func ChangeEncryption(s *spec.Spec, state *State, o Options, c EncryptionChange)
 		if c.Action != RotateEncryption && wish != config.Unset && (wish == config.On) != endsOn {
 			b.note("set secretsEncryption: %t in the file, or the next hactl cluster apply undoes this", endsOn)
 		}
+		b.prove()
 	})
 }
 

@@ -27,6 +27,7 @@ func (h *HostState) serves() bool { return h.Joined() || h.Role == nodeinfo.Etcd
 func (b *builder) writeFiles(h spec.Host) (steps []Step) {
 	f := b.facts(h)
 	for _, file := range b.spec.FilesOf(h) {
+		b.checkStaticPod(h, file)
 		if f.Files[file.To] == file.SHA256 || len(f.Readers[file.To]) > 0 {
 			if mode := fmt.Sprintf("%04o", file.Mode); file.Mode != 0 && f.Files[file.To] != "" && f.Modes[file.To] != mode {
 				steps = append(steps, command(h, "chmod", mode, file.To).does(WritesFiles))
@@ -96,7 +97,10 @@ func (b *builder) reloadTask(h spec.Host) Task {
 func (b *builder) reload(h spec.Host, paths ...string) []Step {
 	args := append([]string{"node", "reload", "--from", stagingDir}, paths...)
 	step := hactl(h, args...).does(RestartsServices)
-	if b.facts(h).serves() {
+	onlyStaticPods := !slices.ContainsFunc(paths, func(path string) bool {
+		return !slices.Equal(b.facts(h).Readers[path], []string{nodeinfo.StaticPodReader})
+	})
+	if b.facts(h).serves() && !onlyStaticPods {
 		step = b.restart(h, args...)
 	}
 	return []Step{step, removeDir(h, stagingDir)}

@@ -31,6 +31,8 @@ type forecast struct {
 
 	voters  map[string]bool // whether each member of etcd answers
 	stacked bool
+	// keyHolders are the hosts that have the key of etcd's CA.
+	keyHolders map[string]bool
 
 	version string
 	lowered map[downgrade][]string // hosts
@@ -75,6 +77,7 @@ func newForecast(b *builder, state *State) *forecast {
 			}
 		}
 	}
+	f.keyHolders = f.readKeyHolders()
 	f.readServers()
 	f.readBalancers()
 	return f

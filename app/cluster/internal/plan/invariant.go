@@ -28,8 +28,11 @@ const (
 	Ownership Invariant = "ownership"
 	// Versions: each lower version of Kubernetes, hactl or the hosts' software is in Plan.Downgrades.
 	Versions Invariant = "versions"
-	// Secrets: a key or a token goes only to a host that needs it.
+	// Secrets: a key or a token goes only to a host that needs it, and the last copy of a key stays.
 	Secrets Invariant = "secrets"
+	// Available: an application that was available stays so. One that cannot, by its own design, is in
+	// Plan.Consequences, and a volume that leaves with its host is in Plan.DataLoss.
+	Available Invariant = "available"
 )
 
 // Without returns options that leave an invariant unchecked, with which tests prove that they would
@@ -91,6 +94,7 @@ func (b *builder) verify(state *State) (found []*violation) {
 				}
 				if b.checks(Secrets) {
 					report(f.leak(t, s))
+					report(f.followKey(s))
 				}
 				if b.checks(Versions) {
 					f.noteDowngrade(s)
@@ -102,6 +106,9 @@ func (b *builder) verify(state *State) (found []*violation) {
 		}
 	}
 	b.Downgrades = f.downgrades()
+	if len(found) == 0 {
+		report(b.verifyAvailability())
+	}
 	return found
 }
 

@@ -49,13 +49,12 @@ func RebootAll(s *spec.Spec, state *State, o Options, r RebootOptions) (*Plan, e
 		if state.Cluster == nil && len(interrupted) == 0 {
 			b.failUnavailable()
 		}
-		steps := func(h spec.Host) []Step { return b.reboot(h, r.Run) }
-		b.add(Stage{Name: "resume", Pace: Serial}, tasks(interrupted, "its reboot was interrupted", steps)...)
-		if len(due) > 0 && b.someStayedOff() {
-			return
+		b.add(Stage{Name: "resume", Pace: Serial}, b.reboots(interrupted, "its reboot was interrupted", r.Run)...)
+		if len(due) == 0 || !b.someStayedOff() {
+			reason := "it booted before " + r.BootedBefore.UTC().Format(time.RFC3339)
+			b.add(Stage{Name: "reboot", Pace: Rolling}, b.reboots(due, reason, r.Run)...)
 		}
-		reason := "it booted before " + r.BootedBefore.UTC().Format(time.RFC3339)
-		b.add(Stage{Name: "reboot", Pace: Rolling}, tasks(due, reason, steps)...)
+		b.prove()
 	})
 }
 
@@ -73,10 +72,17 @@ func (b *builder) someStayedOff() bool {
 	return len(off) > 0
 }
 
-func (b *builder) reboot(h spec.Host, run string) []Step {
+func (b *builder) reboots(hosts []spec.Host, reason, run string) (list []Task) {
+	for _, h := range hosts {
+		list = append(list, b.reboot(h, reason, run))
+	}
+	return list
+}
+
+func (b *builder) reboot(h spec.Host, reason, run string) Task {
 	f, resume := b.facts(h), hactl(h, "node", "resume").does(Resumes)
 	if f.ResumePending && f.Rebooted {
-		return []Step{resume}
+		return task(h, reason, resume)
 	}
 	if !bootID.MatchString(f.BootID) {
 		b.refuse(h, "it reports no valid boot ID", "see there: hactl node facts")
@@ -86,16 +92,29 @@ func (b *builder) reboot(h spec.Host, run string) []Step {
 	if run != "" {
 		step = step.with("--run", run)
 	}
-	if len(b.nodes) == 1 { // pods have nowhere to go
+	switch {
+	case !h.Role.IsNode():
+	case len(b.nodes) == 1: // pods have nowhere to go
 		step = step.with("--skip-drain")
-	} else {
-		step = b.draining(step, h)
+	case f.ResumePending || len(b.nodes) == 0: // the node knows how far it has come, even if the API is down
+		step = b.evicting(step, h)
+	default:
+		return b.drained(h, reason, step.with("--skip-drain"), resume)
 	}
-	return []Step{step, resume}
+	return task(h, reason, step, resume)
 }
 
 func (b *builder) awaitControlPlane(on spec.Host) {
 	b.add(Stage{Name: "wait", Pace: Serial}, task(on, "components have restarted", watch(on, AwaitAPI, nil)))
+}
+
+// noteAttachedVolumes warns before a reset, which ends the pods of a storage system together with their clients.
+func (b *builder) noteAttachedVolumes() {
+	using := where(b.spec.Hosts, func(h spec.Host) bool { return b.nodes[h.Name].Volumes > 0 })
+	if len(using) > 0 {
+		b.note("%s have volumes attached; if the cluster serves these itself, as with Rook, first delete the pods that use them, or those hosts will need a reboot",
+			report.Names(names(using), report.Most))
+	}
 }
 
 // Reset returns the plan that destroys the cluster.
@@ -111,6 +130,7 @@ func Reset(s *spec.Spec, state *State, o Options) (*Plan, error) {
 		b.checkOneEtcd()
 		b.skipSilent()
 		b.noteCNIFiles(b.answering(spec.ControlPlane, spec.Worker))
+		b.noteAttachedVolumes()
 		b.add(Stage{Name: "reset workers", Pace: Parallel}, tasks(b.answering(spec.Worker), reason, reset)...)
 		b.add(Stage{Name: "reset control planes", Pace: Serial}, tasks(b.answering(spec.ControlPlane), reason, reset)...)
 		b.add(Stage{Name: "retire", Pace: Parallel}, tasks(b.answering(spec.Etcd, spec.LoadBalancer), reason, b.stopServer)...)

@@ -208,7 +208,7 @@ func (b *builder) markSteps(verb string, effect EffectKind, hosts []spec.Host, a
 	}
 	for _, key := range order {
 		args := slices.Concat([]string{verb, "nodes"}, groups[key], strings.Fields(key), []string{"--overwrite"})
-		step := b.kubectl(args...).does(effect).titled("kubectl " + verb)
+		step := b.kubectl(args...).does(MarksNodes, effect).titled("kubectl " + verb)
 		if strings.Contains(key+" ", ":"+string(corev1.TaintEffectNoExecute)+" ") {
 			b.note("a taint with NoExecute deletes the pods that do not tolerate it at once, whatever their disruption budgets")
 		}

@@ -111,6 +111,12 @@ func (b *builder) moveEtcdIn() {
 			steps = append(steps, copyFile(holders[0], EtcdCAKey, h, EtcdCAKey))
 		}
 		moveIn := hactl(h, "etcd", "move", "in", "--config", "-").does(AddsMember)
+		if f.Etcd.Service { // its member stops, and starts again as a static pod
+			moveIn = moveIn.also(PausesMember)
+			if b.options.AllowOutage {
+				moveIn = moveIn.with("--allow-outage")
+			}
+		}
 		return append(steps, moveIn.reading(input).muting(nodeinfo.WarnEvenMembers))
 	})...)
 }
@@ -128,8 +134,9 @@ func (b *builder) moveEtcdOut() {
 	if len(leaving) == 0 || b.blocked("the move of etcd") {
 		return
 	}
+	b.shareEtcdKey(leaving)
 	b.add(Stage{Name: "move etcd out", Pace: Serial}, tasks(leaving, "etcd has hosts of its own", func(h spec.Host) []Step {
-		return []Step{command(h, "rm", "-f", EtcdCAKey).does(DeletesKey.of(EtcdCAKey)), moveMemberOut(h)}
+		return []Step{moveMemberOut(h), command(h, "rm", "-f", EtcdCAKey).does(DeletesKey.of(EtcdCAKey))}
 	})...)
 }
 

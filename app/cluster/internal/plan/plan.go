@@ -26,6 +26,12 @@ type Plan struct {
 	Takeovers []string `json:"takeovers,omitempty"`
 	// Overrides has a line for each change of someone else's that the plan undoes.
 	Overrides []string `json:"overrides,omitempty"`
+	// Consequences has a line for each workload that a drain takes down or leaves smaller.
+	Consequences []string `json:"consequences,omitempty"`
+	// DataLoss has a line for each volume whose only copy is on a host that the plan removes.
+	DataLoss []string `json:"dataLoss,omitempty"`
+	// Baseline is the check before the first change, nil if there is none.
+	Baseline *Step `json:"baseline,omitempty"`
 	// Check is the proof that pods work, once the plan has run.
 	Check *check.Result `json:"check,omitempty"`
 
@@ -33,8 +39,10 @@ type Plan struct {
 	Broken []phases.Finding `json:"-"`
 	// Preliminary is the number of stages that come before the first change to the cluster.
 	Preliminary int `json:"-"`
-	// Baseline is the check before the first change, nil if there is none.
-	Baseline *Step `json:"-"`
+	// Questions must be answered in Cluster.Drains, and the plan be made again, before it runs.
+	Questions Questions `json:"-"`
+	// Regardless says that the run goes on whatever happens to applications.
+	Regardless bool `json:"-"`
 	// Caveats are those notes that still hold after the run, although no later plan has them.
 	Caveats []string `json:"-"`
 	// Postponed are the addons that Skipped has.
@@ -96,9 +104,11 @@ type Task struct {
 	Steps  []Step    `json:"steps"`
 
 	// Canary says that pods are checked after this Rolling task, whatever its role. Undo runs if the
-	// node does not become Ready again, or if that check or the one after a wave of workers fails.
+	// node or its workloads do not come back, or if that check or the one after a wave of workers fails.
 	Canary bool   `json:"-"`
-	Undo   []Step `json:"-"`
+	Undo   []Step `json:"undo,omitempty"`
+	// AfterFailure puts a drained node back into service if a later step has failed.
+	AfterFailure []Step `json:"afterFailure,omitempty"`
 }
 
 // Steps returns the number of steps.

@@ -17,39 +17,57 @@ const NoPodNetwork = "the cluster has no pod network, so pods cannot run yet. Ne
 // prove ends the plan with a check of the nodes that it creates or restarts, and of those that an
 // earlier run has left unchecked.
 func (b *builder) prove() {
-	touched, all := map[string]bool{}, false
-	for _, s := range b.Stages {
-		for _, t := range s.Tasks {
-			touched[t.Host] = touched[t.Host] || s.Pace == Rolling || s.Pace == Staged
-			all = all || t.Has(AffectsNetwork)
-		}
-	}
 	stays := func(h spec.Host) bool { return !h.Absent }
-	nodes := where(where(b.joined(spec.ControlPlane, spec.Worker), stays), func(h spec.Host) bool {
-		f := b.facts(h)
-		return all || touched[h.Name] || !f.Joined() || f.Files[UncheckedFile] != "" ||
-			h.Name == b.lead.Name && slices.ContainsFunc(b.Stages, changesCluster)
-	})
 	planes := where(b.joined(spec.ControlPlane), stays)
-	switch {
-	case len(nodes) == 0 || len(planes) == 0 || b.refused():
+	if len(planes) == 0 || b.refused() {
 		return
-	case !b.mayGetPodNetwork():
+	}
+	on := planes[0]
+	if slices.Contains(names(planes), b.lead.Name) {
+		on = b.lead
+	}
+	due := b.dueForCheck(on)
+	nodes := where(b.joined(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return stays(h) && due(h) })
+	// A cluster whose API does not answer has whatever network it had before.
+	unknownNetwork := b.intent != converge && b.state.Cluster == nil
+	switch {
+	case len(nodes) == 0:
+		return
+	case !unknownNetwork && !b.mayGetPodNetwork():
 		b.Caveats = append(b.Caveats, NoPodNetwork)
 		return
 	case b.options.SkipCheck:
 		b.Caveats = append(b.Caveats, "nothing has checked that pods work; to do that: hactl cluster check")
 		return
 	}
-	on := b.lead
-	if on.Absent {
-		on = planes[0]
-	}
-	if len(b.Stages) > 0 && b.state.Cluster != nil {
+	if len(b.Stages) > 0 && b.state.Cluster != nil && b.intent != rebuild {
 		b.Baseline = new(watch(b.lead, Check, names(where(append(nodes, b.lead), b.isNode))))
 	}
 	b.add(Stage{Name: "check", Pace: Serial, Needs: b.networkAddons},
 		task(on, "nodes are new or have restarted, and have not been checked since", watch(on, Check, names(nodes))))
+}
+
+// dueForCheck returns which nodes the plan has to check. The control plane that leads the check stands
+// for the cluster after changes that belong to no single node, such as those of an etcd host.
+func (b *builder) dueForCheck(lead spec.Host) func(spec.Host) bool {
+	due, all := map[string]bool{}, false
+	for _, s := range b.Stages {
+		for _, t := range s.Tasks {
+			restarted := s.Pace == Rolling || s.Pace == Staged || t.Has(Resumes, RecoversEtcd, AddsMember, RemovesMember, PausesMember) ||
+				b.intent != converge && t.Has(RestartsServices)
+			if restarted && t.Role.IsNode() {
+				due[t.Host] = true
+			}
+			if restarted && !t.Role.IsNode() || t.Role.IsNode() && t.Has(AffectsPods) {
+				due[lead.Name] = true
+			}
+			all = all || t.Has(AffectsNetwork)
+		}
+	}
+	return func(h spec.Host) bool {
+		f := b.facts(h)
+		return all || due[h.Name] || !f.Joined() || f.Files[UncheckedFile] != ""
+	}
 }
 
 func (b *builder) isNode(h spec.Host) bool {
@@ -57,9 +75,18 @@ func (b *builder) isNode(h spec.Host) bool {
 	return listed
 }
 
-// changesCluster reports whether a stage can change what pods experience.
-func changesCluster(s Stage) bool {
-	return slices.ContainsFunc(s.Tasks, func(t Task) bool { return t.Role.IsNode() && t.Has(AffectsPods, AffectsNetwork) })
+// ChecksWaves reports whether the run relies on checks between its steps to keep a harmful change from
+// reaching all nodes.
+func (p *Plan) ChecksWaves() bool {
+	return slices.ContainsFunc(p.Stages, func(s Stage) bool {
+		for i, t := range s.Tasks {
+			guardsOthers := i < len(s.Tasks)-1 || len(t.Undo) > 0
+			if s.Pace == Rolling && (t.Role == spec.Worker || t.Canary) && !t.Has(RemovesNode) && guardsOthers {
+				return true
+			}
+		}
+		return s.Has(AffectsNetwork)
+	})
 }
 
 // Checks reports whether this is the stage that checks the cluster.

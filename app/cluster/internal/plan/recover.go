@@ -50,6 +50,7 @@ func Recover(s *spec.Spec, state *State, o Options, from Snapshot) (*Plan, error
 		default:
 			b.recoverFromLog(survivors)
 		}
+		b.prove()
 	})
 }
 

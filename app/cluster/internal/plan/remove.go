@@ -77,15 +77,30 @@ func (b *builder) removeLost() {
 	nodes := b.deadFirst(where(b.spec.Hosts, func(h spec.Host) bool { return h.Role.IsNode() && b.gone(h) }))
 	stage := Stage{Name: "remove lost", Pace: Serial, OnFailure: SpareWorkers}
 	b.add(stage, tasks(nodes, "it is named in --lost", func(h spec.Host) []Step {
-		if b.emptied(h) {
-			return []Step{b.forgetAfterReset(h)}
-		}
-		if h.Absent && b.answers(h) {
+		step := b.forget(h)
+		switch {
+		case b.emptied(h):
+			return []Step{b.releasingVolumes(b.forgetAfterReset(h), h)}
+		case h.Absent && b.answers(h):
 			b.caveat(h.Name + stillValid)
-			return []Step{b.forgetAfterReset(h)}
+			step = b.forgetAfterReset(h)
 		}
-		return []Step{b.forget(h)}
+		if b.options.PoweredOff {
+			return []Step{b.releasingVolumes(step, h)}
+		}
+		if b.nodes[h.Name].Volumes > 0 {
+			b.note("the volumes of %s stay attached for six minutes, because it may still write to them; if it is switched off, add: --powered-off", h.Name)
+		}
+		return []Step{step}
 	})...)
+}
+
+// releasingVolumes lets a step of node remove detach the volumes of a host on which no pod runs any more.
+func (b *builder) releasingVolumes(s Step, h spec.Host) Step {
+	if b.nodes[h.Name].Volumes == 0 {
+		return s
+	}
+	return s.with("--powered-off")
 }
 
 // deadFirst orders hosts so that etcd does not lose members that vote while it counts dead ones.
@@ -138,16 +153,21 @@ func (b *builder) removeAbsentNodes() {
 		}
 		b.lead = successors[0]
 	}
+	// Without a kubelet that reports, evicted pods would never finish terminating.
+	undrained := where(leaving, func(h spec.Host) bool {
+		return b.facts(h).Kubelet.Running != "" && b.nodes[h.Name].Ready && !b.wasReset(h)
+	})
 	b.add(Stage{Name: "remove", Pace: Rolling}, tasks(leaving, isAbsent, func(h spec.Host) (steps []Step) {
-		// Without a kubelet that reports, evicted pods would never finish terminating.
-		if b.facts(h).Kubelet.Running != "" && b.nodes[h.Name].Ready && !b.wasReset(h) {
-			steps = append(steps, b.draining(hactl(b.lead, "node", "drain", h.Name).does(Cordons.of(h.Name)), h))
+		forget := b.forgetAfterReset(h)
+		if len(undrained) > 0 && undrained[0].Name == h.Name {
+			steps, undrained = append(steps, b.drainForGood(undrained)), undrained[1:]
+		} else {
+			forget = b.releasingVolumes(forget, h)
 		}
 		if !b.wasReset(h) {
 			steps = append(steps, resetNode(h, "--yes"))
 		}
-		steps = append(steps, b.dropEtcdCredentials(h)...)
-		return append(steps, b.forgetAfterReset(h))
+		return slices.Concat(steps, b.dropEtcdCredentials(h), []Step{forget})
 	})...)
 	b.dropFromBalancers(leaving)
 }

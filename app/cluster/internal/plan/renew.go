@@ -28,6 +28,7 @@ func Renew(s *spec.Spec, state *State, o Options, name string) (*Plan, error) {
 		default:
 			b.renewCA(name)
 		}
+		b.prove()
 	})
 }
 

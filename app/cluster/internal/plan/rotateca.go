@@ -95,6 +95,7 @@ func RotateCA(s *spec.Spec, state *State, o Options, r CARotation) (*Plan, error
 		if r.Finish {
 			b.note("the old keys, and all kubeconfigs and tokens of them, are refused for good")
 		}
+		b.prove()
 	})
 }
 

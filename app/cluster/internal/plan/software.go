@@ -32,42 +32,48 @@ func (b *builder) updateHost(h spec.Host, due nodeinfo.Versions) Step {
 	for _, name := range slices.Sorted(maps.Keys(due)) {
 		step = step.also(setsVersion(name, due[name]))
 	}
-	return b.drainingFor(step, h, due)
-}
-
-// drainingFor completes a step of node update, which drains the node for another minor version.
-func (b *builder) drainingFor(step Step, h spec.Host, due nodeinfo.Versions) Step {
-	switch {
-	case len(b.nodes) == 1: // pods have nowhere to go
-		return step.with("--skip-drain")
-	case b.needsDrain(h, due):
-		return b.draining(step, h)
-	}
 	return step
 }
 
-func (b *builder) needsDrain(h spec.Host, due nodeinfo.Versions) bool {
-	f := b.facts(h)
+// updateNode returns the task that updates a node in service. Another minor version needs a drain.
+func (b *builder) updateNode(h spec.Host, due nodeinfo.Versions) Task {
+	f, step := b.facts(h), b.updateHost(h, due)
+	needsDrain := false
 	for name, want := range due {
-		// After an interruption, the node first goes back to a version that is not known here.
-		if f.Joined() && (prepare.NeedsDrain(name, f.Software[name].Version, want) || f.Files[nodeinfo.UpdateFile] != "") {
-			return true
-		}
+		needsDrain = needsDrain || prepare.NeedsDrain(name, f.Software[name].Version, want)
 	}
-	return false
+	t, undo := task(h, b.whyUpdate(h, due), step), []Step{b.rollBack(h)}
+	switch {
+	case len(b.nodes) == 1: // pods have nowhere to go
+		t.Steps = []Step{step.with("--skip-drain")}
+	case f.Files[nodeinfo.UpdateFile] != "": // the node first rolls back, without which its pods may never end
+		t.Steps = []Step{b.evicting(step, h)}
+	case needsDrain:
+		resume := hactl(h, "node", "resume").does(Resumes)
+		t, undo = b.drained(h, t.Reason, step.with("--skip-drain"), resume), append(undo, resume)
+	}
+	t.Undo = undo
+	return t
+}
+
+// rollBack returns the step that brings back a node's previous binaries. It drains the node if they have
+// another minor version.
+func (b *builder) rollBack(h spec.Host) Step {
+	step := hactl(h, "node", "update", "--rollback").does(RestartsServices)
+	if len(b.nodes) == 1 {
+		return step.with("--skip-drain")
+	}
+	return step.also(MayEvictPods)
 }
 
 // updateSoftware tries new versions on one node, a worker if there is one, before any other gets them.
 func (b *builder) updateSoftware() {
 	var list []Task
 	for _, h := range where(b.joined(spec.Worker, spec.ControlPlane), func(h spec.Host) bool { return !h.Absent && b.facts(h).Joined() }) {
-		rollback := hactl(h, "node", "update", "--rollback").does(RestartsServices)
 		if due := b.outdated(h); len(due) > 0 {
-			t := task(h, b.whyUpdate(h, due), b.updateHost(h, due))
-			t.Undo = []Step{rollback}
-			list = append(list, t)
+			list = append(list, b.updateNode(h, due))
 		} else if b.facts(h).Files[nodeinfo.UpdateFile] != "" {
-			list = append(list, task(h, "an update was interrupted", rollback))
+			list = append(list, task(h, "an update was interrupted", b.rollBack(h)))
 		}
 	}
 	b.skipForeignSoftware()

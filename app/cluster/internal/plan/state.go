@@ -67,6 +67,8 @@ type Cluster struct {
 	Addresses map[string][]netip.Addr
 	// Nodes have only their metadata and specification.
 	Nodes map[string]corev1.Node
+	// Drains answers the Questions of a plan, by node.
+	Drains map[string]nodeinfo.Drain
 	// Upgrade is nil unless UpgradeDue.
 	Upgrade *upgrade.Plan
 	// Flannel is the image of hactl's flannel, "" if there is none. FlannelUpdating says that an

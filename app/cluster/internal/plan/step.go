@@ -27,6 +27,8 @@ type Step struct {
 	Input []byte `json:"-"`
 	// Partial accepts a result with a failing exit code, because later steps do the rest.
 	Partial bool `json:"-"`
+	// Gate says that no cluster is created before this step has succeeded.
+	Gate bool `json:"-"`
 	// Mute is the code of a warning that is right for the command alone, but not within this plan.
 	Mute string `json:"-"`
 	// BootID is that of the boot which Reboot ends.
@@ -86,6 +88,11 @@ const (
 
 	AwaitProvider Action = "await-provider" // runs Command until it prints no Node as uninitialized
 	CheckNetwork  Action = "check-network"  // fails if a path is broken that worked before the run
+
+	Forecast       Action = "forecast"        // runs Command, and keeps what it says of the task's workloads
+	Drain          Action = "drain"           // runs Command while no other drain runs
+	AwaitWorkloads Action = "await-workloads" // runs Command with that forecast as its input
+	Pull           Action = "pull"            // starts Command, and neither waits for it nor minds its failure
 
 	Try   Action = "try-network" // lets the hosts in Orders send to each other
 	Check Action = "check"       // proves that pods work on the nodes in Ready

@@ -202,17 +202,20 @@ func (u *upgrader) replaceKubelets(due func(spec.Host) bool) bool {
 	if slices.ContainsFunc(nodes, func(h spec.Host) bool { return release.Older(u.version, u.kubelets[h.Name]) }) {
 		reason = "its kubelet has another version"
 	}
-	u.add(Stage{Name: "kubelet " + u.version, Pace: Rolling}, tasks(nodes, reason, func(h spec.Host) (steps []Step) {
+	var list []Task
+	for _, h := range nodes {
+		var adopt []Step
 		if k := u.facts(h).Kubelet; k.Packaged && k.Installed != u.version && !u.adopted[h.Name] {
 			if !u.options.AdoptKubelets {
 				packaged = append(packaged, h.Name)
-				return nil
+				continue
 			}
-			steps, u.adopted[h.Name] = []Step{hactl(h, "node", "adopt-kubelet").does(WritesFiles)}, true
+			adopt, u.adopted[h.Name] = []Step{hactl(h, "node", "adopt-kubelet").does(WritesFiles)}, true
 		}
 		u.kubelets[h.Name] = u.version
-		return append(steps, u.replaceKubelet(h))
-	})...)
+		list = append(list, u.replaceKubelet(h, reason, adopt))
+	}
+	u.add(Stage{Name: "kubelet " + u.version, Pace: Rolling}, list...)
 	if len(packaged) > 0 {
 		u.skip("the upgrade stops before the kubelets of "+u.version,
 			"a package has installed the kubelet on "+report.Names(packaged, report.Most),
@@ -224,11 +227,12 @@ func (u *upgrader) replaceKubelets(due func(spec.Host) bool) bool {
 	return len(packaged) == 0
 }
 
-func (u *upgrader) replaceKubelet(h spec.Host) Step {
+// replaceKubelet returns the task that gives a node the cluster's kubelet, after the steps that it needs for that.
+func (u *upgrader) replaceKubelet(h spec.Host, reason string, first []Step) Task {
 	args := append([]string{"node", "--kubelet", "--replace-kubelet"}, u.spec.SourceFlags()...)
-	versions := []declaration{setsVersion(programAPIServer, ""), setsVersion(programKubelet, "")}
+	replace := u.upgradeStep(h, args...).also(setsVersion(programAPIServer, ""), setsVersion(programKubelet, ""))
 	if max(len(u.kubelets), len(u.nodes)) == 1 { // pods have nowhere to go
-		return u.upgradeStep(h, args...).also(versions...)
+		return task(h, reason, append(first, replace)...)
 	}
-	return u.draining(u.upgradeStep(h, append(args, "--drain")...).also(versions...), h)
+	return u.drained(h, reason, append(first, replace)...) // the command lifts the cordon
 }

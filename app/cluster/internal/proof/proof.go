@@ -116,7 +116,7 @@ func probe(ctx context.Context, f *fleet.Fleet, h *fleet.Host, setup check.Setup
 	}
 	var seen check.Observation
 	for _, kind := range []check.Kind{check.Endpoint, check.PodToPod, check.Service, check.PodToAPI, check.DNS} {
-		seen.Paths = append(seen.Paths, check.Path{Kind: kind, State: check.Prevented, Detail: check.NotProbed + failure.AsFault(err).What})
+		seen.Paths = append(seen.Paths, check.Unprobed(kind, "", failure.AsFault(err).What))
 	}
 	return seen
 }

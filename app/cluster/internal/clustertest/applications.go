@@ -1,0 +1,88 @@
+package clustertest
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/shared/drain"
+	"github.com/hactl/hactl/phases/shared/drain/draintest"
+)
+
+// cordonAnnotation marks the cordons that hactl has set.
+const cordonAnnotation = "hactl.io/cordoned"
+
+// worldNodes shows the Nodes of a world to its applications.
+type worldNodes struct{ *World }
+
+func (w worldNodes) List() (list []draintest.Node) {
+	for _, name := range slices.Sorted(maps.Keys(w.Nodes)) {
+		n, m := w.Nodes[name], w.Machines[name]
+		list = append(list, draintest.Node{
+			Name: name, Labels: n.Labels, Annotations: n.annotations(), Taints: n.Taints, Cordoned: n.unschedulable(),
+			Off: m.Off || m.Role == nodeinfo.None, CPU: cmp.Or(m.CPU, 4),
+		})
+	}
+	return list
+}
+
+func (w worldNodes) Update(object *corev1.Node) { w.node(object.Name).Drained = drain.Pending(object) }
+
+func (n *Node) unschedulable() bool { return n.Drained || n.Cordoned }
+
+func (n *Node) annotations() map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, n.Annotations)
+	if n.Drained {
+		all[cordonAnnotation] = "true"
+	}
+	return all
+}
+
+// withApplications runs hactl's own code for drains, while other commands go on.
+func (p *process) withApplications(do func(context.Context, draintest.API, time.Duration) error) error {
+	if !p.serves(p.m) {
+		return refusal("the API does not answer", seeStatus)
+	}
+	limit := 5 * time.Minute
+	if p.has("--drain-timeout") {
+		limit, _ = time.ParseDuration(p.value("--drain-timeout"))
+	}
+	p.mu.Unlock()
+	defer p.mu.Lock()
+	return do(context.Background(), draintest.API{Cluster: p.Applications}, limit)
+}
+
+func (p *process) drain() error {
+	firstFlag := slices.IndexFunc(p.argv, func(word string) bool { return strings.HasPrefix(word, "--") })
+	if firstFlag < 0 {
+		firstFlag = len(p.argv)
+	}
+	nodes, leaving := p.argv[3:firstFlag], p.values("--leaving")
+	return p.withApplications(func(ctx context.Context, api draintest.API, limit time.Duration) error {
+		if p.has("--dry-run") {
+			forecast, err := drain.Forecast(ctx, api, nodes, leaving)
+			p.result = encode(forecast)
+			return err
+		}
+		consent := drain.Consent{AllowDisruption: p.has("--allow-disruption"), EvictUnmanaged: p.has("--evict-unmanaged")}
+		return drain.Node{API: api, Name: nodes[0], Limit: limit, Consent: consent}.EvictBeforeRemoval(ctx, leaving)
+	})
+}
+
+func (p *process) awaitWorkloads() error {
+	var before nodeinfo.DrainForecast
+	if err := json.Unmarshal(p.stdin, &before); err != nil {
+		return err
+	}
+	return p.withApplications(func(ctx context.Context, api draintest.API, limit time.Duration) error {
+		return drain.Await(ctx, api, limit, before)
+	})
+}

@@ -1,0 +1,41 @@
+package observe
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/internal/nodeinfo"
+)
+
+// nodesAtOnce keeps one answer within the limits of its size and its time.
+const nodesAtOnce = 100
+
+// Drains adds to a state what the drains of some nodes would do.
+func Drains(ctx context.Context, f *fleet.Fleet, state *plan.State, q plan.Questions) error {
+	via, drains := f.Host(state.Cluster.Via), map[string]nodeinfo.Drain{}
+	state.Cluster.Drains = drains
+	var leaving []string
+	for part := range slices.Chunk(q.Leaving, nodesAtOnce) {
+		leaving = append(leaving, "--leaving", strings.Join(part, ","))
+	}
+	for nodes := range slices.Chunk(q.Nodes, nodesAtOnce) {
+		forecast, err := fleet.Ask[nodeinfo.DrainForecast](ctx, via, slices.Concat([]string{"node", "drain"}, nodes, []string{"--dry-run"}, leaving)...)
+		if err != nil && q.Needed {
+			fault := failure.AsFault(err)
+			fault.What = "cannot tell what the plan would do to applications: " + fault.What
+			fault.Fixes = append(fault.Fixes, "to go on regardless: --allow-disruption")
+			return failure.On(via.Name, fault)
+		}
+		if err != nil {
+			return context.Cause(ctx)
+		}
+		for _, d := range forecast.Nodes {
+			drains[d.Node] = d
+		}
+	}
+	return nil
+}

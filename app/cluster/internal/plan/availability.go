@@ -1,0 +1,137 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/drain"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// mostConsequences keeps the plan of a large cluster readable. Each drain names its own, too.
+const mostConsequences = 50
+
+// applications judges the invariant Available, by what a control plane has said of each node's drain.
+type applications struct {
+	*builder
+	// Earlier steps may have removed an obstacle: moreRoom by new nodes, labels or taints, and
+	// newAddons by a chart or a manifest that brings a webhook back. The drain then asks again.
+	moreRoom, newAddons bool
+	judged              map[string]bool
+}
+
+// verifyAvailability returns the first drain that would take an application down, and records what the
+// others cost.
+func (b *builder) verifyAvailability() *violation {
+	if b.state.Cluster == nil || !b.checks(Available) {
+		return nil
+	}
+	a := &applications{builder: b, judged: map[string]bool{}}
+	for _, stage := range b.Stages {
+		if v := a.checkCordons(stage); v != nil {
+			return v
+		}
+		for _, t := range stage.Tasks {
+			for _, s := range t.Steps {
+				if v := a.advance(s); v != nil {
+					return v
+				}
+			}
+		}
+		a.newAddons = a.newAddons || stage.Addon != ""
+	}
+	if more := len(b.Consequences) - mostConsequences; more > 0 {
+		b.Consequences = append(b.Consequences[:mostConsequences], fmt.Sprintf("and %d more", more))
+	}
+	return nil
+}
+
+func (a *applications) advance(s Step) *violation {
+	a.moreRoom = a.moreRoom || s.Has(AddsNode, MarksNodes)
+	for _, node := range s.Subjects(EvictsPods) {
+		if v := a.judgeDrain(a.state.Cluster.Drains[node]); v != nil {
+			return v
+		}
+	}
+	for _, node := range s.Subjects(RemovesNode) {
+		a.judgeVolumes(a.state.Cluster.Drains[node])
+	}
+	return nil
+}
+
+func (a *applications) judgeDrain(d nodeinfo.Drain) *violation {
+	d.Workloads = where(d.Workloads, func(w nodeinfo.Workload) bool { return !a.mayChange(d, w) })
+	consent := drain.Consent{AllowDisruption: a.options.AllowDisruption, EvictUnmanaged: a.options.EvictUnmanaged}
+	if fault := drain.Refusal(d, consent); fault != nil {
+		return &violation{host: d.Node, fault: fault}
+	}
+	for _, line := range drain.Consequences(d) {
+		a.consequence(line)
+	}
+	return nil
+}
+
+// mayChange reports whether earlier steps may remove the obstacle of a workload, and then says so.
+func (a *applications) mayChange(d nodeinfo.Drain, w nodeinfo.Workload) bool {
+	lacksNode := w.Obstacle == nodeinfo.NoRoom || w.Obstacle == nodeinfo.Tied
+	if !(lacksNode && a.moreRoom || w.Obstacle == nodeinfo.Refused && a.newAddons) {
+		return false
+	}
+	switch title := phases.Foreign(w.Title()); {
+	case d.Blocks(w):
+		a.note("unless the earlier steps change it, the drain of %s stops for %s: %s", d.Node, title, w.Detail)
+	case w.Down():
+		a.consequence(fmt.Sprintf("%s may be down with %s: %s", title, d.Node, w.Detail))
+	}
+	return true
+}
+
+func (a *applications) consequence(line string) {
+	if !slices.Contains(a.Consequences, line) {
+		a.Consequences = append(a.Consequences, line)
+	}
+}
+
+// judgeVolumes records the data that leaves with a node. That of a lost host is gone already.
+func (a *applications) judgeVolumes(d nodeinfo.Drain) {
+	if a.judged[d.Node] {
+		return
+	}
+	a.judged[d.Node] = true
+	for _, v := range d.Volumes {
+		volume := phases.Foreign(fmt.Sprintf("the volume %s of the claim %s", v.Name, v.Claim))
+		if slices.Contains(a.options.Lost, d.Node) {
+			a.caveat(d.Node + " had the only copy of " + volume + "; restore its data, or delete the claim")
+		} else {
+			a.DataLoss = append(a.DataLoss, d.Node+" has the only copy of "+volume)
+		}
+	}
+}
+
+// checkCordons refuses a stage that would wait for ever, because others have cordoned as many workers
+// as may be unavailable.
+func (a *applications) checkCordons(stage Stage) *violation {
+	drains := where(stage.Tasks, func(t Task) bool { return t.Role == spec.Worker && t.Has(EvictsPods) })
+	next := slices.IndexFunc(drains, func(t Task) bool { return a.nodes[t.Host].Ready && !a.nodes[t.Host].Cordoned })
+	if next < 0 || a.regardless() {
+		return nil
+	}
+	cordoned := where(a.spec.Present(spec.Worker), func(h spec.Host) bool {
+		node := a.state.Cluster.Nodes[h.Name]
+		comesBack := drain.Pending(&node) && slices.ContainsFunc(a.Stages, func(s Stage) bool {
+			return slices.ContainsFunc(s.Tasks, func(t Task) bool { return t.Host == h.Name && t.Has(EvictsPods, Resumes) })
+		})
+		return a.nodes[h.Name].Cordoned && !comesBack
+	})
+	if len(cordoned) < a.spec.MaxUnavailable {
+		return nil
+	}
+	return violates(drains[next].Host, fmt.Sprintf("its drain would exceed maxUnavailable, which is %d", a.spec.MaxUnavailable),
+		errors.New("these workers are cordoned: "+report.Names(names(cordoned), report.Most)),
+		"if their maintenance has ended: kubectl uncordon "+cordoned[0].Name,
+		fmt.Sprintf("or set maxUnavailable: %d", len(cordoned)+1), "to go on regardless: --allow-disruption")
+}
