@@ -63,7 +63,7 @@ func verifySnapshot(ctx context.Context, a *app.App, t *snapshot.Rehearsal, chec
 		return nil, err
 	}
 	return &SnapshotVerifyResult{
-		Stored: t.Stored, Objects: t.Objects, Decrypted: t.Encrypted, External: t.External,
+		Stored: t.Stored, Objects: t.Objects, Decrypted: t.Encrypted, External: t.External, KeysElsewhere: t.KeysElsewhere,
 		Problems: append([]phases.Finding{}, t.Findings...), Seconds: m.Now().Sub(began).Seconds(),
 	}, nil
 }
@@ -76,6 +76,8 @@ type SnapshotVerifyResult struct {
 	Objects   int `json:"objects"`
 	Decrypted int `json:"decryptedObjects"`
 	External  int `json:"kmsObjects"`
+	// KeysElsewhere counts the encrypted objects in the snapshot of an etcd host, which has no keys for them.
+	KeysElsewhere int `json:"objectsWithKeysElsewhere,omitempty"`
 	// Problems are why a restore would not bring back the whole cluster.
 	Problems []phases.Finding `json:"problems"`
 	Seconds  float64          `json:"seconds"`
@@ -92,6 +94,9 @@ func (r *SnapshotVerifyResult) Text(w io.Writer) error {
 	p.Line("%d objects of Kubernetes, %d of them decrypted", r.Objects, r.Decrypted)
 	if r.External > 0 {
 		p.Line("%d objects can only be decrypted by the KMS of the API server. They were not checked.", r.External)
+	}
+	if r.KeysElsewhere > 0 {
+		p.Line("%d objects are encrypted with keys that only the control planes and their snapshots have. They were not checked.", r.KeysElsewhere)
 	}
 	for _, f := range r.Problems {
 		p.Line("problem: %s", f.What)

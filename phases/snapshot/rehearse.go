@@ -63,7 +63,10 @@ type Rehearsal struct {
 	// Objects counts the objects of Kubernetes, Encrypted those that were decrypted, and
 	// External those that only a KMS can decrypt.
 	Objects, Encrypted, External int
-	Findings                     []phases.Finding
+	// KeysElsewhere counts the encrypted objects in the snapshot of an etcd host. Only control planes
+	// have their keys.
+	KeysElsewhere int
+	Findings      []phases.Finding
 
 	refusal *phases.Finding // of Check
 	dir     string
@@ -131,6 +134,12 @@ func restoreCopy(ctx context.Context, t *Rehearsal) (err error) {
 	return c.Restore("rehearsal", rehearsalPeer, to)
 }
 
+// ofEtcdHost reports whether the snapshot was saved on a machine without an API server.
+func (t *Rehearsal) ofEtcdHost(ctx context.Context) bool {
+	_, err := staticpod.Read(ctx, t.files, config.ManifestsDir, roster.APIServer)
+	return errors.Is(err, fs.ErrNotExist)
+}
+
 func (t *Rehearsal) data() string { return filepath.Join(t.dir, "data") }
 
 // removeLeft removes the directories of runs that were killed.
@@ -179,8 +188,11 @@ func readObjects(ctx context.Context, t *Rehearsal) error {
 			Fix:  []string{"use another snapshot: hactl etcd snapshot list"},
 		})
 	}
-	t.Findings = append(t.Findings, o.findings()...)
 	t.Objects, t.Encrypted, t.External, t.root = o.stored, o.encrypted-o.external-len(o.locked), o.external, o.root
+	if t.ofEtcdHost(ctx) {
+		t.KeysElsewhere, o.locked = len(o.locked), nil
+	}
+	t.Findings = append(t.Findings, o.findings()...)
 	return nil
 }
 

@@ -170,6 +170,23 @@ func TestRehearsal(t *testing.T) {
 	}
 }
 
+// An etcd host never has the keys of the API servers, so its snapshot is not worse for lacking them.
+func TestRehearsalOfAnEtcdHost(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("only root can create a network namespace")
+	}
+	s := newCluster(t)
+	delete(s.task.Files, "/etc/kubernetes/manifests/kube-apiserver.yaml")
+	delete(s.task.Files, "/etc/kubernetes/enc.yaml")
+	_, err := s.save(t, "/host", nil)
+	check(t, err)
+	r, err := s.rehearse(t, "/host", nil)
+	check(t, err)
+	if len(r.Findings) > 0 || r.KeysElsewhere != 3 || r.Encrypted != 0 {
+		t.Errorf("%d objects decrypted, %d with keys elsewhere; found %+v", r.Encrypted, r.KeysElsewhere, r.Findings)
+	}
+}
+
 // TestRehearsalFails: nothing is left of a rehearsal that fails, or that was killed.
 func TestRehearsalFails(t *testing.T) {
 	if os.Geteuid() != 0 {
