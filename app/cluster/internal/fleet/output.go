@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -105,6 +106,13 @@ func (o *output) fault(argv []string, status int) *phases.Fault {
 			f.Exit = code
 		}
 		for _, fix := range e.Fix[:min(len(e.Fix), maxFixes)] {
+			f.Fixes = append(f.Fixes, clip(fix))
+		}
+	}
+	if o.failure.Type == "" && o.result != nil {
+		causes, fixes := causesIn(o.result)
+		why = cmp.Or(clip(strings.Join(causes, "\n")), why)
+		for _, fix := range fixes[:min(len(fixes), maxFixes)] {
 			f.Fixes = append(f.Fixes, clip(fix))
 		}
 	}

@@ -20,8 +20,13 @@ func TestOutput(t *testing.T) {
 		status int
 		want   string // events, result, error, reason, and whether the result counts
 	}{
-		"Success":  {event + "noise\n" + result, 0, `1|{"a":1}|<nil>||false`},
-		"Verdict":  {result, 1, `0|{"a":1}|hactl ended with exit code 1||true`},
+		"Success": {event + "noise\n" + result, 0, `1|{"a":1}|<nil>||false`},
+		"Verdict": {result, 1, `0|{"a":1}|hactl ended with exit code 1||true`},
+		"Problem": {`{"type":"result","result":{"problem":"no key"}}` + "\n", 1, `0|{"problem":"no key"}|hactl ended with exit code 1: no key||true`},
+		"Findings": {
+			`{"type":"result","result":{"problems":[{"what":"a","why":"b"}]}}` + "\n", 1,
+			`0|{"problems":[{"what":"a","why":"b"}]}|hactl ended with exit code 1: a: b||true`,
+		},
 		"Error":    {result + refusal, 5, `0|{"a":1}|refused: busy|busy|false`},
 		"CutShort": {event + result[:20], 0, `1||hactl ended without a result||false`},
 	} {
