@@ -59,7 +59,8 @@ func joinAtOnce(t *testing.T, lab *nodes.Lab, r initResult, names ...string) {
 func joinAgain(t *testing.T, lab *nodes.Lab, r initResult, names ...string) {
 	// These phases run a check each time, or only contain others.
 	looks := strings.Fields(`discovery claim preflight wait-control-plane control-plane-prepare control-plane-prepare/certs
-		control-plane-prepare/kubeconfig control-plane-prepare/control-plane control-plane-join`)
+		control-plane-prepare/kubeconfig control-plane-prepare/control-plane control-plane-join
+		check check/start check/probe check/finish`)
 	for _, name := range names {
 		n := lab.Node(name)
 		before := machineFiles(t, n)

@@ -129,7 +129,7 @@ func TestJoinStart(t *testing.T) {
 	if s, u := kubeconfig.Clusters["kubernetes"].Server, kubeconfig.AuthInfos["tls-bootstrap-token-user"].Token; s != lb || u != "abcdef.first" {
 		t.Errorf("the kubelet bootstraps at %s", s)
 	}
-	for name, perm := range map[string]uint32{bootstrapConf: 0o600, caFile: 0o644} {
+	for name, perm := range map[string]uint32{bootstrapConf: 0o600, caFile: 0o644, config.ManifestsDir: 0o700} {
 		if info, err := m.Stat(t.Context(), name); err != nil || uint32(info.Mode.Perm()) != perm {
 			t.Errorf("%s: %v, %v, want %o", name, info.Mode, err, perm)
 		}

@@ -109,6 +109,14 @@ func applyStart(ctx context.Context, t *Task) error {
 			return fmt.Errorf("write the kubelet's configuration: %w", err)
 		}
 	}
+	// A worker has no static pods of its own, but its kubelet can only watch a directory that exists.
+	staticPods := t.Cluster.Kubelet.StaticPodPath
+	if t.Join != nil && staticPods == config.ManifestsDir {
+		err := t.Host.Mkdir(ctx, staticPods, 0o700)
+		if err != nil {
+			return fmt.Errorf("create the directory for static pods: %w", err)
+		}
+	}
 	if !status.Enabled {
 		if err := services.Enable(ctx, config.KubeletUnit); err != nil {
 			return fmt.Errorf("let %s start with the machine: %w", config.KubeletUnit, err)
