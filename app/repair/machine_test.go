@@ -16,14 +16,18 @@ import (
 	"time"
 
 	bolt "go.etcd.io/bbolt"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
+	appetcd "github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd/etcdtest"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/podnetwork"
@@ -44,21 +48,100 @@ type machine struct {
 	*apptest.JoinWorld
 	// written has the files that the join has made, with their modes and contents.
 	written map[string]string
+	// pristine has the certificates and keys of the first machine, as they were then.
+	pristine map[string][]byte
+	ports    func() app.Ports
+	// file returns the configuration of its cluster.
+	file func() bootstrap.InitInput
 	// scope is that of diagnoses and repairs.
 	scope nodeinfo.Scope
 }
 
-// joined must be called in a bubble of testing/synctest.
-func joined(t *testing.T, in bootstrap.JoinInput) *machine {
-	first := apptest.NewWorld(t)
-	first.Must(apptest.Input())
-	m := &machine{JoinWorld: apptest.NewJoinWorldBeside(first), written: map[string]string{}}
+// record notes what a command writes.
+func (m *machine) record(command func() error) {
 	before := m.Snapshot()
-	m.MustJoin(in)
+	if err := command(); err != nil {
+		m.T.Fatal(app.Explain(err))
+	}
 	time.Sleep(time.Minute)
+	m.written, m.pristine = map[string]string{}, map[string][]byte{}
 	for name, content := range m.Snapshot() {
 		if _, old := before[name]; !old && strings.HasPrefix(name, "/") && strings.HasPrefix(content, "-") {
 			m.written[name] = content
+		}
+	}
+	for name, content := range m.First.Snapshot() {
+		if strings.HasPrefix(name, pki) && strings.HasPrefix(content, "-") {
+			m.pristine[name] = m.First.Read(name)
+		}
+	}
+}
+
+// joined must be called in a bubble of testing/synctest, like the other constructors.
+func joined(t *testing.T, in bootstrap.JoinInput) *machine {
+	first := apptest.NewWorld(t)
+	first.Must(apptest.Input())
+	m := &machine{JoinWorld: apptest.NewJoinWorldBeside(first), file: apptest.Input}
+	m.ports = m.Ports
+	return m.join(in)
+}
+
+// balancing returns a hardened control plane that runs the load balancer.
+func balancing(t *testing.T) *machine {
+	file := func() bootstrap.InitInput {
+		in := apptest.BalancedInput()
+		in.Config.Cluster.Profile = config.ProfileHardened
+		return in
+	}
+	first := apptest.NewBalanced(apptest.NewWorld(t), "10.0.0.11")
+	addServices(first.World)
+	first.MustInit(file())
+	time.Sleep(time.Minute) // the simulated kubelet registers anew after each restart
+	founder := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "cp-1", Labels: map[string]string{config.ControlPlaneRole: ""}}}
+	if err := first.API.Set(founder); err != nil {
+		t.Fatal(err)
+	}
+	m := &machine{JoinWorld: apptest.NewJoinWorldBeside(first.World), file: file}
+	programs := apptest.NewBalanced(m.World, "10.0.0.12")
+	m.ports = func() app.Ports { return programs.With(m.Ports()) }
+	addServices(m.World)
+	return m.join(apptest.Plane())
+}
+
+// addServices lets the units of hactl exist before their files do.
+func addServices(w *apptest.World) {
+	w.File("/usr/local/bin/hactl", "#!/bin/sh\n", 0o755)
+	for _, unit := range []string{"hactl-node-approver.service", "hactl-certs.timer", "hactl-update.path"} {
+		w.Host.SetService(unit, host.ServiceStatus{})
+	}
+}
+
+// etcdHost returns the founder of an external etcd.
+func etcdHost(t *testing.T) *machine {
+	h := apptest.NewEtcdWorld(t).Host("etcd-1", "10.0.0.31")
+	h.Up.Store(false)
+	m := &machine{JoinWorld: &apptest.JoinWorld{World: h.World, First: h.World}, ports: h.Ports, file: apptest.Input}
+	m.File("/usr/bin/etcd", "#!/bin/sh\n", 0o755)
+	m.record(func() error {
+		in := appetcd.HostInput{Ignore: []string{"AdvertiseAddress"}}
+		_, err := appetcd.Init(t.Context(), &app.App{Ports: h.Ports()}, in, func(string) {}, apptest.Silent)
+		return err
+	})
+	m.File("/var/lib/etcd/member/wal/0.wal", string(etcdtest.LogHead(1, 0xcdf818194e3a8c32)), 0o600)
+	m.File(etcdFile, emptyDatabase(t), 0o600)
+	m.File("/etc/systemd/system/multi-user.target.wants/hactl-etcd.service", "a link", 0o644)
+	return m
+}
+
+func (m *machine) join(in bootstrap.JoinInput) *machine {
+	t := m.T
+	m.record(func() error {
+		_, err := bootstrap.Join(t.Context(), &app.App{Ports: m.ports()}, in, func(string) {}, apptest.Silent)
+		return err
+	})
+	for file := range m.written { // as systemctl enable does
+		if status, _ := m.Host.Services().Status(t.Context(), path.Base(file)); status.Enabled {
+			m.File("/etc/systemd/system/multi-user.target.wants/"+path.Base(file), "a link", 0o644)
 		}
 	}
 	m.addFlannel()
@@ -151,7 +234,7 @@ func (noNetwork) RoundTrip(*http.Request) (*http.Response, error) {
 }
 
 func (m *machine) app() *app.App {
-	ports := m.Ports()
+	ports := m.ports()
 	ports.Host, ports.Downloads = withPrograms{ports.Host, m}, noNetwork{}
 	return &app.App{Ports: ports}
 }
@@ -167,7 +250,7 @@ func (m *machine) diagnose() []nodeinfo.Damage {
 }
 
 func (m *machine) input() repair.Input {
-	in := repair.Input{Scope: m.scope, Config: apptest.Input().Config, Confirm: func(context.Context, *repair.Result) error { return nil }}
+	in := repair.Input{Scope: m.scope, Config: m.file().Config, Confirm: func(context.Context, *repair.Result) error { return nil }}
 	in.Mirror = "/mirror" // on the simulated machine, so that no download leaves the test
 	return in
 }
@@ -179,7 +262,7 @@ func (m *machine) repair() *repair.Result {
 	found, _ := repair.DiagnoseForCluster(m.T.Context(), m.app(), nodeinfo.ScopeHost)
 	for _, d := range found {
 		if d.Has(nodeinfo.Copy) {
-			m.File(nodeinfo.IncomingDir+d.Thing, string(m.First.Read(d.Thing)), 0o600)
+			m.File(nodeinfo.IncomingDir+d.Thing, string(m.pristine[d.Thing]), 0o600)
 		}
 		if d.Has(nodeinfo.Lend) {
 			cert, key := m.issue("system:node:"+m.NodeName, m.Now())
@@ -195,11 +278,11 @@ func (m *machine) repair() *repair.Result {
 }
 
 func (m *machine) authority(base string) *certs.Authority {
-	list, err := certs.ParseCerts(m.First.Read(pki + base + ".crt"))
+	list, err := certs.ParseCerts(m.pristine[pki+base+".crt"])
 	if err != nil {
 		m.T.Fatal(err)
 	}
-	key, err := certs.ParseKey(m.First.Read(pki + base + ".key"))
+	key, err := certs.ParseKey(m.pristine[pki+base+".key"])
 	if err != nil {
 		m.T.Fatal(err)
 	}

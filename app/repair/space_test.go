@@ -52,6 +52,7 @@ var notOfTheSpace = map[string]string{
 	"Role kube-system/kubeadm:kubeadm-certs":        "each upload of the certificates makes it anew",
 	"RoleBinding kube-system/kubeadm:kubeadm-certs": "each upload of the certificates makes it anew",
 	"Node /cp-1":     "its own host registers it",
+	"/run/":          "each boot empties it",
 	"/var/lib/etcd/": "TestEtcdData covers it",
 }
 
@@ -72,7 +73,14 @@ func (m *machine) space() (list []damage) {
 			list = append(list, m.deletion(name))
 		}
 	}
-	for _, unit := range []string{config.KubeletUnit, containerd} {
+	units := []string{config.KubeletUnit, containerd, "haproxy.service", "keepalived.service"}
+	for file := range m.written {
+		units = append(units, path.Base(file))
+	}
+	for _, unit := range units {
+		if status, _ := m.Host.Services().Status(m.T.Context(), unit); !status.Active {
+			continue
+		}
 		works := func() error {
 			if s, err := m.Host.Services().Status(m.T.Context(), unit); err != nil || !s.Active || !s.Enabled {
 				return fmt.Errorf("its status is %+v", s)
@@ -84,6 +92,9 @@ func (m *machine) space() (list []damage) {
 		}
 	}
 	slices.SortStableFunc(list, func(a, b damage) int { return strings.Compare(a.String(), b.String()) })
+	if !m.Has(kubeletPEM) {
+		return list
+	}
 	const forwarding = "/proc/sys/net/ipv4/ip_forward"
 	return append(list, damage{"net.ipv4.ip_forward", "turned off", func() {
 		m.File(forwarding, "0\n", 0o644)
@@ -129,7 +140,7 @@ func (m *machine) expiry(file string) func() string {
 		if err != nil {
 			m.T.Fatal(err)
 		}
-		ca := m.authority("ca")
+		ca := m.authority("etcd/ca") // only the dates count
 		cert.NotBefore, cert.NotAfter = m.Now().Add(-48*time.Hour), m.Now().Add(-time.Hour)
 		if block.Bytes, err = x509.CreateCertificate(rand.Reader, cert, ca.Cert, cert.PublicKey, ca.Key); err != nil {
 			m.T.Fatal(err)
@@ -180,9 +191,9 @@ func (m *machine) judge(file, original string) error {
 		return m.sameRights([]byte(original), []byte(now), []byte(now))
 	case ext == ".conf":
 		return m.sameAccess(original, now)
-	case file == apptest.EtcdManifest: // a member with data ignores the list of its first start
+	case file == apptest.EtcdManifest, path.Base(file) == "hactl-etcd.service": // a member with data ignores the flags of its first start
 		withoutFirstStart := func(text string) []string {
-			return slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return strings.Contains(line, "--initial-cluster=") })
+			return slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return strings.Contains(line, "--initial-cluster") })
 		}
 		if slices.Equal(withoutFirstStart(now), withoutFirstStart(original)) {
 			return nil
@@ -208,7 +219,7 @@ func (m *machine) sameRights(old, cert, key []byte) error {
 	}
 	roots := x509.NewCertPool()
 	for _, ca := range []string{"ca", "front-proxy-ca", "etcd/ca"} {
-		roots.AddCert(m.authority(ca).Cert)
+		roots.AppendCertsFromPEM(m.pristine[pki+ca+".crt"])
 	}
 	_, err = pair.Leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: m.Now(), KeyUsages: pair.Leaf.ExtKeyUsage})
 	return err
@@ -317,6 +328,27 @@ func TestEachDamage(t *testing.T) {
 			m.survives(d)
 		}
 		t.Logf("%d damages, %d files", len(space), len(m.written))
+	})
+}
+
+// TestEachDamageOfOptions leaves out what TestEachDamage has tried.
+func TestEachDamageOfOptions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		plain, m := joined(t, apptest.Plane()).space(), balancing(t)
+		for _, d := range m.space() {
+			if !slices.ContainsFunc(plain, func(other damage) bool { return other.thing == d.thing }) {
+				m.survives(d)
+			}
+		}
+	})
+}
+
+func TestEachDamageOfAnEtcdHost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := etcdHost(t)
+		for _, d := range m.space() {
+			m.survives(d)
+		}
 	})
 }
 

@@ -179,6 +179,9 @@ func (t *Task) certificates(ctx context.Context) (list []File) {
 			add("etcd/healthcheck-client", nodeinfo.Issue)
 		}
 	}
+	if t.Role == nodeinfo.EtcdHost && t.exists(ctx, t.pki("apiserver-etcd-client.crt"), t.pki("apiserver-etcd-client.key")) {
+		add("apiserver-etcd-client", nodeinfo.Issue)
+	}
 	if t.Role != nodeinfo.ControlPlane {
 		return list
 	}

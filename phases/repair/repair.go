@@ -153,10 +153,15 @@ func (t *Task) diagnose(ctx context.Context) (list findings) {
 	list.add(t.examineFiles(ctx, files)...)
 	list.add(t.examineKernel(ctx)...)
 	list.add(t.examineRuntimeData(ctx))
+	if t.EtcdService { // its data explains that unit, while a static pod first needs the kubelet
+		list.add(t.examineEtcdData(ctx, list))
+	}
 	for _, unit := range t.Units(ctx) {
 		list.add(t.examineService(ctx, unit, files, list))
 	}
-	list.add(t.examineEtcdData(ctx, list))
+	if !t.EtcdService {
+		list.add(t.examineEtcdData(ctx, list))
+	}
 	for _, component := range t.components() {
 		list.add(t.examineComponent(ctx, component, files, list))
 	}

@@ -97,7 +97,7 @@ func (t *Task) judgeEtcdData(ctx context.Context, dir string, flags membership.F
 		if err := t.VerifyDatabase(ctx, db); errors.Is(err, database.ErrDamaged) {
 			return corrupt(db + ": " + phases.Foreign(err.Error()))
 		}
-		if err := t.VerifyLog(logDir); err != nil && !errors.Is(err, fs.ErrPermission) {
+		if err := t.VerifyLog(logDir); err != nil && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, fs.ErrNotExist) {
 			return corrupt(logDir + ": " + phases.Foreign(err.Error()))
 		}
 	}
