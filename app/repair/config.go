@@ -175,7 +175,8 @@ func (s *session) complete(ctx context.Context, cluster *config.Cluster) (*confi
 		}
 	}
 	err := s.m.CompleteInit(ctx, c, func(label string) (string, error) {
-		return "", phases.CodeUsage.Fault("the configuration has the label "+label+" instead of a version", nil, "set kubernetesVersion to the one that the cluster runs")
+		return "", phases.CodeUsage.Fault("the configuration has the label "+label+" instead of a version", nil,
+			"set kubernetesVersion to the one that the cluster runs")
 	})
 	return c, err
 }

@@ -332,7 +332,8 @@ func judgeVariables(data []byte) verdict {
 func judgeUnit(data []byte) verdict {
 	text := strings.TrimSpace(string(data))
 	once := strings.Contains(text, "\nType=oneshot\n")
-	if once && !bytes.HasSuffix(data, []byte("\n")) || !once && !(strings.Contains(text, "\nWantedBy=") && strings.Contains(text[strings.LastIndex(text, "\nWantedBy="):], ".target")) {
+	_, wantedBy, _ := strings.Cut(text, "\nWantedBy=")
+	if once && !bytes.HasSuffix(data, []byte("\n")) || !once && !strings.Contains(wantedBy, ".target") {
 		return cutOff("its last settings are missing")
 	}
 	return verdict{}
