@@ -216,7 +216,7 @@ func (f *fleetLab) rollsNetworkBack(t *testing.T) {
 	cp := f.Node("cp-1")
 	before := run(t, cp, "env", admin, "sh", "-c", agentState).stdout
 	f.with(t, "{network: {", "{network: {image: hactl.lab/none:1, ", "timeout: 3m", "timeout: 40s").
-		cluster(t, "apply --yes --skip-check", 1, "the pod network is not rolled out", "hactl.lab/none:1", "the release was rolled back")
+		cluster(t, "apply --yes --skip-check", 1, "the pod network is not rolled out", "its pod does not work on", "ImagePull", "the release was rolled back")
 	prints(t, cp, agentState, before)
 	f.with(t, "{network: {", "{network: {isolate: true, ").
 		cluster(t, "apply --yes", 1, "the pod network has got worse", "the release was rolled back", "all other stages have run")

@@ -138,7 +138,8 @@ func (t *Task) rolloutFault(ctx context.Context, r rollout, timeout error) error
 	if len(stuck) == 0 {
 		fault.Fixes = []string{"see the log of the network's operator, and: kubectl events --all-namespaces --types Warning"}
 	} else {
-		reason := cmp.Or(phases.Foreign(lastWarning(ctx, t.API, &stuck[0], "")), failure(stuck[0]), "not ready")
+		// The event about an image would quote a value of the chart.
+		reason := cmp.Or(failure(stuck[0]), phases.Foreign(lastWarning(ctx, t.API, &stuck[0], "")), "not ready")
 		fault.Why = fmt.Errorf("%w\nits pod does not work on %s: %s", fault.Why, nodesOf(stuck), reason)
 		fault.Fixes = []string{logCommand(stuck[0])}
 	}
