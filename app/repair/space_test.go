@@ -131,6 +131,20 @@ func isShared(file string) bool {
 	return strings.HasPrefix(file, pki) && (strings.Contains(file, "ca.") || strings.Contains(file, "/sa.") || path.Ext(file) == ".yaml")
 }
 
+// issuerOf returns the CA of the cluster that has signed a certificate.
+func (m *machine) issuerOf(cert *x509.Certificate) *certs.Authority {
+	for _, base := range []string{"ca", "front-proxy-ca"} {
+		if m.pristine[pki+base+".key"] == nil {
+			continue
+		}
+		ca := m.authority(base)
+		if cert.CheckSignatureFrom(ca.Cert) == nil {
+			return ca
+		}
+	}
+	return m.authority("etcd/ca")
+}
+
 // expiry returns a function that makes the content of a file with an expired certificate, nil for
 // a file without one of its own.
 func (m *machine) expiry(file string) func() string {
@@ -140,7 +154,7 @@ func (m *machine) expiry(file string) func() string {
 		if err != nil {
 			m.T.Fatal(err)
 		}
-		ca := m.authority("etcd/ca") // only the dates count
+		ca := m.issuerOf(cert)
 		cert.NotBefore, cert.NotAfter = m.Now().Add(-48*time.Hour), m.Now().Add(-time.Hour)
 		if block.Bytes, err = x509.CreateCertificate(rand.Reader, cert, ca.Cert, cert.PublicKey, ca.Key); err != nil {
 			m.T.Fatal(err)
