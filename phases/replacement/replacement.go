@@ -181,7 +181,7 @@ func works(m etcd.MemberHealth) bool {
 func (t *Task) check(ctx context.Context) (id uint64, err error) {
 	data, _, _ := membership.ReadOwner(ctx, t.Host, t.flags.LogDir(t.dataDir())) // damaged data may not say whose it is
 	err = t.ask(ctx, func(c etcd.Cluster) error {
-		r, err := etcd.ConfirmHealth(ctx, c)
+		r, err := t.healthAfterElection(ctx, c)
 		if err != nil {
 			return err
 		}
