@@ -78,6 +78,14 @@ var (
 			net=$(cut -d. -f1-3 last_reserved_ip.0)
 			for n in $(seq 2 254); do [ -e $net.$n ] || printf '%064x\r\neth0' $n >$net.$n; done`,
 	}
+	resetNode = mishap{
+		name: "reset node", on: []string{"cp-3"}, named: "NODE: everything that made it a node is missing",
+		script: "hactl reset --force",
+	}
+	lostKubeletDir = mishap{
+		name: "emptied /var/lib/kubelet", on: twoWorkers, named: "NODE: /var/lib/kubelet/config.yaml is missing",
+		script: "systemctl stop kubelet; find /var/lib/kubelet -mindepth 1 -maxdepth 1 ! -name pods -exec rm -r {} +; systemctl start kubelet",
+	}
 	noForwarding = mishap{
 		name: "forwarding turned off", on: twoWorkers, named: "NODE: net.ipv4.ip_forward has the wrong setting",
 		script: "echo net.ipv4.ip_forward=0 >>/etc/sysctl.conf; sysctl -p",
@@ -86,7 +94,7 @@ var (
 
 // incidents are the kinds of damage that are not about one file.
 var incidents = []mishap{
-	expiredKubelet, leakedLeases, noForwarding,
+	expiredKubelet, leakedLeases, noForwarding, resetNode,
 	service("stopped", "kubelet.service", fiveNodes, "systemctl stop"),
 	service("masked", "containerd.service", twoWorkers, "systemctl mask --runtime --now"),
 	service("disabled", "keepalived.service", threePlanes, "systemctl disable"),

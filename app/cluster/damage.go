@@ -49,9 +49,11 @@ func mayPass(d nodeinfo.Damage) bool {
 	return d.Condition == nodeinfo.Failing || d.Kind == nodeinfo.KindPodNetwork
 }
 
-// damage leaves out interrupted commands, which plans finish or name themselves.
+// damage leaves out interrupted commands and emptied machines, which plans finish or name themselves.
 func (in Input) damage(ctx context.Context, f *fleet.Fleet) []nodeinfo.Damage {
-	return slices.DeleteFunc(observe.Examine(ctx, f, in.Spec).Damage(), func(d nodeinfo.Damage) bool { return d.Kind == nodeinfo.KindCommand })
+	return slices.DeleteFunc(observe.Examine(ctx, f, in.Spec).Damage(), func(d nodeinfo.Damage) bool {
+		return d.Kind == nodeinfo.KindCommand || d.Kind == nodeinfo.KindMachine
+	})
 }
 
 // explain gives the error of a cluster that does not work the damage as its cause, and the advice for that.

@@ -92,6 +92,9 @@ func (run *repairRun) survey(ctx context.Context) (*plan.Treatment, *observe.Exa
 		return nil, nil, err
 	}
 	t, err := plan.Repair(run.Spec, state, run.Options, &seen.Diagnosis, run.givenUp(seen.Damage()))
+	if err == nil && run.bundle != nil {
+		err = run.bundle.Supply(&t.Plan, run.Spec, state)
+	}
 	return t, seen, err
 }
 

@@ -236,3 +236,32 @@ func TestRepairRestoresTheFilesLabels(t *testing.T) {
 		equal(s, "label", "fast", s.Nodes["worker-1"].Labels["disk"])
 	})
 }
+
+func TestEmptiedMachinesJoinAgain(t *testing.T) {
+	damageable(t, func(s *site) {
+		s.Nodes["worker-1"].Labels = map[string]string{"team": "shop"}
+		s.wipe("worker-1")
+		s.Machines["worker-1"].Disk[clustertest.IdentityKey] = "the key"
+		s.diagnose().exits(1, "worker-1: everything that made it a node is missing", "hactl cluster repair")
+		s.repair().exits(0, "mended: worker-1").ran("worker-1: node prepare", "worker-1: join")
+		s.neverRan("token create")
+		equal(s, "label", "shop", s.Nodes["worker-1"].Labels["team"])
+
+		s.wipe("worker-1")
+		s.wipe("cp-3")
+		s.repair().exits(0, "mended: cp-3", "mended: worker-1").
+			ran("cp-1: node remove cp-3", "cp-1: node remove worker-1", "cp-3: join", "cp-1: token delete", "worker-1: join")
+		s.apply().exits(0, "Nothing to do")
+	})
+}
+
+func TestStrictClusterLeavesAnEmptiedWorkerToTheUser(t *testing.T) {
+	damageable(t, func(s *site) {
+		s.set("HighAvailability", "nodeIdentity: strict")
+		s.apply().exits(0)
+		s.wipe("worker-1")
+		s.repair().exits(1, "hactl cluster apply --lost worker-1").unchanged()
+		s.in.Lost = []string{"worker-1"}
+		s.apply().exits(0)
+	})
+}

@@ -377,3 +377,34 @@ func TestPairsOfDamage(t *testing.T) {
 		}
 	})
 }
+
+// TestLostDirectories leaves the machine with few of the files that say what it is.
+func TestLostDirectories(t *testing.T) {
+	// Nothing is left that says what these were. The node works with other flags, and without the others.
+	unrecorded := []string{"instance-config.yaml", "kubeadm-flags.env", "identity.key"}
+	for _, dir := range []string{config.KubernetesDir, config.ManifestsDir, apptest.PKIDir, config.KubeletDir} {
+		t.Run(path.Base(dir), func(t *testing.T) {
+			eachRole(t, func(t *testing.T, m *machine) {
+				originals := map[string]string{}
+				for file := range m.written {
+					if strings.HasPrefix(file, dir+"/") && !isExempt(file) && !slices.Contains(unrecorded, path.Base(file)) {
+						originals[file] = m.text(file)
+					}
+				}
+				if err := m.Host.RemoveAll(t.Context(), dir); err != nil {
+					t.Fatal(err)
+				}
+				m.scope = nodeinfo.ScopeHost
+				m.repair() // as in hactl cluster repair, the next round gets what this one has uncovered
+				if r := m.repair(); len(r.Damage) > 0 {
+					t.Fatalf("left:\n%s", whats(r.Damage))
+				}
+				for file, original := range originals {
+					if err := m.judge(file, original); err != nil {
+						t.Errorf("%s: %v", file, err)
+					}
+				}
+			})
+		})
+	}
+}

@@ -47,6 +47,7 @@ const (
 	KindAddress     DamageKind = "address"
 	KindCommand     DamageKind = "command" // of hactl, interrupted
 	KindNode        DamageKind = "node"
+	KindMachine     DamageKind = "machine" // reset or reinstalled
 	KindObject      DamageKind = "object"
 	KindExtension   DamageKind = "extension" // a webhook or an aggregated API
 )
@@ -131,6 +132,7 @@ const (
 	Install    Remedy = "install"     // hactl itself
 	Supply     Remedy = "supply"      // an entry of the file's list files
 	Mark       Remedy = "mark"        // the labels and taints of the file
+	Join       Remedy = "join"        // hactl join, on a machine that has nothing left of its node
 )
 
 var remedyTexts = map[Remedy]string{
@@ -139,7 +141,7 @@ var remedyTexts = map[Remedy]string{
 	Copy: "copy it from another host", Lend: "let the kubelet request a new certificate",
 	EtcdClient: "get it from an etcd host", Configure: "apply the host's settings",
 	Balance: "set up the load balancer", Schedule: "schedule the snapshots", Install: "install it",
-	Supply: "write it from the cluster's file", Mark: "set the labels and taints",
+	Supply: "write it from the cluster's file", Mark: "set the labels and taints", Join: "join again",
 }
 
 // Text returns the remedy in words.

@@ -92,9 +92,10 @@ func (m *Machine) findRole(ctx context.Context, files host.Files) nodeinfo.Role 
 	ofPlane := count(nodefiles.Manifests()[1:]...) +
 		count(nodefiles.Conf("controller-manager.conf"), nodefiles.Conf("scheduler.conf"), path.Join(m.CertDir, "apiserver.crt"))
 	started := count(nodefiles.JournalPath, m.Kubelet.ClientCert(), config.KubeletDir+"/config.yaml")
-	joined := started+count(m.Kubelet.Kubeconfig) >= 2
+	joined := started+count(m.Kubelet.Kubeconfig) >= 2 || m.hasRotated(ctx, files)
+	wasPlane := m.Journal.Use == nodefiles.UseInit || m.Journal.EtcdDataDir != ""
 	switch {
-	case joined && ofPlane >= 2:
+	case joined && (ofPlane >= 2 || wasPlane):
 		return nodeinfo.ControlPlane
 	case joined:
 		return nodeinfo.Worker
@@ -102,6 +103,12 @@ func (m *Machine) findRole(ctx context.Context, files host.Files) nodeinfo.Role 
 		return nodeinfo.EtcdHost
 	}
 	return nodeinfo.None
+}
+
+// hasRotated reports whether kubelet.conf names the kubelet's own certificate, as it does only after a start.
+func (m *Machine) hasRotated(ctx context.Context, files host.Files) bool {
+	conf, err := nodefiles.ReadKubeconfig(ctx, files, m.Kubelet.Kubeconfig)
+	return err == nil && conf.User != nil && conf.User.ClientCertificate == m.Kubelet.ClientCert()
 }
 
 func (m *Machine) findCertDir(ctx context.Context, files host.Files) string {
@@ -123,7 +130,9 @@ func (m *Machine) hasStackedEtcd(ctx context.Context, files host.Files) bool {
 	if nodefiles.Any(ctx, files, manifest(roster.Etcd), interruptedReplacement(manifest(roster.Etcd))) {
 		return true
 	}
-	if etcdservice.Find(ctx, files) != nil || !nodefiles.Any(ctx, files, path.Join(m.CertDir, "etcd/peer.crt"), path.Join(m.CertDir, "etcd/peer.key")) {
+	hasPeer := nodefiles.Any(ctx, files, path.Join(m.CertDir, "etcd/peer.crt"), path.Join(m.CertDir, "etcd/peer.key"))
+	lostAll := m.Journal.EtcdDataDir != "" && !nodefiles.Any(ctx, files, path.Join(m.CertDir, "etcd/ca.crt"))
+	if etcdservice.Find(ctx, files) != nil || !hasPeer && !lostAll {
 		return false
 	}
 	server := ReadPod(ctx, files, roster.APIServer)

@@ -19,7 +19,8 @@ func newRepair(h *cli.Program) *cobra.Command {
 		Long: cli.Text(`
 			Examine all hosts and the cluster's objects, show the causes and a plan, ask, run
 			hactl node repair where it is needed, and end with the check. A lost shared key is
-			copied from another control plane. It also works while the API is down.
+			copied from another control plane, and a machine that was reset joins again. It
+			also works while the API is down.
 
 			A lost quorum, a dead machine, a changed address, a full disk and a dead webhook
 			are left to you, each with its evidence and a fix. The exit code is then 1.
@@ -32,7 +33,7 @@ func newRepair(h *cli.Program) *cobra.Command {
 		}),
 	}
 	return f.register(c, cli.Vars{
-		"yes of cluster": &f.yes, "limit": &f.Limit, "allow-outage": &f.AllowOutage,
+		"yes of cluster": &f.yes, "limit": &f.Limit, "allow-outage": &f.AllowOutage, "bundle": &f.bundle,
 		"dry-run of cluster repair": &dryRun, "skip-check of repair": &f.SkipCheck,
 	})
 }

@@ -20,6 +20,9 @@ const (
 	CertificateKey = "5ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2"
 )
 
+// IdentityKey is the file with which a test lets a machine keep its Node.
+const IdentityKey = "/etc/kubernetes/node/identity.key"
+
 const (
 	flannel   = "flannel"
 	seeStatus = "see what is wrong: hactl status"
@@ -73,7 +76,9 @@ func (p *process) register(n config.Node, role nodeinfo.Role) error {
 	m := p.m
 	m.Role, m.NodeName, m.CACertHash, m.Unfinished = role, n.Name, p.ca, false
 	m.Kubelet.Running = m.Kubelet.Installed
-	p.Nodes[n.Name] = &Node{controlPlane: role == nodeinfo.ControlPlane, Created: time.Now()}
+	if p.Nodes[n.Name] == nil || m.Disk[IdentityKey] == "" {
+		p.Nodes[n.Name] = &Node{controlPlane: role == nodeinfo.ControlPlane, Created: time.Now()}
+	}
 	p.startKubelet(n)
 	if p.follow(); role == nodeinfo.ControlPlane {
 		p.planes[m.Addresses[0]] = true
@@ -100,6 +105,11 @@ func (p *process) join() error {
 	id, _, _ := config.SplitToken(j.Discovery.TLSBootstrapToken)
 	trusted := p.m.Disk[j.Discovery.File.Kubeconfig]
 	switch {
+	case id == "" && j.ControlPlane == nil && strings.Contains(trusted, "https://"): // with a loan
+		if p.Nodes[j.Node.Name] != nil && p.m.Disk[IdentityKey] == "" {
+			return refusal("another machine has this name")
+		}
+		return p.register(j.Node, nodeinfo.Worker)
 	case p.Tokens[id] == "" || !strings.Contains(trusted, base64.StdEncoding.EncodeToString([]byte(p.ca))):
 		return refusal("the token or the CA is wrong")
 	case p.Nodes[j.Node.Name] != nil && p.m.Role == nodeinfo.None:

@@ -42,7 +42,9 @@ func (p *process) installSoftware() {
 // startKubelet gives a machine and its new Node what a join does.
 func (p *process) startKubelet(n config.Node) {
 	node, s := p.Nodes[n.Name], &p.m.Settings
-	node.Taints, node.Labels = n.Taints, map[string]string{}
+	if node.Labels == nil { // a Node that exists keeps its own
+		node.Taints, node.Labels = n.Taints, map[string]string{}
+	}
 	s.CRISocket, s.KubeletFlags = cmp.Or(n.CRISocket, "unix:///var/run/containerd/containerd.sock"), nil
 	for _, a := range n.KubeletArgs {
 		if a.Name != "node-ip" || a.Value != p.m.Addresses[0] {

@@ -38,6 +38,9 @@ func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
 		if h.Role == spec.Etcd {
 			args = append(args, plan.EtcdCAKey)
 		}
+		if h.Role == spec.Worker {
+			args = append(args, plan.IdentityKey)
+		}
 		for _, file := range s.FilesOf(h.Host) {
 			args = append(args, file.To)
 		}

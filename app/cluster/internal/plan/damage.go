@@ -97,7 +97,10 @@ func (d *Diagnosis) serves(h spec.Host) bool {
 }
 
 func (d *Diagnosis) ofHost(h spec.Host) (list []nodeinfo.Damage) {
-	if !d.serves(h) || d.Hosts[h.Name].Busy != "" {
+	if !d.serves(h) {
+		return d.ofEmptied(h)
+	}
+	if d.Hosts[h.Name].Busy != "" {
 		return nil
 	}
 	f := d.Hosts[h.Name]
@@ -178,7 +181,7 @@ func (d *Diagnosis) offers(h spec.Host, damage nodeinfo.Damage, r nodeinfo.Remed
 		return h.Role == spec.LoadBalancer
 	case nodeinfo.Schedule:
 		return d.Spec.Snapshots != nil && (h.Role == spec.ControlPlane || h.Role == spec.Etcd)
-	case nodeinfo.Mark, nodeinfo.Supply: // no host can know that it needs these
+	case nodeinfo.Mark, nodeinfo.Supply, nodeinfo.Join: // no host can know that it needs these
 		return false
 	}
 	return true
@@ -221,7 +224,10 @@ func (d *Diagnosis) ofNode(h spec.Host) []nodeinfo.Damage {
 	found := func(c nodeinfo.Condition, r nodeinfo.Remedy, evidence ...string) []nodeinfo.Damage {
 		return []nodeinfo.Damage{{
 			Node: h.Name, Kind: nodeinfo.KindNode, Thing: "Node " + h.Name, Condition: c, Evidence: evidence, Remedies: []nodeinfo.Remedy{r},
-			Fix: []string{"let it join again: run hactl reset --force there, and then hactl cluster apply --lost " + h.Name},
+			Fix: []string{
+				"to let it join again, first run there: hactl reset --force",
+				"and then: hactl cluster apply --lost " + h.Name,
+			},
 		}}
 	}
 	i := slices.IndexFunc(d.Status.Nodes.Items, func(n health.Node) bool { return n.Name == h.Name })

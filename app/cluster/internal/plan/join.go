@@ -38,22 +38,43 @@ func (b *builder) newcomers() []spec.Host {
 	})
 }
 
-// join adds hosts to the cluster, with a token that exists only meanwhile. The lead installs
-// flannel at the same time. Then all nodes get their labels and taints.
+// join adds hosts to the cluster. The lead installs flannel at the same time. Then all nodes get
+// their labels and taints.
 func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
-	b.Endpoint = (&config.Init{Cluster: *cluster, Local: b.spec.APIServer(b.lead)}).Endpoint()
+	b.Endpoint = b.joinEndpoint(cluster)
 	b.deleteLeftTokens()
-	joins := tasks(hosts, "it is not a node yet", func(h spec.Host) []Step {
-		b.members[h.Name] = true
-		join := hactl(h, "join", "--config", "-", "--skip-check").does(AddsNode)
-		join.Path = spec.DiscoveryFile
-		return []Step{join.as(Join).muting(b.evenForNow(spec.ControlPlane))}
-	})
 	if len(hosts) == 0 {
 		b.add(Stage{Name: "pod network", Pace: Serial}, b.flannel(cluster))
 		b.markNodes(nil)
 		return
 	}
+	b.admit(hosts, b.flannel(cluster))
+	b.markNodes(hosts)
+	b.joining = hosts
+	if b.hasPodNetwork() {
+		b.awaitJoined()
+	}
+}
+
+func (b *builder) joinEndpoint(cluster *config.Cluster) config.HostPort {
+	return (&config.Init{Cluster: *cluster, Local: b.spec.APIServer(b.lead)}).Endpoint()
+}
+
+func joinCommand(h spec.Host) Step {
+	return hactl(h, "join", "--config", "-", "--skip-check").does(AddsNode)
+}
+
+// admit lets hosts join, with a token that exists only meanwhile. Other tasks run beside the joins.
+func (b *builder) admit(hosts []spec.Host, beside ...Task) {
+	if len(hosts) == 0 {
+		return
+	}
+	joins := tasks(hosts, "it is not a node yet", func(h spec.Host) []Step {
+		b.members[h.Name] = true
+		join := joinCommand(h)
+		join.Path = spec.DiscoveryFile
+		return []Step{join.as(Join).muting(b.evenForNow(spec.ControlPlane))}
+	})
 	token := hactl(b.lead, "token", "create", "--ttl", "2h", "--description", tokenDescription).does(WritesObjects)
 	if slices.ContainsFunc(hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane }) {
 		token = token.with("--control-plane")
@@ -63,14 +84,9 @@ func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 	}
 	b.add(Stage{Name: "create token", Pace: Serial, OnFailure: SpareWorkers},
 		task(b.lead, "hosts need it to join", token.as(Invite)))
-	b.add(Stage{Name: "join", Pace: Parallel, OnFailure: SpareWorkers}, append([]Task{b.flannel(cluster)}, joins...)...)
+	b.add(Stage{Name: "join", Pace: Parallel, OnFailure: SpareWorkers}, slices.Concat(beside, joins)...)
 	b.add(Stage{Name: "delete token", Pace: Serial, OnFailure: CleanUp},
 		task(b.lead, "the joins have ended", hactl(b.lead, "token", "delete").does(WritesObjects).as(Revoke)))
-	b.markNodes(hosts)
-	b.joining = hosts
-	if b.hasPodNetwork() {
-		b.awaitJoined()
-	}
 }
 
 // evenForNow returns the code of the warning about an even number of etcd members, unless that will stay so.

@@ -46,6 +46,7 @@ func Repair(s *spec.Spec, state *State, o Options, d *Diagnosis, givenUp []nodei
 		r.lendToPlanes()
 		r.mendHosts("repair workers", Parallel, spec.Worker)
 		r.restoreMarks()
+		r.joinAgain()
 	})
 	if err != nil {
 		return nil, err
@@ -78,6 +79,8 @@ func (r *repairer) treats(d nodeinfo.Damage) bool {
 	case d.Node == "":
 		return r.state.Hosts[r.diagnosis.Examiner] != nil
 	case d.Has(nodeinfo.Lend) && r.state.Cluster == nil: // only the API can say that it is a node
+		return false
+	case d.Has(nodeinfo.Join) && r.state.Cluster.Config == nil: // a later round has it
 		return false
 	}
 	return r.state.Hosts[d.Node] != nil
@@ -136,7 +139,7 @@ func (r *repairer) mendHost(h spec.Host, damage []nodeinfo.Damage) (steps []Step
 			steps = append(steps, command(h, "chmod", "0755", nodeinfo.InstallPath).does(WritesFiles))
 		case d.Thing == nodeinfo.InstallPath:
 			steps = append(steps, r.install(h)...)
-		case d.Has(nodeinfo.Mark):
+		case d.Has(nodeinfo.Mark), d.Has(nodeinfo.Join):
 		case d.Has(nodeinfo.Lend) && h.Role == spec.ControlPlane: // lendToPlanes waits for the objects
 		default:
 			steps, own = append(steps, r.supply(h, d)...), append(own, d)
@@ -151,6 +154,9 @@ func (r *repairer) mendHost(h spec.Host, damage []nodeinfo.Damage) (steps []Step
 	if len(own) > 0 {
 		steps = append(steps, r.repairStep(h, own))
 	}
+	if r.spec.FromBundle && slices.ContainsFunc(own, isRuntimeData) { // its images go with the database
+		steps = append(steps, r.loadImages(h))
+	}
 	if needs(own, nodeinfo.Configure) {
 		steps = append(steps, r.configureHost(h, r.spec.Settings(h)))
 	}
@@ -158,6 +164,14 @@ func (r *repairer) mendHost(h spec.Host, damage []nodeinfo.Damage) (steps []Step
 		steps = append(steps, r.schedule(h)...)
 	}
 	return steps
+}
+
+func isRuntimeData(d nodeinfo.Damage) bool { return d.Kind == nodeinfo.KindRuntimeData }
+
+// loadImages returns the step that gives the runtime the images of the bundle.
+func (r *repairer) loadImages(h spec.Host) Step {
+	return hactl(h, "node", "prepare", "phase", "images", "--kubernetes-version", r.spec.Cluster.Version,
+		"--mirror", r.spec.Software.Mirror).does(InstallsSoftware)
 }
 
 // supply returns the steps that bring a host a file which it cannot make itself.
@@ -218,9 +232,9 @@ func (r *repairer) repairStep(h spec.Host, damage []nodeinfo.Damage) Step {
 		switch {
 		case isEtcdData(d):
 			step = step.also(DeletesData, AddsMember)
-		case d.Kind == nodeinfo.KindRuntimeData && h.Role == spec.ControlPlane && r.stacked():
+		case isRuntimeData(d) && h.Role == spec.ControlPlane && r.stacked():
 			step = step.also(AffectsPods, PausesMember)
-		case d.Kind == nodeinfo.KindRuntimeData:
+		case isRuntimeData(d):
 			step = step.also(AffectsPods)
 		}
 	}
