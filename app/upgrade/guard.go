@@ -15,11 +15,33 @@ import (
 )
 
 // refuseByHand refuses to undo manual changes: whatever the run would rewrite, and no
-// configuration that this node may have explains. The Node object has no say in that.
-func (x *session) refuseByHand(ctx context.Context, to target, latest *rollout.Rollout) error {
+// configuration that this node may have explains. It returns the changes that the run can keep.
+func (x *session) refuseByHand(ctx context.Context, to target, latest *rollout.Rollout) (kept []drift.Item, _ error) {
+	edits, err := x.changedByHand(ctx, to, latest)
+	if err != nil {
+		return nil, err
+	}
+	var lost []drift.Item
+	var names []string
+	for _, it := range edits {
+		if isAddonEdit(it) {
+			kept = append(kept, it)
+		} else {
+			lost, names = append(lost, it), append(names, it.Name)
+		}
+	}
+	if len(lost) > 0 {
+		what := "this would undo what was changed by hand: " + strings.Join(names, ", ")
+		return nil, phases.CodeUnsafe.Fault(what, nil, settling(lost)...)
+	}
+	return kept, nil
+}
+
+// changedByHand returns what the run would rewrite without a known reason. The Node object has no say in that.
+func (x *session) changedByHand(ctx context.Context, to target, latest *rollout.Rollout) ([]drift.Item, error) {
 	found, err := compare(ctx, x.app, x.kubeconfig, to, silent())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	lost := slices.DeleteFunc(found.Differences, func(it drift.Item) bool {
 		// Only the first node rewrites objects, and cluster-info follows from admin.conf.
@@ -27,7 +49,7 @@ func (x *session) refuseByHand(ctx context.Context, to target, latest *rollout.R
 	})
 	known, err := x.knownConfigs(ctx, to, latest)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	for i := 0; i < len(known) && len(lost) > 0; i++ {
 		c := *known[i]
@@ -35,18 +57,11 @@ func (x *session) refuseByHand(ctx context.Context, to target, latest *rollout.R
 		atrest.FollowNode(ctx, x.m.Host, &c) // hactl encryption changes its flag without a rollout
 		r, err := compare(ctx, x.app, x.kubeconfig, (&reconfiguration{from: &c, to: &c}).target(), silent())
 		if err != nil {
-			return err
+			return nil, err
 		}
 		lost = slices.DeleteFunc(lost, r.explains)
 	}
-	if len(lost) == 0 {
-		return nil
-	}
-	var names []string
-	for _, it := range lost {
-		names = append(names, it.Name)
-	}
-	return phases.CodeUnsafe.Fault("this would undo what was changed by hand: "+strings.Join(names, ", "), nil, settling(lost)...)
+	return lost, nil
 }
 
 // settling returns the commands that settle differences. It offers no adoption of damage.

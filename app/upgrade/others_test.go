@@ -1,6 +1,7 @@
 package upgrade
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -78,5 +79,29 @@ func TestDamageIsNotOfferedForAdoption(t *testing.T) {
 		}
 		p.must(p.diff(DiffInput{Drop: true, Names: []string{file}}))
 		p.must(p.apply(verbosity("1")))
+	})
+}
+
+func TestSettingsKeepEditsOfAddons(t *testing.T) {
+	onPlane(t, func(t *testing.T, p *plane) {
+		dns, proxy := p.workloads()
+		dns.Spec.Template.Spec.PriorityClassName, dns.Spec.Template.Spec.Containers[0].Image = "mine", "mine.example.com/coredns:v1.14.6"
+		proxy.Spec.Template.Spec.PriorityClassName = "mine"
+		p.must(errors.Join(p.API.Set(dns), p.API.Set(proxy)))
+
+		p.must(p.apply(verbosity("1") + "dns: {imageRepository: file.example.com}\n" +
+			"---\napiVersion: kubeproxy.config.k8s.io/v1alpha1\nkind: KubeProxyConfiguration\nmode: nftables\n"))
+		dns, proxy = p.workloads()
+		if dns.Spec.Template.Spec.PriorityClassName != "mine" || proxy.Spec.Template.Spec.PriorityClassName != "mine" {
+			t.Errorf("someone else's changes are lost:\n%v\n%v", dns.Spec.Template.Spec, proxy.Spec.Template.Spec)
+		}
+		if image := dns.Spec.Template.Spec.Containers[0].Image; !strings.HasPrefix(image, "file.example.com/") {
+			t.Errorf("the file has not changed the image: %s", image)
+		}
+		p.must(p.apply(verbosity("1") + "dns: {imageRepository: file.example.com}\n" +
+			"---\napiVersion: kubeproxy.config.k8s.io/v1alpha1\nkind: KubeProxyConfiguration\nmode: ipvs\n"))
+		if settings := p.configMap("kube-proxy").Data["config.conf"]; !strings.Contains(settings, "mode: ipvs") {
+			t.Errorf("the file has not changed the mode:\n%s", settings)
+		}
 	})
 }

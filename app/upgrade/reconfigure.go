@@ -162,10 +162,14 @@ func (x *session) rolloutTasks(ctx context.Context, in ReconfigureInput, to targ
 	if err != nil {
 		signed = x.m.Now() // what a user applies outdates all that was signed before
 	}
-	if err := x.refuseByHand(ctx, to, p.Rollout); err != nil {
+	kept, err := x.refuseByHand(ctx, to, p.Rollout)
+	if err != nil {
 		return nil, err
 	}
 	s, err := x.configTasks(ctx, in, to)
+	if err == nil && len(kept) > 0 {
+		err = x.keepAddonEdits(ctx, s, to, p.Rollout)
+	}
 	if err != nil {
 		return nil, err
 	}

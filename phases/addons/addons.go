@@ -50,6 +50,8 @@ type Task struct {
 	// Bases are the results of Workloads for the configurations from which the addons may have
 	// been made. Unless it is nil, the phases keep manual changes.
 	Bases map[string][][]byte
+	// NewSettings writes the ConfigMaps despite Bases, because the task has what users have set in them.
+	NewSettings bool
 	// Overwrite also removes the elements that users have added to lists of the workloads.
 	Overwrite bool
 

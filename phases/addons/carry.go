@@ -109,7 +109,7 @@ func (t *Task) carry(ctx context.Context, objs []kube.Object) (carried, error) {
 		}
 		var edits []patch.Edit
 		switch cm, isConfig := live.(*corev1.ConfigMap); {
-		case isConfig && (missing || templates.Signed(cm)): // no pod starts without it; nobody has edited it
+		case isConfig && (missing || templates.Signed(cm) || t.NewSettings): // no pod starts without it; nobody has edited it
 			err = nil
 		case isWorkload(want) && !missing:
 			edits, err = c.merge(t.Bases[kube.Title(want)], live, want)

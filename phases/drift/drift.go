@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -27,6 +29,15 @@ type Item struct {
 
 	file   *host.Change
 	object *kube.Change
+}
+
+// IsConfigMap reports whether the item is one.
+func (it Item) IsConfigMap() bool {
+	if it.object == nil {
+		return false
+	}
+	_, is := it.object.Object.(*corev1.ConfigMap)
+	return is
 }
 
 // bookkeeping matches files that phases write for themselves.
