@@ -4,8 +4,10 @@ import (
 	"context"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/etcdservice"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/restart"
 	"github.com/hactl/hactl/phases/shared/staticpods"
@@ -31,6 +33,11 @@ func (m *Machine) Restarter(ctx context.Context, certDir string, allow bool) (*r
 		API:     func(url string) kube.API { return m.DialAPI(m.Host, url, AdminKubeconfigs) },
 		Etcd:    m.EtcdWith(certDir, etcd.OverlayConfig{}),
 		Healthy: m.Healthy, AllowOutage: allow, AllowFlag: "--allow-outage", Now: m.Now,
+	}
+	if external := health.LocalEtcd(ctx, m.Host).External; external != nil && etcdservice.Find(ctx, m.Host) != nil {
+		r.Etcd = func(ctx context.Context, _ []string) (etcd.Cluster, func() error, error) {
+			return m.DialExternalEtcd(ctx, m.Host, external)
+		}
 	}
 	r.Timeouts.Default()
 	r.Hostname, err = m.Hostname()

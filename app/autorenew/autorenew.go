@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
+	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/renewal"
@@ -56,7 +57,7 @@ func setTimer(ctx context.Context, a *app.App, in Input, notify func(phases.Even
 		return nil, err
 	}
 	defer m.Close()
-	if !in.Disable && !nodefiles.Any(ctx, m.Host, nodefiles.Conf("kubelet.conf")) {
+	if !in.Disable && !nodefiles.Any(ctx, m.Host, nodefiles.Conf("kubelet.conf")) && !isEtcdHost(ctx, m) {
 		return nil, phases.CodeUsage.Fault("this node does not belong to a cluster", nil, "run hactl init or hactl join first, with --renew-certs")
 	}
 	c, err := ownCluster(ctx, m)
@@ -75,6 +76,11 @@ func setTimer(ctx context.Context, a *app.App, in Input, notify func(phases.Even
 	}
 	r, err := m.RenewalState(ctx)
 	return &Result{Renewal: *r, DryRun: m.Report()}, err
+}
+
+func isEtcdHost(ctx context.Context, m *app.Machine) bool {
+	runtime, _ := (&etcdhost.Task{Host: m.Host}).Installed(ctx)
+	return runtime != ""
 }
 
 // ownCluster returns what the files of this node say of its cluster. On a worker,
@@ -148,14 +154,18 @@ func renewOnTime(ctx context.Context, a *app.App, metrics string, notify func(ph
 		return nil, err
 	}
 	r := &autorenew.Run{Host: m.Host, Node: names[0], CertDir: c.CertificatesDir, Metrics: metrics, Now: m.Now, Record: autorenew.Record{Began: m.Now().UTC()}}
-	users := []string{nodefiles.Conf("kubelet.conf")}
-	if staticpods.ServerURL(ctx, m.Host) != "" {
-		users = app.AdminKubeconfigs
-		r.Renew = func(ctx context.Context) ([]string, error) { return renewPast(ctx, a, notify) }
-	} else if err := m.Acquire(ctx, "hactl certs auto run"); err != nil {
-		return nil, err
+	renew := func(ctx context.Context) ([]string, error) { return renewPast(ctx, a, notify) }
+	switch {
+	case staticpods.ServerURL(ctx, m.Host) != "":
+		r.Renew, r.API = renew, m.DialAPI(m.Host, "", app.AdminKubeconfigs)
+	case isEtcdHost(ctx, m):
+		r.Renew = renew
+	default:
+		if err := m.Acquire(ctx, "hactl certs auto run"); err != nil {
+			return nil, err
+		}
+		r.API = m.DialAPI(m.Host, "", []string{nodefiles.Conf("kubelet.conf")})
 	}
-	r.API = m.DialAPI(m.Host, "", users)
 	o := phases.Options{Notify: notify, Now: m.Now}
 	failed := phases.Run(ctx, autorenew.RunPhases(), r, o)
 	var locked *host.LockedError

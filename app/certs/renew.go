@@ -208,7 +208,8 @@ func NewRenewal(ctx context.Context, m *app.Machine, in RenewInput) (*renewing, 
 	if x := plane.ForeignEtcd(); x != nil {
 		t.Running.EtcdClient = keypair.Files{Cert: x.CertFile, Key: x.KeyFile}
 		for _, it := range t.Items {
-			if it.CA.CN == "etcd-ca" {
+			signsClient := it.File == x.CertFile && it.CA.Cert == x.CAFile && nodefiles.Any(ctx, m.Host, it.CA.Key)
+			if it.CA.CN == "etcd-ca" && !signsClient {
 				t.External[it.Name] = "etcd is external"
 			}
 		}

@@ -9,8 +9,10 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
@@ -49,6 +51,8 @@ type HostInput struct {
 	// Endpoints are members of the cluster that a join is to, as people type
 	// them; none for Init.
 	Endpoints []string
+	// Args are further flags of etcd, as NAME=VALUE.
+	Args []string
 	// Only and Skip are paths as users type them.
 	Only, Skip []string
 }
@@ -158,6 +162,8 @@ func (h *Hoster) verb() string {
 	return "init"
 }
 
+var flagName = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
+
 // complete fills in the defaults and refuses what cannot be written into a
 // command line.
 func (h *Hoster) complete(ctx context.Context) error {
@@ -185,6 +191,13 @@ func (h *Hoster) complete(ctx context.Context) error {
 	}
 	if in.Runtime != "" && !slices.Contains(etcdhost.Runtimes(), etcdhost.Runtime(in.Runtime)) {
 		return phases.CodeUsage.Fault("--runtime cannot be "+in.Runtime, nil, "use static-pod or systemd")
+	}
+	for _, arg := range in.Args {
+		name, _, hasValue := strings.Cut(arg, "=")
+		if !hasValue || !flagName.MatchString(name) || !etcd.IsTuning(name) || strings.ContainsFunc(arg, unicode.IsControl) {
+			return phases.CodeUsage.Fault(fmt.Sprintf("--etcd-arg cannot be %.80q", arg), errors.New("hactl sets the member's name, addresses and files"),
+				"write another flag of etcd as NAME=VALUE, such as quota-backend-bytes=8589934592")
+		}
 	}
 	for i, e := range in.Endpoints {
 		if in.Endpoints[i], err = etcdhost.ParseEndpoint(e); err != nil {
@@ -224,6 +237,11 @@ func (h *Hoster) memberTask() etcdhost.Task {
 		CertDir: in.CertDir, DataDir: in.DataDir, Manifests: config.ManifestsDir,
 		Image: image.EtcdImage(), CRISocket: in.CRISocket,
 		Endpoints: in.Endpoints, Etcd: h.etcd, Reach: h.Reach, Now: h.Now, Imagined: h.Files != nil,
+	}
+	t.Tuning = map[string]string{}
+	for _, arg := range in.Args {
+		name, value, _ := strings.Cut(arg, "=")
+		t.Tuning[name] = value
 	}
 	if h.LockEtcd != nil {
 		t.Lock = func(ctx context.Context, endpoints []string) (context.Context, func(), error) {

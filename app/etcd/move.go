@@ -175,8 +175,11 @@ func MoveIn(ctx context.Context, a *app.App, in MoveInput, title func(string), n
 func moveInPhases() []phases.Phase[mover] {
 	return []phases.Phase[mover]{
 		phases.Lift(topology.CheckPhase(), (*mover).topologyTask),
-		{Name: "service", Title: "compare the settings with those of an etcd service on this node", Apply: func(ctx context.Context, v *mover) error {
-			return v.service.CheckService(ctx)
+		{Name: "service", Title: "compare the settings with those of the present members", Apply: func(ctx context.Context, v *mover) error {
+			if err := v.service.CheckService(ctx); err != nil {
+				return err
+			}
+			return v.task.CheckQuota(v.service.Local)
 		}},
 		phases.Lift(topology.AuthorityPhase(), (*mover).topologyTask),
 		{Name: "image", Title: "pull the image that fits the members", Apply: chooseImage},

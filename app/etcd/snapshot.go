@@ -203,6 +203,13 @@ func SnapshotInspect(ctx context.Context, a *app.App, file string, passphrase fu
 	return &SnapshotInspectResult{*r}, nil
 }
 
+// SnapshotCopy copies a snapshot. It needs no key.
+func SnapshotCopy(ctx context.Context, a *app.App, from, to string, notify func(phases.Event)) (*SnapshotCopyResult, error) {
+	t := &snapshot.Copy{Host: a.Host, From: from, To: to}
+	err := phases.Run(ctx, []phases.Phase[snapshot.Copy]{snapshot.CopyPhase()}, t, phases.Options{Notify: notify, Now: a.Now})
+	return &SnapshotCopyResult{t.Stored}, err
+}
+
 // SnapshotRemoveInput is what SnapshotRemove needs from its caller.
 type SnapshotRemoveInput struct {
 	Directory string

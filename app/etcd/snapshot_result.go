@@ -80,6 +80,16 @@ func (r *SnapshotInspectResult) Text(w io.Writer) error {
 	return p.Err
 }
 
+// SnapshotCopyResult is the copy of a snapshot.
+type SnapshotCopyResult struct{ snapshot.Stored }
+
+// Text writes the result for people.
+func (r *SnapshotCopyResult) Text(w io.Writer) error {
+	p := report.To(w)
+	p.Line("%s (%s) is a whole copy.", r.Name, report.Size(r.Size))
+	return p.Err
+}
+
 // SnapshotRemoveResult says which snapshots were removed.
 type SnapshotRemoveResult struct {
 	Removed []string `json:"removed"`

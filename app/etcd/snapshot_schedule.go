@@ -44,6 +44,8 @@ type SnapshotScheduleInput struct {
 	Plain, DryRun  bool
 	// Environ has the proxy and the profile with which the service reaches a bucket.
 	Environ []string
+	// Metrics is the directory for the file with metrics, "" for none.
+	Metrics string
 }
 
 // SnapshotSchedule sets up or removes the timer that saves snapshots on this node. A
@@ -68,7 +70,7 @@ func setSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, noti
 	}
 	s := &autosnapshot.Setup{
 		Host: m.Host, API: recordAPI(ctx, m), Node: names[0], Now: m.Now, Executable: m.Executable, Dir: in.Directory, Storage: m.Storage, Every: in.Every, Keep: in.Keep, VerifyEvery: in.VerifyEvery,
-		Recipients: in.Recipients, PassphraseFile: in.PassphraseFile, Plain: in.Plain, Environ: in.Environ,
+		Recipients: in.Recipients, PassphraseFile: in.PassphraseFile, Plain: in.Plain, Environ: in.Environ, Metrics: in.Metrics,
 	}
 	list := []phases.Phase[autosnapshot.Setup]{autosnapshot.DisablePhase()}
 	if !in.Disable {

@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/shared/units"
+	"github.com/hactl/hactl/phases/snapshot"
 )
 
 // tryService runs the timer's service through systemd, and returns what it has done.
@@ -59,5 +60,22 @@ func SnapshotScheduleRun(ctx context.Context, a *app.App, in SnapshotScheduleInp
 		x := app.Explain(err)
 		o.Failure, o.Code = &phases.Finding{What: x.What, Why: x.Why, Fix: x.Fix}, x.Code
 	}
-	return r, cmp.Or(err, a.RunOnServices(ctx, o.Phase(), app.OnlyWarnings(notify)))
+	unrecorded := a.RunOnServices(ctx, o.Phase(), app.OnlyWarnings(notify))
+	return r, cmp.Or(err, unrecorded, writeMetrics(context.WithoutCancel(ctx), a, in, o, notify))
+}
+
+func writeMetrics(ctx context.Context, a *app.App, in SnapshotScheduleInput, o autosnapshot.Outcome, notify func(phases.Event)) error {
+	if in.Metrics == "" {
+		return nil
+	}
+	m := app.NewMachine(a.Ports, false)
+	defer m.Close()
+	names, err := m.Names(ctx)
+	if err != nil {
+		return err
+	}
+	// The outcome has the failure of a directory that cannot be read.
+	latest, _ := snapshot.Latest(ctx, m.Host, in.Directory, names[0], m.Now().Add(autosnapshot.Skew))
+	state := autosnapshot.State{Outcome: o, Every: in.Every, Latest: latest.Time}
+	return a.RunOnServices(ctx, state.Phase(in.Metrics), app.OnlyWarnings(notify))
 }

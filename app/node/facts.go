@@ -19,6 +19,7 @@ import (
 	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/maintenance"
 	"github.com/hactl/hactl/phases/shared/cnifiles"
@@ -67,6 +68,7 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	s.readKubeletExpiry(ctx)
 	s.readEtcdVersion(ctx)
 	s.readEtcdClients(ctx)
+	s.readEtcdTuning(ctx)
 	s.readAdmin(ctx)
 	s.readInstalled(ctx)
 	if in.EtcdLog {
@@ -75,7 +77,7 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	if in.Software {
 		s.Software = s.preparation(ctx).Survey(ctx)
 	}
-	s.Snapshots = autosnapshot.Flags(ctx, m.Host)
+	s.Snapshots, s.Renewal = autosnapshot.Flags(ctx, m.Host), autorenew.Flags(ctx, m.Host)
 	for _, file := range in.Files {
 		s.ok(s.sum(ctx, file))
 	}

@@ -287,9 +287,12 @@ func (r *renderer) newerEtcdData(ctx context.Context, dataDir string) string {
 
 func (r *renderer) etcdUnit(ctx context.Context) error {
 	task := &etcdhost.Task{
-		Host: r.m.Host, Name: r.task.Name, Address: r.memberAddress(ctx), Runtime: etcdhost.Systemd,
+		Host: r.dry.Host, Name: r.task.Name, Address: r.memberAddress(ctx), Runtime: etcdhost.Systemd,
 		Program: nodefiles.Program(ctx, r.m.Host, roster.Etcd, kubeletunit.ProgramDirs()),
-		CertDir: r.task.CertDir, DataDir: r.task.EtcdDataDir(ctx),
+		CertDir: r.task.CertDir, DataDir: r.task.EtcdDataDir(ctx), Etcd: r.m.EtcdWith(r.task.CertDir, etcd.OverlayConfig{}),
+	}
+	for _, peer := range r.in.Peers { // which know the quota
+		task.Endpoints = append(task.Endpoints, etcd.ClientURL(peer))
 	}
 	data, err := task.RestoredUnit(ctx)
 	if err != nil {

@@ -11,8 +11,10 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/etcdservice"
 	"github.com/hactl/hactl/phases/shared/etcdstep"
 	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -146,15 +148,24 @@ func (x *session) etcdSpreadCheck(c *config.Cluster) phases.Check {
 // prepareEtcd gives this node's member the raft snapshot that its new version may need.
 func (x *session) prepareEtcd(ctx context.Context, s *common) error {
 	from, to, err := x.etcdChange(ctx, s)
-	if minor, _ := release.Etcd(to).Record(); err != nil || !minor.RaftSnapshot || etcdstep.Minors(from, to) <= 0 {
+	if err != nil || etcdstep.Minors(from, to) <= 0 {
 		return err
+	}
+	minor, _ := release.Etcd(to).Record()
+	force := etcdstep.ForceSnapshot
+	switch {
+	case minor.RaftSnapshot:
+	case nodefiles.Any(ctx, x.m.Host, etcdservice.RetiredUnit): // kubespray has turned the v2 API on
+		force = etcdstep.ForceNewSnapshot
+	default:
+		return nil
 	}
 	return x.withEtcd(ctx, &s.config.Cluster, func(cluster etcd.Cluster, flags membership.Flags) error {
 		log, ok := cluster.(etcdstep.Log)
 		if !ok {
 			return errors.New("this client of etcd cannot make it write a raft snapshot")
 		}
-		return etcdstep.ForceSnapshot(ctx, x.m.Host, flags, from, log)
+		return force(ctx, x.m.Host, flags, from, log)
 	})
 }
 

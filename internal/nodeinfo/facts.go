@@ -63,6 +63,8 @@ type Facts struct {
 
 	// EtcdClients are the addresses of other machines that are connected to the member of an etcd host.
 	EtcdClients []string `json:"etcdClients,omitempty"`
+	// EtcdTuning has the settings that someone has given its member, by the names of their flags.
+	EtcdTuning map[string]string `json:"etcdTuning,omitempty"`
 	// Hactl is the one at InstallPath, unless that is the one which reports these facts.
 	Hactl Build `json:"hactl,omitzero"`
 
@@ -75,6 +77,8 @@ type Facts struct {
 	Software map[string]Program `json:"software,omitempty"`
 	// Snapshots are the flags of the timer that saves them, if it is active.
 	Snapshots []string `json:"snapshots,omitempty"`
+	// Renewal are the flags of the timer that renews certificates.
+	Renewal []string `json:"renewal,omitempty"`
 
 	// Files has the SHA-256, in hexadecimal, of each file that was asked for and exists.
 	Files map[string]string `json:"files,omitempty"`

@@ -6,6 +6,7 @@ package autorenew
 import (
 	"context"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,6 +26,7 @@ const (
 	Service     = unit + ".service"
 	timerFile   = units.Dir + Timer
 	serviceFile = units.Dir + Service
+	metricsFile = "hactl_certs.prom"
 	RecordFile  = "/var/lib/hactl/certs.yaml"
 )
 
@@ -87,6 +89,9 @@ func DisablePhase() phases.Phase[Setup] {
 			return phases.DoneIf(!Made(ctx, s.Host), nil)
 		},
 		Apply: func(ctx context.Context, s *Setup) error {
+			if err := units.RemoveMetrics(ctx, s.Host, serviceFile, metricsFile); err != nil {
+				return err
+			}
 			if err := units.RemoveScheduled(ctx, s.Host, unit); err != nil {
 				return err
 			}
@@ -98,6 +103,12 @@ func DisablePhase() phases.Phase[Setup] {
 // Made reports whether there is something for DisablePhase to remove.
 func Made(ctx context.Context, files host.Files) bool {
 	return nodefiles.Any(ctx, files, timerFile, serviceFile, RecordFile)
+}
+
+// Flags returns those of the timer's command.
+func Flags(ctx context.Context, files host.Files) []string {
+	service, _ := nodefiles.ReadIfExists(ctx, files, serviceFile)
+	return slices.DeleteFunc(units.Command(service), func(word string) bool { return !strings.HasPrefix(word, "--") })
 }
 
 // Recorded completes the input with what the unit on this machine has, which is the record

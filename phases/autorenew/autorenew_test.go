@@ -64,6 +64,7 @@ func TestRun(t *testing.T) {
 		ages    map[string]int
 		worker  bool
 		noAPI   bool
+		skips   bool
 		fails   error
 		renewed []string
 		events  []string
@@ -74,6 +75,10 @@ func TestRun(t *testing.T) {
 		"Alone":  {reason: "without an API there is no turn", ages: map[string]int{apiCert: 101}, noAPI: true, renewed: []string{"apiserver"}, events: []string{"renew"}},
 		"Fails":  {reason: "the error is that of the renewal", ages: map[string]int{apiCert: 71}, fails: errors.New("no space left"), events: []string{"renew in the turn of cp-1"}, says: "no space left"},
 		"Client": {reason: "the kubelet renews it by itself, until 90 %", ages: map[string]int{nodecerts.KubeletClientFile: 90}},
+		"Foreign": {
+			reason: "another machine has its CA's key", ages: map[string]int{apiCert: 71}, skips: true,
+			events: []string{"renew in the turn of cp-1"}, says: "this node cannot renew " + apiCert,
+		},
 		"LateClient": {
 			reason: "the kubelet should have renewed it", ages: map[string]int{nodecerts.KubeletClientFile: 96}, worker: true,
 			says: "the kubelet has not renewed " + nodecerts.KubeletClientFile,
@@ -111,7 +116,10 @@ func TestRun(t *testing.T) {
 						if c.fails != nil {
 							return nil, c.fails
 						}
-						return []string{"apiserver"}, nil
+						if c.skips {
+							return nil, nil
+						}
+						return []string{"apiserver"}, h.Remove(ctx, apiCert)
 					}
 				}
 				err := phases.Run(t.Context(), autorenew.RunPhases(), r, phases.Options{})

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,6 +18,7 @@ import (
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
+	"github.com/hactl/hactl/phases/shared/units"
 )
 
 // Record is the result of a run, as RecordFile has it.
@@ -71,6 +71,9 @@ func ReportPhases() []phases.Phase[Run] {
 			if r.Record.Error == "" {
 				return "nothing failed"
 			}
+			if r.API == nil {
+				return "this host is no node"
+			}
 			return ""
 		}},
 	}
@@ -84,25 +87,17 @@ func record(ctx context.Context, r *Run) error {
 	return r.Host.WriteFile(ctx, RecordFile, data, 0o644)
 }
 
-// metrics writes the format that node-exporter's textfile collector reads.
 func metrics(ctx context.Context, r *Run) error {
-	var b strings.Builder
-	gauge := func(name, help string) { fmt.Fprintf(&b, "# HELP %s %s\n# TYPE %s gauge\n", name, help, name) }
-	failed := 0
-	if r.Record.Error != "" {
-		failed = 1
-	}
-	gauge("hactl_certs_renewal_failed", "Whether the last renewal of certificates failed.")
-	fmt.Fprintf(&b, "hactl_certs_renewal_failed %d\n", failed)
-	gauge("hactl_certs_renewal_timestamp_seconds", "When the last renewal of certificates began.")
-	fmt.Fprintf(&b, "hactl_certs_renewal_timestamp_seconds %d\n", r.Record.Began.Unix())
-	gauge("hactl_certs_expiry_timestamp_seconds", "When a certificate of this node expires.")
+	var m units.Metrics
+	m.Flag("hactl_certs_renewal_failed", "Whether the last renewal of certificates failed.", r.Record.Error != "")
+	m.Gauge("hactl_certs_renewal_timestamp_seconds", "When the last renewal of certificates began.", r.Record.Began.Unix())
+	m.Describe("hactl_certs_expiry_timestamp_seconds", "When a certificate of this node expires.")
 	for _, c := range nodecerts.Read(ctx, r.Host, r.CertDir) {
 		if c.Expires != nil {
-			fmt.Fprintf(&b, "hactl_certs_expiry_timestamp_seconds{name=%s,path=%s} %d\n", strconv.Quote(c.Name), strconv.Quote(c.Path), c.Expires.Unix())
+			m.Sample(fmt.Sprintf("hactl_certs_expiry_timestamp_seconds{name=%q,path=%q}", c.Name, c.Path), c.Expires.Unix())
 		}
 	}
-	return r.Host.WriteFile(ctx, path.Join(r.Metrics, "hactl_certs.prom"), []byte(b.String()), 0o644)
+	return m.Write(ctx, r.Host, path.Join(r.Metrics, metricsFile))
 }
 
 // event makes an Event of this node, which kubectl describe node shows. A cluster that

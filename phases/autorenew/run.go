@@ -26,7 +26,7 @@ type Run struct {
 	// Renew renews the certificates of a control plane that are past their time, and
 	// returns the names of those that it renewed. Nil on a worker.
 	Renew func(ctx context.Context) ([]string, error)
-	// API is the cluster's, through its endpoint.
+	// API is the cluster's, through its endpoint; nil on an etcd host.
 	API kube.API
 	// Metrics is the directory for the file with metrics, "" for none.
 	Metrics string
@@ -49,6 +49,7 @@ func RunPhases() []phases.Phase[Run] {
 		},
 		{Name: "kubelet", Title: "check the certificates of the kubelet", Apply: kubelet},
 		{Name: "authorities", Title: "check the CAs", Apply: authorities},
+		{Name: "others", Title: "check the certificates that others must renew", Apply: leftOver},
 	}
 }
 
@@ -62,23 +63,13 @@ func (r *Run) past(ctx context.Context, part float64) []nodecerts.Certificate {
 // renew lets one node of the cluster renew at a time. Without an API server, there is
 // nothing that the other nodes could still serve.
 func renew(ctx context.Context, r *Run) error {
-	selfSigned := kubeletconf.Read(ctx, r.Host).SelfSignedCert()
-	due := slices.DeleteFunc(r.past(ctx, Past), func(c nodecerts.Certificate) bool {
-		return c.Authority || ofKubelet(c) && c.Path != selfSigned
-	})
-	if len(due) == 0 {
+	if len(r.due(ctx)) == 0 {
 		return nil
 	}
-	err := kube.Confirm(ctx, r.API).Err
 	taking, stop := context.WithCancel(ctx)
 	defer stop()
-	held, end := ctx, func() {}
+	held, end, err := r.takeTurn(taking)
 	if err != nil {
-		phases.Warn(ctx, "no API server answers, so this node renews without waiting for others: "+err.Error())
-	} else if held, end, err = (membership.Turn{
-		API: r.API, Name: r.Node, Now: r.Now, What: "this node may renew its certificates", Limit: 30 * time.Minute,
-		Again: "then run the same command again",
-	}).Hold(taking); err != nil {
 		return err
 	}
 	r.Record.Renewed, err = r.Renew(held)
@@ -90,6 +81,41 @@ func renew(ctx context.Context, r *Run) error {
 		end()
 	}
 	return err
+}
+
+// due returns the certificates that are past their time, except those which the kubelet renews.
+func (r *Run) due(ctx context.Context) []nodecerts.Certificate {
+	selfSigned := kubeletconf.Read(ctx, r.Host).SelfSignedCert()
+	return slices.DeleteFunc(r.past(ctx, Past), func(c nodecerts.Certificate) bool {
+		return c.Authority || ofKubelet(c) && c.Path != selfSigned
+	})
+}
+
+func (r *Run) takeTurn(ctx context.Context) (held context.Context, end func(), _ error) {
+	if r.API == nil { // etcd loads new certificates without a restart
+		return ctx, func() {}, nil
+	}
+	if err := kube.Confirm(ctx, r.API).Err; err != nil {
+		phases.Warn(ctx, "no API server answers, so this node renews without waiting for others: "+err.Error())
+		return ctx, func() {}, nil
+	}
+	return membership.Turn{
+		API: r.API, Name: r.Node, Now: r.Now, What: "this node may renew its certificates", Limit: 30 * time.Minute,
+		Again: "then run the same command again",
+	}.Hold(ctx)
+}
+
+// leftOver returns a fault for a certificate that is still due after the renewal. Nothing else would
+// say that it is going to expire.
+func leftOver(ctx context.Context, r *Run) error {
+	for _, c := range r.due(ctx) {
+		if ofKubelet(c) || r.Renew == nil {
+			continue
+		}
+		return phases.CodeFailed.Fault("this node cannot renew "+c.Path, errors.New("it ends at "+c.Expires.Format(time.RFC3339)),
+			"get a new one from its issuer", "for the etcd hosts of a cluster's file: hactl cluster renew all")
+	}
+	return nil
 }
 
 func ofKubelet(c nodecerts.Certificate) bool {

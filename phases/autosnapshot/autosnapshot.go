@@ -60,6 +60,8 @@ type Setup struct {
 	Plain          bool
 	// Environ is the environment of the command, see EnvironmentPhase.
 	Environ []string
+	// Metrics is the directory for the file with metrics, "" for none.
+	Metrics string
 }
 
 // EnablePhase writes the units and starts the timer.
@@ -83,6 +85,11 @@ func EnablePhase() phases.Phase[Setup] {
 					return err
 				}
 			}
+			if s.Metrics != "" {
+				if err := s.Host.Mkdir(ctx, s.Metrics, 0o755); err != nil {
+					return err
+				}
+			}
 			return u.Install(ctx, s.Host)
 		},
 	}
@@ -101,6 +108,9 @@ func DisablePhase() phases.Phase[Setup] {
 				if err := change(ctx, s.API, s.Now(), func(all Record) { delete(all, s.Node) }); err != nil {
 					phases.Warn(ctx, "hactl status will complain that this node saves no snapshots: "+phases.Foreign(err.Error()))
 				}
+			}
+			if err := units.RemoveMetrics(ctx, s.Host, serviceFile, metricsFile); err != nil {
+				return err
 			}
 			if err := units.RemoveScheduled(ctx, s.Host, unit); err != nil {
 				return err
@@ -148,6 +158,7 @@ func (s *Setup) Recorded(ctx context.Context) bool {
 	s.Keep, _ = strconv.Atoi(value("keep"))
 	s.VerifyEvery, _ = strconv.Atoi(value("verify-every"))
 	s.PassphraseFile, s.Recipients, s.Dir = value("passphrase-file"), units.Values(unit, "recipient"), cmp.Or(value("directory"), s.Dir)
+	s.Metrics = value("metrics-dir")
 	s.Storage = s3.Config{Endpoint: value("s3-endpoint"), Region: value("s3-region"), CAFile: value("s3-ca-file"), CredentialsFile: value("s3-credentials-file")}
 	return true
 }
@@ -218,6 +229,9 @@ func (s *Setup) units(ctx context.Context) (u units.Scheduled, err error) {
 		write[0] = stateDir
 	default: // a missed run is made up for while the machine boots
 		needs = []units.Setting{{Name: "RequiresMountsFor", List: []string{s.Dir}}}
+	}
+	if s.Metrics != "" {
+		command, write = append(command, "--metrics-dir="+s.Metrics), append(write, s.Metrics)
 	}
 	u = units.Scheduled{Name: unit, Calendar: "hourly", Jitter: "1h", Service: units.Service{
 		Comment: comment, Description: "Save snapshots of the cluster",

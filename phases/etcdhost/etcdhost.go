@@ -42,6 +42,8 @@ type Task struct {
 	// init.
 	Endpoints []string
 	Etcd      membership.Dial // with this host's own client certificate
+	// Tuning has further flags of etcd, by name.
+	Tuning map[string]string
 	// Lock waits until no other host restarts its member; nil does not wait.
 	Lock func(ctx context.Context, endpoints []string) (held context.Context, release func(), err error)
 	// Reach tries whether a TCP address answers; nil asks the network.
@@ -58,6 +60,8 @@ type Task struct {
 	Imagined bool
 
 	made membership.Made
+	// quota is the largest one among the other members, zero until it is known.
+	quota int64
 }
 
 // Before is how many members voted before this run gave this host's its vote;
@@ -110,7 +114,7 @@ func MemberPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name:    "member",
 		Title:   "set up the first etcd member, as a static pod or a service",
-		Flags:   []string{"data-dir", "runtime", "cri-socket", "image-repository"},
+		Flags:   []string{"data-dir", "runtime", "cri-socket", "image-repository", "etcd-arg"},
 		Writes:  []string{staticpod.Path(config.ManifestsDir, membership.PodName) + " or " + UnitFile, config.DefaultEtcdDir},
 		Observe: observeFirst,
 		Apply:   applyFirst,

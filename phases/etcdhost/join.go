@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/capacity"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/symptom"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -27,7 +28,7 @@ func JoinPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name:  "etcd-join",
 		Title: "add the etcd member, bring it in sync, give it its vote",
-		Flags: []string{"data-dir", "runtime", "cri-socket", "image-repository"},
+		Flags: []string{"data-dir", "runtime", "cri-socket", "image-repository", "etcd-arg"},
 		Reads: []string{"member list and health of etcd"},
 		Writes: []string{
 			"member of etcd", staticpod.Path(config.ManifestsDir, membership.PodName) + " or " + UnitFile, config.DefaultEtcdDir,
@@ -66,6 +67,7 @@ func check(ctx context.Context, t *Task) error {
 	if err != nil {
 		return err
 	}
+	t.quota = capacity.LargestQuota(found.Report)
 	var peers []string
 	for _, m := range found.Report.Members {
 		if m.Err == nil && !m.HasPeer(t.PeerURL()) {

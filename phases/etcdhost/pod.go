@@ -24,8 +24,8 @@ const (
 )
 
 // pod is the static pod of etcd, as control planes have it.
-func (t *Task) pod(in etcd.Initial) staticpod.Pod {
-	return membership.Pod(t.setup(), t.Image, in, nil, t.Timeouts.ControlPlane)
+func (t *Task) pod(ctx context.Context, in etcd.Initial) staticpod.Pod {
+	return membership.Pod(t.setup(), t.Image, in, t.tuning(ctx), t.Timeouts.ControlPlane)
 }
 
 // KubeletPhase is phase kubelet: a kubelet that runs static pods and belongs

@@ -136,7 +136,7 @@ func (t *Task) isRight(ctx context.Context, in etcd.Initial) (bool, error) {
 		return false, ignoreMissing(err)
 	}
 	if t.Runtime == StaticPod {
-		return t.pod(in).OnDisk(ctx, t.Host, t.Manifests) // the kubelet has a phase of its own
+		return t.pod(ctx, in).OnDisk(ctx, t.Host, t.Manifests) // the kubelet has a phase of its own
 	}
 	want, err := t.unit(ctx, in)
 	if err != nil {
@@ -169,7 +169,7 @@ func (t *Task) put(ctx context.Context, in etcd.Initial) error {
 	if t.Runtime == Systemd {
 		return t.startUnit(ctx, in)
 	}
-	if err := t.pod(in).Write(ctx, t.Host, t.Manifests); err != nil {
+	if err := t.pod(ctx, in).Write(ctx, t.Host, t.Manifests); err != nil {
 		return fmt.Errorf("write the manifest of etcd: %w", err)
 	}
 	return nil

@@ -31,7 +31,7 @@ func (t *Task) unit(ctx context.Context, in etcd.Initial) (data []byte, err erro
 	if setup.Version, err = t.Version(ctx); err != nil {
 		return nil, err
 	}
-	return t.unitOf(staticpod.Command(t.Program, setup.Flags(in), nil))
+	return t.unitOf(staticpod.Command(t.Program, setup.Flags(in), t.tuning(ctx)))
 }
 
 func (t *Task) unitOf(command []string) ([]byte, error) {

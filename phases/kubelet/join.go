@@ -13,6 +13,8 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	kubeletconfig "k8s.io/kubelet/config/v1beta1"
+
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
@@ -167,4 +169,16 @@ func (t *Task) bootstrap() ([]byte, error) {
 		return nil, fmt.Errorf("encode %s: %w", bootstrapFile, err)
 	}
 	return data, nil
+}
+
+// findClientCA points the kubelet at the CA that a worker has. The cluster's configuration names the
+// directory of the control planes, and a join writes to the usual one.
+func (t *Task) findClientCA(ctx context.Context, auth *kubeletconfig.KubeletX509Authentication) {
+	ofPlanes, own := path.Join(t.Cluster.CertificatesDir, "ca.crt"), path.Join(config.DefaultCertsDir, "ca.crt")
+	if auth.ClientCAFile != ofPlanes || nodefiles.Any(ctx, t.Host, ofPlanes) {
+		return
+	}
+	if t.Join != nil && t.Join.Worker && t.Join.CACertPath == own || t.Join == nil && nodefiles.Any(ctx, t.Host, own) {
+		auth.ClientCAFile = own
+	}
 }

@@ -229,6 +229,7 @@ func (t *Task) configuration(ctx context.Context) (*kubeletconfig.KubeletConfigu
 	if t.socketInFiles(ctx) {
 		k.ContainerRuntimeEndpoint = t.Node.CRISocket
 	}
+	t.findClientCA(ctx, &k.Authentication.X509)
 	if k.ResolverConfig == nil {
 		// Pods must not be given the stub resolver that systemd-resolved
 		// runs at the node's loopback.

@@ -172,7 +172,7 @@ func (b *Balancer) Render(servers []lbfiles.Server) ([]byte, error) {
 			IPv6: b.dialect.ipv6, Version: b.dialect.haproxy,
 		}.Render()
 	case Nginx:
-		if file := (lbfiles.Nginx{Port: b.Port, Servers: servers}); b.dialect.ipv6 {
+		if file := (lbfiles.Nginx{Port: b.Port, Servers: servers, Version: b.dialect.nginx}); b.dialect.ipv6 {
 			data, err = file.RenderDualStack()
 		} else {
 			data, err = file.Render()

@@ -18,6 +18,7 @@ import (
 type dialect struct {
 	ipv6    bool             // clients connect over IPv6
 	haproxy *version.Version // nil if unknown
+	nginx   *version.Version
 }
 
 func (b *Balancer) findDialect(ctx context.Context) dialect {
@@ -30,6 +31,11 @@ func (b *Balancer) findDialect(ctx context.Context) dialect {
 	}
 	if b.Program == HAProxy {
 		d.haproxy = haproxyVersion(ctx, b.Host)
+	}
+	if b.Program == Nginx {
+		out, _ := b.Host.Probe(ctx, "sh", "-c", "nginx -v 2>&1")
+		_, number, _ := strings.Cut(strings.TrimSpace(string(out)), "nginx/")
+		d.nginx, _ = version.ParseGeneric(number)
 	}
 	return d
 }

@@ -45,11 +45,19 @@ func (t *Task) selinux(ctx context.Context) error {
 	if t.Program == Keepalived && slices.Contains([]uint16{80, 443, 8443}, t.Port) {
 		return nil
 	}
-	if !is("enforce", "1") || !is("booleans/"+boolean, "0") {
+	if !is("enforce", "1") {
 		return nil
 	}
-	return phases.Warningf("SELinux is enforcing and may keep %s from reaching the API servers: setsebool -P %s on%s",
-		t.Program, boolean, label)
+	var warnings []error
+	if is("booleans/"+boolean, "0") {
+		warnings = append(warnings, phases.Warningf(
+			"SELinux is enforcing and may keep %s from reaching the API servers: setsebool -P %s on%s", t.Program, boolean, label))
+	}
+	if t.Program == Nginx && is("booleans/httpd_setrlimit", "0") {
+		warnings = append(warnings, phases.Warningf(
+			"SELinux limits each worker of nginx to about 500 connections: setsebool -P httpd_setrlimit on"))
+	}
+	return errors.Join(warnings...)
 }
 
 // takeover is how long a new Keepalived that hears no other host may take to claim the

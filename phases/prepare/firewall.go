@@ -17,6 +17,8 @@ const (
 	// connectAny is the SELinux boolean without which HAProxy cannot reach port 6443, which has no
 	// type in the policy (fedora-selinux/selinux-policy, rhcs.te).
 	connectAny = "haproxy_connect_any"
+	// checkAny is the same for Keepalived's check of the balancer on its host (keepalived.te).
+	checkAny = "keepalived_connect_any"
 )
 
 // balances reports whether the machine runs HAProxy and Keepalived.
@@ -96,17 +98,28 @@ func FirewallPhase() phases.Phase[Task] {
 	})
 }
 
+// unsetBooleans returns those of SELinux that the machine's load balancer needs, and that are off.
+func (t *Task) unsetBooleans(ctx context.Context) (names []string) {
+	for _, name := range []string{connectAny, checkAny} {
+		if value := t.text(ctx, "/sys/fs/selinux/booleans/"+name); t.balances() && value != "" && value[0] == '0' {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 func selinuxPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "selinux", Title: "let HAProxy reach the API servers under SELinux", Hidden: true,
-		Writes: []string{"the SELinux boolean " + connectAny},
+		Writes: []string{"the SELinux booleans " + connectAny + " and " + checkAny},
 		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
-			value := t.text(ctx, "/sys/fs/selinux/booleans/"+connectAny)
-			return phases.DoneIf(!t.balances() || value == "" || value[0] != '0', nil)
+			return phases.DoneIf(len(t.unsetBooleans(ctx)) == 0, nil)
 		},
 		Apply: func(ctx context.Context, t *Task) error {
-			if err := t.run(ctx, "setsebool", "-P", connectAny, "on"); err != nil {
-				return phases.CodeFailed.Fault("cannot set the SELinux boolean "+connectAny, err, "install policycoreutils", sameAgain)
+			for _, name := range t.unsetBooleans(ctx) {
+				if err := t.run(ctx, "setsebool", "-P", name, "on"); err != nil {
+					return phases.CodeFailed.Fault("cannot set the SELinux boolean "+name, err, "install policycoreutils", sameAgain)
+				}
 			}
 			return nil
 		},

@@ -126,7 +126,8 @@ func TestSELinuxBoolean(t *testing.T) {
 	for role, want := range map[Role]phases.State{LoadBalancer: phases.Missing, Worker: phases.Done} {
 		m := newMachine(t, "dnf")
 		m.task.Role = role
-		m.put("/sys/fs/selinux/booleans/"+connectAny, "0 0")
+		m.put("/sys/fs/selinux/booleans/"+connectAny, "1 1")
+		m.put("/sys/fs/selinux/booleans/"+checkAny, "0 0")
 		if got, err := selinuxPhase().Observe(t.Context(), &m.task); got != want || err != nil {
 			t.Errorf("%s: state %d, %v", role, got, err)
 		}

@@ -18,8 +18,12 @@ import (
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
-// retiredUnit is where the unit of a service stays whose member has become a static pod.
-const retiredUnit = etcdservice.UnitFile + ".before-hactl"
+// Optional parts of kubespray.
+const (
+	// renewalTimer runs a kubeadm that hactl does not upgrade, and then removes all pods of the control plane by force.
+	renewalTimer = "k8s-certs-renew.timer"
+	eventsUnit   = "etcd-events.service"
+)
 
 // Takeover turns a member that runs as a service on this control plane into a static pod. It keeps
 // its ID and its data, because a second member could not use the same ports.
@@ -47,6 +51,13 @@ func (t *Takeover) CheckService(ctx context.Context) error {
 	}
 	if dir := s.Flag("data-dir"); dir != t.Local.DataDir {
 		return phases.CodeUnsafe.Fault("the etcd service on this node keeps its data in "+phases.Foreign(dir), nil, "set etcd.local.dataDir to that, and pass the file as --config")
+	}
+	if timer, _ := t.Host.Services().Status(ctx, renewalTimer); timer.Enabled || timer.Active {
+		return phases.CodeUnsafe.Fault(renewalTimer+" would kill the pod of etcd on all control planes at about the same time", nil,
+			"on each control plane: systemctl disable --now "+renewalTimer, "let hactl renew instead: set renewCertificates: true")
+	}
+	if events, _ := t.Host.Services().Status(ctx, eventsUnit); events.Active {
+		phases.Warn(ctx, eventsUnit+" stays as it is: hactl neither upgrades it, nor gives it a new CA")
 	}
 	var lost []string
 	for _, name := range slices.Sorted(maps.Keys(s.Tuning())) {
@@ -101,7 +112,7 @@ func takeOver(ctx context.Context, t *Takeover) error {
 	}
 	unit, err := t.Host.ReadFile(ctx, etcdservice.UnitFile)
 	if err == nil {
-		err = t.Host.WriteFile(ctx, retiredUnit, unit, 0o644)
+		err = t.Host.WriteFile(ctx, etcdservice.RetiredUnit, unit, 0o644)
 	}
 	if err != nil {
 		return err

@@ -191,6 +191,8 @@ func (h HAProxy) bind() string {
 type Nginx struct {
 	Port    uint16 // where clients connect to, on all addresses
 	Servers []Server
+	// Version is that of the nginx that loads the file; nil means a current one.
+	Version *version.Version
 }
 
 // Render returns the file.
@@ -208,8 +210,12 @@ func (n Nginx) render(ipv6 bool) ([]byte, error) {
 	if ipv6 {
 		listen += fmt.Sprintf("\nlisten [::]:%d so_keepalive=on;", n.Port)
 	}
+	probes := "proxy_socket_keepalive on;"
+	if n.Version != nil && n.Version.LessThan(version.MustParseGeneric("1.15.6")) {
+		probes = ""
+	}
 	return balancing("nginx.conf", form.Values{
-		"Listen": listen, "Servers": lines(n.Servers, "server %[2]s max_fails=1 fail_timeout=5s; # %[1]s"),
+		"Listen": listen, "Probes": probes, "Servers": lines(n.Servers, "server %[2]s max_fails=1 fail_timeout=5s; # %[1]s"),
 	}, n.Servers)
 }
 

@@ -33,7 +33,7 @@ func (h HAProxy) states() form.Values {
 	if h.WithoutFallback {
 		v["OnlyReady"] = onlyReady
 	}
-	if !h.before(2, 2) { // earlier ones notice a dead host on an idle connection only by the check
+	if !h.before(2, 3) { // earlier ones notice a dead host on an idle connection only by the check
 		v["Probes"] = "srvtcpka-idle 1s\nsrvtcpka-intvl 1s\nsrvtcpka-cnt 3"
 	}
 	return v

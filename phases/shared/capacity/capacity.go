@@ -22,6 +22,14 @@ import (
 // DefaultQuota is that of a member without --quota-backend-bytes (etcd v3.7, server/storage/quota.go).
 const DefaultQuota = 2 << 30
 
+// LargestQuota returns zero if no member has reported one.
+func LargestQuota(r etcd.Report) (quota int64) {
+	for _, m := range r.Members {
+		quota = max(quota, m.Quota)
+	}
+	return quota
+}
+
 // Usable returns the part of a quota that hactl may fill. The rest is for the cluster's own writes.
 func Usable(quota int64) int64 { return quota - quota/20 }
 

@@ -16,6 +16,8 @@ import (
 const (
 	Unit     = "etcd.service"
 	UnitFile = "/etc/systemd/system/" + Unit
+	// RetiredUnit is where the unit stays once its member has become a static pod.
+	RetiredUnit = UnitFile + ".before-hactl"
 )
 
 // fileLimit is how much of a file is read, in bytes.

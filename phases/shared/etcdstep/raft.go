@@ -38,16 +38,11 @@ var clusterVersion = regexp.MustCompile(`"Path":"/0/version"[^{}]*"Value":"([0-9
 // HasSnapshot reports whether the latest raft snapshot of this node's member dates from a time
 // when all members had the minor version of tag. It then replays no entry of an earlier one.
 func HasSnapshot(ctx context.Context, files host.Files, flags membership.Flags, tag string) (bool, error) {
-	dir := path.Join(flags("data-dir"), "member", "snap")
-	info, err := files.Stat(ctx, dir)
-	if err != nil {
-		return false, fmt.Errorf("look for a raft snapshot of etcd: %w", err)
+	latest, err := latestSnapshot(ctx, files, flags)
+	if err != nil || latest == "" {
+		return false, err
 	}
-	names := slices.DeleteFunc(info.Names, func(name string) bool { return path.Ext(name) != ".snap" })
-	if len(names) == 0 {
-		return false, nil
-	}
-	data, err := files.ReadHead(ctx, path.Join(dir, slices.Max(names)), snapshotLimit) // TERM-INDEX.snap
+	data, err := files.ReadHead(ctx, latest, snapshotLimit)
 	if err != nil {
 		return false, fmt.Errorf("read the raft snapshot of etcd: %w", err)
 	}
@@ -55,15 +50,47 @@ func HasSnapshot(ctx context.Context, files host.Files, flags membership.Flags, 
 	return found != nil && Minors(string(found[1]), tag) <= 0, nil
 }
 
+// latestSnapshot returns the file of the member's latest raft snapshot, "" if it has none.
+func latestSnapshot(ctx context.Context, files host.Files, flags membership.Flags) (string, error) {
+	dir := path.Join(flags("data-dir"), "member", "snap")
+	info, err := files.Stat(ctx, dir)
+	if err != nil {
+		return "", fmt.Errorf("look for a raft snapshot of etcd: %w", err)
+	}
+	names := slices.DeleteFunc(info.Names, func(name string) bool { return path.Ext(name) != ".snap" })
+	if len(names) == 0 {
+		return "", nil
+	}
+	return path.Join(dir, slices.Max(names)), nil // TERM-INDEX.snap
+}
+
 // ForceSnapshot appends to the log until HasSnapshot is true.
 func ForceSnapshot(ctx context.Context, files host.Files, flags membership.Flags, tag string, log Log) error {
+	return appendUntil(ctx, flags, tag, log, func() (bool, error) { return HasSnapshot(ctx, files, flags, tag) })
+}
+
+// ForceNewSnapshot appends to the log until the member writes a raft snapshot, so that it replays
+// nothing from before. With the v2 API on, 3.5 logs each request for its health as an entry on which
+// 3.6 panics (etcd-io/etcd#20809).
+func ForceNewSnapshot(ctx context.Context, files host.Files, flags membership.Flags, tag string, log Log) error {
+	before, err := latestSnapshot(ctx, files, flags)
+	if err != nil {
+		return err
+	}
+	return appendUntil(ctx, flags, tag, log, func() (bool, error) {
+		latest, err := latestSnapshot(ctx, files, flags)
+		return latest != before, err
+	})
+}
+
+func appendUntil(ctx context.Context, flags membership.Flags, tag string, log Log, done func() (bool, error)) error {
 	count, err := strconv.Atoi(flags("snapshot-count"))
 	if err != nil || count <= 0 {
 		count = defaultCount
 	}
 	// The first snapshots can come before the leader has raised the cluster's version.
 	for appended := 0; appended <= 2*count+defaultCount; appended += batch {
-		if has, err := HasSnapshot(ctx, files, flags, tag); has || err != nil {
+		if has, err := done(); has || err != nil {
 			return err
 		}
 		if appended%(10*batch) == 0 {

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/etcdservice"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
@@ -136,6 +137,9 @@ func (r *Restarter) memberBy(ctx context.Context, health func(context.Context, e
 	flags, err := membership.ReadFlags(ctx, r.Host, config.ManifestsDir)
 	if err != nil {
 		return err
+	}
+	if service := etcdservice.Find(ctx, r.Host); flags == nil && service != nil {
+		flags = service.Flag
 	}
 	if flags == nil {
 		return errors.New("this node has no member of etcd")

@@ -5,20 +5,21 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/etcdservice"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // CheckShutdown returns the error that Shutdown would be refused with, and changes nothing.
 func (r *Restarter) CheckShutdown(ctx context.Context) error {
-	return r.mayStop(ctx, r.survey(ctx), r.runsEtcd(ctx))
+	return r.mayStop(ctx, r.survey(ctx), r.hasMember(ctx))
 }
 
 // Shutdown ends the control plane as gracefully as Restart does, but stops the kubelet first, so
 // that nothing starts again. The kubelet may be stopped after an error, too.
 func (r *Restarter) Shutdown(ctx context.Context) error {
 	cl, withEtcd := r.survey(ctx), r.runsEtcd(ctx)
-	if err := r.mayStop(ctx, cl, withEtcd); err != nil {
+	if err := r.mayStop(ctx, cl, r.hasMember(ctx)); err != nil {
 		return err
 	}
 	ctx, end, err := r.takeTurn(ctx, cl, withEtcd)
@@ -42,6 +43,11 @@ func (r *Restarter) Shutdown(ctx context.Context) error {
 	}
 	_, err = r.stop(ctx, cl, etcdPod, nil)
 	return err
+}
+
+// hasMember also counts a member that another installer runs as a service, which a reboot stops too.
+func (r *Restarter) hasMember(ctx context.Context) bool {
+	return r.runsEtcd(ctx) || etcdservice.Find(ctx, r.Host) != nil
 }
 
 func (r *Restarter) runsEtcd(ctx context.Context) bool {

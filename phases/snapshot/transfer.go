@@ -1,0 +1,72 @@
+package snapshot
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+)
+
+// Receiver passes an archive on to a writer, and checks it without a key and in constant memory.
+type Receiver struct {
+	to             io.Writer
+	size, received int64
+	content        hash.Hash
+	sum            []byte
+}
+
+// NewReceiver returns one for an archive of so many bytes.
+func NewReceiver(to io.Writer, size int64) *Receiver {
+	return &Receiver{to: to, size: size, content: sha256.New()}
+}
+
+func (r *Receiver) Write(p []byte) (int, error) {
+	if r.received+int64(len(p)) > r.size {
+		return 0, damaged("it is longer than announced")
+	}
+	hashed := min(int64(len(p)), max(r.size-sumSize-r.received, 0))
+	_, _ = r.content.Write(p[:hashed]) // a hash takes everything
+	r.sum, r.received = append(r.sum, p[hashed:]...), r.received+int64(len(p))
+	return r.to.Write(p)
+}
+
+// Check returns an error unless the whole archive has arrived unchanged.
+func (r *Receiver) Check() error {
+	if r.received < r.size {
+		return damaged("only %d of its %d bytes have arrived", r.received, r.size)
+	}
+	if fmt.Sprintf("%x\n", r.content.Sum(nil)) != string(r.sum) {
+		return damaged("its SHA-256 differs")
+	}
+	return nil
+}
+
+// Copy is the task of CopyPhase. From and To can be in a bucket.
+type Copy struct {
+	Host     host.Host
+	From, To string
+	// Stored is the copy.
+	Stored Stored
+}
+
+// CopyPhase copies an archive to a new file, which appears only if the archive is whole.
+func CopyPhase() phases.Phase[Copy] {
+	return phases.Phase[Copy]{
+		Name: "copy", Title: "copy the snapshot and check it",
+		Apply: func(ctx context.Context, t *Copy) error {
+			return with(ctx, t.Host, t.From, func(a *archive, size int64) error {
+				t.Stored = Stored{Name: t.To, Size: size, Head: a.Head}
+				return t.Host.Create(ctx, t.To, 0o600, func(w io.Writer) error {
+					r := NewReceiver(metered(ctx, w, "copied", size), size)
+					_, err := io.CopyBuffer(r, io.NewSectionReader(a.file, 0, size), make([]byte, 1<<20))
+					return errors.Join(err, r.Check())
+				})
+			})
+		},
+	}
+}
