@@ -13,7 +13,8 @@ func newCluster(h *cli.Program) *cobra.Command {
 	c := cluster.New(h)
 	c.Long = cli.Text(`
 		Manage a whole cluster from one file, over SSH. To add, replace or upgrade nodes,
-		edit the file and run hactl cluster apply again.
+		edit the file and run hactl cluster apply again. The file is the one that --config
+		names, or else HACTL_CLUSTER_FILE, or else cluster.yaml in this directory.
 
 		The file has kubeadm's documents and one Hosts document. Here, three control planes
 		share the free address 10.0.0.100:
@@ -40,9 +41,9 @@ func newCluster(h *cli.Program) *cobra.Command {
 	`)
 	c.Example = cli.Examples(`
 		hactl cluster new 10.0.0.11 10.0.0.12 10.0.0.13 --virtual-ip 10.0.0.100/24 >cluster.yaml
-		hactl cluster plan --config cluster.yaml
-		hactl cluster apply --config cluster.yaml
-		(umask 077; hactl cluster kubeconfig --config cluster.yaml >admin.conf)
+		hactl cluster plan
+		hactl cluster apply
+		(umask 077; hactl cluster kubeconfig >admin.conf)
 	`)
 	return c
 }

@@ -1,6 +1,7 @@
 package cmd
 
 import (
+	"errors"
 	"io/fs"
 	"os"
 	"path"
@@ -10,6 +11,10 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"github.com/hactl/hactl/cmd/cli"
 )
 
 var (
@@ -166,4 +171,40 @@ func TestManualCommands(t *testing.T) {
 			}
 		}
 	}
+}
+
+// mdCommand matches a command within a sentence, up to an operator of the shell.
+var mdCommand = regexp.MustCompile("`hactl ([^`|>…]+)[^`]*`")
+
+// A sentence may name a command without its arguments, and a flag without its value, but only those that exist.
+func TestManualMentions(t *testing.T) {
+	root := newCommand(&cli.Program{})
+	for name, text := range manualPages(t) {
+		if name == "docs/commands.md" {
+			continue
+		}
+		for _, m := range mdCommand.FindAllStringSubmatch(mdFence.ReplaceAllString(text, ""), -1) {
+			if err := checkMention(root, shellWord.FindAllString(m[1], -1)); err != nil {
+				t.Errorf("%s: %s: %v", name, m[0], err)
+			}
+		}
+	}
+}
+
+func checkMention(root *cobra.Command, words []string) error {
+	c, rest, err := root.Find(words)
+	if err != nil {
+		return err
+	}
+	c.InitDefaultHelpFlag()
+	err = c.ParseFlags(rest)
+	if _, lacksValue := errors.AsType[*pflag.ValueRequiredError](err); lacksValue {
+		return nil
+	}
+	isPlaceholder := func(word string) bool { return word == strings.ToUpper(word) }
+	args := c.Flags().Args()
+	if err != nil || !slices.ContainsFunc(args, func(word string) bool { return !isPlaceholder(word) }) {
+		return err
+	}
+	return c.ValidateArgs(args)
 }

@@ -39,7 +39,7 @@ func newCommand(h *cli.Program) *cobra.Command {
 		`),
 		Example: cli.Examples(`
 			# Create, change or upgrade a whole cluster from one file, over SSH
-			hactl cluster apply --config cluster.yaml
+			hactl cluster apply
 
 			# Or node by node: create a cluster behind a load balancer
 			hactl init --control-plane-endpoint lb.example.com:6443 --upload-certs

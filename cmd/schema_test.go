@@ -28,6 +28,7 @@ import (
 	"github.com/hactl/hactl/app/token"
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/cmd/cli"
+	clustercmd "github.com/hactl/hactl/cmd/internal/cluster"
 	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/internal/schematest"
 )
@@ -66,6 +67,12 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"cluster-plan", schematest.Result(cluster.Plan), "cluster plan, cluster apply, cluster renew, cluster reboot, cluster recover, cluster reset, " +
 			"cluster rotate-ca, cluster encryption"},
 		{"cluster-encryption-status", schematest.Result(cluster.EncryptionStatus), "cluster encryption status"},
+		{"cluster-diff", schematest.Result(cluster.Diff), "cluster diff"},
+		{"cluster-logs", schematest.Output[clustercmd.Log](), "cluster logs"},
+		{"cluster-ssh", schematest.Output[clustercmd.Streamed](), "cluster ssh"},
+		{"cluster-snapshot-list", schematest.Result(cluster.ListSnapshots), "cluster snapshot list"},
+		{"cluster-snapshot-save", schematest.Result(cluster.SaveSnapshot), "cluster snapshot save, cluster snapshot fetch"},
+		{"cluster-snapshot-verify", schematest.Result(cluster.VerifySnapshot), "cluster snapshot verify"},
 		{"cluster-repair", schematest.Result(cluster.Repair), "cluster repair"},
 		{"cluster-status", schematest.Result(cluster.Status), "cluster status"},
 		{"cluster-bundle", schematest.Result(cluster.Bundle), "cluster bundle"},
@@ -91,6 +98,7 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"etcd-member-replace", schematest.Result(etcd.Replace), "etcd member replace"},
 		{"etcd-move", schematest.Result(etcd.MoveIn), "etcd move check, etcd move in, etcd move out"},
 		{"etcd-remove", schematest.Result(etcd.Remove), "etcd remove"},
+		{"etcd-snapshot-copy", schematest.Result(etcd.SnapshotCopy), "etcd snapshot copy"},
 		{"etcd-snapshot-delete", schematest.Result(etcd.SnapshotRemove), "etcd snapshot delete, etcd snapshot prune"},
 		{"etcd-snapshot-inspect", schematest.Result(etcd.SnapshotInspect), "etcd snapshot inspect"},
 		{"etcd-snapshot-list", schematest.Result(etcd.SnapshotList), "etcd snapshot list"},

@@ -21,7 +21,11 @@ func Plan(ctx context.Context, in Input) (*Result, error) {
 		return nil, err
 	}
 	defer f.Close(ctx)
+	wasIntact := in.searchEarly(ctx, f)
 	r, err := in.decide(ctx, f, in.apply())
+	if wasIntact() && err == nil {
+		return r, nil
+	}
 	return in.withDamage(ctx, f, r, err)
 }
 

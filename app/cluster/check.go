@@ -45,7 +45,7 @@ func Check(ctx context.Context, in Input, o CheckOptions) (*check.Result, error)
 				Kind: check.PodToPod, State: check.Prevented, Nodes: []string{h.Name},
 				Finding: phases.Finding{
 					What: "could not send traffic from " + h.Name + ", which does not answer", Why: phases.Foreign(silence.Error()),
-					Fix: []string{"repair the SSH login to it, or run on its console: hactl check"},
+					Fix: []string{"see why it does not answer: hactl cluster status"},
 				},
 			})
 		}

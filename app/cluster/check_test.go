@@ -18,7 +18,7 @@ const changedKubelets = "---\napiVersion: kubelet.config.k8s.io/v1beta1\nkind: K
 func TestApplySaysWhatTheUserHas(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0, "https://10.0.0.100:8443", "worker-1  worker", "Checked on cp-1, cp-2, cp-3, worker-1:", "pods resolve names",
-			"hactl cluster kubeconfig --config cluster.yaml", "Done.")
+			"hactl cluster kubeconfig", "Done.")
 		s.apply().exits(0, "Nothing to do.")
 		equal(s, "the checks", []string{"cp-1,cp-2,cp-3,worker-1"}, s.Checked)
 	})

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/bundle"
 	"github.com/hactl/hactl/app/cluster/internal/execute"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
@@ -21,6 +22,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/remote/ssh"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // The types that callers need.
@@ -66,6 +68,12 @@ func OverSSH(o SSHOptions, binaries []string, notify func(Event)) (Access, error
 	found, err := fleet.FindBinaries(binaries)
 	return Access{Dialer: ssh.New(o), Binary: found.WithNeighbors(), Notify: notify}, err
 }
+
+// Quote returns the command line that a shell splits into exactly these words.
+func Quote(words ...string) string { return remote.Quote(words...) }
+
+// ForOperator returns a warning of some hosts, with commands that work on the operator's machine.
+func ForOperator(warning string, hosts []string) string { return advice.Of(hosts[0]).Text(warning) }
 
 // connect opens the sessions with the hosts that Limit leaves.
 func (in Input) connect(ctx context.Context) (*fleet.Fleet, error) {
@@ -114,6 +122,8 @@ type operation struct {
 	verify func(context.Context, *fleet.Fleet, *Result) error
 	// diagnose ends it with a search for damage.
 	diagnose bool
+	// preface is shown before the plan; it may be nil.
+	preface func(*report.Printer)
 }
 
 func (in Input) change(ctx context.Context, op operation) (*Result, error) {
@@ -127,11 +137,19 @@ func (in Input) change(ctx context.Context, op operation) (*Result, error) {
 	if err := lock.Acquire(ctx); err != nil {
 		return nil, err
 	}
-	r, err := in.carryOut(ctx, f, lock, op)
-	if op.diagnose {
-		return in.withDamage(ctx, f, r, err)
+	if !op.diagnose {
+		return in.carryOut(ctx, f, lock, op)
 	}
-	return r, err
+	wasIntact, decide := in.searchEarly(ctx, f), op.plan
+	op.plan = func(s *plan.State) (*plan.Plan, error) {
+		wasIntact() // no step runs beside the search
+		return decide(s)
+	}
+	r, err := in.carryOut(ctx, f, lock, op)
+	if wasIntact() && err == nil && len(r.Stages) == 0 {
+		return r, nil
+	}
+	return in.withDamage(ctx, f, r, err)
 }
 
 func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, op operation) (*Result, error) {
@@ -179,10 +197,10 @@ func (in Input) newLock(f *fleet.Fleet, op operation) *fleet.Lock {
 			missing = append(missing, h.Name)
 		}
 	}
-	needed, lost := staying/2+1, strings.Join(missing, ",")
-	fix := "if they are gone for good, set absent: true for " + lost + " and run: hactl cluster apply --lost " + lost
+	needed, lost := staying/2+1, cmp.Or(strings.Join(missing, ","), "NAME,…")
+	fix := "if they are gone for good, " + advice.GiveUp(lost)
 	if in.Spec.Stacked() {
-		needed, fix = cmp.Or(staying, len(planes))/2+1, "if they are gone for good: hactl cluster recover --lost "+cmp.Or(lost, "NAME,…")
+		needed, fix = cmp.Or(staying, len(planes))/2+1, "if they are gone for good: hactl cluster recover --lost "+lost
 	}
 	if op.minority {
 		needed = 0
@@ -227,7 +245,7 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 	if err != nil {
 		return nil, err
 	}
-	return &Result{Plan: *p}, nil
+	return &Result{Plan: *p, preface: op.preface}, nil
 }
 
 // withDrains returns an operation whose plans are judged by what their drains would do. Only a plan

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
@@ -18,6 +19,17 @@ import (
 
 // passingLimit is how long a component that a run has restarted may still fail.
 const passingLimit = time.Minute
+
+// searchEarly looks for damage while a plan is made, which saves a second pass if that is empty. The
+// function waits for the end of the search, and reports whether it has found nothing.
+func (in Input) searchEarly(ctx context.Context, f *fleet.Fleet) (wasIntact func() bool) {
+	wasIntact = sync.OnceValue(func() bool {
+		e := observe.Examine(ctx, f, in.Spec)
+		return len(e.Damage()) == 0 && len(e.Failures) == 0 && e.Unavailable == nil && ctx.Err() == nil
+	})
+	go wasIntact()
+	return wasIntact
+}
 
 // withDamage completes the outcome of a command that does not repair, so that it neither calls a
 // damaged cluster fine, nor fails without the cause.

@@ -17,7 +17,6 @@ import (
 	"github.com/hactl/hactl/config/kubeadm/wire"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/rollout"
 )
@@ -126,10 +125,7 @@ func bindPortDocument(status *health.Status) string {
 }
 
 func manualChanges(ctx context.Context, h *fleet.Host) (warnings []string) {
-	diff, err := fleet.Ask[struct {
-		Differences []drift.Item
-		Problems    []phases.Finding
-	}](ctx, h, "diff")
+	diff, err := fleet.Ask[nodeDiff](ctx, h, "diff")
 	if err != nil {
 		return []string{"manual changes are not known: " + err.Error()}
 	}
@@ -137,7 +133,7 @@ func manualChanges(ctx context.Context, h *fleet.Host) (warnings []string) {
 		warnings = append(warnings, "not compared: "+p.What)
 	}
 	for _, d := range diff.Differences {
-		warnings = append(warnings, d.Name+" was changed manually; hactl diff on each node shows and adopts such changes\n"+d.Diff)
+		warnings = append(warnings, d.Name+" was changed manually; to see and adopt such changes on all nodes: hactl cluster diff\n"+d.Diff)
 	}
 	return warnings
 }

@@ -30,10 +30,7 @@ func Kubeconfig(ctx context.Context, in Input, u User) (string, error) {
 	for _, group := range u.Groups {
 		args = append(args, "--org", group)
 	}
-	var problems failure.List
-	for name, err := range f.Silent {
-		problems.Add(name, err)
-	}
+	problems := silence(f)
 	for _, h := range f.Hosts {
 		r, err := fleet.Ask[struct{ Kubeconfig string }](ctx, h, args...)
 		if err == nil {

@@ -178,6 +178,6 @@ func TestEtcdHostsAreMaintained(t *testing.T) {
 		equal(s, "members", "etcd-2 etcd-3 etcd-4 etcd-5", keys(s.Members))
 		s.wipe("etcd-1")
 		equal(s, "etcd of a new member", s.Machines["etcd-5"].EtcdVersion, s.Machines["etcd-2"].EtcdVersion)
-		s.apply().exits(0, "run there in turn: hactl etcd upgrade")
+		s.apply().exits(0, "hactl cluster ssh HOST -- hactl etcd upgrade")
 	})
 }

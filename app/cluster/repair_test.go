@@ -55,26 +55,12 @@ func (s *site) spoilMember(name string) {
 }
 
 func (s *site) repairWith(in cluster.Input, dryRun bool) outcome {
-	r, err := cluster.Repair(s.Context(), in, dryRun)
-	if err != nil {
-		return s.saw(nil, err)
-	}
-	var text strings.Builder
-	_ = r.Text(&text)
-	return outcome{s, text.String(), r.Code()}
+	return s.saw(cluster.Repair(s.Context(), in, dryRun))
 }
 
 func (s *site) repair() outcome { return s.repairWith(s.input(), false) }
 
-func (s *site) diagnose() outcome {
-	r, err := cluster.Status(s.Context(), s.input())
-	if err != nil {
-		return s.saw(nil, err)
-	}
-	var text strings.Builder
-	_ = r.Text(&text)
-	return outcome{s, text.String(), r.Code()}
-}
+func (s *site) diagnose() outcome { return s.saw(cluster.Status(s.Context(), s.input())) }
 
 func (o outcome) lacks(texts ...string) outcome {
 	o.Helper()

@@ -30,6 +30,8 @@ type Result struct {
 
 	// treats says that the stages are those of a repair.
 	treats bool
+	// preface is shown before the steps; it may be nil.
+	preface func(*report.Printer)
 }
 
 // Code is 1 if something that the file asks for had to be skipped, or if the cluster is damaged.
@@ -53,6 +55,9 @@ func (r *Result) addFindingsOfCheck() {
 // Text writes the steps of a plan that has not run, and what is left to the user.
 func (r *Result) Text(w io.Writer) error {
 	p := report.To(w)
+	if r.preface != nil {
+		r.preface(p)
+	}
 	if r.treats {
 		printTreatment(p, r.Damage)
 	}

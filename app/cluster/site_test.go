@@ -70,6 +70,8 @@ func checkCommandLine(t *testing.T, argv []string) {
 	if !strings.Contains(argv[0], "hactl") {
 		return
 	}
+	treeInUse.Lock()
+	defer treeInUse.Unlock()
 	c, rest, err := commandTree().Find(argv[1:])
 	if err == nil {
 		err = c.ParseFlags(rest)
@@ -162,16 +164,27 @@ type outcome struct {
 	code phases.Code
 }
 
-func (s *site) saw(r *cluster.Result, err error) outcome {
+// result is that of any command.
+type result interface{ Text(io.Writer) error }
+
+func (s *site) saw(r result, err error) outcome {
+	s.Helper()
+	o := outcome{site: s}
 	if err != nil {
 		x := app.Explain(err)
-		return outcome{s, x.String(), x.Code}
+		o.text, o.code = x.String(), x.Code
+	} else {
+		var text strings.Builder
+		if err := r.Text(&text); err != nil {
+			s.Fatal(err)
+		}
+		o.text = text.String()
+		if judged, has := r.(interface{ Code() phases.Code }); has {
+			o.code = judged.Code()
+		}
 	}
-	var text strings.Builder
-	if err := r.Text(&text); err != nil {
-		s.Fatal(err)
-	}
-	return outcome{s, text.String(), r.Code()}
+	s.checkAdvice(o.text)
+	return o
 }
 
 func (s *site) apply() outcome { return s.saw(cluster.Apply(s.Context(), s.input())) }

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
@@ -74,7 +75,7 @@ func (r *StatusResult) inspect(f *fleet.Fleet, seen *observe.Examination, h *Hos
 		if h.Fix = failure.AsFault(err).Fixes; len(h.Fix) == 0 {
 			h.Fix = []string{"bring " + h.Name + " back"}
 		}
-		h.Fix = append(h.Fix, "if it is gone for good, "+plan.GiveUp(h.Name))
+		h.Fix = append(h.Fix, "if it is gone for good, "+advice.GiveUp(h.Name))
 		return err.Error()
 	}
 	if err := seen.Failures[h.Name]; err != nil {

@@ -93,7 +93,7 @@ func (c *collector) write(ctx context.Context, in Input, w io.Writer) error {
 	c.addNotes("NOTES.txt", c.Notes)
 	if len(c.Hosts) == 0 {
 		c.err = phases.CodeFailed.Fault("no host has answered", errors.New(strings.Join(c.Notes, "\n")),
-			"on a host's console: hactl node support")
+			"see why: hactl cluster status")
 	}
 	return cmp.Or(context.Cause(ctx), c.err, c.archive.Close(), compressed.Close())
 }

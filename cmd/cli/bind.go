@@ -14,6 +14,9 @@ import (
 // Vars are the variables of flags, by the keys of descriptions.
 type Vars map[string]any
 
+// Repeated are the values of a flag that is not split at commas.
+type Repeated []string
+
 // typedOnly is the annotation of flags that only the command line sets.
 const typedOnly = "typed-only"
 
@@ -32,6 +35,8 @@ func Describe(s *pflag.FlagSet, variables Vars) {
 			s.StringVarP((*string)(v), name, f.short, "", f.usage)
 		case *[]string:
 			s.StringSliceVarP(v, name, f.short, value[[]string](f), f.usage)
+		case *Repeated:
+			s.StringArrayVarP((*[]string)(v), name, f.short, nil, f.usage)
 		case *bool:
 			s.BoolVarP(v, name, f.short, value[bool](f), f.usage)
 		case *int:

@@ -4,6 +4,7 @@ import "time"
 
 // softwareFlags are those of the commands that install, update and configure software.
 var softwareFlags = map[string]flag{
+	"etcd-arg":                     {usage: "further flag of etcd, as NAME=VALUE; can be repeated. A member that joins gets the quota of the others by itself", typed: true},
 	"config of node configure":     {usage: "file with the settings in YAML or JSON, or - for standard input", typed: true},
 	"flannel-version":              {usage: "version of flannel for --pod-network (default: the one that hactl was tested with)"},
 	"max-unavailable":              {usage: "how many nodes get a new flannel at once, after the first", value: 1, typed: true},

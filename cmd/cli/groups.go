@@ -25,9 +25,9 @@ var commandGroups = map[string][]group{
 	},
 	"hactl cluster": {
 		{"Create, change and upgrade", "new plan apply import bundle export"},
-		{"Use and inspect", "kubeconfig status check support"},
+		{"Use and inspect", "kubeconfig status check diff logs ssh support"},
 		{"Certificates and keys", "renew rotate-ca encryption"},
-		{"Reboot, repair and destroy", "reboot repair recover reset"},
+		{"Back up, reboot, repair and destroy", "snapshot reboot repair recover reset"},
 	},
 	"hactl certs": {
 		{"Renew and replace", "check-expiration renew auto restore rotate-ca"},

@@ -10,11 +10,12 @@ import (
 
 var (
 	toBackup = []string{
-		"to back up the cluster, run on a control plane: hactl etcd snapshot save",
+		"to back up the cluster on this machine: hactl cluster snapshot save",
+		"or on a control plane: hactl etcd snapshot save",
 		"to do so regularly: hactl etcd snapshot schedule enable",
 	}
 	toRestore = []string{
-		"to restore a snapshot on all hosts: hactl cluster recover --config FILE --snapshot SNAPSHOT",
+		"to restore a snapshot on all hosts: hactl cluster recover --snapshot SNAPSHOT",
 		"or on this machine: hactl recover --snapshot SNAPSHOT",
 	}
 )
@@ -30,10 +31,10 @@ var pointers = map[string][]string{
 	"hactl cluster restore": toRestore,
 	"hactl etcd restore":    toRestore,
 	"hactl cluster upgrade": {
-		"change kubernetesVersion in the file, then run: hactl cluster apply --config FILE",
-		"to see the steps first: hactl cluster plan --config FILE",
+		"change kubernetesVersion in the file, then run: hactl cluster apply",
+		"to see the steps first: hactl cluster plan",
 	},
-	"hactl cluster apply --dry-run": {"to see what would be done: hactl cluster plan --config FILE"},
+	"hactl cluster apply --dry-run": {"to see what would be done: hactl cluster plan"},
 }
 
 // FlagError is the fault of a command line whose flags cannot be parsed.

@@ -40,6 +40,7 @@ func (f *etcdHostFlags) register(s *pflag.FlagSet) {
 		"cert-extra-sans": &f.in.SANs, "cri-socket of etcd": &f.in.CRISocket, "data-dir": &f.in.DataDir,
 		"dry-run": &f.in.DryRun, "ignore-preflight-errors": &f.in.Ignore,
 		"image-repository of etcd": &f.in.ImageRepository, "runtime": &f.in.Runtime, "skip-phases": &f.in.Skip,
+		"etcd-arg": (*cli.Repeated)(&f.in.Args),
 	})
 }
 

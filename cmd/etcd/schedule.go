@@ -110,7 +110,7 @@ func (s *scheduleFlags) register(c *cobra.Command) {
 	cli.Describe(c.Flags(), cli.Vars{
 		"every": &s.in.Every, "keep": &s.in.Keep, "verify-every": &s.in.VerifyEvery, "plain": &s.in.Plain,
 		"passphrase-file": &s.seal.PassphraseFile, "recipient": &s.seal.Recipients, "recipients-file": &s.seal.RecipientFiles,
-		"directory of etcd snapshot": &s.in.Directory,
+		"directory of etcd snapshot": &s.in.Directory, "metrics-dir": &s.in.Metrics,
 	})
 	describeS3(c, &s.storage)
 }
@@ -118,7 +118,7 @@ func (s *scheduleFlags) register(c *cobra.Command) {
 func (s *scheduleFlags) input(c *cobra.Command, h *cli.Program) (in etcd.SnapshotScheduleInput, err error) {
 	in = s.in
 	in.Check = recover.Check
-	in.Directory, in.Environ = location(in.Directory), os.Environ()
+	in.Directory, in.Metrics, in.Environ = location(in.Directory), cli.Absolute(in.Metrics), os.Environ()
 	given := s.seal.PassphraseFile != "" || len(s.seal.Recipients)+len(s.seal.RecipientFiles) > 0
 	if given == in.Plain || s.seal.PassphraseFile == "-" {
 		return in, cli.Usage("a timer needs exactly one of --recipient or --recipients-file, --passphrase-file with a file, and --plain", "use the public key that age-keygen prints: --recipient age1…")

@@ -14,13 +14,13 @@ import (
 
 func newSnapshot(h *cli.Program) *cobra.Command {
 	c := cli.Group("snapshot", "Save, verify and remove snapshots of a cluster",
-		newSnapshotSave(h), newSnapshotList(h), newSnapshotInspect(h), newSnapshotVerify(h),
+		newSnapshotSave(h), newSnapshotList(h), newSnapshotInspect(h), newSnapshotVerify(h), newSnapshotCopy(h),
 		newSnapshotDelete(h), newSnapshotPrune(h), newSnapshotSchedule(h))
 	c.Long = cli.Text(`
 		Save, verify and remove snapshots. A snapshot is one file with the cluster's data,
 		keys and configuration: the etcd database, certificates, the API server's encryption
 		configuration, manifests and patches. Run these commands on a control plane or on
-		an etcd host.
+		an etcd host; from your own machine, use hactl cluster snapshot.
 	`)
 	return c
 }
@@ -161,6 +161,21 @@ func newSnapshotVerify(h *cli.Program) *cobra.Command {
 		}),
 	}
 	open.Register(c.Flags())
+	describeS3(c, storage)
+	return c
+}
+
+func newSnapshotCopy(h *cli.Program) *cobra.Command {
+	storage := &app.S3{}
+	c := &cobra.Command{
+		Use:     "copy FROM TO",
+		Short:   "Copy a snapshot to a new file, out of a bucket or into one, and check it",
+		Example: "  hactl etcd snapshot copy s3://backup/production/cp-1-20300102T030405Z.snapshot monday.snapshot",
+		Args:    cli.Arguments(2, 2, "a snapshot and a new file"),
+		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {
+			return etcd.SnapshotCopy(c.Context(), h.With(*storage), location(args[0]), location(args[1]), r.Event)
+		}),
+	}
 	describeS3(c, storage)
 	return c
 }

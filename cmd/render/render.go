@@ -25,6 +25,11 @@ type Renderer interface {
 	Error(x app.Explanation)
 }
 
+// Reworder is a Renderer of text for people, whose words a command can change while it runs.
+type Reworder interface {
+	Reword(edit func(string) string)
+}
+
 // Result is what a use case returns.
 type Result interface {
 	// Text writes the result for people.

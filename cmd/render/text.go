@@ -40,6 +40,13 @@ type text struct {
 	warnings        []string
 }
 
+// Reword edits all further questions, errors and results, except documents.
+func (t *text) Reword(edit func(string) string) {
+	visible := t.visible
+	t.visible = func(s string) string { return visible(edit(s)) }
+	t.err = edited{t.raw, t.visible}
+}
+
 func (t *text) Title(title string) {
 	if t.kubeadm {
 		title = "[" + strings.Replace(title, " ", "] ", 1) // "init of cp-1"

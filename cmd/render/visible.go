@@ -2,6 +2,7 @@ package render
 
 import (
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -48,4 +49,42 @@ func (e edited) Write(p []byte) (int, error) {
 		return 0, err
 	}
 	return len(p), nil
+}
+
+// NewVisibleWriter returns a writer for a stream, whose characters may be split between writes. Only
+// with escape does it apply Visible. Close writes what is left, and does not close w.
+func NewVisibleWriter(w io.Writer, escape bool) io.WriteCloser {
+	return &visibleWriter{to: w, escape: escape}
+}
+
+type visibleWriter struct {
+	to     io.Writer
+	escape bool
+	// partial is the beginning of a character.
+	partial []byte
+}
+
+func (w *visibleWriter) Write(p []byte) (int, error) {
+	if !w.escape {
+		return w.to.Write(p)
+	}
+	data := append(w.partial, p...)
+	whole := len(data)
+	for i := max(0, len(data)-utf8.UTFMax+1); i < len(data); i++ {
+		if utf8.RuneStart(data[i]) && !utf8.FullRune(data[i:]) {
+			whole = i
+			break
+		}
+	}
+	_, err := io.WriteString(w.to, Visible(string(data[:whole])))
+	w.partial = slices.Clone(data[whole:])
+	return len(p), err
+}
+
+func (w *visibleWriter) Close() error {
+	if len(w.partial) == 0 {
+		return nil
+	}
+	_, err := io.WriteString(w.to, Visible(string(w.partial)))
+	return err
 }

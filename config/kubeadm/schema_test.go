@@ -42,6 +42,9 @@ func structSchema(t reflect.Type, version string) *jsonSchema {
 		if f.In(version) {
 			s.Properties[f.Name] = valueSchema(f.Type, version)
 		}
+		if f.AsText != "" {
+			s.Properties[f.Name] = &jsonSchema{AnyOf: []*jsonSchema{s.Properties[f.Name], {Type: "string"}}}
+		}
 		if long, has := t.FieldByName(f.Long); has {
 			list := s.Properties[f.Name]
 			list.Items = &jsonSchema{AnyOf: []*jsonSchema{list.Items, structSchema(long.Type.Elem(), version)}}
@@ -65,6 +68,8 @@ func valueSchema(t reflect.Type, version string) (s *jsonSchema) {
 		s = &jsonSchema{Type: "string", Format: "date-time"}
 	case wire.DecodesItself(t): // such as quantities
 		s = &jsonSchema{Types: []string{"string", "number", "null"}}
+	case isTaint(t) && version == "v1alpha1":
+		return &jsonSchema{AnyOf: []*jsonSchema{schematest.Nullable(structSchema(t, version)), {Type: "string"}}}
 	case t.Kind() == reflect.Struct:
 		s = structSchema(t, version)
 	case t.Kind() == reflect.Slice:

@@ -98,6 +98,7 @@ func (s *strict) value(n *yaml.Node, v reflect.Value, at location) {
 		v.Set(reflect.New(v.Type().Elem()))
 		v = v.Elem()
 	}
+	n = s.respellValue(n, v.Type())
 	switch {
 	case v.Type() == reflect.TypeFor[wire.ArgList]() && s.argsAreMap():
 		s.argMap(n, v, at)
@@ -147,7 +148,11 @@ func (s *strict) mismatch(n *yaml.Node, t reflect.Type, at location, expected, f
 
 func (s *strict) structure(n *yaml.Node, v reflect.Value, at location) {
 	if n.Kind != yaml.MappingNode {
-		s.mismatch(n, v.Type(), at, "a map", "")
+		fix := ""
+		if s.kind == KindHosts && isTaint(v.Type()) {
+			fix = "write KEY=VALUE:EFFECT, such as gpu=true:NoSchedule"
+		}
+		s.mismatch(n, v.Type(), at, "a map", fix)
 		return
 	}
 	fields, ok := s.fields[v.Type()]
@@ -172,7 +177,9 @@ func (s *strict) structure(n *yaml.Node, v reflect.Value, at location) {
 			s.shortOrLong(e.Value, v.FieldByIndex(f.Index), v.FieldByName(f.Long), place)
 			continue
 		}
-		s.value(e.Value, v.FieldByIndex(f.Index), place)
+		if value := s.respellField(e.Value, f, place); value != nil {
+			s.value(value, v.FieldByIndex(f.Index), place)
+		}
 	}
 }
 

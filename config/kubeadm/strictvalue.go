@@ -101,7 +101,9 @@ func (s *strict) duration(n *yaml.Node, v reflect.Value, at location) {
 	d, err := time.ParseDuration(n.Value)
 	if err != nil {
 		fix := "the units are h, m and s"
-		if strings.HasSuffix(n.Value, "d") {
+		if s.kind == KindHosts {
+			fix = "the units are d, h, m and s, and days are whole"
+		} else if strings.HasSuffix(n.Value, "d") {
 			fix = "days are not a unit; write hours, as in 24h"
 		}
 		s.mismatch(n, v.Type(), at, "a duration such as 4m0s", fix)

@@ -22,10 +22,10 @@ func newPlan(h *cli.Program) *cobra.Command {
 			the time of the command.
 		`),
 		Example: cli.Examples(`
-			hactl cluster plan --config cluster.yaml
+			hactl cluster plan
 
 			# In CI: fail if the cluster differs from the file
-			hactl cluster plan --config cluster.yaml --exit-code
+			hactl cluster plan --exit-code
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
 			r, err := cluster.Plan(ctx, in)
@@ -65,13 +65,13 @@ func newApply(h *cli.Program) *cobra.Command {
 			or manifest that fails stops only what needs it, and the exit code is 1.
 		`),
 		Example: cli.Examples(`
-			hactl cluster apply --config cluster.yaml
+			hactl cluster apply
 
 			# After cp-2 was reinstalled
-			hactl cluster apply --config cluster.yaml --lost cp-2
+			hactl cluster apply --lost cp-2
 
 			# After kubernetesVersion was changed
-			hactl cluster apply --config cluster.yaml --recipient age1…
+			hactl cluster apply --recipient age1…
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
 			if dryRun {

@@ -22,14 +22,14 @@ func newBundle(h *cli.Program) *cobra.Command {
 			the distribution are not included.
 		`),
 		Example: cli.Examples(`
-			hactl cluster bundle software.zip --config cluster.yaml
+			hactl cluster bundle software.zip
 
 			# For an upgrade, with every version on the way
-			hactl cluster bundle upgrade.zip --config cluster.yaml --from v1.35.4
+			hactl cluster bundle upgrade.zip --from v1.35.4
 		`),
 		Args: cli.Arguments(1, 1, "the file to write"),
 		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {
-			if err := f.read(h, r); err != nil {
+			if err := f.read(c, h, r); err != nil {
 				return nil, err
 			}
 			if in.File = cli.Absolute(args[0]); !strings.Contains(in.Mirror, "://") {
@@ -38,7 +38,7 @@ func newBundle(h *cli.Program) *cobra.Command {
 			return cluster.Bundle(c.Context(), f.Spec, in, r.Event)
 		}),
 	}
-	cli.Required(c, &f.config, "config of cluster")
+	f.registerFile(c)
 	cli.Describe(c.Flags(), cli.Vars{
 		"arch of cluster bundle": &in.Archs, "from of cluster bundle": &in.From,
 		"mirror": &in.Mirror, "registry-mirror of cluster bundle": &in.RegistryMirror,

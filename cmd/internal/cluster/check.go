@@ -25,7 +25,7 @@ func newCheck(h *cli.Program) *cobra.Command {
 			code is 1 if a path is broken, or if a rule of the cluster prevents its check.
 		`),
 		Example: cli.Examples(`
-			hactl cluster check --config cluster.yaml
+			hactl cluster check
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
 			return cluster.Check(ctx, in, o)

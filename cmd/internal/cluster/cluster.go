@@ -5,6 +5,7 @@ import (
 	"context"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -13,6 +14,7 @@ import (
 	"github.com/hactl/hactl/cmd/render"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/phases"
 )
 
 // New returns hactl cluster.
@@ -20,7 +22,7 @@ func New(h *cli.Program) *cobra.Command {
 	return cli.Group("cluster", "Manage a whole cluster from one file, over SSH",
 		newNew(h), newPlan(h), newApply(h), newImport(h), newStatus(h), newCheck(h), newRepair(h), newKubeconfig(h),
 		newRenew(h), newRotateCA(h), newEncryption(h), newReboot(h), newRecover(h), newReset(h),
-		newSupport(h), newBundle(h), newExport(h))
+		newSnapshot(h), newDiff(h), newLogs(h), newSSH(h), newSupport(h), newBundle(h), newExport(h))
 }
 
 // flags are those that the commands share.
@@ -33,12 +35,23 @@ type flags struct {
 	yes              bool
 	// byName makes the user confirm with the cluster's name.
 	byName bool
+	// hasFile says that the command reads a cluster's file.
+	hasFile bool
+	// streams says that standard output belongs to a host, so that no progress is shown.
+	streams bool
 }
 
 // register adds the flags of every command that reads the file, and the command's own.
 func (f *flags) register(c *cobra.Command, own cli.Vars) *cobra.Command {
-	cli.Required(c, &f.config, "config of cluster")
-	return f.registerAccess(c, own)
+	f.registerFile(c)
+	f.registerAccess(c, own)
+	f.completeHostFlags(c)
+	return c
+}
+
+func (f *flags) registerFile(c *cobra.Command) {
+	f.hasFile = true
+	cli.Describe(c.Flags(), cli.Vars{"config of cluster": &f.config})
 }
 
 func (f *flags) registerAccess(c *cobra.Command, own cli.Vars) *cobra.Command {
@@ -57,7 +70,7 @@ type useCase func(ctx context.Context, in cluster.Input, args []string) (render.
 // runs returns the RunE of a command.
 func (f *flags) runs(h *cli.Program, use useCase) func(*cobra.Command, []string) error {
 	return h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (_ render.Result, err error) {
-		if err := f.read(h, r); err != nil {
+		if err := f.read(c, h, r); err != nil {
 			return nil, err
 		}
 		if f.bundle != "" {
@@ -68,9 +81,14 @@ func (f *flags) runs(h *cli.Program, use useCase) func(*cobra.Command, []string)
 			defer done()
 		}
 		v := newView(h.Streams, cli.OutputFormat(c))
+		v.complete = f.completer(c).text
 		defer v.Close()
-		defer context.AfterFunc(c.Context(), v.Interrupted)()
-		if f.Access, err = cluster.OverSSH(f.ssh, f.binaries, v.Event); err != nil {
+		notify := func(cluster.Event) {}
+		if !f.streams {
+			notify = v.Event
+			defer context.AfterFunc(c.Context(), v.Interrupted)()
+		}
+		if f.Access, err = cluster.OverSSH(f.ssh, f.binaries, notify); err != nil {
 			return nil, err
 		}
 		f.Access.Version = c.Root().Version
@@ -93,7 +111,13 @@ func (f *flags) runs(h *cli.Program, use useCase) func(*cobra.Command, []string)
 }
 
 // read reads the files that the flags name.
-func (f *flags) read(h *cli.Program, r render.Renderer) error {
+func (f *flags) read(c *cobra.Command, h *cli.Program, r render.Renderer) error {
+	if err := f.chooseFile(c, r); err != nil {
+		return err
+	}
+	if reworder, can := r.(render.Reworder); can {
+		reworder.Reword(f.completer(c).text)
+	}
 	if err := cli.OneInput(f.config, f.sudoPasswordFile); err != nil {
 		return err
 	}
@@ -109,6 +133,27 @@ func (f *flags) read(h *cli.Program, r render.Renderer) error {
 	}
 	cli.Warn(r, f.Spec.Warnings...)
 	f.ssh.User, f.ssh.ConfigFile = f.Spec.SSH.User, f.Spec.SSH.ConfigFile
+	return nil
+}
+
+// chooseFile finds the file of a command without --config, and says which one that is.
+func (f *flags) chooseFile(c *cobra.Command, r render.Renderer) error {
+	if !f.hasFile || f.config != "" {
+		return nil
+	}
+	if c.Flags().Changed("config") {
+		return cli.Usage("--config is empty", "name a file; if a shell variable names it, check that the variable is set")
+	}
+	file, reason, err := findFile()
+	if err != nil {
+		return err
+	}
+	f.config = file
+	taken := "using " + file + ", " + reason
+	if cli.OutputFormat(c) == render.JSON {
+		r.Event(phases.Event{Phase: "config", Kind: phases.Progress, At: time.Now(), Reason: taken})
+	}
+	r.Title(taken)
 	return nil
 }
 

@@ -28,7 +28,7 @@ func newEncryptionStatus(h *cli.Program) *cobra.Command {
 			them needs attention or does not answer.
 		`),
 		Example: cli.Examples(`
-			hactl cluster encryption status --config cluster.yaml
+			hactl cluster encryption status
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
 			return cluster.EncryptionStatus(ctx, in)
@@ -46,7 +46,7 @@ func newEncryptionChange(h *cli.Program, action cluster.EncryptionAction, short 
 			all stages. After an interruption, run the same command again.
 		`),
 		Example: cli.Examples(`
-			hactl cluster encryption ` + string(action) + ` --config cluster.yaml
+			hactl cluster encryption ` + string(action) + `
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
 			return cluster.ChangeEncryption(ctx, in, change)

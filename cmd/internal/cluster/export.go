@@ -24,13 +24,13 @@ func newExportAnsible(h *cli.Program) *cobra.Command {
 			hactl and the workers' files. No host is contacted. List further workers in the
 			group kube_node of an inventory of your own.
 		`),
-		Example: "  hactl cluster export ansible workers --config cluster.yaml",
+		Example: "  hactl cluster export ansible workers",
 		Args:    cli.Arguments(1, 1, "the directory to create"),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, args []string) (render.Result, error) {
 			return cluster.ExportAnsible(ctx, in, cli.Absolute(args[0]))
 		}),
 	}
-	cli.Required(c, &f.config, "config of cluster")
+	f.registerFile(c)
 	cli.Describe(c.Flags(), cli.Vars{"node-binary": &f.binaries})
 	return c
 }
@@ -46,7 +46,7 @@ func newExportCloudInit(h *cli.Program) *cobra.Command {
 			verifies it, prepares the machine and joins it under its host name. Anyone who can
 			read the user data can add a worker until the token expires.
 		`),
-		Example: "  hactl cluster export cloud-init --config cluster.yaml --hactl-url https://example.com/hactl",
+		Example: "  hactl cluster export cloud-init --hactl-url https://example.com/hactl",
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
 			text, err := cluster.ExportCloudInit(ctx, in, data)
 			return cli.Single{"userData": text}, err

@@ -49,7 +49,7 @@ func newStatus(h *cli.Program) *cobra.Command {
 			and is in service. The exit code is 1 if something needs attention.
 		`),
 		Example: cli.Examples(`
-			hactl cluster status --config cluster.yaml
+			hactl cluster status
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
 			return cluster.Status(ctx, in)
@@ -74,8 +74,8 @@ func newKubeconfig(h *cli.Program) *cobra.Command {
 			~/.kube/config names. It becomes the current one only if there is none yet.
 		`),
 		Example: cli.Examples(`
-			(umask 077; hactl cluster kubeconfig --config cluster.yaml >admin.conf)
-			hactl cluster kubeconfig --config cluster.yaml --merge
+			(umask 077; hactl cluster kubeconfig >admin.conf)
+			hactl cluster kubeconfig --merge
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
 			if merge {

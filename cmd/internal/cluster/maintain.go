@@ -23,7 +23,7 @@ func newRenew(h *cli.Program) *cobra.Command {
 			renewed CA keeps its key.
 		`),
 		Example: cli.Examples(`
-			hactl cluster renew all --config cluster.yaml
+			hactl cluster renew all
 		`),
 		Args:      cli.OneOf("set of certificates", names),
 		ValidArgs: names,
@@ -51,10 +51,10 @@ func newReboot(h *cli.Program) *cobra.Command {
 			replica. If pods could not come back, it is refused, with exit code 5.
 		`),
 		Example: cli.Examples(`
-			hactl cluster reboot --config cluster.yaml --if-needed
+			hactl cluster reboot --if-needed
 
 			# Update each host while it is drained
-			hactl cluster reboot --config cluster.yaml --run 'apt-get -y upgrade'
+			hactl cluster reboot --run 'apt-get -y upgrade'
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
 			var err error
@@ -96,7 +96,7 @@ func newReset(h *cli.Program) *cobra.Command {
 			endpoint, nothing is changed and the exit code is 5.
 		`),
 		Example: cli.Examples(`
-			hactl cluster reset --config cluster.yaml
+			hactl cluster reset
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
 			return cluster.Reset(ctx, in)

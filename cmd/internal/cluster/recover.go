@@ -24,11 +24,11 @@ func newRecover(h *cli.Program) *cobra.Command {
 			If etcd has a quorum or can regain it, nothing is changed and the exit code is 5.
 		`),
 		Example: cli.Examples(`
-			hactl cluster recover --config cluster.yaml --lost cp-1,cp-2
-			hactl cluster recover --config cluster.yaml --snapshot saved.snapshot --identity key.txt
+			hactl cluster recover --lost cp-1,cp-2
+			hactl cluster recover --snapshot saved.snapshot --identity key.txt
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
-			from, err := snapshot.read(h, f.config, f.sudoPasswordFile)
+			from, err := snapshot.read(ctx, h, f.config, f.sudoPasswordFile)
 			if err != nil {
 				return nil, err
 			}
@@ -48,14 +48,14 @@ type snapshotFlags struct {
 }
 
 // read reads the key. Others are the other files of the command.
-func (f snapshotFlags) read(h *cli.Program, others ...string) (s cluster.Snapshot, err error) {
+func (f snapshotFlags) read(ctx context.Context, h *cli.Program, others ...string) (s cluster.Snapshot, err error) {
 	s.File, s.Pins = f.file, f.pins
 	keyFile := f.passphraseFile
 	switch {
 	case f.file == "" && len(f.pins) > 0:
 		return s, cli.Usage("--ca-cert-hash needs --snapshot", "leave it out to recover with the data of the hosts")
 	case f.passphraseFile == "" && f.identity == "":
-		return s, nil
+		return withTypedPassphrase(ctx, h, s)
 	case f.file == "" || f.passphraseFile != "" && f.identity != "":
 		return s, cli.Usage("the key does not go with these flags", "use --snapshot with either --passphrase-file or --identity")
 	case f.identity != "":
@@ -66,5 +66,16 @@ func (f snapshotFlags) read(h *cli.Program, others ...string) (s cluster.Snapsho
 	if err = cli.OneInput(append(others, keyFile)...); err == nil {
 		s.Key, err = h.ReadInput(keyFile)
 	}
+	return s, err
+}
+
+// withTypedPassphrase asks on the terminal for the passphrase of an encrypted local file.
+func withTypedPassphrase(ctx context.Context, h *cli.Program, s cluster.Snapshot) (cluster.Snapshot, error) {
+	ask, _, err := (&cli.OpenFlags{}).Key(ctx, h)
+	if err != nil || ask == nil || !cluster.HasPassphrase(s.File) {
+		return s, err
+	}
+	passphrase, err := ask()
+	s.KeyFlag, s.Key = "--passphrase-file", []byte(passphrase.Reveal()+"\n")
 	return s, err
 }

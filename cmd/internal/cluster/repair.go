@@ -26,7 +26,7 @@ func newRepair(h *cli.Program) *cobra.Command {
 			are left to you, each with its evidence and a fix. The exit code is then 1.
 		`),
 		Example: cli.Examples(`
-			hactl cluster repair --config cluster.yaml
+			hactl cluster repair
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
 			return cluster.Repair(ctx, in, dryRun)

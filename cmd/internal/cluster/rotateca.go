@@ -24,13 +24,13 @@ func newRotateCA(h *cli.Program) *cobra.Command {
 			After an interruption, run the same command again.
 		`),
 		Example: cli.Examples(`
-			hactl cluster rotate-ca all --config cluster.yaml
+			hactl cluster rotate-ca all
 
 			# When pods and kubeconfigs have moved to the new keys
-			hactl cluster rotate-ca --finish --config cluster.yaml
+			hactl cluster rotate-ca --finish
 
 			# Use ca.crt and ca.key in a directory of this machine
-			hactl cluster rotate-ca ca --from new --config cluster.yaml
+			hactl cluster rotate-ca ca --from new
 		`),
 		Args:      cli.Arguments(0, cli.AnyNumber, "the keys"),
 		ValidArgs: append(certs.RotatableKeys(), "all"),

@@ -20,7 +20,7 @@ func newSupport(h *cli.Program) *cobra.Command {
 			works without a quorum; a host that does not answer is noted. Keys are left out,
 			and what looks like a token or a password is redacted.
 		`),
-		Example: "  hactl cluster support support.tar.gz --config cluster.yaml",
+		Example: "  hactl cluster support support.tar.gz",
 		Args:    cli.Arguments(1, 1, "the file to write"),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, args []string) (render.Result, error) {
 			return cluster.Support(ctx, in, cli.Absolute(args[0]))

@@ -43,10 +43,13 @@ type view struct {
 
 	warnings []string
 	warned   map[string][]string // hosts by warning
+	// complete gives the commands in a warning their flags.
+	complete func(string) string
 }
 
 func newView(s cli.Streams, format string) *view {
 	v := &view{isJSON: format == render.JSON, stop: make(chan struct{}), warned: map[string][]string{}}
+	v.complete = func(text string) string { return text }
 	switch columns, _ := terminalSize(s.Err); {
 	case v.isJSON:
 		v.display = jsonLines{s.Out}
@@ -92,7 +95,7 @@ func (v *view) Event(e cluster.Event) {
 		case len(v.warnings) < maxWarnings:
 			v.warnings, v.warned[e.Reason] = append(v.warnings, e.Reason), []string{e.Host}
 		default:
-			v.display.say(warning(e.Reason, e.Host))
+			v.display.say(v.warning(e.Reason, e.Host))
 		}
 	})
 }
@@ -108,13 +111,14 @@ func (v *view) Close() {
 	v.Flush()
 	v.locked(func() {
 		for _, text := range v.warnings {
-			v.display.say(warning(text, v.warned[text]...))
+			v.display.say(v.warning(text, v.warned[text]...))
 		}
 	})
 }
 
-func warning(text string, hosts ...string) string {
+func (v *view) warning(text string, hosts ...string) string {
 	slices.Sort(hosts)
+	text = v.complete(cluster.ForOperator(text, hosts))
 	return fmt.Sprintf("warning: %s: %s", strings.Join(slices.Compact(hosts), ", "),
 		strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n  "))
 }

@@ -22,7 +22,18 @@ type Field struct {
 	// Long is set for a list of strings whose entries may also be maps. It is the Go name of the list
 	// of structs that gets them; a string stands for the first field of such a struct.
 	Long string
+	// AsText is what a string stands for in this field, "" if it takes none.
+	AsText TextForm
 }
+
+// TextForm is the value of a field's tag text.
+type TextForm string
+
+// The forms.
+const (
+	OneEntry TextForm = "entry" // a list with that entry
+	YAMLText TextForm = "yaml"  // the map that it spells
+)
 
 // In reports whether a version of the file format has the field.
 func (f Field) In(version string) bool {
@@ -57,7 +68,7 @@ func FieldsOf(t reflect.Type) []Field {
 			Name: name, GoName: sf.Name, Index: []int{i}, Type: sf.Type,
 			OmitEmpty: options == "omitempty", Secret: sf.Tag.Get("secret") != "" || secretFields[t][name],
 		}
-		f.Long = sf.Tag.Get("long")
+		f.Long, f.AsText = sf.Tag.Get("long"), TextForm(sf.Tag.Get("text"))
 		if in := sf.Tag.Get("in"); in != "" {
 			f.Versions = strings.Fields(in)
 		}

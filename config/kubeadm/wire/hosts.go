@@ -29,6 +29,7 @@ type (
 
 		Ports         []string `json:"ports,omitempty"`
 		CloudProvider string   `json:"cloudProvider,omitempty"`
+		MetricsDir    string   `json:"metricsDir,omitempty"`
 		// ManifestEntries are the entries of which Manifests has the paths. Only the decoder sets them.
 		ManifestEntries []Manifest `json:"-"`
 	}

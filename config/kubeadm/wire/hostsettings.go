@@ -43,7 +43,7 @@ type (
 		Version     string           `json:"version,omitempty"`
 		Digest      string           `json:"digest,omitempty"`
 		ValuesFiles []string         `json:"valuesFiles,omitempty"`
-		Values      map[string]any   `json:"values,omitempty" secret:"true"`
+		Values      map[string]any   `json:"values,omitempty" secret:"true" text:"yaml"`
 		Manifests   []string         `json:"manifests,omitempty" long:"ManifestEntries"`
 		Timeout     *metav1.Duration `json:"timeout,omitempty"`
 		HandOver    bool             `json:"handOver,omitempty"`
@@ -69,14 +69,14 @@ type (
 	HTTPProxy struct {
 		URL       string   `json:"url" secret:"true"`
 		LoginFile string   `json:"loginFile,omitempty"`
-		NoProxy   []string `json:"noProxy,omitempty"`
+		NoProxy   []string `json:"noProxy,omitempty" text:"entry"`
 	}
 
 	Snapshots struct {
 		Every       *metav1.Duration `json:"every,omitempty"`
 		Keep        *int32           `json:"keep,omitempty"`
 		VerifyEvery *int32           `json:"verifyEvery,omitempty"`
-		Recipients  []string         `json:"recipients"`
+		Recipients  []string         `json:"recipients" text:"entry"`
 		Directory   string           `json:"directory,omitempty"`
 		S3          S3               `json:"s3,omitzero"`
 	}

@@ -68,7 +68,7 @@ func Open(ctx context.Context, file string) (*Bundle, error) {
 		b.Close()
 	}
 	return nil, phases.CodePreflight.Fault(file+" is not an intact bundle", err,
-		"copy it again, or make a new one: hactl cluster bundle")
+		"copy it again, or make a new one: hactl cluster bundle FILE")
 }
 
 // Close closes the file.

@@ -37,7 +37,10 @@ var changes = commands{
 	"etcd init":               (*process).startEtcd,
 	"etcd join":               (*process).startEtcd,
 	"etcd credentials export": (*process).exportCredentials,
-	"etcd snapshot save":      always(func(p *process) { p.m.Disk["snapshot"] = p.Config.Version }),
+	"etcd snapshot save":      (*process).saveSnapshot,
+	"etcd snapshot copy":      (*process).copySnapshot,
+	"certs auto":              always((*process).scheduleRenewal),
+	"lb agent install":        always(func(p *process) { p.m.Disk["agent"] = p.value("--bind-port") }),
 	"lb install":              (*process).installBalancer,
 	"apply":                   (*process).apply,
 	"endpoint set":            (*process).setEndpoint,
@@ -65,6 +68,14 @@ func always(do func(*process)) func(*process) error {
 
 // node returns a Node, or a blank for a host without one.
 func (w *World) node(name string) *Node { return cmp.Or(w.Nodes[name], &Node{}) }
+
+func (p *process) scheduleRenewal() {
+	const timer = "/etc/systemd/system/hactl-certs.timer"
+	delete(p.m.Disk, timer)
+	if p.m.Renewal = nil; p.has("enable") {
+		p.m.Disk[timer], p.m.Renewal = "timer", p.argv[4:]
+	}
+}
 
 func (p *process) mayRestart() error {
 	if p.votes(p.m) && p.MayFail() < 1 && !p.has("--allow-outage") {
@@ -245,10 +256,15 @@ func (p *process) recover() error {
 		return refusal("etcd has a quorum")
 	case p.has("--dry-run"):
 		return nil
-	case p.has("--snapshot") && p.m.Disk[p.value("--snapshot")] != "sealed with "+string(p.stdin):
+	case p.has("--snapshot") && !p.opens(p.value("--snapshot")):
 		return refusal("the snapshot does not open")
+	case p.has("--snapshot") && p.m.Etcd.HasData && !p.m.Etcd.Recovering && p.m.Etcd.ClusterID != p.restoredID:
+		return refusal("this machine has the data of a cluster")
 	}
 	p.etcdID = p.newID()
+	if p.has("--snapshot") {
+		p.restoredID = p.etcdID
+	}
 	clear(p.Members)
 	if p.m.Role == nodeinfo.EtcdHost {
 		p.addMember()

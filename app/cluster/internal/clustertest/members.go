@@ -183,6 +183,11 @@ func (p *process) startEtcd() error {
 	} else if p.m.Disk[etcdCAKey] == "" || !p.allVote() {
 		return refusal("this host cannot join etcd", seeStatus)
 	}
+	p.m.EtcdTuning = map[string]string{}
+	for _, arg := range p.values("--etcd-arg") {
+		name, value, _ := strings.Cut(arg, "=")
+		p.m.EtcdTuning[name] = value
+	}
 	p.m.Role, p.m.Disk["/etc/systemd/system/hactl-etcd.service"] = nodeinfo.EtcdHost, "unit"
 	p.addMember()
 	return nil

@@ -18,7 +18,9 @@ import (
 // values returns those of a flag that takes lists, and can be repeated.
 func (p *process) values(flag string) (list []string) {
 	for i, word := range p.argv {
-		if word == flag {
+		if value, joined := strings.CutPrefix(word, flag+"="); joined {
+			list = append(list, value)
+		} else if word == flag {
 			list = append(list, strings.Split(p.argv[i+1], ",")...)
 		}
 	}

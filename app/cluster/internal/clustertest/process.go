@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -121,11 +122,17 @@ func (p *process) tool() (out string, ok bool) {
 	switch p.argv[0] {
 	case "uname":
 		return "Linux x86_64\n", true
-	case "sh": // the script that prints a sum
+	case "sh": // the script that prints a log, or that for a sum
+		if strings.Contains(p.argv[2], "journalctl") {
+			return disk[LogFile], true
+		}
 		return Sum(content), exists
 	case "cat":
 		if strings.HasSuffix(last, "/ca.crt") && !strings.HasSuffix(last, "/etcd/ca.crt") && p.m.Role == nodeinfo.ControlPlane {
 			return p.ca, true
+		}
+		if p.m.Spoil != nil {
+			content = p.m.Spoil(content)
 		}
 		return content, exists
 	case "getent":
@@ -137,6 +144,10 @@ func (p *process) tool() (out string, ok bool) {
 	case "chmod":
 		p.m.Modes[last] = p.argv[1]
 	case "find":
+		if p.argv[1] == "/var/lib/hactl" { // a snapshot in transit
+			p.remove(p.argv[1] + "/" + p.value("-name"))
+			return "", true
+		}
 		p.remove("/usr/local/bin/.hactl-")
 	case "rm":
 		before := len(disk)
@@ -175,6 +186,8 @@ func (p *process) kubectl() (string, bool) {
 			return "", false
 		}
 		p.Marks = encode(record.Data)
+	case p.has("configmap") && p.has("kube-proxy"):
+		fmt.Fprintf(&out, `{"clusters": [{"name": "default", "cluster": {"server": %q}}]}`, cmp.Or(p.ProxyServer, p.Endpoint()))
 	case p.has("configmap"):
 		out.WriteString(p.Marks)
 	case p.has("--filename"):

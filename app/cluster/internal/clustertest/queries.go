@@ -18,6 +18,7 @@ import (
 // Files of a machine with which a test sets what a command prints.
 const (
 	DiffFile       = "diff"
+	LogFile        = "log"
 	KubeconfigFile = "kubeconfig"
 	VersionFile    = "version"
 )
@@ -34,12 +35,15 @@ var queries = commands{
 	"check probe":       (*process).probe,
 	"check finish":      func(*process) error { return nil },
 	// Images are nothing that a plan depends on.
-	"config images pull":   func(*process) error { return nil },
-	"etcd move check":      func(*process) error { return nil },
-	"node await-workloads": (*process).awaitWorkloads,
-	"node facts":           (*process).facts,
-	"status":               (*process).status,
-	"upgrade plan":         (*process).upgradePlan,
+	"config images pull":    func(*process) error { return nil },
+	"etcd snapshot list":    (*process).listSnapshots,
+	"etcd snapshot inspect": (*process).openSnapshot,
+	"etcd snapshot verify":  (*process).openSnapshot,
+	"etcd move check":       func(*process) error { return nil },
+	"node await-workloads":  (*process).awaitWorkloads,
+	"node facts":            (*process).facts,
+	"status":                (*process).status,
+	"upgrade plan":          (*process).upgradePlan,
 	"etcd status": func(p *process) error {
 		p.result = encode(p.etcd())
 		return nil
@@ -50,6 +54,10 @@ var queries = commands{
 		return err
 	},
 	"diff": func(p *process) error {
+		if p.has("--adopt") || p.has("--drop") {
+			p.record()
+			delete(p.m.Disk, DiffFile)
+		}
 		if diff := p.m.Disk[DiffFile]; diff != "" {
 			p.result, p.code = encode(map[string][]drift.Item{"differences": {{Name: "kube-apiserver.yaml", Diff: diff}}}), 1
 		}

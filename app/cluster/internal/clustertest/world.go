@@ -39,6 +39,10 @@ type World struct {
 	// Deployed has what is in effect of each, and Objects those of manifests, by "KIND NAMESPACE/NAME".
 	Deployed map[string]Release
 	Objects  map[string]Object
+	// ProxyServer is where kube-proxy reaches the API, "" for the endpoint.
+	ProxyServer string
+	// Bucket has the objects that all hosts reach, by URL.
+	Bucket map[string]string
 	// Marks is the data of the ConfigMap with the Nodes' labels and taints.
 	Marks string
 
@@ -65,22 +69,23 @@ type World struct {
 	// MostDown is the largest number of nodes of a role that were restarting at once.
 	MostDown map[nodeinfo.Role]int
 
-	mu        sync.Mutex
-	revisions map[string]revision // by "NAMESPACE/NAME NUMBER"
-	brokenBy  string              // the release that breaks Services
-	byAddress map[string]*Machine
-	down      map[nodeinfo.Role]int
-	etcdID    string
-	serial    int
-	change    *keyChange
-	created   time.Time
-	founder   string // the address of the first control plane
-	previous  string // the URL of the endpoint before its last change
-	ca        string
-	planes    map[string]bool          // addresses that control planes have had
-	fronted   map[config.HostPort]bool // and those that load balancers have served
-	outcome   string                   // of the last CA rotation
-	objects   map[string]bool          // the pod network and the manifests
+	mu         sync.Mutex
+	revisions  map[string]revision // by "NAMESPACE/NAME NUMBER"
+	brokenBy   string              // the release that breaks Services
+	byAddress  map[string]*Machine
+	down       map[nodeinfo.Role]int
+	etcdID     string
+	restoredID string // that of the etcd which a snapshot has brought back
+	serial     int
+	change     *keyChange
+	created    time.Time
+	founder    string // the address of the first control plane
+	previous   string // the URL of the endpoint before its last change
+	ca         string
+	planes     map[string]bool          // addresses that control planes have had
+	fronted    map[config.HostPort]bool // and those that load balancers have served
+	outcome    string                   // of the last CA rotation
+	objects    map[string]bool          // the pod network and the manifests
 }
 
 // Machine is one host.
@@ -93,6 +98,8 @@ type Machine struct {
 	Logins     int
 	// DiskFull fails each upload, and MemberDown stops only its etcd.
 	DiskFull, MemberDown bool
+	// Spoil changes the files that leave it; it may be nil.
+	Spoil func(content string) string
 	// BeyondRepair makes each remedy for its Damage fail.
 	BeyondRepair bool
 	// StaysOff keeps it from coming back after a reboot.

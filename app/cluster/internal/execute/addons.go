@@ -143,7 +143,7 @@ func (x *executor) checkNetwork(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	worse := withoutTaints(r.Since(x.baseline))
+	worse := x.newProblems(r)
 	for i, p := range worse.Problems {
 		if p.Code != check.CodeNotProbed {
 			worse.Problems[i].State = check.Broken

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
@@ -86,7 +87,7 @@ func (x *executor) checkWave(ctx context.Context, nodes []string) error {
 			return cannotCheck(unknown, errors.New(p.Why))
 		}
 	}
-	return withoutTaints(r.Since(x.baseline)).Err("pods no longer work as they should, so no further worker is changed")
+	return x.newProblems(r).Err("pods no longer work as they should, so no further worker is changed")
 }
 
 func (x *executor) check(ctx context.Context, host string, nodes []string) (r *check.Result, err error) {
@@ -107,7 +108,7 @@ func (x *executor) checkAll(ctx context.Context, s plan.Step) error {
 		x.plan.Caveats = append(x.plan.Caveats, plan.NoPodNetwork)
 		return nil
 	}
-	if err := withoutTaints(r.Since(x.baseline)).Err("the cluster does not work as it should"); err != nil {
+	if err := x.newProblems(r).Err("the cluster does not work as it should"); err != nil {
 		return err
 	}
 	x.plan.Check = r
@@ -139,4 +140,9 @@ func withoutTaints(r *check.Result) *check.Result {
 		return p.Code == check.CodeAllTainted
 	})
 	return &accepted
+}
+
+// newProblems returns the part of a result that this run may have broken.
+func (x *executor) newProblems(r *check.Result) *check.Result {
+	return proof.Readdressed(withoutTaints(r.Since(x.baseline)), advice.AnyControlPlane)
 }

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
@@ -140,6 +141,7 @@ func (x *executor) steps(ctx context.Context, t plan.Task, steps []plan.Step) bo
 		fault.What = s.Title() + ": " + fault.What
 		if s.Host != t.Host {
 			fault.What = "on " + s.Host + ", " + fault.What
+			fault.Fixes = advice.Origin{Speaker: s.Host, Subject: t.Host}.Fixes(fault.Fixes)
 		}
 		if len(t.Undo) > 0 && (s.Has(plan.Resumes) || s.Action == plan.AwaitWorkloads) {
 			x.harmed.Add(t.Host, fault)

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"slices"
 	"time"
 
@@ -108,7 +107,7 @@ func (x *executor) attempt(ctx context.Context, t plan.Task, s plan.Step) (err e
 	case plan.Write:
 		return writeAs(ctx, h, s.Path, s.Input, cmp.Or(s.Mode, 0o600))
 	case plan.Upload:
-		return upload(ctx, h, s)
+		return h.Upload(ctx, s.Source, s.Path)
 	case plan.Load:
 		return x.load(ctx, h, s.Parts)
 	case plan.Copy:
@@ -252,19 +251,6 @@ func write(ctx context.Context, h *fleet.Host, path string, content []byte) erro
 func writeAs(ctx context.Context, h *fleet.Host, path string, content []byte, mode fs.FileMode) error {
 	sum := fmt.Sprintf("%x", sha256.Sum256(content))
 	return h.Put(ctx, remote.File{Path: path, Mode: mode, Content: bytes.NewReader(content), SHA256: sum})
-}
-
-func upload(ctx context.Context, h *fleet.Host, s plan.Step) error {
-	sum, err := fleet.SumFile(s.Source)
-	if err != nil {
-		return err
-	}
-	content, err := os.Open(s.Source)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = content.Close() }()
-	return h.Put(ctx, remote.File{Path: s.Path, Mode: 0o600, Content: content, SHA256: sum})
 }
 
 func (x *executor) awaitBoot(ctx context.Context, s plan.Step) error {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -40,7 +41,7 @@ func (l *List) Has(host string) bool {
 }
 
 // Err returns nil, or a *phases.Fault with the highest exit code. Hosts with the same error
-// share a line.
+// share a line, and their fixes name the first of them.
 func (l *List) Err() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -50,7 +51,7 @@ func (l *List) Err() error {
 	}
 	if len(groups) == 1 {
 		f := *l.faults[groups[0][0]]
-		f.What = report.Names(groups[0], report.Most) + ": " + f.What
+		f.What, f.Fixes = report.Names(groups[0], report.Most)+": "+f.What, advice.Of(groups[0][0]).Fixes(f.Fixes)
 		return &f
 	}
 	all := &phases.Fault{What: fmt.Sprintf("%d hosts have problems", len(l.faults))}
@@ -58,7 +59,7 @@ func (l *List) Err() error {
 	for _, hosts := range groups {
 		f, names := l.faults[hosts[0]], report.Names(hosts, report.Most)
 		lines = append(lines, names+": "+strings.ReplaceAll(f.Error(), "\n", "\n  "))
-		for _, fix := range f.Fixes {
+		for _, fix := range advice.Of(hosts[0]).Fixes(f.Fixes) {
 			all.Fixes = append(all.Fixes, names+": "+fix)
 		}
 		all.Exit = max(all.Exit, f.Code())

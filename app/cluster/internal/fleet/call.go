@@ -53,7 +53,7 @@ func (h *Host) Run(ctx context.Context, call Call) ([]byte, error) {
 	out := &output{isJSON: call.Argv[0] == "hactl", events: call.Events, overflow: abandon}
 	command := remote.Command{Argv: call.Argv, Stdin: call.Stdin, Stdout: out, Stderr: &out.stderr}
 	if out.isJSON {
-		command.Argv = slices.Concat([]string{h.path(), "--output=json"}, call.Argv[1:])
+		command.Argv = slices.Concat([]string{h.Program(), "--output=json"}, call.Argv[1:])
 	}
 	var status int
 	err := h.use(ctx, func(c remote.Conn) (err error) {

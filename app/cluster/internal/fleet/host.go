@@ -1,10 +1,12 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
 	"io"
+	"os"
 	"path"
 	"regexp"
 	"strings"
@@ -78,7 +80,7 @@ var versionLine = regexp.MustCompile(`^[\w.+()-]{1,64}\n$`)
 
 // checkVersion asks a build that the user has named for its version, which its file does not tell.
 func (h *Host) checkVersion(ctx context.Context, file string) error {
-	out, err := h.Query(ctx, Call{Argv: []string{h.path(), "--output=short", "version"}})
+	out, err := h.Query(ctx, Call{Argv: []string{h.Program(), "--output=short", "version"}})
 	own := h.Build.Version
 	if err != nil || own == "" || !versionLine.Match(out) {
 		return err
@@ -112,8 +114,8 @@ func (h *Host) close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
 	if !h.Installed() {
-		if _, err := h.Run(ctx, Call{Argv: []string{"rm", "-f", h.path()}}); err != nil {
-			h.fleet.Notify(Event{Kind: phases.Warning, Host: h.Name, Reason: "could not remove " + h.path()})
+		if _, err := h.Run(ctx, Call{Argv: []string{"rm", "-f", h.Program()}}); err != nil {
+			h.fleet.Notify(Event{Kind: phases.Warning, Host: h.Name, Reason: "could not remove " + h.Program()})
 		}
 	}
 	if h.conn != nil {
@@ -121,19 +123,20 @@ func (h *Host) close(ctx context.Context) {
 	}
 }
 
-func (h *Host) path() string {
+// Program returns the path of this version of hactl.
+func (h *Host) Program() string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.program
 }
 
 // Installed reports whether the host has this version of hactl at InstallPath.
-func (h *Host) Installed() bool { return h.path() == InstallPath }
+func (h *Host) Installed() bool { return h.Program() == InstallPath }
 
 // Install makes the temporary copy of hactl the installed one.
 func (h *Host) Install(ctx context.Context) error {
 	// A link, unlike a rename, can be repeated after a lost connection.
-	if _, err := h.Run(ctx, Call{Argv: []string{"ln", "-fT", h.path(), InstallPath}}); err != nil {
+	if _, err := h.Run(ctx, Call{Argv: []string{"ln", "-fT", h.Program(), InstallPath}}); err != nil {
 		return err
 	}
 	h.mu.Lock()
@@ -151,6 +154,48 @@ func (h *Host) Install(ctx context.Context) error {
 // Put writes a file.
 func (h *Host) Put(ctx context.Context, f remote.File) error {
 	return h.use(ctx, func(c remote.Conn) error { return c.Put(ctx, f) })
+}
+
+// Upload streams a large local file to a private one on the host.
+func (h *Host) Upload(ctx context.Context, source, path string) error {
+	sum, err := SumFile(source)
+	if err != nil {
+		return err
+	}
+	content, err := os.Open(source)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = content.Close() }()
+	return h.Put(ctx, remote.File{Path: path, Mode: 0o600, Content: content, SHA256: sum})
+}
+
+// Get streams a file of any size to w.
+func (h *Host) Get(ctx context.Context, path string, w io.Writer) error {
+	ctx, abandon := context.WithCancelCause(ctx)
+	defer abandon(nil)
+	var stderr remote.Tail
+	return h.use(ctx, func(c remote.Conn) error {
+		code, err := c.Run(ctx, remote.Command{Argv: []string{"cat", "--", path}, Stdout: strictWriter{w, abandon}, Stderr: &stderr})
+		if err == nil && code != 0 {
+			err = errors.New(phases.Foreign(stderr.String()))
+		}
+		return cmp.Or(context.Cause(ctx), err)
+	})
+}
+
+// strictWriter ends a command whose output cannot be written, with that as the cause.
+type strictWriter struct {
+	to      io.Writer
+	abandon func(error)
+}
+
+func (w strictWriter) Write(p []byte) (int, error) {
+	n, err := w.to.Write(p)
+	if err != nil {
+		w.abandon(err)
+	}
+	return n, err
 }
 
 func (h *Host) connection(ctx context.Context) (_ remote.Conn, err error) {

@@ -4,7 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
+
+	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
@@ -75,4 +78,21 @@ func (o *observer) releases(ctx context.Context, via *fleet.Host) error {
 		return err
 	}
 	return o.installed(ctx, via)
+}
+
+func (o *observer) proxyServer(ctx context.Context, via *fleet.Host) error {
+	isNew := func(h spec.Host) bool { return o.state.Hosts[h.Name] != nil && !o.state.Hosts[h.Name].Joined() }
+	if !slices.ContainsFunc(o.spec.Present(spec.Worker), isNew) {
+		return nil
+	}
+	out, err := o.kubectl(ctx, via, "get", "configmap", "kube-proxy", "--namespace", "kube-system", "--ignore-not-found",
+		"--output", `jsonpath={.data.kubeconfig\.conf}`)
+	conf, unreadable := clientcmd.Load(out)
+	if err != nil || unreadable != nil { // then someone else looks after kube-proxy
+		return err
+	}
+	for _, c := range conf.Clusters {
+		o.state.Cluster.ProxyServer = c.Server
+	}
+	return nil
 }

@@ -7,10 +7,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
@@ -52,6 +54,9 @@ func firstStatus(ctx context.Context, planes []*fleet.Host, args ...string) (sta
 				s = again
 			}
 		}
+		if err == nil && s.Report != nil {
+			readdress(s, h.Name)
+		}
 		switch {
 		case err != nil:
 		case s.Report == nil:
@@ -64,6 +69,19 @@ func firstStatus(ctx context.Context, planes []*fleet.Host, args ...string) (sta
 		problems.Add(h.Name, err)
 	}
 	return status, nil, cmp.Or(problems.Err(), errors.New("no host that answers is a control plane"))
+}
+
+// readdress makes the advice in a host's status usable on the operator's machine.
+func readdress(s *health.Status, speaker string) {
+	var hosts []string
+	for _, n := range s.Nodes.Items {
+		hosts = append(hosts, n.Name)
+	}
+	for _, m := range s.Etcd.Members {
+		hosts = append(hosts, m.Name)
+	}
+	advice.Findings(s.Findings, speaker, slices.DeleteFunc(hosts, func(name string) bool { return !spec.IsName(name) }))
+	s.Advice = advice.Origin{Speaker: speaker}.Fixes(s.Advice)
 }
 
 // Config returns the configuration that a cluster has recorded.
@@ -125,7 +143,7 @@ func (o *observer) cluster(ctx context.Context) error {
 		})
 	}
 	if o.depth == Full {
-		for _, read := range []func(context.Context, *fleet.Host) error{o.manifests, o.flannel, o.marks, o.releases} {
+		for _, read := range []func(context.Context, *fleet.Host) error{o.manifests, o.flannel, o.marks, o.releases, o.proxyServer} {
 			group.Go(func() error { return read(ctx, via) })
 		}
 	}

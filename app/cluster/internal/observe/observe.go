@@ -127,10 +127,10 @@ func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Fa
 		args = append(args, "--etcd-log", "--diagnose", string(nodeinfo.ScopeHost))
 	}
 	if h.Role == spec.Etcd {
-		args = append(args, plan.EtcdCAKey, plan.EtcdUnit, plan.SnapshotTimer)
+		args = append(args, plan.EtcdCAKey, plan.EtcdUnit, plan.SnapshotTimer, plan.RenewalTimer)
 	}
 	if o.depth == Full && h.Role == spec.ControlPlane {
-		args = append(args, plan.EtcdCAKey, plan.EtcdMovedOut)
+		args = append(args, plan.EtcdCAKey, plan.EtcdMovedOut, plan.RetiredService)
 	}
 	if o.depth == Full && h.Role == spec.ControlPlane {
 		for _, m := range o.spec.AllManifests() {

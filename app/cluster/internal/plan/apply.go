@@ -50,6 +50,7 @@ func (b *builder) create() {
 	b.join(cluster, b.newcomers())
 	b.addons(cluster)
 	b.scheduleSnapshots()
+	b.scheduleRenewal()
 }
 
 // update changes a running cluster. It adds before it removes, and restarts last.
@@ -61,6 +62,7 @@ func (b *builder) update() {
 	newcomers := b.newcomers()
 	b.prepare(&cluster, newcomers)
 	b.checkMove()
+	b.checkForeignMembers()
 	b.removeLost() // a dead member blocks joins
 	b.growEtcd()
 	b.installBalancers()
@@ -97,6 +99,7 @@ func (b *builder) update() {
 	b.addons(&cluster)
 	b.removeAbsentServers()
 	b.scheduleSnapshots()
+	b.scheduleRenewal()
 	b.upgrade()
 	if len(b.Stages) == 0 { // otherwise they may repair it, and the plan after the run has this
 		b.Skipped = append(b.Skipped, DeadEndpoint(b.state.Cluster.Status)...)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
@@ -106,7 +107,7 @@ func build(s *spec.Spec, state *State, o Options, i intent, describe func(*build
 			continue
 		}
 		for _, v := range skipped {
-			b.skip(v.host+" is left alone", v.fault.Error(), v.fault.Fixes...)
+			b.skip(v.host+" is left alone", v.fault.Error(), advice.Of(v.host).Fixes(v.fault.Fixes)...)
 		}
 		b.Questions, b.Regardless = b.questions(), b.regardless()
 		b.Observers = names(b.joined(spec.ControlPlane))

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -20,11 +21,6 @@ import (
 const clusterAPIOwner = "cluster.x-k8s.io/machine"
 
 var allRoles = []spec.Role{spec.Etcd, spec.LoadBalancer, spec.ControlPlane, spec.Worker}
-
-// GiveUp is the advice for a host that is lost or cannot be trusted.
-func GiveUp(name string) string {
-	return "set absent: true for " + name + " and run: hactl cluster apply --lost " + name
-}
 
 // checkIdentities refuses hosts that are not what the file says, or belong to different clusters.
 func (b *builder) checkIdentities() {
@@ -41,7 +37,7 @@ func (b *builder) misdescribed() (found []*violation) {
 		f := b.facts(h)
 		refuse := func(what string, fixes ...string) {
 			if h.Role == spec.Worker {
-				fixes = append(fixes, "if it cannot be trusted, "+GiveUp(h.Name))
+				fixes = append(fixes, "if it cannot be trusted, "+advice.GiveUp(h.Name))
 			}
 			found = append(found, violates(h.Name, what, nil, fixes...))
 		}
@@ -113,7 +109,7 @@ func (b *builder) checkSame(what string, value func(*HostState) string, fixes ..
 		groups = append(groups, fmt.Errorf("%s: %s %s", report.Names(hosts[v], report.Most), what, phases.Foreign(v)))
 	}
 	b.fail(phases.CodeUnsafe.Fault("the hosts belong to different clusters", errors.Join(groups...),
-		append(fixes, "remove the wrong hosts from the file, or run hactl reset on them")...))
+		append(fixes, "remove the wrong hosts from the file, or reset them: "+advice.On(advice.SomeHost, "hactl reset"))...))
 }
 
 // checkOneEtcd refuses members from before a recovery, and two clusters that share a CA.
@@ -125,7 +121,7 @@ func (b *builder) checkOneEtcd() {
 // comeBack returns the advice that makes a silent host usable.
 func (b *builder) comeBack(h spec.Host) []string {
 	if fault := b.state.Faults[h.Name]; fault != nil && len(fault.Fixes) > 0 {
-		return slices.Clone(fault.Fixes)
+		return advice.Of(h.Name).Fixes(fault.Fixes)
 	}
 	return []string{"bring " + h.Name + " back, and run the same command again"}
 }
@@ -140,7 +136,7 @@ func (b *builder) skipSilent() {
 		if b.state.Faults[h.Name] != nil {
 			what = h.Name + " cannot be used"
 		}
-		b.skip(what, b.state.Silent[h.Name], append(b.comeBack(h), "if it is gone for good, "+GiveUp(h.Name))...)
+		b.skip(what, b.state.Silent[h.Name], append(b.comeBack(h), "if it is gone for good, "+advice.GiveUp(h.Name))...)
 	}
 }
 
@@ -212,6 +208,6 @@ func (b *builder) noteMaintenance(h spec.Host) {
 	if b.facts(h).ResumePending {
 		b.note("%s has not been resumed after a reboot: hactl cluster reboot --if-needed", h.Name)
 	} else if drain.Pending(&node) && b.facts(h).Files[nodeinfo.UpdateFile] == "" {
-		b.note("%s is still drained; to end that, run there: hactl node resume", h.Name)
+		b.note("%s is still drained; to end that: %s", h.Name, advice.On(h.Name, "hactl node resume"))
 	}
 }

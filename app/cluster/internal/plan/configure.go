@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
@@ -101,9 +103,9 @@ func (b *builder) configure(from *config.Cluster) {
 	args, effects := []string{"apply", "--config", "-"}, []declaration{AffectsPods}
 	if b.movesEtcd() {
 		args, effects = append(args, "--move-etcd"), append(effects, MovesEtcd)
-		b.fail(rollout.Refuse(rollout.BesidesEtcd(changes), false))
+		b.fail(readdressed(rollout.Refuse(rollout.BesidesEtcd(changes), false)))
 	} else {
-		b.fail(rollout.Refuse(changes, (from.Etcd.External == nil) != (to.Etcd.External == nil)))
+		b.fail(readdressed(rollout.Refuse(changes, (from.Etcd.External == nil) != (to.Etcd.External == nil))))
 	}
 	if len(changes) == 0 {
 		b.finishRollout()
@@ -175,4 +177,14 @@ func (b *builder) finishRollout() {
 	if len(behind) > 0 && !b.blocked("the new configuration") {
 		b.roll("refresh", hasOldConfig, behind, b.refresh)
 	}
+}
+
+// readdressed returns an error that was written for a control plane, with fixes for the operator's machine.
+func readdressed(err error) error {
+	if err == nil {
+		return nil
+	}
+	fault := failure.AsFault(err)
+	fault.Fixes = advice.Origin{Speaker: advice.AnyControlPlane}.Fixes(fault.Fixes)
+	return fault
 }

@@ -10,6 +10,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -54,7 +55,9 @@ func (d *Diagnosis) Damage() (list []nodeinfo.Damage) {
 	}
 	for _, damage := range d.Objects {
 		if damage.Node == "" && !slices.Contains(UnwantedAddons(d.Spec), damage.Addon) {
-			list = append(list, printable(damage))
+			damage = printable(damage)
+			damage.Fix = advice.Of(cmp.Or(d.Examiner, advice.AnyControlPlane)).Fixes(damage.Fix)
+			list = append(list, damage)
 		}
 	}
 	return d.withoutQuorum(list)
@@ -110,11 +113,11 @@ func (d *Diagnosis) ofHost(h spec.Host) (list []nodeinfo.Damage) {
 		if damage = printable(damage); damage.Doubtful && d.source(h, damage.Thing).Name == "" {
 			continue
 		}
-		damage.Doubtful = false
+		damage.Doubtful, damage.Fix = false, advice.Of(h.Name).Fixes(damage.Fix)
 		damage.Remedies = where(damage.Remedies, func(r nodeinfo.Remedy) bool { return d.offers(h, damage, r) })
 		if ahead := d.clockAhead(f); damage.Condition == nodeinfo.Expired && ahead > mostSkew {
 			damage.Evidence = append(damage.Evidence, fmt.Sprintf("its clock is %s ahead of the other hosts", ahead.Round(time.Minute)))
-			damage.Remedies, damage.Fix = nil, []string{"set its clock: timedatectl", "then repair again"}
+			damage.Remedies, damage.Fix = nil, []string{"set its clock: " + advice.On(h.Name, "timedatectl set-ntp true"), "then repair again"}
 		}
 		list = append(list, damage)
 	}
@@ -225,7 +228,7 @@ func (d *Diagnosis) ofNode(h spec.Host) []nodeinfo.Damage {
 		return []nodeinfo.Damage{{
 			Node: h.Name, Kind: nodeinfo.KindNode, Thing: "Node " + h.Name, Condition: c, Evidence: evidence, Remedies: []nodeinfo.Remedy{r},
 			Fix: []string{
-				"to let it join again, first run there: hactl reset --force",
+				"to let it join again: " + advice.On(h.Name, "hactl reset --force"),
 				"and then: hactl cluster apply --lost " + h.Name,
 			},
 		}}

@@ -65,7 +65,6 @@ const (
 
 // Effects on etcd.
 const (
-	// AddsMember replaces a member that the host runs under another name.
 	AddsMember    EffectKind = "adds-member"
 	RemovesMember EffectKind = "removes-member"
 	// PausesMember stops a member for a while, without asking whether etcd can spare it.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
@@ -18,6 +19,9 @@ const (
 	EtcdUnit      = "/etc/systemd/system/hactl-etcd.service"
 	SnapshotTimer = "/etc/systemd/system/hactl-snapshots.timer"
 
+	// upgradeSnapshot has the data and the keys from before an upgrade of an etcd host, not encrypted.
+	upgradeSnapshot = "/var/lib/hactl/before-etcd-upgrade.snapshot"
+
 	exportDir = "/run/hactl-etcd-client/"
 )
 
@@ -28,15 +32,30 @@ func EtcdArgs(h spec.Host, args ...string) []string {
 
 func etcd(h spec.Host, args ...string) draft { return hactl(h, EtcdArgs(h, args...)...) }
 
+// etcdMember returns the member of an etcd host. Other installers name it differently than the host.
 func (b *builder) etcdMember(h spec.Host) *health.Member {
+	var members []health.Member
 	if b.state.Etcd != nil {
-		for _, m := range b.state.Etcd.Members {
-			if m.Name == h.Name {
-				return &m
-			}
-		}
+		members = b.state.Etcd.Members
+	} else if h.Absent && b.state.Cluster != nil { // only hosts that hactl has set up report their etcd
+		members = b.state.Cluster.Status.Etcd.Members
 	}
-	return nil
+	i := slices.IndexFunc(members, func(m health.Member) bool { return m.Address == h.Address.String() })
+	if i < 0 {
+		i = slices.IndexFunc(members, func(m health.Member) bool { return m.Name == h.Name })
+	}
+	if i < 0 {
+		return nil
+	}
+	return &members[i]
+}
+
+// memberName returns the name by which commands know the member of an etcd host.
+func (b *builder) memberName(h spec.Host) string {
+	if m := b.etcdMember(h); m != nil && spec.IsName(m.Name) {
+		return m.Name
+	}
+	return h.Name
 }
 
 func (b *builder) votes(h spec.Host) bool {
@@ -99,14 +118,14 @@ func (b *builder) growEtcd() {
 	if b.state.Etcd == nil {
 		if b.state.Cluster != nil || slices.ContainsFunc(newcomers, func(h spec.Host) bool { return !b.facts(h).bare() }) {
 			b.fail(phases.CodeUnsafe.Fault("the etcd hosts do not report a working etcd",
-				errors.New("a new one would not have the cluster's data"), "see on one of them: hactl etcd status"))
+				errors.New("a new one would not have the cluster's data"), "see why: "+advice.On(signer.Name, "hactl etcd status")))
 		}
 		b.add(Stage{Name: "create etcd", Pace: Serial, OnFailure: SpareWorkers},
 			task(signer, "there is no etcd yet", etcd(signer, "init").does(AddsMember, CreatesKey.of(EtcdCAKey))))
 	}
 	b.add(Stage{Name: "remove lost", Pace: Serial, OnFailure: SpareWorkers},
 		tasks(gone, "it is named in --lost", func(h spec.Host) []Step {
-			args := []string{"remove", h.Name}
+			args := []string{"remove", b.memberName(h)}
 			if h.Absent && b.answers(h) {
 				b.caveat(h.Name + stillValid)
 				args = append(args, "--force")
@@ -122,7 +141,7 @@ func (b *builder) joinEtcd(signer spec.Host, newcomers []spec.Host) {
 			return []Step{
 				copyFile(signer, pki+spec.EtcdCA, h, pki+spec.EtcdCA),
 				copyFile(signer, EtcdCAKey, h, EtcdCAKey),
-				etcd(h, "join", signer.EtcdURL()).does(AddsMember).muting(b.evenForNow(spec.Etcd)),
+				etcd(h, "join", signer.EtcdURL()).does(AddsMember).with(b.tuningFlags(signer)...).muting(b.evenForNow(spec.Etcd)),
 			}
 		})...)
 }
@@ -148,7 +167,7 @@ func (b *builder) dropEtcdCredentials(h spec.Host) []Step {
 	if h.Role != spec.ControlPlane || len(b.spec.Present(spec.Etcd)) == 0 {
 		return nil
 	}
-	return []Step{command(h, "rm", "-f", pki+spec.EtcdClientKey, pki+spec.EtcdClientCert, pki+spec.EtcdCA).does(WritesFiles)}
+	return []Step{command(h, "rm", "-f", pki+spec.EtcdClientKey, pki+spec.EtcdClientCert, pki+spec.EtcdCA, EtcdCAKey).does(WritesFiles)}
 }
 
 // stopEtcd follows "Remove an etcd host" in docs/external-etcd.md. The data is moved aside.
@@ -157,7 +176,13 @@ func (b *builder) stopEtcd(h spec.Host) (steps []Step) {
 	if f.Files[SnapshotTimer] != "" {
 		steps = append(steps, hactl(h, "etcd", "snapshot", "schedule", "disable").does(WritesFiles))
 	}
-	if f.Files[EtcdUnit] != "" {
+	if b.intent != rebuild { // after a recovery, the host joins again
+		steps = append(steps, b.retireUpkeep(h)...)
+	}
+	if f.Etcd.Service {
+		b.noteForeignKeys(h)
+		steps = append(steps, command(h, "systemctl", "disable", "--now", "etcd.service").does(Stops))
+	} else if f.Files[EtcdUnit] != "" {
 		steps = append(steps, command(h, "systemctl", "disable", "--now", "hactl-etcd").does(Stops))
 	} else if !f.bare() {
 		b.refuse(h, "hactl-etcd.service does not run its etcd", "remove the host as docs/external-etcd.md describes")
@@ -170,4 +195,12 @@ func (b *builder) stopEtcd(h spec.Host) (steps []Step) {
 	return append(steps,
 		command(h, "rm", "-rf", EtcdUnit, pki+spec.EtcdClientCert, pki+spec.EtcdClientKey, pki+"etcd").does(DeletesKey.of(EtcdCAKey)),
 		command(h, "systemctl", "daemon-reload").does(WritesFiles))
+}
+
+// retireUpkeep returns the steps that remove what upkeep has left on an etcd host.
+func (b *builder) retireUpkeep(h spec.Host) (steps []Step) {
+	if b.facts(h).Files[RenewalTimer] != "" {
+		steps = append(steps, hactl(h, "certs", "auto", "disable").does(WritesFiles))
+	}
+	return append(steps, removeFile(h, upgradeSnapshot))
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
@@ -67,7 +68,7 @@ func (u *upgrader) followNamedEtcd() {
 	case etcdstep.Minors(goal, newest) > 0:
 		u.fail(phases.CodeUnsafe.Fault(what, errors.New("etcd cannot go back a minor version"), "name the version that runs"))
 	case why != "":
-		u.skip("the etcd hosts keep their version", why, "run on each in turn: hactl etcd upgrade "+goal)
+		u.skip("the etcd hosts keep their version", why, "run for each in turn: "+advice.On(advice.SomeHost, "hactl etcd upgrade "+goal))
 	default:
 		u.takeEtcdHosts(goal, "software.etcd")
 	}
@@ -114,7 +115,7 @@ func (u *upgrader) noteEtcdHosts() {
 	goal, _, _ := strings.Cut(etcdstep.Goal(release.Nearest(u.spec.Cluster.Version)), "-")
 	old := where(slices.Sorted(maps.Keys(u.etcd)), func(name string) bool { return etcdstep.Minors(u.etcd[name], goal) > 0 })
 	if len(old) > 0 && u.spec.EtcdVersion == "" {
-		u.note("%s stay behind etcd %s, which comes with %s; to follow, run there in turn: hactl etcd upgrade %s",
+		u.note("%s stay behind etcd %s, which comes with %s; to follow, run for each in turn: "+advice.On(advice.SomeHost, "hactl etcd upgrade %s"),
 			report.Names(old, report.Most), release.Etcd(goal).Minor(), u.spec.Cluster.Version, goal)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -57,7 +58,7 @@ func (b *builder) noteNoRestart(h spec.Host, file spec.File) {
 	}
 	note := "no component is known to read " + file.To + ", so writing it restarts nothing"
 	if dir := b.spec.Join(h, spec.Invitation{}).PatchesDir; dir != "" && strings.HasPrefix(file.To, dir) {
-		note = "joined nodes keep their patches; to replace those, run on each: hactl upgrade node --patches " + dir
+		note = "joined nodes keep their patches; to replace those, run for each: " + advice.On(advice.SomeHost, "hactl upgrade node --patches "+dir)
 	}
 	b.caveat(note)
 }

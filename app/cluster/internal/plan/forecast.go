@@ -29,7 +29,7 @@ type forecast struct {
 	// earlier are the routes of Nodes that may not have followed a change of the endpoint.
 	earlier map[string]route
 
-	voters  map[string]bool // whether each member of etcd answers
+	voters  map[string]bool // whether each member of etcd answers, by the name of its host
 	stacked bool
 	// keyHolders are the hosts that have the key of etcd's CA.
 	keyHolders map[string]bool
@@ -72,8 +72,12 @@ func newForecast(b *builder, state *State) *forecast {
 	}
 	if etcd != nil {
 		for _, m := range etcd.Members {
+			name := m.Title()
+			if h, listed := b.hostOfMember(m); listed {
+				name = h.Name
+			}
 			if m.Role != health.Learner {
-				f.voters[m.Title()] = m.Error == ""
+				f.voters[name] = m.Error == ""
 			}
 		}
 	}
@@ -180,7 +184,7 @@ func (f *forecast) apply(s Step) {
 		case RemovesNode:
 			f.dropNode(name)
 		case AddsMember:
-			f.addMember(f.hosts[name])
+			f.voters[name] = true
 		case RemovesMember:
 			delete(f.voters, name)
 		case MovesEtcd:
@@ -217,15 +221,6 @@ func (f *forecast) addNode(h spec.Host) {
 	if f.stacked {
 		f.voters[h.Name] = true
 	}
-}
-
-func (f *forecast) addMember(h spec.Host) {
-	if h.Role == spec.ControlPlane {
-		if m := f.memberOn(h); m != nil { // it may have another name
-			delete(f.voters, m.Title())
-		}
-	}
-	f.voters[h.Name] = true
 }
 
 func (f *forecast) setRunning(name string, running bool) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -197,7 +198,7 @@ func (f *forecast) leak(t Task, s Step) *violation {
 		if _, stillListed := f.uses[h.Name]; stillListed && !f.lost(h) && f.joinedLongAgo(h) {
 			v := violates(h.Name, "it asks for a token to finish its join, but its Node is older than a day",
 				errors.New("a token could get it the certificate of any node"),
-				"if you trust it: hactl cluster apply --lost "+h.Name, "otherwise, "+GiveUp(h.Name))
+				"if you trust it: hactl cluster apply --lost "+h.Name, "otherwise, "+advice.GiveUp(h.Name))
 			v.skippable = h.Role == spec.Worker
 			return v
 		}

@@ -2,6 +2,8 @@ package plan
 
 import (
 	"cmp"
+	"fmt"
+	"net/netip"
 	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -73,7 +75,7 @@ func (b *builder) admit(hosts []spec.Host, beside ...Task) {
 		b.members[h.Name] = true
 		join := joinCommand(h)
 		join.Path = spec.DiscoveryFile
-		return []Step{join.as(Join).muting(b.evenForNow(spec.ControlPlane))}
+		return append([]Step{join.as(Join).muting(b.evenForNow(spec.ControlPlane))}, b.serveLoopback(h)...)
 	})
 	token := hactl(b.lead, "token", "create", "--ttl", "2h", "--description", tokenDescription).does(WritesObjects)
 	if slices.ContainsFunc(hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane }) {
@@ -87,6 +89,18 @@ func (b *builder) admit(hosts []spec.Host, beside ...Task) {
 	b.add(Stage{Name: "join", Pace: Parallel, OnFailure: SpareWorkers}, slices.Concat(beside, joins)...)
 	b.add(Stage{Name: "delete token", Pace: Serial, OnFailure: CleanUp},
 		task(b.lead, "the joins have ended", hactl(b.lead, "token", "delete").does(WritesObjects).as(Revoke)))
+}
+
+// serveLoopback gives a new worker a local balancer if kube-proxy expects one that joins do not
+// install, such as kubespray's nginx.
+func (b *builder) serveLoopback(h spec.Host) []Step {
+	server := ServerOf(b.now().ProxyServer)
+	address, _ := netip.ParseAddr(server.Host)
+	isLocal := address.IsLoopback() || server.Host == "localhost"
+	if h.Role != spec.Worker || !isLocal || b.now().Config.APIBalancer == config.LocalBalancer {
+		return nil
+	}
+	return []Step{hactl(h, "lb", "agent", "install", "--bind-port", fmt.Sprint(server.Port)).does(RestartsServices)}
 }
 
 // evenForNow returns the code of the warning about an even number of etcd members, unless that will stay so.

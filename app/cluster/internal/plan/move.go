@@ -68,6 +68,10 @@ func (b *builder) checkMove() {
 			errors.New("the file may be from before a move: "+phases.Foreign(report.Names(unlisted, report.Most))),
 			"add them with role: etcd, and remove the section etcd", "to move etcd to the control planes, also give them absent: true"))
 	}
+	b.checkMembersListed()
+	if b.wantsStacked() {
+		b.checkTuningKept()
+	}
 	b.add(Stage{Name: "check etcd", Pace: Serial}, task(b.lead, "etcd is to move", hactl(b.lead, "etcd", "move", "check").does(Reads)))
 }
 
@@ -122,7 +126,7 @@ func (b *builder) moveEtcdIn() {
 }
 
 // moveEtcdOut takes the members off the control planes, which the stages so far have given other
-// endpoints. They need the key of etcd's CA no more.
+// endpoints. They keep the key of etcd's CA only for their timers.
 func (b *builder) moveEtcdOut() {
 	if !b.wantsEtcdHosts() {
 		return
@@ -136,6 +140,9 @@ func (b *builder) moveEtcdOut() {
 	}
 	b.shareEtcdKey(leaving)
 	b.add(Stage{Name: "move etcd out", Pace: Serial}, tasks(leaving, "etcd has hosts of its own", func(h spec.Host) []Step {
+		if b.signsEtcdClient() {
+			return []Step{moveMemberOut(h)}
+		}
 		return []Step{moveMemberOut(h), command(h, "rm", "-f", EtcdCAKey).does(DeletesKey.of(EtcdCAKey))}
 	})...)
 }
@@ -147,7 +154,7 @@ func moveMemberOut(h spec.Host) Step {
 // removeEtcdHost returns the step that takes the member of an etcd host out.
 func (b *builder) removeEtcdHost(h spec.Host) Step {
 	if b.wantsStacked() {
-		return hactl(b.lead, "node", "remove", h.Name, "--force").does(RemovesMember.of(h.Name)).muting(nodeinfo.WarnStillAlive)
+		return hactl(b.lead, "node", "remove", b.memberName(h), "--force").does(RemovesMember.of(h.Name)).muting(nodeinfo.WarnStillAlive)
 	}
-	return etcd(b.etcdSigner(), "remove", h.Name, "--force").does(RemovesMember.of(h.Name))
+	return etcd(b.etcdSigner(), "remove", b.memberName(h), "--force").does(RemovesMember.of(h.Name))
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -119,7 +120,7 @@ func (b *builder) workingMember(survivors []spec.Host) spec.Host {
 func (b *builder) checkRecoverable() {
 	if b.spec.Cluster.Etcd.Local == nil && b.memberRole() != spec.Etcd || b.spec.Cluster.Datastore != nil {
 		b.fail(phases.CodeUsage.Fault("hactl cluster recovers only an etcd whose hosts are in the file", nil,
-			"run hactl recover on the host, as docs/recovery.md describes"))
+			"recover it on its own host, as docs/recovery.md describes"))
 	}
 	for _, h := range where(b.spec.Hosts, b.silent) {
 		if h.Role == b.memberRole() && !b.lost(h) {
@@ -143,7 +144,7 @@ func (b *builder) recoverFromLog(survivors []spec.Host) {
 	}
 	if !slices.ContainsFunc(survivors, func(h spec.Host) bool { return b.facts(h).damagedData() == nil }) {
 		b.fail(phases.CodeUnsafe.Fault("the data of every member that answers is damaged", b.whyDamaged(survivors),
-			"name a snapshot: --snapshot FILE", "without one, see what can be saved, on that host: hactl recover --dry-run"))
+			"name a snapshot: --snapshot FILE", "without one, see what can be saved: "+advice.On(survivors[0].Name, "hactl recover --dry-run")))
 		return
 	}
 	reason := "its recovery was interrupted"
@@ -240,17 +241,40 @@ func (b *builder) restore(from Snapshot, survivors []spec.Host) {
 	for _, pin := range from.Pins {
 		restore = restore.with("--ca-cert-hash", pin)
 	}
-	if from.KeyFlag != "" {
-		restore = restore.with(from.KeyFlag, "-").reading(from.Key)
-	}
 	stale := b.usedHosts()
 	b.prepareRejoin(stale)
 	upload := action(b.lead, Upload).does(WritesFiles)
 	upload.Source, upload.Path = from.File, snapshotPath
-	b.add(Stage{Name: "restore", Pace: Serial}, task(b.lead, "no control plane has data", upload, restore))
+	steps := []Step{upload, from.opening(restore)}
+	if damaged := where(survivors, func(h spec.Host) bool { return b.facts(h).damagedData() != nil }); len(damaged) > 0 {
+		b.clearForRestore(damaged, upload, from)
+		steps = steps[1:]
+	}
+	b.add(Stage{Name: "restore", Pace: Serial}, task(b.lead, "no control plane has data", steps...))
 	b.add(Stage{Name: "clean up", Pace: Serial, OnFailure: CleanUp},
 		task(b.lead, "the snapshot has the cluster's keys", removeFile(b.lead, snapshotPath)))
 	b.rejoin(stale)
+}
+
+// opening gives the key to a command that reads the snapshot.
+func (from Snapshot) opening(s Step) Step {
+	if from.KeyFlag == "" {
+		return s
+	}
+	return s.with(from.KeyFlag, "-").reading(from.Key)
+}
+
+// clearForRestore takes control planes with damaged data out of the way. A reset moves that data
+// aside, but deletes the cluster's keys, so the snapshot must first prove that it opens.
+func (b *builder) clearForRestore(damaged []spec.Host, upload Step, from Snapshot) {
+	inspect := hactl(b.lead, "etcd", "snapshot", "inspect", snapshotPath).does(Reads)
+	b.add(Stage{Name: "check", Pace: Serial}, task(b.lead, "the snapshot must be able to replace the data", upload, from.opening(inspect)))
+	b.add(Stage{Name: "stop", Pace: Serial}, tasks(damaged, "its data is damaged", func(h spec.Host) []Step {
+		if h.Name == b.lead.Name {
+			return []Step{resetNode(h, "--force").muting(nodeinfo.WarnMemberStays)}
+		}
+		return []Step{hactl(h, "node", "stop", "--yes").does(Stops)}
+	})...)
 }
 
 // usedHosts returns the hosts of etcd besides the lead that have something of the old cluster.
@@ -293,6 +317,7 @@ func (b *builder) rejoin(stale []spec.Host) {
 	b.join(&b.spec.Cluster, b.outsiders())
 	b.awaitControlPlane(b.lead)
 	b.scheduleSnapshots()
+	b.scheduleRenewal()
 }
 
 func (b *builder) rejoinEtcdHosts(stale []spec.Host) {

@@ -110,11 +110,13 @@ func (b *builder) deadFirst(hosts []spec.Host) []spec.Host {
 
 // answers reports whether the cluster has heard from a host's kubelet or etcd member.
 func (b *builder) answers(h spec.Host) bool {
-	etcd := b.state.Etcd
-	if h.Role != spec.Etcd {
-		etcd = &b.state.Cluster.Status.Etcd
+	if h.Role == spec.Etcd {
+		m := b.etcdMember(h)
+		return m != nil && m.Error == ""
 	}
-	return b.nodes[h.Name].Ready || slices.ContainsFunc(etcd.Members, func(m health.Member) bool { return m.Name == h.Name && m.Error == "" })
+	return b.nodes[h.Name].Ready || slices.ContainsFunc(b.state.Cluster.Status.Etcd.Members, func(m health.Member) bool {
+		return m.Name == h.Name && m.Error == ""
+	})
 }
 
 // forget returns the step that deletes the Node of a host, and its member of a stacked etcd.
@@ -158,6 +160,9 @@ func (b *builder) removeAbsentNodes() {
 		return b.facts(h).Kubelet.Running != "" && b.nodes[h.Name].Ready && !b.wasReset(h)
 	})
 	b.add(Stage{Name: "remove", Pace: Rolling}, tasks(leaving, isAbsent, func(h spec.Host) (steps []Step) {
+		if b.facts(h).Files[RetiredService] != "" {
+			b.noteForeignKeys(h)
+		}
 		forget := b.forgetAfterReset(h)
 		if len(undrained) > 0 && undrained[0].Name == h.Name {
 			steps, undrained = append(steps, b.drainForGood(undrained)), undrained[1:]
@@ -208,7 +213,7 @@ func (b *builder) stopServer(h spec.Host) []Step {
 	switch f := b.facts(h); {
 	case h.Role == spec.LoadBalancer && f.LoadBalancer.Running:
 		return []Step{command(h, "systemctl", "disable", "--now", "keepalived", "haproxy").does(Stops)}
-	case h.Role == spec.Etcd && (f.Role == nodeinfo.EtcdHost || f.EtcdCACertHash != ""):
+	case h.Role == spec.Etcd && (f.Role == nodeinfo.EtcdHost || f.EtcdCACertHash != "" || f.Etcd.Service && f.Etcd.HasData):
 		return b.stopEtcd(h)
 	}
 	return nil

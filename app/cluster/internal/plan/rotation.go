@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -29,7 +30,7 @@ func (b *builder) prepareRotation(roles ...spec.Role) bool {
 	for _, h := range where(b.spec.Hosts, b.silent) {
 		if slices.Contains(roles, h.Role) && (b.known(h) || b.state.Cluster == nil && !h.Absent) {
 			b.refusals.Add(h.Name, phases.CodeUnsafe.Fault("keys change only if every host that needs them answers",
-				errors.New(b.state.Silent[h.Name]), append(b.comeBack(h), "if it is gone for good, "+GiveUp(h.Name))...))
+				errors.New(b.state.Silent[h.Name]), append(b.comeBack(h), "if it is gone for good, "+advice.GiveUp(h.Name))...))
 		}
 	}
 	if len(b.joined(spec.ControlPlane)) == 0 {

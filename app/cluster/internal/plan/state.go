@@ -75,6 +75,8 @@ type Cluster struct {
 	// update has not ended.
 	Flannel         string
 	FlannelUpdating bool
+	// ProxyServer is the URL at which kube-proxy finds the API. It is read only if a worker is to join.
+	ProxyServer string
 	// Marks are those that earlier runs have given the Nodes.
 	Marks map[string]spec.Marks
 	// Releases are Helm's, by NAMESPACE/NAME; they are read only if the file has charts.

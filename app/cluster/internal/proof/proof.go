@@ -12,9 +12,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 )
@@ -59,7 +61,29 @@ func Run(ctx context.Context, f *fleet.Fleet, lead *fleet.Host, o Options) (*che
 		defer mu.Unlock()
 		seen[h.Name] = observed
 	})
-	return check.Judge(*setup, seen), context.Cause(ctx)
+	return Readdressed(check.Judge(*setup, seen), lead.Name), context.Cause(ctx)
+}
+
+// Readdressed makes the fixes of a result usable on the operator's machine, and returns it.
+func Readdressed(r *check.Result, lead string) *check.Result {
+	for i := range r.Problems {
+		readdress(&r.Problems[i], lead)
+	}
+	return r
+}
+
+// readdress takes a fix that begins with a node's name for one that is to run on that node.
+func readdress(p *check.Problem, lead string) {
+	for i, fix := range p.Fix {
+		origin := advice.Origin{Speaker: lead}
+		first := fix[:max(strings.IndexAny(fix, ",: "), 0)]
+		if slices.Contains(p.Nodes, first) && spec.IsName(first) {
+			origin = advice.Of(first)
+		} else if len(p.Nodes) > 0 && spec.IsName(p.Nodes[0]) {
+			origin.Subject = p.Nodes[0]
+		}
+		p.Fix[i] = origin.Text(fix)
+	}
 }
 
 // notForwarding reads the hosts' state before the test pods change it. The lead reads its own.

@@ -95,7 +95,15 @@ func (l *loader) readProxy(w *wire.HTTPProxy) {
 	if w == nil {
 		return
 	}
-	l.checkAll("proxy.noProxy", nodeinfo.Exception, w.NoProxy)
+	var exceptions []string
+	for i, entry := range w.NoProxy { // as in the variable NO_PROXY
+		for name := range strings.FieldsFuncSeq(entry, func(r rune) bool { return r == ',' || r == '\n' }) {
+			name = strings.TrimSpace(name)
+			l.check(fmt.Sprintf("proxy.noProxy[%d]", i), nodeinfo.Exception.Check(name))
+			exceptions = append(exceptions, name)
+		}
+	}
+	exceptions = limited(l, "proxy.noProxy", exceptions)
 	login := l.readLogin("proxy.loginFile", w.LoginFile)
 	u := l.checkServer("proxy.url", w.URL, "put USER:PASSWORD into a file, and name that as loginFile")
 	if u == nil {
@@ -104,7 +112,7 @@ func (l *loader) readProxy(w *wire.HTTPProxy) {
 	if user, password, has := strings.Cut(login, ":"); has {
 		u.User = url.UserPassword(user, password)
 	}
-	l.proxy = &nodeinfo.Proxy{URL: u.String(), NoProxy: w.NoProxy}
+	l.proxy = &nodeinfo.Proxy{URL: u.String(), NoProxy: exceptions}
 }
 
 // proxyOf returns the proxy with the cluster's own names and addresses as exceptions, or nil.

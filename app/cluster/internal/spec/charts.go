@@ -118,6 +118,9 @@ func (l *loader) readChart(at string, w wire.Chart) Chart {
 		l.problem(at+".digest", "write sha256: and what sha256sum prints for the archive", "%.80q is not a digest", c.Digest)
 		c.Digest = ""
 	}
+	if strings.HasPrefix(c.Repository, "oci://") { // as Flux, Argo CD and Terraform have it
+		c.Reference, c.Repository = strings.TrimSuffix(c.Repository+"/"+c.Reference, "/"), ""
+	}
 	l.readSource(&c)
 	return c
 }

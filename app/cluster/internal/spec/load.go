@@ -63,6 +63,7 @@ func (l *loader) read(docs *kubeadm.Documents) {
 	l.readProxy(docs.Hosts.Proxy)
 	l.readCharts(docs.Hosts)
 	l.readSnapshots(docs.Hosts.Snapshots)
+	l.readMetricsDir(docs.Hosts.MetricsDir)
 	l.readFiles(docs.Hosts)
 	if docs.Init != nil {
 		l.readInit(docs.Init)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -110,4 +111,45 @@ func (l *loader) readBucket(w wire.S3) {
 			l.Files = append(l.Files, File{To: given.to, Role: role, Content: f.Content, SHA256: f.SHA256})
 		}
 	}
+}
+
+func (l *loader) readMetricsDir(given string) {
+	if given == "" {
+		return
+	}
+	l.MetricsDir = strings.TrimSuffix(given, "/")
+	if !isHostPath(l.MetricsDir) {
+		l.problem("metricsDir", "write that of node-exporter's textfile collector, such as /var/lib/prometheus/node-exporter",
+			"%.80q is not a directory of the hosts", given)
+	}
+	if l.Snapshots != nil {
+		l.Snapshots.Schedule = append(l.Snapshots.Schedule, "--metrics-dir="+l.MetricsDir)
+	}
+}
+
+// values returns those of a flag in Save. Like the methods that use it, it accepts nil.
+func (s *Snapshots) values(flag string) (list []string) {
+	if s == nil {
+		return nil
+	}
+	for _, word := range s.Save {
+		if value, found := strings.CutPrefix(word, "--"+flag+"="); found {
+			list = append(list, value)
+		}
+	}
+	return list
+}
+
+// Recipients returns the public keys for which snapshots are encrypted.
+func (s *Snapshots) Recipients() []string { return s.values("recipient") }
+
+// Directory returns where the hosts save snapshots.
+func (s *Snapshots) Directory() string { return cmp.Or(append(s.values("directory"), snapshot.Dir)...) }
+
+// BucketFlags returns the flags with which a host reaches a path, none unless that is in a bucket.
+func (s *Snapshots) BucketFlags(path string) []string {
+	if s == nil || !strings.HasPrefix(path, "s3://") {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(s.Save), func(flag string) bool { return !strings.HasPrefix(flag, "--s3-") })
 }

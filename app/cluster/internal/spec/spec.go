@@ -65,6 +65,8 @@ type Spec struct {
 	// Versions are those that the file names.
 	Versions  nodeinfo.Versions
 	Snapshots *Snapshots
+	// MetricsDir is where the hosts' timers write their metrics, "" for nowhere.
+	MetricsDir string
 	// EtcdVersion is that of the etcd hosts, "" if it follows Kubernetes.
 	EtcdVersion string
 	// LocalEtcd says that the file itself sets etcd.local.

@@ -144,13 +144,16 @@ func (d *Dialer) login(ctx context.Context, destination string, connect time.Dur
 	return nil, loginError(append(d.loginFlags(destination), destination), stdout.String(), stderr.String())
 }
 
-func (d *Dialer) flags(destination string) []string {
-	hostKeys := "yes"
+func (d *Dialer) hostKeyFlag() string {
 	if d.options.AcceptNewHostKeys {
-		hostKeys = "accept-new"
+		return "-oStrictHostKeyChecking=accept-new"
 	}
+	return "-oStrictHostKeyChecking=yes"
+}
+
+func (d *Dialer) flags(destination string) []string {
 	flags := []string{
-		"-oStrictHostKeyChecking=" + hostKeys, "-oBatchMode=yes", "-oLogLevel=INFO",
+		d.hostKeyFlag(), "-oBatchMode=yes", "-oLogLevel=INFO",
 		"-oForwardAgent=no", "-oForwardX11=no", "-oClearAllForwardings=yes",
 		"-oControlPersist=no", "-oRemoteCommand=none",
 		"-oServerAliveInterval=5", "-oServerAliveCountMax=4",

@@ -1,0 +1,78 @@
+package clustertest
+
+import (
+	"maps"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/phases/snapshot"
+)
+
+// Archive returns a snapshot that a key opens, with the last line of a real one.
+func Archive(key string) string {
+	content := "sealed with " + key
+	return content + Sum(content) + "\n"
+}
+
+// stored returns the machine's files with the objects of the bucket.
+func (p *process) stored() map[string]string {
+	files := maps.Clone(p.m.Disk)
+	maps.Copy(files, p.Bucket)
+	return files
+}
+
+func (p *process) opens(file string) bool {
+	content, key := p.stored()[file], string(p.stdin)
+	return content == Archive(key) || content == "sealed with "+key
+}
+
+// describe takes the time of a snapshot from the day at the end of its name.
+func (p *process) describe(file string) snapshot.Stored {
+	head := snapshot.Head{Format: 1, Encrypted: true, Node: p.m.Hostname, Time: time.Now(), Keys: 300, KubernetesVersion: p.Config.Version}
+	if day, err := time.Parse(time.DateOnly, file[max(len(file)-len(time.DateOnly), 0):]); err == nil {
+		head.Time = day
+	}
+	return snapshot.Stored{Name: file, Size: int64(len(p.stored()[file])), Head: head}
+}
+
+func (p *process) saveSnapshot() error {
+	if len(p.argv) == 4 || strings.HasPrefix(p.argv[4], "-") {
+		p.m.Disk["snapshot"] = p.Config.Version
+		return nil
+	}
+	if p.m.MemberDown {
+		return refusal("its member does not answer", seeStatus)
+	}
+	file := p.argv[4]
+	p.m.Disk[file] = Archive(string(p.stdin) + strings.Join(p.values("--recipient"), " "))
+	p.result = encode(p.describe(file))
+	return nil
+}
+
+func (p *process) copySnapshot() error {
+	p.m.Disk[p.argv[5]] = p.stored()[p.argv[4]]
+	p.result = encode(p.describe(p.argv[5]))
+	return nil
+}
+
+func (p *process) listSnapshots() error {
+	var list []snapshot.Stored
+	for file := range p.stored() {
+		if strings.HasPrefix(file, p.values("--directory")[0]+"/") {
+			stored := p.describe(file)
+			stored.Name = path.Base(file)
+			list = append(list, stored)
+		}
+	}
+	p.result = encode(map[string][]snapshot.Stored{"snapshots": list})
+	return nil
+}
+
+func (p *process) openSnapshot() error {
+	if !p.opens(p.argv[4]) {
+		return refusal("the snapshot does not open")
+	}
+	p.result = `{"objects": 300}`
+	return nil
+}

@@ -1,0 +1,60 @@
+package plan
+
+import (
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+)
+
+// RenewalTimer exists on a host that renews its certificates by itself.
+const RenewalTimer = "/etc/systemd/system/hactl-certs.timer"
+
+// signsEtcdClient reports whether control planes need the key of the etcd hosts' CA: without it, their
+// timers could not renew the certificate with which the API servers reach etcd.
+func (b *builder) signsEtcdClient() bool {
+	return b.spec.Cluster.RenewCertificates && b.wantsEtcdHosts()
+}
+
+// scheduleRenewal completes the timers that nodes get from the cluster's configuration, so that every
+// certificate has one.
+func (b *builder) scheduleRenewal() {
+	if !b.spec.Cluster.RenewCertificates {
+		return
+	}
+	hosts := where(append(b.present(spec.Etcd), b.joined(spec.ControlPlane, spec.Worker)...), func(h spec.Host) bool { return !h.Absent })
+	list := where(tasks(hosts, "it does not renew its certificates as the file says", b.renewal), func(t Task) bool { return len(t.Steps) > 0 })
+	if len(list) > 0 && !b.blocked("the schedule of renewals") {
+		b.add(Stage{Name: "schedule renewal", Pace: Parallel}, list...)
+	}
+}
+
+func (b *builder) renewal(h spec.Host) (steps []Step) {
+	f := b.facts(h)
+	if h.Role == spec.ControlPlane && b.signsEtcdClient() && (f.Files[EtcdCAKey] == "" || !f.Joined()) {
+		if signer, found := b.etcdKeyHolder(); found {
+			steps = append(steps, copyFile(signer, EtcdCAKey, h, EtcdCAKey))
+		} else {
+			b.note("no timer renews the API servers' certificate for etcd, because no etcd host has %s", EtcdCAKey)
+		}
+	}
+	var flags []string
+	if dir := b.spec.MetricsDir; dir != "" {
+		flags = []string{"--metrics-dir=" + dir}
+	}
+	lacksTimer := h.Role == spec.Etcd && f.Files[RenewalTimer] == ""
+	lacksFlag := slices.ContainsFunc(flags, func(flag string) bool { return !slices.Contains(f.Renewal, flag) })
+	if lacksTimer || lacksFlag {
+		steps = append(steps, hactl(h, "certs", "auto", "enable").does(WritesFiles).with(flags...))
+	}
+	return steps
+}
+
+// etcdKeyHolder returns an etcd host that has the key of the CA, or gets it in this plan.
+func (b *builder) etcdKeyHolder() (spec.Host, bool) {
+	for _, h := range b.present(spec.Etcd) {
+		if b.facts(h).Files[EtcdCAKey] != "" || !b.votes(h) {
+			return h, true
+		}
+	}
+	return spec.Host{}, false
+}
