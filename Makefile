@@ -3,7 +3,7 @@
 # make test     needs only Go; make check, e2e and soak need root (see e2e/README.md)
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
-.PHONY: build dist compat test verify unit check lint race root host e2e soak fuzz demo bench bench-limits chaos golden help
+.PHONY: build dist compat test verify unit check lint race root host e2e soak fuzz demo picture bench bench-limits chaos golden help
 .NOTPARALLEL:
 
 GO      ?= go
@@ -107,9 +107,13 @@ fuzz: ## run each fuzz target for FUZZTIME=60s with 256 MiB of memory
 		echo "$$target of $$(dirname $$file)"; \
 		$(GO) test -exec 'env GOMEMLIMIT=256MiB' -run '^$$' -fuzz "^$$target$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x -parallel $(FUZZERS) "./$$(dirname $$file)" </dev/null; done
 
-demo: host build ## show hactl on nodes on this machine
-	@$(GO) run ./e2e/demo --datastore $(DATASTORE)
+# The demo builds hactl itself, while it downloads the rest.
+demo: host ## show hactl on nodes on this machine
+	@$(QUICK) $(GO) run ./e2e/demo --datastore $(DATASTORE)
 	@echo "make demo took $$(($$(date +%s) - $(BEGAN))) s."
+
+picture: host ## run the demo, and draw the README's picture from its output
+	@$(QUICK) $(GO) run ./e2e/demo --picture docs/images/demo.svg
 
 # BENCH has more flags: '--from logs/bench.json --only agent' measures one part again.
 bench: host build ## compare hactl with kubeadm; needs an idle machine

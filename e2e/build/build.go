@@ -73,6 +73,11 @@ func Ensure(ctx context.Context, o Options) (*Artifacts, error) {
 	if err := errors.Join(err, rootErr); err != nil {
 		return nil, err
 	}
+	return b.assemble(ctx, root, bins)
+}
+
+// assemble makes the files and images of the nodes from their programs.
+func (b *builder) assemble(ctx context.Context, root string, bins binaries) (*Artifacts, error) {
 	layer, err := b.nodeLayer(ctx, bins)
 	if err != nil {
 		return nil, err
@@ -110,6 +115,8 @@ type builder struct {
 	from     Release
 	path     []string   // see upgradePath
 	others   releaseSet // set by binaries
+	// distributed says that Kubernetes and containerd are a distribution's: they need glibc, and containerd is 1.x.
+	distributed bool
 }
 
 func newBuilder(ctx context.Context, o Options) (*builder, error) {

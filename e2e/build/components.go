@@ -4,6 +4,7 @@ package build
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -28,6 +29,8 @@ type component struct {
 	jobs     int  // how many compilers run at the same time
 	// toolchain is a value of GOTOOLCHAIN, "" for the Go of this machine.
 	toolchain string
+	// workspace is the path of a go.work, "" for none.
+	workspace string
 	// overlay, if set, writes a file for go build -overlay into dir, and returns its path.
 	overlay func(ctx context.Context, c component, dir string) (string, error)
 	// packages lists the import paths of the programs' packages, and downloads
@@ -226,7 +229,7 @@ func (c component) goCommand(ctx context.Context, argv ...string) *exec.Cmd {
 	// With less garbage collection, compilers need a sixth less time and up to
 	// twice the memory.
 	command.Env = append([]string{"GOGC=400"}, os.Environ()...)
-	command.Env = append(command.Env, "CGO_ENABLED=0", "GOWORK=off")
+	command.Env = append(command.Env, "CGO_ENABLED=0", "GOWORK="+cmp.Or(c.workspace, "off"))
 	if c.toolchain != "" {
 		command.Env = append(command.Env, "GOTOOLCHAIN="+c.toolchain)
 	}

@@ -71,6 +71,9 @@ func (b *builder) layers(ctx context.Context, root string, bins binaries) (map[s
 		"echo":    {files: map[string]string{"echo": bins.path("echo")}},
 	}
 	all["kubernetes"] = kubernetesLayer(filepath.Dir(bins.path("kubelet")))
+	if b.distributed {
+		all["kubernetes"] = all["kubernetes"].withLibraries(proxy)
+	}
 	all["etcd"] = etcdLayer(bins.path("etcd"), bins)
 	for _, r := range b.others.kubernetes {
 		if r.Kubernetes != b.versions.Kubernetes {
@@ -98,11 +101,13 @@ func kubernetesLayer(dir string) layer {
 
 // etcdLayer returns a layer with this server and the current tools.
 func etcdLayer(server string, bins binaries) layer {
-	return layer{files: map[string]string{
-		"usr/local/bin/etcd":    server,
-		"usr/local/bin/etcdctl": bins.path("etcdctl"),
-		"usr/local/bin/etcdutl": bins.path("etcdutl"),
-	}}
+	l := layer{files: map[string]string{"usr/local/bin/etcd": server}}
+	for _, name := range []string{"etcdctl", "etcdutl"} {
+		if tool, has := bins[name]; has {
+			l.files["usr/local/bin/"+name] = tool.path
+		}
+	}
+	return l
 }
 
 // withLibraries adds the shared libraries and links of another layer.

@@ -3,8 +3,10 @@
 package build
 
 import (
+	"cmp"
 	"context"
 	"embed"
+	"fmt"
 	"io/fs"
 	"os"
 	"path"
@@ -24,6 +26,14 @@ var installed = map[string][]string{
 	"opt/cni/bin":   {"bridge", "host-local", "loopback", "portmap"},
 }
 
+// oldContainerdConfig is that of nodefiles for containerd 1.x. It takes the tag of pause.
+const oldContainerdConfig = `version = 2
+
+[plugins.'io.containerd.grpc.v1.cri']
+  sandbox_image = 'registry.k8s.io/pause:%s'
+  restrict_oom_score_adj = true
+`
+
 // nodeLayer returns the directory to use as an overlay on the root file system.
 func (b *builder) nodeLayer(ctx context.Context, bins binaries) (string, error) {
 	files, err := digestTree(nodeFiles, "nodefiles")
@@ -39,7 +49,7 @@ func (b *builder) nodeLayer(ctx context.Context, bins binaries) (string, error) 
 	if err != nil {
 		return "", err
 	}
-	if crictl != "" {
+	if crictl = cmp.Or(crictl, bins.path("crictl")); crictl != "" {
 		parts = append(parts, crictl)
 	}
 	key := digest(append(parts, b.others.keys()...)...)
@@ -59,8 +69,17 @@ func (b *builder) fillNodeLayer(dir string, bins binaries) error {
 	if err := b.copySettings(settings, dir); err != nil {
 		return err
 	}
+	if b.distributed {
+		config := fmt.Appendf(nil, oldContainerdConfig, b.versions.Pause)
+		if err := os.WriteFile(filepath.Join(dir, "etc/containerd/config.toml"), config, 0o644); err != nil {
+			return err
+		}
+	}
 	for folder, names := range installed {
 		for _, name := range names {
+			if _, has := bins[name]; !has { // only tests need it
+				continue
+			}
 			if err := linkOrCopy(bins.path(name), filepath.Join(dir, folder, name)); err != nil {
 				return err
 			}

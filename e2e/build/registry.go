@@ -40,6 +40,17 @@ func (b *builder) registryStorage(ctx context.Context, root string, mirror Mirro
 		return "", err
 	}
 	images := append(b.images(), image{name: "ghcr.io/flannel-io/flannel:" + version, layers: []string{"flannel"}})
+	named, err := b.ownEtcdTag()
+	if err != nil {
+		return "", err
+	}
+	etcd, err := b.ownEtcd(ctx)
+	if err != nil {
+		return "", err
+	}
+	if _, has := b.others.etcd[named]; !has && named != b.versions.Etcd {
+		images = append(images, image{name: registry + "etcd:" + named, layers: []string{"own-etcd"}})
+	}
 	parts := []string{root, mirror.Busybox, bins.key(inImages...), bins.key("flanneld"), fmt.Sprint(images)}
 	key := digest(append(parts, b.others.keys()...)...)
 	return b.cache.ensure(ctx, "registry", key, func(ctx context.Context, dir string) error {
@@ -49,6 +60,7 @@ func (b *builder) registryStorage(ctx context.Context, root string, mirror Mirro
 		if err != nil {
 			return err
 		}
+		layers["own-etcd"] = etcdLayer(filepath.Join(etcd, "etcd"), bins)
 		layers["flannel"] = flannelLayer(layers["proxy"], bins.path("flanneld"), mirror.Busybox)
 		return fillRegistry(dir, b.arch, layers, images)
 	})

@@ -32,7 +32,7 @@ func (b *builder) template(ctx context.Context, root string, bins binaries) (str
 		}
 		done = b.log.during("import the images for all nodes", nil)
 		defer done()
-		if err := importImages(ctx, dir, archive, bins); err != nil {
+		if err := b.importImages(ctx, dir, archive, bins); err != nil {
 			return err
 		}
 		return os.Remove(archive)
@@ -51,9 +51,20 @@ disabled_plugins = ['io.containerd.cri.v1.images', 'io.containerd.cri.v1.runtime
   address = %q
 `
 
+// oldImportConfig is the same for containerd 1.x.
+const oldImportConfig = `version = 2
+root = %q
+state = %q
+disabled_plugins = ['io.containerd.grpc.v1.cri']
+[grpc]
+  address = %q
+[ttrpc]
+  address = %q
+`
+
 // importImages runs containerd on dir/containerd for the duration of the import. In
 // a separate mount namespace, its mounts end with it.
-func importImages(ctx context.Context, dir, archive string, bins binaries) (err error) {
+func (b *builder) importImages(ctx context.Context, dir, archive string, bins binaries) (err error) {
 	state, err := os.MkdirTemp("", "hactl-lab-import-")
 	if err != nil {
 		return err
@@ -61,7 +72,11 @@ func importImages(ctx context.Context, dir, archive string, bins binaries) (err 
 	defer func() { err = errors.Join(err, os.RemoveAll(state)) }()
 	socket := filepath.Join(state, "sock")
 	config := filepath.Join(state, "config.toml")
-	text := fmt.Sprintf(importConfig, filepath.Join(dir, "containerd"), filepath.Join(state, "run"), socket, socket+".ttrpc")
+	format, flags := importConfig, []string{"--local", archive}
+	if b.distributed {
+		format, flags = oldImportConfig, []string{archive}
+	}
+	text := fmt.Sprintf(format, filepath.Join(dir, "containerd"), filepath.Join(state, "run"), socket, socket+".ttrpc")
 	if err := os.WriteFile(config, []byte(text), 0o600); err != nil {
 		return err
 	}
@@ -75,7 +90,7 @@ func importImages(ctx context.Context, dir, archive string, bins binaries) (err 
 	}
 	ended := make(chan error, 1)
 	go func() { ended <- daemon.Wait() }()
-	err = importWhen(ctx, socket, ended, bins.path("ctr"), archive)
+	err = importWhen(ctx, socket, ended, bins.path("ctr"), flags)
 	if signalErr := daemon.Process.Signal(syscall.SIGTERM); signalErr == nil {
 		<-ended
 	}
@@ -86,7 +101,7 @@ func importImages(ctx context.Context, dir, archive string, bins binaries) (err 
 }
 
 // importWhen imports the archive when containerd answers on socket.
-func importWhen(ctx context.Context, socket string, ended <-chan error, ctr, archive string) error {
+func importWhen(ctx context.Context, socket string, ended <-chan error, ctr string, args []string) error {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
 	tick := time.NewTicker(50 * time.Millisecond)
@@ -103,5 +118,5 @@ func importWhen(ctx context.Context, socket string, ended <-chan error, ctr, arc
 			break
 		}
 	}
-	return output(ctx, nil, ctr, "--address", socket, "-n", "k8s.io", "images", "import", "--local", archive)
+	return output(ctx, nil, append([]string{ctr, "--address", socket, "-n", "k8s.io", "images", "import"}, args...)...)
 }

@@ -60,7 +60,7 @@ func (b *builder) kubernetesPrograms(ctx context.Context, version string) (strin
 	c.toolchain = toolchains[minor]
 	return b.cache.ensure(ctx, c.name, b.arch, func(ctx context.Context, dir string) error {
 		if minor <= newestPackaged {
-			err := b.installPackaged(ctx, version, dir)
+			err := b.installPackaged(ctx, version, dir, releasePrograms)
 			if err == nil || ctx.Err() != nil {
 				return err
 			}
@@ -101,17 +101,22 @@ func (b *builder) buildAlone(ctx context.Context, c component) (string, error) {
 }
 
 // installPackaged fills dir with the programs of conda-forge's packages.
-func (b *builder) installPackaged(ctx context.Context, version, dir string) (err error) {
+func (b *builder) installPackaged(ctx context.Context, version, dir string, names []string) (err error) {
 	defer b.log.during("download Kubernetes "+version, nil)()
 	scratch := filepath.Join(dir, "conda")
 	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
 	prefix, number := filepath.Join(scratch, "env"), strings.TrimPrefix(version, "v")
-	err = output(ctx, nil, "micromamba", "create", "--quiet", "--yes", "--no-deps", "--prefix", prefix,
-		"--override-channels", "--channel", "conda-forge", "kubernetes-server=="+number, "kubernetes-node=="+number)
-	if err != nil {
+	argv := []string{
+		"micromamba", "create", "--quiet", "--yes", "--no-deps", "--prefix", prefix,
+		"--override-channels", "--channel", "conda-forge", "kubernetes-server==" + number, "kubernetes-node==" + number,
+	}
+	if slices.Contains(names, "kubectl") {
+		argv = append(argv, "kubernetes-client=="+number)
+	}
+	if err := output(ctx, nil, argv...); err != nil {
 		return err
 	}
-	for _, name := range releasePrograms {
+	for _, name := range names {
 		if err := linkOrCopy(filepath.Join(prefix, "bin", name), filepath.Join(dir, name)); err != nil {
 			return err
 		}

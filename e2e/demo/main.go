@@ -1,6 +1,6 @@
-// Command demo shows hactl to new users: it boots bare nodes on this machine,
-// creates a highly available cluster with hactl cluster, and powers a control plane
-// off. With --datastore sqlite, it shows a small cluster.
+// Command demo shows hactl to new users, on nodes that it boots on this machine: it creates a highly
+// available cluster, runs an application, loses a control plane, and repairs damage. With
+// --datastore sqlite, it shows a small cluster.
 package main
 
 import (
@@ -11,191 +11,89 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
-	"strings"
-	"time"
+	"sync"
 
-	"github.com/hactl/hactl/e2e/internal/laptop"
+	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
 const (
 	labName = "demo"
 	podCIDR = "10.244.0.0/16"
-	// readyLimit is how long the pods may take after the network is installed.
-	readyLimit = "120s"
+	// binary is what make build writes.
+	binary = "bin/hactl"
 )
 
 func main() {
-	hactl := flag.String("hactl", "bin/hactl", "the hactl to use")
 	datastore := flag.String("datastore", "etcd", "etcd, or sqlite for a cluster with one control plane")
+	picture := flag.String("picture", "", "also draw a part of the output into this SVG file")
 	flag.Parse()
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer cancel()
-	if err := run(ctx, *hactl, *datastore); err != nil {
+	if err := run(ctx, *datastore, *picture); err != nil {
 		fmt.Fprintln(os.Stderr, "demo:", err)
 		os.Exit(1)
 	}
 }
 
-// demo is what one datastore shows: the nodes, and what happens on them.
+// chapter is one part of what a demo shows.
+type chapter func(*stage, context.Context) error
+
+// demo is what one datastore shows: the nodes, what happens on them, and where kubectl works afterwards.
 type demo struct {
 	nodes    nodes.Options
-	chapters []func(context.Context, *nodes.Lab) error
+	chapters []chapter
+	shell    string
 }
 
-var demos = map[string]demo{
-	"etcd":   {nodes.Options{ControlPlanes: 3, Workers: 1, Bare: true}, []func(context.Context, *nodes.Lab) error{create, loss}},
-	"sqlite": {nodes.Options{ControlPlanes: 1, Workers: 1}, []func(context.Context, *nodes.Lab) error{alone, worker, ready, powerCut}},
-}
+var demos = map[string]demo{"etcd": highlyAvailable, "sqlite": small}
 
-func run(ctx context.Context, hactl, datastore string) error {
+func run(ctx context.Context, datastore, picture string) error {
 	chosen, known := demos[datastore]
 	if !known {
 		return fmt.Errorf("there is no demo for datastore %q, only for etcd and sqlite", datastore)
 	}
-	began := time.Now()
-	if err := nodes.Down(ctx, labName); err != nil && !errors.Is(err, nodes.ErrNoLab) {
-		return err
-	}
-	chosen.nodes.Name, chosen.nodes.Keep, chosen.nodes.Progress = labName, true, os.Stderr
-	lab, err := nodes.Up(ctx, chosen.nodes)
+	lab, err := boot(ctx, chosen.nodes)
 	if err != nil {
 		return err
 	}
-	if chosen.nodes.Bare {
-		_, err = laptop.Add(ctx, lab, hactl)
-	} else {
-		err = lab.InstallHactl(ctx, hactl)
-	}
-	if err != nil {
-		return err
-	}
-	for _, chapter := range chosen.chapters {
-		if err := chapter(ctx, lab); err != nil {
+	s := &stage{Lab: lab}
+	for _, play := range chosen.chapters {
+		if err := play(s, ctx); err != nil {
 			return err
 		}
 	}
 	fmt.Printf(`
-This took %.0f s. Enter a node:  go run ./e2e/lab exec --name %s cp-1
-Take the lab down:            go run ./e2e/lab down --name %s
-`, time.Since(began).Seconds(), labName, labName)
-	return nil
+A shell with kubectl and hactl:  go run ./e2e/lab exec --name %s %s
+Take the nodes down:             go run ./e2e/lab down --name %[1]s
+`, labName, chosen.shell)
+	if picture == "" {
+		return nil
+	}
+	return os.WriteFile(picture, draw(s.highlights), 0o644)
 }
 
-// create shows the README's file, and applies it from a machine outside the cluster.
-func create(ctx context.Context, lab *nodes.Lab) error {
-	example, err := os.ReadFile("docs/examples/stacked.yaml")
-	if err != nil {
-		return err
-	}
-	const file = "/root/cluster.yaml"
-	operator := lab.Node(laptop.Name)
-	if err := operator.WriteFile(ctx, file, []byte(laptop.Localize(lab, string(example))), 0o600); err != nil {
-		return err
-	}
-	if err := show(ctx, operator, "cat", file); err != nil {
-		return err
-	}
-	if err := show(ctx, operator, "hactl", "cluster", "apply", "--config", file, "--yes"); err != nil {
-		return err
-	}
-	return show(ctx, lab.Node("cp-1"), kubectl([]string{"kubectl", "get", "nodes"})...)
-}
-
-// joinCommand returns the join command in hactl's output.
-func joinCommand(out []byte) []string {
-	for line := range strings.Lines(string(out)) {
-		if fields := strings.Fields(line); len(fields) > 2 && fields[0] == "hactl" && fields[1] == "join" {
-			return fields
+// boot builds hactl while the programs of the nodes are downloaded.
+func boot(ctx context.Context, o nodes.Options) (*nodes.Lab, error) {
+	hactl := sync.OnceValues(func() (string, error) {
+		out, err := exec.CommandContext(ctx, "make", "build").CombinedOutput()
+		if err != nil {
+			return "", fmt.Errorf("make build: %w\n%s", err, out)
 		}
+		return binary, nil
+	})
+	go func() { _, _ = hactl() }() // the next call gets its error
+	if err := nodes.Down(ctx, labName); err != nil && !errors.Is(err, nodes.ErrNoLab) {
+		return nil, err
 	}
-	return []string{"hactl", "join"} // it prints what is missing
-}
-
-// joinNode runs a join command and prints one line when it succeeds.
-func joinNode(ctx context.Context, n *nodes.Node, argv []string) error {
-	began := time.Now()
-	c, err := n.Command(ctx, argv...)
+	artifacts, err := build.EnsureReady(ctx, build.Options{Progress: os.Stderr}, hactl)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	out, err := c.CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("%s: %w\n%s", n.Name(), err, out)
+	o.Name, o.Keep, o.Progress, o.Artifacts = labName, true, os.Stderr, artifacts
+	lab, err := nodes.Up(ctx, o)
+	if err == nil {
+		_, err = hactl()
 	}
-	fmt.Printf("  %s joined in %.1f s\n", n.Name(), time.Since(began).Seconds())
-	return nil
+	return lab, err
 }
-
-// ready installs the pod network and waits until everything is ready.
-func ready(ctx context.Context, lab *nodes.Lab) error {
-	cp := lab.Node("cp-1")
-	fmt.Println("\nInstalling the pod network and waiting for the pods.")
-	if err := lab.PodNetwork(ctx, podCIDR); err != nil {
-		return err
-	}
-	for _, wait := range [][]string{
-		{"kubectl", "wait", "--for=condition=Ready", "nodes", "--all", "--timeout=" + readyLimit},
-		{"kubectl", "rollout", "status", "deployment/coredns", "daemonset/kube-proxy", "-n", "kube-system", "--timeout=" + readyLimit},
-		{"kubectl", "wait", "--for=condition=Ready", "pods", "--all", "-A", "--timeout=" + readyLimit},
-	} {
-		if _, err := cp.Run(ctx, kubectl(wait)...); err != nil {
-			return err
-		}
-	}
-	if err := show(ctx, cp, kubectl([]string{"kubectl", "get", "nodes"})...); err != nil {
-		return err
-	}
-	return show(ctx, cp, "hactl", "status")
-}
-
-// loss powers a control plane off.
-func loss(ctx context.Context, lab *nodes.Lab) error {
-	cp := lab.Node("cp-1")
-	fmt.Println("\nPowering cp-3 off.")
-	if err := lab.Node("cp-3").PowerOff(ctx); err != nil {
-		return err
-	}
-	began := time.Now()
-	// The load balancer needs a moment to notice; a client tries again.
-	const write = "until kubectl create configmap still-alive --from-literal=written=now --request-timeout=1s 2>/dev/null; do :; done"
-	if err := show(ctx, cp, "env", kubeconfig, "timeout", "30", "sh", "-c", write); err != nil {
-		return err
-	}
-	fmt.Printf("The cluster accepted this write %.1f s after the loss.\n", time.Since(began).Seconds())
-	// The lost control plane needs attention, so the exit code of status is 1.
-	if err := show(ctx, cp, "hactl", "status"); err != nil && !attention(err) {
-		return err
-	}
-	return nil
-}
-
-// attention reports whether a command failed with exit code 1.
-func attention(err error) bool {
-	var exit *exec.ExitError
-	return errors.As(err, &exit) && exit.ExitCode() == 1
-}
-
-// show prints a command, runs it on the node and shows its output.
-func show(ctx context.Context, n *nodes.Node, argv ...string) error {
-	fmt.Printf("\n%s# ", strings.Replace(n.Name(), laptop.Name, "laptop", 1))
-	for _, a := range argv {
-		if a != "env" && a != kubeconfig {
-			fmt.Print(a, " ")
-		}
-	}
-	fmt.Println()
-	c, err := n.Command(ctx, argv...)
-	if err != nil {
-		return err
-	}
-	c.Stdout, c.Stderr = os.Stdout, os.Stderr
-	if err := c.Run(); err != nil {
-		return fmt.Errorf("%s: %w", argv[0], err)
-	}
-	return nil
-}
-
-const kubeconfig = "KUBECONFIG=/etc/kubernetes/admin.conf"
-
-func kubectl(argv []string) []string { return append([]string{"env", kubeconfig}, argv...) }

@@ -2,42 +2,52 @@ package main
 
 import (
 	"context"
-	"fmt"
+	"errors"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-// alone creates the only control plane of a cluster, which keeps its data in SQLite.
-func alone(ctx context.Context, lab *nodes.Lab) error {
+var small = demo{
+	nodes:    nodes.Options{ControlPlanes: 1, Workers: 1},
+	chapters: []chapter{(*stage).createAlone, (*stage).joinWorker, (*stage).cutPower},
+	shell:    "cp-1",
+}
+
+// createAlone creates the only control plane of a cluster, which keeps its data in SQLite.
+func (s *stage) createAlone(ctx context.Context) error {
 	kine, err := build.Kine(ctx, build.Options{Progress: os.Stderr})
 	if err != nil {
 		return err
 	}
-	if err := lab.Install(ctx, kine, "/usr/local/bin/kine", 0o755); err != nil {
-		return err
-	}
-	return show(ctx, lab.Node("cp-1"), "hactl", "init", "--datastore", "sqlite", "--pod-network-cidr", podCIDR)
-}
-
-func worker(ctx context.Context, lab *nodes.Lab) error {
-	printed, err := lab.Node("cp-1").Run(ctx, "hactl", "token", "create", "--print-join-command")
+	err = errors.Join(s.Install(ctx, kine, "/usr/local/bin/kine", 0o755), s.InstallHactl(ctx, binary), s.PodNetwork(ctx, podCIDR))
 	if err != nil {
 		return err
 	}
-	fmt.Println("\nJoining worker-1:")
-	return joinNode(ctx, lab.Node("worker-1"), joinCommand(printed.Stdout))
+	return s.showAll(ctx, "cp-1", "hactl init --datastore sqlite --kubernetes-version "+s.Versions().Kubernetes+" --pod-network-cidr "+podCIDR)
 }
 
-// powerCut cuts the power of the control plane right after a write.
-func powerCut(ctx context.Context, lab *nodes.Lab) error {
-	cp := lab.Node("cp-1")
-	if err := show(ctx, cp, kubectl([]string{"kubectl", "create", "configmap", "still-there", "--from-literal=written=now"})...); err != nil {
+func (s *stage) joinWorker(ctx context.Context) error {
+	printed, err := s.Node("cp-1").Run(ctx, "hactl", "token", "create", "--print-join-command")
+	if err != nil {
 		return err
 	}
-	fmt.Println("\nCutting the power of cp-1, and starting it again.")
+	if err := s.showAll(ctx, "worker-1", strings.TrimSpace(string(printed.Stdout))); err != nil {
+		return err
+	}
+	return s.showAll(ctx, "cp-1", "kubectl wait --for=condition=Ready nodes --all --timeout=2m", "hactl status")
+}
+
+// cutPower cuts the power of the control plane right after a write.
+func (s *stage) cutPower(ctx context.Context) error {
+	cp := s.Node("cp-1")
+	if err := s.showAll(ctx, "cp-1", "kubectl create configmap still-there --from-literal=written=now"); err != nil {
+		return err
+	}
+	s.say("cp-1 loses its power, and starts again.")
 	if err := cp.PowerOff(ctx); err != nil {
 		return err
 	}
@@ -45,10 +55,9 @@ func powerCut(ctx context.Context, lab *nodes.Lab) error {
 	if err := cp.Boot(ctx); err != nil {
 		return err
 	}
-	const read = "until kubectl get configmap still-there --request-timeout=1s 2>/dev/null; do sleep 0.1; done"
-	if err := show(ctx, cp, "env", kubeconfig, "timeout", "120", "sh", "-c", read); err != nil {
+	if err := s.await(ctx, "cp-1", "kubectl get configmap still-there --request-timeout=1s"); err != nil {
 		return err
 	}
-	fmt.Printf("The cluster answered %.1f s after the power came back.\n", time.Since(began).Seconds())
-	return nil
+	s.say("The cluster answers %.1f s after the power came back.", time.Since(began).Seconds())
+	return s.showAll(ctx, "cp-1", "kubectl get configmap still-there")
 }

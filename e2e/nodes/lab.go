@@ -34,6 +34,8 @@ type Options struct {
 	Debian        int           // the release of bare nodes, 12 or 13; 0 is that of all other nodes
 	Keep          bool          // the lab outlives this process, until Down
 	Progress      io.Writer     // nil prints nothing
+	// Artifacts are what the nodes are made of; nil means those that the other options describe.
+	Artifacts *build.Artifacts
 	// PatientBalancer makes the lab's HAProxy keep API servers that are slow because this machine
 	// is. It notices failed ones later.
 	PatientBalancer bool

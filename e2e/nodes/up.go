@@ -45,6 +45,9 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 	if o.Bare {
 		ensure = build.EnsureBare
 	}
+	if o.Artifacts != nil {
+		ensure = func(context.Context, build.Options) (*build.Artifacts, error) { return o.Artifacts, nil }
+	}
 	wanted := build.Options{Progress: o.Progress, From: o.From, To: o.To, Debian: o.Debian}
 	artifacts, err := ensure(ctx, wanted)
 	if err != nil {
