@@ -55,4 +55,7 @@ func TestMetricsAreDocumented(t *testing.T) {
 	if diff := cmp.Diff(metrics("../phases/*/*.go"), metrics("../docs/json.md")); diff != "" {
 		t.Errorf("-code +docs/json.md\n%s", diff)
 	}
+	if diff := cmp.Diff(metrics("../phases/*/*.go"), metrics("../docs/prometheus-rules.yaml")); diff != "" {
+		t.Errorf("-code +docs/prometheus-rules.yaml\n%s", diff)
+	}
 }

@@ -17,6 +17,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 
+	"github.com/hactl/hactl/e2e/build"
+	"github.com/hactl/hactl/e2e/internal/laptop"
 	"github.com/hactl/hactl/e2e/nodes"
 	"github.com/hactl/hactl/e2e/pages"
 )
@@ -29,6 +31,8 @@ import (
 //	10.0.0.98, .99       the addresses of lb-1 and lb-2
 //	10.0.0.100           the lab's spare address, for a virtual address
 //	lb.example.com       the address of the lab's load balancer
+//	laptop               the operator's machine
+//	the tutorial's image the lab's own application
 //	--flag …             the value that an earlier command printed for --flag
 //	token: …             the same in a file; also certificateKey, caCertHashes
 //
@@ -167,7 +171,7 @@ func (p *page) write(t *testing.T, b pages.Block) {
 
 func (p *page) host(t *testing.T, name string) *nodes.Node {
 	t.Helper()
-	n := p.lab.Node(name)
+	n := p.lab.Node(strings.Replace(name, "laptop", laptop.Name, 1))
 	if n == nil {
 		t.Fatalf("%s: the lab has no %s", p.name, name)
 	}
@@ -197,7 +201,17 @@ func (p *page) runOn(t *testing.T, n *nodes.Node, c pages.Command, text string) 
 	if slices.ContainsFunc(c.Output, func(line string) bool { return strings.HasPrefix(line, "Passphrase") }) {
 		argv, input = []string{"script", "-qec", text, "/dev/null"}, typed+"\n"+typed+"\n"
 	}
-	command, err := n.Command(t.Context(), append([]string{"env", "-C", "/root", admin}, argv...)...)
+	if slices.ContainsFunc(c.Output, func(line string) bool { return strings.HasSuffix(line, "[y/N] y") }) {
+		argv, input = []string{"script", "-qec", text, "/dev/null"}, "y\n"
+		c.Output = slices.Clone(c.Output)
+		for i, line := range c.Output { // the answer is typed ahead
+			c.Output[i] = strings.Replace(line, "[y/N] y", "[y/N]…", 1)
+		}
+	}
+	if n.Name() != laptop.Name {
+		argv = append([]string{admin}, argv...)
+	}
+	command, err := n.Command(t.Context(), append([]string{"env", "-C", "/root", "TERM=dumb"}, argv...)...)
 	if err != nil {
 		t.Error(err)
 		return
@@ -210,11 +224,11 @@ func (p *page) runOn(t *testing.T, n *nodes.Node, c pages.Command, text string) 
 		return
 	}
 	printed := strings.ReplaceAll(out.String(), "\r", "")
-	t.Logf("%s: %s# %s took %.1f s", p.name, n.Name(), text, time.Since(began).Seconds())
+	t.Logf("%s: %s# %s took %.1f s\n%s", p.name, n.Name(), text, time.Since(began).Seconds(), printed)
 	if code := command.ProcessState.ExitCode(); code != c.Code {
-		t.Errorf("exit code %d, want %d\n%s", code, c.Code, printed)
+		t.Errorf("exit code %d, want %d", code, c.Code)
 	} else if line := c.Missing(printed); line != "" {
-		t.Errorf("the page expects the output\n%s\nbut the command printed\n%s", line, printed)
+		t.Errorf("the page expects this line in that output:\n%s", line)
 	}
 	p.recordFlags(printed)
 }
@@ -260,7 +274,7 @@ func (p *page) fill(t *testing.T, text string) string {
 			return m[1] + m[2] + value(m[1])
 		})
 	}
-	return p.addresses(t, text)
+	return p.addresses(t, strings.ReplaceAll(text, "gcr.io/google-samples/hello-app:1.0", build.EchoImage))
 }
 
 // addresses replaces the page's addresses with the lab's.

@@ -39,8 +39,14 @@ func TestEtcdMove(t *testing.T) {
 	installCrictl(t, f.Lab)
 	f.edit(t, "- {name: worker-1, address: 10.0.0.21}\n", "")
 	f.useLabNetwork(t)
+	const quota = "etcd: {local: {extraArgs: [{name: quota-backend-bytes, value: \"8589934592\"}]}}\n"
+	f.edit(t, "kubernetesVersion:", quota+"kubernetesVersion:")
+	f.edit(t, "kind: HighAvailability\n", "kind: HighAvailability\nrenewCertificates: true\nsecretsEncryption: true\n")
+	recipient := must(t, f.laptop, "cat", "/root/.ssh/id_ed25519.pub")
+	f.edit(t, "kind: Hosts\n", "kind: Hosts\nmetricsDir: /var/lib/metrics\nsnapshots: {recipients: \""+recipient+"\"}\n")
 	const apply = "apply --skip-check"
 	f.change(t, apply)
+	kubectl(t, f.Node("cp-1"), "create", "secret", "generic", "encrypted")
 	stacked, cp := f.file, f.Node("cp-1")
 	move := func(name, file string, with *nodes.Node, members string, kills ...string) {
 		prerequisite(t, name, func(t *testing.T) {
@@ -55,7 +61,8 @@ func TestEtcdMove(t *testing.T) {
 		})
 		t.Run(name+"IsOrdinary", func(t *testing.T) { f.isOrdinary(t, members) })
 	}
-	external, back := stacked+threeEtcdHosts, stacked+strings.ReplaceAll(threeEtcdHosts, "}", ", absent: true}")
+	external := strings.Replace(stacked, quota, "", 1) + threeEtcdHosts
+	back := stacked + strings.ReplaceAll(threeEtcdHosts, "}", ", absent: true}")
 	t.Run("Shared", func(t *testing.T) {
 		client := etcdClient(t, f.Lab, cp)
 		defer client.Close()
@@ -93,11 +100,26 @@ func (f *fleetLab) isOrdinary(t *testing.T, members string) {
 			t.Errorf("%s is no member:\n%s", name, list)
 		}
 	}
+	f.keepsUpkeep(t, strings.Fields(members))
 	mustNotDiffer(t, cp)
 	if out := must(t, cp, "kubeadm", "certs", "check-expiration"); strings.Contains(out, "MISSING") && !strings.Contains(out, "MISSING! super-admin") || strings.Contains(out, "etcd-peer") != stacked {
 		t.Errorf("kubeadm sees:\n%s", out)
 	}
 	runKubeadm(t, f.Lab, cp, "upgrade", "node", "--dry-run")
+}
+
+// keepsUpkeep checks that the members have kept their quota, and that every timer can do its job.
+func (f *fleetLab) keepsUpkeep(t *testing.T, members []string) {
+	t.Helper()
+	for _, name := range members {
+		prints(t, f.Node(name), "curl -s 127.0.0.1:2381/metrics | grep ^etcd_server_quota_backend_bytes", "etcd_server_quota_backend_bytes 8.589934592e+09")
+	}
+	for _, name := range []string{"cp-2", members[2]} {
+		const script = `systemctl is-active hactl-certs.timer hactl-snapshots.timer
+			systemctl start hactl-certs.service hactl-snapshots.service
+			grep -hE '^hactl.*(failed|unrestorable)' /var/lib/metrics/*`
+		prints(t, f.Node(name), script, "active active hactl_certs_renewal_failed 0 hactl_snapshot_run_failed 0 hactl_snapshot_unrestorable 0")
+	}
 }
 
 // useLabNetwork replaces the example's flannel, for which prepared nodes have no image.

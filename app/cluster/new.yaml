@@ -1,4 +1,4 @@
-# Create or change this cluster: hactl cluster apply --config cluster.yaml
+# Create or change this cluster: hactl cluster apply
 # All fields are described in docs/cluster.md.
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
