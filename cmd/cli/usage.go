@@ -60,7 +60,7 @@ func help(c *cobra.Command, description string, width int) string {
 	add("Examples:\n", wrapComments(c.Example, width))
 	add("Usage:\n", useLines(c))
 	add("", reflow(details, width))
-	addLists(commandLists(c))
+	addLists(append(commandLists(c), lookalikesOf(c)))
 	addLists(flagLists("Flags", local))
 	addLists(flagLists("Global flags", inherited))
 	add("Phases:\n", reflow(phaseList, width))
