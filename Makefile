@@ -3,7 +3,7 @@
 # make test     needs only Go; make check, e2e and soak need root (see e2e/README.md)
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
-.PHONY: build dist compat test verify unit check lint race root host e2e soak fuzz demo picture bench bench-limits chaos golden help
+.PHONY: build dist compat test verify unit check lint sweeps race root host e2e soak fuzz demo picture bench bench-limits chaos golden help
 .NOTPARALLEL:
 
 GO      ?= go
@@ -64,9 +64,13 @@ verify:
 	@echo "vet"; $(QUICK) $(GO) vet -tags $(ALL_TAGS) ./...
 
 unit:
-	@$(QUICK) $(GO) test -vet=off -timeout 20m ./...
+	@$(QUICK) $(GO) test -short -vet=off -timeout 20m ./...
 
-check: root compat lint race ## compatibility, staticcheck, race detector, tests that need root; needs a C compiler
+check: root compat lint sweeps race ## compatibility, staticcheck, full sweeps, race detector, tests that need root; needs a C compiler
+
+# The packages of which -short takes only a sample.
+sweeps:
+	@$(QUICK) $(GO) test -vet=off -timeout 20m $$(grep -rl 'testing\.Short()' --include='*_test.go' */ | xargs -n1 dirname | sort -u | sed 's|^|./|')
 
 root:
 	@[ "$$(id -u)" = 0 ] || { echo "this target needs root: use sudo, or run make test"; exit 1; }

@@ -3,9 +3,11 @@ package cmd
 import (
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/hactl/hactl/cmd/cli"
 )
@@ -25,14 +27,18 @@ func hactlCalls(script string) [][]string {
 	return calls
 }
 
+// parsingTree saves making a tree for each of a thousand calls. No command of it runs.
+var parsingTree = sync.OnceValue(func() *cobra.Command { return newCommand(&cli.Program{}) })
+
 // parseCall checks flags and arguments without running anything, and returns the
 // command that they select.
 func parseCall(args []string) (*cobra.Command, error) {
-	c, rest, err := newCommand(&cli.Program{}).Find(args)
+	c, rest, err := parsingTree().Find(args)
 	if err != nil {
 		return nil, err
 	}
 	c.InitDefaultHelpFlag()
+	c.Flags().VisitAll(func(f *pflag.Flag) { f.Changed = false })
 	if err := c.ParseFlags(rest); err != nil {
 		return nil, err
 	}

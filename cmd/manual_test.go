@@ -11,10 +11,7 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-
-	"github.com/hactl/hactl/cmd/cli"
 )
 
 var (
@@ -178,21 +175,20 @@ var mdCommand = regexp.MustCompile("`hactl ([^`|>…]+)[^`]*`")
 
 // A sentence may name a command without its arguments, and a flag without its value, but only those that exist.
 func TestManualMentions(t *testing.T) {
-	root := newCommand(&cli.Program{})
 	for name, text := range manualPages(t) {
 		if name == "docs/commands.md" {
 			continue
 		}
 		for _, m := range mdCommand.FindAllStringSubmatch(mdFence.ReplaceAllString(text, ""), -1) {
-			if err := checkMention(root, shellWord.FindAllString(m[1], -1)); err != nil {
+			if err := checkMention(shellWord.FindAllString(m[1], -1)); err != nil {
 				t.Errorf("%s: %s: %v", name, m[0], err)
 			}
 		}
 	}
 }
 
-func checkMention(root *cobra.Command, words []string) error {
-	c, rest, err := root.Find(words)
+func checkMention(words []string) error {
+	c, rest, err := parsingTree().Find(words)
 	if err != nil {
 		return err
 	}
