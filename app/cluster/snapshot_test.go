@@ -21,10 +21,6 @@ func withPassphrase(file, passphrase string) cluster.Snapshot {
 	return cluster.Snapshot{File: file, KeyFlag: "--passphrase-file", Key: []byte(passphrase + "\n")}
 }
 
-func (s *site) restore(from cluster.Snapshot) outcome {
-	return s.saw(cluster.Recover(s.Context(), s.input(), from))
-}
-
 // hasLocally checks the names of the files in the operator's directory.
 func (s *site) hasLocally(names string) {
 	s.Helper()
@@ -61,7 +57,7 @@ func TestSavedSnapshotBringsBackTheCluster(t *testing.T) {
 		for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
 			s.wipe(name)
 		}
-		s.restore(withPassphrase(file, passphrase)).exits(0)
+		s.recover(withPassphrase(file, passphrase)).exits(0)
 		equal(s, "members", "cp-1 cp-2 cp-3", keys(s.Members))
 	})
 }
@@ -128,9 +124,9 @@ func TestSnapshotReplacesDamagedDataOnlyIfItOpens(t *testing.T) {
 		for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
 			s.spoilMember(name)
 		}
-		s.restore(withPassphrase(file, "another")).exits(5, "does not open")
+		s.recover(withPassphrase(file, "another")).exits(5, "does not open")
 		s.neverRan("reset")
 		s.neverRan("node stop")
-		s.restore(withPassphrase(file, passphrase)).exits(0).ran("cp-1: reset", "cp-3: node stop", "cp-1: recover", "cp-3: reset", "cp-3: join")
+		s.recover(withPassphrase(file, passphrase)).exits(0).ran("cp-1: reset", "cp-3: node stop", "cp-1: recover", "cp-3: reset", "cp-3: join")
 	})
 }

@@ -27,7 +27,7 @@ type keyChange struct {
 func (w *World) pending(roles ...nodeinfo.Role) (names []string) {
 	for _, role := range roles {
 		for _, name := range slices.Sorted(maps.Keys(w.Machines)) {
-			if w.Machines[name].Role == role && !w.change.done[name] {
+			if w.Machines[name].Role == role && !w.change.done[name] && (w.Nodes[name] != nil || w.Members[name]) {
 				names = append(names, name)
 			}
 		}
@@ -43,7 +43,8 @@ func (w *World) Rotation() *nodeinfo.Rotation {
 	}
 	r := &nodeinfo.Rotation{Kind: c.kind, Stage: c.stages[0], Command: c.command, Next: w.pending(c.roles...)}
 	if len(w.pending(nodeinfo.ControlPlane)) == 0 && !c.paused {
-		r.Next = append(r.Next, "cp-1")
+		names := slices.Sorted(maps.Keys(w.Nodes))
+		r.Next = append(r.Next, names[slices.IndexFunc(names, func(name string) bool { return w.Nodes[name].controlPlane })])
 	}
 	return r
 }
@@ -122,7 +123,7 @@ func (p *process) rotateCA() error {
 		case stage == "sign":
 			f.CACertHash, f.OtherCACertHashes = f.OtherCACertHashes[0], []string{f.CACertHash}
 		default:
-			f.OtherCACertHashes = nil
+			f.OtherCACertHashes, p.ca = nil, f.CACertHash
 		}
 	})
 }
