@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/hactl/hactl/config/goldentest"
 )
@@ -53,8 +54,8 @@ func TestRender(t *testing.T) {
 		"HAProxy":        {"the guide's three servers", "haproxy.cfg", HAProxy{Port: 6443, Servers: three(t), Check: CheckReadyz}.Render, three(t), 6443},
 		"HAProxyTCP":     {"a cluster without anonymous requests, another port", "haproxy-tcp.cfg", HAProxy{Port: 8443, Servers: three(t), Check: CheckTCP}.Render, three(t), 8443},
 		"HAProxyIPv6":    {"both families are listened at", "haproxy-ipv6.cfg", HAProxy{Port: 6443, Servers: six(t), Check: CheckReadyz}.Render, six(t), 6443},
-		"Nginx":          {"the guide's three servers, with the warning", "nginx.conf", Nginx{6443, three(t)}.Render, three(t), 6443},
-		"NginxIPv6":      {"both families are listened at", "nginx-ipv6.conf", Nginx{6443, six(t)}.Render, six(t), 6443},
+		"Nginx":          {"the guide's three servers, with the warning", "nginx.conf", Nginx{Port: 6443, Servers: three(t)}.Render, three(t), 6443},
+		"NginxIPv6":      {"both families are listened at", "nginx-ipv6.conf", Nginx{Port: 6443, Servers: six(t)}.Render, six(t), 6443},
 		"Keepalived":     {"the guide's first host", "keepalived.conf", guide.Render, nil, 0},
 		"Second":         {"the guide's second host, in a network without multicast", "keepalived-second.conf", second.Render, nil, 0},
 		"KeepalivedIPv6": {"an IPv6 address is checked at IPv6", "keepalived-ipv6.conf", v6.Render, nil, 0},
@@ -249,7 +250,7 @@ func FuzzServer(f *testing.F) {
 		f.Add(s)
 	}
 	lines := func(t *testing.T, s Server) (n [2]int) {
-		for i, render := range []func() ([]byte, error){HAProxy{Port: 6443, Servers: []Server{s}}.Render, Nginx{6443, []Server{s}}.Render} {
+		for i, render := range []func() ([]byte, error){HAProxy{Port: 6443, Servers: []Server{s}}.Render, Nginx{Port: 6443, Servers: []Server{s}}.Render} {
 			data, err := render()
 			if err != nil {
 				t.Fatalf("%q is a server of which there is no file: %v", s, err)
@@ -274,4 +275,14 @@ func FuzzServer(f *testing.F) {
 			t.Errorf("%q: the files have %d lines, not %d", s, got, want)
 		}
 	})
+}
+
+func TestOldNginxGetsNoDirectiveThatItLacks(t *testing.T) {
+	servers := []Server{{Name: "cp-1", Address: netip.MustParseAddrPort("10.0.0.11:6443")}}
+	for number, knows := range map[string]bool{"1.14.1": false, "1.15.6": true} {
+		file, err := Nginx{Port: 6443, Servers: servers, Version: version.MustParseGeneric(number)}.Render()
+		if err != nil || strings.Contains(string(file), "proxy_socket_keepalive") != knows {
+			t.Errorf("%s: %v\n%s", number, err, file)
+		}
+	}
 }
