@@ -114,7 +114,8 @@ var incidents = []mishap{
 	{
 		// The member keeps running: one that starts empty may get the data from a new leader by itself.
 		name: "deleted etcd data", on: []string{"cp-1"}, named: "NODE: the data of its etcd member in /var/lib/etcd is missing",
-		script: "rm -r /var/lib/etcd/member",
+		// Without the directories, etcd would exit within 30 s, and could get its data back before anyone looks.
+		script: "find /var/lib/etcd/member -type f -delete",
 	},
 	{
 		name: "rolled-back etcd member", on: []string{"cp-2", "cp-3"}, named: "NODE: etcd keeps failing",
