@@ -180,3 +180,12 @@ func TestCheckGrowsLinearly(t *testing.T) {
 		s.unchanged()
 	})
 }
+
+func TestHostsWithTheirOwnPodNetworkAreNotSaidToLackOne(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.edit("podNetwork: flannel\n", "")
+		s.input()
+		s.Machines["cp-1"].CNIFiles = []string{"10-bridge.conflist"}
+		s.apply().exits(0, "nothing has checked that pods work").lacks("has no pod network")
+	})
+}

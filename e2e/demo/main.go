@@ -76,6 +76,7 @@ Take the nodes down:             go run ./e2e/lab down --name %[1]s
 // boot builds hactl while the programs of the nodes are downloaded.
 func boot(ctx context.Context, o nodes.Options) (*nodes.Lab, error) {
 	hactl := sync.OnceValues(func() (string, error) {
+		fmt.Fprintln(os.Stderr, "Building "+binary+", which takes about 3 minutes on two cores the first time.")
 		out, err := exec.CommandContext(ctx, "make", "build").CombinedOutput()
 		if err != nil {
 			return "", fmt.Errorf("make build: %w\n%s", err, out)

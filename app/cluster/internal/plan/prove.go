@@ -30,13 +30,14 @@ func (b *builder) prove() {
 	nodes := where(b.joined(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return stays(h) && due(h) })
 	// A cluster whose API does not answer has whatever network it had before.
 	unknownNetwork := b.intent != converge && b.state.Cluster == nil
+	noNetwork := !unknownNetwork && !b.mayGetPodNetwork()
 	switch {
 	case len(nodes) == 0:
 		return
-	case !unknownNetwork && !b.mayGetPodNetwork():
+	case noNetwork && len(b.cniFilesOf(on)) == 0:
 		b.Caveats = append(b.Caveats, NoPodNetwork)
 		return
-	case b.options.SkipCheck:
+	case noNetwork, b.options.SkipCheck: // a network's file may work, or be a leftover
 		b.Caveats = append(b.Caveats, "nothing has checked that pods work; to do that: hactl cluster check")
 		return
 	}
