@@ -40,9 +40,10 @@ func (f newcomer) nameMirrors(t *testing.T, n *nodes.Node) {
 	must(t, n, "sh", "-ec", script)
 }
 
+// forgetHosts leaves the laptop only the key that openPage has given it.
 func (f newcomer) forgetHosts(t *testing.T) {
 	t.Helper()
-	must(t, f.laptop, "rm", "-f", "/root/.ssh/config", "/root/.ssh/known_hosts")
+	f.onLaptop(t, "cd .ssh; rm -f config known_hosts; ssh-keygen -y -f id_ed25519 >id_ed25519.pub")
 }
 
 func (f newcomer) onLaptop(t *testing.T, script string) string {
