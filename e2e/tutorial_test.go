@@ -132,9 +132,9 @@ func (f newcomer) settlesManualChanges(t *testing.T) {
 	}
 	edit("--v=3")
 	t.Log(f.onLaptop(t, "hactl cluster diff --adopt --yes 2>&1; hactl cluster diff"))
-	edit("--profiling=false")
+	edit("--kube-api-burst=77")
 	t.Log(f.onLaptop(t, "hactl cluster diff --drop --yes 2>&1; hactl cluster diff"))
-	if text := must(t, f.Node("cp-2"), "cat", manifest); !strings.Contains(text, "--v=3") || strings.Contains(text, "--profiling=false") {
+	if text := must(t, f.Node("cp-2"), "cat", manifest); !strings.Contains(text, "--v=3") || strings.Contains(text, "--kube-api-burst=77") {
 		t.Errorf("the manifest is:\n%s", text)
 	}
 }
