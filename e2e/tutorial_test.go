@@ -63,6 +63,7 @@ func TestTutorial(t *testing.T) {
 	p.section(t, "Upgrade")
 	p.section(t, "Break and repair")
 	f.answers(t)
+	t.Log(f.onLaptop(t, "hactl cluster snapshot list; hactl cluster snapshot fetch latest fetched; hactl etcd snapshot inspect fetched --identity .ssh/id_ed25519"))
 	p.section(t, "Destroy the cluster")
 	f.isReset(t, "cp-1", "cp-2", "cp-3", "worker-1", "worker-2")
 }
