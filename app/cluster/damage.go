@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
@@ -23,12 +22,17 @@ const passingLimit = time.Minute
 // searchEarly looks for damage while a plan is made, which saves a second pass if that is empty. The
 // function waits for the end of the search, and reports whether it has found nothing.
 func (in Input) searchEarly(ctx context.Context, f *fleet.Fleet) (wasIntact func() bool) {
-	wasIntact = sync.OnceValue(func() bool {
+	var intact bool
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
 		e := observe.Examine(ctx, f, in.Spec)
-		return len(e.Damage()) == 0 && len(e.Failures) == 0 && e.Unavailable == nil && ctx.Err() == nil
-	})
-	go wasIntact()
-	return wasIntact
+		intact = len(e.Damage()) == 0 && len(e.Failures) == 0 && e.Unavailable == nil && ctx.Err() == nil
+	}()
+	return func() bool {
+		<-ended
+		return intact
+	}
 }
 
 // withDamage completes the outcome of a command that does not repair, so that it neither calls a
