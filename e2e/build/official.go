@@ -45,7 +45,7 @@ func (b readyBuilder) official() source {
 	key := digest(version, etcd, b.arch)
 	return source{
 		what:   "the official programs of Kubernetes " + version,
-		takes:  "about 4 minutes on two cores, plus a download of 500 MB",
+		takes:  "about 3 minutes on two cores, plus the time of the download",
 		cached: b.cache.has("official", key),
 		available: func(ctx context.Context) error {
 			if mirror != "" {
@@ -153,16 +153,31 @@ func extractBlob(blob io.Reader, name, dir string) error {
 	if err != nil {
 		return err
 	}
-	for files := tar.NewReader(plain); err == nil; {
-		var file *tar.Header
-		if file, err = files.Next(); err == nil && file.Typeflag == tar.TypeReg && file.Mode&0o100 != 0 {
-			err = keepProgram(files, file.Name, dir)
-		}
-		if errors.Is(err, io.EOF) {
+	files := tar.NewReader(plain)
+	for {
+		file, err := files.Next()
+		switch {
+		case errors.Is(err, io.EOF):
 			return nil
+		case err != nil:
+		case file.Typeflag == tar.TypeReg && file.Mode&0o100 != 0:
+			err = keepProgram(files, file.Name, dir)
+		case file.Typeflag == tar.TypeLink && slices.Contains(inBundle, path.Base(file.Linkname)):
+			err = keepCopy(path.Base(file.Linkname), file.Name, dir)
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return err
+}
+
+// keepCopy is keepProgram for another name of a program in dir.
+func keepCopy(program, name, dir string) error {
+	content, err := os.ReadFile(filepath.Join(dir, program))
+	if err != nil {
+		return err
+	}
+	return keepProgram(bytes.NewReader(content), name, dir)
 }
 
 // keepProgram stores one of inBundle. Of two with one name it keeps the larger, because the other
