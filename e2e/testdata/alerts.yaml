@@ -3,6 +3,7 @@ rule_files: [../../docs/prometheus-rules.yaml]
 evaluation_interval: 5m
 tests:
 - name: nothing fires while the hosts take turns, although one has never saved a snapshot
+  interval: 1m
   input_series:
   - {series: 'hactl_snapshot_run_failed{instance="a"}', values: 0x4400}
   - {series: 'hactl_snapshot_unrestorable{instance="a"}', values: 0x4400}
@@ -16,6 +17,7 @@ tests:
   promql_expr_test:
   - {expr: 'count(count_over_time(ALERTS{alertstate="firing"}[73h]))', eval_time: 73h, exp_samples: []}
 - name: runs fail, and then the timers stop
+  interval: 1m
   input_series:
   - {series: 'hactl_snapshot_run_failed{instance="a"}', values: 1x4400}
   - {series: 'hactl_snapshot_unrestorable{instance="a"}', values: 1x4400}
