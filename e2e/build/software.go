@@ -70,6 +70,9 @@ func EnsureSoftware(ctx context.Context, o Options) (s Software, _ error) {
 	}
 	metrics := component{dir: filepath.Join(b.module, "e2e", "components", "metrics"), pin: metricsModule}
 	for i, c := range []component{b.nodeTools(ctx), metrics} {
+		if _, err := c.goOutput(ctx, "mod", "download", c.pin); err != nil { // until then, it has no directory
+			return s, err
+		}
 		dir, err := c.goOutput(ctx, "list", "-m", "-f", "{{.Dir}}", c.pin)
 		if err != nil {
 			return s, err
