@@ -5,8 +5,8 @@ package e2e
 import (
 	"crypto/rand"
 	"fmt"
+	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 
 	"golang.org/x/sync/errgroup"
@@ -46,15 +46,18 @@ func (f *benchLab) fillEtcd(keys, size int) {
 	}
 }
 
-// peakMB returns the largest resident size of a command of hactl cluster, or of a process that it starts.
+// peakMB returns the largest resident size of a command of hactl cluster.
 func (f *benchLab) peakMB(args ...string) float64 {
-	c, err := f.operator.Command(f.b.Context(), append([]string{"env", "-C", "/root", "hactl", "cluster"}, args...)...)
+	const script = `cd /root; hactl cluster "$@" >&2 &
+		while grep -s VmHWM /proc/$!/status; do sleep 0.05; done; wait $!`
+	r, err := f.operator.Run(f.b.Context(), append([]string{"sh", "-c", script, "sh"}, args...)...)
 	if err != nil {
 		f.b.Fatal(err)
 	}
-	out, err := c.CombinedOutput()
-	if f.b.Logf("%s", out); err != nil {
+	samples := strings.Fields(string(r.Stdout))
+	kB, err := strconv.Atoi(samples[len(samples)-2])
+	if err != nil {
 		f.b.Fatal(err)
 	}
-	return float64(c.ProcessState.SysUsage().(*syscall.Rusage).Maxrss) * 1024 / 1e6
+	return float64(kB) * 1024 / 1e6
 }

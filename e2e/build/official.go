@@ -112,42 +112,39 @@ func extractPrograms(bundle, dir string) error {
 		return err
 	}
 	defer archive.Close()
-	names, err := releaseNames(archive)
+	text, err := fs.ReadFile(archive, "bundle.json")
 	if err != nil {
 		return err
 	}
-	for _, blob := range archive.File {
-		content, err := blob.Open()
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(extractBlob(content, names[path.Base(blob.Name)], dir), content.Close()); err != nil {
-			return fmt.Errorf("%s: %w", blob.Name, err)
-		}
-	}
-	return nil
-}
-
-// releaseNames returns the names of a bundle's release files, by the sums under which it stores them.
-func releaseNames(archive *zip.ReadCloser) (map[string]string, error) {
-	text, err := fs.ReadFile(archive, "bundle.json")
-	if err != nil {
-		return nil, err
-	}
 	var index struct{ Files map[string]string }
-	err = json.Unmarshal(text, &index)
-	names := map[string]string{}
-	for name, sum := range index.Files {
-		names[strings.TrimPrefix(sum, "sha256:")] = name
+	if err := json.Unmarshal(text, &index); err != nil {
+		return err
 	}
-	return names, err
+	for name, sum := range index.Files {
+		if slices.Contains(inBundle, path.Base(name)) {
+			blob := "blobs/sha256/" + strings.TrimPrefix(sum, "sha256:")
+			err = errors.Join(err, withBlob(archive, blob, func(r io.Reader) error { return keepProgram(r, name, dir) }))
+		}
+	}
+	for _, blob := range archive.File {
+		err = errors.Join(err, withBlob(archive, blob.Name, func(r io.Reader) error { return extractArchive(r, dir) }))
+	}
+	return err
 }
 
-// extractBlob takes a program, or the programs in a compressed archive or an image's layer.
-func extractBlob(blob io.Reader, name, dir string) error {
+func withBlob(archive fs.FS, name string, read func(io.Reader) error) error {
+	blob, err := archive.Open(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(read(blob), blob.Close())
+}
+
+// extractArchive takes the programs of a compressed archive or an image's layer, and ignores other blobs.
+func extractArchive(blob io.Reader, dir string) error {
 	content := bufio.NewReader(blob)
 	if magic, _ := content.Peek(2); !bytes.Equal(magic, []byte{0x1f, 0x8b}) {
-		return keepProgram(content, name, dir)
+		return nil
 	}
 	plain, err := gzip.NewReader(content)
 	if err != nil {
