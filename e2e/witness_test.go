@@ -42,7 +42,8 @@ func startWitness(t *testing.T, lab *nodes.Lab, with *nodes.Node) *witness {
 		for i := 0; ctx.Err() == nil; i++ {
 			limited, cancel := context.WithTimeout(ctx, time.Second)
 			key := fmt.Sprintf("/registry/witness/%d/%d", run, i)
-			if r, err := w.client.Put(limited, key, "x"); err == nil {
+			const object = `{"kind": "Witness"}` // which the rehearsal of a snapshot can read
+			if r, err := w.client.Put(limited, key, object); err == nil {
 				w.written, w.clusters[r.Header.ClusterId] = append(w.written, key), true
 			}
 			cancel()

@@ -174,7 +174,9 @@ var lifeOperations = []lifeOperation{
 		l.Names[l.endpoint] = "10.0.0.100"
 	})},
 	{"move etcd", nil, edited((*lifetime).moveEtcd)},
-	{"renew", nil, func(l *lifetime) { l.run(func() outcome { return l.saw(cluster.Renew(l.Context(), l.input(), "all")) }) }},
+	{"renew", nil, func(l *lifetime) {
+		l.run(func() outcome { return l.saw(cluster.Renew(l.Context(), l.input(), "all")) })
+	}},
 	{"rotate the CAs", nil, func(l *lifetime) {
 		l.run(func() outcome { return l.rotateCA(allKeys) })
 		l.rotateCA(certs.RotateInput{Finish: true}).exits(0)
