@@ -64,7 +64,7 @@ var breakages = []breakage{
 // TestCheck breaks a cluster of stacked.yaml in an order, and on nodes, that HACTL_SEED chooses.
 func TestCheck(t *testing.T) {
 	f := startFleet(t, nodes.Options{Name: "check", Bare: true, ControlPlanes: 3, Workers: 2}, "stacked")
-	f.change(t, "apply", "pods resolve names", "cluster kubeconfig --config cluster.yaml")
+	f.change(t, "apply", "pods resolve names", "hactl cluster kubeconfig")
 	cp := f.Node("cp-1")
 	t.Run("Healthy", func(t *testing.T) { passesRepeatedly(t, cp) })
 	f.file += "- {name: worker-2, address: 10.0.0.22}\n"

@@ -64,7 +64,7 @@ type Fleet struct {
 func Connect(ctx context.Context, hosts []spec.Host, o Options) (*Fleet, error) {
 	f := &Fleet{Silent: map[string]error{}, options: o, byName: map[string]*Host{}}
 	for _, described := range hosts {
-		h := &Host{Host: described, fleet: f, program: InstallPath}
+		h := &Host{Host: described, fleet: f, program: InstallPath, sessions: make(chan struct{}, mostSessions)}
 		h.login = sync.OnceValue(func() error {
 			_, err := h.connection(ctx)
 			return err

@@ -40,11 +40,12 @@ type Host struct {
 	// Build is the hactl that it runs for this fleet.
 	Build nodeinfo.Build
 
-	fleet   *Fleet
-	login   func() error // makes the first connection, once
-	mu      sync.Mutex
-	conn    remote.Conn
-	program string // the path of this version of hactl
+	fleet    *Fleet
+	sessions chan struct{} // has an element for each command that runs
+	login    func() error  // makes the first connection, once
+	mu       sync.Mutex
+	conn     remote.Conn
+	program  string // the path of this version of hactl
 }
 
 // open connects, and uploads a temporary copy of hactl unless the same one is installed.
@@ -207,8 +208,17 @@ func (h *Host) connection(ctx context.Context) (_ remote.Conn, err error) {
 	return h.conn, err
 }
 
-// use calls do with the connection, and forgets a connection that was lost.
+// mostSessions stays below the ten that sshd allows a connection, because one may still be closing.
+const mostSessions = 9
+
+// use calls do with the connection once that has a free session, and forgets a connection that was lost.
 func (h *Host) use(ctx context.Context, do func(remote.Conn) error) error {
+	select {
+	case h.sessions <- struct{}{}:
+		defer func() { <-h.sessions }()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
 	conn, err := h.connection(ctx)
 	if err != nil {
 		return err
