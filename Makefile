@@ -82,6 +82,7 @@ compat: ## check that everything in the release still works; needs git history, 
 
 lint:
 	@echo "go.mod";      $(GO) mod tidy -diff
+	@echo "vet of make e2e"; $(GO) vet -tags $(E2E_TAGS) ./e2e
 	@echo "staticcheck"; $(TOOL) staticcheck -tags $(ALL_TAGS) ./...
 
 race: root
