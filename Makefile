@@ -3,7 +3,7 @@
 # make test     needs only Go; make check, e2e and soak need root (see e2e/README.md)
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
-.PHONY: build dist compat test verify unit check lint sweeps race root host e2e soak fuzz demo picture bench bench-limits chaos golden help
+.PHONY: build dist compat test verify unit check lint sweeps race root host e2e hurried soak fuzz demo picture bench bench-limits chaos golden help
 .NOTPARALLEL:
 
 GO      ?= go
@@ -25,6 +25,7 @@ FUZZERS ?= 2
 BEGAN   := $(shell date +%s)
 RUN     ?=
 SHARD   ?=
+FAILED  ?=
 SINCE   ?=
 DIST    ?= dist
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
@@ -103,8 +104,12 @@ e2e: host build ## the shared clusters, on real nodes; RUN=TestClusterUpgrade ru
 		$(if $(RUN),-tags $(ALL_TAGS) -run '^$(RUN)$$',-tags $(E2E_TAGS) -skip '^($(SHARDED))$$') ./e2e
 	@grep -q '"Action":"run"' $(LOGS)/e2e.json || { echo "there is no test $(RUN)"; exit 1; }
 
-soak: $(if $(SHARD),host build) ## one SHARD of the long tests; without SHARD, list them; SINCE=main lists those that your changes touch
-	@$(GO) run ./e2e/internal/tiers $(if $(SHARD),soak $(SHARD),$(if $(SINCE),touched '$(SINCE)',soak))
+# With this build, the trial of a new API server takes 10 s instead of 35 s.
+hurried:
+	@$(QUICK) $(GO) build -ldflags '$(LDFLAGS) -X github.com/hactl/hactl/phases/shared/restart.hurried=yes' -o bin/hurried/hactl ./cmd/hactl
+
+soak: $(if $(SHARD),host build hurried) ## one SHARD of the long tests, or what FAILED=1 of it; without SHARD, list them; SINCE=main lists those that your changes touch
+	@HACTL_BINARY=../bin/hurried/hactl $(GO) run ./e2e/internal/tiers $(if $(SHARD),$(if $(FAILED),failed,soak) $(SHARD),$(if $(SINCE),touched '$(SINCE)',soak))
 
 # fuzztest.Within fails a target whose input allocates more than 256 MiB.
 fuzz: ## run each fuzz target for FUZZTIME=60s with 256 MiB of memory

@@ -34,6 +34,7 @@ const (
 // in turn, first the one through which all nodes have joined; while that is off, the worker
 // loses power as well. The subtests run in order.
 func TestAgent(t *testing.T) {
+	t.Parallel()
 	lab := start(t, nodes.Options{Name: "agent", ControlPlanes: 3, Workers: 1})
 	a := &agentTest{lab: lab, worker: lab.Node("worker-1"), page: openPage(t, lab, "load-balancer.md")}
 	a.init = initialized(t, lab)

@@ -16,6 +16,7 @@ import (
 // TestAgentFollows changes the API servers of a cluster while a worker uses the local balancer.
 // The subtests run in order.
 func TestAgentFollows(t *testing.T) {
+	t.Parallel()
 	lab := start(t, nodes.Options{Name: "agentfollows", ControlPlanes: 3, Workers: 1})
 	a := &agentTest{lab: lab, worker: lab.Node("worker-1")}
 	a.init = initialized(t, lab)

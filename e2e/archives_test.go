@@ -19,6 +19,7 @@ import (
 
 // TestArchives lets hactl judge 20 good and 20 sabotaged snapshots. The subtests run in order.
 func TestArchives(t *testing.T) {
+	t.Parallel()
 	lab := start(t, nodes.Options{Name: "archives", ControlPlanes: 1})
 	a := &archives{snapshots: snapshots{lab: lab, cp: lab.Node("cp-1")}, random: seeded(t)}
 	a.cluster(t)

@@ -14,6 +14,7 @@ import (
 
 // TestSQLiteSoak uses a cluster on SQLite in all ways, and upgrades it.
 func TestSQLiteSoak(t *testing.T) {
+	t.Parallel()
 	o := nodes.Options{Name: "sqlitesoak", ControlPlanes: 1, Workers: 1, From: build.PatchBefore}
 	versions := upgradeVersions(t, o.From)
 	lab := withKine(t, o)

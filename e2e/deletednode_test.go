@@ -12,6 +12,7 @@ import (
 
 // TestDeletedNode brings back the Nodes of control planes with the command that hactl names.
 func TestDeletedNode(t *testing.T) {
+	t.Parallel()
 	const restore = "hactl init phase mark-control-plane && hactl init phase register-identity"
 	lab, _ := balanced(t, "deletednode", 0, "")
 	first, joined, other := lab.Node("cp-1"), lab.Node("cp-2"), lab.Node("cp-3")

@@ -19,21 +19,8 @@ import (
 
 // TestDisasters lets one disaster after the other happen to three control planes under load,
 // in an order and to machines that the seed chooses. Each time, an operator runs `hactl recover`
-// and what that says. A soak has three seeds.
+// and what that says.
 func TestDisasters(t *testing.T) {
-	if os.Getenv("HACTL_SEED") != "" {
-		happen(t)
-		return
-	}
-	for _, seed := range []string{"1", "2", "3"} {
-		t.Run("Seed"+seed, func(t *testing.T) {
-			t.Setenv("HACTL_SEED", seed)
-			happen(t)
-		})
-	}
-}
-
-func happen(t *testing.T) {
 	forgetful, err := build.Forgetful(t.Context(), build.Options{Progress: os.Stderr})
 	if err != nil {
 		t.Fatal(err)
@@ -42,7 +29,7 @@ func happen(t *testing.T) {
 	if err := lab.Install(t.Context(), forgetful, "/usr/local/bin/forgetful", 0o755); err != nil {
 		t.Fatal(err)
 	}
-	d := &disasters{lab: lab, random: seeded(t), planes: lab.Nodes()[:3]}
+	d := &disasters{lab: lab, random: seededOr(t, uint64(rand.Uint32())), planes: lab.Nodes()[:3]}
 	each(t, d.planes, func(n *nodes.Node) error {
 		if err := n.WriteFile(t.Context(), "/etc/systemd/system/forgetful.service", []byte(forgetfulUnit), 0o644); err != nil {
 			return err

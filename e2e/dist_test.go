@@ -41,6 +41,7 @@ func taggedRepository(t *testing.T) string {
 
 // TestPackages builds a release twice, and installs it on a node.
 func TestPackages(t *testing.T) {
+	t.Parallel()
 	if _, err := exec.LookPath("rpm"); err != nil {
 		t.Fatal("this test needs rpm: apt-get install rpm")
 	}
@@ -92,6 +93,7 @@ func TestPackages(t *testing.T) {
 // TestInstallFromGit installs hactl in the ways that need no release files. The module
 // cache is a temporary one, filled from the user's, which must not get the test's tag.
 func TestInstallFromGit(t *testing.T) {
+	t.Parallel()
 	hostShell(t, t.TempDir(), `
 		git clone -q "$URL" clone
 		make -C clone build

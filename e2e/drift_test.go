@@ -82,6 +82,7 @@ func changes() []drifted {
 // TestDrift changes files and objects of a highly available control plane by hand. hactl
 // finds all changes, keeps them, and takes them back.
 func TestDrift(t *testing.T) {
+	t.Parallel()
 	lab := start(t, nodes.Options{Name: "drift", ControlPlanes: 3})
 	cp, vip := lab.Node("cp-1"), nodes.SpareAddress.String()
 	var r initResult

@@ -15,6 +15,7 @@ import (
 
 // TestEtcdHostsUpgrade takes three etcd hosts from 3.5 to 3.7: with an upgrade of Kubernetes, on the hosts, and by the file.
 func TestEtcdHostsUpgrade(t *testing.T) {
+	t.Parallel()
 	const mirror = build.MirrorDir
 	programs := map[string]string{}
 	for _, version := range []string{"3.5.21", "3.5.32", "3.6.5", "3.6.16", "3.7.0"} {

@@ -39,6 +39,7 @@ func expirationOf(t *testing.T, n *nodes.Node, args ...string) (r expiration, o 
 // TestExpiration compares check-expiration with the real kubeadm's on the same node,
 // and checks what hactl adds to it, also while the cluster is down.
 func TestExpiration(t *testing.T) {
+	t.Parallel()
 	lab := start(t, nodes.Options{Name: "expiry", ControlPlanes: 2, Workers: 1, LoadBalancers: 1})
 	cp, worker := lab.Node("cp-1"), lab.Node("worker-1")
 	r := initialized(t, lab)

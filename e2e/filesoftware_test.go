@@ -89,6 +89,7 @@ registries:
 // TestFileSnapshots replaces each control plane of a cluster behind a proxy, and restores a snapshot
 // that a new one has saved.
 func TestFileSnapshots(t *testing.T) {
+	t.Parallel()
 	f := startFleet(t, nodes.Options{Name: "file-snapshots", Bare: true, ControlPlanes: 5}, "stacked")
 	proxy := f.startProxy(t)
 	f.put(t, "login", "robot:"+sitePassword+"\n")

@@ -13,6 +13,7 @@ import (
 // TestFleetExternal creates the external topology with one command, and then loses and
 // replaces a host of each role.
 func TestFleetExternal(t *testing.T) {
+	t.Parallel()
 	o := nodes.Options{Name: "fleet-external", Bare: true, ControlPlanes: 3, Workers: 1, EtcdHosts: 3, LoadBalancers: 2}
 	f := startFleet(t, o, "external-etcd")
 	f.change(t, "apply")
@@ -57,6 +58,7 @@ func (f *fleetLab) replaceOneOfEachRole(t *testing.T) {
 
 // TestFleetRetire kills hactl cluster while it creates and removes etcd hosts and load balancers.
 func TestFleetRetire(t *testing.T) {
+	t.Parallel()
 	o := nodes.Options{Name: "fleet-retire", Bare: true, ControlPlanes: 1, EtcdHosts: 3, LoadBalancers: 2}
 	f := startFleet(t, o, "external-etcd")
 	f.file, _, _ = strings.Cut(f.file, "- {name: cp-2")

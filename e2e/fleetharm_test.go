@@ -12,6 +12,7 @@ import (
 // TestFleetHarm gives wrong and stale files to a cluster whose endpoint is the address of its first
 // control plane, and then follows the advice of each refusal that has a change to offer.
 func TestFleetHarm(t *testing.T) {
+	t.Parallel()
 	f := startFleet(t, nodes.Options{Name: "fleet-harm", ControlPlanes: 2, Workers: 1}, "single")
 	installCrictl(t, f.Lab)
 	version := f.Versions().Kubernetes

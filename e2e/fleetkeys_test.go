@@ -14,6 +14,7 @@ const hardenedDocument = "---\napiVersion: hactl.io/v1alpha1\nkind: HighAvailabi
 
 // TestFleetKeys hardens a running cluster with an external etcd, and replaces all its keys.
 func TestFleetKeys(t *testing.T) {
+	t.Parallel()
 	f := startFleet(t, nodes.Options{Name: "fleet-keys", Bare: true, ControlPlanes: 1, Workers: 1, EtcdHosts: 1}, "single")
 	f.file += `- {name: worker-1, address: 10.0.0.21}
 - {name: etcd-1, address: 10.0.0.31, role: etcd}

@@ -12,6 +12,7 @@ import (
 
 // TestFleetPair has the maintenance for which a control plane and a worker are enough.
 func TestFleetPair(t *testing.T) {
+	t.Parallel()
 	f := startFleet(t, nodes.Options{Name: "fleet-pair", ControlPlanes: 1, Workers: 1, From: build.MinorBefore}, "single")
 	installCrictl(t, f.Lab)
 	from, to := f.Versions().Kubernetes, f.Next().Kubernetes

@@ -23,6 +23,7 @@ func (f *fleetLab) wipe(t *testing.T, names ...string) {
 
 // TestFleetCare recovers, reboots and renews the README's cluster.
 func TestFleetCare(t *testing.T) {
+	t.Parallel()
 	const more = "- {name: cp-4, address: 10.0.0.14, role: control-plane}\n- {name: cp-5, address: 10.0.0.15, role: control-plane}\n"
 	f := startFleet(t, nodes.Options{Name: "fleet-care", Bare: true, ControlPlanes: 5, Workers: 1}, "stacked")
 	t.Run("Recover", func(t *testing.T) {
@@ -125,6 +126,7 @@ func (f *fleetLab) restoreOnBareHosts(t *testing.T) {
 
 // TestFleetEtcdHosts renews and recovers three etcd hosts, which one control plane uses.
 func TestFleetEtcdHosts(t *testing.T) {
+	t.Parallel()
 	f := startFleet(t, nodes.Options{Name: "fleet-etcd", Bare: true, ControlPlanes: 1, EtcdHosts: 3}, "single")
 	f.edit(t, "hosts:\n", `hosts:
 - {name: etcd-1, address: 10.0.0.31, role: etcd}

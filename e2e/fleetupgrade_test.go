@@ -16,6 +16,7 @@ const localMirror = "kind: Hosts\nsoftware: {mirror: " + build.MirrorDir + "}\n"
 // TestFleetTakeover imports a cluster of kubeadm v1.33 with a manual change and packaged
 // kubelets, and takes it to v1.37 with one apply.
 func TestFleetTakeover(t *testing.T) {
+	t.Parallel()
 	const manual, runtimeFiles = "--kube-api-burst=123", "find /etc/containerd -type f | sort | xargs sha256sum"
 	f := startFleet(t, nodes.Options{Name: "takeover", ControlPlanes: 1, Workers: 1, From: "v1.33", To: "v1.37"}, "single")
 	cp, worker := f.Node("cp-1"), f.Node("worker-1")

@@ -21,6 +21,7 @@ func reachesKubelet(t *testing.T, cp *nodes.Node, node, text string) {
 
 // TestHardened creates a hardened cluster, and checks each row of the CIS table.
 func TestHardened(t *testing.T) {
+	t.Parallel()
 	lab := start(t, nodes.Options{Name: "hardened", ControlPlanes: 2, Workers: 2})
 	cp, second, worker, other := lab.Node("cp-1"), lab.Node("cp-2"), lab.Node("worker-1"), lab.Node("worker-2")
 	var r initResult

@@ -22,6 +22,7 @@ const limitTaken = 5 * time.Second
 // TestIdentity lets machines join under the names of others, by mistake and on purpose. The
 // subtests run in order, first with nodeIdentity: check, which is the default, then with strict.
 func TestIdentity(t *testing.T) {
+	t.Parallel()
 	lab := start(t, nodes.Options{Name: "identity", ControlPlanes: 1, Workers: 2})
 	i := &identityTest{lab: lab, cp: lab.Node("cp-1"), first: lab.Node("worker-1"), second: lab.Node("worker-2")}
 	i.r = initialized(t, lab)

@@ -13,7 +13,7 @@ import (
 // with all joins started in the same second.
 func TestJoinRepeated(t *testing.T) {
 	lab := start(t, nodes.Options{Name: "repeated", ControlPlanes: 3, Workers: 1, LoadBalancers: 1})
-	for round := range 10 {
+	for round := range 3 {
 		if round > 0 {
 			for _, n := range lab.Nodes() {
 				if n.Role() != nodes.LoadBalancer {

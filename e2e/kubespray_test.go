@@ -16,6 +16,7 @@ var kubesprayLayout string
 
 // TestKubespray builds kubespray's layout with kubeadm v1.33, and takes it to stacked etcd and v1.34.
 func TestKubespray(t *testing.T) {
+	t.Parallel()
 	f := startFleet(t, nodes.Options{Name: "kubespray", ControlPlanes: 3, Workers: 1, From: "v1.33", To: "v1.34"}, "single")
 	planes, worker := []*nodes.Node{f.Node("cp-1"), f.Node("cp-2"), f.Node("cp-3")}, f.Node("worker-1")
 	cp, from, to := planes[0], f.Versions().Kubernetes, f.Next()

@@ -8,6 +8,7 @@ package e2e
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -21,9 +22,10 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
+// binary is built by make before the tests run.
+var binary = cmp.Or(os.Getenv("HACTL_BINARY"), "../bin/hactl")
+
 const (
-	// binary is built by `make build` before the tests run.
-	binary  = "../bin/hactl"
 	podCIDR = "10.244.0.0/16"
 	admin   = "KUBECONFIG=/etc/kubernetes/admin.conf"
 )

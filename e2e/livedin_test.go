@@ -14,6 +14,7 @@ import (
 // TestLivedIn works on a cluster that kubeadm made and that people have edited since. The subtests
 // run in order.
 func TestLivedIn(t *testing.T) {
+	t.Parallel()
 	o := nodes.Options{Name: "livedin", ControlPlanes: 1, Workers: 1, From: build.PatchBefore}
 	versions := upgradeVersions(t, o.From)
 	lab := start(t, o)

@@ -75,6 +75,7 @@ sed -i 's|unix://.*containerd.sock|unix:///run/removed.sock|' /var/lib/kubelet/*
 
 // TestLivedInReports upgrades three clusters of one node each, which have the reported changes.
 func TestLivedInReports(t *testing.T) {
+	t.Parallel()
 	o := nodes.Options{Name: "livedinreports", ControlPlanes: 3, From: build.PatchBefore}
 	versions := upgradeVersions(t, o.From)
 	lab := start(t, o)

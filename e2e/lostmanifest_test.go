@@ -13,6 +13,7 @@ import (
 // TestLostManifest writes the API server's manifest and certificate of a joined control plane
 // again, without flags. Its host name and default route are not those of its Node.
 func TestLostManifest(t *testing.T) {
+	t.Parallel()
 	const manifest = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 	lab, _ := balanced(t, "lostmanifest", 0, "apiServer: {extraArgs: [{name: event-ttl, value: 2h}]}\n")
 	cp := lab.Node("cp-2")

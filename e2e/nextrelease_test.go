@@ -36,6 +36,7 @@ func TestNextRelease(t *testing.T) {
 
 // TestNextKubeadm compares hactl with the kubeadm of the newest release.
 func TestNextKubeadm(t *testing.T) {
+	t.Parallel()
 	r := nextRelease()
 	lab := start(t, nodes.Options{Name: "next-kubeadm", ControlPlanes: 1, To: build.Release(r.Version)})
 	sameAsRelease(t, lab, lab.Node("cp-1"), r)

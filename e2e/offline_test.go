@@ -41,6 +41,7 @@ type offlineSite struct {
 // TestBundleAndExports creates and upgrades a cluster from a bundle, and leaves its workers to
 // Ansible and cloud-init.
 func TestBundleAndExports(t *testing.T) {
+	t.Parallel()
 	s := startOffline(t)
 	from, to := s.lab.Versions().Kubernetes, s.lab.Next().Kubernetes
 	const apply = "hactl cluster apply --config cluster.yaml --bundle software.zip --yes --accept-new-host-keys"

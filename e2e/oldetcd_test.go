@@ -28,6 +28,7 @@ import (
 // TestOldEtcd runs what a rescue does with etcd against older releases, as processes on loopback:
 // hactl links only the newest. HACTL_ETCD names a further binary.
 func TestOldEtcd(t *testing.T) {
+	t.Parallel()
 	for _, version := range []string{"3.5.12", "3.5.21", "3.6.8"} {
 		t.Run(version, func(t *testing.T) {
 			dir, err := build.EtcdPrograms(t.Context(), build.Options{}, version)

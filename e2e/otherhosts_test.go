@@ -20,6 +20,7 @@ case "$*" in *PSH*) /usr/sbin/iptables -w -S HACTL-RESTART >/root/rules; kill -K
 
 // TestOtherHosts covers what hactl does differently on hosts unlike those of the lab.
 func TestOtherHosts(t *testing.T) {
+	t.Parallel()
 	lab := start(t, nodes.Options{Name: "hosts", ControlPlanes: 2, LoadBalancers: 1})
 	cp, lb := lab.Node("cp-1"), lab.Node("lb-1")
 	write := func(n *nodes.Node, file, text string) {

@@ -14,6 +14,7 @@ import (
 // TestRecoverWithTwo loses three of five control planes. One of the two others lacks the last
 // writes, so the cluster is only recovered on the other one.
 func TestRecoverWithTwo(t *testing.T) {
+	t.Parallel()
 	lab := start(t, nodes.Options{Name: "recovertwo", ControlPlanes: 5, LoadBalancers: 1})
 	r := initialized(t, lab)
 	network(t, lab)

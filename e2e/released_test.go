@@ -17,6 +17,7 @@ import (
 // TestReleasedCluster creates and uses a cluster with each released hactl, and then
 // replaces the binary with the current one.
 func TestReleasedCluster(t *testing.T) {
+	t.Parallel()
 	for _, commit := range released.Commits() {
 		t.Run(commit[:7], func(t *testing.T) { takeOverFrom(t, commit) })
 	}

@@ -51,6 +51,7 @@ func TestRenewalTimer(t *testing.T) {
 // TestExpiredEtcdHosts lets the certificates of an external etcd and of its control
 // planes expire while all hosts are off.
 func TestExpiredEtcdHosts(t *testing.T) {
+	t.Parallel()
 	lab := start(t, nodes.Options{Name: "expiredetcd", ControlPlanes: 2, Workers: 3, LoadBalancers: 1})
 	etcdHostInit(t, lab)
 	etcdHostJoin(t, lab)

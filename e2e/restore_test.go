@@ -21,6 +21,7 @@ const (
 // TestRestore loses all control planes, and brings the cluster back from a snapshot: on a
 // machine with another name and address, and on three empty ones. The subtests run in order.
 func TestRestore(t *testing.T) {
+	t.Parallel()
 	lab := start(t, nodes.Options{Name: "restore", ControlPlanes: 3, Workers: 2, LoadBalancers: 1})
 	s := &restored{snapshots: snapshots{lab: lab, cp: lab.Node("cp-1")}, worker: lab.Node("worker-1"), other: lab.Node("worker-2"), large: bigMaps}
 	for i := range 3 {

@@ -14,6 +14,7 @@ import (
 // TestSharedSecret joins all nodes with one secret, and refuses wrong ones. The subtests run
 // in order.
 func TestSharedSecret(t *testing.T) {
+	t.Parallel()
 	lab := start(t, nodes.Options{Name: "shared", ControlPlanes: 3, Workers: 2})
 	s := &sharedSecret{lab: lab, cp: lab.Node("cp-1"), spare: lab.Node("worker-2"), page: openPage(t, lab, "stacked-etcd.md")}
 	for _, sub := range []struct {

@@ -12,6 +12,7 @@ import (
 // TestSlowStatus pauses etcd, which also stalls the API server, for longer than status waits by
 // default.
 func TestSlowStatus(t *testing.T) {
+	t.Parallel()
 	lab := start(t, nodes.Options{Name: "slowstatus", ControlPlanes: 1})
 	cp := lab.Node("cp-1")
 	initialized(t, lab)

@@ -20,7 +20,9 @@ func main() {
 func run(args []string) error {
 	switch {
 	case len(args) > 0 && args[0] == "soak":
-		return soak(strings.Join(args[1:], " "))
+		return soak(strings.Join(args[1:], " "), false)
+	case len(args) == 2 && args[0] == "failed":
+		return soak(args[1], true)
 	case len(args) == 2 && args[0] == "touched":
 		return printTouched(os.Stdout, args[1])
 	case len(args) == 2 && args[0] == "skips":
@@ -31,5 +33,5 @@ func run(args []string) error {
 		defer events.Close()
 		return refuseSkips(events)
 	}
-	return errors.New("usage: tiers soak [SHARD] | tiers touched COMMIT | tiers skips FILE")
+	return errors.New("usage: tiers soak [SHARD] | tiers failed SHARD | tiers touched COMMIT | tiers skips FILE")
 }

@@ -9,19 +9,29 @@ import (
 	"time"
 )
 
-// TestSoakRecordsOnlyCommittedPasses runs shards in a repository of its own, with a script for go.
-func TestSoakRecordsOnlyCommittedPasses(t *testing.T) {
+// scriptedGo logs the pattern of tests, and passes those of them that $PASSING lists.
+const scriptedGo = `#!/bin/sh
+while [ "$1" != -run ]; do shift; done
+echo "$2" >>"$0.log"
+for test in $PASSING; do
+	echo "$test" | grep -qE "$2" && echo '{"Action": "pass", "Test": "'$test'"}'
+done
+exit ${CODE:-0}
+`
+
+// commitShards makes a repository with these shards and passes, and puts scriptedGo on the path.
+func commitShards(t *testing.T, shards, passes string) (commit, goLog string) {
 	if _, err := exec.LookPath("git"); err != nil {
 		t.Skip("git is not installed")
 	}
 	bin := t.TempDir()
-	write(t, filepath.Join(bin, "go"), "#!/bin/sh\nexit $CODE\n")
+	write(t, filepath.Join(bin, "go"), scriptedGo)
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
 	t.Chdir(t.TempDir())
-	write(t, shardsFile, "a ./e2e TestA CODE=0\nb ./e2e TestB CODE=0\nfails ./e2e TestC CODE=1\ndirty ./e2e TestD CODE=0\n")
-	write(t, passesFile, "a 5m0s 0000000\nfails 1m0s 1111111\n")
-	var commit string
+	write(t, shardsFile, shards)
+	write(t, passesFile, passes)
+	write(t, ".gitignore", "logs\n")
 	for _, args := range []string{"init", "add .", "-c user.name=a -c user.email=a@example.com commit -m a", "rev-parse --short HEAD"} {
 		out, err := git(strings.Fields(args)...)
 		if err != nil {
@@ -29,11 +39,18 @@ func TestSoakRecordsOnlyCommittedPasses(t *testing.T) {
 		}
 		commit = strings.TrimSpace(out)
 	}
-	for _, name := range []string{"a", "b", "fails", "dirty"} {
+	return commit, filepath.Join(bin, "go.log")
+}
+
+func TestSoakRecordsOnlyCommittedPasses(t *testing.T) {
+	commit, _ := commitShards(t, "a ./e2e TestA\nb ./e2e TestB\nfails ./e2e TestC CODE=1\nskips ./e2e TestE\ndirty ./e2e TestD\n",
+		"a 5m0s 0000000\nfails 1m0s 1111111\n")
+	t.Setenv("PASSING", "TestA TestB TestC TestD")
+	for _, name := range []string{"a", "b", "fails", "skips", "dirty"} {
 		if name == "dirty" {
 			write(t, "new.go", "package new\n")
 		}
-		if err := soak(name); (err != nil) != (name == "fails") {
+		if err := soak(name, false); (err != nil) != (name == "fails" || name == "skips") {
 			t.Fatalf("shard %s: %v", name, err)
 		}
 	}
@@ -44,5 +61,27 @@ func TestSoakRecordsOnlyCommittedPasses(t *testing.T) {
 	if len(got) != 3 || got["a"].commit != commit || got["a"].took == 5*time.Minute || got["b"].commit != commit ||
 		got["fails"] != (pass{time.Minute, "1111111"}) {
 		t.Errorf("want new passes of a and b at %s, and the old one of fails; got %v", commit, got)
+	}
+}
+
+func TestSoakRepeatsOnlyWhatFailed(t *testing.T) {
+	commit, goLog := commitShards(t, "a ./e2e TestA TestB TestC\n", "")
+	for _, round := range []struct {
+		passing              string
+		onlyFailed, recorded bool
+	}{{"TestC", false, false}, {"TestA", false, false}, {"TestB", true, false}, {"TestC", true, true}} {
+		t.Setenv("PASSING", round.passing)
+		failure := soak("a", round.onlyFailed)
+		passes, err := readPasses()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if (failure == nil) != round.recorded || (passes["a"].commit == commit) != round.recorded {
+			t.Fatalf("%+v: %v; the passes are %v", round, failure, passes)
+		}
+	}
+	const want = "^(TestA|TestB|TestC)$\n^(TestA|TestB|TestC)$\n^(TestB|TestC)$\n^(TestC)$\n"
+	if got := read(t, goLog); got != want {
+		t.Errorf("go test ran:\n%s", got)
 	}
 }

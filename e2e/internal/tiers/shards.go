@@ -1,11 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -55,8 +55,9 @@ func readShards() ([]shard, error) {
 	return shards, nil
 }
 
-// soak runs a shard, and records it if it passes. Without a name, it lists the shards.
-func soak(name string) error {
+// soak runs a shard, or only the tests that its last run has not passed, and records it once all
+// have. Without a name, it lists the shards.
+func soak(name string, onlyFailed bool) error {
 	shards, err := readShards()
 	if err != nil {
 		return err
@@ -73,20 +74,28 @@ func soak(name string) error {
 		return fmt.Errorf("there is no shard %q: make soak lists them", name)
 	}
 	commit, unfit := cleanCommit()
-	began := time.Now()
-	if err := shards[i].run(); err != nil {
-		return err
-	}
-	took := time.Since(began).Round(time.Second)
 	if os.Getenv("HACTL_LIMITS") == "1" {
 		unfit = errors.New("its tests ran one at a time")
 	}
-	if unfit != nil {
-		fmt.Printf("shard %s passed in %s, which is not recorded: %v\n", name, took, unfit)
-		return nil
+	var a attempt
+	if onlyFailed {
+		if a, err = readAttempt(name); err != nil {
+			return err
+		}
 	}
-	fmt.Printf("shard %s passed in %s; commit %s to keep that\n", name, took, passesFile)
-	return recordPass(name, pass{took, commit})
+	a.Commit = cmp.Or(a.Commit, commit)
+	failure := a.run(shards[i])
+	switch {
+	case unfit != nil && failure == nil:
+		fmt.Printf("shard %s passed in %s, which is not recorded: %v\n", name, a.Took, unfit)
+		return nil
+	case unfit != nil:
+		return failure
+	case failure != nil:
+		return errors.Join(failure, a.keep(name))
+	}
+	fmt.Printf("shard %s passed in %s; commit %s to keep that\n", name, a.Took, passesFile)
+	return errors.Join(recordPass(name, pass{a.Took, a.Commit}), os.RemoveAll(attemptFile(name)))
 }
 
 // list prints shards with their last passes, and the sum of the recorded times.
@@ -106,19 +115,4 @@ func list(out io.Writer, shards []shard, passes map[string]pass) error {
 	}
 	fmt.Fprintf(w, "Recorded: %d of %d shards, %s in all.\n", recorded, len(shards), sum)
 	return w.Flush()
-}
-
-func (s shard) run() error {
-	parallel := "2"
-	if os.Getenv("HACTL_LIMITS") == "1" {
-		parallel = "1" // a second cluster would distort the times
-	}
-	test := exec.Command("go", "test", "-v", "-vet=off", "-tags=grpcnotrace,e2e,soak", "-count=1", "-timeout=90m",
-		"-parallel", parallel, "-run", "^("+strings.Join(s.tests, "|")+")$", s.pkg)
-	test.Env = slices.Concat(os.Environ(), []string{"HACTL_SOAK=1"}, s.env)
-	test.Stdout, test.Stderr = os.Stdout, os.Stderr
-	if err := test.Run(); err != nil {
-		return fmt.Errorf("shard %s: %w", s.name, err)
-	}
-	return nil
 }

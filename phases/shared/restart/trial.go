@@ -15,13 +15,20 @@ import (
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
-const (
-	// fullTrial is how long a new API server has to run. One that its probes end, or that
-	// fails at the first work of its controllers, has ended by then.
-	fullTrial = 35 * time.Second
-	// shortTrial takes its place if another control plane has proven the image and the settings.
-	shortTrial = 10 * time.Second
-)
+// shortTrial takes the place of fullTrial if another control plane has proven the image and the settings.
+const shortTrial = 10 * time.Second
+
+// hurried is set by the linker in the build for the lab's long tests, which restart hundreds of API servers.
+var hurried string
+
+// fullTrial is how long a new API server has to run. One that its probes end, or that
+// fails at the first work of its controllers, has ended by then.
+func fullTrial() time.Duration {
+	if hurried != "" {
+		return shortTrial
+	}
+	return 35 * time.Second
+}
 
 // lasts waits until the new API server has run for long enough, and returns a fault if it
 // does not. After a full trial, it returns the settings that are proven.
@@ -32,7 +39,7 @@ func (r *Restarter) lasts(ctx context.Context) (fingerprint, error) {
 	}
 	own, url, answered := r.API(staticpods.ServerURL(ctx, r.Host)), staticpods.HealthURL(pod), r.now()
 	settings, prover, asked := r.fingerprint(ctx, pod), "", time.Time{}
-	err = wait.For(ctx, fullTrial+2*stuckLimit, wait.Condition{What: "the new kube-apiserver keeps running", Check: func(ctx context.Context) (bool, string, error) {
+	err = wait.For(ctx, fullTrial()+2*stuckLimit, wait.Condition{What: "the new kube-apiserver keeps running", Check: func(ctx context.Context) (bool, string, error) {
 		list, err := r.containers(ctx, apiServer)
 		if err != nil {
 			return false, err.Error(), nil
@@ -50,10 +57,10 @@ func (r *Restarter) lasts(ctx context.Context) (fingerprint, error) {
 			settings = nil // it neither gets a short trial nor proves anything
 		}
 		age := r.now().Sub(list[at].CreatedAt)
-		if age >= shortTrial && age < fullTrial && r.now().Sub(asked) >= time.Second {
+		if age >= shortTrial && age < fullTrial() && r.now().Sub(asked) >= time.Second {
 			prover, asked = r.provenBy(ctx, own, settings), r.now()
 		}
-		return err == nil && (age >= fullTrial || prover != ""), "it has to run for up to " + fullTrial.String(), nil
+		return err == nil && (age >= fullTrial() || prover != ""), "it has to run for up to " + fullTrial().String(), nil
 	}})
 	if prover != "" {
 		phases.Report(ctx, "the same image and settings have passed the trial on "+prover)
