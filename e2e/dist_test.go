@@ -13,18 +13,6 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-// hostShell runs a script on this machine, which stops at the first failing command.
-func hostShell(t *testing.T, dir, script string, env ...string) {
-	t.Helper()
-	c := exec.CommandContext(t.Context(), "bash", "-euxo", "pipefail", "-c", script)
-	c.Dir = dir
-	c.Env = append(c.Environ(), "MAKEFLAGS=", "GIT_CONFIG_GLOBAL=/dev/null", "GIT_ALLOW_PROTOCOL=file")
-	c.Env = append(c.Env, env...)
-	if out, err := c.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-}
-
 // taggedRepository commits the working tree to a new repository as v0.99.0, and returns
 // the variable URL with its address.
 func taggedRepository(t *testing.T) string {

@@ -70,15 +70,6 @@ func (f *fleetLab) with(t *testing.T, pairs ...string) *fleetLab {
 	return &other
 }
 
-// prints checks the words that a script prints. It may use kubectl.
-func prints(t *testing.T, n *nodes.Node, script, want string) {
-	t.Helper()
-	o := run(t, n, "env", admin, "sh", "-c", script)
-	if !slices.Equal(strings.Fields(o.stdout), strings.Fields(want)) {
-		t.Errorf("%s: %s\n got: %s\nwant: %s\n%s", n.Name(), script, o.stdout, want, o.stderr)
-	}
-}
-
 // TestFileCharts creates a cluster from a file with all kinds of settings, and edits them.
 func TestFileCharts(t *testing.T) {
 	f, software := startSite(t, nodes.Options{Name: "file-charts", ControlPlanes: 3, Workers: 1}, "stacked")

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -132,6 +133,24 @@ func (f *fleetLab) isReset(t *testing.T, hosts ...string) {
 	for _, name := range hosts {
 		if left := run(t, f.Node(name), "sh", "-c", script).stdout; left != "" {
 			t.Errorf("%s still has:\n%s", name, left)
+		}
+	}
+}
+
+func (f *fleetLab) wipe(t *testing.T, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		if err := errors.Join(f.Node(name).Wipe(t.Context()), laptop.Admit(t.Context(), f.Lab, f.Node(name))); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func (f *fleetLab) cutPower(t *testing.T, names ...string) {
+	t.Helper()
+	for _, name := range names {
+		if err := f.Node(name).PowerOff(t.Context()); err != nil {
+			t.Fatal(err)
 		}
 	}
 }

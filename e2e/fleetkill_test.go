@@ -1,4 +1,4 @@
-//go:build e2e && soak
+//go:build e2e
 
 package e2e
 
@@ -41,6 +41,22 @@ func (f *fleetLab) killAt(t *testing.T, args string, points ...string) {
 // or "HOST: STEP: KIND" for the step itself.
 func (f *fleetLab) interrupt(t *testing.T, args string, do func(kill func()), points ...string) int {
 	t.Helper()
+	code := f.follow(t, args, func(event string, kill func()) {
+		if len(points) > 0 && regexp.MustCompile(points[0]).MatchString(event) {
+			do(kill)
+			t.Logf("interrupted at %q", event)
+			points = points[1:]
+		}
+	})
+	if len(points) > 0 {
+		t.Errorf("hactl cluster %s never reached %q", args, points)
+	}
+	return code
+}
+
+// follow runs hactl cluster once, passes each event to see in the form of a point, and returns the exit code.
+func (f *fleetLab) follow(t *testing.T, args string, see func(event string, kill func())) int {
+	t.Helper()
 	const killer = "exec 3<&0 </dev/null; (read -r line <&3 && kill -KILL $$) >/dev/null 2>&1 & "
 	c, err := f.laptop.Command(t.Context(), "sh", "-c", killer+f.commandLine(t, args+" --yes -o json"))
 	if err != nil {
@@ -59,14 +75,7 @@ func (f *fleetLab) interrupt(t *testing.T, args string, do func(kill func()), po
 		if err != nil {
 			break
 		}
-		if e := logFleetEvent(t, line); len(points) > 0 && regexp.MustCompile(points[0]).MatchString(e) {
-			do(func() { fmt.Fprintln(trigger) })
-			t.Logf("interrupted at %q", e)
-			points = points[1:]
-		}
-	}
-	if len(points) > 0 {
-		t.Errorf("hactl cluster %s never reached %q", args, points)
+		see(logFleetEvent(t, line), func() { fmt.Fprintln(trigger) })
 	}
 	return c.ProcessState.ExitCode()
 }

@@ -3,23 +3,12 @@
 package e2e
 
 import (
-	"errors"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/hactl/hactl/e2e/internal/laptop"
 	"github.com/hactl/hactl/e2e/nodes"
 )
-
-func (f *fleetLab) wipe(t *testing.T, names ...string) {
-	t.Helper()
-	for _, name := range names {
-		if err := errors.Join(f.Node(name).Wipe(t.Context()), laptop.Admit(t.Context(), f.Lab, f.Node(name))); err != nil {
-			t.Fatal(err)
-		}
-	}
-}
 
 // TestFleetCare recovers, reboots and renews the README's cluster.
 func TestFleetCare(t *testing.T) {
@@ -47,15 +36,6 @@ func TestFleetCare(t *testing.T) {
 		f.settled(t, "cp-3", 3)
 	})
 	t.Run("Snapshot", f.restoreOnBareHosts)
-}
-
-func (f *fleetLab) cutPower(t *testing.T, names ...string) {
-	t.Helper()
-	for _, name := range names {
-		if err := f.Node(name).PowerOff(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-	}
 }
 
 func (f *fleetLab) powerOn(t *testing.T, names ...string) {

@@ -39,6 +39,15 @@ func start(t *testing.T, o nodes.Options) *nodes.Lab {
 	if err != nil {
 		t.Fatal(err)
 	}
+	cleanUp(t, lab, o.Keep)
+	if err := lab.InstallHactl(t.Context(), binary); err != nil {
+		t.Fatal(err)
+	}
+	return lab
+}
+
+// cleanUp removes a lab when the test ends. If that has failed, it saves the logs, and may keep the lab.
+func cleanUp(t *testing.T, lab *nodes.Lab, keep bool) {
 	t.Cleanup(func() {
 		// The test's context is done by now.
 		ctx := context.Background()
@@ -49,14 +58,14 @@ func start(t *testing.T, o nodes.Options) *nodes.Lab {
 			}
 			t.Log("the logs of all nodes are in", dir)
 		}
+		if t.Failed() && keep {
+			t.Log("the lab keeps running until: go run ./e2e/lab down --name", lab.Name())
+			return
+		}
 		if err := lab.Down(ctx); err != nil {
 			t.Error(err)
 		}
 	})
-	if err := lab.InstallHactl(t.Context(), binary); err != nil {
-		t.Fatal(err)
-	}
-	return lab
 }
 
 // outcome is the result of one run of hactl.
@@ -188,3 +197,10 @@ ExecStartPost=/bin/sh -c 'until grep -q "^forgetful /var/lib/etcd " /proc/mounts
 [Install]
 WantedBy=multi-user.target
 `
+
+func fatalIf(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

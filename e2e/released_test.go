@@ -5,7 +5,6 @@ package e2e
 import (
 	"encoding/json"
 	"errors"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -24,13 +23,9 @@ func TestReleasedCluster(t *testing.T) {
 }
 
 func takeOverFrom(t *testing.T, commit string) {
-	source := t.TempDir()
-	if err := released.Extract(t.Context(), "..", commit, source); err != nil {
-		t.Fatal(err)
-	}
-	hostShell(t, source, "make build VERSION=released")
+	program := buildReleased(t, commit)
 	lab := start(t, nodes.Options{Name: "released", ControlPlanes: 1})
-	if err := lab.InstallHactl(t.Context(), filepath.Join(source, "bin/hactl")); err != nil {
+	if err := lab.InstallHactl(t.Context(), program); err != nil {
 		t.Fatal(err)
 	}
 	n := lab.Node("cp-1")

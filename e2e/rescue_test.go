@@ -165,13 +165,6 @@ func (r *rescued) restore(t *testing.T) {
 		timeout 60 sh -c 'until curl -fs 127.0.0.1:8080; do sleep 1; done'`)
 }
 
-func fatalIf(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // backdateCertificates signs a control plane's certificates again, so that they expired yesterday.
 func backdateCertificates(t *testing.T, n *nodes.Node) {
 	read := func(file string) []byte { return []byte(must(t, n, "cat", file)) }

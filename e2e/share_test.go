@@ -7,8 +7,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net/http"
-	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
@@ -37,8 +35,6 @@ hosts:
 `
 
 const (
-	helmOnNodes = "/usr/local/lib/hactl-tools/helm-v4.2.0/helm"
-
 	shopManifest = `apiVersion: apps/v1
 kind: Deployment
 metadata: {name: web}
@@ -94,14 +90,7 @@ func TestOtherHands(t *testing.T) {
 }
 
 func startShared(t *testing.T) *fleetLab {
-	helm, err := build.Helm(t.Context(), build.Options{Progress: os.Stderr})
-	fatalIf(t, err)
-	dir := t.TempDir()
-	const prepare = `CGO_ENABLED=0 go build -o "$0/operator" ./internal/operator
-		"$1" package -d "$0" testdata/charts/network testdata/charts/demo; "$1" package -d "$0" --version 2.0.0 testdata/charts/demo`
-	if out, err := exec.Command("sh", "-ec", prepare, dir, helm).CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
+	dir, helm := packCharts(t)
 	f := startFleet(t, nodes.Options{Name: "share", ControlPlanes: 3, Workers: 2}, "single")
 	installCrictl(t, f.Lab)
 	f.file = strings.Replace(sharedFile, "VERSION", f.Versions().Kubernetes, 1)

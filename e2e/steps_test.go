@@ -5,9 +5,14 @@ package e2e
 import (
 	"fmt"
 	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/e2e/internal/released"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -60,4 +65,34 @@ func waitEndpoint(t *testing.T, cp *nodes.Node) {
 			fmt.Sprintf("now=%d", time.Now().UnixNano()), "--request-timeout=5s")
 		return o.code == 0, o.stderr
 	})
+}
+
+// prints checks the words that a script prints. It may use kubectl.
+func prints(t *testing.T, n *nodes.Node, script, want string) {
+	t.Helper()
+	o := run(t, n, "env", admin, "sh", "-c", script)
+	if !slices.Equal(strings.Fields(o.stdout), strings.Fields(want)) {
+		t.Errorf("%s: %s\n got: %s\nwant: %s\n%s", n.Name(), script, o.stdout, want, o.stderr)
+	}
+}
+
+// hostShell runs a script on this machine, which stops at the first failing command.
+func hostShell(t *testing.T, dir, script string, env ...string) {
+	t.Helper()
+	c := exec.CommandContext(t.Context(), "bash", "-euxo", "pipefail", "-c", script)
+	c.Dir = dir
+	c.Env = append(c.Environ(), "MAKEFLAGS=", "GIT_CONFIG_GLOBAL=/dev/null", "GIT_ALLOW_PROTOCOL=file")
+	c.Env = append(c.Env, env...)
+	if out, err := c.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+}
+
+// buildReleased returns the hactl of a release's commit.
+func buildReleased(t *testing.T, commit string) string {
+	t.Helper()
+	source := t.TempDir()
+	fatalIf(t, released.Extract(t.Context(), "..", commit, source))
+	hostShell(t, source, "make build VERSION=released NODES=")
+	return filepath.Join(source, "bin/hactl")
 }

@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -19,6 +20,9 @@ const (
 // Ledger creates objects that nothing overwrites, so that the loss of any one shows. The zero
 // value is ready for use.
 type Ledger struct {
+	// Pace is the time between two writes. The default is 250 ms.
+	Pace time.Duration
+
 	acknowledged []string
 }
 
@@ -27,7 +31,7 @@ func (g *Ledger) Write(ctx context.Context, l *Load) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var writing sync.WaitGroup
 	writing.Go(func() {
-		for tick := time.Tick(ledgerPace); ctx.Err() == nil; <-tick {
+		for tick := time.Tick(cmp.Or(g.Pace, ledgerPace)); ctx.Err() == nil; <-tick {
 			name := "entry-" + strings.ToLower(rand.Text()) // other ledgers may have written to this cluster
 			if _, err := l.do(ctx, 1, http.MethodPost, ledgerPath, "application/json", `{"metadata":{"name":"`+name+`"}}`); err == nil {
 				g.acknowledged = append(g.acknowledged, name)
@@ -60,3 +64,6 @@ func (g *Ledger) Verify(ctx context.Context, l *Load) (int, error) {
 	}
 	return len(g.acknowledged), err
 }
+
+// Acknowledged returns the number of writes so far. No Write may be running.
+func (g *Ledger) Acknowledged() int { return len(g.acknowledged) }

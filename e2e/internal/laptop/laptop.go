@@ -70,8 +70,8 @@ func Admit(ctx context.Context, lab *nodes.Lab, n *nodes.Node) error {
 	return err
 }
 
-// Localize gives a file of docs/examples the addresses of the lab and, if it is bare, its mirrors.
-// Its etcd becomes the default one.
+// Localize gives a file of docs/examples the addresses of the lab and, if it is bare, its mirrors,
+// unless the file names them. Its etcd becomes the default one.
 func Localize(lab *nodes.Lab, file string) string { return Readdress(lab, DefaultEtcd(file)) }
 
 // Readdress is Localize for a file that keeps its etcd.
@@ -83,7 +83,7 @@ func Readdress(lab *nodes.Lab, file string) string {
 			pairs = append(pairs, fmt.Sprint("10.0.0.", first+i), address.String())
 		}
 	}
-	if env := lab.MirrorEnv(); env != nil {
+	if env := lab.MirrorEnv(); env != nil && !strings.Contains(file, "registryMirror:") {
 		fields := strings.NewReplacer("HACTL_MIRROR=", "  mirror: ", "HACTL_REGISTRY_MIRROR=", "  registryMirror: ")
 		pairs = append(pairs, "kind: Hosts\n", "kind: Hosts\nsoftware:\n"+fields.Replace(strings.Join(env, "\n"))+"\n")
 	}

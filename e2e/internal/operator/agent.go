@@ -35,7 +35,7 @@ type nodeList struct {
 }
 
 func newAgent(api *client) func() error {
-	done := map[string]bool{}
+	routed := map[string]string{} // the address for each range, which a later node may get
 	becomeReady := sync.OnceFunc(func() {
 		listener, err := net.Listen("tcp", ":9099")
 		if err != nil {
@@ -50,14 +50,13 @@ func newAgent(api *client) func() error {
 		}
 		for _, n := range nodes.Items {
 			for _, a := range n.Status.Addresses {
-				key := n.Spec.PodCIDR + " " + a.Address
-				if a.Type != "InternalIP" || n.Spec.PodCIDR == "" || done[key] {
+				if a.Type != "InternalIP" || n.Spec.PodCIDR == "" || routed[n.Spec.PodCIDR] == a.Address {
 					continue
 				}
 				if err := connect(n.Metadata.Name, n.Spec.PodCIDR, a.Address); err != nil {
 					return err
 				}
-				done[key] = true
+				routed[n.Spec.PodCIDR] = a.Address
 			}
 		}
 		becomeReady()

@@ -13,6 +13,7 @@ import (
 
 const (
 	passesFile   = "e2e/passes.txt"
+	livesFile    = "e2e/lives.txt"
 	passesHeader = "# Written by \"make soak\": how long each shard took when it last passed, and at which commit.\n"
 )
 
@@ -56,7 +57,7 @@ func recordPass(name string, p pass) error {
 	return os.WriteFile(passesFile, text, 0o644)
 }
 
-// cleanCommit returns the commit that is checked out, or an error if any file but passesFile
+// cleanCommit returns the commit that is checked out, or an error if any file but the records
 // differs from it.
 func cleanCommit() (string, error) {
 	changed, err := changedFiles("HEAD")
@@ -71,7 +72,7 @@ func cleanCommit() (string, error) {
 }
 
 // changedFiles returns the files that differ from a commit, also those that git does not know
-// yet, but not passesFile.
+// yet, but not the records of passes and lives.
 func changedFiles(commit string) ([]string, error) {
 	tracked, err := git("diff", "--name-only", "--no-renames", "-z", "--end-of-options", commit, "--")
 	if err != nil {
@@ -79,7 +80,7 @@ func changedFiles(commit string) ([]string, error) {
 	}
 	added, err := git("ls-files", "--others", "--exclude-standard", "-z")
 	files := strings.Split(tracked+added, "\x00")
-	return slices.DeleteFunc(files, func(file string) bool { return file == "" || file == passesFile }), err
+	return slices.DeleteFunc(files, func(file string) bool { return file == "" || file == passesFile || file == livesFile }), err
 }
 
 func git(args ...string) (string, error) {

@@ -1,0 +1,151 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hactl/hactl/e2e/nodes"
+	"github.com/hactl/hactl/internal/lifetest"
+)
+
+// take does one step while clients call the application and write to the cluster.
+func (l *lifeLab) take(t *testing.T, step lifetest.Step) {
+	t.Logf("%v; victims: %v", step.Cluster.Hosts, step.Victims)
+	defer l.callApplication(t, step)()
+	stopWriting := l.ledger.Write(t.Context(), l.clients)
+	defer stopWriting()
+	l.become(step.Cluster)
+	switch step.Action {
+	case lifetest.Apply:
+		l.apply(t, step)
+	case lifetest.Renew:
+		l.operate(t, step, "renew all")
+	case lifetest.RotateCAs:
+		l.operate(t, step, "rotate-ca all")
+		l.restartClientsOfTheAPI(t)
+		l.operate(t, step, "rotate-ca --finish")
+	case lifetest.Reboot:
+		l.operate(t, step, "reboot --booted-before "+time.Now().UTC().Format(time.RFC3339))
+	case lifetest.Repair:
+		l.damage(t, step)
+		l.operate(t, step, "repair")
+	case lifetest.Recover:
+		stopWriting()
+		time.Sleep(2 * time.Second) // a write that the survivor has not received would be lost by design
+		l.cutPower(t, step.Victims...)
+		l.operate(t, step, "recover --lost "+strings.Join(step.Victims, ","))
+		l.reinstall(t, step.Victims...)
+		l.operate(t, step, "apply")
+	case lifetest.Restore:
+		stopWriting()
+		must(t, l.laptop, "rm", "-f", "/root/saved")
+		if !l.cluster(t, `snapshot save saved --recipient "$(cat .ssh/id_ed25519.pub)"`, 0) {
+			t.FailNow()
+		}
+		l.reinstall(t, step.Victims...)
+		l.operate(t, step, "recover --snapshot saved --identity .ssh/id_ed25519")
+	}
+	l.become(step.Cluster.Tidied())
+}
+
+func (l *lifeLab) apply(t *testing.T, step lifetest.Step) {
+	args := "apply"
+	switch {
+	case len(step.Victims) > 0:
+		l.cutPower(t, step.Victims...)
+		args += " --powered-off --lost " + strings.Join(step.Victims, ",")
+	case step.Operation == lifetest.ChangeSoftware:
+		args += " --allow-downgrade"
+	case step.Operation == lifetest.Upgrade && !step.Cluster.Snapshots:
+		args += ` --recipient "$(cat .ssh/id_ed25519.pub)"`
+	}
+	l.operate(t, step, args)
+	// Etcd hosts and load balancers come back as hactl has left them. A node keeps its pod network's bridge.
+	for _, h := range step.Cluster.Hosts {
+		isNode := h.Role == lifetest.ControlPlane || h.Role == lifetest.Worker
+		if h.Absent && (isNode || slices.Contains(step.Victims, h.Name)) {
+			l.reinstall(t, h.Name)
+		}
+	}
+}
+
+// operate runs a command that must succeed. If the step says so, it first kills a run of it.
+func (l *lifeLab) operate(t *testing.T, step lifetest.Step, args string) {
+	t.Helper()
+	if step.KillAt > 0 && !l.killedAfter(t, args, 3*step.KillAt) {
+		return
+	}
+	if !l.cluster(t, args+" --yes", 0) {
+		t.FailNow()
+	}
+}
+
+var (
+	stageBegins = regexp.MustCompile(`^: .* started$`)
+	workBegins  = regexp.MustCompile(`: [^/ ]* ?started$`)
+)
+
+// killedAfter kills a command once so many steps and phases of its plan have begun. A shorter one must succeed.
+func (l *lifeLab) killedAfter(t *testing.T, args string, count int) bool {
+	t.Helper()
+	planned := false
+	code := l.follow(t, args, func(event string, kill func()) {
+		planned = planned || stageBegins.MatchString(event)
+		if !planned || !workBegins.MatchString(event) {
+			return
+		}
+		if count--; count == 0 {
+			t.Logf("killed at %q", event)
+			kill()
+		}
+	})
+	const killed = 137
+	if code != 0 && code != killed {
+		t.Fatalf("hactl cluster %s: exit code %d", args, code)
+	}
+	return code == killed
+}
+
+func (l *lifeLab) reinstall(t *testing.T, names ...string) {
+	t.Helper()
+	l.cutPower(t, names...)
+	l.wipe(t, names...)
+	for _, name := range names {
+		l.provide(t, l.Node(name))
+	}
+}
+
+// restartClientsOfTheAPI does what a rotation asks of the user for the pods that have a token.
+func (l *lifeLab) restartClientsOfTheAPI(t *testing.T) {
+	const script = `for namespace in lab-network demo; do
+			kubectl -n $namespace rollout restart deployment,daemonset
+			kubectl -n $namespace rollout status deployment,daemonset --timeout 3m
+		done
+		while kubectl get pods -A -o jsonpath='{.items[*].metadata.deletionTimestamp}' | grep -q .; do sleep 1; done`
+	must(t, l.plane(), "env", admin, "timeout", "400", "sh", "-ec", script)
+}
+
+// lifeDamages are scripts for a host of each role.
+var lifeDamages = map[nodes.Role][]string{
+	nodes.ControlPlane: {
+		"rm /etc/kubernetes/pki/apiserver-etcd-client.key", "rm /etc/kubernetes/manifests/kube-scheduler.yaml",
+		"rm /etc/kubernetes/manifests/kube-apiserver.yaml", "systemctl stop kubelet",
+	},
+	nodes.Worker:       {"rm /etc/kubernetes/kubelet.conf", "rm /var/lib/kubelet/config.yaml", "systemctl stop containerd"},
+	nodes.EtcdHost:     {"rm /etc/kubernetes/pki/etcd/peer.crt", "systemctl stop hactl-etcd"},
+	nodes.LoadBalancer: {"rm /etc/haproxy/haproxy.cfg", "systemctl stop haproxy"},
+}
+
+func (l *lifeLab) damage(t *testing.T, step lifetest.Step) {
+	victim := l.Node(step.Victims[0])
+	scripts := lifeDamages[victim.Role()]
+	script := scripts[step.Variant%len(scripts)]
+	t.Log("damage:", script)
+	must(t, victim, "sh", "-c", script)
+	l.cluster(t, "status", 1, victim.Name())
+}

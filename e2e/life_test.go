@@ -1,0 +1,88 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hactl/hactl/e2e/load"
+	"github.com/hactl/hactl/internal/lifetest"
+)
+
+// lifeLab is a cluster with an application, a local volume and the lab's operator, which goes through a life.
+type lifeLab struct {
+	*fleetLab
+	life lifetest.Life
+	site lifetest.Site
+	// charts is the directory of packCharts, and helm its program if the mirror lacks that.
+	charts, helm string
+
+	// now is the cluster after the last step, and settings are those of its processes.
+	now      lifetest.Cluster
+	settings map[string]processSettings
+	clients  *load.Load
+	ledger   load.Ledger
+}
+
+// TestShortLife is one fixed life. It runs alone, because its application must stay available.
+func TestShortLife(t *testing.T) {
+	if _, err := exec.LookPath("micromamba"); err != nil {
+		t.Skip("the lab gets helm with micromamba, which is not installed")
+	}
+	life, err := lifetest.Replay(1, []string{
+		"switch-snapshots", lifetest.SwitchEncryption, lifetest.MoveEtcd, "lose-etcd",
+		"renew", "replace-worker", "repair", lifetest.Upgrade,
+	})
+	fatalIf(t, err)
+	walk(t, life)
+}
+
+// walk takes a new cluster through a life. With HACTL_KEEP=1, a failure leaves the lab running, and
+// HACTL_FROM=N continues there with step N. It reports whether it has walked the whole life.
+func walk(t *testing.T, life lifetest.Life) (whole bool) {
+	repeat := fmt.Sprintf("HACTL_SEED=%d HACTL_OPERATIONS=%s", life.Seed, strings.Join(life.Operations(), ","))
+	t.Logf("a cluster of %s: %s", life.Origin, repeat)
+	defer func() {
+		if t.Failed() {
+			t.Log("to repeat this life:", repeat, "make e2e RUN=TestLife")
+		}
+	}()
+	first, _ := strconv.Atoi(os.Getenv("HACTL_FROM"))
+	l := &lifeLab{life: life, ledger: load.Ledger{Pace: time.Second}}
+	if first == 0 {
+		l.boot(t)
+		prerequisite(t, "Create", l.create)
+	} else {
+		l.reopen(t)
+	}
+	skipped := max(0, first-1)
+	l.become(life.Before(skipped))
+	defer l.disconnect(t)
+	l.connect(t)
+	l.settings = l.readSettings(t)
+	if first == 0 {
+		t.Run("Created", l.isWell)
+	}
+	for i := skipped; i < len(life.Steps); i++ {
+		step, done := life.Steps[i], false
+		t.Run(fmt.Sprint(i+1, "-", step.Operation), func(t *testing.T) {
+			l.take(t, step)
+			done = true
+			l.isWell(t)
+			l.keptSettings(t, step)
+		})
+		if !done {
+			t.Fatalf("step %d has failed, so the life ends", i+1)
+		}
+	}
+	return first == 0
+}
+
+// become makes c the cluster of the file.
+func (l *lifeLab) become(c lifetest.Cluster) { l.now, l.file = c, l.site.File(c) }
