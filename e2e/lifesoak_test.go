@@ -31,7 +31,7 @@ func TestLife(t *testing.T) {
 		fatalIf(t, err)
 	}
 	commit, began := committed(), time.Now()
-	whole := walk(t, life)
+	whole := walk(t, life, func(*testing.T, *lifeLab, string) {})
 	if t.Failed() || !whole || commit == "" || record[seed] != nil || len(life.Steps) < lifetest.Length {
 		return
 	}

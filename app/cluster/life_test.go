@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -138,6 +139,31 @@ func (l *lifetime) isWell() {
 	}
 }
 
+// walk calls also after the creation and each step.
+func (s *site) walk(life lifetest.Life, also func(lifetest.Step)) {
+	s.writeLocal("demo-1.0.0.tgz", string(packChart(s, "demo", "1.0.0")))
+	s.in.NoSnapshot = true
+	creation := lifetest.Step{Operation: "create", Cluster: life.Start}
+	for _, step := range append([]lifetest.Step{creation}, life.Steps...) {
+		s.Log(step.Operation, step.Victims)
+		l := &lifetime{s, step}
+		l.do()
+		l.isWell()
+		also(l.Step)
+	}
+}
+
+// TestSimulatedHostsAnswerLikeRealOnes reads the answers that the lab's TestShortLife holds real hosts to.
+func TestSimulatedHostsAnswerLikeRealOnes(t *testing.T) {
+	want, err := os.ReadFile("../../e2e/testdata/life-answers.txt")
+	noError(t, err)
+	simulate(t, "stacked", func(s *site) {
+		transcript := lifetest.Transcript{Site: simulatedSite, Ask: s.Ask}
+		s.walk(lifetest.Short(), func(step lifetest.Step) { noError(s, transcript.Note(step.Operation, step.Cluster)) })
+		equal(s, "the answers", strings.Split(string(want), "\n"), strings.Split(transcript.String(), "\n"))
+	})
+}
+
 // TestWholeLives walks the lives of the lab's TestLife, and more. Every cluster is created by this hactl.
 func TestWholeLives(t *testing.T) {
 	record, err := lifetest.ReadRecord("../../e2e/lives.txt")
@@ -150,17 +176,7 @@ func TestWholeLives(t *testing.T) {
 		life := lifetest.Draw(seed, record)
 		seen.Add(life.Operations())
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			simulate(t, "stacked", func(s *site) {
-				s.writeLocal("demo-1.0.0.tgz", string(packChart(t, "demo", "1.0.0")))
-				s.in.NoSnapshot = true
-				creation := lifetest.Step{Operation: "create", Cluster: life.Start}
-				for _, step := range append([]lifetest.Step{creation}, life.Steps...) {
-					t.Log(step.Operation, step.Victims)
-					l := &lifetime{s, step}
-					l.do()
-					l.isWell()
-				}
-			})
+			simulate(t, "stacked", func(s *site) { s.walk(life, func(lifetest.Step) {}) })
 		})
 	}
 	t.Logf("%d ordered pairs of %d operations", len(seen.Pairs), len(seen.Operations))

@@ -180,3 +180,14 @@ func (p *process) upgradePlan() error {
 	p.result = encode(plan)
 	return nil
 }
+
+// Ask returns the result of a command of hactl that changes nothing, in JSON, or else its error.
+func (w *World) Ask(host string, args ...string) string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	p := &process{World: w, m: w.Machines[host], argv: append([]string{"hactl"}, args...)}
+	if err := p.find(queries)(p); err != nil {
+		return err.Error()
+	}
+	return p.result
+}
