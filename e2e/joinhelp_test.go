@@ -51,9 +51,7 @@ func mustJoin(t *testing.T, n *nodes.Node, r initResult, more ...string) outcome
 // network installs the pod network and waits until all nodes are Ready.
 func network(t *testing.T, lab *nodes.Lab) {
 	t.Helper()
-	if err := lab.PodNetwork(t.Context(), podCIDR); err != nil {
-		t.Fatal(err)
-	}
+	offerNetwork(t, lab)
 	// The kubelet may register its node after the join has ended.
 	for _, n := range lab.Nodes() {
 		if n.Running() && run(t, n, "test", "-e", "/etc/kubernetes/kubelet.conf").code == 0 {
@@ -174,4 +172,11 @@ func isClean(t *testing.T, n *nodes.Node) {
 	if mounts := must(t, n, "sh", "-c", "grep -c ' /var/lib/kubelet/' /proc/mounts || true"); mounts != "0" {
 		t.Errorf("%s mounts are left below /var/lib/kubelet of %s", mounts, n.Name())
 	}
+}
+
+// offerNetwork gives all machines the files of the pod network. A wiped one needs them before it joins a
+// cluster that has a network, because the join ends with a check of its pods.
+func offerNetwork(t *testing.T, lab *nodes.Lab) {
+	t.Helper()
+	fatalIf(t, lab.PodNetwork(t.Context(), podCIDR))
 }

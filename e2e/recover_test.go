@@ -177,6 +177,7 @@ func (s *recovered) join(t *testing.T) {
 	if err := s.lab.InstallHactl(t.Context(), binary); err != nil {
 		t.Fatal(err)
 	}
+	offerNetwork(t, s.lab)
 	for _, n := range s.lost {
 		mustJoin(t, n, s.joins)
 	}

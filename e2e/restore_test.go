@@ -164,6 +164,7 @@ func (s *restored) threeMachines(t *testing.T) {
 	if err := s.lab.InstallHactl(t.Context(), binary); err != nil {
 		t.Fatal(err)
 	}
+	offerNetwork(t, s.lab)
 	first := s.planes[1]
 	s.give(t, first)
 	for _, n := range s.planes { // the CA does not have it

@@ -83,7 +83,6 @@ func (s *scenarios) peerPortFiltered(t *testing.T) {
 }
 
 // brokenJoin is a JoinConfiguration whose patches set an image of etcd that does not
-
 // exist.
 const brokenJoin = `apiVersion: kubeadm.k8s.io/v1beta4
 kind: JoinConfiguration
@@ -95,7 +94,6 @@ timeouts: {controlPlaneComponentHealthCheck: 12s}
 `
 
 // etcdCannotStart joins a node whose etcd cannot start. The join must remove its
-
 // learner, so that it does not block other joins.
 func (s *scenarios) etcdCannotStart(t *testing.T) {
 	n := s.lab.Node("cp-3")
@@ -131,6 +129,7 @@ func (s *scenarios) wipedComesBack(t *testing.T) {
 	n := s.lab.Node("cp-3")
 	before := memberID(t, s.cp, "cp-3")
 	wipe(t, s.lab, n)
+	offerNetwork(t, s.lab)
 	t.Logf("it joined again in %.1f s", mustJoin(t, n, s.r).took.Seconds())
 	healthyMembers(t, s.cp, "cp-1", "cp-2", "cp-3")
 	if after := memberID(t, s.cp, "cp-3"); after == before {
