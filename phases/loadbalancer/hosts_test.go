@@ -85,6 +85,24 @@ func TestPolicyWarnings(t *testing.T) {
 	}
 }
 
+func TestNeedrestart(t *testing.T) {
+	for snippet, warns := range map[string]bool{
+		"":                             true,
+		"# haproxy is left to a human": true,
+		"$nrconf{restart} = 'l';":      false,
+		"$nrconf{override_rc}{qr(^(haproxy|keepalived))} = 0;": false,
+	} {
+		h, said := newHost(t), ""
+		h.write("/etc/needrestart/needrestart.conf", "#$nrconf{restart} = 'l';\n")
+		h.write("/etc/needrestart/conf.d/site.conf", snippet)
+		ctx := phases.Reporting(t.Context(), "", func(e phases.Event) { said += e.Reason }, time.Now)
+		_ = loadbalancer.PreflightPhase().Apply(ctx, h.task(nil)) // it has no configuration
+		if strings.Contains(said, "{qr(^(haproxy|keepalived))} = 0;' >/etc/needrestart/conf.d/hactl.conf") != warns {
+			t.Errorf("with %q: warnings %q", snippet, said)
+		}
+	}
+}
+
 func TestTwoHolders(t *testing.T) {
 	for answer, fails := range map[string]bool{"Unicast reply from 10.0.0.100": true, "Received 0 response(s)": false} {
 		synctest.Test(t, func(t *testing.T) {

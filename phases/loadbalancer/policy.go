@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -26,7 +27,30 @@ func (t *Task) policyWarnings(ctx context.Context) error {
 	if t.Program == Keepalived {
 		what, opening = "keepalived, or every host takes the virtual address", firewall.VRRP
 	}
-	return errors.Join(firewall.Check(ctx, t.Host, what, opening), t.selinux(ctx))
+	return errors.Join(firewall.Check(ctx, t.Host, what, opening), t.selinux(ctx), t.needrestart(ctx))
+}
+
+const needrestartDir = "/etc/needrestart"
+
+// needrestart warns if that tool, which Ubuntu runs after its unattended updates, may restart the program.
+// One warning covers Keepalived too.
+func (t *Task) needrestart(ctx context.Context) error {
+	files := []string{needrestartDir + "/needrestart.conf"}
+	if !t.Program.Balances() || !nodefiles.Any(ctx, t.Host, files...) {
+		return nil
+	}
+	snippets, _ := t.Host.Stat(ctx, needrestartDir+"/conf.d") // without it, there are none
+	for _, name := range snippets.Names {
+		files = append(files, needrestartDir+"/conf.d/"+name)
+	}
+	exempts := regexp.MustCompile(`^[^#]*(` + string(t.Program) + `|\$nrconf\{restart\} *= *['"]l)`)
+	for _, file := range files {
+		if data, _ := nodefiles.ReadIfExists(ctx, t.Host, file); slices.ContainsFunc(bytes.Split(data, []byte("\n")), exempts.Match) {
+			return nil
+		}
+	}
+	return phases.Warningf("needrestart may restart %s after an update of its libraries, which cuts the API's connections: "+
+		"echo '$nrconf{override_rc}{qr(^(%[1]s|keepalived))} = 0;' >%s/conf.d/hactl.conf", t.Program, needrestartDir)
 }
 
 // selinux warns if the policy is enforced and the program's boolean is off. The policy
