@@ -105,6 +105,7 @@ var incidents = []mishap{
 	},
 	deleted("deployment", "coredns"), deleted("daemonset", "hactl-flannel"), deleted("serviceaccount", "kube-proxy"),
 	deleted("configmap", "kubeadm-config"), deleted("clusterrolebinding", "kubeadm:cluster-admins"),
+	{name: "renamed host", on: twoWorkers, script: "hostname renamed", named: "NODE: the host name has the wrong setting"},
 	{name: "deleted Node", on: twoWorkers, byAPI: true, script: "kubectl delete node NODE", named: "NODE: Node NODE is missing"},
 	{
 		name: "deleted role label", on: threePlanes, byAPI: true, named: "NODE: Node NODE lacks labels",

@@ -104,16 +104,11 @@ func (k kubeletMove) unitPlace(ctx context.Context, file string, data []byte) st
 
 // flags is text for kubeadm-flags.env, which must name a node that differs from its host.
 func (k kubeletMove) flags(ctx context.Context, saved string) string {
-	const variable = "KUBELET_KUBEADM_ARGS="
 	text, node := k.text(ctx, saved), k.config.Node
-	if node.Name == node.Hostname || strings.Contains(text, "--hostname-override") {
+	if node.Name == node.Hostname {
 		return text
 	}
-	start := regexp.MustCompile(`(?m)^` + variable + `["']?`)
-	if !start.MatchString(text) {
-		text = variable + "\n" + text
-	}
-	return start.ReplaceAllString(text, "${0}--hostname-override="+node.Name+" ")
+	return kubeletconf.WithNodeName(text, node.Name)
 }
 
 // text replaces or removes the settings that describe a machine.

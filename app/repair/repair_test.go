@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/kubeletconf"
 )
 
 const schedulerManifest = "/etc/kubernetes/manifests/kube-scheduler.yaml"
@@ -227,6 +228,27 @@ func TestContinuesAfterAKill(t *testing.T) {
 					t.Fatalf("after a kill at change %d: %v: %v", point, d, err)
 				}
 			}
+		}
+	})
+}
+
+func TestRenamedHostKeepsItsNode(t *testing.T) {
+	onPlane(t, func(t *testing.T, m *machine) {
+		const unit = "[Service]\nEnvironmentFile=" + kubeletconf.FlagsFile + `
+ExecStart=/usr/local/bin/kubelet --config=/var/lib/kubelet/config.yaml --kubeconfig=/etc/kubernetes/kubelet.conf $KUBELET_KUBEADM_ARGS
+`
+		m.File("/etc/systemd/system/kubelet.service", unit, 0o644)
+		renamed := m.app()
+		renamed.Hostname = func() (string, error) { return "ip-10-0-0-12", nil }
+		r, err := repair.Repair(t.Context(), renamed, m.input(), apptest.Silent)
+		if err != nil || len(r.Damage) > 0 || !strings.Contains(whats(r.Mended), "cp-2: the host name has the wrong setting") {
+			t.Fatalf("%v: %+v", err, r)
+		}
+		if flags := m.text(kubeletconf.FlagsFile); strings.Count(flags, "--hostname-override=cp-2") != 1 {
+			t.Errorf("the kubelet's flags: %s", flags)
+		}
+		if r, err := m.changesNothing(renamed, m.input()); err != nil || len(r.Mended)+len(r.Damage) > 0 {
+			t.Errorf("a second repair: %v: %+v", err, r)
 		}
 	})
 }

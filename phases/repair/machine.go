@@ -39,6 +39,7 @@ type Machine struct {
 	Role nodeinfo.Role
 	// Name is that of its Node or its etcd member, or else of the host.
 	Name            string
+	Hostname        string
 	CertDir, Socket string
 	// Member says that it runs a member of etcd, as a static pod or with EtcdService as hactl's service.
 	Member, EtcdService bool
@@ -56,7 +57,7 @@ func (m *Machine) IsNode() bool { return m.Role == nodeinfo.ControlPlane || m.Ro
 
 // Identify reads from the files of a machine what it is.
 func Identify(ctx context.Context, files host.Files, hostname string) Machine {
-	m := Machine{Role: nodeinfo.None, Kubelet: kubeletconf.Read(ctx, files)}
+	m := Machine{Role: nodeinfo.None, Hostname: hostname, Kubelet: kubeletconf.Read(ctx, files)}
 	if record, _ := nodefiles.ReadJournal(ctx, files); record != nil { // a damaged one is found later
 		m.Journal = *record
 	}

@@ -152,6 +152,7 @@ func (t *Task) diagnose(ctx context.Context) (list findings) {
 	list.add(t.examineDisks(ctx)...)
 	list.add(t.examineFiles(ctx, files)...)
 	list.add(t.examineKernel(ctx)...)
+	list.add(t.examineHostname(ctx, list))
 	list.add(t.examineRuntimeData(ctx))
 	if t.EtcdService { // its data explains that unit, while a static pod first needs the kubelet
 		list.add(t.examineEtcdData(ctx, list))

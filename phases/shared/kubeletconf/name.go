@@ -2,6 +2,7 @@ package kubeletconf
 
 import (
 	"context"
+	"regexp"
 	"strings"
 
 	"github.com/hactl/hactl/certs"
@@ -22,4 +23,19 @@ func NodeName(ctx context.Context, files host.Files) string {
 		return name
 	}
 	return ""
+}
+
+const flagsVariable = "KUBELET_KUBEADM_ARGS="
+
+var flagsStart = regexp.MustCompile(`(?m)^` + flagsVariable + `["']?`)
+
+// WithNodeName returns the text of FlagsFile with --hostname-override, unless it has that flag.
+func WithNodeName(text, name string) string {
+	if strings.Contains(text, "--hostname-override") {
+		return text
+	}
+	if !flagsStart.MatchString(text) {
+		text = flagsVariable + "\n" + text
+	}
+	return flagsStart.ReplaceAllStringFunc(text, func(start string) string { return start + "--hostname-override=" + name + " " })
 }
