@@ -85,18 +85,14 @@ func (l *lifeLab) operate(t *testing.T, step lifetest.Step, args string) {
 	}
 }
 
-var (
-	stageBegins = regexp.MustCompile(`^: .* started$`)
-	workBegins  = regexp.MustCompile(`: [^/ ]* ?started$`)
-)
+// phaseBegins matches the start of a top-level phase of a node's command.
+var phaseBegins = regexp.MustCompile(`^\S+: .+: [^/ ]+ started$`)
 
-// killedAfter kills a command once so many steps and phases of its plan have begun. A shorter one must succeed.
+// killedAfter kills a command once so many phases have begun on the hosts. A shorter one must succeed.
 func (l *lifeLab) killedAfter(t *testing.T, args string, count int) bool {
 	t.Helper()
-	planned := false
 	code := l.follow(t, args, func(event string, kill func()) {
-		planned = planned || stageBegins.MatchString(event)
-		if !planned || !workBegins.MatchString(event) {
+		if !phaseBegins.MatchString(event) {
 			return
 		}
 		if count--; count == 0 {
@@ -136,7 +132,7 @@ var lifeDamages = map[nodes.Role][]string{
 		"rm /etc/kubernetes/pki/apiserver-etcd-client.key", "rm /etc/kubernetes/manifests/kube-scheduler.yaml",
 		"rm /etc/kubernetes/manifests/kube-apiserver.yaml", "systemctl stop kubelet",
 	},
-	nodes.Worker:       {"rm /etc/kubernetes/kubelet.conf", "rm /var/lib/kubelet/config.yaml", "systemctl stop containerd"},
+	nodes.Worker:       {"rm /etc/kubernetes/kubelet.conf", "rm /var/lib/kubelet/config.yaml", "systemctl stop containerd", "hostname renamed"},
 	nodes.EtcdHost:     {"rm /etc/kubernetes/pki/etcd/peer.crt", "systemctl stop hactl-etcd"},
 	nodes.LoadBalancer: {"rm /etc/haproxy/haproxy.cfg", "systemctl stop haproxy"},
 }

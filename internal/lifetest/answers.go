@@ -12,7 +12,7 @@ import (
 // Short returns the fixed life, in which the answers of real and simulated hosts are compared.
 func Short() Life {
 	l, err := Replay(1, []string{
-		"switch-snapshots", SwitchEncryption, MoveEtcd, "lose-etcd", "renew", "replace-worker", "repair", Upgrade,
+		"switch-snapshots", SwitchEncryption, MoveEtcd, "lose-etcd", "renew", "replace-worker", "repair", "change-chart",
 	})
 	if err != nil {
 		panic(err)
