@@ -17,7 +17,8 @@ var kubesprayLayout string
 // TestKubespray builds kubespray's layout with kubeadm v1.33, and takes it to stacked etcd and v1.34.
 func TestKubespray(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, nodes.Options{Name: "kubespray", ControlPlanes: 3, Workers: 1, From: "v1.33", To: "v1.34"}, "single")
+	f := startFleet(t, nodes.Options{Name: "kubespray", ControlPlanes: 3, Workers: 2, From: "v1.33", To: "v1.34"}, "single")
+	installCrictl(t, f.Lab)
 	planes, worker := []*nodes.Node{f.Node("cp-1"), f.Node("cp-2"), f.Node("cp-3")}, f.Node("worker-1")
 	cp, from, to := planes[0], f.Versions().Kubernetes, f.Next()
 	spray := func(n *nodes.Node, part string) {
@@ -74,18 +75,32 @@ func TestKubespray(t *testing.T) {
 			t.Errorf("before: %s; now: %s; served: %s", before, now, served)
 		}
 	})
+	t.Run("RebootGuard", func(t *testing.T) {
+		must(t, planes[2], "systemctl", "stop", "etcd")
+		defer must(t, planes[2], "systemctl", "start", "etcd")
+		f.cluster(t, "reboot --yes", 5, "quorum")
+		if o := hactl(t, planes[1], "node", "reboot"); o.code != 5 || !strings.Contains(o.stderr, "quorum") {
+			t.Fatalf("the node's own guard: exit code %d\n%s%s", o.code, o.stdout, o.stderr)
+		}
+	})
+	t.Run("NewWorker", func(t *testing.T) {
+		f.edit(t, "\nhosts:\n", "\nhosts:\n- {name: worker-2, address: 10.0.0.22}\n")
+		f.change(t, "apply", "lb agent install")
+	})
 	prerequisite(t, "Move", func(t *testing.T) {
+		// With the v2 API, this request becomes an entry of the log, which etcd 3.6 cannot replay.
+		must(t, cp, "sh", "-ec", `cd /etc/ssl/etcd/ssl; curl -sSf --cacert ca.pem --cert admin-cp-1.pem --key admin-cp-1-key.pem https://127.0.0.1:2379/health`)
 		f.edit(t, regexp.MustCompile(`(?m)^etcd:\n( .*\n)+`).FindString(f.file), "etcd: {local: {}}\n")
 		f.change(t, "apply --skip-check", "election-timeout")
 		f.settled(t, "cp-1", 3)
 		healthyMembers(t, cp, "cp-1", "cp-2", "cp-3")
 	})
 	f.edit(t, from, to.Kubernetes)
-	f.change(t, "apply --no-snapshot --skip-check")
+	f.change(t, "apply --no-snapshot --skip-check --adopt-kubelets")
 	etcd, _, _ := strings.Cut(to.Etcd, "-")
 	kubelets := kubectl(t, cp, "get", "nodes", "-o", "jsonpath={..kubeletVersion}")
 	images := kubectl(t, cp, "-n", "kube-system", "get", "pods", "-l", "tier=control-plane", "-o", "jsonpath={..spec..image}")
-	if strings.Count(kubelets, to.Kubernetes) != 4 || strings.Count(images, to.Kubernetes) != 9 || strings.Count(images, "etcd:"+etcd) != 3 {
+	if strings.Count(kubelets, to.Kubernetes) != 5 || strings.Count(images, to.Kubernetes) != 9 || strings.Count(images, "etcd:"+etcd) != 3 {
 		t.Errorf("kubelets: %s; images: %s", kubelets, images)
 	}
 	f.cluster(t, "check", 0)
@@ -94,4 +109,5 @@ func TestKubespray(t *testing.T) {
 		t.Errorf("the cluster's own DNS has changed:\n%s\n%s", dns, now)
 	}
 	must(t, worker, "grep", "-q", "https://localhost:6443", "/etc/kubernetes/kubelet.conf")
+	prints(t, cp, `kubectl -n kube-system get cm kube-proxy -o jsonpath='{.data.kubeconfig\.conf}' | grep server:`, "server: https://127.0.0.1:6443")
 }

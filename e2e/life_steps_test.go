@@ -67,8 +67,11 @@ func (l *lifeLab) apply(t *testing.T, step lifetest.Step) {
 	l.operate(t, step, args)
 	// Etcd hosts and load balancers come back as hactl has left them. A node keeps its pod network's bridge.
 	for _, h := range step.Cluster.Hosts {
-		isNode := h.Role == lifetest.ControlPlane || h.Role == lifetest.Worker
-		if h.Absent && (isNode || slices.Contains(step.Victims, h.Name)) {
+		isNode, lost := h.Role == lifetest.ControlPlane || h.Role == lifetest.Worker, slices.Contains(step.Victims, h.Name)
+		if h.Absent && !lost {
+			l.isReset(t, h.Name)
+		}
+		if h.Absent && isNode || lost {
 			l.reinstall(t, h.Name)
 		}
 	}

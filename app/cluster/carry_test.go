@@ -1,6 +1,8 @@
 package cluster_test
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster/internal/plan"
@@ -62,5 +64,38 @@ func TestNewWorkerGetsTheBalancerThatKubeProxyExpects(t *testing.T) {
 		s.ProxyServer = "https://127.0.0.1:6443"
 		s.add("worker-9", "worker")
 		s.apply().exits(0).ran("worker-9: join", "worker-9: lb agent install --bind-port 6443")
+	})
+}
+
+func TestMoveInRemovesMembersWithOtherNames(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.createStacked()
+		s.apply().exits(0)
+		for _, name := range newEtcdHosts {
+			s.Machines[name].MemberName = strings.ReplaceAll(name, "-", "")
+		}
+		s.retireEtcdHosts()
+		s.apply().exits(0).ran("cp-1: node remove etcd1", "cp-1: node remove etcd3")
+		s.hasEtcd("cp-1 cp-2 cp-3")
+	})
+}
+
+func TestMemberOfAnotherInstallerCounts(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.set("ClusterConfiguration", "etcd: {external: {endpoints: [https://10.0.0.11:2379, https://10.0.0.12:2379, https://10.0.0.13:2379]}}")
+		s.Config.Etcd = s.input().Spec.Cluster.Etcd
+		for i, name := range []string{"cp-1", "cp-2", "cp-3"} {
+			m := s.Machines[name]
+			m.MemberName, m.Etcd.Service, m.Etcd.StaticPod = fmt.Sprint("etcd", i+1), true, false
+		}
+		s.apply().exits(0).unchanged()
+
+		s.Machines["cp-3"].MemberDown = true
+		s.rebootAll().exits(5, "quorum").unchanged()
+		s.Machines["cp-3"].MemberDown = false
+
+		s.markAbsent("cp-3")
+		s.apply().exits(5, "would keep its vote").unchanged()
 	})
 }

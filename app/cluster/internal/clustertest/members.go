@@ -159,8 +159,22 @@ func (p *process) reset() error {
 	return nil
 }
 
+// hostOfMember returns the host whose member has that name. Where that is not the host's own name,
+// etcd does not know the host's.
+func (w *World) hostOfMember(name string) string {
+	for host, m := range w.Machines {
+		if m.MemberName == name {
+			return host
+		}
+	}
+	if m := w.Machines[name]; m != nil && m.MemberName != "" && w.Nodes[name] == nil {
+		return ""
+	}
+	return name
+}
+
 func (p *process) removeMember() error {
-	switch name := p.argv[3]; {
+	switch name := p.hostOfMember(p.argv[3]); {
 	case p.has("etcd") && !p.Members[name]:
 		return nil
 	case p.Nodes[name] == nil && !p.Members[name]:

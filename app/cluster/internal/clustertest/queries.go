@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"maps"
 	"net"
 	"slices"
@@ -96,7 +97,7 @@ func (p *process) facts() error {
 func (w *World) etcd() health.Etcd {
 	e := health.Etcd{Voters: len(w.Members), MayFail: w.MayFail(), External: w.Config == nil || w.Config.Etcd.External != nil}
 	for name := range w.Members {
-		m := health.Member{Name: name, Role: "follower", Address: w.Machines[name].Addresses[0]}
+		m := health.Member{Name: cmp.Or(w.Machines[name].MemberName, name), Role: "follower", Address: w.Machines[name].Addresses[0]}
 		if w.Machines[name].Role == nodeinfo.EtcdHost {
 			m.Version = w.Machines[name].EtcdVersion
 		}

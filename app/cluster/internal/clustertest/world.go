@@ -109,6 +109,8 @@ type Machine struct {
 	CPU     int64
 	Expired bool // its certificates
 	Support nodeinfo.Support
+	// MemberName is the one that another installer has given its etcd member, or "" for the host's.
+	MemberName string
 	// EtcdVersion is what node prepare has installed.
 	EtcdVersion string
 	// Closed is the traffic that does not reach it, and Breaks the kind of path that fails on it.
