@@ -87,15 +87,14 @@ func (l *lifetime) do() {
 		l.run(l.repair)
 	case lifetest.Recover:
 		l.loseVictims()
-		l.recover(cluster.Snapshot{}).exits(0)
+		l.run(func() outcome { return l.recover(cluster.Snapshot{}) })
 		l.reinstallVictims()
 		l.run(l.apply)
 	case lifetest.Restore:
 		file := filepath.Join(l.TempDir(), "saved")
 		l.saveSnapshot(file).exits(0)
 		l.reinstallVictims()
-		l.recover(withPassphrase(file, passphrase)).exits(0)
-		l.run(l.apply)
+		l.run(func() outcome { return l.recover(withPassphrase(file, passphrase)) })
 	}
 	l.Cluster = l.Cluster.Tidied()
 	l.file = simulatedSite.File(l.Cluster)

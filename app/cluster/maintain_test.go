@@ -85,6 +85,38 @@ func TestInterruptedRecoveryContinues(t *testing.T) {
 	})
 }
 
+// The node's own recovery goes on without the operator, so the repeated command finds a quorum.
+func TestRecoveryThatHasOutlivedItsOperatorIsFinished(t *testing.T) {
+	for _, fromSnapshot := range []bool{false, true} {
+		simulate(t, "stacked", func(s *site) {
+			s.apply().exits(0)
+			from, members := cluster.Snapshot{}, "cp-1"
+			if fromSnapshot {
+				from = cluster.Snapshot{File: s.writeLocal("saved", "sealed with key"), KeyFlag: "--identity", Key: []byte("key")}
+				members = "cp-1 cp-2 cp-3"
+				for _, name := range strings.Fields(members) {
+					s.wipe(name)
+				}
+			} else {
+				s.Machines["cp-2"].Off, s.Machines["cp-3"].Off, s.in.Lost = true, true, []string{"cp-2", "cp-3"}
+			}
+			s.Before = func(_ *clustertest.Machine, line string) error {
+				if strings.HasPrefix(line, "hactl recover --yes") {
+					s.powerOffOperator()
+				}
+				return nil
+			}
+			s.recover(from).exits(1)
+			s.Before, s.Checked = nil, nil
+			s.recover(from).exits(0, "an earlier run has recovered etcd").neverRan("hactl recover")
+			equal(s, "members", members, keys(s.Members))
+			equal(s, "checks", 1, len(s.Checked))
+			equal(s, "files", "/usr/local/bin/hactl", keys(s.Machines["cp-1"].Disk))
+			s.recover(from).exits(5, "nothing to recover").unchanged()
+		})
+	}
+}
+
 func TestRecoverFromASnapshot(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0)

@@ -31,7 +31,7 @@ func (x *executor) beforeChanges(ctx context.Context) error {
 	var problems failure.List
 	fleet.Each(x.fleet.Select(final.Ready), func(h *fleet.Host) {
 		mark := func() error {
-			return write(ctx, h, plan.UncheckedFile, []byte("hactl cluster apply will check this node.\n"))
+			return write(ctx, h, plan.UncheckedFile, x.plan.UncheckedMark())
 		}
 		if h.Name == final.Host {
 			problems.Add(h.Name, x.persist(ctx, h.Name, mark))

@@ -14,6 +14,9 @@ import (
 
 // Plan is a list of stages, each of which begins when the previous one has ended.
 type Plan struct {
+	// recovers says that it is the plan of a recovery.
+	recovers bool
+
 	Stages []Stage `json:"stages"`
 	// Skipped is what the file asks for, but cannot be done now.
 	Skipped []phases.Finding `json:"skipped,omitempty"`

@@ -11,6 +11,20 @@ import (
 // that a run after a failed or an interrupted one does not find nothing to do.
 const UncheckedFile = config.KubeletDir + "/hactl-unchecked"
 
+// The contents of UncheckedFile.
+const (
+	changeMark   = "hactl cluster apply will check this node.\n"
+	recoveryMark = "hactl cluster recover will check this node.\n"
+)
+
+// UncheckedMark returns what the run writes into UncheckedFile.
+func (p *Plan) UncheckedMark() []byte {
+	if p.recovers {
+		return []byte(recoveryMark)
+	}
+	return []byte(changeMark)
+}
+
 // NoPodNetwork is the note for a cluster without one.
 const NoPodNetwork = "the cluster has no pod network, so pods cannot run yet. Next: set podNetwork: flannel, or install another one and run hactl cluster check"
 

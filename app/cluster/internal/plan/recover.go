@@ -2,6 +2,7 @@ package plan
 
 import (
 	"cmp"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -36,13 +37,14 @@ func Recover(s *spec.Spec, state *State, o Options, from Snapshot) (*Plan, error
 	withoutAddons.PodNetwork, withoutAddons.Manifests, withoutAddons.Charts, withoutAddons.NetworkCharts = "", nil, nil, 0
 	return build(&withoutAddons, withoutMisleading(state, damageOfData(s, state)), o, rebuild, func(b *builder) {
 		survivors := where(b.answering(b.memberRole()), func(h spec.Host) bool { return b.facts(h).Etcd.HasData })
+		b.recovers = true
 		b.checkRecoverable()
 		b.refuseFullDisks()
 		switch working := b.workingMember(survivors); {
 		case b.refused():
 		case working.Name != "" && !b.facts(working).Etcd.Recovering:
 			b.lead = working
-			b.finishRecovery(survivors)
+			b.finishRecovery(survivors, from)
 		case b.memberRole() == spec.Etcd && (from.File != "" || len(survivors) == 0):
 			b.fail(phases.CodeUsage.Fault("hactl cluster recovers etcd hosts only from their own data", nil,
 				"restore a snapshot on one of them, as docs/recovery.md describes", "then add the others: hactl cluster apply"))
@@ -196,8 +198,14 @@ func (b *builder) latest(survivors []spec.Host) spec.Host {
 	})
 }
 
-// finishRecovery replaces the members that an interrupted run has stopped, but not yet reset.
-func (b *builder) finishRecovery(survivors []spec.Host) {
+// awaitsRecoveryCheck reports whether a host belongs to a recovery that has not reached its end.
+func (b *builder) awaitsRecoveryCheck(h spec.Host) bool {
+	return b.facts(h).Files[UncheckedFile] == fmt.Sprintf("%x", sha256.Sum256([]byte(recoveryMark)))
+}
+
+// finishRecovery does what an interrupted run has left after etcd got its quorum back, such as
+// replacing the members that it has stopped, but not yet reset.
+func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
 	stale := where(survivors, func(h spec.Host) bool {
 		f := b.facts(h)
 		return f.Etcd.ClusterID != b.facts(b.lead).Etcd.ClusterID && (f.ResumePending || b.whyDamaged([]spec.Host{h, b.lead}) == nil)
@@ -212,6 +220,12 @@ func (b *builder) finishRecovery(survivors []spec.Host) {
 	case b.state.Cluster == nil: // apply would send the user back here
 		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so there is nothing to recover, but no API server works", b.state.Unavailable,
 			"see what is wrong: hactl cluster status", "mend it: "+RepairCommand, "if certificates have expired: hactl cluster renew all"))
+	case slices.ContainsFunc(b.joined(spec.ControlPlane), b.awaitsRecoveryCheck):
+		b.caveat("an earlier run has recovered etcd, so this one keeps its data, and only does the rest")
+		if from.File != "" {
+			b.add(Stage{Name: "clean up", Pace: Serial}, tasks(b.joined(spec.ControlPlane), "the snapshot has the cluster's keys",
+				func(h spec.Host) []Step { return []Step{removeFile(h, snapshotPath)} })...)
+		}
 	default:
 		if len(b.options.Lost) > 0 {
 			apply += " --lost " + strings.Join(b.options.Lost, ",")
