@@ -59,6 +59,7 @@ var namedSettings = map[string]*regexp.Regexp{
 }
 
 // keptSettings checks that the processes have the file's settings, and that a step has changed no others.
+// The first step of a continued life has nothing to compare with.
 func (l *lifeLab) keptSettings(t *testing.T, step lifetest.Step) {
 	before := l.settings
 	l.settings = l.readSettings(t)
@@ -71,7 +72,7 @@ func (l *lifeLab) keptSettings(t *testing.T, step lifetest.Step) {
 			for _, name := range slices.Sorted(maps.Keys(names)) {
 				setting := program + " " + name
 				expected := byHost.MatchString(setting) || named != nil && named.MatchString(setting)
-				if !expected && flags[name] != earlier[name] {
+				if !expected && before != nil && flags[name] != earlier[name] {
 					t.Errorf("%s: %s was %q, and is %q", host, setting, earlier[name], flags[name])
 				}
 			}

@@ -83,8 +83,8 @@ func walk(t *testing.T, life lifetest.Life, also func(t *testing.T, l *lifeLab, 
 	l.become(life.Before(skipped))
 	defer l.disconnect(t)
 	l.connect(t)
-	l.settings = l.readSettings(t)
 	if first == 0 {
+		l.settings = l.readSettings(t)
 		t.Run("Created", func(t *testing.T) {
 			l.isWell(t)
 			also(t, l, "create")
