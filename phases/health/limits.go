@@ -53,8 +53,15 @@ func (r *Report) unanswered() bool {
 	return slices.ContainsFunc(parts, func(e string) bool { return strings.Contains(e, noAnswer) })
 }
 
-// waitLonger is the advice for an incomplete report.
-func (r *Report) waitLonger() string {
-	return fmt.Sprintf("some checks ran out of time. If the cluster is only slow, wait longer: hactl status --timeout %.0fs",
-		(10 * cmp.Or(r.timeout, DefaultTimeout)).Seconds())
+// hasSlowMember reports whether a member of etcd has not answered although its Node is Ready.
+func (r *Report) hasSlowMember() bool {
+	return slices.ContainsFunc(r.Etcd.Members, func(m Member) bool {
+		isReady := func(n Node) bool { return n.Name == m.Name && n.Ready }
+		return m.Error != "" && slices.ContainsFunc(r.Nodes.Items, isReady)
+	})
+}
+
+// waitLonger is the advice for a report that more time may change.
+func (r *Report) waitLonger(reason string) string {
+	return fmt.Sprintf("%s, wait longer: hactl status --timeout %.0fs", reason, (10 * cmp.Or(r.timeout, DefaultTimeout)).Seconds())
 }

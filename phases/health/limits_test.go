@@ -70,3 +70,14 @@ func TestTimeoutEndsTheWait(t *testing.T) {
 		}
 	})
 }
+
+func TestSilentMemberOfAReadyNodeMayBeSlow(t *testing.T) {
+	for _, ready := range []bool{true, false} {
+		r := &health.Report{}
+		r.Nodes.Items = []health.Node{{Name: "cp-1", Ready: ready}}
+		r.Etcd.Members = []health.Member{{Name: "cp-1", Error: "no answer"}}
+		if advice := strings.Join(health.NewStatus(r).Advice, "\n"); strings.Contains(advice, "--timeout 30s") != ready {
+			t.Errorf("the Node is Ready: %t; advice: %s", ready, advice)
+		}
+	}
+}

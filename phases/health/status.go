@@ -36,7 +36,9 @@ func NewStatus(r *Report) *Status {
 	s := &Status{Report: r, Findings: Judge(r)}
 	s.Healthy = len(s.Findings) == 0
 	if r.Incomplete {
-		s.Advice = append(s.Advice, r.waitLonger())
+		s.Advice = append(s.Advice, r.waitLonger("some checks ran out of time. If the cluster is only slow"))
+	} else if r.hasSlowMember() {
+		s.Advice = append(s.Advice, r.waitLonger("a member of etcd whose node is ready may only be slow. To find out"))
 	}
 	if advice := r.Etcd.Advice(); advice != "" {
 		s.Advice = append(s.Advice, advice)
