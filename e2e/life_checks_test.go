@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -28,17 +27,12 @@ func (l *lifeLab) isWell(t *testing.T) {
 	}
 	l.hasUpkeep(t)
 	l.matchesFile(t)
-	// These commands take no lock, and change nothing that another one reads.
-	var asking sync.WaitGroup
-	for _, args := range []string{"status", "plan --exit-code", "check"} {
-		script := l.commandLine(t, args)
-		asking.Go(func() {
-			if r, err := l.laptop.Run(t.Context(), "sh", "-c", script); err != nil {
-				t.Errorf("hactl cluster %s: exit code %d\n%s%s", args, r.Code, r.Stdout, r.Stderr)
-			}
-		})
+	l.hasNoLastingToken(t)
+	for _, args := range []string{"plan --exit-code", "status", "check"} {
+		if o := run(t, l.laptop, "sh", "-c", l.commandLine(t, args)); o.code != 0 {
+			t.Errorf("hactl cluster %s: exit code %d\n%s%s", args, o.code, o.stdout, o.stderr)
+		}
 	}
-	asking.Wait()
 	t.Logf("the checks took %.0f s", time.Since(began).Seconds())
 }
 
@@ -92,4 +86,15 @@ func (l *lifeLab) matchesFile(t *testing.T) {
 	})
 	prints(t, l.plane(), "kubectl -n demo get secret demo -o jsonpath='{.data.password}'", base64.StdEncoding.EncodeToString([]byte(c.Password())))
 	prints(t, l.Node(lifetest.VolumeHost), "grep server: /etc/kubernetes/kubelet.conf", "server: https://"+l.site.Endpoint(c))
+}
+
+// hasNoLastingToken checks that no command has left a token with which a machine could join later.
+func (l *lifeLab) hasNoLastingToken(t *testing.T) {
+	const ends = `go-template={{range .items}}{{if index .data "usage-bootstrap-authentication"}}{{.data.expiration | base64decode}} {{end}}{{end}}`
+	listed := kubectl(t, l.plane(), "-n", "kube-system", "get", "secrets", "--field-selector", "type=bootstrap.kubernetes.io/token", "-o", ends)
+	for text := range strings.FieldsSeq(listed) {
+		if end, err := time.Parse(time.RFC3339, text); err != nil || time.Until(end) > 10*time.Minute {
+			t.Errorf("a token lasts until %s", text)
+		}
+	}
 }

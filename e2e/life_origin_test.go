@@ -158,8 +158,8 @@ func (l *lifeLab) createWithKubeadm(t *testing.T) {
 	first := l.Node("cp-1")
 	key := must(t, first, "kubeadm", "certs", "certificate-key")
 	runKubeadm(t, l.Lab, first, "init", "--control-plane-endpoint", first.Address().String()+":6443",
-		"--upload-certs", "--certificate-key", key, "--pod-network-cidr", podCIDR, "--kubernetes-version", version)
-	join := strings.Fields(must(t, first, "kubeadm", "token", "create", "--print-join-command"))[1:]
+		"--token-ttl", "10m", "--upload-certs", "--certificate-key", key, "--pod-network-cidr", podCIDR, "--kubernetes-version", version)
+	join := strings.Fields(must(t, first, "kubeadm", "token", "create", "--ttl", "10m", "--print-join-command"))[1:]
 	for _, n := range l.hosts(lifetest.Worker) {
 		runKubeadm(t, l.Lab, n, join...)
 	}
