@@ -127,6 +127,7 @@ func TestRecoverFromASnapshot(t *testing.T) {
 		s.wipe("cp-3")
 		from.Pins = []string{"sha256:ab"}
 		s.recover(from).exits(0)
+		equal(s, "a token that ends soon", true, strings.Contains(strings.Join(s.Changes, " "), "--token-ttl 10m0s"))
 		equal(s, "pinned", true, strings.Contains(strings.Join(s.Changes, " "), "--ca-cert-hash sha256:ab"))
 		equal(s, "files", "/usr/local/bin/hactl", keys(s.Machines["cp-1"].Disk))
 		s.apply().exits(0, "Nothing to do")

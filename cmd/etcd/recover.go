@@ -79,7 +79,7 @@ func NewRecover(h *cli.Program) *cobra.Command {
 	cli.Describe(c.Flags(), cli.Vars{
 		"dry-run": &in.DryRun, "yes of recover": &yes, "snapshot": &saved.File, "node-name": &saved.Config.Node.Name,
 		"apiserver-advertise-address": &saved.address, "control-plane-endpoint of recover": &saved.endpoint,
-		"ignore-preflight-errors": &saved.Config.Node.IgnorePreflight, "ca-cert-hash": &saved.Pins,
+		"ignore-preflight-errors": &saved.Config.Node.IgnorePreflight, "ca-cert-hash": &saved.Pins, "token-ttl": &saved.token.TTL,
 	})
 	open.Register(c.Flags())
 	describeS3(c, storage)
@@ -103,6 +103,7 @@ func checkUnchanged(c *cobra.Command, h *cli.Program) error {
 type savedFlags struct {
 	recover.RestoreInput
 	address, endpoint string
+	token             config.Token
 }
 
 // complete parses the flags and reads what opens the snapshot.
@@ -116,6 +117,7 @@ func (f *savedFlags) complete(ctx context.Context, h *cli.Program, open *cli.Ope
 	if err := cli.OneInput(open.Files()...); err != nil {
 		return err
 	}
+	f.Config.Tokens = []config.Token{f.token}
 	f.File, f.Environ = location(f.File), os.Environ()
 	f.Encrypted = open.PassphraseFile != ""
 	f.Passphrase, f.Identities, err = open.Key(ctx, h)

@@ -251,7 +251,8 @@ func (b *builder) restore(from Snapshot, survivors []spec.Host) {
 		}
 	}
 	restore := hactl(b.lead, "recover", "--yes", "--snapshot", snapshotPath,
-		"--node-name", b.lead.Name, "--apiserver-advertise-address", b.lead.Address.String()).does(RecoversEtcd)
+		"--node-name", b.lead.Name, "--apiserver-advertise-address", b.lead.Address.String(),
+		"--token-ttl", spec.InitTokenTTL.String()).does(RecoversEtcd)
 	for _, pin := range from.Pins {
 		restore = restore.with("--ca-cert-hash", pin)
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/hactl/hactl/config"
 )
 
-// initTokenTTL is the lifetime of the token that init always creates. No host joins with it.
-const initTokenTTL = 10 * time.Minute
+// InitTokenTTL is the lifetime of the token that init and a restore always create. No host joins with it.
+const InitTokenTTL = 10 * time.Minute
 
 // DiscoveryFile is where a host finds Invitation.Kubeconfig when it joins. It has no secret.
 const DiscoveryFile = "/run/hactl-discovery.conf"
@@ -56,7 +56,7 @@ func (s *Spec) Init(h Host) *config.Init {
 	c.Cluster = s.Cluster
 	c.Node = s.Registration(h)
 	c.Local = s.APIServer(h)
-	c.Tokens = []config.Token{{TTL: initTokenTTL}}
+	c.Tokens = []config.Token{{TTL: InitTokenTTL}}
 	return &c
 }
 
