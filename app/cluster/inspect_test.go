@@ -37,6 +37,21 @@ func TestSlowClusterGetsMoreTime(t *testing.T) {
 	})
 }
 
+func TestSlowMemberGetsMoreTime(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.Before = func(_ *clustertest.Machine, line string) error {
+			if strings.HasPrefix(line, "hactl status") {
+				s.Machines["cp-2"].MemberDown = !strings.Contains(line, "--timeout")
+			}
+			return nil
+		}
+		r, err := cluster.Status(s.Context(), s.input())
+		noError(s, err)
+		equal(s, "members that may fail", 1, r.Cluster.Etcd.MayFail)
+	})
+}
+
 func TestStatusCoversEveryRole(t *testing.T) {
 	simulate(t, "external-etcd", func(s *site) {
 		s.apply().exits(0)

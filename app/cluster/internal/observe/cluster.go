@@ -38,9 +38,15 @@ func FullStatus(ctx context.Context, planes []*fleet.Host) (*health.Status, *fle
 // patientStatus is how long a second attempt at a status may take.
 const patientStatus = "15s"
 
-// onlySlow reports whether more time could complete a status.
-func onlySlow(s *health.Status) bool {
-	return s.Report != nil && s.Incomplete && s.Etcd.MayFail >= 0
+// onlySlow reports whether more time could complete a status, or get an answer from the etcd member
+// of a control plane that answers itself.
+func onlySlow(s *health.Status, planes []*fleet.Host) bool {
+	if s.Report == nil || s.Etcd.MayFail < 0 {
+		return false
+	}
+	return s.Incomplete || slices.ContainsFunc(s.Etcd.Members, func(m health.Member) bool {
+		return m.Error != "" && slices.ContainsFunc(planes, func(h *fleet.Host) bool { return h.Name == m.Name })
+	})
 }
 
 func firstStatus(ctx context.Context, planes []*fleet.Host, args ...string) (status *health.Status, _ *fleet.Host, _ error) {
@@ -48,7 +54,7 @@ func firstStatus(ctx context.Context, planes []*fleet.Host, args ...string) (sta
 	waited := false
 	for _, h := range planes {
 		s, err := fleet.Ask[health.Status](ctx, h, args...)
-		if err == nil && !waited && onlySlow(s) {
+		if err == nil && !waited && onlySlow(s, planes) {
 			waited = true
 			if again, err := fleet.Ask[health.Status](ctx, h, append(args, "--timeout", patientStatus)...); err == nil {
 				s = again
