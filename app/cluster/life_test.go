@@ -100,7 +100,7 @@ func (l *lifetime) do() {
 	l.file = simulatedSite.File(l.Cluster)
 }
 
-// completeMembers gives stacked members what real ones have from the file and from their join.
+// completeMembers gives stacked members the CA that real ones have from their join.
 func (l *lifetime) completeMembers() {
 	if !l.Cluster.Stacked() {
 		return
@@ -108,7 +108,6 @@ func (l *lifetime) completeMembers() {
 	for _, name := range l.Cluster.Named(lifetest.ControlPlane) {
 		m := l.Machines[name]
 		m.Disk["/etc/kubernetes/pki/etcd/ca.crt"], m.Disk[plan.EtcdCAKey] = "CA", "key"
-		m.EtcdTuning = map[string]string{"quota-backend-bytes": lifetest.Quota}
 	}
 }
 

@@ -22,8 +22,8 @@ func Short() Life {
 
 // decisive matches the fields of node facts and status on which plans depend.
 var decisive = regexp.MustCompile(`^(facts\.(role|nodeName|address|journal|unfinished|onTrial|resumePending|busy|problems|` +
-	`caCertHash|etcdCACertHash|otherCACertHashes|apiServerVersion|etcdTuning\..*|cluster\..*|kubelet\..*|loadBalancer\..*|` +
-	`etcd\.(hasData|staticPod|service|packaged|clusterID|recovering)|software\.containerd\..*|snapshots|renewal)|` +
+	`caCertHash|etcdCACertHash|otherCACertHashes|apiServerVersion|etcdTuning\..*|cluster\..*|kubelet\..*|` +
+	`loadBalancer\.(installed|running|port|virtualIP)|etcd\.(hasData|staticPod|service|packaged|clusterID|recovering)|software\.containerd\..*|snapshots|renewal)|` +
 	`status\.(healthy|incomplete|(rollout|rotation)\..*|etcd\.(voters|mayFail|external|members\.[^.]*\.(address|error))|` +
 	`nodes\.items\.[^.]*\.(address|ready|cordoned|roles|version)|apiServers\.items\.[^.]+\.state))$`)
 
@@ -48,7 +48,7 @@ func (t *Transcript) Note(operation string, c Cluster) error {
 			return err
 		}
 	}
-	if err := flatten(fields, "cluster status", json.RawMessage(t.Ask(c.Named(ControlPlane)[0], "status", "--skip-diff"))); err != nil {
+	if err := flatten(fields, "cluster status", json.RawMessage(t.Ask(c.Named(ControlPlane)[0], "status", "--skip-diff", "--timeout", "30s"))); err != nil {
 		return err
 	}
 	now, neutral := map[string]string{}, t.neutral(c)
@@ -79,7 +79,9 @@ func (t *Transcript) noteChanges(operation string, now map[string]string) {
 
 func (t *Transcript) neutral(c Cluster) *strings.Replacer {
 	s := t.Site
-	pairs := []string{s.VirtualIP, "VIRTUAL", s.Recipient, "RECIPIENT", s.Kubernetes[0], "OLD", s.Kubernetes[1], "NEW"}
+	words := strings.Fields(s.Recipient)
+	key := strings.Join(words[:min(2, len(words))], " ") // without the comment of an SSH key
+	pairs := []string{s.VirtualIP, "VIRTUAL", key, "RECIPIENT", s.Kubernetes[0], "OLD", s.Kubernetes[1], "NEW"}
 	var addresses []string
 	for _, h := range c.Hosts {
 		addresses = append(addresses, s.Address(h.Name), "@"+h.Name)

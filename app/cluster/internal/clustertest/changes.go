@@ -97,6 +97,7 @@ func (p *process) refresh() error {
 	if err == nil {
 		p.node(p.m.Hostname).Outdated = false
 		p.follow()
+		p.tuneMember()
 	}
 	return err
 }

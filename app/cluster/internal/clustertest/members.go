@@ -40,8 +40,10 @@ func (p *process) prepare() error {
 	docs, err := kubeadm.Load("standard input", p.stdin)
 	if err == nil {
 		p.m.prepared = true
-		p.installSoftware()
 		p.m.EtcdVersion, _, _ = strings.Cut(docs.Init.Cluster.EtcdTag(), "-")
+	}
+	if err == nil && p.value("--role") != "etcd" {
+		p.installSoftware()
 		p.m.Kubelet.Installed = cmp.Or(p.m.Kubelet.Installed, docs.Init.Cluster.Version)
 	}
 	return err
@@ -75,7 +77,7 @@ func (p *process) register(n config.Node, role nodeinfo.Role) error {
 	}
 	m := p.m
 	m.Role, m.NodeName, m.CACertHash, m.Unfinished = role, n.Name, p.ca, false
-	m.Kubelet.Running = m.Kubelet.Installed
+	m.Address, m.Journal, m.Kubelet.Running = m.Addresses[0], cmp.Or(m.Journal, "join"), m.Kubelet.Installed
 	if p.Nodes[n.Name] == nil || m.Disk[IdentityKey] == "" {
 		p.Nodes[n.Name] = &Node{controlPlane: role == nodeinfo.ControlPlane, Created: time.Now()}
 	}
@@ -93,6 +95,18 @@ func (p *process) register(n config.Node, role nodeinfo.Role) error {
 func (p *process) addMember() {
 	p.Members[p.m.Hostname] = true
 	p.m.Etcd = nodeinfo.Etcd{HasData: true, ClusterID: p.etcdID, Term: 2, Index: 100, StaticPod: p.m.Role == nodeinfo.ControlPlane}
+	p.tuneMember()
+}
+
+// tuneMember gives a stacked member the flags of the cluster's configuration.
+func (p *process) tuneMember() {
+	if !p.m.Etcd.StaticPod || p.Config.Etcd.Local == nil {
+		return
+	}
+	p.m.EtcdTuning = map[string]string{}
+	for _, arg := range p.Config.Etcd.Local.ExtraArgs {
+		p.m.EtcdTuning[arg.Name] = arg.Value
+	}
 }
 
 func (p *process) join() error {
@@ -152,6 +166,7 @@ func (p *process) reset() error {
 	}
 	m.Role, m.CACertHash, m.Journal, m.APIServerVersion, m.Kubelet.Running = nodeinfo.None, "", "", "", ""
 	m.Kubelet.Server, m.Cluster, m.Unfinished, m.MemberDown = "", nodeinfo.Cluster{}, false, false
+	m.Address, m.EtcdTuning, m.LoadBalancer = "", nil, nodeinfo.LoadBalancer{}
 	m.Etcd, m.stopped, m.ResumePending, m.Snapshots = nodeinfo.Etcd{}, false, false, nil
 	if p.Config == nil || p.Config.Etcd.External == nil { // whose credentials stay
 		p.remove("/etc/kubernetes/pki")
@@ -202,6 +217,7 @@ func (p *process) startEtcd() error {
 		name, value, _ := strings.Cut(arg, "=")
 		p.m.EtcdTuning[name] = value
 	}
+	p.m.NodeName, p.m.Address = p.m.Hostname, p.m.Addresses[0]
 	p.m.Role, p.m.Disk["/etc/systemd/system/hactl-etcd.service"] = nodeinfo.EtcdHost, "unit"
 	p.addMember()
 	return nil

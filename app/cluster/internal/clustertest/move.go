@@ -19,7 +19,7 @@ func (p *process) moveOut() error {
 		panic("the member of " + p.m.Hostname + " leaves while its API server uses it")
 	}
 	delete(p.Members, p.m.Hostname)
-	p.m.Etcd = nodeinfo.Etcd{}
+	p.m.Etcd, p.m.EtcdTuning = nodeinfo.Etcd{}, nil
 	return nil
 }
 

@@ -161,7 +161,7 @@ func (p *process) tool() (out string, ok bool) {
 			p.m.Kubelet.Expired = p.m.Kubelet.Expired && disk["/etc/kubernetes/bootstrap-kubelet.conf"] == ""
 			break
 		}
-		p.m.LoadBalancer.Running, p.m.Role = false, nodeinfo.None
+		p.m.LoadBalancer.Running, p.m.Role, p.m.NodeName, p.m.Address = false, nodeinfo.None, "", ""
 	default:
 		return "", false
 	}

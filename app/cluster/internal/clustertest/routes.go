@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"net"
 	"slices"
 	"strings"
 
@@ -49,10 +50,18 @@ func (w *World) backendServes(server string) bool {
 	return m != nil && w.serves(m)
 }
 
-// follow points a node's kubeconfigs at the endpoint.
+// follow points a node's kubeconfigs at the endpoint. The kubelet of a control plane uses its own API
+// server, and that host may run a load balancer.
 func (p *process) follow() {
-	if p.m.Kubelet.Server = p.Endpoint(); p.m.Role == nodeinfo.ControlPlane {
-		p.m.Cluster = nodeinfo.Cluster{Name: p.Config.Name, Server: p.Endpoint()}
+	if p.m.Role != nodeinfo.ControlPlane {
+		p.m.Kubelet.Server = p.Endpoint()
+		return
+	}
+	p.m.Kubelet.Server = "https://" + net.JoinHostPort(p.m.Addresses[0], "6443")
+	p.m.Cluster = nodeinfo.Cluster{Name: p.Config.Name, Server: p.Endpoint()}
+	if lb := p.Config.LoadBalancer; lb != nil {
+		address, _, _ := strings.Cut(lb.Address(), "/")
+		p.m.LoadBalancer = nodeinfo.LoadBalancer{Installed: true, Running: true, Port: p.Config.ControlPlaneEndpoint.Port, VirtualIP: address}
 	}
 }
 
