@@ -100,7 +100,8 @@ func mayImport(pkg, to string) (allowed, known bool) {
 		return !strings.HasPrefix(to, "cmd") && !strings.HasPrefix(to, "e2e") && (!group || slices.Contains(uses, to)), true
 	case pkg == "phases", pkg == "certs", pkg == "etcd", pkg == "config":
 		return false, true
-	case pkg == "config/goldentest", pkg == "config/fuzztest", pkg == "internal/schematest", pkg == "internal/porttest": // for tests only
+	case pkg == "config/goldentest", pkg == "config/fuzztest", pkg == "internal/schematest", pkg == "internal/porttest",
+		pkg == "internal/lifetest": // for tests only
 		return false, true
 	case pkg == "etcd/etcdtest", pkg == "etcd/peer":
 		return to == "etcd", true
