@@ -52,6 +52,12 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 	if err != nil {
 		return err
 	}
+	// A plan looks only once, and API servers that new nodes keep busy can be unready for a moment.
+	if slices.ContainsFunc(rest.Skipped, plan.IsDeadEndpoint) && endpointWorks(status) {
+		if later, _ := awaitEndpoint(ctx, f, r.Observers); endpointWorks(later) {
+			rest.Skipped = slices.DeleteFunc(rest.Skipped, plan.IsDeadEndpoint)
+		}
+	}
 	r.Skipped, r.Notes = append(rest.Skipped, r.Broken...), append(rest.Notes, r.Caveats...)
 	if status != nil {
 		r.Cluster = summarize(in.Spec, status)
@@ -85,6 +91,8 @@ func isPostponed(s plan.Stage, earlier *plan.Plan) bool {
 
 // endpointTimeout gives a load balancer the time to notice a change.
 const endpointTimeout = time.Minute
+
+func endpointWorks(s *health.Status) bool { return s != nil && plan.DeadEndpoint(s) == nil }
 
 // awaitEndpoint returns a status in which the endpoint works, or else the last one.
 func awaitEndpoint(ctx context.Context, f *fleet.Fleet, planes []string) (status *health.Status, err error) {

@@ -92,6 +92,25 @@ func TestDeadEndpointIsNeverDone(t *testing.T) {
 	})
 }
 
+func TestEndpointThatFailsForAMomentIsNotDead(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		s.add("worker-2", "worker")
+		replanning, failures := false, 0
+		s.Before = func(_ *clustertest.Machine, line string) error {
+			replanning = replanning || s.Nodes["worker-2"] != nil && strings.HasPrefix(line, "hactl node facts")
+			fails := replanning && failures == 0 && strings.HasPrefix(line, "hactl status")
+			if fails {
+				failures++
+			}
+			s.Machines["lb-1"].LoadBalancer.Running, s.Machines["lb-2"].LoadBalancer.Running = !fails, !fails
+			return nil
+		}
+		s.apply().exits(0)
+		equal(s, "failed looks at the endpoint", 1, failures)
+	})
+}
+
 func TestOldBalancersWaitForUnlistedWorkers(t *testing.T) {
 	simulate(t, "external-etcd", func(s *site) {
 		s.apply().exits(0)

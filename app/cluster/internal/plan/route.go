@@ -18,6 +18,7 @@ import (
 
 const (
 	allowOutage  = "to accept that: --allow-outage"
+	deadEndpoint = "the endpoint does not work"
 	lostEndpoint = "follow docs/cluster.md#the-endpoint-is-lost"
 )
 
@@ -46,10 +47,13 @@ func DeadEndpoint(s *health.Status) []phases.Finding {
 		return nil
 	}
 	return []phases.Finding{{
-		What: "the endpoint does not work", Why: phases.Foreign(e.URL + ": " + string(e.State)),
+		What: deadEndpoint, Why: phases.Foreign(e.URL + ": " + string(e.State)),
 		Fix: []string{"see what is wrong: hactl cluster status", "if what has served it is gone, " + lostEndpoint},
 	}}
 }
+
+// IsDeadEndpoint reports whether a finding is that of DeadEndpoint.
+func IsDeadEndpoint(f phases.Finding) bool { return f.What == deadEndpoint }
 
 // endpointOf returns where the clients of a configuration connect.
 func (b *builder) endpointOf(c *config.Cluster) config.HostPort {
