@@ -51,9 +51,11 @@ func Renew(ctx context.Context, in Input, name string) (*Result, error) {
 // Recover brings back a cluster whose etcd has lost its quorum, or all of its data.
 func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 	if from.File != "" {
-		if _, err := fleet.SumFile(from.File); err != nil {
+		sum, err := fleet.SumFile(from.File)
+		if err != nil {
 			return nil, err
 		}
+		from.SHA256 = sum
 	}
 	return in.change(ctx, operation{
 		depth:    observe.EtcdLogs,

@@ -80,6 +80,7 @@ func TestInterruptedRecoveryContinues(t *testing.T) {
 		}
 		s.recover(cluster.Snapshot{}).exits(1)
 		s.apply().exits(5, "to finish a recovery").unchanged()
+		s.recover(cluster.Snapshot{File: s.writeLocal("saved", "data")}).exits(5, "leave out --snapshot").unchanged()
 		s.recover(cluster.Snapshot{}).exits(0).neverRan("hactl recover")
 		equal(s, "members", "cp-2 cp-3 cp-4 cp-5", keys(s.Members))
 	})
@@ -108,6 +109,7 @@ func TestRecoveryThatHasOutlivedItsOperatorIsFinished(t *testing.T) {
 			}
 			s.recover(from).exits(1)
 			s.Before, s.Checked = nil, nil
+			s.recover(cluster.Snapshot{File: s.writeLocal("another", "other data")}).exits(5).unchanged()
 			s.recover(from).exits(0, "an earlier run has recovered etcd").neverRan("hactl recover")
 			equal(s, "members", members, keys(s.Members))
 			equal(s, "checks", 1, len(s.Checked))

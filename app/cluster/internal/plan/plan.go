@@ -14,8 +14,8 @@ import (
 
 // Plan is a list of stages, each of which begins when the previous one has ended.
 type Plan struct {
-	// recovers says that it is the plan of a recovery.
-	recovers bool
+	// recoveryMark is set in the plan of a recovery.
+	recoveryMark string
 
 	Stages []Stage `json:"stages"`
 	// Skipped is what the file asks for, but cannot be done now.

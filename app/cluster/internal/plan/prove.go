@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -11,18 +12,9 @@ import (
 // that a run after a failed or an interrupted one does not find nothing to do.
 const UncheckedFile = config.KubeletDir + "/hactl-unchecked"
 
-// The contents of UncheckedFile.
-const (
-	changeMark   = "hactl cluster apply will check this node.\n"
-	recoveryMark = "hactl cluster recover will check this node.\n"
-)
-
 // UncheckedMark returns what the run writes into UncheckedFile.
 func (p *Plan) UncheckedMark() []byte {
-	if p.recovers {
-		return []byte(recoveryMark)
-	}
-	return []byte(changeMark)
+	return []byte(cmp.Or(p.recoveryMark, "hactl cluster apply will check this node.\n"))
 }
 
 // NoPodNetwork is the note for a cluster without one.

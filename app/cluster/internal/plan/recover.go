@@ -27,6 +27,17 @@ type Snapshot struct {
 	Key     []byte
 	// Pins are hashes of which the CA in the snapshot must have one; none means any.
 	Pins []string
+	// SHA256 is the digest of File. Recover of package cluster sets it.
+	SHA256 string
+}
+
+// mark returns the content of UncheckedFile by which a repeated run knows the same recovery.
+func (from Snapshot) mark() string {
+	const mark = "hactl cluster recover will check this node.\n"
+	if from.File == "" {
+		return mark
+	}
+	return mark + "It restores the snapshot with the SHA-256 " + from.SHA256 + ".\n"
 }
 
 // Recover returns the plan that brings back an etcd without a quorum: from the member
@@ -37,7 +48,7 @@ func Recover(s *spec.Spec, state *State, o Options, from Snapshot) (*Plan, error
 	withoutAddons.PodNetwork, withoutAddons.Manifests, withoutAddons.Charts, withoutAddons.NetworkCharts = "", nil, nil, 0
 	return build(&withoutAddons, withoutMisleading(state, damageOfData(s, state)), o, rebuild, func(b *builder) {
 		survivors := where(b.answering(b.memberRole()), func(h spec.Host) bool { return b.facts(h).Etcd.HasData })
-		b.recovers = true
+		b.recoveryMark = from.mark()
 		b.checkRecoverable()
 		b.refuseFullDisks()
 		switch working := b.workingMember(survivors); {
@@ -198,9 +209,12 @@ func (b *builder) latest(survivors []spec.Host) spec.Host {
 	})
 }
 
-// awaitsRecoveryCheck reports whether a host belongs to a recovery that has not reached its end.
-func (b *builder) awaitsRecoveryCheck(h spec.Host) bool {
-	return b.facts(h).Files[UncheckedFile] == fmt.Sprintf("%x", sha256.Sum256([]byte(recoveryMark)))
+// hasBegun reports whether an earlier run has begun this recovery, and has not reached its end.
+func (b *builder) hasBegun(from Snapshot) bool {
+	digest := fmt.Sprintf("%x", sha256.Sum256([]byte(from.mark())))
+	return slices.ContainsFunc(b.spec.Hosts, func(h spec.Host) bool {
+		return b.facts(h) != nil && b.facts(h).Files[UncheckedFile] == digest
+	})
 }
 
 // finishRecovery does what an interrupted run has left after etcd got its quorum back, such as
@@ -211,6 +225,9 @@ func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
 		return f.Etcd.ClusterID != b.facts(b.lead).Etcd.ClusterID && (f.ResumePending || b.whyDamaged([]spec.Host{h, b.lead}) == nil)
 	})
 	switch apply := "to add or replace hosts: hactl cluster apply"; {
+	case from.File != "" && !b.hasBegun(from) && (len(stale) > 0 || b.hasBegun(Snapshot{})):
+		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum again, so hactl does not restore this snapshot", nil,
+			"to keep the current data and finish the earlier recovery, leave out --snapshot"))
 	case len(stale) > 0:
 	case b.whyDamaged(survivors) != nil:
 		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so a damaged member can get its data from the others",
@@ -220,13 +237,7 @@ func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
 	case b.state.Cluster == nil: // apply would send the user back here
 		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so there is nothing to recover, but no API server works", b.state.Unavailable,
 			"see what is wrong: hactl cluster status", "mend it: "+RepairCommand, "if certificates have expired: hactl cluster renew all"))
-	case slices.ContainsFunc(b.joined(spec.ControlPlane), b.awaitsRecoveryCheck):
-		b.caveat("an earlier run has recovered etcd, so this one keeps its data, and only does the rest")
-		if from.File != "" {
-			b.add(Stage{Name: "clean up", Pace: Serial}, tasks(b.joined(spec.ControlPlane), "the snapshot has the cluster's keys",
-				func(h spec.Host) []Step { return []Step{removeFile(h, snapshotPath)} })...)
-		}
-	default:
+	case !b.hasBegun(from):
 		if len(b.options.Lost) > 0 {
 			apply += " --lost " + strings.Join(b.options.Lost, ",")
 		}
@@ -236,6 +247,13 @@ func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
 		if !b.facts(h).ResumePending && !b.lost(h) {
 			b.refuse(h, "it has another etcd than "+b.lead.Name+", which works", "to give up its data: --lost "+h.Name)
 		}
+	}
+	if b.hasBegun(from) {
+		b.caveat("an earlier run has recovered etcd, so this one keeps its data, and only does the rest")
+	}
+	if from.File != "" {
+		b.add(Stage{Name: "clean up", Pace: Serial}, tasks(b.joined(spec.ControlPlane), "the snapshot has the cluster's keys",
+			func(h spec.Host) []Step { return []Step{removeFile(h, snapshotPath)} })...)
 	}
 	b.prepareRejoin(stale)
 	b.rejoin(stale)
