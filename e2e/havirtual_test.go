@@ -186,10 +186,7 @@ func checkSandbox(t *testing.T, n *nodes.Node, unit string) []string {
 
 // takeover powers the control plane with the address off and on again.
 func (h *highAvailability) takeover(t *testing.T) {
-	rounds := 2
-	if soak() {
-		rounds = 10
-	}
+	rounds := repetitions()
 	worst := 0.0
 	for round := range rounds {
 		n := h.holder(t)

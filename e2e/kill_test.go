@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -45,6 +46,14 @@ func initSteps(t *testing.T) []killStep {
 
 // soak reports whether the tests may take hours.
 func soak() bool { return os.Getenv("HACTL_SOAK") == "1" }
+
+// repetitions is how often a test repeats an event whose effect varies. A benchmark wants the worst of more.
+func repetitions() int {
+	if budget.Strict() {
+		return 10
+	}
+	return 3
+}
 
 // seeded returns the random numbers of the seed in HACTL_SEED.
 func seeded(t *testing.T) *rand.Rand {

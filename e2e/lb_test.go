@@ -4,7 +4,6 @@ package e2e
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -301,11 +300,7 @@ func (b *balancers) waitListed(t *testing.T, names ...string) {
 // failover powers each host off and on again: the address must answer again soon each
 // time.
 func (b *balancers) failover(t *testing.T) {
-	rounds := 2
-	if os.Getenv("HACTL_SOAK") != "" {
-		rounds = 10
-	}
-	for round := range rounds {
+	for round := range repetitions() {
 		n := b.hosts[round%2]
 		held := b.holder(t) == n
 		off := b.measure(t, func() {

@@ -63,7 +63,7 @@ func (s *renewed) controlPlanes() []*nodes.Node {
 func (s *renewed) underLoad(t *testing.T) {
 	rounds := 1
 	if soak() {
-		rounds = 10
+		rounds = repetitions()
 	}
 	for i := range rounds {
 		underLoad(t, s.lab, fmt.Sprintf("certs renew all, round %d", i+1), 0, func() {
