@@ -335,9 +335,19 @@ func eachRole(t *testing.T, f func(*testing.T, *machine)) {
 	}
 }
 
+// sample returns all damages, or with -short every seventh, which varies both the thing and its harm.
+func sample(space []damage) (list []damage) {
+	for i, d := range space {
+		if !testing.Short() || i%7 == 0 {
+			list = append(list, d)
+		}
+	}
+	return list
+}
+
 func TestEachDamage(t *testing.T) {
 	eachRole(t, func(t *testing.T, m *machine) {
-		space := m.space()
+		space := sample(m.space())
 		for _, d := range space {
 			m.survives(d)
 		}
@@ -349,7 +359,7 @@ func TestEachDamage(t *testing.T) {
 func TestEachDamageOfOptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		plain, m := joined(t, apptest.Plane()).space(), balancing(t)
-		for _, d := range m.space() {
+		for _, d := range sample(m.space()) {
 			if !slices.ContainsFunc(plain, func(other damage) bool { return other.thing == d.thing }) {
 				m.survives(d)
 			}
@@ -360,16 +370,20 @@ func TestEachDamageOfOptions(t *testing.T) {
 func TestEachDamageOfAnEtcdHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := etcdHost(t)
-		for _, d := range m.space() {
+		for _, d := range sample(m.space()) {
 			m.survives(d)
 		}
 	})
 }
 
 func TestPairsOfDamage(t *testing.T) {
+	pairs := 30
+	if testing.Short() {
+		pairs = 6
+	}
 	eachRole(t, func(t *testing.T, m *machine) {
 		space, seeded := m.space(), random.New(random.NewPCG(1, 0))
-		for range 30 {
+		for range pairs {
 			first, second := space[seeded.IntN(len(space))], space[seeded.IntN(len(space))]
 			if first.thing != second.thing {
 				m.survives(first, second)
