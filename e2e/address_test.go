@@ -116,7 +116,7 @@ func TestAddressOfThree(t *testing.T) {
 	now := move(t, cp, "cp-7")
 
 	must(t, cp, "sh", "-c", `hactl node set-address $0 &
-while kill -0 $! && systemctl is-active -q kubelet; do sleep 0.05; done; kill -9 $!`, now)
+while kill -0 $! && systemctl is-active -q kubelet; do sleep 0.05; done; kill -9 $!; wait`, now)
 	if o := hactl(t, cp, "status"); !strings.Contains(o.stdout, "hactl node set-address "+now) {
 		t.Errorf("status does not name the unfinished change: %+v", o)
 	}

@@ -138,7 +138,7 @@ func (s *restored) otherMachine(t *testing.T) {
 		t.Errorf("the dry run has changed something: %v, then %v", before, now)
 	}
 	command := restoreCommand("--yes", "--node-name", "new-1", "--control-plane-endpoint", s.other.Address().String())
-	must(t, s.other, append([]string{"sh", "-c", `hactl "$@" >/dev/null 2>&1 & while [ ! -e /etc/kubernetes/manifests/etcd.yaml ]; do sleep 0.02; done; kill -9 $!`, "sh"}, command...)...)
+	must(t, s.other, append([]string{"sh", "-c", `hactl "$@" >/dev/null 2>&1 & while [ ! -e /etc/kubernetes/manifests/etcd.yaml ]; do sleep 0.02; done; kill -9 $!; wait`, "sh"}, command...)...)
 	o := mustHactl(t, s.other, command...)
 	t.Logf("it took %.1f s\n%s%s", o.took.Seconds(), o.stderr, o.stdout)
 	s.check(t, s.other, "new-1 worker-1")
