@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"github.com/hactl/hactl/e2e/load"
@@ -61,23 +63,49 @@ func startWitness(t *testing.T, lab *nodes.Lab, with *nodes.Node) *witness {
 	return w
 }
 
+// hasSpare asks each member on its own, so that one that is joining or leaving hides no other.
 func (w *witness) hasSpare(ctx context.Context) bool {
+	var asking sync.WaitGroup
+	var answering atomic.Int64
+	voters := slices.DeleteFunc(w.members(ctx), (*etcdserverpb.Member).GetIsLearner)
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
-	list, err := w.client.MemberList(ctx)
-	if err != nil {
-		return false
-	}
-	voters, answering := 0, 0
-	for _, m := range list.Members {
-		if !m.IsLearner {
-			voters++
+	for _, m := range voters {
+		asking.Go(func() {
 			if _, err := w.client.Status(ctx, m.ClientURLs[0]); err == nil {
-				answering++
+				answering.Add(1)
 			}
-		}
+		})
 	}
-	return answering-1 > voters/2
+	asking.Wait()
+	return int(answering.Load())-1 > len(voters)/2
+}
+
+// members returns the list that a quorum confirms, from the first host that answers, or nil.
+func (w *witness) members(ctx context.Context) []*etcdserverpb.Member {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	urls := w.client.Endpoints()
+	lists := make(chan []*etcdserverpb.Member, len(urls))
+	for _, url := range urls {
+		go func() {
+			conn, err := w.client.Dial(url)
+			if err != nil {
+				return
+			}
+			defer conn.Close()
+			answer, err := etcdserverpb.NewClusterClient(conn).MemberList(ctx, &etcdserverpb.MemberListRequest{Linearizable: true})
+			if err == nil {
+				lists <- answer.Members
+			}
+		}()
+	}
+	select {
+	case list := <-lists:
+		return list
+	case <-ctx.Done():
+		return nil
+	}
 }
 
 // finish checks that it is the same etcd, and that it has every acknowledged write.
