@@ -7,7 +7,6 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -16,7 +15,6 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/contact"
 )
 
 // remoteProbes returns what the kubelet of a node tries, because hactl will not run there.
@@ -99,43 +97,6 @@ func (s *starter) tryFromServers(ctx context.Context) []Path {
 		}
 	}
 	return append(paths, tryAll(ctx, s.patience(), attempts)...)
-}
-
-type apiServer struct {
-	node string
-	api  kube.API
-}
-
-// reachableServers returns the API servers that answer this machine directly, or else whichever
-// the endpoint leads to. The paths are those of the others.
-func (s *starter) reachableServers(ctx context.Context) (servers []apiServer, others []Path) {
-	ctx, cancel := context.WithTimeout(ctx, min(contact.BusyLimit, s.patience()))
-	defer cancel()
-	all, errs := make([]apiServer, len(s.Setup.APIServers)), make([]error, len(s.Setup.APIServers))
-	var group sync.WaitGroup
-	for i, target := range s.Setup.APIServers {
-		all[i] = apiServer{target.Node, s.DialServer("https://" + netip.AddrPortFrom(target.Addresses[0], target.Port).String())}
-		group.Go(func() { _, errs[i] = all[i].api.Raw(ctx, "/version") })
-	}
-	group.Wait()
-	for i, server := range all {
-		if errs[i] == nil {
-			servers = append(servers, server)
-			continue
-		}
-		for _, kind := range []Kind{Kubelet, APIToPod} {
-			others = append(others, Path{Kind: kind, From: server.node}.with(Unchecked, "this machine does not reach that API server directly"))
-		}
-	}
-	if s.OwnNode { // a server that is down is not this node's fault
-		s.Setup.APIServers = slices.DeleteFunc(s.Setup.APIServers, func(t Target) bool {
-			return !slices.ContainsFunc(servers, func(a apiServer) bool { return a.node == t.Node })
-		})
-	}
-	if len(servers) == 0 {
-		servers = []apiServer{{"", s.API}}
-	}
-	return servers, others
 }
 
 func (s *starter) podPath(pod Target) string {

@@ -64,6 +64,7 @@ func start(ctx context.Context, t *Task) error {
 		}}
 		return nil
 	}
+	s.dropLapsedServers(ctx)
 	var others sync.WaitGroup
 	defer others.Wait()
 	ctx, cancel := context.WithCancel(ctx)
