@@ -13,7 +13,6 @@ import (
 // TestFleetExternal creates the external topology with one command, and then loses and
 // replaces a host of each role.
 func TestFleetExternal(t *testing.T) {
-	t.Parallel()
 	o := nodes.Options{Name: "fleet-external", Bare: true, ControlPlanes: 3, Workers: 1, EtcdHosts: 3, LoadBalancers: 2}
 	f := startFleet(t, o, "external-etcd")
 	f.change(t, "apply")

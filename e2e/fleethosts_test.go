@@ -17,7 +17,6 @@ import (
 // TestFleet creates a stacked cluster on bare machines, and adds, loses and removes workers. It
 // works through two jump hosts, with a sudo password and a login script that prints text.
 func TestFleet(t *testing.T) {
-	t.Parallel()
 	f := startFleet(t, nodes.Options{Name: "fleet", Bare: true, ControlPlanes: 4, Workers: 4, LoadBalancers: 2}, "stacked")
 	first := []string{"cp-1", "cp-2", "cp-3", "worker-1", "worker-2"}
 	f.useJumpHosts(t)

@@ -16,7 +16,6 @@ import (
 // TestFleetInterrupted kills hactl cluster, drops its connections and cuts its machine off,
 // while it creates a cluster and removes hosts. In between, it replaces a control plane twice.
 func TestFleetInterrupted(t *testing.T) {
-	t.Parallel()
 	o := nodes.Options{Name: "fleet-interrupted", Bare: true, ControlPlanes: 4, Workers: 2, LoadBalancers: 2}
 	f := startFleet(t, o, "stacked")
 	second := f.secondOperator(t)

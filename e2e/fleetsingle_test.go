@@ -90,7 +90,7 @@ func (f *fleetLab) applyAsPlanned(t *testing.T, hosts ...string) {
 func recordedChanges(t *testing.T, n *nodes.Node) (commands []string) {
 	t.Helper()
 	program := regexp.MustCompile(`^/usr/local/bin/\S+ --output=json`)
-	ignored := regexp.MustCompile(`^(cat$|cat \S+/pki/ca.crt|id -u|uname|kubectl (get|diff)|hactl (node facts|node configure .*--dry-run|node hold|node try-network|check|status|config print))` +
+	ignored := regexp.MustCompile(`^(cat$|cat \S+/(pki/ca.crt|ip_forward)|id -u|uname|kubectl (get|diff)|hactl (node facts|node configure .*--dry-run|node hold|node try-network|check|status|config print))` +
 		`|/usr/local/bin/|hactl-unchecked|hactl-discovery.conf`)
 	tokenID := regexp.MustCompile(`(token delete) \w+`)
 	for line := range strings.Lines(must(t, n, "cat", commandRecord)) {

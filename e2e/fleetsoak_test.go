@@ -12,7 +12,6 @@ import (
 
 // TestFleetCare recovers, reboots and renews the README's cluster.
 func TestFleetCare(t *testing.T) {
-	t.Parallel()
 	const more = "- {name: cp-4, address: 10.0.0.14, role: control-plane}\n- {name: cp-5, address: 10.0.0.15, role: control-plane}\n"
 	f := startFleet(t, nodes.Options{Name: "fleet-care", Bare: true, ControlPlanes: 5, Workers: 1}, "stacked")
 	t.Run("Recover", func(t *testing.T) {

@@ -2,8 +2,9 @@
 
 // Package e2e contains the end-to-end tests: the real hactl on real nodes.
 //
-// A test of what clients notice runs alone. All others call t.Parallel, and run two at a time
-// after the first kind. shards.txt lists the tests that "make e2e" leaves to "make soak".
+// A test of what clients notice runs alone, and so does one whose cluster keeps two cores busy.
+// All others call t.Parallel, and run two at a time after those.
+// shards.txt lists the tests that "make e2e" leaves to "make soak".
 package e2e
 
 import (
