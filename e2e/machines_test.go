@@ -128,7 +128,6 @@ func worksForUsers(t *testing.T, lab *nodes.Lab) {
 
 // TestDebian13FromFile runs the README's command for stacked.yaml.
 func TestDebian13FromFile(t *testing.T) {
-	t.Parallel()
 	f := startFleet(t, nodes.Options{Name: "trixie-file", Bare: true, Debian: 13, ControlPlanes: 3, Workers: 1}, "stacked")
 	hardDebian(t, []*nodes.Node{f.Node("cp-1"), f.Node("cp-2"), f.Node("cp-3"), f.Node("worker-1")})
 	f.change(t, "apply", "pods reach pods on other nodes")
