@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -84,6 +85,10 @@ func (in Input) explain(ctx context.Context, f *fleet.Fleet, err error) error {
 	}
 	var causes []error
 	var fixes []string
+	if slices.ContainsFunc(found, isRenewable) {
+		found = withOneExpiryPerHost(found)
+		fixes = []string{"renew the expired certificates: hactl cluster renew all"}
+	}
 	for _, d := range found[:min(len(found), report.Most)] {
 		finding := health.Finding(d, plan.RepairCommand)
 		causes = append(causes, errors.New(strings.TrimSpace(finding.What+"\n"+finding.Why)))
@@ -97,6 +102,30 @@ func (in Input) explain(ctx context.Context, f *fleet.Fleet, err error) error {
 		return fault.Code().Fault(fault.What, errors.Join(causes...), fixes...)
 	}
 	return fault.Code().Fault(fault.What, errors.Join(fault.Why, errors.Join(causes...)), append(fixes, fault.Fixes...)...)
+}
+
+// isRenewable is false for an expired CA, and for a host whose clock is wrong.
+func isRenewable(d nodeinfo.Damage) bool {
+	return d.Condition == nodeinfo.Expired && len(d.Remedies) > 0
+}
+
+// withOneExpiryPerHost keeps the dozen certificates of each control plane from crowding out other damage.
+func withOneExpiryPerHost(found []nodeinfo.Damage) (list []nodeinfo.Damage) {
+	counts := map[string]int{}
+	for _, d := range found {
+		if isRenewable(d) {
+			counts[d.Node]++
+		}
+		if !isRenewable(d) || counts[d.Node] == 1 {
+			list = append(list, d)
+		}
+	}
+	for i, d := range list {
+		if count := counts[d.Node]; isRenewable(d) && count > 1 {
+			list[i].Evidence = append(slices.Clip(d.Evidence), fmt.Sprintf("%d certificates of this host have expired", count))
+		}
+	}
+	return list
 }
 
 // printTreatment writes damage with the remedies that a repair would apply.

@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 
@@ -164,6 +165,22 @@ func TestRepairWorksWithoutTheAPI(t *testing.T) {
 		s.Damage = []nodeinfo.Damage{lostObject("ConfigMap kube-system/kubeadm-config", "")}
 		s.apply().exits(5, "cp-2: /etc/kubernetes/pki/etcd/peer.crt is missing", "hactl cluster repair").lacks("recover")
 		s.repair().exits(0).ran("cp-1: node repair", "cp-3: node repair", "cp-1: node repair --yes --scope cluster", "worker-1: node repair")
+	})
+}
+
+func TestExpiredClusterIsSentToRenew(t *testing.T) {
+	damageable(t, func(s *site) {
+		for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
+			s.Machines[name].Expired = true
+			for i := range 11 {
+				expired := lostFile(fmt.Sprintf("/etc/kubernetes/pki/%d.crt", i), nodeinfo.Issue)
+				expired.Condition = nodeinfo.Expired
+				s.damage(name, append(s.Machines[name].Damage, expired)...)
+			}
+		}
+		s.damage("worker-1", lostFile(kubeletPEM, nodeinfo.Lend))
+		s.apply().exits(5, "hactl cluster renew all", "cp-3: /etc/kubernetes/pki/0.crt has expired",
+			"11 certificates of this host", "worker-1: "+kubeletPEM, "hactl cluster repair").lacks("/1.crt")
 	})
 }
 
