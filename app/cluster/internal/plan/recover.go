@@ -251,10 +251,9 @@ func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
 	if b.hasBegun(from) {
 		b.caveat("an earlier run has recovered etcd, so this one keeps its data, and only does the rest")
 	}
-	if from.File != "" {
-		b.add(Stage{Name: "clean up", Pace: Serial}, tasks(b.joined(spec.ControlPlane), "the snapshot has the cluster's keys",
-			func(h spec.Host) []Step { return []Step{removeFile(h, snapshotPath)} })...)
-	}
+	const leftOver = "an earlier run may have left a snapshot, which has the cluster's keys"
+	b.add(Stage{Name: "clean up", Pace: Serial}, tasks(b.joined(spec.ControlPlane), leftOver,
+		func(h spec.Host) []Step { return []Step{removeFile(h, snapshotPath)} })...)
 	b.prepareRejoin(stale)
 	b.rejoin(stale)
 }
