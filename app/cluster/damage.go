@@ -98,6 +98,9 @@ func (in Input) explain(ctx context.Context, f *fleet.Fleet, err error) error {
 			}
 		}
 	}
+	if more := len(found) - report.Most; more > 0 {
+		causes = append(causes, fmt.Errorf("and %d more, which hactl cluster status lists", more))
+	}
 	if errors.Is(err, plan.ErrNoAPI) { // its cause is only the symptom, and its advice a guess
 		return fault.Code().Fault(fault.What, errors.Join(causes...), fixes...)
 	}

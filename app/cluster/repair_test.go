@@ -184,6 +184,20 @@ func TestExpiredClusterIsSentToRenew(t *testing.T) {
 	})
 }
 
+func TestLongListOfDamageSaysWhatItLeavesOut(t *testing.T) {
+	damageable(t, func(s *site) {
+		var lost []nodeinfo.Damage
+		for i := range 23 {
+			lost = append(lost, lostFile(fmt.Sprintf("/etc/kubernetes/pki/%d.crt", i), nodeinfo.Issue))
+		}
+		for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
+			s.Machines[name].Expired = true
+		}
+		s.damage("cp-1", lost...)
+		s.apply().exits(5, "and 3 more, which hactl cluster status lists")
+	})
+}
+
 func TestRepairGivesUpOnWhatStays(t *testing.T) {
 	damageable(t, func(s *site) {
 		s.Machines["worker-1"].BeyondRepair = true
