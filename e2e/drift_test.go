@@ -108,15 +108,15 @@ func TestDrift(t *testing.T) {
 		must(t, cp, "sh", "-c", c.command)
 	}
 	changed := sums()
-	// works waits until the control plane runs with the changes.
+	// works waits until the control plane runs with the changes. Only the deleted binding is damage.
 	works := func(flag string) {
 		t.Helper()
 		eventually(t, 3*time.Minute, "cp-1 to run with "+flag, func() (bool, string) {
 			if run(t, cp, "sh", "-c", "grep -qsa -- '--"+flag+"[2]' /proc/[0-9]*/cmdline").code != 0 {
 				return false, "not started"
 			}
-			o := hactl(t, cp, "status")
-			return o.code == 0, o.stdout
+			s, o := statusOf(t, cp)
+			return len(s.NeedsAttention) == 1 && strings.Contains(s.NeedsAttention[0].What, "bootstrap-signer-clusterinfo"), o.stdout
 		})
 	}
 	works("max-txn-ops=")
@@ -154,6 +154,7 @@ func TestDrift(t *testing.T) {
 		if after := sums(); after != changed {
 			t.Errorf("files have changed:\n%s\n%s", changed, after)
 		}
+		healthyStatus(t, cp)
 	})
 	t.Run("Drop", func(t *testing.T) {
 		o := hactl(t, cp, "diff", "--drop", "--all")
