@@ -64,7 +64,7 @@ func changes() []drifted {
 		sed(units+"hactl-certs.service", "-Nice=5", `s/^\[Service\]/&\nNice=5/`),
 		sed(units+"hactl-certs.timer", "-OnCalendar=weekly", `s/^OnCalendar=.*/OnCalendar=weekly/`),
 		sed(units+"hactl-lb-sync.service", "-RestartSec=9s", `s/^RestartSec=.*/RestartSec=9s/`),
-		sed("/etc/haproxy/haproxy.cfg", "-    timeout check 9s", `s/^ *timeout connect 2s/&\n    timeout check 9s/`),
+		sed("/etc/haproxy/haproxy.cfg", "-    timeout check 9s", `s/^defaults.*/&\n    timeout check 9s/`),
 		sed("/etc/keepalived/keepalived.conf", "-    advert_int 0.6", `s/advert_int .*/advert_int 0.6/`),
 		sed(kubelet+"kubeadm-flags.env", "--v=1", `s/="/="--v=1 /`),
 		{kubelet + "config.yaml", "-maxPods: 99", "echo 'maxPods: 99' >> " + kubelet + "config.yaml"},
