@@ -22,7 +22,12 @@ import (
 // user. So aggregated API servers must accept the new CA before it signs. Those built on
 // k8s.io/apiserver reload it; others read it only when they start.
 
-const apiServicesPath = "/apis/apiregistration.k8s.io/v1/apiservices"
+const (
+	apiServicesPath = "/apis/apiregistration.k8s.io/v1/apiservices"
+	// reloadLimit is how long after its publication a server may take to see the new CA. When an API
+	// server has restarted, watches pause for up to a minute: first kube-proxy's, then the pod's.
+	reloadLimit = 2 * time.Minute
+)
 
 // apiService is the part of an APIService that leads to its server.
 type apiService struct {
@@ -118,7 +123,9 @@ func (t *Task) unpreparedServers(ctx context.Context) (list []Dependent, _ error
 	if err != nil {
 		return nil, err
 	}
-	_ = retry(ctx, proofLimit, "aggregated API servers accept the new front-proxy-ca", func(context.Context) error {
+	left := t.timeOf(delegatedField).Add(reloadLimit).Sub(t.Now())
+	limit := min(max(left, proofLimit), reloadLimit)
+	_ = retry(ctx, limit, "aggregated API servers accept the new front-proxy-ca", func(context.Context) error {
 		servers = slices.DeleteFunc(servers, func(s aggregatedServer) bool {
 			a, err := t.Ask(ctx, Question{Credential: login, Address: s.address, Path: s.path})
 			return err == nil && a.Accepted

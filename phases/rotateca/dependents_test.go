@@ -140,6 +140,17 @@ func TestAggregatedServers(t *testing.T) {
 		w.drive(Request{})
 		w.ends(Finish, finished, FrontProxyCA)
 	})
+	simulate(t, "ReloadsAfterAPause", "cp", func(w *world, cp *machine) {
+		atStart, resumes := cp.read(file), time.Now().Add(90*time.Second)
+		w.aggregate(func() []byte {
+			if time.Now().Before(resumes) {
+				return atStart
+			}
+			return cp.read(file)
+		})
+		w.drive(only(FrontProxyCA))
+		w.ends(Finish, finished, FrontProxyCA)
+	})
 	simulate(t, "Reloads", "cp", func(w *world, cp *machine) {
 		w.aggregate(func() []byte { return cp.read(file) })
 		w.drive(only(FrontProxyCA))
