@@ -169,11 +169,15 @@ func (s shopLab) replaceWorker(t *testing.T) {
 	kubectl(t, s.cp, "rollout", "status", "statefulset/db", "--timeout=2m")
 	s.file += "- {name: worker-3, address: 10.0.0.23}\n"
 	s.edit(t, "name: worker-1,", "name: worker-1, absent: true,")
-	s.cluster(t, "plan", 0, "worker-1 has the only copy of the volume db-disk", "StatefulSet default/db will be down without worker-1")
+	// worker-3 comes with the package of an older kubelet.
+	s.cluster(t, "plan", 1, "a package has installed the kubelet on worker-3", "--adopt-kubelets")
+	s.cluster(t, "plan --adopt-kubelets", 0,
+		"worker-1 has the only copy of the volume db-disk", "StatefulSet default/db will be down without worker-1")
 	s.cluster(t, "apply --yes", 5, "db-disk", "--allow-data-loss")
 	s.hasNodes(t, "cp-1", "cp-1 worker-1 worker-2")
-	s.serving(t, func() { s.change(t, "apply --allow-data-loss") })
+	s.serving(t, func() { s.change(t, "apply --allow-data-loss --adopt-kubelets") })
 	s.hasNodes(t, "cp-1", "cp-1 worker-2 worker-3")
+	runsRelease(t, s.Node("worker-3"), s.Next())
 	s.noCordon(t)
 	if _, err := s.Node("worker-1").ReadFile(t.Context(), staticPodMark); err != nil && strings.Contains(s.file, "files:") {
 		t.Errorf("the reset has not let the static pod end by itself: %v", err)
