@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -149,7 +151,7 @@ func (s *offlineSite) cloudInit(t *testing.T) {
 		t.Fatal(entered, err)
 	}
 	defer listener.Close()
-	go http.Serve(listener, http.FileServer(http.Dir("../bin")))
+	go http.Serve(listener, http.FileServer(http.Dir(filepath.Dir(binary))))
 	text := s.shell(t, "hactl cluster export cloud-init --config cluster.yaml --arch $(dpkg --print-architecture) "+
 		"--hactl-url http://"+listener.Addr().String()+"/hactl >user-data; cat user-data")
 	t.Log(s.shell(t, "python3 /opt/automation/usr/bin/cloud-init schema --config-file user-data"))
@@ -166,6 +168,13 @@ func (s *offlineSite) cloudInit(t *testing.T) {
 		must(t, s.operator, "sh", "-ec", `printf %s "$0" | `+decode+` | install -D -m "$1" /dev/stdin "$2"`, f.Content, f.Permissions, f.Path)
 	}
 	must(t, s.operator, "rm", "/usr/local/bin/hactl")
+	otherDownload := slices.Clone(data.Commands[0])
+	otherDownload[2] = strings.TrimSuffix(otherDownload[2], "hactl")
+	refusal := run(t, s.operator, otherDownload...)
+	if refusal.code != 1 || !strings.Contains(refusal.stderr, "export the user data again") {
+		t.Errorf("with another download: exit code %d\n%s", refusal.code, refusal.stderr)
+	}
+	prints(t, s.operator, "ls /usr/local/bin | grep -c hactl || true", "0")
 	for _, command := range data.Commands {
 		must(t, s.operator, command...)
 	}

@@ -25,7 +25,11 @@ if command -v curl >/dev/null; then
 else
   wget -nv --tries=6 --retry-connrefused -O $new "$url"
 fi
-echo "$sum  $new" | sha256sum -c
+if [ "$(sha256sum <$new)" != "$sum  -" ]; then
+  echo "error: the download is not the build of hactl that this user data was exported for" >&2
+  echo "fix: serve the build with the SHA-256 $sum, or export the user data again" >&2
+  exit 1
+fi
 chmod 755 $new
 mv $new /usr/local/bin/hactl
 /usr/local/bin/hactl join --config ` + joinFile + ` "$@"
