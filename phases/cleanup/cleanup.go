@@ -116,7 +116,7 @@ func apply(ctx context.Context, t *Task) error {
 		return err
 	}
 	for _, do := range []func(context.Context, *found) error{
-		t.guard, t.keepEvidence, t.removeManifests, t.stopKubelet, t.leave, t.removePods, t.findLateFiles,
+		t.guard, t.keepEvidence, t.leave, t.removeManifests, t.stopKubelet, t.removePods, t.findLateFiles,
 		t.unmount, t.moveData, t.removeFiles, t.emptyKubeletDir, t.dropEvidence,
 	} {
 		if err := do(ctx, f); err != nil {

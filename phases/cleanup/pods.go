@@ -52,12 +52,17 @@ func (t *Task) stopKubelet(ctx context.Context, _ *found) error {
 		append(manager.Fix(), "if no kubelet runs on this machine: --force")...))
 }
 
-// leave lets the API server end by itself if its etcd works, which is not on this node.
+// leave lets the API server end by itself if its etcd works, which is not on this node. The
+// manifest must still be there: it has the server's address, and the kubelet would end the pod.
 func (t *Task) leave(ctx context.Context, f *found) error {
-	if t.Leave != nil && f.says.External && !t.blind {
-		if err := t.Leave(ctx); err != nil {
-			phases.Report(ctx, "the API server did not end by itself: "+err.Error())
-		}
+	if t.Leave == nil || !f.says.External || t.blind {
+		return nil
+	}
+	if err := t.stopKubelet(ctx, f); err != nil {
+		return err
+	}
+	if err := t.Leave(ctx); err != nil {
+		phases.Report(ctx, "the API server did not end by itself: "+err.Error())
 	}
 	return nil
 }
