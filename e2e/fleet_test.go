@@ -76,7 +76,7 @@ func (f *fleetLab) cluster(t *testing.T, args string, code int, texts ...string)
 	began := time.Now()
 	err = c.Run()
 	t.Logf("hactl cluster %s took %.1f s", args, time.Since(began).Seconds())
-	for _, misleading := range []string{"is alive (", "the list is as given"} {
+	for _, misleading := range []string{"is alive (", "the list is as given", "without being drained"} {
 		if strings.Contains(out.String(), misleading) {
 			t.Errorf("hactl cluster %s warns of what its plan takes care of: %q", args, misleading)
 		}

@@ -225,10 +225,13 @@ func (s *survey) readBalancer(ctx context.Context) {
 			}
 		}
 	}
-	lb.Running = lb.Installed && !slices.ContainsFunc(s.balancers, func(unit string) bool {
+	lb.Running = lb.Installed
+	for _, unit := range s.balancers {
 		status, err := s.m.Host.Services().Status(ctx, unit)
-		return !s.ok(err) || !status.Active
-	})
+		known := s.ok(err)
+		lb.Running = lb.Running && known && status.Active
+		lb.Enabled = lb.Enabled || known && (status.Active || status.Enabled)
+	}
 }
 
 func (s *survey) readKubeletVersions(ctx context.Context) {

@@ -142,6 +142,8 @@ type LoadBalancer struct {
 	Installed bool `json:"installed,omitempty"`
 	// Running includes Keepalived, if hactl has set that up.
 	Running bool `json:"running,omitempty"`
+	// Enabled says that at least one of its services runs, or starts at boot.
+	Enabled bool `json:"enabled,omitempty"`
 	// Servers are NAME=ADDRESS:PORT.
 	Servers []string `json:"servers,omitempty"`
 	// Port is where it listens, and VirtualIP the address that Keepalived holds for it.

@@ -161,7 +161,8 @@ func (p *process) tool() (out string, ok bool) {
 			p.m.Kubelet.Expired = p.m.Kubelet.Expired && disk["/etc/kubernetes/bootstrap-kubelet.conf"] == ""
 			break
 		}
-		p.m.LoadBalancer.Running, p.m.Role, p.m.NodeName, p.m.Address = false, nodeinfo.None, "", ""
+		p.m.LoadBalancer.Running, p.m.LoadBalancer.Enabled = false, false
+		p.m.Role, p.m.NodeName, p.m.Address = nodeinfo.None, "", ""
 	default:
 		return "", false
 	}

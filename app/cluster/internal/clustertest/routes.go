@@ -61,7 +61,9 @@ func (p *process) follow() {
 	p.m.Cluster = nodeinfo.Cluster{Name: p.Config.Name, Server: p.Endpoint()}
 	if lb := p.Config.LoadBalancer; lb != nil {
 		address, _, _ := strings.Cut(lb.Address(), "/")
-		p.m.LoadBalancer = nodeinfo.LoadBalancer{Installed: true, Running: true, Port: p.Config.ControlPlaneEndpoint.Port, VirtualIP: address}
+		p.m.LoadBalancer = nodeinfo.LoadBalancer{
+			Installed: true, Running: true, Enabled: true, Port: p.Config.ControlPlaneEndpoint.Port, VirtualIP: address,
+		}
 	}
 }
 
@@ -69,7 +71,7 @@ func (p *process) follow() {
 func (p *process) startBalancer() {
 	lb := &p.m.LoadBalancer
 	endpoint, _ := config.ParseHostPort(p.value("--endpoint"))
-	lb.Installed, lb.Running, lb.Port = true, true, endpoint.Port
+	lb.Installed, lb.Running, lb.Enabled, lb.Port = true, true, true, endpoint.Port
 	switch {
 	case p.has("haproxy"):
 		lb.Servers = p.values("--server")

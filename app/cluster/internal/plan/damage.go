@@ -87,6 +87,9 @@ func (d *Diagnosis) serves(h spec.Host) bool {
 	if f == nil || h.Role != spec.LoadBalancer && string(f.Role) != string(h.Role) {
 		return false
 	}
+	if h.Role == spec.LoadBalancer {
+		return !d.isRetired(f.LoadBalancer)
+	}
 	if h.Role != spec.Worker || f.CACertHash == "" {
 		return true
 	}
@@ -97,6 +100,19 @@ func (d *Diagnosis) serves(h spec.Host) bool {
 		}
 	}
 	return len(trusted) == 0 || slices.Contains(trusted, f.CACertHash)
+}
+
+// isRetired reports whether a load balancer was switched off for good, and only keeps the
+// configuration of a cluster that is gone, or of another one. To start it could take that cluster's address.
+func (d *Diagnosis) isRetired(lb nodeinfo.LoadBalancer) bool {
+	if !lb.Installed || lb.Enabled {
+		return false
+	}
+	servers := serverAddresses(lb.Servers)
+	return !slices.ContainsFunc(d.Spec.Hosts, func(h spec.Host) bool {
+		mayServe := h.Role == spec.ControlPlane && (d.Hosts[h.Name] == nil || d.serves(h))
+		return mayServe && (len(servers) == 0 || slices.Contains(servers, h.Address))
+	})
 }
 
 func (d *Diagnosis) ofHost(h spec.Host) (list []nodeinfo.Damage) {

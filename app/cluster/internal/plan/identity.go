@@ -124,7 +124,7 @@ func Describes(s *spec.Spec, state *State) error {
 func (b *builder) foreign(h spec.Host) *violation {
 	f, leave := b.facts(h), "remove "+h.Name+" from the file"
 	switch {
-	case f.Role == nodeinfo.None && f.LoadBalancer.Running && !b.keepsEndpoint(h):
+	case f.Role == nodeinfo.None && f.LoadBalancer.Enabled && !b.keepsEndpoint(h):
 		if servers := serverAddresses(f.LoadBalancer.Servers); len(servers) > 0 && !slices.ContainsFunc(servers, b.isControlPlane) {
 			return violates(h.Name, "it is the load balancer of another cluster",
 				fmt.Errorf("its servers are %s", phases.Foreign(report.Names(f.LoadBalancer.Servers, report.Most))),

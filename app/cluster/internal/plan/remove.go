@@ -211,7 +211,7 @@ func (b *builder) awaitsUnlisted(h spec.Host) bool {
 // stopServer returns the steps that take an etcd host or a load balancer out of service.
 func (b *builder) stopServer(h spec.Host) []Step {
 	switch f := b.facts(h); {
-	case h.Role == spec.LoadBalancer && f.LoadBalancer.Running:
+	case h.Role == spec.LoadBalancer && f.LoadBalancer.Enabled:
 		return []Step{command(h, "systemctl", "disable", "--now", "keepalived", "haproxy").does(Stops)}
 	case h.Role == spec.Etcd && (f.Role == nodeinfo.EtcdHost || f.EtcdCACertHash != "" || f.Etcd.Service && f.Etcd.HasData):
 		return b.stopEtcd(h)
