@@ -71,7 +71,7 @@ func startCrowd(t *testing.T, lab *nodes.Lab, on *nodes.Node) *crowd {
 	return c
 }
 
-// join runs hactl join on a light node.
+// join runs hactl join on a light node, which cannot run the pods of the check.
 func (c *crowd) join(t *testing.T, name string, r initResult) outcome {
 	t.Helper()
 	var bus net.Listener
@@ -92,7 +92,7 @@ func (c *crowd) join(t *testing.T, name string, r initResult) outcome {
 	}()
 	ignored := strings.Trim(c.lab.IgnoredChecks()+",Port-10250,CRI", ",") // all light nodes use the same port and container runtime
 	argv := append([]string{"unshare", "--mount", "sh", "-c", enterCrowd, "sh", name}, strings.Fields(r.Join.WorkerCommand)...)
-	return run(t, c.on, append(argv, "--node-name="+name, "--ignore-preflight-errors="+ignored)...)
+	return run(t, c.on, append(argv, "--node-name="+name, "--skip-check", "--ignore-preflight-errors="+ignored)...)
 }
 
 func (c *crowd) fail(name string, err error) {
