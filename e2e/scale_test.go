@@ -64,6 +64,8 @@ func TestScale(t *testing.T) {
 	reset(t, s.worker)
 	t.Run("Crowd", s.crowd)
 	client := etcdClient(t, lab, s.cp)
+	// The control plane's own kubelet answers for the Nodes that have no machine.
+	must(t, s.cp, "ip", "route", "add", "local", largeNetwork, "dev", "lo")
 	fill(t, client)
 	if err := client.Close(); err != nil {
 		t.Error(err)

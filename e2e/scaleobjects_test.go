@@ -26,6 +26,8 @@ import (
 
 const (
 	manyNodes, manyPlanes, manyPods = 1000, 4, 30_000
+	// largeNetwork has the addresses of these Nodes.
+	largeNetwork = "10.80.0.0/16"
 	// batch is how many objects are written at once: etcd accepts 128 (--max-txn-ops).
 	batch = 100
 )
