@@ -303,10 +303,24 @@ func (c *Client) Update(ctx context.Context, obj Object) error {
 	if err != nil {
 		return err
 	}
-	return c.into(ctx, call{
+	version := obj.GetResourceVersion()
+	err = c.into(ctx, call{
 		method: http.MethodPut, path: k.pathOf(obj) + approvalOf(obj),
 		query: url.Values{"fieldManager": {manager}}, contentType: runtime.ContentTypeJSON, body: want,
 	}, obj)
+	if _, isNode := obj.(*corev1.Node); isNode && apierrors.IsForbidden(err) && c.nodeHasChanged(ctx, obj.GetName(), version) {
+		return apierrors.NewConflict(k.groupResource(), obj.GetName(), err)
+	}
+	return err
+}
+
+// nodeHasChanged reports whether a Node is known to have another resourceVersion. The admission plugin
+// NodeRestriction runs before the server compares the versions. So if a controller has changed the
+// taints meanwhile, a kubelet's stale update is forbidden, instead of being a conflict.
+func (c *Client) nodeHasChanged(ctx context.Context, name, version string) bool {
+	live := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: name}}
+	err := c.Get(ctx, live)
+	return err == nil && live.ResourceVersion != version
 }
 
 // noVersion is the error of an Update that would overwrite any version.
