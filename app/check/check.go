@@ -70,7 +70,7 @@ func Check(ctx context.Context, a *app.App, in Input, notify func(phases.Event))
 		err = phases.CodeUsage.Fault("a worker can check only itself, in its own way", nil, "leave out --node and --namespace, or run this on a control plane")
 	default:
 		list, t.API = check.StaticPodPhases(), m.DialAPI(m.Host, "", []string{kubeletFile})
-		t.ClusterImage = pauseImage(ctx, m, t.API)
+		t.ClusterImage = pauseImage(ctx, m, storedCluster(ctx, t.API))
 	}
 	if err != nil {
 		return nil, err
@@ -106,13 +106,25 @@ func (in Input) connect(ctx context.Context, m *app.Machine, t *check.Task) erro
 	if err := m.OpenNearAPI(ctx, in.Kubeconfig, app.Access{Kubeconfigs: files}); err != nil {
 		return err
 	}
-	t.API, t.ClusterImage = m.API, pauseImage(ctx, m, m.API)
+	cluster := storedCluster(ctx, m.API)
+	t.API, t.ClusterImage, t.DNSDisabled = m.API, pauseImage(ctx, m, cluster), cluster.DNS.Disabled
 	t.DialServer = func(url string) kube.API { return m.DialAPI(m.Host, url, files) }
 	return nil
 }
 
+// storedCluster returns the cluster's configuration, or the defaults: not every cluster is kubeadm's.
+func storedCluster(ctx context.Context, api kube.API) *config.Cluster {
+	ctx, cancel := context.WithTimeout(ctx, contact.BusyLimit)
+	defer cancel()
+	cluster, err := publish.FetchCluster(ctx, api)
+	if err != nil {
+		return &config.Cluster{ImageRepository: config.DefaultImageRepository}
+	}
+	return cluster
+}
+
 // pauseImage returns that of this node's runtime, or else of the cluster's configuration.
-func pauseImage(ctx context.Context, m *app.Machine, api kube.API) string {
+func pauseImage(ctx context.Context, m *app.Machine, cluster *config.Cluster) string {
 	ctx, cancel := context.WithTimeout(ctx, contact.BusyLimit)
 	defer cancel()
 	if m.Runtime != nil {
@@ -120,11 +132,7 @@ func pauseImage(ctx context.Context, m *app.Machine, api kube.API) string {
 			return status.SandboxImage
 		}
 	}
-	c, err := publish.FetchCluster(ctx, api)
-	if err != nil { // not every cluster is kubeadm's
-		c = &config.Cluster{ImageRepository: config.DefaultImageRepository}
-	}
-	return c.PauseImage()
+	return cluster.PauseImage()
 }
 
 // Started is the result of Start.

@@ -11,7 +11,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
@@ -68,35 +67,6 @@ func hasNetworkReady(n corev1.Node) bool {
 	return !slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
 		return strings.Contains(c.Message, "NetworkPluginNotReady")
 	})
-}
-
-func (s *starter) dnsCauses(ctx context.Context) []Cause {
-	var pods corev1.PodList
-	if s.API.List(ctx, &pods, metav1.NamespaceSystem, dnsSelector) != nil {
-		return nil
-	}
-	cause := Cause{Breaks: []Kind{DNS, NodeToService}}
-	switch i := slices.IndexFunc(pods.Items, func(p corev1.Pod) bool { return !ready(p) }); {
-	case len(pods.Items) == 0:
-		cause.What, cause.Fix = "cluster DNS has no pods", "see its replicas: kubectl -n kube-system get deployment coredns"
-		coreDNS := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "coredns"}}
-		if apierrors.IsNotFound(s.API.Get(ctx, coreDNS)) {
-			cause.What += ", and the Deployment coredns is missing"
-			cause.Fix = "hactl cluster repair, or on a control plane: hactl init phase addon coredns"
-		}
-	case i >= 0:
-		p := pods.Items[i]
-		cause.What = fmt.Sprintf("the DNS pod %s does not work: %s", p.Name, cmp.Or(failure(p), "not ready"))
-		cause.Fix = logCommand(p)
-		if line := s.lastLogLine(ctx, p); line != "" {
-			cause.What += "; its log ends with: " + line
-		}
-	default:
-		cause.Breaks = []Kind{DNS}
-		cause.What, cause.Vague = "cluster DNS runs on "+nodesOf(pods.Items)+", so it needs the pod network to there", true
-		cause.Fix = "see its log and its Corefile: kubectl -n kube-system logs -l " + dnsSelector
-	}
-	return []Cause{cause}
 }
 
 func (s *starter) lastLogLine(ctx context.Context, p corev1.Pod) string {

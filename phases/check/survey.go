@@ -65,9 +65,7 @@ func (s *starter) survey(ctx context.Context) (*survey, error) {
 			s.Setup.Endpoint = hostPort(cluster.Server)
 		}
 	}
-	if s.OwnNode && !s.dnsIsReady(ctx) {
-		s.Setup.NoDNS = "no pod of cluster DNS is ready, on any node"
-	}
+	s.Setup.NoDNS = s.whyNoDNS(ctx)
 	return c, nil
 }
 
@@ -81,12 +79,6 @@ func hostPort(server string) string {
 		return u.Host + ":443"
 	}
 	return u.Host
-}
-
-func (s *starter) dnsIsReady(ctx context.Context) bool {
-	var pods corev1.PodList
-	err := s.api.List(ctx, &pods, metav1.NamespaceSystem, dnsSelector)
-	return err != nil || slices.ContainsFunc(pods.Items, ready)
 }
 
 // apiServers names each server after its node, or else by its address.

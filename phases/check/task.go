@@ -58,6 +58,9 @@ type Task struct {
 	// OwnNode says that the check is about this node alone, so it leaves out what only the rest of
 	// the cluster can provide.
 	OwnNode bool
+	// DNSDisabled says that the cluster's configuration has dns.disabled: its name server, if it has
+	// one, comes from another installer.
+	DNSDisabled bool
 	// Namespace is that of all test objects. By default, they are in kube-system, and the ordinary
 	// pod is in default.
 	Namespace string

@@ -1,0 +1,71 @@
+package check
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// whyNoDNS returns the reason not to try names, "" if they must resolve.
+func (s *starter) whyNoDNS(ctx context.Context) string {
+	switch {
+	case s.OwnNode && !s.dnsIsReady(ctx):
+		return "no pod of cluster DNS is ready, on any node"
+	case s.DNSDisabled && !s.offersDNS(ctx):
+		return "dns.disabled is set, and no Service has port 53"
+	}
+	return ""
+}
+
+func (s *starter) dnsIsReady(ctx context.Context) bool {
+	var pods corev1.PodList
+	err := s.api.List(ctx, &pods, metav1.NamespaceSystem, dnsSelector)
+	return err != nil || slices.ContainsFunc(pods.Items, ready)
+}
+
+// offersDNS reports whether a Service of any name may be the cluster's name server.
+func (s *starter) offersDNS(ctx context.Context) bool {
+	var services corev1.ServiceList
+	err := s.api.List(ctx, &services, "", "")
+	return err != nil || slices.ContainsFunc(services.Items, func(service corev1.Service) bool {
+		return slices.ContainsFunc(service.Spec.Ports, func(p corev1.ServicePort) bool { return p.Port == dnsPort })
+	})
+}
+
+func (s *starter) dnsCauses(ctx context.Context) []Cause {
+	var pods corev1.PodList
+	if s.API.List(ctx, &pods, metav1.NamespaceSystem, dnsSelector) != nil {
+		return nil
+	}
+	cause := Cause{Breaks: []Kind{DNS, NodeToService}}
+	switch i := slices.IndexFunc(pods.Items, func(p corev1.Pod) bool { return !ready(p) }); {
+	case len(pods.Items) == 0 && s.DNSDisabled: // neither repair nor the addon phase would install it
+		cause.What, cause.Vague = "dns.disabled is set, so the name server is not hactl's", true
+		cause.Fix = "see whether the Service with its address has pods: kubectl get services,endpointslices -A"
+	case len(pods.Items) == 0:
+		cause.What, cause.Fix = "cluster DNS has no pods", "see its replicas: kubectl -n kube-system get deployment coredns"
+		coreDNS := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "coredns"}}
+		if apierrors.IsNotFound(s.API.Get(ctx, coreDNS)) {
+			cause.What += ", and the Deployment coredns is missing"
+			cause.Fix = "hactl cluster repair, or on a control plane: hactl init phase addon coredns"
+		}
+	case i >= 0:
+		p := pods.Items[i]
+		cause.What = fmt.Sprintf("the DNS pod %s does not work: %s", p.Name, cmp.Or(failure(p), "not ready"))
+		cause.Fix = logCommand(p)
+		if line := s.lastLogLine(ctx, p); line != "" {
+			cause.What += "; its log ends with: " + line
+		}
+	default:
+		cause.Breaks = []Kind{DNS}
+		cause.What, cause.Vague = "cluster DNS runs on "+nodesOf(pods.Items)+", so it needs the pod network to there", true
+		cause.Fix = "see its log and its Corefile: kubectl -n kube-system logs -l " + dnsSelector
+	}
+	return []Cause{cause}
+}
