@@ -105,7 +105,7 @@ func wipe(t *testing.T, lab *nodes.Lab, n *nodes.Node) {
 	if err := n.Wipe(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := lab.InstallHactl(t.Context(), binary); err != nil {
+	if err := lab.InstallHactlOn(t.Context(), n, binary); err != nil {
 		t.Fatal(err)
 	}
 }
