@@ -45,7 +45,7 @@ func (s *starter) dnsCauses(ctx context.Context) []Cause {
 	}
 	cause := Cause{Breaks: []Kind{DNS, NodeToService}}
 	switch i := slices.IndexFunc(pods.Items, func(p corev1.Pod) bool { return !ready(p) }); {
-	case len(pods.Items) == 0 && s.DNSDisabled: // neither repair nor the addon phase would install it
+	case len(pods.Items) == 0 && s.DNSDisabled: // repair leaves a disabled addon alone
 		cause.What, cause.Vague = "dns.disabled is set, so the name server is not hactl's", true
 		cause.Fix = "see whether the Service with its address has pods: kubectl get services,endpointslices -A"
 	case len(pods.Items) == 0:
