@@ -40,14 +40,23 @@ func CheckSpace(ctx context.Context, h host.Host, purpose string, spare int64, n
 			continue
 		}
 		sums[d], dirs[d] = sums[d]+n.Bytes, append(dirs[d], n.Dir)
-		if need := sums[d] + d.size/100*spare; free < need {
+		if kept := d.size / 100 * spare; free < sums[d]+kept {
 			fault = phases.CodeFailed.Fault(
 				fmt.Sprintf("the disk of %s has not enough space for %s", strings.Join(slices.Compact(slices.Clone(dirs[d])), " and "), purpose),
-				fmt.Errorf("%s are free, %s are needed", report.Size(free), report.Size(need)),
+				shortage(free, sums[d], kept),
 				"make room there; to remove old snapshots: hactl etcd snapshot prune")
 		}
 	}
 	return fault
+}
+
+// shortage names the spare space, because it can be a thousand times what the command takes.
+func shortage(free, taken, spare int64) error {
+	err := fmt.Errorf("%s are free, %s are needed", report.Size(free), report.Size(taken+spare))
+	if spare == 0 {
+		return err
+	}
+	return fmt.Errorf("%w, of which %s must stay free: with less, a kubelet by default evicts pods", err, report.Size(spare))
 }
 
 func usage(ctx context.Context, h host.Host, dir string) (_ fileSystem, free int64, _ error) {

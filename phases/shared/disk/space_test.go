@@ -1,6 +1,7 @@
 package disk
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/hactl/hactl/phases/port/host/hosttest"
@@ -27,5 +28,17 @@ func TestNeedsOfOneDiskAddUp(t *testing.T) {
 		if (err == nil) != c.fits {
 			t.Errorf("%+v: %v", c, err)
 		}
+	}
+}
+
+func TestShortageNamesTheSpareSpace(t *testing.T) {
+	h := hosttest.NewMemory()
+	h.Handle("df", func([]string) ([]byte, error) {
+		return []byte("/dev/a 250000000 245000000 5000000 98% /\n"), nil
+	})
+	err := CheckSpace(t.Context(), h, "a snapshot", 10, Need{"/", 200e6})
+	const want = "5.1 GB are free, 25.8 GB are needed, of which 25.6 GB must stay free"
+	if err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("got %v, want %q", err, want)
 	}
 }
