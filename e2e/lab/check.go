@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hactl/hactl/e2e/build"
+	"github.com/hactl/hactl/e2e/nodes"
 )
 
 func newCheck() *cobra.Command {
@@ -28,6 +29,10 @@ func newCheck() *cobra.Command {
 			out := command.OutOrStdout()
 			fmt.Fprintf(out, "The lab can run on this machine, and will install %s.\n", packages)
 			fmt.Fprintln(out, "Debian and Kubernetes for its nodes go into a cache directory: see e2e/README.md.")
+			err = nodes.CheckSpace()
+			if err != nil {
+				fmt.Fprintln(command.ErrOrStderr(), "Warning:", err)
+			}
 			return nil
 		},
 	}
