@@ -193,10 +193,12 @@ func TestUnnoticed(t *testing.T) {
 func TestUnnoticedCrowded(t *testing.T) {
 	s := startAttended(t, "crowded")
 	s.operate(t, "apply")
-	// The lab has four times the usual weight, so an ordinary process would get little. Where the
-	// kernel groups processes by session, only the session's priority counts.
-	const script = `[ ! -e /proc/$$/autogroup ] || echo -20 >/proc/$$/autogroup; while [ -e /proc/$PPID ]; do :; done`
-	busy, began := exec.CommandContext(t.Context(), "nice", "-n", "-20", "sh", "-c", script), time.Now()
+	// The lab has four times the usual weight, so an ordinary process would get little. With -7, its
+	// weight is just above the lab's. A much higher one would nearly stop each new thread of the lab
+	// that the kernel puts on the same processor. Where the kernel groups processes by session, only
+	// the session's priority counts.
+	const script = `[ ! -e /proc/$$/autogroup ] || echo -7 >/proc/$$/autogroup; while [ -e /proc/$PPID ]; do :; done`
+	busy, began := exec.CommandContext(t.Context(), "nice", "-n", "-7", "sh", "-c", script), time.Now()
 	busy.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 	if err := busy.Start(); err != nil {
 		t.Fatal(err)
