@@ -61,6 +61,9 @@ func (l *lifeLab) options() nodes.Options {
 func (l *lifeLab) boot(t *testing.T) {
 	l.fleetLab = startFleet(t, l.options(), "stacked")
 	l.describeSite(t)
+	// A life logs in hundreds of times, and the default key exchange costs the laptop nine times as much.
+	const keyExchange = "KexAlgorithms curve25519-sha256\n"
+	fatalIf(t, l.laptop.WriteFile(t.Context(), "/etc/ssh/ssh_config.d/life.conf", []byte(keyExchange), 0o644))
 	for _, archive := range []string{l.site.Network, "demo-1.0.0.tgz"} {
 		fatalIf(t, l.laptop.CopyTo(t.Context(), filepath.Join(l.charts, archive), "/root/"+archive, 0o600))
 	}
