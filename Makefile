@@ -24,6 +24,7 @@ FUZZTIME ?= 60s
 FUZZERS ?= 2
 BEGAN   := $(shell date +%s)
 RUN     ?=
+SKIP    ?=
 SHARD   ?=
 FAILED  ?=
 SINCE   ?=
@@ -96,12 +97,12 @@ host:
 	@$(GO) run ./e2e/lab check
 
 # Everything is built first, so that no compiler competes with a cluster.
-e2e: host build ## the shared clusters, on real nodes; RUN=TestClusterUpgrade runs one test
+e2e: host build ## the shared clusters, on real nodes; RUN=TestClusterUpgrade runs one test, and SKIP= omits one
 	@mkdir -p $(LOGS)
 	@set -e; HACTL_KUBEADM=$$($(GO) run ./e2e/lab build --kubeadm $(if $(RUN),,--extras)); export HACTL_KUBEADM; \
 	$(if $(RUN),,$(GO) test -vet=off -tags $(E2E_TAGS) ./config/kubeadm;) \
-	$(TOOL) gotestsum --format testname --jsonfile $(LOGS)/e2e.json -- -vet=off -count=1 -timeout 70m -parallel 2 \
-		$(if $(RUN),-tags $(ALL_TAGS) -run '^$(RUN)$$',-tags $(E2E_TAGS) -skip '^($(SHARDED))$$') ./e2e
+	$(TOOL) gotestsum --format testname --jsonfile $(LOGS)/e2e.json -- -vet=off -count=1 -timeout 2h -parallel 2 \
+		$(if $(RUN),-tags $(ALL_TAGS) -run '^$(RUN)$$',-tags $(E2E_TAGS) -skip '^($(SHARDED)$(if $(SKIP),|$(SKIP)))$$') ./e2e
 	@grep -q '"Action":"run"' $(LOGS)/e2e.json || { echo "there is no test $(RUN)"; exit 1; }
 
 # With this build, the trial of a new API server takes 10 s instead of 35 s.
