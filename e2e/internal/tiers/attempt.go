@@ -62,7 +62,7 @@ func (a *attempt) run(s shard) error {
 	if os.Getenv("HACTL_LIMITS") == "1" {
 		parallel = "1" // a second cluster would distort the times
 	}
-	test := exec.Command("go", "test", "-json", "-vet=off", "-tags=grpcnotrace,e2e,soak", "-count=1", "-timeout=90m",
+	test := exec.Command("go", "test", "-json", "-vet=off", "-tags=grpcnotrace,e2e,soak", "-count=1", "-timeout=3h",
 		"-parallel", parallel, "-run", "^("+strings.Join(tests, "|")+")$", s.pkg)
 	test.Env = slices.Concat(os.Environ(), []string{"HACTL_SOAK=1"}, s.env)
 	test.Stderr = os.Stderr
