@@ -98,7 +98,10 @@ func (h *Host) checkVersion(ctx context.Context, file string) error {
 }
 
 func (h *Host) provide(ctx context.Context, binary Binary) error {
-	sum, _ := h.Query(ctx, Call{Argv: []string{"sh", "-c", printSum, InstallPath}}) // fails if there is none
+	sum, err := h.Query(ctx, Call{Argv: []string{"sh", "-c", printSum, InstallPath}}) // fails if there is none
+	if IsSilence(err) {
+		return err
+	}
 	if strings.HasPrefix(string(sum), binary.SHA256) {
 		return nil
 	}
