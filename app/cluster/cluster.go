@@ -116,6 +116,8 @@ func (in Input) limited() ([]spec.Host, error) {
 type operation struct {
 	depth observe.Depth
 	plan  func(*plan.State) (*plan.Plan, error)
+	// connected may end it before the lock is taken; it may be nil.
+	connected func(*fleet.Fleet) error
 	// minority lets it run although most control planes are silent.
 	minority bool
 	// verify checks the outcome of a plan that has run; it may be nil.
@@ -132,6 +134,11 @@ func (in Input) change(ctx context.Context, op operation) (*Result, error) {
 		return nil, err
 	}
 	defer f.Close(ctx)
+	if op.connected != nil {
+		if err := op.connected(f); err != nil {
+			return nil, err
+		}
+	}
 	lock := in.newLock(f, op)
 	defer lock.Release()
 	if err := lock.Acquire(ctx); err != nil {

@@ -3,39 +3,12 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"time"
 
-	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/phases"
 )
-
-// Reboot reboots the hosts in turn. Once it has begun, its errors say how to continue.
-func Reboot(ctx context.Context, in Input, o RebootOptions) (*Result, error) {
-	resume := "to leave out the hosts that are done, add: --booted-before " + o.BootedBefore.UTC().Format(time.RFC3339)
-	confirm, began := in.Confirm, false
-	in.Confirm = func(ctx context.Context, r *Result) error {
-		shown := *r
-		shown.Notes = append([]string{"after an interruption, " + resume}, r.Notes...)
-		err := confirm(ctx, &shown)
-		began = err == nil
-		return err
-	}
-	r, err := in.change(ctx, operation{depth: observe.Nodes, plan: func(s *plan.State) (*plan.Plan, error) {
-		return plan.RebootAll(in.Spec, s, in.Options, o)
-	}})
-	if err == nil || !began {
-		return r, err
-	}
-	fault := failure.AsFault(err)
-	if ctx.Err() != nil {
-		fault.Exit = phases.CodeInterrupted
-	}
-	fault.Fixes = append(fault.Fixes, resume)
-	return nil, fault
-}
 
 // Renew renews "all" certificates, or the CA with that name.
 func Renew(ctx context.Context, in Input, name string) (*Result, error) {

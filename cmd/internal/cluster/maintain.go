@@ -61,6 +61,7 @@ func newReboot(h *cli.Program) *cobra.Command {
 			if o.BootedBefore, err = pastTime(before, time.Now()); err != nil {
 				return nil, err
 			}
+			o.Continued = before != ""
 			return cluster.Reboot(ctx, in, o)
 		}),
 	}

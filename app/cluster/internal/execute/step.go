@@ -29,7 +29,6 @@ import (
 const (
 	reconnectTimeout = 2 * time.Minute
 	busyTimeout      = 20 * time.Minute
-	bootTimeout      = 15 * time.Minute
 	// maxDisconnects ends the repetition of a command that is killed each time, which looks the same.
 	maxDisconnects = 3
 )
@@ -255,12 +254,12 @@ func writeAs(ctx context.Context, h *fleet.Host, path string, content []byte, mo
 
 func (x *executor) awaitBoot(ctx context.Context, s plan.Step) error {
 	x.progress(s.Host, "waiting for the next boot")
-	return fleet.Retry(ctx, bootTimeout, func() (bool, error) {
+	return fleet.Retry(ctx, fleet.BootTimeout, func() (bool, error) {
 		facts, err := fleet.Ask[nodeinfo.Facts](ctx, x.fleet.Host(s.Host), "node", "facts")
 		if err == nil && facts.BootID != "" && facts.BootID != s.BootID {
 			return false, nil
 		}
-		return true, phases.CodeTimeout.Fault(fmt.Sprintf("it has not come back within %s", bootTimeout), err,
+		return true, phases.CodeTimeout.Fault(fmt.Sprintf("it has not come back within %s", fleet.BootTimeout), err,
 			"look at its console")
 	})
 }

@@ -13,6 +13,8 @@ import (
 type RebootOptions struct {
 	// BootedBefore leaves out hosts that have booted since, so that a run can be continued.
 	BootedBefore time.Time
+	// Continued says that an earlier run may have left hosts rebooting, which then get time to come back.
+	Continued bool
 	// IfNeeded leaves out hosts whose package manager does not ask for a reboot.
 	IfNeeded bool
 	// Run is a shell command for each host, between its drain and its reboot.
@@ -58,13 +60,23 @@ func RebootAll(s *spec.Spec, state *State, o Options, r RebootOptions) (*Plan, e
 	})
 }
 
+// MayBeBooting returns the hosts whose silence may be that of a reboot. The state must include the Nodes.
+func MayBeBooting(s *spec.Spec, state *State) []spec.Host {
+	return where(s.Present(allRoles...), func(h spec.Host) bool {
+		return state.Faults[h.Name] == nil && state.mayBeRebooted(h)
+	})
+}
+
+// mayBeRebooted reports whether a host is silent, and is not a worker that no run has drained.
+func (s *State) mayBeRebooted(h spec.Host) bool {
+	undrained := h.Role == spec.Worker && s.Cluster != nil && !s.Cluster.Nodes[h.Name].Spec.Unschedulable
+	return s.Silent[h.Name] != "" && !undrained
+}
+
 // someStayedOff reports whether a silent host may be one that an earlier run has rebooted, and
 // then skips the reboot: whatever keeps it from booting would hit the next hosts, too.
 func (b *builder) someStayedOff() bool {
-	off := where(b.spec.Present(spec.LoadBalancer, spec.Worker), func(h spec.Host) bool {
-		c := b.state.Cluster
-		return b.silent(h) && (h.Role == spec.LoadBalancer || c == nil || c.Nodes[h.Name].Spec.Unschedulable)
-	})
+	off := where(b.spec.Present(spec.LoadBalancer, spec.Worker), b.state.mayBeRebooted)
 	if len(off) > 0 {
 		b.skip("the reboot has to wait", report.Names(names(off), report.Most)+" may not have come back from a reboot",
 			"look at the console", "to go on without a host, leave it out of the file for this run")
