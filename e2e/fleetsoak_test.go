@@ -68,10 +68,11 @@ func (f *fleetLab) rebootAll(t *testing.T) {
 	kubectl(t, cp, "cordon", "worker-1")
 	f.cluster(t, "reboot --if-needed", 0, "Nothing to do.")
 	const bootID = "/proc/sys/kernel/random/boot_id"
-	reboot := "reboot --run 'cat " + bootID + " >>/root/boots' --booted-before " + time.Now().UTC().Format(time.RFC3339)
+	const anew = "reboot --run 'cat " + bootID + " >>/root/boots'"
+	reboot := anew + " --booted-before " + time.Now().UTC().Format(time.RFC3339)
 	f.killAt(t, reboot, "cp-2: node reboot: reboot finished")
 	f.cutPower(t, "cp-2")
-	f.cluster(t, reboot+" --yes", 1, "the reboot has to wait")
+	f.cluster(t, anew+" --yes", 1, "the reboot has to wait") // a continued run would first wait for cp-2
 	must(t, cp, "test", "!", "-e", "/root/boots")
 	f.powerOn(t, "cp-2")
 	f.change(t, reboot)
