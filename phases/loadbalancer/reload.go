@@ -1,6 +1,7 @@
 package loadbalancer
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"fmt"
@@ -15,15 +16,44 @@ import (
 // every boot.
 func ReloadPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
-		Name:   "reload",
-		Title:  "start or reload without dropping connections",
-		Writes: []string{"the program's unit: enabled, running"},
-		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
-			return running(ctx, t.Host, t.Program.Unit(), t.Config)
-		},
-		Apply: applyReload,
-		Undo:  rollBack,
+		Name:    "reload",
+		Title:   "start or reload without dropping connections",
+		Writes:  []string{"the program's unit: enabled, running"},
+		Observe: observeReload,
+		Apply:   applyReload,
+		Undo:    rollBack,
 	}
+}
+
+func observeReload(ctx context.Context, t *Task) (phases.State, error) {
+	state, err := running(ctx, t.Host, t.Program.Unit(), t.Config)
+	if err != nil || state == phases.Done {
+		return state, err
+	}
+	return phases.DoneIf(t.startedWithConfig(ctx))
+}
+
+// startedWithConfig reports whether the program has read the configuration without hactl's help,
+// as it does at a boot. A replacement that is pending rules that out, whatever the clock says.
+func (t *Task) startedWithConfig(ctx context.Context) (bool, error) {
+	status, err := t.Host.Services().Status(ctx, t.Program.Unit())
+	if err != nil || !status.Active || !status.Enabled {
+		return false, err
+	}
+	noted, err := nodefiles.ReadIfExists(ctx, t.Host, loadedFile(t.Program.Unit()))
+	if err != nil || noted != nil {
+		return false, err
+	}
+	replacement, err := t.pending(ctx)
+	if err != nil || replacement != nil {
+		return false, err
+	}
+	content, err := nodefiles.ReadIfExists(ctx, t.Host, t.Program.File())
+	if err != nil || !bytes.Equal(content, t.Config) {
+		return false, err
+	}
+	info, err := t.Host.Stat(ctx, t.Program.File())
+	return err == nil && info.Changed.Before(status.Started), err
 }
 
 func applyReload(ctx context.Context, t *Task) error {

@@ -23,7 +23,7 @@ func WholePhase(p Program, title string) phases.Phase[Task] {
 func observeWhole(ctx context.Context, t *Task) (phases.State, error) {
 	state, err := observeConfig(ctx, t)
 	if err == nil && state == phases.Done {
-		state, err = running(ctx, t.Host, t.Program.Unit(), t.Config)
+		state, err = observeReload(ctx, t)
 	}
 	if err != nil || state != phases.Done || t.DryRun {
 		return state, err

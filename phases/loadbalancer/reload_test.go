@@ -1,0 +1,47 @@
+package loadbalancer_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/hactl/hactl/phases/port/host"
+)
+
+// boot leaves HAProxy as a reboot does: started at that time, and without hactl's note.
+func (h *balancerHost) boot(started time.Time) {
+	h.t.Helper()
+	if err := h.Remove(h.t.Context(), "/run/hactl/lb/haproxy.service.loaded"); err != nil {
+		h.t.Fatal(err)
+	}
+	h.SetService("haproxy.service", host.ServiceStatus{Exists: true, Active: true, Enabled: true, Started: started})
+	h.actions = nil
+}
+
+func TestReloadAfterABoot(t *testing.T) {
+	first := rendered(t, "cp-1=10.0.0.11:6443")
+	second := rendered(t, "cp-1=10.0.0.11:6443", "cp-2=10.0.0.12:6443")
+	for name, c := range map[string]struct {
+		started time.Duration // after the first file was written
+		config  []byte
+		reloads bool
+	}{
+		"StartedWithTheFile":       {time.Minute, first, false},
+		"StartedBeforeTheFile":     {-time.Minute, first, true},
+		"NewFileAfterAClockChange": {time.Hour, second, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h := newHost(t)
+			h.set(first)
+			h.boot(time.Now().Add(c.started))
+			ends, err := run(t, h.task(c.config))
+			if err != nil {
+				t.Fatal(err)
+			}
+			reloaded := slices.Contains(h.actions, host.ReloadService)
+			if reloaded != c.reloads || h.served != string(c.config) {
+				t.Errorf("phases %q, actions %v; HAProxy serves with\n%s", ends, h.actions, h.served)
+			}
+		})
+	}
+}
