@@ -186,6 +186,20 @@ func TestWorkerThatStaysOffEndsAContinuedReboot(t *testing.T) {
 	})
 }
 
+func TestEtcdHostThatIsALearnerJoinsFirst(t *testing.T) {
+	for learner, other := range map[string]string{"etcd-4": "etcd-5", "etcd-5": "etcd-4"} {
+		simulate(t, "external-etcd", func(s *site) {
+			s.apply().exits(0)
+			s.add("etcd-4", "etcd")
+			s.add("etcd-5", "etcd")
+			s.input() // installs the machines
+			s.Learner, s.Machines[learner].Role = learner, nodeinfo.EtcdHost
+			s.apply().exits(0).ran(learner+": etcd join", other+": etcd join")
+			equal(s, "members", "etcd-1 etcd-2 etcd-3 etcd-4 etcd-5", keys(s.Members))
+		})
+	}
+}
+
 func TestEtcdHostsAreMaintained(t *testing.T) {
 	simulate(t, "external-etcd", func(s *site) {
 		s.add("etcd-4", "etcd")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -104,6 +105,26 @@ func TestJoin(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Each refusal stays in etcd's log.
+func TestRefusedOnceBehindAnotherLearner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBox(t)
+		other := b.learner(3)
+		var requests atomic.Int32
+		b.etcd.Intercept(func(m etcdtest.Method) error {
+			if m == etcdtest.MethodAddLearner {
+				requests.Add(1)
+			}
+			return nil
+		})
+		time.AfterFunc(20*time.Second, func() { b.must(b.etcd.Remove(t.Context(), other)) })
+		o := b.run(t.Context())
+		if o.err != nil || b.roles() != "etcd-1 voter, etcd-2 voter" || requests.Load() != 2 {
+			t.Errorf("%s after %d requests: %v", b.roles(), requests.Load(), o.err)
+		}
+	})
 }
 
 // Somebody adds a member between ours being added and started: ours ends

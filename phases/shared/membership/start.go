@@ -68,6 +68,14 @@ func (j *Join) add(ctx context.Context) (etcd.Member, error) {
 	err := wait.For(ctx, limit, wait.Condition{
 		What: "etcd accepts this " + j.own.Words.Machine + "'s member", LimitName: name,
 		Check: func(ctx context.Context) (_ bool, status string, err error) {
+			// A refused request stays in etcd's log, so the next one waits until a learner has gone.
+			if len(ahead) > 0 {
+				still, err := j.learners(ctx)
+				if err != nil || len(still) >= len(ahead) {
+					ahead = still
+					return false, "ahead of it: " + etcd.Describe(ahead...), err
+				}
+			}
 			own, err = j.cluster.AddLearner(ctx, j.own.PeerURL())
 			if errors.Is(err, etcd.ErrTooManyLearners) {
 				ahead, err = j.learners(ctx)

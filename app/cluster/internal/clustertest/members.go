@@ -93,6 +93,9 @@ func (p *process) register(n config.Node, role nodeinfo.Role) error {
 }
 
 func (p *process) addMember() {
+	if p.Learner == p.m.Hostname {
+		p.Learner = ""
+	}
 	p.Members[p.m.Hostname] = true
 	p.m.Etcd = nodeinfo.Etcd{HasData: true, ClusterID: p.etcdID, Term: 2, Index: 100, StaticPod: p.m.Role == nodeinfo.ControlPlane}
 	p.tuneMember()

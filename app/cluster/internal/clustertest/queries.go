@@ -106,6 +106,9 @@ func (w *World) etcd() health.Etcd {
 		}
 		e.Members = append(e.Members, m)
 	}
+	if w.Learner != "" {
+		e.Members = append(e.Members, health.Member{Name: w.Learner, Role: health.Learner, Address: w.Machines[w.Learner].Addresses[0]})
+	}
 	return e
 }
 

@@ -27,6 +27,8 @@ type World struct {
 	Nodes  map[string]*Node
 	// Members are those of etcd, stacked or not.
 	Members map[string]bool
+	// Learner is the host whose interrupted join has left a learner, "" for none.
+	Learner string
 	Tokens  map[string]string // descriptions by ID
 
 	// Applications are the pods on the Nodes, at first none.

@@ -135,9 +135,16 @@ func (b *builder) growEtcd() {
 	b.joinEtcd(signer, newcomers)
 }
 
+// joinEtcd adds one member after the other, because etcd takes one learner at a time and keeps each
+// refused request in its log (see phases/member/DESIGN.md). A learner would block the others, so it goes first.
 func (b *builder) joinEtcd(signer spec.Host, newcomers []spec.Host) {
-	b.add(Stage{Name: "join etcd", Pace: Parallel, OnFailure: SpareWorkers},
-		tasks(newcomers, "it is not a voting member yet", func(h spec.Host) []Step {
+	isLearner := func(h spec.Host) bool {
+		m := b.etcdMember(h)
+		return m != nil && m.Role == health.Learner
+	}
+	inTurn := append(where(newcomers, isLearner), slices.DeleteFunc(slices.Clone(newcomers), isLearner)...)
+	b.add(Stage{Name: "join etcd", Pace: Serial, OnFailure: SpareWorkers},
+		tasks(inTurn, "it is not a voting member yet", func(h spec.Host) []Step {
 			return []Step{
 				copyFile(signer, pki+spec.EtcdCA, h, pki+spec.EtcdCA),
 				copyFile(signer, EtcdCAKey, h, EtcdCAKey),
