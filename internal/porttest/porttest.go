@@ -2,29 +2,34 @@
 package porttest
 
 import (
+	"errors"
 	"net"
 	"net/url"
+	"syscall"
 	"testing"
 	"time"
 )
 
-// AwaitFree returns when the addresses of the URLs can be listened on. A server that has stopped
+// AwaitFree returns when nothing listens at the addresses of the URLs. A server that has stopped
 // may still hold one: if two goroutines close a listener, the second returns before the first has
-// released the socket.
+// released the socket. It asks by connecting, because a listener of its own could linger as well.
 func AwaitFree(t testing.TB, urls ...url.URL) {
 	t.Helper()
 	deadline := time.Now().Add(10 * time.Second)
 	for _, u := range urls {
-		l, err := net.Listen("tcp", u.Host)
-		for err != nil && time.Now().Before(deadline) {
+		for !refuses(u.Host) {
+			if time.Now().After(deadline) {
+				t.Fatalf("%s is still in use", u.Host)
+			}
 			time.Sleep(5 * time.Millisecond)
-			l, err = net.Listen("tcp", u.Host)
-		}
-		if err == nil {
-			err = l.Close()
-		}
-		if err != nil {
-			t.Fatal(err)
 		}
 	}
+}
+
+func refuses(address string) bool {
+	conn, err := net.DialTimeout("tcp", address, time.Second)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return errors.Is(err, syscall.ECONNREFUSED)
 }
