@@ -192,6 +192,10 @@ func TestUnnoticed(t *testing.T) {
 // one just carries four nodes with the full load, and never catches up after a stall. So the load is a fifth.
 func TestUnnoticedCrowded(t *testing.T) {
 	s := startAttended(t, "crowded")
+	for _, n := range append([]*nodes.Node{s.Node("worker-1")}, s.hosts...) {
+		slowStatistics(t, n)
+		must(t, n, "systemctl", "restart", "containerd")
+	}
 	s.operate(t, "apply")
 	// The lab has four times the usual weight, so an ordinary process would get little. With -7, its
 	// weight is just above the lab's. A much higher one would nearly stop each new thread of the lab
