@@ -194,6 +194,8 @@ func TestUnnoticedCrowded(t *testing.T) {
 	s := startAttended(t, "crowded")
 	for _, n := range append([]*nodes.Node{s.Node("worker-1")}, s.hosts...) {
 		slowStatistics(t, n)
+		const imports = `1a imports = ['/etc/containerd/conf.d/*.toml']` // as on the hosts that hactl prepares
+		must(t, n, "sed", "-i", imports, "/etc/containerd/config.toml")
 		must(t, n, "systemctl", "restart", "containerd")
 	}
 	s.operate(t, "apply")
