@@ -108,7 +108,7 @@ func (l *lifeLab) provide(t *testing.T, n *nodes.Node) {
 		line += " " + lifetest.EndpointName(moves+1)
 	}
 	must(t, n, "sh", "-c", `echo "$0" >>/etc/hosts`, line)
-	slowStatistics(t, n)
+	makeFrugal(t, n)
 	fatalIf(t, n.CopyTo(t.Context(), filepath.Join(l.charts, "operator"), "/opt/lab-operator", 0o755))
 	if l.helm != "" && n.Role() == nodes.ControlPlane {
 		fatalIf(t, n.CopyTo(t.Context(), l.helm, helmOnNodes, 0o755))
@@ -132,6 +132,7 @@ func (l *lifeLab) create(t *testing.T) {
 		l.change(t, "apply")
 		l.deploy(t)
 	}
+	isFrugal(t, l.plane())
 }
 
 func (l *lifeLab) createWithRelease(t *testing.T) {

@@ -193,12 +193,13 @@ func TestUnnoticed(t *testing.T) {
 func TestUnnoticedCrowded(t *testing.T) {
 	s := startAttended(t, "crowded")
 	for _, n := range append([]*nodes.Node{s.Node("worker-1")}, s.hosts...) {
-		slowStatistics(t, n)
+		makeFrugal(t, n)
 		const imports = `1a imports = ['/etc/containerd/conf.d/*.toml']` // as on the hosts that hactl prepares
 		must(t, n, "sed", "-i", imports, "/etc/containerd/config.toml")
 		must(t, n, "systemctl", "restart", "containerd")
 	}
 	s.operate(t, "apply")
+	isFrugal(t, s.hosts[0])
 	// The lab has four times the usual weight, so an ordinary process would get little. With -7, its
 	// weight is just above the lab's. A much higher one would nearly stop each new thread of the lab
 	// that the kernel puts on the same processor. Where the kernel groups processes by session, only
