@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"encoding/json"
+	"fmt"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -18,6 +19,10 @@ import (
 var frugalEnvironment = []string{"GOMAXPROCS=1", "GOGC=400"}
 
 const (
+	// frugalTimerSlack lets the kernel end a sleep 4 ms late. Otherwise the monitor thread of each Go
+	// program, which sleeps for 20 µs at a time, causes two thirds of the machine's context switches.
+	frugalTimerSlack = "4000000"
+
 	frugalSpecFile = "/etc/hactl-lab/base-spec.json"
 	// By default, containerd measures the pods every second, although the kubelet asks only every 10 s.
 	frugalContainerd = `version = 3
@@ -34,7 +39,8 @@ const (
 // because all nodes of a lab share the same processors. Commands over SSH keep Go's defaults.
 func makeFrugal(t *testing.T, n *nodes.Node) {
 	t.Helper()
-	manager := "[Manager]\nDefaultEnvironment=" + strings.Join(frugalEnvironment, " ") + "\n"
+	manager := fmt.Sprintf("[Manager]\nTimerSlackNSec=%s\nDefaultEnvironment=%s\n",
+		frugalTimerSlack, strings.Join(frugalEnvironment, " "))
 	for file, content := range map[string][]byte{
 		"/etc/systemd/system.conf.d/90-lab.conf": []byte(manager),
 		"/etc/containerd/conf.d/90-lab.toml":     []byte(frugalContainerd),
@@ -42,7 +48,8 @@ func makeFrugal(t *testing.T, n *nodes.Node) {
 	} {
 		fatalIf(t, n.WriteFile(t.Context(), file, content, 0o644))
 	}
-	must(t, n, "systemctl", "daemon-reload")
+	must(t, n, "systemctl", "daemon-reexec")
+	must(t, n, "systemctl", "try-restart", "ssh")
 }
 
 // frugalSpec returns containerd's default OCI spec with frugalEnvironment.
@@ -71,8 +78,10 @@ func frugalSpec(t *testing.T) []byte {
 func isFrugal(t *testing.T, n *nodes.Node) {
 	t.Helper()
 	for _, program := range []string{"kubelet", "kube-apiserver"} {
+		process := "/proc/" + must(t, n, "pgrep", "--oldest", "--exact", program)
+		prints(t, n, "cat "+process+"/timerslack_ns", frugalTimerSlack)
 		for _, variable := range frugalEnvironment {
-			must(t, n, "sh", "-c", `grep -qzxF "$1" /proc/$(pgrep -ox "$0")/environ`, program, variable)
+			must(t, n, "grep", "-qzxF", variable, process+"/environ")
 		}
 	}
 }
