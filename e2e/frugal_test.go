@@ -48,8 +48,8 @@ func makeFrugal(t *testing.T, n *nodes.Node) {
 	} {
 		fatalIf(t, n.WriteFile(t.Context(), file, content, 0o644))
 	}
-	must(t, n, "systemctl", "daemon-reexec")
-	must(t, n, "systemctl", "try-restart", "ssh")
+	// A starting systemd removes empty control groups, such as the one that a second command would join.
+	must(t, n, "sh", "-c", "systemctl daemon-reexec && systemctl try-restart ssh")
 }
 
 // frugalSpec returns containerd's default OCI spec with frugalEnvironment.
