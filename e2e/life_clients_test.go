@@ -32,10 +32,15 @@ func (l *lifeLab) connect(t *testing.T) {
 }
 
 func (l *lifeLab) disconnect(t *testing.T) {
-	if l.clients != nil {
-		report := l.clients.Stop()
-		t.Logf("%d of %d requests to the API failed", len(report.Failures), report.Requests)
-		l.clients = nil
+	if l.clients == nil {
+		return
+	}
+	report := l.clients.Stop()
+	l.clients = nil
+	failed := len(report.Failures)
+	t.Logf("%d of %d requests to the API failed", failed, report.Requests)
+	if failed > 0 {
+		t.Logf("by class: %v\nfirst: %v\nlast: %v", report.Classes(), report.Failures[0], report.Failures[failed-1])
 	}
 }
 

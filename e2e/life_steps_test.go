@@ -27,6 +27,10 @@ func (l *lifeLab) take(t *testing.T, step lifetest.Step) {
 		l.operate(t, step, "renew all")
 	case lifetest.RotateCAs:
 		l.operate(t, step, "rotate-ca all")
+		// Like a user, the clients take the new kubeconfig before the old CA goes.
+		stopWriting()
+		l.connect(t)
+		defer l.ledger.Write(t.Context(), l.clients)()
 		l.restartClientsOfTheAPI(t)
 		l.operate(t, step, "rotate-ca --finish")
 	case lifetest.Reboot:
