@@ -5,7 +5,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/loadbalancer"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/host/hosttest"
 )
 
 // boot leaves HAProxy as a reboot does: started at that time, and without hactl's note.
@@ -41,6 +44,49 @@ func TestReloadAfterABoot(t *testing.T) {
 			reloaded := slices.Contains(h.actions, host.ReloadService)
 			if reloaded != c.reloads || h.served != string(c.config) {
 				t.Errorf("phases %q, actions %v; HAProxy serves with\n%s", ends, h.actions, h.served)
+			}
+		})
+	}
+}
+
+func TestSyncUnitAfterABoot(t *testing.T) {
+	for name, c := range map[string]struct {
+		started  time.Duration // after the unit was written
+		restarts bool
+	}{
+		"StartedWithTheFile":   {time.Minute, false},
+		"StartedBeforeTheFile": {-time.Minute, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := hosttest.NewMemory()
+			m.SetService(loadbalancer.SyncUnit, host.ServiceStatus{})
+			unit := &loadbalancer.Unit{Host: m, After: "haproxy.service", Command: []string{"/opt/hactl", "lb", "sync", "haproxy"}}
+			install := func() {
+				t.Helper()
+				list := []phases.Phase[loadbalancer.Unit]{loadbalancer.SyncPhase()}
+				err := phases.Run(t.Context(), list, unit, phases.Options{})
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			install()
+
+			err := m.Remove(t.Context(), "/run/hactl/lb/hactl-lb-sync.service.loaded")
+			if err != nil {
+				t.Fatal(err)
+			}
+			booted := host.ServiceStatus{Exists: true, Active: true, Enabled: true, Started: time.Now().Add(c.started)}
+			m.SetService(loadbalancer.SyncUnit, booted)
+			var actions []host.ServiceAction
+			m.HandleService(loadbalancer.SyncUnit, func(a host.ServiceAction) error {
+				actions = append(actions, a)
+				return nil
+			})
+			install()
+
+			restarted := slices.Contains(actions, host.RestartService)
+			if restarted != c.restarts {
+				t.Errorf("actions %v, want a restart: %t", actions, c.restarts)
 			}
 		})
 	}

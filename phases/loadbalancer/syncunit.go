@@ -95,7 +95,12 @@ func observeUnit(ctx context.Context, u *Unit) (phases.State, error) {
 	if err != nil || !bytes.Equal(have, want) {
 		return phases.Missing, err
 	}
-	return running(ctx, u.Host, SyncUnit, have)
+	state, err := running(ctx, u.Host, SyncUnit, have)
+	if err != nil || state == phases.Done {
+		return state, err
+	}
+	// A reboot removes the note of what the unit has loaded.
+	return phases.DoneIf(units.Runs(ctx, u.Host, SyncUnit, host.Content{Path: SyncFile, Data: want}))
 }
 
 func applyUnit(ctx context.Context, u *Unit) error {
