@@ -2,12 +2,14 @@ package cluster_test
 
 import (
 	"encoding/json"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
+	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 )
 
 // records are what hactl cluster apply has stored for the cluster.yaml beside them.
@@ -17,6 +19,8 @@ type records struct {
 	Snapshots string `json:"snapshots"`
 	// ChartID is a label of the release.
 	ChartID string `json:"chartID"`
+	// Objects have the annotation hactl.io/applied of each object of a manifest.
+	Objects map[string]clustertest.Object `json:"objects,omitempty"`
 }
 
 const snapshotsRecord = "/var/lib/hactl/snapshots-from-file"
@@ -37,7 +41,8 @@ func TestReleasedRecords(t *testing.T) {
 		simulate(t, "single", func(s *site) {
 			dir := filepath.Join("testdata/released", *recordBundle)
 			s.applyWithoutCharts(dir)
-			data, err := json.MarshalIndent(records{s.Marks, s.Machines["cp-1"].Disk[snapshotsRecord], s.input().Spec.Charts[0].ID()}, "", " ")
+			stored := records{s.Marks, s.Machines["cp-1"].Disk[snapshotsRecord], s.input().Spec.Charts[0].ID(), s.Objects}
+			data, err := json.MarshalIndent(stored, "", " ")
 			noError(t, err)
 			noError(t, os.WriteFile(filepath.Join(dir, "records.json"), append(data, '\n'), 0o644))
 		})
@@ -54,6 +59,7 @@ func TestReleasedRecords(t *testing.T) {
 			noError(t, json.Unmarshal(data, &stored))
 			s.applyWithoutCharts(filepath.Dir(file))
 			s.Marks, s.Machines["cp-1"].Disk[snapshotsRecord] = stored.Marks, stored.Snapshots
+			maps.Copy(s.Objects, stored.Objects)
 			s.Releases["monitoring/metrics"] = map[string]string{
 				"name": "metrics", "owner": "helm", "status": "deployed", "version": "1",
 				"hactl.io/revision": "1", "hactl.io/id": stored.ChartID,

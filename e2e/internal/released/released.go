@@ -9,11 +9,16 @@ import (
 )
 
 // Latest is the newest release. It has all commands, fields and Go names of the earlier ones.
-const Latest = "5eb0da7b444b49342a6294f638d5c14cd3cbfc11"
+const Latest = "bf797ac52008bcb4cc4a316e44f52d281ccf61e1"
 
 // Commits returns all releases, the oldest first.
 func Commits() []string {
-	return []string{"ed6b4ebad72762635ada1303044d86bd83f8f365", "4583e6758ae19537c34f869ff04d2fe99f89eb7e", Latest}
+	return []string{
+		"ed6b4ebad72762635ada1303044d86bd83f8f365",
+		"4583e6758ae19537c34f869ff04d2fe99f89eb7e",
+		"5eb0da7b444b49342a6294f638d5c14cd3cbfc11",
+		Latest,
+	}
 }
 
 // Extract writes the source of a release, from the repository at root, into dir.
