@@ -336,9 +336,9 @@ func eachRole(t *testing.T, f func(*testing.T, *machine)) {
 }
 
 // sample returns all damages, or with -short every seventh, which varies both the thing and its harm.
-func sample(space []damage) (list []damage) {
+func sample(space []damage, short bool) (list []damage) {
 	for i, d := range space {
-		if !testing.Short() || i%7 == 0 {
+		if !short || i%7 == 0 {
 			list = append(list, d)
 		}
 	}
@@ -347,7 +347,7 @@ func sample(space []damage) (list []damage) {
 
 func TestEachDamage(t *testing.T) {
 	eachRole(t, func(t *testing.T, m *machine) {
-		space := sample(m.space())
+		space := sample(m.space(), testing.Short())
 		for _, d := range space {
 			m.survives(d)
 		}
@@ -359,7 +359,7 @@ func TestEachDamage(t *testing.T) {
 func TestEachDamageOfOptions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		plain, m := joined(t, apptest.Plane()).space(), balancing(t)
-		for _, d := range sample(m.space()) {
+		for _, d := range sample(m.space(), testing.Short()) {
 			if !slices.ContainsFunc(plain, func(other damage) bool { return other.thing == d.thing }) {
 				m.survives(d)
 			}
@@ -370,7 +370,7 @@ func TestEachDamageOfOptions(t *testing.T) {
 func TestEachDamageOfAnEtcdHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := etcdHost(t)
-		for _, d := range sample(m.space()) {
+		for _, d := range sample(m.space(), testing.Short()) {
 			m.survives(d)
 		}
 	})

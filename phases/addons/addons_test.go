@@ -14,8 +14,6 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/runtime/serializer"
-	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/goldentest"
@@ -243,7 +241,7 @@ func TestManifests(t *testing.T) {
 	if !bytes.Equal(got, append(dns, proxy...)) {
 		t.Error("both addons are not one after the other")
 	}
-	strict := serializer.NewCodecFactory(scheme.Scheme, serializer.EnableStrict).UniversalDeserializer()
+	strict := kubetest.StrictDecoder()
 	for _, doc := range strings.Split(string(got), "---\n")[1:] {
 		if _, _, err := strict.Decode([]byte(doc), nil, nil); err != nil {
 			t.Errorf("%v in:\n%s", err, doc)

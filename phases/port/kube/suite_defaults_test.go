@@ -4,16 +4,15 @@ import (
 	"testing"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/runtime/serializer"
-	"k8s.io/client-go/kubernetes/scheme"
 
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/kube/kubetest"
 )
 
 // decode reads a YAML document strictly.
 func decode(t *testing.T, doc string) kube.Object {
 	t.Helper()
-	strict := serializer.NewCodecFactory(scheme.Scheme, serializer.EnableStrict).UniversalDeserializer()
+	strict := kubetest.StrictDecoder()
 	obj, _, err := strict.Decode([]byte(doc), nil, nil)
 	must(t, err)
 	return obj.(kube.Object)
