@@ -129,6 +129,22 @@ func VirtualMachine(ctx context.Context, o Options) (kernel, disk string, err er
 
 // VirtualMachineWith is VirtualMachine with these packages of Debian installed.
 func VirtualMachineWith(ctx context.Context, o Options, packages ...string) (kernel, disk string, err error) {
+	return Guest{Packages: packages}.Build(ctx, o)
+}
+
+// Guest is what a virtual machine has beyond a bare one.
+type Guest struct {
+	// Packages are Debian's.
+	Packages []string
+	// Carried are directories of the cache, relative to it. The machine has them below CarriedDir.
+	Carried []string
+}
+
+// CarriedDir is a directory of a virtual machine.
+const CarriedDir = "/var/cache/carried"
+
+// Build is VirtualMachine for this guest.
+func (g Guest) Build(ctx context.Context, o Options) (kernel, disk string, err error) {
 	bare, err := EnsureBare(ctx, o)
 	if err != nil {
 		return "", "", err
@@ -137,7 +153,7 @@ func VirtualMachineWith(ctx context.Context, o Options, packages ...string) (ker
 	if err != nil {
 		return "", "", err
 	}
-	dir, err := b.script(ctx, "machine", machineScript,
-		"ROOT="+bare.Root, "ARCH="+b.arch, "NODE="+bare.NodeLayer, "PACKAGES="+strings.Join(packages, " "))
+	dir, err := b.script(ctx, "machine", machineScript, "ROOT="+bare.Root, "ARCH="+b.arch, "NODE="+bare.NodeLayer,
+		"PACKAGES="+strings.Join(g.Packages, " "), "CARRIED="+strings.Join(g.Carried, " "))
 	return filepath.Join(dir, "kernel"), filepath.Join(dir, "disk"), err
 }

@@ -176,6 +176,9 @@ func goEnv(ctx context.Context) (map[string]string, error) {
 	return env, nil
 }
 
+// CacheDir returns the default of Options.Cache.
+func CacheDir() (string, error) { return cacheDir("") }
+
 func cacheDir(dir string) (string, error) {
 	if dir == "" {
 		dir = os.Getenv("HACTL_LAB_CACHE")

@@ -1,6 +1,9 @@
+//go:build linux
+
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -15,8 +18,8 @@ import (
 
 var highlyAvailable = demo{
 	nodes:    nodes.Options{ControlPlanes: 3, Workers: 1},
-	chapters: []chapter{(*stage).addLaptop, (*stage).create, (*stage).deploy, (*stage).loseControlPlane, (*stage).repair},
-	shell:    laptop.Name,
+	chapters: []chapter{(*stage).addLaptop, (*stage).create, (*stage).useApplication, (*stage).loseControlPlane, (*stage).repair},
+	example:  "stacked",
 }
 
 // addLaptop boots a machine outside the cluster, whose shell begins where the cluster's file is.
@@ -33,17 +36,20 @@ var kubernetesVersion = regexp.MustCompile(`kubernetesVersion: .*`)
 
 // create applies the manual's file. The lab routes the pods itself, which saves the images of a pod network.
 func (s *stage) create(ctx context.Context) error {
-	example, err := os.ReadFile("docs/examples/stacked.yaml")
+	example, err := os.ReadFile("docs/examples/" + s.demo.example + ".yaml")
 	if err != nil {
 		return err
 	}
 	settings := "kubernetesVersion: " + s.Versions().Kubernetes + "\nnetworking: {podSubnet: " + podCIDR + "}"
 	file := kubernetesVersion.ReplaceAllString(laptop.Readdress(s.Lab, string(example)), settings)
-	file = strings.Replace(file, "podNetwork: flannel\n", "", 1)
-	if err := s.Node(laptop.Name).WriteFile(ctx, "/root/cluster.yaml", []byte(file), 0o600); err != nil {
-		return err
+	file = strings.Replace(file, "podNetwork: flannel\n", "manifests: [shop.yaml]\n", 1) + s.demo.documents
+	for name, text := range map[string]string{"cluster.yaml": file, "shop.yaml": application} {
+		err := s.Node(laptop.Name).WriteFile(ctx, "/root/"+name, []byte(text), 0o600)
+		if err != nil {
+			return err
+		}
 	}
-	s.say("Four machines and one file become a cluster.")
+	s.say("The machines and one file become a cluster with an application.")
 	return s.showAll(ctx, laptop.Name, "cat cluster.yaml", "hactl cluster apply --yes", "hactl cluster kubeconfig --merge")
 }
 
@@ -65,17 +71,11 @@ spec: {type: NodePort, selector: {app: shop}, ports: [{port: 8080, nodePort: 300
 `
 
 func (s *stage) callApplication() string {
-	return "curl -sm 2 " + s.Node("worker-1").Address().String() + ":30080"
+	return "curl -sm 2 " + cmp.Or(s.Node("worker-1"), s.Node("cp-1")).Address().String() + ":30080"
 }
 
-func (s *stage) deploy(ctx context.Context) error {
-	s.say("An application answers.")
-	if err := s.Node(laptop.Name).WriteFile(ctx, "/root/shop.yaml", []byte(application), 0o600); err != nil {
-		return err
-	}
-	if err := s.showAll(ctx, laptop.Name, "kubectl apply -f shop.yaml"); err != nil {
-		return err
-	}
+func (s *stage) useApplication(ctx context.Context) error {
+	s.say("The application answers.")
 	if err := s.await(ctx, laptop.Name, s.callApplication()); err != nil {
 		return err
 	}

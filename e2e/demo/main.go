@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command demo shows hactl to new users, on nodes that it boots on this machine: it creates a highly
 // available cluster, runs an application, loses a control plane, and repairs damage. With
 // --datastore sqlite, it shows a small cluster.
@@ -11,7 +13,9 @@ import (
 	"os"
 	"os/exec"
 	"os/signal"
+	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
@@ -28,10 +32,15 @@ func main() {
 	datastore := flag.String("datastore", "etcd", "etcd, or sqlite for a cluster with one control plane")
 	picture := flag.String("picture", "", "also draw a part of the output into this SVG file")
 	flag.Parse()
+	syscall.Umask(0o022) // sudo passes on a stricter one, which would close the nodes' files to their services
 	ctx, cancel := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer cancel()
 	if err := run(ctx, *datastore, *picture); err != nil {
+		if ctx.Err() != nil {
+			err = errors.New("interrupted")
+		}
 		fmt.Fprintln(os.Stderr, "demo:", err)
+		fmt.Fprintln(os.Stderr, "The same command continues with what is downloaded and built. To remove the nodes: sudo make demo-down")
 		os.Exit(1)
 	}
 }
@@ -39,11 +48,12 @@ func main() {
 // chapter is one part of what a demo shows.
 type chapter func(*stage, context.Context) error
 
-// demo is what one datastore shows: the nodes, what happens on them, and where kubectl works afterwards.
+// demo is what one datastore shows: the nodes, and what happens on them.
 type demo struct {
 	nodes    nodes.Options
 	chapters []chapter
-	shell    string
+	// example names a file of docs/examples, and documents are added to it.
+	example, documents string
 }
 
 var demos = map[string]demo{"etcd": highlyAvailable, "sqlite": small}
@@ -53,28 +63,48 @@ func run(ctx context.Context, datastore, picture string) error {
 	if !known {
 		return fmt.Errorf("there is no demo for datastore %q, only for etcd and sqlite", datastore)
 	}
-	lab, err := boot(ctx, chosen.nodes)
+	artifacts, err := buildPrograms(ctx)
 	if err != nil {
 		return err
 	}
-	s := &stage{Lab: lab}
-	for _, play := range chosen.chapters {
-		if err := play(s, ctx); err != nil {
-			return err
-		}
+	s, err := chosen.play(ctx, artifacts)
+	if err != nil {
+		return err
 	}
 	fmt.Printf(`
-A shell with kubectl and hactl:  go run ./e2e/lab exec --name %s %s
-Take the nodes down:             go run ./e2e/lab down --name %[1]s
-`, labName, chosen.shell)
+A shell with kubectl and hactl:  sudo make demo-shell%s
+Take the nodes down:             sudo make demo-down
+`, strings.TrimSuffix(" DATASTORE="+datastore, " DATASTORE=etcd"))
 	if picture == "" {
 		return nil
 	}
 	return os.WriteFile(picture, draw(s.highlights), 0o644)
 }
 
-// boot builds hactl while the programs of the nodes are downloaded.
-func boot(ctx context.Context, o nodes.Options) (*nodes.Lab, error) {
+// play boots new nodes in the place of an earlier run's, and shows the chapters.
+func (d demo) play(ctx context.Context, artifacts *build.Artifacts) (*stage, error) {
+	err := nodes.Down(ctx, labName)
+	if err != nil && !errors.Is(err, nodes.ErrNoLab) {
+		return nil, err
+	}
+	o := d.nodes
+	o.Name, o.Keep, o.Progress, o.Artifacts = labName, true, os.Stderr, artifacts
+	lab, err := nodes.Up(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	s := &stage{Lab: lab, demo: d}
+	for _, show := range d.chapters {
+		err := show(s, ctx)
+		if err != nil {
+			return nil, err
+		}
+	}
+	return s, nil
+}
+
+// buildPrograms builds hactl while the programs of the nodes are downloaded.
+func buildPrograms(ctx context.Context) (*build.Artifacts, error) {
 	hactl := sync.OnceValues(func() (string, error) {
 		fmt.Fprintln(os.Stderr, "Building "+binary+", which takes about 3 minutes on two cores the first time.")
 		out, err := exec.CommandContext(ctx, "make", "build").CombinedOutput()
@@ -84,17 +114,9 @@ func boot(ctx context.Context, o nodes.Options) (*nodes.Lab, error) {
 		return binary, nil
 	})
 	go func() { _, _ = hactl() }() // the next call gets its error
-	if err := nodes.Down(ctx, labName); err != nil && !errors.Is(err, nodes.ErrNoLab) {
-		return nil, err
-	}
 	artifacts, err := build.EnsureReady(ctx, build.Options{Progress: os.Stderr}, hactl)
-	if err != nil {
-		return nil, err
-	}
-	o.Name, o.Keep, o.Progress, o.Artifacts = labName, true, os.Stderr, artifacts
-	lab, err := nodes.Up(ctx, o)
 	if err == nil {
 		_, err = hactl()
 	}
-	return lab, err
+	return artifacts, err
 }

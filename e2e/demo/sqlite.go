@@ -1,3 +1,5 @@
+//go:build linux
+
 package main
 
 import (
@@ -14,7 +16,6 @@ import (
 var small = demo{
 	nodes:    nodes.Options{ControlPlanes: 1, Workers: 1},
 	chapters: []chapter{(*stage).createAlone, (*stage).joinWorker, (*stage).cutPower},
-	shell:    "cp-1",
 }
 
 // createAlone creates the only control plane of a cluster, which keeps its data in SQLite.
@@ -38,7 +39,7 @@ func (s *stage) joinWorker(ctx context.Context) error {
 	if err := s.showAll(ctx, "worker-1", strings.TrimSpace(string(printed.Stdout))); err != nil {
 		return err
 	}
-	return s.showAll(ctx, "cp-1", "kubectl wait --for=condition=Ready nodes --all --timeout=2m", "hactl status")
+	return s.showAll(ctx, "cp-1", "kubectl wait --for=condition=Ready nodes --all --timeout=2m", "hactl status", "hactl check")
 }
 
 // cutPower cuts the power of the control plane right after a write.

@@ -1,3 +1,5 @@
+//go:build linux
+
 package main
 
 import (
@@ -14,6 +16,7 @@ import (
 // stage is the lab of a demo.
 type stage struct {
 	*nodes.Lab
+	demo demo
 	// highlights are what the picture shows.
 	highlights []scene
 }

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 
@@ -15,12 +16,13 @@ import (
 func newCheck() *cobra.Command {
 	return &cobra.Command{
 		Use:   "check",
-		Short: "Check that this machine can run a lab, and show what would be installed",
+		Short: "Check that this machine can run a lab, and show what it would change",
 		Args:  cobra.NoArgs,
 		RunE: func(command *cobra.Command, _ []string) error {
 			missing, err := build.InspectHost(command.Context())
-			if err != nil {
-				return err
+			changes, unfit := nodes.InspectMachine(command.Context())
+			if err != nil || unfit != nil {
+				return errors.Join(err, unfit)
 			}
 			packages := "no packages"
 			if len(missing) > 0 {
@@ -29,6 +31,10 @@ func newCheck() *cobra.Command {
 			out := command.OutOrStdout()
 			fmt.Fprintf(out, "The lab can run on this machine, and will install %s.\n", packages)
 			fmt.Fprintln(out, "Debian and Kubernetes for its nodes go into a cache directory: see e2e/README.md.")
+			for _, change := range changes {
+				fmt.Fprintf(out, "Until it is taken down, it will %s.\n", change)
+			}
+			fmt.Fprintln(out, "The kernel loads the modules for overlays, bridges and packet filters that it lacks, and keeps them.")
 			err = nodes.CheckSpace()
 			if err != nil {
 				fmt.Fprintln(command.ErrOrStderr(), "Warning:", err)

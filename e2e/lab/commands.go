@@ -25,7 +25,7 @@ func newCommand() *cobra.Command {
 	root := &cobra.Command{
 		Use:           "lab",
 		Short:         "Real Kubernetes nodes on this machine, for hactl's end-to-end tests",
-		Long:          "Real Kubernetes nodes on this machine, for hactl's end-to-end tests.\n\nNeeds root. Changes nothing outside of the lab: see e2e/README.md.",
+		Long:          "Real Kubernetes nodes on this machine, for hactl's end-to-end tests.\n\nNeeds root. lab check names what it changes on this machine.",
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Args:          cobra.NoArgs,

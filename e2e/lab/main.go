@@ -17,6 +17,7 @@ import (
 )
 
 func main() {
+	syscall.Umask(0o022) // sudo passes on a stricter one, which would close the nodes' files to their services
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	err := newCommand().ExecuteContext(ctx)

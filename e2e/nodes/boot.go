@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"net"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -22,17 +23,17 @@ const powerOffSignal = syscall.Signal(34 + 4)
 // bootLimit is how long a node may take to start its services.
 const bootLimit = 90 * time.Second
 
-// rebooting runs its arguments again whenever they exit with the code of
-// "systemd-nspawn --keep-unit" for a reboot.
-const rebooting = `while "$0" "$@"; [ $? = 133 ]; do :; done`
-
 // Boot starts the node and waits until its services have started. It returns an
 // error if the node is running.
 func (n *Node) Boot(ctx context.Context) error {
 	if n.Running() {
 		return fmt.Errorf("%s: the node is already running", n.name)
 	}
-	procs, err := n.lab.groups.create(n.lab.name, n.name)
+	member := n.name
+	if n.lab.groups.unified {
+		member += "/power" // beside machineGroup
+	}
+	procs, err := n.lab.groups.create(n.lab.name, member)
 	if err != nil {
 		return err
 	}
@@ -55,20 +56,25 @@ func (n *Node) Boot(ctx context.Context) error {
 	return err
 }
 
+// machineGroup returns the control group that belongs to systemd-nspawn alone, on cgroup v2.
+func (n *Node) machineGroup() string {
+	return filepath.Join(cgroupRoot, cgroupName(n.lab.name), n.name, "machine")
+}
+
 // spawn starts systemd-nspawn as a child of the lab's keeper.
 func (n *Node) spawn(ctx context.Context, procs []string) (process, error) {
 	keeper := n.lab.record.Artifacts.Keeper
-	hierarchy := "0"
+	hierarchy, group := "0", ""
 	if n.lab.groups.unified {
-		hierarchy = "1"
+		hierarchy, group = "1", n.machineGroup()
 	}
 	argv := []string{
 		keeper, "spawn", n.dir("console.log"), strings.Join(procs, ","), "--",
 		"env", "-i", "PATH=" + searchPath, "NOTIFY_SOCKET=" + n.dir("notify"),
 		"SYSTEMD_NSPAWN_API_VFS_WRITABLE=network", "SYSTEMD_NSPAWN_UNIFIED_HIERARCHY=" + hierarchy,
-		"sh", "-c", rebooting, "systemd-nspawn", "--quiet", "--boot", "--register=no", "--keep-unit", "--notify-ready=yes",
+		keeper, "power", group, "--", "systemd-nspawn", "--quiet", "--boot", "--register=no", "--keep-unit", "--notify-ready=yes",
 		"--machine=" + n.name, "--directory=" + n.dir("root"), "--network-bridge=" + bridge,
-		"--capability=all", "--system-call-filter=@known", "--private-users=no",
+		"--capability=all", "--system-call-filter=@known", "--system-call-filter=~@swap", "--private-users=no",
 		"--resolv-conf=off", "--timezone=off", "--link-journal=no", "--console=read-only",
 	}
 	for name, target := range disks {

@@ -11,16 +11,19 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 )
 
+const cgroupRoot = "/sys/fs/cgroup"
+
+// controllers are those that the nodes get on cgroup v2.
+var controllers = []string{"cpu", "cpuset", "io", "memory", "pids"}
+
 // hierarchies are the control group mounts of this machine. On version 1 (and the
 // hybrid of both), each controller has its own hierarchy; version 2 has a single one.
-//
-// The lab was tested on version 1, in a hybrid layout. The code for version 2
-// follows the kernel's cgroup-v2.rst and systemd-nspawn(1).
 type hierarchies struct {
 	mounts  []string
 	unified bool
@@ -50,10 +53,11 @@ func parseMountinfo(text string) hierarchies {
 		if kind != "cgroup" && kind != "cgroup2" {
 			continue
 		}
-		h.mounts = append(h.mounts, fields[4])
-		if kind == "cgroup2" && fields[4] == "/sys/fs/cgroup" {
-			h.unified = true
+		if kind == "cgroup2" && fields[4] == cgroupRoot {
+			// Further mounts, such as those of Cilium or a VPN client, are none of the lab's.
+			return hierarchies{mounts: []string{cgroupRoot}, unified: true}
 		}
+		h.mounts = append(h.mounts, fields[4])
 	}
 	return h
 }
@@ -99,16 +103,21 @@ func raiseCPUWeight(group string) {
 // makeGroup creates a group that processes can join and that can have children.
 func makeGroup(parent, dir string) error {
 	// On version 2, a child has the controllers that its parent enables for it.
-	if data, err := os.ReadFile(filepath.Join(parent, "cgroup.controllers")); err == nil {
-		for _, controller := range strings.Fields(string(data)) {
-			err := os.WriteFile(filepath.Join(parent, "cgroup.subtree_control"), []byte("+"+controller), 0o644)
-			if err != nil && !errors.Is(err, fs.ErrPermission) {
-				return fmt.Errorf("pass on controller %s: %w", controller, err)
-			}
+	available := words(filepath.Join(parent, "cgroup.controllers"))
+	for _, controller := range controllers {
+		if !slices.Contains(available, controller) {
+			continue
+		}
+		err := os.WriteFile(filepath.Join(parent, "cgroup.subtree_control"), []byte("+"+controller), 0o644)
+		if err != nil && !errors.Is(err, fs.ErrPermission) {
+			return fmt.Errorf("pass on controller %s: %w", controller, err)
 		}
 	}
 	if err := os.Mkdir(dir, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
+	}
+	if len(available) > 0 {
+		return nil
 	}
 	// On version 1, no process can join a cpuset without processors and memory.
 	for _, name := range []string{"cpuset.cpus", "cpuset.mems"} {
@@ -231,4 +240,10 @@ func removeGroups(dir string) bool {
 	}
 	err = os.Remove(dir)
 	return err == nil || errors.Is(err, fs.ErrNotExist)
+}
+
+// words returns those of a file of the kernel, and none if it is missing.
+func words(file string) []string {
+	data, _ := os.ReadFile(file)
+	return strings.Fields(string(data))
 }

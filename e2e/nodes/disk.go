@@ -93,6 +93,12 @@ func (n *Node) identity() map[string][]byte {
 		"etc/resolv.conf":        []byte("nameserver " + gateway.String() + "\n"),
 		"etc/hactl-lab/node.env": fmt.Appendf(nil, "ADDRESS=%s/%d\nGATEWAY=%s\n", n.address, subnet.Bits(), gateway),
 	}
+	// Preflight reads this file where the kernel has no /proc/config.gz.
+	kernelConfig := "boot/config-" + kernelRelease()
+	options, err := os.ReadFile("/" + kernelConfig)
+	if err == nil {
+		files[kernelConfig] = options
+	}
 	switch {
 	case n.role == LoadBalancer && !n.lab.bare():
 		files[strings.TrimPrefix(haproxyFile, "/")] = n.lab.balancerConfig()

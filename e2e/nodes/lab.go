@@ -302,7 +302,7 @@ func removeLab(ctx context.Context, r record, groups hierarchies) error {
 	if err := os.RemoveAll(stateDir(r.Name)); err != nil {
 		return err
 	}
-	return restoreLimits(ctx)
+	return groups.revertSettings(ctx)
 }
 
 // inLab returns a command that runs in the lab's namespaces, outside of any node.

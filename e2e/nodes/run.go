@@ -109,6 +109,15 @@ func (n *Node) Command(ctx context.Context, argv ...string) (*exec.Cmd, error) {
 // through which a process joins them. They are below the group that the node sees as
 // its root: "payload" if systemd-nspawn created one.
 func (n *Node) visitors() ([]string, error) {
+	if n.lab.groups.unified {
+		// The node's systemd decides which controllers its groups get.
+		group := filepath.Join(n.machineGroup(), "payload", "lab.exec")
+		err := os.Mkdir(group, 0o755)
+		if err != nil && !errors.Is(err, os.ErrExist) {
+			return nil, fmt.Errorf("control group of commands: %w", err)
+		}
+		return []string{filepath.Join(group, "cgroup.procs")}, nil
+	}
 	var procs []string
 	for _, dir := range n.lab.groups.dirs(n.lab.name, n.name) {
 		if payload := filepath.Join(dir, "payload"); exists(payload) {

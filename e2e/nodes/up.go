@@ -95,11 +95,11 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 // start starts the keeper, the bridge and the nodes.
 func (l *Lab) start(ctx context.Context, progress io.Writer) error {
 	begin := time.Now()
-	// The directory comes first: while it exists, no process restores the limits.
+	// The directory comes first: while it exists, no process reverts the settings.
 	if err := os.MkdirAll(stateDir(l.name), 0o700); err != nil {
 		return err
 	}
-	if err := raiseLimits(ctx, progress); err != nil {
+	if err := l.groups.changeSettings(ctx, progress); err != nil {
 		return err
 	}
 	if err := l.startKeeper(); err != nil {

@@ -31,11 +31,16 @@ func (l *Lab) BootVirtualMachine(ctx context.Context) (VirtualMachine, error) {
 // BootVirtualMachineWith is BootVirtualMachine for a machine on which these packages of the
 // lab's Debian are installed already, such as containerd.
 func (l *Lab) BootVirtualMachineWith(ctx context.Context, packages ...string) (VirtualMachine, error) {
+	return l.BootGuest(ctx, build.Guest{Packages: packages})
+}
+
+// BootGuest is BootVirtualMachine for a machine with further packages and files.
+func (l *Lab) BootGuest(ctx context.Context, guest build.Guest) (VirtualMachine, error) {
 	qemu, err := exec.LookPath("qemu-system-x86_64")
 	if err != nil || runtime.GOARCH != "amd64" {
 		return VirtualMachine{}, errors.New("a virtual machine needs QEMU on amd64: apt-get install --no-install-recommends qemu-system-x86")
 	}
-	kernel, disk, err := build.VirtualMachineWith(ctx, build.Options{Debian: l.record.Debian}, packages...)
+	kernel, disk, err := guest.Build(ctx, build.Options{Debian: l.record.Debian})
 	if err != nil {
 		return VirtualMachine{}, err
 	}
@@ -47,7 +52,7 @@ func (l *Lab) BootVirtualMachineWith(ctx context.Context, packages ...string) (V
 		return vm, err
 	}
 	return vm, l.serve(ctx, "vm", vm.Address.String()+":22", qemu,
-		"-accel", "tcg,thread=multi", "-cpu", "Westmere", "-smp", "2", "-m", "4096",
+		"-accel", "tcg,thread=multi", "-cpu", "Westmere", "-smp", "2", "-m", "6144",
 		"-nodefaults", "-display", "none", "-serial", "stdio",
 		"-drive", "if=none,id=disk,format=raw,snapshot=on,file="+disk, "-device", "nvme,drive=disk,serial=lab",
 		"-netdev", "tap,id=net,downscript=no,script="+plug, "-device", "virtio-net-pci,netdev=net,romfile=",

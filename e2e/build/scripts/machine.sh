@@ -1,5 +1,5 @@
 # Makes the kernel, the disk and the SSH key of a virtual machine of the bare root $ROOT,
-# with $PACKAGES installed.
+# with $PACKAGES installed, and with the directories $CARRIED of the cache below /var/cache/carried.
 set -eu
 cp -a "$ROOT" root
 cp /etc/resolv.conf root/etc/resolv.conf
@@ -7,13 +7,14 @@ mount -t proc proc root/proc
 chroot root sh -euc '
 	cd /tmp
 	apt-get -q update
+	# This comes first, because systemd-resolved replaces resolv.conf.
+	apt-get -q download "$(apt-cache depends "linux-image-cloud-$ARCH" | sed -n "s/^ *Depends: //p")"
 	# No service may start on this machine.
 	printf "#!/bin/sh\nexit 101\n" >/usr/sbin/policy-rc.d
 	chmod 755 /usr/sbin/policy-rc.d
 	apt-get -q install -y --no-install-recommends $PACKAGES
 	apt-get clean
 	rm /usr/sbin/policy-rc.d
-	apt-get -q download "$(apt-cache depends "linux-image-cloud-$ARCH" | sed -n "s/^ *Depends: //p")"
 	dpkg-deb -x linux-image-*.deb kernel
 	mv kernel/boot/* /boot
 	cp -a "$(find kernel -type d -path "*/lib/modules")" /usr/lib
@@ -32,7 +33,7 @@ cp "$NODE/etc/apt/sources.list" root/etc/apt
 echo vm >root/etc/hostname
 echo 0123456789abcdef0123456789abcdef >root/etc/machine-id
 printf '127.0.0.1 localhost vm\n' >root/etc/hosts
-echo 'nameserver 10.77.0.1' >root/etc/resolv.conf
+[ -L root/etc/resolv.conf ] || echo 'nameserver 10.77.0.1' >root/etc/resolv.conf
 cat >root/etc/systemd/system/lab-network.service <<'END'
 [Unit]
 Wants=network.target
@@ -55,5 +56,8 @@ chroot root systemctl enable lab-network.service
 (umask 077; head -c 32M /dev/urandom >root/swapfile)
 chroot root mkswap /swapfile
 echo '/swapfile none swap sw 0 0' >root/etc/fstab
-mkfs.ext4 -q -d root disk 12G
+carried=$PWD/root/var/cache/carried
+mkdir "$carried"
+[ -z "$CARRIED" ] || (cd .. && cp -al --parents $CARRIED "$carried")
+mkfs.ext4 -q -d root disk 20G
 rm -rf root

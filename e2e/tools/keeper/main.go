@@ -12,6 +12,9 @@
 //	                        of the keeper, in the control groups whose
 //	                        cgroup.procs files PROCS lists (separated by
 //	                        commas), and prints its process id.
+//	keeper power GROUP -- COMMAND…
+//	                        runs COMMAND, systemd-nspawn, for each boot of a
+//	                        node, in the control group GROUP unless that is "".
 //	keeper enter PID PROCS -- COMMAND…
 //	                        runs COMMAND in the namespaces of PID, a node's
 //	                        process 1, and exits with its exit code.
@@ -41,6 +44,8 @@ func run(args []string) error {
 		return hold(args[1])
 	case len(args) >= 5 && args[0] == "spawn" && args[3] == "--":
 		return spawn(args[1], strings.Split(args[2], ","), args[4:])
+	case len(args) >= 4 && args[0] == "power" && args[2] == "--":
+		return power(args[1], args[3:])
 	case len(args) >= 5 && args[0] == "enter" && args[3] == "--":
 		code, err := enter(args[1], strings.Split(args[2], ","), args[4:])
 		if err == nil {
@@ -48,7 +53,7 @@ func run(args []string) error {
 		}
 		return err
 	}
-	return errors.New("usage: keeper hold STATE | spawn LOG PROCS -- COMMAND… | enter PID PROCS -- COMMAND…")
+	return errors.New("usage: keeper hold STATE | spawn LOG PROCS -- COMMAND… | power GROUP -- COMMAND… | enter PID PROCS -- COMMAND…")
 }
 
 // hold never returns nil: the lab ends when process 1 exits, and it does so only when the
