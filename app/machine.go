@@ -278,17 +278,18 @@ func (m *Machine) MemberSync(ctx context.Context, a health.EtcdAccess, clientURL
 	return m.EtcdSync(ctx, m.Host, c, clientURL)
 }
 
-// Names are those that this node goes by, the cluster's first.
+// Names are those that this node goes by, the cluster's first. The host name counts only if its files
+// have none, because another node may be named so.
 func (m *Machine) Names(ctx context.Context) ([]string, error) {
-	name, err := m.Hostname()
-	if err != nil {
-		return nil, err
-	}
-	names := append(health.Names(ctx, m.Host), strings.ToLower(strings.TrimSpace(name)))
 	seen := map[string]bool{}
-	return slices.DeleteFunc(names, func(n string) bool {
+	names := slices.DeleteFunc(health.Names(ctx, m.Host), func(n string) bool {
 		again := seen[n]
 		seen[n] = true
 		return again || n == ""
-	}), nil
+	})
+	if len(names) > 0 {
+		return names, nil
+	}
+	name, err := m.Hostname()
+	return []string{strings.ToLower(strings.TrimSpace(name))}, err
 }

@@ -87,6 +87,8 @@ type Ports struct {
 	LockEtcd func(ctx context.Context, files host.Files, certDir string, endpoints []string) (held context.Context, release func(), err error)
 	// Healthy asks a health URL of this node.
 	Healthy func(ctx context.Context, url string) error
+	// Metrics returns those of a controller manager or scheduler of this node. It may be nil.
+	Metrics func(ctx context.Context, files host.Files, address string) ([]byte, error)
 	// AskServer asks any API server, whose certificate must be signed by the CA.
 	AskServer func(ctx context.Context, url string, ca []byte) (health.Answer, error)
 
@@ -215,6 +217,7 @@ func New(lock string) (*App, func()) {
 			return peer.SyncLatency(ctx, files.ReadFile, c, clientURL)
 		},
 		AskServer: health.Ask,
+		Metrics:   componentMetrics,
 		Healthy:   healthy,
 		DialTCP:   (&net.Dialer{}).DialContext,
 		Resolve: func(ctx context.Context, name string) ([]netip.Addr, error) {

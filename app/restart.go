@@ -2,10 +2,14 @@ package app
 
 import (
 	"context"
+	"net/http"
+
+	"k8s.io/client-go/rest"
 
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/etcdservice"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
@@ -39,9 +43,24 @@ func (m *Machine) Restarter(ctx context.Context, certDir string, allow bool) (*r
 			return m.DialExternalEtcd(ctx, m.Host, external)
 		}
 	}
+	if m.Metrics != nil {
+		r.Metrics = func(ctx context.Context, address string) ([]byte, error) { return m.Metrics(ctx, m.Host, address) }
+	}
 	r.Timeouts.Default()
 	r.Hostname, err = m.Hostname()
 	return r, err
+}
+
+// componentMetrics asks a controller manager or a scheduler. Their certificates are self-signed, so it
+// presents only the administrator's certificate, which no server can reuse, and never a token.
+func componentMetrics(ctx context.Context, files host.Files, address string) ([]byte, error) {
+	admin, err := kube.FromKubeconfig(files, "", AdminKubeconfigs...)(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := &rest.Config{Host: "https://" + address, TLSClientConfig: admin.TLSClientConfig, Proxy: http.ProxyURL(nil)}
+	c.Insecure, c.CAData, c.CAFile = true, nil, ""
+	return kube.NewClient(func(context.Context) (*rest.Config, error) { return c, nil }).Raw(ctx, "/metrics")
 }
 
 // RuntimeSocket returns the container runtime's socket, as the kubelet's settings name

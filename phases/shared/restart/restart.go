@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -21,12 +20,15 @@ import (
 	"github.com/hactl/hactl/phases/shared/symptom"
 )
 
-// Restarter restarts static pods of this node. All fields but Now are required.
+// Restarter restarts static pods of this node. All fields but Now and Metrics are required.
 type Restarter struct {
 	staticpods.Node
 	// Hostname is the machine's, which controller-manager and scheduler put into
 	// their Leases.
 	Hostname string
+	// Metrics returns those of the component that listens at an address of this machine. If it is
+	// nil, no other control plane may have this Hostname.
+	Metrics func(ctx context.Context, address string) ([]byte, error)
 	// API returns the API as an administrator sees it through an API server; the
 	// URL "" is the control-plane endpoint.
 	API func(url string) kube.API
@@ -90,7 +92,7 @@ func (r *Restarter) replace(ctx context.Context, components []string, changes ma
 	// because two that start at the same time leave a small machine no time for
 	// requests.
 	for _, c := range leading {
-		if !slices.Contains(components, c) && (!serves(components) || cl.api == nil || r.leads(ctx, cl.api, c) == "") {
+		if !slices.Contains(components, c) && (!serves(components) || cl.api == nil || !r.mayLead(ctx, cl.api, c)) {
 			continue
 		}
 		if err := r.restartLeader(ctx, cl, c, changes[c]); err != nil {
@@ -240,7 +242,7 @@ func (r *Restarter) restartLeader(ctx context.Context, cl *cluster, component st
 		What: "the next leader of " + component + " works",
 		Check: func(ctx context.Context) (bool, string, error) {
 			l := leaseOf(ctx, cl.any(), component)
-			return l != nil && holderOf(l) != "" && l.Spec.RenewTime.After(l.Spec.AcquireTime.Time), "", nil
+			return l != nil && holderOf(l) != "" && l.Spec.AcquireTime.Before(l.Spec.RenewTime), "", nil
 		},
 	})
 	return ctx.Err()
@@ -248,25 +250,15 @@ func (r *Restarter) restartLeader(ctx context.Context, cl *cluster, component st
 
 // stopLeader ends a component, and reports whether it gave its Lease away.
 func (r *Restarter) stopLeader(ctx context.Context, cl *cluster, component string, change func() error) (s *stopped, led bool, err error) {
-	api, held := cl.any(), ""
+	api, held, certain := cl.any(), "", false
 	if api != nil {
-		held = r.leads(ctx, api, component)
+		held, certain = r.leads(ctx, api, component)
 	}
 	s, err = r.stop(ctx, cl, component, change)
-	if err == nil && held != "" {
+	if err == nil && held != "" && certain { // otherwise the Lease ends by itself
 		r.handOver(ctx, api, component, held)
 	}
 	return s, held != "", err
-}
-
-// leads returns the identity with which this node's component holds its Lease, "" if it
-// does not.
-func (r *Restarter) leads(ctx context.Context, api kube.API, component string) string {
-	l := leaseOf(ctx, api, component)
-	if l == nil || !strings.HasPrefix(holderOf(l), r.Hostname+"_") {
-		return ""
-	}
-	return holderOf(l)
 }
 
 const (

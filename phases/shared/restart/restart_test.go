@@ -817,3 +817,20 @@ func TestSwapLasts(t *testing.T) {
 		})
 	}
 }
+
+func TestLeaseOfAnEqualHostNameStays(t *testing.T) {
+	const holder, gauge = "cp-1.lab_0815", "# TYPE\nleader_election_master_status{name=\"kube-scheduler\"} "
+	for metrics, want := range map[string]string{gauge + "1\n": "", gauge + "0\n": holder, "Forbidden": holder} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNode(t)
+			time.Sleep(2 * time.Second)
+			l, r := n.lease("kube-scheduler", holder), n.restarter()
+			r.Metrics = func(context.Context, string) ([]byte, error) { return []byte(metrics), nil }
+			n.check(r.Restart(t.Context(), "kube-scheduler"))
+			n.check(n.api.Get(t.Context(), l))
+			if *l.Spec.HolderIdentity != want {
+				t.Errorf("after %q, the Lease names %q, want %q", metrics, *l.Spec.HolderIdentity, want)
+			}
+		})
+	}
+}
