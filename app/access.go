@@ -48,11 +48,11 @@ func (m *Machine) OpenAPI(ctx context.Context, server string, a Access) error {
 // AwaitAPI is OpenAPI for a command that can do nothing else. While no API server answers, it
 // waits and tells notify: a load balancer that reloads has none for some seconds.
 func (m *Machine) AwaitAPI(ctx context.Context, a Access, notify func(phases.Event)) error {
-	m.API = m.DialAPI(m.Host, "", a.Kubeconfigs)
 	var last error
 	err := wait.For(phases.Reporting(ctx, "connect", notify, m.Now), wait.Outage, wait.Condition{
 		What: "an API server answers", Remote: true,
 		Check: func(ctx context.Context) (bool, string, error) {
+			m.API = m.DialNear(ctx, a.Kubeconfigs)
 			err := answers(ctx, m.API)
 			if !passing(err) {
 				return err == nil, "", err
@@ -69,6 +69,28 @@ func (m *Machine) AwaitAPI(ctx context.Context, a Access, notify func(phases.Eve
 		return phases.CodeTimeout.Fault(fmt.Sprintf("no API server has answered for %s", wait.Outage), last, a.Silent()...)
 	}
 	return a.Explain(err)
+}
+
+// DialNear returns this node's own API server if that is ready and the first existing kubeconfig
+// is for its cluster, and otherwise the server in that file. A load balancer may take minutes to admit
+// a control plane, and some cannot lead it back to itself.
+func (m *Machine) DialNear(ctx context.Context, kubeconfigs []string) kube.API {
+	own := staticpods.ServerURL(ctx, m.Host)
+	if own != "" && m.serverIn(ctx, kubeconfigs) == m.serverIn(ctx, AdminKubeconfigs) {
+		api := m.DialAPI(m.Host, own, kubeconfigs)
+		if kube.Probe(ctx, api, wait.Prompt).State == kube.Ready {
+			return api
+		}
+	}
+	return m.DialAPI(m.Host, "", kubeconfigs)
+}
+
+func (m *Machine) serverIn(ctx context.Context, kubeconfigs []string) string {
+	c, err := kube.FromKubeconfig(m.Host, "", kubeconfigs...)(ctx)
+	if err != nil {
+		return ""
+	}
+	return c.Host
 }
 
 // overlayAPI keeps the changes of a dry run in memory.

@@ -41,10 +41,10 @@ func (m *Machine) Balancer() loadbalancer.Machine {
 
 // askServers asks a cluster for its API servers and its endpoint.
 func (m *Machine) askServers(ctx context.Context, kubeconfig string, known []lbfiles.Server) ([]lbfiles.Server, config.HostPort, error) {
+	access := Access{Kubeconfigs: []string{kubeconfig}}
+	api := m.DialNear(ctx, access.Kubeconfigs)
 	ctx, cancel := context.WithTimeout(ctx, loadbalancer.AskLimit)
 	defer cancel()
-	access := Access{Kubeconfigs: []string{kubeconfig}}
-	api := m.DialAPI(m.Host, "", access.Kubeconfigs)
 	list, err := loadbalancer.Servers(ctx, api, append(loadbalancer.Names(ctx, api), known...))
 	if err != nil {
 		return nil, config.HostPort{}, access.Explain(err)

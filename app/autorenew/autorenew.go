@@ -157,7 +157,7 @@ func renewOnTime(ctx context.Context, a *app.App, metrics string, notify func(ph
 	renew := func(ctx context.Context) ([]string, error) { return renewPast(ctx, a, notify) }
 	switch {
 	case staticpods.ServerURL(ctx, m.Host) != "":
-		r.Renew, r.API = renew, m.DialAPI(m.Host, "", app.AdminKubeconfigs)
+		r.Renew, r.API = renew, m.DialNear(ctx, app.AdminKubeconfigs)
 	case isEtcdHost(ctx, m):
 		r.Renew = renew
 	default:

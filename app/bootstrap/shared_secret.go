@@ -53,7 +53,7 @@ func keptSecret(ctx context.Context, a *app.App, secret *sharedsecret.Secret) *s
 	}
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	if used, err := app.SecretInUse(ctx, a.DialAPI(a.Host, "", []string{admin}), secret); err == nil {
+	if used, err := app.SecretInUse(ctx, app.NewMachine(a.Ports, false).DialNear(ctx, []string{admin}), secret); err == nil {
 		return used
 	}
 	return secret

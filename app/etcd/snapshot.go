@@ -60,7 +60,7 @@ func saveSnapshot(ctx context.Context, m *app.Machine, in SnapshotSaveInput, not
 	t := &snapshot.Save{Host: m.Host, Head: snapshot.Head{Node: names[0]}, File: in.File, Directory: in.Directory, Spare: in.Spare, Now: m.Now}
 	defer t.Close()
 	if pod, err := staticpod.Read(ctx, m.Host, config.ManifestsDir, roster.APIServer); err == nil {
-		t.API = m.DialAPI(m.Host, "", app.AdminKubeconfigs)
+		t.API = m.DialNear(ctx, app.AdminKubeconfigs)
 		t.Head.KubernetesVersion = roster.Tag(pod.Spec.Containers[0].Image)
 	}
 	open := openNode

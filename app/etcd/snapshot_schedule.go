@@ -106,7 +106,7 @@ func recordAPI(ctx context.Context, m *app.Machine) kube.API {
 	if !nodefiles.Any(ctx, m.Host, staticpod.Path(config.ManifestsDir, roster.APIServer)) {
 		return nil
 	}
-	return m.DialAPI(m.Host, "", app.AdminKubeconfigs)
+	return m.DialNear(ctx, app.AdminKubeconfigs)
 }
 
 func saveIfDue(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify func(phases.Event)) (*SnapshotScheduleResult, error) {

@@ -48,10 +48,8 @@ func Remove(ctx context.Context, a *app.App, in RemoveInput, title func(string),
 		}
 	}
 	access := app.Access{Kubeconfigs: app.Kubeconfigs(in.Kubeconfig, app.AdminKubeconfigs), DryRun: in.DryRun}
-	if m.OpenNearAPI(ctx, in.Kubeconfig, access) != nil {
-		if err := m.AwaitAPI(ctx, access, notify); err != nil {
-			return nil, err
-		}
+	if err := m.AwaitAPI(ctx, access, notify); err != nil {
+		return nil, err
 	}
 	t := &removal.Task{
 		API: m.API, Name: in.Name, Here: here, Force: in.Force, PoweredOff: in.PoweredOff && !in.DryRun,

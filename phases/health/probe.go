@@ -77,7 +77,11 @@ func (t *Task) servers(ctx context.Context, n thisNode, pods *future[[]corev1.Po
 	var group sync.WaitGroup
 	own := slices.DeleteFunc([]APIServer{{URL: n.endpoint}, {Name: t.Node, URL: n.server}}, func(s APIServer) bool { return s.URL == "" })
 	for i := range own {
-		group.Go(func() { t.reach(ctx, &own[i], ca) })
+		reach := t.reach
+		if n.server != "" && own[i].URL != n.server {
+			reach = t.reachEndpoint
+		}
+		group.Go(func() { reach(ctx, &own[i], ca) })
 	}
 	list, err := pods.wait(ctx)
 	peers := peers(list, n.server)

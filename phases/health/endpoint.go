@@ -1,0 +1,42 @@
+package health
+
+import (
+	"context"
+	"time"
+)
+
+// endpointTries is how many connections a control plane opens to the endpoint at most.
+const endpointTries = 12
+
+// reachEndpoint is reach for a control plane, which may be one of the endpoint's servers. Some load
+// balancers lose each connection that they lead back to its sender, so one lost connection proves
+// nothing. Further ones begin within the same time limit, until one gets an answer.
+func (t *Task) reachEndpoint(ctx context.Context, s *APIServer, ca []byte) {
+	limit := t.timeouts().Source
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	results := make(chan APIServer, endpointTries)
+	try := func(s APIServer) {
+		t.reach(ctx, &s, ca)
+		results <- s
+	}
+	blank := *s
+	go try(blank)
+	next := time.NewTimer(limit / 4)
+	defer next.Stop()
+	for begun, ended := 1, 0; ended < begun; {
+		select {
+		case <-next.C:
+		case *s = <-results:
+			ended++
+			if s.State != Timeout && s.State != Closed {
+				return
+			}
+		}
+		if begun < endpointTries && ctx.Err() == nil {
+			begun++
+			go try(blank)
+			next.Reset(limit / 2 / endpointTries)
+		}
+	}
+}
