@@ -89,6 +89,7 @@ func (m *Machine) PreflightOf(c *config.Init, controlPlane bool) preflight.Task 
 		Now:             m.Now,
 	}
 	t.PodSubnets = c.Cluster.Networking.PodSubnets
+	_, t.HasNodeIP = config.LastArg(c.Node.KubeletArgs, "node-ip")
 	if m.Program != "kubeadm" {
 		t.Cluster, t.Patched = &c.Cluster, c.PatchesDir != ""
 	}

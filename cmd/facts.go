@@ -31,7 +31,11 @@ func newNodeFacts(h *cli.Program) *cobra.Command {
 			return node.Facts(c.Context(), h.App, in)
 		}),
 	}
-	cli.Describe(c.Flags(), cli.Vars{"etcd-log": &in.EtcdLog, "diagnose": (*string)(&in.Diagnose), "software of node facts": &in.Software})
+	cli.Describe(c.Flags(), cli.Vars{
+		"etcd-log": &in.EtcdLog, "diagnose": (*string)(&in.Diagnose), "software of node facts": &in.Software,
+		"ignore-preflight-errors": &in.IgnorePreflight,
+	})
+	c.Flags().Lookup("ignore-preflight-errors").Hidden = true // it only passes on this machine's settings
 	return c
 }
 

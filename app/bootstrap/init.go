@@ -191,6 +191,7 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 	defer s.Endpoint.Stop()
 	reportDisk := measureDisk(ctx, m, in.Config, in.Only)
 	preparing.configure(in.Config, prepare.ControlPlane)
+	preparing.precede(o)
 	if preparing != nil {
 		preparing.task.Flannel = s.PodNetwork.Wanted
 	}

@@ -214,6 +214,7 @@ func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), not
 		reportDisk = measureDisk(ctx, m, j.config, in.Only)
 	}
 	preparing.configure(j.config, role)
+	preparing.precede(o)
 	if err := runPrepared(ctx, preparing, Configured(j.list(list), &s.NodeTasks, in.Only), s, &s.NodeTasks, o); err != nil {
 		return nil, warned.explain(err)
 	}

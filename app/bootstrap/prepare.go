@@ -145,3 +145,10 @@ func runMarked[S any](ctx context.Context, list []phases.Phase[S], s *S, node *a
 	}
 	return unfinished.Clear(ctx, node.Journal.Files)
 }
+
+// precede makes the preparation refuse a machine that the run's preflight would refuse afterwards.
+func (p *preparation) precede(o phases.Options) {
+	if p != nil {
+		p.task.BeforePreflight = len(o.Only) == 0 && !slices.Contains(o.Skip, "preflight")
+	}
+}

@@ -24,6 +24,7 @@ import (
 	"github.com/hactl/hactl/phases/maintenance"
 	"github.com/hactl/hactl/phases/shared/cnifiles"
 	"github.com/hactl/hactl/phases/shared/firewall"
+	"github.com/hactl/hactl/phases/shared/fitness"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -41,6 +42,8 @@ type FactsInput struct {
 	Software bool
 	// Diagnose asks for the damage of that scope, "" for none.
 	Diagnose nodeinfo.Scope
+	// IgnorePreflight are the checks that this machine's settings ignore.
+	IgnorePreflight []string
 }
 
 // FactsResult is the result of Facts.
@@ -71,6 +74,10 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	s.readEtcdTuning(ctx)
 	s.readAdmin(ctx)
 	s.readInstalled(ctx)
+	if s.Role == nodeinfo.None {
+		s.Resources = fitness.Measure(ctx, m.Host)
+		s.Resources.Ignored = in.IgnorePreflight
+	}
 	if in.EtcdLog {
 		s.readLogEnd()
 	}

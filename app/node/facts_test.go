@@ -47,6 +47,8 @@ func TestFactsOfBareMachine(t *testing.T) {
 			Time: w.Now(), BootTime: w.Now().Add(-time.Minute), RebootRequired: true,
 			Files: map[string]string{"/usr/bin/cp": "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"},
 			Modes: map[string]string{"/usr/bin/cp": "0755"},
+
+			Resources: nodeinfo.Resources{CPUs: 4, MemoryMiB: 7812},
 		}
 		if diff := cmp.Diff(want, got) + cmp.Diff(before, w.Snapshot()); diff != "" {
 			t.Errorf("-want +got\n%s", diff)

@@ -58,7 +58,8 @@ func newSession(ctx context.Context, a *app.App, m *app.Machine, in Input) *sess
 	hostname, _ := m.Hostname() // the files have the name, too
 	t := &repair.Task{
 		Host: m.Host, Machine: repair.Identify(ctx, m.Host, hostname), Now: m.Now, Healthy: m.Healthy,
-		Software: s.software, Kernel: s.kernel, Refusal: m.CheckAddress, Unfinished: s.unfinished,
+		Software: s.software, Kernel: s.kernel, UnequippedKernels: s.unequippedKernels,
+		Refusal: m.CheckAddress, Unfinished: s.unfinished,
 		VerifyDatabase: database.Verify, EmptyCluster: s.servesEmptyCluster,
 		VerifyLog: func(dir string) error {
 			_, err := database.LogEnd(database.Dirs{Log: dir})

@@ -144,3 +144,11 @@ func (s *session) etcdVersion(ctx context.Context, dir string) (string, error) {
 	}
 	return version, nil
 }
+
+func (s *session) unequippedKernels(ctx context.Context) []string {
+	machine := s.preparation(nil)
+	if !s.task.IsNode() || !machine.Prepared(ctx) {
+		return nil
+	}
+	return machine.KernelsWithoutModules(ctx)
+}

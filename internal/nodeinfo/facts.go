@@ -25,6 +25,9 @@ type Facts struct {
 	// Firewall is "firewalld" or "ufw" if one of them is on.
 	Firewall string `json:"firewall,omitempty"`
 
+	// Resources are only those of a machine that is not a node yet.
+	Resources Resources `json:"resources,omitzero"`
+
 	// CNIFiles are the names of the configurations of pod networks. The runtime uses the first.
 	CNIFiles []string `json:"cniFiles,omitempty"`
 
@@ -95,6 +98,22 @@ type Facts struct {
 	// Problems lists what could not be read. A machine with problems may not be as bare as
 	// the other fields suggest.
 	Problems []string `json:"problems,omitempty"`
+}
+
+// Resources decide whether a machine can become a node. What is not known is zero.
+type Resources struct {
+	CPUs      int `json:"cpus,omitempty"`
+	MemoryMiB int `json:"memoryMiB,omitempty"`
+	// DiskMiB is the size of the disk for images, and FreeMiB what is free there. Both are
+	// measured only before a kubelet is installed.
+	DiskMiB int `json:"diskMiB,omitempty"`
+	FreeMiB int `json:"freeMiB,omitempty"`
+	// CgroupV1 says that the machine does not use cgroup v2.
+	CgroupV1 bool `json:"cgroupV1,omitempty"`
+	// MissingControllers are the cgroup controllers that a kubelet needs, and that are off.
+	MissingControllers []string `json:"missingControllers,omitempty"`
+	// Ignored are the preflight checks that the machine's own settings ignore.
+	Ignored []string `json:"ignored,omitempty"`
 }
 
 // Cluster is what a control plane's admin.conf says.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/fitness"
 )
 
 // allChecks means every check. It cannot be combined with other names.
@@ -32,6 +33,7 @@ func otherNames() []string {
 		"HTTPProxyCIDR", "CoreDNSUnsupportedPlugins", "CoreDNSMigration", "CreateJob",
 		"ControlPlaneNodesReady", "StaticPodManifest", "ControlPlaneEndpoint", imagePull,
 		"SystemVerification", "Swap", // of nodes, not of hosts that run etcd only
+		fitness.DiskCheck,   // of the preparation
 		"KubernetesVersion", // join checks it before preflight
 		"LoadBalancer",      // hactl's own, of init only
 	}

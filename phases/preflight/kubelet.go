@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/fitness"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 )
 
@@ -108,9 +109,7 @@ func (i *inspection) system(ctx context.Context) error {
 	for _, p := range problems {
 		switch {
 		case isCgroupV1(p):
-			errs = append(errs, fault("this machine has cgroup v1", fmt.Errorf("a kubelet of v%s does not start with it", kubelet),
-				"boot with cgroup v2: systemd.unified_cgroup_hierarchy=1 on the kernel's command line",
-				"or configure the kubelet to accept it: failCgroupV1: false in a KubeletConfiguration in the file of --config"))
+			errs = append(errs, fitness.CgroupV1(kubelet))
 		case strings.HasPrefix(p.Error(), "missing required cgroups") && strings.Contains(p.Error(), "memory"):
 			errs = append(errs, fault("the system cannot run Kubernetes", p,
 				"add cgroup_enable=memory to the kernel's command line, on a Raspberry Pi in /boot/firmware/cmdline.txt, and reboot"))

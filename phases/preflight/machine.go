@@ -8,24 +8,15 @@ import (
 	"net/netip"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
-	"k8s.io/utils/cpuset"
-
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/fitness"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
-// What a control-plane node needs at least (kubeadm v1.37
-// cmd/kubeadm/app/constants/constants.go).
-const (
-	leastCPUs   = 2
-	leastMemory = 1700 // MB of 1024 * 1024 bytes
-)
-
-// process reads what the kernel says about this process: its user, and the
-// processors it may use.
+// process reads what the kernel says about this process, such as its user.
 func (t *Task) process(ctx context.Context) (map[string]string, error) {
 	data, err := t.Host.ReadFile(ctx, "/proc/self/status")
 	if err != nil {
@@ -54,44 +45,10 @@ func (i *inspection) privileged(context.Context) error {
 }
 
 // cpus reports too few processors that this process may use.
-func (i *inspection) cpus(context.Context) error {
-	status, err := i.process()
-	if err != nil {
-		return fmt.Errorf("count the processors: %w", err)
-	}
-	allowed, err := cpuset.Parse(status["Cpus_allowed_list"])
-	if err != nil {
-		return fmt.Errorf("count the processors: %w", err)
-	}
-	n := allowed.Size()
-	if n >= leastCPUs {
-		return nil
-	}
-	return fault(fmt.Sprintf("too few processors: %d", n), fmt.Errorf("a control-plane node needs %d or more", leastCPUs),
-		fmt.Sprintf("give this machine %d processors", leastCPUs))
-}
+func (t *Task) cpus(ctx context.Context) error { return fitness.CPUs(fitness.OfKernel(ctx, t.Host)) }
 
 func (t *Task) memory(ctx context.Context) error {
-	data, err := t.Host.ReadFile(ctx, "/proc/meminfo")
-	if err != nil {
-		return fmt.Errorf("find out how much memory there is: %w", err)
-	}
-	for line := range strings.Lines(string(data)) {
-		fields := strings.Fields(line)
-		if len(fields) < 2 || fields[0] != "MemTotal:" {
-			continue
-		}
-		kb, err := strconv.ParseUint(fields[1], 10, 64)
-		if err != nil {
-			return fmt.Errorf("/proc/meminfo: %w", err)
-		}
-		if kb/1024 >= leastMemory {
-			return nil
-		}
-		return fault(fmt.Sprintf("too little memory: %d MB", kb/1024), fmt.Errorf("a control-plane node needs %d MB or more", leastMemory),
-			"give this machine 2 GB of memory")
-	}
-	return errors.New("/proc/meminfo: MemTotal is missing")
+	return fitness.Memory(fitness.OfKernel(ctx, t.Host))
 }
 
 // swap reports swap as a failure unless the kubelet is configured to accept it.
@@ -116,9 +73,12 @@ func (t *Task) swap(ctx context.Context) error {
 	if t.SwapAllowed {
 		return phases.WarningError(what + "; the kubelet is configured to accept it, which works well only with cgroup v2")
 	}
-	return fault(what, errors.New("the kubelet does not start with swap on"),
-		"turn it off, now and after a reboot: hactl node prepare phase swap",
-		"or configure the kubelet to accept it: failSwapOn: false in a KubeletConfiguration in the file of --config")
+	const accept = "configure the kubelet to accept it: failSwapOn: false in a KubeletConfiguration in the file of --config"
+	why := errors.New("the kubelet does not start with swap on")
+	if nodefiles.Any(ctx, t.Host, "/run/systemd/container") { // the swap is its host's
+		return fault(what, why, accept)
+	}
+	return fault(what, why, "turn it off, now and after a reboot: hactl node prepare phase swap", "or "+accept)
 }
 
 // inPath reports a program that is missing.

@@ -79,6 +79,9 @@ func (t *Task) hostname(ctx context.Context) error {
 		return fault(fmt.Sprintf("%q cannot be the name of a Node", t.NodeName), errors.New(bad[0]),
 			"choose another: --node-name, or hostnamectl set-hostname")
 	}
+	if t.HasNodeIP {
+		return nil
+	}
 	ctx, cancel := context.WithTimeout(ctx, ownNameLimit)
 	defer cancel()
 	if addresses, err := t.Resolve(ctx, t.NodeName); err != nil || len(addresses) == 0 {

@@ -30,6 +30,8 @@ type Task struct {
 	NodeName         string
 	AdvertiseAddress netip.Addr
 	BindPort         int
+	// HasNodeIP says that the kubelet is given its address, so that NodeName need not resolve.
+	HasNodeIP bool
 	// EndpointHost is the host of the control-plane endpoint, a name or an
 	// address; "" if there is none.
 	EndpointHost      string

@@ -210,7 +210,7 @@ func TestIgnore(t *testing.T) {
 			"all of them", []string{"ALL"}, nil,
 			[]string{
 				"ignored: NumCPU: too few processors: 1: a control-plane node needs 2 or more",
-				"ignored: Mem: too little memory: 0 MB: a control-plane node needs 1700 MB or more",
+				"ignored: Mem: too little memory: 100 MB: a control-plane node needs 1700 MB or more",
 			},
 		},
 		{
@@ -227,7 +227,7 @@ func TestIgnore(t *testing.T) {
 	} {
 		n := healthy(t)
 		n.file("/proc/self/status", "Uid:\t0\t0\t0\t0\nCpus_allowed_list:\t3\n")
-		n.file("/proc/meminfo", "MemTotal: 100 kB\n")
+		n.file("/proc/meminfo", "MemTotal: 102400 kB\n")
 		n.Ignore = tt.ignore
 		r, warnings, _ := n.run()
 		if diff := cmp.Diff(tt.failed, failed(r)); diff != "" {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/phases/shared/fitness"
+	"github.com/hactl/hactl/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/proxyenv"
 	"github.com/hactl/hactl/phases/shared/resolver"
@@ -15,6 +17,14 @@ import (
 func (t *Task) checkEnvironment(ctx context.Context) error {
 	if !t.isNode() || t.exists(ctx, nodefiles.Conf("kubelet.conf")) {
 		return nil
+	}
+	if t.BeforePreflight {
+		node := fitness.Node{Cluster: t.Cluster, ControlPlane: t.Role == ControlPlane, Ignore: t.Ignore}
+		node.Kubelet, _ = kubeletunit.Version(ctx, t.Host) // there may be none yet
+		err := fitness.Judge(fitness.Measure(ctx, t.Host), node)
+		if err != nil {
+			return err
+		}
 	}
 	if fault := resolver.Loop(ctx, t.Host, t.Cluster.Kubelet.ResolverConfig); fault != nil && !t.Cluster.DNS.Disabled && !t.ignores(resolver.CheckName) {
 		fault.Fixes = append(fault.Fixes,

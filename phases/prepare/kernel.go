@@ -30,7 +30,7 @@ func kernelPhase() phases.Phase[Task] {
 		Skip:   unlessNode,
 		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
 			todo := len(t.missingModules(ctx)) + len(t.unsetSysctls(ctx)) + len(t.outdated(ctx, t.kernelFiles(ctx)))
-			return phases.DoneIf(todo == 0, nil)
+			return phases.DoneIf(todo == 0 && len(t.KernelsWithoutModules(ctx)) == 0, nil)
 		},
 		Apply: configureKernel,
 	}
@@ -41,6 +41,9 @@ func configureKernel(ctx context.Context, t *Task) error {
 		if err := t.loadModule(ctx, module); err != nil {
 			return err
 		}
+	}
+	if err := t.equipLaterKernels(ctx); err != nil {
+		return err
 	}
 	if err := t.write(ctx, t.kernelFiles(ctx)...); err != nil {
 		return err
@@ -64,24 +67,6 @@ func (t *Task) missingModules(ctx context.Context) []string {
 		missing = append(missing, "br_netfilter")
 	}
 	return missing
-}
-
-func (t *Task) loadModule(ctx context.Context, module string) error {
-	if t.inContainer(ctx) {
-		return phases.CodePreflight.Fault("the kernel module "+module+" is not loaded, and this machine is a container", nil,
-			"on the container's host: modprobe "+module, sameAgain)
-	}
-	err := t.run(ctx, "modprobe", module)
-	kernel := strings.TrimSpace(t.text(ctx, "/proc/sys/kernel/osrelease"))
-	// RHEL 10 has br_netfilter in a package of its own for each kernel.
-	if err != nil && t.packageManager(ctx) == "dnf" && t.installPackages(ctx, "kernel-modules-extra-"+kernel) == nil {
-		err = t.run(ctx, "modprobe", module)
-	}
-	if err != nil {
-		return phases.CodeFailed.Fault("cannot load the kernel module "+module, err,
-			"install the modules of the running kernel, "+kernel+"; after a kernel update, reboot", sameAgain)
-	}
-	return nil
 }
 
 func ipv4Sysctls() []sysctl {

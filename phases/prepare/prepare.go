@@ -63,6 +63,8 @@ type Task struct {
 	DryRun         bool
 	// Ignore names the checks that refuse nothing, or is "all".
 	Ignore []string
+	// BeforePreflight says that init or join follows, so that a machine which they would refuse gets no software.
+	BeforePreflight bool
 
 	// Address is the one at which the other hosts reach this one, with the length of its network, and
 	// Interface is the interface that has it. Both are zero if they are not known.

@@ -106,14 +106,32 @@ func (t *Task) examineKernel(ctx context.Context) (list findings) {
 		list.add(t.found(nodeinfo.KindKernel, "the kernel module "+module, nodeinfo.Missing).
 			with(nodeinfo.Start, func(ctx context.Context) error {
 				_, err := t.Host.Exec(ctx, "modprobe", module)
+				if err != nil && slices.Contains(modules, module) { // the preparation knows its package
+					return t.Prepare(ctx, "kernel")
+				}
 				return err
 			}).orElse("install the modules of the running kernel; after a kernel update, reboot"))
 	}
+	list.add(t.examineNextKernels(ctx))
 	wanted, last := t.wantedSysctls(ctx), t.lastAssignments(ctx)
 	for _, key := range slices.Sorted(maps.Keys(wanted)) {
 		list.add(t.examineSysctl(ctx, assignment{key: key, value: wanted[key]}, last[key]))
 	}
 	return list
+}
+
+func (t *Task) examineNextKernels(ctx context.Context) *finding {
+	if t.UnequippedKernels == nil {
+		return nil
+	}
+	kernels := phases.Foreign(strings.Join(t.UnequippedKernels(ctx), ", "))
+	if kernels == "" {
+		return nil
+	}
+	f := t.found(nodeinfo.KindKernel, "br_netfilter of the next kernel", nodeinfo.Missing, "the pod network would not work with "+kernels)
+	f.Latent = true
+	return f.with(nodeinfo.Download, func(ctx context.Context) error { return t.Prepare(ctx, "kernel") }).
+		orElse("before the next reboot, install kernel-modules-extra for " + kernels)
 }
 
 // unloadedModules returns those that hactl node configure has loaded, and that are gone.

@@ -35,6 +35,8 @@ type Task struct {
 	Software func(context.Context) []File
 	// Kernel reports whether swap is on although the kubelet refuses that, and which modules are missing.
 	Kernel func(context.Context) (swap bool, modules []string)
+	// UnequippedKernels returns the newer installed kernels that lack these modules. It may be nil.
+	UnequippedKernels func(context.Context) []string
 	// Refusal returns a *phases.Fault if the machine has lost its address.
 	Refusal func(context.Context) error
 	// Unfinished returns the interrupted command that has left the machine as it is, and how to

@@ -152,7 +152,7 @@ func (b *builder) refuseOrphan(h spec.Host) {
 // noControlPlane is the refusal for a cluster whose data has outlasted all its control planes.
 func noControlPlane(what string) error {
 	return phases.CodeUnsafe.Fault(what, errors.New("the cluster's data is elsewhere, and a new control plane needs the old keys for it"),
-		"follow docs/cluster.md#all-control-planes-are-lost")
+		"follow these steps: hactl help cluster.md all-control-planes-are-lost")
 }
 
 // getsCA reports whether the CA on a host is one that the user supplies with the file.
@@ -187,6 +187,7 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 	if len(problems) > 0 {
 		b.fail(&config.InvalidError{Problems: problems})
 	}
+	b.checkFitness(cluster, newNodes)
 	b.checkCNIFiles(newNodes)
 	b.tryNetwork(lacksSoftware)
 	b.Preliminary = len(b.Stages)

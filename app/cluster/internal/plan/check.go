@@ -10,10 +10,12 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/drain"
+	"github.com/hactl/hactl/phases/shared/fitness"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -209,5 +211,19 @@ func (b *builder) noteMaintenance(h spec.Host) {
 		b.note("%s has not been resumed after a reboot: hactl cluster reboot --if-needed", h.Name)
 	} else if drain.Pending(&node) && b.facts(h).Files[nodeinfo.UpdateFile] == "" {
 		b.note("%s is still drained; to end that: %s", h.Name, advice.On(h.Name, "hactl node resume"))
+	}
+}
+
+// checkFitness refuses all new hosts that their preflight would refuse even after an installation.
+func (b *builder) checkFitness(cluster *config.Cluster, hosts []spec.Host) {
+	for _, h := range hosts {
+		if slices.Contains(b.spec.Init(h).SkipPhases, "preflight") || slices.Contains(b.spec.Join(h, spec.Invitation{}).SkipPhases, "preflight") {
+			continue
+		}
+		f := b.facts(h)
+		b.refusals.Add(h.Name, fitness.Judge(f.Resources, fitness.Node{
+			Cluster: cluster, ControlPlane: h.Role == spec.ControlPlane,
+			Kubelet: f.Kubelet.Installed, Ignore: b.spec.Registration(h).IgnorePreflight,
+		}))
 	}
 }
