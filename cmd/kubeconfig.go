@@ -49,7 +49,7 @@ func newKubeconfigUser(h *cli.Program) *cobra.Command {
 			}
 			in.Access = (&cli.AccessFlags{Kubeconfig: kubeconfig}).Access()
 			data, err := certs.UserKubeconfig(c.Context(), h.App, in, r.Event)
-			return cli.Single{"kubeconfig": data.Reveal()}, err
+			return h.DatedKubeconfig(data.Reveal(), "hactl kubeconfig user --client-name NAME"), err
 		}),
 	}
 	cli.Required(c, &in.Name, "client-name")

@@ -45,6 +45,8 @@ type JoinResult struct {
 	CAHash       string `json:"caCertHash"`
 	ControlPlane string `json:"controlPlaneCommand,omitempty"`
 	Worker       string `json:"workerCommand,omitempty"`
+	// TokenExpires is zero for a token without an end.
+	TokenExpires time.Time `json:"tokenExpires,omitzero"`
 
 	shared bool // the commands have a shared secret
 }
@@ -71,6 +73,11 @@ func Result(ctx context.Context, m *app.Machine, in InitInput, s *Initial) (*Ini
 		s.join.Result.Prepare = in.Prepare != nil
 		s.join.Result.OpenFirewall = in.Prepare != nil && in.Prepare.OpenFirewall
 		r.Join = joinResult(s.join.Result, in.HideToken, in.HideKey)
+		for _, t := range s.token.Tokens {
+			if t.Value == s.join.Result.Token {
+				r.Join.TokenExpires = t.Expires
+			}
+		}
 	}
 	if s.Publish.Key != "" && in.UploadCerts {
 		if !in.HideKey {
@@ -162,6 +169,10 @@ func (r *InitResult) Joins(p *report.Printer) {
 	p.Line("")
 	p.Line("Join a worker:")
 	p.Line("  %s", r.Join.Worker)
+	if !r.Join.shared && !r.Join.TokenExpires.IsZero() {
+		p.Line("")
+		p.Line("%s", app.ExpiryNote("The token", r.Join.TokenExpires, "hactl token create --print-join-command"))
+	}
 	if r.Join.shared && r.CertificatesExpire != nil {
 		p.Line("")
 		p.Line("Nodes can join with the shared secret until %s. To extend this:", r.CertificatesExpire.Local().Format(time.DateTime+" MST"))

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/cluster/internal/export"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
@@ -129,7 +130,11 @@ func ExportCloudInit(ctx context.Context, in Input, c CloudInitInput) (string, e
 	for _, file := range in.Spec.FilesOf(spec.Host{Role: spec.Worker}) {
 		f.Notify(Event{Kind: phases.Warning, Host: "user data", Reason: "contains " + file.From + ", readable on each machine"})
 	}
-	return export.CloudInit(in.Spec, invitation, export.Download{URL: c.URL, SHA256: binary.SHA256})
+	data, err := export.CloudInit(in.Spec, invitation, export.Download{URL: c.URL, SHA256: binary.SHA256})
+	if err != nil {
+		return "", err
+	}
+	return data + "# " + app.ExpiryNote("The token", time.Now().Add(c.TTL), "export this file again") + "\n", nil
 }
 
 func (in Input) inviteWorkers(ctx context.Context, f *fleet.Fleet, ttl time.Duration) (i spec.Invitation, _ error) {

@@ -7,14 +7,17 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/cluster/internal/export"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // Merged is the result of MergeKubeconfig.
@@ -23,6 +26,8 @@ type Merged struct {
 	Context string `json:"context"`
 	// Current says that kubectl uses the context by default.
 	Current bool `json:"current"`
+	// Expires is when its client certificate ends.
+	Expires time.Time `json:"expires,omitzero"`
 }
 
 // Text writes the result for people.
@@ -31,8 +36,12 @@ func (r *Merged) Text(w io.Writer) error {
 	if !r.Current {
 		next = remote.Quote("kubectl", "config", "use-context", r.Context)
 	}
-	_, err := fmt.Fprintf(w, "%s has the context %s. Next: %s\n", r.File, r.Context, next)
-	return err
+	p := report.To(w)
+	p.Line("%s has the context %s. Next: %s", r.File, r.Context, next)
+	if !r.Expires.IsZero() {
+		p.Line("%s", app.ExpiryNote("Its certificate", r.Expires, "run the same command again"))
+	}
+	return p.Err
 }
 
 // MergeKubeconfig adds the result of Kubeconfig to the user's own, as a cluster, a user and a context
@@ -73,6 +82,7 @@ func MergeKubeconfig(ctx context.Context, in Input, u User, name string) (*Merge
 	own.Contexts[name] = cmp.Or(own.Contexts[name], &clientcmdapi.Context{Cluster: name, AuthInfo: name})
 	own.CurrentContext = cmp.Or(own.CurrentContext, name)
 	r := &Merged{File: cmp.Or(login.LocationOfOrigin, files.GetDefaultFilename()), Context: name, Current: own.CurrentContext == name}
+	r.Expires = app.KubeconfigExpiry(text)
 	if err := clientcmd.ModifyConfig(files, *own, false); err != nil {
 		return nil, fmt.Errorf("write %s: %w", r.File, err)
 	}

@@ -67,6 +67,12 @@ func Export(ctx context.Context, a *app.App, in ExportInput, notify func(phases.
 	if err := phases.Run(ctx, bundle.ExportPhases(), t, phases.Options{Notify: notify, Now: h.Now}); err != nil {
 		return nil, err
 	}
+	for _, file := range t.Bundle.Files {
+		chain, err := certs.ParseCerts(file.Data)
+		if err == nil && (r.Expires.IsZero() || chain[0].NotAfter.Before(r.Expires)) {
+			r.Expires = chain[0].NotAfter
+		}
+	}
 	r.CACertHash, err = etcdPin(t.Bundle)
 	return r, err
 }

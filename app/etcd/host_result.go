@@ -7,6 +7,7 @@ import (
 	"io"
 	"path"
 	"strings"
+	"time"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
@@ -197,6 +198,8 @@ type ExportResult struct {
 	CACertHash string `json:"caCertHash"`
 	// Endpoints are the client URLs of the members that vote.
 	Endpoints []string `json:"endpoints,omitempty"`
+	// Expires is when the first of the certificates ends.
+	Expires time.Time `json:"expires,omitzero"`
 
 	address, url string
 }
@@ -214,6 +217,9 @@ func (r *ExportResult) Text(w io.Writer) error {
 		how, recurse = "in the clear", "-r "
 	}
 	p.Line("")
+	if !r.Expires.IsZero() {
+		p.Line("%s", app.ExpiryNote("The first of these certificates", r.Expires, "hactl help certificate-renewal.md"))
+	}
 	p.Line("%s holds, %s, %s. Copy it there, and remove it here:", from, how, what)
 	p.Line("  scp %s%s root@%s:", recurse, from, there)
 	p.Line("There:")

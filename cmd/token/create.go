@@ -54,6 +54,14 @@ func newCreate(h *cli.Program, access *cli.AccessFlags) *cobra.Command {
 				return nil, err
 			}
 			result, err := token.Create(c.Context(), h.App, in, r.Event)
+			if err == nil && result.DryRun == nil {
+				if result.Expires != nil {
+					h.NoteExpiry("The token", *result.Expires, "hactl token create")
+				}
+				if result.CertificatesExpire != nil {
+					h.NoteExpiry("The certificate key", *result.CertificatesExpire, "hactl token create --control-plane")
+				}
+			}
 			return result, named(err, map[string]string{
 				"token.token": "the token", "token.ttl": "--ttl", "token.usages": "--usages", "token.groups": "--groups",
 			})

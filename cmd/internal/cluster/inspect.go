@@ -85,7 +85,7 @@ func newKubeconfig(h *cli.Program) *cobra.Command {
 				return nil, cli.Usage("--context has no effect without --merge", "add --merge, or leave it out")
 			}
 			text, err := cluster.Kubeconfig(ctx, in, user)
-			return cli.Single{"kubeconfig": text}, err
+			return h.DatedKubeconfig(text, "hactl cluster kubeconfig"), err
 		}),
 	}
 	return f.register(c, cli.Vars{
