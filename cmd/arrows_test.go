@@ -90,6 +90,8 @@ func mayImport(pkg, to string) (allowed, known bool) {
 		return engine || port || shared || leaf, true
 	case strings.HasPrefix(to, pkg+"/internal/"):
 		return true, true
+	case pkg == "docs", pkg == "cmd/internal/page":
+		return to == "docs", true
 	case pkg == "cmd/internal/dist":
 		return to == "cmd" || to == "cmd/internal/manual", true
 	case pkg == "cmd/hactl":

@@ -36,6 +36,8 @@ func newCommand(h *cli.Program) *cobra.Command {
 			hactl reads kubeadm's configuration files, accepts kubeadm's flags and writes
 			the same files and objects, so that either tool can manage a cluster that
 			the other one created.
+
+			To read the manual here: hactl help manual
 		`),
 		Example: cli.Examples(`
 			# Create, change or upgrade a whole cluster from one file, over SSH
@@ -80,6 +82,7 @@ func newCommand(h *cli.Program) *cobra.Command {
 	}
 	root.AddCommand(newInit(h), newCluster(h), newJoin(h), config.New(h), certs.New(h), token.New(h), newReset(h), newUpgrade(h), newStatus(h), newCheck(h), newServices(h), newApply(h), newDiff(h), newEndpoint(h), newEncryption(h), etcd.NewRecover(h), newNode(h), newKubeconfig(h), lb.New(h), etcd.New(h), etcd.NewDatastore(h), newCompletion(h), newVersion(h))
 	cli.RefuseArguments(root)
+	addManual(root)
 	return root
 }
 

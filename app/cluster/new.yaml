@@ -1,5 +1,5 @@
 # Create or change this cluster: hactl cluster apply
-# All fields are described in docs/cluster.md.
+# All fields are described in the manual: hactl help cluster.md
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 # To upgrade, change the version and apply the file.

@@ -108,7 +108,7 @@ func newInstalling(b *loadbalancer.Balancer, in InstallInput) (*installing, erro
 	case !b.Program.Balances():
 		return nil, phases.CodeUsage.Fault("--sync has no effect with keepalived, which has no list of control planes", nil, "use it with haproxy or nginx")
 	case in.Kubeconfig == "":
-		return nil, phases.CodeUsage.Fault("--sync needs a way to ask the cluster", nil, "make a kubeconfig that may read this one object, as docs/load-balancer.md says, and give it: --kubeconfig")
+		return nil, phases.CodeUsage.Fault("--sync needs a way to ask the cluster", nil, "make a kubeconfig that may read this one object, and give it with --kubeconfig; see: hactl help load-balancer.md")
 	}
 	s.unit, err = b.SyncUnit()
 	return s, err

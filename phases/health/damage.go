@@ -56,7 +56,7 @@ func lastResort(d nodeinfo.Damage) string {
 	if d.Node == "" {
 		return "remove what keeps the API from accepting it, and repair again"
 	}
-	return "remove what is in the way and repair again, or let the host join anew: docs/troubleshooting.md#if-a-repair-is-not-enough"
+	return "remove what is in the way and repair again, or let the host rejoin; see: hactl help troubleshooting.md if-a-repair-is-not-enough"
 }
 
 func printDamage(p *report.Printer, heading string, d nodeinfo.Damage) {

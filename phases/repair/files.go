@@ -58,7 +58,7 @@ func (t *Task) prescribe(ctx context.Context, found *finding, f File) {
 	case found.Condition == nodeinfo.NotYetValid:
 		found.orElse("set this machine's clock: timedatectl")
 	case found.Condition == nodeinfo.Expired && f.Form == Authority:
-		found.orElse("follow docs/certificate-renewal.md#if-all-certificates-have-expired")
+		found.orElse("follow these steps: hactl help certificate-renewal.md if-all-certificates-have-expired")
 	case isCredential && t.rotating(ctx):
 		found.orElse("the CA is being rotated; see how to continue: hactl certs rotate-ca --status")
 	case f.Form == KubeletCertificate:

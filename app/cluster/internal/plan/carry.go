@@ -89,7 +89,7 @@ func (b *builder) checkForeignMembers() {
 		case m == nil:
 		case h.Absent && f != nil && f.Etcd.Service:
 			b.refuse(h, "its etcd member would keep its vote, because another installer runs it",
-				"first take etcd over, without absent: true; see docs/move-etcd.md#take-over-a-cluster-of-kubespray")
+				"first take etcd over, without absent: true; see: hactl help move-etcd.md take-over-a-cluster-of-kubespray")
 		case b.lost(h) && (f == nil || f.bare()):
 			b.skip("the etcd member of "+h.Name+" keeps its vote", "another installer has set it up",
 				"remove the member "+phases.Foreign(m.ID)+" with the etcdctl of that installer")

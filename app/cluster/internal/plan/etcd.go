@@ -192,7 +192,7 @@ func (b *builder) stopEtcd(h spec.Host) (steps []Step) {
 	} else if f.Files[EtcdUnit] != "" {
 		steps = append(steps, command(h, "systemctl", "disable", "--now", "hactl-etcd").does(Stops))
 	} else if !f.bare() {
-		b.refuse(h, "hactl-etcd.service does not run its etcd", "remove the host as docs/external-etcd.md describes")
+		b.refuse(h, "hactl-etcd.service does not run its etcd", "remove the host; see: hactl help external-etcd.md")
 	}
 	if f.Etcd.HasData {
 		// A repetition waits for an attempt that has lost its connection, and may then find nothing.

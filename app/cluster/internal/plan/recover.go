@@ -58,7 +58,7 @@ func Recover(s *spec.Spec, state *State, o Options, from Snapshot) (*Plan, error
 			b.finishRecovery(survivors, from)
 		case b.memberRole() == spec.Etcd && (from.File != "" || len(survivors) == 0):
 			b.fail(phases.CodeUsage.Fault("hactl cluster recovers etcd hosts only from their own data", nil,
-				"restore a snapshot on one of them, as docs/recovery.md describes", "then add the others: hactl cluster apply"))
+				"restore a snapshot on one of them; see: hactl help recovery.md", "then add the others: hactl cluster apply"))
 		case from.File != "":
 			b.restore(from, survivors)
 		default:
@@ -133,7 +133,7 @@ func (b *builder) workingMember(survivors []spec.Host) spec.Host {
 func (b *builder) checkRecoverable() {
 	if b.spec.Cluster.Etcd.Local == nil && b.memberRole() != spec.Etcd || b.spec.Cluster.Datastore != nil {
 		b.fail(phases.CodeUsage.Fault("hactl cluster recovers only an etcd whose hosts are in the file", nil,
-			"recover it on its own host, as docs/recovery.md describes"))
+			"recover it on its own host; see: hactl help recovery.md"))
 	}
 	for _, h := range where(b.spec.Hosts, b.silent) {
 		if h.Role == b.memberRole() && !b.lost(h) {

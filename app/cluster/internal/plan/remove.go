@@ -13,7 +13,7 @@ import (
 
 const (
 	isAbsent   = "it is absent in the file"
-	stillValid = " may still run, and its certificates stay valid: see docs/security.md#a-compromised-host"
+	stillValid = " may still run, and its certificates stay valid; see: hactl help security.md a-compromised-host"
 )
 
 // checkLost refuses hosts on which the host and the cluster disagree, until the user decides.
@@ -203,7 +203,7 @@ func (b *builder) awaitsUnlisted(h spec.Host) bool {
 	behind := b.unlistedPlanes(c.Config.Etcd.External != nil && slices.Contains(c.Config.Etcd.External.Endpoints, h.EtcdURL()))
 	if len(behind) > 0 {
 		b.skip("the removal of "+h.Name+" has to wait", "these control planes may still use it: "+report.Names(behind, report.Most),
-			"follow docs/cluster.md#nodes-use-an-old-address")
+			"follow these steps: hactl help cluster.md nodes-use-an-old-address")
 	}
 	return len(behind) > 0
 }

@@ -79,7 +79,7 @@ func (b *builder) renewCA(name string) {
 		b.fail(phases.CodeUsage.Fault("etcd is external, and the file does not list its hosts", nil, "renew the CA where its key is"))
 	case b.state.Cluster == nil:
 		b.fail(phases.CodeUnsafe.Fault("a CA is renewed through the API, which does not answer", b.state.Unavailable,
-			"if the CA has expired, follow docs/certificate-renewal.md"))
+			"if the CA has expired, follow these steps: hactl help certificate-renewal.md"))
 	case b.blocked("the renewal"):
 	case external:
 		b.renewEtcdHostsCA()

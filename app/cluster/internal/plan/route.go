@@ -19,7 +19,7 @@ import (
 const (
 	allowOutage  = "to accept that: --allow-outage"
 	deadEndpoint = "the endpoint does not work"
-	lostEndpoint = "follow docs/cluster.md#the-endpoint-is-lost"
+	lostEndpoint = "follow these steps: hactl help cluster.md the-endpoint-is-lost"
 )
 
 // ServerOf returns the host and the port of an API server's URL, zero if it has none.
@@ -184,7 +184,7 @@ func (f *forecast) cutOff(h spec.Host, r route, isEndpoint bool) *violation {
 	case isEndpoint:
 		v.fault.Fixes = []string{"set controlPlaneEndpoint to an address that works without " + h.Name}
 	default:
-		v.fault.Fixes = []string{"follow docs/cluster.md#nodes-use-an-old-address"}
+		v.fault.Fixes = []string{"follow these steps: hactl help cluster.md nodes-use-an-old-address"}
 		v.skippable = h.Role == spec.LoadBalancer
 	}
 	if h.Absent && !v.skippable {

@@ -37,7 +37,7 @@ func Load(source, dir string, data []byte) (*Spec, error) {
 		l.checkUsable()
 		l.checkKeys()
 	case err == nil: // otherwise, the document may only be unreadable
-		l.problem("", "start from a file in docs/examples, or from: hactl cluster import HOST",
+		l.problem("", "start from an example: hactl help examples/stacked.yaml, or from: hactl cluster import HOST",
 			"needs a ClusterConfiguration and a Hosts document")
 	}
 	if l.addProblems(failure); len(failure.Problems) > 0 {
