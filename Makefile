@@ -3,10 +3,31 @@
 # make test     needs only Go; make check, e2e and soak need root (see e2e/README.md)
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
-.PHONY: build dist compat test verify unit check lint sweeps race root host e2e hurried soak fuzz demo picture bench bench-limits chaos golden help
+.PHONY: build install uninstall demo-shell demo-down linux dist compat test verify unit check lint sweeps race root host e2e hurried soak fuzz demo picture bench bench-limits chaos golden help
 .NOTPARALLEL:
 
+ifeq ($(shell id -u),0)
+# sudo hides the user's Go and micromamba, and su hides sbin.
+USER_PATH := $(shell sh e2e/lab/sudo-path.sh)
+USER_GO   := $(if $(USER_PATH),$(shell PATH='$(USER_PATH)' command -v go))
+export PATH := $(if $(USER_GO),$(dir $(USER_GO)):)$(PATH):/usr/sbin:/sbin$(if $(USER_PATH),:$(USER_PATH))
+GO ?= $(or $(USER_GO),go)
+# Caches of root in another user's home would break that user's builds.
+export HOME := $(shell [ -O "$$HOME" ] && echo "$$HOME" || echo ~root)
+# Go asks git for the commit. Root trusts this checkout, because it runs its code.
+export GIT_CONFIG_PARAMETERS += 'safe.directory=$(CURDIR)'
+# So that the owner of the checkout can still replace what root has built.
+$(shell [ -O . ] || { mkdir -p bin/hurried logs && chown -h --reference=. bin bin/hurried logs; } 2>/dev/null)
+endif
+
 GO      ?= go
+# Before version 4.4, make gives its shell function the environment that it has got itself.
+GO_ENV  := HOME='$(HOME)' $(GO) env
+PREFIX  ?= /usr/local
+# zsh does not expand the tilde in PREFIX=~/.local.
+PREFIX_DIR = $(if $(filter /% ~%,$(firstword $(PREFIX))),,$(CURDIR)/)$(patsubst ~%,$(HOME)%,$(PREFIX))
+quoted  = '$(subst ','\'',$(1))'
+INSTALLED = $(call quoted,$(DESTDIR)$(PREFIX_DIR))
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null)
 LDFLAGS := -s -w -X github.com/hactl/hactl/cmd.version=$(VERSION)
 # Leaves out the pages of gRPC that show its calls, because hactl serves no pages.
@@ -31,7 +52,7 @@ SINCE   ?=
 DIST    ?= dist
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
 # The architectures of hosts that cannot run bin/hactl, which finds their builds beside itself.
-PLATFORM := $(shell $(GO) env GOOS GOARCH)
+PLATFORM := $(shell $(GO_ENV) GOOS GOARCH)
 NODES   ?= $(if $(filter linux,$(PLATFORM)),$(filter-out $(PLATFORM),amd64),amd64 arm64)
 E2E_TAGS := $(TAGS),e2e
 ALL_TAGS := $(E2E_TAGS),soak,root
@@ -40,7 +61,8 @@ SHARDED = $(shell awk '$$2 == "./e2e"' e2e/shards.txt | grep -oE 'Test[[:alnum:]
 
 # One build configuration for all targets, so that they share compiled packages.
 export CGO_ENABLED := 0
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath -tags=$(TAGS)
+# The linker would drop the information for debuggers anyway.
+export GOFLAGS := $(shell $(GO_ENV) GOFLAGS) -trimpath -tags=$(TAGS) -gcflags=all=-dwarf=false
 # With less garbage collection, compilers need a sixth less time.
 QUICK   := GOGC=$${GOGC:-400}
 # The race detector would spend most of its time in the inner loops of scrypt and the YAML parsers.
@@ -56,36 +78,60 @@ build: ## build bin/hactl, and bin/hactl-linux-ARCH for hosts that cannot run it
 	@set -e; for arch in $(NODES); do \
 		$(QUICK) GOOS=linux GOARCH=$$arch $(GO) build -ldflags '$(LDFLAGS)' -o bin/hactl-linux-$$arch ./cmd/hactl; done
 
+# hactl follows its link, and finds the hosts' builds beside itself. It is not built again without
+# need, so that "make build NODES=arm64; sudo make install" installs just that.
+install: ## install hactl and the hosts' builds below PREFIX=/usr/local
+	@[ -x bin/hactl ] && [ -z "$$(find go.mod app certs cmd config docs etcd internal phases templates -newer bin/hactl)" ] && \
+		[ '$(origin NODES)' = file ] || $(MAKE) --no-print-directory build
+	@mkdir -p $(INSTALLED)/bin $(INSTALLED)/lib/hactl && [ -w $(INSTALLED)/bin ] && [ -w $(INSTALLED)/lib/hactl ] || \
+		{ echo 'use sudo, or install for yourself: make install PREFIX=~/.local'; exit 1; }
+	@rm -f $(INSTALLED)/lib/hactl/hactl-linux-*
+	@install -d -m 755 $(INSTALLED)/lib/hactl
+	@shopt -s nullglob; install -m 755 bin/hactl bin/hactl-linux-* $(INSTALLED)/lib/hactl
+	@ln -sf $(call quoted,$(PREFIX_DIR))/lib/hactl/hactl $(INSTALLED)/bin/hactl
+	@echo Installed $(INSTALLED)/bin/hactl.
+
+uninstall: ## remove what make install has installed below PREFIX
+	@[ ! -L $(INSTALLED)/bin/hactl ] || rm $(INSTALLED)/bin/hactl
+	@rm -f $(INSTALLED)/lib/hactl/hactl $(INSTALLED)/lib/hactl/hactl-linux-*
+	@[ ! -d $(INSTALLED)/lib/hactl ] || rmdir $(INSTALLED)/lib/hactl
+
 dist: ## build archives, packages, SBOMs and checksums in dist/; PLATFORMS=linux/amd64 builds only one
 	@$(QUICK) GOOS= GOARCH= $(GO) run ./cmd/internal/dist -version '$(VERSION)' -out '$(DIST)' $(PLATFORMS)
 
-test: verify unit ## format, vet, unit and golden tests; needs no root
+test: verify unit ## format, unit and golden tests; needs no root
 
 verify:
 	@out=$$("$$($(GO) env GOROOT)/bin/gofmt" -l .) && [ -z "$$out" ] || { echo "not gofmt-ed:"; echo "$$out"; exit 1; }
-	@echo "vet"; $(QUICK) $(GO) vet -tags $(ALL_TAGS) ./...
 
 unit:
 	@$(QUICK) $(GO) test -short -vet=off -timeout 20m ./...
 
-check: root compat lint sweeps race ## compatibility, staticcheck, full sweeps, race detector, tests that need root; needs a C compiler
+check: root compat lint sweeps race ## compatibility, vet, staticcheck, full sweeps, race detector, tests that need root; needs a C compiler
 
-# The packages of which -short takes only a sample.
+# The tests of which -short takes only a sample: each asks testing.Short itself.
+SAMPLED = $(shell grep -rl 'testing\.Short()' --include='*_test.go' */)
 sweeps:
-	@$(QUICK) $(GO) test -vet=off -timeout 20m $$(grep -rl 'testing\.Short()' --include='*_test.go' */ | xargs -n1 dirname | sort -u | sed 's|^|./|')
+	@$(QUICK) $(GO) test -vet=off -timeout 20m $(addprefix ./,$(sort $(dir $(SAMPLED)))) \
+		-run "^($$(awk -F '[ (]' '/^func /{ name = $$2 } /testing\.Short\(\)/{ print name ~ /^Test/ ? name : ".*" }' $(SAMPLED) | paste -sd '|' -))$$"
 
-root:
-	@[ "$$(id -u)" = 0 ] || { echo "this target needs root: use sudo, or run make test"; exit 1; }
+linux:
+	@[ "$$(uname -s)" = Linux ] || \
+		{ echo "make $(MAKECMDGOALS) needs Linux: run it with sudo in a Debian virtual machine with 2 processors, 4 GB of memory and 20 GB of disk."; exit 1; }
+
+root: linux
+	@[ "$$(id -u)" = 0 ] || { echo "This needs root: sudo make $(MAKECMDGOALS)"; exit 1; }
+	@command -v $(GO) >/dev/null || { echo "This needs Go 1.26: install it, and add it to your PATH."; exit 1; }
 
 compat: ## check that everything in the release still works; needs git history, but no root
 	@$(QUICK) $(GO) test -vet=off -run '^Test(Released|Schema)|^TestScripts$$/^released$$' \
-		./app ./app/cluster ./cmd ./cmd/config ./cmd/render ./config/kubeadm ./phases/prepare
+		./app ./app/cluster ./app/cluster/internal/plan ./app/repair ./cmd ./cmd/config ./cmd/render ./config/kubeadm ./phases/prepare
 	@echo "apidiff"; $(QUICK) $(GO) run ./e2e/internal/apicheck
 
 lint:
 	@echo "go.mod";      $(GO) mod tidy -diff
-	@echo "vet of make e2e"; $(GO) vet -tags $(E2E_TAGS) ./e2e
-	@echo "staticcheck"; $(TOOL) staticcheck -tags $(ALL_TAGS) ./...
+	@echo "vet"; $(QUICK) $(GO) vet -tags $(ALL_TAGS) ./... && $(GO) vet -tags $(E2E_TAGS) ./e2e
+	@echo "staticcheck"; $(QUICK) $(TOOL) staticcheck -tags $(ALL_TAGS) ./...
 
 race: root
 	@mkdir -p $(LOGS)
@@ -93,7 +139,7 @@ race: root
 		env CGO_ENABLED=1 $(GO) test -json $(RACE) -short -vet=off -tags $(TAGS),root -timeout 30m ./...
 	@$(GO) run ./e2e/internal/tiers skips $(LOGS)/check.json
 
-host:
+host: root
 	@$(GO) run ./e2e/lab check
 
 # Everything is built first, so that no compiler competes with a cluster.
@@ -122,6 +168,12 @@ fuzz: ## run each fuzz target for FUZZTIME=60s with 256 MiB of memory
 demo: host ## show hactl on nodes on this machine
 	@$(QUICK) $(GO) run ./e2e/demo --datastore $(DATASTORE)
 	@echo "make demo took $$(($$(date +%s) - $(BEGAN))) s."
+
+demo-shell: root ## open a shell with kubectl and hactl in the demo
+	@$(GO) run ./e2e/lab exec --name demo $(if $(filter etcd,$(DATASTORE)),worker-99,cp-1)
+
+demo-down: root ## remove the demo's nodes, and revert its settings
+	@$(GO) run ./e2e/lab down --name demo
 
 picture: host ## run the demo, and draw the README's picture from its output
 	@$(QUICK) $(GO) run ./e2e/demo --picture docs/images/demo.svg

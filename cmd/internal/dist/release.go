@@ -111,7 +111,7 @@ func (r *release) compile(ctx context.Context, p platform) ([]byte, error) {
 	env := []string{
 		"GOOS=" + p.os, "GOARCH=" + p.arch, "GOAMD64=v1", "GOARM64=v8.0",
 		"CGO_ENABLED=0", "GOWORK=off", "GOEXPERIMENT=", "GOFIPS140=off",
-		"GOFLAGS=-trimpath -buildvcs=false -tags=grpcnotrace",
+		"GOFLAGS=-trimpath -buildvcs=false -tags=grpcnotrace -gcflags=all=-dwarf=false",
 	}
 	binary := filepath.Join(r.scratch, "hactl")
 	ldflags := "-s -w -X github.com/hactl/hactl/cmd.version=" + r.version

@@ -80,7 +80,7 @@ func run(ctx context.Context, dir string, argv ...string) (string, error) {
 	var stderr strings.Builder
 	c := exec.CommandContext(ctx, argv[0], argv[1:]...)
 	c.Dir, c.Stderr = dir, &stderr
-	c.Env = append(c.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false -tags=grpcnotrace")
+	c.Env = append(c.Environ(), "CGO_ENABLED=0", "GOFLAGS=-trimpath -buildvcs=false -tags=grpcnotrace -gcflags=all=-dwarf=false")
 	out, err := c.Output()
 	if err != nil {
 		return "", fmt.Errorf("%s: %w\n%s", c, err, &stderr)

@@ -1,0 +1,62 @@
+# actionlint accepts this workflow, but it has not run on GitHub yet.
+name: CI
+
+on:
+  pull_request:
+  push:
+    branches: [main]
+    tags: ["v*"]
+
+permissions:
+  contents: read
+
+jobs:
+  stage:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        stage: [test, check, e2e]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # make compat reads the releases
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false # .ci/run has caches of its own
+      - if: matrix.stage == 'e2e'
+        uses: mamba-org/setup-micromamba@v2
+      - if: matrix.stage == 'e2e'
+        name: Make room for the lab
+        run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
+      - run: sudo env PATH="$PATH" .ci/run ${{ matrix.stage }}
+      - if: failure()
+        run: sudo tar -czf logs.tar.gz --ignore-failed-read logs
+      - if: failure()
+        uses: actions/upload-artifact@v5
+        with:
+          name: logs-${{ matrix.stage }}
+          path: logs.tar.gz
+
+  dist:
+    if: github.ref_type == 'tag'
+    needs: stage
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false
+      - run: make dist VERSION="$GITHUB_REF_NAME"
+      - uses: actions/upload-artifact@v5
+        with:
+          name: dist
+          path: dist
+          if-no-files-found: error
