@@ -1,4 +1,4 @@
-//go:build e2e && soak
+//go:build linux && e2e && soak
 
 package e2e
 
@@ -122,4 +122,9 @@ func TestPlatforms(t *testing.T) {
 			}
 		}
 	}
+}
+
+// TestVetsForMacOS compiles all code and all tests for a Mac, where they cannot run from here.
+func TestVetsForMacOS(t *testing.T) {
+	hostShell(t, "..", "go vet -tags grpcnotrace,e2e,soak,root ./...", "GOOS=darwin", "GOARCH=arm64", "GOGC=400")
 }

@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build linux && e2e
 
 // Package e2e contains the end-to-end tests: the real hactl on real nodes.
 //

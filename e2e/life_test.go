@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build linux && e2e
 
 package e2e
 
@@ -38,7 +38,7 @@ type lifeLab struct {
 // answers of its hosts are those that the simulated hosts of package cluster must give.
 func TestShortLife(t *testing.T) {
 	if _, err := exec.LookPath("micromamba"); err != nil {
-		t.Skip("the lab gets helm with micromamba, which is not installed")
+		t.Fatal("the lab gets helm with micromamba, which is not installed")
 	}
 	var transcript lifetest.Transcript
 	whole := walk(t, lifetest.Short(), func(t *testing.T, l *lifeLab, operation string) {

@@ -1,4 +1,4 @@
-//go:build e2e && soak
+//go:build linux && e2e && soak
 
 package e2e
 

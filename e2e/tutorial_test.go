@@ -1,4 +1,4 @@
-//go:build e2e && soak
+//go:build linux && e2e && soak
 
 package e2e
 
@@ -26,7 +26,6 @@ func startNewcomer(t *testing.T, o nodes.Options) newcomer {
 	if err != nil {
 		t.Fatal(err)
 	}
-	must(t, f.laptop, "ln", "-s", "/usr/local/bin", "/root/bin")
 	for _, n := range f.Nodes() {
 		newcomer{f}.nameMirrors(t, n)
 	}
@@ -77,12 +76,26 @@ func (f newcomer) answers(t *testing.T) {
 	}
 }
 
+// install replaces the laptop's hactl with what make install makes.
+func (f newcomer) install(t *testing.T) {
+	t.Helper()
+	dir := t.TempDir()
+	hostShell(t, "..", `make install DESTDIR="$DIR/root"; tar -cf "$DIR/installed.tar" -C "$DIR/root" usr/local`, "DIR="+dir)
+	fatalIf(t, f.laptop.CopyTo(t.Context(), dir+"/installed.tar", "/root/installed.tar", 0o600))
+	f.onLaptop(t, "rm /usr/local/bin/hactl; tar -xf installed.tar -C /; hactl help tutorial")
+}
+
 // TestLaptopAlone runs the README's commands. Then it loses all control planes, and brings the cluster
 // back with nothing but a file on the laptop.
 func TestLaptopAlone(t *testing.T) {
 	f := startNewcomer(t, nodes.Options{Name: "laptop-alone", ControlPlanes: 3, Workers: 1})
 	readme := openPage(t, f.Lab, "../README.md")
 	f.forgetHosts(t)
+	f.install(t)
+	for i, name := range []string{"cp-1", "cp-2", "cp-3", "worker-1"} {
+		// The last is a clone of a machine with the name of another Node.
+		rename(t, f.Node(name), []string{"Rack4.example.com", "ubuntu", "ubuntu", "cp-1"}[i])
+	}
 	readme.section(t, "Run")
 	example, err := os.ReadFile("../docs/examples/stacked.yaml")
 	if err != nil {

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command bench compares hactl and kubeadm: alternately, on the same nodes,
 // images, settings and Kubernetes build, each time on clean nodes.
 //

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Command chaos injects faults, one at a time, into a real cluster in the lab
 // under constant load. After each fault it checks that the interrupted command
 // succeeds when it is run again, that no acknowledged write is lost, and that

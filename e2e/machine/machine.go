@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package machine describes what measurements in the lab depend on: the machine and the
 // versions of the programs.
 package machine

@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package delay holds back the packets of a lab node, without the kernel's netem.
 package delay
 
