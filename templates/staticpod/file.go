@@ -11,7 +11,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
-	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/templates/patch"
 )
@@ -92,8 +91,8 @@ func Read(ctx context.Context, files Files, dir, name string) (*corev1.Pod, erro
 	if err != nil {
 		return nil, err
 	}
-	pod := &corev1.Pod{}
-	if err := yaml.UnmarshalStrict(data, pod); err != nil {
+	pod, err := parse(data)
+	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", Path(dir, name), err)
 	}
 	if len(pod.Spec.Containers) == 0 {
