@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
 // Code is the exit code that an error asks for.
@@ -49,6 +51,8 @@ type Fault struct {
 	Why   error    // the cause, may be nil
 	Fixes []string // commands or instructions, in order
 	Exit  Code     // zero means CodeFailed
+	// Actions are those of the Fixes that have a command.
+	Actions []nodeinfo.Action
 }
 
 // Error returns what is wrong and why in one line.
@@ -115,6 +119,8 @@ type Finding struct {
 	What string   `json:"what"` // one line, without full stop
 	Why  string   `json:"why,omitempty"`
 	Fix  []string `json:"fix,omitempty"` // commands or instructions, in order
+	// Actions are those of the fixes that have a command.
+	Actions []nodeinfo.Action `json:"actions,omitempty"`
 }
 
 // PhaseError reports in which phase a run failed.

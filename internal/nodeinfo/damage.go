@@ -22,6 +22,10 @@ type Damage struct {
 	Tried []string `json:"tried,omitempty"`
 	// Fix is what the user can do if no remedy helps.
 	Fix []string `json:"fix,omitempty"`
+	// Actions are those of the fixes that have a command.
+	Actions []Action `json:"actions,omitempty"`
+	// Breaks names the units and static pods that do not work because of it, or has AnyPod.
+	Breaks []string `json:"breaks,omitempty"`
 	// Addon is coredns or kube-proxy for an object of that addon.
 	Addon string `json:"addon,omitempty"`
 	// Doubtful marks a missing key that the user may keep elsewhere. It counts only if another host has it.
@@ -29,6 +33,9 @@ type Damage struct {
 	// Latent marks a setting that does no harm until it is loaded.
 	Latent bool `json:"latent,omitempty"`
 }
+
+// AnyPod stands for all pods of a host among what damage breaks.
+const AnyPod = "pods"
 
 // DamageKind says what kind of thing is damaged.
 type DamageKind string

@@ -88,8 +88,6 @@ type finding struct {
 	nodeinfo.Damage
 	// cures has a function for each remedy that this machine can apply.
 	cures map[nodeinfo.Remedy]cure
-	// breaks names the units and components whose failure it explains.
-	breaks []string
 }
 
 type cure func(context.Context) error
@@ -116,7 +114,7 @@ func (f *finding) orElse(fixes ...string) *finding {
 }
 
 func (f *finding) breaking(names ...string) *finding {
-	f.breaks = append(f.breaks, names...)
+	f.Breaks = append(f.Breaks, names...)
 	return f
 }
 
@@ -133,7 +131,7 @@ func (list *findings) add(found ...*finding) {
 
 // explain reports whether one of the findings makes a unit or a component fail.
 func (list findings) explain(name string) bool {
-	return slices.ContainsFunc(list, func(f *finding) bool { return slices.Contains(f.breaks, name) })
+	return slices.ContainsFunc(list, func(f *finding) bool { return slices.Contains(f.Breaks, name) })
 }
 
 // Diagnose returns the damage of this machine, each cause before what it may hide. It changes

@@ -83,7 +83,7 @@ func (t *Task) dependents(unit string) []string {
 }
 
 // AnyPod stands for all pods among what a finding breaks.
-const AnyPod = "pods"
+const AnyPod = nodeinfo.AnyPod
 
 // masks returns the links to /dev/null that keep a unit from starting.
 func (t *Task) masks(ctx context.Context, unit string) (links []string) {
@@ -114,7 +114,7 @@ func (t *Task) examineService(ctx context.Context, unit string, files []File, ca
 	switch {
 	case causes.explain(unit):
 		if down {
-			causes[slices.IndexFunc(causes, func(f *finding) bool { return slices.Contains(f.breaks, unit) })].
+			causes[slices.IndexFunc(causes, func(f *finding) bool { return slices.Contains(f.Breaks, unit) })].
 				breaking(t.dependents(unit)...)
 		}
 		return nil
