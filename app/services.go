@@ -9,9 +9,11 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/autosnapshot"
+	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/units"
 )
 
@@ -21,7 +23,7 @@ const UpdateCommand = "hactl services update"
 
 // Services returns the state of the services that run hactl on this machine.
 func (m *Machine) Services(ctx context.Context) (health.Services, error) {
-	return health.ServiceCheck{Host: m.Host, Now: m.Now(), Records: map[string]string{
+	return health.ServiceCheck{Host: m.WithAdoptions(ctx), Now: m.Now(), Records: map[string]string{
 		autorenew.Service:    autorenew.RecordFile,
 		autosnapshot.Service: autosnapshot.OutcomeFile,
 	}}.Read(ctx)
@@ -57,4 +59,14 @@ func lockAfterUpdate(ctx context.Context, local *host.Local, file, holder string
 		_ = wait.For(ctx, time.Minute, wait.Condition{What: UpdateCommand + " ends", Check: try}) // err has the last answer
 	}
 	return release, err
+}
+
+// WithAdoptions returns this machine as status and repair judge it: like diff, they take a timer whose
+// stop was adopted for one that is as it should be.
+func (m *Machine) WithAdoptions(ctx context.Context) host.Host {
+	journal, _ := nodefiles.ReadJournal(ctx, m.Host) // a damaged one has adopted nothing
+	if journal == nil || len(journal.Adopted) == 0 {
+		return m.Host
+	}
+	return drift.KeepStopped(m.Host, journal.Adopted)
 }

@@ -31,7 +31,7 @@ var groups = map[string][]string{
 	"app/status":     {"app/etcd", "app/repair", "app/upgrade"},
 	"app/repair":     {"app/bootstrap", "app/etcd"},
 	"app/upgrade":    {"app/certs", "app/lb"},
-	"app/autorenew":  {"app/certs", "app/upgrade"},
+	"app/autorenew":  {"app/certs", "app/repair", "app/upgrade"},
 	"app/datastore":  {"app/bootstrap"},
 	"app/recover":    {"app/bootstrap", "app/etcd"},
 	"app/apptest":    {"app/bootstrap"}, // for tests only
@@ -103,7 +103,7 @@ func mayImport(pkg, to string) (allowed, known bool) {
 	case pkg == "phases", pkg == "certs", pkg == "etcd", pkg == "config":
 		return false, true
 	case pkg == "config/goldentest", pkg == "config/fuzztest", pkg == "internal/schematest", pkg == "internal/porttest",
-		pkg == "internal/lifetest": // for tests only
+		pkg == "internal/lifetest", pkg == "internal/mistaketest": // for tests only
 		return false, true
 	case pkg == "etcd/etcdtest", pkg == "etcd/peer":
 		return to == "etcd", true

@@ -15,7 +15,8 @@ func newNode(h *cli.Program) *cobra.Command {
 	return cli.Group("node", "Manage the nodes of the cluster",
 		newNodeApprove(h), newNodeAwaitWorkloads(h), newNodeDrain(h),
 		newNodeFacts(h), newNodeHold(h), newNodePrepare(h), newNodeReboot(h),
-		newNodeRefresh(h), newNodeRemove(h), newNodeRepair(h), newNodeResume(h), newNodeSetAddress(h), newNodeStop(h), newNodeSupport(h),
+		newNodeRefresh(h), newNodeRemember(h), newNodeRemove(h),
+		newNodeRepair(h), newNodeResume(h), newNodeSetAddress(h), newNodeStop(h), newNodeSupport(h),
 		newNodeAdoptKubelet(h), newNodeReload(h), newNodeTryNetwork(h), newNodeConfigure(h), newNodeUpdate(h), newNodeChart(h))
 }
 

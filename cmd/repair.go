@@ -52,6 +52,7 @@ func newNodeRepair(h *cli.Program) *cobra.Command {
 		"dry-run": &f.DryRun, "yes of node repair": &f.yes, "allow-outage": &f.AllowOutage,
 		"config of node repair": &f.config, "scope": &f.scope, "peer of node repair": &f.Peers, "without": &f.Without,
 		"mirror": &f.sources.mirror, "checksum-file": &f.sources.checksumFile, "software of node repair": &f.sources.software,
+		"keep-data of node repair": &f.KeepData, "await-pods": &f.AwaitPods,
 	})
 	return c
 }
@@ -91,4 +92,21 @@ func (f *repairFlags) confirm(ctx context.Context, c *cobra.Command, h *cli.Prog
 		return phases.CodeFailed.Fault("not confirmed; nothing was changed", nil)
 	}
 	return err
+}
+
+func newNodeRemember(h *cli.Program) *cobra.Command {
+	return &cobra.Command{
+		Use:   "remember",
+		Short: "Record the files with which this machine works now",
+		Long: cli.Text(`
+			Record the configuration files of each service and static pod that runs with them
+			and is healthy. If an edit breaks one later, status shows the changed lines, and
+			repair takes them back. Commands that change this machine do this by themselves;
+			run it after an edit of your own has proved to work.
+		`),
+		Example: "  hactl node remember",
+		RunE: h.Runs(func(c *cobra.Command, _ []string, _ render.Renderer) (render.Result, error) {
+			return repair.Remember(c.Context(), h.App)
+		}),
+	}
 }

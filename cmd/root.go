@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/cmd/certs"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/config"
@@ -104,8 +105,10 @@ func execute(ctx context.Context, streams cli.Streams, settings, lock, program s
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		completeFlags(root)
 	}
+	updateRecords := repair.KeepRecords(useCases)
 	err := root.ExecuteContext(ctx)
 	if err == nil {
+		updateRecords(ctx)
 		return 0
 	}
 	var shown *cli.ShownError

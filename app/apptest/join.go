@@ -59,6 +59,8 @@ type JoinWorld struct {
 
 	mu   sync.Mutex
 	Done map[string]bool // the changes by name, such as "write /a"
+	// Edited says that a manifest which cannot be read is no fault of hactl.
+	Edited atomic.Bool
 }
 
 // NewJoinWorld must be called in a bubble of testing/synctest.

@@ -233,8 +233,8 @@ func walHead(id uint64) []byte {
 // mirror shows the static pod of a node in the API.
 func (w *JoinWorld) mirror(files host.Files, node, name string) {
 	pod, err := staticpod.Read(context.Background(), files, config.ManifestsDir, name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return // it was removed meanwhile
+	if errors.Is(err, fs.ErrNotExist) || err != nil && w.Edited.Load() {
+		return // it was removed meanwhile, or a person has broken it
 	}
 	if err != nil {
 		w.T.Error(err)

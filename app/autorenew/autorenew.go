@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/certs"
+	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
@@ -172,6 +173,7 @@ func renewOnTime(ctx context.Context, a *app.App, metrics string, notify func(ph
 	if errors.As(failed, &locked) {
 		return nil, failed // the next run tries again
 	}
+	_, _ = repair.Remember(ctx, a) // a record is no reason to report the renewal as failed
 	if failed != nil {
 		x := app.Explain(failed)
 		r.Record.Error = strings.TrimSpace(x.What + ": " + x.Why)

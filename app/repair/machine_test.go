@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -19,6 +20,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd/api"
+
+	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
@@ -33,7 +36,7 @@ import (
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/templates/staticpod"
+	"github.com/hactl/hactl/phases/shared/staticpods"
 )
 
 const (
@@ -55,6 +58,8 @@ type machine struct {
 	file func() bootstrap.InitInput
 	// scope is that of diagnoses and repairs.
 	scope nodeinfo.Scope
+	// wrong says which manifests make their components crash.
+	wrong atomic.Pointer[func(component, text string) bool]
 }
 
 // record notes what a command writes.
@@ -190,6 +195,7 @@ func emptyDatabase(t *testing.T) string {
 
 // runStaticPods gives each manifest a running container, as a kubelet does.
 func (m *machine) runStaticPods(ctx context.Context) {
+	started := map[string]string{} // the manifest of each pod
 	for serial := 0; ; serial++ {
 		select {
 		case <-ctx.Done():
@@ -199,17 +205,25 @@ func (m *machine) runStaticPods(ctx context.Context) {
 		pods, _ := m.Runtime.Sandboxes(ctx)
 		for _, name := range []string{"etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler"} {
 			pod := name + "-" + m.NodeName
-			if slices.ContainsFunc(pods, func(p cri.Sandbox) bool { return p.Pod == pod }) || !m.Running.Load() {
+			text, old := m.text(manifestOf(name)), slices.IndexFunc(pods, func(p cri.Sandbox) bool { return p.Pod == pod })
+			if old >= 0 && started[name] == text || !m.Running.Load() {
 				continue
 			}
-			if _, err := staticpod.Read(ctx, m.Host, config.ManifestsDir, name); err != nil {
+			if !strings.Contains(text, "volumes:") && m.wrong.Load() == nil || yaml.Unmarshal([]byte(text), &corev1.Pod{}) != nil {
 				continue
+			}
+			if old >= 0 {
+				_ = staticpods.Remove(ctx, m.Runtime, pods[old].ID)
 			}
 			id := fmt.Sprint(name, serial)
+			c := cri.Container{ID: id, Namespace: "kube-system", Pod: pod, PodUID: id, Name: name, State: cri.Running, CreatedAt: m.Now()}
+			wrong := m.wrong.Load()
+			if wrong != nil && (*wrong)(name, text) {
+				c.State, c.ExitCode, c.Attempt = cri.Exited, 1, 1
+			}
+			started[name] = text
 			m.Runtime.SetSandbox(cri.Sandbox{ID: id, Namespace: "kube-system", Pod: pod, PodUID: id, Ready: true, CreatedAt: time.Now()})
-			m.Runtime.SetContainer(cri.Container{
-				ID: id, Namespace: "kube-system", Pod: pod, PodUID: id, Name: name, State: cri.Running, CreatedAt: time.Now(),
-			})
+			m.Runtime.SetContainer(c)
 			if name == "etcd" && !m.Has(etcdFile) {
 				m.File(etcdFile, emptyDatabase(m.T), 0o600)
 			}

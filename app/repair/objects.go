@@ -34,6 +34,10 @@ const (
 	kubeletClientBinding = "kubeadm:apiserver-kubelet-client"
 )
 
+// removedToHarden are the rights that kubeadm's reference of join says to take away, under "Securing
+// your installation even more". Only new nodes need them.
+var removedToHarden = []string{"kubeadm:node-autoapprove-bootstrap", "kubeadm:bootstrap-signer-clusterinfo"}
+
 var addonNames = []string{addons.CoreDNS, addons.KubeProxy, podnetwork.Flannel}
 
 func (s *session) objects(ctx context.Context) (*repair.Objects, error) {
@@ -128,6 +132,7 @@ func (s *session) rights(ctx context.Context, api kube.API, c *config.Init) ([]k
 			Approver: c.Cluster.NodeIdentity == config.IdentityStrict,
 		}
 	})
+	list = slices.DeleteFunc(list, func(o kube.Object) bool { return slices.Contains(removedToHarden, o.GetName()) })
 	if s.reachesKubeletsByGroup(ctx) {
 		list = slices.DeleteFunc(list, func(o kube.Object) bool { return o.GetName() == kubeletClientBinding })
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
@@ -33,9 +35,15 @@ type Input struct {
 	// Sources say where programs come from.
 	bootstrap.Sources
 	AllowOutage, DryRun bool
+	// KeepData rebuilds neither etcd's member nor containerd's database.
+	KeepData bool
+	// AwaitPods waits for this node's pods after containerd's database was rebuilt.
+	AwaitPods bool
 	// Confirm gets the damage before the first change. If it returns an error, nothing is changed.
 	Confirm func(context.Context, *Result) error
 }
+
+const commandName = "hactl node repair"
 
 // Result is the result of Repair.
 type Result nodeinfo.Repaired
@@ -49,7 +57,7 @@ func Repair(ctx context.Context, a *app.App, in Input, notify func(phases.Event)
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	if !in.DryRun {
-		if err := m.Acquire(ctx, "hactl node repair"); err != nil {
+		if err := m.Acquire(ctx, commandName); err != nil {
 			return nil, err
 		}
 	}
@@ -72,7 +80,24 @@ func Repair(ctx context.Context, a *app.App, in Input, notify func(phases.Event)
 	if err := in.Confirm(ctx, r); err != nil {
 		return nil, err
 	}
-	return s.mend(ctx, phases.Options{Notify: notify, Now: m.Now})
+	var containers map[string]corev1.ContainerStatus
+	var err error
+	if in.AwaitPods {
+		containers, err = s.containerStates(ctx)
+	}
+	if err == nil {
+		r, err = s.mend(ctx, phases.Options{Notify: notify, Now: m.Now})
+	}
+	if err == nil && in.AwaitPods {
+		err = s.awaitContainers(ctx, containers)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if in.Scope == "" && len(r.Damage) == 0 { // hactl cluster does this after its check
+		_, _ = s.task.Remember(ctx) // the next command tries again
+	}
+	return r, nil
 }
 
 func (in Input) validate() error {

@@ -26,6 +26,7 @@ import (
 	"github.com/hactl/hactl/phases/node"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/readdress"
 	"github.com/hactl/hactl/phases/recovery"
 	"github.com/hactl/hactl/phases/repair"
@@ -57,7 +58,8 @@ func newSession(ctx context.Context, a *app.App, m *app.Machine, in Input) *sess
 	s := &session{app: a, m: m, in: in, notify: func(phases.Event) {}}
 	hostname, _ := m.Hostname() // the files have the name, too
 	t := &repair.Task{
-		Host: m.Host, Machine: repair.Identify(ctx, m.Host, hostname), Now: m.Now, Healthy: m.Healthy,
+		Preflight: s.preflight, Finish: s.finish, KeepData: in.KeepData,
+		Host: m.WithAdoptions(ctx), Machine: repair.Identify(ctx, m.Host, hostname), Now: m.Now, Healthy: m.Healthy,
 		Software: s.software, Kernel: s.kernel, UnequippedKernels: s.unequippedKernels,
 		Refusal: m.CheckAddress, Unfinished: s.unfinished,
 		VerifyDatabase: database.Verify, EmptyCluster: s.servesEmptyCluster,
@@ -66,12 +68,13 @@ func newSession(ctx context.Context, a *app.App, m *app.Machine, in Input) *sess
 			return err
 		},
 		Remedies: repair.Remedies{
-			Render: s.render, Download: s.download, Prepare: s.prepare, Written: s.giveFiles,
+			Render: s.render, Download: s.download, Prepare: s.prepare, Written: s.giveFiles, PeerFlags: s.peerFlags,
 			FinalizeKubelet: s.finalizeKubelet, ReplaceMember: s.replaceMember, MarkNode: s.markNode, MayStop: s.mayStop,
 			UpdateServices: func(ctx context.Context) error { return m.RunOnServices(ctx, units.UpdatePhase(), s.warnings()) },
 		},
 	}
 	s.task = t
+	t.Address, _ = m.Address() // a machine need not have a default route
 	t.Balancer = in.Scope == nodeinfo.ScopeBalancer || in.Scope == "" && t.Role == nodeinfo.None && s.hasBalancer(ctx)
 	if t.RunsPods() {
 		m.OpenRuntime(t.Socket)
@@ -96,7 +99,21 @@ func run[T any](ctx context.Context, s *session, p phases.Phase[T], task *T, onl
 
 // unfinished names a command that has stopped in the middle of its work, or has stopped services on purpose.
 func (s *session) unfinished(ctx context.Context) (command, fix string) {
-	const again = "run it again, or the command of hactl cluster that has run it"
+	command, end := s.interrupted(ctx)
+	return command, cmp.Or(end.String(), "run it again, or the command of hactl cluster that has run it")
+}
+
+func (s *session) finish(ctx context.Context) []nodeinfo.Action {
+	_, end := s.interrupted(ctx)
+	if end.Command == "" {
+		return nil
+	}
+	return []nodeinfo.Action{end}
+}
+
+// interrupted returns that command with the one that ends it, or with none if it must run again.
+func (s *session) interrupted(ctx context.Context) (command string, end nodeinfo.Action) {
+	var again nodeinfo.Action
 	files := s.m.Host
 	has := func(paths ...string) bool { return nodefiles.Any(ctx, files, paths...) }
 	role, _ := unfinished.Role(ctx, files)
@@ -111,17 +128,25 @@ func (s *session) unfinished(ctx context.Context) (command, fix string) {
 	case has(staticpod.Path(config.ManifestsDir, nodefiles.EtcdBeforeRecovery), recovery.KeptUnit(etcdhost.UnitFile)):
 		return "hactl recover", again
 	case note.BootID != "":
-		return "hactl node reboot or hactl node stop", "put the host back into service, there: hactl node resume"
+		return "hactl node reboot or hactl node stop", nodeinfo.Action{Text: "put the host back into service, there", Command: "hactl node resume"}
 	case move.New.IsValid():
-		return "hactl node set-address", "finish it there: hactl node set-address " + move.New.String()
+		return "hactl node set-address", nodeinfo.Action{Text: "finish it there", Command: "hactl node set-address " + move.New.String()}
 	case nodefiles.Migrating(ctx, files):
-		return "hactl datastore migrate", "finish it there: hactl datastore migrate --to etcd"
+		return "hactl datastore migrate", nodeinfo.Action{Text: "finish it there", Command: "hactl datastore migrate --to etcd"}
 	case has(nodeinfo.UpdateFile):
 		return "hactl node update", again
 	case onTrial:
 		return "an upgrade or a change of the configuration", again
 	}
-	return "", ""
+	return "", end
+}
+
+func (s *session) preflight(ctx context.Context) []*phases.Fault {
+	t := preflight.Task{
+		Host: s.m.Host, Now: s.m.Now, Worker: s.task.Role != nodeinfo.ControlPlane, KubernetesVersion: s.ownVersion(ctx),
+		CgroupV1Allowed: s.task.Kubelet.AcceptsCgroupV1() || s.task.Kubelet.Unreadable != nil, Path: s.m.Programs,
+	}
+	return t.OfRunning(ctx)
 }
 
 // giveFiles gives the components that do not run as root the files that they read.
@@ -162,6 +187,10 @@ func (s *session) replaceMember(ctx context.Context) error {
 	in := appetcd.ReplaceInput{Member: cmp.Or(name, s.task.Name), Force: true}
 	for _, peer := range s.in.Peers {
 		in.Endpoints = append(in.Endpoints, etcd.ClientURL(peer))
+	}
+	err := s.othersHoldTheData(ctx, in.Endpoints)
+	if err != nil {
+		return err
 	}
 	locked := *s.app
 	locked.Lock = func(context.Context, string) (func() error, error) { return func() error { return nil }, nil }

@@ -53,7 +53,9 @@ func (s *session) software(ctx context.Context) []repair.File {
 	for _, b := range t.Binaries(ctx) {
 		f := repair.File{Path: b.Path, Form: repair.Program, Mode: 0o755, Remedy: nodeinfo.Download, Readers: programReaders[path.Base(b.Path)]}
 		if !b.Own {
-			f.Remedy, f.Fix = "", []string{"install its package again, with apt-get install --reinstall or dnf reinstall; to find it: dpkg -S " + b.Path}
+			f.Remedy, f.Action = "", nodeinfo.Action{
+				Text: "install its package again, with apt-get install --reinstall or dnf reinstall; to find it", Command: "dpkg -S " + b.Path,
+			}
 		}
 		list = append(list, f)
 	}

@@ -46,11 +46,14 @@ func (d damage) String() string { return d.thing + ": " + d.harm }
 
 // notOfTheSpace has the reason for each file or object of the phases that a repair does not bring back.
 var notOfTheSpace = map[string]string{
-	nodefiles.JournalPath:                           "it records what a run has done, and the nodes of kubeadm have none",
-	"Secret kube-system/bootstrap-token-":           "tokens expire",
-	"Secret kube-system/kubeadm-certs":              "it goes with its token",
-	"Role kube-system/kubeadm:kubeadm-certs":        "each upload of the certificates makes it anew",
-	"RoleBinding kube-system/kubeadm:kubeadm-certs": "each upload of the certificates makes it anew",
+	nodefiles.JournalPath:                                          "it records what a run has done, and the nodes of kubeadm have none",
+	"Secret kube-system/bootstrap-token-":                          "tokens expire",
+	"Secret kube-system/kubeadm-certs":                             "it goes with its token",
+	"Role kube-system/kubeadm:kubeadm-certs":                       "each upload of the certificates makes it anew",
+	"RoleBinding kube-system/kubeadm:kubeadm-certs":                "each upload of the certificates makes it anew",
+	"ClusterRoleBinding /kubeadm:node-autoapprove-bootstrap":       "kubeadm's guide says to remove it",
+	"RoleBinding kube-public/kubeadm:bootstrap-signer-clusterinfo": "likewise",
+	"Role kube-public/kubeadm:bootstrap-signer-clusterinfo":        "it goes with its binding",
 	"Node /cp-1":     "its own host registers it",
 	"/run/":          "each boot empties it",
 	"/var/lib/etcd/": "TestEtcdData covers it",
@@ -371,7 +374,14 @@ func TestEachDamageOfAnEtcdHost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := etcdHost(t)
 		for _, d := range sample(m.space(), testing.Short()) {
-			m.survives(d)
+			if d.String() != pki+"etcd/ca.key: missing" {
+				m.survives(d)
+			}
+		}
+		m.Gone(pki + "etcd/ca.key")
+		found := m.diagnose()
+		if len(found) > 0 {
+			t.Errorf("an etcd host may lack the CA's key, but:\n%s", whats(found))
 		}
 	})
 }

@@ -10,5 +10,7 @@ var repairFlags = map[string]flag{
 	"skip-check of repair":      {usage: "do not prove at the end that pods work", typed: true},
 	"software of node repair":   {usage: "versions for what is lost entirely, as NAME=VERSION: runc, flannel", typed: true},
 	"without":                   {usage: "addons that must stay away: coredns, kube-proxy, flannel", typed: true},
+	"keep-data of node repair":  {usage: "rebuild neither the etcd member nor containerd's database", typed: true},
+	"await-pods":                {usage: "wait until all containers that were ready have restarted and are ready again", typed: true},
 	"yes of node repair":        {usage: "repair without asking", short: "y", typed: true},
 }

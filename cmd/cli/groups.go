@@ -39,7 +39,7 @@ var commandGroups = map[string][]group{
 	},
 	"hactl node": {
 		{"Set up and change", "prepare update adopt-kubelet refresh reload"},
-		{"Maintain and repair", "repair drain reboot stop resume set-address remove"},
+		{"Maintain and repair", "repair remember drain reboot stop resume set-address remove"},
 		{"Inspect", "facts support"},
 		{"Run by hactl cluster or systemd", "approve await-workloads configure chart hold try-network"},
 	},

@@ -50,6 +50,7 @@ const (
 	KindPodNetwork  DamageKind = "pod-network"
 	KindLeases      DamageKind = "leases"
 	KindKernel      DamageKind = "kernel"
+	KindFirewall    DamageKind = "firewall"
 	KindDisk        DamageKind = "disk"
 	KindAddress     DamageKind = "address"
 	KindCommand     DamageKind = "command" // of hactl, interrupted
@@ -82,13 +83,14 @@ const (
 	Interrupted Condition = "interrupted"
 	Unlabeled   Condition = "unlabeled"
 	NoServer    Condition = "no-server"
+	NotMounted  Condition = "not-mounted"
 )
 
 var conditionTexts = map[Condition]string{
 	CutOff: "is cut off", Expired: "has expired", NotYetValid: "is not valid yet", WrongMode: "has the wrong mode",
 	Corrupt: "is damaged", Failing: "keeps failing", Outdated: "needs a restart", Changed: "has the wrong setting",
 	Leaked: "has leases of pods that no longer exist", Interrupted: "was interrupted",
-	Unlabeled: "lacks labels or taints", NoServer: "has no server",
+	Unlabeled: "lacks labels or taints", NoServer: "has no server", NotMounted: "is not mounted",
 }
 
 // What returns the damage as one line.
@@ -114,6 +116,19 @@ func (d Damage) Same(other Damage) bool {
 // Unchanged reports whether two findings are about the same thing, in the same condition.
 func (d Damage) Unchanged(other Damage) bool { return d.Same(other) && d.Condition == other.Condition }
 
+// Mended reports whether treated damage has ended, given all that is left. It has not while other damage
+// hides it, or keeps something from working that it has broken.
+func (d Damage) Mended(left []Damage) bool {
+	affected := append([]string{d.Thing}, d.Breaks...)
+	return !slices.ContainsFunc(left, func(other Damage) bool {
+		overlaps := slices.ContainsFunc(other.Breaks, func(name string) bool {
+			return slices.Contains(affected, name) || name == AnyPod && d.Kind == KindComponent
+		})
+		hidesAll := other.Kind == KindCommand || other.Kind == KindAddress
+		return d.Same(other) || d.Node == other.Node && !other.Doubtful && (overlaps || hidesAll)
+	})
+}
+
 // Remedy is a way to mend damage.
 type Remedy string
 
@@ -121,6 +136,7 @@ type Remedy string
 const (
 	Start    Remedy = "start"
 	SetMode  Remedy = "set-mode"
+	Revert   Remedy = "revert"
 	Write    Remedy = "write"
 	Download Remedy = "download"
 	Issue    Remedy = "issue"
@@ -139,6 +155,7 @@ const (
 	Install    Remedy = "install"     // hactl itself
 	Supply     Remedy = "supply"      // an entry of the file's list files
 	Mark       Remedy = "mark"        // the labels and taints of the file
+	Open       Remedy = "open"        // the ports that the file has hactl open
 	Join       Remedy = "join"        // hactl join, on a machine that has nothing left of its node
 )
 
@@ -149,6 +166,7 @@ var remedyTexts = map[Remedy]string{
 	EtcdClient: "get it from an etcd host", Configure: "apply the host's settings",
 	Balance: "set up the load balancer", Schedule: "schedule the snapshots", Install: "install it",
 	Supply: "write it from the cluster's file", Mark: "set the labels and taints", Join: "join again",
+	Revert: "take the change back", Open: "open the ports",
 }
 
 // Text returns the remedy in words.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 )
 
@@ -178,5 +179,6 @@ func (t *Task) KernelDamage(ctx context.Context) (swap bool, modules []string) {
 		modules = t.missingModules(ctx)
 	}
 	on := strings.Contains(strings.TrimSpace(t.text(ctx, "/proc/swaps")), "\n") // more than the heading
-	return on && !t.inContainer(ctx) && !t.kubeletAcceptsSwap(ctx), modules
+	// A file that cannot be read may be the one that allows swap.
+	return on && !t.inContainer(ctx) && !t.kubeletAcceptsSwap(ctx) && kubeletconf.Read(ctx, t.Host).Unreadable == nil, modules
 }

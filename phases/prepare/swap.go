@@ -8,11 +8,10 @@ import (
 	"strings"
 
 	kubeletconfig "k8s.io/kubelet/config/v1beta1"
-	"sigs.k8s.io/yaml"
 
-	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -51,9 +50,7 @@ func acceptsSwap(k *kubeletconfig.KubeletConfiguration) bool {
 
 // kubeletAcceptsSwap reports whether this is a node already, and meant to have swap.
 func (t *Task) kubeletAcceptsSwap(ctx context.Context) bool {
-	var k kubeletconfig.KubeletConfiguration
-	err := yaml.Unmarshal([]byte(t.text(ctx, path.Join(config.KubeletDir, "config.yaml"))), &k)
-	return err == nil && acceptsSwap(&k) || kubeletunit.HasArgument(ctx, t.Host, "--fail-swap-on=false")
+	return kubeletconf.Read(ctx, t.Host).AcceptsSwap() || kubeletunit.HasArgument(ctx, t.Host, "--fail-swap-on=false")
 }
 
 // swapServices returns the enabled services that turn swap on by themselves, at each boot.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -18,11 +20,9 @@ import (
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
-	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/shared/symptom"
-	"github.com/hactl/hactl/templates/staticpod"
 )
 
 const (
@@ -46,6 +46,8 @@ func (t *Task) containers(ctx context.Context, component string) ([]cri.Containe
 	ctx, cancel := context.WithTimeout(ctx, wait.Prompt)
 	defer cancel()
 	list, err := t.Runtime.Containers(ctx, cri.Filter{Namespace: metav1.NamespaceSystem, Name: component})
+	// The runtime sorts by the pod's name first, which changes with that of the host.
+	slices.SortStableFunc(list, func(a, b cri.Container) int { return b.CreatedAt.Compare(a.CreatedAt) })
 	return slices.DeleteFunc(list, func(c cri.Container) bool { return !strings.HasPrefix(c.Pod, component+"-") }), err
 }
 
@@ -55,13 +57,26 @@ func (t *Task) healthy(ctx context.Context, component string) bool {
 	return pod != nil && staticpods.HealthURL(pod) != "" && t.Healthy(ctx, staticpods.HealthURL(pod)) == nil
 }
 
-// crashed returns the container of a component that has failed more than once, or nil.
+// crashed returns the last dead container of a component that has failed more than once, or nil. A
+// successor counts only once it has stayed up, or says that it works.
 func (t *Task) crashed(ctx context.Context, component string) *cri.Container {
 	list, _ := t.containers(ctx, component)
-	if len(list) == 0 || list[0].State != cri.Exited || list[0].Attempt == 0 || list[0].ExitCode == 0 {
+	if len(list) > 1 && list[0].State != cri.Exited && list[0].PodUID == list[1].PodUID &&
+		t.Now().Sub(list[0].CreatedAt) < componentSteady && t.wasShortLived(ctx, list[1]) && !t.healthy(ctx, component) {
+		list = list[1:]
+	}
+	if len(list) == 0 || list[0].State != cri.Exited || list[0].Attempt == 0 {
+		return nil
+	}
+	if list[0].ExitCode == 0 && !t.wasShortLived(ctx, list[0]) { // a removed member of etcd exits with 0
 		return nil
 	}
 	return &list[0]
+}
+
+func (t *Task) wasShortLived(ctx context.Context, c cri.Container) bool {
+	log, err := t.Host.Stat(ctx, c.LogPath)
+	return err == nil && log.Changed.Sub(c.CreatedAt) < componentSteady
 }
 
 // waitsForOther reports whether a component fails only because one that it needs does not work.
@@ -87,19 +102,25 @@ func (t *Task) examineComponent(ctx context.Context, component string, files []F
 	if t.isOutdated(ctx, component) {
 		return t.found(nodeinfo.KindComponent, component, nodeinfo.Outdated, "its files were repaired").with(nodeinfo.Start, restart)
 	}
-	f := t.found(nodeinfo.KindComponent, component, nodeinfo.Failing)
+	f := t.found(nodeinfo.KindComponent, component, nodeinfo.Failing).breaking(component)
+	suspects := []string{component, config.KubeletUnit, t.runtimeUnit()}
 	dead := t.crashed(ctx, component)
 	switch {
 	case dead != nil:
 		lines := symptom.LastWords(ctx, t.Runtime, *dead)
 		f.Evidence = append([]string{fmt.Sprintf("attempt %d exited with code %d", dead.Attempt+1, dead.ExitCode)}, quote(lines)...)
-		f.orElse(symptom.Hints(lines)...).orElse("read its log there: crictl logs " + dead.ID)
+		f.orElse(symptom.Hints(lines)...).orRun("read its log there", "crictl logs "+dead.ID)
+		if len(lines) > 0 { // it was started
+			suspects = suspects[:1]
+		}
 	case t.stalled(ctx, component):
 		f.Condition, f.Evidence = nodeinfo.Stopped, []string{"its container has exited, and the kubelet starts no other"}
-		f.orElse("see why, there: journalctl -u kubelet | grep " + component)
+		f.orRun("see why, there", "journalctl -u kubelet | grep "+component)
 	case t.neverStarted(ctx, component):
 		f.Evidence = append([]string{"the kubelet creates no container for it"}, quote(symptom.Journal(ctx, t.Host, config.KubeletUnit))...)
-		f.orElse("see why, there: journalctl -u kubelet | grep " + component)
+		f.orRun("see why, there", "journalctl -u kubelet | grep "+component)
+	case t.neverServed(ctx, component):
+		f.Evidence, suspects = []string{"it runs, but its health check does not pass"}, suspects[:1]
 	default:
 		return nil
 	}
@@ -108,12 +129,13 @@ func (t *Task) examineComponent(ctx context.Context, component string, files []F
 	}
 	f.with(nodeinfo.Start, restart)
 	// An API server that cannot reach an external etcd would blame its manifest for that.
-	if component != roster.APIServer || t.Member || t.Kine {
-		f.with(nodeinfo.Write, func(ctx context.Context) error { return t.rewriteOnTrial(ctx, component, files, restart) })
+	if component != roster.APIServer || t.Member || t.Kine || len(t.changesOf(ctx, suspects...)) > 0 {
+		t.prescribeChanges(ctx, f, files, suspects...)
 	}
-	if component == roster.Etcd && dead != nil { // as after its disk was rolled back
-		f.with(nodeinfo.Rebuild, t.replaceMember)
+	if component == roster.Etcd {
+		f.breaking(roster.APIServer, controllerManager, scheduler)
 	}
+	t.addObstacles(ctx, f)
 	return f
 }
 
@@ -143,15 +165,51 @@ func (t *Task) releaseKubelet(ctx context.Context) error {
 }
 
 // neverStarted reports whether the kubelet has had a manifest for long, and has made no container of it.
+// Only an image that is not here yet may need minutes.
 func (t *Task) neverStarted(ctx context.Context, component string) bool {
 	list, err := t.containers(ctx, component)
-	if err != nil || len(list) > 0 {
+	info, missing := t.Host.Stat(ctx, manifest(component))
+	pod := t.pod(ctx, component)
+	if err != nil || missing != nil || pod == nil || len(list) > 0 && list[0].State != cri.Exited {
 		return false
 	}
-	info, err := t.Host.Stat(ctx, manifest(component))
 	kubelet, unknown := t.Host.Services().Status(ctx, config.KubeletUnit)
-	old := func(since time.Time) bool { return !since.IsZero() && t.Now().Sub(since) > componentLimit }
-	return err == nil && unknown == nil && old(info.Changed) && old(kubelet.Started) && !t.healthy(ctx, component)
+	events := []time.Time{info.Changed, kubelet.Started}
+	if len(list) > 0 {
+		log, _ := t.Host.Stat(ctx, list[0].LogPath)
+		events = append(events, log.Changed)
+	}
+	limit := componentLimit
+	if len(t.changesOf(ctx, component, config.KubeletUnit, t.runtimeUnit())) > 0 && !t.mayBePulling(ctx, pod.Spec.Containers[0].Image) {
+		limit = stallLimit
+	}
+	idle := t.Now().Sub(slices.MaxFunc(events, time.Time.Compare))
+	return unknown == nil && !kubelet.Started.IsZero() && idle > limit && !t.healthy(ctx, component)
+}
+
+// mayBePulling is false for an image that is here, or for which the kubelet has logged one of its reasons.
+func (t *Task) mayBePulling(ctx context.Context, image string) bool {
+	pulled, _ := t.Runtime.ImageExists(ctx, image)
+	if pulled {
+		return false
+	}
+	log, _ := t.Host.Probe(ctx, "journalctl", "-u", config.KubeletUnit, "-n", "500", "-o", "cat", "--no-pager")
+	return !regexp.MustCompile(`(ErrImagePull|ImagePullBackOff|InvalidImageName).*` + regexp.QuoteMeta(image)).Match(log)
+}
+
+// neverServed reports whether a component with a changed manifest runs, but has long been refusing
+// connections or saying that it does not work. etcd does both while it loads a large database.
+func (t *Task) neverServed(ctx context.Context, component string) bool {
+	if component == roster.Etcd || len(t.changesOf(ctx, component)) == 0 {
+		return false
+	}
+	list, _ := t.containers(ctx, component)
+	if len(list) == 0 || list[0].State != cri.Running || t.Now().Sub(list[0].CreatedAt) < provenAge {
+		return false
+	}
+	file, _ := t.Host.Stat(ctx, manifest(component))
+	err := t.doesItsJob(ctx, component)
+	return err != nil && !os.IsTimeout(err) && list[0].CreatedAt.After(file.Changed)
 }
 
 // restartComponent replaces a component's pod, which ends the kubelet's back-off. An API server that
@@ -195,19 +253,30 @@ func (t *Task) awaitComponent(ctx context.Context, component string) error {
 			return err
 		}
 	}
+	// With a manifest that has never been seen working, staying up is not enough.
+	began, mustProve := time.Now(), component != roster.Etcd && len(t.changesOf(ctx, component)) > 0
 	return wait.For(ctx, componentLimit, wait.Condition{
 		What: component + " works",
 		Check: func(ctx context.Context) (bool, string, error) {
 			list, _ := t.containers(ctx, component)
 			running := len(list) > 0 && list[0].State == cri.Running
-			if running && (t.Now().Sub(list[0].CreatedAt) > steady || t.healthy(ctx, component)) {
+			if running && !mustProve && (t.Now().Sub(list[0].CreatedAt) > steady || t.healthy(ctx, component)) {
+				return true, "", nil
+			}
+			if mustProve && t.doesItsJob(ctx, component) == nil {
 				return true, "", nil
 			}
 			if t.waitsForOther(ctx, component) {
 				return true, "", nil
 			}
-			if dead := t.crashed(ctx, component); dead != nil {
+			if dead := t.crashed(ctx, component); dead != nil && !running {
 				return false, "", fmt.Errorf("%s has exited again, with code %d", component, dead.ExitCode)
+			}
+			if mustProve && t.neverServed(ctx, component) {
+				return false, "", errors.New("the health check of " + component + " does not pass")
+			}
+			if time.Since(began) > stallLimit && t.neverStarted(ctx, component) {
+				return false, "", errors.New("the kubelet creates no container for " + component)
 			}
 			return false, "", nil
 		},
@@ -242,26 +311,8 @@ func (t *Task) writeManifest(ctx context.Context, component string, c host.Conte
 	if err != nil || len(pods) == 0 || yaml.Unmarshal(c.Data, pod) != nil || len(pod.Spec.Containers) == 0 {
 		return write()
 	}
-	if url := staticpods.HealthURL(pod); url != "" && t.Healthy(ctx, url) == nil {
+	if url := staticpods.HealthURL(pod); url != "" && t.crashed(ctx, component) == nil && t.Healthy(ctx, url) == nil {
 		return write()
 	}
 	return t.staticPods().ReplaceOffline(ctx, component, true, write)
-}
-
-// mayReplaceManifest reports whether a new manifest keeps the files and the data that the old one
-// names. A flag with a path, such as that of an encryption key, is never just a mistake to undo.
-func mayReplaceManifest(old, next []byte) bool {
-	was, will := &corev1.Pod{}, &corev1.Pod{}
-	if errors.Join(yaml.Unmarshal(old, was), yaml.Unmarshal(next, will)) != nil || incomplete(was)+incomplete(will) != "" {
-		return false
-	}
-	if _, _, moves := membership.PodFlags(was).DataMoves(membership.PodFlags(will)); moves {
-		return false
-	}
-	c := staticpod.Main(was)
-	return !slices.ContainsFunc(slices.Concat(c.Command, c.Args), func(word string) bool {
-		name, value, _ := strings.Cut(strings.TrimPrefix(word, "--"), "=")
-		_, kept := staticpod.Flag(will, name)
-		return strings.HasPrefix(word, "/") || strings.HasPrefix(value, "/") && !kept
-	})
 }

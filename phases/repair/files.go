@@ -1,7 +1,6 @@
 package repair
 
 import (
-	"bytes"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -19,6 +18,7 @@ import (
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/units"
+	"github.com/hactl/hactl/templates/loadbalancer"
 )
 
 // examineFiles returns one finding for each damaged file, or pair of certificate and key.
@@ -28,7 +28,7 @@ func (t *Task) examineFiles(ctx context.Context, files []File) (list findings) {
 		v := t.judge(ctx, f)
 		renewedTogether := lost[f.Partner] && f.Remedy != nodeinfo.Copy
 		followsCertificate := f.Path == t.Kubelet.Kubeconfig && lost[t.Kubelet.ClientCert()]
-		if v.condition == "" || renewedTogether || followsCertificate {
+		if v.condition == "" || renewedTogether || followsCertificate || v.condition == nodeinfo.Missing && t.namedByMistake(ctx, f) {
 			continue
 		}
 		found := t.found(nodeinfo.KindFile, f.Path, v.condition)
@@ -54,13 +54,16 @@ func (t *Task) examineFiles(ctx context.Context, files []File) (list findings) {
 func (t *Task) prescribe(ctx context.Context, found *finding, f File) {
 	write := func(ctx context.Context) error { return t.rewrite(ctx, f) }
 	isCredential := f.Remedy == nodeinfo.Copy || f.Remedy == nodeinfo.Issue
+	if f.isSetting() {
+		t.prescribeSettings(ctx, found, f)
+	}
 	switch {
 	case found.Condition == nodeinfo.NotYetValid:
-		found.orElse("set this machine's clock: timedatectl")
+		found.orRun("set this machine's clock", "timedatectl")
 	case found.Condition == nodeinfo.Expired && f.Form == Authority:
 		found.orElse("follow these steps: hactl help certificate-renewal.md if-all-certificates-have-expired")
 	case isCredential && t.rotating(ctx):
-		found.orElse("the CA is being rotated; see how to continue: hactl certs rotate-ca --status")
+		found.orRun("the CA is being rotated; see how to continue", "hactl certs rotate-ca --status")
 	case f.Form == KubeletCertificate:
 		t.prescribeKubeletCertificate(ctx, found)
 	case f.Remedy == nodeinfo.Copy:
@@ -73,10 +76,17 @@ func (t *Task) prescribe(ctx context.Context, found *finding, f File) {
 		found.with(f.Remedy, func(ctx context.Context) error {
 			return errors.Join(t.moveAside(ctx, f.Path), t.UpdateServices(ctx))
 		})
+	case f.Remedy == nodeinfo.Write && f.isSetting():
+		found.with(f.Remedy, func(ctx context.Context) error { return t.rewriteSettings(ctx, f) }).
+			orElse("correct the file, or restore it from a backup, and repair again")
 	case f.Remedy == nodeinfo.Write, f.Remedy == nodeinfo.Issue:
 		found.with(f.Remedy, write)
 	case f.Remedy == nodeinfo.EtcdClient:
-		found.with(f.Remedy, nil).orElse("get a new one from your etcd; on an etcd host of hactl: hactl etcd credentials export")
+		found.with(f.Remedy, nil).orAct(nodeinfo.Action{
+			Text: "get a new one from your etcd; on an etcd host of hactl", Command: "hactl etcd credentials export", Place: nodeinfo.AnyEtcdHost,
+		})
+	case f.Remedy == nodeinfo.Balance && len(loadbalancer.Servers([]byte(t.text(ctx, f.Path)))) > 0 && strings.HasSuffix(t.text(ctx, f.Path), "\n"):
+		found.orElse("correct the file, and repair again") // it was edited, and a new one would lose that
 	case f.Remedy != "":
 		// The command that writes it refuses a file that it does not recognize.
 		var makeWay cure
@@ -85,10 +95,13 @@ func (t *Task) prescribe(ctx context.Context, found *finding, f File) {
 		}
 		found.with(f.Remedy, makeWay).orElse(f.Fix...)
 		if f.Remedy == nodeinfo.Schedule {
-			found.orElse("with the same flags as before: hactl etcd snapshot schedule enable")
+			found.orRun("with the same flags as before", "hactl etcd snapshot schedule enable")
 		}
 	default:
 		found.orElse(f.Fix...)
+	}
+	if f.Action.Command != "" {
+		found.orAct(f.Action)
 	}
 }
 
@@ -103,9 +116,8 @@ func (t *Task) prescribeShared(ctx context.Context, found *finding, f File) {
 	if data := t.derive(ctx, f); data != nil {
 		found.with(nodeinfo.Write, func(ctx context.Context) error { return t.installShared(ctx, f, data) })
 	}
-	found.orElse(
-		"copy "+f.Path+" from another control plane or etcd host, or from a backup, to "+incoming,
-		"then run there: hactl node repair")
+	found.orElse("copy "+f.Path+" from another control plane or etcd host, or from a backup, to "+incoming).
+		orRun("then run there", "hactl node repair")
 }
 
 // derive returns the cluster's CA from a kubeconfig, or a public key from its private key; else nil.
@@ -219,7 +231,11 @@ func (t *Task) replace(ctx context.Context, f File, contents ...host.Content) er
 			return fmt.Errorf("write %s: %w", c.Path, err)
 		}
 	}
-	if strings.HasPrefix(f.Path, units.Dir) {
+	return t.afterWrite(ctx, f.Path)
+}
+
+func (t *Task) afterWrite(ctx context.Context, file string) error {
+	if isUnitFile(file) {
 		return t.Host.Services().Reload(ctx)
 	}
 	return t.Written(ctx)
@@ -286,18 +302,25 @@ func (t *Task) noteKept(place string) {
 
 // keepCopy saves the content of a regular file, if there is one.
 func (t *Task) keepCopy(ctx context.Context, file string) error {
-	if info, err := t.Host.Stat(ctx, file); err != nil || !info.Mode.IsRegular() {
-		return nil
+	_, err := t.keep(ctx, file)
+	return err
+}
+
+// keep is keepCopy, and returns the path of the copy, or "".
+func (t *Task) keep(ctx context.Context, file string) (string, error) {
+	info, err := t.Host.Stat(ctx, file)
+	if err != nil || !info.Mode.IsRegular() {
+		return "", nil
 	}
 	data, err := t.Host.ReadFile(ctx, file)
 	if err != nil {
-		return err
+		return "", err
 	}
 	kept, err := t.keptPath(ctx, file)
 	if err != nil {
-		return err
+		return "", err
 	}
-	return t.Host.WriteFile(ctx, kept, data, 0o600)
+	return kept, t.Host.WriteFile(ctx, kept, data, 0o600)
 }
 
 // moveAside takes a file, a link or a directory out of its place, if there is one.
@@ -323,38 +346,6 @@ func (t *Task) moveAside(ctx context.Context, file string) error {
 		return err
 	}
 	return t.Host.Remove(ctx, file)
-}
-
-// rewriteOnTrial gives a failing unit or component the files that hactl would write, and restores
-// the previous ones unless it then works.
-func (t *Task) rewriteOnTrial(ctx context.Context, reader string, files []File, restart cure) error {
-	var undo []cure
-	for _, f := range files {
-		isSetting := slices.Contains([]Form{Text, Unit, Manifest, KubeletConfig, KubeletFlags, BalancerConfig}, f.Form)
-		if f.Remedy != nodeinfo.Write || !isSetting || !slices.Contains(f.Readers, reader) || !t.exists(ctx, f.Path) {
-			continue
-		}
-		old := host.Content{Path: f.Path, Data: []byte(t.text(ctx, f.Path))}
-		contents, err := t.render(ctx, f)
-		if err != nil || bytes.Equal(contents[0].Data, old.Data) || f.Form == Manifest && !mayReplaceManifest(old.Data, contents[0].Data) {
-			continue
-		}
-		f.Readers = []string{reader}
-		if err := t.replace(ctx, f, contents[0]); err != nil {
-			return err
-		}
-		undo = append(undo, func(ctx context.Context) error { return t.replace(ctx, f, old) })
-	}
-	if len(undo) == 0 {
-		return errors.New("it has no file that hactl would write differently, and safely could")
-	}
-	err := restart(ctx)
-	if err != nil {
-		for _, restore := range undo {
-			err = errors.Join(err, restore(context.WithoutCancel(ctx)))
-		}
-	}
-	return errors.Join(err, t.clearOutdated(ctx, reader))
 }
 
 // Shared returns the intact files of which other hosts have the same content.

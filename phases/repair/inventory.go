@@ -35,6 +35,8 @@ type File struct {
 	// Remedy brings it back. Without one, Fix says how the user can.
 	Remedy nodeinfo.Remedy
 	Fix    []string
+	// Action is a further fix, if it has a command.
+	Action nodeinfo.Action
 	// Partner is the key of a certificate, or the certificate or public key of a private key.
 	Partner string
 }
@@ -155,7 +157,8 @@ func (t *Task) sharedFiles(ctx context.Context) (list []File) {
 	}
 	if t.signsEtcd() {
 		key := add("etcd/ca.key", PrivateKey, "etcd/ca.crt")
-		key.Optional, key.Doubtful = false, true
+		// The guides for etcd hosts keep it on only one of them.
+		key.Optional, key.Doubtful = t.Role == nodeinfo.EtcdHost, true
 	}
 	return list
 }
@@ -274,6 +277,12 @@ func (t *Task) kubeletUnitFiles(ctx context.Context) []File {
 	lostUnit := have.Main == nil && (err == nil && !status.Exists || hasUnit(ctx, t.Host, config.KubeletUnit))
 	unconfigured := len(have.DropIns) == 0 && (ownsUnit || lostUnit) || have.Command(ctx, t.Host).Unconfigured()
 	readers := []string{config.KubeletUnit}
+	// Another installer's unit may have lost a line or a file. hactl's drop-in would hide its settings for good.
+	recorded := readRecord(ctx, t.Host, config.KubeletUnit).Files
+	if recorded != nil && recorded[kubeletunit.DropInFile] == "" || t.exists(ctx, "/etc/kubernetes/kubelet.env") && !ownsUnit {
+		return []File{{Path: kubeletunit.UnitFile, Mode: 0o644, Readers: readers, Optional: recorded[kubeletunit.UnitFile] == "" && !lostUnit,
+			Fix: []string{"restore it with the tool or the package that has installed the kubelet"}}}
+	}
 	return []File{
 		// The drop-in comes first: the unit alone would start a kubelet that admits everyone.
 		{Path: kubeletunit.DropInFile, Mode: 0o644, Want: dropIn, Remedy: nodeinfo.Write, Readers: readers, Optional: !unconfigured},
@@ -309,11 +318,11 @@ func (t *Task) balancerFiles(ctx context.Context) (list []File) {
 	for _, file := range []string{haproxyFile, keepalivedFile, nginxFile} {
 		unit := path.Base(path.Dir(file)) + ".service"
 		f := File{Path: file, Form: BalancerConfig, Mode: 0o644, Readers: []string{unit}, Remedy: nodeinfo.Balance}
-		f.Fix = []string{"set it up again, with the same flags as before: hactl lb install " + path.Base(path.Dir(file))}
+		f.Action = nodeinfo.Action{Text: "set it up again, with the same flags as before", Command: "hactl lb install " + path.Base(path.Dir(file))}
 		switch {
 		case ofNode && file != nginxFile:
-			f.Remedy, f.Fix = nodeinfo.Write, nil
-		case t.balances(ctx, file):
+			f.Remedy, f.Action = nodeinfo.Write, nodeinfo.Action{}
+		case t.balances(ctx, file), t.Balancer && t.exists(ctx, recordFile(unit)):
 		case t.Balancer && file != nginxFile && hasUnit(ctx, t.Host, unit) && t.wasBalancer(ctx, file):
 		default:
 			continue

@@ -26,6 +26,7 @@ import (
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/keypair"
+	"github.com/hactl/hactl/phases/shared/nodecerts"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/templates/loadbalancer"
 )
@@ -160,7 +161,7 @@ func unparsed(data []byte, err error) verdict {
 }
 
 func (t *Task) judgeCertificate(ctx context.Context, f File, data []byte) verdict {
-	list, err := certs.ParseCerts(data)
+	list, err := nodecerts.Parse(data)
 	if err != nil {
 		return unparsed(data, err)
 	}
@@ -176,10 +177,28 @@ func (t *Task) judgeCertificate(ctx context.Context, f File, data []byte) verdic
 		return corrupt("it does not belong to its key")
 	case f.Form == KubeletServing:
 		return verdict{}
-	case f.Form == Authority && slices.ContainsFunc(list, func(c *x509.Certificate) bool { return t.judgeDates(c).condition == "" }):
-		return verdict{} // a bundle may still have a CA that has ended
+	case f.Form == Certificate && t.isOfAnotherCluster(ctx, list[0]):
+		return corrupt("its issuer has the name of this cluster's CA, but another key")
 	}
-	return t.judgeDates(list[0])
+	return t.judgeDates(nodecerts.InEffect(list, t.Now()))
+}
+
+// isOfAnotherCluster accepts a certificate from a CA with another name, which its clients may trust.
+func (t *Task) isOfAnotherCluster(ctx context.Context, c *x509.Certificate) (other bool) {
+	for _, name := range []string{"ca", "front-proxy-ca", "etcd/ca"} {
+		issuers, _ := certs.ParseCerts([]byte(t.text(ctx, t.pki(name+".crt"))))
+		for _, ca := range issuers {
+			if !bytes.Equal(ca.RawSubject, c.RawIssuer) {
+				continue
+			}
+			if c.CheckSignatureFrom(ca) == nil {
+				return false
+			}
+			key, err := certs.ParseKey([]byte(t.text(ctx, t.pki(name+".key"))))
+			other = other || err == nil && certs.SamePublicKey(key.Public(), ca.PublicKey)
+		}
+	}
+	return other && !t.rotating(ctx)
 }
 
 func (t *Task) judgeDates(c *x509.Certificate) verdict {
@@ -275,8 +294,9 @@ func (t *Task) judgeKubeconfig(ctx context.Context, file string) verdict {
 
 func judgeManifest(data []byte) verdict {
 	pod := &corev1.Pod{}
-	if yaml.Unmarshal(data, pod) != nil {
-		return corrupt("it is not the manifest of a pod")
+	err := yaml.Unmarshal(data, pod)
+	if err != nil {
+		return corrupt("it is not the manifest of a pod" + parserSays(data, err))
 	}
 	if lacks := incomplete(pod); lacks != "" {
 		return cutOff("it lacks " + lacks)
@@ -302,8 +322,9 @@ func incomplete(pod *corev1.Pod) string {
 
 func judgeKubeletConfig(file string, data []byte) verdict {
 	var k kubeletconfig.KubeletConfiguration
-	if yaml.Unmarshal(data, &k) != nil {
-		return corrupt("it is not a KubeletConfiguration")
+	err := yaml.Unmarshal(data, &k)
+	if err != nil {
+		return corrupt("it is not a KubeletConfiguration" + parserSays(data, err))
 	}
 	if path.Base(file) != "config.yaml" {
 		if k.ContainerRuntimeEndpoint == "" {
@@ -321,7 +342,7 @@ func judgeKubeletConfig(file string, data []byte) verdict {
 
 // judgeVariables judges an environment file with one quoted variable.
 func judgeVariables(data []byte) verdict {
-	text := strings.NewReplacer(`\\`, "", `\"`, "").Replace(string(data))
+	text := strings.NewReplacer(`\\`, "", `\"`, "").Replace(commentLine.ReplaceAllString(string(data), ""))
 	if !strings.Contains(text, "=") || strings.Count(text, `"`)%2 == 1 {
 		return cutOff("its variable has no end")
 	}

@@ -1,11 +1,13 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +15,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/cnifiles"
 )
 
 const (
@@ -21,6 +24,10 @@ const (
 	ownSysctls      = "/etc/sysctl.d/99-zz-hactl.conf"
 	settingsSysctls = "/etc/sysctl.d/99-zzz-hactl-settings.conf"
 	settingsModules = "/etc/modules-load.d/hactl-settings.conf"
+	// mendedSysctls and mendedModules keep what a repair has set on a machine that hactl has not prepared.
+	mendedSysctls = "/etc/sysctl.d/99-zz-hactl-repair.conf"
+	mendedModules = "/etc/modules-load.d/hactl-repair.conf"
+	bridgeFilter  = "net/bridge/bridge-nf-call-iptables"
 	// disabledSetting goes before a line that would undo a setting, and makes it a comment.
 	disabledSetting = "# disabled by hactl: "
 )
@@ -83,6 +90,9 @@ func (t *Task) wantedSysctls(ctx context.Context) map[string]string {
 		if strings.Contains(t.text(ctx, "/proc/net/route"), "\t00000000\t") { // it has a default route of IPv4
 			wanted[forwarding] = "1"
 		}
+		if t.bridgesPods(ctx) {
+			wanted[bridgeFilter] = "1"
+		}
 	}
 	for _, file := range files {
 		for _, a := range t.assignments(ctx, file) {
@@ -96,7 +106,12 @@ func (t *Task) wantedSysctls(ctx context.Context) map[string]string {
 
 func (t *Task) examineKernel(ctx context.Context) (list findings) {
 	swap, modules := t.Kernel(ctx)
-	if swap {
+	prepared := len(modules) > 0
+	if !prepared && t.bridgesPods(ctx) && !t.exists(ctx, "/proc/sys/net/bridge") {
+		modules = []string{"br_netfilter"}
+	}
+	dropsPermission := func(c change) bool { return allowsSwap.MatchString(c.old) || isUnitFile(c.file) }
+	if swap && !slices.ContainsFunc(t.changesOf(ctx, config.KubeletUnit), dropsPermission) {
 		list.add(t.found(nodeinfo.KindKernel, "swap", nodeinfo.Changed, "it is on, and the kubelet refuses to start with it").
 			breaking(config.KubeletUnit).with(nodeinfo.Write, func(ctx context.Context) error {
 			return errors.Join(t.keepCopy(ctx, "/etc/fstab"), t.Prepare(ctx, "swap"))
@@ -106,7 +121,10 @@ func (t *Task) examineKernel(ctx context.Context) (list findings) {
 		list.add(t.found(nodeinfo.KindKernel, "the kernel module "+module, nodeinfo.Missing).
 			with(nodeinfo.Start, func(ctx context.Context) error {
 				_, err := t.Host.Exec(ctx, "modprobe", module)
-				if err != nil && slices.Contains(modules, module) { // the preparation knows its package
+				if err == nil && !prepared && slices.Contains(modules, module) {
+					return t.addLine(ctx, mendedModules, module)
+				}
+				if err != nil && prepared && slices.Contains(modules, module) { // the preparation knows its package
 					return t.Prepare(ctx, "kernel")
 				}
 				return err
@@ -118,6 +136,25 @@ func (t *Task) examineKernel(ctx context.Context) (list findings) {
 		list.add(t.examineSysctl(ctx, assignment{key: key, value: wanted[key]}, last[key]))
 	}
 	return list
+}
+
+var allowsSwap = regexp.MustCompile(`failSwapOn: *false|--fail-swap-on=false`)
+
+// bridgesPods reports whether this node's pods are on a bridge, whose traffic to Services needs br_netfilter.
+// The runtime uses the first configuration.
+func (t *Task) bridgesPods(ctx context.Context) bool {
+	files := cnifiles.List(ctx, t.Host)
+	return t.IsNode() && len(files) > 0 && bridgePlugin.MatchString(t.text(ctx, path.Join(cnifiles.Dir, files[0])))
+}
+
+var bridgePlugin = regexp.MustCompile(`"type": *"(flannel|bridge)"`)
+
+func (t *Task) addLine(ctx context.Context, file, line string) error {
+	text := cmp.Or(t.text(ctx, file), "# Written by hactl node repair.\n")
+	if strings.Contains(text, "\n"+line+"\n") {
+		return nil
+	}
+	return t.write(ctx, File{}, host.Content{Path: file, Data: []byte(text + line + "\n")}, 0o644)
 }
 
 func (t *Task) examineNextKernels(ctx context.Context) *finding {
@@ -155,7 +192,7 @@ func (t *Task) examineSysctl(ctx context.Context, want, last assignment) *findin
 	if !wrongNow && !wrongLater {
 		return nil
 	}
-	f := t.found(nodeinfo.KindKernel, strings.NewReplacer("/", ".", ".", "/").Replace(want.key), nodeinfo.Changed)
+	f := t.found(nodeinfo.KindKernel, dotted(want.key), nodeinfo.Changed)
 	f.Latent = !wrongNow
 	if wrongNow {
 		f.Evidence = append(f.Evidence, fmt.Sprintf("it is %s, and must be %s", phases.Foreign(now), want.value))
@@ -168,7 +205,9 @@ func (t *Task) examineSysctl(ctx context.Context, want, last assignment) *findin
 		orElse("set it to " + want.value + " with sysctl -w, and in the files of /etc/sysctl.d")
 }
 
-// setSysctl disables the lines that win against a setting, and then sets it.
+func dotted(key string) string { return strings.NewReplacer("/", ".", ".", "/").Replace(key) }
+
+// setSysctl disables the lines that win against a setting, and then sets it, also for the next boot.
 func (t *Task) setSysctl(ctx context.Context, want assignment) error {
 	for {
 		last := t.lastAssignments(ctx)[want.key]
@@ -182,6 +221,14 @@ func (t *Task) setSysctl(ctx context.Context, want assignment) error {
 			edited.Path = path.Join("/etc/sysctl.d", path.Base(last.file))
 		}
 		if err := t.replace(ctx, File{Path: edited.Path, Mode: 0o644}, edited); err != nil {
+			return err
+		}
+	}
+	// Debian 13 no longer reads sysctl.conf at boot.
+	source := t.lastAssignments(ctx)[want.key].file
+	if source == "" || source == "/etc/sysctl.conf" {
+		err := t.addLine(ctx, mendedSysctls, dotted(want.key)+" = "+want.value)
+		if err != nil {
 			return err
 		}
 	}

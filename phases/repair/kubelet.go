@@ -35,9 +35,10 @@ func (t *Task) prescribeKubeletCertificate(ctx context.Context, found *finding) 
 	if t.hasLoan(ctx) {
 		request = t.requestKubeletCertificate
 	}
-	found.with(nodeinfo.Lend, request).orElse(
-		fmt.Sprintf("on a control plane: hactl kubeconfig user --client-name system:node:%s --org system:nodes --validity-period 1h", t.Name),
-		"save its output on "+t.Name+" as "+bootstrapConf()+", then run there: hactl node repair")
+	found.with(nodeinfo.Lend, request).orAct(nodeinfo.Action{
+		Text: "on a control plane", Place: nodeinfo.AnyControlPlane,
+		Command: "hactl kubeconfig user --client-name system:node:" + t.Name + " --org system:nodes --validity-period 1h",
+	}).orRun("save its output on "+t.Name+" as "+bootstrapConf()+", then run there", "hactl node repair")
 }
 
 // hasLoan reports whether bootstrap-kubelet.conf has a valid certificate. That of a join has a token.
@@ -103,7 +104,7 @@ func (t *Task) renewKubelet(ctx context.Context, prepare func() error) error {
 	return nil
 }
 
-// discardCheckpoints is the last remedy for a failing kubelet, which also refuses a checkpoint whose
+// discardCheckpoints is a remedy for a failing kubelet, which also refuses a checkpoint whose
 // checksum or policy is wrong.
 func (t *Task) discardCheckpoints(ctx context.Context) error {
 	moved := map[string]string{}

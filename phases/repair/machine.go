@@ -62,6 +62,12 @@ func Identify(ctx context.Context, files host.Files, hostname string) Machine {
 		m.Journal = *record
 	}
 	m.Socket = cmp.Or(m.Kubelet.CRISocket, m.Journal.Config["initConfiguration.nodeRegistration.criSocket"])
+	// A misspelled socket is the kubelet's fault, and not the runtime's.
+	listens := func(socket string) bool { return nodefiles.Any(ctx, files, strings.TrimPrefix(socket, "unix://")) }
+	worked := readRecord(ctx, files, config.KubeletUnit).Socket
+	if worked != "" && !listens(m.Socket) && listens(worked) {
+		m.Socket = worked
+	}
 	if m.Socket == "" {
 		detected, _ := cri.Detect(ctx, files)
 		m.Socket = cmp.Or(detected, cri.DefaultSocket)
@@ -115,12 +121,12 @@ func (m *Machine) hasRotated(ctx context.Context, files host.Files) bool {
 func (m *Machine) findCertDir(ctx context.Context, files host.Files) string {
 	for _, component := range []string{roster.APIServer, controllerManager} {
 		if pod := ReadPod(ctx, files, component); pod != nil {
-			if ca := flagFile(pod, "client-ca-file"); path.Base(ca) == "ca.crt" {
+			if ca := flagFile(pod, "client-ca-file"); path.Base(ca) == "ca.crt" && nodefiles.Any(ctx, files, path.Dir(ca)) {
 				return path.Dir(ca)
 			}
 		}
 	}
-	if ca := EtcdFlags(ctx, files)("trusted-ca-file"); strings.HasSuffix(ca, "/etcd/ca.crt") {
+	if ca := EtcdFlags(ctx, files)("trusted-ca-file"); strings.HasSuffix(ca, "/etcd/ca.crt") && nodefiles.Any(ctx, files, path.Dir(ca)) {
 		return path.Dir(path.Dir(ca))
 	}
 	return cmp.Or(m.Journal.Config["clusterConfiguration.certificatesDir"], config.DefaultCertsDir)

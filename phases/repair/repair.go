@@ -1,6 +1,7 @@
 // Package repair finds what is damaged on a machine or among the objects of its cluster, and mends
 // it. It renders nothing itself: new files come from the phases that first wrote them.
 //
+// It prefers what has last worked on this machine to what hactl would write.
 // A file counts as damaged only if it cannot do its job, so manual changes that work are kept. A
 // timeout is never evidence. Whatever is replaced is moved aside, and no shared key is ever generated.
 package repair
@@ -9,6 +10,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -42,6 +44,8 @@ type Task struct {
 	// Unfinished returns the interrupted command that has left the machine as it is, and how to
 	// finish it; "" for none.
 	Unfinished func(context.Context) (command, fix string)
+	// Finish returns that fix as an action, if it has a command. It may be nil.
+	Finish func(context.Context) []nodeinfo.Action
 	// VerifyDatabase reads all of a bbolt file that no program uses. VerifyLog does so for etcd's log.
 	VerifyDatabase func(ctx context.Context, file string) error
 	VerifyLog      func(dir string) error
@@ -49,8 +53,14 @@ type Task struct {
 	EmptyCluster func(context.Context) bool
 	// OwnAPI returns the API as this node sees it. If it is nil, the Node is not examined.
 	OwnAPI func(context.Context) kube.API
+	// Preflight returns what would keep this machine from becoming a node. It may be nil.
+	Preflight func(context.Context) []*phases.Fault
+	// Address is that of the default route, or zero.
+	Address netip.Addr
 
 	Remedies
+	// KeepData leaves the data of etcd and containerd as it is.
+	KeepData bool
 
 	// Kept names the places of what Mend has replaced.
 	Kept []string
@@ -65,6 +75,8 @@ type Remedies struct {
 	// Render returns a file as its phase writes it on a machine that lacks it, with the files that
 	// must change together with it. It changes nothing.
 	Render func(context.Context, File) ([]host.Content, error)
+	// PeerFlags returns those that all other control planes run a component with. It may be nil.
+	PeerFlags func(ctx context.Context, component string) []string
 	// Download installs a missing program.
 	Download func(ctx context.Context, program string) error
 	// Written follows each change of files, to set their owners.
@@ -113,8 +125,22 @@ func (f *finding) orElse(fixes ...string) *finding {
 	return f
 }
 
+// orRun adds a fix with a command for this machine.
+func (f *finding) orRun(text, command string) *finding {
+	return f.orAct(nodeinfo.Action{Text: text, Command: command})
+}
+
+func (f *finding) orAct(a nodeinfo.Action) *finding {
+	f.Actions = append(f.Actions, a)
+	return f.orElse(a.String())
+}
+
 func (f *finding) breaking(names ...string) *finding {
-	f.Breaks = append(f.Breaks, names...)
+	for _, name := range names {
+		if !slices.Contains(f.Breaks, name) {
+			f.Breaks = append(f.Breaks, name)
+		}
+	}
 	return f
 }
 
@@ -146,6 +172,7 @@ func (t *Task) Diagnose(ctx context.Context) (list []nodeinfo.Damage) {
 func (t *Task) diagnose(ctx context.Context) (list findings) {
 	if fault, lost := errors.AsType[*phases.Fault](t.Refusal(ctx)); lost {
 		f := t.found(nodeinfo.KindAddress, "its address", nodeinfo.Missing, fault.Error())
+		f.Actions = fault.Actions
 		return findings{f.orElse(fault.Fixes...)}
 	}
 	files := t.Inventory(ctx)
@@ -181,6 +208,9 @@ func (t *Task) unlessUnfinished(ctx context.Context, list findings) findings {
 		return list
 	}
 	f := t.found(nodeinfo.KindCommand, command, nodeinfo.Interrupted).orElse(fix)
+	if t.Finish != nil {
+		f.Actions = t.Finish(ctx)
+	}
 	for _, other := range list {
 		if !other.Doubtful {
 			f.Evidence = append(f.Evidence, strings.TrimPrefix(other.What(), t.Name+": "))
@@ -203,11 +233,15 @@ type attempt struct {
 const mostAttempts = 200
 
 // Mend applies one remedy at a time, and examines the machine again after each. A remedy that fails
-// becomes evidence of the damage that is left. The only error is the end of ctx.
+// becomes evidence of the damage that is left. Other errors are the end of ctx, and one of its own marks.
 func (t *Task) Mend(ctx context.Context, o phases.Options) (mended, left []nodeinfo.Damage, _ error) {
 	t.began, t.tried = t.Now(), map[attempt]error{}
+	unsettled, mayRetry := t.exists(ctx, trialFile), true
+	err := t.endKilledTrial(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
 	var list findings
-	unsettled, mayRetry := false, true
 	for range mostAttempts {
 		if list = t.diagnose(ctx); ctx.Err() != nil {
 			return nil, nil, context.Cause(ctx)
@@ -234,8 +268,8 @@ func (t *Task) Mend(ctx context.Context, o phases.Options) (mended, left []nodei
 	}
 	for _, f := range list {
 		left = append(left, t.withFailures(f))
-		mended = slices.DeleteFunc(mended, f.Same)
 	}
+	mended = slices.DeleteFunc(mended, func(d nodeinfo.Damage) bool { return !d.Mended(left) })
 	return mended, left, t.Host.RemoveAll(ctx, nodeinfo.IncomingDir)
 }
 
@@ -244,7 +278,8 @@ func (t *Task) next(list findings) (*finding, nodeinfo.Remedy) {
 	for _, f := range list {
 		for _, remedy := range f.Remedies {
 			_, tried := t.tried[attempt{f.Thing, f.Condition, remedy}]
-			if !tried && f.cures[remedy] != nil {
+			isData := f.Kind == nodeinfo.KindEtcdData || f.Kind == nodeinfo.KindRuntimeData
+			if !tried && f.cures[remedy] != nil && !(isData && t.KeepData) {
 				return f, remedy
 			}
 		}
@@ -300,7 +335,7 @@ func (t *Task) withFailures(f *finding) nodeinfo.Damage {
 		line, _, _ := strings.Cut(err.Error(), "\n")
 		d.Tried = append(d.Tried, fmt.Sprintf("tried to %s: %s", remedy.Text(), line))
 		if fault, is := errors.AsType[*phases.Fault](err); is && len(d.Fix) == 0 {
-			d.Fix = fault.Fixes
+			d.Fix, d.Actions = fault.Fixes, fault.Actions
 		}
 	}
 	return d

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -103,13 +104,12 @@ func (t *Task) examineService(ctx context.Context, unit string, files []File, ca
 		return found(nodeinfo.Masked, links[0]+" leads to /dev/null").breaking(t.dependents(unit)...).
 			with(nodeinfo.Start, func(ctx context.Context) error { return t.unmask(ctx, links) })
 	}
-	status, err := t.Host.Services().Status(ctx, unit)
-	if err != nil || status.Unknown != nil || !status.Exists {
+	status, err := t.steadyStatus(ctx, unit)
+	if err != nil || status.Unknown != nil || !status.Exists && !t.exists(ctx, recordFile(unit)) {
 		return nil
 	}
-	problem := t.runtimeProblem(ctx, unit, status.Active, status.Started)
-	starting := strings.HasPrefix(status.Detail, "activating/start") || strings.HasPrefix(status.Detail, "deactivating")
-	down := !status.Active && !starting || problem != nil
+	problem := t.serviceProblem(ctx, unit, status)
+	down := !status.Active && !isInTransit(status) || problem != nil || status.Failed
 	restart := func(ctx context.Context) error { return t.restartService(ctx, unit) }
 	switch {
 	case causes.explain(unit):
@@ -127,8 +127,12 @@ func (t *Task) examineService(ctx context.Context, unit string, files []File, ca
 		}
 		return t.prescribeFailing(ctx, f, files, restart)
 	case down:
-		return found(nodeinfo.Stopped, "systemd says: "+status.Detail).breaking(t.dependents(unit)...).with(nodeinfo.Start, restart)
-	case !status.Enabled:
+		f := found(nodeinfo.Stopped, "systemd says: "+status.Detail).breaking(t.dependents(unit)...).with(nodeinfo.Start, restart)
+		if len(t.changesOf(ctx, unit)) > 0 {
+			t.prescribeChanges(ctx, f, files, unit)
+		}
+		return f
+	case !status.Enabled && !status.PulledIn:
 		return found(nodeinfo.Disabled, "it would not start after a reboot").
 			with(nodeinfo.Start, func(ctx context.Context) error { return t.Host.Services().Enable(ctx, unit) })
 	}
@@ -140,15 +144,37 @@ func (t *Task) prescribeFailing(ctx context.Context, f *finding, files []File, r
 	lines := symptom.Journal(ctx, t.Host, unit)
 	f.Evidence = append(f.Evidence, quote(lines)...)
 	f.with(nodeinfo.Start, restart)
-	f.with(nodeinfo.Write, func(ctx context.Context) error { return t.rewriteOnTrial(ctx, unit, files, restart) })
-	switch unit {
-	case config.KubeletUnit:
+	// Kubernetes asks for this after a change of the CPU or memory policy, which is no mistake.
+	namesCheckpoint := slices.ContainsFunc(checkpoints, func(name string) bool { return strings.Contains(strings.Join(lines, " "), name) })
+	if unit == config.KubeletUnit && namesCheckpoint {
 		f.with(nodeinfo.Rebuild, t.discardCheckpoints)
-	case etcdUnit:
-		f.with(nodeinfo.Rebuild, t.replaceMember)
 	}
+	if unit == config.KubeletUnit {
+		t.prescribeChanges(ctx, f, files, unit, t.runtimeUnit())
+	} else {
+		t.prescribeChanges(ctx, f, files, unit)
+	}
+	if unit == config.KubeletUnit && !namesCheckpoint {
+		f.with(nodeinfo.Rebuild, t.discardCheckpoints)
+	}
+	t.addObstacles(ctx, f)
 	return f.orElse(symptom.Hints(lines)...).
-		orElse("read its log, and the files that start it: journalctl -u " + unit + " -n 50; systemctl cat " + unit)
+		orRun("read its log", "journalctl -u "+unit+" -n 50").orRun("see the files that start it", "systemctl cat "+unit)
+}
+
+// serviceProblem returns why a unit does not work, although systemd may call it active.
+func (t *Task) serviceProblem(ctx context.Context, unit string, status host.ServiceStatus) error {
+	switch {
+	case status.Rejected:
+		return errors.New("systemd rejects its unit")
+	case !status.Active:
+		return nil
+	case unit == config.KubeletUnit:
+		return t.kubeletProblem(ctx)
+	case unit == t.runtimeUnit():
+		return t.runtimeProblem(ctx, unit, status.Active, status.Started)
+	}
+	return t.balancerProblem(ctx, unit)
 }
 
 // quote returns log lines as evidence. Their ends name the cause, so a long one loses its middle.
@@ -164,16 +190,17 @@ func quote(lines []string) (evidence []string) {
 	return evidence
 }
 
-// runtimeProblem returns why a runtime that has been active for a while cannot be used. One that
+// runtimeProblem returns why a runtime that is active cannot be used. One that
 // does not answer in time is only slow.
 func (t *Task) runtimeProblem(ctx context.Context, unit string, active bool, started time.Time) error {
-	if unit != t.runtimeUnit() || !active || t.Now().Sub(started) < serviceSteady {
+	if unit != t.runtimeUnit() || !active {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait.Prompt)
 	defer cancel()
 	_, err := t.Runtime.Status(ctx)
-	if errors.Is(err, cri.ErrNoCRI) || errors.Is(err, cri.ErrNoSocket) || errors.Is(err, cri.ErrRefused) {
+	closed := errors.Is(err, cri.ErrNoSocket) || errors.Is(err, cri.ErrRefused)
+	if errors.Is(err, cri.ErrNoCRI) || closed && t.Now().Sub(started) >= serviceSteady {
 		return err
 	}
 	return nil
@@ -193,9 +220,14 @@ func (t *Task) unmask(ctx context.Context, links []string) error {
 func (t *Task) restartService(ctx context.Context, unit string) error {
 	services := t.Host.Services()
 	_, _ = t.Host.Exec(ctx, "systemctl", "reset-failed", unit) // it may have reached its limit of starts
-	if err := t.clearOutdatedAfter(ctx, unit, services.Restart(ctx, unit)); err != nil {
+	start := services.Restart
+	if balancerFileOf(unit) != "" && t.doesItsJob(ctx, unit) == nil {
+		start = services.ReloadUnit // which keeps its connections
+	}
+	if err := t.clearOutdatedAfter(ctx, unit, start(ctx, unit)); err != nil {
 		return err
 	}
+	first, _ := services.Status(ctx, unit) // the wait has the error
 	began := time.Now()
 	return wait.For(ctx, serviceLimit, wait.Condition{
 		What: unit + " stays up",
@@ -204,7 +236,7 @@ func (t *Task) restartService(ctx context.Context, unit string) error {
 			if err != nil {
 				return false, "", err
 			}
-			if !status.Active {
+			if !status.Active || status.Restarts > first.Restarts {
 				return false, "", fmt.Errorf("%s has exited (%s)", unit, status.Detail)
 			}
 			if unit != t.runtimeUnit() {
@@ -222,7 +254,7 @@ func (t *Task) restartService(ctx context.Context, unit string) error {
 // keepsOldFiles are the readers that do not notice a repaired file by themselves. The others either
 // follow their files, or have exited and are found failing.
 func keepsOldFiles(reader string) bool {
-	return slices.Contains([]string{
+	return balancerFileOf(reader) != "" || slices.Contains([]string{
 		config.KubeletUnit, ContainerdUnit, syncUnit, roster.APIServer, controllerManager, scheduler, flannelPod,
 	}, reader)
 }

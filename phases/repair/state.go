@@ -22,6 +22,7 @@ import (
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/symptom"
 	"github.com/hactl/hactl/phases/shared/units"
@@ -43,7 +44,7 @@ func (t *Task) etcdName() string {
 // etcdFails reports whether this machine's member has exited with an error, and its last log lines.
 func (t *Task) etcdFails(ctx context.Context) (bool, []string) {
 	if t.EtcdService {
-		if status, _ := t.Host.Services().Status(ctx, etcdUnit); status.Failed {
+		if status, _ := t.steadyStatus(ctx, etcdUnit); status.Failed {
 			return true, symptom.Journal(ctx, t.Host, etcdUnit)
 		}
 	} else if dead := t.crashed(ctx, roster.Etcd); dead != nil {
@@ -67,6 +68,10 @@ func (t *Task) examineEtcdData(ctx context.Context, causes findings) *finding {
 	if v.condition == "" {
 		return nil
 	}
+	misplaced := cmp.Or(t.examineDataDir(ctx, dir), t.examineMount(ctx, t.etcdName(), dir), t.examineMount(ctx, t.etcdName(), flags.LogDir(dir)))
+	if misplaced != nil {
+		return misplaced.breaking(t.etcdName(), roster.APIServer, controllerManager, scheduler)
+	}
 	f := t.found(nodeinfo.KindEtcdData, "the data of its etcd member in "+dir, v.condition, v.why)
 	if _, lines := t.etcdFails(ctx); len(lines) > 0 {
 		f.Evidence = append(f.Evidence, quote(lines)...)
@@ -77,6 +82,47 @@ func (t *Task) examineEtcdData(ctx context.Context, causes findings) *finding {
 		return f.with(nodeinfo.Rebuild, nil)
 	}
 	return f.with(nodeinfo.Rebuild, t.replaceMember)
+}
+
+// examineDataDir is for data that looks lost. It finds that etcd is only told to look elsewhere. The data
+// in the former place may be from before a deliberate move, so only the user can choose.
+func (t *Task) examineDataDir(ctx context.Context, dir string) *finding {
+	changes := t.changesOf(ctx, t.etcdName())
+	var places []string
+	for _, text := range readRecord(ctx, t.Host, t.etcdName()).Files {
+		places = append(places, dataDirIn(text))
+	}
+	if places == nil {
+		places = []string{t.Journal.EtcdDataDir, config.DefaultEtcdDir}
+	}
+	for _, former := range places {
+		if former == "" || former == dir || len(t.names(ctx, nodefiles.WAL(former))) == 0 {
+			continue
+		}
+		evidence := append(evidenceOf(changes), "it finds no usable data in "+phases.Foreign(dir)+", but "+former+" has some")
+		return t.found(nodeinfo.KindFile, "the data directory of etcd", nodeinfo.Changed, evidence...).orElse(
+			"if the data in "+former+" is the latest, name that directory again in etcd's manifest or unit",
+			"otherwise, rename that directory, and repair again")
+	}
+	return nil
+}
+
+// againstData matches what etcd 3.5 to 3.7 log when they refuse their data, for which they have no exit code.
+var againstData = regexp.MustCompile(`.{0,60}(is out of range \[lastIndex|permanently removed from the cluster|` +
+	`failed to recover v3 backend|failed to find database snapshot file|found data inconsistency|snapshot not found|crc mismatch).{0,80}`)
+
+// etcdLog returns enough of a failing member's log to reach beyond the stack of a panic.
+func (t *Task) etcdLog(ctx context.Context) string {
+	if t.EtcdService {
+		text, _ := t.Host.Probe(ctx, "journalctl", "-u", etcdUnit, "-n", "100", "--since", "-30s", "-o", "cat", "--no-pager")
+		return string(text)
+	}
+	dead := t.crashed(ctx, roster.Etcd)
+	if dead == nil {
+		return ""
+	}
+	lines, _ := t.Runtime.Logs(ctx, *dead, 100)
+	return strings.Join(lines, "\n")
 }
 
 func (t *Task) judgeEtcdData(ctx context.Context, dir string, flags membership.Flags) verdict {
@@ -100,6 +146,10 @@ func (t *Task) judgeEtcdData(ctx context.Context, dir string, flags membership.F
 		if err := t.VerifyLog(logDir); err != nil && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, fs.ErrNotExist) {
 			return corrupt(logDir + ": " + phases.Foreign(err.Error()))
 		}
+		refusal := againstData.FindString(t.etcdLog(ctx))
+		if refusal != "" {
+			return corrupt("etcd refuses it: " + phases.Foreign(refusal))
+		}
 	}
 	// Only a founder starts without the data of others.
 	if flags.Initial().State != etcd.StateExisting && t.Role == nodeinfo.ControlPlane && t.EmptyCluster(ctx) {
@@ -112,9 +162,10 @@ func (t *Task) replaceMember(ctx context.Context) error {
 	_ = t.releaseKubelet(ctx) // without that, the new member only starts later
 	err := t.ReplaceMember(ctx)
 	if err != nil {
-		return phases.CodeFailed.Fault("the member was not replaced", err,
-			"if the other members can be brought back, do that, and repair again",
-			"otherwise: hactl cluster recover, or on this host: hactl recover --dry-run")
+		advice := new(finding).orElse("if the other members can be brought back, do that, and repair again").
+			orAct(nodeinfo.Action{Text: "otherwise", Command: "hactl cluster recover", Place: nodeinfo.Operator}).
+			orElse("or, without the cluster's file, see: hactl help recovery.md")
+		return &phases.Fault{What: "the member was not replaced", Why: err, Fixes: advice.Fix, Actions: advice.Actions}
 	}
 	return nil
 }
@@ -183,6 +234,10 @@ func (t *Task) examineRuntimeData(ctx context.Context) *finding {
 	if v.condition == "" {
 		return nil
 	}
+	unmounted := t.examineMount(ctx, ContainerdUnit, root)
+	if unmounted != nil {
+		return unmounted.breaking(t.dependents(ContainerdUnit)...)
+	}
 	f := t.found(nodeinfo.KindRuntimeData, "the database of containerd in "+root, v.condition, v.why)
 	f.Evidence = append(f.Evidence, "rebuilding it restarts all pods of this host, and pulls their images again")
 	return f.breaking(t.dependents(ContainerdUnit)...).with(nodeinfo.Rebuild, t.rebuildRuntime)
@@ -214,7 +269,8 @@ func (t *Task) judgeRuntimeData(ctx context.Context, root string) verdict {
 			return corrupt(file + " has broken pages")
 		}
 	}
-	if status.Active && t.hasForgottenContainers(ctx) {
+	// With other settings, it may only be looking in another directory.
+	if status.Active && t.hasForgottenContainers(ctx) && len(t.changesOf(ctx, ContainerdUnit)) == 0 {
 		return verdict{nodeinfo.Empty, "containerd knows none of the containers that ran before it started"}
 	}
 	return verdict{}

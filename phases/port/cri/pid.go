@@ -23,3 +23,20 @@ func (c *Client) PID(ctx context.Context, container string) (int, error) {
 	}
 	return info.PID, nil
 }
+
+// Command returns the command line of a container, even after its end. crictl inspect shows it as
+// info.runtimeSpec.process.args.
+func (c *Client) Command(ctx context.Context, container string) ([]string, error) {
+	r, err := ask(ctx, c, c.runtime.ContainerStatus, &runtimeapi.ContainerStatusRequest{ContainerId: container, Verbose: true})
+	if err != nil {
+		return nil, err
+	}
+	var info struct {
+		RuntimeSpec struct{ Process struct{ Args []string } }
+	}
+	err = json.Unmarshal([]byte(r.GetInfo()["info"]), &info)
+	if err != nil {
+		return nil, fmt.Errorf("read the command of container %s: %w", container, err)
+	}
+	return info.RuntimeSpec.Process.Args, nil
+}

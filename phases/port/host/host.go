@@ -188,6 +188,13 @@ type ServiceStatus struct {
 	Detail string
 	// Started is when the unit last became active, zero if it never did.
 	Started time.Time
+	// Changed is when its state last changed, which a reload does too.
+	Changed time.Time
+	// PulledIn says that another unit starts it, so that it need not be enabled.
+	PulledIn bool
+	// NeedsReload says that its files have changed since the service manager has read them, and
+	// Rejected that it cannot be started with those that it has read.
+	NeedsReload, Rejected bool
 	// Restarts counts automatic restarts since the unit was started.
 	Restarts int
 	// Unknown says why nothing of this is known, nil if it is. Only an overlay

@@ -102,6 +102,16 @@ func statusOf(props map[string]any) ServiceStatus {
 	if entered, _ := props["ActiveEnterTimestamp"].(uint64); entered > 0 {
 		status.Started = time.UnixMicro(int64(entered))
 	}
+	changed, _ := props["StateChangeTimestamp"].(uint64)
+	if changed > 0 {
+		status.Changed = time.UnixMicro(int64(changed))
+	}
+	for _, dependency := range []string{"WantedBy", "RequiredBy", "UpheldBy", "BoundBy"} {
+		others, _ := props[dependency].([]string)
+		status.PulledIn = status.PulledIn || len(others) > 0
+	}
+	status.NeedsReload, _ = props["NeedDaemonReload"].(bool)
+	status.Rejected = text("LoadState") == "bad-setting" || text("LoadState") == "error"
 	// The states for which systemctl is-enabled exits with 0.
 	switch text("UnitFileState") {
 	case "enabled", "enabled-runtime", "static", "alias", "indirect", "generated":

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"path"
 	"strconv"
 	"strings"
@@ -47,6 +48,10 @@ type Settings struct {
 	ServerTLSBootstrap bool    `json:"serverTLSBootstrap"`
 	CgroupDriver       string  `json:"cgroupDriver"`
 	ResolvConf         *string `json:"resolvConf"`
+	FailSwapOn         *bool   `json:"failSwapOn"`
+	FailCgroupV1       *bool   `json:"failCgroupV1"`
+	HealthPort         *int    `json:"healthzPort"`
+	HealthAddress      string  `json:"healthzBindAddress"`
 }
 
 // Read returns the settings of the running kubelet or, if none runs, of the one that its unit
@@ -205,4 +210,30 @@ func absolute(dir, file string) string {
 func exists(ctx context.Context, files host.Files, file string) bool {
 	_, err := files.Stat(ctx, file)
 	return err == nil
+}
+
+// AcceptsSwap reports whether the kubelet starts with swap on.
+func (s Settings) AcceptsSwap() bool { return s.isOff("fail-swap-on", s.FailSwapOn) }
+
+// AcceptsCgroupV1 reports whether the kubelet is told to start with cgroup v1.
+func (s Settings) AcceptsCgroupV1() bool { return s.isOff("fail-cgroupv1", s.FailCgroupV1) }
+
+func (s Settings) isOff(flag string, field *bool) bool {
+	value, set := s.Command.Flag(flag)
+	if set {
+		on, err := strconv.ParseBool(value)
+		return err == nil && !on
+	}
+	return field != nil && !*field
+}
+
+// HealthURL returns where the kubelet reports its health, "" if that is turned off.
+func (s Settings) HealthURL() string {
+	address, _ := s.Command.Flag("healthz-bind-address")
+	port, _ := s.Command.Flag("healthz-port")
+	port = cmp.Or(port, strconv.Itoa(*cmp.Or(s.HealthPort, new(10248))))
+	if port == "0" {
+		return ""
+	}
+	return "http://" + net.JoinHostPort(cmp.Or(address, s.HealthAddress, "127.0.0.1"), port) + "/healthz"
 }

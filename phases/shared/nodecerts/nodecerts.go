@@ -3,6 +3,7 @@
 package nodecerts
 
 import (
+	"bytes"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -141,17 +142,37 @@ func readError(err error) string {
 	return err.Error()
 }
 
-// fill reads PEM data, of which the first certificate counts.
-func (c *Certificate) fill(data []byte) {
+// Parse reads the certificates of a file as strictly as the components do.
+func Parse(data []byte) ([]*x509.Certificate, error) {
 	list, err := certs.ParseCerts(data)
 	if err == nil {
-		err = textfile.CheckEncoding(data) // the components read it, too
+		err = textfile.CheckEncoding(data)
 	}
+	return list, err
+}
+
+// InEffect returns the certificate of a file whose dates count: the first or, in a bundle of CAs that
+// begins with one that is not valid now, the first valid one that is not merely its issuer.
+func InEffect(list []*x509.Certificate, now time.Time) *x509.Certificate {
+	for i, c := range list {
+		valid := !now.Before(c.NotBefore) && !now.After(c.NotAfter)
+		inChain := i > 0 && !bytes.Equal(list[i-1].RawIssuer, list[i-1].RawSubject) && bytes.Equal(list[i-1].RawIssuer, c.RawSubject)
+		if list[0].IsCA && valid && !inChain {
+			return c
+		}
+	}
+	return list[0]
+}
+
+// fill reads PEM data.
+func (c *Certificate) fill(data []byte) {
+	list, err := Parse(data)
 	if err != nil {
 		c.Error = err.Error()
 		return
 	}
-	begins, expires := list[0].NotBefore.UTC(), list[0].NotAfter.UTC()
+	dated := InEffect(list, time.Now())
+	begins, expires := dated.NotBefore.UTC(), dated.NotAfter.UTC()
 	c.Begins, c.Expires, c.Authority = &begins, &expires, list[0].IsCA
 	c.Pair = certs.Pair{Cert: list[0], Chain: list[1:]}
 }

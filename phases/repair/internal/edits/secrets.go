@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	secretWords = `pas+w|pwd|secret|token|credential|auth_pass|authorization|\bauth\b|(?:access|api|private)[_-]?key|key-data`
+	secretWords = `pas+w\w*|pass(?:phrase)?|pwd|secret|token|credentials?|authorization|(?:^|\s)auth|(?:access|api|private|secret)[_-]?key|key-data`
 	hidden      = "[redacted]"
 )
 
 var (
 	// secretSetting matches a name that suggests a secret, and its value.
-	secretSetting = regexp.MustCompile(`(?i)(?:` + secretWords + `)[\w.-]*["']?[ \t]*[=: \t][ \t"'\[]*([^\s"']+)`)
-	// harmlessValue matches a path, a switch, a duration or a list of controllers.
+	secretSetting = regexp.MustCompile(`(?i)(?:` + secretWords + `)["']?[ \t]*[=: \t][ \t"'\[]*([^\s"']+)`)
+	// harmlessValue matches a path, a switch or a duration.
 	harmlessValue = regexp.MustCompile(`^(/.*|true\b.*|false\b.*|\d+[hms][\dms]*)$`)
 	secretName    = regexp.MustCompile(`(?i)name: .*(?:` + secretWords + `|key)`)
 	// secretValue matches a login in an address, and a line of base64 as in a PEM file.
@@ -24,6 +24,7 @@ var (
 )
 
 func isSecret(line, previous string) bool {
+	line = strings.Replace(line, "--initial-cluster-token", "", 1) // it only names a cluster of etcd
 	for _, match := range secretSetting.FindAllStringSubmatch(line, -1) {
 		if !harmlessValue.MatchString(match[1]) {
 			return true
@@ -44,7 +45,7 @@ func Mask(text string) string {
 	inKey := false
 	for line := range strings.Lines(text) {
 		content := strings.TrimSpace(line)
-		isProse := strings.HasPrefix(content, "#") && !strings.ContainsAny(content, "=@:_")
+		isProse := strings.HasPrefix(content, "#") && !strings.ContainsAny(content, "=@:_") || strings.HasPrefix(content, "Description=")
 		inKey = inKey != strings.Contains(line, "PRIVATE KEY-----")
 		if content != "" && !isProse && (inKey || isSecret(line, previous)) {
 			line = strings.Replace(line, content, placeholderOf(content), 1)

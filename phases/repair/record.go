@@ -1,0 +1,185 @@
+package repair
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+	"unicode/utf8"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/repair/internal/edits"
+	"github.com/hactl/hactl/phases/shared/kubeletconf"
+	"github.com/hactl/hactl/phases/shared/roster"
+)
+
+const (
+	// RecordDir has one record for each service and static pod.
+	RecordDir    = "/var/lib/hactl/last-worked"
+	recordFormat = 1
+	// A reader with more or larger files has no record.
+	mostRecordedFiles = 32
+	recordedFileLimit = 64 << 10
+)
+
+// record has the files with which a unit or a component, their reader, was last seen working.
+type record struct {
+	Format int       `json:"format"`
+	Seen   time.Time `json:"seen"`
+	// Files have their content by path, with secret lines masked.
+	Files map[string]string `json:"files"`
+	Epoch epoch             `json:"epoch"`
+	// Socket is the kubelet's runtime, and Mount what has held the data of etcd or containerd.
+	Socket string `json:"socket,omitempty"`
+	Mount  mount  `json:"mount,omitzero"`
+}
+
+func recordFile(reader string) string { return path.Join(RecordDir, reader+".json") }
+
+// readRecord returns the zero value for a record that is missing, damaged or of a later format.
+func readRecord(ctx context.Context, files host.Files, reader string) (r record) {
+	data, _ := files.ReadHead(ctx, recordFile(reader), textLimit)
+	err := json.Unmarshal(data, &r)
+	if err != nil || r.Format != recordFormat {
+		return record{}
+	}
+	return r
+}
+
+// recordedReaders returns the services and components, each after those that it needs.
+func (t *Task) recordedReaders(ctx context.Context) []string {
+	services := slices.DeleteFunc(t.Units(ctx), func(unit string) bool { return !isService(unit) })
+	return append(services, t.components()...)
+}
+
+func isService(reader string) bool { return path.Ext(reader) == ".service" }
+
+var unitDirs = []string{"/etc/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system"}
+
+// settingsOf returns the existing configuration files of a reader, whoever has written them.
+func (t *Task) settingsOf(ctx context.Context, reader string) (list []string) {
+	add := func(files ...string) {
+		for _, file := range files {
+			info, err := t.Host.Stat(ctx, file)
+			if err == nil && info.Mode.IsRegular() && !slices.Contains(list, file) {
+				list = append(list, file)
+			}
+		}
+	}
+	addAll := func(dir, extension string) {
+		for _, name := range t.names(ctx, dir) {
+			if path.Ext(name) == extension {
+				add(path.Join(dir, name))
+			}
+		}
+	}
+	if !isService(reader) {
+		add(manifest(reader))
+		return list
+	}
+	for _, dir := range unitDirs {
+		add(path.Join(dir, reader))
+		addAll(path.Join(dir, reader+".d"), ".conf")
+	}
+	add(t.unitValues(ctx, list, "EnvironmentFile")...)
+	switch reader {
+	case config.KubeletUnit:
+		add(kubeletconf.Read(ctx, t.Host).Files...)
+	case ContainerdUnit:
+		add(containerdConfig)
+		addAll("/etc/containerd/conf.d", ".toml")
+	default:
+		add(balancerFileOf(reader))
+	}
+	return list
+}
+
+// unitValues returns the first words of a setting in the files of a unit, if they are paths.
+func (t *Task) unitValues(ctx context.Context, files []string, setting string) (list []string) {
+	for _, file := range files {
+		for line := range strings.Lines(t.text(ctx, file)) {
+			value, found := strings.CutPrefix(strings.TrimSpace(line), setting+"=")
+			first, _, _ := strings.Cut(strings.TrimLeft(value, "-+"), " ")
+			if found && path.IsAbs(first) {
+				list = append(list, first)
+			}
+		}
+	}
+	return list
+}
+
+// describe returns the record that a reader would get now, and when its files were last written.
+func (t *Task) describe(ctx context.Context, reader string) (r record, written time.Time) {
+	files := t.settingsOf(ctx, reader)
+	r = record{Format: recordFormat, Seen: t.Now().UTC(), Files: map[string]string{}, Epoch: t.epochOf(ctx, reader, files)}
+	for _, file := range files {
+		text := t.text(ctx, file)
+		info, _ := t.Host.Stat(ctx, file) // after the content, so that an edit between both shows
+		if len(text) > recordedFileLimit || len(files) > mostRecordedFiles || !utf8.ValidString(text) {
+			return record{}, t.Now()
+		}
+		r.Files[file] = edits.Mask(text)
+		if info.Changed.After(written) {
+			written = info.Changed
+		}
+	}
+	switch reader {
+	case config.KubeletUnit:
+		r.Socket = t.Socket
+	case ContainerdUnit:
+		r.Mount = t.mountOf(ctx, t.containerdRoot(ctx))
+	case roster.Etcd, etcdUnit:
+		r.Mount = t.mountOf(ctx, t.EtcdDataDir(ctx))
+	}
+	return r, written
+}
+
+// Remember records the files of each service and component that runs with them and works. It records
+// nothing on a machine with damage that breaks something. It returns the readers whose records are
+// up to date.
+func (t *Task) Remember(ctx context.Context) (current []string, err error) {
+	intact := sync.OnceValue(func() bool {
+		command, _ := t.Unfinished(ctx)
+		breaks := func(f *finding) bool { return len(f.Breaks) > 0 && !f.Doubtful || f.Kind == nodeinfo.KindAddress }
+		return command == "" && !slices.ContainsFunc(t.diagnose(ctx), breaks) && ctx.Err() == nil
+	})
+	for _, reader := range t.recordedReaders(ctx) {
+		old := readRecord(ctx, t.Host, reader)
+		next, written := t.describe(ctx, reader)
+		same := maps.Equal(old.Files, next.Files)
+		switch {
+		case len(next.Files) == 0:
+		case same && maps.Equal(old.Epoch, next.Epoch) && old.Mount == next.Mount:
+			current = append(current, reader)
+		case (same || t.hasLoaded(ctx, reader, written)) && t.doesItsJob(ctx, reader) == nil && intact():
+			data, _ := json.Marshal(next) // it has only strings and a time
+			err = errors.Join(err, t.Host.Mkdir(ctx, path.Dir(RecordDir), 0o700), t.Host.WriteFile(ctx, recordFile(reader), data, 0o600))
+			current = append(current, reader)
+		}
+	}
+	return current, err
+}
+
+// Forget removes the records that a command of hactl has outdated since it began, by changing their
+// files or removing their readers. No repair may take such a change back.
+func (t *Task) Forget(ctx context.Context, began time.Time) (err error) {
+	readers := t.recordedReaders(ctx)
+	if len(readers) == 0 && t.exists(ctx, RecordDir) {
+		return t.Host.RemoveAll(ctx, RecordDir)
+	}
+	for _, name := range t.names(ctx, RecordDir) {
+		reader, isRecord := strings.CutSuffix(name, ".json")
+		byCommand := func(c change) bool { return !c.written.Before(began) }
+		if isRecord && (!slices.Contains(readers, reader) || slices.ContainsFunc(t.changesOf(ctx, reader), byCommand)) {
+			err = errors.Join(err, t.Host.Remove(ctx, recordFile(reader)))
+		}
+	}
+	return err
+}
