@@ -128,7 +128,7 @@ type operation struct {
 	preface func(*report.Printer)
 }
 
-func (in Input) change(ctx context.Context, op operation) (*Result, error) {
+func (in Input) change(ctx context.Context, op operation) (r *Result, err error) {
 	f, err := in.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -144,6 +144,11 @@ func (in Input) change(ctx context.Context, op operation) (*Result, error) {
 	if err := lock.Acquire(ctx); err != nil {
 		return nil, err
 	}
+	defer func() {
+		if err == nil && r.Code() == 0 {
+			remember(ctx, f)
+		}
+	}()
 	if !op.diagnose {
 		return in.carryOut(ctx, f, lock, op)
 	}
@@ -152,7 +157,7 @@ func (in Input) change(ctx context.Context, op operation) (*Result, error) {
 		wasIntact() // no step runs beside the search
 		return decide(s)
 	}
-	r, err := in.carryOut(ctx, f, lock, op)
+	r, err = in.carryOut(ctx, f, lock, op)
 	if wasIntact() && err == nil && len(r.Stages) == 0 {
 		return r, nil
 	}

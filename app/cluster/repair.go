@@ -82,7 +82,13 @@ func Repair(ctx context.Context, in Input, dryRun bool) (*RepairResult, error) {
 	if r.DryRun = dryRun; dryRun {
 		return r, nil
 	}
-	return r, run.prove(ctx, r, seen)
+	err = run.prove(ctx, r, seen)
+	if r.Code() != 0 {
+		r.Notes = append(r.Notes, unprovenChanges(seen, r.Damage)...)
+	} else if err == nil {
+		remember(ctx, f)
+	}
+	return r, err
 }
 
 // survey examines the cluster, and plans the next round.
@@ -217,7 +223,9 @@ func (run *repairRun) result(last *plan.Treatment, seen *observe.Examination) *R
 	r.Stages, r.Damage = append(r.Stages, run.stages...), append(append(r.Damage, last.Treated...), last.Left...)
 	for _, d := range slices.Concat(run.treated...) {
 		unknown := d.Node == "" && seen.Report == nil || d.Node != "" && seen.Hosts[d.Node] == nil
-		if !unknown && !slices.ContainsFunc(slices.Concat(r.Damage, r.Mended), d.Same) {
+		// Without other damage to blame, a host that does not work has not been mended.
+		stillDown := len(d.Breaks) > 0 && len(r.Damage)+len(r.Skipped) == 0 && awaited(seen.Report, seen.Unavailable, []nodeinfo.Damage{d}) != ""
+		if !unknown && !stillDown && d.Mended(r.Damage) && !slices.ContainsFunc(r.Mended, d.Same) {
 			r.Mended = append(r.Mended, d)
 		}
 	}
@@ -236,7 +244,7 @@ func (run *repairRun) prove(ctx context.Context, r *RepairResult, seen *observe.
 		return nil
 	}
 	explained, limit := len(r.Damage)+len(r.Skipped) > 0, briefLimit
-	if !explained && len(r.Mended) > 0 {
+	if !explained && len(run.treated) > 0 {
 		limit = recoveryLimit
 	}
 	if !run.SkipCheck {
@@ -303,9 +311,11 @@ func (r *RepairResult) Text(w io.Writer) error {
 		printFinding(p, "left to you", f)
 	}
 	switch {
+	case r.Code() != 0 && len(r.Stages) > 0:
+		p.Line("The cluster still needs attention. The hosts keep whatever was replaced, under names with before-repair.")
 	case r.Code() != 0:
 		p.Line("The cluster still needs attention.")
-	case len(r.Mended) > 0:
+	case len(r.Stages) > 0:
 		p.Line("Repaired. The hosts keep whatever was replaced, under names with before-repair.")
 	default:
 		p.Line("Found no damage, and changed nothing.")

@@ -27,6 +27,8 @@ type StatusResult struct {
 	// Damage are the causes that the hosts and the cluster's objects show.
 	Damage  []nodeinfo.Damage `json:"damage,omitempty"`
 	Healthy bool              `json:"healthy"`
+	// Changes are edits on the hosts that may explain why it is not.
+	Changes []string `json:"changes,omitempty"`
 }
 
 // HostStatus is how one host of the file is.
@@ -67,6 +69,9 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 	}
 	r.Healthy = seen.Unavailable == nil && r.Cluster.Healthy &&
 		!slices.ContainsFunc(r.Hosts, func(h *HostStatus) bool { return h.Problem != "" })
+	if !r.Healthy {
+		r.Changes = unprovenChanges(seen, r.Damage)
+	}
 	return r, context.Cause(ctx)
 }
 
@@ -148,6 +153,9 @@ func (r *StatusResult) Text(w io.Writer) error {
 		for _, fix := range h.Fix {
 			p.Line("fix for %s: %s", h.Name, fix)
 		}
+	}
+	for _, change := range r.Changes {
+		p.Line("note: %s", change)
 	}
 	return p.Err
 }

@@ -78,7 +78,9 @@ func (p *process) register(n config.Node, role nodeinfo.Role) error {
 	m := p.m
 	m.Role, m.NodeName, m.CACertHash, m.Unfinished = role, n.Name, p.ca, false
 	m.Address, m.Journal, m.Kubelet.Running = m.Addresses[0], cmp.Or(m.Journal, "join"), m.Kubelet.Installed
-	if p.Nodes[n.Name] == nil || m.Disk[IdentityKey] == "" {
+	if waiting := p.Nodes[n.Name]; waiting != nil && waiting.vacant {
+		waiting.vacant, waiting.controlPlane = false, role == nodeinfo.ControlPlane
+	} else if p.Nodes[n.Name] == nil || m.Disk[IdentityKey] == "" {
 		p.Nodes[n.Name] = &Node{controlPlane: role == nodeinfo.ControlPlane, Created: time.Now()}
 	}
 	p.startKubelet(n)
@@ -123,13 +125,13 @@ func (p *process) join() error {
 	trusted := p.m.Disk[j.Discovery.File.Kubeconfig]
 	switch {
 	case id == "" && j.ControlPlane == nil && strings.Contains(trusted, "https://"): // with a loan
-		if p.Nodes[j.Node.Name] != nil && p.m.Disk[IdentityKey] == "" {
+		if p.Nodes[j.Node.Name] != nil && !p.Nodes[j.Node.Name].vacant && p.m.Disk[IdentityKey] == "" {
 			return refusal("another machine has this name")
 		}
 		return p.register(j.Node, nodeinfo.Worker)
 	case p.Tokens[id] == "" || !strings.Contains(trusted, base64.StdEncoding.EncodeToString([]byte(p.ca))):
 		return refusal("the token or the CA is wrong")
-	case p.Nodes[j.Node.Name] != nil && p.m.Role == nodeinfo.None:
+	case p.Nodes[j.Node.Name] != nil && !p.Nodes[j.Node.Name].vacant && p.m.Role == nodeinfo.None:
 		return refusal("another machine has this name")
 	case j.ControlPlane == nil:
 		return p.register(j.Node, nodeinfo.Worker)

@@ -191,6 +191,12 @@ func (p *process) kubectl() (string, bool) {
 		fmt.Fprintf(&out, `{"clusters": [{"name": "default", "cluster": {"server": %q}}]}`, cmp.Or(p.ProxyServer, p.Endpoint()))
 	case p.has("configmap"):
 		out.WriteString(p.Marks)
+	case p.argv[1] == "create" && strings.HasPrefix(string(p.stdin), `{"kind":"Node"`):
+		var n corev1.Node
+		if p.record(); json.Unmarshal(p.stdin, &n) != nil || p.Nodes[n.Name] != nil {
+			return "", false
+		}
+		p.Nodes[n.Name] = &Node{Labels: n.Labels, Taints: n.Spec.Taints, Cordoned: n.Spec.Unschedulable, Created: time.Now(), vacant: true}
 	case p.has("--filename"):
 		return p.manifest()
 	case p.has("--show-managed-fields"), strings.Contains(p.line(), nodeinfo.UninitializedTaint):

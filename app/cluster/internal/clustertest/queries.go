@@ -42,6 +42,7 @@ var queries = commands{
 	"etcd snapshot verify":  (*process).openSnapshot,
 	"etcd move check":       func(*process) error { return nil },
 	"node await-workloads":  (*process).awaitWorkloads,
+	"node remember":         func(*process) error { return nil },
 	"node facts":            (*process).facts,
 	"status":                (*process).status,
 	"upgrade plan":          (*process).upgradePlan,

@@ -145,6 +145,7 @@ type Node struct {
 	Created     time.Time
 
 	controlPlane bool
+	vacant       bool // no kubelet has had it yet
 }
 
 // NewWorld returns a world without machines.

@@ -70,6 +70,15 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec) (*plan.State, 
 	o.state = plan.State{
 		Hosts: map[string]*plan.HostState{}, Silent: map[string]string{}, Faults: map[string]*phases.Fault{}, Unavailable: e.Unavailable,
 	}
+	fleet.Each(f.Hosts, func(h *fleet.Host) {
+		facts := e.Hosts[h.Name]
+		if s.OpenFirewall && facts != nil && facts.Firewall != "" && o.firewallClosed(ctx, h) {
+			facts.Damage = append(facts.Damage, nodeinfo.Damage{
+				Kind: nodeinfo.KindFirewall, Thing: facts.Firewall, Condition: nodeinfo.Changed, Remedies: []nodeinfo.Remedy{nodeinfo.Open},
+				Evidence: []string{"it lacks ports of this host's role, although the file has openFirewall"},
+			})
+		}
+	})
 	unusable := maps.Clone(e.Failures)
 	maps.Copy(unusable, f.Silent)
 	for _, h := range f.Hosts {
@@ -90,6 +99,12 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec) (*plan.State, 
 	if len(e.Damage()) > 0 { // only a plan with steps needs more
 		if e.Status != nil {
 			_ = o.identity(ctx, f.Host(e.Examiner)) // without it, the hosts' files say which cluster this is
+		}
+		if slices.ContainsFunc(e.Damage(), func(d nodeinfo.Damage) bool { return d.Has(nodeinfo.Join) }) {
+			err := o.nodes(ctx, f.Host(e.Examiner))
+			if err != nil {
+				return nil, nil, failure.On(e.Examiner, err)
+			}
 		}
 		o.etcd(ctx)
 	}

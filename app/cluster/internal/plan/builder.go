@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -69,6 +71,8 @@ type builder struct {
 	networkAddons []Addon
 	refusals      failure.List // of single hosts
 	err           error
+	// lateMarks are the Nodes whose labels, taints and cordon come back after their join.
+	lateMarks []corev1.Node
 }
 
 // build checks that the hosts belong together, lets describe add the stages, and verifies the

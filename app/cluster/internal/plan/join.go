@@ -75,7 +75,7 @@ func (b *builder) admit(hosts []spec.Host, beside ...Task) {
 		b.members[h.Name] = true
 		join := joinCommand(h)
 		join.Path = spec.DiscoveryFile
-		return append([]Step{join.as(Join).muting(b.evenForNow(spec.ControlPlane))}, b.serveLoopback(h)...)
+		return slices.Concat([]Step{join.as(Join).muting(b.evenForNow(spec.ControlPlane))}, b.markAfterJoin(h), b.serveLoopback(h))
 	})
 	token := hactl(b.lead, "token", "create", "--ttl", "2h", "--description", tokenDescription).does(WritesObjects)
 	if slices.ContainsFunc(hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane }) {

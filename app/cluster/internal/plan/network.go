@@ -35,15 +35,18 @@ func FirewallCommand(s *spec.Spec, h spec.Host) (args []string, input []byte, er
 	return args, input, err
 }
 
+func (b *builder) openFirewalls(hosts []spec.Host) {
+	b.add(Stage{Name: "open firewall", Pace: Parallel}, tasks(hosts, "its firewall lacks ports of its role", func(h spec.Host) []Step {
+		args, input, err := FirewallCommand(b.spec, h)
+		return []Step{hactl(h, args...).does(WritesFiles).reading(b.encoded(input, err))}
+	})...)
+}
+
 // tryNetwork comes before all other stages: it opens the firewalls, if the file asks for that, and has
 // the new hosts try the others.
 func (b *builder) tryNetwork(isNew func(spec.Host) bool) {
 	all := b.present(allRoles...)
-	closed := where(all, func(h spec.Host) bool { return b.facts(h).FirewallClosed })
-	b.add(Stage{Name: "open firewall", Pace: Parallel}, tasks(closed, "its firewall lacks ports of its role", func(h spec.Host) []Step {
-		args, input, err := FirewallCommand(b.spec, h)
-		return []Step{hactl(h, args...).does(WritesFiles).reading(b.encoded(input, err))}
-	})...)
+	b.openFirewalls(where(all, func(h spec.Host) bool { return b.facts(h).FirewallClosed }))
 	fresh := where(all, isNew)
 	if len(fresh) == 0 || b.options.SkipCheck {
 		return

@@ -1,27 +1,33 @@
 package plan
 
 import (
+	"encoding/json"
+	"maps"
+	"regexp"
 	"slices"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/drain"
 )
 
 // IdentityKey is the file by which a Node knows its machine. A reset keeps it.
 const IdentityKey = config.KubernetesDir + "/node/identity.key"
 
 // ofEmptied returns the damage of a machine that has lost all of its node, although the cluster
-// still lists it at that address.
+// still lists it at that address, or has the Node of replaceNode, which has none.
 func (d *Diagnosis) ofEmptied(h spec.Host) []nodeinfo.Damage {
 	f := d.Hosts[h.Name]
 	if f == nil || d.Status == nil || !h.Role.IsNode() || f.Busy != "" || !(&HostState{Facts: *f}).bare() {
 		return nil
 	}
 	listed := slices.ContainsFunc(d.Status.Nodes.Items, func(n health.Node) bool {
-		return n.Name == h.Name && n.Address == h.Address.String() && n.ControlPlane() == (h.Role == spec.ControlPlane)
+		return n.Name == h.Name && (n.Address == "" || n.Address == h.Address.String() && n.ControlPlane() == (h.Role == spec.ControlPlane))
 	})
 	if !listed {
 		return nil
@@ -57,7 +63,7 @@ func (r *repairer) joinAgain() {
 		return h.Role == spec.ControlPlane || r.facts(h).Files[IdentityKey] == ""
 	})
 	r.add(Stage{Name: "remove lost", Pace: Serial}, tasks(replaced, reason, func(h spec.Host) []Step {
-		return []Step{r.releasingVolumes(r.forgetAfterReset(h), h)}
+		return r.replaceNode(h)
 	})...)
 
 	planes := where(hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane })
@@ -73,4 +79,59 @@ func (r *repairer) joinWithLoan(h spec.Host) []Step {
 	loan.Path = spec.DiscoveryFile
 	input := r.encoded(kubeadm.EncodeJoin(r.spec.Join(h, spec.Invitation{})))
 	return []Step{loan, joinCommand(h).reading(input), removeFile(h, loan.Path)}
+}
+
+// replaceNode deletes the Node of an emptied machine. If that is to join again, a Node with the labels,
+// taints and cordon that people have set waits for its kubelet, so that no pod gets there in between.
+func (b *builder) replaceNode(h spec.Host) []Step {
+	steps := []Step{b.releasingVolumes(b.forgetAfterReset(h), h)}
+	next, marked := successorOf(b.now().Nodes[h.Name])
+	if h.Absent || !marked || b.now().Config == nil {
+		return steps
+	}
+	if b.now().Config.NodeIdentity == config.IdentityStrict { // its approver gives no machine a Node that exists
+		b.lateMarks = append(b.lateMarks, next)
+		return steps
+	}
+	// A kubelet gives its taints only to a Node that it creates.
+	taints := b.spec.Registration(h).Taints
+	if b.spec.HasExternalProvider(h) {
+		taints = append(slices.Clip(taints), corev1.Taint{Key: nodeinfo.UninitializedTaint, Value: "true", Effect: corev1.TaintEffectNoSchedule})
+	}
+	for _, t := range taints {
+		if !slices.ContainsFunc(next.Spec.Taints, func(other corev1.Taint) bool { return t.MatchTaint(&other) }) {
+			next.Spec.Taints = append(next.Spec.Taints, t)
+		}
+	}
+	create := b.kubectl("create", "--filename", "-").does(WritesObjects).titled("keep its labels, taints and cordon")
+	return append(steps, create.reading(b.encoded(json.Marshal(next))))
+}
+
+// markAfterJoin returns the steps that give a host's new Node the marks which could not wait for it.
+func (b *builder) markAfterJoin(h spec.Host) (steps []Step) {
+	for _, n := range where(b.lateMarks, func(n corev1.Node) bool { return n.Name == h.Name }) {
+		if n.Spec.Unschedulable {
+			steps = append(steps, b.kubectl("cordon", h.Name).does(WritesObjects))
+		}
+		for _, verb := range []string{"taint", "label"} {
+			marks := where(slices.Sorted(slices.Values(marksOf(n))), func(mark string) bool { return isTaint(mark) == (verb == "taint") })
+			steps = append(steps, b.markSteps(verb, AffectsPods, []spec.Host{h}, func(spec.Host) []string { return marks })...)
+		}
+	}
+	return steps
+}
+
+// automaticMark matches the keys that a kubelet, a join or a controller sets by itself.
+var automaticMark = regexp.MustCompile(`^((beta\.)?kubernetes\.io/(hostname|os|arch)|node-role\.kubernetes\.io/control-plane|` +
+	`node\.(cloudprovider\.)?kubernetes\.io/(not-ready|unreachable|unschedulable|[a-z]+-pressure|network-unavailable|out-of-service|` +
+	`exclude-from-external-load-balancers|uninitialized|shutdown))$`)
+
+// successorOf returns a Node with only the marks of people, and whether there are any.
+func successorOf(old corev1.Node) (next corev1.Node, marked bool) {
+	next.APIVersion, next.Kind, next.Name = "v1", "Node", old.Name
+	next.Labels = maps.Clone(old.Labels)
+	maps.DeleteFunc(next.Labels, func(key, _ string) bool { return automaticMark.MatchString(key) })
+	next.Spec.Taints = where(old.Spec.Taints, func(t corev1.Taint) bool { return !automaticMark.MatchString(t.Key) })
+	next.Spec.Unschedulable = old.Spec.Unschedulable && !drain.Pending(&old)
+	return next, len(next.Labels)+len(next.Spec.Taints) > 0 || next.Spec.Unschedulable
 }

@@ -80,7 +80,7 @@ func (b *builder) removeLost() {
 		step := b.forget(h)
 		switch {
 		case b.emptied(h):
-			return []Step{b.releasingVolumes(b.forgetAfterReset(h), h)}
+			return b.replaceNode(h)
 		case h.Absent && b.answers(h):
 			b.caveat(h.Name + stillValid)
 			step = b.forgetAfterReset(h)

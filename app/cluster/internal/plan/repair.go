@@ -39,6 +39,7 @@ func Repair(s *spec.Spec, state *State, o Options, d *Diagnosis, givenUp []nodei
 		b.checkOneEtcd()
 		b.skipSilent()
 		r.skipOutsiders()
+		r.openFirewalls(where(r.present(allRoles...), func(h spec.Host) bool { return needs(r.damageOf(h.Name), nodeinfo.Open) }))
 		r.mendHosts("repair etcd hosts", Serial, spec.Etcd)
 		r.mendBalancers()
 		r.mendHosts("repair control planes", Serial, spec.ControlPlane)
@@ -110,17 +111,22 @@ func (r *repairer) skipOutsiders() {
 
 func (r *repairer) mendHosts(name string, pace Pace, role spec.Role) {
 	// A member gets its data from the others, so those must work first.
-	var first, last []Task
+	var first, last, rebuilt []Task
 	for _, h := range r.present(role) {
 		damage := r.damageOf(h.Name)
 		t := task(h, reasonOf(damage), r.mendHost(h, damage)...)
-		if slices.ContainsFunc(damage, isEtcdData) {
+		switch {
+		case slices.ContainsFunc(damage, isEtcdData):
 			last = append(last, t)
-		} else {
+		case slices.ContainsFunc(damage, isRuntimeData) && pace == Parallel:
+			rebuilt = append(rebuilt, t)
+		default:
 			first = append(first, t)
 		}
 	}
 	r.add(Stage{Name: name, Pace: pace}, append(first, last...)...)
+	// Containers outlive a broken runtime and may still serve, until its rebuild ends them.
+	r.add(Stage{Name: "rebuild runtimes", Pace: Serial}, rebuilt...)
 }
 
 func reasonOf(damage []nodeinfo.Damage) string {
@@ -139,7 +145,7 @@ func (r *repairer) mendHost(h spec.Host, damage []nodeinfo.Damage) (steps []Step
 			steps = append(steps, command(h, "chmod", "0755", nodeinfo.InstallPath).does(WritesFiles))
 		case d.Thing == nodeinfo.InstallPath:
 			steps = append(steps, r.install(h)...)
-		case d.Has(nodeinfo.Mark), d.Has(nodeinfo.Join):
+		case d.Has(nodeinfo.Mark), d.Has(nodeinfo.Join), d.Has(nodeinfo.Open):
 		case d.Has(nodeinfo.Lend) && h.Role == spec.ControlPlane: // lendToPlanes waits for the objects
 		default:
 			steps, own = append(steps, r.supply(h, d)...), append(own, d)
@@ -228,6 +234,14 @@ func (r *repairer) repairStep(h spec.Host, damage []nodeinfo.Damage) Step {
 	if r.options.AllowOutage && h.Role == spec.ControlPlane {
 		step = step.with("--allow-outage")
 	}
+	runtimes := where(r.treated, isRuntimeData)
+	switch {
+	case scope != nodeinfo.ScopeHost:
+	case !slices.ContainsFunc(damage, isEtcdData) && !slices.ContainsFunc(damage, isRuntimeData):
+		step = step.with("--keep-data") // what it finds on the way gets a plan of its own
+	case slices.ContainsFunc(damage, isRuntimeData) && runtimes[len(runtimes)-1].Node != h.Name && r.state.Cluster != nil && !r.spec.FromBundle:
+		step = step.with("--await-pods")
+	}
 	for _, d := range damage {
 		switch {
 		case isEtcdData(d):
@@ -265,7 +279,9 @@ func (r *repairer) peers(h spec.Host) (addresses []string) {
 
 func (r *repairer) mendBalancers() {
 	r.mendHosts("repair load balancers", Serial, spec.LoadBalancer)
-	lost := where(r.present(spec.LoadBalancer), func(h spec.Host) bool { return needs(r.damageOf(h.Name), nodeinfo.Balance) })
+	lost := where(r.present(spec.LoadBalancer), func(h spec.Host) bool {
+		return needs(r.damageOf(h.Name), nodeinfo.Balance) && !needs(r.damageOf(h.Name), nodeinfo.Revert)
+	})
 	leaving := where(r.joined(spec.ControlPlane), func(h spec.Host) bool { return h.Absent })
 	r.balance(lost, "it has lost its configuration", leaving...)
 }

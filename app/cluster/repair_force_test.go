@@ -1,0 +1,55 @@
+package cluster_test
+
+import (
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hactl/hactl/app/cluster"
+	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+)
+
+func TestReinstalledNodeKeepsItsMarks(t *testing.T) {
+	for _, byApply := range []bool{false, true} {
+		simulate(t, "stacked", func(s *site) {
+			s.apply().exits(0)
+			taints := []corev1.Taint{{Key: "quarantine", Effect: corev1.TaintEffectNoExecute}}
+			n := s.Nodes["worker-1"]
+			n.Labels, n.Taints, n.Cordoned = map[string]string{"rack": "4"}, taints, true
+			s.wipe("worker-1")
+			if byApply {
+				s.in.Lost = []string{"worker-1"}
+				s.apply().exits(0)
+			} else {
+				s.saw(cluster.Repair(s.Context(), s.input(), false)).exits(0)
+			}
+			n = s.Nodes["worker-1"]
+			equal(t, "taints", taints, n.Taints)
+			equal(t, "label", "4", n.Labels["rack"])
+			equal(t, "cordon", true, n.Cordoned)
+		})
+	}
+}
+
+func TestRuntimesAreRebuiltInTurn(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.addWorkers(2)
+		s.apply().exits(0)
+		for _, name := range []string{"worker-1", "worker-2"} {
+			s.Machines[name].Damage = []nodeinfo.Damage{{
+				Kind: nodeinfo.KindRuntimeData, Thing: "the database", Condition: nodeinfo.Corrupt, Remedies: []nodeinfo.Remedy{nodeinfo.Rebuild},
+			}}
+		}
+		s.Before = func(_ *clustertest.Machine, line string) error {
+			if strings.Contains(line, "--await-pods") {
+				return phases.CodeTimeout.Fault("its pods are not back", nil)
+			}
+			return nil
+		}
+		s.saw(cluster.Repair(s.Context(), s.input(), false)).exits(4, "its pods are not back")
+		s.neverRan("node repair")
+	})
+}
