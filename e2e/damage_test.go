@@ -119,7 +119,7 @@ var incidents = []mishap{
 		script: "find /var/lib/etcd/member -type f -delete",
 	},
 	{
-		name: "rolled-back etcd member", on: []string{"cp-2", "cp-3"}, named: "NODE: etcd keeps failing",
+		name: "rolled-back etcd member", on: []string{"cp-2", "cp-3"}, named: "NODE: the data of its etcd member in /var/lib/etcd is damaged",
 		script: `stop_plane; cp -a /var/lib/etcd/member earlier; systemctl start kubelet
 			timeout 90 sh -c 'until curl -sf http://127.0.0.1:2381/health; do sleep 1; done'; sleep 3
 			stop_plane; rm -r /var/lib/etcd/member; mv earlier /var/lib/etcd/member; systemctl start kubelet`,
