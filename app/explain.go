@@ -33,6 +33,9 @@ type Explanation struct {
 	// Reason is a fixed word for errors after which a program can try again later.
 	Reason string `json:"reason,omitempty"`
 
+	// Actions are those of the fixes that have a command.
+	Actions []nodeinfo.Action `json:"actions,omitempty"`
+
 	list bool // What is a list of problems, one per line
 }
 
@@ -52,16 +55,13 @@ func Explain(err error) Explanation {
 			x.Why = fault.Why.Error()
 		}
 	}
-	var fixer interface{ Fix() []string }
-	if errors.As(err, &fixer) {
-		x.Fix = fixer.Fix()
-	}
+	x.Fix, x.Actions = phases.FixesOf(err)
 	if len(x.Fix) == 0 {
 		x.Fix = diskFix(err)
 	}
 	// An API server passes on only the text of etcd's error, and callers take it for a passing one.
 	if strings.Contains(err.Error(), "database space exceeded") && !errors.Is(err, etcd.ErrNoSpace) {
-		x.Fix = Explain(capacity.Full()).Fix
+		x.Fix, x.Actions = phases.FixesOf(capacity.Full())
 	}
 	var coder interface{ Code() phases.Code }
 	var invalid *config.InvalidError
@@ -82,6 +82,7 @@ func Explain(err error) Explanation {
 			x.What = "more than " + x.What + "\nand more"
 		}
 	}
+	_, x.Actions = nodeinfo.Split(nodeinfo.Pair(x.Fix, x.Actions)...) // the fixes may have been replaced
 	return x
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -45,7 +46,7 @@ func Foreign(text string) string {
 
 // Fault is an error that users can act on: what is wrong, why, and how to fix it.
 // Other error types can offer the same with methods Fix() []string and
-// Code() Code.
+// Code() Code, and with FixActions() []nodeinfo.Action.
 type Fault struct {
 	What  string   // one line, without full stop
 	Why   error    // the cause, may be nil
@@ -68,6 +69,29 @@ func (f *Fault) Unwrap() error { return f.Why }
 
 // Fix returns how to fix it.
 func (f *Fault) Fix() []string { return f.Fixes }
+
+// FixActions returns those of the fixes that have a command.
+func (f *Fault) FixActions() []nodeinfo.Action { return f.Actions }
+
+// With adds fixes, and returns the fault.
+func (f *Fault) With(list ...nodeinfo.Action) *Fault {
+	fixes, actions := nodeinfo.Split(list...)
+	f.Fixes, f.Actions = slices.Concat(f.Fixes, fixes), slices.Concat(f.Actions, actions)
+	return f
+}
+
+// FixesOf returns the fixes of the first error in the tree of err that offers some, and their actions.
+func FixesOf(err error) ([]string, []nodeinfo.Action) {
+	var fixer interface{ Fix() []string }
+	if !errors.As(err, &fixer) {
+		return nil, nil
+	}
+	typed, ok := fixer.(interface{ FixActions() []nodeinfo.Action })
+	if !ok {
+		return fixer.Fix(), nil
+	}
+	return nodeinfo.Split(nodeinfo.Pair(fixer.Fix(), typed.FixActions())...)
+}
 
 // Code returns the exit code that the fault asks for.
 func (f *Fault) Code() Code {
@@ -112,15 +136,6 @@ func Findings(err error) []error {
 		all = append(all, Findings(one)...)
 	}
 	return all
-}
-
-// Finding is one thing that needs attention, as reports list it.
-type Finding struct {
-	What string   `json:"what"` // one line, without full stop
-	Why  string   `json:"why,omitempty"`
-	Fix  []string `json:"fix,omitempty"` // commands or instructions, in order
-	// Actions are those of the fixes that have a command.
-	Actions []nodeinfo.Action `json:"actions,omitempty"`
 }
 
 // PhaseError reports in which phase a run failed.

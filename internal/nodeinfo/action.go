@@ -1,15 +1,21 @@
 package nodeinfo
 
+import "strings"
+
 // Action is a fix with a command, as data. Its String is among the fixes beside it, where hactl
 // cluster replaces it by a line for the operator's machine.
 type Action struct {
 	// Text says what the command is for, and may be "". No decision depends on it.
 	Text string `json:"text,omitempty"`
-	// Command is a line for a shell.
+	// Command is a line for a shell. Without one, the action is only advice in words.
 	Command string `json:"command"`
 	Place   Place  `json:"place,omitempty"`
-	// Host is the name for OnHost.
+	// Host is the name for OnHost, or several with commas between them.
 	Host string `json:"host,omitempty"`
+	// After are words that follow the command.
+	After string `json:"after,omitempty"`
+	// Lost names the machines that the command gives up, with commas between them.
+	Lost string `json:"lost,omitempty"`
 }
 
 // Place says where a command must run.
@@ -22,12 +28,81 @@ const (
 	AnyControlPlane Place = "any-control-plane"
 	AnyEtcdHost     Place = "any-etcd-host"
 	Operator        Place = "operator" // the machine with the cluster's file
+
+	EachControlPlane  Place = "each-control-plane"
+	OtherControlPlane Place = "other-control-plane" // any but the host that reports it
+	ChosenHost        Place = "chosen-host"         // only the user can tell which
 )
 
+// Run returns the action that runs a command in this place.
+func (p Place) Run(text, command string) Action {
+	return Action{Text: text, Command: command, Place: p}
+}
+
+// RunOn returns the action that runs a command on a named host.
+func RunOn(host, text, command string) Action {
+	return Action{Text: text, Command: command, Place: OnHost, Host: host}
+}
+
+// RemoveLost returns the action that removes a node whose machine is gone.
+func RemoveLost(text, node string) Action {
+	return AnyControlPlane.Run(text, "hactl node remove "+node).GivingUp(node)
+}
+
+// Say returns a fix without a command.
+func Say(text string) Action { return Action{Text: text} }
+
+// Then returns the action with words after its command.
+func (a Action) Then(words string) Action {
+	a.After = words
+	return a
+}
+
+// GivingUp returns the action as one that is right only if these machines are lost.
+func (a Action) GivingUp(hosts ...string) Action {
+	a.Lost = strings.Join(hosts, ",")
+	return a
+}
+
+// Under returns the action with a heading, which may be "", before its text.
+func (a Action) Under(heading string) Action {
+	a.Text = join(heading, ": ", a.Text)
+	return a
+}
+
 // String returns the action as a node command shows it.
-func (a Action) String() string {
-	if a.Text == "" {
-		return a.Command
+func (a Action) String() string { return join(join(a.Text, ": ", a.Command), ", ", a.After) }
+
+func join(first, separator, second string) string {
+	if first == "" || second == "" {
+		return first + second
 	}
-	return a.Text + ": " + a.Command
+	return first + separator + second
+}
+
+// Split returns the text of each fix, and the actions of those that have a command.
+func Split(list ...Action) (fixes []string, actions []Action) {
+	for _, a := range list {
+		fixes = append(fixes, a.String())
+		if a.Command != "" {
+			actions = append(actions, a)
+		}
+	}
+	return fixes, actions
+}
+
+// Pair is the reverse of Split. It leaves out actions that belong to none of the fixes.
+func Pair(fixes []string, actions []Action) (list []Action) {
+	byText := map[string][]Action{}
+	for _, a := range actions {
+		byText[a.String()] = append(byText[a.String()], a)
+	}
+	for _, fix := range fixes {
+		a := Say(fix)
+		if same := byText[fix]; len(same) > 0 {
+			a, byText[fix] = same[0], same[1:]
+		}
+		list = append(list, a)
+	}
+	return list
 }

@@ -1,10 +1,10 @@
 package preflight
 
 import (
-	"errors"
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -14,6 +14,8 @@ type Failure struct {
 	What  string   // one line, without full stop
 	Why   error    // the cause, may be nil
 	Fixes []string // commands or instructions, in order
+	// Actions are those of the Fixes that have a command.
+	Actions []nodeinfo.Action
 
 	err error // as the check returned it, unless What and Why hold all of it
 }
@@ -31,6 +33,9 @@ func (f *Failure) Unwrap() error {
 
 // Fix returns how to fix it.
 func (f *Failure) Fix() []string { return f.Fixes }
+
+// FixActions returns those of the fixes that have a command.
+func (f *Failure) FixActions() []nodeinfo.Action { return f.Actions }
 
 func (f *Failure) text() string {
 	if f.Why == nil {
@@ -92,6 +97,19 @@ func (r *Report) Fix() []string {
 	return fixes
 }
 
+// FixActions returns those of the fixes that have a command.
+func (r *Report) FixActions() (list []nodeinfo.Action) {
+	for _, f := range r.Failures {
+		for _, a := range f.Actions {
+			if len(r.Failures) > 1 {
+				a = a.Under(f.Check)
+			}
+			list = append(list, a)
+		}
+	}
+	return list
+}
+
 // IgnoreFlag is the flag that makes warnings of those failures with which a
 // node may still work, "" if there are none. Others can be ignored too, but
 // that is not advised.
@@ -125,12 +143,9 @@ func failure(check string, err error) Failure {
 	// The fault itself is not kept: a caller that looks for a fault in a report
 	// must not mistake one of many for the whole.
 	if f, ok := err.(*phases.Fault); ok {
-		return Failure{Check: check, What: f.What, Why: f.Why, Fixes: f.Fixes}
+		return Failure{Check: check, What: f.What, Why: f.Why, Fixes: f.Fixes, Actions: f.Actions}
 	}
 	f := Failure{Check: check, What: err.Error(), err: err}
-	var fixer interface{ Fix() []string }
-	if errors.As(err, &fixer) {
-		f.Fixes = fixer.Fix()
-	}
+	f.Fixes, f.Actions = phases.FixesOf(err)
 	return f
 }
