@@ -4,17 +4,29 @@ import (
 	"context"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/readdress"
 )
 
-// addressProblem returns a fault if this control plane has lost its address, or its repair was
+// addressProblem returns a finding if this control plane has lost its address, or its repair was
 // interrupted. Server is the URL of its API server.
-func addressProblem(ctx context.Context, m *app.Machine, s *health.Status, server string) error {
+func addressProblem(ctx context.Context, m *app.Machine, s *health.Status, server string) (_ phases.Finding, found bool) {
 	if c, _ := readdress.Unfinished(ctx, m.Host); c.New.IsValid() {
-		return phases.CodeFailed.Fault("a change of address is not finished", nil, "continue it: hactl node set-address "+c.New.String())
+		resume := nodeinfo.Here.Run("continue it", "hactl node set-address "+c.New.String())
+		return phases.Finding{What: "a change of address is not finished"}.With(resume), true
 	}
+	err := lostAddress(ctx, m, s, server)
+	if err == nil {
+		return phases.Finding{}, false
+	}
+	f := finding(err)
+	f.Code, f.Node = phases.AddressLost, s.Node
+	return f, true
+}
+
+func lostAddress(ctx context.Context, m *app.Machine, s *health.Status, server string) error {
 	if err := m.CheckAddress(ctx); err != nil {
 		return err
 	}

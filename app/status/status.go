@@ -102,8 +102,8 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	}
 	s := health.NewStatus(r)
 	s.Findings = slices.Insert(s.Findings, 0, proxyFindings(r, http.ProxyFromEnvironment)...)
-	if err := addressProblem(ctx, m, s, local); err != nil { // first, because it causes the other findings
-		s.Healthy, s.Findings = false, slices.Insert(s.Findings, 0, finding(err))
+	if f, found := addressProblem(ctx, m, s, local); found { // first, because it causes the other findings
+		s.Healthy, s.Findings = false, slices.Insert(s.Findings, 0, f)
 	}
 	s.Advice = append(s.Advice, advice...)
 	keys.addTo(s)
@@ -111,13 +111,13 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		addTraps(ctx, m.Host, s)
 	}
 	if local != "" && in.ManualChanges && s.Rotation == nil && r.Nodes.Error == "" {
-		s.Advice = append(s.Advice, manualChanges(limited, a, in)...)
+		s.Advise(manualChanges(limited, a, in)...)
 	}
 	found, late := damage()
 	if late && !r.Incomplete {
 		r.Incomplete, s.Advice = true, append(s.Advice, "the search for damage has not ended in time; give it more: --timeout 15s")
 	}
-	s.Explain(withoutKnownWebhooks(found, s.Findings), "hactl node repair")
+	s.Explain(found, "hactl node repair")
 	return s, nil
 }
 

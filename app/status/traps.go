@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/health"
@@ -22,6 +23,7 @@ import (
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/phases/shared/extension"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -56,27 +58,28 @@ func addTraps(ctx context.Context, files host.Files, s *health.Status) {
 	}
 }
 
-// deadWebhooks returns a finding if an admission webhook that does not answer blocks new pods.
-func deadWebhooks(ctx context.Context, api kube.API) []phases.Finding {
-	err := addons.CheckAdmission(ctx, api, addons.KubeProxy, addons.CoreDNS)
-	// k8s.io/apiserver v0.37, pkg/util/webhook/error.go
-	if err == nil || !strings.Contains(err.Error(), "failed calling webhook") {
-		return nil
+// deadWebhooks returns findings, because a status need not look for damage.
+func deadWebhooks(ctx context.Context, api kube.API) (list []phases.Finding) {
+	for _, d := range extension.DeadWebhooks(ctx, api) {
+		list = append(list, health.Finding(d, ""))
 	}
-	return []phases.Finding{finding(err)}
+	return list
 }
 
 // brokenConfig returns a finding for each unusable ConfigMap that joins and upgrades need.
 func brokenConfig(ctx context.Context, api kube.API) (list []phases.Finding) {
 	var fault *phases.Fault
 	if _, err := publish.FetchCluster(ctx, api); errors.As(err, &fault) {
-		list = append(list, finding(fault))
+		f := finding(fault)
+		f.Thing = "ConfigMap kube-system/kubeadm-config"
+		list = append(list, f)
 	}
 	if apierrors.IsNotFound(api.Get(ctx, &corev1.ConfigMap{ObjectMeta: inSystem(rollout.KubeletConfigMap)})) {
 		list = append(list, phases.Finding{
-			What: "ConfigMap kube-system/" + rollout.KubeletConfigMap + " is missing",
-			Fix:  []string{"write it again: hactl init phase upload-config kubelet --config FILE"},
-		})
+			What:  "ConfigMap kube-system/" + rollout.KubeletConfigMap + " is missing",
+			Thing: "ConfigMap kube-system/" + rollout.KubeletConfigMap,
+		}.With(
+			nodeinfo.Here.Run("write it again", "hactl init phase upload-config kubelet --config FILE")))
 	}
 	return list
 }
@@ -95,10 +98,10 @@ func inSystem(name string) metav1.ObjectMeta {
 }
 
 // manualChanges returns advice about what hactl diff shows.
-func manualChanges(ctx context.Context, a *app.App, in Input) []string {
+func manualChanges(ctx context.Context, a *app.App, in Input) []nodeinfo.Action {
 	r, err := upgrade.Diff(ctx, a, upgrade.DiffInput{Kubeconfig: in.Kubeconfig}, func(string) {}, func(phases.Event) {})
 	if err != nil {
-		return []string{"manual changes were not checked. To see them: hactl diff"}
+		return []nodeinfo.Action{nodeinfo.Here.Run("manual changes were not checked. To see them", "hactl diff")}
 	}
 	var names []string
 	for _, it := range r.Differences {
@@ -107,11 +110,13 @@ func manualChanges(ctx context.Context, a *app.App, in Input) []string {
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{"these differ from the cluster's configuration: " + report.Names(names, report.Most) + ". To see how: hactl diff"}
+	return []nodeinfo.Action{nodeinfo.Here.Run("these differ from the cluster's configuration: "+report.Names(names,
+		report.Most)+". To see how",
+		"hactl diff")}
 }
 
 func finding(err error) phases.Finding {
 	x := app.Explain(err)
 	// Scripts read the cause from What.
-	return phases.Finding{What: strings.TrimSuffix(x.What+": "+phases.Foreign(x.Why), ": "), Fix: x.Fix}
+	return phases.Finding{What: strings.TrimSuffix(x.What+": "+phases.Foreign(x.Why), ": "), Fix: x.Fix, Actions: x.Actions}
 }

@@ -11,17 +11,20 @@ import (
 
 // Finding returns damage as a finding. Repair is the command that applies remedies.
 func Finding(d nodeinfo.Damage, repair string) phases.Finding {
-	f := phases.Finding{What: d.What(), Why: why(d), Fix: d.Fix}
+	f := phases.Finding{What: d.What(), Why: why(d), Node: d.Node, Thing: d.Thing}
+	own, mend := nodeinfo.Pair(d.Fix, d.Actions), nodeinfo.Here.Run("", repair)
+	if strings.HasPrefix(repair, "hactl cluster ") {
+		mend.Place = nodeinfo.Operator
+	}
 	switch {
 	case len(d.Remedies) == 0:
+		return f.With(own...)
 	case len(d.Tried) > 0:
-		f.Fix = append(slices.Clip(d.Fix), "when that is out of the way: "+repair)
+		return f.With(own...).With(mend.Under("when that is out of the way"))
 	case d.Kind == nodeinfo.KindObject:
-		f.Fix = append([]string{repair}, d.Fix...)
-	default:
-		f.Fix = []string{repair}
+		return f.With(mend).With(own...)
 	}
-	return f
+	return f.With(mend)
 }
 
 func why(d nodeinfo.Damage) string { return strings.Join(slices.Concat(d.Evidence, d.Tried), "\n") }
@@ -84,61 +87,9 @@ func (s *Status) Explain(damage []nodeinfo.Damage, repair string) {
 			continue
 		}
 		if s.follows(f) {
-			f.Why, f.Fix = consequence, nil
+			f.Why, f.Fix, f.Actions = consequence, nil, nil
 		}
 		s.Findings = append(s.Findings, f)
 	}
 	s.Healthy = len(s.Findings) == 0 && (s.Healthy || len(earlier) > 0)
-}
-
-// repeats reports whether a finding is about a damaged thing, whose name it then begins with.
-func (s *Status) repeats(f phases.Finding, d nodeinfo.Damage) bool {
-	switch d.Kind {
-	case nodeinfo.KindNode:
-		return slices.ContainsFunc(s.planes(), func(own phases.Finding) bool { return own.What == f.What }) && strings.HasPrefix(f.What, d.Node+" ")
-	case nodeinfo.KindAddress:
-		return d.Node == s.Node && len(d.Evidence) > 0 && strings.HasPrefix(d.Evidence[0], f.What)
-	}
-	return (d.Node == s.Node || d.Node == "") && strings.HasPrefix(f.What, d.Thing+" ")
-}
-
-// follows reports whether a finding is a symptom on a damaged host, or of a damaged control plane.
-func (s *Status) follows(f phases.Finding) bool {
-	if s.Report == nil {
-		return false
-	}
-	stops := func(d nodeinfo.Damage) bool {
-		harmless := []nodeinfo.Condition{nodeinfo.WrongMode, nodeinfo.Disabled, nodeinfo.NoServer}
-		return !d.Latent && !slices.Contains(harmless, d.Condition)
-	}
-	among := func(list []phases.Finding) bool {
-		return slices.ContainsFunc(list, func(other phases.Finding) bool { return other.What == f.What })
-	}
-	// These are about the member, the API server and the endpoint that this node uses.
-	own := s.endpointProblems()
-	if !s.Nodes.Forbidden {
-		own = append(own, s.unlisted()...)
-	}
-	if s.Etcd.Error != "" {
-		own = append(own, s.etcd()...)
-	}
-	return slices.ContainsFunc(s.Damage, func(d nodeinfo.Damage) bool {
-		if d.Kind == nodeinfo.KindObject {
-			return s.Nodes.Forbidden && among(s.unlisted())
-		}
-		// Whatever status sees of a worker passes through its kubelet.
-		ofWorker := slices.ContainsFunc(s.Nodes.Items, func(n Node) bool { return n.Name == d.Node && !n.ControlPlane() })
-		if stops(d) && ofWorker && d.Kind != nodeinfo.KindKernel && s.namesOnly(f, d.Node) {
-			return true
-		}
-		return stops(d) && (among(s.machines()) && strings.HasPrefix(f.What, d.Node+": ") || d.Node == s.Node && among(own))
-	})
-}
-
-// namesOnly reports whether a finding names a node, and no other.
-func (s *Status) namesOnly(f phases.Finding, node string) bool {
-	words := strings.FieldsFunc(f.What, func(r rune) bool { return strings.ContainsRune(" ,:;()", r) })
-	return slices.Contains(words, node) && !slices.ContainsFunc(s.Nodes.Items, func(n Node) bool {
-		return n.Name != node && slices.Contains(words, n.Name)
-	})
 }

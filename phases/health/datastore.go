@@ -5,6 +5,7 @@ import (
 	"path"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -46,7 +47,8 @@ func (d *Datastore) findings() []phases.Finding {
 	if d == nil || d.Error == "" {
 		return nil
 	}
-	f := phases.Finding{What: "the datastore (" + string(d.Type) + ") does not answer: " + d.Error, Fix: []string{"on this node: journalctl -u hactl-kine -n 20"}}
+	f := phases.Finding{Code: phases.DatastoreDown, What: "the datastore (" + string(d.Type) + ") does not answer: " + d.Error}.With(
+		nodeinfo.Here.Run("on this node", "journalctl -u hactl-kine -n 20"))
 	if d.Type != config.SQLite {
 		f.Fix = append(f.Fix, "bring the database server back; the control planes then go on by themselves")
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
@@ -36,64 +37,82 @@ const (
 // Judge returns what needs attention, the most urgent first. The list is empty,
 // not nil, if nothing does.
 func Judge(r *Report) []phases.Finding {
-	list := slices.Concat(r.etcd(), r.Datastore.findings(), r.unlisted(), r.machines(), r.planes(), r.endpointProblems(), r.workloads, r.expiries(), r.renewal(), r.snapshots(), r.Services.Findings(), r.clocks(), r.versions(), r.joins)
+	list := slices.Concat(r.etcd(), r.Datastore.findings(), r.unlisted(), r.machines(), r.planes(), r.endpointProblems(),
+		r.workloadProblems(), r.expiries(), r.renewal(), r.snapshots(), r.Services.Findings(), r.clocks(), r.versions(), r.joins)
 	if list == nil {
 		return []phases.Finding{}
 	}
 	return list
 }
 
+// workloadProblems leaves a pending request to the cluster's approver, which knows why it waits.
+func (r *Report) workloadProblems() []phases.Finding {
+	return slices.DeleteFunc(slices.Clone(r.workloads), func(f phases.Finding) bool {
+		same := func(other phases.Finding) bool { return other.Code == f.Code && other.Node == f.Node }
+		return f.Code == phases.ServingCertPending && slices.ContainsFunc(r.joins, same)
+	})
+}
+
 // etcd judges the etcd cluster as a whole.
 func (r *Report) etcd() []phases.Finding {
 	e := &r.Etcd
 	var list []phases.Finding
-	add := func(what string, fix ...string) { list = append(list, phases.Finding{What: what, Fix: fix}) }
+	add := func(what string, fix ...nodeinfo.Action) {
+		list = append(list, phases.Finding{What: what}.With(fix...))
+	}
 	switch {
 	case e.Error != "":
-		add("etcd cannot be reached: "+e.Error, "on this node: crictl ps -a --name etcd", "then its log: crictl logs CONTAINER")
+		list = append(list, phases.Finding{Code: phases.DatastoreDown, What: "etcd cannot be reached: " + e.Error}.With(
+			nodeinfo.Here.Run("on this node", "crictl ps -a --name etcd"),
+			nodeinfo.Here.Run("then its log", "crictl logs CONTAINER")))
 	case e.Voters == 0:
 		return nil
 	case e.MayFail < 0:
 		add(fmt.Sprintf("etcd has no quorum: %d of %d voting members answer, %d are needed; nothing can be written", e.Answering, e.Voters, e.Quorum),
-			"bring back the members that do not answer, or their machines: "+silent(e.Members),
-			"if they are lost, on the machine of the member with the latest data: hactl recover")
+			nodeinfo.Say("bring back the members that do not answer, or their machines: "+silent(e.Members)),
+			nodeinfo.Here.Run("if they are lost, on the machine of the member with the latest data", "hactl recover"))
 	case !slices.ContainsFunc(e.Members, func(m Member) bool { return m.Role == Leader }):
-		add("etcd has no leader", "wait a few seconds and check again; then see the members' logs: crictl ps -a --name etcd")
+		add("etcd has no leader",
+			nodeinfo.Here.Run("wait a few seconds and check again; then see the members' logs", "crictl ps -a --name etcd"))
 	}
 	for _, m := range e.Members {
 		r.member(m, add)
 	}
-	if what, fix := e.Space(); what != "" {
+	if what, fix := e.space(); what != "" {
 		add(what, fix...)
 	}
 	if e.Voters == 2 && e.MayFail >= 0 {
 		add("with two voting members, the failure of either stops etcd, which is worse than a single member",
-			"add a third control plane; for its join command: hactl token create --control-plane")
+			nodeinfo.Here.Run("add a third control plane; for its join command", "hactl token create --control-plane"))
 	}
 	return list
 }
 
 // member judges one member.
-func (r *Report) member(m Member, add func(what string, fix ...string)) {
+func (r *Report) member(m Member, add func(what string, fix ...nodeinfo.Action)) {
 	name := "etcd member " + m.Title()
 	for _, a := range m.Alarms {
-		add(name+" raises the alarm "+a, AlarmFix(a, m)...)
+		add(name+" raises the alarm "+a, alarmFix(a, m))
 	}
 	switch {
 	case m.Error != "" && r.Etcd.External && m.Role != Learner && !r.hasNode(m):
 		// A member on a node is reported with the node.
 		add(fmt.Sprintf("etcd host %s does not answer", m.Title()),
-			"bring the machine back, or its etcd; on another etcd host: hactl etcd status",
-			"if the machine is gone for good, on another etcd host: hactl etcd remove "+m.Title())
+			nodeinfo.RunOn(r.Etcd.firstAnswering(), "bring the machine back, or its etcd; on another etcd host", "hactl etcd status"),
+			nodeinfo.AnyEtcdHost.Run("if the machine is gone for good, on another etcd host", "hactl etcd remove "+m.Title()).
+				GivingUp(m.Title()))
 	case m.Role == Learner:
 		add(name+" has no vote yet: its node has not finished joining",
-			"wait for the join to end, or run it again", "if the join was abandoned: hactl node remove "+m.Title())
+			nodeinfo.Say("wait for the join to end, or run it again"),
+			nodeinfo.RemoveLost("if the join was abandoned", m.Title()))
 	case m.Lag > muchLag:
-		add(fmt.Sprintf("%s is %d entries behind the leader", name, m.Lag), "check the disk and the network of "+m.Title())
+		add(fmt.Sprintf("%s is %d entries behind the leader", name, m.Lag),
+			nodeinfo.Say("check the disk and the network of "+m.Title()))
 	case !r.Etcd.External && len(r.Nodes.Items) > 0 && !r.hasNode(m):
 		add(name+" does not belong to a node of the cluster",
-			"if only its Node was deleted, on its machine: "+restoreNode, "if its machine is gone for good: hactl node remove "+m.Title(),
-			"if etcd is moving to or from etcd hosts, finish that: hactl etcd move --help")
+			nodeinfo.RunOn(m.Title(), "if only its Node was deleted, on its machine", restoreNode),
+			nodeinfo.RemoveLost("if its machine is gone for good", m.Title()),
+			nodeinfo.Here.Run("if etcd is moving to or from etcd hosts, finish that", "hactl etcd move --help"))
 	}
 }
 
@@ -101,16 +120,24 @@ func (r *Report) member(m Member, add func(what string, fix ...string)) {
 // the member. No API server can compact an etcd without space, because
 // it writes a key before it does so (kubernetes v1.37,
 // staging/src/k8s.io/apiserver/pkg/storage/etcd3/compact.go).
-func AlarmFix(alarm string, m Member) []string {
+func AlarmFix(alarm string, m Member) []string { return []string{alarmFix(alarm, m).String()} }
+
+func alarmFix(alarm string, m Member) nodeinfo.Action {
 	if alarm == etcd.NoSpace {
-		return []string{"free space on all members and disarm the alarm: hactl etcd alarm disarm"}
+		return nodeinfo.Here.Run("free space on all members and disarm the alarm", "hactl etcd alarm disarm")
 	}
-	return []string{"give the member new data, on its machine: hactl etcd member replace " + m.Title()}
+	return nodeinfo.RunOn(m.Title(), "give the member new data, on its machine", "hactl etcd member replace "+m.Title())
 }
 
 // Space returns what is wrong with the size of the largest database, and how to fix it;
 // "" if nothing is. An alarm says it better.
 func (e *Etcd) Space() (what string, fix []string) {
+	what, actions := e.space()
+	fix, _ = nodeinfo.Split(actions...)
+	return what, fix
+}
+
+func (e *Etcd) space() (what string, fix []nodeinfo.Action) {
 	var m Member
 	for _, other := range e.Members {
 		if len(other.Alarms) > 0 {
@@ -120,15 +147,17 @@ func (e *Etcd) Space() (what string, fix []string) {
 			m = other
 		}
 	}
-	defrag := "give free space back: hactl etcd defrag"
+	defrag := nodeinfo.Here.Run("give free space back", "hactl etcd defrag")
 	switch {
 	case m.Quota > 0 && m.Size*100 > m.Quota*muchQuota:
 		return fmt.Sprintf("the database of etcd member %s has reached %s of its quota of %s; a full one accepts no writes",
 				m.Title(), percent(m.Size, m.Quota), report.Size(m.Quota)),
-			[]string{defrag, "if that is not enough, delete what is not needed, or raise --quota-backend-bytes of every member"}
+			[]nodeinfo.Action{
+				defrag, nodeinfo.Say("if that is not enough, delete what is not needed, or raise --quota-backend-bytes of every member"),
+			}
 	case m.Size > muchSize && (m.Size-m.InUse)*100 > m.Size*muchFree:
 		return fmt.Sprintf("%s of the database of etcd member %s is free, of %s", percent(m.Size-m.InUse, m.Size), m.Title(), report.Size(m.Size)),
-			[]string{defrag}
+			[]nodeinfo.Action{defrag}
 	}
 	return "", nil
 }
@@ -142,6 +171,16 @@ func runsOn(m Member, n Node) bool {
 	return m.Name == n.Name || m.Address != "" && m.Address == n.Address
 }
 
+// firstAnswering names a member that answers, "" if none does.
+func (e *Etcd) firstAnswering() string {
+	for _, m := range e.Members {
+		if m.Error == "" {
+			return m.Title()
+		}
+	}
+	return ""
+}
+
 // silent lists the names of the voting members that do not answer.
 func silent(members []Member) string {
 	var names []string
@@ -153,122 +192,40 @@ func silent(members []Member) string {
 	return strings.Join(names, ", ")
 }
 
-// trouble is all that is wrong on one machine.
-type trouble struct {
-	what, fix []string
-	gone      bool // the machine may be lost
-	member    bool // the data of its etcd member may be, and the others have it
-}
-
-// mostAlike is how many nodes may have the same problem with a finding for each.
-const mostAlike = 5
-
-// key is equal for machines with the same problem.
-func (t *trouble) key() string { return strings.Join(append(slices.Clone(t.what), t.fix...), "\n") }
-
-// ofMany returns one finding for machines with the same problem.
-func (t *trouble) ofMany(names []string) phases.Finding {
-	f := phases.Finding{
-		What: fmt.Sprintf("%d nodes: %s: %s", len(names), strings.Join(t.what, "; "), report.Names(names, report.Most)), Fix: []string{"on each of them: " + t.fix[0]},
-	}
-	if t.gone {
-		f.Fix = append(f.Fix, "for each whose machine is gone for good: hactl node remove NAME")
-	}
-	return f
-}
-
 // unlisted says why the nodes cannot be listed.
 func (r *Report) unlisted() []phases.Finding {
 	if r.Nodes.Error == "" {
 		return nil
 	}
-	fix := []string{
-		"check whether the API server of this node runs: crictl ps -a --name kube-apiserver",
-		"and whether etcd has a quorum (see above)",
+	fix := []nodeinfo.Action{
+		nodeinfo.Here.Run("check whether the API server of this node runs", "crictl ps -a --name kube-apiserver"),
+		nodeinfo.Say("and whether etcd has a quorum (see above)"),
 	}
+	f := phases.Finding{Code: phases.APIDown, What: "the nodes cannot be listed: " + r.Nodes.Error}
 	if r.Nodes.Forbidden {
-		fix = []string{"the API works, but refuses this user; if that is an administrator, restore the binding: hactl node repair"}
+		f.Code = phases.APIForbidden
+		fix = []nodeinfo.Action{nodeinfo.Here.Run("the API works, but refuses this user; if that is an administrator, restore the binding",
+			"hactl node repair")}
 	}
-	return []phases.Finding{{What: "the nodes cannot be listed: " + r.Nodes.Error, Fix: fix}}
+	return []phases.Finding{f.With(fix...)}
 }
 
-// machines returns one finding for each machine, because several problems of one
-// machine often have the same cause, and one for many machines with the same problem.
-func (r *Report) machines() []phases.Finding {
-	var list []phases.Finding
-	troubles := r.troubles()
-	same := map[string][]string{}
-	for _, name := range slices.Sorted(maps.Keys(troubles)) {
-		same[troubles[name].key()] = append(same[troubles[name].key()], name)
-	}
-	for _, name := range slices.Sorted(maps.Keys(troubles)) {
-		t := troubles[name]
-		if names := same[t.key()]; len(names) > mostAlike {
-			if name == names[0] {
-				list = append(list, t.ofMany(names))
-			}
-			continue
-		}
-		f := phases.Finding{What: name + ": " + strings.Join(t.what, "; "), Fix: []string{"on " + name + ": " + t.fix[0]}}
-		if t.member {
-			f.Fix = append(f.Fix, "if the data of the member is damaged, there: hactl etcd member replace "+name)
-		}
-		if t.gone && name != r.Node {
-			f.Fix = append(f.Fix, "if the machine is gone for good: hactl node remove "+name)
-		}
-		list = append(list, f)
-	}
-	return list
-}
-
-// troubles returns what is wrong with nodes, members and API servers, by machine.
-func (r *Report) troubles() map[string]*trouble {
-	all := map[string]*trouble{}
-	add := func(name, what, fix string, gone bool) {
-		if all[name] == nil {
-			all[name] = &trouble{}
-		}
-		t := all[name]
-		t.what, t.fix, t.gone = append(t.what, what), append(t.fix, fix), t.gone || gone
-	}
-	for _, n := range r.Nodes.Items {
-		network := strings.Contains(n.Reason, "NetworkPluginNotReady") // as its kubelet reports
-		fix := "systemctl status kubelet"
-		if network {
-			fix = "check the pods of the pod network: crictl ps -a; or install one, if the cluster has none yet"
-		}
-		if !n.Ready {
-			add(n.Name, "the node is not ready ("+strings.TrimSuffix(n.Reason, ".")+")", fix, !network)
-		} else if n.NoNetwork != "" {
-			add(n.Name, "the node has no pod network ("+strings.TrimSuffix(n.NoNetwork, ".")+")",
-				"see whether the pod network has a pod there: crictl pods; and its DaemonSet: kubectl get daemonsets -A", false)
-		}
-	}
-	for _, m := range r.Etcd.Members {
-		if m.Name != "" && m.Error != "" && m.Role != Learner && (!r.Etcd.External || r.hasNode(m)) {
-			// The API reports a lost node only after a minute.
-			add(m.Name, "its etcd member does not answer", "crictl ps -a --name etcd", true)
-			all[m.Name].member = r.Etcd.MayFail >= 0 && !r.Etcd.External
-		}
-	}
-	for _, s := range r.APIServers.Items {
-		if s.Name != "" && s.State != OK {
-			add(s.Name, "its API server: "+string(s.State), "crictl ps -a --name kube-apiserver", false)
-		}
-	}
-	return all
-}
-
-// endpoint judges the control-plane endpoint.
+// endpointProblems judges the control-plane endpoint.
 func (r *Report) endpointProblems() []phases.Finding {
 	for _, s := range r.APIServers.Items {
 		if s.Name == "" && s.State != OK {
-			return []phases.Finding{{What: fmt.Sprintf("the control-plane endpoint %s: %s", s.URL, s.State), Fix: []string{endpointFix(s)}}}
+			f := phases.Finding{Code: phases.EndpointDown, What: fmt.Sprintf("the control-plane endpoint %s: %s", s.URL, s.State)}
+			fix := nodeinfo.Say(endpointFix(s))
+			if fix.Text == "" {
+				fix = nodeinfo.Here.Run("query it", "curl -k "+s.URL+"/readyz?verbose")
+			}
+			return []phases.Finding{f.With(fix)}
 		}
 	}
 	return nil
 }
 
+// endpointFix returns "" if the state does not show the cause.
 func endpointFix(s APIServer) string {
 	at := strings.TrimPrefix(s.URL, "https://")
 	switch s.State {
@@ -285,7 +242,7 @@ func endpointFix(s APIServer) string {
 	case OutOfDate:
 		return "compare the clocks (timedatectl) and the expiry of apiserver.crt on the control planes"
 	}
-	return "query it: curl -k " + s.URL + "/readyz?verbose"
+	return ""
 }
 
 // expiries judges the certificates of this node.
@@ -293,7 +250,7 @@ func (r *Report) expiries() []phases.Finding {
 	var list []phases.Finding
 	for _, c := range r.Certificates.Items {
 		if what := r.expiry(c); what != "" {
-			list = append(list, phases.Finding{What: what, Fix: c.Renewal()})
+			list = append(list, phases.Finding{What: what, Node: r.Node, Thing: c.Path}.With(c.RenewalActions()...))
 		}
 	}
 	return list
@@ -330,10 +287,10 @@ func (r *Report) clocks() []phases.Finding {
 	if most <= muchSkew {
 		return nil
 	}
-	return []phases.Finding{{
+	return []phases.Finding{phases.Finding{
 		What: fmt.Sprintf("the clock of %s is %d s from this node's: certificates and tokens are checked by both clocks", worst.Title(), most),
-		Fix:  []string{"synchronize all nodes with the same time servers; on both: timedatectl"},
-	}}
+	}.With(
+		nodeinfo.EachControlPlane.Run("synchronize all nodes with the same time servers; on both", "timedatectl"))}
 }
 
 // versions reports an upgrade that is under way.
@@ -351,10 +308,10 @@ func (r *Report) versions() []phases.Finding {
 	for _, v := range slices.Sorted(maps.Keys(nodes)) {
 		list = append(list, v+" on "+strings.Join(nodes[v], ", "))
 	}
-	return []phases.Finding{{
+	return []phases.Finding{phases.Finding{
 		What: "the API servers have different versions: " + strings.Join(list, "; "),
-		Fix:  []string{"complete the upgrade, on one control plane after the other: hactl upgrade node"},
-	}}
+	}.With(
+		nodeinfo.EachControlPlane.Run("complete the upgrade, on one control plane after the other", "hactl upgrade node"))}
 }
 
 // Advice returns a hint about the number of members that needs no attention now,

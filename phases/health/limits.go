@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
 // DefaultTimeout is how long a report may take unless the Task says otherwise.
@@ -62,6 +64,7 @@ func (r *Report) hasSlowMember() bool {
 }
 
 // waitLonger is the advice for a report that more time may change.
-func (r *Report) waitLonger(reason string) string {
-	return fmt.Sprintf("%s, wait longer: hactl status --timeout %.0fs", reason, (10 * cmp.Or(r.timeout, DefaultTimeout)).Seconds())
+func (r *Report) waitLonger(reason string) nodeinfo.Action {
+	longer := 10 * cmp.Or(r.timeout, DefaultTimeout)
+	return nodeinfo.Here.Run(reason+", wait longer", fmt.Sprintf("hactl status --timeout %.0fs", longer.Seconds()))
 }

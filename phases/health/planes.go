@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -19,9 +20,9 @@ func (r *Report) planes() (list []phases.Finding) {
 		return nil
 	}
 	add := func(name, what string) {
-		list = append(list, phases.Finding{What: name + " runs a control plane, but " + what, Fix: []string{
-			"on " + name + ": " + restoreNode, "if its init or join was interrupted, run that again instead",
-		}})
+		list = append(list, phases.Finding{Code: phases.RoleLost, Node: name, What: name + " runs a control plane, but " + what}.With(
+			nodeinfo.RunOn(name, "on "+name, restoreNode),
+			nodeinfo.Say("if its init or join was interrupted, run that again instead")))
 	}
 	const unmarked = "its Node lacks the label " + config.ControlPlaneRole + ", so it counts as a worker"
 	if !r.Etcd.External && len(r.Etcd.Members) > 0 && len(r.Nodes.Items) > 0 {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -54,7 +55,7 @@ func (r *Report) renewal() []phases.Finding {
 	if r.Renewal == nil || r.Renewal.Error == "" {
 		return nil
 	}
-	return []phases.Finding{{What: "the last renewal of certificates failed: " + r.Renewal.Error, Fix: []string{
-		"run it again: hactl certs auto run", "see what it did: journalctl -u hactl-certs",
-	}}}
+	return []phases.Finding{phases.Finding{What: "the last renewal of certificates failed: " + r.Renewal.Error}.With(
+		nodeinfo.Here.Run("run it again", "hactl certs auto run"),
+		nodeinfo.Here.Run("see what it did", "journalctl -u hactl-certs"))}
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/units"
@@ -70,28 +71,30 @@ func (c ServiceCheck) Read(ctx context.Context) (Services, error) {
 }
 
 func (c ServiceCheck) judge(ctx context.Context, o units.Own) (ServiceState, *phases.Finding) {
-	problem := func(what string, fix ...string) *phases.Finding {
-		return &phases.Finding{What: o.Name + " " + what, Fix: fix}
+	problem := func(what string, fix ...nodeinfo.Action) *phases.Finding {
+		f := phases.Finding{What: o.Name + " " + what, Thing: o.Name}.With(fix...)
+		return &f
 	}
 	switch err := units.RootOnly(ctx, c.Host, o.Program); {
 	case errors.Is(err, fs.ErrNotExist):
-		return ServiceFailed, problem("cannot start: "+o.Program+" does not exist", "hactl services update")
+		return ServiceFailed, problem("cannot start: "+o.Program+" does not exist", nodeinfo.Here.Run("", "hactl services update"))
 	case err != nil && ctx.Err() == nil:
-		return ServiceUnsafe, problem("runs "+o.Program+" as root, but "+err.Error(), "hactl services update")
+		return ServiceUnsafe, problem("runs "+o.Program+" as root, but "+err.Error(), nodeinfo.Here.Run("", "hactl services update"))
 	}
 	unit := cmp.Or(o.Trigger, o.Name)
 	service, serviceErr := c.Host.Services().Status(ctx, o.Name)
 	active, activeErr := c.Host.Services().Status(ctx, unit)
-	log, retry := "see why: journalctl -u "+o.Name+" -n 50", "then run it again: systemctl restart "+o.Name
+	log := nodeinfo.Here.Run("see why", "journalctl -u "+o.Name+" -n 50")
+	retry := nodeinfo.Here.Run("then run it again", "systemctl restart "+o.Name)
 	switch err := cmp.Or(serviceErr, activeErr); {
 	case err != nil:
-		return ServiceUnknown, problem("cannot be checked: "+err.Error(), "systemctl status "+o.Name)
+		return ServiceUnknown, problem("cannot be checked: "+err.Error(), nodeinfo.Here.Run("", "systemctl status "+o.Name))
 	case service.Failed:
 		return ServiceFailed, problem("has failed", log, retry)
 	case !active.Active:
-		return ServiceStopped, problem("is stopped", "systemctl enable --now "+unit)
+		return ServiceStopped, problem("is stopped", nodeinfo.Here.Run("", "systemctl enable --now "+unit))
 	case !active.Enabled:
-		return ServiceStopped, problem("will not run after a reboot", "systemctl enable "+unit)
+		return ServiceStopped, problem("will not run after a reboot", nodeinfo.Here.Run("", "systemctl enable "+unit))
 	}
 	if idle, overdue := c.overdue(ctx, o, active.Started); overdue {
 		return ServiceOverdue, problem("is overdue: it has not completed a run for "+Span(idle), log, retry)

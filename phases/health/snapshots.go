@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -45,14 +46,16 @@ func (r *Report) snapshots() (list []phases.Finding) {
 		return nil
 	}
 	if s := r.Snapshots; s.Verified != nil && s.Problem != "" {
-		list = append(list, phases.Finding{What: fmt.Sprintf("a snapshot that %q has saved could not be restored: %s", s.VerifiedOn, phases.Foreign(s.Problem)), Fix: []string{
-			"on that node: journalctl -u hactl-snapshots", "correct what is wrong there; the next scheduled snapshot is verified, too",
-		}})
+		list = append(list, phases.Finding{
+			What: fmt.Sprintf("a snapshot that %q has saved could not be restored: %s", s.VerifiedOn, phases.Foreign(s.Problem)),
+		}.With(
+			nodeinfo.RunOn(s.VerifiedOn, "on that node", "journalctl -u hactl-snapshots"),
+			nodeinfo.Say("correct what is wrong there; the next scheduled snapshot is verified, too")))
 	}
 	every := time.Duration(r.Snapshots.EverySeconds) * time.Second
-	f := phases.Finding{What: "snapshots are scheduled, but there is none", Fix: []string{
-		"see why on each control plane: journalctl -u hactl-snapshots", "save one now, on one of them: systemctl start hactl-snapshots",
-	}}
+	f := phases.Finding{What: "snapshots are scheduled, but there is none"}.With(
+		nodeinfo.EachControlPlane.Run("see why on each control plane", "journalctl -u hactl-snapshots"),
+		nodeinfo.Here.Run("save one now, on one of them", "systemctl start hactl-snapshots"))
 	if latest := r.Snapshots.Latest; latest != nil {
 		if r.At.Sub(*latest) <= 2*every {
 			return list

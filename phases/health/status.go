@@ -25,6 +25,8 @@ type Status struct {
 	Damage []nodeinfo.Damage `json:"damage,omitempty"`
 	// Advice is what a person should know, though nothing is wrong.
 	Advice []string `json:"advice,omitempty"`
+	// Actions are those lines of Advice that have a command.
+	Actions []nodeinfo.Action `json:"actions,omitempty"`
 	// Encryption is "enabled" if hactl configures encryption at rest, "custom" if the user does.
 	Encryption string `json:"encryption,omitempty"`
 	// Rotation is the change of keys that is under way.
@@ -36,9 +38,9 @@ func NewStatus(r *Report) *Status {
 	s := &Status{Report: r, Findings: Judge(r)}
 	s.Healthy = len(s.Findings) == 0
 	if r.Incomplete {
-		s.Advice = append(s.Advice, r.waitLonger("some checks ran out of time. If the cluster is only slow"))
+		s.Advise(r.waitLonger("some checks ran out of time. If the cluster is only slow"))
 	} else if r.hasSlowMember() {
-		s.Advice = append(s.Advice, r.waitLonger("a member of etcd whose node is ready may only be slow. To find out"))
+		s.Advise(r.waitLonger("a member of etcd whose node is ready may only be slow. To find out"))
 	}
 	if advice := r.Etcd.Advice(); advice != "" {
 		s.Advice = append(s.Advice, advice)
@@ -49,6 +51,12 @@ func NewStatus(r *Report) *Status {
 		s.Advice = append(s.Advice, r.Rollout.advice())
 	}
 	return s
+}
+
+// Advise adds lines to Advice.
+func (r *Status) Advise(list ...nodeinfo.Action) {
+	lines, actions := nodeinfo.Split(list...)
+	r.Advice, r.Actions = append(r.Advice, lines...), append(r.Actions, actions...)
 }
 
 // Code is the exit code that goes with the status.

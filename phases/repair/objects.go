@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/extension"
 )
 
 // Objects is the input of the repair of a cluster's objects. An object that exists is never changed,
@@ -43,7 +44,7 @@ type Wanted struct {
 func (o *Objects) Diagnose(ctx context.Context) (list []nodeinfo.Damage, err error) {
 	var extensions []nodeinfo.Damage
 	var reading sync.WaitGroup
-	reading.Go(func() { extensions = deadExtensions(ctx, o.API) })
+	reading.Go(func() { extensions = extension.Dead(ctx, o.API) })
 	found, err := o.diagnose(ctx)
 	reading.Wait()
 	for _, f := range found {
@@ -71,15 +72,7 @@ func (o *Objects) diagnose(ctx context.Context) (list findings, _ error) {
 		errs[i], live[i] = nil, nil
 		f := clusterFinding(kube.Title(w.Object), nodeinfo.Missing)
 		f.Addon = w.Addon
-		if _, isWorkload := w.Object.(*appsv1.Deployment); isWorkload && w.Addon != "" {
-			f.orElse("or only this addon, on a control plane: hactl init phase addon " + w.Addon)
-		}
-		if w.Addon == "" || templateOf(w.Object) != nil { // the other objects of an addon follow its workload
-			f.orElse("if it was removed on purpose, record that on a control plane: hactl diff --adopt '" + f.Thing + "'")
-		}
-		if w.Unknown != nil {
-			f.Fix = []string{"name the cluster's configuration: hactl node repair --config FILE"}
-		}
+		f.Fix, f.Actions = nodeinfo.Split(w.fixes()...)
 		list.add(f.with(nodeinfo.Write, func(ctx context.Context) error {
 			if w.Unknown != nil {
 				return w.Unknown
@@ -100,6 +93,21 @@ func (o *Objects) diagnose(ctx context.Context) (list findings, _ error) {
 		}
 	}
 	return list, nil
+}
+
+// fixes returns what the user can do about a missing object, other than a repair.
+func (w Wanted) fixes() (list []nodeinfo.Action) {
+	if w.Unknown != nil {
+		return []nodeinfo.Action{nodeinfo.Here.Run("name the cluster's configuration", "hactl node repair --config FILE")}
+	}
+	if _, isWorkload := w.Object.(*appsv1.Deployment); isWorkload && w.Addon != "" {
+		list = append(list, nodeinfo.AnyControlPlane.Run("or only this addon, on a control plane", "hactl init phase addon "+w.Addon))
+	}
+	if w.Addon == "" || templateOf(w.Object) != nil { // the other objects of an addon follow its workload
+		list = append(list, nodeinfo.AnyControlPlane.Run("if it was removed on purpose, record that on a control plane",
+			"hactl diff --adopt '"+kube.Title(w.Object)+"'"))
+	}
+	return list
 }
 
 func clusterFinding(thing string, c nodeinfo.Condition, evidence ...string) *finding {
@@ -202,7 +210,7 @@ func (o *Objects) Mend(ctx context.Context, options phases.Options) (mended, lef
 				left = append(left, t.withFailures(f))
 				mended = slices.DeleteFunc(mended, f.Same)
 			}
-			return mended, append(left, deadExtensions(ctx, o.API)...), nil
+			return mended, append(left, extension.Dead(ctx, o.API)...), nil
 		}
 		for f, remedy := t.next(list); f != nil; f, remedy = t.next(list) {
 			t.tried[attempt{f.Thing, f.Condition, remedy}] = t.run(ctx, options, string(remedy), f.Thing+": "+remedy.Text(), f.cures[remedy])

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/etcdservice"
@@ -256,17 +257,23 @@ func (c *Certificate) Issued(ca *Certificate, want certs.Leaf) (problems []strin
 
 // Renewal returns how to correct Error or, without one, how to renew the certificate.
 func (c *Certificate) Renewal() []string {
+	fixes, _ := nodeinfo.Split(c.RenewalActions()...)
+	return fixes
+}
+
+// RenewalActions returns the same as data.
+func (c *Certificate) RenewalActions() []nodeinfo.Action {
 	name := strings.ReplaceAll(c.Name, "/", "-") // "etcd-server"
 	switch {
 	case c.Fixes != nil:
-		return c.Fixes
+		return nodeinfo.Pair(c.Fixes, nil)
 	case c.Path == config.FollowerConf:
-		return []string{"renew it: hactl init phase load-balancer kubeconfig"}
+		return []nodeinfo.Action{nodeinfo.Here.Run("renew it", "hactl init phase load-balancer kubeconfig")}
 	case c.Name == KubeletClient || c.Name == "kubelet.conf":
-		return []string{
-			"find out why the kubelet does not renew it: journalctl -u kubelet | grep -i certificate",
-			"renew it: hactl certs renew " + KubeletClient,
+		return []nodeinfo.Action{
+			nodeinfo.Here.Run("", "find out why the kubelet does not renew it: journalctl -u kubelet | grep -i certificate"),
+			nodeinfo.Here.Run("renew it", "hactl certs renew "+KubeletClient),
 		}
 	}
-	return []string{"renew it: hactl certs renew " + name}
+	return []nodeinfo.Action{nodeinfo.Here.Run("renew it", "hactl certs renew "+name)}
 }

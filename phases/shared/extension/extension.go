@@ -1,4 +1,5 @@
-package repair
+// Package extension finds the webhooks and aggregated APIs that do not answer. It changes nothing.
+package extension
 
 import (
 	"context"
@@ -17,16 +18,35 @@ import (
 	"github.com/hactl/hactl/phases/port/kube"
 )
 
-// deadExtensions returns the webhooks and aggregated APIs whose Service has no ready pod. They
-// belong to others, so they have no remedy.
-func deadExtensions(ctx context.Context, api kube.API) []nodeinfo.Damage {
-	return slices.Concat(
-		deadWebhooks(ctx, api, "validatingwebhookconfiguration"),
-		deadWebhooks(ctx, api, "mutatingwebhookconfiguration"),
-		deadAPIs(ctx, api))
+// Dead returns the webhooks and aggregated APIs without a server. They belong to others, so they
+// have no remedy. What cannot be read is left out.
+func Dead(ctx context.Context, api kube.API) []nodeinfo.Damage {
+	return slices.Concat(DeadWebhooks(ctx, api), deadAPIs(ctx, api))
 }
 
-func deadWebhooks(ctx context.Context, api kube.API, kind string) (list []nodeinfo.Damage) {
+// DeadWebhooks returns those whose Service has no ready pod, or that the API server fails to call
+// for a pod of an addon. Each is listed once.
+func DeadWebhooks(ctx context.Context, api kube.API) []nodeinfo.Damage {
+	list := slices.Concat(
+		unservedWebhooks(ctx, api, "validatingwebhookconfiguration"),
+		unservedWebhooks(ctx, api, "mutatingwebhookconfiguration"))
+	failed, found := tryWebhooks(ctx, api)
+	if found && !slices.ContainsFunc(list, failed.Same) {
+		list = append(list, failed)
+	}
+	return list
+}
+
+func webhookThing(name string) string { return "the webhook " + phases.Foreign(name) }
+
+func withFixes(d nodeinfo.Damage, namespace, object string) nodeinfo.Damage {
+	d.Fix, d.Actions = nodeinfo.Split(
+		nodeinfo.AnyControlPlane.Run("bring its pods back", "kubectl -n "+namespace+" get pods"),
+		nodeinfo.AnyControlPlane.Run("if it is no longer needed", "kubectl delete "+object))
+	return d
+}
+
+func unservedWebhooks(ctx context.Context, api kube.API, kind string) (list []nodeinfo.Damage) {
 	var configurations admissionv1.ValidatingWebhookConfigurationList // both kinds have the fields that count
 	data, err := api.Raw(ctx, "/apis/admissionregistration.k8s.io/v1/"+kind+"s")
 	if err != nil || json.Unmarshal(data, &configurations) != nil {
@@ -39,14 +59,11 @@ func deadWebhooks(ctx context.Context, api kube.API, kind string) (list []nodein
 				continue
 			}
 			if why := unserved(ctx, api, service.Namespace, service.Name); why != "" {
-				list = append(list, nodeinfo.Damage{
-					Kind: nodeinfo.KindExtension, Thing: "the webhook " + phases.Foreign(hook.Name), Condition: nodeinfo.NoServer,
-					Evidence: []string{why, phases.Foreign(fmt.Sprintf("so the API refuses %v of %v", hook.Rules[0].Operations, hook.Rules[0].Resources))},
-					Fix: []string{
-						"bring its pods back: kubectl -n " + service.Namespace + " get pods",
-						"if it is no longer needed: kubectl delete " + kind + " " + c.Name,
-					},
-				})
+				list = append(list, withFixes(nodeinfo.Damage{
+					Kind: nodeinfo.KindExtension, Thing: webhookThing(hook.Name), Condition: nodeinfo.NoServer,
+					Evidence: []string{why, phases.Foreign(fmt.Sprintf("so the API refuses %v of %v", hook.Rules[0].Operations,
+						hook.Rules[0].Resources))},
+				}, service.Namespace, kind+" "+c.Name))
 			}
 		}
 	}
@@ -76,14 +93,10 @@ func deadAPIs(ctx context.Context, api kube.API) (list []nodeinfo.Damage) {
 			continue
 		}
 		if why := unserved(ctx, api, s.Spec.Service.Namespace, s.Spec.Service.Name); why != "" {
-			list = append(list, nodeinfo.Damage{
+			list = append(list, withFixes(nodeinfo.Damage{
 				Kind: nodeinfo.KindExtension, Thing: "the aggregated API " + phases.Foreign(s.Metadata.Name), Condition: nodeinfo.NoServer,
 				Evidence: []string{why, "so discovery is incomplete, and no namespace can be deleted"},
-				Fix: []string{
-					"bring its pods back: kubectl -n " + s.Spec.Service.Namespace + " get pods",
-					"if it is no longer needed: kubectl delete apiservice " + s.Metadata.Name,
-				},
-			})
+			}, s.Spec.Service.Namespace, "apiservice "+s.Metadata.Name))
 		}
 	}
 	return list
@@ -97,11 +110,14 @@ func unserved(ctx context.Context, api kube.API, namespace, name string) string 
 		return phases.Foreign(kube.Title(service)) + " does not exist"
 	}
 	var endpoints discoveryv1.EndpointSliceList
-	if err != nil || service.Spec.Type == corev1.ServiceTypeExternalName || api.List(ctx, &endpoints, namespace, discoveryv1.LabelServiceName+"="+name) != nil {
+	if err != nil || service.Spec.Type == corev1.ServiceTypeExternalName ||
+		api.List(ctx, &endpoints, namespace, discoveryv1.LabelServiceName+"="+name) != nil {
 		return ""
 	}
 	for _, slice := range endpoints.Items {
-		if slices.ContainsFunc(slice.Endpoints, func(e discoveryv1.Endpoint) bool { return e.Conditions.Ready == nil || *e.Conditions.Ready }) {
+		if slices.ContainsFunc(slice.Endpoints, func(e discoveryv1.Endpoint) bool {
+			return e.Conditions.Ready == nil || *e.Conditions.Ready
+		}) {
 			return ""
 		}
 	}
