@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -27,7 +28,7 @@ func (s *starter) readForwarding(ctx context.Context) {
 func (r *Result) addForwarding(s Setup) {
 	var nodes []string
 	for _, pod := range s.Pods {
-		blamed := slices.ContainsFunc(r.causes, func(c Cause) bool { return c.Node == pod.Node && c.What == noForwarding(forwardingKey) })
+		blamed := slices.ContainsFunc(r.causes, func(c Cause) bool { return c.Node == pod.Node && c.Thing == forwardingKey })
 		if slices.Contains(s.NotForwarding, pod.Node) && slices.ContainsFunc(pod.Addresses, netip.Addr.Is4) && !blamed {
 			nodes = append(nodes, pod.Node)
 		}
@@ -38,8 +39,7 @@ func (r *Result) addForwarding(s Setup) {
 	r.Works, r.Problems = false, append(r.Problems, Problem{Kind: PodToPod, State: Broken, Nodes: nodes, Finding: phases.Finding{
 		What: "no packets were forwarded on " + listNodes(nodes) + " when the check began",
 		Why:  "net.ipv4.ip_forward was 0; the test pod has turned it on, which lasts until the settings are loaded again",
-		Fix:  []string{"find and disable what turns it off: hactl cluster repair, or on that node: hactl node repair"},
-	}})
+	}.With(onNodes(nodeinfo.Here.Run("find and disable what turns it off, on that node", "hactl node repair"), nodes))})
 }
 
 const forwardingKey = "net/ipv4/ip_forward"

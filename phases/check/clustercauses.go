@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/proxyenv"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -23,7 +24,7 @@ import (
 // clusterCauses returns what the API shows that can break paths. What cannot be read is left out.
 func (s *starter) clusterCauses(ctx context.Context) []Cause {
 	return slices.Concat(s.agentCauses(ctx), s.dnsCauses(ctx), s.policyCauses(ctx), s.vendorPolicyCauses(ctx),
-		s.cluster.nodeCauses(), s.proxyCauses(ctx))
+		s.cluster.nodeCauses(), s.proxyCauses(ctx), certificateCauses(ctx, s.API, s.Setup.Paths))
 }
 
 func (s *starter) agentCauses(ctx context.Context) (causes []Cause) {
@@ -32,7 +33,9 @@ func (s *starter) agentCauses(ctx context.Context) (causes []Cause) {
 		return nil
 	}
 	for _, p := range unreadyAgents(ctx, s.API, sets.Items) {
-		causes = append(causes, agentCause(p))
+		if !s.cluster.isOff(p.Spec.NodeName) { // that explains the pod, and hides its log
+			causes = append(causes, agentCause(p))
+		}
 	}
 	for _, set := range sets.Items {
 		var pods corev1.PodList
@@ -48,8 +51,8 @@ func (s *starter) agentCauses(ctx context.Context) (causes []Cause) {
 			if !has[node] {
 				causes = append(causes, Cause{
 					Node: node, Breaks: append(podTraffic(), PodStart), What: "it has no pod of " + set.Name,
-					Fix: "see the selector and the tolerations: kubectl -n " + set.Namespace + " describe daemonset " + set.Name,
-				})
+				}.with(nodeinfo.AnyControlPlane.Run("see the selector and the tolerations",
+					"kubectl -n "+set.Namespace+" describe daemonset "+set.Name)))
 			}
 		}
 	}
@@ -117,8 +120,8 @@ func (c *survey) nodeCauses() (causes []Cause) {
 	if !slices.ContainsFunc(c.nodes, takesOrdinaryPods) {
 		causes = append(causes, Cause{
 			Breaks: []Kind{Scheduling}, What: "no node takes ordinary pods",
-			Fix: "join a worker, or run pods on the control planes: kubectl taint nodes --all " + controlPlaneRole + "-",
-		})
+		}.with(nodeinfo.AnyControlPlane.Run("join a worker, or run pods on the control planes",
+			"kubectl taint nodes --all "+controlPlaneRole+"-")))
 	}
 	address := func(n corev1.Node) string { return cmp.Or(append(roster.Addresses(&n), "")...) }
 	for _, same := range groupBy(c.nodes, address) {
@@ -133,9 +136,9 @@ func (c *survey) nodeCauses() (causes []Cause) {
 			for _, condition := range n.Status.Conditions {
 				if bad := (condition.Type == corev1.NodeReady) != (condition.Status == corev1.ConditionTrue); bad {
 					causes = append(causes, Cause{
-						Node: n.Name, Breaks: []Kind{PodStart, Scheduling}, Fix: "on the node: journalctl -u kubelet -n 50",
+						Node: n.Name, Breaks: []Kind{PodStart, Scheduling},
 						What: phases.Foreign(fmt.Sprintf("%s is %s: %s", condition.Type, condition.Status, condition.Message)),
-					})
+					}.with(nodeinfo.Here.Run("on the node", kubeletLog)))
 					break
 				}
 			}

@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
 // whyNoDNS returns the reason not to try names, "" if they must resolve.
@@ -47,25 +49,32 @@ func (s *starter) dnsCauses(ctx context.Context) []Cause {
 	switch i := slices.IndexFunc(pods.Items, func(p corev1.Pod) bool { return !ready(p) }); {
 	case len(pods.Items) == 0 && s.DNSDisabled: // repair leaves a disabled addon alone
 		cause.What, cause.Vague = "dns.disabled is set, so the name server is not hactl's", true
-		cause.Fix = "see whether the Service with its address has pods: kubectl get services,endpointslices -A"
+		cause = cause.with(nodeinfo.AnyControlPlane.Run("see whether the Service with its address has pods",
+			"kubectl get services,endpointslices -A"))
 	case len(pods.Items) == 0:
-		cause.What, cause.Fix = "cluster DNS has no pods", "see its replicas: kubectl -n kube-system get deployment coredns"
+		cause.What = "cluster DNS has no pods"
+		cause = cause.with(nodeinfo.AnyControlPlane.Run("see its replicas", "kubectl -n kube-system get deployment coredns"))
 		coreDNS := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "coredns"}}
 		if apierrors.IsNotFound(s.API.Get(ctx, coreDNS)) {
 			cause.What += ", and the Deployment coredns is missing"
-			cause.Fix = "hactl cluster repair, or on a control plane: hactl init phase addon coredns"
+			cause = cause.with(nodeinfo.AnyControlPlane.Run("hactl cluster repair, or on a control plane",
+				"hactl init phase addon coredns"))
 		}
+	case i >= 0 && s.cluster.isOff(pods.Items[i].Spec.NodeName):
+		node := pods.Items[i].Spec.NodeName
+		cause.What = "a DNS pod is on " + node + ", whose kubelet does not report"
+		cause = cause.with(nodeinfo.RunOn(node, "on "+node, kubeletLog))
 	case i >= 0:
 		p := pods.Items[i]
 		cause.What = fmt.Sprintf("the DNS pod %s does not work: %s", p.Name, cmp.Or(failure(p), "not ready"))
-		cause.Fix = logCommand(p)
+		cause = cause.with(logCommand(p))
 		if line := s.lastLogLine(ctx, p); line != "" {
 			cause.What += "; its log ends with: " + line
 		}
 	default:
 		cause.Breaks = []Kind{DNS}
 		cause.What, cause.Vague = "cluster DNS runs on "+nodesOf(pods.Items)+", so it needs the pod network to there", true
-		cause.Fix = "see its log and its Corefile: kubectl -n kube-system logs -l " + dnsSelector
+		cause = cause.with(nodeinfo.AnyControlPlane.Run("see its log and its Corefile", "kubectl -n kube-system logs -l "+dnsSelector))
 	}
 	return []Cause{cause}
 }

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/shared/firewall"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -16,43 +17,51 @@ import (
 
 // hostCauses returns what this machine has that can break paths.
 func (p *prober) hostCauses(ctx context.Context) (causes []Cause) {
-	add := func(breaks []Kind, what, fix string) {
-		causes = append(causes, Cause{Node: p.Node, Breaks: breaks, What: what, Fix: fix})
+	add := func(breaks []Kind, what string, fix nodeinfo.Action) {
+		causes = append(causes, Cause{Node: p.Node, Breaks: breaks, What: what}.with(fix))
 	}
 	for _, key := range []string{forwardingKey, "net/ipv4/conf/flannel.1/forwarding", "net/ipv4/conf/cni0/forwarding"} {
 		if p.setting(ctx, "/proc/sys/"+key) == "0" {
-			add(podTraffic(), noForwarding(key), "sysctl -w "+key+"=1, and look in /etc/sysctl.d for what turns it off")
+			fix := nodeinfo.Here.Run("", "sysctl -w "+key+"=1").Then("and look in /etc/sysctl.d for what turns it off")
+			causes = append(causes, Cause{Node: p.Node, Breaks: podTraffic(), What: noForwarding(key), Thing: key}.with(fix))
 			break
 		}
 	}
 	if nodefiles.Any(ctx, p.Host, "/sys/class/net/cni0") && p.setting(ctx, "/proc/sys/net/bridge/bridge-nf-call-iptables") != "1" {
 		add(serviceTraffic(), "packets on its bridge bypass the rules of Services",
-			"modprobe br_netfilter; sysctl -w net.bridge.bridge-nf-call-iptables=1")
+			nodeinfo.Here.Run("", "modprobe br_netfilter; sysctl -w net.bridge.bridge-nf-call-iptables=1"))
 	}
 	if !hasCNIConfig(ctx, p.Host) {
-		add([]Kind{PodStart}, cniDir+" has no configuration of a pod network", "install a pod network, or restart its pod on this node")
+		add([]Kind{PodStart}, cniDir+" has no configuration of a pod network",
+			nodeinfo.Say("install a pod network, or restart its pod on this node"))
 	}
 	for _, device := range []string{"flannel.1", "vxlan.calico", "cilium_vxlan", "cni0"} {
 		const up = 1 // IFF_UP
 		if flags, err := strconv.ParseUint(p.setting(ctx, "/sys/class/net/"+device+"/flags"), 0, 32); err == nil && flags&up == 0 {
-			add(podTraffic(), "its device "+device+" is down", "ip link set "+device+" up, and restart the pod network's pod on this node")
+			add(podTraffic(), "its device "+device+" is down",
+				nodeinfo.Here.Run("", "ip link set "+device+" up").Then("and restart the pod network's pod on this node"))
 		}
 	}
 	if what, fix := p.mtuProblem(ctx); what != "" {
-		add([]Kind{FullSize}, what, fix)
+		add([]Kind{FullSize}, what, nodeinfo.Say(fix))
 	}
 	if what := p.routeProblem(); what != "" {
-		add(podTraffic(), what, "compare ip route with that of another node; restarting the pod network's pod on this node restores its routes")
+		add(podTraffic(), what,
+			nodeinfo.Here.Run("restarting the pod network's pod on this node restores its routes; to see them", "ip route"))
 	}
 	if dns := p.resolver.Servers; len(dns) > 0 && p.Setup.APIService.IsValid() && !near(dns[0], p.Setup.APIService.Addr()) {
 		add([]Kind{DNS}, fmt.Sprintf("its kubelet gives pods the name server %s, which is not the address of a Service", dns[0]),
-			"see clusterDNS in /var/lib/kubelet/config.yaml")
+			nodeinfo.Say("see clusterDNS in /var/lib/kubelet/config.yaml"))
 	}
 	if fault := resolver.Loop(ctx, p.Host, kubeletconf.Read(ctx, p.Host).ResolvConf); fault != nil {
-		add([]Kind{DNS, NodeToService}, fault.What, fault.Fixes[0])
+		add([]Kind{DNS, NodeToService}, fault.What, nodeinfo.Say(fault.Fixes[0]))
 	}
 	for _, f := range firewall.Filters(ctx, p.Host) {
-		causes = append(causes, Cause{Node: p.Node, Breaks: append(podTraffic(), Kubelet, Endpoint), What: f.What, Fix: f.Fix, Vague: true})
+		breaks := podTraffic()
+		if !f.OnlyForwarded {
+			breaks = append(breaks, Kubelet, Endpoint)
+		}
+		causes = append(causes, Cause{Node: p.Node, Breaks: breaks, What: f.What, Vague: true}.with(f.Action))
 	}
 	return causes
 }

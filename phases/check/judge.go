@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -64,8 +65,7 @@ func Judge(s Setup, seen map[string]Observation) *Result {
 			}
 		}
 		for _, c := range o.Causes[:min(len(o.Causes), mostCauses)] {
-			c.Node, c.What, c.Fix = node, phases.Foreign(c.What), phases.Foreign(c.Fix)
-			r.causes = append(r.causes, c)
+			r.causes = append(r.causes, c.reportedBy(node))
 		}
 	}
 	paths = slices.DeleteFunc(paths, func(p Path) bool {
@@ -171,14 +171,13 @@ const NotProbed = "hactl could not send traffic there: "
 
 func prevented(paths []Path) Problem {
 	kind := paths[0].Kind
-	fix := "allow the test pods, or name another place or image for them: hactl check --namespace NAME --image IMAGE"
+	fix := nodeinfo.Here.Run("allow the test pods, or name another place or image for them", "hactl check --namespace NAME --image IMAGE")
 	if paths[0].Code == CodeNotProbed {
-		fix = "on that node, as root: hactl check"
+		fix = onNodes(nodeinfo.Here.Run("on that node, as root", "hactl check"), endsOf(paths))
 	}
 	return Problem{Kind: kind, State: Prevented, Code: paths[0].Code, Nodes: endsOf(paths), Finding: phases.Finding{
 		What: "could not check that " + kind.words().title + forNodes(paths), Why: paths[0].Detail,
-		Fix: []string{fix},
-	}}
+	}.With(fix)}
 }
 
 // blame returns the problems of the paths of one kind. A path between two nodes counts against the
@@ -263,12 +262,14 @@ func (r *Result) problem(paths []Path, suspects, others []string) Problem {
 			where = listNodes(nodes) + ": "
 		}
 		p.Causes = append(p.Causes, where+same[0].What)
-		if fix := where + same[0].Fix; !slices.Contains(p.Fix, fix) {
-			p.Fix = append(p.Fix, fix)
+		for _, fix := range fixesOf(same) {
+			if !slices.Contains(p.Fix, fix.String()) {
+				p.Finding = p.With(fix)
+			}
 		}
 	}
 	if !slices.ContainsFunc(causes, definite) {
-		p.Fix = append(p.Fix, kind.words().fix)
+		p.Finding = p.With(onNodes(kind.words().fix, suspects))
 	}
 	return p
 }

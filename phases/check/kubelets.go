@@ -11,12 +11,15 @@ import (
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
 
 // mostKubelets are asked in one status, which has seconds for any number of nodes.
 const mostKubelets = 50
+
+const kubeletLog = "journalctl -u kubelet -n 50"
 
 // UnreachableKubelets asks the kubelets of Ready nodes for their health, through the API server. It
 // takes at most the limit. In a large cluster it asks a part, which moves on with the time.
@@ -44,29 +47,39 @@ func UnreachableKubelets(ctx context.Context, api kube.API, nodes []string, limi
 		slow = <-control
 	}
 	var names []string
+	refused := map[string]string{}
 	why, silent := "", false
 	for i, err := range errs {
 		switch {
 		case errors.Is(err, context.DeadlineExceeded) && slow == nil:
 			err, silent = fmt.Errorf("no answer within %s", limit*4/5), true
+		case notReached(err) && failsInTLS(err.Error()):
+			refused[nodes[i]] = afterColon(err.Error(), "service: ")
+			continue
 		case notReached(err):
 		default:
 			continue
 		}
 		names, why = append(names, nodes[i]), afterColon(err.Error(), "service: ")
 	}
+	findings := certificateFindings(ctx, api, refused)
 	if len(names) == 0 {
-		return nil
+		return findings
 	}
-	fixes := []string{"check that port 10250/tcp is open there, and the node's address: kubectl get nodes -o wide", "look for the cause: hactl check"}
+	f := unreached(why, names...).With(
+		nodeinfo.AnyControlPlane.Run("check that port 10250/tcp is open there, and the node's address", "kubectl get nodes -o wide"),
+		nodeinfo.Here.Run("look for the cause", "hactl check"))
 	if silent {
-		fixes = append(fixes, "some checks ran out of time. If the node is only slow, wait longer: hactl status --timeout 30s")
+		f = f.With(nodeinfo.Here.Run("some checks ran out of time. If the node is only slow, wait longer", "hactl status --timeout 30s"))
 	}
-	return []phases.Finding{{
-		What: "the API server does not reach the kubelet of " + listNodes(names) + ", so logs and exec fail there",
-		Why:  phases.Foreign(why),
-		Fix:  fixes,
-	}}
+	return append(findings, f)
+}
+
+func unreached(why string, nodes ...string) phases.Finding {
+	return phases.Finding{
+		Code: phases.KubeletDown, Node: onlyNode(nodes), Why: phases.Foreign(why),
+		What: "the API server does not reach the kubelet of " + listNodes(nodes) + ", so logs and exec fail there",
+	}
 }
 
 func notReached(err error) bool {

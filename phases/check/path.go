@@ -81,17 +81,6 @@ func (p Path) nodes() []string {
 	return slices.Compact(slices.DeleteFunc([]string{p.From, p.To}, func(n string) bool { return n == "" }))
 }
 
-// Cause is a setting or a failure that can break paths. It counts only where one is broken.
-type Cause struct {
-	// Node is "" for a cause that concerns the whole cluster.
-	Node   string `json:"node,omitempty"`
-	Breaks []Kind `json:"breaks"`
-	What   string `json:"what"`
-	Fix    string `json:"fix"`
-	// Vague marks a cause, such as a firewall, that healthy machines have too.
-	Vague bool `json:"vague,omitempty"`
-}
-
 // podTraffic are the paths that cross the pod network.
 func podTraffic() []Kind {
 	return []Kind{PodToPod, FullSize, Service, NodeToService, PodToAPI, DNS, APIToPod}

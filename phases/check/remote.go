@@ -105,6 +105,9 @@ func (s *starter) podPath(pod Target) string {
 
 func (s *starter) readLog(ctx context.Context, api kube.API, pod Target) error {
 	_, err := api.Raw(ctx, s.podPath(pod)+"/log?limitBytes=1&container="+mainContainer)
+	if err != nil && failsInTLS(err.Error()) { // its URL could push the cause out of the line
+		return errors.New(afterColon(err.Error(), `": `))
+	}
 	return through(err, "pods/log")
 }
 

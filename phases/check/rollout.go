@@ -11,6 +11,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 )
@@ -136,12 +137,13 @@ func (t *Task) rolloutFault(ctx context.Context, r rollout, timeout error) error
 	}
 	stuck := slices.DeleteFunc(unreadyAgents(ctx, t.API, r.sets), func(p corev1.Pod) bool { return slices.Contains(r.down, p.Spec.NodeName) })
 	if len(stuck) == 0 {
-		fault.Fixes = []string{"see the log of the network's operator, and: kubectl events --all-namespaces --types Warning"}
+		fault.Fixes, fault.Actions = nodeinfo.Split(
+			nodeinfo.AnyControlPlane.Run("see the log of the network's operator, and", "kubectl events --all-namespaces --types Warning"))
 	} else {
 		// The event about an image would quote a value of the chart.
 		reason := cmp.Or(failure(stuck[0]), phases.Foreign(lastWarning(ctx, t.API, &stuck[0], "")), "not ready")
 		fault.Why = fmt.Errorf("%w\nits pod does not work on %s: %s", fault.Why, nodesOf(stuck), reason)
-		fault.Fixes = []string{logCommand(stuck[0])}
+		fault.Fixes, fault.Actions = nodeinfo.Split(logCommand(stuck[0]))
 	}
 	fault.Fixes = append(fault.Fixes, "if it only needs more time, raise the timeout of its chart")
 	return fault

@@ -16,9 +16,11 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/extension"
 )
 
 const (
@@ -58,10 +60,10 @@ func start(ctx context.Context, t *Task) error {
 		for _, n := range nodes {
 			s.saw(Path{Kind: PodStart, From: n.Name}.with(Broken, "the node has no pod network"))
 		}
-		t.Setup.Causes = []Cause{{
-			Breaks: []Kind{PodStart}, What: "the cluster has no pod network",
-			Fix: "install one; for flannel, on a control plane: hactl init phase pod-network --pod-network flannel",
-		}}
+		t.Setup.Causes = []Cause{Cause{Breaks: []Kind{PodStart}, What: "the cluster has no pod network"}.with(
+			nodeinfo.AnyControlPlane.Run("install one; for flannel, on a control plane",
+				"hactl init phase pod-network --pod-network flannel"),
+		)}
 		return nil
 	}
 	s.dropLapsedServers(ctx)
@@ -106,26 +108,24 @@ func (s *starter) create(ctx context.Context, obj kube.Object) error {
 	})
 }
 
-// failedWebhook is how an API server says that it could not ask a webhook. The status has no other sign of it.
-const failedWebhook = "failed calling webhook"
-
 func deadWebhook(err error) bool {
-	return err != nil && strings.Contains(err.Error(), failedWebhook)
+	if err == nil {
+		return false
+	}
+	_, found := extension.FailedWebhook(err.Error())
+	return found
 }
 
 // webhookCauses returns a cause for each path whose test object a dead webhook has kept out. Neither
 // the nodes nor the scheduler are at fault then.
 func webhookCauses(paths []Path) (causes []Cause) {
 	for _, p := range inState(paths, Broken) {
-		_, rest, found := strings.Cut(p.Detail, failedWebhook+" ")
+		name, found := extension.FailedWebhook(p.Detail)
 		if !found {
 			continue
 		}
-		name, _, _ := strings.Cut(rest, ":")
-		causes = append(causes, Cause{
-			Breaks: []Kind{p.Kind}, What: "the admission webhook " + name + " does not answer, so the API accepts no test object",
-			Fix: "bring its server back, or remove it; to find it: kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations",
-		})
+		what := fmt.Sprintf("the admission webhook %q does not answer, so the API accepts no test object", name)
+		causes = append(causes, Cause{Breaks: []Kind{p.Kind}, What: what}.with(extension.FindWebhook()))
 	}
 	return causes
 }

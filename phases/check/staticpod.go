@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -47,7 +48,8 @@ func startStatic(ctx context.Context, t *Task) error {
 	}
 	api := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "kubernetes", Namespace: metav1.NamespaceDefault}}
 	if err := kube.Patient(t.API, t.patience()).Get(ctx, api); err != nil {
-		return phases.CodeFailed.Fault("cannot read the cluster as this node's kubelet", err, "on a control plane: hactl status")
+		return phases.CodeFailed.Fault("cannot read the cluster as this node's kubelet", err).With(
+			nodeinfo.AnyControlPlane.Run("on a control plane", "hactl status"))
 	}
 	s.APIService = addressOf(api, servicePort)
 	for _, kind := range []Kind{Service, Kubelet, APIToPod} {

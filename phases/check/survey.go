@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	bootstrap "k8s.io/cluster-bootstrap/token/api"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -55,7 +56,8 @@ func (s *starter) survey(ctx context.Context) (*survey, error) {
 		})
 	}
 	if err := group.Wait(); err != nil {
-		return nil, phases.CodeFailed.Fault("cannot read the cluster", err, "see what is wrong with the control plane: hactl status")
+		return nil, phases.CodeFailed.Fault("cannot read the cluster", err).With(
+			nodeinfo.Here.Run("see what is wrong with the control plane", "hactl status"))
 	}
 	c.nodes, c.dns = nodes.Items, addressOf(dns, dnsPort)
 	slices.SortFunc(c.nodes, func(a, b corev1.Node) int { return strings.Compare(a.Name, b.Name) })
@@ -103,7 +105,8 @@ func (s *starter) chooseNodes() (chosen []corev1.Node, _ error) {
 	all := s.cluster.nodes
 	for _, name := range s.Only {
 		if !slices.ContainsFunc(all, func(n corev1.Node) bool { return n.Name == name }) {
-			return nil, phases.CodeUsage.Fault(fmt.Sprintf("the cluster has no node %q", name), nil, "list the nodes: hactl status")
+			return nil, phases.CodeUsage.Fault(fmt.Sprintf("the cluster has no node %q", name), nil).With(
+				nodeinfo.Here.Run("list the nodes", "hactl status"))
 		}
 	}
 	var peers []corev1.Node
@@ -162,6 +165,10 @@ func isOff(n corev1.Node) bool {
 	return slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
 		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionUnknown
 	})
+}
+
+func (c *survey) isOff(node string) bool {
+	return slices.ContainsFunc(c.nodes, func(n corev1.Node) bool { return n.Name == node && isOff(n) })
 }
 
 // closedToPods returns the taint that keeps ordinary pods away, other than that of a control plane.

@@ -14,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -55,8 +56,8 @@ func failure(p corev1.Pod) string {
 	return ""
 }
 
-func logCommand(p corev1.Pod) string {
-	return "see why: kubectl -n " + p.Namespace + " logs --all-containers " + p.Name + ", or describe the pod"
+func logCommand(p corev1.Pod) nodeinfo.Action {
+	return nodeinfo.AnyControlPlane.Run("see why", "kubectl -n "+p.Namespace+" logs --all-containers "+p.Name).Then("or describe the pod")
 }
 
 func appOf(p corev1.Pod) string {
@@ -72,9 +73,9 @@ func agentCause(p corev1.Pod) Cause {
 		breaks = append(serviceTraffic(), PodStart)
 	}
 	return Cause{
-		Node: p.Spec.NodeName, Breaks: breaks, Fix: logCommand(p),
+		Node: p.Spec.NodeName, Breaks: breaks,
 		What: "the pod of " + appOf(p) + " does not work: " + cmp.Or(failure(p), "not ready"),
-	}
+	}.with(logCommand(p))
 }
 
 // events returns the warnings that match a field selector, the newest first.
@@ -120,9 +121,11 @@ func FailingPods(ctx context.Context, api kube.API, now time.Time) []phases.Find
 	})
 	for _, pods := range groupBy(failing, appOf) {
 		findings = append(findings, phases.Finding{
+			Code: phases.PodsFailing, Node: onlyNode(nodeNames(pods)),
 			What: fmt.Sprintf("the pods of %s fail on %s: %s", appOf(pods[0]), nodesOf(pods), failure(pods[0])),
-			Fix:  []string{logCommand(pods[0]), "see what it breaks: hactl check"},
-		})
+		}.With(
+			logCommand(pods[0]),
+			nodeinfo.Here.Run("see what it breaks", "hactl check")))
 	}
 	return slices.Concat(findings, stuckAgents(ctx, api, agents, now), withoutSandbox(ctx, api, now))
 }
@@ -137,10 +140,11 @@ func stuckAgents(ctx context.Context, api kube.API, agents []corev1.Pod, now tim
 		warnings := events(ctx, api, "/api/v1/namespaces/"+p.Namespace+"/events", "reason=FailedMount,involvedObject.name="+p.Name)
 		if len(warnings) > 0 && lacksSandbox(p) {
 			findings = append(findings, phases.Finding{
+				Code: phases.PodsFailing, Node: onlyNode(nodeNames(pods)),
 				What: fmt.Sprintf("the pods of %s do not start on %s", appOf(p), nodesOf(pods)),
 				Why:  p.Name + ": " + phases.Foreign(warnings[0].Message),
-				Fix:  []string{"see the events: kubectl -n " + p.Namespace + " describe pod " + p.Name},
-			})
+			}.With(
+				nodeinfo.AnyControlPlane.Run("see the events", "kubectl -n "+p.Namespace+" describe pod "+p.Name)))
 		}
 	}
 	return findings
@@ -176,10 +180,12 @@ func withoutSandbox(ctx context.Context, api kube.API, now time.Time) []phases.F
 	if len(stuck) == 0 {
 		return nil
 	}
-	return []phases.Finding{{
+	return []phases.Finding{phases.Finding{
+		Code: phases.PodsFailing, Node: onlyNode(nodeNames(stuck)),
 		What: "pods do not start on " + nodesOf(stuck), Why: phases.Foreign(why),
-		Fix: []string{"see the events: kubectl -n " + stuck[0].Namespace + " describe pod " + stuck[0].Name, "look for the cause: hactl check"},
-	}}
+	}.With(
+		nodeinfo.AnyControlPlane.Run("see the events", "kubectl -n "+stuck[0].Namespace+" describe pod "+stuck[0].Name),
+		nodeinfo.Here.Run("look for the cause", "hactl check"))}
 }
 
 func lacksSandbox(p corev1.Pod) bool {
@@ -189,12 +195,21 @@ func lacksSandbox(p corev1.Pod) bool {
 		})
 }
 
-func nodesOf(pods []corev1.Pod) string {
-	var names []string
+func nodesOf(pods []corev1.Pod) string { return listNodes(nodeNames(pods)) }
+
+func nodeNames(pods []corev1.Pod) (names []string) {
 	for _, p := range pods {
 		names = append(names, p.Spec.NodeName)
 	}
-	return listNodes(names)
+	return names
+}
+
+// onlyNode returns "" unless all names are the same.
+func onlyNode(names []string) string {
+	if len(slices.Compact(slices.Clone(names))) != 1 {
+		return ""
+	}
+	return names[0]
 }
 
 func listNodes(names []string) string {

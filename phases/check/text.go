@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -19,34 +20,38 @@ type words struct {
 	// broken has FROM and TO for the nodes.
 	broken string
 	// fix is the advice without a definite cause.
-	fix string
+	fix nodeinfo.Action
 }
 
 // vocabulary has the kinds in the order of a report: earlier failures can cause later ones.
 var vocabulary = []words{
 	{PodStart, "a pod starts", "no pod starts on FROM",
-		"on that node: journalctl -u kubelet -u containerd -n 50"},
+		nodeinfo.Here.Run("on that node", "journalctl -u kubelet -u containerd -n 50")},
 	{Scheduling, "an ordinary pod is scheduled", "an ordinary pod is not scheduled",
-		"see the scheduler and the controller manager: kubectl -n kube-system get pods"},
+		nodeinfo.AnyControlPlane.Run("see the scheduler and the controller manager", "kubectl -n kube-system get pods")},
 	{Endpoint, "nodes reach the endpoint", "the control-plane endpoint cannot be reached from FROM",
-		"on that node, see the firewall and the name of the endpoint, and ask the load balancer: hactl lb check"},
+		nodeinfo.Here.Run("on that node, see the firewall and the name of the endpoint, and ask the load balancer",
+			"hactl lb check")},
 	{PodToPod, "pods reach pods on other nodes", "pods on FROM do not reach pods on TO",
-		"let the pod network's traffic pass every firewall between the nodes: 8472/udp for flannel and Cilium; " +
-			"for Calico 5473/tcp, and 4789/udp or 179/tcp with IP-in-IP"},
+		nodeinfo.Say("let the pod network's traffic pass every firewall between the nodes: 8472/udp for flannel and Cilium; " +
+			"for Calico 5473/tcp, and 4789/udp or 179/tcp with IP-in-IP")},
 	{FullSize, "full-size packets pass", "full-size packets are lost between pods on FROM and pods on TO",
-		"lower the MTU of the nodes' interfaces to that of the network between them, then restart the pod network's pods and the others"},
+		nodeinfo.Say("lower the MTU of the nodes' interfaces to that of the network between " +
+			"them, then restart the pod network's pods and the others")},
 	{Service, "pods reach a new Service", "pods on FROM do not reach a new Service",
-		"restart kube-proxy on that node, and see its log: kubectl -n kube-system logs -l k8s-app=kube-proxy --prefix"},
+		nodeinfo.AnyControlPlane.Run("restart kube-proxy on that node, and see its log",
+			"kubectl -n kube-system logs -l k8s-app=kube-proxy --prefix")},
 	{NodeToService, "nodes reach Services", "a Service cannot be reached from FROM",
-		"see the log of kube-proxy on that node; for more causes, run hactl check there"},
+		nodeinfo.Here.Run("see the log of kube-proxy on that node; for more causes, run there", "hactl check")},
 	{PodToAPI, "pods reach the API", "pods on FROM do not reach the API on TO",
-		"let the pod subnet and the nodes reach the API servers' port, and see the log of kube-proxy"},
+		nodeinfo.Say("let the pod subnet and the nodes reach the API servers' port, and see the log of kube-proxy")},
 	{DNS, "pods resolve names", "pods on FROM resolve no names",
-		"let pods reach port 53 of the DNS pods, over UDP and TCP"},
+		nodeinfo.Say("let pods reach port 53 of the DNS pods, over UDP and TCP")},
 	{Kubelet, "API servers reach kubelets (logs, exec)", "the API server on FROM does not reach the kubelet of TO, so logs and exec fail",
-		"open 10250/tcp for the control planes, and compare the node's address with its interfaces: kubectl get nodes -o wide"},
+		nodeinfo.AnyControlPlane.Run("open 10250/tcp for the control planes, and compare the node's address with its interfaces",
+			"kubectl get nodes -o wide")},
 	{APIToPod, "API servers reach pods (webhooks)", "the API server on FROM does not reach pods on TO, so webhooks fail",
-		"let the control planes reach the pod subnet: they need the pod network too"},
+		nodeinfo.Say("let the control planes reach the pod subnet: they need the pod network too")},
 }
 
 // rank is -1 for a kind that is not known.
@@ -181,7 +186,8 @@ func (r *Result) proven() (titles []string) {
 // Err returns nil, or a *phases.Fault with the broken paths. What says what that means for the
 // caller's command.
 func (r *Result) Err(what string) error {
-	var lines, fixes []string
+	var lines []string
+	fault := phases.CodeFailed.Fault(what, nil)
 	for _, p := range r.Problems {
 		if p.State != Broken {
 			continue
@@ -192,14 +198,15 @@ func (r *Result) Err(what string) error {
 				lines = append(lines, line)
 			}
 		}
-		for _, fix := range p.Fix {
-			if !slices.Contains(fixes, fix) {
-				fixes = append(fixes, fix)
+		for _, fix := range nodeinfo.Pair(p.Fix, p.Actions) {
+			if !slices.Contains(fault.Fixes, fix.String()) {
+				fault.With(fix)
 			}
 		}
 	}
 	if len(lines) == 0 {
 		return nil
 	}
-	return phases.CodeFailed.Fault(what, errors.New(strings.Join(lines, "\n")), fixes...)
+	fault.Why = errors.New(strings.Join(lines, "\n"))
+	return fault
 }

@@ -6,12 +6,23 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
 // Filter is a firewall, or one of its rules, that may drop a cluster's traffic.
-type Filter struct{ What, Fix string }
+type Filter struct {
+	What, Fix string
+	// Action is Fix as data.
+	Action nodeinfo.Action
+	// OnlyForwarded says that it does not see the machine's own traffic.
+	OnlyForwarded bool
+}
+
+func newFilter(what string, fix nodeinfo.Action) Filter {
+	return Filter{What: what, Fix: fix.String(), Action: fix}
+}
 
 const (
 	// mostFilters is how many rules Filters returns.
@@ -24,8 +35,10 @@ var (
 	dropRule = regexp.MustCompile(`^(:(INPUT|FORWARD|OUTPUT) DROP|-A .* -j (DROP|REJECT))`)
 	// Kubernetes and its pod networks drop packets on purpose.
 	ownChain = regexp.MustCompile(`^-A (KUBE-|FLANNEL|CNI-|cali-|CILIUM|DOCKER)`)
-	nftTable = regexp.MustCompile(`(?m)^table (\w+) (\S+)$`)
-	nftDrop  = regexp.MustCompile(`(?m)^\s*(.*\b(drop|reject)\b.*)$`)
+	// With one of these, the pod network accepts its packets before the policy of FORWARD applies.
+	podsForwarded = regexp.MustCompile(`(?m)^-A FORWARD .*(-j (FLANNEL-FWD|cali-FORWARD|CILIUM_FORWARD|KUBE-ROUTER-FORWARD)|flanneld)`)
+	nftTable      = regexp.MustCompile(`(?m)^table (\w+) (\S+)$`)
+	nftDrop       = regexp.MustCompile(`(?m)^\s*(.*\b(drop|reject)\b.*)$`)
 	// These are iptables' tables, and those of Kubernetes and its pod networks.
 	ownTable = regexp.MustCompile(`^ip6? (filter|nat|mangle|raw|security)$| (kube-proxy|flannel|calico|cni_)`)
 )
@@ -33,24 +46,31 @@ var (
 // Filters returns the firewall that is on or, without one, the first rules that drop packets.
 func Filters(ctx context.Context, h host.Host) (list []Filter) {
 	if kind := Active(ctx, h); kind != None {
-		fix := "open the cluster's ports: openFirewall: true in the cluster's file, or hactl node prepare phase firewall --open-firewall --role ROLE --config FILE"
+		fix := nodeinfo.Here.Run("open the cluster's ports: openFirewall: true in the cluster's file, or",
+			"hactl node prepare phase firewall --open-firewall --role ROLE --config FILE")
 		if missing, err := kind.Missing(ctx, h, "", TCP(kubeletPort)); err == nil && len(missing) == 0 {
-			fix = "open the ports of the pod network too: list them in ports in the cluster's file, or add --open-port to hactl node prepare phase firewall"
+			fix = nodeinfo.Say("open the ports of the pod network too: list them in ports in the cluster's file, " +
+				"or add --open-port to hactl node prepare phase firewall")
 		}
-		return []Filter{{string(kind) + " is active", fix}}
+		return []Filter{newFilter(string(kind)+" is active", fix)}
 	}
+	accepted := false
 	for _, tool := range []string{"iptables", "ip6tables"} {
 		for _, table := range []string{"filter", "raw", "mangle"} {
 			rules, _ := h.Probe(ctx, tool+"-save", "-t", table) // a machine may have neither the program nor the table
+			accepted = accepted || podsForwarded.Match(rules)
 			for line := range strings.Lines(string(rules)) {
-				if !dropRule.MatchString(line) || ownChain.MatchString(line) {
+				harmless := accepted && table == "filter" && strings.HasPrefix(line, ":FORWARD ")
+				if harmless || !dropRule.MatchString(line) || ownChain.MatchString(line) {
 					continue
 				}
 				what := fmt.Sprintf("%s has the rule %s", tool, phases.Foreign(line))
 				if chain, isPolicy := strings.CutPrefix(strings.Fields(line)[0], ":"); isPolicy {
 					what = fmt.Sprintf("the firewall drops what %s does not allow in %s", tool, chain)
 				}
-				list = append(list, Filter{what, "see the rules: " + tool + " -t " + table + " -S"})
+				f := newFilter(what, nodeinfo.Here.Run("see the rules", tool+" -t "+table+" -S"))
+				f.OnlyForwarded = strings.HasPrefix(line, ":FORWARD ") || strings.HasPrefix(line, "-A FORWARD ")
+				list = append(list, f)
 			}
 		}
 	}
@@ -62,7 +82,8 @@ func Filters(ctx context.Context, h host.Host) (list []Filter) {
 		}
 		rules, _ := h.Probe(ctx, "nft", "--terse", "list", "table", t[1], t[2])
 		if rule := nftDrop.FindSubmatch(rules); rule != nil {
-			list = append(list, Filter{phases.Foreign("the nftables table " + name + " has: " + string(rule[1])), "see the rules: nft list ruleset"})
+			what := phases.Foreign("the nftables table " + name + " has: " + string(rule[1]))
+			list = append(list, newFilter(what, nodeinfo.Here.Run("see the rules", "nft list ruleset")))
 		}
 	}
 	return list[:min(len(list), mostFilters)]

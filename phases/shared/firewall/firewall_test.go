@@ -1,6 +1,7 @@
 package firewall
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,7 +27,25 @@ func TestAdviceNamesWhatIsStillClosed(t *testing.T) {
 		}
 		h.Handle(ufwProgram, func([]string) ([]byte, error) { return []byte(rules), nil })
 		if list := Filters(t.Context(), h); len(list) != 1 || !strings.Contains(list[0].Fix, want) {
-			t.Errorf("with %q: %q", rules, list)
+			t.Errorf("with %q: %+v", rules, list)
+		}
+	}
+}
+
+func TestForwardPolicyCountsOnlyIfPodsMeetIt(t *testing.T) {
+	for rule, want := range map[string]int{
+		"-A FORWARD -j KUBE-FORWARD": 1, "-A FORWARD -j FLANNEL-FWD": 0, `-A FORWARD -m comment --comment "cali:x" -j cali-FORWARD`: 0,
+	} {
+		h := hosttest.NewMemory()
+		h.Handle("iptables-save", func(argv []string) ([]byte, error) {
+			if !slices.Contains(argv, "filter") {
+				return nil, nil
+			}
+			return []byte(":FORWARD DROP [0:0]\n" + rule + "\n"), nil
+		})
+		list := Filters(t.Context(), h)
+		if len(list) != want || want > 0 && !list[0].OnlyForwarded {
+			t.Errorf("with %q: %+v", rule, list)
 		}
 	}
 }
