@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -52,7 +53,7 @@ func (m *Machine) CheckOwnURL(url, use string) error {
 		successor = a.String()
 	}
 	return phases.CodeUnsafe.Fault("this machine no longer has the address "+address.String()+", "+use,
-		fmt.Errorf("its addresses are: %s", report.Names(own, 4)),
-		"move the control plane to its new address: hactl node set-address "+successor,
-		"or give the machine the old one again: ip address add "+address.String()+" dev INTERFACE")
+		fmt.Errorf("its addresses are: %s", report.Names(own, 4))).With(
+		nodeinfo.Here.Run("move the control plane to its new address", "hactl node set-address "+successor),
+		nodeinfo.Here.Run("or give the machine the old one again", "ip address add "+address.String()+" dev INTERFACE"))
 }

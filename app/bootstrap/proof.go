@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app"
 	appcheck "github.com/hactl/hactl/app/check"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/prepare"
@@ -90,6 +91,6 @@ func (l warningLog) explain(err error) error {
 	for _, warning := range l {
 		fault.Fixes = append(fault.Fixes, "this warning may explain it: "+warning)
 	}
-	fault.Fixes = append(fault.Fixes, x.Fix...)
+	fault.With(nodeinfo.Pair(x.Fix, x.Actions)...)
 	return &phases.PhaseError{Phase: x.Phase, Err: fault}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/kubeconfig"
@@ -370,7 +371,8 @@ func Restore(ctx context.Context, a *app.App, in RenewInput, dir string, notify 
 			return nil, err
 		}
 		if dir == "" {
-			return nil, phases.CodeFailed.Fault("there is no backup in "+renewalBackups, nil, "name the directory: hactl certs restore DIRECTORY")
+			return nil, phases.CodeFailed.Fault("there is no backup in "+renewalBackups, nil).With(
+				nodeinfo.Here.Run("name the directory", "hactl certs restore DIRECTORY"))
 		}
 	}
 	in.Restore = dir

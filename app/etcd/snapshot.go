@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/bundle"
@@ -225,7 +226,8 @@ type SnapshotRemoveInput struct {
 // SnapshotRemove removes snapshots of this node's cluster, never the last good one.
 func SnapshotRemove(ctx context.Context, a *app.App, in SnapshotRemoveInput, notify func(phases.Event)) (_ *SnapshotRemoveResult, err error) {
 	if in.Name == "" && in.Keep < 1 {
-		return nil, phases.CodeUsage.Fault("--keep must be at least 1", nil, "to remove a single snapshot: hactl etcd snapshot delete NAME")
+		return nil, phases.CodeUsage.Fault("--keep must be at least 1", nil).With(
+			nodeinfo.Here.Run("to remove a single snapshot", "hactl etcd snapshot delete NAME"))
 	}
 	m := app.NewMachine(a.Ports, false) // an overlay would hold snapshots in memory
 	defer m.Close()

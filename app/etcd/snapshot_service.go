@@ -58,7 +58,7 @@ func SnapshotScheduleRun(ctx context.Context, a *app.App, in SnapshotScheduleInp
 		o.Saved, o.Verified, o.Problem = r.Saved, r.Verified, r.Problem
 	} else {
 		x := app.Explain(err)
-		o.Failure, o.Code = &phases.Finding{What: x.What, Why: x.Why, Fix: x.Fix}, x.Code
+		o.Failure, o.Code = &phases.Finding{What: x.What, Why: x.Why, Fix: x.Fix, Actions: x.Actions}, x.Code
 	}
 	unrecorded := a.RunOnServices(ctx, o.Phase(), app.OnlyWarnings(notify))
 	return r, cmp.Or(err, unrecorded, writeMetrics(context.WithoutCancel(ctx), a, in, o, notify))

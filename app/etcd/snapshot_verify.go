@@ -49,7 +49,7 @@ func verifySnapshot(ctx context.Context, a *app.App, t *snapshot.Rehearsal, chec
 				return nil
 			}
 			x := app.Explain(err)
-			return &phases.Finding{What: "hactl recover would refuse it: " + x.What, Why: x.Why, Fix: x.Fix}
+			return &phases.Finding{What: "hactl recover would refuse it: " + x.What, Why: x.Why, Fix: x.Fix, Actions: x.Actions}
 		}
 	}
 	if t.Program == "" {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/localbalancer"
 	"github.com/hactl/hactl/phases/publish"
@@ -75,9 +76,12 @@ func balancerNeeded(ctx context.Context, m *app.Machine) error {
 	if publish.FetchOwn(ctx, m.API, contact.BusyLimit, &cluster) != nil || cluster.APIBalancer != config.LocalBalancer {
 		return nil
 	}
-	return phases.CodeUnsafe.Fault("kube-proxy uses the local balancer of this node", errors.New("the cluster has apiBalancer: local, so Services would no longer change here"),
-		"to change that for all nodes, on a control plane, with apiBalancer: endpoint in the document HighAvailability: hactl apply --config FILE",
-		"to remove this node from the cluster: hactl reset")
+	return phases.CodeUnsafe.Fault("kube-proxy uses the local balancer of this node",
+		errors.New("the cluster has apiBalancer: local, so Services would no longer change here")).With(
+		nodeinfo.AnyControlPlane.Run("to change that for all nodes, on a control plane, with "+
+			"apiBalancer: endpoint in the document HighAvailability",
+			"hactl apply --config FILE"),
+		nodeinfo.Here.Run("to remove this node from the cluster", "hactl reset"))
 }
 
 // AgentStatus returns the state of the local balancer of this node.

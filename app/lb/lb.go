@@ -206,8 +206,8 @@ func Sync(ctx context.Context, a *app.App, in SyncInput, notify func(phases.Even
 		Current: func(ctx context.Context) ([]lbfiles.Server, error) {
 			list, origin, err := loadbalancer.Installed(ctx, m.Host, program)
 			if err == nil && origin != lbfiles.Own {
-				err = phases.CodeUnsafe.Fault(program.File()+" is not as hactl wrote it, so its list is left alone", nil,
-					"let hactl write it: hactl lb install "+in.Program+" --force, which keeps a copy")
+				err = phases.CodeUnsafe.Fault(program.File()+" is not as hactl wrote it, so its list is left alone", nil).With(
+					nodeinfo.Here.Run("let hactl write it", "hactl lb install "+in.Program+" --force").Then("which keeps a copy"))
 			}
 			return list, err
 		},

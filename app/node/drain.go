@@ -57,7 +57,8 @@ func DrainNode(ctx context.Context, a *app.App, in DrainInput, notify func(phase
 func (s *survey) drainTask(ctx context.Context, in DrainInput) (*maintenance.Task, error) {
 	for _, name := range slices.Concat(in.Names, in.Leaving) {
 		if !roster.IsHost(name) {
-			return nil, phases.CodeUsage.Fault(phases.Foreign(name)+" is not the name of a node", nil, "to list them: hactl status")
+			return nil, phases.CodeUsage.Fault(phases.Foreign(name)+" is not the name of a node", nil).With(
+				nodeinfo.Here.Run("to list them", "hactl status"))
 		}
 	}
 	t := s.task(ctx)
@@ -133,7 +134,7 @@ func ForecastDrain(ctx context.Context, a *app.App, in DrainInput) (*DrainForeca
 		if fault == nil {
 			continue
 		}
-		finding := phases.Finding{What: fault.What, Fix: fault.Fixes}
+		finding := phases.Finding{What: fault.What, Fix: fault.Fixes, Actions: fault.Actions}
 		if fault.Why != nil {
 			finding.Why = fault.Why.Error()
 		}
@@ -173,8 +174,8 @@ func decodeForecast(data []byte) (nodeinfo.DrainForecast, error) {
 	err := json.Unmarshal(textfile.Decode(data), &line)
 	nodes := append(line.Nodes, line.Result.Nodes...)
 	if err != nil || len(nodes) == 0 {
-		return nodeinfo.DrainForecast{}, phases.CodeUsage.Fault("the input is not the forecast of a drain", err,
-			"save one before the drain: hactl node drain --dry-run --output json NAME")
+		return nodeinfo.DrainForecast{}, phases.CodeUsage.Fault("the input is not the forecast of a drain", err).With(
+			nodeinfo.Here.Run("save one before the drain", "hactl node drain --dry-run --output json NAME"))
 	}
 	return nodeinfo.DrainForecast{Nodes: nodes}, nil
 }

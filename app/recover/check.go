@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/bundle"
 	"github.com/hactl/hactl/phases/port/host"
@@ -60,11 +61,12 @@ func (s *savedCluster) plan(ctx context.Context, m *app.Machine, in RestoreInput
 	}
 	export := &bundle.Export{Host: s.node, Cluster: &c.Cluster, Extra: true, Now: m.Now}
 	if err := phases.Run(ctx, bundle.ExportPhases()[:1], export, phases.Options{Now: m.Now}); err != nil {
-		fix := "use another snapshot: hactl etcd snapshot list"
+		fix := nodeinfo.Here.Run("use another snapshot", "hactl etcd snapshot list")
 		if s.content.DatabaseOnly {
-			fix = "copy all certificates and keys of the cluster to " + c.Cluster.CertificatesDir
+			fix = nodeinfo.Say("copy all certificates and keys of the cluster to " + c.Cluster.CertificatesDir)
 		}
-		return nil, phases.CodeUnsafe.Fault(in.File+" does not have all certificates and keys of its cluster", app.WithoutPhase(err), fix)
+		return nil, phases.CodeUnsafe.Fault(in.File+" does not have all certificates and keys of its cluster", app.WithoutPhase(err)).
+			With(fix)
 	}
 	if n := s.nodeObject(c.Node.Name); n != nil {
 		c.Node.Taints = recovery.LastingTaints(n)

@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/bundle"
@@ -85,7 +86,8 @@ func openSavedHost(ctx context.Context, content *snapshot.Content) (*savedHost, 
 		s.key, err = nodefiles.ReadIfExists(ctx, files, strings.TrimSuffix(ca, ".crt")+".key")
 	}
 	if err != nil {
-		return nil, phases.CodeUnsafe.Fault("the snapshot does not have the CA of etcd", err, "use another snapshot: hactl etcd snapshot list")
+		return nil, phases.CodeUnsafe.Fault("the snapshot does not have the CA of etcd", err).With(
+			nodeinfo.Here.Run("use another snapshot", "hactl etcd snapshot list"))
 	}
 	if s.members, err = content.Members(); err != nil {
 		return nil, err
@@ -217,9 +219,10 @@ A snapshot that the first etcd host saved has it.
 	}
 	return recovery.Snapshot{
 		Host: h.Host, DataDir: t.DataDir, ID: saved.content.ID, Ask: in.Ask, DryRun: in.DryRun, Dial: h.DialTCP, CA: saved.ca, Servers: servers,
-		Join:    "add this host to it; on its first host: hactl etcd credentials export --for-member NAME=ADDRESS",
-		Discard: etcd.SetAside(t.DataDir),
-		Room:    func(ctx context.Context) error { return saved.content.CheckSpace(ctx, h.Host, t.DataDir) },
+		Join:        "add this host to it; on its first host",
+		JoinCommand: "hactl etcd credentials export --for-member NAME=ADDRESS",
+		Discard:     etcd.SetAside(t.DataDir),
+		Room:        func(ctx context.Context) error { return saved.content.CheckSpace(ctx, h.Host, t.DataDir) },
 		Restore: func(ctx context.Context, to database.Dirs) error {
 			defer database.ShowRestore(ctx, to, saved.content.Size)()
 			return saved.content.Restore(t.Name, t.PeerURL(), to)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/bundle"
 	"github.com/hactl/hactl/phases/port/host"
@@ -45,14 +46,14 @@ func openSnapshot(ctx context.Context, a *app.App, in RestoreInput, notify func(
 			"to check that your cluster saved it: --ca-cert-hash sha256:…"))
 	case len(in.Pins) == 0:
 	case !hasCert:
-		err = phases.CodeUnsafe.Fault(in.File+" is not of the cluster that --ca-cert-hash names", nil,
-			"compare the hash with that in a join command of the cluster",
-			"if it is right, use another snapshot: hactl etcd snapshot list")
+		err = phases.CodeUnsafe.Fault(in.File+" is not of the cluster that --ca-cert-hash names", nil).With(
+			nodeinfo.Say("compare the hash with that in a join command of the cluster"),
+			nodeinfo.Here.Run("if it is right, use another snapshot", "hactl etcd snapshot list"))
 	case !hasKey && !byPassphrase:
 		err = phases.CodeUnsafe.Fault(in.File+" does not show that a node of the cluster saved it",
-			errors.New("it has the CA's certificate, which is public, but not the CA's key"),
-			"use a snapshot of a node that has the key: hactl etcd snapshot list",
-			"if no node has it, and nobody else could write the file, leave out --ca-cert-hash")
+			errors.New("it has the CA's certificate, which is public, but not the CA's key")).With(
+			nodeinfo.Here.Run("use a snapshot of a node that has the key", "hactl etcd snapshot list"),
+			nodeinfo.Say("if no node has it, and nobody else could write the file, leave out --ca-cert-hash"))
 	}
 	if err != nil {
 		content.Close()

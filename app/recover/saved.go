@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/controlplane"
@@ -82,8 +83,8 @@ func openSaved(ctx context.Context, content *snapshot.Content) (s *savedCluster,
 func savedConfig(ctx context.Context, m *app.Machine, in RestoreInput, saved *savedCluster, notify func(phases.Event)) (*config.Init, error) {
 	was, err := netip.ParseAddrPort(strings.TrimPrefix(staticpods.ServerURL(ctx, saved.node), "https://"))
 	if err != nil {
-		return nil, phases.CodeUsage.Fault("the snapshot is not of a control plane", nil,
-			"use one that a control plane has saved: hactl etcd snapshot list")
+		return nil, phases.CodeUsage.Fault("the snapshot is not of a control plane", nil).With(
+			nodeinfo.Here.Run("use one that a control plane has saved", "hactl etcd snapshot list"))
 	}
 	saved.address = was.Addr()
 	if saved.own, err = m.Addresses(); err != nil {

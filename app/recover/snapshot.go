@@ -252,9 +252,10 @@ func savedData(m *app.Machine, in RestoreInput, c *config.Init, saved *savedClus
 	}
 	return recovery.Snapshot{
 		Host: m.Host, DataDir: dir, LogDir: log.Value, ID: content.ID, Ask: in.Ask, DryRun: in.DryRun, Dial: m.DialTCP, CA: ca, Servers: servers,
-		Join:    "make this machine a further control plane of it; there: hactl token create --control-plane",
-		Discard: "hactl reset --force",
-		Room:    func(ctx context.Context) error { return content.CheckSpace(ctx, m.Host, dir) },
+		Join:        "make this machine a further control plane of it; there",
+		JoinCommand: "hactl token create --control-plane",
+		Discard:     "hactl reset --force",
+		Room:        func(ctx context.Context) error { return content.CheckSpace(ctx, m.Host, dir) },
 		Restore: func(ctx context.Context, to database.Dirs) error {
 			defer database.ShowRestore(ctx, to, content.Size)()
 			if err := content.Forget(name, gone); err != nil {

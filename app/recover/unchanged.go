@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -21,7 +22,7 @@ func CheckUnchanged(ctx context.Context, a *app.App, flag, value string) error {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	var has []string
-	fix := "leave it out: a node keeps its name"
+	fix := nodeinfo.Say("leave it out: a node keeps its name")
 	switch flag {
 	case "node-name":
 		has, _ = m.Names(ctx)
@@ -36,15 +37,15 @@ func CheckUnchanged(ctx context.Context, a *app.App, flag, value string) error {
 		if flags, _ := membership.ReadFlags(ctx, m.Host, config.ManifestsDir); flags != nil {
 			has = append(has, etcd.HostOf(flags.ClientURLs()[0]))
 		}
-		fix = "leave it out; if the machine has a new address: hactl node set-address ADDRESS"
+		fix = nodeinfo.Here.Run("leave it out; if the machine has a new address", "hactl node set-address ADDRESS")
 	case "control-plane-endpoint":
 		if admin, err := nodefiles.ReadKubeconfig(ctx, m.Host, nodefiles.Conf("admin.conf")); err == nil && admin.Usable() == nil {
 			has = []string{etcd.HostOf(admin.Cluster.Server), strings.TrimPrefix(admin.Cluster.Server, "https://")}
 		}
-		fix = "leave it out, and after the recovery run: hactl endpoint set HOST:PORT"
+		fix = nodeinfo.Here.Run("leave it out, and after the recovery run", "hactl endpoint set HOST:PORT")
 	}
 	if value == "" || slices.Contains(has, value) {
 		return nil
 	}
-	return phases.CodeUsage.Fault("without --snapshot, recover cannot change --"+flag+" to "+phases.Foreign(value), nil, fix)
+	return phases.CodeUsage.Fault("without --snapshot, recover cannot change --"+flag+" to "+phases.Foreign(value), nil).With(fix)
 }

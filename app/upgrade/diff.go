@@ -210,7 +210,7 @@ type DiffResult struct {
 
 func (r *DiffResult) addProblem(err error) {
 	x := app.Explain(err)
-	r.Problems = append(r.Problems, phases.Finding{What: x.What, Why: x.Why, Fix: x.Fix})
+	r.Problems = append(r.Problems, phases.Finding{What: x.What, Why: x.Why, Fix: x.Fix, Actions: x.Actions})
 }
 
 // Code is 1 if something differs.

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/lb"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/endpoint"
 	"github.com/hactl/hactl/phases/external"
@@ -127,8 +128,9 @@ func serversWithout(ctx context.Context, m *app.Machine, name string) ([]string,
 	for _, s := range servers {
 		c, err := contact.Reach(ctx, m.DialTCP, s.Address.String(), s.Address.Addr().String())
 		if c == nil {
-			return nil, phases.CodePreflight.Fault("the API server of "+s.Name+" does not answer at "+s.Address.String(), err,
-				"see what is wrong there: hactl status", "if that node is gone for good: hactl node remove "+s.Name)
+			return nil, phases.CodePreflight.Fault("the API server of "+s.Name+" does not answer at "+s.Address.String(), err).With(
+				nodeinfo.RunOn(s.Name, "see what is wrong there", "hactl status"),
+				nodeinfo.RemoveLost("if that node is gone for good", s.Name))
 		}
 		if c.Leaf.VerifyHostname(name) != nil {
 			list = append(list, s.Name)

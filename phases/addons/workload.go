@@ -8,6 +8,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
@@ -85,8 +86,9 @@ func CheckAdmission(ctx context.Context, api kube.API, names ...string) error {
 		pod := &corev1.Pod{ObjectMeta: w.template.ObjectMeta, Spec: w.template.Spec}
 		pod.Namespace, pod.Name = metav1.NamespaceSystem, name+"-dry-run"
 		if err := kube.Admit(ctx, api, pod); err != nil {
-			return phases.CodePreflight.Fault("the cluster cannot create pods of "+name, err,
-				"repair or remove what refuses them: kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations")
+			return phases.CodePreflight.Fault("the cluster cannot create pods of "+name, err).With(
+				nodeinfo.AnyControlPlane.Run("repair or remove what refuses them",
+					"kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations"))
 		}
 	}
 	return nil

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
 // State is the judgement of a file.
@@ -62,6 +64,11 @@ func (f Findings) Error() string {
 // Fixes returns the fixes of the findings without repetition. One command removes
 // all files that must go.
 func (f Findings) Fixes() []string {
+	fixes, _ := nodeinfo.Split(f.actions()...)
+	return fixes
+}
+
+func (f Findings) actions() (removals []nodeinfo.Action) {
 	var list, gone []string
 	files := map[string][]string{} // by the text before the command
 	for _, x := range f {
@@ -76,11 +83,12 @@ func (f Findings) Fixes() []string {
 			list = append(list, x.Fix)
 		}
 	}
-	for i, before := range gone {
+	for _, before := range gone {
 		slices.Sort(files[before])
-		gone[i] = before + removal + strings.Join(slices.Compact(files[before]), " ")
+		command := removal + strings.Join(slices.Compact(files[before]), " ")
+		removals = append(removals, nodeinfo.Here.Run(strings.TrimSuffix(before, ": "), command))
 	}
-	return append(gone, list...)
+	return append(removals, nodeinfo.Pair(list, nil)...)
 }
 
 // removal is how the command begins in a fix that removes files.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
@@ -103,7 +104,8 @@ func (t *Import) verify(ctx context.Context) error {
 	findings := j.Files(b.Files)
 	b.ExternalCA = slices.ContainsFunc(findings, func(f Finding) bool { return f.State == Elsewhere })
 	if bad := findings.Problems(); len(bad) > 0 {
-		return refuse(phases.CodeUnsafe, fmt.Sprintf("%s cannot be used: %s", t.From, count(len(bad), "thing is wrong", "things are wrong")), bad, bad.Fixes()...)
+		what := fmt.Sprintf("%s cannot be used: %s", t.From, count(len(bad), "thing is wrong", "things are wrong"))
+		return phases.CodeUnsafe.Fault(what, bad).With(bad.actions()...)
 	}
 	if t.Unproven && !t.ExternalCA {
 		return t.stranger(b)
@@ -261,12 +263,15 @@ func (t *Import) missing(ctx context.Context) ([]string, error) {
 	if len(foreign) == 0 {
 		return missing, nil
 	}
-	fixes := []string{"move them away, and run the same command again"}
+	const move = "move them away, and run the same command again"
+	fixes := []nodeinfo.Action{nodeinfo.Say(move)}
 	if !t.Etcd {
-		fixes = []string{"if they are left over from another cluster: hactl reset", "or " + fixes[0]}
+		fixes = []nodeinfo.Action{
+			nodeinfo.Here.Run("if they are left over from another cluster", "hactl reset"), nodeinfo.Say("or " + move),
+		}
 	}
-	return nil, refuse(phases.CodeUnsafe, "files on this node are not those of the cluster: "+strings.Join(foreign, ", "),
-		errors.New("they differ from what is to be imported, and hactl does not overwrite files"), fixes...)
+	return nil, phases.CodeUnsafe.Fault("files on this node are not those of the cluster: "+strings.Join(foreign, ", "),
+		errors.New("they differ from what is to be imported, and hactl does not overwrite files")).With(fixes...)
 }
 
 // install writes all missing files. If one cannot be written, it removes those

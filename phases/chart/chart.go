@@ -16,6 +16,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/yaml"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -110,9 +111,10 @@ func repair(ctx context.Context, t *Task) error {
 	r, latest := t.Release, t.revisions[t.Release.Revision]
 	own := r.Own || r.Status == "pending-rollback" && r.ID != ""
 	if !own && t.Now().Sub(latest.CreationTimestamp.Time) < abandoned {
-		return phases.CodeUnsafe.Fault("another tool is changing the release "+t.Name, errors.New("its status is "+phases.Foreign(r.Status)),
-			"wait for it; if that tool is to keep the release, set handOver: true",
-			"if it was killed: kubectl delete secret --namespace "+t.Namespace+" "+latest.Name)
+		return phases.CodeUnsafe.Fault("another tool is changing the release "+t.Name,
+			errors.New("its status is "+phases.Foreign(r.Status))).With(
+			nodeinfo.Say("wait for it; if that tool is to keep the release, set handOver: true"),
+			nodeinfo.AnyControlPlane.Run("if it was killed", "kubectl delete secret --namespace "+t.Namespace+" "+latest.Name))
 	}
 	if err := t.API.Delete(ctx, &latest); err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("delete the pending revision %d: %w", r.Revision, err)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -160,9 +161,10 @@ func (v inventory) found(first ...string) error {
 
 // joined is for a node that joined a cluster.
 func joined(v inventory, how string) error {
-	return phases.CodeUnsafe.Fault("this machine is a node of a cluster already", v.found(how),
-		"to make a further control plane of that cluster, run on one of its control planes: hactl token create --control-plane",
-		"if this machine should leave that cluster: hactl reset, then the same command again")
+	return phases.CodeUnsafe.Fault("this machine is a node of a cluster already", v.found(how)).With(
+		nodeinfo.ChosenHost.Run("to make a further control plane of that cluster, run on one of its control planes",
+			"hactl token create --control-plane"),
+		nodeinfo.Here.Run("if this machine should leave that cluster", "hactl reset").Then("then the same command again"))
 }
 
 // foreign is for a node with a control plane that this init would not make.
@@ -170,23 +172,24 @@ func foreign(v inventory, ours bool) error {
 	names := strings.Join(v.other, ", ")
 	if ours {
 		return phases.CodeUnsafe.Fault("this machine is a control plane already, and something has changed it since",
-			v.found("not as this configuration, with this version of hactl, makes them: "+names),
-			"if it was upgraded or changed on purpose, there is nothing to do: init is over",
-			"if its Node was deleted: hactl init phase mark-control-plane && hactl init phase register-identity",
-			"to rewrite one of them, such as the API server's: hactl init phase control-plane apiserver",
-			"if the cluster is no longer wanted: hactl reset, then the same command again")
+			v.found("not as this configuration, with this version of hactl, makes them: "+names)).With(
+			nodeinfo.Say("if it was upgraded or changed on purpose, there is nothing to do: init is over"),
+			nodeinfo.Here.Run("if its Node was deleted", "hactl init phase mark-control-plane && hactl init phase register-identity"),
+			nodeinfo.Here.Run("to rewrite one of them, such as the API server's", "hactl init phase control-plane apiserver"),
+			nodeinfo.Here.Run("if the cluster is no longer wanted", "hactl reset").Then("then the same command again"))
 	}
 	return phases.CodeUnsafe.Fault("this machine is a control plane of a cluster already",
-		v.found("not made by an init with this configuration: "+names),
-		"if an earlier init made it, run with the configuration of that time",
-		"if the cluster is no longer wanted: hactl reset, then the same command again")
+		v.found("not made by an init with this configuration: "+names)).With(
+		nodeinfo.Say("if an earlier init made it, run with the configuration of that time"),
+		nodeinfo.Here.Run("if the cluster is no longer wanted", "hactl reset").Then("then the same command again"))
 }
 
 // orphaned is for data without the cluster around it.
 func orphaned(v inventory, why string) error {
 	return phases.CodeUnsafe.Fault("there is the data of a cluster on this machine, in "+v.data,
-		errors.New("a new cluster could not use it, or would mix with it; "+why),
-		"keep it, and begin with nothing: "+etcd.SetAside(v.data),
-		"if it is no longer wanted: hactl reset, then the same command again",
-		"to bring that cluster up again, put its /etc/kubernetes/pki back and run: hactl init --ignore-preflight-errors=DirAvailable-"+strings.ReplaceAll(v.data, "/", "-"))
+		errors.New("a new cluster could not use it, or would mix with it; "+why)).With(
+		nodeinfo.Here.Run("keep it, and begin with nothing", etcd.SetAside(v.data)),
+		nodeinfo.Here.Run("if it is no longer wanted", "hactl reset").Then("then the same command again"),
+		nodeinfo.Here.Run("to bring that cluster up again, put its /etc/kubernetes/pki back and run",
+			"hactl init --ignore-preflight-errors=DirAvailable-"+strings.ReplaceAll(v.data, "/", "-")))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -62,8 +63,9 @@ func (t *Join) noInit(ctx context.Context) error {
 	}
 	if !certs.Overlap(ca, t.CA) {
 		return phases.CodeUnsafe.Fault("this machine is a node of another cluster, which hactl init made",
-			fmt.Errorf("%s says so, and %s is not the CA of the cluster at %s", nodefiles.JournalPath, file, t.Endpoint),
-			"if that cluster is no longer wanted, which deletes its data on this machine, etcd's too: hactl reset, then run the same command again")
+			fmt.Errorf("%s says so, and %s is not the CA of the cluster at %s", nodefiles.JournalPath, file, t.Endpoint)).With(
+			nodeinfo.Here.Run("if that cluster is no longer wanted, which deletes its data on this machine, etcd's too",
+				"hactl reset").Then("then run the same command again"))
 	}
 	if t.Alone {
 		return nil
@@ -88,8 +90,8 @@ func (t *Join) resuming(ctx context.Context) (bool, error) {
 		}
 		if !certs.Overlap(conf.Cluster.CertificateAuthorityData, t.CA) {
 			return false, phases.CodeUnsafe.Fault("this machine is a node of another cluster",
-				fmt.Errorf("%s names another CA than the cluster at %s has", nodefiles.Conf(name), t.Endpoint),
-				"if it should leave that cluster: hactl reset, then run the same command again")
+				fmt.Errorf("%s names another CA than the cluster at %s has", nodefiles.Conf(name), t.Endpoint)).With(
+				nodeinfo.Here.Run("if it should leave that cluster", "hactl reset").Then("then run the same command again"))
 		}
 		return true, nil
 	}

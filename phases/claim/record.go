@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -85,9 +86,10 @@ func differs(list []nodefiles.Difference) error {
 		lines = append(lines, d.String())
 	}
 	return phases.CodeUnsafe.Fault("an earlier init of this node had another configuration, and this one cannot go on from there",
-		errors.New(strings.Join(lines, "\n")),
-		"run with the configuration of that time, which "+nodefiles.JournalPath+" holds",
-		"or start over, which deletes what that init made, including etcd's data: hactl reset, then the same command again")
+		errors.New(strings.Join(lines, "\n"))).With(
+		nodeinfo.Say("run with the configuration of that time, which "+nodefiles.JournalPath+" holds"),
+		nodeinfo.Here.Run("or start over, which deletes what that init made, including etcd's data",
+			"hactl reset").Then("then the same command again"))
 }
 
 // begun says whether the run that wrote the record, or phases alone, made

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -40,8 +41,9 @@ func MatchVersion(ctx context.Context, api kube.API, node, version string) error
 	switch {
 	case release.MinorsApart(oldest, newest) > 1:
 		return phases.CodePreflight.Fault(fmt.Sprintf("the API servers run %s and %s", oldest, newest),
-			errors.New("they may be at most one minor version apart"),
-			"see which control plane is behind: hactl status", "upgrade it, or remove it: hactl node remove NAME")
+			errors.New("they may be at most one minor version apart")).With(
+			nodeinfo.Here.Run("see which control plane is behind", "hactl status"),
+			nodeinfo.RemoveLost("upgrade it, or remove it", "NAME"))
 	case release.MinorsApart(version, oldest) > 0 && release.MinorsApart(version, newest) > 0:
 		return phases.CodePreflight.Fault(differs, errors.New("the cluster's configuration names a minor version that no API server runs"), fix)
 	case !slices.Contains(running, version):

@@ -8,6 +8,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
@@ -140,9 +141,10 @@ func (t *Task) guard(ctx context.Context, f *found) error {
 		f.says.MemberGone = true
 		return nil
 	}
-	return phases.CodeUnsafe.Fault("etcd may still count the member of this node, whose data is in "+f.data, err,
-		"remove the member first: hactl reset phase remove-etcd-member",
-		"to go on all the same, which leaves a dead member that costs the cluster failure tolerance: --force (the data is moved aside, not removed)")
+	return phases.CodeUnsafe.Fault("etcd may still count the member of this node, whose data is in "+f.data, err).With(
+		nodeinfo.Here.Run("remove the member first", "hactl reset phase remove-etcd-member"),
+		nodeinfo.Say("to go on all the same, which leaves a dead member that costs the cluster "+
+			"failure tolerance: --force (the data is moved aside, not removed)"))
 }
 
 // unlessForced returns the risk; with Force it only warns.

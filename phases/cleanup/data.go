@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -81,8 +82,9 @@ func (t *Task) moveData(ctx context.Context, f *found) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
-	return phases.CodeFailed.Fault("the data of etcd in "+f.data+" cannot be moved aside", err,
-		"move it by hand, then run the same command again: mv "+path.Join(f.data, member)+" DIRECTORY")
+	return phases.CodeFailed.Fault("the data of etcd in "+f.data+" cannot be moved aside", err).With(
+		nodeinfo.Here.Run("move it by hand, then run the same command again",
+			"mv "+path.Join(f.data, member)+" DIRECTORY"))
 }
 
 // moveTo moves the data to a new directory in base whose name begins with

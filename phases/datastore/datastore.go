@@ -19,6 +19,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -228,13 +229,18 @@ func (t *Task) checkCurrent(ctx context.Context) error {
 
 // occupied is the fault for a database with other data.
 func (t *Task) occupied(keys int64, whose tenant.Owner) error {
-	fixes := []string{
-		"use another database: datastore.endpoint", "if nobody needs the data, drop the table kine there, " + again,
+	fixes := []nodeinfo.Action{
+		nodeinfo.Say("use another database: datastore.endpoint"),
+		nodeinfo.Say("if nobody needs the data, drop the table kine there, " + again),
 	}
 	if t.Datastore.Type == config.SQLite {
-		fixes = []string{"keep the data, and begin without: " + setAside, again}
+		fixes = []nodeinfo.Action{
+			nodeinfo.Here.Run("keep the data, and begin without", setAside),
+			nodeinfo.Say(again),
+		}
 	}
-	return refuse(fmt.Sprintf("%s has the data of a cluster: %d keys", t.name(), keys), errors.New(whose.String()), fixes...)
+	what := fmt.Sprintf("%s has the data of a cluster: %d keys", t.name(), keys)
+	return phases.CodePreflight.Fault(what, errors.New(whose.String())).With(fixes...)
 }
 
 const setAside = "mkdir " + nodefiles.SQLiteDir + "/before && mv " + nodefiles.SQLiteFile + "* " + nodefiles.SQLiteDir + "/before"
@@ -295,7 +301,9 @@ func (t *Task) preflight(ctx context.Context) error {
 	if t.Datastore.Type == config.SQLite {
 		// With settings, an interrupted run has started kine. The phase then reads the database.
 		if nodefiles.Any(ctx, t.Host, nodefiles.SQLiteFile) && !t.inUse(ctx) && !nodefiles.Any(ctx, t.Host, nodefiles.KineSettings) {
-			return refuse("there is the data of a cluster in "+nodefiles.SQLiteFile, nil, "keep it, and begin without: "+setAside, again)
+			return phases.CodePreflight.Fault("there is the data of a cluster in "+nodefiles.SQLiteFile, nil).With(
+				nodeinfo.Here.Run("keep it, and begin without", setAside),
+				nodeinfo.Say(again))
 		}
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/membership"
 )
@@ -17,11 +18,12 @@ const (
 
 // words are the names and commands for etcd hosts.
 func (t *Task) words() membership.Words {
+	aside := nodeinfo.Here.Run("keep the data, and go on without", etcd.SetAside(t.DataDir))
 	return membership.Words{
 		Machine: "host", Peer: "etcd host", Again: sameAgain,
 		Remove: "hactl etcd remove", Leave: "on another etcd host: hactl etcd remove " + t.Name, Lost: "find out who removed it",
 		Address: "--advertise-address ADDRESS", Directory: "--data-dir DIR",
-		MakeRoom: []string{"keep the data, and go on without: " + etcd.SetAside(t.DataDir)},
+		MakeRoom: []string{aside.String()}, Actions: []nodeinfo.Action{aside},
 		Logs:     t.logs(),
 		PeerLogs: "journalctl -eu " + Unit + " there, or of a static pod: crictl ps -a --name etcd",
 		Reach: []string{
@@ -49,8 +51,9 @@ func otherRuntime(have, forced Runtime) error {
 
 func nodeOfCluster() error {
 	return phases.CodeUnsafe.Fault("the kubelet of this host belongs to a cluster: "+kubeletConf+" is there",
-		errors.New("a static pod beside it would end with that cluster's node, and the kubelet would leave its cluster"),
-		"install etcd 3.6 or later and run it as a service: --runtime systemd", "or, if this machine is to leave that cluster: hactl reset, "+sameAgain)
+		errors.New("a static pod beside it would end with that cluster's node, and the kubelet would leave its cluster")).With(
+		nodeinfo.Say("install etcd 3.6 or later and run it as a service: --runtime systemd"),
+		nodeinfo.Here.Run("or, if this machine is to leave that cluster", "hactl reset").Then(sameAgain))
 }
 
 func foreignUnit() error {

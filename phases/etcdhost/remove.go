@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/membership"
 )
@@ -52,9 +53,9 @@ func checkRemoval(ctx context.Context, t *RemoveTask) error {
 		return nil
 	}
 	return phases.CodeUnsafe.Fault(fmt.Sprintf("etcd member %s is alive", t.Member),
-		errors.New("API servers may use its endpoint, and its etcd ends"),
-		"take its endpoint out of the configuration of every API server first",
-		"then, to remove it all the same: hactl etcd remove --force "+t.Member)
+		errors.New("API servers may use its endpoint, and its etcd ends")).With(
+		nodeinfo.Say("take its endpoint out of the configuration of every API server first"),
+		nodeinfo.Here.Run("then, to remove it all the same", "hactl etcd remove --force "+t.Member))
 }
 
 func (t *RemoveTask) unsafe(_ etcd.Member, err error) error {

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
@@ -129,7 +130,9 @@ func (u *Upgrade) judge(r etcd.Report) error {
 	}
 	if err := etcdstep.Judge(u.From, u.To, r); err != nil {
 		if fault, is := errors.AsType[*phases.Fault](err); is {
-			fault.Fixes = []string{"upgrade all members one step at a time: hactl etcd upgrade VERSION", "to go back a minor version, restore a snapshot: hactl recover --snapshot FILE"}
+			fault.Fixes, fault.Actions = nodeinfo.Split(
+				nodeinfo.ChosenHost.Run("upgrade all members one step at a time", "hactl etcd upgrade VERSION"),
+				nodeinfo.Here.Run("to go back a minor version, restore a snapshot", "hactl recover --snapshot FILE"))
 		}
 		return err
 	}
@@ -235,7 +238,8 @@ func (u *Upgrade) try(ctx context.Context) error {
 	}
 	what := "the member does not work with etcd " + u.To
 	if !u.mayGoBack(ctx) {
-		return phases.CodeFailed.Fault(what, failed, append(u.logs(), sameAgain, "to go back, restore a snapshot: hactl recover --snapshot FILE")...)
+		return phases.CodeFailed.Fault(what, failed, append(u.logs(), sameAgain)...).With(
+			nodeinfo.Here.Run("to go back, restore a snapshot", "hactl recover --snapshot FILE"))
 	}
 	phases.Report(ctx, "going back to "+u.From)
 	if err := u.goBack(ctx); err != nil {

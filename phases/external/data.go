@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/tenant"
 )
@@ -57,10 +58,10 @@ func (t *Task) mayInit(keys int64, whose tenant.Owner) error {
 			"to make this machine a further control plane of that cluster, run on one of its control planes: hactl token create --control-plane",
 			"if all of its control planes are lost, and this one is to go on with the data: --allow-existing-etcd-data")
 	}
-	return fault(what, errors.New(whose.String()),
-		"name another etcd cluster, or share this one by another prefix: apiServer.extraArgs etcd-prefix",
-		"if nobody needs the data, delete it, from an etcd host: etcdctl del --prefix "+t.prefix(),
-		"if this control plane is to go on with the data, and has the keys of its cluster: --allow-existing-etcd-data")
+	return phases.CodePreflight.Fault(what, errors.New(whose.String())).With(
+		nodeinfo.Say("name another etcd cluster, or share this one by another prefix: apiServer.extraArgs etcd-prefix"),
+		nodeinfo.ChosenHost.Run("if nobody needs the data, delete it, from an etcd host", "etcdctl del --prefix "+t.prefix()),
+		nodeinfo.Say("if this control plane is to go on with the data, and has the keys of its cluster: --allow-existing-etcd-data"))
 }
 
 // mustBeOurs refuses a join to an etcd that has another cluster's data, or

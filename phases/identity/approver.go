@@ -21,6 +21,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -230,8 +231,8 @@ func Unattended(ctx context.Context, api kube.API, now time.Time) []phases.Findi
 	if err != nil && !apierrors.IsNotFound(err) || l.Spec.RenewTime != nil && now.Sub(l.Spec.RenewTime.Time) < silence {
 		return nil
 	}
-	return []phases.Finding{{What: "no control plane approves the certificates of new nodes (nodeIdentity: strict)", Fix: []string{
-		"on each control plane: hactl init phase node-approver, or, if it has joined: hactl join phase node-approver --control-plane",
-		"see its log: journalctl -u " + Unit,
-	}}}
+	return []phases.Finding{phases.Finding{What: "no control plane approves the certificates of new nodes (nodeIdentity: strict)"}.With(
+		nodeinfo.EachControlPlane.Run("on each control plane", "hactl init phase node-approver"),
+		nodeinfo.ChosenHost.Run("or, if it has joined", "hactl join phase node-approver --control-plane"),
+		nodeinfo.Here.Run("see its log", "journalctl -u "+Unit))}
 }

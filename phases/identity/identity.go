@@ -21,6 +21,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -58,8 +59,10 @@ func Load(ctx context.Context, files host.Files) (*Key, error) {
 			return &Key{private: private, stored: true}, nil
 		}
 	}
-	return nil, phases.CodeFailed.Fault(keyFile+" is not the key of a node identity", errors.New("it was changed by hand or is damaged"),
-		"put it back from a backup", "or remove it; then this machine counts as a new one: hactl reset --forget-identity")
+	return nil, phases.CodeFailed.Fault(keyFile+" is not the key of a node identity",
+		errors.New("it was changed by hand or is damaged")).With(
+		nodeinfo.Say("put it back from a backup"),
+		nodeinfo.Here.Run("or remove it; then this machine counts as a new one", "hactl reset --forget-identity"))
 }
 
 func (k *Key) public() ed25519.PublicKey { return k.private.Public().(ed25519.PublicKey) }
@@ -95,9 +98,11 @@ func taken(name string, since time.Time, why error) error {
 	if !since.IsZero() {
 		what += ", since " + since.UTC().Format("2006-01-02 15:04 MST")
 	}
-	return phases.CodePreflight.Fault(what, why,
-		"if that machine is gone for good, or this is the same one with a new disk, on a control-plane node: hactl node remove "+name,
-		"to join next to it, under a name that no other machine has: --with-node-id")
+	return phases.CodePreflight.Fault(what, why).With(
+		nodeinfo.OtherControlPlane.Run("if that machine is gone for good, or this is the same "+
+			"one with a new disk, on a control-plane node",
+			"hactl node remove "+name),
+		nodeinfo.Say("to join next to it, under a name that no other machine has: --with-node-id"))
 }
 
 // Task is the input of the phases.

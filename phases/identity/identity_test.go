@@ -26,6 +26,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host/hosttest"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -303,7 +304,10 @@ func TestCertificate(t *testing.T) {
 				if identity != "" {
 					var fault *phases.Fault
 					if !errors.As(err, &fault) || !strings.Contains(strings.Join(fault.Fixes, "\n"), "hactl node remove web-1") || conf != nil {
-						t.Errorf("%v; kubelet.conf:\n%s", err, conf)
+						t.Fatalf("%v; kubelet.conf:\n%s", err, conf)
+					}
+					if a := fault.Actions[0]; a.Place != nodeinfo.OtherControlPlane || a.Lost != "" {
+						t.Errorf("the machine that wants to join is given up: %+v", a)
 					}
 					return
 				}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
@@ -176,6 +177,7 @@ func WaitingKubelets(ctx context.Context, api kube.API, cluster *config.Cluster,
 	}
 	for _, r := range requests {
 		f := phases.Finding{What: "the kubelet of " + r.node + " waits for a serving certificate", Why: o.objection(r)}
+		f.Code, f.Node = phases.ServingCertPending, r.node
 		// The kubelet chooses the name, which must not become a part of a command.
 		request := "REQUEST"
 		if isDNSName(r.Name) {
@@ -187,13 +189,13 @@ func WaitingKubelets(ctx context.Context, api kube.API, cluster *config.Cluster,
 		case !r.pending():
 			f.Why, f.Fix = "its request is approved, but not signed", []string{"see the log of kube-controller-manager"}
 		case f.Why == "":
-			f.Why, f.Fix = "no approver has answered", []string{"on the control planes: journalctl -u " + Unit}
+			f.Why = "no approver has answered"
+			f = f.With(nodeinfo.EachControlPlane.Run("on the control planes", "journalctl -u "+Unit))
 		default:
-			f.Fix = []string{
-				"see what it asks for: kubectl describe csr " + request,
-				"if all of that belongs to the node: kubectl certificate approve " + request,
-				"otherwise: kubectl certificate deny " + request,
-			}
+			f = f.With(
+				nodeinfo.AnyControlPlane.Run("see what it asks for", "kubectl describe csr "+request),
+				nodeinfo.AnyControlPlane.Run("if all of that belongs to the node", "kubectl certificate approve "+request),
+				nodeinfo.AnyControlPlane.Run("otherwise", "kubectl certificate deny "+request))
 		}
 		list = append(list, f)
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -150,9 +151,9 @@ func (t *Task) checkCA(name string, ca []byte, trusted []*x509.Certificate) erro
 	if err == nil {
 		err = fmt.Errorf("its CA has the hash %s, the cluster's has %s", certs.Pin(list[0]), certs.Pin(trusted[0]))
 	}
-	return phases.CodeUnsafe.Fault(name+" does not belong to the cluster that this node joins", err,
-		"if this node was part of another cluster: hactl reset",
-		"or move the file away, and run the same command again")
+	return phases.CodeUnsafe.Fault(name+" does not belong to the cluster that this node joins", err).With(
+		nodeinfo.Here.Run("if this node was part of another cluster", "hactl reset"),
+		nodeinfo.Say("or move the file away, and run the same command again"))
 }
 
 // bootstrap is the content of bootstrap-kubelet.conf.

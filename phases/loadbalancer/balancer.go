@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/contact"
@@ -258,7 +259,7 @@ func (b *Balancer) CheckSyncUnit(ctx context.Context) error {
 	if strings.Contains(command, same) || !strings.Contains(command, fmt.Sprintf("sync %s ", b.Program)) {
 		return nil
 	}
-	return phases.CodeUnsafe.Fault(SyncUnit+" keeps "+string(b.Program)+" with other settings, and would bring them back", nil,
-		"give it the new ones, too: add --sync and --kubeconfig",
-		"or take it away: systemctl disable --now "+SyncUnit+" && rm "+SyncFile)
+	return phases.CodeUnsafe.Fault(SyncUnit+" keeps "+string(b.Program)+" with other settings, and would bring them back", nil).With(
+		nodeinfo.Say("give it the new ones, too: add --sync and --kubeconfig"),
+		nodeinfo.Here.Run("or take it away", "systemctl disable --now "+SyncUnit+" && rm "+SyncFile))
 }

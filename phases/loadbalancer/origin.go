@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"strings"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/templates/loadbalancer"
@@ -50,14 +51,15 @@ func (t *Task) replaceable(ctx context.Context) (currentFile, error) {
 	if f.origin == loadbalancer.Edited {
 		what = t.Program.File() + " was changed by hand since hactl wrote it"
 	}
-	fixes := []string{
-		"see what would take its place: hactl lb render " + string(t.Program) + ", with the same flags",
-		"to replace it, with a copy kept beside it: --force",
+	fixes := []nodeinfo.Action{
+		nodeinfo.Here.Run("see what would take its place", "hactl lb render "+string(t.Program)).Then("with the same flags"),
+		nodeinfo.Say("to replace it, with a copy kept beside it: --force"),
 	}
 	if t.OfNode {
-		fixes = []string{"if nothing needs it, move it away, and run the same command again: mv " + t.Program.File() + " " + t.Program.File() + ".old"}
+		fixes = []nodeinfo.Action{nodeinfo.Here.Run("if nothing needs it, move it away, and run the same command again",
+			"mv "+t.Program.File()+" "+t.Program.File()+".old")}
 	}
-	return f, phases.CodeUnsafe.Fault(what, nil, fixes...)
+	return f, phases.CodeUnsafe.Fault(what, nil).With(fixes...)
 }
 
 // stock says whether the file is as its package brought it. Packages of

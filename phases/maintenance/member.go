@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/membership"
 )
@@ -55,7 +56,9 @@ func (t *Task) checkQuorum(ctx context.Context, verb string) error {
 	})
 	switch {
 	case err != nil && !t.stopped(ctx):
-		return phases.CodeUnsafe.Fault("cannot tell whether etcd needs this machine", err, "see why: hactl etcd status", allow)
+		return phases.CodeUnsafe.Fault("cannot tell whether etcd needs this machine", err).With(
+			nodeinfo.Here.Run("see why", "hactl etcd status"),
+			nodeinfo.Say(allow))
 	case what != "":
 		return phases.CodeUnsafe.Fault(what, nil, append(fixes, allow)...)
 	}

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -32,7 +33,8 @@ func ReadNote(ctx context.Context, files host.Files) (n Note, err error) {
 		return n, err
 	}
 	if err := json.Unmarshal(data, &n); err != nil {
-		return Note{}, phases.CodeFailed.Fault(NoteFile+" is damaged", err, "remove it, then: hactl node resume")
+		return Note{}, phases.CodeFailed.Fault(NoteFile+" is damaged", err).With(
+			nodeinfo.Here.Run("remove it, then", "hactl node resume"))
 	}
 	return n, nil
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/shared/staticpods"
@@ -44,8 +45,9 @@ func runCommand(ctx context.Context, t *Task) error {
 		return err
 	}
 	if _, err := t.Host.Exec(ctx, "sh", "-c", t.Command); err != nil {
-		return phases.CodeFailed.Fault("the command of --run failed, so the machine was not rebooted", err,
-			"correct it, and run the same command again", "or put the machine back into service: hactl node resume")
+		return phases.CodeFailed.Fault("the command of --run failed, so the machine was not rebooted", err).With(
+			nodeinfo.Say("correct it, and run the same command again"),
+			nodeinfo.Here.Run("or put the machine back into service", "hactl node resume"))
 	}
 	return nil
 }
@@ -93,7 +95,8 @@ func stop(ctx context.Context, t *Task) error {
 	left, err := t.Pods.Runtime.Containers(ctx, cri.Filter{Namespace: "kube-system", Name: "etcd"})
 	for _, c := range left {
 		if c.State == cri.Running {
-			return phases.CodeFailed.Fault("etcd still runs, in the pod "+c.Pod, nil, "stop it: crictl stop "+c.ID)
+			return phases.CodeFailed.Fault("etcd still runs, in the pod "+c.Pod, nil).With(
+				nodeinfo.Here.Run("stop it", "crictl stop "+c.ID))
 		}
 	}
 	return err
@@ -107,8 +110,8 @@ func reboot(ctx context.Context, t *Task) error {
 	_, err := t.Host.Exec(ctx, "systemd-run", "--quiet", "--collect", "--on-active=2s",
 		"--timer-property=AccuracySec=100ms", "systemctl", "reboot")
 	if err != nil {
-		return phases.CodeFailed.Fault("systemd does not accept the reboot", err,
-			"to put the machine back into service: hactl node resume")
+		return phases.CodeFailed.Fault("systemd does not accept the reboot", err).With(
+			nodeinfo.Here.Run("to put the machine back into service", "hactl node resume"))
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -200,7 +201,8 @@ func (t *Task) restartUnit(ctx context.Context, unit string) error {
 		return err
 	}
 	exited := func(why error) error {
-		return phases.CodeFailed.Fault(unit+" does not run with these files", why, "see why: journalctl -u "+unit)
+		return phases.CodeFailed.Fault(unit+" does not run with these files", why).With(
+			nodeinfo.Here.Run("see why", "journalctl -u "+unit))
 	}
 	if err := services.Restart(ctx, unit); err != nil {
 		return exited(err)

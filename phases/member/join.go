@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -197,10 +198,13 @@ const retryJoin = "then run the same join again"
 // words are the names and commands for nodes, in a join.
 func (t *JoinTask) words() membership.Words {
 	w := words()
-	w.MakeRoom = []string{
-		"if this node need not keep anything: hactl reset",
-		"to keep the data, move it aside: " + etcd.SetAside(t.Cluster.Etcd.Local.DataDir),
-	}
+	w.MakeRoom = w.Offer(
+		nodeinfo.Here.Run("if this node need not keep anything", "hactl reset"),
+		nodeinfo.Here.Run("to keep the data, move it aside", etcd.SetAside(t.Cluster.Etcd.Local.DataDir)))
+	w.Logs = w.Offer(
+		nodeinfo.Here.Run("see what etcd says", "crictl logs $(crictl ps -a --name etcd -q | head -1)"),
+		nodeinfo.Here.Run("see what the kubelet says", "journalctl -xeu kubelet"))
+	w.Lost = w.Offer(nodeinfo.Here.Run("on this node", "hactl reset"))[0]
 	return w
 }
 
@@ -208,12 +212,8 @@ func (t *JoinTask) words() membership.Words {
 func words() membership.Words {
 	return membership.Words{
 		Machine: "node", Peer: "control-plane node", Again: retryJoin,
-		Remove: "hactl node remove", Leave: "hactl reset", Lost: "hactl reset on this node",
+		Remove: "hactl node remove", Leave: "hactl reset",
 		Address: "--apiserver-advertise-address ADDRESS", Directory: "etcd.local.dataDir",
-		Logs: []string{
-			"see what etcd says: crictl logs $(crictl ps -a --name etcd -q | head -1)",
-			"see what the kubelet says: journalctl -xeu kubelet",
-		},
 		PeerLogs: "systemctl status kubelet, crictl ps -a --name etcd on that node",
 		Reach: []string{
 			"open port 2379 of the control-plane nodes to this node",
@@ -224,9 +224,9 @@ func words() membership.Words {
 
 func (t *JoinTask) otherManifest(name, peer string) error {
 	return phases.CodeUnsafe.Fault(fmt.Sprintf("%s is of another etcd member: %s at %s", staticpod.Path(t.Dir, Name), name, peer),
-		fmt.Errorf("this node's would be %s at %s", t.NodeName, t.peerURL()),
-		"if the node has got another name or address: hactl reset, "+retryJoin,
-		"if not, give the ones it had: --node-name, --apiserver-advertise-address")
+		fmt.Errorf("this node's would be %s at %s", t.NodeName, t.peerURL())).With(
+		nodeinfo.Here.Run("if the node has got another name or address", "hactl reset").Then(retryJoin),
+		nodeinfo.Say("if not, give the ones it had: --node-name, --apiserver-advertise-address"))
 }
 
 func noEndpoints() error {

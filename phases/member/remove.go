@@ -247,23 +247,24 @@ func (t *RemoveTask) unlessForced(ctx context.Context, refusal *phases.Fault, co
 // unsafe refuses a removal that the cluster would not survive.
 func (t *RemoveTask) unsafe(own etcd.Member, r etcd.Report, err error) *phases.Fault {
 	if errors.Is(err, etcd.ErrLastVoter) {
-		return phases.CodeUnsafe.Fault(t.NodeName+" holds the only voting member of etcd: without it, all data of the cluster is lost", nil,
-			"if this cluster is to end: hactl reset --force")
+		return phases.CodeUnsafe.Fault(
+			t.NodeName+" holds the only voting member of etcd: without it, all data of the cluster is lost", nil).With(
+			nodeinfo.Here.Run("if this cluster is to end", "hactl reset --force"))
 	}
 	all, healthy := r.Voters()
 	dead := etcd.Others(r.Dead(), own.ID)
 	f := phases.CodeUnsafe.Fault(fmt.Sprintf("without %s etcd would lose its quorum: %d of %d voting members answer", t.NodeName, healthy, all),
 		fmt.Errorf("no answer from %s: %w", etcd.Describe(dead...), err))
 	for _, m := range dead {
-		f.Fixes = append(f.Fixes, "bring "+m.Name+" back, or remove it first: "+words().Removal(m))
+		f.With(nodeinfo.RemoveLost("bring "+m.Name+" back, or remove it first", m.Title()))
 	}
-	f.Fixes = append(f.Fixes, "to reset all the same, which stops the API of the whole cluster: hactl reset --force")
-	return f
+	return f.With(nodeinfo.Here.Run("to reset all the same, which stops the API of the whole cluster", "hactl reset --force"))
 }
 
 // cannotAsk refuses to continue when no member confirms the removal.
 func (t *RemoveTask) cannotAsk(err error) *phases.Fault {
-	return phases.CodeUnsafe.Fault("etcd cannot remove the member of "+t.NodeName+", and would keep counting it as dead", err,
-		"see whether etcd runs: crictl ps -a --name etcd, here and on the other control-plane nodes",
-		"if the cluster is to end, or the member is removed later (hactl node remove "+t.NodeName+"): hactl reset --force")
+	return phases.CodeUnsafe.Fault("etcd cannot remove the member of "+t.NodeName+", and would keep counting it as dead", err).With(
+		nodeinfo.Here.Run("see whether etcd runs", "crictl ps -a --name etcd").Then("here and on the other control-plane nodes"),
+		nodeinfo.Here.Run("if the cluster is to end, or the member is removed later (hactl node remove "+t.NodeName+")",
+			"hactl reset --force"))
 }

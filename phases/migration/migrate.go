@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/capacity"
 	"github.com/hactl/hactl/phases/shared/database"
@@ -146,9 +147,10 @@ func CheckPhase() phases.Phase[Task] {
 				return t.checkSpace(ctx)
 			}
 			return phases.CodeUnsafe.Fault("other control planes use the same datastore: "+strings.Join(others, ", "),
-				errors.New("their API servers would go on with the old data"),
-				"on each of them: hactl reset --force", "here, for each of them: hactl node remove NAME",
-				"run the same command again; then they can join again")
+				errors.New("their API servers would go on with the old data")).With(
+				nodeinfo.ChosenHost.Run("on each of them", "hactl reset --force"),
+				nodeinfo.Here.Run("here, for each of them", "hactl node remove NAME"),
+				nodeinfo.Say("run the same command again; then they can join again"))
 		},
 	}
 }

@@ -13,6 +13,8 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -75,15 +77,18 @@ func NodeName(ctx context.Context, files host.Files, api kube.API, name Name) er
 	case here, (own || at == "") && !kube.NodeReady(*n):
 		return nil
 	}
-	fixes := []string{
-		"give this machine another name: --node-name NAME, or --with-node-id",
-		"or, if the other machine is gone for good, on a healthy control-plane node: hactl node remove " + name.Node,
+	fixes := []nodeinfo.Action{
+		nodeinfo.Say("give this machine another name: --node-name NAME, or --with-node-id"),
+		nodeinfo.OtherControlPlane.Run("or, if the other machine is gone for good, on a healthy control-plane node",
+			"hactl node remove "+name.Node),
 	}
 	if own {
-		fixes = append([]string{"if this machine is a copy of the other one, first: hactl reset --forget-identity"}, fixes...)
+		fixes = append([]nodeinfo.Action{
+			nodeinfo.Here.Run("if this machine is a copy of the other one, first", "hactl reset --forget-identity"),
+		}, fixes...)
 	}
-	return fault(fmt.Sprintf("the cluster has a node %s already, at %s", name.Node, cmp.Or(at, "an unknown address")),
-		errors.New("two machines with the same name keep replacing each other"), fixes...)
+	return phases.CodePreflight.Fault(fmt.Sprintf("the cluster has a node %s already, at %s", name.Node, cmp.Or(at, "an unknown address")),
+		errors.New("two machines with the same name keep replacing each other")).With(fixes...)
 }
 
 // unanswered returns the fault of a question that the cluster did not answer, for instance

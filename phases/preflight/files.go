@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -21,13 +22,13 @@ func (i *inspection) manifestChecks() []phases.Check {
 		paths = append(paths, filepath.Join(i.Manifests, name+".yaml"))
 	}
 	return i.absentChecks(paths, "another control plane was set up on this machine, or is still",
-		"if it is no longer wanted: hactl reset",
-		"if an earlier hactl init made it, run hactl init with the configuration of that time")
+		nodeinfo.Here.Run("if it is no longer wanted", "hactl reset"),
+		nodeinfo.Say("if an earlier hactl init made it, run hactl init with the configuration of that time"))
 }
 
 // absentChecks report files that exist although this run would write them, unless
 // an earlier run wrote them.
-func (i *inspection) absentChecks(paths []string, why string, fixes ...string) []phases.Check {
+func (i *inspection) absentChecks(paths []string, why string, fixes ...nodeinfo.Action) []phases.Check {
 	var list []phases.Check
 	for _, path := range paths {
 		list = append(list, phases.Check{Name: "FileAvailable-" + dashed(path), Run: func(ctx context.Context) error {
@@ -38,7 +39,7 @@ func (i *inspection) absentChecks(paths []string, why string, fixes ...string) [
 			case err != nil:
 				return fault("cannot determine whether "+path+" is there", err, "ls -l "+path)
 			}
-			return fault(path+" is there already", errors.New(why), fixes...)
+			return phases.CodePreflight.Fault(path+" is there already", errors.New(why)).With(fixes...)
 		}})
 	}
 	return list
@@ -72,7 +73,8 @@ func (i *inspection) empty(ctx context.Context) error {
 		return fault("cannot list "+dir, err, "ls -la "+dir)
 	}
 	if !info.Mode.IsDir() {
-		return fault(dir+" is not a directory", nil, "move it away: mv "+dir+" "+dir+".old")
+		return phases.CodePreflight.Fault(dir+" is not a directory", nil).With(
+			nodeinfo.Here.Run("move it away", "mv "+dir+" "+dir+".old"))
 	}
 	// A file system of its own has lost+found, and a reset keeps the old data
 	// there; etcd minds neither.
@@ -83,10 +85,12 @@ func (i *inspection) empty(ctx context.Context) error {
 		return nil
 	}
 	if !slices.Contains(names, "member") {
-		return fault(dir+" is not empty", fmt.Errorf("it holds %s, which does not belong to etcd", report.Names(names, 5)),
-			"if you do not know what it is, keep it: mv "+dir+"/* DIRECTORY")
+		return phases.CodePreflight.Fault(dir+" is not empty",
+			fmt.Errorf("it holds %s, which does not belong to etcd", report.Names(names, 5))).With(
+			nodeinfo.Here.Run("if you do not know what it is, keep it", "mv "+dir+"/* DIRECTORY"))
 	}
-	return fault(dir+" is not empty", fmt.Errorf("it holds %s: an etcd has stored data here", report.Names(names, 5)),
-		"if the data is no longer wanted: hactl reset",
-		"if it is, or you are not sure, keep it: "+etcd.SetAside(dir))
+	return phases.CodePreflight.Fault(dir+" is not empty",
+		fmt.Errorf("it holds %s: an etcd has stored data here", report.Names(names, 5))).With(
+		nodeinfo.Here.Run("if the data is no longer wanted", "hactl reset"),
+		nodeinfo.Here.Run("if it is, or you are not sure, keep it", etcd.SetAside(dir)))
 }

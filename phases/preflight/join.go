@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -24,7 +25,7 @@ func (i *inspection) joinChecks() []phases.Check {
 	list := append([]phases.Check{{Name: isPrivilegedUser, Run: i.privileged}, {Name: "ClockSane", Run: i.clock}}, i.commonChecks()...)
 	list = append(list, i.portChecks(port{number: kubeletPort, component: "kubelet"})...)
 	list = append(list, i.absentChecks(i.Absent, "this machine is, or was, a node of another cluster",
-		"if it should be one no longer: hactl reset")...)
+		nodeinfo.Here.Run("if it should be one no longer", "hactl reset"))...)
 	list = append(list, phases.Check{Name: "Firewalld", Run: i.firewall})
 	list = append(list, phases.Check{Name: "HTTPProxy", Run: i.proxied}, phases.Check{Name: "HTTPProxyCIDR", Run: i.proxiedSubnets})
 	return append(list, i.forwardingChecks()...)

@@ -13,6 +13,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/validation"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/firewall"
 )
@@ -67,10 +68,10 @@ func (t *Task) endpointResolves(ctx context.Context) error {
 	case err == nil:
 		err = errors.New("the name has no address")
 	}
-	return fault(fmt.Sprintf("the name of the control-plane endpoint %s does not resolve", name), err,
-		"add the name to DNS, and see it with: getent hosts "+name,
-		fmt.Sprintf("or, on every node: echo 'ADDRESS %s' >> /etc/hosts", name),
-		"or check its spelling: --control-plane-endpoint")
+	return phases.CodePreflight.Fault(fmt.Sprintf("the name of the control-plane endpoint %s does not resolve", name), err).With(
+		nodeinfo.Here.Run("add the name to DNS, and see it with", "getent hosts "+name),
+		nodeinfo.Here.Run("or, on every node", "echo 'ADDRESS "+name+"' >> /etc/hosts"),
+		nodeinfo.Say("or check its spelling: --control-plane-endpoint"))
 }
 
 // hostname reports a name that a Node cannot have.

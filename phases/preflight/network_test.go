@@ -1,7 +1,9 @@
 package preflight
 
 import (
+	"context"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strings"
 	"testing"
@@ -33,6 +35,18 @@ func TestNetworkAdvice(t *testing.T) {
 			if !strings.Contains(said, want) {
 				t.Errorf("worker %t: %q is missing in:\n%s", worker, want, said)
 			}
+		}
+	}
+}
+
+func TestReportKeepsActions(t *testing.T) {
+	task := &Task{EndpointHost: "api"}
+	task.Resolve = func(context.Context, string) ([]netip.Addr, error) { return nil, nil }
+	one := failure("ControlPlaneEndpoint", task.endpointResolves(t.Context()))
+	for _, failures := range [][]Failure{{one}, {one, {Check: "Mem"}}} {
+		_, actions := phases.FixesOf(&Report{Failures: failures})
+		if len(actions) != 2 || actions[1].Command != "echo 'ADDRESS api' >> /etc/hosts" {
+			t.Errorf("got %+v", actions)
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -97,19 +98,19 @@ func numbers(closed []peerPath) string {
 
 // unreachable returns a fault that tells a peer that is down from a closed port.
 func (t *Task) unreachable(p Peer, closed []peerPath) error {
-	gone := "if that machine is gone for good, on a healthy control-plane node: hactl node remove " + p.Name
+	gone := nodeinfo.RemoveLost("if that machine is gone for good, on a healthy control-plane node", p.Name)
 	what := fmt.Sprintf("control plane %s (%s) cannot be reached at port %s", p.Name, p.Address, numbers(closed))
 	if refused(closed) {
-		return fault(what, closed[0].err, fmt.Sprintf("see what runs on %s: crictl ps -a", p.Name), gone)
+		return phases.CodePreflight.Fault(what,
+			closed[0].err).With(nodeinfo.RunOn(p.Name, "see what runs on "+p.Name, "crictl ps -a"), gone)
 	}
 	fixes := []string{
 		fmt.Sprintf("open the ports between the control planes; try it here: nc -zv %s %d", p.Address, closed[0].port),
-		gone,
 	}
 	if other := t.addressTowards(p.Address); other != "" && other != t.AdvertiseAddress.String() {
 		fixes = append([]string{"this machine reaches that network by another address: --apiserver-advertise-address " + other}, fixes...)
 	}
-	return fault(what, closed[0].err, fixes...)
+	return phases.CodePreflight.Fault(what, closed[0].err, fixes...).With(gone)
 }
 
 func (t *Task) dial(ctx context.Context, a netip.Addr, port int) error {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/listeners"
 )
@@ -99,18 +100,19 @@ func ownedBy(component string, holders []listeners.Listener) bool {
 
 func taken(p port, holders []listeners.Listener) error {
 	what := fmt.Sprintf("port %d is taken", p.number)
-	fixes := []string{listeners.HowToFind(p.number)}
+	fix := nodeinfo.Say(listeners.HowToFind(p.number))
 	var why error
 	if len(holders) > 0 {
 		h := holders[0]
 		why = fmt.Errorf("%s (pid %s) listens on it", h.Name, h.PID)
-		fixes = []string{fmt.Sprintf("stop %s; to see the service that it belongs to: systemctl status %s", h.Name, h.PID)}
+		fix = nodeinfo.Here.Run("stop "+h.Name+"; to see the service that it belongs to", "systemctl status "+h.PID)
 		if ownedBy(p.component, holders) {
-			fixes = []string{"if this machine is a node already and should not be: hactl reset"}
+			fix = nodeinfo.Here.Run("if this machine is a node already and should not be", "hactl reset")
 		}
 	}
+	f := phases.CodePreflight.Fault(what, why).With(fix)
 	if p.fix != "" {
-		fixes = append(fixes, p.fix)
+		f.With(nodeinfo.Say(p.fix))
 	}
-	return fault(what, why, fixes...)
+	return f
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -135,13 +136,11 @@ func (t *Task) datastore() string {
 }
 
 func foreignFiles(paths []string) error {
-	return &phases.Fault{
+	return (&phases.Fault{
 		What: "files on this node are not those of the cluster: " + strings.Join(paths, ", "),
 		Why:  errors.New("they differ from what was uploaded, and hactl does not overwrite files"),
-		Fixes: []string{
-			"if they are left over from another cluster: hactl reset",
-			"or move them away, and run the same command again",
-		},
 		Exit: phases.CodeUnsafe,
-	}
+	}).With(
+		nodeinfo.Here.Run("if they are left over from another cluster", "hactl reset"),
+		nodeinfo.Say("or move them away, and run the same command again"))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/templates"
@@ -25,11 +26,12 @@ func (k kept) read(ctx context.Context, api kube.API) (*corev1.ConfigMap, error)
 }
 
 func (k kept) bad(what string, why error) error {
-	return &phases.Fault{
-		What:  "ConfigMap kube-system/" + k.name + " " + what,
-		Why:   why,
-		Fixes: []string{"write it again from the configuration of the cluster: hactl init phase upload-config " + k.phase + " --config FILE"},
-	}
+	return (&phases.Fault{
+		What: "ConfigMap kube-system/" + k.name + " " + what,
+		Why:  why,
+	}).With(
+		nodeinfo.AnyControlPlane.Run("write it again from the configuration of the cluster",
+			"hactl init phase upload-config "+k.phase+" --config FILE"))
 }
 
 // FetchCluster returns the configuration that upload-config stored, with defaults.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -126,8 +127,8 @@ func (t *Task) checkName(context.Context) error {
 	name := strings.ToLower(cmp.Or(override, t.Hostname))
 	switch {
 	case t.Change.outdates(t.Name):
-		return phases.CodeUnsafe.Fault("the old address is also the name of this node, which cannot change", nil,
-			"reset the node and join it again, or restore a snapshot: hactl recover --snapshot FILE")
+		return phases.CodeUnsafe.Fault("the old address is also the name of this node, which cannot change", nil).With(
+			nodeinfo.Here.Run("reset the node and join it again, or restore a snapshot", "hactl recover --snapshot FILE"))
 	case name != t.Name:
 		return phases.CodePreflight.Fault(fmt.Sprintf("the kubelet would register as %q, but this node is %q", name, t.Name), nil,
 			"restore the host name, or add --hostname-override="+t.Name+" to "+kubeletconf.FlagsFile+" and restart the kubelet", again)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -58,9 +59,11 @@ func updateMember(ctx context.Context, t *Task) error {
 		if answering >= etcd.Quorum(len(voters)) {
 			company = time.Now()
 		} else if time.Since(company) > aloneLimit {
-			return false, "", phases.CodeFailed.Fault("this node's files have the new address, but its etcd member cannot be updated", etcd.ErrNoQuorum,
-				"start the other control planes, and let this address reach their port 2380",
-				"if they are lost, or all have moved: hactl recover", again)
+			return false, "", phases.CodeFailed.Fault(
+				"this node's files have the new address, but its etcd member cannot be updated", etcd.ErrNoQuorum).With(
+				nodeinfo.Say("start the other control planes, and let this address reach their port 2380"),
+				nodeinfo.Here.Run("if they are lost, or all have moved", "hactl recover"),
+				nodeinfo.Say(again))
 		}
 		return t.tryUpdate(ctx, endpoints, owner)
 	}}, "look at the members: hactl status")
@@ -85,7 +88,8 @@ func (t *Task) tryUpdate(ctx context.Context, endpoints []string, owner *etcd.Ow
 	}
 	own, listed := health.Find(owner.Member)
 	if !listed {
-		return false, "", phases.CodeUnsafe.Fault("this node's member was removed from etcd", nil, "run hactl reset, then hactl join")
+		return false, "", phases.CodeUnsafe.Fault("this node's member was removed from etcd", nil).With(
+			nodeinfo.Here.Run("", "hactl reset").Then("then join it again"))
 	}
 	urls := strings.Split(t.Change.replace(strings.Join(own.PeerURLs, ",")), ",")
 	if slices.Equal(urls, own.PeerURLs) {
@@ -93,8 +97,9 @@ func (t *Task) tryUpdate(ctx context.Context, endpoints []string, owner *etcd.Ow
 	}
 	for _, other := range etcd.Others(health.Members, own.ID) {
 		if slices.ContainsFunc(urls, other.HasPeer) {
-			return false, "", phases.CodeUnsafe.Fault("etcd still lists "+etcd.Describe(other), nil,
-				"set the address of that node first, or remove it: hactl node remove "+other.Title(), again)
+			return false, "", phases.CodeUnsafe.Fault("etcd still lists "+etcd.Describe(other), nil).With(
+				nodeinfo.RemoveLost("set the address of that node first, or remove it", other.Title()),
+				nodeinfo.Say(again))
 		}
 	}
 	if err := t.UpdateMember(ctx, endpoints, own.ID, urls); err != nil {

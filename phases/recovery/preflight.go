@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/database"
@@ -68,15 +69,16 @@ func preflight(ctx context.Context, t *Task) error {
 // refused explains an answer of two clusters, and missing certificates.
 func refused(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
-		return phases.CodeUnsafe.Fault("this node does not have the certificates of etcd", err,
-			"run the same command on a control plane that has them", "then let this one join again, beginning with: hactl reset --force")
+		return phases.CodeUnsafe.Fault("this node does not have the certificates of etcd", err).With(
+			nodeinfo.Say("run the same command on a control plane that has them"),
+			nodeinfo.Here.Run("then let this one join again, beginning with", "hactl reset --force"))
 	}
 	if !errors.Is(err, etcd.ErrClusters) {
 		return err
 	}
-	return phases.CodeUnsafe.Fault("members of another etcd cluster answer", err,
-		"if a cluster was recovered, reset the other control planes: hactl reset --force",
-		"or switch off the machines that do not belong to this cluster, and run the same command again")
+	return phases.CodeUnsafe.Fault("members of another etcd cluster answer", err).With(
+		nodeinfo.ChosenHost.Run("if a cluster was recovered, reset the other control planes", "hactl reset --force"),
+		nodeinfo.Say("or switch off the machines that do not belong to this cluster, and run the same command again"))
 }
 
 // works is the fault of a recovery while etcd has its quorum. A machine that has just booted
@@ -106,13 +108,17 @@ func (t *Task) works(ctx context.Context, r etcd.Report) error {
 		return t.elsewhere(state)
 	}
 	if t.Serves == nil {
-		return phases.CodeUnsafe.Fault("etcd works, so there is nothing to recover", state, "to see its health: hactl etcd status")
+		return phases.CodeUnsafe.Fault("etcd works, so there is nothing to recover", state).With(
+			nodeinfo.Here.Run("to see its health", "hactl etcd status"))
 	}
 	if err := t.Serves(ctx); err != nil {
-		return phases.CodeUnsafe.Fault("etcd has a quorum, so its data needs no recovery, but this node's API server is not ready", err,
-			"see what is wrong: hactl status", "see why it does not start: crictl ps -a --name kube-apiserver")
+		return phases.CodeUnsafe.Fault(
+			"etcd has a quorum, so its data needs no recovery, but this node's API server is not ready", err).With(
+			nodeinfo.Here.Run("see what is wrong", "hactl status"),
+			nodeinfo.Here.Run("see why it does not start", "crictl ps -a --name kube-apiserver"))
 	}
-	return phases.CodeUnsafe.Fault("the cluster works, so there is nothing to recover", state, "to see its health: hactl status")
+	return phases.CodeUnsafe.Fault("the cluster works, so there is nothing to recover", state).With(
+		nodeinfo.Here.Run("to see its health", "hactl status"))
 }
 
 func (t *Task) elsewhere(why error) error {
@@ -120,8 +126,9 @@ func (t *Task) elsewhere(why error) error {
 	if t.Serves == nil {
 		look = "hactl etcd status"
 	}
-	return phases.CodeUnsafe.Fault("etcd has a quorum without this node's member", why,
-		"see why it does not answer: "+look, "if its data is damaged, give it that of the others: "+t.replacement())
+	return phases.CodeUnsafe.Fault("etcd has a quorum without this node's member", why).With(
+		nodeinfo.Here.Run("see why it does not answer", look),
+		nodeinfo.Here.Run("if its data is damaged, give it that of the others", t.replacement()))
 }
 
 // replacement is the command that gives this machine's member the data of the others.
@@ -132,10 +139,10 @@ func (t *Task) explainDamage(err error) error {
 	if !errors.Is(err, database.ErrDamaged) {
 		return err
 	}
-	return phases.CodeUnsafe.Fault("the data of etcd on this node is damaged", err,
-		"if the other members work, give this one their data: "+t.replacement(),
-		"if they do not, run the same command on another node that has data",
-		"if none has, see which snapshots there are: hactl etcd snapshot list")
+	return phases.CodeUnsafe.Fault("the data of etcd on this node is damaged", err).With(
+		nodeinfo.Here.Run("if the other members work, give this one their data", t.replacement()),
+		nodeinfo.Say("if they do not, run the same command on another node that has data"),
+		nodeinfo.Here.Run("if none has, see which snapshots there are", "hactl etcd snapshot list"))
 }
 
 // compare refuses the data of this node if the others can go on without it, or if another
@@ -208,8 +215,9 @@ func (t *Task) checkCertificates(ctx context.Context) error {
 	if len(expired) == 0 {
 		return nil
 	}
-	return phases.CodeUnsafe.Fault("certificates of etcd have expired, so its members do not answer each other", errors.New(strings.Join(expired, ", ")),
-		"on each control plane: hactl certs renew all")
+	return phases.CodeUnsafe.Fault("certificates of etcd have expired, so its members do not answer each other",
+		errors.New(strings.Join(expired, ", "))).With(
+		nodeinfo.EachControlPlane.Run("on each control plane", "hactl certs renew all"))
 }
 
 // checkData refuses a node without data.
@@ -224,8 +232,9 @@ func (t *Task) checkData(ctx context.Context) error {
 		}
 		return nil
 	}
-	return phases.CodeUnsafe.Fault("etcd has no data on this node", errors.New(t.dataDir()+" has no log"),
-		"run the same command on a control plane that has data", "if none has, see which snapshots there are: hactl etcd snapshot list")
+	return phases.CodeUnsafe.Fault("etcd has no data on this node", errors.New(t.dataDir()+" has no log")).With(
+		nodeinfo.Say("run the same command on a control plane that has data"),
+		nodeinfo.Here.Run("if none has, see which snapshots there are", "hactl etcd snapshot list"))
 }
 
 // describe sets Problem and Plan.

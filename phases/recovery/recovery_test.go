@@ -21,6 +21,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
 	"github.com/hactl/hactl/etcd/peer"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/porttest"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
@@ -431,5 +432,12 @@ func TestRefused(t *testing.T) {
 				t.Error("etcd was stopped")
 			}
 		})
+	}
+}
+
+func TestResetIsNotForTheSurvivor(t *testing.T) {
+	_, actions := phases.FixesOf(refused(etcd.ErrClusters))
+	if len(actions) != 1 || actions[0].Place != nodeinfo.ChosenHost {
+		t.Errorf("got %+v", actions)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -104,8 +105,9 @@ func start(ctx context.Context, t *Task) error {
 	case t.Quorum:
 		return nil
 	case now.enough:
-		return phases.CodeUnsafe.Fault("enough members of etcd run, but they have no quorum", err,
-			"open port 2380 between the control planes, in both directions", "see what etcd says: crictl logs $(crictl ps -a --name etcd -q | head -1)")
+		return phases.CodeUnsafe.Fault("enough members of etcd run, but they have no quorum", err).With(
+			nodeinfo.Say("open port 2380 between the control planes, in both directions"),
+			nodeinfo.Here.Run("see what etcd says", "crictl logs $(crictl ps -a --name etcd -q | head -1)"))
 	}
 	t.surveyed = now.voters != nil
 	if err := t.checkNoneStarts(ctx, now); err != nil {

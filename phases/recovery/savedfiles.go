@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
@@ -117,8 +118,9 @@ func SavedKubeletPhase() phases.Phase[SavedFiles] {
 			}
 			services := t.Host.Services()
 			if err := errors.Join(services.Enable(ctx, config.KubeletUnit), services.Restart(ctx, config.KubeletUnit)); err != nil {
-				return phases.CodeFailed.Fault(config.KubeletUnit+" does not start with the saved settings", err,
-					"look at: journalctl -xeu kubelet", "correct its files, and run the same command again: it keeps them")
+				return phases.CodeFailed.Fault(config.KubeletUnit+" does not start with the saved settings", err).With(
+					nodeinfo.Here.Run("look at", "journalctl -xeu kubelet"),
+					nodeinfo.Say("correct its files, and run the same command again: it keeps them"))
 			}
 			return nil
 		},

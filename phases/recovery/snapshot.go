@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/contact"
@@ -41,6 +42,8 @@ type Snapshot struct {
 	// Join says how this machine could join the saved cluster instead, and Discard is the
 	// command that gets old data out of the way.
 	Join, Discard string
+	// JoinCommand ends Join. It is for a machine of that cluster, and may be "".
+	JoinCommand string
 	// Text says what will happen, for people.
 	Text string
 	// Ask is that of Task.
@@ -67,14 +70,15 @@ func (t *Snapshot) check(ctx context.Context) error {
 	}
 	log, _ := t.Host.Stat(ctx, cmp.Or(t.LogDir, nodefiles.WAL(t.DataDir)))
 	if !resumed && (data || len(log.Names) > 0) {
-		return phases.CodeUnsafe.Fault("this machine has the data of a cluster, in "+t.DataDir, nil,
-			"if etcd has lost its quorum, recover the cluster with its latest data: hactl recover",
-			"if the data is no longer wanted: "+t.Discard+", then the same command again")
+		return phases.CodeUnsafe.Fault("this machine has the data of a cluster, in "+t.DataDir, nil).With(
+			nodeinfo.Here.Run("if etcd has lost its quorum, recover the cluster with its latest data", "hactl recover"),
+			nodeinfo.Here.Run("if the data is no longer wanted", t.Discard).Then("then the same command again"))
 	}
 	if list := t.answering(ctx); len(list) > 0 {
 		return phases.CodeUnsafe.Fault("the cluster of the snapshot still runs: it answers at "+strings.Join(list, " and "),
-			errors.New("a second cluster with the same certificates and keys would mix with it"),
-			t.Join, "if the snapshot is to replace it, switch off the machines that answer, then run the same command again")
+			errors.New("a second cluster with the same certificates and keys would mix with it")).With(
+			nodeinfo.ChosenHost.Run(t.Join, t.JoinCommand),
+			nodeinfo.Say("if the snapshot is to replace it, switch off the machines that answer, then run the same command again"))
 	}
 	if resumed { // what it has written makes room for the next try
 		return nil

@@ -56,16 +56,15 @@ func (t *Task) alive(ctx context.Context, node *corev1.Node, own []etcd.MemberHe
 		phases.WarnAs(ctx, nodeinfo.WarnStillAlive, fmt.Sprintf("%s is alive (%s): %s", t.Name, strings.Join(signs, ", "), cost))
 		return nil
 	}
-	fixes := []string{"on " + t.Name + ", which cleans up there too: hactl reset"}
+	fixes := []nodeinfo.Action{nodeinfo.RunOn(t.Name, "on "+t.Name+", which cleans up there too", "hactl reset")}
 	if t.Result.Worker {
-		fixes = append([]string{"move its pods away: " + drain(t.Name)}, fixes...)
+		fixes = append([]nodeinfo.Action{nodeinfo.AnyControlPlane.Run("move its pods away", drain(t.Name))}, fixes...)
 	}
 	if len(own) == 0 {
-		fixes = append(fixes, "if its machine was reset or died just now, wait a minute and run the same command again")
+		fixes = append(fixes, nodeinfo.Say("if its machine was reset or died just now, wait a minute and run the same command again"))
 	}
 	return phases.CodeUnsafe.Fault(t.Name+" is alive: removing it from here costs more than a reset there",
-		fmt.Errorf("%s; %s", strings.Join(signs, ", "), cost),
-		append(fixes, "or accept what it costs: --force")...)
+		fmt.Errorf("%s; %s", strings.Join(signs, ", "), cost)).With(fixes...).With(nodeinfo.Say("or accept what it costs: --force"))
 }
 
 // renews watches whether the kubelet renews its node's lease, because a node whose machine died

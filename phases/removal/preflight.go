@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -108,8 +109,8 @@ func (t *Task) checkEtcd(ctx context.Context) (etcd.Report, error) {
 	}
 	r, err := etcd.ConfirmHealth(ctx, t.Etcd)
 	if err != nil {
-		return r, phases.CodeFailed.Fault("etcd cannot be asked for its members", err,
-			"run this on a control-plane node whose etcd runs: crictl ps -a --name etcd")
+		return r, phases.CodeFailed.Fault("etcd cannot be asked for its members", err).With(
+			nodeinfo.Here.Run("run this on a control-plane node whose etcd runs", "crictl ps -a --name etcd"))
 	}
 	return r, t.Result.Check(r)
 }
@@ -117,21 +118,22 @@ func (t *Task) checkEtcd(ctx context.Context) (etcd.Report, error) {
 // unsafe explains etcd.ErrQuorum and etcd.ErrLastVoter.
 func (t *Task) unsafe(m etcd.Member, why error) error {
 	n := t.Result.VotersBefore
-	f := phases.CodeUnsafe.Fault(fmt.Sprintf("etcd would not survive without its member %s", title(m)), why,
-		"first bring back the members that do not answer: hactl status",
-		"or join another control plane: hactl token create --control-plane")
+	f := phases.CodeUnsafe.Fault(fmt.Sprintf("etcd would not survive without its member %s", title(m)), why).With(
+		nodeinfo.Here.Run("first bring back the members that do not answer", "hactl status"),
+		nodeinfo.Here.Run("or join another control plane", "hactl token create --control-plane"))
 	if n > 1 {
 		f.Why = fmt.Errorf("%w: %d → %d voting members, of which %d must answer", why, n, n-1, etcd.Quorum(n-1))
 	}
 	if errors.Is(why, etcd.ErrLastVoter) {
-		f.Fixes = []string{"join another control plane first: hactl token create --control-plane"}
+		f.Fixes, f.Actions = nodeinfo.Split(nodeinfo.Here.Run("join another control plane first", "hactl token create --control-plane"))
 	}
 	return f
 }
 
 func (t *Task) isHere() error {
-	return phases.CodeUsage.Fault(t.Name+" is this node", errors.New("a node is removed from another node only if it cannot do so itself"),
-		"hactl reset")
+	return phases.CodeUsage.Fault(t.Name+" is this node",
+		errors.New("a node is removed from another node only if it cannot do so itself")).With(
+		nodeinfo.Here.Run("", "hactl reset"))
 }
 
 // unknown lists the nodes and members that exist.

@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/keypair"
 )
@@ -217,8 +218,9 @@ func (t *Task) examineCA(ctx context.Context, p *plan) error {
 	clock := "check the clock of this node: date -u"
 	switch {
 	case errors.As(problems, &expired):
-		return phases.CodeUnsafe.Fault("the CA in "+p.CA.Cert+" has expired: what it signs now would not be valid", problems,
-			clock, "if the clock is right, renew the CA first: hactl certs renew "+p.authority())
+		return phases.CodeUnsafe.Fault("the CA in "+p.CA.Cert+" has expired: what it signs now would not be valid", problems).With(
+			nodeinfo.Say(clock),
+			nodeinfo.Here.Run("if the clock is right, renew the CA first", "hactl certs renew "+p.authority()))
 	case errors.As(problems, &early):
 		return phases.CodeUnsafe.Fault("the CA in "+p.CA.Cert+" is not valid yet", problems, clock)
 	case len(problems) > 0:
@@ -257,9 +259,9 @@ func (t *Task) examineOld(p *plan) error {
 	}
 	if t.now().Before(old.NotBefore) && !t.confirmed {
 		return phases.CodeUnsafe.Fault("the clock of this node is behind, or "+p.File+" was made with a clock that was ahead",
-			&certs.NotYetValidError{NotBefore: old.NotBefore, Now: t.now()},
-			"compare the clock with that of another machine, and set it: date -u",
-			"if the clock is right, put the earlier certificates back, and renew them: hactl certs restore")
+			&certs.NotYetValidError{NotBefore: old.NotBefore, Now: t.now()}).With(
+			nodeinfo.Say("compare the clock with that of another machine, and set it: date -u"),
+			nodeinfo.Here.Run("if the clock is right, put the earlier certificates back, and renew them", "hactl certs restore"))
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -132,8 +133,10 @@ func (t *Task) load(ctx context.Context) error {
 	peer := t.flags("initial-advertise-peer-urls")
 	t.address, err = netip.ParseAddr(etcd.HostOf(peer))
 	if err != nil || etcd.PeerURL(t.address.String()) != peer {
-		return phases.CodeUnsafe.Fault("hactl cannot replace a member with these settings", errors.New("--initial-advertise-peer-urls="+peer),
-			"on a control plane, begin with: hactl reset", "then join it again")
+		return phases.CodeUnsafe.Fault("hactl cannot replace a member with these settings",
+			errors.New("--initial-advertise-peer-urls="+peer)).With(
+			nodeinfo.Here.Run("on a control plane, begin with", "hactl reset"),
+			nodeinfo.Say("then join it again"))
 	}
 	t.dial = t.Dial(path.Dir(path.Dir(t.flags("trusted-ca-file"))), t.address.String())
 	return nil
@@ -153,8 +156,8 @@ func (t *Task) others(context.Context) ([]string, error) {
 		return host == "" || host == t.address.String()
 	})
 	if len(urls) == 0 {
-		return nil, phases.CodeUsage.Fault("this machine knows no other member of etcd", nil,
-			"name one that runs: hactl etcd member replace "+t.Member+" https://ADDRESS:2379")
+		return nil, phases.CodeUsage.Fault("this machine knows no other member of etcd", nil).With(
+			nodeinfo.Here.Run("name one that runs", "hactl etcd member replace "+t.Member+" https://ADDRESS:2379"))
 	}
 	return urls, nil
 }
@@ -307,6 +310,7 @@ func (t *Task) member() *membership.Member {
 		Words: membership.Words{
 			Machine: "machine", Peer: "machine with a member", Again: again, Remove: t.Remove, Leave: t.Remove + " " + t.Member,
 			Lost: "find out who removed it", Address: "another address", Directory: "--data-dir of etcd",
+			Actions:  []nodeinfo.Action{{Command: etcd.SetAside(t.dataDir())}},
 			MakeRoom: []string{etcd.SetAside(t.dataDir())}, Logs: []string{logs}, PeerLogs: status, Reach: []string{"see which members answer: " + status},
 		},
 	}

@@ -18,6 +18,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -96,7 +97,9 @@ func Read(ctx context.Context, api kube.API, limit time.Duration) (*Rollout, err
 		return nil, err
 	}
 	if err := yaml.Unmarshal([]byte(cm.Data[objectKey]), r); err != nil {
-		return nil, phases.CodeFailed.Fault(kube.Title(cm)+" cannot be read", nil, "delete it; nodes that still have the earlier configuration are then not known: kubectl -n kube-system delete configmap "+objectName)
+		return nil, phases.CodeFailed.Fault(kube.Title(cm)+" cannot be read", nil).With(
+			nodeinfo.AnyControlPlane.Run("delete it; nodes that still have the earlier configuration are then not known",
+				"kubectl -n kube-system delete configmap "+objectName))
 	}
 	return r, nil
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -167,17 +168,30 @@ func Documents(c *config.Cluster) ([]byte, error) {
 
 // fixed are the settings that a running cluster keeps, by the beginning of their names,
 // with the reason and what to do instead.
-var fixed = []struct{ setting, why, fix string }{
-	{"kubernetesVersion", "each node changes its version by an upgrade", "hactl upgrade apply VERSION, or leave kubernetesVersion out"},
-	{"controlPlaneEndpoint", "clients need both addresses for a while", "hactl endpoint set HOST:PORT"},
-	{"networking.serviceSubnet", "Services keep their addresses", "to add a range, create a ServiceCIDR object: kubectl explain servicecidr"},
-	{"networking.podSubnet", "nodes keep the ranges that they have, and pods their addresses", "add a range with the means of your network plugin, or create a new cluster"},
-	{"networking.dnsDomain", "running pods and the issuer of tokens have the old name", "let CoreDNS answer for another domain, too: kubectl -n kube-system edit configmap coredns"},
-	{"clusterName", "kubeconfigs and resources of cloud providers have the old name", "keep the name; contexts can be renamed: kubectl config rename-context"},
-	{"certificatesDir", "all components read their files there", "keep the directory"},
-	{"caCertificateValidityPeriod", "the CAs exist already", "replace them one by one: hactl certs renew ca"},
-	{"highAvailability.datastore", "the data would stay where it is", "hactl datastore migrate --to etcd, or leave datastore as it is"},
-	{"etcd.local.dataDir", "the data would stay in the old directory", "mount the other disk at the old directory, on one node at a time"},
+var fixed = []struct {
+	setting, why string
+	fix          nodeinfo.Action
+}{
+	{"kubernetesVersion", "each node changes its version by an upgrade",
+		nodeinfo.Here.Run("", "hactl upgrade apply VERSION").Then("or leave kubernetesVersion out")},
+	{"controlPlaneEndpoint", "clients need both addresses for a while",
+		nodeinfo.Here.Run("", "hactl endpoint set HOST:PORT")},
+	{"networking.serviceSubnet", "Services keep their addresses",
+		nodeinfo.AnyControlPlane.Run("to add a range, create a ServiceCIDR object", "kubectl explain servicecidr")},
+	{"networking.podSubnet", "nodes keep the ranges that they have, and pods their addresses",
+		nodeinfo.Say("add a range with the means of your network plugin, or create a new cluster")},
+	{"networking.dnsDomain", "running pods and the issuer of tokens have the old name",
+		nodeinfo.AnyControlPlane.Run("let CoreDNS answer for another domain, too", "kubectl -n kube-system edit configmap coredns")},
+	{"clusterName", "kubeconfigs and resources of cloud providers have the old name",
+		nodeinfo.Operator.Run("keep the name; contexts can be renamed", "kubectl config rename-context")},
+	{"certificatesDir", "all components read their files there",
+		nodeinfo.Say("keep the directory")},
+	{"caCertificateValidityPeriod", "the CAs exist already",
+		nodeinfo.Here.Run("replace them one by one", "hactl certs renew ca")},
+	{"highAvailability.datastore", "the data would stay where it is",
+		nodeinfo.Here.Run("", "hactl datastore migrate --to etcd").Then("or leave datastore as it is")},
+	{"etcd.local.dataDir", "the data would stay in the old directory",
+		nodeinfo.Say("mount the other disk at the old directory, on one node at a time")},
 }
 
 // BesidesEtcd returns the changes without those that a move of etcd brings.
@@ -188,12 +202,14 @@ func BesidesEtcd(changes []Change) []Change {
 // Refuse returns a fault that names the changes which a running cluster cannot make, nil if
 // there are none. Moves says that etcd would move between the control planes and other hosts.
 func Refuse(changes []Change, moves bool) error {
-	var settings, reasons, fixes []string
-	add := func(setting, why, fix string) {
-		settings, reasons, fixes = append(settings, setting), append(reasons, setting+": "+why), append(fixes, setting+": "+fix)
+	var settings, reasons []string
+	var fixes []nodeinfo.Action
+	add := func(setting, why string, fix nodeinfo.Action) {
+		settings, reasons, fixes = append(settings, setting), append(reasons, setting+": "+why), append(fixes, fix.Under(setting))
 	}
 	if moves {
-		add("etcd", "the data would stay where it is", "move its members first, and pass --move-etcd: hactl etcd move --help")
+		add("etcd", "the data would stay where it is",
+			nodeinfo.Here.Run("move its members first, and pass --move-etcd", "hactl etcd move --help"))
 	}
 	for _, f := range fixed {
 		i := slices.IndexFunc(changes, func(c Change) bool { return c.Setting == f.setting || strings.HasPrefix(c.Setting, f.setting+".") })
@@ -204,5 +220,7 @@ func Refuse(changes []Change, moves bool) error {
 	if len(settings) == 0 {
 		return nil
 	}
-	return phases.CodeUsage.Fault("a running cluster cannot change "+strings.Join(settings, ", "), errors.New(strings.Join(reasons, "\n")), fixes...)
+	return phases.CodeUsage.Fault("a running cluster cannot change "+strings.Join(settings, ", "),
+		errors.New(strings.Join(reasons, "\n"))).
+		With(fixes...)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -19,9 +20,9 @@ func noFreeID(name string, r idRange) error {
 }
 
 func locked(name string) error {
-	return phases.CodeFailed.Fault("another program is changing "+name, fmt.Errorf("the lock %s.lock exists", name),
-		"wait until it ends, and run the same command again",
-		fmt.Sprintf("if the process with the ID in it does not exist: rm %s.lock", name))
+	return phases.CodeFailed.Fault("another program is changing "+name, fmt.Errorf("the lock %s.lock exists", name)).With(
+		nodeinfo.Say("wait until it ends, and run the same command again"),
+		nodeinfo.Here.Run("if the process with the ID in it does not exist", "rm "+name+".lock"))
 }
 
 func linked(name string, lines []string) error {

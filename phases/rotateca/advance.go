@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/rotation"
@@ -63,9 +64,9 @@ func (t *Task) mayLeave(ctx context.Context) error {
 		}
 		if c.Bridge == nil && !t.Force {
 			return phases.CodeUnsafe.Fault("the old CA cannot vouch for the new one, so clients must trust both before it signs",
-				certs.ErrPathLength,
-				"restart the pods that use the API, and put the new "+t.file("ca.crt")+" into all kubeconfigs",
-				"then: hactl certs rotate-ca --force")
+				certs.ErrPathLength).With(
+				nodeinfo.Say("restart the pods that use the API, and put the new "+t.file("ca.crt")+" into all kubeconfigs"),
+				nodeinfo.Here.Run("then", "hactl certs rotate-ca --force"))
 		}
 	}
 	if t.plan.has(EtcdCA) && s == trust && !t.Force {
@@ -74,9 +75,10 @@ func (t *Task) mayLeave(ctx context.Context) error {
 		}
 		if c, _ := t.plan.find(EtcdCA); c.Bridge == nil {
 			return phases.CodeUnsafe.Fault("the old etcd-ca cannot vouch for the new one, so other clients of etcd must trust both before it signs",
-				errors.New("no host has its key, or its path length constraint forbids CAs below it"),
-				"if there are such clients, such as backup jobs or other clusters, give them the new "+t.layout.anchors[EtcdCA],
-				"then: hactl certs rotate-ca --force")
+				errors.New("no host has its key, or its path length constraint forbids CAs below it")).With(
+				nodeinfo.Say("if there are such clients, such as backup jobs "+
+					"or other clusters, give them the new "+t.layout.anchors[EtcdCA]),
+				nodeinfo.Here.Run("then", "hactl certs rotate-ca --force"))
 		}
 	}
 	if !t.Force {

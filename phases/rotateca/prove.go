@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/keypair"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -96,11 +97,13 @@ func (t *Task) prove(ctx context.Context, s stage, servers []server, limit time.
 	}
 	names := report.Names(slices.Compact(slices.Sorted(slices.Values(hosts))), report.Most)
 	if s == "" {
-		return phases.CodeUnsafe.Fault("a rotation needs all hosts, and these do not work: "+names, servers[0].explain(),
-			"start or repair them: hactl status", "or remove those that are lost: hactl node remove NAME")
+		return phases.CodeUnsafe.Fault("a rotation needs all hosts, and these do not work: "+names, servers[0].explain()).With(
+			nodeinfo.Here.Run("start or repair them", "hactl status"),
+			nodeinfo.RemoveLost("or remove those that are lost", "NAME"))
 	}
-	return phases.CodeUnsafe.Fault(fmt.Sprintf("stage %q is not in effect on %s", s, names), servers[0].explain(),
-		"start them if they are off, and run there: "+s.goal().command(), "or remove those that are lost: hactl node remove NAME")
+	return phases.CodeUnsafe.Fault(fmt.Sprintf("stage %q is not in effect on %s", s, names), servers[0].explain()).With(
+		nodeinfo.ChosenHost.Run("start them if they are off, and run there", s.goal().command()),
+		nodeinfo.RemoveLost("or remove those that are lost", "NAME"))
 }
 
 func (t *Task) examine(ctx context.Context, s server, probes []probe) error {

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/database"
@@ -19,7 +20,8 @@ import (
 // Restore writes the database into directories, as database.Restore does.
 func (c *Content) Restore(name, peerURL string, to database.Dirs) error {
 	if list, err := os.ReadDir(to.Data); len(list) > 0 || err != nil && !errors.Is(err, os.ErrNotExist) {
-		return phases.CodeUnsafe.Fault(to.Data+" is not an empty directory", err, "keep the data, and begin with nothing: "+etcd.SetAside(to.Data))
+		return phases.CodeUnsafe.Fault(to.Data+" is not an empty directory", err).With(
+			nodeinfo.Here.Run("keep the data, and begin with nothing", etcd.SetAside(to.Data)))
 	}
 	return database.Restore(c.db, name, peerURL, to)
 }

@@ -13,6 +13,7 @@ import (
 	"k8s.io/cluster-bootstrap/token/util"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
@@ -81,9 +82,9 @@ func warnOfClock(ctx context.Context, t config.Token, created, now time.Time) {
 const signLimit = 10 * time.Second
 
 func taken(id string) error {
-	return phases.CodeFailed.Fault(fmt.Sprintf("the cluster has a bootstrap token with the ID %q already", id), nil,
-		"leave the token out, and hactl makes another one",
-		"or delete the one that is there: hactl token delete "+id)
+	return phases.CodeFailed.Fault(fmt.Sprintf("the cluster has a bootstrap token with the ID %q already", id), nil).With(
+		nodeinfo.Say("leave the token out, and hactl makes another one"),
+		nodeinfo.Here.Run("or delete the one that is there", "hactl token delete "+id))
 }
 
 // Delete removes the tokens with these IDs. The result is right also where

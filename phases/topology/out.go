@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -62,8 +63,9 @@ func checkUnused(ctx context.Context, t *Task) error {
 	}
 	switch x := t.Recorded.External; {
 	case x == nil || names(x.Endpoints):
-		return phases.CodeUnsafe.Fault("the cluster's configuration needs this node's member of etcd", nil,
-			"first name the etcd hosts in etcd.external: hactl apply --move-etcd --config FILE", "to take the whole node out: hactl reset")
+		return phases.CodeUnsafe.Fault("the cluster's configuration needs this node's member of etcd", nil).With(
+			nodeinfo.Here.Run("first name the etcd hosts in etcd.external", "hactl apply --move-etcd --config FILE"),
+			nodeinfo.Here.Run("to take the whole node out", "hactl reset"))
 	case names(t.Client.Endpoints):
 		return phases.CodeUnsafe.Fault("this node's API server still uses its member of etcd", nil, "first run: hactl node refresh")
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/etcdservice"
@@ -53,8 +54,9 @@ func (t *Takeover) CheckService(ctx context.Context) error {
 		return phases.CodeUnsafe.Fault("the etcd service on this node keeps its data in "+phases.Foreign(dir), nil, "set etcd.local.dataDir to that, and pass the file as --config")
 	}
 	if timer, _ := t.Host.Services().Status(ctx, renewalTimer); timer.Enabled || timer.Active {
-		return phases.CodeUnsafe.Fault(renewalTimer+" would kill the pod of etcd on all control planes at about the same time", nil,
-			"on each control plane: systemctl disable --now "+renewalTimer, "let hactl renew instead: set renewCertificates: true")
+		return phases.CodeUnsafe.Fault(renewalTimer+" would kill the pod of etcd on all control planes at about the same time", nil).With(
+			nodeinfo.EachControlPlane.Run("on each control plane", "systemctl disable --now "+renewalTimer),
+			nodeinfo.Say("let hactl renew instead: set renewCertificates: true"))
 	}
 	if events, _ := t.Host.Services().Status(ctx, eventsUnit); events.Active {
 		phases.Warn(ctx, eventsUnit+" stays as it is: hactl neither upgrades it, nor gives it a new CA")

@@ -8,6 +8,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -60,8 +61,9 @@ func PreviousVersion(ctx context.Context, files host.Files, c *config.Cluster) (
 	}
 	if minor := config.Minor(last.From); minor != config.Minor(c.Version) && minor != c.Emulated() {
 		return "", phases.CodeUnsafe.Fault("it is too late to go back to "+last.From,
-			errors.New("the cluster has run "+c.Version+" without --emulate, and may have stored what the previous version cannot read"),
-			"restore a snapshot from before the upgrade: hactl recover --snapshot FILE")
+			errors.New("the cluster has run "+c.Version+" without --emulate, and may have stored "+
+				"what the previous version cannot read")).With(
+			nodeinfo.Here.Run("restore a snapshot from before the upgrade", "hactl recover --snapshot FILE"))
 	}
 	return last.From, nil
 }

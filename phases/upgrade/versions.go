@@ -18,6 +18,7 @@ import (
 	apiversion "k8s.io/apimachinery/pkg/version"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -159,8 +160,9 @@ func (v Versions) judgeServers(to *version.Version) error {
 		now, err := version.ParseSemantic(p.Version)
 		switch {
 		case err != nil:
-			errs = append(errs, phases.CodePreflight.Fault("the API server of "+p.Node+" does not answer", nil,
-				"see what is wrong there: hactl status", "if that node is gone for good: hactl node remove "+p.Node))
+			errs = append(errs, phases.CodePreflight.Fault("the API server of "+p.Node+" does not answer", nil).With(
+				nodeinfo.RunOn(p.Node, "see what is wrong there", "hactl status"),
+				nodeinfo.RemoveLost("if that node is gone for good", p.Node)))
 		case minors(now, to) > 1:
 			errs = append(errs, phases.CodePreflight.Fault(fmt.Sprintf("from v%s on %s to v%s is more than one minor version", now, p.Node, to),
 				errors.New("an upgrade goes one minor version forward at a time"),

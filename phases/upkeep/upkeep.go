@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -131,8 +132,8 @@ func (t *Task) inspect(ctx context.Context) (etcd.Report, error) {
 	}
 	for _, m := range r.Members {
 		if slices.Contains(m.Alarms, "CORRUPT") {
-			return r, phases.CodeUnsafe.Fault("the data of etcd member "+m.Title()+" is corrupt, so etcd answers no requests", nil,
-				"give that member new data, on its machine: hactl etcd member replace "+m.Title())
+			return r, phases.CodeUnsafe.Fault("the data of etcd member "+m.Title()+" is corrupt, so etcd answers no requests", nil).With(
+				nodeinfo.RunOn(m.Title(), "give that member new data, on its machine", "hactl etcd member replace "+m.Title()))
 		}
 	}
 	t.before, t.defragmented = r, map[uint64]bool{}

@@ -3,6 +3,8 @@ package host
 import (
 	"fmt"
 	"strings"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
 // ExitError reports that a program exited with a code other than zero.
@@ -76,7 +78,16 @@ func (e *MountedError) Error() string { return e.Path + ": a file system is moun
 
 // Fix returns the commands that show and undo the mount.
 func (e *MountedError) Fix() []string {
-	return []string{"see what is mounted: findmnt " + e.Path, "then, if it is not needed: umount " + e.Path}
+	fixes, _ := nodeinfo.Split(e.FixActions()...)
+	return fixes
+}
+
+// FixActions returns the same as data.
+func (e *MountedError) FixActions() []nodeinfo.Action {
+	return []nodeinfo.Action{
+		nodeinfo.Here.Run("see what is mounted", "findmnt "+e.Path),
+		nodeinfo.Here.Run("then, if it is not needed", "umount "+e.Path),
+	}
 }
 
 // SharedFileError reports that a file did not get another owner because it has
@@ -89,10 +100,17 @@ func (e *SharedFileError) Error() string {
 
 // Fix returns the commands that list the names and leave only one.
 func (e *SharedFileError) Fix() []string {
-	return []string{
-		"list its names: find / -xdev -samefile " + e.Path,
-		"if it belongs here, make it a file of its own: cp -p " + e.Path + " " + e.Path + ".new && mv " + e.Path + ".new " + e.Path,
-		"if not: rm " + e.Path,
+	fixes, _ := nodeinfo.Split(e.FixActions()...)
+	return fixes
+}
+
+// FixActions returns the same as data.
+func (e *SharedFileError) FixActions() []nodeinfo.Action {
+	return []nodeinfo.Action{
+		nodeinfo.Here.Run("list its names", "find / -xdev -samefile "+e.Path),
+		nodeinfo.Here.Run("if it belongs here, make it a file of its own",
+			"cp -p "+e.Path+" "+e.Path+".new && mv "+e.Path+".new "+e.Path),
+		nodeinfo.Here.Run("if not", "rm "+e.Path),
 	}
 }
 
@@ -109,7 +127,17 @@ func (e *ForeignLinkError) Error() string {
 
 // Fix returns the commands that show the link and make it root's.
 func (e *ForeignLinkError) Fix() []string {
-	return []string{"see where it leads: ls -l " + e.Path, "if that is right: chown -h root " + e.Path, "if not: rm " + e.Path}
+	fixes, _ := nodeinfo.Split(e.FixActions()...)
+	return fixes
+}
+
+// FixActions returns the same as data.
+func (e *ForeignLinkError) FixActions() []nodeinfo.Action {
+	return []nodeinfo.Action{
+		nodeinfo.Here.Run("see where it leads", "ls -l "+e.Path),
+		nodeinfo.Here.Run("if that is right", "chown -h root "+e.Path),
+		nodeinfo.Here.Run("if not", "rm "+e.Path),
+	}
 }
 
 // LockPath is the lock file that a process holds while it changes this node.

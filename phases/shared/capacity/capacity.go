@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/disk"
@@ -81,8 +82,11 @@ const (
 // Short returns the refusal of an action, such as "rewrite the Secrets", for which Room is too small.
 func Short(action string, room, need int64) error {
 	return phases.CodeUnsafe.Fault("etcd has too little room to "+action,
-		fmt.Errorf("its database may grow by %s, and %s are needed", report.Size(room), report.Size(need)),
-		"free the unused space: hactl etcd defrag --force", deleteObjects, raiseQuota, "then run the same command again")
+		fmt.Errorf("its database may grow by %s, and %s are needed", report.Size(room), report.Size(need))).With(
+		nodeinfo.Here.Run("free the unused space", "hactl etcd defrag --force"),
+		nodeinfo.Say(deleteObjects),
+		nodeinfo.Say(raiseQuota),
+		nodeinfo.Say("then run the same command again"))
 }
 
 // Full returns the fault for an etcd that has reached its quota.

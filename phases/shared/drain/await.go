@@ -60,8 +60,10 @@ func awaitWorkload(ctx context.Context, api kube.API, limit time.Duration, w nod
 	}
 	err := wait.For(ctx, limit, condition)
 	if timeout, is := errors.AsType[*wait.TimeoutError](err); is {
-		return phases.CodeTimeout.Fault(fmt.Sprintf("%s has not come back within %s", w.Title(), limit), errors.New(timeout.Last),
-			"see why: "+describe(w), "if it is only slow: --drain-timeout", regardless)
+		return phases.CodeTimeout.Fault(fmt.Sprintf("%s has not come back within %s", w.Title(), limit), errors.New(timeout.Last)).With(
+			nodeinfo.AnyControlPlane.Run("see why", describe(w)),
+			nodeinfo.Say("if it is only slow: --drain-timeout"),
+			nodeinfo.Say(regardless))
 	}
 	return err
 }

@@ -77,7 +77,7 @@ func (n Node) move(ctx context.Context, found *finding) error {
 	err = wait.For(ctx, n.Limit, wait.Condition{What: "the pods of this node have ended", Check: e.round})
 	if timeout, is := errors.AsType[*wait.TimeoutError](err); is {
 		what := fmt.Sprintf("could not evict all pods within %s", n.Limit)
-		return phases.CodeTimeout.Fault(what, errors.New(timeout.Last), append(e.fixes, moreTime)...)
+		return phases.CodeTimeout.Fault(what, errors.New(timeout.Last)).With(e.fixes...).With(nodeinfo.Say(moreTime))
 	}
 	if err != nil {
 		return err

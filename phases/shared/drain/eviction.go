@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
@@ -34,7 +35,7 @@ type eviction struct {
 	// staying are the other pods of the node in the last round, and returned those of them that came later.
 	staying, returned []*corev1.Pod
 	// fixes belong to the status of the last round.
-	fixes []string
+	fixes []nodeinfo.Action
 }
 
 func newEviction(ctx context.Context, n Node, found *finding) (*eviction, error) {
@@ -56,14 +57,19 @@ func (e *eviction) round(ctx context.Context) (bool, string, error) {
 		return retried(err)
 	}
 	status := "still ending: " + list(left)
-	e.fixes = []string{"see why a pod does not end: kubectl describe pod -n " + left[0].Namespace + " " + left[0].Name}
+	e.fixes = []nodeinfo.Action{
+		nodeinfo.AnyControlPlane.Run("see why a pod does not end", "kubectl describe pod -n "+left[0].Namespace+" "+left[0].Name),
+	}
 	due, held, err := e.choose(ctx, left)
 	if err != nil {
 		return retried(err)
 	}
 	if held != nil {
 		status = held.Title() + " has no ready pod on another node yet, so its last one stays"
-		e.fixes = []string{"see why: " + describe(held.Workload), regardless}
+		e.fixes = []nodeinfo.Action{
+			nodeinfo.AnyControlPlane.Run("see why", describe(held.Workload)),
+			nodeinfo.Say(regardless),
+		}
 	}
 	for _, p := range due {
 		err := e.API.Evict(ctx, p)
@@ -74,12 +80,16 @@ func (e *eviction) round(ctx context.Context) (bool, string, error) {
 			}
 		case apierrors.IsTooManyRequests(err):
 			status = name(p) + ": " + budget(err)
-			e.fixes = []string{"if a PodDisruptionBudget is in the way, add replicas or change the budget, then run the same command again"}
+			e.fixes = []nodeinfo.Action{
+				nodeinfo.Say("if a PodDisruptionBudget is in the way, add replicas or change the budget, then run the same command again"),
+			}
 		case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 			status = name(p) + " ends with its namespace, which is being deleted"
 		case kube.Temporary(err):
 			status = name(p) + ": " + phases.Foreign(err.Error())
-			e.fixes = []string{"if a webhook fails, bring its server back: kubectl get validatingwebhookconfigurations"}
+			e.fixes = []nodeinfo.Action{
+				nodeinfo.AnyControlPlane.Run("if a webhook fails, bring its server back", "kubectl get validatingwebhookconfigurations"),
+			}
 		default:
 			return false, "", fmt.Errorf("evict %s: %w", name(p), err)
 		}

@@ -26,15 +26,18 @@ func guarded(w nodeinfo.Workload) bool {
 func Refusal(d nodeinfo.Drain, c Consent) *phases.Fault {
 	if len(d.Unmanaged) > 0 && !c.EvictUnmanaged {
 		namespace, pod, _ := strings.Cut(d.Unmanaged[0], "/")
-		return phases.CodeUnsafe.Fault("nothing would create these pods again: "+phases.Foreign(report.Names(d.Unmanaged, named)), nil,
-			phases.Foreign("delete those that are no longer needed: kubectl delete pod -n "+namespace+" "+pod),
-			"or evict them with the others: --evict-unmanaged")
+		return phases.CodeUnsafe.Fault("nothing would create these pods again: "+phases.Foreign(report.Names(d.Unmanaged,
+			named)), nil).With(
+			nodeinfo.AnyControlPlane.Run("delete those that are no longer needed",
+				"kubectl delete pod -n "+phases.Foreign(namespace+" "+pod)),
+			nodeinfo.Say("or evict them with the others: --evict-unmanaged"))
 	}
 	blocking := slices.DeleteFunc(slices.Clone(d.Workloads), func(w nodeinfo.Workload) bool { return !d.Blocks(w) })
 	if len(blocking) == 0 || c.AllowDisruption {
 		return nil
 	}
-	var titles, fixes []string
+	var titles []string
+	var fixes []nodeinfo.Action
 	var why []error
 	for _, w := range blocking {
 		titles = append(titles, phases.Foreign(w.Title()))
@@ -46,19 +49,20 @@ func Refusal(d nodeinfo.Drain, c Consent) *phases.Fault {
 		}
 	}
 	what := fmt.Sprintf("the pods of %s could not come back after a drain of %s", report.Names(titles, named), d.Node)
-	return phases.CodeUnsafe.Fault(what, errors.Join(why...), append(fixes, regardless)...)
+	return phases.CodeUnsafe.Fault(what, errors.Join(why...)).With(fixes...).With(nodeinfo.Say(regardless))
 }
 
-func remedy(w nodeinfo.Workload) string {
+func remedy(w nodeinfo.Workload) nodeinfo.Action {
 	switch w.Obstacle {
 	case nodeinfo.Refused:
-		return "bring the webhook's server back, or correct what refuses the pods; see: kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations"
+		return nodeinfo.AnyControlPlane.Run("bring the webhook's server back, or correct what refuses the pods; see",
+			"kubectl get validatingwebhookconfigurations,mutatingwebhookconfigurations")
 	case nodeinfo.NoRoom:
-		return "make room on another node, uncordon one, or add one"
+		return nodeinfo.Say("make room on another node, uncordon one, or add one")
 	case nodeinfo.Tied:
-		return "add a node that its selectors and tolerations allow, or scale it to zero"
+		return nodeinfo.Say("add a node that its selectors and tolerations allow, or scale it to zero")
 	}
-	return "first bring its other pods back; see why they fail: " + describe(w)
+	return nodeinfo.AnyControlPlane.Run("first bring its other pods back; see why they fail", describe(w))
 }
 
 // describe returns the command that shows a workload's pods.

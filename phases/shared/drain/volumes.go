@@ -160,8 +160,10 @@ func (e *eviction) awaitDetached(ctx context.Context) error {
 		return true, "", nil
 	}})
 	if timeout, is := errors.AsType[*wait.TimeoutError](err); is {
-		return phases.CodeTimeout.Fault(fmt.Sprintf("volumes have not left %s within %s", e.Name, e.Limit), errors.New(timeout.Last),
-			"see what the storage driver says: kubectl describe volumeattachments", moreTime, regardless)
+		return phases.CodeTimeout.Fault(fmt.Sprintf("volumes have not left %s within %s", e.Name, e.Limit), errors.New(timeout.Last)).With(
+			nodeinfo.AnyControlPlane.Run("see what the storage driver says", "kubectl describe volumeattachments"),
+			nodeinfo.Say(moreTime),
+			nodeinfo.Say(regardless))
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 )
@@ -33,6 +34,20 @@ type Words struct {
 	Reach []string
 	// Lost says what to do if this machine's member was removed.
 	Lost string
+	// Actions are those of MakeRoom, Logs and Lost that have a command.
+	Actions []nodeinfo.Action
+}
+
+// Offer adds fixes to Actions, and returns their texts.
+func (w *Words) Offer(list ...nodeinfo.Action) []string {
+	fixes, actions := nodeinfo.Split(list...)
+	w.Actions = append(w.Actions, actions...)
+	return fixes
+}
+
+// giveUp returns the fix that removes the member of a lost machine.
+func (w Words) giveUp(condition string, m etcd.Member) nodeinfo.Action {
+	return nodeinfo.ChosenHost.Run(condition+", on a healthy "+w.Peer, w.Removal(m)).GivingUp(m.Name).Then(w.Again)
 }
 
 // Removal returns the command that removes a member: by its name or, before its
@@ -48,9 +63,10 @@ func (w Words) Removal(m etcd.Member) string {
 func (m *Member) nameTaken(other etcd.Member) error {
 	w := m.Words
 	return phases.CodeUnsafe.Fault(fmt.Sprintf("etcd has another member with the name %s, at %s", m.Name, strings.Join(other.PeerURLs, ", ")),
-		fmt.Errorf("this %s's address is %s: another %s has the name, or this one had another address", w.Machine, m.PeerURL(), w.Machine),
-		"if that member is gone for good, on a healthy "+w.Peer+": "+w.Removal(other), w.Again,
-		"if not, give this "+w.Machine+" another name: --node-name NAME")
+		fmt.Errorf("this %s's address is %s: another %s has the name, or this one had another address", w.Machine, m.PeerURL(),
+			w.Machine)).With(
+		nodeinfo.ChosenHost.Run("if that member is gone for good, on a healthy "+w.Peer, w.Removal(other)), nodeinfo.Say(w.Again),
+		nodeinfo.Say("if not, give this "+w.Machine+" another name: --node-name NAME"))
 }
 
 func (m *Member) addressTaken(other etcd.Member) error {
@@ -66,15 +82,18 @@ func (m *Member) foreignData(v View) error {
 	if v.Report.ClusterID != 0 && v.Report.ClusterID != v.Data.Cluster {
 		why = fmt.Sprintf("its data is of cluster %x, and this join is to cluster %x", v.Data.Cluster, v.Report.ClusterID)
 	}
-	return phases.CodeUnsafe.Fault(m.DataDir+" holds data of an etcd member that is not in the cluster", errors.New(why), m.makeRoom()...)
+	return phases.CodeUnsafe.Fault(m.DataDir+" holds data of an etcd member that is not in the cluster", errors.New(why)).
+		With(m.makeRoom()...)
 }
 
 func (m *Member) unreadableData(file string, err error) error {
-	return phases.CodeUnsafe.Fault(fmt.Sprintf("%s holds data, and its owner cannot be determined", m.DataDir), fmt.Errorf("read %s: %w", file, err), m.makeRoom()...)
+	return phases.CodeUnsafe.Fault(fmt.Sprintf("%s holds data, and its owner cannot be determined", m.DataDir),
+		fmt.Errorf("read %s: %w", file, err)).
+		With(m.makeRoom()...)
 }
 
-func (m *Member) makeRoom() []string {
-	return append(slices.Clone(m.Words.MakeRoom), m.Words.Again)
+func (m *Member) makeRoom() []nodeinfo.Action {
+	return append(nodeinfo.Pair(m.Words.MakeRoom, m.Words.Actions), nodeinfo.Say(m.Words.Again))
 }
 
 func (m *Member) cannotReplace(v View, err error) error {
@@ -94,12 +113,12 @@ func (w Words) Unreachable(endpoints []string, err error) error {
 
 func (w Words) deadMembers(dead []etcd.MemberHealth) error {
 	list := etcd.Others(dead, 0)
-	fixes := []string{"bring it back, " + w.Again}
+	fixes := []nodeinfo.Action{nodeinfo.Say("bring it back, " + w.Again)}
 	for _, m := range list {
-		fixes = append(fixes, "or, if it is gone for good, on a healthy "+w.Peer+": "+w.Removal(m)+", "+w.Again)
+		fixes = append(fixes, w.giveUp("or, if it is gone for good", m))
 	}
 	return phases.CodeFailed.Fault("an etcd member does not answer, so etcd takes no new one: "+etcd.Describe(list...),
-		errors.New(strings.TrimPrefix(dead[0].Err.Error(), etcd.ErrUnreachable.Error()+": ")), fixes...)
+		errors.New(strings.TrimPrefix(dead[0].Err.Error(), etcd.ErrUnreachable.Error()+": "))).With(fixes...)
 }
 
 func noQuorum(r etcd.Report, exit phases.Code, fixes ...string) error {
@@ -142,11 +161,13 @@ func twoClusters(err error) error {
 }
 
 func (w Words) tooManyLearners(ahead []etcd.Member, late *wait.TimeoutError) error {
-	fixes := []string{"if a join is still running there, wait for it, " + w.Again}
+	f := phases.CodeTimeout.Fault("etcd takes no further learner, and has one already: "+etcd.Describe(ahead...), late,
+		"if a join is still running there, wait for it, "+w.Again)
 	for _, m := range ahead {
-		fixes = append(fixes, "if it was given up, on a healthy "+w.Peer+": "+w.Removal(m)+", "+w.Again)
+		f.With(nodeinfo.ChosenHost.Run("if it was given up, on a healthy "+w.Peer, w.Removal(m)).Then(w.Again))
 	}
-	return phases.CodeTimeout.Fault("etcd takes no further learner, and has one already: "+etcd.Describe(ahead...), late, append(fixes, late.Fix()...)...)
+	f.Fixes = append(f.Fixes, late.Fix()...)
+	return f
 }
 
 // NotStarted is the fault of a member that was set up and does not start in time.
@@ -163,10 +184,10 @@ func (w Words) notInSync(late *wait.TimeoutError) error {
 // tooLate is the fault of a member that did not start in time.
 func (w Words) tooLate(late *wait.TimeoutError, what, network string) error {
 	fixes := append(slices.Clone(w.Logs), network)
-	return phases.CodeTimeout.Fault(what, late, append(fixes, late.Fix()...)...)
+	return phases.CodeTimeout.Fault(what, late).With(nodeinfo.Pair(append(fixes, late.Fix()...), w.Actions)...)
 }
 
 func (w Words) lostMember(err error) error {
-	return phases.CodeFailed.Fault("this "+w.Machine+"'s etcd member was removed while it was joining", err,
-		w.Lost+", "+w.Again)
+	return phases.CodeFailed.Fault("this "+w.Machine+"'s etcd member was removed while it was joining", err).With(
+		nodeinfo.Pair([]string{w.Lost}, w.Actions)[0].Then(w.Again))
 }

@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -176,9 +177,10 @@ func (q *queue) stuck(holder string) error {
 	if q.t.now().Sub(q.heldSince) < q.t.Limit {
 		return nil
 	}
-	return phases.CodeTimeout.Fault(fmt.Sprintf("%s has been changing or restarting its part of the control plane for more than %s", holder, q.t.Limit), nil,
-		"see what hactl does on "+holder+", or end it, "+q.t.Again,
-		fmt.Sprintf("if it does not run there: kubectl -n %s delete lease %s, %s", leaseNamespace, LeaseName, q.t.Again))
+	return phases.CodeTimeout.Fault(
+		fmt.Sprintf("%s has been changing or restarting its part of the control plane for more than %s", holder, q.t.Limit), nil).With(
+		nodeinfo.Say("see what hactl does on "+holder+", or end it, "+q.t.Again),
+		nodeinfo.AnyControlPlane.Run("if it does not run there", "kubectl -n "+leaseNamespace+" delete lease "+LeaseName).Then(q.t.Again))
 }
 
 // renew keeps the Lease until ctx ends or another node has it, which is the error. What fails is

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 )
@@ -66,12 +67,13 @@ func ReadJournal(ctx context.Context, files host.Files) (*Record, error) {
 	}
 	r := &Record{}
 	if err := yaml.Unmarshal(data, r); err != nil || r.Version < 1 {
-		return nil, &phases.Fault{
+		return nil, (&phases.Fault{
 			What: JournalPath + " does not say what was done to this node",
 			// The error of the decoder may quote the file.
-			Why:   errors.New("it is not as hactl writes it: it was changed by hand or is damaged"),
-			Fixes: []string{"move it away; hactl then looks at the node's other files only: mv " + JournalPath + " " + JournalPath + ".old"},
-		}
+			Why: errors.New("it is not as hactl writes it: it was changed by hand or is damaged"),
+		}).With(
+			nodeinfo.Here.Run("move it away; hactl then looks at the node's other files only",
+				"mv "+JournalPath+" "+JournalPath+".old"))
 	}
 	if r.Version > version {
 		return nil, phases.CodeFailed.Fault(fmt.Sprintf("%s is written by a newer hactl (format %d; this one knows %d)", JournalPath, r.Version, version), nil,

@@ -22,6 +22,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
@@ -176,8 +177,8 @@ func CheckMembers(members []etcd.Member) error {
 		}
 		if len(bad) > 0 {
 			return phases.CodeUnsafe.Fault(fmt.Sprintf("etcd member %x is not trusted: %q", m.ID, bad),
-				errors.New("a member's name must be a DNS name or an address, and its peer URL https://HOST:PORT"),
-				fmt.Sprintf("if it does not belong to this cluster, remove it: etcdctl member remove %x", m.ID))
+				errors.New("a member's name must be a DNS name or an address, and its peer URL https://HOST:PORT")).With(
+				nodeinfo.Here.Run("if it does not belong to this cluster, remove it", fmt.Sprintf("etcdctl member remove %x", m.ID)))
 		}
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -63,5 +64,7 @@ func CheckReady(ctx context.Context, servers []Server, dial func(url string) kub
 		return context.Cause(ctx)
 	}
 	return phases.CodeUnsafe.Fault("keys change only while all control planes work, and these do not: "+strings.Join(names, ", "),
-		errors.Join(causes...), "start them, then run the same command again", "or remove one that is lost: hactl node remove "+names[0])
+		errors.Join(causes...)).With(
+		nodeinfo.Say("start them, then run the same command again"),
+		nodeinfo.RemoveLost("or remove one that is lost", names[0]))
 }
