@@ -47,7 +47,7 @@ var orchestratorArrows = map[string][]string{
 	"advice":      nil,
 	"failure":     {"advice"},
 	"remote":      {"remote"},
-	"fleet":       {"spec", "failure", "remote"},
+	"fleet":       {"advice", "spec", "failure", "remote"},
 	"plan":        {"advice", "manifest", "spec", "failure"},
 	"observe":     {"advice", "manifest", "spec", "failure", "remote", "fleet", "plan"},
 	"execute":     {"advice", "spec", "failure", "remote", "fleet", "plan", "observe", "proof"},

@@ -91,7 +91,7 @@ func (f *fleetLab) removesEndpointHost(t *testing.T) {
 func (f *fleetLab) removesWorkerWithOtherKey(t *testing.T) {
 	worker := f.Node("worker-1")
 	must(t, worker, "sh", "-ec", "rm /etc/ssh/ssh_host_*; ssh-keygen -A; systemctl restart ssh")
-	f.cluster(t, "status", 1, "cp-2", "the SSH host key has changed", "fix for worker-1: if it is gone for good")
+	f.cluster(t, "status", 1, "cp-2", "the SSH host key has changed", "fix for worker-1: ", "ssh-keygen -R")
 	f.cluster(t, "support support.tar.gz", 0, "note: worker-1: the SSH host key has changed", "describes cp-1, cp-2")
 	f.cluster(t, "apply --yes --skip-check", 1, "worker-1 cannot be used", "ssh-keygen -R", "--lost worker-1")
 

@@ -33,6 +33,8 @@ func TestOneBadWorkerBlocksNoRescue(t *testing.T) {
 				status, err := cluster.Status(s.Context(), s.input())
 				noError(t, err)
 				equal(s, "nodes in the status", 4, len(status.Cluster.Nodes.Items))
+				s.diagnose().lacks("--lost", "node remove")
+				s.repair().exits(1).lacks("--lost", "node remove")
 				collected, err := cluster.Support(s.Context(), s.input(), filepath.Join(s.dir, "support"))
 				noError(t, err)
 				equal(s, "control planes in the archive", []string{"cp-1", "cp-2", "cp-3"}, collected.Hosts[:3])

@@ -72,8 +72,10 @@ func OverSSH(o SSHOptions, binaries []string, notify func(Event)) (Access, error
 // Quote returns the command line that a shell splits into exactly these words.
 func Quote(words ...string) string { return remote.Quote(words...) }
 
-// ForOperator returns a warning of some hosts, with commands that work on the operator's machine.
-func ForOperator(warning string, hosts []string) string { return advice.Of(hosts[0]).Text(warning) }
+// ForOperator returns a warning of some hosts unchanged.
+//
+// Deprecated: Show the warning under the names of its hosts.
+func ForOperator(warning string, hosts []string) string { return warning }
 
 // connect opens the sessions with the hosts that Limit leaves.
 func (in Input) connect(ctx context.Context) (*fleet.Fleet, error) {
@@ -205,7 +207,7 @@ func (in Input) newLock(f *fleet.Fleet, op operation) *fleet.Lock {
 		if !slices.Contains(in.Lost, h.Name) {
 			staying++
 		}
-		if f.Host(h.Name) == nil {
+		if !f.Answers(h.Name) {
 			missing = append(missing, h.Name)
 		}
 	}

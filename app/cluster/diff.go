@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
@@ -129,7 +128,12 @@ func compare(ctx context.Context, f *fleet.Fleet, nodes []spec.Host, o DiffOptio
 	for _, a := range answers {
 		if a.err != nil {
 			fault := failure.AsFault(a.err)
-			a.diff = &nodeDiff{Problems: []phases.Finding{{What: fault.Error(), Fix: fault.Fixes}}}
+			a.diff = &nodeDiff{Problems: []phases.Finding{{What: fault.Error(), Fix: fault.Fixes, Actions: fault.Actions}}}
+		} else {
+			origin := f.Host(a.host.Name).Origin()
+			for i, p := range a.diff.Problems {
+				a.diff.Problems[i].Fix, a.diff.Problems[i].Actions = origin.Quoted(p.Fix, p.Actions)
+			}
 		}
 		r.add(a.host.Name, a.diff)
 	}
@@ -148,7 +152,7 @@ func (r *DiffResult) add(host string, answer *nodeDiff) {
 	}
 	for _, p := range answer.Problems[:min(len(answer.Problems), report.Most)] {
 		r.Problems = append(r.Problems, phases.Finding{
-			What: host + ": not compared: " + phases.Foreign(p.What), Why: phases.Foreign(p.Why), Fix: advice.Of(host).Fixes(p.Fix),
+			What: host + ": not compared: " + phases.Foreign(p.What), Why: phases.Foreign(p.Why), Fix: p.Fix, Actions: p.Actions,
 		})
 	}
 }

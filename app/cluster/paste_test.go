@@ -8,11 +8,16 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
 )
 
 var (
 	// adviceLines match the fixes of a finding or an error, and lines at the margin, such as notes.
 	adviceLines = regexp.MustCompile(`(?m)^( *)fix  +.*(?:\n {9,}[^ \n].*)*|^(?:note|warning|To |See ).*`)
+	// quoted matches a host's own words, whose commands are for a login there.
+	quoted = regexp.MustCompile(`\S+ says: .*`)
 	// mention matches a program with the words up to the next punctuation.
 	mention = regexp.MustCompile(`(?:: |  |\bor |\brun |\bthen )((?:hactl|kubectl|systemctl|journalctl|crictl) [^;(\n]*?)(?:, |;|\.?$|\.? \(|\n)`)
 )
@@ -21,6 +26,12 @@ var (
 func (s *site) checkAdvice(text string) {
 	s.Helper()
 	for _, lines := range adviceLines.FindAllString(text, -1) {
+		lines = quoted.ReplaceAllStringFunc(lines, func(line string) string {
+			if strings.Contains(line, "hactl cluster ") {
+				return line
+			}
+			return ""
+		})
 		for _, m := range mention.FindAllStringSubmatch(lines, -1) {
 			if err := pasteable(strings.Fields(m[1])); err != nil {
 				s.Errorf("%q cannot be pasted: %v; in:\n%s", m[1], err, lines)
@@ -96,5 +107,22 @@ func TestPasteCheckFindsWhatWouldFail(t *testing.T) {
 		if err := pasteable(strings.Fields(line)); works != (err == nil) {
 			t.Errorf("%s: %v", line, err)
 		}
+	}
+}
+
+func TestRewordingChangesNoHostCommandOrCode(t *testing.T) {
+	for _, text := range []string{"see why", "there", "on cp-2", "on another control plane"} {
+		simulate(t, "stacked", func(s *site) {
+			s.failOn("worker-1", "join", phases.CodeUnsafe.Fault(text, nil, text+": journalctl").With(
+				nodeinfo.Here.Run(text, "dmesg | tail"),
+				nodeinfo.OtherControlPlane.Run(text, "hactl node remove worker-1"),
+				nodeinfo.RemoveLost(text, "cp-2")))
+			said := "worker-1 says: " + text + ": "
+			s.apply().exits(5,
+				said+"journalctl\n",
+				said+"hactl cluster ssh worker-1 -- 'dmesg | tail'\n",
+				said+"hactl cluster ssh cp-1 -- hactl node remove worker-1\n",
+			).lacks("--lost", "remove cp-2")
+		})
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -267,6 +266,6 @@ func (r *Rehearsed) rehearse(ctx context.Context, f *fleet.Fleet, h *fleet.Host,
 		return cmp.Or(err, unreadable)
 	}
 	r.Snapshot, r.Host = name, h.Name
-	advice.Findings(r.Problems, h.Name, nil)
+	h.Origin().Findings(r.Problems)
 	return nil
 }

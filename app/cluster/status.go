@@ -80,7 +80,9 @@ func (r *StatusResult) inspect(f *fleet.Fleet, seen *observe.Examination, h *Hos
 		if h.Fix = failure.AsFault(err).Fixes; len(h.Fix) == 0 {
 			h.Fix = []string{"bring " + h.Name + " back"}
 		}
-		h.Fix = append(h.Fix, "if it is gone for good, "+advice.GiveUp(h.Name))
+		if !f.Answers(h.Name) {
+			h.Fix = append(h.Fix, "if it is gone for good, "+advice.GiveUp(h.Name))
+		}
 		return err.Error()
 	}
 	if err := seen.Failures[h.Name]; err != nil {

@@ -118,7 +118,7 @@ func (v *view) Close() {
 
 func (v *view) warning(text string, hosts ...string) string {
 	slices.Sort(hosts)
-	text = v.complete(cluster.ForOperator(text, hosts))
+	text = v.complete(text)
 	return fmt.Sprintf("warning: %s: %s", strings.Join(slices.Compact(hosts), ", "),
 		strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n  "))
 }

@@ -1,53 +1,110 @@
 package advice_test
 
 import (
+	"fmt"
+	"os/exec"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
-func TestText(t *testing.T) {
-	const ssh = "hactl cluster ssh "
-	origin := advice.Origin{Speaker: "cp-1", Subject: "worker-2"}
-	for given, want := range map[string]string{
-		"see what is wrong: hactl status":                      "see what is wrong: hactl cluster status",
-		"see why: journalctl -u kubelet":                       "see why: " + ssh + "cp-1 -- journalctl -u kubelet",
-		"on cp-3: crictl ps -a --name etcd":                    "on cp-3: " + ssh + "cp-3 -- crictl ps -a --name etcd",
-		"on box: systemctl status kubelet":                     "on box: " + ssh + "box -- systemctl status kubelet",
-		"first run there: hactl reset --force":                 "first run there: " + ssh + "worker-2 -- hactl reset --force",
-		"run hactl reset --force on that host, and wait":       "run " + ssh + "worker-2 -- hactl reset --force on that host, and wait",
-		"on a control plane: hactl token create":               "on a control plane: " + ssh + "control-plane -- hactl token create",
-		"on another etcd host: hactl etcd remove etcd-1":       "on another etcd host: " + ssh + "etcd -- hactl etcd remove etcd-1",
-		"on another control plane: hactl etcd member list":     "on another control plane: " + ssh + "HOST -- hactl etcd member list",
-		"look for a request: kubectl get csr":                  "look for a request: " + ssh + "control-plane -- kubectl get csr",
-		"make room: df -h /var; df -i /var":                    "make room: " + ssh + "cp-1 -- df -h /var; " + ssh + "cp-1 -- df -i /var",
-		"there: chown root f && chmod 600 f":                   "there: " + ssh + "worker-2 -- chown root f && " + ssh + "worker-2 -- chmod 600 f",
-		"to keep it: hactl diff --adopt":                       "to keep it: hactl cluster diff --adopt --host cp-1",
-		"if it is gone for good: hactl node remove cp-2":       "if it is gone for good: " + advice.GiveUp("cp-2"),
-		"mend it: hactl cluster repair":                        "",
-		"hactl does not replace it, or the packaged ones":      "",
-		"forget its key: ssh-keygen -R 10.0.0.12":              "",
-		"install it with apt-get install --reinstall, or wait": "",
+const ssh = "hactl cluster ssh "
+
+func origin() advice.Origin {
+	return advice.Origin{
+		Speaker: "cp-1", ControlPlanes: []string{"cp-1", "cp-2", "cp-3"}, Answers: func(host string) bool { return host != "cp-2" },
+	}
+}
+
+// TestCommandsIgnoreWording gives each action texts that suggest other hosts and commands.
+func TestCommandsIgnoreWording(t *testing.T) {
+	const upgrade = " -- hactl upgrade node"
+	for name, c := range map[string]struct {
+		action nodeinfo.Action
+		want   []string
+	}{
+		"ResetSparesTheSurvivor": {nodeinfo.ChosenHost.Run("", "hactl reset --force"), []string{ssh + "HOST -- hactl reset --force"}},
+		"EachControlPlane": {
+			nodeinfo.EachControlPlane.Run("", "hactl upgrade node"),
+			[]string{ssh + "cp-1" + upgrade, ssh + "cp-2" + upgrade, ssh + "cp-3" + upgrade},
+		},
+		"NewDiskIsNotAbsent": {
+			nodeinfo.OtherControlPlane.Run("", "hactl node remove cp-1"), []string{ssh + "cp-3 -- hactl node remove cp-1"},
+		},
+		"Substitution": {
+			nodeinfo.Here.Run("", "crictl logs $(crictl ps -q)"), []string{ssh + "cp-1 -- 'crictl logs $(crictl ps -q)'"},
+		},
+		"Redirection":  {nodeinfo.Here.Run("", "echo a >> /etc/hosts"), []string{ssh + "cp-1 -- 'echo a >> /etc/hosts'"}},
+		"Named":        {nodeinfo.RunOn("a,b", "", "df"), []string{ssh + "a -- df", ssh + "b -- df"}},
+		"Many":         {nodeinfo.RunOn("a,b,c,d,e,f,g,h", "", "df"), []string{ssh + "a -- df", ssh + "HOST -- df"}},
+		"BadName":      {nodeinfo.RunOn("a; reboot", "", "df"), []string{ssh + "HOST -- df"}},
+		"UnknownPlace": {nodeinfo.Place("new").Run("", "df"), []string{ssh + "HOST -- df"}},
+		"Role":         {nodeinfo.AnyControlPlane.Run("", "kubectl get csr"), []string{ssh + "control-plane -- kubectl get csr"}},
+		"Equivalent":   {nodeinfo.EachControlPlane.Run("", "hactl node repair"), []string{"hactl cluster repair"}},
+		"Diff": {
+			nodeinfo.Here.Run("", "hactl diff --adopt 'A b'"), []string{"hactl cluster diff --adopt 'A b' --host cp-1"},
+		},
+		"Lost":               {nodeinfo.RemoveLost("", "NAME").GivingUp("cp-2", "cp-3"), []string{"hactl cluster apply --lost cp-2"}},
+		"AnsweringIsNotLost": {nodeinfo.RemoveLost("", "cp-3"), nil},
+		"TwoLines":           {nodeinfo.Here.Run("", "df\nreboot"), nil},
+		"Words":              {nodeinfo.Say(""), nil},
 	} {
-		if want == "" {
-			want = given
-		}
-		got := origin.Text(given)
-		if got != want {
-			t.Errorf("%q becomes\n%q, want\n%q", given, got, want)
-		}
-		if again := advice.Of("cp-9").Text(got); again != got {
-			t.Errorf("%q is rewritten twice: %q", given, again)
+		for _, text := range []string{"see", "there", "on cp-9", "then on another control plane: hactl reset --force, or"} {
+			c.action.Text = text
+			fixes, actions := origin().Fixes(nodeinfo.Split(c.action))
+			var got []string
+			for _, a := range actions {
+				got = append(got, a.Command)
+			}
+			if diff := cmp.Diff(c.want, got); diff != "" {
+				t.Errorf("%s with %q: -want +got\n%s", name, text, diff)
+			}
+			again, _ := advice.Of("cp-9").Fixes(fixes, actions)
+			if !slices.Equal(fixes, again) {
+				t.Errorf("%s is rewritten twice: %q", name, again)
+			}
 		}
 	}
 }
 
-func TestFixesContinueOnTheSameHost(t *testing.T) {
-	got := advice.Origin{Speaker: "cp-1"}.Fixes([]string{"on cp-2: crictl ps", "then its log: crictl logs ID", "see why: dmesg -T"})
-	want := []string{"on cp-2: " + advice.On("cp-2", "crictl ps"), "then its log: " + advice.On("cp-2", "crictl logs ID"), "see why: " + advice.On("cp-1", "dmesg -T")}
-	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("-want +got\n%s", diff)
+func TestOperatorsShellExpandsNothing(t *testing.T) {
+	for _, script := range []string{"echo $(echo a | cat)", "echo 'ADDRESS api' >> /dev/null", `echo * "a" \!`,
+		"true && true", "echo 'a"} {
+		out, err := exec.Command("sh", "-c", `hactl() { shift 4; printf %s "$@"; }; `+advice.On("cp-1", script)).Output()
+		if err != nil || string(out) != script {
+			t.Errorf("%q arrives as %q: %v", script, out, err)
+		}
+	}
+}
+
+func TestOtherFixesKeepTheirWords(t *testing.T) {
+	got, _ := origin().Quoted([]string{"there: journalctl -u kubelet"}, []nodeinfo.Action{{Command: "of no fix"}})
+	if !slices.Equal(got, []string{"cp-1 says: there: journalctl -u kubelet"}) {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestWorkerIsNamedAndBounded(t *testing.T) {
+	given := []nodeinfo.Action{
+		nodeinfo.RunOn("cp-1", "", "hactl reset --force"), nodeinfo.Operator.Run("", "hactl cluster reset"),
+		nodeinfo.RemoveLost("", "cp-2"),
+		nodeinfo.Say("wait\nhactl cluster reset"), nodeinfo.Here.Run("", strings.Repeat("x", 1<<20)),
+	}
+	for i := range 1000 {
+		given = append(given, nodeinfo.Say(fmt.Sprint(i)))
+	}
+	fixes, _ := advice.Origin{Speaker: "worker-1", Untrusted: true}.Fixes(nodeinfo.Split(given...))
+	if len(fixes) != 20 {
+		t.Errorf("got %d fixes", len(fixes))
+	}
+	for _, fix := range fixes {
+		if !strings.HasPrefix(fix, "worker-1 says: ") || strings.Contains(fix, "\n") || len(fix) > 4200 {
+			t.Errorf("got %.100q", fix)
+		}
 	}
 }

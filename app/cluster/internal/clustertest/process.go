@@ -43,7 +43,8 @@ func encode[T any](value T) string {
 func writeError(out io.Writer, err error, reason string) int {
 	f := &phases.Fault{}
 	_ = errors.As(err, &f)
-	fmt.Fprintf(out, `{"type":"error","code":%d,"what":%s,"reason":%q,"fix":%s}`+"\n", f.Code(), encode(err.Error()), reason, encode(f.Fixes))
+	fmt.Fprintf(out, `{"type":"error","code":%d,"what":%s,"reason":%q,"fix":%s,"actions":%s}`+"\n",
+		f.Code(), encode(err.Error()), reason, encode(f.Fixes), encode(f.Actions))
 	return int(f.Code())
 }
 

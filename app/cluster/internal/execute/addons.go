@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -55,7 +56,8 @@ func (t *troubles) with(other error) error {
 		lines = []string{all.Why.Error()}
 	}
 	for _, f := range faults[1:] {
-		lines, all.Fixes = append(lines, "also "+f.Error()), append(all.Fixes, f.Fixes...)
+		lines = append(lines, "also "+f.Error())
+		all.With(nodeinfo.Pair(f.Fixes, f.Actions)...)
 	}
 	if len(t.leftOut) > 0 {
 		lines = append(lines, "these stages need that, and have not run: "+report.Names(t.leftOut, report.Most))

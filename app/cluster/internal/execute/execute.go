@@ -141,7 +141,7 @@ func (x *executor) steps(ctx context.Context, t plan.Task, steps []plan.Step) bo
 		fault.What = s.Title() + ": " + fault.What
 		if s.Host != t.Host {
 			fault.What = "on " + s.Host + ", " + fault.What
-			fault.Fixes = advice.Origin{Speaker: s.Host, Subject: t.Host}.Fixes(fault.Fixes)
+			fault.Fixes, fault.Actions = advice.Of(s.Host).Fixes(fault.Fixes, fault.Actions)
 		}
 		if len(t.Undo) > 0 && (s.Has(plan.Resumes) || s.Action == plan.AwaitWorkloads) {
 			x.harmed.Add(t.Host, fault)

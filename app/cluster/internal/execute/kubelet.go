@@ -50,7 +50,8 @@ func (x *executor) awaitKubelet(ctx context.Context, h *fleet.Host) error {
 		if err == nil && !facts.Kubelet.Expired && facts.Kubelet.Running != "" {
 			return false, nil
 		}
-		return true, phases.CodeTimeout.Fault(fmt.Sprintf("the kubelet has no valid certificate after %s", settleTimeout), err,
-			"see why: journalctl -u kubelet", "look for a pending request: kubectl get csr")
+		return true, phases.CodeTimeout.Fault(fmt.Sprintf("the kubelet has no valid certificate after %s", settleTimeout), err).With(
+			nodeinfo.Here.Run("see why", "journalctl -u kubelet"),
+			nodeinfo.AnyControlPlane.Run("look for a pending request", "kubectl get csr"))
 	})
 }

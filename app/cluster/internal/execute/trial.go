@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/phases"
@@ -148,7 +149,7 @@ func trialFixes(blocked []blockage, reports map[string]*reach.Report) (fixes []s
 	closed := map[string][]firewall.Opening{}
 	for _, b := range blocked {
 		if b.what == reach.FullSize {
-			add("give all hosts an MTU that the network between them carries; see: ip link")
+			add("give all hosts an MTU that the network between them carries; see: " + advice.On(advice.SomeHost, "ip link"))
 			continue
 		}
 		closed[b.to] = append(closed[b.to], b.what)

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -51,7 +52,8 @@ func (l *List) Err() error {
 	}
 	if len(groups) == 1 {
 		f := *l.faults[groups[0][0]]
-		f.What, f.Fixes = report.Names(groups[0], report.Most)+": "+f.What, advice.Of(groups[0][0]).Fixes(f.Fixes)
+		f.What = report.Names(groups[0], report.Most) + ": " + f.What
+		f.Fixes, f.Actions = advice.Of(groups[0][0]).Fixes(f.Fixes, f.Actions)
 		return &f
 	}
 	all := &phases.Fault{What: fmt.Sprintf("%d hosts have problems", len(l.faults))}
@@ -59,8 +61,11 @@ func (l *List) Err() error {
 	for _, hosts := range groups {
 		f, names := l.faults[hosts[0]], report.Names(hosts, report.Most)
 		lines = append(lines, names+": "+strings.ReplaceAll(f.Error(), "\n", "\n  "))
-		for _, fix := range advice.Of(hosts[0]).Fixes(f.Fixes) {
-			all.Fixes = append(all.Fixes, names+": "+fix)
+		for _, fix := range nodeinfo.Pair(advice.Of(hosts[0]).Fixes(f.Fixes, f.Actions)) {
+			if !strings.HasPrefix(fix.Text, advice.Source(names)) {
+				fix = fix.Under(names)
+			}
+			all.With(fix)
 		}
 		all.Exit = max(all.Exit, f.Code())
 	}
@@ -71,7 +76,9 @@ func (l *List) Err() error {
 func (l *List) groups() (groups [][]string) {
 	index := map[string]int{}
 	for _, host := range slices.Sorted(maps.Keys(l.faults)) {
-		key := fmt.Sprint(l.faults[host], l.faults[host].Fixes)
+		// Equal fixes differ in the host that has given them.
+		anonymous := strings.NewReplacer(advice.Source(host), "", advice.On(host, ""), "")
+		key := l.faults[host].Error() + anonymous.Replace(fmt.Sprint(l.faults[host].Fixes))
 		if _, seen := index[key]; !seen {
 			index[key] = len(groups)
 			groups = append(groups, nil)
@@ -91,7 +98,7 @@ func On(host string, err error) error {
 // AsFault returns a copy of the fault in err, or a fault with its text.
 func AsFault(err error) *phases.Fault {
 	if f, ok := errors.AsType[*phases.Fault](err); ok {
-		return f.Code().Fault(f.What, f.Why, slices.Clone(f.Fixes)...)
+		return f.Code().Fault(f.What, f.Why).With(nodeinfo.Pair(f.Fixes, f.Actions)...)
 	}
 	return &phases.Fault{What: err.Error()}
 }

@@ -50,7 +50,7 @@ func Exit(err error) ExitError {
 func (h *Host) Run(ctx context.Context, call Call) ([]byte, error) {
 	ctx, abandon := context.WithCancelCause(ctx)
 	defer abandon(nil)
-	out := &output{isJSON: call.Argv[0] == "hactl", events: call.Events, overflow: abandon}
+	out := &output{isJSON: call.Argv[0] == "hactl", events: call.Events, overflow: abandon, origin: h.Origin()}
 	command := remote.Command{Argv: call.Argv, Stdin: call.Stdin, Stdout: out, Stderr: &out.stderr}
 	if out.isJSON {
 		command.Argv = slices.Concat([]string{h.Program(), "--output=json"}, call.Argv[1:])

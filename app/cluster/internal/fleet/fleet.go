@@ -57,6 +57,8 @@ type Fleet struct {
 	byName   map[string]*Host
 	planes   []string // all control planes that are not absent
 	notifyMu sync.Mutex
+	// connected says that byName and Silent are complete.
+	connected bool
 }
 
 // Connect opens a session with each host. A host that fails does not keep it from the others: the
@@ -88,6 +90,7 @@ func Connect(ctx context.Context, hosts []spec.Host, o Options) (*Fleet, error) 
 			problems.Add(h.Name, err)
 		}
 	})
+	f.connected = true
 	f.Hosts = slices.DeleteFunc(f.Hosts, func(h *Host) bool { return f.Silent[h.Name] != nil })
 	err := context.Cause(ctx)
 	if err == nil && len(f.Hosts) == 0 {

@@ -9,7 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -32,6 +34,7 @@ type line struct {
 	Result    json.RawMessage
 	What, Why string
 	Fix       []string
+	Actions   []nodeinfo.Action
 }
 
 // output collects what a command prints, and decodes hactl's lines as they arrive.
@@ -39,6 +42,7 @@ type output struct {
 	isJSON   bool
 	events   func(Event)
 	overflow func(error)
+	origin   advice.Origin
 
 	size    int
 	pending []byte
@@ -105,17 +109,14 @@ func (o *output) fault(argv []string, status int) *phases.Fault {
 		if code := phases.Code(status); code <= phases.CodeUnsafe {
 			f.Exit = code
 		}
-		for _, fix := range e.Fix[:min(len(e.Fix), maxFixes)] {
-			f.Fixes = append(f.Fixes, clip(fix))
-		}
+		f.Fixes, f.Actions = e.Fix, e.Actions
 	}
 	if o.failure.Type == "" && o.result != nil {
 		causes, fixes := causesIn(o.result)
 		why = cmp.Or(clip(strings.Join(causes, "\n")), why)
-		for _, fix := range fixes[:min(len(fixes), maxFixes)] {
-			f.Fixes = append(f.Fixes, clip(fix))
-		}
+		f.With(fixes...)
 	}
+	f.Fixes, f.Actions = o.origin.Quoted(f.Fixes[:min(len(f.Fixes), maxFixes)], f.Actions)
 	if why != "" {
 		f.Why = errors.New(why)
 	}

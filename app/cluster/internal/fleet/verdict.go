@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -19,13 +20,13 @@ type verdict struct {
 }
 
 // causesIn returns what a result finds wrong, and its fixes.
-func causesIn(result json.RawMessage) (causes, fixes []string) {
+func causesIn(result json.RawMessage) (causes []string, fixes []nodeinfo.Action) {
 	var v verdict
 	_ = json.Unmarshal(result, &v) // a field of another type stays empty
 	causes = []string{v.Error, v.Problem}
 	for _, f := range slices.Concat(v.Problems, v.Findings, v.Refusals) {
 		causes = append(causes, strings.TrimSuffix(f.What+": "+f.Why, ": "))
-		fixes = append(fixes, f.Fix...)
+		fixes = append(fixes, nodeinfo.Pair(f.Fix, f.Actions)...)
 	}
 	if len(v.Unnamed) > 0 {
 		causes = append(causes, "the certificates of these control planes lack the endpoint's name: "+strings.Join(v.Unnamed, ", "))

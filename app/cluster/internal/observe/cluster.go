@@ -12,7 +12,6 @@ import (
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
 
-	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
@@ -61,7 +60,8 @@ func firstStatus(ctx context.Context, planes []*fleet.Host, args ...string) (sta
 			}
 		}
 		if err == nil && s.Report != nil {
-			readdress(s, h.Name)
+			h.Origin().Findings(s.Findings)
+			s.Advice, s.Actions = h.Origin().Quoted(s.Advice, s.Actions)
 		}
 		switch {
 		case err != nil:
@@ -75,19 +75,6 @@ func firstStatus(ctx context.Context, planes []*fleet.Host, args ...string) (sta
 		problems.Add(h.Name, err)
 	}
 	return status, nil, cmp.Or(problems.Err(), errors.New("no host that answers is a control plane"))
-}
-
-// readdress makes the advice in a host's status usable on the operator's machine.
-func readdress(s *health.Status, speaker string) {
-	var hosts []string
-	for _, n := range s.Nodes.Items {
-		hosts = append(hosts, n.Name)
-	}
-	for _, m := range s.Etcd.Members {
-		hosts = append(hosts, m.Name)
-	}
-	advice.Findings(s.Findings, speaker, slices.DeleteFunc(hosts, func(name string) bool { return !spec.IsName(name) }))
-	s.Advice = advice.Origin{Speaker: speaker}.Fixes(s.Advice)
 }
 
 // Config returns the configuration that a cluster has recorded.

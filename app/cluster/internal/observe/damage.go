@@ -29,6 +29,7 @@ type Examination struct {
 // objects. It waits for no command that is running.
 func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
 	e := &Examination{Diagnosis: plan.Diagnosis{Spec: s, Hosts: map[string]*nodeinfo.Facts{}}, Failures: map[string]error{}}
+	e.Answers = f.Answers
 	present := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Absent })
 	var cluster sync.WaitGroup
 	cluster.Go(func() { e.examineCluster(ctx, f) })

@@ -6,6 +6,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
@@ -128,7 +129,8 @@ func (b *builder) chooseFounder() {
 			b.fail(phases.CodeUsage.Fault("a cluster is created only if every host is asked", nil, "leave out --limit"))
 		case !h.Role.IsNode(), h.Name == b.lead.Name && began(h):
 		case len(f.Problems) > 0:
-			b.refuse(h, "it may belong to a cluster: "+phases.Foreign(f.Problems[0]), "see there: hactl node facts")
+			b.refuse(h, "it may belong to a cluster: "+phases.Foreign(f.Problems[0]),
+				"see there: "+advice.On(h.Name, "hactl node facts"))
 		case !f.bare() || f.CACertHash != "" && !b.getsCA(h):
 			b.refuseOrphan(h)
 		}
@@ -141,7 +143,7 @@ func (b *builder) refuseOrphan(h spec.Host) {
 	switch server := ServerOf(b.facts(h).Kubelet.Server); {
 	case !server.IsZero() && !b.isDirect(server) && server != b.endpointOf(&b.spec.Cluster):
 		b.refuse(h, "it belongs to the cluster at "+server.String(), "remove "+h.Name+" from the file",
-			"if that cluster is gone, first run there: hactl reset --force")
+			"if that cluster is gone, first run there: "+advice.On(h.Name, "hactl reset --force"))
 	case b.stacked():
 		b.refuse(h, what, "restore that cluster: hactl cluster recover --snapshot FILE", "or give it up: hactl cluster reset")
 	default:

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -132,6 +133,6 @@ func (a *applications) checkCordons(stage Stage) *violation {
 	}
 	return violates(drains[next].Host, fmt.Sprintf("its drain would exceed maxUnavailable, which is %d", a.spec.MaxUnavailable),
 		errors.New("these workers are cordoned: "+report.Names(names(cordoned), report.Most)),
-		"if their maintenance has ended: kubectl uncordon "+cordoned[0].Name,
+		"if their maintenance has ended: "+advice.On(advice.AnyControlPlane, "kubectl uncordon "+cordoned[0].Name),
 		fmt.Sprintf("or set maxUnavailable: %d", len(cordoned)+1), "to go on regardless: --allow-disruption")
 }

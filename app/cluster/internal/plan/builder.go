@@ -111,7 +111,8 @@ func build(s *spec.Spec, state *State, o Options, i intent, describe func(*build
 			continue
 		}
 		for _, v := range skipped {
-			b.skip(v.host+" is left alone", v.fault.Error(), advice.Of(v.host).Fixes(v.fault.Fixes)...)
+			fixes, _ := advice.Of(v.host).Fixes(v.fault.Fixes, v.fault.Actions)
+			b.skip(v.host+" is left alone", v.fault.Error(), fixes...)
 		}
 		b.Questions, b.Regardless = b.questions(), b.regardless()
 		b.Observers = names(b.joined(spec.ControlPlane))

@@ -9,10 +9,12 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // chartFile is in memory, and has the archive of the chart that is being installed.
@@ -169,7 +171,8 @@ func (p *addonPlanner) takeOverRelease(c *spec.Chart, r chart.Release, installed
 		if len(installed.Changed) > 0 {
 			loss += "; these would change: " + listKeys(installed.Changed)
 		}
-		return p.takeOver(chartAddon(c), loss, "to keep its values, copy them into the file: helm get values "+c.Name+" --namespace "+c.Namespace)
+		return p.takeOver(chartAddon(c), loss, "to keep its values, copy them into the file: "+
+			advice.On(advice.AnyControlPlane, "helm get values "+c.Name+" --namespace "+c.Namespace))
 	}
 	if len(installed.Changed) > 0 {
 		p.override("another tool has set the values %s of the release %s", listKeys(installed.Changed), c.Key())
@@ -192,18 +195,23 @@ func (b *builder) noteReleases() {
 		unlisted = append(unlisted, phases.Foreign(key))
 		namespace, name, _ := strings.Cut(key, "/")
 		if !releases[key].Works {
-			b.note("the release %s has never worked; to remove what it has left: helm uninstall %s --namespace %s",
-				phases.Foreign(key), phases.Foreign(name), phases.Foreign(namespace))
+			b.note("the release %s has never worked; to remove what it has left: %s", phases.Foreign(key),
+				uninstallAdvice(name, namespace))
 		}
 		for _, c := range b.spec.Charts {
 			if c.Name == name && releases[c.Namespace+"/"+name].Revision == 0 {
 				b.fail(phases.CodeUnsafe.Fault(b.spec.Place(&c)+": a release cannot move to another namespace",
 					errors.New("the cluster has "+phases.Foreign(key)), "set namespace: "+phases.Foreign(namespace),
-					"or first remove it: helm uninstall "+name+" --namespace "+phases.Foreign(namespace)))
+					"or first remove it: "+uninstallAdvice(name, namespace)))
 			}
 		}
 	}
 	if len(unlisted) > 0 {
 		b.note("these releases stay, although the file no longer lists them: %s", report.Names(unlisted, report.Most))
 	}
+}
+
+func uninstallAdvice(name, namespace string) string {
+	return advice.On(advice.AnyControlPlane,
+		shell.Quote("helm", "uninstall", phases.Foreign(name), "--namespace", phases.Foreign(namespace)))
 }

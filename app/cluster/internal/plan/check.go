@@ -38,7 +38,7 @@ func (b *builder) misdescribed() (found []*violation) {
 	for _, h := range b.answering(allRoles...) {
 		f := b.facts(h)
 		refuse := func(what string, fixes ...string) {
-			if h.Role == spec.Worker {
+			if h.Role == spec.Worker && b.intent != rescue { // a repair gives up no host that answers
 				fixes = append(fixes, "if it cannot be trusted, "+advice.GiveUp(h.Name))
 			}
 			found = append(found, violates(h.Name, what, nil, fixes...))
@@ -123,7 +123,7 @@ func (b *builder) checkOneEtcd() {
 // comeBack returns the advice that makes a silent host usable.
 func (b *builder) comeBack(h spec.Host) []string {
 	if fault := b.state.Faults[h.Name]; fault != nil && len(fault.Fixes) > 0 {
-		return advice.Of(h.Name).Fixes(fault.Fixes)
+		return slices.Clone(fault.Fixes)
 	}
 	return []string{"bring " + h.Name + " back, and run the same command again"}
 }
@@ -134,11 +134,14 @@ func (b *builder) skipSilent() {
 		if h.Absent && (!b.known(h) || b.lost(h)) {
 			continue
 		}
-		what := h.Name + " does not answer"
-		if b.state.Faults[h.Name] != nil {
+		what, fixes, answers := h.Name+" does not answer", b.comeBack(h), b.state.Faults[h.Name] != nil
+		if answers {
 			what = h.Name + " cannot be used"
 		}
-		b.skip(what, b.state.Silent[h.Name], append(b.comeBack(h), "if it is gone for good, "+advice.GiveUp(h.Name))...)
+		if !answers || b.intent != rescue {
+			fixes = append(fixes, "if it is gone for good, "+advice.GiveUp(h.Name))
+		}
+		b.skip(what, b.state.Silent[h.Name], fixes...)
 	}
 }
 

@@ -185,6 +185,6 @@ func readdressed(err error) error {
 		return nil
 	}
 	fault := failure.AsFault(err)
-	fault.Fixes = advice.Origin{Speaker: advice.AnyControlPlane}.Fixes(fault.Fixes)
+	fault.Fixes, fault.Actions = advice.Of(advice.AnyControlPlane).Fixes(fault.Fixes, fault.Actions)
 	return fault
 }

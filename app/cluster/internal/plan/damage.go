@@ -43,6 +43,20 @@ type Diagnosis struct {
 	// Nodes and Marks are those of Cluster. They are read only if the file has labels or taints.
 	Nodes map[string]corev1.Node
 	Marks map[string]spec.Marks
+	// Answers reports whether a host without facts answers over SSH; it may be nil.
+	Answers func(host string) bool
+}
+
+func (d *Diagnosis) answers(host string) bool {
+	return d.Hosts[host] != nil || d.Answers != nil && d.Answers(host)
+}
+
+// readdress makes the fixes that a host has reported usable on the operator's machine, and bounds them.
+func (d *Diagnosis) readdress(damage *nodeinfo.Damage, speaker string, role spec.Role) {
+	origin := advice.Origin{
+		Speaker: speaker, Untrusted: role == spec.Worker, ControlPlanes: names(d.Spec.Present(spec.ControlPlane)), Answers: d.answers,
+	}
+	damage.Fix, damage.Actions = origin.Fixes(damage.Fix, damage.Actions)
 }
 
 // Damage returns all damage, that of the hosts on which others depend first. Each has only those
@@ -56,7 +70,7 @@ func (d *Diagnosis) Damage() (list []nodeinfo.Damage) {
 	for _, damage := range d.Objects {
 		if damage.Node == "" && !slices.Contains(UnwantedAddons(d.Spec), damage.Addon) {
 			damage = printable(damage)
-			damage.Fix = advice.Of(cmp.Or(d.Examiner, advice.AnyControlPlane)).Fixes(damage.Fix)
+			d.readdress(&damage, cmp.Or(d.Examiner, advice.AnyControlPlane), spec.ControlPlane)
 			list = append(list, damage)
 		}
 	}
@@ -129,11 +143,14 @@ func (d *Diagnosis) ofHost(h spec.Host) (list []nodeinfo.Damage) {
 		if damage = printable(damage); damage.Doubtful && d.source(h, damage.Thing).Name == "" {
 			continue
 		}
-		damage.Doubtful, damage.Fix = false, advice.Of(h.Name).Fixes(damage.Fix)
+		damage.Doubtful = false
+		d.readdress(&damage, h.Name, h.Role)
 		damage.Remedies = where(damage.Remedies, func(r nodeinfo.Remedy) bool { return d.offers(h, damage, r) })
 		if ahead := d.clockAhead(f); damage.Condition == nodeinfo.Expired && ahead > mostSkew {
 			damage.Evidence = append(damage.Evidence, fmt.Sprintf("its clock is %s ahead of the other hosts", ahead.Round(time.Minute)))
-			damage.Remedies, damage.Fix = nil, []string{"set its clock: " + advice.On(h.Name, "timedatectl set-ntp true"), "then repair again"}
+			damage.Remedies = nil
+			damage.Fix, damage.Actions = nodeinfo.Split(
+				nodeinfo.Operator.Run("set its clock", advice.On(h.Name, "timedatectl set-ntp true")), nodeinfo.Say("then repair again"))
 		}
 		list = append(list, damage)
 	}
@@ -155,7 +172,12 @@ func printable(d nodeinfo.Damage) nodeinfo.Damage {
 		return plain
 	}
 	d.Thing, d.Condition = phases.Foreign(d.Thing), nodeinfo.Condition(phases.Foreign(string(d.Condition)))
-	d.Evidence, d.Tried, d.Fix = lines(d.Evidence), lines(d.Tried), lines(d.Fix)
+	d.Evidence, d.Tried, d.Breaks = lines(d.Evidence), lines(d.Tried), lines(d.Breaks)
+	fixes := nodeinfo.Pair(d.Fix[:min(len(d.Fix), mostLines)], d.Actions)
+	for i := range fixes {
+		fixes[i].Text = phases.Foreign(fixes[i].Text)
+	}
+	d.Fix, d.Actions = nodeinfo.Split(fixes...)
 	d.Remedies = where(d.Remedies[:min(len(d.Remedies), mostLines)], func(r nodeinfo.Remedy) bool { return r.Text() != "" })
 	return d
 }
@@ -241,12 +263,16 @@ func (d *Diagnosis) ofNode(h spec.Host) []nodeinfo.Damage {
 		return nil
 	}
 	found := func(c nodeinfo.Condition, r nodeinfo.Remedy, evidence ...string) []nodeinfo.Damage {
+		join := RepairCommand // for a machine that the cluster still lists
+		if c == nodeinfo.Missing {
+			join = "hactl cluster apply"
+		}
+		fixes, actions := nodeinfo.Split(
+			nodeinfo.Operator.Run("to let it join again", advice.On(h.Name, "hactl reset --force")),
+			nodeinfo.Operator.Run("and then", join))
 		return []nodeinfo.Damage{{
 			Node: h.Name, Kind: nodeinfo.KindNode, Thing: "Node " + h.Name, Condition: c, Evidence: evidence, Remedies: []nodeinfo.Remedy{r},
-			Fix: []string{
-				"to let it join again: " + advice.On(h.Name, "hactl reset --force"),
-				"and then: hactl cluster apply --lost " + h.Name,
-			},
+			Fix: fixes, Actions: actions,
 		}}
 	}
 	i := slices.IndexFunc(d.Status.Nodes.Items, func(n health.Node) bool { return n.Name == h.Name })
@@ -291,16 +317,21 @@ func (d *Diagnosis) withoutQuorum(list []nodeinfo.Damage) []nodeinfo.Damage {
 	if d.Status != nil && d.Status.Etcd.MayFail >= 0 || len(intact) > len(members)/2 {
 		return list
 	}
-	fix := []string{"hactl cluster recover"}
+	recovery := "hactl cluster recover"
 	if len(intact) == 0 {
-		fix[0] += " --snapshot FILE"
+		recovery += " --snapshot FILE"
 	}
-	if lost := strings.Join(silent, ","); lost != "" {
-		fix = []string{"bring " + lost + " back, and repair again", "if that cannot be done: " + fix[0] + " --lost " + lost}
+	fixes := []nodeinfo.Action{nodeinfo.Operator.Run("", recovery)}
+	if len(silent) > 0 {
+		fixes[0] = nodeinfo.Say("bring " + strings.Join(silent, ",") + " back, and repair again")
+	}
+	if lost := slices.DeleteFunc(silent, d.answers); len(lost) > 0 {
+		fixes = append(fixes, nodeinfo.Operator.Run("if that cannot be done", recovery+" --lost "+strings.Join(lost, ",")))
 	}
 	for i := range list {
 		if isEtcdData(list[i]) {
-			list[i].Remedies, list[i].Fix = nil, fix
+			list[i].Remedies = nil
+			list[i].Fix, list[i].Actions = nodeinfo.Split(fixes...)
 			list[i].Evidence = append(list[i].Evidence,
 				"etcd has lost its quorum; members with intact data: "+cmp.Or(strings.Join(intact, ", "), "none"))
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -128,7 +129,8 @@ func (b *builder) foreign(h spec.Host) *violation {
 		if servers := serverAddresses(f.LoadBalancer.Servers); len(servers) > 0 && !slices.ContainsFunc(servers, b.isControlPlane) {
 			return violates(h.Name, "it is the load balancer of another cluster",
 				fmt.Errorf("its servers are %s", phases.Foreign(report.Names(f.LoadBalancer.Servers, report.Most))),
-				leave, "if that cluster is gone, first run there: systemctl disable --now keepalived haproxy")
+				leave,
+				"if that cluster is gone, first run there: "+advice.On(h.Name, "systemctl disable --now keepalived haproxy"))
 		}
 	case f.Role == nodeinfo.EtcdHost && !slices.ContainsFunc(b.answering(spec.ControlPlane), b.usesEtcd):
 		strangers := where(f.EtcdClients, func(client string) bool {

@@ -190,7 +190,8 @@ func (f *forecast) leak(t Task, s Step) *violation {
 		}
 	case Lend:
 		if c := f.state.Cluster; c != nil && !Knows(c.Status, t.Host) {
-			v := violates(t.Host, "it asks for a certificate, but is not a node of the cluster", nil, "to let it join again, first run there: hactl reset")
+			v := violates(t.Host, "it asks for a certificate, but is not a node of the cluster", nil,
+				"to let it join again, first run there: "+advice.On(t.Host, "hactl reset"))
 			v.skippable = true
 			return v
 		}

@@ -4,6 +4,7 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -97,7 +98,8 @@ func (b *builder) reboot(h spec.Host, reason, run string) Task {
 		return task(h, reason, resume)
 	}
 	if !bootID.MatchString(f.BootID) {
-		b.refuse(h, "it reports no valid boot ID", "see there: hactl node facts")
+		b.refuse(h, "it reports no valid boot ID",
+			"see there: "+advice.On(h.Name, "hactl node facts"))
 	}
 	step := b.restart(h, "node", "reboot", "--boot-id", f.BootID).also(Reboots).as(Reboot)
 	step.BootID = f.BootID

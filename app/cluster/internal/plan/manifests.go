@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/manifest"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
@@ -61,7 +62,7 @@ func (p *addonPlanner) manifest(m *spec.Manifest, stage Stage, patience time.Dur
 	}
 	if err := p.now().Manifests[m.ID()].Unknown; err != nil {
 		p.postpone(stage.Addon, string(stage.Addon)+" cannot be compared with the cluster", phases.Foreign(err.Error()),
-			"see whether an extension of the API is down: kubectl get apiservices")
+			"see whether an extension of the API is down: "+advice.On(advice.AnyControlPlane, "kubectl get apiservices"))
 		return
 	}
 	marker := UnawaitedFileOf(m)

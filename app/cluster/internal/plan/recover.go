@@ -103,7 +103,8 @@ func (b *builder) refuseFullDisks() {
 	for _, h := range b.present(b.memberRole()) {
 		for _, d := range b.facts(h).Damage {
 			if d = printable(d); d.Kind == nodeinfo.KindDisk && !b.lost(h) {
-				b.refusals.Add(h.Name, phases.CodeUnsafe.Fault(d.Thing+" is full", errors.New(strings.Join(d.Evidence, "\n")), d.Fix...))
+				fault := phases.CodeUnsafe.Fault(d.Thing+" is full", errors.New(strings.Join(d.Evidence, "\n")))
+				b.refusals.Add(h.Name, fault.With(nodeinfo.Pair(d.Fix, d.Actions)...))
 			}
 		}
 	}
@@ -264,7 +265,7 @@ func (b *builder) restore(from Snapshot, survivors []spec.Host) {
 		f := b.facts(h)
 		if f.damagedData() == nil && (h.Name != b.lead.Name || f.Joined() && !f.Etcd.Recovering) {
 			b.refuse(h, "it has data of etcd, which may be newer than the snapshot",
-				"leave out --snapshot, or first run there: hactl reset --force")
+				"leave out --snapshot, or first run there: "+advice.On(h.Name, "hactl reset --force"))
 		}
 	}
 	restore := hactl(b.lead, "recover", "--yes", "--snapshot", snapshotPath,

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -32,7 +33,7 @@ func (b *builder) checkLost() {
 				"check its address", "if it was reinstalled: --lost "+h.Name)
 		case f.Joined() && b.state.Cluster != nil && !b.known(h) && !h.Absent:
 			b.refuse(h, "it has the files of a node, but the cluster does not list it",
-				"to let it join again, first run there: hactl reset")
+				"to let it join again, first run there: "+advice.On(h.Name, "hactl reset"))
 		}
 	}
 	for _, h := range where(b.spec.Hosts, b.silent) {

@@ -52,10 +52,10 @@ func (b *builder) harmlessSettings(h spec.Host) string {
 	case fault != nil && slices.Contains([]phases.Code{phases.CodeUsage, phases.CodePreflight, phases.CodeUnsafe}, fault.Code()):
 		b.refusals.Add(h.Name, fault)
 	case fault != nil:
-		b.skip("the settings of "+h.Name+" are not known", fault.Error(), advice.Of(h.Name).Fixes(fault.Fixes)...)
+		b.skip("the settings of "+h.Name+" are not known", fault.Error(), fault.Fixes...)
 	case f.Settings != nil:
 		for _, note := range f.Settings.Notes[:min(len(f.Settings.Notes), report.Most)] {
-			b.note("%s: %s", h.Name, advice.Of(h.Name).Text(phases.Foreign(note)))
+			b.note("%s: %s", h.Name, phases.Foreign(note))
 		}
 		if dir := b.spec.Settings(h).PatchesDir; f.Settings.OldPatches {
 			b.skip(h.Name+" has other patches than those in "+dir, "a joined node keeps its patches",

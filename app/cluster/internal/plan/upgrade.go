@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
@@ -81,7 +82,7 @@ func (u *upgrader) follow(p upgrade.Plan) bool {
 	switch {
 	case len(p.Problems) > 0:
 		u.fail(phases.CodePreflight.Fault("the cluster cannot go to "+want, errors.New(strings.Join(p.Problems, "\n")),
-			"for details, run on "+u.state.Cluster.Via+": hactl upgrade plan "+want))
+			"for details: "+advice.On(u.state.Cluster.Via, "hactl upgrade plan "+want)))
 	case p.Path[len(p.Path)-1].Version != want ||
 		slices.ContainsFunc(p.Path, func(h upgrade.Hop) bool { return !exactVersion.MatchString(h.Version) }):
 		u.fail(errors.New("hactl upgrade plan on " + u.state.Cluster.Via + " has no valid path to " + want))

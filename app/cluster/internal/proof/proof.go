@@ -16,7 +16,6 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 )
@@ -66,24 +65,10 @@ func Run(ctx context.Context, f *fleet.Fleet, lead *fleet.Host, o Options) (*che
 
 // Readdressed makes the fixes of a result usable on the operator's machine, and returns it.
 func Readdressed(r *check.Result, lead string) *check.Result {
-	for i := range r.Problems {
-		readdress(&r.Problems[i], lead)
+	for i, p := range r.Problems {
+		r.Problems[i].Fix, r.Problems[i].Actions = advice.Of(lead).Fixes(p.Fix, p.Actions)
 	}
 	return r
-}
-
-// readdress takes a fix that begins with a node's name for one that is to run on that node.
-func readdress(p *check.Problem, lead string) {
-	for i, fix := range p.Fix {
-		origin := advice.Origin{Speaker: lead}
-		first := fix[:max(strings.IndexAny(fix, ",: "), 0)]
-		if slices.Contains(p.Nodes, first) && spec.IsName(first) {
-			origin = advice.Of(first)
-		} else if len(p.Nodes) > 0 && spec.IsName(p.Nodes[0]) {
-			origin.Subject = p.Nodes[0]
-		}
-		p.Fix[i] = origin.Text(fix)
-	}
 }
 
 // notForwarding reads the hosts' state before the test pods change it. The lead reads its own.

@@ -7,8 +7,9 @@ import (
 	"errors"
 	"io"
 	"io/fs"
-	"regexp"
 	"strings"
+
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 var (
@@ -60,23 +61,8 @@ type File struct {
 	SHA256  string // hexadecimal
 }
 
-var (
-	plainWord = regexp.MustCompile(`^[\w/.-][\w/.,:=@-]*$`)
-	// Within single quotes, fish interprets the backslash and csh the exclamation mark.
-	escaper = strings.NewReplacer(`'`, `'\''`, `\`, `'\\'`, `!`, `'\!'`)
-)
-
 // Quote returns the command line that a shell splits into exactly these words.
-func Quote(words ...string) string {
-	quoted := make([]string, len(words))
-	for i, w := range words {
-		if !plainWord.MatchString(w) {
-			w = "'" + escaper.Replace(w) + "'"
-		}
-		quoted[i] = w
-	}
-	return strings.Join(quoted, " ")
-}
+func Quote(words ...string) string { return shell.Quote(words...) }
 
 // Tail keeps the last 4 KiB written to it, for error messages.
 type Tail struct{ data []byte }

@@ -1,0 +1,17 @@
+package fleet
+
+import (
+	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+)
+
+// Answers reports whether a host has answered over SSH, even if it cannot be used. It is false until
+// Connect returns.
+func (f *Fleet) Answers(name string) bool {
+	return f.connected && (f.byName[name] != nil || f.Silent[name] != nil && !IsSilence(f.Silent[name]))
+}
+
+// Origin returns that of the host's advice.
+func (h *Host) Origin() advice.Origin {
+	return advice.Origin{Speaker: h.Name, Untrusted: h.Role == spec.Worker, ControlPlanes: h.fleet.planes, Answers: h.fleet.Answers}
+}
