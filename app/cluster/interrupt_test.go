@@ -14,6 +14,9 @@ import (
 // interruptAt calls do as the nth command that changes something begins, and reports whether it has.
 func (s *site) interruptAt(n int, do func()) (happened func() bool) {
 	s.Before = func(_ *clustertest.Machine, line string) error {
+		if strings.Contains(line, "node remember") { // the work is over by then
+			return nil
+		}
 		for _, reads := range []string{"uname", "getent", "sha256sum", "cat ", "facts", "status", " get ", "config print", " plan", "--dry-run", "rm -f"} {
 			if strings.Contains(line, reads) {
 				return nil

@@ -54,7 +54,7 @@ func pasteable(words []string) error {
 	switch {
 	case err != nil || !c.HasParent():
 		return nil // a sentence about hactl
-	case words[1] != "cluster" && words[1] != "config":
+	case words[1] != "cluster" && words[1] != "config" && words[1] != "help":
 		return errors.New("it is a node command")
 	case c.HasSubCommands():
 		return errors.New("it is only a group of commands")

@@ -14,8 +14,7 @@ import (
 
 func TestReinstalledNodeKeepsItsMarks(t *testing.T) {
 	for _, byApply := range []bool{false, true} {
-		simulate(t, "stacked", func(s *site) {
-			s.apply().exits(0)
+		damageable(t, func(s *site) {
 			taints := []corev1.Taint{{Key: "quarantine", Effect: corev1.TaintEffectNoExecute}}
 			n := s.Nodes["worker-1"]
 			n.Labels, n.Taints, n.Cordoned = map[string]string{"rack": "4"}, taints, true
