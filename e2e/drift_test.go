@@ -108,7 +108,7 @@ func TestDrift(t *testing.T) {
 		must(t, cp, "sh", "-c", c.command)
 	}
 	changed := sums()
-	// works waits until the control plane runs with the changes. Only the deleted binding is damage.
+	// works waits until the control plane runs with the changes. None of them is damage.
 	works := func(flag string) {
 		t.Helper()
 		eventually(t, 3*time.Minute, "cp-1 to run with "+flag, func() (bool, string) {
@@ -116,7 +116,7 @@ func TestDrift(t *testing.T) {
 				return false, "not started"
 			}
 			s, o := statusOf(t, cp)
-			return len(s.NeedsAttention) == 1 && strings.Contains(s.NeedsAttention[0].What, "bootstrap-signer-clusterinfo"), o.stdout
+			return o.code == 0 && len(s.NeedsAttention) == 0, o.stdout
 		})
 	}
 	works("max-txn-ops=")
