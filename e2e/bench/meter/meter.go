@@ -1,3 +1,5 @@
+//go:build linux
+
 // Package meter measures commands on a node: their time, CPU time, memory and output.
 package meter
 
