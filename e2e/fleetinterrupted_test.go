@@ -57,7 +57,7 @@ func TestFleetInterrupted(t *testing.T) {
 		if code != 0 {
 			t.Errorf("the run has not outlasted its connections: exit code %d", code)
 		}
-		if commands := recordedChanges(t, f.Node("worker-2")); len(commands) <= 2 {
+		if commands := recordedChanges(t, f.Node("worker-2")); len(commands) <= 3 {
 			t.Errorf("no command was repeated, so no connection was lost: %q", commands)
 		}
 		f.isReset(t, "worker-1")

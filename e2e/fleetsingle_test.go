@@ -79,6 +79,7 @@ func (f *fleetLab) applyAsPlanned(t *testing.T, hosts ...string) {
 	f.change(t, "apply")
 	for _, name := range hosts {
 		received := recordedChanges(t, f.Node(name))
+		planned[name] = append(planned[name], "hactl node remember") // it follows every successful run
 		if diff := cmp.Diff(planned[name], received); diff != "" {
 			t.Errorf("the commands on %s (-planned +received):\n%s", name, diff)
 		}
