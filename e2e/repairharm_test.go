@@ -66,7 +66,7 @@ func TestRepairDoesNoHarm(t *testing.T) {
 		cause: `stop_plane; mkdir -m 700 empty; mount --bind empty /var/lib/etcd
 			echo 'LABEL=etcd /var/lib/etcd ext4 nofail 0 2' >>/etc/fstab; systemctl start kubelet; sleep 10`,
 		says: "/var/lib/etcd is not mounted", code: 1,
-		afterwards: "stop_plane; crictl rmp -fa; umount /var/lib/etcd; sed -i /etcd/d /etc/fstab; systemctl start kubelet" + serverReady,
+		afterwards: "stop_plane; crictl -t 1m rmp -fa; umount /var/lib/etcd; sed -i /etcd/d /etc/fstab; systemctl start kubelet" + serverReady,
 	}, incident{
 		name: "Intent", on: "cp-1",
 		cause: `systemctl disable --now hactl-certs.timer; hactl diff --adopt
@@ -93,7 +93,7 @@ func TestRepairDoesNoHarm(t *testing.T) {
 			must(t, l.Node(name), "sh", "-ec", damageTools+"stop_plane")
 		}
 		for _, name := range threePlanes[:2] {
-			must(t, l.Node(name), "sh", "-ec", "mv /var/lib/etcd/member /root/; crictl rmp -fa; systemctl start kubelet")
+			must(t, l.Node(name), "sh", "-ec", "mv /var/lib/etcd/member /root/; crictl -t 1m rmp -fa; systemctl start kubelet")
 		}
 		must(t, l.Node("cp-1"), "sh", "-ec", editTools+"true"+serverReady)
 		o := hactl(t, l.Node("cp-2"), "node", "repair", "--yes")
@@ -108,6 +108,7 @@ func TestRepairOtherRoles(t *testing.T) {
 	t.Run("EtcdAndBalancer", func(t *testing.T) {
 		f := startFleet(t, nodes.Options{Name: "repair-roles", Bare: true, ControlPlanes: 1, EtcdHosts: 3, LoadBalancers: 2}, "external-etcd")
 		f.file = regexp.MustCompile(`(?m)^- \{name: (cp-[23]|worker-\d),.*\n`).ReplaceAllString(f.file, "")
+		f.edit(t, "kind: Hosts\n", "kind: Hosts\nrunPodsOnControlPlanes: true\n")
 		startRepairLab(t, f).endure(t, incident{
 			name: "EtcdUnit", on: "etcd-2",
 			cause: `rm $pki/etcd/ca.key; unit=/etc/systemd/system/hactl-etcd.service; cp $unit good

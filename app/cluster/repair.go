@@ -70,7 +70,17 @@ func Repair(ctx context.Context, in Input, dryRun bool) (*RepairResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	for !dryRun && len(t.Stages) > 0 {
+	if dryRun {
+		r := run.result(t, seen)
+		r.DryRun = true
+		return r, nil
+	}
+	return run.mend(ctx, t, seen)
+}
+
+// mend runs the rounds, and then the check.
+func (run *repairRun) mend(ctx context.Context, t *plan.Treatment, seen *observe.Examination) (r *RepairResult, err error) {
+	for len(t.Stages) > 0 {
 		if err := run.treat(ctx, t); err != nil {
 			return nil, err
 		}
@@ -78,17 +88,23 @@ func Repair(ctx context.Context, in Input, dryRun bool) (*RepairResult, error) {
 			return nil, err
 		}
 	}
-	r := run.result(t, seen)
-	if r.DryRun = dryRun; dryRun {
+	r = run.result(t, seen)
+	err = run.prove(ctx, r, seen)
+	if err != nil {
+		return r, err
+	}
+	if r.Code() == 0 {
+		remember(ctx, run.fleet)
 		return r, nil
 	}
-	err = run.prove(ctx, r, seen)
-	if r.Code() != 0 {
-		r.Notes = append(r.Notes, unprovenChanges(seen, r.Damage)...)
-	} else if err == nil {
-		remember(ctx, f)
+	if len(r.Damage)+len(r.Skipped) == 0 { // a recent mistake may have shown only during the check
+		next, later, err := run.survey(ctx)
+		if err == nil && len(next.Stages) > 0 {
+			return run.mend(ctx, next, later)
+		}
 	}
-	return r, err
+	r.Notes = append(r.Notes, unprovenChanges(seen, r.Damage)...)
+	return r, nil
 }
 
 // survey examines the cluster, and plans the next round.

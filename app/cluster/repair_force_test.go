@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"strings"
+	"sync"
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
@@ -50,5 +51,21 @@ func TestRuntimesAreRebuiltInTurn(t *testing.T) {
 		}
 		s.saw(cluster.Repair(s.Context(), s.input(), false)).exits(4, "its pods are not back")
 		s.neverRan("node repair")
+	})
+}
+
+func TestDamageThatShowsDuringTheCheckIsMended(t *testing.T) {
+	damageable(t, func(s *site) {
+		var once sync.Once
+		s.Before = func(_ *clustertest.Machine, line string) (err error) {
+			if strings.Contains(line, "check start") {
+				once.Do(func() {
+					s.damage("worker-1", lostFile("/etc/unit", nodeinfo.Write))
+					err = phases.CodeFailed.Fault("no pod starts", nil)
+				})
+			}
+			return err
+		}
+		s.repair().exits(0, "mended: worker-1")
 	})
 }

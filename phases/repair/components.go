@@ -1,6 +1,7 @@
 package repair
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -74,6 +75,20 @@ func (t *Task) crashed(ctx context.Context, component string) *cri.Container {
 	return &list[0]
 }
 
+// failedSinceChange returns the first container of a changed manifest if it has failed at once, or nil.
+// A kubelet whose API server has lost its etcd needs minutes for a second attempt.
+func (t *Task) failedSinceChange(ctx context.Context, component string) *cri.Container {
+	list, _ := t.containers(ctx, component)
+	if len(list) == 0 || list[0].State != cri.Exited || list[0].ExitCode == 0 || !t.wasShortLived(ctx, list[0]) {
+		return nil
+	}
+	changes := t.changesOf(ctx, component)
+	if len(changes) == 0 || list[0].CreatedAt.Before(changes[0].written) {
+		return nil
+	}
+	return &list[0]
+}
+
 func (t *Task) wasShortLived(ctx context.Context, c cri.Container) bool {
 	log, err := t.Host.Stat(ctx, c.LogPath)
 	return err == nil && log.Changed.Sub(c.CreatedAt) < componentSteady
@@ -104,7 +119,7 @@ func (t *Task) examineComponent(ctx context.Context, component string, files []F
 	}
 	f := t.found(nodeinfo.KindComponent, component, nodeinfo.Failing).breaking(component)
 	suspects := []string{component, config.KubeletUnit, t.runtimeUnit()}
-	dead := t.crashed(ctx, component)
+	dead := cmp.Or(t.crashed(ctx, component), t.failedSinceChange(ctx, component))
 	switch {
 	case dead != nil:
 		lines := symptom.LastWords(ctx, t.Runtime, *dead)
