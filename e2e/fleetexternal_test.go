@@ -48,7 +48,7 @@ func (f *fleetLab) replaceOneOfEachRole(t *testing.T) {
 	f.cluster(t, "status", 1, balancer, "etcd-1", "cp-1", "worker-1")
 
 	f.wipe(t, balancer, "etcd-1", "cp-1", "worker-1")
-	f.cluster(t, "apply --yes", 5, "--lost etcd-1", "--lost cp-1", "--lost worker-1")
+	f.cluster(t, "apply --yes", 5, "--lost etcd-1", "hactl cluster repair")
 	f.change(t, "apply --lost etcd-1,cp-1,worker-1")
 	f.hasNodes(t, "cp-1", "cp-1 cp-2 cp-3 worker-1")
 	f.settled(t, "cp-1", 3)

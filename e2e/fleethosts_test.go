@@ -103,7 +103,7 @@ func (f *fleetLab) reinstalledControlPlane(t *testing.T) {
 	f.wipe(t, "cp-1")
 	waitEndpoint(t, f.Node("cp-2"))
 	f.leavesAlone(t, []string{"cp-1"}, func() {
-		f.cluster(t, "apply --yes", 5, "--lost cp-1")
+		f.cluster(t, "apply --yes", 5, "hactl cluster repair")
 		for _, name := range []string{"cp-2", "cp-3"} {
 			must(t, f.Node(name), "systemctl", "stop", "ssh")
 			defer must(t, f.Node(name), "systemctl", "start", "ssh")

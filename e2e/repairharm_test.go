@@ -116,7 +116,8 @@ func TestRepairOtherRoles(t *testing.T) {
 			says: "mended: etcd-2: hactl-etcd.service", afterwards: sameMember + "; cmp good /etc/systemd/system/hactl-etcd.service; ! ls $pki/etcd/ca.key",
 		}, incident{
 			name: "EtcdData", on: "etcd-3", cause: "systemctl stop hactl-etcd; : >/var/lib/etcd/member/snap/db",
-			says: "mended: etcd-3: the data", afterwards: "curl -fs http://127.0.0.1:2381/health",
+			says:       "mended: etcd-3: the data",
+			afterwards: `bash -c 'exec 3<>/dev/tcp/127.0.0.1/2381; printf "GET /health HTTP/1.0\n\n" >&3; grep "health.:.true" <&3'`,
 		}, incident{
 			name: "Balancer", on: "lb-2", cause: "cp /etc/haproxy/haproxy.cfg good; sed -i /default_backend/d /etc/haproxy/haproxy.cfg; systemctl restart haproxy",
 			says: "leads to no API server", afterwards: "cmp good /etc/haproxy/haproxy.cfg",

@@ -24,15 +24,17 @@ func remember(ctx context.Context, f *fleet.Fleet) {
 // mostChangedLines limits those of one host.
 const mostChangedLines = 10
 
-// unprovenChanges returns notes for a cluster in trouble: the changed lines that no damage has as evidence.
-func unprovenChanges(seen *observe.Examination, damage []nodeinfo.Damage) (notes []string) {
+// suspects returns notes for a cluster in trouble: what preflight would refuse, and the changed lines,
+// unless a damage has them as evidence.
+func suspects(seen *observe.Examination, damage []nodeinfo.Damage) (notes []string) {
 	for _, h := range seen.Spec.Hosts {
 		facts := seen.Hosts[h.Name]
 		if facts == nil || len(notes) == report.Most {
 			continue
 		}
 		var lines []string
-		for _, line := range facts.Changes[:min(len(facts.Changes), mostChangedLines)] {
+		all := slices.Concat(facts.Unfit, facts.Changes)
+		for _, line := range all[:min(len(all), mostChangedLines)] {
 			line = phases.Foreign(line)
 			shown := slices.ContainsFunc(damage, func(d nodeinfo.Damage) bool { return d.Node == h.Name && slices.Contains(d.Evidence, line) })
 			if !shown {

@@ -103,7 +103,7 @@ func (run *repairRun) mend(ctx context.Context, t *plan.Treatment, seen *observe
 			return run.mend(ctx, next, later)
 		}
 	}
-	r.Notes = append(r.Notes, unprovenChanges(seen, r.Damage)...)
+	r.Notes = append(r.Notes, suspects(seen, r.Damage)...)
 	return r, nil
 }
 

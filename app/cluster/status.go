@@ -27,7 +27,7 @@ type StatusResult struct {
 	// Damage are the causes that the hosts and the cluster's objects show.
 	Damage  []nodeinfo.Damage `json:"damage,omitempty"`
 	Healthy bool              `json:"healthy"`
-	// Changes are edits on the hosts that may explain why it is not.
+	// Changes are edits and shortcomings of the hosts that may explain why it is not.
 	Changes []string `json:"changes,omitempty"`
 }
 
@@ -70,7 +70,7 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 	r.Healthy = seen.Unavailable == nil && r.Cluster.Healthy &&
 		!slices.ContainsFunc(r.Hosts, func(h *HostStatus) bool { return h.Problem != "" })
 	if !r.Healthy {
-		r.Changes = unprovenChanges(seen, r.Damage)
+		r.Changes = suspects(seen, r.Damage)
 	}
 	return r, context.Cause(ctx)
 }

@@ -91,7 +91,7 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	s.findReaders(ctx, in.Files)
 	if in.Diagnose != "" && s.Busy == "" {
 		s.Damage, s.Shared = repair.DiagnoseForCluster(ctx, a, in.Diagnose)
-		s.Changes = repair.Changes(ctx, a)
+		s.Changes, s.Unfit = repair.Suspects(ctx, a)
 	}
 	return (*FactsResult)(&s.Facts), context.Cause(ctx)
 }

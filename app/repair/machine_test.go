@@ -154,7 +154,6 @@ func (m *machine) join(in bootstrap.JoinInput) *machine {
 	if in.Config.ControlPlane != nil {
 		m.File(etcdFile, emptyDatabase(t), 0o600)
 	}
-	m.File("/proc/net/route", "eth0\t00000000\t0100000A\n", 0o444)
 	m.Host.SetService(containerd, host.ServiceStatus{Active: true, Enabled: true})
 	m.Host.Handle("sysctl", func(argv []string) ([]byte, error) {
 		key, value, _ := strings.Cut(argv[len(argv)-1], "=")

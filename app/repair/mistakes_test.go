@@ -299,3 +299,20 @@ func TestDeletedManifestsComeBackWithTheirEdits(t *testing.T) {
 		}
 	})
 }
+
+func TestAMistakeInAFileThatAFlagNames(t *testing.T) {
+	const file, good = pki + "audit.yaml", "kind: Policy\nrules:\n- level: Metadata\n"
+	edited(t, func(m *machine) {
+		m.File(file, good, 0o600)
+		manifest := m.addFlag("kube-apiserver", "    - --audit-policy-file="+file)
+		m.remember()
+		m.crashesIf(func(c, _ string) bool { return c == "kube-apiserver" && m.text(file) != good })
+		manifest += "# restarted\n"
+		m.File(file, strings.Replace(good, "Metadata", "Metdata", 1), 0o600)
+		m.write("kube-apiserver", manifest)
+		r := m.repair()
+		if len(r.Damage) > 0 || m.text(file) != good || m.text(apiManifest) != manifest {
+			m.T.Errorf("left %q, and the policy is:\n%s", whats(r.Damage), m.text(file))
+		}
+	})
+}

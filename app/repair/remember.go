@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/repair"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -48,11 +49,18 @@ func Remember(ctx context.Context, a *app.App) (*Remembered, error) {
 	return r, err
 }
 
-// Changes returns the lines that have changed since this machine's components were last seen working.
-func Changes(ctx context.Context, a *app.App) []string {
+// Suspects returns what is no damage, but may explain trouble: the lines that have changed since this
+// machine's components were last seen working, and what preflight would refuse in a new node.
+func Suspects(ctx context.Context, a *app.App) (changes, unfit []string) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
-	return newSession(ctx, a, m, Input{}).task.Changes(ctx)
+	s := newSession(ctx, a, m, Input{})
+	if s.task.IsNode() {
+		for _, fault := range s.preflight(ctx) {
+			unfit = append(unfit, phases.Foreign(fault.Error()))
+		}
+	}
+	return s.task.Changes(ctx), unfit
 }
 
 // KeepRecords makes the records follow each use case that locks this machine. The caller calls the

@@ -134,7 +134,7 @@ func (s *session) refuse(ctx context.Context) error {
 	}
 	if s.task.Role == nodeinfo.None && !s.task.Balancer {
 		return phases.CodeUsage.Fault("this machine has nothing of a cluster, so there is nothing to repair", nil,
-			"to make it a node: hactl join", "if it was reinstalled: hactl cluster apply --lost "+s.task.Name)
+			"to make it a node: hactl join", "if it was reinstalled: hactl cluster repair")
 	}
 	if s.in.Scope == nodeinfo.ScopeCluster && s.task.Role != nodeinfo.ControlPlane {
 		return phases.CodeUsage.Fault("only a control plane can repair the cluster's objects", nil, "run this on one of them")

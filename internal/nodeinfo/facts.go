@@ -95,6 +95,8 @@ type Facts struct {
 	Damage []Damage `json:"damage,omitempty"`
 	// Changes are the lines of files that have changed since their readers last worked, only with --diagnose.
 	Changes []string `json:"changes,omitempty"`
+	// Unfit is what preflight would refuse if this node were new, only with --diagnose.
+	Unfit []string `json:"unfit,omitempty"`
 	// Shared are the intact files that other hosts may have lost, only with --diagnose.
 	Shared []string `json:"shared,omitempty"`
 	// Problems lists what could not be read. A machine with problems may not be as bare as

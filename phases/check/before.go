@@ -2,12 +2,11 @@ package check
 
 import (
 	"context"
-	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/forwarding"
 )
 
 // ForwardingFile has 0 on a machine that does not forward packets of IPv4. The bridge plugin sets it
@@ -19,7 +18,8 @@ func (s *starter) readForwarding(ctx context.Context) {
 	if s.Node == "" || s.Host == nil {
 		return
 	}
-	if value, _ := s.Host.ReadHead(ctx, ForwardingFile, 8); strings.TrimSpace(string(value)) == "0" {
+	off, _ := forwarding.IsOff(ctx, s.Host, forwarding.IPv4)
+	if off {
 		s.Setup.NotForwarding = []string{s.Node}
 	}
 }
@@ -28,8 +28,9 @@ func (s *starter) readForwarding(ctx context.Context) {
 func (r *Result) addForwarding(s Setup) {
 	var nodes []string
 	for _, pod := range s.Pods {
-		blamed := slices.ContainsFunc(r.causes, func(c Cause) bool { return c.Node == pod.Node && c.Thing == forwardingKey })
-		if slices.Contains(s.NotForwarding, pod.Node) && slices.ContainsFunc(pod.Addresses, netip.Addr.Is4) && !blamed {
+		blamed := slices.ContainsFunc(r.causes, func(c Cause) bool { return c.Node == pod.Node && c.Thing == forwarding.IPv4 })
+		needed := slices.Contains(forwarding.Needed(pod.Addresses...), forwarding.IPv4)
+		if slices.Contains(s.NotForwarding, pod.Node) && needed && !blamed {
 			nodes = append(nodes, pod.Node)
 		}
 	}
@@ -41,7 +42,5 @@ func (r *Result) addForwarding(s Setup) {
 		Why:  "net.ipv4.ip_forward was 0; the test pod has turned it on, which lasts until the settings are loaded again",
 	}.With(onNodes(nodeinfo.Here.Run("find and disable what turns it off, on that node", "hactl node repair"), nodes))})
 }
-
-const forwardingKey = "net/ipv4/ip_forward"
 
 func noForwarding(key string) string { return "it does not forward packets: " + key + " is 0" }

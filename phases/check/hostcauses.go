@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/shared/firewall"
+	"github.com/hactl/hactl/phases/shared/forwarding"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/resolver"
@@ -20,8 +21,9 @@ func (p *prober) hostCauses(ctx context.Context) (causes []Cause) {
 	add := func(breaks []Kind, what string, fix nodeinfo.Action) {
 		causes = append(causes, Cause{Node: p.Node, Breaks: breaks, What: what}.with(fix))
 	}
-	for _, key := range []string{forwardingKey, "net/ipv4/conf/flannel.1/forwarding", "net/ipv4/conf/cni0/forwarding"} {
-		if p.setting(ctx, "/proc/sys/"+key) == "0" {
+	for _, key := range []string{forwarding.IPv4, "net/ipv4/conf/flannel.1/forwarding", "net/ipv4/conf/cni0/forwarding"} {
+		off, _ := forwarding.IsOff(ctx, p.Host, key)
+		if off {
 			fix := nodeinfo.Here.Run("", "sysctl -w "+key+"=1").Then("and look in /etc/sysctl.d for what turns it off")
 			causes = append(causes, Cause{Node: p.Node, Breaks: podTraffic(), What: noForwarding(key), Thing: key}.with(fix))
 			break

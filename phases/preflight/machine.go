@@ -7,12 +7,12 @@ import (
 	"io/fs"
 	"net/netip"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/fitness"
+	"github.com/hactl/hactl/phases/shared/forwarding"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
@@ -111,27 +111,23 @@ func (t *Task) forwardingChecks() []phases.Check {
 		addresses = append(addresses, p.Addr())
 	}
 	var list []phases.Check
-	for _, v := range []struct {
-		of  func(netip.Addr) bool
-		key string
-	}{{netip.Addr.Is4, "net.ipv4.ip_forward"}, {netip.Addr.Is6, "net.ipv6.conf.default.forwarding"}} {
-		if slices.ContainsFunc(addresses, v.of) {
-			path := "/proc/sys/" + strings.ReplaceAll(v.key, ".", "/")
-			list = append(list, phases.Check{Name: "FileContent-" + dashed(path), Run: func(ctx context.Context) error { return t.forwards(ctx, path, v.key) }})
-		}
+	for _, key := range forwarding.Needed(addresses...) {
+		run := func(ctx context.Context) error { return t.forwards(ctx, key) }
+		list = append(list, phases.Check{Name: "FileContent-" + dashed("/proc/sys/"+key), Run: run})
 	}
 	return list
 }
 
-func (t *Task) forwards(ctx context.Context, path, key string) error {
-	data, err := t.Host.ReadFile(ctx, path)
+func (t *Task) forwards(ctx context.Context, key string) error {
+	off, err := forwarding.IsOff(ctx, t.Host, key)
+	key = strings.ReplaceAll(key, "/", ".")
 	if err != nil {
 		return fault("the kernel setting "+key+" cannot be read", err, "see what this kernel has: sysctl -a --pattern forward")
 	}
-	if strings.HasPrefix(string(data), "1") {
+	if !off {
 		return nil
 	}
-	return fault("the kernel does not forward packets", fmt.Errorf("%s is %s", key, strings.TrimSpace(string(data))),
+	return fault("the kernel does not forward packets", fmt.Errorf("%s is 0", key),
 		"turn it on, now and after a reboot: add --prepare, or run hactl node prepare with the same --config",
 		fmt.Sprintf("or by hand: sysctl -w %s=1", key),
 		fmt.Sprintf("for the next boot: echo '%s = 1' > /etc/sysctl.d/90-kubernetes.conf", key))

@@ -43,7 +43,7 @@ func (t *Task) changesOf(ctx context.Context, readers ...string) (list []change)
 			data, err := t.Host.ReadHead(ctx, file, textLimit)
 			info, _ := t.Host.Stat(ctx, file)
 			unreadable := err != nil && !errors.Is(err, fs.ErrNotExist) || len(data) == textLimit
-			onlyNewlyNamed := !recorded && info.Changed.Before(r.Seen)
+			onlyNewlyNamed := !recorded && (info.Changed.Before(r.Seen) || !isService(reader))
 			if unreadable || onlyNewlyNamed || string(data) == old {
 				continue
 			}

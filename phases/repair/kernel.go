@@ -16,10 +16,10 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/cnifiles"
+	"github.com/hactl/hactl/phases/shared/forwarding"
 )
 
 const (
-	forwarding = "net/ipv4/ip_forward"
 	// ownSysctls is written by the preparation of a machine, and settingsSysctls by hactl node configure.
 	ownSysctls      = "/etc/sysctl.d/99-zz-hactl.conf"
 	settingsSysctls = "/etc/sysctl.d/99-zzz-hactl-settings.conf"
@@ -51,7 +51,7 @@ func (t *Task) assignments(ctx context.Context, file string) (list []assignment)
 			key = strings.NewReplacer(".", "/", "/", ".").Replace(key)
 		}
 		if key == "net/ipv4/conf/all/forwarding" { // another name of the same switch
-			key = forwarding
+			key = forwarding.IPv4
 		}
 		list = append(list, assignment{file, i + 1, key, strings.Join(strings.Fields(value), " ")})
 	}
@@ -87,8 +87,8 @@ func (t *Task) wantedSysctls(ctx context.Context) map[string]string {
 	files := []string{settingsSysctls}
 	if t.IsNode() {
 		files = append(files, ownSysctls, strings.TrimSuffix(ownSysctls, ".conf")+"-ipv6.conf")
-		if strings.Contains(t.text(ctx, "/proc/net/route"), "\t00000000\t") { // it has a default route of IPv4
-			wanted[forwarding] = "1"
+		if t.mustForward(forwarding.IPv4) {
+			wanted[forwarding.IPv4] = "1"
 		}
 		if t.bridgesPods(ctx) {
 			wanted[bridgeFilter] = "1"
@@ -132,10 +132,20 @@ func (t *Task) examineKernel(ctx context.Context) (list findings) {
 	}
 	list.add(t.examineNextKernels(ctx))
 	wanted, last := t.wantedSysctls(ctx), t.lastAssignments(ctx)
+	off, _ := forwarding.IsOff(ctx, t.Host, forwarding.IPv6)
+	if off && t.mustForward(forwarding.IPv6) && wanted[forwarding.IPv6] == "" {
+		// No remedy: a kernel that begins to forward can lose its default route.
+		list.add(t.found(nodeinfo.KindKernel, dotted(forwarding.IPv6), nodeinfo.Changed, "it is 0, and must be 1").
+			orElse("set net.ipv6.conf.all.forwarding to 1; first set accept_ra to 2 if a router advertises the routes"))
+	}
 	for _, key := range slices.Sorted(maps.Keys(wanted)) {
 		list.add(t.examineSysctl(ctx, assignment{key: key, value: wanted[key]}, last[key]))
 	}
 	return list
+}
+
+func (t *Task) mustForward(key string) bool {
+	return t.IsNode() && slices.Contains(forwarding.Needed(t.Address), key)
 }
 
 var allowsSwap = regexp.MustCompile(`failSwapOn: *false|--fail-swap-on=false`)

@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/phases/repair/internal/edits"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/templates/staticpod"
 )
 
 const (
@@ -82,6 +83,7 @@ func (t *Task) settingsOf(ctx context.Context, reader string) (list []string) {
 	}
 	if !isService(reader) {
 		add(manifest(reader))
+		add(t.namedSettings(ctx, reader)...)
 		return list
 	}
 	for _, dir := range unitDirs {
@@ -99,6 +101,27 @@ func (t *Task) settingsOf(ctx context.Context, reader string) (list []string) {
 		add(balancerFileOf(reader))
 	}
 	return list
+}
+
+// settingsFlags name files that hold no keys, and that a component reads only when it starts. A file that
+// it reloads may have worked long after its record, and taking it back could grant rights again.
+var settingsFlags = []string{
+	"admission-control-config-file", "audit-policy-file", "config", "egress-selector-config-file", "tracing-config-file",
+}
+
+func (t *Task) namedSettings(ctx context.Context, component string) (files []string) {
+	pod := t.pod(ctx, component)
+	if pod == nil {
+		return nil
+	}
+	for _, flag := range settingsFlags {
+		value, _ := staticpod.Flag(pod, flag)
+		file, mounted := staticpod.HostPath(pod, value)
+		if mounted && value != "" {
+			files = append(files, file)
+		}
+	}
+	return files
 }
 
 // unitValues returns the first words of a setting in the files of a unit, if they are paths.

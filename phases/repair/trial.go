@@ -83,7 +83,7 @@ func (t *Task) trial(ctx context.Context, failing string, c candidate) error {
 		err = t.put(ctx, c)
 	}
 	if err == nil {
-		err = t.restartAndProve(ctx, mark.Reader, failing)
+		err = t.restartAndProve(ctx, mark)
 	}
 	if err != nil {
 		return errors.Join(err, t.undoTrial(context.WithoutCancel(ctx), mark))
@@ -92,13 +92,14 @@ func (t *Task) trial(ctx context.Context, failing string, c candidate) error {
 	return t.Host.Remove(ctx, trialFile)
 }
 
-func (t *Task) restartAndProve(ctx context.Context, reader, failing string) (err error) {
+func (t *Task) restartAndProve(ctx context.Context, m trialMark) (err error) {
+	reader, failing := m.Reader, m.Failing
 	if isService(reader) {
 		err = t.restartService(ctx, reader)
 	}
 	switch {
 	case err != nil:
-	case !isService(failing) && failing == reader: // writing its manifest has replaced it
+	case m.File == manifest(failing): // writing its manifest has replaced it
 		err = t.awaitComponent(ctx, failing)
 	case !isService(failing):
 		err = t.restartComponent(ctx, failing)
@@ -116,7 +117,7 @@ func (t *Task) restartAndProve(ctx context.Context, reader, failing string) (err
 func (t *Task) undoTrial(ctx context.Context, m trialMark) error {
 	if digest(t.text(ctx, m.File)) == m.SHA256 && (m.Kept == "" || t.exists(ctx, m.Kept)) {
 		f := File{Path: m.File, Mode: 0o600, Readers: []string{m.Reader}}
-		if !isService(m.Reader) {
+		if m.File == manifest(m.Reader) {
 			f.Form = Manifest
 		}
 		err := t.put(ctx, candidate{f, t.text(ctx, m.Kept)})

@@ -35,14 +35,24 @@ func (d *Diagnosis) ofEmptied(h spec.Host) []nodeinfo.Damage {
 	damage := nodeinfo.Damage{
 		Node: h.Name, Kind: nodeinfo.KindMachine, Thing: "everything that made it a node", Condition: nodeinfo.Missing,
 		Evidence: []string{"the cluster lists it, but the machine has been reset or reinstalled"},
-		Fix:      []string{"if you trust the machine: hactl cluster apply --lost " + h.Name},
 	}
 	// A strict cluster admits nobody without a token, which a worker does not get on its own word.
 	canLend := d.signer(h).Name != "" && d.Spec.Cluster.NodeIdentity != config.IdentityStrict
 	if h.Role == spec.ControlPlane || canLend {
 		damage.Remedies = []nodeinfo.Remedy{nodeinfo.Join}
+	} else {
+		damage.Fix = []string{"if you trust the machine with a token: hactl cluster apply --lost " + h.Name}
 	}
 	return []nodeinfo.Damage{damage}
+}
+
+// wayBack returns the command for an emptied machine that the cluster still lists. A repair neither
+// sets up etcd hosts nor removes any host.
+func (b *builder) wayBack(h spec.Host) string {
+	if h.Role.IsNode() && !h.Absent {
+		return RepairCommand
+	}
+	return "hactl cluster apply --lost " + h.Name
 }
 
 // joinAgain is the last remedy, for machines that have nothing left to mend.

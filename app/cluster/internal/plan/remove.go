@@ -30,7 +30,7 @@ func (b *builder) checkLost() {
 			b.refuseElsewhere(h)
 		case f.bare() && b.known(h) && !b.lost(h) && !b.wasReset(h):
 			b.refuse(h, "the cluster lists it, but the machine has nothing of the cluster",
-				"check its address", "if it was reinstalled: --lost "+h.Name)
+				"check its address", "if it was reinstalled: "+b.wayBack(h))
 		case f.Joined() && b.state.Cluster != nil && !b.known(h) && !h.Absent:
 			b.refuse(h, "it has the files of a node, but the cluster does not list it",
 				"to let it join again, first run there: "+advice.On(h.Name, "hactl reset"))
