@@ -59,6 +59,8 @@ flag kube-scheduler --kube-api-qps=60
 flag kube-controller-manager --terminated-pod-gc-threshold=99
 flag etcd --quota-backend-bytes=3000000000
 flag kube-apiserver --event-ttl=2h
+systemctl stop kubelet
+stop_pod '(etcd|kube-apiserver|kube-scheduler|kube-controller-manager)'
 systemctl restart containerd kubelet
 within '[ $(pgrep -fc "^(etcd|kube-).*(qps=60|threshold=99|bytes=3000|ttl=2h)") = 4 ]'
 within 'curl -fsk https://127.0.0.1:6443/readyz'
@@ -72,18 +74,21 @@ $own get --raw /api/v1/nodes/$(hostname)/proxy/configz
 $own -n shop get secret database -o jsonpath={.data}
 `
 
-// save writes the file as a person would, with the restart that it needs, and reports whether its
-// program then works.
+// save writes the file, restarts its program without the kubelet's delays, and reports whether it then works.
 func (e editable) save(t *testing.T, n *nodes.Node, text string, patience int) bool {
 	fatalIf(t, n.WriteFile(t.Context(), "/root/next", []byte(text), 0o600))
-	restart := "systemctl daemon-reload; systemctl reset-failed; timeout 20 systemctl restart " + e.program + "; sleep 2"
-	if strings.HasPrefix(e.file, manifestDir) {
-		// The kubelet notices a manifest that it cannot read within 20 s, and a pod has 30 s to end.
-		restart = `timeout 23 sh -c "while kill -0 $old && $0; do sleep 0.5; done" && timeout 35 sh -c "while kill -0 $old; do sleep 0.5; done" || true`
+	stop, crashed := "", "false"
+	start := "systemctl daemon-reload; systemctl reset-failed; timeout 20 systemctl restart " + e.program + "; sleep 2"
+	component, isManifest := strings.CutPrefix(strings.TrimSuffix(e.file, ".yaml"), manifestDir)
+	if isManifest {
+		exited := "crictl ps -q --state exited --name '^" + component + "$'"
+		// A kubelet starts no etcd while it waits for an API server without one.
+		stop = "systemctl stop kubelet; stop_pod " + strings.Replace(component, "etcd", "'(etcd|kube-apiserver)'", 1)
+		start, crashed = exited+" >exited; systemctl start kubelet", exited+" | grep -vxFf exited"
 	}
-	script := fmt.Sprintf("old=$(pgrep -ox %s || echo none); cat /root/next >%s\n%s\n"+`timeout %d sh -c "until $0; do sleep 1; done"`,
-		e.program, e.file, restart, patience)
-	return run(t, n, "sh", "-ec", script, e.works).code == 0
+	script := fmt.Sprintf("%s%s\ncat /root/next >%s\n%s\n"+`timeout %d sh -c "until $0; do $1 && exit 1; sleep 1; done"`,
+		damageTools, stop, e.file, start, patience)
+	return run(t, n, "sh", "-ec", script, e.works, crashed).code == 0
 }
 
 // breakIt draws mistakes until one keeps the program from working.
