@@ -75,6 +75,22 @@ func Repair(ctx context.Context, in Input, dryRun bool) (*RepairResult, error) {
 		r.DryRun = true
 		return r, nil
 	}
+	// A control plane that is only starting shows no damage, and has no API yet.
+	unexplained := func() bool {
+		return err == nil && seen.Unavailable != nil && len(seen.Damage()) == 0 && len(f.Silent) == 0
+	}
+	if unexplained() {
+		_ = fleet.Retry(ctx, time.Minute, func() (bool, error) { // the result has what is left
+			t, seen, err = run.survey(ctx)
+			if unexplained() {
+				return true, seen.Unavailable
+			}
+			return false, nil
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
 	return run.mend(ctx, t, seen)
 }
 
@@ -246,9 +262,13 @@ func (run *repairRun) result(last *plan.Treatment, seen *observe.Examination) *R
 		}
 	}
 	if seen.Unavailable != nil && len(r.Damage) == 0 {
+		fixes := []string{"read the logs of etcd and the API servers, which this collects: hactl cluster support"}
+		if len(run.fleet.Silent) > 0 {
+			fixes = append(fixes, "if control planes are gone for good: hactl cluster recover")
+		}
 		r.Findings = append(r.Findings, phases.Finding{
 			What: "no control plane reaches the API, and no host that answers shows why", Why: seen.Unavailable.Error(),
-			Fix: []string{"see etcd and the API servers: hactl cluster status", "if control planes are gone for good: hactl cluster recover"},
+			Fix: fixes,
 		})
 	}
 	return r

@@ -310,8 +310,24 @@ func (t *Task) settle(ctx context.Context, o phases.Options, left findings) {
 				_ = t.awaitComponent(ctx, component) // the next examination has the cause
 			}
 		}
+		if len(left) == 0 && t.kubeletBacksOff(ctx) {
+			return t.restartService(ctx, config.KubeletUnit)
+		}
 		return nil
 	})
+}
+
+// kubeletBacksOff reports whether the kubelet has long been without the API server that this run has
+// brought back, and would start again with the same files. Its watches pause for up to a minute.
+func (t *Task) kubeletBacksOff(ctx context.Context) bool {
+	list, _ := t.containers(ctx, roster.APIServer)
+	kubelet, err := t.Host.Services().Status(ctx, config.KubeletUnit)
+	if err != nil || kubelet.Started.IsZero() || len(list) == 0 || list[0].CreatedAt.Before(t.began) {
+		return false
+	}
+	_, written := t.describe(ctx, config.KubeletUnit)
+	return list[0].CreatedAt.Sub(kubelet.Started) > stallLimit && written.Before(kubelet.Started) &&
+		t.outdatedBy(ctx, config.KubeletUnit) == "" && t.healthy(ctx, roster.APIServer)
 }
 
 // writeManifest also removes a pod that does not work: a kubelet without its API server would wait
