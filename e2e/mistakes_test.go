@@ -140,6 +140,9 @@ func (l *repairLab) makeMistakes(t *testing.T, n *nodes.Node, files []editable, 
 				}
 				e.save(t, n, good, 90)
 			} else {
+				if must(t, n, "cat", e.file) == strings.TrimSpace(mistake.Text) || !strings.Contains(repair.stdout, e.file) {
+					t.Error("it is called mended, but the mistake is still there, or its file is not named")
+				}
 				times = append(times, repair.took)
 				if run(t, n, "sh", "-c", e.works).code != 0 {
 					t.Error("it is called mended, but does not work")
@@ -184,6 +187,7 @@ func TestMistakes(t *testing.T) {
 func TestMistakesOnKubeadm(t *testing.T) {
 	t.Parallel()
 	f := startFleet(t, nodes.Options{Name: "mistakes-kubeadm", ControlPlanes: 1}, "single")
+	installCrictl(t, f.Lab)
 	cp := f.Node("cp-1")
 	fatalIf(t, f.PodNetwork(t.Context(), podCIDR))
 	must(t, cp, "kubeadm", "init", "--kubernetes-version", f.Versions().Kubernetes, "--pod-network-cidr", podCIDR,
