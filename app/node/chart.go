@@ -31,6 +31,8 @@ type ChartInput struct {
 	Limit time.Duration
 	// NoWait ends as soon as the objects exist.
 	NoWait bool
+	// AllowDowngrade rolls a failed upgrade back even to another version of the chart.
+	AllowDowngrade bool
 	// RollbackTo, unless it is zero, is the revision to go back to. Archive is then "".
 	RollbackTo int
 	// Mirror and Checksums are as for node prepare, and used for helm.
@@ -75,6 +77,7 @@ func Chart(ctx context.Context, a *app.App, in ChartInput, notify func(phases.Ev
 		Helm: func(ctx context.Context) (string, error) { return tools.InstallHelm(ctx, "linux", helmDir) },
 		Name: in.Name, Namespace: in.Namespace, Archive: in.Archive, Values: in.Values, Limit: in.Limit, Now: m.Now,
 		ID: chart.ID(cmp.Or(in.Origin, chart.Digest(archive)), in.Values), NoWait: in.NoWait, RollbackTo: in.RollbackTo,
+		AllowDowngrade: in.AllowDowngrade,
 	}
 	list := chart.Phases()
 	if in.RollbackTo != 0 {

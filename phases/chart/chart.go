@@ -53,6 +53,8 @@ type Task struct {
 	Limit time.Duration
 	// NoWait ends as soon as the objects exist, for charts whose hooks their pods wait for.
 	NoWait bool
+	// AllowDowngrade rolls a failed upgrade back even to another version of the chart.
+	AllowDowngrade bool
 	// RollbackTo is the revision that RollbackPhases go back to.
 	RollbackTo int
 	Now        func() time.Time
@@ -97,6 +99,10 @@ func (t *Task) read(ctx context.Context) error {
 		t.Release, t.revisions[number] = t.Release.With(s.Labels), s
 	}
 	return nil
+}
+
+func (t *Task) revision(number int) (Revision, error) {
+	return DecodeRevision(t.revisions[number].Data["release"])
 }
 
 // repair deletes the record of the pending revision, because helm has no command for it
@@ -159,11 +165,16 @@ type helmError struct{ message string }
 func (e *helmError) Error() string { return e.message }
 
 // run runs a command of helm that changes the release. The release gets back each field that it
-// sets, whoever has changed that since. Helm accepts --force-conflicts for a release of helm 3 only
-// beside --server-side (helm v4.2.0, pkg/kube/client.go).
+// sets, whoever has changed that since. A release that helm has applied on the client's side keeps that
+// method, because the server rejects some manifests that work with it (helm/helm#31529).
 func (t *Task) run(ctx context.Context, argv []string) error {
-	_, err := t.Host.Exec(ctx, slices.Concat([]string{"flock", "--no-fork", lockFile}, argv, []string{
-		"--server-side=true", "--force-conflicts", "--timeout", t.Limit.String(),
+	method := []string{"--server-side=true", "--force-conflicts"}
+	inEffect, err := t.revision(t.Release.InEffect)
+	if err == nil && !inEffect.ServerSide {
+		method = []string{"--server-side=false"}
+	}
+	_, err = t.Host.Exec(ctx, slices.Concat([]string{"flock", "--no-fork", lockFile}, argv, method, []string{
+		"--timeout", t.Limit.String(),
 		"--kubeconfig", nodefiles.Conf("admin.conf"), "--kube-apiserver", t.Server,
 	})...)
 	if exit, failed := errors.AsType[*host.ExitError](err); failed {

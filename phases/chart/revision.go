@@ -26,6 +26,8 @@ type Revision struct {
 	// Values are those that were given, as a JSON object. They may have secrets, as may Manifest.
 	Values   []byte
 	Manifest []byte
+	// ServerSide says how helm has applied it. Helm 3 knows only the other way.
+	ServerSide bool
 }
 
 // SecretName returns the name of the Secret in which helm stores a revision.
@@ -42,12 +44,16 @@ func DecodeRevision(stored []byte) (Revision, error) {
 		}
 		Config   json.RawMessage
 		Manifest string
+		Method   string `json:"apply_method"`
 	}
 	plain, err := gzip.NewReader(base64.NewDecoder(base64.StdEncoding, bytes.NewReader(stored)))
 	if err != nil || json.NewDecoder(io.LimitReader(plain, maxRevision)).Decode(&r) != nil {
 		return Revision{}, fmt.Errorf("it is not a release of helm 3 or 4 of up to %d MiB", maxRevision>>20)
 	}
-	return Revision{Chart: r.Chart.Metadata.Name, Version: r.Chart.Metadata.Version, Values: r.Config, Manifest: []byte(r.Manifest)}, nil
+	return Revision{
+		Chart: r.Chart.Metadata.Name, Version: r.Chart.Metadata.Version, Values: r.Config, Manifest: []byte(r.Manifest),
+		ServerSide: r.Method == "ssa",
+	}, nil
 }
 
 // HasDaemonSet reports whether a manifest has one.

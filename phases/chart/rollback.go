@@ -54,6 +54,10 @@ func (t *Task) undoUpgrade(ctx context.Context, helm string, before Release, cau
 		return fault
 	case err == nil && !t.Release.Own: // another tool has got there first
 		return fault
+	case err == nil && !t.AllowDowngrade && t.changesVersion(before):
+		fault.What += "; its new version stays, because the previous one may not read what that has written"
+		fault.Fixes = append(fault.Fixes, "if it has become ready since, run the same command again; to go back, apply the previous version")
+		return fault
 	case err == nil:
 		err = t.rollBack(ctx, helm, before.InEffect)
 	}
@@ -65,13 +69,20 @@ func (t *Task) undoUpgrade(ctx context.Context, helm string, before Release, cau
 	return fault
 }
 
+// changesVersion reports whether the latest revision has another version of the chart than the one in effect before.
+func (t *Task) changesVersion(before Release) bool {
+	previous, _ := t.revision(before.InEffect)
+	latest, _ := t.revision(t.Release.Revision)
+	return !SameVersion(previous.Version, latest.Version)
+}
+
 // rollBack makes a copy of an earlier revision the latest one. The copy of a revision of hactl's
 // is hactl's too, so that the file from before the failure finds nothing to do.
 func (t *Task) rollBack(ctx context.Context, helm string, revision int) error {
 	own := Release{}.With(t.revisions[revision].Labels).Own
 	argv := append(isolated(helm, workDir), "rollback", t.Name, strconv.Itoa(revision), "--namespace", t.Namespace)
 	// Only a DaemonSet needs the nodes that are down.
-	earlier, unreadable := DecodeRevision(t.revisions[revision].Data["release"])
+	earlier, unreadable := t.revision(revision)
 	stalls := unreadable == nil && HasDaemonSet(earlier.Manifest) && len(t.unreachableNodes(ctx)) > 0
 	if !t.NoWait && !stalls {
 		argv = append(argv, "--wait")

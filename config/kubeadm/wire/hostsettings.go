@@ -48,6 +48,7 @@ type (
 		Timeout     *metav1.Duration `json:"timeout,omitempty"`
 		HandOver    bool             `json:"handOver,omitempty"`
 		Wait        *bool            `json:"wait,omitempty"`
+		Rollback    bool             `json:"rollback,omitempty"`
 		// ManifestEntries are as in Hosts.
 		ManifestEntries []Manifest `json:"-"`
 	}

@@ -93,6 +93,9 @@ func (p *addonPlanner) chart(c *spec.Chart, reach EffectKind) bool {
 	if c.NoWait {
 		install = install.with("--no-wait")
 	}
+	if p.now().Releases[c.Key()].Works && (reach == AffectsNetwork || c.RollsBack) {
+		install = install.with("--allow-downgrade")
+	}
 	archive := writeFile(p.lead, chartFile, nil)
 	archive.Chart = c
 	p.addStage(Stage{Name: "chart " + c.Name, Addon: chartAddon(c)},

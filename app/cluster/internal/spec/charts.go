@@ -34,6 +34,8 @@ type Chart struct {
 	Timeout  time.Duration
 	HandOver bool
 	NoWait   bool
+	// RollsBack says that a failed upgrade may go back to the previous version.
+	RollsBack bool
 
 	at string
 }
@@ -101,7 +103,7 @@ func (l *loader) readChart(at string, w wire.Chart) Chart {
 		Name: w.Name, Namespace: w.Namespace, Reference: w.Chart, Repository: strings.TrimSuffix(w.Repository, "/"),
 		Version: w.Version, Digest: w.Digest, HandOver: w.HandOver, at: at,
 		Values: l.readValues(at, w), Manifests: l.readManifests(at+".manifests", w.ManifestEntries),
-		NoWait: w.Wait != nil && !*w.Wait,
+		NoWait: w.Wait != nil && !*w.Wait, RollsBack: w.Rollback,
 	}
 	if !chart.IsReleaseName(c.Name) {
 		l.problem(at+".name", "use up to 53 lower-case letters, digits and -", "%.80q is not the name of a release", c.Name)
