@@ -159,7 +159,7 @@ func (p *process) manifest() (out string, ok bool) {
 		case changes:
 			p.objects[key], p.Objects[key] = true, Object{Applied: o.Annotations[manifest.Annotation]}
 		case exists:
-			o.Annotations = map[string]string{manifest.Annotation: have.Applied}
+			o.Labels, o.Annotations = nil, map[string]string{manifest.Annotation: have.Applied}
 			if have.EditedBy != "" && !dryRun {
 				o.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: have.EditedBy, FieldsV1: metav1.NewFieldsV1(`{"f:spec": {"f:replicas": {}}}`)}}
 			}

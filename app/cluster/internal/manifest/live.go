@@ -58,6 +58,16 @@ func find(list []Live, apiVersion, kind, namespace, name string) (Live, bool) {
 	return list[i], true
 }
 
+// applied returns the hash of what hactl has last applied, "" if there is none.
+func (l Live) applied() string { return cmp.Or(l.Labels[Annotation], l.Annotations[Annotation]) }
+
+// isMarked reports whether that hash can be believed. Without the label, it may be one that kubectl has
+// brought back.
+func (l Live) isMarked() bool {
+	restored := l.Labels[Annotation] == "" && strings.HasPrefix(l.Manager("metadata", "annotations", Annotation), "kubectl")
+	return l.applied() != "" && !restored
+}
+
 // Difference is how the objects of a manifest differ from a cluster's.
 type Difference struct {
 	// Due are the objects to apply, in their order: those that are missing, and those that Edited has.
@@ -82,9 +92,9 @@ func Compare(objects []Object, live []Live) (d Difference) {
 		switch {
 		case !exists:
 			d.Due, d.Missing = append(d.Due, o), append(d.Missing, o)
-		case o.Hash != "" && l.Annotations[Annotation] != o.Hash:
+		case o.Hash != "" && l.applied() != o.Hash:
 			d.Due, d.Edited = append(d.Due, o), append(d.Edited, o)
-			d.Unmarked = d.Unmarked || l.Annotations[Annotation] == ""
+			d.Unmarked = d.Unmarked || !l.isMarked()
 		}
 	}
 	return d
@@ -119,7 +129,7 @@ func Overrides(before, after []Live, applier string) (list []Override) {
 			if manager == applier || lost.Empty() {
 				continue
 			}
-			o := Override{Manager: manager, Object: old.Kind + " " + path.Join(old.Namespace, old.Name), Marked: old.Annotations[Annotation] != ""}
+			o := Override{Manager: manager, Object: old.Kind + " " + path.Join(old.Namespace, old.Name), Marked: old.isMarked()}
 			lost.Iterate(func(p fieldpath.Path) { o.Fields = append(o.Fields, describe(p)) })
 			list = append(list, o)
 		}

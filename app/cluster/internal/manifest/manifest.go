@@ -18,7 +18,8 @@ import (
 )
 
 // Annotation has the hash of an object as hactl has last applied it. It tells an edit of the file
-// from a change that someone has made in the cluster.
+// from a change that someone has made in the cluster. A Deployment has it as a label too, because
+// kubectl rollout undo brings back its earlier annotations.
 const Annotation = "hactl.io/applied"
 
 // Object is one object of a manifest.
@@ -170,6 +171,9 @@ func Encode(objects []Object) (text []byte) {
 	for _, o := range objects {
 		if o.Hash != "" {
 			o.content = o.content.with(quoted(o.Hash), "metadata", "annotations", Annotation)
+		}
+		if o.APIVersion == "apps/v1" && o.Kind == "Deployment" {
+			o.content = o.content.with(quoted(o.Hash), "metadata", "labels", Annotation)
 		}
 		text = append(append(text, o.content.encode()...), '\n')
 	}
