@@ -24,6 +24,8 @@ const (
 	WarnFixedServers = "fixed-servers"
 	// WarnEncryptionOff means that the configuration asks for encryption at rest, which is off.
 	WarnEncryptionOff = "encryption-off"
+	// WarnDisproved says that a change has failed its trial, and that this node works without it.
+	WarnDisproved = "disproved"
 )
 
 // ReasonError gives an error one of the reasons.

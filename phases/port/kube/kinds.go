@@ -50,6 +50,7 @@ var table = []kind{
 	row(corev1.SchemeGroupVersion, namespaced, &corev1.Event{}, &corev1.EventList{}),
 	row(appsv1.SchemeGroupVersion, namespaced, &appsv1.Deployment{}, &appsv1.DeploymentList{}),
 	row(appsv1.SchemeGroupVersion, namespaced, &appsv1.DaemonSet{}, &appsv1.DaemonSetList{}),
+	row(appsv1.SchemeGroupVersion, namespaced, &appsv1.ReplicaSet{}, &appsv1.ReplicaSetList{}),
 	row(batchv1.SchemeGroupVersion, namespaced, &batchv1.Job{}, &batchv1.JobList{}),
 	row(rbacv1.SchemeGroupVersion, namespaced, &rbacv1.Role{}, &rbacv1.RoleList{}),
 	row(rbacv1.SchemeGroupVersion, namespaced, &rbacv1.RoleBinding{}, &rbacv1.RoleBindingList{}),

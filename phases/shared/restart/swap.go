@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
@@ -34,10 +35,15 @@ import (
 // The API server comes before the components that use it, which must not be newer
 // (kubernetes.io, version skew policy).
 func (r *Restarter) Swap(ctx context.Context, manifests map[string][]byte) error {
-	if _, err := r.prepare(ctx, slices.Collect(maps.Keys(manifests))); err != nil {
+	cl, err := r.prepare(ctx, slices.Collect(maps.Keys(manifests)))
+	if err != nil {
 		return err
 	}
 	if err := r.pull(ctx, manifests); err != nil {
+		return err
+	}
+	leaders, err := r.leadersToTry(ctx, cl, manifests)
+	if err != nil {
 		return err
 	}
 	before := map[string][]byte{}
@@ -58,6 +64,9 @@ func (r *Restarter) Swap(ctx context.Context, manifests map[string][]byte) error
 	}
 	if failed == nil {
 		failed = r.verify(ctx, previous)
+	}
+	if failed == nil {
+		failed = r.tryLeaders(ctx, leaders)
 	}
 	if ctx.Err() != nil || errors.Is(failed, membership.ErrTurnLost) {
 		return failed // the same command continues
@@ -317,7 +326,7 @@ func (r *Restarter) putBack(ctx context.Context, before map[string][]byte) error
 		err = again.write(ctx, before, func(c string) bool { return slices.Contains(changed, c) }, leading, serving)
 	}
 	if err == nil {
-		phases.Warn(ctx, "the earlier manifests are back, and work: "+strings.Join(changed, ", "))
+		phases.WarnAs(ctx, nodeinfo.WarnDisproved, "the earlier manifests are back, and work: "+strings.Join(changed, ", "))
 		return nil
 	}
 	var refused *phases.Fault

@@ -1,0 +1,78 @@
+package restart_test
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	coordinationv1 "k8s.io/api/coordination/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+const manager = "kube-controller-manager"
+
+// elect lets cp-1 and cp-2 take turns at the Lease. A leader with the image "dies" ends at once, and one
+// with "idles" only renews its Lease. cp-2 has the image of others.
+func (n *node) elect(ctx context.Context, others string) {
+	for ; ctx.Err() == nil; time.Sleep(time.Second) {
+		l := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: manager}}
+		_ = n.api.Get(ctx, l) // there is none at first
+		now, s := metav1.NowMicro(), &l.Spec
+		won := s.RenewTime == nil || *s.HolderIdentity == "" || time.Since(s.RenewTime.Time) > 15*time.Second
+		if won {
+			turn := *cmp.Or(s.LeaseTransitions, new(int32(-1))) + 1
+			s.HolderIdentity, s.LeaseTransitions, s.AcquireTime = new(fmt.Sprintf("cp-%d.lab_%d", turn%2+1, turn)), &turn, &now
+		}
+		image := others
+		if *s.LeaseTransitions%2 == 0 {
+			image = "v1"
+		}
+		if won || image != "dies" {
+			s.RenewTime = &now
+			n.put(l)
+		}
+		var sets appsv1.ReplicaSetList
+		_ = n.api.List(ctx, &sets, "", "")
+		if len(sets.Items) > 0 && image != "dies" && image != "idles" {
+			sets.Items[0].Status.ObservedGeneration = 1
+			n.put(&sets.Items[0])
+		}
+	}
+}
+
+func TestTheLastOldLeaderStaysUntilANewOneWorks(t *testing.T) {
+	for next, want := range map[string]string{"v2": "v2", "dies": "v1", "idles": "v1"} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNode(t)
+			for name, image := range map[string]string{"cp-1": "v1", "cp-2": next} {
+				n.put(&corev1.Pod{
+					ObjectMeta: metav1.ObjectMeta{
+						Namespace: "kube-system", Name: manager + "-" + name, Labels: map[string]string{"component": manager, "tier": "control-plane"},
+					},
+					Spec: corev1.PodSpec{NodeName: name, Containers: []corev1.Container{{Image: image}}},
+				})
+			}
+			ctx, stop := context.WithCancel(t.Context())
+			defer time.Sleep(time.Minute)
+			defer stop()
+			go n.elect(ctx, next)
+			time.Sleep(time.Minute + time.Millisecond)
+			const file = "/etc/kubernetes/manifests/" + manager + ".yaml"
+			old, err := n.host.ReadFile(ctx, file)
+			n.check(err)
+			failed := n.restarter().Swap(ctx, map[string][]byte{manager: bytes.Replace(old, []byte(":v1"), []byte(":"+next), 1)})
+			now, err := n.host.ReadFile(ctx, file)
+			n.check(err)
+			if !strings.Contains(string(now), manager+":"+want) || strings.Contains(fmt.Sprint(failed), "fails as the leader") == (want == next) {
+				t.Errorf("%s: %v, with the manifest:\n%s", next, failed, now)
+			}
+		})
+	}
+}
