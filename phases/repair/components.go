@@ -142,7 +142,10 @@ func (t *Task) examineComponent(ctx context.Context, component string, files []F
 	if t.waitsForOther(ctx, component) {
 		return nil
 	}
-	f.with(nodeinfo.Start, restart)
+	pods, err := t.staticPods().Pods(ctx, component)
+	if dead != nil || err != nil || len(pods) > 0 || len(t.changesOf(ctx, component)) == 0 { // otherwise there is nothing to restart
+		f.with(nodeinfo.Start, restart)
+	}
 	// An API server that cannot reach an external etcd would blame its manifest for that.
 	if component != roster.APIServer || t.Member || t.Kine || len(t.changesOf(ctx, suspects...)) > 0 {
 		t.prescribeChanges(ctx, f, files, suspects...)
