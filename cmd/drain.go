@@ -2,7 +2,6 @@ package cmd
 
 import (
 	"slices"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -50,30 +49,38 @@ func newNodeDrain(h *cli.Program) *cobra.Command {
 	cli.Describe(c.Flags(), cli.Vars{
 		"drain-timeout": &in.Limit, "dry-run of node drain": &dryRun, "leaving": &in.Leaving,
 		"allow-disruption": &in.Consent.AllowDisruption, "evict-unmanaged": &in.Consent.EvictUnmanaged,
+		"except": &in.Consent.Exceptions, "remember": &in.Remember,
 	})
 	return c
 }
 
 func newNodeAwaitWorkloads(h *cli.Program) *cobra.Command {
-	var limit time.Duration
+	var in node.AwaitInput
 	c := &cobra.Command{
-		Use:   "await-workloads FILE",
+		Use:   "await-workloads [FILE]",
 		Short: "Wait until the workloads of a drained node are back",
 		Long: cli.Text(`
 			Wait until each workload has as many ready pods as it had before a drain, or as
 			it wants now. FILE is the JSON output of hactl node drain --dry-run from before
-			that drain, or - for standard input. Run this on a control plane.
+			that drain, or - for standard input. Without it, wait for all drains that were
+			run with --remember. Run this on a control plane.
 		`),
 		Example: "  hactl node await-workloads before.json",
-		Args:    cli.Arguments(1, 1, "one file"),
-		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {
-			forecast, err := h.ReadInput(args[0])
+		Args:    cli.Arguments(0, 1, "at most one file"),
+		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (_ render.Result, err error) {
+			in.Remembered = len(args) == 0
+			if !in.Remembered {
+				in.Forecast, err = h.ReadInput(args[0])
+			}
 			if err != nil {
 				return nil, err
 			}
-			return node.AwaitWorkloads(c.Context(), h.App, forecast, limit, r.Event)
+			return node.Await(c.Context(), h.App, in, r.Event)
 		}),
 	}
-	cli.Describe(c.Flags(), cli.Vars{"drain-timeout of await-workloads": &limit})
+	cli.Describe(c.Flags(), cli.Vars{
+		"drain-timeout of await-workloads": &in.Limit, "except": &in.Consent.Exceptions,
+		"allow-disruption of await-workloads": &in.Consent.AllowDisruption,
+	})
 	return c
 }

@@ -31,6 +31,7 @@ func newNodeReboot(h *cli.Program) *cobra.Command {
 		"allow-outage of node reboot": &in.AllowOutage, "boot-id": &in.BootID, "drain-timeout": &in.DrainLimit,
 		"run of node reboot": &in.Command, "skip-drain of node reboot": &in.SkipDrain,
 		"allow-disruption": &in.Consent.AllowDisruption, "evict-unmanaged": &in.Consent.EvictUnmanaged,
+		"except": &in.Consent.Exceptions,
 	})
 	return c
 }

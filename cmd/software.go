@@ -71,6 +71,7 @@ func newNodeUpdate(h *cli.Program) *cobra.Command {
 		"mirror": &sources.mirror, "checksum-file": &sources.checksumFile, "rollback of node update": &in.Rollback,
 		"drain-timeout": &in.DrainLimit, "skip-drain of node update": &in.SkipDrain, "max-unavailable": &in.MaxUnavailable,
 		"allow-disruption": &in.Consent.AllowDisruption, "evict-unmanaged": &in.Consent.EvictUnmanaged,
+		"except": &in.Consent.Exceptions,
 	})
 	return c
 }
@@ -84,7 +85,8 @@ func newNodeChart(h *cli.Program) *cobra.Command {
 		Short: "Install or upgrade a Helm chart from a control plane",
 		Long: cli.Text(`
 			Install or upgrade a release with hactl's own copy of helm, and wait until it is
-			ready. A failed upgrade is rolled back, and a revision that a killed run has left
+			ready. A failed upgrade is rolled back, but to another version of the chart only
+			with --allow-downgrade. A revision that a killed run has left
 			pending is discarded. The chart gets back the fields that it sets, whoever has
 			changed them. Nothing is ever uninstalled.
 		`),
@@ -108,7 +110,7 @@ func newNodeChart(h *cli.Program) *cobra.Command {
 	cli.Required(c, &in.Namespace, "namespace")
 	cli.Describe(c.Flags(), cli.Vars{
 		"values": &values, "origin": &in.Origin, "timeout of node chart": &in.Limit,
-		"no-wait": &in.NoWait, "rollback-to": &in.RollbackTo,
+		"no-wait": &in.NoWait, "rollback-to": &in.RollbackTo, "allow-downgrade of node chart": &in.AllowDowngrade,
 		"mirror": &sources.mirror, "checksum-file": &sources.checksumFile,
 	})
 	return c

@@ -232,6 +232,7 @@ func (f *upgradeFlags) register(s *pflag.FlagSet) {
 		"patches": &f.PatchesDir, "skip-phases": &f.SkipPhases,
 		"kubelet of upgrade": &f.kubelet, "drain of upgrade": &f.drain, "drain-timeout": &f.drainLimit,
 		"allow-disruption": &f.consent.AllowDisruption, "evict-unmanaged": &f.consent.EvictUnmanaged,
+		"except":                     &f.consent.Exceptions,
 		"replace-kubelet of upgrade": &f.replaceKubelet, "mirror": &f.sources.mirror, "checksum-file": &f.sources.checksumFile,
 	})
 	if f.apply {

@@ -154,6 +154,12 @@ func init() { // one of them follows further advice, so the list refers to itsel
 }
 
 var hostReactions = []reaction{
+	on(`with a token: hactl cluster apply --lost (\S+)`, func(u *user, m []string) bool { return u.lose("apply", m[1]) }),
+	on(`if it was reinstalled: hactl cluster repair`, func(u *user, _ []string) bool {
+		o := u.saw(cluster.Repair(u.Context(), u.input(), false))
+		u.tell("repair: %s", o.text)
+		return len(u.Changes) > 0 || slices.ContainsFunc(strings.Split(o.text, "\n"), u.follows)
+	}),
 	on(`bring (\S+) back`, func(u *user, m []string) bool {
 		if m[1] == "them" {
 			return u.repairAll(func(m *clustertest.Machine) bool { return m.Off })

@@ -66,7 +66,7 @@ func TestCheckStopsTheNextWave(t *testing.T) {
 			}
 			return nil
 		}
-		s.apply().exits(phases.CodeFailed, "no further worker is changed", "pods on worker-1 resolve no names")
+		s.apply().exits(phases.CodeFailed, "no further node is changed", "pods on worker-1 resolve no names")
 		s.neverRan("worker-2:")
 	})
 }

@@ -49,6 +49,6 @@ func TestDiffSettlesChangesWhereTheyAre(t *testing.T) {
 		s.editByHand("cp-1", "cp-3")
 		checks := len(s.Checked)
 		s.diff(cluster.DiffOptions{Drop: true}).exits(0, "reverted on cp-1, cp-3").ran("cp-1: diff --drop", "cp-3: diff --drop")
-		equal(s, "the checks before and after", checks+2, len(s.Checked))
+		equal(s, "the checks before, between and after", checks+3, len(s.Checked))
 	})
 }

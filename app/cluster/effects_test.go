@@ -58,7 +58,7 @@ func (s *site) audit(p *plan.Plan) {
 	var steps []plan.Step
 	for _, stage := range p.Stages {
 		for _, t := range stage.Tasks {
-			steps = slices.Concat(steps, t.Steps, t.Undo, t.AfterFailure)
+			steps = slices.Concat(steps, t.Steps, t.Undo, t.TakeBack, t.AfterFailure)
 		}
 	}
 	values := make([]string, len(observables))

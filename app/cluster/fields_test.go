@@ -161,7 +161,7 @@ func (s *site) disks() map[string]string {
 // methods returns what later runs take from the file.
 func (s *site) methods() string {
 	c := s.input().Spec
-	all := []any{c.SSH, c.MaxUnavailable, c.Software.Images, c.SourceFlags(), c.Versions, c.Charts, c.Ports, c.CloudProvider}
+	all := []any{c.SSH, c.MaxUnavailable, c.Software.Images, c.SourceFlags(), c.Versions, c.Charts, c.Ports, c.CloudProvider, c.ExceptionFlags()}
 	for _, h := range c.Hosts {
 		all = append(all, c.Init(h), c.Join(h, spec.Invitation{}))
 	}

@@ -162,7 +162,7 @@ func describeTask(t plan.Task, name string) []string {
 	for _, s := range t.Steps {
 		lines = append(lines, describeStep(t, s, name))
 	}
-	for _, s := range slices.Concat(t.AfterFailure, t.Undo) {
+	for _, s := range slices.Concat(t.AfterFailure, t.Undo, t.TakeBack) {
 		lines = append(lines, "after a failure: "+describeStep(t, s, name))
 	}
 	return lines

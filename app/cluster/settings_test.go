@@ -137,7 +137,7 @@ func TestUpdateTakesOneNodeFirst(t *testing.T) {
 			s.edit("v2.4.2", version)
 			s.apply().exits(want.code, want.text)
 			equal(s, "other hosts were changed", false, slices.ContainsFunc(s.Changes, func(c string) bool {
-				return !strings.HasPrefix(c, "worker-1: ") && c != "cp-1: hactl node drain worker-1"
+				return !strings.HasPrefix(c, "worker-1: ") && c != "cp-1: hactl node drain worker-1 --remember"
 			}))
 			s.noCordon()
 			s.file = file

@@ -62,7 +62,21 @@ func (c *tenancy) randomWorker() string { return c.workers[c.random.IntN(len(c.w
 
 func (c *tenancy) randomApp(name string) *draintest.App {
 	a := &draintest.App{Name: name, Replicas: 1 + c.random.IntN(3), CPU: c.random.Int64N(3)}
-	switch c.random.IntN(7) {
+	switch c.random.IntN(13) {
+	case 5:
+		a.Daemon, a.CPU, a.Delay = true, 0, 3*time.Minute
+	case 6:
+		a.Together, a.CPU = true, 0
+	case 7:
+		a.Spread = true
+	case 8:
+		a.Pipeline = true
+	case 9:
+		a.Overlaps = "app0"
+	case 10:
+		a.MinAvailable, a.Annotations = a.Replicas, excepting("ignore-budget")
+	case 11:
+		a.Standby, a.Annotations = true, excepting("may-go-down")
 	case 0:
 		a.MinAvailable = a.Replicas - 1
 	case 1:
@@ -126,7 +140,7 @@ func (c *tenancy) harm() (string, outcome) {
 	pods := c.Applications
 	before, excused := map[string]int{}, map[string]bool{}
 	for _, a := range pods.Apps {
-		before[a.Name], excused[a.Name] = pods.Ready(a), a.Replicas == 1 || c.tied(a)
+		before[a.Name], excused[a.Name] = pods.Ready(a), a.Replicas == 1 || c.tied(a) || a.Together || a.Standby
 	}
 	o := c.run()
 	if o.code == phases.CodeUnsafe && strings.Contains(o.text, "--allow-data-loss") && len(c.Changes) == 0 {
@@ -138,11 +152,14 @@ func (c *tenancy) harm() (string, outcome) {
 	for _, a := range pods.Apps {
 		lostItsData := slices.Contains(a.LocalVolumes, c.leaving) && c.in.AllowDataLoss
 		switch down := slices.Contains(pods.Outages, a.Name); {
+		case o.code == phases.CodeTimeout && !pods.DeadWebhook && (a.Pipeline || a.Together) && strings.Contains(o.text, a.Name+" has no"):
+			return a.Name + " has stopped a drain that kubectl would finish", o
+		case a.Pipeline:
 		case down && !excused[a.Name] && !lostItsData:
 			return a.Name + " was down", o
 		case down && c.leaving != "" && !strings.Contains(c.told, "/"+a.Name+" "):
 			return a.Name + " was down, which the plan has not said", o
-		case o.code == 0 && before[a.Name] > 0 && pods.Ready(a) == 0 && !lostItsData:
+		case o.code == 0 && before[a.Name] > 0 && pods.Ready(a) == 0 && !lostItsData && !strings.Contains(c.told, a.Name+" will be down without"):
 			return a.Name + " has not come back, but the run is done", o
 		}
 	}

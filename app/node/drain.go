@@ -27,6 +27,8 @@ type DrainInput struct {
 	Leaving []string
 	Limit   time.Duration
 	Consent drain.Consent
+	// Remember makes later drains wait until this node's workloads are back.
+	Remember bool
 }
 
 // Drain is DrainNode for a node that comes back. The name "" means this node.
@@ -63,6 +65,7 @@ func (s *survey) drainTask(ctx context.Context, in DrainInput) (*maintenance.Tas
 	}
 	t := s.task(ctx)
 	t.Name, t.Limit, t.Consent, t.Leaving = cmp.Or(append(slices.Clip(in.Names), t.Name)...), in.Limit, in.Consent, in.Leaving
+	t.Remember = in.Remember
 	other := slices.ContainsFunc(in.Names, func(name string) bool { return name != s.NodeName })
 	if t.API == nil || (other || len(in.Leaving) > 0) && s.Role != nodeinfo.ControlPlane {
 		return nil, phases.CodeUsage.Fault("this machine has no credentials to drain "+t.Name, s.unreadable(),
@@ -101,6 +104,9 @@ func (r *DrainForecast) Text(w io.Writer) error {
 			p.Line("%s: %s", d.Node, line)
 		}
 	}
+	for _, target := range r.Unmatched {
+		p.Line("warning: %s", drain.Unmatched(target))
+	}
 	for _, f := range r.Refusals {
 		p.Line("refused: %s", f.What)
 		if f.Why != "" {
@@ -124,7 +130,7 @@ func ForecastDrain(ctx context.Context, a *app.App, in DrainInput) (*DrainForeca
 	if len(in.Names) == 0 {
 		in.Names = []string{t.Name}
 	}
-	forecast, err := drain.Forecast(ctx, t.API, in.Names, in.Leaving)
+	forecast, err := drain.ForecastWith(ctx, t.API, in.Names, in.Leaving, in.Consent)
 	if err != nil {
 		return nil, err
 	}
@@ -146,8 +152,22 @@ func ForecastDrain(ctx context.Context, a *app.App, in DrainInput) (*DrainForeca
 // AwaitWorkloads waits until the workloads in a result of ForecastDrain, in JSON, are as available as
 // they were then.
 func AwaitWorkloads(ctx context.Context, a *app.App, forecast []byte, limit time.Duration, notify func(phases.Event)) (*MaintenanceResult, error) {
-	before, err := decodeForecast(forecast)
-	if err != nil {
+	return Await(ctx, a, AwaitInput{Forecast: forecast, Limit: limit}, notify)
+}
+
+// AwaitInput is what Await needs from its caller.
+type AwaitInput struct {
+	// Forecast is a result of ForecastDrain, in JSON. With Remembered, the remembered drains take its place.
+	Forecast   []byte
+	Remembered bool
+	Limit      time.Duration
+	Consent    drain.Consent
+}
+
+// Await waits until the workloads of drained nodes are as available as they were.
+func Await(ctx context.Context, a *app.App, in AwaitInput, notify func(phases.Event)) (*MaintenanceResult, error) {
+	before, err := decodeForecast(in.Forecast)
+	if err != nil && !in.Remembered {
 		return nil, err
 	}
 	m := app.NewMachine(a.Ports, false)
@@ -157,10 +177,16 @@ func AwaitWorkloads(ctx context.Context, a *app.App, forecast []byte, limit time
 		return nil, phases.CodeUsage.Fault("only a control plane can see all workloads", s.unreadable(), "run this as root on one of them")
 	}
 	t := s.task(ctx)
-	t.Name = phases.Foreign(before.Nodes[0].Node)
 	list := []phases.Phase[maintenance.Task]{{
 		Name: "wait", Title: "wait until the workloads are available again",
-		Apply: func(ctx context.Context, t *maintenance.Task) error { return drain.Await(ctx, t.API, limit, before) },
+		Apply: func(ctx context.Context, t *maintenance.Task) error {
+			if in.Remembered {
+				t.Name = "the drained nodes"
+				return drain.AwaitRemembered(ctx, t.API, in.Limit, in.Consent)
+			}
+			t.Name = phases.Foreign(before.Nodes[0].Node)
+			return drain.AwaitWith(ctx, t.API, in.Limit, before, in.Consent)
+		},
 	}}
 	return s.run(ctx, list, t, "available", notify)
 }

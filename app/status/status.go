@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/identity"
 	"github.com/hactl/hactl/phases/localbalancer"
@@ -58,7 +59,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	if err != nil {
 		return nil, err
 	}
-	var advice []string
+	var advice, awaited []string
 	var keys keyState
 	// Manual changes are looked for last, with the time that is left.
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(in.Timeout, health.DefaultTimeout)*5/6)
@@ -80,7 +81,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		},
 		Joins: func(ctx context.Context, api kube.API) []phases.Finding {
 			keys = readKeyState(ctx, api, limit)
-			advice = removedProxy(ctx, api)
+			advice, awaited = append(removedProxy(ctx, api), check.IgnoredPolicies(ctx, api)...), awaitedNodes(ctx, api)
 			// A new node needs the configuration and its pods.
 			return slices.Concat(joinProblems(ctx, m, api), brokenConfig(ctx, api), deadWebhooks(ctx, api))
 		},
@@ -105,7 +106,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	if f, found := addressProblem(ctx, m, s, local); found { // first, because it causes the other findings
 		s.Healthy, s.Findings = false, slices.Insert(s.Findings, 0, f)
 	}
-	s.Advice = append(s.Advice, advice...)
+	s.Advice, s.Awaited = append(s.Advice, advice...), awaited
 	keys.addTo(s)
 	if local != "" || in.Kubeconfig == "" {
 		addTraps(ctx, m.Host, s)

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/drain"
 )
 
 // workloadProblems returns what shows, without a change, that pods do not work.
@@ -26,4 +27,12 @@ func workloadProblems(ctx context.Context, api kube.API, nodes []health.Node, no
 	kubelets := check.UnreachableKubelets(ctx, api, ready, limit)
 	reading.Wait()
 	return slices.Concat(pods, kubelets)
+}
+
+func awaitedNodes(ctx context.Context, api kube.API) (nodes []string) {
+	drains, _ := drain.Remembered(ctx, api) // each drain asks again, and fails without an answer
+	for _, d := range drains {
+		nodes = append(nodes, d.Node)
+	}
+	return nodes
 }

@@ -10,6 +10,11 @@ var drainFlags = map[string]flag{
 	"allow-disruption": {
 		usage: "evict pods even if their workloads go down, and do not wait for replacements; disruption budgets still hold", typed: true,
 	},
+	"allow-disruption of await-workloads": {usage: "do not wait, and forget the remembered drains", typed: true},
+	"except": {
+		usage: "exceptions for single workloads, such as 'db/postgres=ignore-budget ci=may-go-down,not-awaited'", typed: true,
+	},
+	"remember": {usage: "make later drains wait until the workloads of this node are back", typed: true},
 	"drain-timeout of await-workloads": {
 		usage: "how long to wait for the next pod to become ready", value: 5 * time.Minute, typed: true,
 	},

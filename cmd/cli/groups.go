@@ -53,7 +53,7 @@ var flagGroups = []group{
 	{"Datastore", "datastore* etcd-endpoints etcd-*file allow-existing-etcd-data"},
 	{"Joining", "token* discovery-* tls-bootstrap-token *shared-secret* upload-certs certificate-key* allow-dir skip-*-print"},
 	{"Software and firewall", "prepare software open-firewall open-port mirror registry-mirror checksum-file bundle"},
-	{"Kubelets and draining", "kubelet replace-kubelet adopt-kubelets drain* allow-disruption evict-unmanaged"},
+	{"Kubelets and draining", "kubelet replace-kubelet adopt-kubelets drain* allow-disruption evict-unmanaged except"},
 	{"Encryption of snapshots", "recipient* identity passphrase-file plain no-snapshot"},
 	{"S3 storage", "s3-*"},
 	{"SSH", "accept-new-host-keys sudo-password-file node-binary"},

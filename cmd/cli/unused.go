@@ -99,7 +99,7 @@ func unusedRules() []unusedRule {
 		{"recover", "identity ignore-preflight-errors passphrase-file", without("snapshot")},
 		{"upgrade", "context-lines", always("in hactl, which shows three lines")},
 		{"upgrade", "print-config", always("in hactl; use: hactl config print cluster")},
-		{"upgrade", "drain-timeout allow-disruption evict-unmanaged", without("drain")},
+		{"upgrade", "drain-timeout allow-disruption evict-unmanaged except", without("drain")},
 	}
 }
 

@@ -1,10 +1,15 @@
 package nodeinfo
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // DrainForecast is the result of node drain --dry-run, and the input of node await-workloads.
 type DrainForecast struct {
 	Nodes []Drain `json:"nodes"`
+	// Unmatched are the targets of the operator's exceptions that name no workload of the cluster.
+	Unmatched []string `json:"unmatched,omitempty"`
 }
 
 // Drain is what the drain of one node would do, as the cluster is now.
@@ -21,6 +26,18 @@ type Drain struct {
 	// Partial says that only a kubelet's credentials were at hand, which show neither other nodes
 	// nor their pods. The workloads then count only the pods of this node.
 	Partial bool `json:"partial,omitempty"`
+
+	// Daemons are the DaemonSets with a ready pod on the node, which stays there.
+	Daemons []Workload `json:"daemons,omitempty"`
+	// Others own the node's other pods, such as those of Jobs. Only those with an exception, a mistake or
+	// a closed budget are listed.
+	Others []Workload `json:"others,omitempty"`
+	// Cordoned says that someone else has cordoned the node, so no pod will return to it.
+	Cordoned bool `json:"cordoned,omitempty"`
+	// BootID is the node's, and Containers has one ID for each pod that stays. After another boot, a pod
+	// that still reports such a container is not known to be ready.
+	BootID     string   `json:"bootID,omitempty"`
+	Containers []string `json:"containers,omitempty"`
 }
 
 // Volume is a PersistentVolume.
@@ -49,6 +66,17 @@ type Workload struct {
 	// Obstacle is what keeps it from moving unnoticed, and Detail says more for people.
 	Obstacle Obstacle `json:"obstacle,omitempty"`
 	Detail   string   `json:"detail,omitempty"`
+
+	// Allows has its exceptions, and Mistake says why one of its annotations is not understood.
+	Allows  Allowance `json:"allows,omitempty"`
+	Mistake string    `json:"mistake,omitempty"`
+	// Budget names the disruption budgets that allow no eviction even if all its pods are ready.
+	Budget string `json:"budget,omitempty"`
+	// Spread says that the scheduler counts Nodes to place its pods, also those that are cordoned.
+	Spread bool `json:"spread,omitempty"`
+	// UID and Generation are those of the controller.
+	UID        string `json:"uid,omitempty"`
+	Generation int64  `json:"generation,omitempty"`
 }
 
 // Obstacle is the code of a reason why the pods of a workload cannot simply move.
@@ -70,6 +98,10 @@ const (
 	Starting Obstacle = "starting"
 	// Tolerant means that replacements may return to the node, because they tolerate the cordon.
 	Tolerant Obstacle = "tolerant"
+	// Together means that its pods must share a node with others of this node, so none can go ahead.
+	Together Obstacle = "together"
+	// Stays means that its pods are not evicted.
+	Stays Obstacle = "stays"
 )
 
 // Title returns the kind and the name.
@@ -83,23 +115,31 @@ func (w Workload) Down() bool {
 	switch {
 	case !w.Exposed(), w.Obstacle == Starting:
 		return false
-	case w.Obstacle == Refused, w.Obstacle == Degraded, w.Obstacle == Tolerant:
+	case w.Obstacle == Refused, w.Obstacle == Degraded, w.Obstacle == Tolerant, w.Obstacle == Together:
 		return true
 	}
 	return w.Desired <= 1 || w.Movable == 0
 }
 
-// Blocks reports whether the workload forbids the drain. One that has a single replica, or is tied to
-// a node that comes back, has chosen to be down with that node.
-func (d Drain) Blocks(w Workload) bool {
+// All returns the workloads of all kinds.
+func (d Drain) All() []Workload { return slices.Concat(d.Workloads, d.Daemons, d.Others) }
+
+// Blocks reports whether the workload forbids the drain.
+func (d Drain) Blocks(w Workload) bool { return !w.Allows.Has(d.Needs(w)) }
+
+// Needs returns the narrowest exception with which a workload lets the drain begin. One that has a single
+// replica, or is tied to a node that comes back, has chosen to be down with that node.
+func (d Drain) Needs(w Workload) Allowance {
 	stranded := w.Exposed() && w.Movable == 0
-	switch w.Obstacle {
-	case Refused, Degraded:
-		return true
-	case NoRoom:
-		return stranded && (w.Desired > 1 || d.Leaves)
-	case Tied:
-		return stranded && d.Leaves && !w.Custom
+	switch {
+	case w.Obstacle == Refused && w.Exposed():
+		return MayGoDown.And(NotAwaited)
+	case w.Obstacle == Refused:
+		return NotAwaited
+	case w.Obstacle == Degraded,
+		w.Obstacle == NoRoom && stranded && (w.Desired > 1 || d.Leaves),
+		w.Obstacle == Tied && stranded && d.Leaves && !w.Custom:
+		return MayGoDown
 	}
-	return false
+	return ""
 }

@@ -31,6 +31,8 @@ type Status struct {
 	Encryption string `json:"encryption,omitempty"`
 	// Rotation is the change of keys that is under way.
 	Rotation *nodeinfo.Rotation `json:"rotation,omitempty"`
+	// Awaited are the drained nodes whose workloads no run has seen back yet.
+	Awaited []string `json:"awaited,omitempty"`
 }
 
 // NewStatus judges a report.

@@ -43,7 +43,8 @@ func evict(ctx context.Context, t *Task) error {
 		phases.Warn(ctx, "the cluster has no Node "+t.Name+", so there is nothing to drain")
 		return nil
 	}
-	return drain.Node{API: t.API, Name: t.Name, Limit: t.Limit, Consent: t.Consent}.EvictBeforeRemoval(ctx, t.Leaving)
+	n := drain.Node{API: t.API, Name: t.Name, Limit: t.Limit, Consent: t.Consent, Remember: t.Remember}
+	return n.EvictBeforeRemoval(ctx, t.Leaving)
 }
 
 func skipDrain(t *Task) string {

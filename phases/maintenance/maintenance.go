@@ -42,9 +42,10 @@ type Task struct {
 	// Command is a shell command to run before the reboot.
 	Command                string
 	SkipDrain, AllowOutage bool
-	// Consent and Leaving are for a drain; see drain.Node.EvictBeforeRemoval.
-	Consent drain.Consent
-	Leaving []string
+	// Remember, Consent and Leaving are for a drain; see drain.Node.EvictBeforeRemoval.
+	Remember bool
+	Consent  drain.Consent
+	Leaving  []string
 	// Limit is how long a drain or each wait of a resume may take.
 	Limit time.Duration
 	Now   func() time.Time

@@ -32,6 +32,13 @@ type (
 		MetricsDir    string   `json:"metricsDir,omitempty"`
 		// ManifestEntries are the entries of which Manifests has the paths. Only the decoder sets them.
 		ManifestEntries []Manifest `json:"-"`
+
+		DrainExceptions []DrainException `json:"drainExceptions,omitempty"`
+	}
+
+	DrainException struct {
+		Workload string   `json:"workload"`
+		Allow    []string `json:"allow"`
 	}
 
 	SSH struct {

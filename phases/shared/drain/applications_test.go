@@ -64,6 +64,10 @@ func TestApplicationsDuringADrain(t *testing.T) {
 	full := func(s *site) { s.nodes[1].CPU, s.nodes[2].Cordoned = 0, true }
 	asKubelet := func(s *site) { s.drain.API = draintest.API{Cluster: s.Cluster, Kubelet: "w-1"} }
 	regardless := func(s *site) { s.drain.AllowDisruption = true }
+	overlapping := func(s *site) {
+		s.Apps = append(s.Apps, &app{Name: "queue", Replicas: 2, Overlaps: "web"})
+		s.Settle()
+	}
 	cases := map[string]struct {
 		reason string
 		app    app
@@ -73,6 +77,9 @@ func TestApplicationsDuringADrain(t *testing.T) {
 		down   bool
 	}{
 		"BothHere":      {reason: "one pod goes ahead", app: app{Replicas: 2}},
+		"Together":      {reason: "none can go ahead", app: app{Replicas: 2, Together: true}, down: true, says: "so they move together"},
+		"Pipeline":      {reason: "nothing replaces its pods", app: app{Replicas: 2, Pipeline: true}, setUp: []func(*site){leaves}, down: true},
+		"Overlap":       {reason: "the other's pods are no replicas", app: app{Replicas: 2}, setUp: []func(*site){overlapping}},
 		"Single":        {reason: "a consequence", app: app{Replicas: 1}, down: true, says: "Deployment shop/web will be down while it moves from w-1: it has a single replica"},
 		"Selector":      {reason: "a consequence", app: app{Replicas: 2, NodeSelector: fast}, down: true, says: "will be down with w-1: no other node may run it"},
 		"LocalVolume":   {reason: "a consequence", app: app{Replicas: 1, LocalVolumes: []string{"w-1"}}, down: true, says: "StatefulSet shop/web will be down with w-1: its volume web-0 is on this node"},
@@ -277,4 +284,18 @@ func TestQuestionsDoNotGrowWithFullNodes(t *testing.T) {
 	if counts[0] != counts[1] {
 		t.Errorf("the numbers of lists of pods are %v", counts)
 	}
+}
+
+func TestARepeatedDrainSendsNoSecondPodAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		web := &draintest.App{Name: "web", Replicas: 3}
+		s := newSite(web)
+		web.Crashes, s.drain.Remember = true, true
+		for range 2 {
+			code, text := s.evict(t.Context())
+			if code != phases.CodeTimeout || s.Ready(web) != 2 || !strings.Contains(text, "web-4 is not ready") {
+				t.Errorf("exit code %d with %d ready pods:\n%s", code, s.Ready(web), text)
+			}
+		}
+	})
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -20,20 +21,84 @@ import (
 // now. Of a node that leaves, only the pods count that another node would take. The limit starts again
 // with each pod that becomes ready.
 func Await(ctx context.Context, api kube.API, limit time.Duration, before nodeinfo.DrainForecast) error {
+	return AwaitWith(ctx, api, limit, before, Consent{})
+}
+
+// AwaitWith is Await with the operator's exceptions.
+func AwaitWith(ctx context.Context, api kube.API, limit time.Duration, before nodeinfo.DrainForecast, c Consent) error {
+	a, err := newAwaiter(ctx, api, limit, c)
+	if err != nil {
+		return err
+	}
 	for _, d := range before.Nodes {
-		for _, w := range d.Workloads {
-			if err := awaitWorkload(ctx, api, limit, w, expected(d, w)); err != nil {
-				return err
-			}
+		err := a.awaitDrain(ctx, withEarlier(d, a.remembered))
+		if err == nil && len(a.remembered) > 0 {
+			err = forget(ctx, a.api, d.Node)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
+// awaiter waits for workloads.
+type awaiter struct {
+	api        kube.API
+	limit      time.Duration
+	regardless bool
+	exceptions *exceptions
+	remembered []nodeinfo.Drain
+}
+
+func newAwaiter(ctx context.Context, api kube.API, limit time.Duration, c Consent) (a *awaiter, err error) {
+	a = &awaiter{api: kube.Patient(api, readPatience), limit: limit, regardless: c.AllowDisruption}
+	a.exceptions, err = newExceptions(api, c)
+	if err == nil {
+		a.remembered, err = Remembered(ctx, a.api)
+	}
+	return a, err
+}
+
+func (a *awaiter) awaitDrain(ctx context.Context, d nodeinfo.Drain) error {
+	node, err := getNode(ctx, a.api, d.Node)
+	if err != nil && !apierrors.IsNotFound(err) {
+		return err
+	}
+	rebooted := node != nil && node.Status.NodeInfo.BootID != d.BootID
+	counts := func(p *corev1.Pod) bool { return !rebooted || !slices.Contains(d.Containers, containerOf(p)) }
+	for _, w := range slices.Concat(d.Daemons, d.Workloads) {
+		err := a.await(ctx, w, nodeinfo.NotAwaited, func(ctx context.Context, c *controller) (int, string, error) {
+			want := expected(d, w)
+			switch {
+			case w.Kind == daemonSet && d.Leaves:
+				return 0, "", nil
+			case w.Kind == daemonSet:
+				return daemonProgress(ctx, a.api, c, d.Node, counts)
+			case !c.Custom, w.Generation != 0 && c.Generation != w.Generation: // an edit may have scaled it down
+				want = min(want, c.Desired)
+			}
+			return progressOf(ctx, a.api, c, want, counts)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// containerOf returns the ID of a pod's first container, or "".
+func containerOf(p *corev1.Pod) string {
+	if len(p.Status.ContainerStatuses) == 0 {
+		return ""
+	}
+	return p.Status.ContainerStatuses[0].ContainerID
+}
+
 // expected returns how many ready pods a workload should have after the drain of a node.
 func expected(d nodeinfo.Drain, w nodeinfo.Workload) int {
 	switch {
-	case !d.Leaves:
+	case !d.Leaves && (!d.Cordoned || w.Obstacle == nodeinfo.Stays):
 		return w.Ready
 	case w.Custom && w.Desired <= 1: // it may exist for the sake of its node
 		return 0
@@ -41,43 +106,46 @@ func expected(d nodeinfo.Drain, w nodeinfo.Workload) int {
 	return w.Ready - w.Here + w.Movable
 }
 
-func awaitWorkload(ctx context.Context, api kube.API, limit time.Duration, w nodeinfo.Workload, want int) error {
-	if want == 0 {
+// progress returns the number of a workload's ready pods and, if that is too low, what is missing.
+type progress func(context.Context, *controller) (n int, missing string, _ error)
+
+// await waits until nothing is missing, the workload is gone, or it has the exception that ends this wait.
+func (a *awaiter) await(ctx context.Context, w nodeinfo.Workload, unless nodeinfo.Allowance, now progress) error {
+	if a.regardless || w.Allows.Has(unless) {
 		return nil
 	}
 	var most atomic.Int64 // the largest number of ready pods so far
-	condition := wait.Condition{What: w.Title() + " is available again"}
+	title := phases.Foreign(w.Title())
+	condition := wait.Condition{What: title + " is available again"}
 	condition.Check = func(ctx context.Context) (bool, string, error) {
-		n, missing, err := progressOf(ctx, api, w, want)
-		if err != nil {
+		c, err := readController(ctx, a.api, w)
+		if c == nil || err != nil || w.UID != "" && c.UID != "" && c.UID != w.UID {
+			return retried(err)
+		}
+		n, missing, err := now(ctx, c)
+		if err != nil || missing == "" {
 			return retried(err)
 		}
 		most.Store(max(most.Load(), int64(n)))
-		return missing == "", missing, nil
+		clear(a.exceptions.metadata) // an annotation may be the answer to this very wait
+		a.exceptions.grant(ctx, &w, nil)
+		return w.Allows.Has(unless), missing, nil
 	}
-	condition.Progress = func(context.Context) string {
-		return fmt.Sprintf("%d of %d pods are ready", most.Load(), want)
-	}
-	err := wait.For(ctx, limit, condition)
+	condition.Progress = func(context.Context) string { return fmt.Sprintf("%d of its pods are ready", most.Load()) }
+	err := wait.For(ctx, a.limit, condition)
 	if timeout, is := errors.AsType[*wait.TimeoutError](err); is {
-		return phases.CodeTimeout.Fault(fmt.Sprintf("%s has not come back within %s", w.Title(), limit), errors.New(timeout.Last)).With(
+		return phases.CodeTimeout.Fault(fmt.Sprintf("%s has not come back within %s", title, a.limit), errors.New(timeout.Last)).With(
 			nodeinfo.AnyControlPlane.Run("see why", describe(w)),
 			nodeinfo.Say("if it is only slow: --drain-timeout"),
+			except(w, unless),
 			nodeinfo.Say(regardless))
 	}
 	return err
 }
 
-// progressOf returns the number of a workload's ready pods and, if that is too low, what is missing.
-func progressOf(ctx context.Context, api kube.API, w nodeinfo.Workload, want int) (n int, missing string, _ error) {
-	c, err := readController(ctx, api, w)
-	if c == nil || err != nil {
-		return 0, "", err
-	}
-	if !c.Custom {
-		want = min(want, c.Desired)
-	}
-	n, err = c.serving(ctx, api, want, func(*corev1.Pod) bool { return true })
+// progressOf is the progress towards a number of ready pods, of those that counts accepts.
+func progressOf(ctx context.Context, api kube.API, c *controller, want int, counts func(*corev1.Pod) bool) (int, string, error) {
+	n, err := c.serving(ctx, api, want, counts)
 	if n >= want || err != nil {
 		return n, "", err
 	}

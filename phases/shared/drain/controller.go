@@ -1,7 +1,9 @@
 package drain
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"path"
 
 	corev1 "k8s.io/api/core/v1"
@@ -23,9 +25,13 @@ type controller struct {
 	selector string
 	// template is that of the next pod, nil for a custom controller.
 	template *corev1.PodTemplateSpec
+	// scheduled is the number of nodes on which a DaemonSet has a pod.
+	scheduled int
+	// metadata is that of the objects that were read, by path.
+	metadata map[string]*metav1.ObjectMeta
 }
 
-// appsObject has the fields that Deployments, ReplicaSets and StatefulSets share.
+// appsObject has the fields of Deployments, ReplicaSets, StatefulSets and DaemonSets.
 type appsObject struct {
 	Metadata metav1.ObjectMeta `json:"metadata"`
 	Spec     struct {
@@ -34,20 +40,28 @@ type appsObject struct {
 		Template corev1.PodTemplateSpec `json:"template"`
 	} `json:"spec"`
 	Status struct {
-		ReadyReplicas int `json:"readyReplicas"`
+		ReadyReplicas          int `json:"readyReplicas"`
+		NumberReady            int `json:"numberReady"`
+		DesiredNumberScheduled int `json:"desiredNumberScheduled"`
+		CurrentNumberScheduled int `json:"currentNumberScheduled"`
 	} `json:"status"`
 }
 
-// ownerOf names the controller of a pod. It returns false for a pod without one, and for that of a
-// Job, which serves nobody and starts again.
+// ownerOf names the controller of a pod. It returns false for a pod without one, and for one that
+// is meant to end, like that of a Job or a pipeline, which serves nobody.
 func ownerOf(p *corev1.Pod) (nodeinfo.Workload, bool) {
 	ref := metav1.GetControllerOf(p)
-	if ref == nil || ref.APIVersion == "batch/v1" {
+	ends := p.Spec.RestartPolicy == corev1.RestartPolicyNever || p.Spec.RestartPolicy == corev1.RestartPolicyOnFailure
+	if ref == nil || ref.APIVersion == "batch/v1" || ends {
 		return nodeinfo.Workload{}, false
 	}
-	w := nodeinfo.Workload{APIVersion: ref.APIVersion, Kind: ref.Kind, Namespace: p.Namespace, Name: ref.Name}
-	w.Custom = ref.APIVersion != "apps/v1"
-	return w, true
+	return workloadAt(p.Namespace, ref), true
+}
+
+func workloadAt(namespace string, ref *metav1.OwnerReference) nodeinfo.Workload {
+	return nodeinfo.Workload{
+		APIVersion: ref.APIVersion, Kind: ref.Kind, Namespace: namespace, Name: ref.Name, Custom: ref.APIVersion != "apps/v1",
+	}
 }
 
 // pathOf guesses the resource of a kind as Kubernetes' own tools do without discovery.
@@ -80,6 +94,11 @@ func readController(ctx context.Context, api kube.API, w nodeinfo.Workload) (*co
 	}
 	c := &controller{Workload: w, selector: selector.String(), template: &object.Spec.Template}
 	c.Desired, c.Ready = object.Spec.Replicas, object.Status.ReadyReplicas
+	if w.Kind == daemonSet {
+		c.Desired, c.Ready = object.Status.DesiredNumberScheduled, object.Status.NumberReady
+		c.scheduled = object.Status.CurrentNumberScheduled
+	}
+	c.identify(&object.Metadata)
 	owner := metav1.GetControllerOf(&object.Metadata)
 	if owner == nil || owner.APIVersion != "apps/v1" || owner.Kind != "Deployment" || w.Kind != "ReplicaSet" {
 		return c, nil
@@ -88,8 +107,15 @@ func readController(ctx context.Context, api kube.API, w nodeinfo.Workload) (*co
 	deployment, err := readController(ctx, api, w)
 	if deployment != nil {
 		deployment.template = c.template
+		maps.Copy(deployment.metadata, c.metadata)
 	}
 	return deployment, err
+}
+
+func (c *controller) identify(metadata *metav1.ObjectMeta) {
+	metadata.ManagedFields = nil
+	c.UID, c.Generation = string(metadata.UID), metadata.Generation
+	c.metadata = map[string]*metav1.ObjectMeta{pathOf(c.Workload): metadata}
 }
 
 // readCustom counts the pods of a controller whose object hactl does not understand.
@@ -105,25 +131,48 @@ func readCustom(ctx context.Context, api kube.API, w nodeinfo.Workload) (*contro
 		}
 		return true
 	})
-	if err != nil || c.Desired > 0 {
-		return c, err
+	if err != nil {
+		return nil, err
 	}
-	_, err = get[metav1.PartialObjectMetadata](ctx, api, pathOf(w), nil)
-	if apierrors.IsNotFound(err) {
+	object, err := get[metav1.PartialObjectMetadata](ctx, api, pathOf(w), nil)
+	switch {
+	case err == nil && object.DeletionTimestamp != nil, apierrors.IsNotFound(err) && c.Desired == 0:
 		return nil, nil
+	case err == nil:
+		c.identify(&object.ObjectMeta)
+	case c.Desired == 0:
+		return nil, err
 	}
-	return c, err
+	return c, nil // its path is only a guess
 }
 
 // eachPod visits the controller's pods that have not ended, until visit returns false.
 func (c *controller) eachPod(ctx context.Context, api kube.API, visit func(*corev1.Pod) bool) error {
-	return each(ctx, api, inNamespace(c.Namespace, "pods"), c.selector, func(p *corev1.Pod) bool {
-		owner, owned := ownerOf(p)
-		if !owned || ended(p) || c.Custom && owner.Title() != c.Title() {
-			return true
-		}
-		return visit(p)
+	var unknown error
+	err := each(ctx, api, inNamespace(c.Namespace, "pods"), c.selector, func(p *corev1.Pod) bool {
+		var owned bool
+		owned, unknown = c.owns(ctx, api, p)
+		return unknown == nil && (!owned || ended(p) || visit(p))
 	})
+	return cmp.Or(err, unknown)
+}
+
+// owns follows a pod's owners, because the selectors of two workloads may overlap.
+func (c *controller) owns(ctx context.Context, api kube.API, p *corev1.Pod) (bool, error) {
+	owner, owned := ownerOf(p)
+	if !owned || c.Custom || c.Kind != "Deployment" || owner.Kind != "ReplicaSet" {
+		return owned && owner.Title() == c.Title(), nil
+	}
+	at := pathOf(owner)
+	if c.metadata[at] == nil {
+		set, err := get[metav1.PartialObjectMetadata](ctx, api, at, nil)
+		if err != nil {
+			return false, ignoreDenied(err)
+		}
+		c.metadata[at] = &set.ObjectMeta
+	}
+	ref := metav1.GetControllerOf(c.metadata[at])
+	return ref != nil && ref.Kind == c.Kind && ref.Name == c.Name, nil
 }
 
 // serving counts up to most pods of the controller that are ready and are accepted by counts. A pod

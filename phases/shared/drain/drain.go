@@ -23,6 +23,8 @@ type Node struct {
 	// Limit is how long the pods may take to end, and then their volumes and replacements to follow.
 	Limit time.Duration
 	Consent
+	// Remember makes later drains wait for this node's workloads, until Await has seen them back.
+	Remember bool
 }
 
 // Consent is what the operator accepts.
@@ -32,6 +34,8 @@ type Consent struct {
 	AllowDisruption bool
 	// EvictUnmanaged evicts pods that nothing would create again.
 	EvictUnmanaged bool
+	// Exceptions are for single workloads, such as "db/postgres=ignore-budget ci=may-go-down,not-awaited".
+	Exceptions string
 }
 
 // Evict makes the node unschedulable and evicts its pods, which deletes their emptyDir volumes. It
@@ -44,20 +48,28 @@ func (n Node) Evict(ctx context.Context) error { return n.EvictBeforeRemoval(ctx
 // before the first eviction, and lifts these cordons after an error. If this node is one of them, it
 // also waits until the pods run elsewhere.
 func (n Node) EvictBeforeRemoval(ctx context.Context, leaving []string) error {
-	found, err := newSurveyor(n.API, leaving).survey(ctx, n.Name)
+	a, err := newAwaiter(ctx, n.API, n.Limit, n.Consent)
 	if err != nil {
 		return err
 	}
-	if fault := Refusal(found.Drain, n.Consent); fault != nil {
-		return fault
+	found, err := n.ask(ctx, a, leaving)
+	if err != nil {
+		return err
 	}
 	for _, line := range Consequences(found.Drain) {
 		phases.Warn(ctx, line)
 	}
+	found.owed = withEarlier(found.Drain, a.remembered)
+	if n.remembers(found) {
+		err = remember(ctx, a.api, found.owed)
+	}
+	if err != nil {
+		return err
+	}
 	nodes := slices.Compact(slices.Sorted(slices.Values(append([]string{n.Name}, leaving...))))
 	err = n.cordonAll(ctx, nodes)
 	if err == nil {
-		err = n.move(ctx, found)
+		err = n.move(ctx, a, found)
 	}
 	if err == nil {
 		return nil
@@ -68,8 +80,38 @@ func (n Node) EvictBeforeRemoval(ctx context.Context, leaving []string) error {
 	return err
 }
 
+func (n Node) remembers(found *finding) bool {
+	return n.Remember && !n.AllowDisruption && !found.Partial
+}
+
+// ask returns the survey of the node once it may be drained.
+func (n Node) ask(ctx context.Context, a *awaiter, leaving []string) (*finding, error) {
+	survey := func() (*finding, error) {
+		found, err := newSurveyor(n.API, leaving, a.exceptions.given).survey(ctx, n.Name)
+		if err != nil {
+			return nil, err
+		}
+		fault := Refusal(found.Drain, n.Consent)
+		if fault != nil {
+			return nil, fault
+		}
+		return found, nil
+	}
+	found, err := survey()
+	if err == nil {
+		err = a.awaitEarlier(ctx, found.Drain)
+	}
+	if err == nil {
+		err = a.awaitOtherDaemons(ctx, found.Drain)
+	}
+	if err == nil && len(a.remembered) > 0 { // pods may have come while it waited
+		return survey()
+	}
+	return found, err
+}
+
 // move empties the cordoned node.
-func (n Node) move(ctx context.Context, found *finding) error {
+func (n Node) move(ctx context.Context, a *awaiter, found *finding) error {
 	e, err := newEviction(ctx, n, found)
 	if err != nil {
 		return err
@@ -77,7 +119,7 @@ func (n Node) move(ctx context.Context, found *finding) error {
 	err = wait.For(ctx, n.Limit, wait.Condition{What: "the pods of this node have ended", Check: e.round})
 	if timeout, is := errors.AsType[*wait.TimeoutError](err); is {
 		what := fmt.Sprintf("could not evict all pods within %s", n.Limit)
-		return phases.CodeTimeout.Fault(what, errors.New(timeout.Last)).With(e.fixes...).With(nodeinfo.Say(moreTime))
+		return phases.CodeTimeout.Fault(what, errors.New(timeout.Last)).With(slices.Insert(e.fixes, min(1, len(e.fixes)), nodeinfo.Say(moreTime))...)
 	}
 	if err != nil {
 		return err
@@ -91,5 +133,12 @@ func (n Node) move(ctx context.Context, found *finding) error {
 	if err := e.awaitDetached(ctx); err != nil || !found.Leaves {
 		return err
 	}
-	return Await(ctx, n.API, n.Limit, nodeinfo.DrainForecast{Nodes: []nodeinfo.Drain{found.Drain}})
+	// Pods that are spread over nodes may find no place until this Node is deleted.
+	now := found.owed
+	now.Workloads = slices.DeleteFunc(slices.Clone(now.Workloads), func(w nodeinfo.Workload) bool { return w.Spread })
+	err = a.awaitDrain(ctx, now)
+	if err == nil && n.remembers(found) && len(now.Workloads) == len(found.owed.Workloads) {
+		return forget(ctx, a.api, n.Name)
+	}
+	return err
 }

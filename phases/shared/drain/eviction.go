@@ -2,13 +2,11 @@ package drain
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -45,7 +43,7 @@ func newEviction(ctx context.Context, n Node, found *finding) (*eviction, error)
 	}
 	e := &eviction{Node: n, found: found, leaves: map[types.UID]bool{}, scouted: map[*group]time.Time{}}
 	for i := range pods {
-		e.leaves[pods[i].UID] = !stays(&pods[i])
+		e.leaves[pods[i].UID] = !found.keeps(&pods[i])
 	}
 	return e, nil
 }
@@ -65,23 +63,25 @@ func (e *eviction) round(ctx context.Context) (bool, string, error) {
 		return retried(err)
 	}
 	if held != nil {
-		status = held.Title() + " has no ready pod on another node yet, so its last one stays"
+		status = e.whyHeld(ctx, held)
 		e.fixes = []nodeinfo.Action{
 			nodeinfo.AnyControlPlane.Run("see why", describe(held.Workload)),
+			exceptFor(e.found.Drain, held.Workload, nodeinfo.MayGoDown),
 			nodeinfo.Say(regardless),
 		}
 	}
 	for _, p := range due {
-		err := e.API.Evict(ctx, p)
+		err := e.evict(ctx, p)
 		switch {
 		case err == nil, apierrors.IsNotFound(err), apierrors.IsConflict(err):
 			if g := e.groupOf(p); g != nil && ready(p) && e.scouted[g].IsZero() {
 				e.scouted[g] = time.Now()
 			}
-		case apierrors.IsTooManyRequests(err):
+		case apierrors.IsTooManyRequests(err), refusedByBudget(err):
 			status = name(p) + ": " + budget(err)
 			e.fixes = []nodeinfo.Action{
 				nodeinfo.Say("if a PodDisruptionBudget is in the way, add replicas or change the budget, then run the same command again"),
+				exceptFor(e.found.Drain, e.found.subjectOf(p), nodeinfo.IgnoreBudget),
 			}
 		case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 			status = name(p) + " ends with its namespace, which is being deleted"
@@ -106,7 +106,7 @@ func (e *eviction) left(ctx context.Context) (left []*corev1.Pod, _ error) {
 		// The scheduler may have chosen the node just before the cordon.
 		late := !toleratesCordon(p) && !e.hasReturned(p)
 		switch {
-		case stays(p):
+		case e.found.keeps(p):
 			e.staying = append(e.staying, p)
 		case e.leaves[p.UID] || late:
 			e.leaves[p.UID], left = true, append(left, p)
@@ -131,12 +131,34 @@ func (e *eviction) groupOf(p *corev1.Pod) *group {
 	return e.found.groupOf[owner.Title()]
 }
 
-// titleOf names the workload of a pod, or else the pod.
-func (e *eviction) titleOf(p *corev1.Pod) string {
-	if g := e.groupOf(p); g != nil {
-		return g.Title()
+// whyHeld quotes the scheduler or the kubelet on the replacement that a workload waits for.
+func (e *eviction) whyHeld(ctx context.Context, g *group) string {
+	status := phases.Foreign(g.Title()) + " has no ready pod on another node yet, so its last one stays"
+	if e.found.Partial {
+		return status
 	}
-	return "Pod " + name(p)
+	_ = g.controller.eachPod(ctx, e.API, func(p *corev1.Pod) bool { // the reason is only a hint
+		if !e.leaves[p.UID] {
+			status += "; " + whyNotReady(p)
+		}
+		return e.leaves[p.UID]
+	})
+	return status
+}
+
+// evict passes a budget only for a workload that is named for that.
+func (e *eviction) evict(ctx context.Context, p *corev1.Pod) error {
+	err := e.API.Evict(ctx, p)
+	if refusedByBudget(err) && e.found.subjectOf(p).Allows.Has(nodeinfo.IgnoreBudget) {
+		return e.API.Delete(ctx, p)
+	}
+	return err
+}
+
+// mayScout is false while a pod is missing that an earlier drain of this node has sent ahead.
+func (e *eviction) mayScout(g *group) bool {
+	owed := e.found.owed.Workloads[indexOf(e.found.owed.Workloads, g.Workload)]
+	return e.scouted[g].IsZero() && g.Ready >= min(owed.Ready, g.Desired)
 }
 
 // choose returns the pods to evict now. While some workload has no ready pod elsewhere, it returns only
@@ -167,7 +189,7 @@ func (e *eviction) choose(ctx context.Context, left []*corev1.Pod) (due []*corev
 			continue
 		}
 		held, due = g, append(due, idle...)
-		if len(serving) > 1 && e.scouted[g].IsZero() {
+		if len(serving) > 1 && e.mayScout(g) {
 			due = append(due, serving[0])
 		}
 	}
@@ -197,17 +219,4 @@ func (e *eviction) needsItsPods(ctx context.Context, g *group, one *corev1.Pod) 
 	phases.Warn(ctx, g.Title()+" will be down: no other node has taken its pod")
 	g.Movable = 0
 	return false, nil
-}
-
-// budget returns why the server refuses an eviction, with the name of the budget.
-func budget(err error) string {
-	var status apierrors.APIStatus
-	if errors.As(err, &status) && status.Status().Details != nil {
-		for _, c := range status.Status().Details.Causes {
-			if c.Type == policyv1.DisruptionBudgetCause {
-				return phases.Foreign(c.Message)
-			}
-		}
-	}
-	return phases.Foreign(err.Error())
 }

@@ -195,13 +195,13 @@ func avoids(p, other *corev1.Pod) bool {
 	if p.Spec.Affinity == nil || p.Spec.Affinity.PodAntiAffinity == nil {
 		return false
 	}
-	for _, term := range p.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution {
-		inScope := slices.Contains(term.Namespaces, other.Namespace) ||
-			p.Namespace == other.Namespace && len(term.Namespaces) == 0
-		selector, err := metav1.LabelSelectorAsSelector(term.LabelSelector)
-		if inScope && err == nil && selector.Matches(labels.Set(other.Labels)) {
-			return true
-		}
-	}
-	return false
+	terms := p.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution
+	return slices.ContainsFunc(terms, func(term corev1.PodAffinityTerm) bool { return selects(term, p, other) })
+}
+
+// selects reports whether a term of a pod is about another pod.
+func selects(term corev1.PodAffinityTerm, p, other *corev1.Pod) bool {
+	inScope := slices.Contains(term.Namespaces, other.Namespace) || p.Namespace == other.Namespace && len(term.Namespaces) == 0
+	selector, err := metav1.LabelSelectorAsSelector(term.LabelSelector)
+	return inScope && err == nil && selector.Matches(labels.Set(other.Labels))
 }

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -32,7 +33,16 @@ const (
 // Forecast says what the drain of each node would do, and changes nothing. Each node is judged as if
 // it were the only one out of service, besides those that leave.
 func Forecast(ctx context.Context, api kube.API, nodes, leaving []string) (*nodeinfo.DrainForecast, error) {
-	s := newSurveyor(api, leaving)
+	return ForecastWith(ctx, api, nodes, leaving, Consent{})
+}
+
+// ForecastWith is Forecast with the operator's exceptions.
+func ForecastWith(ctx context.Context, api kube.API, nodes, leaving []string, c Consent) (*nodeinfo.DrainForecast, error) {
+	x, err := newExceptions(api, c)
+	if err != nil {
+		return nil, err
+	}
+	s := newSurveyor(api, leaving, x.given)
 	forecast := &nodeinfo.DrainForecast{Nodes: []nodeinfo.Drain{}}
 	for _, node := range nodes {
 		found, err := s.survey(ctx, node)
@@ -41,14 +51,18 @@ func Forecast(ctx context.Context, api kube.API, nodes, leaving []string) (*node
 		}
 		forecast.Nodes = append(forecast.Nodes, found.Drain)
 	}
-	return forecast, nil
+	forecast.Unmatched, err = s.exceptions.unmatched(ctx, forecast.Nodes)
+	return forecast, err
 }
 
 // surveyor asks the questions before a drain, and keeps the answers that several nodes share.
 type surveyor struct {
-	api     kube.API
-	leaving []string
+	api        kube.API
+	leaving    []string
+	exceptions *exceptions
 
+	// budgets are those of each namespace.
+	budgets map[string][]*policyv1.PodDisruptionBudget
 	// owners has the answer for each direct owner of pods, by its title.
 	owners   map[string]*answer
 	refusals atomic.Int32
@@ -67,9 +81,13 @@ type answer struct {
 // finding is the result of a survey, with what the eviction needs of it.
 type finding struct {
 	nodeinfo.Drain
-	// pods are those that have to leave.
-	pods    []*corev1.Pod
-	volumes map[types.UID][]*corev1.PersistentVolume
+	// owed has what an earlier drain of the node waits for, too.
+	owed nodeinfo.Drain
+	// daemons are the ready pods of DaemonSets, and pods all others but static ones.
+	pods, daemons []*corev1.Pod
+	// subjects has the workload of each of these pods, with its exceptions.
+	subjects map[types.UID]*nodeinfo.Workload
+	volumes  map[types.UID][]*corev1.PersistentVolume
 	// groups are in the order of Workloads. groupOf has them by the titles of their pods' owners.
 	groups  []*group
 	groupOf map[string]*group
@@ -82,8 +100,13 @@ type group struct {
 	pods       []*corev1.Pod
 }
 
-func newSurveyor(api kube.API, leaving []string) *surveyor {
-	return &surveyor{api: kube.Patient(api, readPatience), leaving: leaving, owners: map[string]*answer{}, examined: map[string]*room{}}
+func newSurveyor(api kube.API, leaving []string, given []nodeinfo.DrainException) *surveyor {
+	api = kube.Patient(api, readPatience)
+	return &surveyor{
+		api: api, leaving: leaving, owners: map[string]*answer{}, examined: map[string]*room{},
+		exceptions: &exceptions{api: api, given: given, metadata: map[string]*metav1.ObjectMeta{}},
+		budgets:    map[string][]*policyv1.PodDisruptionBudget{},
+	}
 }
 
 func (s *surveyor) survey(ctx context.Context, node string) (*finding, error) {
@@ -99,6 +122,9 @@ func (s *surveyor) survey(ctx context.Context, node string) (*finding, error) {
 	for _, g := range f.groups {
 		f.Workloads = append(f.Workloads, g.Workload)
 	}
+	if err == nil {
+		err = s.readNode(ctx, f)
+	}
 	return f, err
 }
 
@@ -110,12 +136,13 @@ func (s *surveyor) readPods(ctx context.Context, f *finding) error {
 	for i := range pods {
 		p := &pods[i]
 		if stays(p) {
+			owner, _ := ownerOf(p)
+			if owner.Kind == daemonSet && ready(p) {
+				f.daemons = append(f.daemons, p)
+			}
 			continue
 		}
 		f.pods = append(f.pods, p)
-		if metav1.GetControllerOf(p) == nil && p.DeletionTimestamp == nil {
-			f.Unmanaged = append(f.Unmanaged, name(p))
-		}
 		f.volumes[p.UID], err = volumesOf(ctx, s.api, p)
 		// A kubelet loses its right to a claim when the pod ends.
 		if err != nil && !apierrors.IsForbidden(err) {
@@ -134,6 +161,9 @@ func (s *surveyor) judge(ctx context.Context, f *finding) error {
 		}
 		return a, err
 	})
+	if err == nil {
+		err = s.judgeDaemons(ctx, f)
+	}
 	if err != nil || len(f.groups) == 0 && !f.Leaves {
 		return err
 	}
@@ -151,6 +181,7 @@ func (s *surveyor) judge(ctx context.Context, f *finding) error {
 		if err := s.judgeOthers(ctx, f.Node, g); err != nil {
 			return err
 		}
+		s.judgeCompany(f, g)
 	}
 	if f.Leaves {
 		f.Volumes, err = s.onlyCopies(ctx, f)
@@ -188,7 +219,7 @@ func (s *surveyor) askOwners(ctx context.Context, f *finding, ask func(context.C
 			f.addToGroup(p, owner, s.owners[owner.Title()])
 		}
 	}
-	return nil
+	return s.readSubjects(ctx, f)
 }
 
 func (f *finding) addToGroup(p *corev1.Pod, owner nodeinfo.Workload, a *answer) {
@@ -217,6 +248,9 @@ func (s *surveyor) placeAll(ctx context.Context, f *finding) error {
 	placeNext := func(g *group) error {
 		i := tried[g]
 		tried[g]++
+		if g.Obstacle == nodeinfo.Stays {
+			return nil
+		}
 		// The old pod has what admission has added, such as sidecars. Only the template says whether
 		// the pod has chosen its node itself.
 		p := *g.pods[i]
@@ -249,7 +283,7 @@ func (s *surveyor) placeAll(ctx context.Context, f *finding) error {
 
 // judgeOthers looks at the other replicas of a workload whose ready pods are all on the node.
 func (s *surveyor) judgeOthers(ctx context.Context, node string, g *group) error {
-	if !g.Exposed() || g.Obstacle == nodeinfo.Refused || g.Obstacle == nodeinfo.Tied && g.Movable == 0 {
+	if !g.Exposed() || g.Obstacle == nodeinfo.Refused || g.Obstacle == nodeinfo.Stays || g.Obstacle == nodeinfo.Tied && g.Movable == 0 {
 		return nil
 	}
 	// Of two pods that can move, one can go ahead.

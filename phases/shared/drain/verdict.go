@@ -19,6 +19,9 @@ const (
 
 // guarded reports whether a drain keeps a pod of the workload ready at all times.
 func guarded(w nodeinfo.Workload) bool {
+	if w.Allows.Has(nodeinfo.MayGoDown) || w.Obstacle == nodeinfo.Together {
+		return false
+	}
 	return w.Desired > 1 && (w.Movable > 0 || !w.Exposed() || w.Obstacle == nodeinfo.Starting)
 }
 
@@ -32,7 +35,14 @@ func Refusal(d nodeinfo.Drain, c Consent) *phases.Fault {
 				"kubectl delete pod -n "+phases.Foreign(namespace+" "+pod)),
 			nodeinfo.Say("or evict them with the others: --evict-unmanaged"))
 	}
-	blocking := slices.DeleteFunc(slices.Clone(d.Workloads), func(w nodeinfo.Workload) bool { return !d.Blocks(w) })
+	for _, w := range d.All() {
+		if w.Mistake != "" && !d.Leaves && !c.AllowDisruption { // no tenant's annotation stops a removal
+			what := "the exception of " + phases.Foreign(w.Title()) + " is misspelled"
+			return phases.CodeUsage.Fault(what, errors.New(w.Mistake), "correct or remove that annotation",
+				"or decide for its owner, with an entry in drainExceptions or with --except", regardless)
+		}
+	}
+	blocking := slices.DeleteFunc(d.All(), func(w nodeinfo.Workload) bool { return !d.Blocks(w) })
 	if len(blocking) == 0 || c.AllowDisruption {
 		return nil
 	}
@@ -47,6 +57,7 @@ func Refusal(d nodeinfo.Drain, c Consent) *phases.Fault {
 		if fix := remedy(w); !slices.Contains(fixes, fix) {
 			fixes = append(fixes, fix)
 		}
+		fixes = append(fixes, exceptFor(d, w, d.Needs(w)))
 	}
 	what := fmt.Sprintf("the pods of %s could not come back after a drain of %s", report.Names(titles, named), d.Node)
 	return phases.CodeUnsafe.Fault(what, errors.Join(why...)).With(fixes...).With(nodeinfo.Say(regardless))
@@ -70,11 +81,24 @@ func describe(w nodeinfo.Workload) string {
 	return "kubectl get pods,events -n " + phases.Foreign(w.Namespace)
 }
 
-// Consequences returns a line for each workload that a drain takes down or leaves smaller.
+// Consequences returns a line for each workload that a drain takes down or leaves smaller, for each
+// exception, and for each budget that allows no eviction.
 func Consequences(d nodeinfo.Drain) (lines []string) {
-	for _, w := range d.Workloads {
-		if line := consequence(d, w); line != "" {
+	add := func(w nodeinfo.Workload, line string) {
+		if line != "" {
 			lines = append(lines, phases.Foreign(w.Title())+" "+line)
+		}
+	}
+	for _, w := range d.All() {
+		add(w, exceptionOf(d, w))
+		add(w, budgetOf(d, w))
+	}
+	for _, w := range d.Workloads {
+		add(w, consequence(d, w))
+	}
+	for _, w := range d.Daemons {
+		if w.Obstacle != "" && w.Down() {
+			add(w, consequence(d, w))
 		}
 	}
 	if len(d.Unmanaged) > 0 {
@@ -86,6 +110,26 @@ func Consequences(d nodeinfo.Drain) (lines []string) {
 	return lines
 }
 
+func exceptionOf(d nodeinfo.Drain, w nodeinfo.Workload) string {
+	switch {
+	case w.Mistake != "":
+		return "has an exception without effect: " + w.Mistake
+	case d.Leaves && w.Allows.Has(nodeinfo.LeftInPlace):
+		return fmt.Sprintf("has the exception %s, but cannot stay on %s", w.Allows, d.Node)
+	case w.Allows != "":
+		return "has the exception " + string(w.Allows)
+	}
+	return ""
+}
+
+func budgetOf(d nodeinfo.Drain, w nodeinfo.Workload) string {
+	if w.Budget == "" || w.Allows.Has(nodeinfo.IgnoreBudget) || w.Allows.Has(nodeinfo.LeftInPlace) && !d.Leaves {
+		return ""
+	}
+	return fmt.Sprintf("has the disruption budget %s, which allows no eviction; unless its operator changes that, "+
+		"the drain stops. To pass it, annotate the workload with %s=%s", w.Budget, Annotation, w.Allows.And(nodeinfo.IgnoreBudget))
+}
+
 func consequence(d nodeinfo.Drain, w nodeinfo.Workload) string {
 	switch {
 	case d.Partial && w.Obstacle == "":
@@ -94,6 +138,10 @@ func consequence(d nodeinfo.Drain, w nodeinfo.Workload) string {
 		return "has a pod that cannot move: " + w.Detail
 	case w.Down() && w.Obstacle == nodeinfo.Tolerant:
 		return "may be down with " + d.Node + ": " + w.Detail
+	case w.Obstacle == nodeinfo.Together:
+		return "will be down while it moves from " + d.Node + ": " + w.Detail
+	case !w.Down() && w.Exposed() && w.Allows.Has(nodeinfo.MayGoDown):
+		return "may be down while it moves from " + d.Node
 	case w.Down() && w.Obstacle == "":
 		return "will be down while it moves from " + d.Node + ": it has a single replica"
 	case w.Down() && d.Leaves:

@@ -130,8 +130,9 @@ func (e *eviction) awaitDetached(ctx context.Context) error {
 	users := map[corev1.UniqueVolumeName]string{}
 	for _, p := range e.found.pods {
 		for _, v := range e.found.volumes[p.UID] {
-			if attachment := attachmentOf(v); attachment != "" {
-				users[attachment] = "the volume " + v.Name + " of " + e.titleOf(p)
+			attachment, w := attachmentOf(v), e.found.subjectOf(p)
+			if attachment != "" && !w.Allows.Has(nodeinfo.NotAwaited) {
+				users[attachment] = "the volume " + v.Name + " of " + phases.Foreign(w.Title())
 			}
 		}
 	}

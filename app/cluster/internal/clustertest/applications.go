@@ -68,21 +68,41 @@ func (p *process) drain() error {
 	nodes, leaving := p.argv[3:firstFlag], p.values("--leaving")
 	return p.withApplications(func(ctx context.Context, api draintest.API, limit time.Duration) error {
 		if p.has("--dry-run") {
-			forecast, err := drain.Forecast(ctx, api, nodes, leaving)
+			forecast, err := drain.ForecastWith(ctx, api, nodes, leaving, p.consent())
 			p.result = encode(forecast)
 			return err
 		}
-		consent := drain.Consent{AllowDisruption: p.has("--allow-disruption"), EvictUnmanaged: p.has("--evict-unmanaged")}
-		return drain.Node{API: api, Name: nodes[0], Limit: limit, Consent: consent}.EvictBeforeRemoval(ctx, leaving)
+		n := drain.Node{API: api, Name: nodes[0], Limit: limit, Consent: p.consent(), Remember: p.has("--remember")}
+		return n.EvictBeforeRemoval(ctx, leaving)
 	})
 }
 
-func (p *process) awaitWorkloads() error {
-	var before nodeinfo.DrainForecast
-	if err := json.Unmarshal(p.stdin, &before); err != nil {
-		return err
+func (p *process) consent() drain.Consent {
+	c := drain.Consent{AllowDisruption: p.has("--allow-disruption"), EvictUnmanaged: p.has("--evict-unmanaged")}
+	if p.has("--except") {
+		c.Exceptions = p.value("--except")
 	}
+	return c
+}
+
+func (p *process) awaitWorkloads() error {
 	return p.withApplications(func(ctx context.Context, api draintest.API, limit time.Duration) error {
-		return drain.Await(ctx, api, limit, before)
+		if !p.has("-") {
+			return drain.AwaitRemembered(ctx, api, limit, p.consent())
+		}
+		var before nodeinfo.DrainForecast
+		if err := json.Unmarshal(p.stdin, &before); err != nil {
+			return err
+		}
+		return drain.AwaitWith(ctx, api, limit, before, p.consent())
 	})
+}
+
+func (w *World) awaited() (nodes []string) {
+	for _, cm := range w.Applications.ConfigMaps {
+		var d nodeinfo.Drain
+		_ = json.Unmarshal([]byte(cm.Data["drain"]), &d) // only drains write these
+		nodes = append(nodes, d.Node)
+	}
+	return nodes
 }

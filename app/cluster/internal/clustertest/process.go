@@ -167,7 +167,7 @@ func (p *process) tool() (out string, ok bool) {
 	default:
 		return "", false
 	}
-	if !strings.Contains(p.line(), ".hactl-") && !strings.HasSuffix(last, "hactl-unchecked") {
+	if !strings.Contains(p.line(), ".hactl-") && !strings.Contains(p.line(), "hactl-unchecked") {
 		p.record()
 	}
 	return "", true

@@ -150,7 +150,7 @@ func (p *process) status() error {
 	if !p.serves(p.m) {
 		r.Nodes, p.code = health.Nodes{Error: "the API does not answer"}, 1
 	}
-	status := health.Status{Report: r, Healthy: p.code == 0, Rotation: p.Rotation()}
+	status := health.Status{Report: r, Healthy: p.code == 0, Rotation: p.Rotation(), Awaited: p.awaited()}
 	if p.serves(p.m) && !p.has("--skip-diff") {
 		status.Explain(p.Damage, "hactl node repair")
 	}

@@ -71,13 +71,13 @@ func cannotCheck(what string, why error) error {
 	return phases.CodeFailed.Fault(what, why, "see what is wrong: hactl cluster check", "to go on without checks: --skip-check")
 }
 
-// checkWave keeps a change that breaks pods from reaching further workers.
+// checkWave keeps a change that breaks pods from reaching further nodes.
 func (x *executor) checkWave(ctx context.Context, nodes []string) error {
 	final := x.plan.CheckStep()
 	if final == nil || len(nodes) == 0 {
 		return nil
 	}
-	const unknown = "the check that pods work cannot run, so no further worker is changed"
+	const unknown = "the check that pods work cannot run, so no further node is changed"
 	r, err := x.check(ctx, final.Host, nodes)
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), cannotCheck(unknown, failure.AsFault(err)))
@@ -87,7 +87,11 @@ func (x *executor) checkWave(ctx context.Context, nodes []string) error {
 			return cannotCheck(unknown, errors.New(p.Why))
 		}
 	}
-	return x.newProblems(r).Err("pods no longer work as they should, so no further worker is changed")
+	err = x.newProblems(r).Err("pods no longer work as they should, so no further node is changed")
+	if err != nil {
+		x.markSuspects(ctx, nodes)
+	}
+	return err
 }
 
 func (x *executor) check(ctx context.Context, host string, nodes []string) (r *check.Result, err error) {
@@ -109,6 +113,7 @@ func (x *executor) checkAll(ctx context.Context, s plan.Step) error {
 		return nil
 	}
 	if err := x.newProblems(r).Err("the cluster does not work as it should"); err != nil {
+		x.disproved.Store(true)
 		return err
 	}
 	x.plan.Check = r
@@ -126,7 +131,11 @@ func (x *executor) checkAll(ctx context.Context, s plan.Step) error {
 	}
 	fleet.Each(x.fleet.Select(s.Ready), func(h *fleet.Host) {
 		if !failing[h.Name] {
-			_, _ = h.Run(ctx, fleet.Call{Argv: []string{"rm", "-f", plan.UncheckedFile}}) // if it stays, the next run checks again
+			remove := []string{"rm", "-f", plan.UncheckedFile}
+			if slices.Contains(x.plan.Suspects, h.Name) {
+				remove = append(remove, plan.SuspectFile)
+			}
+			_, _ = h.Run(ctx, fleet.Call{Argv: remove}) // if it stays, the next run checks again
 		}
 	})
 	return nil

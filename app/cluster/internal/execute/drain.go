@@ -49,7 +49,7 @@ func (d *drains) mustWait(node string, out []plan.Task) bool {
 	for _, w := range own.Workloads {
 		weakened := slices.ContainsFunc(out, func(t plan.Task) bool {
 			return slices.ContainsFunc(d.before[t.Host].Workloads, func(earlier nodeinfo.Workload) bool {
-				return earlier.Title() == w.Title() && earlier.Ready > w.Ready
+				return earlier.Title() == w.Title() && (earlier.Ready > w.Ready || w.Obstacle == nodeinfo.Stays)
 			})
 		})
 		lacksNode := w.Obstacle == nodeinfo.NoRoom && w.Exposed()
@@ -57,7 +57,18 @@ func (d *drains) mustWait(node string, out []plan.Task) bool {
 			return true
 		}
 	}
-	return false
+	return slices.ContainsFunc(own.Daemons, func(w nodeinfo.Workload) bool { return d.isLast(w, out) })
+}
+
+// isLast reports whether all other ready pods of a DaemonSet are on nodes that go out of service.
+func (d *drains) isLast(w nodeinfo.Workload, out []plan.Task) bool {
+	down := 0
+	for _, t := range out {
+		if slices.ContainsFunc(d.before[t.Host].Daemons, func(other nodeinfo.Workload) bool { return other.Title() == w.Title() }) {
+			down++
+		}
+	}
+	return down > 0 && w.Ready-down <= 1 && !w.Allows.Has(nodeinfo.MayGoDown)
 }
 
 // forecast is the step Forecast. If the drain is to be refused, it says so itself.

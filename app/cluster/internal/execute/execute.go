@@ -33,6 +33,14 @@ type executor struct {
 	verdict error
 	// halted means that something other than a new worker has failed.
 	halted atomic.Bool
+	// disproved means that the change itself has failed: in a node's trial, or in the check after it.
+	disproved atomic.Bool
+	// arrived are the tasks with TakeBack that have run.
+	arrived []plan.Task
+	// later are the stages after the one that runs.
+	later []plan.Stage
+	// cleared means that the plan's suspects have passed a check.
+	cleared bool
 	// baseline is the check before the changes, nil if there was none.
 	baseline *check.Result
 	drains   drains
@@ -50,6 +58,7 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 	var stopped error // by a cause that is not a task's
 	begin := sync.OnceValue(func() error { return x.beforeChanges(ctx) })
 	for i, stage := range p.Stages {
+		x.later = p.Stages[i+1:]
 		if i >= p.Preliminary && stopped == nil && x.failures.Err() == nil && !x.halted.Load() {
 			stopped = begin()
 		}
@@ -70,10 +79,13 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 		}
 	}
 	x.ahead.finish()
-	return x.troubles.with(cmp.Or(x.failures.Err(), context.Cause(ctx), x.verdict, stopped))
+	return x.troubles.with(x.takeBack(ctx, cmp.Or(x.failures.Err(), context.Cause(ctx), x.verdict, stopped)))
 }
 
 func (x *executor) stage(ctx context.Context, s plan.Stage) error {
+	if !s.Checks() && len(s.Tasks[0].TakeBack) == 0 { // what follows a change may build on it
+		x.arrived = nil
+	}
 	if s.Addon != "" {
 		return x.addon(ctx, s)
 	}

@@ -18,6 +18,7 @@ import (
 // roll runs tasks that disrupt their hosts: other roles one at a time, then one worker alone,
 // then as many workers as maxUnavailable leaves room for.
 func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
+	prover := x.proverOf(tasks)
 	for width := 1; len(tasks) > 0; {
 		next := tasks[0]
 		wave, mayBegin := tasks[:1], controlPlaneWorks(next.Host)
@@ -28,12 +29,21 @@ func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
 			}
 		}
 		before, err := x.await(ctx, next.Host, mayBegin)
+		if err == nil {
+			err = x.clearSuspects(ctx, next)
+		}
 		if err != nil {
 			return err
 		}
 		if err = x.lock.Acquire(ctx); err == nil {
 			wave = x.drainInTurn(ctx, wave)
 			err = x.wave(ctx, wave...)
+		}
+		for _, t := range wave {
+			// A first node that fails has not changed the cluster's configuration.
+			if len(t.TakeBack) > 0 && (len(x.arrived) > 0 || !x.failures.Has(t.Host)) {
+				x.arrived = append(x.arrived, t)
+			}
 		}
 		if harm := x.harmed.Err(); harm != nil && err == nil {
 			return x.undo(ctx, slices.DeleteFunc(wave, func(t plan.Task) bool { return x.failures.Has(t.Host) }), harm)
@@ -54,13 +64,25 @@ func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
 		tasks = slices.DeleteFunc(slices.Clone(tasks), func(t plan.Task) bool {
 			return slices.ContainsFunc(wave, func(done plan.Task) bool { return done.Host == t.Host })
 		})
-		if (next.Role == spec.Worker || next.Canary) && (len(tasks) > 0 || len(next.Undo) > 0) {
+		guards := len(tasks) > 0 || len(next.Undo) > 0
+		rollsOn := len(x.later) > 0 && x.later[0].Pace == plan.Rolling
+		if (next.Role == spec.Worker || next.Canary) && guards || next.Host == prover && (guards || rollsOn) {
 			if err := x.checkWave(ctx, x.mustReturn(before, wave)); err != nil {
 				return x.undo(ctx, wave, err)
 			}
 		}
 	}
 	return nil
+}
+
+// proverOf returns the first node of a rolling change, after which pods are checked. There is none if they
+// have not worked before: the change may mend that only once all control planes have it.
+func (x *executor) proverOf(tasks []plan.Task) string {
+	first := slices.IndexFunc(tasks, func(t plan.Task) bool { return t.Role.IsNode() })
+	if first < 0 || x.baseline == nil || len(withoutTaints(x.baseline).Problems) > 0 || len(x.arrived) > 0 {
+		return ""
+	}
+	return tasks[first].Host
 }
 
 // undo takes back a wave after which its nodes do not work, if its tasks say how.

@@ -144,6 +144,9 @@ func (x *executor) command(ctx context.Context, s plan.Step) ([]byte, error) {
 			if e.Kind == phases.Warning && s.Mute != "" && e.Code == s.Mute {
 				return
 			}
+			if e.Code == nodeinfo.WarnDisproved && x.fleet.Host(s.Host).Role == spec.ControlPlane {
+				x.disproved.Store(true)
+			}
 			e.Host, e.Step = s.Host, s.Title()
 			x.fleet.Notify(e)
 		},

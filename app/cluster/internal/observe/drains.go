@@ -18,12 +18,12 @@ const nodesAtOnce = 100
 func Drains(ctx context.Context, f *fleet.Fleet, state *plan.State, q plan.Questions) error {
 	via, drains := f.Host(state.Cluster.Via), map[string]nodeinfo.Drain{}
 	state.Cluster.Drains = drains
-	var leaving []string
+	flags := append([]string{"--dry-run"}, q.Flags...)
 	for part := range slices.Chunk(q.Leaving, nodesAtOnce) {
-		leaving = append(leaving, "--leaving", strings.Join(part, ","))
+		flags = append(flags, "--leaving", strings.Join(part, ","))
 	}
 	for nodes := range slices.Chunk(q.Nodes, nodesAtOnce) {
-		forecast, err := fleet.Ask[nodeinfo.DrainForecast](ctx, via, slices.Concat([]string{"node", "drain"}, nodes, []string{"--dry-run"}, leaving)...)
+		forecast, err := fleet.Ask[nodeinfo.DrainForecast](ctx, via, slices.Concat([]string{"node", "drain"}, nodes, flags)...)
 		if err != nil && q.Needed {
 			fault := failure.AsFault(err)
 			fault.What = "cannot tell what the plan would do to applications: " + fault.What
@@ -33,6 +33,7 @@ func Drains(ctx context.Context, f *fleet.Fleet, state *plan.State, q plan.Quest
 		if err != nil {
 			return context.Cause(ctx)
 		}
+		state.Cluster.Unmatched = forecast.Unmatched
 		for _, d := range forecast.Nodes {
 			drains[d.Node] = d
 		}

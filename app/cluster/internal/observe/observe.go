@@ -141,7 +141,7 @@ func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Fa
 		args = append(args, nodeinfo.SettingsFile, plan.SnapshotsFile)
 	}
 	if h.Role.IsNode() {
-		args = append(args, plan.UncheckedFile)
+		args = append(args, plan.UncheckedFile, plan.SuspectFile)
 	}
 	if o.depth == Full && h.Role.IsNode() {
 		args = append(args, plan.UnawaitedFile, nodeinfo.UpdateFile)

@@ -30,6 +30,7 @@ func Apply(s *spec.Spec, state *State, o Options) (*Plan, error) {
 		default:
 			b.create()
 		}
+		b.awaitRemembered()
 		b.prove()
 	})
 }

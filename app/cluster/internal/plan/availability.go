@@ -45,6 +45,9 @@ func (b *builder) verifyAvailability() *violation {
 		}
 		a.newAddons = a.newAddons || stage.Addon != ""
 	}
+	for _, target := range b.state.Cluster.Unmatched {
+		a.consequence(drain.Unmatched(target))
+	}
 	if more := len(b.Consequences) - mostConsequences; more > 0 {
 		b.Consequences = append(b.Consequences[:mostConsequences], fmt.Sprintf("and %d more", more))
 	}

@@ -3,6 +3,7 @@ package plan
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -119,13 +120,32 @@ func (b *builder) configure(from *config.Cluster) {
 		settings = append(settings, c.Setting)
 	}
 	b.noteConfigOverrides(settings)
-	input := b.encoded(rollout.Documents(to))
-	if to.HighAvailability == (config.HighAvailability{}) { // without the document, the cluster's would stay
-		input = slices.Concat(input, []byte("---\n"), b.encoded(kubeadm.EncodeOwn(&to.HighAvailability)))
+	apply := b.restart(b.lead, args...).also(effects...).muting(nodeinfo.WarnEncryptionOff)
+	first := task(b.lead, "the file changes "+report.Names(settings, report.Most), apply.reading(b.documents(to)))
+	others := tasks(b.followers(spec.ControlPlane, spec.Worker), hasOldConfig, func(h spec.Host) []Step { return []Step{b.refresh(h)} })
+	// The previous configuration of an unfinished rollout may be the one that does not work.
+	if !slices.ContainsFunc(settings, isOneWay) && b.state.Cluster.Status.Rollout == nil {
+		first.TakeBack = []Step{apply.reading(b.documents(from))}
+		for i := range others {
+			others[i].TakeBack = others[i].Steps
+		}
 	}
-	b.add(Stage{Name: "configure", Pace: Rolling}, task(b.lead, "the file changes "+report.Names(settings, report.Most),
-		b.restart(b.lead, args...).also(effects...).reading(input).muting(nodeinfo.WarnEncryptionOff)))
-	b.roll("refresh", hasOldConfig, b.followers(spec.ControlPlane, spec.Worker), b.refresh)
+	b.add(Stage{Name: "configure", Pace: Rolling}, first)
+	b.add(Stage{Name: "refresh", Pace: Rolling}, others...)
+}
+
+// oneWay matches the settings on which stored data or issued credentials may depend from their first moment.
+var oneWay = regexp.MustCompile(`(?i)etcd|datastore|encryption|profile|service-account|signing|podSubnet`)
+
+func isOneWay(setting string) bool { return oneWay.MatchString(setting) }
+
+// documents returns the input with which hactl apply gives the cluster a configuration.
+func (b *builder) documents(c *config.Cluster) []byte {
+	input := b.encoded(rollout.Documents(c))
+	if c.HighAvailability == (config.HighAvailability{}) { // without the document, the cluster's would stay
+		input = slices.Concat(input, []byte("---\n"), b.encoded(kubeadm.EncodeOwn(&c.HighAvailability)))
+	}
+	return input
 }
 
 // wanted returns the file's configuration, without what other stages change.

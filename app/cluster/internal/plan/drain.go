@@ -5,6 +5,10 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/drain"
+	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // drainer returns the control plane that drains a node. A worker cannot see whether its pods have
@@ -27,10 +31,11 @@ func (b *builder) evicting(s Step, node spec.Host) Step {
 	if b.options.EvictUnmanaged {
 		s = s.with("--evict-unmanaged")
 	}
-	return b.withDrainLimit(s).also(EvictsPods.of(node.Name))
+	return b.withDrainFlags(s).also(EvictsPods.of(node.Name))
 }
 
-func (b *builder) withDrainLimit(s Step) Step {
+func (b *builder) withDrainFlags(s Step) Step {
+	s = s.with(b.spec.ExceptionFlags()...)
 	if limit := b.options.DrainLimit; limit != 0 {
 		return s.with("--drain-timeout", limit.String())
 	}
@@ -41,14 +46,15 @@ func (b *builder) withDrainLimit(s Step) Step {
 // available again. One of the steps must lift the cordon.
 func (b *builder) drained(h spec.Host, reason string, steps ...Step) Task {
 	on := b.drainer(h)
-	evict := b.evicting(hactl(on, "node", "drain", h.Name).does(Cordons.of(h.Name)), h).as(Drain)
+	evict := b.evicting(hactl(on, "node", "drain", h.Name).does(Cordons.of(h.Name)), h).with("--remember").as(Drain)
 	t := task(h, reason, slices.Concat([]Step{evict}, steps)...)
 	t.AfterFailure = []Step{hactl(h, "node", "resume", "--timeout", "30s").does(Resumes)}
 	if b.regardless() {
 		return t
 	}
 	ask := hactl(on, "node", "drain", h.Name, "--dry-run").does(Reads).as(Forecast).titled("ask about the pods of " + h.Name)
-	await := b.withDrainLimit(hactl(on, "node", "await-workloads", "-").does(Reads)).as(AwaitWorkloads)
+	ask = ask.with(b.spec.ExceptionFlags()...)
+	await := b.withDrainFlags(hactl(on, "node", "await-workloads", "-").does(Reads)).as(AwaitWorkloads)
 	t.Steps = slices.Concat([]Step{ask}, t.Steps, []Step{await.titled("wait for the workloads of " + h.Name)})
 	return t
 }
@@ -61,13 +67,47 @@ func (b *builder) drainForGood(leaving []spec.Host) Step {
 	for _, other := range leaving[1:] {
 		s = s.also(Cordons.of(other.Name))
 	}
-	return b.evicting(s, h).as(Drain)
+	return b.evicting(s, h).with("--remember").as(Drain)
+}
+
+// awaited returns the nodes whose workloads an earlier run has not seen back.
+func (b *builder) awaited() []string {
+	if b.state.Cluster == nil {
+		return nil
+	}
+	return b.state.Cluster.Status.Awaited
+}
+
+// awaitRemembered ends a plan with the waits that are left: those of an earlier run, and those for pods
+// that can only be placed once a Node is deleted. It comes last, because the plan may be what brings them back.
+func (b *builder) awaitRemembered() {
+	nodes := where(b.awaited(), func(name string) bool {
+		node := b.now().Nodes[name]
+		return len(b.Stages) > 0 || !drain.Pending(&node)
+	})
+	for _, d := range b.now().Drains {
+		if d.Leaves && slices.ContainsFunc(d.Workloads, func(w nodeinfo.Workload) bool { return w.Spread }) {
+			nodes = append(nodes, d.Node)
+		}
+	}
+	if len(nodes) == 0 || b.refused() {
+		return
+	}
+	slices.Sort(nodes)
+	await := b.withDrainFlags(hactl(b.lead, "node", "await-workloads").does(Reads))
+	if b.regardless() {
+		await = await.with("--allow-disruption")
+	}
+	reason := "the workloads of " + phases.Foreign(report.Names(slices.Compact(nodes), report.Most)) + " have yet to be seen back"
+	b.add(Stage{Name: "wait for workloads", Pace: Serial}, task(b.lead, reason, await))
 }
 
 // Questions are the nodes whose drains a plan must know, to be judged by the invariant Available.
 type Questions struct {
 	// Nodes includes those that are Leaving.
 	Nodes, Leaving []string
+	// Flags have the file's exceptions.
+	Flags []string
 	// Needed says that the plan must not run without the answers.
 	Needed bool
 }
@@ -77,6 +117,7 @@ func (b *builder) questions() (q Questions) {
 	if b.state.Cluster == nil || b.intent != converge && b.intent != maintain {
 		return q
 	}
+	q.Flags = b.spec.ExceptionFlags()
 	add := func(list *[]string, name string) {
 		if _, isNode := b.nodes[name]; isNode && !slices.Contains(*list, name) {
 			*list = append(*list, name)

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
@@ -57,6 +58,7 @@ func RebootAll(s *spec.Spec, state *State, o Options, r RebootOptions) (*Plan, e
 			reason := "it booted before " + r.BootedBefore.UTC().Format(time.RFC3339)
 			b.add(Stage{Name: "reboot", Pace: Rolling}, b.reboots(due, reason, r.Run)...)
 		}
+		b.awaitRemembered()
 		b.prove()
 	})
 }
@@ -87,7 +89,9 @@ func (b *builder) someStayedOff() bool {
 
 func (b *builder) reboots(hosts []spec.Host, reason, run string) (list []Task) {
 	for _, h := range hosts {
-		list = append(list, b.reboot(h, reason, run))
+		t := b.reboot(h, reason, run)
+		t.Canary = h.Role.IsNode()
+		list = append(list, t)
 	}
 	return list
 }
@@ -109,6 +113,8 @@ func (b *builder) reboot(h spec.Host, reason, run string) Task {
 	switch {
 	case !h.Role.IsNode():
 	case len(b.nodes) == 1: // pods have nowhere to go
+		step = step.with("--skip-drain")
+	case f.ResumePending && slices.Contains(b.awaited(), h.Name) && b.nodes[h.Name].Cordoned: // its drain has ended
 		step = step.with("--skip-drain")
 	case f.ResumePending || len(b.nodes) == 0: // the node knows how far it has come, even if the API is down
 		step = b.evicting(step, h)

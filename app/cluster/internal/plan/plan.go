@@ -44,6 +44,8 @@ type Plan struct {
 	Preliminary int `json:"-"`
 	// Questions must be answered in Cluster.Drains, and the plan be made again, before it runs.
 	Questions Questions `json:"-"`
+	// Suspects are the nodes with SuspectFile.
+	Suspects []string `json:"-"`
 	// Regardless says that the run goes on whatever happens to applications.
 	Regardless bool `json:"-"`
 	// Caveats are those notes that still hold after the run, although no later plan has them.
@@ -110,6 +112,8 @@ type Task struct {
 	// node or its workloads do not come back, or if that check or the one after a wave of workers fails.
 	Canary bool   `json:"-"`
 	Undo   []Step `json:"undo,omitempty"`
+	// TakeBack runs if the change is disproved on this host or on a later one.
+	TakeBack []Step `json:"takeBack,omitempty"`
 	// AfterFailure puts a drained node back into service if a later step has failed.
 	AfterFailure []Step `json:"afterFailure,omitempty"`
 }

@@ -12,6 +12,9 @@ import (
 // that a run after a failed or an interrupted one does not find nothing to do.
 const UncheckedFile = config.KubeletDir + "/hactl-unchecked"
 
+// SuspectFile exists on a node from a failed check right after its change until it has passed one.
+const SuspectFile = config.KubeletDir + "/hactl-suspect"
+
 // UncheckedMark returns what the run writes into UncheckedFile.
 func (p *Plan) UncheckedMark() []byte {
 	return []byte(cmp.Or(p.recoveryMark, "hactl cluster apply will check this node.\n"))
@@ -34,6 +37,7 @@ func (b *builder) prove() {
 	}
 	due := b.dueForCheck(on)
 	nodes := where(b.joined(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return stays(h) && due(h) })
+	b.Suspects = names(where(nodes, func(h spec.Host) bool { return b.facts(h).Files[SuspectFile] != "" }))
 	// A cluster whose API does not answer has whatever network it had before.
 	unknownNetwork := b.intent != converge && b.state.Cluster == nil
 	noNetwork := !unknownNetwork && !b.mayGetPodNetwork()

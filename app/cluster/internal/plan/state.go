@@ -69,6 +69,8 @@ type Cluster struct {
 	Nodes map[string]corev1.Node
 	// Drains answers the Questions of a plan, by node.
 	Drains map[string]nodeinfo.Drain
+	// Unmatched are the targets of the file's exceptions that match no pod. They are known with Drains.
+	Unmatched []string
 	// Upgrade is nil unless UpgradeDue.
 	Upgrade *upgrade.Plan
 	// Flannel is the image of hactl's flannel, "" if there is none. FlannelUpdating says that an

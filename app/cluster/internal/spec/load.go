@@ -64,6 +64,7 @@ func (l *loader) read(docs *kubeadm.Documents) {
 	l.readCharts(docs.Hosts)
 	l.readSnapshots(docs.Hosts.Snapshots)
 	l.readMetricsDir(docs.Hosts.MetricsDir)
+	l.readExceptions(docs.Hosts.DrainExceptions)
 	l.readFiles(docs.Hosts)
 	if docs.Init != nil {
 		l.readInit(docs.Init)

@@ -92,6 +92,7 @@ type Spec struct {
 	roles         map[Role]wire.HostSettings
 	proxy         *nodeinfo.Proxy
 	runPods       *bool
+	exceptions    []string
 	// planeTaints says that the file itself lists the taints with which control planes register.
 	planeTaints bool
 }

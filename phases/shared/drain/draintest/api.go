@@ -4,14 +4,17 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"maps"
 	"net/url"
 	"slices"
 	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime"
 
 	"github.com/hactl/hactl/phases/port/kube"
@@ -50,13 +53,41 @@ func (a API) Get(_ context.Context, object kube.Object) error {
 	return apierrors.NewNotFound(corev1.Resource("nodes"), object.GetName())
 }
 
-// List implements kube.API for Nodes.
+// Put implements kube.API for ConfigMaps.
+func (a API) Put(_ context.Context, object kube.Object) error {
+	defer a.begin()()
+	if a.Cluster.ConfigMaps == nil {
+		a.Cluster.ConfigMaps = map[string]corev1.ConfigMap{}
+	}
+	a.Cluster.ConfigMaps[object.GetName()] = *object.(*corev1.ConfigMap)
+	return nil
+}
+
+// Delete implements kube.API for ConfigMaps and pods.
+func (a API) Delete(_ context.Context, object kube.Object) error {
+	defer a.begin()()
+	delete(a.Cluster.ConfigMaps, object.GetName())
+	for _, p := range a.Cluster.pods {
+		if p.uid() == object.GetUID() {
+			p.deleted = time.Now()
+		}
+	}
+	return nil
+}
+
+// List implements kube.API for Nodes and ConfigMaps.
 func (a API) List(_ context.Context, list runtime.Object, _, _ string) error {
 	defer a.begin()()
 	if a.Kubelet != "" {
 		return forbidden("nodes")
 	}
-	nodes := list.(*corev1.NodeList)
+	nodes, isNodes := list.(*corev1.NodeList)
+	if !isNodes {
+		list.(*corev1.ConfigMapList).Items = slices.SortedFunc(maps.Values(a.Cluster.ConfigMaps), func(a, b corev1.ConfigMap) int {
+			return strings.Compare(a.Name, b.Name)
+		})
+		return nil
+	}
 	for _, n := range a.Cluster.Nodes.List() {
 		nodes.Items = append(nodes.Items, a.Cluster.nodeObject(n))
 	}
@@ -93,7 +124,9 @@ func (a API) Evict(_ context.Context, object *corev1.Pod) error {
 	}
 	p := c.pods[i]
 	if p.ready() && c.Ready(p.app) <= p.app.MinAvailable {
-		return apierrors.NewTooManyRequests("the disruption budget of "+p.app.Name+" allows no eviction", 0)
+		err := apierrors.NewTooManyRequests("the disruption budget of "+p.app.Name+" allows no eviction", 0)
+		err.ErrStatus.Details.Causes = []metav1.StatusCause{{Type: policyv1.DisruptionBudgetCause, Message: err.Error()}}
+		return err
 	}
 	p.deleted, c.Evictions = time.Now(), append(c.Evictions, p.name())
 	c.Advance()
@@ -140,8 +173,15 @@ func (a API) Raw(_ context.Context, path string) ([]byte, error) {
 	if a.Kubelet != "" {
 		return nil, forbidden(resource)
 	}
-	if named < 0 {
+	switch {
+	case resource == "namespaces":
+		return json.Marshal(corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Annotations: c.Annotations}})
+	case resource == "poddisruptionbudgets":
+		return json.Marshal(items[policyv1.PodDisruptionBudget]{c.budgets()})
+	case named < 0:
 		return nil, apierrors.NewNotFound(corev1.Resource(resource), name)
+	case resource == "daemonsets":
+		return json.Marshal(c.daemonSet(c.Apps[named]))
 	}
 	return json.Marshal(c.controllerObject(c.Apps[named], resource))
 }
@@ -152,9 +192,13 @@ func (a API) pods(query url.Values) ([]byte, error) {
 	if a.Kubelet != "" && node != a.Kubelet {
 		return nil, forbidden("pods")
 	}
+	selector, err := labels.Parse(query.Get("labelSelector"))
+	if err != nil {
+		return nil, err
+	}
 	var list items[corev1.Pod]
 	for _, p := range a.Cluster.pods {
-		if byNode && p.node == node || query.Get("labelSelector") == "app="+p.app.Name {
+		if byNode && p.node == node || !byNode && selector.Matches(labels.Set(p.app.template().Labels)) {
 			list.Items = append(list.Items, p.object())
 		}
 	}

@@ -34,6 +34,11 @@ type Cluster struct {
 	// Evictions are the names of the evicted pods.
 	Evictions []string
 
+	// Annotations are those of the namespace.
+	Annotations map[string]string
+	// ConfigMaps are those of kube-system, by name.
+	ConfigMaps map[string]corev1.ConfigMap
+
 	pods     []*pod
 	released []*pod // with a volume that may still be attached
 	serial   int
@@ -86,17 +91,30 @@ type App struct {
 	Tolerant, Apart bool
 	// Crashes keeps its next pods from becoming ready.
 	Crashes bool
+	// Daemon makes it a DaemonSet, with a pod on each node without a taint. Pipeline gives its pods a custom
+	// owner that replaces none.
+	Daemon, Pipeline bool
+	// Together pods must share a node, and Spread ones are even over all Nodes without a taint.
+	Together, Spread bool
+	// Standby lets only its oldest pod become ready.
+	Standby bool
+	// Overlaps names another application whose selector matches its pods.
+	Overlaps string
+	// Delay is added to StartTime.
+	Delay       time.Duration
+	Annotations map[string]string
 
+	created   int
 	available bool
 }
 
 func (a *App) stateful() bool { return len(a.LocalVolumes) > 0 || a.Attached }
 
 type pod struct {
-	app             *App
-	serial, ordinal int
-	node            string
-	crashes         bool
+	app              *App
+	serial, ordinal  int
+	node             string
+	crashes, standby bool
 	// started is zero while the pod has no node that runs, and deleted until it is evicted.
 	created, started, deleted time.Time
 }
@@ -109,7 +127,7 @@ func (p *pod) name() string {
 }
 
 func (p *pod) ready() bool {
-	return !p.crashes && p.deleted.IsZero() && !p.started.IsZero() && time.Since(p.started) >= StartTime
+	return !p.crashes && !p.standby && p.deleted.IsZero() && !p.started.IsZero() && time.Since(p.started) >= StartTime+p.app.Delay
 }
 
 // Ready returns the number of an application's ready pods. The caller holds Lock, or runs alone.
@@ -156,9 +174,16 @@ func (c *Cluster) Advance() {
 	})
 	c.noteOutages()
 	for _, a := range c.Apps {
-		c.replicate(a)
+		if a.Daemon {
+			c.cover(a, nodes)
+		} else {
+			c.replicate(a)
+		}
 	}
+	leads := map[*App]bool{}
 	for _, p := range c.pods {
+		p.standby = p.app.Standby && leads[p.app]
+		leads[p.app] = true
 		if p.node == "" {
 			c.schedule(p, nodes)
 		}
@@ -188,11 +213,38 @@ func (c *Cluster) replicate(a *App) {
 		exists := slices.ContainsFunc(c.pods, func(p *pod) bool {
 			return p.app == a && p.ordinal == ordinal && (p.deleted.IsZero() || a.stateful())
 		})
-		if !exists && !c.DeadWebhook {
+		if !exists && !c.DeadWebhook && !(a.Pipeline && a.created >= a.Replicas) {
+			a.created++
 			c.serial++
 			c.pods = append(c.pods, &pod{app: a, serial: c.serial, ordinal: ordinal, created: time.Now(), crashes: a.Crashes})
 		}
 	}
+}
+
+// cover creates the missing pods of a DaemonSet.
+func (c *Cluster) cover(a *App, nodes []Node) {
+	a.Replicas = 0
+	for _, n := range nodes {
+		if len(n.Taints) > 0 {
+			continue
+		}
+		a.Replicas++
+		if !slices.Contains(c.Hosts(a), n.Name) && !c.DeadWebhook {
+			c.serial++
+			c.pods = append(c.pods, &pod{app: a, serial: c.serial, node: n.Name, created: time.Now(), started: time.Now()})
+		}
+	}
+}
+
+// fitsItsSiblings applies Together and Spread to a further pod on a node.
+func (c *Cluster) fitsItsSiblings(a *App, node string, nodes []Node) bool {
+	count := map[string]int{}
+	for _, host := range c.Hosts(a) {
+		count[host]++
+	}
+	delete(count, "")
+	hasFewer := func(n Node) bool { return len(n.Taints) == 0 && count[n.Name] < count[node] }
+	return !(a.Together && len(count) > 0 && count[node] == 0) && !(a.Spread && slices.ContainsFunc(nodes, hasFewer))
 }
 
 // schedule gives a pod the node with the fewest pods of those that take it.
@@ -207,7 +259,7 @@ func (c *Cluster) schedule(p *pod, nodes []Node) {
 				count, used, shared = count+1, used+other.app.CPU, shared || other.app == p.app
 			}
 		}
-		takes := p.suits(n) && used+p.app.CPU <= n.CPU && !(shared && p.app.Apart)
+		takes := p.suits(n) && used+p.app.CPU <= n.CPU && !(shared && p.app.Apart) && c.fitsItsSiblings(p.app, n.Name, nodes)
 		if takes && (fewest < 0 || count < fewest) {
 			fewest, p.node, p.started = count, n.Name, time.Now()
 		}

@@ -7,6 +7,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -48,6 +49,9 @@ func controlledBy(kind, name string) []metav1.OwnerReference {
 
 func (a *App) template() corev1.PodTemplateSpec {
 	own := map[string]string{"app": a.Name}
+	if a.Overlaps != "" {
+		own = map[string]string{"app": a.Overlaps, "role": a.Name}
+	}
 	t := corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: own}}
 	t.Spec.NodeSelector = a.NodeSelector
 	t.Spec.Containers = []corev1.Container{{Name: "main", Resources: corev1.ResourceRequirements{
@@ -56,21 +60,51 @@ func (a *App) template() corev1.PodTemplateSpec {
 	if a.Tolerant {
 		t.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
 	}
-	if a.Apart {
-		t.Spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
-			RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{
-				{LabelSelector: &metav1.LabelSelector{MatchLabels: own}, TopologyKey: corev1.LabelHostname},
-			},
-		}}
+	siblings := []corev1.PodAffinityTerm{{LabelSelector: &metav1.LabelSelector{MatchLabels: own}, TopologyKey: corev1.LabelHostname}}
+	switch {
+	case a.Apart:
+		t.Spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: siblings}}
+	case a.Together:
+		t.Spec.Affinity = &corev1.Affinity{PodAffinity: &corev1.PodAffinity{RequiredDuringSchedulingIgnoredDuringExecution: siblings}}
+	case a.Spread:
+		t.Spec.TopologySpreadConstraints = []corev1.TopologySpreadConstraint{
+			{MaxSkew: 1, TopologyKey: corev1.LabelHostname, WhenUnsatisfiable: corev1.DoNotSchedule, LabelSelector: siblings[0].LabelSelector},
+		}
+	case a.Pipeline:
+		t.Spec.RestartPolicy = corev1.RestartPolicyNever
 	}
 	return t
+}
+
+func (c *Cluster) daemonSet(a *App) appsv1.DaemonSet {
+	set := c.controllerObject(a, "daemonsets")
+	return appsv1.DaemonSet{
+		ObjectMeta: set.ObjectMeta, Spec: appsv1.DaemonSetSpec{Selector: set.Spec.Selector, Template: set.Spec.Template},
+		Status: appsv1.DaemonSetStatus{
+			DesiredNumberScheduled: int32(a.Replicas), CurrentNumberScheduled: int32(len(c.Hosts(a))), NumberReady: int32(c.Ready(a)),
+		},
+	}
+}
+
+func (c *Cluster) budgets() (list []policyv1.PodDisruptionBudget) {
+	for _, a := range c.Apps {
+		if a.MinAvailable == 0 {
+			continue
+		}
+		b := policyv1.PodDisruptionBudget{ObjectMeta: metav1.ObjectMeta{Name: a.Name}}
+		b.Spec.Selector = &metav1.LabelSelector{MatchLabels: a.template().Labels}
+		b.Status.ExpectedPods, b.Status.DesiredHealthy = int32(a.Replicas), int32(a.MinAvailable)
+		b.Status.DisruptionsAllowed = int32(max(0, c.Ready(a)-a.MinAvailable))
+		list = append(list, b)
+	}
+	return list
 }
 
 // controllerObject has the fields that a ReplicaSet shares with a Deployment and a StatefulSet.
 func (c *Cluster) controllerObject(a *App, resource string) appsv1.ReplicaSet {
 	t := a.template()
 	object := appsv1.ReplicaSet{
-		ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: a.Name},
+		ObjectMeta: metav1.ObjectMeta{Namespace: Namespace, Name: a.Name, Annotations: a.Annotations},
 		Spec:       appsv1.ReplicaSetSpec{Replicas: new(int32(a.Replicas)), Selector: &metav1.LabelSelector{MatchLabels: t.Labels}, Template: t},
 		Status:     appsv1.ReplicaSetStatus{ReadyReplicas: int32(c.Ready(a))},
 	}
@@ -94,6 +128,14 @@ func (p *pod) object() corev1.Pod {
 	}
 	if !p.deleted.IsZero() {
 		object.DeletionTimestamp = new(metav1.NewTime(p.deleted))
+	}
+	if p.app.Daemon {
+		object.OwnerReferences = controlledBy("DaemonSet", p.app.Name)
+		object.Status.Conditions[0].LastTransitionTime = metav1.NewTime(p.started)
+	}
+	if p.app.Pipeline {
+		object.OwnerReferences = controlledBy("Workflow", p.app.Name)
+		object.OwnerReferences[0].APIVersion = "pipelines.example.com/v1"
 	}
 	if p.app.stateful() {
 		object.OwnerReferences = controlledBy("StatefulSet", p.app.Name)
