@@ -27,9 +27,9 @@ const shopObjects = `
 {apiVersion: v1, kind: Service, metadata: {name: web}, spec: {selector: {app: web}, ports: [{port: 8080}]}}
 `
 
-func startShop(t *testing.T) shopLab {
+func startShop(t *testing.T, name string) shopLab {
 	t.Helper()
-	f := startFleet(t, nodes.Options{Name: "applications", ControlPlanes: 1, Workers: 3, From: build.PatchBefore}, "single")
+	f := startFleet(t, nodes.Options{Name: name, ControlPlanes: 1, Workers: 3, From: build.PatchBefore}, "single")
 	installCrictl(t, f.Lab)
 	if err := f.PodNetwork(t.Context(), podCIDR); err != nil {
 		t.Fatal(err)
@@ -81,7 +81,8 @@ func (s shopLab) onNode(t *testing.T, host, args string, code int, texts ...stri
 
 // TestApplications does to a cluster what its operator does over the years, and watches its applications.
 func TestApplications(t *testing.T) {
-	s := startShop(t)
+	t.Parallel()
+	s := startShop(t, "applications")
 	t.Run("DeadWebhook", s.deadWebhook)
 	t.Run("TolerantAndUnmanaged", s.tolerantAndUnmanaged)
 	t.Run("Reboot", func(t *testing.T) {

@@ -77,6 +77,7 @@ func TestOtherHands(t *testing.T) {
 	t.Run("HiddenNetwork", f.namesHidingFile)
 	t.Run("Scaled", f.overridesScale)
 	t.Run("Takeover", f.takesOverRelease)
+	t.Run("SlowChart", f.keepsSlowUpgrade)
 	t.Run("OperatorsField", f.editsNetwork)
 	t.Run("BrokenNetwork", f.rollsNetworkBack)
 	t.Run("Settings", f.keepsOthersSettings)
@@ -97,7 +98,7 @@ func startShared(t *testing.T) *fleetLab {
 	fatalIf(t, f.Install(t.Context(), dir+"/operator", "/opt/lab-operator", 0o755))
 	fatalIf(t, f.Node("cp-1").CopyTo(t.Context(), helm, helmOnNodes, 0o755))
 	fatalIf(t, f.Node("cp-1").CopyTo(t.Context(), dir+"/demo-2.0.0.tgz", "/root/demo-2.0.0.tgz", 0o600))
-	for _, archive := range []string{"lab-network-1.0.0.tgz", "demo-1.0.0.tgz"} {
+	for _, archive := range []string{"lab-network-1.0.0.tgz", "demo-1.0.0.tgz", "demo-2.0.0.tgz"} {
 		fatalIf(t, f.laptop.CopyTo(t.Context(), dir+"/"+archive, "/root/"+archive, 0o600))
 	}
 	f.put(t, "shop/web.yaml", shopManifest)
@@ -170,13 +171,14 @@ func (f *fleetLab) overridesScale(t *testing.T) {
 	prints(t, cp, state, "demo 1 1 web 1 1")
 }
 
-// takesOverRelease takes one that was applied on the client's side, as helm 3 does.
+// takesOverRelease takes one that was applied on the client's side, as helm 3 does. The server's side
+// would reject its repeated variable.
 func (f *fleetLab) takesOverRelease(t *testing.T) {
 	const values = helmOnNodes + " get values theirs --namespace theirs --output json"
 	cp := f.Node("cp-1")
 	must(t, cp, "env", admin, helmOnNodes, "install", "theirs", "/root/demo-2.0.0.tgz", "--namespace", "theirs", "--create-namespace",
-		"--server-side=false", "--set", "password=their-passw0rd,replicas=0")
-	listed := f.with(t, "\nhosts:\n", "\n- {name: theirs, namespace: theirs, chart: demo-1.0.0.tgz, wait: false, values: {password: mine}}\nhosts:\n")
+		"--server-side=false", "--set", "password=their-passw0rd,replicas=0,twice=true")
+	listed := f.with(t, "\nhosts:\n", "\n- {name: theirs, namespace: theirs, chart: demo-1.0.0.tgz, wait: false, values: {password: mine, twice: true}}\nhosts:\n")
 	plan := run(t, f.laptop, "sh", "-c", listed.commandLine(t, "plan")).stdout
 	if t.Log(plan); !strings.Contains(plan, "demo 2.0.0, and the file has 1.0.0; these values would go: replicas") || strings.Contains(plan, "their-passw0rd") {
 		t.Error("the plan must name the version and the keys, and no value")
@@ -185,10 +187,21 @@ func (f *fleetLab) takesOverRelease(t *testing.T) {
 	listed.cluster(t, "apply --yes --take-over", 5, "goes from 2.0.0 back to 1.0.0", "--allow-downgrade")
 	f.put(t, "answers", "y\nn\n")
 	listed.cluster(t, "apply <answers", 1, "This is a takeover.", "nothing was changed")
-	prints(t, cp, values, `{"password":"their-passw0rd","replicas":0}`)
+	prints(t, cp, values, `{"password":"their-passw0rd","replicas":0,"twice":true}`)
 	listed.change(t, "apply --skip-check --take-over --allow-downgrade")
-	prints(t, cp, values, `{"password":"mine"}`)
+	prints(t, cp, values, `{"password":"mine","twice":true}`)
 	*f = *listed
+}
+
+func (f *fleetLab) keepsSlowUpgrade(t *testing.T) {
+	const state = "kubectl -n slow get deployment demo -o jsonpath={.spec.replicas}"
+	first := f.with(t, "\nhosts:\n", "\n- {name: slow, namespace: slow, chart: demo-1.0.0.tgz, values: {replicas: 0, password: none}}\nhosts:\n")
+	first.change(t, "apply --skip-check")
+	first.with(t, "1.0.0.tgz, values: {replicas: 0,", "2.0.0.tgz, timeout: 5s, values: {replicas: 1, minReadySeconds: 120,").
+		cluster(t, "apply --yes --skip-check", 1, "its new version stays")
+	prints(t, f.Node("cp-1"), state, "1")
+	first.change(t, "apply --skip-check")
+	prints(t, f.Node("cp-1"), state, "0")
 }
 
 const agentState = `kubectl -n lab-network get daemonset lab-agent -o jsonpath='{.spec.template.spec.containers[0].image}

@@ -149,8 +149,9 @@ func writeLayer(file string, l layer) (written, error) {
 	defer out.Close()
 	sum := sha256.New()
 	w := tar.NewWriter(io.MultiWriter(out, sum))
-	for _, name := range sortedKeys(l.parents()) {
-		h := header(name+"/", int64(l.parents()[name]))
+	parents := l.parents()
+	for _, name := range sortedKeys(parents) {
+		h := header(name+"/", int64(parents[name]))
 		h.Typeflag = tar.TypeDir
 		if err := w.WriteHeader(h); err != nil {
 			return written{}, err

@@ -17,4 +17,4 @@ spec:
     spec:
       terminationGracePeriodSeconds: 0
       containers:
-      - {name: echo, image: {{ .Values.image | quote }}}
+      - {name: echo, image: {{ .Values.image | quote }}{{ if .Values.twice }}, env: [{name: A, value: a}, {name: A, value: b}]{{ end }}}
