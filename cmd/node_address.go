@@ -1,6 +1,8 @@
 package cmd
 
 import (
+	"cmp"
+
 	"github.com/spf13/cobra"
 
 	"github.com/hactl/hactl/app/node"
@@ -10,7 +12,7 @@ import (
 )
 
 func newNodeSetAddress(h *cli.Program) *cobra.Command {
-	in, from := node.AddressInput{}, ""
+	in, from, moves := node.AddressInput{}, "", ""
 	c := &cobra.Command{
 		Use:   "set-address ADDRESS",
 		Short: "Repair a node after an IP address has changed",
@@ -37,9 +39,16 @@ func newNodeSetAddress(h *cli.Program) *cobra.Command {
 			if len(p.Problems) > 0 {
 				return nil, &config.InvalidError{Problems: p.Problems}
 			}
+			if moves != "" {
+				list, err := h.ReadInput(moves)
+				if err != nil {
+					return nil, err
+				}
+				in.Moves = cmp.Or(string(list), "[]")
+			}
 			return node.SetAddress(c.Context(), h.App, in, r.Event)
 		}),
 	}
-	cli.Describe(c.Flags(), cli.Vars{"dry-run": &in.DryRun, "from of node set-address": &from})
+	cli.Describe(c.Flags(), cli.Vars{"dry-run": &in.DryRun, "from of node set-address": &from, "moves": &moves})
 	return c
 }

@@ -87,12 +87,12 @@ func (f *fleetLab) applyAsPlanned(t *testing.T, hosts ...string) {
 }
 
 // recordedChanges returns a host's commands, without their quotes, and without queries, the
-// installation of hactl and the file with which a join finds the cluster.
+// installation of hactl, the record for an import and the file with which a join finds the cluster.
 func recordedChanges(t *testing.T, n *nodes.Node) (commands []string) {
 	t.Helper()
 	program := regexp.MustCompile(`^/usr/local/bin/\S+ --output=json`)
 	ignored := regexp.MustCompile(`^(cat$|cat \S+/(pki/ca.crt|ip_forward)|id -u|uname|kubectl (get|diff)|hactl (node facts|node configure .*--dry-run|node hold|node try-network|check|status|config print))` +
-		`|/usr/local/bin/|hactl-unchecked|hactl-discovery.conf`)
+		`|/usr/local/bin/|hactl-unchecked|hactl-discovery.conf|hactl-cluster.json`)
 	tokenID := regexp.MustCompile(`(token delete) \w+`)
 	for line := range strings.Lines(must(t, n, "cat", commandRecord)) {
 		_, command, _ := strings.Cut(strings.TrimSpace(line), `exec "$@"' sh `)

@@ -41,6 +41,7 @@ func (in Input) apply() operation {
 		plan:     func(s *plan.State) (*plan.Plan, error) { return plan.Apply(in.Spec, s, in.Options) },
 		verify:   in.converged,
 		diagnose: true,
+		records:  true,
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/bundle"
 	"github.com/hactl/hactl/app/cluster/internal/execute"
+	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
@@ -124,8 +125,12 @@ type operation struct {
 	minority bool
 	// verify checks the outcome of a plan that has run; it may be nil.
 	verify func(context.Context, *fleet.Fleet, *Result) error
+	// records says that the control planes keep the file for an import.
+	records bool
 	// diagnose ends it with a search for damage.
 	diagnose bool
+	// earlier is the number of its plans that have run.
+	earlier int
 	// preface is shown before the plan; it may be nil.
 	preface func(*report.Printer)
 }
@@ -168,21 +173,54 @@ func (in Input) change(ctx context.Context, op operation) (r *Result, err error)
 
 func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, op operation) (*Result, error) {
 	r, err := in.decide(ctx, f, op)
-	if err != nil || len(r.Stages) == 0 {
-		return r, err
-	}
-	if err := in.confirm(ctx, r); err != nil {
+	if err != nil {
 		return nil, err
+	}
+	if len(r.Stages) > 0 {
+		err = in.confirm(ctx, r)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if op.records && r.Target != nil { // before the run, so that an import undoes no part of one that stops
+		in.recordFile(ctx, f)
+	}
+	if len(r.Stages) == 0 {
+		return r, nil
 	}
 	if err := in.runPlan(ctx, f, lock, &r.Plan); err != nil {
 		return nil, err
 	}
+	if op.records { // the run may have reset hosts
+		in.recordFile(ctx, f)
+	}
 	r.Done = true
 	r.addFindingsOfCheck()
-	if op.verify != nil {
+	if r.Continues && op.earlier < mostPlans {
+		return in.continueAfter(ctx, f, lock, op, r)
+	}
+	if op.verify != nil && len(r.Moves) == 0 {
 		err = op.verify(ctx, f, r)
 	}
 	return r, err
+}
+
+// mostPlans precede the last one: new addresses, another datastore, and a wider pod range.
+const mostPlans = 3
+
+// continueAfter plans and runs the rest of an operation, and returns the result of all of it.
+func (in Input) continueAfter(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, op operation, first *Result) (*Result, error) {
+	_, _ = awaitEndpoint(ctx, f, first.Observers) // the next plan says what is wrong
+	op.earlier++
+	r, err := in.carryOut(ctx, f, lock, op)
+	if err != nil {
+		fault := failure.AsFault(err)
+		fault.What = "the first plan has run; for the rest of the file: " + fault.What
+		return nil, fault
+	}
+	r.Done, r.Moves = true, first.Moves
+	r.Stages, r.Notes = append(first.Stages, r.Stages...), append(r.Notes, first.Caveats...)
+	return r, nil
 }
 
 // runPlan executes a plan that the user has accepted.

@@ -42,6 +42,9 @@ func (in Input) withDamage(ctx context.Context, f *fleet.Fleet, r *Result, err e
 	if err != nil {
 		return r, in.explain(ctx, f, err)
 	}
+	if len(r.Moves) > 0 && !r.Done { // the plan is the remedy
+		return r, nil
+	}
 	var limit time.Duration
 	if r.Done {
 		limit = passingLimit

@@ -142,7 +142,9 @@ func (s *site) tryEdit(path, value, want string) {
 	if !ok {
 		s.Errorf("%s: want %q, got exit code %d:\n%s\nafter:\n%s", path, want, o.code, o.text, done)
 	}
-	if o.code != 0 {
+	if o.code == 0 {
+		s.importsWhole()
+	} else {
 		s.file = file
 	}
 }
@@ -154,6 +156,7 @@ func (s *site) disks() map[string]string {
 		for name, content := range m.Disk {
 			all[host+": "+name] = content
 		}
+		delete(all, host+": "+spec.RecordFile) // which follows every edit
 	}
 	return all
 }
@@ -161,7 +164,7 @@ func (s *site) disks() map[string]string {
 // methods returns what later runs take from the file.
 func (s *site) methods() string {
 	c := s.input().Spec
-	all := []any{c.SSH, c.MaxUnavailable, c.Software.Images, c.SourceFlags(), c.Versions, c.Charts, c.Ports, c.CloudProvider, c.ExceptionFlags()}
+	all := []any{c.SSH, c.MaxUnavailable, c.Software.Images, c.SourceFlags(), c.Versions, c.Charts, c.Ports, c.CloudProvider, c.ExceptionFlags(), c.Kept}
 	for _, h := range c.Hosts {
 		all = append(all, c.Init(h), c.Join(h, spec.Invitation{}))
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
@@ -153,7 +154,10 @@ func (c *scenario) disks() (text [2]string) {
 		if w != nil {
 			files := map[string]map[string]string{}
 			for name, m := range w.Machines {
-				files[name] = m.Disk
+				files[name] = maps.Clone(m.Disk)
+				if w == c.World { // even an idle apply records the file
+					delete(files[name], spec.RecordFile)
+				}
 			}
 			text[i] = fmt.Sprint(files)
 		}

@@ -1,9 +1,13 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
 	"strings"
 
 	"sigs.k8s.io/yaml"
@@ -62,24 +66,69 @@ func Import(ctx context.Context, access Access, destination string, o SSHOptions
 	if err != nil {
 		return nil, failure.On(destination, err)
 	}
-	documents, err := rollout.Documents(cluster)
+	facts, err := fleet.Ask[nodeinfo.Facts](ctx, h, "node", "facts", spec.RecordFile)
+	if err != nil {
+		return nil, failure.On(destination, err)
+	}
+	record, err := readRecord(ctx, h, facts, hostsDocument(status, destination, o))
+	if err != nil {
+		return nil, failure.On(destination, err)
+	}
+	r, err := fileOf(record, cluster, status)
 	if err != nil {
 		return nil, err
 	}
-	hosts, err := yaml.Marshal(hostsDocument(status, destination, o))
-	if err != nil {
-		return nil, err
-	}
-	r := &Imported{Config: string(hosts) + bindPortDocument(status) + "---\n" + string(documents)}
 	if _, err := spec.Load("the file", ".", []byte(r.Config)); err != nil {
 		r.Warnings = append(r.Warnings, "edit it before use: "+err.Error())
 	}
-	if facts, err := fleet.Ask[nodeinfo.Facts](ctx, h, "node", "facts"); err == nil && facts.Etcd.Service {
+	if facts.Etcd.Service {
 		r.Warnings = append(r.Warnings, "etcd runs as a service on the control planes, which hactl does not upgrade; "+
 			"to make it stacked etcd, replace the section etcd by etcd: {local: {}}, and apply the file")
 	}
 	r.Warnings = append(r.Warnings, manualChanges(ctx, h)...)
 	return r, context.Cause(ctx)
+}
+
+func fileOf(record *spec.Record, cluster *config.Cluster, status *health.Status) (*Imported, error) {
+	if slices.ContainsFunc(record.Hosts.Hosts, func(h wire.Host) bool { return h.Role == string(spec.Etcd) }) {
+		cluster.Etcd = config.Etcd{} // it follows from those hosts
+	}
+	hosts, hostsErr := yaml.Marshal(record.Hosts)
+	documents, documentsErr := rollout.Documents(cluster)
+	r := &Imported{Config: string(hosts)}
+	r.nameOmitted(record)
+	for _, document := range record.Registrations {
+		text, _ := yaml.JSONToYAML(document) // it is JSON
+		r.Config += "---\n" + string(text)
+	}
+	if len(record.Registrations) == 0 {
+		r.Config += bindPortDocument(status)
+	}
+	r.Config += "---\n" + string(documents)
+	return r, cmp.Or(hostsErr, documentsErr)
+}
+
+// nameOmitted adds what cannot be brought back to the file, as a comment, and to the warnings.
+func (r *Imported) nameOmitted(record *spec.Record) {
+	var fields map[string]json.RawMessage
+	data, _ := json.Marshal(record.Omitted) // it was read from JSON
+	_ = json.Unmarshal(data, &fields)
+	maps.DeleteFunc(fields, func(_ string, value json.RawMessage) bool { return string(value) == "null" || string(value) == `""` })
+	if len(fields) > 0 {
+		const what = "these need local files or may have secrets, so apply leaves them as they are"
+		r.Warnings = append(r.Warnings, what+": "+strings.Join(slices.Sorted(maps.Keys(fields)), ", "))
+		text, _ := yaml.Marshal(fields)
+		for line := range strings.Lines("Not imported: " + what + ".\n" + string(text)) {
+			r.Config += "# " + line
+		}
+	}
+	if len(record.Hosts.Keep) > 0 {
+		r.Warnings = append(r.Warnings, "these stay as they are until the file sets them, and new hosts do not get them: "+
+			phases.Foreign(strings.Join(record.Hosts.Keep, ", ")))
+	}
+	if record.Format == 0 && len(record.Hosts.Keep) > 0 {
+		r.Warnings = append(r.Warnings, "this control plane has no record of a file; add any etcd hosts, load balancers, charts and files yourself")
+	}
 }
 
 func hostsDocument(status *health.Status, destination string, o SSHOptions) wire.Hosts {

@@ -117,6 +117,7 @@ func (l *lifetime) isWell() {
 	c := l.Cluster
 	l.completeMembers()
 	l.plan().exits(0, "Nothing to do.")
+	l.importsWhole()
 	l.diagnose().exits(0)
 	sorted := func(roles ...lifetest.Role) string {
 		return strings.Join(slices.Sorted(slices.Values(c.Named(roles...))), " ")

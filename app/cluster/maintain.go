@@ -35,6 +35,7 @@ func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 		minority: true,
 		plan:     func(s *plan.State) (*plan.Plan, error) { return plan.Recover(in.Spec, s, in.Options, from) },
 		verify:   noteUnready,
+		records:  true,
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
@@ -113,7 +114,7 @@ func TestRecoveryThatHasOutlivedItsOperatorIsFinished(t *testing.T) {
 			s.recover(from).exits(0, "an earlier run has recovered etcd").neverRan("hactl recover")
 			equal(s, "members", members, keys(s.Members))
 			equal(s, "checks", 1, len(s.Checked))
-			equal(s, "files", "/usr/local/bin/hactl", keys(s.Machines["cp-1"].Disk))
+			equal(s, "files", "/usr/local/bin/hactl "+spec.RecordFile, keys(s.Machines["cp-1"].Disk))
 			s.recover(from).exits(5, "nothing to recover").unchanged()
 		})
 	}
@@ -131,7 +132,7 @@ func TestRecoverFromASnapshot(t *testing.T) {
 		s.recover(from).exits(0)
 		equal(s, "a token that ends soon", true, strings.Contains(strings.Join(s.Changes, " "), "--token-ttl 10m0s"))
 		equal(s, "pinned", true, strings.Contains(strings.Join(s.Changes, " "), "--ca-cert-hash sha256:ab"))
-		equal(s, "files", "/usr/local/bin/hactl", keys(s.Machines["cp-1"].Disk))
+		equal(s, "files", "/usr/local/bin/hactl "+spec.RecordFile, keys(s.Machines["cp-1"].Disk))
 		s.apply().exits(0, "Nothing to do")
 	})
 }

@@ -71,6 +71,9 @@ func (r *Result) Text(w io.Writer) error {
 		if len(r.Stages) > 0 && r.Target != nil {
 			printTarget(p, r.Target)
 		}
+		for _, m := range r.Moves {
+			p.Line("moved: %s from %s to %s", cmp.Or(phases.Foreign(m.Host), "the endpoint"), m.Old, m.New)
+		}
 		for _, o := range r.Overrides {
 			p.Line("overrides: %s", o)
 		}

@@ -75,7 +75,7 @@ func setSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, noti
 	list := []phases.Phase[autosnapshot.Setup]{autosnapshot.DisablePhase()}
 	if !in.Disable {
 		list = []phases.Phase[autosnapshot.Setup]{autosnapshot.EnvironmentPhase(), autosnapshot.EnablePhase()}
-		n, err := openNode(ctx, m, nil) // only to refuse a machine without etcd
+		n, err := openDatastore(ctx, m, nil) // only to refuse a machine without one
 		if err != nil {
 			return nil, err
 		}
@@ -135,13 +135,13 @@ func saveIfDue(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify
 		if _, err := SnapshotRemove(ctx, a, SnapshotRemoveInput{Directory: in.Directory, Keep: max(in.Keep-1, 1), proven: r.Own.Proven}, app.OnlyWarnings(notify)); err != nil {
 			phases.Warn(ctx, "old snapshots are not removed: "+phases.Foreign(app.WithoutPhase(err).Error())) // a bucket can forbid it
 		}
-		s, err := SnapshotSave(ctx, a, SnapshotSaveInput{Directory: in.Directory, Passphrase: lock.Passphrase, Recipients: lock.Recipients, Plain: in.Plain, Spare: spare}, app.OnlyWarnings(notify))
+		s, err := SnapshotSave(ctx, a, SnapshotSaveInput{Directory: in.Directory, Passphrase: lock.Passphrase, Recipients: lock.Recipients, Plain: in.Plain, Spare: spare, Datastore: true}, app.OnlyWarnings(notify))
 		if err != nil {
 			return at, "", err
 		}
 		return s.Time, s.Name, nil
 	}
-	if in.VerifyEvery > 0 && etcdProgram(ctx, m) != "" {
+	if in.VerifyEvery > 0 && (etcdProgram(ctx, m) != "" || nodefiles.Any(ctx, m.Host, nodefiles.KineSettings)) {
 		r.Verify = func(ctx context.Context) string {
 			t := &snapshot.Rehearsal{File: r.Own.Name, Key: key, Spare: spare}
 			return problemOf(verifySnapshot(ctx, a, t, in.Check, app.OnlyWarnings(notify)))

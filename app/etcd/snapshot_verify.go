@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/sealed"
 	"github.com/hactl/hactl/phases/snapshot"
@@ -52,7 +53,7 @@ func verifySnapshot(ctx context.Context, a *app.App, t *snapshot.Rehearsal, chec
 			return &phases.Finding{What: "hactl recover would refuse it: " + x.What, Why: x.Why, Fix: x.Fix, Actions: x.Actions}
 		}
 	}
-	if t.Program == "" {
+	if t.Program == "" && !nodefiles.Any(ctx, m.Host, nodefiles.KineSettings) { // a restore into SQL starts no etcd
 		return nil, phases.CodeUsage.Fault("this machine has no etcd to restore the snapshot with", nil,
 			"run this on a control plane or an etcd host whose member is running, or install etcd where only root can change it",
 			"verify the file without a restore: hactl etcd snapshot inspect "+t.File)

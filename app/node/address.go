@@ -6,11 +6,17 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
+
+	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/identity"
 	"github.com/hactl/hactl/phases/loadbalancer"
 	"github.com/hactl/hactl/phases/localbalancer"
@@ -19,6 +25,7 @@ import (
 	"github.com/hactl/hactl/phases/ready"
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
+	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
@@ -30,6 +37,8 @@ type AddressInput struct {
 	// From is the lost address; zero means that of this control plane. To is the new one.
 	From, To netip.Addr
 	DryRun   bool
+	// Moves is a list of those of the whole cluster, in JSON or YAML. To is then this machine's address.
+	Moves string
 }
 
 // readdressing is the data of one run of SetAddress.
@@ -50,7 +59,7 @@ func AddressPhases() []phases.Phase[readdressing] {
 	healthy := phases.Lift(ready.Phase(), func(s *readdressing) *ready.Task { return &s.ready })
 	healthy.Skip = func(s *readdressing) string {
 		if s.ready.Cluster == nil {
-			return "this node is a worker"
+			return "this machine is no control plane"
 		}
 		return s.task.Idle()
 	}
@@ -60,7 +69,7 @@ func AddressPhases() []phases.Phase[readdressing] {
 		return apply(ctx, s)
 	}
 	balancer := phases.Lift(loadbalancer.MovedPhase(), func(s *readdressing) *loadbalancer.Moved {
-		return &loadbalancer.Moved{Machine: s.balancer, Old: s.task.Change.Old}
+		return &loadbalancer.Moved{Machine: s.balancer, Old: s.task.Change.Old, Moves: s.task.Change.Moves}
 	})
 	balancer.Skip = func(s *readdressing) string {
 		if !slices.Contains(s.task.Change.Files, loadbalancer.SyncFile) {
@@ -101,15 +110,29 @@ func SetAddress(ctx context.Context, a *app.App, in AddressInput, notify func(ph
 	if err := phases.Run(ctx, list, s, phases.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
 		return nil, err
 	}
-	return addressResult(ctx, m, &s.task), nil
+	r := addressResult(ctx, m, &s.task)
+	if in.Moves != "" && !in.DryRun && len(r.Leftovers) > 0 {
+		notify(m.Warning("these still name an old address: " + phases.Foreign(strings.Join(r.Leftovers, ", "))))
+	}
+	return r, nil
 }
 
 func newReaddressing(ctx context.Context, m *app.Machine, in AddressInput) (*readdressing, error) {
+	var moves []nodeinfo.Move
+	err := yaml.UnmarshalStrict(textfile.Decode([]byte(in.Moves)), &moves)
+	if err != nil || in.Moves != "" && (len(moves) == 0 || in.From.IsValid()) {
+		return nil, phases.CodeUsage.Fault("--moves takes a list, and replaces --from", err,
+			"write one such as [{host: cp-1, old: 10.0.0.11, new: 10.1.0.11, member: true}]")
+	}
 	names, namesErr := m.Names(ctx)
 	hostname, hostErr := m.Hostname()
 	prefixes, addressErr := m.Addresses()
 	plane, planeErr := nodefiles.Cluster(ctx, m.Host, "")
 	socket, socketErr := m.RuntimeSocket(ctx)
+	isEtcdHost := plane == nil && nodefiles.Any(ctx, m.Host, etcdhost.UnitFile)
+	if isEtcdHost {
+		socketErr = nil
+	}
 	if err := cmp.Or(namesErr, hostErr, addressErr, planeErr, socketErr); err != nil {
 		return nil, err
 	}
@@ -136,7 +159,11 @@ func newReaddressing(ctx context.Context, m *app.Machine, in AddressInput) (*rea
 		UpdateMember: func(ctx context.Context, endpoints []string, id uint64, peerURLs []string) error {
 			return m.UpdateEtcdMember(ctx, m.Host, certDir, endpoints, etcd.Member{ID: id, PeerURLs: peerURLs})
 		},
-		Resolve: m.Resolve, Now: m.Now, DryRun: in.DryRun,
+		Resolve: m.Resolve, Now: m.Now, DryRun: in.DryRun, Moves: moves, Dial: m.DialTCP,
+	}
+	if isEtcdHost {
+		t.Records, t.Units = []string{etcdhost.UnitFile}, []string{etcdhost.Unit}
+		t.Service = func(ctx context.Context) (membership.Flags, error) { return etcdhost.UnitFlags(ctx, m.Host) }
 	}
 	t.Timeouts.Default()
 	for _, p := range prefixes {

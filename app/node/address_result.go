@@ -36,6 +36,10 @@ type AddressResult struct {
 func addressResult(ctx context.Context, m *app.Machine, t *readdress.Task) *AddressResult {
 	c := t.Change
 	r := &AddressResult{Node: t.Name, To: t.To.String(), Files: c.Files, ConfigMaps: c.ConfigMaps, Backup: c.Backup, DryRun: m.Report()}
+	if len(c.Moves) > 0 {
+		r.From, r.Leftovers = "the old addresses", t.Leftovers(ctx)
+		return r
+	}
 	if len(c.Old) == 0 {
 		return r
 	}

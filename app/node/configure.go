@@ -103,6 +103,7 @@ func Configure(ctx context.Context, a *app.App, in ConfigureInput, notify func(p
 	} else if in.settings.Address != "" { // it will be a node
 		c.Role, c.Socket = prepare.Worker, cmp.Or(in.settings.CRISocket, c.Socket)
 	}
+	parts = slices.DeleteFunc(parts, func(p prepare.Part) bool { return slices.Contains(in.settings.Keep, p.Name) })
 	for _, p := range parts {
 		differences, err := p.Differences(ctx)
 		if err != nil {
@@ -127,6 +128,9 @@ func configurePhases(parts []prepare.Part) []phases.Phase[prepare.Configuration]
 	list := []phases.Phase[prepare.Configuration]{{
 		Name: "record", Title: "record what hactl sets", Hidden: true,
 		Apply: func(ctx context.Context, c *prepare.Configuration) error {
+			if slices.Contains(c.Settings.Keep, nodeinfo.PartRegistries) {
+				return c.Save(ctx)
+			}
 			if err := c.OwnRegistries(ctx); err != nil {
 				return err
 			}

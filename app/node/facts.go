@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -89,6 +90,10 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 		s.ok(s.sum(ctx, file))
 	}
 	s.findReaders(ctx, in.Files)
+	moves, _ := m.Host.ReadFile(ctx, nodeinfo.MovesFile) // mostly there is none
+	if len(moves) > 0 {
+		s.ok(json.Unmarshal(moves, &s.Moves))
+	}
 	if in.Diagnose != "" && s.Busy == "" {
 		s.Damage, s.Shared = repair.DiagnoseForCluster(ctx, a, in.Diagnose)
 		s.Changes, s.Unfit = repair.Suspects(ctx, a)

@@ -57,6 +57,9 @@ func (s *savedCluster) keepNames(ctx context.Context, c *config.Init) {
 		}
 	}
 	keep("apiserver.crt", ofCluster, &cl.APIServerSANs)
+	if cl.Etcd.Local == nil {
+		return
+	}
 	keep("etcd/server.crt", ofMember, &cl.Etcd.Local.ServerCertSANs)
 	keep("etcd/peer.crt", ofMember, &cl.Etcd.Local.PeerCertSANs)
 }

@@ -52,7 +52,10 @@ func (s *savedCluster) keepImages(ctx context.Context, tasks *bootstrap.Initial,
 	}
 	tasks.Member.Patches, tasks.ControlPlane.Patches = set, set
 	pods, _, err := controlplane.Pods(ctx, &tasks.ControlPlane)
-	tasks.Preflight.Images = []string{cmp.Or(s.image(ctx, roster.Etcd), tasks.Member.Cluster.EtcdImage())}
+	tasks.Preflight.Images = nil
+	if tasks.Member.Cluster.Datastore == nil {
+		tasks.Preflight.Images = []string{cmp.Or(s.image(ctx, roster.Etcd), tasks.Member.Cluster.EtcdImage())}
+	}
 	for _, pod := range pods {
 		tasks.Preflight.Images = append(tasks.Preflight.Images, staticpod.Main(pod).Image)
 	}

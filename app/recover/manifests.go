@@ -76,8 +76,8 @@ func (s *savedCluster) configuredPods(ctx context.Context, c *config.Init, patch
 	pods, _, err := controlplane.Pods(ctx, &controlplane.Task{
 		Files: s.node, Cluster: &c.Cluster, Local: c.Local, Timeouts: c.Timeouts, Patches: set,
 	})
-	if err != nil {
-		return nil, err
+	if err != nil || c.Cluster.Datastore != nil {
+		return pods, err
 	}
 	pod, _, err := member.Pods(&member.Task{
 		Cluster: &c.Cluster, Local: c.Local, NodeName: c.Node.Name, Timeouts: c.Timeouts, Patches: set,

@@ -103,10 +103,10 @@ func savedConfig(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 	for _, w := range warnings {
 		notify(m.Warning(w))
 	}
-	if cluster.Datastore != nil {
-		cluster.Datastore, cluster.Etcd, saved.dumped = nil, config.Etcd{}, true
+	if err := saved.chooseDatastore(cluster, in); err != nil {
+		return nil, err
 	}
-	if cluster.Etcd.External != nil {
+	if cluster.Etcd.External != nil && cluster.Datastore == nil {
 		saved.warnf("the configuration names an external etcd, but the saved node ran its own member, and so will this one")
 		cluster.Etcd = config.Etcd{}
 	}

@@ -1,6 +1,7 @@
 package recover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -39,6 +40,9 @@ type RestoreInput struct {
 	Encrypted bool
 	// Pins, if there are any, are hashes of which the CA of the saved cluster must have one.
 	Pins []string
+	// Datastore is the type of the empty database to restore into; "" means etcd. DatastoreEndpoint
+	// replaces the saved one.
+	Datastore, DatastoreEndpoint string
 	// Config has this node's name and address and the control-plane endpoint, as far as the
 	// user sets them. The rest comes from the snapshot.
 	Config  *config.Init
@@ -169,6 +173,9 @@ func Restore(ctx context.Context, a *app.App, in RestoreInput, title func(string
 	defer r.Endpoint.Stop()
 	title(fmt.Sprintf("recovery of the cluster of %s on %s, with its data of %s", content.Node, init.Config.Node.Name, at(content.Time)))
 	list := RestorePhases()
+	if r.data.Load != nil {
+		list, r.Datastore.Restoring = intoDatabase(list), r.data.Unfinished(ctx)
+	}
 	if err := phases.Run(ctx, bootstrap.Configured(list, &r.NodeTasks, nil), r, phases.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
 		return nil, err
 	}
@@ -230,8 +237,10 @@ func restoring(ctx context.Context, m *app.Machine, in RestoreInput, content *sn
 
 // savedData makes the task that restores the database.
 func savedData(m *app.Machine, in RestoreInput, c *config.Init, saved *savedCluster, ca []byte) recovery.Snapshot {
-	name, peer, dir := c.Node.Name, etcd.PeerURL(c.Local.Address.String()), c.Cluster.Etcd.Local.DataDir
-	log, _ := config.LastArg(c.Cluster.Etcd.Local.ExtraArgs, "wal-dir")
+	// Without etcd, the directory only has the mark of an unfinished restore.
+	local := cmp.Or(c.Cluster.Etcd.Local, &config.LocalEtcd{DataDir: config.KubeletDir})
+	name, peer, dir := c.Node.Name, etcd.PeerURL(c.Local.Address.String()), local.DataDir
+	log, _ := config.LastArg(local.ExtraArgs, "wal-dir")
 	content, servers := saved.content, []config.HostPort{c.Endpoint()}
 	if !saved.endpoint.IsZero() && saved.endpoint != c.Endpoint() {
 		servers = append(servers, saved.endpoint)
@@ -250,7 +259,17 @@ func savedData(m *app.Machine, in RestoreInput, c *config.Init, saved *savedClus
 	if sockets := content.KMS(); len(sockets) > 0 {
 		plugins = fmt.Sprintf("Its API server decrypts objects with a KMS, and becomes ready only if the plugin runs on\nthis machine: %s\n", strings.Join(sockets, ", "))
 	}
+	var load func(context.Context) error
+	if c.Cluster.Datastore != nil {
+		load = func(ctx context.Context) error {
+			if err := content.Forget(name, gone); err != nil {
+				return err
+			}
+			return saved.load(ctx, m, c.Cluster.Etcd.External)
+		}
+	}
 	return recovery.Snapshot{
+		Load: load,
 		Host: m.Host, DataDir: dir, LogDir: log.Value, ID: content.ID, Ask: in.Ask, DryRun: in.DryRun, Dial: m.DialTCP, CA: ca, Servers: servers,
 		Join:        "make this machine a further control plane of it; there",
 		JoinCommand: "hactl token create --control-plane",

@@ -32,6 +32,9 @@ func (in *ApplyInput) wanted(from *config.Cluster) (*config.Cluster, []rollout.C
 	if moves && in.MoveEtcd {
 		judged, moves = rollout.BesidesEtcd(changes), false
 	}
+	if rollout.WidensPods(from, to) { // a phase refuses that for other pod networks
+		judged = rollout.BesidesPodSubnet(judged)
+	}
 	return to, changes, rollout.Refuse(judged, moves)
 }
 

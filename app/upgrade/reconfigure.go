@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/hactl/hactl/app"
@@ -12,6 +13,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/localbalancer"
+	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/rollout"
@@ -149,7 +151,15 @@ func (x *session) reconfigure(ctx context.Context, in ReconfigureInput, change *
 	if err := x.readAddons(ctx, &s.common); err != nil {
 		return nil, err
 	}
-	return x.runRollout(ctx, reconfigurePhases(), s)
+	list := reconfigurePhases()
+	if rollout.WidensPods(change.from, change.to) {
+		s.widening = podnetwork.Widening{
+			Host: x.m.Host, API: x.m.API, From: change.from.Networking.PodSubnets, To: change.to.Networking.PodSubnets, DryRun: in.DryRun,
+		}
+		widen := phases.Lift(podnetwork.WidenPhase(), func(s *configuring) *podnetwork.Widening { return &s.widening })
+		list = slices.Insert(list, len(checkPhases()), widen)
+	}
+	return x.runRollout(ctx, list, s)
 }
 
 // rolloutTasks makes the tasks that begin or follow a rollout, unless they would undo a

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/phases/kubeconfig"
 	"github.com/hactl/hactl/phases/localbalancer"
 	"github.com/hactl/hactl/phases/member"
+	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/prepare"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/renewal"
@@ -61,8 +62,9 @@ type Upgrading struct {
 // configuring is the data of a run that compares a node with a configuration, or brings it there.
 type configuring struct {
 	common
-	saving autosnapshot.Setup
-	moved  localbalancer.Move
+	saving   autosnapshot.Setup
+	moved    localbalancer.Move
+	widening podnetwork.Widening
 }
 
 // phase is one that all commands can run.

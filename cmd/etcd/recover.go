@@ -80,6 +80,7 @@ func NewRecover(h *cli.Program) *cobra.Command {
 		"dry-run": &in.DryRun, "yes of recover": &yes, "snapshot": &saved.File, "node-name": &saved.Config.Node.Name,
 		"apiserver-advertise-address": &saved.address, "control-plane-endpoint of recover": &saved.endpoint,
 		"ignore-preflight-errors": &saved.Config.Node.IgnorePreflight, "ca-cert-hash": &saved.Pins, "token-ttl": &saved.token.TTL,
+		"datastore of recover": &saved.Datastore, "datastore-endpoint of recover": &saved.DatastoreEndpoint,
 	})
 	open.Register(c.Flags())
 	describeS3(c, storage)

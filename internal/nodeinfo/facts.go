@@ -48,6 +48,8 @@ type Facts struct {
 	NodeName string `json:"nodeName,omitempty"`
 	// Address is the one that the API server or etcd advertises, or else the kubelet's node-ip.
 	Address string `json:"address,omitempty"`
+	// Moves are those of MovesFile.
+	Moves []Move `json:"moves,omitempty"`
 	// Journal is "init" or "join" on a node that hactl made.
 	Journal string `json:"journal,omitempty"`
 	// Unfinished says that this command has begun and has never succeeded.

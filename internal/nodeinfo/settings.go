@@ -27,9 +27,25 @@ type Settings struct {
 	KubeletFlags []string `json:"kubeletFlags,omitempty"`
 	Address      string   `json:"address,omitempty"`
 
+	// Keep names the parts that stay as they are.
+	Keep []string `json:"keep,omitempty"`
+
 	// CRISocket and PatchesDir are only compared with what the node has joined with.
 	CRISocket  string `json:"criSocket,omitempty"`
 	PatchesDir string `json:"patchesDir,omitempty"`
+}
+
+// The parts of Settings that can be undone, besides PartKubelet.
+const (
+	PartProxy      = "proxy"
+	PartModules    = "modules"
+	PartSysctls    = "sysctls"
+	PartRegistries = "registries"
+)
+
+// KeptParts returns those that Settings.Keep can name.
+func KeptParts() []string {
+	return []string{PartProxy, PartModules, PartSysctls, PartRegistries, PartKubelet}
 }
 
 // Registry says how a registry is reached.

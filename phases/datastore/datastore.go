@@ -59,6 +59,8 @@ type Task struct {
 	Listen func(address string) error
 	// Joining says that the cluster exists, and must be what the database holds.
 	Joining bool
+	// Restoring says that an interrupted restore may have written a part of the data.
+	Restoring bool
 	// Current returns a fault if the cluster may use another datastore by now. It is nil unless
 	// Joining.
 	Current func(context.Context) error
@@ -212,7 +214,7 @@ func (t *Task) judge(ctx context.Context) error {
 	case t.Joining && (whose == tenant.Nobody || whose == tenant.Another):
 		return refuse(t.name()+" does not have the data of this cluster", errors.New("the other control planes must use another database"),
 			"compare datastore with ConfigMap kube-system/hactl-config, and with "+nodefiles.KineSettings+" on a control plane")
-	case whose == tenant.Another || whose != tenant.Nobody && !t.Joining && !t.inUse(ctx):
+	case whose == tenant.Another || whose != tenant.Nobody && !t.Joining && !t.Restoring && !t.inUse(ctx):
 		return t.occupied(keys, whose)
 	case whose == tenant.Nobody && t.Datastore.Type == config.MySQL:
 		return steps(ctx, store)

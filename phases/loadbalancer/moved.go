@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/units"
@@ -26,6 +27,8 @@ type Moved struct {
 	Machine
 	// Old are the addresses that this node has lost.
 	Old []netip.Addr
+	// Moves are those of the other control planes.
+	Moves []nodeinfo.Move
 }
 
 func followMove(ctx context.Context, m *Moved) error {
@@ -43,6 +46,9 @@ func followMove(ctx context.Context, m *Moved) error {
 	servers, _, err := Installed(ctx, m.Host, HAProxy)
 	if err != nil {
 		return err
+	}
+	for i, s := range servers {
+		servers[i].Address = netip.AddrPortFrom(nodeinfo.Successor(m.Moves, s.Address.Addr()), s.Address.Port())
 	}
 	servers = slices.DeleteFunc(servers, func(s lbfiles.Server) bool {
 		return s.Name == own.Name || s.Address == own.Address || slices.Contains(m.Old, s.Address.Addr())

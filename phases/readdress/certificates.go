@@ -72,12 +72,14 @@ func (t *Task) reissue(ctx context.Context, file string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", file, err)
 	}
-	old, to := chain[0], net.IP(t.To.AsSlice())
-	isOld := func(ip net.IP) bool { return t.Change.outdates(ip.String()) }
-	if !slices.ContainsFunc(old.IPAddresses, isOld) {
+	old := chain[0]
+	// A peer is known by the address that others dial, and by the one from which it connects.
+	bridges := t.Change.Bridged && file != path.Join(t.CertDir, "apiserver.crt")
+	addresses, hasNew := t.Change.addressesAfter(old.IPAddresses, bridges)
+	if slices.EqualFunc(addresses, old.IPAddresses, net.IP.Equal) {
 		return nil, nil
 	}
-	ca, hasNew := t.issuer(ctx, old), slices.ContainsFunc(old.IPAddresses, to.Equal)
+	ca := t.issuer(ctx, old)
 	switch {
 	case t.Now().After(old.NotAfter):
 		return nil, phases.CodePreflight.Fault(file+" has expired", nil,
@@ -90,10 +92,7 @@ func (t *Task) reissue(ctx context.Context, file string) ([]byte, error) {
 	}
 	template := *old
 	template.SerialNumber, template.SignatureAlgorithm = nil, x509.UnknownSignatureAlgorithm
-	template.IPAddresses = slices.DeleteFunc(slices.Clone(old.IPAddresses), isOld)
-	if !hasNew {
-		template.IPAddresses = append(template.IPAddresses, to)
-	}
+	template.IPAddresses = addresses
 	der, err := x509.CreateCertificate(rand.Reader, &template, ca.Cert, old.PublicKey, ca.Key)
 	if err != nil {
 		return nil, fmt.Errorf("sign %s: %w", file, err)
@@ -106,6 +105,19 @@ func (t *Task) reissue(ctx context.Context, file string) ([]byte, error) {
 		out = append(out, pem.EncodeToMemory(block)...)
 	}
 	return out, nil
+}
+
+// addressesAfter returns those that a certificate needs, and whether it has all the new ones already.
+func (c Change) addressesAfter(have []net.IP, keepOld bool) (after []net.IP, hasNew bool) {
+	after = slices.DeleteFunc(slices.Clone(have), func(ip net.IP) bool { return !keepOld && c.outdates(ip.String()) })
+	kept := len(after)
+	for _, ip := range have {
+		next := net.ParseIP(c.replace(ip.String()))
+		if !slices.ContainsFunc(after, next.Equal) {
+			after = append(after, next)
+		}
+	}
+	return after, len(after) == kept
 }
 
 // issuer returns the CA of this node that signed a certificate, zero if none did.

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -24,6 +25,11 @@ type Change struct {
 	// Old has several addresses if the machine moved again before the change was finished.
 	Old []netip.Addr `json:"old"`
 	New netip.Addr   `json:"new"`
+	// Moves are those of the whole cluster, if several addresses change together. New is then this
+	// machine's address, and Old is empty unless that has changed.
+	Moves []nodeinfo.Move `json:"moves,omitempty"`
+	// Bridged says that members may still dial each other's old addresses.
+	Bridged bool `json:"bridged,omitempty"`
 	// ControlPlane says that this node's own control plane has moved.
 	ControlPlane bool     `json:"controlPlane,omitempty"`
 	Backup       string   `json:"backup"`
@@ -39,7 +45,7 @@ func Unfinished(ctx context.Context, files host.Files) (c Change, err error) {
 	if err != nil || data == nil {
 		return c, err
 	}
-	if err := yaml.Unmarshal(data, &c); err != nil || len(c.Old) == 0 || !c.New.IsValid() {
+	if err := yaml.Unmarshal(data, &c); err != nil || len(c.Old)+len(c.Moves) == 0 || !c.New.IsValid() {
 		return Change{}, phases.CodeFailed.Fault(changeFile+" is damaged", err, "remove it, and name the old address with --from")
 	}
 	return c, nil
@@ -71,12 +77,20 @@ func (c Change) replace(text string) string {
 	copied := 0
 	for _, at := range words.FindAllStringIndex(text, -1) {
 		address, err := netip.ParseAddr(text[at[0]:at[1]])
-		if err == nil && slices.Contains(c.Old, address) && !namePrefix.MatchString(text[max(0, at[0]-64):at[0]]) {
-			out.WriteString(text[copied:at[0]] + c.New.String())
+		if err == nil && c.Successor(address) != address && !namePrefix.MatchString(text[max(0, at[0]-64):at[0]]) {
+			out.WriteString(text[copied:at[0]] + c.Successor(address).String())
 			copied = at[1]
 		}
 	}
 	return out.String() + text[copied:]
+}
+
+// Successor returns the address that takes the place of one, or else that one.
+func (c Change) Successor(address netip.Addr) netip.Addr {
+	if slices.Contains(c.Old, address) {
+		return c.New
+	}
+	return nodeinfo.Successor(c.Moves, address)
 }
 
 // outdates reports whether text names an old address.

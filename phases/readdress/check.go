@@ -16,7 +16,6 @@ import (
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
-	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
@@ -25,23 +24,24 @@ import (
 
 // check determines the change, and refuses one that cannot succeed.
 func check(ctx context.Context, t *Task) error {
-	if !nodefiles.Any(ctx, t.Host, t.Kubelet.Kubeconfig) {
+	if t.Service == nil && !nodefiles.Any(ctx, t.Host, t.Kubelet.Kubeconfig) {
 		return phases.CodeUsage.Fault("this machine is not a node, or this user cannot read "+t.Kubelet.Kubeconfig, nil,
 			"run this as root on a control plane or a worker", "for an etcd host: hactl etcd remove, then hactl etcd join")
 	}
 	if err := nodefiles.CheckManifests(ctx, t.Host, staticpods.Components()...); err != nil {
 		return err
 	}
-	if err := t.determine(ctx); err != nil || len(t.Change.Old) == 0 {
+	if err := t.determine(ctx); err != nil || len(t.Change.Old)+len(t.Change.Moves) == 0 {
 		return err
 	}
-	for _, check := range []func(context.Context) error{t.checkAddresses, t.checkName, t.checkEndpoint, t.checkEtcd} {
+	checks := []func(context.Context) error{t.checkAddresses, t.checkNoClone, t.checkBridges, t.checkEtcd}
+	if t.Service == nil {
+		checks = append(checks, t.checkName, t.checkEndpoint, t.checkRuntime)
+	}
+	for _, check := range checks {
 		if err := check(ctx); err != nil {
 			return err
 		}
-	}
-	if _, err := t.Runtime.Status(ctx); err != nil {
-		return err
 	}
 	edits, err := t.edits(ctx)
 	for _, e := range edits {
@@ -62,6 +62,9 @@ func (t *Task) determine(ctx context.Context) error {
 	own, err := t.ownAddresses(ctx)
 	if err != nil {
 		return err
+	}
+	if len(t.Moves)+len(c.Moves) > 0 {
+		return t.determineTogether(ctx, c, len(own) > 0)
 	}
 	switch {
 	case c.New.IsValid():
@@ -95,7 +98,7 @@ func (t *Task) has(a netip.Addr) bool { return slices.Contains(t.Addresses, a) }
 // ownAddresses returns those in the manifests of this control plane, etcd's first.
 func (t *Task) ownAddresses(ctx context.Context) (list []netip.Addr, err error) {
 	urls := staticpods.ServerURL(ctx, t.Host)
-	flags, err := membership.ReadFlags(ctx, t.Host, config.ManifestsDir)
+	flags, err := t.memberFlags(ctx)
 	if flags != nil {
 		urls = flags("listen-peer-urls") + "," + flags("initial-advertise-peer-urls") + "," + urls
 	}
@@ -119,6 +122,11 @@ func (t *Task) checkAddresses(context.Context) error {
 		}
 	}
 	return nil
+}
+
+func (t *Task) checkRuntime(ctx context.Context) error {
+	_, err := t.Runtime.Status(ctx)
+	return err
 }
 
 // checkName refuses a node whose name has changed with its address: Nodes cannot be renamed.
@@ -161,7 +169,7 @@ func (t *Task) checkServer(ctx context.Context, server string) error {
 	ctx, cancel := context.WithTimeout(ctx, wait.Busy)
 	defer cancel()
 	if moved := t.Change.replace(server); moved != server {
-		if t.Change.ControlPlane {
+		if t.Change.ControlPlane || t.together() { // that server has yet to follow
 			return nil
 		}
 		if err := kube.Probe(ctx, t.API(moved), wait.Busy).Err; err != nil {
@@ -172,7 +180,7 @@ func (t *Task) checkServer(ctx context.Context, server string) error {
 	}
 	name := etcd.HostOf(server)
 	found, _ := t.Resolve(ctx, name) // a proxy may know a name that this machine does not
-	if len(found) > 0 && !slices.ContainsFunc(found, func(a netip.Addr) bool { return !slices.Contains(t.Change.Old, a.Unmap()) }) {
+	if len(found) > 0 && !slices.ContainsFunc(found, func(a netip.Addr) bool { return !t.Change.outdates(a.Unmap().String()) }) {
 		return phases.CodePreflight.Fault("the endpoint "+phases.Foreign(name)+" still resolves to the old address", nil,
 			"point it to "+t.To.String()+" in the DNS, or in /etc/hosts of every node", again)
 	}
@@ -190,7 +198,7 @@ func (t *Task) checkEtcd(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if urls, _ := staticpod.Flag(server, "etcd-servers"); t.Change.outdates(urls) {
+	if urls, _ := staticpod.Flag(server, "etcd-servers"); (Change{Old: t.Change.Old, New: t.To}).outdates(urls) {
 		return phases.CodeUnsafe.Fault("an external etcd member was at the old address, too", nil,
 			"move that member first, and correct --etcd-servers in "+staticpod.Path(config.ManifestsDir, roster.APIServer), again)
 	}

@@ -3,6 +3,7 @@ package readdress
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"maps"
 	"path"
 	"slices"
@@ -114,7 +115,7 @@ func (t *Task) Leftovers(ctx context.Context) (list []string) {
 	if _, err := t.reissue(ctx, serving); err != nil {
 		list = append(list, serving)
 	}
-	if t.notMoved() != "" {
+	if t.notOfTheCluster() != "" {
 		return list
 	}
 	ctx, cancel := context.WithTimeout(ctx, wait.Busy)
@@ -132,5 +133,26 @@ func (t *Task) Leftovers(ctx context.Context) (list []string) {
 			list = append(list, kube.Title(&set))
 		}
 	}
+	for _, at := range []string{"/api/v1/persistentvolumes", "/api/v1/services", "/apis/metallb.io/v1beta1/ipaddresspools"} {
+		list = append(list, t.objectsAt(ctx, api, at)...)
+	}
 	return list
+}
+
+// objectsAt returns the objects of a collection whose specification names an old address.
+func (t *Task) objectsAt(ctx context.Context, api kube.API, at string) (names []string) {
+	var list struct {
+		Items []struct {
+			Metadata metav1.ObjectMeta
+			Spec     json.RawMessage
+		}
+	}
+	data, _ := api.Raw(ctx, at) // the cluster may lack the kind
+	_ = json.Unmarshal(data, &list)
+	for _, item := range list.Items {
+		if t.Change.outdates(string(item.Spec)) {
+			names = append(names, path.Base(at)+" "+path.Join(item.Metadata.Namespace, item.Metadata.Name))
+		}
+	}
+	return names
 }

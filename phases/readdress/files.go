@@ -15,6 +15,8 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/templates/staticpod"
 )
 
 const (
@@ -56,7 +58,8 @@ func (t *Task) texts(ctx context.Context) []string {
 		k.Files, k.EnvironmentFiles, k.UnitFiles, []string{k.Kubeconfig, nodefiles.JournalPath})
 	for _, file := range t.list(ctx, config.ManifestsDir, "") {
 		// A control plane that has not moved keeps running. Its etcd no longer uses --initial-cluster.
-		if t.Change.ControlPlane || !slices.Contains(nodefiles.Manifests(), file) {
+		usesMovedEtcd := t.together() && file == staticpod.Path(config.ManifestsDir, roster.APIServer)
+		if t.Change.ControlPlane || usesMovedEtcd || !slices.Contains(nodefiles.Manifests(), file) {
 			list = append(list, file)
 		}
 	}

@@ -18,10 +18,17 @@ import (
 // aloneLimit is how long the other members may stay silent after this node's has started.
 const aloneLimit = 30 * time.Second
 
+func (t *Task) memberFlags(ctx context.Context) (membership.Flags, error) {
+	if t.Service != nil {
+		return t.Service(ctx)
+	}
+	return membership.ReadFlags(ctx, t.Host, config.ManifestsDir)
+}
+
 // member returns the flags of this node's etcd member and the owner of its data, nil if the node
 // has no member.
 func (t *Task) member(ctx context.Context) (membership.Flags, *etcd.Owner, error) {
-	flags, err := membership.ReadFlags(ctx, t.Host, config.ManifestsDir)
+	flags, err := t.memberFlags(ctx)
 	if err != nil || flags == nil {
 		return nil, nil, err
 	}
@@ -37,32 +44,50 @@ func (t *Task) member(ctx context.Context) (membership.Flags, *etcd.Owner, error
 // updateMember runs after the member has started: it connects to its peers itself, so it can
 // vote for the update before they know where it is.
 func updateMember(ctx context.Context, t *Task) error {
+	if !t.Change.Bridged {
+		return t.awaitMember(ctx)
+	}
+	err := bridge(ctx, t)
+	if err == nil {
+		err = t.awaitMember(ctx)
+	}
+	if err != nil {
+		return err // the others may need the bridges for their quorum
+	}
+	return unbridge(ctx, t)
+}
+
+func (t *Task) awaitMember(ctx context.Context) error {
 	flags, owner, err := t.member(ctx)
 	if err != nil || flags == nil {
 		return err
 	}
 	peer, _, _ := strings.Cut(flags("initial-advertise-peer-urls"), ",")
-	watch := symptom.NewWatch(t.Runtime, membership.PodName)
+	crashed := func(context.Context) error { return nil }
+	if t.Service == nil {
+		crashed = symptom.NewWatch(t.Runtime, membership.PodName).Crashed
+	}
 	company := time.Now() // when the member was last not known to be cut off
 	return t.await(ctx, wait.Condition{What: "etcd lists the new peer URL", Check: func(ctx context.Context) (bool, string, error) {
 		voters, present, err := t.Voters(ctx, peer)
 		if err != nil {
 			company = time.Now()
-			return false, "this node's member does not answer yet", watch.Crashed(ctx)
+			return false, "this node's member does not answer yet", crashed(ctx)
 		}
 		endpoints, answering := strings.Split(flags("advertise-client-urls"), ","), 1
 		for _, m := range present { // a member that lags far behind serves nobody before the update
 			if m.ID != owner.Member {
-				endpoints, answering = append(endpoints, etcd.ClientURL(etcd.HostOf(m.PeerURLs[0]))), answering+1
+				endpoints, answering = append(endpoints, etcd.ClientURL(t.Change.replace(etcd.HostOf(m.PeerURLs[0])))), answering+1
 			}
 		}
 		if answering >= etcd.Quorum(len(voters)) {
 			company = time.Now()
-		} else if time.Since(company) > aloneLimit {
+		} else if time.Since(company) > aloneLimit && !t.Change.Bridged {
 			return false, "", phases.CodeFailed.Fault(
 				"this node's files have the new address, but its etcd member cannot be updated", etcd.ErrNoQuorum).With(
 				nodeinfo.Say("start the other control planes, and let this address reach their port 2380"),
-				nodeinfo.Here.Run("if they are lost, or all have moved", "hactl recover"),
+				nodeinfo.Here.Run("if they are lost", "hactl recover"),
+				nodeinfo.Operator.Run("if they have moved too, correct the cluster's file, and run", "hactl cluster apply"),
 				nodeinfo.Say(again))
 		}
 		return t.tryUpdate(ctx, endpoints, owner)
@@ -93,6 +118,11 @@ func (t *Task) tryUpdate(ctx context.Context, endpoints []string, owner *etcd.Ow
 	}
 	urls := strings.Split(t.Change.replace(strings.Join(own.PeerURLs, ",")), ",")
 	if slices.Equal(urls, own.PeerURLs) {
+		for _, other := range health.Members {
+			if t.Change.Bridged && slices.ContainsFunc(other.PeerURLs, t.Change.outdates) {
+				return false, "etcd still lists " + etcd.Describe(other.Member), nil
+			}
+		}
 		return own.Err == nil && health.HasQuorum(), "the member is catching up", nil
 	}
 	for _, other := range etcd.Others(health.Members, own.ID) {

@@ -4,18 +4,23 @@
 package readdress
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 )
 
@@ -26,6 +31,12 @@ type Task struct {
 	staticpods.Node
 	// From is the lost address; zero means that of this control plane. To is the new one.
 	From, To netip.Addr
+	// Moves, if there are any, are those of the whole cluster. To is then this machine's address, and Dial
+	// is required.
+	Moves []nodeinfo.Move
+	Dial  contact.Dial
+	// Service is set on an etcd host, whose member is Units, and returns the flags of that.
+	Service func(context.Context) (membership.Flags, error)
 	// Addresses and Hostname are those of this machine.
 	Addresses []netip.Addr
 	Hostname  string
@@ -54,7 +65,14 @@ type Task struct {
 // LocalPhases change this machine, and need no cluster.
 func LocalPhases() []phases.Phase[Task] {
 	return []phases.Phase[Task]{
-		{Name: "check", Title: "check the addresses and the certificates", Apply: check},
+		{Name: "check", Title: "check the addresses and the certificates", Apply: func(ctx context.Context, t *Task) error {
+			err := check(ctx, t)
+			fault, refused := errors.AsType[*phases.Fault](err)
+			if refused && t.together() && fault.Code() == phases.CodePreflight {
+				return phases.CodeUnsafe.Fault(fault.What, fault.Why).With(nodeinfo.Pair(fault.Fixes, fault.Actions)...)
+			}
+			return err
+		}},
 		{Name: "backup", Title: "back up the files that name the old address", Skip: (*Task).Idle, Apply: backUp},
 		{
 			Name: "files", Title: "replace the address in certificates, manifests and settings",
@@ -83,9 +101,9 @@ func MemberPhase() phases.Phase[Task] {
 // ClusterPhases need an API server.
 func ClusterPhases() []phases.Phase[Task] {
 	return []phases.Phase[Task]{
-		{Name: "config-maps", Title: "replace the address in the cluster's configuration", Skip: (*Task).notMoved, Apply: updateConfigMaps},
-		{Name: "node", Title: "wait until the kubelet reports", Skip: (*Task).Idle, Apply: awaitNode},
-		{Name: "daemons", Title: "restart this node's DaemonSet pods on the host network", Skip: (*Task).Idle, Apply: restartDaemons},
+		{Name: "config-maps", Title: "replace the address in the cluster's configuration", Skip: (*Task).notOfTheCluster, Apply: updateConfigMaps},
+		{Name: "node", Title: "wait until the kubelet reports", Skip: (*Task).noNode, Apply: awaitNode},
+		{Name: "daemons", Title: "restart this node's DaemonSet pods on the host network", Skip: (*Task).keepsDaemons, Apply: restartDaemons},
 		{
 			Name: "finish", Title: "record that the change is complete", Hidden: true, Skip: (*Task).Idle,
 			Apply: func(ctx context.Context, t *Task) error { return t.Host.Remove(ctx, changeFile) },
@@ -110,6 +128,30 @@ func (t *Task) notMoved() string {
 	}
 	return t.Idle()
 }
+
+func (t *Task) noNode() string {
+	if t.Service != nil {
+		return "this machine is an etcd host"
+	}
+	return t.Idle()
+}
+
+// notOfTheCluster is "" on a control plane whose change concerns the cluster's configuration.
+func (t *Task) notOfTheCluster() string {
+	if t.together() && (t.hasChanged(nodefiles.Conf("admin.conf")) || slices.ContainsFunc(nodefiles.Manifests(), t.hasChanged)) {
+		return t.noNode()
+	}
+	return cmp.Or(t.noNode(), t.notMoved())
+}
+
+func (t *Task) keepsDaemons() string {
+	if t.together() && len(t.Change.Old) == 0 && !t.hasChanged(nodefiles.Conf("admin.conf")) && !t.hasChanged(t.Kubelet.Kubeconfig) {
+		return "neither this node nor its endpoint has moved"
+	}
+	return t.noNode()
+}
+
+func (t *Task) hasChanged(file string) bool { return slices.Contains(t.Change.Files, file) }
 
 // OwnAPI returns the API through this node's server or, on a worker, through the endpoint.
 func (t *Task) OwnAPI(ctx context.Context) kube.API { return t.API(staticpods.ServerURL(ctx, t.Host)) }

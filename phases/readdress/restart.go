@@ -22,6 +22,9 @@ import (
 
 func restart(ctx context.Context, t *Task) error {
 	services := t.Host.Services()
+	if t.Service != nil {
+		return t.restartService(ctx)
+	}
 	if t.Change.Restarted { // a later phase was interrupted while the kubelet was stopped
 		return services.Start(ctx, config.KubeletUnit)
 	}
@@ -38,6 +41,24 @@ func restart(ctx context.Context, t *Task) error {
 		}
 	}
 	if err := t.recreate(ctx, t.outdatedPods(ctx)); err != nil {
+		return err
+	}
+	t.Change.Restarted = true
+	return t.save(ctx)
+}
+
+// restartService does not wait for etcd, which is not ready without its peers.
+func (t *Task) restartService(ctx context.Context) error {
+	if t.Change.Restarted || !t.Change.ControlPlane {
+		return nil
+	}
+	err := t.Host.Services().Reload(ctx)
+	if err != nil {
+		return err
+	}
+	_, _ = t.Host.Exec(ctx, append([]string{"systemctl", "reset-failed"}, t.Units...)...) // it may have reached its limit of starts
+	_, err = t.Host.Exec(ctx, append([]string{"systemctl", "restart", "--no-block"}, t.Units...)...)
+	if err != nil {
 		return err
 	}
 	t.Change.Restarted = true

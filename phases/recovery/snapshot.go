@@ -32,6 +32,8 @@ type Snapshot struct {
 	// Restore writes the database into directories, as that of the only member of a new
 	// cluster.
 	Restore func(ctx context.Context, to database.Dirs) error
+	// Load takes its place for a database behind kine.
+	Load func(context.Context) error
 	// Room returns a fault if there is no space for the data.
 	Room func(context.Context) error
 	// Servers are where the saved cluster would answer, with certificates of CA: its endpoint
@@ -64,7 +66,7 @@ func (t *Snapshot) Unfinished(ctx context.Context) bool {
 
 // check refuses a restore that would make a second cluster.
 func (t *Snapshot) check(ctx context.Context) error {
-	resumed, data := t.Unfinished(ctx), nodefiles.Any(ctx, t.Host, path.Join(t.DataDir, member))
+	resumed, data := t.Unfinished(ctx), nodefiles.Any(ctx, t.Host, path.Join(t.DataDir, member)) || t.loaded(ctx)
 	if resumed && data {
 		return nil // the cluster that answers may be this one
 	}

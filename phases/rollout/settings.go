@@ -48,6 +48,9 @@ func Merge(cluster, given *config.Cluster, kinds []string) *config.Cluster {
 		c.Profile = cmp.Or(given.Profile, cluster.Profile)
 		c.SecretsEncryption = cmp.Or(given.SecretsEncryption, cluster.SecretsEncryption)
 	}
+	if WidensPods(cluster, &c) && c.KubeProxy.ClusterCIDR == config.Join(cluster.Networking.PodSubnets) {
+		c.KubeProxy.ClusterCIDR = config.Join(c.Networking.PodSubnets)
+	}
 	profile.Follow(cluster, &c)
 	return &c
 }
@@ -179,7 +182,7 @@ var fixed = []struct {
 	{"networking.serviceSubnet", "Services keep their addresses",
 		nodeinfo.AnyControlPlane.Run("to add a range, create a ServiceCIDR object", "kubectl explain servicecidr")},
 	{"networking.podSubnet", "nodes keep the ranges that they have, and pods their addresses",
-		nodeinfo.Say("add a range with the means of your network plugin, or create a new cluster")},
+		nodeinfo.Say("with hactl's flannel, choose a range that contains the old one; otherwise add one with the means of your network plugin")},
 	{"networking.dnsDomain", "running pods and the issuer of tokens have the old name",
 		nodeinfo.AnyControlPlane.Run("let CoreDNS answer for another domain, too", "kubectl -n kube-system edit configmap coredns")},
 	{"clusterName", "kubeconfigs and resources of cloud providers have the old name",

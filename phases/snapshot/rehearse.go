@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"k8s.io/apimachinery/pkg/util/version"
 
 	"github.com/hactl/hactl/certs"
@@ -50,7 +51,7 @@ type Rehearsal struct {
 	Host host.Host
 	File string
 	Key  sealed.Key
-	// Program is the etcd that is started.
+	// Program is the etcd that is started. Without one, the database is read as for a restore into SQL.
 	Program string
 	// Check, unless it is nil, returns why a recovery would refuse the snapshot.
 	Check func(context.Context, *Content) *phases.Finding
@@ -156,6 +157,9 @@ func removeLeft(now time.Time) error {
 // readObjects runs etcd in a network namespace of its own, where nothing can reach it
 // but through its Unix socket. It ends with hactl, however that ends.
 func readObjects(ctx context.Context, t *Rehearsal) error {
+	if t.Program == "" {
+		return readDatabase(ctx, t)
+	}
 	running, stop := context.WithCancelCause(ctx)
 	socket, done := filepath.Join(t.dir, rehearsalSocket), make(chan struct{})
 	go func() {
@@ -188,12 +192,31 @@ func readObjects(ctx context.Context, t *Rehearsal) error {
 			Fix:  []string{"use another snapshot: hactl etcd snapshot list"},
 		})
 	}
+	t.count(ctx, &o)
+	return nil
+}
+
+func readDatabase(ctx context.Context, t *Rehearsal) error {
+	o := objects{keys: t.files.storageKeys()}
+	db, err := os.Open(filepath.Join(t.data(), "member/snap/db"))
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	err = database.Each(ctx, db, func(kv *mvccpb.KeyValue, _ int64) error {
+		o.visit(string(kv.Key), slices.Clone(kv.Value))
+		return nil
+	})
+	t.count(ctx, &o)
+	return err
+}
+
+func (t *Rehearsal) count(ctx context.Context, o *objects) {
 	t.Objects, t.Encrypted, t.External, t.root = o.stored, o.encrypted-o.external-len(o.locked), o.external, o.root
 	if t.ofEtcdHost(ctx) {
 		t.KeysElsewhere, o.locked = len(o.locked), nil
 	}
 	t.Findings = append(t.Findings, o.findings()...)
-	return nil
 }
 
 // errStalled ends a rehearsal whose etcd runs, but does not get on.

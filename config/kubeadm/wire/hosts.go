@@ -34,6 +34,7 @@ type (
 		ManifestEntries []Manifest `json:"-"`
 
 		DrainExceptions []DrainException `json:"drainExceptions,omitempty"`
+		Keep            []string         `json:"keep,omitempty"`
 	}
 
 	DrainException struct {

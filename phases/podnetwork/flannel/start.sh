@@ -34,6 +34,13 @@ END
   : >"$STATE_DIR/configured"
 }
 
+# The rules for a narrower range would stay in front, and hide the addresses of pods in the added part.
+for network in ${POD_NETWORKS:-}; do
+  case $network in *:*) tables=ip6tables ;; *) tables=iptables ;; esac
+  rules=$($tables -w -t nat -S FLANNEL-POSTRTG 2>/dev/null) || continue
+  case $rules in *" $network "*) ;; *) $tables -w -t nat -F FLANNEL-POSTRTG ;; esac
+done
+
 rm -f "$STATE_DIR/subnet.env" "$STATE_DIR/configured"
 configure &
 exec "$@"

@@ -51,6 +51,8 @@ var changes = commands{
 	"certs rotate-ca":         (*process).rotateCA,
 	"certs renew":             (*process).restart,
 	"certs renew all":         always(func(p *process) { p.m.Expired = false }),
+	"node set-address":        (*process).setAddress,
+	"datastore migrate":       always((*process).migrate),
 	"node reload":             (*process).reload,
 	"node adopt-kubelet":      always(func(p *process) { p.m.Kubelet.Packaged = false }),
 	"node reboot":             (*process).reboot,
@@ -75,6 +77,11 @@ func (p *process) scheduleRenewal() {
 	if p.m.Renewal = nil; p.has("enable") {
 		p.m.Disk[timer], p.m.Renewal = "timer", p.argv[4:]
 	}
+}
+
+func (p *process) migrate() {
+	p.Config.Datastore, p.Config.Etcd = nil, config.Etcd{}
+	p.Config.Default()
 }
 
 func (p *process) mayRestart() error {
@@ -119,6 +126,9 @@ func (p *process) apply() error {
 	if p.has("--move-etcd") {
 		to.Etcd, changed = docs.Init.Cluster.Etcd, rollout.BesidesEtcd(changed)
 		defer p.checkMembers()
+	}
+	if rollout.WidensPods(p.Config, to) {
+		changed = rollout.BesidesPodSubnet(changed)
 	}
 	if err := cmp.Or(err, rollout.Refuse(changed, false)); err != nil {
 		return err

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"cmp"
+	"encoding/json"
 	"maps"
 	"net"
 	"slices"
@@ -82,6 +83,7 @@ func (p *process) facts() error {
 	if f.Role == nodeinfo.EtcdHost {
 		f.Etcd.Installed, f.EtcdClients = p.m.EtcdVersion, p.etcdClients()
 	}
+	_ = json.Unmarshal([]byte(p.m.Disk[nodeinfo.MovesFile]), &f.Moves) // mostly there is none
 	if !p.has("--software") {
 		f.Software = nil
 	}

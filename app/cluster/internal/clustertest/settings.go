@@ -80,7 +80,7 @@ func (p *process) configure() error {
 		return phases.CodePreflight.Fault("the kernel has no setting vm.missing", nil)
 	}
 	note := func(part string, differs, disruptive bool) {
-		if differs {
+		if differs && !slices.Contains(want.Keep, part) {
 			change := cmp.Or(map[string]string{"proxy": "the proxy", nodeinfo.PartKubelet: "the kubelet's flags"}[part], part)
 			if p.Reworded {
 				change = "something"

@@ -197,7 +197,9 @@ func (w *World) votes(m *Machine) bool {
 	return m.runs() && !m.MemberDown && w.Members[m.Hostname] && m.Etcd.ClusterID == w.etcdID
 }
 
-func (m *Machine) runs() bool { return !m.Off && !m.stopped && !m.Expired && m.Role != nodeinfo.None }
+func (m *Machine) runs() bool {
+	return !m.Off && !m.stopped && !m.Expired && m.Role != nodeinfo.None && !m.hasMoved()
+}
 
 // MayFail returns how many more members etcd can lose; it is negative without a quorum.
 func (w *World) MayFail() int {

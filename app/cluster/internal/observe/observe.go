@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -131,6 +132,9 @@ func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Fa
 	}
 	if o.depth == Full && h.Role == spec.ControlPlane {
 		args = append(args, plan.EtcdCAKey, plan.EtcdMovedOut, plan.RetiredService)
+		if o.spec.WantsEtcd {
+			args = append(args, nodefiles.KineSettings, nodefiles.KineBeforeMigration)
+		}
 	}
 	if o.depth == Full && h.Role == spec.ControlPlane {
 		for _, m := range o.spec.AllManifests() {

@@ -16,6 +16,13 @@ import (
 
 // Apply returns the plan that makes the hosts what the file describes.
 func Apply(s *spec.Spec, state *State, o Options) (*Plan, error) {
+	moves := newBuilder(s, state, o, relocate).findMoves()
+	if len(moves) > 0 {
+		return build(s, state, o, relocate, func(b *builder) {
+			b.Moves = moves
+			b.relocate()
+		})
+	}
 	return build(s, state, o, converge, func(b *builder) {
 		b.checkOneEtcd()
 		if !b.refused() {
@@ -23,6 +30,9 @@ func Apply(s *spec.Spec, state *State, o Options) (*Plan, error) {
 		}
 		switch {
 		case b.refused():
+		case b.followDatastore():
+		case state.Cluster != nil && b.widensPods():
+			b.widenPods()
 		case state.Cluster != nil:
 			b.update()
 		case len(b.joined(spec.ControlPlane)) > 0:
@@ -191,6 +201,7 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 		b.fail(&config.InvalidError{Problems: problems})
 	}
 	b.checkFitness(cluster, newNodes)
+	b.checkPodRanges(cluster, newNodes)
 	b.checkCNIFiles(newNodes)
 	b.tryNetwork(lacksSoftware)
 	b.Preliminary = len(b.Stages)

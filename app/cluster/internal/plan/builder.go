@@ -165,6 +165,12 @@ func (b *builder) note(format string, args ...any) {
 	}
 }
 
+// continueAfter makes this the first of two plans.
+func (b *builder) continueAfter(what string) {
+	b.Continues = true
+	b.note("this plan is for %s; apply then plans the rest of the file, and asks again", what)
+}
+
 // caveat adds a note that still holds after the run.
 func (b *builder) caveat(note string) {
 	if !slices.Contains(b.Caveats, note) {

@@ -49,6 +49,7 @@ func (b *builder) misdescribed() (found []*violation) {
 		}
 		// Clones of an image often share the machine ID, and containers the boot ID.
 		machine, inUse := f.MachineID+f.BootID, f.Role != nodeinfo.None
+		former := formerAddress(h, &f.Facts)
 		switch {
 		case machine != "" && machines[machine] != "":
 			refuse("it is the same machine as "+machines[machine], "list each machine once")
@@ -62,7 +63,9 @@ func (b *builder) misdescribed() (found []*violation) {
 			differs(fmt.Sprintf("its role is %s, not %s", phases.Foreign(string(f.Role)), h.Role), "role", string(f.Role))
 		case inUse && f.NodeName != "" && f.NodeName != h.Name:
 			differs("it has joined under the name "+phases.Foreign(f.NodeName), "name", f.NodeName)
-		case inUse && f.Address != "" && !slices.Contains(strings.Split(f.Address, ","), h.Address.String()):
+		case former.IsValid() && b.intent != relocate:
+			found = append(found, violates(h.Name, "it has moved from "+former.String(), nil, followMove(h, former)...))
+		case inUse && !former.IsValid() && f.Address != "" && !slices.Contains(strings.Split(f.Address, ","), h.Address.String()):
 			first, _, _ := strings.Cut(f.Address, ",")
 			differs("it has joined with the address "+phases.Foreign(f.Address), "address", first)
 		case b.state.Cluster != nil && b.state.Cluster.Nodes[h.Name].Annotations[clusterAPIOwner] != "":
@@ -177,6 +180,9 @@ func (b *builder) failUnavailable() {
 // noteDifferences names what differs from the file, and stays so.
 func (b *builder) noteDifferences() {
 	b.Notes = append(b.Notes, Unready(b.state.Cluster.Status)...)
+	if len(b.spec.Kept) > 0 {
+		b.note("because of keep, these stay as they are, and new hosts do not get them: %s", strings.Join(b.spec.Kept, ", "))
+	}
 	if !b.mayGetPodNetwork() {
 		b.note("nodes need a pod network: set podNetwork to flannel, or to the name of a chart")
 	}

@@ -105,6 +105,9 @@ func (b *builder) configure(from *config.Cluster) {
 	if b.movesEtcd() {
 		args, effects = append(args, "--move-etcd"), append(effects, MovesEtcd)
 		b.fail(readdressed(rollout.Refuse(rollout.BesidesEtcd(changes), false)))
+	} else if b.widensPods() {
+		effects = append(effects, AffectsNetwork)
+		b.fail(readdressed(rollout.Refuse(rollout.BesidesPodSubnet(changes), false)))
 	} else {
 		b.fail(readdressed(rollout.Refuse(changes, (from.Etcd.External == nil) != (to.Etcd.External == nil))))
 	}

@@ -137,6 +137,13 @@ func (d *Diagnosis) ofHost(h spec.Host) (list []nodeinfo.Damage) {
 		return nil
 	}
 	f := d.Hosts[h.Name]
+	former := formerAddress(h, f)
+	if former.IsValid() {
+		return []nodeinfo.Damage{{
+			Node: h.Name, Kind: nodeinfo.KindAddress, Thing: "its address", Condition: nodeinfo.Missing,
+			Evidence: []string{fmt.Sprintf("it has moved from %s to %s", former, h.Address)}, Fix: followMove(h, former),
+		}}
+	}
 	list = d.lostFiles(h)
 	for _, damage := range f.Damage[:min(len(f.Damage), mostDamage)] {
 		damage.Node = h.Name

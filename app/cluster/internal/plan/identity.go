@@ -103,7 +103,7 @@ func (b *builder) checkDescribed() {
 	const wrongHosts = "check the addresses in the file, and your SSH configuration, jump host or tunnel"
 	// A file may leave out both settings. Only a command that gives up data insists on the name.
 	named := file.Name != usual.Name || b.intent == rebuild || b.intent == destroy
-	mayMove := b.intent == converge || b.intent == rescue || file.ControlPlaneEndpoint.IsZero()
+	mayMove := b.intent == converge || b.intent == rescue || b.intent == relocate || file.ControlPlaneEndpoint.IsZero()
 	switch endpoint := b.endpointOf(file).String(); {
 	case named && id.Name != "" && id.Name != file.Name:
 		b.fail(phases.CodeUnsafe.Fault(fmt.Sprintf("the hosts belong to the cluster %q, but the file describes %q", phases.Foreign(id.Name), file.Name),
@@ -153,6 +153,7 @@ func (b *builder) usesEtcd(h spec.Host) bool {
 }
 
 func (b *builder) isControlPlane(address netip.Addr) bool {
+	address = nodeinfo.Successor(b.Moves, address)
 	for _, n := range b.nodes {
 		if n.ControlPlane() && n.Address == address.String() {
 			return true

@@ -52,6 +52,7 @@ const (
 	rescue                 // must work whatever workers report
 	rebuild                // a rescue that replaces a control plane which does not work
 	destroy
+	relocate // follows new addresses, at which nothing is reachable yet
 )
 
 // resumeLimit is how long after the creation of its Node a host may say that its join is unfinished.
@@ -144,7 +145,7 @@ func (f *forecast) advance(t Task, s Step) *violation {
 			return v
 		}
 	}
-	if !f.checks(Reachable) || f.intent == rebuild {
+	if !f.checks(Reachable) || f.intent == rebuild || f.intent == relocate {
 		return nil
 	}
 	if v := f.checkNeeds(s); v != nil || !concernsRoutes {

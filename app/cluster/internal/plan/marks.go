@@ -58,7 +58,7 @@ func marksOf(n corev1.Node) (list []string) {
 // markNodes gives all nodes their labels and taints, and then records those. The cluster cannot say
 // in a recovery which it has, so that is left to the next apply.
 func (b *builder) markNodes(newcomers []spec.Host) {
-	if b.intent != converge {
+	if b.intent != converge || b.spec.Keeps(spec.KeepMarks) {
 		return
 	}
 	record, edits, due := map[string]spec.Marks{}, map[string]markEdit{}, false

@@ -8,6 +8,7 @@ package plan
 import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 )
@@ -33,6 +34,10 @@ type Plan struct {
 	Consequences []string `json:"consequences,omitempty"`
 	// DataLoss has a line for each volume whose only copy is on a host that the plan removes.
 	DataLoss []string `json:"dataLoss,omitempty"`
+	// Moves are the addresses that the plan replaces.
+	Moves []nodeinfo.Move `json:"moves,omitempty"`
+	// Continues says that the rest of the file can only be planned once this plan has run.
+	Continues bool `json:"continues,omitempty"`
 	// Baseline is the check before the first change, nil if there is none.
 	Baseline *Step `json:"baseline,omitempty"`
 	// Check is the proof that pods work, once the plan has run.

@@ -53,6 +53,8 @@ func Recover(s *spec.Spec, state *State, o Options, from Snapshot) (*Plan, error
 		b.refuseFullDisks()
 		switch working := b.workingMember(survivors); {
 		case b.refused():
+		case b.spec.Cluster.Datastore != nil:
+			b.restoreDatastore(from)
 		case working.Name != "" && !b.facts(working).Etcd.Recovering:
 			b.lead = working
 			b.finishRecovery(survivors, from)
@@ -132,7 +134,7 @@ func (b *builder) workingMember(survivors []spec.Host) spec.Host {
 }
 
 func (b *builder) checkRecoverable() {
-	if b.spec.Cluster.Etcd.Local == nil && b.memberRole() != spec.Etcd || b.spec.Cluster.Datastore != nil {
+	if b.spec.Cluster.Etcd.Local == nil && b.memberRole() != spec.Etcd && b.spec.Cluster.Datastore == nil {
 		b.fail(phases.CodeUsage.Fault("hactl cluster recovers only an etcd whose hosts are in the file", nil,
 			"recover it on its own host; see: hactl help recovery.md"))
 	}
@@ -271,6 +273,9 @@ func (b *builder) restore(from Snapshot, survivors []spec.Host) {
 	restore := hactl(b.lead, "recover", "--yes", "--snapshot", snapshotPath,
 		"--node-name", b.lead.Name, "--apiserver-advertise-address", b.lead.Address.String(),
 		"--token-ttl", spec.InitTokenTTL.String()).does(RecoversEtcd)
+	if store := b.spec.Cluster.Datastore; store != nil {
+		restore = restore.with("--datastore", string(store.Type), "--datastore-endpoint="+store.Endpoint)
+	}
 	for _, pin := range from.Pins {
 		restore = restore.with("--ca-cert-hash", pin)
 	}

@@ -115,7 +115,7 @@ func (b *builder) scheduleSnapshots() {
 func (b *builder) schedule(h spec.Host) []Step {
 	f, s := b.facts(h), b.spec.Snapshots
 	if s == nil {
-		if f.Files[SnapshotsFile] == "" { // a timer is then the user's own
+		if f.Files[SnapshotsFile] == "" || b.spec.Keeps(spec.KeepSnapshots) { // a timer is then the user's own
 			return nil
 		}
 		return []Step{hactl(h, "etcd", "snapshot", "schedule", "disable").does(WritesFiles), removeFile(h, SnapshotsFile)}

@@ -63,16 +63,16 @@ func (l *loader) readCluster(c *config.Cluster) {
 		l.problem("kubernetesVersion", "write one such as v1.37.1",
 			"must be an exact version, or each new release would start an upgrade")
 	}
+	if c.Datastore != nil && *c.Datastore == (config.Datastore{Type: config.EtcdStore}) {
+		l.WantsEtcd, c.Datastore = true, nil
+	}
 	several := len(l.Present(ControlPlane)) > 1
 	if c.ControlPlaneEndpoint.IsZero() && (several || len(l.Present(LoadBalancer)) > 0) {
 		l.problem("controlPlaneEndpoint", "set it to a virtual address, or to that of a load balancer",
 			"is required with several control planes or with load balancers")
 	}
 	if several && c.Datastore != nil && c.Datastore.Type == "sqlite" {
-		l.problem("datastore.type", "remove datastore to use etcd", "sqlite serves only one control plane")
-	}
-	if l.Snapshots != nil && c.Datastore != nil {
-		l.problem("snapshots", "remove it, and run hactl datastore dump regularly", "are only for etcd")
+		l.problem("datastore.type", "set it to etcd; that also moves the data of a running cluster", "sqlite serves only one control plane")
 	}
 	if l.NamesPodNetwork() && len(c.Networking.PodSubnets) == 0 {
 		c.Networking.PodSubnets = []netip.Prefix{netip.MustParsePrefix("10.244.0.0/16")}

@@ -16,6 +16,7 @@ type loader struct {
 	Spec
 	dir      string
 	problems []config.Problem
+	keep     []string
 }
 
 // Load reads the content of a file. Source names it in messages, and the local paths in it are
@@ -36,6 +37,7 @@ func Load(source, dir string, data []byte) (*Spec, error) {
 		l.completeManifests()
 		l.checkUsable()
 		l.checkKeys()
+		l.Kept = slices.DeleteFunc(l.keep, l.sets)
 	case err == nil: // otherwise, the document may only be unreadable
 		l.problem("", "start from an example: hactl help examples/stacked.yaml, or from: hactl cluster import HOST",
 			"needs a ClusterConfiguration and a Hosts document")
@@ -44,7 +46,8 @@ func Load(source, dir string, data []byte) (*Spec, error) {
 		return nil, failure
 	}
 	slices.SortFunc(l.Hosts, func(a, b Host) int { return strings.Compare(a.Name, b.Name) })
-	return &l.Spec, nil
+	l.Record, err = l.record(data)
+	return &l.Spec, err
 }
 
 // read gets the documents before they have defaults.
@@ -65,6 +68,7 @@ func (l *loader) read(docs *kubeadm.Documents) {
 	l.readSnapshots(docs.Hosts.Snapshots)
 	l.readMetricsDir(docs.Hosts.MetricsDir)
 	l.readExceptions(docs.Hosts.DrainExceptions)
+	l.keep = l.readKeep(docs.Hosts.Keep)
 	l.readFiles(docs.Hosts)
 	if docs.Init != nil {
 		l.readInit(docs.Init)

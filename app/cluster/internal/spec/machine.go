@@ -78,6 +78,11 @@ func (l *loader) checkAll(at string, form nodeinfo.Form, values []string) {
 // those of its role, then its own.
 func (s *Spec) Settings(h Host) *nodeinfo.Settings {
 	out := &nodeinfo.Settings{Sysctls: map[string]string{}, Proxy: s.proxyOf(h)}
+	for _, part := range nodeinfo.KeptParts() {
+		if s.Keeps(part) {
+			out.Keep = append(out.Keep, part)
+		}
+	}
 	for _, m := range []wire.Machine{s.all, s.roles[h.Role].Machine, h.own.Machine} {
 		for _, key := range slices.Sorted(maps.Keys(m.Sysctls)) {
 			out.Sysctls[dotted(key)] = string(m.Sysctls[key])

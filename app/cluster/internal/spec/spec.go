@@ -71,6 +71,12 @@ type Spec struct {
 	EtcdVersion string
 	// LocalEtcd says that the file itself sets etcd.local.
 	LocalEtcd bool
+	// WantsEtcd says that the file itself sets datastore.type to etcd.
+	WantsEtcd bool
+	// Kept are the parts that stay as they are, of those that keep lists and the file does not set.
+	Kept []string
+	// Record is the content of RecordFile.
+	Record []byte
 	// FromBundle says that the hosts get their software from a bundle.
 	FromBundle bool
 	// MaxUnavailable is how many workers may be down at once; at least one.

@@ -1,0 +1,85 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+)
+
+const toEtcd = "to move the data to etcd, set datastore: {type: etcd} in HighAvailability"
+
+// followDatastore compares the file with a cluster whose data is in SQL. It reports whether that has
+// decided the plan.
+func (b *builder) followDatastore() bool {
+	planes := b.joined(spec.ControlPlane)
+	for _, h := range planes {
+		f := b.facts(h)
+		// An interrupted migration may have left the API server stopped.
+		interrupted := f.Files[nodefiles.KineBeforeMigration] != "" || b.state.Cluster == nil && f.Files[nodefiles.KineSettings] != ""
+		if interrupted && b.spec.WantsEtcd {
+			b.migrate(h)
+			return true
+		}
+	}
+	if b.state.Cluster == nil || b.state.Cluster.Config.Datastore == nil || b.spec.Cluster.Datastore != nil {
+		return false
+	}
+	have := b.state.Cluster.Config.Datastore
+	switch {
+	case b.wantsEtcdHosts():
+		b.fail(phases.CodeUnsafe.Fault("the cluster's data is in "+string(have.Type)+", but the file has etcd hosts", nil,
+			"first leave them out; "+toEtcd))
+	case b.spec.WantsEtcd && (len(planes) > 1 || len(b.unlistedPlanes(true)) > 0):
+		b.fail(phases.CodeUnsafe.Fault("only a single control plane can move its data to etcd", nil,
+			"first remove the others with absent: true, and add them again afterwards"))
+	case b.spec.WantsEtcd:
+		b.migrate(b.lead)
+	case b.spec.LocalEtcd, !have.Shared() && len(b.spec.Present(spec.ControlPlane)) > 1:
+		b.fail(phases.CodeUnsafe.Fault("the cluster's data is in "+string(have.Type)+", but the file describes a cluster with etcd", nil, toEtcd))
+	default:
+		b.note("the cluster's data stays in %s, which the file does not say; %s", have.Type, toEtcd)
+		return false
+	}
+	return true
+}
+
+func (b *builder) migrate(h spec.Host) {
+	b.lead = h
+	b.continueAfter("the move of the data to etcd")
+	b.Consequences = append(b.Consequences, "the API stops while its data is copied to etcd; the old database stays, but there is no way back to it")
+	steps := append(b.install(h), hactl(h, "datastore", "migrate", "--to", "etcd").does(Restarts, AddsMember, NeedsRelease))
+	b.add(Stage{Name: "migrate", Pace: Serial}, task(h, "the file has datastore: {type: etcd}", steps...))
+}
+
+// restoreDatastore is Recover for a cluster whose data is in SQL. The node refuses a database that is not empty.
+func (b *builder) restoreDatastore(from Snapshot) {
+	store, begun := b.spec.Cluster.Datastore, b.hasBegun(from)
+	switch {
+	case b.state.Cluster != nil && !begun:
+		b.fail(phases.CodeUnsafe.Fault("the cluster works, so there is nothing to recover", nil, "to add or replace hosts: hactl cluster apply"))
+	case from.File == "":
+		b.fail(phases.CodeUsage.Fault(fmt.Sprintf("a cluster with %s is recovered only from a snapshot", store.Type), nil,
+			"if the database still has the data: "+RepairCommand, "otherwise name one: --snapshot FILE"))
+	case b.state.Cluster != nil:
+		b.finishRecovery(nil, from)
+	default:
+		for _, h := range b.joined(spec.ControlPlane) {
+			b.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it is still a control plane",
+				errors.New("its database may have newer data than the snapshot"), "if so: "+RepairCommand,
+				"if that data is lost, first run there: "+advice.On(h.Name, "hactl reset --force")))
+		}
+		b.restore(from, nil)
+	}
+	// A database begins its revisions again, and a watch from a later one would stay silent.
+	b.add(Stage{Name: "reconnect", Pace: Parallel}, tasks(b.joined(spec.Worker), "it remembers the lost database", func(h spec.Host) []Step {
+		return []Step{
+			command(h, "systemctl", "restart", "kubelet").does(RestartsServices),
+			restartContainers(h, "io.kubernetes.pod.namespace=kube-system"),
+		}
+	})...)
+	b.caveat("controllers outside kube-system may miss changes until they restart, because the revisions have begun again")
+}

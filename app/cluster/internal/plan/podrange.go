@@ -1,0 +1,58 @@
+package plan
+
+import (
+	"fmt"
+	"math/bits"
+	"net/netip"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/rollout"
+)
+
+// widensPods reports whether the file gives hactl's flannel a pod range that contains the old one.
+func (b *builder) widensPods() bool {
+	return b.state.Cluster.Flannel != "" && rollout.WidensPods(b.state.Cluster.Config, &b.spec.Cluster)
+}
+
+// widenPods has a plan of its own: no node may get a new range before all controller managers know it.
+func (b *builder) widenPods() {
+	for _, h := range b.spec.Present(allRoles...) {
+		for _, subnet := range b.spec.Cluster.Networking.PodSubnets {
+			if subnet.Contains(h.Address) {
+				b.refuse(h, "the pod range "+subnet.String()+" contains its address", "choose a range that no host uses")
+			}
+		}
+	}
+	b.skipSilent()
+	if b.blocked("the wider pod range") {
+		return
+	}
+	b.continueAfter("the wider pod range, which cannot shrink again")
+	cluster := *b.state.Cluster.Config
+	b.prepare(&cluster, nil)
+	b.rollSettings(b.withDisruptiveSettings()) // such as the exceptions from a proxy
+	b.configure(&cluster)
+}
+
+// checkPodRanges refuses nodes for which no range is left. Other networks than flannel may do without one.
+func (b *builder) checkPodRanges(cluster *config.Cluster, newNodes []spec.Host) {
+	capacity := cluster.NodeCapacity()
+	if capacity == 0 || b.spec.PodNetwork == "" {
+		return
+	}
+	freed := where(b.spec.Hosts, func(h spec.Host) bool { return b.isNode(h) && h.Absent && b.lost(h) })
+	fresh := where(newNodes, func(h spec.Host) bool { return !b.isNode(h) })
+	needed := len(b.nodes) - len(freed) + len(fresh)
+	if len(fresh) == 0 || needed <= capacity {
+		return
+	}
+	var wider []netip.Prefix
+	for _, subnet := range cluster.Networking.PodSubnets {
+		wider = append(wider, netip.PrefixFrom(subnet.Addr(), subnet.Bits()-bits.Len(uint((needed-1)/capacity))).Masked())
+	}
+	b.refusals.Add(fresh[len(fresh)-1].Name, phases.CodeUnsafe.Fault("no range of pod addresses is left for it",
+		fmt.Errorf("%s has room for %d nodes", config.Join(cluster.Networking.PodSubnets), capacity),
+		"widen the range: set networking.podSubnet: "+config.Join(wider)))
+}

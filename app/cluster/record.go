@@ -1,0 +1,77 @@
+package cluster
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/podnetwork"
+)
+
+// recordFile gives the control planes the record of the file, unless they have it.
+func (in Input) recordFile(ctx context.Context, f *fleet.Fleet) {
+	record := in.Spec.Record
+	fleet.Each(f.Hosts, func(h *fleet.Host) {
+		if h.Role != spec.ControlPlane || h.Absent {
+			return
+		}
+		have, _ := h.Query(ctx, fleet.Call{Argv: []string{"cat", spec.RecordFile}}) // there may be none
+		if bytes.Equal(have, record) {
+			return
+		}
+		sum := fmt.Sprintf("%x", sha256.Sum256(record))
+		err := h.Put(ctx, remote.File{Path: spec.RecordFile, Mode: 0o600, Content: bytes.NewReader(record), SHA256: sum})
+		if err != nil && ctx.Err() == nil {
+			f.Notify(Event{Kind: phases.Warning, Host: h.Name, Reason: "the file is not recorded for an import: " + err.Error()})
+		}
+	})
+}
+
+// readRecord returns a control plane's record, with the Nodes that its cluster has now. If hactl has managed
+// the host without leaving one, the result keeps all that an earlier file may have set.
+func readRecord(ctx context.Context, h *fleet.Host, facts *nodeinfo.Facts, live wire.Hosts) (*spec.Record, error) {
+	if facts.Files[spec.RecordFile] == "" {
+		if h.Installed() || facts.Hactl != (nodeinfo.Build{}) {
+			live.Keep = spec.Keepable()
+		}
+		if slices.Contains(facts.CNIFiles, path.Base(podnetwork.ConfigFile)) {
+			live.PodNetwork = podnetwork.Flannel
+		}
+		return &spec.Record{Hosts: live}, nil
+	}
+	data, err := h.Query(ctx, fleet.Call{Argv: []string{"cat", spec.RecordFile}})
+	if err != nil {
+		return nil, err
+	}
+	r := &spec.Record{}
+	err = json.Unmarshal(data, r)
+	if err != nil || r.Format != spec.RecordFormat {
+		return nil, phases.CodeFailed.Fault(spec.RecordFile+" is damaged, or from a later hactl", err,
+			"import from another control plane, or remove that file")
+	}
+	r.Hosts.SSH = wire.SSH{User: cmp.Or(live.SSH.User, r.Hosts.SSH.User), ConfigFile: live.SSH.ConfigFile}
+	for _, recorded := range r.Hosts.Hosts {
+		i := slices.IndexFunc(live.Hosts, func(node wire.Host) bool { return node.Name == recorded.Name })
+		switch {
+		case i >= 0:
+			recorded.Role, recorded.SSH = live.Hosts[i].Role, cmp.Or(live.Hosts[i].SSH, recorded.SSH)
+			recorded.Address = cmp.Or(live.Hosts[i].Address, recorded.Address)
+			live.Hosts[i] = recorded
+		case recorded.Role == string(spec.Etcd), recorded.Role == string(spec.LoadBalancer):
+			live.Hosts = append(live.Hosts, recorded)
+		}
+	}
+	r.Hosts.Hosts = live.Hosts
+	return r, nil
+}

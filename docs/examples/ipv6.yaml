@@ -1,0 +1,19 @@
+# A cluster with IPv6 alone. Further control planes would share the free address fd77::5.
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+kubernetesVersion: v1.37.1
+etcd: {local: {imageTag: 3.7.3-0}} # a security fix; remove it for v1.38
+controlPlaneEndpoint: "[fd77::5]:8443"
+networking: {podSubnet: "fd00:244::/56", serviceSubnet: "fd00:96::/112"}
+---
+apiVersion: hactl.io/v1alpha1
+kind: HighAvailability
+loadBalancer: {virtualIP: "fd77::5/64"}
+---
+apiVersion: hactl.io/v1alpha1
+kind: Hosts
+podNetwork: flannel
+openFirewall: true
+hosts:
+- {name: cp-1, address: "fd77::15", role: control-plane}
+- {name: worker-1, address: "fd77::65"}

@@ -1,0 +1,31 @@
+package recovery
+
+import (
+	"context"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/templates/staticpod"
+)
+
+// LoadPhase takes the place of RestorePhase for a database behind kine, which must be running.
+func LoadPhase() phases.Phase[Snapshot] {
+	return phases.Phase[Snapshot]{
+		Name: "restore-datastore", Title: "write the snapshot into the empty database", Skip: RestorePhase().Skip,
+		Observe: func(ctx context.Context, t *Snapshot) (phases.State, error) { return phases.DoneIf(t.loaded(ctx), nil) },
+		Apply: func(ctx context.Context, t *Snapshot) error {
+			err := t.Host.WriteFile(ctx, t.mark(), []byte(t.ID), 0o600)
+			if err != nil {
+				return err
+			}
+			return t.Load(ctx)
+		},
+	}
+}
+
+// loaded reports whether the database is in use: the API server gets its manifest only after the load.
+func (t *Snapshot) loaded(ctx context.Context) bool {
+	return t.Load != nil && nodefiles.Any(ctx, t.Host, staticpod.Path(config.ManifestsDir, roster.APIServer))
+}
