@@ -54,9 +54,12 @@ hosts:
 		l.cluster(t, "repair --yes", 0, "mended: ")
 	})
 	t.Run("no API", func(t *testing.T) {
+		must(t, cp, "rm", "/etc/kubernetes/admin.conf")
+		l.cluster(t, "apply --yes", 1, "admin.conf is missing", "hactl cluster repair")
+		// Until it reads all manifests again, a running kubelet would restart the container.
 		l.cause(t, mishap{
 			on: []string{"cp-1"}, named: "cp-1: /etc/kubernetes/manifests/kube-apiserver.yaml is empty",
-			script: "shorten /etc/kubernetes/manifests/kube-apiserver.yaml 0; rm /etc/kubernetes/admin.conf; stop_pod kube-apiserver",
+			script: "shorten /etc/kubernetes/manifests/kube-apiserver.yaml 0; systemctl restart kubelet; stop_pod kube-apiserver",
 		})
 		l.cluster(t, "apply --yes", 5, "kube-apiserver.yaml is empty", "hactl cluster repair")
 		l.cluster(t, "repair --yes", 0, "mended: ")

@@ -288,7 +288,7 @@ func (in Input) confirm(ctx context.Context, r *Result) error {
 func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Result, error) {
 	state, err := observe.State(ctx, f, in.Spec, op.depth)
 	if err != nil {
-		return nil, err
+		return nil, unreadError{err}
 	}
 	p, err := in.planWithCharts(ctx, state, op.withDrains(ctx, f))
 	if err == nil && in.bundle != nil {

@@ -76,10 +76,16 @@ func (in Input) damage(ctx context.Context, f *fleet.Fleet) []nodeinfo.Damage {
 	})
 }
 
+// unreadError marks a failure to read a cluster whose API answers.
+type unreadError struct{ error }
+
+func (e unreadError) Unwrap() error { return e.error }
+
 // explain gives the error of a cluster that does not work the damage as its cause, and the advice for that.
 func (in Input) explain(ctx context.Context, f *fleet.Fleet, err error) error {
 	fault, is := errors.AsType[*phases.Fault](err)
-	if !is || ctx.Err() != nil || !errors.Is(err, plan.ErrNoAPI) && fault.Code() != phases.CodeTimeout {
+	_, unread := errors.AsType[unreadError](err)
+	if !is || ctx.Err() != nil || !unread && !errors.Is(err, plan.ErrNoAPI) && fault.Code() != phases.CodeTimeout {
 		return err
 	}
 	found := in.damage(ctx, f)
