@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/e2e/load"
-	"github.com/hactl/hactl/e2e/nodes"
 	"github.com/hactl/hactl/internal/lifetest"
 )
 
@@ -49,16 +48,16 @@ func keepsApplication(step lifetest.Step) bool {
 	hitsWorker := slices.ContainsFunc(step.Cluster.Hosts, func(h lifetest.Host) bool {
 		return h.Role == lifetest.Worker && slices.Contains(step.Victims, h.Name)
 	})
-	return !hitsWorker && step.Action != lifetest.Recover && step.Action != lifetest.Restore
+	return !hitsWorker && step.Operation != lifetest.Renumber && step.Action != lifetest.Recover && step.Action != lifetest.Restore
 }
 
 // callApplication calls the Service web twice a second until stop is called. Like a load balancer in
 // front of the workers, it needs one of them to answer.
 func (l *lifeLab) callApplication(t *testing.T, step lifetest.Step) (stop func()) {
-	var workers []*nodes.Node
+	var workers []string
 	for _, h := range step.Cluster.Hosts {
 		if h.Role == lifetest.Worker {
-			workers = append(workers, l.Node(h.Name))
+			workers = append(workers, l.site.AddressOf(h))
 		}
 	}
 	ctx, cancel := context.WithCancel(t.Context())
@@ -80,12 +79,12 @@ func (l *lifeLab) callApplication(t *testing.T, step lifetest.Step) (stop func()
 	return func() { cancel(); calling.Wait() }
 }
 
-func (l *lifeLab) callAny(ctx context.Context, workers []*nodes.Node) (failures error) {
+func (l *lifeLab) callAny(ctx context.Context, workers []string) (failures error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	client := http.Client{Transport: &http.Transport{DialContext: l.Dial, DisableKeepAlives: true}}
-	call := func(worker *nodes.Node) error {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(worker.Address().String(), webPort), nil)
+	call := func(worker string) error {
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+net.JoinHostPort(worker, webPort), nil)
 		if err != nil {
 			return err
 		}

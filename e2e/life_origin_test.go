@@ -19,6 +19,7 @@ import (
 
 const (
 	lifeLabName = "life"
+	lifeNetwork = "lab-network-1.0.0.tgz"
 	webPort     = "30080"
 	volumeFile  = "/srv/db/data"
 )
@@ -64,7 +65,7 @@ func (l *lifeLab) boot(t *testing.T) {
 	// A life logs in hundreds of times, and the default key exchange costs the laptop nine times as much.
 	const keyExchange = "KexAlgorithms curve25519-sha256\n"
 	fatalIf(t, l.laptop.WriteFile(t.Context(), "/etc/ssh/ssh_config.d/life.conf", []byte(keyExchange), 0o644))
-	for _, archive := range []string{l.site.Network, "demo-1.0.0.tgz"} {
+	for _, archive := range []string{lifeNetwork, "demo-1.0.0.tgz"} {
 		fatalIf(t, l.laptop.CopyTo(t.Context(), filepath.Join(l.charts, archive), "/root/"+archive, 0o600))
 	}
 	for _, n := range l.Nodes() {
@@ -92,7 +93,9 @@ func (l *lifeLab) describeSite(t *testing.T) {
 		Recipient:  must(t, l.laptop, "cat", "/root/.ssh/id_ed25519.pub"),
 		Kubernetes: [2]string{l.Versions().Kubernetes, l.Next().Kubernetes},
 		Containerd: [2]string{"v2.4.2", build.OtherContainerd},
-		Network:    "lab-network-1.0.0.tgz",
+	}
+	if !slices.Contains(l.life.Operations(), lifetest.WidenPods) { // only flannel's range can grow
+		l.site.Network = lifeNetwork
 	}
 	fields := strings.NewReplacer("HACTL_MIRROR=", "mirror: ", "HACTL_REGISTRY_MIRROR=", "registryMirror: ")
 	for _, variable := range l.MirrorEnv() {

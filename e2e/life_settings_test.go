@@ -22,7 +22,7 @@ func (l *lifeLab) readSettings(t *testing.T) map[string]processSettings {
 	all := map[string]processSettings{}
 	for _, n := range l.hosts(lifetest.ControlPlane, lifetest.Worker, lifetest.Etcd) {
 		settings := processSettings{}
-		anonymous := strings.NewReplacer(n.Address().String(), "ADDRESS", n.Name(), "NAME")
+		anonymous := strings.NewReplacer(l.address(n.Name()), "ADDRESS", n.Name(), "NAME")
 		for line := range strings.Lines(must(t, n, "ps", "-ww", "-o", "comm=,args=", "-C", "kube-apiserver,kube-controller,kube-scheduler,etcd,kubelet")) {
 			words := strings.Fields(anonymous.Replace(line))
 			flags := map[string]string{}
@@ -50,6 +50,7 @@ var byHost = regexp.MustCompile(`^(etcd initial-cluster.*|kube-apiserver etcd-se
 
 // namedSettings matches, for an operation, what it is meant to change.
 var namedSettings = map[string]*regexp.Regexp{
+	lifetest.WidenPods:        regexp.MustCompile(` cluster-cidr$`),
 	lifetest.ChangeFlag:       regexp.MustCompile(`^kube-apiserver event-ttl$`),
 	lifetest.SwitchEncryption: regexp.MustCompile(`^kube-apiserver encryption-provider-config`),
 	lifetest.MoveEtcd:         regexp.MustCompile(`^(kube-apiserver etcd-(ca|cert|key)file|etcd (.*-file|.*-urls|data-dir))$`),

@@ -20,7 +20,11 @@ func (l *lifeLab) take(t *testing.T, step lifetest.Step) {
 	stopWriting := l.ledger.Write(t.Context(), l.clients)
 	defer stopWriting()
 	l.become(step.Cluster)
+	l.giveAddresses(t)
 	switch step.Action {
+	case lifetest.Import:
+		l.file = must(t, l.laptop, "hactl", "cluster", "import", l.address(l.plane().Name())) + "\n"
+		l.change(t, "apply", "Nothing to do.")
 	case lifetest.Apply:
 		l.apply(t, step)
 	case lifetest.Renew:
@@ -120,6 +124,35 @@ func (l *lifeLab) reinstall(t *testing.T, names ...string) {
 	l.wipe(t, names...)
 	for _, name := range names {
 		l.provide(t, l.Node(name))
+	}
+	l.giveAddresses(t)
+}
+
+func (l *lifeLab) address(name string) string {
+	at := slices.IndexFunc(l.now.Hosts, func(h lifetest.Host) bool { return h.Name == name })
+	return l.site.AddressOf(l.now.Hosts[at])
+}
+
+// giveAddresses renumbers the machines that do not have the file's address.
+func (l *lifeLab) giveAddresses(t *testing.T) {
+	for _, h := range l.now.Tidied().Hosts {
+		n, line := l.Node(h.Name), "ADDRESS="+l.site.AddressOf(h)+"/"
+		if run(t, n, "grep", "-qF", line, "/etc/hactl-lab/node.env").code != 0 {
+			renumber(t, []*nodes.Node{n}, "s|ADDRESS=.*/|"+line+"|")
+			l.flags = "--accept-new-host-keys"
+		}
+	}
+}
+
+// renumber boots machines after an edit of their network settings.
+func renumber(t *testing.T, machines []*nodes.Node, edit string) {
+	for _, n := range machines {
+		must(t, n, "sed", "-i", edit, "/etc/hactl-lab/node.env")
+		fatalIf(t, n.PowerOff(t.Context()))
+	}
+	for _, n := range machines {
+		fatalIf(t, n.Boot(t.Context()))
+		must(t, n, "systemctl", "start", "ssh")
 	}
 }
 

@@ -17,18 +17,6 @@ func (f *fleetLab) allButLaptop() []*nodes.Node {
 	return slices.DeleteFunc(f.Nodes(), func(n *nodes.Node) bool { return n == f.laptop })
 }
 
-// renumber boots machines after an edit of their network settings.
-func renumber(t *testing.T, machines []*nodes.Node, edit string) {
-	onEach(t, machines, "sed -i '"+edit+"' /etc/hactl-lab/node.env")
-	for _, n := range machines {
-		fatalIf(t, n.PowerOff(t.Context()))
-	}
-	for _, n := range machines {
-		fatalIf(t, n.Boot(t.Context()))
-	}
-	onEach(t, machines, "systemctl start ssh")
-}
-
 // changeSubnet moves all hosts from 10.FROM.0.0/24 to 10.TO.0.0/24, whose router is the laptop, and corrects the file.
 func (f *fleetLab) changeSubnet(t *testing.T, from, to int) {
 	old, next := fmt.Sprintf("10.%d.0.", from), fmt.Sprintf("10.%d.0.", to)

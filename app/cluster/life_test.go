@@ -63,11 +63,24 @@ func (l *lifetime) reinstallVictims() {
 	l.in.Lost = nil
 }
 
+func (l *lifetime) giveAddresses() {
+	for _, h := range l.Cluster.Hosts {
+		m, address := l.Machines[h.Name], simulatedSite.AddressOf(h)
+		if m != nil && m.Addresses[0] != address {
+			l.Renumber(h.Name, address)
+		}
+	}
+}
+
 func (l *lifetime) do() {
 	l.file = simulatedSite.File(l.Cluster)
 	l.Names[lifetest.EndpointName(l.Cluster.Endpoint)] = simulatedSite.VirtualIP
 	l.in.AllowDowngrade = l.Operation == lifetest.ChangeSoftware
+	l.giveAddresses()
 	switch l.Action {
+	case lifetest.Import:
+		l.file = l.importsWhole().Config
+		l.apply().exits(0, "Nothing to do.")
 	case lifetest.Apply:
 		l.loseVictims()
 		l.run(l.apply)

@@ -33,14 +33,16 @@ type Host struct {
 	Name   string
 	Role   Role
 	Absent bool
+	// Moved says that the machine has the second of its two addresses.
+	Moved bool
 }
 
 // Cluster is what the file says. Each number counts the edits of one setting.
 type Cluster struct {
 	Hosts []Host
 
-	Upgrades, Endpoint, Flag, Sysctl, Chart, Software int
-	Encrypted, Hardened, Snapshots                    bool
+	Upgrades, Endpoint, Flag, Sysctl, Chart, Software, PodRange int
+	Encrypted, Hardened, Snapshots                              bool
 }
 
 // Named returns the hosts that have one of these roles and stay.

@@ -2,6 +2,7 @@ package lifetest
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 )
 
@@ -25,6 +26,15 @@ type Site struct {
 	Mirrors []string
 	// Network is the chart of the pod network, or "" for flannel.
 	Network string
+}
+
+// AddressOf returns the address that the file gives a host.
+func (s Site) AddressOf(h Host) string {
+	address := netip.MustParseAddr(s.Address(h.Name)).As4()
+	if h.Moved {
+		address[3] ^= 128
+	}
+	return netip.AddrFrom4(address).String()
 }
 
 // EndpointName is the DNS name that an endpoint has after some moves. It must lead to the virtual address.
@@ -66,10 +76,10 @@ func (s Site) configuration(c Cluster) string {
 kind: ClusterConfiguration
 kubernetesVersion: %s
 controlPlaneEndpoint: %s
-networking: {podSubnet: 10.244.0.0/16}
+networking: {podSubnet: 10.244.0.0/%d}
 apiServer: {extraArgs: [{name: event-ttl, value: %s}]}
 scheduler: {extraArgs: [{name: kube-api-burst, value: "123"}]}
-`, s.Kubernetes[c.Upgrades], s.Endpoint(c), c.EventTTL())
+`, s.Kubernetes[c.Upgrades], s.Endpoint(c), 16-c.PodRange, c.EventTTL())
 	if c.Stacked() {
 		text += `etcd: {local: {extraArgs: [{name: quota-backend-bytes, value: "` + Quota + `"}]}}` + "\n"
 	}
@@ -115,7 +125,7 @@ func (s Site) hosts(c Cluster) string {
 	line("- {name: demo, namespace: demo, chart: demo-1.0.0.tgz, values: {password: %s}}", c.Password())
 	line("hosts:")
 	for _, h := range c.Hosts {
-		line("- {name: %s, address: %s, role: %s, absent: %t}", h.Name, s.Address(h.Name), h.Role, h.Absent)
+		line("- {name: %s, address: %s, role: %s, absent: %t}", h.Name, s.AddressOf(h), h.Role, h.Absent)
 	}
 	return text.String()
 }

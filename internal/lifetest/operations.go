@@ -21,6 +21,8 @@ const (
 	Recover
 	// Restore follows the loss of the victims, which are all control planes.
 	Restore
+	// Import applies an imported file, which must change nothing.
+	Import
 )
 
 // The operations that drivers tell apart.
@@ -32,6 +34,8 @@ const (
 	SwitchProfile    = "switch-profile"
 	MoveEndpoint     = "move-endpoint"
 	MoveEtcd         = "move-etcd"
+	Renumber         = "renumber"
+	WidenPods        = "widen-pods"
 )
 
 // Step is one operation of a life.
@@ -105,6 +109,12 @@ func operations() []operation {
 				c.retire(c.Named(Etcd)...)
 			}
 		}),
+		edit(WidenPods, func(c Cluster) bool { return c.PodRange < 2 }, func(c *Cluster) { c.PodRange++ }),
+		{Renumber, Apply, nil, func(s *Step, random *rand.Rand) {
+			h := &s.Cluster.Hosts[random.IntN(len(s.Cluster.Hosts))]
+			h.Moved = !h.Moved
+		}},
+		{"import", Import, nil, nothing},
 		{"renew", Renew, nil, nothing},
 		{"rotate-cas", RotateCAs, nil, nothing},
 		{"reboot", Reboot, nil, nothing},
