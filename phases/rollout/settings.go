@@ -182,7 +182,8 @@ var fixed = []struct {
 	{"networking.serviceSubnet", "Services keep their addresses",
 		nodeinfo.AnyControlPlane.Run("to add a range, create a ServiceCIDR object", "kubectl explain servicecidr")},
 	{"networking.podSubnet", "nodes keep the ranges that they have, and pods their addresses",
-		nodeinfo.Say("with hactl's flannel, choose a range that contains the old one; otherwise add one with the means of your network plugin")},
+		nodeinfo.Say("with hactl's flannel, choose a range that contains the old one; " +
+			"otherwise add one with the means of your network plugin, or create a new cluster")},
 	{"networking.dnsDomain", "running pods and the issuer of tokens have the old name",
 		nodeinfo.AnyControlPlane.Run("let CoreDNS answer for another domain, too", "kubectl -n kube-system edit configmap coredns")},
 	{"clusterName", "kubeconfigs and resources of cloud providers have the old name",
