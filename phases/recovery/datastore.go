@@ -14,13 +14,17 @@ import (
 func LoadPhase() phases.Phase[Snapshot] {
 	return phases.Phase[Snapshot]{
 		Name: "restore-datastore", Title: "write the snapshot into the empty database", Skip: RestorePhase().Skip,
-		Observe: func(ctx context.Context, t *Snapshot) (phases.State, error) { return phases.DoneIf(t.loaded(ctx), nil) },
+		Observe: func(ctx context.Context, t *Snapshot) (phases.State, error) {
+			return phases.DoneIf(t.written || t.loaded(ctx), nil)
+		},
 		Apply: func(ctx context.Context, t *Snapshot) error {
 			err := t.Host.WriteFile(ctx, t.mark(), []byte(t.ID), 0o600)
 			if err != nil {
 				return err
 			}
-			return t.Load(ctx)
+			err = t.Load(ctx)
+			t.written = err == nil
+			return err
 		},
 	}
 }

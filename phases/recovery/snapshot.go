@@ -34,6 +34,8 @@ type Snapshot struct {
 	Restore func(ctx context.Context, to database.Dirs) error
 	// Load takes its place for a database behind kine.
 	Load func(context.Context) error
+	// written says that Load has succeeded in this run.
+	written bool
 	// Room returns a fault if there is no space for the data.
 	Room func(context.Context) error
 	// Servers are where the saved cluster would answer, with certificates of CA: its endpoint
