@@ -85,6 +85,9 @@ func LocalPhases() []phases.Phase[Task] {
 		{
 			Name: "restart", Title: "restart what reads these files", Skip: (*Task).Idle,
 			Observe: func(ctx context.Context, t *Task) (phases.State, error) {
+				if t.Service != nil {
+					return phases.DoneIf(t.Change.Restarted || !t.Change.ControlPlane, nil)
+				}
 				status, err := t.Host.Services().Status(ctx, config.KubeletUnit)
 				return phases.DoneIf(t.Change.Restarted && (status.Active || status.Failed), err)
 			},

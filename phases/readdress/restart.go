@@ -49,9 +49,6 @@ func restart(ctx context.Context, t *Task) error {
 
 // restartService does not wait for etcd, which is not ready without its peers.
 func (t *Task) restartService(ctx context.Context) error {
-	if t.Change.Restarted || !t.Change.ControlPlane {
-		return nil
-	}
 	err := t.Host.Services().Reload(ctx)
 	if err != nil {
 		return err
