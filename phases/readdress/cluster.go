@@ -33,8 +33,11 @@ func ConfigMaps() []string {
 }
 
 func updateConfigMaps(ctx context.Context, t *Task) error {
-	api := t.OwnAPI(ctx)
-	for _, name := range ConfigMaps() {
+	api, names := t.OwnAPI(ctx), ConfigMaps()
+	if t.together() { // only then can the virtual address move
+		names = append(names, "kube-system/hactl-config")
+	}
+	for _, name := range names {
 		update := func(ctx context.Context) error { return t.updateConfigMap(ctx, api, name) }
 		if err := kube.Retry(ctx, api, t.Timeouts.KubernetesAPI, "ConfigMap "+name, update); err != nil {
 			return err
