@@ -24,7 +24,7 @@ func (l *lifeLab) take(t *testing.T, step lifetest.Step) {
 	switch step.Action {
 	case lifetest.Import:
 		l.file = must(t, l.laptop, "hactl", "cluster", "import", l.address(l.plane().Name())) + "\n"
-		l.change(t, "apply", "Nothing to do.")
+		l.cluster(t, "apply --yes", 0, "Nothing to do.")
 	case lifetest.Apply:
 		l.apply(t, step)
 	case lifetest.Renew:
