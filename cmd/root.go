@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -26,6 +27,27 @@ import (
 
 // newCommand returns the command hactl.
 func newCommand(h *cli.Program) *cobra.Command {
+	return newRoot(h, newInit(h), newCluster(h), newJoin(h), config.New(h), certs.New(h), token.New(h), newReset(h), newUpgrade(h),
+		newStatus(h), newCheck(h), newServices(h), newApply(h), newDiff(h), newEndpoint(h), newEncryption(h), etcd.NewRecover(h),
+		newNode(h), newKubeconfig(h), lb.New(h), etcd.New(h), etcd.NewDatastore(h), newCompletion(h), newVersion(h))
+}
+
+// commandFor leaves out the other commands for the frequent calls of hactl cluster, because building
+// them takes a third of the start. Only the whole tree can judge settings that are meant for them.
+func commandFor(h *cli.Program, args []string) *cobra.Command {
+	if len(args) < 2 || args[0] != "--output=json" || args[1] != "node" && args[1] != "status" {
+		return newCommand(h)
+	}
+	root := newRoot(h, newStatus(h), newNode(h))
+	_, err := cli.ReadSettings(root, h.Settings)
+	needsAll := func(arg string) bool { return arg == "-h" || arg == "--help" || strings.HasPrefix(arg, "--rootfs") }
+	if err != nil || slices.ContainsFunc(args, needsAll) {
+		return newCommand(h)
+	}
+	return root
+}
+
+func newRoot(h *cli.Program, commands ...*cobra.Command) *cobra.Command {
 	var rootfs string
 	root := &cobra.Command{
 		Use:     h.Name(),
@@ -81,7 +103,7 @@ func newCommand(h *cli.Program) *cobra.Command {
 	for _, name := range []string{"rootfs", "v", "vmodule"} {
 		root.PersistentFlags().Lookup(name).Hidden = true
 	}
-	root.AddCommand(newInit(h), newCluster(h), newJoin(h), config.New(h), certs.New(h), token.New(h), newReset(h), newUpgrade(h), newStatus(h), newCheck(h), newServices(h), newApply(h), newDiff(h), newEndpoint(h), newEncryption(h), etcd.NewRecover(h), newNode(h), newKubeconfig(h), lb.New(h), etcd.New(h), etcd.NewDatastore(h), newCompletion(h), newVersion(h))
+	root.AddCommand(commands...)
 	cli.RefuseArguments(root)
 	addManual(root)
 	return root
@@ -100,7 +122,7 @@ func execute(ctx context.Context, streams cli.Streams, settings, lock, program s
 	defer hangUp()
 	h := &cli.Program{Streams: streams, Settings: settings, App: useCases, Kubeadm: filepath.Base(program) == cli.KubeadmName}
 	useCases.Program = h.Name()
-	root := newCommand(h)
+	root := commandFor(h, args)
 	root.SetArgs(args)
 	if len(args) > 0 && strings.HasPrefix(args[0], cobra.ShellCompRequestCmd) {
 		completeFlags(root)

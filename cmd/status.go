@@ -13,7 +13,7 @@ import (
 
 func newStatus(h *cli.Program) *cobra.Command {
 	var kubeconfig string
-	var skipDiff bool
+	var skipDiff, objects bool
 	var timeout time.Duration
 	c := &cobra.Command{
 		Use:   "status",
@@ -43,10 +43,13 @@ func newStatus(h *cli.Program) *cobra.Command {
 			if timeout < time.Second || timeout > time.Hour {
 				return nil, phases.CodeUsage.Fault("--timeout must be between 1s and 1h, not "+timeout.String(), nil, "for example: hactl status --timeout 30s")
 			}
-			return status.Status(c.Context(), h.App, status.Input{Kubeconfig: cli.Absolute(kubeconfig), ManualChanges: !skipDiff, Diagnose: !skipDiff, Timeout: timeout})
+			return status.Status(c.Context(), h.App, status.Input{
+				Kubeconfig: cli.Absolute(kubeconfig), ManualChanges: !skipDiff, Diagnose: !skipDiff || objects, OnlyObjects: objects, Timeout: timeout,
+			})
 		}),
 	}
 	cli.NodeKubeconfig(c, &kubeconfig)
-	cli.Describe(c.Flags(), cli.Vars{"skip-diff": &skipDiff, "timeout of status": &timeout})
+	cli.Describe(c.Flags(), cli.Vars{"skip-diff": &skipDiff, "timeout of status": &timeout, "diagnose-objects": &objects})
+	c.Flags().Lookup("diagnose-objects").Hidden = true // hactl cluster asks each host for its own damage
 	return c
 }

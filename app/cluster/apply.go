@@ -21,9 +21,8 @@ func Plan(ctx context.Context, in Input) (*Result, error) {
 		return nil, err
 	}
 	defer f.Close(ctx)
-	wasIntact := in.searchEarly(ctx, f)
 	r, err := in.decide(ctx, f, in.apply())
-	if wasIntact() && err == nil {
+	if err == nil && r.intact != nil {
 		return r, nil
 	}
 	return in.withDamage(ctx, f, r, err)
@@ -59,6 +58,7 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 			rest.Skipped = slices.DeleteFunc(rest.Skipped, plan.IsDeadEndpoint)
 		}
 	}
+	r.intact = rest.intact
 	r.Skipped, r.Notes = append(rest.Skipped, r.Broken...), append(rest.Notes, r.Caveats...)
 	if status != nil {
 		r.Cluster = summarize(in.Spec, status)

@@ -153,19 +153,14 @@ func (in Input) change(ctx context.Context, op operation) (r *Result, err error)
 	}
 	defer func() {
 		if err == nil && r.Code() == 0 {
-			remember(ctx, f)
+			remember(ctx, f, r.intact)
 		}
 	}()
-	if !op.diagnose {
-		return in.carryOut(ctx, f, lock, op)
-	}
-	wasIntact, decide := in.searchEarly(ctx, f), op.plan
-	op.plan = func(s *plan.State) (*plan.Plan, error) {
-		wasIntact() // no step runs beside the search
-		return decide(s)
-	}
 	r, err = in.carryOut(ctx, f, lock, op)
-	if wasIntact() && err == nil && len(r.Stages) == 0 {
+	if !op.diagnose {
+		return r, err
+	}
+	if err == nil && r.intact != nil {
 		return r, nil
 	}
 	return in.withDamage(ctx, f, r, err)
@@ -194,7 +189,7 @@ func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, 
 	if op.records { // the run may have reset hosts
 		in.recordFile(ctx, f)
 	}
-	r.Done = true
+	r.Done, r.intact = true, nil
 	r.addFindingsOfCheck()
 	if r.Continues && op.earlier < mostPlans {
 		return in.continueAfter(ctx, f, lock, op, r)
@@ -286,7 +281,14 @@ func (in Input) confirm(ctx context.Context, r *Result) error {
 }
 
 func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Result, error) {
-	state, err := observe.State(ctx, f, in.Spec, op.depth)
+	var state *plan.State
+	var intact *plan.Diagnosis
+	var err error
+	if op.diagnose {
+		state, intact, err = observe.Search(ctx, f, in.Spec, op.depth)
+	} else {
+		state, err = observe.State(ctx, f, in.Spec, op.depth)
+	}
 	if err != nil {
 		return nil, unreadError{err}
 	}
@@ -297,7 +299,7 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 	if err != nil {
 		return nil, err
 	}
-	return &Result{Plan: *p, preface: op.preface}, nil
+	return &Result{Plan: *p, preface: op.preface, intact: intact}, nil
 }
 
 // withDrains returns an operation whose plans are judged by what their drains would do. Only a plan

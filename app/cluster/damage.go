@@ -20,22 +20,6 @@ import (
 // passingLimit is how long a component that a run has restarted may still fail.
 const passingLimit = time.Minute
 
-// searchEarly looks for damage while a plan is made, which saves a second pass if that is empty. The
-// function waits for the end of the search, and reports whether it has found nothing.
-func (in Input) searchEarly(ctx context.Context, f *fleet.Fleet) (wasIntact func() bool) {
-	var intact bool
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		e := observe.Examine(ctx, f, in.Spec)
-		intact = len(e.Damage()) == 0 && len(e.Failures) == 0 && e.Unavailable == nil && ctx.Err() == nil
-	}()
-	return func() bool {
-		<-ended
-		return intact
-	}
-}
-
 // withDamage completes the outcome of a command that does not repair, so that it neither calls a
 // damaged cluster fine, nor fails without the cause.
 func (in Input) withDamage(ctx context.Context, f *fleet.Fleet, r *Result, err error) (*Result, error) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -14,10 +15,13 @@ import (
 )
 
 // remember lets the hosts of a working cluster record their files. A host that cannot fails no run.
-func remember(ctx context.Context, f *fleet.Fleet) {
+// Seen tells which have already; it may be nil.
+func remember(ctx context.Context, f *fleet.Fleet, seen *plan.Diagnosis) {
 	ctx, cancel := context.WithTimeout(ctx, wait.Outage)
 	defer cancel()
-	present := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Absent })
+	present := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool {
+		return h.Absent || seen != nil && seen.Hosts[h.Name].Recorded
+	})
 	fleet.Each(present, func(h *fleet.Host) { _, _ = fleet.Ask[struct{}](ctx, h, "node", "remember") })
 }
 

@@ -53,6 +53,7 @@ type repairRun struct {
 // check. It works in rounds, because some damage shows, or can be mended, only once other damage is
 // gone. Damage that is left is part of the result, not an error.
 func Repair(ctx context.Context, in Input, dryRun bool) (*RepairResult, error) {
+	in.Access.Reread = true
 	f, err := in.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -110,7 +111,7 @@ func (run *repairRun) mend(ctx context.Context, t *plan.Treatment, seen *observe
 		return r, err
 	}
 	if r.Code() == 0 {
-		remember(ctx, run.fleet)
+		remember(ctx, run.fleet, nil)
 		return r, nil
 	}
 	if len(r.Damage)+len(r.Skipped) == 0 { // a recent mistake may have shown only during the check

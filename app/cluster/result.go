@@ -32,6 +32,8 @@ type Result struct {
 	treats bool
 	// preface is shown before the steps; it may be nil.
 	preface func(*report.Printer)
+	// intact is the search that has found no damage since the last step, or nil.
+	intact *plan.Diagnosis
 }
 
 // Code is 1 if something that the file asks for had to be skipped, or if the cluster is damaged.

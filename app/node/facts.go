@@ -95,8 +95,7 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 		s.ok(json.Unmarshal(moves, &s.Moves))
 	}
 	if in.Diagnose != "" && s.Busy == "" {
-		s.Damage, s.Shared = repair.DiagnoseForCluster(ctx, a, in.Diagnose)
-		s.Changes, s.Unfit = repair.Suspects(ctx, a)
+		repair.Examine(ctx, a, in.Diagnose, &s.Facts)
 	}
 	return (*FactsResult)(&s.Facts), context.Cause(ctx)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/repair"
@@ -49,18 +50,23 @@ func Remember(ctx context.Context, a *app.App) (*Remembered, error) {
 	return r, err
 }
 
-// Suspects returns what is no damage, but may explain trouble: the lines that have changed since this
-// machine's components were last seen working, and what preflight would refuse in a new node.
-func Suspects(ctx context.Context, a *app.App) (changes, unfit []string) {
+// Examine adds the result of DiagnoseForCluster to a machine's facts, and what is no damage, but may
+// explain trouble: the lines that have changed since its components were last seen working, and what
+// preflight would refuse in a new node.
+func Examine(ctx context.Context, a *app.App, scope nodeinfo.Scope, facts *nodeinfo.Facts) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
-	s := newSession(ctx, a, m, Input{})
+	s := newSession(ctx, a, m, Input{Scope: scope})
+	facts.Damage, facts.Shared = s.diagnoseForCluster(ctx)
 	if s.task.IsNode() {
 		for _, fault := range s.preflight(ctx) {
-			unfit = append(unfit, phases.Foreign(fault.Error()))
+			facts.Unfit = append(facts.Unfit, phases.Foreign(fault.Error()))
 		}
 	}
-	return s.task.Changes(ctx), unfit
+	facts.Recorded = s.task.IsRecorded(ctx)
+	if !facts.Recorded {
+		facts.Changes = s.task.Changes(ctx)
+	}
 }
 
 // KeepRecords makes the records follow each use case that locks this machine. The caller calls the

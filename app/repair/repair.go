@@ -241,9 +241,12 @@ func Diagnose(ctx context.Context, a *app.App) []nodeinfo.Damage {
 func DiagnoseForCluster(ctx context.Context, a *app.App, scope nodeinfo.Scope) (list []nodeinfo.Damage, shared []string) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
-	s := newSession(ctx, a, m, Input{Scope: scope})
+	return newSession(ctx, a, m, Input{Scope: scope}).diagnoseForCluster(ctx)
+}
+
+func (s *session) diagnoseForCluster(ctx context.Context) (list []nodeinfo.Damage, shared []string) {
 	// Only hactl cluster relies on that path. Users may run their own hactl from anywhere.
-	elsewhere := nodefiles.Program(ctx, m.Host, path.Base(nodeinfo.InstallPath), kubeletunit.ProgramDirs()[2:]) != ""
+	elsewhere := nodefiles.Program(ctx, s.m.Host, path.Base(nodeinfo.InstallPath), kubeletunit.ProgramDirs()[2:]) != ""
 	if s.task.Journal.Use != "" && !elsewhere && s.preparation(nil).Prepared(ctx) {
 		s.extra = []repair.File{{Path: nodeinfo.InstallPath, Form: repair.Program, Mode: 0o755, Remedy: nodeinfo.Install}}
 	}

@@ -35,6 +35,8 @@ type Input struct {
 	ManualChanges bool
 	// Diagnose also looks for damage on this node and among the cluster's objects.
 	Diagnose bool
+	// OnlyObjects leaves this node out of Diagnose.
+	OnlyObjects bool
 	// Timeout is how long the checks may take; zero means health.DefaultTimeout.
 	Timeout time.Duration
 }
@@ -91,7 +93,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	}
 	damage := func() ([]nodeinfo.Damage, bool) { return nil, false }
 	if in.Diagnose && in.Kubeconfig == "" {
-		damage = startDiagnosis(limited, a)
+		damage = startDiagnosis(limited, a, in.OnlyObjects)
 	}
 	r := health.Gather(ctx, t)
 	if renewal, err := m.RenewalState(ctx); err == nil && (renewal.Enabled || renewal.Last != nil) {

@@ -6,6 +6,7 @@ var repairFlags = map[string]flag{
 	"diagnose":                  {usage: "also list the damage, as hactl node repair finds it, of a: host, load-balancer", typed: true},
 	"dry-run of cluster repair": {usage: "only show the damage and the plan", typed: true},
 	"peer of node repair":       {usage: "addresses of the other control planes or etcd hosts, for when the endpoint is down", typed: true},
+	"diagnose-objects":          {usage: "look for the damage of the cluster's objects, but not for that of this node", typed: true},
 	"scope":                     {usage: "repair only: host, load-balancer (a host with that role) or cluster (its objects)", typed: true},
 	"skip-check of repair":      {usage: "do not prove at the end that pods work", typed: true},
 	"software of node repair":   {usage: "versions for what is lost entirely, as NAME=VERSION: runc, flannel", typed: true},

@@ -60,3 +60,7 @@ func (b Build) Compare(other Build) int {
 	}
 	return cmp.Compare(xCommits, yCommits)
 }
+
+// ProgramCache has what is costly to learn about a host's programs: hactl's sum and the kubelet's version,
+// each with the identity of its file. Only hactl cluster creates it, and anyone may remove it.
+const ProgramCache = "/run/hactl-programs"

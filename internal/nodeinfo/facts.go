@@ -99,6 +99,8 @@ type Facts struct {
 	Changes []string `json:"changes,omitempty"`
 	// Unfit is what preflight would refuse if this node were new, only with --diagnose.
 	Unfit []string `json:"unfit,omitempty"`
+	// Recorded says that hactl node remember would write nothing. Only a diagnosis tells.
+	Recorded bool `json:"recorded,omitempty"`
 	// Shared are the intact files that other hosts may have lost, only with --diagnose.
 	Shared []string `json:"shared,omitempty"`
 	// Problems lists what could not be read. A machine with problems may not be as bare as

@@ -139,7 +139,7 @@ func (t *Task) unitValues(ctx context.Context, files []string, setting string) (
 }
 
 // describe returns the record that a reader would get now, and when its files were last written.
-func (t *Task) describe(ctx context.Context, reader string) (r record, written time.Time) {
+func (t *Task) describe(ctx context.Context, reader string, old record) (r record, written time.Time) {
 	files := t.settingsOf(ctx, reader)
 	r = record{Format: recordFormat, Seen: t.Now().UTC(), Files: map[string]string{}, Epoch: t.epochOf(ctx, reader, files)}
 	for _, file := range files {
@@ -148,7 +148,10 @@ func (t *Task) describe(ctx context.Context, reader string) (r record, written t
 		if len(text) > recordedFileLimit || len(files) > mostRecordedFiles || !utf8.ValidString(text) {
 			return record{}, t.Now()
 		}
-		r.Files[file] = edits.Mask(text)
+		r.Files[file] = text
+		if text != old.Files[file] { // which is masked already
+			r.Files[file] = edits.Mask(text)
+		}
 		if info.Changed.After(written) {
 			written = info.Changed
 		}
@@ -164,6 +167,19 @@ func (t *Task) describe(ctx context.Context, reader string) (r record, written t
 	return r, written
 }
 
+func (r record) equals(other record) bool {
+	return maps.Equal(r.Files, other.Files) && maps.Equal(r.Epoch, other.Epoch) && r.Mount == other.Mount
+}
+
+// IsRecorded reports whether all records are up to date.
+func (t *Task) IsRecorded(ctx context.Context) bool {
+	return !slices.ContainsFunc(t.recordedReaders(ctx), func(reader string) bool {
+		old := readRecord(ctx, t.Host, reader)
+		next, _ := t.describe(ctx, reader, old)
+		return !next.equals(old)
+	})
+}
+
 // Remember records the files of each service and component that runs with them and works. It records
 // nothing on a machine with damage that breaks something. It returns the readers whose records are
 // up to date.
@@ -175,11 +191,11 @@ func (t *Task) Remember(ctx context.Context) (current []string, err error) {
 	})
 	for _, reader := range t.recordedReaders(ctx) {
 		old := readRecord(ctx, t.Host, reader)
-		next, written := t.describe(ctx, reader)
+		next, written := t.describe(ctx, reader, old)
 		same := maps.Equal(old.Files, next.Files)
 		switch {
 		case len(next.Files) == 0:
-		case same && maps.Equal(old.Epoch, next.Epoch) && old.Mount == next.Mount:
+		case next.equals(old):
 			current = append(current, reader)
 		case (same || t.hasLoaded(ctx, reader, written)) && t.doesItsJob(ctx, reader) == nil && intact():
 			data, _ := json.Marshal(next) // it has only strings and a time

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -82,8 +83,13 @@ func (l *Local) ReadHead(ctx context.Context, path string, most int) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
-	data, err := io.ReadAll(io.LimitReader(f, int64(most)))
-	return data, errors.Join(err, f.Close())
+	var head bytes.Buffer
+	info, err := f.Stat()
+	if err == nil {
+		head.Grow(int(min(info.Size(), int64(max(most, 0)))) + bytes.MinRead)
+		_, err = head.ReadFrom(io.LimitReader(f, int64(most)))
+	}
+	return head.Bytes(), errors.Join(err, f.Close())
 }
 
 // Open implements Files.
@@ -105,7 +111,10 @@ func (l *Local) Stat(ctx context.Context, path string) (Info, error) {
 	if err != nil {
 		return Info{}, err
 	}
-	target, err := os.Stat(real)
+	target := link
+	if link.Mode()&fs.ModeSymlink != 0 {
+		target, err = os.Stat(real)
+	}
 	if err != nil {
 		return Info{}, err
 	}

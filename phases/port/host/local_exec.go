@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io/fs"
 	"os/exec"
+	"path"
 	"slices"
 	"strings"
 	"syscall"
@@ -21,6 +22,9 @@ const (
 
 // Probe implements Commands.
 func (l *Local) Probe(ctx context.Context, argv ...string) ([]byte, error) {
+	if len(argv) == 2 && path.Base(argv[0]) == "kubelet" && argv[1] == "--version" {
+		return l.cachedVersion(ctx, argv[0])
+	}
 	return l.Exec(ctx, argv...)
 }
 

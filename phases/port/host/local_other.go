@@ -46,3 +46,7 @@ func (l *Local) Unmount(context.Context, string, ...UnmountFlag) error { return 
 func (l *Local) Lock(context.Context, string, string) (release func() error, err error) {
 	return func() error { return nil }, nil
 }
+
+func (l *Local) cachedVersion(ctx context.Context, program string) ([]byte, error) {
+	return l.Exec(ctx, program, "--version")
+}

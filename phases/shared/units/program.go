@@ -3,7 +3,6 @@ package units
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -42,18 +41,29 @@ func ProgramIsCurrent(ctx context.Context, h host.Host) bool {
 	if err != nil || info.Mode&0o100 == 0 || RootOnly(ctx, h, Program) != nil {
 		return false
 	}
-	have, err := digest(ctx, h, Program)
+	own, err := h.Open(ctx, running)
 	if err != nil {
 		return false
 	}
-	want, err := digest(ctx, h, running)
-	return err == nil && bytes.Equal(have, want)
+	defer own.Close()
+	differs := stream(ctx, h, Program, &comparer{want: own})
+	more, _ := own.Read(make([]byte, 1))
+	return differs == nil && more == 0
 }
 
-func digest(ctx context.Context, files host.Files, file string) ([]byte, error) {
-	sum := sha256.New()
-	err := stream(ctx, files, file, sum)
-	return sum.Sum(nil), err
+// comparer refuses bytes that are not the next ones of want.
+type comparer struct {
+	want io.Reader
+	next []byte
+}
+
+func (c *comparer) Write(p []byte) (int, error) {
+	c.next = slices.Grow(c.next[:0], len(p))[:len(p)]
+	n, err := io.ReadFull(c.want, c.next)
+	if err == nil && !bytes.Equal(p, c.next) {
+		return 0, errors.New("the content differs")
+	}
+	return n, err
 }
 
 func stream(ctx context.Context, files host.Files, file string, to io.Writer) error {

@@ -121,13 +121,11 @@ func (p *process) tool() (out string, ok bool) {
 	disk, last := p.m.Disk, p.argv[len(p.argv)-1]
 	content, exists := disk[last]
 	switch p.argv[0] {
-	case "uname":
-		return "Linux x86_64\n", true
 	case "sh": // the script that prints a log, or that for a sum
 		if strings.Contains(p.argv[2], "journalctl") {
 			return disk[LogFile], true
 		}
-		return Sum(content), exists
+		return "Linux x86_64\n" + Sum(content), true
 	case "cat":
 		if strings.HasSuffix(last, "/ca.crt") && !strings.HasSuffix(last, "/etcd/ca.crt") && p.m.Role == nodeinfo.ControlPlane {
 			return p.ca, true
@@ -190,8 +188,16 @@ func (p *process) kubectl() (string, bool) {
 		p.Marks = encode(record.Data)
 	case p.has("configmap") && p.has("kube-proxy"):
 		fmt.Fprintf(&out, `{"clusters": [{"name": "default", "cluster": {"server": %q}}]}`, cmp.Or(p.ProxyServer, p.Endpoint()))
-	case p.has("configmap"):
-		out.WriteString(p.Marks)
+	case p.has("namespace/kube-system"):
+		fmt.Fprintf(&out, `{"items": [{"kind": "Namespace", "metadata": {"creationTimestamp": %q}}`, p.created.UTC().Format(time.RFC3339))
+		if p.Marks != "" {
+			fmt.Fprintf(&out, `, {"kind": "ConfigMap", "data": %s}`, p.Marks)
+		}
+		if p.objects[flannel] {
+			const set = `, {"kind": "DaemonSet", "spec": {"template": {"spec": {"containers": [{"image": %q}]}}}}`
+			fmt.Fprintf(&out, set, "ghcr.io/flannel-io/flannel:"+p.Flannel)
+		}
+		out.WriteString("]}")
 	case p.argv[1] == "create" && strings.HasPrefix(string(p.stdin), `{"kind":"Node"`):
 		var n corev1.Node
 		if p.record(); json.Unmarshal(p.stdin, &n) != nil || p.Nodes[n.Name] != nil {
@@ -203,16 +209,12 @@ func (p *process) kubectl() (string, bool) {
 	case p.has("--show-managed-fields"), strings.Contains(p.line(), nodeinfo.UninitializedTaint):
 	case p.has("secret"):
 		out.WriteString(p.storedRevision())
-	case p.has("daemonset") && p.objects[flannel]:
-		out.WriteString("ghcr.io/flannel-io/flannel:" + p.Flannel + " ")
 	case p.argv[1] == "label", p.argv[1] == "taint":
 		return "", p.mark()
 	case p.has("secrets"):
 		out.WriteString(p.listReleases())
 	case p.has("rollout"), p.has("wait"):
 		p.record()
-	case p.has("namespace"):
-		out.WriteString(p.created.UTC().Format(time.RFC3339))
 	case strings.Contains(p.line(), "creationTimestamp"):
 		for name, n := range p.Nodes {
 			fmt.Fprintf(&out, "%s=%s ", name, n.Created.UTC().Format(time.RFC3339))

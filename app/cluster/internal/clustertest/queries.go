@@ -149,11 +149,12 @@ func (p *process) status() error {
 	if p.Slow && !p.has("--timeout") {
 		r.Nodes, r.Incomplete, p.code = health.Nodes{Error: "no answer within 2s"}, true, 1
 	}
-	if !p.serves(p.m) {
+	byEndpoint := p.m.Cluster.Server != "" && p.Leads(p.m.Cluster.Server) && slices.ContainsFunc(slices.Collect(maps.Values(p.Machines)), p.serves)
+	if !p.serves(p.m) && !byEndpoint {
 		r.Nodes, p.code = health.Nodes{Error: "the API does not answer"}, 1
 	}
 	status := health.Status{Report: r, Healthy: p.code == 0, Rotation: p.Rotation(), Awaited: p.awaited()}
-	if p.serves(p.m) && !p.has("--skip-diff") {
+	if p.serves(p.m) && (!p.has("--skip-diff") || p.has("--diagnose-objects")) {
 		status.Explain(p.Damage, "hactl node repair")
 	}
 	p.result = encode(status)

@@ -44,6 +44,8 @@ type Options struct {
 	Version string
 	// Notify gets one event at a time.
 	Notify func(Event)
+	// Reread discards what the hosts know of their programs: a failing disk changes no file's time.
+	Reread bool
 }
 
 // Fleet is a set of sessions.

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -24,9 +25,12 @@ const (
 	InstallPath = nodeinfo.InstallPath
 	// temporaryPrefix is next to it, because /tmp may be mounted noexec or emptied by a reboot.
 	temporaryPrefix = "/usr/local/bin/.hactl-"
-	// printSum prefers OpenSSL, because many builds of sha256sum do not use the processor's SHA instructions.
-	// A program that cannot run counts as not installed.
-	printSum = `test -x "$0" || exit; openssl dgst -sha256 -r "$0" || sha256sum "$0"`
+	// describeHost prints the system, and the sum of the program $2 unless that cannot run. It keeps the sum
+	// in the directory $0, and uses it while the file is the same, unless $1 is true. OpenSSL comes first,
+	// because many builds of sha256sum do not use the processor's SHA instructions.
+	describeHost = `uname -sm || exit; [ "$1" != true ] || rm -rf "$0"; test -x "$2" || exit 0; ` +
+		`file=$(stat -Lc '%d %i %s %z' "$2") && read -r sum _ of <"$0/hactl" && [ "$of" = "$file" ] || ` +
+		`{ sum=$(openssl dgst -sha256 -r "$2" || sha256sum "$2"); mkdir -p "$0"; echo "$sum $file" >"$0/hactl"; }; echo "$sum"`
 
 	cleanupTimeout = 15 * time.Second
 )
@@ -58,20 +62,22 @@ func (h *Host) open(ctx context.Context) (err error) {
 	if err := h.login(); err != nil { // its wait for a turn is not part of a query's time
 		return err
 	}
-	system, err := h.Query(ctx, Call{Argv: []string{"uname", "-sm"}})
+	reread := strconv.FormatBool(h.fleet.options.Reread)
+	out, err := h.Query(ctx, Call{Argv: []string{"sh", "-c", describeHost, nodeinfo.ProgramCache, reread, InstallPath}})
 	if err != nil {
 		return err
 	}
-	h.Arch = map[string]string{"Linux x86_64\n": "amd64", "Linux aarch64\n": "arm64"}[string(system)]
+	system, sum, _ := strings.Cut(string(out), "\n")
+	h.Arch = map[string]string{"Linux x86_64": "amd64", "Linux aarch64": "arm64"}[system]
 	if h.Arch == "" {
-		return phases.CodePreflight.Fault("it runs "+phases.Foreign(string(system)), nil, "use Linux on amd64 or arm64")
+		return phases.CodePreflight.Fault("it runs "+phases.Foreign(system), nil, "use Linux on amd64 or arm64")
 	}
 	binary, err := h.fleet.options.Binary(h.Arch)
 	if err != nil {
 		return err
 	}
 	h.Build = nodeinfo.Build{Version: h.fleet.options.Version, Committed: binary.Committed}
-	if err := h.provide(ctx, binary); err != nil || binary.Named == "" {
+	if err := h.provide(ctx, binary, sum); err != nil || binary.Named == "" {
 		return err
 	}
 	return h.checkVersion(ctx, binary.Named)
@@ -97,12 +103,8 @@ func (h *Host) checkVersion(ctx context.Context, file string) error {
 	return nil
 }
 
-func (h *Host) provide(ctx context.Context, binary Binary) error {
-	sum, err := h.Query(ctx, Call{Argv: []string{"sh", "-c", printSum, InstallPath}}) // fails if there is none
-	if IsSilence(err) {
-		return err
-	}
-	if strings.HasPrefix(string(sum), binary.SHA256) {
+func (h *Host) provide(ctx context.Context, binary Binary, installedSum string) error {
+	if strings.HasPrefix(installedSum, binary.SHA256) {
 		return nil
 	}
 	content, err := binary.Open()

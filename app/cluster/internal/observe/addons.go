@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
@@ -20,25 +21,39 @@ func (o *observer) kubectl(ctx context.Context, via *fleet.Host, args ...string)
 	return via.Query(ctx, fleet.Call{Argv: plan.Kubectl(o.spec, via.Host, args...)})
 }
 
-func (o *observer) flannel(ctx context.Context, via *fleet.Host) error {
-	if !o.spec.NamesPodNetwork() {
-		return nil
+// ownObjects reads the cluster's age, the record of the nodes' marks and hactl's flannel, with one kubectl.
+func (o *observer) ownObjects(ctx context.Context, via *fleet.Host) error {
+	out, err := o.kubectl(ctx, via, "get", "namespace/kube-system", "daemonset/hactl-flannel", "configmap/"+plan.MarksRecord,
+		"--namespace", "kube-system", "--ignore-not-found", "--output", "json")
+	if err != nil {
+		return err
 	}
-	parts := "jsonpath={.spec.template.spec.containers[0].image} {.metadata.annotations." + strings.ReplaceAll(podnetwork.PreviousImage, ".", `\.`) + "}"
-	out, err := o.kubectl(ctx, via, "get", "daemonset", "hactl-flannel", "--namespace", "kube-system", "--ignore-not-found", "--output", parts)
-	if images := strings.Fields(string(out)); len(images) > 0 {
-		o.state.Cluster.Flannel, o.state.Cluster.FlannelUpdating = images[0], len(images) > 1
+	var list struct {
+		Items []struct {
+			appsv1.DaemonSet
+			Data map[string]string
+		}
+	}
+	err = json.Unmarshal(out, &list)
+	if err != nil {
+		return fmt.Errorf("read hactl's objects: %w", err)
+	}
+	c := o.state.Cluster
+	for _, item := range list.Items {
+		containers := item.Spec.Template.Spec.Containers
+		switch {
+		case item.Kind == "Namespace":
+			c.Created = item.CreationTimestamp.UTC()
+		case len(containers) > 0 && o.depth == Full && o.spec.NamesPodNetwork():
+			c.Flannel, c.FlannelUpdating = containers[0].Image, item.Annotations[podnetwork.PreviousImage] != ""
+		case item.Data != nil:
+			err = o.marks(item.Data)
+		}
 	}
 	return err
 }
 
-func (o *observer) marks(ctx context.Context, via *fleet.Host) error {
-	out, err := o.kubectl(ctx, via, "get", "configmap", plan.MarksRecord, "--namespace", "kube-system", "--ignore-not-found", "--output", "jsonpath={.data}")
-	if err != nil || len(out) == 0 {
-		return err
-	}
-	var entries map[string]string
-	err = json.Unmarshal(out, &entries)
+func (o *observer) marks(entries map[string]string) (err error) {
 	o.state.Cluster.Marks = map[string]spec.Marks{}
 	for name, text := range entries {
 		var m spec.Marks

@@ -29,11 +29,6 @@ func Status(ctx context.Context, planes []*fleet.Host) (*health.Status, *fleet.H
 	return firstStatus(ctx, planes, "status", "--skip-diff")
 }
 
-// FullStatus is Status with advice on manual changes, which takes longer.
-func FullStatus(ctx context.Context, planes []*fleet.Host) (*health.Status, *fleet.Host, error) {
-	return firstStatus(ctx, planes, "status")
-}
-
 // patientStatus is how long a second attempt at a status may take.
 const patientStatus = "15s"
 
@@ -116,7 +111,10 @@ func (o *observer) cluster(ctx context.Context) error {
 			staying = append(staying, h)
 		}
 	}
-	status, via, err := Status(ctx, append(staying, leaving...))
+	status, via, err := o.status(ctx, append(staying, leaving...))
+	if err == nil {
+		status, via = o.preferServing(ctx, staying, status, via)
+	}
 	if err != nil {
 		o.state.Unavailable = err
 		return nil
@@ -136,11 +134,29 @@ func (o *observer) cluster(ctx context.Context) error {
 		})
 	}
 	if o.depth == Full {
-		for _, read := range []func(context.Context, *fleet.Host) error{o.manifests, o.flannel, o.marks, o.releases, o.proxyServer} {
+		for _, read := range []func(context.Context, *fleet.Host) error{o.manifests, o.releases, o.proxyServer} {
 			group.Go(func() error { return read(ctx, via) })
 		}
 	}
 	return failure.On(via.Name, group.Wait())
+}
+
+// preferServing turns to another control plane if one has its status only by way of the endpoint:
+// kubectl needs a host's own API server, at the file's address.
+func (o *observer) preferServing(ctx context.Context, planes []*fleet.Host, status *health.Status, via *fleet.Host) (*health.Status, *fleet.Host) {
+	isDown := func(h *fleet.Host) bool {
+		return !slices.ContainsFunc(status.APIServers.Items, func(s health.APIServer) bool {
+			return s.State == health.OK && s.URL == o.spec.APIServer(h.Host).URL()
+		})
+	}
+	if !isDown(via) {
+		return status, via
+	}
+	better, other, err := Status(ctx, slices.DeleteFunc(slices.Clone(planes), isDown))
+	if err != nil {
+		return status, via
+	}
+	return better, other
 }
 
 // checkPort refuses another port than the API servers have, to which kubectl would get no connection.

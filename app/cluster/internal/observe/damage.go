@@ -115,7 +115,7 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec) (*plan.State, 
 func (e *Examination) examineCluster(ctx context.Context, f *fleet.Fleet) {
 	planes := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Role != spec.ControlPlane })
 	var via *fleet.Host
-	e.Report, via, e.Unavailable = FullStatus(ctx, planes)
+	e.Report, via, e.Unavailable = firstStatus(ctx, planes, "status", "--diagnose-objects")
 	if e.Report == nil {
 		return
 	}
@@ -125,12 +125,16 @@ func (e *Examination) examineCluster(ctx context.Context, f *fleet.Fleet) {
 		return
 	}
 	e.Status, e.Examiner = e.Report, via.Name
+	e.readMarks(ctx, f, via)
+}
+
+func (e *Examination) readMarks(ctx context.Context, f *fleet.Fleet, via *fleet.Host) {
 	if !slices.ContainsFunc(e.Spec.Hosts, func(h spec.Host) bool { return len(e.Spec.Marks(h).Lasting) > 0 }) {
 		return
 	}
 	o := &observer{fleet: f, spec: e.Spec, state: plan.State{Cluster: &plan.Cluster{}}}
 	o.state.Hosts = map[string]*plan.HostState{}
-	if o.nodes(ctx, via) == nil && o.marks(ctx, via) == nil { // what cannot be read is not known to be lost
+	if o.nodes(ctx, via) == nil && o.ownObjects(ctx, via) == nil { // what cannot be read is not known to be lost
 		e.Nodes, e.Marks = o.state.Cluster.Nodes, o.state.Cluster.Marks
 	}
 }

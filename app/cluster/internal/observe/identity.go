@@ -1,11 +1,14 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
 	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
@@ -18,12 +21,14 @@ const created = "{.metadata.creationTimestamp}"
 // identity asks the cluster what it is. Only Apply cannot do without its configuration.
 func (o *observer) identity(ctx context.Context, via *fleet.Host) (err error) {
 	c := o.state.Cluster
-	born, _ := via.Query(ctx, fleet.Call{Argv: plan.Kubectl(o.spec, via.Host, "get", "namespace", "kube-system", "--output", "jsonpath="+created)})
-	c.Created, _ = time.Parse(time.RFC3339, string(born)) // it is only shown
-	if c.Config, err = Config(ctx, via); err != nil {
-		if o.depth == Full {
-			return err
-		}
+	var objects errgroup.Group
+	objects.Go(func() error { return o.ownObjects(ctx, via) })
+	c.Config, err = Config(ctx, via)
+	err = cmp.Or(err, objects.Wait())
+	if err != nil && o.depth == Full {
+		return err
+	}
+	if c.Config == nil {
 		return nil
 	}
 	if o.depth >= Nodes {
@@ -34,8 +39,9 @@ func (o *observer) identity(ctx context.Context, via *fleet.Host) (err error) {
 	}
 	if o.depth == Full && plan.UpgradeDue(o.spec, &o.state) {
 		c.Upgrade, err = fleet.Ask[upgrade.Plan](ctx, via, "upgrade", "plan", o.spec.Cluster.Version)
+		return err
 	}
-	return err
+	return nil
 }
 
 // resolve returns the addresses that a name has for a host, whose /etc/hosts may differ from the

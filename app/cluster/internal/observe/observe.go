@@ -45,12 +45,18 @@ type observer struct {
 	spec  *spec.Spec
 	depth Depth
 	state plan.State
+	// search is nil unless the hosts also look for damage.
+	search *search
 }
 
 // State returns what the hosts report. It waits for node commands that are still running.
 func State(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (*plan.State, error) {
 	o := &observer{fleet: f, spec: s, depth: depth}
-	f.BeginStage("observe", len(f.Hosts))
+	return o.observe(ctx)
+}
+
+func (o *observer) observe(ctx context.Context) (*plan.State, error) {
+	o.fleet.BeginStage("observe", len(o.fleet.Hosts))
 	if o.hosts(ctx); ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
@@ -58,7 +64,7 @@ func State(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (*pla
 	etcd.Go(func() { o.etcd(ctx) })
 	err := o.cluster(ctx)
 	etcd.Wait()
-	if c := o.state.Cluster; o.state.Etcd == nil && depth == Full && c != nil && listsEtcdHosts(s) && c.Status.Datastore == nil && !c.Status.Etcd.External {
+	if c := o.state.Cluster; o.state.Etcd == nil && o.depth == Full && c != nil && listsEtcdHosts(o.spec) && c.Status.Datastore == nil && !c.Status.Etcd.External {
 		o.state.Etcd = &c.Status.Etcd // they join it, or have left it
 	}
 	return &o.state, cmp.Or(context.Cause(ctx), err)
@@ -94,9 +100,14 @@ func (o *observer) hosts(ctx context.Context) {
 
 func (o *observer) host(ctx context.Context, h *fleet.Host, state *plan.HostState) error {
 	asked := time.Now()
-	facts, err := o.facts(ctx, h)
-	if err != nil {
-		return err
+	facts := o.searchHost(ctx, h)
+	if facts == nil {
+		var err error
+		asked = time.Now()
+		facts, err = o.facts(ctx, h)
+		if err != nil {
+			return err
+		}
 	}
 	state.ClockError = time.Since(asked) / 2
 	state.ClockAhead = facts.Time.Sub(asked.Add(state.ClockError))
@@ -122,7 +133,7 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *plan.HostStat
 	return nil
 }
 
-func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Facts, err error) {
+func (o *observer) factsCommand(h *fleet.Host) []string {
 	args := []string{"node", "facts"}
 	if o.depth == EtcdLogs && (h.Role == spec.ControlPlane || h.Role == spec.Etcd) {
 		args = append(args, "--etcd-log", "--diagnose", string(nodeinfo.ScopeHost))
@@ -156,7 +167,11 @@ func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Fa
 	for _, f := range o.spec.FilesOf(h.Host) {
 		args = append(args, f.To)
 	}
-	patience := busyTimeout
+	return args
+}
+
+func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Facts, err error) {
+	args, patience := o.factsCommand(h), busyTimeout
 	if h.Role == spec.Worker && (o.depth == Urgent || o.depth == EtcdLogs) {
 		patience = urgentTimeout
 	}

@@ -1,0 +1,29 @@
+// Package look sets up Go's runtime for a command that only looks at a node. It imports nearly
+// nothing, so that this happens before the initialization of the large libraries.
+package look
+
+import (
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+var commands = []string{"status", "node facts", "node remember", "node support", "etcd status", "config print", "upgrade plan"}
+
+// Only reports whether the arguments of hactl name such a command.
+func Only(args []string) bool {
+	first := slices.IndexFunc(args, func(arg string) bool { return !strings.HasPrefix(arg, "--output=") })
+	line := strings.Join(args[max(first, 0):], " ") + " "
+	return slices.ContainsFunc(commands, func(command string) bool { return strings.HasPrefix(line, command+" ") })
+}
+
+// Headroom delays each garbage collection by its size. Nothing touches its own pages.
+var Headroom []byte
+
+func init() {
+	if Only(os.Args[1:]) {
+		runtime.GOMAXPROCS(1)
+		Headroom = make([]byte, 12<<20)
+	}
+}
