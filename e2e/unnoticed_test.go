@@ -200,6 +200,13 @@ func TestUnnoticedCrowded(t *testing.T) {
 	}
 	s.operate(t, "apply")
 	isFrugal(t, s.hosts[0])
+	takeProcessor(t)
+	s.profile.Pace *= 5
+	s.maintain(t)
+}
+
+// takeProcessor keeps one processor from the lab until the test ends.
+func takeProcessor(t testing.TB) {
 	// The lab has four times the usual weight, so an ordinary process would get little. With -7, its
 	// weight is just above the lab's. A much higher one would nearly stop each new thread of the lab
 	// that the kernel puts on the same processor. Where the kernel groups processes by session, only
@@ -217,6 +224,4 @@ func TestUnnoticedCrowded(t *testing.T) {
 			t.Error("the test needs nearly a whole one")
 		}
 	})
-	s.profile.Pace *= 5
-	s.maintain(t)
 }

@@ -37,7 +37,7 @@ type options struct {
 	pairs, otherPairs, warmUp int
 	upgrades                  int
 	balancers, machines       string
-	hactl                     string
+	hactl, baseline           string
 	only, from                string
 	raw, report               string
 
@@ -57,6 +57,7 @@ func main() {
 	flag.StringVar(&o.balancers, "balancers", "", "load balancers to measure with, of "+names(balancers)+"; default: all")
 	flag.StringVar(&o.machines, "machines", "", "speeds of the machine to measure, of "+names(speeds)+"; the second one only with the first load balancer; default: all")
 	flag.StringVar(&o.hactl, "hactl", "bin/hactl", "the hactl to measure")
+	flag.StringVar(&o.baseline, "baseline", "", "an earlier hactl to measure beside each pair; the report shows the name of its file")
 	flag.StringVar(&o.only, "only", "", "parts to measure, of "+names(parts)+"; default: all, or none with --from")
 	flag.StringVar(&o.from, "from", "", "an earlier record; what is measured now replaces the same part of it")
 	flag.StringVar(&o.raw, "raw", "logs/bench.json", "file for all measurements")

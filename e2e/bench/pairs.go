@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 
 	"golang.org/x/sync/errgroup"
 	"golang.org/x/sys/unix"
@@ -59,6 +60,7 @@ type bench struct {
 // series measures all pairs of the setting.
 func (b *bench) series(ctx context.Context, r *record) error {
 	s := series{Balancer: b.balancer.name, Speed: b.speed.name, Build: r.build}
+	_, s.Baseline = filepath.Split(b.baseline)
 	count := min(b.pairs, b.otherPairs)
 	if s.place() == 0 {
 		count = b.pairs
@@ -78,11 +80,18 @@ func (b *bench) series(ctx context.Context, r *record) error {
 	return nil
 }
 
-// pair measures both tools in both modes.
+// pair measures all tools with joins at once. In the first setting, hactl and kubeadm also join one by one.
 func (b *bench) pair(ctx context.Context) (p pair, err error) {
 	b.commands = nil
+	tools := map[mode][]tool{atOnce: {hactl, kubeadm}}
+	if b.setting == (setting{balancers[0], speeds[0]}) {
+		tools[serial] = []tool{hactl, kubeadm}
+	}
+	if b.baseline != "" {
+		tools[atOnce] = append(tools[atOnce], baseline)
+	}
 	for _, how := range []mode{serial, atOnce} {
-		for _, by := range []tool{hactl, kubeadm} {
+		for _, by := range tools[how] {
 			c, err := b.cluster(ctx, by, how, &p)
 			if err != nil {
 				return p, err
@@ -104,9 +113,18 @@ func (b *bench) cluster(ctx context.Context, by tool, how mode, p *pair) (cluste
 			return cluster{}, err
 		}
 		building := &builder{lab: b.lab, tool: by, endpoint: b.endpoint(b.lab)}
+		if by == baseline {
+			building.tool = hactl
+			err := b.lab.InstallHactl(ctx, b.baseline)
+			if err != nil {
+				return cluster{}, err
+			}
+			unix.Sync()
+		}
 		c, err := building.build(ctx, how)
+		c.Tool = by
 		if err == nil {
-			if how == serial {
+			if how == atOnce {
 				b.commands = append(b.commands, building.shown...)
 			}
 			b.say("  %s, %s: all Ready after %.1f s; other programs used %.0f %% of the machine", by, how, c.Ready, c.Others*100)

@@ -11,12 +11,14 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-// A tool is one of the two compared tools.
+// A tool is one of the compared tools.
 type tool string
 
 const (
 	hactl   tool = "hactl"
 	kubeadm tool = "kubeadm"
+	// baseline is an earlier hactl, which tells a regression from noise.
+	baseline tool = "baseline"
 )
 
 // A mode is the order in which nodes join.
@@ -47,6 +49,7 @@ type record struct {
 type series struct {
 	Balancer, Speed string   // their names
 	Build           string   // of hactl
+	Baseline        string   // the name of its file, "" without one
 	Commands        []string // as they were run, without secrets
 	Pairs           []pair
 }

@@ -19,8 +19,10 @@ func report(r record) string {
 	var b strings.Builder
 	r.writeCircumstances(&b)
 	if len(r.Series) > 0 {
-		r.Series[0].writeCreation(&b)
-		writeSettings(&b, r.Series[1:])
+		if r.Series[0].place() == 0 {
+			r.Series[0].writeCreation(&b)
+		}
+		writeSettings(&b, r.Series)
 	}
 	r.writeUpgrades(&b)
 	r.writeDatastores(&b)
@@ -58,19 +60,21 @@ func (s series) writeCreation(b *strings.Builder) {
 	}
 }
 
-// writeSettings writes only the ratios of the further settings.
+// writeSettings writes only ratios, of the runs in which both tools join at once.
 func writeSettings(b *strings.Builder, list []series) {
-	if len(list) == 0 {
-		return
-	}
-	b.WriteString("\n| Ratios in other settings | pairs | all Ready | init | control plane joins | worker joins |\n|---|--:|--:|--:|--:|--:|\n")
+	b.WriteString("\n| Ratios if both join at once | pairs | all Ready | init |\n|---|--:|--:|--:|\n")
 	for _, s := range list {
-		ready := spreadOf(ratios(s.ready(hactl, s.best(hactl)), s.ready(kubeadm, s.best(kubeadm))))
-		fmt.Fprintf(b, "| %s | %d | %.2f |", s.title(), len(s.Pairs), ready.Median)
-		for _, m := range []measure{initTime, planeTime, workerTime} {
-			fmt.Fprintf(b, " %.2f |", spreadOf(ratios(s.values(m, hactl), s.values(m, kubeadm))).Median)
+		row := func(title string, of tool) {
+			fmt.Fprintf(b, "| %s | %d |", title, len(s.Pairs))
+			for _, m := range []measure{{of: readyOf(atOnce)}, {of: forEach(atOnce, isInit, command.wall)}} {
+				fmt.Fprintf(b, " %s |", cell(spreadOf(ratios(s.values(m, of), s.values(m, kubeadm)))))
+			}
+			fmt.Fprintln(b)
 		}
-		fmt.Fprintln(b)
+		row(s.title(), hactl)
+		if s.Baseline != "" {
+			row("the same with "+s.Baseline, baseline)
+		}
 	}
 }
 

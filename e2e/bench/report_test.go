@@ -50,6 +50,8 @@ func exampleRecord() record {
 		r.replace(one)
 	}
 	r.DatastoresBuild, r.WaysBuild, r.UpgradesBuild = "v0.1.0", "v0.2.0", "v0.2.0"
+	half := &r.Series[2]
+	half.Baseline, half.Pairs[0].Clusters = "hactl-v0.0.9", append(half.Pairs[0].Clusters, exampleCluster(baseline, atOnce, 3))
 	r.Series[0].Pairs[1].Failed = []tool{kubeadm}
 	for _, n := range []float64{1, 1.1} {
 		r.Datastores = append(r.Datastores, oneNode{"SQLite", 7 * n, int64(50e6 * n), int64(900e6 * n)}, oneNode{"etcd", 6 * n, int64(60e6 * n), int64(950e6 * n)})

@@ -15,8 +15,13 @@ import (
 
 // ProcessorTime returns the CPU time of all processes of the lab since its start,
 // including those of nodes that were powered off or wiped since then.
-func (l *Lab) ProcessorTime() (time.Duration, error) {
-	for _, dir := range l.groups.dirs(l.name, "") {
+func (l *Lab) ProcessorTime() (time.Duration, error) { return l.processorTime("") }
+
+// ProcessorTime returns the CPU time of the node's processes since its boot.
+func (n *Node) ProcessorTime() (time.Duration, error) { return n.lab.processorTime(n.name) }
+
+func (l *Lab) processorTime(member string) (time.Duration, error) {
+	for _, dir := range l.groups.dirs(l.name, member) {
 		name := filepath.Join(dir, "cpuacct.usage")
 		if l.groups.unified {
 			name = filepath.Join(dir, "cpu.stat")
