@@ -328,7 +328,7 @@ func (t *Task) kubeletBacksOff(ctx context.Context) bool {
 	if err != nil || kubelet.Started.IsZero() || len(list) == 0 || list[0].CreatedAt.Before(t.began) {
 		return false
 	}
-	_, written := t.describe(ctx, config.KubeletUnit)
+	_, written := t.describe(ctx, config.KubeletUnit, record{})
 	return list[0].CreatedAt.Sub(kubelet.Started) > stallLimit && written.Before(kubelet.Started) &&
 		t.outdatedBy(ctx, config.KubeletUnit) == "" && t.healthy(ctx, roster.APIServer)
 }
