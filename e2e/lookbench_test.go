@@ -123,7 +123,10 @@ func (f *benchLab) looksBesideBusyPods(b *testing.B) {
 		for i in 1 2 3 4; do setsid -f timeout 60 sh -c 'while :; do :; done' >/dev/null 2>&1; done`
 	f.shell(b, f.Node("cp-1"), busy)
 	seconds, _ := f.cost(b, "for i in 1 2 3 4 5; do "+lookStatus+"; done")
-	f.shell(b, f.Node("cp-1"), "journalctl --since -60s | grep 'Started hactl-look-'; ! systemctl --failed | grep hactl-look")
+	// A status that waits for a frozen API server shows both of its groups.
+	const groups = `pkill -STOP kube-apiserver; hactl status >/dev/null 2>&1 &
+		timeout 2 sh -c "until grep -q hactl-look /proc/$!/cgroup; do :; done" && sleep 1.5 && grep -c hactl-look /proc/$!/cgroup | grep -x 0`
+	f.shell(b, f.operator, "hactl cluster ssh cp-2 -- sh -c '"+groups+"'")
 	b.ReportMetric(0, "ns/op")
 	b.ReportMetric(seconds/5, "status-s")
 }

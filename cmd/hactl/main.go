@@ -11,13 +11,10 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/cmd"
 	"github.com/hactl/hactl/cmd/cli"
-	"github.com/hactl/hactl/cmd/hactl/internal/look"
+	_ "github.com/hactl/hactl/cmd/hactl/internal/look" // it works before main
 )
 
 func main() {
-	if look.Only(os.Args[1:]) {
-		yield()
-	}
 	os.Exit(cmd.Execute(untilSignal(), cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, os.Args))
 }
 

@@ -1,4 +1,4 @@
-// Package look sets up Go's runtime for a command that only looks at a node. It imports nearly
+// Package look makes a command that only looks at a node cheap for that node. It imports nearly
 // nothing, so that this happens before the initialization of the large libraries.
 package look
 
@@ -7,12 +7,16 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"time"
 )
+
+// yieldLimit bounds what busy pods can cost a look, whose checks have two seconds.
+const yieldLimit = time.Second
 
 var commands = []string{"status", "node facts", "node remember", "node support", "etcd status", "config print", "upgrade plan"}
 
-// Only reports whether the arguments of hactl name such a command.
-func Only(args []string) bool {
+// onlyLooks reports whether the arguments of hactl name such a command.
+func onlyLooks(args []string) bool {
 	first := slices.IndexFunc(args, func(arg string) bool { return !strings.HasPrefix(arg, "--output=") })
 	line := strings.Join(args[max(first, 0):], " ") + " "
 	return slices.ContainsFunc(commands, func(command string) bool { return strings.HasPrefix(line, command+" ") })
@@ -22,8 +26,10 @@ func Only(args []string) bool {
 var Headroom []byte
 
 func init() {
-	if Only(os.Args[1:]) {
+	if onlyLooks(os.Args[1:]) {
 		runtime.GOMAXPROCS(1)
 		Headroom = make([]byte, 12<<20)
+		memberships, _ := os.ReadFile("/proc/self/cgroup") // only Linux has it
+		time.AfterFunc(yieldLimit, yield("/sys/fs/cgroup", string(memberships)))
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestOnly(t *testing.T) {
+func TestOnlyLooks(t *testing.T) {
 	for line, want := range map[string]bool{
 		"status":         true,
 		"status -o json": true,
@@ -18,7 +18,7 @@ func TestOnly(t *testing.T) {
 		"lb agent":              false,
 		"cluster status":        false,
 	} {
-		got := Only(strings.Fields(line))
+		got := onlyLooks(strings.Fields(line))
 		if got != want {
 			t.Errorf("hactl %s: got %t", line, got)
 		}
