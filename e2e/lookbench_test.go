@@ -105,7 +105,8 @@ func (f *benchLab) costOfLooks(b *testing.B) {
 // electionsOfLooks compares 20 runs of status with the same time without them, beside a process that
 // takes a processor.
 func (f *benchLab) electionsOfLooks(b *testing.B) {
-	const leaders = `curl -fs 127.0.0.1:2381/metrics | sed -n 's/^etcd_server_leader_changes_seen_total //p'`
+	const leaders = `bash -c 'exec 3<>/dev/tcp/127.0.0.1/2381; printf "GET /metrics HTTP/1.0\r\n\r\n" >&3; cat <&3' |
+		sed -n "s/^etcd_server_leader_changes_seen_total //p"`
 	takeProcessor(b)
 	before, began := f.count(b, f.Node("cp-1"), leaders), time.Now()
 	f.shell(b, f.operator, "for i in $(seq 20); do "+lookStatus+"; done")

@@ -3,6 +3,7 @@ package bootstrap
 import (
 	"context"
 	"io"
+	"strings"
 
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/pki"
@@ -32,6 +33,9 @@ func (j *joiner) result(ctx context.Context, s *Joining) (*Joined, error) {
 	r := &Joined{
 		Node: c.Node.Name, KubernetesVersion: c.Cluster.Version, ControlPlane: j.in.Config.ControlPlane != nil,
 		Endpoint: c.Endpoint().String(), DryRun: j.Report(), only: len(j.in.Only) > 0,
+	}
+	if c.Cluster.ControlPlaneEndpoint.IsZero() && j.found != nil {
+		r.Endpoint = strings.TrimPrefix(j.found.Endpoint, "https://")
 	}
 	if !r.ControlPlane {
 		return r, nil

@@ -108,6 +108,17 @@ func TestJoin(t *testing.T) {
 	}
 }
 
+func TestJoinNamesTheServerWithoutAnEndpoint(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := apptest.NewJoinWorld(t)
+		edit(w, "controlPlaneEndpoint: lb.example.com:6443\n", "")
+		r, _, err := w.Join(t.Context(), apptest.Worker(), nil)
+		if err != nil || r.Endpoint != "lb.example.com:6443" {
+			t.Errorf("got %+v and %v, want the server that discovery has found", r, err)
+		}
+	})
+}
+
 // joined checks what a join has left behind and told.
 func joined(w *apptest.JoinWorld, c way, r *bootstrap.Joined) {
 	w.T.Helper()

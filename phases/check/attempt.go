@@ -3,12 +3,15 @@ package check
 import (
 	"context"
 	"errors"
+	"net/netip"
 	"slices"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/contact"
 )
 
 const (
@@ -83,4 +86,27 @@ func (a attempt) once(ctx context.Context, limit time.Duration) Path {
 		return a.with(Broken, phases.Foreign(err.Error()))
 	}
 	return a.with(Works, "")
+}
+
+// awaitServiceRules gives the proxy of a new node a moment to write its rules. A connection from before
+// them never succeeds, and would hold up a whole round of tries, so these connections overlap.
+func awaitServiceRules(ctx context.Context, dial contact.Dial, service netip.AddrPort) {
+	const limit, pause = 5 * time.Second, 100 * time.Millisecond
+	ctx, end := context.WithTimeout(ctx, limit)
+	defer end()
+	var dialing sync.WaitGroup
+	for ctx.Err() == nil {
+		dialing.Go(func() {
+			conn, err := dial(ctx, "tcp", service.String())
+			if err == nil {
+				end()
+				_ = conn.Close()
+			}
+		})
+		select {
+		case <-ctx.Done():
+		case <-time.After(pause):
+		}
+	}
+	dialing.Wait()
 }

@@ -43,6 +43,9 @@ func probe(ctx context.Context, t *Task) error {
 	}
 	var causes sync.WaitGroup
 	causes.Go(func() { t.Seen.Causes = append(p.hostCauses(ctx), p.cniCauses(ctx)...) })
+	if t.OwnNode && p.pod != nil && t.Setup.APIService.IsValid() {
+		awaitServiceRules(ctx, p.pod.Dial, t.Setup.APIService)
+	}
 	paths := tryAll(ctx, t.patience(), attempts)
 	causes.Wait()
 	t.Seen.Paths = slices.Concat(t.Seen.Paths, paths, p.rejectedFromHost(ctx))

@@ -65,8 +65,12 @@ func startStatic(ctx context.Context, t *Task) error {
 		return err
 	}
 	name := s.ID + "-" + t.Node
-	err = wait.For(ctx, t.Limit, wait.Condition{What: "the test pod runs", Check: func(ctx context.Context) (bool, string, error) {
-		if _, err := t.process(ctx, name); err != nil {
+	runs := func(ctx context.Context) bool {
+		_, err := t.process(ctx, name)
+		return err == nil
+	}
+	err = wait.For(ctx, t.Limit, wait.Condition{What: "the test pod runs", Peek: runs, Check: func(ctx context.Context) (bool, string, error) {
+		if !runs(ctx) {
 			return false, "", remind(ctx)
 		}
 		return true, "", nil

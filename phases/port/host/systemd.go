@@ -157,6 +157,9 @@ func (s *systemd) act(ctx context.Context, name string, a ServiceAction) error {
 		begin = conn.StopUnitContext
 	case RestartService:
 		begin = conn.RestartUnitContext
+		if status.Restarts > 0 { // a restart out of a crash loop keeps the count, and the new process would look unsteady
+			_ = conn.ResetFailedUnitContext(ctx, name)
+		}
 	case ReloadService:
 		begin = conn.ReloadUnitContext
 	}
