@@ -19,6 +19,9 @@ const (
 // function that moves it back. Memberships is /proc/self/cgroup. A service or a container keeps its
 // processes. Without root or the CPU controller, nothing happens.
 func yield(mount, memberships string) (back func()) {
+	if !strings.Contains(memberships, ":/user.slice/") && !strings.Contains(memberships, "/ssh") {
+		return func() {}
+	}
 	own, file, weight := "", "cpu.weight", "25"
 	for line := range strings.Lines(memberships) {
 		_, entry, _ := strings.Cut(strings.TrimSpace(line), ":")
@@ -29,9 +32,6 @@ func yield(mount, memberships string) (back func()) {
 			mount, own, file, weight = path.Join(mount, "cpu"), dir, "cpu.shares", "256"
 			break
 		}
-	}
-	if !strings.HasPrefix(own, "/user.slice") && !strings.HasPrefix(path.Base(own), "ssh") {
-		return func() {}
 	}
 	write := func(dir, file, value string) error {
 		return os.WriteFile(path.Join(mount, dir, file), []byte(value), 0o644)
