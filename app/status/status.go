@@ -45,6 +45,7 @@ type Input struct {
 // nothing and returns within the timeout. What cannot be read is reported in
 // the result; the error is of a node without a cluster.
 func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
+	ctx = kube.ReadOnce(ctx) // the health, the damage and the manual changes concern the same objects
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	files := app.Kubeconfigs(in.Kubeconfig, app.AdminKubeconfigs)

@@ -223,7 +223,11 @@ func (c *Client) Get(ctx context.Context, obj Object) error {
 	if err != nil {
 		return err
 	}
-	return c.into(ctx, call{method: http.MethodGet, path: k.pathOf(obj)}, obj)
+	data, err := c.read(ctx, k.pathOf(obj))
+	if err != nil {
+		return err
+	}
+	return decode(data, obj)
 }
 
 // Delete implements API. The server deletes dependents in the background.
