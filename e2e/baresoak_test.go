@@ -101,6 +101,7 @@ func TestVirtualMachine(t *testing.T) {
 		expect(`grep -c '^0::/kubepods.slice/.*\.scope$' /proc/$(pgrep -x etcd)/cgroup`, "1")
 	}
 	works()
+	expect("hactl node facts >/dev/null; cd /sys/fs/cgroup/hactl-look; cat cpu.weight; grep -c '^usage_usec [1-9]' cpu.stat", "25 1")
 
 	run(t, client, ssh("touch /run/first-boot; systemctl reboot --force")...) // the connection may break first
 	expect("test ! -e /run/first-boot && echo rebooted", "rebooted")
