@@ -79,7 +79,7 @@ func (f *fleetLab) applyAsPlanned(t *testing.T, hosts ...string) {
 	f.change(t, "apply")
 	for _, name := range hosts {
 		received := recordedChanges(t, f.Node(name))
-		planned[name] = append(planned[name], "hactl node remember") // it follows every successful run
+		must(t, f.Node(name), "sh", "-c", "ls /var/lib/hactl/last-worked/*.json")
 		if diff := cmp.Diff(planned[name], received); diff != "" {
 			t.Errorf("the commands on %s (-planned +received):\n%s", name, diff)
 		}
@@ -87,11 +87,11 @@ func (f *fleetLab) applyAsPlanned(t *testing.T, hosts ...string) {
 }
 
 // recordedChanges returns a host's commands, without their quotes, and without queries, the
-// installation of hactl, the record for an import and the file with which a join finds the cluster.
+// installation of hactl, the records for a repair and an import, and the file with which a join finds the cluster.
 func recordedChanges(t *testing.T, n *nodes.Node) (commands []string) {
 	t.Helper()
 	program := regexp.MustCompile(`^/usr/local/bin/\S+ --output=json`)
-	ignored := regexp.MustCompile(`^(cat$|cat \S+/(pki/ca.crt|ip_forward)|id -u|uname|kubectl (get|diff)|hactl (node facts|node configure .*--dry-run|node hold|node try-network|check|status|config print))` +
+	ignored := regexp.MustCompile(`^(cat$|cat \S+/(pki/ca.crt|ip_forward)|id -u|kubectl (get|diff)|hactl (node facts|node remember|node configure .*--dry-run|node hold|node try-network|check|status|config print))` +
 		`|/usr/local/bin/|hactl-unchecked|hactl-discovery.conf|hactl-cluster.json`)
 	tokenID := regexp.MustCompile(`(token delete) \w+`)
 	for line := range strings.Lines(must(t, n, "cat", commandRecord)) {

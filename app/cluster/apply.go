@@ -14,7 +14,7 @@ import (
 	"github.com/hactl/hactl/phases/health"
 )
 
-// Plan returns what Apply would do. It takes no lock, and leaves nothing behind on the hosts.
+// Plan returns what Apply would do. It takes no lock, and leaves nothing on the hosts' disks.
 func Plan(ctx context.Context, in Input) (*Result, error) {
 	f, err := in.connect(ctx)
 	if err != nil {
