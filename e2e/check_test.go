@@ -264,6 +264,7 @@ func TestCheckHardened(t *testing.T) {
 	var created initResult
 	result(t, mustHactl(t, cp, "init", "--profile", "hardened", "--pod-network-cidr", podCIDR, "-o", "json").stdout, &created)
 	network(t, lab)
+	kubectl(t, cp, "-n", "kube-system", "rollout", "status", "deployment/coredns", "--timeout=3m") // a join tries only a DNS that is ready
 	if o := mustJoin(t, lab.Node("worker-1"), created); !strings.Contains(o.stdout, "pods resolve names") {
 		t.Errorf("the join has not checked its node:\n%s%s", o.stdout, o.stderr)
 	}
