@@ -3,7 +3,7 @@
 # make test     needs only Go; make check, e2e and soak need root (see e2e/README.md)
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
-.PHONY: build install uninstall demo-shell demo-down linux dist compat test verify unit check lint sweeps race root host e2e hurried soak fuzz demo picture bench bench-limits chaos golden help
+.PHONY: build install uninstall demo-shell demo-down linux dist vulncheck compat test verify unit check lint sweeps race root host e2e hurried soak fuzz demo picture bench bench-limits chaos golden help
 .NOTPARALLEL:
 
 ifeq ($(shell id -u),0)
@@ -98,6 +98,12 @@ uninstall: ## remove what make install has installed below PREFIX
 
 dist: ## build archives, packages, SBOMs and checksums in dist/; PLATFORMS=linux/amd64 builds only one
 	@$(QUICK) GOOS= GOARCH= $(GO) run ./cmd/internal/dist -version '$(VERSION)' -out '$(DIST)' $(PLATFORMS)
+
+# govulncheck is built for this machine first, because GOOS and GOARCH choose the code that it reads.
+vulncheck: ## fail if hactl calls code with a known vulnerability, on any of the PLATFORMS; needs the Go vulnerability database
+	@GOOS= GOARCH= GOBIN='$(CURDIR)/bin' $(GO) install golang.org/x/vuln/cmd/govulncheck@v1.11.0
+	@set -e; for platform in $(PLATFORMS); do \
+		echo "$$platform"; GOOS=$${platform%/*} GOARCH=$${platform#*/} bin/govulncheck -tags $(TAGS) ./cmd/hactl; done
 
 test: verify unit ## format, unit and golden tests; needs no root
 

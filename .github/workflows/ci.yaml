@@ -52,8 +52,10 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version-file: go.mod
+          go-version: 1.26.x # a release gets the latest patch, even if go.mod names an earlier one
+          check-latest: true
           cache: false
+      - run: make vulncheck
       - run: make dist VERSION="$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v5
         with:
