@@ -21,9 +21,14 @@ type records struct {
 	ChartID string `json:"chartID"`
 	// Objects have the annotation hactl.io/applied of each object of a manifest.
 	Objects map[string]clustertest.Object `json:"objects,omitempty"`
+	// File is the content of fileRecord.
+	File string `json:"file,omitempty"`
 }
 
-const snapshotsRecord = "/var/lib/hactl/snapshots-from-file"
+const (
+	snapshotsRecord = "/var/lib/hactl/snapshots-from-file"
+	fileRecord      = "/var/lib/kubelet/hactl-cluster.json"
+)
 
 // applyWithoutCharts creates the cluster of a release's file. The charts come last in it.
 func (s *site) applyWithoutCharts(dir string) {
@@ -41,7 +46,8 @@ func TestReleasedRecords(t *testing.T) {
 		simulate(t, "single", func(s *site) {
 			dir := filepath.Join("testdata/released", *recordBundle)
 			s.applyWithoutCharts(dir)
-			stored := records{s.Marks, s.Machines["cp-1"].Disk[snapshotsRecord], s.input().Spec.Charts[0].ID(), s.Objects}
+			disk := s.Machines["cp-1"].Disk
+			stored := records{s.Marks, disk[snapshotsRecord], s.input().Spec.Charts[0].ID(), s.Objects, disk[fileRecord]}
 			data, err := json.MarshalIndent(stored, "", " ")
 			noError(t, err)
 			noError(t, os.WriteFile(filepath.Join(dir, "records.json"), append(data, '\n'), 0o644))
@@ -66,6 +72,12 @@ func TestReleasedRecords(t *testing.T) {
 			}
 			s.saw(cluster.Plan(s.Context(), s.input())).exits(0, "Nothing to do.")
 			equal(t, "a setting of the worker", "262144", s.Machines["worker-1"].Settings.Sysctls["vm.max_map_count"])
+			if stored.File == "" {
+				return
+			}
+			s.Machines["cp-1"].Disk[fileRecord] = stored.File
+			s.saw(cluster.Import(s.Context(), s.input().Access, "10.0.0.11", cluster.SSHOptions{})).
+				exits(0, `vm.max_map_count: "262144"`, "nfs-common", "db/pg", "tier: gold")
 		})
 	}
 }

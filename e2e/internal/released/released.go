@@ -9,7 +9,7 @@ import (
 )
 
 // Latest is the newest release. It has all commands, fields and Go names of the earlier ones.
-const Latest = "bf797ac52008bcb4cc4a316e44f52d281ccf61e1"
+const Latest = "7b74339cb3010488c6f60d22320723cd86954495"
 
 // Commits returns all releases, the oldest first.
 func Commits() []string {
@@ -17,6 +17,7 @@ func Commits() []string {
 		"ed6b4ebad72762635ada1303044d86bd83f8f365",
 		"4583e6758ae19537c34f869ff04d2fe99f89eb7e",
 		"5eb0da7b444b49342a6294f638d5c14cd3cbfc11",
+		"bf797ac52008bcb4cc4a316e44f52d281ccf61e1",
 		Latest,
 	}
 }
