@@ -59,12 +59,21 @@ func allCPU(c cluster) []float64 {
 	return []float64{sum}
 }
 
-func readyOf(how mode) func(cluster) []float64 {
+// An end is a moment until which a creation is timed, in seconds since its first command.
+type end func(cluster) float64
+
+func allReady(c cluster) float64 { return c.Ready }
+
+func working(c cluster) float64 { return c.Working }
+
+// in returns the time until this end for the clusters of one mode. A record from before an
+// end was measured has no value for it.
+func (until end) in(how mode) func(cluster) []float64 {
 	return func(c cluster) []float64 {
-		if c.Mode != how {
+		if c.Mode != how || until(c) == 0 {
 			return nil
 		}
-		return []float64{c.Ready}
+		return []float64{until(c)}
 	}
 }
 
@@ -80,14 +89,14 @@ func (s series) values(m measure, of tool) (list []float64) {
 	return list
 }
 
-// ready returns a tool's times until all nodes are Ready in one mode.
-func (s series) ready(of tool, how mode) []float64 {
-	return s.values(measure{of: readyOf(how)}, of)
+// times returns a tool's times until an end, in one mode.
+func (s series) times(until end, of tool, how mode) []float64 {
+	return s.values(measure{of: until.in(how)}, of)
 }
 
 // best returns the mode with the tool's lowest median.
-func (s series) best(of tool) mode {
-	if spreadOf(s.ready(of, atOnce)).Median < spreadOf(s.ready(of, serial)).Median {
+func (s series) best(until end, of tool) mode {
+	if spreadOf(s.times(until, of, atOnce)).Median < spreadOf(s.times(until, of, serial)).Median {
 		return atOnce
 	}
 	return serial

@@ -124,10 +124,13 @@ func (b *bench) cluster(ctx context.Context, by tool, how mode, p *pair) (cluste
 		c, err := building.build(ctx, how)
 		c.Tool = by
 		if err == nil {
+			c.Working, err = building.awaitWorking(ctx)
+		}
+		if err == nil {
 			if how == atOnce {
 				b.commands = append(b.commands, building.shown...)
 			}
-			b.say("  %s, %s: all Ready after %.1f s; other programs used %.0f %% of the machine", by, how, c.Ready, c.Others*100)
+			b.say("  %s, %s: all Ready after %.1f s, working after %.1f s; other programs used %.0f %% of the machine", by, how, c.Ready, c.Working, c.Others*100)
 			return c, nil
 		}
 		if ctx.Err() != nil || n == attempts {

@@ -129,7 +129,8 @@ type cluster struct {
 	Commands []command
 	Nodes    map[string]float64 // since when each node was Ready
 	Ready    float64            // when all nodes were Ready, and all commands had ended
-	Used     float64            // CPU time of all nodes until then, in seconds
+	Working  float64            // when the cluster was proven to work; see awaitWorking
+	Used     float64            // CPU time of all nodes until Ready, in seconds
 	Others   float64            // share of the processors that programs outside of the lab used, 0 to 1
 }
 

@@ -52,22 +52,33 @@ const comparisonHead = "| | hactl | kubeadm | ratio |\n|---|--:|--:|--:|\n"
 
 func (s series) writeCreation(b *strings.Builder) {
 	fmt.Fprintf(b, "\n### Create a cluster\n\nhactl %s; %s; pairs of runs: %d.\n\n%s", s.Build, s.title(), len(s.Pairs), comparisonHead)
-	ours, theirs := s.best(hactl), s.best(kubeadm)
-	ready := measure{name: fmt.Sprintf("all Ready (hactl joins %s, kubeadm %s)", ours, theirs), unit: "s"}
-	writeMeasure(b, ready, s.ready(hactl, ours), s.ready(kubeadm, theirs))
+	s.writeEnd(b, "working", working)
+	s.writeEnd(b, "all Ready", allReady)
 	for _, m := range measures {
 		writeMeasure(b, m, s.values(m, hactl), s.values(m, kubeadm))
 	}
 }
 
+// writeEnd compares the times until an end, with each tool's faster order of joins.
+func (s series) writeEnd(b *strings.Builder, name string, until end) {
+	ours, theirs := s.best(until, hactl), s.best(until, kubeadm)
+	m := measure{name: fmt.Sprintf("%s (hactl joins %s, kubeadm %s)", name, ours, theirs), unit: "s"}
+	if times := s.times(until, hactl, ours); len(times) > 0 {
+		writeMeasure(b, m, times, s.times(until, kubeadm, theirs))
+	}
+}
+
 // writeSettings writes only ratios, of the runs in which both tools join at once.
 func writeSettings(b *strings.Builder, list []series) {
-	b.WriteString("\n| Ratios if both join at once | pairs | all Ready | init |\n|---|--:|--:|--:|\n")
+	b.WriteString("\n| Ratios if both join at once | pairs | working | all Ready | init |\n|---|--:|--:|--:|--:|\n")
 	for _, s := range list {
 		row := func(title string, of tool) {
 			fmt.Fprintf(b, "| %s | %d |", title, len(s.Pairs))
-			for _, m := range []measure{{of: readyOf(atOnce)}, {of: forEach(atOnce, isInit, command.wall)}} {
-				fmt.Fprintf(b, " %s |", cell(spreadOf(ratios(s.values(m, of), s.values(m, kubeadm)))))
+			for _, m := range []measure{{of: end(working).in(atOnce)}, {of: end(allReady).in(atOnce)}, {of: forEach(atOnce, isInit, command.wall)}} {
+				if list := ratios(s.values(m, of), s.values(m, kubeadm)); len(list) > 0 {
+					fmt.Fprintf(b, " %s", cell(spreadOf(list)))
+				}
+				b.WriteString(" |")
 			}
 			fmt.Fprintln(b)
 		}

@@ -27,6 +27,7 @@ func exampleCluster(of tool, how mode, slow float64) cluster {
 		}
 		c.Ready = at + 1
 	}
+	c.Working = c.Ready + map[tool]float64{hactl: 2, kubeadm: 9, baseline: 3}[of]
 	c.Used = 1.5 * c.Ready
 	return c
 }
@@ -84,6 +85,19 @@ func TestReportOfBusyMachine(t *testing.T) {
 	}
 }
 
+func TestReportOfRecordWithoutWorking(t *testing.T) {
+	r := exampleRecord()
+	for _, p := range r.pairs() {
+		for i := range p.Clusters {
+			p.Clusters[i].Working = 0
+		}
+	}
+	text := report(r)
+	if strings.Contains(text, "| working (") || !strings.Contains(text, "| 3 | | 0.10") {
+		t.Errorf("a time that was not measured must stay empty:\n%s", text)
+	}
+}
+
 // TestValuesMatch checks that both tools have the same number of values in each
 // measure, in the order of the runs, because they are divided one by one.
 func TestValuesMatch(t *testing.T) {
@@ -124,10 +138,10 @@ func TestRowsAreOfOneBuild(t *testing.T) {
 
 func TestBest(t *testing.T) {
 	r := exampleRecord().Series[0]
-	if got := r.best(hactl); got != atOnce {
+	if got := r.best(allReady, hactl); got != atOnce {
 		t.Errorf("hactl's best mode is %s", got)
 	}
-	if got := r.best(kubeadm); got != serial {
+	if got := r.best(allReady, kubeadm); got != serial {
 		t.Errorf("kubeadm's best mode is %s", got)
 	}
 }
