@@ -13,7 +13,7 @@ import (
 )
 
 // hactlCall matches a call of hactl, up to a comment or an operator of the shell.
-var hactlCall = regexp.MustCompile(`(?m)^(?:[^#\n]*?[ (])??hactl ([^\n#<>|;&)]*)`)
+var hactlCall = regexp.MustCompile(`(?m)^(?:[^#\n]*?[ (])??hactl ((?:'[^'\n]*'|[^\n#<>|;&)])*)`)
 
 // shellWord matches one argument.
 var shellWord = regexp.MustCompile(`(?:"[^"]*"|'[^']*'|\S)+`)

@@ -3,6 +3,9 @@ package cmd
 import (
 	"fmt"
 	"io"
+	"maps"
+	"path"
+	"slices"
 	"strings"
 	"text/tabwriter"
 
@@ -10,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/internal/page"
+	"github.com/hactl/hactl/config/kubeadm"
 )
 
 // addManual lets cobra's help command print the manual, too. A command wins over a page of its name.
@@ -22,40 +26,96 @@ func addManual(root *cobra.Command) {
 	help.RunE = func(c *cobra.Command, args []string) error {
 		name, section, _ := strings.Cut(strings.Join(args, "#"), "#")
 		command, _, _ := root.Find(args)
-		found, isPage := page.Find(name)
+		current, anchor := page.Locate(name, section)
+		found, isPage := page.Find(current)
 		switch {
-		case command != root:
+		case command != root, name == "":
+			ofCommand(c, args)
 		case name == "manual":
 			return listPages(c.OutOrStdout())
 		case isPage:
-			return printPage(c.OutOrStdout(), found, section)
+			return printPage(c.OutOrStdout(), found, anchor)
 		case strings.Contains(name, "."):
-			return cli.Usage(fmt.Sprintf("the manual has no page %.80q", name), "list the pages: hactl help manual")
+			fixes := append(nearestTopics(name), "list the pages: hactl help manual")
+			return cli.Usage(fmt.Sprintf("the manual has no page %.80q", name), fixes...)
+		default: // released versions succeed here, with the general help
+			ofCommand(c, args)
+			c.PrintErrf("\nNo command or page is called %.80q. Try:\n", name)
+			for _, line := range append(nearestTopics(name), "hactl help manual") {
+				c.PrintErrln("  " + line)
+			}
 		}
-		ofCommand(c, args)
 		return nil
 	}
 }
 
 func listPages(w io.Writer) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprint(table, "Print a page with: hactl help PAGE [SECTION]\n\n")
-	for _, p := range page.All() {
-		fmt.Fprintln(table, strings.TrimRight("  "+p.Name+"\t"+p.Title(), "\t"))
+	fmt.Fprint(table, "Print a page with: hactl help PAGE [SECTION]\n")
+	for _, g := range page.Contents() {
+		fmt.Fprintf(table, "\n%s:\n", g.Title)
+		for _, p := range g.Pages {
+			fmt.Fprintln(table, strings.TrimRight("  "+p.Name+"\t"+p.Title(), "\t"))
+		}
 	}
 	return table.Flush()
 }
 
 func printPage(w io.Writer, p page.Page, section string) error {
-	if section == "" {
-		_, err := io.WriteString(w, p.Text)
+	text, found := p.Part(section)
+	if found {
+		_, err := io.WriteString(w, text)
 		return err
 	}
+	topics := map[string]string{}
 	for _, s := range p.Sections() {
-		if s.Anchor == section {
-			_, err := io.WriteString(w, s.Text)
-			return err
+		topics[s.Anchor] = p.Name + " " + s.Anchor
+	}
+	fixes := append(nearest(section, topics), "print the whole page: hactl help "+p.Name)
+	return cli.Usage(fmt.Sprintf("%s has no section %.80q", p.Name, section), fixes...)
+}
+
+// nearestTopics returns the commands that print the pages and sections with a name like this one.
+func nearestTopics(name string) []string {
+	pages, sections := map[string]string{}, map[string]string{}
+	for _, former := range page.FormerPages() {
+		current, anchor := page.Locate(former, "")
+		pages[stem(former)] = strings.TrimSpace(current + " " + anchor)
+	}
+	for _, g := range page.Contents() {
+		for _, p := range g.Pages {
+			pages[stem(p.Name)] = p.Name
+			for _, s := range p.Sections() {
+				if p.Name != "commands.md" { // its sections are the commands' own help
+					sections[s.Anchor] = p.Name + " " + s.Anchor
+				}
+			}
 		}
 	}
-	return cli.Usage(fmt.Sprintf("%s has no section %.80q", p.Name, section), "print the whole page: hactl help "+p.Name)
+	if list := nearest(stem(name), pages); len(list) > 0 {
+		return list
+	}
+	return nearest(stem(name), sections)
+}
+
+// stem returns a file's name without its directory and extension.
+func stem(file string) string { return strings.TrimSuffix(path.Base(file), path.Ext(file)) }
+
+// nearest returns a help command for each topic whose name contains word, or else for the one
+// that word misspells. Topics has the arguments of hactl help by name.
+func nearest(word string, topics map[string]string) (commands []string) {
+	const most = 5
+	word = strings.ToLower(word)
+	names := slices.Sorted(maps.Keys(topics))
+	near := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.Contains(name, word) })
+	if len(near) == 0 {
+		near = []string{kubeadm.Nearest(word, names)}
+	}
+	for _, name := range near {
+		command := "hactl help " + topics[name]
+		if name != "" && len(commands) < most && !slices.Contains(commands, command) {
+			commands = append(commands, command)
+		}
+	}
+	return commands
 }

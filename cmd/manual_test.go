@@ -20,7 +20,7 @@ var (
 	mdLink        = regexp.MustCompile(`\]\(([^)\s]+)\)`)
 	mdHeading     = regexp.MustCompile(`(?m)^#+ +(.*)$`)
 	mdPunctuation = regexp.MustCompile(`[^\pL\pN _-]`)
-	mdPrompt      = regexp.MustCompile(`(?m)^[a-z0-9,-]+# (.*\\\n)*.*\n`)
+	mdPrompt      = regexp.MustCompile(`(?m)^ *[a-z0-9,-]+# (.*\\\n)*.*\n`)
 	// mdFigure matches a count such as "5 of 6", or a number with its unit, if any.
 	mdFigure = regexp.MustCompile(`\b\d+(?:[.,]\d+)*` +
 		`( of \d+(?:,\d+)*| ?%| (?:ms|s|seconds|min|minutes|[kKMG]i?B|times)\b)?`)
@@ -30,7 +30,7 @@ var (
 func manualPages(t *testing.T) map[string]string {
 	t.Helper()
 	pages := map[string]string{}
-	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "e2e/*.md", "*/*/DESIGN.md"} {
+	for _, pattern := range []string{"*.md", "docs/*.md", "docs/*/*.md", "e2e/*.md", "*/DESIGN.md", "*/*/DESIGN.md"} {
 		names, err := fs.Glob(os.DirFS(".."), pattern)
 		if err != nil {
 			t.Fatal(err)
@@ -93,12 +93,29 @@ func TestManualLinks(t *testing.T) {
 	}
 }
 
+// Every page is at most two links from the README.
 func TestManualIndex(t *testing.T) {
+	const contents = "docs/README.md"
 	pages := manualPages(t)
-	links := pageLinks("README.md", pages["README.md"])
+	if !slices.Contains(pageLinks("README.md", pages["README.md"]), pageLink{file: contents}) {
+		t.Errorf("README.md does not link to %s", contents)
+	}
+	links := pageLinks(contents, pages[contents])
 	for name := range pages {
-		if path.Dir(name) == "docs" && !slices.Contains(links, pageLink{file: name}) {
-			t.Errorf("README.md does not link to %s", name)
+		if path.Dir(name) == "docs" && name != contents && !slices.Contains(links, pageLink{file: name}) {
+			t.Errorf("%s does not link to %s", contents, name)
+		}
+	}
+}
+
+// A link, hactl help and the lab would all miss the second of two equal headings.
+func TestManualHeadingsAreUnique(t *testing.T) {
+	for name, text := range manualPages(t) {
+		anchors := pageAnchors(text)
+		for i, anchor := range anchors {
+			if path.Dir(name) == "docs" && slices.Contains(anchors[:i], anchor) {
+				t.Errorf("%s has two headings #%s", name, anchor)
+			}
 		}
 	}
 }

@@ -52,8 +52,8 @@ func TestMetricsAreDocumented(t *testing.T) {
 		}
 		return found
 	}
-	if diff := cmp.Diff(metrics("../phases/*/*.go"), metrics("../docs/json.md")); diff != "" {
-		t.Errorf("-code +docs/json.md\n%s", diff)
+	if diff := cmp.Diff(metrics("../phases/*/*.go"), metrics("../docs/services.md")); diff != "" {
+		t.Errorf("-code +docs/services.md\n%s", diff)
 	}
 	if diff := cmp.Diff(metrics("../phases/*/*.go"), metrics("../docs/prometheus-rules.yaml")); diff != "" {
 		t.Errorf("-code +docs/prometheus-rules.yaml\n%s", diff)

@@ -28,7 +28,7 @@ func TestAddressAlone(t *testing.T) {
 	t.Parallel()
 	lab := start(t, nodes.Options{Name: "addressalone", ControlPlanes: 1, Workers: 1})
 	cp, worker := lab.Node("cp-1"), lab.Node("worker-1")
-	p, old := openPage(t, lab, "address-change.md"), cp.Address().String()
+	p, old := openPage(t, lab, "configuration.md"), cp.Address().String()
 	must(t, cp, "sed", "-i", "s/$/ --node-ip="+old+"/", "/etc/default/kubelet")
 	must(t, worker, "sed", "-i", "s|$| --root-dir=/var/lib/moved|", "/etc/default/kubelet")
 	runKubeadm(t, lab, cp, "init", "--control-plane-endpoint", old, "--pod-network-cidr", podCIDR,
@@ -48,7 +48,7 @@ func TestAddressAlone(t *testing.T) {
 	if o := hactl(t, worker, "node", "set-address", now, "--from", old); o.code != 3 {
 		t.Errorf("the worker does not wait for its control plane: %+v", o)
 	}
-	p.section(t, "Repair the control plane")
+	p.section(t, "Move one control plane")
 	p.section(t, "Update the other nodes")
 	kubectl(t, cp, "get", "configmap", "before")
 	must(t, cp, "grep", "251m", "/etc/kubernetes/manifests/kube-apiserver.yaml")

@@ -63,7 +63,7 @@ type agentTest struct {
 	init   initResult
 }
 
-const agentHeading = "Without a load balancer between workers and API servers"
+const agentHeading = "The local balancer"
 
 func (a *agentTest) install(t *testing.T) {
 	a.page.section(t, agentHeading)
@@ -73,7 +73,7 @@ func (a *agentTest) install(t *testing.T) {
 
 // kubeProxy lets kube-proxy use the local balancers, and the API servers on control planes.
 func (a *agentTest) kubeProxy(t *testing.T) {
-	a.page.section(t, "Without an endpoint for kube-proxy")
+	a.page.section(t, "Use it for kube-proxy too")
 	conf := a.kubectl(t, "cp-2", "get", "-n", "kube-system", "configmap", "kube-proxy", "-o", "yaml").stdout
 	if !strings.Contains(conf, "server: https://"+localBalancer) {
 		t.Errorf("kube-proxy's configuration:\n%s", conf)

@@ -29,7 +29,7 @@ func TestCertsByHand(t *testing.T) {
 	lab := start(t, nodes.Options{Name: "certs", ControlPlanes: 4, LoadBalancers: 1})
 	cp := lab.Node("cp-1")
 	r := initialized(t, lab)
-	p := openPage(t, lab, "certificates.md")
+	p := openPage(t, lab, "node-by-node.md")
 	p.setInitResult(r)
 	before := fileState(t, cp)
 	for _, sub := range []struct {
@@ -152,7 +152,7 @@ func byArchive(t *testing.T, p *page, to *nodes.Node, r initResult) {
 	if o := run(t, to, "test", "-e", pkiDir+"/ca.key"); o.code == 0 {
 		t.Error("a dry run installed the CA's key")
 	}
-	p.section(t, "2. As an archive")
+	p.section(t, "As an archive")
 	if text := ok(t, to, "certs", "import", archive, "--passphrase-file", passphrase); strings.Contains(text, "installed") {
 		t.Errorf("the second import changed something:\n%s", text)
 	}
@@ -219,6 +219,6 @@ mv etcd-ca.key /etc/kubernetes/pki/etcd/ca.key
 mv * /etc/kubernetes/pki/`)
 	ok(t, to, "certs", "verify")
 	must(t, to, "rm", "-rf", pkiDir, handDir)
-	p.section(t, "3. With scp")
+	p.section(t, "With scp")
 	checkSharedFiles(t, to)
 }

@@ -22,7 +22,7 @@ ciphers() {
 echo_pid() { pgrep -of '^/[a-z/]*echo'; }
 `
 
-// cisRow is a row of the table in docs/hardening.md: a script that observes the running node, and
+// cisRow is a row of the table in docs/security.md: a script that observes the running node, and
 // what it must print.
 type cisRow struct{ checks, script, want string }
 

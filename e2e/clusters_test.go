@@ -53,7 +53,7 @@ func TestClusterRecovery(t *testing.T) {
 	p := openPage(t, lab, "recovery.md")
 	s := snapshots{lab: lab, cp: cp}
 	r := s.cluster(t)
-	care := &cared{lab: lab, cp: cp, page: borrowPage(t, lab, "stacked-etcd.md", "TestEtcdCare")}
+	care := &cared{lab: lab, cp: cp, page: borrowPage(t, lab, "etcd.md", "TestEtcdCare")}
 	quorum := &recovered{lab: lab, left: planes[2], lost: planes[:2]}
 	backup := &restored{snapshots: s, worker: lab.Node("worker-1"), other: lab.Node("worker-2"), large: 2}
 
@@ -80,7 +80,7 @@ func TestClusterRecovery(t *testing.T) {
 	t.Run("ReplaceMember", care.replaceDamaged)
 	prerequisite(t, "LoseQuorum", quorum.lose)
 	t.Run("Recover", func(t *testing.T) {
-		p.section(t, "After the loss of the quorum")
+		p.section(t, "Recover the quorum node by node")
 		quorum.check(t)
 	})
 	t.Run("Rejoin", func(t *testing.T) {
@@ -96,7 +96,7 @@ func TestClusterRecovery(t *testing.T) {
 			t.Fatal(err)
 		}
 		backup.give(t, cp)
-		p.section(t, "From a snapshot")
+		p.section(t, "Restore a snapshot node by node")
 		waitEndpoint(t, cp)
 		network(t, lab)
 		backup.check(t, cp, "cp-1 worker-1")
@@ -111,11 +111,11 @@ func TestClusterVirtualAddress(t *testing.T) {
 	lab := start(t, nodes.Options{Name: "clustervirtual", ControlPlanes: 3, Workers: 1})
 	cp, worker, vip := lab.Node("cp-1"), lab.Node("worker-1"), nodes.SpareAddress.String()
 	h := &highAvailability{
-		page:      borrowPage(t, lab, "virtual-address.md", "TestHighAvailability"),
+		page:      borrowPage(t, lab, "load-balancer.md", "TestHighAvailability"),
 		balancers: balancers{lab: lab, cp: worker, hosts: lab.Nodes()[:3], vip: vip, endpoint: vip + ":8443"},
 	}
 	a := &agentTest{lab: lab, worker: worker, page: borrowPage(t, lab, "load-balancer.md", "TestAgent")}
-	p := openPage(t, lab, "upgrade.md")
+	p := openPage(t, lab, "configuration.md")
 	oldCAs(t, cp)
 
 	t.Run("Render", h.filesAccepted)
@@ -142,7 +142,7 @@ func TestClusterGrowth(t *testing.T) {
 	t.Parallel()
 	lab := withKine(t, nodes.Options{Name: "clustergrowth", ControlPlanes: 3, Workers: 2, LoadBalancers: 1})
 	cp := lab.Node("cp-1")
-	m := &migrateTest{lab: lab, cp: cp, page: borrowPage(t, lab, "datastore-migration.md", "TestMigrate")}
+	m := &migrateTest{lab: lab, cp: cp, page: borrowPage(t, lab, "datastores.md", "TestMigrate")}
 	i := &identityTest{lab: lab, cp: cp, first: lab.Node("worker-1"), second: lab.Node("worker-2")}
 	result(t, ok(t, cp, "init", "--datastore", "sqlite", "--pod-network-cidr", podCIDR, "-o", "json"), &i.r)
 	network(t, lab)
@@ -160,7 +160,7 @@ func TestClusterGrowth(t *testing.T) {
 		must(t, i.first, "grep", "server: https://"+lab.Endpoint(), "/etc/kubernetes/kubelet.conf")
 	})
 	t.Run("JoinWithArchive", func(t *testing.T) {
-		p := borrowPage(t, lab, "certificates.md", "TestCertsByHand")
+		p := borrowPage(t, lab, "node-by-node.md", "TestCertsByHand")
 		p.setInitResult(i.r)
 		byArchive(t, p, lab.Node("cp-2"), i.r)
 	})

@@ -43,7 +43,7 @@ func TestEncryption(t *testing.T) {
 	a.plain(t)
 	p := openPage(t, lab, "encryption.md")
 	a.createSecrets(t, 32, corev1.MaxSecretSize)
-	a.measure(t, "enable", func() { p.section(t, "Enable it on a running cluster") })
+	a.measure(t, "enable", func() { p.section(t, "Enable it node by node") })
 	p.section(t, "Check it")
 	a.encrypted(t)
 	t.Run("Kept", func(t *testing.T) {

@@ -18,7 +18,7 @@ const careQuota = 32
 // TestEtcdCare maintains the etcd of three control planes. The subtests run in order.
 func TestEtcdCare(t *testing.T) {
 	lab, _ := balanced(t, "etcdcare", 0, fmt.Sprintf("etcd: {local: {extraArgs: [{name: quota-backend-bytes, value: %q}]}}\n", fmt.Sprint(careQuota<<20)))
-	c := &cared{lab: lab, cp: lab.Node("cp-1"), page: openPage(t, lab, "stacked-etcd.md")}
+	c := &cared{lab: lab, cp: lab.Node("cp-1"), page: openPage(t, lab, "etcd.md")}
 	for _, sub := range []struct {
 		name string
 		test func(*testing.T)

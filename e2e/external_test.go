@@ -22,7 +22,7 @@ import (
 // The subtests run in order.
 func TestExternal(t *testing.T) {
 	lab := start(t, nodes.Options{Name: "external", ControlPlanes: 3, Workers: 1, EtcdHosts: 3, LoadBalancers: 1})
-	p := openPage(t, lab, "external-etcd.md")
+	p := openPage(t, lab, "etcd.md")
 	x := &external{lab: lab, page: p, first: lab.Node("etcd-1"), cp: lab.Node("cp-1")}
 	for _, sub := range []struct {
 		name string

@@ -16,7 +16,7 @@ import (
 // with the address fails and recovers. The subtests run in order.
 func TestHighAvailability(t *testing.T) {
 	lab := start(t, nodes.Options{Name: "ha", ControlPlanes: 3, Workers: 1})
-	h := &highAvailability{page: openPage(t, lab, "virtual-address.md"), balancers: balancers{
+	h := &highAvailability{page: openPage(t, lab, "load-balancer.md"), balancers: balancers{
 		lab: lab, cp: lab.Node("worker-1"), hosts: []*nodes.Node{lab.Node("cp-1"), lab.Node("cp-2"), lab.Node("cp-3")},
 		vip: nodes.SpareAddress.String(), endpoint: nodes.SpareAddress.String() + ":8443",
 	}}
@@ -62,7 +62,7 @@ type highAvailability struct {
 }
 
 func (h *highAvailability) first(t *testing.T) {
-	h.page.section(t, "1. Create the first control plane")
+	h.page.section(t, "Create the first control plane")
 	h.check(t, check{want: "good", address: h.endpoint})
 	if n := h.holder(t); n == nil || n.Name() != "cp-1" {
 		t.Errorf("cp-1 is the only control plane, but the address is held by %s", nodeName(n))
@@ -71,7 +71,7 @@ func (h *highAvailability) first(t *testing.T) {
 
 // join joins all nodes at once: the address must answer all the time.
 func (h *highAvailability) join(t *testing.T) {
-	g := h.measure(t, func() { h.page.section(t, "2. Join the other nodes") })
+	g := h.measure(t, func() { h.page.section(t, "Join the other nodes") })
 	t.Logf("while three nodes joined, clients were cut off for %.1f s", g.Seconds)
 	g.open = false // the joins may outlast the measurement; the page checks the address after them
 	g.check(t)
@@ -80,7 +80,7 @@ func (h *highAvailability) join(t *testing.T) {
 	}
 	network(t, h.lab)
 	h.waitServers(t, "cp-1", "cp-2", "cp-3")
-	h.page.section(t, "What runs on a control plane")
+	h.page.section(t, "Check the virtual address")
 	priorities := map[string]bool{}
 	for _, n := range h.hosts {
 		priorities[must(t, n, "grep", "-E", "^ +priority", "/etc/keepalived/keepalived.conf")] = true

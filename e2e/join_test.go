@@ -23,7 +23,7 @@ const limitRefused = 10 * time.Second
 func TestJoin(t *testing.T) {
 	lab := start(t, nodes.Options{Name: "join", ControlPlanes: 4, Workers: 1, LoadBalancers: 1})
 	cp := lab.Node("cp-1")
-	p := openPage(t, lab, "stacked-etcd.md")
+	p := openPage(t, lab, "node-by-node.md")
 	p.section(t, "1. Create the first control plane")
 	r := p.joins(t, lab.Endpoint())
 	w := startWriter(t, cp, lab.Endpoint())

@@ -22,7 +22,7 @@ func TestVirtualAddress(t *testing.T) {
 		addresses = append(addresses, n.Address().String())
 	}
 	among := "--balancer=" + strings.Join(addresses, ",")
-	openPage(t, lab, "load-balancer.md").section(t, "Without extra hosts")
+	openPage(t, lab, "load-balancer.md").section(t, "A fixed list on the control planes")
 	o := hactl(t, lab.Node("cp-1"), "init", "--control-plane-endpoint", b.endpoint, "--upload-certs", "--pod-network-cidr", podCIDR, "-o", "json")
 	if o.code != 0 {
 		t.Fatalf("exit code %d\n%s%s", o.code, o.stdout, o.stderr)

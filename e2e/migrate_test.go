@@ -31,7 +31,7 @@ const limitPause = 20 * time.Second
 func TestMigrate(t *testing.T) {
 	t.Parallel()
 	lab := withKine(t, nodes.Options{Name: "migrate", ControlPlanes: 3, LoadBalancers: 1})
-	m := &migrateTest{lab: lab, cp: lab.Node("cp-1"), page: openPage(t, lab, "datastore-migration.md")}
+	m := &migrateTest{lab: lab, cp: lab.Node("cp-1"), page: openPage(t, lab, "datastores.md")}
 	for _, sub := range []struct {
 		name string
 		test func(*testing.T)
@@ -67,7 +67,7 @@ echo correct-horse-battery-staple > /root/passphrase`
 // dump saves the data of SQLite, and loads it into another datastore.
 func (m *migrateTest) dump(t *testing.T) {
 	must(t, m.cp, "sh", "-c", secondKine)
-	m.page.section(t, "Save and load the data of any datastore")
+	m.page.section(t, "Dump and load")
 	if mode := must(t, m.cp, "stat", "-c", "%a", "/root/monday.snapshot"); strings.TrimSpace(mode) != "600" {
 		t.Errorf("the snapshot has mode %s", mode)
 	}
@@ -208,7 +208,7 @@ func (m *migrateTest) move(t *testing.T) {
 	w := startWriter(t, m.cp, m.cp.Address().String()+":6443")
 	before := m.objects(t)
 	etcdctl(t, m.cp, "put", "/registry/short", "x", "--lease="+strings.Fields(etcdctl(t, m.cp, "lease", "grant", lifetime))[1])
-	m.page.section(t, "From a database to etcd")
+	m.page.section(t, "Move to etcd")
 	var n, gap int
 	var at string
 	if _, err := fmt.Sscan(w.wait(), &n, &gap, &at); err != nil {

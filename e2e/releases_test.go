@@ -118,7 +118,7 @@ func releaseObjects(t *testing.T, n *nodes.Node) []versionedObject {
 	return list.Items
 }
 
-// releaseFiles describes a node's files, without the differences that docs/versions.md lists.
+// releaseFiles describes a node's files, without the differences that docs/kubeadm.md lists.
 func releaseFiles(t *testing.T, n *nodes.Node) map[string]string {
 	t.Helper()
 	files := map[string]string{}

@@ -16,7 +16,7 @@ import (
 func TestSharedSecret(t *testing.T) {
 	t.Parallel()
 	lab := start(t, nodes.Options{Name: "shared", ControlPlanes: 3, Workers: 2})
-	s := &sharedSecret{lab: lab, cp: lab.Node("cp-1"), spare: lab.Node("worker-2"), page: openPage(t, lab, "stacked-etcd.md")}
+	s := &sharedSecret{lab: lab, cp: lab.Node("cp-1"), spare: lab.Node("worker-2"), page: openPage(t, lab, "node-by-node.md")}
 	for _, sub := range []struct {
 		name string
 		test func(*testing.T)

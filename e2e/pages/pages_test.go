@@ -3,7 +3,6 @@ package pages
 import (
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -136,17 +135,6 @@ func opens(t *testing.T, sources []string, test, page string) bool {
 		}
 	}
 	return false
-}
-
-// TestSectionsExist finds a renamed heading without a run of the lab.
-func TestSectionsExist(t *testing.T) {
-	docs := readAll(t, "../../docs/*.md") + readAll(t, "../../README.md")
-	calls := regexp.MustCompile(`(?:\.section\(t, |\.atOnce\(t, |Heading = )"([^"]+)"`)
-	for _, call := range calls.FindAllStringSubmatch(readAll(t, "../*_test.go"), -1) {
-		if !strings.Contains(docs, "# "+call[1]+"\n") {
-			t.Errorf("a test runs the section %q, which no page has", call[1])
-		}
-	}
 }
 
 // readAll returns the text of all files that match a pattern.

@@ -65,14 +65,14 @@ func TestImageTagIsNotAPrerelease(t *testing.T) {
 }
 
 func TestDocumentedDefaults(t *testing.T) {
-	page, err := os.ReadFile("../../docs/versions.md")
+	page, err := os.ReadFile("../../docs/requirements.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, r := range All() {
 		row := strings.Join([]string{r.Version, r.Etcd, r.CoreDNS, r.Pause, r.MinExternalEtcd}, " | ")
 		if !strings.Contains(string(page), row) {
-			t.Errorf("docs/versions.md lacks the row | %s |", row)
+			t.Errorf("docs/requirements.md lacks the row | %s |", row)
 		}
 	}
 }

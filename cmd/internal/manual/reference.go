@@ -16,7 +16,7 @@ func Reference(root *cobra.Command, schemas func(*cobra.Command) []string) strin
 	r.block("# Command reference")
 	r.block("<!-- Generated from the help texts by make golden. Do not edit. -->")
 	r.block("`hactl COMMAND --help` prints the same information. " +
-		"[JSON output and metrics](json.md) explains the output formats and exit codes.")
+		"[JSON output](json.md) explains the output formats and exit codes.")
 	r.subcommands(root)
 	r.block("Every command accepts:")
 	r.flags(root)

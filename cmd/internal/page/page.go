@@ -12,16 +12,35 @@ import (
 // Page is a file of the manual.
 type Page struct{ Name, Text string }
 
-// All returns the pages and the examples, ordered by name.
-func All() (list []Page) {
-	for _, pattern := range []string{"*.md", "*.yaml", "examples/*"} {
+// Group is a part of the table of contents.
+type Group struct {
+	Title string
+	Pages []Page
+}
+
+// listed matches a page in the table of contents.
+var listed = regexp.MustCompile(`(?m)^- \[.*?\]\((.*?)\)`)
+
+// Contents returns the pages in the order of docs/README.md, and then the examples.
+func Contents() (groups []Group) {
+	index, _ := Find("README.md")
+	for _, s := range index.Sections()[1:] { // the first is the whole page
+		g := Group{Title: s.Title}
+		for _, link := range listed.FindAllStringSubmatch(s.Text, -1) {
+			p, _ := Find(link[1])
+			g.Pages = append(g.Pages, p)
+		}
+		groups = append(groups, g)
+	}
+	examples := Group{Title: "Examples"}
+	for _, pattern := range []string{"examples/*", "*.yaml"} {
 		names, _ := fs.Glob(docs.Files, pattern) // the patterns are valid
 		for _, name := range names {
 			p, _ := Find(name)
-			list = append(list, p)
+			examples.Pages = append(examples.Pages, p)
 		}
 	}
-	return list
+	return append(groups, examples)
 }
 
 // testNames matches the opening of a fenced block, with the lab tests that run it.
@@ -46,6 +65,19 @@ func (p Page) Title() string {
 		return ""
 	}
 	return sections[0].Title
+}
+
+// Part returns the text of the section with this anchor, or of the whole page for "".
+func (p Page) Part(anchor string) (string, bool) {
+	if anchor == "" {
+		return p.Text, true
+	}
+	for _, s := range p.Sections() {
+		if s.Anchor == anchor {
+			return s.Text, true
+		}
+	}
+	return "", false
 }
 
 // Section is a heading with all that follows until the next one of its level.
