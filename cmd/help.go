@@ -101,15 +101,17 @@ func nearestTopics(name string) []string {
 // stem returns a file's name without its directory and extension.
 func stem(file string) string { return strings.TrimSuffix(path.Base(file), path.Ext(file)) }
 
-// nearest returns a help command for each topic whose name contains word, or else for the one
-// that word misspells. Topics has the arguments of hactl help by name.
-func nearest(word string, topics map[string]string) (commands []string) {
+// nearest returns a help command for each topic whose name contains all words of typed, or else
+// for the one that typed misspells. Topics has the arguments of hactl help by name.
+func nearest(typed string, topics map[string]string) (commands []string) {
 	const most = 5
-	word = strings.ToLower(word)
+	words := strings.FieldsFunc(strings.ToLower(typed), func(r rune) bool { return strings.ContainsRune("-_# ", r) })
 	names := slices.Sorted(maps.Keys(topics))
-	near := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !strings.Contains(name, word) })
+	near := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(name, word) })
+	})
 	if len(near) == 0 {
-		near = []string{kubeadm.Nearest(word, names)}
+		near = []string{kubeadm.Nearest(typed, names)}
 	}
 	for _, name := range near {
 		command := "hactl help " + topics[name]
