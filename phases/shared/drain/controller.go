@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"path"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -68,11 +67,11 @@ func workloadAt(namespace string, ref *metav1.OwnerReference) nodeinfo.Workload 
 func pathOf(w nodeinfo.Workload) string {
 	kind := schema.FromAPIVersionAndKind(w.APIVersion, w.Kind)
 	resource, _ := meta.UnsafeGuessKindToResource(kind)
-	root := "/apis"
+	names := []string{kind.Version, "namespaces", w.Namespace, resource.Resource, w.Name}
 	if kind.Group == "" {
-		root = "/api"
+		return below("/api", names...)
 	}
-	return path.Join(root, w.APIVersion, "namespaces", w.Namespace, resource.Resource, w.Name)
+	return below("/apis", append([]string{kind.Group}, names...)...)
 }
 
 // readController reads a workload's controller as it is now, or returns nil if that is gone. A

@@ -5,12 +5,15 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/url"
-	"path"
 	"slices"
 	"strconv"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -31,6 +34,9 @@ type page[T any] struct {
 
 // get reads the object or the list at a path.
 func get[T any](ctx context.Context, api kube.API, at string, query url.Values) (*T, error) {
+	if at == noPath {
+		return nil, apierrors.NewNotFound(schema.GroupResource{}, "an object with an invalid name")
+	}
 	request := url.URL{Path: at, RawQuery: query.Encode()}
 	data, err := api.Raw(ctx, request.String())
 	if err != nil {
@@ -68,7 +74,21 @@ func each[T any](ctx context.Context, api kube.API, at, selector string, visit f
 
 // inNamespace returns the path of a resource of the core group, or of one object.
 func inNamespace(namespace string, resourceAndName ...string) string {
-	return path.Join("/api/v1/namespaces", namespace, path.Join(resourceAndName...))
+	return below("/api/v1/namespaces", append([]string{namespace}, resourceAndName...)...)
+}
+
+// noPath is where an object is whose name no object can have. get does not find it.
+const noPath = ""
+
+// below appends names to a path, or returns noPath unless each of them is one segment. The API server
+// accepts any text as the name of an owner, a claim or a volume.
+func below(root string, names ...string) string {
+	for _, name := range names {
+		if name == "" || len(content.IsPathSegmentName(name)) > 0 {
+			return noPath
+		}
+	}
+	return root + "/" + strings.Join(names, "/")
 }
 
 func getNode(ctx context.Context, api kube.API, name string) (*corev1.Node, error) {

@@ -31,7 +31,7 @@ func volumesOf(ctx context.Context, api kube.API, p *corev1.Pod) (volumes []*cor
 		if err != nil {
 			return nil, err
 		}
-		volume, err := get[corev1.PersistentVolume](ctx, api, volumesPath+"/"+claim.Spec.VolumeName, nil)
+		volume, err := get[corev1.PersistentVolume](ctx, api, below(volumesPath, claim.Spec.VolumeName), nil)
 		if apierrors.IsNotFound(err) {
 			continue
 		}
