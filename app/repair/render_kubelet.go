@@ -8,6 +8,7 @@ import (
 	"path"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/client-go/tools/clientcmd/api"
 
@@ -56,12 +57,23 @@ func (r *renderer) agentServer(ctx context.Context) string {
 	return ""
 }
 
+// systemPods returns the UIDs of this node's pods in kube-system. The kubelet names their directories of
+// logs NAMESPACE_NAME_UID; all names in a pod's own directory are the choice of its author.
+func (r *renderer) systemPods(ctx context.Context) (uids []string) {
+	logs, _ := r.m.Host.Stat(ctx, "/var/log/pods")
+	for _, name := range logs.Names {
+		if parts := strings.Split(name, "_"); len(parts) == 3 && parts[0] == metav1.NamespaceSystem {
+			uids = append(uids, parts[2])
+		}
+	}
+	return uids
+}
+
 // workerEndpoint returns the URL of the control plane for a node that cannot ask the API, or "". The
 // kubelet has left a copy of kube-proxy's kubeconfig on the disk.
 func (r *renderer) workerEndpoint(ctx context.Context) string {
 	pods := path.Join(r.task.Kubelet.RootDir, "pods")
-	dir, _ := r.m.Host.Stat(ctx, pods)
-	for _, uid := range dir.Names {
+	for _, uid := range r.systemPods(ctx) {
 		if !nodefiles.Any(ctx, r.m.Host, path.Join(pods, uid, "containers/kube-proxy")) {
 			continue
 		}
