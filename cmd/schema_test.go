@@ -132,6 +132,7 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"phase-list", schematest.Output[cli.PhaseTree](), "phase list"},
 		{"recover", schematest.Result(recover.Recover), "recover"},
 		{"recover-etcd-host", schematest.Output[recover.RestoredHostResult](), "recover"},
+		{"recover-rehearsal", schematest.Result(etcd.SnapshotInspect), "recover"},
 		{"recover-snapshot", schematest.Output[recover.RestoreResult](), "recover"},
 		{"reset", schematest.Result(reset.Reset), "reset"},
 		{"services-status", schematest.Result(node.ServicesStatus), "services status"},

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -22,8 +23,8 @@ import (
 
 // openSnapshot opens the snapshot and checks who saved it. Its author chooses the pods and
 // files of this machine, and anyone can encrypt for a public key.
-func openSnapshot(ctx context.Context, a *app.App, in RestoreInput, notify func(phases.Event)) (*snapshot.Content, error) {
-	key, byPassphrase := sealed.Key{Identities: in.Identities, Encrypted: in.Encrypted}, false
+func openSnapshot(ctx context.Context, a *app.App, in RestoreInput, notify func(phases.Event)) (_ *snapshot.Content, byPassphrase bool, _ error) {
+	key := sealed.Key{Identities: in.Identities, Encrypted: in.Encrypted}
 	if in.Passphrase != nil {
 		key.Passphrase = func() (config.Secret, error) { byPassphrase = true; return in.Passphrase() }
 	}
@@ -31,7 +32,7 @@ func openSnapshot(ctx context.Context, a *app.App, in RestoreInput, notify func(
 	ctx = phases.Reporting(ctx, "snapshot", notify, a.Now)
 	content, err := snapshot.OpenAny(ctx, a.Host, in.File, key, cmp.Or(in.Config.Node.Name, strings.ToLower(name)))
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	hasCert, hasKey := content.Authority(in.Pins)
 	switch {
@@ -46,7 +47,7 @@ func openSnapshot(ctx context.Context, a *app.App, in RestoreInput, notify func(
 			"to check that your cluster saved it: --ca-cert-hash sha256:…"))
 	case len(in.Pins) == 0:
 	case !hasCert:
-		err = phases.CodeUnsafe.Fault(in.File+" is not of the cluster that --ca-cert-hash names", nil).With(
+		err = phases.CodeUnsafe.Fault(in.File+" is not of the cluster that --ca-cert-hash names", originOf(ctx, content)).With(
 			nodeinfo.Say("compare the hash with that in a join command of the cluster"),
 			nodeinfo.Here.Run("if it is right, use another snapshot", "hactl etcd snapshot list"))
 	case !hasKey && !byPassphrase:
@@ -57,9 +58,51 @@ func openSnapshot(ctx context.Context, a *app.App, in RestoreInput, notify func(
 	}
 	if err != nil {
 		content.Close()
-		return nil, err
+		return nil, false, err
 	}
-	return content, nil
+	return content, byPassphrase, nil
+}
+
+// origin is what the files of a control plane say of its cluster. As an error, it is the cause of a refusal.
+type origin struct {
+	name, dir string // of the cluster, and of its certificates
+	ca        string // the hash, "" if there is none
+	hasKey    bool   // of that CA
+	// saver names the node and the time of a snapshot.
+	saver string
+}
+
+// readOrigin leaves out what cannot be read.
+func readOrigin(ctx context.Context, files host.Files) (o origin) {
+	dir := config.DefaultCertsDir
+	if c, _ := nodefiles.Cluster(ctx, files, ""); c != nil {
+		name, _ := config.LastArg(c.ControllerManager.ExtraArgs, "cluster-name")
+		o.name, dir = name.Value, c.CertificatesDir
+	}
+	o.dir = dir
+	data, _ := files.ReadFile(ctx, path.Join(dir, "ca.crt"))
+	if list, err := certs.ParseCerts(data); err == nil {
+		o.ca, o.hasKey = certs.Pin(list[0]), nodefiles.Any(ctx, files, path.Join(dir, "ca.key"))
+	}
+	return o
+}
+
+func originOf(ctx context.Context, content *snapshot.Content) (o origin) {
+	if files, err := content.Files(ctx); err == nil {
+		o = readOrigin(ctx, files)
+	}
+	o.saver = content.Node + " saved it at " + at(content.Time)
+	return o
+}
+
+func (o origin) Error() string {
+	switch {
+	case o.ca == "":
+		return o.saver
+	case o.name == "":
+		return o.saver + ", in the cluster with the CA " + o.ca
+	}
+	return fmt.Sprintf("%s, in the cluster %q with the CA %s", o.saver, phases.Foreign(o.name), o.ca)
 }
 
 // placesNote lists, for the confirmation, the files that the snapshot puts in unusual places.

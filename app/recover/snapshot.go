@@ -154,7 +154,7 @@ func Restore(ctx context.Context, a *app.App, in RestoreInput, title func(string
 		return nil, err
 	}
 	defer m.Close()
-	content, err := openSnapshot(ctx, a, in, notify)
+	content, _, err := openSnapshot(ctx, a, in, notify)
 	if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,10 @@ package cli
 
 // repairFlags are those of the commands that look for damage, or mend it.
 var repairFlags = map[string]flag{
+	"allow-other-cluster":       {usage: "restore a snapshot of another cluster than the one on the hosts, whose keys are moved aside", typed: true},
+	"rehearse":                  {usage: "only check that the snapshot could be restored here after a reset, as hactl cluster recover does first", typed: true},
+	"replace-ca":                {usage: "with --rehearse, hashes of the CAs that the hosts have or had; a snapshot with another CA is refused", typed: true},
+	"stopping":                  {usage: "with --rehearse, addresses of control planes that will be stopped, and so may still answer", typed: true},
 	"config of node repair":     {usage: "kubeadm configuration file for what the cluster cannot say, or - for standard input", typed: true},
 	"diagnose":                  {usage: "also list the damage, as hactl node repair finds it, of a: host, load-balancer", typed: true},
 	"dry-run of cluster repair": {usage: "only show the damage and the plan", typed: true},

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/app/recover"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
@@ -17,6 +18,7 @@ import (
 func NewRecover(h *cli.Program) *cobra.Command {
 	in, yes, open, storage := recover.Input{}, false, &cli.OpenFlags{}, &app.S3{}
 	saved := savedFlags{RestoreInput: recover.RestoreInput{Config: config.NewInit()}}
+	rehearse, replaced := false, recover.Replaced{}
 	c := &cobra.Command{
 		Use:   "recover",
 		Short: "Recover a cluster whose etcd has lost its quorum or its data",
@@ -63,6 +65,10 @@ func NewRecover(h *cli.Program) *cobra.Command {
 			if saved.File == "" && len(saved.Pins) > 0 {
 				return nil, cli.Usage("--ca-cert-hash needs --snapshot", "leave it out to recover with the data of this node")
 			}
+			if rehearse && saved.File == "" || !rehearse && len(replaced.CAs)+len(replaced.Stopping) > 0 {
+				return nil, cli.Usage("--rehearse needs --snapshot, and --replace-ca and --stopping need --rehearse",
+					"to see what a recovery would do: --dry-run")
+			}
 			if saved.File == "" {
 				if err := checkUnchanged(c, h); err != nil {
 					return nil, err
@@ -73,6 +79,13 @@ func NewRecover(h *cli.Program) *cobra.Command {
 			if err := saved.complete(c.Context(), h, open); err != nil {
 				return nil, err
 			}
+			if rehearse {
+				inspected, err := recover.Rehearse(c.Context(), h.With(*storage), saved.RestoreInput, replaced, r.Event)
+				if err != nil {
+					return nil, err
+				}
+				return &etcd.SnapshotInspectResult{Inspected: *inspected}, nil
+			}
 			return recover.Restore(c.Context(), h.With(*storage), saved.RestoreInput, r.Title, r.Event)
 		}),
 	}
@@ -81,6 +94,7 @@ func NewRecover(h *cli.Program) *cobra.Command {
 		"apiserver-advertise-address": &saved.address, "control-plane-endpoint of recover": &saved.endpoint,
 		"ignore-preflight-errors": &saved.Config.Node.IgnorePreflight, "ca-cert-hash": &saved.Pins, "token-ttl": &saved.token.TTL,
 		"datastore of recover": &saved.Datastore, "datastore-endpoint of recover": &saved.DatastoreEndpoint,
+		"rehearse": &rehearse, "replace-ca": &replaced.CAs, "stopping": &replaced.Stopping,
 	})
 	open.Register(c.Flags())
 	describeS3(c, storage)

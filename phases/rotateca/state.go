@@ -29,6 +29,8 @@ type state struct {
 	// Retired holds a credential of each distrusted key, which all servers must refuse.
 	Retired map[Key]Credential `json:"retired,omitempty"`
 	Secrets *secrets           `json:"secrets,omitempty"`
+	// EarlierCAs has the hashes of the cluster's CAs in the rotations before this one.
+	EarlierCAs []string `json:"earlierCAs,omitempty"`
 }
 
 // secrets are PEM data.

@@ -57,6 +57,9 @@ func parseIdentities(file config.Secret) ([]age.Identity, error) {
 		text.WriteString(strings.TrimSpace(line) + "\n")
 	}
 	file = config.Secret(text.String())
+	if identity := parseFileKey(file); identity != nil {
+		return []age.Identity{identity}, nil
+	}
 	if strings.HasPrefix(strings.TrimSpace(file.Reveal()), "-----BEGIN") {
 		return parseSSH(file)
 	}

@@ -1,0 +1,137 @@
+package recover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net/netip"
+	"path"
+	"slices"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/recovery"
+	"github.com/hactl/hactl/phases/rotateca"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/sealed"
+	"github.com/hactl/hactl/phases/snapshot"
+)
+
+// Replaced is the cluster that a snapshot is to replace.
+type Replaced struct {
+	// CAs are the hashes of the CAs that it has, or has had. None means that any snapshot may replace it.
+	CAs []string
+	// Stopping are the addresses of the control planes that the caller stops before the restore.
+	Stopping []string
+}
+
+// Rehearse returns why Restore would refuse a snapshot as that of a control plane, once this machine is
+// reset. It changes nothing, so a caller runs it before it gives up any data or keys.
+func Rehearse(ctx context.Context, a *app.App, in RestoreInput, old Replaced, notify func(phases.Event)) (*snapshot.Inspected, error) {
+	quiet := func(e phases.Event) {
+		if e.Kind != phases.Warning { // the restore gives these
+			notify(e)
+		}
+	}
+	content, byPassphrase, err := openSnapshot(ctx, a, in, quiet)
+	if err != nil {
+		return nil, asBadInput(err)
+	}
+	defer content.Close()
+	if err := old.checkOrigin(phases.Reporting(ctx, "snapshot", notify, a.Now), a.Host, content, byPassphrase); err != nil {
+		return nil, err
+	}
+	return &content.Inspected, asBadInput(old.rehearse(ctx, a, in, content, quiet))
+}
+
+// asBadInput gives the fault of a key that does not fit the exit code of a wrong argument.
+func asBadInput(err error) error {
+	wrongKey := errors.Is(err, sealed.ErrWrongPassphrase) || errors.Is(err, sealed.ErrWrongIdentity)
+	if fault, is := errors.AsType[*phases.Fault](err); is && wrongKey {
+		fault.Exit = phases.CodeUsage
+	}
+	return err
+}
+
+// checkOrigin refuses the snapshot of another cluster. A file of etcdctl has this machine's CA, which
+// snapshot.OpenAny has compared with its database.
+func (old Replaced) checkOrigin(ctx context.Context, machine host.Host, content *snapshot.Content, byPassphrase bool) error {
+	saved := originOf(ctx, content)
+	if len(old.CAs) == 0 || saved.ca == "" { // rehearse refuses a snapshot without a CA
+		return nil
+	}
+	fixes := []nodeinfo.Action{
+		nodeinfo.Here.Run("use a snapshot of these hosts", "hactl etcd snapshot list"),
+		nodeinfo.Say("or, if it is to replace their cluster, add: --allow-other-cluster"),
+	}
+	own := readOrigin(ctx, machine)
+	if !slices.Contains(old.CAs, saved.ca) && !slices.Contains(rotateca.Lineage(ctx, machine, own.dir), saved.ca) {
+		return phases.CodeUnsafe.Fault("the snapshot is of another cluster than the hosts, whose CA is "+phases.Foreign(old.CAs[0]), saved).With(fixes...)
+	}
+	// The CA's certificate is public. With an external CA, no snapshot can show more.
+	if _, hasKey := content.Authority([]string{saved.ca}); own.hasKey && !hasKey && !byPassphrase {
+		return phases.CodeUnsafe.Fault("the snapshot does not show that a control plane of these hosts saved it",
+			errors.New("it has the CA's certificate, which is public, but not the CA's key")).With(fixes...)
+	}
+	if own.ca != "" && own.ca != saved.ca {
+		phases.Warn(ctx, "the CA has been rotated since this snapshot: the earlier keys are valid again, and workers must join again")
+	}
+	return nil
+}
+
+// rehearse has the checks of a restore that need neither an empty machine nor its software.
+func (old Replaced) rehearse(ctx context.Context, a *app.App, in RestoreInput, content *snapshot.Content, notify func(phases.Event)) error {
+	ofHost, err := openSavedHost(ctx, content)
+	if err != nil {
+		return err
+	}
+	if ofHost != nil {
+		return phases.CodeUsage.Fault("the snapshot is of an etcd that has hosts of its own, so it cannot bring back a control plane",
+			originOf(ctx, content), "use one that was saved with stacked etcd; for etcd hosts, see: hactl help recovery.md")
+	}
+	saved, err := openSaved(ctx, content)
+	if err != nil {
+		return err
+	}
+	ports := a.Ports
+	ports.Host = host.NewMemory()
+	empty := app.NewMachine(ports, false)
+	defer empty.Close()
+	files, err := saved.plan(ctx, empty, in, notify)
+	if err != nil {
+		return err
+	}
+	data := savedData(empty, in, in.Config, saved, files.Files["ca.crt"].Data)
+	if begun := (recovery.Snapshot{Host: a.Host, DataDir: data.DataDir, ID: data.ID}); begun.Unfinished(ctx) {
+		return nil // the cluster that answers, and the space that is taken, may be its own
+	}
+	if content.DatabaseOnly && nodefiles.Any(ctx, a.Host, path.Join(data.DataDir, "member")) {
+		return phases.CodeUnsafe.Fault("a file of etcdctl has no certificates or keys, and a reset would take those of this machine", nil,
+			"use a snapshot of hactl, or follow these steps: hactl help recovery.md")
+	}
+	data.Servers = old.notStopping(saved, cmp.Or(in.Config.Local.Port, config.DefaultBindPort))
+	data.Room = func(ctx context.Context) error { return content.CheckSpace(ctx, a.Host, data.DataDir) }
+	return recovery.CheckPhase().Apply(ctx, &data)
+}
+
+// notStopping returns the API servers of the saved control planes that would outlast the caller's stop.
+func (old Replaced) notStopping(saved *savedCluster, port uint16) (servers []config.HostPort) {
+	stops := func(address string) bool {
+		isOwn := slices.ContainsFunc(saved.own, func(p netip.Prefix) bool { return p.Addr().String() == address })
+		return isOwn || slices.Contains(old.Stopping, address)
+	}
+	for _, n := range saved.planes {
+		addresses := roster.Addresses(&n)
+		if slices.ContainsFunc(addresses, stops) {
+			continue
+		}
+		for _, address := range addresses {
+			servers = append(servers, config.HostPort{Host: address, Port: port})
+		}
+	}
+	return servers
+}

@@ -1,0 +1,99 @@
+package recover
+
+import (
+	"context"
+	"math/rand/v2"
+	"net"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/apptest"
+	appetcd "github.com/hactl/hactl/app/etcd"
+	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/sealed"
+)
+
+func hashOfCA(w *apptest.World) string {
+	list, err := certs.ParseCerts(w.MustRead(config.DefaultCertsDir + "/ca.crt"))
+	if err != nil {
+		w.T.Fatal(err)
+	}
+	return certs.Pin(list[0])
+}
+
+// For any snapshot, key and pin, the rehearsal on a control plane changes nothing, and accepts only what is
+// whole and of its cluster.
+func TestRehearsalRefusesBeforeAReset(t *testing.T) {
+	const passphrase = "a long passphrase"
+	var foreign []byte
+	var foreignCA string
+	synctest.Test(t, func(t *testing.T) {
+		other := apptest.NewWorld(t)
+		other.Must(apptest.Input())
+		foreign, foreignCA = archive(other, "3.7.1", nil), hashOfCA(other)
+	})
+	synctest.Test(t, func(t *testing.T) {
+		w := apptest.NewWorld(t)
+		w.Must(apptest.Input())
+		own, good := hashOfCA(w), archive(w, "3.7.1", nil)
+		without := func(file string) []byte {
+			files, err := appetcd.ClusterFiles(t.Context(), app.NewMachine(w.Ports(), false), config.DefaultCertsDir)
+			if err != nil {
+				t.Fatal(err)
+			}
+			delete(files, config.DefaultCertsDir+"/"+file)
+			return archiveWith(w, files, "3.7.1", nil)
+		}
+		snapshots := []struct {
+			data        []byte
+			ca, refusal string
+			locked      bool
+		}{
+			{data: good, ca: own},
+			{data: archive(w, "3.7.1", &sealed.Lock{Passphrase: passphrase, Work: 10}), ca: own, locked: true},
+			{data: good[:len(good)/2], refusal: "its end is missing"},
+			{data: archive(w, "3.9.0", nil), ca: own, refusal: "is of etcd 3.9.0"},
+			{data: without("sa.key"), ca: own, refusal: "does not have all certificates"},
+			{data: without("ca.key"), ca: own, refusal: "but not the CA's key"},
+			{data: foreign, ca: foreignCA, refusal: `in the cluster "kubernetes" with the CA ` + foreignCA},
+		}
+		w.Balancer = func(context.Context) (net.Conn, error) { return nil, apptest.RefusedDial() }
+		for seed := range uint64(4 * len(snapshots)) {
+			random, c := rand.New(rand.NewPCG(seed, 0)), snapshots[int(seed)%len(snapshots)]
+			key, pin := config.Secret(passphrase), ""
+			if int(seed) >= len(snapshots) {
+				key, pin = []config.Secret{passphrase, "another passphrase"}[random.IntN(2)], []string{own, foreignCA}[random.IntN(2)]
+			}
+			w.File("/saved", string(c.data), 0o600)
+			in := RestoreInput{File: "/saved", Config: config.NewInit(), Pins: strings.Fields(pin), Passphrase: func() (config.Secret, error) { return key, nil }}
+			before := w.Snapshot()
+			_, err := Rehearse(t.Context(), &app.App{Ports: w.Ports()}, in, Replaced{CAs: []string{own}}, apptest.Silent)
+			if diff := cmp.Diff(before, w.Snapshot()); diff != "" {
+				t.Errorf("seed %d has changed the machine: -before +after\n%s", seed, diff)
+			}
+			wrongInput := c.locked && key != passphrase || pin != "" && pin != c.ca
+			if err == nil || !wrongInput && c.refusal == "" {
+				if (err == nil) != (!wrongInput && c.refusal == "") {
+					t.Errorf("seed %d: got %v, want %q", seed, err, c.refusal)
+				}
+				continue
+			}
+			x := app.Explain(err)
+			if x.Code != phases.CodeUnsafe && x.Code != phases.CodeUsage || !wrongInput && !strings.Contains(x.What+x.Why, c.refusal) {
+				t.Errorf("seed %d: got %+v, want %q", seed, x, c.refusal)
+			}
+		}
+		w.File("/saved", string(foreign), 0o600)
+		for name, old := range map[string]Replaced{"any cluster": {}, "a CA before a rotation": {CAs: []string{own, foreignCA}}} {
+			if _, err := Rehearse(t.Context(), &app.App{Ports: w.Ports()}, RestoreInput{File: "/saved", Config: config.NewInit()}, old, apptest.Silent); err != nil {
+				t.Errorf("%s: %v", name, err)
+			}
+		}
+	})
+}

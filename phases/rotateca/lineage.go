@@ -1,0 +1,36 @@
+package rotateca
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/phases/port/host"
+)
+
+// Lineage returns the hashes of the cluster's CAs before and after each rotation that a host has seen.
+// They tell a snapshot from before a rotation from that of another cluster. A state that cannot be
+// read has none.
+func Lineage(ctx context.Context, h host.Host, certDir string) []string {
+	t := &Task{Host: h, CertDir: certDir}
+	if t.readState(ctx) != nil {
+		return nil
+	}
+	return t.state.clusterCAs()
+}
+
+// clusterCAs returns EarlierCAs with the hashes of both sides of this rotation, if it changes that CA.
+func (s state) clusterCAs() []string {
+	hashes := slices.Clone(s.EarlierCAs)
+	p, err := parsePlan(s.Data[planField])
+	if err != nil { // the host has seen no rotation
+		return hashes
+	}
+	c, changes := p.find(ClusterCA)
+	for _, a := range c.Anchors {
+		if changes && !slices.Contains(hashes, certs.Pin(a.cert)) {
+			hashes = append(hashes, certs.Pin(a.cert))
+		}
+	}
+	return hashes
+}
