@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -105,6 +106,11 @@ func TestFileFromBundle(t *testing.T) {
 	f, software := startSite(t, nodes.Options{Name: "file-bundle", ControlPlanes: 1, Workers: 1}, "single")
 	f.file += "- {name: worker-1, address: 10.0.0.21}\n"
 	f.describeWhole(t, software)
+	// Only a pinned helm may come from the mirror to the laptop.
+	sums, err := exec.Command("sh", "-c", `cd "$0" && find -L . -type f -exec sha256sum {} +`, software.Files).Output()
+	fatalIf(t, err)
+	f.put(t, "sums", string(sums))
+	f.edit(t, "kind: Hosts\n", "kind: Hosts\n  checksumFile: sums\n") // below the lab's software
 	onEach(t, []*nodes.Node{f.Node("cp-1"), f.Node("worker-1")},
 		"iptables -A OUTPUT -p tcp -m multiport --dports 80,5000,5443 -d 10.77.0.0/24 -j REJECT", "iptables", "psmisc")
 	if !f.cluster(t, "bundle software.zip --arch $(dpkg --print-architecture)", 0, "3 charts") {

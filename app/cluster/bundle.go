@@ -74,7 +74,11 @@ func Bundle(ctx context.Context, s *Spec, in BundleInput, notify func(phases.Eve
 		return nil, err
 	}
 	defer func() { _ = os.RemoveAll(scratch) }()
-	o.Render = renderer(*o.Releases, local, scratch, s.Cluster.Version)
+	helm, err := forThisMachine(*o.Releases, local)
+	if err != nil {
+		return nil, err
+	}
+	o.Render = renderer(helm, scratch, s.Cluster.Version)
 	r := &Bundled{File: in.File}
 	return r, phases.Run(ctx, []phases.Phase[Bundled]{{
 		Name: "download", Title: "download and verify release files and images",
@@ -87,16 +91,30 @@ func Bundle(ctx context.Context, s *Spec, in BundleInput, notify func(phases.Eve
 	}}, r, phases.Options{Notify: notify})
 }
 
+// forThisMachine returns the task that downloads a program which is to run here, with the operator's keys.
+// A mirror supplies it only if the operator has pinned its sum: the mirror's own sum proves nothing.
+func forThisMachine(t prepare.Task, local host.Host) (_ prepare.Task, err error) {
+	t.Host, t.Arch = local, runtime.GOARCH
+	if t.Checksums == "" {
+		t.Source, err = download.New("", local, nil)
+	}
+	return t, err
+}
+
 // renderer returns bundle.Order.Render, which runs the hosts' version of helm in a directory of
 // this machine.
-func renderer(helm prepare.Task, local host.Host, dir, version string) func(context.Context, *spec.Chart, []byte) ([]byte, error) {
-	helm.Host, helm.Arch = local, runtime.GOARCH
+func renderer(helm prepare.Task, dir, version string) func(context.Context, *spec.Chart, []byte) ([]byte, error) {
 	return func(ctx context.Context, c *spec.Chart, archive []byte) ([]byte, error) {
 		program, err := helm.InstallHelm(ctx, runtime.GOOS, dir)
+		if err != nil && helm.Checksums == "" && ctx.Err() == nil {
+			return nil, phases.CodeFailed.Fault("helm runs on this machine to find the images of the charts, so it must come from its own site", err,
+				"let this machine reach that site, if need be with HTTPS_PROXY",
+				"or, to take it from a mirror, pin the sums of all files in software.checksumFile")
+		}
 		if err != nil {
 			return nil, err
 		}
-		t := chart.Task{Host: local, Name: c.Name, Namespace: c.Namespace, Archive: filepath.Join(dir, "chart.tgz"), Values: c.Values}
+		t := chart.Task{Host: helm.Host, Name: c.Name, Namespace: c.Namespace, Archive: filepath.Join(dir, "chart.tgz"), Values: c.Values}
 		return t.Render(ctx, program, dir, version, archive)
 	}
 }

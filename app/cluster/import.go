@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -78,7 +79,12 @@ func Import(ctx context.Context, access Access, destination string, o SSHOptions
 	if err != nil {
 		return nil, err
 	}
-	if _, err := spec.Load("the file", ".", []byte(r.Config)); err != nil {
+	named, err := spec.CheckImported("the file", []byte(r.Config))
+	if len(named) > 1 || len(named) == 1 && named[0] != o.ConfigFile {
+		return nil, failure.On(destination, phases.CodeUnsafe.Fault("its answers name files of this machine, which hactl never records",
+			errors.New(phases.Foreign(strings.Join(named, ", "))), "find out who has changed "+spec.RecordFile, "import from another control plane"))
+	}
+	if err != nil {
 		r.Warnings = append(r.Warnings, "edit it before use: "+err.Error())
 	}
 	if facts.Etcd.Service {
@@ -108,6 +114,9 @@ func fileOf(record *spec.Record, cluster *config.Cluster, status *health.Status)
 	return r, cmp.Or(hostsErr, documentsErr)
 }
 
+// otherBreaks removes the further characters that end a comment in YAML.
+var otherBreaks = strings.NewReplacer("\r", " ", "\u0085", " ", "\u2028", " ", "\u2029", " ")
+
 // nameOmitted adds what cannot be brought back to the file, as a comment, and to the warnings.
 func (r *Imported) nameOmitted(record *spec.Record) {
 	var fields map[string]json.RawMessage
@@ -118,7 +127,7 @@ func (r *Imported) nameOmitted(record *spec.Record) {
 		const what = "these need local files or may have secrets, so apply leaves them as they are"
 		r.Warnings = append(r.Warnings, what+": "+strings.Join(slices.Sorted(maps.Keys(fields)), ", "))
 		text, _ := yaml.Marshal(fields)
-		for line := range strings.Lines("Not imported: " + what + ".\n" + string(text)) {
+		for line := range strings.Lines("Not imported: " + what + ".\n" + otherBreaks.Replace(string(text))) {
 			r.Config += "# " + line
 		}
 	}

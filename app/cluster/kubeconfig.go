@@ -52,5 +52,10 @@ func checkSelfContained(kubeconfig string) error {
 			return errors.New("its kubeconfig refers to local programs or files")
 		}
 	}
+	for _, cluster := range c.Clusters {
+		if cluster.CertificateAuthority != "" {
+			return errors.New("its kubeconfig refers to local programs or files")
+		}
+	}
 	return nil
 }

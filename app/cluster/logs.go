@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
@@ -112,7 +113,7 @@ func Logs(ctx context.Context, in Input, o LogOptions, show func(line string)) e
 	}
 	lines, stderr := &logLines{show: show}, &remote.Tail{}
 	if !o.Follow {
-		lines.limit = o.Lines
+		lines.limit, conn = o.Lines, fleet.Patient(conn)
 	}
 	code, err := conn.Run(ctx, remote.Command{Argv: argv, Stdout: lines, Stderr: stderr})
 	switch {

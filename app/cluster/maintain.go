@@ -23,20 +23,29 @@ func Renew(ctx context.Context, in Input, name string) (*Result, error) {
 
 // Recover brings back a cluster whose etcd has lost its quorum, or all of its data.
 func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
+	op := operation{
+		depth:    observe.EtcdLogs,
+		minority: true,
+		plan:     func(s *plan.State) (*plan.Plan, error) { return plan.Recover(in.Spec, s, in.Options, from) },
+		verify:   noteUnready,
+		records:  true,
+	}
 	if from.File != "" {
 		sum, err := fleet.SumFile(from.File)
 		if err != nil {
 			return nil, err
 		}
 		from.SHA256 = sum
+		if from, err = unlockLocal(from); err != nil {
+			return nil, err
+		}
+		// The file is recorded only afterwards, so that a refused snapshot changes no host.
+		op.records, op.verify = false, func(ctx context.Context, f *fleet.Fleet, r *Result) error {
+			in.recordFile(ctx, f)
+			return noteUnready(ctx, f, r)
+		}
 	}
-	return in.change(ctx, operation{
-		depth:    observe.EtcdLogs,
-		minority: true,
-		plan:     func(s *plan.State) (*plan.Plan, error) { return plan.Recover(in.Spec, s, in.Options, from) },
-		verify:   noteUnready,
-		records:  true,
-	})
+	return in.change(ctx, op)
 }
 
 // Reset destroys the cluster. The software stays on the hosts.

@@ -94,7 +94,7 @@ func TestRecoveryThatHasOutlivedItsOperatorIsFinished(t *testing.T) {
 			s.apply().exits(0)
 			from, members := cluster.Snapshot{}, "cp-1"
 			if fromSnapshot {
-				from = cluster.Snapshot{File: s.writeLocal("saved", "sealed with key"), KeyFlag: "--identity", Key: []byte("key")}
+				from = cluster.Snapshot{File: s.writeLocal("saved", "sealed with key"), KeyFlag: "--passphrase-file", Key: []byte("key")}
 				members = "cp-1 cp-2 cp-3"
 				for _, name := range strings.Fields(members) {
 					s.wipe(name)
@@ -123,7 +123,7 @@ func TestRecoveryThatHasOutlivedItsOperatorIsFinished(t *testing.T) {
 func TestRecoverFromASnapshot(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0)
-		from := cluster.Snapshot{File: s.writeLocal("saved", "sealed with key"), KeyFlag: "--identity", Key: []byte("key")}
+		from := cluster.Snapshot{File: s.writeLocal("saved", "sealed with key"), KeyFlag: "--passphrase-file", Key: []byte("key")}
 		s.wipe("cp-1")
 		s.wipe("cp-2")
 		s.recover(from).exits(5, "cp-3: it has data").unchanged()

@@ -5,12 +5,12 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"path"
 	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config/kubeadm/wire"
@@ -21,19 +21,19 @@ import (
 
 // recordFile gives the control planes the record of the file, unless they have it.
 func (in Input) recordFile(ctx context.Context, f *fleet.Fleet) {
-	record := in.Spec.Record
+	records := observe.Records(ctx, f)
+	record, err := in.Spec.RecordAfter(observe.RecordedReleases(records))
 	fleet.Each(f.Hosts, func(h *fleet.Host) {
-		if h.Role != spec.ControlPlane || h.Absent {
+		if h.Role != spec.ControlPlane || h.Absent || bytes.Equal(records[h.Name], record) {
 			return
 		}
-		have, _ := h.Query(ctx, fleet.Call{Argv: []string{"cat", spec.RecordFile}}) // there may be none
-		if bytes.Equal(have, record) {
-			return
+		failed := err
+		if failed == nil {
+			sum := fmt.Sprintf("%x", sha256.Sum256(record))
+			failed = h.Put(ctx, remote.File{Path: spec.RecordFile, Mode: 0o600, Content: bytes.NewReader(record), SHA256: sum})
 		}
-		sum := fmt.Sprintf("%x", sha256.Sum256(record))
-		err := h.Put(ctx, remote.File{Path: spec.RecordFile, Mode: 0o600, Content: bytes.NewReader(record), SHA256: sum})
-		if err != nil && ctx.Err() == nil {
-			f.Notify(Event{Kind: phases.Warning, Host: h.Name, Reason: "the file is not recorded for an import: " + err.Error()})
+		if failed != nil && ctx.Err() == nil {
+			f.Notify(Event{Kind: phases.Warning, Host: h.Name, Reason: "the file is not recorded for an import: " + failed.Error()})
 		}
 	})
 }
@@ -54,9 +54,8 @@ func readRecord(ctx context.Context, h *fleet.Host, facts *nodeinfo.Facts, live 
 	if err != nil {
 		return nil, err
 	}
-	r := &spec.Record{}
-	err = json.Unmarshal(data, r)
-	if err != nil || r.Format != spec.RecordFormat {
+	r, err := spec.ReadRecord(data)
+	if err != nil {
 		return nil, phases.CodeFailed.Fault(spec.RecordFile+" is damaged, or from a later hactl", err,
 			"import from another control plane, or remove that file")
 	}

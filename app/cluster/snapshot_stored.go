@@ -18,6 +18,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/s3"
@@ -162,13 +163,18 @@ func FetchSnapshot(ctx context.Context, in Input, name string, o SaveOptions) (*
 	if s3.IsObject(from.Name) { // only the hosts are known to reach the bucket
 		copied, discard := transitFile(ctx, h)
 		defer discard()
-		argv := append([]string{"hactl", "etcd", "snapshot", "copy", from.Name, copied}, in.Spec.Snapshots.BucketFlags(from.Name)...)
-		if _, err := runForSnapshot(ctx, f, h, "copy it from the bucket", fleet.Call{Argv: argv}); err != nil {
-			return nil, failure.On(h.Name, err)
+		if err := in.copyFromBucket(ctx, f, h, from.Name, copied); err != nil {
+			return nil, err
 		}
 		from.Name = copied
 	}
 	return receive(ctx, f, h, from, file)
+}
+
+func (in Input) copyFromBucket(ctx context.Context, f *fleet.Fleet, h *fleet.Host, object, file string) error {
+	argv := append([]string{"hactl", "etcd", "snapshot", "copy", object, file}, in.Spec.Snapshots.BucketFlags(object)...)
+	_, err := runForSnapshot(ctx, f, h, "copy it from the bucket", fleet.Call{Argv: argv})
+	return failure.On(h.Name, err)
 }
 
 // Rehearsed is the result of VerifySnapshot.
@@ -208,7 +214,7 @@ func (r *Rehearsed) Text(w io.Writer) error {
 }
 
 // VerifySnapshot rehearses the restore of a local file, or else of a stored snapshot with that name.
-// The host gets the key for the time of the command.
+// The host gets the passphrase, or the key of that one snapshot, for the time of the command.
 func VerifySnapshot(ctx context.Context, in Input, from Snapshot) (*Rehearsed, error) {
 	f, err := in.connectKeepers(ctx)
 	if err != nil {
@@ -227,12 +233,27 @@ func VerifySnapshot(ctx context.Context, in Input, from Snapshot) (*Rehearsed, e
 		if err := f.Track(h.Name, "upload the snapshot", func() error { return h.Upload(ctx, from.File, file) }); err != nil {
 			return nil, err
 		}
+		if from, err = unlockLocal(from); err != nil {
+			return nil, err
+		}
 	} else {
 		found, err := findSnapshot(ctx, f, in.Spec, from.File)
 		if err != nil {
 			return nil, err
 		}
 		h, file, r.Snapshot = f.Host(found.Host), found.path(), found.Name
+		if s3.IsObject(file) && plan.NeedsUnlock(from) { // only the hosts are known to reach the bucket
+			var discard func()
+			file, discard = transitFile(ctx, h)
+			defer discard()
+			f.BeginStage("fetch", 1)
+			if err := in.copyFromBucket(ctx, f, h, found.path(), file); err != nil {
+				return nil, err
+			}
+		}
+		if from, err = unlockOn(ctx, h, file, from); err != nil {
+			return nil, err
+		}
 		f.BeginStage("verify", 1)
 	}
 	return r, failure.On(h.Name, r.rehearse(ctx, f, h, verifyCall(in.Spec, file, from)))
@@ -250,8 +271,8 @@ func rehearser(f *fleet.Fleet, s *Spec) *fleet.Host {
 
 func verifyCall(s *Spec, file string, key Snapshot) fleet.Call {
 	call := fleet.Call{Argv: append([]string{"hactl", "etcd", "snapshot", "verify", file}, s.Snapshots.BucketFlags(file)...)}
-	if key.KeyFlag != "" {
-		call.Argv, call.Stdin = append(call.Argv, key.KeyFlag, "-"), bytes.NewReader(key.Key)
+	if flags, input := plan.HostKey(key); len(flags) > 0 {
+		call.Argv, call.Stdin = append(call.Argv, flags...), bytes.NewReader(input)
 	}
 	return call
 }

@@ -20,6 +20,8 @@ func newRecover(h *cli.Program) *cobra.Command {
 			Recover etcd from the control plane or etcd host with the latest data, reset the
 			other members, and let them join again. Each silent member must be named in
 			--lost, and must stay off. If a stacked etcd has no data left, name a snapshot.
+			It is checked before anything changes, and must be of the cluster on the hosts.
+			Their old data and keys are moved aside.
 
 			If etcd has a quorum or can regain it, nothing is changed and the exit code is 5.
 		`),
@@ -39,21 +41,25 @@ func newRecover(h *cli.Program) *cobra.Command {
 		"yes of cluster": &f.yes, "bundle": &f.bundle, "allow-downgrade": &f.AllowDowngrade,
 		"skip-check of cluster": &f.SkipCheck, "lost": &f.Lost, "snapshot of cluster": &snapshot.file,
 		"passphrase-file": &snapshot.passphraseFile, "identity": &snapshot.identity, "ca-cert-hash": &snapshot.pins,
+		"allow-other-cluster": &snapshot.otherCluster,
 	})
 }
 
 type snapshotFlags struct {
 	file, passphraseFile, identity string
 	pins                           []string
+	otherCluster                   bool
 }
 
 // read reads the key. Others are the other files of the command.
 func (f snapshotFlags) read(ctx context.Context, h *cli.Program, others ...string) (s cluster.Snapshot, err error) {
-	s.File, s.Pins = f.file, f.pins
+	s.File, s.Pins, s.OtherCluster = f.file, f.pins, f.otherCluster
 	keyFile := f.passphraseFile
 	switch {
 	case f.file == "" && len(f.pins) > 0:
 		return s, cli.Usage("--ca-cert-hash needs --snapshot", "leave it out to recover with the data of the hosts")
+	case f.file == "" && f.otherCluster:
+		return s, cli.Usage("--allow-other-cluster needs --snapshot", "leave it out to recover with the data of the hosts")
 	case f.passphraseFile == "" && f.identity == "":
 		return withTypedPassphrase(ctx, h, s)
 	case f.file == "" || f.passphraseFile != "" && f.identity != "":

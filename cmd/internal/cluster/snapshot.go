@@ -101,8 +101,9 @@ func newSnapshotVerify(h *cli.Program) *cobra.Command {
 			shows, into a temporary etcd, and read every object. The cluster is not changed.
 			The exit code is 1 if a restore would not bring back all of it.
 
-			That host gets the key in memory. To check a file without giving its key away,
-			run hactl etcd snapshot inspect on this machine.
+			That host gets the passphrase or, with --identity, the key of this one snapshot,
+			in memory. Your private key stays on this machine. To check a file without giving
+			anything away, run hactl etcd snapshot inspect on this machine.
 		`),
 		Example: "  hactl cluster snapshot verify monday.snapshot --identity key.txt",
 		Args:    cli.Arguments(1, 1, "exactly one snapshot", "see which there are: hactl cluster snapshot list"),

@@ -38,7 +38,8 @@ func giveUp(host string) nodeinfo.Action {
 type Origin struct {
 	// Speaker is the host that has given it.
 	Speaker string
-	// Untrusted puts the speaker's name before each line, so that none passes for hactl's own.
+	// Untrusted confines the commands to the speaker, and puts its name before each line, so that none
+	// passes for hactl's own.
 	Untrusted bool
 	// ControlPlanes are those of the file; nil if they are not known.
 	ControlPlanes []string
@@ -78,7 +79,7 @@ func (o Origin) Findings(findings []phases.Finding) {
 
 func (o Origin) render(fixes []string, actions []nodeinfo.Action) (list []nodeinfo.Action) {
 	for _, given := range nodeinfo.Pair(fixes[:min(len(fixes), mostFixes)], actions) {
-		for _, a := range o.lines(bounded(given)) {
+		for _, a := range o.lines(o.Confine(bounded(given))) {
 			if o.Untrusted {
 				a = a.Under(Source(o.Speaker))
 			}
@@ -104,7 +105,7 @@ func bounded(a nodeinfo.Action) nodeinfo.Action {
 
 // lines returns what the operator does for an action: nothing if it gives up hosts that answer.
 func (o Origin) lines(a nodeinfo.Action) (list []nodeinfo.Action) {
-	if a.Command == "" || a.Place == nodeinfo.Operator && !o.Untrusted {
+	if a.Command == "" || a.Place == nodeinfo.Operator {
 		return []nodeinfo.Action{a}
 	}
 	if a.Lost != "" { // the file would bring back a node that is only removed
@@ -118,10 +119,7 @@ func (o Origin) lines(a nodeinfo.Action) (list []nodeinfo.Action) {
 		return []nodeinfo.Action{giveUp(strings.Join(lost, ",")).Under(a.Text).Then(a.After)}
 	}
 	hosts := o.hosts(a)
-	switch {
-	case len(hosts) == 0:
-		return []nodeinfo.Action{nodeinfo.Say(a.String())}
-	case len(hosts) > mostHosts:
+	if len(hosts) > mostHosts {
 		hosts = []string{hosts[0], SomeHost}
 	}
 	for _, host := range hosts {
@@ -132,11 +130,9 @@ func (o Origin) lines(a nodeinfo.Action) (list []nodeinfo.Action) {
 
 func (o Origin) answers(host string) bool { return o.Answers != nil && o.Answers(host) }
 
-// hosts returns where an action runs, none if that is not on a host.
+// hosts returns where an action for hosts runs.
 func (o Origin) hosts(a nodeinfo.Action) []string {
 	switch a.Place {
-	case nodeinfo.Operator:
-		return nil
 	case nodeinfo.Here:
 		return names(o.Speaker)
 	case nodeinfo.OnHost:

@@ -99,7 +99,7 @@ func TestWorkerIsNamedAndBounded(t *testing.T) {
 		given = append(given, nodeinfo.Say(fmt.Sprint(i)))
 	}
 	fixes, _ := advice.Origin{Speaker: "worker-1", Untrusted: true}.Fixes(nodeinfo.Split(given...))
-	if len(fixes) != 20 {
+	if len(fixes) != 17 { // of the first twenty, four reach beyond the worker, and become one line
 		t.Errorf("got %d fixes", len(fixes))
 	}
 	for _, fix := range fixes {

@@ -263,18 +263,21 @@ func (p *process) resume() error {
 
 func (p *process) recover() error {
 	switch {
+	case p.has("--rehearse"):
+		return p.checkSnapshot()
 	case p.MayFail() >= 0:
 		return refusal("etcd has a quorum")
 	case p.has("--dry-run"):
 		return nil
-	case p.has("--snapshot") && !p.opens(p.value("--snapshot")):
-		return refusal("the snapshot does not open")
+	case p.has("--snapshot") && p.checkSnapshot() != nil:
+		return p.checkSnapshot()
 	case p.has("--snapshot") && p.m.Etcd.HasData && !p.m.Etcd.Recovering && p.m.Etcd.ClusterID != p.restoredID:
 		return refusal("this machine has the data of a cluster")
 	}
 	p.etcdID = p.newID()
 	if p.has("--snapshot") {
-		p.restoredID = p.etcdID
+		_, ca := p.open(p.value("--snapshot"))
+		p.restoredID, p.ca = p.etcdID, cmp.Or(ca, p.ca)
 	}
 	clear(p.Members)
 	if p.m.Role == nodeinfo.EtcdHost {

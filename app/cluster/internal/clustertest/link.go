@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/remote"
@@ -75,10 +76,37 @@ func (l *link) Close() {
 	l.cut()
 }
 
-func (l *link) Put(_ context.Context, f remote.File) error {
+// ErrStall makes a host stop answering one exchange; see Machine.Hinder.
+var ErrStall = errors.New("the host has stalled")
+
+// stallLimit keeps a test of a client without any time limit from hanging.
+const stallLimit = 1000 * time.Hour
+
+func (l *link) hinder(ctx context.Context, exchange string) (err error) {
+	l.operator.World.mu.Lock()
+	if l.machine.Hinder != nil {
+		err = l.machine.Hinder(exchange)
+	}
+	l.operator.World.mu.Unlock()
+	if !errors.Is(err, ErrStall) {
+		return err
+	}
+	select {
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	case <-time.After(stallLimit):
+		return err
+	}
+}
+
+func (l *link) Put(ctx context.Context, f remote.File) error {
+	if err := l.hinder(ctx, "put "+f.Path); err != nil {
+		return err
+	}
 	content, err := io.ReadAll(f.Content)
 	l.operator.World.mu.Lock()
 	defer l.operator.World.mu.Unlock()
+	l.machine.Received = append(l.machine.Received, string(content))
 	switch {
 	case !l.machine.links[l]:
 		return remote.ErrDisconnected
@@ -94,7 +122,10 @@ func (l *link) Put(_ context.Context, f remote.File) error {
 // Sum returns a SHA-256 in hexadecimal.
 func Sum(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(content))) }
 
-func (l *link) Run(_ context.Context, c remote.Command) (int, error) {
+func (l *link) Run(ctx context.Context, c remote.Command) (int, error) {
+	if err := l.hinder(ctx, strings.Join(c.Argv, " ")); err != nil {
+		return 0, err
+	}
 	w := l.operator.World
 	w.mu.Lock()
 	if !l.machine.links[l] {
@@ -113,6 +144,7 @@ func (l *link) Run(_ context.Context, c remote.Command) (int, error) {
 	p := &process{World: w, m: l.machine, argv: c.Argv}
 	if c.Stdin != nil {
 		p.stdin, _ = io.ReadAll(c.Stdin)
+		p.m.Received = append(p.m.Received, string(p.stdin))
 	}
 	var stdout bytes.Buffer
 	exit := make(chan int, 1)

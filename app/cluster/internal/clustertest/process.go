@@ -89,7 +89,7 @@ func (p *process) hactl(out io.Writer) int {
 		if p.m.Busy != "" {
 			return writeError(out, refusal("another hactl is running"), nodeinfo.ReasonBusy)
 		}
-		if !p.has("--dry-run") {
+		if !p.has("--dry-run") && !p.has("--rehearse") {
 			p.m.Busy = p.line()
 			defer func() { p.m.Busy = "" }()
 			p.record()
@@ -121,9 +121,13 @@ func (p *process) tool() (out string, ok bool) {
 	disk, last := p.m.Disk, p.argv[len(p.argv)-1]
 	content, exists := disk[last]
 	switch p.argv[0] {
-	case "sh": // the script that prints a log, or that for a sum
+	case "sh": // the script that prints a log, that which keeps keys, or that for a sum
 		if strings.Contains(p.argv[2], "journalctl") {
 			return disk[LogFile], true
+		}
+		if strings.Contains(p.argv[2], "cp -aH") {
+			p.copyDir(p.argv[3], last+"-"+p.newID())
+			break
 		}
 		return "Linux x86_64\n" + Sum(content), true
 	case "cat":
@@ -133,6 +137,8 @@ func (p *process) tool() (out string, ok bool) {
 		if p.m.Spoil != nil {
 			content = p.m.Spoil(content)
 		}
+		return content, exists
+	case "head":
 		return content, exists
 	case "getent":
 		return p.Names[last] + " STREAM " + last + "\n", p.Names[last] != ""
@@ -169,6 +175,14 @@ func (p *process) tool() (out string, ok bool) {
 		p.record()
 	}
 	return "", true
+}
+
+func (p *process) copyDir(from, to string) {
+	for name, content := range maps.Clone(p.m.Disk) {
+		if rest, inside := strings.CutPrefix(name, from+"/"); inside {
+			p.m.Disk[to+"/"+rest] = content
+		}
+	}
 }
 
 func (p *process) remove(prefixes ...string) {

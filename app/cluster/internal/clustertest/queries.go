@@ -93,6 +93,12 @@ func (p *process) facts() error {
 	if !p.has("--etcd-log") {
 		f.Etcd.Term, f.Etcd.Index = 0, 0
 	}
+	if p.m.Lie != nil {
+		var own nodeinfo.Facts // without the machine's lists and maps
+		_ = json.Unmarshal([]byte(encode(f)), &own)
+		p.m.Lie(&own)
+		f = own
+	}
 	p.result = encode(f)
 	return nil
 }

@@ -3,9 +3,12 @@ package clustertest
 import (
 	"maps"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases/shared/sealed"
 	"github.com/hactl/hactl/phases/snapshot"
 )
 
@@ -22,9 +25,37 @@ func (p *process) stored() map[string]string {
 	return files
 }
 
-func (p *process) opens(file string) bool {
+// ArchiveOf is Archive for the cluster whose CA has a hash. Other archives fit any cluster.
+func ArchiveOf(key, ca string) string { return "of " + ca + "\n" + Archive(key) }
+
+// open returns whether the process has the key of a snapshot, and the hash of its CA. After a first line of
+// JSON, a snapshot is really encrypted for an identity.
+func (p *process) open(file string) (opens bool, ca string) {
 	content, key := p.stored()[file], string(p.stdin)
-	return content == Archive(key) || content == "sealed with "+key
+	head, rest, _ := strings.Cut(content, "\n")
+	if strings.HasPrefix(head, "{") {
+		_, err := sealed.Decrypt(strings.NewReader(rest), sealed.Key{Identities: []config.Secret{config.Secret(key)}})
+		return err == nil, ""
+	}
+	if hash, named := strings.CutPrefix(head, "of "); named {
+		content, ca = rest, hash
+	}
+	return content == Archive(key) || content == "sealed with "+key, ca
+}
+
+// checkSnapshot is what hactl recover --snapshot refuses.
+func (p *process) checkSnapshot() error {
+	opens, ca := p.open(p.value("--snapshot"))
+	excludes := func(flag string) bool { return ca != "" && p.has(flag) && !slices.Contains(p.values(flag), ca) }
+	switch {
+	case !opens:
+		return refusal("the snapshot does not open")
+	case excludes("--ca-cert-hash"):
+		return refusal("the snapshot is not of the cluster that the pin names")
+	case excludes("--replace-ca"):
+		return refusal("the snapshot is of another cluster than the hosts")
+	}
+	return nil
 }
 
 // describe takes the time of a snapshot from the day at the end of its name.
@@ -70,7 +101,7 @@ func (p *process) listSnapshots() error {
 }
 
 func (p *process) openSnapshot() error {
-	if !p.opens(p.argv[4]) {
+	if opens, _ := p.open(p.argv[4]); !opens {
 		return refusal("the snapshot does not open")
 	}
 	p.result = `{"objects": 300}`

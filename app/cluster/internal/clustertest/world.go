@@ -102,6 +102,13 @@ type Machine struct {
 	DiskFull, MemberDown bool
 	// Spoil changes the files that leave it; it may be nil.
 	Spoil func(content string) string
+	// Lie changes the facts that it reports; it may be nil.
+	Lie func(*nodeinfo.Facts)
+	// Hinder is called before each command and each upload, and may be nil. If it returns ErrStall, that
+	// exchange never ends by itself; any other error fails it.
+	Hinder func(exchange string) error
+	// Received has the input of each command, and the content of each upload.
+	Received []string
 	// BeyondRepair makes each remedy for its Damage fail.
 	BeyondRepair bool
 	// StaysOff keeps it from coming back after a reboot.

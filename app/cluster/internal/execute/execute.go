@@ -5,6 +5,8 @@ package execute
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,6 +16,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 )
 
@@ -27,6 +30,12 @@ type executor struct {
 	// invites counts the attempts to create its token.
 	invites  int
 	failures failure.List
+	// spared are the workers and load balancers without which a rescue goes on.
+	spared failure.List
+	// pace is that of the stage that runs.
+	pace plan.Pace
+	// refused means that a rehearsal has found the run impossible.
+	refused atomic.Bool
 	// harmed are the nodes that have not come back from a change which can be undone.
 	harmed failure.List
 	// verdict is the failure of a trial or a check.
@@ -58,7 +67,7 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 	var stopped error // by a cause that is not a task's
 	begin := sync.OnceValue(func() error { return x.beforeChanges(ctx) })
 	for i, stage := range p.Stages {
-		x.later = p.Stages[i+1:]
+		x.later, x.pace = p.Stages[i+1:], stage.Pace
 		if i >= p.Preliminary && stopped == nil && x.failures.Err() == nil && !x.halted.Load() {
 			stopped = begin()
 		}
@@ -67,7 +76,7 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 			x.cleanUp(context.WithoutCancel(ctx), stage)
 		case stopped != nil || ctx.Err() != nil || x.halted.Load():
 		case x.troubles.blocks(stage):
-		case x.failures.Err() == nil && i == p.Preliminary && p.Target == nil && stage.Pace == plan.Parallel:
+		case x.failures.Err() == nil && i == p.Preliminary && p.Target == nil && !p.Rescues && stage.Pace == plan.Parallel:
 			stopped = x.prepareNew(ctx, stage, p.Stages[i+1:])
 		case x.failures.Err() == nil:
 			stopped = x.stage(ctx, stage)
@@ -79,7 +88,36 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 		}
 	}
 	x.ahead.finish()
-	return x.troubles.with(x.takeBack(ctx, cmp.Or(x.failures.Err(), context.Cause(ctx), x.verdict, stopped)))
+	if x.refused.Load() {
+		return Refusal{x.failures.Err()}
+	}
+	return x.withSpared(ctx, x.troubles.with(x.takeBack(ctx, cmp.Or(x.failures.Err(), context.Cause(ctx), x.verdict, stopped))))
+}
+
+// Refusal is the error of a run that a rehearsal has ended. The same command would get no further.
+type Refusal struct{ error }
+
+func (r Refusal) Unwrap() error { return r.error }
+
+// spares reports whether the run goes on after a task has failed. Workers take turns where the change itself
+// may harm them, so there it must not reach further ones.
+func (x *executor) spares(t plan.Task) bool {
+	takesTurns := t.Role == spec.Worker && x.pace != plan.Parallel
+	return x.plan.Rescues && t.Role.Untrusted() && !takesTurns
+}
+
+// withSpared adds the failures of the spared hosts to the error of a run, which may be nil.
+func (x *executor) withSpared(ctx context.Context, err error) error {
+	spared := x.spared.Err()
+	if spared == nil || ctx.Err() != nil {
+		return cmp.Or(err, spared)
+	}
+	fault, others := failure.AsFault(spared), errors.New("the steps of all other hosts have run")
+	if err != nil {
+		fault, others = failure.AsFault(err), fmt.Errorf("also %w", spared)
+	}
+	fault.Why = errors.Join(fault.Why, others)
+	return fault
 }
 
 func (x *executor) stage(ctx context.Context, s plan.Stage) error {
@@ -124,7 +162,7 @@ func (x *executor) wave(ctx context.Context, tasks ...plan.Task) error {
 		return err
 	}
 	fleet.Each(tasks, func(t plan.Task) {
-		if x.caughtUp(t.Host) {
+		if x.caughtUp(t.Host) && !x.spared.Has(t.Host) {
 			x.task(ctx, t)
 		}
 	})
@@ -158,6 +196,13 @@ func (x *executor) steps(ctx context.Context, t plan.Task, steps []plan.Step) bo
 		if len(t.Undo) > 0 && (s.Has(plan.Resumes) || s.Action == plan.AwaitWorkloads) {
 			x.harmed.Add(t.Host, fault)
 			return false
+		}
+		if x.spares(t) {
+			x.spared.Add(t.Host, fault)
+			return false
+		}
+		if code := fault.Code(); s.Has(plan.Rehearses) && (code == phases.CodeUnsafe || code == phases.CodeUsage) {
+			x.refused.Store(true)
 		}
 		x.failures.Add(t.Host, fault)
 		if t.Role != spec.Worker {

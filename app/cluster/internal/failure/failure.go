@@ -35,10 +35,13 @@ func (l *List) Add(host string, err error) {
 }
 
 // Has reports whether a host has an error.
-func (l *List) Has(host string) bool {
+func (l *List) Has(host string) bool { return l.Of(host) != nil }
+
+// Of returns the error of a host, or nil.
+func (l *List) Of(host string) *phases.Fault {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.faults[host] != nil
+	return l.faults[host]
 }
 
 // Err returns nil, or a *phases.Fault with the highest exit code. Hosts with the same error

@@ -13,7 +13,7 @@ import (
 	"github.com/hactl/hactl/phases"
 )
 
-// queryTimeout limits commands that only read. Those that change something have their own limits.
+// queryTimeout limits commands that only read. All others end only if they make no progress; see Patient.
 const queryTimeout = 3 * time.Minute
 
 // Call is a command for a host. If its program is "hactl", it runs this version, with JSON output.

@@ -217,6 +217,7 @@ func (h *Host) connection(ctx context.Context) (_ remote.Conn, err error) {
 const mostSessions = 9
 
 // use calls do with the connection once that has a free session, and forgets a connection that was lost.
+// Each exchange with the host passes here, and so ends if it makes no progress.
 func (h *Host) use(ctx context.Context, do func(remote.Conn) error) error {
 	select {
 	case h.sessions <- struct{}{}:
@@ -228,7 +229,7 @@ func (h *Host) use(ctx context.Context, do func(remote.Conn) error) error {
 	if err != nil {
 		return err
 	}
-	if err = do(conn); errors.Is(err, remote.ErrDisconnected) {
+	if err = do(Patient(conn)); errors.Is(err, remote.ErrDisconnected) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if h.conn == conn {

@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"github.com/hactl/hactl/app/cluster/internal/advice"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
 )
 
 // Answers reports whether a host has answered over SSH, even if it cannot be used. It is false until
@@ -13,5 +12,5 @@ func (f *Fleet) Answers(name string) bool {
 
 // Origin returns that of the host's advice.
 func (h *Host) Origin() advice.Origin {
-	return advice.Origin{Speaker: h.Name, Untrusted: h.Role == spec.Worker, ControlPlanes: h.fleet.planes, Answers: h.fleet.Answers}
+	return advice.Origin{Speaker: h.Name, Untrusted: h.Role.Untrusted(), ControlPlanes: h.fleet.planes, Answers: h.fleet.Answers}
 }

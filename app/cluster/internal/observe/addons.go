@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/client-go/tools/clientcmd"
@@ -13,7 +12,6 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/podnetwork"
 )
 
@@ -66,33 +64,6 @@ func (o *observer) marks(entries map[string]string) (err error) {
 		return fmt.Errorf("read ConfigMap kube-system/%s: %w", plan.MarksRecord, err)
 	}
 	return nil
-}
-
-// releases asks for a table, so that the server leaves out the content of the Secrets.
-func (o *observer) releases(ctx context.Context, via *fleet.Host) error {
-	if len(o.spec.Charts) == 0 {
-		return nil
-	}
-	out, err := o.kubectl(ctx, via, "get", "secrets", "--all-namespaces", "--selector", chart.Selector, "--show-labels", "--no-headers")
-	releases := map[string]chart.Release{}
-	for line := range strings.Lines(string(out)) { // NAMESPACE NAME TYPE DATA AGE LABELS
-		columns := strings.Fields(line)
-		if len(columns) < 2 {
-			continue
-		}
-		labels := map[string]string{}
-		for label := range strings.SplitSeq(columns[len(columns)-1], ",") {
-			key, value, _ := strings.Cut(label, "=")
-			labels[key] = value
-		}
-		key := columns[0] + "/" + labels["name"]
-		releases[key] = releases[key].With(labels)
-	}
-	o.state.Cluster.Releases = releases
-	if err != nil {
-		return err
-	}
-	return o.installed(ctx, via)
 }
 
 func (o *observer) proxyServer(ctx context.Context, via *fleet.Host) error {

@@ -45,7 +45,7 @@ func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
 		for _, file := range s.FilesOf(h.Host) {
 			args = append(args, file.To)
 		}
-		facts, err := fleet.Ask[nodeinfo.Facts](ctx, h, args...)
+		facts, err := askFacts(ctx, s, h, args...)
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {

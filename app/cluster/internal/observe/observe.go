@@ -24,7 +24,7 @@ const (
 	kubeletFlagsFile = "/var/lib/kubelet/kubeadm-flags.env"
 	// busyTimeout is how long the command of an earlier run may take to end.
 	busyTimeout = 20 * time.Minute
-	// urgentTimeout is that time for a worker while the control plane may be down.
+	// urgentTimeout is that time for a worker or a load balancer while the control plane may be down.
 	urgentTimeout = 30 * time.Second
 )
 
@@ -138,11 +138,14 @@ func (o *observer) factsCommand(h *fleet.Host) []string {
 	if o.depth == EtcdLogs && (h.Role == spec.ControlPlane || h.Role == spec.Etcd) {
 		args = append(args, "--etcd-log", "--diagnose", string(nodeinfo.ScopeHost))
 	}
+	if (o.depth == Full || o.depth == EtcdLogs) && h.Role == spec.ControlPlane {
+		args = append(args, plan.KeyFiles(o.spec)...)
+	}
 	if h.Role == spec.Etcd {
 		args = append(args, plan.EtcdCAKey, plan.EtcdUnit, plan.SnapshotTimer, plan.RenewalTimer)
 	}
 	if o.depth == Full && h.Role == spec.ControlPlane {
-		args = append(args, plan.EtcdCAKey, plan.EtcdMovedOut, plan.RetiredService)
+		args = append(args, plan.EtcdMovedOut, plan.RetiredService)
 		if o.spec.WantsEtcd {
 			args = append(args, nodefiles.KineSettings, nodefiles.KineBeforeMigration)
 		}
@@ -172,11 +175,11 @@ func (o *observer) factsCommand(h *fleet.Host) []string {
 
 func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Facts, err error) {
 	args, patience := o.factsCommand(h), busyTimeout
-	if h.Role == spec.Worker && (o.depth == Urgent || o.depth == EtcdLogs) {
+	if h.Role.Untrusted() && (o.depth == Urgent || o.depth == EtcdLogs) {
 		patience = urgentTimeout
 	}
 	err = fleet.Retry(ctx, patience, func() (bool, error) {
-		if facts, err = fleet.Ask[nodeinfo.Facts](ctx, h, args...); err != nil || facts.Busy == "" {
+		if facts, err = askFacts(ctx, o.spec, h, args...); err != nil || facts.Busy == "" {
 			return false, err
 		}
 		busy := "another command is still running: " + phases.Foreign(facts.Busy)

@@ -49,7 +49,7 @@ func (o *observer) searchHost(ctx context.Context, h *fleet.Host) *nodeinfo.Fact
 		return nil
 	}
 	asked := time.Now()
-	facts, err := fleet.Ask[nodeinfo.Facts](ctx, h, append(o.factsCommand(h), "--diagnose", string(plan.HostScope(h.Host)))...)
+	facts, err := askFacts(ctx, o.spec, h, append(o.factsCommand(h), "--diagnose", string(plan.HostScope(h.Host)))...)
 	o.search.mu.Lock()
 	defer o.search.mu.Unlock()
 	if err != nil || facts.Busy != "" {

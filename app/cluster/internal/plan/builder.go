@@ -79,7 +79,7 @@ type builder struct {
 // invariants. If they hold only without some workers or load balancers, it plans again without those.
 func build(s *spec.Spec, state *State, o Options, i intent, describe func(*builder)) (*Plan, error) {
 	var skipped []*violation
-	if i == rescue || i == rebuild {
+	if i.rescues() {
 		skipped = newBuilder(s, state, o, i).strangers()
 	}
 	for {
@@ -100,6 +100,10 @@ func build(s *spec.Spec, state *State, o Options, i intent, describe func(*build
 		if !b.refused() {
 			found = b.verify(state)
 		}
+		if aside := b.setAside(found); len(aside) > 0 {
+			skipped = append(skipped, aside...)
+			continue
+		}
 		for _, v := range where(found, func(v *violation) bool { return !v.skippable }) {
 			b.refusals.Add(v.host, v.fault)
 		}
@@ -115,6 +119,7 @@ func build(s *spec.Spec, state *State, o Options, i intent, describe func(*build
 			b.skip(v.host+" is left alone", v.fault.Error(), fixes...)
 		}
 		b.Questions, b.Regardless = b.questions(), b.regardless()
+		b.Rescues = i.rescues()
 		b.Observers = names(b.joined(spec.ControlPlane))
 		return &b.Plan, nil
 	}

@@ -192,7 +192,7 @@ func (b *builder) noteReleases() {
 	var unlisted []string
 	releases := b.now().Releases
 	for _, key := range slices.Sorted(maps.Keys(releases)) {
-		if releases[key].ID == "" || slices.ContainsFunc(b.spec.Charts, func(c spec.Chart) bool { return c.Key() == key }) {
+		if releases[key].ID == "" || b.spec.HasRelease(key) {
 			continue
 		}
 		unlisted = append(unlisted, phases.Foreign(key))
@@ -211,6 +211,10 @@ func (b *builder) noteReleases() {
 	}
 	if len(unlisted) > 0 {
 		b.note("these releases stay, although the file no longer lists them: %s", report.Names(unlisted, report.Most))
+	}
+	if unrecorded := b.now().Unrecorded; len(unrecorded) > 0 {
+		b.note("these releases are ignored, because neither the file nor hactl's record of earlier files names them: %s",
+			phases.Foreign(report.Names(unrecorded, report.Most)))
 	}
 }
 

@@ -34,8 +34,8 @@ func (b *builder) checkIdentities() {
 }
 
 func (b *builder) misdescribed() (found []*violation) {
-	machines := map[string]string{}
-	for _, h := range b.answering(allRoles...) {
+	machines := map[string]spec.Host{}
+	for _, h := range b.answering(spec.Etcd, spec.ControlPlane, spec.LoadBalancer, spec.Worker) { // the trusted ones first
 		f := b.facts(h)
 		refuse := func(what string, fixes ...string) {
 			if h.Role == spec.Worker && b.intent != rescue { // a repair gives up no host that answers
@@ -50,9 +50,12 @@ func (b *builder) misdescribed() (found []*violation) {
 		// Clones of an image often share the machine ID, and containers the boot ID.
 		machine, inUse := f.MachineID+f.BootID, f.Role != nodeinfo.None
 		former := formerAddress(h, &f.Facts)
+		twin, hasTwin := machines[machine]
+		// An untrusted host may only have copied the IDs.
+		hasTwin = hasTwin && machine != "" && (!twin.Role.Untrusted() || slices.Contains(f.Addresses, twin.Address.String()))
 		switch {
-		case machine != "" && machines[machine] != "":
-			refuse("it is the same machine as "+machines[machine], "list each machine once")
+		case hasTwin:
+			refuse("it is the same machine as "+twin.Name, "list each machine once")
 		case !slices.Contains(f.Addresses, h.Address.String()):
 			refuse(fmt.Sprintf("it has no address %s, only %s", h.Address, phases.Foreign(strings.Join(f.Addresses, ", "))),
 				"set address to its own; one behind NAT belongs in the field ssh")
@@ -71,29 +74,7 @@ func (b *builder) misdescribed() (found []*violation) {
 		case b.state.Cluster != nil && b.state.Cluster.Nodes[h.Name].Annotations[clusterAPIOwner] != "":
 			found = append(found, violates(h.Name, "Cluster API manages its Node", nil, "remove "+h.Name+" from the file"))
 		}
-		machines[machine] = h.Name
-	}
-	return found
-}
-
-// strangers returns the workers that checkIdentities would refuse.
-func (b *builder) strangers() []*violation {
-	workers := b.answering(spec.Worker)
-	found := where(b.misdescribed(), func(v *violation) bool { return slices.Contains(names(workers), v.host) })
-	var trusted []string
-	var etcdCA string
-	for _, h := range b.answering(spec.ControlPlane) {
-		if f := b.facts(h); f.CACertHash != "" {
-			trusted = append(append(trusted, f.CACertHash), f.OtherCACertHashes...)
-			etcdCA = cmp.Or(etcdCA, f.EtcdCACertHash)
-		}
-	}
-	for _, h := range workers {
-		f := b.facts(h)
-		otherCA := len(trusted) > 0 && f.CACertHash != "" && !slices.Contains(trusted, f.CACertHash)
-		if (otherCA || etcdCA != "" && f.EtcdCACertHash != "" && f.EtcdCACertHash != etcdCA || f.Etcd.ClusterID != "") && !slices.ContainsFunc(found, func(v *violation) bool { return v.host == h.Name }) {
-			found = append(found, violates(h.Name, "it belongs to another cluster", nil, "remove "+h.Name+" from the file"))
-		}
+		machines[machine] = h
 	}
 	return found
 }
@@ -101,7 +82,7 @@ func (b *builder) strangers() []*violation {
 // checkSame refuses hosts that have different values of a cluster's identity.
 func (b *builder) checkSame(what string, value func(*HostState) string, fixes ...string) {
 	hosts := map[string][]string{}
-	for _, h := range b.answering(allRoles...) {
+	for _, h := range b.witnesses() {
 		if v := value(b.facts(h)); v != "" {
 			hosts[v] = append(hosts[v], h.Name)
 		}

@@ -54,7 +54,7 @@ func (d *Diagnosis) answers(host string) bool {
 // readdress makes the fixes that a host has reported usable on the operator's machine, and bounds them.
 func (d *Diagnosis) readdress(damage *nodeinfo.Damage, speaker string, role spec.Role) {
 	origin := advice.Origin{
-		Speaker: speaker, Untrusted: role == spec.Worker, ControlPlanes: names(d.Spec.Present(spec.ControlPlane)), Answers: d.answers,
+		Speaker: speaker, Untrusted: role.Untrusted(), ControlPlanes: names(d.Spec.Present(spec.ControlPlane)), Answers: d.answers,
 	}
 	damage.Fix, damage.Actions = origin.Fixes(damage.Fix, damage.Actions)
 }

@@ -24,6 +24,8 @@ type EffectKind string
 const (
 	// Reads changes nothing: the step asks, waits, or checks.
 	Reads EffectKind = "reads"
+	// Rehearses may refuse what later steps do, and changes nothing either.
+	Rehearses EffectKind = "rehearses"
 	// WritesFiles writes or removes files and units, and restarts nothing.
 	WritesFiles EffectKind = "writes-files"
 	// WritesObjects changes objects on which no pod depends, such as tokens and records.
@@ -98,6 +100,8 @@ const (
 	// CreatesKey and DeletesKey name the file of a CA's key.
 	CreatesKey EffectKind = "creates-key"
 	DeletesKey EffectKind = "deletes-key"
+	// KeepsKeys puts a copy of the host's keys where no step deletes it.
+	KeepsKeys EffectKind = "keeps-keys"
 	// DeletesData takes the data of the host's etcd member out of use.
 	DeletesData EffectKind = "deletes-data"
 )
@@ -130,6 +134,9 @@ func setsVersion(program, version string) Effect {
 func (s Step) Has(kinds ...EffectKind) bool {
 	return slices.ContainsFunc(s.Effects, func(e Effect) bool { return slices.Contains(kinds, e.Kind) })
 }
+
+// declares reports whether a step has an effect with that kind and subject.
+func (s Step) declares(e Effect) bool { return slices.Contains(s.Subjects(e.Kind), s.subject(e)) }
 
 // Subjects returns the nodes or members on which a step has an effect of a kind.
 func (s Step) Subjects(kind EffectKind) (names []string) {

@@ -31,8 +31,11 @@ type forecast struct {
 
 	voters  map[string]bool // whether each member of etcd answers, by the name of its host
 	stacked bool
-	// keyHolders are the hosts that have the key of etcd's CA.
-	keyHolders map[string]bool
+	// keyHolders has the places of the copies of each of the sharedKeys.
+	keyHolders map[string]map[string]bool
+	// rehearsed are the hosts on which a step has rehearsed, and destroyed says that one has given up data or keys.
+	rehearsed []string
+	destroyed bool
 
 	version string
 	lowered map[downgrade][]string // hosts

@@ -52,11 +52,7 @@ func (b *builder) identify() *Identity {
 		if h.Role == spec.ControlPlane && f.Cluster.Name != "" {
 			names = append(names, f.Cluster.Name)
 		}
-		for _, url := range []string{f.Cluster.Server, f.Kubelet.Server} {
-			if server := ServerOf(url); !server.IsZero() && !b.isDirect(server) {
-				endpoints = append(endpoints, server.String())
-			}
-		}
+		endpoints = append(endpoints, b.endpointsOf(f)...)
 	}
 	if c == nil && len(names)+len(endpoints) == 0 {
 		return nil
@@ -64,6 +60,16 @@ func (b *builder) identify() *Identity {
 	// An interrupted change, or an administrator, may have left some files with another value.
 	id.Name, id.Endpoint = preferring(names, b.spec.Cluster.Name), preferring(endpoints, b.endpointOf(&b.spec.Cluster).String())
 	return id
+}
+
+// endpointsOf returns what the files of a host have as the cluster's endpoint.
+func (b *builder) endpointsOf(f *HostState) (endpoints []string) {
+	for _, url := range []string{f.Cluster.Server, f.Kubelet.Server} {
+		if server := ServerOf(url); !server.IsZero() && !b.isDirect(server) {
+			endpoints = append(endpoints, server.String())
+		}
+	}
+	return endpoints
 }
 
 func preferring(values []string, wanted string) string {

@@ -34,6 +34,9 @@ const (
 	// Available: an application that was available stays so. One that cannot, by its own design, is in
 	// Plan.Consequences, and a volume that leaves with its host is in Plan.DataLoss.
 	Available Invariant = "available"
+	// Proven: each step that is there to refuse runs before the first one that gives up data or keys, and
+	// no recovery runs without such a step.
+	Proven Invariant = "proven"
 )
 
 // Without returns options that leave an invariant unchecked, with which tests prove that they would
@@ -49,7 +52,7 @@ type intent int
 const (
 	converge intent = iota // makes the cluster match the file, so the two may differ
 	maintain               // changes a cluster that matches the file
-	rescue                 // must work whatever workers report
+	rescue                 // must work whatever a worker or a load balancer reports
 	rebuild                // a rescue that replaces a control plane which does not work
 	destroy
 	relocate // follows new addresses, at which nothing is reachable yet
@@ -88,6 +91,9 @@ func (b *builder) verify(state *State) (found []*violation) {
 				if len(s.Effects) == 0 {
 					return []*violation{violates(s.Host, "this is a bug of hactl: a step of the plan declares no effects", nil)}
 				}
+				if err := f.followProof(s); err != nil && b.checks(Proven) {
+					return []*violation{violates(s.Host, "this is a bug of hactl: "+err.Error(), nil)}
+				}
 				if s.Action == Try || s.Action == Check {
 					continue
 				}
@@ -96,7 +102,7 @@ func (b *builder) verify(state *State) (found []*violation) {
 				}
 				if b.checks(Secrets) {
 					report(f.leak(t, s))
-					report(f.followKey(s))
+					report(f.followKeys(s))
 				}
 				if b.checks(Versions) {
 					f.noteDowngrade(s)
@@ -112,6 +118,22 @@ func (b *builder) verify(state *State) (found []*violation) {
 		report(b.verifyAvailability())
 	}
 	return found
+}
+
+// followProof returns an error for a step that breaks the invariant Proven.
+func (f *forecast) followProof(s Step) error {
+	mayRefuse := s.Has(Rehearses) || s.Action == Try || s.Gate
+	resumes := f.state.Hosts[s.Host] != nil && f.state.Hosts[s.Host].Etcd.Recovering // its first run was rehearsed
+	switch {
+	case mayRefuse && f.destroyed:
+		return errors.New("a check comes after a step that gives up data or keys")
+	case s.Has(RecoversEtcd) && !slices.Contains(f.rehearsed, s.Host) && !resumes:
+		return errors.New("a recovery is not rehearsed")
+	case s.Has(Rehearses):
+		f.rehearsed = append(f.rehearsed, s.Host)
+	}
+	f.destroyed = f.destroyed || s.Has(DeletesData, DeletesKey, RecoversEtcd)
+	return nil
 }
 
 // withPartners extends the violation of an absent load balancer to the other absent ones, so that the

@@ -72,7 +72,7 @@ func (b *builder) checkMove() {
 	if b.wantsStacked() {
 		b.checkTuningKept()
 	}
-	b.add(Stage{Name: "check etcd", Pace: Serial}, task(b.lead, "etcd is to move", hactl(b.lead, "etcd", "move", "check").does(Reads)))
+	b.add(Stage{Name: "check etcd", Pace: Serial}, task(b.lead, "etcd is to move", hactl(b.lead, "etcd", "move", "check").does(Reads, Rehearses)))
 }
 
 // unlistedEndpoints returns those of an external etcd that belong to no host of the file.

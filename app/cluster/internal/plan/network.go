@@ -47,6 +47,9 @@ func (b *builder) openFirewalls(hosts []spec.Host) {
 func (b *builder) tryNetwork(isNew func(spec.Host) bool) {
 	all := b.present(allRoles...)
 	b.openFirewalls(where(all, func(h spec.Host) bool { return b.facts(h).FirewallClosed }))
+	if b.intent == rebuild { // a failed trial would end the run
+		all = where(all, func(h spec.Host) bool { return !h.Role.Untrusted() })
+	}
 	fresh := where(all, isNew)
 	if len(fresh) == 0 || b.options.SkipCheck {
 		return

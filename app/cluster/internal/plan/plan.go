@@ -53,6 +53,8 @@ type Plan struct {
 	Suspects []string `json:"-"`
 	// Regardless says that the run goes on whatever happens to applications.
 	Regardless bool `json:"-"`
+	// Rescues says that the run goes on without a worker or a load balancer that fails.
+	Rescues bool `json:"-"`
 	// Caveats are those notes that still hold after the run, although no later plan has them.
 	Caveats []string `json:"-"`
 	// Postponed are the addons that Skipped has.

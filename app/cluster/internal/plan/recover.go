@@ -27,8 +27,13 @@ type Snapshot struct {
 	Key     []byte
 	// Pins are hashes of which the CA in the snapshot must have one; none means any.
 	Pins []string
+	// OtherCluster lets it replace another cluster than its own.
+	OtherCluster bool
 	// SHA256 is the digest of File. Recover of package cluster sets it.
 	SHA256 string
+
+	// fileKey opens only this snapshot; see Unlock.
+	fileKey []byte
 }
 
 // mark returns the content of UncheckedFile by which a repeated run knows the same recovery.
@@ -170,7 +175,7 @@ func (b *builder) recoverFromLog(survivors []spec.Host) {
 		b.lead = b.latest(survivors)
 		log := b.facts(b.lead).Etcd
 		reason = fmt.Sprintf("its log ends last, at term %d and index %d", log.Term, log.Index)
-		rehearsal := hactl(b.lead, "recover", "--dry-run").does(Reads)
+		rehearsal := hactl(b.lead, "recover", "--dry-run").does(Reads, Rehearses)
 		b.add(Stage{Name: "check", Pace: Serial}, task(b.lead, "it refuses a needless recovery", rehearsal))
 	}
 	stale := b.usedHosts()
@@ -261,60 +266,6 @@ func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
 	b.rejoin(stale)
 }
 
-func (b *builder) restore(from Snapshot, survivors []spec.Host) {
-	b.lead = b.present(spec.ControlPlane)[0]
-	for _, h := range survivors {
-		f := b.facts(h)
-		if f.damagedData() == nil && (h.Name != b.lead.Name || f.Joined() && !f.Etcd.Recovering) {
-			b.refuse(h, "it has data of etcd, which may be newer than the snapshot",
-				"leave out --snapshot, or first run there: "+advice.On(h.Name, "hactl reset --force"))
-		}
-	}
-	restore := hactl(b.lead, "recover", "--yes", "--snapshot", snapshotPath,
-		"--node-name", b.lead.Name, "--apiserver-advertise-address", b.lead.Address.String(),
-		"--token-ttl", spec.InitTokenTTL.String()).does(RecoversEtcd)
-	if store := b.spec.Cluster.Datastore; store != nil {
-		restore = restore.with("--datastore", string(store.Type), "--datastore-endpoint="+store.Endpoint)
-	}
-	for _, pin := range from.Pins {
-		restore = restore.with("--ca-cert-hash", pin)
-	}
-	stale := b.usedHosts()
-	b.prepareRejoin(stale)
-	upload := action(b.lead, Upload).does(WritesFiles)
-	upload.Source, upload.Path = from.File, snapshotPath
-	steps := []Step{upload, from.opening(restore)}
-	if damaged := where(survivors, func(h spec.Host) bool { return b.facts(h).damagedData() != nil }); len(damaged) > 0 {
-		b.clearForRestore(damaged, upload, from)
-		steps = steps[1:]
-	}
-	b.add(Stage{Name: "restore", Pace: Serial}, task(b.lead, "no control plane has data", steps...))
-	b.add(Stage{Name: "clean up", Pace: Serial, OnFailure: CleanUp},
-		task(b.lead, "the snapshot has the cluster's keys", removeFile(b.lead, snapshotPath)))
-	b.rejoin(stale)
-}
-
-// opening gives the key to a command that reads the snapshot.
-func (from Snapshot) opening(s Step) Step {
-	if from.KeyFlag == "" {
-		return s
-	}
-	return s.with(from.KeyFlag, "-").reading(from.Key)
-}
-
-// clearForRestore takes control planes with damaged data out of the way. A reset moves that data
-// aside, but deletes the cluster's keys, so the snapshot must first prove that it opens.
-func (b *builder) clearForRestore(damaged []spec.Host, upload Step, from Snapshot) {
-	inspect := hactl(b.lead, "etcd", "snapshot", "inspect", snapshotPath).does(Reads)
-	b.add(Stage{Name: "check", Pace: Serial}, task(b.lead, "the snapshot must be able to replace the data", upload, from.opening(inspect)))
-	b.add(Stage{Name: "stop", Pace: Serial}, tasks(damaged, "its data is damaged", func(h spec.Host) []Step {
-		if h.Name == b.lead.Name {
-			return []Step{resetNode(h, "--force").muting(nodeinfo.WarnMemberStays)}
-		}
-		return []Step{hactl(h, "node", "stop", "--yes").does(Stops)}
-	})...)
-}
-
 // usedHosts returns the hosts of etcd besides the lead that have something of the old cluster.
 func (b *builder) usedHosts() []spec.Host {
 	return where(b.answering(b.memberRole()), func(h spec.Host) bool { return h.Name != b.lead.Name && !b.facts(h).bare() })
@@ -350,7 +301,7 @@ func (b *builder) rejoin(stale []spec.Host) {
 		return
 	}
 	b.add(Stage{Name: "reset", Pace: Serial}, tasks(stale, isStale, func(h spec.Host) []Step {
-		return []Step{resetNode(h, "--force").muting(nodeinfo.WarnMemberStays), b.forgetAfterReset(h)}
+		return append(b.resetKeepingKeys(h), b.forgetAfterReset(h))
 	})...)
 	b.join(&b.spec.Cluster, b.outsiders())
 	b.awaitControlPlane(b.lead)

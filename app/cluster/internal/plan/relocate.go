@@ -68,7 +68,7 @@ func (b *builder) findMoves() (moves []nodeinfo.Move) {
 	}
 	follow := func(old string, next netip.Addr) {
 		address, _ := netip.ParseAddr(old)
-		if nodeinfo.Successor(moves, address) == address && !b.isDirect(config.HostPort{Host: old}) {
+		if nodeinfo.Successor(b.ofServers(moves), address) == address && !b.isDirect(config.HostPort{Host: old}) {
 			add(nodeinfo.Move{Old: address, New: next})
 		}
 	}
@@ -77,11 +77,9 @@ func (b *builder) findMoves() (moves []nodeinfo.Move) {
 		return moves
 	}
 	endpoint, _ := netip.ParseAddr(b.spec.Cluster.ControlPlaneEndpoint.Host)
-	for _, h := range b.present(spec.ControlPlane, spec.LoadBalancer) {
+	for _, h := range b.present(spec.ControlPlane) { // a load balancer does not say what other hosts replace
 		follow(b.facts(h).LoadBalancer.VirtualIP, b.spec.VirtualIP())
-		if h.Role == spec.ControlPlane {
-			follow(ServerOf(b.facts(h).Cluster.Server).Host, endpoint)
-		}
+		follow(ServerOf(b.facts(h).Cluster.Server).Host, endpoint)
 	}
 	return moves
 }
@@ -132,7 +130,9 @@ func (b *builder) relocate() {
 		list := tasks(hosts, "it uses an address that has changed", steps)
 		b.add(Stage{Name: name, Pace: pace}, list...)
 	}
-	stage("try the addresses", Parallel, hosts, func(h spec.Host) []Step { return []Step{b.setAddress(h, Reads).with("--dry-run")} })
+	stage("try the addresses", Parallel, hosts, func(h spec.Host) []Step {
+		return []Step{b.setAddress(h, Reads).also(Rehearses).with("--dry-run")}
+	})
 	b.Preliminary = len(b.Stages)
 	stage("record the addresses", Parallel, keepers, func(h spec.Host) []Step {
 		return []Step{writeFile(h, nodeinfo.MovesFile, b.encoded(json.Marshal(b.Moves)))}
@@ -203,10 +203,11 @@ func (b *builder) prepareMove(h spec.Host) (steps []Step) {
 	return steps
 }
 
-// restartContainers stops those with a label, which the kubelet then starts again. Their pods stay, so no
-// webhook is asked.
+// restartContainers stops those of kube-system with a label, which the kubelet then starts again. Their pods
+// stay, so no webhook is asked.
 func restartContainers(h spec.Host, label string) Step {
-	const script = `ids=$(crictl ps --quiet --label "$0") && { test -z "$ids" || crictl --timeout 1m stop --timeout 5 $ids; }`
+	const script = `ids=$(crictl ps --quiet --label io.kubernetes.pod.namespace=kube-system --label "$0") && ` +
+		`{ test -z "$ids" || crictl --timeout 1m stop --timeout 5 $ids; }`
 	return command(h, "sh", "-c", script, label).does(AffectsPods).titled("restart containers")
 }
 

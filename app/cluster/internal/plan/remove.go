@@ -129,7 +129,10 @@ func (b *builder) forget(h spec.Host) Step {
 func resetNode(h spec.Host, flag string) Step {
 	s := hactl(h, "reset", flag).does(RemovesNode)
 	if h.Role == spec.ControlPlane {
-		s = s.also(DeletesData, DeletesKey.of(EtcdCAKey))
+		s = s.also(DeletesData)
+		for _, key := range sharedKeys {
+			s = s.also(DeletesKey.of(key))
+		}
 	}
 	return s
 }

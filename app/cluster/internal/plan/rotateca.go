@@ -134,7 +134,7 @@ func (b *builder) respectCARotation() {
 // checkSameCA is checkSame for a CA. While it is rotated, hosts sign with different ones, but each
 // trusts them both.
 func (b *builder) checkSameCA(what string, signer func(*HostState) string) {
-	hosts := where(b.answering(allRoles...), func(h spec.Host) bool { return signer(b.facts(h)) != "" })
+	hosts := where(b.witnesses(), func(h spec.Host) bool { return signer(b.facts(h)) != "" })
 	signers := map[string]bool{}
 	for _, h := range hosts {
 		signers[signer(b.facts(h))] = true

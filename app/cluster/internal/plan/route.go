@@ -158,6 +158,7 @@ func (f *forecast) checkRoutes(t Task, before map[string][]way) *violation {
 		has := f.ways(r)
 		switch lost := slices.ContainsFunc(had, func(p way) bool { return !slices.Contains(has, p) }); {
 		case f.works(r, ""):
+		case i > 0 && f.intent.rescues(): // only a node's own word says that it uses this route
 		case !existed:
 			return violates(t.Host, "the new endpoint "+r.String()+" would lead to no API server", nil,
 				"set controlPlaneEndpoint to an address of hosts that stay")

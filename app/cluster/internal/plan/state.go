@@ -83,6 +83,8 @@ type Cluster struct {
 	Marks map[string]spec.Marks
 	// Releases are Helm's, by NAMESPACE/NAME; they are read only if the file has charts.
 	Releases map[string]chart.Release
+	// Unrecorded are left out of Releases: they have hactl's labels, but nothing shows that it has installed them.
+	Unrecorded []string
 	// Installed describes the revision in effect of each release that differs from the file.
 	Installed map[string]Installed
 	// Unfetched says why the archive of a chart is not available. Both have the keys of Releases.

@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 )
@@ -120,12 +121,33 @@ func probe(ctx context.Context, f *fleet.Fleet, h *fleet.Host, setup check.Setup
 	if err == nil {
 		var seen *check.Observation
 		if seen, err = run[check.Observation](ctx, f, h, input, "probe", "--timeout", limit.String()); err == nil {
-			return *seen
+			return confined(*seen, h.Origin())
 		}
 	}
 	var seen check.Observation
 	for _, kind := range []check.Kind{check.Endpoint, check.PodToPod, check.Service, check.PodToAPI, check.DNS} {
 		seen.Paths = append(seen.Paths, check.Unprobed(kind, "", failure.AsFault(err).What))
+	}
+	return seen
+}
+
+// confined keeps the fixes of an untrusted node to itself. Readdressed takes all fixes for the lead's.
+func confined(seen check.Observation, origin advice.Origin) check.Observation {
+	if !origin.Untrusted {
+		return seen
+	}
+	for i, c := range seen.Causes {
+		fixes := []nodeinfo.Action{nodeinfo.Say(c.Fix)}
+		if len(c.Actions) > 0 {
+			fixes = slices.Clone(c.Actions)
+		}
+		for j, a := range fixes {
+			fixes[j] = origin.Confine(a)
+		}
+		texts, _ := nodeinfo.Split(fixes...)
+		if seen.Causes[i].Fix = strings.Join(texts, "; "); len(c.Actions) > 0 {
+			seen.Causes[i].Actions = fixes
+		}
 	}
 	return seen
 }

@@ -17,12 +17,28 @@ type loader struct {
 	dir      string
 	problems []config.Problem
 	keep     []string
+	// imported says that a host has written the file, so that no local file is opened. Wanted are those
+	// that it names.
+	imported bool
+	wanted   []string
 }
 
 // Load reads the content of a file. Source names it in messages, and the local paths in it are
 // relative to dir. The error is a *kubeadm.Error with every mistake.
 func Load(source, dir string, data []byte) (*Spec, error) {
-	l := &loader{dir: dir, Spec: Spec{Source: source}}
+	return (&loader{dir: dir, Spec: Spec{Source: source}}).load(data)
+}
+
+// CheckImported is Load for a file that is made of a host's answers. It opens no local file, and returns the
+// names of those that Load would open.
+func CheckImported(source string, data []byte) (localFiles []string, _ error) {
+	l := &loader{imported: true, Spec: Spec{Source: source}}
+	_, err := l.load(data)
+	return l.wanted, err
+}
+
+func (l *loader) load(data []byte) (*Spec, error) {
+	source := l.Source
 	_, err := kubeadm.Load(source, data, l.read)
 	failure := &kubeadm.Error{Source: source}
 	if err != nil && !errors.As(err, &failure) {

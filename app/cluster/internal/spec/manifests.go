@@ -91,6 +91,9 @@ func (l *loader) readManifest(at string, w wire.Manifest) *Manifest {
 // manifestFiles returns a file itself, or what kubectl apply --filename reads of a directory, without
 // the hidden files that editors and macOS leave.
 func (l *loader) manifestFiles(at, name string) (files []string) {
+	if l.imported {
+		return []string{name}
+	}
 	if info, err := os.Stat(l.local(name)); err != nil || !info.IsDir() {
 		return []string{name} // reading it reports the error
 	}

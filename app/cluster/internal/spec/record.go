@@ -1,7 +1,9 @@
 package spec
 
 import (
+	"cmp"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -29,18 +31,85 @@ type Record struct {
 	Hosts  wire.Hosts `json:"hosts"`
 	// Omitted has the fields that need a local file or may have a secret. Charts lack their values.
 	Omitted wire.Hosts `json:"omitted"`
+	// Earlier are the releases that earlier files have listed, and this one does not, as NAMESPACE/NAME.
+	Earlier []string `json:"earlierReleases,omitempty"`
 	// Registrations are the InitConfiguration and the JoinConfiguration.
 	Registrations []json.RawMessage `json:"registrations,omitempty"`
 }
 
 func (l *loader) record(file []byte) ([]byte, error) {
 	r := Record{Format: RecordFormat, Hosts: *l.Documents.Hosts}
+	r.Hosts.Hosts = slices.DeleteFunc(slices.Clone(r.Hosts.Hosts), func(entry wire.Host) bool { return entry.Absent })
+	r.Hosts.Keep = slices.Clone(l.Kept)
+	r.omitLocal()
+	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(textfile.Decode(file)))
+	for documents := utilyaml.NewYAMLToJSONDecoder(strings.NewReader(text)); ; {
+		var document json.RawMessage
+		if documents.Decode(&document) != nil { // the file is known to be valid, so this is its end
+			return json.Marshal(r)
+		}
+		if isRegistration(document) {
+			r.Registrations = append(r.Registrations, document)
+		}
+	}
+}
+
+func isRegistration(document json.RawMessage) bool {
+	var head wire.TypeMeta
+	_ = json.Unmarshal(document, &head) // a document may have only comments
+	return head.Kind == kubeadm.KindInit || head.Kind == kubeadm.KindJoin
+}
+
+// ReadRecord decodes the content of RecordFile, and applies the writer's filter again: a host does not say
+// which files of this machine the imported file names.
+func ReadRecord(data []byte) (*Record, error) {
+	r := &Record{}
+	if err := json.Unmarshal(data, r); err != nil {
+		return nil, err
+	}
+	if r.Format != RecordFormat {
+		return nil, fmt.Errorf("it has the format %d, not %d", r.Format, RecordFormat)
+	}
+	r.omitLocal()
+	r.Registrations = slices.DeleteFunc(r.Registrations, func(document json.RawMessage) bool { return !isRegistration(document) })
+	return r, nil
+}
+
+// Releases returns all that a file has ever had hactl install, as NAMESPACE/NAME.
+func (r *Record) Releases() []string {
+	keys := slices.Clone(r.Earlier)
+	for _, c := range slices.Concat(r.Hosts.Charts, r.Omitted.Charts) {
+		keys = append(keys, c.Namespace+"/"+c.Name)
+	}
+	return keys
+}
+
+// RecordAfter returns the content of RecordFile for a cluster whose records list these releases.
+func (s *Spec) RecordAfter(releases []string) ([]byte, error) {
+	earlier := slices.DeleteFunc(sortedSet(releases), s.HasRelease)
+	if len(earlier) == 0 {
+		return s.Record, nil
+	}
+	r, err := ReadRecord(s.Record)
+	if err != nil {
+		return nil, err
+	}
+	r.Earlier = earlier
+	return json.Marshal(r)
+}
+
+// HasRelease reports whether the file lists the release NAMESPACE/NAME.
+func (s *Spec) HasRelease(key string) bool {
+	return slices.ContainsFunc(s.Charts, func(c Chart) bool { return c.Key() == key })
+}
+
+// omitLocal moves what needs a local file, or may have a secret, to Omitted.
+func (r *Record) omitLocal() {
 	h, out := &r.Hosts, &r.Omitted
-	h.Hosts = slices.DeleteFunc(slices.Clone(h.Hosts), func(entry wire.Host) bool { return entry.Absent })
-	h.SSH.ConfigFile, h.Keep = "", slices.Clone(l.Kept)
-	out.Software.ChecksumFile, h.Software.ChecksumFile = h.Software.ChecksumFile, ""
-	out.Files, h.Files = h.Files, nil
-	out.Manifests, h.Manifests = h.Manifests, nil
+	h.SSH.ConfigFile = ""
+	out.Software.ChecksumFile, h.Software.ChecksumFile = cmp.Or(h.Software.ChecksumFile, out.Software.ChecksumFile), ""
+	out.Files, h.Files = append(out.Files, h.Files...), nil
+	out.Manifests, h.Manifests = append(out.Manifests, h.Manifests...), nil
 	if slices.ContainsFunc(h.Registries, func(r wire.Registry) bool { return r.CAFile+r.LoginFile != "" }) {
 		out.Registries, h.Registries, h.Keep = h.Registries, nil, append(h.Keep, nodeinfo.PartRegistries)
 	}
@@ -51,18 +120,6 @@ func (l *loader) record(file []byte) ([]byte, error) {
 		out.Snapshots, h.Snapshots, h.Keep = h.Snapshots, nil, append(h.Keep, KeepSnapshots)
 	}
 	r.sortCharts()
-	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(textfile.Decode(file)))
-	for documents := utilyaml.NewYAMLToJSONDecoder(strings.NewReader(text)); ; {
-		var document json.RawMessage
-		var head wire.TypeMeta
-		if documents.Decode(&document) != nil { // the file is known to be valid, so this is its end
-			return json.Marshal(r)
-		}
-		_ = json.Unmarshal(document, &head) // a document may have only comments
-		if head.Kind == kubeadm.KindInit || head.Kind == kubeadm.KindJoin {
-			r.Registrations = append(r.Registrations, document)
-		}
-	}
 }
 
 // sortCharts omits those with values or local files. apply uninstalls no release.
@@ -70,7 +127,7 @@ func (r *Record) sortCharts() {
 	h, out, all := &r.Hosts, &r.Omitted, r.Hosts.Charts
 	h.Charts = nil
 	for _, c := range all {
-		remote := c.Repository != "" || strings.HasPrefix(c.Chart, "oci://")
+		remote := strings.Contains(c.Repository, "://") || strings.HasPrefix(c.Chart, "oci://")
 		if remote && len(c.Values)+len(c.ValuesFiles)+len(c.Manifests) == 0 {
 			h.Charts = append(h.Charts, c)
 			continue

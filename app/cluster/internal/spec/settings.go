@@ -152,6 +152,10 @@ func isHostPath(p string) bool {
 }
 
 func (l *loader) readFile(at, name string) File {
+	if l.imported {
+		l.wanted = append(l.wanted, name)
+		return File{From: name}
+	}
 	content, err := textfile.ReadRaw(l.local(name), textfile.MaxSize)
 	if err != nil {
 		l.problem(at, "name a local file, relative to this one", "%v", err)

@@ -37,6 +37,10 @@ const (
 // IsNode reports whether hosts of this role run a kubelet.
 func (r Role) IsNode() bool { return r == ControlPlane || r == Worker }
 
+// Untrusted reports whether hosts of this role are believed only about themselves. They hold no key of the
+// cluster, so root on one of them must not gain more through hactl.
+func (r Role) Untrusted() bool { return r == Worker || r == LoadBalancer }
+
 // Spec is a valid description of a cluster, with the content of the local files that it names.
 type Spec struct {
 	// Cluster has its defaults. Kinds are the kinds of the documents in the file.

@@ -1,0 +1,92 @@
+package plan
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+)
+
+// caHash matches the hash of a CA, as in a join command.
+var caHash = regexp.MustCompile(`^sha256:[0-9a-f]{64}$`)
+
+// confirmed returns what at least two of some untrusted hosts say of their cluster. One alone speaks
+// only for itself.
+func (b *builder) confirmed(hosts []spec.Host, claims func(*HostState) []string) (agreed []string) {
+	speaker := map[string]string{}
+	for _, h := range hosts {
+		for _, claim := range claims(b.facts(h)) {
+			if first, made := speaker[claim]; !made {
+				speaker[claim] = h.Name
+			} else if first != h.Name && !slices.Contains(agreed, claim) {
+				agreed = append(agreed, claim)
+			}
+		}
+	}
+	return agreed
+}
+
+// rescues reports whether the command must work whatever one worker or load balancer reports or does.
+func (i intent) rescues() bool { return i == rescue || i == rebuild }
+
+// witnesses returns the hosts whose word on the cluster's identity can refuse this plan.
+func (b *builder) witnesses() []spec.Host {
+	return where(b.answering(allRoles...), func(h spec.Host) bool { return !h.Role.Untrusted() || !b.intent.rescues() })
+}
+
+// strangers returns the workers and load balancers that, by their own word, are not of this cluster.
+// A rescue leaves them alone.
+func (b *builder) strangers() (found []*violation) {
+	var cas []string
+	var etcdCA string
+	for _, h := range b.answering(spec.ControlPlane) {
+		if f := b.facts(h); f.CACertHash != "" {
+			cas = append(append(cas, f.CACertHash), f.OtherCACertHashes...)
+			etcdCA = cmp.Or(etcdCA, f.EtcdCACertHash)
+		}
+	}
+	if len(cas) == 0 {
+		cas = b.confirmed(b.answering(spec.Worker), func(f *HostState) []string {
+			return where(append([]string{f.CACertHash}, f.OtherCACertHashes...), caHash.MatchString)
+		})
+	}
+	endpoints := b.confirmed(b.answering(spec.Worker), b.endpointsOf)
+	for _, h := range b.answering(spec.LoadBalancer, spec.Worker) {
+		f := b.facts(h)
+		otherCA := len(cas) > 0 && f.CACertHash != "" && !slices.Contains(cas, f.CACertHash)
+		otherEtcd := etcdCA != "" && f.EtcdCACertHash != "" && f.EtcdCACertHash != etcdCA || f.Etcd.ClusterID != ""
+		// Without a control plane, the workers' endpoint would be taken for the cluster's; see identify.
+		otherEndpoint := len(b.joined(spec.ControlPlane)) == 0 && slices.ContainsFunc(b.endpointsOf(f), func(endpoint string) bool {
+			return endpoint != b.endpointOf(&b.spec.Cluster).String() && !slices.Contains(endpoints, endpoint)
+		})
+		if otherCA || otherEtcd || otherEndpoint {
+			found = append(found, violates(h.Name, "it belongs to another cluster", nil, "remove "+h.Name+" from the file"))
+		}
+	}
+	return found
+}
+
+// setAside returns the refusals that a rescue gets past by leaving their workers and load balancers alone.
+// Broken are the violations of its finished plan.
+func (b *builder) setAside(broken []*violation) (aside []*violation) {
+	if !b.intent.rescues() || b.hasOnlyForeignBalancers() {
+		return nil
+	}
+	for _, h := range b.answering(spec.LoadBalancer, spec.Worker) {
+		if fault := b.refusals.Of(h.Name); fault != nil {
+			aside = append(aside, &violation{host: h.Name, fault: fault})
+		} else if i := slices.IndexFunc(broken, func(v *violation) bool { return v.host == h.Name }); i >= 0 {
+			aside = append(aside, broken[i])
+		}
+	}
+	return aside
+}
+
+// hasOnlyForeignBalancers reports whether several load balancers agree that a recovery has the wrong
+// endpoint or the wrong hosts, and none contradicts them.
+func (b *builder) hasOnlyForeignBalancers() bool {
+	balancers := b.present(spec.LoadBalancer)
+	isOurs := func(h spec.Host) bool { return b.foreign(h) == nil }
+	return b.intent == rebuild && len(balancers) > 1 && !slices.ContainsFunc(balancers, isOurs)
+}
