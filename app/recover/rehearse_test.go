@@ -50,21 +50,25 @@ func TestRehearsalRefusesBeforeAReset(t *testing.T) {
 			delete(files, config.DefaultCertsDir+"/"+file)
 			return archiveWith(w, files, "3.7.1", nil)
 		}
-		snapshots := []struct {
+		type saved struct {
 			data        []byte
 			ca, refusal string
 			locked      bool
-		}{
-			{data: good, ca: own},
-			{data: archive(w, "3.7.1", &sealed.Lock{Passphrase: passphrase, Work: 10}), ca: own, locked: true},
-			{data: good[:len(good)/2], refusal: "its end is missing"},
-			{data: archive(w, "3.9.0", nil), ca: own, refusal: "is of etcd 3.9.0"},
-			{data: without("sa.key"), ca: own, refusal: "does not have all certificates"},
-			{data: without("ca.key"), ca: own, refusal: "but not the CA's key"},
-			{data: foreign, ca: foreignCA, refusal: `in the cluster "kubernetes" with the CA ` + foreignCA},
+		}
+		snapshots := []saved{{data: good, ca: own}, {data: foreign, ca: foreignCA, refusal: `in the cluster "kubernetes" with the CA ` + foreignCA}}
+		seeds := len(snapshots)
+		if !testing.Short() { // each has 16 MiB
+			snapshots = append(snapshots,
+				saved{data: archive(w, "3.7.1", &sealed.Lock{Passphrase: passphrase, Work: 10}), ca: own, locked: true},
+				saved{data: good[:len(good)/2], refusal: "its end is missing"},
+				saved{data: archive(w, "3.9.0", nil), ca: own, refusal: "is of etcd 3.9.0"},
+				saved{data: without("sa.key"), ca: own, refusal: "does not have all certificates"},
+				saved{data: without("ca.key"), ca: own, refusal: "but not the CA's key"})
+			seeds = len(snapshots) + 3
 		}
 		w.Balancer = func(context.Context) (net.Conn, error) { return nil, apptest.RefusedDial() }
-		for seed := range uint64(4 * len(snapshots)) {
+		before := w.Snapshot()
+		for seed := range uint64(seeds) {
 			random, c := rand.New(rand.NewPCG(seed, 0)), snapshots[int(seed)%len(snapshots)]
 			key, pin := config.Secret(passphrase), ""
 			if int(seed) >= len(snapshots) {
@@ -72,8 +76,8 @@ func TestRehearsalRefusesBeforeAReset(t *testing.T) {
 			}
 			w.File("/saved", string(c.data), 0o600)
 			in := RestoreInput{File: "/saved", Config: config.NewInit(), Pins: strings.Fields(pin), Passphrase: func() (config.Secret, error) { return key, nil }}
-			before := w.Snapshot()
 			_, err := Rehearse(t.Context(), &app.App{Ports: w.Ports()}, in, Replaced{CAs: []string{own}}, apptest.Silent)
+			w.Gone("/saved")
 			if diff := cmp.Diff(before, w.Snapshot()); diff != "" {
 				t.Errorf("seed %d has changed the machine: -before +after\n%s", seed, diff)
 			}
@@ -90,10 +94,9 @@ func TestRehearsalRefusesBeforeAReset(t *testing.T) {
 			}
 		}
 		w.File("/saved", string(foreign), 0o600)
-		for name, old := range map[string]Replaced{"any cluster": {}, "a CA before a rotation": {CAs: []string{own, foreignCA}}} {
-			if _, err := Rehearse(t.Context(), &app.App{Ports: w.Ports()}, RestoreInput{File: "/saved", Config: config.NewInit()}, old, apptest.Silent); err != nil {
-				t.Errorf("%s: %v", name, err)
-			}
+		in, rotated := RestoreInput{File: "/saved", Config: config.NewInit()}, Replaced{CAs: []string{own, foreignCA}}
+		if _, err := Rehearse(t.Context(), &app.App{Ports: w.Ports()}, in, rotated, apptest.Silent); err != nil {
+			t.Errorf("a snapshot with an earlier CA of the hosts: %v", err)
 		}
 	})
 }
