@@ -85,3 +85,16 @@ func TestSoakRepeatsOnlyWhatFailed(t *testing.T) {
 		t.Errorf("go test ran:\n%s", got)
 	}
 }
+
+func TestSoakRecordsOnlyAWholeLife(t *testing.T) {
+	commitShards(t, "life ./e2e TestLife\n", "")
+	t.Setenv("PASSING", "TestLife")
+	for _, name := range []string{"HACTL_FROM", "HACTL_OPERATIONS"} {
+		t.Setenv(name, "2")
+		failure := soak("life", false)
+		if passes, err := readPasses(); failure != nil || err != nil || len(passes) > 0 {
+			t.Errorf("with %s: %v, %v; the passes are %v", name, failure, err, passes)
+		}
+		t.Setenv(name, "")
+	}
+}

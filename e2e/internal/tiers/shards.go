@@ -77,6 +77,11 @@ func soak(name string, onlyFailed bool) error {
 	if os.Getenv("HACTL_LIMITS") == "1" {
 		unfit = errors.New("its tests ran one at a time")
 	}
+	for _, name := range []string{"HACTL_FROM", "HACTL_OPERATIONS", "HACTL_PART", "HACTL_DAMAGES"} {
+		if os.Getenv(name) != "" {
+			unfit = errors.New("with " + name + ", only a part of it ran")
+		}
+	}
 	var a attempt
 	if onlyFailed {
 		if a, err = readAttempt(name); err != nil {
