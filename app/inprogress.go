@@ -1,6 +1,7 @@
 package app
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io/fs"
@@ -10,14 +11,13 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/readdress"
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/rotateca"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/restart"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/rotation"
 )
@@ -39,26 +39,31 @@ const (
 // sign returns a fault if it finds a change in progress.
 type sign func(*inspection, context.Context) error
 
-// waitsFor is the table of what excludes what. No change waits for itself, so each can be
-// continued and rolled back. Signs on this node come first, because they may be why the API is down.
+// op returns the change as the table of state names it.
+func (c Change) op() state.Op {
+	return map[Change]state.Op{
+		Upgrade: state.Upgrade, Reconfiguration: state.Reconfiguration, CARotation: state.CARotation,
+		EncryptionChange: state.Encryption, Migration: state.Migration, AddressChange: state.AddressChange,
+	}[c]
+}
+
+// waitsFor lists what a change looks for. The marks on this node come first, because they may be why the API is
+// down. The other signs are questions to the cluster.
 func (c Change) waitsFor() []sign {
 	type i = inspection
 	var (
-		address, migration, tornKeys, manifests sign = (*i).address, (*i).migration, (*i).tornKeys, (*i).manifests
-		keys, lostRotation, versions            sign = (*i).keys, (*i).lostRotation, (*i).versions
-		planesBehind, nodesBehind               sign = (*i).planesBehind, (*i).nodesBehind
+		marks, keys, lostRotation           sign = (*i).marks, (*i).keys, (*i).lostRotation
+		versions, planesBehind, nodesBehind sign = (*i).versions, (*i).planesBehind, (*i).nodesBehind
 	)
 	return map[Change][]sign{
-		// These two repair each other: a new version may need another setting, and both bring a
-		// node to the latest configuration.
-		Upgrade:         {address, migration, tornKeys, keys, lostRotation},
-		Reconfiguration: {address, migration, tornKeys, keys, lostRotation},
+		Upgrade:         {marks, keys, lostRotation},
+		Reconfiguration: {marks, keys, lostRotation},
 		// Workers count, because the old CA vouches for the change that they have yet to follow.
-		CARotation:       {address, migration, manifests, keys, versions, nodesBehind},
-		EncryptionChange: {address, migration, manifests, keys, lostRotation, versions, planesBehind},
-		Migration:        {address, manifests, keys, lostRotation, planesBehind},
+		CARotation:       {marks, keys, versions, nodesBehind},
+		EncryptionChange: {marks, keys, lostRotation, versions, planesBehind},
+		Migration:        {marks, keys, lostRotation, planesBehind},
 		// Without its address, a node can finish nothing else. This row needs no API.
-		AddressChange: {tornKeys},
+		AddressChange: {marks},
 	}[c]
 }
 
@@ -69,6 +74,13 @@ func (m *Machine) MayBegin(ctx context.Context, c Change, api kube.API) error {
 	var limits config.Timeouts
 	limits.Default()
 	i := &inspection{m: m, change: c, store: rotation.Store{API: api, Limit: limits.KubernetesAPI}}
+	i.certDir = config.DefaultCertsDir
+	if own, _ := nodefiles.Cluster(ctx, m.Host, ""); own != nil { // a damaged manifest must stay repairable
+		i.certDir = own.CertificatesDir
+	}
+	i.blocking = slices.DeleteFunc(state.Unfinished(ctx, m.Host, i.certDir), func(p state.Pending) bool {
+		return !slices.Contains(p.Blocks, c.op())
+	})
 	for _, find := range c.waitsFor() {
 		// A user who may not read this node's files cannot change them either.
 		if err := find(i, ctx); err != nil && !errors.Is(err, fs.ErrPermission) {
@@ -83,64 +95,44 @@ type inspection struct {
 	m      *Machine
 	change Change
 	store  rotation.Store
+
+	certDir string
+	// blocking are the operations on this node that the change waits for.
+	blocking state.List
 }
 
 func (i *inspection) refuse(other, why string, fixes ...string) error {
 	return phases.CodeUnsafe.Fault(string(i.change)+" must wait until "+other+" is finished", errors.New(why), fixes...)
 }
 
-func (i *inspection) address(ctx context.Context) error {
-	c, err := readdress.Unfinished(ctx, i.m.Host)
-	if err != nil || !c.New.IsValid() {
-		return err
-	}
-	return i.refuse("the change of address", "it was interrupted on this node", "finish it: hactl node set-address "+c.New.String())
-}
-
-func (i *inspection) migration(ctx context.Context) error {
-	if !nodefiles.Migrating(ctx, i.m.Host) {
-		return nil
-	}
-	return i.refuse("the migration to etcd", "the data is copied, and the configuration may still name the old datastore",
-		"finish it: hactl datastore migrate --to etcd")
-}
-
-// ownRotation returns what this node's files say of a CA rotation.
-func (i *inspection) ownRotation(ctx context.Context) (rotateca.Local, error) {
-	dir := config.DefaultCertsDir
-	if c, _ := nodefiles.Cluster(ctx, i.m.Host, ""); c != nil { // a damaged manifest must stay repairable
-		dir = c.CertificatesDir
-	}
-	return rotateca.ReadLocal(ctx, i.m.Host, dir)
-}
-
-func (i *inspection) tornKeys(ctx context.Context) error {
-	own, err := i.ownRotation(ctx)
-	if err != nil || !own.Torn {
-		return err
-	}
-	return i.refuse("this stage of the CA rotation", "it was interrupted while it replaced the keys of this node",
-		"run: "+own.Command, "that completes the files even if it then reaches no API server")
-}
-
-// lostRotation follows keys, so the cluster has no record.
-func (i *inspection) lostRotation(ctx context.Context) error {
-	own, err := i.ownRotation(ctx)
-	if err != nil || own.Command == "" {
-		return err
-	}
-	return i.refuse("the CA rotation", "this node is in the middle of one, and the cluster has lost its record",
-		"see how to continue: hactl certs rotate-ca --status")
-}
-
-func (i *inspection) manifests(ctx context.Context) error {
-	for _, component := range nodefiles.StaticPods() {
-		if restart.Interrupted(ctx, i.m.Host, component) {
-			return i.refuse("the upgrade or the change of the configuration", "it was interrupted on this node while it replaced "+component,
-				"run that command again")
+// marks leaves a CA rotation to keys, because the cluster knows better how it continues.
+func (i *inspection) marks(ctx context.Context) error {
+	for _, p := range i.blocking {
+		switch {
+		case p.Op == state.ManifestSwap && p.Finish != "": // its own command does without the copy, too
+			return phases.CodeUnsafe.Fault(string(i.change)+" must wait until "+p.Title+" is finished", errors.New(p.Mark+" is left of it"),
+				"run that command again").With(p.Action().Under("or"))
+		case p.Unreadable != "":
+			return phases.CodeUnsafe.Fault(string(i.change)+" cannot tell whether "+p.Title+" is finished", errors.New(p.What())).With(p.Action())
+		case p.Op == state.KeySwitch:
+			own, err := rotateca.ReadLocal(ctx, i.m.Host, i.certDir)
+			return cmp.Or(err, i.refuse(p.Title, "it was interrupted while it replaced the keys of this node",
+				"run: "+own.Command, "that completes the files even if it then reaches no API server"))
+		case p.Op != state.CARotation:
+			why := errors.New("it was interrupted on this node, and has left " + p.Mark)
+			return phases.CodeUnsafe.Fault(string(i.change)+" must wait until "+p.Title+" is finished", why).With(p.Action())
 		}
 	}
 	return nil
+}
+
+// lostRotation follows keys, so the cluster has no record.
+func (i *inspection) lostRotation(context.Context) error {
+	if i.blocking.Of(state.CARotation) == nil {
+		return nil
+	}
+	return i.refuse("the CA rotation", "this node is in the middle of one, and the cluster has lost its record",
+		"see how to continue: hactl certs rotate-ca --status")
 }
 
 // keys finds a CA rotation and a change of encryption, which share one record.

@@ -2,14 +2,17 @@ package app
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
+	"path"
 	"slices"
 	"strings"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/ownaddress"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -24,11 +27,31 @@ func (m *Machine) CheckAddress(ctx context.Context) error {
 		return nil
 	}
 	for url := range strings.SplitSeq(flags("listen-peer-urls"), ",") {
+		named, _ := netip.ParseAddr(etcd.HostOf(url))
+		own := m.judgeAddress(ctx, named, path.Dir(path.Dir(flags("trusted-ca-file"))))
+		if own.Mistake { // the manifest is wrong, which a repair finds
+			continue
+		}
+		if own.ByHand {
+			return phases.CodeUnsafe.Fault(fmt.Sprintf("the move of this machine from %s to %s is not finished", own.Known, named),
+				errors.New("its manifests have the new address, but its certificates have the old one")).With(
+				nodeinfo.Here.Run("finish it", "hactl node set-address "+named.String()))
+		}
 		if err := m.CheckOwnURL(url, "at which its etcd listens"); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// judgeAddress compares an address in a manifest with this machine's certificates.
+func (m *Machine) judgeAddress(ctx context.Context, named netip.Addr, certDir string) ownaddress.Judgement {
+	prefixes, _ := m.Addresses() // without them, the manifest counts
+	names, _ := m.Names(ctx)
+	if len(names) == 0 {
+		return ownaddress.Judgement{Known: named}
+	}
+	return ownaddress.Host{Files: m.Host, Name: names[0], CertDir: certDir, Held: ownaddress.Held(prefixes)}.Judge(ctx, named)
 }
 
 // CheckOwnURL returns a *phases.Fault if the host of a URL is an address that the machine does not

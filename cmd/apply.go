@@ -47,9 +47,9 @@ func newApply(h *cli.Program) *cobra.Command {
 			own machine, use hactl cluster apply.
 		`),
 		Example: cli.Examples(`
-			hactl config print cluster > cluster.yaml
-			hactl apply --config cluster.yaml --dry-run
-			hactl apply --config cluster.yaml
+			hactl config print cluster > kubeadm.yaml
+			hactl apply --config kubeadm.yaml --dry-run
+			hactl apply --config kubeadm.yaml
 		`),
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
 			data, err := h.ReadInput(file)

@@ -16,6 +16,9 @@ const module = "github.com/hactl/hactl/"
 // leaves know nothing of phases.
 var leaves = []string{"certs", "etcd", "etcd/peer", "templates", "templates/staticpod", "templates/patch", "templates/loadbalancer", "config", "config/kubeadm"}
 
+// common are the rules that use cases, families and shared logic have in common. They lie just above the ports.
+var common = []string{"internal/state", "internal/quorum", "internal/ownaddress"}
+
 // groups are the packages with the use cases of a group of commands, and the
 // other groups that each of them uses.
 var groups = map[string][]string{
@@ -74,6 +77,14 @@ func mayImport(pkg, to string) (allowed, known bool) {
 		return to == "internal/nodeinfo", true
 	case strings.HasPrefix(pkg, "internal/release"), strings.HasPrefix(to, "internal/release"): // likewise
 		return strings.HasPrefix(to, "internal/release"), true
+	case pkg == "internal/secret", to == "internal/secret": // likewise
+		return to == "internal/secret", true
+	case slices.Contains(common, pkg), strings.HasPrefix(pkg, "phases/internal/"):
+		return engine || port || leaf || slices.Contains(common, to), true
+	case slices.Contains(common, to):
+		return strings.HasPrefix(pkg, "app") || pkg == "cmd/cli" || strings.HasPrefix(pkg, "phases/") && !strings.HasPrefix(pkg, "phases/port/"), true
+	case strings.HasPrefix(to, "phases/internal/"):
+		return strings.HasPrefix(pkg, "phases/") && !strings.HasPrefix(pkg, "phases/port/"), true
 	case strings.HasPrefix(pkg, orchestrator):
 		name, _, _ := strings.Cut(strings.TrimPrefix(pkg, orchestrator), "/")
 		below, known := orchestratorArrows[name]

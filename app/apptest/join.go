@@ -99,6 +99,7 @@ func NewMachineOf(first *World, name, addr string) *JoinWorld {
 		if v == kubetest.Get || v == kubetest.List {
 			return nil
 		}
+		checkObject(first.T, v, obj)
 		return w.changed(string(v) + " " + nameOf(obj))
 	})
 	return w

@@ -44,6 +44,7 @@ func (h joinHost) WriteFile(ctx context.Context, name string, data []byte, perm 
 	if strings.HasPrefix(name, config.ManifestsDir) {
 		h.w.later()
 	}
+	h.w.checkFile(name)
 	h.parents(name)
 	return h.Memory.WriteFile(ctx, name, data, perm)
 }

@@ -13,6 +13,7 @@ import (
 	"net/url"
 	"path"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -64,6 +65,9 @@ type World struct {
 	Changes atomic.Int64
 	Fuse    atomic.Int64
 	Dead    atomic.Bool
+
+	// userFiles has the base names of the files that the test has written.
+	userFiles sync.Map
 }
 
 var ErrFuse = errors.New("the fuse is blown")
@@ -89,13 +93,14 @@ func NewWorld(t *testing.T) *World {
 		}
 		return nil
 	})
-	w.API.Intercept(func(v kube.Verb, _ runtime.Object) error {
+	w.API.Intercept(func(v kube.Verb, obj runtime.Object) error {
 		if !w.Up.Load() {
 			return &url.Error{Op: "Get", URL: "https://10.0.0.11:6443", Err: syscall.ECONNREFUSED}
 		}
 		if v == kubetest.Get || v == kubetest.List {
 			return nil
 		}
+		checkObject(t, v, obj)
 		return w.Change()
 	})
 	w.API.HandleRaw("/readyz", func() ([]byte, error) { return nil, w.healthy(t.Context(), "") })
@@ -136,6 +141,7 @@ func (w *World) Change() error {
 
 func (w *World) File(path, content string, perm fs.FileMode) {
 	w.T.Helper()
+	w.noteUserFile(path)
 	if err := w.Host.WriteFile(context.Background(), path, []byte(content), perm); err != nil {
 		w.T.Fatal(err)
 	}
@@ -203,6 +209,7 @@ func (c Counted) WriteFile(ctx context.Context, path string, data []byte, perm f
 	if err := c.W.Change(); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
+	c.W.checkFile(path)
 	return c.Memory.WriteFile(ctx, path, data, perm)
 }
 
@@ -223,6 +230,7 @@ func (c Counted) WritePrivate(ctx context.Context, dir string, files map[string]
 		if err := c.W.Change(); err != nil {
 			return fmt.Errorf("write %s: %w", name, err)
 		}
+		c.W.checkFile(path.Join(dir, name))
 		if err := c.Memory.WritePrivate(ctx, dir, map[string][]byte{name: data}); err != nil {
 			return err
 		}

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -39,6 +40,11 @@ snapshots: {recipients: [`+recipient+`]}`)
 		if !strings.Contains(r.Warnings[0], "charts, registries") || !strings.Contains(r.Config, "loginFile: login") ||
 			strings.Contains(r.Config+s.Machines["cp-1"].Disk[spec.RecordFile], "s3cr3t") {
 			t.Errorf("%q\n%s", r.Warnings, r.Config)
+		}
+		s.file = r.Config
+		s.apply().exits(0)
+		if again := s.importsWhole(); !slices.Equal(again.Warnings, r.Warnings) {
+			t.Errorf("the second import warns of %q, and the first of %q", again.Warnings, r.Warnings)
 		}
 		delete(s.Machines["cp-1"].Disk, spec.RecordFile) // as on a cluster of an earlier release
 		s.importsWhole()

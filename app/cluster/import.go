@@ -99,10 +99,14 @@ func fileOf(record *spec.Record, cluster *config.Cluster, status *health.Status)
 	if slices.ContainsFunc(record.Hosts.Hosts, func(h wire.Host) bool { return h.Role == string(spec.Etcd) }) {
 		cluster.Etcd = config.Etcd{} // it follows from those hosts
 	}
+	unproven := record.WithoutUnproven()
 	hosts, hostsErr := yaml.Marshal(record.Hosts)
 	documents, documentsErr := rollout.Documents(cluster)
 	r := &Imported{Config: string(hosts)}
 	r.nameOmitted(record)
+	if len(unproven) > 0 {
+		r.Warnings = append(r.Warnings, "the last apply has not succeeded, so the file lacks its edits of: "+strings.Join(unproven, ", "))
+	}
 	for _, document := range record.Registrations {
 		text, _ := yaml.JSONToYAML(document) // it is JSON
 		r.Config += "---\n" + string(text)
@@ -120,7 +124,7 @@ var otherBreaks = strings.NewReplacer("\r", " ", "\u0085", " ", "\u2028", " ", "
 // nameOmitted adds what cannot be brought back to the file, as a comment, and to the warnings.
 func (r *Imported) nameOmitted(record *spec.Record) {
 	var fields map[string]json.RawMessage
-	data, _ := json.Marshal(record.Omitted) // it was read from JSON
+	data, _ := json.Marshal(record.AllOmitted()) // it was read from JSON
 	_ = json.Unmarshal(data, &fields)
 	maps.DeleteFunc(fields, func(_ string, value json.RawMessage) bool { return string(value) == "null" || string(value) == `""` })
 	if len(fields) > 0 {

@@ -20,9 +20,15 @@ import (
 )
 
 // recordFile gives the control planes the record of the file, unless they have it.
-func (in Input) recordFile(ctx context.Context, f *fleet.Fleet) {
+func (in Input) recordFile(ctx context.Context, f *fleet.Fleet) { in.record(ctx, f, false) }
+
+// record is recordFile. Unproven says that the plan has yet to run.
+func (in Input) record(ctx context.Context, f *fleet.Fleet, unproven bool) {
 	records := observe.Records(ctx, f)
 	record, err := in.Spec.RecordAfter(observe.RecordedReleases(records))
+	if err == nil {
+		record, err = spec.Follow(record, firstRecord(f, records), unproven)
+	}
 	fleet.Each(f.Hosts, func(h *fleet.Host) {
 		if h.Role != spec.ControlPlane || h.Absent || bytes.Equal(records[h.Name], record) {
 			return
@@ -36,6 +42,16 @@ func (in Input) recordFile(ctx context.Context, f *fleet.Fleet) {
 			f.Notify(Event{Kind: phases.Warning, Host: h.Name, Reason: "the file is not recorded for an import: " + failed.Error()})
 		}
 	})
+}
+
+// firstRecord returns the record of the first control plane that has one, or nil.
+func firstRecord(f *fleet.Fleet, records map[string][]byte) []byte {
+	for _, h := range f.Hosts {
+		if len(records[h.Name]) > 0 {
+			return records[h.Name]
+		}
+	}
+	return nil
 }
 
 // readRecord returns a control plane's record, with the Nodes that its cluster has now. If hactl has managed

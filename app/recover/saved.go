@@ -113,13 +113,19 @@ func savedConfig(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 	atrest.FollowNode(ctx, saved.node, cluster) // during a change, the configuration is ahead of the node
 	cluster.Running.Etcd = saved.etcdTag(ctx)
 	c := in.Config
-	endpoint := c.Cluster.ControlPlaneEndpoint
+	endpoint, virtual := c.Cluster.ControlPlaneEndpoint, c.Cluster.LoadBalancer
 	saved.endpoint = cluster.ControlPlaneEndpoint
 	c.Cluster, c.DryRun = *cluster, in.DryRun
 	c.Local.Port = cmp.Or(c.Local.Port, was.Port())
 	endpoint.Port = cmp.Or(endpoint.Port, config.DefaultBindPort)
-	if !endpoint.IsZero() && endpoint != cluster.ControlPlaneEndpoint {
+	isSaved := endpoint.Host == saved.endpoint.Host && endpoint.Port == cmp.Or(saved.endpoint.Port, config.DefaultBindPort)
+	if !endpoint.IsZero() && !isSaved {
 		c.Cluster.ControlPlaneEndpoint, c.Cluster.LoadBalancer, saved.moved = endpoint, nil, true
+	}
+	if virtual != nil { // its other settings are those of the saved load balancer
+		lb := *cmp.Or(cluster.LoadBalancer, virtual)
+		lb.VirtualIP, lb.Bits = virtual.VirtualIP, virtual.Bits
+		c.Cluster.LoadBalancer = &lb
 	}
 	if err := m.CompleteInit(ctx, c, func(label string) (string, error) { return m.Version(ctx, label, notify) }); err != nil {
 		return nil, err

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/repair"
@@ -66,6 +67,7 @@ func Repair(ctx context.Context, a *app.App, in Input, notify func(phases.Event)
 	if err := s.refuse(ctx); err != nil {
 		return nil, err
 	}
+	defer s.nameUnfinished(ctx)
 	found, unread := s.diagnose(ctx)
 	r := &Result{Mended: []nodeinfo.Damage{}, Damage: append([]nodeinfo.Damage{}, certain(found)...), DryRun: in.DryRun}
 	if ctx.Err() != nil {
@@ -100,6 +102,20 @@ func Repair(ctx context.Context, a *app.App, in Input, notify func(phases.Event)
 	return r, nil
 }
 
+func (s *session) unfinished(ctx context.Context) state.List {
+	return state.Unfinished(ctx, s.m.Host, s.task.CertDir)
+}
+
+// nameUnfinished says how to end the operations that a repair leaves to their own commands. hactl cluster has
+// them from the facts.
+func (s *session) nameUnfinished(ctx context.Context) {
+	for _, p := range s.unfinished(ctx) {
+		if s.in.Scope == "" && p.Unreadable == "" && p.Finish != commandName {
+			s.notify(s.m.Warning(p.Action().Under(p.What()).String()))
+		}
+	}
+}
+
 func (in Input) validate() error {
 	if !in.Scope.Valid() {
 		return phases.CodeUsage.Fault("--scope is none of host, load-balancer and cluster", nil, "leave it out to repair this host and the cluster's objects")
@@ -132,7 +148,8 @@ func (s *session) refuse(ctx context.Context) error {
 	if _, ids, found := strings.Cut(string(status), "Uid:"); found && strings.Fields(ids)[1] != "0" {
 		return phases.CodePreflight.Fault("not root", nil, "run the same command with sudo")
 	}
-	if s.task.Role == nodeinfo.None && !s.task.Balancer {
+	hasDamagedMark := slices.ContainsFunc(s.unfinished(ctx), func(p state.Pending) bool { return p.Unreadable != "" })
+	if s.task.Role == nodeinfo.None && !s.task.Balancer && !hasDamagedMark {
 		return phases.CodeUsage.Fault("this machine has nothing of a cluster, so there is nothing to repair", nil,
 			"to make it a node: hactl join", "if it was reinstalled: hactl cluster repair")
 	}
@@ -258,7 +275,7 @@ func DiagnoseObjects(ctx context.Context, a *app.App) ([]nodeinfo.Damage, error)
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	s := newSession(ctx, a, m, Input{Scope: nodeinfo.ScopeCluster})
-	if command, _ := s.unfinished(ctx); command != "" || m.LockHolder(ctx) != "" {
+	if s.unfinished(ctx).Changing() || m.LockHolder(ctx) != "" {
 		return nil, nil // it may be about to create them
 	}
 	return s.diagnose(ctx)

@@ -3,7 +3,6 @@ package repair
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -17,28 +16,22 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/quorum"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/identity"
 	"github.com/hactl/hactl/phases/kubelet"
 	"github.com/hactl/hactl/phases/loadbalancer"
-	"github.com/hactl/hactl/phases/maintenance"
 	"github.com/hactl/hactl/phases/node"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/preflight"
-	"github.com/hactl/hactl/phases/readdress"
-	"github.com/hactl/hactl/phases/recovery"
 	"github.com/hactl/hactl/phases/repair"
 	"github.com/hactl/hactl/phases/rootless"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/restart"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/units"
-	"github.com/hactl/hactl/phases/unfinished"
 	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
-	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // session is one diagnosis or repair of this machine.
@@ -58,10 +51,10 @@ func newSession(ctx context.Context, a *app.App, m *app.Machine, in Input) *sess
 	s := &session{app: a, m: m, in: in, notify: func(phases.Event) {}}
 	hostname, _ := m.Hostname() // the files have the name, too
 	t := &repair.Task{
-		Preflight: s.preflight, Finish: s.finish, KeepData: in.KeepData,
+		Preflight: s.preflight, KeepData: in.KeepData,
 		Host: m.WithAdoptions(ctx), Machine: repair.Identify(ctx, m.Host, hostname), Now: m.Now, Healthy: m.Healthy,
 		Software: s.software, Kernel: s.kernel, UnequippedKernels: s.unequippedKernels,
-		Refusal: m.CheckAddress, Unfinished: s.unfinished,
+		Refusal:        m.CheckAddress,
 		VerifyDatabase: database.Verify, EmptyCluster: s.servesEmptyCluster,
 		VerifyLog: func(dir string) error {
 			_, err := database.LogEnd(database.Dirs{Log: dir})
@@ -95,50 +88,6 @@ func (s *session) warnings() func(phases.Event) { return app.OnlyWarnings(s.noti
 // run runs a phase of another family within a remedy.
 func run[T any](ctx context.Context, s *session, p phases.Phase[T], task *T, only ...string) error {
 	return app.WithoutPhase(phases.Run(ctx, []phases.Phase[T]{p}, task, phases.Options{Only: only, Now: s.m.Now}))
-}
-
-// unfinished names a command that has stopped in the middle of its work, or has stopped services on purpose.
-func (s *session) unfinished(ctx context.Context) (command, fix string) {
-	command, end := s.interrupted(ctx)
-	return command, cmp.Or(end.String(), "run it again, or the command of hactl cluster that has run it")
-}
-
-func (s *session) finish(ctx context.Context) []nodeinfo.Action {
-	_, end := s.interrupted(ctx)
-	if end.Command == "" {
-		return nil
-	}
-	return []nodeinfo.Action{end}
-}
-
-// interrupted returns that command with the one that ends it, or with none if it must run again.
-func (s *session) interrupted(ctx context.Context) (command string, end nodeinfo.Action) {
-	var again nodeinfo.Action
-	files := s.m.Host
-	has := func(paths ...string) bool { return nodefiles.Any(ctx, files, paths...) }
-	role, _ := unfinished.Role(ctx, files)
-	note, _ := maintenance.ReadNote(ctx, files)
-	move, _ := readdress.Unfinished(ctx, files)
-	onTrial := slices.ContainsFunc(nodefiles.StaticPods(), func(c string) bool { return restart.Interrupted(ctx, files, c) })
-	switch {
-	case has(config.KubeletDir + "/hactl-reset.yaml"):
-		return "hactl reset", again
-	case role != "":
-		return "hactl " + s.task.Journal.Use, again
-	case has(staticpod.Path(config.ManifestsDir, nodefiles.EtcdBeforeRecovery), recovery.KeptUnit(etcdhost.UnitFile)):
-		return "hactl recover", again
-	case note.BootID != "":
-		return "hactl node reboot or hactl node stop", nodeinfo.Action{Text: "put the host back into service, there", Command: "hactl node resume"}
-	case move.New.IsValid():
-		return "hactl node set-address", nodeinfo.Action{Text: "finish it there", Command: "hactl node set-address " + move.New.String()}
-	case nodefiles.Migrating(ctx, files):
-		return "hactl datastore migrate", nodeinfo.Action{Text: "finish it there", Command: "hactl datastore migrate --to etcd"}
-	case has(nodeinfo.UpdateFile):
-		return "hactl node update", again
-	case onTrial:
-		return "an upgrade or a change of the configuration", again
-	}
-	return "", end
 }
 
 func (s *session) preflight(ctx context.Context) []*phases.Fault {
@@ -274,13 +223,14 @@ func (s *session) mayStop(ctx context.Context) error {
 		return refuse(err)
 	}
 	defer func() { _ = hangUp() }()
-	health, err := etcd.ConfirmHealth(ctx, cluster)
-	if errors.Is(err, etcd.ErrUnreachable) { // its member is down already
-		return nil
-	}
-	voters, answering := health.Voters()
-	if err == nil && health.HasQuorum() && answering-1 < etcd.Quorum(voters) {
+	health, silent := etcd.ConfirmHealth(ctx, cluster)
+	serves := func() bool { return kube.Probe(ctx, own, wait.Busy).State == kube.Ready }
+	switch quorum.Judge(health, silent, quorum.WithPeer(flags("initial-advertise-peer-urls")), serves) {
+	case quorum.Needed:
+		voters, answering := health.Voters()
 		return refuse(fmt.Errorf("%d of %d members of etcd answer", answering, voters))
+	case quorum.Unknown:
+		return refuse(silent)
 	}
 	return nil
 }

@@ -24,12 +24,10 @@ import (
 	"github.com/hactl/hactl/phases/identity"
 	"github.com/hactl/hactl/phases/loadbalancer"
 	"github.com/hactl/hactl/phases/localbalancer"
-	"github.com/hactl/hactl/phases/maintenance"
 	"github.com/hactl/hactl/phases/member"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -235,7 +233,7 @@ func (r *resetter) cleanupTask(c *config.Reset, node string) cleanup.Task {
 		Host: r.Host, Runtime: r.Runtime, NodeName: node,
 		Dir: config.KubernetesDir, CertDir: c.CertificatesDir, KubeletDir: config.KubeletDir,
 		KubeletRoot: r.kubelet.RootDir, KubeletCertDir: r.kubelet.CertDir,
-		Unit: config.KubeletUnit, Record: nodefiles.JournalPath, Notes: []string{rollout.BegunFile, maintenance.NoteFile}, DataDir: r.Record.EtcdDataDir,
+		Unit: config.KubeletUnit, Record: nodefiles.JournalPath, DataDir: r.Record.EtcdDataDir,
 		CleanTmp: c.CleanupTmpDir, ForgetIdentity: r.in.ForgetIdentity, Force: c.Force, DryRun: c.DryRun, Ignore: c.IgnorePreflight,
 		Limit: c.Timeouts.KubernetesAPI, Ask: r.in.Ask, Now: r.Now,
 	}

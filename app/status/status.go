@@ -111,6 +111,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	}
 	s.Advice, s.Awaited = append(s.Advice, advice...), awaited
 	keys.addTo(s)
+	addUnfinished(ctx, m, s)
 	if local != "" || in.Kubeconfig == "" {
 		addTraps(ctx, m.Host, s)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/port/host"
@@ -52,6 +53,9 @@ func Diff(ctx context.Context, a *app.App, in DiffInput, title func(string), not
 			return nil, err
 		}
 		in.All = false
+	}
+	for _, p := range state.Unfinished(ctx, a.Host, "") { // what it has left is no manual change
+		notify(a.Warning(p.Action().Under(p.What()).String()))
 	}
 	r, err := compare(ctx, a, in.Kubeconfig, target{withoutAdopted: in.All}, out)
 	if err != nil {

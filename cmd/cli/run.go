@@ -7,12 +7,15 @@ import (
 	"io"
 	"os"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -123,9 +126,10 @@ func (h *Program) Runs(do Use) func(*cobra.Command, []string) error {
 		h.renderer = r
 		Warn(r, h.Warnings...)
 		Warn(r, UnusedFlags(c, args)...)
+		began := time.Now()
 		result, err := do(c, args, r)
 		if err != nil {
-			x := h.Explain(err)
+			x := h.withUnfinished(c, h.Explain(err), began)
 			r.Error(x)
 			return &ShownError{Code: x.Code}
 		}
@@ -141,6 +145,20 @@ func (h *Program) Runs(do Use) func(*cobra.Command, []string) error {
 		}
 		return nil
 	}
+}
+
+// withUnfinished adds to a failure on this host how to end the operations that may be its cause.
+func (h *Program) withUnfinished(c *cobra.Command, x app.Explanation, began time.Time) app.Explanation {
+	mayFollow := x.Code == phases.CodeFailed || x.Code == phases.CodeTimeout
+	if !mayFollow || h.App == nil || h.Kubeadm || strings.HasPrefix(c.CommandPath(), "hactl cluster") {
+		return x
+	}
+	for _, a := range state.Hints(c.Context(), h.App.Host, c.CommandPath(), began) {
+		if !strings.Contains(strings.Join(x.Fix, "\n"), a.Command) {
+			x.Fix, x.Actions = append(x.Fix, a.String()), append(x.Actions, a)
+		}
+	}
+	return x
 }
 
 // OutputFormat is the value of --output.

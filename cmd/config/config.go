@@ -101,7 +101,7 @@ func newPrintCluster(h *cli.Program) *cobra.Command {
 		Use:     "cluster",
 		Short:   "Print the configuration of the running cluster",
 		Long:    "Print the configuration of the running cluster, as a file for hactl apply.\n",
-		Example: "  hactl config print cluster > cluster.yaml",
+		Example: "  hactl config print cluster > kubeadm.yaml",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, _ render.Renderer) (render.Result, error) {
 			data, err := upgrade.ClusterConfig(c.Context(), h.App, cli.Absolute(kubeconfig))
 			return cli.Single{"config": string(data)}, err

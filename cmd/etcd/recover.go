@@ -69,6 +69,9 @@ func NewRecover(h *cli.Program) *cobra.Command {
 				return nil, cli.Usage("--rehearse needs --snapshot, and --replace-ca and --stopping need --rehearse",
 					"to see what a recovery would do: --dry-run")
 			}
+			if saved.File == "" && cli.Typed(c, "virtual-ip") {
+				return nil, cli.Usage("--virtual-ip needs --snapshot", "leave it out to recover with the data of this node")
+			}
 			if saved.File == "" {
 				if err := checkUnchanged(c, h); err != nil {
 					return nil, err
@@ -91,6 +94,7 @@ func NewRecover(h *cli.Program) *cobra.Command {
 	}
 	cli.Describe(c.Flags(), cli.Vars{
 		"dry-run": &in.DryRun, "yes of recover": &yes, "snapshot": &saved.File, "node-name": &saved.Config.Node.Name,
+		"virtual-ip":                  &saved.virtual,
 		"apiserver-advertise-address": &saved.address, "control-plane-endpoint of recover": &saved.endpoint,
 		"ignore-preflight-errors": &saved.Config.Node.IgnorePreflight, "ca-cert-hash": &saved.Pins, "token-ttl": &saved.token.TTL,
 		"datastore of recover": &saved.Datastore, "datastore-endpoint of recover": &saved.DatastoreEndpoint,
@@ -117,8 +121,8 @@ func checkUnchanged(c *cobra.Command, h *cli.Program) error {
 // savedFlags are those that need --snapshot.
 type savedFlags struct {
 	recover.RestoreInput
-	address, endpoint string
-	token             config.Token
+	address, endpoint, virtual string
+	token                      config.Token
 }
 
 // complete parses the flags and reads what opens the snapshot.
@@ -126,6 +130,13 @@ func (f *savedFlags) complete(ctx context.Context, h *cli.Program, open *cli.Ope
 	p := &cli.Parser{}
 	f.Config.Local.Address = p.Address("--apiserver-advertise-address", f.address)
 	f.Config.Cluster.ControlPlaneEndpoint = p.HostPort("--control-plane-endpoint", f.endpoint)
+	if f.virtual != "" {
+		lb := &config.LoadBalancer{}
+		if lb.VirtualIP, lb.Bits, err = config.ParseVirtualIP(f.virtual); err != nil {
+			p.Add("--virtual-ip", err.Error(), "")
+		}
+		f.Config.Cluster.LoadBalancer = lb
+	}
 	if len(p.Problems) > 0 {
 		return &config.InvalidError{Problems: p.Problems}
 	}

@@ -124,7 +124,7 @@ func (d Damage) Mended(left []Damage) bool {
 		overlaps := slices.ContainsFunc(other.Breaks, func(name string) bool {
 			return slices.Contains(affected, name) || name == AnyPod && d.Kind == KindComponent
 		})
-		hidesAll := other.Kind == KindCommand || other.Kind == KindAddress
+		hidesAll := other.Kind == KindAddress
 		return d.Same(other) || d.Node == other.Node && !other.Doubtful && (overlaps || hidesAll)
 	})
 }
@@ -136,6 +136,7 @@ type Remedy string
 const (
 	Start    Remedy = "start"
 	SetMode  Remedy = "set-mode"
+	Settle   Remedy = "settle"
 	Revert   Remedy = "revert"
 	Write    Remedy = "write"
 	Download Remedy = "download"
@@ -166,7 +167,7 @@ var remedyTexts = map[Remedy]string{
 	EtcdClient: "get it from an etcd host", Configure: "apply the host's settings",
 	Balance: "set up the load balancer", Schedule: "schedule the snapshots", Install: "install it",
 	Supply: "write it from the cluster's file", Mark: "set the labels and taints", Join: "join again",
-	Revert: "take the change back", Open: "open the ports",
+	Revert: "take the change back", Open: "open the ports", Settle: "settle what an interrupted command has left",
 }
 
 // Text returns the remedy in words.

@@ -40,6 +40,8 @@ type Facts struct {
 	ResumePending bool `json:"resumePending,omitempty"`
 	// Rebooted says that the machine has booted since then.
 	Rebooted bool `json:"rebooted,omitempty"`
+	// Pending lists the operations that have begun on the machine, and have not ended.
+	Pending []Pending `json:"pending,omitempty"`
 	// Busy is the hactl command that is changing the machine.
 	Busy string `json:"busy,omitempty"`
 
@@ -48,6 +50,8 @@ type Facts struct {
 	NodeName string `json:"nodeName,omitempty"`
 	// Address is the one that the API server or etcd advertises, or else the kubelet's node-ip.
 	Address string `json:"address,omitempty"`
+	// MovedByHand says that the manifests have a new address, while the certificates still have Address.
+	MovedByHand bool `json:"movedByHand,omitempty"`
 	// Moves are those of MovesFile.
 	Moves []Move `json:"moves,omitempty"`
 	// Journal is "init" or "join" on a node that hactl made.
@@ -106,6 +110,17 @@ type Facts struct {
 	// Problems lists what could not be read. A machine with problems may not be as bare as
 	// the other fields suggest.
 	Problems []string `json:"problems,omitempty"`
+}
+
+// Pending is an operation that has begun on a machine, and has not ended.
+type Pending struct {
+	// Operation is its name in docs/state.md, and Mark the file that shows it.
+	Operation string `json:"operation"`
+	Mark      string `json:"mark"`
+	// Unreadable says why the mark cannot be used, if it is empty, damaged or from a later release.
+	Unreadable string `json:"unreadable,omitempty"`
+	// Finish ends the operation. It has no command if the interrupted one must run again.
+	Finish Action `json:"finish"`
 }
 
 // Resources decide whether a machine can become a node. What is not known is zero.

@@ -18,6 +18,8 @@ type Move struct {
 	New  netip.Addr `json:"new"`
 	// Member says that the host has a member of etcd.
 	Member bool `json:"member,omitempty"`
+	// ByHand says that someone has begun the move, so a file with the new address may not be in use yet.
+	ByHand bool `json:"byHand,omitempty"`
 }
 
 // CheckMoves returns why some moves cannot be made together.

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"net/netip"
 	"net/url"
@@ -15,6 +14,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -135,7 +135,8 @@ func (t *Task) readEvidence(ctx context.Context) (evidence, error) {
 		return e, err
 	}
 	if err := yaml.UnmarshalStrict(data, &e); err != nil {
-		return e, fmt.Errorf("read %s: %w", t.evidencePath(), err)
+		return e, phases.CodeFailed.Fault(t.evidencePath()+" is damaged, or from a later hactl", err).With(
+			nodeinfo.Here.Run("to leave alone what only it names, such as the data of etcd", "mv "+t.evidencePath()+" "+t.evidencePath()+".before-repair"))
 	}
 	return e, nil
 }

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/atrest"
@@ -114,14 +116,19 @@ func (t *Task) findManifestsIn(ctx context.Context, f *found, dir string) error 
 		switch {
 		case n == etcdManifest && f.says.External:
 			f.leave(p, "this etcd is not of the node's own control plane; its pod goes on, and no kubelet looks after it")
-		case known(n, manifests), slices.Contains(manifests, strings.TrimSuffix(strings.TrimPrefix(n, "."), ".before")), // of an interrupted upgrade
-			n == nodefiles.EtcdBeforeRecovery+".yaml", strings.HasPrefix(n, nodefiles.BeforeReplacement):
+		case known(n, manifests), isLeftover(n):
 			f.manifests = append(f.manifests, p)
 		default:
 			f.leave(p, "a static pod that neither hactl nor kubeadm made; it runs again with the next kubelet")
 		}
 	}
 	return err
+}
+
+// isLeftover reports whether a name among the manifests is the mark of an unfinished operation.
+func isLeftover(name string) bool {
+	item, _ := state.Find(state.File, path.Join(config.ManifestsDir, name))
+	return item.Reset == state.Remove
 }
 
 // findConfs also finds temporary files of manifests, which are written in the
@@ -220,8 +227,9 @@ func (t *Task) findTmp(ctx context.Context, f *found) error {
 }
 
 func (t *Task) findNotes(ctx context.Context, f *found) error {
-	for _, file := range t.Notes {
-		if nodefiles.Any(ctx, t.Host, file) {
+	for _, file := range append(state.Leftovers(ctx, t.Host), t.Notes...) {
+		ofEtcdHost := f.says.External && strings.Contains(file, "etcd") // which the reset leaves running
+		if path.Dir(file) != config.ManifestsDir && !ofEtcdHost && nodefiles.Any(ctx, t.Host, file) {
 			f.evidence = append(f.evidence, file)
 		}
 	}

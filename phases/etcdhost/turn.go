@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/quorum"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 )
@@ -81,7 +82,7 @@ func (t *Task) awaitOthers(ctx context.Context, cluster etcd.Cluster, id uint64)
 			}
 			all, healthy := r.Voters()
 			// Two members never have one to spare.
-			spare := healthy == all || healthy > etcd.Quorum(all) || !r.Answers(id)
+			spare := healthy == all || quorum.Judge(r, nil, quorum.WithID(id), func() bool { return false }) == quorum.Spare
 			return spare, fmt.Sprintf("%d of %d voting members answer", healthy, all), nil
 		},
 	})

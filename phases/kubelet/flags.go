@@ -2,13 +2,14 @@ package kubelet
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/phases/internal/replace"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -97,16 +98,13 @@ func (c *FlagChange) Compare(ctx context.Context) (due, edited []string, err err
 }
 
 // working returns the last content of the file with which the kubelet is known to work.
-func (c *FlagChange) working(ctx context.Context) (file []byte, err error) {
-	if file, err = nodefiles.ReadIfExists(ctx, c.Host, kept(kubeletconf.FlagsFile)); err != nil || file != nil {
-		return file, err
-	}
-	return nodefiles.ReadIfExists(ctx, c.Host, kubeletconf.FlagsFile)
+func (c *FlagChange) working(ctx context.Context) ([]byte, error) {
+	return replace.Working(ctx, c.Host, state.KubeletChange, kubeletconf.FlagsFile)
 }
 
 // Interrupted reports whether a change has begun and not ended.
 func (c *FlagChange) Interrupted(ctx context.Context) bool {
-	return nodefiles.Any(ctx, c.Host, kept(kubeletconf.FlagsFile))
+	return nodefiles.Any(ctx, c.Host, state.CopyPath(state.KubeletChange, kubeletconf.FlagsFile))
 }
 
 func (c *FlagChange) edit(file string, names []string) string {
@@ -134,31 +132,22 @@ func (c *FlagChange) Apply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := c.Host.WriteFile(ctx, kept(kubeletconf.FlagsFile), before, 0o600); err != nil {
-		return fmt.Errorf("keep the kubelet's flags: %w", err)
-	}
-	failed := c.restartWith(ctx, []byte(c.edit(string(before), due)))
-	switch {
-	case ctx.Err() != nil:
-		return failed // the same command continues
-	case failed == nil:
-		err = c.record(ctx, due)
-	default:
-		if err = c.restartWith(ctx, before); err == nil {
-			phases.Warn(ctx, "the kubelet's previous flags are back, and work")
+	restartWith := func(ctx context.Context, files []host.Content) error {
+		if err := c.put(ctx, files[0], 0o600); err != nil {
+			return fmt.Errorf("write the kubelet's flags: %w", err)
 		}
+		return c.Restart(ctx)
 	}
-	if err == nil {
-		err = c.Host.Remove(ctx, kept(kubeletconf.FlagsFile))
-	}
-	return errors.Join(failed, err)
-}
-
-func (c *FlagChange) restartWith(ctx context.Context, file []byte) error {
-	if err := c.Host.WriteFile(ctx, kubeletconf.FlagsFile, file, 0o600); err != nil {
-		return fmt.Errorf("write the kubelet's flags: %w", err)
-	}
-	return c.Restart(ctx)
+	return replace.Run(ctx, c.Host, replace.Change{
+		Op: state.KubeletChange, Files: []host.Content{{Path: kubeletconf.FlagsFile, Data: []byte(c.edit(string(before), due))}},
+		Use: func(ctx context.Context, files []host.Content) error {
+			if err := restartWith(ctx, files); err != nil {
+				return err
+			}
+			return c.record(ctx, due)
+		},
+		UseAgain: restartWith, Back: "the kubelet's previous flags are back, and work",
+	})
 }
 
 // record changes the journal likewise, so that hactl diff does not take this for a manual change.

@@ -5,11 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/replace"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -31,50 +35,34 @@ func ConfigPhase() phases.Phase[Task] {
 	}
 }
 
-// kept returns where the earlier content of a file is until the kubelet works with the new
-// one.
-func kept(file string) string { return path.Join(path.Dir(file), "."+path.Base(file)+".before") }
-
-// replaced is a file with its earlier content, nil if it did not exist.
-type replaced struct {
-	file
-	before []byte
-}
-
-// outdated returns the configuration files that differ from the cluster's. The one
+// outdated returns the configuration files that differ from the cluster's, and those of an interrupted run. The one
 // with settings of this node only has to exist.
-func (t *Task) outdated(ctx context.Context) ([]replaced, error) {
+func (t *Task) outdated(ctx context.Context) (list []file, _ error) {
 	all, err := t.files(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var list []replaced
 	for _, f := range all {
 		live, err := nodefiles.ReadIfExists(ctx, t.Host, f.path)
 		if err != nil {
 			return nil, err
 		}
-		switch path.Base(f.path) {
-		case "instance-config.yaml":
-			if live == nil {
-				list = append(list, replaced{f, nil})
+		var differs bool
+		switch name := path.Base(f.path); {
+		case name == "instance-config.yaml":
+			if differs = live == nil; !differs {
+				f.data = live
 			}
-		case "kubeadm-flags.env":
-			if t.Flags == "" {
-				continue
-			}
+		case name == "kubeadm-flags.env" && t.Flags != "":
 			f.data = t.migratedFlags(live)
-			fallthrough
-		case "config.yaml":
-			before, err := nodefiles.ReadIfExists(ctx, t.Host, kept(f.path))
-			if err != nil {
-				return nil, err
-			}
-			if before != nil { // an earlier run was interrupted
-				list = append(list, replaced{f, before})
-			} else if !bytes.Equal(live, f.data) && (path.Ext(f.path) == ".env" || !kubeadm.SameKubelet(live, f.data)) {
-				list = append(list, replaced{f, live})
-			}
+			differs = !bytes.Equal(live, f.data)
+		case name == "config.yaml":
+			differs = !bytes.Equal(live, f.data) && !kubeadm.SameKubelet(live, f.data)
+		default:
+			continue
+		}
+		if differs || nodefiles.Any(ctx, t.Host, state.CopyPath(state.KubeletChange, f.path)) {
+			list = append(list, f)
 		}
 	}
 	return list, nil
@@ -85,35 +73,44 @@ func reconfigure(ctx context.Context, t *Task) error {
 	if err != nil {
 		return err
 	}
+	change, modes := replace.Change{Op: state.KubeletChange}, map[string]fs.FileMode{}
 	for _, f := range list {
-		if f.before != nil {
-			if err := t.Host.WriteFile(ctx, kept(f.path), f.before, f.perm); err != nil {
-				return fmt.Errorf("keep the kubelet's configuration: %w", err)
+		change.Files, modes[f.path] = append(change.Files, host.Content{Path: f.path, Data: f.data}), f.perm
+	}
+	write := func(ctx context.Context, files []host.Content) error {
+		for _, f := range files {
+			if err := t.put(ctx, f, modes[f.Path]); err != nil {
+				return fmt.Errorf("write the kubelet's configuration: %w", err)
 			}
 		}
-		if err := t.Host.WriteFile(ctx, f.path, f.data, f.perm); err != nil {
-			return fmt.Errorf("write the kubelet's configuration: %w", err)
+		return nil
+	}
+	change.Use = func(ctx context.Context, files []host.Content) error {
+		if err := write(ctx, files); err != nil || t.awaitsNewProgram(ctx) {
+			return err
 		}
+		return t.Restart(ctx)
 	}
-	if t.awaitsNewProgram(ctx) {
-		return t.forget(ctx, list)
+	change.UseAgain = func(ctx context.Context, files []host.Content) error {
+		phases.Report(ctx, "the kubelet does not work with its new configuration: putting the earlier one back")
+		return change.Use(ctx, files)
 	}
-	failed := t.Restart(ctx)
-	if ctx.Err() != nil {
-		return failed // the same command continues
+	if _, dry := t.Host.(*host.Overlay); !dry {
+		return replace.Run(ctx, t.Host, change)
 	}
-	if failed == nil {
-		return t.forget(ctx, list)
-	}
-	phases.Report(ctx, "the kubelet does not work with its new configuration: putting the earlier one back")
+	err = change.Use(ctx, change.Files) // a dry run shows no copies
 	for _, f := range list {
-		if f.before == nil {
-			err = errors.Join(err, t.Host.Remove(ctx, f.path))
-			continue
-		}
-		err = errors.Join(err, t.Host.WriteFile(ctx, f.path, f.before, f.perm))
+		err = errors.Join(err, replace.Forget(ctx, t.Host, state.CopyPath(change.Op, f.path)))
 	}
-	return errors.Join(failed, err, t.Restart(ctx), t.forget(ctx, list))
+	return err
+}
+
+// put writes a file, or removes one without Data.
+func (t *Task) put(ctx context.Context, f host.Content, mode fs.FileMode) error {
+	if f.Data == nil {
+		return t.Host.Remove(ctx, f.Path)
+	}
+	return t.Host.WriteFile(ctx, f.Path, f.Data, mode)
 }
 
 // awaitsNewProgram reports whether a restart would start another kubelet before VersionPhase has
@@ -125,15 +122,6 @@ func (t *Task) awaitsNewProgram(ctx context.Context) bool {
 	installed, _ := Installed(ctx, t.Host)
 	running := t.Running(ctx, t.Program.API)
 	return installed == t.Program.Version && running != "" && running != installed
-}
-
-func (t *Task) forget(ctx context.Context, list []replaced) (err error) {
-	for _, f := range list {
-		if nodefiles.Any(ctx, t.Host, kept(f.path)) {
-			err = errors.Join(err, t.Host.Remove(ctx, kept(f.path)))
-		}
-	}
-	return err
 }
 
 // Restart restarts the kubelet, and waits until it is healthy.

@@ -4,10 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/quorum"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/shared/membership"
 )
 
@@ -46,23 +49,31 @@ func (t *Task) checkQuorum(ctx context.Context, verb string) error {
 		return nil
 	}
 	const allow = "to accept an outage: --allow-outage"
-	var what string
-	var fixes []string
-	err := t.withMember(ctx, func(m member) error {
-		if m.Err == nil && !m.Learner && m.report.HasQuorum() {
-			what, fixes = membership.Pause(m.report, verb)
-		}
+	var own member
+	silent := t.withMember(ctx, func(m member) error {
+		own = m
 		return nil
 	})
-	switch {
-	case err != nil && !t.stopped(ctx):
-		return phases.CodeUnsafe.Fault("cannot tell whether etcd needs this machine", err).With(
+	switch quorum.Judge(own.report, silent, quorum.WithID(own.ID), func() bool { return !t.stopped(ctx) && t.memberMayRun(ctx) }) {
+	case quorum.Unknown:
+		return phases.CodeUnsafe.Fault("cannot tell whether etcd needs this machine", silent).With(
 			nodeinfo.Here.Run("see why", "hactl etcd status"),
 			nodeinfo.Say(allow))
-	case what != "":
+	case quorum.Needed:
+		what, fixes := membership.Pause(own.report, verb)
 		return phases.CodeUnsafe.Fault(what, nil, append(fixes, allow)...)
 	}
 	return nil
+}
+
+// memberMayRun is false only if systemd or the runtime says that this machine's etcd has exited.
+func (t *Task) memberMayRun(ctx context.Context) bool {
+	if t.Pods == nil {
+		s, err := t.Host.Services().Status(ctx, t.Unit)
+		return err != nil || !s.Failed
+	}
+	list, err := t.Pods.Runtime.Containers(ctx, cri.Filter{Namespace: "kube-system", Name: membership.PodName})
+	return err != nil || len(list) == 0 || slices.ContainsFunc(list, func(c cri.Container) bool { return c.State != cri.Exited })
 }
 
 func (t *Task) moveLeader(ctx context.Context) {

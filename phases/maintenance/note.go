@@ -3,16 +3,18 @@ package maintenance
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"time"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // NoteFile exists from the first change of a reboot or a stop until the end of the resume.
-const NoteFile = "/var/lib/hactl/maintenance.json"
+const NoteFile = state.MaintenanceFile
 
 // Note is the content of NoteFile.
 type Note struct {
@@ -34,15 +36,24 @@ func ReadNote(ctx context.Context, files host.Files) (n Note, err error) {
 	}
 	if err := json.Unmarshal(data, &n); err != nil {
 		return Note{}, phases.CodeFailed.Fault(NoteFile+" is damaged", err).With(
-			nodeinfo.Here.Run("remove it, then", "hactl node resume"))
+			nodeinfo.Here.Run("put the host back into service", "hactl node resume"))
 	}
 	return n, nil
+}
+
+// readNote takes a note that is damaged for one that says nothing, so that a resume can end it.
+func (t *Task) readNote(ctx context.Context) (Note, error) {
+	n, err := ReadNote(ctx, t.Host)
+	if _, damaged := errors.AsType[*phases.Fault](err); damaged {
+		return Note{}, nil
+	}
+	return n, err
 }
 
 // note records that the machine is out of service. Only the first note looks at the Node: later,
 // it may not be Ready because of the maintenance.
 func (t *Task) note(ctx context.Context, change func(*Note)) error {
-	n, err := ReadNote(ctx, t.Host)
+	n, err := t.readNote(ctx)
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -91,13 +92,14 @@ func flagValues(words []string) (values []string) {
 	return values
 }
 
-// Outdated returns those readers of a file that started before it changed. Static pods need Pods.
+// Outdated returns those readers of a file that started before it changed, or all if its reload
+// was interrupted. Static pods need Pods.
 func (t *Task) Outdated(ctx context.Context, file string) (readers []string, err error) {
+	if nodefiles.Any(ctx, t.Host, state.CopyPath(state.Reload, file)) {
+		return t.Readers(ctx, file), nil
+	}
 	if t.runsAsPod(ctx, file) { // the kubelet follows the file by itself
-		if nodefiles.Any(ctx, t.Host, keptManifest(file)) {
-			readers = []string{nodeinfo.StaticPodReader}
-		}
-		return readers, nil
+		return nil, nil
 	}
 	info, err := t.Host.Stat(ctx, file)
 	if err != nil || info.Changed.After(t.Now()) { // no restart would catch up with a wrong clock

@@ -12,7 +12,9 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/replace"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -31,9 +33,9 @@ type reload struct {
 	files []string
 	from  string
 
-	// next and previous are the files that change. One that does not exist has nil as its Data.
-	next, previous []host.Content
-	readers        []string
+	// next has the files that change, and those of an interrupted run.
+	next    []host.Content
+	readers []string
 	// manifests are the static pods of the user's among the files.
 	manifests []*manifest
 }
@@ -81,22 +83,32 @@ func (r *reload) preflight(ctx context.Context, t *Task) error {
 	return nil
 }
 
-// stage reads both versions of a file, and reports whether they differ.
+// stage reports whether a file gets another content, or has one that has yet to prove itself.
 func (r *reload) stage(ctx context.Context, files host.Files, file string) (bool, error) {
+	next, due, err := r.nextContent(ctx, files, file)
+	if due {
+		r.next = append(r.next, host.Content{Path: file, Data: next})
+	}
+	return due, err
+}
+
+// nextContent returns what a file is to have, and whether its readers must try that.
+func (r *reload) nextContent(ctx context.Context, files host.Files, file string) (next []byte, due bool, _ error) {
+	kept, err := replace.Kept(ctx, files, state.Reload, file)
+	if err != nil || r.from == "" && kept == nil {
+		return nil, false, err
+	}
+	now, err := readLimited(ctx, files, file)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, false, err
+	}
 	if r.from == "" {
-		return false, nil
+		return now, true, nil
 	}
-	next, err := readLimited(ctx, files, path.Join(r.from, file))
-	if err != nil {
-		return false, err
+	if next, err = readLimited(ctx, files, path.Join(r.from, file)); err != nil {
+		return nil, false, err
 	}
-	previous, err := readLimited(ctx, files, file)
-	if !errors.Is(err, fs.ErrNotExist) && (err != nil || bytes.Equal(previous, next)) {
-		return false, err
-	}
-	r.next = append(r.next, host.Content{Path: file, Data: next})
-	r.previous = append(r.previous, host.Content{Path: file, Data: previous})
-	return true, nil
+	return next, kept != nil || now == nil || !bytes.Equal(now, next), nil
 }
 
 func readLimited(ctx context.Context, files host.Files, file string) ([]byte, error) {
@@ -131,15 +143,10 @@ func (r *reload) apply(ctx context.Context, t *Task) error {
 }
 
 func (r *reload) replaceFiles(ctx context.Context, t *Task) error {
-	failed := r.switchTo(ctx, t, r.next)
-	if failed == nil || len(r.previous) == 0 || ctx.Err() != nil {
-		return failed
-	}
-	if err := r.switchTo(ctx, t, r.previous); err != nil {
-		return errors.Join(failed, fmt.Errorf("roll back to the previous files: %w", err))
-	}
-	phases.Warn(ctx, "the previous files are back, and work")
-	return failed
+	return replace.Run(ctx, t.Host, replace.Change{
+		Op: state.Reload, Files: r.next, Readers: r.readers, Back: "the previous files are back, and work",
+		Use: func(ctx context.Context, files []host.Content) error { return r.switchTo(ctx, t, files) },
+	})
 }
 
 func (r *reload) switchTo(ctx context.Context, t *Task, files []host.Content) error {
@@ -175,6 +182,9 @@ func (r *reload) put(ctx context.Context, files host.Files, f host.Content) erro
 		return files.ReplaceFiles(ctx, f)
 	}
 	staged, err := files.Stat(ctx, path.Join(r.from, f.Path))
+	if errors.Is(err, fs.ErrNotExist) { // it is the copy of an interrupted run
+		return files.WriteFile(ctx, f.Path, f.Data, 0o600)
+	}
 	if err != nil {
 		return err
 	}

@@ -26,7 +26,7 @@ func (t *Task) Rebooting(ctx context.Context) bool {
 }
 
 func startUnlessRebooting(ctx context.Context, t *Task) error {
-	n, err := ReadNote(ctx, t.Host)
+	n, err := t.readNote(ctx)
 	if err != nil {
 		return err
 	}
@@ -71,7 +71,12 @@ func await(ctx context.Context, t *Task) error {
 	if t.API != nil {
 		list = append(list, t.steady("the Node is Ready", 0, t.nodeReady))
 	}
-	return wait.All(ctx, t.Limit, list...)
+	err := wait.All(ctx, t.Limit, list...)
+	if late, is := errors.AsType[*wait.TimeoutError](err); is {
+		return phases.CodeTimeout.Fault("the machine is not back in service", err, late.Fix()...).With(
+			nodeinfo.Here.Run("if something on it is broken", "hactl node repair").Then("then run the same command again"))
+	}
+	return err
 }
 
 // steady returns the condition that a check has succeeded for a period without a break.
@@ -108,7 +113,7 @@ func (t *Task) balancersRun(ctx context.Context) error {
 
 // nodeReady compares the boot, because a Node stays Ready throughout a quick reboot.
 func (t *Task) nodeReady(ctx context.Context) error {
-	note, err := ReadNote(ctx, t.Host)
+	note, err := t.readNote(ctx)
 	if err != nil {
 		return err
 	}

@@ -1,13 +1,11 @@
 package maintenance
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 	"slices"
 	"strings"
@@ -19,7 +17,9 @@ import (
 	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/replace"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -38,9 +38,9 @@ const (
 // manifest is a static pod of the user's, such as kube-vip, that gets new content.
 type manifest struct {
 	file string
-	// previous is empty if there was no such file.
-	next, previous []byte
-	pod            *corev1.Pod
+	// next is nil for a manifest that was removed while its reload was unfinished.
+	next []byte
+	pod  *corev1.Pod
 }
 
 // runsAsPod reports whether this machine's kubelet runs a file as a static pod other than hactl's own.
@@ -54,32 +54,20 @@ func (t *Task) runsAsPod(ctx context.Context, file string) bool {
 	return err != nil || s.Active
 }
 
-// keptManifest has the previous content of a manifest until the new pod works. The kubelet ignores it.
-func keptManifest(file string) string {
-	return path.Join(path.Dir(file), "."+path.Base(file)+".previous")
-}
-
 // stageManifest returns nil if there is nothing to try. It pulls the images, so that a wrong one is
 // found while the old pod still runs.
 func (r *reload) stageManifest(ctx context.Context, t *Task, file string) (*manifest, error) {
-	current, err := readLimited(ctx, t.Host, file)
-	if err != nil && (r.from == "" || !errors.Is(err, fs.ErrNotExist)) {
+	next, due, err := r.nextContent(ctx, t.Host, file)
+	if err != nil {
 		return nil, err
 	}
-	m := &manifest{file: file, next: current, previous: current}
-	if r.from != "" {
-		if m.next, err = readLimited(ctx, t.Host, path.Join(r.from, file)); err != nil {
-			return nil, err
-		}
-	}
-	kept, err := readLimited(ctx, t.Host, keptManifest(file))
-	switch {
-	case err == nil:
-		m.previous = kept // of an interrupted run
-	case !errors.Is(err, fs.ErrNotExist):
+	if !due {
+		_, err := t.Host.Stat(ctx, file)
 		return nil, err
-	case bytes.Equal(m.next, current):
-		return nil, nil
+	}
+	m := &manifest{file: file, next: next}
+	if next == nil {
+		return m, nil
 	}
 	if m.pod, err = decodePod(m.next); err != nil {
 		return nil, phases.CodeUsage.Fault(file+" would not be a static pod", err, "correct its new content")
@@ -123,28 +111,20 @@ func (t *Task) pullImages(ctx context.Context, m *manifest) error {
 // endpoint works as well as before.
 func (r *reload) replaceManifest(ctx context.Context, t *Task, m *manifest) error {
 	needsEndpoint := t.Endpoint != nil && t.endpointWorks(ctx) == nil
-	kept := keptManifest(m.file)
-	if err := t.Host.WriteFile(ctx, kept, m.previous, 0o600); err != nil {
+	previous, err := replace.Working(ctx, t.Host, state.Reload, m.file)
+	if err != nil {
 		return err
 	}
-	before, _ := decodePod(m.previous) // nil if that was no pod
-	failed := r.tryManifest(ctx, t, host.Content{Path: m.file, Data: m.next}, before, needsEndpoint)
-	if failed == nil {
-		return t.Host.Remove(ctx, kept)
+	before, _ := decodePod(previous) // nil if that was no pod
+	inPlaceOf := func(old *corev1.Pod) func(context.Context, []host.Content) error {
+		return func(ctx context.Context, files []host.Content) error {
+			return r.tryManifest(ctx, t, files[0], old, needsEndpoint)
+		}
 	}
-	if ctx.Err() != nil {
-		return failed
-	}
-	back := host.Content{Path: m.file}
-	if len(m.previous) > 0 {
-		back.Data = m.previous
-	}
-	if err := r.tryManifest(ctx, t, back, m.pod, needsEndpoint); err != nil {
-		failed = errors.Join(failed, fmt.Errorf("the previous manifest is back, but: %w", err))
-	} else {
-		phases.Warn(ctx, "the previous "+m.file+" is back")
-	}
-	return errors.Join(failed, t.Host.Remove(ctx, kept))
+	return replace.Run(ctx, t.Host, replace.Change{
+		Op: state.Reload, Files: []host.Content{{Path: m.file, Data: m.next}},
+		Use: inPlaceOf(before), UseAgain: inPlaceOf(m.pod), Back: "the previous " + m.file + " is back",
+	})
 }
 
 // tryManifest writes a manifest, and waits for its pod and the endpoint. Old is the pod that it replaces, or nil.

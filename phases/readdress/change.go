@@ -10,15 +10,15 @@ import (
 
 	"sigs.k8s.io/yaml"
 
-	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // changeFile exists while a change is unfinished. A reset empties its directory.
-const changeFile = config.KubeletDir + "/hactl-address.yaml"
+const changeFile = state.AddressFile
 
 // Change is a change of address. It is stored, because the edited files no longer tell it.
 type Change struct {
@@ -46,7 +46,8 @@ func Unfinished(ctx context.Context, files host.Files) (c Change, err error) {
 		return c, err
 	}
 	if err := yaml.Unmarshal(data, &c); err != nil || len(c.Old)+len(c.Moves) == 0 || !c.New.IsValid() {
-		return Change{}, phases.CodeFailed.Fault(changeFile+" is damaged", err, "remove it, and name the old address with --from")
+		return Change{}, phases.CodeFailed.Fault(changeFile+" is damaged", err).With(
+			nodeinfo.Here.Run("move it aside", "hactl node repair").Then("then name the old address with --from"))
 	}
 	return c, nil
 }

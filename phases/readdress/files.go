@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/replace"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -115,6 +116,9 @@ func (t *Task) keep(ctx context.Context, name string, data []byte) error {
 }
 
 func writeFiles(ctx context.Context, t *Task) error {
+	if err := replace.Translate(ctx, t.Host, func(data []byte) []byte { return []byte(t.Change.replace(string(data))) }); err != nil {
+		return err
+	}
 	edits, err := t.edits(ctx)
 	if err != nil {
 		return err

@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 func restart(ctx context.Context, t *Task) error {
@@ -73,7 +74,9 @@ func (t *Task) outdatedPods(ctx context.Context) (names []string) {
 		if data, err := t.read(ctx, file); err != nil || yaml.Unmarshal(data, &pod) != nil || path.Base(file)[0] == '.' {
 			continue
 		}
-		if slices.Contains(t.Change.Files, file) || slices.ContainsFunc(pod.Spec.Volumes, changed) {
+		// Someone may have edited the other files by hand, without a restart.
+		hasMoved := t.Change.ControlPlane && t.hasChanged(path.Join(t.CertDir, "apiserver.crt")) && slices.Contains(nodefiles.Manifests(), file)
+		if hasMoved || slices.Contains(t.Change.Files, file) || slices.ContainsFunc(pod.Spec.Volumes, changed) {
 			names = append(names, cmp.Or(pod.Namespace, metav1.NamespaceDefault)+"/"+pod.Name+"-"+t.Name)
 		}
 	}

@@ -6,10 +6,13 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/membership"
 )
 
 // together reports whether this machine follows the moves of a whole cluster.
@@ -41,9 +44,16 @@ func (t *Task) determineTogether(ctx context.Context, c Change, serves bool) err
 			return err
 		}
 		// A member that has finished has the new address, and no record.
-		t.Change.Bridged = c.Bridged || flags != nil && c.outdates(flags("initial-advertise-peer-urls"))
+		t.Change.Bridged = c.Bridged || flags != nil && c.outdates(t.knownPeer(ctx, flags).String())
 	}
 	return nil
+}
+
+// knownPeer returns the address at which the other members know this machine's.
+func (t *Task) knownPeer(ctx context.Context, flags membership.Flags) netip.Addr {
+	url, _, _ := strings.Cut(flags("initial-advertise-peer-urls"), ",")
+	named, _ := netip.ParseAddr(etcd.HostOf(url)) // a name does not move
+	return t.knownAs(ctx, named)
 }
 
 // cloneLimit is how long a machine at the old address has to answer.

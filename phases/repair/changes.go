@@ -48,6 +48,7 @@ func (t *Task) changesOf(ctx context.Context, readers ...string) (list []change)
 				continue
 			}
 			now := edits.Mask(string(data))
+			old = edits.Mask(old) // an earlier release may have missed a secret
 			if now != old {
 				list = append(list, change{reader, file, old, now, r.Seen, info.Changed})
 			}

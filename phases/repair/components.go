@@ -12,6 +12,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/yaml"
 
@@ -36,6 +37,8 @@ const (
 	etcdSteady = 8 * time.Second
 	// stallLimit is how long a kubelet may take to replace a container that has exited.
 	stallLimit = 30 * time.Second
+	// followLimit is how long it may take to replace a pod whose manifest has changed. It reads them every 20 s.
+	followLimit = 45 * time.Second
 )
 
 func (t *Task) staticPods() staticpods.Node {
@@ -146,6 +149,7 @@ func (t *Task) examineComponent(ctx context.Context, component string, files []F
 	if dead != nil || err != nil || len(pods) > 0 || len(t.changesOf(ctx, component)) == 0 { // otherwise there is nothing to restart
 		f.with(nodeinfo.Start, restart)
 	}
+	t.prescribeCopies(ctx, f)
 	// An API server that cannot reach an external etcd would blame its manifest for that.
 	if component != roster.APIServer || t.Member || t.Kine || len(t.changesOf(ctx, suspects...)) > 0 {
 		t.prescribeChanges(ctx, f, files, suspects...)
@@ -303,7 +307,8 @@ func (t *Task) awaitComponent(ctx context.Context, component string) error {
 
 // settle waits for the components that the remedies so far should have brought up.
 func (t *Task) settle(ctx context.Context, o phases.Options, left findings) {
-	if left.explain(AnyPod) || len(t.components()) == 0 {
+	cannotStart := func(f *finding) bool { return f.Kind == nodeinfo.KindAddress }
+	if left.explain(AnyPod) || len(t.components()) == 0 || slices.ContainsFunc(left, cannotStart) {
 		return
 	}
 	_ = t.run(ctx, o, "wait", "wait for the static pods", func(ctx context.Context) error {
@@ -333,8 +338,9 @@ func (t *Task) kubeletBacksOff(ctx context.Context) bool {
 		t.outdatedBy(ctx, config.KubeletUnit) == "" && t.healthy(ctx, roster.APIServer)
 }
 
-// writeManifest also removes a pod that does not work: a kubelet without its API server would wait
-// for it, and start no new one.
+// writeManifest also removes a pod that does not work. It restarts the kubelet only if that does not follow the
+// file: one that starts while its API server is down stops no static pod, so it would then ignore a correction
+// by hand, too (kubernetes v1.37, pkg/kubelet, deletePod).
 func (t *Task) writeManifest(ctx context.Context, component string, c host.Content) error {
 	write := func() error { return t.Host.WriteFile(ctx, c.Path, c.Data, 0o600) }
 	if err := t.clearOutdated(ctx, component); err != nil { // the kubelet follows a manifest
@@ -348,5 +354,44 @@ func (t *Task) writeManifest(ctx context.Context, component string, c host.Conte
 	if url := staticpods.HealthURL(pod); url != "" && t.crashed(ctx, component) == nil && t.Healthy(ctx, url) == nil {
 		return write()
 	}
-	return t.staticPods().ReplaceOffline(ctx, component, true, write)
+	carriesAPI := component == roster.Etcd || component == roster.APIServer
+	if !carriesAPI || !t.kubeletFollows(ctx, c.Path) {
+		return t.staticPods().ReplaceOffline(ctx, component, true, write)
+	}
+	previous := parsePod([]byte(t.text(ctx, c.Path)))
+	if err := write(); err != nil || equality.Semantic.DeepEqual(previous, pod) {
+		return err
+	}
+	if t.awaitSuccessor(ctx, component, pods) != nil && ctx.Err() == nil {
+		return t.staticPods().ReplaceOffline(ctx, component, true, func() error { return nil })
+	}
+	return context.Cause(ctx)
+}
+
+// kubeletFollows reports whether the kubelet has run since before the last change of a manifest that it can read,
+// and so may have reached its API server.
+func (t *Task) kubeletFollows(ctx context.Context, file string) bool {
+	kubelet, err := t.Host.Services().Status(ctx, config.KubeletUnit)
+	info, missing := t.Host.Stat(ctx, file)
+	runs := err == nil && kubelet.Active && !kubelet.Started.IsZero()
+	return runs && missing == nil && kubelet.Started.Before(info.Changed) && parsePod([]byte(t.text(ctx, file))) != nil
+}
+
+// awaitSuccessor returns nil once the kubelet has made a pod of a component's new manifest.
+func (t *Task) awaitSuccessor(ctx context.Context, component string, before []cri.Sandbox) error {
+	if component == roster.Etcd {
+		_ = t.releaseKubelet(ctx) // without that, the wait only ends later
+	}
+	newest := slices.MaxFunc(before, func(a, b cri.Sandbox) int { return a.CreatedAt.Compare(b.CreatedAt) })
+	isSuccessor := func(s cri.Sandbox) bool {
+		return s.PodUID != newest.PodUID && !slices.ContainsFunc(before, func(old cri.Sandbox) bool { return old.ID == s.ID })
+	}
+	_ = t.staticPods().End(ctx, time.Second, before...) // the kubelet would give a hanging one its whole grace period
+	return wait.For(ctx, followLimit, wait.Condition{
+		What: "the kubelet follows the manifest of " + component,
+		Check: func(ctx context.Context) (bool, string, error) {
+			pods, _ := t.staticPods().Pods(ctx, component)
+			return slices.ContainsFunc(pods, isSuccessor), "", nil
+		},
+	})
 }

@@ -53,7 +53,7 @@ func (t *Task) examineFiles(ctx context.Context, files []File) (list findings) {
 // prescribe gives the finding of a file its remedies, or says what the user can do.
 func (t *Task) prescribe(ctx context.Context, found *finding, f File) {
 	write := func(ctx context.Context) error { return t.rewrite(ctx, f) }
-	isCredential := f.Remedy == nodeinfo.Copy || f.Remedy == nodeinfo.Issue
+	t.prescribeCopy(ctx, found, f)
 	if f.isSetting() {
 		t.prescribeSettings(ctx, found, f)
 	}
@@ -62,8 +62,9 @@ func (t *Task) prescribe(ctx context.Context, found *finding, f File) {
 		found.orRun("set this machine's clock", "timedatectl")
 	case found.Condition == nodeinfo.Expired && f.Form == Authority:
 		found.orElse("follow these steps: hactl help certificate-renewal.md if-all-certificates-have-expired")
-	case isCredential && t.rotating(ctx):
-		found.orRun("the CA is being rotated; see how to continue", "hactl certs rotate-ca --status")
+	case f.Remedy == nodeinfo.Copy && t.isBeingRotated(ctx, f.Path):
+		found.orElse("the CA is being rotated; copy the file from a host that is at the same stage").
+			orRun("see the stages", "hactl certs rotate-ca --status")
 	case f.Form == KubeletCertificate:
 		t.prescribeKubeletCertificate(ctx, found)
 	case f.Remedy == nodeinfo.Copy:

@@ -22,6 +22,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/atrest"
@@ -248,7 +249,7 @@ func hasKey(list []crypto.PublicKey, key crypto.Signer) bool {
 }
 
 func (t *Task) rotating(ctx context.Context) bool {
-	return t.exists(ctx, t.pki(nodefiles.RotationState))
+	return t.pending(ctx).Of(state.CARotation, state.KeySwitch) != nil
 }
 
 func judgeKeyring(data []byte) verdict {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
@@ -149,7 +150,7 @@ func (t *Task) describe(ctx context.Context, reader string, old record) (r recor
 			return record{}, t.Now()
 		}
 		r.Files[file] = text
-		if text != old.Files[file] { // which is masked already
+		if text != old.Files[file] || strings.Contains(text, "=/") && isService(reader) { // earlier releases took such a secret for a path
 			r.Files[file] = edits.Mask(text)
 		}
 		if info.Changed.After(written) {
@@ -185,9 +186,8 @@ func (t *Task) IsRecorded(ctx context.Context) bool {
 // up to date.
 func (t *Task) Remember(ctx context.Context) (current []string, err error) {
 	intact := sync.OnceValue(func() bool {
-		command, _ := t.Unfinished(ctx)
 		breaks := func(f *finding) bool { return len(f.Breaks) > 0 && !f.Doubtful || f.Kind == nodeinfo.KindAddress }
-		return command == "" && !slices.ContainsFunc(t.diagnose(ctx), breaks) && ctx.Err() == nil
+		return !t.pending(ctx).Changing() && !slices.ContainsFunc(t.diagnose(ctx), breaks) && ctx.Err() == nil
 	})
 	for _, reader := range t.recordedReaders(ctx) {
 		old := readRecord(ctx, t.Host, reader)
@@ -207,15 +207,20 @@ func (t *Task) Remember(ctx context.Context) (current []string, err error) {
 }
 
 // Forget removes the records that a command of hactl has outdated since it began, by changing their
-// files or removing their readers. No repair may take such a change back.
+// files or removing their readers. No repair may take such a change back, unless it was interrupted
+// before it had worked.
 func (t *Task) Forget(ctx context.Context, began time.Time) (err error) {
 	readers := t.recordedReaders(ctx)
 	if len(readers) == 0 && t.exists(ctx, RecordDir) {
 		return t.Host.RemoveAll(ctx, RecordDir)
 	}
+	copies := t.copies(ctx)
+	unproven := func(file string) bool {
+		return slices.ContainsFunc(copies, func(c *state.Copy) bool { return c.File == file })
+	}
 	for _, name := range t.names(ctx, RecordDir) {
 		reader, isRecord := strings.CutSuffix(name, ".json")
-		byCommand := func(c change) bool { return !c.written.Before(began) }
+		byCommand := func(c change) bool { return !c.written.Before(began) && !unproven(c.file) }
 		if isRecord && (!slices.Contains(readers, reader) || slices.ContainsFunc(t.changesOf(ctx, reader), byCommand)) {
 			err = errors.Join(err, t.Host.Remove(ctx, recordFile(reader)))
 		}

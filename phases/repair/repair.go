@@ -41,8 +41,8 @@ type Task struct {
 	UnequippedKernels func(context.Context) []string
 	// Refusal returns a *phases.Fault if the machine has lost its address.
 	Refusal func(context.Context) error
-	// Unfinished returns the interrupted command that has left the machine as it is, and how to
-	// finish it; "" for none.
+	// Unfinished returns an interrupted command of the caller's that has left the machine as it is, and how
+	// to finish it; "" for none. It may be nil: a repair reads the marks of hactl's own commands itself.
 	Unfinished func(context.Context) (command, fix string)
 	// Finish returns that fix as an action, if it has a command. It may be nil.
 	Finish func(context.Context) []nodeinfo.Action
@@ -100,6 +100,8 @@ type finding struct {
 	nodeinfo.Damage
 	// cures has a function for each remedy that this machine can apply.
 	cures map[nodeinfo.Remedy]cure
+	// isMark says that the damaged thing is the mark of an operation.
+	isMark bool
 }
 
 type cure func(context.Context) error
@@ -173,9 +175,10 @@ func (t *Task) diagnose(ctx context.Context) (list findings) {
 	if fault, lost := errors.AsType[*phases.Fault](t.Refusal(ctx)); lost {
 		f := t.found(nodeinfo.KindAddress, "its address", nodeinfo.Missing, fault.Error())
 		f.Actions = fault.Actions
-		return findings{f.orElse(fault.Fixes...)}
+		return append(findings{f.orElse(fault.Fixes...)}, t.inTheWayOfAMove(ctx)...)
 	}
-	files := t.Inventory(ctx)
+	files, pending := t.Inventory(ctx), t.pending(ctx)
+	list.add(t.examineMarks(pending)...)
 	list.add(t.examineDisks(ctx)...)
 	list.add(t.examineFiles(ctx, files)...)
 	list.add(t.examineKernel(ctx)...)
@@ -198,28 +201,7 @@ func (t *Task) diagnose(ctx context.Context) (list findings) {
 	if ctx.Err() != nil { // some of it may only be unread
 		return nil
 	}
-	return t.unlessUnfinished(ctx, list)
-}
-
-// unlessUnfinished puts an interrupted command in the place of what it has left half done.
-func (t *Task) unlessUnfinished(ctx context.Context, list findings) findings {
-	command, fix := t.Unfinished(ctx)
-	if command == "" {
-		return list
-	}
-	f := t.found(nodeinfo.KindCommand, command, nodeinfo.Interrupted).orElse(fix)
-	if t.Finish != nil {
-		f.Actions = t.Finish(ctx)
-	}
-	for _, other := range list {
-		if !other.Doubtful {
-			f.Evidence = append(f.Evidence, strings.TrimPrefix(other.What(), t.Name+": "))
-		}
-	}
-	if len(f.Evidence) == 0 {
-		return nil
-	}
-	return findings{f}
+	return t.unlessUnfinished(ctx, list, pending)
 }
 
 // attempt is the use of one remedy for one damage.
@@ -236,11 +218,7 @@ const mostAttempts = 200
 // becomes evidence of the damage that is left. Other errors are the end of ctx, and one of its own marks.
 func (t *Task) Mend(ctx context.Context, o phases.Options) (mended, left []nodeinfo.Damage, _ error) {
 	t.began, t.tried = t.Now(), map[attempt]error{}
-	unsettled, mayRetry := t.exists(ctx, trialFile), true
-	err := t.endKilledTrial(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
+	unsettled, mayRetry := false, true
 	var list findings
 	for range mostAttempts {
 		if list = t.diagnose(ctx); ctx.Err() != nil {

@@ -128,6 +128,7 @@ func (t *Task) examineService(ctx context.Context, unit string, files []File, ca
 		return t.prescribeFailing(ctx, f, files, restart)
 	case down:
 		f := found(nodeinfo.Stopped, "systemd says: "+status.Detail).breaking(t.dependents(unit)...).with(nodeinfo.Start, restart)
+		t.prescribeCopies(ctx, f)
 		if len(t.changesOf(ctx, unit)) > 0 {
 			t.prescribeChanges(ctx, f, files, unit)
 		}
@@ -144,6 +145,7 @@ func (t *Task) prescribeFailing(ctx context.Context, f *finding, files []File, r
 	lines := symptom.Journal(ctx, t.Host, unit)
 	f.Evidence = append(f.Evidence, quote(lines)...)
 	f.with(nodeinfo.Start, restart)
+	t.prescribeCopies(ctx, f)
 	// Kubernetes asks for this after a change of the CPU or memory policy, which is no mistake.
 	namesCheckpoint := slices.ContainsFunc(checkpoints, func(name string) bool { return strings.Contains(strings.Join(lines, " "), name) })
 	if unit == config.KubeletUnit && namesCheckpoint {
@@ -218,6 +220,9 @@ func (t *Task) unmask(ctx context.Context, links []string) error {
 
 // restartService starts or restarts a unit, and waits until it stays up.
 func (t *Task) restartService(ctx context.Context, unit string) error {
+	if p := t.stopper(ctx, unit); p != nil {
+		return phases.CodeUnsafe.Fault(unit+" was stopped on purpose", nil).With(p.Action())
+	}
 	services := t.Host.Services()
 	_, _ = t.Host.Exec(ctx, "systemctl", "reset-failed", unit) // it may have reached its limit of starts
 	start := services.Restart
@@ -267,7 +272,7 @@ func (t *Task) markOutdated(ctx context.Context, readers ...string) error {
 				delete(t.tried, a)
 			}
 		}
-		if !keepsOldFiles(reader) {
+		if !keepsOldFiles(reader) || t.stopper(ctx, reader) != nil {
 			continue
 		}
 		if err := t.Host.WriteFile(ctx, path.Join(outdatedDir, reader), []byte("\n"), 0o600); err != nil {

@@ -2,33 +2,17 @@ package repair
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"strings"
 
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/replace"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 )
-
-// trialFile exists while a file has a content that has yet to prove itself.
-const trialFile = RecordDir + "/trial"
-
-// trialMark lets the next repair undo a trial that was killed.
-type trialMark struct {
-	File    string `json:"file"`
-	Reader  string `json:"reader"`
-	Failing string `json:"failing"`
-	// Kept has the file as it was, "" if there was none. SHA256 is that of the content on trial.
-	Kept   string `json:"kept"`
-	SHA256 string `json:"sha256"`
-}
-
-func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
 // put gives a file a content, or removes it.
 func (t *Task) put(ctx context.Context, c candidate) error {
@@ -69,37 +53,64 @@ func announce(ctx context.Context, c candidate, was, kept string) {
 	}
 }
 
-// trial keeps a content only if the failing unit or component then does its job.
-func (t *Task) trial(ctx context.Context, failing string, c candidate) error {
-	was := t.text(ctx, c.Path)
-	kept, err := t.keep(ctx, c.Path)
-	if err != nil {
+// trial keeps the contents of files with one reader only if the failing unit or component then does its job.
+func (t *Task) trial(ctx context.Context, failing string, list ...candidate) error {
+	reader := list[0].Readers[0]
+	change := replace.Change{Op: state.Repair, Readers: []string{reader, failing}}
+	byPath, was, kept := map[string]File{}, map[string]string{}, map[string]string{}
+	for _, c := range list {
+		var err error
+		if kept[c.Path], err = t.keep(ctx, c.Path); err != nil {
+			return err
+		}
+		byPath[c.Path], was[c.Path] = c.File, t.text(ctx, c.Path)
+		change.Files = append(change.Files, c.content())
+	}
+	putAll := func(ctx context.Context, files []host.Content) error {
+		for _, f := range files {
+			if err := t.put(ctx, candidate{byPath[f.Path], string(f.Data)}); err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	change.Use = func(_ context.Context, files []host.Content) error {
+		if err := putAll(ctx, files); err != nil {
+			return err
+		}
+		return t.restartAndProve(ctx, reader, failing, files[0].Path)
+	}
+	change.UseAgain = func(ctx context.Context, files []host.Content) error {
+		err := putAll(ctx, files)
+		if err == nil && isService(reader) {
+			_ = t.restartService(ctx, reader) // the next examination has its state
+		}
 		return err
 	}
-	mark := trialMark{File: c.Path, Reader: c.Readers[0], Failing: failing, Kept: kept, SHA256: digest(c.text)}
-	data, _ := json.Marshal(mark) // it has only strings
-	err = t.Host.WriteFile(ctx, trialFile, data, 0o600)
-	if err == nil {
-		err = t.put(ctx, c)
+	// Even Ctrl-C leaves no guess in place.
+	if err := replace.Run(context.WithoutCancel(ctx), t.Host, change); err != nil {
+		return err
 	}
-	if err == nil {
-		err = t.restartAndProve(ctx, mark)
+	for _, c := range list {
+		announce(ctx, c, was[c.Path], kept[c.Path])
 	}
-	if err != nil {
-		return errors.Join(err, t.undoTrial(context.WithoutCancel(ctx), mark))
-	}
-	announce(ctx, c, was, kept)
-	return t.Host.Remove(ctx, trialFile)
+	return nil
 }
 
-func (t *Task) restartAndProve(ctx context.Context, m trialMark) (err error) {
-	reader, failing := m.Reader, m.Failing
+func (c candidate) content() host.Content {
+	if c.text == "" {
+		return host.Content{Path: c.Path}
+	}
+	return host.Content{Path: c.Path, Data: []byte(c.text)}
+}
+
+func (t *Task) restartAndProve(ctx context.Context, reader, failing, file string) (err error) {
 	if isService(reader) {
 		err = t.restartService(ctx, reader)
 	}
 	switch {
 	case err != nil:
-	case m.File == manifest(failing): // writing its manifest has replaced it
+	case file == manifest(failing): // writing its manifest has replaced it
 		err = t.awaitComponent(ctx, failing)
 	case !isService(failing):
 		err = t.restartComponent(ctx, failing)
@@ -111,34 +122,4 @@ func (t *Task) restartAndProve(ctx context.Context, m trialMark) (err error) {
 	}
 	works := func(ctx context.Context) error { return t.doesItsJob(ctx, failing) }
 	return wait.For(ctx, wait.Outage, wait.Succeeds(failing+" does its job", works, nil))
-}
-
-// undoTrial leaves a file alone that someone has changed since.
-func (t *Task) undoTrial(ctx context.Context, m trialMark) error {
-	if digest(t.text(ctx, m.File)) == m.SHA256 && (m.Kept == "" || t.exists(ctx, m.Kept)) {
-		f := File{Path: m.File, Mode: 0o600, Readers: []string{m.Reader}}
-		if m.File == manifest(m.Reader) {
-			f.Form = Manifest
-		}
-		err := t.put(ctx, candidate{f, t.text(ctx, m.Kept)})
-		if err != nil {
-			return err
-		}
-		if isService(m.Reader) {
-			_ = t.restartService(ctx, m.Reader) // the next examination has its state
-		}
-	}
-	return t.Host.Remove(ctx, trialFile)
-}
-
-// endKilledTrial keeps its content if that has helped, and otherwise undoes it.
-func (t *Task) endKilledTrial(ctx context.Context) error {
-	var m trialMark
-	if json.Unmarshal([]byte(t.text(ctx, trialFile)), &m) != nil {
-		return nil
-	}
-	if t.doesItsJob(ctx, m.Failing) == nil {
-		return t.Host.Remove(ctx, trialFile)
-	}
-	return t.undoTrial(ctx, m)
 }

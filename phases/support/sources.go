@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/secret"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/proxyenv"
@@ -61,7 +62,7 @@ func (m Machine) kubeletConfig(ctx context.Context) (string, error) {
 	return string(data), err
 }
 
-var secretFlag = regexp.MustCompile(`(?is)^(-[\w.-]*` + secretName + `)(?:=(.*))?$`)
+var secretFlag = regexp.MustCompile(`(?is)^(-[\w.-]*` + secret.Word + `)(?:=(.*))?$`)
 
 // manifest returns a static pod without the values of its variables, headers and secret flags,
 // and those values.
@@ -73,7 +74,7 @@ func (m Machine) manifest(ctx context.Context, name string) (pod *corev1.Pod, va
 	if err != nil {
 		return nil, nil, errUnreadable
 	}
-	hide := func(value *string) { values, *value = append(values, *value), hidden }
+	hide := func(value *string) { values, *value = append(values, *value), secret.Hidden }
 	for _, c := range slices.Concat(pod.Spec.InitContainers, pod.Spec.Containers) {
 		for i := range c.Env {
 			hide(&c.Env[i].Value)
@@ -93,9 +94,9 @@ func hideFlags(words []string) (values []string) {
 		switch flag := secretFlag.FindStringSubmatch(word); {
 		case flag == nil:
 		case flag[1] != word:
-			values, words[i] = append(values, flag[2]), flag[1]+"="+hidden
+			values, words[i] = append(values, flag[2]), flag[1]+"="+secret.Hidden
 		case i+1 < len(words):
-			values, words[i+1] = append(values, words[i+1]), hidden
+			values, words[i+1] = append(values, words[i+1]), secret.Hidden
 		}
 	}
 	return values

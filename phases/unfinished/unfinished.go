@@ -7,15 +7,15 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // file is in the kubelet's directory, which every reset empties.
-const file = config.KubeletDir + "/hactl-unfinished"
+const file = state.CreationFile
 
 // Role returns what the unfinished run was making, "" if there is none.
 func Role(ctx context.Context, files host.Files) (nodeinfo.Role, error) {

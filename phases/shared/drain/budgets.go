@@ -16,8 +16,8 @@ import (
 
 // closedBudget names the budgets of a pod if no waiting opens them: one that needs all its pods, or several,
 // which the API server does not support. It refuses no drain, because some operators change a budget once
-// the node is cordoned.
-func (s *surveyor) closedBudget(ctx context.Context, p *corev1.Pod) (string, error) {
+// the node is cordoned. It also counts the pod's budgets in f.
+func (s *surveyor) closedBudget(ctx context.Context, f *finding, p *corev1.Pod) (string, error) {
 	budgets, known := s.budgets[p.Namespace]
 	if !known {
 		at := path.Join("/apis/policy/v1/namespaces", p.Namespace, "poddisruptionbudgets")
@@ -39,17 +39,18 @@ func (s *surveyor) closedBudget(ctx context.Context, p *corev1.Pod) (string, err
 			closed = len(names) > 1 || b.Status.DisruptionsAllowed == 0 && b.Status.DesiredHealthy >= b.Status.ExpectedPods
 		}
 	}
+	f.budgets[p.UID] = len(names)
 	if !closed || p.Status.Phase == corev1.PodPending { // which no budget protects
 		return "", nil
 	}
 	return strings.Join(names, " with "), nil
 }
 
-// refusedByBudget tells the refusal of an eviction from a busy server, which has the same status. The
-// refusal for several budgets is a server error without a reason; that of a webhook has one.
-func refusedByBudget(err error) bool {
-	several := apierrors.IsInternalError(err) && apierrors.ReasonForError(err) == metav1.StatusReasonUnknown
-	return several || apierrors.HasStatusCause(err, policyv1.DisruptionBudgetCause)
+// refusedByBudget tells the refusal of an eviction from a busy server, which has the same status. The refusal for
+// several budgets is a server error without a reason, but so is a timeout of etcd.
+func (f *finding) refusedByBudget(p *corev1.Pod, err error) bool {
+	unexplained := apierrors.IsInternalError(err) && apierrors.ReasonForError(err) == metav1.StatusReasonUnknown
+	return unexplained && f.budgets[p.UID] > 1 || apierrors.HasStatusCause(err, policyv1.DisruptionBudgetCause)
 }
 
 // budget returns why the server refuses an eviction, with the name of the budget.

@@ -77,7 +77,7 @@ func (e *eviction) round(ctx context.Context) (bool, string, error) {
 			if g := e.groupOf(p); g != nil && ready(p) && e.scouted[g].IsZero() {
 				e.scouted[g] = time.Now()
 			}
-		case apierrors.IsTooManyRequests(err), refusedByBudget(err):
+		case apierrors.IsTooManyRequests(err), e.found.refusedByBudget(p, err):
 			status = name(p) + ": " + budget(err)
 			e.fixes = []nodeinfo.Action{
 				nodeinfo.Say("if a PodDisruptionBudget is in the way, add replicas or change the budget, then run the same command again"),
@@ -149,7 +149,7 @@ func (e *eviction) whyHeld(ctx context.Context, g *group) string {
 // evict passes a budget only for a workload that is named for that.
 func (e *eviction) evict(ctx context.Context, p *corev1.Pod) error {
 	err := e.API.Evict(ctx, p)
-	if refusedByBudget(err) && e.found.subjectOf(p).Allows.Has(nodeinfo.IgnoreBudget) {
+	if e.found.refusedByBudget(p, err) && e.found.subjectOf(p).Allows.Has(nodeinfo.IgnoreBudget) {
 		return e.API.Delete(ctx, p)
 	}
 	return err

@@ -16,6 +16,7 @@ import (
 // readSubjects finds the workload of each pod, whether it is ready or not, with its exceptions and budgets.
 func (s *surveyor) readSubjects(ctx context.Context, f *finding) error {
 	f.subjects, f.Others, f.Unmanaged = map[types.UID]*nodeinfo.Workload{}, nil, nil
+	f.budgets = map[types.UID]int{}
 	byTitle := map[string]*nodeinfo.Workload{}
 	for _, g := range f.groups {
 		maps.Copy(s.exceptions.metadata, g.controller.metadata)
@@ -25,7 +26,7 @@ func (s *surveyor) readSubjects(ctx context.Context, f *finding) error {
 		subject := cmp.Or(byTitle[w.Title()], &w)
 		byTitle[w.Title()], f.subjects[p.UID] = subject, subject
 		s.exceptions.grant(ctx, subject, p.Annotations)
-		closed, err := s.closedBudget(ctx, p)
+		closed, err := s.closedBudget(ctx, f, p)
 		if err != nil {
 			return err
 		}

@@ -88,6 +88,8 @@ type finding struct {
 	// subjects has the workload of each of these pods, with its exceptions.
 	subjects map[types.UID]*nodeinfo.Workload
 	volumes  map[types.UID][]*corev1.PersistentVolume
+	// budgets has the number of PodDisruptionBudgets that select each of them.
+	budgets map[types.UID]int
 	// groups are in the order of Workloads. groupOf has them by the titles of their pods' owners.
 	groups  []*group
 	groupOf map[string]*group

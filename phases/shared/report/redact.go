@@ -16,6 +16,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/secret"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -27,7 +28,7 @@ type shower struct {
 	secrets []config.Secret // known ones, wherever they are
 }
 
-const hidden = "[redacted]"
+const hidden = secret.Hidden
 
 // unseen is the diff of what differs only where nothing is shown.
 const unseen = "[what changes is not shown]\n"
@@ -51,7 +52,7 @@ func (s shower) machine(c host.Change) MachineChange {
 	case host.ServiceChanged:
 		return MachineChange{Action: string(c.Action), Target: c.Unit}
 	case host.CommandRun:
-		return MachineChange{Action: "run", Target: hideLogins(strings.Join(c.Argv, " "))}
+		return MachineChange{Action: "run", Target: secret.Hide(strings.Join(c.Argv, " "))}
 	default:
 		return MachineChange{Action: string(c.Kind), Target: c.Path}
 	}
@@ -140,7 +141,7 @@ var (
 
 // text is data without what must not or cannot be shown.
 func (s shower) text(data []byte) string {
-	text := hideLogins(blocks(string(textfile.Decode(data))))
+	text := blocks(string(textfile.Decode(data)))
 	text = storageKey.ReplaceAllString(text, "${1}[key]")
 	text = signature.ReplaceAllString(text, "${1}[signature]")
 	text = encodedBlock.ReplaceAllStringFunc(text, func(encoded string) string {
@@ -151,12 +152,12 @@ func (s shower) text(data []byte) string {
 		return strings.TrimSpace(blocks(string(block)))
 	})
 	text = secretField.ReplaceAllString(text, "${1}"+hidden)
-	for _, secret := range s.secrets {
-		if secret != "" {
-			text = strings.ReplaceAll(text, secret.Reveal(), hidden)
+	for _, known := range s.secrets {
+		if known != "" {
+			text = strings.ReplaceAll(text, known.Reveal(), hidden)
 		}
 	}
-	return text
+	return secret.Hide(text)
 }
 
 // blocks replaces PEM blocks with words. Text with a key that is not a valid block is

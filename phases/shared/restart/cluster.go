@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/quorum"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -161,27 +162,34 @@ func (r *Restarter) memberBy(ctx context.Context, health func(context.Context, e
 	return errors.New("etcd does not list this node's member")
 }
 
-// mayStopEtcd returns a fault if etcd would lose its quorum without this node's
-// member. An etcd that has none has nothing to lose.
+// mayStopEtcd returns a fault if etcd would lose its quorum without this node's member, or may.
 func (r *Restarter) mayStopEtcd(ctx context.Context) error {
-	var risk error
 	health := etcd.ConfirmHealth
 	if r.AllowOutage { // then only a warning depends on it
 		health = etcd.AwaitHealth
 	}
-	err := r.memberBy(ctx, health, func(_ etcd.Cluster, report etcd.Report, own etcd.MemberHealth) error {
-		if own.Err != nil || own.Learner || !report.HasQuorum() {
-			return nil
-		}
-		if what, fixes := membership.Pause(report, "restarts"); what != "" {
-			risk = r.outage(ctx, what, nil, fixes...)
-		}
+	var report etcd.Report
+	var own uint64
+	silent := r.memberBy(ctx, health, func(_ etcd.Cluster, found etcd.Report, m etcd.MemberHealth) error {
+		report, own = found, m.ID
 		return nil
 	})
-	if err != nil {
-		phases.Report(ctx, "etcd does not answer, so its member is restarted without regard to the others: "+err.Error())
+	switch quorum.Judge(report, silent, quorum.WithID(own), func() bool { return r.servesEtcd(ctx) }) {
+	case quorum.Needed:
+		what, fixes := membership.Pause(report, "restarts")
+		return r.outage(ctx, what, nil, fixes...)
+	case quorum.Unknown:
+		return r.outage(ctx, "cannot tell whether etcd needs this node's member", silent, "see why: hactl etcd status")
 	}
-	return risk
+	if silent != nil {
+		phases.Report(ctx, "etcd does not answer, so its member is restarted without regard to the others: "+silent.Error())
+	}
+	return nil
+}
+
+// servesEtcd reports whether this node's member is healthy, and its API server shows that it has clients.
+func (r *Restarter) servesEtcd(ctx context.Context) bool {
+	return r.works(ctx, etcdPod) && r.ready(ctx)
 }
 
 // moveLeader makes another member the leader of etcd, if this node's leads.

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 	"syscall"
@@ -18,7 +17,9 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/replace"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -108,7 +109,7 @@ func (r *Restarter) forget(ctx context.Context, before map[string][]byte) error 
 		if before[component] == nil {
 			continue
 		}
-		if err := r.Host.Remove(ctx, kept(component)); err != nil {
+		if err := replace.Forget(ctx, r.Host, kept(component)); err != nil {
 			return err
 		}
 	}
@@ -135,16 +136,16 @@ func (r *Restarter) Recover(ctx context.Context) error {
 	before := map[string][]byte{}
 	var old []string
 	for _, component := range staticpods.Components() {
-		earlier, err := nodefiles.ReadIfExists(ctx, r.Host, kept(component))
+		earlier, err := state.ReadCopy(ctx, r.Host, kept(component))
 		if err != nil {
 			return err
 		}
 		switch {
-		case earlier == nil:
+		case !earlier.Usable():
 		case r.old(ctx, component):
 			old = append(old, kept(component))
 		default:
-			before[component] = earlier
+			before[component] = earlier.Data
 		}
 	}
 	limit := recoverLimit
@@ -207,37 +208,37 @@ func EndTrial(ctx context.Context, files host.Host, component string) error {
 	if !Interrupted(ctx, files, component) {
 		return nil
 	}
-	return files.Remove(ctx, kept(component))
+	return replace.Forget(ctx, files, kept(component))
 }
 
 // kept is where the earlier manifest of a component is kept. The kubelet ignores files
 // whose names begin with a dot (kubernetes v1.37, pkg/kubelet/config/file.go).
 func kept(component string) string {
-	return path.Join(config.ManifestsDir, "."+component+".yaml.before")
+	return state.CopyPath(state.ManifestSwap, staticpod.Path(config.ManifestsDir, component))
 }
 
 // keep stores the manifest that is about to be replaced, and returns it. It returns nil
 // if there is nothing to replace.
 func (r *Restarter) keep(ctx context.Context, component string, manifest []byte) ([]byte, error) {
-	before, err := nodefiles.ReadIfExists(ctx, r.Host, kept(component))
-	if err != nil || before != nil && !r.old(ctx, component) && !r.settled(ctx, component) {
-		return before, err
-	}
-	now, err := r.Host.ReadFile(ctx, staticpod.Path(config.ManifestsDir, component))
-	if err != nil {
-		return nil, fmt.Errorf("replace the manifest of %s: %w", component, err)
-	}
-	same, err := samePod(now, manifest)
+	next := host.Content{Path: staticpod.Path(config.ManifestsDir, component), Data: manifest}
+	earlier, err := state.ReadCopy(ctx, r.Host, kept(component))
 	if err != nil {
 		return nil, err
 	}
-	if same {
-		return nil, r.Host.Remove(ctx, kept(component))
+	if !earlier.Usable() || r.old(ctx, component) || r.settled(ctx, component) {
+		now, err := r.Host.ReadFile(ctx, next.Path)
+		if err != nil {
+			return nil, fmt.Errorf("replace the manifest of %s: %w", component, err)
+		}
+		same, err := samePod(now, manifest)
+		if err == nil {
+			err = replace.Forget(ctx, r.Host, kept(component))
+		}
+		if err != nil || same {
+			return nil, err
+		}
 	}
-	if err := r.Host.WriteFile(ctx, kept(component), now, 0o600); err != nil {
-		return nil, fmt.Errorf("keep the earlier manifest of %s: %w", component, err)
-	}
-	return now, nil
+	return replace.Keep(ctx, r.Host, state.ManifestSwap, next, component)
 }
 
 // trialLasts is how long a component has to work until its manifest counts as the earlier one of
@@ -308,6 +309,10 @@ func (r *Restarter) putBack(ctx context.Context, before map[string][]byte) error
 	for component, earlier := range before {
 		now, err := r.Host.ReadFile(ctx, staticpod.Path(config.ManifestsDir, component))
 		if component == etcdPod && r.works(ctx, etcdPod) {
+			continue
+		}
+		if c, _ := state.ReadCopy(ctx, r.Host, kept(component)); c != nil && c.Edited {
+			phases.Warn(ctx, c.File+" was edited meanwhile, and stays as it is")
 			continue
 		}
 		if err != nil || !bytes.Equal(now, earlier) {

@@ -47,7 +47,10 @@ func followMove(h spec.Host, former netip.Addr) []string {
 // findMoves returns those that the hosts show, and those of an interrupted run.
 func (b *builder) findMoves() (moves []nodeinfo.Move) {
 	add := func(m nodeinfo.Move) {
-		if m.Old.IsValid() && m.New.IsValid() && m.Old != m.New && !slices.Contains(moves, m) {
+		same := func(other nodeinfo.Move) bool {
+			return other.Host == m.Host && other.Old == m.Old && other.New == m.New
+		}
+		if m.Old.IsValid() && m.New.IsValid() && m.Old != m.New && !slices.ContainsFunc(moves, same) {
 			moves = append(moves, m)
 		}
 	}
@@ -61,7 +64,10 @@ func (b *builder) findMoves() (moves []nodeinfo.Move) {
 	}
 	for _, h := range b.present(spec.Etcd, spec.ControlPlane, spec.Worker) {
 		f := b.facts(h)
-		add(nodeinfo.Move{Host: h.Name, Old: formerAddress(h, &f.Facts), New: h.Address, Member: h.Role != spec.Worker && f.Etcd.HasData})
+		isServer := h.Role != spec.Worker
+		add(nodeinfo.Move{
+			Host: h.Name, Old: formerAddress(h, &f.Facts), New: h.Address, Member: isServer && f.Etcd.HasData, ByHand: isServer && f.MovedByHand,
+		})
 	}
 	if b.state.Cluster != nil && DeadEndpoint(b.state.Cluster.Status) == nil {
 		return moves // an endpoint that works can move without an outage

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 
@@ -40,6 +41,15 @@ func (b *builder) restore(from Snapshot, survivors []spec.Host) {
 func (b *builder) recoverFrom(from Snapshot, mode string) Step {
 	s := hactl(b.lead, "recover", mode, "--snapshot", snapshotPath,
 		"--node-name", b.lead.Name, "--apiserver-advertise-address", b.lead.Address.String()).step
+	// The snapshot may be from before a move, so the file says where the cluster is.
+	if endpoint := b.spec.Cluster.ControlPlaneEndpoint; !endpoint.IsZero() {
+		s = s.with("--control-plane-endpoint", endpoint.String())
+	}
+	if lb := b.spec.Cluster.LoadBalancer; lb != nil && lb.Bits > 0 {
+		s = s.with("--virtual-ip", netip.PrefixFrom(lb.VirtualIP, lb.Bits).String())
+	} else if lb != nil {
+		s = s.with("--virtual-ip", lb.VirtualIP.String())
+	}
 	if store := b.spec.Cluster.Datastore; store != nil {
 		s = s.with("--datastore", string(store.Type), "--datastore-endpoint="+store.Endpoint)
 	}

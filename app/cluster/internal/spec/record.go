@@ -31,6 +31,10 @@ type Record struct {
 	Hosts  wire.Hosts `json:"hosts"`
 	// Omitted has the fields that need a local file or may have a secret. Charts lack their values.
 	Omitted wire.Hosts `json:"omitted"`
+	// Before is the record of the last apply that has succeeded, until this one has.
+	Before *Record `json:"before,omitempty"`
+	// Inherited has what earlier records have omitted, and this file does not set. It is still on the hosts.
+	Inherited *wire.Hosts `json:"inherited,omitempty"`
 	// Earlier are the releases that earlier files have listed, and this one does not, as NAMESPACE/NAME.
 	Earlier []string `json:"earlierReleases,omitempty"`
 	// Registrations are the InitConfiguration and the JoinConfiguration.
@@ -71,6 +75,10 @@ func ReadRecord(data []byte) (*Record, error) {
 		return nil, fmt.Errorf("it has the format %d, not %d", r.Format, RecordFormat)
 	}
 	r.omitLocal()
+	if r.Before != nil {
+		r.Before.omitLocal()
+		r.Before.Registrations = slices.DeleteFunc(r.Before.Registrations, func(document json.RawMessage) bool { return !isRegistration(document) })
+	}
 	r.Registrations = slices.DeleteFunc(r.Registrations, func(document json.RawMessage) bool { return !isRegistration(document) })
 	return r, nil
 }

@@ -5,37 +5,15 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/hactl/hactl/internal/secret"
 )
 
-const (
-	secretWords = `pas+w\w*|pass(?:phrase)?|pwd|secret|token|credentials?|authorization|(?:^|\s)auth|(?:access|api|private|secret)[_-]?key|key-data`
-	hidden      = "[redacted]"
-)
-
-var (
-	// secretSetting matches a name that suggests a secret, and its value.
-	secretSetting = regexp.MustCompile(`(?i)(?:` + secretWords + `)["']?[ \t]*[=: \t][ \t"'\[]*([^\s"']+)`)
-	// harmlessValue matches a path, a switch or a duration.
-	harmlessValue = regexp.MustCompile(`^(/.*|true\b.*|false\b.*|\d+[hms][\dms]*)$`)
-	secretName    = regexp.MustCompile(`(?i)name: .*(?:` + secretWords + `|key)`)
-	// secretValue matches a login in an address, and a line of base64 as in a PEM file.
-	secretValue = regexp.MustCompile(`://[^\s/]+@|\w:\S+@\S*[.(/]|^\s*[A-Za-z0-9+/]{40,}=*\s*$`)
-	placeholder = regexp.MustCompile(`\[redacted [0-9a-f]{4}\]`)
-)
-
-func isSecret(line, previous string) bool {
-	line = strings.Replace(line, "--initial-cluster-token", "", 1) // it only names a cluster of etcd
-	for _, match := range secretSetting.FindAllStringSubmatch(line, -1) {
-		if !harmlessValue.MatchString(match[1]) {
-			return true
-		}
-	}
-	return secretValue.MatchString(line) || secretName.MatchString(previous) && strings.Contains(line, "value")
-}
+var placeholder = regexp.MustCompile(`\[redacted [0-9a-f]{4}\]`)
 
 // placeholderOf tells the lines of one file apart, but is too short to confirm a guessed password.
-func placeholderOf(secret string) string {
-	return fmt.Sprintf("[redacted %.2x]", sha256.Sum256([]byte(secret)))
+func placeholderOf(line string) string {
+	return fmt.Sprintf("[redacted %.2x]", sha256.Sum256([]byte(line)))
 }
 
 // Mask replaces each line that may have a secret, but keeps its indentation.
@@ -47,7 +25,7 @@ func Mask(text string) string {
 		content := strings.TrimSpace(line)
 		isProse := strings.HasPrefix(content, "#") && !strings.ContainsAny(content, "=@:_") || strings.HasPrefix(content, "Description=")
 		inKey = inKey != strings.Contains(line, "PRIVATE KEY-----")
-		if content != "" && !isProse && (inKey || isSecret(line, previous)) {
+		if content != "" && !isProse && (inKey || secret.InLine(line, previous)) {
 			line = strings.Replace(line, content, placeholderOf(content), 1)
 		}
 		masked.WriteString(line)
@@ -62,9 +40,9 @@ func Unmask(masked, plain string) (text string, whole bool) {
 	lines := strings.Split(plain, "\n")
 	whole = true
 	for i, line := range strings.Split(Mask(plain), "\n") {
-		name, secret := strings.TrimSpace(line), strings.TrimSpace(lines[i])
-		whole = whole && (secrets[name] == "" || secrets[name] == secret)
-		secrets[name] = secret
+		name, plain := strings.TrimSpace(line), strings.TrimSpace(lines[i])
+		whole = whole && (secrets[name] == "" || secrets[name] == plain)
+		secrets[name] = plain
 	}
 	text = placeholder.ReplaceAllStringFunc(masked, func(name string) string {
 		whole = whole && secrets[name] != ""
@@ -88,7 +66,7 @@ func (e Edit) String() string {
 
 // Quote shows the first line of a masked text. Dots stand for its indentation.
 func Quote(masked string) string {
-	first, rest, _ := strings.Cut(placeholder.ReplaceAllString(masked, hidden), "\n")
+	first, rest, _ := strings.Cut(placeholder.ReplaceAllString(masked, secret.Hidden), "\n")
 	content := strings.TrimLeft(first, " ")
 	text := fmt.Sprintf("%.85q", strings.Repeat("·", len(first)-len(content))+content)
 	if rest != "" {

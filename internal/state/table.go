@@ -1,0 +1,189 @@
+package state
+
+import (
+	"slices"
+	"sync"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+)
+
+// The usual directories. A host may have its certificates and etcd's data elsewhere.
+const (
+	kubernetes = config.KubernetesDir
+	manifests  = config.ManifestsDir
+	pki        = config.DefaultCertsDir
+	kubelet    = config.KubeletDir
+	own        = "/var/lib/hactl"
+	units      = "/etc/systemd/system"
+)
+
+// The files whose owners take their names from here.
+const (
+	MaintenanceFile = own + "/maintenance.json"
+	CreationFile    = kubelet + "/hactl-unfinished"
+	AddressFile     = kubelet + "/hactl-address.yaml"
+	// ReplacingDir has the record of each Copy, and the copies that are not beside their files.
+	ReplacingDir = own + "/replacing"
+	// TrialFile is the mark with which earlier releases have tried a content during a repair.
+	TrialFile = own + "/last-worked/trial"
+
+	journal      = kubelet + "/hactl.yaml"
+	kineSettings = kubernetes + "/kine.env"
+)
+
+// Items returns the table. A name belongs to the first item that matches it.
+var Items = sync.OnceValue(func() []Item { return slices.Concat(marks(), records(), products(), inCluster()) })
+
+func file(fate Fate, purpose string, patterns ...string) Item {
+	return Item{Kind: File, Patterns: patterns, Purpose: purpose, Reset: fate}
+}
+
+func (item Item) marking(op Op, read func(*reader, *Pending) bool) Item {
+	item.Marks, item.read = op, read
+	return item
+}
+
+// marks are the files that show an unfinished operation, the most far-reaching first.
+func marks() []Item {
+	return []Item{
+		file(TakeDown, "what the removed manifests said about etcd; stays if etcd is external", kubelet+"/hactl-reset.yaml").
+			marking(Reset, readReset),
+		file(Keep, "the snapshot that is being restored", config.DefaultEtcdDir+"/backup-unfinished/snapshot").marking(Restore, ofThisNode),
+		file(TakeDown, "the same, for a datastore other than etcd", kubelet+"/backup-unfinished/snapshot").marking(Restore, ofThisNode),
+		file(TakeDown, "the role that the first init or join is making", CreationFile).marking(Creation, readCreation),
+		file(Remove, "etcd's manifest or unit during a recovery", manifests+"/.etcd-before-recovery.yaml", units+"/hactl-etcd.service.before-recovery").
+			marking(Recovery, nil),
+		file(Remove, "the boot in which the host was taken out of service", MaintenanceFile).marking(Maintenance, readMaintenance),
+		file(TakeDown, "the old and the new address of this host", AddressFile).marking(AddressChange, readAddressChange),
+		file(Remove, "the old and new addresses, until all hosts have followed", nodeinfo.MovesFile).marking(Move, readMoves),
+		file(TakeDown, "kine's settings, once its data is copied", kubernetes+"/.kine.env.before-migration").marking(Migration, readMigration),
+		file(Keep, "how far an update of the runtime has come", nodeinfo.UpdateFile).marking(Update, readObject),
+		file(Remove, "a component's previous manifest", manifests+"/.etcd.yaml.before", manifests+"/.kube-apiserver.yaml.before",
+			manifests+"/.kube-controller-manager.yaml.before", manifests+"/.kube-scheduler.yaml.before").marking(ManifestSwap, readCopyMark),
+		file(TakeDown, "the kubelet's previous settings", kubelet+"/.config.yaml.before", kubelet+"/.instance-config.yaml.before", kubelet+"/.kubeadm-flags.env.before").
+			marking(KubeletChange, readCopyMark),
+		file(Remove, "the previous content of a reloaded file", manifests+"/.*.previous", ReplacingDir+"/*.previous").marking(Reload, readCopyMark),
+		file(Remove, "a file as it was before a repair tried another content", ReplacingDir+"/*.tried").marking(Repair, readCopyMark),
+		file(Remove, "the same, as earlier releases note it", TrialFile).marking(Repair, readObject),
+		file(TakeDown, "where a load balancer's previous file is", own+"/lb/*.pending").marking(BalancerChange, readObject),
+		file(Keep, "what a renewal renews", kubernetes+"/tmp/hactl-certs-*/unfinished").marking(Renewal, readRenewal),
+		file(TakeDown, "the host's stage of a CA rotation, with the keys until it is finished", pki+"/rotation.json").marking(CARotation, readRotation),
+		file(Remove, "etcd's manifest or unit while its member is replaced", manifests+"/.before-replacement-*", units+"/.before-replacement-*").
+			marking(Replacement, nil),
+		file(Remove, "the manifest of a member that has left", manifests+"/.etcd-moved-out.yaml").marking(EtcdMove, nil),
+		file(Remove, "etcd's previous manifest or binary", manifests+"/.etcd-before-upgrade.yaml", "/usr/local/bin/.etcd-before-upgrade").
+			marking(EtcdUpgrade, nil),
+		file(TakeDown, "that a node or a manifest has yet to pass its check", kubelet+"/hactl-unchecked", kubelet+"/hactl-suspect", kubelet+"/hactl-unawaited*").
+			marking(Check, nil),
+	}
+}
+
+// records are what hactl notes for itself, and its backups.
+func records() []Item {
+	return []Item{
+		file(TakeDown, "the journal: how this node was made, its patches and adopted changes", journal),
+		file(TakeDown, "the configuration that this node has last received", kubelet+"/hactl-applied.yaml"),
+		file(Remove, "the configurations that interrupted runs began to apply", own+"/begun.yaml"),
+		file(TakeDown, "the addons that were down before a change", kubelet+"/.hactl-addons.before"),
+		file(TakeDown, "the versions of the last upgrade", kubelet+"/hactl-upgrade.yaml"),
+		file(TakeDown, "the cluster's file without its secrets, for an import", kubelet+"/hactl-cluster.json"),
+		file(Remove, "the hashes of each file that is being replaced", ReplacingDir),
+		file(TakeDown, "the files with which each component has last worked, without secrets", own+"/last-worked"),
+		file(TakeDown, "adopted changes of text files", own+"/adopted"),
+		file(TakeDown, "the last automatic renewal", own+"/certs.yaml"),
+		file(TakeDown, "the credentials and lists of servers of load balancers", own+"/lb", own+"/lb-agent"),
+		file(TakeDown, "etcd's manifest during a migration", own+"/migration"),
+		file(Keep, "the settings that hactl has given the host", nodeinfo.SettingsFile),
+		file(Keep, "that the cluster's file has set up the timer of snapshots", own+"/snapshots-from-file"),
+		file(Keep, "snapshots", own+"/snapshots", own+"/*.snapshot", own+"/.in-transit-*"),
+		file(Keep, "copies of keys for encryption at rest, which backups may need", own+"/encryption-keys"),
+		file(Keep, "the keys of a host that a recovery has reset", own+"/keys-before-recovery"),
+		file(Keep, "an offline bundle, and the images that it has supplied", own+"/bundle", own+"/images.txt"),
+		file(Keep, "the packages whose installation has begun", "/var/cache/hactl-packages.pending"),
+		file(Keep, "the identity of this machine; `--forget-identity` removes it", kubernetes+"/node"),
+		file(Keep, "backups of upgrades, renewals, moves and repairs; `--cleanup-tmp-dir` removes them", kubernetes+"/tmp"),
+		file(TakeDown, "a load balancer's previous and next file", "*.hactl-old", "*.hactl-new"),
+		file(Keep, "what hactl has replaced or moved aside", "*.before-hactl*", "*before-repair*", "*.before-restore*", ".hactl-previous",
+			"/var/lib/etcd-backup-*", "/var/lib/etcd.old-*", "/var/lib/kine-backup-*"),
+		file(Keep, "files that are being written, and a runtime that is being rebuilt", ".*.hactl-*", ".hactl-*"),
+		file(Keep, "locks, and files in transit, until the next boot", "/run/hactl*"),
+	}
+}
+
+// products are the files that make a machine a host of a cluster.
+func products() []Item {
+	return []Item{
+		file(TakeDown, "the static pods of the control plane", manifests+"/etcd.yaml", manifests+"/kube-apiserver.yaml",
+			manifests+"/kube-controller-manager.yaml", manifests+"/kube-scheduler.yaml"),
+		file(TakeDown, "kubeconfigs", kubernetes+"/*.conf"),
+		file(TakeDown, "the keys for encryption at rest, and their history", pki+"/hactl-encryption*.yaml"),
+		file(TakeDown, "certificates, keys and signing requests", pki+"/*.crt", pki+"/*.key", pki+"/*.pub", pki+"/*.csr", pki+"/etcd"),
+		file(TakeDown, "the policies of the hardened profile", kubernetes+"/hardening"),
+		file(TakeDown, "the kubelet's settings and certificates", kubelet+"/config.yaml", kubelet+"/instance-config.yaml",
+			kubelet+"/kubeadm-flags.env", kubelet+"/pki"),
+		file(TakeDown, "kine's settings, with the password of its database", kineSettings),
+		file(MoveAside, "the cluster's data", config.DefaultEtcdDir, "/var/lib/kine"),
+		file(TakeDown, "the configuration of flannel", "/etc/cni/net.d/10-hactl-flannel.conflist"),
+		file(TakeDown, "load balancers", "/etc/haproxy/haproxy.cfg", "/etc/keepalived/keepalived.conf", "/etc/nginx/nginx.conf"),
+		file(Keep, "etcd as a service, or as a static pod without a cluster", units+"/hactl-etcd.service", units+"/kubelet.service.d/20-hactl-etcd.conf"),
+		file(TakeDown, "hactl's services and timers, and the copy of hactl that they run", units+"/hactl-*", "/opt/hactl-services"),
+		file(Keep, "the units of the kubelet and the runtime, and drop-ins", units+"/kubelet.service", units+"/containerd.service", units+"/*.d/*hactl*"),
+		file(Keep, "the runtime's settings", "/etc/containerd", "/etc/crictl.yaml"),
+		file(Keep, "settings of the kernel, the network and AppArmor", "/etc/sysctl.d/*hactl*", "/etc/modules-load.d/hactl*", "/etc/NetworkManager/conf.d/hactl.conf",
+			"/etc/apparmor.d/abstractions/base.d/hactl"),
+		file(Keep, "settings and credentials for hactl's own commands", "/etc/hactl"),
+		file(Keep, "programs", "/usr/local/bin", "/usr/local/sbin", "/usr/local/lib/hactl-tools", "/opt/cni/bin"),
+		file(Keep, "the audit log of the hardened profile", "/var/log/kubernetes/audit"),
+		file(Keep, "files of the system in which hactl edits single lines", "/etc/fstab", "/etc/passwd", "/etc/group", "/etc/sysctl.conf"),
+	}
+}
+
+// inCluster is what hactl stores in the API and in etcd. A reset of a host changes none of it.
+func inCluster() []Item {
+	row := func(kind Kind) func(Op, string, ...string) Item {
+		return func(marks Op, purpose string, patterns ...string) Item {
+			return Item{Kind: kind, Patterns: patterns, Purpose: purpose, Reset: Keep, Marks: marks}
+		}
+	}
+	object, label, key := row(Object), row(Label), row(EtcdKey)
+	return []Item{
+		object(Reconfiguration, "the latest change of the configuration, signed", "ConfigMap hactl-rollout"),
+		object(Encryption, "the stage of a change of encryption, or of a CA rotation", "ConfigMap hactl-rotation"),
+		object(Maintenance, "the workloads that a drain waits for", "ConfigMap hactl-awaited-*"),
+		object("", "the cluster's configuration", "ConfigMap kubeadm-config", "ConfigMap kubelet-config", "ConfigMap hactl-config"),
+		object("", "how new nodes find and trust the cluster", "ConfigMap cluster-info", "Secret bootstrap-token-*"),
+		object("", "sealed keys for new control planes", "Secret kubeadm-certs", "Secret hactl-encryption"),
+		object("", "adopted changes of objects", "ConfigMap hactl-adopted"),
+		object("", "renewed certificates of the CAs", "ConfigMap hactl-authorities"),
+		object("", "the machine and the addresses of each node", "ConfigMap hactl-node-identities", "ConfigMap hactl-node-addresses"),
+		object("", "the labels and taints that the cluster's file has set", "ConfigMap hactl-node-marks"),
+		object("", "the last scheduled snapshot of each node", "ConfigMap hactl-snapshots"),
+		object("", "the proof that a new API server works", "ConfigMap hactl-trial"),
+		object("", "the turn to change a control plane, and the leader among approvers", "Lease hactl-*"),
+		object("", "short-lived objects that try the cluster", "* hactl-trial-*", "* hactl-check-*", "Secret hactl-encryption-probe",
+			"CertificateSigningRequest *"),
+		object("", "the addons", "* coredns", "* system:coredns", "Service kube-dns", "* kube-proxy", "* hactl-flannel"),
+		object("", "the rights of nodes, tokens and hactl's services", "*Role* kubeadm:*", "*Role* hactl*", "ServiceAccount hactl*"),
+		object("", "a node's role, labels and taints", "Node *"),
+		object("", "a component's Lease, which a restart hands over", "Lease kube-*"),
+		label(Reconfiguration, "the configuration that a Node has received", "hactl.io/configuration"),
+		label(CARotation, "the stage that a Node has reached", "hactl.io/ca-rotation"),
+		label(Maintenance, "a cordon that hactl has set, and the record of its drain", "hactl.io/cordoned", "hactl.io/awaited"),
+		label(Update, "flannel's previous image", "hactl.io/previous-image"),
+		label("", "that the configuration may name a former datastore", "hactl.io/datastore-migration"),
+		label("", "the exceptions that a user grants a drain", "hactl.io/drain"),
+		label("", "the hash of an object of a manifest", "hactl.io/applied"),
+		label("", "the hash and the revision of a Helm release", "hactl.io/id", "hactl.io/revision"),
+		label("", "when a ConfigMap was edited by hand", "hactl.io/edited-at"),
+		label("", "the address of a Node's local balancer", "hactl.io/api-balancer"),
+		label("", "the identity of a machine, and its proof", "hactl.io/node-identity", "hactl.io/node-proof"),
+		label("", "the key and the expiry of uploaded certificates", "hactl.io/key-fingerprint", "hactl.io/earlier-key-fingerprints", "hactl.io/expires"),
+		label("", "the tokens that a shared secret yields", "hactl.io/shared-secrets"),
+		label("", "short-lived objects that try the cluster", "hactl.io/check", "hactl.io/check-process", "hactl.io/trial"),
+		label("", "images in a runtime that hactl has pinned", "hactl.io/pinned"),
+		key(CARotation, "the stage of a CA rotation, for etcd hosts", "/hactl/ca-rotation", "/hactl/ca-rotation-bridge"),
+		key("", "the turn to restart the member of an etcd host", "/hactl/restart"),
+		key("", "never written: a transaction on it advances etcd's log", "/hactl.io/no-op"),
+	}
+}

@@ -1,0 +1,84 @@
+package replace
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/phases/port/host"
+)
+
+const pod = "/etc/kubernetes/manifests/own.yaml"
+
+// machine has a reader that fails with the content "bad".
+type machine struct {
+	host.Host
+	t *testing.T
+}
+
+func (m machine) write(file, text string) {
+	if err := m.WriteFile(context.Background(), file, []byte(text), 0o600); err != nil {
+		m.t.Fatal(err)
+	}
+}
+
+// reload calls during after it has written the new content, and is interrupted if that returns true.
+func (m machine) reload(text string, during func() bool) error {
+	ctx, cancel := context.WithCancel(m.t.Context())
+	defer cancel()
+	use := func(_ context.Context, files []host.Content) error {
+		if files[0].Data == nil {
+			return m.Remove(ctx, pod)
+		}
+		if m.write(pod, string(files[0].Data)); string(files[0].Data) == text && during() {
+			cancel()
+		}
+		if string(files[0].Data) == "bad" {
+			return errors.New("it has exited")
+		}
+		return ctx.Err()
+	}
+	return Run(ctx, m, Change{Op: state.Reload, Files: []host.Content{{Path: pod, Data: []byte(text)}}, Use: use})
+}
+
+func TestWhatComesBackAfterABadContent(t *testing.T) {
+	never, always := func() bool { return false }, func() bool { return true }
+	copyPath := state.CopyPath(state.Reload, pod)
+	for name, c := range map[string]struct {
+		before func(machine)
+		want   string // "" for no file
+	}{
+		"NoFile":           {func(machine) {}, ""},
+		"File":             {func(m machine) { m.write(pod, "old") }, "old"},
+		"Interrupted":      {func(m machine) { m.write(pod, "old"); _ = m.reload("bad", always) }, "old"},
+		"InterruptedTwice": {func(m machine) { m.write(pod, "old"); _ = m.reload("a", always); _ = m.reload("b", always) }, "old"},
+		"EditedSince":      {func(m machine) { _ = m.reload("new", always); m.write(pod, "edited") }, "edited"},
+		"DamagedCopy":      {func(m machine) { m.write(pod, "old"); _ = m.reload("new", always); m.write(copyPath, "") }, "new"},
+		"LaterRecord":      {func(m machine) { _ = m.reload("new", always); m.write(state.RecordFile(copyPath), `{"format": 2}`) }, "new"},
+		"ReleasedCopy":     {func(m machine) { m.write(copyPath, "old"); m.write(pod, "bad") }, "old"},
+		"ReleasedEmpty":    {func(m machine) { m.write(copyPath, ""); m.write(pod, "new") }, "new"},
+		"ReleasedEdited":   {func(m machine) { m.write(copyPath, "old"); time.Sleep(time.Minute); m.write(pod, "edited") }, "edited"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := machine{host.NewMemory(), t}
+			c.before(m)
+			err := m.reload("bad", never)
+			got, _ := m.ReadFile(t.Context(), pod)
+			if left := state.Unfinished(t.Context(), m, ""); err == nil || string(got) != c.want || len(left) > 0 {
+				t.Errorf("%s: the file has %q, want %q; the error is %v, and %+v is left", name, got, c.want, err, left)
+			}
+		})
+	}
+}
+
+func TestAnEditDuringTheRunStays(t *testing.T) {
+	m := machine{host.NewMemory(), t}
+	m.write(pod, "old")
+	err := m.reload("bad", func() bool { m.write(pod, "edited"); return false })
+	if got, _ := m.ReadFile(t.Context(), pod); err == nil || string(got) != "edited" {
+		t.Errorf("the file has %q, and the error is %v", got, err)
+	}
+}

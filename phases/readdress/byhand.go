@@ -1,0 +1,37 @@
+package readdress
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+
+	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/ownaddress"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+)
+
+// knownAs returns the old address in the place of a new one that someone has written into a manifest by hand.
+func (t *Task) knownAs(ctx context.Context, named netip.Addr) netip.Addr {
+	own := ownaddress.Host{Files: t.Host, Name: t.Name, CertDir: t.CertDir, Held: t.Addresses}.Judge(ctx, named)
+	if own.ByHand {
+		return own.Known
+	}
+	return named
+}
+
+// editedByHand returns the kubelet's kubeconfig if a move that someone has begun leads it to another server. What
+// runs on this node may still use the old one.
+func (t *Task) editedByHand(ctx context.Context) []host.Content {
+	conf, err := nodefiles.ReadKubeconfig(ctx, t.Host, t.Kubelet.Kubeconfig)
+	if err != nil || conf.Usable() != nil {
+		return nil
+	}
+	begun := slices.ContainsFunc(t.Change.Moves, func(m nodeinfo.Move) bool { return m.ByHand })
+	moved := slices.ContainsFunc(t.Change.Moves, func(m nodeinfo.Move) bool { return m.New.String() == etcd.HostOf(conf.Cluster.Server) })
+	if begun && moved {
+		return []host.Content{{Path: t.Kubelet.Kubeconfig}}
+	}
+	return nil
+}
