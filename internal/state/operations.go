@@ -108,7 +108,7 @@ var Rules = sync.OnceValue(func() []Rule {
 			Touches: []string{"*.crt", "*.key", "*.pub", "*.pem", kubernetes + "/*.conf"},
 		},
 		{Op: Encryption, Title: "a change of encryption at rest"},
-		{Op: Replacement, Title: "hactl etcd replace", Finish: repairCommand},
+		{Op: Replacement, Title: "hactl etcd member replace", Finish: repairCommand},
 		{Op: EtcdMove, Title: "hactl etcd move out", Finish: "hactl etcd move out", Touches: withCertificates},
 		{Op: EtcdUpgrade, Title: "hactl etcd upgrade", Touches: member},
 		{Op: Check, Title: "the check after a change", Finish: applyCommand},
