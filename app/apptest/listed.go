@@ -23,7 +23,9 @@ var usualDirs = []string{
 func (w *World) checkFile(file string) {
 	_, listed := state.Find(state.File, file)
 	chosenByHactl := strings.Contains(file, "hactl") || strings.HasPrefix(path.Base(file), ".") || slices.Contains(usualDirs, path.Dir(file))
-	if _, ofUser := w.userFiles.Load(path.Base(file)); !listed && chosenByHactl && !ofUser {
+	_, ofUser := w.userFiles.Load(path.Base(file))
+	askedFor := strings.HasPrefix(file, "/root/") || path.Ext(file) == ".csr" // the results of commands
+	if !listed && chosenByHactl && !ofUser && !askedFor {
 		w.T.Errorf("hactl writes %s, which internal/state does not list", file)
 	}
 }
