@@ -57,7 +57,7 @@ func (s *site) contents() map[string]map[string]string {
 func TestRefusedSnapshotChangesNoHost(t *testing.T) {
 	other := "sha256:" + clustertest.Sum("another CA")
 	for seed := range uint64(24) {
-		simulate(t, "stacked", func(s *site) {
+		try := func(s *site) {
 			random := rand.New(rand.NewPCG(seed, 0))
 			draw := func(values ...string) string { return values[random.IntN(len(values))] }
 			s.apply().exits(0)
@@ -76,17 +76,18 @@ func TestRefusedSnapshotChangesNoHost(t *testing.T) {
 			o := s.recover(from)
 			if ca != own || key != "right" || pin == other || end == "" {
 				o.exits(phases.CodeUnsafe)
-				equal(s, fmt.Sprint("the disks with seed ", seed), before, s.contents())
+				equal(s, "the disks", before, s.contents())
 				equal(s, "the role of "+spared, "control-plane", string(s.Machines[spared].Role))
 				return
 			}
 			o.exits(0)
 			for _, name := range keyNames {
 				if !slices.Contains(slices.Collect(maps.Values(s.Machines[spared].Disk)), "the old "+name) {
-					t.Errorf("seed %d: %s has no copy of %s", seed, spared, name)
+					t.Errorf("%s has no copy of %s", spared, name)
 				}
 			}
-		})
+		}
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { simulate(t, "stacked", try) })
 	}
 }
 
@@ -123,11 +124,12 @@ func TestTenantsSecretsChangeNoPlan(t *testing.T) {
 			labels["name"], labels["version"] = []string{"app", "db", "notes"}[seed%3], "1"
 			s.Releases["shop/"+labels["name"]] = labels
 			r, err := cluster.Plan(s.Context(), in)
-			s.saw(r, err).exits(0, "these releases are ignored").lacks("uninstall", "set namespace")
+			s.saw(r, err).exits(0).lacks("uninstall", "set namespace")
 			want, _ := json.Marshal(honest.Stages)
 			got, _ := json.Marshal(r.Stages)
 			equal(s, "the stages", string(want), string(got))
 		}
+		s.plan().exits(0, "these releases are ignored", "shop/app, shop/db, shop/notes")
 	})
 }
 
