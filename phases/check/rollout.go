@@ -10,6 +10,7 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -70,6 +71,17 @@ func awaitRollout(ctx context.Context, t *Task) error {
 	return t.rolloutFault(ctx, last, err)
 }
 
+// admitsHostPods is false for a DaemonSet without pods whose namespace forbids them the host's network. A
+// tenant can create one that looks like a pod network, and it would never be rolled out.
+func (t *Task) admitsHostPods(ctx context.Context, set appsv1.DaemonSet) bool {
+	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: set.Namespace}}
+	if set.Status.CurrentNumberScheduled > 0 || t.API.Get(ctx, namespace) != nil {
+		return true
+	}
+	level := namespace.Labels["pod-security.kubernetes.io/enforce"]
+	return level != "baseline" && level != "restricted"
+}
+
 func (t *Task) readRollout(ctx context.Context) (r rollout, _ error) {
 	var sets appsv1.DaemonSetList
 	var nodes corev1.NodeList
@@ -86,7 +98,7 @@ func (t *Task) readRollout(ctx context.Context) (r rollout, _ error) {
 	}
 	r.sets = []appsv1.DaemonSet{}
 	for _, set := range sets.Items {
-		if writesCNI(set.Spec.Template.Spec) {
+		if writesCNI(set.Spec.Template.Spec) && t.admitsHostPods(ctx, set) {
 			r.sets = append(r.sets, set)
 			r.pending = cmp.Or(r.pending, pendingPods(set, int32(len(r.down))))
 		}

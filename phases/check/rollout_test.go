@@ -1,6 +1,7 @@
 package check
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -45,6 +46,22 @@ func TestRolloutWaitsForTheOperator(t *testing.T) {
 					t.Errorf("after %s: %v", took, err)
 				}
 			})
+		})
+	}
+}
+
+func TestRolloutIgnoresATenantsDaemonSet(t *testing.T) {
+	for level, ignored := range map[string]bool{"baseline": true, "restricted": true, "privileged": false} {
+		synctest.Test(t, func(t *testing.T) {
+			api, alike := kubetest.NewMemory(), networkAgent(1, 0, 0)
+			alike.Namespace = "shop"
+			shop := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop", Labels: map[string]string{"pod-security.kubernetes.io/enforce": level}}}
+			if err := errors.Join(api.Set(shop), api.Set(alike), api.Set(networkAgent(1, 2, 2))); err != nil {
+				t.Fatal(err)
+			}
+			if err := awaitRollout(t.Context(), &Task{API: api, Limit: time.Minute}); (err == nil) != ignored {
+				t.Errorf("%s: %v", level, err)
+			}
 		})
 	}
 }
