@@ -80,7 +80,7 @@ func (l *link) Close() {
 var ErrStall = errors.New("the host has stalled")
 
 // stallLimit keeps a test of a client without any time limit from hanging.
-const stallLimit = 1000 * time.Hour
+const stallLimit = 4 * time.Hour
 
 func (l *link) hinder(ctx context.Context, exchange string) (err error) {
 	l.operator.World.mu.Lock()

@@ -126,7 +126,7 @@ func (p *process) tool() (out string, ok bool) {
 			return disk[LogFile], true
 		}
 		if strings.Contains(p.argv[2], "cp -aH") {
-			p.copyDir(p.argv[3], last+"-"+p.newID())
+			p.copyDir(p.argv[3], last+"/"+p.newID())
 			break
 		}
 		return "Linux x86_64\n" + Sum(content), true

@@ -8,8 +8,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
-// keptKeys begins the names of the directories in which a recovery keeps the certificates and keys of a
-// control plane.
+// keptKeys has a directory for each time that a recovery has kept the certificates and keys of a control plane.
 const keptKeys = "/var/lib/hactl/keys-before-recovery"
 
 // sharedKeys are the keys that no host can make again, at their usual places.
@@ -33,8 +32,8 @@ func keyFile(s *spec.Spec, key string) string {
 // resetKeepingKeys returns the steps that reset a control plane in a recovery. A reset moves the data
 // aside, but deletes the keys, without which that data is of no use.
 func (b *builder) resetKeepingKeys(h spec.Host) []Step {
-	const script = `test -d "$0" || exit 0; mkdir -p "${1%/*}"; to=$(mktemp -d "$1-$(date -u +%Y%m%d-%H%M%S)-XXX"); cp -aH "$0" "$to"; sync -f "$to"`
-	b.caveat("control planes that are reset keep their certificates and keys in " + keptKeys + "-*; delete those together with the old data")
+	const script = `test -d "$0" || exit 0; mkdir -p "$1"; to=$(mktemp -d "$1/$(date -u +%Y%m%d-%H%M%S)-XXX"); cp -aH "$0" "$to"; sync -f "$to"`
+	b.caveat("control planes that are reset keep their certificates and keys in " + keptKeys + "; delete those together with the old data")
 	keep := command(h, "sh", "-ec", script, b.spec.Cluster.CertificatesDir, keptKeys).does(KeepsKeys).titled("keep the keys")
 	return []Step{keep, resetNode(h, "--force").muting(nodeinfo.WarnMemberStays)}
 }
