@@ -1,14 +1,16 @@
 // Command apicheck fails if an exported Go name of a release was removed or changed
-// incompatibly. It runs in the root of the repository. Its argument is a commit, by default the
+// incompatibly, or if there is a new one that allowed.txt does not list. It runs in the root of the repository. Its argument is a commit, by default the
 // latest release.
 package main
 
 import (
 	"context"
+	_ "embed"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/hactl/hactl/e2e/internal/released"
@@ -43,15 +45,38 @@ func check(ctx context.Context, commit string) error {
 	if _, err := run(ctx, dir, apidiff, "-m", "-w", api, module); err != nil {
 		return err
 	}
-	report, err := run(ctx, ".", apidiff, "-m", "-incompatible", api, module)
+	report, err := run(ctx, ".", apidiff, "-m", api, module)
 	if err != nil {
 		return err
 	}
-	if changes := breaking(report); changes != "" {
+	incompatible, compatible, _ := strings.Cut(report, "Compatible changes:\n")
+	if changes := breaking(strings.TrimPrefix(incompatible, "Incompatible changes:\n")); changes != "" {
 		return fmt.Errorf("incompatible with commit %.7s:\n%skeep the released names, and add new ones beside them",
 			commit, changes)
 	}
+	if names := unlisted(compatible, allowed); len(names) > 0 && commit == released.Latest {
+		return fmt.Errorf("these exported names are new, and a release would freeze them:\n%s\n"+
+			"move them below an internal/, or add them to e2e/internal/apicheck/allowed.txt", strings.Join(names, "\n"))
+	}
 	return nil
+}
+
+// allowed lists the exported names that may be added to the latest release.
+//
+//go:embed allowed.txt
+var allowed string
+
+// unlisted returns the additions in apidiff's report that a list lacks. The lab is no part of the product.
+func unlisted(report, list string) (names []string) {
+	for line := range strings.Lines(report) {
+		name, added := strings.CutSuffix(strings.TrimSpace(line), ": added")
+		name = strings.TrimPrefix(strings.Replace(name, "package "+module+"/", "./", 1), "- ")
+		name = strings.TrimPrefix(name, "./")
+		if added && !strings.HasPrefix(name, "e2e") && !slices.Contains(strings.Split(list, "\n"), name) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // breaking returns the lines of apidiff's report that break callers. The values of

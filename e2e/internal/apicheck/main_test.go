@@ -1,6 +1,9 @@
 package main
 
-import "testing"
+import (
+	"slices"
+	"testing"
+)
 
 func TestBreaking(t *testing.T) {
 	const before, after = module + "/internal/phases/prepare.", module + "/phases/prepare."
@@ -16,5 +19,12 @@ func TestBreaking(t *testing.T) {
 		if got := breaking(line+"\n") != ""; got != want {
 			t.Errorf("%s: breaking is %v, want %v", line, got, want)
 		}
+	}
+}
+
+func TestUnlisted(t *testing.T) {
+	const report = "- ./app.New: added\n- ./app.Old.Field: added\n- package " + module + "/phases/next: added\n- ./e2e/nodes.Boot: added\n"
+	if got, want := unlisted(report, "# app.New\napp.Old.Field\n"), []string{"app.New", "phases/next"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
