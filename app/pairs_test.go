@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -45,6 +46,11 @@ func addedFiles(before, after moment) (files []string) {
 	return files
 }
 
+const (
+	schedulerFile = "/etc/kubernetes/manifests/kube-scheduler.yaml"
+	typoLine      = "    - --" + broken + "\n"
+)
+
 func operations() []operation {
 	damage := func(file, content string) func(*pairWorld) {
 		return func(w *pairWorld) {
@@ -55,8 +61,7 @@ func operations() []operation {
 		}
 	}
 	typo := func(w *pairWorld) {
-		const file = "/etc/kubernetes/manifests/kube-scheduler.yaml"
-		w.File(file, strings.Replace(string(w.file(file)), "- kube-scheduler\n", "- kube-scheduler\n    - --"+broken+"\n", 1), 0o600)
+		w.File(schedulerFile, strings.Replace(string(w.file(schedulerFile)), "- kube-scheduler\n", "- kube-scheduler\n"+typoLine, 1), 0o600)
 		time.Sleep(5 * time.Second)
 	}
 	move := func(w *pairWorld) {
@@ -174,12 +179,13 @@ func TestPairs(t *testing.T) {
 		drawn.Shuffle(total, func(i, j int) { pairs[i], pairs[j] = pairs[j], pairs[i] })
 		pairs = pairs[:8]
 	}
-	var failed atomic.Int64
-	t.Cleanup(func() { t.Logf("%d of %d pairs have run, and %d have failed", len(pairs), total, failed.Load()) })
+	var ran, failed atomic.Int64
+	t.Cleanup(func() { t.Logf("%d of %d pairs have run, and %d have failed", ran.Load(), total, failed.Load()) })
 	var oneDatastore sync.Mutex
 	for _, p := range pairs {
 		t.Run(p.first.name+"/"+p.second.name, func(t *testing.T) {
 			t.Parallel()
+			ran.Add(1)
 			if p.first.of.name == "Encrypt" || p.second.name == "Encrypt" {
 				oneDatastore.Lock()
 				defer oneDatastore.Unlock()
@@ -231,11 +237,11 @@ func (u *user) does(op operation) {
 		if op.fails {
 			u.isRolledBack(line)
 		} else {
-			u.achieves(line, 0)
+			u.achieves(line)
 		}
 	}
 	if op.undo != "" {
-		u.achieves(op.undo, 0)
+		u.achieves(op.undo)
 	}
 	u.finishesAll()
 }
@@ -250,7 +256,7 @@ func (u *user) findsNoNode(op operation) {
 		u.try(op.lines[1])
 	}
 	for _, line := range u.first.rest {
-		u.achieves(line, 0)
+		u.achieves(line)
 	}
 	u.finishesAll()
 }
@@ -281,28 +287,42 @@ func (u *user) isRolledBack(line string) {
 var namedCommand = regexp.MustCompile(`hactl [^,;:]+`)
 
 // achieves requires that a command succeeds, if need be after those that it names.
-func (u *user) achieves(line string, depth int) {
+func (u *user) achieves(line string) {
+	if !u.pursues(line, 0) {
+		u.fail("%s does not succeed", line)
+	}
+}
+
+func (u *user) pursues(line string, depth int) bool {
 	for range 3 {
 		before := u.settings()
 		failure := u.try(line)
 		if failure == nil {
-			return
+			return true
 		}
 		for file, content := range before {
 			if failure.Code == phases.CodeUnsafe && string(u.file(file)) != content {
 				u.fail("%s was refused, but has changed %s", line, file)
 			}
 		}
-		if depth > 2 || !u.follows(failure.Fix, line, depth) {
-			break
+		if failure.Reason == nodeinfo.ReasonRebooting {
+			u.boot()
+		} else if depth > 2 || !u.follows(failure.Fix, line, depth) {
+			return false
 		}
 	}
-	u.fail("%s does not succeed", line)
+	return false
 }
 
 // follows runs the first fix that has another command than the failed one.
 func (u *user) follows(fixes []string, failed string, depth int) bool {
 	for _, fix := range fixes {
+		// A repair takes no line back once keys or addresses have changed since it has last worked. It names the line.
+		if strings.HasPrefix(fix, "correct those lines") && u.isBroken(schedulerFile) {
+			u.File(schedulerFile, strings.Replace(string(u.file(schedulerFile)), typoLine, "", 1), 0o600)
+			time.Sleep(5 * time.Second)
+			return true
+		}
 		_, named, _ := strings.Cut(fix, ": ") // the words before it may name a command, too
 		line := namedCommand.FindString(named)
 		if strings.Contains(fix, "run that command again") && len(u.first.rest) > 0 {
@@ -314,7 +334,7 @@ func (u *user) follows(fixes []string, failed string, depth int) bool {
 			u.try(line) // it ends with a rollback if the file is broken
 			return true
 		default:
-			u.achieves(line, depth+1)
+			u.pursues(line, depth+1)
 			return true
 		}
 	}
@@ -338,7 +358,7 @@ func (u *user) finishesAll() {
 			u.fail("this stays unfinished: %+v", p)
 		}
 	}
-	u.achieves("hactl node repair", 0)
+	u.achieves("hactl node repair")
 	u.boot()
 	for _, name := range staticpods.Components() {
 		if !u.runs(name) {

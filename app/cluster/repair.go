@@ -262,6 +262,9 @@ func (run *repairRun) result(last *plan.Treatment, seen *observe.Examination) *R
 			r.Mended = append(r.Mended, d)
 		}
 	}
+	for _, a := range unfinished(seen, "") {
+		r.Notes = append(r.Notes, a.String())
+	}
 	if seen.Unavailable != nil && len(r.Damage) == 0 {
 		fixes := []string{"read the logs of etcd and the API servers, which this collects: hactl cluster support"}
 		if len(run.fleet.Silent) > 0 {

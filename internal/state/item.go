@@ -5,6 +5,7 @@ package state
 import (
 	"context"
 	"path"
+	"slices"
 
 	"github.com/hactl/hactl/phases/port/host"
 )
@@ -74,6 +75,9 @@ func matchesAny(patterns []string, name string) bool {
 	return false
 }
 
+// reloaded matches the copies of a reload that are not among the manifests.
+const reloaded = ReplacingDir + "/*.previous"
+
 // Leftovers returns the files of a machine that a reset removes because the table says so.
 func Leftovers(ctx context.Context, files host.Files) (list []string) {
 	r := &reader{ctx: ctx, files: files}
@@ -83,6 +87,16 @@ func Leftovers(ctx context.Context, files host.Files) (list []string) {
 		}
 		for _, pattern := range item.Patterns {
 			list = append(list, r.glob(pattern)...)
+		}
+	}
+	stay := r.glob(reloaded)
+	if len(stay) == 0 {
+		return list
+	}
+	list = slices.DeleteFunc(list, func(file string) bool { return file == ReplacingDir || slices.Contains(stay, file) })
+	for _, record := range r.glob(ReplacingDir + "/*.json") {
+		if !slices.ContainsFunc(stay, func(c string) bool { return RecordFile(c) == record }) {
+			list = append(list, record)
 		}
 	}
 	return list

@@ -96,13 +96,17 @@ func (list List) Changing() bool {
 }
 
 // Hints returns further fixes for a command that has failed on a host: to end the operations that were unfinished
-// before it began.
+// before it began, and to repair a node that its own operation only waits for.
 func Hints(ctx context.Context, files host.Files, command string, began time.Time) (fixes []nodeinfo.Action) {
 	r := &reader{ctx: ctx, files: files}
 	for _, p := range Unfinished(ctx, files, "") {
 		isOther := p.Finish != "" && !strings.HasPrefix(p.Finish, command)
-		if (isOther || p.Unreadable != "" || p.Finish == "" && p.Copy != nil) && p.Finish != applyCommand && !r.written(p.Mark).After(began) {
+		mayBeCause := isOther || p.Unreadable != "" || p.Copy != nil // the same command may have been for another file
+		if mayBeCause && p.Finish != applyCommand && !r.written(p.Mark).After(began) {
 			fixes = append(fixes, p.Action().Under(p.What()))
+		}
+		if waitsForNode := p.Op == Maintenance || p.Op == AddressChange; waitsForNode && !mayBeCause {
+			fixes = append(fixes, nodeinfo.Here.Run("if something on this host is broken", repairCommand))
 		}
 	}
 	return slices.Compact(fixes)

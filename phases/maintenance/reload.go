@@ -51,6 +51,11 @@ func ReloadPhases(files []string, from string) []phases.Phase[Task] {
 }
 
 func (r *reload) preflight(ctx context.Context, t *Task) error {
+	unit, err := t.Host.Services().Status(ctx, t.Unit)
+	if err == nil && !unit.Active && !unit.Failed && nodefiles.Any(ctx, t.Host, NoteFile) {
+		return phases.CodeUnsafe.Fault("this machine is out of service, so nothing could try the files", nil).With(
+			nodeinfo.Here.Run("put it back into service first", "hactl node resume"))
+	}
 	for _, file := range r.files {
 		if t.runsAsPod(ctx, file) {
 			m, err := r.stageManifest(ctx, t, file)

@@ -71,12 +71,7 @@ func await(ctx context.Context, t *Task) error {
 	if t.API != nil {
 		list = append(list, t.steady("the Node is Ready", 0, t.nodeReady))
 	}
-	err := wait.All(ctx, t.Limit, list...)
-	if late, is := errors.AsType[*wait.TimeoutError](err); is {
-		return phases.CodeTimeout.Fault("the machine is not back in service", err, late.Fix()...).With(
-			nodeinfo.Here.Run("if something on it is broken", "hactl node repair").Then("then run the same command again"))
-	}
-	return err
+	return wait.All(ctx, t.Limit, list...)
 }
 
 // steady returns the condition that a check has succeeded for a period without a break.

@@ -8,7 +8,6 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/ownaddress"
-	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
@@ -21,17 +20,17 @@ func (t *Task) knownAs(ctx context.Context, named netip.Addr) netip.Addr {
 	return named
 }
 
-// editedByHand returns the kubelet's kubeconfig if a move that someone has begun leads it to another server. What
-// runs on this node may still use the old one.
-func (t *Task) editedByHand(ctx context.Context) []host.Content {
-	conf, err := nodefiles.ReadKubeconfig(ctx, t.Host, t.Kubelet.Kubeconfig)
+// addEditedByHand counts the kubelet's kubeconfig as changed if a move that someone has begun leads it to another
+// server. What runs on this node may still use the old one.
+func (t *Task) addEditedByHand(ctx context.Context) {
+	file := t.Kubelet.Kubeconfig
+	conf, err := nodefiles.ReadKubeconfig(ctx, t.Host, file)
 	if err != nil || conf.Usable() != nil {
-		return nil
+		return
 	}
 	begun := slices.ContainsFunc(t.Change.Moves, func(m nodeinfo.Move) bool { return m.ByHand })
 	moved := slices.ContainsFunc(t.Change.Moves, func(m nodeinfo.Move) bool { return m.New.String() == etcd.HostOf(conf.Cluster.Server) })
-	if begun && moved {
-		return []host.Content{{Path: t.Kubelet.Kubeconfig}}
+	if begun && moved && !t.hasChanged(file) {
+		t.Change.Files, t.Change.Restarted = append(t.Change.Files, file), false
 	}
-	return nil
 }

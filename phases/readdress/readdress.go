@@ -67,6 +67,7 @@ func LocalPhases() []phases.Phase[Task] {
 	return []phases.Phase[Task]{
 		{Name: "check", Title: "check the addresses and the certificates", Apply: func(ctx context.Context, t *Task) error {
 			err := check(ctx, t)
+			t.addEditedByHand(ctx)
 			fault, refused := errors.AsType[*phases.Fault](err)
 			if refused && t.together() && fault.Code() == phases.CodePreflight {
 				return phases.CodeUnsafe.Fault(fault.What, fault.Why).With(nodeinfo.Pair(fault.Fixes, fault.Actions)...)
