@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"io"
+	"maps"
 	"slices"
 	"time"
 
@@ -25,6 +26,8 @@ const (
 	recoveryLimit = 2 * time.Minute
 	// briefLimit is that time while other damage may keep it from working.
 	briefLimit = 20 * time.Second
+	// backOffLimit is how long kubelets and controllers may pause before they notice that the API is back.
+	backOffLimit = time.Minute
 )
 
 // RepairResult is the result of Repair. Its stages are those that have run, or else those that would.
@@ -284,8 +287,13 @@ func (run *repairRun) prove(ctx context.Context, r *RepairResult, seen *observe.
 		return nil
 	}
 	explained, limit := len(r.Damage)+len(r.Skipped) > 0, briefLimit
-	if !explained && len(run.treated) > 0 {
+	isEdited := func(f *nodeinfo.Facts) bool { return f != nil && len(f.Changes) > 0 }
+	switch {
+	case explained:
+	case len(run.treated) > 0:
 		limit = recoveryLimit
+	case slices.ContainsFunc(slices.Collect(maps.Values(seen.Hosts)), isEdited):
+		limit = backOffLimit // someone may just have ended an outage by hand
 	}
 	if !run.SkipCheck {
 		lead := run.fleet.Host(seen.Examiner)
