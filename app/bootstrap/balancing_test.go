@@ -192,7 +192,7 @@ func TestBalancingJoin(t *testing.T) {
 			t.Errorf("-want +got\n%s", diff)
 		}
 		own := b.Text(t, apptest.KeepalivedFile)
-		if !strings.Contains(own, "priority 243\n") || !strings.Contains(own, "10.0.0.100/24") || !strings.Contains(own, "virtual_router_id 51") {
+		if !strings.Contains(own, "priority 243\n") || !strings.Contains(own, "10.0.0.100/32") || !strings.Contains(own, "virtual_router_id 51") {
 			t.Errorf("the cluster said it, and the priority is the address's:\n%s", own)
 		}
 		var names []string

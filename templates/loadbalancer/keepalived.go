@@ -33,7 +33,7 @@ type Keepalived struct {
 	State     State
 	Priority  int          // 1 to 254, different on each host
 	RouterID  int          // 1 to 255, the same on all hosts, not used by another group in the network
-	Address   netip.Prefix // the virtual address
+	Address   netip.Prefix // the virtual address; the file omits its network
 	// Source and Peers, if set, are the addresses of this host and of the others:
 	// VRRP messages are sent to them only, for networks without multicast.
 	Source netip.Addr
@@ -85,12 +85,32 @@ func (k Keepalived) Render() ([]byte, error) {
 	values := form.Values{
 		"OfNode": "", "Process": k.Process, "Probe": k.probe(), "Weight": strconv.Itoa(k.Weight()),
 		"Interface": k.Interface, "State": string(k.State), "Priority": strconv.Itoa(k.Priority),
-		"RouterID": strconv.Itoa(k.RouterID), "Unicast": k.unicast(), "Address": k.Address.String(),
+		"RouterID": strconv.Itoa(k.RouterID), "Unicast": k.unicast(), "Address": k.alone().String(),
 	}
 	if k.OfNode {
 		values["OfNode"] = ofNode
 	}
 	return signed("keepalived.conf", values)
+}
+
+// alone returns the virtual address as a /32 or /128. With a network, the holder could send from the
+// address, and etcd refuses a peer whose certificate lacks the address that it sends from. Keepalived
+// also keeps only a /128 from being chosen as a source (keepalived.conf(5), preferred_lft).
+func (k Keepalived) alone() netip.Prefix {
+	return netip.PrefixFrom(k.Address.Addr(), k.Address.Addr().BitLen())
+}
+
+// addressBlock is the block of keepalived.conf with the virtual address.
+var addressBlock = regexp.MustCompile(`virtual_ipaddress \{\s*(\S+)`)
+
+// hasNetwork reports whether a file gives the virtual address a network.
+func hasNetwork(file []byte) bool {
+	block := addressBlock.FindSubmatch(file)
+	if block == nil {
+		return false
+	}
+	address, err := netip.ParsePrefix(string(block[1]))
+	return err == nil && !address.IsSingleIP()
 }
 
 // unicast returns the block for unicast, "" without peers.

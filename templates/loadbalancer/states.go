@@ -27,8 +27,13 @@ func (h HAProxy) states() form.Values {
 		"Ready":   lines(h.Servers, "server ready:%[1]s %[2]s check"), "Choice": h.choice(),
 		"Alive": "status 200", "OnlyReady": "", "Probes": "",
 	}
-	if h.Check == CheckTCP {
-		v["Alive"] = "rstatus ^(200|401|403)"
+	// HAProxy compiles a regular expression to machine code, which the sandbox of the unit that checks
+	// this file forbids. So no line may have one.
+	switch {
+	case h.Check == CheckTCP && h.before(2, 2): // these take no list; a failing /readyz answers 500
+		v["Alive"] = "! status 500"
+	case h.Check == CheckTCP:
+		v["Alive"] = "status 200,401,403"
 	}
 	if h.WithoutFallback {
 		v["OnlyReady"] = onlyReady
@@ -62,12 +67,14 @@ func HasFallback(file []byte) bool {
 		bytes.Contains(file, []byte("\nbackend "+readyBackend+"\n")) && !bytes.Contains(file, []byte(onlyReady))
 }
 
-// Outdated reports whether a haproxy.cfg or keepalived.conf is as an earlier hactl wrote it, which
-// took a slow API server for a dead one.
+// Outdated reports whether a haproxy.cfg or keepalived.conf is as an earlier hactl wrote it, with a
+// flaw that today's files do not have.
 func Outdated(file []byte) bool {
 	has := func(text string) bool { return bytes.Contains(file, []byte(text)) }
-	return OriginOf(file) == Own &&
-		(has("\nbackend k8s-api-backend\n") && !has("\nbackend "+readyBackend+"\n") || has("\nvrrp_instance ") && has(" --max-time 2 "))
+	cutsSlowServers := has("\nbackend k8s-api-backend\n") && !has("\nbackend "+readyBackend+"\n")
+	leavesSlowHosts := has("\nvrrp_instance ") && has(" --max-time 2 ")
+	hasExpression := has(" expect rstatus ")
+	return OriginOf(file) == Own && (cutsSlowServers || leavesSlowHosts || hasExpression || hasNetwork(file))
 }
 
 // StallLimit is how long an API server may stall without losing its connections to a good balancer.

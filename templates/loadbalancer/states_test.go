@@ -1,7 +1,9 @@
 package loadbalancer
 
 import (
+	"net/netip"
 	"os"
+	"strings"
 	"testing"
 	"time"
 )
@@ -26,6 +28,31 @@ func TestOutdated(t *testing.T) {
 		}
 		if Outdated(append(file, "# mine\n"...)) {
 			t.Errorf("%s would be replaced after a manual change", name)
+		}
+	}
+}
+
+// Commit 7b74339 gave the virtual address a network, and check: tcp a regular expression.
+func TestOutdatedLines(t *testing.T) {
+	for name, change := range map[string][2]string{
+		"keepalived.conf": {"10.10.10.100/32", "10.10.10.100/24"},
+		"haproxy-tcp.cfg": {"status 200,401,403", "rstatus ^(200|401|403)"},
+	} {
+		_, body, _ := strings.Cut(string(testdata(t, name)), "\n")
+		if earlier := strings.Replace(body, change[0], change[1], 1); !Outdated(Sign([]byte(earlier))) {
+			t.Errorf("%s with %s is not outdated", name, change[1])
+		}
+	}
+}
+
+func TestTheVirtualAddressHasNoNetwork(t *testing.T) {
+	for given, want := range map[string]string{
+		"10.0.0.100/24": "10.0.0.100/32", "10.0.0.100/8": "10.0.0.100/32", "10.0.0.100/32": "10.0.0.100/32", "fd77::5/64": "fd77::5/128",
+	} {
+		k := Keepalived{Process: "haproxy", Interface: "eth0", State: Backup, Priority: 1, RouterID: 1, Address: netip.MustParsePrefix(given)}
+		file, err := k.Render()
+		if err != nil || !strings.Contains(string(file), " "+want+"\n") || Outdated(file) {
+			t.Errorf("%s: %v:\n%s", given, err, file)
 		}
 	}
 }
