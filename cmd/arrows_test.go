@@ -77,6 +77,8 @@ func mayImport(pkg, to string) (allowed, known bool) {
 		return to == "internal/nodeinfo", true
 	case strings.HasPrefix(pkg, "internal/release"), strings.HasPrefix(to, "internal/release"): // likewise
 		return strings.HasPrefix(to, "internal/release"), true
+	case pkg == "internal/jobstatus", to == "internal/jobstatus": // likewise
+		return to == "internal/jobstatus", true
 	case pkg == "internal/secret", to == "internal/secret": // likewise
 		return to == "internal/secret", true
 	case slices.Contains(common, pkg), strings.HasPrefix(pkg, "phases/internal/"):

@@ -299,6 +299,9 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 	if err != nil {
 		return nil, err
 	}
+	if op.depth == observe.Full && op.diagnose {
+		in.judgeBalancers(ctx, f, state, p)
+	}
 	return &Result{Plan: *p, preface: op.preface, intact: intact}, nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // StatusResult is the result of Status.
@@ -67,6 +68,12 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 	if r.Cluster != nil && r.Cluster.Report != nil {
 		r.Cluster.Explain(r.Damage, plan.RepairCommand)
 	}
+	if r.Cluster != nil {
+		balancing := plan.Balancing{Spec: in.Spec, Facts: seen.Hosts, Status: r.Cluster}
+		balancing = awaitBalancers(ctx, f, balancing, secondLookLimit, hasNoProblems)
+		problems := append(balancing.Problems(), balancing.NoHolder()...)
+		r.Cluster.Findings, r.Cluster.Healthy = append(r.Cluster.Findings, problems...), r.Cluster.Healthy && len(problems) == 0
+	}
 	r.Healthy = seen.Unavailable == nil && r.Cluster.Healthy &&
 		!slices.ContainsFunc(r.Hosts, func(h *HostStatus) bool { return h.Problem != "" })
 	if !r.Healthy {
@@ -108,6 +115,10 @@ func (r *StatusResult) inspect(f *fleet.Fleet, seen *observe.Examination, h *Hos
 	case h.Role.IsNode() && r.Error == "" && !plan.Knows(r.Cluster, h.Name):
 		h.Fix = []string{"see what differs: hactl cluster plan"}
 		return "not a node of this cluster"
+	case len(facts.FailingServices) > 0:
+		service := facts.FailingServices[0]
+		h.Fix = []string{"see why: " + advice.On(h.Name, shell.Quote("journalctl", "-n", "30", "-u", service.Unit))}
+		return service.Unit + " runs, but keeps failing at its job: " + service.Error
 	}
 	return ""
 }

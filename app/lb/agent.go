@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/jobstatus"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/localbalancer"
@@ -131,5 +132,5 @@ func AgentRun(ctx context.Context, a *app.App, port uint16, endpoint string, pre
 			notify(phases.Event{Phase: "agent", Title: "balance between the API servers", Kind: kind, At: a.Now(), Reason: text})
 		},
 	}
-	return &SyncResult{}, agent.Run(ctx, l)
+	return &SyncResult{}, agent.Run(jobstatus.Track(ctx, m.Host, localbalancer.Unit, m.Now), l)
 }

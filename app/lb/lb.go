@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/jobstatus"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/loadbalancer"
@@ -211,7 +212,10 @@ func Sync(ctx context.Context, a *app.App, in SyncInput, notify func(phases.Even
 			}
 			return list, err
 		},
-		Outdated: func(ctx context.Context) bool { return loadbalancer.Outdated(ctx, m.Host, program) },
+		Outdated: func(ctx context.Context) bool {
+			ownsKeepalived := in.OwnServer != ""
+			return loadbalancer.Outdated(ctx, m.Host, program) || ownsKeepalived && loadbalancer.Outdated(ctx, m.Host, loadbalancer.Keepalived)
+		},
 		Apply: func(ctx context.Context, servers []lbfiles.Server) error {
 			return apply(ctx, a.Ports, in.Input, servers)
 		},
@@ -221,7 +225,7 @@ func Sync(ctx context.Context, a *app.App, in SyncInput, notify func(phases.Even
 	}
 	if !in.Once {
 		f.Linger = linger
-		return &SyncResult{}, f.Run(ctx)
+		return &SyncResult{}, f.Run(jobstatus.Track(ctx, m.Host, loadbalancer.SyncUnit, m.Now))
 	}
 	changed, err := f.Once(ctx)
 	if err != nil {

@@ -6,6 +6,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/lb"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/jobstatus"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/identity"
 )
@@ -35,5 +36,5 @@ func Approve(ctx context.Context, a *app.App, notify func(phases.Event)) (*lb.Sy
 			notify(phases.Event{Phase: "approver", Title: "approve the certificates of new nodes", Kind: kind, At: m.Now(), Reason: text})
 		},
 	}
-	return &lb.SyncResult{}, approver.Run(ctx)
+	return &lb.SyncResult{}, approver.Run(jobstatus.Track(ctx, m.Host, identity.Unit, m.Now))
 }

@@ -27,7 +27,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/firewall"
 	"github.com/hactl/hactl/phases/shared/fitness"
 	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // probeLimit is how long a program may take to state a fact.
@@ -67,6 +66,7 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	s := inspect(ctx, m)
 	s.readSystem(ctx)
 	s.readBootTime(ctx)
+	s.readRebootRequired(ctx)
 	s.Busy = m.LockHolder(ctx)
 	s.readKubeletVersions(ctx)
 	s.readKubeletExpiry(ctx)
@@ -96,6 +96,7 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	}
 	if in.Diagnose != "" && s.Busy == "" {
 		repair.Examine(ctx, a, in.Diagnose, &s.Facts)
+		s.readFailingServices(ctx)
 	}
 	return (*FactsResult)(&s.Facts), context.Cause(ctx)
 }
@@ -164,9 +165,6 @@ func (s *survey) readSystem(ctx context.Context) {
 	}
 	s.CNIFiles = cnifiles.List(ctx, s.m.Host)
 	s.Firewall = string(firewall.Active(ctx, s.m.Host))
-	// Debian has the file and RHEL the program, whose exit code does not tell "yes" from a failure.
-	advice, _ := s.probe(ctx, "needs-restarting", "-r")
-	s.RebootRequired = nodefiles.Any(ctx, s.m.Host, "/run/reboot-required") || strings.Contains(advice, "Reboot is required")
 }
 
 // readBootTime takes the start of process 1, because a container has the uptime of its host.

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/jobstatus"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/health"
@@ -30,6 +31,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/restart"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/phases/shared/units"
 	"github.com/hactl/hactl/phases/unfinished"
 	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -215,6 +217,7 @@ func (s *survey) readBalancer(ctx context.Context) {
 			continue
 		}
 		s.balancers = append(s.balancers, p.Unit())
+		lb.Outdated = lb.Outdated || lbfiles.Outdated(data)
 		if address := virtualAddress.FindSubmatch(data); address != nil {
 			lb.VirtualIP = string(address[1])
 		}
@@ -231,6 +234,18 @@ func (s *survey) readBalancer(ctx context.Context) {
 		known := s.ok(err)
 		lb.Running = lb.Running && known && status.Active
 		lb.Enabled = lb.Enabled || known && (status.Active || status.Enabled)
+	}
+}
+
+func (s *survey) readFailingServices(ctx context.Context) {
+	services, _ := units.ListOwn(ctx, s.m.Host) // the search for damage names a unit that cannot be read
+	for _, service := range services {
+		if service.Trigger != "" {
+			continue
+		}
+		if f := jobstatus.Read(ctx, s.m.Host, service.Name); f != nil {
+			s.FailingServices = append(s.FailingServices, nodeinfo.FailingService{Unit: service.Name, Since: f.First, Error: f.Error})
+		}
 	}
 }
 

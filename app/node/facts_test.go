@@ -112,3 +112,35 @@ func TestFactsOfInterruptedJoin(t *testing.T) {
 		})
 	}
 }
+
+func TestANewKernelAsksForAReboot(t *testing.T) {
+	for name, c := range map[string]struct {
+		kernel              string
+		sinceBoot, hasImage bool
+		want                bool
+	}{
+		"Installed":     {"6.12.100+deb13-amd64", true, true, true},
+		"NotTheDefault": {"6.12.100+deb13-amd64", false, true, false},
+		"Removed":       {"6.12.100+deb13-amd64", true, false, false},
+		"Earlier":       {"6.12.9+deb13-amd64", true, true, false},
+		"Running":       {"6.12.57+deb13-amd64", true, true, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := apptest.NewWorld(t)
+			w.File("/proc/sys/kernel/osrelease", "6.12.57+deb13-amd64\n", 0o444)
+			w.File("/proc/uptime", "100.00 7.00\n", 0o444)
+			w.File("/lib/modules/"+c.kernel+"/modules.dep", "", 0o644)
+			if c.hasImage {
+				w.File("/boot/vmlinuz-"+c.kernel, "", 0o644)
+			}
+			if !c.sinceBoot {
+				time.Sleep(time.Hour)
+			}
+			ports := w.Ports()
+			ports.Now = time.Now // the clock of the files
+			if got := facts(t, ports).RebootRequired; got != c.want {
+				t.Errorf("%s: got %t", name, got)
+			}
+		})
+	}
+}

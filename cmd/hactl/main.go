@@ -6,6 +6,10 @@ import (
 	"context"
 	"os"
 	"os/signal"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
 	"syscall"
 
 	"github.com/hactl/hactl/app"
@@ -15,7 +19,23 @@ import (
 )
 
 func main() {
+	completePath()
 	os.Exit(cmd.Execute(untilSignal(), cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, os.Args))
+}
+
+// completePath lets root find the programs of a node. RHEL's sudo leaves /usr/local/bin out of PATH, and
+// cron the directories sbin. They come last, so that they hide nothing.
+func completePath() {
+	if runtime.GOOS != "linux" || os.Geteuid() != 0 {
+		return
+	}
+	dirs := filepath.SplitList(os.Getenv("PATH"))
+	for _, dir := range []string{"/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"} {
+		if !slices.Contains(dirs, dir) {
+			dirs = append(dirs, dir)
+		}
+	}
+	_ = os.Setenv("PATH", strings.Join(dirs, ":")) // the name and the value are valid
 }
 
 // untilSignal returns a context that the first signal to end cancels: what others

@@ -99,6 +99,8 @@ type Facts struct {
 	Unread []string `json:"unread,omitempty"`
 	// Damage is what --diagnose has found.
 	Damage []Damage `json:"damage,omitempty"`
+	// FailingServices are known only with --diagnose.
+	FailingServices []FailingService `json:"failingServices,omitempty"`
 	// Changes are the lines of files that have changed since their readers last worked, only with --diagnose.
 	Changes []string `json:"changes,omitempty"`
 	// Unfit is what preflight would refuse if this node were new, only with --diagnose.
@@ -131,6 +133,8 @@ type Resources struct {
 	// measured only before a kubelet is installed.
 	DiskMiB int `json:"diskMiB,omitempty"`
 	FreeMiB int `json:"freeMiB,omitempty"`
+	// OwnThresholds says that the machine's settings for a kubelet may replace the cluster's eviction thresholds.
+	OwnThresholds bool `json:"ownThresholds,omitempty"`
 	// CgroupV1 says that the machine does not use cgroup v2.
 	CgroupV1 bool `json:"cgroupV1,omitempty"`
 	// MissingControllers are the cgroup controllers that a kubelet needs, and that are off.
@@ -186,6 +190,8 @@ type LoadBalancer struct {
 	Running bool `json:"running,omitempty"`
 	// Enabled says that at least one of its services runs, or starts at boot.
 	Enabled bool `json:"enabled,omitempty"`
+	// Outdated says that one of its files has a flaw of an earlier hactl.
+	Outdated bool `json:"outdated,omitempty"`
 	// Servers are NAME=ADDRESS:PORT.
 	Servers []string `json:"servers,omitempty"`
 	// Port is where it listens, and VirtualIP the address that Keepalived holds for it.

@@ -108,6 +108,7 @@ func records() []Item {
 			"/var/lib/etcd-backup-*", "/var/lib/etcd.old-*", "/var/lib/kine-backup-*"),
 		file(Keep, "files that are being written, and a runtime that is being rebuilt", ".*.hactl-*", ".hactl-*"),
 		file(Keep, "locks, and files in transit, until the next boot", "/run/hactl*"),
+		file(Keep, "why a service keeps failing, in its private /tmp, until it ends", "/tmp/hactl-failing.json"),
 	}
 }
 

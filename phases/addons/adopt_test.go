@@ -1,10 +1,12 @@
 package addons
 
 import (
+	"strings"
 	"testing"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/phases"
@@ -54,5 +56,24 @@ func TestAdopt(t *testing.T) {
 				t.Errorf("without CoreDNS: disabled %v, %v", later.Cluster.DNS.Disabled, err)
 			}
 		})
+	}
+}
+
+// From v1.40 on, an empty mode means nftables. A generated configuration must say iptables before that.
+func TestAnUpgradeFillsInTheModeOfKubeProxy(t *testing.T) {
+	_, api := newTask()
+	for _, step := range [][2]string{{"v1.36.4", `mode: ""`}, {"v1.37.1", "mode: iptables"}} {
+		task, _ := newTask()
+		task.API, task.Cluster.Version = api, step[0]
+		stored := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: KubeProxy}}
+		if isUpgrade := api.Get(t.Context(), stored) == nil; isUpgrade {
+			if err := Adopt(t.Context(), api, time.Second, task.Cluster); err != nil {
+				t.Fatal(err)
+			}
+		}
+		run(t, task)
+		if err := api.Get(t.Context(), stored); err != nil || !strings.Contains(stored.Data["config.conf"], "\n"+step[1]+"\n") {
+			t.Fatalf("%s has %q: %v", step[0], stored.Data["config.conf"], err)
+		}
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/internal/kmod"
+	"github.com/hactl/hactl/phases/shared/cnifiles"
 	"github.com/hactl/hactl/phases/shared/firewall"
 	"github.com/hactl/hactl/phases/shared/forwarding"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
@@ -44,6 +46,12 @@ func (p *prober) hostCauses(ctx context.Context) (causes []Cause) {
 				nodeinfo.Here.Run("", "ip link set "+device+" up").Then("and restart the pod network's pod on this node"))
 		}
 	}
+	if strings.Contains(strings.Join(cnifiles.List(ctx, p.Host), " "), "flannel") && kmod.Lacks(ctx, p.Host, "vxlan") {
+		add(append(podTraffic(), PodStart), "its kernel lacks the module vxlan, which flannel needs", nodeinfo.Say(kmod.ExtraPackages))
+	}
+	if cause, found := p.offloadCause(ctx); found {
+		causes = append(causes, cause)
+	}
 	if what, fix := p.mtuProblem(ctx); what != "" {
 		add([]Kind{FullSize}, what, nodeinfo.Say(fix))
 	}
@@ -66,6 +74,23 @@ func (p *prober) hostCauses(ctx context.Context) (causes []Cause) {
 		causes = append(causes, Cause{Node: p.Node, Breaks: breaks, What: f.What, Vague: true}.with(f.Action))
 	}
 	return causes
+}
+
+// offloadCause names VMware's network driver, with which flannel's packets can leave with wrong checksums
+// (flannel issue 2152). Most such machines work, so the cause is vague.
+func (p *prober) offloadCause(ctx context.Context) (Cause, bool) {
+	if !nodefiles.Any(ctx, p.Host, "/sys/class/net/flannel.1") {
+		return Cause{}, false
+	}
+	device := p.underlay()
+	properties, _ := p.Host.ReadHead(ctx, "/sys/class/net/"+device+"/device/uevent", 4096) // a virtual device has none
+	if !strings.Contains(string(properties), "DRIVER=vmxnet3\n") {
+		return Cause{}, false
+	}
+	what := "its interface " + device + " has the driver vmxnet3, whose checksum offload can damage flannel's packets"
+	fix := nodeinfo.Here.Run("", "ethtool -K flannel.1 tx-checksum-ip-generic off").
+		Then("and if that helps, make it last: hactl help troubleshooting.md")
+	return Cause{Node: p.Node, Breaks: podTraffic(), What: what, Vague: true}.with(fix), true
 }
 
 // near reports whether two addresses can be in one service subnet, which has at most 20 bits.

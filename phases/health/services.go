@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hactl/hactl/internal/jobstatus"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
@@ -95,6 +96,13 @@ func (c ServiceCheck) judge(ctx context.Context, o units.Own) (ServiceState, *ph
 		return ServiceStopped, problem("is stopped", nodeinfo.Here.Run("", "systemctl enable --now "+unit))
 	case !active.Enabled:
 		return ServiceStopped, problem("will not run after a reboot", nodeinfo.Here.Run("", "systemctl enable "+unit))
+	}
+	if o.Trigger == "" {
+		if f := jobstatus.Read(ctx, c.Host, o.Name); f != nil {
+			found := problem("runs, but has failed at its job for "+Span(f.Last.Sub(f.First)), log)
+			found.Why = phases.Foreign(f.Error)
+			return ServiceFailed, found
+		}
 	}
 	if idle, overdue := c.overdue(ctx, o, active.Started); overdue {
 		return ServiceOverdue, problem("is overdue: it has not completed a run for "+Span(idle), log, retry)

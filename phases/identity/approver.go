@@ -21,6 +21,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/jobstatus"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -78,6 +79,7 @@ func (a *Approver) Run(ctx context.Context) error {
 		}
 		a.Report(phases.Progress, "this control plane approves the certificates of new nodes")
 		a.work(held, turn, changes)
+		jobstatus.Note(ctx, nil) // the job is another control plane's now
 		end()
 	}
 	return nil
@@ -96,9 +98,14 @@ func (a *Approver) work(ctx context.Context, turn membership.Turn, changes <-cha
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for turn.Held(ctx) {
-		if err := errors.Join(a.look(ctx), a.lookServing(ctx)); err != nil && ctx.Err() == nil {
+		err := errors.Join(a.look(ctx), a.lookServing(ctx))
+		if err != nil && ctx.Err() == nil {
 			a.Report(phases.Warning, err.Error())
 		}
+		if kube.Temporary(err) { // the API's failure, not the approver's
+			err = nil
+		}
+		jobstatus.Note(ctx, err)
 		select {
 		case <-ctx.Done():
 			return

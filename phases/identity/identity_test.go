@@ -286,6 +286,10 @@ func TestCertificate(t *testing.T) {
 					links[argv[3]] = argv[2]
 					return nil, errors.Join(err, h.WriteFile(t.Context(), argv[3], data, 0o600))
 				})
+				h.Handle("mv", func(argv []string) ([]byte, error) {
+					links[argv[3]] = links[argv[2]]
+					return nil, h.Rename(t.Context(), argv[2], argv[3])
+				})
 				if identity != "" {
 					check(t, cluster.Set(nodeWith("web-1", identity)))
 				}

@@ -185,8 +185,12 @@ func (t *Task) write(ctx context.Context, pair []byte) error {
 	if err := t.Host.WriteFile(ctx, file, pair, 0o600); err != nil {
 		return err
 	}
-	if _, err := t.Host.Exec(ctx, "ln", "-sfn", file, kubeletPair); err != nil {
-		return fmt.Errorf("link %s to the kubelet's certificate: %w", kubeletPair, err)
+	// The ln of uutils removes an existing link before it makes the new one.
+	next := kubeletPair + ".new"
+	for _, argv := range [][]string{{"ln", "-sfn", file, next}, {"mv", "-fT", next, kubeletPair}} {
+		if _, err := t.Host.Exec(ctx, argv...); err != nil {
+			return fmt.Errorf("link %s to the kubelet's certificate: %w", kubeletPair, err)
+		}
 	}
 	return t.Host.WriteFile(ctx, nodefiles.Conf("kubelet.conf"), conf, 0o600)
 }

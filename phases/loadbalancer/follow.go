@@ -3,6 +3,7 @@ package loadbalancer
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -10,8 +11,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/internal/jobstatus"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/templates/loadbalancer"
 )
 
@@ -128,6 +132,7 @@ func (f *Follower) Run(ctx context.Context) error {
 	defer tick.Stop()
 	for {
 		changed, err := f.Once(ctx)
+		jobstatus.Note(ctx, ownFailure(err))
 		switch {
 		case ctx.Err() != nil:
 			return nil
@@ -149,6 +154,23 @@ func (f *Follower) Run(ctx context.Context) error {
 		case <-f.nextLeave():
 		}
 	}
+}
+
+// ownFailure returns nil for an error that is not the follower's: the cluster does not answer, another
+// hactl is at work, or the user has taken the file over.
+func ownFailure(err error) error {
+	_, waited := errors.AsType[*wait.TimeoutError](err)
+	_, locked := errors.AsType[*host.LockedError](err)
+	fault, isFault := errors.AsType[*phases.Fault](err)
+	switch {
+	case isFault && fault.Code() == phases.CodeUnsafe:
+		return nil
+	case isFault: // the program has refused the list, even if a connection or a wait has shown that
+		return err
+	case waited, locked, kube.Temporary(err), errors.Is(err, ErrNoServers):
+		return nil
+	}
+	return err
 }
 
 // report leaves out a line that repeats the last one: a log line for each tick

@@ -18,8 +18,11 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 
+	"github.com/hactl/hactl/internal/jobstatus"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/loadbalancer"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/host/hosttest"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/kube/kubetest"
 	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
@@ -276,6 +279,33 @@ func TestFollowOnce(t *testing.T) {
 			changed, err := f.Once(t.Context())
 			if changed != c.changed || (err != nil) != c.fails || len(f.applied) > 0 != c.changed {
 				t.Errorf("%s: %v, %v, applied %v", c.reason, changed, err, f.applied)
+			}
+		})
+	}
+}
+
+func TestOnlyTheFollowersOwnFailuresAreRecorded(t *testing.T) {
+	for name, c := range map[string]struct {
+		apply         error
+		down, records bool
+	}{
+		"Refused": {apply: phases.CodeFailed.Fault("haproxy does not accept the configuration", nil), records: true},
+		"Edited":  {apply: phases.CodeUnsafe.Fault("haproxy.cfg was changed by hand", nil)},
+		"Locked":  {apply: &host.LockedError{}},
+		"Outage":  {down: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f, h := newFollower(t), hosttest.NewMemory()
+			endpoints(t, f.api, "10.0.0.11", "10.0.0.12")
+			down(f.api, c.down)
+			down(f.direct, c.down)
+			f.Apply = func(context.Context, []lbfiles.Server) error { return c.apply }
+			ctx, stop := context.WithTimeout(t.Context(), 5*time.Minute)
+			defer stop()
+			err := h.WriteFile(ctx, "/proc/self/cgroup", []byte("0::/system.slice/hactl-lb-sync.service\n"), 0o444)
+			err = errors.Join(err, f.Run(jobstatus.Track(ctx, h, loadbalancer.SyncUnit, time.Now)))
+			if _, missing := h.Stat(t.Context(), jobstatus.File); err != nil || (missing == nil) != c.records {
+				t.Errorf("%s: %v; the record: %v", name, err, missing)
 			}
 		})
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/hostsfile"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
@@ -281,6 +282,6 @@ func (b OnNode) endpointResolves(ctx context.Context) error {
 	}
 	return phases.CodePreflight.Fault(fmt.Sprintf("the control-plane endpoint %s does not lead to the virtual address %s", b.Endpoint.Host, b.LB.VirtualIP),
 		err,
-		fmt.Sprintf("add to the DNS, or to /etc/hosts of every node: %s %s", b.LB.VirtualIP, b.Endpoint.Host),
+		fmt.Sprintf("add to the DNS, or to %s of every node: %s %s", strings.Join(hostsfile.Lasting(ctx, b.Host), " and "), b.LB.VirtualIP, b.Endpoint.Host),
 		fmt.Sprintf("or write controlPlaneEndpoint: %s", netip.AddrPortFrom(b.LB.VirtualIP, b.Endpoint.Port)))
 }

@@ -25,7 +25,7 @@ const selinuxDir = "/sys/fs/selinux/"
 func (t *Task) policyWarnings(ctx context.Context) error {
 	what, opening := string(t.Program), firewall.TCP(int(t.Port))
 	if t.Program == Keepalived {
-		what, opening = "keepalived, or every host takes the virtual address", firewall.VRRP
+		what, opening = "keepalived, or every host takes the virtual address", firewall.VRRPFor(t.Address)
 	}
 	return errors.Join(firewall.Check(ctx, t.Host, what, opening), t.selinux(ctx), t.needrestart(ctx))
 }
@@ -90,13 +90,13 @@ const takeover = 4 * time.Second
 
 // soleHolder returns a *wait.TimeoutError if this host and another one keep holding the
 // virtual address, as they do when a firewall or the network drops VRRP.
-// A connection cannot show that, because each host reaches itself. It checks at the first start,
-// and needs IPv4 and the arping of iputils.
+// A connection cannot show that, because each host reaches itself. It checks at the first start.
+// For IPv4, it needs the arping of iputils.
 func (t *Task) soleHolder(ctx context.Context) error {
-	if !t.Address.Is4() {
+	if !t.Address.IsValid() {
 		return nil
 	}
-	if _, err := t.Host.Probe(ctx, "arping", "-V"); errors.Is(err, exec.ErrNotFound) {
+	if _, err := t.Host.Probe(ctx, "arping", "-V"); t.Address.Is4() && errors.Is(err, exec.ErrNotFound) {
 		return nil
 	}
 	if p, err := t.pending(ctx); err != nil || p == nil || p.Active {
@@ -114,12 +114,20 @@ func (t *Task) soleHolder(ctx context.Context) error {
 			if holds, _, err := isHolder(ctx); err != nil || !holds {
 				return true, "", err
 			}
-			out, _ := t.Host.Probe(ctx, "arping", "-D", "-c", "1", "-w", "1", "-I", t.Interface, t.Address.String())
 			status := "another host holds it too"
 			if kind := firewall.Active(ctx, t.Host); kind != firewall.None {
-				status += "; on each host: " + kind.Command(firewall.VRRP)
+				status += "; on each host: " + kind.Command(firewall.VRRPFor(t.Address))
 			}
-			return !bytes.Contains(out, []byte("reply from")), status, ctx.Err()
+			return !t.heldElsewhere(ctx), status, ctx.Err()
 		},
 	})
+}
+
+// heldElsewhere reports whether another host answers for the virtual address, which this one holds.
+func (t *Task) heldElsewhere(ctx context.Context) bool {
+	if t.Address.Is6() {
+		return neighborAnswers(t.Interface, t.Address)
+	}
+	out, _ := t.Host.Probe(ctx, "arping", "-D", "-c", "1", "-w", "1", "-I", t.Interface, t.Address.String())
+	return bytes.Contains(out, []byte("reply from"))
 }

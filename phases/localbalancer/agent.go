@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hactl/hactl/internal/jobstatus"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -139,6 +140,11 @@ func (a *Agent) look(ctx context.Context, own string) {
 		servers, err := ask(ctx, a.self)
 		if err == nil {
 			err = a.replace(ctx, servers)
+		}
+		if kube.Temporary(err) { // the API's failure, not the agent's
+			jobstatus.Note(ctx, nil)
+		} else {
+			jobstatus.Note(ctx, err)
 		}
 		switch {
 		case err == nil:

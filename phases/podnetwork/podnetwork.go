@@ -9,10 +9,10 @@ import (
 	"net/netip"
 	"path"
 	"path/filepath"
-	"strings"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/kmod"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -139,10 +139,8 @@ func (t *Task) checkMachine(ctx context.Context) error {
 			return fault
 		}
 	}
-	if _, err := t.Host.Probe(ctx, "modprobe", "--dry-run", "vxlan"); err != nil && strings.Contains(err.Error(), "vxlan not found") &&
-		!nodefiles.Any(ctx, t.Host, "/sys/module/vxlan", "/run/systemd/container") {
-		return phases.CodePreflight.Fault("flannel needs the kernel module vxlan, which is not installed", err,
-			"install the extra modules of your kernel, on Ubuntu for a Raspberry Pi linux-modules-extra-raspi")
+	if kmod.Lacks(ctx, t.Host, "vxlan") {
+		return phases.CodePreflight.Fault("flannel needs the kernel module vxlan, which is not installed", nil, kmod.ExtraPackages)
 	}
 	for _, subnet := range t.Config.Cluster.Networking.PodSubnets {
 		if own := t.Config.Local.Address; subnet.Contains(own) {

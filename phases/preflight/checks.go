@@ -2,6 +2,7 @@ package preflight
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"sync"
 	"time"
@@ -81,7 +82,7 @@ func (i *inspection) commonChecks() []phases.Check {
 		{Name: "ContainerRuntimeVersion", Run: i.runtimeVersion},
 		{Name: "Swap", Run: i.swap},
 		{Name: "SystemVerification", Run: i.system},
-		{Name: "Hostname", Run: i.hostname},
+		{Name: "Hostname", Run: func(ctx context.Context) error { return errors.Join(i.hostname(ctx), i.endpointLasts(ctx)) }},
 		{Name: "KubeletVersion", Run: i.kubeletFits},
 		{Name: "Service-kubelet", Run: i.kubeletService},
 	}

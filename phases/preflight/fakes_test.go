@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/host/hosttest"
 )
 
 // without is a machine that lacks a program.
@@ -45,7 +46,7 @@ func (noServices) Status(context.Context, string) (host.ServiceStatus, error) {
 // limit, and is told apart from a name that does not exist.
 func TestEndpointHasALimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		task := Task{EndpointHost: "lb.example", Resolve: func(ctx context.Context, _ string) ([]netip.Addr, error) {
+		task := Task{Host: hosttest.NewMemory(), EndpointHost: "lb.example", Resolve: func(ctx context.Context, _ string) ([]netip.Addr, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}}

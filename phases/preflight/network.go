@@ -15,7 +15,9 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/hostsfile"
 	"github.com/hactl/hactl/phases/shared/firewall"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 const (
@@ -70,8 +72,27 @@ func (t *Task) endpointResolves(ctx context.Context) error {
 	}
 	return phases.CodePreflight.Fault(fmt.Sprintf("the name of the control-plane endpoint %s does not resolve", name), err).With(
 		nodeinfo.Here.Run("add the name to DNS, and see it with", "getent hosts "+name),
-		nodeinfo.Here.Run("or, on every node", "echo 'ADDRESS "+name+"' >> /etc/hosts"),
+		nodeinfo.Here.Run("or, on every node", appendLine("ADDRESS "+name, hostsfile.Lasting(ctx, t.Host))),
 		nodeinfo.Say("or check its spelling: --control-plane-endpoint"))
+}
+
+// endpointLasts warns if the name of the endpoint is in /etc/hosts only until the next boot. It is no
+// fault, because the DNS may know the name too.
+func (t *Task) endpointLasts(ctx context.Context) error {
+	address, templates := hostsfile.Fleeting(ctx, t.Host, t.EndpointHost)
+	if _, err := netip.ParseAddr(address); err != nil {
+		return nil
+	}
+	return phases.Warningf("cloud-init will remove the endpoint %s from /etc/hosts at the next boot; unless the DNS knows it, "+
+		"this node then loses the API: %s", t.EndpointHost, appendLine(address+" "+t.EndpointHost, templates))
+}
+
+// appendLine returns the command that adds a line to some files.
+func appendLine(line string, files []string) string {
+	if len(files) == 1 {
+		return shell.Quote("echo", line) + " >> " + shell.Quote(files...)
+	}
+	return shell.Quote("echo", line) + " | tee -a " + shell.Quote(files...)
 }
 
 // hostname reports a name that a Node cannot have.

@@ -2,6 +2,7 @@ package preflight
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/host/hosttest"
 )
 
 func TestNetworkAdvice(t *testing.T) {
@@ -40,7 +42,7 @@ func TestNetworkAdvice(t *testing.T) {
 }
 
 func TestReportKeepsActions(t *testing.T) {
-	task := &Task{EndpointHost: "api"}
+	task := &Task{Host: hosttest.NewMemory(), EndpointHost: "api"}
 	task.Resolve = func(context.Context, string) ([]netip.Addr, error) { return nil, nil }
 	one := failure("ControlPlaneEndpoint", task.endpointResolves(t.Context()))
 	for _, failures := range [][]Failure{{one}, {one, {Check: "Mem"}}} {
@@ -48,5 +50,19 @@ func TestReportKeepsActions(t *testing.T) {
 		if len(actions) != 2 || actions[1].Command != "echo 'ADDRESS api' >> /etc/hosts" {
 			t.Errorf("got %+v", actions)
 		}
+	}
+}
+
+func TestANameThatCloudInitRemovesIsAWarning(t *testing.T) {
+	const template = "/etc/cloud/templates/hosts.debian.tmpl"
+	task := Task{Host: hosttest.NewMemory(), EndpointHost: "api.example"}
+	for file, text := range map[string]string{"/etc/hosts": "# manage_etc_hosts\n10.0.0.100 api.example\n", template: ""} {
+		if err := task.Host.WriteFile(t.Context(), file, []byte(text), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	warning, warns := errors.AsType[phases.WarningError](task.endpointLasts(t.Context()))
+	if !warns || !strings.HasSuffix(warning.Error(), "echo '10.0.0.100 api.example' >> "+template) {
+		t.Errorf("got %q", warning)
 	}
 }

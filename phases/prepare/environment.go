@@ -1,10 +1,13 @@
 package prepare
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/fitness"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -26,6 +29,11 @@ func (t *Task) checkEnvironment(ctx context.Context) error {
 			return err
 		}
 	}
+	if !t.ignores("SystemVerification") {
+		if err := cmp.Or(t.checkUserland(ctx), t.checkModules(ctx)); err != nil {
+			return err
+		}
+	}
 	if fault := resolver.Loop(ctx, t.Host, t.Cluster.Kubelet.ResolverConfig); fault != nil && !t.Cluster.DNS.Disabled && !t.ignores(resolver.CheckName) {
 		fault.Fixes = append(fault.Fixes,
 			"or, if the Corefile forwards elsewhere, add "+resolver.CheckName+" to --ignore-preflight-errors or nodeRegistration.ignorePreflightErrors")
@@ -42,6 +50,18 @@ func (t *Task) checkEnvironment(ctx context.Context) error {
 		own = append(own, subnet.String())
 	}
 	return proxyenv.Exempt(t.Environ, own...)
+}
+
+// checkUserland refuses a 32-bit system on a 64-bit kernel, as Raspberry Pi OS can be. hactl runs there,
+// but the kubelet needs the loader of a 64-bit C library.
+func (t *Task) checkUserland(ctx context.Context) error {
+	const elf32 = "\x7fELF\x01" // see elf(5)
+	shell, _ := t.Host.ReadHead(ctx, "/bin/sh", len(elf32))
+	if string(shell) != elf32 || t.exists(ctx, "/lib/ld-linux-aarch64.so.1", "/lib64/ld-linux-x86-64.so.2") {
+		return nil
+	}
+	return phases.CodePreflight.Fault("this machine has a 32-bit system", errors.New("only its kernel has 64 bits, and the kubelet needs a 64-bit C library"),
+		"install the 64-bit edition of the operating system")
 }
 
 func (t *Task) ignores(check string) bool {

@@ -2,6 +2,8 @@ package prepare
 
 import (
 	"context"
+	"net/netip"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -27,7 +29,7 @@ func (t *Task) balances() bool {
 }
 
 // openings returns what other hosts must reach on this one.
-func (t *Task) openings() (list []firewall.Opening) {
+func (t *Task) openings(ctx context.Context) (list []firewall.Opening) {
 	api := int(t.APIPort)
 	if api == 0 {
 		api = config.DefaultBindPort
@@ -42,7 +44,7 @@ func (t *Task) openings() (list []firewall.Opening) {
 		if port := int(t.Cluster.ControlPlaneEndpoint.Port); port != 0 {
 			api = port
 		}
-		list = append(list, firewall.TCP(api), firewall.VRRP)
+		list = append(append(list, firewall.TCP(api)), t.vrrp(ctx)...)
 	}
 	if !t.isNode() {
 		return list
@@ -60,12 +62,38 @@ func (t *Task) openings() (list []firewall.Opening) {
 	return slices.Concat(list, firewall.Subnets(t.Cluster.Networking.PodSubnets...))
 }
 
+var ufwWithoutIPv6 = regexp.MustCompile(`(?mi)^\s*IPV6=["']?no`)
+
+// vrrp returns the opening for the family of the virtual address. A load balancer host may be prepared
+// before that address is known, and then opens each family that it has.
+func (t *Task) vrrp(ctx context.Context) []firewall.Opening {
+	virtual, _ := netip.ParseAddr(strings.Trim(t.Cluster.ControlPlaneEndpoint.Host, "[]"))
+	if lb := t.Cluster.LoadBalancer; lb != nil {
+		virtual = lb.VirtualIP
+	}
+	if virtual.IsValid() || !t.hasIPv6(ctx) || ufwWithoutIPv6.MatchString(t.text(ctx, "/etc/default/ufw")) {
+		return []firewall.Opening{firewall.VRRPFor(virtual)}
+	}
+	return []firewall.Opening{firewall.VRRP, firewall.VRRPFor(netip.IPv6Unspecified())}
+}
+
+// hasIPv6 reports whether the machine has an IPv6 address of global scope.
+func (t *Task) hasIPv6(ctx context.Context) bool {
+	const scopeColumn, global = 3, "00"
+	for line := range strings.Lines(t.text(ctx, "/proc/net/if_inet6")) {
+		if columns := strings.Fields(line); len(columns) > scopeColumn && columns[scopeColumn] == global {
+			return true
+		}
+	}
+	return false
+}
+
 func (t *Task) closed(ctx context.Context) (firewall.Kind, []firewall.Opening, error) {
 	kind := firewall.Active(ctx, t.Host)
 	if kind == firewall.None {
 		return kind, nil, nil
 	}
-	missing, err := kind.Missing(ctx, t.Host, t.Interface, t.openings()...)
+	missing, err := kind.Missing(ctx, t.Host, t.Interface, t.openings(ctx)...)
 	return kind, missing, err
 }
 

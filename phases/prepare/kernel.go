@@ -45,8 +45,12 @@ func configureKernel(ctx context.Context, t *Task) error {
 	if err := t.equipLaterKernels(ctx); err != nil {
 		return err
 	}
-	if err := t.write(ctx, t.kernelFiles(ctx)...); err != nil {
+	files := t.outdated(ctx, t.kernelFiles(ctx))
+	if err := t.write(ctx, files...); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(files, func(f configFile) bool { return f.path == networkManagerFile }) {
+		t.reloadNetworkManager(ctx)
 	}
 	for _, s := range t.unsetSysctls(ctx) {
 		if err := t.run(ctx, "sysctl", "-w", s.key+"="+s.value); err != nil {
@@ -55,6 +59,18 @@ func configureKernel(ctx context.Context, t *Task) error {
 		}
 	}
 	return nil
+}
+
+// reloadNetworkManager makes it read its configuration, which leaves the connections alone.
+func (t *Task) reloadNetworkManager(ctx context.Context) {
+	const unit = "NetworkManager.service"
+	status, err := t.Host.Services().Status(ctx, unit)
+	if err == nil && status.Active {
+		err = t.Host.Services().ReloadUnit(ctx, unit)
+	}
+	if err != nil {
+		phases.Warn(ctx, "NetworkManager has not read "+networkManagerFile+", and may change the pod network's devices: systemctl reload "+unit)
+	}
 }
 
 // missingModules goes by what a module provides, which also finds one that is built in.
@@ -118,6 +134,9 @@ func (t *Task) kernelFiles(ctx context.Context) []configFile {
 	}
 	if !t.inContainer(ctx) {
 		files = append(files, configFile{modulesFile, header + "overlay\nbr_netfilter\n", 0o644})
+	}
+	if t.stacksAppArmorLabels(ctx) {
+		files = append(files, configFile{appArmorFile, header + stackedLabelRules, 0o644})
 	}
 	if t.exists(ctx, path.Dir(networkManagerFile)) {
 		devices := []string{"cni0", "flannel*", "cali*", "tunl*", "vxlan*.calico", "wireguard.cali", "wg-v6.cali", "cilium_*"}

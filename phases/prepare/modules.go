@@ -2,20 +2,64 @@ package prepare
 
 import (
 	"context"
-	"regexp"
-	"slices"
-	"strconv"
+	"errors"
 	"strings"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/kmod"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // extraModules and a kernel's release name the package in which RHEL 10 has br_netfilter and the
 // matches of iptables. Once it is installed, dnf brings it along with each update of the kernel.
 const extraModules = "kernel-modules-extra-"
 
-func (t *Task) runningKernel(ctx context.Context) string {
-	return strings.TrimSpace(t.text(ctx, "/proc/sys/kernel/osrelease"))
+// checkModules refuses a new node that could not load the modules it needs, now or after a reboot.
+func (t *Task) checkModules(ctx context.Context) error {
+	if t.inContainer(ctx) {
+		return nil
+	}
+	modules := []string{"overlay", "br_netfilter"}
+	if t.Flannel {
+		modules = append(modules, "vxlan")
+	}
+	for _, module := range modules {
+		if files := kmod.BlockedBy(ctx, t.Host, module); len(files) > 0 {
+			return blockedModule(module, files)
+		}
+		if !kmod.Lacks(ctx, t.Host, module) {
+			continue
+		}
+		if t.packageManager(ctx) != "dnf" {
+			return phases.CodePreflight.Fault("the kernel module "+module+" is not installed", nil, kmod.ExtraPackages, sameAgain)
+		}
+		if err := t.checkExtraModules(ctx, module); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func blockedModule(module string, files []string) error {
+	pattern := "/^[[:space:]]*(install|blacklist)[[:space:]]+" + strings.ReplaceAll(module, "_", "[-_]") + "([[:space:]]|$)/s/^/# /"
+	return phases.CodePreflight.Fault("this machine forbids the kernel module "+module+", which a node needs",
+		errors.New(phases.Foreign(strings.Join(files, ", "))+" blocks it")).With(
+		nodeinfo.Here.Run("exempt it from your hardening, and disable those lines", shell.Quote(append([]string{"sed", "-i", "-E", pattern}, files...)...)),
+		nodeinfo.Say(sameAgain))
+}
+
+// checkExtraModules refuses a kernel whose modules the repositories no longer have: Rocky Linux and
+// AlmaLinux move the packages of earlier minor releases to a vault.
+func (t *Task) checkExtraModules(ctx context.Context, module string) error {
+	name := extraModules + kmod.Running(ctx, t.Host)
+	offered, err := t.Host.Probe(ctx, t.find(ctx, "dnf"), "-q", "repoquery", name)
+	if err != nil || strings.TrimSpace(string(offered)) != "" { // the installation reports a repository that does not answer
+		return nil
+	}
+	return phases.CodePreflight.Fault("the kernel module "+module+" is not installed, and cannot be for the running kernel",
+		errors.New("no repository has the package "+name)).With(
+		nodeinfo.Here.Run("boot a kernel that they have", "dnf upgrade -y kernel && reboot"), nodeinfo.Say(sameAgain))
 }
 
 func (t *Task) loadModule(ctx context.Context, module string) error {
@@ -24,7 +68,7 @@ func (t *Task) loadModule(ctx context.Context, module string) error {
 			"on the container's host: modprobe "+module, sameAgain)
 	}
 	err := t.run(ctx, "modprobe", module)
-	kernel := t.runningKernel(ctx)
+	kernel := kmod.Running(ctx, t.Host)
 	if err != nil && t.packageManager(ctx) == "dnf" {
 		err = t.installPackages(ctx, extraModules+kernel)
 		if err == nil {
@@ -44,16 +88,14 @@ func (t *Task) KernelsWithoutModules(ctx context.Context) (list []string) {
 	if t.inContainer(ctx) || t.packageManager(ctx) != "dnf" {
 		return nil
 	}
-	running := numbersOf(t.runningKernel(ctx))
+	running := kmod.Running(ctx, t.Host)
 	installed, _ := t.Host.Stat(ctx, "/lib/modules")
 	for _, kernel := range installed.Names {
-		dir := "/lib/modules/" + kernel
 		// Variants such as +debug have other packages, and a removed kernel can leave its directory.
-		if slices.Compare(numbersOf(kernel), running) <= 0 || strings.Contains(kernel, "+") || !t.exists(ctx, dir+"/vmlinuz") {
+		if nodeinfo.CompareKernels(kernel, running) <= 0 || strings.Contains(kernel, "+") || !t.exists(ctx, "/lib/modules/"+kernel+"/vmlinuz") {
 			continue
 		}
-		loadable, err := t.Host.ReadFile(ctx, dir+"/modules.dep")
-		if err == nil && !strings.Contains(string(loadable)+t.text(ctx, dir+"/modules.builtin"), "/br_netfilter.ko") {
+		if kmod.NotInstalled(ctx, t.Host, kernel, "br_netfilter") {
 			list = append(list, kernel)
 		}
 	}
@@ -66,15 +108,4 @@ func (t *Task) equipLaterKernels(ctx context.Context) error {
 		return nil
 	}
 	return t.installPackages(ctx, prefixed(extraModules, kernels)...)
-}
-
-// leadingNumbers matches the part of a kernel's release that orders it, such as 6.12.0-55.9.1.
-var leadingNumbers = regexp.MustCompile(`^\d+([.-]\d+)*`)
-
-func numbersOf(kernel string) (list []int) {
-	for part := range strings.SplitSeq(strings.ReplaceAll(leadingNumbers.FindString(kernel), "-", "."), ".") {
-		number, _ := strconv.Atoi(part)
-		list = append(list, number)
-	}
-	return list
 }

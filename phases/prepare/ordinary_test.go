@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/host/hosttest"
 )
 
 const debianConfig = "version = 2\n[plugins.'io.containerd.grpc.v1.cri'.cni]\n  bin_dir = \"/usr/lib/cni\"\n"
@@ -143,9 +144,29 @@ func TestOpenings(t *testing.T) {
 		EtcdHost:     "[2379/tcp 2380/tcp]",
 		LoadBalancer: "[8443/tcp vrrp]",
 	} {
-		task := Task{Role: role, Cluster: c, Flannel: true}
-		if diff := cmp.Diff(want, fmt.Sprint(task.openings())); diff != "" {
+		task := Task{Host: hosttest.NewMemory(), Role: role, Cluster: c, Flannel: true}
+		if diff := cmp.Diff(want, fmt.Sprint(task.openings(t.Context()))); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", role, diff)
+		}
+	}
+}
+
+func TestVRRPOpensForTheFamilyOfTheVirtualAddress(t *testing.T) {
+	const global = "fd770000000000000000000000000015 02 40 00 80 eth0\n"
+	const linkLocal = "fe800000000000000000000000000001 02 40 20 80 eth0\n"
+	for name, c := range map[string]struct{ endpoint, addresses, ufw, want string }{
+		"IPv4":        {"10.0.0.100", global, "", "[vrrp]"},
+		"IPv6":        {"fd77::5", global, "", "[vrrp6]"},
+		"Unknown":     {"", linkLocal + global, "IPV6=yes\n", "[vrrp vrrp6]"},
+		"NoAddress":   {"api.example.com", linkLocal, "", "[vrrp]"},
+		"UFWWithout6": {"", global, "IPV6=no\n", "[vrrp]"},
+	} {
+		m := newMachine(t, apt)
+		m.task.Cluster.ControlPlaneEndpoint.Host = c.endpoint
+		m.put("/proc/net/if_inet6", c.addresses)
+		m.put("/etc/default/ufw", c.ufw)
+		if got := fmt.Sprint(m.task.vrrp(t.Context())); got != c.want {
+			t.Errorf("%s: got %s, want %s", name, got, c.want)
 		}
 	}
 }

@@ -166,7 +166,7 @@ func TestMirrorWithProjectPath(t *testing.T) {
 func TestFurtherPorts(t *testing.T) {
 	for role, opens := range map[Role]bool{Worker: true, ControlPlane: true, EtcdHost: false} {
 		task := Task{Role: role, Cluster: &config.Cluster{}, Ports: "4789/udp,5473/tcp"}
-		if list := task.openings(); slices.Contains(list, "4789/udp") != opens || slices.Contains(list, "5473/tcp") != opens {
+		if list := task.openings(t.Context()); slices.Contains(list, "4789/udp") != opens || slices.Contains(list, "5473/tcp") != opens {
 			t.Errorf("%s opens %s", role, list)
 		}
 	}

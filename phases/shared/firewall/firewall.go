@@ -22,9 +22,19 @@ type Opening string
 const (
 	// VRRP is the protocol by which Keepalived's hosts agree on who holds an address.
 	VRRP Opening = "vrrp"
+	// vrrp6 is VRRP for an IPv6 address, which needs a rule of its own in ufw.
+	vrrp6 Opening = "vrrp6"
 	// Flannel is the port of flannel's VXLAN.
 	Flannel Opening = "8472/udp"
 )
+
+// VRRPFor returns the opening with which hosts can share an address of that family.
+func VRRPFor(address netip.Addr) Opening {
+	if address.Is6() {
+		return vrrp6
+	}
+	return VRRP
+}
 
 // TCP returns the opening of a TCP port.
 func TCP(port int) Opening { return Opening(strconv.Itoa(port) + "/tcp") }

@@ -1,6 +1,7 @@
 package firewall
 
 import (
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -47,5 +48,28 @@ func TestForwardPolicyCountsOnlyIfPodsMeetIt(t *testing.T) {
 		if len(list) != want || want > 0 && !list[0].OnlyForwarded {
 			t.Errorf("with %q: %+v", rule, list)
 		}
+	}
+}
+
+func TestVRRPIsOpenForOneFamilyAtATime(t *testing.T) {
+	both := []Opening{VRRPFor(netip.MustParseAddr("10.0.0.100")), VRRPFor(netip.MustParseAddr("fd00::5"))}
+	for rule, want := range map[string][]Opening{
+		"allow 22/tcp": both,
+		"allow to 0.0.0.0/0 proto vrrp comment 'hactl'": both[1:],
+		"allow to 224.0.0.18":                           both[1:],
+		"allow from 10.0.0.0/24 proto vrrp":             both[1:],
+		"allow to ::/0 proto vrrp":                      both[:1],
+		"allow to ff02::12":                             both[:1],
+		"allow to any proto vrrp":                       nil,
+		"deny to any proto vrrp":                        both,
+	} {
+		h := hosttest.NewMemory()
+		h.Handle(ufwProgram, func([]string) ([]byte, error) { return []byte("ufw " + rule + "\n"), nil })
+		if missing, err := UFW.Missing(t.Context(), h, "", both...); err != nil || !slices.Equal(missing, want) {
+			t.Errorf("with %q, %q are closed: %v", rule, missing, err)
+		}
+	}
+	if command := Firewalld.Command(both...); command != "firewall-cmd --permanent --add-protocol=vrrp && firewall-cmd --reload" {
+		t.Errorf("firewalld gets %q", command)
 	}
 }

@@ -12,11 +12,43 @@ import (
 // ufwProgram is outside the PATH of some logins.
 const ufwProgram = "/usr/sbin/ufw"
 
+// ufwVRRP has the two rules that let VRRP pass for one IP family. The rule for its multicast group is
+// for ufw before 0.36.2, which does not know the protocol.
+type ufwVRRP struct{ protocol, group string }
+
+// vrrpRules returns false for an opening that is not VRRP.
+func vrrpRules(o Opening) (ufwVRRP, bool) {
+	if o == vrrp6 {
+		return ufwVRRP{"allow to ::/0 proto vrrp", "allow to ff02::12"}, true
+	}
+	return ufwVRRP{"allow to 0.0.0.0/0 proto vrrp", "allow to 224.0.0.18"}, o == VRRP
+}
+
+// admitsVRRP reports whether a rule of ufw, which may be the user's, lets VRRP or vrrp6 pass. A rule
+// that names an address is for that family alone.
+func admitsVRRP(rule string, o Opening) bool {
+	rules, _ := vrrpRules(o)
+	otherFamily := ":"
+	if o == vrrp6 {
+		otherFamily = "."
+	}
+	allowsProtocol := strings.HasPrefix(rule, "allow ") && strings.Contains(rule, "vrrp")
+	return rule == rules.group || allowsProtocol && !strings.Contains(rule, otherFamily)
+}
+
+// inFirewalld returns the name of an opening there, where a protocol passes in both IP families.
+func (o Opening) inFirewalld() string {
+	if o == vrrp6 {
+		return string(VRRP)
+	}
+	return string(o)
+}
+
 // ufwRules returns the rules as ufw show added prints them.
 func ufwRules(o Opening) []string {
-	switch {
-	case o == VRRP:
-		return []string{"allow to 0.0.0.0/0 proto vrrp"}
+	switch rules, isVRRP := vrrpRules(o); {
+	case isVRRP:
+		return []string{rules.protocol}
 	case o.isSubnet():
 		return []string{"allow from " + string(o), "route allow from " + string(o), "route allow to " + string(o)}
 	}
@@ -34,9 +66,10 @@ func firewalldArguments(zone string, openings []Opening) (calls [][]string) {
 		case strings.Contains(string(o), "/"):
 			ports = append(ports, "--add-port="+string(o))
 		default:
-			ports = append(ports, "--add-protocol="+string(o))
+			ports = append(ports, "--add-protocol="+o.inFirewalld())
 		}
 	}
+	ports = slices.Compact(ports)
 	if len(ports) > 0 && zone != "" {
 		ports = slices.Insert(ports, 0, "--zone="+zone)
 	}
@@ -85,19 +118,14 @@ func (k Kind) Missing(ctx context.Context, h host.Host, device string, openings 
 	}
 	return slices.DeleteFunc(slices.Clone(openings), func(o Opening) bool {
 		if k == Firewalld {
-			return slices.Contains(have, string(o))
+			return slices.Contains(have, o.inFirewalld())
 		}
-		if o == VRRP {
-			return slices.ContainsFunc(have, func(rule string) bool {
-				return strings.HasPrefix(rule, "allow ") && (strings.Contains(rule, "vrrp") || rule == ufwVRRPGroup)
-			})
+		if _, isVRRP := vrrpRules(o); isVRRP {
+			return slices.ContainsFunc(have, func(rule string) bool { return admitsVRRP(rule, o) })
 		}
 		return !slices.ContainsFunc(ufwRules(o), func(rule string) bool { return !slices.Contains(have, rule) })
 	}), nil
 }
-
-// ufwVRRPGroup lets VRRP's multicast pass where ufw, before 0.36.2, does not know the protocol.
-const ufwVRRPGroup = "allow to 224.0.0.18"
 
 // Open allows the traffic now and after a reboot. It does not reload the firewall, which would drop
 // the rules of others.
@@ -120,8 +148,8 @@ func (k Kind) Open(ctx context.Context, h host.Host, device string, openings ...
 	for _, o := range openings {
 		for _, rule := range ufwRules(o) {
 			err := add(rule)
-			if err != nil && o == VRRP {
-				err = add(ufwVRRPGroup)
+			if rules, isVRRP := vrrpRules(o); err != nil && isVRRP {
+				err = add(rules.group)
 			}
 			if err != nil {
 				return fmt.Errorf("ufw %s: %w", rule, err)

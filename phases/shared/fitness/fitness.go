@@ -20,9 +20,9 @@ const (
 	// What a control plane needs (kubeadm v1.37, cmd/kubeadm/app/constants).
 	leastCPUs      = 2
 	leastMemoryMiB = 1700
-	// leastFreeMiB is for the programs and the first images of any node.
-	leastFreeMiB = 1024
-	imageDir     = "/var/lib/containerd"
+	// installationMiB is for the programs and the first images of any node.
+	installationMiB = 1024
+	imageDir        = "/var/lib/containerd"
 
 	// DiskCheck is the name under which ignorePreflightErrors accepts a full disk.
 	DiskCheck = "DiskSpace"
@@ -57,7 +57,7 @@ func Judge(r nodeinfo.Resources, n Node) error {
 		add("NumCPU", CPUs(r))
 		add("Mem", Memory(r))
 	}
-	add(DiskCheck, space(r))
+	add(DiskCheck, n.space(r))
 	add("SystemVerification", Controllers(r.MissingControllers...))
 	if r.CgroupV1 {
 		add("SystemVerification", n.onCgroupV1())
@@ -87,12 +87,21 @@ func Memory(r nodeinfo.Resources) error {
 		fmt.Errorf("a control-plane node needs %d MB or more", leastMemoryMiB), "give this machine 2 GB of memory")
 }
 
-func space(r nodeinfo.Resources) error {
-	if r.DiskMiB == 0 || r.FreeMiB >= leastFreeMiB {
+// space returns a fault if the kubelet would report DiskPressure right after the installation.
+func (n Node) space(r nodeinfo.Resources) error {
+	reserve := 0
+	if !r.OwnThresholds {
+		reserve = reserveMiB(&n.Cluster.Kubelet, r.DiskMiB)
+	}
+	if r.DiskMiB == 0 || r.FreeMiB >= installationMiB+reserve {
 		return nil
 	}
+	why := fmt.Errorf("a node needs %d MB or more", installationMiB)
+	if reserve > 0 {
+		why = fmt.Errorf("a node needs %d MB for its software, and its kubelet evicts pods unless %d MB more stay free", installationMiB, reserve)
+	}
 	return fault(fmt.Sprintf("too little disk space for %s: %d of %d MB are free", imageDir, r.FreeMiB, r.DiskMiB),
-		fmt.Errorf("a node needs %d MB or more", leastFreeMiB), "enlarge the disk and its file system, or make room")
+		why, "enlarge the disk and its file system, or make room")
 }
 
 // Controllers returns a fault for cgroup controllers that are off, or nil if none is named.

@@ -22,6 +22,7 @@ func Measure(ctx context.Context, h host.Host) nodeinfo.Resources {
 	if nodefiles.Program(ctx, h, "kubelet", kubeletunit.ProgramDirs()) == "" {
 		free, size, _ := disk.Space(ctx, h, imageDir)
 		r.FreeMiB, r.DiskMiB = int(free>>20), int(size>>20)
+		r.OwnThresholds = hasOwnThresholds(ctx, h)
 	}
 	return r
 }

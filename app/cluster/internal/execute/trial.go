@@ -120,7 +120,7 @@ func judgeTrial(orders map[string]*reach.Order, reports map[string]*reach.Report
 		lines = append(lines, fmt.Sprintf("and %d more", more))
 	}
 	return phases.CodePreflight.Fault("traffic that the cluster needs does not pass between the hosts",
-		errors.New(strings.Join(lines, "\n")), trialFixes(blocked, reports)...)
+		errors.New(strings.Join(lines, "\n")), trialFixes(blocked, orders, reports)...)
 }
 
 // lostTraffic believes a host only about traffic that it had to send.
@@ -140,7 +140,7 @@ func lostTraffic(from netip.Addr, peer reach.Peer, sender, receiver *reach.Repor
 	return lost
 }
 
-func trialFixes(blocked []blockage, reports map[string]*reach.Report) (fixes []string) {
+func trialFixes(blocked []blockage, orders map[string]*reach.Order, reports map[string]*reach.Report) (fixes []string) {
 	add := func(fix string) {
 		if !slices.Contains(fixes, fix) && len(fixes) < report.Most {
 			fixes = append(fixes, fix)
@@ -158,7 +158,11 @@ func trialFixes(blocked []blockage, reports map[string]*reach.Report) (fixes []s
 		switch r := reports[host]; {
 		case r.Firewall == firewall.Firewalld || r.Firewall == firewall.UFW:
 			add("let hactl open the ports in " + string(r.Firewall) + ": add openFirewall: true to the Hosts document")
-			add("or, on " + host + ": " + r.Firewall.Command(closed[host]...))
+			openings := slices.Clone(closed[host])
+			if i := slices.Index(openings, firewall.VRRP); i >= 0 {
+				openings[i] = firewall.VRRPFor(orders[host].Address)
+			}
+			add("or, on " + host + ": " + r.Firewall.Command(openings...))
 		case len(r.Filters) > 0:
 			add("on " + host + ", allow that traffic: " + phases.Foreign(r.Filters[0]))
 		default:

@@ -255,6 +255,9 @@ func (b *builder) software(h spec.Host, cluster *config.Cluster, part ...string)
 		if h.Role.IsNode() {
 			args = append(args, b.spec.SoftwareFlags()...)
 		}
+		if h.Role.IsNode() && b.spec.PodNetwork != "" { // the kernel must have what it needs
+			args = append(args, "--pod-network", b.spec.PodNetwork)
+		}
 		if mirror := b.spec.Software.RegistryMirror; mirror != "" && h.Role.IsNode() {
 			args = append(args, "--registry-mirror", mirror)
 		}

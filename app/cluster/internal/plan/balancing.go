@@ -1,0 +1,133 @@
+package plan
+
+import (
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// Balancing is what the hosts that may run a load balancer report. An endpoint that answers proves
+// little: it also does with one of three control planes, and with two holders of its address.
+type Balancing struct {
+	Spec *spec.Spec
+	// Facts are by the name of the host; one that has not answered has none.
+	Facts map[string]*nodeinfo.Facts
+	// Status is a control plane's. It has no Report if that has failed.
+	Status *health.Status
+}
+
+// Hosts returns the hosts that have a load balancer of hactl's, according to the file.
+func (b Balancing) Hosts() []spec.Host {
+	if b.Spec.Cluster.LoadBalancer != nil {
+		return b.Spec.Present(spec.ControlPlane, spec.LoadBalancer)
+	}
+	return b.Spec.Present(spec.LoadBalancer)
+}
+
+// Problems returns a finding for each load balancer that lacks a working control plane, and one if
+// several hosts hold the virtual address.
+func (b Balancing) Problems() (list []phases.Finding) {
+	for _, h := range b.Hosts() {
+		if lacking := b.unbalanced(h); len(lacking) > 0 {
+			list = append(list, staleBalancer(h, lacking))
+		}
+	}
+	if holders := b.holders(); len(holders) > 1 {
+		list = append(list, b.severalHolders(b.Spec.VirtualIP(), holders))
+	}
+	return list
+}
+
+// Outdated returns the control planes whose services have yet to replace the files of an earlier hactl.
+func (b Balancing) Outdated() []string {
+	return names(where(b.Hosts(), func(h spec.Host) bool {
+		f := b.Facts[h.Name]
+		return h.Role == spec.ControlPlane && f != nil && f.LoadBalancer.Running && f.LoadBalancer.Outdated
+	}))
+}
+
+// unbalanced returns the control planes that work, and to which a host's load balancer sends nothing.
+func (b Balancing) unbalanced(h spec.Host) (lacking []string) {
+	f := b.Facts[h.Name]
+	// A file that was edited may name its servers in a way that hactl cannot read.
+	if b.Status.Report == nil || f == nil || !f.LoadBalancer.Running || len(f.LoadBalancer.Servers) == 0 {
+		return nil
+	}
+	for _, server := range b.Status.APIServers.Items {
+		isListed := func(entry string) bool {
+			return strings.HasSuffix(entry, "="+strings.TrimPrefix(server.URL, "https://"))
+		}
+		inFile := slices.Contains(names(b.Spec.Present(spec.ControlPlane)), server.Name)
+		// A load balancer host gets its list from the file, and a control plane from the cluster.
+		isDue := server.Name != "" && server.State == health.OK && (inFile || h.Role == spec.ControlPlane)
+		if isDue && !slices.ContainsFunc(f.LoadBalancer.Servers, isListed) {
+			lacking = append(lacking, server.Name)
+		}
+	}
+	return lacking
+}
+
+func staleBalancer(h spec.Host, lacking []string) phases.Finding {
+	f := phases.Finding{
+		What: fmt.Sprintf("the load balancer on %s does not know the API server of %s", h.Name, report.Names(lacking, report.Most)),
+		Why:  "its clients lose the API if the others fail",
+		Fix:  []string{"hactl cluster apply"},
+	}
+	if h.Role == spec.ControlPlane {
+		f.Fix = []string{"see why its list does not follow the cluster: " + advice.On(h.Name, "journalctl -u hactl-lb-sync -n 30")}
+	}
+	return f
+}
+
+func (b Balancing) answered() []spec.Host {
+	return where(b.Hosts(), func(h spec.Host) bool { return b.Facts[h.Name] != nil })
+}
+
+func (b Balancing) holders() []spec.Host {
+	address := b.Spec.VirtualIP().String()
+	return where(b.answered(), func(h spec.Host) bool { return slices.Contains(b.Facts[h.Name].Addresses, address) })
+}
+
+// NoHolder returns a finding if the endpoint is dead because no host has the virtual address. While the
+// endpoint answers, a host that was not asked may have it.
+func (b Balancing) NoHolder() []phases.Finding {
+	address := b.Spec.VirtualIP()
+	running := where(b.answered(), func(h spec.Host) bool { return b.Facts[h.Name].LoadBalancer.Running })
+	endpointIsDead := b.Status.Report != nil && DeadEndpoint(b.Status) != nil
+	knowsAll := address.IsValid() && len(b.answered()) == len(b.Hosts())
+	if !endpointIsDead || !knowsAll || len(running) == 0 || len(b.holders()) > 0 {
+		return nil
+	}
+	return []phases.Finding{{
+		What: fmt.Sprintf("no host holds the virtual address %s", address),
+		Fix:  []string{"see why Keepalived does not take it: " + advice.On(running[0].Name, "journalctl -u keepalived -n 30")},
+	}}
+}
+
+func (b Balancing) severalHolders(address netip.Addr, holders []spec.Host) phases.Finding {
+	f := phases.Finding{
+		What: fmt.Sprintf("%s hold the virtual address %s at the same time", report.Names(names(holders), report.Most), address),
+		Why:  "clients switch between them and lose their connections",
+	}
+	for _, h := range holders {
+		if !b.Facts[h.Name].LoadBalancer.Running {
+			f.Fix = append(f.Fix, "the load balancer does not run on "+h.Name+"; see where its address comes from: "+advice.On(h.Name, "ip address"))
+		}
+	}
+	if len(f.Fix) > 0 {
+		return f
+	}
+	if slices.ContainsFunc(holders, func(h spec.Host) bool { return b.Facts[h.Name].Firewall != "" }) {
+		f.Fix = []string{"their firewalls must let VRRP pass: with openFirewall: true in the Hosts document, run hactl cluster apply"}
+	}
+	f.Fix = append(f.Fix, "the network must carry VRRP (IP protocol 112); if it carries no multicast, set unicast: true for the virtual address")
+	return f
+}

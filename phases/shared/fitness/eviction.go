@@ -1,0 +1,55 @@
+package fitness
+
+import (
+	"context"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/resource"
+	kubelet "k8s.io/kubelet/config/v1beta1"
+
+	"github.com/hactl/hactl/phases/port/host"
+)
+
+// reserveMiB returns how much of a disk with images and pods the kubelet keeps free. Thresholds of the
+// user's replace all of the defaults, unless they are merged (KubeletConfiguration v1beta1, evictionHard).
+func reserveMiB(k *kubelet.KubeletConfiguration, diskMiB int) (reserve int) {
+	merges := k.MergeDefaultEvictionSettings != nil && *k.MergeDefaultEvictionSettings
+	for signal, standard := range map[string]string{"nodefs.available": "10%", "imagefs.available": "15%"} {
+		threshold, set := k.EvictionHard[signal]
+		if !set && (k.EvictionHard == nil || merges) {
+			threshold = standard
+		}
+		reserve = max(reserve, thresholdMiB(threshold, diskMiB))
+	}
+	return reserve
+}
+
+// thresholdMiB returns zero for a threshold that is off, or is not valid.
+func thresholdMiB(threshold string, diskMiB int) int {
+	if number, isShare := strings.CutSuffix(threshold, "%"); isShare {
+		percent, err := strconv.ParseFloat(number, 64)
+		if err != nil || percent >= 100 { // the kubelet takes 100% for off
+			return 0
+		}
+		return int(percent * float64(diskMiB) / 100)
+	}
+	quantity, err := resource.ParseQuantity(threshold)
+	if err != nil {
+		return 0
+	}
+	return int(quantity.Value() >> 20)
+}
+
+var thresholdFlag = regexp.MustCompile(`(?m)^[^#]*--(config|config-dir|eviction-hard)[= ]`)
+
+// hasOwnThresholds reports whether the machine gives its kubelet flags that can replace the cluster's thresholds.
+func hasOwnThresholds(ctx context.Context, files host.Files) bool {
+	for _, file := range []string{"/etc/default/kubelet", "/etc/sysconfig/kubelet"} {
+		if text, _ := files.ReadHead(ctx, file, 64<<10); thresholdFlag.Match(text) {
+			return true
+		}
+	}
+	return false
+}
