@@ -69,9 +69,14 @@ func (b *builder) otherDebian(ctx context.Context, layer, files string) (bare, m
 	if err != nil {
 		return "", "", err
 	}
-	const replace = `set -eu; cp -al "$FILES/." .; rm -r debian; cp -al "$BARE/debian" debian`
-	mirror, err = b.script(ctx, "releases", replace, "FILES="+files, "BARE="+bare)
+	mirror, err = b.withPackagesOf(ctx, bare, files)
 	return bare, mirror, err
+}
+
+// withPackagesOf returns the mirror's files with the packages for another bare node.
+func (b *builder) withPackagesOf(ctx context.Context, bare, files string) (string, error) {
+	const replace = `set -eu; cp -al "$FILES/." .; rm -r debian; cp -al "$BARE/debian" debian`
+	return b.script(ctx, "releases", replace, "FILES="+files, "BARE="+bare)
 }
 
 // mirrorBinaries returns the binaries of all nodes, and those that only the mirror has.

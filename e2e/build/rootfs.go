@@ -56,11 +56,11 @@ func (b *builder) bootstrap(ctx context.Context, suite, root string) error {
 	}
 	done := b.log.during(fmt.Sprintf("install Debian %s into a directory", suite), nil)
 	defer done()
-	// debootstrap mounts /proc in its target. In a separate mount namespace, the
+	// Both installers mount /proc in their target. In a separate mount namespace, the
 	// mount ends with the process, even if it is killed.
 	private := &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
 	argv := append([]string{"env"}, proxySettings(ctx)...)
-	argv = append(argv, "debootstrap", "--variant=minbase", "--include="+strings.Join(rootPackages, ","), suite, root)
+	argv = append(append(argv, installer()...), "--variant=minbase", "--include="+strings.Join(rootPackages, ","), suite, root)
 	if mirror != "" {
 		argv = append(argv, mirror)
 	}
@@ -84,6 +84,15 @@ func (b *builder) bootstrap(ctx context.Context, suite, root string) error {
 		}
 	}
 	return nil
+}
+
+// installer returns the command that installs Debian into a directory. mmdebstrap is quicker, because
+// it lets apt do the work, but not every distribution has it.
+func installer() []string {
+	if _, err := exec.LookPath("mmdebstrap"); err != nil {
+		return []string{"debootstrap"}
+	}
+	return []string{"mmdebstrap", "--mode=root", "--components=main"}
 }
 
 // defaultSuite is the Debian release of the nodes on a machine that does not run Debian.

@@ -13,6 +13,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+
+	"github.com/hactl/hactl/e2e/build"
 )
 
 // disks are the directories of a node that are directly on this machine's file
@@ -41,7 +43,11 @@ func (n *Node) format(ctx context.Context) error {
 		if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 			return err
 		}
-		if err := os.WriteFile(file, data, 0o644); err != nil {
+		mode := os.FileMode(0o644)
+		if name == connectionFile { // NetworkManager ignores a file that others can read
+			mode = 0o600
+		}
+		if err := os.WriteFile(file, data, mode); err != nil {
 			return err
 		}
 	}
@@ -57,6 +63,9 @@ func (n *Node) format(ctx context.Context) error {
 	artifacts := n.lab.record.Artifacts
 	if err := copyImages(ctx, artifacts.Containerd, n.dir("containerd")); err != nil {
 		return err
+	}
+	if n.System() != build.Debian {
+		artifacts.NodeLayer, artifacts.Root = n.lab.record.Other.Layer, n.lab.record.Other.Root
 	}
 	options := fmt.Sprintf("lowerdir=%s:%s,upperdir=%s,workdir=%s", artifacts.NodeLayer, artifacts.Root, n.dir("upper"), n.dir("work"))
 	return quietly(n.lab.inLab(ctx, "mount", "-t", "overlay", "-o", options, n.name, n.dir("root")))
@@ -91,8 +100,9 @@ func (n *Node) identity() map[string][]byte {
 		// Nothing listens there, so every query is refused at once. With
 		// 127.0.0.1, CoreDNS would detect a loop.
 		"etc/resolv.conf":        []byte("nameserver " + gateway.String() + "\n"),
-		"etc/hactl-lab/node.env": fmt.Appendf(nil, "ADDRESS=%s/%d\nGATEWAY=%s\n", n.address, subnet.Bits(), gateway),
+		"etc/hactl-lab/node.env": fmt.Appendf(nil, "ADDRESS=%s/%d\nGATEWAY=%s\n", n.address, n.lab.record.Network.bits(), gateway),
 	}
+	n.configureNetwork(files)
 	// Preflight reads this file where the kernel has no /proc/config.gz.
 	kernelConfig := "boot/config-" + kernelRelease()
 	options, err := os.ReadFile("/" + kernelConfig)

@@ -34,6 +34,10 @@ type Options struct {
 	Debian        int           // the release of bare nodes, 12 or 13; 0 is that of all other nodes
 	Keep          bool          // the lab outlives this process, until Down
 	Progress      io.Writer     // nil prints nothing
+	// System is what bare nodes are like; "" is Debian. Nodes that are added later are always Debian.
+	System build.System
+	// Network is how the nodes are configured, now and after each boot.
+	Network Network
 	// Artifacts are what the nodes are made of; nil means those that the other options describe.
 	Artifacts *build.Artifacts
 	// PatientBalancer makes the lab's HAProxy keep API servers that are slow because this machine
@@ -215,7 +219,7 @@ func (l *Lab) change(alter func()) error {
 // introduce updates /etc/hosts on every running node.
 func (l *Lab) introduce(ctx context.Context) error {
 	return each(l.Nodes(), func(n *Node) error {
-		if !n.Running() {
+		if !n.Running() || n.System() == build.UbuntuLike { // there, cloud-init writes the file
 			return nil
 		}
 		if err := n.WriteFile(ctx, "/etc/hosts", l.hosts(n), 0o644); err != nil || n.role != LoadBalancer || l.bare() {

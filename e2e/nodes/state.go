@@ -26,6 +26,9 @@ type record struct {
 	Nodes     []string
 	Artifacts build.Artifacts
 	Upgrades  []build.Versions
+	Network   Network
+	// Other is nil if all nodes are Debian.
+	Other *otherSystem
 }
 
 // stateRoot is the directory of all labs' state and disks.

@@ -60,6 +60,10 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 		}
 		artifacts.Mirror.Files = more.Files
 	}
+	other, err := o.otherSystem(ctx, wanted, names, artifacts)
+	if err != nil {
+		return nil, err
+	}
 	upgrades, err := build.Upgrades(ctx, wanted)
 	if err != nil {
 		return nil, err
@@ -80,6 +84,7 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 		return nil, fmt.Errorf("lab %s is already running: take it down first", o.Name)
 	}
 	r := record{Name: o.Name, Keep: o.Keep, Patient: o.PatientBalancer, Debian: o.Debian, Nodes: names, Artifacts: *artifacts, Upgrades: upgrades}
+	r.Network, r.Other = o.Network, other
 	// Remove what a lab of this name left when the machine stopped.
 	if err := removeLab(ctx, r, groups); err != nil {
 		return nil, err

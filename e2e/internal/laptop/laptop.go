@@ -52,8 +52,10 @@ func AddSecond(ctx context.Context, lab *nodes.Lab, hactl string) (*nodes.Node, 
 // Admit exchanges the SSH keys of the laptop and a new or wiped node, and gives the node
 // hactl's settings for this machine's kernel.
 func Admit(ctx context.Context, lab *nodes.Lab, n *nodes.Node) error {
-	const script = `mkdir -p /root/.ssh /etc/hactl
-		echo "$0" >>/root/.ssh/authorized_keys
+	const script = `keys=$(getent passwd "$2" | cut -d: -f6)/.ssh
+		mkdir -p "$keys" /etc/hactl
+		echo "$0" >>"$keys/authorized_keys"
+		chown -R "$2" "$keys"
 		[ -z "$1" ] || echo "ignore-preflight-errors: [$1]" >/etc/hactl/config.yaml
 		systemctl is-active -q ssh || systemctl enable -q --now ssh
 		cat /etc/ssh/ssh_host_ed25519_key.pub`
@@ -62,7 +64,7 @@ func Admit(ctx context.Context, lab *nodes.Lab, n *nodes.Node) error {
 	if err != nil {
 		return err
 	}
-	hostKey, err := n.Run(ctx, "sh", "-ec", script, string(key), lab.IgnoredChecks())
+	hostKey, err := n.Run(ctx, "sh", "-ec", script, string(key), lab.IgnoredChecks(), n.System().User())
 	if err != nil {
 		return err
 	}
