@@ -178,7 +178,7 @@ func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, 
 		return nil, err
 	}
 	if op.records && r.Target != nil { // before the run, so that an import undoes no part of one that stops
-		in.recordFile(ctx, f)
+		in.record(ctx, f, len(r.Stages) > 0)
 	}
 	if len(r.Stages) == 0 {
 		return r, nil

@@ -1,12 +1,14 @@
 package cluster_test
 
 import (
+	"errors"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
+	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/lifetest"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -159,5 +161,30 @@ func TestSQLiteGrowsUp(t *testing.T) {
 		s.in.AllowOutage = true
 		s.apply().exits(0).ran("cp-1: datastore migrate --to etcd")
 		equal(s, "members", "cp-1 cp-2 cp-3", keys(s.Members))
+	})
+}
+
+func TestImportAfterAFailedApply(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.set("Hosts", "sysctls: {vm.swappiness: 1}")
+		s.apply().exits(0)
+		s.edit("vm.swappiness: 1", "vm.swappiness: 999")
+		s.Before = func(_ *clustertest.Machine, line string) error {
+			if strings.HasPrefix(line, "hactl node configure") && !strings.Contains(line, "--dry-run") {
+				return errors.New("it has failed")
+			}
+			return nil
+		}
+		for range 2 {
+			s.apply().exits(1)
+		}
+		s.Before = nil
+		r, err := cluster.Import(s.Context(), s.input().Access, "10.0.0.11", cluster.SSHOptions{})
+		noError(s, err)
+		if strings.Contains(r.Config, "999") || !strings.Contains(strings.Join(r.Warnings, " "), "edits of: sysctls") {
+			t.Errorf("%q: %s", r.Warnings, r.Config)
+		}
+		s.file = r.Config
+		s.plan().exits(0)
 	})
 }

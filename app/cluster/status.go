@@ -67,6 +67,7 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 	}
 	if r.Cluster != nil && r.Cluster.Report != nil {
 		r.Cluster.Explain(r.Damage, plan.RepairCommand)
+		r.Cluster.Advise(unfinished(seen, seen.Examiner)...)
 	}
 	if r.Cluster != nil {
 		balancing := plan.Balancing{Spec: in.Spec, Facts: seen.Hosts, Status: r.Cluster}

@@ -19,6 +19,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/autosnapshot"
@@ -90,8 +91,8 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 		s.ok(s.sum(ctx, file))
 	}
 	s.findReaders(ctx, in.Files)
-	moves, _ := m.Host.ReadFile(ctx, nodeinfo.MovesFile) // mostly there is none
-	if len(moves) > 0 {
+	if p := s.pending.Of(state.Move); p != nil && p.Unreadable == "" {
+		moves, _ := m.Host.ReadFile(ctx, p.Mark) // it has just been read
 		s.ok(json.Unmarshal(moves, &s.Moves))
 	}
 	if in.Diagnose != "" && s.Busy == "" {
@@ -109,6 +110,7 @@ type survey struct {
 	member    membership.Flags // nil without etcd
 	unit      string           // that runs the node or etcd
 	balancers []string         // units
+	pending   state.List
 	certDir   string
 	logDir    string // of etcd
 }
@@ -120,12 +122,23 @@ func inspect(ctx context.Context, m *app.Machine) *survey {
 	s.Hostname, err = m.Hostname()
 	s.ok(err)
 	s.BootID = s.text(ctx, "/proc/sys/kernel/random/boot_id")
-	if note, err := maintenance.ReadNote(ctx, m.Host); !s.ok(err) || note.BootID != "" {
-		s.ResumePending, s.Rebooted = true, note.BootID != s.BootID
-	}
 	s.readCluster(ctx)
 	s.readBalancer(ctx)
 	return s
+}
+
+// readPending reads the unfinished operations. A mark that cannot be read is no problem that stops a command.
+func (s *survey) readPending(ctx context.Context, certDir string) {
+	s.pending = state.Unfinished(ctx, s.m.Host, certDir)
+	for _, p := range s.pending {
+		s.Pending = append(s.Pending, p.Fact())
+	}
+	has := func(op state.Op) bool { return s.pending.Of(op) != nil }
+	s.OnTrial, s.Etcd.Recovering, s.ResumePending = has(state.ManifestSwap), has(state.Recovery), has(state.Maintenance)
+	if s.ResumePending {
+		note, _ := maintenance.ReadNote(ctx, s.m.Host) // Pending says why not
+		s.Rebooted = note.BootID != s.BootID
+	}
 }
 
 // ok reports whether err is nil. It notes any error but that of a missing file.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/netip"
 	"path"
 	"regexp"
 	"slices"
@@ -17,6 +18,8 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/jobstatus"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/ownaddress"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/loadbalancer"
@@ -28,9 +31,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/restart"
 	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/shared/units"
 	"github.com/hactl/hactl/phases/unfinished"
 	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
@@ -39,6 +40,9 @@ import (
 
 // readCluster reads the machine's part in a cluster. Later sources override earlier ones.
 func (s *survey) readCluster(ctx context.Context) {
+	// The files that show the role and the name may be the damaged ones.
+	meant := repair.Identify(ctx, s.m.Host, s.Hostname)
+	s.readPending(ctx, meant.CertDir)
 	record := s.readJournal(ctx)
 	s.certDir = cmp.Or(record.Config["clusterConfiguration.certificatesDir"], config.DefaultCertsDir)
 	s.readKubelet(ctx)
@@ -50,8 +54,6 @@ func (s *survey) readCluster(ctx context.Context) {
 	s.EtcdCACertHash = s.pin(etcdCA, s.text(ctx, etcdCA))
 	ca := path.Join(s.certDir, "ca.crt")
 	s.CACertHash = cmp.Or(s.pin(ca, s.text(ctx, ca)), s.CACertHash)
-	// The files that show the role and the name may be the damaged ones.
-	meant := repair.Identify(ctx, s.m.Host, s.Hostname)
 	if s.Role == nodeinfo.None && meant.IsNode() || s.Role == nodeinfo.Worker && meant.Role == nodeinfo.ControlPlane {
 		s.Role = meant.Role
 	}
@@ -61,6 +63,20 @@ func (s *survey) readCluster(ctx context.Context) {
 	if s.Role != nodeinfo.None {
 		s.unit = cmp.Or(s.unit, config.KubeletUnit)
 		s.NodeName = cmp.Or(append(health.Names(ctx, s.m.Host), record.Node, s.NodeName, meant.Name)...)
+	}
+	s.judgeAddress(ctx)
+}
+
+// judgeAddress replaces the address of the manifests with the one that the cluster knows this host by.
+func (s *survey) judgeAddress(ctx context.Context) {
+	named, err := netip.ParseAddr(s.Address)
+	if err != nil || s.Role != nodeinfo.ControlPlane && s.Role != nodeinfo.EtcdHost {
+		return
+	}
+	prefixes, _ := s.m.Addresses() // without them, the manifests count
+	own := ownaddress.Host{Files: s.m.Host, Name: s.NodeName, CertDir: s.certDir, Held: ownaddress.Held(prefixes)}.Judge(ctx, named)
+	if own.Known != named {
+		s.Address, s.MovedByHand = own.Known.String(), own.ByHand
 	}
 }
 
@@ -73,7 +89,8 @@ func (s *survey) readJournal(ctx context.Context) nodefiles.Record {
 	s.ok(err)
 	s.Journal, s.Unfinished, s.Role = record.Use, role != "", nodeinfo.Worker
 	// An interrupted reset may have removed the manifests.
-	external := strings.Contains(s.text(ctx, config.KubeletDir+"/hactl-reset.yaml"), "externalEtcd: true")
+	reset := s.pending.Of(state.Reset)
+	external := reset != nil && strings.Contains(s.text(ctx, reset.Mark), "externalEtcd: true")
 	if role == nodeinfo.ControlPlane || record.Use == nodefiles.UseInit || record.EtcdDataDir != "" || external {
 		s.Role = nodeinfo.ControlPlane
 	}
@@ -108,7 +125,6 @@ func (s *survey) readKubelet(ctx context.Context) {
 func (s *survey) readEtcd(ctx context.Context, dataDir string) (ca string) {
 	files := s.m.Host
 	manifest := func(name string) string { return staticpod.Path(config.ManifestsDir, name) }
-	s.Etcd.Recovering = nodefiles.Any(ctx, files, manifest(nodefiles.EtcdBeforeRecovery), recovery.KeptUnit(etcdhost.UnitFile))
 	var err error
 	if nodefiles.Any(ctx, files, etcdhost.UnitFile, recovery.KeptUnit(etcdhost.UnitFile)) {
 		s.unit = etcdhost.Unit
@@ -186,7 +202,6 @@ func (s *survey) readServer(ctx context.Context) (etcdCA string) {
 	s.APIServerVersion = strings.ReplaceAll(tag, "_", "+") // a tag cannot have a plus
 	emulated, _ := staticpod.Flag(pod, config.EmulatedVersion)
 	s.EmulatedVersion = strings.TrimPrefix(emulated, "kube=")
-	s.OnTrial = slices.ContainsFunc(staticpods.Components(), func(c string) bool { return restart.Interrupted(ctx, s.m.Host, c) })
 	return file("etcd-cafile")
 }
 

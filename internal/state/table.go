@@ -63,7 +63,8 @@ func marks() []Item {
 			manifests+"/.kube-controller-manager.yaml.before", manifests+"/.kube-scheduler.yaml.before").marking(ManifestSwap, readCopyMark),
 		file(TakeDown, "the kubelet's previous settings", kubelet+"/.config.yaml.before", kubelet+"/.instance-config.yaml.before", kubelet+"/.kubeadm-flags.env.before").
 			marking(KubeletChange, readCopyMark),
-		file(Remove, "the previous content of a reloaded file", manifests+"/.*.previous", ReplacingDir+"/*.previous").marking(Reload, readCopyMark),
+		file(Remove, "the previous manifest of a reloaded static pod", manifests+"/.*.previous").marking(Reload, readCopyMark),
+		file(Keep, "the previous content of another reloaded file, which outlasts a reset, too", reloaded).marking(Reload, readCopyMark),
 		file(Remove, "a file as it was before a repair tried another content", ReplacingDir+"/*.tried").marking(Repair, readCopyMark),
 		file(Remove, "the same, as earlier releases note it", TrialFile).marking(Repair, readObject),
 		file(TakeDown, "where a load balancer's previous file is", own+"/lb/*.pending").marking(BalancerChange, readObject),
@@ -88,7 +89,7 @@ func records() []Item {
 		file(TakeDown, "the addons that were down before a change", kubelet+"/.hactl-addons.before"),
 		file(TakeDown, "the versions of the last upgrade", kubelet+"/hactl-upgrade.yaml"),
 		file(TakeDown, "the cluster's file without its secrets, for an import", kubelet+"/hactl-cluster.json"),
-		file(Remove, "the hashes of each file that is being replaced", ReplacingDir),
+		file(Remove, "the hashes of each file that is being replaced; they stay beside a copy that stays", ReplacingDir),
 		file(TakeDown, "the files with which each component has last worked, without secrets", own+"/last-worked"),
 		file(TakeDown, "adopted changes of text files", own+"/adopted"),
 		file(TakeDown, "the last automatic renewal", own+"/certs.yaml"),
@@ -117,7 +118,7 @@ func products() []Item {
 	return []Item{
 		file(TakeDown, "the static pods of the control plane", manifests+"/etcd.yaml", manifests+"/kube-apiserver.yaml",
 			manifests+"/kube-controller-manager.yaml", manifests+"/kube-scheduler.yaml"),
-		file(TakeDown, "kubeconfigs", kubernetes+"/*.conf"),
+		file(TakeDown, "kubeconfigs, and their signing requests", kubernetes+"/*.conf", kubernetes+"/*.conf.csr"),
 		file(TakeDown, "the keys for encryption at rest, and their history", pki+"/hactl-encryption*.yaml"),
 		file(TakeDown, "certificates, keys and signing requests", pki+"/*.crt", pki+"/*.key", pki+"/*.pub", pki+"/*.csr", pki+"/etcd"),
 		file(TakeDown, "the policies of the hardened profile", kubernetes+"/hardening"),

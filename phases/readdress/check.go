@@ -105,7 +105,7 @@ func (t *Task) ownAddresses(ctx context.Context) (list []netip.Addr, err error) 
 	}
 	for link := range strings.SplitSeq(urls, ",") {
 		if a, err := netip.ParseAddr(etcd.HostOf(link)); err == nil && a.IsGlobalUnicast() {
-			list = append(list, a)
+			list = append(list, t.knownAs(ctx, a))
 		}
 	}
 	return list, err
