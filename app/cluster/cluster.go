@@ -225,6 +225,9 @@ func (in Input) runPlan(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, p
 			errors.New("the connection to a control plane was lost"), "run the same command again")
 	}
 	err := execute.Run(ctx, f, lock, in.Spec, p)
+	if refusal, is := errors.AsType[execute.Refusal](err); is {
+		return refusal.Unwrap()
+	}
 	if fault, ok := errors.AsType[*phases.Fault](err); ok {
 		fault.Fixes = append(fault.Fixes, "to continue, run the same hactl cluster command again")
 	}

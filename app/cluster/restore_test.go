@@ -24,7 +24,7 @@ func TestWhichSnapshotsAreForeign(t *testing.T) {
 		"Allowed":      {before: func(*site) {}, allowed: true, says: "keys-before-recovery"},
 		"BeforeRotation": {before: func(s *site) {
 			s.wipe("cp-1")
-			s.Machines["cp-3"].OtherCACertHashes = []string{other, s.Machines["cp-3"].CACertHash}
+			s.Machines["cp-3"].RotatedCACertHashes = []string{other, s.Machines["cp-3"].CACertHash}
 		}},
 		"WorkersAgree": {before: wipeAll, code: phases.CodeUnsafe, says: "of another cluster"},
 		"OneWorker": {before: func(s *site) {

@@ -75,7 +75,7 @@ func TestRefusedSnapshotChangesNoHost(t *testing.T) {
 			before := s.contents()
 			o := s.recover(from)
 			if ca != own || key != "right" || pin == other || end == "" {
-				o.exits(phases.CodeUnsafe)
+				o.exits(phases.CodeUnsafe).lacks("run the same hactl cluster command again")
 				equal(s, "the disks", before, s.contents())
 				equal(s, "the role of "+spared, "control-plane", string(s.Machines[spared].Role))
 				return

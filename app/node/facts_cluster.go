@@ -26,6 +26,7 @@ import (
 	"github.com/hactl/hactl/phases/prepare"
 	"github.com/hactl/hactl/phases/recovery"
 	"github.com/hactl/hactl/phases/repair"
+	"github.com/hactl/hactl/phases/rotateca"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/etcdservice"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
@@ -54,6 +55,7 @@ func (s *survey) readCluster(ctx context.Context) {
 	s.EtcdCACertHash = s.pin(etcdCA, s.text(ctx, etcdCA))
 	ca := path.Join(s.certDir, "ca.crt")
 	s.CACertHash = cmp.Or(s.pin(ca, s.text(ctx, ca)), s.CACertHash)
+	s.RotatedCACertHashes = rotateca.Lineage(ctx, s.m.Host, s.certDir)
 	if s.Role == nodeinfo.None && meant.IsNode() || s.Role == nodeinfo.Worker && meant.Role == nodeinfo.ControlPlane {
 		s.Role = meant.Role
 	}

@@ -63,6 +63,8 @@ type Facts struct {
 	EtcdCACertHash string `json:"etcdCACertHash,omitempty"`
 	// OtherCACertHashes are of the further CAs in the same files, as during a rotation.
 	OtherCACertHashes []string `json:"otherCACertHashes,omitempty"`
+	// RotatedCACertHashes are of the cluster's CAs before and after the rotations that this host has seen.
+	RotatedCACertHashes []string `json:"rotatedCACertHashes,omitempty"`
 	// APIServerVersion is the tag of the image in the manifest.
 	APIServerVersion string `json:"apiServerVersion,omitempty"`
 	// EmulatedVersion is the minor version that the manifest has the API server emulate: "1.36".

@@ -83,7 +83,7 @@ func (b *builder) rehearseRestore(from Snapshot, stopping []spec.Host) {
 // Workers count only if neither a control plane nor the operator can tell.
 func (b *builder) clusterCAs(from Snapshot) (hashes []string) {
 	of := func(f *HostState) []string {
-		return where(slices.Concat([]string{f.CACertHash}, f.OtherCACertHashes), caHash.MatchString)
+		return where(slices.Concat([]string{f.CACertHash}, f.OtherCACertHashes, f.RotatedCACertHashes), caHash.MatchString)
 	}
 	for _, h := range b.answering(spec.ControlPlane) {
 		hashes = append(hashes, where(of(b.facts(h)), func(hash string) bool { return !slices.Contains(hashes, hash) })...)
