@@ -7,10 +7,13 @@ import (
 	"net/netip"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/hactl/hactl/certs"
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // Judgement says which address the cluster knows a host by.
@@ -57,16 +60,34 @@ func judge(certified []netip.Addr, named netip.Addr, held []netip.Addr) Judgemen
 }
 
 // certified returns the addresses in the certificate of the host's member, or else in the certificate of its API
-// server. There, hactl and kubeadm put the address of Service kubernetes first. Another CA may order them otherwise.
+// server, without the address of Service kubernetes. hactl and kubeadm put the host's own address first among
+// the rest, but another CA may not.
 func (h Host) certified(ctx context.Context) []netip.Addr {
 	if list := h.addressesIn(ctx, "etcd/peer.crt"); len(list) > 0 {
 		return list
 	}
-	list := h.addressesIn(ctx, "apiserver.crt")
-	if _, err := h.Files.Stat(ctx, path.Join(h.CertDir, "ca.key")); err != nil || len(list) < 2 {
+	if _, err := h.Files.Stat(ctx, path.Join(h.CertDir, "ca.key")); err != nil {
 		return nil
 	}
-	return list[1:]
+	server, err := staticpod.Read(ctx, h.Files, config.ManifestsDir, "kube-apiserver")
+	if err != nil {
+		return nil
+	}
+	serviceRanges, _ := staticpod.Flag(server, "service-cluster-ip-range")
+	return outsideOf(serviceRanges, h.addressesIn(ctx, "apiserver.crt"))
+}
+
+// outsideOf returns the addresses that lie in none of the ranges, which commas separate. If a range cannot be read,
+// it returns none.
+func outsideOf(ranges string, addresses []netip.Addr) []netip.Addr {
+	for text := range strings.SplitSeq(ranges, ",") {
+		prefix, err := netip.ParsePrefix(text)
+		if err != nil {
+			return nil
+		}
+		addresses = slices.DeleteFunc(addresses, prefix.Contains)
+	}
+	return addresses
 }
 
 func (h Host) addressesIn(ctx context.Context, file string) (list []netip.Addr) {

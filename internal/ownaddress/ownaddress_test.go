@@ -2,6 +2,7 @@ package ownaddress
 
 import (
 	"net/netip"
+	"slices"
 	"testing"
 )
 
@@ -29,5 +30,17 @@ func TestJudge(t *testing.T) {
 		if got := judge(c.certified, address(c.named), c.held); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
+	}
+}
+
+func TestTheServiceAddressIsNotTheHosts(t *testing.T) {
+	own, service := netip.MustParseAddr("10.0.0.12"), netip.MustParseAddr("10.96.0.1")
+	for signer, certified := range map[string][]netip.Addr{"hactl": {own, service}, "kubeadm": {service, own}} {
+		if got := outsideOf("fd00::/108,10.96.0.0/12", certified); !slices.Equal(got, []netip.Addr{own}) {
+			t.Errorf("in the order of %s: got %v", signer, got)
+		}
+	}
+	if got := outsideOf("10.96.0.0", []netip.Addr{service, own}); got != nil {
+		t.Errorf("with a mistyped range: got %v", got)
 	}
 }

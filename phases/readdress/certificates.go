@@ -107,17 +107,24 @@ func (t *Task) reissue(ctx context.Context, file string) ([]byte, error) {
 	return out, nil
 }
 
-// addressesAfter returns those that a certificate needs, and whether it has all the new ones already.
+// addressesAfter returns those that a certificate needs, and whether it has all the new ones already. A new address
+// takes the place of the old one, because the first address of a certificate counts as the host's own.
 func (c Change) addressesAfter(have []net.IP, keepOld bool) (after []net.IP, hasNew bool) {
-	after = slices.DeleteFunc(slices.Clone(have), func(ip net.IP) bool { return !keepOld && c.outdates(ip.String()) })
-	kept := len(after)
-	for _, ip := range have {
-		next := net.ParseIP(c.replace(ip.String()))
-		if !slices.ContainsFunc(after, next.Equal) {
-			after = append(after, next)
+	add := func(ip net.IP) {
+		if !slices.ContainsFunc(after, ip.Equal) {
+			after = append(after, ip)
 		}
 	}
-	return after, len(after) == kept
+	hasNew = true
+	for _, ip := range have {
+		next := net.ParseIP(c.replace(ip.String()))
+		hasNew = hasNew && slices.ContainsFunc(have, next.Equal)
+		add(next)
+		if keepOld || !c.outdates(ip.String()) {
+			add(ip)
+		}
+	}
+	return after, hasNew
 }
 
 // issuer returns the CA of this node that signed a certificate, zero if none did.
