@@ -63,6 +63,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		return nil, err
 	}
 	var advice, awaited []string
+	var shortages []nodeinfo.Action
 	var keys keyState
 	// Manual changes are looked for last, with the time that is left.
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(in.Timeout, health.DefaultTimeout)*5/6)
@@ -79,8 +80,9 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		ParseToken: token.Parse, Cluster: publish.FetchCluster,
 		Rollout:   func(ctx context.Context, api kube.API) *health.Rollout { return rolloutState(ctx, api, limit) },
 		Snapshots: func(ctx context.Context, api kube.API) *health.Snapshots { return appetcd.SnapshotState(ctx, m, api) },
-		Workloads: func(ctx context.Context, api kube.API, nodes []health.Node) []phases.Finding {
-			return workloadProblems(ctx, api, nodes, m.Now(), limit)
+		Workloads: func(ctx context.Context, api kube.API, nodes []health.Node) (findings []phases.Finding) {
+			findings, shortages = workloadProblems(ctx, api, nodes, m.Now(), limit)
+			return findings
 		},
 		Joins: func(ctx context.Context, api kube.API) []phases.Finding {
 			keys = readKeyState(ctx, api, limit)
@@ -110,6 +112,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		s.Healthy, s.Findings = false, slices.Insert(s.Findings, 0, f)
 	}
 	s.Advice, s.Awaited = append(s.Advice, advice...), awaited
+	s.Advise(shortages...)
 	keys.addTo(s)
 	addUnfinished(ctx, m, s)
 	if local != "" || in.Kubeconfig == "" {

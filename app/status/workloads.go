@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/health"
@@ -13,20 +14,21 @@ import (
 	"github.com/hactl/hactl/phases/shared/drain"
 )
 
-// workloadProblems returns what shows, without a change, that pods do not work.
-func workloadProblems(ctx context.Context, api kube.API, nodes []health.Node, now time.Time, limit time.Duration) []phases.Finding {
+// workloadProblems returns what shows, without a change, that pods do not work, and advice for disks that fill up.
+func workloadProblems(ctx context.Context, api kube.API, nodes []health.Node, now time.Time, limit time.Duration) (_ []phases.Finding, advice []nodeinfo.Action) {
 	var ready []string
 	for _, n := range nodes {
 		if n.Ready {
 			ready = append(ready, n.Name)
 		}
 	}
-	var pods []phases.Finding
+	var pods, pressed []phases.Finding
 	var reading sync.WaitGroup
 	reading.Go(func() { pods = check.FailingPods(ctx, api, now) })
+	reading.Go(func() { pressed, advice = pressure(ctx, api, now, limit) })
 	kubelets := check.UnreachableKubelets(ctx, api, ready, limit)
 	reading.Wait()
-	return slices.Concat(pods, kubelets)
+	return slices.Concat(pressed, pods, kubelets), advice
 }
 
 func awaitedNodes(ctx context.Context, api kube.API) (nodes []string) {

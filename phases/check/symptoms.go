@@ -107,8 +107,8 @@ func lastCause(message string) string {
 	return afterColon(message, " desc = ")
 }
 
-// FailingPods returns, without a change, the pods of DNS and of the network that keep failing, and
-// the nodes on which pods get no sandbox. What cannot be read is left out.
+// FailingPods returns, without a change, the pods of DNS and of the network that keep failing or stay
+// unready, and the nodes on which pods get no sandbox. What cannot be read is left out.
 func FailingPods(ctx context.Context, api kube.API, now time.Time) []phases.Finding {
 	var sets appsv1.DaemonSetList
 	var dns corev1.PodList
@@ -127,7 +127,12 @@ func FailingPods(ctx context.Context, api kube.API, now time.Time) []phases.Find
 			logCommand(pods[0]),
 			nodeinfo.Here.Run("see what it breaks", "hactl check")))
 	}
-	return slices.Concat(findings, stuckAgents(ctx, api, agents, now), withoutSandbox(ctx, api, now))
+	essential := slices.Concat(agents, dns.Items)
+	findings = slices.Concat(findings, stuckAgents(ctx, api, agents, now), withoutSandbox(ctx, api, now))
+	if len(findings) > 0 { // which say more
+		return findings
+	}
+	return lastinglyUnready(ctx, api, essential, now)
 }
 
 // stuckAgents returns the pods of the network that cannot mount a volume, so that no container of theirs ever fails.

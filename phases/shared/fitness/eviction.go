@@ -21,25 +21,26 @@ func reserveMiB(k *kubelet.KubeletConfiguration, diskMiB int) (reserve int) {
 		if !set && (k.EvictionHard == nil || merges) {
 			threshold = standard
 		}
-		reserve = max(reserve, thresholdMiB(threshold, diskMiB))
+		reserve = max(reserve, int(Threshold(threshold, int64(diskMiB)<<20)>>20))
 	}
 	return reserve
 }
 
-// thresholdMiB returns zero for a threshold that is off, or is not valid.
-func thresholdMiB(threshold string, diskMiB int) int {
+// Threshold returns how many bytes or inodes of that capacity an eviction threshold keeps free. It returns zero for
+// a threshold that is off, or is not valid.
+func Threshold(threshold string, capacity int64) int64 {
 	if number, isShare := strings.CutSuffix(threshold, "%"); isShare {
 		percent, err := strconv.ParseFloat(number, 64)
 		if err != nil || percent >= 100 { // the kubelet takes 100% for off
 			return 0
 		}
-		return int(percent * float64(diskMiB) / 100)
+		return int64(percent * float64(capacity) / 100)
 	}
 	quantity, err := resource.ParseQuantity(threshold)
 	if err != nil {
 		return 0
 	}
-	return int(quantity.Value() >> 20)
+	return quantity.Value()
 }
 
 var thresholdFlag = regexp.MustCompile(`(?m)^[^#]*--(config|config-dir|eviction-hard)[= ]`)
