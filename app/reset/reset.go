@@ -135,6 +135,7 @@ func (r *resetter) list(ctx context.Context, all []phases.Phase[Resetting]) ([]p
 		autorenew.DisablePhase().Name: !renews, autosnapshot.DisablePhase().Name: !saves,
 		identity.ResetPhase().Name: !identity.Approves(ctx, r.Host), identity.ForgetPhase().Name: !r.in.ForgetIdentity,
 	}
+	unneeded[member.RemovePhase().Name] = r.cloneOf != ""
 	return slices.DeleteFunc(all, func(p phases.Phase[Resetting]) bool { return len(r.in.Only) == 0 && unneeded[p.Name] }), err
 }
 
@@ -143,6 +144,7 @@ type resetter struct {
 	*app.Machine
 	in      Input
 	kubelet kubeletconf.Settings
+	cloneOf string // see original
 
 	pods *cri.Overlay // what a dry run would have changed; nil in a real run
 }
@@ -173,7 +175,7 @@ func (r *resetter) prepare(ctx context.Context, notify func(phases.Event)) (*Res
 	s.local.Node = cmp.Or(r.Record.Node, names[0])
 	r.OpenRuntime(c.CRISocket)
 	s.cleanup = r.cleanupTask(c, cmp.Or(r.Record.Node, names[0]))
-	s.cleanup.Manifests = r.manifestsDir(ctx)
+	s.cleanup.Manifests, r.cloneOf = r.manifestsDir(ctx), r.original(ctx)
 	of, err := cleanup.ReadEtcd(ctx, &s.cleanup)
 	if err != nil {
 		return nil, err
@@ -185,6 +187,9 @@ func (r *resetter) prepare(ctx context.Context, notify func(phases.Event)) (*Res
 		s.cleanup.Leave = s.member.Leave
 	}
 	s.cleanup.MemberGone = func(ctx context.Context) (bool, error) {
+		if r.cloneOf != "" {
+			return true, nil // the member was never this machine's
+		}
 		state, err := member.RemovePhase().Observe(ctx, &s.member)
 		return state == phases.Done, err
 	}
@@ -291,11 +296,13 @@ type Result struct {
 	LeftAlone []cleanup.Left       `json:"leftAlone,omitempty"`
 	DryRun    *report.DryRun       `json:"dryRun,omitempty"`
 
-	only string // the phase that ran alone
+	cloneOf string // the address of the machine to which Node belongs, "" if that is this one
+	only    string // the phase that ran alone
 }
 
 func (r *resetter) result(ctx context.Context, s *Resetting) (*Result, error) {
 	result := &Result{Node: s.cleanup.NodeName, EtcdBackup: s.cleanup.Backup, SQLiteBackup: s.datastore.Backup, Server: s.datastore.Server, DryRun: r.resetReport()}
+	result.cloneOf = r.cloneOf
 	if len(r.in.Only) > 0 {
 		result.only = r.in.Only[0]
 	}
@@ -329,7 +336,12 @@ func (r *Result) Text(w io.Writer) error {
 	if r.DryRun != nil {
 		r.DryRun.Print(p)
 	}
-	if r.DryRun == nil && r.only == "" {
+	switch {
+	case r.cloneOf != "":
+		p.Line("")
+		p.Line("This machine looks like a clone: it was set up as %s at %s, where another kubelet answers.", r.Node, r.cloneOf)
+		p.Line("The reset leaves that Node and its member of etcd in the cluster.")
+	case r.DryRun == nil && r.only == "":
 		p.Line("")
 		p.Line("%s is no longer a node.", r.Node)
 	}
@@ -355,9 +367,10 @@ func (r *Result) Text(w io.Writer) error {
 			p.Line("  %s: %s", l.What, l.Why)
 		}
 	}
-	if r.DryRun == nil && r.only == "" {
+	if r.DryRun == nil && r.only == "" && r.cloneOf == "" {
 		p.Line("")
-		p.Line("A cluster that goes on still lists the node. On a control-plane node:")
+		p.Line("A cluster that goes on still lists the node. Unless another machine runs under that")
+		p.Line("name, remove it on a control-plane node:")
 		p.Line("  hactl node remove %s", r.Node)
 	}
 	return p.Err

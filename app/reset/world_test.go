@@ -28,6 +28,8 @@ type resetWorld struct {
 	answer bool
 	// isolated makes every way to the cluster a mistake of the test.
 	isolated bool
+	// change may replace ports.
+	change func(*app.Ports)
 }
 
 // newResetWorld must be called in a bubble of testing/synctest.
@@ -77,6 +79,9 @@ func (w *resetWorld) reset(ctx context.Context, in Input) (*Result, *apptest.Log
 	p.DialEtcd = func(context.Context, host.Files, string, []string) (etcd.Cluster, func() error, error) {
 		w.mayDial("etcd")
 		return w.etcd, func() error { return nil }, nil
+	}
+	if w.change != nil {
+		w.change(&p)
 	}
 	if in.Ask == nil {
 		in.Ask = func(_ context.Context, text string) (bool, error) {
