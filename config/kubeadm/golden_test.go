@@ -41,6 +41,17 @@ func TestBadFiles(t *testing.T) {
 }
 
 // TestMigrateFiles shows what becomes of old files, and what is said of it.
+func TestMigrateKeepsWhatIsAboveTheFirstSeparator(t *testing.T) {
+	const head, old = "# Managed by Ansible\n\n# Do not edit\n---\n", "apiVersion: kubeadm.k8s.io/v1beta3\nkind: ClusterConfiguration\n"
+	want := head + strings.Replace(old, "v1beta3", "v1beta4", 1)
+	for _, end := range []string{"\n", "\r\n"} {
+		out, _, err := Migrate("old", []byte(strings.ReplaceAll(head+old, "\n", end)))
+		if err != nil || string(out) != strings.ReplaceAll(want, "\n", end) {
+			t.Errorf("got %q, %v", out, err)
+		}
+	}
+}
+
 func TestMigrateFiles(t *testing.T) {
 	for _, file := range glob(t, "testdata/migrate/*.yaml") {
 		t.Run(filepath.Base(file), func(t *testing.T) {

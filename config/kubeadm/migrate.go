@@ -36,6 +36,7 @@ func Migrate(source string, data []byte) (out []byte, notes []string, err error)
 			return nil, nil, err
 		}
 	}
+	out = slices.Concat(preamble(r.data), out)
 	slices.SortStableFunc(m.notes, func(a, b note) int { return cmp.Compare(a.line, b.line) })
 	for _, n := range m.notes {
 		notes = append(notes, n.text)
@@ -44,6 +45,23 @@ func Migrate(source string, data []byte) (out []byte, notes []string, err error)
 		out = bytes.ReplaceAll(out, []byte("\n"), []byte("\r\n")) // like most lines of the input
 	}
 	return out, notes, nil
+}
+
+// preamble returns the comments above the first document's separator, with that separator. They belong to no document.
+func preamble(data []byte) []byte {
+	var read, kept []byte
+	for line := range bytes.Lines(data) {
+		line = append(bytes.Clone(bytes.TrimRight(line, "\r\n")), '\n')
+		read = append(read, line...)
+		rest, isSeparator := bytes.CutPrefix(line, []byte("---"))
+		if rest = bytes.TrimSpace(rest); len(rest) > 0 && rest[0] != '#' {
+			break
+		}
+		if isSeparator && bytes.ContainsRune(read, '#') {
+			kept = read
+		}
+	}
+	return kept
 }
 
 // migration edits the trees of the documents.
