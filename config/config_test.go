@@ -154,6 +154,12 @@ func TestWarnings(t *testing.T) {
 		}, []string{servicePath}},
 		{"the pod subnet has room for two nodes", func(c *Init) { c.Cluster.Networking.PodSubnets = prefixes("10.244.0.0/23") }, []string{podPath}},
 		{"the dual-stack example of the Kubernetes documentation", dualStackExample, []string{podPath}},
+		{"more pods than a node has addresses", func(c *Init) {
+			c.Cluster.Networking.PodSubnets, c.Cluster.Kubelet.MaxPods = prefixes("10.244.0.0/16"), 254
+		}, []string{kubeletPath + "maxPods"}},
+		{"as many pods as a node has addresses", func(c *Init) {
+			c.Cluster.Networking.PodSubnets, c.Cluster.Kubelet.MaxPods = prefixes("10.244.0.0/16"), 253
+		}, nil},
 		{"a service range that kubeadm refuses", func(c *Init) { c.Cluster.Networking.ServiceSubnets = prefixes("10.96.0.0/11") }, []string{servicePath}},
 		{"the endpoint is this node's address", func(c *Init) { c.Cluster.ControlPlaneEndpoint.Host = "192.168.7.10" }, []string{"controlPlaneEndpoint"}},
 		{"the endpoint is this node's name", func(c *Init) { c.Cluster.ControlPlaneEndpoint.Host = "cp-1.example.com" }, []string{"controlPlaneEndpoint"}},

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -71,22 +72,39 @@ func (v *validator) podSubnet(c *Cluster, pod netip.Prefix) {
 	}
 	switch nodeBits := mask - pod.Bits(); {
 	case nodeBits < 0:
-		v.add(podPath, "use a larger range, or smaller node ranges with "+nodeMaskSizeArg,
+		v.add(podPath, "use a larger range, or smaller node ranges with "+c.maskArg(pod.Addr()),
 			"%s is smaller than the /%d that each node gets", pod, mask)
 	case nodeBits > maxNodeBits:
-		v.add(podPath, "use a smaller range, or larger node ranges with "+nodeMaskSizeArg,
+		v.add(podPath, "use a smaller range, or larger node ranges with "+c.maskArg(pod.Addr()),
 			"%s holds 2^%d node ranges of /%d; kube-controller-manager assigns at most 2^%d", pod, nodeBits, mask, maxNodeBits)
 	}
+}
+
+// familyMaskArg returns the argument that sizes the nodes' ranges in the IP family of a. Unlike the
+// argument without a family, it is also valid with two pod subnets.
+func familyMaskArg(a netip.Addr) string {
+	if a.Is6() {
+		return nodeMaskSizeArg + "-ipv6"
+	}
+	return nodeMaskSizeArg + "-ipv4"
+}
+
+// maskArg returns the argument to advise. The controller manager refuses one with a family beside one without.
+func (c *Cluster) maskArg(a netip.Addr) string {
+	if _, given := LastArg(c.ControllerManager.ExtraArgs, nodeMaskSizeArg); given && len(c.Networking.PodSubnets) == 1 {
+		return nodeMaskSizeArg
+	}
+	return familyMaskArg(a)
 }
 
 // nodeMask returns the prefix length of each node's range in the pod subnet of
 // the IP family of a.
 func (c *Cluster) nodeMask(a netip.Addr) (int, error) {
-	name, mask := nodeMaskSizeArg+"-ipv4", nodeMask4
+	mask := nodeMask4
 	if a.Is6() {
-		name, mask = nodeMaskSizeArg+"-ipv6", nodeMask6
+		mask = nodeMask6
 	}
-	arg, ok := LastArg(c.ControllerManager.ExtraArgs, name)
+	arg, ok := LastArg(c.ControllerManager.ExtraArgs, familyMaskArg(a))
 	if !ok && len(c.Networking.PodSubnets) == 1 {
 		arg, _ = LastArg(c.ControllerManager.ExtraArgs, nodeMaskSizeArg)
 	}
@@ -138,6 +156,7 @@ func (v *validator) networkWarnings(c *Cluster) {
 				v.add(podPath, chooseOtherFix, "%s overlaps the service subnet %s", pod, service)
 			}
 		}
+		v.maxPodsWarning(c, pod)
 	}
 	for _, p := range n.ServiceSubnets {
 		if bits := p.Addr().BitLen() - p.Bits(); bits > maxServiceBits {
@@ -154,6 +173,25 @@ func (v *validator) networkWarnings(c *Cluster) {
 			v.add(fmt.Sprintf(kubeletPath+"clusterDNS[%d]", i), "use an address of the service subnet, such as "+c.DNSAddress().String(), "%s is in the pod subnet %s", a, p)
 		}
 	}
+}
+
+// maxPodsWarning reports kubelets that accept more pods than their ranges have addresses.
+func (v *validator) maxPodsWarning(c *Cluster, pod netip.Prefix) {
+	mask, err := c.nodeMask(pod.Addr())
+	if err != nil || !c.allocatesNodeRanges() {
+		return
+	}
+	if addresses, lacks := c.LacksPodAddresses(netip.PrefixFrom(pod.Addr(), mask)); lacks {
+		fix := fmt.Sprintf("set maxPods: %d, or give new Nodes larger ranges with %s; existing Nodes keep theirs", addresses, c.maskArg(pod.Addr()))
+		v.add(kubeletPath+"maxPods", fix, "a node accepts more pods than the %d addresses of its /%d in %s", addresses, mask, pod)
+	}
+}
+
+// LacksPodAddresses reports whether a node with that range has fewer addresses for pods than maxPods, and how many.
+func (c *Cluster) LacksPodAddresses(nodeRange netip.Prefix) (addresses int, lacks bool) {
+	const defaultMaxPods, reserved, plentyBits = 110, 3, 30 // reserved are the network, the gateway and the broadcast
+	addresses = max(0, 1<<min(nodeRange.Addr().BitLen()-nodeRange.Bits(), plentyBits)-reserved)
+	return addresses, addresses < int(cmp.Or(c.Kubelet.MaxPods, defaultMaxPods))
 }
 
 // nodeNetworkWarnings reports subnets that may make machines unreachable for pods.
