@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
@@ -15,6 +16,7 @@ import (
 )
 
 // Plan returns what Apply would do. It takes no lock, and leaves nothing on the hosts' disks.
+// If the only objection is an outage that is not allowed, it returns the steps together with that error.
 func Plan(ctx context.Context, in Input) (*Result, error) {
 	f, err := in.connect(ctx)
 	if err != nil {
@@ -24,6 +26,13 @@ func Plan(ctx context.Context, in Input) (*Result, error) {
 	r, err := in.decide(ctx, f, in.apply())
 	if err == nil && r.intact != nil {
 		return r, nil
+	}
+	if err != nil && !in.AllowOutage && failure.AsFault(err).Code() == phases.CodeUnsafe {
+		allowing := in
+		allowing.AllowOutage = true
+		if steps, other := allowing.decide(ctx, f, allowing.apply()); other == nil {
+			return steps, err
+		}
 	}
 	return in.withDamage(ctx, f, r, err)
 }

@@ -49,6 +49,32 @@ func TestLastOwnSettingIsTurnedOff(t *testing.T) {
 	})
 }
 
+func TestOnlyControlPlaneTakesKubeletSettingsWithoutAnOutage(t *testing.T) {
+	simulate(t, "single", func(s *site) {
+		s.apply().exits(0)
+		s.file += "---\napiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nmaxPods: 50\n"
+		s.file += "---\napiVersion: kubeproxy.config.k8s.io/v1alpha1\nkind: KubeProxyConfiguration\nmetricsBindAddress: 0.0.0.0:10249\n"
+		s.apply().exits(0)
+		equal(s, "maxPods", 50, s.Config.Kubelet.MaxPods)
+
+		s.set("ClusterConfiguration", "apiServer: {extraArgs: [{name: v, value: '2'}]}")
+		s.apply().exits(5, "--allow-outage").unchanged()
+		s.showPlan().exits(5, "--allow-outage").unchanged()
+		steps, _ := cluster.Plan(s.Context(), s.input())
+		s.saw(steps, nil).exits(0, "the file changes apiServer.extraArgs")
+	})
+}
+
+func TestCloneIsResetAndItsOriginalStays(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.add("worker-2", "worker")
+		s.apply().exits(0)
+		s.Machines["worker-2"].Lie = func(f *nodeinfo.Facts) { f.NodeName, f.Address = "worker-1", s.Machines["worker-1"].Address }
+		s.apply().exits(5, "worker-2: it is a clone of worker-1", "hactl reset").lacks("exchange").unchanged()
+	})
+}
+
 func TestOneMachineGrowsToThree(t *testing.T) {
 	simulate(t, "single", func(s *site) {
 		s.apply().exits(0)

@@ -28,7 +28,7 @@ func newPlan(h *cli.Program) *cobra.Command {
 			hactl cluster plan --exit-code
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
-			r, err := cluster.Plan(ctx, in)
+			r, err := f.plan(ctx, h, in)
 			if err == nil {
 				r.FailOnSteps = exitCode
 			}
@@ -37,6 +37,18 @@ func newPlan(h *cli.Program) *cobra.Command {
 	}
 	f.registerDecisions(c)
 	return f.register(c, cli.Vars{"exit-code": &exitCode})
+}
+
+// plan also prints the steps of a plan that is refused only for its outage. JSON has only the error.
+func (f *flags) plan(ctx context.Context, h *cli.Program, in cluster.Input) (*cluster.Result, error) {
+	r, err := cluster.Plan(ctx, in)
+	if err == nil {
+		return r, nil
+	}
+	if r != nil && f.format != render.JSON {
+		_ = r.Text(h.Streams.Out) // the refusal is the error to report
+	}
+	return nil, err
 }
 
 func newApply(h *cli.Program) *cobra.Command {
@@ -75,7 +87,7 @@ func newApply(h *cli.Program) *cobra.Command {
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
 			if dryRun {
-				return cluster.Plan(ctx, in)
+				return f.plan(ctx, h, in)
 			}
 			return cluster.Apply(ctx, in)
 		}),

@@ -28,6 +28,7 @@ func New(h *cli.Program) *cobra.Command {
 // flags are those that the commands share.
 type flags struct {
 	cluster.Input
+	format           string
 	ssh              cluster.SSHOptions
 	config, bundle   string
 	sudoPasswordFile string
@@ -80,6 +81,7 @@ func (f *flags) runs(h *cli.Program, use useCase) func(*cobra.Command, []string)
 			}
 			defer done()
 		}
+		f.format = cli.OutputFormat(c)
 		v := newView(h.Streams, cli.OutputFormat(c))
 		v.complete = f.completer(c).text
 		defer v.Close()

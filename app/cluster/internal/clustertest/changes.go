@@ -133,7 +133,16 @@ func (p *process) apply() error {
 	if err := cmp.Or(err, rollout.Refuse(changed, false)); err != nil {
 		return err
 	}
+	before, after := *p.Config, *to
+	after.Kubelet, after.KubeletKeys, after.KubeProxy = before.Kubelet, before.KubeletKeys, before.KubeProxy
+	ofControlPlane, err := rollout.Compare(&before, &after)
+	if err != nil {
+		return err
+	}
 	p.Config = to
+	if len(changed) > 0 && len(ofControlPlane) == 0 && p.MayFail() < 1 {
+		p.argv = append(p.argv, "--allow-outage") // no component restarts, so there is none to refuse
+	}
 	return p.beginRollout()
 }
 

@@ -59,6 +59,10 @@ func (b *builder) misdescribed() (found []*violation) {
 		case !slices.Contains(f.Addresses, h.Address.String()):
 			refuse(fmt.Sprintf("it has no address %s, only %s", h.Address, phases.Foreign(strings.Join(f.Addresses, ", "))),
 				"set address to its own; one behind NAT belongs in the field ssh")
+		case inUse && f.NodeName != h.Name && b.answersAs(f.NodeName):
+			refuse("it is a clone of "+f.NodeName+": both hosts answer under that name",
+				"reset the clone, which leaves "+f.NodeName+" in the cluster: "+advice.On(h.Name, "hactl reset"),
+				"then run the same command again")
 		case inUse && f.NodeName != h.Name && slices.Contains(names(b.spec.Hosts), f.NodeName):
 			refuse("it has joined as "+f.NodeName+", for which the file has another address",
 				"in the file, exchange the addresses of "+h.Name+" and "+f.NodeName+", or correct them")
@@ -77,6 +81,13 @@ func (b *builder) misdescribed() (found []*violation) {
 		machines[machine] = h
 	}
 	return found
+}
+
+// answersAs reports whether the file's host of that name answers, and has joined under it.
+func (b *builder) answersAs(name string) bool {
+	return slices.ContainsFunc(b.answering(allRoles...), func(h spec.Host) bool {
+		return h.Name == name && b.facts(h).Role != nodeinfo.None && b.facts(h).NodeName == name
+	})
 }
 
 // checkSame refuses hosts that have different values of a cluster's identity.

@@ -123,9 +123,16 @@ func (b *builder) configure(from *config.Cluster) {
 		settings = append(settings, c.Setting)
 	}
 	b.noteConfigOverrides(settings)
+	b.noteSmallRanges(to)
 	apply := b.restart(b.lead, args...).also(effects...).muting(nodeinfo.WarnEncryptionOff)
+	refresh := b.refresh
+	// An unfinished rollout may bring other changes along.
+	if !slices.ContainsFunc(settings, concernsControlPlane) && b.state.Cluster.Status.Rollout == nil {
+		apply = sparingControlPlane(apply)
+		refresh = func(h spec.Host) Step { return sparingControlPlane(b.refresh(h)) }
+	}
 	first := task(b.lead, "the file changes "+report.Names(settings, report.Most), apply.reading(b.documents(to)))
-	others := tasks(b.followers(spec.ControlPlane, spec.Worker), hasOldConfig, func(h spec.Host) []Step { return []Step{b.refresh(h)} })
+	others := tasks(b.followers(spec.ControlPlane, spec.Worker), hasOldConfig, func(h spec.Host) []Step { return []Step{refresh(h)} })
 	// The previous configuration of an unfinished rollout may be the one that does not work.
 	if !slices.ContainsFunc(settings, isOneWay) && b.state.Cluster.Status.Rollout == nil {
 		first.TakeBack = []Step{apply.reading(b.documents(from))}
@@ -135,6 +142,17 @@ func (b *builder) configure(from *config.Cluster) {
 	}
 	b.add(Stage{Name: "configure", Pace: Rolling}, first)
 	b.add(Stage{Name: "refresh", Pace: Rolling}, others...)
+}
+
+func concernsControlPlane(setting string) bool {
+	return !strings.HasPrefix(setting, "kubeletConfiguration.") && !strings.HasPrefix(setting, "kubeProxyConfiguration.")
+}
+
+// sparingControlPlane returns a step that restarts only the kubelet. If a component is due for a restart all the
+// same, the node command itself refuses an outage.
+func sparingControlPlane(s Step) Step {
+	s.Effects = where(s.Effects, func(e Effect) bool { return e.Kind != Restarts })
+	return s.also(RestartsServices)
 }
 
 // oneWay matches the settings on which stored data or issued credentials may depend from their first moment.

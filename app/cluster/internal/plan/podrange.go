@@ -2,13 +2,16 @@ package plan
 
 import (
 	"fmt"
+	"maps"
 	"math/bits"
 	"net/netip"
+	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // widensPods reports whether the file gives hactl's flannel a pod range that contains the old one.
@@ -48,11 +51,32 @@ func (b *builder) checkPodRanges(cluster *config.Cluster, newNodes []spec.Host) 
 	if len(fresh) == 0 || needed <= capacity {
 		return
 	}
-	var wider []netip.Prefix
-	for _, subnet := range cluster.Networking.PodSubnets {
-		wider = append(wider, netip.PrefixFrom(subnet.Addr(), subnet.Bits()-bits.Len(uint((needed-1)/capacity))).Masked())
+	wider := slices.Clone(cluster.Networking.PodSubnets)
+	var short []netip.Prefix
+	for i, subnet := range wider {
+		family := *cluster
+		family.Networking.PodSubnets = []netip.Prefix{subnet}
+		if room := family.NodeCapacity(); room > 0 && room < needed {
+			short = append(short, subnet)
+			wider[i] = netip.PrefixFrom(subnet.Addr(), subnet.Bits()-bits.Len(uint((needed-1)/room))).Masked()
+		}
 	}
 	b.refusals.Add(fresh[len(fresh)-1].Name, phases.CodeUnsafe.Fault("no range of pod addresses is left for it",
-		fmt.Errorf("%s has room for %d nodes", config.Join(cluster.Networking.PodSubnets), capacity),
+		fmt.Errorf("%s has room for %d nodes", config.Join(short), capacity),
 		"widen the range: set networking.podSubnet: "+config.Join(wider)))
+}
+
+// noteSmallRanges names the Nodes whose ranges are too small for the file's maxPods, whatever size new Nodes get.
+func (b *builder) noteSmallRanges(cluster *config.Cluster) {
+	small := where(slices.Sorted(maps.Keys(b.state.Cluster.Nodes)), func(name string) bool {
+		return slices.ContainsFunc(b.state.Cluster.Nodes[name].Spec.PodCIDRs, func(text string) bool {
+			nodeRange, err := netip.ParsePrefix(text)
+			_, lacks := cluster.LacksPodAddresses(nodeRange)
+			return err == nil && lacks
+		})
+	})
+	if len(small) > 0 {
+		b.note("the pod ranges of %s have fewer addresses than maxPods; a Node keeps its range until it is removed and joins again",
+			report.Names(small, report.Most))
+	}
 }
