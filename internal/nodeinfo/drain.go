@@ -72,6 +72,8 @@ type Workload struct {
 	Mistake string    `json:"mistake,omitempty"`
 	// Budget names the disruption budgets that allow no eviction even if all its pods are ready.
 	Budget string `json:"budget,omitempty"`
+	// BudgetManager names the controller that manages one of its disruption budgets, closed or not.
+	BudgetManager string `json:"budgetManager,omitempty"`
 	// Spread says that the scheduler counts Nodes to place its pods, also those that are cordoned.
 	Spread bool `json:"spread,omitempty"`
 	// UID and Generation are those of the controller.

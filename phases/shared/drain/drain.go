@@ -119,7 +119,11 @@ func (n Node) move(ctx context.Context, a *awaiter, found *finding) error {
 	err = wait.For(ctx, n.Limit, wait.Condition{What: "the pods of this node have ended", Check: e.round})
 	if timeout, is := errors.AsType[*wait.TimeoutError](err); is {
 		what := fmt.Sprintf("could not evict all pods within %s", n.Limit)
-		return phases.CodeTimeout.Fault(what, errors.New(timeout.Last)).With(slices.Insert(e.fixes, min(1, len(e.fixes)), nodeinfo.Say(moreTime))...)
+		why, fixes := timeout.Last, e.fixes
+		if len(e.refused) > 0 {
+			why, fixes = e.explainRefusals(ctx)
+		}
+		return phases.CodeTimeout.Fault(what, errors.New(why)).With(slices.Insert(fixes, min(1, len(fixes)), nodeinfo.Say(moreTime))...)
 	}
 	if err != nil {
 		return err

@@ -34,6 +34,8 @@ type eviction struct {
 	staying, returned []*corev1.Pod
 	// fixes belong to the status of the last round.
 	fixes []nodeinfo.Action
+	// refused are the pods that budgets have kept in the last round that the time limit has not cut short.
+	refused []refusedPod
 }
 
 func newEviction(ctx context.Context, n Node, found *finding) (*eviction, error) {
@@ -62,6 +64,7 @@ func (e *eviction) round(ctx context.Context) (bool, string, error) {
 	if err != nil {
 		return retried(err)
 	}
+	var refused []refusedPod
 	if held != nil {
 		status = e.whyHeld(ctx, held)
 		e.fixes = []nodeinfo.Action{
@@ -77,12 +80,12 @@ func (e *eviction) round(ctx context.Context) (bool, string, error) {
 			if g := e.groupOf(p); g != nil && ready(p) && e.scouted[g].IsZero() {
 				e.scouted[g] = time.Now()
 			}
-		case apierrors.IsTooManyRequests(err), e.found.refusedByBudget(p, err):
+		case e.found.refusedByBudget(p, err):
 			status = name(p) + ": " + budget(err)
-			e.fixes = []nodeinfo.Action{
-				nodeinfo.Say("if a PodDisruptionBudget is in the way, add replicas or change the budget, then run the same command again"),
-				exceptFor(e.found.Drain, e.found.subjectOf(p), nodeinfo.IgnoreBudget),
-			}
+			refused = append(refused, refusedPod{p, budget(err)})
+		case apierrors.IsTooManyRequests(err):
+			status = name(p) + ": " + budget(err)
+			e.fixes = []nodeinfo.Action{nodeinfo.AnyControlPlane.Run("see whether the control plane works", "hactl status")}
 		case apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause):
 			status = name(p) + " ends with its namespace, which is being deleted"
 		case kube.Temporary(err):
@@ -93,6 +96,9 @@ func (e *eviction) round(ctx context.Context) (bool, string, error) {
 		default:
 			return false, "", fmt.Errorf("evict %s: %w", name(p), err)
 		}
+	}
+	if ctx.Err() == nil {
+		e.refused = refused
 	}
 	return false, status, nil
 }

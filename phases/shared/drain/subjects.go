@@ -26,11 +26,9 @@ func (s *surveyor) readSubjects(ctx context.Context, f *finding) error {
 		subject := cmp.Or(byTitle[w.Title()], &w)
 		byTitle[w.Title()], f.subjects[p.UID] = subject, subject
 		s.exceptions.grant(ctx, subject, p.Annotations)
-		closed, err := s.closedBudget(ctx, f, p)
-		if err != nil {
+		if err := s.noteBudgets(ctx, f, p); err != nil {
 			return err
 		}
-		subject.Budget = cmp.Or(subject.Budget, closed)
 		if metav1.GetControllerOf(p) == nil && p.DeletionTimestamp == nil && !f.keeps(p) {
 			f.Unmanaged = append(f.Unmanaged, name(p))
 		}
@@ -39,7 +37,8 @@ func (s *surveyor) readSubjects(ctx context.Context, f *finding) error {
 		subject := f.subjects[g.pods[0].UID]
 		delete(byTitle, subject.Title())
 		g.Kind, g.Name = subject.Kind, subject.Name
-		g.Allows, g.Mistake, g.Budget = subject.Allows, subject.Mistake, subject.Budget
+		g.Allows, g.Mistake = subject.Allows, subject.Mistake
+		g.Budget, g.BudgetManager = subject.Budget, subject.BudgetManager
 		if f.keeps(g.pods[0]) {
 			g.Obstacle, g.Detail = nodeinfo.Stays, "it is left in place"
 		}

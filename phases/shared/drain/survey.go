@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	corev1 "k8s.io/api/core/v1"
-	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
@@ -62,7 +61,7 @@ type surveyor struct {
 	exceptions *exceptions
 
 	// budgets are those of each namespace.
-	budgets map[string][]*policyv1.PodDisruptionBudget
+	budgets map[string]budgets
 	// owners has the answer for each direct owner of pods, by its title.
 	owners   map[string]*answer
 	refusals atomic.Int32
@@ -107,7 +106,7 @@ func newSurveyor(api kube.API, leaving []string, given []nodeinfo.DrainException
 	return &surveyor{
 		api: api, leaving: leaving, owners: map[string]*answer{}, examined: map[string]*room{},
 		exceptions: &exceptions{api: api, given: given, metadata: map[string]*metav1.ObjectMeta{}},
-		budgets:    map[string][]*policyv1.PodDisruptionBudget{},
+		budgets:    map[string]budgets{},
 	}
 }
 

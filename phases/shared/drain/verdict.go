@@ -123,11 +123,20 @@ func exceptionOf(d nodeinfo.Drain, w nodeinfo.Workload) string {
 }
 
 func budgetOf(d nodeinfo.Drain, w nodeinfo.Workload) string {
-	if w.Budget == "" || w.Allows.Has(nodeinfo.IgnoreBudget) || w.Allows.Has(nodeinfo.LeftInPlace) && !d.Leaves {
+	ignored, managed := w.Allows.Has(nodeinfo.IgnoreBudget), w.BudgetManager != ""
+	switch {
+	case w.Allows.Has(nodeinfo.LeftInPlace) && !d.Leaves:
 		return ""
+	case ignored && managed:
+		return fmt.Sprintf("has a disruption budget that %s manages; with %s, its pods are deleted without waiting for that controller, "+
+			"which can lose data", w.BudgetManager, nodeinfo.IgnoreBudget)
+	case ignored, w.Budget == "":
+		return ""
+	case managed:
+		return fmt.Sprintf("has the disruption budget %s, which %s manages; the drain waits until it allows the eviction", w.Budget, w.BudgetManager)
 	}
-	return fmt.Sprintf("has the disruption budget %s, which allows no eviction; unless its operator changes that, "+
-		"the drain stops. To pass it, annotate the workload with %s=%s", w.Budget, Annotation, w.Allows.And(nodeinfo.IgnoreBudget))
+	return fmt.Sprintf("has the disruption budget %s, which allows no eviction, so the drain stops. Add replicas, change the budget, "+
+		"or annotate the workload with %s=%s: %s", w.Budget, Annotation, w.Allows.And(nodeinfo.IgnoreBudget), ignoringCosts)
 }
 
 func consequence(d nodeinfo.Drain, w nodeinfo.Workload) string {
