@@ -166,7 +166,7 @@ func (s *site) methods() string {
 	c := s.input().Spec
 	all := []any{c.SSH, c.MaxUnavailable, c.Software.Images, c.SourceFlags(), c.Versions, c.Charts, c.Ports, c.CloudProvider, c.ExceptionFlags(), c.Kept}
 	for _, h := range c.Hosts {
-		all = append(all, c.Init(h), c.Join(h, spec.Invitation{}))
+		all = append(all, c.Init(h), c.Join(h, spec.Invitation{}), fmt.Sprint(c.DrainChecksOf(h)))
 	}
 	text, err := json.Marshal(all)
 	noError(s, err)

@@ -135,6 +135,11 @@ func (r *Imported) nameOmitted(record *spec.Record) {
 			r.Config += "# " + line
 		}
 	}
+	if len(record.DrainChecks) > 0 {
+		what := "the last file had drainChecks, whose commands are never recorded; add them again, or no drain waits for them: " +
+			strings.Join(record.DrainChecks, ", ")
+		r.Warnings, r.Config = append(r.Warnings, what), r.Config+"# Not imported: "+what+"\n"
+	}
 	if len(record.Hosts.Keep) > 0 {
 		r.Warnings = append(r.Warnings, "these stay as they are until the file sets them, and new hosts do not get them: "+
 			phases.Foreign(strings.Join(record.Hosts.Keep, ", ")))

@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,6 +32,12 @@ var simulatedSite = lifetest.Site{
 type lifetime struct {
 	*site
 	lifetest.Step
+}
+
+// writeFile gives each life a store on its workers, which need a file and a drain check for it.
+func (l *lifetime) writeFile() {
+	l.file = simulatedSite.File(l.Cluster)
+	l.set("Hosts", "roles: {worker: {labels: {pool: storage}}}\nfiles: [{from: store.key, to: /etc/store.key, selector: pool=storage}]\n"+storeCheck)
 }
 
 // run kills the command if the step says so, and then repeats it.
@@ -73,7 +80,7 @@ func (l *lifetime) giveAddresses() {
 }
 
 func (l *lifetime) do() {
-	l.file = simulatedSite.File(l.Cluster)
+	l.writeFile()
 	l.Names[lifetest.EndpointName(l.Cluster.Endpoint)] = simulatedSite.VirtualIP
 	l.in.AllowDowngrade = l.Operation == lifetest.ChangeSoftware
 	l.giveAddresses()
@@ -110,7 +117,7 @@ func (l *lifetime) do() {
 		l.run(func() outcome { return l.recover(withPassphrase(file, passphrase)) })
 	}
 	l.Cluster = l.Cluster.Tidied()
-	l.file = simulatedSite.File(l.Cluster)
+	l.writeFile()
 }
 
 // completeMembers gives stacked members the CA that real ones have from their join.
@@ -146,6 +153,7 @@ func (l *lifetime) isWell() {
 	for _, name := range c.Named(lifetest.ControlPlane, lifetest.Worker, lifetest.Etcd) {
 		m, isWorker := l.Machines[name], slices.Contains(c.Named(lifetest.Worker), name)
 		equal(l, "the renewal timer of "+name, []string{"--metrics-dir=" + lifetest.MetricsDir}, m.Renewal)
+		equal(l, "whether "+name+" has the store's key", isWorker, m.Disk["/etc/store.key"] != "")
 		equal(l, "whether "+name+" saves snapshots", c.Snapshots && !isWorker, m.Snapshots != nil)
 		equal(l, "whether "+name+" can renew its certificates for etcd", !isWorker, m.Disk[plan.EtcdCAKey] != "")
 	}
@@ -154,12 +162,19 @@ func (l *lifetime) isWell() {
 // walk calls also after the creation and each step.
 func (s *site) walk(life lifetest.Life, also func(lifetest.Step)) {
 	s.writeLocal("demo-1.0.0.tgz", string(packChart(s, "demo", "1.0.0")))
+	s.writeLocal("store.key", "key")
 	s.in.NoSnapshot = true
+	st := s.watchStore(time.Minute)
 	creation := lifetest.Step{Operation: "create", Cluster: life.Start}
 	for _, step := range append([]lifetest.Step{creation}, life.Steps...) {
 		s.Log(step.Operation, step.Victims)
 		l := &lifetime{s, step}
+		st.nodes = slices.Compact(slices.Sorted(slices.Values(append(st.nodes, step.Cluster.Named(lifetest.Worker)...))))
 		l.do()
+		if step.KillAt > 0 { // a removed node keeps no mark of the wait after it
+			maps.DeleteFunc(st.healed, func(name string, _ time.Time) bool { return s.Nodes[name] == nil })
+		}
+		st.isWhole()
 		l.isWell()
 		also(l.Step)
 	}

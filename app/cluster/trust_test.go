@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"encoding/json"
 	"errors"
@@ -26,6 +27,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm/wire"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/sealed"
 	"github.com/hactl/hactl/phases/snapshot"
@@ -164,6 +166,11 @@ func TestImportedFileOpensNoLocalFile(t *testing.T) {
 			d := newDrawer(uint64(seed), local, local, local, "/", "a", "x\n\u2028files: [{from: "+local+", to: /etc/a}]")
 			d.fill(reflect.ValueOf(&record).Elem().FieldByIndex(fields[seed%len(fields)]))
 			record.Registrations = nil
+			if seed%3 == 0 {
+				checks := wire.Hosts{DrainChecks: []wire.DrainCheck{{Name: "a", Check: "forged-command"}, {Name: "b\nforged-command"}}}
+				record.Hosts.DrainChecks, record.Omitted.DrainChecks = checks.DrainChecks, checks.DrainChecks
+				record.Inherited = cmp.Or(record.Inherited, &checks)
+			}
 			if seed%7 == 0 {
 				record.Registrations = append(record.Registrations,
 					[]byte(`{"apiVersion": "hactl.io/v1alpha1", "kind": "Hosts", "files": [{"from": "`+local+`", "to": "/etc/a"}]}`))
@@ -177,8 +184,12 @@ func TestImportedFileOpensNoLocalFile(t *testing.T) {
 			if err != nil {
 				continue
 			}
-			if _, err := cluster.Load("imported", s.dir, []byte(r.Config)); err != nil && strings.Contains(app.Explain(err).String(), "name a local file") {
+			imported, err := cluster.Load("imported", s.dir, []byte(r.Config))
+			if err != nil && strings.Contains(app.Explain(err).String(), "name a local file") {
 				t.Errorf("seed %d: %v\n%s", seed, err, r.Config)
+			}
+			if err == nil && len(imported.DrainChecks) > 0 || strings.Contains(fmt.Sprint(r.Config, r.Warnings), "forged-command") {
+				t.Errorf("seed %d: a command has come back:\n%s", seed, r.Config)
 			}
 		}
 		s.Calls = nil // other tests check these command lines

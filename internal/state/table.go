@@ -88,6 +88,7 @@ func records() []Item {
 		file(Remove, "the configurations that interrupted runs began to apply", own+"/begun.yaml"),
 		file(TakeDown, "the addons that were down before a change", kubelet+"/.hactl-addons.before"),
 		file(TakeDown, "the versions of the last upgrade", kubelet+"/hactl-upgrade.yaml"),
+		file(TakeDown, "that the drain checks have yet to pass after this node's drain", kubelet+"/hactl-drain-checks-due"),
 		file(TakeDown, "the cluster's file without its secrets, for an import", kubelet+"/hactl-cluster.json"),
 		file(Remove, "the hashes of each file that is being replaced; they stay beside a copy that stays", ReplacingDir),
 		file(TakeDown, "the files with which each component has last worked, without secrets", own+"/last-worked"),

@@ -2,6 +2,7 @@ package wire
 
 import (
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 )
 
@@ -35,6 +36,14 @@ type (
 
 		DrainExceptions []DrainException `json:"drainExceptions,omitempty"`
 		Keep            []string         `json:"keep,omitempty"`
+		DrainChecks     []DrainCheck     `json:"drainChecks,omitempty"`
+	}
+
+	DrainCheck struct {
+		Name     string           `json:"name"`
+		Check    string           `json:"check" secret:"true"`
+		Selector string           `json:"selector,omitempty"`
+		Timeout  *metav1.Duration `json:"timeout,omitempty"`
 	}
 
 	DrainException struct {
@@ -70,6 +79,8 @@ type (
 		To   string `json:"to"`
 		Role string `json:"role,omitempty"`
 		Mode string `json:"mode,omitempty"`
+
+		Selector string `json:"selector,omitempty"`
 	}
 
 	Host struct {

@@ -130,6 +130,8 @@ func (p *process) tool() (out string, ok bool) {
 			break
 		}
 		return "Linux x86_64\n" + Sum(content), true
+	case "env":
+		return p.drainCheck(), true
 	case "cat":
 		if strings.HasSuffix(last, "/ca.crt") && !strings.HasSuffix(last, "/etcd/ca.crt") && p.m.Role == nodeinfo.ControlPlane {
 			return p.ca, true
@@ -175,6 +177,18 @@ func (p *process) tool() (out string, ok bool) {
 		p.record()
 	}
 	return "", true
+}
+
+// drainCheck answers as the script that runs one. Only a control plane has the kubeconfig for it.
+func (p *process) drainCheck() string {
+	output, code := "", 0
+	switch {
+	case !p.serves(p.m):
+		output, code = "the API does not answer", 1
+	case p.DrainCheck != nil:
+		output, code = p.DrainCheck(string(p.stdin), strings.TrimPrefix(p.argv[2], "HACTL_NODE="))
+	}
+	return fmt.Sprint(output, "\n", code)
 }
 
 func (p *process) copyDir(from, to string) {

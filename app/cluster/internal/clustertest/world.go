@@ -61,6 +61,8 @@ type World struct {
 	Before func(m *Machine, command string) error
 	// After is called after each change, and when a machine has gone down for a reboot.
 	After func(change string)
+	// DrainCheck stands for the shell that runs a drain check. Without it, each check passes.
+	DrainCheck func(script, node string) (output string, code int)
 	// Names has the address of each name that hosts can resolve.
 	Names map[string]string
 	// Calls are all commands. Changes are those that changed something, as "HOST: COMMAND".

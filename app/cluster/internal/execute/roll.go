@@ -21,16 +21,18 @@ func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
 	prover := x.proverOf(tasks)
 	for width := 1; len(tasks) > 0; {
 		next := tasks[0]
-		wave, mayBegin := tasks[:1], controlPlaneWorks(next.Host)
-		if next.Role == spec.Worker {
-			mayBegin = func(s *health.Status) (err error) {
-				wave, err = x.nextWorkers(s, tasks, width)
-				return err
-			}
-		}
-		before, err := x.await(ctx, next.Host, mayBegin)
+		wave, before, err := x.nextWave(ctx, tasks, width)
 		if err == nil {
 			err = x.clearSuspects(ctx, next)
+		}
+		if err == nil && wave[0].Steps[0].Action == plan.AwaitChecks {
+			if !x.steps(ctx, wave[0], wave[0].Steps[:1]) {
+				x.halted.Store(true)
+				return context.Cause(ctx)
+			}
+			checked := wave[0]
+			checked.Steps = checked.Steps[1:]
+			wave, before, err = x.nextWave(ctx, []plan.Task{checked}, 1) // the checks may have taken hours
 		}
 		if err != nil {
 			return err
@@ -73,6 +75,20 @@ func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
 		}
 	}
 	return nil
+}
+
+// nextWave waits until the cluster can spare the hosts of the next tasks, and returns these with its status.
+func (x *executor) nextWave(ctx context.Context, tasks []plan.Task, width int) (wave []plan.Task, _ *health.Status, _ error) {
+	next := tasks[0]
+	wave, mayBegin := tasks[:1], controlPlaneWorks(next.Host)
+	if next.Role == spec.Worker {
+		mayBegin = func(s *health.Status) (err error) {
+			wave, err = x.nextWorkers(s, tasks, width)
+			return err
+		}
+	}
+	status, err := x.await(ctx, next.Host, mayBegin)
+	return wave, status, err
 }
 
 // proverOf returns the first node of a rolling change, after which pods are checked. There is none if they
@@ -121,8 +137,9 @@ func (x *executor) nextWorkers(s *health.Status, tasks []plan.Task, width int) (
 	}
 	room := x.spec.MaxUnavailable - len(down)
 	for _, t := range tasks {
+		alone := len(wave) > 0 && (t.Alone || wave[0].Alone)
 		switch {
-		case len(wave) == width, t.Role != spec.Worker:
+		case len(wave) == width, t.Role != spec.Worker, alone:
 		case !ready[t.Host], cordoned[t.Host]:
 			wave = append(wave, t)
 		case room > 0:

@@ -49,6 +49,8 @@ func (x *executor) step(ctx context.Context, t plan.Task, s plan.Step) error {
 		return x.persist(ctx, s.Host, func() error { return x.forecast(ctx, s, t.Host) })
 	case plan.AwaitWorkloads:
 		return x.awaitWorkloads(ctx, s, t.Host)
+	case plan.AwaitChecks:
+		return x.awaitChecks(ctx, s, t.Host)
 	case plan.Pull:
 		x.pull(s)
 		return nil

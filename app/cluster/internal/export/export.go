@@ -36,6 +36,7 @@ func Omitted(s *spec.Spec) (fields []string) {
 		"labels":  slices.ContainsFunc(s.Marks(anyWorker()).Lasting, func(mark string) bool { return !strings.Contains(mark, ":") }),
 		"sysctls": len(w.Sysctls) > 0, "modules": len(w.Modules) > 0, "packages": len(w.Packages) > 0,
 		"registries": len(w.Registries) > 0, "proxy": w.Proxy != nil,
+		"drainChecks": len(s.DrainChecks) > 0, "files with a selector": s.SelectsFiles(spec.Worker),
 	} {
 		if isSet {
 			fields = append(fields, field)

@@ -161,6 +161,9 @@ func (o *observer) factsCommand(h *fleet.Host) []string {
 	if h.Role.IsNode() {
 		args = append(args, plan.UncheckedFile, plan.SuspectFile)
 	}
+	if len(o.spec.DrainChecksOf(h.Host)) > 0 {
+		args = append(args, plan.ChecksDueFile)
+	}
 	if o.depth == Full && h.Role.IsNode() {
 		args = append(args, plan.UnawaitedFile, nodeinfo.UpdateFile)
 	}

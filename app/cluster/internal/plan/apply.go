@@ -42,6 +42,7 @@ func Apply(s *spec.Spec, state *State, o Options) (*Plan, error) {
 		}
 		b.awaitRemembered()
 		b.prove()
+		b.guardDrains()
 	})
 }
 

@@ -60,6 +60,7 @@ func RebootAll(s *spec.Spec, state *State, o Options, r RebootOptions) (*Plan, e
 		}
 		b.awaitRemembered()
 		b.prove()
+		b.guardDrains()
 	})
 }
 

@@ -119,6 +119,8 @@ type Task struct {
 	// node or its workloads do not come back, or if that check or the one after a wave of workers fails.
 	Canary bool   `json:"-"`
 	Undo   []Step `json:"undo,omitempty"`
+	// Alone says that no other task shares a wave with this one.
+	Alone bool `json:"-"`
 	// TakeBack runs if the change is disproved on this host or on a later one.
 	TakeBack []Step `json:"takeBack,omitempty"`
 	// AfterFailure puts a drained node back into service if a later step has failed.

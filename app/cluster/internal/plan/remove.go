@@ -159,6 +159,9 @@ func (b *builder) removeAbsentNodes() {
 		}
 		b.lead = successors[0]
 	}
+	// A node with drain checks is cordoned only once they have passed, so it leaves alone, and after the others.
+	unchecked := func(h spec.Host) bool { return !b.hasDrainChecks(h) }
+	leaving = append(where(leaving, unchecked), where(leaving, b.hasDrainChecks)...)
 	// Without a kubelet that reports, evicted pods would never finish terminating.
 	undrained := where(leaving, func(h spec.Host) bool {
 		return b.facts(h).Kubelet.Running != "" && b.nodes[h.Name].Ready && !b.wasReset(h)
@@ -169,7 +172,8 @@ func (b *builder) removeAbsentNodes() {
 		}
 		forget := b.forgetAfterReset(h)
 		if len(undrained) > 0 && undrained[0].Name == h.Name {
-			steps, undrained = append(steps, b.drainForGood(undrained)), undrained[1:]
+			together := append([]spec.Host{h}, where(undrained[1:], unchecked)...)
+			steps, undrained = append(steps, b.drainForGood(together)), undrained[1:]
 		} else {
 			forget = b.releasingVolumes(forget, h)
 		}

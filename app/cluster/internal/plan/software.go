@@ -48,6 +48,9 @@ func (b *builder) updateNode(h spec.Host, due nodeinfo.Versions) Task {
 		t.Steps = []Step{step.with("--skip-drain")}
 	case f.Files[nodeinfo.UpdateFile] != "": // the node first rolls back, without which its pods may never end
 		t.Steps = []Step{b.evicting(step, h)}
+		if b.hasDrainChecks(h) && !b.isDrained(h) { // nor may its checks pass before that
+			t.Steps = slices.Insert(t.Steps, 0, b.rollBack(h))
+		}
 	case needsDrain:
 		resume := hactl(h, "node", "resume").does(Resumes)
 		t, undo = b.drained(h, t.Reason, step.with("--skip-drain"), resume), append(undo, resume)

@@ -22,6 +22,8 @@ type Step struct {
 	Path       string `json:"path,omitempty"`
 	Source     string `json:"source,omitempty"`
 	SourceHost string `json:"sourceHost,omitempty"`
+	// DrainChecks are those that AwaitChecks runs.
+	DrainChecks []spec.DrainCheck `json:"drainChecks,omitempty"`
 
 	// Input is the standard input of Command, or the content of Path. It may be secret.
 	Input []byte `json:"-"`
@@ -35,6 +37,8 @@ type Step struct {
 	BootID string `json:"-"`
 	// Ready names the nodes that Await waits for, or Check checks.
 	Ready []string `json:"-"`
+	// Drained names the nodes that an earlier run has drained, and that are not back when AwaitChecks runs.
+	Drained []string `json:"-"`
 	// Tokens are the IDs of those that Discard deletes.
 	Tokens []string `json:"-"`
 	// Orders are what the hosts do in Try, by name.
@@ -92,6 +96,7 @@ const (
 	Forecast       Action = "forecast"        // runs Command, and keeps what it says of the task's workloads
 	Drain          Action = "drain"           // runs Command while no other drain runs
 	AwaitWorkloads Action = "await-workloads" // runs Command with that forecast as its input
+	AwaitChecks    Action = "await-checks"    // repeats DrainChecks for the task's host until they pass steadily
 	Pull           Action = "pull"            // starts Command, and neither waits for it nor minds its failure
 
 	Try   Action = "try-network" // lets the hosts in Orders send to each other

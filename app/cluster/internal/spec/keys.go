@@ -60,7 +60,7 @@ func (l *loader) checkKeys() {
 	var list []config.Problem
 	first := len(l.Files) - min(len(l.Documents.Hosts.Files), MaxFiles) // after those that other fields name
 	for i, f := range l.Files[first:] {
-		exposed := func(h Host) bool { return !h.Absent && (f.Role == "" || f.Role == h.Role) && l.withholds(f, h.Role) }
+		exposed := func(h Host) bool { return f.addresses(h) && l.withholds(f, h.Role) }
 		if f.Mode&0o044 != 0 && !l.MayHold(Worker, f.To) {
 			l.problem(fmt.Sprintf("files[%d].mode", i), `remove it, or write "0600"`, "would let other users read the secret %s", f.To)
 		}

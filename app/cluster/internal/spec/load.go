@@ -17,6 +17,8 @@ type loader struct {
 	dir      string
 	problems []config.Problem
 	keep     []string
+	// unmatched has the selectors that match no host.
+	unmatched []config.Problem
 	// imported says that a host has written the file, so that no local file is opened. Wanted are those
 	// that it names.
 	imported bool
@@ -46,6 +48,7 @@ func (l *loader) load(data []byte) (*Spec, error) {
 	}
 	switch {
 	case l.Documents.Hosts != nil && l.Documents.Init != nil:
+		l.warnOfUnmatched()
 		l.takeDefaults()
 		l.checkRegistrations()
 		l.checkPlaneTaints()
@@ -84,6 +87,7 @@ func (l *loader) read(docs *kubeadm.Documents) {
 	l.readSnapshots(docs.Hosts.Snapshots)
 	l.readMetricsDir(docs.Hosts.MetricsDir)
 	l.readExceptions(docs.Hosts.DrainExceptions)
+	l.readDrainChecks(docs.Hosts.DrainChecks)
 	l.keep = l.readKeep(docs.Hosts.Keep)
 	l.readFiles(docs.Hosts)
 	if docs.Init != nil {

@@ -2,7 +2,6 @@ package spec
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -32,9 +31,7 @@ type Marks struct {
 
 // Marks returns those of a host, sorted.
 func (s *Spec) Marks(h Host) (m Marks) {
-	labels := map[string]string{}
-	maps.Copy(labels, s.roles[h.Role].Labels)
-	maps.Copy(labels, h.own.Labels)
+	labels := s.givenLabels(h)
 	for key, value := range labels {
 		m.Lasting = append(m.Lasting, key+"="+value)
 	}

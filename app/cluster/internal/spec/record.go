@@ -37,6 +37,8 @@ type Record struct {
 	Inherited *wire.Hosts `json:"inherited,omitempty"`
 	// Earlier are the releases that earlier files have listed, and this one does not, as NAMESPACE/NAME.
 	Earlier []string `json:"earlierReleases,omitempty"`
+	// DrainChecks has only the names of the file's checks.
+	DrainChecks []string `json:"drainChecks,omitempty"`
 	// Registrations are the InitConfiguration and the JoinConfiguration.
 	Registrations []json.RawMessage `json:"registrations,omitempty"`
 }
@@ -128,6 +130,7 @@ func (r *Record) omitLocal() {
 		out.Snapshots, h.Snapshots, h.Keep = h.Snapshots, nil, append(h.Keep, KeepSnapshots)
 	}
 	r.sortCharts()
+	r.omitCommands()
 }
 
 // sortCharts omits those with values or local files. apply uninstalls no release.

@@ -78,11 +78,12 @@ func (l *loader) readFiles(w *wire.Hosts) {
 		at := fmt.Sprintf("files[%d]", i)
 		f := l.readFile(at+".from", entry.From)
 		f.To, f.Role, f.Mode = entry.To, l.role(at, entry.Role), l.mode(at+".mode", entry.Mode)
+		f.hosts = l.readSelector(at+".selector", entry.Selector, f.addresses)
 		switch {
 		case !isHostPath(f.To):
 			l.problem(at+".to", "write one such as /etc/kubernetes/audit.yaml, without commas or quotes",
 				"%q is not the absolute path of a file", f.To)
-		case slices.ContainsFunc(l.Files, f.overlaps):
+		case slices.ContainsFunc(l.Files, func(other File) bool { return l.overlap(f, other) }):
 			l.problem(at+".to", "remove one of the entries", "%s is written twice", f.To)
 		}
 		l.Files = append(l.Files, f)
@@ -141,8 +142,15 @@ func (l *loader) readVersions(w wire.Software) {
 // Perm returns the mode with which the file is written.
 func (f File) Perm() fs.FileMode { return cmp.Or(f.Mode, 0o600) }
 
-func (f File) overlaps(other File) bool {
-	return f.To == other.To && (f.Role == other.Role || f.Role == "" || other.Role == "")
+// overlap reports whether two entries write the same file on a host.
+func (l *loader) overlap(a, b File) bool {
+	if a.To != b.To {
+		return false
+	}
+	if a.hosts == nil && b.hosts == nil {
+		return a.isFor(b.Role) || b.isFor(a.Role)
+	}
+	return slices.ContainsFunc(l.Hosts, func(h Host) bool { return a.addresses(h) && b.addresses(h) })
 }
 
 // isHostPath leaves out commas and quotes, which flags with lists would interpret.

@@ -83,6 +83,8 @@ type Spec struct {
 	Record []byte
 	// FromBundle says that the hosts get their software from a bundle.
 	FromBundle bool
+	// DrainChecks are in the order of the file.
+	DrainChecks []DrainCheck
 	// MaxUnavailable is how many workers may be down at once; at least one.
 	MaxUnavailable int
 
@@ -131,7 +133,14 @@ type File struct {
 	Mode     fs.FileMode // zero means 0600 for a new file, and otherwise any
 	Content  []byte
 	SHA256   string // hexadecimal
+
+	hosts selection
 }
+
+func (f File) isFor(role Role) bool { return f.Role == "" || f.Role == role }
+
+// addresses reports whether the entry of a file includes a host.
+func (f File) addresses(h Host) bool { return !h.Absent && f.isFor(h.Role) && f.hosts.includes(h) }
 
 // Present returns the hosts with one of the roles that are not absent.
 func (s *Spec) Present(roles ...Role) []Host {
@@ -140,10 +149,10 @@ func (s *Spec) Present(roles ...Role) []Host {
 	})
 }
 
-// FilesOf returns the files that a host gets.
+// FilesOf returns the files that a host gets. No selector matches a host that the file does not list.
 func (s *Spec) FilesOf(h Host) []File {
 	return slices.DeleteFunc(slices.Clone(s.Files), func(f File) bool {
-		return h.Absent || f.Role != "" && f.Role != h.Role || s.withholds(f, h.Role)
+		return !f.addresses(h) || s.withholds(f, h.Role)
 	})
 }
 
