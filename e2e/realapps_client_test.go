@@ -82,11 +82,9 @@ func (l *realLab) storeClient(t *testing.T) *clientv3.Client {
 	return client
 }
 
-// inUse runs do beside a client of each application, and requires that no acknowledged row is lost. It
-// returns how often etcd lacked a majority, or no nginx answered.
-func (l *realLab) inUse(t *testing.T, do func()) (outages int) {
-	store := l.storeClient(t)
-	defer store.Close()
+// writing runs do beside a client of PostgreSQL, and requires that no acknowledged row is lost. It returns
+// the longest gap between two rows.
+func (l *realLab) writing(t *testing.T, do func()) time.Duration {
 	var rows []string
 	insert := func() bool {
 		row := fmt.Sprint(time.Now().UnixNano())
@@ -96,29 +94,44 @@ func (l *realLab) inUse(t *testing.T, do func()) (outages int) {
 		}
 		return err == nil
 	}
+	postgres := beside(t, do, insert)[0]
+	t.Logf("longest gap: PostgreSQL %.1f s; %d rows", postgres.gap.Seconds(), len(rows))
+	kept, err := l.sql(t.Context(), "select count(*) from orders where id in ("+strings.Join(rows, ",")+")")
+	if err != nil || kept != fmt.Sprint(len(rows)) {
+		t.Errorf("%s of %d acknowledged rows are there: %v", kept, len(rows), err)
+	}
+	return postgres.gap
+}
+
+// beside repeats the tries of some clients while do runs.
+func beside(t *testing.T, do func(), tries ...func() bool) []experience {
+	seen := make([]experience, len(tries))
+	ctx, stop := context.WithCancel(t.Context())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer stop()
+	for i, try := range tries {
+		clients.Go(func() { seen[i] = repeat(ctx, try) })
+	}
+	do()
+	return seen
+}
+
+// inUse is writing beside a client of each other application. It also returns how often etcd lacked a
+// majority, or no nginx answered.
+func (l *realLab) inUse(t *testing.T, do func()) (gap time.Duration, outages int) {
+	store := l.storeClient(t)
+	defer store.Close()
 	put := func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		_, err := store.Put(ctx, "key", "value")
 		return err == nil
 	}
-	ctx, stop := context.WithCancel(t.Context())
-	var clients sync.WaitGroup
-	defer clients.Wait()
-	defer stop()
-	var postgres, etcd, quorum, nginx experience
-	clients.Go(func() { postgres = repeat(ctx, insert) })
-	clients.Go(func() { etcd = repeat(ctx, put) })
-	clients.Go(func() { quorum = repeat(ctx, func() bool { return l.answering(":3379/livez", 2) == 2 }) })
-	clients.Go(func() { nginx = repeat(ctx, func() bool { return l.answering(":80/", 1) == 1 }) })
-	do()
-	stop()
-	clients.Wait()
-	t.Logf("longest gaps: PostgreSQL %.1f s, etcd %.1f s, nginx %.1f s; %d rows; samples without a quorum: %d, without nginx: %d",
-		postgres.gap.Seconds(), etcd.gap.Seconds(), nginx.gap.Seconds(), len(rows), quorum.failures, nginx.failures)
-	kept, err := l.sql(t.Context(), "select count(*) from orders where id in ("+strings.Join(rows, ",")+")")
-	if err != nil || kept != fmt.Sprint(len(rows)) {
-		t.Errorf("%s of %d acknowledged rows are there: %v", kept, len(rows), err)
-	}
-	return quorum.failures + nginx.failures
+	seen := beside(t, func() { gap = l.writing(t, do) }, put,
+		func() bool { return l.answering(":3379/livez", 2) == 2 }, func() bool { return l.answering(":80/", 1) == 1 })
+	etcd, quorum, nginx := seen[0], seen[1], seen[2]
+	t.Logf("longest gaps: etcd %.1f s, nginx %.1f s; samples without a quorum: %d, without nginx: %d",
+		etcd.gap.Seconds(), nginx.gap.Seconds(), quorum.failures, nginx.failures)
+	return gap, quorum.failures + nginx.failures
 }

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"strings"
@@ -13,7 +14,7 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-// realLab has three control planes that run the applications of testdata/applications.yaml.
+// realLab has nodes that run the applications of testdata/applications.yaml.
 type realLab struct {
 	shopLab
 	planes []*nodes.Node
@@ -26,58 +27,73 @@ const localVolume = `---
 `
 
 func startRealLab(t *testing.T) *realLab {
-	images, err := build.Applications(t.Context(), build.Options{Progress: os.Stderr})
-	fatalIf(t, err)
-	clients, err := build.Databases(t.Context(), build.Options{Progress: os.Stderr})
-	fatalIf(t, err)
-	objects, err := os.ReadFile("testdata/applications.yaml")
-	fatalIf(t, err)
-
 	f := startFleet(t, nodes.Options{Name: "real-applications", ControlPlanes: 3, From: build.PatchBefore}, "stacked")
 	l := &realLab{shopLab{f, f.Node("cp-1")}, []*nodes.Node{f.Node("cp-1"), f.Node("cp-2"), f.Node("cp-3")}}
-	fatalIf(t, f.laptop.CopyTo(t.Context(), clients, "/root/databases.tar", 0o600))
-	must(t, f.laptop, "tar", "-C", "/", "--keep-directory-symlink", "-xf", "/root/databases.tar", "./usr/lib")
-	var members []string
-	for i, n := range l.planes {
-		fatalIf(t, n.CopyTo(t.Context(), images, "/root/images.tar", 0o600))
-		must(t, n, "sh", "-ec", "ctr -n k8s.io images import --local /root/images.tar; rm /root/images.tar; sync -f /root")
-		for _, pod := range []string{fmt.Sprint("postgres-", i), fmt.Sprint("store-", i)} {
-			must(t, n, "mkdir", "/srv/"+pod)
-			objects = fmt.Appendf(objects, localVolume, pod, n.Name())
-		}
-		members = append(members, fmt.Sprintf("store-%d=http://%s:3380", i, n.Address()))
-	}
 	installCrictl(t, f.Lab)
 	fatalIf(t, f.PodNetwork(t.Context(), podCIDR))
 	f.edit(t, f.Next().Kubernetes, f.Versions().Kubernetes+"\nnetworking: {podSubnet: "+podCIDR+"}")
 	f.edit(t, "kind: Hosts\npodNetwork: flannel\n", localMirror+"runPodsOnControlPlanes: true\n")
 	f.edit(t, "- {name: worker-1, address: 10.0.0.21}\n", "")
 	f.change(t, "apply")
-	l.objects(t, strings.NewReplacer("DEBIAN_IMAGE", build.ApplicationsImage, "ETCD_IMAGE", "registry.k8s.io/etcd:"+f.Versions().Etcd,
-		"MEMBERS", strings.Join(members, ",")).Replace(string(objects)))
+	l.install(t, "")
 	l.complete(t)
-	_, err = l.sql(t.Context(), "create table orders (id bigint primary key)")
-	fatalIf(t, err)
 	return l
 }
 
+// install creates the applications, or only the one with a name, and the table for the client of PostgreSQL.
+func (l *realLab) install(t *testing.T, only string) {
+	images, err := build.Applications(t.Context(), build.Options{Progress: os.Stderr})
+	fatalIf(t, err)
+	clients, err := build.Databases(t.Context(), build.Options{Progress: os.Stderr})
+	fatalIf(t, err)
+	objects, err := os.ReadFile("testdata/applications.yaml")
+	fatalIf(t, err)
+	if only == "postgres" { // which comes first
+		objects, _, _ = bytes.Cut(objects, []byte("apiVersion: apps/v1\nkind: StatefulSet\nmetadata: {name: store}"))
+	}
+	fatalIf(t, l.laptop.CopyTo(t.Context(), clients, "/root/databases.tar", 0o600))
+	must(t, l.laptop, "tar", "-C", "/", "--keep-directory-symlink", "-xf", "/root/databases.tar", "./usr/lib")
+	var members []string
+	for i, n := range l.planes {
+		fatalIf(t, n.CopyTo(t.Context(), images, "/root/images.tar", 0o600))
+		for _, pod := range []string{fmt.Sprint("postgres-", i), fmt.Sprint("store-", i)} {
+			must(t, n, "mkdir", "/srv/"+pod)
+			objects = fmt.Appendf(objects, localVolume, pod, n.Name())
+		}
+		members = append(members, fmt.Sprintf("store-%d=http://%s:3380", i, n.Address()))
+	}
+	onEach(t, l.planes, "ctr -n k8s.io images import --local /root/images.tar; rm /root/images.tar; sync -f /root")
+	l.objects(t, strings.NewReplacer("DEBIAN_IMAGE", build.ApplicationsImage, "ETCD_IMAGE", "registry.k8s.io/etcd:"+l.Versions().Etcd,
+		"MEMBERS", strings.Join(members, ",")).Replace(string(objects)))
+	l.awaitStandby(t)
+	_, err = l.sql(t.Context(), "create table orders (id bigint primary key)")
+	fatalIf(t, err)
+}
+
 func (l *realLab) complete(t *testing.T) {
-	for _, workload := range []string{"statefulset/store", "daemonset/nginx", "statefulset/postgres"} {
+	for _, workload := range []string{"statefulset/store", "daemonset/nginx"} {
 		kubectl(t, l.cp, "rollout", "status", workload, "--timeout=3m")
 	}
+	l.awaitStandby(t)
+}
+
+func (l *realLab) awaitStandby(t *testing.T) {
+	kubectl(t, l.cp, "rollout", "status", "statefulset/postgres", "--timeout=3m")
 	eventually(t, 2*time.Minute, "a synchronous standby", func() (bool, string) {
 		state, err := l.sql(t.Context(), "select sync_state from pg_stat_replication")
 		return state == "sync", fmt.Sprint(state, err)
 	})
 }
 
-// upkeep runs a command of hactl cluster, during which the applications must stay available.
-func (l *realLab) upkeep(t *testing.T, args string) {
+// upkeep runs a command of hactl cluster, during which the applications must stay available. It returns
+// PostgreSQL's longest gap.
+func (l *realLab) upkeep(t *testing.T, args string) time.Duration {
 	l.complete(t)
-	outages := l.inUse(t, func() { l.change(t, args) })
+	gap, outages := l.inUse(t, func() { l.change(t, args) })
 	if outages > 0 {
 		t.Error("etcd has lacked a quorum, or no nginx has answered")
 	}
+	return gap
 }
 
 // keepsLeader is upkeep after which the same process takes writes. Patroni restarts one that steps down.
@@ -104,7 +120,9 @@ func TestRealApplications(t *testing.T) {
 	t.Run("Reboot", func(t *testing.T) { l.upkeep(t, "reboot") })
 	t.Run("Upgrade", func(t *testing.T) {
 		l.edit(t, l.Versions().Kubernetes, l.Next().Kubernetes)
-		l.upkeep(t, "apply --no-snapshot --adopt-kubelets")
+		l := &realLab{shopLab{l.with(t, "\nhosts:", "\n"+patroniCheck(t)+"hosts:"), l.cp}, l.planes}
+		onEach(t, l.planes, "rm -f /srv/postgres-*/evictions")
+		l.switchesQuickly(t, l.upkeep(t, "apply --no-snapshot --adopt-kubelets"))
 		runsRelease(t, l.planes[2], l.Next())
 	})
 	t.Run("PlainLoop", l.plainLoop)

@@ -39,6 +39,7 @@ spec:
           chown postgres /data
           cd /usr/lib/postgresql/*/bin
           exec setpriv --reuid postgres --regid postgres --clear-groups env PATH=$PWD:$PATH HOME=/tmp patroni
+        lifecycle: {preStop: {exec: {command: [sh, -c, "curl -sS -m 5 127.0.0.1:8008/cluster >>/data/evictions 2>&1"]}}}
         readinessProbe: {httpGet: {path: /readiness, port: 8008}, periodSeconds: 3, timeoutSeconds: 5}
         volumeMounts: [{name: data, mountPath: /data}]
 ---
