@@ -17,7 +17,7 @@ const module = "github.com/hactl/hactl/"
 var leaves = []string{"certs", "etcd", "etcd/peer", "templates", "templates/staticpod", "templates/patch", "templates/loadbalancer", "config", "config/kubeadm"}
 
 // common are the rules that use cases, families and shared logic have in common. They lie just above the ports.
-var common = []string{"internal/state", "internal/quorum", "internal/ownaddress"}
+var common = []string{"internal/state", "internal/quorum", "internal/ownaddress", "internal/machinestate"}
 
 // groups are the packages with the use cases of a group of commands, and the
 // other groups that each of them uses.
@@ -32,7 +32,7 @@ var groups = map[string][]string{
 	"app/encryption": nil,
 	"app/node":       {"app/etcd", "app/lb", "app/repair", "app/status", "app/upgrade"},
 	"app/status":     {"app/etcd", "app/repair", "app/upgrade"},
-	"app/repair":     {"app/bootstrap", "app/etcd"},
+	"app/repair":     {"app/bootstrap", "app/check", "app/etcd"},
 	"app/upgrade":    {"app/certs", "app/lb"},
 	"app/autorenew":  {"app/certs", "app/repair", "app/upgrade"},
 	"app/datastore":  {"app/bootstrap"},
@@ -116,7 +116,7 @@ func mayImport(pkg, to string) (allowed, known bool) {
 	case pkg == "phases", pkg == "certs", pkg == "etcd", pkg == "config":
 		return false, true
 	case pkg == "config/goldentest", pkg == "config/fuzztest", pkg == "internal/schematest", pkg == "internal/porttest",
-		pkg == "internal/lifetest", pkg == "internal/mistaketest": // for tests only
+		pkg == "internal/lifetest", pkg == "internal/mistaketest", pkg == "internal/faulttest": // for tests only
 		return false, true
 	case pkg == "etcd/etcdtest", pkg == "etcd/peer":
 		return to == "etcd", true

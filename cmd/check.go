@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hactl/hactl/app/check"
+	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
 )
@@ -22,7 +23,8 @@ func newCheck(h *cli.Program) *cobra.Command {
 
 			No image is pulled. The test objects are removed at the end, and expire if hactl is
 			killed. The result says what was not checked; hactl cluster check sends traffic from
-			every node.
+			every node. A check that passes records this machine, and one that fails shows what has
+			changed since.
 
 			The exit code is 1 if a path is broken, or if a rule of the cluster prevents its check.
 		`),
@@ -35,7 +37,7 @@ func newCheck(h *cli.Program) *cobra.Command {
 		Args: cli.Arguments(0, 0, "no arguments"),
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
 			in.Kubeconfig = cli.Absolute(in.Kubeconfig)
-			return check.Check(c.Context(), h.App, in, r.Event)
+			return repair.Check(c.Context(), h.App, in, r.Event)
 		}),
 	}
 	registerCheck(c, &in)

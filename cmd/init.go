@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hactl/hactl/app/bootstrap"
+	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
 )
@@ -67,11 +68,13 @@ func (f *initFlags) run(h *cli.Program, only ...string) cli.Use {
 			return nil, err
 		}
 		in.Only = only
-		var result render.Result
 		if f.printManifest {
-			result, err = bootstrap.AddonManifest(c.Context(), h.App, in, r.Event)
-		} else {
-			result, err = bootstrap.Init(c.Context(), h.App, in, r.Title, r.Event)
+			result, err := bootstrap.AddonManifest(c.Context(), h.App, in, r.Event)
+			return result, cli.Placed(err, f.docs)
+		}
+		result, err := bootstrap.Init(c.Context(), h.App, in, r.Title, r.Event)
+		if err == nil {
+			repair.RememberIfProven(c.Context(), h.App, result.Check)
 		}
 		return result, cli.Placed(err, f.docs)
 	}

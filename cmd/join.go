@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hactl/hactl/app/bootstrap"
+	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
 )
@@ -76,6 +77,9 @@ func (f *joinFlags) run(h *cli.Program, only ...string) cli.Use {
 		}
 		in.Only = only
 		result, err := bootstrap.Join(c.Context(), h.App, in, r.Title, r.Event)
+		if err == nil {
+			repair.RememberIfProven(c.Context(), h.App, result.Check)
+		}
 		return result, f.placed(err)
 	}
 }

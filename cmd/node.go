@@ -13,7 +13,7 @@ import (
 
 func newNode(h *cli.Program) *cobra.Command {
 	return cli.Group("node", "Manage the nodes of the cluster",
-		newNodeApprove(h), newNodeAwaitWorkloads(h), newNodeDrain(h),
+		newNodeApprove(h), newNodeAwaitWorkloads(h), newNodeChanges(h), newNodeDrain(h),
 		newNodeFacts(h), newNodeHold(h), newNodePrepare(h), newNodeReboot(h),
 		newNodeRefresh(h), newNodeRemember(h), newNodeRemove(h),
 		newNodeRepair(h), newNodeResume(h), newNodeSetAddress(h), newNodeStop(h), newNodeSupport(h),

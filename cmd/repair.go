@@ -52,7 +52,7 @@ func newNodeRepair(h *cli.Program) *cobra.Command {
 		"dry-run": &f.DryRun, "yes of node repair": &f.yes, "allow-outage": &f.AllowOutage,
 		"config of node repair": &f.config, "scope": &f.scope, "peer of node repair": &f.Peers, "without": &f.Without,
 		"mirror": &f.sources.mirror, "checksum-file": &f.sources.checksumFile, "software of node repair": &f.sources.software,
-		"keep-data of node repair": &f.KeepData, "await-pods": &f.AwaitPods,
+		"keep-data of node repair": &f.KeepData, "await-pods": &f.AwaitPods, "suspect": &f.Suspects,
 	})
 	return c
 }
@@ -95,18 +95,48 @@ func (f *repairFlags) confirm(ctx context.Context, c *cobra.Command, h *cli.Prog
 }
 
 func newNodeRemember(h *cli.Program) *cobra.Command {
-	return &cobra.Command{
+	var checked bool
+	c := &cobra.Command{
 		Use:   "remember",
-		Short: "Record the files with which this machine works now",
+		Short: "Check this machine, and record the state in which it works",
 		Long: cli.Text(`
-			Record the configuration files of each service and static pod that runs with them
-			and is healthy. If an edit breaks one later, status shows the changed lines, and
-			repair takes them back. Commands that change this machine do this by themselves;
-			run it after an edit of your own has proved to work.
+			Check that pods work on this node. If they do, record the machine, and the configuration
+			files of each service and static pod that runs with them and is healthy. If something
+			fails later, status shows what has changed, and repair takes edits of those files back.
+			Every check that passes does the same.
 		`),
 		Example: "  hactl node remember",
-		RunE: h.Runs(func(c *cobra.Command, _ []string, _ render.Renderer) (render.Result, error) {
-			return repair.Remember(c.Context(), h.App)
+		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
+			if checked {
+				return repair.Remember(c.Context(), h.App)
+			}
+			return repair.CheckAndRemember(c.Context(), h.App, r.Event)
 		}),
 	}
+	cli.Describe(c.Flags(), cli.Vars{"checked": &checked})
+	return c
+}
+
+func newNodeChanges(h *cli.Program) *cobra.Command {
+	var withState bool
+	c := &cobra.Command{
+		Use:   "changes",
+		Short: "Show what has changed on this machine since the check passed",
+		Long: cli.Text(`
+			Compare this machine with its record: the components' files, and its programs, kernel,
+			network, name resolution, mounts and runtime. The most likely causes of a failure come
+			first. It changes nothing and needs no network, so it also works on the console of a
+			host that is cut off.
+		`),
+		Example: "  hactl node changes",
+		RunE: h.Runs(func(c *cobra.Command, _ []string, _ render.Renderer) (render.Result, error) {
+			r, err := repair.Changes(c.Context(), h.App)
+			if !withState {
+				r.State = nil
+			}
+			return r, err
+		}),
+	}
+	cli.Describe(c.Flags(), cli.Vars{"state of node changes": &withState})
+	return c
 }

@@ -125,6 +125,7 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"node-support", schematest.Result(node.Support), "node support"},
 		{"node-prepare", schematest.Result(bootstrap.PrepareNode), "node prepare"},
 		{"node-prepare-files", schematest.Result(bootstrap.ListReleaseFiles), "node prepare"},
+		{"node-changes", schematest.Result(repair.Changes), "node changes"},
 		{"node-remember", schematest.Result(repair.Remember), "node remember"},
 		{"node-repair", schematest.Result(repair.Repair), "node repair"},
 		{"node-remove", schematest.Result(node.Remove), "node remove"},

@@ -173,7 +173,7 @@ func renewOnTime(ctx context.Context, a *app.App, metrics string, notify func(ph
 	if errors.As(failed, &locked) {
 		return nil, failed // the next run tries again
 	}
-	_, _ = repair.Remember(ctx, a) // a record is no reason to report the renewal as failed
+	_, _ = repair.Refresh(ctx, a) // a record is no reason to report the renewal as failed
 	if failed != nil {
 		x := app.Explain(failed)
 		r.Record.Error = strings.TrimSpace(x.What + ": " + x.Why)

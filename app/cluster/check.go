@@ -18,6 +18,7 @@ import (
 type CheckOptions = proof.Options
 
 // Check proves that the cluster works, with traffic from each host of the file. It takes no lock.
+// If it passes, the hosts record their state.
 func Check(ctx context.Context, in Input, o CheckOptions) (*check.Result, error) {
 	f, err := in.connect(ctx)
 	if err != nil {
@@ -56,5 +57,6 @@ func Check(ctx context.Context, in Input, o CheckOptions) (*check.Result, error)
 			})
 		}
 	}
+	r.Changes = append(r.Changes, proof.Remember(ctx, f, r)...)
 	return r, nil
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/proof"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/remote/ssh"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -153,7 +154,7 @@ func (in Input) change(ctx context.Context, op operation) (r *Result, err error)
 	}
 	defer func() {
 		if err == nil && r.Code() == 0 {
-			remember(ctx, f, r.intact)
+			proof.Remember(ctx, f, r.Check) // what has changed is this run's own work
 		}
 	}()
 	r, err = in.carryOut(ctx, f, lock, op)

@@ -22,12 +22,9 @@ func (s *site) failWith(host, word string) {
 func TestIdleApplyAsksOnce(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0)
-		for name, m := range s.Machines {
-			m.Recorded = name != "cp-2"
-		}
 		before := len(s.Calls)
 		s.apply().exits(0, "Nothing to do.")
-		for word, want := range map[string]int{"facts": len(s.Machines), "status": 1, "remember": 1} {
+		for word, want := range map[string]int{"facts": len(s.Machines), "status": 1, "remember": 0, "changes": 0} {
 			calls := slices.DeleteFunc(slices.Clone(s.Calls[before:]), func(argv []string) bool { return !slices.Contains(argv, word) })
 			equal(s, "calls of "+word, want, len(calls))
 		}

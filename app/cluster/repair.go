@@ -50,6 +50,10 @@ type repairRun struct {
 	// treated has the damage of each round so far, and stages their stages.
 	treated [][]nodeinfo.Damage
 	stages  []plan.Stage
+	// changes are the hosts' answers after the last check, if that has failed.
+	changes proof.Reports
+	// suspects is the damage that only a check has shown, once it has had its round.
+	suspects []nodeinfo.Damage
 }
 
 // Repair finds the damage of the hosts and of the cluster's objects, mends it, and ends with the
@@ -113,23 +117,51 @@ func (run *repairRun) mend(ctx context.Context, t *plan.Treatment, seen *observe
 	if err != nil {
 		return r, err
 	}
+	r.Mended = slices.DeleteFunc(r.Mended, func(d nodeinfo.Damage) bool { return run.isUnproven(d, r, seen) })
 	if r.Code() == 0 {
-		remember(ctx, run.fleet, nil)
+		r.Notes = append(r.Notes, proof.Remember(ctx, run.fleet, r.Check)...)
 		return r, nil
 	}
 	if len(r.Damage)+len(r.Skipped) == 0 { // a recent mistake may have shown only during the check
 		next, later, err := run.survey(ctx)
+		if suspects := run.newSuspects(r); err == nil && len(later.Damage()) == 0 && len(suspects) > 0 {
+			run.suspects = append(run.suspects, suspects...)
+			next, later, err = run.survey(ctx, suspects...)
+		}
 		if err == nil && len(next.Stages) > 0 {
 			return run.mend(ctx, next, later)
 		}
 	}
-	r.Notes = append(r.Notes, suspects(seen, r.Damage)...)
+	var checked []string
+	if r.Check != nil {
+		checked = r.Check.Changes
+	}
+	r.Notes = append(r.Notes, possibleCauses(ctx, run.fleet, seen, r.Damage, checked)...)
 	return r, nil
 }
 
+// newSuspects returns what a failed check points to, and what has had no round yet.
+func (run *repairRun) newSuspects(r *RepairResult) []nodeinfo.Damage {
+	if r.Check == nil {
+		return nil
+	}
+	return slices.DeleteFunc(proof.Suspects(r.Check, run.changes), func(d nodeinfo.Damage) bool { return slices.ContainsFunc(run.suspects, d.Same) })
+}
+
+// isUnproven reports whether damage was only a suspect, and either the check still fails or its edits are still there.
+func (run *repairRun) isUnproven(d nodeinfo.Damage, r *RepairResult, seen *observe.Examination) bool {
+	i := slices.IndexFunc(run.suspects, d.Same)
+	if i < 0 {
+		return false
+	}
+	editsBefore := run.suspects[i].Evidence[1:] // the first line is the broken path
+	keepsEdits := d.Has(nodeinfo.Revert) && len(seen.Hosts[d.Node].Changes) >= len(editsBefore)
+	return r.Check == nil || !r.Check.Works || keepsEdits
+}
+
 // survey examines the cluster, and plans the next round.
-func (run *repairRun) survey(ctx context.Context) (*plan.Treatment, *observe.Examination, error) {
-	state, seen, err := observe.ForRepair(ctx, run.fleet, run.Spec)
+func (run *repairRun) survey(ctx context.Context, suspects ...nodeinfo.Damage) (*plan.Treatment, *observe.Examination, error) {
+	state, seen, err := observe.ForRepair(ctx, run.fleet, run.Spec, suspects)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -299,7 +331,7 @@ func (run *repairRun) prove(ctx context.Context, r *RepairResult, seen *observe.
 		lead := run.fleet.Host(seen.Examiner)
 		run.fleet.BeginStage("check", 1)
 		err := run.fleet.Track(lead.Name, "check", func() (err error) {
-			r.Check, err = proof.Run(ctx, run.fleet, lead, proof.Options{Limit: limit})
+			r.Check, run.changes, err = proof.Examine(ctx, run.fleet, lead, proof.Options{Limit: limit})
 			return err
 		})
 		if err != nil {

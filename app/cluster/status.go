@@ -28,7 +28,7 @@ type StatusResult struct {
 	// Damage are the causes that the hosts and the cluster's objects show.
 	Damage  []nodeinfo.Damage `json:"damage,omitempty"`
 	Healthy bool              `json:"healthy"`
-	// Changes are edits and shortcomings of the hosts that may explain why it is not.
+	// Changes are the edits with which no check has passed and, unless it is healthy, all else that may explain why.
 	Changes []string `json:"changes,omitempty"`
 }
 
@@ -77,8 +77,10 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 	}
 	r.Healthy = seen.Unavailable == nil && r.Cluster.Healthy &&
 		!slices.ContainsFunc(r.Hosts, func(h *HostStatus) bool { return h.Problem != "" })
-	if !r.Healthy {
-		r.Changes = suspects(seen, r.Damage)
+	if r.Healthy {
+		r.Changes = changedFiles(seen)
+	} else {
+		r.Changes = possibleCauses(ctx, f, seen, r.Damage, nil)
 	}
 	return r, context.Cause(ctx)
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -192,6 +193,8 @@ func emptyDatabase(t *testing.T) string {
 	return string(data)
 }
 
+var wrongFlag = regexp.MustCompile(`--wrong\S*`)
+
 // runStaticPods gives each manifest a running container, as a kubelet does.
 func (m *machine) runStaticPods(ctx context.Context) {
 	started := map[string]string{} // the manifest of each pod
@@ -222,7 +225,7 @@ func (m *machine) runStaticPods(ctx context.Context) {
 			}
 			started[name] = text
 			m.Runtime.SetSandbox(cri.Sandbox{ID: id, Namespace: "kube-system", Pod: pod, PodUID: id, Ready: true, CreatedAt: time.Now()})
-			m.Runtime.SetContainer(c)
+			m.Runtime.SetContainer(c, wrongFlag.FindAllString(text, 1)...) // a program names only its first mistake
 			if name == "etcd" && !m.Has(etcdFile) {
 				m.File(etcdFile, emptyDatabase(m.T), 0o600)
 			}

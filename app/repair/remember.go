@@ -3,16 +3,20 @@ package repair
 import (
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/repair"
+	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -23,31 +27,87 @@ type Remembered struct {
 	Current []string `json:"current"`
 	// Changes are the lines with which the others have not been seen working.
 	Changes []string `json:"changes,omitempty"`
+	// Machine is what has changed on the machine since the record before, and often breaks something.
+	Machine []string `json:"machine,omitempty"`
+	// Unproven says why nothing new was recorded.
+	Unproven string `json:"unproven,omitempty"`
 }
 
 // Text writes the result for people.
 func (r *Remembered) Text(w io.Writer) error {
 	p := report.To(w)
-	p.Line("Recorded as working: %s.", cmp.Or(strings.Join(r.Current, ", "), "nothing"))
+	if r.Unproven != "" {
+		p.Line("Recorded nothing new: %s", r.Unproven)
+	} else {
+		p.Line("Recorded as working: %s.", cmp.Or(strings.Join(r.Current, ", "), "nothing"))
+	}
 	for _, line := range r.Changes {
 		p.Line("not recorded: %s", line)
+	}
+	for _, line := range r.Machine {
+		p.Line("note: since the record before: %s", line)
 	}
 	return p.Err
 }
 
-// Remember records the files with which this machine's services and static pods work. It takes no lock,
-// which would make another command fail, and records nothing while one holds it.
+// Remember records this machine, and the files with which its services and static pods work. The caller has seen
+// the check pass. It takes no lock, which would make another command fail, and records nothing while one holds it.
 func Remember(ctx context.Context, a *app.App) (*Remembered, error) {
+	return withoutLock(ctx, a, func(t *repair.Task, r *Remembered) error {
+		var machineErr error
+		var reading sync.WaitGroup
+		machine := *t // a task is for one goroutine
+		reading.Go(func() { r.Machine, machineErr = machine.RememberMachine(ctx, a.DialTCP) })
+		current, err := t.Remember(ctx)
+		r.Current, r.Changes = append(r.Current, current...), t.Changes(ctx)
+		reading.Wait()
+		return errors.Join(err, machineErr)
+	})
+}
+
+// Refresh is Remember without a check: it records no file that has changed.
+func Refresh(ctx context.Context, a *app.App) (*Remembered, error) {
+	return withoutLock(ctx, a, func(t *repair.Task, r *Remembered) error {
+		current, err := t.Refresh(ctx)
+		r.Current, r.Changes = append(r.Current, current...), t.Changes(ctx)
+		return err
+	})
+}
+
+func withoutLock(ctx context.Context, a *app.App, record func(*repair.Task, *Remembered) error) (*Remembered, error) {
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
 	r := &Remembered{Current: []string{}}
 	if m.LockHolder(ctx) != "" {
 		return r, nil
 	}
-	t := newSession(ctx, a, m, Input{}).task
-	current, err := t.Remember(ctx)
-	r.Current, r.Changes = append(r.Current, current...), t.Changes(ctx)
-	return r, err
+	return r, record(newSession(ctx, a, m, Input{}).task, r)
+}
+
+// RememberIfProven is Remember if the result of a check, which may be nil, proves this node. It returns
+// Remembered.Machine. A record that cannot be written fails no command.
+func RememberIfProven(ctx context.Context, a *app.App, r *check.Result) []string {
+	name := kubeletconf.NodeName(ctx, a.Host)
+	if r == nil || name == "" || !r.Proves(name) {
+		return nil
+	}
+	recorded, _ := Remember(ctx, a)
+	return recorded.Machine
+}
+
+// CheckAndRemember is hactl node remember. There is nothing to check on a host that is not a node, and in a
+// cluster without a pod network.
+func CheckAndRemember(ctx context.Context, a *app.App, notify func(phases.Event)) (*Remembered, error) {
+	hostname, _ := a.Hostname() // the files have the name, too
+	if machine := repair.Identify(ctx, a.Host, hostname); machine.IsNode() {
+		r, err := checkOwnNode(ctx, a, notify)
+		if err != nil || !r.NoPodNetwork && !r.Proves(machine.Name) {
+			unchanged, err := Refresh(ctx, a)
+			unchanged.Unproven = "the check does not pass on this node; see why: hactl check"
+			return unchanged, cmp.Or(context.Cause(ctx), err)
+		}
+	}
+	return Remember(ctx, a)
 }
 
 // Examine adds the result of DiagnoseForCluster to a machine's facts, and what is no damage, but may
@@ -69,7 +129,7 @@ func Examine(ctx context.Context, a *app.App, scope nodeinfo.Scope, facts *nodei
 	}
 }
 
-// KeepRecords makes the records follow each use case that locks this machine. The caller calls the
+// KeepRecords drops the records of the files that a use case changes under the lock. The caller calls the
 // returned function after one that has succeeded. A record that cannot be written fails no command;
 // Remember would show why.
 func KeepRecords(a *app.App) func(context.Context) {
@@ -89,10 +149,10 @@ func KeepRecords(a *app.App) func(context.Context) {
 		}, nil
 	}
 	return func(ctx context.Context) {
-		if changed.Load() && ctx.Err() == nil {
+		if changed.Load() && ctx.Err() == nil && nodefiles.Any(ctx, a.Host, repair.RecordDir) {
 			ctx, cancel := context.WithTimeout(ctx, wait.Prompt)
 			defer cancel()
-			_, _ = Remember(ctx, a)
+			_, _ = Refresh(ctx, a)
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
@@ -40,6 +41,8 @@ type Input struct {
 	KeepData bool
 	// AwaitPods waits for this node's pods after containerd's database was rebuilt.
 	AwaitPods bool
+	// Suspects are the services and addons to which a failed check points; see repair.Task.
+	Suspects []string
 	// Confirm gets the damage before the first change. If it returns an error, nothing is changed.
 	Confirm func(context.Context, *Result) error
 }
@@ -75,7 +78,11 @@ func Repair(ctx context.Context, a *app.App, in Input, notify func(phases.Event)
 	}
 	if in.DryRun || !slices.ContainsFunc(r.Damage, func(d nodeinfo.Damage) bool { return len(d.Remedies) > 0 }) {
 		if unread != nil && len(r.Damage) == 0 {
+			s.explainFailure(ctx)
 			return nil, unread
+		}
+		if len(r.Damage) > 0 {
+			s.explainFailure(ctx)
 		}
 		return r, nil
 	}
@@ -96,10 +103,19 @@ func Repair(ctx context.Context, a *app.App, in Input, notify func(phases.Event)
 	if err != nil {
 		return nil, err
 	}
-	if in.Scope == "" && len(r.Damage) == 0 { // hactl cluster does this after its check
-		_, _ = s.task.Remember(ctx) // the next command tries again
+	if len(r.Damage) > 0 {
+		s.explainFailure(ctx)
+	} else if in.Scope == "" { // hactl cluster does more after its check
+		_, _ = s.task.Refresh(ctx) // the next command tries again
 	}
 	return r, nil
+}
+
+// explainFailure says what has changed on this machine. hactl cluster asks for that itself.
+func (s *session) explainFailure(ctx context.Context) {
+	if s.in.Scope == "" {
+		s.warnOfChanges(ctx)
+	}
 }
 
 func (s *session) unfinished(ctx context.Context) state.List {
@@ -128,6 +144,12 @@ func (in Input) validate() error {
 	for _, name := range in.Without {
 		if !slices.Contains(addonNames, name) {
 			return phases.CodeUsage.Fault("--without "+phases.Foreign(name)+" is not an addon", nil, "use one of: "+strings.Join(addonNames, ", "))
+		}
+	}
+	suspects := append([]string{config.KubeletUnit, repair.ContainerdUnit, "crio.service"}, machinestate.Pods...)
+	for _, name := range in.Suspects {
+		if !slices.Contains(suspects, name) {
+			return phases.CodeUsage.Fault("--suspect "+phases.Foreign(name)+" is nothing that a repair can try", nil, "use one of: "+strings.Join(suspects, ", "))
 		}
 	}
 	_, err := in.versions()

@@ -51,7 +51,7 @@ func newSession(ctx context.Context, a *app.App, m *app.Machine, in Input) *sess
 	s := &session{app: a, m: m, in: in, notify: func(phases.Event) {}}
 	hostname, _ := m.Hostname() // the files have the name, too
 	t := &repair.Task{
-		Preflight: s.preflight, KeepData: in.KeepData,
+		Preflight: s.preflight, KeepData: in.KeepData, Suspects: in.Suspects, Check: s.check,
 		Host: m.WithAdoptions(ctx), Machine: repair.Identify(ctx, m.Host, hostname), Now: m.Now, Healthy: m.Healthy,
 		Software: s.software, Kernel: s.kernel, UnequippedKernels: s.unequippedKernels,
 		Refusal:        m.CheckAddress,

@@ -45,6 +45,7 @@ type Input struct {
 // nothing and returns within the timeout. What cannot be read is reported in
 // the result; the error is of a node without a cluster.
 func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
+	began := time.Now()
 	ctx = kube.ReadOnce(ctx) // the health, the damage and the manual changes concern the same objects
 	m := app.NewMachine(a.Ports, false)
 	defer m.Close()
@@ -126,6 +127,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		r.Incomplete, s.Advice = true, append(s.Advice, "the search for damage has not ended in time; give it more: --timeout 15s")
 	}
 	s.Explain(found, "hactl node repair")
+	addChanges(ctx, a, in, began, s)
 	return s, nil
 }
 

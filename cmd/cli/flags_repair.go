@@ -17,5 +17,10 @@ var repairFlags = map[string]flag{
 	"without":                   {usage: "addons that must stay away: coredns, kube-proxy, flannel", typed: true},
 	"keep-data of node repair":  {usage: "rebuild neither the etcd member nor containerd's database", typed: true},
 	"await-pods":                {usage: "wait until all containers that were ready have restarted and are ready again", typed: true},
-	"yes of node repair":        {usage: "repair without asking", short: "y", typed: true},
+	"suspect": {
+		usage: "after a failed check, restart hactl-flannel, kube-proxy or coredns here, or try kubelet.service or containerd.service without their edits", typed: true,
+	},
+	"checked":               {usage: "do not run the check, because it has just passed", typed: true},
+	"state of node changes": {usage: "add the whole present state to the JSON result", typed: true},
+	"yes of node repair":    {usage: "repair without asking", short: "y", typed: true},
 }

@@ -40,7 +40,7 @@ var commandGroups = map[string][]group{
 	"hactl node": {
 		{"Set up and change", "prepare update adopt-kubelet refresh reload"},
 		{"Maintain and repair", "repair remember drain reboot stop resume set-address remove"},
-		{"Inspect", "facts support"},
+		{"Inspect", "facts changes support"},
 		{"Run by hactl cluster or systemd", "approve await-workloads configure chart hold try-network"},
 	},
 }

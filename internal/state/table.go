@@ -91,7 +91,7 @@ func records() []Item {
 		file(TakeDown, "that the drain checks have yet to pass after this node's drain", kubelet+"/hactl-drain-checks-due"),
 		file(TakeDown, "the cluster's file without its secrets, for an import", kubelet+"/hactl-cluster.json"),
 		file(Remove, "the hashes of each file that is being replaced; they stay beside a copy that stays", ReplacingDir),
-		file(TakeDown, "the files with which each component has last worked, without secrets", own+"/last-worked"),
+		file(TakeDown, "the machine and the files of each component when the check last passed, and the records before, without secrets", own+"/last-worked"),
 		file(TakeDown, "adopted changes of text files", own+"/adopted"),
 		file(TakeDown, "the last automatic renewal", own+"/certs.yaml"),
 		file(TakeDown, "the credentials and lists of servers of load balancers", own+"/lb", own+"/lb-agent"),

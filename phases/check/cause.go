@@ -19,6 +19,10 @@ type Cause struct {
 	Actions []nodeinfo.Action `json:"actions,omitempty"`
 	// Vague marks a cause, such as a firewall, that healthy machines have too.
 	Vague bool `json:"vague,omitempty"`
+	// Symptom marks one that says what else fails, but not why. Its fix only looks.
+	Symptom bool `json:"symptom,omitempty"`
+	// Restart names a pod of hactl on Node whose restart ends it.
+	Restart string `json:"restart,omitempty"`
 	// Thing is the setting of the kernel that it is about, if there is one.
 	Thing string `json:"thing,omitempty"`
 }
@@ -29,6 +33,14 @@ func (c Cause) with(list ...nodeinfo.Action) Cause {
 	c.Fix, c.Actions = strings.Join(fixes, "; "), actions
 	return c
 }
+
+func (c Cause) asSymptom() Cause {
+	c.Symptom = true
+	return c
+}
+
+// explains reports whether the cause is evidence for a fix.
+func (c Cause) explains() bool { return !c.Vague && !c.Symptom }
 
 // reportedBy returns a cause as far as a node is believed: it is short, and its one command is for that node.
 func (c Cause) reportedBy(node string) Cause {

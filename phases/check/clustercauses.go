@@ -34,7 +34,7 @@ func (s *starter) agentCauses(ctx context.Context) (causes []Cause) {
 	}
 	for _, p := range unreadyAgents(ctx, s.API, sets.Items) {
 		if !s.cluster.isOff(p.Spec.NodeName) { // that explains the pod, and hides its log
-			causes = append(causes, agentCause(p))
+			causes = append(causes, agentCause(p).asSymptom())
 		}
 	}
 	for _, set := range sets.Items {
@@ -136,9 +136,9 @@ func (c *survey) nodeCauses() (causes []Cause) {
 			for _, condition := range n.Status.Conditions {
 				if bad := (condition.Type == corev1.NodeReady) != (condition.Status == corev1.ConditionTrue); bad {
 					causes = append(causes, Cause{
-						Node: n.Name, Breaks: []Kind{PodStart, Scheduling},
+						Node: n.Name, Breaks: []Kind{PodStart, Scheduling}, Symptom: true,
 						What: phases.Foreign(fmt.Sprintf("%s is %s: %s", condition.Type, condition.Status, condition.Message)),
-					}.with(nodeinfo.Here.Run("on the node", kubeletLog)))
+					}.with(nodeinfo.Here.Run("see what its kubelet says", kubeletLog)))
 					break
 				}
 			}

@@ -50,7 +50,7 @@ func (s *starter) dnsCauses(ctx context.Context) []Cause {
 	case len(pods.Items) == 0 && s.DNSDisabled: // repair leaves a disabled addon alone
 		cause.What, cause.Vague = "dns.disabled is set, so the name server is not hactl's", true
 		cause = cause.with(nodeinfo.AnyControlPlane.Run("see whether the Service with its address has pods",
-			"kubectl get services,endpointslices -A"))
+			"kubectl get services,endpointslices -A")).asSymptom()
 	case len(pods.Items) == 0:
 		cause.What = "cluster DNS has no pods"
 		cause = cause.with(nodeinfo.AnyControlPlane.Run("see its replicas", "kubectl -n kube-system get deployment coredns"))
@@ -63,18 +63,17 @@ func (s *starter) dnsCauses(ctx context.Context) []Cause {
 	case i >= 0 && s.cluster.isOff(pods.Items[i].Spec.NodeName):
 		node := pods.Items[i].Spec.NodeName
 		cause.What = "a DNS pod is on " + node + ", whose kubelet does not report"
-		cause = cause.with(nodeinfo.RunOn(node, "on "+node, kubeletLog))
+		cause = cause.with(nodeinfo.RunOn(node, "see what it says, on "+node, kubeletLog)).asSymptom()
 	case i >= 0:
 		p := pods.Items[i]
 		cause.What = fmt.Sprintf("the DNS pod %s does not work: %s", p.Name, cmp.Or(failure(p), "not ready"))
-		cause = cause.with(logCommand(p))
+		cause = cause.with(logCommand(p)).asSymptom()
 		if line := s.lastLogLine(ctx, p); line != "" {
 			cause.What += "; its log ends with: " + line
 		}
 	default:
 		cause.Breaks = []Kind{DNS}
 		cause.What, cause.Vague = "cluster DNS runs on "+nodesOf(pods.Items)+", so it needs the pod network to there", true
-		cause = cause.with(nodeinfo.AnyControlPlane.Run("see its log and its Corefile", "kubectl -n kube-system logs -l "+dnsSelector))
 	}
 	return []Cause{cause}
 }

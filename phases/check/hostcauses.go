@@ -1,6 +1,7 @@
 package check
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
@@ -8,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/internal/kmod"
 	"github.com/hactl/hactl/phases/shared/cnifiles"
@@ -44,6 +46,9 @@ func (p *prober) hostCauses(ctx context.Context) (causes []Cause) {
 		if flags, err := strconv.ParseUint(p.setting(ctx, "/sys/class/net/"+device+"/flags"), 0, 32); err == nil && flags&up == 0 {
 			add(podTraffic(), "its device "+device+" is down",
 				nodeinfo.Here.Run("", "ip link set "+device+" up").Then("and restart the pod network's pod on this node"))
+			if device == flannelDevice && p.hasOwnFlannel(ctx) {
+				causes[len(causes)-1] = p.restarting(machinestate.Flannel, causes[len(causes)-1])
+			}
 		}
 	}
 	if strings.Contains(strings.Join(cnifiles.List(ctx, p.Host), " "), "flannel") && kmod.Lacks(ctx, p.Host, "vxlan") {
@@ -55,25 +60,64 @@ func (p *prober) hostCauses(ctx context.Context) (causes []Cause) {
 	if what, fix := p.mtuProblem(ctx); what != "" {
 		add([]Kind{FullSize}, what, nodeinfo.Say(fix))
 	}
-	if what := p.routeProblem(); what != "" {
-		add(podTraffic(), what,
-			nodeinfo.Here.Run("restarting the pod network's pod on this node restores its routes; to see them", "ip route"))
+	if cause, found := p.routeCause(ctx); found {
+		causes = append(causes, cause)
 	}
 	if dns := p.resolver.Servers; len(dns) > 0 && p.Setup.APIService.IsValid() && !near(dns[0], p.Setup.APIService.Addr()) {
 		add([]Kind{DNS}, fmt.Sprintf("its kubelet gives pods the name server %s, which is not the address of a Service", dns[0]),
 			nodeinfo.Say("see clusterDNS in /var/lib/kubelet/config.yaml"))
+		causes[len(causes)-1].Symptom = true // a cache on the node has such an address, too
 	}
 	if fault := resolver.Loop(ctx, p.Host, kubeletconf.Read(ctx, p.Host).ResolvConf); fault != nil {
 		add([]Kind{DNS, NodeToService}, fault.What, nodeinfo.Say(fault.Fixes[0]))
 	}
+	return append(causes, p.filterCauses(ctx)...)
+}
+
+// filterCauses returns the rules that drop packets, which healthy machines have too, and the ports that
+// a firewall lacks.
+func (p *prober) filterCauses(ctx context.Context) (causes []Cause) {
 	for _, f := range firewall.Filters(ctx, p.Host) {
 		breaks := podTraffic()
 		if !f.OnlyForwarded {
 			breaks = append(breaks, Kubelet, Endpoint)
 		}
-		causes = append(causes, Cause{Node: p.Node, Breaks: breaks, What: f.What, Vague: true}.with(f.Action))
+		causes = append(causes, Cause{Node: p.Node, Breaks: breaks, What: f.What, Vague: true})
+	}
+	kind := firewall.Active(ctx, p.Host)
+	// A firewall that has let the check pass may admit the traffic by other rules. The record shows what it has lost.
+	if kind == firewall.None || machinestate.IsRecorded(ctx, p.Host) {
+		return causes
+	}
+	const kubeletPort = 10250
+	ofKubelet := firewall.TCP(cmp.Or(kubeletconf.Read(ctx, p.Host).Port, kubeletPort))
+	needed := []firewall.Opening{ofKubelet}
+	if nodefiles.Any(ctx, p.Host, "/sys/class/net/"+flannelDevice) {
+		needed = append(needed, firewall.Flannel)
+	}
+	missing, _ := kind.Missing(ctx, p.Host, p.underlay(), needed...) // unread rules prove nothing
+	for _, port := range missing {
+		c := Cause{Node: p.Node, Breaks: []Kind{PodToPod, APIToPod}, What: fmt.Sprintf("%s has no rule for %s", kind, port)}
+		if port == ofKubelet {
+			c.Breaks = []Kind{Kubelet}
+		}
+		causes = append(causes, c.with(nodeinfo.Here.Run("set openFirewall: true in the cluster's file, or", kind.Command(port))))
 	}
 	return causes
+}
+
+const flannelDevice = "flannel.1"
+
+// hasOwnFlannel reports whether the pod network is hactl's, which always uses flannelDevice for IPv4.
+func (p *prober) hasOwnFlannel(ctx context.Context) bool {
+	files := cnifiles.List(ctx, p.Host)
+	return len(files) > 0 && strings.Contains(files[0], machinestate.Flannel)
+}
+
+// restarting returns a cause whose fix is the restart of one of hactl's pods on this node.
+func (p *prober) restarting(pod string, c Cause) Cause {
+	c.Restart = pod
+	return c.with(nodeinfo.Here.Run("restart its "+pod, "hactl node repair --suspect "+pod))
 }
 
 // offloadCause names VMware's network driver, with which flannel's packets can leave with wrong checksums
@@ -87,10 +131,9 @@ func (p *prober) offloadCause(ctx context.Context) (Cause, bool) {
 	if !strings.Contains(string(properties), "DRIVER=vmxnet3\n") {
 		return Cause{}, false
 	}
-	what := "its interface " + device + " has the driver vmxnet3, whose checksum offload can damage flannel's packets"
-	fix := nodeinfo.Here.Run("", "ethtool -K flannel.1 tx-checksum-ip-generic off").
-		Then("and if that helps, make it last: hactl help troubleshooting.md")
-	return Cause{Node: p.Node, Breaks: podTraffic(), What: what, Vague: true}.with(fix), true
+	what := "its interface " + device + " has the driver vmxnet3, whose checksum offload can damage flannel's packets; " +
+		"see: hactl help troubleshooting.md known-issues"
+	return Cause{Node: p.Node, Breaks: podTraffic(), What: what, Vague: true}, true
 }
 
 // near reports whether two addresses can be in one service subnet, which has at most 20 bits.
@@ -151,23 +194,32 @@ func (p *prober) underlay() string {
 	return ""
 }
 
-// routeProblem finds a pod that the machine has no route to, or one that bypasses flannel's device.
-func (p *prober) routeProblem() string {
-	devices := map[string][]Target{}
+// routeCause finds a pod that the machine has no route to, or one that bypasses flannel's device.
+func (p *prober) routeCause(ctx context.Context) (Cause, bool) {
+	own := p.hasOwnFlannel(ctx)
+	var unrouted, bypassing string
+	tunnels := false
 	for _, peer := range p.Setup.Pods {
 		if peer.Node == p.Node || len(peer.Addresses) == 0 {
 			continue
 		}
-		route, err := p.Network.Route(peer.Addresses[0])
-		if err != nil {
-			return "it has no route to the pods of " + peer.Node
+		switch route, err := p.Network.Route(peer.Addresses[0]); {
+		case err != nil:
+			unrouted = "it has no route to the pods of " + peer.Node
+		case route.Interface.Name == flannelDevice:
+			tunnels = true
+		default:
+			bypassing = "its route to the pods of " + peer.Node + " leads to " + route.Interface.Name + ", not to " + flannelDevice
+			tunnels = tunnels || own && peer.Addresses[0].Is4()
 		}
-		devices[route.Interface.Name] = append(devices[route.Interface.Name], peer)
 	}
-	for device, peers := range devices {
-		if device != "flannel.1" && len(devices["flannel.1"]) > 0 {
-			return "its route to the pods of " + peers[0].Node + " leads to " + device + ", not to flannel.1"
-		}
+	if unrouted == "" && (bypassing == "" || !tunnels) {
+		return Cause{}, false
 	}
-	return ""
+	// The route may be lost, or another one may win against it.
+	c := Cause{Node: p.Node, Breaks: podTraffic(), What: cmp.Or(unrouted, bypassing), Symptom: true}
+	if own {
+		c.Restart = machinestate.Flannel
+	}
+	return c.with(nodeinfo.Here.Run("see its routes", "ip route show table all")), true
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -22,7 +23,11 @@ type Result struct {
 	// Unchecked says which paths were not tried, and why.
 	Unchecked []string `json:"unchecked,omitempty"`
 	Notes     []string `json:"notes,omitempty"`
-	Paths     []Path   `json:"paths"`
+	// NotTried is what no check of this cluster tries.
+	NotTried []string `json:"notTried,omitempty"`
+	// Changes say, for each host, what differs from a state in which the check has passed.
+	Changes []string `json:"changes,omitempty"`
+	Paths   []Path   `json:"paths"`
 
 	causes []Cause
 }
@@ -38,6 +43,12 @@ type Problem struct {
 	phases.Finding
 	// Causes are what the cluster and these nodes have that would explain it.
 	Causes []string `json:"causes,omitempty"`
+	// Unknown says that none of them is proven. Fix then has only ways to look further.
+	Unknown bool `json:"unknown,omitempty"`
+	// RuledOut says what works on the first node, if the cause is unknown.
+	RuledOut []string `json:"ruledOut,omitempty"`
+	// Restart names, by node, a pod of hactl whose restart may end a cause.
+	Restart map[string]string `json:"restart,omitempty"`
 }
 
 // Limits of what one node may report.
@@ -74,7 +85,28 @@ func Judge(s Setup, seen map[string]Observation) *Result {
 	r.Paths = s.complete(merge(paths))
 	r.summarize()
 	r.addForwarding(s)
+	r.NotTried = []string{"names and servers outside the cluster", "image pulls", "NodePorts", "volumes", "NetworkPolicies"}
+	if len(s.Pods) > meshLimit {
+		r.NotTried = append(r.NotTried, "most pairs of workers")
+	}
 	return r
+}
+
+// Proves reports whether pods have started on a node, and nothing has failed. It accepts a cluster whose nodes
+// are all tainted. For "", it asks only that nothing has failed.
+func (r *Result) Proves(node string) bool {
+	fails := func(p Problem) bool { return p.Code != CodeAllTainted }
+	started := node == "" || slices.ContainsFunc(r.Paths, func(p Path) bool { return p.Kind == PodStart && p.From == node && p.State == Works })
+	return started && !slices.ContainsFunc(r.Problems, fails)
+}
+
+// Symptom describes the broken paths, for a search among the changes of a machine.
+func (r *Result) Symptom() machinestate.Symptom {
+	s := machinestate.Symptom{Traffic: true}
+	for _, p := range r.Problems {
+		s.Traffic, s.Text = s.Traffic && p.Kind != PodStart && p.Kind != Scheduling, s.Text+p.Why+"\n"
+	}
+	return s
 }
 
 func (p Path) key() Path { return p.with("", "") }
@@ -237,19 +269,33 @@ func (r *Result) causesOf(kind Kind, nodes ...string) []Cause {
 // mostShown is how many causes a problem lists.
 const mostShown = 5
 
-// problem takes the causes of the other nodes only if they are better than those of the suspects.
+// causesFor takes the causes of the other nodes only if they are better than those of the suspects.
+func (r *Result) causesFor(kind Kind, suspects, others []string) []Cause {
+	causes := r.causesOf(kind, append(slices.Clip(suspects), "")...)
+	if !slices.ContainsFunc(causes, Cause.explains) {
+		hasOwn := len(r.causesOf(kind, suspects...)) > 0
+		causes = append(causes, slices.DeleteFunc(r.causesOf(kind, others...), func(c Cause) bool { return c.Vague && hasOwn })...)
+	}
+	if slices.ContainsFunc(causes, Cause.explains) {
+		causes = slices.DeleteFunc(causes, func(c Cause) bool { return c.Vague })
+	}
+	return causes
+}
+
+// problem has a fix only for a cause that explains it. Without one, it says where to look.
 func (r *Result) problem(paths []Path, suspects, others []string) Problem {
 	kind := paths[0].Kind
 	p := Problem{Kind: kind, State: Broken, Code: paths[0].Code, Nodes: slices.Concat(suspects, others)}
 	p.What, p.Why = describe(paths...), paths[0].Detail
-	causes := r.causesOf(kind, append(slices.Clip(suspects), "")...)
-	definite := func(c Cause) bool { return !c.Vague }
-	if !slices.ContainsFunc(causes, definite) {
-		hasOwn := len(r.causesOf(kind, suspects...)) > 0
-		causes = append(causes, slices.DeleteFunc(r.causesOf(kind, others...), func(c Cause) bool { return c.Vague && hasOwn })...)
-	}
-	if slices.ContainsFunc(causes, definite) {
-		causes = slices.DeleteFunc(causes, func(c Cause) bool { return c.Vague })
+	causes := r.causesFor(kind, suspects, others)
+	p.Unknown = !slices.ContainsFunc(causes, Cause.explains)
+	for _, c := range causes {
+		if c.Restart != "" && (p.Unknown || c.explains()) {
+			if p.Restart == nil {
+				p.Restart = map[string]string{}
+			}
+			p.Restart[c.Node] = phases.Foreign(c.Restart)
+		}
 	}
 	groups := groupBy(causes, func(c Cause) string { return c.What })
 	for _, same := range groups[:min(len(groups), mostShown)] {
@@ -262,16 +308,28 @@ func (r *Result) problem(paths []Path, suspects, others []string) Problem {
 			where = listNodes(nodes) + ": "
 		}
 		p.Causes = append(p.Causes, where+same[0].What)
+		if advises := same[0].explains() || p.Unknown && same[0].Symptom; !advises {
+			continue
+		}
 		for _, fix := range fixesOf(same) {
 			if !slices.Contains(p.Fix, fix.String()) {
 				p.Finding = p.With(fix)
 			}
 		}
 	}
-	if !slices.ContainsFunc(causes, definite) {
-		p.Finding = p.With(onNodes(kind.words().fix, suspects))
+	if len(p.Fix) == 0 {
+		p.Finding = p.With(onNodes(kind.words().look, suspects))
+	}
+	if p.Unknown && len(suspects) > 0 {
+		p.RuledOut = r.provenOn(suspects[0])
 	}
 	return p
+}
+
+// provenOn names the kinds of paths that all work from and to a node.
+func (r *Result) provenOn(node string) []string {
+	own := Result{Paths: slices.DeleteFunc(slices.Clone(r.Paths), func(p Path) bool { return !slices.Contains(p.nodes(), node) })}
+	return own.proven()
 }
 
 // Since returns the result without what did not work before a change either. Before may be nil.
@@ -291,14 +349,16 @@ func (r *Result) Since(before *Result) *Result {
 		}
 	}
 	never := func(p Path) bool { return failed[p] && !worked[p] }
-	fresh := &Result{Nodes: r.Nodes, Notes: r.Notes, causes: r.causes}
+	fresh := &Result{Nodes: r.Nodes, Notes: r.Notes, NotTried: r.NotTried, causes: r.causes}
 	fresh.Paths = slices.DeleteFunc(slices.Clone(r.Paths), func(p Path) bool {
 		return (p.State == Broken || p.State == Prevented) && (failed[p.key()] || never(Path{Kind: p.Kind}) ||
 			slices.ContainsFunc(p.nodes(), func(n string) bool {
 				return never(Path{Kind: p.Kind, From: n, To: n}) || never(Path{Kind: PodStart, From: n, To: n})
 			}))
 	})
-	fresh.summarize()
+	if fresh.summarize(); !fresh.Works {
+		fresh.Changes = r.Changes
+	}
 	return fresh
 }
 

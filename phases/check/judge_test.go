@@ -118,6 +118,26 @@ func TestDefiniteCausesHideVagueOnes(t *testing.T) {
 	}
 }
 
+func TestNoFixWithoutACause(t *testing.T) {
+	for name, c := range map[string]struct {
+		cause        Cause
+		want, absent string
+	}{
+		"Vague":   {Cause{What: "ufw is active", Fix: "open a port", Vague: true}, "cause  not known\n  seen   b: ufw is active\n  works  on b: ", "open a port"},
+		"Symptom": {Cause{What: "flannel fails", Fix: "read its log", Symptom: true}, "look   b: read its log", "  fix  "},
+		"Proven":  {Cause{What: "it does not forward", Fix: "turn it on"}, "fix    b: turn it on", "not known"},
+	} {
+		s, seen := mesh([]string{"a", "b", "c"}, []string{"a", "b", "c"}, touches("b"))
+		c.cause.Node, c.cause.Breaks = "b", podTraffic()
+		s.Causes = []Cause{c.cause}
+		var text strings.Builder
+		err := Judge(s, seen).Text(&text)
+		if got := text.String(); err != nil || !strings.Contains(got, c.want) || strings.Contains(got, c.absent) || !strings.Contains(got, "not tried: names") {
+			t.Errorf("%s: %v:\n%s", name, err, got)
+		}
+	}
+}
+
 func TestSince(t *testing.T) {
 	old, all := []string{"a", "b", "c"}, []string{"a", "b", "c", "new"}
 	noDNS := func(p Path) bool { return p.Kind == DNS }

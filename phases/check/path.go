@@ -26,6 +26,7 @@ const (
 	NodeToService Kind = "node-to-service" // From itself reaches a new Service, and that of DNS
 	PodToAPI      Kind = "pod-to-api"      // a pod on From reaches the API's Service, or the API server of To
 	DNS           Kind = "dns"             // a pod on From resolves the names of Services
+	Upstream      Kind = "dns-upstream"    // the name servers of From, or of its DNS pods, answer; tried only after a change
 	Kubelet       Kind = "kubelet"         // the API server of From reaches the kubelet of To
 	APIToPod      Kind = "api-to-pod"      // the API server of From reaches a pod on To
 )

@@ -42,13 +42,16 @@ func probe(ctx context.Context, t *Task) error {
 		}
 	}
 	var causes sync.WaitGroup
+	var forwarding Observation
 	causes.Go(func() { t.Seen.Causes = append(p.hostCauses(ctx), p.cniCauses(ctx)...) })
+	causes.Go(func() { forwarding = p.tryUpstream(ctx) })
 	if t.OwnNode && p.pod != nil && t.Setup.APIService.IsValid() {
 		awaitServiceRules(ctx, p.pod.Dial, t.Setup.APIService)
 	}
 	paths := tryAll(ctx, t.patience(), attempts)
 	causes.Wait()
-	t.Seen.Paths = slices.Concat(t.Seen.Paths, paths, p.rejectedFromHost(ctx))
+	t.Seen.Paths = slices.Concat(t.Seen.Paths, paths, forwarding.Paths, p.rejectedFromHost(ctx))
+	t.Seen.Causes = append(t.Seen.Causes, forwarding.Causes...)
 	return context.Cause(ctx)
 }
 

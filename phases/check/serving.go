@@ -49,7 +49,7 @@ func certificateCause(node, request string) Cause {
 	c := Cause{Node: node, Breaks: []Kind{Kubelet}}
 	if request == "" {
 		c.What = "the port of its kubelet is open, but its serving certificate is missing or not accepted"
-		return c.with(nodeinfo.Here.Run("see what the kubelet says", kubeletLog))
+		return c.with(nodeinfo.Here.Run("see what the kubelet says", kubeletLog)).asSymptom()
 	}
 	c.What = "its kubelet waits for a serving certificate: the signing request " + request + " is pending"
 	return c.with(

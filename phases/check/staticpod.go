@@ -207,7 +207,7 @@ func (t *Task) failingAgents(ctx context.Context) (causes []Cause) {
 	pods, _ := podsOf(ctx, t.API, t.Node) // causes are only hints
 	for _, p := range pods {
 		if isNetworkAgent(p.Labels, p.Spec) && !ready(p) {
-			causes = append(causes, agentCause(p))
+			causes = append(causes, agentCause(p).asSymptom())
 		}
 	}
 	return causes

@@ -19,39 +19,41 @@ type words struct {
 	title string
 	// broken has FROM and TO for the nodes.
 	broken string
-	// fix is the advice without a definite cause.
-	fix nodeinfo.Action
+	// look is the way to a cause that is not known. It changes nothing.
+	look nodeinfo.Action
+}
+
+func lookAtLogs(pods, label string) nodeinfo.Action {
+	return nodeinfo.AnyControlPlane.Run("to find the cause, read the logs of "+pods, "kubectl -n kube-system logs --prefix -l "+label)
+}
+
+// lookAtNetwork has a sentence on what a path needs.
+func lookAtNetwork(needs string) nodeinfo.Action {
+	return nodeinfo.Here.Run(needs+"; to find where it is lost, see the counters on that node", "ip -statistics link")
 }
 
 // vocabulary has the kinds in the order of a report: earlier failures can cause later ones.
 var vocabulary = []words{
 	{PodStart, "a pod starts", "no pod starts on FROM",
-		nodeinfo.Here.Run("on that node", "journalctl -u kubelet -u containerd -n 50")},
+		nodeinfo.Here.Run("to find the cause, read the logs on that node", "journalctl -u kubelet -u containerd -n 50")},
 	{Scheduling, "an ordinary pod is scheduled", "an ordinary pod is not scheduled",
 		nodeinfo.AnyControlPlane.Run("see the scheduler and the controller manager", "kubectl -n kube-system get pods")},
 	{Endpoint, "nodes reach the endpoint", "the control-plane endpoint cannot be reached from FROM",
-		nodeinfo.Here.Run("on that node, see the firewall and the name of the endpoint, and ask the load balancer",
-			"hactl lb check")},
+		nodeinfo.Here.Run("to find the cause, ask the load balancer from that node", "hactl lb check")},
 	{PodToPod, "pods reach pods on other nodes", "pods on FROM do not reach pods on TO",
-		nodeinfo.Say("let the pod network's traffic pass every firewall between the nodes: 8472/udp for flannel and Cilium; " +
-			"for Calico 5473/tcp, and 4789/udp or 179/tcp with IP-in-IP")},
+		lookAtNetwork("the pod network's traffic must pass between the nodes")},
 	{FullSize, "full-size packets pass", "full-size packets are lost between pods on FROM and pods on TO",
-		nodeinfo.Say("lower the MTU of the nodes' interfaces to that of the network between " +
-			"them, then restart the pod network's pods and the others")},
-	{Service, "pods reach a new Service", "pods on FROM do not reach a new Service",
-		nodeinfo.AnyControlPlane.Run("restart kube-proxy on that node, and see its log",
-			"kubectl -n kube-system logs -l k8s-app=kube-proxy --prefix")},
-	{NodeToService, "nodes reach Services", "a Service cannot be reached from FROM",
-		nodeinfo.Here.Run("see the log of kube-proxy on that node; for more causes, run there", "hactl check")},
+		lookAtNetwork("a packet as large as the nodes' MTU must pass between them")},
+	{Service, "pods reach a new Service", "pods on FROM do not reach a new Service", lookAtLogs(proxyName, "k8s-app="+proxyName)},
+	{NodeToService, "nodes reach Services", "a Service cannot be reached from FROM", lookAtLogs(proxyName, "k8s-app="+proxyName)},
 	{PodToAPI, "pods reach the API", "pods on FROM do not reach the API on TO",
-		nodeinfo.Say("let the pod subnet and the nodes reach the API servers' port, and see the log of kube-proxy")},
-	{DNS, "pods resolve names", "pods on FROM resolve no names",
-		nodeinfo.Say("let pods reach port 53 of the DNS pods, over UDP and TCP")},
+		lookAtNetwork("the traffic of pods must reach the API servers' port")},
+	{DNS, "pods resolve names", "pods on FROM resolve no names", lookAtLogs("cluster DNS", dnsSelector)},
+	{Upstream, "changed name servers answer", "outside names do not resolve on FROM", lookAtLogs("cluster DNS", dnsSelector)},
 	{Kubelet, "API servers reach kubelets (logs, exec)", "the API server on FROM does not reach the kubelet of TO, so logs and exec fail",
-		nodeinfo.AnyControlPlane.Run("open 10250/tcp for the control planes, and compare the node's address with its interfaces",
-			"kubectl get nodes -o wide")},
+		nodeinfo.AnyControlPlane.Run("the control planes must reach 10250/tcp at the node's address; to see it", "kubectl get nodes -o wide")},
 	{APIToPod, "API servers reach pods (webhooks)", "the API server on FROM does not reach pods on TO, so webhooks fail",
-		nodeinfo.Say("let the control planes reach the pod subnet: they need the pod network too")},
+		lookAtNetwork("the control planes' traffic must reach the pod subnet")},
 }
 
 // rank is -1 for a kind that is not known.
@@ -110,17 +112,11 @@ func (r *Result) Text(w io.Writer) error {
 	for _, problem := range r.Problems {
 		p.Line("")
 		p.Line("%s: %s", problem.Kind, problem.What)
-		for _, part := range []struct {
-			label string
-			lines []string
-		}{{"why  ", []string{problem.Why}}, {"cause", problem.Causes}, {"fix  ", problem.Fix}} {
-			for _, line := range part.lines {
-				if !said[line] && line != "" {
-					p.Line("  %s  %s", part.label, line)
-				}
-				said[line] = part.label != "why  "
-			}
-		}
+		problem.print(p, said)
+	}
+	for _, change := range r.Changes {
+		p.Line("")
+		p.Line("%s", change)
 	}
 	p.Line("")
 	r.printLimits(p)
@@ -135,6 +131,32 @@ func (r *Result) Text(w io.Writer) error {
 		p.Line("The cluster works, on %s.", listNodes(r.Nodes))
 	}
 	return p.Err
+}
+
+// print leaves out the causes and fixes that were said for an earlier problem.
+func (problem Problem) print(p *report.Printer, said map[string]bool) {
+	once := func(label string, lines []string) {
+		for _, line := range lines {
+			if !said[line] {
+				p.Line("  %s  %s", label, line)
+			}
+			said[line] = true
+		}
+	}
+	if problem.Why != "" {
+		p.Line("  why    %s", problem.Why)
+	}
+	if !problem.Unknown {
+		once("cause", problem.Causes)
+		once("fix  ", problem.Fix)
+		return
+	}
+	p.Line("  cause  not known")
+	once("seen ", problem.Causes)
+	if len(problem.RuledOut) > 0 {
+		once("works", []string{"on " + problem.Nodes[0] + ": " + strings.Join(problem.RuledOut, "; ")})
+	}
+	once("look ", problem.Fix)
 }
 
 // Summary writes what was checked and what was not, for the result of another command.
@@ -152,11 +174,17 @@ func (r *Result) Summary(p *report.Printer) {
 		}
 	}
 	r.printLimits(p)
+	for _, change := range r.Changes {
+		p.Line("note: %s", change)
+	}
 }
 
 func (r *Result) printLimits(p *report.Printer) {
 	for _, line := range r.Unchecked {
 		p.Line("not checked: %s", line)
+	}
+	if len(r.NotTried) > 0 {
+		p.Line("not tried: %s", strings.Join(r.NotTried, "; "))
 	}
 	for _, note := range r.Notes {
 		p.Line("note: %s", note)
@@ -193,8 +221,12 @@ func (r *Result) Err(what string) error {
 			continue
 		}
 		lines = append(lines, p.What+": "+p.Why)
+		label := "  likely cause: "
+		if p.Unknown {
+			label, lines = "  seen: ", append(lines, "  the cause is not known")
+		}
 		for _, cause := range p.Causes {
-			if line := "  likely cause: " + cause; !slices.Contains(lines, line) {
+			if line := label + cause; !slices.Contains(lines, line) {
 				lines = append(lines, line)
 			}
 		}
@@ -207,6 +239,6 @@ func (r *Result) Err(what string) error {
 	if len(lines) == 0 {
 		return nil
 	}
-	fault.Why = errors.New(strings.Join(lines, "\n"))
+	fault.Why = errors.New(strings.Join(append(lines, r.Changes...), "\n"))
 	return fault
 }

@@ -8,11 +8,14 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
+	"github.com/hactl/hactl/templates/loadbalancer"
 )
 
 // mostShownEdits is how many edits of one file are evidence.
@@ -43,14 +46,20 @@ func (t *Task) changesOf(ctx context.Context, readers ...string) (list []change)
 			data, err := t.Host.ReadHead(ctx, file, textLimit)
 			info, _ := t.Host.Stat(ctx, file)
 			unreadable := err != nil && !errors.Is(err, fs.ErrNotExist) || len(data) == textLimit
-			onlyNewlyNamed := !recorded && (info.Changed.Before(r.Seen) || !isService(reader))
-			if unreadable || onlyNewlyNamed || string(data) == old {
+			if unreadable || string(data) == old || !recorded && !isService(reader) {
 				continue
 			}
 			now := edits.Mask(string(data))
 			old = edits.Mask(old) // an earlier release may have missed a secret
-			if now != old {
-				list = append(list, change{reader, file, old, now, r.Seen, info.Changed})
+			if now == old {
+				continue
+			}
+			written := info.Changed
+			if err == nil && written.Before(r.Seen) {
+				written = t.lastTouched(ctx, written, file)
+			}
+			if onlyNewlyNamed := !recorded && written.Before(r.Seen); !onlyNewlyNamed {
+				list = append(list, change{reader, file, old, now, r.Seen, written})
 			}
 		}
 	}
@@ -58,22 +67,51 @@ func (t *Task) changesOf(ctx context.Context, readers ...string) (list []change)
 	return list
 }
 
-// evidenceOf says when files have changed, and how.
-func evidenceOf(changes []change) (lines []string) {
-	for _, c := range changes {
+// lastTouched returns the later of a time and the last change of some inodes. Programs such as rsync and tar give
+// a file an old date, but cannot set that of its inode.
+func (t *Task) lastTouched(ctx context.Context, latest time.Time, paths ...string) time.Time {
+	if len(paths) == 0 {
+		return latest
+	}
+	out, _ := t.Host.Probe(ctx, append([]string{"stat", "-L", "-c", "%Z"}, paths...)...) // it goes on after a missing file
+	for word := range strings.FieldsSeq(string(out)) {
+		if seconds, err := strconv.ParseInt(word, 10, 64); err == nil && time.Unix(seconds, 0).After(latest) {
+			latest = time.Unix(seconds, 0)
+		}
+	}
+	return latest
+}
+
+// suspicion says how clearly a log names one of the edits of a file.
+func (c change) suspicion(log string) int {
+	named, _, _ := edits.Named(c.old, c.now, log)
+	return named.Suspicion(log)
+}
+
+// namedFirst returns changes with those first that a log names.
+func namedFirst(changes []change, log string) []change {
+	if log == "" {
+		return changes
+	}
+	return slices.SortedStableFunc(slices.Values(changes), func(a, b change) int { return b.suspicion(log) - a.suspicion(log) })
+}
+
+// evidenceOf says when files have changed, and how. The lines that a log names come first.
+func evidenceOf(changes []change, log string) (lines []string) {
+	for _, c := range namedFirst(changes, log) {
 		worked := fmt.Sprintf("after %s was seen working at %s", c.reader, stamp(c.seen))
 		if c.written.IsZero() {
 			lines = append(lines, phases.Foreign(c.file)+" was removed "+worked)
 			continue
 		}
 		lines = append(lines, fmt.Sprintf("%s was changed at %s, %s:", phases.Foreign(c.file), stamp(c.written), worked))
-		lines = append(lines, editsOf(c.old, c.now)...)
+		lines = append(lines, editsOf(c.old, c.now, log)...)
 	}
 	return lines
 }
 
-func editsOf(old, now string) (lines []string) {
-	all := edits.Between(old, now)
+func editsOf(old, now, log string) (lines []string) {
+	all := edits.Ranked(edits.Between(old, now), log)
 	for _, e := range all[:min(len(all), mostShownEdits)] {
 		lines = append(lines, e.String())
 	}
@@ -86,7 +124,40 @@ func editsOf(old, now string) (lines []string) {
 // Changes returns the lines that have changed since this machine's services and components were last
 // seen working. They are no damage, but may explain trouble that only shows elsewhere.
 func (t *Task) Changes(ctx context.Context) []string {
-	return evidenceOf(t.changesOf(ctx, t.recordedReaders(ctx)...))
+	return evidenceOf(slices.DeleteFunc(t.changesOf(ctx, t.recordedReaders(ctx)...), change.followsCluster), "")
+}
+
+// followsCluster reports whether this is a load balancer's file that hactl has written with other servers.
+func (c change) followsCluster() bool {
+	return loadbalancer.OriginOf([]byte(c.now)) == loadbalancer.Own
+}
+
+// earlierChanges returns the lines in which the records differ from those before them.
+func (t *Task) earlierChanges(ctx context.Context) (lines []string) {
+	for _, reader := range t.recordedReaders(ctx) {
+		earlier, last := readRecordFile(ctx, t.Host, machinestate.Earlier(recordFile(reader))), readRecord(ctx, t.Host, reader)
+		if earlier.Files == nil || last.Files == nil {
+			continue
+		}
+		for _, file := range slices.Sorted(maps.Keys(last.Files)) {
+			for _, line := range editsOf(earlier.Files[file], last.Files[file], "") {
+				lines = append(lines, phases.Foreign(file)+": "+line)
+			}
+		}
+	}
+	return lines
+}
+
+// Differences returns what has changed on this machine and in its files since the check passed.
+func (t *Task) Differences(ctx context.Context) *machinestate.Report {
+	r := machinestate.Examine(ctx, t.Host)
+	r.Files, r.Earlier = t.Changes(ctx), append(t.earlierChanges(ctx), r.Earlier...)
+	for _, unit := range t.podServices() {
+		if len(t.loadedChanges(ctx, unit)) > 0 {
+			r.Edited = append(r.Edited, unit)
+		}
+	}
+	return r
 }
 
 // namedByMistake reports whether a missing file is expected only because of a changed line. Creating it

@@ -123,9 +123,10 @@ func (t *Task) examineComponent(ctx context.Context, component string, files []F
 	f := t.found(nodeinfo.KindComponent, component, nodeinfo.Failing).breaking(component)
 	suspects := []string{component, config.KubeletUnit, t.runtimeUnit()}
 	dead := cmp.Or(t.crashed(ctx, component), t.failedSinceChange(ctx, component))
+	var lines []string
 	switch {
 	case dead != nil:
-		lines := symptom.LastWords(ctx, t.Runtime, *dead)
+		lines = symptom.LastWords(ctx, t.Runtime, *dead)
 		f.Evidence = append([]string{fmt.Sprintf("attempt %d exited with code %d", dead.Attempt+1, dead.ExitCode)}, quote(lines)...)
 		f.orElse(symptom.Hints(lines)...).orRun("read its log there", "crictl logs "+dead.ID)
 		if len(lines) > 0 { // it was started
@@ -157,7 +158,7 @@ func (t *Task) examineComponent(ctx context.Context, component string, files []F
 	if component == roster.Etcd {
 		f.breaking(roster.APIServer, controllerManager, scheduler)
 	}
-	t.addObstacles(ctx, f)
+	t.addObstacles(ctx, f, lines)
 	return f
 }
 

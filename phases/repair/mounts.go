@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
@@ -68,6 +71,30 @@ func (t *Task) isMounted(ctx context.Context, m plannedMount) bool {
 	_, err := t.Host.Probe(ctx, "findmnt", "--source", m.source, "--mountpoint", m.point)
 	_, isOther := errors.AsType[*host.ExitError](err)
 	return !isOther
+}
+
+// examineHidden finds that all files below a mount point look lost, and that another file system was there when
+// the check passed. New files would go to the wrong one.
+func (t *Task) examineHidden(ctx context.Context, files []File, damaged findings) *finding {
+	if !slices.ContainsFunc(damaged, func(f *finding) bool { return f.Condition == nodeinfo.Missing }) {
+		return nil
+	}
+	changed := machinestate.ChangedMounts(ctx, t.Host)
+	for _, point := range slices.Sorted(maps.Keys(changed)) {
+		lost := slices.DeleteFunc(slices.Clone(damaged), func(f *finding) bool { return !isBelow(f.Thing, point) })
+		survives := func(f File) bool { return isBelow(f.Path, point) && t.exists(ctx, f.Path) && !f.Optional }
+		if len(lost) == 0 || slices.ContainsFunc(files, survives) {
+			continue
+		}
+		f := t.found(nodeinfo.KindDisk, "the file system of "+point, nodeinfo.NotMounted, "since the check passed, "+changed[point].String(),
+			fmt.Sprintf("%d files are missing there. They may be intact on the former file system, so hactl writes none", len(lost)))
+		for _, file := range lost {
+			f.breaking(file.Breaks...)
+		}
+		return f.orElse("mount the former file system at "+point+" again; then reboot, and repair again").
+			orRun("if the present one is right, remove that record", "rm "+machinestate.File)
+	}
+	return nil
 }
 
 // examineMount is for data that looks lost or damaged. It finds that the right file system is not there.

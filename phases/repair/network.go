@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -23,7 +24,7 @@ import (
 
 const (
 	cniDir        = "/etc/cni/net.d"
-	flannelPod    = "hactl-flannel"
+	flannelPod    = machinestate.Flannel
 	flannelConfig = cniDir + "/10-hactl-flannel.conflist"
 )
 
@@ -131,6 +132,9 @@ func (t *Task) examinePodNetwork(ctx context.Context, causes findings) (list fin
 		if !inRange && i >= 0 && len(subnets) > 0 && path.Base(dir) == flannelPod {
 			strays = append(strays, pods[i])
 		}
+	}
+	if path.Base(dir) == flannelPod && len(strays) == 0 {
+		list.add(t.examineBridge(ctx, subnets, leases), t.examinePodLinks(ctx, leases, pods))
 	}
 	if len(strays) > 0 {
 		evidence := fmt.Sprintf("%d pods have addresses outside the node's range, %s", len(strays), subnets[0])

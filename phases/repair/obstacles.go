@@ -5,12 +5,15 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/repair/internal/edits"
 	"github.com/hactl/hactl/phases/shared/listeners"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -18,16 +21,75 @@ import (
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
-// addObstacles names what keeps a failing unit or component from starting, apart from its settings.
-func (t *Task) addObstacles(ctx context.Context, f *finding) {
-	f.Evidence = slices.Concat(t.takenPorts(ctx, f.Thing), t.unreachableFiles(ctx, f.Thing), f.Evidence)
-	if t.Preflight == nil || f.Thing != config.KubeletUnit {
-		return
+// addObstacles names what keeps a failing unit or component from starting, apart from its settings. It reports
+// whether that is the cause. The finding then loses its remedies, which could only be guesses.
+func (t *Task) addObstacles(ctx context.Context, f *finding, log []string) bool {
+	holders, unreachable := t.portHolders(ctx, f.Thing, log), t.unreachableFiles(ctx, f.Thing)
+	var evidence []string
+	for _, h := range holders {
+		evidence = append(evidence, h.String())
 	}
-	for _, fault := range t.Preflight(ctx) {
-		f.Evidence = slices.Insert(f.Evidence, 0, phases.Foreign(fault.Error()))
-		f.orElse(fault.Fixes...)
+	changes := t.changesOf(ctx, f.Thing)
+	f.Evidence = slices.Concat(evidence, unreachable, f.Evidence)
+	if i := slices.IndexFunc(holders, func(h portHolder) bool { return h.blocks(changes) }); i >= 0 {
+		f.Remedies, f.Fix, f.Actions = nil, nil, nil
+		f.orElse(fmt.Sprintf("stop %s (process %s), or give it another port; then repair again", phases.Foreign(holders[i].Name), holders[i].PID))
+		return true
 	}
+	if t.Preflight != nil && f.Thing == config.KubeletUnit {
+		for _, fault := range t.Preflight(ctx) {
+			f.Evidence = slices.Insert(f.Evidence, 0, phases.Foreign(fault.Error()))
+			f.orElse(fault.Fixes...)
+		}
+	}
+	onlyLooks := len(f.Fix) == len(f.Actions)
+	if onlyLooks && len(holders)+len(unreachable)+len(changes) == 0 && readRecord(ctx, t.Host, f.Thing).Files != nil {
+		f.Evidence = append(f.Evidence, "the cause is not known: its files are those with which it has worked, and no other process holds its ports")
+	}
+	return false
+}
+
+// portHolder is another program that listens on a port of a unit or component.
+type portHolder struct {
+	listeners.Listener
+	port int
+	// refused says that the unit or component could not get the port. Two programs can share one, on other addresses.
+	refused bool
+}
+
+func (h portHolder) String() string {
+	return fmt.Sprintf("%s (process %s) holds its port %d", phases.Foreign(h.Name), h.PID, h.port)
+}
+
+// blocks is false if an edit has chosen the port, or another address for it.
+func (h portHolder) blocks(changes []change) bool {
+	choosesPort := func(e edits.Edit) bool {
+		return strings.Contains(e.Old+e.New, strconv.Itoa(h.port)) || strings.Contains(strings.ToLower(e.Old+e.New), "address")
+	}
+	return h.refused && !slices.ContainsFunc(changes, func(c change) bool { return slices.ContainsFunc(edits.Between(c.old, c.now), choosesPort) })
+}
+
+// refusedPort matches how Go's package net reports EADDRINUSE.
+var refusedPort = regexp.MustCompile(`:(\d+): bind: ` + syscall.EADDRINUSE.Error())
+
+func (t *Task) portHolders(ctx context.Context, reader string, log []string) (list []portHolder) {
+	var refused []int
+	for _, match := range refusedPort.FindAllStringSubmatch(strings.Join(log, "\n"), -1) {
+		port, _ := strconv.Atoi(match[1]) // zero is no port
+		refused = append(refused, port)
+	}
+	for _, port := range slices.Compact(slices.Sorted(slices.Values(append(t.portsOf(ctx, reader), refused...)))) {
+		if port == 0 {
+			continue
+		}
+		for _, l := range listeners.Find(ctx, t.Host, port) {
+			if !strings.Contains(reader, l.Name) {
+				onEveryAddress := reader == config.KubeletUnit && t.Kubelet.Address == ""
+				list = append(list, portHolder{l, port, onEveryAddress || slices.Contains(refused, port)})
+			}
+		}
+	}
+	return list
 }
 
 func (t *Task) portsOf(ctx context.Context, reader string) []int {
@@ -50,20 +112,6 @@ func (t *Task) portsOf(ctx context.Context, reader string) []int {
 		port = cmp.Or(given, port)
 	}
 	return []int{port}
-}
-
-func (t *Task) takenPorts(ctx context.Context, reader string) (evidence []string) {
-	for _, port := range t.portsOf(ctx, reader) {
-		if port == 0 {
-			continue
-		}
-		for _, l := range listeners.Find(ctx, t.Host, port) {
-			if !strings.Contains(reader, l.Name) {
-				evidence = append(evidence, fmt.Sprintf("%s (process %s) holds its port %d", phases.Foreign(l.Name), l.PID, port))
-			}
-		}
-	}
-	return slices.Compact(evidence)
 }
 
 // unreachableFiles names the files of a component's flags that exist, but not in its container.

@@ -13,10 +13,12 @@ import (
 	"unicode/utf8"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
+	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -46,8 +48,12 @@ type record struct {
 func recordFile(reader string) string { return path.Join(RecordDir, reader+".json") }
 
 // readRecord returns the zero value for a record that is missing, damaged or of a later format.
-func readRecord(ctx context.Context, files host.Files, reader string) (r record) {
-	data, _ := files.ReadHead(ctx, recordFile(reader), textLimit)
+func readRecord(ctx context.Context, files host.Files, reader string) record {
+	return readRecordFile(ctx, files, recordFile(reader))
+}
+
+func readRecordFile(ctx context.Context, files host.Files, file string) (r record) {
+	data, _ := files.ReadHead(ctx, file, textLimit)
 	err := json.Unmarshal(data, &r)
 	if err != nil || r.Format != recordFormat {
 		return record{}
@@ -181,10 +187,49 @@ func (t *Task) IsRecorded(ctx context.Context) bool {
 	})
 }
 
-// Remember records the files of each service and component that runs with them and works. It records
-// nothing on a machine with damage that breaks something. It returns the readers whose records are
-// up to date.
+// Remember is for a machine on which the check has just passed. It records the files of each service and
+// component that runs with them and works, and keeps the record before. It records nothing on a machine with
+// damage that breaks something. It returns the readers whose records are up to date.
 func (t *Task) Remember(ctx context.Context) (current []string, err error) {
+	return t.updateRecords(ctx, func(reader string, old, next record, written time.Time) bool {
+		return maps.Equal(old.Files, next.Files) || t.hasLoaded(ctx, reader, t.lastEdited(ctx, old, next, written))
+	})
+}
+
+// Refresh is Remember without a check. It only notes that recorded files still work with other programs or keys.
+func (t *Task) Refresh(ctx context.Context) (current []string, err error) {
+	return t.updateRecords(ctx, func(_ string, old, next record, _ time.Time) bool { return maps.Equal(old.Files, next.Files) })
+}
+
+// RememberMachine records the machine itself, after the check has passed. It returns the likely causes of a
+// failure among what has changed since the record before.
+func (t *Task) RememberMachine(ctx context.Context, dial contact.Dial) ([]string, error) {
+	if len(t.recordedReaders(ctx)) == 0 || t.pending(ctx).Changing() {
+		return nil, nil
+	}
+	changes, err := machinestate.Remember(ctx, t.Host, machinestate.Dial(dial), t.Now())
+	return machinestate.Likely(changes), err
+}
+
+// lastEdited returns when the files in which two records differ came into place, or were removed, if that is
+// after they were written.
+func (t *Task) lastEdited(ctx context.Context, old, next record, written time.Time) time.Time {
+	var paths []string
+	for file, text := range next.Files {
+		if text != old.Files[file] {
+			paths = append(paths, file)
+		}
+	}
+	for file := range old.Files {
+		// The kubelet writes into its own directory all the time.
+		if !t.exists(ctx, file) && path.Dir(file) != config.KubeletDir {
+			paths = append(paths, path.Dir(file))
+		}
+	}
+	return t.lastTouched(ctx, written, paths...)
+}
+
+func (t *Task) updateRecords(ctx context.Context, isProven func(reader string, old, next record, written time.Time) bool) (current []string, err error) {
 	intact := sync.OnceValue(func() bool {
 		breaks := func(f *finding) bool { return len(f.Breaks) > 0 && !f.Doubtful || f.Kind == nodeinfo.KindAddress }
 		return !t.pending(ctx).Changing() && !slices.ContainsFunc(t.diagnose(ctx), breaks) && ctx.Err() == nil
@@ -192,18 +237,30 @@ func (t *Task) Remember(ctx context.Context) (current []string, err error) {
 	for _, reader := range t.recordedReaders(ctx) {
 		old := readRecord(ctx, t.Host, reader)
 		next, written := t.describe(ctx, reader, old)
-		same := maps.Equal(old.Files, next.Files)
 		switch {
 		case len(next.Files) == 0:
 		case next.equals(old):
 			current = append(current, reader)
-		case (same || t.hasLoaded(ctx, reader, written)) && t.doesItsJob(ctx, reader) == nil && intact():
-			data, _ := json.Marshal(next) // it has only strings and a time
-			err = errors.Join(err, t.Host.Mkdir(ctx, path.Dir(RecordDir), 0o700), t.Host.WriteFile(ctx, recordFile(reader), data, 0o600))
+		case isProven(reader, old, next, written) && t.doesItsJob(ctx, reader) == nil && intact():
+			err = errors.Join(err, t.writeRecord(ctx, reader, old, next))
 			current = append(current, reader)
 		}
 	}
 	return current, err
+}
+
+func (t *Task) writeRecord(ctx context.Context, reader string, old, next record) error {
+	if old.Files != nil && !maps.Equal(old.Files, next.Files) {
+		for file, text := range old.Files {
+			old.Files[file] = edits.Mask(text) // an earlier release may have missed a secret
+		}
+		data, _ := json.Marshal(old) // it has only strings and a time
+		if err := t.Host.WriteFile(ctx, machinestate.Earlier(recordFile(reader)), data, 0o600); err != nil {
+			return err
+		}
+	}
+	data, _ := json.Marshal(next)
+	return t.Host.WriteFile(ctx, recordFile(reader), data, 0o600)
 }
 
 // Forget removes the records that a command of hactl has outdated since it began, by changing their
@@ -222,7 +279,7 @@ func (t *Task) Forget(ctx context.Context, began time.Time) (err error) {
 		reader, isRecord := strings.CutSuffix(name, ".json")
 		byCommand := func(c change) bool { return !c.written.Before(began) && !unproven(c.file) }
 		if isRecord && (!slices.Contains(readers, reader) || slices.ContainsFunc(t.changesOf(ctx, reader), byCommand)) {
-			err = errors.Join(err, t.Host.Remove(ctx, recordFile(reader)))
+			err = errors.Join(err, t.Host.RemoveAll(ctx, recordFile(reader), machinestate.Earlier(recordFile(reader))))
 		}
 	}
 	return err

@@ -62,12 +62,22 @@ type Task struct {
 	// KeepData leaves the data of etcd and containerd as it is.
 	KeepData bool
 
+	// Suspects are those of a failed check: services whose edits Mend takes back if that lets Check pass, and
+	// pods of hactl that it restarts.
+	Suspects []string
+	// Check returns an error unless pods work on this node. Only Suspects need it.
+	Check func(context.Context) error
+
 	// Kept names the places of what Mend has replaced.
 	Kept []string
 
 	began time.Time
 	tried map[attempt]error
 	pods  map[string]*corev1.Pod // by the content of their manifests
+	// cleared are the Suspects that have been mended.
+	cleared []string
+	// proof is a further condition of each trial, or nil.
+	proof func(context.Context) error
 }
 
 // Remedies are the phases of other families that Mend uses.
@@ -180,7 +190,11 @@ func (t *Task) diagnose(ctx context.Context) (list findings) {
 	files, pending := t.Inventory(ctx), t.pending(ctx)
 	list.add(t.examineMarks(pending)...)
 	list.add(t.examineDisks(ctx)...)
-	list.add(t.examineFiles(ctx, files)...)
+	damaged := t.examineFiles(ctx, files)
+	if hidden := t.examineHidden(ctx, files, damaged); hidden != nil { // all else may only follow from it
+		return append(list, hidden)
+	}
+	list.add(damaged...)
 	list.add(t.examineKernel(ctx)...)
 	list.add(t.examineHostname(ctx, list))
 	list.add(t.examineRuntimeData(ctx))
@@ -198,6 +212,7 @@ func (t *Task) diagnose(ctx context.Context) (list findings) {
 	}
 	list.add(t.examineNode(ctx, list))
 	list.add(t.examinePodNetwork(ctx, list)...)
+	list.add(t.examineSuspects(ctx, files, list)...)
 	if ctx.Err() != nil { // some of it may only be unread
 		return nil
 	}

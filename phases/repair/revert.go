@@ -13,7 +13,7 @@ import (
 	"github.com/hactl/hactl/templates/loadbalancer"
 )
 
-// mostTrials is how many contents of one file are tried, each with a restart.
+// mostTrials is how many contents of one file are tried before the whole earlier one, each with a restart.
 const mostTrials = 6
 
 // isSetting reports whether a file has settings, which people edit.
@@ -29,7 +29,7 @@ type candidate struct {
 
 // blame puts changes first among the evidence of a finding, and returns those that may be taken back.
 func (t *Task) blame(ctx context.Context, f *finding, changes []change) (revertible []change) {
-	evidence := evidenceOf(changes)
+	evidence := evidenceOf(changes, strings.Join(f.Evidence, "\n"))
 	for _, c := range changes {
 		cause := t.outdatedBy(ctx, c.reader)
 		switch {
@@ -62,7 +62,7 @@ func (t *Task) reversals(ctx context.Context, f File, old, hint string, allowed 
 		case !whole:
 			refusal = errors.New("a line with a secret has changed, and records have no secrets")
 		case text != "" && t.judgeData(ctx, f, []byte(text)).condition != "":
-		case len(list) < mostTrials:
+		case len(list) < mostTrials, masked == old:
 			refusal = allowed(text)
 			if refusal == nil {
 				list = append(list, candidate{f, text})
@@ -75,14 +75,19 @@ func (t *Task) reversals(ctx context.Context, f File, old, hint string, allowed 
 	return list, nil
 }
 
-func (t *Task) towardsRecord(ctx context.Context, c change, files []File, hint string) ([]candidate, error) {
+// among returns the changed file as the inventory has it, with only this reader.
+func (c change) among(files []File) File {
 	f := File{Path: c.file, Mode: 0o644}
 	known := slices.IndexFunc(files, func(other File) bool { return other.Path == c.file })
 	if known >= 0 {
 		f = files[known]
 	}
 	f.Readers = []string{c.reader}
-	return t.reversals(ctx, f, c.old, hint, func(next string) error { return t.mayGoBack(ctx, c.reader, c.file, next) })
+	return f
+}
+
+func (t *Task) towardsRecord(ctx context.Context, c change, files []File, hint string) ([]candidate, error) {
+	return t.reversals(ctx, c.among(files), c.old, hint, func(next string) error { return t.mayGoBack(ctx, c.reader, c.file, next) })
 }
 
 func (t *Task) towardsRendering(ctx context.Context, f File, hint string) ([]candidate, error) {
@@ -132,9 +137,7 @@ func (t *Task) prescribeChanges(ctx context.Context, f *finding, files []File, r
 	changes := t.changesOf(ctx, readers...)
 	revertible := t.blame(ctx, f, changes)
 	if len(revertible) > 0 {
-		f.with(nodeinfo.Revert, func(ctx context.Context) error {
-			return tryEach(ctx, t, f.Thing, revertible, func(c change) ([]candidate, error) { return t.towardsRecord(ctx, c, files, hint) })
-		})
+		f.with(nodeinfo.Revert, (&reversal{Task: t, failing: f.Thing, changes: revertible, files: files, log: hint}).run)
 	}
 	if len(changes) > 0 {
 		f.orElse("correct those lines, and repair again")
@@ -150,28 +153,17 @@ func (t *Task) prescribeChanges(ctx context.Context, f *finding, files []File, r
 	}
 	if len(own) > 0 {
 		f.with(nodeinfo.Write, func(ctx context.Context) error {
-			return tryEach(ctx, t, f.Thing, own, func(file File) ([]candidate, error) {
+			r := &reversal{Task: t, failing: f.Thing}
+			for _, file := range own {
 				file.Readers = []string{f.Thing}
-				return t.towardsRendering(ctx, file, hint)
-			})
+				list, err := t.towardsRendering(ctx, file, hint)
+				if r.tryEach(ctx, list, err) {
+					return context.Cause(ctx)
+				}
+			}
+			return r.failure
 		})
 	}
-}
-
-// tryEach tries the candidates of one file after the other, until the failing unit or component works.
-func tryEach[F change | File](ctx context.Context, t *Task, failing string, files []F, candidates func(F) ([]candidate, error)) error {
-	var first error
-	for _, file := range files {
-		list, err := candidates(file)
-		for _, c := range list {
-			err = t.trial(ctx, failing, c)
-			if err == nil || ctx.Err() != nil {
-				return err
-			}
-		}
-		first = cmp.Or(first, err)
-	}
-	return first
 }
 
 // linesNamedIn returns the lines of a reader's files with a flag or a value that its log quotes.

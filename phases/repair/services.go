@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -147,8 +148,7 @@ func (t *Task) prescribeFailing(ctx context.Context, f *finding, files []File, r
 	f.with(nodeinfo.Start, restart)
 	t.prescribeCopies(ctx, f)
 	// Kubernetes asks for this after a change of the CPU or memory policy, which is no mistake.
-	namesCheckpoint := slices.ContainsFunc(checkpoints, func(name string) bool { return strings.Contains(strings.Join(lines, " "), name) })
-	if unit == config.KubeletUnit && namesCheckpoint {
+	if unit == config.KubeletUnit && t.refusesCheckpoint(ctx) {
 		f.with(nodeinfo.Rebuild, t.discardCheckpoints)
 	}
 	if unit == config.KubeletUnit {
@@ -156,13 +156,28 @@ func (t *Task) prescribeFailing(ctx context.Context, f *finding, files []File, r
 	} else {
 		t.prescribeChanges(ctx, f, files, unit)
 	}
-	if unit == config.KubeletUnit && !namesCheckpoint {
-		f.with(nodeinfo.Rebuild, t.discardCheckpoints)
+	f.orElse(symptom.Hints(lines)...)
+	if t.addObstacles(ctx, f, lines) {
+		return f
 	}
-	t.addObstacles(ctx, f)
-	return f.orElse(symptom.Hints(lines)...).
-		orRun("read its log", "journalctl -u "+unit+" -n 50").orRun("see the files that start it", "systemctl cat "+unit)
+	return f.orRun("read its log", "journalctl -u "+unit+" -n 50").orRun("see the files that start it", "systemctl cat "+unit)
 }
+
+// refusesCheckpoint reports whether the kubelet's log names one. The stack of a panic may follow that line.
+func (t *Task) refusesCheckpoint(ctx context.Context) bool {
+	log, _ := t.Host.Probe(ctx, "journalctl", "-u", config.KubeletUnit, "-n", "300", "-o", "cat", "--no-pager")
+	for line := range strings.Lines(string(log)) {
+		isInfo := infoLine.MatchString(line)
+		namesOne := slices.ContainsFunc(checkpoints, func(name string) bool { return strings.Contains(line, name) })
+		if !isInfo && (namesOne || strings.Contains(line, "checkpoint")) {
+			return true
+		}
+	}
+	return false
+}
+
+// infoLine matches a line of klog that reports no trouble.
+var infoLine = regexp.MustCompile(`^I\d{4} `)
 
 // serviceProblem returns why a unit does not work, although systemd may call it active.
 func (t *Task) serviceProblem(ctx context.Context, unit string, status host.ServiceStatus) error {

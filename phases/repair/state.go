@@ -99,7 +99,7 @@ func (t *Task) examineDataDir(ctx context.Context, dir string) *finding {
 		if former == "" || former == dir || len(t.names(ctx, nodefiles.WAL(former))) == 0 {
 			continue
 		}
-		evidence := append(evidenceOf(changes), "it finds no usable data in "+phases.Foreign(dir)+", but "+former+" has some")
+		evidence := append(evidenceOf(changes, ""), "it finds no usable data in "+phases.Foreign(dir)+", but "+former+" has some")
 		return t.found(nodeinfo.KindFile, "the data directory of etcd", nodeinfo.Changed, evidence...).orElse(
 			"if the data in "+former+" is the latest, name that directory again in etcd's manifest or unit",
 			"otherwise, rename that directory, and repair again")

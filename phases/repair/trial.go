@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
+	"github.com/hactl/hactl/phases/shared/symptom"
 )
 
 // put gives a file a content, or removes it.
@@ -47,10 +48,30 @@ func (t *Task) settleOn(ctx context.Context, c candidate) error {
 // announce says which lines someone may want to write again, correctly.
 func announce(ctx context.Context, c candidate, was, kept string) {
 	if !strings.HasPrefix(c.text, was) {
-		taken := strings.Join(editsOf(edits.Mask(c.text), edits.Mask(was)), "; ")
+		taken := strings.Join(editsOf(edits.Mask(c.text), edits.Mask(was), ""), "; ")
 		phases.Warn(ctx, fmt.Sprintf("took back a change of %s: %s", c.Path, taken))
 		phases.Warn(ctx, "the changed file is kept as "+kept)
 	}
+}
+
+// trialError is a trial that has failed, with what the unit or component has said before its files came back.
+type trialError struct {
+	error
+	log string
+}
+
+func (e *trialError) Unwrap() error { return e.error }
+
+// lastWords returns the end of the log of a unit, or of a component's latest container.
+func (t *Task) lastWords(ctx context.Context, reader string) string {
+	if isService(reader) {
+		return strings.Join(symptom.Journal(ctx, t.Host, reader), "\n")
+	}
+	list, _ := t.containers(ctx, reader)
+	if len(list) == 0 {
+		return ""
+	}
+	return strings.Join(symptom.LastWords(ctx, t.Runtime, list[0]), "\n")
 }
 
 // trial keeps the contents of files with one reader only if the failing unit or component then does its job.
@@ -78,7 +99,17 @@ func (t *Task) trial(ctx context.Context, failing string, list ...candidate) err
 		if err := putAll(ctx, files); err != nil {
 			return err
 		}
-		return t.restartAndProve(ctx, reader, failing, files[0].Path)
+		err := t.restartAndProve(ctx, reader, failing, files[len(files)-1].Path)
+		if err != nil {
+			return &trialError{err, t.lastWords(ctx, failing)}
+		}
+		if t.proof == nil {
+			return nil
+		}
+		if err := t.proof(ctx); err != nil {
+			return &trialError{err, causeOf(err)}
+		}
+		return nil
 	}
 	change.UseAgain = func(ctx context.Context, files []host.Content) error {
 		err := putAll(ctx, files)

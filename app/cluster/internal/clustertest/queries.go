@@ -19,6 +19,7 @@ import (
 
 // Files of a machine with which a test sets what a command prints.
 const (
+	ChangesFile    = "changes"
 	DiffFile       = "diff"
 	LogFile        = "log"
 	KubeconfigFile = "kubeconfig"
@@ -44,9 +45,13 @@ var queries = commands{
 	"etcd move check":       func(*process) error { return nil },
 	"node await-workloads":  (*process).awaitWorkloads,
 	"node remember":         func(*process) error { return nil },
-	"node facts":            (*process).facts,
-	"status":                (*process).status,
-	"upgrade plan":          (*process).upgradePlan,
+	"node changes": func(p *process) error {
+		p.result = cmp.Or(p.m.Disk[ChangesFile], "{}")
+		return nil
+	},
+	"node facts":   (*process).facts,
+	"status":       (*process).status,
+	"upgrade plan": (*process).upgradePlan,
 	"etcd status": func(p *process) error {
 		p.result = encode(p.etcd())
 		return nil

@@ -59,13 +59,19 @@ func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
 }
 
 // ForRepair is Examine with the state that a plan needs. It waits for node commands that are still running.
-func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec) (*plan.State, *Examination, error) {
+// Suspects are damage that only a check has shown.
+func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nodeinfo.Damage) (*plan.State, *Examination, error) {
 	e := Examine(ctx, f, s)
 	if slices.ContainsFunc(f.Hosts, func(h *fleet.Host) bool { return e.Hosts[h.Name] != nil && e.Hosts[h.Name].Busy != "" }) {
 		if _, err := State(ctx, f, s, Urgent); err != nil {
 			return nil, nil, err
 		}
 		e = Examine(ctx, f, s)
+	}
+	for _, d := range suspects {
+		if facts := e.Hosts[d.Node]; facts != nil {
+			facts.Damage = append(facts.Damage, d)
+		}
 	}
 	o := &observer{fleet: f, spec: s, depth: Urgent}
 	o.state = plan.State{

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -225,6 +226,9 @@ func (r *repairer) repairStep(h spec.Host, damage []nodeinfo.Damage) Step {
 	if peers := r.peers(h); len(peers) > 0 && h.Role != spec.LoadBalancer {
 		step = step.with("--peer", strings.Join(peers, ","))
 	}
+	for _, d := range where(damage, isSuspect) {
+		step = step.with("--suspect", d.Thing)
+	}
 	if needs(damage, nodeinfo.Download) {
 		step = step.also(InstallsSoftware)
 	}
@@ -253,6 +257,12 @@ func (r *repairer) repairStep(h spec.Host, damage []nodeinfo.Damage) Step {
 		}
 	}
 	return step
+}
+
+// isSuspect reports whether damage is of a kind that a host cannot find by itself, because only a check shows it.
+func isSuspect(d nodeinfo.Damage) bool {
+	isEdited := d.Kind == nodeinfo.KindService && d.Condition == nodeinfo.Changed
+	return isEdited || d.Kind == nodeinfo.KindPodNetwork && slices.Contains(machinestate.Pods, d.Thing)
 }
 
 // HostScope returns the scope in which a host is examined and repaired.

@@ -1,4 +1,5 @@
-// Package proof runs the parts of hactl check on the hosts, so that traffic comes from every node.
+// Package proof runs the parts of hactl check on the hosts, so that traffic comes from every node. It has them
+// record a state that passes, and asks what has changed since.
 package proof
 
 import (
@@ -31,6 +32,21 @@ type Options struct {
 
 // Run checks the cluster of a control plane. A host that fails leaves its own paths unproven.
 func Run(ctx context.Context, f *fleet.Fleet, lead *fleet.Host, o Options) (*check.Result, error) {
+	r, _, err := Examine(ctx, f, lead, o)
+	return r, err
+}
+
+// Examine is Run, and also returns what has changed on the hosts if a path is broken.
+func Examine(ctx context.Context, f *fleet.Fleet, lead *fleet.Host, o Options) (r *check.Result, reports Reports, err error) {
+	r, err = tryPaths(ctx, f, lead, o)
+	isBroken := func(p check.Problem) bool { return p.State == check.Broken && p.Code != check.CodeAllTainted }
+	if err == nil && !r.NoPodNetwork && slices.ContainsFunc(r.Problems, isBroken) {
+		r.Changes, reports = Changes(ctx, f, troubleOf(r))
+	}
+	return r, reports, err
+}
+
+func tryPaths(ctx context.Context, f *fleet.Fleet, lead *fleet.Host, o Options) (*check.Result, error) {
 	hosts := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool {
 		return h != lead && (!h.Role.IsNode() || len(o.Nodes) > 0 && !slices.Contains(o.Nodes, h.Name))
 	})

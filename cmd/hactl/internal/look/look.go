@@ -13,7 +13,7 @@ import (
 // yieldLimit bounds what busy pods can cost a look, whose checks have two seconds.
 const yieldLimit = time.Second
 
-var commands = []string{"status", "node facts", "node remember", "node support", "etcd status", "config print", "upgrade plan"}
+var commands = []string{"status", "node facts", "node changes", "node remember", "node support", "etcd status", "config print", "upgrade plan"}
 
 // onlyLooks reports whether the arguments of hactl name such a command.
 func onlyLooks(args []string) bool {

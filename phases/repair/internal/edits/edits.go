@@ -100,29 +100,18 @@ func mostSimilar(piece string, among []string) int {
 // that was cut off or replaced only goes back as a whole, because a part of it might start, too.
 func Reversals(old, now, hint string) (texts []string) {
 	all := Between(old, now)
-	lost := 0
-	for _, e := range all {
-		lost += len(pieces(e.Old))
-	}
 	if len(all) == 0 {
 		return nil
 	}
-	if strings.HasPrefix(old, now) || 2*lost > len(pieces(old)) {
+	if isReplaced(old, now, all) {
 		return []string{old}
 	}
 	add := func(chosen func(Edit) bool) {
-		text := now
-		for _, e := range slices.Backward(all) {
-			if chosen(e) {
-				text = text[:e.offset] + e.Old + text[e.offset+len(e.New):]
-			}
-		}
-		if !slices.Contains(texts, text) {
+		if text := takeBack(now, all, chosen); !slices.Contains(texts, text) {
 			texts = append(texts, text)
 		}
 	}
-	ranked := slices.DeleteFunc(slices.Clone(all), func(e Edit) bool { return len(settings(e.Old+e.New)) == 0 })
-	slices.SortStableFunc(ranked, func(a, b Edit) int { return b.suspicion(hint) - a.suspicion(hint) })
+	ranked := slices.DeleteFunc(Ranked(all, hint), func(e Edit) bool { return len(settings(e.Old+e.New)) == 0 })
 	for _, one := range ranked {
 		add(func(e Edit) bool { return e == one })
 	}
@@ -132,10 +121,43 @@ func Reversals(old, now, hint string) (texts []string) {
 	return append(slices.DeleteFunc(texts, func(text string) bool { return text == old }), old)
 }
 
+func isReplaced(old, now string, all []Edit) bool {
+	lost := 0
+	for _, e := range all {
+		lost += len(pieces(e.Old))
+	}
+	return strings.HasPrefix(old, now) || 2*lost > len(pieces(old))
+}
+
+func takeBack(text string, all []Edit, chosen func(Edit) bool) string {
+	for _, e := range slices.Backward(all) {
+		if chosen(e) {
+			text = text[:e.offset] + e.Old + text[e.offset+len(e.New):]
+		}
+	}
+	return text
+}
+
+// Ranked returns edits with those first that a log names most clearly.
+func Ranked(all []Edit, log string) []Edit {
+	return slices.SortedStableFunc(slices.Values(all), func(a, b Edit) int { return b.Suspicion(log) - a.Suspicion(log) })
+}
+
+// Named returns the edit that a log names most clearly, and the text without it. Found is false if the log names
+// none, and for a file that only goes back as a whole.
+func Named(old, now, log string) (named Edit, without string, found bool) {
+	all := Between(old, now)
+	if len(all) == 0 || isReplaced(old, now, all) {
+		return Edit{}, now, false
+	}
+	named = Ranked(all, log)[0]
+	return named, takeBack(now, all, func(e Edit) bool { return e == named }), named.Suspicion(log) > 0
+}
+
 var word = regexp.MustCompile(`\w[\w./-]{2,}`)
 
-// suspicion counts the words that only one side of the edit has, and that the hint has too.
-func (e Edit) suspicion(hint string) (n int) {
+// Suspicion counts the words that only one side of the edit has, and that the hint has too.
+func (e Edit) Suspicion(hint string) (n int) {
 	was, is := word.FindAllString(e.Old, -1), word.FindAllString(e.New, -1)
 	for _, w := range slices.Concat(was, is) {
 		if slices.Contains(was, w) != slices.Contains(is, w) && strings.Contains(hint, w) {
