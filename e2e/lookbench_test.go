@@ -100,6 +100,9 @@ func (f *benchLab) costOfLooks(b *testing.B) {
 		b.ReportMetric(median(list), unit)
 		b.ReportMetric(median(list)/median(values[baseline][unit]), unit+"/baseline")
 	}
+	if ratio := median(values[binary]["status-s"]) / median(values[baseline]["status-s"]); ratio > 1.1 {
+		b.Errorf("status takes %.2f times as long as with the baseline; the limit is 1.1", ratio)
+	}
 }
 
 // electionsOfLooks compares 20 runs of status with the same time without them, beside a process that
