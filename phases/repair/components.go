@@ -360,8 +360,11 @@ func (t *Task) writeManifest(ctx context.Context, component string, c host.Conte
 		return t.staticPods().ReplaceOffline(ctx, component, true, write)
 	}
 	previous := parsePod([]byte(t.text(ctx, c.Path)))
-	if err := write(); err != nil || equality.Semantic.DeepEqual(previous, pod) {
+	if err := write(); err != nil {
 		return err
+	}
+	if equality.Semantic.DeepEqual(previous, pod) { // the kubelet sees no change, and would leave the pod in its back-off
+		return t.staticPods().End(ctx, time.Second, pods...)
 	}
 	if t.awaitSuccessor(ctx, component, pods) != nil && ctx.Err() == nil {
 		return t.staticPods().ReplaceOffline(ctx, component, true, func() error { return nil })
