@@ -1,4 +1,4 @@
-# This workflow has not run on GitHub yet. The shard systems runs its script in the lab, with a mirror.
+# actionlint accepts this workflow, but it has not run on GitHub yet. The shard systems runs its script in the lab, with a mirror.
 name: Download sites
 
 on:

@@ -11,7 +11,7 @@ etcd: {local: {imageTag: {{.SafeEtcd}}}}
 {{- if .Endpoint}}
 controlPlaneEndpoint: {{printf "%q" .Endpoint}}
 {{- end}}
-# No host may have an address in these ranges, and they cannot change later.
+# No host may have an address in these ranges. Later, only the pod range can be widened.
 {{- if .IPv6}}
 networking: {podSubnet: "fd00:10:244::/56", serviceSubnet: "fd00:10:96::/112"}
 {{- else}}

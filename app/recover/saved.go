@@ -122,7 +122,7 @@ func savedConfig(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 	if !endpoint.IsZero() && !isSaved {
 		c.Cluster.ControlPlaneEndpoint, c.Cluster.LoadBalancer, saved.moved = endpoint, nil, true
 	}
-	if virtual != nil { // its other settings are those of the saved load balancer
+	if virtual != nil { // the saved load balancer keeps its other settings
 		lb := *cmp.Or(cluster.LoadBalancer, virtual)
 		lb.VirtualIP, lb.Bits = virtual.VirtualIP, virtual.Bits
 		c.Cluster.LoadBalancer = &lb

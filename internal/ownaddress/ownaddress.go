@@ -29,7 +29,7 @@ type Judgement struct {
 // Host is a control plane or an etcd host.
 type Host struct {
 	Files host.Files
-	// Name is that of its Node or its member. A certificate without it is of another host, and proves nothing.
+	// Name is the name of its Node or its member. A certificate without it is of another host, and proves nothing.
 	Name, CertDir string
 	// Held are the addresses that the machine has.
 	Held []netip.Addr

@@ -169,7 +169,7 @@ func (t *Task) settleMark(ctx context.Context, p state.Pending) error {
 
 // readReleasedTrial returns the copy that the mark of an earlier release names, nil if that is gone.
 func (t *Task) readReleasedTrial(ctx context.Context) *state.Copy {
-	// Kept is "" if there was no file. SHA256 is that of the content on trial.
+	// Kept is "" if there was no file. SHA256 is the digest of the content on trial.
 	var m struct{ File, Reader, Failing, Kept, SHA256 string }
 	err := json.Unmarshal([]byte(t.text(ctx, state.TrialFile)), &m)
 	if err != nil || m.Kept != "" && t.text(ctx, m.Kept) == "" {

@@ -20,7 +20,7 @@ const (
 )
 
 // FileKey returns an identity that opens only the archive that begins with r, for a machine that must
-// not learn k's identities. The errors are those of Decrypt.
+// not learn k's identities. It returns the same errors as Decrypt.
 func (k Key) FileKey(r io.Reader) (config.Secret, error) {
 	identities, err := k.identities()
 	if err != nil {

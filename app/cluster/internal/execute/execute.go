@@ -32,7 +32,7 @@ type executor struct {
 	failures failure.List
 	// spared are the workers and load balancers without which a rescue goes on.
 	spared failure.List
-	// pace is that of the stage that runs.
+	// pace is the pace of the stage that runs.
 	pace plan.Pace
 	// refused means that a rehearsal has found the run impossible.
 	refused atomic.Bool
@@ -71,12 +71,13 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 		if i >= p.Preliminary && stopped == nil && x.failures.Err() == nil && !x.halted.Load() {
 			stopped = begin()
 		}
+		preparesNewCluster := i == p.Preliminary && p.Target == nil && !p.Rescues && stage.Pace == plan.Parallel
 		switch {
 		case stage.OnFailure == plan.CleanUp:
 			x.cleanUp(context.WithoutCancel(ctx), stage)
 		case stopped != nil || ctx.Err() != nil || x.halted.Load():
 		case x.troubles.blocks(stage):
-		case x.failures.Err() == nil && i == p.Preliminary && p.Target == nil && !p.Rescues && stage.Pace == plan.Parallel:
+		case x.failures.Err() == nil && preparesNewCluster:
 			stopped = x.prepareNew(ctx, stage, p.Stages[i+1:])
 		case x.failures.Err() == nil:
 			stopped = x.stage(ctx, stage)
