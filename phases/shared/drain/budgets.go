@@ -82,7 +82,7 @@ func managerOf(b *policyv1.PodDisruptionBudget) string {
 		return phases.Foreign("the controller of " + owner.Kind + " " + owner.Name)
 	}
 	for _, entry := range b.ManagedFields {
-		wroteSpec := entry.FieldsV1 != nil && bytes.Contains(entry.FieldsV1.Raw, []byte(`"f:spec"`))
+		wroteSpec := entry.FieldsV1 != nil && bytes.Contains(entry.FieldsV1.GetRawBytes(), []byte(`"f:spec"`))
 		applies := slices.ContainsFunc(appliers, func(name string) bool { return strings.HasPrefix(strings.ToLower(entry.Manager), name) })
 		if wroteSpec && !applies {
 			return phases.Foreign(entry.Manager)
