@@ -211,11 +211,22 @@ func (l faultLab) judge(t *testing.T, n *nodes.Node, fault faulttest.Fault) (row
 	return row
 }
 
+func (l faultLab) takesBackAWrongClusterDNS(t *testing.T) {
+	worker := l.Node("worker-1")
+	must(t, worker, "sh", "-ec", `cp /var/lib/kubelet/config.yaml /root/good; sed -i 's/^- 10.96.0.10$/&0/' /var/lib/kubelet/config.yaml; systemctl restart kubelet`)
+	defer must(t, worker, "sh", "-ec", "cmp /root/good /var/lib/kubelet/config.yaml || { cp /root/good /var/lib/kubelet/config.yaml; systemctl restart kubelet; }")
+	l.cluster(t, "apply --yes", 0, "Nothing to do.")
+	l.cluster(t, "repair --yes", 0, "10.96.0.100", "mended: worker-1: kubelet.service")
+}
+
 // TestMachineFaults causes 25 faults that HACTL_SEED chooses, in turn on a worker and on a control plane. At most
 // one in eight may go unnamed.
 func TestMachineFaults(t *testing.T) {
 	seed, _ := strconv.ParseUint(cmp.Or(os.Getenv("HACTL_SEED"), "1"), 10, 64)
 	l := startFaultLab(t, "faults")
+	if part, _ := shardPart(t); part == 1 {
+		t.Run("EditThatOnlyFailsTheCheck", l.takesBackAWrongClusterDNS)
+	}
 	var table []string
 	unnamed, numbers := 0, make([]int, 25)
 	for i := range numbers {

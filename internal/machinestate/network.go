@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// podBridge has a carrier and a hardware address only from the pods that are on it.
+// podBridge has a carrier, its MTU and its hardware address only from the pods that are on it.
 const podBridge = "cni0"
 
 // The beginnings of the names of things that the comparison tells apart.
@@ -47,6 +47,9 @@ func (r reader) links(ctx context.Context) Things {
 			state += ", as a port of " + master
 		}
 		things[theLink+name], things["the MTU of "+name], things["the qdisc of "+name] = state, after(words, "mtu"), after(words, "qdisc")
+		if name == podBridge && slices.Contains(flags, "NO-CARRIER") {
+			delete(things, "the MTU of "+name)
+		}
 		if address := after(words, "link/ether"); address != "" && name != podBridge {
 			things[theHardwareAddress+name] = address
 		}

@@ -43,7 +43,10 @@ func TestSeededFaultsComeFirst(t *testing.T) {
 func TestPodsChangeNothing(t *testing.T) {
 	m := newMachine(t)
 	m.set("/etc/keepalived/keepalived.conf", "virtual_ipaddress {\n  10.0.0.100/24 dev eth0\n}\n")
+	withPods := m.texts[links]
+	m.edit(links, `cni0: <(\S+) mtu 1450`, "cni0: <NO-CARRIER,$1 mtu 1500")
 	m.remember()
+	m.set(links, withPods)
 	m.live()
 	m.add(addresses, `2: eth0    inet 10.0.0.100/24 scope global secondary eth0\       valid_lft forever preferred_lft forever`)
 	m.add(routes, "local 10.0.0.100 dev eth0 table local proto kernel scope host src 10.0.0.21")

@@ -41,7 +41,9 @@ func (t *Task) manifest(ctx context.Context) string {
 }
 
 func startStatic(ctx context.Context, t *Task) error {
-	t.Setup = Setup{ID: fmt.Sprint(namePrefix, t.PID), Namespace: metav1.NamespaceSystem, Nodes: []string{t.Node}}
+	// A repair checks several times, and must not find the pod of the check before.
+	id := fmt.Sprint(namePrefix, t.PID, "-", strings.TrimPrefix(newID(), namePrefix))
+	t.Setup = Setup{ID: id, Namespace: metav1.NamespaceSystem, Nodes: []string{t.Node}}
 	s, kubelet := &t.Setup, kubeletconf.Read(ctx, t.Host)
 	if conf, err := nodefiles.ReadKubeconfig(ctx, t.Host, kubelet.Kubeconfig); err == nil && conf.Cluster != nil {
 		s.Endpoint = hostPort(conf.Cluster.Server)
@@ -96,7 +98,8 @@ const watchRetry = time.Second
 func (t *Task) writeManifest(ctx context.Context, dir string) (remind func(context.Context) error, _ error) {
 	listing, missing := t.Host.Stat(ctx, dir)
 	for _, name := range listing.Names {
-		if process, ours := strings.CutPrefix(strings.TrimSuffix(name, ".yaml"), namePrefix); ours && t.hasEnded(ctx, process) {
+		id, ours := strings.CutPrefix(strings.TrimSuffix(name, ".yaml"), namePrefix)
+		if process, _, _ := strings.Cut(id, "-"); ours && t.hasEnded(ctx, process) {
 			_ = t.Host.Remove(ctx, path.Join(dir, name)) // the write below reports what is wrong with the directory
 		}
 	}

@@ -70,10 +70,12 @@ func (t *Task) examineSuspects(ctx context.Context, files []File, causes finding
 		}
 		list.add(f.with(remedy, func(ctx context.Context) error {
 			err := mend(ctx)
-			if err == nil {
-				t.cleared = append(t.cleared, name)
+			if err != nil { // the next examination of hactl cluster has no suspects
+				phases.Warn(ctx, name+": tried to "+remedy.Text()+": "+phases.Foreign(err.Error()))
+				return err
 			}
-			return err
+			t.cleared = append(t.cleared, name)
+			return nil
 		}))
 	}
 	return list

@@ -75,7 +75,7 @@ func Changes(ctx context.Context, f *fleet.Fleet, t Trouble) (notes []string, _ 
 		}
 		r := *reports[h.Name]
 		if t.WithoutFiles && len(r.Files) > 0 {
-			if r.Files = nil; !r.Differs() {
+			if r.Files, r.Earlier = nil, nil; !r.Differs() {
 				continue
 			}
 		}
