@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -132,8 +133,14 @@ func (m Machine) nameServers() (list []Fault) {
 // mountLine matches a writable mount of a directory near the root, outside those of the kernel.
 const mountLine = `^\S+ \S+ \S+ \S+ (/(?:run|tmp|opt|var|etc|usr)(?:/[a-z]+){0,2}) rw\S* .*- (\S+) `
 
+// ownMounts returns their points and types, without those that the manager of a container shares with it.
+func (m Machine) ownMounts() [][]string {
+	isShared := func(mount []string) bool { return strings.HasPrefix(mount[0], "/run/host") }
+	return slices.DeleteFunc(m.matches("cat /proc/1/mountinfo", mountLine), isShared)
+}
+
 func (m Machine) mounts() (list []Fault) {
-	for _, mount := range m.matches("cat /proc/1/mountinfo", mountLine) {
+	for _, mount := range m.ownMounts() {
 		point := mount[0]
 		list = append(list, fault("mount", "mount -o remount,bind,ro "+point, "mount -o remount,bind,rw "+point, "mount", point))
 		if point != "/run" { // without it, nothing could undo that
@@ -145,7 +152,7 @@ func (m Machine) mounts() (list []Fault) {
 
 // capacity shrinks a file system in memory to what it holds, which costs no memory. A disk may be shared.
 func (m Machine) capacity() (list []Fault) {
-	for _, mount := range m.matches("cat /proc/1/mountinfo", mountLine) {
+	for _, mount := range m.ownMounts() {
 		if mount[1] != "tmpfs" {
 			continue
 		}
