@@ -68,6 +68,8 @@ QUICK   := GOGC=$${GOGC:-400}
 # The race detector would spend most of its time in the inner loops of scrypt and the YAML parsers.
 # It therefore misses what yaml/v3 writes into a value, but not what sigs.k8s.io/yaml does.
 RACE    := -race -gcflags=golang.org/x/crypto/scrypt=-race=false -gcflags=go.yaml.in/yaml/...=-race=false
+# make test runs these, too. They are slow under the race detector, and repeat code that other tests show it.
+UNRACED := TestReleased.*|TestEachDamage.*|TestPairsOfDamage|TestSeededMistakes|TestJoinFailsAtEachChange|TestInterruptedAtEachCommand|TestUpgradeKeepsRandomEdits|TestImportedFileOpensNoLocalFile
 
 help: ## show this help
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
@@ -143,7 +145,7 @@ lint:
 race: root
 	@mkdir -p $(LOGS)
 	@$(QUICK) $(TOOL) gotestsum --jsonfile $(LOGS)/check.json --raw-command -- \
-		env CGO_ENABLED=1 $(GO) test -json $(RACE) -short -vet=off -tags $(TAGS),root -timeout 30m ./...
+		env CGO_ENABLED=1 $(GO) test -json $(RACE) -short -vet=off -tags $(TAGS),root -skip '^($(UNRACED))$$' -timeout 30m ./...
 	@$(GO) run ./e2e/internal/tiers skips $(LOGS)/check.json
 
 host: root
