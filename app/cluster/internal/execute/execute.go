@@ -103,8 +103,11 @@ func (r Refusal) Unwrap() error { return r.error }
 // spares reports whether the run goes on after a task has failed. Workers take turns where the change itself
 // may harm them, so there it must not reach further ones.
 func (x *executor) spares(t plan.Task) bool {
+	if !x.plan.Rescues { // only a rescue ends all tasks of a stage before x.pace changes
+		return false
+	}
 	takesTurns := t.Role == spec.Worker && x.pace != plan.Parallel
-	return x.plan.Rescues && t.Role.Untrusted() && !takesTurns
+	return t.Role.Untrusted() && !takesTurns
 }
 
 // withSpared adds the failures of the spared hosts to the error of a run, which may be nil.
