@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
@@ -136,6 +137,11 @@ func startsOf(t *testing.T, datastore string, first moment, op operation, seen m
 			}
 			if len(rest) > 1 {
 				list = append(list, start{w.now(), op.name + "-half", rest[1:], op})
+			}
+		}
+		if op.name == "Upgrade" { // it replaces all manifests, which only the check at its end records again
+			if _, err := repair.Remember(t.Context(), w.app); err != nil {
+				t.Fatal(err)
 			}
 		}
 		if end := w.now(); op.leavesTraces {
