@@ -31,7 +31,7 @@ func CheckHost() error {
 // hostTools maps the programs that the lab runs on the machine itself to their
 // Debian packages.
 var hostTools = []struct{ program, pkg string }{
-	{"debootstrap", "debootstrap"},
+	{"mmdebstrap", "mmdebstrap"},
 	{"systemd-nspawn", "systemd-container"},
 	{"nsenter", "util-linux"},
 	{"mount", "mount"},
@@ -76,14 +76,20 @@ func writableCgroups(mounts string) bool {
 func missingPackages() ([]string, error) {
 	var programs, packages []string
 	for _, t := range hostTools {
-		if _, err := exec.LookPath(t.program); err != nil {
+		hasSubstitute := t.program == "mmdebstrap" && inPath("debootstrap")
+		if !inPath(t.program) && !hasSubstitute {
 			programs, packages = append(programs, t.program), append(packages, t.pkg)
 		}
 	}
-	if _, err := exec.LookPath("apt-get"); err != nil && len(programs) > 0 {
+	if !inPath("apt-get") && len(programs) > 0 {
 		return nil, fmt.Errorf("%w: install %s with your package manager", ErrHost, strings.Join(programs, ", "))
 	}
 	return packages, nil
+}
+
+func inPath(program string) bool {
+	_, err := exec.LookPath(program)
+	return err == nil
 }
 
 // prepareHost checks the machine, then names and installs the missing packages.

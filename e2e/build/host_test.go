@@ -16,7 +16,7 @@ func TestMissingPackages(t *testing.T) {
 		err                    error
 	}{
 		"Complete": {"apt is only needed to install", "debootstrap systemd-nspawn nsenter mount", "", nil},
-		"Apt":      {"apt installs the rest", "apt-get nsenter mount", "debootstrap systemd-container", nil},
+		"Apt":      {"apt installs the rest", "apt-get nsenter mount", "mmdebstrap systemd-container", nil},
 		"NoApt":    {"the user must install the rest", "nsenter mount", "", ErrHost},
 	}
 	for name, c := range cases {

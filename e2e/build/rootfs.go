@@ -89,7 +89,7 @@ func (b *builder) bootstrap(ctx context.Context, suite, root string) error {
 // installer returns the command that installs Debian into a directory. mmdebstrap is quicker, because
 // it lets apt do the work, but not every distribution has it.
 func installer() []string {
-	if _, err := exec.LookPath("mmdebstrap"); err != nil {
+	if !inPath("mmdebstrap") {
 		return []string{"debootstrap"}
 	}
 	return []string{"mmdebstrap", "--mode=root", "--components=main"}
