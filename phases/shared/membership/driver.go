@@ -125,7 +125,10 @@ func (j *Join) decide(ctx context.Context, v View) (etcd.Course, error) {
 	if err != nil || c == etcd.CourseResume || c == etcd.CourseReplace {
 		return c, err
 	}
-	return c, j.blocked(v)
+	if j.blocked(v) == nil {
+		return c, nil
+	}
+	return c, j.blocked(j.confirmed(ctx, v))
 }
 
 // Apply adds the member as a learner, starts it, and gives it its vote when it

@@ -474,3 +474,24 @@ func TestUndoKeepsBackups(t *testing.T) {
 		t.Errorf("%v; the members: %s", err, b.roles())
 	}
 }
+
+func TestSlowMemberIsNotDead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBox(t)
+		b.etcd.Join("etcd-3", peer(3))
+		b.etcd.Join("etcd-4", peer(4))
+		until := time.Now().Add(8 * time.Second)
+		b.must(b.etcd.Edit("etcd-4", func(h *etcd.MemberHealth) {
+			if time.Now().Before(until) {
+				h.Err = etcd.ErrUnreachable
+			}
+		}))
+		b.etcd.Intercept(func(m etcdtest.Method) error {
+			if m == etcdtest.MethodHealth && time.Now().Before(until) {
+				time.Sleep(2 * time.Second) // until the question times out
+			}
+			return nil
+		})
+		b.must(b.member().Apply(t.Context()))
+	})
+}

@@ -149,6 +149,17 @@ func (j *Join) blocked(v View) error {
 // not count: if it is dead, it is replaced.
 func (j *Join) dead(v View) []etcd.MemberHealth { return v.Report.DeadVoters(j.own.PeerURL()) }
 
+// confirmed asks silent members again before a join is refused because of them: their machines may only be busy.
+func (j *Join) confirmed(ctx context.Context, v View) View {
+	if len(j.dead(v)) == 0 {
+		return v
+	}
+	if later, err := etcd.ConfirmHealth(ctx, j.cluster); err == nil {
+		v.Report = later
+	}
+	return v
+}
+
 // warnOfDead reports the dead members that etcd can do without.
 func (j *Join) warnOfDead(ctx context.Context, v View) {
 	w := j.own.Words

@@ -103,6 +103,7 @@ func (j *Join) refused(ctx context.Context, began time.Time) error {
 	if err != nil {
 		return err
 	}
+	v = j.confirmed(ctx, v)
 	if dead := j.dead(v); len(dead) > 0 && j.own.now().Sub(began) >= settles {
 		return j.own.Words.deadMembers(dead)
 	}
