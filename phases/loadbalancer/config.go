@@ -163,6 +163,14 @@ func rollBack(ctx context.Context, t *Task) error {
 	if err != nil || p == nil {
 		return err
 	}
+	edited, err := t.editedSince(ctx, p)
+	if err != nil {
+		return err
+	}
+	if edited {
+		phases.Warn(ctx, t.Program.File()+" was edited meanwhile, and stays as it is")
+		return t.commit(ctx)
+	}
 	if err := t.restore(ctx, p.Old); err != nil {
 		return err
 	}
@@ -177,6 +185,19 @@ func rollBack(ctx context.Context, t *Task) error {
 		}
 	}
 	return errors.Join(err, t.Host.Remove(ctx, loadedFile(t.Program.Unit())), t.commit(ctx))
+}
+
+// editedSince reports whether the file has a content that is neither hactl's nor the one that a replacement has kept.
+func (t *Task) editedSince(ctx context.Context, p *pending) (bool, error) {
+	f, err := t.readFile(ctx)
+	if err != nil || !f.mustKeep() || bytes.Equal(f.data, t.Config) {
+		return false, err
+	}
+	if p.Old == "" {
+		return true, nil
+	}
+	kept, err := nodefiles.ReadIfExists(ctx, t.Host, p.Old)
+	return !bytes.Equal(f.data, kept), err
 }
 
 // restore puts the copy, "" for no file, in place.

@@ -420,3 +420,19 @@ func TestInstallFails(t *testing.T) {
 		})
 	}
 }
+
+func TestRollbackKeepsALaterEdit(t *testing.T) {
+	first, second := rendered(t, "cp-1=10.0.0.11:6443"), rendered(t, "cp-2=10.0.0.12:6443")
+	h := newHost(t)
+	h.set(first)
+	if err := loadbalancer.ConfigPhase().Apply(t.Context(), h.task(second)); err != nil { // then hactl is killed
+		t.Fatal(err)
+	}
+	edited := string(second) + "# mine\n"
+	h.write(cfg, edited)
+	task := h.task(rendered(t, "cp-3=10.0.0.13:6443"))
+	task.Force, h.broken = true, "cp-3"
+	if _, err := run(t, task); err == nil || h.file(cfg) != edited {
+		t.Errorf("the error is %v, and the file:\n%s", err, h.file(cfg))
+	}
+}
