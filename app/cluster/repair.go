@@ -301,7 +301,7 @@ func (run *repairRun) result(last *plan.Treatment, seen *observe.Examination) *R
 		r.Notes = append(r.Notes, a.String())
 	}
 	if seen.Unavailable != nil && len(r.Damage) == 0 {
-		fixes := []string{"read the logs of etcd and the API servers, which this collects: hactl cluster support"}
+		fixes := []string{"read the logs of etcd and the API servers, which this collects: hactl cluster support support.tar.gz"}
 		if len(run.fleet.Silent) > 0 {
 			fixes = append(fixes, "if control planes are gone for good: hactl cluster recover")
 		}

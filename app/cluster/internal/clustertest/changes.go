@@ -287,6 +287,7 @@ func (p *process) recover() error {
 	if p.has("--snapshot") {
 		_, ca := p.open(p.value("--snapshot"))
 		p.restoredID, p.ca = p.etcdID, cmp.Or(ca, p.ca)
+		p.change = nil // the snapshot is older than its record
 	}
 	clear(p.Members)
 	if p.m.Role == nodeinfo.EtcdHost {

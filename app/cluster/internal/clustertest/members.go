@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/token"
 )
@@ -44,6 +45,9 @@ func (p *process) prepare() error {
 	}
 	if err == nil && p.value("--role") != "etcd" {
 		p.installSoftware()
+		if p.has("--replace-kubelet") {
+			p.m.Kubelet.Installed = ""
+		}
 		p.m.Kubelet.Installed = cmp.Or(p.m.Kubelet.Installed, docs.Init.Cluster.Version)
 	}
 	return err
@@ -54,6 +58,7 @@ func (p *process) initialize() error {
 	if err != nil {
 		return err
 	}
+	p.forgetDestroyed()
 	switch external := docs.Init.Cluster.Etcd.External; {
 	case p.m.Journal == "init":
 	case len(p.Members) > 0 && external == nil:
@@ -68,7 +73,24 @@ func (p *process) initialize() error {
 	}
 	p.Config, p.m.Journal, p.founder, p.created = &docs.Init.Cluster, "init", p.m.Addresses[0], time.Now()
 	p.m.patches = docs.Init.PatchesDir
+	if p.Config.WantsEncryption() {
+		atrest.Set(p.Config, atrest.Enabled)
+	}
 	return p.register(docs.Init.Node, nodeinfo.ControlPlane)
+}
+
+// forgetDestroyed empties the API of a cluster whose machines have all been reset.
+func (w *World) forgetDestroyed() {
+	for _, m := range w.Machines {
+		if m.Role != nodeinfo.None || w.Config == nil {
+			return
+		}
+	}
+	clear(w.Nodes)
+	clear(w.Members)
+	clear(w.Tokens)
+	clear(w.objects)
+	w.change, w.Marks, w.previous = nil, "", ""
 }
 
 func (p *process) register(n config.Node, role nodeinfo.Role) error {

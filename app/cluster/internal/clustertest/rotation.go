@@ -127,3 +127,6 @@ func (p *process) rotateCA() error {
 		}
 	})
 }
+
+// ChangesKeys reports whether a CA rotation or a change of encryption is unfinished.
+func (w *World) ChangesKeys() bool { return w.change != nil }

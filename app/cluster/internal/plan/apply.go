@@ -246,6 +246,15 @@ func (b *builder) install(h spec.Host) []Step {
 	return []Step{action(h, Install).does(setsVersion(programHactl, b.facts(h).Offered.Version))}
 }
 
+// hasLeftoverKubelet reports whether a machine that is not a node has a kubelet of another version that hactl may
+// replace, as after a reset.
+func (h *HostState) hasLeftoverKubelet(version string) bool {
+	if h == nil || !h.bare() || h.Kubelet.Packaged {
+		return false
+	}
+	return h.Kubelet.Installed != "" && h.Kubelet.Installed != version
+}
+
 // software returns node prepare, or the part of it that the arguments select.
 func (b *builder) software(h spec.Host, cluster *config.Cluster, part ...string) Step {
 	args := slices.Concat([]string{"node", "prepare"}, part, []string{"--role", string(h.Role), "--config", "-"})
@@ -255,6 +264,9 @@ func (b *builder) software(h spec.Host, cluster *config.Cluster, part ...string)
 		args = append(args, b.spec.SourceFlags()...)
 		if h.Role.IsNode() {
 			args = append(args, b.spec.SoftwareFlags()...)
+		}
+		if h.Role.IsNode() && b.facts(h).hasLeftoverKubelet(cluster.Version) {
+			args = append(args, "--replace-kubelet")
 		}
 		if h.Role.IsNode() && b.spec.PodNetwork != "" { // the kernel must have what it needs
 			args = append(args, "--pod-network", b.spec.PodNetwork)

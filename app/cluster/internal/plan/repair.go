@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -105,9 +106,28 @@ func (r *repairer) skipOutsiders() {
 			if r.known(h) {
 				fix = "if it was reinstalled: hactl cluster apply --lost " + h.Name
 			}
+			if h.Role == r.memberRole() {
+				fix = cmp.Or(r.recovery(), fix)
+			}
 			r.skip(h.Name+" is not in service", "it has not been set up for the role "+string(h.Role), fix)
 		}
 	}
+}
+
+// recovery returns the fix for a cluster without an API in which at least half of the hosts of etcd are empty, and ""
+// for any other. hactl cluster apply would refuse such a cluster.
+func (r *repairer) recovery() string {
+	listed := len(r.spec.Present(r.memberRole()))
+	empty := len(where(r.present(r.memberRole()), func(h spec.Host) bool { return r.facts(h).bare() }))
+	hasExisted := len(r.joined(spec.ControlPlane, spec.Worker)) > 0
+	ownsEtcd := r.spec.Cluster.Etcd.Local != nil || r.memberRole() == spec.Etcd
+	switch {
+	case r.state.Cluster != nil, !hasExisted, !ownsEtcd, 2*empty < listed:
+		return ""
+	case empty == listed:
+		return "no host has etcd's data: hactl cluster recover --snapshot FILE"
+	}
+	return "if it was reinstalled, too few members of etcd are left for a quorum: hactl cluster recover"
 }
 
 func (r *repairer) mendHosts(name string, pace Pace, role spec.Role) {

@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
 )
 
 // caHash matches the hash of a CA, as in a join command.
@@ -60,8 +63,16 @@ func (b *builder) strangers() (found []*violation) {
 		otherEndpoint := len(b.joined(spec.ControlPlane)) == 0 && slices.ContainsFunc(b.endpointsOf(f), func(endpoint string) bool {
 			return endpoint != b.endpointOf(&b.spec.Cluster).String() && !slices.Contains(endpoints, endpoint)
 		})
-		if otherCA || otherEtcd || otherEndpoint {
+		switch {
+		case otherCA || otherEtcd:
 			found = append(found, violates(h.Name, "it belongs to another cluster", nil, "remove "+h.Name+" from the file"))
+		case otherEndpoint: // a change of the endpoint may not have reached it
+			what := "it uses the endpoint " + phases.Foreign(strings.Join(slices.Compact(b.endpointsOf(f)), " and ")) +
+				", but the file has " + b.endpointOf(&b.spec.Cluster).String()
+			found = append(found, violates(h.Name, what, nil,
+				"if it belongs to another cluster, remove "+h.Name+" from the file",
+				"if the endpoint has changed, reset it: "+advice.On(h.Name, "hactl reset --force"),
+				"then let it join again: hactl cluster apply --lost "+h.Name))
 		}
 	}
 	return found
