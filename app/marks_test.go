@@ -17,7 +17,7 @@ import (
 // TestEachMark gives a node each mark with a content that hactl cannot have written. Nothing may lose the mark or
 // stop at it, and a reset leaves only what the table says.
 func TestEachMark(t *testing.T) {
-	first := firstMoment(t)
+	first := firstMoment(t, createAlone)
 	var marks []string
 	for _, item := range state.Items() {
 		if item.Kind == state.File && item.Marks != "" {

@@ -14,8 +14,12 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	appcerts "github.com/hactl/hactl/app/certs"
+	"github.com/hactl/hactl/app/datastore"
 	"github.com/hactl/hactl/app/encryption"
+	appetcd "github.com/hactl/hactl/app/etcd"
+	"github.com/hactl/hactl/app/lb"
 	"github.com/hactl/hactl/app/node"
+	apprecover "github.com/hactl/hactl/app/recover"
 	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/app/reset"
 	"github.com/hactl/hactl/app/upgrade"
@@ -24,6 +28,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // run runs a command line, and returns its error as a user sees it. Known is false for a line that only looks at
@@ -43,7 +48,7 @@ func (w *pairWorld) run(line string) (failure *app.Explanation, known bool) {
 			return nil, true
 		}
 		x := app.Explain(err)
-		for _, hint := range state.Hints(ctx, w.Host, "hactl "+prefix, began) {
+		for _, hint := range state.Hints(ctx, w.Host, "hactl "+prefix, x.Code, began) {
 			x.Fix = append(x.Fix, hint.String())
 		}
 		return &x, true
@@ -65,11 +70,16 @@ type command func(ctx context.Context, args []string) error
 // commands all accept an outage, because the cluster has one control plane.
 func (w *pairWorld) commands(a *app.App) map[string]command {
 	outage := upgrade.ReconfigureInput{AllowOutage: true}
-	return map[string]command{
-		"init": func(ctx context.Context, _ []string) error {
+	all := map[string]command{
+		"init": func(ctx context.Context, args []string) error {
 			in := apptest.Input()
 			in.Config.Cluster.Version, in.UploadCerts = firstVersion, false
 			in.Config.CertificateKey = ""
+			if slices.Contains(args, "sqlite") {
+				in.Config.Cluster.Datastore = &config.Datastore{Type: config.SQLite}
+			}
+			w.mayFound.Store(true)
+			defer w.mayFound.Store(false)
 			return only(bootstrap.Init(ctx, a, in, noTitle, apptest.Silent))
 		},
 		"reset": func(ctx context.Context, _ []string) error {
@@ -115,14 +125,63 @@ func (w *pairWorld) commands(a *app.App) map[string]command {
 		},
 		"node remember": func(ctx context.Context, _ []string) error { return only(repair.Remember(ctx, a)) },
 		"node repair":   func(ctx context.Context, _ []string) error { return repairHost(ctx, a) },
-		"certs renew": func(ctx context.Context, _ []string) error {
-			return only(appcerts.Renew(ctx, a, appcerts.RenewInput{Items: []string{"apiserver"}}, apptest.Silent))
+		"certs renew": func(ctx context.Context, args []string) error {
+			return only(appcerts.Renew(ctx, a, appcerts.RenewInput{Items: args}, apptest.Silent))
 		},
 		"certs rotate-ca": func(ctx context.Context, args []string) error { return rotateToTheEnd(ctx, a, args) },
 		"encryption": func(ctx context.Context, args []string) error {
 			in := encryption.Input{AllowOutage: true}
 			in.Action, in.Continue = encryption.Action(args[0]), len(args) > 1
 			return only(encryption.Change(ctx, a, in, noTitle, apptest.Silent))
+		},
+		"node update": func(ctx context.Context, args []string) error {
+			w.publishRunc()
+			in := node.UpdateInput{Versions: args, Mirror: "/mirror", MaxUnavailable: 1}
+			if args[0] == "--rollback" {
+				in.Versions, in.Rollback = nil, true
+			}
+			return only(node.Update(ctx, a, in, apptest.Silent))
+		},
+		"lb install": func(ctx context.Context, args []string) error {
+			in := lb.Input{Program: "haproxy", BindPort: 8443, Servers: args, Check: "readyz"}
+			return only(lb.Install(ctx, a, lb.InstallInput{Input: in}, noTitle, apptest.Silent))
+		},
+	}
+	maps.Copy(all, w.datastoreCommands(a))
+	return all
+}
+
+const snapshotFile = "/var/lib/hactl/first.snapshot"
+
+func (w *pairWorld) datastoreCommands(a *app.App) map[string]command {
+	return map[string]command{
+		"etcd init": func(ctx context.Context, _ []string) error {
+			w.mayFound.Store(true)
+			defer w.mayFound.Store(false)
+			return only(appetcd.Init(ctx, a, appetcd.HostInput{Runtime: "systemd"}, noTitle, apptest.Silent))
+		},
+		"etcd snapshot save": func(ctx context.Context, _ []string) error {
+			return only(appetcd.SnapshotSave(ctx, a, appetcd.SnapshotSaveInput{File: snapshotFile, Plain: true}, apptest.Silent))
+		},
+		"recover --snapshot": func(ctx context.Context, _ []string) error {
+			return only(apprecover.Restore(ctx, a, apprecover.RestoreInput{File: snapshotFile, Config: config.NewInit()}, noTitle, apptest.Silent))
+		},
+		"recover": func(ctx context.Context, _ []string) error {
+			return only(apprecover.Recover(ctx, a, apprecover.Input{}, noTitle, apptest.Silent))
+		},
+		"etcd member replace": func(ctx context.Context, _ []string) error {
+			in := appetcd.ReplaceInput{Member: "cp-1", Endpoints: []string{otherMembers["etcd-2"]}, Force: true}
+			return only(appetcd.Replace(ctx, a, in, noTitle, apptest.Silent))
+		},
+		"etcd move out": func(ctx context.Context, _ []string) error {
+			return only(appetcd.MoveOut(ctx, a, appetcd.MoveInput{}, noTitle, apptest.Silent))
+		},
+		"etcd upgrade": func(ctx context.Context, _ []string) error {
+			w.publishEtcd()
+			return only(appetcd.Upgrade(ctx, a, appetcd.UpgradeInput{Version: nextEtcd, Mirror: "/mirror", NoSnapshot: true}, noTitle, apptest.Silent))
+		},
+		"datastore migrate": func(ctx context.Context, _ []string) error {
+			return only(datastore.Migrate(ctx, a, datastore.MigrateInput{}, noTitle, apptest.Silent))
 		},
 	}
 }
@@ -136,17 +195,23 @@ var contentOf = map[string]string{
 
 // apply gives the API server a flag with a value, and the kubelet another number of pods.
 func (w *pairWorld) apply(ctx context.Context, a *app.App, value string) error {
+	etcdHosts, moves := "", value == "move-etcd"
+	if moves || strings.Contains(string(w.file(serverManifest)), otherMembers["etcd-2"]) {
+		etcdHosts = fmt.Sprintf(`etcd: {external: {endpoints: ["https://%s:2379"], caFile: %setcd/ca.crt,
+  certFile: %[2]sapiserver-etcd-client.crt, keyFile: %[2]sapiserver-etcd-client.key}}`, otherMembers["etcd-2"], pki)
+	}
 	docs, err := kubeadm.LoadShared("file", fmt.Appendf(nil, `apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 encryptionAlgorithm: ECDSA-P256
 apiServer: {extraArgs: [{name: external-hostname, value: %s}]}
+%s
 ---
 apiVersion: kubelet.config.k8s.io/v1beta1
 kind: KubeletConfiguration
 maxPods: %d
-`, value, 100+len(value)))
+`, value, etcdHosts, 100+len(value)))
 	succeed(w.T, err)
-	in := upgrade.ApplyInput{Given: &docs.Init.Cluster, Kinds: docs.Kinds}
+	in := upgrade.ApplyInput{Given: &docs.Init.Cluster, Kinds: docs.Kinds, MoveEtcd: moves}
 	in.AllowOutage = true
 	return only(upgrade.Apply(ctx, a, in, noTitle, apptest.Silent))
 }
@@ -154,6 +219,9 @@ maxPods: %d
 // repairHost fails if damage is left.
 func repairHost(ctx context.Context, a *app.App) error {
 	in := repair.Input{Scope: nodeinfo.ScopeHost, AllowOutage: true, Config: apptest.Input().Config}
+	if nodefiles.Any(ctx, a.Host, haproxyFile) {
+		in.Scope = nodeinfo.ScopeBalancer
+	}
 	in.Confirm, in.Mirror = func(context.Context, *repair.Result) error { return nil }, "/mirror"
 	r, err := repair.Repair(ctx, a, in, apptest.Silent)
 	if err != nil || len(r.Damage) == 0 {
@@ -185,5 +253,5 @@ func (w *pairWorld) forgetCluster() {
 		w.Without(objectNamed(name))
 	}
 	w.c.stored = map[string]string{}
-	w.setPeer("https://" + w.address + ":2380")
+	w.setRoll(roll{peer: "https://" + w.address + ":2380"})
 }

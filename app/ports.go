@@ -25,6 +25,7 @@ import (
 	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/rest"
 
+	"github.com/hactl/hactl/app/internal/datadir"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/peer"
@@ -127,6 +128,8 @@ type Ports struct {
 	// Program is the name of the program in the join commands, hactl or kubeadm;
 	// "" is hactl.
 	Program string
+	// DataDirs reads and makes etcd's data; nil means this machine's directories.
+	DataDirs datadir.Port
 	// Checks changes how preflight inspects a machine that is not the real
 	// one.
 	Checks func(*preflight.Task)

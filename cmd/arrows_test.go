@@ -101,7 +101,7 @@ func mayImport(pkg, to string) (allowed, known bool) {
 		return strings.HasPrefix(pkg, "cmd/") && to == "app/cluster", true
 	case strings.HasPrefix(pkg, "app/") && strings.Contains(pkg, "/internal/"): // like shared logic, for one group
 		return engine || port || shared || leaf, true
-	case strings.HasPrefix(to, pkg+"/internal/"):
+	case strings.HasPrefix(to, pkg+"/internal/"), isGroup && strings.HasPrefix(to, "app/internal/"):
 		return true, true
 	case pkg == "docs", pkg == "cmd/internal/page":
 		return to == "docs", true

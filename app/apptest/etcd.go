@@ -59,6 +59,7 @@ func (m *EtcdMachine) Ports() app.Ports {
 	p := m.World.Ports()
 	p.Hostname = func() (string, error) { return m.name, nil }
 	p.Address = func() (netip.Addr, error) { return m.address, nil }
+	p.Addresses = func() ([]netip.Prefix, error) { return []netip.Prefix{netip.PrefixFrom(m.address, 24)}, nil }
 	p.Now = func() time.Time { return time.Date(2026, 11, 21, 4, 0, 0, 0, time.UTC).Add(time.Since(m.w.start)) }
 	p.DialEtcd = func(ctx context.Context, files host.Files, certDir string, _ []string) (etcd.Cluster, func() error, error) {
 		if _, err := files.ReadFile(ctx, path.Join(certDir, "etcd/healthcheck-client.crt")); err != nil {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/bootstrap"
+	"github.com/hactl/hactl/app/internal/datadir"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/claim"
@@ -213,7 +214,8 @@ func newTask(ctx context.Context, m *app.Machine, name string) *migration.Task {
 		Node: staticpods.Node{Host: m.Host, Runtime: m.Runtime, Name: name}, Limit: limits.ControlPlane, Now: m.Now,
 		Open: func(ctx context.Context) (migration.Source, func() error, error) {
 			x := app.DatastoreOf(ctx, m.Host)
-			return m.DialDatastore(ctx, m.Host, app.Credentials(x), x.Endpoints)
+			store, hangUp, err := m.DialDatastore(ctx, m.Host, app.Credentials(x), x.Endpoints)
+			return datadir.OrLocal(m.DataDirs).Source(store), hangUp, err
 		},
 		Stored: func(ctx context.Context) (int64, error) {
 			x := app.DatastoreOf(ctx, m.Host)

@@ -3,6 +3,7 @@ package etcd
 import (
 	"context"
 	"io"
+	"strings"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
@@ -41,6 +42,9 @@ func Replace(ctx context.Context, a *app.App, in ReplaceInput, title func(string
 		return nil, err
 	}
 	defer m.Close()
+	if err := checkListens(ctx, m); err != nil {
+		return nil, err
+	}
 	t, err := newReplacement(ctx, m, in)
 	if err != nil {
 		return nil, err
@@ -50,6 +54,16 @@ func Replace(ctx context.Context, a *app.App, in ReplaceInput, title func(string
 		return nil, err
 	}
 	return &ReplaceResult{Member: in.Member, Backup: t.Backup, DryRun: m.Report()}, nil
+}
+
+// checkListens refuses to give up a member whose successor could not listen at its address.
+func checkListens(ctx context.Context, m *app.Machine) error {
+	flags, _ := MemberFlags(ctx, m.Host) // preflight names a damaged file
+	if flags == nil {
+		return nil
+	}
+	first, _, _ := strings.Cut(flags("listen-peer-urls"), ",")
+	return m.CheckOwnURL(first, "at which its etcd listens")
 }
 
 // newReplacement makes the task from the files of this machine.

@@ -14,12 +14,14 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/identity"
 	"github.com/hactl/hactl/phases/loadbalancer"
 	"github.com/hactl/hactl/phases/localbalancer"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/readdress"
 	"github.com/hactl/hactl/phases/ready"
@@ -29,6 +31,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/phases/shared/units"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -129,7 +132,7 @@ func newReaddressing(ctx context.Context, m *app.Machine, in AddressInput) (*rea
 	prefixes, addressErr := m.Addresses()
 	plane, planeErr := nodefiles.Cluster(ctx, m.Host, "")
 	socket, socketErr := m.RuntimeSocket(ctx)
-	isEtcdHost := plane == nil && nodefiles.Any(ctx, m.Host, etcdhost.UnitFile)
+	isEtcdHost := plane == nil && nodefiles.Any(ctx, m.Host, etcdUnitFiles...)
 	if isEtcdHost {
 		socketErr = nil
 	}
@@ -162,8 +165,11 @@ func newReaddressing(ctx context.Context, m *app.Machine, in AddressInput) (*rea
 		Resolve: m.Resolve, Now: m.Now, DryRun: in.DryRun, Moves: moves, Dial: m.DialTCP,
 	}
 	if isEtcdHost {
-		t.Records, t.Units = []string{etcdhost.UnitFile}, []string{etcdhost.Unit}
-		t.Service = func(ctx context.Context) (membership.Flags, error) { return etcdhost.UnitFlags(ctx, m.Host) }
+		t.Records, t.Units = etcdUnitFiles, nil
+		if nodefiles.Any(ctx, m.Host, etcdhost.UnitFile) {
+			t.Units = []string{etcdhost.Unit}
+		}
+		t.Service = func(ctx context.Context) (membership.Flags, error) { return etcdUnitFlags(ctx, m.Host) }
 	}
 	t.Timeouts.Default()
 	for _, p := range prefixes {
@@ -172,4 +178,20 @@ func newReaddressing(ctx context.Context, m *app.Machine, in AddressInput) (*rea
 	return &readdressing{task: t, balancer: m.Balancer(), ready: ready.Task{
 		Host: m.Host, Runtime: m.Runtime, Cluster: plane, Timeouts: t.Timeouts, Dir: config.ManifestsDir, Healthy: m.Healthy,
 	}}, nil
+}
+
+// etcdUnitFiles are etcd's unit, and the copies from which unfinished operations will write it again.
+var etcdUnitFiles = []string{etcdhost.UnitFile, state.UnitBeforeRecovery, state.UnitBeforeReplacement}
+
+// etcdUnitFlags reads the first of etcdUnitFiles that exists.
+func etcdUnitFlags(ctx context.Context, files host.Files) (membership.Flags, error) {
+	if flags, err := etcdhost.UnitFlags(ctx, files); err != nil || flags != nil {
+		return flags, err
+	}
+	for _, file := range etcdUnitFiles[1:] {
+		if data, err := nodefiles.ReadIfExists(ctx, files, file); err != nil || data != nil {
+			return membership.WordFlags(units.Command(data)), err
+		}
+	}
+	return nil, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	appetcd "github.com/hactl/hactl/app/etcd"
+	"github.com/hactl/hactl/app/internal/datadir"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
@@ -225,7 +226,7 @@ A snapshot that the first etcd host saved has it.
 		Room:        func(ctx context.Context) error { return saved.content.CheckSpace(ctx, h.Host, t.DataDir) },
 		Restore: func(ctx context.Context, to database.Dirs) error {
 			defer database.ShowRestore(ctx, to, saved.content.Size)()
-			return saved.content.Restore(t.Name, t.PeerURL(), to)
+			return datadir.OrLocal(h.DataDirs).Restore(saved.content, t.Name, t.PeerURL(), to)
 		},
 		Text: text,
 	}, nil

@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/internal/datadir"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/peer"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/ready"
@@ -152,7 +154,7 @@ func recovering(ctx context.Context, m *app.Machine, in Input) (*Recovering, err
 	if err != nil {
 		return nil, err
 	}
-	if runs == etcdhost.Systemd || nodefiles.Any(ctx, m.Host, recovery.KeptUnit(etcdhost.UnitFile)) {
+	if runs == etcdhost.Systemd || nodefiles.Any(ctx, m.Host, state.UnitBeforeRecovery, state.UnitBeforeReplacement) {
 		unit = etcdhost.UnitFile
 	} else if plane != nil || runs != "" {
 		socket, err := m.RuntimeSocket(ctx)
@@ -165,7 +167,7 @@ func recovering(ctx context.Context, m *app.Machine, in Input) (*Recovering, err
 	plane.Etcd.External = nil // the manifest of etcd may be missing after an interruption
 	plane.Default()
 	own := m.DialAPI(m.Host, staticpods.ServerURL(ctx, m.Host), app.AdminKubeconfigs)
-	r := &Recovering{}
+	r, data := &Recovering{}, datadir.OrLocal(m.DataDirs)
 	*r = Recovering{
 		recovery: recovery.Task{
 			Node: staticpods.Node{Host: m.Host, Runtime: m.Runtime, Name: names[0]}, CertDir: plane.CertificatesDir, Unit: unit,
@@ -178,7 +180,7 @@ func recovering(ctx context.Context, m *app.Machine, in Input) (*Recovering, err
 			LogEnd: func(ctx context.Context, cluster uint64, member etcd.Member, lost []etcd.Member) (peer.Position, error) {
 				return m.EtcdLogEnd(ctx, m.Host, r.recovery.CertDir, cluster, member, lost)
 			},
-			Connect: m.DialTCP, OwnLogEnd: database.LogEnd, Members: database.Members, Rebuild: database.Rebuild,
+			Connect: m.DialTCP, OwnLogEnd: database.LogEnd, Members: data.Members, Rebuild: data.Rebuild,
 			Serves: app.Readiness(own),
 			Ask:    in.Ask, DryRun: in.DryRun, Patience: recoveryPatience, Now: m.Now,
 		},

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/bootstrap"
+	"github.com/hactl/hactl/app/internal/datadir"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
@@ -280,7 +281,7 @@ func savedData(m *app.Machine, in RestoreInput, c *config.Init, saved *savedClus
 			if err := content.Forget(name, gone); err != nil {
 				return err
 			}
-			return content.Restore(name, peer, to)
+			return datadir.OrLocal(m.DataDirs).Restore(content, name, peer, to)
 		},
 		Text: fmt.Sprintf(`The cluster of %s comes back on this machine with its data of %s.
 What was written later is lost. Its endpoint is %s.

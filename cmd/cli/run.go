@@ -3,6 +3,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"os"
@@ -149,12 +150,11 @@ func (h *Program) Runs(do Use) func(*cobra.Command, []string) error {
 
 // withUnfinished adds to a failure on this host how to end the operations that may be its cause.
 func (h *Program) withUnfinished(c *cobra.Command, x app.Explanation, began time.Time) app.Explanation {
-	mayFollow := x.Code == phases.CodeFailed || x.Code == phases.CodeTimeout
-	if !mayFollow || h.App == nil || h.Kubeadm || strings.HasPrefix(c.CommandPath(), "hactl cluster") {
+	if h.App == nil || h.Kubeadm || strings.HasPrefix(c.CommandPath(), "hactl cluster") {
 		return x
 	}
-	for _, a := range state.Hints(c.Context(), h.App.Host, c.CommandPath(), began) {
-		if !strings.Contains(strings.Join(x.Fix, "\n"), a.Command) {
+	for _, a := range state.Hints(c.Context(), h.App.Host, c.CommandPath(), x.Code, began) {
+		if !strings.Contains(strings.Join(x.Fix, "\n"), cmp.Or(a.Command, a.Text)) {
 			x.Fix, x.Actions = append(x.Fix, a.String()), append(x.Actions, a)
 		}
 	}

@@ -95,21 +95,36 @@ func (list List) Changing() bool {
 	return slices.ContainsFunc(list, func(p Pending) bool { return p.Stopped || len(p.Touches) > 0 && p.Op != CARotation })
 }
 
-// Hints returns further fixes for a command that has failed on a host: to end the operations that were unfinished
-// before it began, and to repair a node that its own operation only waits for.
-func Hints(ctx context.Context, files host.Files, command string, began time.Time) (fixes []nodeinfo.Action) {
+// Hints returns further fixes for a command that has failed on a host with an exit code: to end the operations that were
+// unfinished before it began, and to repair a node that its own operation only waits for.
+func Hints(ctx context.Context, files host.Files, command string, code phases.Code, began time.Time) (fixes []nodeinfo.Action) {
 	r := &reader{ctx: ctx, files: files}
+	refused := slices.Contains([]phases.Code{phases.CodeUsage, phases.CodePreflight, phases.CodeUnsafe}, code)
+	if !refused && code != phases.CodeFailed && code != phases.CodeTimeout {
+		return nil
+	}
 	for _, p := range Unfinished(ctx, files, "") {
-		isOther := p.Finish != "" && !strings.HasPrefix(p.Finish, command)
-		mayBeCause := isOther || p.Unreadable != "" || p.Copy != nil // the same command may have been for another file
+		if refused && p.Op == CARotation { // it can last for days, and the commands that wait for it say so
+			continue
+		}
+		mayBeCause := p.isOtherThan(command) || p.Unreadable != "" || p.Copy != nil // the same command may have been for another file
 		if mayBeCause && p.Finish != applyCommand && !r.written(p.Mark).After(began) {
 			fixes = append(fixes, p.Action().Under(p.What()))
 		}
-		if waitsForNode := p.Op == Maintenance || p.Op == AddressChange; waitsForNode && !mayBeCause {
+		if waitsForNode := p.Op == Maintenance || p.Op == AddressChange; waitsForNode && !mayBeCause && !refused {
 			fixes = append(fixes, nodeinfo.Here.Run("if something on this host is broken", repairCommand))
 		}
 	}
 	return slices.Compact(fixes)
+}
+
+// isOtherThan reports whether the operation may be in the way of a command that does not end it. On a machine that is
+// half made or half removed, each command says so itself.
+func (p Pending) isOtherThan(command string) bool {
+	if p.Finish != "" {
+		return !strings.HasPrefix(p.Finish, command)
+	}
+	return len(p.Touches) > 0 && !p.Touch(WholeNode) && p.Title != command
 }
 
 // What says in one line what is unfinished.

@@ -27,6 +27,9 @@ const (
 	ReplacingDir = own + "/replacing"
 	// TrialFile is the mark with which earlier releases have tried a content during a repair.
 	TrialFile = own + "/last-worked/trial"
+	// These have etcd's unit while a recovery or a replacement of its member is unfinished.
+	UnitBeforeRecovery    = units + "/hactl-etcd.service.before-recovery"
+	UnitBeforeReplacement = units + "/.before-replacement-hactl-etcd.service"
 
 	journal      = kubelet + "/hactl.yaml"
 	kineSettings = kubernetes + "/kine.env"
@@ -52,7 +55,7 @@ func marks() []Item {
 		file(Keep, "the snapshot that is being restored", config.DefaultEtcdDir+"/backup-unfinished/snapshot").marking(Restore, ofThisNode),
 		file(TakeDown, "the same, for a datastore other than etcd", kubelet+"/backup-unfinished/snapshot").marking(Restore, ofThisNode),
 		file(TakeDown, "the role that the first init or join is making", CreationFile).marking(Creation, readCreation),
-		file(Remove, "etcd's manifest or unit during a recovery", manifests+"/.etcd-before-recovery.yaml", units+"/hactl-etcd.service.before-recovery").
+		file(Remove, "etcd's manifest or unit during a recovery", manifests+"/.etcd-before-recovery.yaml", UnitBeforeRecovery).
 			marking(Recovery, nil),
 		file(Remove, "the boot in which the host was taken out of service", MaintenanceFile).marking(Maintenance, readMaintenance),
 		file(TakeDown, "the old and the new address of this host", AddressFile).marking(AddressChange, readAddressChange),
@@ -96,6 +99,7 @@ func records() []Item {
 		file(TakeDown, "the last automatic renewal", own+"/certs.yaml"),
 		file(TakeDown, "the credentials and lists of servers of load balancers", own+"/lb", own+"/lb-agent"),
 		file(TakeDown, "etcd's manifest during a migration", own+"/migration"),
+		file(Remove, "the copy of the data that a recovery or a migration is making", config.DefaultEtcdDir+"/recovery", config.DefaultEtcdDir+"/migration"),
 		file(Keep, "the settings that hactl has given the host", nodeinfo.SettingsFile),
 		file(Keep, "that the cluster's file has set up the timer of snapshots", own+"/snapshots-from-file"),
 		file(Keep, "snapshots", own+"/snapshots", own+"/*.snapshot", own+"/.in-transit-*"),

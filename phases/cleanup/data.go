@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -35,7 +36,10 @@ func (t *Task) findData(ctx context.Context, f *found) error {
 	if err != nil {
 		return err
 	}
-	names = slices.DeleteFunc(names, func(n string) bool { return n == "lost+found" })
+	names = slices.DeleteFunc(names, func(n string) bool {
+		item, _ := state.Find(state.File, path.Join(dir, n))
+		return n == "lost+found" || item.Reset == state.Remove
+	})
 	if !ours {
 		if len(names) > 0 {
 			f.leave(dir, "nothing says that the control plane of this node made it")

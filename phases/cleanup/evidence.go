@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -72,6 +73,9 @@ func (t *Task) findEvidence(ctx context.Context, f *found) error {
 	default:
 		f.says = kept
 	}
+	if member == nil && !f.says.External && f.says.DataDir == "" {
+		member = t.awaitedMember(ctx)
+	}
 	if member == nil || f.says.External {
 		// With an API server, the node has been a control plane again since then.
 		f.says.MemberGone = member == nil && server == nil && kept.MemberGone
@@ -80,6 +84,20 @@ func (t *Task) findEvidence(ctx context.Context, f *found) error {
 	f.says.MemberGone = false
 	flags := membership.PodFlags(member) // the data may have moved since the journal was written
 	f.says.DataDir, f.says.WALDir = cmp.Or(flags("data-dir"), f.says.DataDir), flags("wal-dir")
+	return nil
+}
+
+// awaitedMember returns the manifest of etcd that an unfinished operation keeps from the kubelet, or nil.
+func (t *Task) awaitedMember(ctx context.Context) *corev1.Pod {
+	if nodefiles.Migrating(ctx, t.Host) {
+		pod, _ := staticpod.Read(ctx, t.Host, nodefiles.MigrationDir, "etcd") // without it, the data is left alone
+		return pod
+	}
+	for _, name := range []string{nodefiles.EtcdBeforeRecovery, nodefiles.BeforeReplacement + "etcd"} {
+		if pod, err := staticpod.Read(ctx, t.Host, t.manifestDir(), name); err == nil {
+			return pod
+		}
+	}
 	return nil
 }
 

@@ -192,7 +192,7 @@ func (t *Task) checkEtcd(ctx context.Context) error {
 	if !t.Change.ControlPlane {
 		return nil
 	}
-	if flags, _, err := t.member(ctx); err != nil || flags != nil {
+	if flags, _, err := t.member(ctx); err != nil || flags != nil || t.Service != nil {
 		return err
 	}
 	server, err := staticpod.Read(ctx, t.Host, config.ManifestsDir, roster.APIServer)

@@ -9,9 +9,11 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/symptom"
 )
 
@@ -25,11 +27,19 @@ func (t *Task) memberFlags(ctx context.Context) (membership.Flags, error) {
 	return membership.ReadFlags(ctx, t.Host, config.ManifestsDir)
 }
 
+// getsNewMember reports whether an unfinished operation has taken away the member's unit or data. That operation
+// gives the new member the address in the files.
+func (t *Task) getsNewMember(ctx context.Context, flags membership.Flags) bool {
+	lacksUnit := t.Service != nil && len(t.Units) == 0
+	wouldJoin := flags("initial-cluster-state") == "existing" && !nodefiles.Any(ctx, t.Host, flags.LogDir(config.DefaultEtcdDir))
+	return (lacksUnit || wouldJoin) && state.Unfinished(ctx, t.Host, t.CertDir).Of(state.Recovery, state.Replacement) != nil
+}
+
 // member returns the flags of this node's etcd member and the owner of its data, nil if the node
 // has no member.
 func (t *Task) member(ctx context.Context) (membership.Flags, *etcd.Owner, error) {
 	flags, err := t.memberFlags(ctx)
-	if err != nil || flags == nil {
+	if err != nil || flags == nil || t.getsNewMember(ctx, flags) {
 		return nil, nil, err
 	}
 	dir := flags.LogDir(config.DefaultEtcdDir)

@@ -54,10 +54,11 @@ func (t *Task) restartService(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, _ = t.Host.Exec(ctx, append([]string{"systemctl", "reset-failed"}, t.Units...)...) // it may have reached its limit of starts
-	_, err = t.Host.Exec(ctx, append([]string{"systemctl", "restart", "--no-block"}, t.Units...)...)
-	if err != nil {
-		return err
+	for _, unit := range t.Units {
+		_, _ = t.Host.Exec(ctx, "systemctl", "reset-failed", unit) // it may have reached its limit of starts
+		if _, err := t.Host.Exec(ctx, "systemctl", "restart", "--no-block", unit); err != nil {
+			return err
+		}
 	}
 	t.Change.Restarted = true
 	return t.save(ctx)

@@ -165,6 +165,11 @@ func (t *Task) kept() string {
 // this name.
 func KeptUnit(unit string) string { return unit + ".before-recovery" }
 
+// beforeReplacement is the copy of the file that an unfinished replacement of the member has made.
+func (t *Task) beforeReplacement() string {
+	return path.Join(path.Dir(t.file()), nodefiles.BeforeReplacement+path.Base(t.file()))
+}
+
 // service runs etcd.
 func (t *Task) service() string {
 	if t.Unit != "" {
@@ -238,6 +243,9 @@ func (t *Task) load(ctx context.Context) error {
 	t.placed = t.resumed && nodefiles.Any(ctx, t.Host, t.file())
 	if errors.Is(err, fs.ErrNotExist) {
 		pod, err = t.read(ctx, t.file())
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		pod, err = t.read(ctx, t.beforeReplacement())
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return phases.CodeUsage.Fault("this node has no member of etcd", nil,

@@ -67,8 +67,27 @@ func startAgain(ctx context.Context, t *Task) error {
 	})
 }
 
+// reinstateMember brings back the file of a member that an interrupted replacement has stopped. Preflight has
+// found its data, which may be the last.
+func (t *Task) reinstateMember(ctx context.Context) error {
+	if nodefiles.Any(ctx, t.Host, t.file()) {
+		return nil
+	}
+	data, err := t.Host.ReadFile(ctx, t.beforeReplacement())
+	switch {
+	case err != nil:
+		return err
+	case t.Unit != "":
+		return units.Start(ctx, t.Host, t.Unit, data)
+	}
+	return t.Host.WriteFile(ctx, t.file(), data, 0o600)
+}
+
 // start starts etcd, and returns when etcd has a quorum or will not get one.
 func start(ctx context.Context, t *Task) error {
+	if err := t.reinstateMember(ctx); err != nil {
+		return err
+	}
 	if err := startService(ctx, t); err != nil {
 		return err
 	}
@@ -195,7 +214,8 @@ func restore(ctx context.Context, t *Task) error {
 			return err
 		}
 	}
-	if err := t.Host.RemoveAll(ctx, all...); err != nil {
+	// No member is left from which an unfinished replacement could get data.
+	if err := t.Host.RemoveAll(ctx, append(all, t.beforeReplacement())...); err != nil {
 		return err
 	}
 	phases.Report(ctx, "the old data of etcd is now in "+t.Backup)

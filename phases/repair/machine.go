@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/etcdservice"
@@ -73,7 +74,7 @@ func Identify(ctx context.Context, files host.Files, hostname string) Machine {
 		m.Socket = cmp.Or(detected, cri.DefaultSocket)
 	}
 	m.CertDir = m.findCertDir(ctx, files)
-	m.EtcdService = hasUnit(ctx, files, etcdUnit)
+	m.EtcdService = hasUnit(ctx, files, etcdUnit) || nodefiles.Any(ctx, files, state.UnitBeforeRecovery, state.UnitBeforeReplacement)
 	m.Role = m.findRole(ctx, files)
 	m.Kine = m.Role == nodeinfo.ControlPlane && (hasUnit(ctx, files, nodefiles.KineUnit) || nodefiles.Any(ctx, files, nodefiles.KineSettings))
 	m.Member = m.Role == nodeinfo.EtcdHost || m.Role == nodeinfo.ControlPlane && !m.Kine && m.hasStackedEtcd(ctx, files)

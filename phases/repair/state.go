@@ -161,6 +161,9 @@ func (t *Task) judgeEtcdData(ctx context.Context, dir string, flags membership.F
 func (t *Task) replaceMember(ctx context.Context) error {
 	_ = t.releaseKubelet(ctx) // without that, the new member only starts later
 	err := t.ReplaceMember(ctx)
+	if fault, is := errors.AsType[*phases.Fault](err); is && fault.Code() == phases.CodeUsage {
+		return err // it lacks an input, which says nothing about the other members
+	}
 	if err != nil {
 		advice := new(finding).orElse("if the other members can be brought back, do that, and repair again").
 			orAct(nodeinfo.Action{Text: "otherwise", Command: "hactl cluster recover", Place: nodeinfo.Operator}).

@@ -190,7 +190,8 @@ func (t *Task) check(ctx context.Context) (id uint64, err error) {
 		}
 		working, taken := false, false
 		r.Members = slices.DeleteFunc(slices.Clone(r.Members), func(m etcd.MemberHealth) bool {
-			own := t.isOwn(m)
+			hasMoved := m.Err != nil && data != nil && data.Member == m.ID // etcd lists it at its old address
+			own := t.isOwn(m) || hasMoved
 			if own {
 				id, working = m.ID, works(m)
 				taken = m.Err == nil && data != nil && data.Member != m.ID
