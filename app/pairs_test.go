@@ -88,7 +88,7 @@ func startsOf(t *testing.T, datastore string, first moment, op operation, seen m
 				list = append(list, start{w.now(), op.name + "-half", rest[1:], op})
 			}
 		}
-		if op.name == "Upgrade" { // it replaces all manifests, which only the check at its end records again
+		if op.name == "Upgrade" || op.name == "Restore" { // they replace all manifests, which only the check afterwards records
 			if _, err := repair.Remember(t.Context(), w.app); err != nil {
 				t.Fatal(err)
 			}

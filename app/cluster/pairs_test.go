@@ -124,8 +124,8 @@ func (o *operator) onHost(host, command string) {
 	equal(o, "the exit code of "+command, 0, code)
 }
 
-// achieves requires that a command succeeds, or changes nothing and names one after which it succeeds. Waiting has the
-// commands that have led to this one.
+// achieves requires that a command succeeds, or changes nothing and names one after which it succeeds. Waiting lists
+// the commands whose advice has led to this one.
 func (o *operator) achieves(command string, waiting ...string) {
 	waiting = append(waiting, command)
 	for range 3 {
