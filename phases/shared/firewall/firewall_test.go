@@ -73,3 +73,11 @@ func TestVRRPIsOpenForOneFamilyAtATime(t *testing.T) {
 		t.Errorf("firewalld gets %q", command)
 	}
 }
+
+func TestFirewalldGetsOneKindInEachCall(t *testing.T) {
+	const want = "firewall-cmd --permanent --add-port=8443/tcp --add-port=10250/tcp && " +
+		"firewall-cmd --permanent --add-protocol=vrrp && firewall-cmd --reload"
+	if got := Firewalld.Command(TCP(8443), VRRP, TCP(10250)); got != want {
+		t.Errorf("got %s", got)
+	}
+}

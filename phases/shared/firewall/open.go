@@ -55,10 +55,10 @@ func ufwRules(o Opening) []string {
 	return []string{"allow " + string(o)}
 }
 
-// firewalldArguments returns those for the zone of the ports, "" for the default one, and those
-// for the zone trusted.
+// firewalldArguments returns the arguments of one call for each kind of opening, because firewall-cmd refuses to
+// mix them. Ports and protocols go into a zone, "" for the default one, and subnets into the zone trusted.
 func firewalldArguments(zone string, openings []Opening) (calls [][]string) {
-	var ports, sources []string
+	var ports, protocols, sources []string
 	for _, o := range openings {
 		switch {
 		case o.isSubnet():
@@ -66,17 +66,22 @@ func firewalldArguments(zone string, openings []Opening) (calls [][]string) {
 		case strings.Contains(string(o), "/"):
 			ports = append(ports, "--add-port="+string(o))
 		default:
-			ports = append(ports, "--add-protocol="+o.inFirewalld())
+			protocols = append(protocols, "--add-protocol="+o.inFirewalld())
 		}
 	}
-	ports = slices.Compact(ports)
-	if len(ports) > 0 && zone != "" {
-		ports = slices.Insert(ports, 0, "--zone="+zone)
+	add := func(zone string, args []string) {
+		if len(args) == 0 {
+			return
+		}
+		if zone != "" {
+			args = slices.Insert(args, 0, "--zone="+zone)
+		}
+		calls = append(calls, slices.Compact(args))
 	}
-	if len(sources) > 0 {
-		sources = slices.Insert(sources, 0, "--zone=trusted")
-	}
-	return slices.DeleteFunc([][]string{ports, sources}, func(args []string) bool { return len(args) == 0 })
+	add(zone, ports)
+	add(zone, protocols)
+	add("trusted", sources)
+	return calls
 }
 
 // zoneOf returns firewalld's zone of an interface, "" for the default one.
