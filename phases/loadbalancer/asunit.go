@@ -2,6 +2,7 @@ package loadbalancer
 
 import (
 	"context"
+	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -12,6 +13,10 @@ import (
 // out of the check, HAProxy gets the mode and the environment that its unit gives it.
 func (t *Task) testCommand(ctx context.Context, file string) []string {
 	test := append(slices.Clone(t.Program.details().test), file)
+	// Keepalived calls a script insecure that it finds through a link, and RHEL's sudo puts /bin before /usr/bin.
+	if bin, _ := t.Host.Stat(ctx, "/bin"); t.Program == Keepalived && bin.Link {
+		return slices.Concat([]string{"env", "PATH=" + strings.TrimSuffix(unitPath+":"+os.Getenv("PATH"), ":")}, test)
+	}
 	if t.Program != HAProxy {
 		return test
 	}
@@ -25,6 +30,9 @@ func (t *Task) testCommand(ctx context.Context, file string) []string {
 	}
 	return test
 }
+
+// unitPath is where systemd lets a service look for programs; see systemd.exec(5).
+const unitPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin"
 
 var (
 	// shellWord is a word as systemctl show prints it.
