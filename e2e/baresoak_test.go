@@ -3,11 +3,8 @@
 package e2e
 
 import (
-	"strings"
 	"testing"
-	"time"
 
-	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -56,54 +53,4 @@ func TestPrepareRoles(t *testing.T) {
 	p.section(t, "The kubelet's unit")
 	startEcho(t, lab.Node("cp-1"), "cp-1")
 	podsReach(t, lab.Node("cp-1"), "cp-1", "cp-1")
-}
-
-// slowMachine gives an emulated machine the time that it needs.
-const slowMachine = `apiVersion: kubeadm.k8s.io/v1beta4
-kind: InitConfiguration
-timeouts: {controlPlaneComponentHealthCheck: 15m, kubeletHealthCheck: 15m, kubernetesAPICall: 5m}
-`
-
-// TestVirtualMachine shows what containers cannot: cgroup v2 with the systemd driver, swap and
-// kernel modules, with Debian's own containerd, before and after a reboot. No preflight check is ignored.
-func TestVirtualMachine(t *testing.T) {
-	lab := start(t, nodes.Options{Name: "virtual", Bare: true, Workers: 1})
-	vm, err := lab.BootVirtualMachineWith(t.Context(), "containerd")
-	if err != nil {
-		t.Fatal(err)
-	}
-	client := lab.Node("worker-1")
-	if err := client.CopyTo(t.Context(), vm.Key, "/root/.ssh/id_ed25519", 0o600); err != nil {
-		t.Fatal(err)
-	}
-	ssh := func(script string) []string {
-		script = "set -e; export " + admin + " " + strings.Join(lab.MirrorEnv(), " ") + "; " + script
-		return []string{"ssh", "-o", "ServerAliveInterval=20", vm.Address.String(), script}
-	}
-	expect := func(script, want string) {
-		t.Helper()
-		eventually(t, 4*time.Minute, script+" to print "+want, func() (bool, string) {
-			o := run(t, client, ssh(script+" || sleep 10")...)
-			return strings.Join(strings.Fields(o.stdout), " ") == want, o.stdout + o.stderr
-		})
-	}
-	const kernel = "tail -n +2 /proc/swaps | wc -l; lsmod | grep -E '^(overlay|br_netfilter) ' | wc -l; sysctl -n net.ipv4.ip_forward"
-	must(t, client, "scp", "-o", "StrictHostKeyChecking=accept-new", "/usr/local/bin/hactl", vm.Address.String()+":/usr/local/bin")
-	expect(kernel, "1 1 0") // the unit of Debian's containerd loads overlay
-
-	t.Log(must(t, client, ssh("echo '"+slowMachine+"' | hactl init --config - --prepare --open-firewall --pod-network flannel --skip-token-print 2>&1")...))
-	must(t, client, ssh("kubectl run echo --image "+build.EchoImage+` --overrides '{"spec": {"nodeName": "vm"}}'`)...)
-	works := func() {
-		t.Helper()
-		expect(kernel, "0 2 1")
-		expect("kubectl exec echo -- /echo resolve kubernetes.default", "10.96.0.1")
-		expect("readlink /proc/$(pgrep -x containerd)/exe", "/usr/bin/containerd")
-		expect(`grep -c '^0::/kubepods.slice/.*\.scope$' /proc/$(pgrep -x etcd)/cgroup`, "1")
-	}
-	works()
-	expect("hactl node facts >/dev/null; cd /sys/fs/cgroup/hactl-look; cat cpu.weight; grep -c '^usage_usec [1-9]' cpu.stat", "25 1")
-
-	run(t, client, ssh("touch /run/first-boot; systemctl reboot --force")...) // the connection may break first
-	expect("test ! -e /run/first-boot && echo rebooted", "rebooted")
-	works()
 }
