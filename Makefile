@@ -69,7 +69,7 @@ QUICK   := GOGC=$${GOGC:-400}
 # It therefore misses what yaml/v3 writes into a value, but not what sigs.k8s.io/yaml does.
 RACE    := -race -gcflags=golang.org/x/crypto/scrypt=-race=false -gcflags=go.yaml.in/yaml/...=-race=false
 # make test runs these, too. They are slow under the race detector, and repeat code that other tests show it.
-UNRACED := TestReleased.*|TestEachDamage.*|TestPairsOfDamage|TestSeededMistakes|TestJoinFailsAtEachChange|TestInterruptedAtEachCommand|TestUpgradeKeepsRandomEdits|TestImportedFileOpensNoLocalFile
+UNRACED := TestReleased.*|TestEachDamage.*|TestPairs|TestPairsOfDamage|TestSeededMistakes|TestJoinFailsAtEachChange|TestInterruptedAtEachCommand|TestUpgradeKeepsRandomEdits|TestImportedFileOpensNoLocalFile
 
 help: ## show this help
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
