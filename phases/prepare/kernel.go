@@ -140,6 +140,9 @@ func (t *Task) kernelFiles(ctx context.Context) []configFile {
 	}
 	if t.exists(ctx, path.Dir(networkManagerFile)) {
 		devices := []string{"cni0", "flannel*", "cali*", "tunl*", "vxlan*.calico", "wireguard.cali", "wg-v6.cali", "cilium_*"}
+		if t.inContainer(ctx) { // elsewhere, a rule of udev keeps NetworkManager from taking the pods' links off the bridge
+			devices = append(devices, "veth*")
+		}
 		unmanaged := "[device-hactl]\nmatch-device=interface-name:" + strings.Join(devices, ";interface-name:") + "\nmanaged=0\n"
 		files = append(files, configFile{networkManagerFile, header + unmanaged, 0o644})
 	}

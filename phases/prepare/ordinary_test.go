@@ -170,3 +170,14 @@ func TestVRRPOpensForTheFamilyOfTheVirtualAddress(t *testing.T) {
 		}
 	}
 }
+
+func TestNetworkManagerLeavesThePodsOfAContainerAlone(t *testing.T) {
+	m := newMachine(t, apt)
+	m.mustPrepare() // a container cannot load the modules
+	m.put("/etc/NetworkManager/conf.d/other.conf", "")
+	m.put("/run/systemd/container", "lxc")
+	m.mustPrepare()
+	if text := m.text(networkManagerFile); !strings.Contains(text, "interface-name:veth*") {
+		t.Errorf("the file is:\n%s", text)
+	}
+}
