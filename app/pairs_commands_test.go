@@ -79,8 +79,9 @@ func (w *pairWorld) commands(a *app.App) map[string]command {
 				in.Config.Cluster.Datastore = &config.Datastore{Type: config.SQLite}
 			}
 			w.mayFound.Store(true)
-			defer w.mayFound.Store(false)
-			return only(bootstrap.Init(ctx, a, in, noTitle, apptest.Silent))
+			err := only(bootstrap.Init(ctx, a, in, noTitle, apptest.Silent))
+			w.mayFound.Store(err != nil) // the etcd of a failed init may start later
+			return err
 		},
 		"reset": func(ctx context.Context, _ []string) error {
 			in := reset.Input{Config: &config.Reset{Force: true}}
