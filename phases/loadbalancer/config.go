@@ -11,7 +11,6 @@ import (
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // ConfigPhase puts the file in place, once the program itself has accepted
@@ -49,8 +48,12 @@ func applyConfig(ctx context.Context, t *Task) error {
 // backUp keeps what is to be replaced, for rollBack and, if it is
 // a user's, permanently.
 func (t *Task) backUp(ctx context.Context, f currentFile) error {
-	if p, err := t.pending(ctx); err != nil || p != nil && !f.mustKeep() {
-		return err // what an earlier run put there was never verified
+	earlier, err := t.pending(ctx)
+	if err != nil {
+		return err
+	}
+	if hasWayBack := earlier != nil && !earlier.damaged; hasWayBack && !f.mustKeep() {
+		return nil // what an earlier run put there was never verified
 	}
 	status, err := t.Host.Services().Status(ctx, t.Program.Unit())
 	if err != nil {
@@ -121,95 +124,6 @@ func (t *Task) copyName(ctx context.Context, data []byte) (string, error) {
 	}
 	return "", phases.CodeFailed.Fault("there are already 100 copies of "+t.Program.File(), nil,
 		"remove the ones you do not need: "+t.Program.File()+".before-hactl*")
-}
-
-// pending describes a replacement that is not verified yet. It
-// is on the disk, so that also a later run can take the replacement back.
-type pending struct {
-	// Old is where the file before is kept, "" if there was none.
-	Old string `json:"old"`
-	// Active says that the program ran before.
-	Active bool `json:"active"`
-}
-
-func (t *Task) pendingFile() string { return stateDir + "/" + string(t.Program) + ".pending" }
-
-// stateDir is where hactl keeps what it must know after a reboot.
-const stateDir = "/var/lib/hactl/lb"
-
-// pending returns nil if nothing is.
-func (t *Task) pending(ctx context.Context) (*pending, error) {
-	data, err := nodefiles.ReadIfExists(ctx, t.Host, t.pendingFile())
-	if err == nil && data == nil {
-		return nil, nil
-	}
-	p := &pending{}
-	if err == nil {
-		err = json.Unmarshal(data, p)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read what to roll back: %w", err)
-	}
-	return p, nil
-}
-
-// commit deletes the record of what would be rolled back.
-func (t *Task) commit(ctx context.Context) error { return t.Host.Remove(ctx, t.pendingFile()) }
-
-// rollBack brings the old file back, and the program to it. Without a
-// replacement that is pending there is nothing to do, so it may run again.
-func rollBack(ctx context.Context, t *Task) error {
-	p, err := t.pending(ctx)
-	if err != nil || p == nil {
-		return err
-	}
-	edited, err := t.editedSince(ctx, p)
-	if err != nil {
-		return err
-	}
-	if edited {
-		phases.Warn(ctx, t.Program.File()+" was edited meanwhile, and stays as it is")
-		return t.commit(ctx)
-	}
-	if err := t.restore(ctx, p.Old); err != nil {
-		return err
-	}
-	// What runs is now to be what is in the file.
-	s := t.Host.Services()
-	if p.Active {
-		err = reloadOrStart(ctx, s, t.Program.Unit())
-	} else if err = s.Stop(ctx, t.Program.Unit()); err != nil {
-		var none *host.UnitError
-		if errors.As(err, &none) {
-			err = nil
-		}
-	}
-	return errors.Join(err, t.Host.Remove(ctx, loadedFile(t.Program.Unit())), t.commit(ctx))
-}
-
-// editedSince reports whether the file has a content that is neither hactl's nor the one that a replacement has kept.
-func (t *Task) editedSince(ctx context.Context, p *pending) (bool, error) {
-	f, err := t.readFile(ctx)
-	if err != nil || !f.mustKeep() || bytes.Equal(f.data, t.Config) {
-		return false, err
-	}
-	if p.Old == "" {
-		return true, nil
-	}
-	kept, err := nodefiles.ReadIfExists(ctx, t.Host, p.Old)
-	return !bytes.Equal(f.data, kept), err
-}
-
-// restore puts the copy, "" for no file, in place.
-func (t *Task) restore(ctx context.Context, old string) error {
-	if old == "" {
-		return t.Host.Remove(ctx, t.Program.File())
-	}
-	data, err := t.Host.ReadFile(ctx, old)
-	if err != nil {
-		return err
-	}
-	return t.Host.WriteFile(ctx, t.Program.File(), data, perm)
 }
 
 // reloadOrStart makes a unit run with its configuration as it is now: without an

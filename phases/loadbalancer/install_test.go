@@ -436,3 +436,22 @@ func TestRollbackKeepsALaterEdit(t *testing.T) {
 		t.Errorf("the error is %v, and the file:\n%s", err, h.file(cfg))
 	}
 }
+
+func TestRollbackWithADamagedRecord(t *testing.T) {
+	const record = "/var/lib/hactl/lb/haproxy.pending"
+	first, second := rendered(t, "cp-1=10.0.0.11:6443"), rendered(t, "cp-2=10.0.0.12:6443")
+	for _, damage := range [][2]string{{record, "{}"}, {record, `{"format": 2}`}, {record, `{"old`}, {record, ""}, {cfg + ".hactl-old", ""}} {
+		h := newHost(t)
+		h.set(first)
+		if err := loadbalancer.ConfigPhase().Apply(t.Context(), h.task(second)); err != nil { // then hactl is killed
+			t.Fatal(err)
+		}
+		h.write(damage[0], damage[1])
+		if err := loadbalancer.VerifyPhase().Undo(t.Context(), h.task(second)); err != nil || h.file(cfg) != string(second) {
+			t.Errorf("%q: the error is %v, and the file:\n%s", damage, err, h.file(cfg))
+		}
+		if _, err := run(t, h.task(second)); err != nil || h.served != string(second) {
+			t.Errorf("%q: the next run ends with %v, and HAProxy serves:\n%s", damage, err, h.served)
+		}
+	}
+}
