@@ -77,6 +77,6 @@ func (m *Machine) CheckOwnURL(url, use string) error {
 	}
 	return phases.CodeUnsafe.Fault("this machine no longer has the address "+address.String()+", "+use,
 		fmt.Errorf("its addresses are: %s", report.Names(own, 4))).With(
-		nodeinfo.Here.Run("move the control plane to its new address", "hactl node set-address "+successor),
+		nodeinfo.Here.Run("move this host to its new address", "hactl node set-address "+successor),
 		nodeinfo.Here.Run("or give the machine the old one again", "ip address add "+address.String()+" dev INTERFACE"))
 }

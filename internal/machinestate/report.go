@@ -15,7 +15,7 @@ import (
 type Report struct {
 	// Since is when the check passed with the recorded state, zero without a record.
 	Since time.Time `json:"since,omitzero"`
-	// Changes are those of the machine, the most likely cause of a failure first.
+	// Changes are the differences from the recorded machine, the most likely cause of a failure first.
 	Changes []Change `json:"changes,omitempty"`
 	// Unchanged are the areas that were compared, and have none.
 	Unchanged []Area `json:"unchanged,omitempty"`
@@ -117,7 +117,7 @@ func (r *Report) Summary(s Symptom) string {
 	return strings.Join(append([]string{heading}, lines...), "\n")
 }
 
-// SummaryBeside is Summary for a host without a record. Names are those of the working hosts.
+// SummaryBeside is Summary for a host without a record. Names lists the working hosts.
 func (r *Report) SummaryBeside(names string, working []State, s Symptom) string {
 	lines := append(first(r.Files), Lines(Ranked(CompareHosts(r.State, working), s), Change.besideOthers)...)
 	if len(lines) == 0 {

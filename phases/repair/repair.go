@@ -62,7 +62,7 @@ type Task struct {
 	// KeepData leaves the data of etcd and containerd as it is.
 	KeepData bool
 
-	// Suspects are those of a failed check: services whose edits Mend takes back if that lets Check pass, and
+	// Suspects are the possible causes of a failed check: services whose edits Mend takes back if that lets Check pass, and
 	// pods of hactl that it restarts.
 	Suspects []string
 	// Check returns an error unless pods work on this node. Only Suspects need it.

@@ -30,7 +30,7 @@ func Suspects(r *check.Result, reports Reports) (list []nodeinfo.Damage) {
 	return list
 }
 
-// suspectsOn returns those of one problem on one node. Changes may be nil.
+// suspectsOn returns the possible causes of one problem on one node. Changes may be nil.
 func suspectsOn(r *check.Result, p check.Problem, node string, changes *machinestate.Report) (list []nodeinfo.Damage) {
 	restart := func(pod string, evidence ...string) {
 		list = append(list, nodeinfo.Damage{
