@@ -30,7 +30,7 @@ func realOperations() []realOperation {
 		outage = " --allow-outage"
 		stage  = `mkdir -p "/root/new${file%/*}"; printf "$content" >/root/new$file; `
 		reload = "hactl node reload $file --from /root/new" + outage
-		pod    = `kind: Pod\nmetadata: {name: own, labels: {n: n$N}}\nspec: {hostNetwork: true, terminationGracePeriodSeconds: 1, ` +
+		pod    = `apiVersion: v1\nkind: Pod\nmetadata: {name: own, labels: {run: n$N}}\nspec: {hostNetwork: true, terminationGracePeriodSeconds: 1, ` +
 			`containers: [{name: own, image: ` + build.EchoImage + `}]}\n`
 		flag = `hactl config print cluster | sed -E '/^scheduler:/,/^[^ ]/{/^scheduler:/d; /^ /d}; ` +
 			`s/^kind: ClusterConfiguration$/&\nscheduler: {extraArgs: [{name: kube-api-burst, value: "1'$N'"}]}/' >/root/new.yaml; `
@@ -39,7 +39,7 @@ func realOperations() []realOperation {
 	return []realOperation{
 		{"Apply", flag + "hactl apply --config /root/new.yaml" + outage, manifestsDir + ".kube-scheduler.yaml.before"},
 		{"ReloadPod", `file=` + manifestsDir + `own.yaml content="` + pod + `"; ` + stage + reload, manifestsDir + ".own.yaml.previous"},
-		{"ReloadKubelet", `file=/etc/default/kubelet content="# $N\n"; ` + stage + reload, state.ReplacingDir + "/*.previous"},
+		{"ReloadKubelet", `file=/etc/default/kubelet; content="$(grep -v '^#' $file)\n# $N\n"; ` + stage + reload, state.ReplacingDir + "/*.previous"},
 		{"Renew", "hactl certs renew apiserver", "/etc/kubernetes/tmp/hactl-certs-*/unfinished"},
 		{"Stop", "hactl node stop --yes; hactl node resume", state.MaintenanceFile},
 		{"RepairKey", ": >/etc/kubernetes/pki/apiserver-kubelet-client.key; " + repair, ""},
