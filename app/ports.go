@@ -238,7 +238,7 @@ func New(lock string) (*App, func()) {
 		Release:    fetchRelease,
 		Now:        time.Now,
 		Lock: func(ctx context.Context, holder string) (func() error, error) {
-			return lockAfterUpdate(ctx, local, lock, holder)
+			return lockInTurn(ctx, local, lock, holder)
 		},
 		Checks: func(*preflight.Task) {},
 

@@ -2,9 +2,6 @@ package app
 
 import (
 	"context"
-	"errors"
-	"strings"
-	"time"
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
@@ -12,7 +9,6 @@ import (
 	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/units"
 )
@@ -46,19 +42,6 @@ func (m *Machine) UpdateServices(ctx context.Context, notify func(phases.Event))
 func (p Ports) RunOnServices(ctx context.Context, phase phases.Phase[units.Machine], notify func(phases.Event)) error {
 	list := []phases.Phase[units.Machine]{phase}
 	return phases.Run(ctx, list, &units.Machine{Host: p.Host}, phases.Options{Notify: notify, Now: p.Now})
-}
-
-// lockAfterUpdate locks a file, and waits while an update of the services has the lock.
-func lockAfterUpdate(ctx context.Context, local *host.Local, file, holder string) (release func() error, err error) {
-	try := func(ctx context.Context) (bool, string, error) {
-		release, err = local.Lock(ctx, file, holder)
-		var locked *host.LockedError
-		return !errors.As(err, &locked) || !strings.HasSuffix(locked.Holder, UpdateCommand), "", nil
-	}
-	if done, _, _ := try(ctx); !done {
-		_ = wait.For(ctx, time.Minute, wait.Condition{What: UpdateCommand + " ends", Check: try}) // err has the last answer
-	}
-	return release, err
 }
 
 // WithAdoptions returns this machine as status and repair judge it: like diff, they take a timer whose

@@ -244,7 +244,7 @@ func apply(ctx context.Context, p app.Ports, in Input, servers []lbfiles.Server)
 	m := app.NewMachine(p, false)
 	defer m.Close()
 	if in.OwnServer != "" {
-		if err := waitForLock(ctx, m, "hactl lb sync"); err != nil {
+		if err := waitForLock(ctx, m, nodeinfo.SyncCommand); err != nil {
 			return err
 		}
 		return loadbalancer.Rebalance(ctx, m.Balancer(), in, servers)

@@ -236,16 +236,18 @@ func TestServicesFollow(t *testing.T) {
 	}
 }
 
-func TestCommandsWaitForUpdate(t *testing.T) {
+func TestCommandsWaitForBackgroundJobs(t *testing.T) {
 	withServices(t, func(t *testing.T, w *serviceWorld) {
 		a, hangUp := app.New(filepath.Join(t.TempDir(), "lock"))
 		defer hangUp()
-		updating, err := a.Begin(t.Context(), false, app.UpdateCommand)
-		w.check(err)
-		time.AfterFunc(time.Second, updating.Close)
-		m, err := a.Begin(t.Context(), false, "hactl upgrade")
-		w.check(err)
-		m.Close()
+		for _, command := range []string{"hactl services update", "hactl lb sync"} {
+			job, err := a.Begin(t.Context(), false, command)
+			w.check(err)
+			time.AfterFunc(time.Second, job.Close)
+			m, err := a.Begin(t.Context(), false, "hactl upgrade")
+			w.check(err)
+			m.Close()
+		}
 	})
 }
 

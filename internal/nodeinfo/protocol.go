@@ -68,3 +68,6 @@ type File struct {
 	Name string `json:"name"`
 	Text string `json:"text"`
 }
+
+// SyncCommand is the holder of a host's lock while its load balancer gets a new list of control planes.
+const SyncCommand = "hactl lb sync"
