@@ -137,6 +137,20 @@ func TestRecoverFromASnapshot(t *testing.T) {
 	})
 }
 
+func TestRestoreChecksTheWorkers(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.addWorkers(2)
+		s.apply().exits(0)
+		from := cluster.Snapshot{File: s.writeLocal("saved", "sealed with key"), KeyFlag: "--passphrase-file", Key: []byte("key")}
+		for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
+			s.wipe(name)
+		}
+		delete(s.Nodes, "worker-2") // it has joined after the snapshot
+		s.recover(from).exits(0, "the snapshot has no Node worker-2")
+		equal(s, "the last check", "cp-1,cp-2,cp-3,worker-1", s.Checked[len(s.Checked)-1])
+	})
+}
+
 func TestRenewAfterExpiry(t *testing.T) {
 	for _, example := range []string{"stacked", "external-etcd"} {
 		simulate(t, example, func(s *site) {

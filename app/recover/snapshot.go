@@ -95,7 +95,8 @@ func RestorePhases() []phases.Phase[Restoring] {
 		}
 		list = append(list, p)
 	}
-	return append(list, phases.Lift(recovery.LabelsPhase(), node), phases.Lift(recovery.RestoredPhase(), data))
+	return append(list, phases.Lift(recovery.LabelsPhase(), node), phases.Lift(recovery.PodNetworkPhase(), node),
+		phases.Lift(recovery.RestoredPhase(), data))
 }
 
 func skipIf(holds func(*savedCluster) bool, reason string) func(*Restoring) string {

@@ -38,19 +38,28 @@ func ProxyPhase() phases.Phase[SavedNode] {
 			if err := api.Update(ctx, cm); err != nil {
 				return err
 			}
-			return t.restartProxy(ctx, api)
+			return t.restartPods(ctx, "kube-proxy", "") // any of them may have started with the old endpoint
 		},
 	}
 }
 
-// restartProxy deletes this node's pod, which may have started with the old endpoint.
-func (t *SavedNode) restartProxy(ctx context.Context, api kube.API) error {
-	pods := &corev1.PodList{}
-	if err := api.List(ctx, pods, metav1.NamespaceSystem, "k8s-app=kube-proxy"); err != nil {
+// PodNetworkPhase restarts hactl's flannel on the other nodes. It writes its addresses into its Node only when it
+// starts, and the snapshot may have brought back earlier ones.
+func PodNetworkPhase() phases.Phase[SavedNode] {
+	return phases.Phase[SavedNode]{
+		Name: "flannel", Title: "let flannel announce each node again", Hidden: true,
+		Apply: func(ctx context.Context, t *SavedNode) error { return t.restartPods(ctx, "hactl-flannel", t.Name) },
+	}
+}
+
+// restartPods deletes the pods of an addon, except on one node.
+func (t *SavedNode) restartPods(ctx context.Context, addon, except string) error {
+	api, pods := kube.Patient(t.API, t.Limit), &corev1.PodList{}
+	if err := api.List(ctx, pods, metav1.NamespaceSystem, "k8s-app="+addon); err != nil {
 		return err
 	}
 	for _, pod := range pods.Items {
-		if pod.Spec.NodeName == t.Name {
+		if pod.Spec.NodeName != except {
 			if err := api.Delete(ctx, &pod); err != nil && !apierrors.IsNotFound(err) {
 				return err
 			}

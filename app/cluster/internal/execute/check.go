@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/proof"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/phases/health"
 )
 
 // baselineLimit is short, because nothing has just restarted.
@@ -104,7 +105,11 @@ func (x *executor) check(ctx context.Context, host string, nodes []string) (r *c
 
 // checkAll is the step Check. What was broken before fails no step, but the run does not end as done.
 func (x *executor) checkAll(ctx context.Context, s plan.Step) error {
-	r, err := x.check(ctx, s.Host, s.Ready)
+	nodes, err := x.withoutNewerNodes(ctx, s)
+	if err != nil {
+		return err
+	}
+	r, err := x.check(ctx, s.Host, nodes)
 	if err != nil {
 		return err
 	}
@@ -139,6 +144,31 @@ func (x *executor) checkAll(ctx context.Context, s plan.Step) error {
 		}
 	})
 	return nil
+}
+
+// withoutNewerNodes returns the nodes of a check. After a restore, it leaves out those that the snapshot does not have.
+func (x *executor) withoutNewerNodes(ctx context.Context, s plan.Step) (nodes []string, _ error) {
+	if !x.plan.Restores {
+		return s.Ready, nil
+	}
+	status, err := x.await(ctx, s.Host, func(status *health.Status) error {
+		if len(status.Nodes.Items) == 0 {
+			return errors.New("the Nodes are not known")
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	listed := readiness(status)
+	for _, name := range s.Ready {
+		if _, exists := listed[name]; exists {
+			nodes = append(nodes, name)
+		} else {
+			x.plan.Caveats = append(x.plan.Caveats, "the snapshot has no Node "+name+"; to bring that host back: "+plan.RepairCommand)
+		}
+	}
+	return nodes, nil
 }
 
 // withoutTaints accepts a cluster whose nodes are all tainted: its workers may be still to come, or
