@@ -50,7 +50,7 @@ func realOperations() []realOperation {
 // killAtMark runs the script $1, and kills all its processes a second after a file matches $2.
 const killAtMark = `set -m; bash -ec "$1" & until compgen -G "$2" >/dev/null; do kill -0 $! || exit 0; sleep 0.02; done; sleep 1; kill -KILL -- -$! || true; wait`
 
-// TestPairsAlone and TestPairsOfThree run ten pairs each, which HACTL_SEED draws. The first operation is killed.
+// TestPairsAlone and TestPairsOfThree run ten different pairs each, which HACTL_SEED draws. The first operation is killed.
 func TestPairsAlone(t *testing.T) {
 	f := startFleet(t, nodes.Options{Name: "pairs-alone", Bare: true, ControlPlanes: 1, Workers: 1}, "stacked")
 	f.edit(t, "- {name: cp-2, address: 10.0.0.12, role: control-plane}\n", "")
@@ -67,8 +67,15 @@ func (f *fleetLab) runPairs(t *testing.T, planes uint64) {
 	seed, _ := strconv.ParseUint(os.Getenv("HACTL_SEED"), 10, 64) // zero is a seed, too
 	cp, all, drawn := f.Node("cp-1"), realOperations(), rand.New(rand.NewPCG(seed, planes))
 	killable := slices.DeleteFunc(slices.Clone(all), func(op realOperation) bool { return op.mark == "" })
-	for i := range 10 {
-		first, second := killable[drawn.IntN(len(killable))], all[drawn.IntN(len(all))]
+	var pairs [][2]realOperation
+	for len(pairs) < 10 {
+		pair := [2]realOperation{killable[drawn.IntN(len(killable))], all[drawn.IntN(len(all))]}
+		if !slices.Contains(pairs, pair) {
+			pairs = append(pairs, pair)
+		}
+	}
+	for i, pair := range pairs {
+		first, second := pair[0], pair[1]
 		numbered := func(op realOperation, n int) string { return fmt.Sprintf("N=%d; %s", 10+2*i+n, op.script) }
 		prerequisite(t, fmt.Sprint(i+1, "-", first.name, "-", second.name), func(t *testing.T) {
 			mustHactl(t, cp, "node", "remember")
