@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
@@ -101,7 +102,11 @@ func (t *Task) loadPrevious(ctx context.Context) error {
 	if err != nil || t.DryRun {
 		return err
 	}
-	if t.waitForReload(ctx, before) != nil || t.alive(ctx) != nil {
+	// Only the workers count, because the unit's status may still be about the reload that has failed.
+	reloaded := wait.Condition{What: string(t.Program) + " has new workers", Check: func(ctx context.Context) (bool, string, error) {
+		return len(before) == 0 || t.hasNewWorker(ctx, before), "", nil
+	}}
+	if wait.For(ctx, takeUpLimit, reloaded) != nil || t.alive(ctx) != nil {
 		return phases.CodeFailed.Fault(t.Program.File()+" is back, but "+string(t.Program)+" has not loaded it", ctx.Err()).With(
 			nodeinfo.Here.Run("see why", "journalctl -u "+t.Program.Unit()+" -n 50"))
 	}

@@ -28,8 +28,7 @@ func (t *Task) waitForReload(ctx context.Context, before []string) error {
 			if text := t.property(ctx, "StatusText"); strings.HasPrefix(text, "Reload failed") {
 				return false, "", t.notReloaded(errors.New(text))
 			}
-			fresh := slices.ContainsFunc(t.workers(ctx), func(w string) bool { return !slices.Contains(before, w) })
-			return fresh, "only its old workers are running", nil
+			return t.hasNewWorker(ctx, before), "only its old workers are running", nil
 		},
 	})
 	var late *wait.TimeoutError
@@ -37,6 +36,10 @@ func (t *Task) waitForReload(ctx context.Context, before []string) error {
 		return t.notReloaded(err)
 	}
 	return err
+}
+
+func (t *Task) hasNewWorker(ctx context.Context, before []string) bool {
+	return slices.ContainsFunc(t.workers(ctx), func(w string) bool { return !slices.Contains(before, w) })
 }
 
 func (t *Task) notReloaded(why error) error {
