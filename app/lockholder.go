@@ -3,12 +3,13 @@ package app
 import (
 	"context"
 	"errors"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/port/wait"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/wait"
 )
 
 // isBriefJob reports whether the holder of the lock has begun by itself, and usually ends within seconds. No user

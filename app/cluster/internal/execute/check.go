@@ -148,7 +148,7 @@ func (x *executor) checkAll(ctx context.Context, s plan.Step) error {
 
 // withoutNewerNodes returns the nodes of a check. After a restore, it leaves out those that the snapshot does not have.
 func (x *executor) withoutNewerNodes(ctx context.Context, s plan.Step) (nodes []string, _ error) {
-	if !x.plan.Restores {
+	if !plan.Restores(x.plan) {
 		return s.Ready, nil
 	}
 	status, err := x.await(ctx, s.Host, func(status *health.Status) error {

@@ -17,8 +17,7 @@ import (
 type Plan struct {
 	// recoveryMark is set in the plan of a recovery.
 	recoveryMark string
-	// Restores says that the cluster goes back to a snapshot, which affects every node and may lack some.
-	Restores bool `json:"-"`
+	restores     bool
 
 	Stages []Stage `json:"stages"`
 	// Skipped is what the file asks for, but cannot be done now.

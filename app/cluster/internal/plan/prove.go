@@ -61,7 +61,7 @@ func (b *builder) prove() {
 // dueForCheck returns which nodes the plan has to check. The control plane that leads the check stands
 // for the cluster after changes that belong to no single node, such as those of an etcd host.
 func (b *builder) dueForCheck(lead spec.Host) func(spec.Host) bool {
-	due, all := map[string]bool{}, b.Restores
+	due, all := map[string]bool{}, b.restores
 	for _, s := range b.Stages {
 		for _, t := range s.Tasks {
 			restarted := s.Pace == Rolling || s.Pace == Staged || t.Has(Resumes, RecoversEtcd, AddsMember, RemovesMember, PausesMember) ||

@@ -53,7 +53,7 @@ func Recover(s *spec.Spec, state *State, o Options, from Snapshot) (*Plan, error
 	withoutAddons.PodNetwork, withoutAddons.Manifests, withoutAddons.Charts, withoutAddons.NetworkCharts = "", nil, nil, 0
 	return build(&withoutAddons, withoutMisleading(state, damageOfData(s, state)), o, rebuild, func(b *builder) {
 		survivors := where(b.answering(b.memberRole()), func(h spec.Host) bool { return b.facts(h).Etcd.HasData })
-		b.recoveryMark, b.Restores = from.mark(), from.File != ""
+		b.recoveryMark, b.restores = from.mark(), from.File != ""
 		b.checkRecoverable()
 		b.refuseFullDisks()
 		switch working := b.workingMember(survivors); {

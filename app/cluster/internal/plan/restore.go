@@ -9,6 +9,9 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 )
 
+// Restores reports whether a plan goes back to a snapshot, which affects every node and may lack some.
+func Restores(p *Plan) bool { return p.restores }
+
 // restore brings the cluster back from a snapshot, on the first control plane.
 func (b *builder) restore(from Snapshot, survivors []spec.Host) {
 	b.lead = b.present(spec.ControlPlane)[0]
