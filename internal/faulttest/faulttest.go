@@ -163,7 +163,9 @@ func (m Machine) capacity() (list []Fault) {
 				n[i], _ = strconv.Atoi(text) // the pattern has only digits
 			}
 			limit := func(option string, n int) string { return fmt.Sprintf("%s%s=%d %s", remount, option, max(n, 1), point) }
-			list = append(list, fault("space", limit("nr_blocks", n[0]-n[1]), limit("nr_blocks", n[0]), "space", point))
+			filler := point + "/filler" // takes the one block that an empty file system keeps
+			fill := limit("nr_blocks", n[0]-n[1]) + " && { head -c 1M /dev/zero >" + filler + " || true; }"
+			list = append(list, fault("space", fill, "rm "+filler+"; "+limit("nr_blocks", n[0]), "space", point))
 			if n[2] > 0 {
 				list = append(list, fault("inodes", limit("nr_inodes", n[2]-n[3]), limit("nr_inodes", n[2]), "inodes", point))
 			}
