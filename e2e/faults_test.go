@@ -9,7 +9,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -145,9 +144,6 @@ func (l faultLab) draw(t *testing.T, n *nodes.Node, random *rand.Rand) (faulttes
 	}
 }
 
-// onlyLooks matches the commands that help a search, and are not meant to mend anything.
-var onlyLooks = regexp.MustCompile(`journalctl|systemctl cat|crictl logs|kubectl.* (get|describe|logs) |lsblk|du -|hactl cluster (check|status|support|logs)|hactl lb check|last-worked`)
-
 // fixesOf returns the commands that a repair offers as fixes.
 func fixesOf(r *cluster.RepairResult) (commands []string) {
 	var actions []nodeinfo.Action
@@ -159,13 +155,12 @@ func fixesOf(r *cluster.RepairResult) (commands []string) {
 	}
 	if r.Check != nil {
 		for _, p := range r.Check.Problems {
-			if !p.Unknown {
-				actions = append(actions, p.Actions...)
-			}
+			actions = append(actions, p.Actions...)
 		}
 	}
 	for _, a := range actions {
-		if a.Command != "" && !onlyLooks.MatchString(a.Command) && !slices.Contains(commands, a.Command) {
+		acceptsTheChange := strings.Contains(a.Command, "last-worked") // offered for a change that was intended
+		if a.Command != "" && !a.Looks && !acceptsTheChange && !slices.Contains(commands, a.Command) {
 			commands = append(commands, a.Command)
 		}
 	}

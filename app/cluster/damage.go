@@ -144,7 +144,7 @@ func printFinding(p *report.Printer, heading string, f phases.Finding) {
 	if f.Why != "" {
 		p.Line("  why    %s", f.Why)
 	}
-	for _, fix := range f.Fix {
-		p.Line("  fix    %s", fix)
+	for _, a := range nodeinfo.Pair(f.Fix, f.Actions) {
+		p.Line("  %-5s  %s", a.Label(), a)
 	}
 }

@@ -25,9 +25,9 @@ const mostMeasured = 20
 
 // pressures has the command that shows what causes each condition under which a kubelet evicts pods.
 var pressures = map[corev1.NodeConditionType]nodeinfo.Action{
-	corev1.NodeDiskPressure:   nodeinfo.Here.Run("see which file system lacks space or inodes", "df --output=target,pcent,ipcent"),
-	corev1.NodeMemoryPressure: nodeinfo.Here.Run("see what uses the memory", "ps -eo rss,comm --sort=-rss | head"),
-	corev1.NodePIDPressure:    nodeinfo.Here.Run("see what has the most threads", "ps -eo nlwp,comm --sort=-nlwp | head"),
+	corev1.NodeDiskPressure:   nodeinfo.Here.Look("see which file system lacks space or inodes", "df --output=target,pcent,ipcent"),
+	corev1.NodeMemoryPressure: nodeinfo.Here.Look("see what uses the memory", "ps -eo rss,comm --sort=-rss | head"),
+	corev1.NodePIDPressure:    nodeinfo.Here.Look("see what has the most threads", "ps -eo nlwp,comm --sort=-nlwp | head"),
 }
 
 // pressure returns a finding for each condition under which a kubelet evicts pods, and advice for the file systems
@@ -58,7 +58,7 @@ func pressure(ctx context.Context, api kube.API, now time.Time, limit time.Durat
 		}
 		findings = append(findings[:report.Most], phases.Finding{
 			Code: nodePressure, What: "these nodes are under pressure, too: " + report.Names(slices.Compact(rest), report.Most),
-		}.With(nodeinfo.AnyControlPlane.Run("see their conditions", "kubectl describe nodes")))
+		}.With(nodeinfo.AnyControlPlane.Look("see their conditions", "kubectl describe nodes")))
 	}
 	return findings, advice
 }
@@ -78,7 +78,7 @@ func pressureFinding(node string, condition corev1.NodeConditionType, shortages 
 	f := phases.Finding{Code: nodePressure, Node: node, What: fmt.Sprintf("%s has %s, so its kubelet evicts pods and admits no new ones", node, condition)}
 	if condition != corev1.NodeDiskPressure || len(shortages) == 0 {
 		look := pressures[condition]
-		return f.With(nodeinfo.RunOn(node, "on "+node+", "+look.Text, look.Command),
+		return f.With(nodeinfo.LookOn(node, "on "+node+", "+look.Text, look.Command),
 			nodeinfo.Say("if the shortage is over, wait: the kubelet keeps the condition for five minutes by default"))
 	}
 	var reasons []string

@@ -16,6 +16,8 @@ type Action struct {
 	After string `json:"after,omitempty"`
 	// Lost names the machines that the command gives up, with commas between them.
 	Lost string `json:"lost,omitempty"`
+	// Looks says that the command mends nothing, and only helps to find the cause.
+	Looks bool `json:"looks,omitempty"`
 }
 
 // Place says where a command must run.
@@ -42,6 +44,30 @@ func (p Place) Run(text, command string) Action {
 // RunOn returns the action that runs a command on a named host.
 func RunOn(host, text, command string) Action {
 	return Action{Text: text, Command: command, Place: OnHost, Host: host}
+}
+
+// Look is Run for a command that only helps to find the cause.
+func (p Place) Look(text, command string) Action {
+	return Action{Text: text, Command: command, Place: p, Looks: true}
+}
+
+// LookOn is RunOn for such a command.
+func LookOn(host, text, command string) Action {
+	return Action{Text: text, Command: command, Place: OnHost, Host: host, Looks: true}
+}
+
+// ForOperator returns the action with another line, which runs on the operator's machine.
+func (a Action) ForOperator(command string) Action {
+	a.Command, a.Place, a.Host = command, Operator, ""
+	return a
+}
+
+// Label is the word that a report prints before the action.
+func (a Action) Label() string {
+	if a.Looks {
+		return "look"
+	}
+	return "fix"
 }
 
 // RemoveLost returns the action that removes a node whose machine is gone.

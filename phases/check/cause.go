@@ -52,7 +52,7 @@ func (c Cause) reportedBy(node string) Cause {
 	if a.Command != phases.Foreign(a.Command) { // a part of a command is another command
 		return c.with(nodeinfo.Say(c.Fix))
 	}
-	return c.with(nodeinfo.Here.Run(phases.Foreign(a.Text), a.Command).Then(phases.Foreign(a.After)))
+	return c.with(nodeinfo.Action{Text: phases.Foreign(a.Text), Command: a.Command, After: phases.Foreign(a.After), Looks: a.Looks})
 }
 
 // fixesOf returns the fixes of the first of some equal causes, for the nodes that agree with it.

@@ -51,7 +51,7 @@ func (s *starter) agentCauses(ctx context.Context) (causes []Cause) {
 			if !has[node] {
 				causes = append(causes, Cause{
 					Node: node, Breaks: append(podTraffic(), PodStart), What: "it has no pod of " + set.Name,
-				}.with(nodeinfo.AnyControlPlane.Run("see the selector and the tolerations",
+				}.with(nodeinfo.AnyControlPlane.Look("see the selector and the tolerations",
 					"kubectl -n "+set.Namespace+" describe daemonset "+set.Name)))
 			}
 		}
@@ -138,7 +138,7 @@ func (c *survey) nodeCauses() (causes []Cause) {
 					causes = append(causes, Cause{
 						Node: n.Name, Breaks: []Kind{PodStart, Scheduling}, Symptom: true,
 						What: phases.Foreign(fmt.Sprintf("%s is %s: %s", condition.Type, condition.Status, condition.Message)),
-					}.with(nodeinfo.Here.Run("see what its kubelet says", kubeletLog)))
+					}.with(nodeinfo.Here.Look("see what its kubelet says", kubeletLog)))
 					break
 				}
 			}

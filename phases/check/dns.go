@@ -49,11 +49,11 @@ func (s *starter) dnsCauses(ctx context.Context) []Cause {
 	switch i := slices.IndexFunc(pods.Items, func(p corev1.Pod) bool { return !ready(p) }); {
 	case len(pods.Items) == 0 && s.DNSDisabled: // repair leaves a disabled addon alone
 		cause.What, cause.Vague = "dns.disabled is set, so the name server is not hactl's", true
-		cause = cause.with(nodeinfo.AnyControlPlane.Run("see whether the Service with its address has pods",
+		cause = cause.with(nodeinfo.AnyControlPlane.Look("see whether the Service with its address has pods",
 			"kubectl get services,endpointslices -A")).asSymptom()
 	case len(pods.Items) == 0:
 		cause.What = "cluster DNS has no pods"
-		cause = cause.with(nodeinfo.AnyControlPlane.Run("see its replicas", "kubectl -n kube-system get deployment coredns"))
+		cause = cause.with(nodeinfo.AnyControlPlane.Look("see its replicas", "kubectl -n kube-system get deployment coredns"))
 		coreDNS := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: "coredns"}}
 		if apierrors.IsNotFound(s.API.Get(ctx, coreDNS)) {
 			cause.What += ", and the Deployment coredns is missing"
@@ -63,7 +63,7 @@ func (s *starter) dnsCauses(ctx context.Context) []Cause {
 	case i >= 0 && s.cluster.isOff(pods.Items[i].Spec.NodeName):
 		node := pods.Items[i].Spec.NodeName
 		cause.What = "a DNS pod is on " + node + ", whose kubelet does not report"
-		cause = cause.with(nodeinfo.RunOn(node, "see what it says, on "+node, kubeletLog)).asSymptom()
+		cause = cause.with(nodeinfo.LookOn(node, "see what it says, on "+node, kubeletLog)).asSymptom()
 	case i >= 0:
 		p := pods.Items[i]
 		cause.What = fmt.Sprintf("the DNS pod %s does not work: %s", p.Name, cmp.Or(failure(p), "not ready"))

@@ -221,5 +221,5 @@ func (p *prober) routeCause(ctx context.Context) (Cause, bool) {
 	if own {
 		c.Restart = machinestate.Flannel
 	}
-	return c.with(nodeinfo.Here.Run("see its routes", "ip route show table all")), true
+	return c.with(nodeinfo.Here.Look("see its routes", "ip route show table all")), true
 }

@@ -104,7 +104,7 @@ func (r *Result) Proves(node string) bool {
 func (r *Result) Symptom() machinestate.Symptom {
 	s := machinestate.Symptom{Traffic: true}
 	for _, p := range r.Problems {
-		s.Traffic, s.Text = s.Traffic && p.Kind != PodStart && p.Kind != Scheduling, s.Text+p.Why+"\n"
+		s.Traffic, s.Text = s.Traffic && !slices.Contains([]Kind{PodStart, Scheduling, Exec}, p.Kind), s.Text+p.Why+"\n"
 	}
 	return s
 }

@@ -67,8 +67,8 @@ func UnreachableKubelets(ctx context.Context, api kube.API, nodes []string, limi
 		return findings
 	}
 	f := unreached(why, names...).With(
-		nodeinfo.AnyControlPlane.Run("check that port 10250/tcp is open there, and the node's address", "kubectl get nodes -o wide"),
-		nodeinfo.Here.Run("look for the cause", "hactl check"))
+		nodeinfo.AnyControlPlane.Look("check that port 10250/tcp is open there, and the node's address", "kubectl get nodes -o wide"),
+		nodeinfo.Here.Look("look for the cause", "hactl check"))
 	if silent {
 		f = f.With(nodeinfo.Here.Run("some checks ran out of time. If the node is only slow, wait longer", "hactl status --timeout 30s"))
 	}

@@ -28,6 +28,7 @@ const (
 	DNS           Kind = "dns"             // a pod on From resolves the names of Services
 	Upstream      Kind = "dns-upstream"    // the name servers of From, or of its DNS pods, answer; tried only after a change
 	Kubelet       Kind = "kubelet"         // the API server of From reaches the kubelet of To
+	Exec          Kind = "exec"            // a command runs in a pod on From; listed only if it is broken
 	APIToPod      Kind = "api-to-pod"      // the API server of From reaches a pod on To
 )
 

@@ -43,6 +43,8 @@ func probe(ctx context.Context, t *Task) error {
 	}
 	var causes sync.WaitGroup
 	var forwarding Observation
+	var exec []Path
+	causes.Go(func() { exec = p.failedExec(ctx) })
 	causes.Go(func() { t.Seen.Causes = append(p.hostCauses(ctx), p.cniCauses(ctx)...) })
 	causes.Go(func() { forwarding = p.tryUpstream(ctx) })
 	if t.OwnNode && p.pod != nil && t.Setup.APIService.IsValid() {
@@ -50,7 +52,7 @@ func probe(ctx context.Context, t *Task) error {
 	}
 	paths := tryAll(ctx, t.patience(), attempts)
 	causes.Wait()
-	t.Seen.Paths = slices.Concat(t.Seen.Paths, paths, forwarding.Paths, p.rejectedFromHost(ctx))
+	t.Seen.Paths = slices.Concat(t.Seen.Paths, paths, forwarding.Paths, exec, p.rejectedFromHost(ctx))
 	t.Seen.Causes = append(t.Seen.Causes, forwarding.Causes...)
 	return context.Cause(ctx)
 }
@@ -80,14 +82,23 @@ func (t *Task) process(ctx context.Context, pod string) (int, error) {
 	if !can {
 		return 0, errors.New("the runtime names no processes")
 	}
-	containers, err := t.Runtime.Containers(ctx, cri.Filter{Namespace: t.Setup.Namespace, Pod: pod, Name: mainContainer})
+	container, err := t.container(ctx, pod)
 	if err != nil {
 		return 0, err
 	}
-	if len(containers) == 0 || containers[0].State != cri.Running {
-		return 0, errors.New("it does not run on this machine")
+	return finder.PID(ctx, container)
+}
+
+// container returns the ID of the main container of a test pod on this node.
+func (t *Task) container(ctx context.Context, pod string) (string, error) {
+	containers, err := t.Runtime.Containers(ctx, cri.Filter{Namespace: t.Setup.Namespace, Pod: pod, Name: mainContainer})
+	if err != nil {
+		return "", err
 	}
-	return finder.PID(ctx, containers[0].ID)
+	if len(containers) == 0 || containers[0].State != cri.Running {
+		return "", errors.New("it does not run on this machine")
+	}
+	return containers[0].ID, nil
 }
 
 func (p *prober) toPods() (list []attempt) {

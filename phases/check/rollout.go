@@ -150,7 +150,7 @@ func (t *Task) rolloutFault(ctx context.Context, r rollout, timeout error) error
 	stuck := slices.DeleteFunc(unreadyAgents(ctx, t.API, r.sets), func(p corev1.Pod) bool { return slices.Contains(r.down, p.Spec.NodeName) })
 	if len(stuck) == 0 {
 		fault.Fixes, fault.Actions = nodeinfo.Split(
-			nodeinfo.AnyControlPlane.Run("see the log of the network's operator, and", "kubectl events --all-namespaces --types Warning"))
+			nodeinfo.AnyControlPlane.Look("see the log of the network's operator, and", "kubectl events --all-namespaces --types Warning"))
 	} else {
 		// The event about an image would quote a value of the chart.
 		reason := cmp.Or(failure(stuck[0]), phases.Foreign(lastWarning(ctx, t.API, &stuck[0], "")), "not ready")

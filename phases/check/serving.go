@@ -49,11 +49,11 @@ func certificateCause(node, request string) Cause {
 	c := Cause{Node: node, Breaks: []Kind{Kubelet}}
 	if request == "" {
 		c.What = "the port of its kubelet is open, but its serving certificate is missing or not accepted"
-		return c.with(nodeinfo.Here.Run("see what the kubelet says", kubeletLog)).asSymptom()
+		return c.with(nodeinfo.Here.Look("see what the kubelet says", kubeletLog)).asSymptom()
 	}
 	c.What = "its kubelet waits for a serving certificate: the signing request " + request + " is pending"
 	return c.with(
-		nodeinfo.AnyControlPlane.Run("see what it asks for", "kubectl describe csr "+request),
+		nodeinfo.AnyControlPlane.Look("see what it asks for", "kubectl describe csr "+request),
 		nodeinfo.AnyControlPlane.Run("if all of that belongs to the node", "kubectl certificate approve "+request))
 }
 

@@ -51,7 +51,7 @@ func startStatic(ctx context.Context, t *Task) error {
 	api := &corev1.Service{ObjectMeta: metav1.ObjectMeta{Name: "kubernetes", Namespace: metav1.NamespaceDefault}}
 	if err := kube.Patient(t.API, t.patience()).Get(ctx, api); err != nil {
 		return phases.CodeFailed.Fault("cannot read the cluster as this node's kubelet", err).With(
-			nodeinfo.AnyControlPlane.Run("on a control plane", "hactl status"))
+			nodeinfo.AnyControlPlane.Look("on a control plane", "hactl status"))
 	}
 	s.APIService = addressOf(api, servicePort)
 	for _, kind := range []Kind{Service, Kubelet, APIToPod} {

@@ -57,7 +57,7 @@ func (s *starter) survey(ctx context.Context) (*survey, error) {
 	}
 	if err := group.Wait(); err != nil {
 		return nil, phases.CodeFailed.Fault("cannot read the cluster", err).With(
-			nodeinfo.Here.Run("see what is wrong with the control plane", "hactl status"))
+			nodeinfo.Here.Look("see what is wrong with the control plane", "hactl status"))
 	}
 	c.nodes, c.dns = nodes.Items, addressOf(dns, dnsPort)
 	slices.SortFunc(c.nodes, func(a, b corev1.Node) int { return strings.Compare(a.Name, b.Name) })
@@ -106,7 +106,7 @@ func (s *starter) chooseNodes() (chosen []corev1.Node, _ error) {
 	for _, name := range s.Only {
 		if !slices.ContainsFunc(all, func(n corev1.Node) bool { return n.Name == name }) {
 			return nil, phases.CodeUsage.Fault(fmt.Sprintf("the cluster has no node %q", name), nil).With(
-				nodeinfo.Here.Run("list the nodes", "hactl status"))
+				nodeinfo.Here.Look("list the nodes", "hactl status"))
 		}
 	}
 	var peers []corev1.Node

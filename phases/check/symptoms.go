@@ -57,7 +57,7 @@ func failure(p corev1.Pod) string {
 }
 
 func logCommand(p corev1.Pod) nodeinfo.Action {
-	return nodeinfo.AnyControlPlane.Run("see why", "kubectl -n "+p.Namespace+" logs --all-containers "+p.Name).Then("or describe the pod")
+	return nodeinfo.AnyControlPlane.Look("see why", "kubectl -n "+p.Namespace+" logs --all-containers "+p.Name).Then("or describe the pod")
 }
 
 func appOf(p corev1.Pod) string {
@@ -125,7 +125,7 @@ func FailingPods(ctx context.Context, api kube.API, now time.Time) []phases.Find
 			What: fmt.Sprintf("the pods of %s fail on %s: %s", appOf(pods[0]), nodesOf(pods), failure(pods[0])),
 		}.With(
 			logCommand(pods[0]),
-			nodeinfo.Here.Run("see what it breaks", "hactl check")))
+			nodeinfo.Here.Look("see what it breaks", "hactl check")))
 	}
 	essential := slices.Concat(agents, dns.Items)
 	findings = slices.Concat(findings, stuckAgents(ctx, api, agents, now), withoutSandbox(ctx, api, now))
@@ -149,7 +149,7 @@ func stuckAgents(ctx context.Context, api kube.API, agents []corev1.Pod, now tim
 				What: fmt.Sprintf("the pods of %s do not start on %s", appOf(p), nodesOf(pods)),
 				Why:  p.Name + ": " + phases.Foreign(warnings[0].Message),
 			}.With(
-				nodeinfo.AnyControlPlane.Run("see the events", "kubectl -n "+p.Namespace+" describe pod "+p.Name)))
+				nodeinfo.AnyControlPlane.Look("see the events", "kubectl -n "+p.Namespace+" describe pod "+p.Name)))
 		}
 	}
 	return findings
@@ -189,8 +189,8 @@ func withoutSandbox(ctx context.Context, api kube.API, now time.Time) []phases.F
 		Code: phases.PodsFailing, Node: onlyNode(nodeNames(stuck)),
 		What: "pods do not start on " + nodesOf(stuck), Why: phases.Foreign(why),
 	}.With(
-		nodeinfo.AnyControlPlane.Run("see the events", "kubectl -n "+stuck[0].Namespace+" describe pod "+stuck[0].Name),
-		nodeinfo.Here.Run("look for the cause", "hactl check"))}
+		nodeinfo.AnyControlPlane.Look("see the events", "kubectl -n "+stuck[0].Namespace+" describe pod "+stuck[0].Name),
+		nodeinfo.Here.Look("look for the cause", "hactl check"))}
 }
 
 func lacksSandbox(p corev1.Pod) bool {

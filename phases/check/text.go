@@ -24,22 +24,22 @@ type words struct {
 }
 
 func lookAtLogs(pods, label string) nodeinfo.Action {
-	return nodeinfo.AnyControlPlane.Run("to find the cause, read the logs of "+pods, "kubectl -n kube-system logs --prefix -l "+label)
+	return nodeinfo.AnyControlPlane.Look("to find the cause, read the logs of "+pods, "kubectl -n kube-system logs --prefix -l "+label)
 }
 
 // lookAtNetwork has a sentence on what a path needs.
 func lookAtNetwork(needs string) nodeinfo.Action {
-	return nodeinfo.Here.Run(needs+"; to find where it is lost, see the counters on that node", "ip -statistics link")
+	return nodeinfo.Here.Look(needs+"; to find where it is lost, see the counters on that node", "ip -statistics link")
 }
 
 // vocabulary has the kinds in the order of a report: earlier failures can cause later ones.
 var vocabulary = []words{
 	{PodStart, "a pod starts", "no pod starts on FROM",
-		nodeinfo.Here.Run("to find the cause, read the logs on that node", "journalctl -u kubelet -u containerd -n 50")},
+		nodeinfo.Here.Look("to find the cause, read the logs on that node", "journalctl -u kubelet -u containerd -n 50")},
 	{Scheduling, "an ordinary pod is scheduled", "an ordinary pod is not scheduled",
-		nodeinfo.AnyControlPlane.Run("see the scheduler and the controller manager", "kubectl -n kube-system get pods")},
+		nodeinfo.AnyControlPlane.Look("see the scheduler and the controller manager", "kubectl -n kube-system get pods")},
 	{Endpoint, "nodes reach the endpoint", "the control-plane endpoint cannot be reached from FROM",
-		nodeinfo.Here.Run("to find the cause, ask the load balancer from that node", "hactl lb check")},
+		nodeinfo.Here.Look("to find the cause, ask the load balancer from that node", "hactl lb check")},
 	{PodToPod, "pods reach pods on other nodes", "pods on FROM do not reach pods on TO",
 		lookAtNetwork("the pod network's traffic must pass between the nodes")},
 	{FullSize, "full-size packets pass", "full-size packets are lost between pods on FROM and pods on TO",
@@ -51,7 +51,9 @@ var vocabulary = []words{
 	{DNS, "pods resolve names", "pods on FROM resolve no names", lookAtLogs("cluster DNS", dnsSelector)},
 	{Upstream, "changed name servers answer", "outside names do not resolve on FROM", lookAtLogs("cluster DNS", dnsSelector)},
 	{Kubelet, "API servers reach kubelets (logs, exec)", "the API server on FROM does not reach the kubelet of TO, so logs and exec fail",
-		nodeinfo.AnyControlPlane.Run("the control planes must reach 10250/tcp at the node's address; to see it", "kubectl get nodes -o wide")},
+		nodeinfo.AnyControlPlane.Look("the control planes must reach 10250/tcp at the node's address; to see it", "kubectl get nodes -o wide")},
+	{Exec, "commands run in containers", "no command runs in the containers on FROM, so exec and its probes fail",
+		nodeinfo.Here.Look("to find the cause, read the runtime's log on that node", "journalctl -u containerd -u crio -n 50")},
 	{APIToPod, "API servers reach pods (webhooks)", "the API server on FROM does not reach pods on TO, so webhooks fail",
 		lookAtNetwork("the control planes' traffic must reach the pod subnet")},
 }
@@ -138,7 +140,7 @@ func (problem Problem) print(p *report.Printer, said map[string]bool) {
 	once := func(label string, lines []string) {
 		for _, line := range lines {
 			if !said[line] {
-				p.Line("  %s  %s", label, line)
+				p.Line("  %-5s  %s", label, line)
 			}
 			said[line] = true
 		}
@@ -148,15 +150,17 @@ func (problem Problem) print(p *report.Printer, said map[string]bool) {
 	}
 	if !problem.Unknown {
 		once("cause", problem.Causes)
-		once("fix  ", problem.Fix)
+		for _, a := range nodeinfo.Pair(problem.Fix, problem.Actions) {
+			once(a.Label(), []string{a.String()})
+		}
 		return
 	}
 	p.Line("  cause  not known")
-	once("seen ", problem.Causes)
+	once("seen", problem.Causes)
 	if len(problem.RuledOut) > 0 {
 		once("works", []string{"on " + problem.Nodes[0] + ": " + strings.Join(problem.RuledOut, "; ")})
 	}
-	once("look ", problem.Fix)
+	once("look", problem.Fix)
 }
 
 // Summary writes what was checked and what was not, for the result of another command.
@@ -169,8 +173,8 @@ func (r *Result) Summary(p *report.Printer) {
 	}
 	for _, problem := range r.Problems {
 		p.Line("warning: %s: %s", problem.What, problem.Why)
-		for _, fix := range problem.Fix {
-			p.Line("  fix    %s", fix)
+		for _, a := range nodeinfo.Pair(problem.Fix, problem.Actions) {
+			p.Line("  %-5s  %s", a.Label(), a)
 		}
 	}
 	r.printLimits(p)

@@ -36,8 +36,8 @@ func lastinglyUnready(ctx context.Context, api kube.API, pods []corev1.Pod, now 
 			f.What = fmt.Sprintf("no pod of %s is ready, and no node takes one", appOf(p))
 		}
 		findings = append(findings, f.With(
-			nodeinfo.AnyControlPlane.Run("see the events", "kubectl -n "+p.Namespace+" describe pod "+p.Name),
-			nodeinfo.Here.Run("look for the cause", "hactl check")))
+			nodeinfo.AnyControlPlane.Look("see the events", "kubectl -n "+p.Namespace+" describe pod "+p.Name),
+			nodeinfo.Here.Look("look for the cause", "hactl check")))
 	}
 	return findings
 }

@@ -46,8 +46,8 @@ func PrintPlanned(p *report.Printer, d nodeinfo.Damage) {
 // PrintLeft writes damage with what the user can do about it.
 func PrintLeft(p *report.Printer, d nodeinfo.Damage) {
 	printDamage(p, "left to you", d)
-	for _, fix := range d.Fix {
-		p.Line("  fix    %s", fix)
+	for _, a := range nodeinfo.Pair(d.Fix, d.Actions) {
+		p.Line("  %-5s  %s", a.Label(), a)
 	}
 	if len(d.Fix) == 0 {
 		p.Line("  fix    %s", lastResort(d))

@@ -63,8 +63,8 @@ func (r *Report) etcd() []phases.Finding {
 	switch {
 	case e.Error != "":
 		list = append(list, phases.Finding{Code: phases.DatastoreDown, What: "etcd cannot be reached: " + e.Error}.With(
-			nodeinfo.Here.Run("on this node", "crictl ps -a --name etcd"),
-			nodeinfo.Here.Run("then its log", "crictl logs CONTAINER")))
+			nodeinfo.Here.Look("on this node", "crictl ps -a --name etcd"),
+			nodeinfo.Here.Look("then its log", "crictl logs CONTAINER")))
 	case e.Voters == 0:
 		return nil
 	case e.MayFail < 0:
@@ -73,7 +73,7 @@ func (r *Report) etcd() []phases.Finding {
 			nodeinfo.Here.Run("if they are lost, on the machine of the member with the latest data", "hactl recover"))
 	case !slices.ContainsFunc(e.Members, func(m Member) bool { return m.Role == Leader }):
 		add("etcd has no leader",
-			nodeinfo.Here.Run("wait a few seconds and check again; then see the members' logs", "crictl ps -a --name etcd"))
+			nodeinfo.Here.Look("wait a few seconds and check again; then see the members' logs", "crictl ps -a --name etcd"))
 	}
 	for _, m := range e.Members {
 		r.member(m, add)
@@ -198,7 +198,7 @@ func (r *Report) unlisted() []phases.Finding {
 		return nil
 	}
 	fix := []nodeinfo.Action{
-		nodeinfo.Here.Run("check whether the API server of this node runs", "crictl ps -a --name kube-apiserver"),
+		nodeinfo.Here.Look("check whether the API server of this node runs", "crictl ps -a --name kube-apiserver"),
 		nodeinfo.Say("and whether etcd has a quorum (see above)"),
 	}
 	f := phases.Finding{Code: phases.APIDown, What: "the nodes cannot be listed: " + r.Nodes.Error}
@@ -217,7 +217,7 @@ func (r *Report) endpointProblems() []phases.Finding {
 			f := phases.Finding{Code: phases.EndpointDown, What: fmt.Sprintf("the control-plane endpoint %s: %s", s.URL, s.State)}
 			fix := nodeinfo.Say(endpointFix(s))
 			if fix.Text == "" {
-				fix = nodeinfo.Here.Run("query it", "curl -k "+s.URL+"/readyz?verbose")
+				fix = nodeinfo.Here.Look("query it", "curl -k "+s.URL+"/readyz?verbose")
 			}
 			return []phases.Finding{f.With(fix)}
 		}

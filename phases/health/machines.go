@@ -89,25 +89,25 @@ func (r *Report) troubles() map[string]*trouble {
 		switch {
 		case !n.Ready && strings.Contains(n.Reason, "NetworkPluginNotReady"): // as its kubelet reports
 			add(n.Name, partPods, unready,
-				nodeinfo.Here.Run("check the pods of the pod network", "crictl ps -a").Then("or install one, if the cluster has none yet"))
+				nodeinfo.Here.Look("check the pods of the pod network", "crictl ps -a").Then("or install one, if the cluster has none yet"))
 		case !n.Ready:
-			add(n.Name, partNode, unready, nodeinfo.Here.Run("", "systemctl status kubelet")).gone = true
+			add(n.Name, partNode, unready, nodeinfo.Here.Look("", "systemctl status kubelet")).gone = true
 		case n.NoNetwork != "":
 			add(n.Name, partPods, "the node has no pod network ("+strings.TrimSuffix(n.NoNetwork, ".")+")",
-				nodeinfo.Here.Run("see whether the pod network has a pod there", "crictl pods"),
-				nodeinfo.AnyControlPlane.Run("and its DaemonSet", "kubectl get daemonsets -A"))
+				nodeinfo.Here.Look("see whether the pod network has a pod there", "crictl pods"),
+				nodeinfo.AnyControlPlane.Look("and its DaemonSet", "kubectl get daemonsets -A"))
 		}
 	}
 	for _, m := range r.Etcd.Members {
 		if m.Name != "" && m.Error != "" && m.Role != Learner && (!r.Etcd.External || r.hasNode(m)) {
-			t := add(m.Name, partDatastore, "its etcd member does not answer", nodeinfo.Here.Run("", "crictl ps -a --name etcd"))
+			t := add(m.Name, partDatastore, "its etcd member does not answer", nodeinfo.Here.Look("", "crictl ps -a --name etcd"))
 			t.gone = true // the API reports a lost node only after a minute
 			t.member = r.Etcd.MayFail >= 0 && !r.Etcd.External
 		}
 	}
 	for _, s := range r.APIServers.Items {
 		if s.Name != "" && s.State != OK {
-			add(s.Name, partAPIServer, "its API server: "+string(s.State), nodeinfo.Here.Run("", "crictl ps -a --name kube-apiserver"))
+			add(s.Name, partAPIServer, "its API server: "+string(s.State), nodeinfo.Here.Look("", "crictl ps -a --name kube-apiserver"))
 		}
 	}
 	return all

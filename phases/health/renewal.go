@@ -57,5 +57,5 @@ func (r *Report) renewal() []phases.Finding {
 	}
 	return []phases.Finding{phases.Finding{What: "the last renewal of certificates failed: " + r.Renewal.Error}.With(
 		nodeinfo.Here.Run("run it again", "hactl certs auto run"),
-		nodeinfo.Here.Run("see what it did", "journalctl -u hactl-certs"))}
+		nodeinfo.Here.Look("see what it did", "journalctl -u hactl-certs"))}
 }

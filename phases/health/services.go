@@ -85,11 +85,11 @@ func (c ServiceCheck) judge(ctx context.Context, o units.Own) (ServiceState, *ph
 	unit := cmp.Or(o.Trigger, o.Name)
 	service, serviceErr := c.Host.Services().Status(ctx, o.Name)
 	active, activeErr := c.Host.Services().Status(ctx, unit)
-	log := nodeinfo.Here.Run("see why", "journalctl -u "+o.Name+" -n 50")
+	log := nodeinfo.Here.Look("see why", "journalctl -u "+o.Name+" -n 50")
 	retry := nodeinfo.Here.Run("then run it again", "systemctl restart "+o.Name)
 	switch err := cmp.Or(serviceErr, activeErr); {
 	case err != nil:
-		return ServiceUnknown, problem("cannot be checked: "+err.Error(), nodeinfo.Here.Run("", "systemctl status "+o.Name))
+		return ServiceUnknown, problem("cannot be checked: "+err.Error(), nodeinfo.Here.Look("", "systemctl status "+o.Name))
 	case service.Failed:
 		return ServiceFailed, problem("has failed", log, retry)
 	case !active.Active:

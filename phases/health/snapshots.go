@@ -49,12 +49,12 @@ func (r *Report) snapshots() (list []phases.Finding) {
 		list = append(list, phases.Finding{
 			What: fmt.Sprintf("a snapshot that %q has saved could not be restored: %s", s.VerifiedOn, phases.Foreign(s.Problem)),
 		}.With(
-			nodeinfo.RunOn(s.VerifiedOn, "on that node", "journalctl -u hactl-snapshots"),
+			nodeinfo.LookOn(s.VerifiedOn, "on that node", "journalctl -u hactl-snapshots"),
 			nodeinfo.Say("correct what is wrong there; the next scheduled snapshot is verified, too")))
 	}
 	every := time.Duration(r.Snapshots.EverySeconds) * time.Second
 	f := phases.Finding{What: "snapshots are scheduled, but there is none"}.With(
-		nodeinfo.EachControlPlane.Run("see why on each control plane", "journalctl -u hactl-snapshots"),
+		nodeinfo.EachControlPlane.Look("see why on each control plane", "journalctl -u hactl-snapshots"),
 		nodeinfo.Here.Run("save one now, on one of them", "systemctl start hactl-snapshots"))
 	if latest := r.Snapshots.Latest; latest != nil {
 		if r.At.Sub(*latest) <= 2*every {

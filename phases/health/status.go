@@ -319,8 +319,8 @@ func (r *Status) attention(p *report.Printer) {
 		if f.Why != "" {
 			p.Line("    why  %s", f.Why)
 		}
-		for _, fix := range f.Fix {
-			p.Line("    fix  %s", fix)
+		for _, a := range nodeinfo.Pair(f.Fix, f.Actions) {
+			p.Line("    %-4s %s", a.Label(), a)
 		}
 	}
 }

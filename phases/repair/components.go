@@ -128,16 +128,16 @@ func (t *Task) examineComponent(ctx context.Context, component string, files []F
 	case dead != nil:
 		lines = symptom.LastWords(ctx, t.Runtime, *dead)
 		f.Evidence = append([]string{fmt.Sprintf("attempt %d exited with code %d", dead.Attempt+1, dead.ExitCode)}, quote(lines)...)
-		f.orElse(symptom.Hints(lines)...).orRun("read its log there", "crictl logs "+dead.ID)
+		f.orElse(symptom.Hints(lines)...).orLook("read its log there", "crictl logs "+dead.ID)
 		if len(lines) > 0 { // it was started
 			suspects = suspects[:1]
 		}
 	case t.stalled(ctx, component):
 		f.Condition, f.Evidence = nodeinfo.Stopped, []string{"its container has exited, and the kubelet starts no other"}
-		f.orRun("see why, there", "journalctl -u kubelet | grep "+component)
+		f.orLook("see why, there", "journalctl -u kubelet | grep "+component)
 	case t.neverStarted(ctx, component):
 		f.Evidence = append([]string{"the kubelet creates no container for it"}, quote(symptom.Journal(ctx, t.Host, config.KubeletUnit))...)
-		f.orRun("see why, there", "journalctl -u kubelet | grep "+component)
+		f.orLook("see why, there", "journalctl -u kubelet | grep "+component)
 	case t.neverServed(ctx, component):
 		f.Evidence, suspects = []string{"it runs, but its health check does not pass"}, suspects[:1]
 	default:

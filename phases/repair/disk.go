@@ -92,8 +92,8 @@ func (t *Task) fullDisk(ctx context.Context, v volume, log []string) *finding {
 		f.Evidence = append(f.Evidence, "it has no free inodes; find the directories with the most files: du -x --inodes "+v.mount)
 	}
 	f.Evidence = slices.Concat(f.Evidence, t.largestFiles(ctx, v.mount), quote(log))
-	const advice = "delete or move what is not needed, but nothing in etcd's directory member; see there"
-	return f.orRun(advice, "du -xh "+v.mount+" | sort -h | tail").orElse("then repair again")
+	return f.orLook("see what uses the space", "du -xh "+v.mount+" | sort -h | tail").
+		orElse("delete or move what is not needed, but nothing in etcd's directory member; then repair again")
 }
 
 // largestFiles names those that a short search finds.

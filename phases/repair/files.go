@@ -64,7 +64,7 @@ func (t *Task) prescribe(ctx context.Context, found *finding, f File) {
 		found.orElse("follow these steps: hactl help certificate-renewal.md if-all-certificates-have-expired")
 	case f.Remedy == nodeinfo.Copy && t.isBeingRotated(ctx, f.Path):
 		found.orElse("the CA is being rotated; copy the file from a host that is at the same stage").
-			orRun("see the stages", "hactl certs rotate-ca --status")
+			orLook("see the stages", "hactl certs rotate-ca --status")
 	case f.Form == KubeletCertificate:
 		t.prescribeKubeletCertificate(ctx, found)
 	case f.Remedy == nodeinfo.Copy:

@@ -103,7 +103,7 @@ func (t *Task) examineMount(ctx context.Context, reader, dir string) *finding {
 		point = phases.Foreign(point)
 		return t.found(nodeinfo.KindDisk, "the file system of "+point, nodeinfo.NotMounted, evidence,
 			"the data of "+reader+" may be intact on it, so hactl rebuilds nothing").
-			orRun("see the disks", "lsblk --fs").
+			orLook("see the disks", "lsblk --fs").
 			orElse("mount it at " + point + ", or a new disk in its place; then reboot, and repair again")
 	}
 	planned := t.plannedMounts(ctx)

@@ -142,6 +142,11 @@ func (f *finding) orRun(text, command string) *finding {
 	return f.orAct(nodeinfo.Action{Text: text, Command: command})
 }
 
+// orLook adds a command for this machine that only helps to find the cause.
+func (f *finding) orLook(text, command string) *finding {
+	return f.orAct(nodeinfo.Here.Look(text, command))
+}
+
 func (f *finding) orAct(a nodeinfo.Action) *finding {
 	f.Actions = append(f.Actions, a)
 	return f.orElse(a.String())

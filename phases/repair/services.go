@@ -160,7 +160,7 @@ func (t *Task) prescribeFailing(ctx context.Context, f *finding, files []File, r
 	if t.addObstacles(ctx, f, lines) {
 		return f
 	}
-	return f.orRun("read its log", "journalctl -u "+unit+" -n 50").orRun("see the files that start it", "systemctl cat "+unit)
+	return f.orLook("read its log", "journalctl -u "+unit+" -n 50").orLook("see the files that start it", "systemctl cat "+unit)
 }
 
 // refusesCheckpoint reports whether the kubelet's log names one. The stack of a panic may follow that line.

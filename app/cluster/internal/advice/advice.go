@@ -123,7 +123,7 @@ func (o Origin) lines(a nodeinfo.Action) (list []nodeinfo.Action) {
 		hosts = []string{hosts[0], SomeHost}
 	}
 	for _, host := range hosts {
-		list = append(list, nodeinfo.Operator.Run(a.Text, pasteable(host, a.Command)).Then(a.After))
+		list = append(list, a.ForOperator(pasteable(host, a.Command)))
 	}
 	return list
 }

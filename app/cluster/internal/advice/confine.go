@@ -37,7 +37,7 @@ func (o Origin) Confine(a nodeinfo.Action) nodeinfo.Action {
 	case isOwn && (line == On(o.Speaker, a.Command) || o.knows(line)):
 		return a
 	case isOwn: // pasteable would make it a command for the whole cluster
-		return nodeinfo.Operator.Run(a.Text, On(o.Speaker, a.Command)).Then(a.After)
+		return a.ForOperator(On(o.Speaker, a.Command))
 	case o.knows(a.Command):
 		return a
 	}

@@ -79,12 +79,11 @@ func staleBalancer(h spec.Host, lacking []string) phases.Finding {
 	f := phases.Finding{
 		What: fmt.Sprintf("the load balancer on %s does not know the API server of %s", h.Name, report.Names(lacking, report.Most)),
 		Why:  "its clients lose the API if the others fail",
-		Fix:  []string{"hactl cluster apply"},
 	}
 	if h.Role == spec.ControlPlane {
-		f.Fix = []string{"see why its list does not follow the cluster: " + advice.On(h.Name, "journalctl -u hactl-lb-sync -n 30")}
+		return f.With(nodeinfo.Operator.Look("see why its list does not follow the cluster", advice.On(h.Name, "journalctl -u hactl-lb-sync -n 30")))
 	}
-	return f
+	return f.With(nodeinfo.Operator.Run("", "hactl cluster apply"))
 }
 
 func (b Balancing) answered() []spec.Host {
@@ -106,10 +105,8 @@ func (b Balancing) NoHolder() []phases.Finding {
 	if !endpointIsDead || !knowsAll || len(running) == 0 || len(b.holders()) > 0 {
 		return nil
 	}
-	return []phases.Finding{{
-		What: fmt.Sprintf("no host holds the virtual address %s", address),
-		Fix:  []string{"see why Keepalived does not take it: " + advice.On(running[0].Name, "journalctl -u keepalived -n 30")},
-	}}
+	look := nodeinfo.Operator.Look("see why Keepalived does not take it", advice.On(running[0].Name, "journalctl -u keepalived -n 30"))
+	return []phases.Finding{phases.Finding{What: fmt.Sprintf("no host holds the virtual address %s", address)}.With(look)}
 }
 
 func (b Balancing) severalHolders(address netip.Addr, holders []spec.Host) phases.Finding {
