@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -123,11 +124,24 @@ type incidentRow struct {
 	took             time.Duration
 }
 
-// draw causes faults until one breaks something, and returns it with the function that ends it.
-func (l faultLab) draw(t *testing.T, n *nodes.Node, random *rand.Rand) (faulttest.Fault, func()) {
-	machine := faulttest.Machine{Spare: nodes.SpareAddress.String(), Read: func(command string) string { return run(t, n, "sh", "-c", command).stdout }}
-	for {
+// draw causes faults until one breaks something, and returns it with the function that ends it. It takes only
+// those whose command matches a pattern.
+func (l faultLab) draw(t *testing.T, n *nodes.Node, random *rand.Rand, pattern string) (faulttest.Fault, func()) {
+	answers := map[string]string{}
+	machine := faulttest.Machine{Spare: nodes.SpareAddress.String(), Read: func(command string) string {
+		if _, known := answers[command]; !known {
+			answers[command] = run(t, n, "sh", "-c", command).stdout
+		}
+		return answers[command]
+	}}
+	wanted, tried := regexp.MustCompile(pattern), map[string]bool{}
+	for range 5000 {
 		fault := machine.Draw(random)
+		if !wanted.MatchString(fault.Cause) || tried[fault.Cause] {
+			continue
+		}
+		tried[fault.Cause] = true
+		clear(answers)
 		routes := must(t, n, "sh", "-c", "ip -4 route show | grep -v ' proto kernel ' | sed 's/^/ip route replace /'")
 		undo := func() { run(t, n, "sh", "-c", fault.Undo+"\n"+routes) }
 		if o := run(t, n, "sh", "-ec", fault.Cause); o.code != 0 {
@@ -142,6 +156,8 @@ func (l faultLab) draw(t *testing.T, n *nodes.Node, random *rand.Rand) (faulttes
 		t.Logf("harmless: %s", fault.Cause)
 		undo()
 	}
+	t.Fatalf("no fault that matches %q breaks anything", pattern)
+	return faulttest.Fault{}, nil
 }
 
 // fixesOf returns the commands that a repair offers as fixes.
@@ -214,16 +230,29 @@ func (l faultLab) takesBackAWrongClusterDNS(t *testing.T) {
 	l.cluster(t, "repair --yes", 0, "10.96.0.100", "mended: worker-1: kubelet.service")
 }
 
-// TestMachineFaults causes 25 faults that HACTL_SEED chooses, in turn on a worker and on a control plane. At most
-// one in eight may go unnamed.
+// TestMachineFaults causes 25 faults of any kind.
 func TestMachineFaults(t *testing.T) {
-	seed, _ := strconv.ParseUint(cmp.Or(os.Getenv("HACTL_SEED"), "1"), 10, 64)
 	l := startFaultLab(t, "faults")
 	if part, _ := shardPart(t); part == 1 {
 		t.Run("EditThatOnlyFailsTheCheck", l.takesBackAWrongClusterDNS)
 	}
+	l.causeFaults(t, make([]string, 25))
+}
+
+// TestRareMachineFaults takes the kinds that a free draw seldom reaches, because most of their faults are harmless.
+func TestRareMachineFaults(t *testing.T) {
+	startFaultLab(t, "rare-faults").causeFaults(t, []string{
+		`nr_blocks=\d+ /tmp`, `host0 mtu`, `(cni0|flannel.1)/forwarding`, `bridge-nf-call-iptables`, `(6443|2379) -j DROP`,
+		`(8472|10250) -j DROP`, `bind,ro /(run$|var)`, `tmpfs .* /var`, `link delete cni0`,
+	})
+}
+
+// causeFaults has a fault for each pattern, which HACTL_SEED chooses, in turn on a control plane and on a worker.
+// At most one in eight may go unnamed.
+func (l faultLab) causeFaults(t *testing.T, patterns []string) {
+	seed, _ := strconv.ParseUint(cmp.Or(os.Getenv("HACTL_SEED"), "1"), 10, 64)
 	var table []string
-	unnamed, numbers := 0, make([]int, 25)
+	unnamed, numbers := 0, make([]int, len(patterns))
 	for i := range numbers {
 		numbers[i] = i + 1
 	}
@@ -231,7 +260,7 @@ func TestMachineFaults(t *testing.T) {
 		recovered := true
 		t.Run(fmt.Sprint(number), func(t *testing.T) {
 			n := l.Node(faultNodes[number%2])
-			fault, undo := l.draw(t, n, rand.New(rand.NewPCG(seed, uint64(number))))
+			fault, undo := l.draw(t, n, rand.New(rand.NewPCG(seed, uint64(number))), patterns[number-1])
 			row := l.judge(t, n, fault)
 			undo()
 			// Pods that have failed meanwhile may be in a back-off, and flannel's neighbors go with its link.
