@@ -301,14 +301,12 @@ func (run *repairRun) result(last *plan.Treatment, seen *observe.Examination) *R
 		r.Notes = append(r.Notes, a.String())
 	}
 	if seen.Unavailable != nil && len(r.Damage) == 0 {
-		fixes := []string{"read the logs of etcd and the API servers, which this collects: hactl cluster support support.tar.gz"}
+		f := phases.Finding{What: "no control plane reaches the API, and the cause is not known", Why: seen.Unavailable.Error()}.
+			With(nodeinfo.Operator.Look("read the logs of etcd and the API servers, which this collects", "hactl cluster support support.tar.gz"))
 		if len(run.fleet.Silent) > 0 {
-			fixes = append(fixes, "if control planes are gone for good: hactl cluster recover")
+			f = f.With(nodeinfo.Say("if control planes are gone for good: hactl cluster recover"))
 		}
-		r.Findings = append(r.Findings, phases.Finding{
-			What: "no control plane reaches the API, and no host that answers shows why", Why: seen.Unavailable.Error(),
-			Fix: fixes,
-		})
+		r.Findings = append(r.Findings, f)
 	}
 	return r
 }

@@ -198,8 +198,8 @@ func (r *Report) unlisted() []phases.Finding {
 		return nil
 	}
 	fix := []nodeinfo.Action{
-		nodeinfo.Here.Look("check whether the API server of this node runs", "crictl ps -a --name kube-apiserver"),
-		nodeinfo.Say("and whether etcd has a quorum (see above)"),
+		nodeinfo.Here.Look("check whether the API server of this node runs", "crictl ps -a --name kube-apiserver").
+			Then("and whether etcd has a quorum (see above)"),
 	}
 	f := phases.Finding{Code: phases.APIDown, What: "the nodes cannot be listed: " + r.Nodes.Error}
 	if r.Nodes.Forbidden {
