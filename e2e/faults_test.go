@@ -242,7 +242,7 @@ func TestMachineFaults(t *testing.T) {
 // TestRareMachineFaults takes the kinds that a free draw seldom reaches, because most of their faults are harmless.
 func TestRareMachineFaults(t *testing.T) {
 	startFaultLab(t, "rare-faults").causeFaults(t, []string{
-		`nr_blocks=\d+ /tmp`, `host0 mtu`, `(cni0|flannel.1)/forwarding`, `bridge-nf-call-iptables`, `(6443|2379) -j DROP`,
+		`nr_blocks=\d+ /tmp`, `host0 mtu`, `(cni0|flannel.1)/forwarding`, `ip_forward`, `(6443|2379) -j DROP`,
 		`(8472|10250) -j DROP`, `bind,ro /(run$|var)`, `tmpfs .* /var`, `link delete cni0`,
 	})
 }
