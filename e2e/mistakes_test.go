@@ -99,6 +99,11 @@ func (e editable) breakIt(t *testing.T, n *nodes.Node, random *rand.Rand, good s
 	}
 	for {
 		mistake := mistaketest.Make(random, good)
+		// Without this line, containerd takes 90 s to stop, and then works. Slow is not broken.
+		const stopsAlone = "KillMode=process\n"
+		if strings.Contains(good, stopsAlone) && !strings.Contains(mistake.Text, stopsAlone) {
+			continue
+		}
 		if !e.save(t, n, mistake.Text, patience) {
 			return mistake
 		}
