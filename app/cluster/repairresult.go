@@ -1,0 +1,73 @@
+package cluster
+
+import (
+	"io"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// RepairResult is the result of Repair. Its stages are those that have run, or else those that would.
+type RepairResult struct {
+	plan.Plan
+	// Mended is what was damaged, and no longer is.
+	Mended []nodeinfo.Damage `json:"mended"`
+	// Damage is what is still damaged.
+	Damage []nodeinfo.Damage `json:"damage"`
+	// Findings is what needs attention although no damage explains it.
+	Findings []phases.Finding `json:"needsAttention,omitempty"`
+	DryRun   bool             `json:"dryRun,omitempty"`
+}
+
+// Code is 1 unless the cluster works, and nothing is left.
+func (r *RepairResult) Code() phases.Code {
+	if len(r.Damage)+len(r.Skipped)+len(r.Findings) > 0 || r.Check != nil && !r.Check.Works {
+		return phases.CodeFailed
+	}
+	return 0
+}
+
+// Text writes the check, what was mended, and last what is left to the user.
+func (r *RepairResult) Text(w io.Writer) error {
+	if r.DryRun && len(r.Stages) > 0 {
+		return (&Result{Plan: r.Plan, Damage: r.Damage, treats: true}).Text(w)
+	}
+	p := report.To(w)
+	if r.Check != nil && r.Check.Works {
+		r.Check.Summary(p)
+	} else if r.Check != nil {
+		p.Err = r.Check.Text(w)
+	}
+	if r.Check != nil {
+		p.Line("")
+	}
+	for _, d := range r.Mended {
+		p.Line("mended: %s", d.What())
+	}
+	for _, note := range r.Notes {
+		p.Line("note: %s", note)
+	}
+	for _, d := range r.Damage {
+		health.PrintLeft(p, d)
+	}
+	for _, f := range slices.Concat(r.Skipped, r.Findings) {
+		printFinding(p, "left to you", f)
+	}
+	switch {
+	case r.Code() != 0 && len(r.Stages) > 0:
+		p.Line("The cluster still needs attention. The hosts keep whatever was replaced, under names with before-repair.")
+	case r.Code() != 0:
+		p.Line("The cluster still needs attention.")
+	case len(r.Stages) > 0 && len(r.Mended) == 0:
+		p.Line("The cluster works now, but hactl cannot tell that a repair has helped. The fault may return.")
+	case len(r.Stages) > 0:
+		p.Line("Repaired. The hosts keep whatever was replaced, under names with before-repair.")
+	default:
+		p.Line("Found no damage, and changed nothing.")
+	}
+	return p.Err
+}
