@@ -108,3 +108,13 @@ func TestWorkerIsNamedAndBounded(t *testing.T) {
 		}
 	}
 }
+
+func TestUntrustedHostThatGivesItselfUpChoosesNoCommand(t *testing.T) {
+	origin := advice.Origin{Speaker: "worker-1", Untrusted: true}
+	for _, place := range []nodeinfo.Place{nodeinfo.Here, nodeinfo.AnyControlPlane, nodeinfo.Operator} {
+		_, got := origin.Fixes(nodeinfo.Split(place.Run("", "evil").GivingUp("worker-1")))
+		if len(got) != 1 || got[0].Command != "hactl cluster apply --lost worker-1" {
+			t.Errorf("place %q: %+v", place, got)
+		}
+	}
+}

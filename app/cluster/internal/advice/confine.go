@@ -32,8 +32,10 @@ func (o Origin) Confine(a nodeinfo.Action) nodeinfo.Action {
 	switch line := pasteable(o.Speaker, a.Command); {
 	case o.imitates(a.Text), o.imitates(a.After), a.Lost != "" && a.Lost != o.Speaker:
 		return nodeinfo.Say(withheld)
-	case a.Command == "", a.Lost != "":
+	case a.Command == "":
 		return a
+	case a.Lost != "": // it may give itself up, but chooses neither the command nor its place
+		return nodeinfo.RemoveLost(a.Text, o.Speaker).Then(a.After)
 	case isOwn && (line == On(o.Speaker, a.Command) || o.knows(line)):
 		return a
 	case isOwn: // pasteable would make it a command for the whole cluster
