@@ -320,7 +320,7 @@ func (r *Status) attention(p *report.Printer) {
 			p.Line("    why  %s", f.Why)
 		}
 		for _, a := range nodeinfo.Pair(f.Fix, f.Actions) {
-			p.Line("    %-4s %s", a.Label(), a)
+			p.Line("    %s  %s", a.Label(), a)
 		}
 	}
 }
