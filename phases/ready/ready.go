@@ -133,6 +133,7 @@ func (t *Task) component(ctx context.Context, name string, pod *corev1.Pod, load
 		What:      name + " is healthy",
 		LimitName: "timeouts.controlPlaneComponentHealthCheck",
 		Peek:      peek,
+		Remote:    true, // on a slow machine, frequent checks starve the components that they wait for
 		Progress:  loading.Progress,
 		Check: func(ctx context.Context) (bool, string, error) {
 			err := ask(ctx)

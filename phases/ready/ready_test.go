@@ -141,8 +141,8 @@ func TestAllBecomeHealthy(t *testing.T) {
 		if err := n.run(); err != nil {
 			t.Fatal(err)
 		}
-		// The longest pause between two checks is half a second.
-		if took := time.Since(began); took < 20*time.Second || took > 20500*time.Millisecond {
+		// The longest pause between two checks is a twentieth of the wait.
+		if took := time.Since(began); took < 20*time.Second || took > 21*time.Second {
 			t.Errorf("it took %s, want as long as the slowest", took)
 		}
 		for name := range urls {

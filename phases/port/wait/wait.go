@@ -40,13 +40,13 @@ type Condition struct {
 	// Each value of Wake causes a check, until Wake is closed. If it is nil,
 	// Check is called with a back-off of 20 to 500 ms.
 	Wake <-chan struct{}
-	// Remote says that many nodes may wait for the same server at the same time. The
+	// Remote says that checks may burden the server, as when many nodes wait for it. The
 	// pauses then grow to a twentieth of the time so far and at most 5 s, so that the server
 	// can recover.
 	Remote bool
 	// Peek, if set, is a cheap test that is called every 100 ms; if it returns
 	// true, Check is called at once. If the condition is still not met then,
-	// Peek is not called until after the next check.
+	// Peek is not called until after the next check. With Remote, its pauses grow too.
 	Peek func(ctx context.Context) bool
 	// LimitName is the configuration field of the limit, for the error
 	// ("timeouts.controlPlaneComponentHealthCheck"). It may be empty.
@@ -137,7 +137,11 @@ func (c *Condition) pause(ctx context.Context, limit time.Duration, peeked bool)
 	over := time.After(limit)
 	var peek <-chan time.Time
 	if c.Peek != nil && !peeked {
-		ticker := time.NewTicker(peekInterval)
+		interval := peekInterval
+		if c.Remote {
+			interval = max(interval, limit/(longest/peekInterval))
+		}
+		ticker := time.NewTicker(interval)
 		defer ticker.Stop()
 		peek = ticker.C
 	}

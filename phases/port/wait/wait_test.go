@@ -120,6 +120,25 @@ func TestForRemote(t *testing.T) {
 	})
 }
 
+// Peeks at a burdened server become as rare as its checks, but stay frequent during a short wait.
+func TestForRemotePeeks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began, early, late := time.Now(), 0, 0
+		peek := func(context.Context) bool {
+			if waited := time.Since(began); waited < 10*time.Second {
+				early++
+			} else if waited > 4*time.Minute {
+				late++
+			}
+			return false
+		}
+		err := wait.For(t.Context(), 5*time.Minute, wait.Condition{Remote: true, Peek: peek, Check: newLog().until(0)})
+		if err == nil || early < 70 || late > 61 {
+			t.Errorf("%d peeks in the first ten seconds, %d in the fifth minute, %v", early, late, err)
+		}
+	})
+}
+
 // A look brings the next check forward, once: a check that does not agree is
 // not made again before its time.
 func TestForLooks(t *testing.T) {
