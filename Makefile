@@ -149,7 +149,7 @@ race: root
 	@$(GO) run ./e2e/internal/tiers skips $(LOGS)/check.json
 
 host: root
-	@$(GO) run ./e2e/lab check
+	@$(QUICK) $(GO) run ./e2e/lab check
 
 # Everything is built first, so that no compiler competes with a cluster.
 e2e: host build ## the shared clusters, on real nodes; RUN=TestClusterUpgrade runs one test, and SKIP= omits one

@@ -29,6 +29,8 @@ type component struct {
 	jobs     int  // how many compilers run at the same time
 	// toolchain is a value of GOTOOLCHAIN, "" for the Go of this machine.
 	toolchain string
+	// arch is a value of GOARCH, "" for that of this machine.
+	arch string
 	// workspace is the path of a go.work, "" for none.
 	workspace string
 	// overlay, if set, writes a file for go build -overlay into dir, and returns its path.
@@ -79,7 +81,7 @@ func (b *builder) components() []component {
 		},
 	}, {
 		name: "coredns", dir: dir("coredns"), pin: "github.com/coredns/coredns",
-		programs: map[string]string{"./dns": "coredns"},
+		programs: map[string]string{"./dns": "coredns"}, workspace: b.sharedWorkspace(),
 	}, {
 		name: "kubernetes", dir: dir("kubernetes"), pin: "k8s.io/kubernetes",
 		programs: map[string]string{"./kube": "kube", "k8s.io/kubernetes/cmd/kubeadm": "kubeadm"},
@@ -95,6 +97,11 @@ func (b *builder) components() []component {
 		name: "keeper", dir: b.module,
 		programs: map[string]string{"./e2e/tools/keeper": "keeper"},
 	}}
+}
+
+// sharedWorkspace returns the workspace whose programs reuse the packages that are compiled for hactl.
+func (b *builder) sharedWorkspace() string {
+	return filepath.Join(b.module, "e2e", "components", "shared.work")
 }
 
 // kubernetesFlags returns linker flags that set the components' version. Without
@@ -230,6 +237,9 @@ func (c component) goCommand(ctx context.Context, argv ...string) *exec.Cmd {
 	// twice the memory.
 	command.Env = append([]string{"GOGC=400"}, os.Environ()...)
 	command.Env = append(command.Env, "CGO_ENABLED=0", "GOWORK="+cmp.Or(c.workspace, "off"))
+	if c.arch != "" {
+		command.Env = append(command.Env, "GOARCH="+c.arch)
+	}
 	if c.toolchain != "" {
 		command.Env = append(command.Env, "GOTOOLCHAIN="+c.toolchain)
 	}
