@@ -35,14 +35,14 @@ const (
 `
 )
 
+var frugalManager = fmt.Sprintf("[Manager]\nTimerSlackNSec=%s\nDefaultEnvironment=%s\n", frugalTimerSlack, strings.Join(frugalEnvironment, " "))
+
 // makeFrugal lets the services and containers that a node starts from now on use less processor time,
 // because all nodes of a lab share the same processors. Commands over SSH keep Go's defaults.
 func makeFrugal(t *testing.T, n *nodes.Node) {
 	t.Helper()
-	manager := fmt.Sprintf("[Manager]\nTimerSlackNSec=%s\nDefaultEnvironment=%s\n",
-		frugalTimerSlack, strings.Join(frugalEnvironment, " "))
 	for file, content := range map[string][]byte{
-		"/etc/systemd/system.conf.d/90-lab.conf": []byte(manager),
+		"/etc/systemd/system.conf.d/90-lab.conf": []byte(frugalManager),
 		"/etc/containerd/conf.d/90-lab.toml":     []byte(frugalContainerd),
 		frugalSpecFile:                           frugalSpec(t),
 	} {

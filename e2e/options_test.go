@@ -59,7 +59,7 @@ func startRow(t *testing.T, row options.Row) *rowLab {
 		Network: nodes.Network{Wide: row[options.Width] == "wider", IPv6: row[options.Family] != "ipv4"},
 	}
 	onPlanes := row[options.Balancer] == "control-planes"
-	if onPlanes && row[options.Store] == "stacked" { // etcd must outlast the holder
+	if row[options.Store] == "stacked" { // status fails for two members
 		o.ControlPlanes = 3
 	}
 	if !onPlanes {

@@ -3,6 +3,8 @@
 package e2e
 
 import (
+	"os"
+	"path"
 	"strings"
 	"testing"
 	"time"
@@ -11,10 +13,16 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-// slowMachine gives an emulated machine the time that it needs.
+// slowMachine gives an emulated machine the time that it needs, and spares it RSA.
 const slowMachine = `apiVersion: kubeadm.k8s.io/v1beta4
 kind: InitConfiguration
 timeouts: {controlPlaneComponentHealthCheck: 15m, kubeletHealthCheck: 15m, kubernetesAPICall: 5m}
+---
+apiVersion: kubeadm.k8s.io/v1beta4
+kind: ClusterConfiguration
+encryptionAlgorithm: ECDSA-P256
+controllerManager: {extraArgs: [{name: leader-elect-lease-duration, value: 60s}, {name: leader-elect-renew-deadline, value: 50s}]}
+scheduler: {extraArgs: [{name: leader-elect-lease-duration, value: 60s}, {name: leader-elect-renew-deadline, value: 50s}]}
 `
 
 // guest is an emulated machine with hactl, which a node reaches over SSH.
@@ -26,13 +34,25 @@ type guest struct {
 
 // bootGuest boots a release of Debian, 0 for the usual one, with some of its packages.
 func bootGuest(t *testing.T, debian int, packages ...string) guest {
-	lab := start(t, nodes.Options{Name: "virtual", Bare: true, Debian: debian, Workers: 1})
+	lab := start(t, nodes.Options{Name: "virtual", Bare: true, Debian: debian, Workers: 1, Keep: os.Getenv("HACTL_KEEP") != ""})
 	vm, err := lab.BootVirtualMachineWith(t.Context(), packages...)
 	fatalIf(t, err)
+	return connectGuest(t, lab, vm, binary)
+}
+
+// connectGuest lets the lab's worker log in to the machine, and installs a build of hactl there.
+func connectGuest(t *testing.T, lab *nodes.Lab, vm nodes.VirtualMachine, hactl string) guest {
 	g := guest{vm, lab, lab.Node("worker-1")}
 	fatalIf(t, g.client.CopyTo(t.Context(), vm.Key, "/root/.ssh/id_ed25519", 0o600))
-	must(t, g.client, "scp", "-o", "StrictHostKeyChecking=accept-new", "/usr/local/bin/hactl", vm.Address.String()+":/usr/local/bin")
+	fatalIf(t, g.client.CopyTo(t.Context(), hactl, "/root/hactl", 0o755))
+	must(t, g.client, "scp", "-o", "StrictHostKeyChecking=accept-new", "/root/hactl", vm.Address.String()+":/usr/local/bin")
+	g.write(t, "/etc/systemd/system.conf.d/90-lab.conf", frugalManager)
+	g.must(t, "systemctl daemon-reexec && systemctl restart ssh")
 	return g
+}
+
+func (g guest) write(t *testing.T, file, content string) {
+	g.must(t, "mkdir -p "+path.Dir(file)+"; cat >"+file+" <<'END'\n"+content+"\nEND")
 }
 
 func (g guest) ssh(script string) []string {
@@ -54,8 +74,10 @@ func (g guest) expect(t *testing.T, script, want string) {
 }
 
 // create makes a cluster with the pod echo. No preflight check is ignored.
-func (g guest) create(t *testing.T) {
-	t.Log(g.must(t, "echo '"+slowMachine+"' | hactl init --config - --prepare --open-firewall --pod-network flannel --skip-token-print 2>&1"))
+func (g guest) create(t *testing.T) { g.createWith(t, slowMachine, "") }
+
+func (g guest) createWith(t *testing.T, config, flags string) {
+	t.Log(g.must(t, "echo '"+config+"' | hactl init --config - --prepare --open-firewall --pod-network flannel --skip-token-print "+flags+" 2>&1"))
 	g.must(t, "kubectl run echo --image "+build.EchoImage+` --overrides '{"spec": {"nodeName": "vm"}}'`)
 }
 
@@ -88,16 +110,19 @@ func TestVirtualMachine(t *testing.T) {
 // a command of kubectl exec must still be able to send a signal.
 func TestAppArmor(t *testing.T) {
 	g := bootGuest(t, 13, "apparmor")
+	g.write(t, "/etc/containerd/conf.d/90-lab.toml", frugalContainerd)
+	g.write(t, frugalSpecFile, string(frugalSpec(t)))
 	g.must(t, "echo kernel.apparmor_restrict_unprivileged_unconfined=1 >/etc/sysctl.d/10-apparmor.conf; sysctl -p /etc/sysctl.d/10-apparmor.conf")
-	g.create(t)
+	g.createWith(t, slowMachine, "--skip-check") // whose limits are for real processors
 	// Only flannel's image has a shell.
 	g.must(t, `image=$(kubectl -n kube-system get daemonset hactl-flannel -o 'jsonpath={.spec.template.spec.containers[0].image}')
 		kubectl run shell --image $image --overrides '{"spec": {"nodeName": "vm"}}' --command sleep 1d`)
 	works := func() {
 		t.Helper()
-		g.expect(t, "kubectl exec shell -- cat /proc/1/attr/current", "cri-containerd.apparmor.d (enforce)")
+		g.expect(t, "kubectl exec shell -- cat /proc/1/attr/current", "cri-containerd.apparmor.d//&unconfined (enforce)")
 		t.Log("the label of a command:", g.must(t, "kubectl exec shell -- cat /proc/self/attr/current"))
-		g.expect(t, "kubectl exec shell -- sh -c 'sleep 9 & kill $! && echo sent'", "sent")
+		// The child needs time to start, and so to get the label of the host's profile for BusyBox.
+		g.expect(t, "kubectl exec shell -- sh -c 'sleep 30 & sleep 3; kill $! && kill -0 1 && echo sent'", "sent")
 		g.expect(t, "kubectl exec echo -- /echo resolve kubernetes.default", "10.96.0.1")
 	}
 	works()

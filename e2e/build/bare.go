@@ -143,6 +143,8 @@ type Guest struct {
 	Packages []string
 	// Carried are directories of the cache, relative to it. The machine has them below CarriedDir.
 	Carried []string
+	// Arm64 replaces amd64. The mirror has no packages for such a machine; see EnsureArm64 for the rest.
+	Arm64 bool
 }
 
 // CarriedDir is a directory of a virtual machine.
@@ -158,7 +160,10 @@ func (g Guest) Build(ctx context.Context, o Options) (kernel, disk string, err e
 	if err != nil {
 		return "", "", err
 	}
-	dir, err := b.script(ctx, "machine", machineScript, "ROOT="+bare.Root, "ARCH="+b.arch, "NODE="+bare.NodeLayer,
+	if g.Arm64 {
+		b.arch = "arm64"
+	}
+	dir, err := b.script(ctx, "machine", arm64Script+machineScript, "ROOT="+bare.Root, "ARCH="+b.arch, "NODE="+bare.NodeLayer,
 		"PACKAGES="+strings.Join(g.Packages, " "), "CARRIED="+strings.Join(g.Carried, " "))
 	return filepath.Join(dir, "kernel"), filepath.Join(dir, "disk"), err
 }

@@ -63,6 +63,11 @@ func (b *builder) layers(ctx context.Context, root string, bins binaries) (map[s
 	if err != nil {
 		return nil, err
 	}
+	return b.layersWith(proxy, bins), nil
+}
+
+// layersWith is layers with the result of proxyLayer.
+func (b *builder) layersWith(proxy layer, bins binaries) map[string]layer {
 	proxy.files["usr/local/bin/kube-proxy"] = bins.path("shield")
 	all := map[string]layer{
 		"proxy":   proxy,
@@ -86,7 +91,7 @@ func (b *builder) layers(ctx context.Context, root string, bins binaries) (map[s
 			all[tag] = etcdLayer(filepath.Join(dir, "etcd"), bins)
 		}
 	}
-	return all, nil
+	return all
 }
 
 // kubernetesLayer returns a layer with the components in dir.

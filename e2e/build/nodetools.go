@@ -20,7 +20,7 @@ func (b *builder) nodeTools(ctx context.Context) component {
 	c := component{
 		name: "nodetools", dir: filepath.Join(b.module, "e2e", "components", "nodetools"), pin: flannelModule,
 		programs: map[string]string{"./flanneld": "flanneld", "sigs.k8s.io/cri-tools/cmd/crictl": "crictl"},
-		jobs:     runtime.NumCPU(), overlay: flannelOverlay,
+		jobs:     runtime.NumCPU(), overlay: flannelOverlay, workspace: b.sharedWorkspace(),
 	}
 	c.packages = sync.OnceValues(func() (map[string]bool, error) { return c.list(ctx) })
 	return c

@@ -173,37 +173,28 @@ func (b readyBuilder) debianRuntime(ctx context.Context) (binaries, error) {
 // compileUnpackaged adds the programs of which no package is recent enough. They share most of their
 // compiled packages with hactl, so they come after it.
 func (b readyBuilder) compileUnpackaged(ctx context.Context, bins binaries) error {
+	c := b.component("coredns")
+	c.name, c.programs = "coredns-crictl", map[string]string{"./dns": "coredns", "sigs.k8s.io/cri-tools/cmd/crictl": "crictl"}
+	c = c.alone(ctx)
+	b.download(ctx, []component{c})
 	if _, err := b.hactl(); err != nil {
 		return err
 	}
-	etcd, err := b.ownEtcd(ctx)
-	if err != nil {
-		return err
-	}
+	// Side by side, one build uses the processor that the other leaves idle while it links.
+	var etcd string
+	var noEtcd error
+	var build sync.WaitGroup
+	build.Go(func() { etcd, noEtcd = b.ownEtcd(ctx) })
+	err := b.addComponent(ctx, bins, c)
+	build.Wait()
 	bins.add(etcd, "etcd")
-	tools := b.nodeTools(ctx)
-	c := b.component("coredns")
-	c.name, c.programs = "coredns-crictl", map[string]string{"./dns": "coredns", "sigs.k8s.io/cri-tools/cmd/crictl": "crictl"}
-	key, err := c.key(b.builder)
-	if err != nil {
-		return err
-	}
-	dir, err := b.cache.ensure(ctx, c.name, key, func(ctx context.Context, dir string) error {
-		// In one workspace, all three have the same version of each library.
-		c.workspace = filepath.Join(dir, "go.work")
-		if _, err := c.goOutput(ctx, "work", "init", b.module, c.dir, tools.dir); err != nil {
-			return err
-		}
-		return c.alone(ctx).compile(ctx, b.log, dir)
-	})
-	bins.add(dir, c.names()...)
-	return err
+	return errors.Join(err, noEtcd)
 }
 
 // ownEtcdComponent is the server of hactl's own module, which the examples name.
 func (b *builder) ownEtcdComponent() component {
 	const module = "go.etcd.io/etcd/server/v3"
-	return component{name: "own-etcd", dir: b.module, pin: module, tags: "grpcnotrace", programs: map[string]string{module: "etcd"}}
+	return component{name: "own-etcd", dir: b.module, arch: b.arch, pin: module, tags: "grpcnotrace", programs: map[string]string{module: "etcd"}}
 }
 
 func (b *builder) ownEtcdTag() (string, error) {

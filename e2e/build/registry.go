@@ -33,13 +33,18 @@ type ociManifest struct {
 
 const ociImage = "application/vnd.oci.image."
 
-// registryStorage returns the storage of a registry with all images of the lab, and flannel's.
-func (b *builder) registryStorage(ctx context.Context, root string, mirror Mirror, bins binaries) (string, error) {
+// imagesWithFlannel returns all images of the lab, and flannel's.
+func (b *builder) imagesWithFlannel(ctx context.Context) ([]image, error) {
 	version, err := b.nodeTools(ctx).version()
+	return append(b.images(), image{name: "ghcr.io/flannel-io/flannel:" + version, layers: []string{"flannel"}}), err
+}
+
+// registryStorage returns the storage of a registry with those images.
+func (b *builder) registryStorage(ctx context.Context, root string, mirror Mirror, bins binaries) (string, error) {
+	images, err := b.imagesWithFlannel(ctx)
 	if err != nil {
 		return "", err
 	}
-	images := append(b.images(), image{name: "ghcr.io/flannel-io/flannel:" + version, layers: []string{"flannel"}})
 	named, err := b.ownEtcdTag()
 	if err != nil {
 		return "", err
@@ -100,8 +105,12 @@ type imageStore struct {
 	plain      map[string]written
 }
 
+func (s imageStore) path(elements ...string) string {
+	return filepath.Join(s.dir, "docker/registry/v2", filepath.Join(elements...))
+}
+
 func (s imageStore) write(data []byte, elements ...string) error {
-	file := filepath.Join(s.dir, "docker/registry/v2", filepath.Join(elements...))
+	file := s.path(elements...)
 	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return err
 	}
@@ -148,16 +157,30 @@ func (s imageStore) addImage(arch string, img image) error {
 	if err != nil {
 		return err
 	}
-	stored, err := s.addBlob("manifest.v1+json", data)
-	_, name, _ := strings.Cut(img.name, "/")
-	repository, tag, _ := strings.Cut(name, ":")
-	link := func(dir string, to descriptor) {
-		err = errors.Join(err, s.write([]byte(to.Digest), "repositories", repository, strings.ReplaceAll(dir, ":", "/"), "link"))
-	}
+	repository, _ := img.inRegistry()
 	for _, blob := range append(m.Layers, m.Config) {
-		link("_layers/"+blob.Digest, blob)
+		if err := s.link(repository+"/_layers/"+blob.Digest, blob); err != nil {
+			return err
+		}
 	}
-	link("_manifests/revisions/"+stored.Digest, stored)
-	link("_manifests/tags/"+tag+"/current", stored)
-	return err
+	return s.tag(img, "manifest.v1+json", data)
+}
+
+// inRegistry returns the directories of the image's repository and of its tag.
+func (img image) inRegistry() (repository, tag string) {
+	_, name, _ := strings.Cut(img.name, "/")
+	name, tag, _ = strings.Cut(name, ":")
+	repository = "repositories/" + name
+	return repository, repository + "/_manifests/tags/" + tag + "/current"
+}
+
+func (s imageStore) link(dir string, to descriptor) error {
+	return s.write([]byte(to.Digest), strings.ReplaceAll(dir, ":", "/"), "link")
+}
+
+// tag stores a manifest or an index, and gives it the image's name.
+func (s imageStore) tag(img image, kind string, data []byte) error {
+	stored, err := s.addBlob(kind, data)
+	repository, tag := img.inRegistry()
+	return errors.Join(err, s.link(repository+"/_manifests/revisions/"+stored.Digest, stored), s.link(tag, stored))
 }

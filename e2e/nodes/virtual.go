@@ -22,6 +22,14 @@ type VirtualMachine struct {
 	Key string
 }
 
+// hardware is a kind of machine, with the program that emulates it.
+type hardware struct{ qemu, debianPackage, board, processor, console string }
+
+var (
+	amd64Machine = hardware{"qemu-system-x86_64", "qemu-system-x86", "pc", "Westmere", "ttyS0"}
+	arm64Machine = hardware{"qemu-system-aarch64", "qemu-system-arm", "virt", "cortex-a72", "ttyAMA0"}
+)
+
 // BootVirtualMachine starts the lab's one virtual machine, and waits for its SSH server. It is
 // emulated, and ends with the lab. Its disk outlasts reboots, but not the lab.
 func (l *Lab) BootVirtualMachine(ctx context.Context) (VirtualMachine, error) {
@@ -36,9 +44,13 @@ func (l *Lab) BootVirtualMachineWith(ctx context.Context, packages ...string) (V
 
 // BootGuest is BootVirtualMachine for a machine with further packages and files.
 func (l *Lab) BootGuest(ctx context.Context, guest build.Guest) (VirtualMachine, error) {
-	qemu, err := exec.LookPath("qemu-system-x86_64")
+	emulated := amd64Machine
+	if guest.Arm64 {
+		emulated = arm64Machine
+	}
+	qemu, err := exec.LookPath(emulated.qemu)
 	if err != nil || runtime.GOARCH != "amd64" {
-		return VirtualMachine{}, errors.New("a virtual machine needs QEMU on amd64: apt-get install --no-install-recommends qemu-system-x86")
+		return VirtualMachine{}, errors.New("a virtual machine needs QEMU on amd64: apt-get install --no-install-recommends " + emulated.debianPackage)
 	}
 	kernel, disk, err := guest.Build(ctx, build.Options{Debian: l.record.Debian})
 	if err != nil {
@@ -51,11 +63,12 @@ func (l *Lab) BootGuest(ctx context.Context, guest build.Guest) (VirtualMachine,
 	if err := os.WriteFile(plug, []byte(script), 0o700); err != nil {
 		return vm, err
 	}
+	// With norandmaps, QEMU translates a program only once, however often that starts.
 	return vm, l.serve(ctx, "vm", vm.Address.String()+":22", qemu,
-		"-accel", "tcg,thread=multi", "-cpu", "Westmere", "-smp", "2", "-m", "6144",
+		"-accel", "tcg,thread=multi", "-machine", emulated.board, "-cpu", emulated.processor, "-smp", "2", "-m", "6144",
 		"-nodefaults", "-display", "none", "-serial", "stdio",
 		"-drive", "if=none,id=disk,format=raw,snapshot=on,file="+disk, "-device", "nvme,drive=disk,serial=lab",
 		"-netdev", "tap,id=net,downscript=no,script="+plug, "-device", "virtio-net-pci,netdev=net,romfile=",
 		"-kernel", kernel, "-append",
-		fmt.Sprintf("root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet mitigations=off lab.address=%s/%d", vm.Address, subnet.Bits()))
+		fmt.Sprintf("root=/dev/nvme0n1 rootwait rw console=%s quiet mitigations=off norandmaps lab.address=%s/%d", emulated.console, vm.Address, subnet.Bits()))
 }

@@ -1,14 +1,16 @@
 # Makes the kernel, the disk and the SSH key of a virtual machine of the bare root $ROOT,
 # with $PACKAGES installed, and with the directories $CARRIED of the cache below /var/cache/carried.
+# It follows arm64.sh.
 set -eu
 cp -a "$ROOT" root
 cp /etc/resolv.conf root/etc/resolv.conf
 mount -t proc proc root/proc
 chroot root sh -euc '
 	cd /tmp
+	[ "$ARCH" = amd64 ] || dpkg --add-architecture "$ARCH"
 	apt-get -q update
 	# This comes first, because systemd-resolved replaces resolv.conf.
-	apt-get -q download "$(apt-cache depends "linux-image-cloud-$ARCH" | sed -n "s/^ *Depends: //p")"
+	apt-get -q download "$(apt-cache depends "linux-image-cloud-$ARCH:$ARCH" | sed -n "s/^ *Depends: //p")"
 	# No service may start on this machine.
 	printf "#!/bin/sh\nexit 101\n" >/usr/sbin/policy-rc.d
 	chmod 755 /usr/sbin/policy-rc.d
@@ -23,7 +25,8 @@ chroot root sh -euc '
 	ssh-keygen -q -t ed25519 -N "" -f /key
 	mv /key.pub /root/.ssh/authorized_keys
 	systemctl unmask systemd-modules-load.service
-	systemctl mask serial-getty@ttyS0.service'
+	systemctl mask serial-getty@ttyS0.service serial-getty@ttyAMA0.service'
+[ "$ARCH" = amd64 ] || download_arm64
 umount root/proc
 mv root/boot/vmlinuz-* kernel
 mv root/key key
@@ -59,5 +62,6 @@ echo '/swapfile none swap sw 0 0' >root/etc/fstab
 carried=$PWD/root/var/cache/carried
 mkdir "$carried"
 [ -z "$CARRIED" ] || (cd .. && cp -al --parents $CARRIED "$carried")
+[ "$ARCH" = amd64 ] || become_arm64
 mkfs.ext4 -q -d root disk 20G
 rm -rf root

@@ -6,15 +6,28 @@ github() { at "github.com/$1/releases/download/$2"; }
 pack() { tar -I 'gzip -1' -cf "$@"; }
 place() { ln "$1" "$2" || cp "$1" "$2"; }
 
-cp -a "$BARE/debian" debian
-
-at dl.k8s.io/release
-printf %s "$VERSION" >stable-1.txt
 at "dl.k8s.io/release/$VERSION/bin/linux/$ARCH"
 for file in kubelet kubectl; do
 	place "$KUBERNETES/$file" $file
 	sha256sum $file | head -c 64 >$file.sha256
 done
+
+github containernetworking/plugins v1.9.1
+file=cni-plugins-linux-$ARCH-v1.9.1.tgz
+pack "$file" -C "$CNI" ./bridge ./host-local ./loopback ./portmap
+sha256sum "$file" >"$file.sha256"
+
+github kubernetes-sigs/cri-tools v1.37.0
+file=crictl-v1.37.0-linux-$ARCH.tar.gz
+pack "$file" -C "$CRICTL" crictl
+sha256sum "$file" | cut -c-64 >"$file.sha256"
+
+# A second architecture gets only the files above, beside those of the first.
+[ -z "${BESIDE:-}" ] || exec cp -al "$BESIDE/." "$top"
+
+cp -a "$BARE/debian" "$top/debian"
+at dl.k8s.io/release
+printf %s "$VERSION" >stable-1.txt
 [ ! -d "$OTHERS" ] || cp -alf "$OTHERS/." "$top"
 
 github containerd/containerd v2.4.2
@@ -26,16 +39,6 @@ sha256sum "$file" >"$file.sha256sum"
 github opencontainers/runc v1.5.2
 cp "$ROOT/usr/sbin/runc" "runc.$ARCH"
 { printf -- '-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA256\n\n'; sha256sum "runc.$ARCH"; } >runc.sha256sum
-
-github containernetworking/plugins v1.9.1
-file=cni-plugins-linux-$ARCH-v1.9.1.tgz
-pack "$file" -C "$CNI" ./bridge ./host-local ./loopback ./portmap
-sha256sum "$file" >"$file.sha256"
-
-github kubernetes-sigs/cri-tools v1.37.0
-file=crictl-v1.37.0-linux-$ARCH.tar.gz
-pack "$file" -C "$CRICTL" crictl
-sha256sum "$file" | cut -c-64 >"$file.sha256"
 
 github etcd-io/etcd v3.7.0
 name=etcd-v3.7.0-linux-$ARCH

@@ -1,6 +1,6 @@
 # Like RHEL: NetworkManager, firewalld, dnf, rpm, and a sudo whose PATH lacks /usr/local/bin. debian/rpm
 # has Debian's programs as RPMs with RHEL's names. Their libraries are installed already.
-programs="haproxy keepalived psmisc iputils-arping iptables"
+programs="haproxy keepalived psmisc iputils-arping iptables nftables"
 install_packages network-manager firewalld dnf dnf-plugins-core rpm createrepo-c sudo curl $programs
 mkdir -p root/etc/rpm
 echo '%_dbpath /var/lib/rpm' >root/etc/rpm/macros.lab # Debian's is in the user's home
