@@ -21,7 +21,11 @@ timeouts: {controlPlaneComponentHealthCheck: 15m, kubeletHealthCheck: 15m, kuber
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 encryptionAlgorithm: ECDSA-P256
-controllerManager: {extraArgs: [{name: leader-elect-lease-duration, value: 60s}, {name: leader-elect-renew-deadline, value: 50s}]}
+apiServer: {extraEnvs: [{name: GOGC, value: "400"}]}
+`
+
+// longLeases continue slowMachine for a machine whose clock runs at full speed.
+const longLeases = `controllerManager: {extraArgs: [{name: leader-elect-lease-duration, value: 60s}, {name: leader-elect-renew-deadline, value: 50s}]}
 scheduler: {extraArgs: [{name: leader-elect-lease-duration, value: 60s}, {name: leader-elect-renew-deadline, value: 50s}]}
 `
 
@@ -74,7 +78,7 @@ func (g guest) expect(t *testing.T, script, want string) {
 }
 
 // create makes a cluster with the pod echo. No preflight check is ignored.
-func (g guest) create(t *testing.T) { g.createWith(t, slowMachine, "") }
+func (g guest) create(t *testing.T) { g.createWith(t, slowMachine+longLeases, "") }
 
 func (g guest) createWith(t *testing.T, config, flags string) {
 	t.Log(g.must(t, "echo '"+config+"' | hactl init --config - --prepare --open-firewall --pod-network flannel --skip-token-print "+flags+" 2>&1"))
@@ -113,7 +117,7 @@ func TestAppArmor(t *testing.T) {
 	g.write(t, "/etc/containerd/conf.d/90-lab.toml", frugalContainerd)
 	g.write(t, frugalSpecFile, string(frugalSpec(t)))
 	g.must(t, "echo kernel.apparmor_restrict_unprivileged_unconfined=1 >/etc/sysctl.d/10-apparmor.conf; sysctl -p /etc/sysctl.d/10-apparmor.conf")
-	g.createWith(t, slowMachine, "--skip-check") // whose limits are for real processors
+	g.createWith(t, slowMachine+longLeases, "--skip-check") // whose limits are for real processors
 	// Only flannel's image has a shell.
 	g.must(t, `image=$(kubectl -n kube-system get daemonset hactl-flannel -o 'jsonpath={.spec.template.spec.containers[0].image}')
 		kubectl run shell --image $image --overrides '{"spec": {"nodeName": "vm"}}' --command sleep 1d`)

@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 
 	"github.com/hactl/hactl/e2e/build"
 )
@@ -63,12 +64,37 @@ func (l *Lab) BootGuest(ctx context.Context, guest build.Guest) (VirtualMachine,
 	if err := os.WriteFile(plug, []byte(script), 0o700); err != nil {
 		return vm, err
 	}
+	board := []string{qemu, "-accel", "tcg,thread=multi", "-machine", emulated.board, "-cpu", emulated.processor,
+		"-smp", "2", "-m", "6144", "-nodefaults", "-display", "none"}
+	if guest.Arm64 {
+		tree := filepath.Join(filepath.Dir(plug), "vm.dtb")
+		if err := writeSlowClock(ctx, board, tree); err != nil {
+			return vm, err
+		}
+		board = append(board, "-dtb", tree)
+	}
 	// With norandmaps, QEMU translates a program only once, however often that starts.
-	return vm, l.serve(ctx, "vm", vm.Address.String()+":22", qemu,
-		"-accel", "tcg,thread=multi", "-machine", emulated.board, "-cpu", emulated.processor, "-smp", "2", "-m", "6144",
-		"-nodefaults", "-display", "none", "-serial", "stdio",
+	return vm, l.serve(ctx, "vm", vm.Address.String()+":22", append(board, "-serial", "stdio",
 		"-drive", "if=none,id=disk,format=raw,snapshot=on,file="+disk, "-device", "nvme,drive=disk,serial=lab",
 		"-netdev", "tap,id=net,downscript=no,script="+plug, "-device", "virtio-net-pci,netdev=net,romfile=",
 		"-kernel", kernel, "-append",
-		fmt.Sprintf("root=/dev/nvme0n1 rootwait rw console=%s quiet mitigations=off norandmaps lab.address=%s/%d", emulated.console, vm.Address, subnet.Bits()))
+		fmt.Sprintf("root=/dev/nvme0n1 rootwait rw console=%s quiet mitigations=off norandmaps lab.address=%s/%d", emulated.console, vm.Address, subnet.Bits()))...)
+}
+
+// writeSlowClock writes the device tree of an arm64 board, with four times the timer's real frequency of
+// 62.5 MHz. The machine's clock then runs at a quarter of the speed. Otherwise periodic work takes most of
+// the emulated processors, and the API server misses deadlines that no flag extends.
+func writeSlowClock(ctx context.Context, board []string, tree string) error {
+	if _, err := exec.LookPath("fdtput"); err != nil {
+		return errors.New("an arm64 machine needs fdtput: apt-get install device-tree-compiler")
+	}
+	for _, argv := range [][]string{
+		slices.Concat(board, []string{"-machine", "dumpdtb=" + tree}),
+		{"fdtput", "-t", "u", tree, "/timer", "clock-frequency", "250000000"},
+	} {
+		if out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput(); err != nil {
+			return fmt.Errorf("%s: %w: %s", argv[0], err, out)
+		}
+	}
+	return nil
 }
