@@ -34,6 +34,7 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/porttest"
 	"github.com/hactl/hactl/phases/migration"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -313,15 +314,10 @@ func (c *releasedCluster) dialDatastore(ctx context.Context, _ host.Files, _ etc
 
 // startDatastore returns the URL of an etcd on loopback. It must be called outside a bubble.
 func startDatastore(t *testing.T) string {
-	free := func() []url.URL {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		succeed(t, err)
-		defer l.Close()
-		return []url.URL{{Scheme: "http", Host: l.Addr().String()}}
-	}
 	c := embed.NewConfig()
 	c.Dir, c.UnsafeNoFsync, c.TickMs, c.ZapLoggerBuilder = t.TempDir(), true, 10, embed.NewZapLoggerBuilder(zap.NewNop())
-	c.ListenClientUrls, c.ListenPeerUrls = free(), []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}
+	c.ListenClientUrls = []url.URL{{Scheme: "http", Host: porttest.Unused()}}
+	c.ListenPeerUrls = []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}
 	c.AdvertiseClientUrls = c.ListenClientUrls
 	c.AdvertisePeerUrls = []url.URL{{Scheme: "http", Host: "127.0.0.1:1"}} // a single member dials no peer
 	c.InitialCluster = c.InitialClusterFromName(c.Name)

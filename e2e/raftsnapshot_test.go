@@ -5,7 +5,6 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"net"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/porttest"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/etcdstep"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -25,7 +25,7 @@ type loneEtcd struct{ flags []string }
 
 // TestRaftSnapshot takes etcd from 3.5 to 3.7 faster than it writes a raft snapshot by itself.
 func TestRaftSnapshot(t *testing.T) {
-	client, peer := unusedURL(t), unusedURL(t)
+	client, peer := "http://"+porttest.Unused(), "http://"+porttest.Unused()
 	e := loneEtcd{[]string{
 		"--data-dir=" + t.TempDir(), "--snapshot-count=10000", "--listen-client-urls=" + client, "--advertise-client-urls=" + client,
 		"--listen-peer-urls=" + peer, "--initial-advertise-peer-urls=" + peer, "--initial-cluster=default=" + peer,
@@ -57,15 +57,6 @@ func TestRaftSnapshot(t *testing.T) {
 		}
 		return err
 	})
-}
-
-func unusedURL(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return "http://" + l.Addr().String()
 }
 
 func (e loneEtcd) command(ctx context.Context, t *testing.T, version string) *exec.Cmd {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"strings"
 	"testing"
@@ -17,6 +16,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/porttest"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/migration"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -69,7 +69,7 @@ const newPrefix = "k8s:enc:secretbox:v1:hactl-new:"
 
 func startEtcd(t *testing.T, quota int64) realEtcd {
 	c, anyPort := embed.NewConfig(), []url.URL{{Scheme: "http", Host: "127.0.0.1:0"}}
-	socket := []url.URL{{Scheme: "http", Host: freeAddress(t)}}
+	socket := []url.URL{{Scheme: "http", Host: porttest.Unused()}}
 	c.Dir, c.QuotaBackendBytes, c.UnsafeNoFsync = t.TempDir(), quota, true
 	c.ListenPeerUrls, c.ListenClientUrls, c.AdvertiseClientUrls = anyPort, socket, socket
 	c.TickMs, c.ElectionMs, c.ZapLoggerBuilder = 10, 100, embed.NewZapLoggerBuilder(zap.NewNop())
@@ -89,15 +89,6 @@ func startEtcd(t *testing.T, quota int64) realEtcd {
 	}
 	t.Cleanup(func() { _ = client.Close() })
 	return realEtcd{Store: migration.Store{Client: client}}
-}
-
-func freeAddress(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 func (e realEtcd) Each(ctx context.Context, dir string, visit func(string, []byte)) error {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/internal/porttest"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -34,7 +35,7 @@ func TestAsk(t *testing.T) {
 		"OK":        {"it answers", server.URL, ca, health.OK},
 		"OtherCA":   {"the certificate is of another cluster", server.URL, certificate(t, "other", clock.AddDate(10, 0, 0), true), health.OtherCA},
 		"OtherName": {"the certificate does not have the name", "https://localhost:" + port, ca, health.OtherName},
-		"Refused":   {"nobody listens", "https://" + closed(t), ca, health.Refused},
+		"Refused":   {"nobody listens", "https://" + porttest.Unused(), ca, health.Refused},
 		"HangsUp":   {"a load balancer without backends", "https://" + listening(t, func(c net.Conn) { _ = c.Close() }), ca, health.Closed},
 		"Timeout":   {"no packet comes back", "https://" + listening(t, func(net.Conn) {}), ca, health.Timeout},
 		"Silent":    {"it waits for its etcd", silent.URL, ca, health.NotReady},
@@ -54,16 +55,6 @@ func TestAsk(t *testing.T) {
 			}
 		})
 	}
-}
-
-// closed is an address that nobody listens at.
-func closed(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 // listening is the address of a server that does with each connection what

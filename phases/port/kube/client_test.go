@@ -23,6 +23,8 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/hactl/hactl/internal/porttest"
 )
 
 func node(name string) *corev1.Node {
@@ -287,8 +289,6 @@ func TestClosedConnectionIsUnreachable(t *testing.T) {
 }
 
 func TestUnreachable(t *testing.T) {
-	closed := httptest.NewServer(nil)
-	closed.Close()
 	cut := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { panic(http.ErrAbortHandler) }))
 	defer cut.Close()
 	secure := httptest.NewUnstartedServer(http.NotFoundHandler())
@@ -300,7 +300,7 @@ func TestUnreachable(t *testing.T) {
 		host   string
 		want   bool
 	}{
-		"Refused":   {"nothing listens", closed.URL, true},
+		"Refused":   {"nothing listens", "http://" + porttest.Unused(), true},
 		"Cut":       {"the connection ends without an answer", cut.URL, true},
 		"NoName":    {"the host name is unknown", "https://hactl.invalid", true},
 		"Untrusted": {"another CA is an answer that no later try mends", secure.URL, false},

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/porttest"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -39,7 +40,7 @@ Host slow-allowed
 Host slow*
   ProxyCommand sh -c 'sleep 22; exec ssh -F $PWD/config -W %h:%p jump'
 Host *
-  HostName 127.0.0.1
+  HostName $1
   Port $0
   HostKeyAlias server
   KexAlgorithms curve25519-sha256
@@ -58,20 +59,16 @@ for user in root sshd free asked; do
 done
 echo "127.0.0.1 $(uname -n)" >>/etc/hosts
 printf 'free ALL=(ALL) NOPASSWD: ALL\nasked ALL=(ALL) ALL\n' >/etc/sudoers
-exec /usr/sbin/sshd -D -f /dev/null -h $PWD/host -oListenAddress=127.0.0.1:$0 \
+exec /usr/sbin/sshd -D -f /dev/null -h $PWD/host -oListenAddress=$1:$0 \
 	-oAuthorizedKeysFile=/run/user.pub -oAuthenticationMethods=publickey -oStrictModes=no -oPidFile=$PWD/pid
 `
 
 // startServer returns the client's configuration file, and a function that stops the server.
 func startServer(t *testing.T) (file string, stop func()) {
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, port, _ := net.SplitHostPort(free.Addr().String())
-	sshd := exec.Command("unshare", "--mount", "--propagation=private", "sh", "-ec", serverScript, port)
+	address, port, _ := net.SplitHostPort(porttest.Unused())
+	sshd := exec.Command("unshare", "--mount", "--propagation=private", "sh", "-ec", serverScript, port, address)
 	sshd.Dir, sshd.Stderr = t.TempDir(), os.Stderr
-	if err := errors.Join(free.Close(), sshd.Start()); err != nil {
+	if err := sshd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	stop = sync.OnceFunc(func() { _, _ = sshd.Process.Kill(), sshd.Wait() })
