@@ -36,10 +36,10 @@ type guest struct {
 	client *nodes.Node
 }
 
-// bootGuest boots a release of Debian, 0 for the usual one, with some of its packages.
-func bootGuest(t *testing.T, debian int, packages ...string) guest {
+// bootGuest boots a release of Debian, 0 for the usual one.
+func bootGuest(t *testing.T, debian int, machine build.Guest) guest {
 	lab := start(t, nodes.Options{Name: "virtual", Bare: true, Debian: debian, Workers: 1, Keep: os.Getenv("HACTL_KEEP") != ""})
-	vm, err := lab.BootVirtualMachineWith(t.Context(), packages...)
+	vm, err := lab.BootGuest(t.Context(), machine)
 	fatalIf(t, err)
 	return connectGuest(t, lab, vm, binary)
 }
@@ -71,7 +71,7 @@ func (g guest) must(t *testing.T, script string) string {
 
 func (g guest) expect(t *testing.T, script, want string) {
 	t.Helper()
-	eventually(t, 4*time.Minute, script+" to print "+want, func() (bool, string) {
+	eventually(t, 8*time.Minute, script+" to print "+want, func() (bool, string) {
 		o := run(t, g.client, g.ssh(script+" || sleep 10")...)
 		return strings.Join(strings.Fields(o.stdout), " ") == want, o.stdout + o.stderr
 	})
@@ -93,7 +93,7 @@ func (g guest) reboot(t *testing.T) {
 // TestVirtualMachine shows what containers cannot: cgroup v2 with the systemd driver, swap and
 // kernel modules, with Debian's own containerd, before and after a reboot.
 func TestVirtualMachine(t *testing.T) {
-	g := bootGuest(t, 0, "containerd")
+	g := bootGuest(t, 0, build.Guest{Packages: []string{"containerd"}})
 	const kernel = "tail -n +2 /proc/swaps | wc -l; lsmod | grep -E '^(overlay|br_netfilter) ' | wc -l; sysctl -n net.ipv4.ip_forward"
 	g.expect(t, kernel, "1 1 0") // the unit of Debian's containerd loads overlay
 	g.create(t)
@@ -113,11 +113,11 @@ func TestVirtualMachine(t *testing.T) {
 // TestAppArmor has a kernel that restricts unconfined processes, as Ubuntu's does. Pods must be confined, and
 // a command of kubectl exec must still be able to send a signal.
 func TestAppArmor(t *testing.T) {
-	g := bootGuest(t, 13, "apparmor")
+	g := bootGuest(t, 13, build.Guest{Packages: []string{"apparmor"}, SlowClock: true})
 	g.write(t, "/etc/containerd/conf.d/90-lab.toml", frugalContainerd)
 	g.write(t, frugalSpecFile, string(frugalSpec(t)))
 	g.must(t, "echo kernel.apparmor_restrict_unprivileged_unconfined=1 >/etc/sysctl.d/10-apparmor.conf; sysctl -p /etc/sysctl.d/10-apparmor.conf")
-	g.createWith(t, slowMachine+longLeases, "--skip-check") // whose limits are for real processors
+	g.createWith(t, slowMachine, "--skip-check") // whose limits are for real processors
 	// Only flannel's image has a shell.
 	g.must(t, `image=$(kubectl -n kube-system get daemonset hactl-flannel -o 'jsonpath={.spec.template.spec.containers[0].image}')
 		kubectl run shell --image $image --overrides '{"spec": {"nodeName": "vm"}}' --command sleep 1d`)

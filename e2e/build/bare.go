@@ -145,6 +145,8 @@ type Guest struct {
 	Carried []string
 	// Arm64 replaces amd64. The mirror has no packages for such a machine; see EnsureArm64 for the rest.
 	Arm64 bool
+	// SlowClock makes time pass more slowly on an amd64 machine, as it always does on arm64.
+	SlowClock bool
 }
 
 // CarriedDir is a directory of a virtual machine.

@@ -66,20 +66,28 @@ func (l *Lab) BootGuest(ctx context.Context, guest build.Guest) (VirtualMachine,
 	}
 	board := []string{qemu, "-accel", "tcg,thread=multi", "-machine", emulated.board, "-cpu", emulated.processor,
 		"-smp", "2", "-m", "6144", "-nodefaults", "-display", "none"}
+	// With norandmaps, QEMU translates a program only once, however often that starts.
+	kernelArgs := fmt.Sprintf("root=/dev/nvme0n1 rootwait rw console=%s quiet mitigations=off norandmaps lab.address=%s/%d",
+		emulated.console, vm.Address, subnet.Bits())
 	if guest.Arm64 {
 		tree := filepath.Join(filepath.Dir(plug), "vm.dtb")
 		if err := writeSlowClock(ctx, board, tree); err != nil {
 			return vm, err
 		}
 		board = append(board, "-dtb", tree)
+	} else if guest.SlowClock {
+		kernelArgs += " " + slowClockArgs
 	}
-	// With norandmaps, QEMU translates a program only once, however often that starts.
 	return vm, l.serve(ctx, "vm", vm.Address.String()+":22", append(board, "-serial", "stdio",
 		"-drive", "if=none,id=disk,format=raw,snapshot=on,file="+disk, "-device", "nvme,drive=disk,serial=lab",
 		"-netdev", "tap,id=net,downscript=no,script="+plug, "-device", "virtio-net-pci,netdev=net,romfile=",
-		"-kernel", kernel, "-append",
-		fmt.Sprintf("root=/dev/nvme0n1 rootwait rw console=%s quiet mitigations=off norandmaps lab.address=%s/%d", emulated.console, vm.Address, subnet.Bits()))...)
+		"-kernel", kernel, "-append", kernelArgs)...)
 }
+
+// slowClockArgs tell an amd64 kernel that its cycle counter runs at 8 GHz. QEMU passes the host's counter on,
+// so on a 2 GHz host the clock runs at a quarter of the speed. The kernel gets a fixed tick, because
+// one-shot timers keep the real speed and would always fire too early.
+const slowClockArgs = "tsc_early_khz=8000000 tsc=reliable clocksource=tsc nohz=off highres=off"
 
 // writeSlowClock writes the device tree of an arm64 board, with four times the timer's real frequency of
 // 62.5 MHz. The machine's clock then runs at a quarter of the speed. Otherwise periodic work takes most of
