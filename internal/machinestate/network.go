@@ -20,6 +20,20 @@ const (
 // isPodLink reports whether a link comes and goes with a pod, or has the addresses of Services.
 func isPodLink(name string) bool { return hasPrefix(name, "veth", "cali", "lxc", "tap", "kube-ipvs") }
 
+// isLossOfBridge reports whether the pods' bridge, or one of its addresses or routes, is gone.
+func (c Change) isLossOfBridge() bool {
+	return c.How == Gone && c.isNetwork() && !c.isFilter() && slices.Contains(strings.Fields(c.Thing), podBridge)
+}
+
+// awaitsFirstPod reports whether the machine has neither the bridge nor a link that belongs on it.
+// That is normal after a boot, because the first pod creates the bridge.
+func (r reader) awaitsFirstPod(ctx context.Context) bool {
+	out, err := r.host.Probe(ctx, "ip", "-o", "link", "show")
+	return err == nil && !slices.ContainsFunc(rows(string(out)), func(words []string) bool {
+		return len(words) > 1 && hasPrefix(words[1], "veth", podBridge)
+	})
+}
+
 // links reads the output of ip-link(8), such as "2: eth0@if5: <BROADCAST,UP,LOWER_UP> mtu 1500 qdisc noqueue".
 func (r reader) links(ctx context.Context) Things {
 	out, err := r.host.Probe(ctx, "ip", "-o", "link", "show")

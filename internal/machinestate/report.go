@@ -37,6 +37,9 @@ func Examine(ctx context.Context, h host.Host) *Report {
 	}
 	r := &Report{Since: last.Seen, State: Read(ctx, h)}
 	r.Changes = Compare(last.State, r.State)
+	if slices.ContainsFunc(r.Changes, Change.isLossOfBridge) && (reader{h}).awaitsFirstPod(ctx) {
+		r.Changes = slices.DeleteFunc(r.Changes, Change.isLossOfBridge)
+	}
 	for area := range last.State {
 		if len(r.State[area]) > 0 && !slices.ContainsFunc(r.Changes, func(c Change) bool { return c.Area == area }) {
 			r.Unchanged = append(r.Unchanged, area)

@@ -60,6 +60,21 @@ func TestPodsChangeNothing(t *testing.T) {
 	}
 }
 
+func TestOnlyPodsMissTheBridge(t *testing.T) {
+	m := newMachine(t)
+	m.remember()
+	for _, list := range []string{links, addresses, routes} {
+		m.edit(list, `^.*cni0.*\n`, "")
+	}
+	if r := machinestate.Examine(t.Context(), m.host); r.Differs() {
+		t.Errorf("changed on a node without pods: %v", r.Changes)
+	}
+	m.live()
+	if !slices.Contains(m.summary(), "gone: the link cni0 (up)") {
+		t.Errorf("on a node with a pod: %q", m.summary())
+	}
+}
+
 func TestHarmlessChangesAreNotLikely(t *testing.T) {
 	m := newMachine(t)
 	m.remember()
