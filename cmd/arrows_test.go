@@ -79,6 +79,8 @@ func mayImport(pkg, to string) (allowed, known bool) {
 		return strings.HasPrefix(to, "internal/release"), true
 	case pkg == "internal/jobstatus", to == "internal/jobstatus": // likewise
 		return to == "internal/jobstatus", true
+	case pkg == "internal/kubevip", to == "internal/kubevip": // likewise
+		return to == "internal/kubevip", true
 	case pkg == "internal/secret", to == "internal/secret": // likewise
 		return to == "internal/secret", true
 	case slices.Contains(common, pkg), strings.HasPrefix(pkg, "phases/internal/"):
