@@ -133,8 +133,8 @@ root: linux
 
 compat: ## check that everything in the release still works; needs git history, but no root
 	@$(QUICK) $(GO) test -vet=off -run '^Test(Released|Schema)|^TestScripts$$/^released$$' \
-		./app ./app/cluster ./app/cluster/internal/plan ./app/repair ./cmd ./cmd/config ./cmd/render ./config/kubeadm ./internal/nodeinfo \
-		./phases/prepare ./phases/repair ./phases/shared/drain
+		./app ./app/cluster ./app/cluster/internal/plan ./app/repair ./cmd ./cmd/config ./cmd/render ./config/kubeadm \
+		./internal/jobstatus ./internal/machinestate ./internal/nodeinfo ./phases/prepare ./phases/repair ./phases/rotateca ./phases/shared/drain
 	@echo "apidiff"; $(QUICK) $(GO) run ./e2e/internal/apicheck
 
 lint:

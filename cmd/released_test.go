@@ -23,9 +23,8 @@ import (
 	"github.com/hactl/hactl/phases/port/wait"
 )
 
-// The files in testdata/released were recorded with the code of commit 4583e67, and have every
-// line of the release before it.
-// make golden does not rewrite them.
+// The files in testdata/released were recorded with the code of the latest release, and have every
+// line of the release before it. make golden does not rewrite them.
 var record = flag.Bool("record", false, "rewrite testdata/released; only for a new release")
 
 // contract is what users rely on: the properties of each command, flag or field.

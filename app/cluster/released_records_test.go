@@ -78,6 +78,12 @@ func TestReleasedRecords(t *testing.T) {
 			s.Machines["cp-1"].Disk[fileRecord] = stored.File
 			s.saw(cluster.Import(s.Context(), s.input().Access, "10.0.0.11", cluster.SSHOptions{})).
 				exits(0, `vm.max_map_count: "262144"`, "nfs-common", "db/pg", "tier: gold")
+			if len(s.input().Spec.DrainChecks) > 0 {
+				imported, err := cluster.Import(s.Context(), s.input().Access, "10.0.0.11", cluster.SSHOptions{})
+				noError(t, err)
+				equal(t, "the selector of a file", true, strings.Contains(imported.Config, "selector: tier=gold"))
+				equal(t, "a warning of the drain check", true, strings.Contains(strings.Join(imported.Warnings, "\n"), ": store"))
+			}
 		})
 	}
 }
@@ -87,5 +93,13 @@ func TestReleasedMoveContinues(t *testing.T) {
 		s.apply().exits(0)
 		s.Machines["cp-1"].Disk["/etc/kubernetes/manifests/.etcd-moved-out.yaml"] = "the member's manifest"
 		s.saw(cluster.Plan(s.Context(), s.input())).exits(0, "hactl etcd move out")
+	})
+}
+
+// Commit 675be85 leaves this mark when the drain checks have not passed after the last drain.
+func TestReleasedDrainChecksAreStillDue(t *testing.T) {
+	withStore(t, func(st *store) {
+		st.Machines["worker-5"].Disk["/var/lib/kubelet/hactl-drain-checks-due"] = "The drain checks have yet to pass after this node's drain.\n"
+		st.showPlan().exits(0, "await the drain checks store")
 	})
 }

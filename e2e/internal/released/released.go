@@ -9,7 +9,7 @@ import (
 )
 
 // Latest is the newest release. It has all commands, fields and Go names of the earlier ones.
-const Latest = "7b74339cb3010488c6f60d22320723cd86954495"
+const Latest = "675be85583cd58c79dab3ee1e61b40147809197d"
 
 // Commits returns all releases, the oldest first.
 func Commits() []string {
@@ -18,6 +18,7 @@ func Commits() []string {
 		"4583e6758ae19537c34f869ff04d2fe99f89eb7e",
 		"5eb0da7b444b49342a6294f638d5c14cd3cbfc11",
 		"bf797ac52008bcb4cc4a316e44f52d281ccf61e1",
+		"7b74339cb3010488c6f60d22320723cd86954495",
 		Latest,
 	}
 }
