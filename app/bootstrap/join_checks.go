@@ -102,6 +102,13 @@ func (j *joiner) controlPlaneChecks(t *preflight.Task, s *Joining) {
 		phases.Check{Name: "SameLoadBalancer", Run: func(context.Context) error {
 			return claim.SameLoadBalancer(j.in.Config.LoadBalancer, c.Cluster.LoadBalancer)
 		}},
+		phases.Check{Name: "KubeVIP", Run: func(ctx context.Context) error {
+			r, err := once(ctx)
+			if err != nil {
+				return nil // another check reports why
+			}
+			return j.checkKubeVIP(ctx, r.admin)
+		}},
 		phases.Check{Name: "VirtualAddress", Run: func(ctx context.Context) error { return s.Balancing.Problems(ctx) }},
 	)
 	t.Extra = append(t.Extra, s.Datastore.Checks()...)

@@ -91,7 +91,7 @@ func Import(ctx context.Context, access Access, destination string, o SSHOptions
 		r.Warnings = append(r.Warnings, "etcd runs as a service on the control planes, which hactl does not upgrade; "+
 			"to make it stacked etcd, replace the section etcd by etcd: {local: {}}, and apply the file")
 	}
-	r.Warnings = append(r.Warnings, manualChanges(ctx, h)...)
+	r.Warnings = slices.Concat(r.Warnings, describeKubeVIP(status, facts.KubeVIP), manualChanges(ctx, h))
 	return r, context.Cause(ctx)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/kubevip"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
@@ -67,6 +68,9 @@ func Repair(ctx context.Context, in Input, dryRun bool) (*RepairResult, error) {
 	if dryRun {
 		r := run.result(t, seen)
 		r.DryRun = true
+		if seen.Unavailable == nil && len(r.Damage) == 0 {
+			r.Findings = append(r.Findings, endpointFindings(seen.Report)...)
+		}
 		return r, nil
 	}
 	// A control plane that is only starting shows no damage, and has no API yet.
@@ -86,6 +90,17 @@ func Repair(ctx context.Context, in Input, dryRun bool) (*RepairResult, error) {
 		return nil, err
 	}
 	return run.mend(ctx, t, seen)
+}
+
+// endpointFindings returns what is wrong with the endpoint. That is no damage if hactl has not set the endpoint up.
+func endpointFindings(s *health.Status) []phases.Finding {
+	list := slices.DeleteFunc(slices.Clone(s.Findings), func(f phases.Finding) bool {
+		return f.Code != phases.EndpointDown && f.Thing != kubevip.Name
+	})
+	if len(list) == 0 {
+		return plan.DeadEndpoint(s)
+	}
+	return list
 }
 
 // mend runs the rounds, and then the check.

@@ -76,6 +76,7 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	s.readEtcdTuning(ctx)
 	s.readAdmin(ctx)
 	s.readInstalled(ctx)
+	s.readKubeVIP(ctx)
 	if s.Role == nodeinfo.None {
 		s.Resources = fitness.Measure(ctx, m.Host)
 		s.Resources.Ignored = in.IgnorePreflight

@@ -27,18 +27,18 @@ func (s State) Works() bool { return s == Running }
 // steady is how long a kube-vip must have run to have accepted its settings. It has no probe.
 const steady = 5 * time.Second
 
-// Run is one container of a kube-vip. Ended is zero while it runs.
-type Run struct{ Started, Ended time.Time }
+// run is one container of a kube-vip. Ended is zero while it runs.
+type run struct{ Started, Ended time.Time }
 
-func (r Run) brief(now time.Time) bool {
+func (r run) brief(now time.Time) bool {
 	if r.Ended.IsZero() {
 		return now.Sub(r.Started) < steady
 	}
 	return r.Ended.Sub(r.Started) < steady
 }
 
-// StateOfRuns judges a kube-vip by its containers, the newest first.
-func StateOfRuns(runs []Run, now time.Time) State {
+// stateOfRuns judges a kube-vip by its containers, the newest first.
+func stateOfRuns(runs []run, now time.Time) State {
 	switch {
 	case len(runs) == 0:
 		return Stopped
@@ -60,14 +60,14 @@ func (i *Instance) State(pod *corev1.Pod, now time.Time) State {
 		return Starting
 	}
 	status := pod.Status.ContainerStatuses[at]
-	var runs []Run
+	var runs []run
 	for _, s := range []corev1.ContainerState{status.State, status.LastTerminationState} {
 		switch {
 		case s.Running != nil:
-			runs = append(runs, Run{Started: s.Running.StartedAt.Time})
+			runs = append(runs, run{Started: s.Running.StartedAt.Time})
 		case s.Terminated != nil:
 			// The kubelet reports no times for a container that it has lost.
-			runs = append(runs, Run{Started: s.Terminated.StartedAt.Time, Ended: s.Terminated.FinishedAt.Time})
+			runs = append(runs, run{Started: s.Terminated.StartedAt.Time, Ended: s.Terminated.FinishedAt.Time})
 			if s.Terminated.FinishedAt.IsZero() {
 				runs[len(runs)-1].Ended = now
 			}
@@ -79,5 +79,5 @@ func (i *Instance) State(pod *corev1.Pod, now time.Time) State {
 		}
 		return Stopped
 	}
-	return StateOfRuns(runs, now)
+	return stateOfRuns(runs, now)
 }

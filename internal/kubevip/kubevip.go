@@ -6,6 +6,7 @@ package kubevip
 
 import (
 	"cmp"
+	"errors"
 	"net/netip"
 	"path"
 	"slices"
@@ -18,6 +19,9 @@ import (
 
 // Name is how messages call it.
 const Name = "kube-vip"
+
+// ErrOldKubeconfig says that a kube-vip goes on with a kubeconfig that was replaced. It reads that only once.
+var ErrOldKubeconfig = errors.New("it would fail once the old keys are withdrawn")
 
 // Instance is a kube-vip that serves the control plane.
 type Instance struct {
@@ -37,6 +41,11 @@ type Lease struct {
 	Duration time.Duration
 	// Retry is the shortest time between two tries of another host to get the Lease.
 	Retry time.Duration
+}
+
+// DefaultLease returns the defaults of v1.2. Earlier versions had shorter times, which their manifests state.
+func DefaultLease() Lease {
+	return Lease{Namespace: "kube-system", Name: "plndr-cp-lock", Duration: 15 * time.Second, Retry: 2 * time.Second}
 }
 
 // Handover returns the longest time that another host takes to get a Lease that was released. It waits
@@ -101,12 +110,12 @@ func (s settings) lease() Lease {
 	if !elects || s.flag("leaderElectionType") == "etcd" {
 		return Lease{}
 	}
-	// These are the default times of v1.2. Earlier ones were shorter, and generated manifests state them.
+	usual := DefaultLease()
 	return Lease{
-		Namespace: cmp.Or(s.value("cp_namespace", "namespace"), "kube-system"),
-		Name:      cmp.Or(s.value("vip_leasename", "leaseName"), "plndr-cp-lock"),
-		Duration:  cmp.Or(s.seconds("vip_leaseduration", "leaseDuration"), 15*time.Second),
-		Retry:     cmp.Or(s.seconds("vip_retryperiod", "leaseRetry"), 2*time.Second),
+		Namespace: cmp.Or(s.value("cp_namespace", "namespace"), usual.Namespace),
+		Name:      cmp.Or(s.value("vip_leasename", "leaseName"), usual.Name),
+		Duration:  cmp.Or(s.seconds("vip_leaseduration", "leaseDuration"), usual.Duration),
+		Retry:     cmp.Or(s.seconds("vip_retryperiod", "leaseRetry"), usual.Retry),
 	}
 }
 

@@ -83,6 +83,8 @@ type Facts struct {
 	Kubelet      Kubelet      `json:"kubelet,omitzero"`
 	Etcd         Etcd         `json:"etcd,omitzero"`
 	LoadBalancer LoadBalancer `json:"loadBalancer,omitzero"`
+	// KubeVIP is nil unless it is among the static pods, and serves the control plane.
+	KubeVIP *KubeVIP `json:"kubeVIP,omitempty"`
 
 	// Software has containerd, runc and cni-plugins, only with --software.
 	Software map[string]Program `json:"software,omitempty"`

@@ -103,6 +103,7 @@ func Gather(ctx context.Context, t *Task) *Report {
 			return nil
 		})
 	})
+	group.Go(func() { t.readKubeVIP(ctx, api, r) })
 	group.Go(func() { r.APIServers = t.servers(ctx, local, pods) })
 	group.Go(func() {
 		if kind, _ := nodefiles.Datastore(ctx, t.Files); kind != "" {
@@ -118,7 +119,7 @@ func Gather(ctx context.Context, t *Task) *Report {
 		r.Etcd = t.etcd(ctx, a)
 	})
 	group.Wait()
-	r.Incomplete = r.Incomplete || r.unanswered()
+	r.Incomplete = r.Incomplete || r.kubeVIPLate || r.unanswered()
 	return r
 }
 

@@ -38,11 +38,11 @@ const (
 // not nil, if nothing does.
 func Judge(r *Report) []phases.Finding {
 	list := slices.Concat(r.etcd(), r.Datastore.findings(), r.unlisted(), r.machines(), r.planes(), r.endpointProblems(),
-		r.workloadProblems(), r.expiries(), r.renewal(), r.snapshots(), r.Services.Findings(), r.clocks(), r.versions(), r.joins)
+		r.kubeVIPProblems(), r.workloadProblems(), r.expiries(), r.renewal(), r.snapshots(), r.Services.Findings(), r.clocks(), r.versions(), r.joins)
 	if list == nil {
 		return []phases.Finding{}
 	}
-	return list
+	return r.afterKubeVIP(list)
 }
 
 // workloadProblems leaves a pending request to the cluster's approver, which knows why it waits.
@@ -215,6 +215,9 @@ func (r *Report) endpointProblems() []phases.Finding {
 	for _, s := range r.APIServers.Items {
 		if s.Name == "" && s.State != OK {
 			f := phases.Finding{Code: phases.EndpointDown, What: fmt.Sprintf("the control-plane endpoint %s: %s", s.URL, s.State)}
+			if blamed, is := r.blameKubeVIP(f, s); is {
+				return []phases.Finding{blamed}
+			}
 			fix := nodeinfo.Say(endpointFix(s))
 			if fix.Text == "" {
 				fix = nodeinfo.Here.Look("query it", "curl -k "+s.URL+"/readyz?verbose")

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
 )
@@ -30,6 +31,8 @@ type Report struct {
 	Datastore    *Datastore   `json:"datastore,omitempty"`
 	APIServers   APIServers   `json:"apiServers"`
 	Certificates Certificates `json:"certificates"`
+	// KubeVIP has those that serve the control plane.
+	KubeVIP []nodeinfo.KubeVIP `json:"kubeVIP,omitempty"`
 	// Renewal is nil if the certificates are not renewed automatically.
 	Renewal *Renewal `json:"certificateRenewal,omitempty"`
 	// Services are those that run hactl on this node.
@@ -46,6 +49,8 @@ type Report struct {
 	joins     []phases.Finding // what keeps nodes from joining
 	workloads []phases.Finding
 	timeout   time.Duration // that of the Task
+	// hadKubeVIP says that only its Lease is left, and kubeVIPLate that time has run out.
+	hadKubeVIP, kubeVIPLate bool
 }
 
 // Rollout is a change of the cluster's configuration that some nodes still lack.

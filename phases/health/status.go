@@ -49,6 +49,7 @@ func NewStatus(r *Report) *Status {
 	}
 	s.Advice = append(s.Advice, r.Etcd.SlowDisks()...)
 	s.Advice = append(s.Advice, r.Services.Advice()...)
+	s.Advice = append(s.Advice, r.kubeVIPAdvice()...)
 	if r.Rollout != nil {
 		s.Advice = append(s.Advice, r.Rollout.advice())
 	}
@@ -206,6 +207,7 @@ func (r *Status) servers(p *report.Printer) {
 	if r.APIServers.Error != "" {
 		p.Line("%s", r.APIServers.Error)
 	}
+	r.printKubeVIP(p)
 }
 
 // certificates puts those that end on the same day into one line.

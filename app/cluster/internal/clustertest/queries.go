@@ -89,6 +89,7 @@ func (p *process) facts() error {
 		f.Etcd.Installed, f.EtcdClients = p.m.EtcdVersion, p.etcdClients()
 	}
 	_ = json.Unmarshal([]byte(p.m.Disk[nodeinfo.MovesFile]), &f.Moves) // mostly there is none
+	p.addKubeVIPFacts(&f)
 	if !p.has("--software") {
 		f.Software = nil
 	}
@@ -165,6 +166,7 @@ func (p *process) status() error {
 		r.Nodes, p.code = health.Nodes{Error: "the API does not answer"}, 1
 	}
 	status := health.Status{Report: r, Healthy: p.code == 0, Rotation: p.Rotation(), Awaited: p.awaited()}
+	p.addKubeVIPStatus(&status)
 	if p.serves(p.m) && (!p.has("--skip-diff") || p.has("--diagnose-objects")) {
 		status.Explain(p.Damage, "hactl node repair")
 	}

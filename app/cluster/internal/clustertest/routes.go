@@ -31,6 +31,9 @@ func (w *World) Leads(url string) bool {
 	if w.planes[to.Host] {
 		return w.serves(w.byAddress[to.Host])
 	}
+	if w.isKubeVIPs(to.Host) {
+		return w.kubeVIPLeads(to.Host)
+	}
 	for _, m := range w.Machines {
 		if !w.fronted[to] && w.serves(m) || m.fronts(to) && slices.ContainsFunc(m.LoadBalancer.Servers, w.backendServes) {
 			return true

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/holders"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/reach"
@@ -47,6 +48,9 @@ type World struct {
 	Bucket map[string]string
 	// Marks is the data of the ConfigMap with the Nodes' labels and taints.
 	Marks string
+
+	// LeaseHolder is the host that has last had the address of kube-vip; see Holder.
+	LeaseHolder string
 
 	// Damage is that of the cluster's objects.
 	Damage []nodeinfo.Damage
@@ -90,6 +94,8 @@ type World struct {
 	fronted    map[config.HostPort]bool // and those that load balancers have served
 	outcome    string                   // of the last CA rotation
 	objects    map[string]bool          // the pod network and the manifests
+
+	manifests map[string]*holders.KubeVIP // of static pods, by their content
 }
 
 // Machine is one host.
@@ -102,6 +108,8 @@ type Machine struct {
 	Logins     int
 	// DiskFull fails each upload, and MemberDown stops only its etcd.
 	DiskFull, MemberDown bool
+	// KubeVIPExits makes its kube-vip exit after each start.
+	KubeVIPExits bool
 	// Spoil changes the files that leave it; it may be nil.
 	Spoil func(content string) string
 	// Lie changes the facts that it reports; it may be nil.
@@ -165,7 +173,7 @@ func NewWorld() *World {
 		byAddress: map[string]*Machine{}, objects: map[string]bool{},
 		Releases: map[string]map[string]string{}, Deployed: map[string]Release{}, Objects: map[string]Object{}, revisions: map[string]revision{},
 		Names: map[string]string{}, planes: map[string]bool{}, fronted: map[config.HostPort]bool{},
-		ca: "sha256:" + Sum("the cluster's CA"),
+		ca: "sha256:" + Sum("the cluster's CA"), manifests: map[string]*holders.KubeVIP{},
 	}
 	w.Applications = &draintest.Cluster{Lock: &w.mu, Nodes: worldNodes{w}}
 	return w

@@ -21,6 +21,7 @@ func askFacts(ctx context.Context, s *spec.Spec, h *fleet.Host, args ...string) 
 // reduce removes what the facts of a worker or a load balancer say about the cluster and its other hosts.
 func reduce(f *nodeinfo.Facts, s *spec.Spec, h spec.Host) {
 	f.Cluster, f.Moves, f.Shared, f.EtcdClients = nodeinfo.Cluster{}, nil, nil, nil
+	f.KubeVIP = nil
 	f.Etcd.Term, f.Etcd.Index, f.Etcd.Recovering = 0, 0, false
 	isOther := func(other spec.Host) bool { return other.Address.String() == f.LoadBalancer.VirtualIP }
 	if slices.ContainsFunc(s.Hosts, isOther) {
