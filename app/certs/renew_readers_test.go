@@ -1,7 +1,9 @@
 package certs
 
 import (
+	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -47,6 +49,7 @@ func TestRenewNamesWhatStaysOld(t *testing.T) {
 		for _, suffix := range []string{".crt", ".key"} {
 			w.File("/var/lib/kubelet/pki/kubelet"+suffix, string(w.MustRead("/etc/kubernetes/pki/etcd/server"+suffix)), 0o600)
 		}
+		w.Runtime.OnPull(func(context.Context, string) error { return errors.New("no route to host") })
 		said := renewAll(t, w.app())
 		if strings.Count(said, "only if its registry answers") != 1 || !strings.Contains(said, "kube-vip") {
 			t.Errorf("want a warning about kube-vip alone:\n%s", said)

@@ -3,6 +3,7 @@ package renewal
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/kubevip"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
@@ -32,22 +34,27 @@ func MountsPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "mounts", Title: "restart other pods that mount a renewed file", Hidden: true, Skip: (*Task).nothing,
 		Apply: func(ctx context.Context, t *Task) error {
+			var stale error
 			for _, pod := range t.otherPods(ctx) {
 				for _, c := range pod.Spec.Containers {
-					if err := t.refreshMounts(ctx, &pod, c); err != nil {
+					switch err := t.refreshMounts(ctx, &pod, c); {
+					case errors.Is(err, kubevip.ErrOldKubeconfig):
+						stale = err
+					case err != nil:
 						return err
 					}
 				}
 			}
-			return nil
+			return stale
 		},
 	}
 }
 
 // RestartMounters is MountsPhase for files that were replaced outside a renewal. It returns the
-// pods that it has restarted.
+// pods that it has restarted. The old files will stop working, so a kube-vip that keeps one is an error
+// that wraps kubevip.ErrOldKubeconfig.
 func RestartMounters(ctx context.Context, h host.Host, running Running, files []string) ([]string, error) {
-	t := &Task{Host: h, Running: running, served: true}
+	t := &Task{Host: h, Running: running, served: true, revokes: true}
 	for _, file := range files {
 		t.plans = append(t.plans, &plan{old: credential{file: file}})
 	}
@@ -118,8 +125,10 @@ func (t *Task) whyNotRestart(ctx context.Context, pod *corev1.Pod, c corev1.Cont
 		return "it is neither static nor part of a DaemonSet"
 	case cmp.Or(pod.Spec.RestartPolicy, corev1.RestartPolicyAlways) != corev1.RestartPolicyAlways, c.RestartPolicy != nil:
 		return "its restartPolicy may keep it from starting again"
-	case c.ImagePullPolicy == corev1.PullAlways, c.ImagePullPolicy == "" && latest:
-		return "it starts only if its registry answers"
+	}
+	pullsAlways := c.ImagePullPolicy == corev1.PullAlways || c.ImagePullPolicy == "" && latest
+	if pullsAlways && !t.canPull(ctx, c.Image) {
+		return "it starts only if its registry answers, and hactl could not pull its image"
 	}
 	if there, _ := t.Running.Restarter.Runtime.ImageExists(ctx, c.Image); !there {
 		return "its image is no longer on this node"
@@ -130,17 +139,40 @@ func (t *Task) whyNotRestart(ctx context.Context, pod *corev1.Pod, c corev1.Cont
 	return ""
 }
 
+func (t *Task) canPull(ctx context.Context, image string) bool {
+	ctx, cancel := context.WithTimeout(ctx, wait.Outage)
+	defer cancel()
+	return t.Running.Restarter.Runtime.PullImage(ctx, image) == nil
+}
+
+// hasNewFile reports whether a container has started since the file was replaced.
+func (t *Task) hasNewFile(ctx context.Context, filter cri.Filter, file string) bool {
+	if t.Down() != "" {
+		return false
+	}
+	info, statErr := t.Host.Stat(ctx, file)
+	list, _ := t.Running.Restarter.Runtime.Containers(ctx, filter) // without any, it is not known to have it
+	return statErr == nil && len(list) > 0 && list[0].CreatedAt.After(info.Changed)
+}
+
 func (t *Task) refreshMounts(ctx context.Context, pod *corev1.Pod, c corev1.Container) error {
 	file, name := t.renewedMount(pod, c), pod.Namespace+"/"+pod.Name
-	if file == "" {
+	filter := cri.Filter{Namespace: pod.Namespace, Pod: pod.Name, Name: c.Name}
+	if file == "" || t.hasNewFile(ctx, filter, file) {
 		return nil
 	}
 	if why := t.whyNotRestart(ctx, pod, c); why != "" {
-		phases.Warn(ctx, fmt.Sprintf("pod %q keeps the old %s, which it mounts as a single file, and was not restarted (%s); "+
-			"to do that: crictl stopp $(crictl pods -q --state ready --name %q)", name, file, why, "^"+pod.Name))
+		what := fmt.Sprintf("pod %q keeps the old %s, which it mounts as a single file, and was not restarted (%s)", name, file, why)
+		restart := fmt.Sprintf("crictl stopp $(crictl pods -q --state ready --name %q)", "^"+pod.Name)
+		if t.revokes && kubevip.Find(pod) != nil {
+			return phases.CodeFailed.Fault(what, kubevip.ErrOldKubeconfig,
+				"set imagePullPolicy: IfNotPresent in its manifest, or restart it yourself; then run the same command again",
+				"or continue although this host may no longer hold the endpoint's address: --force")
+		}
+		phases.Warn(ctx, what+"; to do that: "+restart)
 		return nil
 	}
-	containers, filter := t.Running.Restarter.Runtime, cri.Filter{Namespace: pod.Namespace, Pod: pod.Name, Name: c.Name}
+	containers := t.Running.Restarter.Runtime
 	before, err := containers.Containers(ctx, filter)
 	if err != nil || len(before) == 0 || before[0].State != cri.Running {
 		return err // the next one gets the new file

@@ -88,6 +88,8 @@ type Task struct {
 	// resumed says that an interrupted run began the backup, served that this node's
 	// API server answered when the run began.
 	resumed, served bool
+	// revokes says that the replaced files will stop working.
+	revokes bool
 	// confirmed says that the clock of another control plane agrees with this node's.
 	confirmed bool
 	outcome   Outcome

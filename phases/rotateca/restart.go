@@ -2,6 +2,7 @@ package rotateca
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/kubevip"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -156,7 +158,9 @@ func (t *Task) restartNode(ctx context.Context, pods, units []string) error {
 	}
 	if t.Plane != nil {
 		others, err := t.Plane.RestartMounters(ctx, t.state.Remount)
-		if err != nil {
+		if errors.Is(err, kubevip.ErrOldKubeconfig) && (t.Force || t.Goal == Rollback) {
+			phases.Warn(ctx, err.Error())
+		} else if err != nil {
 			return err
 		}
 		t.result.Restarted = append(t.result.Restarted, others...)
