@@ -59,15 +59,28 @@ func (f *filter) refuse(ctx context.Context, port string) error {
 	return f.add(ctx, "--dport", port, "--syn", "-j", "REJECT", "--reject-with", "tcp-reset")
 }
 
+// refuseLoopback makes the port refuse new connections at the loopback addresses only. An API server
+// that is ready has its connection to itself already.
+func (f *filter) refuseLoopback(ctx context.Context, port string) error {
+	return f.addFor(ctx, []string{"-d", f.loopback()}, "--dport", port, "--syn", "-j", "REJECT", "--reject-with", "tcp-reset")
+}
+
 // add appends a rule for TCP. It spares the loopback addresses, at which the API server is
 // a client of itself.
 func (f *filter) add(ctx context.Context, rule ...string) error {
-	until := f.r.now().Add(f.lasts).UTC().Format("2006-01-02T15:04:05")
-	loopback := "127.0.0.0/8"
+	return f.addFor(ctx, []string{"!", "-d", f.loopback()}, rule...)
+}
+
+func (f *filter) loopback() string {
 	if f.tool == "ip6tables" {
-		loopback = "::1"
+		return "::1"
 	}
-	head := []string{"-A", chain, "!", "-d", loopback, "-p", "tcp"}
+	return "127.0.0.0/8"
+}
+
+func (f *filter) addFor(ctx context.Context, destination []string, rule ...string) error {
+	until := f.r.now().Add(f.lasts).UTC().Format("2006-01-02T15:04:05")
+	head := slices.Concat([]string{"-A", chain}, destination, []string{"-p", "tcp"})
 	if !f.timer {
 		noExpiry := f.run(ctx, slices.Concat(head, []string{"-m", "time", "--datestop", until}, rule)...)
 		if noExpiry == nil {
