@@ -17,7 +17,9 @@ const module = "github.com/hactl/hactl/"
 var leaves = []string{"certs", "etcd", "etcd/peer", "templates", "templates/staticpod", "templates/patch", "templates/loadbalancer", "config", "config/kubeadm"}
 
 // common are the rules that use cases, families and shared logic have in common. They lie just above the ports.
-var common = []string{"internal/state", "internal/quorum", "internal/ownaddress", "internal/machinestate"}
+var common = []string{
+	"internal/state", "internal/quorum", "internal/ownaddress", "internal/machinestate", "internal/holders", "internal/split",
+}
 
 // groups are the packages with the use cases of a group of commands, and the
 // other groups that each of them uses.
@@ -43,7 +45,7 @@ var groups = map[string][]string{
 const orchestrator = "app/cluster/internal/"
 
 // orchestratorArrows are the packages of hactl cluster, and those of them that each one uses.
-// The planner has no way to a host.
+// The planner has no way to a host, and its verifier none to the planner.
 var orchestratorArrows = map[string][]string{
 	"manifest":    nil,
 	"spec":        {"manifest"},
@@ -51,12 +53,15 @@ var orchestratorArrows = map[string][]string{
 	"failure":     {"advice"},
 	"remote":      {"remote"},
 	"fleet":       {"advice", "spec", "failure", "remote"},
-	"plan":        {"advice", "manifest", "spec", "failure"},
-	"observe":     {"advice", "manifest", "spec", "failure", "remote", "fleet", "plan"},
-	"execute":     {"advice", "spec", "failure", "remote", "fleet", "plan", "observe", "proof"},
+	"plan/step":   {"spec"},
+	"plan/view":   {"manifest", "spec"},
+	"plan/verify": {"advice", "spec", "plan/step", "plan/view"},
+	"plan":        {"advice", "manifest", "spec", "failure", "plan/step", "plan/view", "plan/verify"},
+	"observe":     {"advice", "manifest", "spec", "failure", "remote", "fleet", "plan", "plan/step", "plan/view"},
+	"execute":     {"advice", "spec", "failure", "remote", "fleet", "plan", "plan/step", "plan/view", "observe", "proof"},
 	"proof":       {"advice", "spec", "failure", "remote", "fleet"},
 	"registry":    {"spec"},
-	"bundle":      {"manifest", "spec", "failure", "plan", "registry"},
+	"bundle":      {"manifest", "spec", "failure", "plan", "plan/step", "plan/view", "registry"},
 	"export":      {"spec", "remote"},
 	"clustertest": {"manifest", "remote"}, // for tests only
 }
@@ -90,7 +95,10 @@ func mayImport(pkg, to string) (allowed, known bool) {
 	case strings.HasPrefix(to, "phases/internal/"):
 		return strings.HasPrefix(pkg, "phases/") && !strings.HasPrefix(pkg, "phases/port/"), true
 	case strings.HasPrefix(pkg, orchestrator):
-		name, _, _ := strings.Cut(strings.TrimPrefix(pkg, orchestrator), "/")
+		name := strings.TrimPrefix(pkg, orchestrator)
+		if _, listed := orchestratorArrows[name]; !listed {
+			name, _, _ = strings.Cut(name, "/")
+		}
 		below, known := orchestratorArrows[name]
 		if other, inside := strings.CutPrefix(to, orchestrator); inside {
 			return slices.Contains(below, other), known

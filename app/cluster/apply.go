@@ -11,6 +11,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
@@ -46,7 +48,7 @@ func Apply(ctx context.Context, in Input) (*Result, error) {
 func (in Input) apply() operation {
 	return operation{
 		depth:    observe.Full,
-		plan:     func(s *plan.State) (*plan.Plan, error) { return plan.Apply(in.Spec, s, in.Options) },
+		plan:     func(s *view.State) (*step.Plan, error) { return plan.Apply(in.Spec, s, in.Options) },
 		verify:   in.converged,
 		diagnose: true,
 		records:  true,
@@ -62,9 +64,9 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 		return err
 	}
 	// A plan looks only once, and API servers that new nodes keep busy can be unready for a moment.
-	if slices.ContainsFunc(rest.Skipped, plan.IsDeadEndpoint) && endpointWorks(status) {
+	if slices.ContainsFunc(rest.Skipped, view.IsDeadEndpoint) && endpointWorks(status) {
 		if later, _ := awaitEndpoint(ctx, f, r.Observers); endpointWorks(later) {
-			rest.Skipped = slices.DeleteFunc(rest.Skipped, plan.IsDeadEndpoint)
+			rest.Skipped = slices.DeleteFunc(rest.Skipped, view.IsDeadEndpoint)
 		}
 	}
 	r.intact = rest.intact
@@ -72,7 +74,7 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 	if status != nil {
 		r.Cluster = summarize(in.Spec, status)
 	}
-	rest.Stages = slices.DeleteFunc(rest.Stages, plan.Stage.Checks) // the result says why nodes are still unchecked
+	rest.Stages = slices.DeleteFunc(rest.Stages, step.Stage.Checks) // the result says why nodes are still unchecked
 	var left []error
 	for _, s := range rest.Stages {
 		if isPostponed(s, &r.Plan) {
@@ -93,8 +95,8 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 }
 
 // isPostponed reports whether a stage is that of an addon which an earlier plan has left out, or needs one.
-func isPostponed(s plan.Stage, earlier *plan.Plan) bool {
-	return s.Addon != "" && slices.ContainsFunc(append(slices.Clip(s.Needs), s.Addon), func(a plan.Addon) bool {
+func isPostponed(s step.Stage, earlier *step.Plan) bool {
+	return s.Addon != "" && slices.ContainsFunc(append(slices.Clip(s.Needs), s.Addon), func(a step.Addon) bool {
 		return slices.Contains(earlier.Postponed, a)
 	})
 }
@@ -102,13 +104,13 @@ func isPostponed(s plan.Stage, earlier *plan.Plan) bool {
 // endpointTimeout gives a load balancer the time to notice a change.
 const endpointTimeout = time.Minute
 
-func endpointWorks(s *health.Status) bool { return s != nil && plan.DeadEndpoint(s) == nil }
+func endpointWorks(s *health.Status) bool { return s != nil && view.DeadEndpoint(s) == nil }
 
 // awaitEndpoint returns a status in which the endpoint works, or else the last one.
 func awaitEndpoint(ctx context.Context, f *fleet.Fleet, planes []string) (status *health.Status, err error) {
 	err = fleet.Retry(ctx, endpointTimeout, func() (again bool, err error) {
 		status, _, err = observe.Status(ctx, f.Select(planes))
-		return err == nil && plan.DeadEndpoint(status) != nil, err
+		return err == nil && view.DeadEndpoint(status) != nil, err
 	})
 	if err != nil {
 		return nil, err

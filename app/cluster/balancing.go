@@ -8,6 +8,8 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -57,8 +59,8 @@ func balancerFacts(ctx context.Context, f *fleet.Fleet, b plan.Balancing) map[st
 func hasNoProblems(b plan.Balancing) bool { return len(b.Problems()) == 0 }
 
 // judgeBalancers adds to a plan without changes what keeps the load balancers from being done.
-func (in Input) judgeBalancers(ctx context.Context, f *fleet.Fleet, state *plan.State, p *plan.Plan) {
-	if state.Cluster == nil || slices.ContainsFunc(p.Stages, func(s plan.Stage) bool { return !s.Checks() }) {
+func (in Input) judgeBalancers(ctx context.Context, f *fleet.Fleet, state *view.State, p *step.Plan) {
+	if state.Cluster == nil || slices.ContainsFunc(p.Stages, func(s step.Stage) bool { return !s.Checks() }) {
 		return
 	}
 	b := plan.Balancing{Spec: in.Spec, Facts: map[string]*nodeinfo.Facts{}, Status: state.Cluster.Status}

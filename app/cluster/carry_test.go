@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 )
 
 func TestMoveCarriesTheSettingsOfEtcd(t *testing.T) {
@@ -36,12 +37,12 @@ func TestEveryCertificateHasATimerAfterAMove(t *testing.T) {
 		for _, name := range newEtcdHosts {
 			equal(s, "the timer of "+name, "timer", s.Machines[name].Disk[plan.RenewalTimer])
 		}
-		equal(s, "the key that renews the API server's certificate", "key", s.Machines["cp-2"].Disk[plan.EtcdCAKey])
+		equal(s, "the key that renews the API server's certificate", "key", s.Machines["cp-2"].Disk[view.EtcdCAKey])
 		s.apply().exits(0).unchanged()
 
 		s.add("cp-4", "control-plane")
 		s.apply().exits(0)
-		equal(s, "that key on a new control plane", "key", s.Machines["cp-4"].Disk[plan.EtcdCAKey])
+		equal(s, "that key on a new control plane", "key", s.Machines["cp-4"].Disk[view.EtcdCAKey])
 
 		s.set("Hosts", "metricsDir: /var/lib/metrics/")
 		s.apply().exits(0)

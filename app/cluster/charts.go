@@ -4,7 +4,8 @@ import (
 	"context"
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/registry"
 	"github.com/hactl/hactl/phases"
 )
@@ -12,7 +13,7 @@ import (
 // planWithCharts returns a plan with the archives that it installs, so that a missing one is found
 // before any change, and a plan without charts needs no registry. In a running cluster, the plan does
 // without such a chart.
-func (in Input) planWithCharts(ctx context.Context, state *plan.State, op operation) (*plan.Plan, error) {
+func (in Input) planWithCharts(ctx context.Context, state *view.State, op operation) (*step.Plan, error) {
 	fetch := registry.New(in.Spec).Chart
 	if in.bundle != nil {
 		fetch = in.bundle.Chart
@@ -43,7 +44,7 @@ func (in Input) planWithCharts(ctx context.Context, state *plan.State, op operat
 }
 
 // chartSteps returns the steps that write the archive of a chart.
-func chartSteps(p *plan.Plan) (steps []*plan.Step) {
+func chartSteps(p *step.Plan) (steps []*step.Step) {
 	for _, stage := range p.Stages {
 		for _, t := range stage.Tasks {
 			for i := range t.Steps {

@@ -7,7 +7,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
@@ -50,7 +50,7 @@ func Check(ctx context.Context, in Input, o CheckOptions) (*check.Result, error)
 				},
 			})
 		}
-		if len(o.Nodes) == 0 && !plan.Knows(status, h.Name) {
+		if len(o.Nodes) == 0 && !view.Knows(status, h.Name) {
 			r.Works, r.Problems = false, append(r.Problems, check.Problem{
 				Kind: check.PodStart, State: check.Broken, Nodes: []string{h.Name},
 				Finding: phases.Finding{What: h.Name + " is in the file, but is not a node", Fix: []string{"hactl cluster apply"}},

@@ -19,6 +19,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/remote/ssh"
@@ -119,7 +121,7 @@ func (in Input) limited() ([]spec.Host, error) {
 // operation is what distinguishes the use cases that change something.
 type operation struct {
 	depth observe.Depth
-	plan  func(*plan.State) (*plan.Plan, error)
+	plan  func(*view.State) (*step.Plan, error)
 	// connected may end it before the lock is taken; it may be nil.
 	connected func(*fleet.Fleet) error
 	// minority lets it run although most control planes are silent.
@@ -220,7 +222,7 @@ func (in Input) continueAfter(ctx context.Context, f *fleet.Fleet, lock *fleet.L
 }
 
 // runPlan executes a plan that the user has accepted.
-func (in Input) runPlan(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, p *plan.Plan) error {
+func (in Input) runPlan(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, p *step.Plan) error {
 	if !lock.Intact() { // as after a laptop has slept
 		return phases.CodeUnsafe.Fault("the cluster may have changed while the plan was waiting",
 			errors.New("the connection to a control plane was lost"), "run the same command again")
@@ -285,7 +287,7 @@ func (in Input) confirm(ctx context.Context, r *Result) error {
 }
 
 func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Result, error) {
-	var state *plan.State
+	var state *view.State
 	var intact *plan.Diagnosis
 	var err error
 	if op.diagnose {
@@ -313,7 +315,7 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 // that drains or removes a node asks for that.
 func (op operation) withDrains(ctx context.Context, f *fleet.Fleet) operation {
 	describe := op.plan
-	op.plan = func(state *plan.State) (*plan.Plan, error) {
+	op.plan = func(state *view.State) (*step.Plan, error) {
 		p, err := describe(state)
 		if err != nil || len(p.Questions.Nodes) == 0 || state.Cluster.Drains != nil {
 			return p, err

@@ -11,6 +11,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/drift"
@@ -67,7 +69,7 @@ func Diff(ctx context.Context, in Input, o DiffOptions) (*DiffResult, error) {
 	if len(found.Differences) == 0 {
 		return found, context.Cause(ctx)
 	}
-	settled, err := in.carryOut(ctx, f, lock, operation{depth: observe.Nodes, plan: func(s *plan.State) (*plan.Plan, error) {
+	settled, err := in.carryOut(ctx, f, lock, operation{depth: observe.Nodes, plan: func(s *view.State) (*step.Plan, error) {
 		return plan.Settle(in.Spec, s, in.Options, plan.Settlement{Drop: o.Drop, All: o.All, Names: found.namesByHost()})
 	}, preface: found.printDifferences})
 	if err != nil {

@@ -14,24 +14,25 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 )
 
 // observable is something of the simulated hosts that only steps with certain effects may change.
 type observable struct {
 	name    string
 	value   func(*site) string
-	effects []plan.EffectKind
+	effects []step.EffectKind
 }
 
 var observables = []observable{
-	{"the Nodes", func(s *site) string { return keys(s.Nodes) }, []plan.EffectKind{plan.AddsNode, plan.RemovesNode, plan.RecoversEtcd}},
+	{"the Nodes", func(s *site) string { return keys(s.Nodes) }, []step.EffectKind{step.AddsNode, step.RemovesNode, step.RecoversEtcd}},
 	{"the members of etcd", func(s *site) string { return keys(s.Members) },
-		[]plan.EffectKind{plan.AddsMember, plan.RemovesMember, plan.AddsNode, plan.RemovesNode, plan.RecoversEtcd}},
+		[]step.EffectKind{step.AddsMember, step.RemovesMember, step.AddsNode, step.RemovesNode, step.RecoversEtcd}},
 	{"the versions", (*site).programVersions,
-		[]plan.EffectKind{plan.SetsVersion, plan.InstallsSoftware, plan.AddsNode, plan.RemovesNode, plan.RecoversEtcd}},
-	{"the holders of etcd's key", (*site).keyHolders, []plan.EffectKind{plan.CreatesKey, plan.DeletesKey}},
-	{"the evicted pods", func(s *site) string { return fmt.Sprint(s.Applications.Evictions) }, []plan.EffectKind{plan.EvictsPods}},
+		[]step.EffectKind{step.SetsVersion, step.InstallsSoftware, step.AddsNode, step.RemovesNode, step.RecoversEtcd}},
+	{"the holders of etcd's key", (*site).keyHolders, []step.EffectKind{step.CreatesKey, step.DeletesKey}},
+	{"the evicted pods", func(s *site) string { return fmt.Sprint(s.Applications.Evictions) }, []step.EffectKind{step.EvictsPods}},
 }
 
 func (s *site) programVersions() (text string) {
@@ -45,7 +46,7 @@ func (s *site) programVersions() (text string) {
 // keyHolders leaves out hosts that are about to become members, which get the key by a copy.
 func (s *site) keyHolders() (text string) {
 	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
-		if m := s.Machines[name]; m != nil && m.Disk[plan.EtcdCAKey] != "" {
+		if m := s.Machines[name]; m != nil && m.Disk[view.EtcdCAKey] != "" {
 			text += name
 		}
 	}
@@ -54,8 +55,8 @@ func (s *site) keyHolders() (text string) {
 
 // audit holds the rest of a run against its plan: each command that changes a simulated host must be
 // a step, and must have declared what it does.
-func (s *site) audit(p *plan.Plan) {
-	var steps []plan.Step
+func (s *site) audit(p *step.Plan) {
+	var steps []step.Step
 	for _, stage := range p.Stages {
 		for _, t := range stage.Tasks {
 			steps = slices.Concat(steps, t.Steps, t.Undo, t.TakeBack, t.AfterFailure)
@@ -66,9 +67,9 @@ func (s *site) audit(p *plan.Plan) {
 		values[i] = o.value(s)
 	}
 	s.After = func(change string) {
-		listed := slices.DeleteFunc(slices.Clone(steps), func(step plan.Step) bool {
-			exports := step.Action == plan.Export && change == step.Host+": rm -rf "+step.Path
-			return !exports && (len(step.Command) == 0 || !strings.HasPrefix(change, step.Host+": "+strings.Join(step.Command, " ")))
+		listed := slices.DeleteFunc(slices.Clone(steps), func(st step.Step) bool {
+			exports := st.Action == step.Export && change == st.Host+": rm -rf "+st.Path
+			return !exports && (len(st.Command) == 0 || !strings.HasPrefix(change, st.Host+": "+strings.Join(st.Command, " ")))
 		})
 		if strings.HasSuffix(change, " goes down") {
 			return
@@ -78,7 +79,7 @@ func (s *site) audit(p *plan.Plan) {
 		}
 		for i, o := range observables {
 			now := o.value(s)
-			declared := slices.ContainsFunc(listed, func(step plan.Step) bool { return step.Has(o.effects...) })
+			declared := slices.ContainsFunc(listed, func(st step.Step) bool { return st.Has(o.effects...) })
 			if now != values[i] && !declared {
 				s.Errorf("%q has changed %s, but declares none of %q", change, o.name, o.effects)
 			}
@@ -104,7 +105,7 @@ func (s *site) life(run func(cluster.Input) (*cluster.Result, error)) (commands 
 	s.markAbsent("worker-2")
 	apply()
 	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
-		s.Machines[name].Disk["/etc/kubernetes/pki/etcd/ca.crt"], s.Machines[name].Disk[plan.EtcdCAKey] = "CA", "key"
+		s.Machines[name].Disk["/etc/kubernetes/pki/etcd/ca.crt"], s.Machines[name].Disk[view.EtcdCAKey] = "CA", "key"
 	}
 	for _, name := range newEtcdHosts {
 		s.add(name, "etcd")
@@ -148,28 +149,32 @@ func TestWordingDecidesNothing(t *testing.T) {
 	equal(t, "commands", lives[0], lives[1])
 }
 
-// Only step.go makes steps, and its functions ask for their effects. What judges a plan reads no text.
+// Only draft.go makes steps, and its functions ask for their effects. What judges a plan reads no text.
 func TestStepsAreBuiltAndReadByTheirEffects(t *testing.T) {
-	judges := []string{"availability.go", "downgrade.go", "forecast.go", "invariant.go", "keys.go", "prove.go", "route.go", "supply.go"}
 	files, err := filepath.Glob("internal/*/*.go")
 	noError(t, err)
+	below, err := filepath.Glob("internal/plan/*/*.go")
+	noError(t, err)
+	files = slices.DeleteFunc(append(files, below...), func(name string) bool { return strings.HasSuffix(name, "_test.go") })
+	judges := []string{"internal/plan/keys.go", "internal/plan/prove.go", "internal/plan/step/plan.go", "internal/bundle/supply.go"}
 	positions := token.NewFileSet()
 	for _, name := range files {
 		file, err := parser.ParseFile(positions, name, nil, parser.SkipObjectResolution)
 		noError(t, err)
-		stepType := "plan.Step"
-		if file.Name.Name == "plan" {
+		stepType := "step.Step"
+		if file.Name.Name == "step" {
 			stepType = "Step"
 		}
 		ast.Inspect(file, func(n ast.Node) bool {
 			switch n := n.(type) {
 			case *ast.CompositeLit:
-				if makes(n, stepType) && name != "internal/plan/step.go" {
+				if makes(n, stepType) && name != "internal/plan/draft.go" {
 					t.Errorf("%s: a step is made without its effects", positions.Position(n.Pos()))
 				}
 			case *ast.SelectorExpr:
 				isText := n.Sel.Name == "Command" || n.Sel.Name == "Reason" || n.Sel.Name == "title"
-				if isText && slices.Contains(judges, filepath.Base(name)) {
+				isJudge := file.Name.Name == "verify" || slices.Contains(judges, name)
+				if isText && isJudge {
 					t.Errorf("%s: a decision rests on %s", positions.Position(n.Pos()), n.Sel.Name)
 				}
 			}

@@ -7,6 +7,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/app/encryption"
 	"github.com/hactl/hactl/phases"
@@ -29,7 +31,7 @@ const (
 // ChangeEncryption takes the control planes through all stages of a change of encryption at rest.
 func ChangeEncryption(ctx context.Context, in Input, c EncryptionChange) (*Result, error) {
 	return in.change(ctx, operation{
-		plan: func(s *plan.State) (*plan.Plan, error) { return plan.ChangeEncryption(in.Spec, s, in.Options, c) },
+		plan: func(s *view.State) (*step.Plan, error) { return plan.ChangeEncryption(in.Spec, s, in.Options, c) },
 	})
 }
 

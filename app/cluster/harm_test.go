@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
@@ -34,7 +35,7 @@ type watch struct {
 
 	// destroys and mayPause say what the user has accepted.
 	destroys, mayPause bool
-	harm               map[plan.Invariant]string
+	harm               map[verify.Invariant]string
 }
 
 func (c *scenario) versions() map[string]string {
@@ -49,7 +50,7 @@ func (c *scenario) versions() map[string]string {
 func (c *scenario) watch(command string) *watch {
 	w := &watch{
 		scenario: c, quorum: c.MayFail() >= 0, endpoint: c.Leads(c.Endpoint()), versions: c.versions(),
-		connected: map[*clustertest.Machine]bool{}, harm: map[plan.Invariant]string{},
+		connected: map[*clustertest.Machine]bool{}, harm: map[verify.Invariant]string{},
 		destroys: command == "reset", mayPause: c.in.AllowOutage,
 	}
 	for name := range c.Nodes {
@@ -58,12 +59,12 @@ func (c *scenario) watch(command string) *watch {
 		w.connected[m] = m.Kubelet.Server != "" && c.Leads(m.Kubelet.Server)
 	}
 	if c.After = w.judge; c.neighbor != nil {
-		c.neighbor.After = func(change string) { w.found(plan.Ownership, "the neighbor has changed: "+change) }
+		c.neighbor.After = func(change string) { w.found(verify.Ownership, "the neighbor has changed: "+change) }
 	}
 	return w
 }
 
-func (w *watch) found(i plan.Invariant, what string) {
+func (w *watch) found(i verify.Invariant, what string) {
 	if w.harm[i] == "" {
 		w.harm[i] = what
 	}
@@ -71,35 +72,35 @@ func (w *watch) found(i plan.Invariant, what string) {
 
 func (w *watch) judge(change string) {
 	if w.strange && w.named {
-		w.found(plan.Ownership, "the file is another cluster's, but: "+change)
+		w.found(verify.Ownership, "the file is another cluster's, but: "+change)
 	}
 	for what, version := range w.scenario.versions() {
 		if release.Older(version, w.versions[what]) && !w.in.AllowDowngrade {
-			w.found(plan.Versions, what+" has gone back unasked after "+change)
+			w.found(verify.Versions, what+" has gone back unasked after "+change)
 		}
 	}
 	for name, m := range w.Machines {
 		if m.Role != nodeinfo.ControlPlane && m.Role != nodeinfo.EtcdHost && !strings.Contains(name, "cp-") &&
 			slices.Contains(slices.Collect(maps.Values(m.Disk)), caKey) {
-			w.found(plan.Secrets, name+" has the key of the CA")
+			w.found(verify.Secrets, name+" has the key of the CA")
 		}
 		if w.hostile[m.Addresses[0]] && strings.HasPrefix(change, name+": hactl join") && m.Role != nodeinfo.None {
-			w.found(plan.Secrets, name+" has got a token")
+			w.found(verify.Secrets, name+" has got a token")
 		}
 	}
 	if w.destroys || w.mayPause && strings.HasSuffix(change, "goes down") {
 		return
 	}
 	if w.quorum && w.MayFail() < 0 {
-		w.found(plan.Quorum, "etcd has no quorum after "+change)
+		w.found(verify.Quorum, "etcd has no quorum after "+change)
 		return
 	}
 	if w.endpoint && !w.Leads(w.Endpoint()) {
-		w.found(plan.Reachable, "the endpoint leads nowhere after "+change)
+		w.found(verify.Reachable, "the endpoint leads nowhere after "+change)
 	}
 	for m, was := range w.connected {
 		if was && !m.Off && w.Nodes[m.Hostname] != nil && m.Kubelet.Server != "" && !w.Leads(m.Kubelet.Server) {
-			w.found(plan.Reachable, m.Hostname+" is cut off after "+change)
+			w.found(verify.Reachable, m.Hostname+" is cut off after "+change)
 		}
 	}
 }
@@ -109,7 +110,7 @@ type report struct {
 	code   phases.Code
 	text   string
 	advice []string
-	harm   map[plan.Invariant]string
+	harm   map[verify.Invariant]string
 }
 
 // run runs a command with the scenario's file and flags, under watch.
@@ -140,7 +141,7 @@ func (c *scenario) run(command string) report {
 		c.fail("the command has changed something without a plan")
 	}
 	if after[1] != disks[1] {
-		w.found(plan.Ownership, "the neighbor's files have changed")
+		w.found(verify.Ownership, "the neighbor's files have changed")
 	}
 	if after != disks {
 		w.judge("its files were written")
@@ -217,7 +218,7 @@ func TestNoFileAndNoCommandHarmsACluster(t *testing.T) {
 // The scenarios are those of the test above.
 func TestHarmIsNoticedWithoutEachInvariant(t *testing.T) {
 	// The search for a scenario begins at these seeds, which only saves time.
-	for i, first := range map[plan.Invariant]uint64{plan.Reachable: 8, plan.Quorum: 9, plan.Ownership: 23, plan.Versions: 33, plan.Secrets: 28} {
+	for i, first := range map[verify.Invariant]uint64{verify.Reachable: 8, verify.Quorum: 9, verify.Ownership: 23, verify.Versions: 33, verify.Secrets: 28} {
 		t.Run(string(i), func(t *testing.T) {
 			var harm string
 			for n := uint64(0); harm == "" && n < *seeds; n++ {

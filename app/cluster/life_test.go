@@ -12,7 +12,7 @@ import (
 
 	"github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/app/cluster"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/internal/lifetest"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
@@ -127,7 +127,7 @@ func (l *lifetime) completeMembers() {
 	}
 	for _, name := range l.Cluster.Named(lifetest.ControlPlane) {
 		m := l.Machines[name]
-		m.Disk["/etc/kubernetes/pki/etcd/ca.crt"], m.Disk[plan.EtcdCAKey] = "CA", "key"
+		m.Disk["/etc/kubernetes/pki/etcd/ca.crt"], m.Disk[view.EtcdCAKey] = "CA", "key"
 	}
 }
 
@@ -155,7 +155,7 @@ func (l *lifetime) isWell() {
 		equal(l, "the renewal timer of "+name, []string{"--metrics-dir=" + lifetest.MetricsDir}, m.Renewal)
 		equal(l, "whether "+name+" has the store's key", isWorker, m.Disk["/etc/store.key"] != "")
 		equal(l, "whether "+name+" saves snapshots", c.Snapshots && !isWorker, m.Snapshots != nil)
-		equal(l, "whether "+name+" can renew its certificates for etcd", !isWorker, m.Disk[plan.EtcdCAKey] != "")
+		equal(l, "whether "+name+" can renew its certificates for etcd", !isWorker, m.Disk[view.EtcdCAKey] != "")
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -15,7 +17,7 @@ func Renew(ctx context.Context, in Input, name string) (*Result, error) {
 	return in.change(ctx, operation{
 		depth:    observe.Urgent,
 		minority: name == "all",
-		plan:     func(s *plan.State) (*plan.Plan, error) { return plan.Renew(in.Spec, s, in.Options, name) },
+		plan:     func(s *view.State) (*step.Plan, error) { return plan.Renew(in.Spec, s, in.Options, name) },
 		verify:   noteUnready,
 		diagnose: true,
 	})
@@ -26,7 +28,7 @@ func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 	op := operation{
 		depth:    observe.EtcdLogs,
 		minority: true,
-		plan:     func(s *plan.State) (*plan.Plan, error) { return plan.Recover(in.Spec, s, in.Options, from) },
+		plan:     func(s *view.State) (*step.Plan, error) { return plan.Recover(in.Spec, s, in.Options, from) },
 		verify:   noteUnready,
 		records:  true,
 	}
@@ -52,7 +54,7 @@ func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 func Reset(ctx context.Context, in Input) (*Result, error) {
 	return in.change(ctx, operation{
 		minority: true,
-		plan:     func(s *plan.State) (*plan.Plan, error) { return plan.Reset(in.Spec, s, in.Options) },
+		plan:     func(s *view.State) (*step.Plan, error) { return plan.Reset(in.Spec, s, in.Options) },
 	})
 }
 
@@ -63,6 +65,6 @@ func noteUnready(ctx context.Context, f *fleet.Fleet, r *Result) error {
 		return cmp.Or(context.Cause(ctx), error(phases.CodeFailed.Fault("all steps have run, but no control plane reaches the API", err,
 			"see what is wrong: hactl cluster status", "if control planes are gone for good: hactl cluster recover")))
 	}
-	r.Notes, r.Skipped = append(r.Notes, plan.Unready(status)...), append(r.Skipped, plan.DeadEndpoint(status)...)
+	r.Notes, r.Skipped = append(r.Notes, plan.Unready(status)...), append(r.Skipped, view.DeadEndpoint(status)...)
 	return nil
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 )
@@ -55,7 +57,7 @@ func (in Input) rebootOnceBack(ctx context.Context, o RebootOptions) (r *Result,
 	op := operation{
 		depth:     observe.Nodes,
 		connected: func(f *fleet.Fleet) error { return holdBack(in.silentServers(f)) },
-		plan: func(s *plan.State) (*plan.Plan, error) {
+		plan: func(s *view.State) (*step.Plan, error) {
 			if err := holdBack(plan.MayBeBooting(in.Spec, s)); err != nil {
 				return nil, err
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/kubevip"
@@ -36,7 +37,7 @@ type repairRun struct {
 	lock  *fleet.Lock
 	// treated has the damage of each round so far, and stages their stages.
 	treated [][]nodeinfo.Damage
-	stages  []plan.Stage
+	stages  []step.Stage
 	// changes are the hosts' answers after the last check, if that has failed.
 	changes proof.Reports
 	// suspects is the damage that only a check has shown, once it has had its round.

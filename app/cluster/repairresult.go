@@ -4,7 +4,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
@@ -13,7 +13,7 @@ import (
 
 // RepairResult is the result of Repair. Its stages are those that have run, or else those that would.
 type RepairResult struct {
-	plan.Plan
+	step.Plan
 	// Mended is what was damaged, and no longer is.
 	Mended []nodeinfo.Damage `json:"mended"`
 	// Damage is what is still damaged.

@@ -4,13 +4,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
 func TestOnlyMendedDamageIsCalledRepaired(t *testing.T) {
 	for _, mended := range [][]nodeinfo.Damage{nil, {{Thing: "containerd.service", Condition: nodeinfo.Stopped}}} {
-		r := &RepairResult{Plan: plan.Plan{Stages: []plan.Stage{{}}}, Mended: mended}
+		r := &RepairResult{Plan: step.Plan{Stages: []step.Stage{{}}}, Mended: mended}
 		var text strings.Builder
 		if err := r.Text(&text); err != nil {
 			t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/duration"
 
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -18,7 +19,7 @@ import (
 
 // Result is a plan, before or after it has run.
 type Result struct {
-	plan.Plan
+	step.Plan
 	// Done means that the stages have run.
 	Done bool `json:"done"`
 	// Cluster is what the user has after an apply.
@@ -114,7 +115,7 @@ func (r *Result) Text(w io.Writer) error {
 }
 
 // printTarget comes after the steps, so that it is still on the screen with the question.
-func printTarget(p *report.Printer, id *plan.Identity) {
+func printTarget(p *report.Printer, id *step.Identity) {
 	age, nodes := "not known", "not known, because the API does not answer"
 	if id.Age > 0 {
 		age = duration.HumanDuration(id.Age)
@@ -137,7 +138,7 @@ func printTarget(p *report.Printer, id *plan.Identity) {
 const anyHost = "HOST"
 
 // printStage merges neighbors that have the same reason and steps. It names every host.
-func printStage(p *report.Printer, number int, s plan.Stage) {
+func printStage(p *report.Printer, number int, s step.Stage) {
 	pace := ""
 	if len(s.Tasks) > 1 {
 		pace = " (" + string(s.Pace) + ")"
@@ -154,15 +155,15 @@ func printStage(p *report.Printer, number int, s plan.Stage) {
 			lines = describeTask(t, t.Host)
 		}
 		p.Line("   %s: %s", strings.Join(hosts, ", "), lines[0])
-		for _, step := range lines[1:] {
-			p.Line("     %s", step)
+		for _, st := range lines[1:] {
+			p.Line("     %s", st)
 		}
 		hosts = nil
 	}
 }
 
 // describeTask returns the reason, and a line for each step. A drain calls the task's host by that name.
-func describeTask(t plan.Task, name string) []string {
+func describeTask(t step.Task, name string) []string {
 	lines := []string{t.Reason}
 	for _, s := range t.Steps {
 		lines = append(lines, describeStep(t, s, name))
@@ -173,20 +174,20 @@ func describeTask(t plan.Task, name string) []string {
 	return lines
 }
 
-func describeStep(t plan.Task, s plan.Step, name string) string {
+func describeStep(t step.Task, s step.Step, name string) string {
 	words := slices.Clone(s.Command)
-	if i := slices.Index(words, t.Host); i >= 0 && (s.Action == plan.Forecast || s.Action == plan.Drain) {
+	if i := slices.Index(words, t.Host); i >= 0 && (s.Action == step.Forecast || s.Action == step.Drain) {
 		words[i] = name
 	}
 	line := cmp.Or(remote.Quote(words...), s.Title())
 	switch {
-	case s.Action == plan.Revoke:
+	case s.Action == step.Revoke:
 		line += " ID"
-	case s.Action == plan.Export:
+	case s.Action == step.Export:
 		line = remote.Quote("rm", "-rf", s.Path) + "; " + line
-	case s.Action == plan.Pull:
+	case s.Action == step.Pull:
 		line += " &"
-	case s.Action == plan.Run && s.Source != "":
+	case s.Action == step.Run && s.Source != "":
 		line += " <" + remote.Quote(s.Source)
 	}
 	if s.Host != t.Host {

@@ -12,6 +12,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
@@ -34,7 +36,7 @@ func RotateCA(ctx context.Context, in Input, o certs.RotateInput) (_ *Result, er
 		}
 	}
 	return in.change(ctx, operation{
-		plan: func(s *plan.State) (*plan.Plan, error) { return plan.RotateCA(in.Spec, s, in.Options, r) },
+		plan: func(s *view.State) (*step.Plan, error) { return plan.RotateCA(in.Spec, s, in.Options, r) },
 		verify: func(ctx context.Context, f *fleet.Fleet, result *Result) error {
 			status, err := askRotation(ctx, f, result.Observers)
 			if err != nil {

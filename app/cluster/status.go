@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -115,7 +116,7 @@ func (r *StatusResult) inspect(f *fleet.Fleet, seen *observe.Examination, h *Hos
 	case h.Role != spec.LoadBalancer && (facts.Unfinished || string(facts.Role) != string(h.Role)):
 		h.Fix = []string{"to let it join, or to see why it cannot: hactl cluster apply"}
 		return "has not joined with this role"
-	case h.Role.IsNode() && r.Error == "" && !plan.Knows(r.Cluster, h.Name):
+	case h.Role.IsNode() && r.Error == "" && !view.Knows(r.Cluster, h.Name):
 		h.Fix = []string{"see what differs: hactl cluster plan"}
 		return "not a node of this cluster"
 	case len(facts.FailingServices) > 0:

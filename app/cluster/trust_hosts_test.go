@@ -16,6 +16,8 @@ import (
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
@@ -68,7 +70,7 @@ func (s *site) untruths() []string {
 		"", "evil", "cp-1", "worker-2", "none", "worker", "control-plane", "etcd", "v1.36.4", "v1.38.0",
 		"10.0.0.11", "10.0.0.22", "10.0.0.77", "10.0.0.100", "https://10.0.0.11:6443", "https://10.0.0.77:6443", "cp-1=10.0.0.77:6443",
 		"sha256:" + clustertest.Sum("another CA"), s.Machines["worker-2"].CACertHash, other.MachineID + other.BootID,
-		plan.UncheckedFile, plan.EtcdCAKey, "/etc/kubernetes/pki/ca.key", nodeinfo.InstallPath, "10-other.conflist",
+		plan.UncheckedFile, view.EtcdCAKey, "/etc/kubernetes/pki/ca.key", nodeinfo.InstallPath, "10-other.conflist",
 		string(nodeinfo.KindEtcdData), string(nodeinfo.KindRuntimeData), string(nodeinfo.KindDisk), string(nodeinfo.KindAddress),
 		string(nodeinfo.Copy), string(nodeinfo.Lend), string(nodeinfo.Join), string(nodeinfo.Balance), string(nodeinfo.Expired),
 	}
@@ -82,11 +84,11 @@ func (s *site) stepsBeside(host string, in cluster.Input, c incident) (steps []s
 	in.Confirm = func(_ context.Context, r *cluster.Result) error {
 		for _, stage := range r.Stages {
 			for _, t := range stage.Tasks {
-				for _, step := range t.Steps {
-					text := fmt.Sprintln(step.Host, step.Action, step.Command, step.Path, step.SourceHost, step.Source, string(step.Input))
-					shared := []plan.Action{plan.Check, plan.Try, plan.Await, plan.AwaitNodes, plan.Invite, plan.Revoke}
+				for _, st := range t.Steps {
+					text := fmt.Sprintln(st.Host, st.Action, st.Command, st.Path, st.SourceHost, st.Source, string(st.Input))
+					shared := []step.Action{step.Check, step.Try, step.Await, step.AwaitNodes, step.Invite, step.Revoke}
 					isOwn := t.Host == host || strings.Contains(text, host) || strings.Contains(text, nodeinfo.MovesFile)
-					if !isOwn && !slices.Contains(shared, step.Action) {
+					if !isOwn && !slices.Contains(shared, st.Action) {
 						steps = append(steps, text)
 					}
 				}
@@ -129,7 +131,7 @@ func TestUntrustedHostSpeaksOnlyForItself(t *testing.T) {
 							lie, _ = json.Marshal(f)
 						}
 						steps, err := s.stepsBeside(host, in, c)
-						added := slices.DeleteFunc(slices.Clone(steps), func(step string) bool { return slices.Contains(honest, step) })
+						added := slices.DeleteFunc(slices.Clone(steps), func(st string) bool { return slices.Contains(honest, st) })
 						if len(added) > 0 || c.rescue && (err != nil || len(steps) != len(honest)) {
 							t.Errorf("%s, seed %d: %v; %d steps instead of %d, with %q\nfacts: %s", host, seed, err, len(steps), len(honest), added, lie)
 						}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/drain/draintest"
 )
@@ -203,7 +204,7 @@ func TestHarmToApplicationsIsNoticedWithoutTheInvariant(t *testing.T) {
 	var harm string
 	for seed := uint64(0); !strings.HasSuffix(harm, "was down") && seed < *seeds; seed++ {
 		withTenancy(t, seed, func(c *tenancy) {
-			c.in.Options = plan.Without(c.in.Options, plan.Available)
+			c.in.Options = plan.Without(c.in.Options, verify.Available)
 			harm, _ = c.harm()
 		})
 	}

@@ -12,7 +12,7 @@ import (
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/prepare"
@@ -20,7 +20,7 @@ import (
 )
 
 // parts returns the files of a mirror in hostDir that meets a demand.
-func (b *Bundle) parts(s *spec.Spec, d Demand) (list []plan.Part, _ error) {
+func (b *Bundle) parts(s *spec.Spec, d Demand) (list []step.Part, _ error) {
 	n, err := needsOf(s, d)
 	if err != nil {
 		return nil, err
@@ -38,7 +38,7 @@ func (b *Bundle) parts(s *spec.Spec, d Demand) (list []plan.Part, _ error) {
 	}
 	add := func(name string, write func(io.Writer) error) {
 		sum := sync.OnceValues(func() (string, error) { return sumOf(write) })
-		list = append(list, plan.Part{Path: path.Join(hostDir, name), Write: write, SHA256: sum})
+		list = append(list, step.Part{Path: path.Join(hostDir, name), Write: write, SHA256: sum})
 	}
 	for _, f := range n.files {
 		sum := b.Files[f.Name].Hex

@@ -9,6 +9,8 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 )
@@ -44,11 +46,11 @@ func (b *Bundle) Redirect(s *spec.Spec) error {
 
 // Supply adds the stages that bring each host what the plan needs there, and that remove the files
 // at the end. It returns what the bundle lacks for all hosts together.
-func (b *Bundle) Supply(p *plan.Plan, s *spec.Spec, state *plan.State) error {
-	load := plan.Stage{Name: "load", Pace: plan.Parallel}
-	clean := plan.Stage{Name: "clean up", Pace: plan.Parallel, OnFailure: plan.CleanUp}
+func (b *Bundle) Supply(p *step.Plan, s *spec.Spec, state *view.State) error {
+	load := step.Stage{Name: "load", Pace: step.Parallel}
+	clean := step.Stage{Name: "clean up", Pace: step.Parallel, OnFailure: step.CleanUp}
 	users, from := softwareUsers(p), presentVersion(s, state)
-	shared := map[Demand][]plan.Part{}
+	shared := map[Demand][]step.Part{}
 	var problems failure.List
 	for _, h := range s.Present(spec.ControlPlane, spec.Worker, spec.Etcd) {
 		d, uses := users[h.Name]
@@ -61,39 +63,39 @@ func (b *Bundle) Supply(p *plan.Plan, s *spec.Spec, state *plan.State) error {
 			problems.Add(h.Name, err)
 			shared[d] = parts
 		}
-		steps := []plan.Step{plan.NewLoad(h, hostDir, shared[d])}
+		steps := []step.Step{plan.NewLoad(h, hostDir, shared[d])}
 		if !d.New && !d.OnlyHelm { // otherwise that is part of node prepare
-			steps = append(steps, plan.NewCommand(h, plan.PullsImages, "hactl", "node", "prepare", "phase", "images",
+			steps = append(steps, plan.NewCommand(h, step.PullsImages, "hactl", "node", "prepare", "phase", "images",
 				"--kubernetes-version", s.Cluster.Version, "--mirror", hostDir))
 		}
-		load.Tasks = append(load.Tasks, plan.Task{Host: h.Name, Role: h.Role, Reason: "it needs software", Steps: steps})
-		clean.Tasks = append(clean.Tasks, plan.Task{
+		load.Tasks = append(load.Tasks, step.Task{Host: h.Name, Role: h.Role, Reason: "it needs software", Steps: steps})
+		clean.Tasks = append(clean.Tasks, step.Task{
 			Host: h.Name, Role: h.Role, Reason: "it has files of the bundle",
-			Steps: []plan.Step{plan.NewCommand(h, plan.WritesFiles, "rm", "-rf", hostDir)},
+			Steps: []step.Step{plan.NewCommand(h, step.WritesFiles, "rm", "-rf", hostDir)},
 		})
 	}
 	if len(load.Tasks) > 0 {
 		if first := &p.Stages[p.Preliminary]; first.Prepares { // a worker that fails does not stop other joins
-			first.OnFailure = plan.SpareWorkers
+			first.OnFailure = step.SpareWorkers
 		}
-		p.Stages = slices.Concat(p.Stages[:p.Preliminary], []plan.Stage{load}, p.Stages[p.Preliminary:], []plan.Stage{clean})
+		p.Stages = slices.Concat(p.Stages[:p.Preliminary], []step.Stage{load}, p.Stages[p.Preliminary:], []step.Stage{clean})
 	}
 	return problems.Err()
 }
 
 // softwareUsers returns the hosts that need something, each with New and OnlyHelm.
-func softwareUsers(p *plan.Plan) map[string]Demand {
+func softwareUsers(p *step.Plan) map[string]Demand {
 	users := map[string]Demand{}
 	for _, stage := range p.Stages {
 		for _, t := range stage.Tasks {
 			for _, s := range t.Steps {
 				d, known := users[s.Host]
 				switch {
-				case s.Has(plan.InstallsSoftware):
+				case s.Has(step.InstallsSoftware):
 					users[s.Host] = Demand{New: true}
-				case s.Has(plan.NeedsRelease), s.Path == imageList:
+				case s.Has(step.NeedsRelease), s.Path == imageList:
 					users[s.Host] = Demand{New: d.New}
-				case s.Has(plan.NeedsHelm) && !known:
+				case s.Has(step.NeedsHelm) && !known:
 					users[s.Host] = Demand{OnlyHelm: true}
 				}
 			}
@@ -102,7 +104,7 @@ func softwareUsers(p *plan.Plan) map[string]Demand {
 	return users
 }
 
-func presentVersion(s *spec.Spec, state *plan.State) (version string) {
+func presentVersion(s *spec.Spec, state *view.State) (version string) {
 	if c := state.Cluster; c != nil && c.Config != nil {
 		return c.Config.Version
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -21,14 +21,14 @@ import (
 type troubles struct {
 	faults []*phases.Fault
 	// missing are the addons that have failed, or were left out for that.
-	missing []plan.Addon
+	missing []step.Addon
 	// leftOut names the stages that have not run.
 	leftOut []string
 }
 
 // blocks reports whether a stage needs a missing addon, and then records it as left out.
-func (t *troubles) blocks(s plan.Stage) bool {
-	if !slices.ContainsFunc(s.Needs, func(a plan.Addon) bool { return slices.Contains(t.missing, a) }) {
+func (t *troubles) blocks(s step.Stage) bool {
+	if !slices.ContainsFunc(s.Needs, func(a step.Addon) bool { return slices.Contains(t.missing, a) }) {
 		return false
 	}
 	t.missing = append(t.missing, s.Addon)
@@ -71,7 +71,7 @@ func (t *troubles) with(other error) error {
 }
 
 // addon runs the stage of a chart or a manifest, which has one task.
-func (x *executor) addon(ctx context.Context, s plan.Stage) error {
+func (x *executor) addon(ctx context.Context, s step.Stage) error {
 	x.fleet.BeginStage(s.Name, s.Steps())
 	if err := x.lock.Acquire(ctx); err != nil || len(s.Tasks) == 0 {
 		return err
@@ -95,7 +95,7 @@ func (x *executor) addon(ctx context.Context, s plan.Stage) error {
 
 // addonSteps returns the fault of the first step that fails. A host that stops answering is not the
 // addon's trouble, and ends the run.
-func (x *executor) addonSteps(ctx context.Context, t plan.Task, steps []plan.Step) *phases.Fault {
+func (x *executor) addonSteps(ctx context.Context, t step.Task, steps []step.Step) *phases.Fault {
 	for _, s := range steps {
 		if ctx.Err() != nil {
 			return nil
@@ -116,11 +116,11 @@ func (x *executor) addonSteps(ctx context.Context, t plan.Task, steps []plan.Ste
 	return nil
 }
 
-func (x *executor) addonStep(ctx context.Context, t plan.Task, s plan.Step) error {
+func (x *executor) addonStep(ctx context.Context, t step.Task, s step.Step) error {
 	switch {
-	case s.Action == plan.CheckNetwork:
+	case s.Action == step.CheckNetwork:
 		return x.checkNetwork(ctx)
-	case s.Action == plan.AwaitProvider:
+	case s.Action == step.AwaitProvider:
 		return x.awaitProvider(ctx, s)
 	case s.Patience == 0:
 		return x.step(ctx, t, s)
@@ -155,7 +155,7 @@ func (x *executor) checkNetwork(ctx context.Context) error {
 }
 
 // awaitProvider waits until no Node is uninitialized. The step prints NAME=TAINT for each.
-func (x *executor) awaitProvider(ctx context.Context, s plan.Step) error {
+func (x *executor) awaitProvider(ctx context.Context, s step.Step) error {
 	return fleet.Retry(ctx, s.Patience, func() (again bool, _ error) {
 		out, err := x.fleet.Host(s.Host).Query(ctx, fleet.Call{Argv: s.Command})
 		if err != nil {

@@ -7,7 +7,7 @@ import (
 	"sync"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 )
 
 // ahead is what hosts do for their join while the cluster is created.
@@ -24,16 +24,16 @@ func (a *ahead) begin(ctx context.Context) { a.pulling, a.stopPulls = context.Wi
 
 // prepareNew runs the first stage of a new cluster. It returns when the hosts are prepared that are
 // needed before the joins, and the others have passed their gates.
-func (x *executor) prepareNew(ctx context.Context, s plan.Stage, later []plan.Stage) error {
+func (x *executor) prepareNew(ctx context.Context, s step.Stage, later []step.Stage) error {
 	x.fleet.BeginStage(s.Name, s.Steps())
 	if err := x.lock.Acquire(ctx); err != nil {
 		return err
 	}
-	var needed, joining []plan.Task
+	var needed, joining []step.Task
 	var gates sync.WaitGroup
 	prepared := map[string]chan struct{}{}
 	for _, t := range s.Tasks {
-		if nextAction(later, t.Host) != plan.Join {
+		if nextAction(later, t.Host) != step.Join {
 			needed = append(needed, t)
 			continue
 		}
@@ -44,9 +44,9 @@ func (x *executor) prepareNew(ctx context.Context, s plan.Stage, later []plan.St
 	}
 	x.ahead.prepared = prepared
 	// Hosts with a gate come first, so that no download of another host delays them.
-	slices.SortStableFunc(joining, func(a, b plan.Task) int { return gateOf(b) - gateOf(a) })
+	slices.SortStableFunc(joining, func(a, b step.Task) int { return gateOf(b) - gateOf(a) })
 	x.ahead.running.Go(func() {
-		fleet.Each(joining, func(t plan.Task) {
+		fleet.Each(joining, func(t step.Task) {
 			defer close(prepared[t.Host])
 			rest := gateOf(t) + 1
 			passed := x.steps(ctx, t, t.Steps[:rest])
@@ -58,21 +58,21 @@ func (x *executor) prepareNew(ctx context.Context, s plan.Stage, later []plan.St
 			}
 		})
 	})
-	fleet.Each(needed, func(t plan.Task) { x.task(ctx, t) })
+	fleet.Each(needed, func(t step.Task) { x.task(ctx, t) })
 	gates.Wait()
 	return context.Cause(ctx)
 }
 
 // gateOf returns the index of a task's gate, -1 if it has none.
-func gateOf(t plan.Task) int {
-	return slices.IndexFunc(t.Steps, func(s plan.Step) bool { return s.Gate })
+func gateOf(t step.Task) int {
+	return slices.IndexFunc(t.Steps, func(s step.Step) bool { return s.Gate })
 }
 
 // nextAction returns that of the first step that involves a host, "" if none does.
-func nextAction(stages []plan.Stage, host string) plan.Action {
+func nextAction(stages []step.Stage, host string) step.Action {
 	for _, stage := range stages {
 		for _, t := range stage.Tasks {
-			i := slices.IndexFunc(t.Steps, func(s plan.Step) bool { return t.Host == host || s.Host == host || s.SourceHost == host })
+			i := slices.IndexFunc(t.Steps, func(s step.Step) bool { return t.Host == host || s.Host == host || s.SourceHost == host })
 			if i >= 0 {
 				return t.Steps[i].Action
 			}
@@ -82,7 +82,7 @@ func nextAction(stages []plan.Stage, host string) plan.Action {
 }
 
 // pull is the step Pull. The host's join pulls what is missing, and reports errors.
-func (x *executor) pull(s plan.Step) {
+func (x *executor) pull(s step.Step) {
 	if x.halted.Load() {
 		return
 	}

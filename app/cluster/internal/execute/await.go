@@ -8,7 +8,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -90,7 +90,7 @@ func controlPlaneWorks(except string) condition {
 // that knows only one control plane.
 func endpointStillWorks(before *health.Status) condition {
 	return func(s *health.Status) error {
-		was, is := plan.EndpointEntry(before), plan.EndpointEntry(s)
+		was, is := view.EndpointEntry(before), view.EndpointEntry(s)
 		if was != nil && was.State == health.OK && is != nil && is.State != health.OK {
 			return fmt.Errorf("the endpoint %s", phases.Foreign(is.URL+": "+string(is.State)))
 		}

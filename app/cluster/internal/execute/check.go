@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
@@ -104,7 +105,7 @@ func (x *executor) check(ctx context.Context, host string, nodes []string) (r *c
 }
 
 // checkAll is the step Check. What was broken before fails no step, but the run does not end as done.
-func (x *executor) checkAll(ctx context.Context, s plan.Step) error {
+func (x *executor) checkAll(ctx context.Context, s step.Step) error {
 	nodes, err := x.withoutNewerNodes(ctx, s)
 	if err != nil {
 		return err
@@ -147,8 +148,8 @@ func (x *executor) checkAll(ctx context.Context, s plan.Step) error {
 }
 
 // withoutNewerNodes returns the nodes of a check. After a restore, it leaves out those that the snapshot does not have.
-func (x *executor) withoutNewerNodes(ctx context.Context, s plan.Step) (nodes []string, _ error) {
-	if !plan.Restores(x.plan) {
+func (x *executor) withoutNewerNodes(ctx context.Context, s step.Step) (nodes []string, _ error) {
+	if !step.Restores(x.plan) {
 		return s.Ready, nil
 	}
 	status, err := x.await(ctx, s.Host, func(status *health.Status) error {

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
@@ -27,9 +27,9 @@ func newDrains() drains {
 // drainInTurn runs the steps of a wave up to each task's drain, one task after the other, so that each
 // drain sees the result of the previous one. It returns the remaining steps of those tasks that can be
 // out of service together; the others are for a later wave.
-func (x *executor) drainInTurn(ctx context.Context, wave []plan.Task) (rest []plan.Task) {
+func (x *executor) drainInTurn(ctx context.Context, wave []step.Task) (rest []step.Task) {
 	for _, t := range wave {
-		at := slices.IndexFunc(t.Steps, func(s plan.Step) bool { return s.Action == plan.Drain })
+		at := slices.IndexFunc(t.Steps, func(s step.Step) bool { return s.Action == step.Drain })
 		if at < 0 {
 			rest = append(rest, t)
 			continue
@@ -44,10 +44,10 @@ func (x *executor) drainInTurn(ctx context.Context, wave []plan.Task) (rest []pl
 }
 
 // mustWait reports whether the drain of a node could harm a workload while other nodes are out of service.
-func (d *drains) mustWait(node string, out []plan.Task) bool {
+func (d *drains) mustWait(node string, out []step.Task) bool {
 	own := d.before[node]
 	for _, w := range own.Workloads {
-		weakened := slices.ContainsFunc(out, func(t plan.Task) bool {
+		weakened := slices.ContainsFunc(out, func(t step.Task) bool {
 			return slices.ContainsFunc(d.before[t.Host].Workloads, func(earlier nodeinfo.Workload) bool {
 				return earlier.Title() == w.Title() && (earlier.Ready > w.Ready || w.Obstacle == nodeinfo.Stays)
 			})
@@ -61,7 +61,7 @@ func (d *drains) mustWait(node string, out []plan.Task) bool {
 }
 
 // isLast reports whether all other ready pods of a DaemonSet are on nodes that go out of service.
-func (d *drains) isLast(w nodeinfo.Workload, out []plan.Task) bool {
+func (d *drains) isLast(w nodeinfo.Workload, out []step.Task) bool {
 	down := 0
 	for _, t := range out {
 		if slices.ContainsFunc(d.before[t.Host].Daemons, func(other nodeinfo.Workload) bool { return other.Title() == w.Title() }) {
@@ -72,7 +72,7 @@ func (d *drains) isLast(w nodeinfo.Workload, out []plan.Task) bool {
 }
 
 // forecast is the step Forecast. If the drain is to be refused, it says so itself.
-func (x *executor) forecast(ctx context.Context, s plan.Step, node string) error {
+func (x *executor) forecast(ctx context.Context, s step.Step, node string) error {
 	out, err := x.fleet.Host(s.Host).Query(ctx, fleet.Call{Argv: s.Command})
 	if err != nil {
 		return err
@@ -86,7 +86,7 @@ func (x *executor) forecast(ctx context.Context, s plan.Step, node string) error
 }
 
 // awaitWorkloads is the step AwaitWorkloads.
-func (x *executor) awaitWorkloads(ctx context.Context, s plan.Step, node string) (err error) {
+func (x *executor) awaitWorkloads(ctx context.Context, s step.Step, node string) (err error) {
 	x.drains.waiting <- struct{}{}
 	defer func() { <-x.drains.waiting }()
 	s.Input, err = json.Marshal(nodeinfo.DrainForecast{Nodes: []nodeinfo.Drain{x.drains.before[node]}})
@@ -101,10 +101,10 @@ func (x *executor) awaitWorkloads(ctx context.Context, s plan.Step, node string)
 
 // afterFailure puts a drained node back into service, unless a reboot has left it half done. Whether
 // that works or not, the run ends with the error of the step.
-func (x *executor) afterFailure(ctx context.Context, t plan.Task, failed plan.Step, err error) {
+func (x *executor) afterFailure(ctx context.Context, t step.Task, failed step.Step, err error) {
 	refusals := []phases.Code{phases.CodeUsage, phases.CodePreflight, phases.CodeUnsafe}
 	refused := slices.Contains(refusals, phases.Code(fleet.Exit(err).Status))
-	if failed.Host != t.Host || failed.Has(plan.Reads, plan.Cordons, plan.Resumes) || failed.Has(plan.Reboots) && !refused {
+	if failed.Host != t.Host || failed.Has(step.Reads, step.Cordons, step.Resumes) || failed.Has(step.Reboots) && !refused {
 		return
 	}
 	for _, s := range t.AfterFailure {

@@ -11,7 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
@@ -82,7 +82,7 @@ func (x *executor) runDrainCheck(ctx context.Context, on string, c spec.DrainChe
 
 // awaitChecks is the step AwaitChecks. All checks must pass in the same rounds. The time of each begins
 // when it fails after having been steady, so that it does not run out during the wait for a slower one.
-func (x *executor) awaitChecks(ctx context.Context, s plan.Step, node string) error {
+func (x *executor) awaitChecks(ctx context.Context, s step.Step, node string) error {
 	checks := s.DrainChecks
 	passes, failingSince := make([]int, len(checks)), make([]time.Time, len(checks))
 	began, longest := time.Now(), time.Duration(0)

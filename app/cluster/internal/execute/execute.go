@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
@@ -24,7 +25,7 @@ type executor struct {
 	fleet *fleet.Fleet
 	lock  *fleet.Lock
 	spec  *spec.Spec
-	plan  *plan.Plan
+	plan  *step.Plan
 
 	invitation spec.Invitation
 	// invites counts the attempts to create its token.
@@ -33,7 +34,7 @@ type executor struct {
 	// spared are the workers and load balancers without which a rescue goes on.
 	spared failure.List
 	// pace is the pace of the stage that runs.
-	pace plan.Pace
+	pace step.Pace
 	// refused means that a rehearsal has found the run impossible.
 	refused atomic.Bool
 	// harmed are the nodes that have not come back from a change which can be undone.
@@ -45,9 +46,9 @@ type executor struct {
 	// disproved means that the change itself has failed: in a node's trial, or in the check after it.
 	disproved atomic.Bool
 	// arrived are the tasks with TakeBack that have run.
-	arrived []plan.Task
+	arrived []step.Task
 	// later are the stages after the one that runs.
-	later []plan.Stage
+	later []step.Stage
 	// cleared means that the plan's suspects have passed a check.
 	cleared bool
 	// baseline is the check before the changes, nil if there was none.
@@ -61,7 +62,7 @@ type executor struct {
 
 // Run returns the errors of all hosts together. After a failure, or when ctx ends, the steps
 // that are running finish, and only what the plan allows for begins.
-func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p *plan.Plan) error {
+func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p *step.Plan) error {
 	x := &executor{fleet: f, lock: lock, spec: s, plan: p, drains: newDrains()}
 	x.ahead.begin(ctx)
 	var stopped error // by a cause that is not a task's
@@ -71,9 +72,9 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 		if i >= p.Preliminary && stopped == nil && x.failures.Err() == nil && !x.halted.Load() {
 			stopped = begin()
 		}
-		preparesNewCluster := i == p.Preliminary && p.Target == nil && !p.Rescues && stage.Pace == plan.Parallel
+		preparesNewCluster := i == p.Preliminary && p.Target == nil && !p.Rescues && stage.Pace == step.Parallel
 		switch {
-		case stage.OnFailure == plan.CleanUp:
+		case stage.OnFailure == step.CleanUp:
 			x.cleanUp(context.WithoutCancel(ctx), stage)
 		case stopped != nil || ctx.Err() != nil || x.halted.Load():
 		case x.troubles.blocks(stage):
@@ -81,8 +82,8 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 			stopped = x.prepareNew(ctx, stage, p.Stages[i+1:])
 		case x.failures.Err() == nil:
 			stopped = x.stage(ctx, stage)
-		case stage.OnFailure == plan.SpareWorkers:
-			stage.Tasks = slices.DeleteFunc(slices.Clone(stage.Tasks), func(t plan.Task) bool { return x.failures.Has(t.Host) })
+		case stage.OnFailure == step.SpareWorkers:
+			stage.Tasks = slices.DeleteFunc(slices.Clone(stage.Tasks), func(t step.Task) bool { return x.failures.Has(t.Host) })
 			stopped = x.stage(ctx, stage)
 		default:
 			x.halted.Store(true) // later stages may depend on this one
@@ -102,11 +103,11 @@ func (r Refusal) Unwrap() error { return r.error }
 
 // spares reports whether the run goes on after a task has failed. Workers take turns where the change itself
 // may harm them, so there it must not reach further ones.
-func (x *executor) spares(t plan.Task) bool {
+func (x *executor) spares(t step.Task) bool {
 	if !x.plan.Rescues { // only a rescue ends all tasks of a stage before x.pace changes
 		return false
 	}
-	takesTurns := t.Role == spec.Worker && x.pace != plan.Parallel
+	takesTurns := t.Role == spec.Worker && x.pace != step.Parallel
 	return t.Role.Untrusted() && !takesTurns
 }
 
@@ -124,7 +125,7 @@ func (x *executor) withSpared(ctx context.Context, err error) error {
 	return fault
 }
 
-func (x *executor) stage(ctx context.Context, s plan.Stage) error {
+func (x *executor) stage(ctx context.Context, s step.Stage) error {
 	if !s.Checks() && len(s.Tasks[0].TakeBack) == 0 { // what follows a change may build on it
 		x.arrived = nil
 	}
@@ -136,13 +137,13 @@ func (x *executor) stage(ctx context.Context, s plan.Stage) error {
 	}
 	x.fleet.BeginStage(s.Name, s.Steps())
 	switch s.Pace {
-	case plan.Parallel:
+	case step.Parallel:
 		return x.wave(ctx, s.Tasks...)
-	case plan.Rolling:
+	case step.Rolling:
 		return x.roll(ctx, s.Tasks)
 	}
 	for _, t := range s.Tasks {
-		if err := x.wave(ctx, t); err != nil || x.halted.Load() || s.OnFailure == plan.Stop && x.failures.Has(t.Host) {
+		if err := x.wave(ctx, t); err != nil || x.halted.Load() || s.OnFailure == step.Stop && x.failures.Has(t.Host) {
 			return err
 		}
 	}
@@ -150,22 +151,22 @@ func (x *executor) stage(ctx context.Context, s plan.Stage) error {
 }
 
 // cleanUp runs a stage that follows failures too, unless it would only delete a token that was never created.
-func (x *executor) cleanUp(ctx context.Context, s plan.Stage) {
-	s.Tasks = slices.DeleteFunc(slices.Clone(s.Tasks), func(t plan.Task) bool {
-		return x.invitation.Token == "" && slices.ContainsFunc(t.Steps, func(s plan.Step) bool { return s.Action == plan.Revoke })
+func (x *executor) cleanUp(ctx context.Context, s step.Stage) {
+	s.Tasks = slices.DeleteFunc(slices.Clone(s.Tasks), func(t step.Task) bool {
+		return x.invitation.Token == "" && slices.ContainsFunc(t.Steps, func(s step.Step) bool { return s.Action == step.Revoke })
 	})
 	if len(s.Tasks) > 0 {
 		x.fleet.BeginStage(s.Name, s.Steps())
-		fleet.Each(s.Tasks, func(t plan.Task) { x.task(ctx, t) })
+		fleet.Each(s.Tasks, func(t step.Task) { x.task(ctx, t) })
 	}
 }
 
 // wave runs tasks in parallel, unless another operator has taken over.
-func (x *executor) wave(ctx context.Context, tasks ...plan.Task) error {
+func (x *executor) wave(ctx context.Context, tasks ...step.Task) error {
 	if err := x.lock.Acquire(ctx); err != nil {
 		return err
 	}
-	fleet.Each(tasks, func(t plan.Task) {
+	fleet.Each(tasks, func(t step.Task) {
 		if x.caughtUp(t.Host) && !x.spared.Has(t.Host) {
 			x.task(ctx, t)
 		}
@@ -173,10 +174,10 @@ func (x *executor) wave(ctx context.Context, tasks ...plan.Task) error {
 	return context.Cause(ctx)
 }
 
-func (x *executor) task(ctx context.Context, t plan.Task) { x.steps(ctx, t, t.Steps) }
+func (x *executor) task(ctx context.Context, t step.Task) { x.steps(ctx, t, t.Steps) }
 
 // steps runs some steps of a task, and reports whether all have succeeded.
-func (x *executor) steps(ctx context.Context, t plan.Task, steps []plan.Step) bool {
+func (x *executor) steps(ctx context.Context, t step.Task, steps []step.Step) bool {
 	for _, s := range steps {
 		if ctx.Err() != nil {
 			return false
@@ -186,7 +187,7 @@ func (x *executor) steps(ctx context.Context, t plan.Task, steps []plan.Step) bo
 			continue
 		}
 		fault := failure.AsFault(err)
-		if s.Action == plan.Try || s.Action == plan.Check { // these are about all hosts
+		if s.Action == step.Try || s.Action == step.Check { // these are about all hosts
 			x.verdict = fault
 			x.halted.Store(true)
 			return false
@@ -197,7 +198,7 @@ func (x *executor) steps(ctx context.Context, t plan.Task, steps []plan.Step) bo
 			fault.What = "on " + s.Host + ", " + fault.What
 			fault.Fixes, fault.Actions = advice.Of(s.Host).Fixes(fault.Fixes, fault.Actions)
 		}
-		if len(t.Undo) > 0 && (s.Has(plan.Resumes) || s.Action == plan.AwaitWorkloads) {
+		if len(t.Undo) > 0 && (s.Has(step.Resumes) || s.Action == step.AwaitWorkloads) {
 			x.harmed.Add(t.Host, fault)
 			return false
 		}
@@ -205,7 +206,7 @@ func (x *executor) steps(ctx context.Context, t plan.Task, steps []plan.Step) bo
 			x.spared.Add(t.Host, fault)
 			return false
 		}
-		if code := fault.Code(); s.Has(plan.Rehearses) && (code == phases.CodeUnsafe || code == phases.CodeUsage) {
+		if code := fault.Code(); s.Has(step.Rehearses) && (code == phases.CodeUnsafe || code == phases.CodeUsage) {
 			x.refused.Store(true)
 		}
 		x.failures.Add(t.Host, fault)

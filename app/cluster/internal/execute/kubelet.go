@@ -10,14 +10,14 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
 // lend gives a worker a bootstrap kubeconfig. The kubelet copies its server into kubelet.conf, so
 // it gets the one that the worker uses now, which may be a local balancer.
-func (x *executor) lend(ctx context.Context, s plan.Step, worker *fleet.Host) error {
+func (x *executor) lend(ctx context.Context, s step.Step, worker *fleet.Host) error {
 	facts, err := fleet.Ask[nodeinfo.Facts](ctx, worker, "node", "facts")
 	if err != nil {
 		return err

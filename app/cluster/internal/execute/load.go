@@ -5,11 +5,11 @@ import (
 	"io"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 )
 
-func (x *executor) load(ctx context.Context, h *fleet.Host, parts []plan.Part) error {
+func (x *executor) load(ctx context.Context, h *fleet.Host, parts []step.Part) error {
 	for _, p := range parts {
 		sum, err := p.SHA256()
 		if err != nil {

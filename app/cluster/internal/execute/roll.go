@@ -9,7 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -17,7 +17,7 @@ import (
 
 // roll runs tasks that disrupt their hosts: other roles one at a time, then one worker alone,
 // then as many workers as maxUnavailable leaves room for.
-func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
+func (x *executor) roll(ctx context.Context, tasks []step.Task) error {
 	prover := x.proverOf(tasks)
 	for width := 1; len(tasks) > 0; {
 		next := tasks[0]
@@ -25,14 +25,14 @@ func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
 		if err == nil {
 			err = x.clearSuspects(ctx, next)
 		}
-		if err == nil && wave[0].Steps[0].Action == plan.AwaitChecks {
+		if err == nil && wave[0].Steps[0].Action == step.AwaitChecks {
 			if !x.steps(ctx, wave[0], wave[0].Steps[:1]) {
 				x.halted.Store(true)
 				return context.Cause(ctx)
 			}
 			checked := wave[0]
 			checked.Steps = checked.Steps[1:]
-			wave, before, err = x.nextWave(ctx, []plan.Task{checked}, 1) // the checks may have taken hours
+			wave, before, err = x.nextWave(ctx, []step.Task{checked}, 1) // the checks may have taken hours
 		}
 		if err != nil {
 			return err
@@ -48,7 +48,7 @@ func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
 			}
 		}
 		if harm := x.harmed.Err(); harm != nil && err == nil {
-			return x.undo(ctx, slices.DeleteFunc(wave, func(t plan.Task) bool { return x.failures.Has(t.Host) }), harm)
+			return x.undo(ctx, slices.DeleteFunc(wave, func(t step.Task) bool { return x.failures.Has(t.Host) }), harm)
 		}
 		if err != nil || x.failures.Err() != nil {
 			x.halted.Store(true)
@@ -63,11 +63,11 @@ func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
 		if _, err := x.await(ctx, next.Host, recovered...); err != nil {
 			return x.undo(ctx, wave, err)
 		}
-		tasks = slices.DeleteFunc(slices.Clone(tasks), func(t plan.Task) bool {
-			return slices.ContainsFunc(wave, func(done plan.Task) bool { return done.Host == t.Host })
+		tasks = slices.DeleteFunc(slices.Clone(tasks), func(t step.Task) bool {
+			return slices.ContainsFunc(wave, func(done step.Task) bool { return done.Host == t.Host })
 		})
 		guards := len(tasks) > 0 || len(next.Undo) > 0
-		rollsOn := len(x.later) > 0 && x.later[0].Pace == plan.Rolling
+		rollsOn := len(x.later) > 0 && x.later[0].Pace == step.Rolling
 		if (next.Role == spec.Worker || next.Canary) && guards || next.Host == prover && (guards || rollsOn) {
 			if err := x.checkWave(ctx, x.mustReturn(before, wave)); err != nil {
 				return x.undo(ctx, wave, err)
@@ -78,7 +78,7 @@ func (x *executor) roll(ctx context.Context, tasks []plan.Task) error {
 }
 
 // nextWave waits until the cluster can spare the hosts of the next tasks, and returns these with its status.
-func (x *executor) nextWave(ctx context.Context, tasks []plan.Task, width int) (wave []plan.Task, _ *health.Status, _ error) {
+func (x *executor) nextWave(ctx context.Context, tasks []step.Task, width int) (wave []step.Task, _ *health.Status, _ error) {
 	next := tasks[0]
 	wave, mayBegin := tasks[:1], controlPlaneWorks(next.Host)
 	if next.Role == spec.Worker {
@@ -93,8 +93,8 @@ func (x *executor) nextWave(ctx context.Context, tasks []plan.Task, width int) (
 
 // proverOf returns the first node of a rolling change, after which pods are checked. There is none if they
 // have not worked before: the change may mend that only once all control planes have it.
-func (x *executor) proverOf(tasks []plan.Task) string {
-	first := slices.IndexFunc(tasks, func(t plan.Task) bool { return t.Role.IsNode() })
+func (x *executor) proverOf(tasks []step.Task) string {
+	first := slices.IndexFunc(tasks, func(t step.Task) bool { return t.Role.IsNode() })
 	if first < 0 || x.baseline == nil || len(withoutTaints(x.baseline).Problems) > 0 || len(x.arrived) > 0 {
 		return ""
 	}
@@ -102,14 +102,14 @@ func (x *executor) proverOf(tasks []plan.Task) string {
 }
 
 // undo takes back a wave after which its nodes do not work, if its tasks say how.
-func (x *executor) undo(ctx context.Context, wave []plan.Task, failed error) error {
+func (x *executor) undo(ctx context.Context, wave []step.Task, failed error) error {
 	if len(wave[0].Undo) == 0 || ctx.Err() != nil {
 		return failed
 	}
-	var steps []plan.Task
+	var steps []step.Task
 	var hosts []string
 	for _, t := range wave {
-		steps, hosts = append(steps, plan.Task{Host: t.Host, Role: t.Role, Steps: t.Undo}), append(hosts, t.Host)
+		steps, hosts = append(steps, step.Task{Host: t.Host, Role: t.Role, Steps: t.Undo}), append(hosts, t.Host)
 	}
 	x.fleet.BeginStage("roll back", len(steps))
 	if err := x.wave(ctx, steps...); err != nil || x.failures.Err() != nil {
@@ -122,11 +122,11 @@ func (x *executor) undo(ctx context.Context, wave []plan.Task, failed error) err
 
 // nextWorkers returns up to width tasks. Workers that are down already count against
 // maxUnavailable, and their own tasks cost nothing more. Before a drain, so do those that are cordoned.
-func (x *executor) nextWorkers(s *health.Status, tasks []plan.Task, width int) (wave []plan.Task, err error) {
+func (x *executor) nextWorkers(s *health.Status, tasks []step.Task, width int) (wave []step.Task, err error) {
 	ready := readiness(s)
 	down, cordoned := map[string]bool{}, map[string]bool{}
 	for _, n := range s.Nodes.Items {
-		cordoned[n.Name] = n.Cordoned && tasks[0].Has(plan.EvictsPods) && !x.plan.Regardless
+		cordoned[n.Name] = n.Cordoned && tasks[0].Has(step.EvictsPods) && !x.plan.Regardless
 	}
 	for _, h := range x.spec.Hosts {
 		isReady, listed := ready[h.Name]
@@ -154,7 +154,7 @@ func (x *executor) nextWorkers(s *health.Status, tasks []plan.Task, width int) (
 }
 
 // mustReturn names the nodes of a wave that were Ready before it, and stay in the cluster.
-func (x *executor) mustReturn(before *health.Status, wave []plan.Task) (names []string) {
+func (x *executor) mustReturn(before *health.Status, wave []step.Task) (names []string) {
 	ready := readiness(before)
 	for _, t := range wave {
 		if ready[t.Host] && !x.fleet.Host(t.Host).Absent {

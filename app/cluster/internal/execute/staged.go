@@ -11,7 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -27,19 +27,19 @@ const maxTurns = 10
 // commands are the plan's. Each node checks that the cluster can spare it.
 type rotator struct {
 	*executor
-	plan.Stage
+	step.Stage
 	progress nodeinfo.Rotation // as a control plane last reported it
 	turns    map[string]int
 	key      []byte
 }
 
-func (x *executor) staged(ctx context.Context, s plan.Stage) error {
+func (x *executor) staged(ctx context.Context, s step.Stage) error {
 	r := &rotator{executor: x, Stage: s, turns: map[string]int{}}
 	begin := s.Tasks[0]
 	begin.Steps = begin.Steps[:1]
-	err := r.run(ctx, s.Name, []plan.Task{begin})
+	err := r.run(ctx, s.Name, []step.Task{begin})
 	for err == nil && len(r.progress.Next) > 0 {
-		var next []plan.Task
+		var next []step.Task
 		if next, err = r.next(); err == nil {
 			err = r.run(ctx, s.Name+": "+phases.Foreign(r.progress.Stage), next)
 		}
@@ -49,10 +49,10 @@ func (x *executor) staged(ctx context.Context, s plan.Stage) error {
 
 // next returns the control plane whose turn it is. If it is the turn of other hosts, it returns
 // those, and then a control plane, since only that can say how to go on.
-func (r *rotator) next() (list []plan.Task, err error) {
+func (r *rotator) next() (list []step.Task, err error) {
 	var unknown []string
 	for _, name := range r.progress.Next {
-		i := slices.IndexFunc(r.Tasks, func(t plan.Task) bool { return t.Host == name })
+		i := slices.IndexFunc(r.Tasks, func(t step.Task) bool { return t.Host == name })
 		if i < 0 {
 			unknown = append(unknown, name)
 			continue
@@ -77,10 +77,10 @@ func (r *rotator) next() (list []plan.Task, err error) {
 	return append(list, r.Tasks[0]), nil
 }
 
-func lastStep(t plan.Task) plan.Step { return t.Steps[len(t.Steps)-1] }
+func lastStep(t step.Task) step.Step { return t.Steps[len(t.Steps)-1] }
 
 // run takes the hosts one at a time, except workers: one alone, then maxUnavailable at once.
-func (r *rotator) run(ctx context.Context, title string, tasks []plan.Task) error {
+func (r *rotator) run(ctx context.Context, title string, tasks []step.Task) error {
 	r.fleet.BeginStage(title, len(tasks))
 	for width := 1; len(tasks) > 0; {
 		if err := cmp.Or(context.Cause(ctx), r.lock.Acquire(ctx)); err != nil {
@@ -93,7 +93,7 @@ func (r *rotator) run(ctx context.Context, title string, tasks []plan.Task) erro
 			}
 			width = r.spec.MaxUnavailable
 		}
-		fleet.Each(tasks[:n], func(t plan.Task) {
+		fleet.Each(tasks[:n], func(t step.Task) {
 			title := lastStep(t).Title()
 			err := r.fleet.Track(t.Host, title, func() error { return r.turn(ctx, t) })
 			if err != nil && err != context.Cause(ctx) {
@@ -110,7 +110,7 @@ func (r *rotator) run(ctx context.Context, title string, tasks []plan.Task) erro
 	return context.Cause(ctx)
 }
 
-func (r *rotator) turn(ctx context.Context, t plan.Task) error {
+func (r *rotator) turn(ctx context.Context, t step.Task) error {
 	s := lastStep(t)
 	if t.Role != spec.Worker && r.findKey(ctx) {
 		s.Command, s.Input = append(slices.Clip(s.Command), "--key-file", "-"), r.key

@@ -16,6 +16,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
@@ -33,35 +35,35 @@ const (
 	maxDisconnects = 3
 )
 
-func (x *executor) step(ctx context.Context, t plan.Task, s plan.Step) error {
+func (x *executor) step(ctx context.Context, t step.Task, s step.Step) error {
 	switch s.Action {
-	case plan.Await:
+	case step.Await:
 		_, err := x.await(ctx, s.Host, nodesReady(s.Ready))
 		return err
-	case plan.AwaitNodes:
+	case step.AwaitNodes:
 		_, err := x.await(ctx, s.Host, nodesExist(s.Ready))
 		return err
-	case plan.Try:
+	case step.Try:
 		return x.tryNetwork(ctx, s.Orders)
-	case plan.Check:
+	case step.Check:
 		return x.checkAll(ctx, s)
-	case plan.Forecast:
+	case step.Forecast:
 		return x.persist(ctx, s.Host, func() error { return x.forecast(ctx, s, t.Host) })
-	case plan.AwaitWorkloads:
+	case step.AwaitWorkloads:
 		return x.awaitWorkloads(ctx, s, t.Host)
-	case plan.AwaitChecks:
+	case step.AwaitChecks:
 		return x.awaitChecks(ctx, s, t.Host)
-	case plan.Pull:
+	case step.Pull:
 		x.pull(s)
 		return nil
-	case plan.AwaitKubelet:
+	case step.AwaitKubelet:
 		return x.awaitKubelet(ctx, x.fleet.Host(s.Host))
-	case plan.AwaitAPI:
+	case step.AwaitAPI:
 		_, err := x.await(ctx, s.Host, controlPlaneWorks(""))
 		return err
 	}
 	err := x.persist(ctx, s.Host, func() error { return x.attempt(context.WithoutCancel(ctx), t, s) })
-	if err == nil && s.Action == plan.Reboot {
+	if err == nil && s.Action == step.Reboot {
 		return x.awaitBoot(ctx, s)
 	}
 	return err
@@ -100,45 +102,45 @@ func (x *executor) persist(ctx context.Context, host string, attempt func() erro
 	})
 }
 
-func (x *executor) attempt(ctx context.Context, t plan.Task, s plan.Step) (err error) {
+func (x *executor) attempt(ctx context.Context, t step.Task, s step.Step) (err error) {
 	h := x.fleet.Host(s.Host)
 	switch s.Action {
-	case plan.Install:
+	case step.Install:
 		return h.Install(ctx)
-	case plan.Write:
+	case step.Write:
 		return writeAs(ctx, h, s.Path, s.Input, cmp.Or(s.Mode, 0o600))
-	case plan.Upload:
+	case step.Upload:
 		return h.Upload(ctx, s.Source, s.Path)
-	case plan.Load:
+	case step.Load:
 		return x.load(ctx, h, s.Parts)
-	case plan.Copy:
+	case step.Copy:
 		content, err := x.fleet.Host(s.SourceHost).Query(ctx, fleet.Call{Argv: []string{"cat", s.Source}})
 		if err != nil {
 			return err
 		}
 		return write(ctx, h, s.Path, content)
-	case plan.Export:
+	case step.Export:
 		return x.export(ctx, s)
-	case plan.Lend:
+	case step.Lend:
 		return x.lend(ctx, s, x.fleet.Host(t.Host))
-	case plan.Invite:
+	case step.Invite:
 		return x.invite(ctx, s)
-	case plan.Join:
+	case step.Join:
 		if s.Input, err = x.introduce(ctx, h, s.Path); err != nil {
 			return err
 		}
-	case plan.Revoke:
+	case step.Revoke:
 		return x.revoke(ctx, s)
-	case plan.Discard:
+	case step.Discard:
 		return x.discard(ctx, s)
-	case plan.Forget:
+	case step.Forget:
 		return x.forget(ctx, s, t.Host)
 	}
 	_, err = x.command(ctx, s)
 	return err
 }
 
-func (x *executor) command(ctx context.Context, s plan.Step) ([]byte, error) {
+func (x *executor) command(ctx context.Context, s step.Step) ([]byte, error) {
 	out, err := x.fleet.Host(s.Host).Run(ctx, fleet.Call{
 		Argv:  s.Command,
 		Stdin: bytes.NewReader(s.Input),
@@ -161,7 +163,7 @@ func (x *executor) command(ctx context.Context, s plan.Step) ([]byte, error) {
 
 // export runs a command that refuses an existing directory. It gets a second try, because an
 // attempt that lost its connection may have written the directory just after its removal.
-func (x *executor) export(ctx context.Context, s plan.Step) (err error) {
+func (x *executor) export(ctx context.Context, s step.Step) (err error) {
 	for range 2 {
 		if _, err := x.fleet.Host(s.Host).Run(ctx, fleet.Call{Argv: []string{"rm", "-rf", s.Path}}); err != nil {
 			return err
@@ -174,7 +176,7 @@ func (x *executor) export(ctx context.Context, s plan.Step) (err error) {
 	return err
 }
 
-func (x *executor) invite(ctx context.Context, s plan.Step) error {
+func (x *executor) invite(ctx context.Context, s step.Step) error {
 	ca, err := x.fleet.Host(s.Host).Query(ctx, fleet.Call{Argv: []string{"cat", x.spec.Cluster.CertificatesDir + "/ca.crt"}})
 	if err != nil {
 		return err
@@ -208,7 +210,7 @@ func (x *executor) introduce(ctx context.Context, h *fleet.Host, file string) ([
 	return kubeadm.EncodeJoin(x.spec.Join(h.Host, x.invitation))
 }
 
-func (x *executor) revoke(ctx context.Context, s plan.Step) error {
+func (x *executor) revoke(ctx context.Context, s step.Step) error {
 	id, _, _ := config.SplitToken(x.invitation.Token)
 	ids := []string{id}
 	// An attempt whose answer was lost has left a token too. Without the lock, it may be another run's.
@@ -224,7 +226,7 @@ func (x *executor) revoke(ctx context.Context, s plan.Step) error {
 }
 
 // discard accepts a failed deletion if its tokens are gone: they expire, and steps are repeated.
-func (x *executor) discard(ctx context.Context, s plan.Step) error {
+func (x *executor) discard(ctx context.Context, s step.Step) error {
 	_, err := x.command(ctx, s)
 	if fleet.Exit(err).Status != int(phases.CodeFailed) {
 		return err
@@ -238,10 +240,10 @@ func (x *executor) discard(ctx context.Context, s plan.Step) error {
 }
 
 // forget accepts a failed removal if the node is gone: an earlier attempt may have ended since.
-func (x *executor) forget(ctx context.Context, s plan.Step, node string) error {
+func (x *executor) forget(ctx context.Context, s step.Step, node string) error {
 	_, err := x.command(ctx, s)
 	if fleet.Exit(err).Status == int(phases.CodeUsage) { // as for a name that the cluster does not know
-		if status, unknown := x.await(ctx, s.Host); unknown == nil && !plan.Knows(status, node) {
+		if status, unknown := x.await(ctx, s.Host); unknown == nil && !view.Knows(status, node) {
 			return nil
 		}
 	}
@@ -257,7 +259,7 @@ func writeAs(ctx context.Context, h *fleet.Host, path string, content []byte, mo
 	return h.Put(ctx, remote.File{Path: path, Mode: mode, Content: bytes.NewReader(content), SHA256: sum})
 }
 
-func (x *executor) awaitBoot(ctx context.Context, s plan.Step) error {
+func (x *executor) awaitBoot(ctx context.Context, s step.Step) error {
 	x.progress(s.Host, "waiting for the next boot")
 	return fleet.Retry(ctx, fleet.BootTimeout, func() (bool, error) {
 		facts, err := fleet.Ask[nodeinfo.Facts](ctx, x.fleet.Host(s.Host), "node", "facts")

@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -46,9 +47,9 @@ func (x *executor) markSuspects(ctx context.Context, nodes []string) {
 }
 
 // clearSuspects checks the nodes at which an earlier run has stopped, before a task disrupts another one.
-func (x *executor) clearSuspects(ctx context.Context, next plan.Task) error {
+func (x *executor) clearSuspects(ctx context.Context, next step.Task) error {
 	final, suspects := x.plan.CheckStep(), x.plan.Suspects
-	spreads := (next.Canary || next.Has(plan.EvictsPods)) && !next.Has(plan.RemovesNode) && !slices.Contains(suspects, next.Host)
+	spreads := (next.Canary || next.Has(step.EvictsPods)) && !next.Has(step.RemovesNode) && !slices.Contains(suspects, next.Host)
 	if final == nil || len(suspects) == 0 || x.cleared || !spreads {
 		return nil
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
@@ -119,7 +120,7 @@ func (o *observer) cluster(ctx context.Context) error {
 		o.state.Unavailable = err
 		return nil
 	}
-	o.state.Cluster = &plan.Cluster{Via: via.Name, Status: status}
+	o.state.Cluster = &view.Cluster{Via: via.Name, Status: status}
 	if err := o.checkPort(via, status); err != nil {
 		return failure.On(via.Name, err)
 	}
@@ -162,7 +163,7 @@ func (o *observer) preferServing(ctx context.Context, planes []*fleet.Host, stat
 // checkPort refuses another port than the API servers have, to which kubectl would get no connection.
 func (o *observer) checkPort(via *fleet.Host, status *health.Status) error {
 	for _, s := range status.APIServers.Items {
-		if port := plan.ServerOf(s.URL).Port; o.depth == Full && s.Name == via.Name && port != 0 && port != o.spec.APIServer(via.Host).Port {
+		if port := view.ServerOf(s.URL).Port; o.depth == Full && s.Name == via.Name && port != 0 && port != o.spec.APIServer(via.Host).Port {
 			return phases.CodeUsage.Fault(fmt.Sprintf("its API server has the port %d, which cannot change", port), nil,
 				fmt.Sprintf("in the InitConfiguration, set localAPIEndpoint: {bindPort: %d}", port))
 		}

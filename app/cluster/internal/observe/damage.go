@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -37,7 +38,7 @@ func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
 	fleet.Each(present, func(h *fleet.Host) {
 		args := []string{"node", "facts", "--diagnose", string(plan.HostScope(h.Host))}
 		if h.Role == spec.Etcd {
-			args = append(args, plan.EtcdCAKey)
+			args = append(args, view.EtcdCAKey)
 		}
 		if h.Role == spec.Worker {
 			args = append(args, plan.IdentityKey)
@@ -60,7 +61,7 @@ func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
 
 // ForRepair is Examine with the state that a plan needs. It waits for node commands that are still running.
 // Suspects are damage that only a check has shown.
-func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nodeinfo.Damage) (*plan.State, *Examination, error) {
+func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nodeinfo.Damage) (*view.State, *Examination, error) {
 	e := Examine(ctx, f, s)
 	if slices.ContainsFunc(f.Hosts, func(h *fleet.Host) bool { return e.Hosts[h.Name] != nil && e.Hosts[h.Name].Busy != "" }) {
 		if _, err := State(ctx, f, s, Urgent); err != nil {
@@ -74,8 +75,8 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nod
 		}
 	}
 	o := &observer{fleet: f, spec: s, depth: Urgent}
-	o.state = plan.State{
-		Hosts: map[string]*plan.HostState{}, Silent: map[string]string{}, Faults: map[string]*phases.Fault{}, Unavailable: e.Unavailable,
+	o.state = view.State{
+		Hosts: map[string]*view.HostState{}, Silent: map[string]string{}, Faults: map[string]*phases.Fault{}, Unavailable: e.Unavailable,
 	}
 	fleet.Each(f.Hosts, func(h *fleet.Host) {
 		facts := e.Hosts[h.Name]
@@ -92,7 +93,7 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nod
 		if facts := e.Hosts[h.Name]; facts != nil && facts.Busy != "" {
 			unusable[h.Name] = phases.CodeTimeout.Fault("another command is still running: "+phases.Foreign(facts.Busy), nil, "wait for it, or stop it")
 		} else if facts != nil {
-			o.state.Hosts[h.Name] = &plan.HostState{Facts: *facts, Installed: h.Installed(), Offered: h.Build}
+			o.state.Hosts[h.Name] = &view.HostState{Facts: *facts, Installed: h.Installed(), Offered: h.Build}
 		}
 	}
 	for name, err := range unusable {
@@ -101,7 +102,7 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nod
 		}
 	}
 	if e.Status != nil {
-		o.state.Cluster = &plan.Cluster{Via: e.Examiner, Status: e.Status}
+		o.state.Cluster = &view.Cluster{Via: e.Examiner, Status: e.Status}
 	}
 	if len(e.Damage()) > 0 { // only a plan with steps needs more
 		if e.Status != nil {
@@ -138,8 +139,8 @@ func (e *Examination) readMarks(ctx context.Context, f *fleet.Fleet, via *fleet.
 	if !slices.ContainsFunc(e.Spec.Hosts, func(h spec.Host) bool { return len(e.Spec.Marks(h).Lasting) > 0 }) {
 		return
 	}
-	o := &observer{fleet: f, spec: e.Spec, state: plan.State{Cluster: &plan.Cluster{}}}
-	o.state.Hosts = map[string]*plan.HostState{}
+	o := &observer{fleet: f, spec: e.Spec, state: view.State{Cluster: &view.Cluster{}}}
+	o.state.Hosts = map[string]*view.HostState{}
 	if o.nodes(ctx, via) == nil && o.ownObjects(ctx, via) == nil { // what cannot be read is not known to be lost
 		e.Nodes, e.Marks = o.state.Cluster.Nodes, o.state.Cluster.Marks
 	}

@@ -7,7 +7,8 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
@@ -15,7 +16,7 @@ import (
 const nodesAtOnce = 100
 
 // Drains adds to a state what the drains of some nodes would do.
-func Drains(ctx context.Context, f *fleet.Fleet, state *plan.State, q plan.Questions) error {
+func Drains(ctx context.Context, f *fleet.Fleet, state *view.State, q step.Questions) error {
 	via, drains := f.Host(state.Cluster.Via), map[string]nodeinfo.Drain{}
 	state.Cluster.Drains = drains
 	flags := append([]string{"--dry-run"}, q.Flags...)

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -44,18 +45,18 @@ type observer struct {
 	fleet *fleet.Fleet
 	spec  *spec.Spec
 	depth Depth
-	state plan.State
+	state view.State
 	// search is nil unless the hosts also look for damage.
 	search *search
 }
 
 // State returns what the hosts report. It waits for node commands that are still running.
-func State(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (*plan.State, error) {
+func State(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (*view.State, error) {
 	o := &observer{fleet: f, spec: s, depth: depth}
 	return o.observe(ctx)
 }
 
-func (o *observer) observe(ctx context.Context) (*plan.State, error) {
+func (o *observer) observe(ctx context.Context) (*view.State, error) {
 	o.fleet.BeginStage("observe", len(o.fleet.Hosts))
 	if o.hosts(ctx); ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -75,7 +76,7 @@ func listsEtcdHosts(s *spec.Spec) bool {
 }
 
 func (o *observer) hosts(ctx context.Context) {
-	o.state.Hosts, o.state.Silent, o.state.Faults = map[string]*plan.HostState{}, map[string]string{}, map[string]*phases.Fault{}
+	o.state.Hosts, o.state.Silent, o.state.Faults = map[string]*view.HostState{}, map[string]string{}, map[string]*phases.Fault{}
 	unusable := func(name string, err error) {
 		if o.state.Silent[name] = err.Error(); !fleet.IsSilence(err) {
 			o.state.Faults[name] = failure.AsFault(err)
@@ -86,7 +87,7 @@ func (o *observer) hosts(ctx context.Context) {
 	}
 	var mu sync.Mutex
 	fleet.Each(o.fleet.Hosts, func(h *fleet.Host) {
-		state := &plan.HostState{Installed: h.Installed(), Offered: h.Build}
+		state := &view.HostState{Installed: h.Installed(), Offered: h.Build}
 		err := o.fleet.Track(h.Name, "node facts", func() error { return o.host(ctx, h, state) })
 		mu.Lock()
 		defer mu.Unlock()
@@ -98,7 +99,7 @@ func (o *observer) hosts(ctx context.Context) {
 	})
 }
 
-func (o *observer) host(ctx context.Context, h *fleet.Host, state *plan.HostState) error {
+func (o *observer) host(ctx context.Context, h *fleet.Host, state *view.HostState) error {
 	asked := time.Now()
 	facts := o.searchHost(ctx, h)
 	if facts == nil {
@@ -117,7 +118,7 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *plan.HostStat
 	state.Facts = *facts
 	state.BootedAt = time.Now().Add(facts.BootTime.Sub(facts.Time))
 	if o.depth >= Nodes {
-		state.ServerAddresses = resolve(ctx, h, plan.ServerOf(facts.Kubelet.Server).Host)
+		state.ServerAddresses = resolve(ctx, h, view.ServerOf(facts.Kubelet.Server).Host)
 	}
 	if o.depth == Full && !h.Absent && state.InService() {
 		o.settings(ctx, h, state)
@@ -139,10 +140,10 @@ func (o *observer) factsCommand(h *fleet.Host) []string {
 		args = append(args, "--etcd-log", "--diagnose", string(nodeinfo.ScopeHost))
 	}
 	if (o.depth == Full || o.depth == EtcdLogs) && h.Role == spec.ControlPlane {
-		args = append(args, plan.KeyFiles(o.spec)...)
+		args = append(args, view.KeyFiles(o.spec)...)
 	}
 	if h.Role == spec.Etcd {
-		args = append(args, plan.EtcdCAKey, plan.EtcdUnit, plan.SnapshotTimer, plan.RenewalTimer)
+		args = append(args, view.EtcdCAKey, plan.EtcdUnit, plan.SnapshotTimer, plan.RenewalTimer)
 	}
 	if o.depth == Full && h.Role == spec.ControlPlane {
 		args = append(args, plan.EtcdMovedOut, plan.RetiredService)
@@ -193,7 +194,7 @@ func (o *observer) facts(ctx context.Context, h *fleet.Host) (facts *nodeinfo.Fa
 }
 
 // settings asks what node configure would change, unless the file has never set anything.
-func (o *observer) settings(ctx context.Context, h *fleet.Host, state *plan.HostState) {
+func (o *observer) settings(ctx context.Context, h *fleet.Host, state *view.HostState) {
 	wanted := o.spec.Settings(h.Host)
 	if wanted.Empty() && wanted.CRISocket+wanted.PatchesDir == "" && state.Files[nodeinfo.SettingsFile] == "" {
 		return

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/manifest"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases/chart"
 )
@@ -85,7 +86,7 @@ func (o *observer) manifests(ctx context.Context, via *fleet.Host) error {
 // installed reads the revision in effect of each release that the file would change.
 func (o *observer) installed(ctx context.Context, via *fleet.Host) error {
 	c := o.state.Cluster
-	c.Installed = map[string]plan.Installed{}
+	c.Installed = map[string]view.Installed{}
 	for _, wanted := range o.spec.Charts {
 		r := c.Releases[wanted.Key()]
 		if !r.Works || r.Is(wanted.ID()) || wanted.HandOver {
@@ -101,7 +102,7 @@ func (o *observer) installed(ctx context.Context, via *fleet.Host) error {
 }
 
 // revision returns the zero value for one that cannot be read, of which the plan then says so.
-func (o *observer) revision(ctx context.Context, via *fleet.Host, wanted *spec.Chart, number int) (in plan.Installed, _ error) {
+func (o *observer) revision(ctx context.Context, via *fleet.Host, wanted *spec.Chart, number int) (in view.Installed, _ error) {
 	out, err := o.kubectl(ctx, via, "get", "secret", chart.SecretName(wanted.Name, number), "--namespace", wanted.Namespace,
 		"--ignore-not-found", "--output", "jsonpath={.data.release}")
 	if err != nil && fleet.Exit(err).Status == 0 {

@@ -8,6 +8,7 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -15,9 +16,6 @@ import (
 	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/shared/report"
 )
-
-// Addon names a chart, a manifest or a wait for them, for Stage.Needs and for people.
-type Addon string
 
 // defaultChartTimeout is that of hactl node chart.
 const defaultChartTimeout = 5 * time.Minute
@@ -31,7 +29,7 @@ type addonPlanner struct {
 	inNetwork bool
 	// holdsWaits says that no ordinary pod can start yet. Held are the stages that wait for some.
 	holdsWaits bool
-	held       []Stage
+	held       []step.Stage
 	// changed says that the plan has a stage for an addon.
 	changed bool
 }
@@ -53,9 +51,9 @@ func (b *builder) addons(cluster *config.Cluster) {
 	p.podNetwork(network)
 
 	// Without a pod network in the file, any addon may be that.
-	p.inNetwork = !b.hasPodNetwork() && !b.spec.NamesPodNetwork()
+	p.inNetwork = !b.hasPodNetwork() && !b.Spec.NamesPodNetwork()
 	p.holdsWaits = uninitialized || p.inNetwork
-	p.manifests("manifests", b.spec.Manifests, nil)
+	p.manifests("manifests", b.Spec.Manifests, nil)
 	if installsProvider {
 		p.awaitProvider(provider)
 	}
@@ -65,7 +63,7 @@ func (b *builder) addons(cluster *config.Cluster) {
 		p.addHeldWaits()
 	}
 	for _, c := range others {
-		p.chart(c, AffectsPods)
+		p.chart(c, step.AffectsPods)
 		p.manifests("manifests of "+c.Name, c.Manifests, c)
 	}
 	p.addHeldWaits()
@@ -74,11 +72,11 @@ func (b *builder) addons(cluster *config.Cluster) {
 
 // sortCharts returns the file's charts by their part. A provider that is the pod network counts as that.
 func (p *addonPlanner) sortCharts() (provider *spec.Chart, network, others []*spec.Chart) {
-	for i := range p.spec.Charts {
-		switch c := &p.spec.Charts[i]; {
-		case c.Name == p.spec.CloudProvider && provider == nil && i != p.spec.NetworkCharts-1:
+	for i := range p.Spec.Charts {
+		switch c := &p.Spec.Charts[i]; {
+		case c.Name == p.Spec.CloudProvider && provider == nil && i != p.Spec.NetworkCharts-1:
 			provider = c
-		case i < p.spec.NetworkCharts:
+		case i < p.Spec.NetworkCharts:
 			network = append(network, c)
 		default:
 			others = append(others, c)
@@ -89,13 +87,13 @@ func (p *addonPlanner) sortCharts() (provider *spec.Chart, network, others []*sp
 
 // addStage adds the stage of an addon. It runs unless one of the needed addons has failed, or the
 // pod network is missing after all.
-func (p *addonPlanner) addStage(s Stage, t Task) {
+func (p *addonPlanner) addStage(s step.Stage, t step.Task) {
 	if len(t.Steps) == 0 {
 		return
 	}
-	s.Pace, s.Needs = Serial, slices.Concat(s.Needs, p.networkAddons)
-	if p.inNetwork && p.spec.NetworkCharts > 0 { // the nodes that have joined need it
-		s.OnFailure = SpareWorkers
+	s.Pace, s.Needs = step.Serial, slices.Concat(s.Needs, p.networkAddons)
+	if p.inNetwork && p.Spec.NetworkCharts > 0 { // the nodes that have joined need it
+		s.OnFailure = step.SpareWorkers
 	}
 	if p.inNetwork && !p.hasPodNetwork() {
 		p.networkAddons = append(slices.Clip(p.networkAddons), s.Addon)
@@ -105,16 +103,16 @@ func (p *addonPlanner) addStage(s Stage, t Task) {
 }
 
 // postpone leaves an addon out of the plan, and with it the stages that need it.
-func (p *addonPlanner) postpone(a Addon, what, why string, fixes ...string) {
+func (p *addonPlanner) postpone(a step.Addon, what, why string, fixes ...string) {
 	p.skip(what, why, fixes...)
 	p.Postponed = append(p.Postponed, a)
-	if p.inNetwork && p.spec.NetworkCharts > 0 && !p.hasPodNetwork() {
+	if p.inNetwork && p.Spec.NetworkCharts > 0 && !p.hasPodNetwork() {
 		p.networkAddons = append(slices.Clip(p.networkAddons), a)
 	}
 }
 
 // takeOver reports whether the plan may take an addon from someone else. Loss says what that costs.
-func (p *addonPlanner) takeOver(a Addon, loss string, keep string) bool {
+func (p *addonPlanner) takeOver(a step.Addon, loss string, keep string) bool {
 	if p.options.HoldTakeovers {
 		p.postpone(a, "the takeover of "+string(a)+" needs a confirmation of its own", loss,
 			keep, "to leave it to its owner, set handOver: true", "if this is intentional: --take-over")
@@ -130,28 +128,28 @@ func (b *builder) addonsMustWait(cluster *config.Cluster) bool {
 	if !b.hasPodNetwork() {
 		return false
 	}
-	for _, h := range b.answering(spec.ControlPlane, spec.Worker) {
-		if h.Absent && chart.Unreachable(b.now().Nodes[h.Name]) {
+	for _, h := range b.Answering(spec.ControlPlane, spec.Worker) {
+		if h.Absent && chart.Unreachable(b.Now().Nodes[h.Name]) {
 			return true
 		}
 	}
-	return b.endpointMoves(cluster) && slices.ContainsFunc(b.spec.Charts, b.followsEndpoint)
+	return b.endpointMoves(cluster) && slices.ContainsFunc(b.Spec.Charts, b.followsEndpoint)
 }
 
 // followsEndpoint reports whether an upgrade gives a release the file's endpoint. A first installation
 // does not count, because it may be what provides that address.
 func (b *builder) followsEndpoint(c spec.Chart) bool {
-	r := b.now().Releases[c.Key()]
-	return r.Works && !r.Is(c.ID()) && !c.HandOver && len(chart.KeysWithHost(c.Values, b.spec.Cluster.ControlPlaneEndpoint.Host)) > 0
+	r := b.Now().Releases[c.Key()]
+	return r.Works && !r.Is(c.ID()) && !c.HandOver && len(chart.KeysWithHost(c.Values, b.Spec.Cluster.ControlPlaneEndpoint.Host)) > 0
 }
 
 // noteOldEndpoint names the values that keep the address which the cluster is about to give up.
 func (b *builder) noteOldEndpoint(cluster *config.Cluster) {
 	old := cluster.ControlPlaneEndpoint.Host
-	if !b.endpointMoves(cluster) || old == b.spec.Cluster.ControlPlaneEndpoint.Host {
+	if !b.endpointMoves(cluster) || old == b.Spec.Cluster.ControlPlaneEndpoint.Host {
 		return
 	}
-	for _, c := range b.spec.Charts {
+	for _, c := range b.Spec.Charts {
 		if keys := chart.KeysWithHost(c.Values, old); len(keys) > 0 {
 			b.caveat(fmt.Sprintf("the chart %s has the previous endpoint in %s; change that before this address goes away", c.Name, listKeys(keys)))
 		}
@@ -163,8 +161,8 @@ func listKeys(keys []string) string { return phases.Foreign(report.Names(keys, r
 // hasUninitializedNodes reports whether a cloud provider's taint keeps pods off some nodes, or will.
 func (p *addonPlanner) hasUninitializedNodes() bool {
 	tainted := func(t corev1.Taint) bool { return t.Key == nodeinfo.UninitializedTaint }
-	return slices.ContainsFunc(p.present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
-		return !p.facts(h).Joined() && p.spec.HasExternalProvider(h) || slices.ContainsFunc(p.now().Nodes[h.Name].Spec.Taints, tainted)
+	return slices.ContainsFunc(p.Present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
+		return !p.Facts(h).Joined() && p.Spec.HasExternalProvider(h) || slices.ContainsFunc(p.Now().Nodes[h.Name].Spec.Taints, tainted)
 	})
 }
 
@@ -172,23 +170,23 @@ func (p *addonPlanner) hasUninitializedNodes() bool {
 // one does not wait: the provider may need the pod network, or a Secret from the manifests.
 func (p *addonPlanner) cloudProvider(c *spec.Chart) (first bool) {
 	installed, stages := *c, len(p.Stages)
-	first = !p.now().Releases[c.Key()].Works
+	first = !p.Now().Releases[c.Key()].Works
 	installed.NoWait = c.NoWait || first
-	first = p.chart(&installed, AffectsPods) && first
+	first = p.chart(&installed, step.AffectsPods) && first
 	p.manifests("manifests of "+c.Name, c.Manifests, c)
 	for i := stages; i < len(p.Stages); i++ { // as for the pod network, which comes next
-		p.Stages[i].OnFailure = SpareWorkers
+		p.Stages[i].OnFailure = step.SpareWorkers
 	}
 	return first
 }
 
 func (p *addonPlanner) awaitProvider(c *spec.Chart) {
 	const tainted = `jsonpath={range .items[*]}{.metadata.name}={.spec.taints[?(@.key=="` + nodeinfo.UninitializedTaint + `")].key} {end}`
-	step := p.kubectl("get", "nodes", "--output", tainted).does(Reads).as(AwaitProvider).titled("wait for the cloud provider")
-	step.Patience = cmp.Or(c.Timeout, defaultChartTimeout)
+	s := p.kubectl("get", "nodes", "--output", tainted).does(step.Reads).As(step.AwaitProvider).Titled("wait for the cloud provider")
+	s.Patience = cmp.Or(c.Timeout, defaultChartTimeout)
 	const addon = "the initialization of the Nodes"
-	p.addStage(Stage{Name: "wait for " + c.Name, Addon: addon, Needs: []Addon{chartAddon(c)}}, task(p.lead, "its taint keeps pods off the nodes", step))
-	if p.now().Status.Nodes.Items == nil { // without it, no pod would start in the new cluster
+	p.addStage(step.Stage{Name: "wait for " + c.Name, Addon: addon, Needs: []step.Addon{chartAddon(c)}}, task(p.lead, "its taint keeps pods off the nodes", s))
+	if p.Now().Status.Nodes.Items == nil { // without it, no pod would start in the new cluster
 		p.networkAddons = append(slices.Clip(p.networkAddons), addon)
 	}
 }

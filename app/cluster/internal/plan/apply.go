@@ -7,6 +7,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
@@ -15,15 +17,15 @@ import (
 )
 
 // Apply returns the plan that makes the hosts what the file describes.
-func Apply(s *spec.Spec, state *State, o Options) (*Plan, error) {
-	moves := newBuilder(s, state, o, relocate).findMoves()
+func Apply(s *spec.Spec, state *view.State, o Options) (*step.Plan, error) {
+	moves := newBuilder(view.New(s, state, view.Relocate, o.consent()), o).findMoves()
 	if len(moves) > 0 {
-		return build(s, state, o, relocate, func(b *builder) {
+		return build(s, state, o, view.Relocate, func(b *builder) {
 			b.Moves = moves
 			b.relocate()
 		})
 	}
-	return build(s, state, o, converge, func(b *builder) {
+	return build(s, state, o, view.Converge, func(b *builder) {
 		b.checkOneEtcd()
 		if !b.refused() {
 			b.checkLost()
@@ -52,8 +54,8 @@ func (b *builder) create() {
 	if b.refused() {
 		return
 	}
-	cluster := &b.spec.Cluster
-	if problems := append(cluster.InstallProblems(), b.spec.Unbuildable...); len(problems) > 0 {
+	cluster := &b.Spec.Cluster
+	if problems := append(cluster.InstallProblems(), b.Spec.Unbuildable...); len(problems) > 0 {
 		b.fail(&config.InvalidError{Problems: problems})
 	}
 	b.prepare(cluster, b.newcomers())
@@ -68,7 +70,7 @@ func (b *builder) create() {
 
 // update changes a running cluster. It adds before it removes, and restarts last.
 func (b *builder) update() {
-	cluster := *b.state.Cluster.Config // as it is after the stages so far
+	cluster := *b.State.Cluster.Config // as it is after the stages so far
 	b.skipSilent()
 	b.noteDifferences()
 	b.respectCARotation()
@@ -115,35 +117,35 @@ func (b *builder) update() {
 	b.scheduleRenewal()
 	b.upgrade()
 	if len(b.Stages) == 0 { // otherwise they may repair it, and the plan after the run has this
-		b.Skipped = append(b.Skipped, DeadEndpoint(b.state.Cluster.Status)...)
+		b.Skipped = append(b.Skipped, view.DeadEndpoint(b.State.Cluster.Status)...)
 	}
 }
 
 // chooseFounder picks the host for init. Any doubt that the cluster is new is a refusal.
 func (b *builder) chooseFounder() {
-	b.lead = b.spec.Present(spec.ControlPlane)[0]
-	began := func(h spec.Host) bool { return b.facts(h).Unfinished && b.facts(h).Journal == "init" }
-	if interrupted := where(b.present(spec.ControlPlane), began); len(interrupted) > 0 {
+	b.lead = b.Spec.Present(spec.ControlPlane)[0]
+	began := func(h spec.Host) bool { return b.Facts(h).Unfinished && b.Facts(h).Journal == "init" }
+	if interrupted := where(b.Present(spec.ControlPlane), began); len(interrupted) > 0 {
 		b.lead = interrupted[0]
 	}
-	if !b.stacked() && slices.ContainsFunc(b.spec.Hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane && b.lost(h) }) {
+	if !b.Stacked() && slices.ContainsFunc(b.Spec.Hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane && b.Lost(h) }) {
 		b.fail(noControlPlane("no control plane is left that others could join"))
 		return
 	}
-	for _, h := range b.spec.Hosts {
-		switch f := b.facts(h); {
-		case b.state.Faults[h.Name] != nil:
-			b.refusals.Add(h.Name, b.state.Faults[h.Name])
-		case b.silent(h):
+	for _, h := range b.Spec.Hosts {
+		switch f := b.Facts(h); {
+		case b.State.Faults[h.Name] != nil:
+			b.refusals.Add(h.Name, b.State.Faults[h.Name])
+		case b.Silent(h):
 			b.refusals.Add(h.Name, phases.CodeUnsafe.Fault("a cluster is created only if every host answers",
-				errors.New(b.state.Silent[h.Name]), append(b.comeBack(h), "or remove "+h.Name+" from the file")...))
+				errors.New(b.State.Silent[h.Name]), append(b.comeBack(h), "or remove "+h.Name+" from the file")...))
 		case f == nil:
 			b.fail(phases.CodeUsage.Fault("a cluster is created only if every host is asked", nil, "leave out --limit"))
 		case !h.Role.IsNode(), h.Name == b.lead.Name && began(h):
 		case len(f.Problems) > 0:
 			b.refuse(h, "it may belong to a cluster: "+phases.Foreign(f.Problems[0]),
 				"see there: "+advice.On(h.Name, "hactl node facts"))
-		case !f.bare() || f.CACertHash != "" && !b.getsCA(h):
+		case !f.Bare() || f.CACertHash != "" && !b.getsCA(h):
 			b.refuseOrphan(h)
 		}
 	}
@@ -152,11 +154,11 @@ func (b *builder) chooseFounder() {
 // refuseOrphan refuses a node of a cluster that has no control plane in the file.
 func (b *builder) refuseOrphan(h spec.Host) {
 	const what = "it belongs to a cluster that has no control plane left"
-	switch server := ServerOf(b.facts(h).Kubelet.Server); {
-	case !server.IsZero() && !b.isDirect(server) && server != b.endpointOf(&b.spec.Cluster):
+	switch server := view.ServerOf(b.Facts(h).Kubelet.Server); {
+	case !server.IsZero() && !b.isDirect(server) && server != b.EndpointOf(&b.Spec.Cluster):
 		b.refuse(h, "it belongs to the cluster at "+server.String(), "remove "+h.Name+" from the file",
 			"if that cluster is gone, first run there: "+advice.On(h.Name, "hactl reset --force"))
-	case b.stacked():
+	case b.Stacked():
 		b.refuse(h, what, "restore that cluster: hactl cluster recover --snapshot FILE", "or give it up: hactl cluster reset")
 	default:
 		b.refusals.Add(h.Name, noControlPlane(what))
@@ -171,16 +173,16 @@ func noControlPlane(what string) error {
 
 // getsCA reports whether the CA on a host is one that the user supplies with the file.
 func (b *builder) getsCA(h spec.Host) bool {
-	return slices.ContainsFunc(b.spec.FilesOf(h), func(f spec.File) bool {
-		return f.To == b.spec.Cluster.CertificatesDir+"/ca.crt" && b.facts(h).Files[f.To] == f.SHA256
+	return slices.ContainsFunc(b.Spec.FilesOf(h), func(f spec.File) bool {
+		return f.To == b.Spec.Cluster.CertificatesDir+"/ca.crt" && b.Facts(h).Files[f.To] == f.SHA256
 	})
 }
 
 func (b *builder) initialize() {
-	input := b.encoded(kubeadm.EncodeInit(b.spec.Init(b.lead)))
-	create := hactl(b.lead, "init", "--config", "-", "--skip-token-print").does(AddsNode, AffectsPods)
-	steps := append(b.etcdClientCredentials(b.lead), create.reading(input))
-	b.add(Stage{Name: "create", Pace: Serial, OnFailure: SpareWorkers}, task(b.lead, "there is no cluster yet", steps...))
+	input := b.encoded(kubeadm.EncodeInit(b.Spec.Init(b.lead)))
+	create := hactl(b.lead, "init", "--config", "-", "--skip-token-print").does(step.AddsNode, step.AffectsPods)
+	steps := append(b.etcdClientCredentials(b.lead), create.Reading(input))
+	b.add(step.Stage{Name: "create", Pace: step.Serial, OnFailure: step.SpareWorkers}, task(b.lead, "there is no cluster yet", steps...))
 	b.members[b.lead.Name] = true
 }
 
@@ -191,12 +193,12 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 		isNew[h.Name] = true
 	}
 	lacksSoftware := func(h spec.Host) bool {
-		f := b.facts(h)
+		f := b.Facts(h)
 		return isNew[h.Name] || h.Role == spec.Etcd && f.Role == nodeinfo.None || h.Role == spec.LoadBalancer && !f.LoadBalancer.Installed
 	}
 	var problems []config.Problem
-	for _, h := range where(b.present(allRoles...), lacksSoftware) {
-		problems = append(problems, where(b.spec.Unjoinable[h.Name], func(p config.Problem) bool { return !slices.Contains(problems, p) })...)
+	for _, h := range where(b.Present(allRoles...), lacksSoftware) {
+		problems = append(problems, where(b.Spec.Unjoinable[h.Name], func(p config.Problem) bool { return !slices.Contains(problems, p) })...)
 	}
 	if len(problems) > 0 {
 		b.fail(&config.InvalidError{Problems: problems})
@@ -206,83 +208,74 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 	b.checkCNIFiles(newNodes)
 	b.tryNetwork(lacksSoftware)
 	b.Preliminary = len(b.Stages)
-	var list []Task
-	for _, h := range b.present(allRoles...) {
+	var list []step.Task
+	for _, h := range b.Present(allRoles...) {
 		t := task(h, "it lacks this version of hactl, or of a file", b.install(h)...)
 		t.Steps = append(t.Steps, b.writeFiles(h)...)
 		if lacksSoftware(h) {
 			t.Reason, t.Steps = "it is new", append(t.Steps, b.setUp(h, cluster)...)
 			t.Steps = b.aheadOfCreation(h, t.Steps)
 		} else if changes := b.harmlessSettings(h); changes != "" {
-			t.Reason, t.Steps = "the file changes "+changes, append(t.Steps, b.configureHost(h, b.spec.Settings(h)))
+			t.Reason, t.Steps = "the file changes "+changes, append(t.Steps, b.configureHost(h, b.Spec.Settings(h)))
 		}
 		list = append(list, t)
 	}
-	b.add(Stage{Name: "prepare", Pace: Parallel, Prepares: true}, list...)
+	b.add(step.Stage{Name: "prepare", Pace: step.Parallel, Prepares: true}, list...)
 }
 
 // aheadOfCreation completes the preparation of a control plane that joins a new cluster, which runs while
 // the first control plane is created. Only the host's checks must have passed before that.
-func (b *builder) aheadOfCreation(h spec.Host, steps []Step) []Step {
-	if b.intent != converge || b.state.Cluster != nil || h.Role != spec.ControlPlane || h.Name == b.lead.Name || b.spec.FromBundle {
+func (b *builder) aheadOfCreation(h spec.Host, steps []step.Step) []step.Step {
+	if b.Intent != view.Converge || b.State.Cluster != nil || h.Role != spec.ControlPlane || h.Name == b.lead.Name || b.Spec.FromBundle {
 		return steps
 	}
-	at := slices.IndexFunc(steps, func(s Step) bool { return s.Has(InstallsSoftware) })
-	checks := command(h, steps[at].Command...).does(Reads).with("--dry-run").reading(steps[at].Input).titled("check the host")
+	at := slices.IndexFunc(steps, func(s step.Step) bool { return s.Has(step.InstallsSoftware) })
+	checks := command(h, steps[at].Command...).does(step.Reads).With("--dry-run").Reading(steps[at].Input).Titled("check the host")
 	checks.Gate = true
 	steps = slices.Insert(steps, at, checks)
-	c := b.spec.Init(h)
+	c := b.Spec.Init(h)
 	if c.Node.PullPolicy == corev1.PullNever {
 		return steps
 	}
-	pull := hactl(h, "config", "images", "pull", "--config", "-").does(PullsImages).as(Pull)
-	return append(steps, pull.reading(b.encoded(kubeadm.EncodeInit(c))))
+	pull := hactl(h, "config", "images", "pull", "--config", "-").does(step.PullsImages).As(step.Pull)
+	return append(steps, pull.Reading(b.encoded(kubeadm.EncodeInit(c))))
 }
 
-func (b *builder) install(h spec.Host) []Step {
-	if b.facts(h).Installed {
+func (b *builder) install(h spec.Host) []step.Step {
+	if b.Facts(h).Installed {
 		return nil
 	}
-	return []Step{action(h, Install).does(setsVersion(programHactl, b.facts(h).Offered.Version))}
-}
-
-// hasLeftoverKubelet reports whether a machine that is not a node has a kubelet of another version that hactl may
-// replace, as after a reset.
-func (h *HostState) hasLeftoverKubelet(version string) bool {
-	if h == nil || !h.bare() || h.Kubelet.Packaged {
-		return false
-	}
-	return h.Kubelet.Installed != "" && h.Kubelet.Installed != version
+	return []step.Step{action(h, step.Install).does(step.VersionOf(step.ProgramHactl, b.Facts(h).Offered.Version))}
 }
 
 // software returns node prepare, or the part of it that the arguments select.
-func (b *builder) software(h spec.Host, cluster *config.Cluster, part ...string) Step {
+func (b *builder) software(h spec.Host, cluster *config.Cluster, part ...string) step.Step {
 	args := slices.Concat([]string{"node", "prepare"}, part, []string{"--role", string(h.Role), "--config", "-"})
-	effect := WritesFiles
+	effect := step.WritesFiles
 	if len(part) == 0 {
-		effect = InstallsSoftware
-		args = append(args, b.spec.SourceFlags()...)
+		effect = step.InstallsSoftware
+		args = append(args, b.Spec.SourceFlags()...)
 		if h.Role.IsNode() {
-			args = append(args, b.spec.SoftwareFlags()...)
+			args = append(args, b.Spec.SoftwareFlags()...)
 		}
-		if h.Role.IsNode() && b.facts(h).hasLeftoverKubelet(cluster.Version) {
+		if h.Role.IsNode() && b.Facts(h).HasLeftoverKubelet(cluster.Version) {
 			args = append(args, "--replace-kubelet")
 		}
-		if h.Role.IsNode() && b.spec.PodNetwork != "" { // the kernel must have what it needs
-			args = append(args, "--pod-network", b.spec.PodNetwork)
+		if h.Role.IsNode() && b.Spec.PodNetwork != "" { // the kernel must have what it needs
+			args = append(args, "--pod-network", b.Spec.PodNetwork)
 		}
-		if mirror := b.spec.Software.RegistryMirror; mirror != "" && h.Role.IsNode() {
+		if mirror := b.Spec.Software.RegistryMirror; mirror != "" && h.Role.IsNode() {
 			args = append(args, "--registry-mirror", mirror)
 		}
 	}
-	c := b.spec.Init(h)
+	c := b.Spec.Init(h)
 	c.Cluster = *cluster
 	if cluster.ControlPlaneEndpoint.IsZero() { // it gets the file's before any host joins
-		c.Cluster.ControlPlaneEndpoint = b.spec.Cluster.ControlPlaneEndpoint
-		c.Cluster.LoadBalancer = b.spec.Cluster.LoadBalancer
+		c.Cluster.ControlPlaneEndpoint = b.Spec.Cluster.ControlPlaneEndpoint
+		c.Cluster.LoadBalancer = b.Spec.Cluster.LoadBalancer
 	}
 	if h.Role == spec.Etcd {
 		b.matchEtcdMembers(&c.Cluster)
 	}
-	return hactl(h, args...).does(effect).reading(b.encoded(kubeadm.EncodeInit(c)))
+	return hactl(h, args...).does(effect).Reading(b.encoded(kubeadm.EncodeInit(c)))
 }

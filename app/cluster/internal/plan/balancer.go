@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -54,22 +55,22 @@ func balancedServers(s *spec.Spec, leaving []spec.Host) (servers []string) {
 
 func (b *builder) installBalancers() {
 	leaving := where(b.joined(spec.ControlPlane), func(h spec.Host) bool { return h.Absent })
-	outdated := where(b.present(spec.LoadBalancer), func(h spec.Host) bool { return !b.facts(h).BalancerCurrent })
+	outdated := where(b.Present(spec.LoadBalancer), func(h spec.Host) bool { return !b.Facts(h).BalancerCurrent })
 	b.balance(outdated, "it does not serve the control planes of the file", leaving...)
 }
 
 func (b *builder) dropFromBalancers(left []spec.Host) {
 	if slices.ContainsFunc(left, func(h spec.Host) bool { return h.Role == spec.ControlPlane }) {
-		b.balance(b.present(spec.LoadBalancer), "a control plane has left")
+		b.balance(b.Present(spec.LoadBalancer), "a control plane has left")
 	}
 }
 
 func (b *builder) balance(hosts []spec.Host, reason string, leaving ...spec.Host) {
-	stage := Stage{Name: "balance", Pace: Serial, OnFailure: SpareWorkers}
-	starts := Effect{Kind: StartsBalancer, port: balancedEndpoint(b.spec).Port, servers: balancedServers(b.spec, leaving)}
-	b.add(stage, tasks(hosts, reason, func(h spec.Host) (steps []Step) {
-		for _, args := range BalancerCommands(b.spec, leaving...) {
-			steps = append(steps, hactl(h, args...).does(starts).muting(nodeinfo.WarnFixedServers))
+	stage := step.Stage{Name: "balance", Pace: step.Serial, OnFailure: step.SpareWorkers}
+	starts := step.Effect{Kind: step.StartsBalancer, Port: balancedEndpoint(b.Spec).Port, Servers: balancedServers(b.Spec, leaving)}
+	b.add(stage, tasks(hosts, reason, func(h spec.Host) (steps []step.Step) {
+		for _, args := range BalancerCommands(b.Spec, leaving...) {
+			steps = append(steps, hactl(h, args...).does(starts).Muting(nodeinfo.WarnFixedServers))
 		}
 		return steps
 	})...)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -100,7 +101,7 @@ func (b Balancing) holders() []spec.Host {
 func (b Balancing) NoHolder() []phases.Finding {
 	address := b.Spec.VirtualIP()
 	running := where(b.answered(), func(h spec.Host) bool { return b.Facts[h.Name].LoadBalancer.Running })
-	endpointIsDead := b.Status.Report != nil && DeadEndpoint(b.Status) != nil
+	endpointIsDead := b.Status.Report != nil && view.DeadEndpoint(b.Status) != nil
 	knowsAll := address.IsValid() && len(b.answered()) == len(b.Hosts())
 	if !endpointIsDead || !knowsAll || len(running) == 0 || len(b.holders()) > 0 {
 		return nil

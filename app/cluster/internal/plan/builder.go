@@ -3,7 +3,6 @@ package plan
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
@@ -11,9 +10,11 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/health"
 )
 
 // Options are the user's decisions that no plan implies.
@@ -46,18 +47,19 @@ type Options struct {
 	// HoldTakeovers skips the releases and manifests that the plan would take from someone else.
 	HoldTakeovers bool
 
-	unchecked Invariant
+	unchecked verify.Invariant
+}
+
+func (o Options) consent() view.Consent {
+	return view.Consent{Lost: o.Lost, AllowOutage: o.AllowOutage, AllowDisruption: o.AllowDisruption, EvictUnmanaged: o.EvictUnmanaged}
 }
 
 // builder collects the stages of a plan.
 type builder struct {
-	Plan
-	spec    *spec.Spec
-	state   *State
+	step.Plan
+	*view.View
 	options Options
-	intent  intent
 
-	nodes map[string]health.Node // as the cluster lists them now
 	// members are the hosts that answer and are nodes, after the stages so far.
 	members map[string]bool
 	// lead is the control plane that runs the commands for the whole cluster.
@@ -68,7 +70,7 @@ type builder struct {
 	// addonsDone says that the plan has the stages for charts and manifests.
 	addonsDone bool
 	// networkAddons are those without which the cluster has no pod network.
-	networkAddons []Addon
+	networkAddons []step.Addon
 	refusals      failure.List // of single hosts
 	err           error
 	// lateMarks are the Nodes whose labels, taints and cordon come back after their join.
@@ -77,35 +79,35 @@ type builder struct {
 
 // build checks that the hosts belong together, lets describe add the stages, and verifies the
 // invariants. If they hold only without some workers or load balancers, it plans again without those.
-func build(s *spec.Spec, state *State, o Options, i intent, describe func(*builder)) (*Plan, error) {
-	var skipped []*violation
-	if i.rescues() {
-		skipped = newBuilder(s, state, o, i).strangers()
+func build(s *spec.Spec, state *view.State, o Options, i view.Intent, describe func(*builder)) (*step.Plan, error) {
+	all := view.New(s, state, i, o.consent())
+	var skipped []*verify.Violation
+	if i.Rescues() {
+		skipped = newBuilder(all, o).strangers()
 	}
 	for {
-		rest := *state
-		rest.Hosts = maps.Clone(state.Hosts)
+		var leftAlone []string
 		for _, v := range skipped {
-			delete(rest.Hosts, v.host)
+			leftAlone = append(leftAlone, v.Host)
 		}
-		b := newBuilder(s, &rest, o, i)
+		b := newBuilder(all.Without(leftAlone), o)
 		b.checkIdentities()
-		if !b.refused() && b.checks(Ownership) {
+		if !b.refused() && b.checks(verify.Ownership) {
 			b.checkDescribed()
 		}
 		if !b.refused() {
 			describe(b)
 		}
-		var found []*violation
+		var found []*verify.Violation
 		if !b.refused() {
-			found = b.verify(state)
+			found = verify.CheckExcept(o.unchecked, b.View, &b.Plan)
 		}
 		if aside := b.setAside(found); len(aside) > 0 {
 			skipped = append(skipped, aside...)
 			continue
 		}
-		for _, v := range where(found, func(v *violation) bool { return !v.skippable }) {
-			b.refusals.Add(v.host, v.fault)
+		for _, v := range where(found, func(v *verify.Violation) bool { return !v.Skippable }) {
+			b.refusals.Add(v.Host, v.Fault)
 		}
 		if b.refused() {
 			return nil, cmp.Or(b.refusals.Err(), b.err)
@@ -115,41 +117,30 @@ func build(s *spec.Spec, state *State, o Options, i intent, describe func(*build
 			continue
 		}
 		for _, v := range skipped {
-			fixes, _ := advice.Of(v.host).Fixes(v.fault.Fixes, v.fault.Actions)
-			b.skip(v.host+" is left alone", v.fault.Error(), fixes...)
+			fixes, _ := advice.Of(v.Host).Fixes(v.Fault.Fixes, v.Fault.Actions)
+			b.skip(v.Host+" is left alone", v.Fault.Error(), fixes...)
 		}
 		b.Questions, b.Regardless = b.questions(), b.regardless()
-		b.Rescues = i.rescues()
+		b.Rescues = i.Rescues()
 		b.Observers = names(b.joined(spec.ControlPlane))
 		return &b.Plan, nil
 	}
 }
 
-func newBuilder(s *spec.Spec, state *State, o Options, i intent) *builder {
-	b := &builder{spec: s, state: state, options: o, intent: i, nodes: map[string]health.Node{}, members: map[string]bool{}}
-	b.Stages = []Stage{}
-	for _, h := range s.Hosts {
-		b.members[h.Name] = b.facts(h).Joined()
-		if state.Cluster != nil && state.Cluster.Via == h.Name {
+func newBuilder(v *view.View, o Options) *builder {
+	b := &builder{View: v, options: o, members: map[string]bool{}}
+	b.Stages = []step.Stage{}
+	for _, h := range v.Spec.Hosts {
+		b.members[h.Name] = b.Facts(h).Joined()
+		if v.State.Cluster != nil && v.State.Cluster.Via == h.Name {
 			b.lead = h
-		}
-	}
-	if state.Cluster != nil {
-		for _, n := range state.Cluster.Status.Nodes.Items {
-			b.nodes[n.Name] = n
 		}
 	}
 	b.Target = b.identify()
 	return b
 }
 
-// stacked reports whether the control planes have the cluster's data in their own etcd.
-func (b *builder) stacked() bool {
-	if c := b.state.Cluster; c != nil && c.Config != nil {
-		return c.Config.Etcd.External == nil && c.Config.Datastore == nil
-	}
-	return b.spec.Stacked()
-}
+func (b *builder) checks(i verify.Invariant) bool { return b.options.unchecked != i }
 
 func (b *builder) refused() bool { return b.err != nil || b.refusals.Err() != nil }
 
@@ -165,9 +156,7 @@ func (b *builder) skip(what, why string, fixes ...string) {
 }
 
 func (b *builder) note(format string, args ...any) {
-	if note := fmt.Sprintf(format, args...); !slices.Contains(b.Notes, note) {
-		b.Notes = append(b.Notes, note)
-	}
+	step.AddNote(&b.Plan, fmt.Sprintf(format, args...))
 }
 
 // continueAfter makes this the first of two plans.
@@ -177,11 +166,7 @@ func (b *builder) continueAfter(what string) {
 }
 
 // caveat adds a note that still holds after the run.
-func (b *builder) caveat(note string) {
-	if !slices.Contains(b.Caveats, note) {
-		b.Caveats, b.Notes = append(b.Caveats, note), append(b.Notes, note)
-	}
-}
+func (b *builder) caveat(note string) { step.AddCaveat(&b.Plan, note) }
 
 // encoded returns the data of an encoder, and records its error.
 func (b *builder) encoded(data []byte, err error) []byte {
@@ -190,9 +175,9 @@ func (b *builder) encoded(data []byte, err error) []byte {
 }
 
 // add appends a stage with those tasks that have steps, if there are any.
-func (b *builder) add(s Stage, tasks ...Task) {
-	s.Tasks = where(tasks, func(t Task) bool { return len(t.Steps) > 0 })
-	if slices.ContainsFunc(s.Needs, func(a Addon) bool { return slices.Contains(b.Postponed, a) }) {
+func (b *builder) add(s step.Stage, tasks ...step.Task) {
+	s.Tasks = where(tasks, func(t step.Task) bool { return len(t.Steps) > 0 })
+	if slices.ContainsFunc(s.Needs, func(a step.Addon) bool { return slices.Contains(b.Postponed, a) }) {
 		b.Postponed = append(b.Postponed, s.Addon)
 		return
 	}
@@ -201,29 +186,9 @@ func (b *builder) add(s Stage, tasks ...Task) {
 	}
 }
 
-// facts returns nil for a host that was not asked, or does not answer.
-func (b *builder) facts(h spec.Host) *HostState { return b.state.Hosts[h.Name] }
-
-func (b *builder) silent(h spec.Host) bool { return b.state.Silent[h.Name] != "" }
-
-func (b *builder) lost(h spec.Host) bool { return slices.Contains(b.options.Lost, h.Name) }
-
-// answering returns the hosts that answer, in the order of the roles.
-func (b *builder) answering(roles ...spec.Role) (hosts []spec.Host) {
-	for _, role := range roles {
-		hosts = append(hosts, where(b.spec.Hosts, func(h spec.Host) bool { return h.Role == role && b.facts(h) != nil })...)
-	}
-	return hosts
-}
-
-// present is answering without the absent hosts.
-func (b *builder) present(roles ...spec.Role) []spec.Host {
-	return where(b.answering(roles...), func(h spec.Host) bool { return !h.Absent })
-}
-
-// joined is answering for the members.
+// joined is Answering for the members.
 func (b *builder) joined(roles ...spec.Role) []spec.Host {
-	return where(b.answering(roles...), func(h spec.Host) bool { return b.members[h.Name] })
+	return where(b.Answering(roles...), func(h spec.Host) bool { return b.members[h.Name] })
 }
 
 // followers is joined without the lead.
@@ -231,35 +196,26 @@ func (b *builder) followers(roles ...spec.Role) []spec.Host {
 	return where(b.joined(roles...), func(h spec.Host) bool { return h.Name != b.lead.Name })
 }
 
-// known reports whether the cluster, or the etcd of the etcd hosts, lists a host now.
-func (b *builder) known(h spec.Host) bool {
-	if h.Role == spec.Etcd {
-		return b.etcdMember(h) != nil
-	}
-	_, isNode := b.nodes[h.Name]
-	return isNode || h.Role == spec.ControlPlane && b.state.Cluster != nil && Knows(b.state.Cluster.Status, h.Name)
-}
-
 // restart returns a step that may restart a node's components.
-func (b *builder) restart(h spec.Host, args ...string) Step {
+func (b *builder) restart(h spec.Host, args ...string) step.Step {
 	if h.Role != spec.Worker && b.options.AllowOutage {
 		args = append(slices.Clip(args), "--allow-outage")
 	}
-	return hactl(h, args...).does(Restarts)
+	return hactl(h, args...).does(step.Restarts)
 }
 
 // roll adds a rolling stage with one step for each host.
-func (b *builder) roll(name, reason string, hosts []spec.Host, step func(spec.Host) Step) {
-	b.add(Stage{Name: name, Pace: Rolling}, tasks(hosts, reason, func(h spec.Host) []Step {
-		return []Step{step(h)}
+func (b *builder) roll(name, reason string, hosts []spec.Host, s func(spec.Host) step.Step) {
+	b.add(step.Stage{Name: name, Pace: step.Rolling}, tasks(hosts, reason, func(h spec.Host) []step.Step {
+		return []step.Step{s(h)}
 	})...)
 }
 
-func task(h spec.Host, reason string, steps ...Step) Task {
-	return Task{Host: h.Name, Role: h.Role, Reason: reason, Steps: steps}
+func task(h spec.Host, reason string, steps ...step.Step) step.Task {
+	return step.Task{Host: h.Name, Role: h.Role, Reason: reason, Steps: steps}
 }
 
-func tasks(hosts []spec.Host, reason string, steps func(spec.Host) []Step) (list []Task) {
+func tasks(hosts []spec.Host, reason string, steps func(spec.Host) []step.Step) (list []step.Task) {
 	for _, h := range hosts {
 		list = append(list, task(h, reason, steps(h)...))
 	}
@@ -280,4 +236,11 @@ func names(hosts []spec.Host) (list []string) {
 		list = append(list, h.Name)
 	}
 	return list
+}
+
+// Without returns options that leave an invariant unchecked, with which tests prove that they would
+// notice its loss.
+func Without(o Options, i verify.Invariant) Options {
+	o.unchecked = i
+	return o
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/health"
 )
 
 // This file has what a change of etcd's members must carry over, or refuse to lose.
@@ -20,16 +19,16 @@ var flagName = regexp.MustCompile(`^[a-z][a-z0-9-]{0,79}$`)
 
 // tuningOf returns the names of the settings that someone has given a host's member.
 func (b *builder) tuningOf(h spec.Host) []string {
-	if b.facts(h) == nil {
+	if b.Facts(h) == nil {
 		return nil
 	}
-	return where(slices.Sorted(maps.Keys(b.facts(h).EtcdTuning)), flagName.MatchString)
+	return where(slices.Sorted(maps.Keys(b.Facts(h).EtcdTuning)), flagName.MatchString)
 }
 
 // tuningFlags returns the flags with which a new etcd host gets the settings of a member.
 func (b *builder) tuningFlags(member spec.Host) (flags []string) {
 	for _, name := range b.tuningOf(member) {
-		flags = append(flags, "--etcd-arg", name+"="+b.facts(member).EtcdTuning[name])
+		flags = append(flags, "--etcd-arg", name+"="+b.Facts(member).EtcdTuning[name])
 	}
 	return flags
 }
@@ -38,15 +37,15 @@ func (b *builder) tuningFlags(member spec.Host) (flags []string) {
 // Stacked members get theirs from the file, also in each upgrade.
 func (b *builder) checkTuningKept() {
 	var kept []config.Arg
-	if local := b.spec.Cluster.Etcd.Local; local != nil {
+	if local := b.Spec.Cluster.Etcd.Local; local != nil {
 		kept = slices.Clone(local.ExtraArgs)
 	}
 	var lost []string
-	for _, h := range b.answering(spec.Etcd) {
+	for _, h := range b.Answering(spec.Etcd) {
 		for _, name := range b.tuningOf(h) {
 			if _, has := config.LastArg(kept, name); !has {
 				kept = append(kept, config.Arg{Name: name})
-				lost = append(lost, fmt.Sprintf("{name: %s, value: %.200q}", name, b.facts(h).EtcdTuning[name]))
+				lost = append(lost, fmt.Sprintf("{name: %s, value: %.200q}", name, b.Facts(h).EtcdTuning[name]))
 			}
 		}
 	}
@@ -56,19 +55,10 @@ func (b *builder) checkTuningKept() {
 	}
 }
 
-// hostOfMember returns the host at a member's address, whatever the member's name.
-func (b *builder) hostOfMember(m health.Member) (spec.Host, bool) {
-	i := slices.IndexFunc(b.spec.Hosts, func(h spec.Host) bool { return h.Address.String() == m.Address })
-	if i < 0 {
-		return spec.Host{}, false
-	}
-	return b.spec.Hosts[i], true
-}
-
 // checkMembersListed refuses a move that would leave a member behind, where nothing looks after it.
 func (b *builder) checkMembersListed() {
-	for _, m := range b.state.Cluster.Status.Etcd.Members {
-		if h, listed := b.hostOfMember(m); listed && (h.Role == spec.Etcd || h.Role == spec.ControlPlane) {
+	for _, m := range b.State.Cluster.Status.Etcd.Members {
+		if h, listed := b.HostOfMember(m); listed && (h.Role == spec.Etcd || h.Role == spec.ControlPlane) {
 			continue
 		}
 		b.fail(phases.CodeUnsafe.Fault("the etcd member "+phases.Foreign(m.Title())+" would stay outside the move",
@@ -80,17 +70,17 @@ func (b *builder) checkMembersListed() {
 
 // checkForeignMembers deals with the members that another installer runs on control planes which leave.
 func (b *builder) checkForeignMembers() {
-	if b.stacked() {
+	if b.Stacked() {
 		return
 	}
-	for _, h := range where(b.spec.Hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane }) {
+	for _, h := range where(b.Spec.Hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane }) {
 		m := b.memberOn(h)
-		switch f := b.facts(h); {
+		switch f := b.Facts(h); {
 		case m == nil:
 		case h.Absent && f != nil && f.Etcd.Service:
 			b.refuse(h, "its etcd member would keep its vote, because another installer runs it",
 				"first take etcd over, without absent: true; see: hactl help move-etcd.md take-over-a-cluster-of-kubespray")
-		case b.lost(h) && (f == nil || f.bare()):
+		case b.Lost(h) && (f == nil || f.Bare()):
 			b.skip("the etcd member of "+h.Name+" keeps its vote", "another installer has set it up",
 				"remove the member "+phases.Foreign(m.ID)+" with the etcdctl of that installer")
 		}

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/chart"
@@ -20,7 +22,7 @@ import (
 // chartFile is in memory, and has the archive of the chart that is being installed.
 const chartFile = "/run/hactl-chart.tgz"
 
-func chartAddon(c *spec.Chart) Addon { return Addon("the release " + c.Key()) }
+func chartAddon(c *spec.Chart) step.Addon { return step.Addon("the release " + c.Key()) }
 
 // podNetwork adds the charts of the pod network, and then waits for what they, or their operator, deploy.
 func (p *addonPlanner) podNetwork(charts []*spec.Chart) {
@@ -32,7 +34,7 @@ func (p *addonPlanner) podNetwork(charts []*spec.Chart) {
 	p.inNetwork = true
 	deploys := false
 	for _, c := range charts {
-		deploys = p.chart(c, AffectsNetwork)
+		deploys = p.chart(c, step.AffectsNetwork)
 		p.manifests("manifests of "+c.Name, c.Manifests, c)
 	}
 	if (deploys || !p.hasPodNetwork()) && !last.NoWait {
@@ -45,35 +47,35 @@ func (p *addonPlanner) podNetwork(charts []*spec.Chart) {
 // awaitNetwork waits for the network's DaemonSet. After an upgrade, it also checks the network, and
 // goes back to the previous revision if either fails.
 func (p *addonPlanner) awaitNetwork(c *spec.Chart, deploys bool) {
-	await := withTimeout(hactl(p.lead, "check", "pod-network").does(Reads), c)
+	await := withTimeout(hactl(p.lead, "check", "pod-network").does(step.Reads), c)
 	t := task(p.lead, "an operator may deploy it after helm has ended", await)
-	if r := p.now().Releases[c.Key()]; deploys && r.Works {
+	if r := p.Now().Releases[c.Key()]; deploys && r.Works {
 		if !p.options.SkipCheck {
-			t.Steps = append(t.Steps, watch(p.lead, CheckNetwork, nil))
+			t.Steps = append(t.Steps, watch(p.lead, step.CheckNetwork, nil))
 		}
-		rollback := hactl(p.lead, "node", "chart", c.Name, "--namespace", c.Namespace, "--rollback-to", strconv.Itoa(r.InEffect)).does(AffectsNetwork)
-		t.Undo = []Step{withTimeout(rollback.with(p.spec.SourceFlags()...), c), await}
+		rollback := hactl(p.lead, "node", "chart", c.Name, "--namespace", c.Namespace, "--rollback-to", strconv.Itoa(r.InEffect)).does(step.AffectsNetwork)
+		t.Undo = []step.Step{withTimeout(rollback.With(p.Spec.SourceFlags()...), c), await}
 	}
-	p.addStage(Stage{Name: "wait for " + c.Name, Addon: "the pod network", Needs: []Addon{chartAddon(c)}}, t)
+	p.addStage(step.Stage{Name: "wait for " + c.Name, Addon: "the pod network", Needs: []step.Addon{chartAddon(c)}}, t)
 }
 
-func withTimeout(s Step, c *spec.Chart) Step {
+func withTimeout(s step.Step, c *spec.Chart) step.Step {
 	if c.Timeout == 0 {
 		return s
 	}
-	return s.with("--timeout", c.Timeout.String())
+	return s.With("--timeout", c.Timeout.String())
 }
 
 // refuseSecondNetwork keeps a chart from becoming the pod network of a cluster that has another one.
 func (b *builder) refuseSecondNetwork(c *spec.Chart) {
 	const what = "a running cluster cannot change its pod network"
 	// Before its first check, a node may be Ready only with what an earlier cluster has left.
-	checked := b.facts(b.lead).Files[UncheckedFile] == ""
+	checked := b.Facts(b.lead).Files[UncheckedFile] == ""
 	switch {
-	case b.now().Flannel != "":
+	case b.Now().Flannel != "":
 		b.fail(phases.CodeUnsafe.Fault(what, errors.New("it has the flannel that hactl has installed"),
 			"set podNetwork: flannel, and remove the other network from charts"))
-	case b.hasPodNetwork() && checked && b.now().Releases[c.Key()].Revision == 0:
+	case b.hasPodNetwork() && checked && b.Now().Releases[c.Key()].Revision == 0:
 		b.fail(phases.CodeUnsafe.Fault(what, errors.New("its nodes are Ready without the release "+c.Key()),
 			"give the chart the name and the namespace of the release that the cluster has",
 			"or, if this is intentional: leave out podNetwork until the chart is installed, and set podSubnet"))
@@ -81,31 +83,31 @@ func (b *builder) refuseSecondNetwork(c *spec.Chart) {
 }
 
 // chart adds the stage that installs or upgrades a release, and reports whether there is one.
-func (p *addonPlanner) chart(c *spec.Chart, reach EffectKind) bool {
+func (p *addonPlanner) chart(c *spec.Chart, reach step.EffectKind) bool {
 	reason := p.whyChart(c)
 	if reason == "" || !p.mayDeploy(c, reach) {
 		return false
 	}
-	p.overrideFields(p.now().Installed[c.Key()].Overrides)
+	p.overrideFields(p.Now().Installed[c.Key()].Overrides)
 	install := hactl(p.lead, "node", "chart", c.Name, chartFile, "--namespace", c.Namespace, "--origin", c.Origin(), "--values", "-").
-		does(reach, NeedsHelm, setsVersion(programChart+c.Key(), c.Version)).
-		with(p.spec.SourceFlags()...).reading(c.Values).titled("node chart " + c.Name)
+		does(reach, step.NeedsHelm, step.VersionOf(step.ProgramChart+c.Key(), c.Version)).
+		With(p.Spec.SourceFlags()...).Reading(c.Values).Titled("node chart " + c.Name)
 	if c.NoWait {
-		install = install.with("--no-wait")
+		install = install.With("--no-wait")
 	}
-	if p.now().Releases[c.Key()].Works && (reach == AffectsNetwork || c.RollsBack) {
-		install = install.with("--allow-downgrade")
+	if p.Now().Releases[c.Key()].Works && (reach == step.AffectsNetwork || c.RollsBack) {
+		install = install.With("--allow-downgrade")
 	}
 	archive := writeFile(p.lead, chartFile, nil)
 	archive.Chart = c
-	p.addStage(Stage{Name: "chart " + c.Name, Addon: chartAddon(c)},
+	p.addStage(step.Stage{Name: "chart " + c.Name, Addon: chartAddon(c)},
 		task(p.lead, reason, archive, withTimeout(install, c), removeFile(p.lead, chartFile)))
 	return true
 }
 
 // whyChart returns "" for a release that stays as it is.
 func (b *builder) whyChart(c *spec.Chart) string {
-	r := b.now().Releases[c.Key()]
+	r := b.Now().Releases[c.Key()]
 	switch {
 	case r.Is(c.ID()):
 		return ""
@@ -125,15 +127,15 @@ func (b *builder) whyChart(c *spec.Chart) string {
 }
 
 // mayDeploy reports whether a release can change in this run. Otherwise it postpones that.
-func (p *addonPlanner) mayDeploy(c *spec.Chart, reach EffectKind) bool {
-	addon, r, installed := chartAddon(c), p.now().Releases[c.Key()], p.now().Installed[c.Key()]
+func (p *addonPlanner) mayDeploy(c *spec.Chart, reach step.EffectKind) bool {
+	addon, r, installed := chartAddon(c), p.Now().Releases[c.Key()], p.Now().Installed[c.Key()]
 	upgrade := "the upgrade of " + string(addon) + " has to wait"
-	isNetwork := reach == AffectsNetwork && c.Name == p.spec.Charts[p.spec.NetworkCharts-1].Name
+	isNetwork := reach == step.AffectsNetwork && c.Name == p.Spec.Charts[p.Spec.NetworkCharts-1].Name
 	down := p.nodesThatStayDown()
-	switch fault := p.now().Unfetched[c.Key()]; {
+	switch fault := p.Now().Unfetched[c.Key()]; {
 	case fault != nil:
 		p.postpone(addon, fault.What, cmp.Or(fault.Why, error(fault)).Error(), fault.Fixes...)
-	case p.endpoint != p.spec.Cluster.ControlPlaneEndpoint.Host && p.hasPodNetwork() && p.followsEndpoint(*c):
+	case p.endpoint != p.Spec.Cluster.ControlPlaneEndpoint.Host && p.hasPodNetwork() && p.followsEndpoint(*c):
 		p.postpone(addon, upgrade, "its values have the new endpoint, which has to move first")
 	// A release that has failed may be what the file repairs, so that does not wait.
 	case len(down) > 0 && r.Status == chart.Deployed && (installed.HasDaemonSet || isNetwork) && !c.NoWait:
@@ -149,11 +151,11 @@ func (p *addonPlanner) mayDeploy(c *spec.Chart, reach EffectKind) bool {
 
 // nodesThatStayDown returns the Nodes that the cluster does not reach, and that the plan does not remove.
 func (b *builder) nodesThatStayDown() (names []string) {
-	for _, name := range slices.Sorted(maps.Keys(b.now().Nodes)) {
-		leaves := slices.ContainsFunc(b.spec.Hosts, func(h spec.Host) bool {
-			return h.Name == name && (b.lost(h) || h.Absent && b.facts(h) != nil)
+	for _, name := range slices.Sorted(maps.Keys(b.Now().Nodes)) {
+		leaves := slices.ContainsFunc(b.Spec.Hosts, func(h spec.Host) bool {
+			return h.Name == name && (b.Lost(h) || h.Absent && b.Facts(h) != nil)
 		})
-		if chart.Unreachable(b.now().Nodes[name]) && !leaves {
+		if chart.Unreachable(b.Now().Nodes[name]) && !leaves {
 			names = append(names, phases.Foreign(name))
 		}
 	}
@@ -162,7 +164,7 @@ func (b *builder) nodesThatStayDown() (names []string) {
 
 // takeOverRelease is for a release whose revision in effect is someone else's. If hactl has installed
 // it, and the file has all its values and its version, the plan only names what it overrides.
-func (p *addonPlanner) takeOverRelease(c *spec.Chart, r chart.Release, installed Installed) bool {
+func (p *addonPlanner) takeOverRelease(c *spec.Chart, r chart.Release, installed view.Installed) bool {
 	if r.ID == "" || len(installed.Dropped) > 0 || !chart.SameVersion(installed.Version, c.Version) {
 		loss := "another tool has installed a revision that cannot be read"
 		if installed.Version != "" {
@@ -190,9 +192,9 @@ const mostKeys = 20
 // install one of them a second time.
 func (b *builder) noteReleases() {
 	var unlisted []string
-	releases := b.now().Releases
+	releases := b.Now().Releases
 	for _, key := range slices.Sorted(maps.Keys(releases)) {
-		if releases[key].ID == "" || b.spec.HasRelease(key) {
+		if releases[key].ID == "" || b.Spec.HasRelease(key) {
 			continue
 		}
 		unlisted = append(unlisted, phases.Foreign(key))
@@ -201,9 +203,9 @@ func (b *builder) noteReleases() {
 			b.note("the release %s has never worked; to remove what it has left: %s", phases.Foreign(key),
 				uninstallAdvice(name, namespace))
 		}
-		for _, c := range b.spec.Charts {
+		for _, c := range b.Spec.Charts {
 			if c.Name == name && releases[c.Namespace+"/"+name].Revision == 0 {
-				b.fail(phases.CodeUnsafe.Fault(b.spec.Place(&c)+": a release cannot move to another namespace",
+				b.fail(phases.CodeUnsafe.Fault(b.Spec.Place(&c)+": a release cannot move to another namespace",
 					errors.New("the cluster has "+phases.Foreign(key)), "set namespace: "+phases.Foreign(namespace),
 					"or first remove it: "+uninstallAdvice(name, namespace)))
 			}
@@ -212,7 +214,7 @@ func (b *builder) noteReleases() {
 	if len(unlisted) > 0 {
 		b.note("these releases stay, although the file no longer lists them: %s", report.Names(unlisted, report.Most))
 	}
-	if unrecorded := b.now().Unrecorded; len(unrecorded) > 0 {
+	if unrecorded := b.Now().Unrecorded; len(unrecorded) > 0 {
 		b.note("these releases are ignored, because neither the file nor hactl's record of earlier files names them: %s",
 			phases.Foreign(report.Names(unrecorded, report.Most)))
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -27,21 +29,21 @@ var allRoles = []spec.Role{spec.Etcd, spec.LoadBalancer, spec.ControlPlane, spec
 // checkIdentities refuses hosts that are not what the file says, or belong to different clusters.
 func (b *builder) checkIdentities() {
 	for _, v := range b.misdescribed() {
-		b.refusals.Add(v.host, v.fault)
+		b.refusals.Add(v.Host, v.Fault)
 	}
-	b.checkSameCA("CA", func(f *HostState) string { return f.CACertHash })
-	b.checkSameCA("etcd CA", func(f *HostState) string { return f.EtcdCACertHash })
+	b.checkSameCA("CA", func(f *view.HostState) string { return f.CACertHash })
+	b.checkSameCA("etcd CA", func(f *view.HostState) string { return f.EtcdCACertHash })
 }
 
-func (b *builder) misdescribed() (found []*violation) {
+func (b *builder) misdescribed() (found []*verify.Violation) {
 	machines := map[string]spec.Host{}
-	for _, h := range b.answering(spec.Etcd, spec.ControlPlane, spec.LoadBalancer, spec.Worker) { // the trusted ones first
-		f := b.facts(h)
+	for _, h := range b.Answering(spec.Etcd, spec.ControlPlane, spec.LoadBalancer, spec.Worker) { // the trusted ones first
+		f := b.Facts(h)
 		refuse := func(what string, fixes ...string) {
-			if h.Role == spec.Worker && b.intent != rescue { // a repair gives up no host that answers
+			if h.Role == spec.Worker && b.Intent != view.Rescue { // a repair gives up no host that answers
 				fixes = append(fixes, "if it cannot be trusted, "+advice.GiveUp(h.Name))
 			}
-			found = append(found, violates(h.Name, what, nil, fixes...))
+			found = append(found, verify.Violates(h.Name, what, nil, fixes...))
 		}
 		differs := func(what, field, value string) {
 			refuse(what, fmt.Sprintf("in the file, give the host at %s %s: %s", h.Address, field, phases.Foreign(value)),
@@ -63,20 +65,20 @@ func (b *builder) misdescribed() (found []*violation) {
 			refuse("it is a clone of "+f.NodeName+": both hosts answer under that name",
 				"reset the clone, which leaves "+f.NodeName+" in the cluster: "+advice.On(h.Name, "hactl reset"),
 				"then run the same command again")
-		case inUse && f.NodeName != h.Name && slices.Contains(names(b.spec.Hosts), f.NodeName):
+		case inUse && f.NodeName != h.Name && slices.Contains(names(b.Spec.Hosts), f.NodeName):
 			refuse("it has joined as "+f.NodeName+", for which the file has another address",
 				"in the file, exchange the addresses of "+h.Name+" and "+f.NodeName+", or correct them")
 		case inUse && string(f.Role) != string(h.Role):
 			differs(fmt.Sprintf("its role is %s, not %s", phases.Foreign(string(f.Role)), h.Role), "role", string(f.Role))
 		case inUse && f.NodeName != "" && f.NodeName != h.Name:
 			differs("it has joined under the name "+phases.Foreign(f.NodeName), "name", f.NodeName)
-		case former.IsValid() && b.intent != relocate:
-			found = append(found, violates(h.Name, "it has moved from "+former.String(), nil, followMove(h, former)...))
+		case former.IsValid() && b.Intent != view.Relocate:
+			found = append(found, verify.Violates(h.Name, "it has moved from "+former.String(), nil, followMove(h, former)...))
 		case inUse && !former.IsValid() && f.Address != "" && !slices.Contains(strings.Split(f.Address, ","), h.Address.String()):
 			first, _, _ := strings.Cut(f.Address, ",")
 			differs("it has joined with the address "+phases.Foreign(f.Address), "address", first)
-		case b.state.Cluster != nil && b.state.Cluster.Nodes[h.Name].Annotations[clusterAPIOwner] != "":
-			found = append(found, violates(h.Name, "Cluster API manages its Node", nil, "remove "+h.Name+" from the file"))
+		case b.State.Cluster != nil && b.State.Cluster.Nodes[h.Name].Annotations[clusterAPIOwner] != "":
+			found = append(found, verify.Violates(h.Name, "Cluster API manages its Node", nil, "remove "+h.Name+" from the file"))
 		}
 		machines[machine] = h
 	}
@@ -85,16 +87,16 @@ func (b *builder) misdescribed() (found []*violation) {
 
 // answersAs reports whether the file's host of that name answers, and has joined under it.
 func (b *builder) answersAs(name string) bool {
-	return slices.ContainsFunc(b.answering(allRoles...), func(h spec.Host) bool {
-		return h.Name == name && b.facts(h).Role != nodeinfo.None && b.facts(h).NodeName == name
+	return slices.ContainsFunc(b.Answering(allRoles...), func(h spec.Host) bool {
+		return h.Name == name && b.Facts(h).Role != nodeinfo.None && b.Facts(h).NodeName == name
 	})
 }
 
 // checkSame refuses hosts that have different values of a cluster's identity.
-func (b *builder) checkSame(what string, value func(*HostState) string, fixes ...string) {
+func (b *builder) checkSame(what string, value func(*view.HostState) string, fixes ...string) {
 	hosts := map[string][]string{}
 	for _, h := range b.witnesses() {
-		if v := value(b.facts(h)); v != "" {
+		if v := value(b.Facts(h)); v != "" {
 			hosts[v] = append(hosts[v], h.Name)
 		}
 	}
@@ -111,13 +113,13 @@ func (b *builder) checkSame(what string, value func(*HostState) string, fixes ..
 
 // checkOneEtcd refuses members from before a recovery, and two clusters that share a CA.
 func (b *builder) checkOneEtcd() {
-	b.checkSame("etcd cluster", func(f *HostState) string { return f.Etcd.ClusterID },
+	b.checkSame("etcd cluster", func(f *view.HostState) string { return f.Etcd.ClusterID },
 		"to finish a recovery: hactl cluster recover")
 }
 
 // comeBack returns the advice that makes a silent host usable.
 func (b *builder) comeBack(h spec.Host) []string {
-	if fault := b.state.Faults[h.Name]; fault != nil && len(fault.Fixes) > 0 {
+	if fault := b.State.Faults[h.Name]; fault != nil && len(fault.Fixes) > 0 {
 		return slices.Clone(fault.Fixes)
 	}
 	return []string{"bring " + h.Name + " back, and run the same command again"}
@@ -125,25 +127,25 @@ func (b *builder) comeBack(h spec.Host) []string {
 
 // skipSilent reports the silent hosts, except those that are meant to be gone.
 func (b *builder) skipSilent() {
-	for _, h := range where(b.spec.Hosts, b.silent) {
-		if h.Absent && (!b.known(h) || b.lost(h)) {
+	for _, h := range where(b.Spec.Hosts, b.Silent) {
+		if h.Absent && (!b.Known(h) || b.Lost(h)) {
 			continue
 		}
-		what, fixes, answers := h.Name+" does not answer", b.comeBack(h), b.state.Faults[h.Name] != nil
+		what, fixes, answers := h.Name+" does not answer", b.comeBack(h), b.State.Faults[h.Name] != nil
 		if answers {
 			what = h.Name + " cannot be used"
 		}
-		if !answers || b.intent != rescue {
+		if !answers || b.Intent != view.Rescue {
 			fixes = append(fixes, "if it is gone for good, "+advice.GiveUp(h.Name))
 		}
-		b.skip(what, b.state.Silent[h.Name], fixes...)
+		b.skip(what, b.State.Silent[h.Name], fixes...)
 	}
 }
 
 // blocked reports whether a control plane or an etcd host is silent, and then skips the work.
 func (b *builder) blocked(work string) bool {
-	silent := where(b.spec.Hosts, func(h spec.Host) bool {
-		return (h.Role == spec.ControlPlane || h.Role == spec.Etcd) && b.silent(h) && !b.lost(h) && b.known(h)
+	silent := where(b.Spec.Hosts, func(h spec.Host) bool {
+		return (h.Role == spec.ControlPlane || h.Role == spec.Etcd) && b.Silent(h) && !b.Lost(h) && b.Known(h)
 	})
 	if len(silent) > 0 {
 		b.skip(work+" has to wait", "no answer from "+report.Names(names(silent), report.Most))
@@ -159,7 +161,7 @@ type noAPI struct{ error }
 
 func (noAPI) Is(target error) bool { return target == ErrNoAPI }
 
-func (b *builder) unavailable() error { return noAPI{cmp.Or(b.state.Unavailable, ErrNoAPI)} }
+func (b *builder) unavailable() error { return noAPI{cmp.Or(b.State.Unavailable, ErrNoAPI)} }
 
 func (b *builder) failUnavailable() {
 	b.fail(phases.CodeUnsafe.Fault("no control plane can reach the cluster's API", b.unavailable(),
@@ -171,17 +173,17 @@ func (b *builder) failUnavailable() {
 
 // noteDifferences names what differs from the file, and stays so.
 func (b *builder) noteDifferences() {
-	b.Notes = append(b.Notes, Unready(b.state.Cluster.Status)...)
-	if len(b.spec.Kept) > 0 {
-		b.note("because of keep, these stay as they are, and new hosts do not get them: %s", strings.Join(b.spec.Kept, ", "))
+	b.Notes = append(b.Notes, Unready(b.State.Cluster.Status)...)
+	if len(b.Spec.Kept) > 0 {
+		b.note("because of keep, these stay as they are, and new hosts do not get them: %s", strings.Join(b.Spec.Kept, ", "))
 	}
 	if !b.mayGetPodNetwork() {
 		b.note("nodes need a pod network: set podNetwork to flannel, or to the name of a chart")
 	}
-	for _, h := range b.spec.Hosts {
-		if !h.Absent && b.facts(h).Joined() {
+	for _, h := range b.Spec.Hosts {
+		if !h.Absent && b.Facts(h).Joined() {
 			b.noteMaintenance(h)
-			for _, p := range b.spec.Unjoinable[h.Name] {
+			for _, p := range b.Spec.Unjoinable[h.Name] {
 				b.note("%s could not join again: %s", h.Name, p.What)
 			}
 		}
@@ -207,10 +209,10 @@ func Unready(s *health.Status) []string {
 }
 
 func (b *builder) noteMaintenance(h spec.Host) {
-	node := b.state.Cluster.Nodes[h.Name]
-	if b.facts(h).ResumePending {
+	node := b.State.Cluster.Nodes[h.Name]
+	if b.Facts(h).ResumePending {
 		b.note("%s has not been resumed after a reboot: hactl cluster reboot --if-needed", h.Name)
-	} else if drain.Pending(&node) && b.facts(h).Files[nodeinfo.UpdateFile] == "" {
+	} else if drain.Pending(&node) && b.Facts(h).Files[nodeinfo.UpdateFile] == "" {
 		b.note("%s is still drained; to end that: %s", h.Name, advice.On(h.Name, "hactl node resume"))
 	}
 }
@@ -218,13 +220,13 @@ func (b *builder) noteMaintenance(h spec.Host) {
 // checkFitness refuses all new hosts that their preflight would refuse even after an installation.
 func (b *builder) checkFitness(cluster *config.Cluster, hosts []spec.Host) {
 	for _, h := range hosts {
-		if slices.Contains(b.spec.Init(h).SkipPhases, "preflight") || slices.Contains(b.spec.Join(h, spec.Invitation{}).SkipPhases, "preflight") {
+		if slices.Contains(b.Spec.Init(h).SkipPhases, "preflight") || slices.Contains(b.Spec.Join(h, spec.Invitation{}).SkipPhases, "preflight") {
 			continue
 		}
-		f := b.facts(h)
+		f := b.Facts(h)
 		b.refusals.Add(h.Name, fitness.Judge(f.Resources, fitness.Node{
 			Cluster: cluster, ControlPlane: h.Role == spec.ControlPlane,
-			Kubelet: f.Kubelet.Installed, Ignore: b.spec.Registration(h).IgnorePreflight,
+			Kubelet: f.Kubelet.Installed, Ignore: b.Spec.Registration(h).IgnorePreflight,
 		}))
 	}
 }

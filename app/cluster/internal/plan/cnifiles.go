@@ -22,9 +22,9 @@ const podNetworkCheck = "PodNetwork"
 // cniFilesOf returns the configurations of pod networks on a host, but not that of hactl's flannel,
 // which a reset removes, nor those that the file gives it.
 func (b *builder) cniFilesOf(h spec.Host) []string {
-	return where(b.facts(h).CNIFiles, func(name string) bool {
+	return where(b.Facts(h).CNIFiles, func(name string) bool {
 		file := path.Join(cnifiles.Dir, name)
-		return file != podnetwork.ConfigFile && !slices.ContainsFunc(b.spec.FilesOf(h), func(f spec.File) bool { return f.To == file })
+		return file != podnetwork.ConfigFile && !slices.ContainsFunc(b.Spec.FilesOf(h), func(f spec.File) bool { return f.To == file })
 	})
 }
 
@@ -40,19 +40,19 @@ func cniPaths(names []string) string {
 // first, so their pods would not start, or get wrong addresses.
 func (b *builder) checkCNIFiles(hosts []spec.Host) {
 	known := map[string]bool{}
-	for _, h := range b.answering(spec.ControlPlane, spec.Worker) {
-		for _, name := range b.facts(h).CNIFiles {
-			known[name] = known[name] || b.facts(h).Joined()
+	for _, h := range b.Answering(spec.ControlPlane, spec.Worker) {
+		for _, name := range b.Facts(h).CNIFiles {
+			known[name] = known[name] || b.Facts(h).Joined()
 		}
 	}
 	for _, h := range hosts {
 		foreign := where(b.cniFilesOf(h), func(name string) bool { return !known[name] && !b.isNamedAfterNetwork(name) })
-		ignored := slices.ContainsFunc(b.spec.Registration(h).IgnorePreflight, func(name string) bool {
+		ignored := slices.ContainsFunc(b.Spec.Registration(h).IgnorePreflight, func(name string) bool {
 			return strings.EqualFold(name, podNetworkCheck) || strings.EqualFold(name, "all")
 		})
 		switch {
 		case len(foreign) == 0:
-		case ignored || !b.spec.NamesPodNetwork():
+		case ignored || !b.Spec.NamesPodNetwork():
 			b.note("%s has the configuration of a pod network already: %s", h.Name, cniPaths(foreign))
 		default:
 			b.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it has another pod network", errors.New("it has "+cniPaths(foreign)),
@@ -69,7 +69,7 @@ func (b *builder) isNamedAfterNetwork(file string) bool {
 		return strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) })
 	}
 	var ofCharts []string
-	for _, c := range b.spec.Charts[:b.spec.NetworkCharts] {
+	for _, c := range b.Spec.Charts[:b.Spec.NetworkCharts] {
 		ofCharts = append(ofCharts, words(c.Name+" "+path.Base(c.Reference))...)
 	}
 	ofFile := words(strings.TrimSuffix(file, path.Ext(file)))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
@@ -21,24 +22,27 @@ import (
 const hasOldConfig = "it has the previous configuration"
 
 func (b *builder) endpointMoves(from *config.Cluster) bool {
-	to := b.spec.Cluster.ControlPlaneEndpoint
+	to := b.Spec.Cluster.ControlPlaneEndpoint
 	return !to.IsZero() && to != from.ControlPlaneEndpoint
 }
 
 // unlistedPlanes returns the control planes outside the file that lack the cluster's configuration,
 // or all of them if the plan changes that.
 func (b *builder) unlistedPlanes(all bool) []string {
-	behind := b.state.Cluster.Status.Rollout
+	behind := b.State.Cluster.Status.Rollout
 	return where(b.unlisted(), func(name string) bool {
-		return b.nodes[name].ControlPlane() && (all || behind != nil && slices.Contains(behind.Remaining, name))
+		return b.Nodes[name].ControlPlane() && (all || behind != nil && slices.Contains(behind.Remaining, name))
 	})
 }
 
 // endpointLeaves reports whether a cluster's endpoint is the address of an absent control plane.
 func (b *builder) endpointLeaves(c *config.Cluster) bool {
-	targets := b.route(b.endpointOf(c)).targets()
+	endpoint := b.EndpointOf(c).Host
 	return slices.ContainsFunc(b.joined(spec.ControlPlane), func(h spec.Host) bool {
-		return h.Absent && slices.ContainsFunc(targets, func(t config.HostPort) bool { return t.Host == h.Address.String() })
+		if resolved := b.Now().Addresses[endpoint]; len(resolved) > 0 {
+			return h.Absent && slices.Contains(resolved, h.Address)
+		}
+		return h.Absent && endpoint == h.Address.String()
 	})
 }
 
@@ -47,7 +51,7 @@ func (b *builder) moveEndpoint(cluster *config.Cluster) {
 	if !b.endpointMoves(cluster) || b.blocked("the new endpoint") {
 		return
 	}
-	to := b.spec.Cluster.ControlPlaneEndpoint
+	to := b.Spec.Cluster.ControlPlaneEndpoint
 	if unnamed := b.unlistedPlanes(!slices.Contains(cluster.APIServerSANs, to.Host)); len(unnamed) > 0 {
 		b.fail(phases.CodeUnsafe.Fault("the endpoint moves only when all control planes have its name in their certificates",
 			errors.New("the file does not list "+report.Names(unnamed, report.Most)), "add them to the file"))
@@ -59,30 +63,30 @@ func (b *builder) moveEndpoint(cluster *config.Cluster) {
 	}
 	cluster.ControlPlaneEndpoint = to
 	args := []string{"endpoint", "set", to.String()}
-	if lb := b.spec.Cluster.LoadBalancer; lb != nil {
+	if lb := b.Spec.Cluster.LoadBalancer; lb != nil {
 		cluster.LoadBalancer = lb
 		args = append(args, virtualIPFlags(lb)...)
-		b.add(Stage{Name: "prepare", Pace: Parallel},
-			tasks(b.joined(spec.ControlPlane), "it needs HAProxy and Keepalived", func(h spec.Host) []Step {
-				return []Step{b.software(h, cluster, "phase", "packages")}
+		b.add(step.Stage{Name: "prepare", Pace: step.Parallel},
+			tasks(b.joined(spec.ControlPlane), "it needs HAProxy and Keepalived", func(h spec.Host) []step.Step {
+				return []step.Step{b.software(h, cluster, "phase", "packages")}
 			})...)
 	}
 	if others := b.followers(spec.ControlPlane); len(others) > 0 {
 		const reason = "its certificate needs the new endpoint's name"
-		first := b.restart(b.lead, args...).also(NeedsEndpoint, AffectsPods)
+		first := b.restart(b.lead, args...).Also(step.NeedsEndpoint, step.AffectsPods)
 		first.Partial = true
-		b.add(Stage{Name: "name endpoint", Pace: Rolling}, task(b.lead, reason, first))
+		b.add(step.Stage{Name: "name endpoint", Pace: step.Rolling}, task(b.lead, reason, first))
 		b.roll("refresh", reason, others, b.refresh)
 	}
-	b.roll("move endpoint", "the file has another endpoint", []spec.Host{b.lead}, func(h spec.Host) Step {
-		return b.restart(h, args...).also(NeedsEndpoint, MovesEndpoint, FollowsEndpoint, AffectsPods)
+	b.roll("move endpoint", "the file has another endpoint", []spec.Host{b.lead}, func(h spec.Host) step.Step {
+		return b.restart(h, args...).Also(step.NeedsEndpoint, step.MovesEndpoint, step.FollowsEndpoint, step.AffectsPods)
 	})
 	b.roll("refresh", "it uses the previous endpoint", b.followers(spec.ControlPlane, spec.Worker), b.refresh)
 }
 
 // refresh returns the step that gives a node the cluster's configuration.
-func (b *builder) refresh(h spec.Host) Step {
-	return b.restart(h, "node", "refresh").also(FollowsEndpoint)
+func (b *builder) refresh(h spec.Host) step.Step {
+	return b.restart(h, "node", "refresh").Also(step.FollowsEndpoint)
 }
 
 func virtualIPFlags(lb *config.LoadBalancer) []string {
@@ -101,12 +105,12 @@ func (b *builder) configure(from *config.Cluster) {
 	to := b.wanted(from)
 	changes, err := rollout.Compare(from, to)
 	b.fail(err)
-	args, effects := []string{"apply", "--config", "-"}, []declaration{AffectsPods}
+	args, effects := []string{"apply", "--config", "-"}, []step.Declaration{step.AffectsPods}
 	if b.movesEtcd() {
-		args, effects = append(args, "--move-etcd"), append(effects, MovesEtcd)
+		args, effects = append(args, "--move-etcd"), append(effects, step.MovesEtcd)
 		b.fail(readdressed(rollout.Refuse(rollout.BesidesEtcd(changes), false)))
 	} else if b.widensPods() {
-		effects = append(effects, AffectsNetwork)
+		effects = append(effects, step.AffectsNetwork)
 		b.fail(readdressed(rollout.Refuse(rollout.BesidesPodSubnet(changes), false)))
 	} else {
 		b.fail(readdressed(rollout.Refuse(changes, (from.Etcd.External == nil) != (to.Etcd.External == nil))))
@@ -124,24 +128,24 @@ func (b *builder) configure(from *config.Cluster) {
 	}
 	b.noteConfigOverrides(settings)
 	b.noteSmallRanges(to)
-	apply := b.restart(b.lead, args...).also(effects...).muting(nodeinfo.WarnEncryptionOff)
+	apply := b.restart(b.lead, args...).Also(effects...).Muting(nodeinfo.WarnEncryptionOff)
 	refresh := b.refresh
 	// An unfinished rollout may bring other changes along.
-	if !slices.ContainsFunc(settings, concernsControlPlane) && b.state.Cluster.Status.Rollout == nil {
+	if !slices.ContainsFunc(settings, concernsControlPlane) && b.State.Cluster.Status.Rollout == nil {
 		apply = sparingControlPlane(apply)
-		refresh = func(h spec.Host) Step { return sparingControlPlane(b.refresh(h)) }
+		refresh = func(h spec.Host) step.Step { return sparingControlPlane(b.refresh(h)) }
 	}
-	first := task(b.lead, "the file changes "+report.Names(settings, report.Most), apply.reading(b.documents(to)))
-	others := tasks(b.followers(spec.ControlPlane, spec.Worker), hasOldConfig, func(h spec.Host) []Step { return []Step{refresh(h)} })
+	first := task(b.lead, "the file changes "+report.Names(settings, report.Most), apply.Reading(b.documents(to)))
+	others := tasks(b.followers(spec.ControlPlane, spec.Worker), hasOldConfig, func(h spec.Host) []step.Step { return []step.Step{refresh(h)} })
 	// The previous configuration of an unfinished rollout may be the one that does not work.
-	if !slices.ContainsFunc(settings, isOneWay) && b.state.Cluster.Status.Rollout == nil {
-		first.TakeBack = []Step{apply.reading(b.documents(from))}
+	if !slices.ContainsFunc(settings, isOneWay) && b.State.Cluster.Status.Rollout == nil {
+		first.TakeBack = []step.Step{apply.Reading(b.documents(from))}
 		for i := range others {
 			others[i].TakeBack = others[i].Steps
 		}
 	}
-	b.add(Stage{Name: "configure", Pace: Rolling}, first)
-	b.add(Stage{Name: "refresh", Pace: Rolling}, others...)
+	b.add(step.Stage{Name: "configure", Pace: step.Rolling}, first)
+	b.add(step.Stage{Name: "refresh", Pace: step.Rolling}, others...)
 }
 
 func concernsControlPlane(setting string) bool {
@@ -150,9 +154,9 @@ func concernsControlPlane(setting string) bool {
 
 // sparingControlPlane returns a step that restarts only the kubelet. If a component is due for a restart all the
 // same, the node command itself refuses an outage.
-func sparingControlPlane(s Step) Step {
-	s.Effects = where(s.Effects, func(e Effect) bool { return e.Kind != Restarts })
-	return s.also(RestartsServices)
+func sparingControlPlane(s step.Step) step.Step {
+	s.Effects = where(s.Effects, func(e step.Effect) bool { return e.Kind != step.Restarts })
+	return s.Also(step.RestartsServices)
 }
 
 // oneWay matches the settings on which stored data or issued credentials may depend from their first moment.
@@ -171,13 +175,13 @@ func (b *builder) documents(c *config.Cluster) []byte {
 
 // wanted returns the file's configuration, without what other stages change.
 func (b *builder) wanted(from *config.Cluster) *config.Cluster {
-	given := b.spec.Cluster
+	given := b.Spec.Cluster
 	given.Version, given.ControlPlaneEndpoint = from.Version, from.ControlPlaneEndpoint
 	if given.Etcd.Local != nil { // Merge may write to it
 		given.Etcd.Local = new(*given.Etcd.Local)
 	}
 	given.APIServerSANs = b.certificateNames(from)
-	to := rollout.Merge(from, &given, b.spec.Kinds)
+	to := rollout.Merge(from, &given, b.Spec.Kinds)
 	if b.movesEtcd() {
 		to.Etcd = given.Etcd
 	}
@@ -188,13 +192,13 @@ func (b *builder) wanted(from *config.Cluster) *config.Cluster {
 // certificateNames keeps the names that the cluster has, unless the user gives them up: clients
 // that hactl cannot see may still use a previous endpoint.
 func (b *builder) certificateNames(from *config.Cluster) []string {
-	listed := b.spec.Cluster.APIServerSANs
+	listed := b.Spec.Cluster.APIServerSANs
 	isOld := func(name string) bool {
 		return !slices.Contains(listed, name) && name != from.ControlPlaneEndpoint.Host
 	}
 	all := slices.Concat(from.APIServerSANs, where(listed, func(n string) bool { return !slices.Contains(from.APIServerSANs, n) }))
 	old := strings.Join(where(all, isOld), ", ")
-	switch c := b.state.Cluster; {
+	switch c := b.State.Cluster; {
 	case old == "":
 	case !b.options.ForgetOld:
 		b.note("the API servers' certificates keep %s; when no client uses that any more: --forget-old", old)
@@ -208,7 +212,7 @@ func (b *builder) certificateNames(from *config.Cluster) []string {
 
 // finishRollout refreshes the nodes that an earlier run has not reached.
 func (b *builder) finishRollout() {
-	c := b.state.Cluster
+	c := b.State.Cluster
 	if c.Status.Rollout == nil || b.endpointMoves(c.Config) {
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -122,7 +123,7 @@ func (d *Diagnosis) isRetired(lb nodeinfo.LoadBalancer) bool {
 	if !lb.Installed || lb.Enabled {
 		return false
 	}
-	servers := serverAddresses(lb.Servers)
+	servers := view.ServerAddresses(lb.Servers)
 	return !slices.ContainsFunc(d.Spec.Hosts, func(h spec.Host) bool {
 		mayServe := h.Role == spec.ControlPlane && (d.Hosts[h.Name] == nil || d.serves(h))
 		return mayServe && (len(servers) == 0 || slices.Contains(servers, h.Address))
@@ -223,7 +224,7 @@ func (d *Diagnosis) offers(h spec.Host, damage nodeinfo.Damage, r nodeinfo.Remed
 		return h.Role.IsNode() && d.signer(h).Name != ""
 	case nodeinfo.EtcdClient:
 		return h.Role == spec.ControlPlane && slices.ContainsFunc(d.serving(spec.Etcd), func(member spec.Host) bool {
-			return slices.Contains(d.Hosts[member.Name].Shared, EtcdCAKey)
+			return slices.Contains(d.Hosts[member.Name].Shared, view.EtcdCAKey)
 		})
 	case nodeinfo.Balance:
 		return h.Role == spec.LoadBalancer
@@ -245,7 +246,7 @@ func (d *Diagnosis) source(h spec.Host, file string) spec.Host {
 			return spec.Host{}
 		}
 	case spec.Etcd:
-		if file != pki+spec.EtcdCA && file != EtcdCAKey {
+		if file != pki+spec.EtcdCA && file != view.EtcdCAKey {
 			return spec.Host{}
 		}
 	default:

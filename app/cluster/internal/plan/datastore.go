@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -17,28 +18,28 @@ const toEtcd = "to move the data to etcd, set datastore: {type: etcd} in HighAva
 func (b *builder) followDatastore() bool {
 	planes := b.joined(spec.ControlPlane)
 	for _, h := range planes {
-		f := b.facts(h)
+		f := b.Facts(h)
 		// An interrupted migration may have left the API server stopped.
-		interrupted := f.Files[nodefiles.KineBeforeMigration] != "" || b.state.Cluster == nil && f.Files[nodefiles.KineSettings] != ""
-		if interrupted && b.spec.WantsEtcd {
+		interrupted := f.Files[nodefiles.KineBeforeMigration] != "" || b.State.Cluster == nil && f.Files[nodefiles.KineSettings] != ""
+		if interrupted && b.Spec.WantsEtcd {
 			b.migrate(h)
 			return true
 		}
 	}
-	if b.state.Cluster == nil || b.state.Cluster.Config.Datastore == nil || b.spec.Cluster.Datastore != nil {
+	if b.State.Cluster == nil || b.State.Cluster.Config.Datastore == nil || b.Spec.Cluster.Datastore != nil {
 		return false
 	}
-	have := b.state.Cluster.Config.Datastore
+	have := b.State.Cluster.Config.Datastore
 	switch {
 	case b.wantsEtcdHosts():
 		b.fail(phases.CodeUnsafe.Fault("the cluster's data is in "+string(have.Type)+", but the file has etcd hosts", nil,
 			"first leave them out; "+toEtcd))
-	case b.spec.WantsEtcd && (len(planes) > 1 || len(b.unlistedPlanes(true)) > 0):
+	case b.Spec.WantsEtcd && (len(planes) > 1 || len(b.unlistedPlanes(true)) > 0):
 		b.fail(phases.CodeUnsafe.Fault("only a single control plane can move its data to etcd", nil,
 			"first remove the others with absent: true, and add them again afterwards"))
-	case b.spec.WantsEtcd:
+	case b.Spec.WantsEtcd:
 		b.migrate(b.lead)
-	case b.spec.LocalEtcd, !have.Shared() && len(b.spec.Present(spec.ControlPlane)) > 1:
+	case b.Spec.LocalEtcd, !have.Shared() && len(b.Spec.Present(spec.ControlPlane)) > 1:
 		b.fail(phases.CodeUnsafe.Fault("the cluster's data is in "+string(have.Type)+", but the file describes a cluster with etcd", nil, toEtcd))
 	default:
 		b.note("the cluster's data stays in %s, which the file does not say; %s", have.Type, toEtcd)
@@ -51,20 +52,20 @@ func (b *builder) migrate(h spec.Host) {
 	b.lead = h
 	b.continueAfter("the move of the data to etcd")
 	b.Consequences = append(b.Consequences, "the API stops while its data is copied to etcd; the old database stays, but there is no way back to it")
-	steps := append(b.install(h), hactl(h, "datastore", "migrate", "--to", "etcd").does(Restarts, AddsMember, NeedsRelease))
-	b.add(Stage{Name: "migrate", Pace: Serial}, task(h, "the file has datastore: {type: etcd}", steps...))
+	steps := append(b.install(h), hactl(h, "datastore", "migrate", "--to", "etcd").does(step.Restarts, step.AddsMember, step.NeedsRelease))
+	b.add(step.Stage{Name: "migrate", Pace: step.Serial}, task(h, "the file has datastore: {type: etcd}", steps...))
 }
 
 // restoreDatastore is Recover for a cluster whose data is in SQL. The node refuses a database that is not empty.
 func (b *builder) restoreDatastore(from Snapshot) {
-	store, begun := b.spec.Cluster.Datastore, b.hasBegun(from)
+	store, begun := b.Spec.Cluster.Datastore, b.hasBegun(from)
 	switch {
-	case b.state.Cluster != nil && !begun:
+	case b.State.Cluster != nil && !begun:
 		b.fail(phases.CodeUnsafe.Fault("the cluster works, so there is nothing to recover", nil, "to add or replace hosts: hactl cluster apply"))
 	case from.File == "":
 		b.fail(phases.CodeUsage.Fault(fmt.Sprintf("a cluster with %s is recovered only from a snapshot", store.Type), nil,
 			"if the database still has the data: "+RepairCommand, "otherwise name one: --snapshot FILE"))
-	case b.state.Cluster != nil:
+	case b.State.Cluster != nil:
 		b.finishRecovery(nil, from)
 	default:
 		for _, h := range b.joined(spec.ControlPlane) {
@@ -75,9 +76,9 @@ func (b *builder) restoreDatastore(from Snapshot) {
 		b.restore(from, nil)
 	}
 	// A database begins its revisions again, and a watch from a later one would stay silent.
-	b.add(Stage{Name: "reconnect", Pace: Parallel}, tasks(b.joined(spec.Worker), "it remembers the lost database", func(h spec.Host) []Step {
-		return []Step{
-			command(h, "systemctl", "restart", "kubelet").does(RestartsServices),
+	b.add(step.Stage{Name: "reconnect", Pace: step.Parallel}, tasks(b.joined(spec.Worker), "it remembers the lost database", func(h spec.Host) []step.Step {
+		return []step.Step{
+			command(h, "systemctl", "restart", "kubelet").does(step.RestartsServices),
 			restartContainers(h, "io.kubernetes.pod.namespace=kube-system"),
 		}
 	})...)

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases/shared/drain"
@@ -13,29 +14,29 @@ import (
 // drain until the check has passed after it. So a run after a failed or an interrupted one waits, too.
 const ChecksDueFile = config.KubeletDir + "/hactl-drain-checks-due"
 
-func (b *builder) hasDrainChecks(h spec.Host) bool { return len(b.spec.DrainChecksOf(h)) > 0 }
+func (b *builder) hasDrainChecks(h spec.Host) bool { return len(b.Spec.DrainChecksOf(h)) > 0 }
 
 // isDrained reports whether an earlier run has taken a node out of service.
 func (b *builder) isDrained(h spec.Host) bool {
-	if b.state.Cluster == nil {
-		return b.facts(h).ResumePending
+	if b.State.Cluster == nil {
+		return b.Facts(h).ResumePending
 	}
-	node := b.state.Cluster.Nodes[h.Name]
-	return node.Spec.Unschedulable && (drain.Pending(&node) || b.facts(h).ResumePending)
+	node := b.State.Cluster.Nodes[h.Name]
+	return node.Spec.Unschedulable && (drain.Pending(&node) || b.Facts(h).ResumePending)
 }
 
-func (b *builder) hostOf(t Task) spec.Host {
-	return b.spec.Hosts[slices.IndexFunc(b.spec.Hosts, func(h spec.Host) bool { return h.Name == t.Host })]
+func (b *builder) hostOf(t step.Task) spec.Host {
+	return b.Spec.Hosts[slices.IndexFunc(b.Spec.Hosts, func(h spec.Host) bool { return h.Name == t.Host })]
 }
 
 // guardDrains adds the drain checks to a finished plan: before each drain of a node that they select, and at
 // the end. It finds the drains by their effects, so that none can miss them.
 func (b *builder) guardDrains() {
 	planes := where(b.joined(spec.ControlPlane), func(h spec.Host) bool { return !h.Absent })
-	if len(b.spec.DrainChecks) == 0 || len(planes) == 0 || b.refused() {
+	if len(b.Spec.DrainChecks) == 0 || len(planes) == 0 || b.refused() {
 		return
 	}
-	g := &guard{builder: b, on: planes[0], returned: map[string]bool{}, last: map[string]*Task{}}
+	g := &guard{builder: b, on: planes[0], returned: map[string]bool{}, last: map[string]*step.Task{}}
 	if slices.Contains(names(planes), b.lead.Name) {
 		g.on = b.lead
 	}
@@ -45,7 +46,7 @@ func (b *builder) guardDrains() {
 			g.before(&stage.Tasks[i])
 		}
 	}
-	b.add(Stage{Name: "wait for drain checks", Pace: Serial}, tasks(b.answering(spec.ControlPlane, spec.Worker),
+	b.add(step.Stage{Name: "wait for drain checks", Pace: step.Serial}, tasks(b.Answering(spec.ControlPlane, spec.Worker),
 		"it is the last node that was drained for these checks", g.after)...)
 }
 
@@ -57,36 +58,36 @@ type guard struct {
 	// returned has the nodes that the tasks so far have put back into service.
 	returned map[string]bool
 	// last has, by the name of a check, the latest task that drains one of its nodes.
-	last map[string]*Task
+	last map[string]*step.Task
 }
 
 // selects reports whether a task drains a node that has checks, or completes what followed its drain.
-func (g *guard) selects(t Task) bool {
-	return (t.Has(EvictsPods) || g.returns(t)) && g.hasDrainChecks(g.hostOf(t))
+func (g *guard) selects(t step.Task) bool {
+	return (t.Has(step.EvictsPods) || g.returns(t)) && g.hasDrainChecks(g.hostOf(t))
 }
 
 // returns reports whether a task ends the drain that an earlier run has left of its node.
-func (g *guard) returns(t Task) bool {
-	if !t.Role.IsNode() || !t.Has(EvictsPods, Resumes, RemovesNode) || g.returned[t.Host] {
+func (g *guard) returns(t step.Task) bool {
+	if !t.Role.IsNode() || !t.Has(step.EvictsPods, step.Resumes, step.RemovesNode) || g.returned[t.Host] {
 		return false
 	}
 	h := g.hostOf(t)
-	return !g.lost(h) && g.facts(h) != nil && g.isDrained(h)
+	return !g.Lost(h) && g.Facts(h) != nil && g.isDrained(h)
 }
 
 // drainedFirst moves the tasks of drained nodes before the first check, which may not pass without these nodes.
-func (g *guard) drainedFirst(list []Task) {
-	first := slices.IndexFunc(list, func(t Task) bool { return g.selects(t) && !g.returns(t) })
+func (g *guard) drainedFirst(list []step.Task) {
+	first := slices.IndexFunc(list, func(t step.Task) bool { return g.selects(t) && !g.returns(t) })
 	if first < 0 {
 		return
 	}
 	rest, canary := list[first:], list[first].Canary
-	copy(rest, append(where(rest, g.returns), where(rest, func(t Task) bool { return !g.returns(t) })...))
+	copy(rest, append(where(rest, g.returns), where(rest, func(t step.Task) bool { return !g.returns(t) })...))
 	rest[0].Canary = rest[0].Canary || canary
 }
 
 // before gives a task the checks of its node.
-func (g *guard) before(t *Task) {
+func (g *guard) before(t *step.Task) {
 	returns, selected := g.returns(*t), g.selects(*t)
 	if returns {
 		g.returned[t.Host] = true
@@ -94,7 +95,7 @@ func (g *guard) before(t *Task) {
 	if !selected {
 		return
 	}
-	checks := g.spec.DrainChecksOf(g.hostOf(*t))
+	checks := g.Spec.DrainChecksOf(g.hostOf(*t))
 	for _, c := range checks {
 		g.last[c.Name] = t
 	}
@@ -107,17 +108,17 @@ func (g *guard) before(t *Task) {
 }
 
 // drainBegins returns the index of the first step of a task's drain, or zero if that is over.
-func drainBegins(t Task) int {
-	return max(0, slices.IndexFunc(t.Steps, func(s Step) bool { return s.Action == Forecast || s.Has(EvictsPods) }))
+func drainBegins(t step.Task) int {
+	return max(0, slices.IndexFunc(t.Steps, func(s step.Step) bool { return s.Action == step.Forecast || s.Has(step.EvictsPods) }))
 }
 
 // after returns the steps for a node at the end of the plan, and has its drain leave ChecksDueFile. What an
 // earlier run has left is not awaited while hosts are lost: the checks may need their successors.
-func (g *guard) after(h spec.Host) (steps []Step) {
-	left := g.facts(h).Files[ChecksDueFile] != "" && !h.Absent
+func (g *guard) after(h spec.Host) (steps []step.Step) {
+	left := g.Facts(h).Files[ChecksDueFile] != "" && !h.Absent
 	marked := left
 	var due []spec.DrainCheck
-	for _, c := range g.spec.DrainChecksOf(h) {
+	for _, c := range g.Spec.DrainChecksOf(h) {
 		switch t := g.last[c.Name]; {
 		case t == nil && left && len(g.options.Lost) > 0:
 			g.caveat("because of --lost, the drain check " + c.Name + " is not awaited, although it has not passed since the drain of " + h.Name)
@@ -140,13 +141,13 @@ func (g *guard) after(h spec.Host) (steps []Step) {
 	return steps
 }
 
-func (g *guard) await(checks []spec.DrainCheck) Step {
+func (g *guard) await(checks []spec.DrainCheck) step.Step {
 	var list []string
 	for _, c := range checks {
 		list = append(list, c.Name)
 	}
-	s := action(g.on, AwaitChecks).does(Reads).titled("await the drain checks " + strings.Join(list, ", "))
+	s := action(g.on, step.AwaitChecks).does(step.Reads).Titled("await the drain checks " + strings.Join(list, ", "))
 	s.DrainChecks = checks
-	s.Drained = names(where(g.present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return g.isDrained(h) && !g.returned[h.Name] }))
+	s.Drained = names(where(g.Present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return g.isDrained(h) && !g.returned[h.Name] }))
 	return s
 }

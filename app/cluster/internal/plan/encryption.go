@@ -3,6 +3,8 @@ package plan
 import (
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases/shared/atrest"
@@ -26,8 +28,8 @@ type EncryptionChange struct {
 }
 
 // ChangeEncryption returns the plan that takes all control planes through a change.
-func ChangeEncryption(s *spec.Spec, state *State, o Options, c EncryptionChange) (*Plan, error) {
-	return build(s, state, o, maintain, func(b *builder) {
+func ChangeEncryption(s *spec.Spec, state *view.State, o Options, c EncryptionChange) (*step.Plan, error) {
+	return build(s, state, o, view.Maintain, func(b *builder) {
 		if !b.prepareRotation(spec.ControlPlane) {
 			return
 		}
@@ -48,7 +50,7 @@ func (b *builder) changeEncryption(c EncryptionChange, reason string) {
 	} else if b.rotation(rotation.Encryption) != nil {
 		first = then // a repetition after a lost answer must not begin another one
 	}
-	b.staged(Stage{Name: string(c.Action) + " encryption"}, reason, b.joined(spec.ControlPlane), first, then)
+	b.staged(step.Stage{Name: string(c.Action) + " encryption"}, reason, b.joined(spec.ControlPlane), first, then)
 }
 
 // followEncryption makes encryption at rest what the file says. Only an explicit false turns it off.
@@ -59,7 +61,7 @@ func (b *builder) followEncryption(from *config.Cluster) {
 	switch mode := atrest.ModeOf(to); {
 	case to.WantsEncryption():
 		action, due = EnableEncryption, mode == atrest.Disabled
-	case b.spec.Cluster.SecretsEncryption == config.Off:
+	case b.Spec.Cluster.SecretsEncryption == config.Off:
 		action, due = DisableEncryption, mode == atrest.Enabled
 	}
 	if r := b.rotation(rotation.Encryption); r != nil {

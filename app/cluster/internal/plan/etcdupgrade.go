@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
@@ -16,10 +17,10 @@ import (
 
 // etcdVersions returns those of the etcd hosts after the stages so far, by name.
 func (b *builder) etcdVersions() map[string]string {
-	versions, fresh := map[string]string{}, *b.state.Cluster.Config
+	versions, fresh := map[string]string{}, *b.State.Cluster.Config
 	b.matchEtcdMembers(&fresh)
-	for _, h := range b.present(spec.Etcd) {
-		if m := b.etcdMember(h); m != nil && release.Etcd(m.Version).Minor() != "" {
+	for _, h := range b.Present(spec.Etcd) {
+		if m := b.EtcdMember(h); m != nil && release.Etcd(m.Version).Minor() != "" {
 			versions[h.Name] = m.Version
 		} else if !b.votes(h) {
 			versions[h.Name], _, _ = strings.Cut(fresh.EtcdTag(), "-")
@@ -39,7 +40,7 @@ func (u *upgrader) upgradeEtcdHosts(version string) {
 			goal = v
 		}
 	}
-	if behind && u.spec.EtcdVersion == "" && u.whyEtcdStays() == "" {
+	if behind && u.Spec.EtcdVersion == "" && u.whyEtcdStays() == "" {
 		u.takeEtcdHosts(strings.TrimSuffix(goal, "-0"), version)
 	}
 }
@@ -47,9 +48,9 @@ func (u *upgrader) upgradeEtcdHosts(version string) {
 // whyEtcdStays says why this run cannot replace the program of the etcd hosts, "" if it can.
 func (u *upgrader) whyEtcdStays() string {
 	switch {
-	case slices.ContainsFunc(u.present(spec.Etcd), func(h spec.Host) bool { return u.facts(h).Etcd.Packaged }):
+	case slices.ContainsFunc(u.Present(spec.Etcd), func(h spec.Host) bool { return u.Facts(h).Etcd.Packaged }):
 		return "a package has installed it"
-	case u.spec.FromBundle:
+	case u.Spec.FromBundle:
 		return "a bundle has etcd only for new hosts"
 	}
 	return ""
@@ -57,7 +58,7 @@ func (u *upgrader) whyEtcdStays() string {
 
 // followNamedEtcd gives the etcd hosts the version that the file names.
 func (u *upgrader) followNamedEtcd() {
-	goal := u.spec.EtcdVersion
+	goal := u.Spec.EtcdVersion
 	others := where(slices.Collect(maps.Values(u.etcd)), func(v string) bool { return release.Compare(v, goal) != 0 })
 	if goal == "" || len(others) == 0 {
 		return
@@ -76,7 +77,7 @@ func (u *upgrader) followNamedEtcd() {
 
 // takeEtcdHosts adds a stage for each step on the way to a version of etcd.
 func (u *upgrader) takeEtcdHosts(goal, cause string) {
-	hosts := u.present(spec.Etcd)
+	hosts := u.Present(spec.Etcd)
 	if u.blocked("the upgrade of etcd") {
 		return
 	}
@@ -85,37 +86,37 @@ func (u *upgrader) takeEtcdHosts(goal, cause string) {
 		return
 	}
 	for {
-		var round []Task
+		var round []step.Task
 		var to string
 		for _, h := range hosts {
 			from := u.etcd[h.Name]
 			next, _, _ := strings.Cut(etcdstep.Next(from, goal, slices.Collect(maps.Values(u.etcd))), "-")
-			if u.spec.EtcdVersion != "" && release.Older(goal, from) {
+			if u.Spec.EtcdVersion != "" && release.Older(goal, from) {
 				next = goal
 			}
 			if next == from || to != "" && next != to {
 				continue
 			}
-			step := hactl(h, "etcd", "upgrade", next).does(PausesMember, setsVersion(programEtcd, next)).with(u.spec.SourceFlags()...)
+			s := hactl(h, "etcd", "upgrade", next).does(step.PausesMember, step.VersionOf(step.ProgramEtcd, next)).With(u.Spec.SourceFlags()...)
 			if u.options.NoSnapshot || len(round) > 0 {
-				step = step.with("--no-snapshot")
+				s = s.With("--no-snapshot")
 			}
-			round = append(round, task(h, "it runs etcd "+from, step))
+			round = append(round, task(h, "it runs etcd "+from, s))
 			to, u.etcd[h.Name] = next, next
 		}
 		if len(round) == 0 {
 			return
 		}
-		u.add(Stage{Name: "etcd " + to, Pace: Serial}, round...)
+		u.add(step.Stage{Name: "etcd " + to, Pace: step.Serial}, round...)
 	}
 }
 
 // noteEtcdHosts names the etcd hosts that stay a minor version behind the file's release.
 func (u *upgrader) noteEtcdHosts() {
-	goal, _, _ := strings.Cut(etcdstep.Goal(release.Nearest(u.spec.Cluster.Version)), "-")
+	goal, _, _ := strings.Cut(etcdstep.Goal(release.Nearest(u.Spec.Cluster.Version)), "-")
 	old := where(slices.Sorted(maps.Keys(u.etcd)), func(name string) bool { return etcdstep.Minors(u.etcd[name], goal) > 0 })
-	if len(old) > 0 && u.spec.EtcdVersion == "" {
+	if len(old) > 0 && u.Spec.EtcdVersion == "" {
 		u.note("%s stay behind etcd %s, which comes with %s; to follow, run for each in turn: "+advice.On(advice.SomeHost, "hactl etcd upgrade %s"),
-			report.Names(old, report.Most), release.Etcd(goal).Minor(), u.spec.Cluster.Version, goal)
+			report.Names(old, report.Most), release.Etcd(goal).Minor(), u.Spec.Cluster.Version, goal)
 	}
 }

@@ -6,41 +6,36 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
-// stagingDir has the new content of files until hactl node reload has tried it.
-const stagingDir = "/run/hactl-staged"
-
-func write(h spec.Host, file spec.File, path string) Step {
+func write(h spec.Host, file spec.File, path string) step.Step {
 	s := writeFile(h, path, file.Content)
 	s.Source, s.Mode = file.From, file.Mode
 	return s
 }
 
-// serves reports whether a restart on a host can affect the cluster.
-func (h *HostState) serves() bool { return h.Joined() || h.Role == nodeinfo.EtcdHost }
-
 // writeFiles returns the steps for the files of a host, except those that reloadFiles rolls out.
-func (b *builder) writeFiles(h spec.Host) (steps []Step) {
-	f := b.facts(h)
-	for _, file := range b.spec.FilesOf(h) {
+func (b *builder) writeFiles(h spec.Host) (steps []step.Step) {
+	f := b.Facts(h)
+	for _, file := range b.Spec.FilesOf(h) {
 		b.checkStaticPod(h, file)
 		if f.Files[file.To] == file.SHA256 || len(f.Readers[file.To]) > 0 {
 			if mode := fmt.Sprintf("%04o", file.Mode); file.Mode != 0 && f.Files[file.To] != "" && f.Modes[file.To] != mode {
-				steps = append(steps, command(h, "chmod", mode, file.To).does(WritesFiles))
+				steps = append(steps, command(h, "chmod", mode, file.To).does(step.WritesFiles))
 			}
 			continue
 		}
 		steps = append(steps, write(h, file, file.To))
-		if f.serves() || f.LoadBalancer.Running {
+		if f.Serves() || f.LoadBalancer.Running {
 			b.noteNoRestart(h, file)
 		}
 	}
-	if !f.serves() {
+	if !f.Serves() {
 		steps = append(steps, b.reloadTask(h).Steps...)
 	}
 	return steps
@@ -50,14 +45,14 @@ func (b *builder) noteNoRestart(h spec.Host, file spec.File) {
 	if file.From == "" || file.To == spec.ChecksumPath { // only hactl reads these
 		return
 	}
-	c := &b.spec.Cluster
+	c := &b.Spec.Cluster
 	for _, v := range slices.Concat(c.APIServer.ExtraVolumes, c.ControllerManager.ExtraVolumes, c.Scheduler.ExtraVolumes) {
 		if h.Role == spec.ControlPlane && strings.HasPrefix(file.To+"/", strings.TrimSuffix(v.HostPath, "/")+"/") {
 			return // the component restarts for its new volume
 		}
 	}
 	note := "no component is known to read " + file.To + ", so writing it restarts nothing"
-	if dir := b.spec.Join(h, spec.Invitation{}).PatchesDir; dir != "" && strings.HasPrefix(file.To, dir) {
+	if dir := b.Spec.Join(h, spec.Invitation{}).PatchesDir; dir != "" && strings.HasPrefix(file.To, dir) {
 		note = "joined nodes keep their patches; to replace those, run for each: " + advice.On(advice.SomeHost, "hactl upgrade node --patches "+dir)
 	}
 	b.caveat(note)
@@ -66,23 +61,23 @@ func (b *builder) noteNoRestart(h spec.Host, file spec.File) {
 // reloadFiles changes the files that components read one host after the other, so that a wrong
 // file reaches only the first.
 func (b *builder) reloadFiles() {
-	var list []Task
-	for _, h := range where(b.present(allRoles...), func(h spec.Host) bool { return b.facts(h).serves() }) {
+	var list []step.Task
+	for _, h := range where(b.Present(allRoles...), func(h spec.Host) bool { return b.Facts(h).Serves() }) {
 		if t := b.reloadTask(h); len(t.Steps) > 0 {
 			list = append(list, t)
 		}
 	}
 	if len(list) > 0 && !b.blocked("the change of files") {
-		b.add(Stage{Name: "reload", Pace: Rolling}, list...)
+		b.add(step.Stage{Name: "reload", Pace: step.Rolling}, list...)
 	}
 }
 
-func (b *builder) reloadTask(h spec.Host) Task {
-	f, t := b.facts(h), task(h, "")
+func (b *builder) reloadTask(h spec.Host) step.Task {
+	f, t := b.Facts(h), task(h, "")
 	var paths, readers []string
-	for _, file := range b.spec.FilesOf(h) {
+	for _, file := range b.Spec.FilesOf(h) {
 		if len(f.Readers[file.To]) > 0 && (f.Files[file.To] != file.SHA256 || slices.Contains(f.Unread, file.To)) {
-			t.Steps = append(t.Steps, write(h, file, stagingDir+file.To))
+			t.Steps = append(t.Steps, write(h, file, step.StagingDir+file.To))
 			paths, readers = append(paths, file.To), append(readers, f.Readers[file.To]...)
 		}
 	}
@@ -95,14 +90,14 @@ func (b *builder) reloadTask(h spec.Host) Task {
 }
 
 // reload returns the steps that put files of stagingDir into use.
-func (b *builder) reload(h spec.Host, paths ...string) []Step {
-	args := append([]string{"node", "reload", "--from", stagingDir}, paths...)
-	step := hactl(h, args...).does(RestartsServices)
+func (b *builder) reload(h spec.Host, paths ...string) []step.Step {
+	args := append([]string{"node", "reload", "--from", step.StagingDir}, paths...)
+	s := hactl(h, args...).does(step.RestartsServices)
 	onlyStaticPods := !slices.ContainsFunc(paths, func(path string) bool {
-		return !slices.Equal(b.facts(h).Readers[path], []string{nodeinfo.StaticPodReader})
+		return !slices.Equal(b.Facts(h).Readers[path], []string{nodeinfo.StaticPodReader})
 	})
-	if b.facts(h).serves() && !onlyStaticPods {
-		step = b.restart(h, args...)
+	if b.Facts(h).Serves() && !onlyStaticPods {
+		s = b.restart(h, args...)
 	}
-	return []Step{step, removeDir(h, stagingDir)}
+	return []step.Step{s, removeDir(h, step.StagingDir)}
 }

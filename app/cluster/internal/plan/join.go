@@ -1,11 +1,12 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
@@ -22,7 +23,7 @@ func Kubectl(s *spec.Spec, h spec.Host, args ...string) []string {
 
 // kubectl drafts a step that runs kubectl on the lead.
 func (b *builder) kubectl(args ...string) draft {
-	return command(b.lead, Kubectl(b.spec, b.lead, args...)...)
+	return command(b.lead, Kubectl(b.Spec, b.lead, args...)...)
 }
 
 // FieldManager is the name under which the API server knows what hactl cluster has applied.
@@ -35,7 +36,7 @@ func (b *builder) apply(flags ...string) draft {
 
 // newcomers returns the hosts that have yet to become nodes, and can do so now.
 func (b *builder) newcomers() []spec.Host {
-	return where(b.present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
+	return where(b.Present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
 		return !b.members[h.Name] && (h.Role == spec.Worker || !b.blocked("the join of "+h.Name))
 	})
 }
@@ -46,7 +47,7 @@ func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 	b.Endpoint = b.joinEndpoint(cluster)
 	b.deleteLeftTokens()
 	if len(hosts) == 0 {
-		b.add(Stage{Name: "pod network", Pace: Serial}, b.flannel(cluster))
+		b.add(step.Stage{Name: "pod network", Pace: step.Serial}, b.flannel(cluster))
 		b.markNodes(nil)
 		return
 	}
@@ -59,94 +60,89 @@ func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 }
 
 func (b *builder) joinEndpoint(cluster *config.Cluster) config.HostPort {
-	return (&config.Init{Cluster: *cluster, Local: b.spec.APIServer(b.lead)}).Endpoint()
+	return (&config.Init{Cluster: *cluster, Local: b.Spec.APIServer(b.lead)}).Endpoint()
 }
 
-func joinCommand(h spec.Host) Step {
-	return hactl(h, "join", "--config", "-", "--skip-check").does(AddsNode)
+func joinCommand(h spec.Host) step.Step {
+	return hactl(h, "join", "--config", "-", "--skip-check").does(step.AddsNode)
 }
 
 // admit lets hosts join, with a token that exists only meanwhile. Other tasks run beside the joins.
-func (b *builder) admit(hosts []spec.Host, beside ...Task) {
+func (b *builder) admit(hosts []spec.Host, beside ...step.Task) {
 	if len(hosts) == 0 {
 		return
 	}
-	joins := tasks(hosts, "it is not a node yet", func(h spec.Host) []Step {
+	joins := tasks(hosts, "it is not a node yet", func(h spec.Host) []step.Step {
 		b.members[h.Name] = true
 		join := joinCommand(h)
 		join.Path = spec.DiscoveryFile
-		return slices.Concat([]Step{join.as(Join).muting(b.evenForNow(spec.ControlPlane))}, b.markAfterJoin(h), b.serveLoopback(h))
+		return slices.Concat([]step.Step{join.As(step.Join).Muting(b.evenForNow(spec.ControlPlane))}, b.markAfterJoin(h), b.serveLoopback(h))
 	})
-	token := hactl(b.lead, "token", "create", "--ttl", "2h", "--description", tokenDescription).does(WritesObjects)
+	token := hactl(b.lead, "token", "create", "--ttl", "2h", "--description", tokenDescription).does(step.WritesObjects)
 	if slices.ContainsFunc(hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane }) {
-		token = token.with("--control-plane")
-		if c := b.state.Cluster; c != nil && c.Status.Uploaded.There {
+		token = token.With("--control-plane")
+		if c := b.State.Cluster; c != nil && c.Status.Uploaded.There {
 			b.note("the uploaded certificates get a new key, so earlier keys and shared secrets join no more control planes")
 		}
 	}
-	b.add(Stage{Name: "create token", Pace: Serial, OnFailure: SpareWorkers},
-		task(b.lead, "hosts need it to join", token.as(Invite)))
-	b.add(Stage{Name: "join", Pace: Parallel, OnFailure: SpareWorkers}, slices.Concat(beside, joins)...)
-	b.add(Stage{Name: "delete token", Pace: Serial, OnFailure: CleanUp},
-		task(b.lead, "the joins have ended", hactl(b.lead, "token", "delete").does(WritesObjects).as(Revoke)))
+	b.add(step.Stage{Name: "create token", Pace: step.Serial, OnFailure: step.SpareWorkers},
+		task(b.lead, "hosts need it to join", token.As(step.Invite)))
+	b.add(step.Stage{Name: "join", Pace: step.Parallel, OnFailure: step.SpareWorkers}, slices.Concat(beside, joins)...)
+	b.add(step.Stage{Name: "delete token", Pace: step.Serial, OnFailure: step.CleanUp},
+		task(b.lead, "the joins have ended", hactl(b.lead, "token", "delete").does(step.WritesObjects).As(step.Revoke)))
 }
 
 // serveLoopback gives a new worker a local balancer if kube-proxy expects one that joins do not
 // install, such as kubespray's nginx.
-func (b *builder) serveLoopback(h spec.Host) []Step {
-	server := ServerOf(b.now().ProxyServer)
+func (b *builder) serveLoopback(h spec.Host) []step.Step {
+	server := view.ServerOf(b.Now().ProxyServer)
 	address, _ := netip.ParseAddr(server.Host)
 	isLocal := address.IsLoopback() || server.Host == "localhost"
-	if h.Role != spec.Worker || !isLocal || b.now().Config.APIBalancer == config.LocalBalancer {
+	if h.Role != spec.Worker || !isLocal || b.Now().Config.APIBalancer == config.LocalBalancer {
 		return nil
 	}
-	return []Step{hactl(h, "lb", "agent", "install", "--bind-port", fmt.Sprint(server.Port)).does(RestartsServices)}
+	return []step.Step{hactl(h, "lb", "agent", "install", "--bind-port", fmt.Sprint(server.Port)).does(step.RestartsServices)}
 }
 
 // evenForNow returns the code of the warning about an even number of etcd members, unless that will stay so.
 func (b *builder) evenForNow(members spec.Role) string {
-	if len(b.spec.Present(members))%2 == 0 {
+	if len(b.Spec.Present(members))%2 == 0 {
 		return ""
 	}
 	return nodeinfo.WarnEvenMembers
 }
 
 // flannel returns the task that installs hactl's own pod network, if that is missing.
-func (b *builder) flannel(cluster *config.Cluster) Task {
+func (b *builder) flannel(cluster *config.Cluster) step.Task {
 	t := task(b.lead, "the cluster lacks the pod network")
-	if name := b.spec.PodNetwork; name != "" && b.now().Flannel == "" {
+	if name := b.Spec.PodNetwork; name != "" && b.Now().Flannel == "" {
 		// Without a file, the phase would take defaults if a join made the API unready for a moment.
-		c := b.spec.Init(b.lead)
+		c := b.Spec.Init(b.lead)
 		c.Cluster = *cluster
-		step := hactl(b.lead, "init", "phase", "pod-network", "--pod-network", name, "--config", "-").does(AffectsPods)
-		if version := b.spec.Versions[nodeinfo.Flannel]; version != "" {
-			step = step.with("--flannel-version", version)
+		s := hactl(b.lead, "init", "phase", "pod-network", "--pod-network", name, "--config", "-").does(step.AffectsPods)
+		if version := b.Spec.Versions[nodeinfo.Flannel]; version != "" {
+			s = s.With("--flannel-version", version)
 		}
-		t.Steps = []Step{step.reading(b.encoded(kubeadm.EncodeInit(c)))}
+		t.Steps = []step.Step{s.Reading(b.encoded(kubeadm.EncodeInit(c)))}
 	}
 	return t
-}
-
-// now returns what the cluster reports, which is nothing before its creation.
-func (b *builder) now() *Cluster {
-	return cmp.Or(b.state.Cluster, &Cluster{Status: &health.Status{Report: &health.Report{}}})
 }
 
 // awaitJoined waits until the new nodes are Ready.
 func (b *builder) awaitJoined() {
 	if len(b.joining) > 0 {
-		b.add(Stage{Name: "wait", Pace: Serial, Needs: b.networkAddons},
-			task(b.lead, "hosts have joined", watch(b.lead, Await, names(b.joining))))
+		b.add(step.Stage{Name: "wait", Pace: step.Serial, Needs: b.networkAddons},
+			task(b.lead, "hosts have joined", watch(b.lead, step.Await, names(b.joining))))
 	}
 	b.joining = nil
 }
 
 // hasPodNetwork reports whether new nodes are known to become Ready without further addons.
 func (b *builder) hasPodNetwork() bool {
-	return b.spec.PodNetwork != "" || slices.ContainsFunc(b.now().Status.Nodes.Items, func(n health.Node) bool { return n.Ready })
+	return b.Spec.PodNetwork != "" || slices.ContainsFunc(b.Now().Status.Nodes.Items, func(n health.Node) bool { return n.Ready })
 }
 
 // mayGetPodNetwork also counts the addons of the file.
 func (b *builder) mayGetPodNetwork() bool {
-	return b.hasPodNetwork() || len(b.spec.Manifests)+len(b.spec.Charts) > 0
+	return b.hasPodNetwork() || len(b.Spec.Manifests)+len(b.Spec.Charts) > 0
 }

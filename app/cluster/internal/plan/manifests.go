@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/manifest"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
@@ -30,37 +31,37 @@ func UnawaitedFileOf(m *spec.Manifest) string {
 	return fmt.Sprintf("%s-%.6x", UnawaitedFile, sha256.Sum256([]byte(m.ID())))
 }
 
-func manifestAddon(m *spec.Manifest) Addon { return Addon("the manifest " + m.ID()) }
+func manifestAddon(m *spec.Manifest) step.Addon { return step.Addon("the manifest " + m.ID()) }
 
 // holders returns the control planes on which an earlier run has left a file.
 func (b *builder) holders(file string) []spec.Host {
-	return where(b.joined(spec.ControlPlane), func(h spec.Host) bool { return b.facts(h).Files[file] != "" })
+	return where(b.joined(spec.ControlPlane), func(h spec.Host) bool { return b.Facts(h).Files[file] != "" })
 }
 
 // manifests adds a stage for each manifest that differs. After is the chart that they follow, or nil.
 func (p *addonPlanner) manifests(name string, list []*spec.Manifest, after *spec.Chart) {
 	for _, m := range list {
-		stage, patience := Stage{Name: name, Addon: manifestAddon(m)}, time.Duration(0)
+		stage, patience := step.Stage{Name: name, Addon: manifestAddon(m)}, time.Duration(0)
 		if p.changed {
 			patience = webhookPatience
 		}
 		if after != nil {
-			stage.Needs = []Addon{chartAddon(after)}
+			stage.Needs = []step.Addon{chartAddon(after)}
 		}
 		// The operator in a chart can need all of the chart's time to serve its kinds.
-		if after != nil && slices.ContainsFunc(p.Stages, func(s Stage) bool { return s.Addon == chartAddon(after) }) {
+		if after != nil && slices.ContainsFunc(p.Stages, func(s step.Stage) bool { return s.Addon == chartAddon(after) }) {
 			patience = cmp.Or(after.Timeout, defaultChartTimeout)
 		}
 		p.manifest(m, stage, patience)
 	}
 }
 
-func (p *addonPlanner) manifest(m *spec.Manifest, stage Stage, patience time.Duration) {
+func (p *addonPlanner) manifest(m *spec.Manifest, stage step.Stage, patience time.Duration) {
 	if m.Problem != nil {
 		p.postpone(stage.Addon, string(stage.Addon)+" cannot be applied", m.Problem.What, m.Problem.Fix)
 		return
 	}
-	if err := p.now().Manifests[m.ID()].Unknown; err != nil {
+	if err := p.Now().Manifests[m.ID()].Unknown; err != nil {
 		p.postpone(stage.Addon, string(stage.Addon)+" cannot be compared with the cluster", phases.Foreign(err.Error()),
 			"see whether an extension of the API is down: "+advice.On(advice.AnyControlPlane, "kubectl get apiservices"))
 		return
@@ -86,8 +87,8 @@ func (p *addonPlanner) manifest(m *spec.Manifest, stage Stage, patience time.Dur
 		waits = append(waits, removeFile(h, marker))
 	}
 	if p.holdsWaits && len(waits) > 0 {
-		later := Stage{Name: "wait for " + m.From, Addon: "the workloads of " + stage.Addon, Needs: append(slices.Clip(stage.Needs), stage.Addon)}
-		later.Tasks = []Task{task(p.lead, "its pods could not start before", waits...)}
+		later := step.Stage{Name: "wait for " + m.From, Addon: "the workloads of " + stage.Addon, Needs: append(slices.Clip(stage.Needs), stage.Addon)}
+		later.Tasks = []step.Task{task(p.lead, "its pods could not start before", waits...)}
 		p.held, waits = append(p.held, later), nil
 	}
 	t.Steps = append(t.Steps, waits...)
@@ -96,7 +97,7 @@ func (p *addonPlanner) manifest(m *spec.Manifest, stage Stage, patience time.Dur
 
 // differenceOf returns what to apply of a manifest. One that is handed over is only ever completed.
 func (p *addonPlanner) differenceOf(m *spec.Manifest, unfinished bool) manifest.Difference {
-	d, compared := p.now().Manifests[m.ID()]
+	d, compared := p.Now().Manifests[m.ID()]
 	switch {
 	case !compared:
 		return manifest.Compare(m.Objects, nil)
@@ -109,7 +110,7 @@ func (p *addonPlanner) differenceOf(m *spec.Manifest, unfinished bool) manifest.
 }
 
 // mayApply reports whether a manifest can be applied in this run. Otherwise it postpones that.
-func (p *addonPlanner) mayApply(stage Stage, d manifest.Difference) bool {
+func (p *addonPlanner) mayApply(stage step.Stage, d manifest.Difference) bool {
 	foreign := where(d.Overrides, func(o manifest.Override) bool { return !o.Marked })
 	if len(foreign) > 0 {
 		loss := foreign[0].String() + ", to which the manifest gives another value"
@@ -125,7 +126,7 @@ func (p *addonPlanner) mayApply(stage Stage, d manifest.Difference) bool {
 }
 
 // applySteps applies namespaces and definitions before the objects that may need them.
-func (p *addonPlanner) applySteps(m *spec.Manifest, d manifest.Difference, patience time.Duration) (steps []Step) {
+func (p *addonPlanner) applySteps(m *spec.Manifest, d manifest.Difference, patience time.Duration) (steps []step.Step) {
 	var flags []string
 	// Without its dry run, the plan may not know all that it overrides; but hactl's own objects it may change.
 	if len(d.Overrides) > 0 || len(d.Edited) > 0 && !d.Unmarked {
@@ -133,9 +134,9 @@ func (p *addonPlanner) applySteps(m *spec.Manifest, d manifest.Difference, patie
 	}
 	apply := func(objects []manifest.Object) {
 		if len(objects) > 0 {
-			step := p.apply(flags...).does(AffectsPods).reading(manifest.Encode(objects))
-			step.Source, step.Patience = m.From, patience
-			steps = append(steps, step)
+			s := p.apply(flags...).does(step.AffectsPods).Reading(manifest.Encode(objects))
+			s.Source, s.Patience = m.From, patience
+			steps = append(steps, s)
 		}
 	}
 	apply(where(d.Due, manifest.Object.IsFoundation))
@@ -146,18 +147,18 @@ func (p *addonPlanner) applySteps(m *spec.Manifest, d manifest.Difference, patie
 		}
 	}
 	if len(definitions) > 0 {
-		steps = append(steps, p.kubectl(slices.Concat([]string{"wait", "--for=condition=Established", waitLimit}, definitions)...).does(Reads))
+		steps = append(steps, p.kubectl(slices.Concat([]string{"wait", "--for=condition=Established", waitLimit}, definitions)...).does(step.Reads))
 	}
 	apply(where(d.Due, func(o manifest.Object) bool { return !o.IsFoundation() }))
 	return steps
 }
 
-func (p *addonPlanner) workloadWaits(objects []manifest.Object) (steps []Step) {
+func (p *addonPlanner) workloadWaits(objects []manifest.Object) (steps []step.Step) {
 	// A DaemonSet never becomes ready on a node that is down.
-	someDown := p.hasPodNetwork() && len(Unready(p.now().Status)) > 0
+	someDown := p.hasPodNetwork() && len(Unready(p.Now().Status)) > 0
 	for _, o := range objects {
 		if o.RollsOut && spec.IsName(o.Name) && spec.IsName(o.Namespace) && (o.Kind != "DaemonSet" || !someDown) {
-			steps = append(steps, p.kubectl("rollout", "status", strings.ToLower(o.Kind)+"/"+o.Name, "--namespace", o.Namespace, waitLimit).does(Reads))
+			steps = append(steps, p.kubectl("rollout", "status", strings.ToLower(o.Kind)+"/"+o.Name, "--namespace", o.Namespace, waitLimit).does(step.Reads))
 		}
 	}
 	return steps
@@ -172,12 +173,12 @@ func (p *addonPlanner) addHeldWaits() {
 
 // forgetUnawaited removes UnawaitedFile once all manifests have been waited for.
 func (p *addonPlanner) forgetUnawaited() {
-	stage := Stage{Name: "clean up", Pace: Serial}
-	for _, m := range p.spec.AllManifests() {
+	stage := step.Stage{Name: "clean up", Pace: step.Serial}
+	for _, m := range p.Spec.AllManifests() {
 		addon := manifestAddon(m)
 		stage.Needs = append(stage.Needs, addon, "the workloads of "+addon)
 	}
-	p.add(stage, tasks(p.holders(UnawaitedFile), "the workloads of the manifests are ready", func(h spec.Host) []Step {
-		return []Step{removeFile(h, UnawaitedFile)}
+	p.add(stage, tasks(p.holders(UnawaitedFile), "the workloads of the manifests are ready", func(h spec.Host) []step.Step {
+		return []step.Step{removeFile(h, UnawaitedFile)}
 	})...)
 }

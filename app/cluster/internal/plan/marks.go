@@ -9,6 +9,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases/kubelet"
 )
@@ -58,21 +60,21 @@ func marksOf(n corev1.Node) (list []string) {
 // markNodes gives all nodes their labels and taints, and then records those. The cluster cannot say
 // in a recovery which it has, so that is left to the next apply.
 func (b *builder) markNodes(newcomers []spec.Host) {
-	if b.intent != converge || b.spec.Keeps(spec.KeepMarks) {
+	if b.Intent != view.Converge || b.Spec.Keeps(spec.KeepMarks) {
 		return
 	}
 	record, edits, due := map[string]spec.Marks{}, map[string]markEdit{}, false
-	for name, m := range b.now().Marks {
-		if _, exists := b.nodes[name]; exists {
+	for name, m := range b.Now().Marks {
+		if _, exists := b.Nodes[name]; exists {
 			record[name] = m
 		}
 	}
 	hosts := where(b.joined(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return !h.Absent })
 	for _, h := range hosts {
-		want := b.spec.Marks(h)
-		old, recorded := b.now().Marks[h.Name]
+		want := b.Spec.Marks(h)
+		old, recorded := b.Now().Marks[h.Name]
 		var e markEdit
-		if b.facts(h).Joined() {
+		if b.Facts(h).Joined() {
 			e = b.editMarks(h, want)
 			if want.Balanced && !old.Balanced && len(e.labels) == 0 { // that alone is not worth a new record
 				old.Balanced = true
@@ -91,15 +93,15 @@ func (b *builder) markNodes(newcomers []spec.Host) {
 			edits[h.Name], due = e, true
 		}
 	}
-	var steps []Step
+	var steps []step.Step
 	if unregistered := where(newcomers, func(h spec.Host) bool { return len(edits[h.Name].labels) > 0 }); len(unregistered) > 0 {
-		steps = append(steps, watch(b.lead, AwaitNodes, names(unregistered)))
+		steps = append(steps, watch(b.lead, step.AwaitNodes, names(unregistered)))
 	}
-	steps = append(steps, b.markSteps("label", WritesObjects, hosts, func(h spec.Host) []string { return edits[h.Name].labels })...)
-	steps = append(steps, b.markSteps("taint", AffectsPods, hosts, func(h spec.Host) []string { return edits[h.Name].taints })...)
-	b.add(Stage{Name: "label and taint", Pace: Serial}, task(b.lead, "Nodes differ from the file", steps...))
+	steps = append(steps, b.markSteps("label", step.WritesObjects, hosts, func(h spec.Host) []string { return edits[h.Name].labels })...)
+	steps = append(steps, b.markSteps("taint", step.AffectsPods, hosts, func(h spec.Host) []string { return edits[h.Name].taints })...)
+	b.add(step.Stage{Name: "label and taint", Pace: step.Serial}, task(b.lead, "Nodes differ from the file", steps...))
 	if due {
-		b.add(Stage{Name: "record", Pace: Serial, OnFailure: SpareWorkers},
+		b.add(step.Stage{Name: "record", Pace: step.Serial, OnFailure: step.SpareWorkers},
 			task(b.lead, "later runs remove only the labels and taints that the file has set", b.recordMarks(record)))
 	}
 }
@@ -125,14 +127,14 @@ func ruleOf(m spec.Marks) planeRule {
 
 // editMarks compares a Node with what the file wants now, and wanted before.
 func (b *builder) editMarks(h spec.Host, want spec.Marks) (e markEdit) {
-	has := marksOf(b.now().Nodes[h.Name])
-	old, recorded := b.now().Marks[h.Name]
+	has := marksOf(b.Now().Nodes[h.Name])
+	old, recorded := b.Now().Marks[h.Name]
 	if !recorded {
 		old = b.guessMarks(h, want, has)
 	}
 	set := slices.Concat(want.Lasting, where(want.Initial, func(mark string) bool { return !slices.Contains(old.Initial, mark) }))
 	unset := slices.Concat(old.Lasting, old.Initial)
-	registers := slices.ContainsFunc(b.spec.Registration(h).Taints, func(t corev1.Taint) bool { return t.ToString() == spec.PlaneTaint })
+	registers := slices.ContainsFunc(b.Spec.Registration(h).Taints, func(t corev1.Taint) bool { return t.ToString() == spec.PlaneTaint })
 	before, after := ruleOf(old), ruleOf(want)
 	switch {
 	case h.Role != spec.ControlPlane:
@@ -169,7 +171,7 @@ func (b *builder) editMarks(h spec.Host, want spec.Marks) (e markEdit) {
 // set again, and names what may be an edit of the file.
 func (b *builder) guessMarks(h spec.Host, want spec.Marks, has []string) (old spec.Marks) {
 	var registered []string
-	for _, flag := range kubelet.ParseFlags(b.facts(h).KubeletFlags) {
+	for _, flag := range kubelet.ParseFlags(b.Facts(h).KubeletFlags) {
 		if name := kubelet.FlagName(flag); name == "node-labels" || name == "register-with-taints" {
 			_, value, _ := strings.Cut(flag, "=")
 			for mark := range strings.SplitSeq(value, ",") {
@@ -195,7 +197,7 @@ func (b *builder) guessMarks(h spec.Host, want spec.Marks, has []string) (old sp
 }
 
 // markSteps returns one command of kubectl for all hosts that need the same arguments.
-func (b *builder) markSteps(verb string, effect EffectKind, hosts []spec.Host, arguments func(spec.Host) []string) (steps []Step) {
+func (b *builder) markSteps(verb string, effect step.EffectKind, hosts []spec.Host, arguments func(spec.Host) []string) (steps []step.Step) {
 	var order []string
 	groups := map[string][]string{}
 	for _, h := range hosts {
@@ -208,16 +210,16 @@ func (b *builder) markSteps(verb string, effect EffectKind, hosts []spec.Host, a
 	}
 	for _, key := range order {
 		args := slices.Concat([]string{verb, "nodes"}, groups[key], strings.Fields(key), []string{"--overwrite"})
-		step := b.kubectl(args...).does(MarksNodes, effect).titled("kubectl " + verb)
+		s := b.kubectl(args...).does(step.MarksNodes, effect).Titled("kubectl " + verb)
 		if strings.Contains(key+" ", ":"+string(corev1.TaintEffectNoExecute)+" ") {
 			b.note("a taint with NoExecute deletes the pods that do not tolerate it at once, whatever their disruption budgets")
 		}
-		steps = append(steps, step)
+		steps = append(steps, s)
 	}
 	return steps
 }
 
-func (b *builder) recordMarks(record map[string]spec.Marks) Step {
+func (b *builder) recordMarks(record map[string]spec.Marks) step.Step {
 	c := corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: metav1.ObjectMeta{Name: MarksRecord, Namespace: metav1.NamespaceSystem},
@@ -226,7 +228,7 @@ func (b *builder) recordMarks(record map[string]spec.Marks) Step {
 	for name, m := range record {
 		c.Data[name] = string(b.encoded(json.Marshal(m)))
 	}
-	step := b.apply().does(WritesObjects).reading(b.encoded(json.Marshal(c)))
-	step.Source = MarksRecord
-	return step
+	s := b.apply().does(step.WritesObjects).Reading(b.encoded(json.Marshal(c)))
+	s.Source = MarksRecord
+	return s
 }

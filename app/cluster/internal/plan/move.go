@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -20,27 +22,27 @@ const EtcdMovedOut = config.ManifestsDir + "/.etcd-moved-out.yaml"
 // Each is planned from what the hosts report, so a move continues, or turns back, from any point.
 
 // wantsEtcdHosts reports whether the file gives etcd to its hosts with that role.
-func (b *builder) wantsEtcdHosts() bool { return len(b.spec.Present(spec.Etcd)) > 0 }
+func (b *builder) wantsEtcdHosts() bool { return len(b.Spec.Present(spec.Etcd)) > 0 }
 
 // wantsStacked reports whether the file gives etcd to the control planes. One that says nothing of
 // etcd leaves an external one where it is.
 func (b *builder) wantsStacked() bool {
-	listed := slices.ContainsFunc(b.spec.Hosts, func(h spec.Host) bool { return h.Role == spec.Etcd })
-	return b.spec.Stacked() && (b.spec.LocalEtcd || listed)
+	listed := slices.ContainsFunc(b.Spec.Hosts, func(h spec.Host) bool { return h.Role == spec.Etcd })
+	return b.Spec.Stacked() && (b.Spec.LocalEtcd || listed)
 }
 
 // movesEtcd reports whether the cluster's configuration has yet to change for a move.
 func (b *builder) movesEtcd() bool {
-	c := b.state.Cluster
-	if c == nil || c.Config == nil || c.Config.Datastore != nil || b.intent != converge {
+	c := b.State.Cluster
+	if c == nil || c.Config == nil || c.Config.Datastore != nil || b.Intent != view.Converge {
 		return false
 	}
-	return b.stacked() && b.wantsEtcdHosts() || !b.stacked() && b.wantsStacked()
+	return b.Stacked() && b.wantsEtcdHosts() || !b.Stacked() && b.wantsStacked()
 }
 
 // memberOn returns the member of etcd that runs on a control plane, nil if there is none.
 func (b *builder) memberOn(h spec.Host) *health.Member {
-	members := b.state.Cluster.Status.Etcd.Members
+	members := b.State.Cluster.Status.Etcd.Members
 	if i := slices.IndexFunc(members, func(m health.Member) bool { return m.Address == h.Address.String() }); i >= 0 {
 		return &members[i]
 	}
@@ -51,13 +53,13 @@ func (b *builder) memberOn(h spec.Host) *health.Member {
 // judge etcd before anything changes.
 func (b *builder) checkMove() {
 	if !b.movesEtcd() {
-		if !b.stacked() && b.spec.Stacked() && b.state.Cluster.Config.Datastore == nil {
+		if !b.Stacked() && b.Spec.Stacked() && b.State.Cluster.Config.Datastore == nil {
 			b.note("etcd stays external; to move it to the control planes, set etcd: {local: {}}")
 		}
 		return
 	}
-	changing := where(b.spec.Hosts, func(h spec.Host) bool {
-		return h.Role == spec.ControlPlane && (b.silent(h) && b.known(h) || b.facts(h) != nil && h.Absent == b.members[h.Name])
+	changing := where(b.Spec.Hosts, func(h spec.Host) bool {
+		return h.Role == spec.ControlPlane && (b.Silent(h) && b.Known(h) || b.Facts(h) != nil && h.Absent == b.members[h.Name])
 	})
 	if others := append(names(changing), b.unlistedPlanes(true)...); len(others) > 0 {
 		b.fail(phases.CodeUnsafe.Fault("etcd moves only while all control planes are in the file, answer, and stay",
@@ -72,24 +74,24 @@ func (b *builder) checkMove() {
 	if b.wantsStacked() {
 		b.checkTuningKept()
 	}
-	b.add(Stage{Name: "check etcd", Pace: Serial}, task(b.lead, "etcd is to move", hactl(b.lead, "etcd", "move", "check").does(Reads, Rehearses)))
+	b.add(step.Stage{Name: "check etcd", Pace: step.Serial}, task(b.lead, "etcd is to move", hactl(b.lead, "etcd", "move", "check").does(step.Reads, step.Rehearses)))
 }
 
 // unlistedEndpoints returns those of an external etcd that belong to no host of the file.
 func (b *builder) unlistedEndpoints() []string {
-	external := b.state.Cluster.Config.Etcd.External
+	external := b.State.Cluster.Config.Etcd.External
 	if external == nil {
 		return nil
 	}
 	return where(external.Endpoints, func(url string) bool {
-		return !slices.ContainsFunc(b.spec.Hosts, func(h spec.Host) bool { return url == h.EtcdURL() })
+		return !slices.ContainsFunc(b.Spec.Hosts, func(h spec.Host) bool { return url == h.EtcdURL() })
 	})
 }
 
 // planeWithEtcdKey returns a control plane from which the first etcd hosts get the CA and the data.
 func (b *builder) planeWithEtcdKey() (spec.Host, bool) {
 	for _, h := range b.joined(spec.ControlPlane) {
-		if b.state.Cluster != nil && b.memberOn(h) != nil && b.facts(h).Files[EtcdCAKey] != "" {
+		if b.State.Cluster != nil && b.memberOn(h) != nil && b.Facts(h).Files[view.EtcdCAKey] != "" {
 			return h, true
 		}
 	}
@@ -101,27 +103,27 @@ func (b *builder) moveEtcdIn() {
 	if !b.movesEtcd() || !b.wantsStacked() || b.blocked("the move of etcd") {
 		return
 	}
-	input := b.encoded(rollout.Documents(&b.spec.Cluster))
-	holders := where(b.answering(spec.Etcd, spec.ControlPlane), func(h spec.Host) bool { return b.facts(h).Files[EtcdCAKey] != "" })
-	b.add(Stage{Name: "move etcd in", Pace: Serial}, tasks(b.joined(spec.ControlPlane), "it has no voting member of etcd", func(h spec.Host) (steps []Step) {
-		f := b.facts(h)
+	input := b.encoded(rollout.Documents(&b.Spec.Cluster))
+	holders := where(b.Answering(spec.Etcd, spec.ControlPlane), func(h spec.Host) bool { return b.Facts(h).Files[view.EtcdCAKey] != "" })
+	b.add(step.Stage{Name: "move etcd in", Pace: step.Serial}, tasks(b.joined(spec.ControlPlane), "it has no voting member of etcd", func(h spec.Host) (steps []step.Step) {
+		f := b.Facts(h)
 		if m := b.memberOn(h); m != nil && m.Role != health.Learner && m.Error == "" && f.Etcd.StaticPod && !f.Etcd.Service {
 			return nil
 		}
 		if f.Files[EtcdMovedOut] != "" {
 			steps = append(steps, moveMemberOut(h))
 		}
-		if f.Files[EtcdCAKey] == "" && len(holders) > 0 { // otherwise the command looks for it, or says so
-			steps = append(steps, copyFile(holders[0], EtcdCAKey, h, EtcdCAKey))
+		if f.Files[view.EtcdCAKey] == "" && len(holders) > 0 { // otherwise the command looks for it, or says so
+			steps = append(steps, copyFile(holders[0], view.EtcdCAKey, h, view.EtcdCAKey))
 		}
-		moveIn := hactl(h, "etcd", "move", "in", "--config", "-").does(AddsMember)
+		moveIn := hactl(h, "etcd", "move", "in", "--config", "-").does(step.AddsMember)
 		if f.Etcd.Service { // its member stops, and starts again as a static pod
-			moveIn = moveIn.also(PausesMember)
+			moveIn = moveIn.Also(step.PausesMember)
 			if b.options.AllowOutage {
-				moveIn = moveIn.with("--allow-outage")
+				moveIn = moveIn.With("--allow-outage")
 			}
 		}
-		return append(steps, moveIn.reading(input).muting(nodeinfo.WarnEvenMembers))
+		return append(steps, moveIn.Reading(input).Muting(nodeinfo.WarnEvenMembers))
 	})...)
 }
 
@@ -132,29 +134,29 @@ func (b *builder) moveEtcdOut() {
 		return
 	}
 	leaving := where(b.joined(spec.ControlPlane), func(h spec.Host) bool {
-		f := b.facts(h)
+		f := b.Facts(h)
 		return f.Joined() && (b.memberOn(h) != nil || f.Etcd.StaticPod || f.Files[EtcdMovedOut] != "")
 	})
 	if len(leaving) == 0 || b.blocked("the move of etcd") {
 		return
 	}
 	b.shareEtcdKey(leaving)
-	b.add(Stage{Name: "move etcd out", Pace: Serial}, tasks(leaving, "etcd has hosts of its own", func(h spec.Host) []Step {
+	b.add(step.Stage{Name: "move etcd out", Pace: step.Serial}, tasks(leaving, "etcd has hosts of its own", func(h spec.Host) []step.Step {
 		if b.signsEtcdClient() {
-			return []Step{moveMemberOut(h)}
+			return []step.Step{moveMemberOut(h)}
 		}
-		return []Step{moveMemberOut(h), command(h, "rm", "-f", EtcdCAKey).does(DeletesKey.of(EtcdCAKey))}
+		return []step.Step{moveMemberOut(h), command(h, "rm", "-f", view.EtcdCAKey).does(step.DeletesKey.Of(view.EtcdCAKey))}
 	})...)
 }
 
-func moveMemberOut(h spec.Host) Step {
-	return hactl(h, "etcd", "move", "out").does(RemovesMember, DeletesData)
+func moveMemberOut(h spec.Host) step.Step {
+	return hactl(h, "etcd", "move", "out").does(step.RemovesMember, step.DeletesData)
 }
 
 // removeEtcdHost returns the step that takes the member of an etcd host out.
-func (b *builder) removeEtcdHost(h spec.Host) Step {
+func (b *builder) removeEtcdHost(h spec.Host) step.Step {
 	if b.wantsStacked() {
-		return hactl(b.lead, "node", "remove", b.memberName(h), "--force").does(RemovesMember.of(h.Name)).muting(nodeinfo.WarnStillAlive)
+		return hactl(b.lead, "node", "remove", b.memberName(h), "--force").does(step.RemovesMember.Of(h.Name)).Muting(nodeinfo.WarnStillAlive)
 	}
-	return etcd(b.etcdSigner(), "remove", b.memberName(h), "--force").does(RemovesMember.of(h.Name))
+	return etcd(b.etcdSigner(), "remove", b.memberName(h), "--force").does(step.RemovesMember.Of(h.Name))
 }

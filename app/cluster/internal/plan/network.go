@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/phases"
@@ -36,18 +38,18 @@ func FirewallCommand(s *spec.Spec, h spec.Host) (args []string, input []byte, er
 }
 
 func (b *builder) openFirewalls(hosts []spec.Host) {
-	b.add(Stage{Name: "open firewall", Pace: Parallel}, tasks(hosts, "its firewall lacks ports of its role", func(h spec.Host) []Step {
-		args, input, err := FirewallCommand(b.spec, h)
-		return []Step{hactl(h, args...).does(WritesFiles).reading(b.encoded(input, err))}
+	b.add(step.Stage{Name: "open firewall", Pace: step.Parallel}, tasks(hosts, "its firewall lacks ports of its role", func(h spec.Host) []step.Step {
+		args, input, err := FirewallCommand(b.Spec, h)
+		return []step.Step{hactl(h, args...).does(step.WritesFiles).Reading(b.encoded(input, err))}
 	})...)
 }
 
 // tryNetwork comes before all other stages: it opens the firewalls, if the file asks for that, and has
 // the new hosts try the others.
 func (b *builder) tryNetwork(isNew func(spec.Host) bool) {
-	all := b.present(allRoles...)
-	b.openFirewalls(where(all, func(h spec.Host) bool { return b.facts(h).FirewallClosed }))
-	if b.intent == rebuild { // a failed trial would end the run
+	all := b.Present(allRoles...)
+	b.openFirewalls(where(all, func(h spec.Host) bool { return b.Facts(h).FirewallClosed }))
+	if b.Intent == view.Rebuild { // a failed trial would end the run
 		all = where(all, func(h spec.Host) bool { return !h.Role.Untrusted() })
 	}
 	fresh := where(all, isNew)
@@ -57,18 +59,18 @@ func (b *builder) tryNetwork(isNew func(spec.Host) bool) {
 	b.compareClocks(all, fresh)
 	orders := b.orders(all, isNew)
 	if len(orders) > 0 {
-		trial := action(fresh[0], Try).does(Reads)
+		trial := action(fresh[0], step.Try).does(step.Reads)
 		trial.Orders = orders
-		b.add(Stage{Name: "try network", Pace: Serial}, task(fresh[0], "hosts are new", trial))
+		b.add(step.Stage{Name: "try network", Pace: step.Serial}, task(fresh[0], "hosts are new", trial))
 	}
 }
 
 // compareClocks compares each new host with the first control plane. The time that an answer took
 // counts in a clock's favor.
 func (b *builder) compareClocks(all, fresh []spec.Host) {
-	reference := b.facts(b.lead)
+	reference := b.Facts(b.lead)
 	for _, h := range fresh {
-		own := b.facts(h)
+		own := b.Facts(h)
 		if reference == nil || len(all) < 2 {
 			return
 		}
@@ -85,13 +87,13 @@ func (b *builder) compareClocks(all, fresh []spec.Host) {
 
 // balances reports whether a host runs hactl's load balancer.
 func (b *builder) balances(h spec.Host) bool {
-	return h.Role == spec.LoadBalancer || h.Role == spec.ControlPlane && b.spec.Cluster.LoadBalancer != nil
+	return h.Role == spec.LoadBalancer || h.Role == spec.ControlPlane && b.Spec.Cluster.LoadBalancer != nil
 }
 
 // traffic returns what one host sends to another.
 func (b *builder) traffic(from, to spec.Host) reach.Peer {
-	c, p := &b.spec.Cluster, reach.Peer{Address: to.Address}
-	api := b.spec.APIServer(to).Port
+	c, p := &b.Spec.Cluster, reach.Peer{Address: to.Address}
+	api := b.Spec.APIServer(to).Port
 	member := func(h spec.Host) bool {
 		return h.Role == spec.Etcd || h.Role == spec.ControlPlane && c.Etcd.External == nil && c.Datastore == nil
 	}
@@ -110,7 +112,7 @@ func (b *builder) traffic(from, to spec.Host) reach.Peer {
 	if from.Role.IsNode() && b.balances(to) {
 		p.TCP = append(p.TCP, cmp.Or(c.ControlPlaneEndpoint.Port, api))
 	}
-	for _, port := range b.spec.Ports {
+	for _, port := range b.Spec.Ports {
 		number, protocol := port.Port()
 		switch {
 		case !from.Role.IsNode() || !to.Role.IsNode():
@@ -121,10 +123,10 @@ func (b *builder) traffic(from, to spec.Host) reach.Peer {
 		}
 	}
 	p.TCP = slices.Compact(slices.Sorted(slices.Values(p.TCP)))
-	if b.spec.PodNetwork != "" && from.Role.IsNode() && to.Role.IsNode() && !slices.Contains(p.Send, firewall.Flannel) {
+	if b.Spec.PodNetwork != "" && from.Role.IsNode() && to.Role.IsNode() && !slices.Contains(p.Send, firewall.Flannel) {
 		p.Send = append(p.Send, firewall.Flannel)
 	}
-	if b.balances(from) && b.balances(to) && b.spec.VirtualIP().IsValid() && b.spec.VirtualIP().Is4() == from.Address.Is4() {
+	if b.balances(from) && b.balances(to) && b.Spec.VirtualIP().IsValid() && b.Spec.VirtualIP().Is4() == from.Address.Is4() {
 		p.Send = append(p.Send, firewall.VRRP)
 	}
 	return p
@@ -136,8 +138,8 @@ func (b *builder) orders(all []spec.Host, isNew func(spec.Host) bool) map[string
 	orders := map[string]*reach.Order{}
 	orderOf := func(h spec.Host) *reach.Order {
 		if orders[h.Name] == nil {
-			lb := b.spec.Cluster.LoadBalancer
-			orders[h.Name] = &reach.Order{Address: h.Address, Unicast: b.spec.Keepalived.Unicast || lb != nil && lb.Unicast}
+			lb := b.Spec.Cluster.LoadBalancer
+			orders[h.Name] = &reach.Order{Address: h.Address, Unicast: b.Spec.Keepalived.Unicast || lb != nil && lb.Unicast}
 		}
 		return orders[h.Name]
 	}
@@ -149,8 +151,8 @@ func (b *builder) orders(all []spec.Host, isNew func(spec.Host) bool) map[string
 		if len(p.TCP)+len(p.Send) == 0 {
 			return
 		}
-		f := b.facts(to)
-		p.Running = !f.bare() || f.LoadBalancer.Running
+		f := b.Facts(to)
+		p.Running = !f.Bare() || f.LoadBalancer.Running
 		sender, receiver := orderOf(from), orderOf(to)
 		if !p.Running {
 			receiver.Listen = slices.Compact(slices.Sorted(slices.Values(append(receiver.Listen, p.TCP...))))
@@ -158,7 +160,7 @@ func (b *builder) orders(all []spec.Host, isNew func(spec.Host) bool) map[string
 		receiver.Hear = slices.Compact(slices.Sorted(slices.Values(append(receiver.Hear, p.Send...))))
 		sender.Peers = append(sender.Peers, p)
 	}
-	workers, servers := b.present(spec.Worker), where(all, func(h spec.Host) bool { return h.Role != spec.Worker })
+	workers, servers := b.Present(spec.Worker), where(all, func(h spec.Host) bool { return h.Role != spec.Worker })
 	for i, w := range workers {
 		next := workers[(i+1)%len(workers)]
 		pair(w, next)
@@ -175,8 +177,8 @@ func (b *builder) orders(all []spec.Host, isNew func(spec.Host) bool) map[string
 		}
 	}
 	balancers := where(all, b.balances)
-	running := slices.ContainsFunc(b.answering(allRoles...), func(h spec.Host) bool { return b.facts(h).LoadBalancer.Installed })
-	if free := b.spec.VirtualIP(); free.IsValid() && b.state.Cluster == nil && len(balancers) > 0 && !running {
+	running := slices.ContainsFunc(b.Answering(allRoles...), func(h spec.Host) bool { return b.Facts(h).LoadBalancer.Installed })
+	if free := b.Spec.VirtualIP(); free.IsValid() && b.State.Cluster == nil && len(balancers) > 0 && !running {
 		orderOf(balancers[0]).Free = free
 	}
 	return orders

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/manifest"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -38,7 +39,7 @@ func (b *builder) overrideFields(list []manifest.Override) {
 
 // managerOf returns who has last set a field of one of the objects in Cluster.Managed, or "".
 func (b *builder) managerOf(kind, name string, field ...string) string {
-	for _, l := range b.now().Managed {
+	for _, l := range b.Now().Managed {
 		if l.Kind == kind && l.Name == name {
 			return phases.Foreign(l.Manager(field...))
 		}
@@ -62,7 +63,7 @@ func (b *builder) noteMarkOverride(h spec.Host, mark string, has []string, old s
 }
 
 // ContestedNodes returns the nodes that have one of the file's labels or taints with another value.
-func ContestedNodes(s *spec.Spec, c *Cluster) (names []string) {
+func ContestedNodes(s *spec.Spec, c *view.Cluster) (names []string) {
 	for _, h := range s.Present(spec.ControlPlane, spec.Worker) {
 		marks, has := s.Marks(h), marksOf(c.Nodes[h.Name])
 		contested := func(mark string) bool {

@@ -16,13 +16,13 @@ import (
 
 // widensPods reports whether the file gives hactl's flannel a pod range that contains the old one.
 func (b *builder) widensPods() bool {
-	return b.state.Cluster.Flannel != "" && rollout.WidensPods(b.state.Cluster.Config, &b.spec.Cluster)
+	return b.State.Cluster.Flannel != "" && rollout.WidensPods(b.State.Cluster.Config, &b.Spec.Cluster)
 }
 
 // widenPods has a plan of its own: no node may get a new range before all controller managers know it.
 func (b *builder) widenPods() {
-	for _, h := range b.spec.Present(allRoles...) {
-		for _, subnet := range b.spec.Cluster.Networking.PodSubnets {
+	for _, h := range b.Spec.Present(allRoles...) {
+		for _, subnet := range b.Spec.Cluster.Networking.PodSubnets {
 			if subnet.Contains(h.Address) {
 				b.refuse(h, "the pod range "+subnet.String()+" contains its address", "choose a range that no host uses")
 			}
@@ -33,7 +33,7 @@ func (b *builder) widenPods() {
 		return
 	}
 	b.continueAfter("the wider pod range, which cannot shrink again")
-	cluster := *b.state.Cluster.Config
+	cluster := *b.State.Cluster.Config
 	b.prepare(&cluster, nil)
 	b.rollSettings(b.withDisruptiveSettings()) // such as the exceptions from a proxy
 	b.configure(&cluster)
@@ -42,12 +42,12 @@ func (b *builder) widenPods() {
 // checkPodRanges refuses nodes for which no range is left. Other networks than flannel may do without one.
 func (b *builder) checkPodRanges(cluster *config.Cluster, newNodes []spec.Host) {
 	capacity := cluster.NodeCapacity()
-	if capacity == 0 || b.spec.PodNetwork == "" {
+	if capacity == 0 || b.Spec.PodNetwork == "" {
 		return
 	}
-	freed := where(b.spec.Hosts, func(h spec.Host) bool { return b.isNode(h) && h.Absent && b.lost(h) })
+	freed := where(b.Spec.Hosts, func(h spec.Host) bool { return b.isNode(h) && h.Absent && b.Lost(h) })
 	fresh := where(newNodes, func(h spec.Host) bool { return !b.isNode(h) })
-	needed := len(b.nodes) - len(freed) + len(fresh)
+	needed := len(b.Nodes) - len(freed) + len(fresh)
 	if len(fresh) == 0 || needed <= capacity {
 		return
 	}
@@ -68,8 +68,8 @@ func (b *builder) checkPodRanges(cluster *config.Cluster, newNodes []spec.Host) 
 
 // noteSmallRanges names the Nodes whose ranges are too small for the file's maxPods, whatever size new Nodes get.
 func (b *builder) noteSmallRanges(cluster *config.Cluster) {
-	small := where(slices.Sorted(maps.Keys(b.state.Cluster.Nodes)), func(name string) bool {
-		return slices.ContainsFunc(b.state.Cluster.Nodes[name].Spec.PodCIDRs, func(text string) bool {
+	small := where(slices.Sorted(maps.Keys(b.State.Cluster.Nodes)), func(name string) bool {
+		return slices.ContainsFunc(b.State.Cluster.Nodes[name].Spec.PodCIDRs, func(text string) bool {
 			nodeRange, err := netip.ParsePrefix(text)
 			_, lacks := cluster.LacksPodAddresses(nodeRange)
 			return err == nil && lacks

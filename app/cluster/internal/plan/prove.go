@@ -1,9 +1,10 @@
 package plan
 
 import (
-	"cmp"
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 )
@@ -14,11 +15,6 @@ const UncheckedFile = config.KubeletDir + "/hactl-unchecked"
 
 // SuspectFile exists on a node from a failed check right after its change until it has passed one.
 const SuspectFile = config.KubeletDir + "/hactl-suspect"
-
-// UncheckedMark returns what the run writes into UncheckedFile.
-func (p *Plan) UncheckedMark() []byte {
-	return []byte(cmp.Or(p.recoveryMark, "hactl cluster apply will check this node.\n"))
-}
 
 // NoPodNetwork is the note for a cluster without one.
 const NoPodNetwork = "the cluster has no pod network, so pods cannot run yet. Next: set podNetwork: flannel, or install another one and run hactl cluster check"
@@ -37,9 +33,9 @@ func (b *builder) prove() {
 	}
 	due := b.dueForCheck(on)
 	nodes := where(b.joined(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return stays(h) && due(h) })
-	b.Suspects = names(where(nodes, func(h spec.Host) bool { return b.facts(h).Files[SuspectFile] != "" }))
+	b.Suspects = names(where(nodes, func(h spec.Host) bool { return b.Facts(h).Files[SuspectFile] != "" }))
 	// A cluster whose API does not answer has whatever network it had before.
-	unknownNetwork := b.intent != converge && b.state.Cluster == nil
+	unknownNetwork := b.Intent != view.Converge && b.State.Cluster == nil
 	noNetwork := !unknownNetwork && !b.mayGetPodNetwork()
 	switch {
 	case len(nodes) == 0:
@@ -51,64 +47,37 @@ func (b *builder) prove() {
 		b.Caveats = append(b.Caveats, "nothing has checked that pods work; to do that: hactl cluster check")
 		return
 	}
-	if len(b.Stages) > 0 && b.state.Cluster != nil && b.intent != rebuild {
-		b.Baseline = new(watch(b.lead, Check, names(where(append(nodes, b.lead), b.isNode))))
+	if len(b.Stages) > 0 && b.State.Cluster != nil && b.Intent != view.Rebuild {
+		b.Baseline = new(watch(b.lead, step.Check, names(where(append(nodes, b.lead), b.isNode))))
 	}
-	b.add(Stage{Name: "check", Pace: Serial, Needs: b.networkAddons},
-		task(on, "nodes are new or have restarted, and have not been checked since", watch(on, Check, names(nodes))))
+	b.add(step.Stage{Name: "check", Pace: step.Serial, Needs: b.networkAddons},
+		task(on, "nodes are new or have restarted, and have not been checked since", watch(on, step.Check, names(nodes))))
 }
 
 // dueForCheck returns which nodes the plan has to check. The control plane that leads the check stands
 // for the cluster after changes that belong to no single node, such as those of an etcd host.
 func (b *builder) dueForCheck(lead spec.Host) func(spec.Host) bool {
-	due, all := map[string]bool{}, b.restores
+	due, all := map[string]bool{}, step.Restores(&b.Plan)
 	for _, s := range b.Stages {
 		for _, t := range s.Tasks {
-			restarted := s.Pace == Rolling || s.Pace == Staged || t.Has(Resumes, RecoversEtcd, AddsMember, RemovesMember, PausesMember) ||
-				b.intent != converge && t.Has(RestartsServices)
+			restarted := s.Pace == step.Rolling || s.Pace == Staged || t.Has(step.Resumes, step.RecoversEtcd, step.AddsMember, step.RemovesMember, step.PausesMember) ||
+				b.Intent != view.Converge && t.Has(step.RestartsServices)
 			if restarted && t.Role.IsNode() {
 				due[t.Host] = true
 			}
-			if restarted && !t.Role.IsNode() || t.Role.IsNode() && t.Has(AffectsPods) {
+			if restarted && !t.Role.IsNode() || t.Role.IsNode() && t.Has(step.AffectsPods) {
 				due[lead.Name] = true
 			}
-			all = all || t.Has(AffectsNetwork)
+			all = all || t.Has(step.AffectsNetwork)
 		}
 	}
 	return func(h spec.Host) bool {
-		f := b.facts(h)
+		f := b.Facts(h)
 		return all || due[h.Name] || !f.Joined() || f.Files[UncheckedFile] != ""
 	}
 }
 
 func (b *builder) isNode(h spec.Host) bool {
-	_, listed := b.nodes[h.Name]
+	_, listed := b.Nodes[h.Name]
 	return listed
-}
-
-// ChecksWaves reports whether the run relies on checks between its steps to keep a harmful change from
-// reaching all nodes.
-func (p *Plan) ChecksWaves() bool {
-	return slices.ContainsFunc(p.Stages, func(s Stage) bool {
-		for i, t := range s.Tasks {
-			guardsOthers := i < len(s.Tasks)-1 || len(t.Undo) > 0
-			if s.Pace == Rolling && (t.Role == spec.Worker || t.Canary) && !t.Has(RemovesNode) && guardsOthers {
-				return true
-			}
-		}
-		return s.Has(AffectsNetwork)
-	})
-}
-
-// Checks reports whether this is the stage that checks the cluster.
-func (s Stage) Checks() bool { return s.Tasks[0].Steps[0].Action == Check }
-
-// CheckStep returns the step that checks the cluster, nil if the plan has none.
-func (p *Plan) CheckStep() *Step {
-	for _, s := range p.Stages {
-		if s.Checks() {
-			return &s.Tasks[0].Steps[0]
-		}
-	}
-	return nil
 }

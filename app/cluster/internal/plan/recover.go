@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -47,20 +49,23 @@ func (from Snapshot) mark() string {
 
 // Recover returns the plan that brings back an etcd without a quorum: from the member
 // with the latest data, or from the snapshot if it has a File. The facts must include etcd's log.
-func Recover(s *spec.Spec, state *State, o Options, from Snapshot) (*Plan, error) {
+func Recover(s *spec.Spec, state *view.State, o Options, from Snapshot) (*step.Plan, error) {
 	// Addons are part of the recovered data.
 	withoutAddons := *s
 	withoutAddons.PodNetwork, withoutAddons.Manifests, withoutAddons.Charts, withoutAddons.NetworkCharts = "", nil, nil, 0
-	return build(&withoutAddons, withoutMisleading(state, damageOfData(s, state)), o, rebuild, func(b *builder) {
-		survivors := where(b.answering(b.memberRole()), func(h spec.Host) bool { return b.facts(h).Etcd.HasData })
-		b.recoveryMark, b.restores = from.mark(), from.File != ""
+	return build(&withoutAddons, withoutMisleading(state, damageOfData(s, state)), o, view.Rebuild, func(b *builder) {
+		survivors := where(b.Answering(b.memberRole()), func(h spec.Host) bool { return b.Facts(h).Etcd.HasData })
+		step.MarkRecovery(&b.Plan, from.mark())
+		if from.File != "" {
+			step.MarkRestore(&b.Plan)
+		}
 		b.checkRecoverable()
 		b.refuseFullDisks()
 		switch working := b.workingMember(survivors); {
 		case b.refused():
-		case b.spec.Cluster.Datastore != nil:
+		case b.Spec.Cluster.Datastore != nil:
 			b.restoreDatastore(from)
-		case working.Name != "" && !b.facts(working).Etcd.Recovering:
+		case working.Name != "" && !b.Facts(working).Etcd.Recovering:
 			b.lead = working
 			b.finishRecovery(survivors, from)
 		case b.memberRole() == spec.Etcd && (from.File != "" || len(survivors) == 0):
@@ -76,9 +81,9 @@ func Recover(s *spec.Spec, state *State, o Options, from Snapshot) (*Plan, error
 }
 
 // damageOfData returns that of the members' data, as their hosts report it.
-func damageOfData(s *spec.Spec, state *State) (list []nodeinfo.Damage) {
+func damageOfData(s *spec.Spec, state *view.State) (list []nodeinfo.Damage) {
 	for _, h := range s.Hosts {
-		if f := state.Hosts[h.Name]; f != nil && f.damagedData() != nil {
+		if f := state.Hosts[h.Name]; f != nil && damagedData(f) != nil {
 			list = append(list, nodeinfo.Damage{Node: h.Name, Kind: nodeinfo.KindEtcdData})
 		}
 	}
@@ -86,7 +91,7 @@ func damageOfData(s *spec.Spec, state *State) (list []nodeinfo.Damage) {
 }
 
 // damagedData returns why the data of a host's member is of no use, or nil.
-func (h *HostState) damagedData() *nodeinfo.Damage {
+func damagedData(h *view.HostState) *nodeinfo.Damage {
 	i := slices.IndexFunc(h.Damage, isEtcdData)
 	if i < 0 || h.Etcd.Recovering {
 		return nil
@@ -98,7 +103,7 @@ func (h *HostState) damagedData() *nodeinfo.Damage {
 func (b *builder) whyDamaged(hosts []spec.Host) error {
 	var list []error
 	for _, h := range hosts {
-		if d := b.facts(h).damagedData(); d != nil {
+		if d := damagedData(b.Facts(h)); d != nil {
 			list = append(list, errors.New(h.Name+": "+strings.Join(d.Evidence, "\n")))
 		}
 	}
@@ -107,9 +112,9 @@ func (b *builder) whyDamaged(hosts []spec.Host) error {
 
 // refuseFullDisks names a cause that a recovery would not remove, and that keeps the data intact.
 func (b *builder) refuseFullDisks() {
-	for _, h := range b.present(b.memberRole()) {
-		for _, d := range b.facts(h).Damage {
-			if d = printable(d); d.Kind == nodeinfo.KindDisk && !b.lost(h) {
+	for _, h := range b.Present(b.memberRole()) {
+		for _, d := range b.Facts(h).Damage {
+			if d = printable(d); d.Kind == nodeinfo.KindDisk && !b.Lost(h) {
 				fault := phases.CodeUnsafe.Fault(d.Thing+" is full", errors.New(strings.Join(d.Evidence, "\n")))
 				b.refusals.Add(h.Name, fault.With(nodeinfo.Pair(d.Fix, d.Actions)...))
 			}
@@ -119,7 +124,7 @@ func (b *builder) refuseFullDisks() {
 
 // memberRole is the role of the hosts that run etcd.
 func (b *builder) memberRole() spec.Role {
-	if len(b.spec.Present(spec.Etcd)) > 0 {
+	if len(b.Spec.Present(spec.Etcd)) > 0 {
 		return spec.Etcd
 	}
 	return spec.ControlPlane
@@ -131,7 +136,7 @@ func (b *builder) workingMember(survivors []spec.Host) spec.Host {
 		return b.lead
 	}
 	for _, h := range survivors {
-		if m := b.etcdMember(h); m != nil && m.Error == "" {
+		if m := b.EtcdMember(h); m != nil && m.Error == "" {
 			return h
 		}
 	}
@@ -139,21 +144,21 @@ func (b *builder) workingMember(survivors []spec.Host) spec.Host {
 }
 
 func (b *builder) checkRecoverable() {
-	if b.spec.Cluster.Etcd.Local == nil && b.memberRole() != spec.Etcd && b.spec.Cluster.Datastore == nil {
+	if b.Spec.Cluster.Etcd.Local == nil && b.memberRole() != spec.Etcd && b.Spec.Cluster.Datastore == nil {
 		b.fail(phases.CodeUsage.Fault("hactl cluster recovers only an etcd whose hosts are in the file", nil,
 			"recover it on its own host; see: hactl help recovery.md"))
 	}
-	for _, h := range where(b.spec.Hosts, b.silent) {
-		if h.Role == b.memberRole() && !b.lost(h) {
+	for _, h := range where(b.Spec.Hosts, b.Silent) {
+		if h.Role == b.memberRole() && !b.Lost(h) {
 			b.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it may have newer data, or still serve clients",
-				errors.New(b.state.Silent[h.Name]), append(b.comeBack(h), "or make sure that it stays off, and add: --lost "+h.Name)...))
-		} else if !h.Absent && b.lost(h) {
+				errors.New(b.State.Silent[h.Name]), append(b.comeBack(h), "or make sure that it stays off, and add: --lost "+h.Name)...))
+		} else if !h.Absent && b.Lost(h) {
 			b.note("once %s is reinstalled: hactl cluster apply --lost %[1]s; if it will not be, set absent: true for it", h.Name)
 		} else if !h.Absent {
 			b.note("%s does not answer; when it is back or replaced: hactl cluster apply", h.Name)
 		}
 	}
-	if len(b.present(spec.ControlPlane)) == 0 {
+	if len(b.Present(spec.ControlPlane)) == 0 {
 		b.fail(phases.CodeUnsafe.Fault("no control plane of the file answers", nil, "add a new one to the file"))
 	}
 }
@@ -163,47 +168,47 @@ func (b *builder) recoverFromLog(survivors []spec.Host) {
 		b.fail(phases.CodeUnsafe.Fault("no control plane has data of etcd", nil, "name a snapshot: --snapshot FILE"))
 		return
 	}
-	if !slices.ContainsFunc(survivors, func(h spec.Host) bool { return b.facts(h).damagedData() == nil }) {
+	if !slices.ContainsFunc(survivors, func(h spec.Host) bool { return damagedData(b.Facts(h)) == nil }) {
 		b.fail(phases.CodeUnsafe.Fault("the data of every member that answers is damaged", b.whyDamaged(survivors),
 			"name a snapshot: --snapshot FILE", "without one, see what can be saved: "+advice.On(survivors[0].Name, "hactl recover --dry-run")))
 		return
 	}
 	reason := "its recovery was interrupted"
-	if i := slices.IndexFunc(survivors, func(h spec.Host) bool { return b.facts(h).Etcd.Recovering }); i >= 0 {
+	if i := slices.IndexFunc(survivors, func(h spec.Host) bool { return b.Facts(h).Etcd.Recovering }); i >= 0 {
 		b.lead = survivors[i]
 	} else {
 		b.lead = b.latest(survivors)
-		log := b.facts(b.lead).Etcd
+		log := b.Facts(b.lead).Etcd
 		reason = fmt.Sprintf("its log ends last, at term %d and index %d", log.Term, log.Index)
-		rehearsal := hactl(b.lead, "recover", "--dry-run").does(Reads, Rehearses)
-		b.add(Stage{Name: "check", Pace: Serial}, task(b.lead, "it refuses a needless recovery", rehearsal))
+		rehearsal := hactl(b.lead, "recover", "--dry-run").does(step.Reads, step.Rehearses)
+		b.add(step.Stage{Name: "check", Pace: step.Serial}, task(b.lead, "it refuses a needless recovery", rehearsal))
 	}
 	stale := b.usedHosts()
 	b.prepareRejoin(stale)
-	b.add(Stage{Name: "stop", Pace: Parallel}, tasks(stale, "it must not serve its old data", func(h spec.Host) []Step {
-		return []Step{hactl(h, "node", "stop", "--yes").does(Stops)}
+	b.add(step.Stage{Name: "stop", Pace: step.Parallel}, tasks(stale, "it must not serve its old data", func(h spec.Host) []step.Step {
+		return []step.Step{hactl(h, "node", "stop", "--yes").does(step.Stops)}
 	})...)
-	b.add(Stage{Name: "recover", Pace: Serial}, task(b.lead, reason, hactl(b.lead, "recover", "--yes").does(RecoversEtcd)))
+	b.add(step.Stage{Name: "recover", Pace: step.Serial}, task(b.lead, reason, hactl(b.lead, "recover", "--yes").does(step.RecoversEtcd)))
 	b.rejoin(stale)
 }
 
 // latest compares logs as an election does, so that no confirmed write is lost.
 func (b *builder) latest(survivors []spec.Host) spec.Host {
 	b.checkOneEtcd()
-	usable := func(h spec.Host) bool { return b.facts(h).Etcd.HasData && b.facts(h).damagedData() == nil }
-	gone := where(b.spec.Hosts, func(h spec.Host) bool {
-		return h.Role == b.memberRole() && (b.lost(h) || b.facts(h) != nil && !h.Absent && !usable(h))
+	usable := func(h spec.Host) bool { return b.Facts(h).Etcd.HasData && damagedData(b.Facts(h)) == nil }
+	gone := where(b.Spec.Hosts, func(h spec.Host) bool {
+		return h.Role == b.memberRole() && (b.Lost(h) || b.Facts(h) != nil && !h.Absent && !usable(h))
 	})
-	intact := where(survivors, func(h spec.Host) bool { return !b.lost(h) && usable(h) })
+	intact := where(survivors, func(h spec.Host) bool { return !b.Lost(h) && usable(h) })
 	if len(intact) > len(gone) {
-		b.fail(phases.CodeUnsafe.Fault("most members have their data, so etcd can regain its quorum", b.state.Unavailable,
+		b.fail(phases.CodeUnsafe.Fault("most members have their data, so etcd can regain its quorum", b.State.Unavailable,
 			"see what is wrong: hactl cluster status", "mend it: "+RepairCommand, "keep lost hosts in the file, and name them in --lost"))
 	}
 	for _, h := range where(survivors, func(h spec.Host) bool { return !usable(h) }) {
 		b.caveat("the data of " + h.Name + " is damaged, so writes that only the damaged members had are lost")
 	}
 	for _, h := range intact {
-		if b.facts(h).Etcd.Index == 0 {
+		if b.Facts(h).Etcd.Index == 0 {
 			b.refuse(h, "the end of its etcd log cannot be read", "to give up its data: --lost "+h.Name)
 		}
 	}
@@ -212,7 +217,7 @@ func (b *builder) latest(survivors []spec.Host) spec.Host {
 		return survivors[0]
 	}
 	return slices.MaxFunc(intact, func(x, y spec.Host) int {
-		p, q := b.facts(x).Etcd, b.facts(y).Etcd
+		p, q := b.Facts(x).Etcd, b.Facts(y).Etcd
 		return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index))
 	})
 }
@@ -220,8 +225,8 @@ func (b *builder) latest(survivors []spec.Host) spec.Host {
 // hasBegun reports whether an earlier run has begun this recovery, and has not reached its end.
 func (b *builder) hasBegun(from Snapshot) bool {
 	digest := fmt.Sprintf("%x", sha256.Sum256([]byte(from.mark())))
-	return slices.ContainsFunc(b.spec.Hosts, func(h spec.Host) bool {
-		return b.facts(h) != nil && b.facts(h).Files[UncheckedFile] == digest
+	return slices.ContainsFunc(b.Spec.Hosts, func(h spec.Host) bool {
+		return b.Facts(h) != nil && b.Facts(h).Files[UncheckedFile] == digest
 	})
 }
 
@@ -229,8 +234,8 @@ func (b *builder) hasBegun(from Snapshot) bool {
 // replacing the members that it has stopped, but not yet reset.
 func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
 	stale := where(survivors, func(h spec.Host) bool {
-		f := b.facts(h)
-		return f.Etcd.ClusterID != b.facts(b.lead).Etcd.ClusterID && (f.ResumePending || b.whyDamaged([]spec.Host{h, b.lead}) == nil)
+		f := b.Facts(h)
+		return f.Etcd.ClusterID != b.Facts(b.lead).Etcd.ClusterID && (f.ResumePending || b.whyDamaged([]spec.Host{h, b.lead}) == nil)
 	})
 	switch apply := "to add or replace hosts: hactl cluster apply"; {
 	case from.File != "" && !b.hasBegun(from) && (len(stale) > 0 || b.hasBegun(Snapshot{})):
@@ -242,8 +247,8 @@ func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
 			b.whyDamaged(survivors), RepairCommand))
 	case len(b.joined(spec.ControlPlane)) == 0:
 		b.fail(noControlPlane("etcd has a quorum, but no control plane is left"))
-	case b.state.Cluster == nil: // apply would send the user back here
-		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so there is nothing to recover, but no API server works", b.state.Unavailable,
+	case b.State.Cluster == nil: // apply would send the user back here
+		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so there is nothing to recover, but no API server works", b.State.Unavailable,
 			"see what is wrong: hactl cluster status", "mend it: "+RepairCommand, "if certificates have expired: hactl cluster renew all"))
 	case !b.hasBegun(from):
 		if len(b.options.Lost) > 0 {
@@ -252,7 +257,7 @@ func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
 		b.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, so there is nothing to recover", nil, apply))
 	}
 	for _, h := range stale {
-		if !b.facts(h).ResumePending && !b.lost(h) {
+		if !b.Facts(h).ResumePending && !b.Lost(h) {
 			b.refuse(h, "it has another etcd than "+b.lead.Name+", which works", "to give up its data: --lost "+h.Name)
 		}
 	}
@@ -260,34 +265,34 @@ func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
 		b.caveat("an earlier run has recovered etcd, so this one keeps its data, and only does the rest")
 	}
 	const leftOver = "an earlier run may have left a snapshot, which has the cluster's keys"
-	b.add(Stage{Name: "clean up", Pace: Serial}, tasks(b.joined(spec.ControlPlane), leftOver,
-		func(h spec.Host) []Step { return []Step{removeFile(h, snapshotPath)} })...)
+	b.add(step.Stage{Name: "clean up", Pace: step.Serial}, tasks(b.joined(spec.ControlPlane), leftOver,
+		func(h spec.Host) []step.Step { return []step.Step{removeFile(h, snapshotPath)} })...)
 	b.prepareRejoin(stale)
 	b.rejoin(stale)
 }
 
 // usedHosts returns the hosts of etcd besides the lead that have something of the old cluster.
 func (b *builder) usedHosts() []spec.Host {
-	return where(b.answering(b.memberRole()), func(h spec.Host) bool { return h.Name != b.lead.Name && !b.facts(h).bare() })
+	return where(b.Answering(b.memberRole()), func(h spec.Host) bool { return h.Name != b.lead.Name && !b.Facts(h).Bare() })
 }
 
 func (b *builder) outsiders() []spec.Host {
-	return where(b.present(spec.ControlPlane), func(h spec.Host) bool { return !b.members[h.Name] })
+	return where(b.Present(spec.ControlPlane), func(h spec.Host) bool { return !b.members[h.Name] })
 }
 
 // prepareRejoin installs software for the version that the survivor runs, which an unfinished
 // upgrade may have left behind the file's.
 func (b *builder) prepareRejoin(stale []spec.Host) {
-	cluster := b.spec.Cluster
+	cluster := b.Spec.Cluster
 	if b.lead.Role == spec.Etcd {
 		b.prepare(&cluster, nil)
 		return
 	}
-	if version := b.facts(b.lead).APIServerVersion; exactVersion.MatchString(version) {
+	if version := b.Facts(b.lead).APIServerVersion; exactVersion.MatchString(version) {
 		cluster.SetVersion(version)
 	}
 	b.prepare(&cluster, b.outsiders())
-	b.balance(b.present(spec.LoadBalancer), "it must reach the recovered control plane", where([]spec.Host{b.lead},
+	b.balance(b.Present(spec.LoadBalancer), "it must reach the recovered control plane", where([]spec.Host{b.lead},
 		func(h spec.Host) bool { return h.Absent })...)
 	for _, h := range stale {
 		b.members[h.Name] = false
@@ -300,26 +305,26 @@ func (b *builder) rejoin(stale []spec.Host) {
 		b.rejoinEtcdHosts(stale)
 		return
 	}
-	b.add(Stage{Name: "reset", Pace: Serial}, tasks(stale, isStale, func(h spec.Host) []Step {
+	b.add(step.Stage{Name: "reset", Pace: step.Serial}, tasks(stale, isStale, func(h spec.Host) []step.Step {
 		return append(b.resetKeepingKeys(h), b.forgetAfterReset(h))
 	})...)
-	b.join(&b.spec.Cluster, b.outsiders())
+	b.join(&b.Spec.Cluster, b.outsiders())
 	b.awaitControlPlane(b.lead)
 	b.scheduleSnapshots()
 	b.scheduleRenewal()
 }
 
 func (b *builder) rejoinEtcdHosts(stale []spec.Host) {
-	if b.facts(b.lead).Files[EtcdCAKey] == "" {
-		b.refuse(b.lead, "it lacks "+EtcdCAKey+", so no other host could join it", "copy that file to it")
+	if b.Facts(b.lead).Files[view.EtcdCAKey] == "" {
+		b.refuse(b.lead, "it lacks "+view.EtcdCAKey+", so no other host could join it", "copy that file to it")
 	}
-	b.add(Stage{Name: "reset", Pace: Serial}, tasks(stale, isStale, func(h spec.Host) []Step {
-		return append(b.stopEtcd(h), hactl(h, "node", "resume").does(Resumes))
+	b.add(step.Stage{Name: "reset", Pace: step.Serial}, tasks(stale, isStale, func(h spec.Host) []step.Step {
+		return append(b.stopEtcd(h), hactl(h, "node", "resume").does(step.Resumes))
 	})...)
-	b.joinEtcd(b.lead, where(b.present(spec.Etcd), func(h spec.Host) bool {
-		return b.facts(h).bare() || slices.Contains(names(stale), h.Name)
+	b.joinEtcd(b.lead, where(b.Present(spec.Etcd), func(h spec.Host) bool {
+		return b.Facts(h).Bare() || slices.Contains(names(stale), h.Name)
 	}))
-	if len(b.joined(spec.ControlPlane)) == len(b.spec.Present(spec.ControlPlane)) {
+	if len(b.joined(spec.ControlPlane)) == len(b.Spec.Present(spec.ControlPlane)) {
 		b.awaitControlPlane(b.lead)
 	}
 }

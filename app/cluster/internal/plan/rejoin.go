@@ -8,6 +8,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
@@ -23,7 +25,7 @@ const IdentityKey = config.KubernetesDir + "/node/identity.key"
 // still lists it at that address, or has the Node of replaceNode, which has none.
 func (d *Diagnosis) ofEmptied(h spec.Host) []nodeinfo.Damage {
 	f := d.Hosts[h.Name]
-	if f == nil || d.Status == nil || !h.Role.IsNode() || f.Busy != "" || !(&HostState{Facts: *f}).bare() {
+	if f == nil || d.Status == nil || !h.Role.IsNode() || f.Busy != "" || !(&view.HostState{Facts: *f}).Bare() {
 		return nil
 	}
 	listed := slices.ContainsFunc(d.Status.Nodes.Items, func(n health.Node) bool {
@@ -57,22 +59,22 @@ func (b *builder) wayBack(h spec.Host) string {
 
 // joinAgain is the last remedy, for machines that have nothing left to mend.
 func (r *repairer) joinAgain() {
-	hosts := where(r.present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
+	hosts := where(r.Present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
 		return needs(r.damageOf(h.Name), nodeinfo.Join)
 	})
 	if len(hosts) == 0 {
 		return
 	}
 	const reason = "it has lost everything that made it a node"
-	cluster := r.state.Cluster.Config
-	r.add(Stage{Name: "prepare", Pace: Parallel}, tasks(hosts, reason, func(h spec.Host) []Step {
+	cluster := r.State.Cluster.Config
+	r.add(step.Stage{Name: "prepare", Pace: step.Parallel}, tasks(hosts, reason, func(h spec.Host) []step.Step {
 		return slices.Concat(r.install(h), r.writeFiles(h), r.setUp(h, cluster))
 	})...)
 	// A worker that is still the same machine keeps its Node, with the labels that others have set.
 	replaced := where(hosts, func(h spec.Host) bool {
-		return h.Role == spec.ControlPlane || r.facts(h).Files[IdentityKey] == ""
+		return h.Role == spec.ControlPlane || r.Facts(h).Files[IdentityKey] == ""
 	})
-	r.add(Stage{Name: "remove lost", Pace: Serial}, tasks(replaced, reason, func(h spec.Host) []Step {
+	r.add(step.Stage{Name: "remove lost", Pace: step.Serial}, tasks(replaced, reason, func(h spec.Host) []step.Step {
 		return r.replaceNode(h)
 	})...)
 
@@ -80,32 +82,32 @@ func (r *repairer) joinAgain() {
 	r.Endpoint = r.joinEndpoint(cluster)
 	r.admit(planes)
 	workers := where(hosts, func(h spec.Host) bool { return h.Role == spec.Worker })
-	r.add(Stage{Name: "join", Pace: Parallel}, tasks(workers, reason, r.joinWithLoan)...)
+	r.add(step.Stage{Name: "join", Pace: step.Parallel}, tasks(workers, reason, r.joinWithLoan)...)
 }
 
 // joinWithLoan returns the steps of a join without a token, which could get a worker the certificate of any node.
-func (r *repairer) joinWithLoan(h spec.Host) []Step {
+func (r *repairer) joinWithLoan(h spec.Host) []step.Step {
 	loan := r.loan(h)
 	loan.Path = spec.DiscoveryFile
-	input := r.encoded(kubeadm.EncodeJoin(r.spec.Join(h, spec.Invitation{})))
-	return []Step{loan, joinCommand(h).reading(input), removeFile(h, loan.Path)}
+	input := r.encoded(kubeadm.EncodeJoin(r.Spec.Join(h, spec.Invitation{})))
+	return []step.Step{loan, joinCommand(h).Reading(input), removeFile(h, loan.Path)}
 }
 
 // replaceNode deletes the Node of an emptied machine. If that is to join again, a Node with the labels,
 // taints and cordon that people have set waits for its kubelet, so that no pod gets there in between.
-func (b *builder) replaceNode(h spec.Host) []Step {
-	steps := []Step{b.releasingVolumes(b.forgetAfterReset(h), h)}
-	next, marked := successorOf(b.now().Nodes[h.Name])
-	if h.Absent || !marked || b.now().Config == nil {
+func (b *builder) replaceNode(h spec.Host) []step.Step {
+	steps := []step.Step{b.releasingVolumes(b.forgetAfterReset(h), h)}
+	next, marked := successorOf(b.Now().Nodes[h.Name])
+	if h.Absent || !marked || b.Now().Config == nil {
 		return steps
 	}
-	if b.now().Config.NodeIdentity == config.IdentityStrict { // its approver gives no machine a Node that exists
+	if b.Now().Config.NodeIdentity == config.IdentityStrict { // its approver gives no machine a Node that exists
 		b.lateMarks = append(b.lateMarks, next)
 		return steps
 	}
 	// A kubelet gives its taints only to a Node that it creates.
-	taints := b.spec.Registration(h).Taints
-	if b.spec.HasExternalProvider(h) {
+	taints := b.Spec.Registration(h).Taints
+	if b.Spec.HasExternalProvider(h) {
 		taints = append(slices.Clip(taints), corev1.Taint{Key: nodeinfo.UninitializedTaint, Value: "true", Effect: corev1.TaintEffectNoSchedule})
 	}
 	for _, t := range taints {
@@ -113,19 +115,19 @@ func (b *builder) replaceNode(h spec.Host) []Step {
 			next.Spec.Taints = append(next.Spec.Taints, t)
 		}
 	}
-	create := b.kubectl("create", "--filename", "-").does(WritesObjects).titled("keep its labels, taints and cordon")
-	return append(steps, create.reading(b.encoded(json.Marshal(next))))
+	create := b.kubectl("create", "--filename", "-").does(step.WritesObjects).Titled("keep its labels, taints and cordon")
+	return append(steps, create.Reading(b.encoded(json.Marshal(next))))
 }
 
 // markAfterJoin returns the steps that give a host's new Node the marks which could not wait for it.
-func (b *builder) markAfterJoin(h spec.Host) (steps []Step) {
+func (b *builder) markAfterJoin(h spec.Host) (steps []step.Step) {
 	for _, n := range where(b.lateMarks, func(n corev1.Node) bool { return n.Name == h.Name }) {
 		if n.Spec.Unschedulable {
-			steps = append(steps, b.kubectl("cordon", h.Name).does(WritesObjects))
+			steps = append(steps, b.kubectl("cordon", h.Name).does(step.WritesObjects))
 		}
 		for _, verb := range []string{"taint", "label"} {
 			marks := where(slices.Sorted(slices.Values(marksOf(n))), func(mark string) bool { return isTaint(mark) == (verb == "taint") })
-			steps = append(steps, b.markSteps(verb, AffectsPods, []spec.Host{h}, func(spec.Host) []string { return marks })...)
+			steps = append(steps, b.markSteps(verb, step.AffectsPods, []spec.Host{h}, func(spec.Host) []string { return marks })...)
 		}
 	}
 	return steps

@@ -10,6 +10,9 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -44,7 +47,7 @@ func followMove(h spec.Host, former netip.Addr) []string {
 	}
 }
 
-// findMoves returns those that the hosts show, and those of an interrupted run.
+// findMoves returns the address changes that are new or unfinished.
 func (b *builder) findMoves() (moves []nodeinfo.Move) {
 	add := func(m nodeinfo.Move) {
 		same := func(other nodeinfo.Move) bool {
@@ -54,22 +57,22 @@ func (b *builder) findMoves() (moves []nodeinfo.Move) {
 			moves = append(moves, m)
 		}
 	}
-	for _, h := range b.present(spec.Etcd, spec.ControlPlane) { // a worker speaks only for itself
-		for _, m := range b.facts(h).Moves {
-			if b.facts(h).Role != nodeinfo.None {
+	for _, h := range b.Present(spec.Etcd, spec.ControlPlane) { // a worker speaks only for itself
+		for _, m := range b.Facts(h).Moves {
+			if b.Facts(h).Role != nodeinfo.None {
 				m.New = cmp.Or(b.hostNamed(m.Host).Address, m.New) // it may have moved again
 				add(m)
 			}
 		}
 	}
-	for _, h := range b.present(spec.Etcd, spec.ControlPlane, spec.Worker) {
-		f := b.facts(h)
+	for _, h := range b.Present(spec.Etcd, spec.ControlPlane, spec.Worker) {
+		f := b.Facts(h)
 		isServer := h.Role != spec.Worker
 		add(nodeinfo.Move{
 			Host: h.Name, Old: formerAddress(h, &f.Facts), New: h.Address, Member: isServer && f.Etcd.HasData, ByHand: isServer && f.MovedByHand,
 		})
 	}
-	if b.state.Cluster != nil && DeadEndpoint(b.state.Cluster.Status) == nil {
+	if b.State.Cluster != nil && view.DeadEndpoint(b.State.Cluster.Status) == nil {
 		return moves // an endpoint that works can move without an outage
 	}
 	follow := func(old string, next netip.Addr) {
@@ -79,26 +82,26 @@ func (b *builder) findMoves() (moves []nodeinfo.Move) {
 		}
 	}
 	serversMoved := len(b.ofServers(moves)) > 0
-	if !serversMoved && !slices.ContainsFunc(b.present(spec.LoadBalancer), b.hasLeftEndpoint) {
+	if !serversMoved && !slices.ContainsFunc(b.Present(spec.LoadBalancer), b.hasLeftEndpoint) {
 		return moves
 	}
-	endpoint, _ := netip.ParseAddr(b.spec.Cluster.ControlPlaneEndpoint.Host)
-	for _, h := range b.present(spec.ControlPlane) { // a load balancer does not say what other hosts replace
-		follow(b.facts(h).LoadBalancer.VirtualIP, b.spec.VirtualIP())
-		follow(ServerOf(b.facts(h).Cluster.Server).Host, endpoint)
+	endpoint, _ := netip.ParseAddr(b.Spec.Cluster.ControlPlaneEndpoint.Host)
+	for _, h := range b.Present(spec.ControlPlane) { // a load balancer does not say what other hosts replace
+		follow(b.Facts(h).LoadBalancer.VirtualIP, b.Spec.VirtualIP())
+		follow(view.ServerOf(b.Facts(h).Cluster.Server).Host, endpoint)
 	}
 	return moves
 }
 
 // hasLeftEndpoint reports whether a load balancer that serves this cluster is to have the file's endpoint.
 func (b *builder) hasLeftEndpoint(h spec.Host) bool {
-	lb := b.facts(h).LoadBalancer
-	serves := b.state.Cluster != nil && lb.Enabled && slices.ContainsFunc(serverAddresses(lb.Servers), b.isControlPlane)
-	return serves && (lb.VirtualIP != "" || b.spec.Cluster.ControlPlaneEndpoint.Host == h.Address.String())
+	lb := b.Facts(h).LoadBalancer
+	serves := b.State.Cluster != nil && lb.Enabled && slices.ContainsFunc(view.ServerAddresses(lb.Servers), b.IsControlPlane)
+	return serves && (lb.VirtualIP != "" || b.Spec.Cluster.ControlPlaneEndpoint.Host == h.Address.String())
 }
 
 func (b *builder) hostNamed(name string) spec.Host {
-	for _, h := range b.spec.Hosts {
+	for _, h := range b.Spec.Hosts {
 		if h.Name == name {
 			return h
 		}
@@ -132,73 +135,73 @@ func (b *builder) relocate() {
 	b.caveat("replace the old addresses in users' kubeconfigs, the DNS, firewalls, charts' values and pools of load balancers")
 	hosts := where(b.inService(spec.Etcd, spec.ControlPlane, spec.Worker), b.mustFollow)
 	keepers := b.inService(spec.Etcd, spec.ControlPlane)
-	stage := func(name string, pace Pace, hosts []spec.Host, steps func(spec.Host) []Step) {
+	stage := func(name string, pace step.Pace, hosts []spec.Host, steps func(spec.Host) []step.Step) {
 		list := tasks(hosts, "it uses an address that has changed", steps)
-		b.add(Stage{Name: name, Pace: pace}, list...)
+		b.add(step.Stage{Name: name, Pace: pace}, list...)
 	}
-	stage("try the addresses", Parallel, hosts, func(h spec.Host) []Step {
-		return []Step{b.setAddress(h, Reads).also(Rehearses).with("--dry-run")}
+	stage("try the addresses", step.Parallel, hosts, func(h spec.Host) []step.Step {
+		return []step.Step{b.setAddress(h, step.Reads).Also(step.Rehearses).With("--dry-run")}
 	})
 	b.Preliminary = len(b.Stages)
-	stage("record the addresses", Parallel, keepers, func(h spec.Host) []Step {
-		return []Step{writeFile(h, nodeinfo.MovesFile, b.encoded(json.Marshal(b.Moves)))}
+	stage("record the addresses", step.Parallel, keepers, func(h spec.Host) []step.Step {
+		return []step.Step{writeFile(h, nodeinfo.MovesFile, b.encoded(json.Marshal(b.Moves)))}
 	})
-	stage("prepare", Parallel, hosts, b.prepareMove)
+	stage("prepare", step.Parallel, hosts, b.prepareMove)
 	if len(b.ofServers(b.Moves)) > 0 {
 		b.balance(b.inService(spec.LoadBalancer), "it must use the new addresses")
 	}
-	follow := func(name string, pace Pace, effect EffectKind, keep func(spec.Host) bool) {
-		stage(name, pace, where(hosts, keep), func(h spec.Host) []Step { return []Step{b.setAddress(h, effect)} })
+	follow := func(name string, pace step.Pace, effect step.EffectKind, keep func(spec.Host) bool) {
+		stage(name, pace, where(hosts, keep), func(h spec.Host) []step.Step { return []step.Step{b.setAddress(h, effect)} })
 	}
 	// Members need each other for their quorum, and what has moved is down anyway.
-	follow("move etcd hosts", Parallel, Restarts, func(h spec.Host) bool { return h.Role == spec.Etcd })
-	follow("move control planes", Parallel, Restarts, func(h spec.Host) bool { return h.Role == spec.ControlPlane && b.hasMoved(h) })
-	follow("other control planes", Serial, Restarts, func(h spec.Host) bool { return h.Role == spec.ControlPlane && !b.hasMoved(h) })
-	follow("move workers", Parallel, RestartsServices, func(h spec.Host) bool { return h.Role == spec.Worker })
-	if b.spec.PodNetwork != "" && len(b.spec.Cluster.Networking.PodSubnets) > 1 {
+	follow("move etcd hosts", step.Parallel, step.Restarts, func(h spec.Host) bool { return h.Role == spec.Etcd })
+	follow("move control planes", step.Parallel, step.Restarts, func(h spec.Host) bool { return h.Role == spec.ControlPlane && b.hasMoved(h) })
+	follow("other control planes", step.Serial, step.Restarts, func(h spec.Host) bool { return h.Role == spec.ControlPlane && !b.hasMoved(h) })
+	follow("move workers", step.Parallel, step.RestartsServices, func(h spec.Host) bool { return h.Role == spec.Worker })
+	if b.Spec.PodNetwork != "" && len(b.Spec.Cluster.Networking.PodSubnets) > 1 {
 		// With two IP families, flannel ignores a peer's change unless both of its addresses differ.
-		stage("restart flannel", Parallel, b.joined(spec.ControlPlane, spec.Worker), func(h spec.Host) []Step {
-			return []Step{restartContainers(h, "io.kubernetes.container.name=flannel")}
+		stage("restart flannel", step.Parallel, b.joined(spec.ControlPlane, spec.Worker), func(h spec.Host) []step.Step {
+			return []step.Step{restartContainers(h, "io.kubernetes.container.name=flannel")}
 		})
 	}
 	// A node that has not followed needs the record when it is back.
-	if len(b.ofServers(b.Moves)) > 0 && slices.ContainsFunc(b.spec.Present(allRoles...), b.isUnasked) {
+	if len(b.ofServers(b.Moves)) > 0 && slices.ContainsFunc(b.Spec.Present(allRoles...), b.isUnasked) {
 		b.Continues = false
 		b.skip("the move is not finished", "some hosts have not been reached", "apply the file again when all answer, or leave those out of it")
 		return
 	}
-	stage("clean up", Parallel, keepers, func(h spec.Host) []Step { return []Step{removeFile(h, nodeinfo.MovesFile)} })
+	stage("clean up", step.Parallel, keepers, func(h spec.Host) []step.Step { return []step.Step{removeFile(h, nodeinfo.MovesFile)} })
 }
 
-func (b *builder) isUnasked(h spec.Host) bool { return b.facts(h) == nil && !b.lost(h) }
+func (b *builder) isUnasked(h spec.Host) bool { return b.Facts(h) == nil && !b.Lost(h) }
 
 // mustFollow reports whether a host has moved, or uses an address that has.
 func (b *builder) mustFollow(h spec.Host) bool {
 	planes := b.joined(spec.ControlPlane)
 	endpointMoved := slices.ContainsFunc(b.ofServers(b.Moves), func(m nodeinfo.Move) bool {
-		return m.Host == "" || m.New.String() == b.endpointOf(&b.spec.Cluster).Host
+		return m.Host == "" || m.New.String() == b.EndpointOf(&b.Spec.Cluster).Host
 	})
 	switch {
 	case b.hasMoved(h):
 		return true
 	case h.Role == spec.ControlPlane:
-		return endpointMoved || slices.ContainsFunc(b.present(spec.Etcd), b.hasMoved)
+		return endpointMoved || slices.ContainsFunc(b.Present(spec.Etcd), b.hasMoved)
 	}
 	// A local balancer learns the new addresses from any control plane that has stayed.
 	return h.Role == spec.Worker && (endpointMoved || len(where(planes, b.hasMoved)) == len(planes))
 }
 
-func (b *builder) setAddress(h spec.Host, effect EffectKind) Step {
+func (b *builder) setAddress(h spec.Host, effect step.EffectKind) step.Step {
 	moves := b.ofServers(b.Moves)
 	if h.Role == spec.Worker {
 		moves = append(moves, b.movesOf(h)...)
 	}
-	return hactl(h, "node", "set-address", h.Address.String(), "--moves", "-").does(effect).reading(b.encoded(json.Marshal(moves)))
+	return hactl(h, "node", "set-address", h.Address.String(), "--moves", "-").does(effect).Reading(b.encoded(json.Marshal(moves)))
 }
 
 // prepareMove exempts the new addresses from the proxy, and has the next plan check a node.
-func (b *builder) prepareMove(h spec.Host) (steps []Step) {
-	s := b.spec.Settings(h)
+func (b *builder) prepareMove(h spec.Host) (steps []step.Step) {
+	s := b.Spec.Settings(h)
 	if s.Proxy != nil {
 		others := where(nodeinfo.KeptParts(), func(part string) bool { return part != nodeinfo.PartProxy })
 		steps = append(steps, b.configureHost(h, &nodeinfo.Settings{Proxy: s.Proxy, Keep: others}))
@@ -211,10 +214,10 @@ func (b *builder) prepareMove(h spec.Host) (steps []Step) {
 
 // restartContainers stops those of kube-system with a label, which the kubelet then starts again. Their pods
 // stay, so no webhook is asked.
-func restartContainers(h spec.Host, label string) Step {
+func restartContainers(h spec.Host, label string) step.Step {
 	const script = `ids=$(crictl ps --quiet --label io.kubernetes.pod.namespace=kube-system --label "$0") && ` +
 		`{ test -z "$ids" || crictl --timeout 1m stop --timeout 5 $ids; }`
-	return command(h, "sh", "-c", script, label).does(AffectsPods).titled("restart containers")
+	return command(h, "sh", "-c", script, label).does(step.AffectsPods).Titled("restart containers")
 }
 
 // checkMoves refuses what no single host can see.
@@ -224,13 +227,13 @@ func (b *builder) checkMoves() {
 	if err != nil {
 		refuse("the hosts cannot move to these addresses", err, "give them addresses of the same family that the cluster has not used")
 	}
-	ranges := slices.Concat(b.spec.Cluster.Networking.PodSubnets, b.spec.Cluster.Networking.ServiceSubnets)
+	ranges := slices.Concat(b.Spec.Cluster.Networking.PodSubnets, b.Spec.Cluster.Networking.ServiceSubnets)
 	for _, m := range b.Moves {
 		inside := slices.IndexFunc(ranges, func(p netip.Prefix) bool { return p.Contains(m.New) })
 		switch {
 		case inside >= 0:
 			refuse(fmt.Sprintf("%s is in %s, a range of pods or Services", m.New, ranges[inside]), nil, "choose another address")
-		case m.Old.String() == b.spec.Cluster.ControlPlaneEndpoint.Host:
+		case m.Old.String() == b.Spec.Cluster.ControlPlaneEndpoint.Host:
 			refuse("the file's endpoint has the old address "+m.Old.String(), nil, "in controlPlaneEndpoint, write "+m.New.String())
 		case m.Member && b.answersAt(m.Old):
 			refuse(phases.Foreign(m.Host)+" may be a clone of a machine that still runs", errors.New("etcd answers at "+m.Old.String()),
@@ -239,20 +242,20 @@ func (b *builder) checkMoves() {
 	}
 	if len(b.ofServers(b.Moves)) > 0 {
 		b.checkServersMove()
-	} else if b.state.Cluster == nil {
+	} else if b.State.Cluster == nil {
 		b.failUnavailable()
 	}
 }
 
 func (b *builder) answersAt(address netip.Addr) bool {
-	return b.state.Cluster != nil && slices.ContainsFunc(b.state.Cluster.Status.Etcd.Members, func(m health.Member) bool {
-		return m.Address == address.String() && m.Error == "" && len(b.facts(b.lead).Moves) == 0
+	return b.State.Cluster != nil && slices.ContainsFunc(b.State.Cluster.Status.Etcd.Members, func(m health.Member) bool {
+		return m.Address == address.String() && m.Error == "" && len(b.Facts(b.lead).Moves) == 0
 	})
 }
 
 func (b *builder) checkServersMove() {
-	for _, h := range b.spec.Present(spec.Etcd, spec.ControlPlane) {
-		switch f := b.facts(h); {
+	for _, h := range b.Spec.Present(spec.Etcd, spec.ControlPlane) {
+		switch f := b.Facts(h); {
 		case b.isUnasked(h):
 			b.refuse(h, "addresses change only while all control planes and etcd hosts answer",
 				append(b.comeBack(h), "if it is gone for good, "+advice.GiveUp(h.Name))...)
@@ -260,7 +263,7 @@ func (b *builder) checkServersMove() {
 			b.refuse(h, "its upgrade or its change of configuration is not finished", "finish that with the old addresses")
 		}
 	}
-	if b.state.Cluster == nil {
+	if b.State.Cluster == nil {
 		return
 	}
 	unlisted, planes := b.unlistedPlanes(true), b.joined(spec.ControlPlane)
@@ -268,7 +271,7 @@ func (b *builder) checkServersMove() {
 		b.fail(phases.CodeUnsafe.Fault("addresses change only while all control planes are in the file",
 			errors.New("it does not list "+report.Names(unlisted, report.Most)), "add them to the file"))
 	}
-	if len(planes) == 1 && slices.ContainsFunc(b.present(spec.Etcd), b.hasMoved) && !b.options.AllowOutage {
-		b.refuse(planes[0], "the only API server would restart with the new address of etcd", allowOutage)
+	if len(planes) == 1 && slices.ContainsFunc(b.Present(spec.Etcd), b.hasMoved) && !b.options.AllowOutage {
+		b.refuse(planes[0], "the only API server would restart with the new address of etcd", verify.AllowOutageFix)
 	}
 }

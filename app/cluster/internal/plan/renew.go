@@ -3,6 +3,8 @@ package plan
 import (
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
@@ -15,8 +17,8 @@ const (
 
 // Renew returns the plan that renews all certificates, or one CA as hactl certs renew names it.
 // It needs no API, because expired certificates take that down.
-func Renew(s *spec.Spec, state *State, o Options, name string) (*Plan, error) {
-	return build(s, state, o, rescue, func(b *builder) {
+func Renew(s *spec.Spec, state *view.State, o Options, name string) (*step.Plan, error) {
+	return build(s, state, o, view.Rescue, func(b *builder) {
 		b.checkOneEtcd()
 		b.skipSilent()
 		switch planes := b.joined(spec.ControlPlane); {
@@ -34,15 +36,15 @@ func Renew(s *spec.Spec, state *State, o Options, name string) (*Plan, error) {
 
 func (b *builder) renewAll() {
 	const reason = "it has certificates"
-	b.add(Stage{Name: "renew", Pace: Serial}, tasks(b.inService(spec.Etcd, spec.ControlPlane), reason, func(h spec.Host) []Step {
-		renew := hactl(h, "certs", "renew", "all").does(RestartsServices)
+	b.add(step.Stage{Name: "renew", Pace: step.Serial}, tasks(b.inService(spec.Etcd, spec.ControlPlane), reason, func(h spec.Host) []step.Step {
+		renew := hactl(h, "certs", "renew", "all").does(step.RestartsServices)
 		if h.Role == spec.Etcd {
-			return []Step{renew}
+			return []step.Step{renew}
 		}
 		return append(b.etcdClientCredentials(h), renew)
 	})...)
-	missing := func(h spec.Host) bool { return b.facts(h) == nil || !b.facts(h).serves() }
-	if !slices.ContainsFunc(b.spec.Present(spec.Etcd, spec.ControlPlane), missing) {
+	missing := func(h spec.Host) bool { return b.Facts(h) == nil || !b.Facts(h).Serves() }
+	if !slices.ContainsFunc(b.Spec.Present(spec.Etcd, spec.ControlPlane), missing) {
 		b.awaitControlPlane(b.lead)
 	}
 	b.readmitWorkers()
@@ -51,21 +53,21 @@ func (b *builder) renewAll() {
 // readmitWorkers lends each expired kubelet a short-lived certificate, with which it requests its
 // own. Another join would do that too, but replace the kubelet's settings.
 func (b *builder) readmitWorkers() {
-	expired := where(b.joined(spec.Worker), func(h spec.Host) bool { return b.facts(h).Kubelet.Expired && !h.Absent })
-	b.add(Stage{Name: "renew kubelets", Pace: Parallel}, tasks(expired, "its kubelet's certificate has expired", func(h spec.Host) []Step {
-		return []Step{
-			lend(b.lead, h), command(h, "systemctl", "restart", "kubelet").does(RestartsServices),
-			watch(h, AwaitKubelet, nil), removeFile(h, bootstrapConf),
+	expired := where(b.joined(spec.Worker), func(h spec.Host) bool { return b.Facts(h).Kubelet.Expired && !h.Absent })
+	b.add(step.Stage{Name: "renew kubelets", Pace: step.Parallel}, tasks(expired, "its kubelet's certificate has expired", func(h spec.Host) []step.Step {
+		return []step.Step{
+			lend(b.lead, h), command(h, "systemctl", "restart", "kubelet").does(step.RestartsServices),
+			watch(h, step.AwaitKubelet, nil), removeFile(h, bootstrapConf),
 		}
 	})...)
 }
 
 // lend returns the step with which a control plane lends a node a certificate of its own name.
-func lend(signer, node spec.Host) Step {
-	step := hactl(signer, "kubeconfig", "user", "--client-name", "system:node:"+node.Name,
-		"--org", "system:nodes", "--validity-period", "1h").does(WritesFiles).as(Lend)
-	step.Path = bootstrapConf
-	return step
+func lend(signer, node spec.Host) step.Step {
+	s := hactl(signer, "kubeconfig", "user", "--client-name", "system:node:"+node.Name,
+		"--org", "system:nodes", "--validity-period", "1h").does(step.WritesFiles).As(step.Lend)
+	s.Path = bootstrapConf
+	return s
 }
 
 func (b *builder) renewCA(name string) {
@@ -73,18 +75,18 @@ func (b *builder) renewCA(name string) {
 	if name == "ca" {
 		hosts = b.joined(spec.ControlPlane, spec.Worker)
 	}
-	external := name == "etcd-ca" && b.spec.Cluster.Etcd.External != nil
+	external := name == "etcd-ca" && b.Spec.Cluster.Etcd.External != nil
 	switch {
-	case external && len(b.spec.Present(spec.Etcd)) == 0:
+	case external && len(b.Spec.Present(spec.Etcd)) == 0:
 		b.fail(phases.CodeUsage.Fault("etcd is external, and the file does not list its hosts", nil, "renew the CA where its key is"))
-	case b.state.Cluster == nil:
-		b.fail(phases.CodeUnsafe.Fault("a CA is renewed through the API, which does not answer", b.state.Unavailable,
+	case b.State.Cluster == nil:
+		b.fail(phases.CodeUnsafe.Fault("a CA is renewed through the API, which does not answer", b.State.Unavailable,
 			"if the CA has expired, follow these steps: hactl help certificate-renewal.md"))
 	case b.blocked("the renewal"):
 	case external:
 		b.renewEtcdHostsCA()
 	default:
-		b.roll("renew "+name, hasCA, hosts, func(h spec.Host) Step { return b.restart(h, "certs", "renew", name) })
+		b.roll("renew "+name, hasCA, hosts, func(h spec.Host) step.Step { return b.restart(h, "certs", "renew", name) })
 	}
 }
 
@@ -92,9 +94,9 @@ func (b *builder) renewCA(name string) {
 func (b *builder) renewEtcdHostsCA() {
 	const file = pki + spec.EtcdCA
 	signer := b.etcdSigner()
-	renew := hactl(signer, "certs", "renew", "etcd-ca").does(RestartsServices)
-	b.add(Stage{Name: "renew etcd-ca", Pace: Serial}, task(signer, "it has the CA's key", renew))
-	b.add(Stage{Name: "reload", Pace: Rolling}, tasks(b.inService(spec.Etcd, spec.ControlPlane), hasCA, func(h spec.Host) []Step {
-		return append([]Step{copyFile(signer, file, h, stagingDir+file)}, b.reload(h, file)...)
+	renew := hactl(signer, "certs", "renew", "etcd-ca").does(step.RestartsServices)
+	b.add(step.Stage{Name: "renew etcd-ca", Pace: step.Serial}, task(signer, "it has the CA's key", renew))
+	b.add(step.Stage{Name: "reload", Pace: step.Rolling}, tasks(b.inService(spec.Etcd, spec.ControlPlane), hasCA, func(h spec.Host) []step.Step {
+		return append([]step.Step{copyFile(signer, file, h, step.StagingDir+file)}, b.reload(h, file)...)
 	})...)
 }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/machinestate"
@@ -15,7 +17,7 @@ import (
 
 // Treatment is one round of a repair. What it mends may uncover more damage, or make it mendable.
 type Treatment struct {
-	Plan
+	step.Plan
 	// Treated is the damage that the stages are for, and Left all other damage.
 	Treated, Left []nodeinfo.Damage
 }
@@ -30,10 +32,10 @@ type repairer struct {
 // Repair returns the plan that mends the damage of a diagnosis, except that which is given up. It
 // needs no API. Each host chooses and verifies its own remedies; the plan orders the hosts, and brings
 // them what only another host or the file has.
-func Repair(s *spec.Spec, state *State, o Options, d *Diagnosis, givenUp []nodeinfo.Damage) (*Treatment, error) {
+func Repair(s *spec.Spec, state *view.State, o Options, d *Diagnosis, givenUp []nodeinfo.Damage) (*Treatment, error) {
 	all := d.Damage()
 	var r *repairer
-	p, err := build(s, withoutMisleading(state, all), o, rescue, func(b *builder) {
+	p, err := build(s, withoutMisleading(state, all), o, view.Rescue, func(b *builder) {
 		r = &repairer{builder: b, diagnosis: d}
 		r.treated = where(all, func(damage nodeinfo.Damage) bool {
 			return r.treats(damage) && !slices.ContainsFunc(givenUp, damage.Same)
@@ -41,13 +43,13 @@ func Repair(s *spec.Spec, state *State, o Options, d *Diagnosis, givenUp []nodei
 		b.checkOneEtcd()
 		b.skipSilent()
 		r.skipOutsiders()
-		r.openFirewalls(where(r.present(allRoles...), func(h spec.Host) bool { return needs(r.damageOf(h.Name), nodeinfo.Open) }))
-		r.mendHosts("repair etcd hosts", Serial, spec.Etcd)
+		r.openFirewalls(where(r.Present(allRoles...), func(h spec.Host) bool { return needs(r.damageOf(h.Name), nodeinfo.Open) }))
+		r.mendHosts("repair etcd hosts", step.Serial, spec.Etcd)
 		r.mendBalancers()
-		r.mendHosts("repair control planes", Serial, spec.ControlPlane)
+		r.mendHosts("repair control planes", step.Serial, spec.ControlPlane)
 		r.mendObjects()
 		r.lendToPlanes()
-		r.mendHosts("repair workers", Parallel, spec.Worker)
+		r.mendHosts("repair workers", step.Parallel, spec.Worker)
 		r.restoreMarks()
 		r.joinAgain()
 	})
@@ -60,7 +62,7 @@ func Repair(s *spec.Spec, state *State, o Options, d *Diagnosis, givenUp []nodei
 
 // withoutMisleading leaves out the facts that damage has falsified, for which a plan would be refused:
 // a host with another address, and the etcd cluster of a member that has lost its data.
-func withoutMisleading(state *State, damage []nodeinfo.Damage) *State {
+func withoutMisleading(state *view.State, damage []nodeinfo.Damage) *view.State {
 	rest := *state
 	rest.Hosts = maps.Clone(state.Hosts)
 	for _, d := range damage {
@@ -80,13 +82,13 @@ func (r *repairer) treats(d nodeinfo.Damage) bool {
 	case len(d.Remedies) == 0:
 		return false
 	case d.Node == "":
-		return r.state.Hosts[r.diagnosis.Examiner] != nil
-	case d.Has(nodeinfo.Lend) && r.state.Cluster == nil: // only the API can say that it is a node
+		return r.State.Hosts[r.diagnosis.Examiner] != nil
+	case d.Has(nodeinfo.Lend) && r.State.Cluster == nil: // only the API can say that it is a node
 		return false
-	case d.Has(nodeinfo.Join) && r.state.Cluster.Config == nil: // a later round has it
+	case d.Has(nodeinfo.Join) && r.State.Cluster.Config == nil: // a later round has it
 		return false
 	}
-	return r.state.Hosts[d.Node] != nil
+	return r.State.Hosts[d.Node] != nil
 }
 
 func (r *repairer) damageOf(name string) []nodeinfo.Damage {
@@ -100,10 +102,10 @@ func needs(damage []nodeinfo.Damage, remedy nodeinfo.Remedy) bool {
 
 // skipOutsiders names the hosts of the file that have nothing to repair, because they were never set up.
 func (r *repairer) skipOutsiders() {
-	for _, h := range r.present(allRoles...) {
-		if f := r.facts(h); !f.InService() && len(r.diagnosis.ofHost(h)) == 0 {
+	for _, h := range r.Present(allRoles...) {
+		if f := r.Facts(h); !f.InService() && len(r.diagnosis.ofHost(h)) == 0 {
 			fix := "hactl cluster apply"
-			if r.known(h) {
+			if r.Known(h) {
 				fix = "if it was reinstalled: hactl cluster apply --lost " + h.Name
 			}
 			if h.Role == r.memberRole() {
@@ -117,12 +119,12 @@ func (r *repairer) skipOutsiders() {
 // recovery returns the fix for a cluster without an API in which at least half of the hosts of etcd are empty, and ""
 // for any other. hactl cluster apply would refuse such a cluster.
 func (r *repairer) recovery() string {
-	listed := len(r.spec.Present(r.memberRole()))
-	empty := len(where(r.present(r.memberRole()), func(h spec.Host) bool { return r.facts(h).bare() }))
+	listed := len(r.Spec.Present(r.memberRole()))
+	empty := len(where(r.Present(r.memberRole()), func(h spec.Host) bool { return r.Facts(h).Bare() }))
 	hasExisted := len(r.joined(spec.ControlPlane, spec.Worker)) > 0
-	ownsEtcd := r.spec.Cluster.Etcd.Local != nil || r.memberRole() == spec.Etcd
+	ownsEtcd := r.Spec.Cluster.Etcd.Local != nil || r.memberRole() == spec.Etcd
 	switch {
-	case r.state.Cluster != nil, !hasExisted, !ownsEtcd, 2*empty < listed:
+	case r.State.Cluster != nil, !hasExisted, !ownsEtcd, 2*empty < listed:
 		return ""
 	case empty == listed:
 		return "no host has etcd's data: hactl cluster recover --snapshot FILE"
@@ -130,24 +132,24 @@ func (r *repairer) recovery() string {
 	return "if it was reinstalled, too few members of etcd are left for a quorum: hactl cluster recover"
 }
 
-func (r *repairer) mendHosts(name string, pace Pace, role spec.Role) {
+func (r *repairer) mendHosts(name string, pace step.Pace, role spec.Role) {
 	// A member gets its data from the others, so those must work first.
-	var first, last, rebuilt []Task
-	for _, h := range r.present(role) {
+	var first, last, rebuilt []step.Task
+	for _, h := range r.Present(role) {
 		damage := r.damageOf(h.Name)
 		t := task(h, reasonOf(damage), r.mendHost(h, damage)...)
 		switch {
 		case slices.ContainsFunc(damage, isEtcdData):
 			last = append(last, t)
-		case slices.ContainsFunc(damage, isRuntimeData) && pace == Parallel:
+		case slices.ContainsFunc(damage, isRuntimeData) && pace == step.Parallel:
 			rebuilt = append(rebuilt, t)
 		default:
 			first = append(first, t)
 		}
 	}
-	r.add(Stage{Name: name, Pace: pace}, append(first, last...)...)
+	r.add(step.Stage{Name: name, Pace: pace}, append(first, last...)...)
 	// Containers outlive a broken runtime and may still serve, until its rebuild ends them.
-	r.add(Stage{Name: "rebuild runtimes", Pace: Serial}, rebuilt...)
+	r.add(step.Stage{Name: "rebuild runtimes", Pace: step.Serial}, rebuilt...)
 }
 
 func reasonOf(damage []nodeinfo.Damage) string {
@@ -158,12 +160,12 @@ func reasonOf(damage []nodeinfo.Damage) string {
 	return "for " + report.Names(things, 3)
 }
 
-func (r *repairer) mendHost(h spec.Host, damage []nodeinfo.Damage) (steps []Step) {
+func (r *repairer) mendHost(h spec.Host, damage []nodeinfo.Damage) (steps []step.Step) {
 	var own []nodeinfo.Damage
 	for _, d := range damage {
 		switch {
-		case d.Thing == nodeinfo.InstallPath && r.facts(h).Installed:
-			steps = append(steps, command(h, "chmod", "0755", nodeinfo.InstallPath).does(WritesFiles))
+		case d.Thing == nodeinfo.InstallPath && r.Facts(h).Installed:
+			steps = append(steps, command(h, "chmod", "0755", nodeinfo.InstallPath).does(step.WritesFiles))
 		case d.Thing == nodeinfo.InstallPath:
 			steps = append(steps, r.install(h)...)
 		case d.Has(nodeinfo.Mark), d.Has(nodeinfo.Join), d.Has(nodeinfo.Open):
@@ -181,11 +183,11 @@ func (r *repairer) mendHost(h spec.Host, damage []nodeinfo.Damage) (steps []Step
 	if len(own) > 0 {
 		steps = append(steps, r.repairStep(h, own))
 	}
-	if r.spec.FromBundle && slices.ContainsFunc(own, isRuntimeData) { // its images go with the database
+	if r.Spec.FromBundle && slices.ContainsFunc(own, isRuntimeData) { // its images go with the database
 		steps = append(steps, r.loadImages(h))
 	}
 	if needs(own, nodeinfo.Configure) {
-		steps = append(steps, r.configureHost(h, r.spec.Settings(h)))
+		steps = append(steps, r.configureHost(h, r.Spec.Settings(h)))
 	}
 	if needs(own, nodeinfo.Schedule) {
 		steps = append(steps, r.schedule(h)...)
@@ -196,20 +198,20 @@ func (r *repairer) mendHost(h spec.Host, damage []nodeinfo.Damage) (steps []Step
 func isRuntimeData(d nodeinfo.Damage) bool { return d.Kind == nodeinfo.KindRuntimeData }
 
 // loadImages returns the step that gives the runtime the images of the bundle.
-func (r *repairer) loadImages(h spec.Host) Step {
-	return hactl(h, "node", "prepare", "phase", "images", "--kubernetes-version", r.spec.Cluster.Version,
-		"--mirror", r.spec.Software.Mirror).does(InstallsSoftware)
+func (r *repairer) loadImages(h spec.Host) step.Step {
+	return hactl(h, "node", "prepare", "phase", "images", "--kubernetes-version", r.Spec.Cluster.Version,
+		"--mirror", r.Spec.Software.Mirror).does(step.InstallsSoftware)
 }
 
 // supply returns the steps that bring a host a file which it cannot make itself.
-func (r *repairer) supply(h spec.Host, d nodeinfo.Damage) (steps []Step) {
+func (r *repairer) supply(h spec.Host, d nodeinfo.Damage) (steps []step.Step) {
 	if d.Has(nodeinfo.Copy) {
 		steps = append(steps, copyFile(r.diagnosis.source(h, d.Thing), d.Thing, h, nodeinfo.IncomingDir+d.Thing))
 	}
 	if d.Has(nodeinfo.EtcdClient) && d.Condition != nodeinfo.Missing {
-		steps = append(steps, command(h, "cp", "-p", "--backup=numbered", "--", d.Thing, d.Thing+".before-repair").does(WritesFiles))
+		steps = append(steps, command(h, "cp", "-p", "--backup=numbered", "--", d.Thing, d.Thing+".before-repair").does(step.WritesFiles))
 	}
-	for _, file := range r.spec.FilesOf(h) {
+	for _, file := range r.Spec.FilesOf(h) {
 		if d.Has(nodeinfo.Supply) && file.To == d.Thing {
 			steps = append(steps, write(h, file, file.To))
 		}
@@ -219,64 +221,64 @@ func (r *repairer) supply(h spec.Host, d nodeinfo.Damage) (steps []Step) {
 
 // loan returns the step that gives a host a certificate for the name that the file has for it,
 // whatever the host says.
-func (r *repairer) loan(h spec.Host) Step { return lend(r.diagnosis.signer(h), h) }
+func (r *repairer) loan(h spec.Host) step.Step { return lend(r.diagnosis.signer(h), h) }
 
 // lendToPlanes serves the control planes that cannot sign the certificate of their kubelet.
 func (r *repairer) lendToPlanes() {
-	var list []Task
-	for _, h := range r.present(spec.ControlPlane) {
+	var list []step.Task
+	for _, h := range r.Present(spec.ControlPlane) {
 		if damage := where(r.damageOf(h.Name), func(d nodeinfo.Damage) bool { return d.Has(nodeinfo.Lend) }); len(damage) > 0 {
 			list = append(list, task(h, reasonOf(damage), r.loan(h), r.repairStep(h, damage)))
 		}
 	}
-	r.add(Stage{Name: "renew kubelets", Pace: Serial}, list...)
+	r.add(step.Stage{Name: "renew kubelets", Pace: step.Serial}, list...)
 }
 
 // repairStep returns hactl node repair. Damage that it leaves is no failure: a later step or round may mend it.
-func (r *repairer) repairStep(h spec.Host, damage []nodeinfo.Damage) Step {
+func (r *repairer) repairStep(h spec.Host, damage []nodeinfo.Damage) step.Step {
 	scope := HostScope(h)
 	if damage[0].Node == "" {
 		scope = nodeinfo.ScopeCluster
 	}
-	step := hactl(h, "node", "repair", "--yes", "--scope", string(scope)).does(RestartsServices)
-	step.Partial = true
+	s := hactl(h, "node", "repair", "--yes", "--scope", string(scope)).does(step.RestartsServices)
+	s.Partial = true
 	if h.Role.IsNode() {
-		step = step.with("--config", "-").reading(r.encoded(kubeadm.EncodeInit(r.spec.Init(h))))
+		s = s.With("--config", "-").Reading(r.encoded(kubeadm.EncodeInit(r.Spec.Init(h))))
 	}
 	if peers := r.peers(h); len(peers) > 0 && h.Role != spec.LoadBalancer {
-		step = step.with("--peer", strings.Join(peers, ","))
+		s = s.With("--peer", strings.Join(peers, ","))
 	}
 	for _, d := range where(damage, isSuspect) {
-		step = step.with("--suspect", d.Thing)
+		s = s.With("--suspect", d.Thing)
 	}
 	if needs(damage, nodeinfo.Download) {
-		step = step.also(InstallsSoftware)
+		s = s.Also(step.InstallsSoftware)
 	}
 	if scope == nodeinfo.ScopeHost { // the host may find that it needs a download only on the way
-		step = step.with(r.spec.SourceFlags()...).with(r.spec.SoftwareFlags()...)
+		s = s.With(r.Spec.SourceFlags()...).With(r.Spec.SoftwareFlags()...)
 	}
 	if r.options.AllowOutage && h.Role == spec.ControlPlane {
-		step = step.with("--allow-outage")
+		s = s.With("--allow-outage")
 	}
 	runtimes := where(r.treated, isRuntimeData)
 	switch {
 	case scope != nodeinfo.ScopeHost:
 	case !slices.ContainsFunc(damage, isEtcdData) && !slices.ContainsFunc(damage, isRuntimeData):
-		step = step.with("--keep-data") // what it finds on the way gets a plan of its own
-	case slices.ContainsFunc(damage, isRuntimeData) && runtimes[len(runtimes)-1].Node != h.Name && r.state.Cluster != nil && !r.spec.FromBundle:
-		step = step.with("--await-pods")
+		s = s.With("--keep-data") // what it finds on the way gets a plan of its own
+	case slices.ContainsFunc(damage, isRuntimeData) && runtimes[len(runtimes)-1].Node != h.Name && r.State.Cluster != nil && !r.Spec.FromBundle:
+		s = s.With("--await-pods")
 	}
 	for _, d := range damage {
 		switch {
 		case isEtcdData(d):
-			step = step.also(DeletesData, AddsMember)
-		case isRuntimeData(d) && h.Role == spec.ControlPlane && r.stacked():
-			step = step.also(AffectsPods, PausesMember)
+			s = s.Also(step.DeletesData, step.AddsMember)
+		case isRuntimeData(d) && h.Role == spec.ControlPlane && r.Stacked():
+			s = s.Also(step.AffectsPods, step.PausesMember)
 		case isRuntimeData(d):
-			step = step.also(AffectsPods)
+			s = s.Also(step.AffectsPods)
 		}
 	}
-	return step
+	return s
 }
 
 // isSuspect reports whether damage is of a kind that a host cannot find by itself, because only a check shows it.
@@ -299,7 +301,7 @@ func (r *repairer) peers(h spec.Host) (addresses []string) {
 	if h.Role == spec.Etcd {
 		role = spec.Etcd
 	}
-	for _, other := range r.present(role) {
+	for _, other := range r.Present(role) {
 		if other.Name != h.Name {
 			addresses = append(addresses, other.Address.String())
 		}
@@ -308,8 +310,8 @@ func (r *repairer) peers(h spec.Host) (addresses []string) {
 }
 
 func (r *repairer) mendBalancers() {
-	r.mendHosts("repair load balancers", Serial, spec.LoadBalancer)
-	lost := where(r.present(spec.LoadBalancer), func(h spec.Host) bool {
+	r.mendHosts("repair load balancers", step.Serial, spec.LoadBalancer)
+	lost := where(r.Present(spec.LoadBalancer), func(h spec.Host) bool {
 		return needs(r.damageOf(h.Name), nodeinfo.Balance) && !needs(r.damageOf(h.Name), nodeinfo.Revert)
 	})
 	leaving := where(r.joined(spec.ControlPlane), func(h spec.Host) bool { return h.Absent })
@@ -318,27 +320,27 @@ func (r *repairer) mendBalancers() {
 
 func (r *repairer) mendObjects() {
 	damage := r.damageOf("")
-	for _, h := range r.present(spec.ControlPlane) {
+	for _, h := range r.Present(spec.ControlPlane) {
 		if h.Name != r.diagnosis.Examiner || len(damage) == 0 {
 			continue
 		}
-		step := r.repairStep(h, damage).also(WritesObjects, AffectsPods)
-		if unwanted := UnwantedAddons(r.spec); len(unwanted) > 0 {
-			step = step.with("--without", strings.Join(unwanted, ","))
+		s := r.repairStep(h, damage).Also(step.WritesObjects, step.AffectsPods)
+		if unwanted := UnwantedAddons(r.Spec); len(unwanted) > 0 {
+			s = s.With("--without", strings.Join(unwanted, ","))
 		}
-		if version := r.spec.Versions[nodeinfo.Flannel]; version != "" {
-			step = step.with("--software", nodeinfo.Flannel+"="+version)
+		if version := r.Spec.Versions[nodeinfo.Flannel]; version != "" {
+			s = s.With("--software", nodeinfo.Flannel+"="+version)
 		}
-		r.add(Stage{Name: "repair objects", Pace: Serial}, task(h, reasonOf(damage), step))
+		r.add(step.Stage{Name: "repair objects", Pace: step.Serial}, task(h, reasonOf(damage), s))
 	}
 }
 
 func (r *repairer) restoreMarks() {
-	hosts := where(r.present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return needs(r.damageOf(h.Name), nodeinfo.Mark) })
+	hosts := where(r.Present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return needs(r.damageOf(h.Name), nodeinfo.Mark) })
 	labels := func(h spec.Host) []string {
 		return where(r.diagnosis.lostMarks(h), func(mark string) bool { return !isTaint(mark) })
 	}
 	taints := func(h spec.Host) []string { return where(r.diagnosis.lostMarks(h), isTaint) }
-	steps := append(r.markSteps("label", WritesObjects, hosts, labels), r.markSteps("taint", AffectsPods, hosts, taints)...)
-	r.add(Stage{Name: "label and taint", Pace: Serial}, task(r.lead, "Nodes have lost those of the file", steps...))
+	steps := append(r.markSteps("label", step.WritesObjects, hosts, labels), r.markSteps("taint", step.AffectsPods, hosts, taints)...)
+	r.add(step.Stage{Name: "label and taint", Pace: step.Serial}, task(r.lead, "Nodes have lost those of the file", steps...))
 }

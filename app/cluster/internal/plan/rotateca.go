@@ -5,6 +5,8 @@ import (
 	"path"
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -12,9 +14,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/rotation"
 )
-
-// suppliedKeysDir is in memory, so that the user's keys do not outlast a reboot there.
-const suppliedKeysDir = "/run/hactl-new-keys"
 
 // CARotation holds the arguments of hactl certs rotate-ca.
 type CARotation struct {
@@ -68,8 +67,8 @@ func (r CARotation) flags() (list []string) {
 }
 
 // RotateCA returns the plan that takes all hosts through a CA rotation, as far as r allows.
-func RotateCA(s *spec.Spec, state *State, o Options, r CARotation) (*Plan, error) {
-	return build(s, state, o, maintain, func(b *builder) {
+func RotateCA(s *spec.Spec, state *view.State, o Options, r CARotation) (*step.Plan, error) {
+	return build(s, state, o, view.Maintain, func(b *builder) {
 		if len(r.Keys) == 0 && !r.Finish && !r.Rollback && state.Cluster != nil && b.rotation(rotation.CA) == nil {
 			b.fail(phases.CodeUsage.Fault("no CA rotation is under way", nil, "to begin one, name the keys: hactl cluster rotate-ca all"))
 		}
@@ -80,18 +79,18 @@ func RotateCA(s *spec.Spec, state *State, o Options, r CARotation) (*Plan, error
 		b.noteUnlisted(r)
 		rotate, starter := []string{"certs", "rotate-ca"}, b.starter()
 		first, then := slices.Concat(rotate, r.Keys, r.flags()), slices.Concat(rotate, r.flags())
-		var supply, cleanUp []Step
+		var supply, cleanUp []step.Step
 		if len(r.Supplied) > 0 {
-			first, cleanUp = append(first, "--from", suppliedKeysDir), []Step{removeDir(starter, suppliedKeysDir)}
+			first, cleanUp = append(first, "--from", step.SuppliedKeysDir), []step.Step{removeDir(starter, step.SuppliedKeysDir)}
 		}
 		for _, name := range slices.Sorted(maps.Keys(r.Supplied)) {
-			supply = append(supply, writeFile(starter, path.Join(suppliedKeysDir, name), r.Supplied[name]))
+			supply = append(supply, writeFile(starter, path.Join(step.SuppliedKeysDir, name), r.Supplied[name]))
 		}
-		b.add(Stage{Name: "supply keys", Pace: Serial}, task(starter, "it begins the rotation", slices.Concat(cleanUp, supply)...))
-		stage := Stage{Name: "rotate", KeyFile: path.Join(s.Cluster.CertificatesDir, nodefiles.RotationKey)}
+		b.add(step.Stage{Name: "supply keys", Pace: step.Serial}, task(starter, "it begins the rotation", slices.Concat(cleanUp, supply)...))
+		stage := step.Stage{Name: "rotate", KeyFile: path.Join(s.Cluster.CertificatesDir, nodefiles.RotationKey)}
 		stage.Resumes = b.rotation(rotation.CA) != nil
 		b.staged(stage, "it uses the cluster's keys", b.inService(r.roles()...), first, then)
-		b.add(Stage{Name: "clean up", Pace: Serial, OnFailure: CleanUp}, task(starter, "it has a copy of your keys", cleanUp...))
+		b.add(step.Stage{Name: "clean up", Pace: step.Serial, OnFailure: step.CleanUp}, task(starter, "it has a copy of your keys", cleanUp...))
 		if r.Finish {
 			b.note("the old keys, and all kubeconfigs and tokens of them, are refused for good")
 		}
@@ -101,9 +100,9 @@ func RotateCA(s *spec.Spec, state *State, o Options, r CARotation) (*Plan, error
 
 // refuseListedKeys refuses a file with which Apply would write the old keys back.
 func (b *builder) refuseListedKeys(r CARotation) {
-	for _, h := range b.spec.Hosts {
-		for _, f := range b.spec.FilesOf(h) {
-			if slices.ContainsFunc(r.Files(), func(name string) bool { return f.To == path.Join(b.spec.Cluster.CertificatesDir, name) }) {
+	for _, h := range b.Spec.Hosts {
+		for _, f := range b.Spec.FilesOf(h) {
+			if slices.ContainsFunc(r.Files(), func(name string) bool { return f.To == path.Join(b.Spec.Cluster.CertificatesDir, name) }) {
 				b.fail(phases.CodeUnsafe.Fault("hactl cluster apply would write the old "+f.To+" back", nil,
 					"remove it from files: only the creation of the cluster needed it"))
 			}
@@ -124,8 +123,8 @@ func (b *builder) respectCARotation() {
 		return
 	}
 	b.note("a CA rotation is under way: hactl cluster rotate-ca --status")
-	for _, h := range b.present(spec.Etcd) {
-		if b.facts(h).Role == nodeinfo.None {
+	for _, h := range b.Present(spec.Etcd) {
+		if b.Facts(h).Role == nodeinfo.None {
 			b.refuse(h, "etcd cannot grow during a CA rotation", "first: hactl cluster rotate-ca --finish")
 		}
 	}
@@ -133,15 +132,15 @@ func (b *builder) respectCARotation() {
 
 // checkSameCA is checkSame for a CA. While it is rotated, hosts sign with different ones, but each
 // trusts them both.
-func (b *builder) checkSameCA(what string, signer func(*HostState) string) {
-	hosts := where(b.witnesses(), func(h spec.Host) bool { return signer(b.facts(h)) != "" })
+func (b *builder) checkSameCA(what string, signer func(*view.HostState) string) {
+	hosts := where(b.witnesses(), func(h spec.Host) bool { return signer(b.Facts(h)) != "" })
 	signers := map[string]bool{}
 	for _, h := range hosts {
-		signers[signer(b.facts(h))] = true
+		signers[signer(b.Facts(h))] = true
 	}
 	for _, h := range hosts {
 		for hash := range signers {
-			if f := b.facts(h); hash != signer(f) && !slices.Contains(f.OtherCACertHashes, hash) {
+			if f := b.Facts(h); hash != signer(f) && !slices.Contains(f.OtherCACertHashes, hash) {
 				b.checkSame(what, signer)
 				return
 			}

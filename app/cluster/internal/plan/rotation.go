@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -13,11 +14,11 @@ import (
 
 // Staged tasks change the cluster's keys. The first step of the first task begins that. Then each
 // host runs its last step whenever the cluster names it as the next one.
-const Staged Pace = "staged"
+const Staged step.Pace = "staged"
 
 // rotation returns the change of keys of that kind which is under way, or nil.
 func (b *builder) rotation(kind rotation.Kind) *nodeinfo.Rotation {
-	if c := b.state.Cluster; c != nil && c.Status.Rotation != nil && c.Status.Rotation.Kind == string(kind) {
+	if c := b.State.Cluster; c != nil && c.Status.Rotation != nil && c.Status.Rotation.Kind == string(kind) {
 		return c.Status.Rotation
 	}
 	return nil
@@ -27,16 +28,16 @@ func (b *builder) rotation(kind rotation.Kind) *nodeinfo.Rotation {
 // timers must know about rotations. It needs no API, which an interrupted stage may have left down.
 func (b *builder) prepareRotation(roles ...spec.Role) bool {
 	b.checkOneEtcd()
-	for _, h := range where(b.spec.Hosts, b.silent) {
-		if slices.Contains(roles, h.Role) && (b.known(h) || b.state.Cluster == nil && !h.Absent) {
+	for _, h := range where(b.Spec.Hosts, b.Silent) {
+		if slices.Contains(roles, h.Role) && (b.Known(h) || b.State.Cluster == nil && !h.Absent) {
 			b.refusals.Add(h.Name, phases.CodeUnsafe.Fault("keys change only if every host that needs them answers",
-				errors.New(b.state.Silent[h.Name]), append(b.comeBack(h), "if it is gone for good, "+advice.GiveUp(h.Name))...))
+				errors.New(b.State.Silent[h.Name]), append(b.comeBack(h), "if it is gone for good, "+advice.GiveUp(h.Name))...))
 		}
 	}
 	if len(b.joined(spec.ControlPlane)) == 0 {
 		b.failUnavailable()
 	}
-	b.add(Stage{Name: "prepare", Pace: Parallel, Prepares: true}, tasks(b.inService(roles...), "it lacks this version of hactl", b.install)...)
+	b.add(step.Stage{Name: "prepare", Pace: step.Parallel, Prepares: true}, tasks(b.inService(roles...), "it lacks this version of hactl", b.install)...)
 	return !b.refused()
 }
 
@@ -44,7 +45,7 @@ func (b *builder) prepareRotation(roles ...spec.Role) bool {
 // turn it was, because the others refuse to go on while it is half done.
 func (b *builder) starter() spec.Host {
 	planes := b.joined(spec.ControlPlane)
-	if c := b.state.Cluster; c != nil && c.Status.Rotation != nil {
+	if c := b.State.Cluster; c != nil && c.Status.Rotation != nil {
 		for _, name := range c.Status.Rotation.Next {
 			if i := slices.Index(names(planes), name); i >= 0 {
 				return planes[i]
@@ -55,14 +56,14 @@ func (b *builder) starter() spec.Host {
 }
 
 // staged adds a Staged stage. First and then are the arguments that begin and continue it.
-func (b *builder) staged(s Stage, reason string, hosts []spec.Host, first, then []string) {
+func (b *builder) staged(s step.Stage, reason string, hosts []spec.Host, first, then []string) {
 	starter := b.starter()
 	begin := task(starter, reason, b.restart(starter, first...))
 	if !slices.Equal(first, then) {
 		begin.Steps = append(begin.Steps, b.restart(starter, then...))
 	}
 	others := tasks(where(hosts, func(h spec.Host) bool { return h.Name != starter.Name }), reason,
-		func(h spec.Host) []Step { return []Step{b.restart(h, then...)} })
+		func(h spec.Host) []step.Step { return []step.Step{b.restart(h, then...)} })
 	s.Pace = Staged
 	b.add(s, slices.Insert(others, 0, begin)...)
 }

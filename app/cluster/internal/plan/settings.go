@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -24,13 +26,13 @@ var leastFirst = []spec.Role{spec.Worker, spec.LoadBalancer, spec.Etcd, spec.Con
 // ConfigureCommand returns the one that reads a host's settings from standard input.
 func ConfigureCommand() []string { return []string{"hactl", "node", "configure", "--config", "-"} }
 
-func (b *builder) configureHost(h spec.Host, s *nodeinfo.Settings) Step {
-	return command(h, ConfigureCommand()...).does(RestartsServices).reading(b.encoded(json.Marshal(s)))
+func (b *builder) configureHost(h spec.Host, s *nodeinfo.Settings) step.Step {
+	return command(h, ConfigureCommand()...).does(step.RestartsServices).Reading(b.encoded(json.Marshal(s)))
 }
 
 // setUp returns the steps that give a new host its software and its settings.
-func (b *builder) setUp(h spec.Host, cluster *config.Cluster) (steps []Step) {
-	s, used := b.spec.Settings(h), b.facts(h).Files[nodeinfo.SettingsFile] != ""
+func (b *builder) setUp(h spec.Host, cluster *config.Cluster) (steps []step.Step) {
+	s, used := b.Spec.Settings(h), b.Facts(h).Files[nodeinfo.SettingsFile] != ""
 	if s.Proxy != nil || used { // the downloads need the proxy, and the other settings need the software
 		steps = append(steps, b.configureHost(h, &nodeinfo.Settings{Proxy: s.Proxy, Address: s.Address, CRISocket: s.CRISocket}))
 	}
@@ -38,7 +40,7 @@ func (b *builder) setUp(h spec.Host, cluster *config.Cluster) (steps []Step) {
 	if !s.Empty() {
 		steps = append(steps, b.configureHost(h, s))
 	}
-	if due := b.outdated(h); len(due) > 0 && !b.facts(h).Joined() { // node prepare keeps what a host has
+	if due := b.outdated(h); len(due) > 0 && !b.Facts(h).Joined() { // node prepare keeps what a host has
 		steps = append(steps, b.updateHost(h, due))
 	}
 	return steps
@@ -47,7 +49,7 @@ func (b *builder) setUp(h spec.Host, cluster *config.Cluster) (steps []Step) {
 // harmlessSettings names the changes of a host in service, if none of them can affect its pods. It
 // also reports what cannot change.
 func (b *builder) harmlessSettings(h spec.Host) string {
-	f := b.facts(h)
+	f := b.Facts(h)
 	switch fault := f.SettingsFault; {
 	case fault != nil && slices.Contains([]phases.Code{phases.CodeUsage, phases.CodePreflight, phases.CodeUnsafe}, fault.Code()):
 		b.refusals.Add(h.Name, fault)
@@ -57,7 +59,7 @@ func (b *builder) harmlessSettings(h spec.Host) string {
 		for _, note := range f.Settings.Notes[:min(len(f.Settings.Notes), report.Most)] {
 			b.note("%s: %s", h.Name, phases.Foreign(note))
 		}
-		if dir := b.spec.Settings(h).PatchesDir; f.Settings.OldPatches {
+		if dir := b.Spec.Settings(h).PatchesDir; f.Settings.OldPatches {
 			b.skip(h.Name+" has other patches than those in "+dir, "a joined node keeps its patches",
 				"on one node after the other: "+advice.On(h.Name, "hactl upgrade node --patches "+dir))
 		}
@@ -68,13 +70,13 @@ func (b *builder) harmlessSettings(h spec.Host) string {
 	return ""
 }
 
-func changesOf(f *HostState) string {
+func changesOf(f *view.HostState) string {
 	return phases.Foreign(report.Names(f.Settings.Changes, report.Most))
 }
 
 // withDisruptiveSettings returns the hosts whose new settings can affect pods.
 func (b *builder) withDisruptiveSettings() []spec.Host {
-	return where(b.present(leastFirst...), func(h spec.Host) bool { return b.facts(h).Settings != nil && b.facts(h).Settings.Disruptive })
+	return where(b.Present(leastFirst...), func(h spec.Host) bool { return b.Facts(h).Settings != nil && b.Facts(h).Settings.Disruptive })
 }
 
 // rollSettings changes one host after the other, so that a harmful setting reaches only the first.
@@ -82,10 +84,10 @@ func (b *builder) rollSettings(hosts []spec.Host) {
 	if len(hosts) == 0 || b.blocked("the change of the hosts' settings") {
 		return
 	}
-	var list []Task
+	var list []step.Task
 	for _, h := range hosts {
 		// Only the kubelet's flags can have such problems on a host that has joined.
-		f, problems := b.facts(h), b.spec.Unjoinable[h.Name]
+		f, problems := b.Facts(h), b.Spec.Unjoinable[h.Name]
 		if len(problems) > 0 && slices.Contains(f.Settings.Parts, nodeinfo.PartKubelet) {
 			// For a file that has always had them, and sets nothing else, a note is enough.
 			if f.Files[nodeinfo.SettingsFile] != "" || len(f.Settings.Parts) > 1 {
@@ -93,35 +95,35 @@ func (b *builder) rollSettings(hosts []spec.Host) {
 			}
 			continue
 		}
-		list = append(list, task(h, "the file changes "+changesOf(b.facts(h)), b.configureHost(h, b.spec.Settings(h))))
+		list = append(list, task(h, "the file changes "+changesOf(b.Facts(h)), b.configureHost(h, b.Spec.Settings(h))))
 	}
-	if i := slices.IndexFunc(list, func(t Task) bool { return t.Role.IsNode() }); i >= 0 {
+	if i := slices.IndexFunc(list, func(t step.Task) bool { return t.Role.IsNode() }); i >= 0 {
 		list[i].Canary = true
 	}
-	b.add(Stage{Name: "settings", Pace: Rolling}, list...)
+	b.add(step.Stage{Name: "settings", Pace: step.Rolling}, list...)
 }
 
 // scheduleSnapshots gives the timer to all hosts that have the cluster's data or keys. It comes after
 // removals, so that the first run saves a snapshot if the latest has left with its host.
 func (b *builder) scheduleSnapshots() {
-	hosts := append(b.joined(spec.ControlPlane), b.present(spec.Etcd)...)
+	hosts := append(b.joined(spec.ControlPlane), b.Present(spec.Etcd)...)
 	list := tasks(where(hosts, func(h spec.Host) bool { return !h.Absent }), "it does not save snapshots as the file says", b.schedule)
-	b.add(Stage{Name: "schedule snapshots", Pace: Serial}, list...)
-	if s := b.spec.Snapshots; s != nil && b.state.Cluster == nil && !slices.ContainsFunc(s.Save, func(flag string) bool { return strings.HasPrefix(flag, "--directory=s3:") }) {
+	b.add(step.Stage{Name: "schedule snapshots", Pace: step.Serial}, list...)
+	if s := b.Spec.Snapshots; s != nil && b.State.Cluster == nil && !slices.ContainsFunc(s.Save, func(flag string) bool { return strings.HasPrefix(flag, "--directory=s3:") }) {
 		b.caveat("the snapshots are on the hosts: copy them elsewhere, or name a bucket in snapshots.directory")
 	}
 }
 
-func (b *builder) schedule(h spec.Host) []Step {
-	f, s := b.facts(h), b.spec.Snapshots
+func (b *builder) schedule(h spec.Host) []step.Step {
+	f, s := b.Facts(h), b.Spec.Snapshots
 	if s == nil {
-		if f.Files[SnapshotsFile] == "" || b.spec.Keeps(spec.KeepSnapshots) { // a timer is then the user's own
+		if f.Files[SnapshotsFile] == "" || b.Spec.Keeps(spec.KeepSnapshots) { // a timer is then the user's own
 			return nil
 		}
-		return []Step{hactl(h, "etcd", "snapshot", "schedule", "disable").does(WritesFiles), removeFile(h, SnapshotsFile)}
+		return []step.Step{hactl(h, "etcd", "snapshot", "schedule", "disable").does(step.WritesFiles), removeFile(h, SnapshotsFile)}
 	}
 	flags := slices.Concat(s.Schedule, s.Save)
-	proxy, err := json.Marshal(b.spec.Settings(h).Proxy) // which the service gets too
+	proxy, err := json.Marshal(b.Spec.Settings(h).Proxy) // which the service gets too
 	b.fail(err)
 	mark := fmt.Appendf(nil, "%x\n", sha256.Sum256(fmt.Append(proxy, flags, s.Access)))
 	lacks := func(flag string) bool { return !slices.Contains(f.Snapshots, flag) }
@@ -129,8 +131,8 @@ func (b *builder) schedule(h spec.Host) []Step {
 		return nil
 	}
 	// The mark comes last, because the command leaves the timer even if its first run fails.
-	return []Step{
-		hactl(h, "etcd", "snapshot", "schedule", "enable").does(WritesFiles).with(flags...),
+	return []step.Step{
+		hactl(h, "etcd", "snapshot", "schedule", "enable").does(step.WritesFiles).With(flags...),
 		writeFile(h, SnapshotsFile, mark),
 	}
 }

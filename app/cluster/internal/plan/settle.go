@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -15,13 +17,13 @@ type Settlement struct {
 }
 
 // Settle returns the plan that adopts or reverts exactly the changes that the user has seen.
-func Settle(s *spec.Spec, state *State, o Options, what Settlement) (*Plan, error) {
-	return build(s, state, o, maintain, func(b *builder) {
+func Settle(s *spec.Spec, state *view.State, o Options, what Settlement) (*step.Plan, error) {
+	return build(s, state, o, view.Maintain, func(b *builder) {
 		if state.Cluster == nil {
 			b.failUnavailable()
 			return
 		}
-		var list []Task
+		var list []step.Task
 		for _, h := range b.joined(spec.ControlPlane, spec.Worker) {
 			if names := what.Names[h.Name]; len(names) > 0 {
 				list = append(list, task(h, "for "+phases.Foreign(report.Names(names, 3)), b.settle(h, what)))
@@ -29,22 +31,22 @@ func Settle(s *spec.Spec, state *State, o Options, what Settlement) (*Plan, erro
 		}
 		switch {
 		case !what.Drop:
-			b.add(Stage{Name: "adopt", Pace: Serial}, list...)
+			b.add(step.Stage{Name: "adopt", Pace: step.Serial}, list...)
 		case len(list) > 0 && !b.blocked("reverting the changes"):
-			b.add(Stage{Name: "revert", Pace: Rolling}, list...)
+			b.add(step.Stage{Name: "revert", Pace: step.Rolling}, list...)
 			b.prove()
 		}
 	})
 }
 
-func (b *builder) settle(h spec.Host, what Settlement) Step {
-	step := hactl(h, "diff", "--adopt").does(WritesFiles, WritesObjects)
+func (b *builder) settle(h spec.Host, what Settlement) step.Step {
+	s := hactl(h, "diff", "--adopt").does(step.WritesFiles, step.WritesObjects)
 	if what.Drop {
-		step = b.restart(h, "diff", "--drop").also(AffectsPods)
+		s = b.restart(h, "diff", "--drop").Also(step.AffectsPods)
 	}
 	if what.Drop && what.All {
-		step = step.with("--all")
+		s = s.With("--all")
 	}
-	step.Partial = true // the comparison after the run shows what is left
-	return step.with("--").with(what.Names[h.Name]...)
+	s.Partial = true // the comparison after the run shows what is left
+	return s.With("--").With(what.Names[h.Name]...)
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -18,8 +19,8 @@ import (
 // outdated returns the file's versions of the software that hactl has installed in another one. After
 // an interrupted update, which is rolled back first, that may be all of them.
 func (b *builder) outdated(h spec.Host) nodeinfo.Versions {
-	f, due := b.facts(h), nodeinfo.Versions{}
-	for name, want := range b.spec.Versions.OfHosts() {
+	f, due := b.Facts(h), nodeinfo.Versions{}
+	for name, want := range b.Spec.Versions.OfHosts() {
 		if p, has := f.Software[name]; has && !p.Foreign && h.Role.IsNode() && (p.Version != want || f.Files[nodeinfo.UpdateFile] != "") {
 			due[name] = want
 		}
@@ -27,33 +28,33 @@ func (b *builder) outdated(h spec.Host) nodeinfo.Versions {
 	return due
 }
 
-func (b *builder) updateHost(h spec.Host, due nodeinfo.Versions) Step {
-	step := hactl(h, "node", "update").does(RestartsServices, NeedsRelease).with(due.Entries()...).with(b.spec.SourceFlags()...)
+func (b *builder) updateHost(h spec.Host, due nodeinfo.Versions) step.Step {
+	s := hactl(h, "node", "update").does(step.RestartsServices, step.NeedsRelease).With(due.Entries()...).With(b.Spec.SourceFlags()...)
 	for _, name := range slices.Sorted(maps.Keys(due)) {
-		step = step.also(setsVersion(name, due[name]))
+		s = s.Also(step.VersionOf(name, due[name]))
 	}
-	return step
+	return s
 }
 
 // updateNode returns the task that updates a node in service. Another minor version needs a drain.
-func (b *builder) updateNode(h spec.Host, due nodeinfo.Versions) Task {
-	f, step := b.facts(h), b.updateHost(h, due)
+func (b *builder) updateNode(h spec.Host, due nodeinfo.Versions) step.Task {
+	f, s := b.Facts(h), b.updateHost(h, due)
 	needsDrain := false
 	for name, want := range due {
 		needsDrain = needsDrain || prepare.NeedsDrain(name, f.Software[name].Version, want)
 	}
-	t, undo := task(h, b.whyUpdate(h, due), step), []Step{b.rollBack(h)}
+	t, undo := task(h, b.whyUpdate(h, due), s), []step.Step{b.rollBack(h)}
 	switch {
-	case len(b.nodes) == 1: // pods have nowhere to go
-		t.Steps = []Step{step.with("--skip-drain")}
+	case len(b.Nodes) == 1: // pods have nowhere to go
+		t.Steps = []step.Step{s.With("--skip-drain")}
 	case f.Files[nodeinfo.UpdateFile] != "": // the node first rolls back, without which its pods may never end
-		t.Steps = []Step{b.evicting(step, h)}
+		t.Steps = []step.Step{b.evicting(s, h)}
 		if b.hasDrainChecks(h) && !b.isDrained(h) { // nor may its checks pass before that
 			t.Steps = slices.Insert(t.Steps, 0, b.rollBack(h))
 		}
 	case needsDrain:
-		resume := hactl(h, "node", "resume").does(Resumes)
-		t, undo = b.drained(h, t.Reason, step.with("--skip-drain"), resume), append(undo, resume)
+		resume := hactl(h, "node", "resume").does(step.Resumes)
+		t, undo = b.drained(h, t.Reason, s.With("--skip-drain"), resume), append(undo, resume)
 	}
 	t.Undo = undo
 	return t
@@ -61,28 +62,28 @@ func (b *builder) updateNode(h spec.Host, due nodeinfo.Versions) Task {
 
 // rollBack returns the step that brings back a node's previous binaries. It drains the node if they have
 // another minor version.
-func (b *builder) rollBack(h spec.Host) Step {
-	step := hactl(h, "node", "update", "--rollback").does(RestartsServices)
-	if len(b.nodes) == 1 {
-		return step.with("--skip-drain")
+func (b *builder) rollBack(h spec.Host) step.Step {
+	s := hactl(h, "node", "update", "--rollback").does(step.RestartsServices)
+	if len(b.Nodes) == 1 {
+		return s.With("--skip-drain")
 	}
-	return step.also(MayEvictPods)
+	return s.Also(step.MayEvictPods)
 }
 
 // updateSoftware tries new versions on one node, a worker if there is one, before any other gets them.
 func (b *builder) updateSoftware() {
-	var list []Task
-	for _, h := range where(b.joined(spec.Worker, spec.ControlPlane), func(h spec.Host) bool { return !h.Absent && b.facts(h).Joined() }) {
+	var list []step.Task
+	for _, h := range where(b.joined(spec.Worker, spec.ControlPlane), func(h spec.Host) bool { return !h.Absent && b.Facts(h).Joined() }) {
 		if due := b.outdated(h); len(due) > 0 {
 			list = append(list, b.updateNode(h, due))
-		} else if b.facts(h).Files[nodeinfo.UpdateFile] != "" {
+		} else if b.Facts(h).Files[nodeinfo.UpdateFile] != "" {
 			list = append(list, task(h, "an update was interrupted", b.rollBack(h)))
 		}
 	}
 	b.skipForeignSoftware()
 	if len(list) > 0 && !b.blocked("the update of the hosts' software") {
 		list[0].Canary = true
-		b.add(Stage{Name: "update", Pace: Rolling}, list...)
+		b.add(step.Stage{Name: "update", Pace: step.Rolling}, list...)
 	}
 }
 
@@ -90,9 +91,9 @@ func (b *builder) whyUpdate(h spec.Host, due nodeinfo.Versions) string {
 	var has []string
 	drains := ""
 	for _, name := range slices.Sorted(maps.Keys(due)) {
-		from := b.facts(h).Software[name].Version
+		from := b.Facts(h).Software[name].Version
 		has = append(has, name+" "+cmp.Or(phases.Foreign(from), "that does not run"))
-		if len(b.nodes) > 1 && prepare.NeedsDrain(name, from, due[name]) {
+		if len(b.Nodes) > 1 && prepare.NeedsDrain(name, from, due[name]) {
 			drains = ", and is drained for another minor version"
 		}
 	}
@@ -100,11 +101,11 @@ func (b *builder) whyUpdate(h spec.Host, due nodeinfo.Versions) string {
 }
 
 func (b *builder) skipForeignSoftware() {
-	versions := b.spec.Versions.OfHosts()
+	versions := b.Spec.Versions.OfHosts()
 	for _, name := range slices.Sorted(maps.Keys(versions)) {
-		others := where(b.present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
-			p, has := b.facts(h).Software[name]
-			return p.Foreign && p.Version != versions[name] || !has && b.facts(h).Joined()
+		others := where(b.Present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
+			p, has := b.Facts(h).Software[name]
+			return p.Foreign && p.Version != versions[name] || !has && b.Facts(h).Joined()
 		})
 		if len(others) > 0 {
 			b.skip(report.Names(names(others), report.Most)+" cannot get "+name+" "+versions[name], "hactl replaces only what it has installed",
@@ -114,8 +115,8 @@ func (b *builder) skipForeignSoftware() {
 }
 
 func (b *builder) updateFlannel() {
-	c := b.state.Cluster
-	have, want := podnetwork.VersionOf(c.Flannel), b.spec.Versions[nodeinfo.Flannel]
+	c := b.State.Cluster
+	have, want := podnetwork.VersionOf(c.Flannel), b.Spec.Versions[nodeinfo.Flannel]
 	if c.Flannel == "" || want == "" || have == want && !c.FlannelUpdating {
 		return
 	}
@@ -123,7 +124,7 @@ func (b *builder) updateFlannel() {
 		b.skip("the update of flannel has to wait", unready[0], "bring these nodes back, or remove them")
 		return
 	}
-	step := hactl(b.lead, "node", "update", nodeinfo.Flannel+"="+want, "--max-unavailable", fmt.Sprint(b.spec.MaxUnavailable)).
-		does(AffectsNetwork, NeedsRelease, setsVersion(nodeinfo.Flannel, want))
-	b.add(Stage{Name: "update flannel", Pace: Serial}, task(b.lead, "the cluster has flannel "+phases.Foreign(have), step))
+	s := hactl(b.lead, "node", "update", nodeinfo.Flannel+"="+want, "--max-unavailable", fmt.Sprint(b.Spec.MaxUnavailable)).
+		does(step.AffectsNetwork, step.NeedsRelease, step.VersionOf(nodeinfo.Flannel, want))
+	b.add(step.Stage{Name: "update flannel", Pace: step.Serial}, task(b.lead, "the cluster has flannel "+phases.Foreign(have), s))
 }

@@ -25,10 +25,10 @@ func (b *builder) checkStaticPod(h spec.Host, file spec.File) {
 	mounts := slices.ContainsFunc(pod.Spec.Volumes, func(v corev1.Volume) bool {
 		return v.HostPath != nil && path.Clean(v.HostPath.Path) == superAdminConf
 	})
-	founder := b.facts(h).Journal == "init" || b.state.Cluster == nil && h.Name == b.lead.Name
+	founder := b.Facts(h).Journal == "init" || b.State.Cluster == nil && h.Name == b.lead.Name
 	switch {
 	case !mounts || founder:
-	case b.facts(h).Files[file.To] == file.SHA256:
+	case b.Facts(h).Files[file.To] == file.SHA256:
 		b.note("%s mounts super-admin.conf, which only the first control plane has; change that to admin.conf", file.From)
 	default:
 		b.refusals.Add(h.Name, phases.CodeUnsafe.Fault(file.From+" mounts super-admin.conf",

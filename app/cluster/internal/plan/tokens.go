@@ -3,6 +3,7 @@ package plan
 import (
 	"regexp"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -22,13 +23,13 @@ func JoinTokens(s *health.Status) (ids []string) {
 }
 
 func (b *builder) deleteLeftTokens() {
-	if b.state.Cluster == nil {
+	if b.State.Cluster == nil {
 		return
 	}
-	if ids := JoinTokens(b.state.Cluster.Status); len(ids) > 0 {
-		step := hactl(b.lead, "token", "delete").does(WritesObjects).with(ids...).as(Discard)
-		step.Tokens = ids
-		b.add(Stage{Name: "delete old tokens", Pace: Serial, OnFailure: SpareWorkers},
-			task(b.lead, "an interrupted run has left them", step))
+	if ids := JoinTokens(b.State.Cluster.Status); len(ids) > 0 {
+		s := hactl(b.lead, "token", "delete").does(step.WritesObjects).With(ids...).As(step.Discard)
+		s.Tokens = ids
+		b.add(step.Stage{Name: "delete old tokens", Pace: step.Serial, OnFailure: step.SpareWorkers},
+			task(b.lead, "an interrupted run has left them", s))
 	}
 }

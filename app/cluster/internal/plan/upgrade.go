@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
@@ -20,21 +22,14 @@ import (
 var exactVersion = regexp.MustCompile(`^v\d+\.\d+\.\d+[\w.+-]{0,64}$`)
 
 // UpgradeDue reports whether Apply needs the result of hactl upgrade plan.
-func UpgradeDue(s *spec.Spec, state *State) bool {
+func UpgradeDue(s *spec.Spec, state *view.State) bool {
 	want, c := s.Cluster.Version, state.Cluster.Config
 	differs := func(h spec.Host) bool {
 		f := state.Hosts[h.Name]
-		return f.Joined() && (f.behind(c) || f.kubeletVersion() != want)
+		return f.Joined() && (f.Behind(c) || f.KubeletVersion() != want)
 	}
 	return c.Version != want || c.Emulated() != "" || slices.ContainsFunc(s.Present(spec.ControlPlane), differs)
 }
-
-// behind reports whether a control plane has yet to follow the cluster's version or emulation.
-func (h *HostState) behind(c *config.Cluster) bool {
-	return h.APIServerVersion != c.Version || h.EmulatedVersion != c.Emulated()
-}
-
-func (h *HostState) kubeletVersion() string { return cmp.Or(h.Kubelet.Running, h.Kubelet.Installed) }
 
 // upgrader adds the stages of an upgrade, and tracks the versions after them.
 type upgrader struct {
@@ -50,13 +45,13 @@ type upgrader struct {
 // upgrade takes the cluster to the file's version, along the path that a control plane has
 // worked out. Of that answer it uses only the versions and the number of rounds for etcd.
 func (b *builder) upgrade() {
-	c, want := b.state.Cluster, b.spec.Cluster.Version
+	c, want := b.State.Cluster, b.Spec.Cluster.Version
 	u := upgrader{builder: b, version: c.Config.Version, emulating: c.Config.Emulated() != ""}
 	u.kubelets, u.adopted = map[string]string{}, map[string]bool{}
 	for _, h := range b.joined(spec.ControlPlane, spec.Worker) {
-		f := b.facts(h)
-		u.kubelets[h.Name] = cmp.Or(f.kubeletVersion(), u.version)
-		if h.Role == spec.ControlPlane && f.Joined() && (f.behind(c.Config) || f.OnTrial) {
+		f := b.Facts(h)
+		u.kubelets[h.Name] = cmp.Or(f.KubeletVersion(), u.version)
+		if h.Role == spec.ControlPlane && f.Joined() && (f.Behind(c.Config) || f.OnTrial) {
 			u.behind = append(u.behind, h)
 		}
 	}
@@ -75,17 +70,17 @@ func (b *builder) upgrade() {
 
 // follow reports whether the control plane reaches the end of the path.
 func (u *upgrader) follow(p upgrade.Plan) bool {
-	want := u.spec.Cluster.Version
+	want := u.Spec.Cluster.Version
 	if len(p.Path) == 0 { // all images are right, but kubelets or flags may not be
 		p.Path = []upgrade.Hop{{Version: want}}
 	}
 	switch {
 	case len(p.Problems) > 0:
 		u.fail(phases.CodePreflight.Fault("the cluster cannot go to "+want, errors.New(strings.Join(p.Problems, "\n")),
-			"for details: "+advice.On(u.state.Cluster.Via, "hactl upgrade plan "+want)))
+			"for details: "+advice.On(u.State.Cluster.Via, "hactl upgrade plan "+want)))
 	case p.Path[len(p.Path)-1].Version != want ||
 		slices.ContainsFunc(p.Path, func(h upgrade.Hop) bool { return !exactVersion.MatchString(h.Version) }):
-		u.fail(errors.New("hactl upgrade plan on " + u.state.Cluster.Via + " has no valid path to " + want))
+		u.fail(errors.New("hactl upgrade plan on " + u.State.Cluster.Via + " has no valid path to " + want))
 	}
 	u.Notes = append(u.Notes, p.Warnings...)
 	for i, hop := range p.Path {
@@ -107,7 +102,7 @@ func (u *upgrader) hop(hop upgrade.Hop, emulate bool) {
 	to := hop.Version
 	// An earlier run may have ended the emulation on only some control planes.
 	finishes := u.version == to && !u.emulating && slices.ContainsFunc(u.behind, func(h spec.Host) bool {
-		return u.facts(h).APIServerVersion == to && u.facts(h).EmulatedVersion != ""
+		return u.Facts(h).APIServerVersion == to && u.Facts(h).EmulatedVersion != ""
 	})
 	switch {
 	case u.version != to:
@@ -119,9 +114,9 @@ func (u *upgrader) hop(hop upgrade.Hop, emulate bool) {
 			args = append(args, "--emulate")
 		}
 		u.round(direction(u.version, to)+" to "+to, "the cluster has "+u.version,
-			u.upgradeStep(u.lead, args...).also(setsVersion(programCluster, to)))
+			u.upgradeStep(u.lead, args...).Also(step.VersionOf(step.ProgramCluster, to)))
 	case len(u.behind) > 0:
-		name := direction(u.facts(u.behind[0]).APIServerVersion, to) + " to " + to
+		name := direction(u.Facts(u.behind[0]).APIServerVersion, to) + " to " + to
 		u.roll(name, "it is behind the cluster", append(u.behind, u.joined(spec.Worker)...), u.upgradeNode)
 	}
 	u.version, u.behind = to, nil
@@ -130,12 +125,12 @@ func (u *upgrader) hop(hop upgrade.Hop, emulate bool) {
 		u.emulating, finishes = false, true
 	}
 	rounds := hop.EtcdRounds
-	if local := u.spec.Cluster.Etcd.Local; finishes && local != nil && local.ImageTag == "" {
+	if local := u.Spec.Cluster.Etcd.Local; finishes && local != nil && local.ImageTag == "" {
 		rounds = max(rounds, 1) // the path does not look beyond an emulation
 	}
 	for ; rounds > 0 && !u.emulating; rounds-- {
-		u.roll("upgrade etcd", "etcd takes one step at a time", u.joined(spec.ControlPlane), func(h spec.Host) Step {
-			return u.upgradeStep(h, "etcd").also(PausesMember)
+		u.roll("upgrade etcd", "etcd takes one step at a time", u.joined(spec.ControlPlane), func(h spec.Host) step.Step {
+			return u.upgradeStep(h, "etcd").Also(step.PausesMember)
 		})
 	}
 }
@@ -148,22 +143,22 @@ func direction(from, to string) string {
 }
 
 // upgradeStep returns a step that runs a subcommand of hactl upgrade.
-func (u *upgrader) upgradeStep(h spec.Host, args ...string) Step {
-	return u.restart(h, append([]string{"upgrade"}, args...)...).also(NeedsRelease, AffectsPods)
+func (u *upgrader) upgradeStep(h spec.Host, args ...string) step.Step {
+	return u.restart(h, append([]string{"upgrade"}, args...)...).Also(step.NeedsRelease, step.AffectsPods)
 }
 
 // upgradeNode returns the step with which a node follows the cluster's version.
-func (u *upgrader) upgradeNode(h spec.Host) Step {
-	return u.upgradeStep(h, "node").also(setsVersion(programAPIServer, ""))
+func (u *upgrader) upgradeNode(h spec.Host) step.Step {
+	return u.upgradeStep(h, "node").Also(step.VersionOf(step.ProgramAPIServer, ""))
 }
 
 // round runs a step on the lead, and lets all other nodes follow.
-func (u *upgrader) round(name, reason string, first Step) {
+func (u *upgrader) round(name, reason string, first step.Step) {
 	u.snapshot()
-	follow := tasks(u.followers(spec.ControlPlane, spec.Worker), reason, func(h spec.Host) []Step {
-		return []Step{u.upgradeNode(h)}
+	follow := tasks(u.followers(spec.ControlPlane, spec.Worker), reason, func(h spec.Host) []step.Step {
+		return []step.Step{u.upgradeNode(h)}
 	})
-	u.add(Stage{Name: name, Pace: Rolling}, append([]Task{task(u.lead, reason, first)}, follow...)...)
+	u.add(step.Stage{Name: name, Pace: step.Rolling}, append([]step.Task{task(u.lead, reason, first)}, follow...)...)
 }
 
 func (u *upgrader) snapshot() {
@@ -172,24 +167,24 @@ func (u *upgrader) snapshot() {
 	}
 	u.saved = true
 	change := "an upgrade"
-	if want := u.spec.Cluster.Version; release.Older(want, u.version) {
+	if want := u.Spec.Cluster.Version; release.Older(want, u.version) {
 		change = "a downgrade from " + u.version + " to " + want
 	}
-	if len(u.options.Recipients) == 0 && u.spec.Snapshots == nil {
+	if len(u.options.Recipients) == 0 && u.Spec.Snapshots == nil {
 		u.fail(phases.CodeUsage.Fault(change+" begins with a snapshot, which needs a key", nil,
 			"name an age or SSH public key: --recipient KEY, or snapshots.recipients in the file", "or go without: --no-snapshot"))
 	}
 	args := []string{"etcd", "snapshot", "save"}
-	if u.state.Cluster.Config.Datastore != nil {
+	if u.State.Cluster.Config.Datastore != nil {
 		args = []string{"datastore", "dump"}
 	}
-	if s := u.spec.Snapshots; s != nil {
+	if s := u.Spec.Snapshots; s != nil {
 		args = append(args, s.Save...)
 	}
 	for _, key := range u.options.Recipients {
 		args = append(args, "--recipient", key)
 	}
-	u.add(Stage{Name: "snapshot", Pace: Serial}, task(u.lead, change+" follows", hactl(u.lead, args...).does(WritesFiles)))
+	u.add(step.Stage{Name: "snapshot", Pace: step.Serial}, task(u.lead, change+" follows", hactl(u.lead, args...).does(step.WritesFiles)))
 }
 
 // replaceKubelets gives the due kubelets the cluster's version, and reports whether all get it.
@@ -203,20 +198,20 @@ func (u *upgrader) replaceKubelets(due func(spec.Host) bool) bool {
 	if slices.ContainsFunc(nodes, func(h spec.Host) bool { return release.Older(u.version, u.kubelets[h.Name]) }) {
 		reason = "its kubelet has another version"
 	}
-	var list []Task
+	var list []step.Task
 	for _, h := range nodes {
-		var adopt []Step
-		if k := u.facts(h).Kubelet; k.Packaged && k.Installed != u.version && !u.adopted[h.Name] {
+		var adopt []step.Step
+		if k := u.Facts(h).Kubelet; k.Packaged && k.Installed != u.version && !u.adopted[h.Name] {
 			if !u.options.AdoptKubelets {
 				packaged = append(packaged, h.Name)
 				continue
 			}
-			adopt, u.adopted[h.Name] = []Step{hactl(h, "node", "adopt-kubelet").does(WritesFiles)}, true
+			adopt, u.adopted[h.Name] = []step.Step{hactl(h, "node", "adopt-kubelet").does(step.WritesFiles)}, true
 		}
 		u.kubelets[h.Name] = u.version
 		list = append(list, u.replaceKubelet(h, reason, adopt))
 	}
-	u.add(Stage{Name: "kubelet " + u.version, Pace: Rolling}, list...)
+	u.add(step.Stage{Name: "kubelet " + u.version, Pace: step.Rolling}, list...)
 	if len(packaged) > 0 {
 		u.skip("the upgrade stops before the kubelets of "+u.version,
 			"a package has installed the kubelet on "+report.Names(packaged, report.Most),
@@ -229,10 +224,10 @@ func (u *upgrader) replaceKubelets(due func(spec.Host) bool) bool {
 }
 
 // replaceKubelet returns the task that gives a node the cluster's kubelet, after the steps that it needs for that.
-func (u *upgrader) replaceKubelet(h spec.Host, reason string, first []Step) Task {
-	args := append([]string{"node", "--kubelet", "--replace-kubelet"}, u.spec.SourceFlags()...)
-	replace := u.upgradeStep(h, args...).also(setsVersion(programAPIServer, ""), setsVersion(programKubelet, ""))
-	if max(len(u.kubelets), len(u.nodes)) == 1 { // pods have nowhere to go
+func (u *upgrader) replaceKubelet(h spec.Host, reason string, first []step.Step) step.Task {
+	args := append([]string{"node", "--kubelet", "--replace-kubelet"}, u.Spec.SourceFlags()...)
+	replace := u.upgradeStep(h, args...).Also(step.VersionOf(step.ProgramAPIServer, ""), step.VersionOf(step.ProgramKubelet, ""))
+	if max(len(u.kubelets), len(u.Nodes)) == 1 { // pods have nowhere to go
 		return task(h, reason, append(first, replace)...)
 	}
 	return u.drained(h, reason, append(first, replace)...) // the command lifts the cordon

@@ -1,4 +1,4 @@
-package plan
+package step
 
 import "slices"
 
@@ -12,9 +12,9 @@ type Effect struct {
 	// Version belongs to SetsVersion; "" means the version of the cluster at that time.
 	Version string `json:"version,omitempty"`
 
-	// port and servers belong to StartsBalancer. The servers are NAME=ADDRESS:PORT.
-	port    uint16
-	servers []string
+	// Port and Servers belong to StartsBalancer. The servers are NAME=ADDRESS:PORT.
+	Port    uint16   `json:"-"`
+	Servers []string `json:"-"`
 }
 
 // EffectKind is a kind of effect.
@@ -108,25 +108,26 @@ const (
 
 // The programs of SetsVersion, besides the hosts' software.
 const (
-	programHactl     = "hactl"
-	programCluster   = "kubernetes"
-	programAPIServer = "kube-apiserver"
-	programKubelet   = "kubelet"
-	programEtcd      = "etcd"
-	// programChart is followed by NAMESPACE/NAME of a release.
-	programChart = "chart "
+	ProgramHactl     = "hactl"
+	ProgramCluster   = "kubernetes"
+	ProgramAPIServer = "kube-apiserver"
+	ProgramKubelet   = "kubelet"
+	ProgramEtcd      = "etcd"
+	// ProgramChart is followed by NAMESPACE/NAME of a release.
+	ProgramChart = "chart "
 )
 
-// declaration is an Effect, or an EffectKind that needs no subject.
-type declaration interface{ effect() Effect }
+// Declaration is an Effect, or an EffectKind that needs no subject.
+type Declaration interface{ effect() Effect }
 
 func (e Effect) effect() Effect     { return e }
 func (k EffectKind) effect() Effect { return Effect{Kind: k} }
 
-// of returns the effect of a kind on a node, a member or a file.
-func (k EffectKind) of(subject string) Effect { return Effect{Kind: k, Subject: subject} }
+// Of returns the effect of a kind on a node, a member or a file.
+func (k EffectKind) Of(subject string) Effect { return Effect{Kind: k, Subject: subject} }
 
-func setsVersion(program, version string) Effect {
+// VersionOf returns the effect that gives a program a version.
+func VersionOf(program, version string) Effect {
 	return Effect{Kind: SetsVersion, Subject: program, Version: version}
 }
 
@@ -135,20 +136,21 @@ func (s Step) Has(kinds ...EffectKind) bool {
 	return slices.ContainsFunc(s.Effects, func(e Effect) bool { return slices.Contains(kinds, e.Kind) })
 }
 
-// declares reports whether a step has an effect with that kind and subject.
-func (s Step) declares(e Effect) bool { return slices.Contains(s.Subjects(e.Kind), s.subject(e)) }
+// Declares reports whether a step has an effect with that kind and subject.
+func (s Step) Declares(e Effect) bool { return slices.Contains(s.Subjects(e.Kind), s.SubjectOf(e)) }
 
 // Subjects returns the nodes or members on which a step has an effect of a kind.
 func (s Step) Subjects(kind EffectKind) (names []string) {
 	for _, e := range s.Effects {
 		if e.Kind == kind {
-			names = append(names, s.subject(e))
+			names = append(names, s.SubjectOf(e))
 		}
 	}
 	return names
 }
 
-func (s Step) subject(e Effect) string {
+// SubjectOf returns the subject of an effect, which by default is the host of the step.
+func (s Step) SubjectOf(e Effect) string {
 	if e.Subject == "" {
 		return s.Host
 	}

@@ -1,10 +1,11 @@
-package plan
+package verify
 
 import (
 	"net/netip"
 	"slices"
-	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases/health"
@@ -13,8 +14,7 @@ import (
 // forecast is the cluster after the steps so far. It knows only their effects, not what a planner
 // meant by them, and includes the Nodes and members that the file does not list.
 type forecast struct {
-	*builder
-	state *State
+	*checker
 	hosts map[string]spec.Host
 
 	servers   map[string]*apiServer
@@ -52,21 +52,22 @@ type balancer struct {
 	servers []netip.Addr
 }
 
-func newForecast(b *builder, state *State) *forecast {
+func newForecast(b *checker) *forecast {
+	state := b.Observed
 	f := &forecast{
-		builder: b, state: state, hosts: map[string]spec.Host{}, stacked: b.stacked(),
+		checker: b, hosts: map[string]spec.Host{}, stacked: b.Stacked(),
 		servers: map[string]*apiServer{}, balancers: map[string]*balancer{}, owners: map[netip.Addr]string{},
 		everBalanced: map[config.HostPort]bool{}, uses: map[string]route{}, earlier: map[string]route{},
 		voters: map[string]bool{}, lowered: map[downgrade][]string{},
 	}
-	for _, h := range b.spec.Hosts {
+	for _, h := range b.Spec.Hosts {
 		f.hosts[h.Name] = h
 	}
-	f.endpoint = f.route(b.spec.Init(b.spec.Present(spec.ControlPlane)[0]).Endpoint())
+	f.endpoint = f.route(b.Spec.Init(b.Spec.Present(spec.ControlPlane)[0]).Endpoint())
 	etcd := state.Etcd
 	if c := state.Cluster; c != nil {
 		if c.Config != nil {
-			f.endpoint, f.version = f.route(b.endpointOf(c.Config)), c.Config.Version
+			f.endpoint, f.version = f.route(b.EndpointOf(c.Config)), c.Config.Version
 		}
 		if etcd == nil && c.Status.Datastore == nil {
 			etcd = &c.Status.Etcd
@@ -76,7 +77,7 @@ func newForecast(b *builder, state *State) *forecast {
 	if etcd != nil {
 		for _, m := range etcd.Members {
 			name := m.Title()
-			if h, listed := b.hostOfMember(m); listed {
+			if h, listed := b.HostOfMember(m); listed {
 				name = h.Name
 			}
 			if m.Role != health.Learner {
@@ -93,42 +94,42 @@ func newForecast(b *builder, state *State) *forecast {
 func (f *forecast) readUses(status *health.Status) {
 	for _, n := range status.Nodes.Items {
 		f.uses[n.Name] = f.endpoint
-		if facts := f.state.Hosts[n.Name]; facts != nil && !ServerOf(facts.Kubelet.Server).IsZero() {
-			f.uses[n.Name] = route{ServerOf(facts.Kubelet.Server), facts.ServerAddresses}
+		if facts := f.Observed.Hosts[n.Name]; facts != nil && !view.ServerOf(facts.Kubelet.Server).IsZero() {
+			f.uses[n.Name] = route{view.ServerOf(facts.Kubelet.Server), facts.ServerAddresses}
 		} else if r := status.Rollout; r != nil && r.Server != "" && slices.Contains(r.Remaining, n.Name) {
-			f.earlier[n.Name] = f.route(ServerOf(r.Server))
+			f.earlier[n.Name] = f.route(view.ServerOf(r.Server))
 		}
 	}
 }
 
 func (f *forecast) readServers() {
-	for _, h := range f.spec.Hosts {
+	for _, h := range f.Spec.Hosts {
 		if h.Role == spec.ControlPlane {
 			f.owners[h.Address] = h.Name
-			if f.state.Hosts[h.Name].Joined() {
+			if f.Observed.Hosts[h.Name].Joined() {
 				f.servers[h.Name] = &apiServer{address: h.Address}
 			}
 		}
 	}
-	if f.state.Cluster == nil {
+	if f.Observed.Cluster == nil {
 		return
 	}
-	status := f.state.Cluster.Status
+	status := f.Observed.Cluster.Status
 	for _, n := range where(status.Nodes.Items, health.Node.ControlPlane) {
 		server := &apiServer{works: n.Ready}
 		server.address, _ = netip.ParseAddr(n.Address)
 		for _, item := range where(status.APIServers.Items, func(s health.APIServer) bool { return s.Name == n.Name }) {
 			server.works = item.State == health.OK
-			if advertised, err := netip.ParseAddr(ServerOf(item.URL).Host); err == nil {
+			if advertised, err := netip.ParseAddr(view.ServerOf(item.URL).Host); err == nil {
 				server.address = advertised
 			}
 		}
 		f.owners[server.address] = n.Name
-		if server.works || !f.gone(f.hosts[n.Name]) {
+		if server.works || !f.Gone(f.hosts[n.Name]) {
 			f.servers[n.Name] = server
 		}
 	}
-	if entry := EndpointEntry(status); entry != nil && entry.State == health.OK {
+	if entry := view.EndpointEntry(status); entry != nil && entry.State == health.OK {
 		// Another machine may have taken over the address of a lost control plane.
 		for _, target := range f.endpoint.targets() {
 			if address, _ := netip.ParseAddr(target.Host); f.servers[f.owners[address]] == nil && len(f.endpoint.targets()) == 1 {
@@ -139,8 +140,8 @@ func (f *forecast) readServers() {
 }
 
 func (f *forecast) readBalancers() {
-	for _, h := range f.spec.Hosts {
-		if facts := f.state.Hosts[h.Name]; h.Role == spec.LoadBalancer && facts != nil && facts.LoadBalancer.Running {
+	for _, h := range f.Spec.Hosts {
+		if facts := f.Observed.Hosts[h.Name]; h.Role == spec.LoadBalancer && facts != nil && facts.LoadBalancer.Running {
 			lb := facts.LoadBalancer
 			f.startBalancer(h, lb.VirtualIP, lb.Port, lb.Servers)
 		}
@@ -150,7 +151,7 @@ func (f *forecast) readBalancers() {
 // startBalancer takes a balancer to serve whatever it cannot rule out: names without a known
 // address, and every address if its port is not known.
 func (f *forecast) startBalancer(h spec.Host, virtualIP string, port uint16, servers []string) {
-	lb := &balancer{servers: serverAddresses(servers)}
+	lb := &balancer{servers: view.ServerAddresses(servers)}
 	for _, host := range []string{h.Address.String(), virtualIP} {
 		lb.fronts = append(lb.fronts, config.HostPort{Host: host, Port: port})
 	}
@@ -167,48 +168,38 @@ func (f *forecast) startBalancer(h spec.Host, virtualIP string, port uint16, ser
 	f.balancers[h.Name] = lb
 }
 
-// serverAddresses reads NAME=ADDRESS:PORT.
-func serverAddresses(servers []string) (list []netip.Addr) {
-	for _, server := range servers {
-		if address, err := netip.ParseAddrPort(server[strings.LastIndex(server, "=")+1:]); err == nil {
-			list = append(list, address.Addr())
-		}
-	}
-	return list
-}
-
 // apply makes the lasting changes of a step.
-func (f *forecast) apply(s Step) {
+func (f *forecast) apply(s step.Step) {
 	for _, e := range s.Effects {
-		name := s.subject(e)
+		name := s.SubjectOf(e)
 		switch e.Kind {
-		case AddsNode:
+		case step.AddsNode:
 			f.addNode(f.hosts[name])
-		case RemovesNode:
+		case step.RemovesNode:
 			f.dropNode(name)
-		case AddsMember:
+		case step.AddsMember:
 			f.voters[name] = true
-		case RemovesMember:
+		case step.RemovesMember:
 			delete(f.voters, name)
-		case MovesEtcd:
+		case step.MovesEtcd:
 			f.stacked = !f.stacked
-		case Stops:
+		case step.Stops:
 			delete(f.balancers, name)
 			f.setRunning(name, false)
-		case Resumes:
+		case step.Resumes:
 			f.setRunning(name, true)
-		case StartsBalancer:
+		case step.StartsBalancer:
 			var virtualIP string
-			if address := f.spec.VirtualIP(); address.IsValid() {
+			if address := f.Spec.VirtualIP(); address.IsValid() {
 				virtualIP = address.String()
 			}
-			f.startBalancer(f.hosts[name], virtualIP, e.port, e.servers)
-		case MovesEndpoint:
-			f.endpoint = f.route(f.endpointOf(&f.spec.Cluster))
-		case FollowsEndpoint:
+			f.startBalancer(f.hosts[name], virtualIP, e.Port, e.Servers)
+		case step.MovesEndpoint:
+			f.endpoint = f.route(f.EndpointOf(&f.Spec.Cluster))
+		case step.FollowsEndpoint:
 			f.follow(name)
-		case SetsVersion:
-			if e.Subject == programCluster {
+		case step.SetsVersion:
+			if e.Subject == step.ProgramCluster {
 				f.version = e.Version
 			}
 		}

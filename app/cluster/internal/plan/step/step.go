@@ -1,4 +1,4 @@
-package plan
+package step
 
 import (
 	"io"
@@ -11,8 +11,8 @@ import (
 	"github.com/hactl/hactl/phases/reach"
 )
 
-// Step is one action on one host. Only the functions of this file make one, and each of them asks for
-// the step's effects.
+// Step is one action on one host. Only the functions of plan/draft.go make one, and each of them asks
+// for the step's effects.
 type Step struct {
 	Host    string   `json:"host"`
 	Action  Action   `json:"action"`
@@ -103,16 +103,8 @@ const (
 	Check Action = "check"       // proves that pods work on the nodes in Ready
 )
 
-// draft is a step whose effects are not declared yet. No task takes one.
-type draft struct{ step Step }
-
-// does makes a step of a draft.
-func (d draft) does(first declaration, more ...declaration) Step {
-	return d.step.also(first).also(more...)
-}
-
-// also adds effects.
-func (s Step) also(effects ...declaration) Step {
+// Also adds effects.
+func (s Step) Also(effects ...Declaration) Step {
 	s.Effects = slices.Clip(s.Effects)
 	for _, e := range effects {
 		s.Effects = append(s.Effects, e.effect())
@@ -120,80 +112,32 @@ func (s Step) also(effects ...declaration) Step {
 	return s
 }
 
-// command drafts a step that runs a program.
-func command(h spec.Host, argv ...string) draft {
-	return draft{Step{Host: h.Name, Action: Run, Command: argv}}
-}
-
-// hactl drafts a step that runs a node command.
-func hactl(h spec.Host, args ...string) draft {
-	return command(h, append([]string{"hactl"}, args...)...)
-}
-
-// action drafts a step without a command.
-func action(h spec.Host, a Action) draft { return draft{Step{Host: h.Name, Action: a}} }
-
-// NewCommand returns a step that runs a program, for stages that are added to a finished plan.
-func NewCommand(h spec.Host, effect EffectKind, argv ...string) Step {
-	return command(h, argv...).does(effect)
-}
-
-// NewLoad returns a step that streams files into a directory.
-func NewLoad(h spec.Host, dir string, parts []Part) Step {
-	s := action(h, Load).does(WritesFiles)
-	s.Path, s.Parts = dir, parts
-	return s
-}
-
-// writeFile returns a step that writes a file which no running component reads.
-func writeFile(h spec.Host, path string, content []byte) Step {
-	s := action(h, Write).does(WritesFiles)
-	s.Path, s.Input = path, content
-	return s
-}
-
-// copyFile returns a step that copies a file from one host to another.
-func copyFile(from spec.Host, source string, to spec.Host, path string) Step {
-	s := action(to, Copy).does(WritesFiles)
-	s.SourceHost, s.Source, s.Path = from.Name, source, path
-	return s
-}
-
-// removeFile returns a step that removes a file which no running component reads.
-func removeFile(h spec.Host, path string) Step { return command(h, "rm", "-f", path).does(WritesFiles) }
-
-// removeDir is removeFile for a directory.
-func removeDir(h spec.Host, path string) Step { return command(h, "rm", "-rf", path).does(WritesFiles) }
-
-// watch returns a step that waits for some nodes, or checks them.
-func watch(h spec.Host, a Action, nodes []string) Step {
-	s := action(h, a).does(Reads)
-	s.Ready = nodes
-	return s
-}
-
-func (s Step) as(a Action) Step {
+// As sets the action.
+func (s Step) As(a Action) Step {
 	s.Action = a
 	return s
 }
 
-// with appends arguments to the command.
-func (s Step) with(args ...string) Step {
+// With appends arguments to the command.
+func (s Step) With(args ...string) Step {
 	s.Command = slices.Concat(s.Command, args)
 	return s
 }
 
-func (s Step) reading(input []byte) Step {
+// Reading sets the input.
+func (s Step) Reading(input []byte) Step {
 	s.Input = input
 	return s
 }
 
-func (s Step) muting(warningCode string) Step {
+// Muting hides a warning of the command.
+func (s Step) Muting(warningCode string) Step {
 	s.Mute = warningCode
 	return s
 }
 
-func (s Step) titled(title string) Step {
+// Titled sets what Title returns.
+func (s Step) Titled(title string) Step {
 	s.title = title
 	return s
 }
@@ -234,3 +178,9 @@ func (s Step) Title() string {
 	}
 	return strings.TrimPrefix(strings.Join(words, " "), "hactl ")
 }
+
+// StagingDir has the new content of files until hactl node reload has tried it.
+const StagingDir = "/run/hactl-staged"
+
+// SuppliedKeysDir is in memory, so that the user's keys do not outlast a reboot there.
+const SuppliedKeysDir = "/run/hactl-new-keys"

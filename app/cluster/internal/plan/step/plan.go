@@ -1,11 +1,11 @@
-// Package plan decides what to run on which host. A plan is a pure function of the file and of
-// what the hosts report: this package does no I/O, and keeps no state between runs.
-//
-// A plan only orders commands that a person could type. Each finished plan is checked against the
-// invariants, and each node still decides whether its command is safe.
-package plan
+// Package step has the data of a plan: stages, tasks, steps and their effects. It decides nothing.
+package step
 
 import (
+	"cmp"
+	"slices"
+	"time"
+
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -135,3 +135,86 @@ func (s Stage) Steps() (n int) {
 	}
 	return n
 }
+
+// Addon names a chart, a manifest or a wait for them, for Stage.Needs and for people.
+type Addon string
+
+// Questions are the nodes whose drains a plan must know, to be judged by the invariant Available.
+type Questions struct {
+	// Nodes includes those that are Leaving.
+	Nodes, Leaving []string
+	// Flags have the file's exceptions.
+	Flags []string
+	// Needed says that the plan must not run without the answers.
+	Needed bool
+}
+
+// Identity is what a cluster says about itself. If its API does not answer, only the name and the
+// endpoint are known, or one of them, from the files of its hosts.
+type Identity struct {
+	Name     string    `json:"name,omitempty"`
+	Endpoint string    `json:"endpoint,omitempty"`
+	Created  time.Time `json:"created,omitzero"`
+	Nodes    []string  `json:"nodes,omitempty"`
+	// Unlisted are those of the Nodes that the file does not list.
+	Unlisted []string `json:"unlisted,omitempty"`
+
+	// Age is by the clock of a control plane, zero if it is not known.
+	Age time.Duration `json:"-"`
+}
+
+// UncheckedMark returns what the run writes into UncheckedFile.
+func (p *Plan) UncheckedMark() []byte {
+	return []byte(cmp.Or(p.recoveryMark, "hactl cluster apply will check this node.\n"))
+}
+
+// ChecksWaves reports whether the run relies on checks between its steps to keep a harmful change from
+// reaching all nodes.
+func (p *Plan) ChecksWaves() bool {
+	return slices.ContainsFunc(p.Stages, func(s Stage) bool {
+		for i, t := range s.Tasks {
+			guardsOthers := i < len(s.Tasks)-1 || len(t.Undo) > 0
+			if s.Pace == Rolling && (t.Role == spec.Worker || t.Canary) && !t.Has(RemovesNode) && guardsOthers {
+				return true
+			}
+		}
+		return s.Has(AffectsNetwork)
+	})
+}
+
+// Checks reports whether this is the stage that checks the cluster.
+func (s Stage) Checks() bool { return s.Tasks[0].Steps[0].Action == Check }
+
+// CheckStep returns the step that checks the cluster, nil if the plan has none.
+func (p *Plan) CheckStep() *Step {
+	for _, s := range p.Stages {
+		if s.Checks() {
+			return &s.Tasks[0].Steps[0]
+		}
+	}
+	return nil
+}
+
+// MarkRecovery makes a plan that of a recovery, whose UncheckedMark is mark.
+func MarkRecovery(p *Plan, mark string) { p.recoveryMark = mark }
+
+// MarkRestore records that a plan goes back to a snapshot.
+func MarkRestore(p *Plan) { p.restores = true }
+
+// AddNote adds a note that a plan does not have yet.
+func AddNote(p *Plan, note string) {
+	if !slices.Contains(p.Notes, note) {
+		p.Notes = append(p.Notes, note)
+	}
+}
+
+// AddCaveat adds a note that still holds after the run.
+func AddCaveat(p *Plan, note string) {
+	if !slices.Contains(p.Caveats, note) {
+		p.Caveats = append(p.Caveats, note)
+		p.Notes = append(p.Notes, note)
+	}
+}
+
+// Restores reports whether a plan goes back to a snapshot, which affects every node and may lack some.
+func Restores(p *Plan) bool { return p.restores }

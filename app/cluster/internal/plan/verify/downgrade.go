@@ -1,4 +1,4 @@
-package plan
+package verify
 
 import (
 	"cmp"
@@ -8,6 +8,8 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
@@ -19,8 +21,8 @@ import (
 type downgrade struct{ program, from, to string }
 
 // noteDowngrade records each program that a step takes to a lower version.
-func (f *forecast) noteDowngrade(s Step) {
-	for _, e := range where(s.Effects, func(e Effect) bool { return e.Kind == SetsVersion }) {
+func (f *forecast) noteDowngrade(s step.Step) {
+	for _, e := range where(s.Effects, func(e step.Effect) bool { return e.Kind == step.SetsVersion }) {
 		d, lower := f.compareVersions(s.Host, e.Subject, cmp.Or(e.Version, f.version))
 		if lower && !slices.Contains(f.lowered[d], s.Host) {
 			f.lowered[d] = append(f.lowered[d], s.Host)
@@ -31,22 +33,22 @@ func (f *forecast) noteDowngrade(s Step) {
 // compareVersions returns the change that a version means for a program of a host, and whether the
 // version is lower than the present one.
 func (f *forecast) compareVersions(host, program, to string) (d downgrade, lower bool) {
-	facts := f.state.Hosts[host]
-	if key, isChart := strings.CutPrefix(program, programChart); isChart {
-		d = downgrade{"the chart of " + key, f.now().Installed[key].Version, to}
+	facts := f.Observed.Hosts[host]
+	if key, isChart := strings.CutPrefix(program, step.ProgramChart); isChart {
+		d = downgrade{"the chart of " + key, f.Now().Installed[key].Version, to}
 		return d, isLower(d)
 	}
 	switch program {
-	case programHactl:
+	case step.ProgramHactl:
 		return downgrade{program, facts.Hactl.Version, facts.Offered.Version}, facts.Offered.Compare(facts.Hactl) < 0
-	case programCluster:
+	case step.ProgramCluster:
 		d = downgrade{"the control plane", f.version, to}
-	case programAPIServer:
+	case step.ProgramAPIServer:
 		d = downgrade{"the control plane", facts.APIServerVersion, to}
-	case programKubelet:
-		d = downgrade{"the kubelet", facts.kubeletVersion(), to}
-	case programEtcd:
-		member := f.etcdMember(f.hosts[host])
+	case step.ProgramKubelet:
+		d = downgrade{"the kubelet", facts.KubeletVersion(), to}
+	case step.ProgramEtcd:
+		member := f.EtcdMember(f.hosts[host])
 		if member == nil {
 			return d, false
 		}
@@ -58,13 +60,13 @@ func (f *forecast) compareVersions(host, program, to string) (d downgrade, lower
 }
 
 // compareSoftware is compareVersions for the runtime, the plugins and flannel.
-func (f *forecast) compareSoftware(facts *HostState, program, to string) (d downgrade, lower bool) {
+func (f *forecast) compareSoftware(facts *view.HostState, program, to string) (d downgrade, lower bool) {
 	d = downgrade{program, facts.Software[program].Version, to}
 	// After an interruption, the higher version may be the one that has failed.
 	interrupted := facts.Files[nodeinfo.UpdateFile] != ""
 	if program == nodeinfo.Flannel {
-		d.from = podnetwork.VersionOf(f.now().Flannel)
-		interrupted = interrupted || f.now().FlannelUpdating
+		d.from = podnetwork.VersionOf(f.Now().Flannel)
+		interrupted = interrupted || f.Now().FlannelUpdating
 	}
 	return d, isLower(d) && !interrupted
 }

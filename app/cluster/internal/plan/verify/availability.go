@@ -1,4 +1,4 @@
-package plan
+package verify
 
 import (
 	"errors"
@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -18,7 +19,7 @@ const mostConsequences = 50
 
 // applications judges the invariant Available, by what a control plane has said of each node's drain.
 type applications struct {
-	*builder
+	*checker
 	// Earlier steps may have removed an obstacle: moreRoom by new nodes, labels or taints, and
 	// newAddons by a chart or a manifest that brings a webhook back. The drain then asks again.
 	moreRoom, newAddons bool
@@ -27,12 +28,12 @@ type applications struct {
 
 // verifyAvailability returns the first drain that would take an application down, and records what the
 // others cost.
-func (b *builder) verifyAvailability() *violation {
-	if b.state.Cluster == nil || !b.checks(Available) {
+func (c *checker) verifyAvailability() *Violation {
+	if c.State.Cluster == nil || !c.checks(Available) {
 		return nil
 	}
-	a := &applications{builder: b, judged: map[string]bool{}}
-	for _, stage := range b.Stages {
+	a := &applications{checker: c, judged: map[string]bool{}}
+	for _, stage := range c.plan.Stages {
 		if v := a.checkCordons(stage); v != nil {
 			return v
 		}
@@ -45,33 +46,33 @@ func (b *builder) verifyAvailability() *violation {
 		}
 		a.newAddons = a.newAddons || stage.Addon != ""
 	}
-	for _, target := range b.state.Cluster.Unmatched {
+	for _, target := range c.State.Cluster.Unmatched {
 		a.consequence(drain.Unmatched(target))
 	}
-	if more := len(b.Consequences) - mostConsequences; more > 0 {
-		b.Consequences = append(b.Consequences[:mostConsequences], fmt.Sprintf("and %d more", more))
+	if more := len(c.plan.Consequences) - mostConsequences; more > 0 {
+		c.plan.Consequences = append(c.plan.Consequences[:mostConsequences], fmt.Sprintf("and %d more", more))
 	}
 	return nil
 }
 
-func (a *applications) advance(s Step) *violation {
-	a.moreRoom = a.moreRoom || s.Has(AddsNode, MarksNodes)
-	for _, node := range s.Subjects(EvictsPods) {
-		if v := a.judgeDrain(a.state.Cluster.Drains[node]); v != nil {
+func (a *applications) advance(s step.Step) *Violation {
+	a.moreRoom = a.moreRoom || s.Has(step.AddsNode, step.MarksNodes)
+	for _, node := range s.Subjects(step.EvictsPods) {
+		if v := a.judgeDrain(a.State.Cluster.Drains[node]); v != nil {
 			return v
 		}
 	}
-	for _, node := range s.Subjects(RemovesNode) {
-		a.judgeVolumes(a.state.Cluster.Drains[node])
+	for _, node := range s.Subjects(step.RemovesNode) {
+		a.judgeVolumes(a.State.Cluster.Drains[node])
 	}
 	return nil
 }
 
-func (a *applications) judgeDrain(d nodeinfo.Drain) *violation {
+func (a *applications) judgeDrain(d nodeinfo.Drain) *Violation {
 	d.Workloads = where(d.Workloads, func(w nodeinfo.Workload) bool { return !a.mayChange(d, w) })
-	consent := drain.Consent{AllowDisruption: a.options.AllowDisruption, EvictUnmanaged: a.options.EvictUnmanaged}
+	consent := drain.Consent{AllowDisruption: a.Consent.AllowDisruption, EvictUnmanaged: a.Consent.EvictUnmanaged}
 	if fault := drain.Refusal(d, consent); fault != nil {
-		return &violation{host: d.Node, fault: fault}
+		return &Violation{Host: d.Node, Fault: fault}
 	}
 	for _, line := range drain.Consequences(d) {
 		a.consequence(line)
@@ -95,8 +96,8 @@ func (a *applications) mayChange(d nodeinfo.Drain, w nodeinfo.Workload) bool {
 }
 
 func (a *applications) consequence(line string) {
-	if !slices.Contains(a.Consequences, line) {
-		a.Consequences = append(a.Consequences, line)
+	if !slices.Contains(a.plan.Consequences, line) {
+		a.plan.Consequences = append(a.plan.Consequences, line)
 	}
 }
 
@@ -108,34 +109,38 @@ func (a *applications) judgeVolumes(d nodeinfo.Drain) {
 	a.judged[d.Node] = true
 	for _, v := range d.Volumes {
 		volume := phases.Foreign(fmt.Sprintf("the volume %s of the claim %s", v.Name, v.Claim))
-		if slices.Contains(a.options.Lost, d.Node) {
-			a.caveat(d.Node + " had the only copy of " + volume + "; restore its data, or delete the claim")
+		if slices.Contains(a.Consent.Lost, d.Node) {
+			step.AddCaveat(a.plan, d.Node+" had the only copy of "+volume+"; restore its data, or delete the claim")
 		} else {
-			a.DataLoss = append(a.DataLoss, d.Node+" has the only copy of "+volume)
+			a.plan.DataLoss = append(a.plan.DataLoss, d.Node+" has the only copy of "+volume)
 		}
 	}
 }
 
 // checkCordons refuses a stage that would wait for ever, because others have cordoned as many workers
 // as may be unavailable.
-func (a *applications) checkCordons(stage Stage) *violation {
-	drains := where(stage.Tasks, func(t Task) bool { return t.Role == spec.Worker && t.Has(EvictsPods) })
-	next := slices.IndexFunc(drains, func(t Task) bool { return a.nodes[t.Host].Ready && !a.nodes[t.Host].Cordoned })
-	if next < 0 || a.regardless() {
+func (a *applications) checkCordons(stage step.Stage) *Violation {
+	drains := where(stage.Tasks, func(t step.Task) bool { return t.Role == spec.Worker && t.Has(step.EvictsPods) })
+	next := slices.IndexFunc(drains, func(t step.Task) bool { return a.Nodes[t.Host].Ready && !a.Nodes[t.Host].Cordoned })
+	if next < 0 || a.Consent.AllowDisruption {
 		return nil
 	}
-	cordoned := where(a.spec.Present(spec.Worker), func(h spec.Host) bool {
-		node := a.state.Cluster.Nodes[h.Name]
-		comesBack := drain.Pending(&node) && slices.ContainsFunc(a.Stages, func(s Stage) bool {
-			return slices.ContainsFunc(s.Tasks, func(t Task) bool { return t.Host == h.Name && t.Has(EvictsPods, Resumes) })
+	cordoned := where(a.Spec.Present(spec.Worker), func(h spec.Host) bool {
+		node := a.State.Cluster.Nodes[h.Name]
+		comesBack := drain.Pending(&node) && slices.ContainsFunc(a.plan.Stages, func(s step.Stage) bool {
+			return slices.ContainsFunc(s.Tasks, func(t step.Task) bool { return t.Host == h.Name && t.Has(step.EvictsPods, step.Resumes) })
 		})
-		return a.nodes[h.Name].Cordoned && !comesBack
+		return a.Nodes[h.Name].Cordoned && !comesBack
 	})
-	if len(cordoned) < a.spec.MaxUnavailable {
+	if len(cordoned) < a.Spec.MaxUnavailable {
 		return nil
 	}
-	return violates(drains[next].Host, fmt.Sprintf("its drain would exceed maxUnavailable, which is %d", a.spec.MaxUnavailable),
-		errors.New("these workers are cordoned: "+report.Names(names(cordoned), report.Most)),
+	var names []string
+	for _, h := range cordoned {
+		names = append(names, h.Name)
+	}
+	return Violates(drains[next].Host, fmt.Sprintf("its drain would exceed maxUnavailable, which is %d", a.Spec.MaxUnavailable),
+		errors.New("these workers are cordoned: "+report.Names(names, report.Most)),
 		"if their maintenance has ended: "+advice.On(advice.AnyControlPlane, "kubectl uncordon "+cordoned[0].Name),
 		fmt.Sprintf("or set maxUnavailable: %d", len(cordoned)+1), "to go on regardless: --allow-disruption")
 }

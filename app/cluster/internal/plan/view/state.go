@@ -1,6 +1,7 @@
-package plan
+package view
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"time"
@@ -114,11 +115,11 @@ func (h *HostState) Joined() bool {
 
 // InService reports whether a host has been set up for its role.
 func (h *HostState) InService() bool {
-	return h.serves() || h.Role == nodeinfo.None && h.LoadBalancer.Installed
+	return h.Serves() || h.Role == nodeinfo.None && h.LoadBalancer.Installed
 }
 
-// bare reports whether a host is known to have nothing of a cluster.
-func (h *HostState) bare() bool {
+// Bare reports whether a host is known to have nothing of a cluster.
+func (h *HostState) Bare() bool {
 	return h != nil && h.Role == nodeinfo.None && !h.Etcd.HasData && len(h.Problems) == 0
 }
 
@@ -127,3 +128,29 @@ func Knows(s *health.Status, name string) bool {
 	return slices.ContainsFunc(s.Nodes.Items, func(n health.Node) bool { return n.Name == name }) ||
 		!s.Etcd.External && slices.ContainsFunc(s.Etcd.Members, func(m health.Member) bool { return m.Name == name })
 }
+
+// HasLeftoverKubelet reports whether a machine that is not a node has a kubelet of another version that hactl may
+// replace, as after a reset.
+func (h *HostState) HasLeftoverKubelet(version string) bool {
+	if h == nil || !h.Bare() || h.Kubelet.Packaged {
+		return false
+	}
+	return h.Kubelet.Installed != "" && h.Kubelet.Installed != version
+}
+
+// Serves reports whether a restart on a host can affect the cluster.
+func (h *HostState) Serves() bool { return h.Joined() || h.Role == nodeinfo.EtcdHost }
+
+// MayBeRebooted reports whether a host is silent, and is not a worker that no run has drained.
+func (s *State) MayBeRebooted(h spec.Host) bool {
+	undrained := h.Role == spec.Worker && s.Cluster != nil && !s.Cluster.Nodes[h.Name].Spec.Unschedulable
+	return s.Silent[h.Name] != "" && !undrained
+}
+
+// Behind reports whether a control plane has yet to follow the cluster's version or emulation.
+func (h *HostState) Behind(c *config.Cluster) bool {
+	return h.APIServerVersion != c.Version || h.EmulatedVersion != c.Emulated()
+}
+
+// KubeletVersion returns the version that runs, or else the installed one.
+func (h *HostState) KubeletVersion() string { return cmp.Or(h.Kubelet.Running, h.Kubelet.Installed) }

@@ -1,0 +1,81 @@
+package view
+
+import (
+	"cmp"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+)
+
+const (
+	deadEndpoint = "the endpoint does not work"
+	// LostEndpointFix is the fix for an endpoint that nothing serves any more.
+	LostEndpointFix = "follow these steps: hactl help cluster.md the-endpoint-is-lost"
+)
+
+// ServerOf returns the host and the port of an API server's URL, zero if it has none.
+func ServerOf(url string) config.HostPort {
+	server, err := config.ParseHostPort(strings.TrimSuffix(strings.TrimPrefix(url, "https://"), "/"))
+	if err != nil {
+		return config.HostPort{}
+	}
+	server.Port = cmp.Or(server.Port, 443)
+	return server
+}
+
+// EndpointEntry returns how a control plane has found the endpoint, or nil.
+func EndpointEntry(s *health.Status) *health.APIServer {
+	if i := slices.IndexFunc(s.APIServers.Items, func(s health.APIServer) bool { return s.Name == "" }); i >= 0 {
+		return &s.APIServers.Items[i]
+	}
+	return nil
+}
+
+// DeadEndpoint returns a finding if a control plane gets no answer from the endpoint.
+func DeadEndpoint(s *health.Status) []phases.Finding {
+	e := EndpointEntry(s)
+	if e == nil || e.State == health.OK {
+		return nil
+	}
+	return []phases.Finding{{
+		What: deadEndpoint, Why: phases.Foreign(e.URL + ": " + string(e.State)),
+		Fix: []string{"see what is wrong: hactl cluster status", "if what has served it is gone, " + LostEndpointFix},
+	}}
+}
+
+// IsDeadEndpoint reports whether a finding is that of DeadEndpoint.
+func IsDeadEndpoint(f phases.Finding) bool { return f.What == deadEndpoint }
+
+// EndpointOf returns where the clients of a configuration connect.
+func (v *View) EndpointOf(c *config.Cluster) config.HostPort {
+	plane := v.Spec.Present(spec.ControlPlane)[0]
+	if i := slices.IndexFunc(v.Spec.Hosts, func(h spec.Host) bool { return v.State.Cluster != nil && h.Name == v.State.Cluster.Via }); i >= 0 {
+		plane = v.Spec.Hosts[i]
+	}
+	return (&config.Init{Cluster: *c, Local: v.Spec.APIServer(plane)}).Endpoint()
+}
+
+// ServerAddresses returns the addresses of servers of the form NAME=ADDRESS:PORT.
+func ServerAddresses(servers []string) (list []netip.Addr) {
+	for _, server := range servers {
+		if address, err := netip.ParseAddrPort(server[strings.LastIndex(server, "=")+1:]); err == nil {
+			list = append(list, address.Addr())
+		}
+	}
+	return list
+}
+
+// IsControlPlane reports whether the cluster or the file has a control plane at an address.
+func (v *View) IsControlPlane(address netip.Addr) bool {
+	for _, n := range v.Nodes {
+		if n.ControlPlane() && n.Address == address.String() {
+			return true
+		}
+	}
+	return slices.ContainsFunc(v.Spec.Hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane && h.Address == address })
+}
