@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/kubevip"
@@ -99,7 +100,7 @@ func endpointFindings(s *health.Status) []phases.Finding {
 		return f.Code != phases.EndpointDown && f.Thing != kubevip.Name
 	})
 	if len(list) == 0 {
-		return plan.DeadEndpoint(s)
+		return view.DeadEndpoint(s)
 	}
 	return list
 }
