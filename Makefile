@@ -3,7 +3,7 @@
 # make test     needs only Go; make check, e2e and soak need root (see e2e/README.md)
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
-.PHONY: build install uninstall demo-shell demo-down linux dist vulncheck compat test verify unit check lint sweeps race root host e2e hurried soak fuzz demo picture bench bench-limits chaos golden help
+.PHONY: build install uninstall demo-shell demo-down linux dist vulncheck compat apidiff test verify unit check lint as-root race root host e2e hurried soak release-check fuzz demo picture bench bench-limits chaos golden help
 .NOTPARALLEL:
 
 ifeq ($(shell id -u),0)
@@ -44,9 +44,12 @@ DATASTORE ?= etcd
 FUZZTIME ?= 60s
 FUZZERS ?= 2
 BEGAN   := $(shell date +%s)
+FULL    ?=
 RUN     ?=
 SKIP    ?=
 SHARD   ?=
+PART    ?=
+ONLY    ?=
 FAILED  ?=
 SINCE   ?=
 DIST    ?= dist
@@ -68,6 +71,9 @@ QUICK   := GOGC=$${GOGC:-400}
 # The race detector would spend most of its time in the inner loops of scrypt and the YAML parsers.
 # It therefore misses what yaml/v3 writes into a value, but not what sigs.k8s.io/yaml does.
 RACE    := -race -gcflags=golang.org/x/crypto/scrypt=-race=false -gcflags=go.yaml.in/yaml/...=-race=false
+# The packages in which goroutines meet. make check runs the race detector on these, and make race on all.
+RACED   := ./app/cluster/... ./app/status ./etcd/... ./internal/machinestate ./phases ./phases/check ./phases/endpoint \
+	./phases/health ./phases/localbalancer ./phases/port/...
 # make test runs these, too. They are slow under the race detector, and repeat code that other tests show it.
 UNRACED := TestReleased.*|TestEachDamage.*|TestPairs|TestPairsOfDamage|TestSeededMistakes|TestJoinFailsAtEachChange|TestInterruptedAtEachCommand|TestUpgradeKeepsRandomEdits|TestImportedFileOpensNoLocalFile
 
@@ -107,21 +113,15 @@ vulncheck: ## fail if hactl calls code with a known vulnerability, on any of the
 	@set -e; for platform in $(PLATFORMS); do \
 		echo "$$platform"; GOOS=$${platform%/*} GOARCH=$${platform#*/} bin/govulncheck -tags $(TAGS) ./cmd/hactl; done
 
-test: verify unit ## format, unit and golden tests; needs no root
+test: verify unit ## format, unit and golden tests; FULL=1 runs all cases instead of samples; needs no root
 
 verify:
 	@out=$$("$$($(GO) env GOROOT)/bin/gofmt" -l .) && [ -z "$$out" ] || { echo "not gofmt-ed:"; echo "$$out"; exit 1; }
 
 unit:
-	@$(QUICK) $(GO) test -short -vet=off -timeout 20m ./...
+	@$(QUICK) $(GO) test $(if $(FULL),-count=1,-short) -vet=off -timeout 40m ./...
 
-check: root compat lint sweeps race ## compatibility, vet, staticcheck, full sweeps, race detector, tests that need root; needs a C compiler
-
-# The tests of which -short takes only a sample: each asks testing.Short itself.
-SAMPLED = $(shell grep -rl 'testing\.Short()' --include='*_test.go' */)
-sweeps:
-	@$(QUICK) $(GO) test -vet=off -timeout 20m $(addprefix ./,$(sort $(dir $(SAMPLED)))) \
-		-run "^($$(awk -F '[ (]' '/^func /{ name = $$2 } /testing\.Short\(\)/{ print name ~ /^Test/ ? name : ".*" }' $(SAMPLED) | paste -sd '|' -))$$"
+check: root apidiff lint as-root ## what make test FULL=1 leaves: apidiff, vet, staticcheck, tests as root, races in RACED; needs a C compiler
 
 linux:
 	@[ "$$(uname -s)" = Linux ] || \
@@ -131,10 +131,12 @@ root: linux
 	@[ "$$(id -u)" = 0 ] || { echo "This needs root: sudo make $(MAKECMDGOALS)"; exit 1; }
 	@command -v $(GO) >/dev/null || { echo "This needs Go 1.26: install it, and add it to your PATH."; exit 1; }
 
-compat: ## check that everything in the release still works; needs git history, but no root
+compat: apidiff ## check that everything in the release still works; needs git history, but no root
 	@$(QUICK) $(GO) test -vet=off -run '^Test(Released|Schema)|^TestScripts$$/^released$$' \
 		./app ./app/cluster ./app/cluster/internal/plan ./app/repair ./cmd ./cmd/config ./cmd/render ./config/kubeadm \
 		./internal/jobstatus ./internal/machinestate ./internal/nodeinfo ./phases/prepare ./phases/repair ./phases/rotateca ./phases/shared/drain
+
+apidiff:
 	@echo "apidiff"; $(QUICK) $(GO) run ./e2e/internal/apicheck
 
 lint:
@@ -142,19 +144,32 @@ lint:
 	@echo "vet"; $(QUICK) $(GO) vet -tags $(ALL_TAGS) ./... && $(GO) vet -tags $(E2E_TAGS) ./e2e
 	@echo "staticcheck"; $(QUICK) $(TOOL) staticcheck -tags $(ALL_TAGS) ./...
 
-race: root
-	@mkdir -p $(LOGS)
-	@$(QUICK) $(TOOL) gotestsum --jsonfile $(LOGS)/check.json --raw-command -- \
-		env CGO_ENABLED=1 $(GO) test -json $(RACE) -short -vet=off -tags $(TAGS),root -skip '^($(UNRACED))$$' -timeout 30m ./...
-	@$(GO) run ./e2e/internal/tiers skips $(LOGS)/check.json
+# The packages with tests that need root, ask for it, or may skip. Of package cmd, only some scripts ask.
+ROOTED = $(addprefix ./,$(filter-out cmd e2e,$(sort $(patsubst %/,%,$(dir \
+	$(shell grep -rlE '^//go:build .*root|os\.Gete?uid|\bt\.Skip' --include='*_test.go' */))))))
+ROOT_SCRIPTS = $(shell grep -lF '[root]' cmd/testdata/script/*.txtar | xargs -n1 basename -s .txtar | paste -sd '|' -)
+
+# root_test runs go test as root, with variables $(2) and arguments $(3). It logs to $(1).json, and refuses unexpected skips.
+root_test = mkdir -p $(LOGS) && $(QUICK) $(TOOL) gotestsum --jsonfile $(LOGS)/$(1).json --raw-command -- \
+	env $(2) $(GO) test -json -count=1 -short -vet=off -tags $(TAGS),root -timeout 40m $(3) && \
+	$(GO) run ./e2e/internal/tiers skips $(LOGS)/$(1).json
+race_test = $(call root_test,race,CGO_ENABLED=1,$(RACE) -skip '^($(UNRACED))$$' $(1))
+
+as-root: root
+	@$(call root_test,root,,$(filter-out $(subst /...,/%,$(RACED)) $(RACED:/...=),$(ROOTED)))
+	@$(call root_test,scripts,,-run '^TestScripts$$/^($(ROOT_SCRIPTS))$$' ./cmd)
+	@$(call race_test,$(RACED))
+
+race: root ## the tests of all packages as root, with the race detector; needs a C compiler
+	@$(call race_test,./...)
 
 host: root
 	@$(QUICK) $(GO) run ./e2e/lab check
 
 # Everything is built first, so that no compiler competes with a cluster.
-e2e: host build ## the shared clusters, on real nodes; RUN=TestClusterUpgrade runs one test, and SKIP= omits one
+e2e: host build ## the main paths, on real nodes; RUN=TestInit runs one test, and SKIP= omits one
 	@mkdir -p $(LOGS)
-	@set -e; HACTL_KUBEADM=$$($(GO) run ./e2e/lab build --kubeadm $(if $(RUN),,--extras)); export HACTL_KUBEADM; \
+	@set -e; HACTL_KUBEADM=$$($(GO) run ./e2e/lab build --kubeadm $(if $(RUN),,--bare)); export HACTL_KUBEADM; \
 	$(if $(RUN),,$(GO) test -vet=off -tags $(E2E_TAGS) ./config/kubeadm;) \
 	$(TOOL) gotestsum --format testname --jsonfile $(LOGS)/e2e.json -- -vet=off -count=1 -timeout 2h -parallel 2 \
 		$(if $(RUN),-tags $(ALL_TAGS) -run '^$(RUN)$$',-tags $(E2E_TAGS) -skip '^($(SHARDED)$(if $(SKIP),|$(SKIP)))$$') ./e2e
@@ -164,8 +179,15 @@ e2e: host build ## the shared clusters, on real nodes; RUN=TestClusterUpgrade ru
 hurried:
 	@$(QUICK) $(GO) build -ldflags '$(LDFLAGS) -X github.com/hactl/hactl/phases/shared/restart.hurried=yes' -o bin/hurried/hactl ./cmd/hactl
 
-soak: $(if $(SHARD),host build hurried) ## one SHARD of the long tests, or what FAILED=1 of it; without SHARD, list them; SINCE=main lists those that your changes touch
-	@HACTL_BINARY=../bin/hurried/hactl $(GO) run ./e2e/internal/tiers $(if $(SHARD),$(if $(FAILED),failed,soak) $(SHARD),$(if $(SINCE),touched '$(SINCE)',soak))
+TIERS := HACTL_BINARY=../bin/hurried/hactl $(GO) run ./e2e/internal/tiers
+SOAK   = $(if $(SHARD),$(if $(FAILED),failed,soak) $(SHARD),$(if $(PART),$(if $(FAILED),failed-part,part) $(PART)))
+
+soak: $(if $(SOAK),host build hurried) ## one SHARD or a PART=3/8 of the long tests, or what FAILED=1 of it; without either, list them; SINCE=main lists those that your changes touch
+	@$(TIERS) $(or $(SOAK),$(if $(SINCE),touched '$(SINCE)',soak))
+
+release-check: host build hurried ## the race run and the shards of a release; continues while the product is unchanged; ONLY='race tutorial' runs some steps
+	@$(QUICK) $(GO) run ./e2e/lab build --extras
+	@$(TIERS) release-check $(ONLY)
 
 # fuzztest.Within fails a target whose input allocates more than 256 MiB.
 fuzz: ## run each fuzz target for FUZZTIME=60s with 256 MiB of memory

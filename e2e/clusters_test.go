@@ -13,8 +13,7 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-// The shared clusters of "make e2e". Each takes one cluster through many features, with
-// steps of the tests in shards.txt, which go deeper.
+// The shared clusters. Each takes one cluster through many features, with steps of other tests, which go deeper.
 
 // TestClusterUpgrade upgrades, renews and reconfigures a cluster while clients use it. No
 // request may fail, so no other cluster runs beside it.

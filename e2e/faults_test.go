@@ -233,9 +233,7 @@ func (l faultLab) takesBackAWrongClusterDNS(t *testing.T) {
 // TestMachineFaults causes 25 faults of any kind.
 func TestMachineFaults(t *testing.T) {
 	l := startFaultLab(t, "faults")
-	if part, _ := shardPart(t); part == 1 {
-		t.Run("EditThatOnlyFailsTheCheck", l.takesBackAWrongClusterDNS)
-	}
+	t.Run("EditThatOnlyFailsTheCheck", l.takesBackAWrongClusterDNS)
 	l.causeFaults(t, make([]string, 25))
 }
 

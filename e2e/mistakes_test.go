@@ -129,6 +129,9 @@ func (l *repairLab) makeMistakes(t *testing.T, n *nodes.Node, files []editable, 
 	var table []string
 	var times []time.Duration
 	for i := range count {
+		if !isOwn(t, i) {
+			continue
+		}
 		e := files[i%len(files)]
 		passed := t.Run(fmt.Sprint(i+1), func(t *testing.T) {
 			good := must(t, n, "cat", e.file) + "\n"
@@ -172,7 +175,7 @@ func (l *repairLab) makeMistakes(t *testing.T, n *nodes.Node, files []editable, 
 	}
 	handedOver := leftToUsers.Add(int32(len(table) - len(times)))
 	if handedOver > 3 {
-		t.Errorf("%d of the 30 mistakes on both clusters were not mended", handedOver)
+		t.Errorf("%d mistakes on both clusters were not mended", handedOver)
 	}
 }
 

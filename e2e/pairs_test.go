@@ -75,6 +75,9 @@ func (f *fleetLab) runPairs(t *testing.T, planes uint64) {
 		}
 	}
 	for i, pair := range pairs {
+		if !isOwn(t, i) {
+			continue
+		}
 		first, second := pair[0], pair[1]
 		numbered := func(op realOperation, n int) string { return fmt.Sprintf("N=%d; %s", 10+2*i+n, op.script) }
 		prerequisite(t, fmt.Sprint(i+1, "-", first.name, "-", second.name), func(t *testing.T) {

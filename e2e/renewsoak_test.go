@@ -12,13 +12,18 @@ import (
 	"testing"
 	"time"
 
+	"github.com/hactl/hactl/e2e/internal/budget"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
 // TestRenewalTimer gives certificates a short life and lets the timers of all nodes
-// renew them again and again, while clients use the cluster.
+// renew them, while clients use the cluster. With HACTL_LIMITS=1, it waits for a second life.
 func TestRenewalTimer(t *testing.T) {
-	const lives, life = 2, 10 * time.Minute
+	const life = 10 * time.Minute
+	lives := 1
+	if budget.Strict() {
+		lives = 2
+	}
 	lab, r := balanced(t, "renewtimer", 1, "---\napiVersion: hactl.io/v1alpha1\nkind: HighAvailability\nrenewCertificates: true\n")
 	mustJoin(t, lab.Node("worker-1"), r)
 	cp := lab.Node("cp-1")

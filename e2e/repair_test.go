@@ -158,7 +158,7 @@ func (l *repairLab) treat(t *testing.T, d mishap, row *treatment) {
 }
 
 // TestRepair damages one cluster 40 times, as HACTL_SEED chooses. HACTL_DAMAGES, a regular expression,
-// selects some of the damages by their numbers or names.
+// selects some of the damages by their numbers or names, and HACTL_PART a part.
 func TestRepair(t *testing.T) {
 	seed, _ := strconv.ParseUint(cmp.Or(os.Getenv("HACTL_SEED"), "1"), 10, 64)
 	selected := regexp.MustCompile(os.Getenv("HACTL_DAMAGES"))
@@ -174,7 +174,7 @@ func TestRepair(t *testing.T) {
 	var times []time.Duration
 	for i, d := range seededDamages(seed, 40) {
 		title := fmt.Sprint(i+1, " ", d.name)
-		if !selected.MatchString(title) {
+		if !selected.MatchString(title) || !isOwn(t, i) {
 			continue
 		}
 		row := treatment{outcome: "FAILED"}
@@ -192,8 +192,8 @@ func TestRepair(t *testing.T) {
 	_ = columns.Flush()
 	t.Logf("\n%s%d mended, %d handed over; the median repair took %.0f s",
 		&table, counts[wasMended], counts[wasHandedOver], times[len(times)/2].Seconds())
-	if len(times) == 40 && counts[wasMended] < 36 {
-		t.Errorf("only %d were mended", counts[wasMended])
+	if allowed := (len(times) + 9) / 10; len(times)-counts[wasMended] > allowed {
+		t.Errorf("only %d of %d were mended", counts[wasMended], len(times))
 	}
 	l.serves(t)
 	l.keepsData(t)

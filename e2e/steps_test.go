@@ -47,12 +47,20 @@ func shardPart(t *testing.T) (part, parts int) {
 	return part, parts
 }
 
-// ownPart returns what this shard runs of a list: with HACTL_PART=1/2, every second element.
-func ownPart[T any](t *testing.T, all []T) (own []T) {
+// isOwn reports whether this shard runs the case with an index: with HACTL_PART=1/2, every second one.
+func isOwn(t *testing.T, index int) bool {
 	t.Helper()
 	part, parts := shardPart(t)
-	for i := part - 1; i < len(all); i += parts {
-		own = append(own, all[i])
+	return index%parts == part-1
+}
+
+// ownPart returns what this shard runs of a list.
+func ownPart[T any](t *testing.T, all []T) (own []T) {
+	t.Helper()
+	for i, element := range all {
+		if isOwn(t, i) {
+			own = append(own, element)
+		}
 	}
 	return own
 }

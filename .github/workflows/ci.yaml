@@ -28,8 +28,6 @@ jobs:
           go-version-file: go.mod
           cache: false # .ci/run has caches of its own
       - if: matrix.stage == 'e2e'
-        uses: mamba-org/setup-micromamba@v2
-      - if: matrix.stage == 'e2e'
         name: Make room for the lab
         run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
       - run: sudo env PATH="$PATH" .ci/run ${{ matrix.stage }}
@@ -41,9 +39,40 @@ jobs:
           name: logs-${{ matrix.stage }}
           path: logs.tar.gz
 
-  dist:
+  long:
     if: github.ref_type == 'tag'
     needs: stage
+    runs-on: ubuntu-24.04
+    timeout-minutes: 360
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [race, soak PART=1/8, soak PART=2/8, soak PART=3/8, soak PART=4/8, soak PART=5/8, soak PART=6/8, soak PART=7/8, soak PART=8/8]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # some shards build the releases
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false
+      - uses: mamba-org/setup-micromamba@v2
+      - name: Make room for the lab
+        run: sudo rm -rf /usr/local/lib/android /usr/share/dotnet
+      - run: sudo apt-get update -q && sudo apt-get install -qy openssh-server rpm
+      - run: sudo env PATH="$PATH" make ${{ matrix.target }}
+      - if: always()
+        run: sudo tar -czf logs.tar.gz --ignore-failed-read logs e2e/passes.txt
+      - if: always()
+        uses: actions/upload-artifact@v5
+        with:
+          name: logs-long-${{ strategy.job-index }}
+          path: logs.tar.gz
+
+  dist:
+    if: github.ref_type == 'tag'
+    needs: long
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:

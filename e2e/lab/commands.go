@@ -231,12 +231,16 @@ func newBuild() *cobra.Command {
 		Args:  cobra.NoArgs,
 	}
 	kubeadm := command.Flags().Bool("kubeadm", false, "print the path of the built kubeadm")
+	bare := command.Flags().Bool("bare", false, "also build bare nodes, and what they download")
 	extras := command.Flags().Bool("extras", false, "also build what only some tests need: earlier releases, kine, databases, S3, bare nodes")
 	conformance := command.Flags().Bool("conformance", false, "also build Kubernetes' tests of SIG Network, and their images")
 	var from, to build.Release
 	releaseFlags(command, &from, &to)
 	command.RunE = func(command *cobra.Command, _ []string) error {
 		artifacts, err := build.Ensure(command.Context(), build.Options{Progress: command.ErrOrStderr(), From: from, To: to})
+		if err == nil && *bare {
+			_, err = build.EnsureBare(command.Context(), build.Options{Progress: command.ErrOrStderr()})
+		}
 		if err == nil && *extras {
 			err = buildExtras(command.Context(), build.Options{Progress: command.ErrOrStderr()})
 		}
@@ -251,7 +255,7 @@ func newBuild() *cobra.Command {
 	return command
 }
 
-// buildExtras builds what the shared clusters of "make e2e" need beyond a plain lab.
+// buildExtras builds what the shared clusters need beyond a plain lab.
 func buildExtras(ctx context.Context, o build.Options) error {
 	for _, part := range []func(context.Context, build.Options) (string, error){build.Kine, build.Databases, build.Storage} {
 		if _, err := part(ctx, o); err != nil {

@@ -3,104 +3,94 @@ package main
 import (
 	"bufio"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 )
 
-// attempt is what the runs of a shard have achieved since its last whole run began.
+// result is the end of one test.
+type result struct {
+	test   string
+	passed bool
+	took   time.Duration
+}
+
+// attempt is one run of go test for a shard.
 type attempt struct {
-	Commit string // of the first run
-	Took   time.Duration
-	Passed []string
+	took    time.Duration
+	results []result
+	// failure is nil only if all tests that it was asked for have passed.
+	failure error
 }
 
-func attemptFile(name string) string { return filepath.Join("logs", "soak-"+name+".json") }
-
-// readAttempt returns the zero attempt if none is kept.
-func readAttempt(name string) (a attempt, err error) {
-	data, err := os.ReadFile(attemptFile(name))
-	if errors.Is(err, fs.ErrNotExist) {
-		return a, nil
+// passed returns the tests that need not run again.
+func (a attempt) passed() (tests []string) {
+	for _, r := range a.results {
+		if r.passed {
+			tests = append(tests, r.test)
+		}
 	}
-	if err != nil {
-		return a, err
-	}
-	return a, json.Unmarshal(data, &a)
+	return tests
 }
 
-func (a attempt) keep(name string) error {
-	data, err := json.Marshal(a)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll("logs", 0o755); err != nil {
-		return err
-	}
-	return os.WriteFile(attemptFile(name), data, 0o644)
+func without(all, some []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(name string) bool { return slices.Contains(some, name) })
 }
 
-// missing returns the tests of a shard that have not passed.
-func (a attempt) missing(s shard) []string {
-	return slices.DeleteFunc(slices.Clone(s.tests), func(test string) bool { return slices.Contains(a.Passed, test) })
-}
-
-// run runs the missing tests of a shard. A test that was skipped is still missing afterwards.
-func (a *attempt) run(s shard) error {
-	tests := a.missing(s)
-	if len(tests) == 0 {
-		return nil
-	}
+// runTests runs some tests of a shard. A test that is skipped has not passed. The commit seeds the shard's draw.
+func runTests(s shard, tests []string, commit string) (a attempt) {
 	parallel := "2"
 	if os.Getenv("HACTL_LIMITS") == "1" {
 		parallel = "1" // a second cluster would distort the times
 	}
+	variables := s.variables(commit)
+	fmt.Println("shard", s.name+":", strings.Join(slices.Concat(variables, tests), " "))
 	test := exec.Command("go", "test", "-json", "-vet=off", "-tags=grpcnotrace,e2e,soak", "-count=1", "-timeout=3h",
 		"-parallel", parallel, "-run", "^("+strings.Join(tests, "|")+")$", s.pkg)
-	test.Env = slices.Concat(os.Environ(), []string{"HACTL_SOAK=1"}, s.env)
+	test.Env = slices.Concat(os.Environ(), []string{"HACTL_SOAK=1"}, variables)
 	test.Stderr = os.Stderr
-	events, err := test.StdoutPipe()
-	if err != nil {
-		return err
-	}
 	began := time.Now()
-	if err := test.Start(); err != nil {
-		return err
-	}
-	a.Passed = append(a.Passed, relay(os.Stdout, events)...)
-	err = test.Wait()
-	a.Took += time.Since(began).Round(time.Second)
-	if missing := a.missing(s); len(missing) > 0 {
-		return fmt.Errorf("shard %s: not passed: %s; to run only these: make soak SHARD=%[1]s FAILED=1", s.name, strings.Join(missing, " "))
+	events, err := test.StdoutPipe()
+	if err == nil {
+		err = test.Start()
 	}
 	if err != nil {
-		a.Passed = nil // no single test is to blame
-		return fmt.Errorf("shard %s: %w", s.name, err)
+		return attempt{failure: fmt.Errorf("shard %s: %w", s.name, err)}
 	}
-	return nil
+	a.results = relay(os.Stdout, events)
+	err = test.Wait()
+	a.took = time.Since(began).Round(time.Second)
+	if missing := without(tests, a.passed()); len(missing) > 0 {
+		a.failure = fmt.Errorf("shard %s: not passed: %s", s.name, strings.Join(missing, " "))
+	} else if err != nil {
+		a.results = nil // no single test is to blame
+		a.failure = fmt.Errorf("shard %s: %w", s.name, err)
+	}
+	return a
 }
 
-// relay prints the output in the events of go test, and returns the top-level tests that pass.
-func relay(out io.Writer, events io.Reader) (passed []string) {
+// relay prints the output in the events of go test, and returns the results of the top-level tests.
+func relay(out io.Writer, events io.Reader) (results []result) {
 	for lines := bufio.NewReader(events); ; {
 		line, err := lines.ReadBytes('\n')
 		if err != nil {
-			return passed
+			return results
 		}
-		var event struct{ Action, Test, Output string }
+		var event struct {
+			Action, Test, Output string
+			Elapsed              float64 // seconds
+		}
 		if err := json.Unmarshal(line, &event); err != nil {
 			event.Output = string(line)
 		}
 		fmt.Fprint(out, event.Output)
-		if event.Action == "pass" && event.Test != "" && !strings.Contains(event.Test, "/") {
-			passed = append(passed, event.Test)
+		isTopLevel := event.Test != "" && !strings.Contains(event.Test, "/")
+		if isTopLevel && slices.Contains([]string{"pass", "fail", "skip"}, event.Action) {
+			results = append(results, result{event.Test, event.Action == "pass", time.Duration(event.Elapsed) * time.Second})
 		}
 	}
 }

@@ -1,5 +1,5 @@
-// Command tiers helps the Makefile, from the root of the repository: it runs a shard of
-// the long tests, names those that a change touches, and finds skipped tests. Its tests check
+// Command tiers helps the Makefile, from the root of the repository: it runs shards of the long tests and
+// the release check, names the shards that a change touches, and finds skipped tests. Its tests check
 // that every test and every package has a target.
 package main
 
@@ -23,6 +23,12 @@ func run(args []string) error {
 		return soak(strings.Join(args[1:], " "), false)
 	case len(args) == 2 && args[0] == "failed":
 		return soak(args[1], true)
+	case len(args) == 2 && args[0] == "part":
+		return soakPart(args[1], false)
+	case len(args) == 2 && args[0] == "failed-part":
+		return soakPart(args[1], true)
+	case len(args) > 0 && args[0] == "release-check":
+		return checkRelease(args[1:])
 	case len(args) == 2 && args[0] == "touched":
 		return printTouched(os.Stdout, args[1])
 	case len(args) == 2 && args[0] == "skips":
@@ -33,5 +39,6 @@ func run(args []string) error {
 		defer events.Close()
 		return refuseSkips(events)
 	}
-	return errors.New("usage: tiers soak [SHARD] | tiers failed SHARD | tiers touched COMMIT | tiers skips FILE")
+	return errors.New("usage: tiers soak [SHARD] | failed SHARD | part 3/8 | failed-part 3/8 | release-check [STEP...] | " +
+		"touched COMMIT | skips FILE")
 }

@@ -1,13 +1,10 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"os"
-	"os/exec"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -29,6 +26,10 @@ func readPasses() (map[string]pass, error) {
 	if err != nil {
 		return nil, err
 	}
+	return parsePasses(rows)
+}
+
+func parsePasses(rows [][]string) (map[string]pass, error) {
 	passes := make(map[string]pass)
 	for _, words := range rows {
 		if len(words) != 3 {
@@ -55,41 +56,4 @@ func recordPass(name string, p pass) error {
 		text = fmt.Appendf(text, "%-18s %-8s %s\n", name, passes[name].took, passes[name].commit)
 	}
 	return os.WriteFile(passesFile, text, 0o644)
-}
-
-// cleanCommit returns the commit that is checked out, or an error if any file but the records
-// differs from it.
-func cleanCommit() (string, error) {
-	changed, err := changedFiles("HEAD")
-	if err != nil {
-		return "", err
-	}
-	if len(changed) > 0 {
-		return "", errors.New(changed[0] + " has changes that are not committed")
-	}
-	commit, err := git("rev-parse", "--short", "HEAD")
-	return strings.TrimSpace(commit), err
-}
-
-// changedFiles returns the files that differ from a commit, also those that git does not know
-// yet, but not the records of passes and lives.
-func changedFiles(commit string) ([]string, error) {
-	tracked, err := git("diff", "--name-only", "--no-renames", "-z", "--end-of-options", commit, "--")
-	if err != nil {
-		return nil, err
-	}
-	added, err := git("ls-files", "--others", "--exclude-standard", "-z")
-	files := strings.Split(tracked+added, "\x00")
-	return slices.DeleteFunc(files, func(file string) bool { return file == "" || file == passesFile || file == livesFile }), err
-}
-
-func git(args ...string) (string, error) {
-	var stderr strings.Builder
-	command := exec.Command("git", args...)
-	command.Stderr = &stderr
-	out, err := command.Output()
-	if err != nil {
-		return "", fmt.Errorf("git %s: %w: %s", args[0], err, strings.TrimSpace(stderr.String()))
-	}
-	return string(out), nil
 }

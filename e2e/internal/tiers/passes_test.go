@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,7 +13,8 @@ import (
 // scriptedGo logs the pattern of tests, and passes those of them that $PASSING lists.
 const scriptedGo = `#!/bin/sh
 while [ "$1" != -run ]; do shift; done
-echo "$2" >>"$0.log"
+echo "$2$HACTL_PART" >>"$0.log"
+eval "$DURING"
 for test in $PASSING; do
 	echo "$test" | grep -qE "$2" && echo '{"Action": "pass", "Test": "'$test'"}'
 done
@@ -26,20 +28,38 @@ func commitShards(t *testing.T, shards, passes string) (commit, goLog string) {
 	}
 	bin := t.TempDir()
 	write(t, filepath.Join(bin, "go"), scriptedGo)
+	write(t, filepath.Join(bin, "make"), "#!/bin/sh\necho \"$2\" >>\"${0%/*}/go.log\"\nexit ${RACES:-0}\n")
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	t.Setenv("GIT_CONFIG_GLOBAL", os.DevNull)
 	t.Chdir(t.TempDir())
 	write(t, shardsFile, shards)
 	write(t, passesFile, passes)
 	write(t, ".gitignore", "logs\n")
-	for _, args := range []string{"init", "add .", "-c user.name=a -c user.email=a@example.com commit -m a", "rev-parse --short HEAD"} {
+	if _, err := git("init"); err != nil {
+		t.Fatal(err)
+	}
+	return commitFile(t, "main.go"), filepath.Join(bin, "go.log")
+}
+
+// commitFile changes a file, and commits everything.
+func commitFile(t *testing.T, file string) (commit string) {
+	before, _ := os.ReadFile(file) // it may be new
+	write(t, file, string(before)+"// another line\n")
+	for _, args := range []string{"add .", "-c user.name=a -c user.email=a@example.com commit -m a", "rev-parse --short HEAD"} {
 		out, err := git(strings.Fields(args)...)
 		if err != nil {
 			t.Fatal(err)
 		}
 		commit = strings.TrimSpace(out)
 	}
-	return commit, filepath.Join(bin, "go.log")
+	return commit
+}
+
+// ran returns what the scripted programs were asked to run since the last call.
+func ran(t *testing.T, goLog string) string {
+	data, _ := os.ReadFile(goLog) // nothing may have run
+	write(t, goLog, "")
+	return strings.Join(strings.Fields(strings.NewReplacer("^(", "", ")$", "").Replace(string(data))), " ")
 }
 
 func TestSoakRecordsOnlyCommittedPasses(t *testing.T) {
@@ -96,5 +116,51 @@ func TestSoakRecordsOnlyAWholeLife(t *testing.T) {
 			t.Errorf("with %s: %v, %v; the passes are %v", name, failure, err, passes)
 		}
 		t.Setenv(name, "")
+	}
+}
+
+func TestFailedContinuesOnlyWithTheSameProduct(t *testing.T) {
+	for file, want := range map[string]string{
+		"app/init.go":                "TestA|TestB",
+		"go.mod":                     "TestA|TestB",
+		"Makefile":                   "TestA|TestB",
+		"templates/unit.tmpl":        "TestA|TestB",
+		"docs/examples/stacked.yaml": "TestA|TestB",
+		"app/init_test.go":           "TestB",
+		"app/testdata/a.golden":      "TestB",
+		"app/apptest/world.go":       "TestB",
+		"e2e/nodes/lab.go":           "TestB",
+		"docs/support.md":            "TestB",
+	} {
+		t.Run(file, func(t *testing.T) {
+			_, goLog := commitShards(t, "a ./e2e TestA TestB\n", "")
+			t.Setenv("PASSING", "TestA")
+			if soak("a", false) == nil || ran(t, goLog) != "TestA|TestB" {
+				t.Fatal("the first run has not failed")
+			}
+			fix := commitFile(t, file)
+			t.Setenv("PASSING", "TestA TestB")
+			failure := soak("a", true)
+			passes, err := readPasses()
+			if got := ran(t, goLog); failure != nil || err != nil || got != want || passes["a"].commit != fix {
+				t.Errorf("%s ran, want %s; the passes are %v, want one at %s: %v, %v", got, want, passes, fix, failure, err)
+			}
+		})
+	}
+}
+
+func TestCommitsDrawEachPart(t *testing.T) {
+	s := shard{env: []string{"HACTL_PART=?/3"}}
+	drawn := map[string]int{}
+	for i := range 60 {
+		commit := fmt.Sprintf("%07x", i*104729)
+		part := s.variables(commit)[0]
+		if longer := s.variables(commit + "ab")[0]; longer != part {
+			t.Errorf("commit %s draws %s, and %s by a longer name", commit, part, longer)
+		}
+		drawn[part]++
+	}
+	if len(drawn) != 3 || min(drawn["HACTL_PART=1/3"], drawn["HACTL_PART=2/3"], drawn["HACTL_PART=3/3"]) < 10 {
+		t.Errorf("60 commits have drawn %v", drawn)
 	}
 }

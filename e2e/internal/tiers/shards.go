@@ -2,11 +2,12 @@ package main
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -14,22 +15,60 @@ import (
 
 const shardsFile = "e2e/shards.txt"
 
+// tier says when a shard runs.
+type tier string
+
+const (
+	// regular shards run in the parts of the workflow.
+	regular tier = ""
+	// release shards run there, and in the release check.
+	release tier = "+release"
+	// onDemand shards run only by their names.
+	onDemand tier = "+on-demand"
+)
+
 // shard is a line of shardsFile.
 type shard struct {
 	name, pkg  string
 	tests, env []string
+	tier       tier
+	// estimate is the time of a shard that has not passed in its present form.
+	estimate time.Duration
+}
+
+// usualTime stands in for the time of a shard that has neither a pass nor an estimate.
+const usualTime = 10 * time.Minute
+
+func (s shard) expectedTime(passes map[string]pass) time.Duration {
+	return cmp.Or(s.estimate, passes[s.name].took, usualTime)
+}
+
+// variables returns those for the shard's tests. A commit draws the part for HACTL_PART=?/N.
+func (s shard) variables(commit string) (env []string) {
+	for _, variable := range s.env {
+		text, isDrawn := strings.CutPrefix(variable, "HACTL_PART=?/")
+		if parts, _ := strconv.Atoi(text); isDrawn && parts > 0 { // the tests refuse any other value
+			seed := crc32.ChecksumIEEE(fmt.Appendf(nil, "%.7s", commit))
+			variable = fmt.Sprintf("HACTL_PART=%d/%d", 1+seed%uint32(parts), parts)
+		}
+		env = append(env, variable)
+	}
+	return env
 }
 
 // readTable returns the words of each line of a file, without comments and empty lines.
 func readTable(file string) ([][]string, error) {
 	data, err := os.ReadFile(file)
-	var rows [][]string
-	for line := range strings.Lines(string(data)) {
+	return parseTable(string(data)), err
+}
+
+func parseTable(text string) (rows [][]string) {
+	for line := range strings.Lines(text) {
 		if words := strings.Fields(line); len(words) > 0 && !strings.HasPrefix(words[0], "#") {
 			rows = append(rows, words)
 		}
 	}
-	return rows, err
+	return rows
 }
 
 func readShards() ([]shard, error) {
@@ -44,10 +83,8 @@ func readShards() ([]shard, error) {
 		}
 		s := shard{name: words[0], pkg: words[1]}
 		for _, word := range words[2:] {
-			if strings.Contains(word, "=") {
-				s.env = append(s.env, word)
-			} else {
-				s.tests = append(s.tests, word)
+			if err := s.add(word); err != nil {
+				return nil, fmt.Errorf("%s: shard %s: %w", shardsFile, s.name, err)
 			}
 		}
 		shards = append(shards, s)
@@ -55,69 +92,48 @@ func readShards() ([]shard, error) {
 	return shards, nil
 }
 
-// soak runs a shard, or only the tests that its last run has not passed, and records it once all
-// have. Without a name, it lists the shards.
-func soak(name string, onlyFailed bool) error {
-	shards, err := readShards()
-	if err != nil {
-		return err
-	}
-	passes, err := readPasses()
-	if err != nil {
-		return err
-	}
-	if name == "" {
-		return list(os.Stdout, shards, passes)
-	}
-	i := slices.IndexFunc(shards, func(s shard) bool { return s.name == name })
-	if i < 0 {
-		return fmt.Errorf("there is no shard %q: make soak lists them", name)
-	}
-	commit, unfit := cleanCommit()
-	if os.Getenv("HACTL_LIMITS") == "1" {
-		unfit = errors.New("its tests ran one at a time")
-	}
-	for _, name := range []string{"HACTL_FROM", "HACTL_OPERATIONS", "HACTL_PART", "HACTL_DAMAGES"} {
-		if os.Getenv(name) != "" {
-			unfit = errors.New("with " + name + ", only a part of it ran")
-		}
-	}
-	var a attempt
-	if onlyFailed {
-		if a, err = readAttempt(name); err != nil {
-			return err
-		}
-	}
-	a.Commit = cmp.Or(a.Commit, commit)
-	failure := a.run(shards[i])
+// add reads a word that follows the package.
+func (s *shard) add(word string) (err error) {
 	switch {
-	case unfit != nil && failure == nil:
-		fmt.Printf("shard %s passed in %s, which is not recorded: %v\n", name, a.Took, unfit)
-		return nil
-	case unfit != nil:
-		return failure
-	case failure != nil:
-		return errors.Join(failure, a.keep(name))
+	case word == string(release), word == string(onDemand):
+		s.tier = tier(word)
+	case strings.HasPrefix(word, "~"):
+		s.estimate, err = time.ParseDuration(word[1:])
+	case strings.Contains(word, "="):
+		s.env = append(s.env, word)
+	case strings.HasPrefix(word, "Test"):
+		s.tests = append(s.tests, word)
+	default:
+		err = fmt.Errorf("%q is not a test, a variable, a time, %s or %s", word, release, onDemand)
 	}
-	fmt.Printf("shard %s passed in %s; commit %s to keep that\n", name, a.Took, passesFile)
-	return errors.Join(recordPass(name, pass{a.Took, a.Commit}), os.RemoveAll(attemptFile(name)))
+	return err
 }
 
-// list prints shards with their last passes, and the sum of the recorded times.
+func findShard(shards []shard, name string) (shard, error) {
+	i := slices.IndexFunc(shards, func(s shard) bool { return s.name == name })
+	if i < 0 {
+		return shard{}, fmt.Errorf("there is no shard %q: make soak lists them", name)
+	}
+	return shards[i], nil
+}
+
+// list prints shards with their last passes, and the sums of their times.
 func list(out io.Writer, shards []shard, passes map[string]pass) error {
 	w := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "SHARD\tTOOK\tPASSED AT\tTESTS")
-	var sum time.Duration
-	recorded := 0
+	fmt.Fprintln(w, "SHARD\tRUNS\tTIME\tPASSED AT\tTESTS")
+	sums := map[tier]time.Duration{}
+	var estimated time.Duration
 	for _, s := range shards {
-		took, commit := "-", "-"
-		if p, ok := passes[s.name]; ok {
-			took, commit = p.took.String(), p.commit
-			sum += p.took
-			recorded++
+		took := s.expectedTime(passes)
+		text := took.String()
+		if s.estimate > 0 || passes[s.name].took == 0 {
+			text = "~" + text
+			estimated += took
 		}
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", s.name, took, commit, strings.Join(s.tests, " "))
+		sums[s.tier] += took
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", s.name, s.tier, text, cmp.Or(passes[s.name].commit, "-"), strings.Join(s.tests, " "))
 	}
-	fmt.Fprintf(w, "Recorded: %d of %d shards, %s in all.\n", recorded, len(shards), sum)
+	fmt.Fprintf(w, "%s in all, with %s for the release check, and %s more on demand. Of these times, %s are estimated (~).\n",
+		sums[regular]+sums[release], sums[release], sums[onDemand], estimated)
 	return w.Flush()
 }

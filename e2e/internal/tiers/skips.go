@@ -27,7 +27,7 @@ func refuseSkips(events io.Reader) error {
 		}
 		name := e.Package + " " + e.Test
 		if e.Action == "skip" && e.Test != "" && !expectedSkips.MatchString(name) {
-			skipped = append(skipped, fmt.Errorf("%s was skipped, but make check must run it", name))
+			skipped = append(skipped, fmt.Errorf("%s was skipped, but root must run it", name))
 		}
 	}
 	return errors.Join(skipped...)
