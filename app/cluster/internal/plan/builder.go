@@ -120,6 +120,7 @@ func build(s *spec.Spec, state *view.State, o Options, i view.Intent, describe f
 			fixes, _ := advice.Of(v.Host).Fixes(v.Fault.Fixes, v.Fault.Actions)
 			b.skip(v.Host+" is left alone", v.Fault.Error(), fixes...)
 		}
+		b.noteAddressMoves()
 		b.Questions, b.Regardless = b.questions(), b.regardless()
 		b.Rescues = i.Rescues()
 		b.Observers = names(b.joined(spec.ControlPlane))
@@ -135,6 +136,9 @@ func newBuilder(v *view.View, o Options) *builder {
 		if v.State.Cluster != nil && v.State.Cluster.Via == h.Name {
 			b.lead = h
 		}
+	}
+	if v.Intent == view.Converge || v.Intent == view.Maintain {
+		b.spareHolder()
 	}
 	b.Target = b.identify()
 	return b
@@ -188,7 +192,7 @@ func (b *builder) add(s step.Stage, tasks ...step.Task) {
 
 // joined is Answering for the members.
 func (b *builder) joined(roles ...spec.Role) []spec.Host {
-	return where(b.Answering(roles...), func(h spec.Host) bool { return b.members[h.Name] })
+	return where(b.inTurn(roles...), func(h spec.Host) bool { return b.members[h.Name] })
 }
 
 // followers is joined without the lead.

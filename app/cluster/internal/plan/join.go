@@ -73,6 +73,7 @@ func (b *builder) admit(hosts []spec.Host, beside ...step.Task) {
 		return
 	}
 	joins := tasks(hosts, "it is not a node yet", func(h spec.Host) []step.Step {
+		b.checkKubeVIP(h)
 		b.members[h.Name] = true
 		join := joinCommand(h)
 		join.Path = spec.DiscoveryFile

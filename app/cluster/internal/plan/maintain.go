@@ -29,7 +29,7 @@ var bootID = regexp.MustCompile(`^[0-9a-f][0-9a-f-]{0,63}$`)
 
 // inService returns the hosts that are part of the cluster, in the order of the roles.
 func (b *builder) inService(roles ...spec.Role) []spec.Host {
-	return where(b.Answering(roles...), func(h spec.Host) bool {
+	return where(b.inTurn(roles...), func(h spec.Host) bool {
 		f := b.Facts(h)
 		return f.Joined() || f.Role == nodeinfo.EtcdHost || f.LoadBalancer.Installed && !h.Absent
 	})

@@ -141,7 +141,7 @@ func (b *builder) forgetAfterReset(h spec.Host) step.Step {
 }
 
 func (b *builder) removeAbsentNodes() {
-	leaving := where(b.Answering(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
+	leaving := where(b.inTurn(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
 		remains := b.Facts(h).Role != nodeinfo.None || b.wasReset(h) && !b.Gone(h)
 		return h.Absent && remains && (h.Role == spec.Worker || !b.blocked("the removal of "+h.Name))
 	})

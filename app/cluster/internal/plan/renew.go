@@ -36,6 +36,7 @@ func Renew(s *spec.Spec, state *view.State, o Options, name string) (*step.Plan,
 
 func (b *builder) renewAll() {
 	const reason = "it has certificates"
+	b.noteKubeVIPRestarts()
 	b.add(step.Stage{Name: "renew", Pace: step.Serial}, tasks(b.inService(spec.Etcd, spec.ControlPlane), reason, func(h spec.Host) []step.Step {
 		renew := hactl(h, "certs", "renew", "all").does(step.RestartsServices)
 		if h.Role == spec.Etcd {
