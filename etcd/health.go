@@ -181,8 +181,8 @@ func (c *Client) conclude(ctx context.Context, asked map[string]answer) (survey,
 	cluster := best.status.Header.ClusterId
 	for _, a := range asked {
 		if a.status != nil && a.status.Header.ClusterId != cluster {
-			return survey{}, fmt.Errorf("%w: %s has cluster ID %x, and %s has %x", ErrClusters,
-				best.url, cluster, a.url, a.status.Header.ClusterId)
+			err := fmt.Errorf("%w: %s has cluster ID %x, and %s has %x", ErrClusters, best.url, cluster, a.url, a.status.Header.ClusterId)
+			return survey{}, withSides(err, asked)
 		}
 	}
 	if slices.ContainsFunc(lists, func(l listed) bool { return !l.sameAs(lists[0]) }) {
@@ -193,12 +193,19 @@ func (c *Client) conclude(ctx context.Context, asked map[string]answer) (survey,
 		switch {
 		case err == nil:
 			best.list = confirmed[0].list
-		case errors.Is(err, ErrClusters) || ctx.Err() != nil:
+		case errors.Is(err, ErrClusters):
+			return survey{}, withSides(err, asked)
+		case ctx.Err() != nil:
 			return survey{}, err
 		}
 	}
 	c.learn(best.list)
-	s := survey{report: Report{ClusterID: cluster}, at: map[uint64]*member{}, urls: map[uint64][]string{}}
+	return describe(best, asked), nil
+}
+
+// describe makes the survey of the members that the best answer lists.
+func describe(best answer, asked map[string]answer) survey {
+	s := survey{report: Report{ClusterID: best.status.Header.ClusterId}, at: map[uint64]*member{}, urls: map[uint64][]string{}}
 	for _, a := range asked {
 		if a.status != nil {
 			id := a.status.Header.MemberId
@@ -216,7 +223,7 @@ func (c *Client) conclude(ctx context.Context, asked map[string]answer) (survey,
 		s.at[m.ID] = a.member
 		s.report.Members = append(s.report.Members, healthOf(m, a, top))
 	}
-	return s, nil
+	return s
 }
 
 // quickest returns the quickest answer of each member.

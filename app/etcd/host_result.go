@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/bundle"
 	"github.com/hactl/hactl/phases/etcdhost"
@@ -123,6 +124,9 @@ func (r *StatusResult) Code() phases.Code { return app.FailedUnless(r.Healthy) }
 func (r *StatusResult) judge() {
 	add := func(format string, args ...any) { r.Problems = append(r.Problems, fmt.Sprintf(format, args...)) }
 	switch {
+	case r.Split != nil:
+		fixes, _ := nodeinfo.Split(r.Split.OnNodes()...)
+		add("%s:\n%s\n%s", r.Split.What(), r.Split, strings.Join(fixes, "\n"))
 	case r.Error != "":
 		add("etcd cannot be asked: %s; see: systemctl status %s kubelet", r.Error, etcdhost.Unit)
 	case r.MayFail < 0:

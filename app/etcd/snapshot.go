@@ -39,6 +39,8 @@ type SnapshotSaveInput struct {
 	Plain      bool
 	// Datastore saves any datastore, not only etcd.
 	Datastore bool
+	// OwnMember saves the data of this machine's member, even if it is stopped or other clusters answer.
+	OwnMember bool
 	// Spare is how many percent of a file system must stay free.
 	Spare int64
 }
@@ -74,6 +76,11 @@ func saveSnapshot(ctx context.Context, m *app.Machine, in SnapshotSaveInput, not
 	}
 	defer func() { err = errors.Join(err, n.hangUp()) }()
 	t.Etcd, t.Own = n.source, n.own
+	if in.OwnMember {
+		if t.Etcd, err = n.ownSource(ctx, m); err != nil {
+			return nil, err
+		}
+	}
 	if t.Files, err = ClusterFiles(phases.Reporting(ctx, "archive", notify, m.Now), m, n.certDir); err != nil {
 		return nil, err
 	}

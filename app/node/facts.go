@@ -18,6 +18,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/repair"
+	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
@@ -37,7 +38,7 @@ const probeLimit = 10 * time.Second
 type FactsInput struct {
 	// Files are absolute paths whose sums are wanted.
 	Files []string
-	// EtcdLog asks for the end of etcd's log, which means reading it.
+	// EtcdLog asks for the end of etcd's log, which means reading it, and for the members of its cluster.
 	EtcdLog bool
 	// Software asks for the versions of containerd, runc and the CNI plugins, which means running them.
 	Software bool
@@ -59,7 +60,7 @@ func (r *FactsResult) Text(w io.Writer) error {
 	return err
 }
 
-// Facts describes this machine without its lock, and uses the network only for Diagnose. What cannot be read is
+// Facts describes this machine without its lock, and uses the network only for Diagnose and EtcdLog. What cannot be read is
 // listed in the result; the only error is the end of ctx.
 func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error) {
 	m := app.NewMachine(a.Ports, false)
@@ -83,6 +84,7 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	}
 	if in.EtcdLog {
 		s.readLogEnd()
+		s.readMembership(ctx)
 	}
 	if in.Software {
 		s.Software = s.preparation(ctx).Survey(ctx)
@@ -109,6 +111,7 @@ type survey struct {
 	m *app.Machine
 
 	member    membership.Flags // nil without etcd
+	owner     *etcd.Owner      // of its data, nil without any
 	unit      string           // that runs the node or etcd
 	balancers []string         // units
 	pending   state.List

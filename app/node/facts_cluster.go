@@ -153,7 +153,9 @@ func (s *survey) readEtcd(ctx context.Context, dataDir string) (ca string) {
 	owner, log, err := membership.ReadOwner(ctx, files, s.logDir)
 	s.Etcd.HasData = log != ""
 	if s.ok(err) && owner != nil {
+		s.owner = owner
 		s.Etcd.ClusterID = strconv.FormatUint(owner.Cluster, 16)
+		s.Etcd.MemberID = strconv.FormatUint(owner.Member, 16)
 	}
 	return ca
 }

@@ -65,9 +65,10 @@ func openSnapshot(ctx context.Context, a *app.App, in RestoreInput, notify func(
 
 // origin is what the files of a control plane say of its cluster. As an error, it is the cause of a refusal.
 type origin struct {
-	name   string
-	ca     string // the hash, "" if there is none
-	hasKey bool   // of that CA
+	name    string
+	ca      string // the hash, "" if there is none
+	hasKey  bool   // of that CA
+	certDir string
 	// saver names the node and the time of a snapshot.
 	saver string
 }
@@ -79,6 +80,7 @@ func readOrigin(ctx context.Context, files host.Files) (o origin) {
 		name, _ := config.LastArg(c.ControllerManager.ExtraArgs, "cluster-name")
 		o.name, dir = name.Value, c.CertificatesDir
 	}
+	o.certDir = dir
 	data, _ := files.ReadFile(ctx, path.Join(dir, "ca.crt"))
 	if list, err := certs.ParseCerts(data); err == nil {
 		o.ca, o.hasKey = certs.Pin(list[0]), nodefiles.Any(ctx, files, path.Join(dir, "ca.key"))

@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/etcdhost"
+	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/ready"
 	"github.com/hactl/hactl/phases/recovery"
 	"github.com/hactl/hactl/phases/removal"
@@ -37,6 +38,8 @@ type Input struct {
 	// Ask shows what will happen, and returns whether the user agrees; nil means yes.
 	Ask    func(ctx context.Context, text string) (bool, error)
 	DryRun bool
+	// ForceNewCluster is that of recovery.Task. With a snapshot, it replaces the data of an etcd host in place.
+	ForceNewCluster bool
 }
 
 // Recovering is the data of one run of Recover.
@@ -60,12 +63,14 @@ func Phases() []phases.Phase[Recovering] {
 		}
 		return r.host()
 	}
+	keepsNodes := func(r *Recovering) string { return cmp.Or(r.recovery.Done(), r.host()) }
+	pods := removePodsPhase(func(r *Recovering) kube.API { return r.ready.API }, keepsNodes)
 	return append(list, wait, phases.Phase[Recovering]{
 		Name: "remove-nodes", Title: "remove the Nodes of the lost control planes",
 		Writes: []string{"Nodes of the other control planes, and their Leases"},
-		Skip:   func(r *Recovering) string { return cmp.Or(r.recovery.Done(), r.host()) },
+		Skip:   keepsNodes,
 		Apply:  removeLost,
-	}, phases.Lift(recovery.FinishPhase(), data))
+	}, pods, phases.Lift(recovery.FinishPhase(), data))
 }
 
 // host returns why there is no control plane, "" if there is one.
@@ -124,13 +129,17 @@ func Recover(ctx context.Context, a *app.App, in Input, title func(string), noti
 		return nil, err
 	}
 	title("recovery of the cluster with the data of " + r.recovery.Name)
+	return r.run(ctx, notify)
+}
+
+func (r *Recovering) run(ctx context.Context, notify func(phases.Event)) (*Result, error) {
 	list := Phases()
-	if err := phases.Run(ctx, list, r, phases.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
+	t := &r.recovery
+	if err := phases.Run(ctx, list, r, phases.Options{Notify: app.Visible(list, notify), Now: t.Now}); err != nil {
 		return nil, err
 	}
-	t := &r.recovery
-	r.result.Node, r.result.Problem, r.result.Plan, r.result.Quorum, r.result.Backup, r.result.DryRun = t.Name, t.Problem, t.Plan, t.Quorum, t.Backup, in.DryRun
-	if in.DryRun {
+	r.result.Node, r.result.Problem, r.result.Plan, r.result.Quorum, r.result.Backup, r.result.DryRun = t.Name, t.Problem, t.Plan, t.Quorum, t.Backup, t.DryRun
+	if t.DryRun {
 		r.result.plan = t.Text()
 	}
 	if t.Serves == nil {
@@ -183,6 +192,7 @@ func recovering(ctx context.Context, m *app.Machine, in Input) (*Recovering, err
 			Connect: m.DialTCP, OwnLogEnd: database.LogEnd, Members: data.Members, Rebuild: data.Rebuild,
 			Serves: app.Readiness(own),
 			Ask:    in.Ask, DryRun: in.DryRun, Patience: recoveryPatience, Now: m.Now,
+			ForceNewCluster: in.ForceNewCluster,
 		},
 		ready: ready.Task{Host: m.Host, API: own, Runtime: m.Runtime, Cluster: plane, Dir: config.ManifestsDir, Healthy: m.Healthy},
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/recovery"
+	"github.com/hactl/hactl/phases/rotateca"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/sealed"
@@ -44,6 +45,9 @@ func Rehearse(ctx context.Context, a *app.App, in RestoreInput, old Replaced, no
 	if err := old.checkOrigin(phases.Reporting(ctx, "snapshot", notify, a.Now), a.Host, content, byPassphrase); err != nil {
 		return nil, err
 	}
+	if in.ForceNewCluster {
+		return &content.Inspected, rehearseInPlace(ctx, a.Host, content)
+	}
 	return &content.Inspected, asBadInput(old.rehearse(ctx, a, in, content, quiet))
 }
 
@@ -58,7 +62,7 @@ func asBadInput(err error) error {
 
 // checkOrigin refuses the snapshot of another cluster. A file of etcdctl has this machine's CA, which
 // snapshot.OpenAny has compared with its database.
-func (old Replaced) checkOrigin(ctx context.Context, machine host.Files, content *snapshot.Content, byPassphrase bool) error {
+func (old Replaced) checkOrigin(ctx context.Context, machine host.Host, content *snapshot.Content, byPassphrase bool) error {
 	saved := originOf(ctx, content)
 	if len(old.CAs) == 0 || saved.ca == "" { // rehearse refuses a snapshot without a CA
 		return nil
@@ -67,10 +71,14 @@ func (old Replaced) checkOrigin(ctx context.Context, machine host.Files, content
 		nodeinfo.Here.Run("use a snapshot of these hosts", "hactl etcd snapshot list"),
 		nodeinfo.Say("or, if it is to replace their cluster, add: --allow-other-cluster"),
 	}
+	own := readOrigin(ctx, machine)
+	if !slices.Contains(old.CAs, saved.ca) && slices.Contains(rotateca.Lineage(ctx, machine, own.certDir), saved.ca) {
+		return phases.CodeUnsafe.Fault("the CA has been rotated since the snapshot, so the workers could not follow it", saved).With(
+			fixes[0], nodeinfo.Say("or, to make the earlier keys valid again and let all workers join again, add: --allow-other-cluster"))
+	}
 	if !slices.Contains(old.CAs, saved.ca) {
 		return phases.CodeUnsafe.Fault("the snapshot is of another cluster than the hosts, whose CA is "+phases.Foreign(old.CAs[0]), saved).With(fixes...)
 	}
-	own := readOrigin(ctx, machine)
 	// The CA's certificate is public. With an external CA, no snapshot can show more.
 	if _, hasKey := content.Authority([]string{saved.ca}); own.hasKey && !hasKey && !byPassphrase {
 		return phases.CodeUnsafe.Fault("the snapshot does not show that a control plane of these hosts saved it",

@@ -95,7 +95,9 @@ func RestorePhases() []phases.Phase[Restoring] {
 		}
 		list = append(list, p)
 	}
-	return append(list, phases.Lift(recovery.LabelsPhase(), node), phases.Lift(recovery.PodNetworkPhase(), node),
+	pods := removePodsPhase(func(r *Restoring) kube.API { return r.node.API }, nil)
+	pods.Hidden = true
+	return append(list, phases.Lift(recovery.LabelsPhase(), node), pods, phases.Lift(recovery.PodNetworkPhase(), node),
 		phases.Lift(recovery.RestoredPhase(), data))
 }
 
@@ -161,6 +163,10 @@ func Restore(ctx context.Context, a *app.App, in RestoreInput, title func(string
 		return nil, err
 	}
 	defer content.Close()
+	if in.ForceNewCluster {
+		title("recovery of etcd on this host, with its data of " + at(content.Time))
+		return restoreInPlace(ctx, m, in.Input, content, notify)
+	}
 	if saved, err := openSavedHost(ctx, content); err != nil || saved != nil {
 		if err != nil {
 			return nil, err

@@ -76,6 +76,11 @@ func Repair(ctx context.Context, a *app.App, in Input, notify func(phases.Event)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
+	if len(r.Damage) == 0 {
+		if err := s.checkOneEtcd(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if in.DryRun || !slices.ContainsFunc(r.Damage, func(d nodeinfo.Damage) bool { return len(d.Remedies) > 0 }) {
 		if unread != nil && len(r.Damage) == 0 {
 			s.explainFailure(ctx)

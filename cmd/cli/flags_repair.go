@@ -3,6 +3,8 @@ package cli
 // repairFlags are those of the commands that look for damage, or mend it.
 var repairFlags = map[string]flag{
 	"allow-other-cluster":       {usage: "restore a snapshot of another cluster than the one on the hosts, whose keys are moved aside", typed: true},
+	"force-new-cluster":         {usage: "ignore other etcd clusters, and rebuild this member even if it works alone; on an etcd host, --snapshot then replaces its data", typed: true},
+	"own-member":                {usage: "save the data of this machine's member, even if it is stopped or etcd has split", typed: true},
 	"rehearse":                  {usage: "only check that the snapshot could be restored here after a reset, as hactl cluster recover does first", typed: true},
 	"replace-ca":                {usage: "with --rehearse, hashes of the CAs that the hosts have or had; a snapshot with another CA is refused", typed: true},
 	"stopping":                  {usage: "with --rehearse, addresses of control planes that will be stopped, and so may still answer", typed: true},

@@ -99,6 +99,7 @@ func NewRecover(h *cli.Program) *cobra.Command {
 		"ignore-preflight-errors": &saved.Config.Node.IgnorePreflight, "ca-cert-hash": &saved.Pins, "token-ttl": &saved.token.TTL,
 		"datastore of recover": &saved.Datastore, "datastore-endpoint of recover": &saved.DatastoreEndpoint,
 		"rehearse": &rehearse, "replace-ca": &replaced.CAs, "stopping": &replaced.Stopping,
+		"force-new-cluster": &in.ForceNewCluster,
 	})
 	open.Register(c.Flags())
 	describeS3(c, storage)

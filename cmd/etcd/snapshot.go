@@ -81,6 +81,9 @@ func newSave(h *cli.Program, in etcd.SnapshotSaveInput) *cobra.Command {
 		"passphrase-file": &seal.PassphraseFile, "recipient": &seal.Recipients, "recipients-file": &seal.RecipientFiles, "plain": &in.Plain,
 		"directory of etcd snapshot": &in.Directory,
 	})
+	if !in.Datastore {
+		cli.Describe(c.Flags(), cli.Vars{"own-member": &in.OwnMember})
+	}
 	describeS3(c, storage)
 	return c
 }

@@ -180,6 +180,14 @@ type Etcd struct {
 	StaticPod bool `json:"staticPod,omitempty"`
 	// ClusterID is in hexadecimal.
 	ClusterID string `json:"clusterID,omitempty"`
+	// MemberID is in hexadecimal, too.
+	MemberID string `json:"memberID,omitempty"`
+	// Voters is the number of voting members that it lists, and Quorum says that most of them answer as members of its
+	// cluster. Misaddressed says that it lists itself with another peer URL than it has, so that none can join it. All
+	// three are known only with --etcd-log.
+	Voters       int  `json:"voters,omitempty"`
+	Quorum       bool `json:"quorum,omitempty"`
+	Misaddressed bool `json:"misaddressed,omitempty"`
 	// Term and Index are the end of the log, only with --etcd-log.
 	Term  uint64 `json:"term,omitempty"`
 	Index uint64 `json:"index,omitempty"`

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -76,6 +77,9 @@ func (t *Task) etcd(ctx context.Context, a EtcdAccess) Etcd {
 		err = a.Data.Check(report)
 	}
 	e.Error = t.describe(err)
+	if e.Split = split.Of(err); e.Split != nil {
+		e.Error = e.Split.What()
+	}
 	e.Voters, e.Answering = report.Voters()
 	if e.Voters > 0 {
 		e.Quorum, e.Tolerance = etcd.Quorum(e.Voters), etcd.Tolerance(e.Voters)

@@ -37,6 +37,9 @@ const (
 // Judge returns what needs attention, the most urgent first. The list is empty,
 // not nil, if nothing does.
 func Judge(r *Report) []phases.Finding {
+	if s := r.Etcd.Split; s != nil { // what the API says is only one side's view, and its advice would work against the other
+		return slices.Concat([]phases.Finding{s.Finding(s.OnNodes()...)}, r.expiries(), r.Services.Findings())
+	}
 	list := slices.Concat(r.etcd(), r.Datastore.findings(), r.unlisted(), r.machines(), r.planes(), r.endpointProblems(),
 		r.kubeVIPProblems(), r.workloadProblems(), r.expiries(), r.renewal(), r.snapshots(), r.Services.Findings(), r.clocks(), r.versions(), r.joins)
 	if list == nil {

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
 )
@@ -107,6 +108,8 @@ func (n Node) ControlPlane() bool { return slices.Contains(n.Roles, "control-pla
 // Etcd is the etcd cluster.
 type Etcd struct {
 	Error string `json:"error,omitempty"`
+	// Split has the sides if members of several clusters answer. Error is then set, too.
+	Split *split.Split `json:"split,omitempty"`
 	// External says that etcd does not run on the control planes.
 	External bool     `json:"external"`
 	Members  []Member `json:"members"`

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/database"
@@ -32,10 +33,11 @@ func preflight(ctx context.Context, t *Task) error {
 	if err != nil {
 		return err
 	}
-	if err := roster.CheckMembers(etcd.Others(r.Members, 0)); err != nil {
+	if err := roster.CheckMembers(etcd.Others(r.Members, t.memberID)); err != nil {
 		return err
 	}
-	quorum := r.HasQuorum()
+	t.sole = t.ForceNewCluster && t.isSole(r)
+	quorum := r.HasQuorum() && !t.sole
 	if quorum && service.Active && !t.resumed {
 		return t.works(ctx, r)
 	}
@@ -58,7 +60,11 @@ func preflight(ctx context.Context, t *Task) error {
 		phases.Warn(ctx, "etcd has found that the data of this node differs from that of the others: it is better to recover with the data of another node, or with a snapshot")
 	}
 	if !quorum && !t.resumed {
-		if err := t.checkSpace(ctx, r); err != nil { // it is not needed if the others come back
+		err := t.checkSpace(ctx, r)
+		if err != nil && t.sole {
+			return err
+		}
+		if err != nil { // it is not needed if the others come back
 			phases.Warn(ctx, err.Error())
 		}
 	}
@@ -72,6 +78,9 @@ func refused(err error) error {
 		return phases.CodeUnsafe.Fault("this node does not have the certificates of etcd", err).With(
 			nodeinfo.Say("run the same command on a control plane that has them"),
 			nodeinfo.Here.Run("then let this one join again, beginning with", "hactl reset --force"))
+	}
+	if found := split.Of(err); found != nil {
+		return found.Fault(found.OnNodes()...)
 	}
 	if !errors.Is(err, etcd.ErrClusters) {
 		return err
@@ -194,7 +203,7 @@ func (t *Task) others(s state) (running, lost []etcd.Member) {
 	}
 	for _, m := range voters {
 		switch {
-		case m.Learner || m.HasPeer(t.peerURL()):
+		case m.Learner || t.isOwn(m):
 		case s.report.Answers(m.ID) || slices.ContainsFunc(s.running, func(r etcd.Member) bool { return r.ID == m.ID }):
 			running = append(running, m)
 		default:
@@ -243,6 +252,8 @@ func (t *Task) describe(r etcd.Report, active bool) {
 	switch {
 	case t.resumed:
 		t.Problem = "A recovery was interrupted."
+	case t.sole:
+		t.Problem = "This node's member is a cluster of its own, which is to replace the others."
 	case r.HasQuorum():
 		t.Problem = t.service() + " does not run on this node."
 	case all == 0:
@@ -250,7 +261,7 @@ func (t *Task) describe(r etcd.Report, active bool) {
 	default:
 		t.Problem = fmt.Sprintf("etcd has no quorum: %d of %d voting members answer. No answer from %s.", healthy, all, etcd.Describe(etcd.Others(r.Dead(), 0)...))
 	}
-	if !t.resumed {
+	if !t.resumed && !t.sole {
 		if !active {
 			t.Plan = append(t.Plan, "start "+t.service())
 		}

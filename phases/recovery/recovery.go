@@ -24,6 +24,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/peer"
+	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/database"
@@ -65,6 +66,9 @@ type Task struct {
 	// Ask shows what will happen, and returns whether the user agrees; nil means yes.
 	Ask    func(ctx context.Context, text string) (bool, error)
 	DryRun bool
+	// ForceNewCluster keeps this member's side of a split. Members of other clusters count as lost, and a member that
+	// is its cluster's only one is rebuilt although it has a quorum.
+	ForceNewCluster bool
 	// Patience is how long the other members may take to answer once this node's does.
 	Patience time.Duration
 	Now      func() time.Time
@@ -83,6 +87,8 @@ type Task struct {
 	placed   bool        // and has written it again
 	surveyed bool        // this node's member has named the others that run
 	answered bool        // this node's member did
+	sole     bool        // ForceNewCluster has found no other member to wait for
+	memberID uint64      // of this node's data, only with ForceNewCluster
 }
 
 // Phases lists the phases until the control plane of this node starts again.
@@ -98,6 +104,9 @@ func Phases() []phases.Phase[Task] {
 			Skip: func(t *Task) string {
 				if t.resumed {
 					return "an interrupted recovery continues"
+				}
+				if t.sole {
+					return "its cluster has no other member"
 				}
 				return t.dryRun()
 			},
@@ -306,15 +315,42 @@ func (t *Task) health(ctx context.Context) (etcd.Report, error) {
 		return etcd.Report{}, fmt.Errorf("connect to etcd: %w", err)
 	}
 	r, err := cluster.Health(ctx)
+	if t.ForceNewCluster {
+		r, err = t.ownSide(ctx, r, err)
+	}
 	if own := t.own(r); own != nil && own.Err == nil {
 		t.answered = true
 	}
 	return r, errors.Join(err, hangUp())
 }
 
+// ownSide leaves other clusters out of the result of a question for etcd's health.
+func (t *Task) ownSide(ctx context.Context, r etcd.Report, healthErr error) (etcd.Report, error) {
+	owner, _, err := membership.ReadOwner(ctx, t.Host, membership.PodFlags(t.pod).LogDir(t.dataDir()))
+	if err != nil || owner == nil { // without data, it has no cluster
+		return etcd.Report{}, cmp.Or(err, etcd.ErrUnreachable)
+	}
+	t.memberID = owner.Member
+	return split.Own{Owner: *owner, Name: t.flag("name")}.Side(r, healthErr)
+}
+
+// isSole reports whether this node's member is the only one of its cluster.
+func (t *Task) isSole(r etcd.Report) bool {
+	if len(r.Members) > 0 {
+		return len(r.Members) == 1 && t.own(r) != nil
+	}
+	stored, _ := t.Members(t.dataDir()) // preflight reports damage
+	return len(stored) == 1
+}
+
+// isOwn also compares the ID, because etcdutl restores a member with the peer URL of localhost by default.
+func (t *Task) isOwn(m etcd.Member) bool {
+	return m.HasPeer(t.peerURL()) || t.memberID != 0 && m.ID == t.memberID
+}
+
 // own returns this node's member, nil if the report does not have it.
 func (t *Task) own(r etcd.Report) *etcd.MemberHealth {
-	i := slices.IndexFunc(r.Members, func(m etcd.MemberHealth) bool { return m.HasPeer(t.peerURL()) })
+	i := slices.IndexFunc(r.Members, func(m etcd.MemberHealth) bool { return t.isOwn(m.Member) })
 	if i < 0 {
 		return nil
 	}

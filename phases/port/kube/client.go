@@ -239,6 +239,8 @@ func (c *Client) Delete(ctx context.Context, obj Object) error {
 	r := call{method: http.MethodDelete, path: k.pathOf(obj)}
 	if k.Group == batchv1.GroupName { // by default, a Job leaves its pods behind
 		r.query = url.Values{"propagationPolicy": {string(metav1.DeletePropagationBackground)}}
+	} else if grace := obj.GetDeletionGracePeriodSeconds(); grace != nil && *grace == 0 {
+		r.query = url.Values{"gracePeriodSeconds": {"0"}}
 	}
 	_, err = c.do(ctx, r)
 	return err

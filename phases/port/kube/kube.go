@@ -41,7 +41,7 @@ type API interface {
 	// replaces the metadata and the conditions, with which requests are approved and denied.
 	Update(ctx context.Context, obj Object) error
 	// Delete deletes the object. The error satisfies apierrors.IsNotFound if
-	// the object does not exist.
+	// the object does not exist. A pod whose DeletionGracePeriodSeconds is zero goes at once.
 	Delete(ctx context.Context, obj Object) error
 	// Evict deletes the pod, unless a PodDisruptionBudget forbids that for now: then
 	// the error satisfies apierrors.IsTooManyRequests. If pod has a UID, only the pod

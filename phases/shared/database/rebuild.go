@@ -41,16 +41,21 @@ func Rebuild(ctx context.Context, from Dirs, name, peerURL string, to Dirs) erro
 	}
 	defer showGrowth(ctx, "copied", pathOf(db), info.Size())()
 	defer ShowRestore(ctx, to, info.Size())()
-	if _, err := io.Copy(db, in); err != nil {
-		return fmt.Errorf("copy the database of etcd: %w", err)
-	}
-	if err := guard(func() error { return replay(ctx, from.log(), pathOf(db)) }); err != nil {
+	if err := copyWithLog(ctx, db, in, from); err != nil {
 		return err
 	}
 	if _, _, err := Inspect(db); err != nil {
 		return err
 	}
 	return Restore(db, name, peerURL, to)
+}
+
+// copyWithLog copies the database of a member into an empty file, and adds what only its log has.
+func copyWithLog(ctx context.Context, to, db *os.File, from Dirs) error {
+	if _, err := io.Copy(to, db); err != nil {
+		return fmt.Errorf("copy the database of etcd: %w", err)
+	}
+	return guard(func() error { return replay(ctx, from.log(), pathOf(to)) })
 }
 
 // replay applies the entries of a log that a database lacks: etcd writes its database only

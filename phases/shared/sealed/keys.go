@@ -71,6 +71,23 @@ func parseIdentities(file config.Secret) ([]age.Identity, error) {
 	return parsed, nil
 }
 
+// RecipientOf returns the public key of the first private key in a file, "" if that has none.
+func RecipientOf(file config.Secret) string {
+	if signer, err := ssh.ParsePrivateKey([]byte(file.Reveal())); err == nil {
+		return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(signer.PublicKey())))
+	}
+	list, _ := parseIdentities(file)
+	for _, identity := range list {
+		switch i := identity.(type) {
+		case *age.X25519Identity:
+			return i.Recipient().String()
+		case *age.HybridIdentity:
+			return i.Recipient().String()
+		}
+	}
+	return ""
+}
+
 // parseSSH reads an ssh private key without a passphrase.
 func parseSSH(file config.Secret) ([]age.Identity, error) {
 	identity, err := agessh.ParseIdentity([]byte(file.Reveal()))

@@ -274,16 +274,19 @@ func (p *process) recover() error {
 	switch {
 	case p.has("--rehearse"):
 		return p.checkSnapshot()
-	case p.MayFail() >= 0:
-		return refusal("etcd has a quorum")
+	case p.mayRecover() != nil:
+		return p.mayRecover()
 	case p.has("--dry-run"):
 		return nil
 	case p.has("--snapshot") && p.checkSnapshot() != nil:
 		return p.checkSnapshot()
+	case p.has("--force-new-cluster"):
 	case p.has("--snapshot") && p.m.Etcd.HasData && !p.m.Etcd.Recovering && p.m.Etcd.ClusterID != p.restoredID:
 		return refusal("this machine has the data of a cluster")
 	}
+	p.retireEtcd()
 	p.etcdID = p.newID()
+	p.m.stopped = false
 	if p.has("--snapshot") {
 		_, ca := p.open(p.value("--snapshot"))
 		p.restoredID, p.ca = p.etcdID, cmp.Or(ca, p.ca)

@@ -122,6 +122,7 @@ func (p *process) addMember() {
 	}
 	p.Members[p.m.Hostname] = true
 	p.m.Etcd = nodeinfo.Etcd{HasData: true, ClusterID: p.etcdID, Term: 2, Index: 100, StaticPod: p.m.Role == nodeinfo.ControlPlane}
+	p.m.Etcd.MemberID = Sum(p.m.Hostname)[:16]
 	p.tuneMember()
 }
 
@@ -217,6 +218,8 @@ func (w *World) hostOfMember(name string) string {
 
 func (p *process) removeMember() error {
 	switch name := p.hostOfMember(p.argv[3]); {
+	case p.split() != nil:
+		return refusal("members of another etcd cluster answer")
 	case p.has("etcd") && !p.Members[name]:
 		return nil
 	case p.Nodes[name] == nil && !p.Members[name]:

@@ -98,6 +98,8 @@ func (p *process) facts() error {
 	}
 	if !p.has("--etcd-log") {
 		f.Etcd.Term, f.Etcd.Index = 0, 0
+	} else {
+		p.addMembership(&f.Etcd)
 	}
 	if p.m.Lie != nil {
 		var own nodeinfo.Facts // without the machine's lists and maps
@@ -111,6 +113,9 @@ func (p *process) facts() error {
 
 func (w *World) etcd() health.Etcd {
 	e := health.Etcd{Voters: len(w.Members), MayFail: w.MayFail(), External: w.Config == nil || w.Config.Etcd.External != nil}
+	if s := w.split(); s != nil {
+		return health.Etcd{Error: s.What(), Split: s, External: e.External}
+	}
 	for name := range w.Members {
 		m := health.Member{Name: cmp.Or(w.Machines[name].MemberName, name), Role: "follower", Address: w.Machines[name].Addresses[0]}
 		if w.Machines[name].Role == nodeinfo.EtcdHost {

@@ -28,6 +28,24 @@ func (p *process) stored() map[string]string {
 // ArchiveOf is Archive for the cluster whose CA has a hash. Other archives fit any cluster.
 func ArchiveOf(key, ca string) string { return "of " + ca + "\n" + Archive(key) }
 
+// holding begins the first line of a snapshot that has World.Data.
+const holding = "holding "
+
+// dataIn returns the Data of a snapshot.
+func (p *process) dataIn(file string) string {
+	head, _, _ := strings.Cut(p.stored()[file], "\n")
+	if data, found := strings.CutPrefix(head, holding); found {
+		return data
+	}
+	return ""
+}
+
+// ArchiveWith is Archive with the Data of a world.
+func ArchiveWith(key, data string) string {
+	content := holding + data + "\nsealed with " + key
+	return content + Sum(content) + "\n"
+}
+
 // open returns whether the process has the key of a snapshot, and the hash of its CA. After a first line of
 // JSON, a snapshot is really encrypted for an identity.
 func (p *process) open(file string) (opens bool, ca string) {
@@ -36,6 +54,9 @@ func (p *process) open(file string) (opens bool, ca string) {
 	if strings.HasPrefix(head, "{") {
 		_, err := sealed.Decrypt(strings.NewReader(rest), sealed.Key{Identities: []config.Secret{config.Secret(key)}})
 		return err == nil, ""
+	}
+	if data, found := strings.CutPrefix(head, holding); found {
+		return content == ArchiveWith(key, data), ""
 	}
 	if hash, named := strings.CutPrefix(head, "of "); named {
 		content, ca = rest, hash
@@ -70,6 +91,10 @@ func (p *process) describe(file string) snapshot.Stored {
 func (p *process) saveSnapshot() error {
 	if len(p.argv) == 4 || strings.HasPrefix(p.argv[4], "-") {
 		p.m.Disk["snapshot"] = p.Config.Version
+		return nil
+	}
+	if p.has("--own-member") {
+		p.m.Disk[p.argv[4]] = ArchiveWith(string(p.stdin), p.DataOf(p.m.Hostname))
 		return nil
 	}
 	if p.m.MemberDown {

@@ -28,6 +28,8 @@ type World struct {
 	Nodes  map[string]*Node
 	// Members are those of etcd, stacked or not.
 	Members map[string]bool
+	// Data stands for what they have stored. Snapshots and recoveries carry it; see DataOf.
+	Data string
 	// Learner is the host whose interrupted join has left a learner, "" for none.
 	Learner string
 	Tokens  map[string]string // descriptions by ID
@@ -83,7 +85,8 @@ type World struct {
 	byAddress  map[string]*Machine
 	down       map[nodeinfo.Role]int
 	etcdID     string
-	restoredID string // that of the etcd which a snapshot has brought back
+	former     map[string]formerEtcd // by ID
+	restoredID string                // that of the etcd which a snapshot has brought back
 	serial     int
 	change     *keyChange
 	created    time.Time
@@ -173,7 +176,7 @@ func NewWorld() *World {
 		byAddress: map[string]*Machine{}, objects: map[string]bool{},
 		Releases: map[string]map[string]string{}, Deployed: map[string]Release{}, Objects: map[string]Object{}, revisions: map[string]revision{},
 		Names: map[string]string{}, planes: map[string]bool{}, fronted: map[config.HostPort]bool{},
-		ca: "sha256:" + Sum("the cluster's CA"), manifests: map[string]*holders.KubeVIP{},
+		ca: "sha256:" + Sum("the cluster's CA"), former: map[string]formerEtcd{}, manifests: map[string]*holders.KubeVIP{},
 	}
 	w.Applications = &draintest.Cluster{Lock: &w.mu, Nodes: worldNodes{w}}
 	return w
@@ -233,6 +236,9 @@ func (w *World) allVote() bool { return w.MayFail() == (len(w.Members)-1)/2 }
 
 // serves reports whether a machine's API server works.
 func (w *World) serves(m *Machine) bool {
+	if m.Role == nodeinfo.ControlPlane && m.runsApart() {
+		return true
+	}
 	return m.Role == nodeinfo.ControlPlane && m.runs() && w.MayFail() >= 0 && (w.votes(m) || w.Config.Etcd.External != nil)
 }
 

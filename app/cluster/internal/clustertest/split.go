@@ -1,0 +1,121 @@
+package clustertest
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/split"
+)
+
+// The IDs that etcdutl gives every member which it restores with its defaults.
+const (
+	restoredCluster = "cdf818194e3a8c32"
+	restoredMember  = "8e9e05c52164694d"
+)
+
+// formerEtcd is a cluster that a recovery has replaced, and of which machines may still have the data.
+type formerEtcd struct {
+	voters int
+	data   string
+}
+
+// RestoreByHand restores a snapshot with etcdutl on one host. Its member becomes a cluster of its own, which works,
+// and which has a longer log than the others. They keep counting it as a member that does not answer.
+func (w *World) RestoreByHand(host string) {
+	e := &w.Machines[host].Etcd
+	e.ClusterID = restoredCluster
+	e.MemberID = restoredMember
+	e.Term = 9
+	e.Index = 9000
+}
+
+// DataOf returns World.Data as a host's member has it: "restored on HOST" after RestoreByHand, "" without any.
+func (w *World) DataOf(host string) string {
+	switch id := w.Machines[host].Etcd.ClusterID; id {
+	case "":
+		return ""
+	case w.etcdID:
+		return w.Data
+	case restoredCluster:
+		return "restored on " + host
+	default:
+		return w.former[id].data
+	}
+}
+
+// runsApart reports whether a machine runs a member that was restored by hand.
+func (m *Machine) runsApart() bool {
+	return m.Etcd.ClusterID == restoredCluster && m.runs() && !m.MemberDown
+}
+
+// sideOf returns the cluster of a machine's member, with the hosts that answer as its members.
+func (w *World) sideOf(m *Machine) split.Side {
+	side := split.Side{ClusterID: m.Etcd.ClusterID, Voters: w.former[m.Etcd.ClusterID].voters}
+	switch side.ClusterID {
+	case w.etcdID:
+		side.Voters = len(w.Members)
+	case restoredCluster:
+		side.Voters = 1
+	}
+	for _, name := range slices.Sorted(maps.Keys(w.Machines)) {
+		other := w.Machines[name]
+		belongs := other.Etcd.ClusterID == side.ClusterID && (side.ClusterID != restoredCluster || other == m)
+		if belongs && other.runs() && !other.MemberDown {
+			side.Hosts = append(side.Hosts, name)
+		}
+	}
+	side.Quorum = side.Voters > 0 && len(side.Hosts) > side.Voters/2
+	return side
+}
+
+// split returns what a node command sees if members that were restored by hand answer beside others, or nil.
+func (w *World) split() *split.Split {
+	var sides []split.Side
+	counted := false
+	for _, m := range w.Machines {
+		if m.runsApart() || w.votes(m) && !counted {
+			sides = append(sides, w.sideOf(m))
+			counted = counted || w.votes(m)
+		}
+	}
+	return split.New(sides, 0)
+}
+
+// addMembership adds what only --etcd-log reads.
+func (p *process) addMembership(e *nodeinfo.Etcd) {
+	if !e.HasData {
+		return
+	}
+	side := p.sideOf(p.m)
+	e.Voters = side.Voters
+	e.Quorum = side.Quorum
+	e.Misaddressed = e.ClusterID == restoredCluster
+}
+
+// mayRecover returns why hactl recover leaves a machine's data alone.
+func (p *process) mayRecover() error {
+	if !p.has("--force-new-cluster") {
+		if p.split() != nil {
+			return refusal("members of another etcd cluster answer")
+		}
+		if p.MayFail() >= 0 || p.m.runsApart() {
+			return refusal("etcd has a quorum")
+		}
+		return nil
+	}
+	if side := p.sideOf(p.m); side.Quorum && side.Voters > 1 {
+		return refusal("etcd has a quorum")
+	}
+	return nil
+}
+
+// retireEtcd remembers the cluster that a recovery replaces, and takes the data for the next one.
+func (p *process) retireEtcd() {
+	data := p.DataOf(p.m.Hostname)
+	if p.has("--snapshot") {
+		data = p.dataIn(p.value("--snapshot"))
+	}
+	p.former[p.etcdID] = formerEtcd{voters: len(p.Members), data: p.Data}
+	p.Data = data
+}

@@ -1,0 +1,51 @@
+package recover
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
+)
+
+// removePodsPhase deletes the pods whose Nodes are gone. Kubernetes does that only after a minute, during which their
+// controllers replace none of them. So a failure, such as that of a webhook, is only worth a warning.
+func removePodsPhase[T any](api func(*T) kube.API, skip func(*T) string) phases.Phase[T] {
+	return phases.Phase[T]{
+		Name: "remove-pods", Title: "delete the pods of the removed Nodes", Writes: []string{"pods without a Node"}, Skip: skip,
+		Apply: func(ctx context.Context, task *T) error {
+			if err := removePods(ctx, kube.Patient(api(task), app.RemovalAPILimit)); err != nil && ctx.Err() == nil {
+				phases.Warn(ctx, "the pods of the removed Nodes stay for a minute: "+phases.Foreign(err.Error()))
+			}
+			return context.Cause(ctx)
+		},
+	}
+}
+
+func removePods(ctx context.Context, api kube.API) error {
+	pods := &corev1.PodList{}
+	if err := api.List(ctx, pods, "", ""); err != nil {
+		return err
+	}
+	nodes := &kube.NodeMetaList{} // after the pods, so that it has the Node of each new one
+	if err := api.List(ctx, nodes, "", ""); err != nil {
+		return err
+	}
+	exists := map[string]bool{}
+	for _, n := range nodes.Items {
+		exists[n.Name] = true
+	}
+	for _, pod := range pods.Items {
+		if pod.Spec.NodeName == "" || exists[pod.Spec.NodeName] {
+			continue
+		}
+		pod.DeletionGracePeriodSeconds = new(int64(0)) // no kubelet will confirm its end
+		if err := api.Delete(ctx, &pod); err != nil && !apierrors.IsNotFound(err) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,137 @@
+// Package split describes an etcd whose members have fallen into several clusters, as after a snapshot was restored on
+// one of them, and says which side to keep. It counts members, and never compares revisions or logs: those of two
+// clusters say nothing about each other. The package does no I/O.
+package split
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+)
+
+// Symptom is the code of the finding about a split.
+const Symptom phases.Symptom = "etcd-split"
+
+// Side is one of the clusters.
+type Side struct {
+	// ClusterID is in hexadecimal. Members that were restored one by one may have the same ID, and are still apart.
+	ClusterID string `json:"clusterID"`
+	// Hosts are those that are known to have its data.
+	Hosts []string `json:"hosts"`
+	// Voters is the number of voting members that it lists, zero if that is not known.
+	Voters int `json:"voters,omitempty"`
+	// Quorum says that it accepts writes.
+	Quorum bool `json:"quorum"`
+}
+
+// Split is two or more sides.
+type Split struct {
+	// Sides has the largest first.
+	Sides []Side `json:"sides"`
+	// Members is how many members etcd had before.
+	Members int `json:"members"`
+}
+
+// New returns nil for fewer than two sides. Silent is the number of further hosts that may have a member.
+func New(sides []Side, silent int) *Split {
+	if len(sides) < 2 {
+		return nil
+	}
+	s := &Split{Sides: slices.Clone(sides), Members: silent}
+	for i, side := range sides {
+		s.Sides[i].Hosts = slices.Sorted(slices.Values(side.Hosts))
+		s.Members += len(side.Hosts)
+	}
+	for _, side := range sides {
+		s.Members = max(s.Members, side.Voters)
+	}
+	slices.SortFunc(s.Sides, func(a, b Side) int {
+		return cmp.Or(cmp.Compare(len(b.Hosts), len(a.Hosts)), slices.Compare(a.Hosts, b.Hosts))
+	})
+	return s
+}
+
+// Majority returns the side that has most of the original members, nil if none has.
+func (s *Split) Majority() *Side {
+	if 2*len(s.Sides[0].Hosts) > s.Members {
+		return &s.Sides[0]
+	}
+	return nil
+}
+
+// Besides returns the sorted hosts of all sides but one.
+func (s *Split) Besides(kept Side) (hosts []string) {
+	for _, side := range s.Sides {
+		if !slices.Equal(side.Hosts, kept.Hosts) {
+			hosts = append(hosts, side.Hosts...)
+		}
+	}
+	slices.Sort(hosts)
+	return hosts
+}
+
+// Names returns the hosts of a side, for people.
+func (s Side) Names() string { return strings.Join(s.Hosts, ", ") }
+
+// What returns the split as one line.
+func (s *Split) What() string {
+	if len(s.Sides) == 2 {
+		return "etcd has split into two clusters, each with its own data"
+	}
+	return fmt.Sprintf("etcd has split into %d clusters, each with its own data", len(s.Sides))
+}
+
+// Error returns a line for each side, so that a split can be the cause of a fault.
+func (s *Split) Error() string {
+	var lines []string
+	for _, side := range s.Sides {
+		state := "it has no quorum"
+		if side.Quorum {
+			state = "it accepts writes"
+		}
+		lines = append(lines, fmt.Sprintf("%s: cluster ID %s, with %d of the %d original members; %s",
+			side.Names(), phases.Foreign(side.ClusterID), len(side.Hosts), s.Members, state))
+	}
+	return strings.Join(lines, "\n")
+}
+
+// Choices returns the advice: to keep the majority, or else to choose. Keep returns the fix that keeps a side.
+func (s *Split) Choices(keep func(Side) nodeinfo.Action) (list []nodeinfo.Action) {
+	if s.Majority() == nil {
+		list = append(list, nodeinfo.Say("no side has most of the original members, so decide which has the data that you need"))
+	}
+	for i, side := range s.Sides {
+		heading := "to keep the data of " + side.Names()
+		switch {
+		case s.Majority() == nil:
+		case i == 0:
+			heading = "keep the data of the majority, " + side.Names()
+		default:
+			heading = "only if you need the data of " + side.Names() + " instead, and can give up that of the majority"
+		}
+		list = append(list, keep(side).Under(heading))
+	}
+	return list
+}
+
+// Finding returns the split with some fixes.
+func (s *Split) Finding(fixes ...nodeinfo.Action) phases.Finding {
+	return phases.Finding{Code: Symptom, What: s.What(), Why: s.Error()}.With(fixes...)
+}
+
+// Fault returns the refusal of a command that needs a single cluster.
+func (s *Split) Fault(fixes ...nodeinfo.Action) *phases.Fault {
+	return phases.CodeUnsafe.Fault(s.What(), s).With(fixes...)
+}
+
+// OnNodes returns the advice of a node command.
+func (s *Split) OnNodes() []nodeinfo.Action {
+	choices := s.Choices(func(kept Side) nodeinfo.Action {
+		return nodeinfo.Say("save the data of " + strings.Join(s.Besides(kept), ", ") + ", and replace their members")
+	})
+	return append(choices, nodeinfo.Say("the steps are in: hactl help recovery.md etcd-has-split"))
+}
