@@ -66,13 +66,16 @@ type Resetting struct {
 	services  units.Machine
 	identity  identity.Task
 	datastore datastore.Task
+
+	// cloneOf is the address of the machine to which the Node and the member of etcd belong, "" if that is this one.
+	cloneOf string
 }
 
 // Phases is reset, from top to bottom.
 func Phases() []phases.Phase[Resetting] {
 	return []phases.Phase[Resetting]{
 		phases.Lift(cleanup.PreflightPhase(), func(s *Resetting) *cleanup.Task { return &s.cleanup }),
-		phases.Lift(member.RemovePhase(), func(s *Resetting) *member.RemoveTask { return &s.member }),
+		removeMemberPhase(),
 		phases.Lift(loadbalancer.RemovePhase(), func(s *Resetting) *loadbalancer.Machine { return &s.removal }),
 		phases.Lift(localbalancer.ResetPhase(), func(s *Resetting) *localbalancer.Task { return &s.local }),
 		phases.Lift(autorenew.DisablePhase(), func(s *Resetting) *autorenew.Setup { return &s.renewal }),
@@ -111,7 +114,7 @@ func Reset(ctx context.Context, a *app.App, in Input, title func(string), notify
 	for _, w := range in.Warnings {
 		notify(r.Warning(w))
 	}
-	if list, err = r.list(ctx, list); err != nil {
+	if list, err = r.list(ctx, list, s); err != nil {
 		return nil, err
 	}
 	virtual := r.virtualAddress(ctx)
@@ -126,7 +129,7 @@ func Reset(ctx context.Context, a *app.App, in Input, title func(string), notify
 
 // list leaves out the phases that remove what this node does not have, and kubeadm
 // never has.
-func (r *resetter) list(ctx context.Context, all []phases.Phase[Resetting]) ([]phases.Phase[Resetting], error) {
+func (r *resetter) list(ctx context.Context, all []phases.Phase[Resetting], s *Resetting) ([]phases.Phase[Resetting], error) {
 	balances, err := loadbalancer.Made(ctx, r.Host)
 	renews, saves := autorenew.Made(ctx, r.Host), autosnapshot.Made(ctx, r.Host)
 	unneeded := map[string]bool{
@@ -135,7 +138,7 @@ func (r *resetter) list(ctx context.Context, all []phases.Phase[Resetting]) ([]p
 		autorenew.DisablePhase().Name: !renews, autosnapshot.DisablePhase().Name: !saves,
 		identity.ResetPhase().Name: !identity.Approves(ctx, r.Host), identity.ForgetPhase().Name: !r.in.ForgetIdentity,
 	}
-	unneeded[member.RemovePhase().Name] = r.cloneOf != ""
+	unneeded[member.RemovePhase().Name] = s.cloneOf != ""
 	return slices.DeleteFunc(all, func(p phases.Phase[Resetting]) bool { return len(r.in.Only) == 0 && unneeded[p.Name] }), err
 }
 
@@ -144,7 +147,6 @@ type resetter struct {
 	*app.Machine
 	in      Input
 	kubelet kubeletconf.Settings
-	cloneOf string // see original
 
 	pods *cri.Overlay // what a dry run would have changed; nil in a real run
 }
@@ -175,22 +177,21 @@ func (r *resetter) prepare(ctx context.Context, notify func(phases.Event)) (*Res
 	s.local.Node = cmp.Or(r.Record.Node, names[0])
 	r.OpenRuntime(c.CRISocket)
 	s.cleanup = r.cleanupTask(c, cmp.Or(r.Record.Node, names[0]))
-	s.cleanup.Manifests, r.cloneOf = r.manifestsDir(ctx), r.original(ctx)
+	s.cleanup.Manifests = r.manifestsDir(ctx)
+	s.cloneOf = r.original(ctx)
 	of, err := cleanup.ReadEtcd(ctx, &s.cleanup)
 	if err != nil {
 		return nil, err
 	}
 	s.member = r.memberTask(ctx, c, s.cleanup.NodeName, of)
+	r.guardMember(ctx, s)
 	if r.Files == nil {
 		node := staticpods.Node{Host: r.Host, Runtime: r.Runtime, Name: s.cleanup.NodeName}
 		s.member.Leave = func(ctx context.Context) error { return restart.Leave(ctx, node) }
 		s.cleanup.Leave = s.member.Leave
 	}
 	s.cleanup.MemberGone = func(ctx context.Context) (bool, error) {
-		if r.cloneOf != "" {
-			return true, nil // the member was never this machine's
-		}
-		state, err := member.RemovePhase().Observe(ctx, &s.member)
+		state, err := removeMemberPhase().Observe(ctx, s)
 		return state == phases.Done, err
 	}
 	return s, nil
@@ -302,7 +303,7 @@ type Result struct {
 
 func (r *resetter) result(ctx context.Context, s *Resetting) (*Result, error) {
 	result := &Result{Node: s.cleanup.NodeName, EtcdBackup: s.cleanup.Backup, SQLiteBackup: s.datastore.Backup, Server: s.datastore.Server, DryRun: r.resetReport()}
-	result.cloneOf = r.cloneOf
+	result.cloneOf = s.cloneOf
 	if len(r.in.Only) > 0 {
 		result.only = r.in.Only[0]
 	}
@@ -339,7 +340,7 @@ func (r *Result) Text(w io.Writer) error {
 	switch {
 	case r.cloneOf != "":
 		p.Line("")
-		p.Line("This machine looks like a clone: it was set up as %s at %s, where another kubelet answers.", r.Node, r.cloneOf)
+		p.Line("This machine looks like a clone: it was set up as %s, and another machine answers for that node at %s.", r.Node, r.cloneOf)
 		p.Line("The reset leaves that Node and its member of etcd in the cluster.")
 	case r.DryRun == nil && r.only == "":
 		p.Line("")
