@@ -224,6 +224,43 @@ func TestSaveDamaged(t *testing.T) {
 	}
 }
 
+// corrupt adds a member with the alarm CORRUPT, whose database passes all checks of a copy. Alone hides the others.
+type corrupt struct {
+	Source
+	alone bool
+}
+
+func (c corrupt) Health(ctx context.Context) (etcd.Report, error) {
+	r, err := c.Source.Health(ctx)
+	if err != nil {
+		return r, err
+	}
+	member := etcd.Member{ID: 2, Name: "cp-2", ClientURLs: r.Members[0].ClientURLs}
+	if c.alone {
+		r.Members[0].Err = etcd.ErrUnreachable
+	}
+	r.Members = append(r.Members, etcd.MemberHealth{Member: member, Alarms: []string{etcd.NoSpace, "CORRUPT"}})
+	return r, nil
+}
+
+// TestSaveCorrupt: a member with the alarm CORRUPT is never copied, even if it is this node's, or the only one.
+func TestSaveCorrupt(t *testing.T) {
+	s := newSaved(t)
+	healthy := s.task.Etcd
+	r, err := healthy.Health(t.Context())
+	check(t, err)
+	s.task.Own = &etcd.Owner{Member: 2, Cluster: r.ClusterID}
+	s.task.Etcd = corrupt{Source: healthy}
+	if task, err := s.save(t, "/backup/first", nil); err != nil || task.Member != "cp-1" {
+		t.Errorf("the snapshot is of %q: %v", task.Member, err)
+	}
+	s.task.Etcd = corrupt{Source: healthy, alone: true}
+	_, err = s.save(t, "/backup/second", nil)
+	if _, missing := s.host.Stat(t.Context(), "/backup/second"); err == nil || missing == nil {
+		t.Errorf("there is a snapshot of the corrupt member: %v", err)
+	}
+}
+
 // TestSaveFails: what cannot end well leaves no archive.
 func TestSaveFails(t *testing.T) {
 	s := newSaved(t)
