@@ -73,7 +73,7 @@ func (u *user) understandsMarks(want []state.Op) {
 		}
 	}
 	for _, p := range list {
-		if p.Unreadable != "" || p.Copy != nil && !p.Copy.Usable() {
+		if p.Unreadable != "" || p.Copy != nil && p.Copy.Edited {
 			u.fail("%s is taken for damaged or edited: %+v", p.Mark, p)
 		}
 	}

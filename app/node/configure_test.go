@@ -1,10 +1,12 @@
 package node
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 func TestConfigureKubeletFlags(t *testing.T) {
@@ -52,6 +55,44 @@ func TestConfigureKubeletFlags(t *testing.T) {
 		must(t, configure("kubeletFlags: [--v=4]"))
 		if got := flags(); !strings.Contains(got, "--manual=1 --v=4") || strings.Contains(got, "--other") {
 			t.Errorf("the flags are %s", got)
+		}
+	})
+}
+
+// TestConfigureMonthsAfterAnInterruption: the flags of the interrupted run count as the working ones, and as hactl's own.
+func TestConfigureMonthsAfterAnInterruption(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := apptest.NewWorld(t)
+		_, _, err := w.Init(t.Context(), apptest.Input(), nil)
+		must(t, err)
+		flags := func() string { return string(w.Read(kubeletconf.FlagsFile)) }
+		first, interrupt := context.WithCancel(t.Context())
+		w.Host.HandleService(config.KubeletUnit, func(host.ServiceAction) error {
+			if first.Err() == nil || strings.Contains(flags(), "--wrong") {
+				interrupt()
+				return errors.New("it has exited")
+			}
+			return nil
+		})
+		configure := func(ctx context.Context, text string) error {
+			in, err := ReadSettings([]byte(text))
+			must(t, err)
+			_, err = Configure(ctx, &app.App{Ports: w.Ports()}, in, apptest.Silent)
+			return err
+		}
+		if err := configure(first, "kubeletFlags: [--v=4]"); err == nil {
+			t.Fatal("the first run was not interrupted")
+		}
+		time.Sleep(90 * 24 * time.Hour)
+		refused(t, configure(t.Context(), "kubeletFlags: [--v=4, --wrong=1]"), phases.CodeFailed, "")
+		if got := flags(); !strings.Contains(got, "--v=4") || strings.Contains(got, "--wrong") {
+			t.Errorf("after the rollback, the flags are %s", got)
+		}
+		must(t, configure(t.Context(), "kubeletFlags: [--v=4, --max-pods=50]"))
+		journal, err := nodefiles.ReadJournal(t.Context(), w.Host)
+		must(t, err)
+		if !strings.Contains(journal.KubeletFlags, "--v=4") {
+			t.Errorf("the journal has %s, and the file %s", journal.KubeletFlags, flags())
 		}
 	})
 }

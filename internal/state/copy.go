@@ -28,6 +28,25 @@ type Record struct {
 	Written []string `json:"written"`
 	// Readers are the units and static pods that must restart with another content.
 	Readers []string `json:"readers,omitempty"`
+	// Worked is nil in the records of earlier releases.
+	Worked *Worked `json:"worked,omitempty"`
+}
+
+// Worked is what worked before a file was replaced, beyond that its readers ran. A run that continues an
+// interrupted one cannot find that out, because the new content may have broken it.
+type Worked struct {
+	// Endpoint says that the API answered at the cluster's endpoint.
+	Endpoint bool `json:"endpoint,omitempty"`
+	// Probes says that the component of a manifest passed the kubelet's probes.
+	Probes bool `json:"probes,omitempty"`
+	// Etcd is zero unless the file is the manifest of a member that answered.
+	Etcd EtcdPosition `json:"etcd,omitzero"`
+}
+
+// EtcdPosition identifies the data of a member: the ID of its cluster, and the index of the last entry that it has applied.
+type EtcdPosition struct {
+	Cluster uint64 `json:"cluster,string"`
+	Applied uint64 `json:"applied"`
 }
 
 // absent is the Digest of a file that does not exist.
@@ -63,10 +82,12 @@ func CopyPath(op Op, file string) string {
 	return inReplacingDir(file, ".previous")
 }
 
-// Copy is the previous content of a file whose replacement has not ended.
+// Copy is the previous content of a file whose replacement has not ended. Package replace says whether it may be put back.
 type Copy struct {
 	Record
 	Path string
+	// Time is when it was made.
+	Time time.Time
 	// Data is nil if there was no such file.
 	Data []byte
 	// Edited says that someone else has changed the file since.
@@ -75,9 +96,6 @@ type Copy struct {
 	Unreadable string
 }
 
-// Usable reports whether there is a copy that may be put back.
-func (c *Copy) Usable() bool { return c != nil && !c.Edited && c.Unreadable == "" }
-
 // ReadCopy returns nil if there is no copy at a path.
 func ReadCopy(ctx context.Context, files host.Files, at string) (*Copy, error) {
 	r := &reader{ctx: ctx, files: files}
@@ -85,7 +103,7 @@ func ReadCopy(ctx context.Context, files host.Files, at string) (*Copy, error) {
 	if data == nil || err != nil {
 		return nil, err
 	}
-	c := &Copy{Path: at, Data: data}
+	c := &Copy{Path: at, Time: r.written(at), Data: data}
 	record, err := Content(ctx, files, RecordFile(at))
 	switch {
 	case err != nil:

@@ -25,6 +25,8 @@ const (
 	AddressFile     = kubelet + "/hactl-address.yaml"
 	// ReplacingDir has the record of each Copy, and the copies that are not beside their files.
 	ReplacingDir = own + "/replacing"
+	// ReplacedDir has the copies that could not be put back, in a directory for each file.
+	ReplacedDir = kubernetes + "/tmp/hactl-replaced"
 	// TrialFile is the mark with which earlier releases have tried a content during a repair.
 	TrialFile = own + "/last-worked/trial"
 	// These have etcd's unit while a recovery or a replacement of its member is unfinished.

@@ -144,19 +144,25 @@ func (c *FlagChange) Apply(ctx context.Context) error {
 			if err := restartWith(ctx, files); err != nil {
 				return err
 			}
-			return c.record(ctx, due)
+			return c.record(ctx, string(files[0].Data), due)
 		},
 		UseAgain: restartWith, Back: "the kubelet's previous flags are back, and work",
 	})
 }
 
-// record changes the journal likewise, so that hactl diff does not take this for a manual change.
-func (c *FlagChange) record(ctx context.Context, names []string) error {
+// record changes the journal like the file, so that hactl diff does not take this for a manual change.
+func (c *FlagChange) record(ctx context.Context, file string, names []string) error {
 	journal, err := nodefiles.ReadJournal(ctx, c.Host)
 	if err != nil || journal == nil {
 		return err
 	}
 	if journal.KubeletFlags != "" {
+		for _, name := range c.Owned { // an interrupted run may have changed them, too long ago for its copy to show it
+			isRecorded := slices.Equal(named(ParseFlags(journal.KubeletFlags), name), named(ParseFlags(file), name))
+			if !isRecorded && !slices.Contains(names, name) {
+				names = append(names, name)
+			}
+		}
 		journal.KubeletFlags = c.edit(journal.KubeletFlags, names)
 	}
 	if adopted, is := journal.Adopted[kubeletconf.FlagsFile]; is {

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hactl/hactl/config"
@@ -147,7 +148,32 @@ func (r *reload) apply(ctx context.Context, t *Task) error {
 	return nil
 }
 
+// setAsideUntried saves the copy of an interrupted run if a reader of its file has been stopped since. This run
+// then cannot show that the new content works.
+func (r *reload) setAsideUntried(ctx context.Context, t *Task, file string) error {
+	kept, err := replace.Kept(ctx, t.Host, state.Reload, file)
+	if err != nil || kept == nil {
+		return err
+	}
+	hadReaders := len(kept.Readers) > 0 || path.Dir(file) == config.ManifestsDir
+	if !hadReaders || len(t.Readers(ctx, file)) > 0 {
+		return nil
+	}
+	if err := replace.SetAside(ctx, t.Host, state.Reload, file); err != nil {
+		return err
+	}
+	if earlier := replace.Earlier(ctx, t.Host, state.Reload, file); len(earlier) > 0 {
+		phases.Warn(ctx, "nothing runs that could try "+file+"; its earlier content is kept in "+strings.Join(earlier, " and "))
+	}
+	return nil
+}
+
 func (r *reload) replaceFiles(ctx context.Context, t *Task) error {
+	for _, f := range r.next {
+		if err := r.setAsideUntried(ctx, t, f.Path); err != nil {
+			return err
+		}
+	}
 	return replace.Run(ctx, t.Host, replace.Change{
 		Op: state.Reload, Files: r.next, Readers: r.readers, Back: "the previous files are back, and work",
 		Use: func(ctx context.Context, files []host.Content) error { return r.switchTo(ctx, t, files) },

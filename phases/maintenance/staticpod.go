@@ -108,21 +108,23 @@ func (t *Task) pullImages(ctx context.Context, m *manifest) error {
 }
 
 // replaceManifest tries the new content, and brings the previous one back unless the pod runs and the
-// endpoint works as well as before.
+// endpoint works as well as before the first attempt.
 func (r *reload) replaceManifest(ctx context.Context, t *Task, m *manifest) error {
-	needsEndpoint := t.Endpoint != nil && t.endpointWorks(ctx) == nil
-	previous, err := replace.Working(ctx, t.Host, state.Reload, m.file)
+	next := host.Content{Path: m.file, Data: m.next}
+	works := state.Worked{Endpoint: t.Endpoint != nil && t.endpointWorks(ctx) == nil}
+	previous, err := replace.Keep(ctx, t.Host, state.Reload, next, works)
 	if err != nil {
 		return err
 	}
-	before, _ := decodePod(previous) // nil if that was no pod
+	needsEndpoint := t.Endpoint != nil && previous.Worked.Endpoint
+	before, _ := decodePod(previous.Data) // nil if that was no pod
 	inPlaceOf := func(old *corev1.Pod) func(context.Context, []host.Content) error {
 		return func(ctx context.Context, files []host.Content) error {
 			return r.tryManifest(ctx, t, files[0], old, needsEndpoint)
 		}
 	}
 	return replace.Run(ctx, t.Host, replace.Change{
-		Op: state.Reload, Files: []host.Content{{Path: m.file, Data: m.next}},
+		Op: state.Reload, Files: []host.Content{next}, Works: previous.Worked,
 		Use: inPlaceOf(before), UseAgain: inPlaceOf(m.pod), Back: "the previous " + m.file + " is back",
 	})
 }

@@ -17,6 +17,11 @@ import (
 // pending returns the operations that have not ended on this machine.
 func (t *Task) pending(ctx context.Context) state.List {
 	list := state.Unfinished(ctx, t.Host, t.CertDir)
+	for i, p := range list {
+		if replace.Expired(p.Copy) { // its command no longer takes the change back, so a repair may
+			list[i].Touches = nil
+		}
+	}
 	if t.Unfinished == nil {
 		return list
 	}
@@ -153,7 +158,7 @@ func (t *Task) settleMark(ctx context.Context, p state.Pending) error {
 		kept = t.readReleasedTrial(ctx)
 	}
 	fails := func(reader string) bool { return t.doesItsJob(ctx, reader) != nil }
-	if kept.Usable() && slices.ContainsFunc(kept.Readers, fails) {
+	if replace.Usable(kept) && slices.ContainsFunc(kept.Readers, fails) {
 		if err := t.put(ctx, candidateOf(kept, kept.Readers[0])); err != nil {
 			return err
 		}
@@ -175,7 +180,9 @@ func (t *Task) readReleasedTrial(ctx context.Context) *state.Copy {
 	if err != nil || m.Kept != "" && t.text(ctx, m.Kept) == "" {
 		return nil
 	}
+	mark, _ := t.Host.Stat(ctx, state.TrialFile) // it has just been read
 	return &state.Copy{
+		Time:   mark.Changed,
 		Record: state.Record{File: m.File, Readers: []string{m.Reader, m.Failing}},
 		Data:   []byte(t.text(ctx, m.Kept)), Edited: state.Digest([]byte(t.text(ctx, m.File))) != m.SHA256,
 	}
@@ -199,7 +206,7 @@ func candidateOf(c *state.Copy, reader string) candidate {
 // manifests are left to their own command, which knows the order of the components and the versions of etcd.
 func (t *Task) copies(ctx context.Context) (list []*state.Copy) {
 	for _, p := range t.pending(ctx) {
-		if !p.Copy.Usable() || p.Op != state.Reload && p.Op != state.KubeletChange {
+		if !replace.Usable(p.Copy) || p.Op != state.Reload && p.Op != state.KubeletChange {
 			continue
 		}
 		if p.Op == state.KubeletChange {

@@ -3,17 +3,21 @@ package replace
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
 const pod = "/etc/kubernetes/manifests/own.yaml"
 
-// machine has a reader that fails with the content "bad".
+const months = 90 * 24 * time.Hour
+
+// machine has a reader that fails with each content that begins with "bad".
 type machine struct {
 	host.Host
 	t *testing.T
@@ -36,7 +40,7 @@ func (m machine) reload(text string, during func() bool) error {
 		if m.write(pod, string(files[0].Data)); string(files[0].Data) == text && during() {
 			cancel()
 		}
-		if string(files[0].Data) == "bad" {
+		if strings.HasPrefix(string(files[0].Data), "bad") {
 			return errors.New("it has exited")
 		}
 		return ctx.Err()
@@ -44,8 +48,10 @@ func (m machine) reload(text string, during func() bool) error {
 	return Run(ctx, m, Change{Op: state.Reload, Files: []host.Content{{Path: pod, Data: []byte(text)}}, Use: use})
 }
 
+func never() bool  { return false }
+func always() bool { return true }
+
 func TestWhatComesBackAfterABadContent(t *testing.T) {
-	never, always := func() bool { return false }, func() bool { return true }
 	copyPath := state.CopyPath(state.Reload, pod)
 	for name, c := range map[string]struct {
 		before func(machine)
@@ -55,6 +61,10 @@ func TestWhatComesBackAfterABadContent(t *testing.T) {
 		"File":             {func(m machine) { m.write(pod, "old") }, "old"},
 		"Interrupted":      {func(m machine) { m.write(pod, "old"); _ = m.reload("bad", always) }, "old"},
 		"InterruptedTwice": {func(m machine) { m.write(pod, "old"); _ = m.reload("a", always); _ = m.reload("b", always) }, "old"},
+		"HoursLater":       {func(m machine) { m.write(pod, "old"); _ = m.reload("new", always); time.Sleep(23 * time.Hour) }, "old"},
+		"MonthsLater":      {func(m machine) { m.write(pod, "old"); _ = m.reload("new", always); time.Sleep(months) }, "new"},
+		"MonthsAfterFirst": {func(m machine) { _ = m.reload("new", always); time.Sleep(months) }, "new"},
+		"ReleasedMonths":   {func(m machine) { m.write(copyPath, "old"); m.write(pod, "new"); time.Sleep(months) }, "new"},
 		"EditedSince":      {func(m machine) { _ = m.reload("new", always); m.write(pod, "edited") }, "edited"},
 		"DamagedCopy":      {func(m machine) { m.write(pod, "old"); _ = m.reload("new", always); m.write(copyPath, "") }, "new"},
 		"LaterRecord":      {func(m machine) { _ = m.reload("new", always); m.write(state.RecordFile(copyPath), `{"format": 2}`) }, "new"},
@@ -80,5 +90,54 @@ func TestAnEditDuringTheRunStays(t *testing.T) {
 	err := m.reload("bad", func() bool { m.write(pod, "edited"); return false })
 	if got, _ := m.ReadFile(t.Context(), pod); err == nil || string(got) != "edited" {
 		t.Errorf("the file has %q, and the error is %v", got, err)
+	}
+}
+
+func TestACopyDoesNotExpireDuringARun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := machine{host.NewMemory(), t}
+		m.write(pod, "old")
+		_ = m.reload("bad", always)
+		time.Sleep(24*time.Hour - time.Second)
+		err := m.reload("bad", func() bool { time.Sleep(time.Minute); return false })
+		if got, _ := m.ReadFile(t.Context(), pod); err == nil || string(got) != "old" {
+			t.Errorf("the file has %q, and the error is %v", got, err)
+		}
+	})
+}
+
+// TestTheGoodCopyIsKeptAndNamed begins with a bad content whose run was interrupted.
+func TestTheGoodCopyIsKeptAndNamed(t *testing.T) {
+	for name, c := range map[string]struct {
+		between func(machine)
+		next    string
+	}{
+		"BadCorrection":       {func(m machine) { m.write(pod, "bad edit") }, "bad edit"},
+		"BadCorrectionAndRun": {func(m machine) { m.write(pod, "bad edit") }, "bad 2"},
+		"TwoBadCorrections":   {func(m machine) { m.write(pod, "bad edit"); _ = m.reload("bad 2", always); m.write(pod, "bad 3") }, "bad 4"},
+		"SameMonthsLater":     {func(machine) { time.Sleep(months) }, "bad"},
+		"OtherMonthsLater":    {func(machine) { time.Sleep(months) }, "bad 2"},
+		"DamagedRecord":       {func(m machine) { m.write(state.RecordFile(state.CopyPath(state.Reload, pod)), "{") }, "bad 2"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := machine{host.NewMemory(), t}
+			m.write(pod, "good")
+			_ = m.reload("bad", always)
+			c.between(m)
+			for attempt := range 2 {
+				fixes, _ := phases.FixesOf(m.reload(c.next, never))
+				isNamed := false
+				for word := range strings.FieldsSeq(strings.Join(fixes, " ")) {
+					content, _ := m.ReadFile(t.Context(), strings.TrimSuffix(word, ";"))
+					isNamed = isNamed || string(content) == "good"
+				}
+				if !isNamed {
+					t.Errorf("%s: attempt %d names no file with the good content: %q", name, attempt, fixes)
+				}
+			}
+			if err := m.reload("good", never); err != nil || len(state.Unfinished(t.Context(), m, "")) > 0 {
+				t.Errorf("%s: the good content does not end the replacement: %v", name, err)
+			}
+		})
 	}
 }

@@ -48,23 +48,24 @@ func (r *Restarter) Swap(ctx context.Context, manifests map[string][]byte) error
 		return err
 	}
 	before := map[string][]byte{}
+	worked := map[string]state.Worked{}
 	for component, manifest := range manifests {
-		earlier, err := r.keep(ctx, component, manifest)
+		previous, err := r.keep(ctx, component, manifest)
 		if err != nil {
 			return err
 		}
-		if earlier != nil {
-			before[component] = earlier
+		if previous.Data != nil {
+			before[component] = previous.Data
+			worked[component] = previous.Worked
 		}
 	}
-	previous := r.readBaseline(ctx, before)
 	failed := r.write(ctx, manifests, func(c string) bool { return before[c] != nil }, serving, leading)
 	var proven fingerprint
 	if failed == nil && before[apiServer] != nil {
 		proven, failed = r.lasts(ctx)
 	}
 	if failed == nil {
-		failed = r.verify(ctx, previous)
+		failed = r.verify(ctx, worked)
 	}
 	if failed == nil {
 		failed = r.tryLeaders(ctx, leaders)
@@ -74,10 +75,29 @@ func (r *Restarter) Swap(ctx context.Context, manifests map[string][]byte) error
 	}
 	if failed == nil {
 		r.publishProof(ctx, proven)
-	} else if err := r.putBack(ctx, before); err != nil {
-		return errors.Join(failed, err)
+		return r.forget(ctx, before)
 	}
-	return errors.Join(failed, r.forget(ctx, before))
+	return r.rollBack(ctx, before, failed)
+}
+
+// rollBack ends a Swap that has failed, and returns its error.
+func (r *Restarter) rollBack(ctx context.Context, before map[string][]byte, failed error) error {
+	notBack := r.putBack(ctx, before)
+	failed = errors.Join(failed, notBack)
+	for _, component := range slices.Backward(staticpods.Components()) { // in the order of forget
+		if before[component] == nil {
+			continue
+		}
+		file := staticpod.Path(config.ManifestsDir, component)
+		if notBack == nil {
+			failed = errors.Join(failed, replace.GiveUp(ctx, r.Host, state.ManifestSwap, file))
+		}
+		hasEarlier := len(replace.Earlier(ctx, r.Host, state.ManifestSwap, file)) > 0
+		if hasEarlier && (Interrupted(ctx, r.Host, component) || !r.works(ctx, component)) {
+			failed = replace.NameEarlier(ctx, r.Host, state.ManifestSwap, file, failed)
+		}
+	}
+	return failed
 }
 
 // pull gets the images that the node lacks, before anything is changed.
@@ -130,8 +150,8 @@ func (r *Restarter) Stuck(ctx context.Context) bool {
 }
 
 // Recover waits until a node works again that is Stuck. If its API server does not answer
-// with the new manifest of an interrupted Swap, the earlier manifests are put back. After a day,
-// there are likelier reasons for its silence.
+// with the new manifest of an interrupted Swap, the earlier manifests are put back if they are
+// still usable, and named otherwise.
 func (r *Restarter) Recover(ctx context.Context) error {
 	before := map[string][]byte{}
 	var old []string
@@ -140,12 +160,10 @@ func (r *Restarter) Recover(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		switch {
-		case !earlier.Usable():
-		case r.old(ctx, component):
-			old = append(old, kept(component))
-		default:
+		if replace.Usable(earlier) {
 			before[component] = earlier.Data
+		} else if earlier != nil && earlier.Unreadable == "" {
+			old = append(old, earlier.Path)
 		}
 	}
 	limit := recoverLimit
@@ -217,43 +235,38 @@ func kept(component string) string {
 	return state.CopyPath(state.ManifestSwap, staticpod.Path(config.ManifestsDir, component))
 }
 
-// keep stores the manifest that is about to be replaced, and returns it. It returns nil
-// if there is nothing to replace.
-func (r *Restarter) keep(ctx context.Context, component string, manifest []byte) ([]byte, error) {
+// keep stores the manifest that is about to be replaced, and returns it with what has worked. Its
+// Data is nil if there is nothing to replace, and nothing left to prove.
+func (r *Restarter) keep(ctx context.Context, component string, manifest []byte) (replace.Previous, error) {
 	next := host.Content{Path: staticpod.Path(config.ManifestsDir, component), Data: manifest}
-	earlier, err := state.ReadCopy(ctx, r.Host, kept(component))
-	if err != nil {
-		return nil, err
+	if Interrupted(ctx, r.Host, component) && r.settled(ctx, component) {
+		if err := replace.SetAside(ctx, r.Host, state.ManifestSwap, next.Path); err != nil {
+			return replace.Previous{}, err
+		}
 	}
-	if !earlier.Usable() || r.old(ctx, component) || r.settled(ctx, component) {
+	earlier, err := replace.Kept(ctx, r.Host, state.ManifestSwap, next.Path)
+	if err != nil {
+		return replace.Previous{}, err
+	}
+	if !replace.Usable(earlier) {
 		now, err := r.Host.ReadFile(ctx, next.Path)
 		if err != nil {
-			return nil, fmt.Errorf("replace the manifest of %s: %w", component, err)
+			return replace.Previous{}, fmt.Errorf("replace the manifest of %s: %w", component, err)
 		}
 		same, err := samePod(now, manifest)
-		if err == nil {
-			err = replace.Forget(ctx, r.Host, kept(component))
+		if err != nil || same && earlier == nil {
+			return replace.Previous{}, err
 		}
-		if err != nil || same {
-			return nil, err
+		if same {
+			next.Data = now
 		}
 	}
-	return replace.Keep(ctx, r.Host, state.ManifestSwap, next, component)
+	return replace.Keep(ctx, r.Host, state.ManifestSwap, next, r.whatWorks(ctx, component), component)
 }
 
 // trialLasts is how long a component has to work until its manifest counts as the earlier one of
 // the next, even if the run that wrote it was interrupted.
 const trialLasts = time.Hour
-
-// trialEnds is how long a kept manifest can be put back. After that, the one in use counts as the
-// earlier one of the next, whether it works at the moment or not.
-const trialEnds = 24 * time.Hour
-
-// old reports whether the manifest of a component was kept longer ago than that.
-func (r *Restarter) old(ctx context.Context, component string) bool {
-	info, err := r.Host.Stat(ctx, kept(component))
-	return err == nil && r.now().Sub(info.Changed) > trialEnds
-}
 
 // settled reports whether the manifest of a component has worked for that long.
 func (r *Restarter) settled(ctx context.Context, component string) bool {

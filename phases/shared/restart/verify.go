@@ -9,33 +9,23 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
-// baseline is what worked before a Swap, and has to work after it.
-type baseline struct {
-	// probed are the components that passed the kubelet's probes.
-	probed []string
-	// cluster and applied are those of this node's etcd member; zero if it did not answer.
-	cluster, applied uint64
-}
-
-func (r *Restarter) readBaseline(ctx context.Context, replaced map[string][]byte) (b baseline) {
-	for _, component := range staticpods.Components() {
-		if replaced[component] != nil && r.probe(ctx, component) == nil {
-			b.probed = append(b.probed, component)
-		}
-	}
-	if replaced[etcdPod] != nil {
+// whatWorks returns what a component does now, and has to do with its next manifest.
+func (r *Restarter) whatWorks(ctx context.Context, component string) state.Worked {
+	works := state.Worked{Probes: r.probe(ctx, component) == nil}
+	if component == etcdPod {
 		_ = r.member(ctx, func(_ etcd.Cluster, report etcd.Report, own etcd.MemberHealth) error {
-			b.cluster, b.applied = report.ClusterID, own.Applied
+			works.Etcd = state.EtcdPosition{Cluster: report.ClusterID, Applied: own.Applied}
 			return nil
 		})
 	}
-	return b
+	return works
 }
 
 // probe asks a component as the kubelet does, without credentials. The kubelet ends one that
@@ -61,8 +51,11 @@ func sendsHeaders(pod *corev1.Pod) bool {
 }
 
 // verify returns an error unless the new pods do what the previous ones did.
-func (r *Restarter) verify(ctx context.Context, b baseline) error {
-	for _, component := range b.probed {
+func (r *Restarter) verify(ctx context.Context, worked map[string]state.Worked) error {
+	for _, component := range staticpods.Components() {
+		if !worked[component].Probes {
+			continue
+		}
 		probe := func(ctx context.Context) error { return r.probe(ctx, component) }
 		err := wait.For(ctx, stuckLimit, wait.Succeeds("the new "+component+" passes the kubelet's probes", probe, nil))
 		if err != nil {
@@ -70,16 +63,16 @@ func (r *Restarter) verify(ctx context.Context, b baseline) error {
 				"the probes send no credentials: allow anonymous requests for their paths, or change them with a patch")
 		}
 	}
-	if b.cluster == 0 {
+	had := worked[etcdPod].Etcd
+	if had.Cluster == 0 {
 		return nil
 	}
-	compare := func(ctx context.Context) error { return r.member(ctx, b.sameData) }
-	return wait.For(ctx, stuckLimit, wait.Succeeds("etcd has the data that it had before", compare, nil))
-}
-
-func (b baseline) sameData(_ etcd.Cluster, report etcd.Report, own etcd.MemberHealth) error {
-	if own.Err != nil || report.ClusterID == b.cluster && own.Applied >= b.applied {
-		return own.Err
+	sameData := func(_ etcd.Cluster, report etcd.Report, own etcd.MemberHealth) error {
+		if own.Err != nil || report.ClusterID == had.Cluster && own.Applied >= had.Applied {
+			return own.Err
+		}
+		return fmt.Errorf("it was cluster %x at index %d, and is cluster %x at index %d", had.Cluster, had.Applied, report.ClusterID, own.Applied)
 	}
-	return fmt.Errorf("it was cluster %x at index %d, and is cluster %x at index %d", b.cluster, b.applied, report.ClusterID, own.Applied)
+	compare := func(ctx context.Context) error { return r.member(ctx, sameData) }
+	return wait.For(ctx, stuckLimit, wait.Succeeds("etcd has the data that it had before", compare, nil))
 }
