@@ -31,7 +31,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
-	"github.com/hactl/hactl/phases/shared/restart"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/shared/units"
 )
@@ -187,7 +186,7 @@ func (r *resetter) prepare(ctx context.Context, notify func(phases.Event)) (*Res
 	r.guardMember(ctx, s)
 	if r.Files == nil {
 		node := staticpods.Node{Host: r.Host, Runtime: r.Runtime, Name: s.cleanup.NodeName}
-		s.member.Leave = func(ctx context.Context) error { return restart.Leave(ctx, node) }
+		s.member.Leave = func(ctx context.Context) error { return r.leave(ctx, node) }
 		s.cleanup.Leave = s.member.Leave
 	}
 	s.cleanup.MemberGone = func(ctx context.Context) (bool, error) {
