@@ -91,12 +91,14 @@ func breaking(report string) string {
 	return b.String()
 }
 
-// onlyMoved reports whether a line is about a type that has left internal/phases, where no caller
+// onlyMoved reports whether a line is about a type that has left an internal package, where no caller
 // could name it. A signature with an alias of such a type reads the same on both sides.
 func onlyMoved(line string) bool {
 	_, change, _ := strings.Cut(strings.TrimSpace(line), ": changed from ")
 	from, to, found := strings.Cut(change, " to ")
-	return found && strings.ReplaceAll(from, module+"/internal/phases/", module+"/phases/") == to
+	const plan = module + "/app/cluster/internal/plan"
+	from = strings.ReplaceAll(from, module+"/internal/phases/", module+"/phases/")
+	return found && (from == to || from == strings.ReplaceAll(to, plan+"/step.", plan+"."))
 }
 
 // run returns the output of a command. It sets the options of make build, so that
