@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -34,7 +35,7 @@ func noError(t testing.TB, err error) {
 
 // makeBundle bundles the stacked example from a server that has one release file and one image,
 // for amd64, under all names. It damages the answers whose path contains damaged.
-func makeBundle(t *testing.T, in cluster.BundleInput, damaged string) (string, error) {
+func makeBundle(t *testing.T, in cluster.BundleInput, damaged string, edits ...func(*site)) (string, error) {
 	t.Setenv("HOME", t.TempDir()) // without logins
 	images := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -69,6 +70,9 @@ func makeBundle(t *testing.T, in cluster.BundleInput, damaged string) (string, e
 
 	s := newSite(t, "stacked")
 	s.set("Hosts", "software: {images: [nginx]}")
+	for _, edit := range edits {
+		edit(s)
+	}
 	in.File, in.Mirror, in.RegistryMirror = filepath.Join(s.dir, "bundle.zip"), server.URL, server.URL
 	if in.Archs == nil {
 		in.Archs = []string{"amd64"}
@@ -138,6 +142,36 @@ func TestBundleCreatesAndUpgrades(t *testing.T) {
 		s.applyBundle(file).exits(0)
 		has("cp-2", true, "kube-apiserver:v1.35.4", "kube-apiserver:v1.37.1", "etcd:3.5.32-0", "etcd:3.6.16-0", "etcd:3.7")
 		equal(t, "what is left", "", imageIndex(t, s.Machines["cp-2"]))
+	})
+}
+
+func TestBundleHasImagesOfStaticPods(t *testing.T) {
+	addPods := func(s *site) {
+		for _, name := range []string{"vip", "agent", "spare"} {
+			s.writeLocal(name, "apiVersion: v1\nkind: Pod\nmetadata: {name: "+name+"}\nspec: {containers: [{name: c, image: example.com/"+name+":1}]}\n")
+		}
+		s.set("Hosts", `files:
+- {from: vip, to: /etc/kubernetes/manifests/vip.yaml, role: control-plane}
+- {from: agent, to: /etc/kubernetes/manifests/agent.yaml, role: worker}
+- {from: spare, to: /etc/spare.yaml}`)
+	}
+	without, err := makeBundle(t, cluster.BundleInput{}, "")
+	noError(t, err)
+	with, err := makeBundle(t, cluster.BundleInput{}, "", addPods)
+	noError(t, err)
+	simulate(t, "stacked", func(s *site) {
+		addPods(s)
+		s.applyBundle(without).exits(phases.CodePreflight, "the bundle lacks", "example.com/vip:1").unchanged()
+		got := map[string][]string{}
+		s.Before = func(m *clustertest.Machine, line string) error {
+			if strings.HasPrefix(line, "hactl node prepare") {
+				got[m.Hostname] = regexp.MustCompile(`example\.com/\w+`).FindAllString(imageIndex(t, m), -1)
+			}
+			return nil
+		}
+		s.applyBundle(with).exits(0)
+		equal(t, "on a control plane", []string{"example.com/vip"}, got["cp-2"])
+		equal(t, "on a worker", []string{"example.com/agent"}, got["worker-1"])
 	})
 }
 

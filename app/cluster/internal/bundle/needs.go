@@ -1,7 +1,9 @@
 package bundle
 
 import (
+	"path"
 	"slices"
+	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/manifest"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -74,8 +76,20 @@ func needsOf(s *spec.Spec, d Demand) (n needs, err error) {
 	if err != nil {
 		return n, err
 	}
-	n.images, err = canonical(slices.Concat(n.images, listed, s.Software.Images))
+	n.images, err = canonical(slices.Concat(n.images, listed, staticPodImages(s, d.Role), s.Software.Images))
 	return n, err
+}
+
+// staticPodImages returns the images of the static pods among the files of a role.
+func staticPodImages(s *spec.Spec, role spec.Role) (images []string) {
+	for _, f := range s.Files {
+		isStaticPod := path.Dir(f.To) == config.ManifestsDir && !strings.HasPrefix(path.Base(f.To), ".")
+		if isStaticPod && (f.Role == "" || f.Role == role) {
+			listed, _ := manifestImages([]spec.File{f}) // the kubelet runs nothing for a file that is no manifest
+			images = append(images, listed...)
+		}
+	}
+	return images
 }
 
 // way returns the versions of an upgrade, with both ends.

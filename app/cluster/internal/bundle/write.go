@@ -74,11 +74,14 @@ func Write(ctx context.Context, to io.Writer, o Order) (Contents, error) {
 	return c, errors.Join(json.NewEncoder(entry).Encode(w.index), w.archive.Close())
 }
 
-// demands cover hosts that join before the upgrade and after it. A worker needs nothing that a
-// control plane does not.
+// demands cover hosts that join before the upgrade and after it. Only its static pods can need
+// something on a worker that a control plane does not.
 func (o Order) demands(arch string) (list []Demand) {
 	for _, from := range []string{o.From, o.Spec.Cluster.Version} {
 		list = append(list, Demand{Role: spec.ControlPlane, Arch: arch, From: from, New: true})
+		if len(staticPodImages(o.Spec, spec.Worker)) > 0 {
+			list = append(list, Demand{Role: spec.Worker, Arch: arch, From: from, New: true})
+		}
 		if len(o.Spec.Present(spec.Etcd)) > 0 {
 			list = append(list, Demand{Role: spec.Etcd, Arch: arch, From: from, New: true})
 		}
