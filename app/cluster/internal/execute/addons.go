@@ -119,7 +119,7 @@ func (x *executor) addonSteps(ctx context.Context, t step.Task, steps []step.Ste
 func (x *executor) addonStep(ctx context.Context, t step.Task, s step.Step) error {
 	switch {
 	case s.Action == step.CheckNetwork:
-		return x.checkNetwork(ctx)
+		return x.checkNetwork(ctx, s.Host)
 	case s.Action == step.AwaitProvider:
 		return x.awaitProvider(ctx, s)
 	case s.Patience == 0:
@@ -137,11 +137,16 @@ func (x *executor) addonStep(ctx context.Context, t step.Task, s step.Step) erro
 
 // checkNetwork returns a fault if a path that worked before the run no longer does. A policy is no
 // excuse here, because the path passed that policy before.
-func (x *executor) checkNetwork(ctx context.Context) error {
+func (x *executor) checkNetwork(ctx context.Context, host string) error {
 	if x.baseline == nil {
 		return nil
 	}
-	r, err := x.check(ctx, x.plan.Baseline.Host, x.plan.Baseline.Ready)
+	// The host of the check before the run may have left by now.
+	nodes := slices.DeleteFunc(slices.Clone(x.plan.Baseline.Ready), func(name string) bool { return x.fleet.Host(name).Absent })
+	if len(nodes) == 0 {
+		nodes = []string{host}
+	}
+	r, err := x.check(ctx, host, nodes)
 	if err != nil {
 		return err
 	}

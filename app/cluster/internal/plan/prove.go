@@ -48,10 +48,21 @@ func (b *builder) prove() {
 		return
 	}
 	if len(b.Stages) > 0 && b.State.Cluster != nil && b.Intent != view.Rebuild {
-		b.Baseline = new(watch(b.lead, step.Check, names(where(append(nodes, b.lead), b.isNode))))
+		first := b.baselineHost(planes)
+		b.Baseline = new(watch(first, step.Check, names(where(append(nodes, first), b.isNode))))
 	}
 	b.add(step.Stage{Name: "check", Pace: step.Serial, Needs: b.networkAddons},
 		task(on, "nodes are new or have restarted, and have not been checked since", watch(on, step.Check, names(nodes))))
+}
+
+// baselineHost returns a control plane that has joined before the run, if possible one that stays.
+func (b *builder) baselineHost(staying []spec.Host) spec.Host {
+	for _, h := range slices.Concat([]spec.Host{b.lead}, staying) {
+		if b.Facts(h).Joined() && b.isNode(h) && !b.Lost(h) {
+			return h
+		}
+	}
+	return b.hostNamed(b.State.Cluster.Via)
 }
 
 // dueForCheck returns which nodes the plan has to check. The control plane that leads the check stands
