@@ -18,7 +18,7 @@ var leaves = []string{"certs", "etcd", "etcd/peer", "templates", "templates/stat
 
 // common are the rules that use cases, families and shared logic have in common. They lie just above the ports.
 var common = []string{
-	"internal/state", "internal/quorum", "internal/ownaddress", "internal/machinestate", "internal/holders", "internal/split",
+	"internal/state", "internal/quorum", "internal/ownaddress", "internal/machinestate", "internal/holders", "internal/split", "internal/vrrp",
 }
 
 // groups are the packages with the use cases of a group of commands, and the

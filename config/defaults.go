@@ -102,7 +102,7 @@ func (c *Cluster) Default() {
 		defaultEnvs(component.ExtraEnvs)
 	}
 	if c.LoadBalancer != nil {
-		c.LoadBalancer.Default()
+		set(&c.LoadBalancer.Check, checks[0]) // the router ID depends on what the cluster has
 	}
 	c.normalize()
 	c.defaultKubelet()

@@ -22,7 +22,8 @@ type LoadBalancer struct {
 	// network contains it. Nodes can have different interfaces.
 	Interface string
 	// RouterID is the number of the control planes' VRRP group, 1 to 255. Another
-	// group in the network must not use it.
+	// group in the network must not use it. Zero means the one that the cluster has,
+	// or for a new group one that is derived from VirtualIP.
 	RouterID int
 	// Unicast sends VRRP messages to the other control planes only, for networks
 	// without multicast.
@@ -32,7 +33,8 @@ type LoadBalancer struct {
 	Check string
 }
 
-// DefaultRouterID is the router ID in Keepalived's examples.
+// DefaultRouterID is the router ID in Keepalived's examples, and that of a
+// stored configuration without one.
 const DefaultRouterID = 51
 
 // checks are the valid values of Check.

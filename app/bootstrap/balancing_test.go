@@ -192,7 +192,7 @@ func TestBalancingJoin(t *testing.T) {
 			t.Errorf("-want +got\n%s", diff)
 		}
 		own := b.Text(t, apptest.KeepalivedFile)
-		if !strings.Contains(own, "priority 243\n") || !strings.Contains(own, "10.0.0.100/32") || !strings.Contains(own, "virtual_router_id 51") {
+		if !strings.Contains(own, "priority 243\n") || !strings.Contains(own, "10.0.0.100/32") || !strings.Contains(own, "virtual_router_id 213") {
 			t.Errorf("the cluster said it, and the priority is the address's:\n%s", own)
 		}
 		var names []string
@@ -227,7 +227,7 @@ func TestBalancingJoinTold(t *testing.T) {
 		want   string // in what preflight finds
 	}{
 		"Interface": {"it is the node's own", config.LoadBalancer{Interface: "eth0"}, ""},
-		"RouterID":  {"two groups would hold the address", config.LoadBalancer{RouterID: 7}, "loadBalancer.routerID: this node has 7, the cluster has 51"},
+		"RouterID":  {"two groups would hold the address", config.LoadBalancer{RouterID: 7}, "loadBalancer.routerID: this node has 7, the cluster has 213"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/vrrp"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -59,7 +60,9 @@ func copyEtcd(to, from *config.Cluster) { to.Etcd = from.Etcd }
 func copyDatastore(to, from *config.Cluster) { to.Datastore = from.Datastore }
 
 // copyBalancer is for the flags that together describe the load balancer.
-func copyBalancer(to, from *config.Cluster) { to.LoadBalancer = from.LoadBalancer }
+func copyBalancer(to, from *config.Cluster) {
+	to.LoadBalancer = vrrp.Complete(from.LoadBalancer, to.LoadBalancer)
+}
 
 // completeAlone gives a phase that runs alone the settings that its flags do not
 // set: of the node, from what runs here or else from the record of the run before;

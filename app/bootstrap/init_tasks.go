@@ -72,7 +72,9 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 	s.Preflight = preflightTask(m, c, s)
 	external := &external.Task{AllowData: in.AllowEtcdData, Begun: s.claim.Begun}
 	s.Preflight.Extra = append(s.Preflight.Extra, m.ExternalChecks(cl, external, func(context.Context) (host.Files, error) { return m.Host, nil })...)
-	s.Preflight.Extra = append(s.Preflight.Extra, phases.Check{Name: "VirtualAddress", Run: func(ctx context.Context) error { return s.Balancing.Problems(ctx) }})
+	s.Preflight.Extra = append(s.Preflight.Extra, phases.Check{Name: "VirtualAddress", Run: func(ctx context.Context) error {
+		return errors.Join(s.Balancing.Problems(ctx), checkGroup(ctx, m, in))
+	}})
 	s.Preflight.Extra = append(s.Preflight.Extra, m.StartupChecks(&s.NodeTasks, c, &s.Member, false)...)
 	s.Journal.Files = m.Host
 	s.Datastore = datastoreTask(ctx, m, c, false)

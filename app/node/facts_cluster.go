@@ -20,6 +20,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/ownaddress"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/vrrp"
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/loadbalancer"
@@ -226,8 +227,6 @@ func (s *survey) pin(file, pem string) string {
 	return certs.Pin(list[0])
 }
 
-var virtualAddress = regexp.MustCompile(`virtual_ipaddress \{\s*([0-9a-fA-F.:]+)`)
-
 func (s *survey) readBalancer(ctx context.Context) {
 	lb := &s.LoadBalancer
 	for _, p := range []loadbalancer.Program{loadbalancer.HAProxy, loadbalancer.Nginx, loadbalancer.Keepalived} {
@@ -237,8 +236,10 @@ func (s *survey) readBalancer(ctx context.Context) {
 		}
 		s.balancers = append(s.balancers, p.Unit())
 		lb.Outdated = lb.Outdated || lbfiles.Outdated(data)
-		if address := virtualAddress.FindSubmatch(data); address != nil {
-			lb.VirtualIP = string(address[1])
+		if group := vrrp.Configured(data); group.Address.IsValid() {
+			lb.VirtualIP = group.Address.String()
+			lb.RouterID = group.ID
+			lb.RouterIDTaken = !lbfiles.OfNode(data) && vrrp.Complains(ctx, s.m.Host, group.ID)
 		}
 		if p.Balances() {
 			lb.Installed, lb.Port = true, lbfiles.Port(data)

@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/lb"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/vrrp"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/endpoint"
 	"github.com/hactl/hactl/phases/external"
@@ -72,7 +73,7 @@ func SetEndpoint(ctx context.Context, a *app.App, in EndpointInput, title func(s
 	to := *named
 	to.ControlPlaneEndpoint = in.Endpoint
 	if in.LoadBalancer != nil {
-		to.LoadBalancer = in.LoadBalancer
+		to.LoadBalancer = vrrp.Complete(in.LoadBalancer, from.LoadBalancer)
 	}
 	change := &reconfiguration{from: from, to: &to}
 	if from.ControlPlaneEndpoint != in.Endpoint {

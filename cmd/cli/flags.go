@@ -267,7 +267,7 @@ var nodeFlags = map[string]flag{
 	"virtual-ip of lb":                            {usage: "virtual address with the length of its network's prefix, such as 10.0.0.100/24 (default: the endpoint, if it is an address)"},
 	"virtual-ip-interface":                        {usage: "network interface of the virtual address on this node (default: the one whose network contains it)"},
 	"virtual-ip-unicast":                          {usage: "let the control planes send VRRP messages to each other only, for networks without multicast"},
-	"virtual-router-id":                           {usage: "number of the control planes' VRRP group, 1 to 255, not used by another group in the network (default: 51)"},
+	"virtual-router-id":                           {usage: "number of the control planes' VRRP group, 1 to 255, not used by another group in the network (default: the cluster's, or derived from the address)"},
 	"vmodule":                                     {usage: "accepted for scripts written for kubeadm; has no effect", typed: true},
 	"within":                                      {usage: "exit with code 1 if a certificate expires within this time, such as 30d or 12h, or has expired", typed: true},
 	"with-node-id":                                {usage: "append the identity of this machine to its name, as in web-1a2b3c4d, so that no other machine has the same; it stays the same after a reset"},

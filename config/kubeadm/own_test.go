@@ -18,7 +18,7 @@ func TestOwn(t *testing.T) {
 	const join = "apiVersion: kubeadm.k8s.io/v1beta4\nkind: JoinConfiguration\ndiscovery: {file: {kubeConfigPath: /a}}\n"
 	said := config.LoadBalancer{VirtualIP: netip.MustParseAddr("10.0.0.100"), Bits: 24, Unicast: true}
 	whole := said
-	whole.Default()
+	whole.Check = "readyz" // the router ID stays open, because a running cluster keeps its own
 
 	docs, err := Load("ha.yaml", []byte(cluster+"---\n"+join+own))
 	if err != nil {

@@ -209,4 +209,8 @@ type LoadBalancer struct {
 	// Port is where it listens, and VirtualIP the address that Keepalived holds for it.
 	Port      uint16 `json:"port,omitempty"`
 	VirtualIP string `json:"virtualIP,omitempty"`
+	// RouterID is that of Keepalived's VRRP group. RouterIDTaken says that a host which is no node hears
+	// another group with that ID; the status of a control plane says so itself.
+	RouterID      int  `json:"routerID,omitempty"`
+	RouterIDTaken bool `json:"routerIDTaken,omitempty"`
 }

@@ -1,6 +1,7 @@
 package loadbalancer
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -219,8 +220,8 @@ func (b *OnNode) balancer(p Program, servers []lbfiles.Server) (*Balancer, error
 	one := &Balancer{
 		Machine: b.Machine, Program: p, Port: b.Endpoint.Port, Servers: servers, check: lbfiles.Check(b.LB.Check), ofNode: true,
 		in: Input{
-			Program: string(p), VirtualIP: b.LB.Address(), Interface: b.LB.Interface, RouterID: b.LB.RouterID, Unicast: b.LB.Unicast,
-			OwnServer: b.Own.String(),
+			Program: string(p), VirtualIP: b.LB.Address(), Interface: b.LB.Interface, Unicast: b.LB.Unicast,
+			RouterID: cmp.Or(b.LB.RouterID, config.DefaultRouterID), OwnServer: b.Own.String(),
 			Balancers: hosts, State: string(lbfiles.Backup), Priority: lbfiles.Ranks(addresses)[own],
 		},
 	}

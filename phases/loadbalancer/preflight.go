@@ -26,7 +26,10 @@ func PreflightPhase() phases.Phase[Task] {
 			for _, warning := range phases.Findings(t.policyWarnings(ctx)) {
 				phases.Warn(ctx, warning.Error())
 			}
-			return preflight(ctx, t)
+			if err := preflight(ctx, t); err != nil {
+				return err
+			}
+			return t.groupFree(ctx)
 		},
 	}
 }

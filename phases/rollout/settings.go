@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/vrrp"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -44,6 +45,7 @@ func Merge(cluster, given *config.Cluster, kinds []string) *config.Cluster {
 	}
 	if slices.Contains(kinds, kubeadm.KindOwn) {
 		c.HighAvailability = given.HighAvailability
+		c.LoadBalancer = vrrp.Complete(given.LoadBalancer, cluster.LoadBalancer)
 		c.NodeIdentity, c.Datastore = cmp.Or(given.NodeIdentity, cluster.NodeIdentity), cmp.Or(given.Datastore, cluster.Datastore)
 		c.Profile = cmp.Or(given.Profile, cluster.Profile)
 		c.SecretsEncryption = cmp.Or(given.SecretsEncryption, cluster.SecretsEncryption)

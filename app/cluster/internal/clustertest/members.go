@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/vrrp"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -72,6 +73,7 @@ func (p *process) initialize() error {
 		p.etcdID = p.newID()
 	}
 	p.Config, p.m.Journal, p.founder, p.created = &docs.Init.Cluster, "init", p.m.Addresses[0], time.Now()
+	p.Config.LoadBalancer = vrrp.Complete(p.Config.LoadBalancer, nil)
 	p.m.patches = docs.Init.PatchesDir
 	if p.Config.WantsEncryption() {
 		atrest.Set(p.Config, atrest.Enabled)

@@ -1,8 +1,10 @@
 package clustertest
 
 import (
+	"cmp"
 	"net"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/hactl/hactl/config"
@@ -66,6 +68,7 @@ func (p *process) follow() {
 		address, _, _ := strings.Cut(lb.Address(), "/")
 		p.m.LoadBalancer = nodeinfo.LoadBalancer{
 			Installed: true, Running: true, Enabled: true, Port: p.Config.ControlPlaneEndpoint.Port, VirtualIP: address,
+			RouterID: lb.RouterID,
 		}
 	}
 }
@@ -82,6 +85,10 @@ func (p *process) startBalancer() {
 		lb.VirtualIP, _, _ = strings.Cut(p.value("--virtual-ip"), "/")
 	default:
 		lb.VirtualIP = endpoint.Host
+	}
+	if p.has("keepalived") {
+		given, _ := strconv.Atoi(p.value("--router-id"))
+		lb.RouterID = cmp.Or(given, config.DefaultRouterID)
 	}
 	for _, host := range []string{lb.VirtualIP, p.m.Addresses[0]} {
 		p.fronted[config.HostPort{Host: host, Port: lb.Port}] = true

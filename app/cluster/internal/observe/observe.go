@@ -126,7 +126,7 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *view.HostStat
 	switch {
 	case o.depth != Full || h.Absent:
 	case h.Role == spec.LoadBalancer && facts.LoadBalancer.Running:
-		state.BalancerCurrent = o.balancerCurrent(ctx, h)
+		state.BalancerCurrent = o.balancerCurrent(ctx, h, plan.RouterIDOf(facts.LoadBalancer))
 	case state.Joined() && len(o.spec.Marks(h.Host).Initial) > 0:
 		flags, _ := h.Query(ctx, fleet.Call{Argv: []string{"cat", kubeletFlagsFile}}) // no file, no flags
 		state.KubeletFlags = string(flags)
@@ -210,9 +210,9 @@ func (o *observer) settings(ctx context.Context, h *fleet.Host, state *view.Host
 }
 
 // balancerCurrent is false after an error, which the real command then reports.
-func (o *observer) balancerCurrent(ctx context.Context, h *fleet.Host) bool {
+func (o *observer) balancerCurrent(ctx context.Context, h *fleet.Host, routerID int) bool {
 	writes := func(c report.MachineChange) bool { return c.Action == "write" }
-	for _, args := range plan.BalancerCommands(o.spec) {
+	for _, args := range plan.BalancerCommands(o.spec, routerID) {
 		result, err := fleet.Ask[struct{ DryRun report.DryRun }](ctx, h, append(args, "--dry-run")...)
 		if err != nil || slices.ContainsFunc(result.DryRun.Machine, writes) {
 			return false

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -11,8 +12,8 @@ import (
 )
 
 // BalancerCommands returns the arguments of hactl that set up a load balancer host for the
-// control planes of the file, and for those that have yet to leave.
-func BalancerCommands(s *spec.Spec, leaving ...spec.Host) [][]string {
+// control planes of the file, and for those that have yet to leave. The file's router ID goes before the given one.
+func BalancerCommands(s *spec.Spec, routerID int, leaving ...spec.Host) [][]string {
 	endpoint := balancedEndpoint(s).String()
 	var check []string
 	if a, _ := config.LastArg(s.Cluster.APIServer.ExtraArgs, "anonymous-auth"); a.Value == "false" {
@@ -32,8 +33,8 @@ func BalancerCommands(s *spec.Spec, leaving ...spec.Host) [][]string {
 	if s.Keepalived.VirtualIP != "" {
 		keepalived = append(keepalived, "--virtual-ip", s.Keepalived.VirtualIP)
 	}
-	if s.Keepalived.RouterID != 0 {
-		keepalived = append(keepalived, "--router-id", fmt.Sprint(s.Keepalived.RouterID))
+	if id := cmp.Or(int(s.Keepalived.RouterID), routerID); id != 0 {
+		keepalived = append(keepalived, "--router-id", fmt.Sprint(id))
 	}
 	if s.Keepalived.Unicast {
 		keepalived = append(keepalived, "--unicast")
@@ -55,7 +56,11 @@ func balancedServers(s *spec.Spec, leaving []spec.Host) (servers []string) {
 
 func (b *builder) installBalancers() {
 	leaving := where(b.joined(spec.ControlPlane), func(h spec.Host) bool { return h.Absent })
-	outdated := where(b.Present(spec.LoadBalancer), func(h spec.Host) bool { return !b.Facts(h).BalancerCurrent })
+	outdated := where(b.Present(spec.LoadBalancer), func(h spec.Host) bool {
+		f := b.Facts(h)
+		inOtherGroup := b.Spec.HasVirtualIP() && b.Spec.Keepalived.RouterID == 0 && RouterIDOf(f.LoadBalancer) != b.balancerRouterID()
+		return !f.BalancerCurrent || inOtherGroup
+	})
 	b.balance(outdated, "it does not serve the control planes of the file", leaving...)
 }
 
@@ -66,10 +71,13 @@ func (b *builder) dropFromBalancers(left []spec.Host) {
 }
 
 func (b *builder) balance(hosts []spec.Host, reason string, leaving ...spec.Host) {
+	if len(hosts) > 0 {
+		b.noteUnknownRouterID()
+	}
 	stage := step.Stage{Name: "balance", Pace: step.Serial, OnFailure: step.SpareWorkers}
 	starts := step.Effect{Kind: step.StartsBalancer, Port: balancedEndpoint(b.Spec).Port, Servers: balancedServers(b.Spec, leaving)}
 	b.add(stage, tasks(hosts, reason, func(h spec.Host) (steps []step.Step) {
-		for _, args := range BalancerCommands(b.Spec, leaving...) {
+		for _, args := range BalancerCommands(b.Spec, b.balancerRouterID(), leaving...) {
 			steps = append(steps, hactl(h, args...).does(starts).Muting(nodeinfo.WarnFixedServers))
 		}
 		return steps

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/vrrp"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -33,8 +34,8 @@ func (b Balancing) Hosts() []spec.Host {
 	return b.Spec.Present(spec.LoadBalancer)
 }
 
-// Problems returns a finding for each load balancer that lacks a working control plane, and one if
-// several hosts hold the virtual address.
+// Problems returns a finding for each load balancer that lacks a working control plane, one if several
+// hosts hold the virtual address, and one if another group has the router ID of the load balancer hosts.
 func (b Balancing) Problems() (list []phases.Finding) {
 	for _, h := range b.Hosts() {
 		if lacking := b.unbalanced(h); len(lacking) > 0 {
@@ -43,6 +44,11 @@ func (b Balancing) Problems() (list []phases.Finding) {
 	}
 	if holders := b.holders(); len(holders) > 1 {
 		list = append(list, b.severalHolders(b.Spec.VirtualIP(), holders))
+	}
+	for _, h := range b.answered() {
+		if lb := b.Facts[h.Name].LoadBalancer; h.Role == spec.LoadBalancer && lb.RouterIDTaken {
+			return append(list, vrrp.Conflict(h.Name, lb.RouterID, "keepalived.routerID"))
+		}
 	}
 	return list
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/vrrp"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -63,7 +64,7 @@ func (b *builder) moveEndpoint(cluster *config.Cluster) {
 	}
 	cluster.ControlPlaneEndpoint = to
 	args := []string{"endpoint", "set", to.String()}
-	if lb := b.Spec.Cluster.LoadBalancer; lb != nil {
+	if lb := vrrp.Complete(b.Spec.Cluster.LoadBalancer, cluster.LoadBalancer); lb != nil {
 		cluster.LoadBalancer = lb
 		args = append(args, virtualIPFlags(lb)...)
 		b.add(step.Stage{Name: "prepare", Pace: step.Parallel},

@@ -243,7 +243,7 @@ func (r *repairer) repairStep(h spec.Host, damage []nodeinfo.Damage) step.Step {
 	s := hactl(h, "node", "repair", "--yes", "--scope", string(scope)).does(step.RestartsServices)
 	s.Partial = true
 	if h.Role.IsNode() {
-		s = s.With("--config", "-").Reading(r.encoded(kubeadm.EncodeInit(r.Spec.Init(h))))
+		s = s.With("--config", "-").Reading(r.encoded(kubeadm.EncodeInit(r.repairConfig(h))))
 	}
 	if peers := r.peers(h); len(peers) > 0 && h.Role != spec.LoadBalancer {
 		s = s.With("--peer", strings.Join(peers, ","))

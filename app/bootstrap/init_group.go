@@ -1,0 +1,26 @@
+package bootstrap
+
+import (
+	"context"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/vrrp"
+)
+
+// checkGroup refuses to found a VRRP group whose ID another one has. It does not delay a restore, nor
+// ask again once this node belongs to the group.
+func checkGroup(ctx context.Context, m *app.Machine, in InitInput) error {
+	lb := in.Config.Cluster.LoadBalancer
+	if lb == nil || lb.Unicast || in.Saved != nil {
+		return nil
+	}
+	group := vrrp.Group{ID: lb.RouterID, Address: lb.VirtualIP}
+	if file, _ := m.Host.ReadFile(ctx, vrrp.ConfigFile); vrrp.Configured(file) == group {
+		return nil
+	}
+	n := vrrp.Newcomer{Group: group, Device: lb.Interface, Own: in.Config.Local.Address, Setting: "loadBalancer.routerID (--virtual-router-id)"}
+	if fault := n.Check(ctx); fault != nil {
+		return fault
+	}
+	return nil
+}

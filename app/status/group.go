@@ -1,0 +1,18 @@
+package status
+
+import (
+	"context"
+
+	"github.com/hactl/hactl/internal/vrrp"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/port/host"
+)
+
+// addGroupConflict names another VRRP group that has the ID of this node's.
+func addGroupConflict(ctx context.Context, on host.Host, s *health.Status) {
+	file, _ := on.ReadFile(ctx, vrrp.ConfigFile) // most nodes have none
+	if id := vrrp.Configured(file).ID; id != 0 && vrrp.Complains(ctx, on, id) {
+		s.Healthy = false
+		s.Findings = append(s.Findings, vrrp.Conflict(s.Node, id, "loadBalancer.routerID"))
+	}
+}

@@ -1,0 +1,99 @@
+package vrrp
+
+import (
+	"encoding/hex"
+	"io"
+	"net"
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases/port/host/hosttest"
+)
+
+func TestAddressesOfOneNetworkGetDifferentIDs(t *testing.T) {
+	for _, network := range []string{"10.0.0.0", "10.0.1.0", "192.168.255.0", "fd00::", "2001:db8::ff00"} {
+		owners := map[int]netip.Addr{}
+		address := netip.MustParseAddr(network)
+		for range 254 {
+			address = address.Next()
+			id := DeriveID(address)
+			if id < 1 || id > 255 || id == 51 || owners[id].IsValid() {
+				t.Fatalf("%s gets %d, as does %s", address, id, owners[id])
+			}
+			owners[id] = address
+		}
+	}
+}
+
+func TestComplete(t *testing.T) {
+	address := netip.MustParseAddr("10.0.0.100")
+	for reason, c := range map[string]struct {
+		given   int
+		present *config.LoadBalancer
+		want    int
+	}{
+		"the user decides":         {7, &config.LoadBalancer{RouterID: 9}, 7},
+		"a cluster keeps its ID":   {0, &config.LoadBalancer{RouterID: 9}, 9},
+		"a new group gets its own": {0, nil, DeriveID(address)},
+	} {
+		given := &config.LoadBalancer{VirtualIP: address, RouterID: c.given}
+		if got := Complete(given, c.present).RouterID; got != c.want || given.RouterID != c.given {
+			t.Errorf("%s: got %d, want %d; the given ID is now %d", reason, got, c.want, given.RouterID)
+		}
+	}
+}
+
+func TestNewcomerJudgesAdvertisements(t *testing.T) {
+	// The fields are version and type, ID, priority, count, interval, checksum and addresses.
+	const (
+		foreign   = "31 33 c8 01 0032 0000 0a000005"
+		own       = "31 33 c8 01 0032 0000 0a000006"
+		otherID   = "31 34 c8 01 0032 0000 0a000005"
+		version2  = "21 33 64 02 0001 0000 0a000007 0a000008 0000000000000000"
+		foreignV6 = "31 33 c8 01 0032 0000 fd000000000000000000000000000005"
+	)
+	for reason, c := range map[string]struct {
+		address string
+		packets []string
+		named   string
+	}{
+		"silence":               {"10.0.0.6", nil, ""},
+		"another group":         {"10.0.0.6", []string{otherID, foreign}, "10.0.0.21 advertises it for 10.0.0.5"},
+		"another ID":            {"10.0.0.6", []string{otherID}, ""},
+		"its group exists":      {"10.0.0.6", []string{foreign, own}, ""},
+		"version 2":             {"10.0.0.6", []string{version2}, "10.0.0.7"},
+		"IPv6":                  {"fd00::6", []string{foreignV6}, "fd00::5"},
+		"packets that are none": {"10.0.0.6", []string{"", "3133", "31 33 c8 00 0032 0000", "31 33 c8 09 0032 0000 0a000005"}, ""},
+	} {
+		n := Newcomer{Group: Group{ID: 51, Address: netip.MustParseAddr(c.address)}}
+		fault := n.judge(func() ([]byte, net.Addr, error) {
+			if len(c.packets) == 0 {
+				return nil, nil, io.EOF
+			}
+			packet, err := hex.DecodeString(strings.ReplaceAll(c.packets[0], " ", ""))
+			c.packets = c.packets[1:]
+			return packet, &net.IPAddr{IP: net.IPv4(10, 0, 0, 21)}, err
+		})
+		if (fault != nil) != (c.named != "") || fault != nil && !strings.Contains(fault.Error(), c.named) {
+			t.Errorf("%s: got %v, want %q", reason, fault, c.named)
+		}
+	}
+}
+
+func TestComplains(t *testing.T) {
+	for line, want := range map[string]bool{
+		"(haproxy-vip) ip address associated with VRID 51 not present in MASTER advert: 10.0.0.5": true,
+		"(haproxy-vip) wrong version. Received 2 and expect 3":                                    true,
+		"(haproxy-vip) ip address associated with VRID 52 not present in MASTER advert: 10.0.0.5": false,
+		"(VI_1) ip address associated with VRID 51 not present in MASTER advert: 10.0.0.9":        false,
+		"(haproxy-vip) Entering MASTER STATE":                                                     false,
+	} {
+		m := hosttest.NewMemory()
+		m.Handle("journalctl", func([]string) ([]byte, error) { return []byte("Started.\n" + line + "\n"), nil })
+		if got := Complains(t.Context(), m, 51); got != want {
+			t.Errorf("%s: got %v", line, got)
+		}
+	}
+}
