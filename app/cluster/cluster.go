@@ -298,6 +298,9 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 	if err != nil {
 		return nil, unreadError{err}
 	}
+	if err := observe.Sides(ctx, f, in.Spec, state, op.depth); err != nil {
+		return nil, err
+	}
 	p, err := in.planWithCharts(ctx, state, op.withDrains(ctx, f))
 	if err == nil && in.bundle != nil {
 		err = in.bundle.Supply(p, in.Spec, state)

@@ -23,7 +23,8 @@ func Renew(ctx context.Context, in Input, name string) (*Result, error) {
 	})
 }
 
-// Recover brings back a cluster whose etcd has lost its quorum, or all of its data.
+// Recover brings back a cluster whose etcd has lost its quorum, or all of its data, or has split. With
+// AllowDataLoss, the snapshot also replaces data that the hosts have.
 func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 	op := operation{
 		depth:    observe.EtcdLogs,
@@ -38,6 +39,9 @@ func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 			return nil, err
 		}
 		from.SHA256 = sum
+		if in.AllowDataLoss {
+			from = plan.ReplacingData(from)
+		}
 		if from, err = unlockLocal(from); err != nil {
 			return nil, err
 		}

@@ -115,7 +115,7 @@ func TestRecoveryThatHasOutlivedItsOperatorIsFinished(t *testing.T) {
 			equal(s, "members", members, keys(s.Members))
 			equal(s, "checks", 1, len(s.Checked))
 			equal(s, "files", "/usr/local/bin/hactl "+spec.RecordFile, keys(s.Machines["cp-1"].Disk))
-			s.recover(from).exits(5, "nothing to recover").unchanged()
+			s.recover(from).exits(5, "the cluster has a quorum").unchanged()
 		})
 	}
 }

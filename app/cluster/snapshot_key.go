@@ -12,11 +12,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 )
 
-// unlockLocal prepares the key with which a host opens a file of this machine.
+// unlockLocal describes a file of this machine, and prepares the key with which a host opens it.
 func unlockLocal(from Snapshot) (Snapshot, error) {
-	if !plan.NeedsUnlock(from) {
-		return from, nil
-	}
 	f, err := os.Open(from.File)
 	if err != nil {
 		return from, fmt.Errorf("read the snapshot: %w", err)
@@ -25,6 +22,9 @@ func unlockLocal(from Snapshot) (Snapshot, error) {
 	head, err := io.ReadAll(io.LimitReader(f, plan.SnapshotHead))
 	if err != nil {
 		return from, fmt.Errorf("read the snapshot: %w", err)
+	}
+	if from = plan.Describe(from, head); !plan.NeedsUnlock(from) {
+		return from, nil
 	}
 	return plan.Unlock(from, head)
 }

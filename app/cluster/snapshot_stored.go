@@ -26,7 +26,7 @@ import (
 	"github.com/hactl/hactl/phases/snapshot"
 )
 
-// Latest stands for the name of the latest snapshot that has the cluster's keys.
+// Latest stands for the name of the latest snapshot that has the cluster's keys, and no data that a recovery has given up.
 const Latest = "latest"
 
 // storedName matches the names that are safe to show, and to use on this machine.
@@ -127,7 +127,8 @@ func listSnapshots(ctx context.Context, f *fleet.Fleet, s *Spec) *Snapshots {
 func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*StoredSnapshot, error) {
 	list := listSnapshots(ctx, f, s)
 	i := slices.IndexFunc(list.Snapshots, func(stored StoredSnapshot) bool {
-		return stored.Name == name || name == Latest && stored.KubernetesVersion != ""
+		isBackup := stored.KubernetesVersion != "" && !strings.HasPrefix(stored.Name, plan.GivenUpPrefix)
+		return stored.Name == name || name == Latest && isBackup
 	})
 	var why error
 	for _, p := range list.Problems {

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -26,6 +27,9 @@ type StatusResult struct {
 	// Cluster is the result of hactl status on a control plane. Error says why none reaches the API.
 	Cluster *health.Status `json:"cluster,omitempty"`
 	Error   string         `json:"error,omitempty"`
+	// Split has the sides if the members of etcd are not one cluster, and SplitFix the advice. Cluster is then one side's view.
+	Split    *split.Split `json:"split,omitempty"`
+	SplitFix []string     `json:"splitFix,omitempty"`
 	// Damage are the causes that the hosts and the cluster's objects show.
 	Damage  []nodeinfo.Damage `json:"damage,omitempty"`
 	Healthy bool              `json:"healthy"`
@@ -66,6 +70,10 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 	for _, h := range r.Hosts {
 		h.Problem = phases.Foreign(r.inspect(f, seen, h))
 	}
+	if seen.Split != nil {
+		r.addSplit(seen)
+		return r, context.Cause(ctx)
+	}
 	if r.Cluster != nil && r.Cluster.Report != nil {
 		r.Cluster.Explain(r.Damage, plan.RepairCommand)
 		r.Cluster.Advise(unfinished(seen, seen.Examiner)...)
@@ -84,6 +92,26 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 		r.Changes = possibleCauses(ctx, f, seen, r.Damage, nil)
 	}
 	return r, context.Cause(ctx)
+}
+
+// addSplit puts a split in the place of the findings of the one side that was asked.
+func (r *StatusResult) addSplit(seen *observe.Examination) {
+	r.Split = seen.Split
+	r.SplitFix = seen.SplitFinding.Fix
+	for _, h := range r.Hosts {
+		for _, side := range r.Split.Sides {
+			if slices.Contains(side.Hosts, h.Name) {
+				h.Problem = "in the etcd cluster " + phases.Foreign(side.ClusterID)
+				h.Fix = nil
+			}
+		}
+	}
+	if r.Cluster == nil || r.Cluster.Report == nil {
+		return
+	}
+	r.Cluster.Damage = nil
+	r.Cluster.Findings = []phases.Finding{seen.SplitFinding}
+	r.Cluster.Explain(r.Damage, plan.RepairCommand)
 }
 
 func (r *StatusResult) inspect(f *fleet.Fleet, seen *observe.Examination, h *HostStatus) (problem string) {
@@ -153,6 +181,9 @@ func (r *StatusResult) Text(w io.Writer) error {
 	} else {
 		p.Line("no status of the cluster: %s", r.Error)
 		printDamage(p, r.Damage)
+		if r.Split != nil {
+			printFinding(p, "problem", phases.Finding{What: r.Split.What(), Why: r.Split.Error(), Fix: r.SplitFix})
+		}
 	}
 	p.Line("")
 	p.Table("HOST\tROLE\tADDRESS\tSTATE", func(row func(...string)) {

@@ -106,6 +106,7 @@ func records() []Item {
 		file(Keep, "that the cluster's file has set up the timer of snapshots", own+"/snapshots-from-file"),
 		file(Keep, "snapshots", own+"/snapshots", own+"/*.snapshot", own+"/.in-transit-*"),
 		file(Keep, "copies of keys for encryption at rest, which backups may need", own+"/encryption-keys"),
+		file(Keep, "the snapshot to which the cluster is going back", own+"/restored-from"),
 		file(Keep, "the keys of a host that a recovery has reset", own+"/keys-before-recovery"),
 		file(Keep, "an offline bundle, and the images that it has supplied", own+"/bundle", own+"/images.txt"),
 		file(Keep, "the packages whose installation has begun", "/var/cache/hactl-packages.pending"),

@@ -23,11 +23,17 @@ func newRecover(h *cli.Program) *cobra.Command {
 			It is checked before anything changes, and must be of the cluster on the hosts.
 			Their old data and keys are moved aside.
 
-			If etcd has a quorum or can regain it, nothing is changed and the exit code is 5.
+			If etcd has split into several clusters, name the hosts whose data you give up in
+			--lost. With --allow-data-loss, a snapshot replaces the data of a cluster that works,
+			with an outage of the API. In both cases, that data is saved first.
+
+			Otherwise, if etcd has a quorum or can regain it, nothing is changed and the exit
+			code is 5.
 		`),
 		Example: cli.Examples(`
 			hactl cluster recover --lost cp-1,cp-2
 			hactl cluster recover --snapshot saved.snapshot --identity key.txt
+			hactl cluster recover --snapshot saved.snapshot --identity key.txt --allow-data-loss
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
 			from, err := snapshot.read(ctx, h, f.config, f.sudoPasswordFile)
@@ -41,7 +47,7 @@ func newRecover(h *cli.Program) *cobra.Command {
 		"yes of cluster": &f.yes, "bundle": &f.bundle, "allow-downgrade": &f.AllowDowngrade,
 		"skip-check of cluster": &f.SkipCheck, "lost": &f.Lost, "snapshot of cluster": &snapshot.file,
 		"passphrase-file": &snapshot.passphraseFile, "identity": &snapshot.identity, "ca-cert-hash": &snapshot.pins,
-		"allow-other-cluster": &snapshot.otherCluster,
+		"allow-other-cluster": &snapshot.otherCluster, "allow-data-loss of cluster recover": &f.AllowDataLoss,
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
@@ -24,6 +25,9 @@ type Examination struct {
 	// Report is the status of a control plane. Unavailable says why it is nil, or only partial.
 	Report      *health.Status
 	Unavailable error
+	// Split is nil if the members of etcd are one cluster. SplitFinding has the advice for it.
+	Split        *split.Split
+	SplitFinding phases.Finding
 }
 
 // Examine lets each host look for its damage, and one control plane for that of the cluster's
@@ -56,6 +60,7 @@ func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
 		e.Hosts[h.Name] = facts
 	})
 	cluster.Wait()
+	e.examineSplit(ctx, f)
 	return e
 }
 

@@ -111,12 +111,6 @@ func (b *builder) checkSame(what string, value func(*view.HostState) string, fix
 		append(fixes, "remove the wrong hosts from the file, or reset them: "+advice.On(advice.SomeHost, "hactl reset"))...))
 }
 
-// checkOneEtcd refuses members from before a recovery, and two clusters that share a CA.
-func (b *builder) checkOneEtcd() {
-	b.checkSame("etcd cluster", func(f *view.HostState) string { return f.Etcd.ClusterID },
-		"to finish a recovery: hactl cluster recover")
-}
-
 // comeBack returns the advice that makes a silent host usable.
 func (b *builder) comeBack(h spec.Host) []string {
 	if fault := b.State.Faults[h.Name]; fault != nil && len(fault.Fixes) > 0 {

@@ -60,6 +60,10 @@ func (b *builder) migrate(h spec.Host) {
 func (b *builder) restoreDatastore(from Snapshot) {
 	store, begun := b.Spec.Cluster.Datastore, b.hasBegun(from)
 	switch {
+	case b.State.Cluster != nil && !begun && from.File != "":
+		b.fail(phases.CodeUnsafe.Fault("the cluster works, and hactl restores a snapshot only into an empty database", nil,
+			"to go back, first save the present data: hactl cluster snapshot save",
+			"then follow these steps: hactl help datastores.md back-up-and-restore"))
 	case b.State.Cluster != nil && !begun:
 		b.fail(phases.CodeUnsafe.Fault("the cluster works, so there is nothing to recover", nil, "to add or replace hosts: hactl cluster apply"))
 	case from.File == "":
@@ -76,11 +80,17 @@ func (b *builder) restoreDatastore(from Snapshot) {
 		b.restore(from, nil)
 	}
 	// A database begins its revisions again, and a watch from a later one would stay silent.
-	b.add(step.Stage{Name: "reconnect", Pace: step.Parallel}, tasks(b.joined(spec.Worker), "it remembers the lost database", func(h spec.Host) []step.Step {
-		return []step.Step{
-			command(h, "systemctl", "restart", "kubelet").does(step.RestartsServices),
-			restartContainers(h, "io.kubernetes.pod.namespace=kube-system"),
-		}
-	})...)
+	b.reconnectWorkers(step.Parallel, "it remembers the lost database")
 	b.caveat("controllers outside kube-system may miss changes until they restart, because the revisions have begun again")
+}
+
+// reconnectWorkers restarts the kubelets and the controllers in kube-system, where no revision tells them to list their objects again.
+func (b *builder) reconnectWorkers(pace step.Pace, reason string) {
+	b.add(step.Stage{Name: "reconnect", Pace: pace}, tasks(b.joined(spec.Worker), reason, func(h spec.Host) []step.Step {
+		return []step.Step{restartKubelet(h), restartContainers(h, "io.kubernetes.pod.namespace=kube-system")}
+	})...)
+}
+
+func restartKubelet(h spec.Host) step.Step {
+	return command(h, "systemctl", "restart", "kubelet").does(step.RestartsServices)
 }

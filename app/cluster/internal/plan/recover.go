@@ -1,10 +1,11 @@
 package plan
 
 import (
-	"cmp"
-	"crypto/sha256"
+	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -12,8 +13,10 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/snapshot"
 )
 
 const (
@@ -34,8 +37,26 @@ type Snapshot struct {
 	// SHA256 is the digest of File. Recover of package cluster sets it.
 	SHA256 string
 
+	// head is zero if the file has none; see Describe. replacesData says that it may replace the data of the hosts.
+	head         snapshot.Head
+	replacesData bool
 	// fileKey opens only this snapshot; see Unlock.
 	fileKey []byte
+}
+
+// Describe adds what the beginning of its file says to a snapshot, which no host has verified yet.
+func Describe(from Snapshot, beginning []byte) Snapshot {
+	line, _, _ := bytes.Cut(beginning, []byte("\n"))
+	if json.Unmarshal(line, &from.head) != nil { // as in a file of etcdctl
+		from.head = snapshot.Head{}
+	}
+	return from
+}
+
+// ReplacingData returns a snapshot that may replace data which the hosts still have.
+func ReplacingData(from Snapshot) Snapshot {
+	from.replacesData = true
+	return from
 }
 
 // mark returns the content of UncheckedFile by which a repeated run knows the same recovery.
@@ -47,37 +68,78 @@ func (from Snapshot) mark() string {
 	return mark + "It restores the snapshot with the SHA-256 " + from.SHA256 + ".\n"
 }
 
-// Recover returns the plan that brings back an etcd without a quorum: from the member
-// with the latest data, or from the snapshot if it has a File. The facts must include etcd's log.
+// Recover returns the plan that leaves one etcd with a quorum: with the latest data, with that of one side of a split,
+// or with that of the snapshot if it has a File. The facts must include etcd's log.
 func Recover(s *spec.Spec, state *view.State, o Options, from Snapshot) (*step.Plan, error) {
 	// Addons are part of the recovered data.
 	withoutAddons := *s
 	withoutAddons.PodNetwork, withoutAddons.Manifests, withoutAddons.Charts, withoutAddons.NetworkCharts = "", nil, nil, 0
-	return build(&withoutAddons, withoutMisleading(state, damageOfData(s, state)), o, view.Rebuild, func(b *builder) {
-		survivors := where(b.Answering(b.memberRole()), func(h spec.Host) bool { return b.Facts(h).Etcd.HasData })
+	state = withoutMisleading(state, damageOfData(s, state))
+	seen := newBuilder(view.New(&withoutAddons, state, view.Rebuild, o.consent()), o)
+	goesBack := seen.goesBack(from)
+	sides := MembersOf(s, state).Split()
+	// An interrupted restore also leaves the members of two clusters.
+	endsSplit := sides != nil && !goesBack && (from.File == "" || !seen.hasBegun(from))
+	if goesBack || endsSplit {
+		state = withoutAPI(state)
+	}
+	return build(&withoutAddons, state, o, view.Rebuild, func(b *builder) {
 		step.MarkRecovery(&b.Plan, from.mark())
 		if from.File != "" {
 			step.MarkRestore(&b.Plan)
 		}
+		if endsSplit && (from.File != "" || b.kept(sides) == nil) {
+			b.refuseSplit(sides, from)
+			return
+		}
 		b.checkRecoverable()
 		b.refuseFullDisks()
-		switch working := b.workingMember(survivors); {
+		switch {
 		case b.refused():
-		case b.Spec.Cluster.Datastore != nil:
-			b.restoreDatastore(from)
-		case working.Name != "" && !b.Facts(working).Etcd.Recovering:
-			b.lead = working
-			b.finishRecovery(survivors, from)
-		case b.memberRole() == spec.Etcd && (from.File != "" || len(survivors) == 0):
-			b.fail(phases.CodeUsage.Fault("hactl cluster recovers etcd hosts only from their own data", nil,
-				"restore a snapshot on one of them; see: hactl help recovery.md", "then add the others: hactl cluster apply"))
-		case from.File != "":
-			b.restore(from, survivors)
+		case goesBack:
+			b.Target = seen.Target
+			b.goBack(from, where(seen.unlisted(), func(name string) bool { return seen.Nodes[name].ControlPlane() }))
+		case endsSplit:
+			b.keepSide(sides, *b.kept(sides))
 		default:
-			b.recoverFromLog(survivors)
+			b.recoverOneEtcd(from)
 		}
 		b.prove()
+		if goesBack && !b.refused() {
+			b.add(step.Stage{Name: "finish", Pace: step.Serial}, task(b.lead, "the restore has ended", removeFile(b.lead, RestoredFile)))
+		}
 	})
+}
+
+// withoutAPI leaves out what a single control plane or member says of the cluster, for a plan that must not depend
+// on which of them was asked.
+func withoutAPI(state *view.State) *view.State {
+	rest := *state
+	rest.Cluster = nil
+	rest.Etcd = nil
+	return &rest
+}
+
+// recoverOneEtcd is Recover where no usable data is given up.
+func (b *builder) recoverOneEtcd(from Snapshot) {
+	survivors := where(b.Answering(b.memberRole()), func(h spec.Host) bool { return b.Facts(h).Etcd.HasData })
+	switch working := b.workingMember(survivors); {
+	case b.Spec.Cluster.Datastore != nil:
+		b.restoreDatastore(from)
+	case working.Name != "" && !b.Facts(working).Etcd.Recovering:
+		b.lead = working
+		b.finishRecovery(survivors, from)
+	case b.memberRole() == spec.Etcd && (from.File != "" || len(survivors) == 0):
+		fixes := []string{"restore a snapshot on one of them; see: hactl help recovery.md", "then add the others: hactl cluster apply"}
+		if len(MembersOf(b.Spec, b.State).sides()) > 0 {
+			fixes = []string{"leave out --snapshot", goBackFix}
+		}
+		b.fail(phases.CodeUsage.Fault("hactl cluster recovers etcd hosts only from their own data", nil, fixes...))
+	case from.File != "":
+		b.restore(from, survivors)
+	default:
+		b.recoverFromLog(survivors)
+	}
 }
 
 // damageOfData returns that of the members' data, as their hosts report it.
@@ -123,12 +185,7 @@ func (b *builder) refuseFullDisks() {
 }
 
 // memberRole is the role of the hosts that run etcd.
-func (b *builder) memberRole() spec.Role {
-	if len(b.Spec.Present(spec.Etcd)) > 0 {
-		return spec.Etcd
-	}
-	return spec.ControlPlane
-}
+func (b *builder) memberRole() spec.Role { return memberRole(b.Spec) }
 
 // workingMember returns a host whose etcd has a quorum, or the zero value.
 func (b *builder) workingMember(survivors []spec.Host) spec.Host {
@@ -185,9 +242,7 @@ func (b *builder) recoverFromLog(survivors []spec.Host) {
 	}
 	stale := b.usedHosts()
 	b.prepareRejoin(stale)
-	b.add(step.Stage{Name: "stop", Pace: step.Parallel}, tasks(stale, "it must not serve its old data", func(h spec.Host) []step.Step {
-		return []step.Step{hactl(h, "node", "stop", "--yes").does(step.Stops)}
-	})...)
+	b.stopMembers(stale)
 	b.add(step.Stage{Name: "recover", Pace: step.Serial}, task(b.lead, reason, hactl(b.lead, "recover", "--yes").does(step.RecoversEtcd)))
 	b.rejoin(stale)
 }
@@ -207,26 +262,18 @@ func (b *builder) latest(survivors []spec.Host) spec.Host {
 	for _, h := range where(survivors, func(h spec.Host) bool { return !usable(h) }) {
 		b.caveat("the data of " + h.Name + " is damaged, so writes that only the damaged members had are lost")
 	}
-	for _, h := range intact {
-		if b.Facts(h).Etcd.Index == 0 {
-			b.refuse(h, "the end of its etcd log cannot be read", "to give up its data: --lost "+h.Name)
-		}
-	}
+	b.checkLogs(intact)
 	if len(intact) == 0 {
 		b.fail(phases.CodeUsage.Fault("--lost names every host that has data", nil, "leave out the one to keep"))
 		return survivors[0]
 	}
-	return slices.MaxFunc(intact, func(x, y spec.Host) int {
-		p, q := b.Facts(x).Etcd, b.Facts(y).Etcd
-		return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index))
-	})
+	return b.longestLog(intact)
 }
 
 // hasBegun reports whether an earlier run has begun this recovery, and has not reached its end.
 func (b *builder) hasBegun(from Snapshot) bool {
-	digest := fmt.Sprintf("%x", sha256.Sum256([]byte(from.mark())))
 	return slices.ContainsFunc(b.Spec.Hosts, func(h spec.Host) bool {
-		return b.Facts(h) != nil && b.Facts(h).Files[UncheckedFile] == digest
+		return b.Facts(h) != nil && b.Facts(h).Files[UncheckedFile] == digest(from.mark())
 	})
 }
 
@@ -237,10 +284,18 @@ func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
 		f := b.Facts(h)
 		return f.Etcd.ClusterID != b.Facts(b.lead).Etcd.ClusterID && (f.ResumePending || b.whyDamaged([]spec.Host{h, b.lead}) == nil)
 	})
+	if b.hasBegun(from) {
+		isHalfReset := func(h spec.Host) bool { return !b.Facts(h).Etcd.HasData && !b.Facts(h).Unfinished }
+		stale = append(stale, where(b.usedHosts(), isHalfReset)...)
+	}
 	switch apply := "to add or replace hosts: hactl cluster apply"; {
 	case from.File != "" && !b.hasBegun(from) && (len(stale) > 0 || b.hasBegun(Snapshot{})):
 		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum again, so hactl does not restore this snapshot", nil,
-			"to keep the current data and finish the earlier recovery, leave out --snapshot"))
+			"to keep the current data and finish the earlier recovery, leave out --snapshot", goBackFix))
+	case from.File != "" && !b.hasBegun(from):
+		b.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, and the snapshot would replace its data",
+			errors.New(from.loss(b.Facts(b.lead).Time)), goBackFix,
+			"to get back only some objects: hactl help recovery.md get-back-a-single-object"))
 	case len(stale) > 0:
 	case b.whyDamaged(survivors) != nil:
 		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so a damaged member can get its data from the others",
@@ -256,11 +311,6 @@ func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
 		}
 		b.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, so there is nothing to recover", nil, apply))
 	}
-	for _, h := range stale {
-		if !b.Facts(h).ResumePending && !b.Lost(h) {
-			b.refuse(h, "it has another etcd than "+b.lead.Name+", which works", "to give up its data: --lost "+h.Name)
-		}
-	}
 	if b.hasBegun(from) {
 		b.caveat("an earlier run has recovered etcd, so this one keeps its data, and only does the rest")
 	}
@@ -271,9 +321,32 @@ func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
 	b.rejoin(stale)
 }
 
+func (b *builder) stopMembers(hosts []spec.Host) {
+	b.add(step.Stage{Name: "stop", Pace: step.Parallel}, tasks(hosts, "it must not serve its old data", func(h spec.Host) []step.Step {
+		return []step.Step{stopNode(h)}
+	})...)
+}
+
+func stopNode(h spec.Host) step.Step { return hactl(h, "node", "stop", "--yes").does(step.Stops) }
+
+func resumeNode(h spec.Host) step.Step { return hactl(h, "node", "resume").does(step.Resumes) }
+
+// dropTimers makes the rest of the plan set up the timers of a host again, which it loses with its member.
+func (b *builder) dropTimers(h spec.Host) {
+	facts := *b.Facts(h)
+	facts.Snapshots = nil
+	facts.Renewal = nil
+	state := *b.State
+	state.Hosts = maps.Clone(state.Hosts)
+	state.Hosts[h.Name] = &facts
+	b.State = &state
+}
+
 // usedHosts returns the hosts of etcd besides the lead that have something of the old cluster.
 func (b *builder) usedHosts() []spec.Host {
-	return where(b.Answering(b.memberRole()), func(h spec.Host) bool { return h.Name != b.lead.Name && !b.Facts(h).Bare() })
+	return where(b.Answering(b.memberRole()), func(h spec.Host) bool {
+		return h.Name != b.lead.Name && (!b.Facts(h).Bare() || b.Facts(h).ResumePending)
+	})
 }
 
 func (b *builder) outsiders() []spec.Host {
@@ -301,14 +374,25 @@ func (b *builder) prepareRejoin(stale []spec.Host) {
 }
 
 func (b *builder) rejoin(stale []spec.Host) {
+	for _, h := range stale {
+		b.dropTimers(h)
+	}
 	if b.lead.Role == spec.Etcd {
 		b.rejoinEtcdHosts(stale)
 		return
 	}
 	b.add(step.Stage{Name: "reset", Pace: step.Serial}, tasks(stale, isStale, func(h spec.Host) []step.Step {
-		return append(b.resetKeepingKeys(h), b.forgetAfterReset(h))
+		// The host is stopped. After its reset, no repeated run would see that its member is still to be removed.
+		return append([]step.Step{b.forgetAfterReset(h)}, b.resetKeepingKeys(h)...)
 	})...)
-	b.join(&b.Spec.Cluster, b.outsiders())
+	joining := b.outsiders()
+	b.join(&b.Spec.Cluster, joining)
+	for _, h := range joining {
+		if h.Address.String() == b.Endpoint.Host { // it cannot join through itself
+			b.Endpoint = config.HostPort{Host: b.lead.Address.String(), Port: b.Spec.APIServer(b.lead).Port}
+			b.Consequences = append(b.Consequences, "the endpoint is down until "+h.Name+", whose address it is, has joined again")
+		}
+	}
 	b.awaitControlPlane(b.lead)
 	b.scheduleSnapshots()
 	b.scheduleRenewal()
@@ -319,12 +403,13 @@ func (b *builder) rejoinEtcdHosts(stale []spec.Host) {
 		b.refuse(b.lead, "it lacks "+view.EtcdCAKey+", so no other host could join it", "copy that file to it")
 	}
 	b.add(step.Stage{Name: "reset", Pace: step.Serial}, tasks(stale, isStale, func(h spec.Host) []step.Step {
-		return append(b.stopEtcd(h), hactl(h, "node", "resume").does(step.Resumes))
+		return append(b.stopEtcd(h), resumeNode(h))
 	})...)
 	b.joinEtcd(b.lead, where(b.Present(spec.Etcd), func(h spec.Host) bool {
 		return b.Facts(h).Bare() || slices.Contains(names(stale), h.Name)
 	}))
 	if len(b.joined(spec.ControlPlane)) == len(b.Spec.Present(spec.ControlPlane)) {
 		b.awaitControlPlane(b.lead)
+		b.scheduleSnapshots()
 	}
 }

@@ -18,24 +18,34 @@ func (b *builder) restore(from Snapshot, survivors []spec.Host) {
 		f := b.Facts(h)
 		if damagedData(f) == nil && (h.Name != b.lead.Name || f.Joined() && !f.Etcd.Recovering) {
 			b.refuse(h, "it has data of etcd, which may be newer than the snapshot",
-				"leave out --snapshot, or first run there: "+advice.On(h.Name, "hactl reset --force"))
+				"leave out --snapshot, or first run there: "+advice.On(h.Name, "hactl reset --force"), "or, "+goBackFix)
 		}
 	}
 	damaged := where(survivors, func(h spec.Host) bool { return damagedData(b.Facts(h)) != nil })
-	b.rehearseRestore(from, damaged)
+	b.rehearseRestore(from, damaged, b.clusterCAs(from))
 	stale := b.usedHosts()
 	b.prepareRejoin(stale)
 	b.add(step.Stage{Name: "stop", Pace: step.Serial}, tasks(damaged, "its data is damaged", func(h spec.Host) []step.Step {
 		if h.Name == b.lead.Name {
 			return b.resetKeepingKeys(h)
 		}
-		return []step.Step{hactl(h, "node", "stop", "--yes").does(step.Stops)}
+		return []step.Step{stopNode(h)}
 	})...)
-	restore := b.recoverFrom(from, "--yes").Also(step.RecoversEtcd).With("--token-ttl", spec.InitTokenTTL.String())
-	b.add(step.Stage{Name: "restore", Pace: step.Serial}, task(b.lead, "no control plane has data", restore))
+	b.add(step.Stage{Name: "restore", Pace: step.Serial}, task(b.lead, "no control plane has data", b.restoreStep(from)))
 	b.add(step.Stage{Name: "clean up", Pace: step.Serial, OnFailure: step.CleanUp},
 		task(b.lead, "the snapshot has the cluster's keys", removeFile(b.lead, snapshotPath)))
 	b.rejoin(stale)
+}
+
+func (b *builder) restoreStep(from Snapshot) step.Step {
+	return b.recoverFrom(from, "--yes").Also(step.RecoversEtcd).With("--token-ttl", spec.InitTokenTTL.String())
+}
+
+func uploadSnapshot(h spec.Host, from Snapshot) step.Step {
+	upload := action(h, step.Upload).does(step.WritesFiles)
+	upload.Source = from.File
+	upload.Path = snapshotPath
+	return upload
 }
 
 // recoverFrom returns hactl recover for the uploaded snapshot, without effects. The rehearsal and the
@@ -63,11 +73,11 @@ func (b *builder) recoverFrom(from Snapshot, mode string) step.Step {
 }
 
 // rehearseRestore uploads the snapshot, and has the lead refuse it while all hosts are as they were.
-func (b *builder) rehearseRestore(from Snapshot, stopping []spec.Host) {
-	upload := action(b.lead, step.Upload).does(step.WritesFiles)
-	upload.Source, upload.Path = from.File, snapshotPath
+// Its CA must have one of the hashes.
+func (b *builder) rehearseRestore(from Snapshot, stopping []spec.Host, hashes []string) {
+	upload := uploadSnapshot(b.lead, from)
 	rehearsal := b.recoverFrom(from, "--rehearse").Also(step.Reads, step.Rehearses).Titled("check the snapshot")
-	switch hashes := b.clusterCAs(from); {
+	switch {
 	case from.OtherCluster:
 		b.note("because of --allow-other-cluster, the snapshot replaces the cluster on these hosts even if it is of another one")
 	case len(hashes) > 0:

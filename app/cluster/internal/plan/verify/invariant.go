@@ -210,7 +210,9 @@ func (f *forecast) leak(t step.Task, s step.Step) *Violation {
 	case step.Write, step.Copy, step.Upload:
 		isArchive := s.Action == step.Upload || strings.HasPrefix(s.Path, step.SuppliedKeysDir)
 		destination := strings.TrimPrefix(strings.TrimPrefix(s.Path, step.StagingDir), nodeinfo.IncomingDir)
-		if !f.Spec.MayHold(h.Role, destination) || isArchive && h.Role != spec.ControlPlane {
+		restoresSnapshot := h.Role == spec.Etcd && s.Action == step.Upload && f.Intent == view.Rebuild
+		needsArchive := h.Role == spec.ControlPlane || restoresSnapshot
+		if !f.Spec.MayHold(h.Role, destination) || isArchive && !needsArchive {
 			return Violates(h.Name, fmt.Sprintf("a host with the role %s must not get %s", h.Role, s.Path), nil, "set role: control-plane for that file")
 		}
 	case step.Lend:

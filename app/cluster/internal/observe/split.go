@@ -1,0 +1,83 @@
+package observe
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/split"
+)
+
+// Sides adds to a state what tells the sides of a split apart, and a restored cluster from the one that it replaces.
+// Only a recovery cannot do without that.
+func Sides(ctx context.Context, f *fleet.Fleet, s *spec.Spec, state *view.State, depth Depth) error {
+	members := plan.MembersOf(s, state)
+	if depth == EtcdLogs {
+		return askMembers(ctx, f, members)
+	}
+	describeSides(ctx, f, members)
+	return nil
+}
+
+// describeSides returns the split among some facts, nil if there is none. Only then does it ask the hosts again.
+func describeSides(ctx context.Context, f *fleet.Fleet, members plan.Members) *split.Split {
+	if members.Split() == nil {
+		return nil
+	}
+	_ = askMembers(ctx, f, members, "--etcd-log") // the first answer of a host still shows its side
+	return members.Split()
+}
+
+// askMembers adds the marks of a recovery to the facts, and with --etcd-log the members that each host lists.
+func askMembers(ctx context.Context, f *fleet.Fleet, members plan.Members, flags ...string) error {
+	var problems failure.List
+	fleet.Each(f.Hosts, func(h *fleet.Host) {
+		facts := members.Facts[h.Name]
+		if facts == nil || h.Role.Untrusted() {
+			return
+		}
+		more, err := fleet.Ask[nodeinfo.Facts](ctx, h, append([]string{"node", "facts", plan.UncheckedFile, plan.RestoredFile}, flags...)...)
+		if problems.Add(h.Name, err); err != nil {
+			return
+		}
+		files := map[string]string{}
+		maps.Copy(files, facts.Files)
+		maps.Copy(files, more.Files)
+		facts.Files = files
+		if more.Etcd.Voters > 0 {
+			facts.Etcd.Voters = more.Etcd.Voters
+			facts.Etcd.Quorum = more.Etcd.Quorum
+			facts.Etcd.Misaddressed = more.Etcd.Misaddressed
+		}
+	})
+	return problems.Err()
+}
+
+// examineSplit replaces what one side says of the cluster, which would blame the other. The status that is left
+// comes from the largest side that has one.
+func (e *Examination) examineSplit(ctx context.Context, f *fleet.Fleet) {
+	members := plan.Members{Spec: e.Spec, Facts: e.Hosts}
+	s := describeSides(ctx, f, members)
+	if s == nil {
+		return
+	}
+	e.Split = s
+	e.SplitFinding = s.Finding(members.Advice(s)...)
+	e.Objects = nil
+	e.Status = nil
+	if slices.Contains(s.Sides[0].Hosts, e.Examiner) {
+		return
+	}
+	if status, via, err := Status(ctx, slices.DeleteFunc(f.Select(s.Sides[0].Hosts), isEtcdHost)); err == nil {
+		e.Report = status
+		e.Examiner = via.Name
+	}
+}
+
+func isEtcdHost(h *fleet.Host) bool { return !h.Role.IsNode() }
