@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
@@ -179,26 +178,8 @@ func ReadPod(ctx context.Context, files host.Files, component string) *corev1.Po
 	return parsePod(data)
 }
 
-func parsePod(data []byte) *corev1.Pod {
-	pod := &corev1.Pod{}
-	if yaml.Unmarshal(data, pod) != nil || incomplete(pod) != "" {
-		return nil
-	}
-	return pod
-}
-
-// pod is ReadPod, but parses the same content only once. Callers must not change the result.
 func (t *Task) pod(ctx context.Context, component string) *corev1.Pod {
-	content := t.text(ctx, manifest(component))
-	pod, known := t.pods[content]
-	if !known {
-		if t.pods == nil {
-			t.pods = map[string]*corev1.Pod{}
-		}
-		pod = parsePod([]byte(content))
-		t.pods[content] = pod
-	}
-	return pod
+	return ReadPod(ctx, t.Host, component)
 }
 
 func (t *Task) etcdFlags(ctx context.Context) membership.Flags {

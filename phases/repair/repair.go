@@ -15,8 +15,6 @@ import (
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
@@ -73,7 +71,6 @@ type Task struct {
 
 	began time.Time
 	tried map[attempt]error
-	pods  map[string]*corev1.Pod // by the content of their manifests
 	// cleared are the Suspects that have been mended.
 	cleared []string
 	// proof is a further condition of each trial, or nil.

@@ -25,22 +25,17 @@ import (
 func Flatten(documents []byte, without ...string) (map[string]string, error) {
 	f := flattener{out: map[string]string{}, without: without}
 	for _, doc := range bytes.Split(documents, []byte("\n---\n")) {
-		var head struct {
-			Kind string `json:"kind"`
-		}
-		if err := yaml.Unmarshal(doc, &head); err != nil {
+		var fields map[string]any
+		if err := yaml.Unmarshal(doc, &fields, func(d *json.Decoder) *json.Decoder { d.UseNumber(); return d }); err != nil {
 			return nil, fmt.Errorf("flatten the configuration: %w", err)
 		}
-		if head.Kind == "" {
+		name, _ := fields["kind"].(string)
+		if name == "" {
 			continue
 		}
-		kind := []rune(head.Kind)
+		kind := []rune(name)
 		kind[0] = unicode.ToLower(kind[0])
-		var value any
-		if err := yaml.Unmarshal(doc, &value, func(d *json.Decoder) *json.Decoder { d.UseNumber(); return d }); err != nil {
-			return nil, fmt.Errorf("flatten the configuration: %w", err)
-		}
-		f.value(string(kind), value)
+		f.value(string(kind), fields)
 	}
 	return f.out, nil
 }
