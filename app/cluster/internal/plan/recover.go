@@ -292,7 +292,7 @@ func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
 	case from.File != "" && !b.hasBegun(from) && (len(stale) > 0 || b.hasBegun(Snapshot{})):
 		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum again, so hactl does not restore this snapshot", nil,
 			"to keep the current data and finish the earlier recovery, leave out --snapshot", goBackFix))
-	case from.File != "" && !b.hasBegun(from):
+	case from.File != "" && !b.hasBegun(from) && len(b.joined(spec.ControlPlane)) > 0:
 		b.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, and the snapshot would replace its data",
 			errors.New(from.loss(b.Facts(b.lead).Time)), goBackFix,
 			"to get back only some objects: hactl help recovery.md get-back-a-single-object"))
