@@ -127,6 +127,9 @@ type Change struct {
 
 // Compare returns the settings that differ, by name.
 func Compare(from, to *config.Cluster) ([]Change, error) {
+	if reflect.DeepEqual(completed(from), completed(to)) { // each plan asks, and encoding is slow
+		return nil, nil
+	}
 	var records [2]nodefiles.Record
 	for i, c := range []*config.Cluster{from, to} {
 		var err error
@@ -146,13 +149,20 @@ func Compare(from, to *config.Cluster) ([]Change, error) {
 
 // settings returns the settings of a configuration with their values.
 func settings(c *config.Cluster) (map[string]string, error) {
-	complete := config.Init{Cluster: *c}
-	complete.Resolve(config.Facts{Address: c.FirstServiceAddress()}) // of the right IP family
-	docs, err := encode(&complete.Cluster)
+	docs, err := encode(completed(c))
 	if err != nil {
 		return nil, err
 	}
 	return nodefiles.Flatten(docs)
+}
+
+// completed returns a copy of a configuration with all defaults, in which each document counts as given.
+func completed(c *config.Cluster) *config.Cluster {
+	complete := config.Init{Cluster: *c}
+	complete.Resolve(config.Facts{Address: c.FirstServiceAddress()}) // of the right IP family
+	complete.Cluster.KubeletGiven = true
+	complete.Cluster.KubeProxyGiven = true
+	return &complete.Cluster
 }
 
 // encode returns the documents of a cluster's configuration, also those that no user gave.
