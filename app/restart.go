@@ -6,8 +6,10 @@ import (
 
 	"k8s.io/client-go/rest"
 
+	"github.com/hactl/hactl/app/internal/endpoint"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/loadbalancer"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -37,6 +39,7 @@ func (m *Machine) Restarter(ctx context.Context, certDir string, allow bool) (*r
 		API:     func(url string) kube.API { return m.DialAPI(m.Host, url, AdminKubeconfigs) },
 		Etcd:    m.EtcdWith(certDir, etcd.OverlayConfig{}),
 		Healthy: m.Healthy, AllowOutage: allow, AllowFlag: "--allow-outage", Now: m.Now,
+		Endpoint: m.Holders(names[0]).Find,
 	}
 	if external := health.LocalEtcd(ctx, m.Host).External; external != nil && etcdservice.Find(ctx, m.Host) != nil {
 		r.Etcd = func(ctx context.Context, _ []string) (etcd.Cluster, func() error, error) {
@@ -49,6 +52,14 @@ func (m *Machine) Restarter(ctx context.Context, certDir string, allow bool) (*r
 	r.Timeouts.Default()
 	r.Hostname, err = m.Hostname()
 	return r, err
+}
+
+// Holders returns this node as the one that looks for the holders of the endpoint.
+func (m *Machine) Holders(name string) endpoint.Node {
+	return endpoint.Node{
+		Name: name, Files: m.Host, Keepalived: loadbalancer.Keepalived.File(),
+		Addresses: m.Addresses, Resolve: m.Resolve, Dial: m.DialTCP,
+	}
 }
 
 // componentMetrics asks a controller manager or a scheduler. Their certificates are self-signed, so it

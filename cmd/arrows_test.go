@@ -18,7 +18,7 @@ var leaves = []string{"certs", "etcd", "etcd/peer", "templates", "templates/stat
 
 // common are the rules that use cases, families and shared logic have in common. They lie just above the ports.
 var common = []string{
-	"internal/state", "internal/quorum", "internal/ownaddress", "internal/machinestate", "internal/holders", "internal/split", "internal/vrrp",
+	"internal/state", "internal/ownaddress", "internal/machinestate", "internal/holders", "internal/split", "internal/vrrp",
 }
 
 // groups are the packages with the use cases of a group of commands, and the
@@ -57,7 +57,7 @@ var orchestratorArrows = map[string][]string{
 	"plan/view":   {"manifest", "spec"},
 	"plan/verify": {"advice", "spec", "plan/step", "plan/view"},
 	"plan":        {"advice", "manifest", "spec", "failure", "plan/step", "plan/view", "plan/verify"},
-	"observe":     {"advice", "manifest", "spec", "failure", "remote", "fleet", "plan", "plan/step", "plan/view"},
+	"observe":     {"advice", "manifest", "spec", "failure", "remote", "fleet", "plan", "plan/step", "plan/view", "plan/verify"},
 	"execute":     {"advice", "spec", "failure", "remote", "fleet", "plan", "plan/step", "plan/view", "observe", "proof"},
 	"proof":       {"advice", "spec", "failure", "remote", "fleet"},
 	"registry":    {"spec"},
@@ -82,6 +82,10 @@ func mayImport(pkg, to string) (allowed, known bool) {
 		return to == "internal/nodeinfo", true
 	case strings.HasPrefix(pkg, "internal/release"), strings.HasPrefix(to, "internal/release"): // likewise
 		return strings.HasPrefix(to, "internal/release"), true
+	case pkg == "internal/survival", to == "internal/survival": // likewise
+		return to == "internal/survival", true
+	case pkg == "phases/internal/outage": // shared logic that is not promised
+		return engine || port || shared || leaf || to == "internal/holders", true
 	case pkg == "internal/jobstatus", to == "internal/jobstatus": // likewise
 		return to == "internal/jobstatus", true
 	case pkg == "internal/kubevip", to == "internal/kubevip": // likewise

@@ -132,6 +132,8 @@ type MemberHealth struct {
 	Err     error
 	Version string // "3.7.0"
 	Leader  bool
+	// Led says that it follows a leader which has not answered.
+	Led bool
 	// Term is the raft term, Applied the index of the last applied entry,
 	// Lag how many entries that is behind the leader's last (behind the
 	// highest that any member knows, if the leader does not answer).

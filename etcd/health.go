@@ -283,7 +283,7 @@ func heights(statuses map[uint64]answer) height {
 func healthOf(m Member, a answer, top height) MemberHealth {
 	s := a.status
 	h := MemberHealth{
-		Member: m, Version: s.Version, Leader: m.ID == top.leader,
+		Member: m, Version: s.Version, Leader: m.ID == top.leader, Led: s.Leader != 0 && s.Leader != m.ID && top.leader == 0,
 		Term: s.RaftTerm, Applied: s.RaftAppliedIndex,
 		Size: s.DbSize, InUse: s.DbSizeInUse, Quota: max(s.DbSizeQuota, 0),
 		Alarms: alarms(m.ID, s.Errors), Latency: a.took,

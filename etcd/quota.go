@@ -1,8 +1,8 @@
 package etcd
 
 import (
-	"bufio"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"strconv"
@@ -26,20 +26,30 @@ func (c *Client) withQuota(ctx context.Context, a answer) answer {
 func (c *Client) readQuota(ctx context.Context, url string) int64 {
 	ctx, cancel := context.WithTimeout(ctx, servesLimit) // the other members are asked after this one
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/metrics", nil)
-	if err != nil {
-		return 0
-	}
-	resp, err := (&http.Transport{TLSClientConfig: c.tls, DisableKeepAlives: true}).RoundTrip(req)
-	if err != nil {
-		return 0
-	}
-	defer resp.Body.Close()
-	for lines := bufio.NewScanner(io.LimitReader(resp.Body, metricsLimit)); lines.Scan(); {
-		if value, ok := strings.CutPrefix(lines.Text(), "etcd_server_quota_backend_bytes "); ok {
-			quota, _ := strconv.ParseFloat(value, 64)
+	metrics, _ := c.metrics(ctx, url)
+	for line := range strings.Lines(metrics) {
+		if value, ok := strings.CutPrefix(line, "etcd_server_quota_backend_bytes "); ok {
+			quota, _ := strconv.ParseFloat(strings.TrimSpace(value), 64)
 			return int64(quota)
 		}
 	}
 	return 0
+}
+
+// metrics returns the metrics of the member behind a client URL.
+func (c *Client) metrics(ctx context.Context, url string) (string, error) {
+	if c.tls != nil && !strings.HasPrefix(url, "https://") {
+		return "", errors.New(url + " would be asked without TLS")
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url+"/metrics", nil)
+	if err != nil {
+		return "", err
+	}
+	resp, err := (&http.Transport{TLSClientConfig: c.tls, DisableKeepAlives: true}).RoundTrip(req)
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	text, err := io.ReadAll(io.LimitReader(resp.Body, metricsLimit))
+	return string(text), err
 }

@@ -178,8 +178,8 @@ func (x rotating) mayPause(ctx context.Context, member *etcdhost.Task) error {
 		return err
 	}
 	defer func() { _ = hangUp() }()
-	r, err := c.Health(ctx)
-	if what, fixes := membership.Pause(r, "restarts"); err == nil && what != "" && !x.allowOutage {
+	r, err := etcd.ConfirmHealth(ctx, c)
+	if what, fixes := membership.AskPause(ctx, c, r, "restarts"); err == nil && what != "" && !x.allowOutage {
 		return phases.CodeUnsafe.Fault(what, nil, append(fixes, "to accept an outage of some seconds: --allow-outage")...)
 	}
 	return err

@@ -78,6 +78,9 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 		r.Cluster.Explain(r.Damage, plan.RepairCommand)
 		r.Cluster.Advise(unfinished(seen, seen.Examiner)...)
 	}
+	if seen.Status != nil {
+		r.Cluster.Weigh(seen.Picture(ctx, f))
+	}
 	if r.Cluster != nil {
 		balancing := plan.Balancing{Spec: in.Spec, Facts: seen.Hosts, Status: r.Cluster}
 		balancing = awaitBalancers(ctx, f, balancing, secondLookLimit, hasNoProblems)

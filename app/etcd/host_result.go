@@ -145,6 +145,9 @@ func (r *StatusResult) judge() {
 			add("%s has no vote yet: a join is under way there, or was given up", name)
 		}
 	}
+	for _, f := range r.LinkFindings() {
+		add("%s; %s", f.What, strings.Join(f.Fix, "; "))
+	}
 	if what, fix := r.Space(); what != "" {
 		add("%s; %s", what, strings.Join(fix, "; "))
 	}

@@ -5,9 +5,11 @@ import (
 	"debug/buildinfo"
 	"encoding/binary"
 	"encoding/hex"
+	"fmt"
 	"net/netip"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -42,6 +44,30 @@ func (s *survey) readEtcdClients(ctx context.Context) {
 	}
 	slices.Sort(s.EtcdClients)
 	s.EtcdClients = slices.Compact(s.EtcdClients)
+}
+
+// readStalledPeers finds the members with a connection to this one's peer port that keeps being retransmitted. etcd
+// sends on each every two seconds, but reports such a link as intact for minutes.
+func (s *survey) readStalledPeers(ctx context.Context) {
+	const established, manyRetransmits = "01", 4 // which take three seconds
+	if s.member == nil {
+		return
+	}
+	first, _, _ := strings.Cut(s.member("initial-advertise-peer-urls"), ",")
+	port, _ := strconv.ParseUint(first[strings.LastIndex(first, ":")+1:], 10, 16)
+	for line := range strings.Lines(s.text(ctx, "/proc/net/tcp") + "\n" + s.text(ctx, "/proc/net/tcp6")) {
+		f := strings.Fields(line)
+		if len(f) < 7 || !strings.HasSuffix(f[1], fmt.Sprintf(":%04X", port)) || f[3] != established {
+			continue
+		}
+		retransmits, _ := strconv.ParseUint(f[6], 16, 32)
+		peer := kernelAddress(f[2]).String()
+		if retransmits >= manyRetransmits {
+			s.EtcdStalled = append(s.EtcdStalled, peer)
+		}
+	}
+	slices.Sort(s.EtcdStalled)
+	s.EtcdStalled = slices.Compact(s.EtcdStalled)
 }
 
 // kernelAddress reads ADDRESS:PORT in hexadecimal, in which each 32 bits have the machine's byte order.

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"net/netip"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,7 +14,9 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/ownaddress"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/loadbalancer"
 	"github.com/hactl/hactl/phases/maintenance"
 	"github.com/hactl/hactl/phases/shared/drain"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -152,9 +156,31 @@ func (s *survey) unreadable() error {
 func (s *survey) localTask() *maintenance.Task {
 	return &maintenance.Task{
 		Host: s.m.Host, Name: cmp.Or(s.NodeName, s.Hostname), BootID: s.BootID, Now: s.m.Now,
-		Unit: s.unit, Balancers: s.balancers,
+		Unit: s.unit, Balancers: s.balancers, Virtual: s.virtualAddress(),
 		Member: s.member, Etcd: s.m.EtcdWith(s.certDir, etcd.OverlayConfig{}),
 	}
+}
+
+// virtualAddress returns nil unless hactl has set up Keepalived and a load balancer on this machine.
+func (s *survey) virtualAddress() *maintenance.VirtualAddress {
+	address, err := netip.ParseAddr(s.LoadBalancer.VirtualIP)
+	if err != nil || s.LoadBalancer.Port == 0 {
+		return nil
+	}
+	isHere := func() bool {
+		prefixes, _ := s.m.Addresses() // a machine without any has nothing to hand over
+		return slices.Contains(ownaddress.Held(prefixes), address)
+	}
+	answers := func(ctx context.Context) bool {
+		ctx, cancel := context.WithTimeout(ctx, time.Second/2) // a packet that is lost during the move is repeated only after 1 s
+		defer cancel()
+		conn, err := s.m.DialTCP(ctx, "tcp", netip.AddrPortFrom(address, s.LoadBalancer.Port).String())
+		if err == nil {
+			_ = conn.Close()
+		}
+		return err == nil
+	}
+	return &maintenance.VirtualAddress{Address: address.String(), Unit: loadbalancer.Keepalived.Unit(), IsHere: isHere, Answers: answers}
 }
 
 // task is localTask with the API, on a node.

@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/publish"
@@ -55,6 +56,7 @@ func Remove(ctx context.Context, a *app.App, in RemoveInput, title func(string),
 		API: m.API, Name: in.Name, Here: here, Force: in.Force, PoweredOff: in.PoweredOff && !in.DryRun,
 		EtcdLimit: app.RemovalEtcdLimit, APILimit: app.RemovalAPILimit,
 	}
+	t.Outage = func(ctx context.Context) survival.Verdict { return without(ctx, m, in.Name) }
 	if err := removalEtcd(ctx, m, t); err != nil {
 		return nil, access.Explain(err)
 	}
@@ -63,6 +65,16 @@ func Remove(ctx context.Context, a *app.App, in RemoveInput, title func(string),
 		return nil, access.ExplainPhase(err)
 	}
 	return t.Report(m.Report()), nil
+}
+
+// without asks whether the API works without another node's API server and load balancer.
+func without(ctx context.Context, m *app.Machine, name string) survival.Verdict {
+	r, err := m.Restarter(ctx, config.DefaultCertsDir, false)
+	if err != nil {
+		return survival.Verdict{Answer: survival.Unknown, Need: survival.Endpoint, Why: "this machine cannot see who serves the endpoint"}
+	}
+	node := r.Dependencies(ctx)
+	return node.Judge(ctx, node.FindServers(ctx), survival.Loss{Host: name, Parts: survival.APIServer | survival.Balancer})
 }
 
 // quorumHere reports a lost quorum by name: the API server would only not

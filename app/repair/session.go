@@ -3,7 +3,7 @@ package repair
 import (
 	"cmp"
 	"context"
-	"fmt"
+	"errors"
 	"path"
 	"slices"
 	"strings"
@@ -16,7 +16,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/quorum"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/identity"
 	"github.com/hactl/hactl/phases/kubelet"
@@ -29,7 +29,6 @@ import (
 	"github.com/hactl/hactl/phases/rootless"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
-	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/units"
 	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
 )
@@ -201,36 +200,21 @@ func (s *session) mayStop(ctx context.Context) error {
 	if s.in.AllowOutage || s.task.Role != nodeinfo.ControlPlane {
 		return nil
 	}
-	own := s.m.DialAPI(s.m.Host, s.ownServer(ctx), app.AdminKubeconfigs)
-	if kube.Probe(ctx, own, wait.Busy).State == kube.Down && !s.task.Member {
-		return nil
-	}
-	refuse := func(why error) error {
-		return phases.CodeUnsafe.Fault("its control plane would stop, and no other can take over", why,
-			"repair the other control planes first", "or accept a short outage: --allow-outage")
-	}
-	if !s.task.Member {
-		if planes, err := roster.Nodes(ctx, own); err != nil || len(slices.DeleteFunc(planes, func(n corev1.Node) bool {
-			return n.Name == s.task.Name || !kube.NodeReady(n)
-		})) == 0 {
-			return refuse(err)
-		}
-		return nil
-	}
-	flags := repair.EtcdFlags(ctx, s.m.Host)
-	cluster, hangUp, err := s.m.DialEtcd(ctx, s.m.Host, s.task.CertDir, flags.ClientURLs()[:1])
+	r, err := s.m.Restarter(ctx, s.task.CertDir, false)
 	if err != nil {
-		return refuse(err)
+		return err
 	}
-	defer func() { _ = hangUp() }()
-	health, silent := etcd.ConfirmHealth(ctx, cluster)
-	serves := func() bool { return kube.Probe(ctx, own, wait.Busy).State == kube.Ready }
-	switch quorum.Judge(health, silent, quorum.WithPeer(flags("initial-advertise-peer-urls")), serves) {
-	case quorum.Needed:
-		voters, answering := health.Voters()
-		return refuse(fmt.Errorf("%d of %d members of etcd answer", answering, voters))
-	case quorum.Unknown:
-		return refuse(silent)
+	// The manifests may be among the damage.
+	node := r.Dependencies(ctx)
+	node.Server = s.ownServer(ctx)
+	node.MemberMayWork = nil
+	if s.task.Member {
+		node.Member = repair.EtcdFlags(ctx, s.m.Host)
 	}
-	return nil
+	verdict := node.Without(ctx, survival.APIServer|survival.EtcdMember)
+	if !verdict.RefusesRestart() {
+		return nil
+	}
+	fixes := append(verdict.Fixes, "repair the other control planes first", "or accept a short outage: --allow-outage")
+	return phases.CodeUnsafe.Fault("its control plane would stop, and no other can take over", errors.New(phases.Foreign(verdict.Why)), fixes...)
 }

@@ -79,6 +79,11 @@ func (c checkedCluster) Health(ctx context.Context) (etcd.Report, error) {
 	return report, err
 }
 
+// Peers passes the question on, so that the removal sees the links between the members.
+func (c checkedCluster) Peers(ctx context.Context, m etcd.Member) ([]etcd.Peer, error) {
+	return etcd.PeersOf(ctx, c.Cluster, m)
+}
+
 // ownMember is what this machine's files say about its member.
 type ownMember struct {
 	name string

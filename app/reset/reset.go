@@ -116,6 +116,9 @@ func Reset(ctx context.Context, a *app.App, in Input, title func(string), notify
 	if list, err = r.list(ctx, list, s); err != nil {
 		return nil, err
 	}
+	if err := r.checkOutage(ctx, notify); err != nil {
+		return nil, err
+	}
 	virtual := r.virtualAddress(ctx)
 	if err := phases.Run(ctx, list, s, o); err != nil {
 		return nil, err

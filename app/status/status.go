@@ -78,6 +78,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		},
 		Sync:       m.MemberSync,
 		Ask:        m.AskServer,
+		Holders:    m.Holders(names[0]).Find,
 		ParseToken: token.Parse, Cluster: publish.FetchCluster,
 		Rollout:   func(ctx context.Context, api kube.API) *health.Rollout { return rolloutState(ctx, api, limit) },
 		Snapshots: func(ctx context.Context, api kube.API) *health.Snapshots { return appetcd.SnapshotState(ctx, m, api) },

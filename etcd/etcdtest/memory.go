@@ -53,6 +53,7 @@ type process struct {
 	// Bytes of the database: those of superseded revisions, and free ones.
 	superseded, free int64
 	edit             func(*etcd.MemberHealth)
+	cut              []string // the names of the members that it cannot reach
 }
 
 var _ etcd.Cluster = (*Memory)(nil)
@@ -165,6 +166,29 @@ func (m *Memory) Sync(name string) error {
 // version, size, alarms. It returns ErrNotFound if none has that name.
 func (m *Memory) Edit(name string, f func(*etcd.MemberHealth)) error {
 	return m.change(name, func(p *process) { p.edit = f })
+}
+
+// Cut blocks the peer port between two members. Only Peers shows it.
+func (m *Memory) Cut(a, b string) error {
+	return m.change(a, func(p *process) { p.cut = append(p.cut, b) })
+}
+
+// Peers returns the members that run, and from which the member is not cut off.
+func (m *Memory) Peers(_ context.Context, of etcd.Member) (peers []etcd.Peer, _ error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	i := slices.IndexFunc(m.processes, func(p *process) bool { return p.ID == of.ID && p.alive })
+	if i < 0 {
+		return nil, etcd.ErrUnreachable
+	}
+	own := m.processes[i]
+	for _, p := range m.processes {
+		isCut := slices.Contains(own.cut, p.Name) || slices.Contains(p.cut, own.Name)
+		if p != own && p.alive && !isCut {
+			peers = append(peers, etcd.Peer{ID: p.ID})
+		}
+	}
+	return peers, nil
 }
 
 // change changes the youngest process with that name.

@@ -74,6 +74,8 @@ type Facts struct {
 
 	// EtcdClients are the addresses of other machines that are connected to the member of an etcd host.
 	EtcdClients []string `json:"etcdClients,omitempty"`
+	// EtcdStalled are the addresses of the members that acknowledge nothing that this machine's member sends them.
+	EtcdStalled []string `json:"etcdStalled,omitempty"`
 	// EtcdTuning has the settings that someone has given its member, by the names of their flags.
 	EtcdTuning map[string]string `json:"etcdTuning,omitempty"`
 	// Hactl is the one at InstallPath, unless that is the one which reports these facts.

@@ -46,7 +46,7 @@ func checkRemoval(ctx context.Context, t *RemoveTask) error {
 	if err != nil {
 		return err
 	}
-	if err := t.Check(report); err != nil {
+	if err := t.Confirm(ctx, report); err != nil {
 		return err
 	}
 	if t.Force || !slices.ContainsFunc(t.Members, func(m etcd.MemberHealth) bool { return m.Err == nil }) {

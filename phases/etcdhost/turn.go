@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
+	"slices"
 	"time"
 
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/quorum"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/outage"
 	"github.com/hactl/hactl/phases/port/wait"
 )
 
@@ -50,12 +51,24 @@ func (t *Task) inTurn(ctx context.Context, alone func(context.Context) error, lo
 		return err
 	}
 	defer func() { _ = hangUp() }()
-	r, _ := etcd.AwaitHealth(ctx, cluster) // a member that is down is started at once
-	if voters, _ := r.Voters(); voters < 2 || !r.Answers(data.Member) || !r.HasQuorum() {
+	seen := outage.Confirm(ctx, cluster)
+	picture := t.picture(seen, data.Member)
+	mayVote := func(m survival.Member) bool { return m.Host == t.Name && m.State != survival.Down }
+	servesNobody := !slices.ContainsFunc(picture.Members, mayVote) || picture.Has(survival.Quorum) == survival.No
+	if voters, _ := seen.Report.Voters(); voters == 1 || servesNobody {
 		return alone(ctx)
 	}
+	if picture.Has(survival.Quorum) != survival.Yes { // without one, the lock cannot be had
+		if err := t.awaitOthers(ctx, cluster, data.Member); err != nil {
+			return err
+		}
+	}
+	endpoints := etcd.Endpoints(etcd.Others(seen.Report.Members, 0))
+	if len(endpoints) == 0 {
+		endpoints = []string{t.ClientURL()}
+	}
 	phases.Report(ctx, "waiting until no other host restarts its member")
-	held, release, err := t.Lock(ctx, etcd.Endpoints(etcd.Others(r.Members, 0)))
+	held, release, err := t.Lock(ctx, endpoints)
 	if err != nil {
 		return err
 	}
@@ -70,26 +83,35 @@ func (t *Task) inTurn(ctx context.Context, alone func(context.Context) error, lo
 	return nil
 }
 
+// picture takes this host's member for dead if no member at all answers for ten seconds, so that a cluster
+// which is down can be started.
+func (t *Task) picture(seen outage.Etcd, id uint64) survival.Picture {
+	isOwn := func(m etcd.Member) bool { return m.ID == id }
+	return seen.PictureOn(t.Name, isOwn, func() bool { return errors.Is(seen.Err, etcd.ErrClusters) })
+}
+
 // awaitOthers returns when etcd can do without a member. The previous holder of the lock may have
 // been killed while its own was down.
 func (t *Task) awaitOthers(ctx context.Context, cluster etcd.Cluster, id uint64) error {
+	var verdict survival.Verdict
 	err := wait.For(ctx, t.Timeouts.Etcd, wait.Condition{
 		What: "the other members have a quorum",
 		Check: func(ctx context.Context) (bool, string, error) {
-			r, err := cluster.Health(ctx)
-			if err != nil {
-				return false, err.Error(), nil
+			seen := outage.Confirm(ctx, cluster)
+			seen.Watch(ctx, cluster)
+			picture := t.picture(seen, id)
+			isWholePair := len(picture.Members) == 2 && picture.Has(survival.Quorum) == survival.Yes // it never has one to spare
+			if ctx.Err() != nil {                                                                    // a question that was cut short proves nothing
+				return false, "", nil
 			}
-			all, healthy := r.Voters()
-			// Two members never have one to spare.
-			spare := healthy == all || quorum.Judge(r, nil, quorum.WithID(id), func() bool { return false }) == quorum.Spare
-			return spare, fmt.Sprintf("%d of %d voting members answer", healthy, all), nil
+			verdict = picture.Without(survival.Loss{Host: t.Name, Parts: survival.EtcdMember})
+			return verdict.Answer == survival.Yes || isWholePair, verdict.Why, nil
 		},
 	})
 	var late *wait.TimeoutError
 	if errors.As(err, &late) {
 		return phases.CodeUnsafe.Fault("restarting this host's member would cost etcd its quorum", err,
-			"start or remove the members that are down: hactl etcd status", "then run the same command again")
+			append(verdict.Fixes, "start or remove the members that are down: hactl etcd status", "then run the same command again")...)
 	}
 	return err
 }

@@ -14,6 +14,8 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/internal/survival"
+	"github.com/hactl/hactl/phases/internal/outage"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -58,18 +60,18 @@ func (t *Task) configured(ctx context.Context, a EtcdAccess, api *future[kube.AP
 	return a
 }
 
-func (t *Task) etcd(ctx context.Context, a EtcdAccess) Etcd {
-	e := Etcd{External: a.External != nil, Members: []Member{}}
+func (t *Task) etcd(ctx context.Context, a EtcdAccess) (e Etcd, seen outage.Etcd) {
+	e = Etcd{External: a.External != nil, Members: []Member{}}
 	limited, cancel := context.WithTimeout(ctx, t.timeouts().Source)
 	defer cancel()
 	cluster, done, err := t.Dial(ctx, a)
 	if errors.Is(err, fs.ErrNotExist) {
 		e.Error = "this node lacks the certificates to connect to it, which control planes have (" + err.Error() + ")"
-		return e
+		return e, seen
 	}
 	if err != nil {
 		e.Error = t.describe(err)
-		return e
+		return e, seen
 	}
 	defer func() { _ = done() }()
 	report, err := cluster.Health(ctx)
@@ -87,6 +89,7 @@ func (t *Task) etcd(ctx context.Context, a EtcdAccess) Etcd {
 	}
 	e.Members = make([]Member, len(report.Members))
 	var asking sync.WaitGroup
+	asking.Go(func() { seen = outage.Glance(limited, cluster, report) })
 	for i, m := range report.Members {
 		asking.Go(func() {
 			e.Members[i] = t.shownMember(m)
@@ -101,16 +104,29 @@ func (t *Task) etcd(ctx context.Context, a EtcdAccess) Etcd {
 		})
 	}
 	asking.Wait()
+	for i, m := range report.Members {
+		e.Members[i].Peers = seen.PeersOf(m.ID)
+	}
 	slices.SortFunc(e.Members, func(a, b Member) int {
 		return cmp.Or(cmp.Compare(a.Title(), b.Title()), cmp.Compare(a.ID, b.ID))
 	})
-	return e
+	e.weigh()
+	return e, seen
+}
+
+// weigh corrects the count of answers by what the members say about each other.
+func (e *Etcd) weigh() {
+	picture := e.Picture()
+	silentOnesMayVote := e.Error == "" && picture.Has(survival.Quorum) != survival.No
+	if e.Voters > 0 && (e.MayFail >= 0 || silentOnesMayVote) {
+		e.MayFail = picture.Tolerance()
+	}
 }
 
 func (t *Task) shownMember(m etcd.MemberHealth) Member {
 	s := Member{
 		ID: strconv.FormatUint(m.ID, 16), Name: m.Name, Version: m.Version, Role: Follower,
-		Lag: m.Lag, Size: m.Size, InUse: m.InUse, Quota: m.Quota, Alarms: m.Alarms,
+		Lag: m.Lag, Led: m.Led, Size: m.Size, InUse: m.InUse, Quota: m.Quota, Alarms: m.Alarms,
 	}
 	if m.Started() && !roster.IsHost(m.Name) {
 		s.Name = strconv.Quote(m.Name)
@@ -137,4 +153,7 @@ func (t *Task) shownMember(m etcd.MemberHealth) Member {
 
 // EtcdOf reports an etcd cluster without Kubernetes, for an etcd host. It takes at
 // most two seconds. Of the task, it needs Files, Dial and Sync; of the access, Data and DataDir.
-func EtcdOf(ctx context.Context, t *Task, a EtcdAccess) Etcd { return t.etcd(ctx, a) }
+func EtcdOf(ctx context.Context, t *Task, a EtcdAccess) Etcd {
+	e, _ := t.etcd(ctx, a)
+	return e
+}

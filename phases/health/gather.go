@@ -9,7 +9,10 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/outage"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -46,6 +49,8 @@ type Task struct {
 	Joins func(context.Context, kube.API) []phases.Finding
 	// Workloads returns what keeps pods from working on the nodes; nil if that is not wanted.
 	Workloads func(context.Context, kube.API, []Node) []phases.Finding
+	// Holders returns who holds the addresses of the endpoint, and who could; nil if that is not wanted.
+	Holders func(context.Context, kube.API, []nodeinfo.KubeVIP) []survival.Address
 	// Cluster reads the cluster's configuration. It is called if this node's
 	// files do not say where etcd is.
 	Cluster func(context.Context, kube.API) (*config.Cluster, error)
@@ -77,6 +82,7 @@ func Gather(ctx context.Context, t *Task) *Report {
 	r.Endpoint = local.endpoint
 	api := start(func() (kube.API, error) { return t.chooseAPI(ctx) })
 	pods := start(func() ([]corev1.Pod, error) { return t.pods(ctx, api) })
+	var members outage.Etcd
 	var group sync.WaitGroup
 	group.Go(func() { r.Certificates = t.certificates(ctx, local) })
 	group.Go(func() {
@@ -116,9 +122,11 @@ func Gather(ctx context.Context, t *Task) *Report {
 			r.Etcd.Members, r.Datastore = []Member{}, &Datastore{}
 			return
 		}
-		r.Etcd = t.etcd(ctx, a)
+		r.Etcd, members = t.etcd(ctx, a)
 	})
 	group.Wait()
+	listed, _ := pods.wait(ctx) // the API servers show the error
+	r.APIServers.addMembers(listed, members)
 	r.Incomplete = r.Incomplete || r.kubeVIPLate || r.unanswered()
 	return r
 }

@@ -78,6 +78,7 @@ func (r *Report) etcd() []phases.Finding {
 		add("etcd has no leader",
 			nodeinfo.Here.Look("wait a few seconds and check again; then see the members' logs", "crictl ps -a --name etcd"))
 	}
+	list = append(list, e.LinkFindings()...)
 	for _, m := range e.Members {
 		r.member(m, add)
 	}

@@ -27,6 +27,9 @@ func (t *Task) readKubeVIP(ctx context.Context, api *future[kube.API], r *Report
 		for _, k := range list {
 			r.KubeVIP = append(r.KubeVIP, k.KubeVIP)
 		}
+		if err == nil && t.Holders != nil {
+			r.EndpointAddresses = t.Holders(ctx, a, r.KubeVIP)
+		}
 		if err == nil && len(list) == 0 {
 			_, leaseErr := holders.Holder(ctx, a, kubevip.DefaultLease())
 			r.hadKubeVIP = leaseErr == nil

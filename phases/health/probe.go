@@ -20,6 +20,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/phases/internal/outage"
 	"github.com/hactl/hactl/phases/shared/roster"
 )
 
@@ -98,6 +100,16 @@ func (t *Task) servers(ctx context.Context, n thisNode, pods *future[[]corev1.Po
 	}
 	slices.SortFunc(all, func(a, b APIServer) int { return strings.Compare(a.Name, b.Name) })
 	return APIServers{Error: t.noPods(err), Items: all}
+}
+
+// addMembers notes which members of etcd each API server uses.
+func (s *APIServers) addMembers(pods []corev1.Pod, seen outage.Etcd) {
+	for _, p := range pods {
+		url := roster.ServerURL(&p)
+		if i := slices.IndexFunc(s.Items, func(s APIServer) bool { return s.Name != "" && s.URL == url }); i >= 0 {
+			s.Items[i].EtcdMembers = seen.UsedBy(outage.EtcdURLs(&p), etcd.HostOf(url))
+		}
+	}
 }
 
 // peers returns the API servers of the pods except the one at own.

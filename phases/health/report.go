@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
 )
@@ -34,6 +35,8 @@ type Report struct {
 	Certificates Certificates `json:"certificates"`
 	// KubeVIP has those that serve the control plane.
 	KubeVIP []nodeinfo.KubeVIP `json:"kubeVIP,omitempty"`
+	// EndpointAddresses says who holds the addresses of the endpoint, and who could.
+	EndpointAddresses []survival.Address `json:"endpointAddresses,omitempty"`
 	// Renewal is nil if the certificates are not renewed automatically.
 	Renewal *Renewal `json:"certificateRenewal,omitempty"`
 	// Services are those that run hactl on this node.
@@ -118,8 +121,8 @@ type Etcd struct {
 	Voters    int `json:"voters"`
 	Answering int `json:"answering"`
 	// Quorum is how many voters must agree, Tolerance how many voters may fail
-	// in total, and MayFail how many more may fail now. MayFail is negative
-	// without a quorum.
+	// in total, and MayFail how many more may surely fail now, whichever they are.
+	// MayFail is negative without a quorum.
 	Quorum    int `json:"quorum"`
 	Tolerance int `json:"tolerance"`
 	MayFail   int `json:"mayFail"`
@@ -159,6 +162,10 @@ type Member struct {
 	Device      string  `json:"device,omitempty"`
 	// Alarms are etcd's alarms: NOSPACE, CORRUPT.
 	Alarms []string `json:"alarms,omitempty"`
+	// Led says that it follows a leader which has not answered.
+	Led bool `json:"led,omitempty"`
+	// Peers are the names of the members that answer and to which it is connected; nil if that is not known.
+	Peers []string `json:"peers,omitzero"`
 	// Error says why the member does not answer.
 	Error string `json:"error,omitempty"`
 }
@@ -199,6 +206,8 @@ type APIServer struct {
 	State Reach  `json:"state"`
 	// Version is the tag of its image, "" if it is not known.
 	Version string `json:"version,omitempty"`
+	// EtcdMembers are the names of the members that it uses; nil if that is not known.
+	EtcdMembers []string `json:"etcdMembers,omitempty"`
 	// Detail is the error, if there is one.
 	Detail string `json:"detail,omitempty"`
 	// SkewSeconds is how far the server's clock is ahead of this node's, in

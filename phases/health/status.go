@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -33,12 +34,15 @@ type Status struct {
 	Rotation *nodeinfo.Rotation `json:"rotation,omitempty"`
 	// Awaited are the drained nodes whose workloads no run has seen back yet.
 	Awaited []string `json:"awaited,omitempty"`
+	// Needed are the hosts without which the API does not work, or may not.
+	Needed []NeededHost `json:"neededHosts,omitempty"`
 }
 
 // NewStatus judges a report.
 func NewStatus(r *Report) *Status {
 	s := &Status{Report: r, Findings: Judge(r)}
 	s.Healthy = len(s.Findings) == 0
+	s.Weigh(r.Picture())
 	if r.Incomplete {
 		s.Advise(r.waitLonger("some checks ran out of time. If the cluster is only slow"))
 	} else if r.hasSlowMember() {
@@ -78,7 +82,7 @@ const textWidth = 90
 func (r *Status) Text(w io.Writer) error {
 	p := report.To(w)
 	p.Line("%s, seen from %s at %s", cmp.Or(bare(r.Endpoint), "the cluster"), r.Node, r.At.Format("2006-01-02 15:04:05 MST"))
-	datastore := r.Etcd.Print
+	datastore := func(p *report.Printer) { r.Etcd.print(p, r.Needed) }
 	if r.Datastore != nil {
 		datastore = r.Datastore.print
 	}
@@ -141,7 +145,9 @@ func (n *Nodes) shown() (rows []Node, rest string) {
 }
 
 // Print writes the table of members and the quorum.
-func (e *Etcd) Print(p *report.Printer) {
+func (e *Etcd) Print(p *report.Printer) { e.print(p, nil) }
+
+func (e *Etcd) print(p *report.Printer, needed []NeededHost) {
 	if missing(p, "ETCD", e.Error) && len(e.Members) == 0 {
 		return
 	}
@@ -159,7 +165,13 @@ func (e *Etcd) Print(p *report.Printer) {
 				sync, m.Address, memberState(m))
 		}
 	})
-	p.Line("%s", quorum(e))
+	p.Line("%s", quorum(e, needed))
+	if e.Tolerance == 0 || e.MayFail <= 0 && len(e.Picture().BrokenLinks()) == 0 {
+		return // the line says it all
+	}
+	for _, h := range needed {
+		p.Line("%s", h)
+	}
 }
 
 // percent says how much of the whole a part is; the whole may be unknown.
@@ -183,11 +195,17 @@ func memberState(m Member) string {
 	return "ok"
 }
 
-func quorum(e *Etcd) string {
+func quorum(e *Etcd, needed []NeededHost) string {
 	s := fmt.Sprintf("%d of %s, quorum %d: ", e.Answering, etcd.Voting(e.Voters)+" answer", e.Quorum)
 	switch {
 	case e.MayFail < 0:
 		return s + "no quorum"
+	case e.Picture().Has(survival.Quorum) == survival.Unknown:
+		return s + "it is not known whether etcd has one"
+	case e.MayFail > 0 && len(needed) > 0:
+		return s + "etcd has a member to spare, but"
+	case e.MayFail < e.Tolerance && e.Answering == e.Voters:
+		return s + "not all of them reach each other"
 	case e.MayFail == e.Tolerance:
 		return s + fmt.Sprintf("%d may fail", e.Tolerance)
 	}

@@ -38,6 +38,7 @@ type Task struct {
 	Unit string
 	// Balancers are the units of the load balancer, in the order in which they start.
 	Balancers []string
+	Virtual   *VirtualAddress
 
 	// Command is a shell command to run before the reboot.
 	Command                string
@@ -69,7 +70,7 @@ func RebootPhases() []phases.Phase[Task] {
 
 // StopPhases is node stop.
 func StopPhases() []phases.Phase[Task] {
-	return []phases.Phase[Task]{{Name: "stop", Title: "stop the control plane and etcd", Apply: stop}}
+	return []phases.Phase[Task]{{Name: "stop", Title: "stop the control plane and etcd", Apply: announceStop}}
 }
 
 // ResumePhases is node resume.

@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/quorum"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/outage"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/shared/membership"
 )
@@ -43,25 +43,32 @@ func (t *Task) withMember(ctx context.Context, f func(member) error) error {
 	return errors.New("etcd does not list this machine's member")
 }
 
-// checkQuorum refuses to stop a member that the quorum needs.
-func (t *Task) checkQuorum(ctx context.Context, verb string) error {
+const allowOutage = "to accept an outage: --allow-outage"
+
+// verdict asks whether the API works without this machine.
+func (t *Task) verdict(ctx context.Context) survival.Verdict {
+	node := &outage.Node{Name: t.Name, Member: t.Member, Etcd: t.Etcd}
+	if t.Restarter != nil {
+		node = t.Restarter.Dependencies(ctx)
+	}
+	if t.Member != nil {
+		node.MemberMayWork = func(ctx context.Context) bool { return !t.stopped(ctx) && t.memberMayRun(ctx) }
+	}
+	return node.Without(ctx, survival.Machine)
+}
+
+// mayStop refuses to stop a machine that the API needs.
+func (t *Task) mayStop(ctx context.Context, verb string) error {
 	if t.AllowOutage {
 		return nil
 	}
-	const allow = "to accept an outage: --allow-outage"
-	var own member
-	silent := t.withMember(ctx, func(m member) error {
-		own = m
-		return nil
-	})
-	switch quorum.Judge(own.report, silent, quorum.WithID(own.ID), func() bool { return !t.stopped(ctx) && t.memberMayRun(ctx) }) {
-	case quorum.Unknown:
-		return phases.CodeUnsafe.Fault("cannot tell whether etcd needs this machine", silent).With(
-			nodeinfo.Here.Run("see why", "hactl etcd status"),
-			nodeinfo.Say(allow))
-	case quorum.Needed:
-		what, fixes := membership.Pause(own.report, verb)
-		return phases.CodeUnsafe.Fault(what, nil, append(fixes, allow)...)
+	verdict := t.verdict(ctx)
+	what, fixes := outage.Describe(verdict, verb)
+	if verdict.Refuses() {
+		return phases.CodeUnsafe.Fault(what, nil, append(fixes, allowOutage)...)
+	}
+	if verdict.Answer == survival.Unknown && t.Virtual == nil { // otherwise passAddress finds out
+		phases.Warn(ctx, what)
 	}
 	return nil
 }

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/outage"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 )
@@ -15,16 +17,26 @@ import (
 // grace is how long a component may take to end.
 const grace = 3 * time.Second
 
+// announceLimit is how long node stop looks for a reason to warn. Recoveries wait for it.
+const announceLimit = 3 * time.Second
+
 func preflight(ctx context.Context, t *Task) error {
-	if t.Member != nil {
-		if err := t.checkQuorum(ctx, "reboots"); err != nil {
-			return err
-		}
+	hasOwnEndpoint := len(t.Balancers) > 0 && t.Virtual == nil
+	if hasOwnEndpoint && !t.AllowOutage {
+		phases.Warn(ctx, "this load balancer has no virtual address, so clients that use it lose the API while it reboots")
 	}
-	if t.Restarter == nil {
-		return nil
+	return t.mayStop(ctx, "reboots")
+}
+
+// announceStop says what the API loses. The user has accepted that with --yes.
+func announceStop(ctx context.Context, t *Task) error {
+	limited, cancel := context.WithTimeout(ctx, announceLimit)
+	defer cancel()
+	if v := t.verdict(limited); v.Answer != survival.Yes && limited.Err() == nil {
+		what, _ := outage.Describe(v, "is stopped")
+		phases.Warn(ctx, what)
 	}
-	return t.Restarter.CheckShutdown(ctx)
+	return stop(ctx, t)
 }
 
 // stopped reports whether an earlier run has stopped the kubelet or etcd.
@@ -54,10 +66,13 @@ func runCommand(ctx context.Context, t *Task) error {
 
 func handOver(ctx context.Context, t *Task) error {
 	// Others may have failed during the drain.
-	if err := preflight(ctx, t); err != nil {
+	if err := t.mayStop(ctx, "reboots"); err != nil {
 		return err
 	}
 	if err := t.note(ctx, func(n *Note) { n.Stopped = true }); err != nil {
+		return err
+	}
+	if err := t.passAddress(ctx); err != nil {
 		return err
 	}
 	switch {

@@ -81,7 +81,7 @@ func (r *reload) preflight(ctx context.Context, t *Task) error {
 	slices.Sort(r.readers) // which puts the runtime before the kubelet
 	r.readers = slices.Compact(r.readers)
 	if slices.ContainsFunc(r.readers, t.isEtcdHostMember) {
-		return t.checkQuorum(ctx, "restarts")
+		return t.mayStop(ctx, "restarts")
 	}
 	if pods := r.pods(); len(pods) > 0 && t.Restarter != nil {
 		return t.Restarter.Check(ctx, pods...)

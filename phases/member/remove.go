@@ -147,7 +147,7 @@ func observeRemove(ctx context.Context, t *RemoveTask) (phases.State, error) {
 		return phases.Done, nil
 	}
 	state := phases.Missing
-	_ = t.ask(ctx, *id, func(r *membership.Removal) (err error) {
+	_ = t.ask(ctx, *id, func(r *membership.Removal, _ etcd.Report) (err error) {
 		state, err = r.Observe(ctx)
 		return err // what an error means is decided in Apply
 	})
@@ -156,7 +156,7 @@ func observeRemove(ctx context.Context, t *RemoveTask) (phases.State, error) {
 
 // ask runs f with the removal of this node's member. It asks every endpoint
 // that the cluster or the manifest names.
-func (t *RemoveTask) ask(ctx context.Context, id identity, f func(*membership.Removal) error) (err error) {
+func (t *RemoveTask) ask(ctx context.Context, id identity, f func(*membership.Removal, etcd.Report) error) (err error) {
 	endpoints := t.endpoints(ctx, id)
 	if len(endpoints) == 0 {
 		return etcd.ErrUnreachable
@@ -172,10 +172,17 @@ func (t *RemoveTask) ask(ctx context.Context, id identity, f func(*membership.Re
 	}
 	r := &membership.Removal{Etcd: cluster, Is: id.is, Data: id.data, Limit: t.Timeouts.Etcd}
 	r.Unsafe = func(m etcd.Member, err error) error { return &refusal{t.unsafe(m, v.Report, err)} }
-	if err := r.Check(v.Report); err != nil {
+	err = r.Check(v.Report)
+	if err != nil && len(v.Report.Dead()) > 0 { // they may only have been slow
+		if later, laterErr := etcd.ConfirmHealth(ctx, cluster); laterErr == nil {
+			v.Report = later
+			err = r.Check(later)
+		}
+	}
+	if err != nil {
 		return err
 	}
-	return f(r)
+	return f(r, v.Report)
 }
 
 // refusal is a removal that the cluster would not survive.
@@ -208,7 +215,10 @@ func applyRemove(ctx context.Context, t *RemoveTask) error {
 	if err != nil || id == nil {
 		return err
 	}
-	err = t.ask(ctx, *id, func(r *membership.Removal) error {
+	err = t.ask(ctx, *id, func(r *membership.Removal, report etcd.Report) error {
+		if cutOff, is := errors.AsType[*phases.Fault](r.Confirm(ctx, report)); is {
+			return &refusal{cutOff.With(forceReset())}
+		}
 		if t.Leave != nil && len(r.Members) > 0 {
 			if err := t.Leave(ctx); err != nil {
 				phases.Warn(ctx, "the API server of this node ends only later: "+err.Error())
@@ -258,7 +268,11 @@ func (t *RemoveTask) unsafe(own etcd.Member, r etcd.Report, err error) *phases.F
 	for _, m := range dead {
 		f.With(nodeinfo.RemoveLost("bring "+m.Name+" back, or remove it first", m.Title()))
 	}
-	return f.With(nodeinfo.Here.Run("to reset all the same, which stops the API of the whole cluster", "hactl reset --force"))
+	return f.With(forceReset())
+}
+
+func forceReset() nodeinfo.Action {
+	return nodeinfo.Here.Run("to reset all the same, which stops the API of the whole cluster", "hactl reset --force")
 }
 
 // cannotAsk refuses to continue when no member confirms the removal.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -52,6 +53,11 @@ func (t *Task) alive(ctx context.Context, node *corev1.Node, own []etcd.MemberHe
 		return nil
 	}
 	cost := t.cost()
+	if t.Outage != nil && !t.Result.Worker {
+		if verdict := t.Outage(ctx); verdict.Answer != survival.Yes {
+			cost += "; clients may lose the API, because " + phases.Foreign(verdict.Why)
+		}
+	}
 	if t.Force {
 		phases.WarnAs(ctx, nodeinfo.WarnStillAlive, fmt.Sprintf("%s is alive (%s): %s", t.Name, strings.Join(signs, ", "), cost))
 		return nil

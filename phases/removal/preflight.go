@@ -112,7 +112,7 @@ func (t *Task) checkEtcd(ctx context.Context) (etcd.Report, error) {
 		return r, phases.CodeFailed.Fault("etcd cannot be asked for its members", err).With(
 			nodeinfo.Here.Run("run this on a control-plane node whose etcd runs", "crictl ps -a --name etcd"))
 	}
-	return r, t.Result.Check(r)
+	return r, t.Result.Confirm(ctx, r)
 }
 
 // unsafe explains etcd.ErrQuorum and etcd.ErrLastVoter.

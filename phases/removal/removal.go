@@ -10,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -33,6 +34,8 @@ type Task struct {
 	PoweredOff bool
 	// Silent says that the node's etcd member did not answer before it was lost.
 	Silent bool
+	// Outage asks whether the API works without the node's API server and load balancer. It may be nil.
+	Outage func(context.Context) survival.Verdict
 	// EtcdLimit is how long etcd may take for a change of membership, and
 	// APILimit how long the API server may take for a call; zero means no
 	// limit.

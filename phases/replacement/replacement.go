@@ -18,7 +18,9 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/outage"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/staticpods"
@@ -188,6 +190,12 @@ func (t *Task) check(ctx context.Context) (id uint64, err error) {
 		if err != nil {
 			return err
 		}
+		isOwn := func(m etcd.Member) bool { return t.isOwn(etcd.MemberHealth{Member: m}) }
+		seen := outage.Glance(ctx, c, r)
+		if t.Force { // otherwise only a member that does not work is replaced
+			seen.Watch(ctx, c)
+		}
+		verdict := seen.Picture(t.Member, isOwn).Without(survival.Loss{Host: t.Member, Parts: survival.Membership})
 		working, taken := false, false
 		r.Members = slices.DeleteFunc(slices.Clone(r.Members), func(m etcd.MemberHealth) bool {
 			hasMoved := m.Err != nil && data != nil && data.Member == m.ID // etcd lists it at its old address
@@ -209,6 +217,8 @@ func (t *Task) check(ctx context.Context) (id uint64, err error) {
 		case !r.HasQuorum() || !r.MayAdd():
 			return phases.CodeUnsafe.Fault(fmt.Sprintf("etcd cannot replace a member now: %d of the %d others answer", healthy, all), nil,
 				"bring back "+etcd.Describe(etcd.Others(r.Dead(), 0)...)+", "+again)
+		case verdict.Refuses():
+			return phases.CodeUnsafe.Fault("etcd would lose its quorum without this member: "+phases.Foreign(verdict.Why), nil, verdict.Fixes...)
 		case working && !t.Force:
 			return phases.CodeUnsafe.Fault("etcd member "+t.Member+" works", nil, "to replace it all the same: --force")
 		}

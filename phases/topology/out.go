@@ -76,7 +76,7 @@ func checkUnused(ctx context.Context, t *Task) error {
 	if own && !nodefiles.Any(ctx, t.Host, manifest, Left) {
 		return phases.CodeUnsafe.Fault("the member of etcd on this node is not a static pod", nil, "take it over first: hactl etcd move in")
 	}
-	return t.removal().Check(t.Report)
+	return t.removal().Confirm(ctx, t.Report)
 }
 
 func (t *Task) removal() *membership.Removal {

@@ -127,7 +127,7 @@ func (t *Takeover) handOver(ctx context.Context) error {
 	if err := t.checkMembers(ctx); err != nil {
 		return err
 	}
-	what, _ := membership.Pause(t.Report, "restarts") // all members answer, so there are fewer than three
+	what, _ := membership.AskPause(ctx, t.Etcd, t.Report, "restarts")
 	if what != "" && !t.AllowOutage {
 		return phases.CodeUnsafe.Fault(what, nil, "to accept an outage of about half a minute: --allow-outage")
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/membership"
 )
 
 func observeSizes(ctx context.Context, t *Task) (phases.State, error) {
@@ -111,7 +112,7 @@ func (t *Task) inSync(ctx context.Context) (r etcd.Report, err error) {
 			if r, err = t.Etcd.Health(ctx); err != nil {
 				return false, err.Error(), ignoreTransient(err)
 			}
-			if risk = t.mayPause(r); risk != nil {
+			if risk = t.mayPause(membership.Pause(r, defragments)); risk != nil {
 				return false, risk.Error(), nil
 			}
 			for _, m := range r.Members {

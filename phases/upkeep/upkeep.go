@@ -116,7 +116,7 @@ func unneeded(t *Task) string {
 
 // inspect reads the health of etcd, and refuses an etcd that cannot change anything.
 func (t *Task) inspect(ctx context.Context) (etcd.Report, error) {
-	r, err := etcd.AwaitHealth(ctx, t.Etcd)
+	r, err := etcd.ConfirmHealth(ctx, t.Etcd)
 	if err == nil {
 		err = t.Data.Check(r)
 	}
@@ -147,7 +147,7 @@ func checkPause(ctx context.Context, t *Task) error {
 	if err != nil || unneeded(t) != "" {
 		return err
 	}
-	if err := t.mayPause(r); err != nil {
+	if err := t.mayPause(membership.AskPause(ctx, t.Etcd, r, defragments)); err != nil {
 		return err
 	}
 	for _, m := range r.Dead() {
@@ -156,10 +156,11 @@ func checkPause(ctx context.Context, t *Task) error {
 	return nil
 }
 
-// mayPause returns a fault if clients would notice that a member pauses. Those of a full
+const defragments = "is defragmented"
+
+// mayPause returns a fault for what clients would notice if a member paused. Those of a full
 // etcd have nothing to lose.
-func (t *Task) mayPause(r etcd.Report) error {
-	what, fixes := membership.Pause(r, "is defragmented")
+func (t *Task) mayPause(what string, fixes []string) error {
 	if what == "" || t.AllowOutage || t.full {
 		return nil
 	}

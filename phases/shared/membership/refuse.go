@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -8,7 +9,9 @@ import (
 
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/outage"
 	"github.com/hactl/hactl/phases/port/wait"
 )
 
@@ -139,19 +142,23 @@ func CheckQuorum(r etcd.Report) error {
 // prevent it; "" if they would notice nothing. The verb says what the member does:
 // "restarts".
 func Pause(r etcd.Report, verb string) (what string, fixes []string) {
-	all, healthy := r.Voters()
-	dead := etcd.Others(r.Dead(), 0)
+	return AskPause(context.Background(), nil, r, verb)
+}
+
+// AskPause is Pause that also asks the cluster for the links between its members.
+func AskPause(ctx context.Context, cluster etcd.Reporter, r etcd.Report, verb string) (what string, fixes []string) {
+	seen := outage.Glance(ctx, cluster, r)
+	seen.Watch(ctx, cluster)
+	picture := seen.Picture("", nil)
 	switch {
-	case healthy > etcd.Quorum(all):
+	case picture.Tolerance() > 0:
 		return "", nil
-	case all == 1:
+	case len(picture.Members) == 1:
 		return "this is the only member of etcd, so the whole cluster stands still while it " + verb, nil
-	case len(dead) > 0:
-		fixes = []string{"bring back " + etcd.Describe(dead...)}
-	default:
-		fixes = []string{"add a member: etcd with two members tolerates no failure"}
 	}
-	return fmt.Sprintf("etcd would lose its quorum while a member %s: %d of %d voting members answer", verb, healthy, all), fixes
+	verdict := survival.Verdict{Answer: survival.No, Need: survival.Quorum}
+	verdict.Why, verdict.Fixes = picture.DescribeQuorum()
+	return outage.Describe(verdict, verb)
 }
 
 // twoClusters is the fault of etcd.ErrClusters.

@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/outage"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/roster"
 )
@@ -59,6 +61,26 @@ func (r *Removal) Check(report etcd.Report) error {
 	}
 	r.VotersAfter, _ = report.Voters()
 	return nil
+}
+
+// Confirm is Check for a command that is about to remove the members. It also asks whether those that
+// would remain reach each other. That refusal is a fault that wraps etcd.ErrQuorum.
+func (r *Removal) Confirm(ctx context.Context, report etcd.Report) error {
+	if err := r.Check(report); err != nil || len(r.Members) == 0 {
+		return err
+	}
+	const leaving = "leaving"
+	seen := outage.Glance(ctx, r.Etcd, report)
+	if report.Answers(r.Members[0].ID) {
+		seen.Watch(ctx, r.Etcd)
+	}
+	picture := seen.Picture(leaving, r.Is)
+	verdict := picture.Without(survival.Loss{Host: leaving, Parts: survival.Membership})
+	if !verdict.Refuses() {
+		return nil
+	}
+	return phases.CodeUnsafe.Fault("etcd would lose its quorum without "+r.Members[0].Title()+": "+phases.Foreign(verdict.Why),
+		etcd.ErrQuorum, verdict.Fixes...)
 }
 
 // Observe returns Done if etcd lists none of the members.

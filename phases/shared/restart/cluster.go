@@ -7,18 +7,17 @@ import (
 	"time"
 
 	coordinationv1 "k8s.io/api/coordination/v1"
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/quorum"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/outage"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/etcdservice"
 	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 )
 
@@ -26,6 +25,8 @@ import (
 type cluster struct {
 	own kube.API // this node's, nil if it does not answer
 	api kube.API // another node's, nil if none is ready
+
+	servers *outage.Servers
 }
 
 // any returns an API server that answers, nil if there is none.
@@ -53,75 +54,57 @@ func (o *others) Get(ctx context.Context, obj kube.Object) error {
 	return err
 }
 
-// survey finds the API servers that are ready. Busy ones are waited for: one that is taken for dead
-// is stopped without a drain, and a cluster that is loses the protection of its guards.
-func (r *Restarter) survey(ctx context.Context) *cluster {
-	c := &cluster{}
-	url := staticpods.ServerURL(ctx, r.Host)
-	own := r.API(url)
-	var pods []corev1.Pod
-	for _, api := range []kube.API{own, r.API("")} {
-		limited, cancel := context.WithTimeout(ctx, wait.Busy)
-		list, err := roster.Pods(limited, api, roster.APIServer)
-		cancel()
-		if err == nil {
-			if api == own {
-				c.own = own
-			}
-			pods = list
-			break
-		}
+// Dependencies returns this node as the source of what the API depends on.
+func (r *Restarter) Dependencies(ctx context.Context) *outage.Node {
+	n := &outage.Node{Name: r.Name, Server: staticpods.ServerURL(ctx, r.Host), API: r.API, Etcd: r.Etcd, Endpoint: r.Endpoint}
+	flags, err := r.memberFlags(ctx)
+	if n.Member = flags; err != nil && r.hasMember(ctx) {
+		n.Member = func(string) string { return "" }
+		n.Etcd = func(context.Context, []string) (etcd.Cluster, func() error, error) { return nil, nil, err }
 	}
-	asking, stop := context.WithCancel(phases.Reporting(ctx, "", func(phases.Event) {}, r.now))
-	defer stop()
-	ready := make(chan kube.API, len(pods))
-	asked := 0
-	for i := range pods {
-		other := roster.ServerURL(&pods[i])
-		if other == "" || other == url || pods[i].Spec.NodeName == r.Name {
-			continue
-		}
-		asked++
-		go func() {
-			api := r.API(other)
-			if kube.Confirm(asking, api).State != kube.Ready {
-				api = nil
-			}
-			ready <- api
-		}()
-	}
-	for ; asked > 0 && c.api == nil; asked-- {
-		c.api = <-ready
-	}
-	return c
+	n.MemberMayWork = r.ready
+	n.LinksWatched = &r.linksWatched
+	return n
 }
 
-// mayStop returns a fault if the cluster cannot do without this node's API server
+// survey finds the API servers that are ready.
+func (r *Restarter) survey(ctx context.Context) *cluster {
+	servers := r.Dependencies(ctx).FindServers(ctx)
+	return &cluster{own: servers.Own, api: servers.Other, servers: servers}
+}
+
+// mayStop returns a fault if the API cannot do without this node's API server
 // or, if withEtcd is set, without its member of etcd.
 func (r *Restarter) mayStop(ctx context.Context, cl *cluster, withEtcd bool) error {
+	loss := survival.Loss{Host: r.Name, Parts: survival.APIServer}
 	if withEtcd {
-		if err := r.mayStopEtcd(ctx); err != nil {
-			return err
-		}
+		loss.Parts |= survival.EtcdMember
 	}
+	verdict := r.Dependencies(ctx).Judge(ctx, cl.servers, loss)
+	what, fixes := outage.Describe(verdict, "restarts")
 	switch {
-	case cl.api != nil:
-		return nil
-	case cl.own == nil:
+	case verdict.RefusesRestart():
+		return r.outage(ctx, what, nil, fixes...)
+	case verdict.Answer != survival.Yes:
+		r.warnOnce(ctx, what)
+	case cl.any() == nil:
 		phases.Report(ctx, "the API does not answer, so the components are restarted without regard to other nodes")
-		return nil
 	}
-	return r.outage(ctx, "no other API server is ready, so clients cannot reach the API while this one restarts", nil)
+	return nil
+}
+
+func (r *Restarter) warnOnce(ctx context.Context, what string) {
+	if !slices.Contains(r.warned, what) {
+		phases.Warn(ctx, what)
+		r.warned = append(r.warned, what)
+	}
 }
 
 // outage returns a fault for a restart that clients would notice, unless the user
 // allows it.
 func (r *Restarter) outage(ctx context.Context, what string, why error, fixes ...string) error {
 	if r.AllowOutage {
-		if !slices.Contains(r.warned, what) {
-			phases.Warn(ctx, what)
-			r.warned = append(r.warned, what)
-		}
+		r.warnOnce(ctx, what)
 		return nil
 	}
 	return phases.CodeUnsafe.Fault(what, why, append(fixes, "to accept an outage of some seconds: "+r.AllowFlag)...)
@@ -130,27 +113,16 @@ func (r *Restarter) outage(ctx context.Context, what string, why error, fixes ..
 // member connects to etcd and finds this node's member in its report. The error is
 // that of the connection, or says that etcd does not list the member.
 func (r *Restarter) member(ctx context.Context, f func(etcd.Cluster, etcd.Report, etcd.MemberHealth) error) error {
-	return r.memberBy(ctx, etcd.AwaitHealth, f)
-}
-
-// memberBy is member with another way to get the report.
-func (r *Restarter) memberBy(ctx context.Context, health func(context.Context, etcd.Reporter) (etcd.Report, error), f func(etcd.Cluster, etcd.Report, etcd.MemberHealth) error) error {
-	flags, err := membership.ReadFlags(ctx, r.Host, config.ManifestsDir)
+	flags, err := r.memberFlags(ctx)
 	if err != nil {
 		return err
-	}
-	if service := etcdservice.Find(ctx, r.Host); flags == nil && service != nil {
-		flags = service.Flag
-	}
-	if flags == nil {
-		return errors.New("this node has no member of etcd")
 	}
 	c, hangUp, err := r.Etcd(ctx, []string{flags("advertise-client-urls")})
 	if err != nil {
 		return err
 	}
 	defer func() { _ = hangUp() }()
-	report, err := health(ctx, c)
+	report, err := etcd.AwaitHealth(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -162,34 +134,15 @@ func (r *Restarter) memberBy(ctx context.Context, health func(context.Context, e
 	return errors.New("etcd does not list this node's member")
 }
 
-// mayStopEtcd returns a fault if etcd would lose its quorum without this node's member, or may.
-func (r *Restarter) mayStopEtcd(ctx context.Context) error {
-	health := etcd.ConfirmHealth
-	if r.AllowOutage { // then only a warning depends on it
-		health = etcd.AwaitHealth
+func (r *Restarter) memberFlags(ctx context.Context) (membership.Flags, error) {
+	flags, err := membership.ReadFlags(ctx, r.Host, config.ManifestsDir)
+	if err != nil || flags != nil {
+		return flags, err
 	}
-	var report etcd.Report
-	var own uint64
-	silent := r.memberBy(ctx, health, func(_ etcd.Cluster, found etcd.Report, m etcd.MemberHealth) error {
-		report, own = found, m.ID
-		return nil
-	})
-	switch quorum.Judge(report, silent, quorum.WithID(own), func() bool { return r.servesEtcd(ctx) }) {
-	case quorum.Needed:
-		what, fixes := membership.Pause(report, "restarts")
-		return r.outage(ctx, what, nil, fixes...)
-	case quorum.Unknown:
-		return r.outage(ctx, "cannot tell whether etcd needs this node's member", silent, "see why: hactl etcd status")
+	if service := etcdservice.Find(ctx, r.Host); service != nil {
+		return service.Flag, nil
 	}
-	if silent != nil {
-		phases.Report(ctx, "etcd does not answer, so its member is restarted without regard to the others: "+silent.Error())
-	}
-	return nil
-}
-
-// servesEtcd reports whether this node's member is healthy, and its API server shows that it has clients.
-func (r *Restarter) servesEtcd(ctx context.Context) bool {
-	return r.works(ctx, etcdPod) && r.ready(ctx)
+	return nil, errors.New("this node has no member of etcd")
 }
 
 // moveLeader makes another member the leader of etcd, if this node's leads.

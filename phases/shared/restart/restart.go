@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -20,7 +22,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/symptom"
 )
 
-// Restarter restarts static pods of this node. All fields but Now and Metrics are required.
+// Restarter restarts static pods of this node. All fields but Now, Metrics and Endpoint are required.
 type Restarter struct {
 	staticpods.Node
 	// Hostname is the machine's, which controller-manager and scheduler put into
@@ -34,6 +36,8 @@ type Restarter struct {
 	API func(url string) kube.API
 	// Etcd connects to the etcd of the cluster.
 	Etcd membership.Dial
+	// Endpoint returns who holds the addresses of the endpoint, and who could.
+	Endpoint func(context.Context, kube.API, []nodeinfo.KubeVIP) []survival.Address
 	// Healthy gets a health URL without verifying the server's certificate. It
 	// returns nil for status 200.
 	Healthy func(ctx context.Context, url string) error
@@ -44,6 +48,8 @@ type Restarter struct {
 	AllowOutage bool
 	AllowFlag   string
 	Now         func() time.Time // nil means time.Now
+
+	linksWatched bool
 
 	warned []string // the outages that were reported
 	worked string   // the container of the API server that has worked last
@@ -159,7 +165,7 @@ func (r *Restarter) restartServing(ctx context.Context, cl *cluster, withEtcd bo
 }
 
 // takeTurn waits until no other node changes its part of the control plane, and checks
-// again that this one may stop. Held ends if the turn is lost.
+// again that this one may stop. It then moves kube-vip's address away. Held ends if the turn is lost.
 func (r *Restarter) takeTurn(ctx context.Context, cl *cluster, withEtcd bool) (held context.Context, end func(), err error) {
 	if cl.api == nil {
 		return ctx, func() {}, nil
@@ -169,7 +175,10 @@ func (r *Restarter) takeTurn(ctx context.Context, cl *cluster, withEtcd bool) (h
 		return held, end, err
 	}
 	// Others may have failed or begun while this node waited.
-	if err = r.mayStop(ctx, r.survey(ctx), withEtcd); err != nil {
+	if err = r.mayStop(ctx, r.survey(ctx), withEtcd); err == nil {
+		err = r.MoveAddress(held)
+	}
+	if err != nil {
 		end()
 	}
 	return held, end, err

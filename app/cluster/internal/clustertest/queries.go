@@ -53,7 +53,7 @@ var queries = commands{
 	"status":       (*process).status,
 	"upgrade plan": (*process).upgradePlan,
 	"etcd status": func(p *process) error {
-		p.result = encode(p.etcd())
+		p.result = encode(p.seenEtcd())
 		return nil
 	},
 	"config print cluster": func(p *process) error {
@@ -90,6 +90,7 @@ func (p *process) facts() error {
 	}
 	_ = json.Unmarshal([]byte(p.m.Disk[nodeinfo.MovesFile]), &f.Moves) // mostly there is none
 	p.addKubeVIPFacts(&f)
+	f.EtcdStalled = p.stalledPeers(p.m)
 	if !p.has("--software") {
 		f.Software = nil
 	}
@@ -133,7 +134,7 @@ func (w *World) etcd() health.Etcd {
 }
 
 func (p *process) status() error {
-	r := &health.Report{At: time.Now(), Node: p.m.Hostname, Etcd: p.etcd()}
+	r := &health.Report{At: time.Now(), Node: p.m.Hostname, Etcd: p.seenEtcd()}
 	if url := p.m.Cluster.Server; url != "" {
 		r.APIServers.Items = []health.APIServer{{URL: url, State: health.OK}}
 		if !p.Leads(url) {

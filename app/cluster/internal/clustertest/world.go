@@ -113,6 +113,10 @@ type Machine struct {
 	DiskFull, MemberDown bool
 	// KubeVIPExits makes its kube-vip exit after each start.
 	KubeVIPExits bool
+	// MemberSlow makes its member miss the usual time limit of other hosts' questions.
+	MemberSlow bool
+	// CutFrom is a host whose member its own cannot reach, or "". Both still reach all others.
+	CutFrom string
 	// Spoil changes the files that leave it; it may be nil.
 	Spoil func(content string) string
 	// Lie changes the facts that it reports; it may be nil.

@@ -120,6 +120,7 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nod
 			}
 		}
 		o.etcd(ctx)
+		addWitnesses(ctx, f, s, &o.state)
 	}
 	return &o.state, e, context.Cause(ctx)
 }

@@ -68,6 +68,7 @@ func (o *observer) observe(ctx context.Context) (*view.State, error) {
 	if c := o.state.Cluster; o.state.Etcd == nil && o.depth == Full && c != nil && listsEtcdHosts(o.spec) && c.Status.Datastore == nil && !c.Status.Etcd.External {
 		o.state.Etcd = &c.Status.Etcd // they join it, or have left it
 	}
+	addWitnesses(ctx, o.fleet, o.spec, &o.state)
 	return &o.state, cmp.Or(context.Cause(ctx), err)
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -20,16 +21,17 @@ type forecast struct {
 	servers   map[string]*apiServer
 	balancers map[string]*balancer // those that run
 	// owners has the control plane of each address, and everBalanced what balancers have ever served.
-	// Any other address is taken to belong to a load balancer of the user's, which follows by itself.
+	// Any other address that is not floating is taken to belong to a load balancer of the user's, which follows by itself.
 	owners       map[netip.Addr]string
 	everBalanced map[config.HostPort]bool
+	floating     map[config.HostPort]*floatingAddress
 
 	endpoint route
 	uses     map[string]route // by Node
 	// earlier are the routes of Nodes that may not have followed a change of the endpoint.
 	earlier map[string]route
 
-	voters  map[string]bool // whether each member of etcd answers, by the name of its host
+	etcd    survival.Picture // has only members
 	stacked bool
 	// keyHolders has the places of the copies of each of the sharedKeys.
 	keyHolders map[string]map[string]bool
@@ -44,7 +46,8 @@ type forecast struct {
 // apiServer counts even if it does not work now, because it may only be slow.
 type apiServer struct {
 	address netip.Addr
-	works   bool
+	state   survival.State
+	members []string // those of etcd that it uses; nil means any
 }
 
 type balancer struct {
@@ -58,7 +61,7 @@ func newForecast(b *checker) *forecast {
 		checker: b, hosts: map[string]spec.Host{}, stacked: b.Stacked(),
 		servers: map[string]*apiServer{}, balancers: map[string]*balancer{}, owners: map[netip.Addr]string{},
 		everBalanced: map[config.HostPort]bool{}, uses: map[string]route{}, earlier: map[string]route{},
-		voters: map[string]bool{}, lowered: map[downgrade][]string{},
+		floating: map[config.HostPort]*floatingAddress{}, lowered: map[downgrade][]string{},
 	}
 	for _, h := range b.Spec.Hosts {
 		f.hosts[h.Name] = h
@@ -72,23 +75,30 @@ func newForecast(b *checker) *forecast {
 		if etcd == nil && c.Status.Datastore == nil {
 			etcd = &c.Status.Etcd
 		}
+		f.resolveEndpoint(c.Status)
 		f.readUses(c.Status)
-	}
-	if etcd != nil {
-		for _, m := range etcd.Members {
-			name := m.Title()
-			if h, listed := b.HostOfMember(m); listed {
-				name = h.Name
-			}
-			if m.Role != health.Learner {
-				f.voters[name] = m.Error == ""
-			}
-		}
 	}
 	f.keyHolders = f.readKeyHolders()
 	f.readServers()
 	f.readBalancers()
+	f.readFloating()
+	if etcd != nil {
+		f.readMembers(etcd)
+	}
 	return f
+}
+
+// resolveEndpoint gives a name the addresses that a control plane has found for it, if no others are known.
+func (f *forecast) resolveEndpoint(status *health.Status) {
+	_, notAnAddress := netip.ParseAddr(f.endpoint.Host)
+	if notAnAddress == nil || len(f.endpoint.addresses) > 0 || view.ServerOf(status.Endpoint) != f.endpoint.HostPort {
+		return
+	}
+	for _, a := range status.EndpointAddresses {
+		if address, err := netip.ParseAddr(a.Address); err == nil {
+			f.endpoint.addresses = append(f.endpoint.addresses, address)
+		}
+	}
 }
 
 func (f *forecast) readUses(status *health.Status) {
@@ -107,7 +117,7 @@ func (f *forecast) readServers() {
 		if h.Role == spec.ControlPlane {
 			f.owners[h.Address] = h.Name
 			if f.Observed.Hosts[h.Name].Joined() {
-				f.servers[h.Name] = &apiServer{address: h.Address}
+				f.servers[h.Name] = &apiServer{address: h.Address, state: survival.Unsure}
 			}
 		}
 	}
@@ -116,16 +126,21 @@ func (f *forecast) readServers() {
 	}
 	status := f.Observed.Cluster.Status
 	for _, n := range where(status.Nodes.Items, health.Node.ControlPlane) {
-		server := &apiServer{works: n.Ready}
+		server := &apiServer{state: survival.Unsure}
+		works := n.Ready
 		server.address, _ = netip.ParseAddr(n.Address)
 		for _, item := range where(status.APIServers.Items, func(s health.APIServer) bool { return s.Name == n.Name }) {
-			server.works = item.State == health.OK
+			works = item.State == health.OK
+			server.members = item.EtcdMembers
 			if advertised, err := netip.ParseAddr(view.ServerOf(item.URL).Host); err == nil {
 				server.address = advertised
 			}
 		}
 		f.owners[server.address] = n.Name
-		if server.works || !f.Gone(f.hosts[n.Name]) {
+		if works {
+			server.state = survival.Up
+		}
+		if works || !f.Gone(f.hosts[n.Name]) {
 			f.servers[n.Name] = server
 		}
 	}
@@ -178,16 +193,21 @@ func (f *forecast) apply(s step.Step) {
 		case step.RemovesNode:
 			f.dropNode(name)
 		case step.AddsMember:
-			f.voters[name] = true
+			f.addMember(name)
 		case step.RemovesMember:
-			delete(f.voters, name)
+			f.dropMember(name)
 		case step.MovesEtcd:
 			f.stacked = !f.stacked
+			for _, server := range f.servers {
+				server.members = nil
+			}
+		case step.Restarts:
+			f.restart(name, s)
 		case step.Stops:
 			delete(f.balancers, name)
-			f.setRunning(name, false)
+			f.setState(name, survival.Down)
 		case step.Resumes:
-			f.setRunning(name, true)
+			f.setState(name, survival.Up)
 		case step.StartsBalancer:
 			var virtualIP string
 			if address := f.Spec.VirtualIP(); address.IsValid() {
@@ -204,6 +224,14 @@ func (f *forecast) apply(s step.Step) {
 			}
 		}
 	}
+	f.followHolders(s)
+}
+
+// restart gives an API server the file's list of etcd hosts, unless it only reboots.
+func (f *forecast) restart(name string, s step.Step) {
+	if server := f.servers[name]; server != nil && !f.stacked && f.Intent == view.Converge && !s.Has(step.Reboots) {
+		server.members = nil
+	}
 }
 
 func (f *forecast) addNode(h spec.Host) {
@@ -211,18 +239,22 @@ func (f *forecast) addNode(h spec.Host) {
 	if h.Role != spec.ControlPlane {
 		return
 	}
-	f.servers[h.Name], f.owners[h.Address] = &apiServer{h.Address, true}, h.Name
+	f.servers[h.Name] = &apiServer{address: h.Address, state: survival.Up}
+	f.owners[h.Address] = h.Name
 	if f.stacked {
-		f.voters[h.Name] = true
+		f.addMember(h.Name)
 	}
 }
 
-func (f *forecast) setRunning(name string, running bool) {
-	if _, isVoter := f.voters[name]; isVoter {
-		f.voters[name] = running
+func (f *forecast) setState(name string, state survival.State) {
+	f.etcd = f.etcd.Clone()
+	for i, m := range f.etcd.Members {
+		if m.Host == name {
+			f.etcd.Members[i].State = state
+		}
 	}
 	if server := f.servers[name]; server != nil {
-		server.works = running
+		server.state = state
 	}
 }
 
@@ -230,23 +262,15 @@ func (f *forecast) dropNode(name string) {
 	delete(f.uses, name)
 	delete(f.earlier, name)
 	delete(f.servers, name)
+	for _, a := range f.floating {
+		a.drop(name)
+	}
 	if f.stacked {
-		delete(f.voters, name)
+		f.dropMember(name)
 	}
 }
 
 func (f *forecast) follow(name string) {
 	f.uses[name] = f.endpoint
 	delete(f.earlier, name)
-}
-
-// hasQuorum reports whether most voters answer, even without the named one.
-func (f *forecast) hasQuorum(without string) bool {
-	answering := 0
-	for name, answers := range f.voters {
-		if answers && name != without {
-			answering++
-		}
-	}
-	return answering > len(f.voters)/2
 }

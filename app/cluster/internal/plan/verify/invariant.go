@@ -5,7 +5,6 @@ package verify
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,8 +14,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // Invariant is something that holds after every step of every plan. No planner checks one: Check
@@ -153,19 +152,19 @@ func (c *checker) withPartners(v *Violation) []*Violation {
 
 // advance gives the forecast the effect of a step, and judges the result.
 func (f *forecast) advance(t step.Task, s step.Step) *Violation {
-	hadQuorum, before := f.hasQuorum(""), map[string][]way{}
+	members, before := f.etcd, map[string]survival.Picture{}
 	concernsRoutes := t.Role != spec.Worker || f.servers[t.Host] != nil
 	if concernsRoutes {
 		for _, r := range f.routes() {
-			before[r.key()] = f.ways(r)
+			before[r.key()] = f.picture(r)
 		}
 	}
 	f.apply(s)
 	if f.Intent == view.Destroy {
 		return nil
 	}
-	if f.checks(Quorum) && hadQuorum {
-		if v := f.checkQuorum(t, s); v != nil {
+	if f.checks(Quorum) {
+		if v := f.checkQuorum(t, s, members); v != nil {
 			return v
 		}
 	}
@@ -175,32 +174,10 @@ func (f *forecast) advance(t step.Task, s step.Step) *Violation {
 	if v := f.checkNeeds(s); v != nil || !concernsRoutes {
 		return v
 	}
-	if v := f.checkRoutes(t, before); v != nil {
+	if v := f.checkRoutes(t, s, before); v != nil {
 		return v
 	}
 	return f.checkOutage(s)
-}
-
-func (f *forecast) checkQuorum(t step.Task, s step.Step) *Violation {
-	var down []string
-	for _, name := range slices.Sorted(maps.Keys(f.voters)) {
-		if !f.voters[name] && name != t.Host {
-			down = append(down, name)
-		}
-	}
-	var fixes []string
-	why := fmt.Errorf("etcd has %d members", len(f.voters))
-	if len(down) > 0 {
-		why = fmt.Errorf("%w, and these do not vote: %s", why, phases.Foreign(report.Names(down, report.Most)))
-		fixes = []string{"first bring those back; see what is wrong: hactl cluster status"}
-	}
-	switch {
-	case !f.hasQuorum(""):
-		return Violates(t.Host, "etcd would lose its quorum without it", why, append(fixes, "remove absent: true from "+t.Host)...)
-	case s.Has(step.PausesMember, step.Reboots) && !f.Consent.AllowOutage && !f.hasQuorum(s.Host):
-		return Violates(s.Host, "etcd would have no quorum while it restarts", why, append(fixes, AllowOutageFix)...)
-	}
-	return nil
 }
 
 // leak returns a violation if a step gives a host a secret that it does not need.

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -72,53 +73,32 @@ func (f *forecast) users(r route) (names []string) {
 	return names
 }
 
-// way leads to an API server, through a load balancer host or not.
-type way struct{ balancer, server string }
-
-func (f *forecast) ways(r route) (list []way) {
-	for _, target := range r.targets() {
-		address, _ := netip.ParseAddr(target.Host)
-		owner := f.owners[address]
-		for name, server := range f.servers {
-			switch {
-			case address.IsValid() && owner != "":
-				if owner == name {
-					list = append(list, way{server: name})
-				}
-			case !f.everBalanced[target] || address.IsLoopback():
-				list = append(list, way{server: name})
-			default:
-				for via, lb := range f.balancers {
-					if slices.Contains(lb.fronts, target) && slices.Contains(lb.servers, server.address) {
-						list = append(list, way{via, name})
-					}
-				}
-			}
-		}
-	}
-	return list
+// leadsToServer reports whether a route leads to an API server that may work, other than that of one host.
+func (f *forecast) leadsToServer(r route, except string) bool {
+	p := f.picture(r)
+	p.Members = nil
+	p.Unlisted = ""
+	return p.After(survival.Loss{Host: except, Parts: survival.APIServer}).Has(survival.Endpoint) != survival.No
 }
 
-// works reports whether a route has a way to a working API server that avoids a host.
-func (f *forecast) works(r route, avoid string) bool {
-	return slices.ContainsFunc(f.ways(r), func(p way) bool {
-		return f.servers[p.server].works && (avoid == "" || p.server != avoid && p.balancer != avoid)
-	})
-}
-
-// checkRoutes finds a route from which a step has taken a way, and left none that is known to work.
-func (f *forecast) checkRoutes(t step.Task, before map[string][]way) *Violation {
+// checkRoutes finds a route from which a step has taken something, and left nothing that is known to work.
+func (f *forecast) checkRoutes(t step.Task, s step.Step, before map[string]survival.Picture) *Violation {
 	for i, r := range f.routes() {
 		had, existed := before[r.key()]
-		has := f.ways(r)
-		switch lost := slices.ContainsFunc(had, func(p way) bool { return !slices.Contains(has, p) }); {
-		case f.works(r, ""):
+		has := f.withoutQuorum(f.picture(r))
+		v := f.withoutQuorum(had).Becoming(has)
+		switch {
 		case i > 0 && f.Intent.Rescues(): // only a node's own word says that it uses this route
-		case !existed:
+		case !existed && has.Has(survival.Endpoint) != survival.Yes:
 			return Violates(t.Host, "the new endpoint "+r.String()+" would lead to no API server", nil,
 				"set controlPlaneEndpoint to an address of hosts that stay")
-		case lost:
-			return f.cutOff(f.hosts[t.Host], r, i == 0)
+		case v.Answer == survival.Yes || v.Need == survival.Quorum || s.Has(step.Stops) && t.Role != spec.LoadBalancer:
+		case !v.Refuses():
+			f.warnOfEndpoint()
+		default:
+			cut := f.cutOff(f.hosts[t.Host], r, i == 0)
+			cut.Fault.Fixes = f.fixesOf(v, cut.Fault.Fixes...)
+			return cut
 		}
 	}
 	return nil
@@ -161,22 +141,12 @@ func (f *forecast) checkNeeds(s step.Step) *Violation {
 	if s.Action != step.Join { // nodes learn of the new endpoint through the old one
 		needed = f.route(f.EndpointOf(f.Observed.Cluster.Config))
 	}
-	if slices.ContainsFunc(f.ways(needed), func(p way) bool { return s.Action != step.Join || p.server != s.Host }) {
+	joining := ""
+	if s.Action == step.Join {
+		joining = s.Host
+	}
+	if f.leadsToServer(needed, joining) {
 		return nil
 	}
 	return Violates(s.Host, "it needs the endpoint "+needed.String()+", which leads to no API server", nil, view.LostEndpointFix)
-}
-
-// checkOutage refuses a restart for which no other host stands in.
-func (f *forecast) checkOutage(s step.Step) *Violation {
-	switch alone := f.works(f.endpoint, "") && !f.works(f.endpoint, s.Host); {
-	case !s.Has(step.Restarts) || f.Consent.AllowOutage:
-	case f.servers[s.Host] != nil && len(f.servers) == 1:
-		return Violates(s.Host, "the API may be unavailable while it restarts", errors.New("it is the only control plane"), AllowOutageFix)
-	case alone && s.Has(step.Reboots):
-		return Violates(s.Host, "no other host can serve the endpoint "+f.endpoint.String()+" while it reboots", nil, AllowOutageFix)
-	case alone && f.servers[s.Host] != nil:
-		f.note("only %s serves the endpoint, so clients have to wait if its API server restarts", s.Host)
-	}
-	return nil
 }

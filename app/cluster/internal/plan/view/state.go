@@ -29,6 +29,8 @@ type State struct {
 	Unavailable error
 	// Etcd is what the hosts with the role etcd say about themselves, or nil.
 	Etcd *health.Etcd
+	// Witnesses are the reports on etcd of the hosts whose members the first report leaves in doubt, by host.
+	Witnesses map[string]health.Etcd
 }
 
 // HostState is what one host reports.

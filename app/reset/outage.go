@@ -1,0 +1,61 @@
+package reset
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/survival"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/cleanup"
+	"github.com/hactl/hactl/phases/loadbalancer"
+	"github.com/hactl/hactl/phases/member"
+	"github.com/hactl/hactl/phases/shared/staticpods"
+)
+
+// forcedLimit is how long a reset with --force looks for a reason to warn. Recoveries wait for it.
+const forcedLimit = 3 * time.Second
+
+// stopsServing reports whether a phase ends this node's API server or its load balancer.
+func stopsServing(phase string) bool {
+	return slices.Contains([]string{member.RemovePhase().Name, loadbalancer.RemovePhase().Name, cleanup.Phase().Name}, phase)
+}
+
+// checkOutage refuses to take the API from the other control planes. The last one may go, which ends the
+// cluster. The phase that removes the member asks about etcd.
+func (r *resetter) checkOutage(ctx context.Context, notify func(phases.Event)) error {
+	c := r.in.Config
+	stopsNothing := len(r.in.Only) > 0 && !slices.ContainsFunc(r.in.Only, stopsServing)
+	if stopsNothing || staticpods.ServerURL(ctx, r.Host) == "" {
+		return nil
+	}
+	if c.Force {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, forcedLimit)
+		defer cancel()
+	}
+	restarter, err := r.Restarter(ctx, c.CertificatesDir, false)
+	if err != nil {
+		return nil // the phases report what is wrong with this machine
+	}
+	node := restarter.Dependencies(ctx)
+	servers := node.FindServers(ctx)
+	if !node.HasOthers(servers) {
+		return nil
+	}
+	verdict := node.Judge(ctx, servers, survival.Loss{Host: node.Name, Parts: survival.APIServer | survival.Balancer})
+	reason := phases.Foreign(verdict.Why)
+	switch {
+	case verdict.Answer == survival.Yes || ctx.Err() != nil:
+	case !verdict.Refuses():
+		notify(r.Warning(reason + ", so clients may lose the API"))
+	case c.Force:
+		notify(r.Warning("--force: " + reason + ", so clients lose the API"))
+	default:
+		return phases.CodeUnsafe.Fault("clients would lose the API without "+node.Name, errors.New(reason), verdict.Fixes...).With(
+			nodeinfo.Here.Run("to reset all the same", "hactl reset --force"))
+	}
+	return nil
+}

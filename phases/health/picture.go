@@ -1,0 +1,111 @@
+package health
+
+import (
+	"slices"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/survival"
+	"github.com/hactl/hactl/phases"
+)
+
+// NeededHost is a host without which the API does not work, or may not.
+type NeededHost struct {
+	Host string `json:"host"`
+	survival.Verdict
+}
+
+// Picture returns the voting members. Each has its own name as that of its host.
+func (e *Etcd) Picture() survival.Picture {
+	p := survival.Picture{Unlisted: e.Error}
+	for _, m := range e.Members {
+		if m.Role == Learner {
+			continue
+		}
+		member := survival.Member{Name: m.Title(), Host: m.Title(), State: survival.Up, Leader: m.Role == Leader, Led: m.Led, Peers: m.Peers}
+		if m.Error != "" {
+			member.State = survival.Down
+		}
+		p.Members = append(p.Members, member)
+	}
+	return p.Reconciled()
+}
+
+// Picture returns what the API depends on, as far as this node has seen it.
+func (r *Report) Picture() survival.Picture {
+	p := r.Etcd.Picture()
+	for _, m := range r.Etcd.Members {
+		node := slices.IndexFunc(r.Nodes.Items, func(n Node) bool { return runsOn(m, n) })
+		voter := slices.IndexFunc(p.Members, func(v survival.Member) bool { return v.Name == m.Title() })
+		if node >= 0 && voter >= 0 {
+			p.Members[voter].Host = r.Nodes.Items[node].Name
+		}
+	}
+	for _, s := range r.APIServers.Items {
+		if s.Name != "" {
+			p.Servers = append(p.Servers, survival.Server{Host: s.Name, State: s.State.certainty(), Members: s.EtcdMembers})
+		}
+	}
+	p.Addresses = r.EndpointAddresses
+	return p.Reconciled()
+}
+
+// certainty takes a server that is late or not ready for one that may work in a moment.
+func (r Reach) certainty() survival.State {
+	switch r {
+	case OK:
+		return survival.Up
+	case NotReady, Timeout:
+		return survival.Unsure
+	}
+	return survival.Down
+}
+
+// Weigh asks the rule about each host of a picture, which may know more than this node has seen.
+func (r *Status) Weigh(p survival.Picture) {
+	r.learnLinks(p)
+	r.Needed = nil
+	for _, host := range p.Hosts() {
+		if verdict := p.Without(survival.Loss{Host: host, Parts: survival.Machine}); verdict.Answer != survival.Yes {
+			r.Needed = append(r.Needed, NeededHost{host, verdict})
+		}
+	}
+}
+
+// learnLinks takes over the broken links that the members' own hosts have noticed before etcd.
+func (r *Status) learnLinks(p survival.Picture) {
+	known := r.Etcd.Picture().BrokenLinks()
+	for _, link := range p.BrokenLinks() {
+		if slices.Contains(known, link) {
+			continue
+		}
+		for i, m := range r.Etcd.Members {
+			if at := slices.IndexFunc(p.Members, func(v survival.Member) bool { return v.Name == m.Title() }); at >= 0 {
+				r.Etcd.Members[i].Peers = p.Members[at].Peers
+			}
+		}
+		r.Etcd.weigh()
+		r.Findings = slices.Insert(r.Findings, 0, linkFinding(link))
+		r.Healthy = false
+	}
+}
+
+// String says why the API needs the host.
+func (h NeededHost) String() string {
+	if h.Answer == survival.Unknown {
+		return "the API may need " + h.Host + ": " + phases.Foreign(h.Why)
+	}
+	return "the API needs " + h.Host + ": " + phases.Foreign(h.Why)
+}
+
+// LinkFindings names the members that run, but cannot reach each other.
+func (e *Etcd) LinkFindings() (list []phases.Finding) {
+	for _, link := range e.Picture().BrokenLinks() {
+		list = append(list, linkFinding(link))
+	}
+	return list
+}
+
+func linkFinding(link survival.Link) phases.Finding {
+	f := phases.Finding{What: "etcd members " + link.String(), Why: "etcd can lose its quorum although enough members run"}
+	return f.With(nodeinfo.Say(link.Fix()))
+}
