@@ -33,6 +33,7 @@ func TestLoadBalancers(t *testing.T) {
 	if !t.Run("Install", b.install) {
 		return
 	}
+	t.Run("SecondGroup", b.secondGroup)
 	t.Run("LeavesWhatRuns", b.leavesWhatRuns)
 	t.Run("ChecksAsUnit", b.checksAsUnit)
 	if !t.Run("Init", b.init) {
@@ -138,6 +139,17 @@ func (b *balancers) refuses(t *testing.T) {
 	}
 	if diff := cmp.Diff(before, b.state(t, n)); diff != "" {
 		t.Errorf("the running load balancer: -before +after\n%s", diff)
+	}
+}
+
+// secondGroup checks that a group for another address does not start with the router ID of the first one.
+func (b *balancers) secondGroup(t *testing.T) {
+	o := hactl(t, b.cp, "lb", "install", "keepalived", "--endpoint=10.77.0.6:6443", "--state=MASTER")
+	if o.code != 3 || !strings.Contains(o.stderr, "router ID 51") || !strings.Contains(o.stderr, "advertises it for "+b.vip) {
+		t.Errorf("exit code %d, want 3 and the other group\n%s", o.code, o.stderr)
+	}
+	if run(t, b.cp, "systemctl", "is-active", "--quiet", "keepalived").code == 0 {
+		t.Error("Keepalived has started")
 	}
 }
 

@@ -43,13 +43,15 @@ func TestBalancerHostsKeepTheirRouterID(t *testing.T) {
 	})
 }
 
-func TestUnknownRouterIDIsNamedAndMendedLater(t *testing.T) {
+func TestUnknownRouterIDIsNamed(t *testing.T) {
 	simulate(t, "external-etcd", func(s *site) {
 		s.createWithID51()
 		s.wipe("lb-1")
 		s.Machines["lb-2"].Off = true
-		s.apply().exits(phases.CodeFailed, "because that of lb-2 is not known")
+		s.apply().exits(phases.CodeFailed, "because the ID of lb-2 is not known")
 		s.Machines["lb-2"].Off = false
+		s.apply().exits(phases.CodeFailed, "lb-2 has 51", "set keepalived.routerID")
+		s.set("Hosts", "keepalived: {routerID: 51}")
 		s.apply().exits(0)
 		equal(s, "the partner's ID", s.routerID("lb-1"), s.routerID("lb-2"))
 	})

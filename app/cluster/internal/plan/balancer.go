@@ -56,11 +56,7 @@ func balancedServers(s *spec.Spec, leaving []spec.Host) (servers []string) {
 
 func (b *builder) installBalancers() {
 	leaving := where(b.joined(spec.ControlPlane), func(h spec.Host) bool { return h.Absent })
-	outdated := where(b.Present(spec.LoadBalancer), func(h spec.Host) bool {
-		f := b.Facts(h)
-		inOtherGroup := b.Spec.HasVirtualIP() && b.Spec.Keepalived.RouterID == 0 && RouterIDOf(f.LoadBalancer) != b.balancerRouterID()
-		return !f.BalancerCurrent || inOtherGroup
-	})
+	outdated := where(b.Present(spec.LoadBalancer), func(h spec.Host) bool { return !b.Facts(h).BalancerCurrent })
 	b.balance(outdated, "it does not serve the control planes of the file", leaving...)
 }
 
@@ -71,13 +67,10 @@ func (b *builder) dropFromBalancers(left []spec.Host) {
 }
 
 func (b *builder) balance(hosts []spec.Host, reason string, leaving ...spec.Host) {
-	if len(hosts) > 0 {
-		b.noteUnknownRouterID()
-	}
 	stage := step.Stage{Name: "balance", Pace: step.Serial, OnFailure: step.SpareWorkers}
 	starts := step.Effect{Kind: step.StartsBalancer, Port: balancedEndpoint(b.Spec).Port, Servers: balancedServers(b.Spec, leaving)}
 	b.add(stage, tasks(hosts, reason, func(h spec.Host) (steps []step.Step) {
-		for _, args := range BalancerCommands(b.Spec, b.balancerRouterID(), leaving...) {
+		for _, args := range BalancerCommands(b.Spec, b.balancerRouterID(h), leaving...) {
 			steps = append(steps, hactl(h, args...).does(starts).Muting(nodeinfo.WarnFixedServers))
 		}
 		return steps

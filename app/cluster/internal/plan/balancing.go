@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -35,7 +36,7 @@ func (b Balancing) Hosts() []spec.Host {
 }
 
 // Problems returns a finding for each load balancer that lacks a working control plane, one if several
-// hosts hold the virtual address, and one if another group has the router ID of the load balancer hosts.
+// hosts hold the virtual address, and one if the load balancer hosts lack a router ID of their own.
 func (b Balancing) Problems() (list []phases.Finding) {
 	for _, h := range b.Hosts() {
 		if lacking := b.unbalanced(h); len(lacking) > 0 {
@@ -45,12 +46,30 @@ func (b Balancing) Problems() (list []phases.Finding) {
 	if holders := b.holders(); len(holders) > 1 {
 		list = append(list, b.severalHolders(b.Spec.VirtualIP(), holders))
 	}
+	return append(list, b.groupProblem()...)
+}
+
+// groupProblem returns a finding if the load balancer hosts have different router IDs, or another group has theirs.
+func (b Balancing) groupProblem() []phases.Finding {
+	var first string
 	for _, h := range b.answered() {
-		if lb := b.Facts[h.Name].LoadBalancer; h.Role == spec.LoadBalancer && lb.RouterIDTaken {
-			return append(list, vrrp.Conflict(h.Name, lb.RouterID, "keepalived.routerID"))
+		lb := b.Facts[h.Name].LoadBalancer
+		if h.Role != spec.LoadBalancer || !lb.Running || lb.RouterID == 0 {
+			continue
+		}
+		if lb.RouterIDTaken {
+			return []phases.Finding{vrrp.Conflict(h.Name, lb.RouterID, "keepalived.routerID")}
+		}
+		first = cmp.Or(first, h.Name)
+		if id := b.Facts[first].LoadBalancer.RouterID; id != lb.RouterID {
+			return []phases.Finding{{
+				What: fmt.Sprintf("%s has the router ID %d, but %s has %d", first, id, h.Name, lb.RouterID),
+				Why:  "each of them takes the virtual address",
+				Fix:  []string{"set keepalived.routerID to one of the two, and apply the file"},
+			}}
 		}
 	}
-	return list
+	return nil
 }
 
 // Outdated returns the control planes whose services have yet to replace the files of an earlier hactl.
