@@ -67,6 +67,7 @@ func Repair(ctx context.Context, a *app.App, in Input, notify func(phases.Event)
 	}
 	s := newSession(ctx, a, m, in)
 	s.notify, s.task.OwnAPI = notify, s.ownAPI
+	s.task.MoveAddress = s.moveAddress
 	if err := s.refuse(ctx); err != nil {
 		return nil, err
 	}

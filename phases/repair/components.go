@@ -352,10 +352,15 @@ func (t *Task) writeManifest(ctx context.Context, component string, c host.Conte
 	if err != nil || len(pods) == 0 || yaml.Unmarshal(c.Data, pod) != nil || len(pod.Spec.Containers) == 0 {
 		return write()
 	}
+	carriesAPI := component == roster.Etcd || component == roster.APIServer
 	if url := staticpods.HealthURL(pod); url != "" && t.crashed(ctx, component) == nil && t.Healthy(ctx, url) == nil {
+		if carriesAPI && t.MoveAddress != nil { // the kubelet is about to replace a pod that works
+			if err := t.MoveAddress(ctx); err != nil {
+				return err
+			}
+		}
 		return write()
 	}
-	carriesAPI := component == roster.Etcd || component == roster.APIServer
 	if !carriesAPI || !t.kubeletFollows(ctx, c.Path) {
 		return t.staticPods().ReplaceOffline(ctx, component, true, write)
 	}

@@ -100,6 +100,8 @@ type Remedies struct {
 	MarkNode func(context.Context) error
 	// MayStop returns an error if the cluster cannot do without this machine's control plane for a while.
 	MayStop func(context.Context) error
+	// MoveAddress lets another host take the address that this one holds with kube-vip. It may be nil.
+	MoveAddress func(context.Context) error
 }
 
 // finding is damage with its cures.
