@@ -50,15 +50,15 @@ func startFrugalFleet(t *testing.T, o nodes.Options, example string) *fleetLab {
 	return f
 }
 
-// serveAll checks that each API server has exactly the wanted ones of some namespaces.
-func (f *fleetLab) serveAll(t *testing.T, planes []string, want string, among ...string) {
+// serveAll checks that each API server has only the wanted one of some objects.
+func (f *fleetLab) serveAll(t *testing.T, planes []string, kind, want string, among ...string) {
 	t.Helper()
 	for _, name := range planes {
 		cp := f.Node(name)
-		all := kubectl(t, cp, "get", "namespaces", "-o", "jsonpath={.items[*].metadata.name}", "--server", "https://"+cp.Address().String()+":6443")
-		got := slices.DeleteFunc(strings.Fields(all), func(namespace string) bool { return !slices.Contains(among, namespace) })
+		all := kubectl(t, cp, "get", kind, "-o", "jsonpath={.items[*].metadata.name}", "--server", "https://"+cp.Address().String()+":6443")
+		got := slices.DeleteFunc(strings.Fields(all), func(object string) bool { return !slices.Contains(among, object) })
 		if !slices.Equal(got, []string{want}) {
-			t.Errorf("of the namespaces %q, %s has %q, want %q", among, name, got, want)
+			t.Errorf("of the %s %q, %s has %q, want %q", kind, among, name, got, want)
 		}
 	}
 }
@@ -78,7 +78,7 @@ func (f *fleetLab) goesBackAndForth(t *testing.T, planes []string) {
 	// The kubelet and kube-proxy stand for the controllers that outlive a restore.
 	runs := func(namespace, gone string) {
 		t.Helper()
-		f.serveAll(t, planes, namespace, "shop", "later")
+		f.serveAll(t, planes, "namespaces", namespace, "shop", "later")
 		if got := kubectl(t, cp, "-n", namespace, "get", "secret", "password", "-o", "go-template={{.data.of | base64decode}}"); got != namespace {
 			t.Errorf("the Secret of %s has %q", namespace, got)
 		}
@@ -139,17 +139,25 @@ func (f *fleetLab) getsBackOneObject(t *testing.T) {
 // endsSplit restores a snapshot by hand on one host, and gives up the data of others.
 func (f *fleetLab) endsSplit(t *testing.T, planes []string, restored, lost string) {
 	cp, n := f.Node("cp-1"), f.Node(restored)
+	unit := "kubelet"
+	if !slices.Contains(planes, restored) {
+		unit = "hactl-etcd"
+	}
 	older, newer := "older-"+restored, "newer-"+restored
-	kubectl(t, cp, "create", "namespace", older)
+	kubectl(t, cp, "create", "configmap", older)
 	mustHactl(t, n, "etcd", "snapshot", "save", "/root/by-hand.snapshot", "--plain")
-	kubectl(t, cp, "delete", "namespace", older, "--timeout=3m")
-	kubectl(t, cp, "create", "namespace", newer)
+	kubectl(t, cp, "delete", "configmap", older)
+	kubectl(t, cp, "create", "configmap", newer)
 	must(t, n, "bash", "-ec", `cd /root; PATH=$PATH:/proc/$(pgrep -x etcd)/root/usr/local/bin
 		tail -n +2 by-hand.snapshot | head -c -65 | tar -x -f - etcd.db
 		etcdutl snapshot restore etcd.db --data-dir restored
 		hactl node stop --yes
 		mv /var/lib/etcd/member member.old; mv restored/member /var/lib/etcd
-		hactl node resume --timeout 3m`)
+		rm /var/lib/hactl/maintenance.json; systemctl start $0`, unit)
+	eventually(t, 3*time.Minute, "the restored member answers", func() (bool, string) {
+		facts := hactl(t, n, "node", "facts", "--etcd-log").stdout
+		return strings.Contains(facts, "quorum: true"), facts
+	})
 
 	sides := []string{"etcd has split into two clusters", "keep the data of the majority", "hactl cluster recover --lost " + restored + "\n"}
 	f.cluster(t, "status", 1, sides...)
@@ -164,7 +172,7 @@ func (f *fleetLab) endsSplit(t *testing.T, planes []string, restored, lost strin
 	if lost == restored {
 		want = newer
 	}
-	f.serveAll(t, planes, want, older, newer)
+	f.serveAll(t, planes, "configmaps", want, older, newer)
 	f.settled(t, "cp-1", 3)
 	f.cluster(t, "status", 0)
 }
