@@ -21,6 +21,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -128,6 +130,9 @@ func copyDatabase(ctx context.Context, t *Save) error {
 }
 
 func noDatabase(why error) error {
+	if s := split.Of(why); s != nil {
+		return s.Fault(nodeinfo.ChosenHost.Run("to save one side, on one of its hosts", "hactl etcd snapshot save --own-member"))
+	}
 	return phases.CodeFailed.Fault("no voting member of etcd gives a copy of its database", why,
 		"try again in some seconds, or on another control plane or etcd host", "see what is wrong: hactl status, or on an etcd host hactl etcd status")
 }
