@@ -30,6 +30,8 @@ type Record struct {
 	Readers []string `json:"readers,omitempty"`
 	// Worked is nil in the records of earlier releases.
 	Worked *Worked `json:"worked,omitempty"`
+	// Made is when the copy was made, if its file has been written again since.
+	Made time.Time `json:"made,omitzero"`
 }
 
 // Worked is what worked before a file was replaced, beyond that its readers ran. A run that continues an
@@ -96,6 +98,13 @@ type Copy struct {
 	Unreadable string
 }
 
+// copyLasts is how long a copy counts. Afterwards, the file in use counts as the previous content, whether it
+// works at the moment or not: a failure then has likelier reasons.
+const copyLasts = 24 * time.Hour
+
+// ExpiredAt reports whether the copy is too old for a rollback at a moment.
+func (c *Copy) ExpiredAt(moment time.Time) bool { return moment.Sub(c.Time) > copyLasts }
+
 // ReadCopy returns nil if there is no copy at a path.
 func ReadCopy(ctx context.Context, files host.Files, at string) (*Copy, error) {
 	r := &reader{ctx: ctx, files: files}
@@ -114,6 +123,9 @@ func ReadCopy(ctx context.Context, files host.Files, at string) (*Copy, error) {
 	case json.Unmarshal(record, &c.Record) != nil || c.Format != RecordFormat || !path.IsAbs(c.File):
 		c.Record, c.Unreadable = Record{File: fileBeside(at)}, isDamaged
 		return c, nil
+	}
+	if !c.Made.IsZero() {
+		c.Time = c.Made
 	}
 	now, err := Content(ctx, files, c.File)
 	if err != nil {

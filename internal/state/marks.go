@@ -105,6 +105,8 @@ func readCopyMark(r *reader, p *Pending) bool {
 		p.Finish = "hactl node reload " + c.File
 	case p.Op == Reload, c.Edited:
 		p.Finish = repairCommand
+	case p.Op == ManifestSwap && c.ExpiredAt(time.Now()): // its own command no longer takes it back
+		p.Finish = repairCommand
 	case p.Op == ManifestSwap:
 		p.Touches = []string{c.File, strings.TrimSuffix(path.Base(c.File), ".yaml")}
 	}

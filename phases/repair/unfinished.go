@@ -3,6 +3,7 @@ package repair
 import (
 	"context"
 	"encoding/json"
+	"path"
 	"slices"
 	"strings"
 
@@ -11,17 +12,15 @@ import (
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/replace"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // pending returns the operations that have not ended on this machine.
 func (t *Task) pending(ctx context.Context) state.List {
 	list := state.Unfinished(ctx, t.Host, t.CertDir)
-	for i, p := range list {
-		if replace.Expired(p.Copy) { // its command no longer takes the change back, so a repair may
-			list[i].Touches = nil
-		}
-	}
 	if t.Unfinished == nil {
 		return list
 	}
@@ -35,6 +34,9 @@ func (t *Task) pending(ctx context.Context) state.List {
 func (t *Task) unlessUnfinished(ctx context.Context, list findings, pending state.List) (rest findings) {
 	commands := map[state.Op]*finding{}
 	for _, f := range list {
+		if f.isMark && slices.ContainsFunc(pending, func(p state.Pending) bool { return t.needsCopy(ctx, p, f) }) {
+			continue
+		}
 		i := slices.IndexFunc(pending, func(p state.Pending) bool { return t.explains(p, f) })
 		if i < 0 {
 			rest.add(f)
@@ -132,7 +134,7 @@ func (t *Task) examineMarks(pending state.List) (list findings) {
 		case p.Unreadable != "":
 			f = t.found(nodeinfo.KindFile, p.Mark, nodeinfo.Corrupt, p.What())
 		case p.Op == state.Repair, p.Copy != nil && p.Finish == state.Repair.Rule().Finish:
-			f = t.found(nodeinfo.KindCommand, "the replacement of "+phases.Foreign(fileOf(p)), nodeinfo.Interrupted)
+			f = t.found(nodeinfo.KindCommand, replacementOf(p), nodeinfo.Interrupted)
 		default:
 			continue
 		}
@@ -144,11 +146,17 @@ func (t *Task) examineMarks(pending state.List) (list findings) {
 	return list
 }
 
-func fileOf(p state.Pending) string {
+func replacementOf(p state.Pending) string {
 	if p.Copy == nil {
-		return "a file"
+		return "the replacement of a file"
 	}
-	return p.Copy.File
+	return "the replacement of " + phases.Foreign(p.Copy.File)
+}
+
+// needsCopy reports whether the finding of a mark must wait, because its copy is a remedy for a component that fails.
+func (t *Task) needsCopy(ctx context.Context, p state.Pending, mark *finding) bool {
+	isRemedy := p.Op == state.ManifestSwap && mark.Thing == replacementOf(p) && mayTryManifest(ctx, t.Host, p.Copy)
+	return isRemedy && t.doesItsJob(ctx, componentOf(p.Copy)) != nil
 }
 
 // settleMark keeps a content that works, and puts the copy back otherwise. It deletes no mark that it cannot use.
@@ -202,25 +210,43 @@ func candidateOf(c *state.Copy, reader string) candidate {
 	return candidate{f, string(c.Data)}
 }
 
-// copies returns the previous contents of the files whose replacement was interrupted. Those of the control plane's
-// manifests are left to their own command, which knows the order of the components and the versions of etcd.
+// copies returns the previous contents of the files whose replacement was interrupted.
 func (t *Task) copies(ctx context.Context) (list []*state.Copy) {
 	for _, p := range t.pending(ctx) {
-		if !replace.Usable(p.Copy) || p.Op != state.Reload && p.Op != state.KubeletChange {
+		switch {
+		case !replace.Usable(p.Copy) && !replace.OnlyOld(p.Copy):
 			continue
-		}
-		if p.Op == state.KubeletChange {
+		case p.Op == state.KubeletChange:
 			p.Copy.Readers = []string{config.KubeletUnit}
+		case p.Op == state.ManifestSwap && mayTryManifest(ctx, t.Host, p.Copy):
+			p.Copy.Readers = []string{componentOf(p.Copy)}
+		case p.Op != state.Reload:
+			continue
 		}
 		list = append(list, p.Copy)
 	}
 	return list
 }
 
+func componentOf(manifest *state.Copy) string {
+	return strings.TrimSuffix(path.Base(manifest.File), ".yaml")
+}
+
+// mayTryManifest reports whether a repair may try the copy of a component's manifest. Until that expires, it is left to
+// its own command, which knows the order of the components. Another version might not understand the cluster's data.
+func mayTryManifest(ctx context.Context, files host.Files, c *state.Copy) bool {
+	if !replace.OnlyOld(c) || componentOf(c) == roster.Etcd {
+		return false
+	}
+	content, _ := files.ReadFile(ctx, c.File) // it has just been read
+	earlier, now := parsePod(c.Data), parsePod(content)
+	return earlier != nil && now != nil && staticpod.Main(earlier).Image == staticpod.Main(now).Image
+}
+
 // prescribeCopy gives a file that cannot be used the content from before its interrupted replacement.
 func (t *Task) prescribeCopy(ctx context.Context, found *finding, f File) {
 	for _, c := range t.copies(ctx) {
-		if c.File == f.Path && c.Data != nil && t.judgeData(ctx, f, c.Data).condition == "" {
+		if c.File == f.Path && replace.Usable(c) && c.Data != nil && t.judgeData(ctx, f, c.Data).condition == "" {
 			found.with(nodeinfo.Settle, func(ctx context.Context) error {
 				if err := t.settleOn(ctx, candidate{f, string(c.Data)}); err != nil {
 					return err
@@ -233,7 +259,7 @@ func (t *Task) prescribeCopy(ctx context.Context, found *finding, f File) {
 }
 
 // prescribeCopies lets a failing unit or component try the files from before an interrupted replacement. The new
-// ones may have worked ever since, so the copies stay only if they help.
+// ones may have worked ever since, so the copies come after a restart, and stay only if they help.
 func (t *Task) prescribeCopies(ctx context.Context, f *finding) {
 	copies := slices.DeleteFunc(t.copies(ctx), func(c *state.Copy) bool { return !slices.Contains(c.Readers, f.Thing) })
 	if len(copies) == 0 {

@@ -13,19 +13,16 @@ import (
 	"github.com/hactl/hactl/phases/port/host"
 )
 
-// copyLasts is how long a copy counts. Afterwards, the file in use counts as the previous content, whether it
-// works at the moment or not: a failure then has likelier reasons.
-const copyLasts = 24 * time.Hour
-
-// Expired reports whether there is a copy that is too old to be put back.
-func Expired(c *state.Copy) bool { return c != nil && time.Since(c.Time) > copyLasts }
-
-// Usable reports whether there is a copy that may be put back.
+// Usable reports whether there is a copy that a rollback may put back.
 func Usable(c *state.Copy) bool { return usableAt(c, time.Now()) }
 
-func usableAt(c *state.Copy, moment time.Time) bool {
-	return c != nil && !c.Edited && c.Unreadable == "" && moment.Sub(c.Time) <= copyLasts
-}
+func usableAt(c *state.Copy, moment time.Time) bool { return intact(c) && !c.ExpiredAt(moment) }
+
+// OnlyOld reports whether there is a copy that is not Usable only because of its age. It may still be tried as a
+// remedy for readers that fail, but stays only if it helps.
+func OnlyOld(c *state.Copy) bool { return intact(c) && c.ExpiredAt(time.Now()) }
+
+func intact(c *state.Copy) bool { return c != nil && !c.Edited && c.Unreadable == "" }
 
 // Kept returns the copy that an operation has of a file, or nil.
 func Kept(ctx context.Context, files host.Files, op state.Op, file string) (*state.Copy, error) {
@@ -67,12 +64,14 @@ func Keep(ctx context.Context, files host.Host, op state.Op, next host.Content, 
 	}
 	previous := Previous{Data: now, Worked: works}
 	onlyProves := state.Digest(now) == state.Digest(next.Data)
-	if kept != nil && (onlyProves || !Expired(kept)) {
+	if kept != nil && (onlyProves || !kept.ExpiredAt(time.Now())) {
 		previous.Worked = withEarlier(works, kept)
 	}
+	var made time.Time
 	switch {
 	case Usable(kept):
 		previous.Data = kept.Data
+		made = kept.Made
 	case kept != nil && onlyProves:
 		return previous, nil
 	default:
@@ -81,7 +80,7 @@ func Keep(ctx context.Context, files host.Host, op state.Op, next host.Content, 
 		}
 	}
 	record := state.Record{
-		File: next.Path, Readers: readers, Worked: &previous.Worked,
+		File: next.Path, Readers: readers, Worked: &previous.Worked, Made: made,
 		Old: state.Digest(previous.Data), Written: []string{state.Digest(now), state.Digest(next.Data)},
 	}
 	if err := store(ctx, files, state.CopyPath(op, next.Path), record, previous.Data); err != nil {
@@ -134,11 +133,11 @@ func GiveUp(ctx context.Context, files host.Host, op state.Op, file string) erro
 }
 
 // Translate gives the copies of all unfinished replacements an edit that their files are about to get from hactl,
-// such as a new address. So they stay usable, and bring back nothing that the edit has removed.
+// such as a new address. So they stay as usable as they are, and bring back nothing that the edit has removed.
 func Translate(ctx context.Context, files host.Host, edit func([]byte) []byte) error {
 	for _, p := range state.Unfinished(ctx, files, "") {
 		c := p.Copy
-		if !Usable(c) {
+		if !intact(c) {
 			continue
 		}
 		now, err := state.Content(ctx, files, c.File)
@@ -155,6 +154,7 @@ func Translate(ctx context.Context, files host.Host, edit func([]byte) []byte) e
 		if bytes.Equal(old, c.Data) && bytes.Equal(next, now) {
 			continue
 		}
+		c.Made = c.Time
 		c.Old = state.Digest(old)
 		c.Written = []string{state.Digest(now), state.Digest(next)}
 		if err := store(ctx, files, c.Path, c.Record, old); err != nil {
@@ -166,7 +166,7 @@ func Translate(ctx context.Context, files host.Host, edit func([]byte) []byte) e
 
 func store(ctx context.Context, files host.Host, copyPath string, r state.Record, content []byte) error {
 	r.Format = state.RecordFormat
-	data, _ := json.Marshal(r) // it has only strings, numbers and truth values
+	data, _ := json.Marshal(r) // all its fields can be encoded
 	if err := files.WriteFile(ctx, state.RecordFile(copyPath), data, 0o600); err != nil {
 		return err
 	}

@@ -1,6 +1,6 @@
 // Package replace gives files a new content, and takes that back unless their readers work with it. It survives
-// a crash at any point. It owns how long a copy counts, never puts one back over a file that someone has edited
-// since, and deletes none until a content has worked or the copy is back.
+// a crash at any point. It says which copies count: none that has expired, or whose file someone has edited
+// since. It deletes none until a content has worked or the copy is back.
 package replace
 
 import (

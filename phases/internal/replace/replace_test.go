@@ -1,6 +1,7 @@
 package replace
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"strings"
@@ -64,13 +65,20 @@ func TestWhatComesBackAfterABadContent(t *testing.T) {
 		"HoursLater":       {func(m machine) { m.write(pod, "old"); _ = m.reload("new", always); time.Sleep(23 * time.Hour) }, "old"},
 		"MonthsLater":      {func(m machine) { m.write(pod, "old"); _ = m.reload("new", always); time.Sleep(months) }, "new"},
 		"MonthsAfterFirst": {func(m machine) { _ = m.reload("new", always); time.Sleep(months) }, "new"},
-		"ReleasedMonths":   {func(m machine) { m.write(copyPath, "old"); m.write(pod, "new"); time.Sleep(months) }, "new"},
-		"EditedSince":      {func(m machine) { _ = m.reload("new", always); m.write(pod, "edited") }, "edited"},
-		"DamagedCopy":      {func(m machine) { m.write(pod, "old"); _ = m.reload("new", always); m.write(copyPath, "") }, "new"},
-		"LaterRecord":      {func(m machine) { _ = m.reload("new", always); m.write(state.RecordFile(copyPath), `{"format": 2}`) }, "new"},
-		"ReleasedCopy":     {func(m machine) { m.write(copyPath, "old"); m.write(pod, "bad") }, "old"},
-		"ReleasedEmpty":    {func(m machine) { m.write(copyPath, ""); m.write(pod, "new") }, "new"},
-		"ReleasedEdited":   {func(m machine) { m.write(copyPath, "old"); time.Sleep(time.Minute); m.write(pod, "edited") }, "edited"},
+		"MonthsAndMove": {func(m machine) {
+			m.write(pod, "old")
+			_ = m.reload("new", always)
+			time.Sleep(months)
+			_ = Translate(m.t.Context(), m, bytes.ToUpper)
+			m.write(pod, "NEW")
+		}, "NEW"},
+		"ReleasedMonths": {func(m machine) { m.write(copyPath, "old"); m.write(pod, "new"); time.Sleep(months) }, "new"},
+		"EditedSince":    {func(m machine) { _ = m.reload("new", always); m.write(pod, "edited") }, "edited"},
+		"DamagedCopy":    {func(m machine) { m.write(pod, "old"); _ = m.reload("new", always); m.write(copyPath, "") }, "new"},
+		"LaterRecord":    {func(m machine) { _ = m.reload("new", always); m.write(state.RecordFile(copyPath), `{"format": 2}`) }, "new"},
+		"ReleasedCopy":   {func(m machine) { m.write(copyPath, "old"); m.write(pod, "bad") }, "old"},
+		"ReleasedEmpty":  {func(m machine) { m.write(copyPath, ""); m.write(pod, "new") }, "new"},
+		"ReleasedEdited": {func(m machine) { m.write(copyPath, "old"); time.Sleep(time.Minute); m.write(pod, "edited") }, "edited"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m := machine{host.NewMemory(), t}
