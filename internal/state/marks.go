@@ -77,7 +77,7 @@ func readMigration(r *reader, _ *Pending) bool { return !r.exists(kineSettings) 
 
 // readRenewal leaves out a renewal that is too old to be continued, or that another has followed.
 func readRenewal(r *reader, p *Pending) bool {
-	backups := r.glob(kubernetes + "/tmp/hactl-certs-*")
+	backups := r.glob(renewals)
 	latest := len(backups) > 0 && backups[len(backups)-1] == path.Dir(p.Mark)
 	return latest && time.Since(r.written(p.Mark)) < 24*time.Hour && ofThisNode(r, p)
 }

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"path"
 	"slices"
 	"sync"
 
@@ -30,11 +31,38 @@ const (
 	// TrialFile is the mark with which earlier releases have tried a content during a repair.
 	TrialFile = own + "/last-worked/trial"
 	// These have etcd's unit while a recovery or a replacement of its member is unfinished.
-	UnitBeforeRecovery    = units + "/hactl-etcd.service.before-recovery"
-	UnitBeforeReplacement = units + "/.before-replacement-hactl-etcd.service"
+	UnitBeforeRecovery    = units + "/hactl-etcd.service" + BeforeRecoverySuffix
+	UnitBeforeReplacement = units + "/" + BeforeReplacementPrefix + "hactl-etcd.service"
+
+	KineBeforeMigration = kubernetes + "/.kine.env.before-migration"
+	MovedOutManifest    = manifests + "/" + MovedOutName + ".yaml"
+	UncheckedFile       = kubelet + "/hactl-unchecked"
+	SuspectFile         = kubelet + "/hactl-suspect"
+	UnawaitedFile       = kubelet + "/hactl-unawaited"
 
 	journal      = kubelet + "/hactl.yaml"
+	renewals     = kubernetes + "/tmp/" + RenewalPrefix + "*"
 	kineSettings = kubernetes + "/kine.env"
+)
+
+// The names of marks whose writers choose the directory, or add a part.
+const (
+	ResetName    = "hactl-reset.yaml"
+	RotationName = "rotation.json"
+	// RestoreName is in RestoreDir, which is in the directory of the data.
+	RestoreDir  = "backup-unfinished"
+	RestoreName = "snapshot"
+	// RenewalName is in the backup of a renewal, whose name begins with RenewalPrefix.
+	RenewalPrefix = "hactl-certs-"
+	RenewalName   = "unfinished"
+	// These are the names of manifests without .yaml. BeforeUpgradeName is also the name of a binary.
+	BeforeRecoveryName = ".etcd-before-recovery"
+	BeforeUpgradeName  = ".etcd-before-upgrade"
+	MovedOutName       = ".etcd-moved-out"
+
+	BeforeRecoverySuffix    = ".before-recovery"
+	BeforeReplacementPrefix = ".before-replacement-"
+	BalancerSuffix          = ".pending"
 )
 
 // Items returns the table. A name belongs to the first item that matches it.
@@ -52,17 +80,17 @@ func (item Item) marking(op Op, read func(*reader, *Pending) bool) Item {
 // marks are the files that show an unfinished operation, the most far-reaching first.
 func marks() []Item {
 	return []Item{
-		file(TakeDown, "what the removed manifests said about etcd; stays if etcd is external", kubelet+"/hactl-reset.yaml").
+		file(TakeDown, "what the removed manifests said about etcd; stays if etcd is external", kubelet+"/"+ResetName).
 			marking(Reset, readReset),
-		file(Keep, "the snapshot that is being restored", config.DefaultEtcdDir+"/backup-unfinished/snapshot").marking(Restore, ofThisNode),
-		file(TakeDown, "the same, for a datastore other than etcd", kubelet+"/backup-unfinished/snapshot").marking(Restore, ofThisNode),
+		file(Keep, "the snapshot that is being restored", path.Join(config.DefaultEtcdDir, RestoreDir, RestoreName)).marking(Restore, ofThisNode),
+		file(TakeDown, "the same, for a datastore other than etcd", path.Join(kubelet, RestoreDir, RestoreName)).marking(Restore, ofThisNode),
 		file(TakeDown, "the role that the first init or join is making", CreationFile).marking(Creation, readCreation),
-		file(Remove, "etcd's manifest or unit during a recovery", manifests+"/.etcd-before-recovery.yaml", UnitBeforeRecovery).
+		file(Remove, "etcd's manifest or unit during a recovery", manifests+"/"+BeforeRecoveryName+".yaml", UnitBeforeRecovery).
 			marking(Recovery, nil),
 		file(Remove, "the boot in which the host was taken out of service", MaintenanceFile).marking(Maintenance, readMaintenance),
 		file(TakeDown, "the old and the new address of this host", AddressFile).marking(AddressChange, readAddressChange),
 		file(Remove, "the old and new addresses, until all hosts have followed", nodeinfo.MovesFile).marking(Move, readMoves),
-		file(TakeDown, "kine's settings, once its data is copied", kubernetes+"/.kine.env.before-migration").marking(Migration, readMigration),
+		file(TakeDown, "kine's settings, once its data is copied", KineBeforeMigration).marking(Migration, readMigration),
 		file(Keep, "how far an update of the runtime has come", nodeinfo.UpdateFile).marking(Update, readObject),
 		file(Remove, "a component's previous manifest", manifests+"/.etcd.yaml.before", manifests+"/.kube-apiserver.yaml.before",
 			manifests+"/.kube-controller-manager.yaml.before", manifests+"/.kube-scheduler.yaml.before").marking(ManifestSwap, readCopyMark),
@@ -72,15 +100,17 @@ func marks() []Item {
 		file(Keep, "the previous content of another reloaded file, which outlasts a reset, too", reloaded).marking(Reload, readCopyMark),
 		file(Remove, "a file as it was before a repair tried another content", ReplacingDir+"/*.tried").marking(Repair, readCopyMark),
 		file(Remove, "the same, as earlier releases note it", TrialFile).marking(Repair, readObject),
-		file(TakeDown, "where a load balancer's previous file is", own+"/lb/*.pending").marking(BalancerChange, readObject),
-		file(Keep, "what a renewal renews", kubernetes+"/tmp/hactl-certs-*/unfinished").marking(Renewal, readRenewal),
-		file(TakeDown, "the host's stage of a CA rotation, with the keys until it is finished", pki+"/rotation.json").marking(CARotation, readRotation),
-		file(Remove, "etcd's manifest or unit while its member is replaced", manifests+"/.before-replacement-*", units+"/.before-replacement-*").
+		file(TakeDown, "where a load balancer's previous file is", own+"/lb/*"+BalancerSuffix).marking(BalancerChange, readObject),
+		file(Keep, "what a renewal renews", renewals+"/"+RenewalName).marking(Renewal, readRenewal),
+		file(TakeDown, "the host's stage of a CA rotation, with the keys until it is finished", pki+"/"+RotationName).
+			marking(CARotation, readRotation),
+		file(Remove, "etcd's manifest or unit while its member is replaced",
+			manifests+"/"+BeforeReplacementPrefix+"*", units+"/"+BeforeReplacementPrefix+"*").
 			marking(Replacement, nil),
-		file(Remove, "the manifest of a member that has left", manifests+"/.etcd-moved-out.yaml").marking(EtcdMove, nil),
-		file(Remove, "etcd's previous manifest or binary", manifests+"/.etcd-before-upgrade.yaml", "/usr/local/bin/.etcd-before-upgrade").
+		file(Remove, "the manifest of a member that has left", MovedOutManifest).marking(EtcdMove, nil),
+		file(Remove, "etcd's previous manifest or binary", manifests+"/"+BeforeUpgradeName+".yaml", "/usr/local/bin/"+BeforeUpgradeName).
 			marking(EtcdUpgrade, nil),
-		file(TakeDown, "that a node or a manifest has yet to pass its check", kubelet+"/hactl-unchecked", kubelet+"/hactl-suspect", kubelet+"/hactl-unawaited*").
+		file(TakeDown, "that a node or a manifest has yet to pass its check", UncheckedFile, SuspectFile, UnawaitedFile+"*").
 			marking(Check, nil),
 	}
 }

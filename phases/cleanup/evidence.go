@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -43,7 +44,7 @@ func (e evidence) keeps(path string, ofEtcd bool) bool {
 	return e.External && (ofEtcd || slices.Contains(e.Keep, path))
 }
 
-func (t *Task) evidencePath() string { return path.Join(t.KubeletDir, "hactl-reset.yaml") }
+func (t *Task) evidencePath() string { return path.Join(t.KubeletDir, state.ResetName) }
 
 // findEvidence reads the manifests, then the journal, and what an earlier
 // reset stored of both.

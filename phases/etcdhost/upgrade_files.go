@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -25,7 +26,7 @@ import (
 
 // previousName is that of the binary, or of the manifest, from before an upgrade. It exists until the
 // member works with the new release.
-const previousName = ".etcd-before-upgrade"
+const previousName = state.BeforeUpgradeName
 
 func (u *Upgrade) previous() string {
 	if u.Runtime == Systemd {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -26,7 +27,7 @@ type pending struct {
 	damaged bool
 }
 
-func (t *Task) pendingFile() string { return stateDir + "/" + string(t.Program) + ".pending" }
+func (t *Task) pendingFile() string { return stateDir + "/" + string(t.Program) + state.BalancerSuffix }
 
 // stateDir is where hactl keeps what it must know after a reboot.
 const stateDir = "/var/lib/hactl/lb"

@@ -52,7 +52,7 @@ func preflight(ctx context.Context, t *Task) error {
 		}
 	}
 	if !quorum || t.resumed {
-		if err := t.compare(ctx, state{report: r}); err != nil {
+		if err := t.compare(ctx, memberStates{report: r}); err != nil {
 			return err
 		}
 	}
@@ -157,7 +157,7 @@ func (t *Task) explainDamage(err error) error {
 // compare refuses the data of this node if the others can go on without it, or if another
 // member that runs has a later log. A later log may have writes that were confirmed to clients,
 // even if nobody who is left knows that.
-func (t *Task) compare(ctx context.Context, s state) error {
+func (t *Task) compare(ctx context.Context, s memberStates) error {
 	own := t.own(s.report)
 	if s.report.HasQuorum() && (own == nil || own.Err != nil) {
 		return t.elsewhere(nil)
@@ -194,7 +194,7 @@ func (t *Task) compare(ctx context.Context, s state) error {
 }
 
 // others returns the other voting members.
-func (t *Task) others(s state) (running, lost []etcd.Member) {
+func (t *Task) others(s memberStates) (running, lost []etcd.Member) {
 	voters := s.voters
 	if voters == nil {
 		for _, m := range s.report.Members {

@@ -25,6 +25,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/peer"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/database"
@@ -172,7 +173,7 @@ func (t *Task) kept() string {
 
 // KeptUnit is where the unit file of etcd is while a recovery is not finished. systemd ignores
 // this name.
-func KeptUnit(unit string) string { return unit + ".before-recovery" }
+func KeptUnit(unit string) string { return unit + state.BeforeRecoverySuffix }
 
 // beforeReplacement is the copy of the file that an unfinished replacement of the member has made.
 func (t *Task) beforeReplacement() string {

@@ -95,7 +95,7 @@ func start(ctx context.Context, t *Task) error {
 	if t.Unit == "" {
 		crashed = symptom.NewWatch(t.Runtime, membership.PodName).Crashed
 	}
-	var now state
+	var now memberStates
 	var since time.Time // when this node's member began to run
 	err := wait.For(ctx, t.loadLimit(ctx), wait.Condition{
 		What: "etcd has a quorum", Progress: symptom.NewLoading(t.Host, t.dataDir()).Progress,
@@ -138,8 +138,8 @@ func start(ctx context.Context, t *Task) error {
 	return t.checkSpace(ctx, now.report)
 }
 
-// state is what is known of the members of etcd at one moment.
-type state struct {
+// memberStates is what is known of the members of etcd at one moment.
+type memberStates struct {
 	report  etcd.Report
 	voters  []etcd.Member // unknown if this node's member does not run
 	running []etcd.Member // of them; a running one need not answer clients
@@ -147,7 +147,7 @@ type state struct {
 }
 
 // state asks the members, and sets Quorum.
-func (t *Task) state(ctx context.Context) (s state, err error) {
+func (t *Task) state(ctx context.Context) (s memberStates, err error) {
 	if s.report, err = t.health(ctx); err != nil && !errors.Is(err, etcd.ErrUnreachable) {
 		return s, refused(err)
 	}
@@ -229,7 +229,7 @@ func (t *Task) rebuild(ctx context.Context, to database.Dirs, all []string) erro
 	if err != nil && !errors.Is(err, etcd.ErrUnreachable) {
 		return refused(err)
 	}
-	s := state{report: r}
+	s := memberStates{report: r}
 	if !t.surveyed && !r.HasQuorum() {
 		s = t.survey(ctx, s)
 		if err := t.checkNoneStarts(ctx, s); err != nil {

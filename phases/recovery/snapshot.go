@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/contact"
@@ -55,10 +56,10 @@ type Snapshot struct {
 	DryRun bool
 }
 
-// unfinished is the directory where the data is made. Preflight and reset accept this prefix.
-const unfinished = backupPrefix + "unfinished"
+// unfinished is the directory where the data is made. It has the backupPrefix, which preflight and reset accept.
+const unfinished = state.RestoreDir
 
-func (t *Snapshot) mark() string { return path.Join(t.DataDir, unfinished, "snapshot") }
+func (t *Snapshot) mark() string { return path.Join(t.DataDir, unfinished, state.RestoreName) }
 
 // Unfinished says that an interrupted run has restored this snapshot, or has begun to.
 func (t *Snapshot) Unfinished(ctx context.Context) bool {

@@ -55,7 +55,7 @@ func (t *Task) accepts(ctx context.Context, link string) bool {
 }
 
 // checkNoneStarts refuses to give up members that may only be slow.
-func (t *Task) checkNoneStarts(ctx context.Context, s state) error {
+func (t *Task) checkNoneStarts(ctx context.Context, s memberStates) error {
 	_, lost := t.others(s)
 	starting := t.listening(ctx, lost)
 	if len(starting) == 0 {
@@ -68,7 +68,7 @@ func (t *Task) checkNoneStarts(ctx context.Context, s state) error {
 }
 
 // survey adds the members that this node's data names to s, for an etcd that never answered.
-func (t *Task) survey(ctx context.Context, s state) state {
+func (t *Task) survey(ctx context.Context, s memberStates) memberStates {
 	s.voters, _ = t.Members(t.dataDir()) // Rebuild reports damage
 	_, silent := t.others(s)
 	for _, m := range t.listening(ctx, silent) {

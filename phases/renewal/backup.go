@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/keypair"
@@ -21,7 +22,7 @@ import (
 const (
 	// marker is the file in a backup whose run has not finished. It holds what the
 	// run renews.
-	marker = "unfinished"
+	marker = state.RenewalName
 	// stamp is the time in the name of a backup, in UTC.
 	stamp = "20060102-150405"
 	// kept is the number of backups that a run leaves, its own included.

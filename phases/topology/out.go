@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -23,7 +24,7 @@ import (
 
 // leftName is that of the manifest of a member that has left, until its data has been moved aside.
 // The kubelet ignores it.
-const leftName = ".etcd-moved-out"
+const leftName = state.MovedOutName
 
 // Left is the path of that manifest.
 var Left = staticpod.Path(config.ManifestsDir, leftName)

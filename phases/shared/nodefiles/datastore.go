@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
@@ -20,7 +21,7 @@ const (
 // What a migration from kine to etcd has until it ends.
 const (
 	// KineBeforeMigration has the settings of kine once the data is copied.
-	KineBeforeMigration = config.KubernetesDir + "/.kine.env.before-migration"
+	KineBeforeMigration = state.KineBeforeMigration
 	// MigrationDir has the manifest of etcd.
 	MigrationDir = "/var/lib/hactl/migration"
 )

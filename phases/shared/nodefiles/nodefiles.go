@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -45,7 +46,7 @@ func Manifests() []string {
 
 // CertsBackup begins the names of the directories in /etc/kubernetes/tmp that hold
 // the certificates and keys that a renewal has replaced.
-const CertsBackup = "hactl-certs-"
+const CertsBackup = state.RenewalPrefix
 
 // KubeconfigNames returns the file names of the kubeconfigs that init and join
 // write (kubeadm v1.37 cmd/kubeadm/app/constants).
@@ -58,11 +59,11 @@ func KubeconfigNames() []string {
 
 // EtcdBeforeRecovery is the name of the manifest of etcd as it was before a recovery that is
 // not finished. The kubelet ignores files whose names begin with a dot.
-const EtcdBeforeRecovery = ".etcd-before-recovery"
+const EtcdBeforeRecovery = state.BeforeRecoveryName
 
 // BeforeReplacement begins the name of the file with etcd's command line as it was before a
 // replacement of its member that is not finished. The kubelet and systemd ignore it.
-const BeforeReplacement = ".before-replacement-"
+const BeforeReplacement = state.BeforeReplacementPrefix
 
 // Conf returns the path of a kubeconfig ("admin.conf") of this node.
 func Conf(name string) string { return path.Join(config.KubernetesDir, name) }

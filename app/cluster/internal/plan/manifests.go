@@ -12,13 +12,13 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/manifest"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
 
 const (
 	// UnawaitedFile is UnawaitedFileOf for all manifests together, as earlier releases write it.
-	UnawaitedFile = config.KubeletDir + "/hactl-unawaited"
+	UnawaitedFile = state.UnawaitedFile
 	// webhookPatience is how long a manifest is repeated after a change of another addon, whose webhook
 	// or API may still be starting.
 	webhookPatience = time.Minute

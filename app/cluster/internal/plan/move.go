@@ -7,8 +7,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/rollout"
@@ -16,7 +16,7 @@ import (
 )
 
 // EtcdMovedOut exists on a control plane whose member has left etcd, until its data is moved aside.
-const EtcdMovedOut = config.ManifestsDir + "/.etcd-moved-out.yaml"
+const EtcdMovedOut = state.MovedOutManifest
 
 // A move has three parts: the new members join, the configuration changes, and the old members leave.
 // Each is planned from what the hosts report, so a move continues, or turns back, from any point.

@@ -6,15 +6,15 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/state"
 )
 
 // UncheckedFile exists on a node from before its creation or restart until it has passed a check, so
 // that a run after a failed or an interrupted one does not find nothing to do.
-const UncheckedFile = config.KubeletDir + "/hactl-unchecked"
+const UncheckedFile = state.UncheckedFile
 
 // SuspectFile exists on a node from a failed check right after its change until it has passed one.
-const SuspectFile = config.KubeletDir + "/hactl-suspect"
+const SuspectFile = state.SuspectFile
 
 // NoPodNetwork is the note for a cluster without one.
 const NoPodNetwork = "the cluster has no pod network, so pods cannot run yet. Next: set podNetwork: flannel, or install another one and run hactl cluster check"
