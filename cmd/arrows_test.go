@@ -90,6 +90,8 @@ func mayImport(pkg, to string) (allowed, known bool) {
 		return to == "internal/jobstatus", true
 	case pkg == "internal/kubevip", to == "internal/kubevip": // likewise
 		return to == "internal/kubevip", true
+	case pkg == "internal/mounts", to == "internal/mounts": // likewise
+		return to == "internal/mounts", true
 	case pkg == "internal/secret", to == "internal/secret": // likewise
 		return to == "internal/secret", true
 	case slices.Contains(common, pkg), strings.HasPrefix(pkg, "phases/internal/"):

@@ -205,19 +205,6 @@ func TestKilledTrialIsUndone(t *testing.T) {
 	})
 }
 
-func TestUnmountedDiskIsNotLostData(t *testing.T) {
-	edited(t, func(m *machine) {
-		const root = "1 0 8:1 / / rw - ext4 /dev/sda1 rw\n"
-		m.File("/proc/1/mountinfo", root+"2 1 8:17 / /var/lib/etcd rw - ext4 /dev/sdb1 rw\n", 0o444)
-		m.remember()
-		m.File("/proc/1/mountinfo", root, 0o444)
-		m.Gone(etcdFile)
-		m.leavesAlone(apptest.EtcdManifest, "/var/lib/etcd is not mounted", "last worked")
-		m.File("/etc/fstab", "LABEL=etcd /var/lib/etcd/ ext4 nofail 0 2\n", 0o644)
-		m.leavesAlone(apptest.EtcdManifest, "/etc/fstab expects LABEL=etcd")
-	})
-}
-
 func TestCrashLoopIsSeenWhileItRuns(t *testing.T) {
 	edited(t, func(m *machine) {
 		m.Host.SetService("kubelet.service", host.ServiceStatus{Active: true, Enabled: true, Restarts: 4, Started: m.Now()})

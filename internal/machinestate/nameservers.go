@@ -2,13 +2,15 @@ package machinestate
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
+	"math/rand/v2"
 	"net"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/net/dns/dnsmessage"
 
 	"github.com/hactl/hactl/phases/port/host"
 )
@@ -71,7 +73,7 @@ func AnyAnswers(ctx context.Context, dial Dial, servers []netip.Addr, queries in
 
 // answers sends the query of CoreDNS's own health check, for the name servers of the root (RFC 1035, section 4.1).
 func answers(ctx context.Context, dial Dial, server netip.Addr) bool {
-	const port, recursionDesired, typeNS, classIN = 53, 1, 2, 1
+	const port = 53
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	conn, err := dial(ctx, "udp", netip.AddrPortFrom(server, port).String())
@@ -79,12 +81,19 @@ func answers(ctx context.Context, dial Dial, server netip.Addr) bool {
 		return false
 	}
 	context.AfterFunc(ctx, func() { _ = conn.Close() })
-	query := []byte{0, 0, recursionDesired, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 0, typeNS, 0, classIN}
-	rand.Read(query[:2])
-	if _, err := conn.Write(query); err != nil {
+	query := dnsmessage.Message{
+		Header:    dnsmessage.Header{ID: uint16(rand.Uint32()), RecursionDesired: true},
+		Questions: []dnsmessage.Question{{Name: dnsmessage.MustNewName("."), Type: dnsmessage.TypeNS, Class: dnsmessage.ClassINET}},
+	}
+	packed, _ := query.Pack() // only its ID varies
+	if _, err := conn.Write(packed); err != nil {
 		return false
 	}
 	reply := make([]byte, 512)
 	n, err := conn.Read(reply)
-	return err == nil && n >= 2 && slices.Equal(reply[:2], query[:2])
+	if err != nil {
+		return false
+	}
+	header, err := new(dnsmessage.Parser).Start(reply[:n])
+	return err == nil && header.ID == query.ID
 }

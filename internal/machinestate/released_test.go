@@ -1,3 +1,5 @@
+//go:build linux
+
 package machinestate_test
 
 import (

@@ -1,3 +1,5 @@
+//go:build linux
+
 package machinestate_test
 
 import (
@@ -5,6 +7,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -194,4 +197,30 @@ func TestLostNameServers(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestTheQueryAsksForTheRootsNameServers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const afterID = "\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x00\x02\x00\x01" // RFC 1035, section 4.1
+		for _, sameID := range []bool{true, false} {
+			dial := func(context.Context, string, string) (net.Conn, error) {
+				client, server := net.Pipe()
+				go func() {
+					query := make([]byte, 512)
+					n, _ := server.Read(query)
+					if string(query[2:n]) != afterID {
+						t.Errorf("the query is %x", query[:n])
+					}
+					if !sameID {
+						query[0]++
+					}
+					_, _ = server.Write(append(query[:2], "\x81\x05\x00\x00\x00\x00\x00\x00\x00\x00"...)) // refused
+				}()
+				return client, nil
+			}
+			if got := machinestate.AnyAnswers(t.Context(), dial, []netip.Addr{netip.MustParseAddr("10.0.0.2")}, 1); got != sameID {
+				t.Errorf("a reply with the same ID (%t) counts: %t", sameID, got)
+			}
+		}
+	})
 }

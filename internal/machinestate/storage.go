@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hactl/hactl/internal/mounts"
 	"github.com/hactl/hactl/internal/secret"
 	"github.com/hactl/hactl/phases/port/host"
 )
@@ -24,24 +25,23 @@ var passingMount = regexp.MustCompile(`/(pods|plugins|tmpmounts|netns)/|^/run/(c
 	`^/var/lib/(docker|containers)/|^/snap/|binfmt_misc`)
 
 // mountsByPoint describes the mounts that the machine's services see, without the names of devices, which a
-// reboot can change (proc_pid_mountinfo(5)).
+// reboot can change.
 func (r reader) mountsByPoint(ctx context.Context) Things {
 	things := Things{}
-	for _, words := range rows(r.text(ctx, "/proc/1/mountinfo")) {
-		if len(words) < 10 || passingMount.MatchString(words[4]) {
+	for _, m := range mounts.Parse(r.text(ctx, "/proc/1/mountinfo")) {
+		if passingMount.MatchString(m.Point) {
 			continue
 		}
-		root, point, value := words[3], words[4], after(words, "-")
-		if root != "/" {
-			value += " from " + root
+		value := m.Type
+		if m.Root != "/" {
+			value += " from " + mounts.Escape(m.Root)
 		}
-		options := strings.Split(words[5]+","+words[len(words)-1], ",")
 		for _, option := range []string{"ro", "noexec", "nosuid", "nodev"} {
-			if slices.Contains(options, option) {
+			if slices.Contains(m.Options, option) {
 				value += " " + option
 			}
 		}
-		things.add(point, secret.Hide(value))
+		things.add(mounts.Escape(m.Point), secret.Hide(value))
 	}
 	return things
 }

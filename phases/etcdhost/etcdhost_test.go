@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -343,6 +344,9 @@ func TestChecks(t *testing.T) {
 		"Slow": {reason: "the device is named", version: "etcd Version: 3.6.1\n", took: 60 * time.Millisecond, warns: "/dev/mmcblk0p2"},
 		"Old":  {reason: "it does not know all flags", version: "etcd Version: 3.4.16\n", failed: "EtcdVersion"},
 		"Odd":  {reason: "that is no etcd", version: "hello\n", failed: "EtcdVersion"},
+	}
+	if runtime.GOOS != "linux" { // no device is known there
+		delete(cases, "Slow")
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/machinestate"
+	"github.com/hactl/hactl/internal/mounts"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
@@ -28,16 +29,11 @@ func isBelow(dir, point string) bool {
 	return strings.HasPrefix(dir+"/", strings.TrimSuffix(point, "/")+"/")
 }
 
-// mountOf returns what holds a directory, as the machine's services see it (proc_pid_mountinfo(5)).
-func (t *Task) mountOf(ctx context.Context, dir string) (m mount) {
+// mountOf returns what holds a directory, as the machine's services see it.
+func (t *Task) mountOf(ctx context.Context, dir string) mount {
 	// In a service with a sandbox, this process has further mounts of its own.
-	for line := range strings.Lines(t.text(ctx, "/proc/1/mountinfo")) {
-		fields := strings.Fields(line)
-		if len(fields) > 4 && isBelow(dir, fields[4]) && len(fields[4]) >= len(m.Point) {
-			m = mount{fields[4], fields[3]}
-		}
-	}
-	return m
+	m := mounts.Holding(mounts.Parse(t.text(ctx, "/proc/1/mountinfo")), dir)
+	return mount{mounts.Escape(m.Point), mounts.Escape(m.Root)}
 }
 
 // plannedMount is an entry of fstab, or a mount unit.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/moby/sys/mountinfo"
 	"golang.org/x/sys/unix"
 )
 
@@ -43,17 +44,19 @@ func (l *Local) MountPoints(ctx context.Context, dir string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	table, err := os.ReadFile("/proc/self/mountinfo")
+	table, err := os.Open("/proc/self/mountinfo")
 	if err != nil {
 		return nil, err
 	}
+	defer table.Close()
+	mounts, err := mountinfo.GetMountsFromReader(table, nil)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", table.Name(), err)
+	}
 	var points []string
-	// The mount point is the fifth field of a line, see proc_pid_mountinfo(5).
-	for line := range strings.Lines(string(table)) {
-		if fields := strings.Fields(line); len(fields) > 4 {
-			if p := unescape(fields[4]); below(p, real) {
-				points = append(points, l.shown(p))
-			}
+	for _, m := range mounts {
+		if below(m.Mountpoint, real) {
+			points = append(points, l.shown(m.Mountpoint))
 		}
 	}
 	return points, nil
@@ -84,22 +87,6 @@ func (l *Local) shown(real string) string {
 		root = filepath.Clean(l.root)
 	}
 	return filepath.Join("/", strings.TrimPrefix(real, root))
-}
-
-// unescape undoes the octal escapes of space, tab, line break and backslash.
-func unescape(s string) string {
-	var b strings.Builder
-	for i := 0; i < len(s); i++ {
-		if s[i] == '\\' && i+4 <= len(s) {
-			if n, err := strconv.ParseUint(s[i+1:i+4], 8, 8); err == nil {
-				b.WriteByte(byte(n))
-				i += 3
-				continue
-			}
-		}
-		b.WriteByte(s[i])
-	}
-	return b.String()
 }
 
 var unmountBits = map[UnmountFlag]int{

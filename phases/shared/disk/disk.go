@@ -4,11 +4,12 @@
 package disk
 
 import (
+	"cmp"
 	"context"
 	"path"
-	"strings"
 	"time"
 
+	"github.com/hactl/hactl/internal/mounts"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 )
@@ -50,23 +51,8 @@ func Space(ctx context.Context, h host.Host, dir string) (free, size int64, err 
 	return free, d.size, err
 }
 
-// Device returns what is mounted where the directory lies (proc_pid_mountinfo(5)).
+// Device returns what is mounted where the directory lies.
 func Device(ctx context.Context, files host.Files, dir string) string {
-	data, err := files.ReadFile(ctx, "/proc/self/mountinfo")
-	if err != nil {
-		return "device unknown"
-	}
-	longest, device := "", "device unknown"
-	for line := range strings.Lines(string(data)) {
-		front, back, _ := strings.Cut(line, " - ")
-		left, right := strings.Fields(front), strings.Fields(back)
-		if len(left) < 5 || len(right) < 2 {
-			continue
-		}
-		at := left[4]
-		if (at == "/" || dir == at || strings.HasPrefix(dir, at+"/")) && len(at) >= len(longest) {
-			longest, device = at, right[1]
-		}
-	}
-	return device
+	data, _ := files.ReadFile(ctx, "/proc/self/mountinfo") // the name is only for a message
+	return cmp.Or(mounts.Holding(mounts.Parse(string(data)), dir).Source, "device unknown")
 }
