@@ -75,7 +75,7 @@ RACE    := -race -gcflags=golang.org/x/crypto/scrypt=-race=false -gcflags=go.yam
 RACED   := ./app/cluster/... ./app/status ./etcd/... ./internal/machinestate ./phases ./phases/check ./phases/endpoint \
 	./phases/health ./phases/localbalancer ./phases/port/...
 # make test runs these, too. They are slow under the race detector, and repeat code that other tests show it.
-UNRACED := TestReleased.*|TestEachDamage.*|TestPairs|TestPairsOfDamage|TestSeededMistakes|TestJoinFailsAtEachChange|TestInterruptedAtEachCommand|TestUpgradeKeepsRandomEdits|TestImportedFileOpensNoLocalFile
+UNRACED := TestReleased.*|TestNoCommandAndNoFix.*|TestNoNodeCommand.*|TestEachDamage.*|TestPairs|TestPairsOfDamage|TestSeededMistakes|TestJoinFailsAtEachChange|TestInterruptedAtEachCommand|TestUpgradeKeepsRandomEdits|TestImportedFileOpensNoLocalFile
 
 help: ## show this help
 	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
