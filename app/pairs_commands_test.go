@@ -111,7 +111,7 @@ func (w *pairWorld) commands(a *app.App) map[string]command {
 			return only(node.Reload(ctx, a, in, apptest.Silent))
 		},
 		"node reboot": func(ctx context.Context, _ []string) error {
-			err := only(node.Reboot(ctx, a, node.RebootInput{SkipDrain: true, AllowOutage: true}, apptest.Silent))
+			err := only(node.Reboot(ctx, a, node.RebootInput{SkipDrain: true, AllowOutage: !w.hasDeadMember.Load()}, apptest.Silent))
 			if err == nil {
 				w.boot()
 			}

@@ -91,7 +91,7 @@ func (w *pairWorld) setRoll(r roll) {
 // followProcesses lets only those members answer that run. It ignores the errors of members that are not listed.
 func (w *pairWorld) followProcesses(m *etcdtest.Memory) {
 	for name := range otherMembers {
-		if w.othersLost.Load() {
+		if w.othersLost.Load() || name == deadOne && w.hasDeadMember.Load() {
 			_ = m.Kill(name)
 		}
 	}

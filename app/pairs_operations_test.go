@@ -24,6 +24,8 @@ type operation struct {
 	leavesTraces bool
 	// needsOthers says that the operation is for an etcd with further members.
 	needsOthers bool
+	// needsEndpoint says that nothing can show the failure unless the endpoint has worked before.
+	needsEndpoint bool
 }
 
 func (op operation) resets() bool { return op.lines[0] == "hactl reset" }
@@ -67,6 +69,7 @@ func operations() []operation {
 		{name: "ReloadServerBroken", lines: one("hactl node reload " + companyCA + " " + broken), fails: true},
 		{name: "ReloadKubeletBroken", lines: one("hactl node reload " + kubeletDefaults + " " + broken), fails: true},
 		{name: "ReloadPod", lines: one("hactl node reload " + ownPod + " good")},
+		{name: "ReloadPodWithoutEndpoint", lines: one("hactl node reload " + ownPod + " " + breaksEndpoint), fails: true, needsEndpoint: true},
 		{name: "Reboot", lines: []string{"hactl node reboot", "hactl node resume"}},
 		{name: "Stop", lines: []string{"hactl node stop", "hactl node resume"}},
 		{name: "Move", prepare: move, lines: one("hactl node set-address"), leavesTraces: true},

@@ -9,7 +9,9 @@ import (
 	"path"
 	"reflect"
 	"strings"
+	"sync/atomic"
 	"syscall"
+	"time"
 
 	"k8s.io/apimachinery/pkg/runtime"
 
@@ -42,7 +44,7 @@ func (w *pairWorld) serve() {
 	}
 	dial, checks := p.DialAPI, p.Checks
 	p.DialAPI = func(files host.Files, server string, kubeconfigs []string) kube.API {
-		return gatedAPI{dial(files, server, kubeconfigs), w}
+		return gatedAPI{dial(files, server, kubeconfigs), w, etcd.HostOf(server) != w.address}
 	}
 	p.Checks = func(t *preflight.Task) {
 		checks(t)
@@ -55,10 +57,10 @@ func (w *pairWorld) serveEtcd() {
 	p, hangUp := &w.app.Ports, func() error { return nil }
 	p.DataDirs = dataDirs{w}
 	p.DialEtcd = func(context.Context, host.Files, string, []string) (etcd.Cluster, func() error, error) {
-		return connection{w.members.Load(), w}, hangUp, nil
+		return connection{w.members.Load(), w, &atomic.Bool{}}, hangUp, nil
 	}
 	p.DialExternalEtcd = func(context.Context, host.Files, *config.ExternalEtcd) (etcd.Cluster, func() error, error) {
-		return connection{w.members.Load(), w}, hangUp, nil
+		return connection{w.members.Load(), w, &atomic.Bool{}}, hangUp, nil
 	}
 	p.DialStore = func(_ context.Context, _ host.Files, x *config.ExternalEtcd) (etcd.Store, func() error, error) {
 		store := &etcdtest.MemoryStore{}
@@ -88,11 +90,22 @@ func (w *pairWorld) serveEtcd() {
 // connection keeps answering after setRoll has replaced the simulated etcd.
 type connection struct {
 	*etcdtest.Memory
-	w *pairWorld
+	w      *pairWorld
+	probed *atomic.Bool
 }
 
 func (c connection) Health(ctx context.Context) (etcd.Report, error) {
-	return c.w.members.Load().Health(ctx)
+	r, err := c.w.members.Load().Health(ctx)
+	if c.probed.Swap(true) || !c.w.hasSlowMember.Load() {
+		return r, err
+	}
+	time.Sleep(2 * time.Second) // the limit of a probe
+	for i, m := range r.Members {
+		if m.Name == slowOne {
+			r.Members[i] = etcd.MemberHealth{Member: m.Member, Err: etcd.ErrUnreachable}
+		}
+	}
+	return r, err
 }
 
 // ownSource gives a stored database the ID of the world's etcd.
@@ -122,10 +135,12 @@ func (w *pairWorld) servesAPI() bool { return w.runs("kube-apiserver") && !w.oth
 type gatedAPI struct {
 	kube.API
 	w *pairWorld
+	// viaEndpoint says that the client does not name the machine's own API server.
+	viaEndpoint bool
 }
 
 func (g gatedAPI) through(call func() error) error {
-	if !g.w.servesAPI() {
+	if !g.w.servesAPI() || g.viaEndpoint && g.w.endpointLost.Load() {
 		return &url.Error{Op: "Get", URL: "https://" + g.w.address + ":6443", Err: syscall.ECONNREFUSED}
 	}
 	return call()

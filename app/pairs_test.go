@@ -105,6 +105,7 @@ func startsOf(t *testing.T, datastore string, first moment, op operation, seen m
 type pair struct {
 	first  start
 	second operation
+	in     situation
 }
 
 // pairs returns the pairs of a shape that begin with one of firsts.
@@ -120,7 +121,7 @@ func (sh shape) pairs(t *testing.T, datastore string, firsts []operation, seen m
 		for _, s := range startsOf(t, datastore, created, op, seen) {
 			for _, second := range seconds {
 				if s.allows(second) {
-					list = append(list, pair{s, second})
+					list = append(list, pair{first: s, second: second})
 				}
 			}
 		}
@@ -128,7 +129,8 @@ func (sh shape) pairs(t *testing.T, datastore string, firsts []operation, seen m
 	return list
 }
 
-// TestPairs runs each operation after each other one, which has ended, has failed or was killed.
+// TestPairs runs each operation after each other one, which has ended, has failed or was killed. Some pairs
+// run again in other situations.
 func TestPairs(t *testing.T) {
 	seen := map[state.Op]bool{
 		// These have their marks in the cluster.
@@ -140,11 +142,13 @@ func TestPairs(t *testing.T) {
 	for _, sh := range shapes() {
 		t.Run(sh.name, func(t *testing.T) {
 			if !testing.Short() {
-				runPairs(t, datastore, sh.pairs(t, datastore, slices.Concat(sh.own, sh.borrowed), seen))
+				all := sh.pairs(t, datastore, slices.Concat(sh.own, sh.borrowed), seen)
+				runPairs(t, datastore, append(all, inSituations(drawn, all)...))
 				return
 			}
 			size := 1 + len(sh.own)/8
-			runPairs(t, datastore, sample(drawn, sh.pairs(t, datastore, sample(drawn, sh.own, size), seen), 2*size))
+			some := sh.pairs(t, datastore, sample(drawn, sh.own, size), seen)
+			runPairs(t, datastore, append(sample(drawn, some, 2*size), sample(drawn, inSituations(drawn, some), 1)...))
 		})
 	}
 	t.Run("Drivers", func(t *testing.T) {
@@ -168,7 +172,7 @@ func runPairs(t *testing.T, datastore string, pairs []pair) {
 	t.Cleanup(func() { t.Logf("%d of %d pairs have run, and %d have failed", ran.Load(), len(pairs), failed.Load()) })
 	var oneDatastore sync.Mutex
 	for _, p := range pairs {
-		t.Run(p.first.name+"/"+p.second.name, func(t *testing.T) {
+		t.Run(p.first.name+"/"+p.second.name+string(p.in), func(t *testing.T) {
 			t.Parallel()
 			ran.Add(1)
 			if p.first.of.name == "Encrypt" || p.second.name == "Encrypt" {
@@ -182,7 +186,7 @@ func runPairs(t *testing.T, datastore string, pairs []pair) {
 			})
 			synctest.Test(t, func(t *testing.T) {
 				u := &user{pairWorld: newPairWorld(t, datastore, p.first.moment), first: p.first}
-				u.does(p.second)
+				u.doesIn(p.in, p.second)
 			})
 		})
 	}

@@ -21,6 +21,7 @@ import (
 type user struct {
 	*pairWorld
 	first start
+	in    situation
 	log   []string
 }
 
@@ -43,6 +44,9 @@ func (u *user) does(op operation) {
 	if u.first.of.resets() && len(u.first.rest) > 0 && !op.resets() {
 		u.findsNoNode(op)
 		return
+	}
+	if op.needsEndpoint && !u.servesAPI() {
+		u.finishesAll()
 	}
 	if op.prepare != nil {
 		op.prepare(u.pairWorld)
@@ -92,9 +96,12 @@ func (u *user) isRolledBack(line string) {
 	if u.try(line) == nil && u.kubeletRuns() {
 		u.fail("a command with a broken file has succeeded")
 	}
-	for file := range before {
+	for file, content := range before {
 		if u.isBroken(file) && u.kubeletRuns() {
 			u.fail("%s stays broken", file)
+		}
+		if u.in == monthsLater && strings.Contains(line, file) && string(u.file(file)) != content {
+			u.fail("%s has not got back the content that has worked for months", file)
 		}
 	}
 }
@@ -152,7 +159,9 @@ func (u *user) follows(fixes []string, failed string, depth int) bool {
 		switch {
 		case line == failed, !u.knows(line):
 		case len(u.first.rest) > 0 && line == u.first.rest[0] && u.first.of.fails, strings.HasPrefix(line, "hactl node reload"):
-			u.try(line) // it ends with a rollback if the file is broken
+			if failure := u.try(line); failure != nil { // it ends with a rollback if the file is broken
+				u.goesBack(failure.Fix)
+			}
 			return true
 		default:
 			u.pursues(line, depth+1)
@@ -198,6 +207,7 @@ func (u *user) works() {
 			needs[name] = u.runs(name) || name == "etcd" && u.file("/etc/kubernetes/manifests/etcd.yaml") == nil
 		}
 	}
+	needs["the endpoint"] = !u.endpointLost.Load()
 	needs["etcd's quorum"] = !u.othersLost.Load()
 	needs["the member's vote"] = !u.roll().learner
 	for name, works := range needs {

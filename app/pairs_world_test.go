@@ -34,6 +34,9 @@ import (
 // broken makes the program fail that finds it in one of its files.
 const broken = "broken"
 
+// breaksEndpoint in the manifest of ownPod lets that pod run, and takes the cluster's endpoint away.
+const breaksEndpoint = broken + "-endpoint"
+
 const (
 	kubeletConfig   = "/var/lib/kubelet/config.yaml"
 	kubeletDefaults = "/etc/default/kubelet"
@@ -67,6 +70,12 @@ type pairWorld struct {
 	othersLost  atomic.Bool
 	// mayFound says that the user has asked for a new, empty cluster.
 	mayFound atomic.Bool
+	// See slowMember and quorumAtStake.
+	hasSlowMember, hasDeadMember atomic.Bool
+	// endpointLost says that ownPod runs with breaksEndpoint.
+	endpointLost atomic.Bool
+	// rest is a time for which the kubelet has nothing to do.
+	rest atomic.Int64
 
 	syncing sync.Mutex
 	// pods has the manifest that each static pod was made of.
@@ -122,11 +131,18 @@ func newPairWorld(t *testing.T, datastore string, m moment) *pairWorld {
 	go func() {
 		for ; t.Context().Err() == nil; time.Sleep(2 * time.Second) {
 			w.syncPods()
+			time.Sleep(time.Duration(w.rest.Swap(0)))
 		}
 	}()
 	t.Cleanup(func() { time.Sleep(time.Minute) })
 	time.Sleep(11 * time.Second)
 	return w
+}
+
+// pass lets a long time go by, without the rounds of the kubelet.
+func (w *pairWorld) pass(d time.Duration) {
+	w.rest.Store(int64(d))
+	time.Sleep(d + 10*time.Second)
 }
 
 func (w *pairWorld) now() moment {
@@ -204,7 +220,7 @@ func (w *pairWorld) syncPods() {
 func (w *pairWorld) crashes(name, manifest string) bool {
 	switch {
 	case strings.Contains(manifest, broken):
-		return true
+		return name != "own" || !strings.Contains(manifest, breaksEndpoint)
 	case name == "etcd":
 		return !w.etcdCanStart(manifest)
 	case name == "kube-apiserver":
@@ -216,6 +232,9 @@ func (w *pairWorld) crashes(name, manifest string) bool {
 }
 
 func (w *pairWorld) startPod(name, manifest string) {
+	if name == "own" {
+		w.endpointLost.Store(strings.Contains(manifest, breaksEndpoint))
+	}
 	pod := &corev1.Pod{}
 	if w.pods[name] = manifest; yaml.Unmarshal([]byte(manifest), pod) != nil || pod.Name == "" {
 		return
