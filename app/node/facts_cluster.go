@@ -239,7 +239,7 @@ func (s *survey) readBalancer(ctx context.Context) {
 		if group := vrrp.Configured(data); group.Address.IsValid() {
 			lb.VirtualIP = group.Address.String()
 			lb.RouterID = group.ID
-			lb.RouterIDTaken = !lbfiles.OfNode(data) && vrrp.Complains(ctx, s.m.Host, group.ID)
+			lb.RouterIDTaken = !lbfiles.OfNode(data) && vrrp.Complains(ctx, s.m.Host, group.ID, s.m.Now())
 		}
 		if p.Balances() {
 			lb.Installed, lb.Port = true, lbfiles.Port(data)

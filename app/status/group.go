@@ -11,7 +11,7 @@ import (
 // addGroupConflict names another VRRP group that has the ID of this node's.
 func addGroupConflict(ctx context.Context, on host.Host, s *health.Status) {
 	file, _ := on.ReadFile(ctx, vrrp.ConfigFile) // most nodes have none
-	if id := vrrp.Configured(file).ID; id != 0 && vrrp.Complains(ctx, on, id) {
+	if id := vrrp.Configured(file).ID; id != 0 && vrrp.Complains(ctx, on, id, s.At) {
 		s.Healthy = false
 		s.Findings = append(s.Findings, vrrp.Conflict(s.Node, id, "loadBalancer.routerID"))
 	}

@@ -119,6 +119,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	addUnfinished(ctx, m, s)
 	if local != "" || in.Kubeconfig == "" {
 		addTraps(ctx, m.Host, s)
+		addGroupConflict(ctx, m.Host, s)
 	}
 	if local != "" && in.ManualChanges && s.Rotation == nil && r.Nodes.Error == "" {
 		s.Advise(manualChanges(limited, a, in)...)

@@ -32,10 +32,8 @@ import (
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
-// addTraps adds what does no harm on this control plane today, but will at its next change, or at another
-// VRRP group's next election.
-func addTraps(ctx context.Context, files host.Host, s *health.Status) {
-	addGroupConflict(ctx, files, s)
+// addTraps adds what does no harm on this control plane today, but will at its next change.
+func addTraps(ctx context.Context, files host.Files, s *health.Status) {
 	var fault *phases.Fault
 	if errors.As(nodefiles.CheckManifests(ctx, files, staticpods.Components()...), &fault) {
 		s.Healthy, s.Findings = false, append(s.Findings, finding(fault))

@@ -5,8 +5,10 @@ import (
 	"io"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases/port/host/hosttest"
@@ -92,8 +94,31 @@ func TestComplains(t *testing.T) {
 	} {
 		m := hosttest.NewMemory()
 		m.Handle("journalctl", func([]string) ([]byte, error) { return []byte("Started.\n" + line + "\n"), nil })
-		if got := Complains(t.Context(), m, 51); got != want {
+		if got := Complains(t.Context(), m, 51, time.Now()); got != want {
 			t.Errorf("%s: got %v", line, got)
+		}
+	}
+}
+
+func TestOlderComplaintCountsUnlessTheFileIsNew(t *testing.T) {
+	m := hosttest.NewMemory()
+	if err := m.WriteFile(t.Context(), ConfigFile, nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	m.Handle("journalctl", func(argv []string) ([]byte, error) { // the only complaint is a minute old
+		window, err := time.ParseDuration(strings.TrimSuffix(argv[slices.Index(argv, "--since")+1], "in"))
+		if window.Abs() < time.Minute {
+			return nil, err
+		}
+		return []byte("(haproxy-vip) wrong version. Received 2 and expect 3\n"), nil
+	})
+	file, err := m.Stat(t.Context(), ConfigFile)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for age, want := range map[time.Duration]bool{90 * time.Second: false, time.Hour: true} {
+		if got := Complains(t.Context(), m, 51, file.Changed.Add(age)); got != want {
+			t.Errorf("%s after the change: got %v", age, got)
 		}
 	}
 }
