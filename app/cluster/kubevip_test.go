@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -55,6 +56,14 @@ func TestFailingKubeVIPIsNamed(t *testing.T) {
 			delete(m.Disk, clustertest.KubeVIPFile)
 		}
 		s.repairWith(s.input(), true).exits(phases.CodeFailed, "the endpoint does not work")
+
+		for _, m := range s.Machines {
+			m.KubeVIPExits = false
+			m.Readers = map[string][]string{clustertest.KubeVIPFile: {nodeinfo.StaticPodReader}}
+		}
+		s.set("Hosts", "files: ["+kubeVIPEntry+"]")
+		s.apply().exits(0)
+		s.diagnose().exits(0, "holds the address")
 	})
 }
 

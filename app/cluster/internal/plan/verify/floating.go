@@ -104,7 +104,9 @@ func (f *forecast) readKubeVIP(target config.HostPort) *floatingAddress {
 	}
 	return &floatingAddress{holders: found, newcomer: func(h spec.Host) (survival.Holder, bool) {
 		fromFile := slices.ContainsFunc(f.Spec.FilesOf(h), func(file spec.File) bool { return isKubeVIP(file, target) })
-		return kubeVIPOn(h.Name), isDaemonSet || fromFile
+		facts := f.Observed.Hosts[h.Name]
+		byHand := facts != nil && facts.KubeVIP != nil && facts.KubeVIP.MayServe(target.Host)
+		return kubeVIPOn(h.Name), isDaemonSet || fromFile || byHand
 	}}
 }
 
