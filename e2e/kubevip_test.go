@@ -78,7 +78,7 @@ func TestKubeVIP(t *testing.T) {
 		k.edit(t, "controlPlaneEndpoint:", "apiServer: {extraArgs: [{name: event-ttl, value: 2h}]}\ncontrolPlaneEndpoint:")
 		k.movesAddress(t, "apply")
 	})
-	t.Run("Reboot", func(t *testing.T) { k.movesAddress(t, "reboot --limit "+k.holder(t)) })
+	t.Run("Reboot", func(t *testing.T) { k.movesAddress(t, "reboot") })
 	prerequisite(t, "Removal", k.removesHolder)
 	t.Run("Failures", k.namesFailures)
 }
