@@ -223,6 +223,7 @@ func Sync(ctx context.Context, a *app.App, in SyncInput, notify func(phases.Even
 			notify(phases.Event{Phase: "sync", Title: "follow the control planes", Kind: kind, At: a.Now(), Reason: text})
 		},
 	}
+	f.Own, _ = lbfiles.ParseServer(in.OwnServer) // only a control plane has one
 	if !in.Once {
 		f.Linger = linger
 		return &SyncResult{}, f.Run(jobstatus.Track(ctx, m.Host, loadbalancer.SyncUnit, m.Now))

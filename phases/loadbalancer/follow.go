@@ -38,6 +38,9 @@ type Follower struct {
 	// Linger is how long a server stays in the list after it has left the cluster's. One that restarts
 	// or stalls leaves it too, and after a reload HAProxy no longer checks the server's connections.
 	Linger time.Duration
+	// Own is the API server of the balancer's host, zero if it has none. It never leaves the list: if etcd has split, the
+	// list may come from the other side, and no server of it would be left to correct it.
+	Own loadbalancer.Server
 
 	last    string                       // the last line that was reported
 	missing map[netip.AddrPort]time.Time // since when servers linger
@@ -55,7 +58,7 @@ func (f *Follower) Once(ctx context.Context) (changed bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	switch wanted = f.withLingering(current, wanted); {
+	switch wanted = f.withLingering(current, f.withOwn(wanted)); {
 	case !slices.Equal(current, wanted):
 		f.report(phases.Progress, describe(current, wanted))
 	case f.Outdated != nil && f.Outdated(ctx):
@@ -67,6 +70,18 @@ func (f *Follower) Once(ctx context.Context) (changed bool, err error) {
 		return false, err
 	}
 	return true, nil
+}
+
+// withOwn adds Own, unless another server has its address or its name.
+func (f *Follower) withOwn(listed []loadbalancer.Server) []loadbalancer.Server {
+	isOwn := func(s loadbalancer.Server) bool { return s.Address == f.Own.Address }
+	if !f.Own.Address.IsValid() || slices.ContainsFunc(listed, isOwn) {
+		return listed
+	}
+	if longer, err := loadbalancer.Sort(append(slices.Clip(listed), f.Own)); err == nil {
+		return longer
+	}
+	return listed
 }
 
 // withLingering adds the current servers that have left only lately, unless another has taken their name.
