@@ -36,19 +36,20 @@ func (b *builder) save(h spec.Host, from Snapshot) step.Step {
 	name := GivenUpPrefix + h.Name + "-" + b.Facts(h).Time.UTC().Format("20060102T150405Z") + ".snapshot"
 	s := hactl(h, "etcd", "snapshot", "save", snapshot.Dir+"/"+name, "--own-member").does(step.WritesFiles).As(step.Export)
 	s.Path = snapshot.Dir + "/" + name
-	undo := "hactl cluster recover --snapshot " + name + " --allow-data-loss"
+	then := "and then"
 	recipient := sealed.RecipientOf(config.Secret(from.Key))
 	switch {
 	case from.KeyFlag == identityFlag && recipient != "":
 		s = s.With("--recipient", recipient)
-		undo += ", with the same --identity"
+		then += ", with the same --identity"
 	case from.KeyFlag != identityFlag && from.KeyFlag != "":
 		s = s.With(from.KeyFlag, "-").Reading(from.Key)
-		undo += ", with the same passphrase"
+		then += ", with the same passphrase"
 	default:
 		s = s.With("--plain")
 		b.caveat(s.Path + " on " + h.Name + " is not encrypted; delete it together with the old data")
 	}
-	b.caveat("to get the present data of " + h.Name + " back, first: hactl cluster snapshot fetch " + name + "\nand then: " + undo)
+	b.caveat("to get the present data of " + h.Name + " back, first: hactl cluster snapshot fetch " + name + "\n" +
+		then + ": hactl cluster recover --snapshot " + name + " --allow-data-loss")
 	return s
 }
