@@ -64,7 +64,7 @@ func Phases() []phases.Phase[Recovering] {
 		return r.host()
 	}
 	keepsNodes := func(r *Recovering) string { return cmp.Or(r.recovery.Done(), r.host()) }
-	pods := removePodsPhase(func(r *Recovering) kube.API { return r.ready.API }, keepsNodes)
+	pods := removal.PodsPhase(func(r *Recovering) kube.API { return r.ready.API }, keepsNodes, app.RemovalAPILimit)
 	return append(list, wait, phases.Phase[Recovering]{
 		Name: "remove-nodes", Title: "remove the Nodes of the lost control planes",
 		Writes: []string{"Nodes of the other control planes, and their Leases"},

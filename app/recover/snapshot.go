@@ -25,6 +25,7 @@ import (
 	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/recovery"
+	"github.com/hactl/hactl/phases/removal"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/snapshot"
@@ -95,7 +96,7 @@ func RestorePhases() []phases.Phase[Restoring] {
 		}
 		list = append(list, p)
 	}
-	pods := removePodsPhase(func(r *Restoring) kube.API { return r.node.API }, nil)
+	pods := removal.PodsPhase(func(r *Restoring) kube.API { return r.node.API }, nil, app.RemovalAPILimit)
 	pods.Hidden = true
 	return append(list, phases.Lift(recovery.LabelsPhase(), node), pods, phases.Lift(recovery.PodNetworkPhase(), node),
 		phases.Lift(recovery.RestoredPhase(), data))

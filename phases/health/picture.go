@@ -42,7 +42,7 @@ func (r *Report) Picture() survival.Picture {
 	}
 	for _, s := range r.APIServers.Items {
 		if s.Name != "" {
-			p.Servers = append(p.Servers, survival.Server{Host: s.Name, State: s.State.certainty(), Members: s.EtcdMembers})
+			p.Servers = append(p.Servers, survival.Server{Host: s.Name, State: s.State.certainty(), Members: r.APIServers.EtcdMembers[s.Name]})
 		}
 	}
 	p.Addresses = r.EndpointAddresses

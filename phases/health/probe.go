@@ -104,10 +104,11 @@ func (t *Task) servers(ctx context.Context, n thisNode, pods *future[[]corev1.Po
 
 // addMembers notes which members of etcd each API server uses.
 func (s *APIServers) addMembers(pods []corev1.Pod, seen outage.Etcd) {
+	s.EtcdMembers = map[string][]string{}
 	for _, p := range pods {
 		url := roster.ServerURL(&p)
-		if i := slices.IndexFunc(s.Items, func(s APIServer) bool { return s.Name != "" && s.URL == url }); i >= 0 {
-			s.Items[i].EtcdMembers = seen.UsedBy(outage.EtcdURLs(&p), etcd.HostOf(url))
+		if members := seen.UsedBy(outage.EtcdURLs(&p), etcd.HostOf(url)); url != "" && members != nil {
+			s.EtcdMembers[p.Spec.NodeName] = members
 		}
 	}
 }

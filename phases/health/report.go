@@ -179,6 +179,8 @@ type APIServers struct {
 	// Error says why not all API servers are known.
 	Error string      `json:"error,omitempty"`
 	Items []APIServer `json:"items"`
+	// EtcdMembers has the names of the members that each server uses, by its name, where that is known.
+	EtcdMembers map[string][]string `json:"etcdMembers,omitempty"`
 }
 
 // Reach is the result of a query to an API server.
@@ -206,8 +208,6 @@ type APIServer struct {
 	State Reach  `json:"state"`
 	// Version is the tag of its image, "" if it is not known.
 	Version string `json:"version,omitempty"`
-	// EtcdMembers are the names of the members that it uses; nil if that is not known.
-	EtcdMembers []string `json:"etcdMembers,omitempty"`
 	// Detail is the error, if there is one.
 	Detail string `json:"detail,omitempty"`
 	// SkewSeconds is how far the server's clock is ahead of this node's, in

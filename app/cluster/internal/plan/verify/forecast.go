@@ -131,7 +131,7 @@ func (f *forecast) readServers() {
 		server.address, _ = netip.ParseAddr(n.Address)
 		for _, item := range where(status.APIServers.Items, func(s health.APIServer) bool { return s.Name == n.Name }) {
 			works = item.State == health.OK
-			server.members = item.EtcdMembers
+			server.members = status.APIServers.EtcdMembers[n.Name]
 			if advertised, err := netip.ParseAddr(view.ServerOf(item.URL).Host); err == nil {
 				server.address = advertised
 			}

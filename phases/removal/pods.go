@@ -1,23 +1,23 @@
-package recover
+package removal
 
 import (
 	"context"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
-	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
 
-// removePodsPhase deletes the pods whose Nodes are gone. Kubernetes does that only after a minute, during which their
-// controllers replace none of them. So a failure, such as that of a webhook, is only worth a warning.
-func removePodsPhase[T any](api func(*T) kube.API, skip func(*T) string) phases.Phase[T] {
+// PodsPhase deletes the pods whose Nodes are gone. Kubernetes does that only after a minute, during which their
+// controllers replace none of them. So a failure, such as that of a webhook, is only worth a warning. Limit is for each request.
+func PodsPhase[T any](api func(*T) kube.API, skip func(*T) string, limit time.Duration) phases.Phase[T] {
 	return phases.Phase[T]{
 		Name: "remove-pods", Title: "delete the pods of the removed Nodes", Writes: []string{"pods without a Node"}, Skip: skip,
 		Apply: func(ctx context.Context, task *T) error {
-			if err := removePods(ctx, kube.Patient(api(task), app.RemovalAPILimit)); err != nil && ctx.Err() == nil {
+			if err := removePods(ctx, kube.Patient(api(task), limit)); err != nil && ctx.Err() == nil {
 				phases.Warn(ctx, "the pods of the removed Nodes stay for a minute: "+phases.Foreign(err.Error()))
 			}
 			return context.Cause(ctx)
