@@ -163,7 +163,7 @@ func (m *Machine) Facts(ctx context.Context, address, socket bool) (f config.Fac
 // else. VersionOf finds the version behind a label.
 func (m *Machine) CompleteInit(ctx context.Context, c *config.Init, versionOf func(label string) (string, error)) error {
 	c.Default()
-	m.completeRouterID(ctx, &c.Cluster)
+	m.CompleteRouterID(ctx, &c.Cluster)
 	f, err := m.NodeFacts(ctx, c.Local.Address, c.Node.CRISocket == "")
 	if err != nil {
 		return err
@@ -181,7 +181,7 @@ func (m *Machine) CompleteInit(ctx context.Context, c *config.Init, versionOf fu
 // a version label stays one.
 func (m *Machine) CompleteOffline(ctx context.Context, c *config.Init) error {
 	c.Default()
-	m.completeRouterID(ctx, &c.Cluster)
+	m.CompleteRouterID(ctx, &c.Cluster)
 	f, err := m.NodeFacts(ctx, c.Local.Address, false)
 	if err != nil {
 		return err

@@ -11,9 +11,9 @@ import (
 	"github.com/hactl/hactl/phases/shared/units"
 )
 
-// completeRouterID gives a load balancer without a VRRP ID the one that this node has or had for
+// CompleteRouterID gives a load balancer without a VRRP ID the one that this node has or had for
 // its address, or else a derived one.
-func (m *Machine) completeRouterID(ctx context.Context, c *config.Cluster) {
+func (m *Machine) CompleteRouterID(ctx context.Context, c *config.Cluster) {
 	lb := c.LoadBalancer
 	if lb == nil || lb.RouterID != 0 {
 		return

@@ -120,6 +120,7 @@ func (s *session) fallback(ctx context.Context) (*config.Cluster, error) {
 
 // addDefaultsOfInit adds to a user's configuration what init has added to it.
 func (s *session) addDefaultsOfInit(ctx context.Context, c *config.Cluster) {
+	s.m.CompleteRouterID(ctx, c)
 	profile.Add(c)
 	if !atrest.FollowNode(ctx, s.m.Host, c) && nodefiles.Any(ctx, s.m.Host, atrest.File(c)) {
 		atrest.Set(c, atrest.Enabled)
