@@ -2,6 +2,7 @@ package reset
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -139,7 +140,7 @@ func TestBalancingFollows(t *testing.T) {
 			{"two join", []string{"10.0.0.11", "10.0.0.12", "10.0.0.13"}, true},
 			{"nothing happens", []string{"10.0.0.11", "10.0.0.12", "10.0.0.13"}, false},
 			{"one leaves", []string{"10.0.0.11", "10.0.0.13"}, true},
-			{"this node's API server is down, its balancer is not", []string{"10.0.0.13"}, true},
+			{"this node's API server is down, and stays listed", []string{"10.0.0.13"}, false},
 		} {
 			apptest.SetServers(t, b.API, c.servers...)
 			if got := sync(); got != c.changed {
@@ -149,7 +150,8 @@ func TestBalancingFollows(t *testing.T) {
 			for _, s := range lbfiles.Servers([]byte(b.Text(t, apptest.HaproxyFile))) {
 				servers = append(servers, s.Address.Addr().String())
 			}
-			if diff := cmp.Diff(c.servers, servers); diff != "" {
+			withOwn := slices.Compact(append([]string{"10.0.0.11"}, c.servers...))
+			if diff := cmp.Diff(withOwn, servers); diff != "" {
 				t.Errorf("%s: servers -want +got\n%s", c.reason, diff)
 			}
 			text := b.Text(t, apptest.KeepalivedFile)

@@ -150,7 +150,7 @@ func TestSingleMemberMessages(t *testing.T) {
 		_, err := Diff(t.Context(), p.app, DiffInput{Drop: true, AllowOutage: true}, func(string) {},
 			func(e phases.Event) { said += fmt.Sprintln(e) })
 		p.must(err)
-		if strings.Contains(said, "new leader") || strings.Count(said, "no other API server") != 1 {
+		if strings.Contains(said, "new leader") || strings.Count(said, "only member of etcd") != 1 {
 			t.Error(said)
 		}
 	})
