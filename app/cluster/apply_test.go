@@ -82,7 +82,7 @@ func TestDeclinedPlanChangesNothing(t *testing.T) {
 func TestRefusals(t *testing.T) {
 	for want, prepare := range map[string]func(*site){
 		"worker-1: CA sha256:other":         func(s *site) { s.Machines["worker-1"].CACertHash = "sha256:other" },
-		"cp-3: cluster ID other":          func(s *site) { s.Machines["cp-3"].Etcd.ClusterID = "other" },
+		"cp-3: cluster ID other":            func(s *site) { s.Machines["cp-3"].Etcd.ClusterID = "other" },
 		"same machine as cp-1":              func(s *site) { s.edit("name: cp-2,", "name: cp-2, ssh: 10.0.0.11,") },
 		"its role is worker":                func(s *site) { s.edit("10.0.0.21", "10.0.0.21, role: control-plane") },
 		"no address 10.0.0.29":              func(s *site) { s.edit("10.0.0.21", "10.0.0.29, ssh: 10.0.0.21") },
