@@ -52,7 +52,7 @@ func bootArm64(t *testing.T) guest {
 	fatalIf(t, compile.Run())
 	artifacts, err := build.EnsureArm64(t.Context(), build.Options{Progress: os.Stderr})
 	fatalIf(t, err)
-	lab := start(t, nodes.Options{Name: "virtual", Bare: true, Artifacts: artifacts, Workers: 1, Keep: os.Getenv("HACTL_KEEP") != ""})
+	lab := start(t, nodes.Options{Name: "virtual", Bare: true, Artifacts: artifacts, Workers: 1})
 	packages := []string{"apparmor", "containerd", "iptables", "nftables", "haproxy", "keepalived", "psmisc", "curl"}
 	vm, err := lab.BootGuest(t.Context(), build.Guest{Arm64: true, Packages: packages})
 	fatalIf(t, err)

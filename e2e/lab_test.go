@@ -36,6 +36,7 @@ const (
 func start(t *testing.T, o nodes.Options) *nodes.Lab {
 	t.Helper()
 	o.Progress, o.PatientBalancer = os.Stderr, !budget.Strict()
+	o.Keep = o.Keep || os.Getenv("HACTL_KEEP") != ""
 	lab, err := nodes.Up(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)

@@ -55,7 +55,7 @@ type rowLab struct {
 // startRow boots the hosts, and writes their file.
 func startRow(t *testing.T, row options.Row) *rowLab {
 	o := nodes.Options{
-		Name: "options", Bare: true, System: build.System(row[options.System]), ControlPlanes: 2, Workers: 1, Keep: os.Getenv("HACTL_KEEP") != "",
+		Name: "options", Bare: true, System: build.System(row[options.System]), ControlPlanes: 2, Workers: 1,
 		Network: nodes.Network{Wide: row[options.Width] == "wider", IPv6: row[options.Family] != "ipv4"},
 	}
 	onPlanes := row[options.Balancer] == "control-planes"

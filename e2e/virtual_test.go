@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"os"
 	"path"
 	"strings"
 	"testing"
@@ -38,7 +37,7 @@ type guest struct {
 
 // bootGuest boots a release of Debian, 0 for the usual one.
 func bootGuest(t *testing.T, debian int, machine build.Guest) guest {
-	lab := start(t, nodes.Options{Name: "virtual", Bare: true, Debian: debian, Workers: 1, Keep: os.Getenv("HACTL_KEEP") != ""})
+	lab := start(t, nodes.Options{Name: "virtual", Bare: true, Debian: debian, Workers: 1})
 	vm, err := lab.BootGuest(t.Context(), machine)
 	fatalIf(t, err)
 	return connectGuest(t, lab, vm, binary)
