@@ -186,7 +186,7 @@ func readObjects(ctx context.Context, t *Rehearsal) error {
 	if err != nil {
 		return t.explain(ctx, cmp.Or(context.Cause(running), err))
 	}
-	if revision < t.Revision+database.RevisionBump || o.all != t.summary.Served {
+	if revision <= t.Revision || o.all != t.summary.Served {
 		t.Findings = append(t.Findings, phases.Finding{
 			What: fmt.Sprintf("etcd has %d keys at revision %d, and the snapshot was saved with %d at %d", o.all, revision, t.summary.Served, t.Revision),
 			Fix:  []string{"use another snapshot: hactl etcd snapshot list"},

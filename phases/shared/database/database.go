@@ -26,13 +26,21 @@ import (
 // ScratchDir is on a disk, other than /tmp.
 const ScratchDir = "/var/tmp"
 
-// RevisionBump is the least that is added to the last revision of a restored database, so that
-// no client has seen a later one.
+// RevisionBump is how far the revisions of a restored database are ahead, so that no client has seen a later one.
 const RevisionBump = 1_000_000_000
 
-// bump returns what is added to the last revision of a database. Clients may know the revisions of
-// a cluster that an earlier restore has made, perhaps of a later copy. So the new revision is at
-// least the time in microseconds: no cluster writes a million times in a second.
+// bumpFrom returns what is added to a revision. Clients may know the revisions of a cluster that an earlier
+// restore has made, perhaps minutes ago and of another copy. So the new revision follows from the time in
+// microseconds alone: no cluster writes a million times in a second. Only a clock that is behind needs the old one.
+func bumpFrom(last int64, now time.Time) uint64 {
+	const oneSecond = 1_000_000
+	if ahead := now.UnixMicro() + RevisionBump - last; ahead >= oneSecond {
+		return uint64(ahead)
+	}
+	return RevisionBump
+}
+
+// bump is bumpFrom for the last revision of a database.
 func bump(file string, now time.Time) (uint64, error) {
 	last := int64(0)
 	err := view(file, func(tx *bbolt.Tx) error {
@@ -41,7 +49,7 @@ func bump(file string, now time.Time) (uint64, error) {
 		}
 		return nil
 	})
-	return uint64(max(RevisionBump, now.UnixMicro()-last)), err
+	return bumpFrom(last, now), err
 }
 
 // NewScratch returns an empty file for a database that is not encrypted. The file has no
