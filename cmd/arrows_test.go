@@ -82,6 +82,8 @@ func mayImport(pkg, to string) (allowed, known bool) {
 		return to == "internal/nodeinfo", true
 	case strings.HasPrefix(pkg, "internal/release"), strings.HasPrefix(to, "internal/release"): // likewise
 		return strings.HasPrefix(to, "internal/release"), true
+	case pkg == "internal/failover", to == "internal/failover": // just above config
+		return to == "internal/failover" || to == "config" || to == "internal/release", true
 	case pkg == "internal/survival", to == "internal/survival": // likewise
 		return to == "internal/survival", true
 	case pkg == "phases/internal/outage": // shared logic that is not promised

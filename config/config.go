@@ -102,6 +102,8 @@ type HighAvailability struct {
 	Profile Profile
 	// SecretsEncryption asks for encryption at rest. If it is Unset, the profile decides.
 	SecretsEncryption Switch
+	// Failover adds settings with which applications notice less of a lost host.
+	Failover Failover
 }
 
 // LocalBalancer is a value of APIBalancer.

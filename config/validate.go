@@ -99,6 +99,7 @@ func (v *validator) cluster(c *Cluster) {
 	if c.Profile != "" {
 		oneOf(v, "profile", c.Profile, []Profile{ProfileDefault, ProfileHardened})
 	}
+	v.failover(c.Failover)
 	v.positive("certificateValidityPeriod", c.CertificateValidity)
 	v.positive("caCertificateValidityPeriod", c.CAValidity)
 	v.gates(c)

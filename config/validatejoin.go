@@ -33,6 +33,7 @@ func (j *JoinNode) Validate() []Problem {
 		v.balancer(j.LoadBalancer)
 	}
 	v.apiBalancer(j.APIBalancer)
+	v.failover(j.Failover)
 	if !path.IsAbs(j.CACertPath) || !strings.HasSuffix(j.CACertPath, ".crt") {
 		v.add("caCertPath", "write it as "+path.Join(DefaultCertsDir, "ca.crt"), "%q is not an absolute path that ends in .crt", j.CACertPath)
 	}

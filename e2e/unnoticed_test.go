@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -31,11 +32,16 @@ type attended struct {
 
 func startAttended(t *testing.T, name string) *attended {
 	t.Helper()
-	f := startFleet(t, nodes.Options{Name: name, ControlPlanes: 3, Workers: 1, From: build.PatchBefore}, "stacked")
+	return startAttendedFrom(t, name, build.PatchBefore)
+}
+
+func startAttendedFrom(t *testing.T, name string, from build.Release) *attended {
+	t.Helper()
+	f := startFleet(t, nodes.Options{Name: name, ControlPlanes: 3, Workers: 1, From: from}, "stacked")
 	installCrictl(t, f.Lab)
 	f.edit(t, "podNetwork: flannel\n", "")
 	f.edit(t, "kind: Hosts\n", localMirror)
-	f.edit(t, f.Next().Kubernetes, f.Versions().Kubernetes+"\nnetworking: {podSubnet: "+podCIDR+"}")
+	f.edit(t, regexp.MustCompile(`v1\.\d+\.\d+`).FindString(f.file), f.Versions().Kubernetes+"\nnetworking: {podSubnet: "+podCIDR+"}")
 	if err := f.PodNetwork(t.Context(), podCIDR); err != nil {
 		t.Fatal(err)
 	}
@@ -192,17 +198,21 @@ func TestUnnoticed(t *testing.T) {
 // one just carries four nodes with the full load, and never catches up after a stall. So the load is a fifth.
 func TestUnnoticedCrowded(t *testing.T) {
 	s := startAttended(t, "crowded")
-	for _, n := range append([]*nodes.Node{s.Node("worker-1")}, s.hosts...) {
-		makeFrugal(t, n)
-		const imports = `1a imports = ['/etc/containerd/conf.d/*.toml']` // as on the hosts that hactl prepares
-		must(t, n, "sed", "-i", imports, "/etc/containerd/config.toml")
-		must(t, n, "systemctl", "restart", "containerd")
-	}
+	s.makeFrugal(t)
 	s.operate(t, "apply")
 	isFrugal(t, s.hosts[0])
 	takeProcessor(t)
 	s.profile.Pace *= 5
 	s.maintain(t)
+}
+
+func (s *attended) makeFrugal(t *testing.T) {
+	for _, n := range s.allButLaptop() {
+		makeFrugal(t, n)
+		const imports = `1a imports = ['/etc/containerd/conf.d/*.toml']` // as on the hosts that hactl prepares
+		must(t, n, "sed", "-i", imports, "/etc/containerd/config.toml")
+		must(t, n, "systemctl", "restart", "containerd")
+	}
 }
 
 // takeProcessor keeps one processor from the lab until the test ends.

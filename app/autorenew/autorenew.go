@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/etcdhost"
@@ -159,6 +160,8 @@ func renewOnTime(ctx context.Context, a *app.App, metrics string, notify func(ph
 	switch {
 	case staticpods.ServerURL(ctx, m.Host) != "":
 		r.Renew, r.API = renew, m.DialNear(ctx, app.AdminKubeconfigs)
+		r.Dial = m.DialTCP
+		r.RestartServer = func(ctx context.Context) error { return restartServer(ctx, a, c.CertificatesDir) }
 	case isEtcdHost(ctx, m):
 		r.Renew = renew
 	default:
@@ -200,4 +203,21 @@ func renewPast(ctx context.Context, a *app.App, notify func(phases.Event)) (name
 		return names, phases.CodeFailed.Fault("an external CA has to sign "+strings.Join(r.External, ", "), nil, renewal.ExternalFixes("all")...)
 	}
 	return names, nil
+}
+
+// restartServer also refuses where other restarts only warn, because nobody watches a timer.
+func restartServer(ctx context.Context, a *app.App, certDir string) error {
+	m, err := a.Begin(ctx, false, "hactl certs auto run")
+	if err != nil {
+		return err
+	}
+	defer m.Close()
+	if pending := state.Unfinished(ctx, m.Host, ""); len(pending) > 0 {
+		return phases.CodeUnsafe.Fault(pending[0].What(), nil)
+	}
+	restarter, err := m.Restarter(ctx, certDir, false)
+	if err != nil {
+		return err
+	}
+	return restarter.RestartUnnoticed(ctx)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
@@ -250,6 +251,9 @@ func Prepare(ctx context.Context, m *app.Machine, in InitInput, notify func(phas
 		return nil, err
 	}
 	in.addProfile()
+	for _, warning := range failover.Warnings(&in.Config.Cluster) {
+		notify(m.Warning(warning))
+	}
 	in.Config.ShareTimeout()
 	for _, t := range in.Config.Tokens {
 		m.Secrets = append(m.Secrets, t.Value)

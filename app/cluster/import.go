@@ -20,6 +20,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
@@ -99,6 +100,7 @@ func fileOf(record *spec.Record, cluster *config.Cluster, status *health.Status)
 	if slices.ContainsFunc(record.Hosts.Hosts, func(h wire.Host) bool { return h.Role == string(spec.Etcd) }) {
 		cluster.Etcd = config.Etcd{} // it follows from those hosts
 	}
+	failover.Strip(cluster)
 	unproven := record.WithoutUnproven()
 	hosts, hostsErr := yaml.Marshal(record.Hosts)
 	documents, documentsErr := rollout.Documents(cluster)

@@ -25,6 +25,8 @@ renewCertificates: true
 {{- if .VirtualIP}}
 # The control planes share this address, which no machine may have.
 loadBalancer: {virtualIP: {{printf "%q" .VirtualIP}}}
+# Notice a lost host sooner, and run a DNS pod on each node: hactl help host-failure.md
+failover: fast
 {{- end}}
 ---
 apiVersion: hactl.io/v1alpha1

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
@@ -78,6 +79,9 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 		r.Cluster.Explain(r.Damage, plan.RepairCommand)
 		r.Cluster.Advise(unfinished(seen, seen.Examiner)...)
 	}
+	if r.Cluster != nil && r.Cluster.Report != nil {
+		r.markDown(f)
+	}
 	if seen.Status != nil {
 		r.Cluster.Weigh(seen.Picture(ctx, f))
 	}
@@ -95,6 +99,16 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 		r.Changes = possibleCauses(ctx, f, seen, r.Damage, nil)
 	}
 	return r, context.Cause(ctx)
+}
+
+// markDown goes by SSH: a host that answers there is not down, whatever a control plane has seen.
+func (r *StatusResult) markDown(f *fleet.Fleet) {
+	r.Cluster.Down = slices.DeleteFunc(r.Cluster.Down, func(d nodeinfo.DownHost) bool { return f.Answers(d.Host) })
+	for _, h := range r.Hosts {
+		if fleet.IsSilence(f.Silent[h.Name]) {
+			r.Cluster.MarkDown(h.Name, nodeinfo.Exposure{})
+		}
+	}
 }
 
 // addSplit puts a split in the place of the findings of the one side that was asked.
@@ -176,11 +190,20 @@ func (r *StatusResult) Code() phases.Code {
 	return phases.CodeFailed
 }
 
-// Text writes the cluster's status, and then the hosts.
+// mostHosts is how many hosts the table of a status has.
+const mostHosts = 20
+
+// Text writes the verdict, the cluster's status, and then the hosts.
 func (r *StatusResult) Text(w io.Writer) error {
 	p := report.To(w)
-	if r.Cluster != nil {
-		p.Err = r.Cluster.Text(w)
+	hasReport := r.Cluster != nil && r.Cluster.Report != nil
+	if hasReport {
+		r.Cluster.PrintDown(p)
+	}
+	p.Line("%s", health.Verdict(r.problems()))
+	p.Line("")
+	if hasReport {
+		r.Cluster.PrintDetails(p)
 	} else {
 		p.Line("no status of the cluster: %s", r.Error)
 		printDamage(p, r.Damage)
@@ -189,8 +212,46 @@ func (r *StatusResult) Text(w io.Writer) error {
 		}
 	}
 	p.Line("")
+	r.printHosts(p)
+	for _, change := range r.Changes {
+		p.Line("note: %s", change)
+	}
+	return p.Err
+}
+
+// problems counts the findings, and the troubled hosts that none of them names.
+func (r *StatusResult) problems() int {
+	if r.Healthy {
+		return 0
+	}
+	var findings []phases.Finding
+	if r.Cluster != nil {
+		findings = r.Cluster.Findings
+	}
+	count := len(findings)
+	for _, h := range r.Hosts {
+		if h.Problem != "" && !slices.ContainsFunc(findings, func(f phases.Finding) bool { return f.Node == h.Name }) {
+			count++
+		}
+	}
+	return max(count, 1)
+}
+
+// printHosts leaves out the hosts of a large cluster that are in order.
+func (r *StatusResult) printHosts(p *report.Printer) {
+	shown := r.Hosts
+	if len(shown) > mostHosts {
+		shown = slices.DeleteFunc(slices.Clone(shown), func(h *HostStatus) bool { return h.Problem == "" && !h.RebootRequired })
+	}
+	inOrder := len(r.Hosts) - len(shown)
+	hidden := max(len(shown)-mostHosts, 0)
+	shown = shown[:len(shown)-hidden]
+	if len(shown) == 0 {
+		p.Line("All %d hosts are ok.", inOrder)
+		return
+	}
 	p.Table("HOST\tROLE\tADDRESS\tSTATE", func(row func(...string)) {
-		for _, h := range r.Hosts {
+		for _, h := range shown {
 			state := "ok"
 			if h.Problem != "" {
 				state = h.Problem
@@ -200,13 +261,40 @@ func (r *StatusResult) Text(w io.Writer) error {
 			row(h.Name, string(h.Role), h.Address, state)
 		}
 	})
-	for _, h := range r.Hosts {
+	if hidden > 0 {
+		p.Line("and %d more that are not ok; to see all: --output json", hidden)
+	}
+	if inOrder > 0 {
+		p.Line("and %d more, which are ok", inOrder)
+	}
+	var fixes []string
+	hosts := map[string][]string{}
+	for _, h := range shown {
 		for _, fix := range h.Fix {
-			p.Line("fix for %s: %s", h.Name, fix)
+			if len(shown) > report.Most/2 { // so that equal fixes share a line
+				fix = replaceWord(fix, h.Name, anyHost)
+			}
+			if hosts[fix] == nil {
+				fixes = append(fixes, fix)
+			}
+			hosts[fix] = append(hosts[fix], h.Name)
 		}
 	}
-	for _, change := range r.Changes {
-		p.Line("note: %s", change)
+	for _, fix := range fixes {
+		if len(hosts[fix]) == 1 {
+			p.Line("fix for %s: %s", hosts[fix][0], replaceWord(fix, anyHost, hosts[fix][0]))
+		} else {
+			p.Line("fix for %s: %s", strings.Join(hosts[fix], ", "), fix)
+		}
 	}
-	return p.Err
+}
+
+func replaceWord(line, old, word string) string {
+	words := strings.Split(line, " ")
+	for i := range words {
+		if words[i] == old {
+			words[i] = word
+		}
+	}
+	return strings.Join(words, " ")
 }

@@ -14,6 +14,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -122,6 +123,7 @@ func (s *session) fallback(ctx context.Context) (*config.Cluster, error) {
 func (s *session) addDefaultsOfInit(ctx context.Context, c *config.Cluster) {
 	s.m.CompleteRouterID(ctx, c)
 	profile.Add(c)
+	failover.Add(c)
 	if !atrest.FollowNode(ctx, s.m.Host, c) && nodefiles.Any(ctx, s.m.Host, atrest.File(c)) {
 		atrest.Set(c, atrest.Enabled)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
@@ -101,7 +102,17 @@ func (s *session) wanted(ctx context.Context, api kube.API) (list []repair.Wante
 			add(name, objects, problem)
 		}
 	}
-	return list, err
+	return append(list, nodeDNS(ctx, api)...), err
+}
+
+// nodeDNS returns the DaemonSet of fast failover as it is, so that its pods follow a new ServiceAccount. If it
+// is missing, no damage has been done, and status says how to restore it.
+func nodeDNS(ctx context.Context, api kube.API) []repair.Wanted {
+	set := &appsv1.DaemonSet{ObjectMeta: configMap(failover.DNSName).ObjectMeta}
+	if api.Get(ctx, set) != nil {
+		return nil
+	}
+	return []repair.Wanted{{Object: set, Addon: addons.CoreDNS}}
 }
 
 // wantedWithoutConfig returns only the objects of the configuration, on which all others depend.
@@ -234,7 +245,7 @@ func isReplaced(ctx context.Context, api kube.API, c *config.Cluster, name strin
 	_ = api.List(ctx, &pods, metav1.NamespaceSystem, selector)
 	return slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool {
 		own := p.GenerateName == name+"-"+p.Labels[appsv1.DefaultDeploymentUniqueLabelKey]+"-"
-		return p.DeletionTimestamp == nil && !own
+		return p.DeletionTimestamp == nil && !own && p.GenerateName != failover.DNSName+"-"
 	})
 }
 

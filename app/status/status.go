@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/hactl/hactl/app"
@@ -66,6 +67,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	var advice, awaited []string
 	var shortages []nodeinfo.Action
 	var keys keyState
+	var loss hostLoss
 	// Manual changes are looked for last, with the time that is left.
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(in.Timeout, health.DefaultTimeout)*5/6)
 	defer cancel()
@@ -83,7 +85,14 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		Rollout:   func(ctx context.Context, api kube.API) *health.Rollout { return rolloutState(ctx, api, limit) },
 		Snapshots: func(ctx context.Context, api kube.API) *health.Snapshots { return appetcd.SnapshotState(ctx, m, api) },
 		Workloads: func(ctx context.Context, api kube.API, nodes []health.Node) (findings []phases.Finding) {
+			var reading sync.WaitGroup
+			reading.Go(func() { loss.readDNS(ctx, api, limit) })
+			if in.Diagnose { // a run asks again and again while it waits, and the list of pods is long
+				reading.Go(func() { loss.readPods(ctx, api) })
+				reading.Go(func() { loss.findSilent(ctx, m.DialTCP, nodes, limit) })
+			}
 			findings, shortages = workloadProblems(ctx, api, nodes, m.Now(), limit)
+			reading.Wait()
 			return findings
 		},
 		Joins: func(ctx context.Context, api kube.API) []phases.Finding {
@@ -116,6 +125,9 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	s.Advice, s.Awaited = append(s.Advice, advice...), awaited
 	s.Advise(shortages...)
 	keys.addTo(s)
+	if in.Diagnose {
+		s.Advise(loopbackAdvice(limited, m.DialTCP, r)...)
+	}
 	addUnfinished(ctx, m, s)
 	if local != "" || in.Kubeconfig == "" {
 		addTraps(ctx, m.Host, s)
@@ -128,6 +140,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	if late && !r.Incomplete {
 		r.Incomplete, s.Advice = true, append(s.Advice, "the search for damage has not ended in time; give it more: --timeout 15s")
 	}
+	loss.addTo(s)
 	s.Explain(found, "hactl node repair")
 	addChanges(ctx, a, in, began, s)
 	return s, nil

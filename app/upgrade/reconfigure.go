@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
@@ -77,6 +78,9 @@ func Apply(ctx context.Context, a *app.App, in ApplyInput, title func(string), n
 	if err != nil {
 		return nil, err
 	}
+	if changes, err = x.holdFailover(ctx, from, to, changes); err != nil {
+		return nil, err
+	}
 	if len(changes) == 0 {
 		to = from // an interrupted run may have changed it
 	}
@@ -88,6 +92,10 @@ func Apply(ctx context.Context, a *app.App, in ApplyInput, title func(string), n
 	r, err := x.reconfigure(ctx, in.ReconfigureInput, &reconfiguration{from: from, to: to})
 	if r != nil {
 		r.Changes = changes
+		r.Again = failover.LevelOf(to) == failover.Kubelets
+		for _, warning := range failover.Warnings(to) {
+			notify(x.m.Warning(warning))
+		}
 		if advice := atrest.Advice(to); advice != "" {
 			warning := x.m.Warning(advice)
 			if to.WantsEncryption() && atrest.ModeOf(to) == atrest.Disabled {
@@ -240,6 +248,8 @@ type ReconfigureResult struct {
 	Changes []rollout.Change `json:"changes,omitempty"`
 	// Remaining are the nodes that still have the earlier configuration.
 	Remaining []string `json:"remaining,omitempty"`
+	// Again says that a change of failover takes another run, once no node remains.
+	Again bool `json:"again,omitempty"`
 	// Unnamed are control planes whose certificates lack the name of a new endpoint, so
 	// that clients do not use it yet.
 	Unnamed []string       `json:"controlPlanesWithoutName,omitempty"`
@@ -271,6 +281,9 @@ func (r *ReconfigureResult) Text(w io.Writer) error {
 		p.Line("  %s", report.Names(r.Remaining, report.Most))
 	default:
 		p.Line("%s has the configuration of the cluster.", r.Node)
+	}
+	if r.Again {
+		p.Line("The kubelets and the grace period change in turn. Once all nodes have this step, run the same command again.")
 	}
 	return p.Err
 }

@@ -18,6 +18,7 @@ type (
 		NodeIdentity      string `json:"nodeIdentity,omitempty"`
 		Profile           string `json:"profile,omitempty"`
 		SecretsEncryption *bool  `json:"secretsEncryption,omitempty"`
+		Failover          string `json:"failover,omitempty"`
 
 		Datastore *datastore `json:"datastore,omitempty"`
 	}
@@ -46,6 +47,7 @@ type (
 func EncodeOwn(h *config.HighAvailability) ([]byte, error) {
 	own := &highAvailability{RenewCertificates: h.RenewCertificates, APIBalancer: h.APIBalancer, NodeIdentity: h.NodeIdentity}
 	own.Profile, own.SecretsEncryption = string(h.Profile), h.SecretsEncryption.Bool()
+	own.Failover = string(h.Failover)
 	if b := h.LoadBalancer; b != nil {
 		own.LoadBalancer = &loadBalancer{
 			VirtualIP: b.Address(), Interface: b.Interface, RouterID: int32(b.RouterID), Unicast: b.Unicast, Check: b.Check,
@@ -69,7 +71,7 @@ func (r *reader) convertOwn(d *Documents) {
 	d.HighAvailability = config.HighAvailability{
 		LoadBalancer: r.convertBalancer(), RenewCertificates: r.own.RenewCertificates, APIBalancer: r.own.APIBalancer,
 		NodeIdentity: r.own.NodeIdentity, Profile: config.Profile(r.own.Profile),
-		SecretsEncryption: config.SwitchOf(r.own.SecretsEncryption),
+		SecretsEncryption: config.SwitchOf(r.own.SecretsEncryption), Failover: config.Failover(r.own.Failover),
 	}
 	if in := r.own.Datastore; in != nil {
 		d.Datastore = &config.Datastore{

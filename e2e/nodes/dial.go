@@ -18,7 +18,7 @@ import (
 // DNS.
 func (l *Lab) Dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
 	// Dialing an IP address creates the socket on this thread.
-	inside := inNetwork(l.record.Keeper.PID, func() {
+	inside := inNetwork(fmt.Sprint("/proc/", l.record.Keeper.PID), func() {
 		var dialer net.Dialer
 		conn, err = dialer.DialContext(ctx, network, address)
 	})
@@ -37,17 +37,26 @@ func (n *Node) InNetwork(do func()) error {
 	if err != nil {
 		return err
 	}
-	return inNetwork(r.Init.PID, do)
+	return inNetwork(fmt.Sprint("/proc/", r.Init.PID), do)
 }
 
-// inNetwork calls do in the network namespace of a process.
-func inNetwork(pid int, do func()) error {
+// InNetworkOf is InNetwork for the namespace of a process of the node, such as a pod's. The node knows it by pid.
+func (n *Node) InNetworkOf(pid string, do func()) error {
+	r, err := n.load()
+	if err != nil {
+		return err
+	}
+	return inNetwork(fmt.Sprintf("/proc/%d/root/proc/%s", r.Init.PID, pid), do)
+}
+
+// inNetwork calls do in the network namespace of a process, which is given by its directory in /proc.
+func inNetwork(process string, do func()) error {
 	home, err := os.Open("/proc/thread-self/ns/net")
 	if err != nil {
 		return err
 	}
 	defer home.Close()
-	away, err := os.Open(fmt.Sprintf("/proc/%d/ns/net", pid))
+	away, err := os.Open(process + "/ns/net")
 	if err != nil {
 		return err
 	}
@@ -56,12 +65,12 @@ func inNetwork(pid int, do func()) error {
 	runtime.LockOSThread()
 	if err := unix.Setns(int(away.Fd()), unix.CLONE_NEWNET); err != nil {
 		runtime.UnlockOSThread()
-		return fmt.Errorf("enter the network of process %d: %w", pid, err)
+		return fmt.Errorf("enter the network of %s: %w", process, err)
 	}
 	do()
 	if err := unix.Setns(int(home.Fd()), unix.CLONE_NEWNET); err != nil {
 		// The thread stays locked, so it ends with this goroutine.
-		return fmt.Errorf("leave the network of process %d: %w", pid, err)
+		return fmt.Errorf("leave the network of %s: %w", process, err)
 	}
 	runtime.UnlockOSThread()
 	return nil

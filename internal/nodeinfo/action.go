@@ -18,6 +18,8 @@ type Action struct {
 	Lost string `json:"lost,omitempty"`
 	// Looks says that the command mends nothing, and only helps to find the cause.
 	Looks bool `json:"looks,omitempty"`
+	// Cluster is the cluster command that does the same on all hosts that need it, "" if there is none.
+	Cluster string `json:"clusterCommand,omitempty"`
 }
 
 // Place says where a command must run.
@@ -81,6 +83,12 @@ func Say(text string) Action { return Action{Text: text} }
 // Then returns the action with words after its command.
 func (a Action) Then(words string) Action {
 	a.After = words
+	return a
+}
+
+// OrFromFile returns the action with the cluster command that takes its place on the operator's machine.
+func (a Action) OrFromFile(command string) Action {
+	a.Cluster = command
 	return a
 }
 

@@ -44,3 +44,6 @@ func (t Traits) Follow(found, open Traits) Traits { return t&^open | found&open 
 
 // HasKubeletKeys reports whether a version's kubelet lets users choose the algorithms of its keys.
 func HasKubeletKeys(version string) bool { return !Older(version, "1.38") }
+
+// PrefersSameNode reports whether a version's Services can prefer the pods on a client's node (KEP-3015).
+func PrefersSameNode(version string) bool { return !Older(version, "1.34") }

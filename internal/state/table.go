@@ -34,6 +34,9 @@ const (
 	UnitBeforeRecovery    = units + "/hactl-etcd.service" + BeforeRecoverySuffix
 	UnitBeforeReplacement = units + "/" + BeforeReplacementPrefix + "hactl-etcd.service"
 
+	// FailoverDropIn has the kubelet's timeouts for fast failover.
+	FailoverDropIn = units + "/kubelet.service.d/30-hactl-failover.conf"
+
 	KineBeforeMigration = kubernetes + "/.kine.env.before-migration"
 	MovedOutManifest    = manifests + "/" + MovedOutName + ".yaml"
 	UncheckedFile       = kubelet + "/hactl-unchecked"
@@ -96,6 +99,7 @@ func marks() []Item {
 			manifests+"/.kube-controller-manager.yaml.before", manifests+"/.kube-scheduler.yaml.before").marking(ManifestSwap, readCopyMark),
 		file(TakeDown, "the kubelet's previous settings", kubelet+"/.config.yaml.before", kubelet+"/.instance-config.yaml.before", kubelet+"/.kubeadm-flags.env.before").
 			marking(KubeletChange, readCopyMark),
+		file(Remove, "the kubelet's previous timeouts", CopyPath(KubeletChange, FailoverDropIn)).marking(KubeletChange, readCopyMark),
 		file(Remove, "the previous manifest of a reloaded static pod", manifests+"/.*.previous").marking(Reload, readCopyMark),
 		file(Keep, "the previous content of another reloaded file, which outlasts a reset, too", reloaded).marking(Reload, readCopyMark),
 		file(Remove, "a file as it was before a repair tried another content", ReplacingDir+"/*.tried").marking(Repair, readCopyMark),
@@ -168,6 +172,7 @@ func products() []Item {
 		file(TakeDown, "load balancers", "/etc/haproxy/haproxy.cfg", "/etc/keepalived/keepalived.conf", "/etc/nginx/nginx.conf"),
 		file(Keep, "etcd as a service, or as a static pod without a cluster", units+"/hactl-etcd.service", units+"/kubelet.service.d/20-hactl-etcd.conf"),
 		file(TakeDown, "hactl's services and timers, and the copy of hactl that they run", units+"/hactl-*", "/opt/hactl-services"),
+		file(Remove, "the kubelet's timeouts for fast failover", FailoverDropIn),
 		file(Keep, "the units of the kubelet and the runtime, and drop-ins", units+"/kubelet.service", units+"/containerd.service", units+"/*.d/*hactl*"),
 		file(Keep, "the runtime's settings", "/etc/containerd", "/etc/crictl.yaml"),
 		file(Keep, "settings of the kernel, the network and AppArmor", "/etc/sysctl.d/*hactl*", "/etc/modules-load.d/hactl*", "/etc/NetworkManager/conf.d/hactl.conf",
@@ -203,10 +208,10 @@ func inCluster() []Item {
 		object("", "the turn to change a control plane, and the leader among approvers", "Lease hactl-*"),
 		object("", "short-lived objects that try the cluster", "* hactl-trial-*", "* hactl-check-*", "Secret hactl-encryption-probe",
 			"CertificateSigningRequest *"),
-		object("", "the addons", "* coredns", "* system:coredns", "Service kube-dns", "* kube-proxy", "* hactl-flannel"),
+		object("", "the addons", "* coredns", "* system:coredns", "Service kube-dns", "* kube-proxy", "* hactl-flannel", "* hactl-node-dns"),
 		object("", "the rights of nodes, tokens and hactl's services", "*Role* kubeadm:*", "*Role* hactl*", "ServiceAccount hactl*"),
 		object("", "a node's role, labels and taints", "Node *"),
-		object("", "a component's Lease, which a restart hands over", "Lease kube-*"),
+		object("", "the Lease of a component or a Node, which a restart hands over or renews", "Lease *"),
 		label(Reconfiguration, "the configuration that a Node has received", "hactl.io/configuration"),
 		label(CARotation, "the stage that a Node has reached", "hactl.io/ca-rotation"),
 		label(Maintenance, "a cordon that hactl has set, and the record of its drain", "hactl.io/cordoned", "hactl.io/awaited"),
@@ -221,6 +226,7 @@ func inCluster() []Item {
 		label("", "the key and the expiry of uploaded certificates", "hactl.io/key-fingerprint", "hactl.io/earlier-key-fingerprints", "hactl.io/expires"),
 		label("", "the tokens that a shared secret yields", "hactl.io/shared-secrets"),
 		label("", "short-lived objects that try the cluster", "hactl.io/check", "hactl.io/check-process", "hactl.io/trial"),
+		label("", "the DNS pods of the nodes", "hactl.io/node-dns"),
 		label("", "images in a runtime that hactl has pinned", "hactl.io/pinned"),
 		key(CARotation, "the stage of a CA rotation, for etcd hosts", "/hactl/ca-rotation", "/hactl/ca-rotation-bridge"),
 		key("", "the turn to restart the member of an etcd host", "/hactl/restart"),

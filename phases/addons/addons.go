@@ -58,6 +58,7 @@ type Task struct {
 	before         baseline
 	corefileEdited bool // as coreDNS last found it
 	corefileTold   bool // once is enough
+	nodeDNSTold    bool
 	asFound        bool // renders the defaults of the kubeadm that made the addons
 }
 
@@ -93,6 +94,7 @@ func Phase() phases.Phase[Task] {
 					return unless(!t.Cluster.ProxyDisabled, "proxy.disabled is set")
 				},
 			}, (*Task).kubeProxy),
+			nodeDNSPhase(),
 		},
 	}
 }

@@ -130,7 +130,8 @@ func (w *workload) describes(pod *corev1.Pod) bool {
 			return false
 		}
 	}
-	return pod.DeletionTimestamp == nil && pod.Annotations[restartedAt] == w.template.Annotations[restartedAt]
+	isOwn := pod.Labels[nodeDNSLabel] == w.template.Labels[nodeDNSLabel]
+	return isOwn && pod.DeletionTimestamp == nil && pod.Annotations[restartedAt] == w.template.Annotations[restartedAt]
 }
 
 func podReady(pod corev1.Pod) bool {

@@ -94,7 +94,7 @@ func (s *Spread) crowded(ctx context.Context) ([]corev1.Pod, error) {
 	}
 	var list []corev1.Pod
 	for _, p := range pods.Items {
-		if p.DeletionTimestamp == nil {
+		if p.DeletionTimestamp == nil && p.Labels[nodeDNSLabel] == "" {
 			list = append(list, p)
 		}
 	}

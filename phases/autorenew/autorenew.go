@@ -155,7 +155,8 @@ func (s *Setup) units(ctx context.Context) (u units.Scheduled, err error) {
 }
 
 // schedule returns when the timer runs: several times between Past and the end of the
-// certificate with the shortest life.
+// certificate with the shortest life. The jitter is short, because systemd counts it from the boot after a missed
+// run (systemd/systemd#21166).
 func schedule(list []nodecerts.Certificate) (calendar, jitter string) {
 	shortest := 365 * 24 * time.Hour
 	for _, c := range list {
@@ -165,9 +166,9 @@ func schedule(list []nodecerts.Certificate) (calendar, jitter string) {
 	}
 	switch {
 	case shortest >= 30*24*time.Hour:
-		return "daily", "12h"
+		return "daily", "10min"
 	case shortest >= 24*time.Hour:
-		return "hourly", "30min"
+		return "hourly", "10min"
 	case shortest >= time.Hour:
 		return "minutely", "20s"
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
@@ -28,6 +29,9 @@ type Run struct {
 	Renew func(ctx context.Context) ([]string, error)
 	// API is the cluster's, through its endpoint; nil on an etcd host.
 	API kube.API
+	// RestartServer restarts this node's API server, unless the API needs it; nil means never. Dial connects to it.
+	RestartServer func(ctx context.Context) error
+	Dial          contact.Dial
 	// Metrics is the directory for the file with metrics, "" for none.
 	Metrics string
 	Now     func() time.Time
@@ -47,6 +51,7 @@ func RunPhases() []phases.Phase[Run] {
 			},
 			Apply: renew,
 		},
+		{Name: "loopback", Title: "check the loopback certificate of the API server", Hidden: true, Apply: renewLoopback},
 		{Name: "kubelet", Title: "check the certificates of the kubelet", Apply: kubelet},
 		{Name: "authorities", Title: "check the CAs", Apply: authorities},
 		{Name: "others", Title: "check the certificates that others must renew", Apply: leftOver},

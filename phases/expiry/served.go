@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"net"
 	"path"
@@ -70,7 +71,7 @@ func (c *check) served() {
 				defer func() { <-free }()
 				ctx, cancel := context.WithTimeout(ctx, dialLimit)
 				defer cancel()
-				shown, err := contact.Shown(ctx, c.Dial, list[i].Address, client)
+				shown, err := c.shownBy(ctx, &list[i], client)
 				if err != nil {
 					list[i].Error = err.Error()
 					return
@@ -80,6 +81,7 @@ func (c *check) served() {
 		}
 	}
 	own := c.own(ctx)
+	inMemory := loopbacks(own)
 	ask(own)
 	var others []Served
 	if c.API != nil {
@@ -87,13 +89,37 @@ func (c *check) served() {
 		if others, err = c.others(ctx); err != nil {
 			c.info.Unlisted = err.Error()
 		}
+		inMemory = append(inMemory, loopbacks(others)...)
 		ask(others)
 	}
+	ask(inMemory)
 	group.Wait()
-	c.info.Served = append(own, others...)
+	inMemory = slices.DeleteFunc(inMemory, func(s Served) bool { return s.Error != "" }) // the server's own entry says why
+	c.info.Served = slices.Concat(own, others, inMemory)
 	for i := range c.info.Served {
 		c.judge(&c.info.Served[i])
 	}
+}
+
+// loopback is the component of the certificate with which an API server talks to itself.
+const loopback = roster.APIServer + " (loopback)"
+
+func (c *check) shownBy(ctx context.Context, s *Served, client *tls.Certificate) ([]*x509.Certificate, error) {
+	if s.Component != loopback {
+		return contact.Shown(ctx, c.Dial, s.Address, client)
+	}
+	cert, err := contact.Loopback(ctx, c.Dial, s.Address)
+	return []*x509.Certificate{cert}, err
+}
+
+// loopbacks returns an entry for the loopback certificate of each API server.
+func loopbacks(servers []Served) (list []Served) {
+	for _, s := range servers {
+		if s.Component == roster.APIServer {
+			list = append(list, Served{Node: s.Node, Component: loopback, Address: s.Address})
+		}
+	}
+	return list
 }
 
 // judge notes what is wrong with a served certificate.

@@ -69,6 +69,7 @@ func (r *Status) Weigh(p survival.Picture) {
 			r.Needed = append(r.Needed, NeededHost{host, verdict})
 		}
 	}
+	r.weighLosses()
 }
 
 // learnLinks takes over the broken links that the members' own hosts have noticed before etcd.

@@ -110,7 +110,7 @@ func (c ServiceCheck) judge(ctx context.Context, o units.Own) (ServiceState, *ph
 	return ServiceOK, nil
 }
 
-// overdue reports whether a timer that has been active since started has missed two runs.
+// overdue reports whether a timer, which has been active since started, has missed two runs.
 func (c ServiceCheck) overdue(ctx context.Context, o units.Own, started time.Time) (time.Duration, bool) {
 	record := c.Records[o.Name]
 	if record == "" {
@@ -120,8 +120,13 @@ func (c ServiceCheck) overdue(ctx context.Context, o units.Own, started time.Tim
 	if err != nil && o.Program != units.Program { // that hactl may write no record
 		return 0, false
 	}
-	const longestRun = time.Hour
-	idle, period := min(c.Now.Sub(started), c.Now.Sub(info.Changed)), units.Period(ctx, c.Host, o.Trigger)
+	const longestRun, longestJitter = time.Hour, time.Hour
+	period := units.Period(ctx, c.Host, o.Trigger)
+	active := c.Now.Sub(started)
+	idle := c.Now.Sub(info.Changed)
+	if err != nil || active < longestJitter+longestRun { // a missed run is made up for after the boot
+		idle = min(idle, active)
+	}
 	return idle, period > 0 && idle > 2*period+longestRun
 }
 

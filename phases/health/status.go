@@ -36,6 +36,12 @@ type Status struct {
 	Awaited []string `json:"awaited,omitempty"`
 	// Needed are the hosts without which the API does not work, or may not.
 	Needed []NeededHost `json:"neededHosts,omitempty"`
+	// Losses are the hosts whose loss would cost something. It is nil if the pods have not been read.
+	Losses []nodeinfo.HostLoss `json:"hostLosses,omitzero"`
+	// Down are the hosts that do not answer.
+	Down []nodeinfo.DownHost `json:"downHosts,omitempty"`
+	// NodeDNS is nil unless the cluster has fast failover, or its DNS pods.
+	NodeDNS *nodeinfo.NodeDNS `json:"nodeDNS,omitempty"`
 }
 
 // NewStatus judges a report.
@@ -77,20 +83,43 @@ func (r *Status) Code() phases.Code {
 // textWidth is how wide running text may get, in columns.
 const textWidth = 90
 
-// Text writes tables that fit into 100 columns as long as names are of
-// usual length, then what needs attention.
+// Text writes the verdict, and then the details.
 func (r *Status) Text(w io.Writer) error {
 	p := report.To(w)
+	r.PrintDown(p)
+	p.Line("%s", Verdict(len(r.Findings)))
+	p.Line("")
+	r.PrintDetails(p)
+	return p.Err
+}
+
+// Verdict returns the sentence with which a status begins.
+func Verdict(problems int) string {
+	switch problems {
+	case 0:
+		return "Nothing needs attention."
+	case 1:
+		return "One problem needs attention; see below."
+	}
+	return fmt.Sprintf("%d problems need attention; see below.", problems)
+}
+
+// PrintDetails writes tables that fit into 100 columns as long as names are of usual length, then what needs attention.
+func (r *Status) PrintDetails(p *report.Printer) {
 	p.Line("%s, seen from %s at %s", cmp.Or(bare(r.Endpoint), "the cluster"), r.Node, r.At.Format("2006-01-02 15:04:05 MST"))
 	datastore := func(p *report.Printer) { r.Etcd.print(p, r.Needed) }
 	if r.Datastore != nil {
 		datastore = r.Datastore.print
 	}
-	for _, part := range []func(*report.Printer){r.nodes, datastore, r.servers, r.certificates, r.joining, r.attention} {
+	for _, part := range []func(*report.Printer){r.nodes, datastore, r.servers, r.certificates, r.joining} {
 		p.Line("")
 		part(p)
 	}
-	return p.Err
+	r.losses(p)
+	if len(r.Advice)+len(r.Findings) > 0 {
+		p.Line("")
+		r.attention(p)
+	}
 }
 
 // bare is a URL without what all of them have.
@@ -123,8 +152,11 @@ func (r *Status) nodes(p *report.Printer) {
 	}
 }
 
-// mostRows is how many nodes the table has.
-const mostRows = 50
+const (
+	// mostRows is how many nodes the table has, and mostFindings how many findings the text has.
+	mostRows     = 20
+	mostFindings = 12
+)
 
 // shown returns the nodes for the table, and what to say about the others. Of a large cluster,
 // it has the control planes and the nodes that are not ready.
@@ -327,12 +359,15 @@ func (r *Status) attention(p *report.Printer) {
 	for _, a := range r.Advice {
 		p.Line("advice: %s", a)
 	}
-	if r.Healthy {
-		p.Line("Nothing needs attention.")
+	if len(r.Findings) == 0 {
 		return
 	}
 	p.Line("needs attention:")
-	for _, f := range r.Findings {
+	for i, f := range r.Findings {
+		if i == mostFindings {
+			p.Line("  and %d more; to see all: --output json", len(r.Findings)-i)
+			return
+		}
 		for i, line := range folded(strings.Fields(f.What), textWidth) {
 			p.Line("%s%s", strings.Repeat("  ", 1+min(i, 1)), line)
 		}

@@ -18,7 +18,9 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
@@ -105,8 +107,13 @@ func applyStart(ctx context.Context, t *Task) error {
 		return err
 	}
 	for _, f := range stale {
-		if err := t.Host.WriteFile(ctx, f.path, f.data, f.perm); err != nil {
+		if err := t.put(ctx, host.Content{Path: f.path, Data: f.data}, f.perm); err != nil {
 			return fmt.Errorf("write the kubelet's configuration: %w", err)
+		}
+		if f.path == state.FailoverDropIn {
+			if err := services.Reload(ctx); err != nil {
+				return err
+			}
 		}
 	}
 	// A worker has no static pods of its own, but its kubelet can only watch a directory that exists.
@@ -198,9 +205,13 @@ func (t *Task) files(ctx context.Context) ([]file, error) {
 		instance := fmt.Appendf(nil, "containerRuntimeEndpoint: %q\n", t.Node.CRISocket)
 		list = append(list, file{path.Join(t.Dir, "instance-config.yaml"), instance, 0o600})
 	}
+	timeouts := file{path: state.FailoverDropIn, perm: 0o600} // without data, it is removed
+	if c.Failover == config.FailoverFast {
+		timeouts.data = []byte(failover.DropIn)
+	}
 	// CIS Kubernetes Benchmark 4.1.9. The kubelet, systemd and kubeadm read them as
 	// root.
-	return append(list,
+	return append(list, timeouts,
 		file{path.Join(t.Dir, "config.yaml"), data, 0o600},
 		file{path.Join(t.Dir, "kubeadm-flags.env"), []byte(t.FlagsFile()), 0o600},
 	), nil

@@ -58,6 +58,8 @@ func (t *Task) outdated(ctx context.Context) (list []file, _ error) {
 			differs = !bytes.Equal(live, f.data)
 		case name == "config.yaml":
 			differs = !bytes.Equal(live, f.data) && !kubeadm.SameKubelet(live, f.data)
+		case f.path == state.FailoverDropIn:
+			differs = !bytes.Equal(live, f.data)
 		default:
 			continue
 		}
@@ -85,6 +87,11 @@ func reconfigure(ctx context.Context, t *Task) error {
 		}
 		return nil
 	}
+	if _, changesUnit := modes[state.FailoverDropIn]; changesUnit { // its copy lies beside it
+		if err := t.Host.Mkdir(ctx, path.Dir(state.FailoverDropIn), 0o755); err != nil {
+			return err
+		}
+	}
 	change.Use = func(ctx context.Context, files []host.Content) error {
 		if err := write(ctx, files); err != nil || t.awaitsNewProgram(ctx) {
 			return err
@@ -109,6 +116,11 @@ func reconfigure(ctx context.Context, t *Task) error {
 func (t *Task) put(ctx context.Context, f host.Content, mode fs.FileMode) error {
 	if f.Data == nil {
 		return t.Host.Remove(ctx, f.Path)
+	}
+	if f.Path == state.FailoverDropIn {
+		if err := t.Host.Mkdir(ctx, path.Dir(f.Path), 0o755); err != nil {
+			return err
+		}
 	}
 	return t.Host.WriteFile(ctx, f.Path, f.Data, mode)
 }

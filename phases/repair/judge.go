@@ -274,6 +274,9 @@ func (t *Task) judgeKubeconfig(ctx context.Context, file string) verdict {
 	if conf.Usable() != nil || conf.Cluster.Server == "" {
 		return cutOff("it names no cluster and user")
 	}
+	if file == t.Kubelet.Kubeconfig && conf.Cluster.TLSServerName == "" && t.isLocalBalancer(ctx, conf.Cluster.Server) {
+		return corrupt("it lacks the tls-server-name that the local balancer needs") // as a kubelet writes it from a loan
+	}
 	user := conf.User
 	if user.Token != "" || user.TokenFile != "" || user.Exec != nil || user.AuthProvider != nil || user.Username != "" {
 		return verdict{} // only the API server can judge these

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -17,6 +19,7 @@ import (
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/units"
 )
 
 // kubeletLimit is how long a kubelet may take to get a certificate, or to register.
@@ -46,6 +49,12 @@ func (t *Task) hasLoan(ctx context.Context) bool {
 	conf, err := nodefiles.ReadKubeconfig(ctx, t.Host, bootstrapConf())
 	return err == nil && conf.User != nil && len(conf.User.ClientCertificateData) > 0 &&
 		t.judgeKubeconfig(ctx, bootstrapConf()).condition == ""
+}
+
+// isLocalBalancer reports whether a URL is that of this node's own balancer.
+func (t *Task) isLocalBalancer(ctx context.Context, server string) bool {
+	port, isLocal := strings.CutPrefix(server, "https://127.0.0.1:")
+	return isLocal && slices.Contains(units.Values([]byte(t.text(ctx, units.Dir+agentUnit)), "bind-port"), port)
 }
 
 // issueKubeletCertificate puts a certificate into kubelet.conf, from which the kubelet copies it.

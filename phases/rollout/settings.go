@@ -15,6 +15,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/vrrp"
 	"github.com/hactl/hactl/phases"
@@ -54,6 +55,7 @@ func Merge(cluster, given *config.Cluster, kinds []string) *config.Cluster {
 		c.KubeProxy.ClusterCIDR = config.Join(c.Networking.PodSubnets)
 	}
 	profile.Follow(cluster, &c)
+	failover.Follow(cluster, &c)
 	return &c
 }
 

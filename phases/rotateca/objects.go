@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/tools/clientcmd"
 
+	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -176,7 +177,7 @@ func (t *Task) restartAddons(ctx context.Context) error {
 	}
 	err := edit(ctx, t.api, func() *appsv1.Deployment { return &appsv1.Deployment{ObjectMeta: inSystem(dns)} },
 		func(d *appsv1.Deployment) error { return stamp(&d.Spec.Template) })
-	names := []string{dns, "kube-proxy", "hactl-flannel"}
+	names := []string{dns, "kube-proxy", "hactl-flannel", failover.DNSName}
 	for _, name := range names[1:] {
 		err = errors.Join(err, edit(ctx, t.api, func() *appsv1.DaemonSet { return &appsv1.DaemonSet{ObjectMeta: inSystem(name)} },
 			func(d *appsv1.DaemonSet) error { return stamp(&d.Spec.Template) }))

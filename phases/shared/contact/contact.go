@@ -111,6 +111,20 @@ func Shown(ctx context.Context, dial Dial, address string, client *tls.Certifica
 	return nil, err
 }
 
+// Loopback returns the certificate with which an API server talks to itself. It makes that when it starts, and keeps
+// it only in memory (k8s.io/apiserver v0.37, pkg/server/options/serving_with_loopback.go).
+func Loopback(ctx context.Context, dial Dial, address string) (*x509.Certificate, error) {
+	const name = "apiserver-loopback-client"
+	shown, err := shake(ctx, dial, address, &tls.Config{ServerName: name}, func(_ context.Context, conn *tls.Conn) error { return conn.Close() })
+	switch {
+	case len(shown) == 0:
+		return nil, err
+	case shown[0].VerifyHostname(name) != nil:
+		return nil, errors.New("the server has no loopback certificate")
+	}
+	return shown[0], nil
+}
+
 // shake connects, makes a TLS handshake and calls then. It returns the certificates
 // that the server presented, also after an error.
 func shake(ctx context.Context, dial Dial, address string, settings *tls.Config, then func(context.Context, *tls.Conn) error) (shown []*x509.Certificate, err error) {

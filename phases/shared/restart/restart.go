@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/outage"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/membership"
@@ -77,6 +78,21 @@ var (
 // Where neither the API nor etcd answers, it only restarts, and says so.
 func (r *Restarter) Restart(ctx context.Context, components ...string) error {
 	return r.replace(ctx, components, nil)
+}
+
+// RestartUnnoticed restarts the API server only if another one takes over. Otherwise the error is a *phases.Fault with
+// phases.CodeUnsafe.
+func (r *Restarter) RestartUnnoticed(ctx context.Context) error {
+	cl := r.survey(ctx)
+	verdict := r.Dependencies(ctx).Judge(ctx, cl.servers, survival.Loss{Host: r.Name, Parts: survival.APIServer})
+	if verdict.Answer == survival.No || verdict.Refuses() {
+		what, _ := outage.Describe(verdict, "restarts")
+		return phases.CodeUnsafe.Fault(what, nil)
+	}
+	if cl.api == nil {
+		return phases.CodeUnsafe.Fault("no other API server is ready", nil)
+	}
+	return r.Restart(ctx, apiServer)
 }
 
 // Check returns the error that Restart would refuse these components with, and changes
@@ -180,8 +196,14 @@ func (r *Restarter) takeTurn(ctx context.Context, cl *cluster, withEtcd bool) (h
 	}
 	if err != nil {
 		end()
+		return held, end, err
 	}
-	return held, end, err
+	endTurn := end
+	stopHeartbeats := r.sendHeartbeats(held, cl.api)
+	return held, func() {
+		stopHeartbeats()
+		endTurn()
+	}, nil
 }
 
 // stopServing ends the API server and then the member of etcd. Nobody can connect to the

@@ -42,10 +42,20 @@ func migrate(name string, data []byte, program string) []byte {
 	return []byte(text)
 }
 
+// shortenJitter converts the timer of the renewal from the delays of earlier releases, by which each boot
+// postponed it.
+func shortenJitter(timer []byte) []byte {
+	for _, old := range []string{"daily\nRandomizedDelaySec=12h\n", "hourly\nRandomizedDelaySec=30min\n"} {
+		calendar, _, _ := strings.Cut(old, "\n")
+		timer = bytes.Replace(timer, []byte(old), []byte(calendar+"\nRandomizedDelaySec=10min\n"), 1)
+	}
+	return timer
+}
+
 // equivalent reports whether a file has the wanted content, or is a unit that lacks only
 // its migration. That is not a manual change, and must not block a rollout.
 func equivalent(have []byte, want host.Content) bool {
-	if bytes.Equal(have, want.Data) {
+	if bytes.Equal(have, want.Data) || path.Base(want.Path) == certsTimer && bytes.Equal(shortenJitter(have), want.Data) {
 		return true
 	}
 	command := Command(have)

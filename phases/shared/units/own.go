@@ -11,6 +11,7 @@ import (
 // The services whose program is hactl.
 const (
 	certsService     = "hactl-certs.service"
+	certsTimer       = "hactl-certs.timer"
 	snapshotsService = "hactl-snapshots.service"
 	updateService    = "hactl-update.service"
 )
@@ -47,7 +48,7 @@ type knownService struct{ name, verb, trigger string }
 
 func knownServices() []knownService {
 	return []knownService{
-		{certsService, "certs", "hactl-certs.timer"},
+		{certsService, "certs", certsTimer},
 		{"hactl-lb-agent.service", "lb", ""},
 		{"hactl-lb-sync.service", "lb", ""},
 		{"hactl-node-approver.service", "node", ""},

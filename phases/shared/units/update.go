@@ -1,11 +1,13 @@
 package units
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // Machine is the input of the phases of this package.
@@ -75,6 +77,9 @@ func (o Own) update(ctx context.Context, h host.Host) error {
 			return err
 		}
 	}
+	if err := o.migrateTimer(ctx, h); err != nil {
+		return err
+	}
 	if stale, err := o.isStale(ctx, h); err != nil || !stale {
 		return err
 	}
@@ -83,6 +88,17 @@ func (o Own) update(ctx context.Context, h host.Host) error {
 		return err
 	}
 	return h.Services().Restart(ctx, o.activeUnit())
+}
+
+func (o Own) migrateTimer(ctx context.Context, h host.Host) error {
+	if o.Trigger != certsTimer {
+		return nil
+	}
+	timer, err := nodefiles.ReadIfExists(ctx, h, Dir+certsTimer)
+	if shortened := shortenJitter(timer); err == nil && !bytes.Equal(shortened, timer) {
+		return h.WriteFile(ctx, Dir+certsTimer, shortened, 0o644)
+	}
+	return err
 }
 
 // isStale reports whether the service, or its timer, has been active since before its files
@@ -95,6 +111,9 @@ func (o Own) isStale(ctx context.Context, h host.Host) (bool, error) {
 	files := []string{Dir + o.Name}
 	if o.Trigger == "" {
 		files = append(files, Program)
+	}
+	if o.Trigger == certsTimer && nodefiles.Any(ctx, h, Dir+certsTimer) {
+		files = append(files, Dir+certsTimer)
 	}
 	for _, f := range files {
 		if info, err := h.Stat(ctx, f); err != nil || status.Started.Before(info.Changed) {

@@ -3,6 +3,7 @@
 package advice
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"unicode"
@@ -27,6 +28,9 @@ const (
 	mostHosts = 7    // that get a line for one action
 )
 
+// clusterCommand matches those that a host may advise: none of them accepts a risk, or runs without a question.
+var clusterCommand = regexp.MustCompile(`^hactl cluster (apply|repair|reboot|renew [a-z-]+|(rotate-ca|encryption [a-z-]+)( --(finish|rollback))?)$`)
+
 // GiveUp is the advice for a host that is lost or cannot be trusted.
 func GiveUp(host string) string { return giveUp(host).String() }
 
@@ -45,6 +49,8 @@ type Origin struct {
 	ControlPlanes []string
 	// Answers reports whether a host answers over SSH; nil if that is not known.
 	Answers func(host string) bool
+	// Silent reports whether a host was asked, and has not answered; nil if that is not known.
+	Silent func(host string) bool
 }
 
 // Of returns the origin of trusted advice for a host.
@@ -118,7 +124,16 @@ func (o Origin) lines(a nodeinfo.Action) (list []nodeinfo.Action) {
 		}
 		return []nodeinfo.Action{giveUp(strings.Join(lost, ",")).Under(a.Text).Then(a.After)}
 	}
+	if !o.Untrusted && clusterCommand.MatchString(a.Cluster) {
+		return []nodeinfo.Action{nodeinfo.Operator.Run(a.Text, a.Cluster)}
+	}
 	hosts := o.hosts(a)
+	if o.Silent != nil && len(hosts) > 0 {
+		silent := hosts[0]
+		if hosts = slices.DeleteFunc(hosts, o.Silent); len(hosts) == 0 {
+			return []nodeinfo.Action{nodeinfo.Say("check the power and the network of " + silent)}
+		}
+	}
 	if len(hosts) > mostHosts {
 		hosts = []string{hosts[0], SomeHost}
 	}

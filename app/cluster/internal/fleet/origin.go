@@ -12,5 +12,9 @@ func (f *Fleet) Answers(name string) bool {
 
 // Origin returns that of the host's advice.
 func (h *Host) Origin() advice.Origin {
-	return advice.Origin{Speaker: h.Name, Untrusted: h.Role.Untrusted(), ControlPlanes: h.fleet.planes, Answers: h.fleet.Answers}
+	return advice.Origin{
+		Speaker: h.Name, Untrusted: h.Role.Untrusted(), ControlPlanes: h.fleet.planes, Answers: h.fleet.Answers, Silent: h.fleet.isSilent,
+	}
 }
+
+func (f *Fleet) isSilent(name string) bool { return f.connected && IsSilence(f.Silent[name]) }

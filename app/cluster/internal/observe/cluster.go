@@ -57,6 +57,9 @@ func firstStatus(ctx context.Context, planes []*fleet.Host, args ...string) (sta
 		}
 		if err == nil && s.Report != nil {
 			h.Origin().Findings(s.Findings)
+			for i, d := range s.Down {
+				s.Down[i].Fix, s.Down[i].Actions = h.Origin().Fixes(d.Fix, d.Actions)
+			}
 			s.Advice, s.Actions = h.Origin().Quoted(s.Advice, s.Actions)
 		}
 		switch {

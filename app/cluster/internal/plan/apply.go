@@ -63,6 +63,7 @@ func (b *builder) create() {
 	b.installBalancers()
 	b.initialize()
 	b.join(cluster, b.newcomers())
+	b.restoreNodeDNS()
 	b.addons(cluster)
 	b.scheduleSnapshots()
 	b.scheduleRenewal()
@@ -116,6 +117,7 @@ func (b *builder) update() {
 	b.scheduleSnapshots()
 	b.scheduleRenewal()
 	b.upgrade()
+	b.restoreNodeDNS()
 	if len(b.Stages) == 0 { // otherwise they may repair it, and the plan after the run has this
 		b.Skipped = append(b.Skipped, view.DeadEndpoint(b.State.Cluster.Status)...)
 	}

@@ -67,6 +67,8 @@ type builder struct {
 
 	// joining are the hosts that the plan makes nodes, until it has waited for them.
 	joining []spec.Host
+	// configured says that the plan has compared the configurations once.
+	configured bool
 	// addonsDone says that the plan has the stages for charts and manifests.
 	addonsDone bool
 	// networkAddons are those without which the cluster has no pod network.

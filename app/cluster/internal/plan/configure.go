@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/vrrp"
 	"github.com/hactl/hactl/phases"
@@ -101,13 +102,35 @@ func virtualIPFlags(lb *config.LoadBalancer) []string {
 	return flags
 }
 
-// configure applies the file's other settings, with the comparison of hactl apply.
+// configure applies the file's other settings. A change of failover takes a second rollout.
 func (b *builder) configure(from *config.Cluster) {
 	to := b.wanted(from)
+	for _, warning := range failover.Warnings(to) {
+		b.note("%s", warning)
+	}
+	b.holdFailover(from, to)
+	if !b.rollOut(from, to) || failover.LevelOf(from) == failover.Kubelets {
+		return
+	}
+	if next := b.wanted(to); failover.LevelOf(next) != failover.LevelOf(to) || failover.LevelOf(to) != failover.Off {
+		b.holdFailover(to, next)
+		b.rollOut(to, next)
+	}
+}
+
+// rollOut takes all nodes from one configuration to another, with the comparison of hactl apply. It reports whether
+// the plan does that.
+func (b *builder) rollOut(from, to *config.Cluster) bool {
 	changes, err := rollout.Compare(from, to)
 	b.fail(err)
 	args, effects := []string{"apply", "--config", "-"}, []step.Declaration{step.AffectsPods}
-	if b.movesEtcd() {
+	isFirst := !b.configured
+	b.configured = true
+	if !isFirst {
+		if len(changes) == 0 {
+			return false
+		}
+	} else if b.movesEtcd() {
 		args, effects = append(args, "--move-etcd"), append(effects, step.MovesEtcd)
 		b.fail(readdressed(rollout.Refuse(rollout.BesidesEtcd(changes), false)))
 	} else if b.widensPods() {
@@ -118,10 +141,13 @@ func (b *builder) configure(from *config.Cluster) {
 	}
 	if len(changes) == 0 {
 		b.finishRollout()
-		return
+		return false
 	}
 	if b.blocked("the new configuration") {
-		return
+		return false
+	}
+	if isFirst && failover.LevelOf(from) == failover.Kubelets && failover.LevelOf(to) != failover.Kubelets {
+		b.finishRollout()
 	}
 	var settings []string
 	for _, c := range changes {
@@ -136,17 +162,18 @@ func (b *builder) configure(from *config.Cluster) {
 		apply = sparingControlPlane(apply)
 		refresh = func(h spec.Host) step.Step { return sparingControlPlane(b.refresh(h)) }
 	}
-	first := task(b.lead, "the file changes "+report.Names(settings, report.Most), apply.Reading(b.documents(to)))
+	first := task(b.lead, "the file changes "+report.Names(settings, report.Most), apply.Reading(b.documents(failover.Request(from, to))))
 	others := tasks(b.followers(spec.ControlPlane, spec.Worker), hasOldConfig, func(h spec.Host) []step.Step { return []step.Step{refresh(h)} })
 	// The previous configuration of an unfinished rollout may be the one that does not work.
 	if !slices.ContainsFunc(settings, isOneWay) && b.State.Cluster.Status.Rollout == nil {
-		first.TakeBack = []step.Step{apply.Reading(b.documents(from))}
+		first.TakeBack = []step.Step{apply.Reading(b.documents(failover.Request(to, from)))}
 		for i := range others {
 			others[i].TakeBack = others[i].Steps
 		}
 	}
 	b.add(step.Stage{Name: "configure", Pace: step.Rolling}, first)
 	b.add(step.Stage{Name: "refresh", Pace: step.Rolling}, others...)
+	return true
 }
 
 func concernsControlPlane(setting string) bool {

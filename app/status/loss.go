@@ -1,0 +1,97 @@
+package status
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/addons"
+	"github.com/hactl/hactl/phases/drift"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/shared/contact"
+	"github.com/hactl/hactl/phases/shared/drain"
+)
+
+// hostLoss is what status needs to say what the loss of a host costs. What cannot be read in time is left out.
+type hostLoss struct {
+	cluster *config.Cluster
+	dns     *nodeinfo.NodeDNS
+	// exposures is nil if the pods are not known.
+	exposures map[string]nodeinfo.Exposure
+	// silent are the nodes that are not ready, and from which no packet comes back.
+	silent []string
+}
+
+// readDNS reads the cluster's configuration, and the DNS pods that it asks for.
+func (l *hostLoss) readDNS(ctx context.Context, api kube.API, limit time.Duration) {
+	cluster, err := publish.FetchCluster(ctx, api)
+	if err != nil || publish.FetchOwn(ctx, api, limit, cluster) != nil {
+		return
+	}
+	l.cluster = cluster
+	if adopted, err := drift.ReadObjects(ctx, api, limit); err == nil {
+		l.dns, _ = addons.NodeDNSState(ctx, &addons.Task{API: kube.Except{API: api, Leave: adopted.Leave}, Cluster: cluster, Limit: limit})
+	}
+}
+
+func (l *hostLoss) readPods(ctx context.Context, api kube.API) {
+	l.exposures, _ = drain.Exposures(ctx, api)
+}
+
+// findSilent connects to the kubelets' port. A machine that runs answers, if only with a refusal.
+func (l *hostLoss) findSilent(ctx context.Context, dial contact.Dial, nodes []health.Node, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit/2)
+	defer cancel()
+	unready := slices.DeleteFunc(slices.Clone(nodes), func(n health.Node) bool { return n.Ready || n.Address == "" })
+	unready = unready[:min(len(unready), mostMeasured)]
+	errs := make([]error, len(unready))
+	var dialing sync.WaitGroup
+	for i, n := range unready {
+		dialing.Go(func() {
+			var conn net.Conn
+			if conn, errs[i] = dial(ctx, "tcp", net.JoinHostPort(n.Address, "10250")); errs[i] == nil {
+				_ = conn.Close()
+			}
+		})
+	}
+	dialing.Wait()
+	for i, err := range errs {
+		timeout, _ := errors.AsType[net.Error](err)
+		if timeout != nil && timeout.Timeout() || errors.Is(err, syscall.EHOSTUNREACH) {
+			l.silent = append(l.silent, unready[i].Name)
+		}
+	}
+}
+
+func (l *hostLoss) addTo(s *health.Status) {
+	s.NodeDNS = l.dns
+	if l.dns != nil && len(l.dns.Differences) > 0 {
+		f := phases.Finding{What: "the DNS pods of the nodes are not as failover asks for", Why: strings.Join(l.dns.Differences, "\n")}
+		s.Findings = append(s.Findings, f.With(nodeinfo.AnyControlPlane.Run("", "hactl init phase addon "+failover.DNSPhase).OrFromFile("hactl cluster apply")))
+		s.Healthy = false
+	}
+	if l.dns != nil && l.dns.LeftOut != "" {
+		s.Advice = append(s.Advice, failover.NoDNS(l.dns.LeftOut))
+	}
+	if c := cmp.Or(l.cluster, &config.Cluster{}); failover.LevelOf(c) == failover.Kubelets {
+		s.Advice = append(s.Advice, "a change of failover is only half done; to finish it, apply the configuration again")
+	}
+	for _, host := range slices.Concat(s.SilentPlanes(), l.silent) {
+		s.MarkDown(host, l.exposures[host])
+	}
+	if l.exposures != nil {
+		s.Predict(l.exposures)
+	}
+}

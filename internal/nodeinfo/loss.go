@@ -1,0 +1,55 @@
+package nodeinfo
+
+// NodeDNS is the state of the DNS pods that fast failover gives each node.
+type NodeDNS struct {
+	// Installed says that their DaemonSet exists, and Preferred that the Service prefers them.
+	Installed bool `json:"installed"`
+	Preferred bool `json:"preferred"`
+	// LeftOut says why the cluster gets none.
+	LeftOut string `json:"leftOut,omitempty"`
+	// Differences are what their phase would change, as after an upgrade by kubeadm.
+	Differences []string `json:"differences,omitempty"`
+}
+
+// HostLoss is what the sudden loss of one host would cost.
+type HostLoss struct {
+	Host string `json:"host"`
+	API  Impact `json:"api"`
+	DNS  Impact `json:"dns"`
+	// Workloads have all their ready pods there.
+	Workloads []string `json:"workloads,omitempty"`
+}
+
+// Impact is what happens to a service of the cluster.
+type Impact string
+
+// The impacts.
+const (
+	Unaffected Impact = "works"
+	// Impaired means that some requests fail until the Node is NotReady.
+	Impaired Impact = "impaired"
+	Outage   Impact = "down"
+	Unclear  Impact = "unknown"
+)
+
+// DownHost is a host that does not answer.
+type DownHost struct {
+	Host string `json:"host"`
+	// Held are its pods that are replaced only once it is declared out of service.
+	Held []string `json:"heldPods,omitempty"`
+	// Unmanaged are its pods that nothing will create again.
+	Unmanaged []string `json:"unmanagedPods,omitempty"`
+	// Fix says how to release the held pods. Actions are those fixes that have a command.
+	Fix     []string `json:"fix,omitempty"`
+	Actions []Action `json:"actions,omitempty"`
+}
+
+// Exposure is what depends on one node.
+type Exposure struct {
+	// Workloads have all their ready pods there.
+	Workloads []string
+	// DNSPods counts the ready pods of the cluster's DNS.
+	DNSPods int
+	// Held and Unmanaged are those of DownHost.
+	Held, Unmanaged []string
+}

@@ -1,0 +1,202 @@
+package addons
+
+import (
+	"cmp"
+	"context"
+	"maps"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
+)
+
+const (
+	dnsService = "kube-dns"
+	// nodeDNSLabel tells the pods of the DaemonSet from those of the Deployment. The Service selects both.
+	nodeDNSLabel = "hactl.io/node-dns"
+	preferOwn    = corev1.ServiceTrafficDistributionPreferSameNode
+)
+
+// nodeDNSPhase gives each node a pod like those of CoreDNS's Deployment, or takes these pods away.
+func nodeDNSPhase() phases.Phase[Task] {
+	return phases.Phase[Task]{
+		Name: failover.DNSPhase, Title: "with failover: fast, run a DNS pod on each node", Flags: []string{"kubeconfig"}, Version: true,
+		Writes: []string{"DaemonSet kube-system/" + failover.DNSName, "Service kube-system/" + dnsService + ": trafficDistribution"},
+		Skip:   func(*Task) string { return "" }, // a cluster without the setting may still have the pods
+		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
+			n, err := t.readNodeDNS(ctx)
+			switch {
+			case err != nil:
+				return phases.Missing, err
+			case n.isWanted():
+				same, err := kube.MatchAll(ctx, t.API, t.Limit, n.daemonSet())
+				return phases.DoneIf(same && !n.lacksPreference(), err)
+			}
+			if n.leftOut != "" && !t.nodeDNSTold {
+				t.nodeDNSTold = true
+				phases.Warn(ctx, failover.NoDNS(n.leftOut))
+			}
+			return phases.DoneIf(!n.isSuperfluous(), nil)
+		},
+		Apply: func(ctx context.Context, t *Task) error {
+			return kube.Retry(ctx, t.API, t.Limit, "the DNS pods of the nodes", t.writeNodeDNS)
+		},
+	}
+}
+
+// nodeDNS is what a cluster has for the DNS pods of its nodes. An object that it lacks is nil.
+type nodeDNS struct {
+	fast bool
+	// leftOut says why a cluster with fast failover gets none.
+	leftOut    string
+	deployment *appsv1.Deployment
+	set        *appsv1.DaemonSet
+	service    *corev1.Service
+	// isAdopted reports whether the user has told hactl to leave an object alone.
+	isAdopted func(kube.Object) bool
+}
+
+// find returns nil for an object of kube-system that does not exist.
+func find[T any, P interface {
+	*T
+	kube.Object
+}](ctx context.Context, api kube.API, name string) (P, error) {
+	object := P(new(T))
+	object.SetNamespace(metav1.NamespaceSystem)
+	object.SetName(name)
+	err := api.Get(ctx, object)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
+	}
+	return object, err
+}
+
+func (t *Task) readNodeDNS(ctx context.Context) (*nodeDNS, error) {
+	api := kube.Patient(t.API, t.Limit)
+	n := &nodeDNS{fast: t.Cluster.Failover == config.FailoverFast, isAdopted: func(kube.Object) bool { return false }}
+	if except, is := t.API.(kube.Except); is {
+		n.isAdopted = except.Leave
+	}
+	var setErr, deploymentErr, serviceErr error
+	n.set, setErr = find[appsv1.DaemonSet](ctx, api, failover.DNSName)
+	if setErr != nil || !n.fast && n.set == nil {
+		return n, setErr
+	}
+	n.deployment, deploymentErr = find[appsv1.Deployment](ctx, api, CoreDNS)
+	n.service, serviceErr = find[corev1.Service](ctx, api, dnsService)
+	var nodes kube.NodeMetaList
+	if err := cmp.Or(deploymentErr, serviceErr, api.List(ctx, &nodes, "", "")); err != nil || !n.fast {
+		return n, err
+	}
+	n.leftOut = cmp.Or(n.otherOwner(t.Cluster), failover.WhyNoDNS(t.Cluster, len(nodes.Items)))
+	return n, nil
+}
+
+// otherOwner says who else looks after the cluster's DNS, "" if nobody does.
+func (n *nodeDNS) otherOwner(c *config.Cluster) string {
+	switch {
+	case n.deployment != nil && installer(n.deployment) != "":
+		return "CoreDNS belongs to " + phases.Foreign(installer(n.deployment))
+	case n.service != nil && installer(n.service) != "":
+		return "the Service " + dnsService + " belongs to " + phases.Foreign(installer(n.service))
+	case c.DNS.Disabled, n.deployment == nil, n.service == nil:
+		return "the cluster does not run hactl's CoreDNS"
+	}
+	return ""
+}
+
+func (n *nodeDNS) isWanted() bool { return n.fast && n.leftOut == "" }
+
+// isSuperfluous reports whether the DaemonSet must go. Without the Deployment, its pods may be the last that answer.
+func (n *nodeDNS) isSuperfluous() bool {
+	return n.set != nil && !n.isWanted() && !n.isAdopted(n.set) && (!n.fast || n.deployment != nil)
+}
+
+// lacksPreference is false for any other value, which a user has chosen.
+func (n *nodeDNS) lacksPreference() bool {
+	return n.service.Spec.TrafficDistribution == nil && !n.isAdopted(n.service)
+}
+
+// daemonSet returns the wanted one. It follows the Deployment that runs, with the user's patches and edits.
+func (n *nodeDNS) daemonSet() *appsv1.DaemonSet {
+	pod := n.deployment.Spec.Template.DeepCopy()
+	delete(pod.Annotations, restartedAt)
+	metav1.SetMetaDataLabel(&pod.ObjectMeta, nodeDNSLabel, "true")
+	pod.Spec.Affinity = nil
+	pod.Spec.TopologySpreadConstraints = nil
+	pod.Spec.NodeSelector = map[string]string{corev1.LabelOSStable: "linux"}
+	pod.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
+	pod.Spec.PriorityClassName = "system-node-critical"
+	own := map[string]string{nodeDNSLabel: "true"}
+	return &appsv1.DaemonSet{
+		TypeMeta:   metav1.TypeMeta{APIVersion: "apps/v1", Kind: "DaemonSet"},
+		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: failover.DNSName, Labels: maps.Clone(own)},
+		Spec:       appsv1.DaemonSetSpec{Selector: &metav1.LabelSelector{MatchLabels: own}, Template: *pod},
+	}
+}
+
+// writeNodeDNS updates the Service instead of putting it, so that the phase of CoreDNS does not take the field for its own.
+func (t *Task) writeNodeDNS(ctx context.Context) error {
+	n, err := t.readNodeDNS(ctx)
+	switch {
+	case err != nil:
+		return err
+	case n.isWanted():
+		if err := kube.PutAll(ctx, t.API, t.Limit, n.daemonSet()); err != nil || !n.lacksPreference() {
+			return err
+		}
+		n.service.Spec.TrafficDistribution = new(preferOwn)
+		return t.API.Update(ctx, n.service)
+	case !n.isSuperfluous():
+		return nil
+	}
+	if n.prefersOwn() { // first, because only the DaemonSet shows that the field is hactl's
+		n.service.Spec.TrafficDistribution = nil
+		if err := t.API.Update(ctx, n.service); err != nil {
+			return err
+		}
+	}
+	return t.API.Delete(ctx, n.set)
+}
+
+func (n *nodeDNS) prefersOwn() bool {
+	return n.service != nil && n.service.Spec.TrafficDistribution != nil && *n.service.Spec.TrafficDistribution == preferOwn
+}
+
+// NodeDNSState reports on the DNS pods of the nodes. It returns nil for a cluster that neither has nor wants them.
+func NodeDNSState(ctx context.Context, t *Task) (*nodeinfo.NodeDNS, error) {
+	n, err := t.readNodeDNS(ctx)
+	if err != nil || !n.fast && n.set == nil {
+		return nil, err
+	}
+	state := &nodeinfo.NodeDNS{LeftOut: n.leftOut, Installed: n.set != nil, Preferred: n.prefersOwn()}
+	const theSet = "the DaemonSet " + failover.DNSName
+	differs := func(what string) { state.Differences = append(state.Differences, what) }
+	switch {
+	case n.isSuperfluous():
+		differs(theSet + " is no longer wanted")
+	case !n.isWanted(), n.isAdopted(n.daemonSet()):
+	case n.set == nil:
+		differs(theSet + " is missing")
+	case imagesOf(&n.set.Spec.Template) != imagesOf(&n.deployment.Spec.Template):
+		differs(theSet + " has another image than the Deployment " + CoreDNS)
+	}
+	if n.isWanted() && n.lacksPreference() {
+		differs("the Service " + dnsService + " does not prefer the DNS pod on a client's own node")
+	}
+	return state, nil
+}
+
+func imagesOf(pod *corev1.PodTemplateSpec) (images string) {
+	for _, c := range pod.Spec.Containers {
+		images += c.Image + " "
+	}
+	return images
+}
