@@ -17,14 +17,14 @@ import (
 	"github.com/hactl/hactl/phases/health"
 )
 
-// Plan returns what Apply would do. It takes no lock, and leaves nothing on the hosts' disks.
+// Plan returns what Apply would do. It takes no lock, and leaves only a copy of hactl on the hosts' disks.
 // If the only objection is an outage that is not allowed, it returns the steps together with that error.
 func Plan(ctx context.Context, in Input) (*Result, error) {
 	f, err := in.connect(ctx)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	r, err := in.decide(ctx, f, in.apply())
 	if err == nil && r.intact != nil {
 		return r, nil

@@ -24,7 +24,7 @@ func Check(ctx context.Context, in Input, o CheckOptions) (*check.Result, error)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	planes := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Role != spec.ControlPlane })
 	status, lead, err := observe.Status(ctx, planes)
 	if err != nil {

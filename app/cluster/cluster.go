@@ -39,6 +39,9 @@ type (
 	Snapshot      = plan.Snapshot
 )
 
+// LongTransfer is the code of the event that says how long uploads will take.
+const LongTransfer = fleet.LongTransfer
+
 // Input is what all use cases need from their caller.
 type Input struct {
 	Spec   *Spec
@@ -134,6 +137,8 @@ type operation struct {
 	diagnose bool
 	// earlier is the number of its plans that have run.
 	earlier int
+	// isRepeated says that a plan has been made again, because the lock had expired.
+	isRepeated bool
 	// preface is shown before the plan; it may be nil.
 	preface func(*report.Printer)
 }
@@ -143,7 +148,7 @@ func (in Input) change(ctx context.Context, op operation) (r *Result, err error)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	if op.connected != nil {
 		if err := op.connected(f); err != nil {
 			return nil, err
@@ -186,7 +191,14 @@ func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, 
 	if len(r.Stages) == 0 {
 		return r, nil
 	}
-	if err := in.runPlan(ctx, f, lock, &r.Plan); err != nil {
+	err = in.runPlan(ctx, f, lock, &r.Plan)
+	if errors.Is(err, execute.ErrLockLapsed) && !op.isRepeated {
+		op.isRepeated = true
+		if err = lock.Acquire(ctx); err == nil {
+			return in.carryOut(ctx, f, lock, op)
+		}
+	}
+	if err != nil {
 		return nil, err
 	}
 	if op.records { // the run may have reset hosts

@@ -56,7 +56,7 @@ func Diff(ctx context.Context, in Input, o DiffOptions) (*DiffResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	if !o.Adopt && !o.Drop {
 		return compare(ctx, f, nodes, o), context.Cause(ctx)
 	}

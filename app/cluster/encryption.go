@@ -49,7 +49,7 @@ func EncryptionStatus(ctx context.Context, in Input) (*Encryption, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	r := &Encryption{ControlPlanes: []*encryption.StatusResult{}}
 	for _, h := range planes {
 		var status *encryption.StatusResult

@@ -121,7 +121,7 @@ func ExportCloudInit(ctx context.Context, in Input, c CloudInitInput) (string, e
 	if err != nil {
 		return "", err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	invitation, err := in.inviteWorkers(ctx, f, c.TTL)
 	if err != nil {
 		return "", err

@@ -56,7 +56,7 @@ func Import(ctx context.Context, access Access, destination string, o SSHOptions
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	if err := f.Silent[destination]; err != nil {
 		return nil, failure.On(destination, err)
 	}

@@ -25,7 +25,7 @@ func Kubeconfig(ctx context.Context, in Input, u User) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	args := []string{"kubeconfig", "user", "--client-name", u.Name, "--validity-period", u.Validity.String()}
 	for _, group := range u.Groups {
 		args = append(args, "--org", group)

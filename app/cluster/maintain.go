@@ -26,6 +26,7 @@ func Renew(ctx context.Context, in Input, name string) (*Result, error) {
 // Recover brings back a cluster whose etcd has lost its quorum, or all of its data, or has split. With
 // AllowDataLoss, the snapshot also replaces data that the hosts have.
 func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
+	in.Access.Hurries = true
 	op := operation{
 		depth:    observe.EtcdLogs,
 		minority: true,

@@ -54,7 +54,7 @@ func Repair(ctx context.Context, in Input, dryRun bool) (*RepairResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	run := &repairRun{Input: in, fleet: f}
 	if !dryRun {
 		run.lock = in.newLock(f, operation{minority: true})

@@ -90,7 +90,7 @@ func RotationStatus(ctx context.Context, in Input) (*certs.Rotation, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	var names []string
 	for _, h := range planes {
 		names = append(names, h.Name)

@@ -76,7 +76,7 @@ func RunOn(ctx context.Context, in Input, name string, command []string, s Strea
 		if err != nil {
 			return 0, err
 		}
-		defer f.Close(ctx)
+		defer f.Close()
 		if err := f.Silent[h.Name]; err != nil {
 			return 0, failure.On(h.Name, err)
 		}

@@ -69,7 +69,7 @@ func SaveSnapshot(ctx context.Context, in Input, o SaveOptions) (*Received, erro
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	problems := silence(f)
 	for _, h := range f.Hosts {
 		file, discard := transitFile(ctx, h)

@@ -89,7 +89,7 @@ func ListSnapshots(ctx context.Context, in Input) (*Snapshots, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	return listSnapshots(ctx, f, in.Spec), context.Cause(ctx)
 }
 
@@ -150,7 +150,7 @@ func FetchSnapshot(ctx context.Context, in Input, name string, o SaveOptions) (*
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	found, err := findSnapshot(ctx, f, in.Spec, name)
 	if err != nil {
 		return nil, err
@@ -221,7 +221,7 @@ func VerifySnapshot(ctx context.Context, in Input, from Snapshot) (*Rehearsed, e
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	h, file, r := (*fleet.Host)(nil), "", &Rehearsed{Snapshot: from.File}
 	if _, err := os.Stat(from.File); err == nil || strings.Contains(from.File, "/") {
 		if h = rehearser(f, in.Spec); h == nil {

@@ -56,7 +56,7 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	r := &StatusResult{}
 	for _, h := range in.Spec.Hosts {
 		if !h.Absent && (f.Host(h.Name) != nil || f.Silent[h.Name] != nil) {

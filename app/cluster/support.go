@@ -75,7 +75,7 @@ func (c *collector) write(ctx context.Context, in Input, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	defer f.Close(ctx)
+	defer f.Close()
 	for name, err := range f.Silent {
 		c.Notes = append(c.Notes, name+": "+phases.Foreign(err.Error()))
 	}

@@ -34,6 +34,10 @@ const (
 	UnitBeforeRecovery    = units + "/hactl-etcd.service" + BeforeRecoverySuffix
 	UnitBeforeReplacement = units + "/" + BeforeReplacementPrefix + "hactl-etcd.service"
 
+	// ProgramsDir has the builds of hactl that operators have uploaded, and UploadsDir their other files.
+	ProgramsDir = "/usr/local/bin/.hactl-uploads"
+	UploadsDir  = own + "/uploads"
+
 	// FailoverDropIn has the kubelet's timeouts for fast failover.
 	FailoverDropIn = units + "/kubelet.service.d/30-hactl-failover.conf"
 
@@ -142,6 +146,7 @@ func records() []Item {
 		file(Keep, "copies of keys for encryption at rest, which backups may need", own+"/encryption-keys"),
 		file(Keep, "the snapshot to which the cluster is going back", own+"/restored-from"),
 		file(Keep, "the keys of a host that a recovery has reset", own+"/keys-before-recovery"),
+		file(Keep, "uploads, by their sums; they expire after a week", ProgramsDir, UploadsDir),
 		file(Keep, "an offline bundle, and the images that it has supplied", own+"/bundle", own+"/images.txt"),
 		file(Keep, "the packages whose installation has begun", "/var/cache/hactl-packages.pending"),
 		file(Keep, "the identity of this machine; `--forget-identity` removes it", kubernetes+"/node"),

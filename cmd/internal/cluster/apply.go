@@ -18,8 +18,8 @@ func newPlan(h *cli.Program) *cobra.Command {
 		Short: "Show what hactl cluster apply would do",
 		Long: cli.Text(`
 			Compare the file with the hosts, and show each step with its host, command and
-			reason. Nothing is changed; a host without this version of hactl gets a copy for
-			the time of the command.
+			reason. Nothing is changed, but a host without this version of hactl gets a copy,
+			which it keeps for a week.
 		`),
 		Example: cli.Examples(`
 			hactl cluster plan

@@ -88,6 +88,8 @@ func (v *view) locked(do func()) {
 func (v *view) Event(e cluster.Event) {
 	v.locked(func() {
 		switch hosts := v.warned[e.Reason]; {
+		case !v.isJSON && e.Code == cluster.LongTransfer:
+			v.display.say(e.Reason)
 		case v.isJSON || e.Kind != phases.Warning:
 			v.display.event(e)
 		case hosts != nil:

@@ -24,6 +24,8 @@ type Demand struct {
 	New  bool
 	// OnlyHelm says that the host installs charts, and needs nothing else.
 	OnlyHelm bool
+	// OnlyImages says that the host needs no program.
+	OnlyImages bool
 }
 
 // needs is the software for a Demand. Images are as the runtime names them.

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path"
 	"slices"
+	"strings"
 	"sync"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -28,30 +29,73 @@ func (b *Bundle) parts(s *spec.Spec, d Demand) (list []step.Part, _ error) {
 	if err := b.covers(n, d); err != nil {
 		return nil, err
 	}
+	if d.OnlyImages {
+		n.files = nil
+	}
 	// The kubelets may have to catch up with the cluster before it moves on.
 	now := s.Cluster
 	now.SetVersion(d.From)
 	for _, f := range (prepare.Task{Arch: d.Arch, Cluster: &now}).ForUpgrade().Files() {
-		if _, has := b.Files[f.Name]; has && !d.New && !d.OnlyHelm && d.From != s.Cluster.Version {
+		if _, has := b.Files[f.Name]; has && !d.New && !d.OnlyHelm && !d.OnlyImages && d.From != s.Cluster.Version {
 			n.files = append(n.files, f)
 		}
 	}
-	add := func(name string, write func(io.Writer) error) {
-		sum := sync.OnceValues(func() (string, error) { return sumOf(write) })
-		list = append(list, step.Part{Path: path.Join(hostDir, name), Write: write, SHA256: sum})
-	}
 	for _, f := range n.files {
 		sum := b.Files[f.Name].Hex
-		add(f.Name, func(w io.Writer) error { return copyFrom(w, b.blobs[sum].Open) })
-		add(f.Sums, func(w io.Writer) error {
+		file := newPart(f.Name, func(w io.Writer) error { return copyFrom(w, b.blobs[sum].Open) })
+		file.Compresses = !strings.HasSuffix(f.Name, "gz")
+		list = append(list, file, newPart(f.Sums, func(w io.Writer) error {
 			_, err := io.WriteString(w, sum+"\n")
 			return err
-		})
+		}))
 	}
 	if len(n.images) > 0 {
-		add(prepare.ImagesFile, func(w io.Writer) error { return b.writeImages(w, d.Arch, n.images) })
+		list = append(list, b.imagesPart(d.Arch, n.images))
 	}
 	return list, nil
+}
+
+func newPart(name string, write func(io.Writer) error) step.Part {
+	measure := sync.OnceValues(func() (step.Content, error) {
+		var size byteCount
+		sum, err := sumOf(func(w io.Writer) error { return write(io.MultiWriter(w, &size)) })
+		return step.Content{SHA256: sum, Size: int64(size)}, err
+	})
+	return step.Part{Path: path.Join(hostDir, name), Write: write, Measure: measure}
+}
+
+type byteCount int64
+
+func (c *byteCount) Write(p []byte) (int, error) {
+	*c += byteCount(len(p))
+	return len(p), nil
+}
+
+// imagesPart returns the archive of images. containerd imports one that lacks the layers which it has.
+func (b *Bundle) imagesPart(arch string, names []string) step.Part {
+	const smallestLayer = 64 << 10 // manifests and configurations are always sent
+	var mu sync.Mutex
+	variants := map[string]step.Part{} // hosts of one role mostly have the same layers
+	without := func(digests []string) step.Part {
+		var omitted []string
+		for _, name := range names {
+			for _, sum := range b.Images[arch][name].Blobs {
+				if b.blobs[sum.Hex].FileInfo().Size() >= smallestLayer && slices.Contains(digests, sum.String()) {
+					omitted = append(omitted, sum.Hex)
+				}
+			}
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		key := strings.Join(omitted, " ")
+		if variants[key].Write == nil {
+			variants[key] = newPart(prepare.ImagesFile, func(w io.Writer) error { return b.writeImages(w, arch, names, omitted) })
+		}
+		return variants[key]
+	}
+	whole := without(nil)
+	whole.Without = without
+	return whole
 }
 
 func (b *Bundle) covers(n needs, d Demand) error {
@@ -77,7 +121,7 @@ func (b *Bundle) covers(n needs, d Demand) error {
 }
 
 // writeImages writes an OCI image layout as a tar file, the same bytes each time.
-func (b *Bundle) writeImages(w io.Writer, arch string, names []string) error {
+func (b *Bundle) writeImages(w io.Writer, arch string, names, omitted []string) error {
 	list, blobs := v1.IndexManifest{SchemaVersion: 2}, map[string]bool{}
 	for _, name := range names {
 		img := b.Images[arch][name]
@@ -86,6 +130,9 @@ func (b *Bundle) writeImages(w io.Writer, arch string, names []string) error {
 		for _, sum := range img.Blobs {
 			blobs[sum.Hex] = true
 		}
+	}
+	for _, sum := range omitted {
+		delete(blobs, sum)
 	}
 	encoded, err := json.Marshal(list)
 	if err != nil {

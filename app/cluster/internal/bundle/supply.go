@@ -83,7 +83,7 @@ func (b *Bundle) Supply(p *step.Plan, s *spec.Spec, state *view.State) error {
 	return problems.Err()
 }
 
-// softwareUsers returns the hosts that need something, each with New and OnlyHelm.
+// softwareUsers returns the hosts that need something, each with New, OnlyHelm and OnlyImages.
 func softwareUsers(p *step.Plan) map[string]Demand {
 	users := map[string]Demand{}
 	for _, stage := range p.Stages {
@@ -93,7 +93,9 @@ func softwareUsers(p *step.Plan) map[string]Demand {
 				switch {
 				case s.Has(step.InstallsSoftware):
 					users[s.Host] = Demand{New: true}
-				case s.Has(step.NeedsRelease), s.Path == imageList:
+				case s.Path == imageList && (!known || d.OnlyImages):
+					users[s.Host] = Demand{OnlyImages: true}
+				case s.Has(step.NeedsRelease), s.Path == imageList, s.Has(step.NeedsHelm) && d.OnlyImages:
 					users[s.Host] = Demand{New: d.New}
 				case s.Has(step.NeedsHelm) && !known:
 					users[s.Host] = Demand{OnlyHelm: true}

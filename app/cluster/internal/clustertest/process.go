@@ -121,9 +121,15 @@ func (p *process) tool() (out string, ok bool) {
 	disk, last := p.m.Disk, p.argv[len(p.argv)-1]
 	content, exists := disk[last]
 	switch p.argv[0] {
-	case "sh": // the script that prints a log, that which keeps keys, or that for a sum
+	case "sh": // the script that prints a log, looks for an upload, keeps keys, or describes the host
 		if strings.Contains(p.argv[2], "journalctl") {
 			return disk[LogFile], true
+		}
+		if strings.Contains(p.argv[2], "echo kept") {
+			if kept, has := disk[p.argv[3]+"/"+last]; has && Sum(kept) == last {
+				return "kept\n", true
+			}
+			return "0\n0\n", true
 		}
 		if strings.Contains(p.argv[2], "cp -aH") {
 			p.copyDir(p.argv[3], last+"/"+p.newID())

@@ -88,6 +88,9 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 		default:
 			x.halted.Store(true) // later stages may depend on this one
 		}
+		if stopped == nil && uploads(stage) && !lock.Intact() {
+			stopped = phases.CodeUnsafe.Fault("the cluster may have changed", ErrLockLapsed)
+		}
 	}
 	x.ahead.finish()
 	if x.refused.Load() {

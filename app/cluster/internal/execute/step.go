@@ -29,8 +29,7 @@ import (
 )
 
 const (
-	reconnectTimeout = 2 * time.Minute
-	busyTimeout      = 20 * time.Minute
+	busyTimeout = 20 * time.Minute
 	// maxDisconnects ends the repetition of a command that is killed each time, which looks the same.
 	maxDisconnects = 3
 )
@@ -88,7 +87,7 @@ func (x *executor) persist(ctx context.Context, host string, attempt func() erro
 	return fleet.Retry(ctx, busyTimeout, func() (again bool, err error) {
 		switch err = attempt(); {
 		case errors.Is(err, remote.ErrSilent):
-			again = time.Since(lastContact) < reconnectTimeout
+			again = time.Since(lastContact) < fleet.ReconnectTimeout
 		case errors.Is(err, remote.ErrDisconnected):
 			disconnects++
 			again, lastContact = disconnects <= maxDisconnects, time.Now()

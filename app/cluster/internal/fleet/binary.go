@@ -12,10 +12,22 @@ import (
 	"runtime/debug"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
+
+// Binary is a build of hactl.
+type Binary struct {
+	SHA256 string // hexadecimal
+	Size   int64
+	Open   func() (io.ReadCloser, error)
+	// Committed is the time of its commit, zero if that is not known.
+	Committed time.Time
+	// Named is the file that the user has named, "" for the program that runs.
+	Named string
+}
 
 // Binaries are builds of hactl for Linux, by architecture.
 type Binaries map[string]Binary
@@ -59,8 +71,12 @@ func (b Binaries) add(file, named string) error {
 		}
 		info = &debug.BuildInfo{} // the program that runs is, whatever has built it
 	}
+	stat, err := os.Stat(file)
+	if err != nil {
+		return err
+	}
 	open := func() (io.ReadCloser, error) { return os.Open(file) }
-	b[arch] = Binary{SHA256: sum, Open: open, Committed: nodeinfo.CommitTime(info), Named: named}
+	b[arch] = Binary{SHA256: sum, Size: stat.Size(), Open: open, Committed: nodeinfo.CommitTime(info), Named: named}
 	return nil
 }
 

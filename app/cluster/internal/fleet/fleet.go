@@ -46,6 +46,8 @@ type Options struct {
 	Notify func(Event)
 	// Reread discards what the hosts know of their programs: a failing disk changes no file's time.
 	Reread bool
+	// Hurries leaves out the workers that cannot get hactl within seconds.
+	Hurries bool
 }
 
 // Fleet is a set of sessions.
@@ -59,6 +61,8 @@ type Fleet struct {
 	byName   map[string]*Host
 	planes   []string // all control planes that are not absent
 	notifyMu sync.Mutex
+	traffic  traffic
+	packed   packedFiles
 	// connected says that byName and Silent are complete.
 	connected bool
 }
@@ -82,24 +86,34 @@ func Connect(ctx context.Context, hosts []spec.Host, o Options) (*Fleet, error) 
 	var problems failure.List
 	f.BeginStage("connect", len(hosts))
 	tryCredentials(ctx, f.Hosts)
-	Each(f.Hosts, func(h *Host) {
-		err := f.Track(h.Name, "connect", func() error { return h.open(ctx) })
+	setAside := func(h *Host, err error) {
+		if err == nil {
+			return
+		}
+		h.close()
 		mu.Lock()
 		defer mu.Unlock()
-		if err == nil {
-			f.byName[h.Name] = h
-		} else if f.Silent[h.Name] = err; !IsSilence(err) {
+		if f.Silent[h.Name] = err; !IsSilence(err) {
 			problems.Add(h.Name, err)
 		}
+	}
+	isSetAside := func(h *Host) bool { return f.Silent[h.Name] != nil }
+	Each(f.Hosts, func(h *Host) {
+		setAside(h, f.Track(h.Name, "connect", func() error { return blameJumpHost(h.open(ctx)) }))
 	})
+	f.Hosts = slices.DeleteFunc(f.Hosts, isSetAside)
+	f.sendPrograms(ctx, f.Hosts, setAside)
+	f.Hosts = slices.DeleteFunc(f.Hosts, isSetAside)
+	for _, h := range f.Hosts {
+		f.byName[h.Name] = h
+	}
 	f.connected = true
-	f.Hosts = slices.DeleteFunc(f.Hosts, func(h *Host) bool { return f.Silent[h.Name] != nil })
 	err := context.Cause(ctx)
 	if err == nil && len(f.Hosts) == 0 {
 		err = problems.Err()
 	}
 	if err != nil {
-		f.Close(ctx)
+		f.Close()
 		return nil, err
 	}
 	return f, nil
@@ -121,9 +135,10 @@ func (f *Fleet) Select(names []string) (hosts []*Host) {
 	return hosts
 }
 
-// Close removes the temporary copies of hactl and disconnects, even if ctx has ended.
-func (f *Fleet) Close(ctx context.Context) {
-	Each(f.Hosts, func(h *Host) { h.close(ctx) })
+// Close disconnects.
+func (f *Fleet) Close() {
+	Each(f.Hosts, (*Host).close)
+	f.packed.close()
 }
 
 // BeginStage reports the start of a stage with a number of steps.
@@ -153,9 +168,12 @@ func (f *Fleet) Notify(e Event) {
 }
 
 // Each calls do for all items in parallel, and waits.
-func Each[T any](items []T, do func(T)) {
+func Each[T any](items []T, do func(T)) { eachOf(items, maxParallel, do) }
+
+// eachOf begins with the items in their order, with at most width of them at once.
+func eachOf[T any](items []T, width int, do func(T)) {
 	var group errgroup.Group
-	group.SetLimit(maxParallel)
+	group.SetLimit(width)
 	for _, item := range items {
 		group.Go(func() error {
 			do(item)

@@ -3,12 +3,8 @@ package fleet
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"io"
-	"os"
-	"path"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,20 +13,19 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
 
 const (
-	// InstallPath is where hosts have hactl.
-	InstallPath = nodeinfo.InstallPath
-	// temporaryPrefix is next to it, because /tmp may be mounted noexec or emptied by a reboot.
-	temporaryPrefix = "/usr/local/bin/.hactl-"
-	// describeHost prints the system, and the sum of the program $2 unless that cannot run. It keeps the sum
+	// describeHost prints the system, and the sum of the program $4 unless that cannot run. It keeps the sum
 	// in the directory $0, and uses it while the file is the same, unless $1 is true. OpenSSL comes first,
 	// because many builds of sha256sum do not use the processor's SHA instructions.
-	describeHost = `uname -sm || exit; [ "$1" != true ] || rm -rf "$0"; test -x "$2" || exit 0; ` +
-		`file=$(stat -Lc '%d %i %s %z' "$2") && read -r sum _ of <"$0/hactl" && [ "$of" = "$file" ] || ` +
-		`{ sum=$(openssl dgst -sha256 -r "$2" || sha256sum "$2"); mkdir -p "$0"; echo "$sum $file" >"$0/hactl"; }; echo "$sum"`
+	// It first deletes the uploads in $2 and $3 that have not been used for a week.
+	describeHost = `uname -sm || exit; find "$2" "$3" -type f -mtime +6 -delete 2>/dev/null; ` +
+		`[ "$1" != true ] || rm -rf "$0"; test -x "$4" || exit 0; ` +
+		`file=$(stat -Lc '%d %i %s %z' "$4") && read -r sum _ of <"$0/hactl" && [ "$of" = "$file" ] || ` +
+		`{ sum=$(openssl dgst -sha256 -r "$4" || sha256sum "$4"); mkdir -p "$0"; echo "$sum $file" >"$0/hactl"; }; echo "$sum"`
 
 	cleanupTimeout = 15 * time.Second
 )
@@ -47,23 +42,22 @@ type Host struct {
 	fleet    *Fleet
 	sessions chan struct{} // has an element for each command that runs
 	login    func() error  // makes the first connection, once
-	mu       sync.Mutex
-	conn     remote.Conn
-	program  string // the path of this version of hactl
+	binary   Binary
+	// lacksProgram says that the host had no copy of binary when it was opened.
+	lacksProgram bool
+
+	mu      sync.Mutex
+	conn    remote.Conn
+	program string // the path of this version of hactl
 }
 
-// open connects, and uploads a temporary copy of hactl unless the same one is installed.
-func (h *Host) open(ctx context.Context) (err error) {
-	defer func() {
-		if err != nil {
-			h.close(ctx)
-		}
-	}()
+// open connects, and looks for this version of hactl.
+func (h *Host) open(ctx context.Context) error {
 	if err := h.login(); err != nil { // its wait for a turn is not part of a query's time
 		return err
 	}
 	reread := strconv.FormatBool(h.fleet.options.Reread)
-	out, err := h.Query(ctx, Call{Argv: []string{"sh", "-c", describeHost, nodeinfo.ProgramCache, reread, InstallPath}})
+	out, err := h.Query(ctx, Call{Argv: []string{"sh", "-c", describeHost, nodeinfo.ProgramCache, reread, state.ProgramsDir, state.UploadsDir, InstallPath}})
 	if err != nil {
 		return err
 	}
@@ -72,108 +66,24 @@ func (h *Host) open(ctx context.Context) (err error) {
 	if h.Arch == "" {
 		return phases.CodePreflight.Fault("it runs "+phases.Foreign(system), nil, "use Linux on amd64 or arm64")
 	}
-	binary, err := h.fleet.options.Binary(h.Arch)
-	if err != nil {
+	if h.binary, err = h.fleet.options.Binary(h.Arch); err != nil {
 		return err
 	}
-	h.Build = nodeinfo.Build{Version: h.fleet.options.Version, Committed: binary.Committed}
-	if err := h.provide(ctx, binary, sum); err != nil || binary.Named == "" {
-		return err
-	}
-	return h.checkVersion(ctx, binary.Named)
+	h.Build = nodeinfo.Build{Version: h.fleet.options.Version, Committed: h.binary.Committed}
+	return h.findProgram(ctx, sum)
 }
 
-var versionLine = regexp.MustCompile(`^[\w.+()-]{1,64}\n$`)
-
-// checkVersion asks a build that the user has named for its version, which its file does not tell.
-func (h *Host) checkVersion(ctx context.Context, file string) error {
-	out, err := h.Query(ctx, Call{Argv: []string{h.Program(), "--output=short", "version"}})
-	own := h.Build.Version
-	if err != nil || own == "" || !versionLine.Match(out) {
-		return err
-	}
-	h.Build.Version = strings.TrimSpace(string(out))
-	what := file + " is hactl " + h.Build.Version + ", but this is " + own
-	if (nodeinfo.Build{Version: own}).Compare(h.Build) != 0 {
-		return phases.CodeUsage.Fault(what, nil, "name the Linux build of "+own+": --node-binary FILE")
-	}
-	if h.Build.Version != own { // without tags, both may be of one commit
-		h.fleet.Notify(Event{Kind: phases.Warning, Host: h.Name, Reason: what})
-	}
-	return nil
-}
-
-func (h *Host) provide(ctx context.Context, binary Binary, installedSum string) error {
-	if strings.HasPrefix(installedSum, binary.SHA256) {
-		return nil
-	}
-	content, err := binary.Open()
-	if err != nil {
-		return err
-	}
-	defer func() { _ = content.Close() }()
-	h.program = temporaryPrefix + rand.Text()
-	return h.Put(ctx, remote.File{Path: h.program, Mode: 0o755, Content: content, SHA256: binary.SHA256})
-}
-
-func (h *Host) close(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
-	defer cancel()
-	if !h.Installed() {
-		if _, err := h.Run(ctx, Call{Argv: []string{"rm", "-f", h.Program()}}); err != nil {
-			h.fleet.Notify(Event{Kind: phases.Warning, Host: h.Name, Reason: "could not remove " + h.Program()})
-		}
-	}
+func (h *Host) close() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	if h.conn != nil {
 		h.conn.Close()
 	}
 }
 
-// Program returns the path of this version of hactl.
-func (h *Host) Program() string {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.program
-}
-
-// Installed reports whether the host has this version of hactl at InstallPath.
-func (h *Host) Installed() bool { return h.Program() == InstallPath }
-
-// Install makes the temporary copy of hactl the installed one.
-func (h *Host) Install(ctx context.Context) error {
-	// A link, unlike a rename, can be repeated after a lost connection.
-	if _, err := h.Run(ctx, Call{Argv: []string{"ln", "-fT", h.Program(), InstallPath}}); err != nil {
-		return err
-	}
-	h.mu.Lock()
-	own := path.Base(h.program)
-	h.program = InstallPath
-	h.mu.Unlock()
-	// This also removes the copies of runs killed over a day ago. What remains only takes up room.
-	_, _ = h.Run(ctx, Call{Argv: []string{
-		"find", "/usr/local/bin/", "-maxdepth", "1",
-		"(", "-name", own, "-o", "-name", ".hactl-*", "-mtime", "+0", ")", "-delete",
-	}})
-	return nil
-}
-
 // Put writes a file.
 func (h *Host) Put(ctx context.Context, f remote.File) error {
 	return h.use(ctx, func(c remote.Conn) error { return c.Put(ctx, f) })
-}
-
-// Upload streams a large local file to a private one on the host.
-func (h *Host) Upload(ctx context.Context, source, path string) error {
-	sum, err := SumFile(source)
-	if err != nil {
-		return err
-	}
-	content, err := os.Open(source)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = content.Close() }()
-	return h.Put(ctx, remote.File{Path: path, Mode: 0o600, Content: content, SHA256: sum})
 }
 
 // Get streams a file of any size to w.
@@ -238,14 +148,4 @@ func (h *Host) use(ctx context.Context, do func(remote.Conn) error) error {
 		}
 	}
 	return err
-}
-
-// Binary is a build of hactl.
-type Binary struct {
-	SHA256 string // hexadecimal
-	Open   func() (io.ReadCloser, error)
-	// Committed is the time of its commit, zero if that is not known.
-	Committed time.Time
-	// Named is the file that the user has named, "" for the program that runs.
-	Named string
 }

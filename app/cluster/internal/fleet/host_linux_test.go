@@ -30,7 +30,7 @@ func TestSumFollowsTheFile(t *testing.T) {
 		{"cannot run", "chmod -x hactl", "false", ""},
 	} {
 		run(step.script)
-		words := append(strings.Fields(run(describeHost, "cache", step.reread, "hactl")), "")
+		words := append(strings.Fields(run(describeHost, "cache", step.reread, "programs", "uploads", "hactl")), "")
 		if words[0] != "Linux" || words[2] != step.want {
 			t.Errorf("%s: got %q, want the sum %q", step.name, words, step.want)
 		}

@@ -60,3 +60,16 @@ func tryCredentials(ctx context.Context, hosts []*Host) {
 		}
 	}
 }
+
+// blameJumpHost turns the silence of a host into a fault of its jump host, if the attempt has ended there. It then
+// says nothing about the host, which must not be given up for it.
+func blameJumpHost(err error) error {
+	jump, is := errors.AsType[*remote.JumpError](err)
+	if !is {
+		return err
+	}
+	return phases.CodePreflight.Fault("the jump host "+jump.Host+" does not accept the connection", jump.Why,
+		"check your VPN, and that this works: ssh "+jump.Host+" true",
+		"if the jump host limits connections, as ufw limit does, let all hosts share one; add these lines to your SSH configuration:",
+		"  Host "+jump.Host, "    ControlMaster auto", "    ControlPath ~/.ssh/jump-%C", "    ControlPersist 60")
+}

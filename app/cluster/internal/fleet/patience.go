@@ -5,10 +5,12 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/internal/state"
 )
 
 // How long an exchange with a host may go without a byte in either direction. None has a total limit: a
@@ -58,9 +60,9 @@ func (c patientConn) Put(ctx context.Context, f remote.File) error {
 func patienceFor(argv []string) time.Duration {
 	patience := toolPatience
 	switch program := path.Base(argv[0]); {
-	case program == "cat":
+	case program == "cat", slices.Contains(argv, receive):
 		return transferPatience
-	case program == "hactl", strings.HasPrefix(argv[0], temporaryPrefix):
+	case program == "hactl", path.Dir(argv[0]) == state.ProgramsDir:
 		patience = hactlPatience
 	}
 	var longest time.Duration

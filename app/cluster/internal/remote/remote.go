@@ -28,6 +28,15 @@ type denied struct{ error }
 
 func (denied) Is(target error) bool { return target == ErrCredentials }
 
+// JumpError is an ErrSilent of a connection that has not got beyond a jump host.
+type JumpError struct {
+	Host string
+	Why  error
+}
+
+func (e *JumpError) Error() string { return "no answer from the jump host: " + e.Why.Error() }
+func (e *JumpError) Unwrap() error { return ErrSilent }
+
 // Dialer connects to hosts. It is safe for concurrent use.
 type Dialer interface {
 	// Dial returns ErrSilent, or a *phases.Fault if the host answers but cannot be trusted or

@@ -60,9 +60,19 @@ type Step struct {
 
 // Part is a file from a bundle. Write writes the same content each time.
 type Part struct {
-	Path   string
-	Write  func(io.Writer) error
-	SHA256 func() (string, error)
+	Path    string
+	Write   func(io.Writer) error
+	Measure func() (Content, error)
+	// Compresses says that compressing it is worth the time.
+	Compresses bool
+	// Without is set for images. It returns the part for a host that has the layers with these digests.
+	Without func(digests []string) Part
+}
+
+// Content describes what a Part writes.
+type Content struct {
+	SHA256 string
+	Size   int64
 }
 
 // Action says how a step is carried out.

@@ -57,7 +57,7 @@ func (c *conn) Run(ctx context.Context, r remote.Command) (int, error) {
 	ssh.Stdout, ssh.Stderr = stdout, io.MultiWriter(&stderr, cmp.Or(r.Stderr, io.Discard))
 	stdin, err := ssh.StdinPipe()
 	if err != nil {
-		return 0, fmt.Errorf("run ssh: %w", err)
+		return 0, cannotStart(err)
 	}
 	go func() { // a command need not read its input, so errors do not count
 		_, _ = io.WriteString(stdin, c.password.Reveal())
@@ -72,6 +72,8 @@ func (c *conn) Run(ctx context.Context, r remote.Command) (int, error) {
 		return 0, nil
 	case ctx.Err() != nil:
 		return 0, context.Cause(ctx)
+	case ssh.Process == nil:
+		return 0, cannotStart(err)
 	case code == exitUnknown && !stdout.passed && strings.Contains(stderr.String(), refusedSession):
 		return 0, tooFewSessions()
 	case code == exitUnknown:

@@ -18,7 +18,6 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
 )
 
 const (
@@ -58,7 +57,8 @@ func (d *Dialer) Dial(ctx context.Context, destination string) (remote.Conn, err
 	case <-ctx.Done():
 		return nil, context.Cause(ctx)
 	}
-	connect := d.connectTimeout(ctx, destination)
+	settings := d.settings(ctx, destination)
+	connect := timeoutFor(settings)
 	limit := connect + loginTimeout
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w within %s", remote.ErrSilent, limit))
 	defer cancel()
@@ -72,7 +72,7 @@ func (d *Dialer) Dial(ctx context.Context, destination string) (remote.Conn, err
 		}
 	}
 	if err != nil {
-		return nil, err
+		return nil, atJumpHost(settings, err)
 	}
 	if err := c.becomeRoot(ctx, d.options.SudoPassword); err != nil {
 		c.Close()
@@ -81,16 +81,15 @@ func (d *Dialer) Dial(ctx context.Context, destination string) (remote.Conn, err
 	return c, nil
 }
 
-// connectTimeout returns the user's ConnectTimeout for a host, or the default. If the
-// configuration is broken, the login says why.
-func (d *Dialer) connectTimeout(ctx context.Context, destination string) time.Duration {
+// settings returns the output of ssh -G for a host. If the configuration is broken, the login says why.
+func (d *Dialer) settings(ctx context.Context, destination string) string {
 	ctx, cancel := context.WithTimeout(ctx, defaultConnectTimeout) // Match exec and canonical names can hang
 	defer cancel()
 	settings, _ := command(ctx, append(d.flags(destination), "-G", "--", destination)...).Output()
-	return timeoutFor(string(settings))
+	return string(settings)
 }
 
-// timeoutFor returns the connect timeout for the output of ssh -G.
+// timeoutFor returns the user's ConnectTimeout in the output of ssh -G, or the default.
 func timeoutFor(settings string) time.Duration {
 	hops := 1
 	for line := range strings.Lines(settings) {
@@ -139,7 +138,7 @@ func (d *Dialer) login(ctx context.Context, destination string, connect time.Dur
 		c.Close()
 	}
 	if master.Process == nil {
-		return nil, phases.CodePreflight.Fault("cannot start ssh", err, "install the OpenSSH client")
+		return nil, cannotStart(err)
 	}
 	return nil, loginError(append(d.loginFlags(destination), destination), stdout.String(), stderr.String())
 }

@@ -3,8 +3,10 @@ package ssh
 import (
 	"errors"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/phases"
@@ -12,6 +14,34 @@ import (
 
 // errDropped marks a login that a busy server has closed, which is worth another attempt.
 var errDropped = fmt.Errorf("%w", remote.ErrSilent)
+
+// errUnconnected marks a TCP connection that ssh could not open.
+var errUnconnected = fmt.Errorf("%w", remote.ErrSilent)
+
+// atJumpHost finds the jump host behind a failed connection: with ProxyJump, ssh itself connects to no other.
+func atJumpHost(settings string, err error) error {
+	_, jumps, isJumped := strings.Cut("\n"+settings, "\nproxyjump ")
+	if !isJumped || !errors.Is(err, errUnconnected) {
+		return err
+	}
+	first := strings.FieldsFunc(jumps, func(r rune) bool { return r == ',' || r == '\n' })[0]
+	jump, parseErr := url.Parse("ssh://" + strings.TrimPrefix(first, "ssh://"))
+	if parseErr != nil { // as for an IPv4 address, which ssh -G puts in brackets
+		jump, parseErr = url.Parse("ssh://" + strings.NewReplacer("[", "", "]", "").Replace(first))
+	}
+	if parseErr != nil {
+		return err
+	}
+	return &remote.JumpError{Host: jump.Hostname(), Why: errors.New(strings.TrimPrefix(err.Error(), remote.ErrSilent.Error()+": "))}
+}
+
+func cannotStart(err error) error {
+	if errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) {
+		return phases.CodePreflight.Fault("this machine allows hactl too few open files", err,
+			"allow about five for each host, with a higher hard limit: ulimit -Hn", "or work on fewer workers at once: --limit")
+	}
+	return phases.CodePreflight.Fault("cannot start ssh", err, "install the OpenSSH client")
+}
 
 // refusedSession is what ssh prints if the server allows the connection no further command
 // (OpenSSH 9.2, mux.c).
@@ -46,7 +76,9 @@ func loginError(login []string, stdout, stderr string) error {
 			"add it to known_hosts, or trust it on first use: --accept-new-host-keys (not for jump hosts)")
 	case says("Permission denied", "Too many authentication failures"):
 		return phases.CodePreflight.Fault("the SSH login was refused", remote.Denied(why), "set ssh.user, and load your key: ssh-add", try)
-	case says("connect to host", "timed out", "open failed", "Could not resolve", "System is booting", "System is going down"):
+	case says("connect to host"):
+		return fmt.Errorf("%w: %w", errUnconnected, why)
+	case says("timed out", "open failed", "Could not resolve", "System is booting", "System is going down"):
 		return fmt.Errorf("%w: %w", remote.ErrSilent, why)
 	case says("exchange_identification", "Connection closed", "Connection reset", "closed by remote host", "Broken pipe"):
 		return fmt.Errorf("%w: %w", errDropped, why)
