@@ -227,7 +227,7 @@ func (l faultLab) takesBackAWrongClusterDNS(t *testing.T) {
 	must(t, worker, "sh", "-ec", `cp /var/lib/kubelet/config.yaml /root/good; sed -i 's/^- 10.96.0.10$/&0/' /var/lib/kubelet/config.yaml; systemctl restart kubelet`)
 	defer must(t, worker, "sh", "-ec", "cmp /root/good /var/lib/kubelet/config.yaml || { cp /root/good /var/lib/kubelet/config.yaml; systemctl restart kubelet; }")
 	l.cluster(t, "apply --yes", 0, "Nothing to do.")
-	l.cluster(t, "repair --yes", 0, "10.96.0.100", "mended: worker-1: kubelet.service")
+	l.cluster(t, "repair --yes", 0, "10.96.0.100", "fixed: worker-1: kubelet.service")
 }
 
 // TestMachineFaults causes 25 faults of any kind.

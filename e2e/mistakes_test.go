@@ -143,7 +143,7 @@ func (l *repairLab) makeMistakes(t *testing.T, n *nodes.Node, files []editable, 
 				outcome = wasHandedOver
 				unchanged := must(t, n, "cat", e.file) == strings.TrimSpace(mistake.Text)
 				named := strings.Contains(repair.stdout, e.file) && namesALine.MatchString(repair.stdout)
-				if !unchanged || !named || strings.Contains(repair.stdout, "mended: ") {
+				if !unchanged || !named || strings.Contains(repair.stdout, "fixed: ") {
 					t.Errorf("the file is unchanged: %t; it is named with a line: %t", unchanged, named)
 				}
 				e.save(t, n, good, 90)

@@ -159,6 +159,8 @@ func (c *rowLab) writeFile(t *testing.T) {
 			"files: [{from: password, to: DIR/password, role: control-plane}, {from: ca.crt, to: DIR/ca.crt, role: control-plane}]", "DIR", databaseDir))
 	}
 	set("HighAvailability", "profile: "+c.row[options.Profile])
+	c.file = strings.Replace(c.file, "failover: fast\n", "", 1)
+	set("HighAvailability", "failover: "+c.row[options.Failover])
 	c.file += "---\n{apiVersion: kubeproxy.config.k8s.io/v1alpha1, kind: KubeProxyConfiguration, mode: " + c.row[options.Proxy] + "}\n"
 	t.Log(laptop.Localize(c.Lab, c.file))
 }

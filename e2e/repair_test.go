@@ -148,7 +148,7 @@ func (l *repairLab) treat(t *testing.T, d mishap, row *treatment) {
 		if again := l.try(t, "repair --yes"); again.code != 0 {
 			t.Fatalf("after its advice, repair ends with %d:\n%s", again.code, again.stdout)
 		}
-	case d.advice != "" || repair.code != 0 || !strings.Contains(repair.stdout, "mended: "):
+	case d.advice != "" || repair.code != 0 || !strings.Contains(repair.stdout, "fixed: "):
 		t.Fatalf("repair ends with %d", repair.code)
 	}
 	if status := l.try(t, "status"); status.code != 0 {

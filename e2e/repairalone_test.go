@@ -38,20 +38,20 @@ hosts:
 			if d.name == noForwarding.name {
 				l.cluster(t, "check", 1, "ip_forward")
 			}
-			l.cluster(t, "repair --yes", 0, "mended: ")
+			l.cluster(t, "repair --yes", 0, "fixed: ")
 		})
 	}
 	t.Run("reset worker", func(t *testing.T) {
 		kubectl(t, cp, "label", "node", "worker-1", "team=shop")
 		l.cause(t, resetNode.hitting("worker-1"))
-		l.cluster(t, "repair --yes", 0, "join again", "mended: ")
+		l.cluster(t, "repair --yes", 0, "join again", "fixed: ")
 		if team := kubectl(t, cp, "get", "node", "worker-1", "-o", "jsonpath={.metadata.labels.team}"); team != "shop" {
 			t.Errorf("someone else's label is %q", team)
 		}
 	})
 	t.Run("lost directories", func(t *testing.T) {
 		l.cause(t, lostKubeletDir.hitting("worker-1"))
-		l.cluster(t, "repair --yes", 0, "mended: ")
+		l.cluster(t, "repair --yes", 0, "fixed: ")
 	})
 	t.Run("no API", func(t *testing.T) {
 		must(t, cp, "rm", "/etc/kubernetes/admin.conf")
@@ -62,7 +62,7 @@ hosts:
 			script: "shorten /etc/kubernetes/manifests/kube-apiserver.yaml 0; systemctl restart kubelet; stop_pod kube-apiserver",
 		})
 		l.cluster(t, "apply --yes", 5, "kube-apiserver.yaml is empty", "hactl cluster repair")
-		l.cluster(t, "repair --yes", 0, "mended: ")
+		l.cluster(t, "repair --yes", 0, "fixed: ")
 	})
 	t.Run("full disk", func(t *testing.T) {
 		l.cause(t, mishap{

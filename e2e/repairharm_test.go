@@ -26,7 +26,7 @@ func (l *repairLab) endure(t *testing.T, incidents ...incident) {
 			must(t, l.Node(c.on), "sh", "-ec", editTools+c.cause)
 			o := l.try(t, "repair --yes")
 			t.Log(o.stdout)
-			if o.code != c.code || !strings.Contains(o.stdout, c.says) || c.code != 0 && strings.Contains(o.stdout, "mended: ") {
+			if o.code != c.code || !strings.Contains(o.stdout, c.says) || c.code != 0 && strings.Contains(o.stdout, "fixed: ") {
 				t.Errorf("exit code %d, want %d and %q", o.code, c.code, c.says)
 			}
 			must(t, l.Node(c.on), "sh", "-exc", editTools+c.afterwards)
@@ -50,7 +50,7 @@ func TestRepairDoesNoHarm(t *testing.T) {
 		says: "took back a change", afterwards: sameMember + "; ! grep log-outputs $m/etcd.yaml",
 	}, incident{
 		name: "EmptyHAProxy", on: "cp-3", cause: ": >/etc/haproxy/haproxy.cfg; systemctl restart haproxy || true",
-		says: "mended: cp-3: /etc/haproxy/haproxy.cfg", afterwards: "curl -fsk https://127.0.0.1:8443/readyz",
+		says: "fixed: cp-3: /etc/haproxy/haproxy.cfg", afterwards: "curl -fsk https://127.0.0.1:8443/readyz",
 	}, incident{
 		name: "OneOfTwoEdits", on: "worker-1",
 		cause: `echo 'maxPods: 200' >>/var/lib/kubelet/config.yaml; systemctl restart kubelet
@@ -60,7 +60,7 @@ func TestRepairDoesNoHarm(t *testing.T) {
 	}, incident{
 		name: "WithoutCRI", on: "worker-1",
 		cause: `cp /etc/containerd/config.toml good; echo 'disabled_plugins = ["cri"]' >/etc/containerd/config.toml; systemctl restart containerd kubelet`,
-		says:  "mended: worker-1: containerd.service", afterwards: "cmp good /etc/containerd/config.toml",
+		says:  "fixed: worker-1: containerd.service", afterwards: "cmp good /etc/containerd/config.toml",
 	}, incident{
 		name: "UnmountedDisk", on: "cp-2",
 		cause: `stop_plane; mkdir -m 700 empty; mount --bind empty /var/lib/etcd
@@ -81,7 +81,7 @@ func TestRepairDoesNoHarm(t *testing.T) {
 		must(t, cp, "sh", "-ec", damageTools+`kubectl taint nodes -l node-role.kubernetes.io/control-plane node-role.kubernetes.io/control-plane-
 			kubectl cordon worker-1; kubectl label node worker-1 rack=4; kubectl taint node worker-1 quarantine=yes:NoExecute`)
 		must(t, l.Node("worker-1"), "sh", "-ec", "hactl reset --force; rm -r /etc/kubernetes/node; test ! -e /var/lib/hactl/last-worked")
-		l.cluster(t, "repair --yes", 0, "mended: worker-1")
+		l.cluster(t, "repair --yes", 0, "fixed: worker-1")
 		marks := kubectl(t, cp, "get", "node", "worker-1", "-o", "jsonpath={.spec.unschedulable} {.metadata.labels.rack} {.spec.taints[*].key}")
 		if !strings.HasPrefix(marks, "true 4 ") || !strings.Contains(marks, "quarantine") {
 			t.Errorf("the Node has %q", marks)
@@ -113,10 +113,10 @@ func TestRepairOtherRoles(t *testing.T) {
 			name: "EtcdUnit", on: "etcd-2",
 			cause: `rm $pki/etcd/ca.key; unit=/etc/systemd/system/hactl-etcd.service; cp $unit good
 				sed -i s/--listen-peer/--lisen-peer/ $unit; systemctl daemon-reload; systemctl restart hactl-etcd || true; sleep 1`,
-			says: "mended: etcd-2: hactl-etcd.service", afterwards: sameMember + "; cmp good /etc/systemd/system/hactl-etcd.service; ! ls $pki/etcd/ca.key",
+			says: "fixed: etcd-2: hactl-etcd.service", afterwards: sameMember + "; cmp good /etc/systemd/system/hactl-etcd.service; ! ls $pki/etcd/ca.key",
 		}, incident{
 			name: "EtcdData", on: "etcd-3", cause: "systemctl stop hactl-etcd; : >/var/lib/etcd/member/snap/db",
-			says:       "mended: etcd-3: the data",
+			says:       "fixed: etcd-3: the data",
 			afterwards: `bash -c 'exec 3<>/dev/tcp/127.0.0.1/2381; printf "GET /health HTTP/1.0\n\n" >&3; grep "health.:.true" <&3'`,
 		}, incident{
 			name: "Balancer", on: "lb-2", cause: "cp /etc/haproxy/haproxy.cfg good; sed -i /default_backend/d /etc/haproxy/haproxy.cfg; systemctl restart haproxy",

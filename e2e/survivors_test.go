@@ -39,12 +39,12 @@ func (f *fleetLab) keepsTheMemberBetween(t *testing.T) {
 	}
 	showsLink := func(want bool) func() (bool, string) {
 		return func() (bool, string) {
-			o := hactl(t, cp, "etcd", "status")
+			o := run(t, f.laptop, "sh", "-c", f.commandLine(t, "status")) // etcd itself notices lost packets only after minutes
 			return strings.Contains(o.stdout, link) == want, o.stdout
 		}
 	}
 	filter("-I")
-	eventually(t, time.Minute, "etcd status names the link", showsLink(true))
+	eventually(t, time.Minute, "status to name the link", showsLink(true))
 	f.cluster(t, "status", 1, link, "the API needs cp-1")
 	refusesOn(t, cp, link, "node", "reboot")
 	f.cluster(t, "reboot --yes", 5, link, "--allow-outage")

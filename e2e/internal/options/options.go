@@ -23,9 +23,10 @@ const (
 	Store    Option = "store"
 	Proxy    Option = "proxy"
 	Profile  Option = "profile"
+	Failover Option = "failover"
 )
 
-var columns = []Option{System, Family, Width, Balancer, Check, Firewall, Store, Proxy, Profile}
+var columns = []Option{System, Family, Width, Balancer, Check, Firewall, Store, Proxy, Profile, Failover}
 
 // values has those of each option. The lab's kernel need not have IPVS, which Kubernetes has deprecated.
 var values = map[Option][]string{
@@ -38,6 +39,7 @@ var values = map[Option][]string{
 	Store:    {"stacked", "etcd-hosts", "postgres"},
 	Proxy:    {"iptables", "nftables"},
 	Profile:  {"default", "hardened"},
+	Failover: {"default", "fast"},
 }
 
 // Row has one value of each option. A row with only two options is a pair.

@@ -46,6 +46,7 @@ func TestEveryValueOfTheProductIsInTheTable(t *testing.T) {
 		{"templates/loadbalancer/loadbalancer.go", "Check", Check, nil},
 		{"phases/shared/firewall/firewall.go", "Kind", Firewall, map[string]string{"": "none"}},
 		{"config/profile.go", "Profile", Profile, nil},
+		{"config/failover.go", "Failover", Failover, nil},
 		// kine serves all three databases alike, and SQLite allows no second control plane.
 		{"config/datastore.go", "DatastoreType", Store, map[string]string{"etcd": "stacked", "sqlite": "postgres", "mysql": "postgres"}},
 	} {
