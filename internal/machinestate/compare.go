@@ -72,9 +72,9 @@ func (c Change) isIndividual() bool {
 	case Addresses, Neighbors, Runtime:
 		return true
 	case Links:
-		return strings.HasPrefix(c.Thing, theHardwareAddress) || c.How != Altered && c.Owner() == ""
+		return c.isOfBridge() || strings.HasPrefix(c.Thing, theHardwareAddress) || c.How != Altered && c.Owner() == ""
 	case Routes:
-		return c.Owner() != "" || strings.Contains(c.Thing, " src ") || strings.Contains(c.Thing, " proto kernel")
+		return c.Owner() != "" || c.isOfBridge() || strings.Contains(c.Thing, " src ") || strings.Contains(c.Thing, " proto kernel")
 	case IPTables, IP6Tables, LegacyTables, NFTables: // flannel names the range of its node
 		return c.Owner() == Flannel
 	case NameResolution: // a host often lists its own name
@@ -154,6 +154,10 @@ func (c Change) weight() int {
 		return grave + 4
 	case c.How == New && c.Owner() != "": // as after another node has joined
 		return unlikely - 5
+	case c.Thing == theKubeletVersion && c.How != Altered: // the records of earlier releases lack it
+		return 0
+	case c.Thing == theKubeletVersion:
+		return likely + 2
 	case c.isFilter():
 		return likely + 10
 	case c.Area == Links && c.How != Altered && !strings.HasPrefix(c.Thing, theLink): // the line of the link says it
@@ -172,6 +176,10 @@ func (c Change) weight() int {
 	return weights[c.Area][c.How]
 }
 
+// isSymptom reports whether a component creates the thing that is gone, so that it is missing whenever the
+// component fails.
+func (c Change) isSymptom() bool { return c.How == Gone && (c.Owner() != "" || c.isOfBridge()) }
+
 // IsGrave reports whether such a change usually breaks something.
 func (c Change) IsGrave() bool { return c.weight() >= grave }
 
@@ -189,6 +197,9 @@ var distinctWord = regexp.MustCompile(`[\w/]*\w[./:_]\w[\w./:-]{3,}`)
 // likelihood is higher for a change that fits a symptom.
 func (c Change) likelihood(s Symptom) int {
 	n := c.weight()
+	if c.isSymptom() { // below each likely cause, and above what drifts on any machine
+		n = likely - 2
+	}
 	if s.Traffic && slices.Contains([]Area{Capacity, Mounts, Programs}, c.Area) {
 		n -= 25
 	}
@@ -206,7 +217,7 @@ func Ranked(list []Change, s Symptom) []Change {
 		scores[c] = c.likelihood(s)
 	}
 	return slices.SortedFunc(maps.Keys(scores), func(a, b Change) int {
-		return cmp.Or(scores[b]-scores[a], cmp.Compare(a.Thing, b.Thing), cmp.Compare(a.Area, b.Area))
+		return cmp.Or(scores[b]-scores[a], b.weight()-a.weight(), cmp.Compare(a.Thing, b.Thing), cmp.Compare(a.Area, b.Area))
 	})
 }
 

@@ -21,8 +21,10 @@ const (
 func isPodLink(name string) bool { return hasPrefix(name, "veth", "cali", "lxc", "tap", "kube-ipvs") }
 
 // isLossOfBridge reports whether the pods' bridge, or one of its addresses or routes, is gone.
-func (c Change) isLossOfBridge() bool {
-	return c.How == Gone && c.isNetwork() && !c.isFilter() && slices.Contains(strings.Fields(c.Thing), podBridge)
+func (c Change) isLossOfBridge() bool { return c.How == Gone && c.isOfBridge() }
+
+func (c Change) isOfBridge() bool {
+	return c.isNetwork() && !c.isFilter() && slices.Contains(strings.Fields(c.Thing), podBridge)
 }
 
 // awaitsFirstPod reports whether the machine has neither the bridge nor a link that belongs on it.

@@ -99,7 +99,7 @@ func (r *Report) Summary(s Symptom) string {
 	}
 	heading, lines := "what has changed "+since+", most likely first:", Lines(Ranked(r.Changes, s), Change.String)
 	// An edit is deliberate and rare, so only a grave change is more likely.
-	if slices.ContainsFunc(r.Changes, Change.IsGrave) {
+	if slices.ContainsFunc(r.Changes, func(c Change) bool { return c.IsGrave() && !c.isSymptom() }) {
 		lines = append(lines, first(r.Files)...)
 	} else {
 		lines = append(first(r.Files), lines...)

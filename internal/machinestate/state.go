@@ -13,7 +13,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
@@ -91,9 +90,19 @@ func Read(ctx context.Context, h host.Host) State {
 func (t Things) shortened() Things {
 	short := Things{}
 	for _, name := range slices.Sorted(maps.Keys(t)) {
-		short[phases.Foreign(name)] = phases.Foreign(t[name])
+		short[recordable(name)] = recordable(t[name])
 	}
 	return short
+}
+
+// recordable cuts the end of a long text, as the records of all releases do.
+func recordable(text string) string {
+	const most = 200
+	runes := []rune(strings.Join(strings.Fields(text), " "))
+	if len(runes) > most {
+		return string(runes[:most-1]) + "…"
+	}
+	return string(runes)
 }
 
 // add gives a thing a further value.

@@ -73,7 +73,10 @@ func (r reader) modules(ctx context.Context) Things {
 	return things
 }
 
-// programs returns those that a node runs. Their sizes tell versions apart, and running them would be slow.
+const theKubeletVersion = "the version of the kubelet"
+
+// programs returns those that a node runs. Their sizes tell builds apart. Only the kubelet, whose version must
+// fit the cluster, is asked for it: running them all would be slow.
 func (r reader) programs(ctx context.Context) Things {
 	things := Things{}
 	describe := func(name, file string) bool {
@@ -92,6 +95,9 @@ func (r reader) programs(ctx context.Context) Things {
 				break
 			}
 		}
+	}
+	if out, err := r.host.Probe(ctx, "kubelet", "--version"); err == nil && len(out) > 0 {
+		things[theKubeletVersion] = strings.TrimSpace(strings.TrimPrefix(string(out), "Kubernetes "))
 	}
 	const pluginDir = "/opt/cni/bin"
 	for _, name := range r.names(ctx, pluginDir) {

@@ -1,0 +1,39 @@
+package machinestate
+
+import (
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestCausesComeBeforeWhatFlannelWouldHaveCreated(t *testing.T) {
+	const defaultRoute, ownRoute = theRoute + "default via 10.0.0.1 dev eth0", theRoute + "10.244.1.0/24 via 10.244.1.0 dev flannel.1 onlink"
+	then := State{Links: {theLink + "flannel.1": "up"}, Routes: {defaultRoute: "", ownRoute: ""}}
+	for cause, r := range map[string]Report{
+		"default via":  {Changes: Compare(then, State{Links: {}, Routes: {}})},
+		"was changed:": {Changes: Compare(then, State{Links: {}, Routes: {defaultRoute: ""}}), Files: []string{"/etc/a was changed:"}},
+	} {
+		r.Since = time.Unix(1, 0)
+		if lines := strings.Split(r.Summary(Symptom{}), "\n"); !strings.Contains(lines[1], cause) {
+			t.Errorf("want %q first: %q", cause, lines)
+		}
+	}
+}
+
+func TestWhatDiffersBetweenAnyTwoHostsIsNoClue(t *testing.T) {
+	own := State{Links: {}, Routes: {}}
+	other := State{Links: {theLink + "cni0": "up"}, Routes: {theRoute + "10.244.2.0/24 dev cni0 scope link": ""}}
+	if changes := CompareHosts(own, []State{other}); len(changes) > 0 {
+		t.Errorf("got %v", changes)
+	}
+}
+
+func TestKubeletsAreComparedByVersion(t *testing.T) {
+	at := func(version string) State { return State{Programs: {theKubeletVersion: version}} }
+	if lines := Likely(Compare(at("v1.34.3"), at("v1.37.1"))); len(lines) != 1 || !strings.Contains(lines[0], "v1.37.1, and was v1.34.3") {
+		t.Errorf("got %q", lines)
+	}
+	if changes := Compare(State{Programs: {}}, at("v1.37.1")); len(changes) > 0 {
+		t.Errorf("against a record without the version: %v", changes)
+	}
+}
