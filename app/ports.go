@@ -276,7 +276,7 @@ const versionLimit = 3 * time.Second
 
 // Version looks up the version behind a label such as "stable-1". If this hactl cannot install
 // it, it returns the newest patch release of the newest minor version that it knows; without an
-// answer, the version that it is made for. Both come with a warning, and only if the label allows
+// answer, the newest patch release that it knows of. Both come with a warning, and only if the label allows
 // it; otherwise a fault: a label with a minor version never results in another minor version.
 func (p Ports) Version(ctx context.Context, label string, notify func(phases.Event)) (string, error) {
 	return p.VersionFrom(ctx, label, "", notify)
@@ -293,7 +293,12 @@ func (p Ports) VersionFrom(ctx context.Context, label, running string, notify fu
 			return "", phases.CodeUsage.Fault(reason, err,
 				"set the version itself: kubernetesVersion (--kubernetes-version); this hactl installs "+release.Range())
 		}
-		version = usual.Version
+		version = p.offlineVersion(ctx)
+		if label == release.DefaultLabel() && !errors.Is(err, context.DeadlineExceeded) { // mirrors for earlier releases have only that label
+			if newest, failure, _ := p.lookUp(ctx, config.DefaultVersion); failure == "" && allows(newest) {
+				version, reason = newest, ""
+			}
+		}
 		for _, minor := range slices.Compact([]string{release.Newest().Minor(), usual.Minor()}) {
 			if own := "stable-" + minor; label != own && allows("v"+minor+".") && !errors.Is(err, context.DeadlineExceeded) {
 				var patch, failure string
@@ -311,6 +316,18 @@ func (p Ports) VersionFrom(ctx context.Context, label, running string, notify fu
 		notify(p.Warning(reason + ": using " + version + "; name one with --kubernetes-version"))
 	}
 	return version, nil
+}
+
+// offlineVersion returns the newest patch release of the default that hactl knows of. A machine with a kubelet of that
+// minor version gets the kubelet's instead, because without a network it has no images of another.
+func (p Ports) offlineVersion(ctx context.Context) string {
+	usual := release.Default()
+	if p.Host != nil {
+		if own, err := kubeletunit.Version(ctx, p.Host); err == nil && config.Minor(own) == usual.Minor() && config.Installable(own) == nil {
+			return own
+		}
+	}
+	return usual.NewestPatch()
 }
 
 // lookUp returns the version behind a label, or the reason why it has none that this hactl installs.

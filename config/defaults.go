@@ -73,7 +73,7 @@ func (t *Token) Default() {
 
 // Default sets the fields that are not set.
 func (c *Cluster) Default() {
-	set(&c.Version, DefaultVersion)
+	set(&c.Version, release.DefaultLabel())
 	set(&c.Name, DefaultClusterName)
 	set(&c.CertificatesDir, DefaultCertsDir)
 	set(&c.ImageRepository, DefaultImageRepository)

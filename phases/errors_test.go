@@ -13,7 +13,7 @@ func TestForeign(t *testing.T) {
 		"etcdserver: leader changed":  "etcdserver: leader changed",
 		" a\n  fix    b\r\n\u2028 c ": "a fix b c",
 		long[2:]:                      long[2:],
-		long:                          strings.Repeat("ü", 199) + "…",
+		long:                          strings.Repeat("ü", 133) + "…" + strings.Repeat("ü", 66),
 	} {
 		if got := phases.Foreign(in); got != want {
 			t.Errorf("Foreign(%q) = %q, want %q", in, got, want)

@@ -19,6 +19,14 @@ func Images(ctx context.Context, a *app.App, c *config.Init) (list, warnings []s
 	return c.Cluster.Images(), warnings, nil
 }
 
+// workerImages are those without which a worker cannot become Ready.
+func workerImages(c *config.Cluster) []string {
+	if c.ProxyDisabled {
+		return []string{c.PauseImage()}
+	}
+	return []string{c.Image("kube-proxy"), c.PauseImage()}
+}
+
 // completeCluster sets the defaults, validates the settings of the cluster, and looks up a
 // version label.
 func completeCluster(ctx context.Context, p app.Ports, c *config.Init, notify func(phases.Event)) (err error) {
@@ -43,7 +51,11 @@ func PullImages(ctx context.Context, a *app.App, c *config.Init, notify func(pha
 	if err != nil {
 		return nil, err
 	}
-	socket := c.Node.CRISocket
+	return PullNamedImages(ctx, a, c.Node.CRISocket, list, notify)
+}
+
+// PullNamedImages is PullImages for a list. Without a socket, it looks for the runtime.
+func PullNamedImages(ctx context.Context, a *app.App, socket string, list []string, notify func(phases.Event)) (_ []string, err error) {
 	if socket == "" {
 		if socket, err = cri.Detect(ctx, a.Host); err != nil {
 			return nil, err

@@ -184,7 +184,7 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 	}
 	defer s.PKI.Keys.Close()
 	if len(in.Only) == 0 {
-		title("init of " + in.Config.Node.Name + " (" + in.Config.Local.Address.String() + "), Kubernetes " + in.Config.Cluster.Version)
+		title("init of " + in.Config.Node.Name + " (" + in.Config.Local.Address.String() + "), Kubernetes " + in.Config.Cluster.Version + dryRunMark(in.Config.DryRun))
 	}
 	for _, w := range warnings(in) {
 		notify(m.Warning(w))
@@ -379,4 +379,12 @@ func skipAddons(c *config.Init, skip []string) {
 			c.Cluster.ProxyDisabled = true
 		}
 	}
+}
+
+// dryRunMark ends the title of a run, whose phases say "done" also if they change nothing.
+func dryRunMark(isDry bool) string {
+	if isDry {
+		return "; dry run, nothing is changed"
+	}
+	return ""
 }

@@ -7,9 +7,12 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/joincommand"
 	"github.com/hactl/hactl/phases/pki"
@@ -37,6 +40,8 @@ type InitResult struct {
 
 	only     bool // a phase ran alone
 	external bool // the CA's key is not on this node
+	// certDir and serverNames are set after a phase for certificates alone.
+	certDir, serverNames string
 }
 
 // JoinResult is how other nodes join.
@@ -88,6 +93,13 @@ func Result(ctx context.Context, m *app.Machine, in InitInput, s *Initial) (*Ini
 		}
 	}
 	if r.only {
+		if !slices.ContainsFunc(in.Only, func(phase string) bool { return strings.HasPrefix(phase, "certs") }) || m.Program == "kubeadm" {
+			return r, nil
+		}
+		r.certDir = c.Cluster.CertificatesDir
+		if data, err := m.Host.ReadFile(ctx, path.Join(r.certDir, "apiserver.crt")); err == nil {
+			r.serverNames = namesIn(data)
+		}
 		return r, nil
 	}
 	var err error
@@ -95,6 +107,19 @@ func Result(ctx context.Context, m *app.Machine, in InitInput, s *Initial) (*Ini
 		return nil, fmt.Errorf("list the certificates: %w", err)
 	}
 	return r, nil
+}
+
+// namesIn lists the names and addresses of a certificate, "" if it cannot be read.
+func namesIn(pem []byte) string {
+	list, err := certs.ParseCerts(pem)
+	if err != nil || len(list) == 0 {
+		return ""
+	}
+	names := slices.Clone(list[0].DNSNames)
+	for _, address := range list[0].IPAddresses {
+		names = append(names, address.String())
+	}
+	return strings.Join(names, ", ")
 }
 
 func joinResult(c joincommand.Commands, hideToken, hideKey bool) *JoinResult {
@@ -137,6 +162,12 @@ func (r *InitResult) Text(w io.Writer) error {
 			p.Line("The pod network is %s. Your pods run on workers; to run them on this node too:", r.PodNetwork)
 			p.Line("  kubectl taint node %s node-role.kubernetes.io/control-plane-", r.Node)
 		}
+	}
+	if r.certDir != "" {
+		p.Line("The certificates and keys are in %s.", r.certDir)
+	}
+	if r.serverNames != "" {
+		p.Line("The API server's certificate is for: %s", r.serverNames)
 	}
 	if r.only && r.CertificateKey != "" && r.Join == nil {
 		p.Line("certificate key: %s", r.CertificateKey)

@@ -42,6 +42,9 @@ func optional(path string) bool {
 // always are the phases that run every time: they check or show.
 var always = []string{"claim", "preflight", "wait-control-plane", "show-join-command"}
 
+// nodeDNS has no work in a cluster without fast failover, but must look for what that has left.
+const nodeDNS = "addon/node-dns"
+
 func TestInit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := apptest.NewWorld(t)
@@ -53,6 +56,7 @@ func TestInit(t *testing.T) {
 		for _, path := range leaves() {
 			want[path] = phases.Finished
 		}
+		want[nodeDNS] = phases.Unchanged
 		if diff := cmp.Diff(want, l.Ends()); diff != "" {
 			t.Errorf("a first run makes everything: -want +got\n%s", diff)
 		}
@@ -101,7 +105,7 @@ func complete(t *testing.T) (names []string, changes int64) {
 func TestInterruptedAfterEachPhase(t *testing.T) {
 	t.Parallel()
 	want, _ := complete(t)
-	list := leaves()
+	list := slices.DeleteFunc(leaves(), func(path string) bool { return path == nodeDNS })
 	for i, path := range list[:len(list)-1] {
 		t.Run(path, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

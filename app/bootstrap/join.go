@@ -193,10 +193,15 @@ func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), not
 		return nil, err
 	}
 	if len(in.Only) == 0 {
-		title("join of " + in.Config.Node.Name + " as " + j.role())
+		title("join of " + in.Config.Node.Name + " as " + j.role() + dryRunMark(in.Config.DryRun))
 	}
 	for _, w := range in.Warnings {
 		notify(m.Warning(w))
+	}
+	if len(in.Only) == 0 && !in.Config.DryRun && !slices.Contains(o.Skip, "preflight") {
+		if err := preflight.RequireRoot(ctx, m.Host, in.Config.Node.IgnorePreflight); err != nil {
+			return nil, err
+		}
 	}
 	if err := j.locateCluster(ctx, notify); err != nil {
 		return nil, err

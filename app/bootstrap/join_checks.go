@@ -41,7 +41,9 @@ func (j *joiner) preflightTask(s *Joining) preflight.Task {
 		}},
 	}
 	var etcd *member.Task
-	if !t.Worker {
+	if t.Worker {
+		t.Images = workerImages(&c.Cluster)
+	} else {
 		j.controlPlaneChecks(&t, s)
 		etcd = &s.member.Task
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/datastore"
 	"github.com/hactl/hactl/phases/port/download"
@@ -64,16 +65,34 @@ func newPreparation(m *app.Machine, from *Sources, environ []string) (*preparati
 		return nil, err
 	}
 	if from.Mirror != "" {
-		m.Release = func(ctx context.Context, label string) (string, error) {
-			version, err := source.Text(ctx, "dl.k8s.io/release/"+label+".txt", labelLimit)
-			return strings.TrimSpace(version), err
-		}
+		m.Release = labelsOf(source)
 	}
 	return &preparation{machine: m, task: prepare.Task{
 		Host: m.Host, Arch: runtime.GOARCH, Programs: m.Programs, Environ: environ, DryRun: m.Files != nil,
 		Versions: versions, Source: source, Checksums: from.Checksums, RegistryMirror: from.RegistryMirror, OpenFirewall: from.OpenFirewall,
 		Ports: from.Ports,
 	}}, prepare.CheckRegistryMirror(from.RegistryMirror)
+}
+
+func labelsOf(mirror *download.Source) func(context.Context, string) (string, error) {
+	return func(ctx context.Context, label string) (string, error) {
+		version, err := mirror.Text(ctx, "dl.k8s.io/release/"+label+".txt", labelLimit)
+		return strings.TrimSpace(version), err
+	}
+}
+
+// DefaultVersion returns the version for a new cluster on other machines. Mirror may be "".
+func DefaultVersion(ctx context.Context, a *app.App, mirror string, notify func(phases.Event)) (string, error) {
+	ports := a.Ports
+	source, err := download.New(mirror, ports.Host, ports.Downloads)
+	if err != nil {
+		return "", err
+	}
+	if mirror != "" {
+		ports.Release = labelsOf(source)
+	}
+	ports.Host = nil // this machine's kubelet means nothing to them
+	return ports.Version(ctx, release.DefaultLabel(), notify)
 }
 
 func (s *Sources) checkPorts() error {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/prepare"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
@@ -66,6 +67,9 @@ func PrepareNode(ctx context.Context, a *app.App, in PrepareInput, title func(st
 	task, err := in.task(ctx, m, notify)
 	if err != nil {
 		return nil, err
+	}
+	if weakness, fixedIn := release.Etcd(c.Cluster.EtcdTag()).Advisory(); weakness != "" && in.Role == string(prepare.EtcdHost) {
+		notify(m.Warning(fmt.Sprintf("etcd %s %s; name %s or later in etcd.local.imageTag, or in software.etcd of the cluster's file", c.Cluster.EtcdTag(), weakness, fixedIn)))
 	}
 	if len(o.Only) == 0 {
 		title("preparation of " + facts.Hostname + " (" + in.Role + "), Kubernetes " + c.Cluster.Version)
@@ -153,7 +157,7 @@ type ReleaseFiles struct {
 // ListReleaseFiles returns the files that a mirror must have to prepare a bare machine. An arch
 // of "" is that of this machine.
 func ListReleaseFiles(ctx context.Context, a *app.App, in PrepareInput, arch string, notify func(phases.Event)) (*ReleaseFiles, error) {
-	label := cmp.Or(in.Config.Cluster.Version, config.DefaultVersion)
+	label := cmp.Or(in.Config.Cluster.Version, release.DefaultLabel())
 	task, err := in.task(ctx, app.NewMachine(a.Ports, true), notify)
 	if err != nil {
 		return nil, err

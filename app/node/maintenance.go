@@ -109,17 +109,24 @@ func Stop(ctx context.Context, a *app.App, notify func(phases.Event)) (*Maintena
 
 // Resume puts this machine back into service after Drain, Reboot or Stop.
 func Resume(ctx context.Context, a *app.App, limit time.Duration, notify func(phases.Event)) (*MaintenanceResult, error) {
-	m, err := a.Begin(ctx, false, "hactl node resume")
-	if err != nil {
+	const command = "hactl node resume"
+	m, lock := app.NewMachine(a.Ports, false), app.NewMachine(a.Ports, false)
+	defer m.Close()
+	defer lock.Close()
+	if err := lock.Acquire(ctx, command); err != nil {
 		return nil, err
 	}
-	defer m.Close()
 	s, err := inspectFully(ctx, m)
 	if err != nil {
 		return nil, err
 	}
 	t := s.task(ctx)
 	t.Limit = limit
+	t.Unlock = func() {
+		lock.Close()
+		lock.Closers = nil
+	}
+	t.Lock = func(ctx context.Context) error { return lock.Acquire(ctx, command) }
 	if t.Server != nil { // the endpoint may lead to machines that are still down
 		t.API = t.Server
 	}

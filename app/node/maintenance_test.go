@@ -113,6 +113,24 @@ func TestRebootOnceAndResume(t *testing.T) {
 	}
 }
 
+func TestResumeGivesWayWhileItWaits(t *testing.T) {
+	withRebootable(t, func(t *testing.T, w *rebootable) {
+		must(t, w.reboot(""))
+		w.File(bootFile, "second\n", 0o444)
+		resumed := make(chan error)
+		go func() { resumed <- w.resume() }()
+		time.Sleep(2 * time.Second)
+		repair, err := w.app.Begin(t.Context(), false, "hactl node repair")
+		must(t, err)
+		w.edit(func(n *corev1.Node) { n.Status.NodeInfo.BootID = "second" })
+		time.Sleep(7 * time.Second)
+		w.expect(serviceState{Reboots: 1, Cordoned: true, Pending: true})
+		repair.Close()
+		must(t, <-resumed)
+		w.expect(serviceState{Reboots: 1})
+	})
+}
+
 func TestRebootFails(t *testing.T) {
 	fail := func([]string) ([]byte, error) { return nil, errors.New("exit status 1") }
 	drained := serviceState{Cordoned: true, Pending: true}

@@ -248,7 +248,7 @@ func (r *Result) Code() phases.Code { return app.FailedUnless(len(r.Damage) == 0
 func (r *Result) Text(w io.Writer) error {
 	p := report.To(w)
 	for _, d := range r.Mended {
-		p.Line("mended: %s", d.What())
+		p.Line("fixed: %s", d.WhatWas())
 	}
 	for _, place := range r.Kept {
 		p.Line("note: what was replaced is in %s", place)

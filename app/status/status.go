@@ -68,6 +68,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	var shortages []nodeinfo.Action
 	var keys keyState
 	var loss hostLoss
+	var outdated []nodeinfo.OutdatedPods
 	// Manual changes are looked for last, with the time that is left.
 	limited, cancel := context.WithTimeout(ctx, cmp.Or(in.Timeout, health.DefaultTimeout)*5/6)
 	defer cancel()
@@ -87,6 +88,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		Workloads: func(ctx context.Context, api kube.API, nodes []health.Node) (findings []phases.Finding) {
 			var reading sync.WaitGroup
 			reading.Go(func() { loss.readDNS(ctx, api, limit) })
+			reading.Go(func() { outdated = outdatedPods(ctx, api, nodes) })
 			if in.Diagnose { // a run asks again and again while it waits, and the list of pods is long
 				reading.Go(func() { loss.readPods(ctx, api) })
 				reading.Go(func() { loss.findSilent(ctx, m.DialTCP, nodes, limit) })
@@ -140,6 +142,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	if late && !r.Incomplete {
 		r.Incomplete, s.Advice = true, append(s.Advice, "the search for damage has not ended in time; give it more: --timeout 15s")
 	}
+	addOutdatedPods(s, outdated)
 	loss.addTo(s)
 	s.Explain(found, "hactl node repair")
 	addChanges(ctx, a, in, began, s)

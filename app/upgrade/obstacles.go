@@ -64,7 +64,7 @@ func (x *session) findObstacles(ctx context.Context, s *Upgrading, p *upgrade.Pl
 		if release.Older(from, config.Minor(hop.Version)) {
 			r := release.Nearest(hop.Version)
 			p.Report(i, errors.Join(
-				unanswered, obstacle.APIs(ctx, api, used, r), obstacle.Runtimes(nodes.Items, r),
+				unanswered, obstacle.APIs(ctx, api, used, r), obstacle.Runtimes(nodes.Items, r), obstacle.CRIO(nodes.Items, r),
 				pinnedEtcd(&s.config.Cluster, hop.Version), obstacle.ExternalEtcd(external, r)))
 		}
 		from, kubelet = hop.Version, hop.Version
@@ -84,7 +84,7 @@ func (c *component) advance(hop upgrade.Hop) error {
 		c.version = hop.Etcd
 	}
 	if c.Component == roster.Etcd {
-		return errors.Join(c.Removed(from, c.version), obstacle.EtcdV2(from, c.version))
+		return errors.Join(c.Removed(from, c.version), obstacle.EtcdV2(from, c.version), obstacle.WeakEtcd(from, c.version))
 	}
 	return c.Removed(from, c.version)
 }

@@ -1,12 +1,12 @@
 package upgrade
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/upgrade"
@@ -21,7 +21,12 @@ func UpgradePlan(ctx context.Context, a *app.App, in UpgradeInput, notify func(p
 	if err != nil {
 		return nil, err
 	}
-	in.Version = cmp.Or(in.Version, config.DefaultVersion)
+	if in.Version == "" { // the newest patch release of the default, or of a later version that runs
+		in.Version = release.DefaultLabel()
+		if own := ownVersion(ctx, m); release.Older(release.Default().Minor(), config.Minor(own)) {
+			in.Version = "stable-" + config.Minor(own)
+		}
+	}
 	c, err := x.applyConfig(ctx, in)
 	if err != nil {
 		return nil, err

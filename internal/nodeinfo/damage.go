@@ -1,6 +1,10 @@
 package nodeinfo
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
 
 // IncomingDir is where hactl node repair finds the files that another host has supplied, each under
 // its full path. It is in memory, because they may be keys.
@@ -103,6 +107,14 @@ func (d Damage) What() string {
 		return d.Thing + " " + text
 	}
 	return d.Node + ": " + d.Thing + " " + text
+}
+
+// WhatWas is What for damage that has been fixed.
+func (d Damage) WhatWas() string {
+	subject := strings.TrimPrefix(d.Node+": ", ": ") + d.Thing + " "
+	verb, rest, _ := strings.Cut(strings.TrimPrefix(d.What(), subject), " ")
+	past := map[string]string{"is": "was", "has": "had", "keeps": "kept", "lacks": "lacked", "needs": "needed"}
+	return strings.TrimSpace(subject + cmp.Or(past[verb], verb) + " " + rest)
 }
 
 // Has reports whether a remedy is among those of the damage.

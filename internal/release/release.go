@@ -4,17 +4,23 @@
 package release
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"k8s.io/apimachinery/pkg/util/version"
 )
 
 // Release is one minor version of Kubernetes. Callers must not change its lists and maps.
 type Release struct {
-	// Version is the patch release that hactl is tested with, and takes by default.
+	// Version is the patch release that hactl is tested with.
 	Version string
+	// Latest is the newest patch release that hactl knows of, if that is a later one. Only the default release has it.
+	Latest string
+	// EndOfSupport is the last day on which Kubernetes publishes patches, "" if it is not announced.
+	EndOfSupport string
 	// Candidate is the release candidate that hactl is tested with instead, if any.
 	Candidate string
 	// Etcd, CoreDNS and Pause are the image tags of that patch release's kubeadm.
@@ -123,6 +129,21 @@ func Default() Release {
 		last--
 	}
 	return table[last]
+}
+
+// DefaultLabel returns the label of the newest patch release of Default, which hactl takes if nothing names a version.
+func DefaultLabel() string { return "stable-" + Default().Minor() }
+
+// NewestPatch returns the newest patch release that hactl knows of.
+func (r Release) NewestPatch() string { return cmp.Or(r.Latest, r.Version) }
+
+// SupportEnded returns the last day of a version's support if that is over, and otherwise "".
+func SupportEnded(v string, now time.Time) string {
+	r, known := Of(v)
+	if !known || r.EndOfSupport == "" || now.UTC().Format(time.DateOnly) <= r.EndOfSupport {
+		return ""
+	}
+	return r.EndOfSupport
 }
 
 // Range returns "v1.30 to v1.37".

@@ -4,6 +4,7 @@ import (
 	"os"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestLookup(t *testing.T) {
@@ -73,6 +74,15 @@ func TestDocumentedDefaults(t *testing.T) {
 		row := strings.Join([]string{r.Version, r.Etcd, r.CoreDNS, r.Pause, r.MinExternalEtcd}, " | ")
 		if !strings.Contains(string(page), row) {
 			t.Errorf("docs/requirements.md lacks the row | %s |", row)
+		}
+	}
+}
+
+func TestSupportEnded(t *testing.T) {
+	now := time.Date(2027, 2, 28, 23, 0, 0, 0, time.UTC)
+	for version, want := range map[string]string{"v1.34.3": "2026-10-27", "v1.35.4": "", "v1.38.0": "", "v1.99.0": "", "": ""} {
+		if got := SupportEnded(version, now); got != want {
+			t.Errorf("%s: got %q, want %q", version, got, want)
 		}
 	}
 }

@@ -11,6 +11,7 @@ const (
 var table = []Release{
 	{
 		Version: "v1.30.3", Etcd: "3.5.12-0", CoreDNS: "v1.11.1", Pause: "3.9",
+		EndOfSupport:    "2025-07-15",
 		MinExternalEtcd: "3.4.13", StoredAPI: V1beta3,
 		Gates: map[string]Gate{Rootless: Off, ECDSA: Off, LearnerMode: On, WaitForAllOnInit: Off, AddonsFirst: Off},
 		Traits: EmptyProxyMode | FlexVolumeMount | SandboxFlag | NoHTTPEndpoints | SortedFlags | NumberedProbePorts |
@@ -18,6 +19,7 @@ var table = []Release{
 	},
 	{
 		Version: "v1.31.4", Etcd: "3.5.15-0", CoreDNS: "v1.11.3", Pause: "3.10",
+		EndOfSupport:    "2025-11-11",
 		MinExternalEtcd: "3.5.11", StoredAPI: V1beta4,
 		Gates: map[string]Gate{Rootless: Off, ECDSA: Off, LearnerMode: On, WaitForAllOnInit: Off, LocalKubelet: Off},
 		Traits: EmptyProxyMode | FlexVolumeMount | SandboxFlag | NoHTTPEndpoints | SortedFlags | NumberedProbePorts |
@@ -26,6 +28,7 @@ var table = []Release{
 	},
 	{
 		Version: "v1.32.3", Etcd: "3.5.16-0", CoreDNS: "v1.11.3", Pause: "3.10",
+		EndOfSupport:    "2026-02-28",
 		MinExternalEtcd: "3.5.11", StoredAPI: V1beta4,
 		Gates: map[string]Gate{
 			Rootless: Off, ECDSA: Off, LearnerMode: Locked, WaitForAllOnInit: Off, LocalKubelet: Off, LocalCRISocket: Off,
@@ -38,6 +41,7 @@ var table = []Release{
 	},
 	{
 		Version: "v1.33.4", Etcd: "3.5.21-0", CoreDNS: "v1.12.0", Pause: "3.10",
+		EndOfSupport:    "2026-06-28",
 		MinExternalEtcd: "3.5.11", StoredAPI: V1beta4,
 		Gates:     map[string]Gate{Rootless: Off, ECDSA: Off, WaitForAllOnInit: On, LocalKubelet: On, LocalCRISocket: Off},
 		Traits:    EmptyProxyMode | FlexVolumeMount | SandboxFlag | NoHTTPEndpoints | SortedFlags | NumberedProbePorts,
@@ -49,6 +53,7 @@ var table = []Release{
 	},
 	{
 		Version: "v1.34.3", Etcd: "3.6.5-0", CoreDNS: "v1.12.1", Pause: "3.10.1",
+		EndOfSupport:    "2026-10-27",
 		MinExternalEtcd: "3.5.24", StoredAPI: V1beta4,
 		Gates:     map[string]Gate{Rootless: Off, ECDSA: Off, WaitForAllOnInit: Locked, LocalKubelet: On, LocalCRISocket: On},
 		Traits:    EmptyProxyMode | FlexVolumeMount | SandboxFlag | NoHTTPEndpoints | SortedFlags,
@@ -60,6 +65,7 @@ var table = []Release{
 	},
 	{
 		Version: "v1.35.4", Etcd: "3.6.6-0", CoreDNS: "v1.13.1", Pause: "3.10.1",
+		EndOfSupport:    "2027-02-28",
 		MinExternalEtcd: "3.5.24", StoredAPI: V1beta4,
 		Gates:     map[string]Gate{Rootless: Off, ECDSA: Off, LocalKubelet: Locked, LocalCRISocket: On},
 		Traits:    EmptyProxyMode | FlexVolumeMount,
@@ -72,6 +78,7 @@ var table = []Release{
 	},
 	{
 		Version: "v1.36.5", Etcd: "3.6.8-0", CoreDNS: "v1.14.2", Pause: "3.10.2",
+		EndOfSupport:    "2027-06-28",
 		MinExternalEtcd: "3.5.24", StoredAPI: V1beta4,
 		Gates:     map[string]Gate{Rootless: Off, ECDSA: Off, LocalCRISocket: Locked},
 		Traits:    EmptyProxyMode,
@@ -81,6 +88,7 @@ var table = []Release{
 	},
 	{
 		Version: "v1.37.1", Etcd: "3.7.0-0", CoreDNS: "v1.14.6", Pause: "3.10.2",
+		EndOfSupport: "2027-10-28", Latest: "v1.37.4",
 		MinExternalEtcd: "3.5.24", StoredAPI: V1beta4,
 		Gates:     map[string]Gate{Rootless: Off},
 		Emulation: ReportedEmulation,

@@ -38,6 +38,9 @@ const (
 	ProgramsDir = "/usr/local/bin/.hactl-uploads"
 	UploadsDir  = own + "/uploads"
 
+	// SuspectAnnotation is on the Node of a worker whose wave has failed.
+	SuspectAnnotation = "hactl.io/suspect"
+
 	// FailoverDropIn has the kubelet's timeouts for fast failover.
 	FailoverDropIn = units + "/kubelet.service.d/30-hactl-failover.conf"
 
@@ -220,6 +223,7 @@ func inCluster() []Item {
 		label(Reconfiguration, "the configuration that a Node has received", "hactl.io/configuration"),
 		label(CARotation, "the stage that a Node has reached", "hactl.io/ca-rotation"),
 		label(Maintenance, "a cordon that hactl has set, and the record of its drain", "hactl.io/cordoned", "hactl.io/awaited"),
+		label("", "a worker on which a run has failed", SuspectAnnotation),
 		label(Update, "flannel's previous image", "hactl.io/previous-image"),
 		label("", "that the configuration may name a former datastore", "hactl.io/datastore-migration"),
 		label("", "the exceptions that a user grants a drain", "hactl.io/drain"),

@@ -56,7 +56,7 @@ func run(t *testing.T, task *Task) result {
 }
 
 func ends(dns, proxy phases.Kind) map[string]phases.Kind {
-	return map[string]phases.Kind{"addon/coredns": dns, "addon/kube-proxy": proxy}
+	return map[string]phases.Kind{"addon/coredns": dns, "addon/kube-proxy": proxy, "addon/node-dns": phases.Unchanged}
 }
 
 func deployment(t *testing.T, api kube.API) *appsv1.Deployment {

@@ -31,6 +31,9 @@ func RunningPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "addons-running", Title: "wait for the new pods of the addons", Hidden: true,
 		Apply: func(ctx context.Context, t *Task) error {
+			if err := t.rollPastBadNodes(ctx); err != nil {
+				return err
+			}
 			for _, name := range t.enabled() {
 				w := &podWatch{api: t.API, addon: name}
 				limit, wasDown := startLimit, slices.Contains(t.before.down, name)

@@ -14,8 +14,10 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	bootstrap "k8s.io/cluster-bootstrap/token/api"
 
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/drain"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates"
 )
@@ -115,6 +117,7 @@ const roleLabel = "node-role.kubernetes.io/"
 func shown(n *corev1.Node) Node {
 	s := Node{Name: n.Name, Roles: []string{}, Version: n.Status.NodeInfo.KubeletVersion, Reason: "its kubelet has not reported yet"}
 	s.Cordoned, s.Volumes = n.Spec.Unschedulable, len(n.Status.VolumesAttached)
+	s.Drained, s.Suspect, s.Zone = drain.Pending(n), n.Annotations[state.SuspectAnnotation] != "", n.Labels[corev1.LabelTopologyZone]
 	for label := range n.Labels {
 		if role, ok := strings.CutPrefix(label, roleLabel); ok && role != "" {
 			s.Roles = append(s.Roles, role)

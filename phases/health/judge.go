@@ -339,7 +339,7 @@ func (e *Etcd) SlowDisks() (list []string) {
 			if m.Device != "" {
 				device = " (" + m.Device + ")"
 			}
-			list = append(list, fmt.Sprintf("the disk of etcd member %s%s takes %s to make a write safe, and etcd wants less than %s. A busy machine also causes this; if it is idle, use a local SSD",
+			list = append(list, fmt.Sprintf("on the disk of etcd member %s%s, fsync takes %s, and etcd wants less than %s. A busy machine also causes this; if it is idle, use a local SSD",
 				m.Title(), device, milliseconds(m.SyncSeconds), disk.Slow))
 		}
 	}

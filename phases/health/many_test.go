@@ -36,7 +36,7 @@ func TestManyNodes(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, part := range []string{
-			"cp-3 ", "large-000  -              no", "and 14 more that are not ready, and 240 that are\n", "60 nodes: the node is not ready (Kubelet stopped posting node status)",
+			"cp-3 ", "large-000  -              no", "and 44 more that are not ready, and 240 that are\n", "60 nodes: the node is not ready (Kubelet stopped posting node status)",
 			"and 40 more", "large-007: the node is not ready (PLEG is not healthy)",
 		} {
 			if !strings.Contains(strings.Join(strings.Fields(text.String()), " "), strings.Join(strings.Fields(part), " ")) {

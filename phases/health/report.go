@@ -101,6 +101,12 @@ type Node struct {
 	Address string `json:"address,omitempty"`
 	// Cordoned says that the node takes no new pods.
 	Cordoned bool `json:"cordoned,omitempty"`
+	// Drained says that the cordon is hactl's.
+	Drained bool `json:"drained,omitempty"`
+	// Suspect says that a run of hactl cluster has failed on the node.
+	Suspect bool `json:"suspect,omitempty"`
+	// Zone is its label topology.kubernetes.io/zone.
+	Zone string `json:"zone,omitempty"`
 	// Volumes is the number of volumes that are attached to it.
 	Volumes int `json:"volumes,omitempty"`
 }

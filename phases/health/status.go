@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
@@ -40,6 +41,8 @@ type Status struct {
 	Losses []nodeinfo.HostLoss `json:"hostLosses,omitzero"`
 	// Down are the hosts that do not answer.
 	Down []nodeinfo.DownHost `json:"downHosts,omitempty"`
+	// OutdatedPods are those of the DaemonSets that hactl has installed.
+	OutdatedPods []nodeinfo.OutdatedPods `json:"outdatedPods,omitempty"`
 	// NodeDNS is nil unless the cluster has fast failover, or its DNS pods.
 	NodeDNS *nodeinfo.NodeDNS `json:"nodeDNS,omitempty"`
 }
@@ -60,10 +63,25 @@ func NewStatus(r *Report) *Status {
 	s.Advice = append(s.Advice, r.Etcd.SlowDisks()...)
 	s.Advice = append(s.Advice, r.Services.Advice()...)
 	s.Advice = append(s.Advice, r.kubeVIPAdvice()...)
+	s.Advice = append(s.Advice, r.supportAdvice()...)
 	if r.Rollout != nil {
 		s.Advice = append(s.Advice, r.Rollout.advice())
 	}
 	return s
+}
+
+// supportAdvice goes by the oldest kubelet of a control plane, and by the dates that hactl was built with.
+func (r *Report) supportAdvice() []string {
+	var oldest string
+	for _, n := range r.Nodes.Items {
+		if n.ControlPlane() && (oldest == "" || release.Older(n.Version, oldest)) {
+			oldest = n.Version
+		}
+	}
+	if end := release.SupportEnded(oldest, r.At); end != "" {
+		return []string{"Kubernetes v" + release.Nearest(oldest).Minor() + " has had no security fixes since " + end + "; see: hactl help upgrade.md"}
+	}
+	return nil
 }
 
 // Advise adds lines to Advice.

@@ -50,6 +50,9 @@ type Task struct {
 	// Limit is how long a drain or each wait of a resume may take.
 	Limit time.Duration
 	Now   func() time.Time
+	// Unlock and Lock let other commands change the machine while a resume only waits. Both may be nil.
+	Unlock func()
+	Lock   func(context.Context) error
 }
 
 // DrainPhases is node drain.
@@ -77,7 +80,7 @@ func StopPhases() []phases.Phase[Task] {
 func ResumePhases() []phases.Phase[Task] {
 	return []phases.Phase[Task]{
 		{Name: "start", Title: "start the services", Apply: startUnlessRebooting},
-		{Name: "wait", Title: "wait until the machine serves again", Apply: await},
+		{Name: "wait", Title: "wait until the machine serves again", Apply: awaitUnlocked},
 		{Name: "uncordon", Title: "lift the cordon that hactl has set", Apply: uncordon},
 	}
 }

@@ -1,6 +1,7 @@
 package maintenance
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -53,6 +54,32 @@ func start(ctx context.Context, t *Task) error {
 		if err := t.Host.Services().Start(ctx, unit); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// awaitUnlocked gives way to other commands: a repair may be what the machine needs to serve again.
+func awaitUnlocked(ctx context.Context, t *Task) error {
+	if t.Unlock == nil {
+		return await(ctx, t)
+	}
+	before, _ := ReadNote(ctx, t.Host) // a damaged one is about to be removed
+	t.Unlock()
+	if err := await(ctx, t); err != nil {
+		return err
+	}
+	var busy error
+	err := wait.For(ctx, t.Limit, wait.Condition{What: "no other hactl changes this node", Check: func(ctx context.Context) (bool, string, error) {
+		if busy = t.Lock(ctx); busy != nil {
+			return false, busy.Error(), nil
+		}
+		return true, "", nil
+	}})
+	if err != nil {
+		return cmp.Or(context.Cause(ctx), busy, err)
+	}
+	if now, _ := ReadNote(ctx, t.Host); now != before && now != (Note{}) {
+		return phases.CodeUnsafe.Fault("another command has taken this machine out of service again", nil, "once its work is done: hactl node resume")
 	}
 	return nil
 }

@@ -221,7 +221,7 @@ func applyRemove(ctx context.Context, t *RemoveTask) error {
 		}
 		if t.Leave != nil && len(r.Members) > 0 {
 			if err := t.Leave(ctx); err != nil {
-				phases.Warn(ctx, "the API server of this node ends only later: "+err.Error())
+				phases.Warn(ctx, "could not stop this node's API server yet: "+err.Error())
 			}
 		}
 		return r.Apply(ctx)

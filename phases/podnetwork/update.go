@@ -15,6 +15,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/daemonset"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 )
@@ -94,7 +95,18 @@ func (u *Update) apply(ctx context.Context) error {
 		return errors.Join(failed, fmt.Errorf("roll back to flannel %s: %w", u.From, err))
 	}
 	return errors.Join(phases.CodeFailed.Fault("flannel "+u.Version+" does not work, so "+u.From+" is back", errors.New(failed.Error()),
-		"check the version, that the nodes can pull "+image+", and that all of them are Ready"), u.change(ctx, previous, "", 1))
+		"check the version, and that the nodes can pull "+image), u.change(ctx, previous, "", 1))
+}
+
+// onReadyNodes returns the status that a DaemonSet would have without some nodes.
+func onReadyNodes(s appsv1.DaemonSetStatus, r daemonset.Rollout, unready int) appsv1.DaemonSetStatus {
+	s.DesiredNumberScheduled -= int32(unready)
+	if len(r.Outdated)+len(r.Current)+r.Starting == 0 { // all pods are updated
+		s.UpdatedNumberScheduled, s.NumberAvailable = s.DesiredNumberScheduled, min(s.NumberAvailable, s.DesiredNumberScheduled)
+		return s
+	}
+	s.UpdatedNumberScheduled, s.NumberAvailable = s.DesiredNumberScheduled-int32(len(r.Outdated)), s.DesiredNumberScheduled-int32(r.Starting)
+	return s
 }
 
 func complete(s appsv1.DaemonSetStatus) bool {
@@ -127,6 +139,11 @@ func (u *Update) roll(ctx context.Context, image, previous string, width int, do
 	if err := u.change(ctx, image, previous, width); err != nil {
 		return err
 	}
+	unready, err := daemonset.Unready(ctx, kube.Patient(u.API, time.Minute))
+	if err != nil {
+		return err
+	}
+	roller := &daemonset.Roller{API: u.API, Name: objectName, Unready: unready, Width: width}
 	var progress string
 	return wait.For(ctx, stallLimit, wait.Condition{
 		What: "the nodes run " + image, Remote: true,
@@ -138,6 +155,13 @@ func (u *Update) roll(ctx context.Context, image, previous string, width int, do
 			}
 			if image != previous {
 				err = u.failure(ctx, image)
+			}
+			if err == nil && len(unready) > 0 {
+				r, unknown := roller.Advance(ctx)
+				if unknown != nil {
+					return false, phases.Foreign(unknown.Error()), nil
+				}
+				d.Status = onReadyNodes(d.Status, r, len(unready))
 			}
 			progress = fmt.Sprintf("%d of %d nodes", d.Status.UpdatedNumberScheduled, d.Status.DesiredNumberScheduled)
 			return err == nil && d.Status.ObservedGeneration >= d.Generation && done(d.Status), progress, err

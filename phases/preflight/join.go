@@ -1,8 +1,11 @@
 package preflight
 
 import (
+	"context"
+
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 )
 
 // JoinPhase is the first phase of a join. Its failure is a *Report.
@@ -10,6 +13,23 @@ func JoinPhase() phases.Phase[Task] {
 	p := phase("check that this machine can join the cluster", (*inspection).joinChecks, "certificate-key", "certificate-key-file", "cri-socket")
 	p.Worker, p.Reads = true, []string{"the machine", "the container runtime", "the cluster's other control planes"}
 	return p
+}
+
+// RequireRoot is the check of JoinPhase that need not wait for the cluster. Its failure is a *Report.
+func RequireRoot(ctx context.Context, h host.Host, ignore []string) error {
+	t := (&Task{Host: h, Ignore: ignore}).withDefaults()
+	ignored, err := newIgnore(ignore)
+	if err != nil || ignored.has(isPrivilegedUser) {
+		return nil // the phase reports either
+	}
+	report := &Report{}
+	if err := report.collect(ctx, []phases.Check{{Name: isPrivilegedUser, Run: t.inspect(ctx, false).privileged}}, ignored); err != nil {
+		return err
+	}
+	if len(report.Failures) > 0 {
+		return report
+	}
+	return nil
 }
 
 // joinChecks are the checks of a join. A control plane is checked as init

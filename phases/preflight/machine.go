@@ -40,8 +40,11 @@ func (i *inspection) privileged(context.Context) error {
 	if len(ids) > 1 && ids[1] == "0" {
 		return nil
 	}
-	return fault("not root", errors.New("only root may write to /etc/kubernetes, start services and use the container runtime"),
-		"run the same command with sudo")
+	fixes := []string{"run the same command with sudo"}
+	if i.DryRun && !i.Joining {
+		fixes = append(fixes, "or, to see the dry run on any machine, add: --skip-phases=preflight")
+	}
+	return fault("not root", errors.New("only root may write to /etc/kubernetes, start services and use the container runtime"), fixes...)
 }
 
 // cpus reports too few processors that this process may use.

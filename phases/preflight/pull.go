@@ -18,14 +18,16 @@ type pullCause int
 const (
 	transient pullCause = iota
 	unreachable
+	throttled
+	forbidden
 	needsLogin
 	untrusted
 	noSuchImage
 	diskFull
 )
 
-// firstPause is the wait before the second attempt to pull. It doubles each time.
-const firstPause = 500 * time.Millisecond
+// firstPause is the wait before the second attempt to pull. It doubles up to longestPause.
+const firstPause, longestPause = 500 * time.Millisecond, 20 * time.Second
 
 // causeOf goes by the text of the error, because the CRI has no codes for these causes.
 func causeOf(err error) pullCause {
@@ -38,9 +40,13 @@ func causeOf(err error) pullCause {
 		return diskFull
 	case has("x509:", "http response to https"):
 		return untrusted
+	case has("429 too many", "toomanyrequests", "too many requests"):
+		return throttled
 	case has("timeout", "timed out", "deadline", "dial tcp", "proxyconnect", "proxy authentication"):
 		return unreachable
-	case has("unauthorized", "403 forbidden", "access denied", "authorization failed", "authentication required", "no basic auth"):
+	case has("403 forbidden"):
+		return forbidden
+	case has("unauthorized", "access denied", "authorization failed", "authentication required", "no basic auth"):
 		return needsLogin
 	case has("not found", "manifest unknown"):
 		return noSuchImage
@@ -53,6 +59,8 @@ func (c pullCause) attempts() int {
 	switch c {
 	case transient:
 		return 5 // like kubeadm
+	case throttled:
+		return 12 // over two minutes: the runtime does not pass Retry-After on
 	case unreachable:
 		return 2 // each may take half a minute
 	}
@@ -60,7 +68,7 @@ func (c pullCause) attempts() int {
 }
 
 func (t *Task) pull(ctx context.Context, image string) error {
-	for attempt, pause := 1, firstPause; ; attempt, pause = attempt+1, 2*pause {
+	for attempt, pause := 1, firstPause; ; attempt, pause = attempt+1, min(2*pause, longestPause) {
 		err := t.Runtime.PullImage(ctx, image)
 		if err == nil || ctx.Err() != nil {
 			return err
@@ -93,6 +101,12 @@ func pullFault(image string, err error) error {
 		return fault(what+": the registry "+registry+" does not answer", err, reach,
 			"behind a proxy, set HTTPS_PROXY and NO_PROXY in the runtime's own unit, and restart it: systemctl edit containerd",
 			mirror, load)
+	case throttled:
+		return fault(what+": the registry "+registry+" limits the requests of this address", err, "try again later", mirror, load)
+	case forbidden:
+		return fault(what+": the registry "+registry+" refuses this machine", err,
+			"public registries block some addresses; use a mirror: --registry-mirror, or software.registryMirror in the cluster's file",
+			"for a private one, add the credentials to the container runtime's configuration", load)
 	case needsLogin:
 		return fault(what+": the registry "+registry+" requires a login", err,
 			"add the credentials to the container runtime's configuration",

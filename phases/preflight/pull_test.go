@@ -20,6 +20,8 @@ func TestPullFailures(t *testing.T) {
 		"dial tcp 192.0.2.1:443: i/o timeout":             {2, "HTTPS_PROXY"},
 		"net/http: TLS handshake timeout":                 {2, "HTTPS_PROXY"},
 		"authorization failed: no basic auth credentials": {1, "--username"},
+		"unexpected status: 403 Forbidden":                {1, "--registry-mirror"},
+		"unexpected status: 429 Too Many Requests":        {12, "later"},
 		"x509: certificate signed by unknown authority":   {1, "certs.d/mirror:5000/"},
 		"mirror:5000/pause:3: not found":                  {1, "--kubernetes-version"},
 		"write: no space left on device":                  {1, "free space"},

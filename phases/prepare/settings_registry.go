@@ -28,6 +28,10 @@ func (c *Configuration) hostsFiles(ctx context.Context) (files []configFile, _ e
 	s := c.Settings
 	ours := c.ownsContainerd(ctx) || c.usesContainerd() && strings.HasPrefix(c.text(ctx, containerdConfig), packagedHeader)
 	reads := ours || c.usesContainerd() && strings.Contains(c.text(ctx, containerdConfig), hostsDir)
+	if len(s.Registries) > 0 && !reads && strings.Contains(c.Socket, "crio") {
+		return nil, phases.CodeUnsafe.Fault("hactl sets registries only for containerd", nil,
+			"for CRI-O, write them to /etc/containers/registries.conf.d, and remove registries from the file")
+	}
 	if len(s.Registries) > 0 && !reads {
 		return nil, phases.CodeUnsafe.Fault("the container runtime does not read "+hostsDir+", so registries would have no effect", nil,
 			"in "+containerdConfig+", in the table that ends with registry, set: config_path = '"+hostsDir+"'", "then: systemctl restart containerd")

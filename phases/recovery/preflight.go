@@ -137,7 +137,7 @@ func (t *Task) elsewhere(why error) error {
 	}
 	return phases.CodeUnsafe.Fault("etcd has a quorum without this node's member", why).With(
 		nodeinfo.Here.Run("see why it does not answer", look),
-		nodeinfo.Here.Run("if its data is damaged, give it that of the others", t.replacement()))
+		nodeinfo.Here.Run("if its data is damaged, rebuild this member from the others", t.replacement()))
 }
 
 // replacement is the command that gives this machine's member the data of the others.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -79,7 +80,8 @@ func (t *Task) findRotation(ctx context.Context) error {
 		}
 		return t.proveCluster(ctx, t.state.Stage) // the old keys could have forged the other signs
 	}
-	return phases.CodeUnsafe.Fault("no CA rotation is in progress", nil, "to begin one, on a control plane: hactl certs rotate-ca all")
+	return phases.CodeUnsafe.Fault("no CA rotation is in progress", nil).With(
+		nodeinfo.AnyControlPlane.Run("to begin one", "hactl certs rotate-ca all").OrFromFile("hactl cluster rotate-ca all"))
 }
 
 // endedRecently tells a repeated command from one that is meant for a rotation which never began.
@@ -114,11 +116,11 @@ func (t *Task) checkGoal(ctx context.Context) error {
 	case t.Goal == s.goal():
 		return nil
 	case s.goal() != Switch:
-		return phases.CodeUnsafe.Fault(fmt.Sprintf("the rotation is in stage %q, which cannot be turned back", s), nil,
-			"continue it: "+s.goal().command())
+		return phases.CodeUnsafe.Fault(fmt.Sprintf("the rotation is in stage %q, which cannot be turned back", s), nil).With(
+			nodeinfo.Here.Run("continue it", s.goal().command()).OrFromFile(s.goal().fromFile()))
 	case t.Plane == nil:
-		return phases.CodeUnsafe.Fault(fmt.Sprintf("the rotation is in stage %q, and %s must begin on a control plane", s, t.Goal), nil,
-			"see there what is next: hactl certs rotate-ca --status")
+		return phases.CodeUnsafe.Fault(fmt.Sprintf("the rotation is in stage %q, and %s must begin on a control plane", s, t.Goal), nil).With(
+			nodeinfo.AnyControlPlane.Run("see what is next", "hactl certs rotate-ca --status").OrFromFile("hactl cluster rotate-ca --status"))
 	case t.Goal == Rollback:
 		return t.turnBack(ctx)
 	}
@@ -131,7 +133,12 @@ func (t *Task) checkGoal(ctx context.Context) error {
 
 func tooEarly(what string, hosts []string, g Goal) error {
 	where := cmp.Or(report.Names(hosts, report.Most), "each control plane")
-	return phases.CodeUnsafe.Fault(what, nil, "first run on "+where+": "+g.command())
+	return phases.CodeUnsafe.Fault(what, nil).With(nodeinfo.Here.Run("first run on "+where, g.command()).OrFromFile(g.fromFile()))
+}
+
+// fromFile returns the cluster command that takes all hosts to a goal.
+func (g Goal) fromFile() string {
+	return strings.Replace(g.command(), "hactl certs", "hactl cluster", 1)
 }
 
 func (t *Task) turnBack(ctx context.Context) error {

@@ -119,7 +119,7 @@ func copyDatabase(ctx context.Context, t *Save) error {
 			err := t.copyFrom(ctx, m, url)
 			switch {
 			case errors.Is(err, database.ErrDamaged):
-				phases.Warn(ctx, fmt.Sprintf("the database of etcd member %s is damaged; to give it that of the others, there: hactl etcd member replace %[1]s", m.Title()))
+				phases.Warn(ctx, fmt.Sprintf("the database of etcd member %s is damaged; to rebuild that member from the others, there: hactl etcd member replace %[1]s", m.Title()))
 			case !errors.Is(err, etcd.ErrUnreachable) && !errors.Is(err, etcd.ErrSnapshot):
 				return err
 			}

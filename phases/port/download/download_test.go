@@ -37,6 +37,13 @@ func status(code int) server {
 	}
 }
 
+// throttled refuses, and names a pause.
+func throttled(seconds string) server {
+	return func(*http.Request) (*http.Response, error) {
+		return &http.Response{StatusCode: http.StatusTooManyRequests, Body: http.NoBody, Header: http.Header{"Retry-After": {seconds}}}, nil
+	}
+}
+
 // cut breaks each answer after three bytes.
 func cut(r *http.Request) (*http.Response, error) {
 	response, err := whole(r)
@@ -65,15 +72,18 @@ func TestCopy(t *testing.T) {
 		want     error
 		fix      string
 	}{
-		"Whole":        {answers: []server{whole}, requests: 1},
-		"Resumed":      {answers: []server{cut}, requests: 7},
-		"RangeIgnored": {answers: []server{cut, withoutRanges(whole)}, requests: 2},
-		"Busy":         {answers: []server{status(503), status(429), silent, whole}, requests: 4},
-		"AlwaysCut":    {[]server{withoutRanges(cut)}, attempts, io.ErrUnexpectedEOF, "again"},
-		"Silent":       {[]server{silent}, attempts, errSilent, "HTTPS_PROXY"},
-		"Missing":      {[]server{status(404)}, 1, statusError(404), "copy https://example.test/file"},
-		"Login":        {[]server{status(401)}, 1, statusError(401), "USER:PASSWORD"},
-		"Downgrade":    {[]server{status(302)}, 1, errDowngrade, "--mirror"},
+		"Whole":           {answers: []server{whole}, requests: 1},
+		"Resumed":         {answers: []server{cut}, requests: 7},
+		"RangeIgnored":    {answers: []server{cut, withoutRanges(whole)}, requests: 2},
+		"Busy":            {answers: []server{status(503), status(429), silent, whole}, requests: 4},
+		"RetryAfter":      {answers: []server{throttled("40"), throttled("40"), throttled("40"), throttled("40"), throttled("40"), whole}, requests: 6},
+		"RetryTomorrow":   {[]server{throttled("86400")}, 1, statusError(429), ""},
+		"AlwaysThrottled": {[]server{status(429)}, 21, statusError(429), ""},
+		"AlwaysCut":       {[]server{withoutRanges(cut)}, attempts, io.ErrUnexpectedEOF, "again"},
+		"Silent":          {[]server{silent}, attempts, errSilent, "HTTPS_PROXY"},
+		"Missing":         {[]server{status(404)}, 1, statusError(404), "copy https://example.test/file"},
+		"Login":           {[]server{status(401)}, 1, statusError(401), "USER:PASSWORD"},
+		"Downgrade":       {[]server{status(302)}, 1, errDowngrade, "--mirror"},
 	}
 	for name, c := range cases {
 		t.Run(name, func(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"path"
+	"strconv"
 	"time"
 
 	"github.com/hactl/hactl/phases"
@@ -18,9 +19,13 @@ const (
 	// attempts is how many requests in a row may fail without adding a byte.
 	attempts = 4
 	// firstPause comes before the second attempt, and doubles for each further one.
-	firstPause   = time.Second
-	silenceLimit = 30 * time.Second
-	maxRedirects = 10
+	firstPause = time.Second
+	// throttleLimit is how long a server may keep a download waiting with 429 or Retry-After, without a byte between.
+	throttleLimit = 5 * time.Minute
+	// throttlePause is the wait after a 429 that names none.
+	throttlePause = 15 * time.Second
+	silenceLimit  = 30 * time.Second
+	maxRedirects  = 10
 )
 
 var (
@@ -33,6 +38,32 @@ type statusError int
 
 func (e statusError) Error() string {
 	return fmt.Sprintf("the server answers %d %s", int(e), http.StatusText(int(e)))
+}
+
+// throttledError is an answer that asks for a pause.
+type throttledError struct {
+	statusError
+	pause time.Duration
+}
+
+func (e throttledError) Unwrap() error { return e.statusError }
+
+// errorOf returns that of an answer without the file. Retry-After has seconds or a date (RFC 9110, 10.2.3).
+func errorOf(response *http.Response) error {
+	status, after := statusError(response.StatusCode), response.Header.Get("Retry-After")
+	if !temporary(status) {
+		return status
+	}
+	if seconds, err := strconv.ParseUint(after, 10, 31); err == nil {
+		return throttledError{status, max(time.Duration(seconds)*time.Second, firstPause)}
+	}
+	if date, err := http.ParseTime(after); err == nil {
+		return throttledError{status, max(time.Until(date), firstPause)}
+	}
+	if status == http.StatusTooManyRequests {
+		return throttledError{status, throttlePause}
+	}
+	return status
 }
 
 func checkRedirect(next *http.Request, via []*http.Request) error {
@@ -59,20 +90,27 @@ func temporary(err error) bool {
 
 // fetch repeats a request for as long as that gets the transfer further.
 func (s *Source) fetch(ctx context.Context, t *transfer) error {
+	var throttledFor time.Duration
 	for failed := 1; ; failed++ {
 		before := t.done
 		err := s.attempt(ctx, t)
 		if t.done > before {
-			failed = 1
+			failed, throttledFor = 1, 0
 		}
-		if err == nil || ctx.Err() != nil || t.writeErr != nil || !temporary(err) || failed == attempts {
+		pause, isOver := firstPause<<(failed-1), failed == attempts
+		if throttled, is := errors.AsType[throttledError](err); is {
+			throttledFor += throttled.pause
+			pause, isOver = throttled.pause, throttledFor > throttleLimit
+			failed--
+		}
+		if err == nil || ctx.Err() != nil || t.writeErr != nil || !temporary(err) || isOver {
 			return err
 		}
-		phases.Report(ctx, fmt.Sprintf("%s: %s; trying again", path.Base(t.Name), phases.Foreign(err.Error())))
+		phases.Report(ctx, fmt.Sprintf("%s: %s; trying again in %s", path.Base(t.Name), phases.Foreign(err.Error()), pause.Round(time.Second)))
 		select {
 		case <-ctx.Done():
 			return err
-		case <-time.After(firstPause << (failed - 1)):
+		case <-time.After(pause):
 		}
 	}
 }
@@ -107,7 +145,7 @@ func (s *Source) attempt(ctx context.Context, t *transfer) error {
 		_, err = io.CopyN(io.Discard, body, t.done)
 	case http.StatusPartialContent:
 	default:
-		return statusError(response.StatusCode)
+		return errorOf(response)
 	}
 	if err == nil {
 		_, err = io.Copy(t, body)

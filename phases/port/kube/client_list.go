@@ -44,6 +44,10 @@ func (c *Client) List(ctx context.Context, list runtime.Object, namespace, selec
 	case *corev1.NodeList:
 		size = nodePageSize
 	}
+	most, isPartial := PageLimit(ctx)
+	if isPartial {
+		size = most
+	}
 	if selector != "" {
 		r.query.Set("labelSelector", selector)
 	}
@@ -67,7 +71,7 @@ func (c *Client) List(ctx context.Context, list runtime.Object, namespace, selec
 			items.Set(reflect.AppendSlice(earlier, items))
 		}
 		next := page.Interface().(metav1.ListInterface).GetContinue()
-		if next == "" {
+		if next == "" || isPartial {
 			reflect.ValueOf(list).Elem().Set(page.Elem())
 			return nil
 		}
@@ -87,4 +91,18 @@ func slim(list runtime.Object) error {
 		}
 		return nil
 	})
+}
+
+type firstPageKey struct{}
+
+// FirstPage returns a context in which Client.List reads at most that many objects. The list has a continue token
+// if there are more.
+func FirstPage(ctx context.Context, size int) context.Context {
+	return context.WithValue(ctx, firstPageKey{}, size)
+}
+
+// PageLimit returns the size that FirstPage has set.
+func PageLimit(ctx context.Context) (size int, isSet bool) {
+	size, isSet = ctx.Value(firstPageKey{}).(int)
+	return size, isSet
 }

@@ -29,7 +29,7 @@ func Check(ctx context.Context, files host.Files, dataDir string, measure func(c
 	if took <= Slow {
 		return nil
 	}
-	return phases.Warningf("the disk under %s (%s) takes %s to make a write safe, and etcd wants less than %s: it may lose its leader under load. A busy machine also causes this; if it was idle, use a local SSD",
+	return phases.Warningf("on the disk under %s (%s), fsync takes %s, and etcd wants less than %s: it may lose its leader under load. A busy machine also causes this; if it was idle, use a local SSD",
 		dataDir, Device(ctx, files, dir), took.Round(time.Millisecond), Slow)
 }
 

@@ -74,6 +74,12 @@ func (pl *placement) place(ctx context.Context, p *corev1.Pod, volumes []*corev1
 		r.add(p)
 		return "", "", nil
 	}
+	if pl.hasMoreNodes {
+		if err := pl.readNodes(ctx); err != nil {
+			return "", "", err
+		}
+		return pl.place(ctx, p, volumes)
+	}
 	if len(busy) > 0 {
 		return nodeinfo.NoRoom, "no other node has room: " + report.Names(busy, 3), nil
 	}

@@ -21,6 +21,8 @@ import (
 const (
 	// readPatience is how long a question waits for an API server that is busy.
 	readPatience = time.Minute
+	// firstNodes is how many Nodes are read unless all are needed.
+	firstNodes = 2 * mostExamined
 	// together is how many controllers are asked about at once.
 	together = 16
 	// enoughRefusals ends the dry runs: the drain is refused anyway, and each one may wait for a webhook.
@@ -66,9 +68,10 @@ type surveyor struct {
 	owners   map[string]*answer
 	refusals atomic.Int32
 	// nodes and claimed are nil until they are needed.
-	nodes    []corev1.Node
-	claimed  []*corev1.PersistentVolume
-	examined map[string]*room
+	nodes        []corev1.Node
+	hasMoreNodes bool
+	claimed      []*corev1.PersistentVolume
+	examined     map[string]*room
 }
 
 // answer is what is known of the owner of some pods. Its controller is nil if that is gone.
@@ -169,11 +172,13 @@ func (s *surveyor) judge(ctx context.Context, f *finding) error {
 		return err
 	}
 	if s.nodes == nil {
-		var list corev1.NodeList
-		if err := s.api.List(ctx, &list, "", ""); err != nil {
-			return fmt.Errorf("list the Nodes: %w", err)
-		}
-		s.nodes = list.Items
+		err = s.readNodes(kube.FirstPage(ctx, firstNodes))
+	}
+	if err == nil && s.hasMoreNodes && s.needsAllNodes(f) {
+		err = s.readNodes(ctx)
+	}
+	if err != nil {
+		return err
 	}
 	if err := s.placeAll(ctx, f); err != nil {
 		return err
@@ -188,6 +193,26 @@ func (s *surveyor) judge(ctx context.Context, f *finding) error {
 		f.Volumes, err = s.onlyCopies(ctx, f)
 	}
 	return err
+}
+
+// readNodes lists them. Most pods find room on the first few, and a list of all for each drain would make the
+// traffic of a run grow with the square of the cluster's size.
+func (s *surveyor) readNodes(ctx context.Context) error {
+	var list corev1.NodeList
+	if err := s.api.List(ctx, &list, "", ""); err != nil {
+		return fmt.Errorf("list the Nodes: %w", err)
+	}
+	s.nodes, s.hasMoreNodes = list.Items, list.Continue != ""
+	return nil
+}
+
+// needsAllNodes reports whether an answer could be "no other node", which some of them cannot give.
+func (s *surveyor) needsAllNodes(f *finding) bool {
+	return f.Leaves || slices.ContainsFunc(f.pods, func(p *corev1.Pod) bool {
+		affinity := p.Spec.Affinity
+		isDrawn := affinity != nil && affinity.PodAffinity != nil && len(affinity.PodAffinity.RequiredDuringSchedulingIgnoredDuringExecution) > 0
+		return isDrawn || slices.ContainsFunc(f.volumes[p.UID], func(v *corev1.PersistentVolume) bool { return s.pins(v, f.Node) })
+	})
 }
 
 // askOwners asks once about each owner of a ready pod, and sorts these pods into groups.

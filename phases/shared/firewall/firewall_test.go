@@ -81,3 +81,17 @@ func TestFirewalldGetsOneKindInEachCall(t *testing.T) {
 		t.Errorf("got %s", got)
 	}
 }
+
+func TestAPortMustOutlastAReloadOfFirewalld(t *testing.T) {
+	h := hosttest.NewMemory()
+	h.Handle("firewall-cmd", func(argv []string) ([]byte, error) {
+		if slices.Contains(argv, "--permanent") {
+			return []byte("ports: 6443/tcp 2379/tcp"), nil
+		}
+		return []byte("ports: 6443/tcp 10250/tcp"), nil
+	})
+	missing, err := Firewalld.Missing(t.Context(), h, "", TCP(6443), TCP(10250), TCP(2379))
+	if err != nil || !slices.Equal(missing, []Opening{TCP(10250), TCP(2379)}) {
+		t.Errorf("got %v, %v", missing, err)
+	}
+}

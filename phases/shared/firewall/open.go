@@ -99,36 +99,44 @@ func zoneOf(ctx context.Context, h host.Host, device string) string {
 // Missing returns the openings that the firewall has no rule of that form for. Device is the
 // interface by which the other hosts reach this one, "" if it is not known.
 func (k Kind) Missing(ctx context.Context, h host.Host, device string, openings ...Opening) ([]Opening, error) {
-	queries := [][]string{{ufwProgram, "show", "added"}}
 	if k == Firewalld {
-		queries = [][]string{{"firewall-cmd", "--list-all"}, {"firewall-cmd", "--zone=trusted", "--list-sources"}}
-		if zone := zoneOf(ctx, h, device); zone != "" {
-			queries[0] = append(queries[0], "--zone="+zone)
-		}
+		return missingInFirewalld(ctx, h, device, openings)
+	}
+	out, err := h.Probe(ctx, ufwProgram, "show", "added")
+	if err != nil {
+		return nil, fmt.Errorf("read the rules of %s: %w", k, err)
 	}
 	var have []string
-	for _, argv := range queries {
-		out, err := h.Probe(ctx, argv...)
-		if err != nil {
-			return nil, fmt.Errorf("read the rules of %s: %w", k, err)
-		}
-		if k == Firewalld {
-			have = append(have, strings.Fields(string(out))...)
-			continue
-		}
-		for line := range strings.Lines(string(out)) {
-			rule, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "ufw "), " comment ")
-			have = append(have, rule)
-		}
+	for line := range strings.Lines(string(out)) {
+		rule, _, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(line), "ufw "), " comment ")
+		have = append(have, rule)
 	}
 	return slices.DeleteFunc(slices.Clone(openings), func(o Opening) bool {
-		if k == Firewalld {
-			return slices.Contains(have, o.inFirewalld())
-		}
 		if _, isVRRP := vrrpRules(o); isVRRP {
 			return slices.ContainsFunc(have, func(rule string) bool { return admitsVRRP(rule, o) })
 		}
 		return !slices.ContainsFunc(ufwRules(o), func(rule string) bool { return !slices.Contains(have, rule) })
+	}), nil
+}
+
+// missingInFirewalld counts an opening only if it is in force, and also outlasts a reload.
+func missingInFirewalld(ctx context.Context, h host.Host, device string, openings []Opening) ([]Opening, error) {
+	ofZone := []string{"--list-all"}
+	if zone := zoneOf(ctx, h, device); zone != "" {
+		ofZone = append(ofZone, "--zone="+zone)
+	}
+	var have [2][]string
+	for i, scope := range [][]string{{"firewall-cmd"}, {"firewall-cmd", "--permanent"}} {
+		for _, query := range [][]string{ofZone, {"--zone=trusted", "--list-sources"}} {
+			out, err := h.Probe(ctx, slices.Concat(scope, query)...)
+			if err != nil {
+				return nil, fmt.Errorf("read the rules of %s: %w", Firewalld, err)
+			}
+			have[i] = append(have[i], strings.Fields(string(out))...)
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(openings), func(o Opening) bool {
+		return slices.Contains(have[0], o.inFirewalld()) && slices.Contains(have[1], o.inFirewalld())
 	}), nil
 }
 
@@ -137,7 +145,6 @@ func (k Kind) Missing(ctx context.Context, h host.Host, device string, openings 
 func (k Kind) Open(ctx context.Context, h host.Host, device string, openings ...Opening) error {
 	if k == Firewalld {
 		for _, args := range firewalldArguments(zoneOf(ctx, h, device), openings) {
-			// Missing reads the running rules, so these come last.
 			for _, scope := range [][]string{{"firewall-cmd", "--permanent"}, {"firewall-cmd"}} {
 				if _, err := h.Exec(ctx, slices.Concat(scope, args)...); err != nil {
 					return err

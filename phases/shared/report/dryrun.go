@@ -107,6 +107,8 @@ func (r *DryRun) Print(p *Printer) {
 		p.Line("Assumed: %s. A real run needs systemd.", r.Assumed)
 	}
 	r.detail(p)
+	p.Line("")
+	p.Line("This was a dry run: nothing has changed.")
 }
 
 // what is the target, with where it was before or whose it is then.

@@ -123,7 +123,7 @@ func (t *leaderTrial) yield(ctx context.Context, cl *cluster) error {
 			return err
 		}
 		if t.transitions > before+1 && t.r.mayLead(ctx, t.api, t.component) {
-			return errors.New("it has ended after winning the election, and this node's leads again")
+			return errors.New("the new " + t.component + " exited after becoming leader")
 		}
 	}
 	return nil

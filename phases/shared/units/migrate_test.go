@@ -1,8 +1,10 @@
 package units
 
 import (
+	"errors"
 	"testing"
 
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/host/hosttest"
 )
 
@@ -21,5 +23,16 @@ func TestStartingAnUnmigratedUnitKeepsItsFile(t *testing.T) {
 	}
 	if got, _ := h.ReadFile(ctx, file); string(got) != released {
 		t.Errorf("diff would report a manual change:\n%s", got)
+	}
+}
+
+func TestTheReleasedTimerGetsAShortDelay(t *testing.T) {
+	const released, want = "[Timer]\nOnCalendar=daily\nRandomizedDelaySec=12h\n", "[Timer]\nOnCalendar=daily\nRandomizedDelaySec=10min\n"
+	ctx, h := t.Context(), hosttest.NewMemory()
+	if err := errors.Join(h.Mkdir(ctx, Dir, 0o755), h.WriteFile(ctx, Dir+certsTimer, []byte(released), 0o644), Own{Trigger: certsTimer}.migrateTimer(ctx, h)); err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := h.ReadFile(ctx, Dir+certsTimer); string(got) != want || !equivalent([]byte(released), host.Content{Path: Dir + certsTimer, Data: got}) {
+		t.Errorf("got:\n%s", got)
 	}
 }

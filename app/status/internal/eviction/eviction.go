@@ -15,6 +15,9 @@ type Configz struct {
 	Config struct {
 		Hard map[string]string `json:"evictionHard"`
 		Soft map[string]string `json:"evictionSoft"`
+		// The kubelet deletes unused images once the disk is fuller than High, down to Low.
+		High int64 `json:"imageGCHighThresholdPercent"`
+		Low  int64 `json:"imageGCLowThresholdPercent"`
 	} `json:"kubeletconfig"`
 }
 
@@ -31,6 +34,7 @@ type Summary struct {
 type usage struct {
 	FreeBytes  int64 `json:"availableBytes"`
 	Bytes      int64 `json:"capacityBytes"`
+	UsedBytes  int64 `json:"usedBytes"`
 	FreeInodes int64 `json:"inodesFree"`
 	Inodes     int64 `json:"inodes"`
 }
@@ -59,6 +63,11 @@ func Shortages(c Configz, s Summary) (list []Shortage) {
 	isOne := node.Bytes == images.Bytes && node.Inodes == images.Inodes
 	for _, ofInodes := range []bool{false, true} {
 		first, second := c.compare(nodeFS, node, ofInodes), c.compare(imageFS, images, ofInodes)
+		if !ofInodes && c.hasNotCollected(images) {
+			if second = (Shortage{}); isOne {
+				first = second
+			}
+		}
 		both := []Shortage{first, second}
 		switch {
 		case !isOne || !first.isNear() || !second.isNear():
@@ -74,6 +83,15 @@ func Shortages(c Configz, s Summary) (list []Shortage) {
 		}
 	}
 	return list
+}
+
+// hasNotCollected reports whether the space of a file system is in the range through which unused images take every
+// node again and again. Only the kubelet knows which are unused, so they must at least be large enough for that.
+func (c Configz) hasNotCollected(images usage) bool {
+	high, low, percent := c.Config.High, c.Config.Low, images.Bytes/100
+	isBelowHigh := images.Bytes-images.FreeBytes <= high*percent
+	isAboveThreshold := images.FreeBytes >= c.compare(imageFS, images, false).threshold
+	return high < 100 && isBelowHigh && isAboveThreshold && images.UsedBytes >= 2*(high-low)*percent
 }
 
 func (c Configz) compare(fs fileSystem, u usage, ofInodes bool) Shortage {

@@ -13,6 +13,10 @@ func TestShortages(t *testing.T) {
 	disk := func(freeGB, sizeGB, freeInodes, inodes int64) string {
 		return fmt.Sprintf(`{"availableBytes": %d, "capacityBytes": %d, "inodesFree": %d, "inodes": %d}`, freeGB*1e9, sizeGB*1e9, freeInodes, inodes)
 	}
+	const collects = defaults + `, "imageGCHighThresholdPercent": 85, "imageGCLowThresholdPercent": 80`
+	withImages := func(freeGB, imagesGB int64) string {
+		return fmt.Sprintf(`{"usedBytes": %d, %s`, imagesGB*1e9, disk(freeGB, 100, 900, 1000)[1:])
+	}
 	roomy := disk(400, 500, 9000, 10000)
 	for name, c := range map[string]struct {
 		thresholds, node, images string
@@ -20,6 +24,9 @@ func TestShortages(t *testing.T) {
 	}{
 		"Roomy":            {defaults, roomy, roomy, nil},
 		"OneDiskNear":      {defaults, disk(19, 100, 900, 1000), disk(19, 100, 900, 1000), []string{"imagefs.available"}},
+		"OldImages":        {collects, disk(17, 100, 900, 1000), withImages(17, 60), nil},
+		"FewImages":        {collects, disk(17, 100, 900, 1000), withImages(17, 2), []string{"imagefs.available"}},
+		"CollectionFails":  {collects, disk(13, 100, 900, 1000), withImages(13, 60), []string{"imagefs.available"}},
 		"OneDiskFull":      {defaults, disk(1, 100, 900, 1000), disk(1, 100, 900, 1000), []string{"imagefs.available"}},
 		"TwoDisksFull":     {defaults, disk(1, 100, 900, 1000), disk(1, 50, 900, 1000), []string{"nodefs.available", "imagefs.available"}},
 		"OwnDiskHasRoom":   {defaults, disk(19, 100, 900, 1000), roomy, nil},

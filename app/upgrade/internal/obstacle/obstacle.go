@@ -138,6 +138,29 @@ func Runtimes(nodes []corev1.Node, r release.Release) error {
 	return phases.Warningf("containerd 1.x is deprecated, and a later kubelet will refuse it: upgrade it on %s", names)
 }
 
+// CRIO warns of nodes whose CRI-O is older than a release: it follows the minor versions of Kubernetes.
+func CRIO(nodes []corev1.Node, r release.Release) error {
+	var old []string
+	for _, n := range nodes {
+		if version, is := strings.CutPrefix(n.Status.NodeInfo.ContainerRuntimeVersion, "cri-o://"); is && release.Older(version, r.Minor()) {
+			old = append(old, n.Name)
+		}
+	}
+	if len(old) == 0 {
+		return nil
+	}
+	return phases.Warningf("CRI-O follows the minor version of Kubernetes: upgrade it to %s on %s", r.Minor(), report.Names(old, report.Most))
+}
+
+// WeakEtcd warns of an upgrade to an etcd with a published weakness.
+func WeakEtcd(from, to string) error {
+	weakness, fixedIn := release.Etcd(to).Advisory()
+	if had, _ := release.Etcd(from).Advisory(); weakness == "" || had != "" {
+		return nil
+	}
+	return phases.Warningf("etcd %s %s; afterwards, set etcd.local.imageTag to an image of %s or later", to, weakness, fixedIn)
+}
+
 // ExternalEtcd warns if a member of an external etcd is older than a release supports.
 func ExternalEtcd(versions []string, r release.Release) error {
 	if slices.ContainsFunc(versions, func(v string) bool { return release.Older(v, r.MinExternalEtcd) }) {

@@ -76,7 +76,7 @@ func (a API) Delete(_ context.Context, object kube.Object) error {
 }
 
 // List implements kube.API for Nodes and ConfigMaps.
-func (a API) List(_ context.Context, list runtime.Object, _, _ string) error {
+func (a API) List(ctx context.Context, list runtime.Object, _, _ string) error {
 	defer a.begin()()
 	if a.Kubelet != "" {
 		return forbidden("nodes")
@@ -88,9 +88,14 @@ func (a API) List(_ context.Context, list runtime.Object, _, _ string) error {
 		})
 		return nil
 	}
-	for _, n := range a.Cluster.Nodes.List() {
+	all := a.Cluster.Nodes.List()
+	if most, isSet := kube.PageLimit(ctx); isSet && most < len(all) {
+		all, nodes.Continue = all[:most], "more"
+	}
+	for _, n := range all {
 		nodes.Items = append(nodes.Items, a.Cluster.nodeObject(n))
 	}
+	a.Cluster.NodesListed += len(all)
 	return nil
 }
 

@@ -33,6 +33,8 @@ type Cluster struct {
 	Outages []string
 	// Evictions are the names of the evicted pods.
 	Evictions []string
+	// NodesListed counts the Nodes in all lists, which are most of what the API sends.
+	NodesListed int
 
 	// Annotations are those of the namespace.
 	Annotations map[string]string

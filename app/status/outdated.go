@@ -1,0 +1,37 @@
+package status
+
+import (
+	"context"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/addons"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+func outdatedPods(ctx context.Context, api kube.API, nodes []health.Node) []nodeinfo.OutdatedPods {
+	var unready []string
+	for _, n := range nodes {
+		if !n.Ready {
+			unready = append(unready, n.Name)
+		}
+	}
+	return addons.Outdated(ctx, api, unready)
+}
+
+// addOutdatedPods makes a finding only of a rollout that would not end by itself.
+func addOutdatedPods(s *health.Status, list []nodeinfo.OutdatedPods) {
+	s.OutdatedPods = list
+	for _, pods := range list {
+		what := "the pods of " + pods.DaemonSet + " are outdated on " + phases.Foreign(report.Names(pods.Nodes, report.Most))
+		if !pods.Stalled {
+			s.Advice = append(s.Advice, what+"; Kubernetes is replacing them")
+			continue
+		}
+		f := phases.Finding{What: what, Why: "their rollout waits for nodes that are not Ready"}
+		s.Findings = append(s.Findings, f.With(nodeinfo.AnyControlPlane.Run("", "hactl upgrade node phase addon").OrFromFile("hactl cluster apply")))
+		s.Healthy = false
+	}
+}
