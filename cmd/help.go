@@ -4,12 +4,14 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"os"
 	"path"
 	"slices"
 	"strings"
 	"text/tabwriter"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/internal/page"
@@ -63,6 +65,11 @@ func listPages(w io.Writer) error {
 
 func printPage(w io.Writer, p page.Page, section string) error {
 	text, found := p.Part(section)
+	if file, isFile := w.(*os.File); isFile && strings.HasSuffix(p.Name, ".md") {
+		if columns, _, err := term.GetSize(int(file.Fd())); err == nil && columns > 0 {
+			text = page.ForTerminal(text, min(columns, 100)-1)
+		}
+	}
 	if found {
 		_, err := io.WriteString(w, text)
 		return err

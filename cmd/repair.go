@@ -25,7 +25,7 @@ func newNodeRepair(h *cli.Program) *cobra.Command {
 	f := &repairFlags{}
 	c := &cobra.Command{
 		Use:   "repair",
-		Short: "Find what is damaged on this machine, and mend it",
+		Short: "Find what is damaged on this machine, and repair it",
 		Long: cli.Text(`
 			Examine the files, programs, services, kernel settings and state of this machine,
 			and on a control plane the objects that init has created. Show the damage, ask, and

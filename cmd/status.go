@@ -24,7 +24,7 @@ func newStatus(h *cli.Program) *cobra.Command {
 			each API server and the control-plane endpoint; this node's certificates;
 			clocks; bootstrap tokens (never their secrets) and uploaded certificates. It also
 			names the damage of this node and of the cluster's objects, which hactl node
-			repair mends.
+			repair fixes.
 
 			All checks run at the same time and take at most three seconds; give a slow
 			cluster more with --timeout. The command also works without quorum and while

@@ -25,6 +25,9 @@ func Plan(ctx context.Context, in Input) (*Result, error) {
 		return nil, err
 	}
 	defer f.Close()
+	if fault := in.unreachable(f, phases.CodeUnsafe); fault != nil {
+		return nil, fault
+	}
 	r, err := in.decide(ctx, f, in.apply())
 	if err == nil && r.intact != nil {
 		return r, nil
@@ -46,6 +49,7 @@ func Apply(ctx context.Context, in Input) (*Result, error) {
 }
 
 func (in Input) apply() operation {
+	in.Named = in.Limit
 	return operation{
 		depth:    observe.Full,
 		plan:     func(s *view.State) (*step.Plan, error) { return plan.Apply(in.Spec, s, in.Options) },

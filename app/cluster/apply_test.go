@@ -22,7 +22,7 @@ func TestExamplesRunAsPlanned(t *testing.T) {
 			plan, err := cluster.Plan(s.Context(), s.input())
 			goldentest.Check(t, example+".golden", []byte(s.saw(plan, err).exits(0).text))
 			for name, m := range s.Machines {
-				equal(s, "files that plan left on "+name, "", keys(m.Disk))
+				equal(s, "files that plan left on "+name, "", keys(filesOf(m)))
 			}
 			var harmless []string
 			s.Before = func(m *clustertest.Machine, line string) error {
@@ -75,7 +75,7 @@ func TestDeclinedPlanChangesNothing(t *testing.T) {
 		in := s.input()
 		in.Confirm = func(context.Context, *cluster.Result) error { return errors.New("declined") }
 		s.saw(cluster.Apply(s.Context(), in)).exits(1, "declined").unchanged()
-		equal(s, "files", "", keys(s.Machines["cp-1"].Disk))
+		equal(s, "files", "", keys(filesOf(s.Machines["cp-1"])))
 	})
 }
 

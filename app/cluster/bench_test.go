@@ -19,12 +19,16 @@ func BenchmarkHosts(b *testing.B) {
 				s.addWorkers(hosts - 3)
 				s.apply().exits(0)
 			}
-			status, _ := os.ReadFile("/proc/self/status") // other systems get no figure
-			_, peak, _ := strings.Cut(string(status), "VmHWM:")
-			var kibibytes float64
-			if _, err := fmt.Sscan(peak, &kibibytes); err == nil {
-				b.ReportMetric(kibibytes*1024/1e6, "peak-MB")
-			}
+			b.ReportMetric(peakMegabytes(), "peak-MB")
 		})
 	}
+}
+
+// peakMegabytes returns the most memory that the process has had, 0 on other systems than Linux.
+func peakMegabytes() float64 {
+	status, _ := os.ReadFile("/proc/self/status")
+	_, peak, _ := strings.Cut(string(status), "VmHWM:")
+	var kibibytes float64
+	_, _ = fmt.Sscan(peak, &kibibytes)
+	return kibibytes * 1024 / 1e6
 }

@@ -55,9 +55,9 @@ func TestRepairAfterAFailedCheck(t *testing.T) {
 		tries  int
 		want   string
 	}{
-		"OwnRoute":       {machinestate.Report{Changes: []machinestate.Change{lostRoute}}, true, 0, 1, "mended: worker-1: hactl-flannel"},
+		"OwnRoute":       {machinestate.Report{Changes: []machinestate.Change{lostRoute}}, true, 0, 1, "fixed: worker-1: hactl-flannel"},
 		"RestartInVain":  {machinestate.Report{Changes: []machinestate.Change{lostRoute}}, false, 1, 1, "gone: the route 10.244.0.0/24"},
-		"OwnFile":        {edited, true, 0, 1, "mended: worker-1: kubelet.service"},
+		"OwnFile":        {edited, true, 0, 1, "fixed: worker-1: kubelet.service"},
 		"InnocentFile":   {edited, false, 1, 1, "10.96.0.100"},
 		"OperatorsLink":  {machinestate.Report{Changes: []machinestate.Change{lostRoute, lowerMTU}}, true, 1, 0, "the MTU of eth0 is 1400, and was 1500"},
 		"NothingChanged": {machinestate.Report{}, true, 1, 0, "cause  not known"},
@@ -75,7 +75,7 @@ func TestRepairAfterAFailedCheck(t *testing.T) {
 				}
 				o := s.repair().exits(c.code, c.want).lacks("  fix  ")
 				if c.code != 0 {
-					o.lacks("mended: ")
+					o.lacks("fixed: ")
 				}
 				equal(s, "remedies", c.tries, s.callsWith("--suspect", 0))
 			})

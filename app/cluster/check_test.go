@@ -119,7 +119,7 @@ func TestNewHostsTryEachOther(t *testing.T) {
 				s.Machines[c.host].Closed = []firewall.Opening{c.closed}
 				s.apply().exits(phases.CodePreflight, c.want)
 				s.unchanged()
-				equal(s, "the files", 0, len(s.Machines[c.host].Disk))
+				equal(s, "the files", 0, len(filesOf(s.Machines[c.host])))
 			})
 		})
 	}

@@ -42,6 +42,9 @@ type (
 // LongTransfer is the code of the event that says how long uploads will take.
 const LongTransfer = fleet.LongTransfer
 
+// SendStage is the stage in which hosts get this version of hactl.
+const SendStage = fleet.SendStage
+
 // Input is what all use cases need from their caller.
 type Input struct {
 	Spec   *Spec
@@ -129,6 +132,8 @@ type operation struct {
 	connected func(*fleet.Fleet) error
 	// minority lets it run although most control planes are silent.
 	minority bool
+	// unreachable is its exit code if no host answers; zero means that of a refusal.
+	unreachable phases.Code
 	// verify checks the outcome of a plan that has run; it may be nil.
 	verify func(context.Context, *fleet.Fleet, *Result) error
 	// records says that the control planes keep the file for an import.
@@ -153,6 +158,9 @@ func (in Input) change(ctx context.Context, op operation) (r *Result, err error)
 		if err := op.connected(f); err != nil {
 			return nil, err
 		}
+	}
+	if fault := in.unreachable(f, cmp.Or(op.unreachable, phases.CodeUnsafe)); fault != nil {
+		return nil, fault
 	}
 	lock := in.newLock(f, op)
 	defer lock.Release()
@@ -243,10 +251,15 @@ func (in Input) runPlan(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, p
 	if refusal, is := errors.AsType[execute.Refusal](err); is {
 		return refusal.Unwrap()
 	}
-	if fault, ok := errors.AsType[*phases.Fault](err); ok {
+	if fault, ok := errors.AsType[*phases.Fault](err); ok && !isRefusal(fault) {
 		fault.Fixes = append(fault.Fixes, "to continue, run the same hactl cluster command again")
 	}
 	return err
+}
+
+// isRefusal reports whether the same command would get no further than one of the fault's own fixes takes it.
+func isRefusal(f *phases.Fault) bool {
+	return len(f.Fixes) > 0 && (f.Code() == phases.CodeUnsafe || f.Code() == phases.CodeUsage)
 }
 
 // newLock returns a lock that needs most of the control planes that are not lost.

@@ -1,6 +1,8 @@
 package cluster_test
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -77,7 +79,7 @@ func TestEveryFieldHasAnEdit(t *testing.T) {
 
 func TestEveryFieldConverges(t *testing.T) {
 	server := serveCharts(t)
-	cases := strings.NewReplacer("SERVER", server.host, "RECIPIENT", recipient).Replace(readFieldCases(t))
+	cases := strings.NewReplacer("SERVER", server.host, "RECIPIENT", recipient, "SECRET", planted).Replace(readFieldCases(t))
 	var parsing sync.Mutex // of the one tree of commands
 	for _, section := range strings.Split(cases, "\n== ")[1:] {
 		lines := strings.Split(section, "\n")
@@ -88,8 +90,8 @@ func TestEveryFieldConverges(t *testing.T) {
 			s.Instant, s.in.AllowOutage = true, true
 			server.trust(s)
 			for _, name := range []string{"one", "two"} {
-				s.writeLocal(name+".txt", name)
-				s.writeLocal(name+".yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: "+name+"}}")
+				s.writeLocal(name+".txt", name+planted)
+				s.writeLocal(name+".yaml", "{apiVersion: v1, kind: Namespace, metadata: {name: "+name+", annotations: {key: "+planted+"}}}")
 			}
 			s.file = strings.Replace(s.file, "openFirewall: true\n", "", 1)
 			if settings != "" {
@@ -121,7 +123,12 @@ func (s *site) tryEdit(path, value, want string) {
 	if _, err := cluster.Load("cluster.yaml", s.dir, []byte(s.file)); err != nil {
 		o, s.Changes = s.saw(nil, err), nil
 	} else {
-		o = s.apply()
+		in := s.input()
+		in.Confirm = func(_ context.Context, r *cluster.Result) error {
+			s.checkSummary(r, path, value)
+			return nil
+		}
+		o = s.saw(cluster.Apply(s.Context(), in))
 	}
 	changes := slices.Clone(s.Changes)
 	for name, content := range s.disks() {
@@ -146,6 +153,39 @@ func (s *site) tryEdit(path, value, want string) {
 		s.importsWhole()
 	} else {
 		s.file = file
+	}
+}
+
+// planted is in the content of files, manifests and values.
+const planted = "hunter2"
+
+// summaryWords has what a summary calls the fields whose own name and value it does not show.
+var summaryWords = map[string]string{
+	"files": "file /", "checksumFile": "file /", "charts": "chart ", "manifests": "manifest ", "taints": "taint ", "labels": "label ",
+	"runPodsOnControlPlanes": "taint ", "keepalived": "load balancer", "openFirewall": "firewall", "absent": "- worker-1",
+	"kubeletExtraArgs": "the kubelet's flags", "registryMirror": "registries",
+	"secretsEncryption": "encryption", "KubeletConfiguration": "kubelet maxPods", "KubeProxyConfiguration": "kube-proxy mode",
+}
+
+// checkSummary holds the summary of a plan against the edit that has caused it.
+func (s *site) checkSummary(r *cluster.Result, path, value string) {
+	var text strings.Builder
+	r.Brief = true
+	noError(s, r.Text(&text))
+	encoded, err := json.Marshal(r)
+	noError(s, err)
+	if strings.Contains(text.String()+string(encoded), planted) {
+		s.Errorf("%s: the plan shows a secret:\n%s\n%s", path, &text, encoded)
+	}
+	summary := strings.Join(regexp.MustCompile(`(?m)^  [-+~] .*`).FindAllString(text.String(), -1), "\n")
+	words := regexp.MustCompile(`[\w./-]{4,}`).FindAllString(value, -1)
+	for _, field := range strings.Split(path, ".") {
+		if len(field) > 1 && field != "Hosts" && field != "hosts" {
+			words = append(words, strings.TrimSuffix(field, "s"), cmp.Or(summaryWords[field], field))
+		}
+	}
+	if !slices.ContainsFunc(words, func(word string) bool { return strings.Contains(strings.ToLower(summary), strings.ToLower(word)) }) {
+		s.Errorf("%s: the summary does not name the edit:\n%s", path, summary)
 	}
 }
 

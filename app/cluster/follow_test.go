@@ -164,6 +164,25 @@ func TestSQLiteGrowsUp(t *testing.T) {
 	})
 }
 
+func TestImportAfterAFailedFlagOfOneHost(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.edit("name: worker-1,", `name: worker-1, nodeRegistration: {kubeletExtraArgs: [{name: system-reserved, value: "memory=1GB"}]},`)
+		s.Before = func(_ *clustertest.Machine, line string) error {
+			if strings.HasPrefix(line, "hactl node configure") && !strings.Contains(line, "--dry-run") {
+				return errors.New("it was rolled back")
+			}
+			return nil
+		}
+		s.apply().exits(1)
+		r, err := cluster.Import(s.Context(), s.input().Access, "10.0.0.11", cluster.SSHOptions{})
+		noError(s, err)
+		if strings.Contains(r.Config, "1GB") || !strings.Contains(strings.Join(r.Warnings, " "), "edits of: kubelet") {
+			t.Errorf("%q: %s", r.Warnings, r.Config)
+		}
+	})
+}
+
 func TestImportAfterAFailedApply(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.set("Hosts", "sysctls: {vm.swappiness: 1}")

@@ -155,7 +155,7 @@ func (c *scenario) disks() (text [2]string) {
 		if w != nil {
 			files := map[string]map[string]string{}
 			for name, m := range w.Machines {
-				files[name] = maps.Clone(m.Disk)
+				files[name] = filesOf(m)
 				if w == c.World { // even an idle apply records the file
 					delete(files[name], spec.RecordFile)
 				}

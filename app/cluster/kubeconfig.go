@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
 )
 
 // User is whom a kubeconfig is for.
@@ -26,6 +27,9 @@ func Kubeconfig(ctx context.Context, in Input, u User) (string, error) {
 		return "", err
 	}
 	defer f.Close()
+	if fault := in.unreachable(f, phases.CodeFailed); fault != nil {
+		return "", fault
+	}
 	args := []string{"kubeconfig", "user", "--client-name", u.Name, "--validity-period", u.Validity.String()}
 	for _, group := range u.Groups {
 		args = append(args, "--org", group)

@@ -56,6 +56,20 @@ func (l *lifetime) run(command func() outcome) {
 	command().exits(0)
 }
 
+// besideBadWorker first runs an upgrade or a reboot while a worker is not Ready, which the next run must catch up.
+func (l *lifetime) besideBadWorker(command func() outcome) {
+	workers := l.Cluster.Named(lifetest.Worker)
+	rolls := l.Action == lifetest.Reboot || l.Config != nil && l.Config.Version != simulatedSite.Kubernetes[l.Cluster.Upgrades]
+	if !rolls || l.KillAt > 0 || len(workers) < 2 {
+		return
+	}
+	bad := l.Machines[workers[0]]
+	bad.Broken = true
+	command().exits(1, workers[0]+" is left alone", "Everything else is done.")
+	l.neverRan(workers[0] + ": ")
+	bad.Broken = false
+}
+
 func (l *lifetime) loseVictims() {
 	for _, name := range l.Victims {
 		l.Machines[name].Off = true
@@ -90,6 +104,7 @@ func (l *lifetime) do() {
 		l.apply().exits(0, "Nothing to do.")
 	case lifetest.Apply:
 		l.loseVictims()
+		l.besideBadWorker(l.apply)
 		l.run(l.apply)
 		l.reinstallVictims()
 	case lifetest.Renew:
@@ -100,6 +115,7 @@ func (l *lifetime) do() {
 	case lifetest.Reboot:
 		time.Sleep(time.Hour)
 		began := cluster.RebootOptions{BootedBefore: time.Now()}
+		l.besideBadWorker(func() outcome { return l.reboot(began) })
 		l.run(func() outcome { return l.reboot(began) })
 	case lifetest.Repair:
 		l.damage(l.Victims[0], lostFile("/etc/unit", nodeinfo.Write))

@@ -58,8 +58,9 @@ func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 // Reset destroys the cluster. The software stays on the hosts.
 func Reset(ctx context.Context, in Input) (*Result, error) {
 	return in.change(ctx, operation{
-		minority: true,
-		plan:     func(s *view.State) (*step.Plan, error) { return plan.Reset(in.Spec, s, in.Options) },
+		minority:    true,
+		unreachable: phases.CodeFailed,
+		plan:        func(s *view.State) (*step.Plan, error) { return plan.Reset(in.Spec, s, in.Options) },
 	})
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
@@ -175,6 +176,8 @@ func TestExpiredWorkerKeepsItsServer(t *testing.T) {
 		worker.Kubelet.Expired, worker.Kubelet.Server = true, server
 		s.saw(cluster.Renew(s.Context(), s.input(), "all")).exits(1, "worker-1: on cp-1", "not a kubeconfig")
 		s.Machines["cp-1"].Disk[clustertest.KubeconfigFile] = "clusters: [{name: a, cluster: {server: 'https://endpoint'}}]"
+		const own = "/etc/kubernetes/kubelet.conf" // as a kubelet writes it from a loan
+		worker.Disk[own] = "clusters: [{name: a, cluster: {server: '" + server + "'}}]"
 		s.Before = func(*clustertest.Machine, string) error {
 			lent += worker.Disk[bootstrap]
 			return nil
@@ -182,6 +185,9 @@ func TestExpiredWorkerKeepsItsServer(t *testing.T) {
 		s.saw(cluster.Renew(s.Context(), s.input(), "all")).exits(0).neverRan("worker-2")
 		equal(s, "expired", false, worker.Kubelet.Expired)
 		equal(s, "the server is kept", true, strings.Contains(lent, server))
+		for _, kubeconfig := range []string{lent, worker.Disk[own]} {
+			equal(s, "the name of the local balancer", true, strings.Contains(kubeconfig, "tls-server-name: "+config.ServerName))
+		}
 		equal(s, "what is left", "", worker.Disk[bootstrap])
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -151,7 +152,7 @@ func TestExamplesNameASafeEtcd(t *testing.T) {
 			t.Fatal(err)
 		}
 		s.PinEtcd(&s.Cluster)
-		if weakness, _ := release.Etcd(s.Cluster.EtcdTag()).Advisory(); weakness != "" || s.Cluster.Version != release.Default().Version {
+		if weakness, _ := release.Etcd(s.Cluster.EtcdTag()).Advisory(); weakness != "" || !slices.Contains([]string{release.Default().Version, release.Default().NewestPatch()}, s.Cluster.Version) {
 			t.Errorf("%s has %s, and etcd %s %s", name, s.Cluster.Version, s.Cluster.EtcdTag(), weakness)
 		}
 	}

@@ -23,13 +23,17 @@ type NewInput struct {
 	// zero means three if there are that many, and otherwise one.
 	Hosts         []string
 	ControlPlanes int
-	// VirtualIP or else Endpoint is needed for several control planes.
+	// VirtualIP or Endpoint is needed for several control planes. With both, Endpoint is a name for VirtualIP.
 	VirtualIP, Endpoint string
-	// Version is "" for the newest that hactl is tested with.
+	// Version is "" for the newest patch release that hactl knows of, of the minor version that it is tested with.
 	Version string
+	// Name is the cluster's, and Recipient the public key for scheduled snapshots. Both may be "".
+	Name, Recipient string
+	// SSHPort is zero to leave it to the SSH configuration.
+	SSHPort uint16
 }
 
-type newHost struct{ Name, Address, User, Role string }
+type newHost struct{ Name, Address, SSH, Role string }
 
 // New returns a commented file for a new cluster. It contacts no host.
 func New(in NewInput) (*Imported, error) {
@@ -42,17 +46,21 @@ func New(in NewInput) (*Imported, error) {
 	if err := cmp.Or(err, in.chooseEndpoint()); err != nil {
 		return nil, err
 	}
-	in.Version = "v" + strings.TrimPrefix(cmp.Or(in.Version, release.Default().Version), "v")
+	in.Version = "v" + strings.TrimPrefix(cmp.Or(in.Version, release.Default().NewestPatch()), "v")
 	if !releaseVersion.MatchString(in.Version) {
 		return nil, phases.CodeUsage.Fault("--kubernetes-version is not an exact version", nil, "write one such as "+release.Default().Version)
 	}
+	workers := len(hosts) - in.ControlPlanes
+	fewWorkers := workers == 0 || workers == 1 && in.ControlPlanes > 1
 	var text strings.Builder
 	if err := template.Must(template.New("").Parse(newFile)).Execute(&text, struct {
 		NewInput
 		Machines []newHost
 		IPv6     bool
 		SafeEtcd string
-	}{in, hosts, strings.Contains(hosts[0].Address, ":"), release.Nearest(in.Version).SafeEtcd()}); err != nil {
+		// FewWorkers says that applications need the control planes to outlast the loss of a host.
+		FewWorkers bool
+	}{in, hosts, strings.Contains(hosts[0].Address, ":"), release.Nearest(in.Version).SafeEtcd(), fewWorkers}); err != nil {
 		return nil, err
 	}
 	s, err := spec.Load("the new file", ".", []byte(text.String()))
@@ -79,15 +87,24 @@ func (in *NewInput) hosts() (list []newHost, _ error) {
 		if name, after, named := strings.Cut(rest, "="); named {
 			h.Name, rest = name, after
 		}
-		if user, after, named := strings.Cut(rest, "@"); named {
-			h.User, rest = user, after
+		user, after, hasUser := strings.Cut(rest, "@")
+		if hasUser {
+			rest = after
 		}
 		address, err := netip.ParseAddr(rest)
-		if err != nil || !spec.IsName(h.Name) || h.User != "" && !spec.IsDestination(h.User) {
+		if err != nil || !spec.IsName(h.Name) || hasUser && user != "" && !spec.IsDestination(user) {
 			return nil, phases.CodeUsage.Fault(fmt.Sprintf("%.80q is not [NAME=][USER@]ADDRESS", given), nil,
 				"give the IP address at which the other hosts reach it, such as cp-1=admin@10.0.0.11")
 		}
 		h.Address = address.String()
+		login := ""
+		if hasUser && user != "" {
+			login = user + "@"
+			h.SSH = login + h.Address
+		}
+		if in.SSHPort != 0 {
+			h.SSH = "ssh://" + login + netip.AddrPortFrom(address, in.SSHPort).String()
+		}
 		list = append(list, h)
 	}
 	return list, nil
@@ -98,14 +115,18 @@ const balancerPort = 8443
 
 func (in *NewInput) chooseEndpoint() error {
 	switch {
-	case in.VirtualIP != "" && in.Endpoint != "":
-		return phases.CodeUsage.Fault("--virtual-ip and --control-plane-endpoint exclude each other", nil, "leave one out")
 	case in.VirtualIP != "":
 		address, _, err := config.ParseVirtualIP(in.VirtualIP)
 		if err != nil {
 			return phases.CodeUsage.Fault("--virtual-ip is not an address", err, "write one such as 10.0.0.100/24")
 		}
-		in.Endpoint = netip.AddrPortFrom(address, balancerPort).String()
+		endpoint, err := config.ParseHostPort(cmp.Or(in.Endpoint, netip.AddrPortFrom(address, balancerPort).String()))
+		if other, isAddress := netip.ParseAddr(endpoint.Host); err != nil || isAddress == nil && other != address {
+			return phases.CodeUsage.Fault("with --virtual-ip, --control-plane-endpoint must be a DNS name for that address", err,
+				"write one such as api.example.com, or leave it out")
+		}
+		endpoint.Port = cmp.Or(endpoint.Port, balancerPort)
+		in.Endpoint = endpoint.String()
 	case in.Endpoint == "" && in.ControlPlanes > 1:
 		return phases.CodeUsage.Fault("several control planes need one address that leads to all of them", nil,
 			"name a free one in their network: --virtual-ip 10.0.0.100/24", "or that of your load balancer: --control-plane-endpoint HOST:PORT",

@@ -2,6 +2,8 @@
 # All fields are described in the manual: hactl help cluster.md
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
+# The name cannot change later, and hactl cluster reset asks for it.
+clusterName: {{printf "%q" (or .Name "kubernetes")}}
 # To upgrade, change the version and apply the file.
 kubernetesVersion: {{.Version}}
 {{- if .SafeEtcd}}
@@ -22,6 +24,9 @@ apiVersion: hactl.io/v1alpha1
 kind: HighAvailability
 # A timer on each control plane renews its certificates.
 renewCertificates: true
+# To encrypt Secrets in etcd, or to follow the CIS benchmark:
+#secretsEncryption: true
+#profile: hardened
 {{- if .VirtualIP}}
 # The control planes share this address, which no machine may have.
 loadBalancer: {virtualIP: {{printf "%q" .VirtualIP}}}
@@ -35,18 +40,26 @@ kind: Hosts
 podNetwork: flannel
 # Opens the cluster's ports in firewalld or ufw, where one of them is on.
 openFirewall: true
-# Whether ordinary pods may run on the control planes.
-runPodsOnControlPlanes: {{eq .ControlPlanes (len .Machines)}}
+# Without two workers, applications need the control planes to outlast the loss of a host.
+runPodsOnControlPlanes: {{.FewWorkers}}
+# hactl logs in as your SSH configuration says, or:
+#ssh: {user: admin, configFile: ssh.conf}
 # To remove a host, add absent: true, apply the file, and then delete its line.
 hosts:
 {{- range .Machines}}
-- {name: {{printf "%q" .Name}}, address: {{printf "%q" .Address}}{{with .Role}}, role: {{.}}{{end}}{{if .User}}, ssh: "{{.User}}@{{.Address}}"{{end}}}
+- {name: {{printf "%q" .Name}}, address: {{printf "%q" .Address}}{{with .Role}}, role: {{.}}{{end}}{{with .SSH}}, ssh: {{printf "%q" .}}{{end}}}
 {{- end}}
 
 # Without snapshots, a lost cluster is lost for good. age-keygen prints a recipient.
+{{- if .Recipient}}
+snapshots:
+  every: 12h
+  recipients: [{{printf "%q" .Recipient}}]
+{{- else}}
 #snapshots:
 #  every: 12h
 #  recipients: [age1…]
+{{- end}}
 
 #roles:
 #  worker:

@@ -32,8 +32,9 @@ func TestNewFileMakesACluster(t *testing.T) {
 			s.file = r.Config
 			s.apply().exits(0)
 			equal(s, "nodes", c.nodes, keys(s.Nodes))
-			equal(s, "pods run on the control plane", !strings.Contains(c.nodes, "worker"), len(s.Nodes[strings.Fields(c.nodes)[0]].Taints) == 0)
+			equal(s, "pods run on the control plane", c.nodes != "no worker-1", len(s.Nodes[strings.Fields(c.nodes)[0]].Taints) == 0)
 
+			s.writeLocal("ssh.conf", "")
 			s.file = strings.Replace(regexp.MustCompile(`(?m)^#(\S|  )`).ReplaceAllString(s.file, "$1"), "age1…", recipient, 1)
 			equal(s, "charts without the comment signs", 1, len(s.input().Spec.Charts))
 		})
@@ -56,7 +57,7 @@ func TestNewRefuses(t *testing.T) {
 		"--virtual-ip 10.0.0.100/24": {Hosts: strings.Fields("10.0.0.1 10.0.0.2 10.0.0.3")},
 		"is not [NAME=]":             {Hosts: []string{"a.example.com"}},
 		"cannot have 2":              {Hosts: one, ControlPlanes: 2},
-		"exclude each other":         {Hosts: one, VirtualIP: "10.0.0.9", Endpoint: "a"},
+		"must be a DNS name":         {Hosts: one, VirtualIP: "10.0.0.9", Endpoint: "10.0.0.8"},
 		"not an exact version":       {Hosts: one, Version: "stable"},
 		"is also used":               {Hosts: append(one, one...)},
 	} {
@@ -95,4 +96,17 @@ users: [{name: c, user: {client-certificate-data: Q0E=, client-key-data: KEY}}]`
 		equal(s, "the current context and its token", "work kept", merged.CurrentContext+" "+merged.AuthInfos["work"].Token)
 		equal(s, "key", "new", string(merged.AuthInfos["hactl-10.0.0.100"].ClientKeyData))
 	})
+}
+
+func TestNewTakesANameAKeyAndADNSName(t *testing.T) {
+	r, err := cluster.New(cluster.NewInput{
+		Hosts: []string{"admin@10.0.0.11", "10.0.0.12", "10.0.0.13", "10.0.0.21"}, VirtualIP: "10.0.0.100/24", Endpoint: "api.example.com",
+		Name: "shop", Recipient: recipient, SSHPort: 2222,
+	})
+	noError(t, err)
+	s, err := cluster.Load("cluster.yaml", t.TempDir(), []byte(r.Config))
+	noError(t, err)
+	equal(t, "the file", []string{"shop", "api.example.com:8443", "ssh://admin@10.0.0.11:2222", "fast"},
+		[]string{s.Cluster.Name, s.Cluster.ControlPlaneEndpoint.String(), s.Hosts[0].Destination, string(s.Cluster.Failover)})
+	equal(t, "snapshots, and pods on the control planes", true, s.Snapshots != nil && s.Marks(s.Hosts[0]).RunsPods)
 }

@@ -45,6 +45,7 @@ var errBooting = errors.New("a host may still be rebooting")
 // rebootOnceBack gives a host that an interrupted run has sent down as long to come back as that
 // run would have. After that time, the plan reports the host.
 func (in Input) rebootOnceBack(ctx context.Context, o RebootOptions) (r *Result, err error) {
+	in.Named = in.Limit
 	deadline := time.Now().Add(fleet.BootTimeout)
 	var booting []spec.Host
 	holdBack := func(hosts []spec.Host) error {

@@ -55,6 +55,9 @@ func Repair(ctx context.Context, in Input, dryRun bool) (*RepairResult, error) {
 		return nil, err
 	}
 	defer f.Close()
+	if fault := in.unreachable(f, phases.CodeFailed); fault != nil {
+		return &RepairResult{DryRun: dryRun, Plan: step.Plan{Stages: []step.Stage{}, Skipped: []phases.Finding{findingOf(fault)}}}, nil
+	}
 	run := &repairRun{Input: in, fleet: f}
 	if !dryRun {
 		run.lock = in.newLock(f, operation{minority: true})

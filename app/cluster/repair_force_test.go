@@ -66,6 +66,6 @@ func TestDamageThatShowsDuringTheCheckIsMended(t *testing.T) {
 			}
 			return err
 		}
-		s.repair().exits(0, "mended: worker-1")
+		s.repair().exits(0, "fixed: worker-1")
 	})
 }

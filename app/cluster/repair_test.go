@@ -98,7 +98,7 @@ func TestNoCommandCallsDamageFine(t *testing.T) {
 		declining.Confirm = func(context.Context, *cluster.Result) error { return errors.New("no") }
 		s.repairWith(declining, false).exits(1).unchanged()
 
-		s.repair().exits(0, "mended: worker-1", "mended: Deployment").
+		s.repair().exits(0, "fixed: worker-1", "fixed: Deployment").
 			ran("cp-1: node repair --yes --scope cluster", "worker-1: node repair --yes --scope host")
 		s.neverRan("cp-2")
 		s.diagnose().exits(0)
@@ -129,7 +129,7 @@ func TestWorkerGetsOnlyItsOwnCredentials(t *testing.T) {
 		s.Machines["worker-1"].Shared = []string{sharedKey}
 		s.damage("worker-1", foreign, lostFile(sharedKey, nodeinfo.Copy), lostFile(sharedCert, nodeinfo.Copy), lostFile("/etc/shadow", nodeinfo.Copy),
 			lostFile("/etc/kubernetes/pki/apiserver-etcd-client.key", nodeinfo.EtcdClient))
-		s.repair().exits(1, "mended: worker-1: "+kubeletPEM, "mended: worker-1: "+sharedCert, "left to you: worker-1: "+sharedKey)
+		s.repair().exits(1, "fixed: worker-1: "+kubeletPEM, "fixed: worker-1: "+sharedCert, "left to you: worker-1: "+sharedKey)
 		calls := ""
 		for _, argv := range s.Calls {
 			calls += strings.Join(argv, " ") + "\n"
@@ -211,7 +211,7 @@ func TestRepairHandsOverADeadMachine(t *testing.T) {
 	damageable(t, func(s *site) {
 		s.Machines["cp-3"].Off = true
 		s.damage("worker-1", lostFile("/var/lib/kubelet/config.yaml", nodeinfo.Write))
-		s.repair().exits(1, "mended: worker-1", "left to you: cp-3 does not answer", "hactl cluster apply --lost cp-3")
+		s.repair().exits(1, "fixed: worker-1", "left to you: cp-3 does not answer", "hactl cluster apply --lost cp-3")
 	})
 }
 
@@ -260,13 +260,13 @@ func TestEmptiedMachinesJoinAgain(t *testing.T) {
 		s.wipe("worker-1")
 		s.Machines["worker-1"].Disk[clustertest.IdentityKey] = "the key"
 		s.diagnose().exits(1, "worker-1: everything that made it a node is missing", "hactl cluster repair")
-		s.repair().exits(0, "mended: worker-1").ran("worker-1: node prepare", "worker-1: join")
+		s.repair().exits(0, "fixed: worker-1").ran("worker-1: node prepare", "worker-1: join")
 		s.neverRan("token create")
 		equal(s, "label", "shop", s.Nodes["worker-1"].Labels["team"])
 
 		s.wipe("worker-1")
 		s.wipe("cp-3")
-		s.repair().exits(0, "mended: cp-3", "mended: worker-1").
+		s.repair().exits(0, "fixed: cp-3", "fixed: worker-1").
 			ran("cp-1: node remove cp-3", "cp-1: node remove worker-1", "cp-3: join", "cp-1: token delete", "worker-1: join")
 		s.apply().exits(0, "Nothing to do")
 	})

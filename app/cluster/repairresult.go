@@ -21,6 +21,8 @@ type RepairResult struct {
 	// Findings is what needs attention although no damage explains it.
 	Findings []phases.Finding `json:"needsAttention,omitempty"`
 	DryRun   bool             `json:"dryRun,omitempty"`
+	// Brief leaves the commands out of the text of a dry run.
+	Brief bool `json:"-"`
 }
 
 // Code is 1 unless the cluster works, and nothing is left.
@@ -34,29 +36,9 @@ func (r *RepairResult) Code() phases.Code {
 // Text writes the check, what was mended, and last what is left to the user.
 func (r *RepairResult) Text(w io.Writer) error {
 	if r.DryRun && len(r.Stages) > 0 {
-		return (&Result{Plan: r.Plan, Damage: r.Damage, treats: true}).Text(w)
+		return (&Result{Plan: r.Plan, Damage: r.Damage, treats: true, Brief: r.Brief}).Text(w)
 	}
 	p := report.To(w)
-	if r.Check != nil && r.Check.Works {
-		r.Check.Summary(p)
-	} else if r.Check != nil {
-		p.Err = r.Check.Text(w)
-	}
-	if r.Check != nil {
-		p.Line("")
-	}
-	for _, d := range r.Mended {
-		p.Line("mended: %s", d.What())
-	}
-	for _, note := range r.Notes {
-		p.Line("note: %s", note)
-	}
-	for _, d := range r.Damage {
-		health.PrintLeft(p, d)
-	}
-	for _, f := range slices.Concat(r.Skipped, r.Findings) {
-		printFinding(p, "left to you", f)
-	}
 	switch {
 	case r.Code() != 0 && len(r.Stages) > 0:
 		p.Line("The cluster still needs attention. The hosts keep whatever was replaced, under names with before-repair.")
@@ -68,6 +50,29 @@ func (r *RepairResult) Text(w io.Writer) error {
 		p.Line("Repaired. The hosts keep whatever was replaced, under names with before-repair.")
 	default:
 		p.Line("Found no damage, and changed nothing.")
+	}
+	if r.Check != nil {
+		p.Line("")
+	}
+	if r.Check != nil && r.Check.Works {
+		r.Check.Summary(p)
+	} else if r.Check != nil {
+		p.Err = r.Check.Text(w)
+	}
+	if r.Check != nil && len(r.Mended)+len(r.Notes)+len(r.Damage)+len(r.Skipped)+len(r.Findings) > 0 {
+		p.Line("")
+	}
+	for _, d := range r.Mended {
+		p.Line("fixed: %s", d.WhatWas())
+	}
+	for _, note := range r.Notes {
+		p.Line("note: %s", note)
+	}
+	for _, d := range r.Damage {
+		health.PrintLeft(p, d)
+	}
+	for _, f := range slices.Concat(r.Skipped, r.Findings) {
+		printFinding(p, "left to you", f)
 	}
 	return p.Err
 }

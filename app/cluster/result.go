@@ -29,6 +29,9 @@ type Result struct {
 	// FailOnSteps makes a plan with steps a failure, for --exit-code.
 	FailOnSteps bool `json:"-"`
 
+	// Brief leaves the commands out of the text.
+	Brief bool `json:"-"`
+
 	// treats says that the stages are those of a repair.
 	treats bool
 	// preface is shown before the steps; it may be nil.
@@ -55,7 +58,10 @@ func (r *Result) addFindingsOfCheck() {
 	}
 }
 
-// Text writes the steps of a plan that has not run, and what is left to the user.
+// mostSkipped is how many skipped things a text has in full.
+const mostSkipped = 8
+
+// Text writes a plan that has not run with its summary last, and otherwise the verdict first.
 func (r *Result) Text(w io.Writer) error {
 	p := report.To(w)
 	if r.preface != nil {
@@ -64,31 +70,11 @@ func (r *Result) Text(w io.Writer) error {
 	if r.treats {
 		printTreatment(p, r.Damage)
 	}
-	if !r.Done {
-		for i, s := range r.Stages {
-			if b := r.Baseline; b != nil && i == r.Preliminary {
-				p.Line("   %s: %s, before the changes", b.Host, b.Title())
-			}
-			printStage(p, i+1, s)
-		}
-		if len(r.Stages) > 0 && r.Target != nil {
-			printTarget(p, r.Target)
-		}
-		for _, m := range r.Moves {
-			p.Line("moved: %s from %s to %s", cmp.Or(phases.Foreign(m.Host), "the endpoint"), m.Old, m.New)
-		}
-		for _, o := range r.Overrides {
-			p.Line("overrides: %s", o)
-		}
-		for _, t := range r.Takeovers {
-			p.Line("warning: takeover of %s", t)
-		}
-		for _, line := range slices.Concat(r.Consequences, r.DataLoss) {
-			p.Line("warning: %s", line)
-		}
-		for _, d := range r.Downgrades {
-			p.Line("warning: downgrade: %s", d)
-		}
+	isPending := !r.Done && len(r.Stages) > 0
+	if isPending {
+		r.printStages(p)
+	} else if verdict := r.verdict(); verdict != "" {
+		p.Line("%s", verdict)
 	}
 	if r.Cluster != nil {
 		r.Cluster.print(p, r.Check)
@@ -96,25 +82,94 @@ func (r *Result) Text(w io.Writer) error {
 	for _, note := range r.Notes {
 		p.Line("note: %s", note)
 	}
-	for _, s := range r.Skipped {
-		printFinding(p, "skipped", s)
-	}
-	switch {
-	case r.treats:
-	case len(r.Damage) > 0:
+	r.printSkipped(p)
+	if !r.treats && len(r.Damage) > 0 {
 		printDamage(p, r.Damage)
-		p.Line("The cluster is damaged.")
-	case len(r.Skipped) > 0 && r.Done:
-		p.Line("Everything else is done.")
-	case r.Done:
-		p.Line("Done.")
-	case len(r.Skipped) == 0 && len(r.Stages) == 0:
-		p.Line("Nothing to do.")
+	}
+	if !r.treats && len(r.Damage) > 0 && isPending {
+		p.Line("%s", r.verdict())
+	}
+	if !r.Done {
+		r.printSummary(p)
 	}
 	return p.Err
 }
 
-// printTarget comes after the steps, so that it is still on the screen with the question.
+func (r *Result) verdict() string {
+	switch {
+	case r.treats:
+	case len(r.Damage) > 0:
+		return "The cluster is damaged."
+	case len(r.Skipped) > 0 && r.Done:
+		return "Some things were skipped; see below. Everything else is done."
+	case len(r.Skipped) > 0:
+		return "Some things have to be skipped; see below."
+	case r.Done:
+		return "Done."
+	default:
+		return "Nothing to do."
+	}
+	return ""
+}
+
+func (r *Result) printSkipped(p *report.Printer) {
+	var rest []string
+	for i, s := range r.Skipped {
+		if i < mostSkipped {
+			printFinding(p, "skipped", s)
+		} else {
+			rest = append(rest, s.What)
+		}
+	}
+	if len(rest) > 0 {
+		p.Line("also skipped: %s; to see all: --output json", report.Names(rest, report.Most))
+	}
+}
+
+func (r *Result) printStages(p *report.Printer) {
+	for i, s := range r.Stages {
+		if r.Brief {
+			var hosts []string
+			for _, t := range s.Tasks {
+				hosts = append(hosts, t.Host)
+			}
+			p.Line("%2d. %-24s %s", i+1, s.Name, report.Names(hosts, mostNamed))
+			continue
+		}
+		if b := r.Baseline; b != nil && i == r.Preliminary {
+			p.Line("   %s: %s, before the changes", b.Host, b.Title())
+		}
+		printStage(p, i+1, s)
+	}
+	if r.Target != nil {
+		printTarget(p, r.Target)
+	}
+}
+
+// printSummary comes last, so that it is on the screen with the question.
+func (r *Result) printSummary(p *report.Printer) {
+	if len(r.Stages) > 0 {
+		p.Line("")
+		printChanges(p, r.Changes)
+	}
+	for _, m := range r.Moves {
+		p.Line("moved: %s from %s to %s", cmp.Or(phases.Foreign(m.Host), "the endpoint"), m.Old, m.New)
+	}
+	for _, o := range r.Overrides {
+		p.Line("overrides: %s", o)
+	}
+	for _, t := range r.Takeovers {
+		p.Line("warning: takeover of %s", t)
+	}
+	for _, line := range slices.Concat(r.Consequences, r.DataLoss) {
+		p.Line("warning: %s", line)
+	}
+	for _, d := range r.Downgrades {
+		p.Line("warning: downgrade: %s", d)
+	}
+	printCost(p, r.Cost)
+}
+
 func printTarget(p *report.Printer, id *step.Identity) {
 	age, nodes := "not known", "not known, because the API does not answer"
 	if id.Age > 0 {

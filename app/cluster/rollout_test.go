@@ -160,7 +160,6 @@ func TestWorkersThatAreDownCount(t *testing.T) {
 		s.addWorkers(5)
 		s.createAt("v1.36.5")
 		s.Machines["worker-5"].Off = true
-		s.apply().exits(4, "maxUnavailable is 1", "worker-5").neverRan("worker-")
 		s.set("Hosts", "maxUnavailable: 3")
 		s.apply().exits(1, "worker-5 does not answer")
 		equal(s, "workers restarted at once", 2, s.MostDown[nodeinfo.Worker])

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -21,6 +22,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/cmd"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -239,4 +241,11 @@ func equal[T any](t testing.TB, what string, want, got T) {
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Fatalf("%s (-want +got):\n%s", what, diff)
 	}
+}
+
+// filesOf returns the disk of a machine without the copy of hactl that each command may leave there.
+func filesOf(m *clustertest.Machine) map[string]string {
+	disk := maps.Clone(m.Disk)
+	maps.DeleteFunc(disk, func(name, _ string) bool { return filepath.Dir(name) == state.ProgramsDir })
+	return disk
 }

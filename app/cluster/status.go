@@ -36,6 +36,9 @@ type StatusResult struct {
 	Healthy bool              `json:"healthy"`
 	// Changes are the edits with which no check has passed and, unless it is healthy, all else that may explain why.
 	Changes []string `json:"changes,omitempty"`
+
+	// unreachable is set if no host answers.
+	unreachable *phases.Fault
 }
 
 // HostStatus is how one host of the file is.
@@ -63,6 +66,13 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 			r.Hosts = append(r.Hosts, &HostStatus{Name: h.Name, Role: h.Role, Address: h.Address.String()})
 		}
 	}
+	if r.unreachable = in.unreachable(f, phases.CodeFailed); r.unreachable != nil {
+		r.Error = r.unreachable.Error()
+		for _, h := range r.Hosts {
+			h.Problem, h.Fix = phases.Foreign(f.Silent[h.Name].Error()), r.unreachable.Fixes
+		}
+		return r, nil
+	}
 	seen := observe.Examine(ctx, f, in.Spec)
 	if r.Cluster = seen.Report; seen.Unavailable != nil {
 		r.Error = seen.Unavailable.Error()
@@ -78,9 +88,10 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 	if r.Cluster != nil && r.Cluster.Report != nil {
 		r.Cluster.Explain(r.Damage, plan.RepairCommand)
 		r.Cluster.Advise(unfinished(seen, seen.Examiner)...)
-	}
-	if r.Cluster != nil && r.Cluster.Report != nil {
 		r.markDown(f)
+	}
+	if seen.Status != nil && r.Cluster.Snapshots == nil && in.Spec.Snapshots == nil {
+		r.Cluster.Advice = append(r.Cluster.Advice, plan.NoSnapshots)
 	}
 	if seen.Status != nil {
 		r.Cluster.Weigh(seen.Picture(ctx, f))
@@ -196,6 +207,10 @@ const mostHosts = 20
 // Text writes the verdict, the cluster's status, and then the hosts.
 func (r *StatusResult) Text(w io.Writer) error {
 	p := report.To(w)
+	if r.unreachable != nil {
+		printFinding(p, "error", findingOf(r.unreachable))
+		return p.Err
+	}
 	hasReport := r.Cluster != nil && r.Cluster.Report != nil
 	if hasReport {
 		r.Cluster.PrintDown(p)

@@ -57,7 +57,6 @@ func (s *Summary) print(p *report.Printer, proof *check.Result) {
 	}
 	p.Line("")
 	p.Line("Use the cluster:")
-	p.Line("  (umask 077; hactl cluster kubeconfig >admin.conf)")
-	p.Line("  kubectl --kubeconfig admin.conf get nodes")
+	p.Line("  hactl cluster kubeconfig --merge")
 	p.Line("")
 }

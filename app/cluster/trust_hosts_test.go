@@ -253,7 +253,8 @@ func hindered(t *testing.T, c incident, host string, first int, hindrance error)
 			t.Errorf("%s: the command took %s after: %s", host, took, struck)
 		}
 		// Nothing depends on a host's record of its files, or on its mark for the next check.
-		matters := !regexp.MustCompile(`^(\S+ \S+ node remember --checked; |rm -f \S+; |find [^;]+; )*$`).MatchString(struck)
+		matters := !regexp.MustCompile(`^(\S+ \S+ node (remember --checked|facts --diagnose [^;]+); |rm -f \S+; |find [^;]+; )*$`).MatchString(struck)
+		matters = matters || c.name != "Renew" && strings.Contains(struck, "--diagnose") // it asks only for that record
 		if matters && !strings.Contains(o.text, host) && !warned {
 			t.Errorf("%s is not named after: %s\n%s", host, struck, o.text)
 		}

@@ -49,7 +49,7 @@ func (s *site) giveKeys(hosts ...string) {
 func (s *site) contents() map[string]map[string]string {
 	disks := map[string]map[string]string{}
 	for name, m := range s.Machines {
-		disks[name] = maps.Clone(m.Disk)
+		disks[name] = filesOf(m)
 	}
 	return disks
 }

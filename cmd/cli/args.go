@@ -34,6 +34,9 @@ func noArgs(c *cobra.Command, args []string) error {
 		return nil
 	}
 	fixes := slices.Clone(pointers[c.CommandPath()+" "+args[0]])
+	if ext := filepath.Ext(args[0]); (ext == ".yaml" || ext == ".yml") && c.Flags().Lookup("config") != nil {
+		fixes = append(fixes, "did you mean: --config FILE")
+	}
 	if c.SuggestionsMinimumDistance <= 0 {
 		c.SuggestionsMinimumDistance = 2 // cobra's own default
 	}

@@ -30,7 +30,9 @@ func Describe(s *pflag.FlagSet, variables Vars) {
 		name, _, _ := strings.Cut(key, " of ")
 		switch v := variable.(type) {
 		case *string:
-			s.StringVarP(v, name, f.short, value[string](f), f.usage)
+			if s.StringVarP(v, name, f.short, value[string](f), f.usage); f.unset {
+				*v = ""
+			}
 		case *config.Secret:
 			s.StringVarP((*string)(v), name, f.short, "", f.usage)
 		case *[]string:

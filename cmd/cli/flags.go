@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 )
 
 // flag describes a flag. Its type is that of the variable it is for.
@@ -18,6 +19,8 @@ type flag struct {
 	// have it.
 	typed bool
 	short string
+	// unset leaves a string empty unless the flag is given. Its value is then only the default that the help prints.
+	unset bool
 }
 
 // Descriptions has every flag of hactl, once. A key is the flag's name or, where
@@ -181,8 +184,10 @@ var nodeFlags = map[string]flag{
 	"kubeconfig-dir":                              {usage: "directory to write the kubeconfig files to (default: /etc/kubernetes)"},
 	"kubeconfig-dir of certs generate-csr":        {usage: "directory of the kubeconfig files", value: config.KubernetesDir},
 	"kubelet of upgrade":                          {usage: "restart the kubelet, so that the newly installed one runs", typed: true},
-	"kubernetes-version of node prepare":          {usage: "version of Kubernetes (default: that of the installed kubelet, or stable-1)"},
-	"kubernetes-version":                          {usage: "Kubernetes version, or a label such as stable-1", value: config.DefaultVersion},
+	"image of images pull":                        {usage: "pull these images instead, separated by commas", typed: true},
+	"mirror of cluster new":                       {usage: "URL or directory with the release files, in which to look up the version (default: dl.k8s.io)"},
+	"kubernetes-version of node prepare":          {usage: "version of Kubernetes (default: that of the installed kubelet, or " + release.DefaultLabel() + ")"},
+	"kubernetes-version":                          {usage: "Kubernetes version, or a label; unless you give one, hactl stays within v" + release.Default().Minor() + ", which it is tested with", value: config.DefaultVersion, unset: true},
 	"local":                                       {usage: "do not ask the servers of other nodes", typed: true},
 	"metrics-dir":                                 {usage: "directory for a file with metrics, which node-exporter reads (--collector.textfile.directory)", typed: true},
 	"new-config":                                  {usage: "file to write (default: standard output)"},
@@ -260,7 +265,7 @@ var nodeFlags = map[string]flag{
 	"unicast":                                     {usage: "let the hosts send VRRP messages to each other only, for networks without multicast"},
 	"upload-certs":                                {usage: "store the encrypted certificates in the cluster for two hours, so that further control planes can join; the result, also in JSON, then contains the key that decrypts them"},
 	"usages":                                      {usage: "what the token can be used for", value: []string{"signing", "authentication"}, typed: true},
-	"v":                                           {usage: "accepted for scripts written for kubeadm; has no effect, because everything that is done is shown", short: "v"},
+	"v":                                           {usage: "with 1 or more, the plans of hactl cluster show their commands; elsewhere, it has no effect", short: "v"},
 	"validity-period":                             {usage: "validity period of the certificate", value: year, typed: true},
 	"verify-every":                                {usage: "rehearse a restore of every Nth snapshot; 0 means never", value: 7, typed: true},
 	"virtual-ip":                                  {usage: "virtual address of the control planes, such as 10.0.0.100/24, for which they run HAProxy and Keepalived: the address of --control-plane-endpoint, with another port than the API servers'"},

@@ -1,12 +1,16 @@
 package cli
 
-import "time"
+import (
+	"time"
+
+	"github.com/hactl/hactl/internal/release"
+)
 
 // clusterFlags are those that only hactl cluster has.
 var clusterFlags = map[string]flag{
 	"accept-new-host-keys":                  {usage: "trust and record the SSH key of a host that is not known yet; a changed key is always refused", typed: true},
 	"adopt-kubelets":                        {usage: "in an upgrade, take over kubelets that came from packages, as hactl node adopt-kubelet does", typed: true},
-	"allow-downgrade":                       {usage: "accept a plan that gives hosts a lower version of Kubernetes, hactl or other software, without a question of its own", typed: true},
+	"allow-downgrade":                       {usage: "accept a plan that gives hosts a lower version of Kubernetes, hactl or other software, without a separate confirmation", typed: true},
 	"arch of cloud-init":                    {usage: "architecture of the new machines: amd64 or arm64", value: "amd64", typed: true},
 	"arch of cluster bundle":                {usage: "architectures of the hosts: amd64, arm64 or both", value: []string{"amd64"}, typed: true},
 	"bundle":                                {usage: "file of hactl cluster bundle, from which the hosts get their software", typed: true},
@@ -14,9 +18,12 @@ var clusterFlags = map[string]flag{
 	"config of cluster":                     {usage: "file with kubeadm's documents and a Hosts document, or - for standard input (default: $HACTL_CLUSTER_FILE, or else ./cluster.yaml)", typed: true},
 	"context of cluster":                    {usage: "name of the context for --merge (default: clusterName or, without one, hactl- and the endpoint's host)", typed: true},
 	"control-planes":                        {usage: "how many of the hosts, from the first, are control planes (default: 3 if there are that many, otherwise 1)", typed: true},
-	"control-plane-endpoint of cluster new": {usage: "address of your own load balancer, instead of --virtual-ip", typed: true},
+	"control-plane-endpoint of cluster new": {usage: "address of your own load balancer, or a DNS name for --virtual-ip", typed: true},
 	"dry-run of cluster":                    {usage: "only show the plan, as hactl cluster plan does", typed: true},
-	"kubernetes-version of cluster new":     {usage: "exact version of Kubernetes (default: the newest that hactl was tested with)", typed: true},
+	"name of cluster new":                   {usage: "name of the cluster, which cannot change later (default: kubernetes)", typed: true},
+	"recipient of cluster new":              {usage: "age or SSH public key; with it, the file schedules snapshots", typed: true},
+	"ssh-port":                              {usage: "SSH port of all hosts (default: that of your SSH configuration)", typed: true},
+	"kubernetes-version of cluster new":     {usage: "exact version of Kubernetes (default: the newest patch release of v" + release.Default().Minor() + ")", typed: true},
 	"merge of cluster":                      {usage: "add it to your own kubeconfig, instead of printing it", typed: true},
 	"virtual-ip of cluster new":             {usage: "free address in the hosts' network for the control planes to share, such as 10.0.0.100/24", typed: true},
 	"drain-timeout of cluster":              {usage: "how long to wait for the evicted pods of a node (default: 5m)", typed: true},

@@ -5,7 +5,7 @@ import "time"
 // drainFlags are those that decide what may happen to applications and their data.
 var drainFlags = map[string]flag{
 	"allow-data-loss": {
-		usage: "remove hosts that have the only copy of a volume, without a question of its own", typed: true,
+		usage: "remove hosts that have the only copy of a volume, without a separate confirmation", typed: true,
 	},
 	"allow-disruption": {
 		usage: "evict pods even if their workloads go down, and do not wait for replacements; disruption budgets still hold", typed: true,

@@ -19,7 +19,7 @@ var softwareFlags = map[string]flag{
 	"skip-drain of node update":     {usage: "do not drain the node for another minor version", typed: true},
 	"software":                      {usage: "other versions than the defaults, as NAME=VERSION, of containerd, runc and cni-plugins"},
 	"software of node facts":        {usage: "also show the versions of containerd, runc and the CNI plugins", typed: true},
-	"take-over":                     {usage: "accept a plan that takes releases or objects from another tool, without a question of its own", typed: true},
+	"take-over":                     {usage: "accept a plan that takes releases or objects from another tool, without a separate confirmation", typed: true},
 	"timeout of node chart":         {usage: "how long to wait until the release is ready", value: 5 * time.Minute, typed: true},
 	"values":                        {usage: "file with the chart's values, or - for standard input", typed: true},
 }

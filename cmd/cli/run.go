@@ -131,6 +131,7 @@ func (h *Program) Runs(do Use) func(*cobra.Command, []string) error {
 		result, err := do(c, args, r)
 		if err != nil {
 			x := h.withUnfinished(c, h.Explain(err), began)
+			x.Fix = append(h.pointToCluster(c, x), x.Fix...)
 			r.Error(x)
 			return &ShownError{Code: x.Code}
 		}

@@ -100,6 +100,7 @@ func (i images) Text(w io.Writer) error {
 
 func newImagesPull(h *cli.Program) *cobra.Command {
 	f := &imageFlags{}
+	var named []string
 	c := &cobra.Command{
 		Use:     "pull",
 		Short:   "Pull the images that a control-plane node needs",
@@ -111,11 +112,15 @@ func newImagesPull(h *cli.Program) *cobra.Command {
 				return nil, err
 			}
 			cli.Warn(r, warnings...)
+			if len(named) > 0 {
+				list, err := bootstrap.PullNamedImages(c.Context(), h.App, config.SocketURL(in.Node.CRISocket), named, r.Event)
+				return images{list}, err
+			}
 			list, err := bootstrap.PullImages(c.Context(), h.App, in, r.Event)
 			return images{list}, cli.Placed(err, f.docs)
 		}),
 	}
 	f.register(c.Flags())
-	cli.Describe(c.Flags(), cli.Vars{"cri-socket": &f.init.Node.CRISocket})
+	cli.Describe(c.Flags(), cli.Vars{"cri-socket": &f.init.Node.CRISocket, "image of images pull": &named})
 	return c
 }

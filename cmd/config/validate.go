@@ -1,8 +1,10 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"os"
 	"path/filepath"
 
 	"github.com/spf13/cobra"
@@ -21,7 +23,7 @@ func newValidate(h *cli.Program) *cobra.Command {
 		Long: cli.Text(`
 			Validate a configuration file and report every mistake, with its line and column
 			and a fix. The exit code is 2 if there is a mistake. Settings that depend on the
-			machine are checked by init and join.
+			machine are checked by init and join. Without --config, it takes cluster.yaml.
 		`),
 		Example: "  hactl config validate --config cluster.yaml",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
@@ -44,6 +46,13 @@ func newValidate(h *cli.Program) *cobra.Command {
 		}),
 	}
 	cli.Required(c, &file, "config")
+	required := c.PreRunE
+	c.PreRunE = func(c *cobra.Command, args []string) error {
+		if _, err := os.Stat(cli.ClusterFile); err == nil && !h.Kubeadm && !c.Flags().Changed("config") {
+			file = cmp.Or(file, cli.ClusterFile)
+		}
+		return required(c, args)
+	}
 	cli.Describe(c.Flags(), cli.Vars{"allow-experimental-api": new(bool), "allow-deprecated-api": new(bool)})
 	return c
 }

@@ -17,9 +17,9 @@ func newPlan(h *cli.Program) *cobra.Command {
 		Use:   "plan",
 		Short: "Show what hactl cluster apply would do",
 		Long: cli.Text(`
-			Compare the file with the hosts, and show each step with its host, command and
-			reason. Nothing is changed, but a host without this version of hactl gets a copy,
-			which it keeps for a week.
+			Compare the file with the hosts, and show what would change and what that costs.
+			On a terminal, -v 1 adds each step's command. Nothing is changed, but a host
+			without this version of hactl gets a copy, which it keeps for a week.
 		`),
 		Example: cli.Examples(`
 			hactl cluster plan
@@ -42,6 +42,9 @@ func newPlan(h *cli.Program) *cobra.Command {
 // plan also prints the steps of a plan that is refused only for its outage. JSON has only the error.
 func (f *flags) plan(ctx context.Context, h *cli.Program, in cluster.Input) (*cluster.Result, error) {
 	r, err := cluster.Plan(ctx, in)
+	if r != nil {
+		r.Brief = f.brief
+	}
 	if err == nil {
 		return r, nil
 	}
@@ -58,23 +61,23 @@ func newApply(h *cli.Program) *cobra.Command {
 		Use:   "apply",
 		Short: "Create a cluster, or make it match the file",
 		Long: cli.Text(`
-			Take bare machines to a cluster, and then follow the file: hosts that are added,
-			absent or replaced, their settings and labels, charts, snapshots, another
-			configuration or endpoint, other versions. hactl cluster new writes a first file.
+			Create the cluster, or update it to match the file: hosts, their settings and
+			labels, charts, snapshots, the configuration, the endpoint and versions.
+			hactl cluster new writes a first file.
 
-			New hosts first try the network between them, and the run ends with a check that
-			pods work on the nodes that it has created or restarted.
+			The command shows its plan and asks; -v 1 adds the commands. It tests the network
+			between new hosts first, and checks at the end that pods work. After a failure or
+			an interruption, run it again, from any machine.
 
-			The command shows its plan and asks. It keeps no state: after a failure or an
-			interruption, run it again, from any machine. A silent host is skipped, with exit
-			code 1; only --lost removes it from the cluster. A plan that would cut nodes off,
-			cost etcd its quorum, take an application down or change a host of another
-			cluster is refused, with exit code 5.
+			Hosts that do not answer and workers that are not Ready are skipped, with exit
+			code 1; only --lost removes a host. A chart or manifest that fails stops only
+			what needs it, also with exit code 1. A plan that would cut nodes off, cost etcd
+			its quorum, take an application down or change a host of another cluster is
+			refused, with exit code 5.
 
-			A downgrade has a question of its own; with --yes, add --allow-downgrade. So has
-			the removal of a host with the only copy of a volume: add --allow-data-loss.
-			So has the takeover of someone else's release or objects: add --take-over. A chart
-			or manifest that fails stops only what needs it, and the exit code is 1.
+			Three things need a separate confirmation, or with --yes a flag: a downgrade
+			(--allow-downgrade), removing the only copy of a volume (--allow-data-loss), and
+			taking over another tool's release or objects (--take-over).
 		`),
 		Example: cli.Examples(`
 			hactl cluster apply

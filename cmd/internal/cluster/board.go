@@ -59,7 +59,12 @@ func (b *board) update(e cluster.Event) {
 }
 
 // routine reports whether the stage only precedes a plan, and leaves no lines unless it fails.
-func (b *board) routine() bool { return b.stage == "connect" || b.stage == "observe" }
+func (b *board) routine() bool {
+	return b.connects() || b.stage == "observe" || b.stage == cluster.SendStage
+}
+
+// connects reports whether hosts are being connected. The result of the command names those that fail.
+func (b *board) connects() bool { return b.stage == "connect" }
 
 func (b *board) summary(now time.Time) string {
 	text := fmt.Sprintf("%-39s %7s  %d of %d steps", b.stage, duration(now.Sub(b.began)), b.done, b.steps)

@@ -2,12 +2,16 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
+	"io"
+	"os"
 	"path/filepath"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/cli"
@@ -34,6 +38,8 @@ type flags struct {
 	sudoPasswordFile string
 	binaries         []string
 	yes              bool
+	// brief says that a plan on standard output lacks its commands.
+	brief bool
 	// byName makes the user confirm with the cluster's name.
 	byName bool
 	// hasFile says that the command reads a cluster's file.
@@ -106,10 +112,23 @@ func (f *flags) runs(h *cli.Program, use useCase) func(*cobra.Command, []string)
 			if cli.OutputFormat(c) == render.JSON && !f.yes {
 				return needsYes()
 			}
+			plan.Brief = isBrief(c, h.Streams.Err)
 			return f.confirm(ctx, answers, r, plan)
 		}
-		return use(c.Context(), f.Input, args)
+		f.brief = isBrief(c, h.Streams.Out)
+		result, err := use(c.Context(), f.Input, args)
+		if repair, is := result.(*cluster.RepairResult); is && err == nil {
+			repair.Brief = f.brief
+		}
+		return result, err
 	})
+}
+
+// isBrief reports whether a plan is shown without its commands: on a terminal, unless -v asks for them.
+func isBrief(c *cobra.Command, to io.Writer) bool {
+	verbosity, _ := c.Flags().GetInt("v")
+	file, isFile := to.(*os.File)
+	return verbosity < 1 && isFile && term.IsTerminal(int(file.Fd()))
 }
 
 // read reads the files that the flags name.
@@ -129,6 +148,9 @@ func (f *flags) read(c *cobra.Command, h *cli.Program, r render.Renderer) error 
 	data, err := h.ReadInput(f.config)
 	if err != nil {
 		return err
+	}
+	if len(bytes.TrimSpace(data)) == 0 { // as a cluster new that has failed leaves it
+		return cli.Usage(cli.Name(f.config)+" is empty", "write a first file: hactl cluster new --help", "or that of a running cluster: hactl cluster import --help")
 	}
 	if f.Spec, err = cluster.Load(cli.Name(f.config), filepath.Dir(f.config), data); err != nil {
 		return err

@@ -45,19 +45,19 @@ func notConfirmed() error { return phases.CodeFailed.Fault("not confirmed; nothi
 
 func confirmDowngrade(ctx context.Context, s cli.Streams, r render.Renderer) error {
 	r.Ask("This is a downgrade. Is the lower version what you want? [y/N] ")
-	unanswered := phases.CodeUnsafe.Fault("the downgrade needs a confirmation of its own", nil, "if this is intentional: --allow-downgrade")
+	unanswered := phases.CodeUnsafe.Fault("the downgrade needs a separate confirmation", nil, "if this is intentional: --allow-downgrade")
 	return confirmAgain(ctx, s, unanswered)
 }
 
 func confirmDataLoss(ctx context.Context, s cli.Streams, r render.Renderer) error {
 	r.Ask("This removes the only copy of a volume. Can the cluster do without its data? [y/N] ")
-	unanswered := phases.CodeUnsafe.Fault("the loss of a volume needs a confirmation of its own", nil, "if this is intentional: --allow-data-loss")
+	unanswered := phases.CodeUnsafe.Fault("the loss of a volume needs a separate confirmation", nil, "if this is intentional: --allow-data-loss")
 	return confirmAgain(ctx, s, unanswered)
 }
 
 func confirmTakeover(ctx context.Context, s cli.Streams, r render.Renderer) error {
 	r.Ask("This is a takeover. Shall the file replace what another tool has installed? [y/N] ")
-	unanswered := phases.CodeUnsafe.Fault("the takeover needs a confirmation of its own", nil,
+	unanswered := phases.CodeUnsafe.Fault("the takeover needs a separate confirmation", nil,
 		"if this is intentional: --take-over", "to run only the other steps: --yes")
 	return confirmAgain(ctx, s, unanswered)
 }

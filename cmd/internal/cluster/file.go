@@ -16,7 +16,7 @@ import (
 // Where the file is looked for without --config.
 const (
 	fileVariable = "HACTL_CLUSTER_FILE"
-	defaultFile  = "cluster.yaml"
+	defaultFile  = cli.ClusterFile
 )
 
 // findFile returns the file that a command without --config takes, and for people why it takes that.

@@ -25,7 +25,7 @@ func (l *live) event(e cluster.Event) {
 		running := l.running
 		l.flush(e.At)
 		l.running = running
-	case endsStep(e) && e.Kind == phases.Failed:
+	case endsStep(e) && e.Kind == phases.Failed && !l.connects():
 		l.say(outcome(e))
 	}
 	l.update(e)

@@ -27,7 +27,7 @@ func (p *plain) event(e cluster.Event) {
 	}
 	p.last = e.At
 	switch {
-	case p.routine() && e.Kind != phases.Failed:
+	case p.routine() && e.Kind != phases.Failed, p.connects():
 	case beginsStage(e):
 		p.say(e.Step)
 	default:

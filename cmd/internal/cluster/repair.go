@@ -15,7 +15,7 @@ func newRepair(h *cli.Program) *cobra.Command {
 	var dryRun bool
 	c := &cobra.Command{
 		Use:   "repair",
-		Short: "Find what is damaged, and mend it",
+		Short: "Find what is damaged, and repair it",
 		Long: cli.Text(`
 			Examine all hosts and the cluster's objects, show the causes and a plan, ask, run
 			hactl node repair where it is needed, and end with the check. A lost shared key is

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,8 +17,9 @@ import (
 
 const (
 	frameInterval = 250 * time.Millisecond
-	// maxWarnings is how many different warnings are kept for the end.
-	maxWarnings = 100
+	// maxWarnings is how many different warnings are shown at the end, and mostWarned how many hosts one names.
+	maxWarnings = 20
+	mostWarned  = 6
 )
 
 // display is one way to show progress. Its methods are called one at a time.
@@ -41,14 +40,13 @@ type view struct {
 	isJSON  bool
 	stop    chan struct{}
 
-	warnings []string
-	warned   map[string][]string // hosts by warning
+	warnings []*warning
 	// complete gives the commands in a warning their flags.
 	complete func(string) string
 }
 
 func newView(s cli.Streams, format string) *view {
-	v := &view{isJSON: format == render.JSON, stop: make(chan struct{}), warned: map[string][]string{}}
+	v := &view{isJSON: format == render.JSON, stop: make(chan struct{})}
 	v.complete = func(text string) string { return text }
 	switch columns, _ := terminalSize(s.Err); {
 	case v.isJSON:
@@ -87,17 +85,13 @@ func (v *view) locked(do func()) {
 
 func (v *view) Event(e cluster.Event) {
 	v.locked(func() {
-		switch hosts := v.warned[e.Reason]; {
+		switch {
 		case !v.isJSON && e.Code == cluster.LongTransfer:
 			v.display.say(e.Reason)
 		case v.isJSON || e.Kind != phases.Warning:
 			v.display.event(e)
-		case hosts != nil:
-			v.warned[e.Reason] = append(hosts, e.Host)
-		case len(v.warnings) < maxWarnings:
-			v.warnings, v.warned[e.Reason] = append(v.warnings, e.Reason), []string{e.Host}
 		default:
-			v.display.say(v.warning(e.Reason, e.Host))
+			v.warnings = addWarning(v.warnings, e)
 		}
 	})
 }
@@ -112,17 +106,14 @@ func (v *view) Close() {
 	close(v.stop)
 	v.Flush()
 	v.locked(func() {
-		for _, text := range v.warnings {
-			v.display.say(v.warning(text, v.warned[text]...))
+		for i, w := range v.warnings {
+			if i == maxWarnings {
+				v.display.say(fmt.Sprintf("and %d more warnings; --output json has all", len(v.warnings)-i))
+				break
+			}
+			v.display.say(v.complete(w.String()))
 		}
 	})
-}
-
-func (v *view) warning(text string, hosts ...string) string {
-	slices.Sort(hosts)
-	text = v.complete(text)
-	return fmt.Sprintf("warning: %s: %s", strings.Join(slices.Compact(hosts), ", "),
-		strings.ReplaceAll(strings.TrimSpace(text), "\n", "\n  "))
 }
 
 // jsonLines writes every event, with its host and step.

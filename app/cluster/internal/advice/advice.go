@@ -29,7 +29,7 @@ const (
 )
 
 // clusterCommand matches those that a host may advise: none of them accepts a risk, or runs without a question.
-var clusterCommand = regexp.MustCompile(`^hactl cluster (apply|repair|reboot|renew [a-z-]+|(rotate-ca|encryption [a-z-]+)( --(finish|rollback))?)$`)
+var clusterCommand = regexp.MustCompile(`^hactl cluster (apply|repair|reboot|renew [a-z-]+|(rotate-ca|encryption [a-z-]+)( all| --(finish|rollback|status))?)$`)
 
 // GiveUp is the advice for a host that is lost or cannot be trusted.
 func GiveUp(host string) string { return giveUp(host).String() }
@@ -125,7 +125,7 @@ func (o Origin) lines(a nodeinfo.Action) (list []nodeinfo.Action) {
 		return []nodeinfo.Action{giveUp(strings.Join(lost, ",")).Under(a.Text).Then(a.After)}
 	}
 	if !o.Untrusted && clusterCommand.MatchString(a.Cluster) {
-		return []nodeinfo.Action{nodeinfo.Operator.Run(a.Text, a.Cluster)}
+		return []nodeinfo.Action{nodeinfo.Operator.Run("", a.Cluster)}
 	}
 	hosts := o.hosts(a)
 	if o.Silent != nil && len(hosts) > 0 {

@@ -27,7 +27,7 @@ func (w worldNodes) List() (list []draintest.Node) {
 		n, m := w.Nodes[name], w.Machines[name]
 		list = append(list, draintest.Node{
 			Name: name, Labels: n.Labels, Annotations: n.annotations(), Taints: n.Taints, Cordoned: n.unschedulable(),
-			Off: m.Off || m.Role == nodeinfo.None, CPU: cmp.Or(m.CPU, 4),
+			Off: m.Off || m.Broken || m.Role == nodeinfo.None, CPU: cmp.Or(m.CPU, 4),
 		})
 	}
 	return list

@@ -46,6 +46,7 @@ var changes = commands{
 	"endpoint set":            (*process).setEndpoint,
 	"node refresh":            (*process).refresh,
 	"upgrade":                 (*process).upgrade,
+	"init phase addon":        always(func(*process) {}),
 	"upgrade etcd":            (*process).restart,
 	"encryption":              (*process).changeEncryption,
 	"certs rotate-ca":         (*process).rotateCA,
@@ -92,6 +93,9 @@ func (p *process) mayRestart() error {
 }
 
 func (p *process) restart() error {
+	if p.m.Broken {
+		return phases.CodePreflight.Fault("the container runtime does not answer", nil)
+	}
 	err := p.mayRestart()
 	if err == nil {
 		p.disrupt(p.m, 10*time.Second)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/vrrp"
 	"github.com/hactl/hactl/phases"
@@ -74,6 +75,7 @@ func (p *process) initialize() error {
 	}
 	p.Config, p.m.Journal, p.founder, p.created = &docs.Init.Cluster, "init", p.m.Addresses[0], time.Now()
 	p.Config.LoadBalancer = vrrp.Complete(p.Config.LoadBalancer, nil)
+	failover.Add(p.Config)
 	p.m.patches = docs.Init.PatchesDir
 	if p.Config.WantsEncryption() {
 		atrest.Set(p.Config, atrest.Enabled)

@@ -243,6 +243,18 @@ func (p *process) kubectl() (string, bool) {
 	case p.has("--show-managed-fields"), strings.Contains(p.line(), nodeinfo.UninitializedTaint):
 	case p.has("secret"):
 		out.WriteString(p.storedRevision())
+	case p.argv[1] == "annotate":
+		last := slices.Index(p.argv, "--kubeconfig") - 1
+		key, value, isSet := strings.Cut(p.argv[last], "=")
+		for _, name := range p.argv[4:last] {
+			n := p.node(name)
+			if n.Annotations = n.annotations(); isSet {
+				n.Annotations[key] = value
+			} else {
+				delete(n.Annotations, strings.TrimSuffix(key, "-"))
+			}
+			delete(n.Annotations, cordonAnnotation)
+		}
 	case p.argv[1] == "label", p.argv[1] == "taint":
 		return "", p.mark()
 	case p.has("secrets"):
@@ -254,6 +266,7 @@ func (p *process) kubectl() (string, bool) {
 			fmt.Fprintf(&out, "%s=%s ", name, n.Created.UTC().Format(time.RFC3339))
 		}
 	case p.has("nodes"):
+		p.Applications.NodesListed += len(p.Nodes)
 		for name, n := range p.Nodes {
 			spec := corev1.NodeSpec{Taints: n.Taints, Unschedulable: n.unschedulable()}
 			if m := p.Machines[name]; m != nil && m.Off {

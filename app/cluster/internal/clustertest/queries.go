@@ -8,9 +8,12 @@ import (
 	"slices"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/rollout"
@@ -145,10 +148,13 @@ func (p *process) status() error {
 		r.Tokens.Items = append(r.Tokens.Items, health.Token{ID: id, Description: description})
 	}
 	var outdated []string
+	p.Applications.NodesListed += len(p.Nodes)
 	for _, name := range slices.Sorted(maps.Keys(p.Nodes)) {
 		m := p.Machines[name]
-		n := health.Node{Name: name, Ready: m.runs() && len(p.objects) > 0, Version: m.Kubelet.Running, Address: m.Addresses[0]}
+		n := health.Node{Name: name, Ready: m.runs() && !m.Broken && len(p.objects) > 0, Version: m.Kubelet.Running, Address: m.Addresses[0]}
 		n.Cordoned, n.Volumes = p.Nodes[name].unschedulable(), p.Nodes[name].Volumes
+		n.Drained, n.Suspect = p.Nodes[name].Drained, p.Nodes[name].Annotations[state.SuspectAnnotation] != ""
+		n.Zone = p.Nodes[name].Labels[corev1.LabelTopologyZone]
 		if p.Nodes[name].controlPlane {
 			server := health.APIServer{Name: name, URL: "https://" + net.JoinHostPort(n.Address, "6443"), State: health.Timeout}
 			if p.serves(m) {

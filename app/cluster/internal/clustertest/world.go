@@ -128,6 +128,8 @@ type Machine struct {
 	Received []string
 	// BeyondRepair makes each remedy for its Damage fail.
 	BeyondRepair bool
+	// Broken keeps its Node from being Ready, and fails its restarts.
+	Broken bool
 	// StaysOff keeps it from coming back after a reboot.
 	StaysOff bool
 	Boots    int

@@ -39,7 +39,9 @@ func (x *executor) beforeChanges(ctx context.Context) error {
 			problems.Add(h.Name, x.persist(ctx, h.Name, mark))
 			return
 		}
-		_ = mark() // a host that fails here fails its own task, too
+		if !slices.Contains(x.plan.BadWorkers, h.Name) { // a later run would take the mark for this one's harm
+			_ = mark() // a host that fails here fails its own task, too
+		}
 	})
 	return problems.Err()
 }

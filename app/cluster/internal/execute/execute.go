@@ -49,6 +49,8 @@ type executor struct {
 	arrived []step.Task
 	// later are the stages after the one that runs.
 	later []step.Stage
+	// stoppedAtWorker means that a wave of workers has failed.
+	stoppedAtWorker bool
 	// cleared means that the plan's suspects have passed a check.
 	cleared bool
 	// baseline is the check before the changes, nil if there was none.
@@ -96,7 +98,8 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 	if x.refused.Load() {
 		return Refusal{x.failures.Err()}
 	}
-	return x.withSpared(ctx, x.troubles.with(x.takeBack(ctx, cmp.Or(x.failures.Err(), context.Cause(ctx), x.verdict, stopped))))
+	failed := x.withWayPast(cmp.Or(x.failures.Err(), context.Cause(ctx), x.verdict, stopped))
+	return x.withSpared(ctx, x.troubles.with(x.takeBack(ctx, failed)))
 }
 
 // Refusal is the error of a run that a rehearsal has ended. The same command would get no further.

@@ -3,12 +3,9 @@ package execute
 import (
 	"cmp"
 	"context"
-	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
-	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases/health"
@@ -22,6 +19,9 @@ func (x *executor) roll(ctx context.Context, tasks []step.Task) error {
 	for width := 1; len(tasks) > 0; {
 		next := tasks[0]
 		wave, before, err := x.nextWave(ctx, tasks, width)
+		if err == nil {
+			err = x.checkBroken(ctx, before, wave[0])
+		}
 		if err == nil {
 			err = x.clearSuspects(ctx, next)
 		}
@@ -52,6 +52,7 @@ func (x *executor) roll(ctx context.Context, tasks []step.Task) error {
 		}
 		if err != nil || x.failures.Err() != nil {
 			x.halted.Store(true)
+			x.markBroken(ctx, before, slices.DeleteFunc(wave, func(t step.Task) bool { return !x.failures.Has(t.Host) }))
 			return err
 		}
 		recovered := []condition{nodesReady(x.mustReturn(before, wave))}
@@ -61,6 +62,7 @@ func (x *executor) roll(ctx context.Context, tasks []step.Task) error {
 			recovered = append(recovered, controlPlaneWorks(""), endpointStillWorks(before))
 		}
 		if _, err := x.await(ctx, next.Host, recovered...); err != nil {
+			x.markBroken(ctx, before, wave)
 			return x.undo(ctx, wave, err)
 		}
 		tasks = slices.DeleteFunc(slices.Clone(tasks), func(t step.Task) bool {
@@ -118,39 +120,6 @@ func (x *executor) undo(ctx context.Context, wave []step.Task, failed error) err
 	fault := failure.AsFault(failed)
 	fault.What += "; rolled back: " + report.Names(hosts, report.Most)
 	return fault
-}
-
-// nextWorkers returns up to width tasks. Workers that are down already count against
-// maxUnavailable, and their own tasks cost nothing more. Before a drain, so do those that are cordoned.
-func (x *executor) nextWorkers(s *health.Status, tasks []step.Task, width int) (wave []step.Task, err error) {
-	ready := readiness(s)
-	down, cordoned := map[string]bool{}, map[string]bool{}
-	for _, n := range s.Nodes.Items {
-		cordoned[n.Name] = n.Cordoned && tasks[0].Has(step.EvictsPods) && !x.plan.Regardless
-	}
-	for _, h := range x.spec.Hosts {
-		isReady, listed := ready[h.Name]
-		unavailable := !isReady || fleet.IsSilence(x.fleet.Silent[h.Name]) || cordoned[h.Name] && !h.Absent
-		if h.Role == spec.Worker && listed && unavailable {
-			down[h.Name] = true
-		}
-	}
-	room := x.spec.MaxUnavailable - len(down)
-	for _, t := range tasks {
-		alone := len(wave) > 0 && (t.Alone || wave[0].Alone)
-		switch {
-		case len(wave) == width, t.Role != spec.Worker, alone:
-		case !ready[t.Host], cordoned[t.Host]:
-			wave = append(wave, t)
-		case room > 0:
-			wave, room = append(wave, t), room-1
-		}
-	}
-	if len(wave) == 0 {
-		return nil, fmt.Errorf("maxUnavailable is %d, and these workers are down or cordoned: %s",
-			x.spec.MaxUnavailable, report.Names(slices.Sorted(maps.Keys(down)), report.Most))
-	}
-	return wave, nil
 }
 
 // mustReturn names the nodes of a wave that were Ready before it, and stay in the cluster.

@@ -82,13 +82,14 @@ func lastStep(t step.Task) step.Step { return t.Steps[len(t.Steps)-1] }
 // run takes the hosts one at a time, except workers: one alone, then maxUnavailable at once.
 func (r *rotator) run(ctx context.Context, title string, tasks []step.Task) error {
 	r.fleet.BeginStage(title, len(tasks))
+	sortWorkersByZone(tasks)
 	for width := 1; len(tasks) > 0; {
 		if err := cmp.Or(context.Cause(ctx), r.lock.Acquire(ctx)); err != nil {
 			return err
 		}
 		n := 1
 		if tasks[0].Role == spec.Worker {
-			for n < min(width, len(tasks)) && tasks[n].Role == spec.Worker {
+			for n < min(width, len(tasks)) && tasks[n].Role == spec.Worker && tasks[n].Zone == tasks[0].Zone {
 				n++
 			}
 			width = r.spec.MaxUnavailable

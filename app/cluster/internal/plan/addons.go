@@ -114,7 +114,7 @@ func (p *addonPlanner) postpone(a step.Addon, what, why string, fixes ...string)
 // takeOver reports whether the plan may take an addon from someone else. Loss says what that costs.
 func (p *addonPlanner) takeOver(a step.Addon, loss string, keep string) bool {
 	if p.options.HoldTakeovers {
-		p.postpone(a, "the takeover of "+string(a)+" needs a confirmation of its own", loss,
+		p.postpone(a, "the takeover of "+string(a)+" needs a separate confirmation", loss,
 			keep, "to leave it to its owner, set handOver: true", "if this is intentional: --take-over")
 		return false
 	}

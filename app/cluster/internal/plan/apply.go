@@ -2,6 +2,7 @@ package plan
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
@@ -26,6 +27,7 @@ func Apply(s *spec.Spec, state *view.State, o Options) (*step.Plan, error) {
 		})
 	}
 	return build(s, state, o, view.Converge, func(b *builder) {
+		b.sparesBadWorkers = true
 		b.checkOneEtcd()
 		if !b.refused() {
 			b.checkLost()
@@ -118,6 +120,7 @@ func (b *builder) update() {
 	b.scheduleRenewal()
 	b.upgrade()
 	b.restoreNodeDNS()
+	b.replaceOutdatedPods()
 	if len(b.Stages) == 0 { // otherwise they may repair it, and the plan after the run has this
 		b.Skipped = append(b.Skipped, view.DeadEndpoint(b.State.Cluster.Status)...)
 	}
@@ -183,6 +186,9 @@ func (b *builder) getsCA(h spec.Host) bool {
 func (b *builder) initialize() {
 	input := b.encoded(kubeadm.EncodeInit(b.Spec.Init(b.lead)))
 	create := hactl(b.lead, "init", "--config", "-", "--skip-token-print").does(step.AddsNode, step.AffectsPods)
+	c := &b.Spec.Cluster
+	about := fmt.Sprintf("Kubernetes %s at %s", c.Version, b.joinEndpoint(c))
+	create = create.Changing(step.Change{Kind: step.Adds, What: "cluster " + c.Name, To: about})
 	steps := append(b.etcdClientCredentials(b.lead), create.Reading(input))
 	b.add(step.Stage{Name: "create", Pace: step.Serial, OnFailure: step.SpareWorkers}, task(b.lead, "there is no cluster yet", steps...))
 	b.members[b.lead.Name] = true
@@ -212,13 +218,13 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 	b.Preliminary = len(b.Stages)
 	var list []step.Task
 	for _, h := range b.Present(allRoles...) {
-		t := task(h, "it lacks this version of hactl, or of a file", b.install(h)...)
+		t := task(h, "hactl or a file is outdated", b.install(h)...)
 		t.Steps = append(t.Steps, b.writeFiles(h)...)
 		if lacksSoftware(h) {
-			t.Reason, t.Steps = "it is new", append(t.Steps, b.setUp(h, cluster)...)
-			t.Steps = b.aheadOfCreation(h, t.Steps)
+			t.Reason, t.Steps = "new host", append(t.Steps, b.setUp(h, cluster)...)
+			t.Steps = b.aheadOfCreation(h, append(t.Steps, b.pullFlannel(h, cluster)...))
 		} else if changes := b.harmlessSettings(h); changes != "" {
-			t.Reason, t.Steps = "the file changes "+changes, append(t.Steps, b.configureHost(h, b.Spec.Settings(h)))
+			t.Reason, t.Steps = "the file changes "+changes, append(t.Steps, b.configureHost(h, b.Spec.Settings(h)).Changing(b.changesOfHost(h)...))
 		}
 		list = append(list, t)
 	}

@@ -72,6 +72,9 @@ func (b *builder) balance(hosts []spec.Host, reason string, leaving ...spec.Host
 	b.add(stage, tasks(hosts, reason, func(h spec.Host) (steps []step.Step) {
 		for _, args := range BalancerCommands(b.Spec, b.balancerRouterID(h), leaving...) {
 			steps = append(steps, hactl(h, args...).does(starts).Muting(nodeinfo.WarnFixedServers))
+			if b.Facts(h).InService() {
+				steps[len(steps)-1].Changes = []step.Change{step.Altered("load balancer", "", "the file's settings and servers").On(h.Name)}
+			}
 		}
 		return steps
 	})...)

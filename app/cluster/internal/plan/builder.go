@@ -21,6 +21,8 @@ import (
 type Options struct {
 	// Lost names hosts whose disks are gone for good.
 	Lost []string
+	// Named are the workers that the user has asked for, even if they are bad.
+	Named []string
 	// AllowOutage permits restarts that no other control plane can cover.
 	AllowOutage bool
 	// DrainLimit is how long the pods of a node may take to leave it; zero means the node's default.
@@ -67,6 +69,8 @@ type builder struct {
 
 	// joining are the hosts that the plan makes nodes, until it has waited for them.
 	joining []spec.Host
+	// sparesBadWorkers says that the plan leaves bad workers for a later run.
+	sparesBadWorkers bool
 	// configured says that the plan has compared the configurations once.
 	configured bool
 	// addonsDone says that the plan has the stages for charts and manifests.
@@ -100,6 +104,11 @@ func build(s *spec.Spec, state *view.State, o Options, i view.Intent, describe f
 		if !b.refused() {
 			describe(b)
 		}
+		if aside := b.spareBadWorkers(); len(aside) > 0 {
+			skipped = append(skipped, aside...)
+			continue
+		}
+		b.checkRoom()
 		var found []*verify.Violation
 		if !b.refused() {
 			found = verify.CheckExcept(o.unchecked, b.View, &b.Plan)
@@ -123,6 +132,7 @@ func build(s *spec.Spec, state *view.State, o Options, i view.Intent, describe f
 			b.skip(v.Host+" is left alone", v.Fault.Error(), fixes...)
 		}
 		b.noteAddressMoves()
+		b.summarize()
 		b.Questions, b.Regardless = b.questions(), b.regardless()
 		b.Rescues = i.Rescues()
 		b.Observers = names(b.joined(spec.ControlPlane))
@@ -183,6 +193,9 @@ func (b *builder) encoded(data []byte, err error) []byte {
 // add appends a stage with those tasks that have steps, if there are any.
 func (b *builder) add(s step.Stage, tasks ...step.Task) {
 	s.Tasks = where(tasks, func(t step.Task) bool { return len(t.Steps) > 0 })
+	for i, t := range s.Tasks {
+		s.Tasks[i].Zone = b.Nodes[t.Host].Zone
+	}
 	if slices.ContainsFunc(s.Needs, func(a step.Addon) bool { return slices.Contains(b.Postponed, a) }) {
 		b.Postponed = append(b.Postponed, s.Addon)
 		return

@@ -63,6 +63,7 @@ func (b *builder) moveEndpoint(cluster *config.Cluster) {
 			cluster.APIServerSANs = append(slices.Clip(cluster.APIServerSANs), name)
 		}
 	}
+	moved := step.Altered("controlPlaneEndpoint", b.EndpointOf(cluster).String(), to.String())
 	cluster.ControlPlaneEndpoint = to
 	args := []string{"endpoint", "set", to.String()}
 	if lb := vrrp.Complete(b.Spec.Cluster.LoadBalancer, cluster.LoadBalancer); lb != nil {
@@ -81,7 +82,7 @@ func (b *builder) moveEndpoint(cluster *config.Cluster) {
 		b.roll("refresh", reason, others, b.refresh)
 	}
 	b.roll("move endpoint", "the file has another endpoint", []spec.Host{b.lead}, func(h spec.Host) step.Step {
-		return b.restart(h, args...).Also(step.NeedsEndpoint, step.MovesEndpoint, step.FollowsEndpoint, step.AffectsPods)
+		return b.restart(h, args...).Also(step.NeedsEndpoint, step.MovesEndpoint, step.FollowsEndpoint, step.AffectsPods).Changing(moved)
 	})
 	b.roll("refresh", "it uses the previous endpoint", b.followers(spec.ControlPlane, spec.Worker), b.refresh)
 }
@@ -162,7 +163,7 @@ func (b *builder) rollOut(from, to *config.Cluster) bool {
 		apply = sparingControlPlane(apply)
 		refresh = func(h spec.Host) step.Step { return sparingControlPlane(b.refresh(h)) }
 	}
-	first := task(b.lead, "the file changes "+report.Names(settings, report.Most), apply.Reading(b.documents(failover.Request(from, to))))
+	first := task(b.lead, "the file changes "+report.Names(settings, report.Most), apply.Reading(b.documents(failover.Request(from, to))).Changing(changesOfSettings(changes)...))
 	others := tasks(b.followers(spec.ControlPlane, spec.Worker), hasOldConfig, func(h spec.Host) []step.Step { return []step.Step{refresh(h)} })
 	// The previous configuration of an unfinished rollout may be the one that does not work.
 	if !slices.ContainsFunc(settings, isOneWay) && b.State.Cluster.Status.Rollout == nil {
@@ -173,6 +174,7 @@ func (b *builder) rollOut(from, to *config.Cluster) bool {
 	}
 	b.add(step.Stage{Name: "configure", Pace: step.Rolling}, first)
 	b.add(step.Stage{Name: "refresh", Pace: step.Rolling}, others...)
+	b.leaveBehind("the new configuration", "hactl node refresh")
 	return true
 }
 

@@ -162,6 +162,7 @@ func (d *Diagnosis) ofHost(h spec.Host) (list []nodeinfo.Damage) {
 		}
 		list = append(list, damage)
 	}
+	list = d.withSkew(h, list)
 	elsewhere := slices.ContainsFunc(list, func(other nodeinfo.Damage) bool {
 		return other.Kind == nodeinfo.KindCommand || other.Kind == nodeinfo.KindAddress
 	})

@@ -53,7 +53,7 @@ func (b *builder) migrate(h spec.Host) {
 	b.continueAfter("the move of the data to etcd")
 	b.Consequences = append(b.Consequences, "the API stops while its data is copied to etcd; the old database stays, but there is no way back to it")
 	steps := append(b.install(h), hactl(h, "datastore", "migrate", "--to", "etcd").does(step.Restarts, step.AddsMember, step.NeedsRelease))
-	b.add(step.Stage{Name: "migrate", Pace: step.Serial}, task(h, "the file has datastore: {type: etcd}", steps...))
+	b.add(step.Stage{Name: "migrate", Summary: "move the datastore from SQL to etcd", Pace: step.Serial}, task(h, "the file has datastore: {type: etcd}", steps...))
 }
 
 // restoreDatastore is Recover for a cluster whose data is in SQL. The node refuses a database that is not empty.

@@ -50,7 +50,7 @@ func (b *builder) changeEncryption(c EncryptionChange, reason string) {
 	} else if b.rotation(rotation.Encryption) != nil {
 		first = then // a repetition after a lost answer must not begin another one
 	}
-	b.staged(step.Stage{Name: string(c.Action) + " encryption"}, reason, b.joined(spec.ControlPlane), first, then)
+	b.staged(step.Stage{Name: string(c.Action) + " encryption", Summary: string(c.Action) + " the encryption of Secrets"}, reason, b.joined(spec.ControlPlane), first, then)
 }
 
 // followEncryption makes encryption at rest what the file says. Only an explicit false turns it off.

@@ -56,6 +56,6 @@ func (b *builder) restoreNodeDNS() {
 	}
 	if reason != "" && !b.refused() {
 		restore := hactl(b.lead, "init", "phase", "addon", failover.DNSPhase).does(step.AffectsPods)
-		b.add(step.Stage{Name: "DNS pods of the nodes", Pace: step.Serial}, task(b.lead, reason, restore))
+		b.add(step.Stage{Name: "DNS pods of the nodes", Summary: "DNS pods of the nodes", Pace: step.Serial}, task(b.lead, reason, restore))
 	}
 }

@@ -16,7 +16,7 @@ import (
 func write(h spec.Host, file spec.File, path string) step.Step {
 	s := writeFile(h, path, file.Content)
 	s.Source, s.Mode = file.From, file.Mode
-	return s
+	return s.Changing(step.Altered("file "+file.To, "", "").On(h.Name))
 }
 
 // writeFiles returns the steps for the files of a host, except those that reloadFiles rolls out.
@@ -26,7 +26,8 @@ func (b *builder) writeFiles(h spec.Host) (steps []step.Step) {
 		b.checkStaticPod(h, file)
 		if f.Files[file.To] == file.SHA256 || len(f.Readers[file.To]) > 0 {
 			if mode := fmt.Sprintf("%04o", file.Mode); file.Mode != 0 && f.Files[file.To] != "" && f.Modes[file.To] != mode {
-				steps = append(steps, command(h, "chmod", mode, file.To).does(step.WritesFiles))
+				steps = append(steps, command(h, "chmod", mode, file.To).does(step.WritesFiles).
+					Changing(step.Altered("mode of "+file.To, phases.Foreign(f.Modes[file.To]), mode).On(h.Name)))
 			}
 			continue
 		}

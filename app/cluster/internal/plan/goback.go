@@ -172,7 +172,7 @@ func (b *builder) replaceData(from Snapshot, losing []split.Side, begun bool) {
 	if b.lead.Role == spec.ControlPlane {
 		b.dropTimers(b.lead)
 	}
-	b.add(step.Stage{Name: "restore", Pace: step.Serial}, task(b.lead, "the cluster goes back to the snapshot", steps...))
+	b.add(step.Stage{Name: "restore", Summary: "replace all data by the snapshot", Pace: step.Serial}, task(b.lead, "the cluster goes back to the snapshot", steps...))
 }
 
 // presentCAs returns the hashes of the CAs that the control planes trust. The workers could not follow an earlier one.

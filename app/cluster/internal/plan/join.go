@@ -1,9 +1,13 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
@@ -12,6 +16,7 @@ import (
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/podnetwork"
 )
 
 // Kubectl returns a command line for kubectl on a control plane. It uses that host's own API
@@ -72,7 +77,7 @@ func (b *builder) admit(hosts []spec.Host, beside ...step.Task) {
 	if len(hosts) == 0 {
 		return
 	}
-	joins := tasks(hosts, "it is not a node yet", func(h spec.Host) []step.Step {
+	joins := tasks(hosts, "not in the cluster yet", func(h spec.Host) []step.Step {
 		b.checkKubeVIP(h)
 		b.members[h.Name] = true
 		join := joinCommand(h)
@@ -87,7 +92,7 @@ func (b *builder) admit(hosts []spec.Host, beside ...step.Task) {
 		}
 	}
 	b.add(step.Stage{Name: "create token", Pace: step.Serial, OnFailure: step.SpareWorkers},
-		task(b.lead, "hosts need it to join", token.As(step.Invite)))
+		task(b.lead, "new nodes need a token", token.As(step.Invite)))
 	b.add(step.Stage{Name: "join", Pace: step.Parallel, OnFailure: step.SpareWorkers}, slices.Concat(beside, joins)...)
 	b.add(step.Stage{Name: "delete token", Pace: step.Serial, OnFailure: step.CleanUp},
 		task(b.lead, "the joins have ended", hactl(b.lead, "token", "delete").does(step.WritesObjects).As(step.Revoke)))
@@ -124,9 +129,28 @@ func (b *builder) flannel(cluster *config.Cluster) step.Task {
 		if version := b.Spec.Versions[nodeinfo.Flannel]; version != "" {
 			s = s.With("--flannel-version", version)
 		}
+		s = s.Changing(step.Change{Kind: step.Adds, What: "pod network", To: name})
 		t.Steps = []step.Step{s.Reading(b.encoded(kubeadm.EncodeInit(c)))}
 	}
 	return t
+}
+
+// pullFlannel gives a new node flannel's image. If its kubelet pulled that, a slow or refused pull would only show
+// as a node that is not Ready.
+func (b *builder) pullFlannel(h spec.Host, cluster *config.Cluster) []step.Step {
+	node := b.Spec.Registration(h)
+	isWaived := node.PullPolicy == corev1.PullNever || slices.ContainsFunc(node.IgnorePreflight, func(check string) bool {
+		return strings.EqualFold(check, "ImagePull") || strings.EqualFold(check, "all")
+	})
+	if !h.Role.IsNode() || b.Spec.PodNetwork == "" || b.Spec.FromBundle || isWaived {
+		return nil
+	}
+	image := cmp.Or(b.Now().Flannel, podnetwork.ImageAt(cluster, b.Spec.Versions[nodeinfo.Flannel]))
+	pull := hactl(h, "config", "images", "pull", "--image="+image).does(step.PullsImages).Titled("pull flannel")
+	if node.CRISocket != "" {
+		pull = pull.With("--cri-socket", node.CRISocket)
+	}
+	return []step.Step{pull}
 }
 
 // awaitJoined waits until the new nodes are Ready.

@@ -38,6 +38,7 @@ func (b *builder) inService(roles ...spec.Role) []spec.Host {
 // RebootAll returns the plan that reboots the hosts in turn. The state must include the Nodes.
 func RebootAll(s *spec.Spec, state *view.State, o Options, r RebootOptions) (*step.Plan, error) {
 	return build(s, state, o, view.Maintain, func(b *builder) {
+		b.sparesBadWorkers = true
 		b.checkOneEtcd()
 		b.skipSilent()
 		if b.blocked("the reboot") {
@@ -59,6 +60,7 @@ func RebootAll(s *spec.Spec, state *view.State, o Options, r RebootOptions) (*st
 		if len(due) == 0 || !b.someStayedOff() {
 			reason := "it booted before " + r.BootedBefore.UTC().Format(time.RFC3339)
 			b.add(step.Stage{Name: "reboot", Pace: step.Rolling}, b.reboots(due, reason, r.Run)...)
+			b.leaveBehind("the reboot", "hactl node reboot")
 		}
 		b.awaitRemembered()
 		b.prove()

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
 )
 
 const (
@@ -136,6 +137,11 @@ func (p *addonPlanner) applySteps(m *spec.Manifest, d manifest.Difference, patie
 		if len(objects) > 0 {
 			s := p.apply(flags...).does(step.AffectsPods).Reading(manifest.Encode(objects))
 			s.Source, s.Patience = m.From, patience
+			var titles []string
+			for _, o := range objects {
+				titles = append(titles, o.Kind+" "+o.Name)
+			}
+			s = s.Changing(step.Altered("manifest "+m.From, "", phases.Foreign(report.Names(titles, 4))))
 			steps = append(steps, s)
 		}
 	}

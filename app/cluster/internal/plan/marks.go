@@ -102,7 +102,7 @@ func (b *builder) markNodes(newcomers []spec.Host) {
 	b.add(step.Stage{Name: "label and taint", Pace: step.Serial}, task(b.lead, "Nodes differ from the file", steps...))
 	if due {
 		b.add(step.Stage{Name: "record", Pace: step.Serial, OnFailure: step.SpareWorkers},
-			task(b.lead, "later runs remove only the labels and taints that the file has set", b.recordMarks(record)))
+			task(b.lead, "remember the labels and taints of the file", b.recordMarks(record)))
 	}
 }
 
@@ -211,6 +211,15 @@ func (b *builder) markSteps(verb string, effect step.EffectKind, hosts []spec.Ho
 	for _, key := range order {
 		args := slices.Concat([]string{verb, "nodes"}, groups[key], strings.Fields(key), []string{"--overwrite"})
 		s := b.kubectl(args...).does(step.MarksNodes, effect).Titled("kubectl " + verb)
+		for _, mark := range strings.Fields(key) {
+			c := step.Change{Kind: step.Adds, What: verb + " " + mark, Hosts: groups[key]}
+			if removed, isRemoved := strings.CutSuffix(mark, "-"); isRemoved {
+				c.Kind, c.What = step.Removes, verb+" "+removed
+			}
+			if b.State.Cluster != nil || c.Kind == step.Adds { // a new cluster has never had the others
+				s = s.Changing(c)
+			}
+		}
 		if strings.Contains(key+" ", ":"+string(corev1.TaintEffectNoExecute)+" ") {
 			b.note("a taint with NoExecute deletes the pods that do not tolerate it at once, whatever their disruption budgets")
 		}

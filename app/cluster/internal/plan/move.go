@@ -105,7 +105,7 @@ func (b *builder) moveEtcdIn() {
 	}
 	input := b.encoded(rollout.Documents(&b.Spec.Cluster))
 	holders := where(b.Answering(spec.Etcd, spec.ControlPlane), func(h spec.Host) bool { return b.Facts(h).Files[view.EtcdCAKey] != "" })
-	b.add(step.Stage{Name: "move etcd in", Pace: step.Serial}, tasks(b.joined(spec.ControlPlane), "it has no voting member of etcd", func(h spec.Host) (steps []step.Step) {
+	b.add(step.Stage{Name: "move etcd in", Summary: "move etcd to the control planes", Pace: step.Serial}, tasks(b.joined(spec.ControlPlane), "it has no voting member of etcd", func(h spec.Host) (steps []step.Step) {
 		f := b.Facts(h)
 		if m := b.memberOn(h); m != nil && m.Role != health.Learner && m.Error == "" && f.Etcd.StaticPod && !f.Etcd.Service {
 			return nil
@@ -141,7 +141,7 @@ func (b *builder) moveEtcdOut() {
 		return
 	}
 	b.shareEtcdKey(leaving)
-	b.add(step.Stage{Name: "move etcd out", Pace: step.Serial}, tasks(leaving, "etcd has hosts of its own", func(h spec.Host) []step.Step {
+	b.add(step.Stage{Name: "move etcd out", Summary: "move etcd to its own hosts", Pace: step.Serial}, tasks(leaving, "etcd has hosts of its own", func(h spec.Host) []step.Step {
 		if b.signsEtcdClient() {
 			return []step.Step{moveMemberOut(h)}
 		}

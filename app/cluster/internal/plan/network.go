@@ -38,7 +38,7 @@ func FirewallCommand(s *spec.Spec, h spec.Host) (args []string, input []byte, er
 }
 
 func (b *builder) openFirewalls(hosts []spec.Host) {
-	b.add(step.Stage{Name: "open firewall", Pace: step.Parallel}, tasks(hosts, "its firewall lacks ports of its role", func(h spec.Host) []step.Step {
+	b.add(step.Stage{Name: "open firewall", Summary: "open ports of the firewall", Pace: step.Parallel}, tasks(hosts, "its firewall lacks ports of its role", func(h spec.Host) []step.Step {
 		args, input, err := FirewallCommand(b.Spec, h)
 		return []step.Step{hactl(h, args...).does(step.WritesFiles).Reading(b.encoded(input, err))}
 	})...)

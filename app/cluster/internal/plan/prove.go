@@ -52,7 +52,7 @@ func (b *builder) prove() {
 		b.Baseline = new(watch(first, step.Check, names(where(append(nodes, first), b.isNode))))
 	}
 	b.add(step.Stage{Name: "check", Pace: step.Serial, Needs: b.networkAddons},
-		task(on, "nodes are new or have restarted, and have not been checked since", watch(on, step.Check, names(nodes))))
+		task(on, "nodes are new or have restarted", watch(on, step.Check, names(nodes))))
 }
 
 // baselineHost returns a control plane that has joined before the run, if possible one that stays.

@@ -243,7 +243,7 @@ func (b *builder) recoverFromLog(survivors []spec.Host) {
 	stale := b.usedHosts()
 	b.prepareRejoin(stale)
 	b.stopMembers(stale)
-	b.add(step.Stage{Name: "recover", Pace: step.Serial}, task(b.lead, reason, hactl(b.lead, "recover", "--yes").does(step.RecoversEtcd)))
+	b.add(step.Stage{Name: "recover", Summary: "rebuild etcd from the data", Pace: step.Serial}, task(b.lead, reason, hactl(b.lead, "recover", "--yes").does(step.RecoversEtcd)))
 	b.rejoin(stale)
 }
 
@@ -257,7 +257,7 @@ func (b *builder) latest(survivors []spec.Host) spec.Host {
 	intact := where(survivors, func(h spec.Host) bool { return !b.Lost(h) && usable(h) })
 	if len(intact) > len(gone) {
 		b.fail(phases.CodeUnsafe.Fault("most members have their data, so etcd can regain its quorum", b.State.Unavailable,
-			"see what is wrong: hactl cluster status", "mend it: "+RepairCommand, "keep lost hosts in the file, and name them in --lost"))
+			"see what is wrong: hactl cluster status", "repair it: "+RepairCommand, "keep lost hosts in the file, and name them in --lost"))
 	}
 	for _, h := range where(survivors, func(h spec.Host) bool { return !usable(h) }) {
 		b.caveat("the data of " + h.Name + " is damaged, so writes that only the damaged members had are lost")
@@ -304,7 +304,7 @@ func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
 		b.fail(noControlPlane("etcd has a quorum, but no control plane is left"))
 	case b.State.Cluster == nil: // apply would send the user back here
 		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so there is nothing to recover, but no API server works", b.State.Unavailable,
-			"see what is wrong: hactl cluster status", "mend it: "+RepairCommand, "if certificates have expired: hactl cluster renew all"))
+			"see what is wrong: hactl cluster status", "repair it: "+RepairCommand, "if certificates have expired: hactl cluster renew all"))
 	case !b.hasBegun(from):
 		if len(b.options.Lost) > 0 {
 			apply += " --lost " + strings.Join(b.options.Lost, ",")

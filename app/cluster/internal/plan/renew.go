@@ -88,6 +88,9 @@ func (b *builder) renewCA(name string) {
 		b.renewEtcdHostsCA()
 	default:
 		b.roll("renew "+name, hasCA, hosts, func(h spec.Host) step.Step { return b.restart(h, "certs", "renew", name) })
+		if name == "ca" {
+			b.leaveBehind("the renewed CA", "hactl certs renew ca")
+		}
 	}
 }
 

@@ -31,7 +31,7 @@ func (b *builder) restore(from Snapshot, survivors []spec.Host) {
 		}
 		return []step.Step{stopNode(h)}
 	})...)
-	b.add(step.Stage{Name: "restore", Pace: step.Serial}, task(b.lead, "no control plane has data", b.restoreStep(from)))
+	b.add(step.Stage{Name: "restore", Summary: "restore the snapshot", Pace: step.Serial}, task(b.lead, "no control plane has data", b.restoreStep(from)))
 	b.add(step.Stage{Name: "clean up", Pace: step.Serial, OnFailure: step.CleanUp},
 		task(b.lead, "the snapshot has the cluster's keys", removeFile(b.lead, snapshotPath)))
 	b.rejoin(stale)

@@ -5,6 +5,7 @@ import (
 	"path"
 	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -13,6 +14,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/rotation"
+	"github.com/hactl/hactl/phases/shared/shell"
 )
 
 // CARotation holds the arguments of hactl certs rotate-ca.
@@ -112,7 +114,8 @@ func (b *builder) refuseListedKeys(r CARotation) {
 
 func (b *builder) noteUnlisted(r CARotation) {
 	if unlisted := b.unlisted(); len(unlisted) > 0 && slices.Contains(r.roles(), spec.Worker) {
-		b.note("each stage may stop for nodes that the file does not list: %s", report.Names(unlisted, report.Most))
+		b.Consequences = append(b.Consequences, "the run stops in each stage for nodes that the file does not list: "+report.Names(unlisted, report.Most)+
+			"; add them to the file first, or each time run for all of them: "+advice.On(advice.SomeHost, shell.Quote(append([]string{"hactl", "certs", "rotate-ca"}, r.flags()...)...)))
 	}
 }
 

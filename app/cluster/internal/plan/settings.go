@@ -95,7 +95,7 @@ func (b *builder) rollSettings(hosts []spec.Host) {
 			}
 			continue
 		}
-		list = append(list, task(h, "the file changes "+changesOf(b.Facts(h)), b.configureHost(h, b.Spec.Settings(h))))
+		list = append(list, task(h, "the file changes "+changesOf(b.Facts(h)), b.configureHost(h, b.Spec.Settings(h)).Changing(b.changesOfHost(h)...)))
 	}
 	if i := slices.IndexFunc(list, func(t step.Task) bool { return t.Role.IsNode() }); i >= 0 {
 		list[i].Canary = true
@@ -103,12 +103,18 @@ func (b *builder) rollSettings(hosts []spec.Host) {
 	b.add(step.Stage{Name: "settings", Pace: step.Rolling}, list...)
 }
 
+// NoSnapshots is the note for a cluster without backups.
+const NoSnapshots = "no snapshots are scheduled, so there is no backup; set snapshots in the file"
+
 // scheduleSnapshots gives the timer to all hosts that have the cluster's data or keys. It comes after
 // removals, so that the first run saves a snapshot if the latest has left with its host.
 func (b *builder) scheduleSnapshots() {
 	hosts := append(b.joined(spec.ControlPlane), b.Present(spec.Etcd)...)
-	list := tasks(where(hosts, func(h spec.Host) bool { return !h.Absent }), "it does not save snapshots as the file says", b.schedule)
+	list := tasks(where(hosts, func(h spec.Host) bool { return !h.Absent }), "the schedule differs from the file", b.schedule)
 	b.add(step.Stage{Name: "schedule snapshots", Pace: step.Serial}, list...)
+	if b.Spec.Snapshots == nil && b.Now().Status.Snapshots == nil && len(b.Stages) > 0 && !b.Spec.Keeps(spec.KeepSnapshots) {
+		b.caveat(NoSnapshots)
+	}
 	if s := b.Spec.Snapshots; s != nil && b.State.Cluster == nil && !slices.ContainsFunc(s.Save, func(flag string) bool { return strings.HasPrefix(flag, "--directory=s3:") }) {
 		b.caveat("the snapshots are on the hosts: copy them elsewhere, or name a bucket in snapshots.directory")
 	}
@@ -120,7 +126,8 @@ func (b *builder) schedule(h spec.Host) []step.Step {
 		if f.Files[SnapshotsFile] == "" || b.Spec.Keeps(spec.KeepSnapshots) { // a timer is then the user's own
 			return nil
 		}
-		return []step.Step{hactl(h, "etcd", "snapshot", "schedule", "disable").does(step.WritesFiles), removeFile(h, SnapshotsFile)}
+		disable := hactl(h, "etcd", "snapshot", "schedule", "disable").does(step.WritesFiles)
+		return []step.Step{disable.Changing(step.Change{Kind: step.Removes, What: "snapshots"}), removeFile(h, SnapshotsFile)}
 	}
 	flags := slices.Concat(s.Schedule, s.Save)
 	proxy, err := json.Marshal(b.Spec.Settings(h).Proxy) // which the service gets too
@@ -132,7 +139,7 @@ func (b *builder) schedule(h spec.Host) []step.Step {
 	}
 	// The mark comes last, because the command leaves the timer even if its first run fails.
 	return []step.Step{
-		hactl(h, "etcd", "snapshot", "schedule", "enable").does(step.WritesFiles).With(flags...),
+		hactl(h, "etcd", "snapshot", "schedule", "enable").does(step.WritesFiles).With(flags...).Changing(changeOfFlags("snapshots", f.Snapshots, flags)),
 		writeFile(h, SnapshotsFile, mark),
 	}
 }

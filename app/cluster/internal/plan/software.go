@@ -120,10 +120,6 @@ func (b *builder) updateFlannel() {
 	if c.Flannel == "" || want == "" || have == want && !c.FlannelUpdating {
 		return
 	}
-	if unready := Unready(c.Status); len(unready) > 0 && !c.FlannelUpdating {
-		b.skip("the update of flannel has to wait", unready[0], "bring these nodes back, or remove them")
-		return
-	}
 	s := hactl(b.lead, "node", "update", nodeinfo.Flannel+"="+want, "--max-unavailable", fmt.Sprint(b.Spec.MaxUnavailable)).
 		does(step.AffectsNetwork, step.NeedsRelease, step.VersionOf(nodeinfo.Flannel, want))
 	b.add(step.Stage{Name: "update flannel", Pace: step.Serial}, task(b.lead, "the cluster has flannel "+phases.Foreign(have), s))

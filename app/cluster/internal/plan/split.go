@@ -116,7 +116,7 @@ func (b *builder) rebuildSide(kept split.Side, losing []split.Side) {
 	if b.Facts(b.lead).ResumePending {
 		steps = append(steps, resumeNode(b.lead))
 	}
-	b.add(step.Stage{Name: "recover", Pace: step.Serial}, task(b.lead, "its data is kept", steps...))
+	b.add(step.Stage{Name: "recover", Summary: "rebuild etcd from the data", Pace: step.Serial}, task(b.lead, "its data is kept", steps...))
 	if kept.Quorum {
 		b.stopMembers(stale)
 	}

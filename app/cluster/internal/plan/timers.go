@@ -24,7 +24,7 @@ func (b *builder) scheduleRenewal() {
 		return
 	}
 	hosts := where(append(b.Present(spec.Etcd), b.joined(spec.ControlPlane, spec.Worker)...), func(h spec.Host) bool { return !h.Absent })
-	list := where(tasks(hosts, "it does not renew its certificates as the file says", b.renewal), func(t step.Task) bool { return len(t.Steps) > 0 })
+	list := where(tasks(hosts, "the renewal timer differs from the file", b.renewal), func(t step.Task) bool { return len(t.Steps) > 0 })
 	if len(list) > 0 && !b.blocked("the schedule of renewals") {
 		b.add(step.Stage{Name: "schedule renewal", Pace: step.Parallel}, list...)
 	}
@@ -46,7 +46,8 @@ func (b *builder) renewal(h spec.Host) (steps []step.Step) {
 	lacksTimer := h.Role == spec.Etcd && f.Files[RenewalTimer] == ""
 	lacksFlag := slices.ContainsFunc(flags, func(flag string) bool { return !slices.Contains(f.Renewal, flag) })
 	if lacksTimer || lacksFlag {
-		steps = append(steps, hactl(h, "certs", "auto", "enable").does(step.WritesFiles).With(flags...))
+		steps = append(steps, hactl(h, "certs", "auto", "enable").does(step.WritesFiles).With(flags...).
+			Changing(changeOfFlags("renewal timer", f.Renewal, flags).On(h.Name)))
 	}
 	return steps
 }

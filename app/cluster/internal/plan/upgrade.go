@@ -84,6 +84,7 @@ func (u *upgrader) follow(p upgrade.Plan) bool {
 	}
 	u.Notes = append(u.Notes, p.Warnings...)
 	for i, hop := range p.Path {
+		u.checkSkew(hop.Version)
 		tooOld := func(h spec.Host) bool {
 			return release.Older(u.kubelets[h.Name], u.version) && !kubeletunit.Fits(u.kubelets[h.Name], hop.Version)
 		}
@@ -155,6 +156,7 @@ func (u *upgrader) upgradeNode(h spec.Host) step.Step {
 // round runs a step on the lead, and lets all other nodes follow.
 func (u *upgrader) round(name, reason string, first step.Step) {
 	u.snapshot()
+	u.leaveBehind("the new version", "hactl upgrade node --kubelet")
 	follow := tasks(u.followers(spec.ControlPlane, spec.Worker), reason, func(h spec.Host) []step.Step {
 		return []step.Step{u.upgradeNode(h)}
 	})

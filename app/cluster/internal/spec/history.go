@@ -86,8 +86,9 @@ func (r *Record) differences(other *Record) (names []string) {
 	for name, same := range map[string]bool{
 		nodeinfo.PartProxy: sameJSON(a.Proxy, b.Proxy), nodeinfo.PartRegistries: sameJSON(a.Registries, b.Registries),
 		nodeinfo.PartSysctls: sameJSON(a.Sysctls, b.Sysctls), nodeinfo.PartModules: sameJSON(a.Modules, b.Modules),
-		nodeinfo.PartKubelet: sameJSON(r.Registrations, other.Registrations), KeepSnapshots: sameJSON(a.Snapshots, b.Snapshots),
-		"software": sameJSON(a.Software, b.Software), "charts": sameJSON(a.Charts, b.Charts),
+		nodeinfo.PartKubelet: sameJSON(r.Registrations, other.Registrations) && r.registersHostsAs(other),
+		KeepSnapshots:        sameJSON(a.Snapshots, b.Snapshots),
+		"software":           sameJSON(a.Software, b.Software), "charts": sameJSON(a.Charts, b.Charts),
 	} {
 		if !same {
 			names = append(names, name)
@@ -95,6 +96,22 @@ func (r *Record) differences(other *Record) (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// registersHostsAs reports whether the hosts that both records list have the same nodeRegistration.
+func (r *Record) registersHostsAs(other *Record) bool {
+	return !slices.ContainsFunc(r.Hosts.Hosts, func(h wire.Host) bool {
+		earlier, isListed := other.host(h.Name)
+		return isListed && !sameJSON(h.Node, earlier.Node)
+	})
+}
+
+func (r *Record) host(name string) (wire.Host, bool) {
+	i := slices.IndexFunc(r.Hosts.Hosts, func(h wire.Host) bool { return h.Name == name })
+	if i < 0 {
+		return wire.Host{}, false
+	}
+	return r.Hosts.Hosts[i], true
 }
 
 func sameJSON[T any](a, b T) bool {
@@ -125,6 +142,11 @@ func (r *Record) WithoutUnproven() (names []string) {
 			h.Snapshots = nil
 		case nodeinfo.PartKubelet:
 			r.Registrations = r.Before.Registrations
+			for i, host := range h.Hosts {
+				if earlier, isListed := r.Before.host(host.Name); isListed {
+					h.Hosts[i].Node = earlier.Node
+				}
+			}
 		case "software":
 			h.Software = before.Software
 		case "charts":

@@ -115,3 +115,11 @@ func (l *loader) checkRegistrations() {
 		}
 	}
 }
+
+// warnOfTwoMembers is for a file with more hosts than one, and no more safety.
+func (l *loader) warnOfTwoMembers() {
+	if len(l.Present(ControlPlane)) == 2 && l.Stacked() {
+		l.Warnings = append(l.Warnings, "with two control planes, neither may fail, because etcd needs a majority; use one or three")
+		l.Documents.Warnings = l.Warnings
+	}
+}

@@ -49,6 +49,7 @@ func (l *loader) load(data []byte) (*Spec, error) {
 	switch {
 	case l.Documents.Hosts != nil && l.Documents.Init != nil:
 		l.warnOfUnmatched()
+		l.warnOfTwoMembers()
 		l.takeDefaults()
 		l.checkRegistrations()
 		l.checkPlaneTaints()

@@ -39,6 +39,7 @@ func (l *loader) readSettings(w *wire.Hosts) {
 	}
 	l.checkURL("software.registryMirror", w.Software.RegistryMirror)
 	l.readVersions(w.Software)
+	l.HasMaxUnavailable = w.MaxUnavailable != nil
 	l.MaxUnavailable = l.scale(intstr.ValueOrDefault(w.MaxUnavailable, intstr.FromString("10%")))
 }
 

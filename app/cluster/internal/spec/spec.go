@@ -87,6 +87,8 @@ type Spec struct {
 	DrainChecks []DrainCheck
 	// MaxUnavailable is how many workers may be down at once; at least one.
 	MaxUnavailable int
+	// HasMaxUnavailable says that the file sets it.
+	HasMaxUnavailable bool
 
 	// Source is the name of the file in messages.
 	Source   string

@@ -20,6 +20,9 @@ type Plan struct {
 	restores     bool
 
 	Stages []Stage `json:"stages"`
+	// Changes say what the stages are for, and Cost what they do to the cluster. A plan without stages has neither.
+	Changes []Change `json:"changes,omitempty"`
+	Cost    *Cost    `json:"cost,omitempty"`
 	// Skipped is what the file asks for, but cannot be done now.
 	Skipped []phases.Finding `json:"skipped,omitempty"`
 	Notes   []string         `json:"notes,omitempty"`
@@ -52,6 +55,10 @@ type Plan struct {
 	Questions Questions `json:"-"`
 	// Suspects are the nodes with SuspectFile.
 	Suspects []string `json:"-"`
+	// BadWorkers were silent or not Ready before the run, through no fault of an earlier one.
+	BadWorkers []string `json:"-"`
+	// ClientsMayWait says that a restart may leave the endpoint without a server for a while.
+	ClientsMayWait bool `json:"-"`
 	// Regardless says that the run goes on whatever happens to applications.
 	Regardless bool `json:"-"`
 	// Rescues says that the run goes on without a worker or a load balancer that fails.
@@ -76,6 +83,8 @@ type Stage struct {
 	// Addon is set for a stage whose failure stops only the stages that have it in Needs.
 	Addon Addon   `json:"-"`
 	Needs []Addon `json:"-"`
+	// Summary is the line of the whole stage in the summary, if its steps have none.
+	Summary string `json:"-"`
 	// Prepares says that the stage gives the hosts hactl, their files and their software.
 	Prepares bool `json:"-"`
 	// KeyFile is where control planes keep the secret of a Staged CA rotation. Resumes says that
@@ -120,6 +129,8 @@ type Task struct {
 	// node or its workloads do not come back, or if that check or the one after a wave of workers fails.
 	Canary bool   `json:"-"`
 	Undo   []Step `json:"undo,omitempty"`
+	// Zone is that of the host's Node. A wave stays within one.
+	Zone string `json:"-"`
 	// Alone says that no other task shares a wave with this one.
 	Alone bool `json:"-"`
 	// TakeBack runs if the change is disproved on this host or on a later one.

@@ -25,6 +25,8 @@ type Step struct {
 	// DrainChecks are those that AwaitChecks runs.
 	DrainChecks []spec.DrainCheck `json:"drainChecks,omitempty"`
 
+	// Changes go into the summary of the plan.
+	Changes []Change `json:"-"`
 	// Input is the standard input of Command, or the content of Path. It may be secret.
 	Input []byte `json:"-"`
 	// Partial accepts a result with a failing exit code, because later steps do the rest.

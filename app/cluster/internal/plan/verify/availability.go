@@ -130,7 +130,8 @@ func (a *applications) checkCordons(stage step.Stage) *Violation {
 		comesBack := drain.Pending(&node) && slices.ContainsFunc(a.plan.Stages, func(s step.Stage) bool {
 			return slices.ContainsFunc(s.Tasks, func(t step.Task) bool { return t.Host == h.Name && t.Has(step.EvictsPods, step.Resumes) })
 		})
-		return a.Nodes[h.Name].Cordoned && !comesBack
+		isSpared := !a.Spec.HasMaxUnavailable && slices.Contains(a.plan.BadWorkers, h.Name)
+		return a.Nodes[h.Name].Cordoned && !comesBack && !isSpared
 	})
 	if len(cordoned) < a.Spec.MaxUnavailable {
 		return nil

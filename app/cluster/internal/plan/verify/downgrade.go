@@ -20,14 +20,37 @@ import (
 // downgrade is a change of one program to a lower version.
 type downgrade struct{ program, from, to string }
 
-// noteDowngrade records each program that a step takes to a lower version.
+// noteDowngrade records each program that a step takes to a lower version, and each new version for the summary.
 func (f *forecast) noteDowngrade(s step.Step) {
 	for _, e := range where(s.Effects, func(e step.Effect) bool { return e.Kind == step.SetsVersion }) {
 		d, lower := f.compareVersions(s.Host, e.Subject, cmp.Or(e.Version, f.version))
+		f.noteVersion(s.Host, e.Subject, d)
 		if lower && !slices.Contains(f.lowered[d], s.Host) {
 			f.lowered[d] = append(f.lowered[d], s.Host)
 		}
 	}
+}
+
+// noteVersion leaves out what follows from another line: the hosts of a new cluster, and the components of an upgrade.
+func (f *forecast) noteVersion(host, program string, d downgrade) {
+	c := step.Altered(program, phases.Foreign(d.from), d.to)
+	isWholeCluster := program == step.ProgramCluster || program == nodeinfo.Flannel || strings.HasPrefix(program, step.ProgramChart)
+	switch {
+	case d.from == d.to && program != step.ProgramHactl, program == step.ProgramAPIServer && f.version != f.Now().Version():
+		return
+	case !isWholeCluster && !f.Observed.Hosts[host].InService():
+		return
+	case !isWholeCluster:
+		c = c.On(host)
+	case program == step.ProgramCluster:
+		c.What = "kubernetesVersion"
+	case d.from == "":
+		c.Kind = step.Adds
+	}
+	if d.from == d.to {
+		c.From, c.To = "", "another build of "+d.to
+	}
+	step.AddChange(f.plan, c)
 }
 
 // compareVersions returns the change that a version means for a program of a host, and whether the

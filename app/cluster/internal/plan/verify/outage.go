@@ -82,6 +82,7 @@ func (f *forecast) checkOutage(s step.Step) *Violation {
 	switch {
 	case v.Answer == survival.Yes || v.Need == survival.Quorum: // checkQuorum and the node's command ask about that
 	case v.Fixed && !s.Has(step.Reboots):
+		f.plan.ClientsMayWait = true
 		f.note("only %s serves the endpoint, so clients have to wait if its API server restarts", s.Host)
 	case v.Need == survival.Serving && !s.Has(step.Reboots) && f.Intent.Rescues(): // a repair goes on with the other servers
 	case !f.refuses(v):
@@ -114,5 +115,6 @@ func (f *forecast) fixesOf(v survival.Verdict, more ...string) (fixes []string) 
 }
 
 func (f *forecast) warnOfEndpoint() {
+	f.plan.ClientsMayWait = true
 	f.note("hactl cannot see which hosts can serve the endpoint %s, so clients may lose the API", f.endpoint)
 }

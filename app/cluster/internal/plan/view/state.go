@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/drain"
 	"github.com/hactl/hactl/phases/upgrade"
 )
 
@@ -145,7 +146,7 @@ func (h *HostState) Serves() bool { return h.Joined() || h.Role == nodeinfo.Etcd
 
 // MayBeRebooted reports whether a host is silent, and is not a worker that no run has drained.
 func (s *State) MayBeRebooted(h spec.Host) bool {
-	undrained := h.Role == spec.Worker && s.Cluster != nil && !s.Cluster.Nodes[h.Name].Spec.Unschedulable
+	undrained := h.Role == spec.Worker && s.Cluster != nil && !drain.Pending(new(s.Cluster.Nodes[h.Name]))
 	return s.Silent[h.Name] != "" && !undrained
 }
 
@@ -156,3 +157,6 @@ func (h *HostState) Behind(c *config.Cluster) bool {
 
 // KubeletVersion returns the version that runs, or else the installed one.
 func (h *HostState) KubeletVersion() string { return cmp.Or(h.Kubelet.Running, h.Kubelet.Installed) }
+
+// Version returns that of the cluster's configuration, "" if it is not known.
+func (c *Cluster) Version() string { return cmp.Or(c.Config, &config.Cluster{}).Version }

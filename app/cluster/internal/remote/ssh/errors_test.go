@@ -45,3 +45,17 @@ func TestErrorsNameTheirCause(t *testing.T) {
 		})
 	}
 }
+
+func TestAJumpHostIsNamed(t *testing.T) {
+	refused := loginError(nil, "", "ssh: connect to host 10.0.0.2 port 22: Connection refused\nkex_exchange_identification: Connection closed by remote host\n")
+	for setting, want := range map[string]string{"bastion,second": "bastion", "admin@[10.0.0.2]:2222": "10.0.0.2", "[fd00::2]": "fd00::2"} {
+		err := atJumpHost("user root\nproxyjump "+setting+"\n", refused)
+		if jump, is := errors.AsType[*remote.JumpError](err); !is || jump.Host != want || !errors.Is(err, remote.ErrSilent) {
+			t.Errorf("%s: got %#v", setting, err)
+		}
+	}
+	behind := loginError(nil, "", "channel 0: open failed: connect failed: No route to host\n")
+	if _, is := errors.AsType[*remote.JumpError](atJumpHost("proxyjump bastion\n", behind)); is {
+		t.Error("a dead host behind it is blamed on the jump host")
+	}
+}

@@ -1,0 +1,119 @@
+package plan
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/kubeletunit"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// badWorkers returns the workers that are silent or not Ready, and that no run has left in that state.
+func (b *builder) badWorkers() []spec.Host {
+	someAreReady := slices.ContainsFunc(b.Now().Status.Nodes.Items, func(n health.Node) bool { return n.Ready })
+	return where(b.Spec.Present(spec.Worker), func(h spec.Host) bool {
+		node, isListed := b.Nodes[h.Name]
+		isBad := isListed && (!node.Ready && someAreReady || b.Silent(h))
+		f := cmp.Or(b.Observed.Hosts[h.Name], &view.HostState{})
+		isMarked := f.ResumePending || f.Files[nodeinfo.UpdateFile]+f.Files[UncheckedFile]+f.Files[SuspectFile] != ""
+		return isBad && !node.Drained && !node.Suspect && !isMarked
+	})
+}
+
+// rolled returns the workers that the plan disrupts in turn.
+func (b *builder) rolled() map[string]bool {
+	hosts := map[string]bool{}
+	for _, s := range b.Stages {
+		for _, t := range s.Tasks {
+			if s.Pace == step.Rolling && t.Role == spec.Worker {
+				hosts[t.Host] = true
+			}
+		}
+	}
+	return hosts
+}
+
+// spareBadWorkers returns the bad workers at which the run would stop, unless the user has named them.
+func (b *builder) spareBadWorkers() (aside []*verify.Violation) {
+	if !b.sparesBadWorkers || b.refused() {
+		return nil
+	}
+	rolled := b.rolled()
+	for _, h := range b.badWorkers() {
+		if rolled[h.Name] && !slices.Contains(b.options.Named, h.Name) {
+			aside = append(aside, verify.Violates(h.Name, "it was not Ready before this run", errors.New(phases.Foreign(b.Nodes[h.Name].Reason)),
+				"repair it: "+RepairCommand+" --limit "+h.Name, "a later run brings it up to date; to try it as it is, add: --limit "+h.Name))
+		}
+	}
+	return aside
+}
+
+// checkRoom refuses a plan that could only wait, because bad workers use up a maxUnavailable that the user has set.
+func (b *builder) checkRoom() {
+	bad := names(b.badWorkers())
+	b.BadWorkers = bad
+	if !b.Spec.HasMaxUnavailable || len(bad) < b.Spec.MaxUnavailable {
+		return
+	}
+	for name := range b.rolled() {
+		if b.Nodes[name].Ready {
+			b.fail(phases.CodeUnsafe.Fault(fmt.Sprintf("bad workers use up maxUnavailable, which is %d", b.Spec.MaxUnavailable),
+				errors.New("these do not answer, or are not Ready: "+report.Names(bad, report.Most)),
+				fmt.Sprintf("set maxUnavailable: %d, or remove the field", len(bad)+1), "or first repair them: "+RepairCommand))
+			return
+		}
+	}
+}
+
+// checkSkew refuses a version that the kubelet of a node which the plan does not reach would not work with.
+func (u *upgrader) checkSkew(version string) {
+	var behind []string
+	for _, n := range u.Now().Status.Nodes.Items {
+		_, isReached := u.kubelets[n.Name]
+		isOlder := exactVersion.MatchString(n.Version) && release.Older(n.Version, version)
+		if !isReached && !u.hostNamed(n.Name).Absent && isOlder && !kubeletunit.Fits(n.Version, version) {
+			behind = append(behind, n.Name+" ("+n.Version+")")
+		}
+	}
+	if len(behind) > 0 {
+		u.fail(phases.CodeUnsafe.Fault("the upgrade would leave kubelets too far behind "+version,
+			errors.New("this run does not reach "+report.Names(behind, report.Most)),
+			"first repair those nodes, or remove them", "or choose an earlier kubernetesVersion"))
+	}
+}
+
+// leaveBehind names the Nodes outside the file that a change does not reach, with the command that they need.
+func (b *builder) leaveBehind(change, command string) {
+	if unlisted := b.unlisted(); len(unlisted) > 0 {
+		b.caveat(fmt.Sprintf("%s does not reach %s, which the file does not list; for one after the other: %s",
+			change, phases.Foreign(report.Names(unlisted, report.Most)), advice.On(advice.SomeHost, command)))
+	}
+}
+
+// replaceOutdatedPods finishes the rollouts of hactl's DaemonSets that wait for bad nodes.
+func (b *builder) replaceOutdatedPods() {
+	var stalled string
+	for _, pods := range b.Now().Status.OutdatedPods {
+		what := phases.Foreign("the pods of " + pods.DaemonSet + " are outdated on " + report.Names(pods.Nodes, report.Most))
+		if pods.Stalled {
+			stalled = cmp.Or(stalled, what)
+		} else {
+			b.note("%s; Kubernetes is replacing them", what)
+		}
+	}
+	if stalled != "" && !b.blocked("the replacement of outdated pods") {
+		replace := hactl(b.lead, "upgrade", "node", "phase", "addon").does(step.AffectsPods)
+		b.add(step.Stage{Name: "replace outdated pods", Summary: "replace outdated pods of DaemonSets", Pace: step.Serial}, task(b.lead, stalled, replace))
+	}
+}

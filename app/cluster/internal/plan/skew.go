@@ -1,0 +1,64 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases/shared/kubeletunit"
+)
+
+// withSkew puts a version that fits no API server in the place of the guesses why a kubelet fails.
+func (d *Diagnosis) withSkew(h spec.Host, list []nodeinfo.Damage) []nodeinfo.Damage {
+	failsKubelet := func(damage nodeinfo.Damage) bool {
+		isOfKubelet := damage.Thing == config.KubeletUnit || slices.Contains(damage.Breaks, config.KubeletUnit)
+		return isOfKubelet && (damage.Condition == nodeinfo.Failing || damage.Condition == nodeinfo.Changed)
+	}
+	if skew, isSkewed := d.kubeletSkew(h); isSkewed && slices.ContainsFunc(list, failsKubelet) {
+		return append([]nodeinfo.Damage{skew}, slices.DeleteFunc(list, failsKubelet)...)
+	}
+	return list
+}
+
+func (d *Diagnosis) kubeletSkew(h spec.Host) (nodeinfo.Damage, bool) {
+	f := d.Hosts[h.Name]
+	installed := f.Kubelet.Installed
+	if !exactVersion.MatchString(installed) {
+		return nodeinfo.Damage{}, false
+	}
+	var server string
+	for _, plane := range d.serving(spec.ControlPlane) {
+		version := d.Hosts[plane.Name].APIServerVersion
+		if !exactVersion.MatchString(version) {
+			continue
+		}
+		if server = version; kubeletunit.Fits(installed, server) {
+			return nodeinfo.Damage{}, false
+		}
+	}
+	if server == "" {
+		return nodeinfo.Damage{}, false
+	}
+	how := "too old for"
+	if release.Older(server, installed) {
+		how = "newer than"
+	}
+	fixes := []nodeinfo.Action{nodeinfo.Operator.Run("", advice.On(h.Name, kubeletunit.HowToInstall(kubeletunit.OwnProgram, server)[0]))}
+	if f.Kubelet.Packaged {
+		fixes = nil
+		for _, command := range kubeletunit.HowToInstall("", server) {
+			fixes = append(fixes, nodeinfo.Say("on "+h.Name+", "+strings.Replace(command, "apt-get install", "apt-get install --allow-downgrades", 1)))
+		}
+	}
+	fixes = append(fixes, nodeinfo.Operator.Run("then", advice.On(h.Name, "systemctl restart kubelet")))
+	damage := nodeinfo.Damage{
+		Node: h.Name, Kind: nodeinfo.KindService, Thing: config.KubeletUnit, Condition: nodeinfo.Failing, Breaks: []string{nodeinfo.AnyPod},
+		Evidence: []string{"version skew: the kubelet " + installed + " is " + how + " the control plane's " + server},
+	}
+	damage.Fix, damage.Actions = nodeinfo.Split(fixes...)
+	return damage, true
+}

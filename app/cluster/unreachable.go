@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// unreachable returns the fault of a command to which no host has answered, otherwise nil. The operator's own
+// connection is then likelier to be broken than all hosts are, so it advises nothing that gives one up.
+func (in Input) unreachable(f *fleet.Fleet, code phases.Code) *phases.Fault {
+	tried := slices.DeleteFunc(slices.Clone(in.Spec.Hosts), func(h spec.Host) bool { return f.Silent[h.Name] == nil || h.Absent })
+	if len(f.Hosts) > 0 || len(tried) == 0 {
+		return nil
+	}
+	var causes []string
+	hosts := map[string][]string{}
+	for _, h := range tried {
+		cause := strings.NewReplacer(remote.ErrSilent.Error()+": ", "", "ssh: connect to host "+h.Address.String()+" ", "").Replace(f.Silent[h.Name].Error())
+		if hosts[cause] == nil {
+			causes = append(causes, cause)
+		}
+		hosts[cause] = append(hosts[cause], h.Name)
+	}
+	var why []error
+	for _, cause := range causes[:min(len(causes), mostNamed)] {
+		why = append(why, fmt.Errorf("%s (%s)", phases.Foreign(cause), report.Names(hosts[cause], mostNamed)))
+	}
+	what, login := fmt.Sprintf("cannot reach any of the %d hosts over SSH", len(tried)), []string{"ssh"}
+	if len(tried) == 1 {
+		what = "cannot reach " + tried[0].Name + " over SSH"
+	}
+	if file := in.Spec.SSH.ConfigFile; file != "" {
+		login = append(login, "-F", file)
+	}
+	if user := in.Spec.SSH.User; user != "" && !strings.Contains(tried[0].Destination, "@") {
+		login = append(login, "-l", user)
+	}
+	return code.Fault(what, errors.Join(why...),
+		"check the addresses in "+in.Spec.Source+" and your VPN; try: "+remote.Quote(append(login, tried[0].Destination, "true")...),
+		"if the link is only slow, raise ConnectTimeout in your SSH configuration")
+}
+
+func findingOf(f *phases.Fault) phases.Finding {
+	return phases.Finding{What: f.What, Why: f.Why.Error(), Fix: f.Fixes}
+}
