@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -38,7 +37,7 @@ func hasNoNewAlarm(t *testing.T, cp *nodes.Node, before map[string]int, except s
 	t.Logf("marked as NotReady: %v before, %v now", before, after)
 }
 
-// alarmLab is a cluster that has got fast failover while it ran.
+// alarmLab is a cluster with fast failover.
 type alarmLab struct{ *attended }
 
 // alarmWindow outlasts a change of the leader and the grace period, and evictionWindow also the pods' toleration.
@@ -47,36 +46,28 @@ const (
 	evictionWindow = 80 * time.Second
 )
 
-// TestNoFalseAlarm does to a cluster with fast failover what could make healthy Nodes look dead.
+// TestNoFalseAlarm turns fast failover on in a running cluster, and then does what could make healthy Nodes look dead.
 func TestNoFalseAlarm(t *testing.T) {
-	s := startAlarmLab(t, build.PatchBefore)
-	t.Run("BusyUpgrade", func(t *testing.T) {
-		s.besideBusyProcess(t, func() { s.upgrade(t) })
-		deployWeb(t, s.hosts[0], 4)
-	})
-	s.suffer(t)
-}
-
-// TestNoFalseAlarmOldest has the oldest version that gets DNS pods. It restarts everything instead of an upgrade.
-func TestNoFalseAlarmOldest(t *testing.T) {
-	s := startAlarmLab(t, "v1.34")
-	t.Run("BusyRestarts", func(t *testing.T) {
-		s.edit(t, "networking:", "apiServer: {extraArgs: [{name: event-ttl, value: 2h}]}\nnetworking:")
-		s.besideBusyProcess(t, func() { s.operate(t, "apply") })
-		deployWeb(t, s.hosts[0], 4)
-	})
-	s.suffer(t)
-}
-
-func startAlarmLab(t *testing.T, from build.Release) alarmLab {
-	s := alarmLab{startAttendedFrom(t, "alarms", from)}
+	s := alarmLab{startAttended(t, "alarms")}
 	s.makeFrugal(t)
 	s.change(t, "apply --skip-check")
+	s.turnOn(t)
+	s.suffer(t)
+}
+
+// TestNoFalseAlarmOldest has the oldest version that gets DNS pods, and the field from the start.
+func TestNoFalseAlarmOldest(t *testing.T) {
+	s := alarmLab{startAttendedWith(t, nodes.Options{Name: "alarms", From: "v1.34.0", To: "v1.34"})}
+	s.makeFrugal(t)
+	s.turnOn(t)
+	s.suffer(t)
+}
+
+func (s alarmLab) turnOn(t *testing.T) {
 	s.edit(t, "kind: HighAvailability\n", fastFailover)
 	s.change(t, "apply --skip-check")
 	must(t, s.hosts[2], "pgrep", "-f", "node-monitor-grace-period=30s")
 	kubectl(t, s.hosts[0], "-n", "kube-system", "rollout", "status", "daemonset/hactl-node-dns", "--timeout=2m")
-	return s
 }
 
 func (s alarmLab) besideBusyProcess(t *testing.T, do func()) {
@@ -89,6 +80,8 @@ func (s alarmLab) besideBusyProcess(t *testing.T, do func()) {
 }
 
 func (s alarmLab) suffer(t *testing.T) {
+	t.Run("BusyUpgrade", func(t *testing.T) { s.besideBusyProcess(t, func() { s.upgrade(t) }) })
+	deployWeb(t, s.hosts[0], 4)
 	t.Run("HolderDies", s.holderDies)
 	t.Run("ServerFreezes", s.serverFreezes)
 	t.Run("NoAPI", func(t *testing.T) {

@@ -61,10 +61,11 @@ func TestHostLoss(t *testing.T) {
 	measure := func(setting string, mostForPlane, mostForWorker time.Duration) {
 		leader, _, _ := strings.Cut(kubectl(t, f.Node("cp-1"), "-n", "kube-system", "get", "lease", "kube-controller-manager",
 			"-o", "jsonpath={.spec.holderIdentity}"), "_")
+		worker := kubectl(t, f.Node("cp-1"), "get", "pods", "-l", "app=alone", "-o", "jsonpath={.items[0].spec.nodeName}")
 		for _, c := range []struct {
 			host, title string
 			most        time.Duration
-		}{{leader, "The leading control plane", mostForPlane}, {"worker-2", "A worker", mostForWorker}} {
+		}{{leader, "The leading control plane", mostForPlane}, {worker, "A worker", mostForWorker}} {
 			loss := f.loseHost(t, f.Node(c.host))
 			loss.Title = c.title + " is lost, " + setting
 			losses = append(losses, loss)
@@ -103,7 +104,10 @@ func (f *fleetLab) loseHost(t *testing.T, lost *nodes.Node) timeline.Loss {
 	var status struct {
 		Losses []nodeinfo.HostLoss `json:"hostLosses"`
 	}
-	result(t, hactl(t, cp, "status", "--skip-diff", "-o", "json").stdout, &status)
+	result(t, hactl(t, cp, "status", "--timeout", "30s", "-o", "json").stdout, &status)
+	if t.Logf("status predicts %+v", status.Losses); status.Losses == nil {
+		t.Error("status has no prediction")
+	}
 	predicted := nodeinfo.HostLoss{API: nodeinfo.Unaffected, DNS: nodeinfo.Unaffected}
 	if at := slices.IndexFunc(status.Losses, func(l nodeinfo.HostLoss) bool { return l.Host == lost.Name() }); at >= 0 {
 		predicted = status.Losses[at]
@@ -146,6 +150,7 @@ func (f *fleetLab) loseHost(t *testing.T, lost *nodes.Node) timeline.Loss {
 
 	fatalIf(t, lost.Reconnect(t.Context()))
 	kubectl(t, cp, "wait", "--for=condition=Ready", "nodes", "--all", "--timeout=3m")
+	kubectl(t, cp, "wait", "--for=condition=Available", "deployment/alone", "--timeout=3m")
 	kubectl(t, cp, "-n", "kube-system", "wait", "--for=condition=Ready", "pods", "--all", "--timeout=3m")
 	return loss
 }

@@ -32,12 +32,13 @@ type attended struct {
 
 func startAttended(t *testing.T, name string) *attended {
 	t.Helper()
-	return startAttendedFrom(t, name, build.PatchBefore)
+	return startAttendedWith(t, nodes.Options{Name: name, From: build.PatchBefore})
 }
 
-func startAttendedFrom(t *testing.T, name string, from build.Release) *attended {
+func startAttendedWith(t *testing.T, o nodes.Options) *attended {
 	t.Helper()
-	f := startFleet(t, nodes.Options{Name: name, ControlPlanes: 3, Workers: 1, From: from}, "stacked")
+	o.ControlPlanes, o.Workers = 3, 1
+	f := startFleet(t, o, "stacked")
 	installCrictl(t, f.Lab)
 	f.edit(t, "podNetwork: flannel\n", "")
 	f.edit(t, "kind: Hosts\n", localMirror)

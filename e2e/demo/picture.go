@@ -70,7 +70,7 @@ func classOf(line string) string {
 	switch word, _, _ := strings.Cut(line, " "); word {
 	case "damage:":
 		return "bad"
-	case "mended:", "Checked":
+	case "fixed:", "Checked":
 		return "good"
 	}
 	return ""
