@@ -45,9 +45,10 @@ drainChecks:
     groups=$(kubectl -n rook-ceph exec deploy/rook-ceph-tools -- ceph pg stat)
     echo "$groups"
     echo "$groups" | grep -Eq '^[0-9]+ pgs: ([0-9]+ active\+clean(\+scrubbing|\+deep|\+snaptrim|\+snaptrim_wait)*(, )?)+;'
-# Not tested, only read from CloudNativePG's API. All instances are ready, and no switchover is under way.
+# Not tested, only read from CloudNativePG's API. All instances are ready or hibernated, and no switchover is under way.
 - name: cloudnativepg
   check: |
     columns=:.metadata.name,:.spec.instances,:.status.readyInstances,:.status.currentPrimary,:.status.targetPrimary
-    clusters=$(kubectl get clusters.postgresql.cnpg.io -A --no-headers -o custom-columns=$columns)
-    echo "$clusters" | awk 'NF && ($2 != $3 || $4 != $5) {print; bad = 1} END {exit bad}'
+    columns=$columns,':.metadata.annotations.cnpg\.io/hibernation'
+    clusters=$(kubectl get clusters.postgresql.cnpg.io -A --no-headers -o custom-columns="$columns")
+    echo "$clusters" | awk 'NF && $6 != "on" && ($2 != $3 || $4 != $5) {print; bad = 1} END {exit bad}'

@@ -1,4 +1,5 @@
 # A cluster with IPv6 alone. Further control planes would share the free address fd77::5.
+# GitHub and its registry may lack IPv6: the hosts then need NAT64, a mirror or a bundle.
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 kubernetesVersion: v1.37.1
