@@ -61,7 +61,7 @@ func TestBareMachines(t *testing.T) {
 // preparedState lists the files that a preparation writes, and when the runtime started.
 func preparedState(t *testing.T, n *nodes.Node) string {
 	t.Helper()
-	return must(t, n, "sh", "-c", `find /etc /opt /usr/local /var/lib/dpkg/status -path /etc/cni -prune -o ! -type d -printf '%p %T@\n' | sort
+	return must(t, n, "sh", "-c", `find /etc /opt /usr/local /var/lib/dpkg/status -path /etc/cni -prune -o -name .hactl-uploads -prune -o ! -type d -printf '%p %T@\n' | sort
 		systemctl show -p ActiveEnterTimestampMonotonic containerd kubelet`)
 }
 

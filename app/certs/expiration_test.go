@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -70,18 +71,21 @@ func TestCertsExpiration(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			apptest.Cluster(t, func(t *testing.T, w *apptest.World) {
 				issued(w, "/var/lib/kubelet/pki/kubelet-client-current.pem", "ca", certs.Leaf{CommonName: "system:node:cp-1", Usages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}})
-				first := w.Serve() // it has read the file before the change
+				// The server has read its file before the change. It is also asked for its loopback certificate.
+				early, dials := []net.Conn{w.Serve(), w.Serve()}, atomic.Int32{}
 				p := w.Ports()
 				p.DialTCP = func(_ context.Context, _, address string) (net.Conn, error) {
 					if address != "10.0.0.11:6443" || !w.Up.Load() {
 						return nil, apptest.RefusedDial()
 					}
-					return first, nil
+					return early[dials.Add(1)-1], nil
 				}
 				in := ExpirationInput{}
 				c.change(w, &in)
 				r, err := Expiration(t.Context(), &app.App{Ports: p}, in)
-				_ = first.Close()
+				for _, conn := range early {
+					_ = conn.Close()
+				}
 				if err != nil {
 					t.Fatal(app.Explain(err))
 				}
