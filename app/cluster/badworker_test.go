@@ -147,20 +147,21 @@ func upgradeBeside(s *site, hosts int) (nodesListed int) {
 
 // With -v, it logs the peak of the process's memory, which means something if this test runs alone.
 func TestFiveHundredHostsWithBadWorkers(t *testing.T) {
+	sizes := []int{50, 500}
 	if testing.Short() {
-		t.Skip("it takes a minute")
+		sizes = sizes[:1]
 	}
 	listed := map[int]int{}
-	for _, hosts := range []int{50, 500} {
+	for _, hosts := range sizes {
 		synctest.Test(t, func(t *testing.T) {
 			defer time.Sleep(time.Hour)
 			listed[hosts] = upgradeBeside(newSite(t, "stacked"), hosts)
 		})
 	}
 	t.Logf("Nodes that the API has sent: %v; peak of memory: %.0f MB", listed, peakMegabytes())
-	// A list of all Nodes for each worker would make it 100 times as many. Linear growth would be 10, and it is 19.
-	if listed[500] > 25*listed[50] {
-		t.Error("want at most 25 times as many for 500 hosts")
+	// A list of all Nodes for each worker would make it 100 times as many, and linear growth 10.
+	if listed[500] > 12*listed[50] {
+		t.Error("want at most 12 times as many for 500 hosts")
 	}
 }
 

@@ -34,7 +34,13 @@ func (x *executor) drainInTurn(ctx context.Context, wave []step.Task) (rest []st
 			rest = append(rest, t)
 			continue
 		}
-		if !x.steps(ctx, t, t.Steps[:at]) || x.drains.mustWait(t.Host, rest) || !x.steps(ctx, t, t.Steps[at:at+1]) {
+		if !x.steps(ctx, t, t.Steps[:at]) {
+			break
+		}
+		if x.drains.mustWait(t.Host, rest) { // ending the wave here would make waves narrow in large clusters
+			continue
+		}
+		if !x.steps(ctx, t, t.Steps[at:at+1]) {
 			break
 		}
 		t.Steps = t.Steps[at+1:]
