@@ -84,7 +84,8 @@ func (x *executor) checkBroken(ctx context.Context, s *health.Status, next step.
 	}
 	x.annotate(ctx, back, state.SuspectAnnotation+"-")
 	broken := x.brokenByRun(s)
-	if len(broken) == 0 || next.Role != spec.Worker || x.plan.Rescues || next.Has(step.RemovesNode) || slices.Contains(broken, next.Host) {
+	mayHelp := x.plan.Rescues || next.Has(step.RemovesNode) || slices.Contains(broken, next.Host)
+	if len(broken) == 0 || next.Role != spec.Worker || mayHelp {
 		return nil
 	}
 	return phases.CodeFailed.Fault("no further worker is changed",

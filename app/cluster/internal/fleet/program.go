@@ -26,7 +26,7 @@ const (
 	workersGrace = 15 * time.Second
 )
 
-// upload returns that of a build. It lies beside the installed one, because /tmp and /var may be mounted noexec.
+// upload says where a build of hactl is sent. It lies beside the installed program, because /tmp and /var may be mounted noexec.
 func (b Binary) upload() upload {
 	c := Cargo{Name: programName, SHA256: b.SHA256, Size: b.Size, Write: writerOf(b.Open), Compresses: true}
 	return upload{c, state.ProgramsDir, path.Join(state.ProgramsDir, b.SHA256), 0o755}

@@ -113,7 +113,10 @@ func (tr *traffic) giveTurns() {
 // begin waits for the transfer's turn, which it keeps over all attempts.
 func (t *transfer) begin(ctx context.Context, offset, size int64) error {
 	t.traffic.mu.Lock()
-	t.sent, t.size, t.meter, t.waits = offset, size, meter{}, !t.running
+	t.sent = offset
+	t.size = size
+	t.meter = meter{}
+	t.waits = !t.running
 	t.traffic.giveTurns()
 	waits := t.waits
 	t.traffic.mu.Unlock()
@@ -148,7 +151,9 @@ func (t *transfer) Write(p []byte) (int, error) {
 	tr.link.count(len(p), now)
 	var progress, notice string
 	if now.Sub(t.reported) >= time.Second {
-		t.reported, progress, notice = now, t.describe(now), tr.notice(t, now)
+		t.reported = now
+		progress = t.describe(now)
+		notice = tr.notice(t, now)
 	}
 	tr.mu.Unlock()
 	if notice != "" {

@@ -28,7 +28,8 @@ const (
 	// prints how much of the file has arrived, as it is and compressed; the latter is -1 without gzip.
 	findUpload = `mkdir -p "$0"; [ -O "$0" ] && [ ! -L "$0" ] || { echo "$0 does not belong to root" >&2; exit 1; }; chmod 700 "$0"; cd "$0"; ` +
 		`case $(openssl dgst -sha256 -r "$1" 2>/dev/null || sha256sum "$1" 2>/dev/null) in "$1"*) touch "$1"; echo kept; exit; esac; rm -f "$1"; ` +
-		`stat -c %s "$1.part" 2>/dev/null || echo 0; command -v gzip >/dev/null && { stat -c %s "$1.gz.part" 2>/dev/null || echo 0; } || echo -1`
+		`size() { stat -c %s "$1" 2>/dev/null || echo 0; }; ` +
+		`size "$1.part"; if command -v gzip >/dev/null; then size "$1.gz.part"; else echo -1; fi`
 	// receive writes its input to the part $0 from block $1 on. Once that has $2 bytes, it becomes the file $3 with
 	// the mode $4, if the sum is $5. The receiver of a lost connection may still run, and writes the same bytes.
 	receive = `umask 077; trap '' PIPE; dd of="$0" bs=65536 seek="$1" conv=notrunc status=none || { rm -f "$0"; exit 1; }; ` +
@@ -187,12 +188,15 @@ func (h *Host) continueUpload(ctx context.Context, u upload, t *transfer) (offse
 	if u.Size < block {
 		return 0, h.putWhole(ctx, u.Cargo, u.file, u.mode)
 	}
-	payload, part, offset := u.Cargo, u.SHA256+".part", has.plain
+	payload := u.Cargo
+	part := u.SHA256 + ".part"
+	offset = has.plain
 	if u.Compresses && has.gzipped >= 0 {
 		if payload, err = h.fleet.packed.of(u.Cargo); err != nil {
 			return 0, err
 		}
-		part, offset = u.SHA256+".gz.part", has.gzipped
+		part = u.SHA256 + ".gz.part"
+		offset = has.gzipped
 	}
 	offset = max(min(offset, payload.Size), 0) / block * block
 	if err := t.begin(ctx, offset, payload.Size); err != nil {

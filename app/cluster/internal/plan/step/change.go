@@ -68,7 +68,7 @@ type Cost struct {
 	API             Availability `json:"api,omitempty"`
 }
 
-// Availability is that of the API during a run. It is "" if there is no cluster yet.
+// Availability says whether the API works during a run. It is "" if there is no cluster yet.
 type Availability string
 
 // The availabilities.
