@@ -115,6 +115,7 @@ func Configure(ctx context.Context, a *app.App, in ConfigureInput, notify func(p
 		}
 		r.Disruptive = r.Disruptive || len(differences) > 0 && (p.Harmless == nil || !p.Harmless(ctx))
 	}
+	r.Values = maps.Clone(c.Values)
 	if r.Notes = slices.Clone(c.Notes); in.DryRun {
 		return r, nil
 	}
@@ -163,6 +164,17 @@ func flagNames(flags []string) (names []string) {
 	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
+// flagValue returns the values of a flag, with commas between them.
+func flagValue(flags []string, name string) string {
+	var values []string
+	for _, flag := range flags {
+		if value, found := strings.CutPrefix(flag, "--"+name+"="); found {
+			values = append(values, value)
+		}
+	}
+	return strings.Join(values, ",")
+}
+
 func (s *survey) joined() bool {
 	return !s.Unfinished && (s.Role == nodeinfo.ControlPlane || s.Role == nodeinfo.Worker)
 }
@@ -206,8 +218,11 @@ func (s *survey) kubeletPart(ctx context.Context, c *prepare.Configuration) prep
 		Name: nodeinfo.PartKubelet, Title: "change the kubelet's flags, and restart it",
 		Differences: func(ctx context.Context) (list []string, _ error) {
 			due, edited, err := change.Compare(ctx)
+			present := kubelet.ParseFlags(s.text(ctx, kubeletconf.FlagsFile))
 			for _, name := range due {
-				list = append(list, "the kubelet's --"+name)
+				setting := "the kubelet's --" + name
+				list = append(list, setting)
+				c.Values.Note(setting, flagValue(present, name), flagValue(change.Wanted, name))
 			}
 			for _, name := range edited {
 				c.Notes = append(c.Notes, "the kubelet's --"+name+" was changed manually, and stays; see there: hactl diff")

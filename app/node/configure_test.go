@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
@@ -32,6 +33,7 @@ func TestConfigureKubeletFlags(t *testing.T) {
 			}
 			return nil
 		})
+		var values nodeinfo.Values
 		configure := func(text string, want ...string) error {
 			t.Helper()
 			in, err := ReadSettings([]byte(text))
@@ -39,6 +41,9 @@ func TestConfigureKubeletFlags(t *testing.T) {
 			r, err := Configure(t.Context(), &app.App{Ports: w.Ports()}, in, apptest.Silent)
 			if err == nil && !cmp.Equal(strings.Join(want, ", "), strings.Join(r.Changes, ", ")) {
 				t.Errorf("%s changes %q, want %q", text, r.Changes, want)
+			}
+			if err == nil {
+				values = r.Values
 			}
 			return err
 		}
@@ -52,6 +57,9 @@ func TestConfigureKubeletFlags(t *testing.T) {
 
 		w.File(kubeletconf.FlagsFile, strings.Replace(joined, "--v=2", "--v=2 --manual=1", 1), 0o600)
 		must(t, configure("kubeletFlags: [--v=4]", "the kubelet's --other", "the kubelet's --v"))
+		if want := (nodeinfo.Values{"the kubelet's --other": {From: `a"b$c`}, "the kubelet's --v": {From: "2", To: "4"}}); !cmp.Equal(values, want) {
+			t.Errorf("the values are %v, want %v", values, want)
+		}
 		must(t, configure("kubeletFlags: [--v=4]"))
 		if got := flags(); !strings.Contains(got, "--manual=1 --v=4") || strings.Contains(got, "--other") {
 			t.Errorf("the flags are %s", got)

@@ -71,6 +71,8 @@ type Proxy struct {
 type Configured struct {
 	// Changes name the settings that differed, without their values.
 	Changes []string `json:"changes"`
+	// Values has the old and the new value of some of these changes, by the same names. It has no secrets.
+	Values Values `json:"values,omitempty"`
 	// Parts are the codes of the parts to which these settings belong, such as PartKubelet.
 	Parts []string `json:"parts,omitempty"`
 	// Disruptive says that one of them can affect running pods.

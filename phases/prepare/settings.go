@@ -31,6 +31,8 @@ type Configuration struct {
 	Record   SettingsRecord
 	// Notes name what differs, and is left alone.
 	Notes []string
+	// Values has the old and new values of the differences that have been found.
+	Values nodeinfo.Values
 }
 
 // SettingsRecord is the content of nodeinfo.SettingsFile: what may be undone. An entry is written
@@ -144,11 +146,25 @@ func (c *Configuration) proxyDifferences(ctx context.Context) ([]string, error) 
 	case foreign && own.text != "":
 		return nil, phases.CodeUnsafe.Fault(own.path+" has other settings already", nil, "remove that file")
 	case c.runtimeProxyDiffers(ctx):
-		return []string{"the proxy of containerd"}, nil
+		return c.proxyChange(ctx, "the proxy of containerd"), nil
 	case !foreign && have != own.text:
-		return []string{"the proxy"}, nil
+		return c.proxyChange(ctx, "the proxy"), nil
 	}
 	return nil, nil
+}
+
+// proxyChange notes the proxy's URLs, and returns the difference.
+func (c *Configuration) proxyChange(ctx context.Context, name string) []string {
+	urlOf := func(environ []string) string {
+		for _, variable := range environ {
+			if url, found := strings.CutPrefix(variable, "HTTPS_PROXY="); found {
+				return url
+			}
+		}
+		return ""
+	}
+	c.Values.Note(name, urlOf(proxyenv.Read(ctx, c.Host)), urlOf(ProxyEnviron(c.Settings.Proxy)))
+	return []string{name}
 }
 
 func (c *Configuration) applyProxy(ctx context.Context) error {

@@ -107,11 +107,14 @@ func (c *Configuration) sysctlDifferences(ctx context.Context) (list []string, _
 		}
 		if now != words(c.Settings.Sysctls[key]) {
 			list = append(list, "sysctl "+key)
+			c.Values.Note("sysctl "+key, now, words(c.Settings.Sysctls[key]))
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Record.Sysctls)) {
 		if _, wanted := c.Settings.Sysctls[key]; !wanted {
 			list = append(list, "sysctl "+key)
+			now, _ := c.readSysctl(ctx, key) // it may have gone with its module
+			c.Values.Note("sysctl "+key, now, c.Record.Sysctls[key])
 		}
 	}
 	if f := c.sysctlsFile(); len(list) == 0 && c.text(ctx, f.path) != f.text {

@@ -130,8 +130,20 @@ func (c *Configuration) registryDifferences(ctx context.Context) (list []string,
 		if !slices.Contains(list, name) {
 			list = append(list, name)
 		}
+		c.Values.Note(name, mirrorsIn(c.text(ctx, f.path)), mirrorsIn(f.text))
 	}
 	return list, err
+}
+
+var mirrorHeading = regexp.MustCompile(`(?m)^\[host\."([^"]+)"\]$`)
+
+// mirrorsIn returns the mirrors of a hosts.toml, with commas between them.
+func mirrorsIn(file string) string {
+	var mirrors []string
+	for _, heading := range mirrorHeading.FindAllStringSubmatch(file, -1) {
+		mirrors = append(mirrors, heading[1])
+	}
+	return strings.Join(mirrors, ",")
 }
 
 // loginsSince is the first containerd that gives a login in hosts.toml to a registry's token server

@@ -171,3 +171,29 @@ func TestFurtherPorts(t *testing.T) {
 		}
 	}
 }
+
+func TestDifferencesHaveTheirValues(t *testing.T) {
+	m := preparedMachine(t)
+	if _, err := m.configure(nodeinfo.Settings{Sysctls: map[string]string{"vm.swappiness": "1"}, RegistryMirror: "https://old.example"}); err != nil {
+		t.Fatal(err)
+	}
+	c := &Configuration{Task: &m.task, Settings: &nodeinfo.Settings{
+		Sysctls:        map[string]string{"vm.max_map_count": "262144"},
+		RegistryMirror: "https://new.example",
+		Proxy:          &nodeinfo.Proxy{URL: "http://proxy:3128"},
+	}}
+	err := c.Load(t.Context())
+	for _, p := range c.Parts() {
+		_, partErr := p.Differences(t.Context())
+		err = errors.Join(err, partErr)
+	}
+	want := nodeinfo.Values{
+		"sysctl vm.swappiness":    {From: "1", To: "60"},
+		"sysctl vm.max_map_count": {From: "60", To: "262144"},
+		"registry mirror":         {From: "https://old.example", To: "https://new.example"},
+		"the proxy of containerd": {To: "http://proxy:3128"},
+	}
+	if diff := cmp.Diff(want, c.Values); diff != "" || err != nil {
+		t.Errorf("%v; values (-want +got):\n%s", err, diff)
+	}
+}

@@ -100,6 +100,8 @@ func (p *process) configure() error {
 	note("sysctls", !maps.Equal(want.Sysctls, have.Sysctls), true)
 	note("registries", want.RegistryMirror != have.RegistryMirror || encode(want.Registries) != encode(have.Registries), false)
 	note(nodeinfo.PartKubelet, !slices.Equal(want.KubeletFlags, have.KubeletFlags), true)
+	r.Values.Note("the kubelet's flags", strings.Join(have.KubeletFlags, ","), strings.Join(want.KubeletFlags, ","))
+	r.Values.Note("registries", have.RegistryMirror, want.RegistryMirror)
 	r.OldPatches = p.Nodes[p.m.Hostname] != nil && want.PatchesDir != "" && want.PatchesDir != p.m.patches
 	if !p.has("--dry-run") {
 		want.CRISocket = have.CRISocket

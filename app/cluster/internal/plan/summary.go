@@ -2,7 +2,6 @@ package plan
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -10,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/rollout"
 )
@@ -159,35 +159,36 @@ func (b *builder) needsOutage() bool {
 	return refused
 }
 
-var (
-	// secretSetting matches the names of flags and fields whose values may be secret, and withLogin such values.
-	secretSetting = regexp.MustCompile(`(?i)secret|passw|token|credential|extraEnvs|header|api-?key|private`)
-	withLogin     = regexp.MustCompile(`://[^/]*@|[?;& ]\w+=`)
-	// settingNames shortens the paths of a comparison.
-	settingNames = strings.NewReplacer("kubeletConfiguration.", "kubelet ", "kubeProxyConfiguration.", "kube-proxy ", "highAvailability.", "", "].value", "]")
-)
+// settingNames shortens the paths of a comparison.
+var settingNames = strings.NewReplacer("kubeletConfiguration.", "kubelet ", "kubeProxyConfiguration.", "kube-proxy ", "highAvailability.", "", "].value", "]")
 
 // changesOfSettings returns the differences between two configurations, without the values that may be secret.
 func changesOfSettings(differences []rollout.Change) (list []step.Change) {
 	for _, d := range differences {
-		c := step.Altered(phases.Foreign(settingNames.Replace(d.Setting)), phases.Foreign(cmp.Or(d.From, unset)), phases.Foreign(cmp.Or(d.To, unset)))
-		isSwitch := slices.Contains([]string{"true", "false"}, cmp.Or(d.To, d.From))
-		if secretSetting.MatchString(d.Setting) && !isSwitch || withLogin.MatchString(d.From+"\n"+d.To) {
-			c.From, c.To = "", ""
-		}
-		list = append(list, c)
+		list = append(list, changeOfValue(settingNames.Replace(d.Setting), nodeinfo.Value{From: d.From, To: d.To}))
 	}
 	return list
 }
 
 const unset = "(default)"
 
-// changesOfHost returns those that node configure would make. Hosts report them without their values.
+func changeOfValue(setting string, v nodeinfo.Value) step.Change {
+	if v.MayBeSecret(setting) {
+		return step.Altered(phases.Foreign(setting), "", "")
+	}
+	return step.Altered(phases.Foreign(setting), phases.Foreign(cmp.Or(v.From, unset)), phases.Foreign(cmp.Or(v.To, unset)))
+}
+
+// changesOfHost returns the changes that node configure would make.
 func (b *builder) changesOfHost(h spec.Host) (list []step.Change) {
 	const most = 100
-	changes := b.Facts(h).Settings.Changes
-	for _, what := range changes[:min(len(changes), most)] {
-		list = append(list, step.Altered(phases.Foreign(what), "", "").On(h.Name))
+	settings := b.Facts(h).Settings
+	for _, what := range settings.Changes[:min(len(settings.Changes), most)] {
+		change := step.Altered(phases.Foreign(what), "", "")
+		if value, isKnown := settings.Values[what]; isKnown {
+			change = changeOfValue(what, value)
+		}
+		list = append(list, change.On(h.Name))
 	}
 	return list
 }
@@ -196,7 +197,7 @@ func (b *builder) changesOfHost(h spec.Host) (list []step.Change) {
 func changeOfFlags(what string, have, want []string) step.Change {
 	only := func(flags, others []string) string {
 		return phases.Foreign(strings.Join(where(flags, func(flag string) bool {
-			return !slices.Contains(others, flag) && strings.Contains(flag, "=") && !withLogin.MatchString(flag)
+			return !slices.Contains(others, flag) && strings.Contains(flag, "=") && !nodeinfo.MayHaveLogin(flag)
 		}), " "))
 	}
 	if len(have) == 0 { // the keys are long
