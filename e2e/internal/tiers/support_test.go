@@ -19,7 +19,7 @@ func TestSupportMatrixCallsLabOnlyWhatHasPassed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	claims := evidence.FindAllStringSubmatch(read(t, "docs/support.md"), -1)
+	claims := evidence.FindAllStringSubmatch(read(t, "e2e/COVERAGE.md"), -1)
 	if len(claims) == 0 {
 		t.Fatal("the page names no tests")
 	}
