@@ -7,12 +7,15 @@ import (
 	"io/fs"
 	"slices"
 	"strings"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/rotateca"
@@ -78,7 +81,7 @@ func (m *Machine) MayBegin(ctx context.Context, c Change, api kube.API) error {
 	if own, _ := nodefiles.Cluster(ctx, m.Host, ""); own != nil { // a damaged manifest must stay repairable
 		i.certDir = own.CertificatesDir
 	}
-	i.blocking = slices.DeleteFunc(state.Unfinished(ctx, m.Host, i.certDir), func(p state.Pending) bool {
+	i.blocking = slices.DeleteFunc(state.Unfinished(ctx, host.AsFiles(m.Host), i.certDir), func(p state.Pending) bool {
 		return !slices.Contains(p.Blocks, c.op())
 	})
 	for _, find := range c.waitsFor() {
@@ -176,4 +179,14 @@ func (i *inspection) behind(ctx context.Context, selector string) error {
 		return nil
 	}
 	return i.refuse("the change of the configuration", "it has not reached "+report.Names(names, report.Most), "run there: hactl node refresh")
+}
+
+// UnfinishedHints returns further fixes for a command that has ended with an exit code: how to end the operations
+// that may be the cause.
+func UnfinishedHints(ctx context.Context, files host.Files, command string, code phases.Code, began time.Time) []nodeinfo.Action {
+	refused := slices.Contains([]phases.Code{phases.CodeUsage, phases.CodePreflight, phases.CodeUnsafe}, code)
+	if !refused && code != phases.CodeFailed && code != phases.CodeTimeout {
+		return nil
+	}
+	return state.Hints(ctx, host.AsFiles(files), state.Failure{Command: command, Began: began, Refused: refused})
 }

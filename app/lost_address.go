@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/ownaddress"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -51,7 +52,7 @@ func (m *Machine) judgeAddress(ctx context.Context, named netip.Addr, certDir st
 	if len(names) == 0 {
 		return ownaddress.Judgement{Known: named}
 	}
-	return ownaddress.Host{Files: m.Host, Name: names[0], CertDir: certDir, Held: ownaddress.Held(prefixes)}.Judge(ctx, named)
+	return ownaddress.Host{Files: host.AsMachine(m.Host), Name: names[0], CertDir: certDir, Held: ownaddress.Held(prefixes)}.Judge(ctx, named)
 }
 
 // CheckOwnURL returns a *phases.Fault if the host of a URL is an address that the machine does not

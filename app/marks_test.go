@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/node"
 	"github.com/hactl/hactl/app/status"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/phases/port/host"
 )
 
 // TestEachMark gives a node each mark with a content that hactl cannot have written. Nothing may lose the mark or
@@ -74,7 +75,7 @@ func (w *pairWorld) survivesMark(mark string) {
 	kept := slices.ContainsFunc(w.Names(), func(name string) bool {
 		return strings.Contains(name, "before-repair") && path.Base(name) == path.Base(mark)
 	})
-	left := state.Unfinished(ctx, w.Host, "")
+	left := state.Unfinished(ctx, host.AsFiles(w.Host), "")
 	if len(left) > 0 || !kept && p.Operation != string(state.Maintenance) || !bytes.Equal(before, w.file(serverManifest)) {
 		t.Errorf("after %s for %s, this is left: %+v; the mark is kept: %v", p.Finish.Command, mark, left, kept)
 	}

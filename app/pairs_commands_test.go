@@ -26,7 +26,6 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
@@ -48,7 +47,7 @@ func (w *pairWorld) run(line string) (failure *app.Explanation, known bool) {
 			return nil, true
 		}
 		x := app.Explain(err)
-		for _, hint := range state.Hints(ctx, w.Host, "hactl "+prefix, x.Code, began) {
+		for _, hint := range app.UnfinishedHints(ctx, w.Host, "hactl "+prefix, x.Code, began) {
 			x.Fix = append(x.Fix, hint.String())
 		}
 		return &x, true

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/phases/port/host"
 )
 
 // addedFiles returns those of a later moment that are neither backups nor files of the user's.
@@ -70,7 +71,7 @@ func startsOf(t *testing.T, datastore string, first moment, op operation, seen m
 		rest, writes := op.lines, map[string]int{}
 		w.afterWrite = func() {
 			var marks []string
-			for _, p := range state.Unfinished(context.Background(), w.Host, "") {
+			for _, p := range state.Unfinished(context.Background(), host.AsFiles(w.Host), "") {
 				seen[p.Op], marks = true, append(marks, string(p.Op))
 			}
 			name := op.name + "-killed-in-" + strings.Join(slices.Compact(marks), "+") + w.stage(op)

@@ -16,11 +16,6 @@ const module = "github.com/hactl/hactl/"
 // leaves know nothing of phases.
 var leaves = []string{"certs", "etcd", "etcd/peer", "templates", "templates/staticpod", "templates/patch", "templates/loadbalancer", "config", "config/kubeadm"}
 
-// common are the rules that use cases, families and shared logic have in common. They lie just above the ports.
-var common = []string{
-	"internal/state", "internal/ownaddress", "internal/machinestate", "internal/holders", "internal/split", "internal/vrrp",
-}
-
 // groups are the packages with the use cases of a group of commands, and the
 // other groups that each of them uses.
 var groups = map[string][]string{
@@ -76,30 +71,14 @@ func mayImport(pkg, to string) (allowed, known bool) {
 	group := strings.HasPrefix(to, "app/")
 	uses, isGroup := groups[pkg]
 	switch {
-	case pkg == "internal/textfile", to == "internal/textfile": // below all others
-		return to == "internal/textfile", true
-	case pkg == "internal/nodeinfo", to == "internal/nodeinfo": // likewise
-		return to == "internal/nodeinfo", true
-	case strings.HasPrefix(pkg, "internal/release"), strings.HasPrefix(to, "internal/release"): // likewise
-		return strings.HasPrefix(to, "internal/release"), true
-	case pkg == "internal/failover", to == "internal/failover": // just above config
-		return to == "internal/failover" || to == "config" || to == "internal/release", true
-	case pkg == "internal/survival", to == "internal/survival": // likewise
-		return to == "internal/survival", true
+	case strings.HasPrefix(pkg, "internal/"): // the ground floor
+		return strings.HasPrefix(to, "internal/") || leaf, true
+	case strings.HasPrefix(to, "internal/"):
+		return true, true
 	case pkg == "phases/internal/outage": // shared logic that is not promised
-		return engine || port || shared || leaf || to == "internal/holders", true
-	case pkg == "internal/jobstatus", to == "internal/jobstatus": // likewise
-		return to == "internal/jobstatus", true
-	case pkg == "internal/kubevip", to == "internal/kubevip": // likewise
-		return to == "internal/kubevip", true
-	case pkg == "internal/mounts", to == "internal/mounts": // likewise
-		return to == "internal/mounts", true
-	case pkg == "internal/secret", to == "internal/secret": // likewise
-		return to == "internal/secret", true
-	case slices.Contains(common, pkg), strings.HasPrefix(pkg, "phases/internal/"):
-		return engine || port || leaf || slices.Contains(common, to), true
-	case slices.Contains(common, to):
-		return strings.HasPrefix(pkg, "app") || pkg == "cmd/cli" || strings.HasPrefix(pkg, "phases/") && !strings.HasPrefix(pkg, "phases/port/"), true
+		return engine || port || shared || leaf, true
+	case strings.HasPrefix(pkg, "phases/internal/"):
+		return engine || port || leaf, true
 	case strings.HasPrefix(to, "phases/internal/"):
 		return strings.HasPrefix(pkg, "phases/") && !strings.HasPrefix(pkg, "phases/port/"), true
 	case strings.HasPrefix(pkg, orchestrator):
@@ -133,8 +112,7 @@ func mayImport(pkg, to string) (allowed, known bool) {
 		return !strings.HasPrefix(to, "cmd") && !strings.HasPrefix(to, "e2e") && (!group || slices.Contains(uses, to)), true
 	case pkg == "phases", pkg == "certs", pkg == "etcd", pkg == "config":
 		return false, true
-	case pkg == "config/goldentest", pkg == "config/fuzztest", pkg == "internal/schematest", pkg == "internal/porttest",
-		pkg == "internal/lifetest", pkg == "internal/mistaketest", pkg == "internal/faulttest": // for tests only
+	case pkg == "config/goldentest", pkg == "config/fuzztest": // for tests only
 		return false, true
 	case pkg == "etcd/etcdtest", pkg == "etcd/peer":
 		return to == "etcd", true

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // Code is the exit code that an error asks for.
@@ -29,21 +29,10 @@ func (c Code) Fault(what string, why error, fixes ...string) *Fault {
 	return &Fault{What: what, Why: why, Fixes: fixes, Exit: c}
 }
 
-// foreignLimit is the number of characters of a text from outside that an error
-// shows.
-const foreignLimit = 200
-
 // Foreign returns a text that a server sent, for an error or a status: one line of
 // at most 200 characters. A longer text is cut, so that it cannot hide what hactl
 // itself says. It loses its middle, because the cause in a chain of errors comes last.
-func Foreign(text string) string {
-	runes := []rune(strings.Join(strings.Fields(text), " "))
-	if len(runes) > foreignLimit {
-		const tail = foreignLimit / 3
-		return string(runes[:foreignLimit-tail-1]) + "…" + string(runes[len(runes)-tail:])
-	}
-	return string(runes)
-}
+func Foreign(text string) string { return textfile.Foreign(text) }
 
 // Fault is an error that users can act on: what is wrong, why, and how to fix it.
 // Other error types can offer the same with methods Fix() []string and

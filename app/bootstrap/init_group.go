@@ -2,9 +2,11 @@ package bootstrap
 
 import (
 	"context"
+	"errors"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/internal/vrrp"
+	"github.com/hactl/hactl/phases"
 )
 
 // checkGroup refuses to found a VRRP group whose ID another one has. It does not delay a restore, nor
@@ -19,8 +21,8 @@ func checkGroup(ctx context.Context, m *app.Machine, in InitInput) error {
 		return nil
 	}
 	n := vrrp.Newcomer{Group: group, Device: lb.Interface, Own: in.Config.Local.Address, Setting: "loadBalancer.routerID (--virtual-router-id)"}
-	if fault := n.Check(ctx); fault != nil {
-		return fault
+	if c := n.Check(ctx); c != nil {
+		return phases.CodePreflight.Fault(c.What, errors.New(c.Why), c.Fix)
 	}
 	return nil
 }

@@ -8,13 +8,14 @@ import (
 	"github.com/hactl/hactl/internal/holders"
 	"github.com/hactl/hactl/internal/kubevip"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 )
 
 // checkKubeVIP warns if other control planes hold the endpoint with a static pod that this one lacks.
 func (j *joiner) checkKubeVIP(ctx context.Context, api kube.API) error {
 	c := j.config
-	if holders.Static(ctx, j.Host, c.Node.Name) != nil {
+	if holders.Static(ctx, host.AsFiles(j.Host), c.Node.Name) != nil {
 		return nil
 	}
 	others, _ := holders.List(ctx, api, j.Now()) // another check reports an API that fails

@@ -25,6 +25,7 @@ import (
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/maintenance"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/cnifiles"
 	"github.com/hactl/hactl/phases/shared/firewall"
 	"github.com/hactl/hactl/phases/shared/fitness"
@@ -134,7 +135,7 @@ func inspect(ctx context.Context, m *app.Machine) *survey {
 
 // readPending reads the unfinished operations. A mark that cannot be read is no problem that stops a command.
 func (s *survey) readPending(ctx context.Context, certDir string) {
-	s.pending = state.Unfinished(ctx, s.m.Host, certDir)
+	s.pending = state.Unfinished(ctx, host.AsFiles(s.m.Host), certDir)
 	for _, p := range s.pending {
 		s.Pending = append(s.Pending, p.Fact())
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/loadbalancer"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/prepare"
 	"github.com/hactl/hactl/phases/recovery"
 	"github.com/hactl/hactl/phases/repair"
@@ -77,7 +78,7 @@ func (s *survey) judgeAddress(ctx context.Context) {
 		return
 	}
 	prefixes, _ := s.m.Addresses() // without them, the manifests count
-	own := ownaddress.Host{Files: s.m.Host, Name: s.NodeName, CertDir: s.certDir, Held: ownaddress.Held(prefixes)}.Judge(ctx, named)
+	own := ownaddress.Host{Files: host.AsMachine(s.m.Host), Name: s.NodeName, CertDir: s.certDir, Held: ownaddress.Held(prefixes)}.Judge(ctx, named)
 	if own.Known != named {
 		s.Address, s.MovedByHand = own.Known.String(), own.ByHand
 	}
@@ -239,7 +240,7 @@ func (s *survey) readBalancer(ctx context.Context) {
 		if group := vrrp.Configured(data); group.Address.IsValid() {
 			lb.VirtualIP = group.Address.String()
 			lb.RouterID = group.ID
-			lb.RouterIDTaken = !lbfiles.OfNode(data) && vrrp.Complains(ctx, s.m.Host, group.ID, s.m.Now())
+			lb.RouterIDTaken = !lbfiles.OfNode(data) && vrrp.Complains(ctx, host.AsMachine(s.m.Host), group.ID, s.m.Now())
 		}
 		if p.Balances() {
 			lb.Installed, lb.Port = true, lbfiles.Port(data)

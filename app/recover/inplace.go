@@ -31,7 +31,7 @@ func restoreInPlace(ctx context.Context, m *app.Machine, in Input, content *snap
 	}
 	for {
 		// An interrupted run may have made its data from something else, so it is finished first.
-		resumes := state.Unfinished(ctx, m.Host, config.DefaultCertsDir).Of(state.Recovery) != nil
+		resumes := state.Unfinished(ctx, host.AsFiles(m.Host), config.DefaultCertsDir).Of(state.Recovery) != nil
 		r, err := recovering(ctx, m, in)
 		if err != nil {
 			return nil, err

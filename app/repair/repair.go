@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/repair"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -125,7 +126,7 @@ func (s *session) explainFailure(ctx context.Context) {
 }
 
 func (s *session) unfinished(ctx context.Context) state.List {
-	return state.Unfinished(ctx, s.m.Host, s.task.CertDir)
+	return state.Unfinished(ctx, host.AsFiles(s.m.Host), s.task.CertDir)
 }
 
 // nameUnfinished says how to end the operations that a repair leaves to their own commands. hactl cluster has

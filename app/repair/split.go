@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/repair"
 	"github.com/hactl/hactl/phases/shared/roster"
 )
@@ -28,7 +29,7 @@ func (s *session) checkOneEtcd(ctx context.Context) error {
 	defer func() { _ = hangUp() }()
 	_, err = cluster.Health(ctx)
 	if found := split.Of(err); found != nil {
-		return found.Fault(found.OnNodes()...)
+		return phases.CodeUnsafe.Fault(found.What(), found).With(found.OnNodes()...)
 	}
 	return nil
 }

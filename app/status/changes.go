@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/port/host"
 )
 
 // addChanges mentions the recorded files that have changed. If something fails, it also says what has changed on
@@ -31,7 +32,7 @@ func addChanges(ctx context.Context, a *app.App, in Input, began time.Time, s *h
 	if s.Healthy {
 		return
 	}
-	if r := machinestate.Examine(ctx, a.Host); len(r.Changes) > 0 {
+	if r := machinestate.Examine(ctx, host.AsMachine(a.Host)); len(r.Changes) > 0 {
 		s.Advise(nodeinfo.Say("on this machine, " + r.Summary(machinestate.Symptom{})))
 	}
 }

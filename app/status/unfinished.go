@@ -8,13 +8,14 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/port/host"
 )
 
 // addUnfinished names the operations that have not ended on this node, unless the status has its own words for
 // them. It names none while a command runs.
 func addUnfinished(ctx context.Context, m *app.Machine, s *health.Status) {
 	var advice []nodeinfo.Action
-	for _, p := range state.Unfinished(ctx, m.Host, "") {
+	for _, p := range state.Unfinished(ctx, host.AsFiles(m.Host), "") {
 		shown := p.Op == state.AddressChange || p.Op == state.CARotation && s.Rotation != nil
 		if a := p.Action().Under(p.What()); (!shown || p.Unreadable != "") && !slices.Contains(advice, a) {
 			advice = append(advice, a)

@@ -16,7 +16,6 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/cmd/render"
-	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -154,7 +153,7 @@ func (h *Program) withUnfinished(c *cobra.Command, x app.Explanation, began time
 	if h.App == nil || h.Kubeadm || strings.HasPrefix(c.CommandPath(), "hactl cluster") {
 		return x
 	}
-	for _, a := range state.Hints(c.Context(), h.App.Host, c.CommandPath(), x.Code, began) {
+	for _, a := range app.UnfinishedHints(c.Context(), h.App.Host, c.CommandPath(), x.Code, began) {
 		if !strings.Contains(strings.Join(x.Fix, "\n"), cmp.Or(a.Command, a.Text)) {
 			x.Fix, x.Actions = append(x.Fix, a.String()), append(x.Actions, a)
 		}

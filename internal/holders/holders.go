@@ -22,17 +22,24 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/utils/ptr"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/kubevip"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // PodsPath is where List asks for pods. Only a raw request can select those of one node.
 const PodsPath = "/api/v1/namespaces/kube-system/pods"
+
+// API is the part of a kube.API that this package reads.
+type API interface {
+	List(ctx context.Context, list runtime.Object, namespace, selector string) error
+	Raw(ctx context.Context, path string) ([]byte, error)
+}
 
 // KubeVIP is the kube-vip of one control plane, with what is needed to act on it.
 type KubeVIP struct {
@@ -44,7 +51,7 @@ type KubeVIP struct {
 
 // List returns the kube-vips that the API shows, by the names of their Nodes. The state of one whose
 // host is down is stale.
-func List(ctx context.Context, api kube.API, now time.Time) ([]KubeVIP, error) {
+func List(ctx context.Context, api API, now time.Time) ([]KubeVIP, error) {
 	nodes := &corev1.NodeList{}
 	if err := api.List(ctx, nodes, "", config.ControlPlaneRole); err != nil {
 		return nil, fmt.Errorf("list the control planes: %w", err)
@@ -64,7 +71,7 @@ func List(ctx context.Context, api kube.API, now time.Time) ([]KubeVIP, error) {
 	return list, markHolders(ctx, api, list)
 }
 
-func onNode(ctx context.Context, api kube.API, node string, now time.Time) (list []KubeVIP, err error) {
+func onNode(ctx context.Context, api API, node string, now time.Time) (list []KubeVIP, err error) {
 	query := url.Values{
 		"fieldSelector": {"spec.nodeName=" + node},
 		"labelSelector": {"component notin (etcd,kube-apiserver,kube-controller-manager,kube-scheduler),k8s-app notin (kube-proxy,kube-dns)"},
@@ -84,7 +91,7 @@ func onNode(ctx context.Context, api kube.API, node string, now time.Time) (list
 		}
 		k := describe(instance, &pod)
 		k.Node = node
-		k.setState(instance.State(&pod, now))
+		k.SetState(instance.State(&pod, now))
 		list = append(list, k)
 	}
 	return list, err
@@ -92,11 +99,11 @@ func onNode(ctx context.Context, api kube.API, node string, now time.Time) (list
 
 func describe(instance *kubevip.Instance, pod *corev1.Pod) KubeVIP {
 	k := KubeVIP{Lease: instance.Lease, Pod: pod}
-	k.Container = phases.Foreign(instance.Container)
+	k.Container = textfile.Foreign(instance.Container)
 	k.Addresses = slices.DeleteFunc(instance.Addresses, func(a string) bool { return !isHost(a) })
 	k.HandoverSeconds = int(math.Ceil(instance.Lease.Handover().Seconds()))
 	if owner := metav1.GetControllerOf(pod); owner != nil && owner.Kind == "DaemonSet" {
-		k.DaemonSet = phases.Foreign(owner.Name)
+		k.DaemonSet = textfile.Foreign(owner.Name)
 	}
 	return k
 }
@@ -108,12 +115,13 @@ func isHost(name string) bool {
 	return len(validation.IsDNS1123Subdomain(name)) == 0
 }
 
-func (k *KubeVIP) setState(s kubevip.State) {
+// SetState records what the pod or its containers show.
+func (k *KubeVIP) SetState(s kubevip.State) {
 	k.State = string(s)
 	k.Works = s.Works()
 }
 
-func markHolders(ctx context.Context, api kube.API, list []KubeVIP) error {
+func markHolders(ctx context.Context, api API, list []KubeVIP) error {
 	holders := map[kubevip.Lease]string{}
 	for i := range list {
 		k := &list[i]
@@ -136,15 +144,17 @@ func markHolders(ctx context.Context, api kube.API, list []KubeVIP) error {
 
 // Holder returns the name in a Lease, which is "" if the Lease was released. That name comes from outside.
 // The error satisfies apierrors.IsNotFound if the Lease does not exist.
-func Holder(ctx context.Context, api kube.API, lease kubevip.Lease) (string, error) {
-	l := &coordinationv1.Lease{ObjectMeta: metav1.ObjectMeta{Namespace: lease.Namespace, Name: lease.Name}}
-	if err := api.Get(ctx, l); err != nil {
+func Holder(ctx context.Context, api API, lease kubevip.Lease) (string, error) {
+	leases := &coordinationv1.LeaseList{}
+	if err := api.List(ctx, leases, lease.Namespace, ""); err != nil {
 		return "", fmt.Errorf("read the Lease of %s: %w", kubevip.Name, err)
 	}
-	if l.Spec.HolderIdentity == nil {
-		return "", nil
+	for _, l := range leases.Items {
+		if l.Name == lease.Name {
+			return ptr.Deref(l.Spec.HolderIdentity, ""), nil
+		}
 	}
-	return *l.Spec.HolderIdentity, nil
+	return "", fmt.Errorf("read the Lease of %s: %w", kubevip.Name, apierrors.NewNotFound(coordinationv1.Resource("leases"), lease.Name))
 }
 
 // Names reports whether the holder of a Lease is this host. Either name may lack the domain of the other.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // How says in which way a thing differs.
@@ -223,7 +223,7 @@ func Ranked(list []Change, s Symptom) []Change {
 
 // String describes a change since a record, in one line.
 func (c Change) String() string {
-	thing, was, is := phases.Foreign(c.Thing), phases.Foreign(c.Was), phases.Foreign(c.Is)
+	thing, was, is := textfile.Foreign(c.Thing), textfile.Foreign(c.Was), textfile.Foreign(c.Is)
 	switch {
 	case c.Area == Capacity:
 		return thing + " is " + is
@@ -237,7 +237,7 @@ func (c Change) String() string {
 
 // besideOthers describes a result of CompareHosts.
 func (c Change) besideOthers() string {
-	thing, was, is := phases.Foreign(c.Thing), phases.Foreign(c.Was), phases.Foreign(c.Is)
+	thing, was, is := textfile.Foreign(c.Thing), textfile.Foreign(c.Was), textfile.Foreign(c.Is)
 	switch {
 	case c.Area == Capacity:
 		return c.String()

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/ports"
 )
 
 const (
@@ -34,7 +34,7 @@ type record struct {
 func Earlier(file string) string { return path.Join(path.Dir(file), "earlier", path.Base(file)) }
 
 // readRecord returns the zero value for a record that is missing, damaged or of a later format.
-func readRecord(ctx context.Context, files host.Files, file string) (r record) {
+func readRecord(ctx context.Context, files ports.Files, file string) (r record) {
 	data, _ := files.ReadHead(ctx, file, recordLimit)
 	if json.Unmarshal(data, &r) != nil || r.Format != recordFormat || len(r.State) == 0 {
 		return record{}
@@ -43,7 +43,7 @@ func readRecord(ctx context.Context, files host.Files, file string) (r record) {
 }
 
 // IsRecorded reports whether the check has ever passed on a machine.
-func IsRecorded(ctx context.Context, files host.Files) bool {
+func IsRecorded(ctx context.Context, files ports.Files) bool {
 	_, err := files.Stat(ctx, File)
 	return err == nil
 }
@@ -51,7 +51,7 @@ func IsRecorded(ctx context.Context, files host.Files) bool {
 // Remember records the present state of a machine on which the check has just passed, and keeps the record
 // before it. It returns what has changed since that one, and writes nothing if nothing has.
 // It sends one query to name servers that are new.
-func Remember(ctx context.Context, h host.Host, dial Dial, now time.Time) ([]Change, error) {
+func Remember(ctx context.Context, h ports.Machine, dial Dial, now time.Time) ([]Change, error) {
 	old := readRecord(ctx, h, File)
 	next := record{Format: recordFormat, Seen: now.UTC(), NameServers: nameServers(ctx, h), Answered: old.Answered}
 	var asking sync.WaitGroup

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // Report says what has changed on a host since the check passed there.
@@ -30,7 +30,7 @@ type Report struct {
 }
 
 // Examine compares a machine with its record. It changes nothing.
-func Examine(ctx context.Context, h host.Host) *Report {
+func Examine(ctx context.Context, h ports.Machine) *Report {
 	last, earlier := readRecord(ctx, h, File), readRecord(ctx, h, Earlier(File))
 	if last.State == nil {
 		last, earlier = earlier, record{}
@@ -72,7 +72,7 @@ func Lines(changes []Change, describe func(Change) string) (lines []string) {
 // first returns the first lines that a host has sent, each as one short line.
 func first(lines []string) (short []string) {
 	for _, line := range lines[:min(len(lines), MostLines+1)] {
-		short = append(short, phases.Foreign(line))
+		short = append(short, textfile.Foreign(line))
 	}
 	return short
 }
@@ -112,7 +112,7 @@ func (r *Report) Summary(s Symptom) string {
 		unchanged = append(unchanged, string(area))
 	}
 	if len(unchanged) > 0 {
-		lines = append(lines, "unchanged: "+phases.Foreign(strings.Join(unchanged, ", ")))
+		lines = append(lines, "unchanged: "+textfile.Foreign(strings.Join(unchanged, ", ")))
 	}
 	if len(r.Earlier) > 0 && len(r.Files)+len(Likely(r.Changes)) == 0 {
 		lines = append(append(lines, "what had changed before that check:"), first(r.Earlier)...)

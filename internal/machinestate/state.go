@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/ports"
 )
 
 // Area is a part of a machine that is read as a whole.
@@ -57,10 +57,10 @@ const (
 )
 
 // reader reads one machine. Its methods for areas return nil if they cannot.
-type reader struct{ host host.Host }
+type reader struct{ host ports.Machine }
 
 // Read returns the present state of a machine. It changes nothing.
-func Read(ctx context.Context, h host.Host) State {
+func Read(ctx context.Context, h ports.Machine) State {
 	ctx, cancel := context.WithTimeout(ctx, readLimit)
 	defer cancel()
 	r, state := reader{h}, State{}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hactl/hactl/internal/faulttest"
 	"github.com/hactl/hactl/internal/machinestate"
+	"github.com/hactl/hactl/phases/port/host"
 )
 
 func TestSeededFaultsComeFirst(t *testing.T) {
@@ -53,7 +54,7 @@ func TestPodsChangeNothing(t *testing.T) {
 	m.live()
 	m.add(addresses, `2: eth0    inet 10.0.0.100/24 scope global secondary eth0\       valid_lft forever preferred_lft forever`)
 	m.add(routes, "local 10.0.0.100 dev eth0 table local proto kernel scope host src 10.0.0.21")
-	if r := machinestate.Examine(t.Context(), m.host); r.Differs() {
+	if r := machinestate.Examine(t.Context(), host.AsMachine(m.host)); r.Differs() {
 		t.Errorf("changed: %v", r.Changes)
 	}
 	m.remember() // with the new module
@@ -69,7 +70,7 @@ func TestOnlyPodsMissTheBridge(t *testing.T) {
 	for _, list := range []string{links, addresses, routes} {
 		m.edit(list, `^.*cni0.*\n`, "")
 	}
-	if r := machinestate.Examine(t.Context(), m.host); r.Differs() {
+	if r := machinestate.Examine(t.Context(), host.AsMachine(m.host)); r.Differs() {
 		t.Errorf("changed on a node without pods: %v", r.Changes)
 	}
 	m.live()
@@ -82,7 +83,7 @@ func TestHarmlessChangesAreNotLikely(t *testing.T) {
 	m := newMachine(t)
 	m.remember()
 	m.drift()
-	r := machinestate.Examine(t.Context(), m.host)
+	r := machinestate.Examine(t.Context(), host.AsMachine(m.host))
 	if likely := machinestate.Likely(r.Changes); len(likely) > 0 || !slices.Contains(m.summary(), "the kernel is 6.12.9, and was 6.12.1") {
 		t.Errorf("likely: %q; all: %q", likely, m.summary())
 	}
@@ -92,7 +93,7 @@ func TestUnreadIsNotGone(t *testing.T) {
 	m := newMachine(t)
 	m.remember()
 	m.host.Handle(rules, func([]string) ([]byte, error) { return nil, errors.New("another program holds the lock") })
-	if r := machinestate.Examine(t.Context(), m.host); r.Differs() || slices.Contains(r.Unchanged, machinestate.IPTables) {
+	if r := machinestate.Examine(t.Context(), host.AsMachine(m.host)); r.Differs() || slices.Contains(r.Unchanged, machinestate.IPTables) {
 		t.Errorf("changed: %v; unchanged: %v", r.Changes, r.Unchanged)
 	}
 }
@@ -153,7 +154,7 @@ func TestWithoutARecordOtherHostsCount(t *testing.T) {
 		if number == "1" {
 			m.run("ip link set eth0 mtu 1400")
 		}
-		states = append(states, machinestate.Read(t.Context(), m.host))
+		states = append(states, machinestate.Read(t.Context(), host.AsMachine(m.host)))
 	}
 	got := (&machinestate.Report{State: states[0]}).SummaryBeside("b, c", states[1:], machinestate.Symptom{})
 	if diff := cmp.Diff([]string{"the MTU of eth0 is 1400, and there it is 1500"}, strings.Split(got, "\n")[1:]); diff != "" {
@@ -186,12 +187,12 @@ func TestLostNameServers(t *testing.T) {
 				}()
 				return client, nil
 			}
-			if _, err := machinestate.Remember(t.Context(), m.host, dial, time.Now()); err != nil {
+			if _, err := machinestate.Remember(t.Context(), host.AsMachine(m.host), dial, time.Now()); err != nil {
 				t.Fatal(err)
 			}
 			m.set("/etc/resolv.conf", "nameserver "+c.next)
 			asked = nil
-			former, _ := machinestate.LostNameServers(t.Context(), m.host, dial)
+			former, _ := machinestate.LostNameServers(t.Context(), host.AsMachine(m.host), dial)
 			if former != nil != c.lost || slices.Contains(asked, "10.0.0.2:53") {
 				t.Errorf("%s: lost %v after asking %v", name, former, asked)
 			}

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/mounts"
+	"github.com/hactl/hactl/internal/ports"
 	"github.com/hactl/hactl/internal/secret"
-	"github.com/hactl/hactl/phases/port/host"
 )
 
 const theMount = "the mount "
@@ -67,7 +67,7 @@ func isUsed(point string) bool {
 }
 
 // ChangedMounts returns, by mount point, how the mounts that a node uses differ from the record.
-func ChangedMounts(ctx context.Context, h host.Host) map[string]Change {
+func ChangedMounts(ctx context.Context, h ports.Machine) map[string]Change {
 	changed := map[string]Change{}
 	present := reader{h}.mounts(ctx)
 	if present == nil {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/ports"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -28,7 +28,7 @@ type Judgement struct {
 
 // Host is a control plane or an etcd host.
 type Host struct {
-	Files host.Files
+	Files ports.Machine
 	// Name is the name of its Node or its member. A certificate without it is of another host, and proves nothing.
 	Name, CertDir string
 	// Held are the addresses that the machine has.

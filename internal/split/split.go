@@ -10,11 +10,11 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // Symptom is the code of the finding about a split.
-const Symptom phases.Symptom = "etcd-split"
+const Symptom = "etcd-split"
 
 // Side is one of the clusters.
 type Side struct {
@@ -94,7 +94,7 @@ func (s *Split) Error() string {
 			state = "it accepts writes"
 		}
 		lines = append(lines, fmt.Sprintf("%s: cluster ID %s, with %d of the %d original members; %s",
-			side.Names(), phases.Foreign(side.ClusterID), len(side.Hosts), s.Members, state))
+			side.Names(), textfile.Foreign(side.ClusterID), len(side.Hosts), s.Members, state))
 	}
 	return strings.Join(lines, "\n")
 }
@@ -116,16 +116,6 @@ func (s *Split) Choices(keep func(Side) nodeinfo.Action) (list []nodeinfo.Action
 		list = append(list, keep(side).Under(heading))
 	}
 	return list
-}
-
-// Finding returns the split with some fixes.
-func (s *Split) Finding(fixes ...nodeinfo.Action) phases.Finding {
-	return phases.Finding{Code: Symptom, What: s.What(), Why: s.Error()}.With(fixes...)
-}
-
-// Fault returns the refusal of a command that needs a single cluster.
-func (s *Split) Fault(fixes ...nodeinfo.Action) *phases.Fault {
-	return phases.CodeUnsafe.Fault(s.What(), s).With(fixes...)
 }
 
 // OnNodes returns the advice of a node command.

@@ -7,7 +7,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/ports"
 )
 
 // Kind says where an item is stored.
@@ -79,7 +79,7 @@ func matchesAny(patterns []string, name string) bool {
 const reloaded = ReplacingDir + "/*.previous"
 
 // Leftovers returns the files of a machine that a reset removes because the table says so.
-func Leftovers(ctx context.Context, files host.Files) (list []string) {
+func Leftovers(ctx context.Context, files ports.Files) (list []string) {
 	r := &reader{ctx: ctx, files: files}
 	for _, item := range Items() {
 		if item.Kind != File || item.Reset != Remove {

@@ -13,8 +13,8 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/internal/ports"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // markLimit is the size of the largest mark or copy that is read, in bytes.
@@ -38,7 +38,7 @@ type List []Pending
 
 // Unfinished reads the marks of a host whose certificates are in certDir; "" is the usual directory. It leaves
 // out the marks that the caller may not read.
-func Unfinished(ctx context.Context, files host.Files, certDir string) (list List) {
+func Unfinished(ctx context.Context, files ports.Files, certDir string) (list List) {
 	r := &reader{ctx: ctx, files: files}
 	for _, item := range Items() {
 		if item.Kind != File || item.Marks == "" {
@@ -95,23 +95,27 @@ func (list List) Changing() bool {
 	return slices.ContainsFunc(list, func(p Pending) bool { return p.Stopped || len(p.Touches) > 0 && p.Op != CARotation })
 }
 
-// Hints returns further fixes for a command that has failed on a host with an exit code: to end the operations that were
-// unfinished before it began, and to repair a node that its own operation only waits for.
-func Hints(ctx context.Context, files host.Files, command string, code phases.Code, began time.Time) (fixes []nodeinfo.Action) {
+// Failure is a command that has failed on a host.
+type Failure struct {
+	Command string
+	Began   time.Time
+	// Refused says that it has stopped before it changed anything.
+	Refused bool
+}
+
+// Hints returns further fixes for a failure: to end the operations that were unfinished before it began, and to repair
+// a node that its own operation only waits for.
+func Hints(ctx context.Context, files ports.Files, failed Failure) (fixes []nodeinfo.Action) {
 	r := &reader{ctx: ctx, files: files}
-	refused := slices.Contains([]phases.Code{phases.CodeUsage, phases.CodePreflight, phases.CodeUnsafe}, code)
-	if !refused && code != phases.CodeFailed && code != phases.CodeTimeout {
-		return nil
-	}
 	for _, p := range Unfinished(ctx, files, "") {
-		if refused && p.Op == CARotation { // it can last for days, and the commands that wait for it say so
+		if failed.Refused && p.Op == CARotation { // it can last for days, and the commands that wait for it say so
 			continue
 		}
-		mayBeCause := p.isOtherThan(command) || p.Unreadable != "" || p.Copy != nil // the same command may have been for another file
-		if mayBeCause && p.Finish != applyCommand && !r.written(p.Mark).After(began) {
+		mayBeCause := p.isOtherThan(failed.Command) || p.Unreadable != "" || p.Copy != nil // the same command may have been for another file
+		if mayBeCause && p.Finish != applyCommand && !r.written(p.Mark).After(failed.Began) {
 			fixes = append(fixes, p.Action().Under(p.What()))
 		}
-		if waitsForNode := p.Op == Maintenance || p.Op == AddressChange; waitsForNode && !mayBeCause && !refused {
+		if waitsForNode := p.Op == Maintenance || p.Op == AddressChange; waitsForNode && !mayBeCause && !failed.Refused {
 			fixes = append(fixes, nodeinfo.Here.Run("if something on this host is broken", repairCommand))
 		}
 	}
@@ -158,15 +162,15 @@ func (p Pending) Fact() nodeinfo.Pending {
 func Describe(p nodeinfo.Pending) string {
 	title := Op(p.Operation).Rule().Title
 	if p.Unreadable != "" {
-		return phases.Foreign(p.Mark + ", the mark of " + title + ", " + p.Unreadable)
+		return textfile.Foreign(p.Mark + ", the mark of " + title + ", " + p.Unreadable)
 	}
-	return phases.Foreign(title + " is not finished")
+	return textfile.Foreign(title + " is not finished")
 }
 
 // reader reads the files of one host for one call.
 type reader struct {
 	ctx   context.Context
-	files host.Files
+	files ports.Files
 }
 
 // glob returns the existing paths that match an absolute pattern.

@@ -10,8 +10,6 @@ import (
 
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
-
-	"github.com/hactl/hactl/phases"
 )
 
 // listenLimit covers a group that advertises every second, as most do.
@@ -28,9 +26,9 @@ type Newcomer struct {
 	Setting string
 }
 
-// Check returns a fault if another group advertises the newcomer's ID, and its own group does not exist
+// Check returns a conflict if another group advertises the newcomer's ID, and its own group does not exist
 // yet. It listens for a little more than a second, and returns nil if it cannot listen.
-func (n Newcomer) Check(ctx context.Context) *phases.Fault {
+func (n Newcomer) Check(ctx context.Context) *Conflict {
 	link := n.link()
 	if link == nil {
 		return nil
@@ -47,11 +45,11 @@ func (n Newcomer) Check(ctx context.Context) *phases.Fault {
 // receiver returns the next VRRP packet and its sender, or an error at the end.
 type receiver func() (packet []byte, from net.Addr, err error)
 
-func (n Newcomer) judge(next receiver) (fault *phases.Fault) {
+func (n Newcomer) judge(next receiver) (found *Conflict) {
 	for {
 		packet, from, err := next()
 		if err != nil {
-			return fault
+			return found
 		}
 		addresses, isAdvert := advertised(packet, n.Group)
 		if !isAdvert {
@@ -60,8 +58,8 @@ func (n Newcomer) judge(next receiver) (fault *phases.Fault) {
 		if slices.Contains(addresses, n.Address) { // one more member makes nothing worse
 			return nil
 		}
-		fault = phases.CodePreflight.Fault(fmt.Sprintf("another VRRP group in the network has the router ID %d", n.ID),
-			fmt.Errorf("%s advertises it for %s; the hosts of both groups would fight over their addresses", from, addresses[0]),
+		found = conflict(n.ID,
+			fmt.Sprintf("%s advertises it for %s; the hosts of both groups would fight over their addresses", from, addresses[0]),
 			"choose another number from 1 to 255: "+n.Setting)
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/host/hosttest"
 )
 
@@ -70,7 +71,7 @@ func TestNewcomerJudgesAdvertisements(t *testing.T) {
 		"packets that are none": {"10.0.0.6", []string{"", "3133", "31 33 c8 00 0032 0000", "31 33 c8 09 0032 0000 0a000005"}, ""},
 	} {
 		n := Newcomer{Group: Group{ID: 51, Address: netip.MustParseAddr(c.address)}}
-		fault := n.judge(func() ([]byte, net.Addr, error) {
+		found := n.judge(func() ([]byte, net.Addr, error) {
 			if len(c.packets) == 0 {
 				return nil, nil, io.EOF
 			}
@@ -78,8 +79,8 @@ func TestNewcomerJudgesAdvertisements(t *testing.T) {
 			c.packets = c.packets[1:]
 			return packet, &net.IPAddr{IP: net.IPv4(10, 0, 0, 21)}, err
 		})
-		if (fault != nil) != (c.named != "") || fault != nil && !strings.Contains(fault.Error(), c.named) {
-			t.Errorf("%s: got %v, want %q", reason, fault, c.named)
+		if (found != nil) != (c.named != "") || found != nil && !strings.Contains(found.What+found.Why, c.named) {
+			t.Errorf("%s: got %v, want %q", reason, found, c.named)
 		}
 	}
 }
@@ -94,7 +95,7 @@ func TestComplains(t *testing.T) {
 	} {
 		m := hosttest.NewMemory()
 		m.Handle("journalctl", func([]string) ([]byte, error) { return []byte("Started.\n" + line + "\n"), nil })
-		if got := Complains(t.Context(), m, 51, time.Now()); got != want {
+		if got := Complains(t.Context(), host.AsMachine(m), 51, time.Now()); got != want {
 			t.Errorf("%s: got %v", line, got)
 		}
 	}
@@ -117,7 +118,7 @@ func TestOlderComplaintCountsUnlessTheFileIsNew(t *testing.T) {
 		t.Fatal(err)
 	}
 	for age, want := range map[time.Duration]bool{90 * time.Second: false, time.Hour: true} {
-		if got := Complains(t.Context(), m, 51, file.Changed.Add(age)); got != want {
+		if got := Complains(t.Context(), host.AsMachine(m), 51, file.Changed.Add(age)); got != want {
 			t.Errorf("%s after the change: got %v", age, got)
 		}
 	}

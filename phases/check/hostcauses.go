@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/internal/kmod"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/cnifiles"
 	"github.com/hactl/hactl/phases/shared/firewall"
 	"github.com/hactl/hactl/phases/shared/forwarding"
@@ -86,7 +87,7 @@ func (p *prober) filterCauses(ctx context.Context) (causes []Cause) {
 	}
 	kind := firewall.Active(ctx, p.Host)
 	// A firewall that has let the check pass may admit the traffic by other rules. The record shows what it has lost.
-	if kind == firewall.None || machinestate.IsRecorded(ctx, p.Host) {
+	if kind == firewall.None || machinestate.IsRecorded(ctx, host.AsFiles(p.Host)) {
 		return causes
 	}
 	const kubeletPort = 10250

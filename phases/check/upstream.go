@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/resolver"
 )
@@ -21,7 +22,7 @@ var forwardsAsHost = regexp.MustCompile(`(?m)^\s*forward\s+\.\s+/etc/resolv\.con
 
 // tryUpstream tries name servers only where they have changed.
 func (p *prober) tryUpstream(ctx context.Context) Observation {
-	former, present := machinestate.LostNameServers(ctx, p.Host, p.Network.Dial)
+	former, present := machinestate.LostNameServers(ctx, host.AsMachine(p.Host), p.Network.Dial)
 	if former == nil {
 		return p.tryForwarding(ctx)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
@@ -38,7 +39,8 @@ const (
 // not nil, if nothing does.
 func Judge(r *Report) []phases.Finding {
 	if s := r.Etcd.Split; s != nil { // what the API says is only one side's view, and its advice would work against the other
-		return slices.Concat([]phases.Finding{s.Finding(s.OnNodes()...)}, r.expiries(), r.Services.Findings())
+		finding := phases.Finding{Code: split.Symptom, What: s.What(), Why: s.Error()}.With(s.OnNodes()...)
+		return slices.Concat([]phases.Finding{finding}, r.expiries(), r.Services.Findings())
 	}
 	list := slices.Concat(r.etcd(), r.Datastore.findings(), r.unlisted(), r.machines(), r.planes(), r.endpointProblems(),
 		r.kubeVIPProblems(), r.workloadProblems(), r.expiries(), r.renewal(), r.snapshots(), r.Services.Findings(), r.clocks(), r.versions(), r.joins)

@@ -2,9 +2,11 @@ package loadbalancer
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/hactl/hactl/internal/vrrp"
+	"github.com/hactl/hactl/phases"
 	lbfiles "github.com/hactl/hactl/templates/loadbalancer"
 )
 
@@ -26,8 +28,8 @@ func (t *Task) groupFree(ctx context.Context) error {
 		Group: group, Device: t.Interface, Own: here[i].Networks[0].Addr(),
 		Setting: "--router-id, or keepalived.routerID in a cluster's file",
 	}
-	if fault := n.Check(ctx); fault != nil {
-		return fault
+	if c := n.Check(ctx); c != nil {
+		return phases.CodePreflight.Fault(c.What, errors.New(c.Why), c.Fix)
 	}
 	return nil
 }

@@ -80,7 +80,7 @@ func refused(err error) error {
 			nodeinfo.Here.Run("then let this one join again, beginning with", "hactl reset --force"))
 	}
 	if found := split.Of(err); found != nil {
-		return found.Fault(found.OnNodes()...)
+		return phases.CodeUnsafe.Fault(found.What(), found).With(found.OnNodes()...)
 	}
 	if !errors.Is(err, etcd.ErrClusters) {
 		return err

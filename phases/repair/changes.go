@@ -14,6 +14,7 @@ import (
 
 	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
 	"github.com/hactl/hactl/templates/loadbalancer"
 )
@@ -150,7 +151,7 @@ func (t *Task) earlierChanges(ctx context.Context) (lines []string) {
 
 // Differences returns what has changed on this machine and in its files since the check passed.
 func (t *Task) Differences(ctx context.Context) *machinestate.Report {
-	r := machinestate.Examine(ctx, t.Host)
+	r := machinestate.Examine(ctx, host.AsMachine(t.Host))
 	r.Files, r.Earlier = t.Changes(ctx), append(t.earlierChanges(ctx), r.Earlier...)
 	for _, unit := range t.podServices() {
 		if len(t.loadedChanges(ctx, unit)) > 0 {

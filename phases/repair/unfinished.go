@@ -20,7 +20,7 @@ import (
 
 // pending returns the operations that have not ended on this machine.
 func (t *Task) pending(ctx context.Context) state.List {
-	list := state.Unfinished(ctx, t.Host, t.CertDir)
+	list := state.Unfinished(ctx, host.AsFiles(t.Host), t.CertDir)
 	if t.Unfinished == nil {
 		return list
 	}

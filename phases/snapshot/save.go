@@ -131,7 +131,8 @@ func copyDatabase(ctx context.Context, t *Save) error {
 
 func noDatabase(why error) error {
 	if s := split.Of(why); s != nil {
-		return s.Fault(nodeinfo.ChosenHost.Run("to save one side, on one of its hosts", "hactl etcd snapshot save --own-member"))
+		return phases.CodeUnsafe.Fault(s.What(), s).
+			With(nodeinfo.ChosenHost.Run("to save one side, on one of its hosts", "hactl etcd snapshot save --own-member"))
 	}
 	return phases.CodeFailed.Fault("no voting member of etcd gives a copy of its database", why,
 		"try again in some seconds, or on another control plane or etcd host", "see what is wrong: hactl status, or on an etcd host hactl etcd status")

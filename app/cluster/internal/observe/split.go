@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/phases"
 )
 
 // Sides adds to a state what tells the sides of a split apart, and a restored cluster from the one that it replaces.
@@ -68,7 +69,7 @@ func (e *Examination) examineSplit(ctx context.Context, f *fleet.Fleet) {
 		return
 	}
 	e.Split = s
-	e.SplitFinding = s.Finding(members.Advice(s)...)
+	e.SplitFinding = phases.Finding{Code: split.Symptom, What: s.What(), Why: s.Error()}.With(members.Advice(s)...)
 	e.Objects = nil
 	e.Status = nil
 	if slices.Contains(s.Sides[0].Hosts, e.Examiner) {

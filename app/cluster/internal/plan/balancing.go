@@ -58,7 +58,8 @@ func (b Balancing) groupProblem() []phases.Finding {
 			continue
 		}
 		if lb.RouterIDTaken {
-			return []phases.Finding{vrrp.Conflict(h.Name, lb.RouterID, "keepalived.routerID")}
+			c := vrrp.Complaint(h.Name, lb.RouterID, "keepalived.routerID")
+			return []phases.Finding{{What: c.What, Why: c.Why, Fix: []string{c.Fix}}}
 		}
 		first = cmp.Or(first, h.Name)
 		if id := b.Facts[first].LoadBalancer.RouterID; id != lb.RouterID {

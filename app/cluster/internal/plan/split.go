@@ -9,13 +9,14 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/phases"
 )
 
 // checkOneEtcd refuses a split, and data of etcd on hosts that are not meant to have any.
 func (b *builder) checkOneEtcd() {
 	members := MembersOf(b.Spec, b.State)
 	if s := members.Split(); s != nil {
-		b.fail(s.Fault(members.Advice(s)...))
+		b.fail(phases.CodeUnsafe.Fault(s.What(), s).With(members.Advice(s)...))
 	}
 	b.checkSame("etcd cluster", func(f *view.HostState) string { return f.Etcd.ClusterID })
 }
@@ -23,7 +24,7 @@ func (b *builder) checkOneEtcd() {
 // refuseSplit shows the sides to an operator who has not chosen one.
 func (b *builder) refuseSplit(s *split.Split, from Snapshot) {
 	members := MembersOf(b.Spec, b.State)
-	fault := s.Fault(members.Advice(s)...)
+	fault := phases.CodeUnsafe.Fault(s.What(), s).With(members.Advice(s)...)
 	if from.File != "" {
 		fault.Fixes = append(fault.Fixes, "for that, leave out --snapshot", "or, "+goBackFix)
 	}
