@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 // Value is what a setting is, and what it will be. "" means that it is not set.
@@ -29,7 +30,7 @@ func (v *Values) Note(setting, from, to string) {
 
 var (
 	secretSetting = regexp.MustCompile(`(?i)secret|passw|token|credential|extraEnvs|header|api-?key|_key$|private`)
-	withLogin     = regexp.MustCompile(`://[^/]*@|[?;& ]\w+=`)
+	withLogin     = regexp.MustCompile(`:(//)?[^/]*@|[?;& ]\w+=`)
 )
 
 // MayBeSecret judges by the name of the setting, and by the form of its values.
@@ -38,5 +39,9 @@ func (v Value) MayBeSecret(setting string) bool {
 	return secretSetting.MatchString(setting) && !isSwitch || MayHaveLogin(v.From+"\n"+v.To)
 }
 
-// MayHaveLogin reports whether a text looks like a URL or a connection string with a password.
-func MayHaveLogin(text string) bool { return withLogin.MatchString(text) }
+// MayHaveLogin reports whether a text looks like a URL or a connection string with a password. The scheme may be
+// missing, as in a proxy's variable.
+func MayHaveLogin(text string) bool {
+	withoutDigests := strings.ReplaceAll(text, "@sha256:", "/")
+	return withLogin.MatchString(withoutDigests)
+}

@@ -14,6 +14,8 @@ func TestValuesLeaveSecretsOut(t *testing.T) {
 		{"the kubelet's --manifest-url-header", "Authorization:hunter2", "", false},
 		{"the kubelet's --authentication-token-webhook", "", "true", true},
 		{"the proxy", "http://me:hunter2@proxy:3128", "http://proxy:3128", false},
+		{"the proxy", "me:hunter2@proxy:3128", "http://proxy:3128", false},
+		{"the kubelet's --pod-infra-container-image", "pause:3.9", "pause:3.10@sha256:0123", true},
 		{"registry docker.io", "", "https://mirror/v2?sig=hunter2", false},
 	} {
 		var values Values
