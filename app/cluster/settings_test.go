@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 )
@@ -118,6 +120,31 @@ func TestHarmfulSettingReachesOneHost(t *testing.T) {
 		s.apply().exits(1, "no further")
 		equal(s, "changes", 1, len(s.Changes))
 	})
+}
+
+func TestSettingThatWasRolledBackLeavesWorkOnlyIfPodsFail(t *testing.T) {
+	for name, breaks := range map[string]check.Kind{"PodsWork": "", "PodsFail": check.DNS} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, "stacked", func(s *site) {
+				s.apply().exits(0)
+				s.set("Hosts", "sysctls: {vm.swappiness: 1}")
+				s.Before = func(m *clustertest.Machine, line string) error {
+					if !strings.HasPrefix(line, "hactl node configure") || strings.Contains(line, "--dry-run") {
+						return nil
+					}
+					m.Breaks = breaks
+					return errors.New("the kernel has refused it")
+				}
+				s.apply().exits(1, "the kernel has refused it")
+				s.Before = nil
+				s.edit("sysctls: {vm.swappiness: 1}", "")
+				r, err := cluster.Plan(s.Context(), s.input())
+				noError(s, err)
+				equal(s, "something is left to do", breaks != "", len(r.Stages) > 0)
+				equal(s, "the worker is suspect", breaks != "", s.Nodes["worker-1"].Annotations[state.SuspectAnnotation] != "")
+			})
+		})
+	}
 }
 
 func TestUpdateTakesOneNodeFirst(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/health"
@@ -137,16 +138,38 @@ func (x *executor) checkAll(ctx context.Context, s step.Step) error {
 			failing[node] = true
 		}
 	}
-	fleet.Each(x.fleet.Select(s.Ready), func(h *fleet.Host) {
-		if !failing[h.Name] {
-			remove := []string{"rm", "-f", plan.UncheckedFile}
-			if slices.Contains(x.plan.Suspects, h.Name) {
-				remove = append(remove, plan.SuspectFile)
-			}
-			_, _ = h.Run(ctx, fleet.Call{Argv: remove}) // if it stays, the next run checks again
-		}
-	})
+	x.markChecked(ctx, slices.DeleteFunc(slices.Clone(s.Ready), func(node string) bool { return failing[node] }))
 	return nil
+}
+
+func (x *executor) markChecked(ctx context.Context, nodes []string) {
+	fleet.Each(x.fleet.Select(nodes), func(h *fleet.Host) {
+		remove := []string{"rm", "-f", plan.UncheckedFile}
+		if slices.Contains(x.plan.Suspects, h.Name) {
+			remove = append(remove, plan.SuspectFile)
+		}
+		_, _ = h.Run(ctx, fleet.Call{Argv: remove}) // if it stays, the next run checks again
+	})
+}
+
+// checkRollback runs the check after failed tasks have taken their change back. If it passes, no node keeps a mark
+// of this run. Otherwise the next run checks again; this one has its error already.
+func (x *executor) checkRollback(ctx context.Context, failed []step.Task) {
+	final := x.plan.CheckStep()
+	if final == nil || len(failed) == 0 || !failed[0].RollsBack || ctx.Err() != nil {
+		return
+	}
+	r, err := proof.Run(ctx, x.fleet, x.fleet.Host(final.Host), proof.Options{Nodes: final.Ready, Limit: baselineLimit})
+	if err != nil || r.NoPodNetwork || len(withoutTaints(r).Problems) > 0 {
+		return
+	}
+	x.markChecked(ctx, final.Ready)
+	for _, t := range failed {
+		if slices.Contains(final.Ready, t.Host) {
+			x.annotate(ctx, []string{t.Host}, state.SuspectAnnotation+"-")
+			x.fleet.Notify(fleet.Event{Kind: phases.Warning, Host: t.Host, Reason: "the change has failed, but pods still work"})
+		}
+	}
 }
 
 // withoutNewerNodes returns the nodes of a check. After a restore, it leaves out those that the snapshot does not have.

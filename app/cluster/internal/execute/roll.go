@@ -52,7 +52,9 @@ func (x *executor) roll(ctx context.Context, tasks []step.Task) error {
 		}
 		if err != nil || x.failures.Err() != nil {
 			x.halted.Store(true)
-			x.markBroken(ctx, before, slices.DeleteFunc(wave, func(t step.Task) bool { return !x.failures.Has(t.Host) }))
+			failed := slices.DeleteFunc(wave, func(t step.Task) bool { return !x.failures.Has(t.Host) })
+			x.markBroken(ctx, before, failed)
+			x.checkRollback(ctx, failed)
 			return err
 		}
 		recovered := []condition{nodesReady(x.mustReturn(before, wave))}

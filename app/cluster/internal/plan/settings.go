@@ -95,7 +95,9 @@ func (b *builder) rollSettings(hosts []spec.Host) {
 			}
 			continue
 		}
-		list = append(list, task(h, "the file changes "+changesOf(b.Facts(h)), b.configureHost(h, b.Spec.Settings(h)).Changing(b.changesOfHost(h)...)))
+		t := task(h, "the file changes "+changesOf(f), b.configureHost(h, b.Spec.Settings(h)).Changing(b.changesOfHost(h)...))
+		t.RollsBack = true
+		list = append(list, t)
 	}
 	if i := slices.IndexFunc(list, func(t step.Task) bool { return t.Role.IsNode() }); i >= 0 {
 		list[i].Canary = true

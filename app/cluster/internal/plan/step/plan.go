@@ -125,6 +125,8 @@ type Task struct {
 	Reason string    `json:"reason"`
 	Steps  []Step    `json:"steps"`
 
+	// RollsBack says that the host takes the change back by itself if it fails.
+	RollsBack bool `json:"-"`
 	// Canary says that pods are checked after this Rolling task, whatever its role. Undo runs if the
 	// node or its workloads do not come back, or if that check or the one after a wave of workers fails.
 	Canary bool   `json:"-"`
