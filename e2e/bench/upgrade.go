@@ -15,6 +15,10 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
+// upgradeWrites is how many writes the clients send per second, beside as many reads. Two 2 GHz cores cannot bear the
+// full load beside three API servers, so that an upgrade would measure the queue of its clients.
+const upgradeWrites = 10
+
 // upgrade is one upgrade of all nodes by one tool, one node after the other.
 type upgrade struct {
 	Tool  tool
@@ -22,6 +26,7 @@ type upgrade struct {
 	Total float64            // from the first command to the end of the last, in seconds
 	// Requests are those of clients that never retry, Failed those among them that failed.
 	Requests, Failed int
+	Writes           int     // per second
 	Gap              float64 // the longest time without an acknowledged write, in seconds
 	Others           float64 // share of the processors that was used outside of the lab, 0 to 1
 }
@@ -58,13 +63,16 @@ func (o options) upgradeUnderLoad(ctx context.Context, lab *nodes.Lab, by tool) 
 	if err := errors.Join(loadErr, err); err != nil {
 		return upgrade{}, err
 	}
-	running, err := clients.Start(ctx, admin, lab.Endpoint(), lab.Dial)
+	profile := clients.Full()
+	profile.Pace = time.Second / (2 * upgradeWrites)
+	running, err := profile.Start(ctx, admin, lab.Endpoint(), lab.Dial)
 	if err != nil {
 		return upgrade{}, err
 	}
 	u, err := upgradeAll(ctx, lab, by, lab.Next().Kubernetes)
 	noticed := running.Stop()
 	o.say("clients: %s", noticed)
+	u.Writes = upgradeWrites
 	u.Requests, u.Failed, u.Gap = noticed.Requests, len(noticed.Failed), noticed.Gap.Seconds()
 	_, u.Others, loadErr = machine.sinceStart()
 	return u, errors.Join(err, loadErr)
@@ -102,7 +110,8 @@ func (r record) writeUpgrades(b *strings.Builder) {
 	if len(r.Upgrades) == 0 {
 		return
 	}
-	fmt.Fprintf(b, "\n### Upgrade to the next patch release\n\nhactl %s; pairs of runs: %d.\n\n%s", r.UpgradesBuild, len(r.Upgrades)/2, comparisonHead)
+	fmt.Fprintf(b, "\n### Upgrade to the next patch release\n\nhactl %s; %d writes/s and as many reads; pairs of runs: %d.\n\n%s",
+		r.UpgradesBuild, r.Upgrades[0].Writes, len(r.Upgrades)/2, comparisonHead)
 	write := func(name string, of func(upgrade) []float64) {
 		values := map[tool][]float64{}
 		for _, u := range r.Upgrades {
