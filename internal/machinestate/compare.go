@@ -58,7 +58,9 @@ func CompareHosts(own State, working []State) (list []Change) {
 	if len(working) == 0 {
 		return nil
 	}
-	list = slices.DeleteFunc(Compare(working[0], own), Change.isIndividual)
+	list = slices.DeleteFunc(Compare(working[0], own), func(c Change) bool {
+		return c.isIndividual() || c.isRouteThrough(own) || c.isRouteThrough(working[0])
+	})
 	for _, other := range working[1:] {
 		also := Compare(other, own)
 		list = slices.DeleteFunc(list, func(c Change) bool { return !slices.Contains(also, c) })
@@ -77,6 +79,8 @@ func (c Change) isIndividual() bool {
 		return c.Owner() != "" || c.isOfBridge() || strings.Contains(c.Thing, " src ") || strings.Contains(c.Thing, " proto kernel")
 	case IPTables, IP6Tables, LegacyTables, NFTables: // flannel names the range of its node
 		return c.Owner() == Flannel
+	case Mounts:
+		return c.How == Altered && withoutSource(c.Was) == withoutSource(c.Is)
 	case NameResolution: // a host often lists its own name
 		return strings.HasPrefix(c.Was+c.Is, "127.")
 	}
@@ -176,9 +180,18 @@ func (c Change) weight() int {
 	return weights[c.Area][c.How]
 }
 
-// isSymptom reports whether a component creates the thing that is gone, so that it is missing whenever the
-// component fails.
-func (c Change) isSymptom() bool { return c.How == Gone && (c.Owner() != "" || c.isOfBridge()) }
+// kubeProxySysctls have other values after a boot, until kube-proxy starts.
+var kubeProxySysctls = []string{
+	"net.ipv4.conf.all.route_localnet",
+	"net.netfilter.nf_conntrack_tcp_timeout_close_wait",
+	"net.netfilter.nf_conntrack_tcp_timeout_established",
+}
+
+// isSymptom reports whether a component sets the thing up, so that it is missing whenever the component fails.
+func (c Change) isSymptom() bool {
+	isLost := c.How == Gone && (c.Owner() != "" || c.isOfBridge())
+	return isLost || c.Area == Sysctls && slices.Contains(kubeProxySysctls, c.Thing)
+}
 
 // IsGrave reports whether such a change usually breaks something.
 func (c Change) IsGrave() bool { return c.weight() >= grave }

@@ -14,6 +14,7 @@ const podBridge = "cni0"
 const (
 	theLink            = "the link "
 	theHardwareAddress = "the hardware address of "
+	theAddress         = "the address "
 	theRoute           = "the route "
 )
 
@@ -25,6 +26,18 @@ func (c Change) isLossOfBridge() bool { return c.How == Gone && c.isOfBridge() }
 
 func (c Change) isOfBridge() bool {
 	return c.isNetwork() && !c.isFilter() && slices.Contains(strings.Fields(c.Thing), podBridge)
+}
+
+// isRouteThrough reports whether a host is the gateway of a route, as it is for its pods in a network without tunnels.
+// That host has no such route itself.
+func (c Change) isRouteThrough(host State) bool {
+	gateway := after(strings.Fields(c.Thing), "via")
+	for address := range host[Addresses] {
+		if c.Area == Routes && strings.HasPrefix(address, theAddress+gateway+"/") {
+			return true
+		}
+	}
+	return false
 }
 
 // awaitsFirstPod reports whether the machine has neither the bridge nor a link that belongs on it.
@@ -97,7 +110,7 @@ func (r reader) addresses(ctx context.Context) Things {
 	things := Things{}
 	for _, words := range r.withoutPassing(ctx, rows(string(out))) {
 		if len(words) > 3 && !slices.Contains(words, "temporary") {
-			things["the address "+words[3]+" of "+words[1]] = ""
+			things[theAddress+words[3]+" of "+words[1]] = ""
 		}
 	}
 	return things

@@ -46,6 +46,11 @@ func (r reader) mountsByPoint(ctx context.Context) Things {
 	return things
 }
 
+var mountSource = regexp.MustCompile(` from \S+`)
+
+// withoutSource leaves the bound directory or subvolume out of the description of a mount.
+func withoutSource(description string) string { return mountSource.ReplaceAllString(description, "") }
+
 func (r reader) mounts(ctx context.Context) Things {
 	var things Things
 	for point, value := range r.mountsByPoint(ctx) {

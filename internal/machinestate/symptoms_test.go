@@ -20,11 +20,34 @@ func TestCausesComeBeforeWhatFlannelWouldHaveCreated(t *testing.T) {
 	}
 }
 
+func TestCausesComeBeforeWhatKubeProxyWouldHaveSet(t *testing.T) {
+	then := State{Sysctls: {"net.ipv4.conf.all.route_localnet": "1"}, Programs: {theKubeletVersion: "v1.34.3"}}
+	now := State{Sysctls: {"net.ipv4.conf.all.route_localnet": "0"}, Programs: {theKubeletVersion: "v1.37.1"}}
+	if changes := Compare(then, now); len(changes) != 2 || changes[0].Area != Programs {
+		t.Errorf("got %v", changes)
+	}
+}
+
 func TestWhatDiffersBetweenAnyTwoHostsIsNoClue(t *testing.T) {
-	own := State{Links: {}, Routes: {}}
-	other := State{Links: {theLink + "cni0": "up"}, Routes: {theRoute + "10.244.2.0/24 dev cni0 scope link": ""}}
+	own := State{
+		Links:     {},
+		Addresses: {"the address 10.0.0.21/24 of eth0": ""},
+		Routes:    {"the route 10.244.2.0/24 via 10.0.0.22 dev eth0": ""},
+		Mounts:    {"the mount /var/lib/kubelet": "btrfs from /worker-1"},
+	}
+	other := State{
+		Links:     {"the link cni0": "up"},
+		Addresses: {"the address 10.0.0.22/24 of eth0": ""},
+		Routes:    {"the route 10.244.2.0/24 dev cni0 scope link": "", "the route 10.244.1.0/24 via 10.0.0.21 dev eth0": ""},
+		Mounts:    {"the mount /var/lib/kubelet": "btrfs from /worker-2"},
+	}
 	if changes := CompareHosts(own, []State{other}); len(changes) > 0 {
 		t.Errorf("got %v", changes)
+	}
+	own[Mounts]["the mount /var/lib/kubelet"] += " noexec"
+	other[Routes]["the route default via 10.0.0.2 dev eth0"] = ""
+	if changes := CompareHosts(own, []State{other}); len(changes) != 2 {
+		t.Errorf("want the default route and the option, got %v", changes)
 	}
 }
 
