@@ -27,8 +27,10 @@ func TestBadWorkersAreLeftForALaterRun(t *testing.T) {
 		s.addWorkers(4)
 		s.createAt("v1.37.0")
 		s.Machines["worker-1"].Broken, s.Machines["worker-2"].Off = true, true
+		s.damage("worker-1", nodeinfo.Damage{Kind: nodeinfo.KindService, Thing: "containerd.service", Condition: nodeinfo.Failing})
 		s.Nodes["worker-2"].Cordoned = true // by the operator
-		s.apply().exits(1, "worker-1 is left alone", "not Ready before this run", "worker-2 does not answer", "Everything else is done.")
+		s.apply().exits(1, "worker-1 is left alone", "not Ready before this run", "worker-2 does not answer", "containerd.service", "Everything else is done.")
+		s.damage("worker-1")
 		equal(s, "upgraded kubelets", 5, s.kubeletsOf("v1.37.1"))
 		s.rebootAll().exits(1, "worker-1 is left alone")
 		equal(s, "boots of worker-3", 1, s.Machines["worker-3"].Boots)

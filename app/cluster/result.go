@@ -98,6 +98,10 @@ func (r *Result) Text(w io.Writer) error {
 func (r *Result) verdict() string {
 	switch {
 	case r.treats:
+	case len(r.Damage) > 0 && len(r.Skipped) > 0 && r.Done:
+		return "Some things are damaged or were skipped; see below. Everything else is done."
+	case len(r.Damage) > 0 && r.Done:
+		return "All steps have run, but the cluster is damaged; see below."
 	case len(r.Damage) > 0:
 		return "The cluster is damaged."
 	case len(r.Skipped) > 0 && r.Done:

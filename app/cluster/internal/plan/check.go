@@ -187,19 +187,24 @@ func (b *builder) noteDifferences() {
 	}
 }
 
-// Unready returns a note on the nodes that are not Ready, if there are any.
+// Unready returns a note on the nodes that are not Ready, if there are any. It has their reason if they share one.
 func Unready(s *health.Status) []string {
 	var names []string
-	var reason string
+	var reasons []string
 	for _, n := range s.Nodes.Items {
 		if !n.Ready {
-			names, reason = append(names, n.Name), cmp.Or(reason, n.Reason)
+			names = append(names, n.Name)
+			reasons = append(reasons, n.Reason)
 		}
 	}
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("not Ready: %s (%s)", report.Names(names, report.Most), phases.Foreign(reason))}
+	note := "not Ready: " + report.Names(names, report.Most)
+	if distinct := slices.Compact(reasons); len(distinct) == 1 && distinct[0] != "" {
+		note += " (" + phases.Foreign(distinct[0]) + ")"
+	}
+	return []string{note}
 }
 
 func (b *builder) noteMaintenance(h spec.Host) {
