@@ -163,6 +163,7 @@ const planted = "hunter2"
 var summaryWords = map[string]string{
 	"files": "file /", "checksumFile": "file /", "charts": "chart ", "manifests": "manifest ", "taints": "taint ", "labels": "label ",
 	"runPodsOnControlPlanes": "taint ", "keepalived": "load balancer", "openFirewall": "firewall", "absent": "- worker-1",
+	"kubeletExtraArgs":  "→ --",
 	"secretsEncryption": "encryption", "KubeletConfiguration": "kubelet maxPods", "KubeProxyConfiguration": "kube-proxy mode",
 }
 
