@@ -39,6 +39,7 @@ func TestBadWorkersAreLeftForALaterRun(t *testing.T) {
 		s.apply().exits(phases.CodePreflight, "the container runtime does not answer", "leave it out of the file")
 		s.in.Limit = nil
 		s.Machines["worker-1"].Broken, s.Machines["worker-2"].Off, s.Nodes["worker-2"].Cordoned = false, false, false
+		s.plan().exits(0, "v1.37.0 → v1.37.1 on worker-1, worker-2").lacks("kube-apiserver")
 		s.apply().exits(0)
 		s.allRun("v1.37.1")
 	})

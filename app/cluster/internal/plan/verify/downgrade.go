@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
@@ -67,6 +68,9 @@ func (f *forecast) compareVersions(host, program, to string) (d downgrade, lower
 	case step.ProgramCluster:
 		d = downgrade{"the control plane", f.version, to}
 	case step.ProgramAPIServer:
+		if f.hosts[host].Role == spec.Worker {
+			return d, false
+		}
 		d = downgrade{"the control plane", facts.APIServerVersion, to}
 	case step.ProgramKubelet:
 		d = downgrade{"the kubelet", facts.KubeletVersion(), to}
