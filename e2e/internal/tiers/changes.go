@@ -9,13 +9,14 @@ import (
 	"strings"
 )
 
-// isProduct reports whether a file may change what hactl does. Only tests, the lab, CI and prose do not.
+// isProduct reports whether a file may change what hactl does. Only tests, the lab, CI, pages and their pictures do not.
 func isProduct(file string) bool {
 	dirs := strings.Split(path.Dir(file), "/")
 	isTest := strings.HasSuffix(file, "_test.go") || slices.Contains(dirs, "testdata")
 	isTestHelper := strings.HasSuffix(dirs[len(dirs)-1], "test")
 	isTooling := slices.Contains([]string{"e2e", ".ci", ".github"}, dirs[0])
-	return !isTest && !isTestHelper && !isTooling && path.Ext(file) != ".md"
+	isPage := slices.Contains([]string{".md", ".svg"}, path.Ext(file))
+	return !isTest && !isTestHelper && !isTooling && !isPage
 }
 
 // sameProduct returns nil if the product's code in the checkout is that of a commit. What has passed at that commit

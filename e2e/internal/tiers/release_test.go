@@ -104,7 +104,7 @@ func TestAChangeDuringTheCheck(t *testing.T) {
 	})
 	t.Run("Page", func(t *testing.T) {
 		c := newCandidate(t)
-		t.Setenv("DURING", "echo >>README.md")
+		t.Setenv("DURING", "echo >>README.md; echo >>picture.svg")
 		err := c.check("TestA TestB TestC", wholeRound)
 		if text := read(t, recordFile); err != nil || strings.Count(text, c.first+"+") != 1 {
 			t.Errorf("want one attempt with changes: %v\n%s", err, text)
