@@ -141,6 +141,23 @@ func TestLastReadyPodOfADegradedWorkload(t *testing.T) {
 	}
 }
 
+func TestDrainAfterAnotherKubeletHasRestarted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		web := &draintest.App{Name: "web", Replicas: 1, Apart: true}
+		s := newSite(web)
+		web.Replicas = 2
+		s.Settle()
+		time.Sleep(time.Hour)
+		s.RestartKubelet(s.Hosts(web)[1])
+		if ready := s.Ready(web); ready != 1 {
+			t.Fatalf("%d pods on %q are ready", ready, s.Hosts(web))
+		}
+		if code, text := s.evict(t.Context()); code != 0 || len(s.Outages) > 0 {
+			t.Errorf("exit code %d; outages %q:\n%s", code, s.Outages, text)
+		}
+	})
+}
+
 func TestUnavailableWorkloadBlocksNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(&draintest.App{Name: "web", Replicas: 2, Crashes: true})

@@ -61,16 +61,6 @@ func (s *surveyor) judgeLastDaemon(ctx context.Context, node string, c *controll
 	})
 }
 
-// lastChange is when a pod was created, or has last gained or lost its readiness.
-func lastChange(p *corev1.Pod) time.Time {
-	for _, c := range p.Status.Conditions {
-		if c.Type == corev1.PodReady && !c.LastTransitionTime.IsZero() {
-			return c.LastTransitionTime.Time
-		}
-	}
-	return p.CreationTimestamp.Time
-}
-
 // awaitOtherDaemons waits for a second pod of each DaemonSet whose only ready pod is on the node.
 func (a *awaiter) awaitOtherDaemons(ctx context.Context, d nodeinfo.Drain) error {
 	for _, w := range d.Daemons {

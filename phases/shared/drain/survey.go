@@ -27,8 +27,6 @@ const (
 	together = 16
 	// enoughRefusals ends the dry runs: the drain is refused anyway, and each one may wait for a webhook.
 	enoughRefusals = 16
-	// startPatience is the age up to which a pod that is not ready counts as starting.
-	startPatience = 5 * time.Minute
 )
 
 // Forecast says what the drain of each node would do, and changes nothing. Each node is judged as if
@@ -324,7 +322,7 @@ func (s *surveyor) judgeOthers(ctx context.Context, node string, g *group) error
 	err := g.controller.eachPod(ctx, s.api, func(p *corev1.Pod) bool {
 		switch {
 		case p.Spec.NodeName == node && (ready(p) || g.Movable == 0):
-		case ready(p) || time.Since(p.CreationTimestamp.Time) < startPatience && p.DeletionTimestamp == nil:
+		case ready(p) || maySoonBeReady(p):
 			starting = true
 		default:
 			stuck = p

@@ -119,6 +119,8 @@ type pod struct {
 	crashes, standby bool
 	// started is zero while the pod has no node that runs, and deleted until it is evicted.
 	created, started, deleted time.Time
+	// kubeletRestarted is when the kubelet of its node has last forgotten the results of its probes.
+	kubeletRestarted time.Time
 }
 
 func (p *pod) name() string {
@@ -129,7 +131,21 @@ func (p *pod) name() string {
 }
 
 func (p *pod) ready() bool {
+	if time.Since(p.kubeletRestarted) < probePeriod {
+		return false
+	}
 	return !p.crashes && !p.standby && p.deleted.IsZero() && !p.started.IsZero() && time.Since(p.started) >= StartTime+p.app.Delay
+}
+
+const probePeriod = 10 * time.Second
+
+// RestartKubelet makes the pods of a node unready until their next probe.
+func (c *Cluster) RestartKubelet(node string) {
+	for _, p := range c.pods {
+		if p.node == node {
+			p.kubeletRestarted = time.Now()
+		}
+	}
 }
 
 // Ready returns the number of an application's ready pods. The caller holds Lock, or runs alone.

@@ -123,7 +123,7 @@ func (p *pod) object() corev1.Pod {
 	object.CreationTimestamp, object.OwnerReferences = metav1.NewTime(p.created), controlledBy("ReplicaSet", p.app.Name)
 	object.Spec.NodeName = p.node
 	object.Status.Conditions = []corev1.PodCondition{
-		{Type: corev1.PodReady, Status: condition(p.ready())},
+		{Type: corev1.PodReady, Status: condition(p.ready()), LastTransitionTime: metav1.NewTime(p.kubeletRestarted)},
 		{Type: corev1.PodScheduled, Status: condition(p.node != ""), Message: "no node is available"},
 	}
 	if !p.deleted.IsZero() {
