@@ -131,3 +131,9 @@ func TestHowToInstallRestartsNothing(t *testing.T) {
 		t.Errorf("needrestart would restart the kubelet after: %s", got)
 	}
 }
+
+func TestHowToInstallAlsoReplacesANewerPackage(t *testing.T) {
+	if got := HowToInstall("/usr/bin/kubelet", "v1.34.3")[0]; !strings.Contains(got, " --allow-downgrades ") {
+		t.Errorf("apt-get may refuse an older kubelet: %s", got)
+	}
+}

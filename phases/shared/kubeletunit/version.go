@@ -29,7 +29,8 @@ func HowToInstall(binary, wanted string) []string {
 	number := strings.TrimPrefix(wanted, "v")
 	return []string{
 		// From Ubuntu 24.04 on, needrestart restarts services unless it is told to only list them.
-		"with apt-get: NEEDRESTART_MODE=l apt-get install --allow-change-held-packages kubelet='" + number + "-*' kubectl='" + number + "-*'",
+		"with apt-get: NEEDRESTART_MODE=l apt-get install --allow-downgrades --allow-change-held-packages " +
+			"kubelet='" + number + "-*' kubectl='" + number + "-*'",
 		"with dnf: dnf install --disableexcludes=kubernetes kubelet-" + number + " kubectl-" + number,
 	}
 }

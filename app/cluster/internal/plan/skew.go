@@ -2,7 +2,6 @@ package plan
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -51,7 +50,7 @@ func (d *Diagnosis) kubeletSkew(h spec.Host) (nodeinfo.Damage, bool) {
 	if f.Kubelet.Packaged {
 		fixes = nil
 		for _, command := range kubeletunit.HowToInstall("", server) {
-			fixes = append(fixes, nodeinfo.Say("on "+h.Name+", "+strings.Replace(command, "apt-get install", "apt-get install --allow-downgrades", 1)))
+			fixes = append(fixes, nodeinfo.Say("on "+h.Name+", "+command))
 		}
 	}
 	fixes = append(fixes, nodeinfo.Operator.Run("then", advice.On(h.Name, "systemctl restart kubelet")))
