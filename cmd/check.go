@@ -68,7 +68,7 @@ func newCheckStart(h *cli.Program) *cobra.Command {
 		}),
 	}
 	registerCheck(c, &in)
-	cli.Describe(c.Flags(), cli.Vars{"probed": &in.Probed})
+	cli.Describe(c.Flags(), cli.Vars{"probed": &in.Probed, "skip-kubelets": &in.SkipKubelets})
 	return c
 }
 

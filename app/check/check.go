@@ -35,6 +35,7 @@ type Input struct {
 	Only, Probed     []string
 	Namespace, Image string
 	Limit            time.Duration
+	SkipKubelets     bool
 	// OwnNode checks only this node.
 	OwnNode bool
 }
@@ -90,6 +91,7 @@ func (in Input) task(ctx context.Context, m *app.Machine) (*check.Task, error) {
 	t := &check.Task{
 		Host: m.Host, Network: network.Namespace{}, Enter: func(pid int) check.Network { return network.OfProcess(pid) },
 		Only: in.Only, Probed: in.Probed, OwnNode: in.OwnNode, Namespace: in.Namespace, Image: in.Image, Limit: in.Limit,
+		SkipKubelets: in.SkipKubelets,
 	}
 	if os.Geteuid() == 0 {
 		t.Node = kubeletconf.NodeName(ctx, m.Host)

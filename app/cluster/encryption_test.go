@@ -31,6 +31,20 @@ func TestApplyFollowsProfileAndEncryption(t *testing.T) {
 	})
 }
 
+// While only some nodes have the profile, API servers refuse the certificates of some kubelets.
+func TestProfileReachesAllNodesPastTheChecks(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.set("HighAvailability", "profile: hardened")
+		s.failOn("cp-2", "node refresh", errors.New("power cut"))
+		s.apply().exits(phases.CodeFailed, "power cut")
+		s.Before = nil
+		s.apply().exits(0, "API servers reach kubelets").ran("cp-2: node refresh", "worker-1: node refresh")
+		s.edit("profile: hardened", "profile: default")
+		s.apply().exits(0, "API servers reach kubelets")
+	})
+}
+
 func TestRotateEncryptionKey(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0)

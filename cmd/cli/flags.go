@@ -44,6 +44,7 @@ var nodeFlags = map[string]flag{
 	"pod-network of node prepare":          {usage: "flannel, if that is the cluster's pod network; hactl then checks its kernel module, and opens its port too"},
 	"probed":                               {usage: "names of the nodes that will run hactl check probe; on the others, the kubelet tries what it can", typed: true},
 	"skip-check":                           {usage: "do not prove at the end that pods work on this node"},
+	"skip-kubelets":                        {usage: "do not try whether the API servers reach the kubelets", typed: true},
 	"timeout of check":                     {usage: "how long a pod may take to start, and then a path to work; a path gets at most 1m", value: 30 * time.Second, typed: true},
 	"adopt":                                {usage: "keep the manual changes, even across upgrades", typed: true},
 	"all of diff":                          {usage: "also show or revert adopted changes", typed: true},

@@ -84,16 +84,20 @@ func (s *starter) tryFromServers(ctx context.Context) []Path {
 			if !slices.Contains(s.Setup.Nodes, pod.Node) && !slices.Contains(s.Setup.Nodes, server.node) {
 				continue
 			}
-			attempts = append(attempts,
-				attempt{Path{Kind: Kubelet, From: server.node, To: pod.Node}, func(ctx context.Context) error {
+			toKubelet := Path{Kind: Kubelet, From: server.node, To: pod.Node}
+			if s.SkipKubelets {
+				paths = append(paths, toKubelet.with(Unchecked, "it was left out with --skip-kubelets"))
+			} else {
+				attempts = append(attempts, attempt{toKubelet, func(ctx context.Context) error {
 					if err := s.readLog(ctx, server.api, pod); err != nil || i%len(servers) != j {
 						return err
 					}
 					return s.openExec(ctx, server.api, pod) // once for each pod, as it takes a connection
-				}},
-				attempt{Path{Kind: APIToPod, From: server.node, To: pod.Node}, func(ctx context.Context) error {
-					return s.proxyTo(ctx, server.api, pod)
 				}})
+			}
+			attempts = append(attempts, attempt{Path{Kind: APIToPod, From: server.node, To: pod.Node}, func(ctx context.Context) error {
+				return s.proxyTo(ctx, server.api, pod)
+			}})
 		}
 	}
 	return append(paths, tryAll(ctx, s.patience(), attempts)...)

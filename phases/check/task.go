@@ -55,6 +55,8 @@ type Task struct {
 	Only []string
 	// Probed names the nodes on which ProbePhase will run. On the others, the kubelet tries what it can.
 	Probed []string
+	// SkipKubelets leaves out the paths from the API servers to the kubelets.
+	SkipKubelets bool
 	// OwnNode says that the check is about this node alone, so it leaves out what only the rest of
 	// the cluster can provide.
 	OwnNode bool

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/rollout"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
+	"github.com/hactl/hactl/phases/shared/profile"
 )
 
 var changes = commands{
@@ -107,6 +108,7 @@ func (p *process) refresh() error {
 	err := p.restart()
 	if err == nil {
 		p.node(p.m.Hostname).Outdated = false
+		p.node(p.m.Hostname).hasOtherTrust = false
 		p.follow()
 		p.tuneMember()
 	}
@@ -142,6 +144,11 @@ func (p *process) apply() error {
 	ofControlPlane, err := rollout.Compare(&before, &after)
 	if err != nil {
 		return err
+	}
+	if profile.VerifiesKubelets(p.Config) != profile.VerifiesKubelets(to) {
+		for _, n := range p.Nodes {
+			n.hasOtherTrust = !n.hasOtherTrust
+		}
 	}
 	p.Config = to
 	if len(changed) > 0 && len(ofControlPlane) == 0 && p.MayFail() < 1 {

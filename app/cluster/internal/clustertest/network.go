@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/reach"
 	"github.com/hactl/hactl/phases/shared/firewall"
+	"github.com/hactl/hactl/phases/shared/profile"
 )
 
 // values returns those of a flag that takes lists, and can be repeated.
@@ -46,8 +47,34 @@ func (p *process) startCheck() error {
 		}
 		s.Paths = append(s.Paths, path)
 	}
+	if !p.has("--skip-kubelets") {
+		s.Paths = append(s.Paths, p.pathsToKubelets(s.Nodes)...)
+	}
 	p.result = encode(s)
 	return nil
+}
+
+// pathsToKubelets returns the paths with an end among the checked nodes. An API server that verifies kubelets
+// refuses one that has yet to get a serving certificate.
+func (p *process) pathsToKubelets(checked []string) (paths []check.Path) {
+	isStrict := func(name string) bool { return profile.VerifiesKubelets(p.Config) != p.Nodes[name].hasOtherTrust }
+	all := slices.Sorted(maps.Keys(p.Nodes))
+	for _, server := range all {
+		if !p.Nodes[server].controlPlane {
+			continue
+		}
+		for _, node := range all {
+			path := check.Path{Kind: check.Kubelet, From: server, To: node, State: check.Works}
+			if isStrict(server) && !isStrict(node) {
+				path.State = check.Broken
+				path.Detail = "tls: failed to verify certificate"
+			}
+			if slices.Contains(checked, server) || slices.Contains(checked, node) {
+				paths = append(paths, path)
+			}
+		}
+	}
+	return paths
 }
 
 func (p *process) probe() error {

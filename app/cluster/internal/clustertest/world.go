@@ -172,6 +172,8 @@ type Node struct {
 
 	controlPlane bool
 	vacant       bool // no kubelet has had it yet
+	// hasOtherTrust says that its configuration and the cluster's differ in whether kubelets are verified.
+	hasOtherTrust bool
 }
 
 // NewWorld returns a world without machines.

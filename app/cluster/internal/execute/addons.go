@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/proof"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -146,7 +147,7 @@ func (x *executor) checkNetwork(ctx context.Context, host string) error {
 	if len(nodes) == 0 {
 		nodes = []string{host}
 	}
-	r, err := x.check(ctx, host, nodes)
+	r, err := x.check(ctx, host, proof.Options{Nodes: nodes})
 	if err != nil {
 		return err
 	}

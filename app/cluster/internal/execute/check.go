@@ -77,13 +77,13 @@ func cannotCheck(what string, why error) error {
 }
 
 // checkWave keeps a change that breaks pods from reaching further nodes.
-func (x *executor) checkWave(ctx context.Context, nodes []string) error {
+func (x *executor) checkWave(ctx context.Context, done step.Task, nodes []string) error {
 	final := x.plan.CheckStep()
 	if final == nil || len(nodes) == 0 {
 		return nil
 	}
 	const unknown = "the check that pods work cannot run, so no further node is changed"
-	r, err := x.check(ctx, final.Host, nodes)
+	r, err := x.check(ctx, final.Host, proof.Options{Nodes: nodes, SkipKubelets: done.MixesKubeletTrust})
 	if err != nil {
 		return cmp.Or(context.Cause(ctx), cannotCheck(unknown, failure.AsFault(err)))
 	}
@@ -99,9 +99,10 @@ func (x *executor) checkWave(ctx context.Context, nodes []string) error {
 	return err
 }
 
-func (x *executor) check(ctx context.Context, host string, nodes []string) (r *check.Result, err error) {
+func (x *executor) check(ctx context.Context, host string, o proof.Options) (r *check.Result, err error) {
+	o.Limit = settleTimeout
 	err = x.persist(ctx, host, func() (err error) {
-		r, err = proof.Run(ctx, x.fleet, x.fleet.Host(host), proof.Options{Nodes: nodes, Limit: settleTimeout})
+		r, err = proof.Run(ctx, x.fleet, x.fleet.Host(host), o)
 		return err
 	})
 	return r, err
@@ -113,7 +114,7 @@ func (x *executor) checkAll(ctx context.Context, s step.Step) error {
 	if err != nil {
 		return err
 	}
-	r, err := x.check(ctx, s.Host, nodes)
+	r, err := x.check(ctx, s.Host, proof.Options{Nodes: nodes})
 	if err != nil {
 		return err
 	}

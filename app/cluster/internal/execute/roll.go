@@ -73,7 +73,7 @@ func (x *executor) roll(ctx context.Context, tasks []step.Task) error {
 		guards := len(tasks) > 0 || len(next.Undo) > 0
 		rollsOn := len(x.later) > 0 && x.later[0].Pace == step.Rolling
 		if (next.Role == spec.Worker || next.Canary) && guards || next.Host == prover && (guards || rollsOn) {
-			if err := x.checkWave(ctx, x.mustReturn(before, wave)); err != nil {
+			if err := x.checkWave(ctx, next, x.mustReturn(before, wave)); err != nil {
 				return x.undo(ctx, wave, err)
 			}
 		}

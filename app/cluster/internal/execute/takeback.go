@@ -53,7 +53,7 @@ func (x *executor) clearSuspects(ctx context.Context, next step.Task) error {
 	if final == nil || len(suspects) == 0 || x.cleared || !spreads {
 		return nil
 	}
-	r, err := x.check(ctx, final.Host, suspects)
+	r, err := x.check(ctx, final.Host, proof.Options{Nodes: suspects})
 	if err != nil {
 		return err
 	}

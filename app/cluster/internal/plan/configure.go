@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/internal/vrrp"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/rollout"
+	"github.com/hactl/hactl/phases/shared/profile"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -172,6 +173,13 @@ func (b *builder) rollOut(from, to *config.Cluster) bool {
 			others[i].TakeBack = others[i].Steps
 		}
 	}
+	resumesVerification := b.State.Cluster.Status.Rollout != nil && profile.VerifiesKubelets(to)
+	if resumesVerification || profile.VerifiesKubelets(from) != profile.VerifiesKubelets(to) {
+		first.MixesKubeletTrust = true
+		for i := range others {
+			others[i].MixesKubeletTrust = true
+		}
+	}
 	b.add(step.Stage{Name: "configure", Pace: step.Rolling}, first)
 	b.add(step.Stage{Name: "refresh", Pace: step.Rolling}, others...)
 	b.leaveBehind("the new configuration", "hactl node refresh")
@@ -249,9 +257,14 @@ func (b *builder) finishRollout() {
 	behind := where(b.joined(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
 		return slices.Contains(c.Status.Rollout.Remaining, h.Name)
 	})
-	if len(behind) > 0 && !b.blocked("the new configuration") {
-		b.roll("refresh", hasOldConfig, behind, b.refresh)
+	if len(behind) == 0 || b.blocked("the new configuration") {
+		return
 	}
+	list := tasks(behind, hasOldConfig, func(h spec.Host) []step.Step { return []step.Step{b.refresh(h)} })
+	for i := range list {
+		list[i].MixesKubeletTrust = profile.VerifiesKubelets(c.Config) // the previous configuration is not known
+	}
+	b.add(step.Stage{Name: "refresh", Pace: step.Rolling}, list...)
 }
 
 // readdressed returns an error that was written for a control plane, with fixes for the operator's machine.

@@ -28,6 +28,7 @@ type Options struct {
 	Nodes            []string
 	Namespace, Image string
 	Limit            time.Duration
+	SkipKubelets     bool
 }
 
 // Run checks the cluster of a control plane. A host that fails leaves its own paths unproven.
@@ -125,6 +126,9 @@ func (o Options) startArguments(probed []*fleet.Host) []string {
 	add("--node", o.Nodes)
 	if o.Image != "" {
 		args = append(args, "--image", o.Image)
+	}
+	if o.SkipKubelets {
+		args = append(args, "--skip-kubelets")
 	}
 	return args
 }

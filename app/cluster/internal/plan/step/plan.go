@@ -131,6 +131,9 @@ type Task struct {
 	// node or its workloads do not come back, or if that check or the one after a wave of workers fails.
 	Canary bool   `json:"-"`
 	Undo   []Step `json:"undo,omitempty"`
+	// MixesKubeletTrust says that until all nodes have this change, some API servers may refuse the certificates
+	// of some kubelets. Only the final check tries those paths.
+	MixesKubeletTrust bool `json:"-"`
 	// Zone is that of the host's Node. A wave stays within one.
 	Zone string `json:"-"`
 	// Alone says that no other task shares a wave with this one.
