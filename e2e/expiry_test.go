@@ -57,12 +57,19 @@ func TestExpiration(t *testing.T) {
 		ports := map[string][]string{}
 		for _, s := range r.Served {
 			_, port, _ := net.SplitHostPort(s.Address)
+			if s.Component == "kube-apiserver (loopback)" {
+				port += " loopback"
+			}
 			ports[s.Node] = append(ports[s.Node], port)
 			if s.Error != "" {
 				t.Errorf("%+v", s)
 			}
 		}
-		want := map[string][]string{"cp-1": {"10250", "10257", "10259", "2379", "2380", "6443"}, "cp-2": {"10250", "2379", "2380", "6443"}, "worker-1": {"10250"}}
+		want := map[string][]string{
+			"cp-1":     {"10250", "10257", "10259", "2379", "2380", "6443", "6443 loopback"},
+			"cp-2":     {"10250", "2379", "2380", "6443", "6443 loopback"},
+			"worker-1": {"10250"},
+		}
 		for _, list := range ports {
 			slices.Sort(list)
 		}
