@@ -172,7 +172,8 @@ func TestCheckGrowsLinearly(t *testing.T) {
 		if err != nil {
 			s.Fatal(err)
 		}
-		if most := 10 * len(r.Nodes); len(r.Paths) > most {
+		const fromNode, fromAPIServers = 10, 3
+		if most := (fromNode + fromAPIServers) * len(r.Nodes); len(r.Paths) > most {
 			s.Errorf("%d paths, want at most %d", len(r.Paths), most)
 		}
 		equal(s, "the problems", 1, len(r.Problems))
