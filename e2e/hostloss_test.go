@@ -55,6 +55,8 @@ func TestHostLoss(t *testing.T) {
 	f.file += "- {name: worker-2, address: 10.0.0.22}\n"
 	f.edit(t, "kind: HighAvailability\n", fastFailover)
 	f.change(t, "apply")
+	// The last node's DNS pod may still be starting. It must not become ready between the prediction and the loss.
+	kubectl(t, f.Node("cp-1"), "-n", "kube-system", "rollout", "status", "daemonset/hactl-node-dns", "--timeout=2m")
 	kubectl(t, f.Node("cp-1"), "create", "deployment", "alone", "--image", build.EchoImage)
 	kubectl(t, f.Node("cp-1"), "rollout", "status", "deployment/alone", "--timeout=3m")
 	var losses []timeline.Loss
