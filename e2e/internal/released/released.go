@@ -9,7 +9,7 @@ import (
 )
 
 // Latest is the newest release. It has all commands, fields and Go names of the earlier ones.
-const Latest = "675be85583cd58c79dab3ee1e61b40147809197d"
+const Latest = "83f4c09cce6a08a472e58d479eafb53900f08314"
 
 // Commits returns all releases, the oldest first.
 func Commits() []string {
@@ -19,6 +19,7 @@ func Commits() []string {
 		"5eb0da7b444b49342a6294f638d5c14cd3cbfc11",
 		"bf797ac52008bcb4cc4a316e44f52d281ccf61e1",
 		"7b74339cb3010488c6f60d22320723cd86954495",
+		"675be85583cd58c79dab3ee1e61b40147809197d",
 		Latest,
 	}
 }
