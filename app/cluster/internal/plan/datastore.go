@@ -57,36 +57,36 @@ func (b *builder) migrate(h spec.Host) {
 }
 
 // restoreDatastore is Recover for a cluster whose data is in SQL. The node refuses a database that is not empty.
-func (b *builder) restoreDatastore(from Snapshot) {
-	store, begun := b.Spec.Cluster.Datastore, b.hasBegun(from)
+func (r *recoverer) restoreDatastore(from Snapshot) {
+	store, begun := r.Spec.Cluster.Datastore, r.hasBegun(from)
 	switch {
-	case b.State.Cluster != nil && !begun && from.File != "":
-		b.fail(phases.CodeUnsafe.Fault("the cluster works, and hactl restores a snapshot only into an empty database", nil,
+	case r.State.Cluster != nil && !begun && from.File != "":
+		r.fail(phases.CodeUnsafe.Fault("the cluster works, and hactl restores a snapshot only into an empty database", nil,
 			"to go back, first save the present data: hactl cluster snapshot save",
 			"then follow these steps: hactl help datastores.md back-up-and-restore"))
-	case b.State.Cluster != nil && !begun:
-		b.fail(phases.CodeUnsafe.Fault("the cluster works, so there is nothing to recover", nil, "to add or replace hosts: hactl cluster apply"))
+	case r.State.Cluster != nil && !begun:
+		r.fail(phases.CodeUnsafe.Fault("the cluster works, so there is nothing to recover", nil, "to add or replace hosts: hactl cluster apply"))
 	case from.File == "":
-		b.fail(phases.CodeUsage.Fault(fmt.Sprintf("a cluster with %s is recovered only from a snapshot", store.Type), nil,
+		r.fail(phases.CodeUsage.Fault(fmt.Sprintf("a cluster with %s is recovered only from a snapshot", store.Type), nil,
 			"if the database still has the data: "+RepairCommand, "otherwise name one: --snapshot FILE"))
-	case b.State.Cluster != nil:
-		b.finishRecovery(nil, from)
+	case r.State.Cluster != nil:
+		r.finishRecovery(nil, from)
 	default:
-		for _, h := range b.joined(spec.ControlPlane) {
-			b.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it is still a control plane",
+		for _, h := range r.joined(spec.ControlPlane) {
+			r.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it is still a control plane",
 				errors.New("its database may have newer data than the snapshot"), "if so: "+RepairCommand,
 				"if that data is lost, first run there: "+advice.On(h.Name, "hactl reset --force")))
 		}
-		b.restore(from, nil)
+		r.restore(from, nil)
 	}
 	// A database begins its revisions again, and a watch from a later one would stay silent.
-	b.reconnectWorkers(step.Parallel, "it remembers the lost database")
-	b.caveat("controllers outside kube-system may miss changes until they restart, because the revisions have begun again")
+	r.reconnectWorkers(step.Parallel, "it remembers the lost database")
+	r.caveat("controllers outside kube-system may miss changes until they restart, because the revisions have begun again")
 }
 
 // reconnectWorkers restarts the kubelets and the controllers in kube-system, where no revision tells them to list their objects again.
-func (b *builder) reconnectWorkers(pace step.Pace, reason string) {
-	b.add(step.Stage{Name: "reconnect", Pace: pace}, tasks(b.joined(spec.Worker), reason, func(h spec.Host) []step.Step {
+func (r *recoverer) reconnectWorkers(pace step.Pace, reason string) {
+	r.add(step.Stage{Name: "reconnect", Pace: pace}, tasks(r.joined(spec.Worker), reason, func(h spec.Host) []step.Step {
 		return []step.Step{restartKubelet(h), restartContainers(h, "io.kubernetes.pod.namespace=kube-system")}
 	})...)
 }

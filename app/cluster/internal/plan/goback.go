@@ -39,25 +39,25 @@ func (from Snapshot) loss(now time.Time) string {
 }
 
 // goesBack reports whether a snapshot is to replace data that the hosts have.
-func (b *builder) goesBack(from Snapshot) bool {
-	if from.File == "" || !from.replacesData || b.Spec.Cluster.Datastore != nil {
+func (r *recoverer) goesBack(from Snapshot) bool {
+	if from.File == "" || !from.replacesData || r.Spec.Cluster.Datastore != nil {
 		return false
 	}
-	return b.restoredOn(from).Name != "" || !b.hasBegun(from) && len(MembersOf(b.Spec, b.State).sides()) > 0
+	return r.restoredOn(from).Name != "" || !r.hasBegun(from) && len(MembersOf(r.Spec, r.State).sides()) > 0
 }
 
 // restoredOn returns the host on which an unfinished run has begun to restore the snapshot, or the zero value.
-func (b *builder) restoredOn(from Snapshot) spec.Host {
-	for _, h := range b.Present(b.memberRole()) {
-		if b.Facts(h).Files[RestoredFile] != digest(from.restoredFrom()) {
+func (r *recoverer) restoredOn(from Snapshot) spec.Host {
+	for _, h := range r.Present(r.memberRole()) {
+		if r.Facts(h).Files[RestoredFile] != digest(from.restoredFrom()) {
 			continue
 		}
 		isUnfinished := func(other spec.Host) bool {
-			f := b.Facts(other)
-			differs := other.Role == h.Role && f.Etcd.ClusterID != b.Facts(h).Etcd.ClusterID
+			f := r.Facts(other)
+			differs := other.Role == h.Role && f.Etcd.ClusterID != r.Facts(h).Etcd.ClusterID
 			return differs || !f.InService() || f.ResumePending || f.Etcd.Recovering || f.Files[UncheckedFile] != ""
 		}
-		if slices.ContainsFunc(b.Present(spec.ControlPlane, spec.Etcd), isUnfinished) {
+		if slices.ContainsFunc(r.Present(spec.ControlPlane, spec.Etcd), isUnfinished) {
 			return h
 		}
 	}
@@ -66,119 +66,119 @@ func (b *builder) restoredOn(from Snapshot) spec.Host {
 
 // goBack replaces the data of all members by a snapshot. The restore moves the revisions beyond those that any client
 // has seen, and marks the earlier ones as compacted, so that every controller lists its objects again.
-func (b *builder) goBack(from Snapshot, unlistedPlanes []string) {
-	step.MarkRecovery(&b.Plan, "hactl cluster recover will check this node, after going back to a snapshot.\n")
+func (r *recoverer) goBack(from Snapshot, unlistedPlanes []string) {
+	step.MarkRecovery(&r.Plan, "hactl cluster recover will check this node, after going back to a snapshot.\n")
 	if len(unlistedPlanes) > 0 {
-		b.fail(phases.CodeUnsafe.Fault("the file does not list "+report.Names(unlistedPlanes, report.Most),
+		r.fail(phases.CodeUnsafe.Fault("the file does not list "+report.Names(unlistedPlanes, report.Most),
 			errors.New("such a control plane would go on with the present data"), "add all control planes to the file"))
 	}
-	b.checkKubeletsFit(from)
-	b.lead = b.restoredOn(from)
-	begun := b.lead.Name != ""
+	r.checkKubeletsFit(from)
+	r.lead = r.restoredOn(from)
+	begun := r.lead.Name != ""
 	if !begun {
-		b.lead = b.restorer()
+		r.lead = r.restorer()
 	}
-	if b.refused() {
+	if r.refused() {
 		return
 	}
-	own := b.Facts(b.lead)
+	own := r.Facts(r.lead)
 	restored := begun && own.Etcd.HasData && own.InService() && !own.Etcd.Recovering
-	stale := b.usedHosts()
-	losing := MembersOf(b.Spec, b.State).sides()
+	stale := r.usedHosts()
+	losing := MembersOf(r.Spec, r.State).sides()
 	if begun {
-		b.caveat("an earlier run has saved the data from before the restore; see: hactl cluster snapshot list")
-		losing = where(losing, func(side split.Side) bool { return !slices.Contains(side.Hosts, b.lead.Name) })
+		r.caveat("an earlier run has saved the data from before the restore; see: hactl cluster snapshot list")
+		losing = where(losing, func(side split.Side) bool { return !slices.Contains(side.Hosts, r.lead.Name) })
 	}
 	if restored {
-		b.caveat("an earlier run has restored the snapshot, so this one keeps that data, and only does the rest")
-		stale = where(stale, func(h spec.Host) bool { return b.Facts(h).Etcd.ClusterID != own.Etcd.ClusterID })
-		b.prepareRejoin(stale)
-		b.saveSides(losing, from)
-		b.stopMembers(stale)
-		if b.lead.Role == spec.Etcd && own.ResumePending {
-			b.add(step.Stage{Name: "start", Pace: step.Serial}, task(b.lead, "it has restored the snapshot", resumeNode(b.lead)))
+		r.caveat("an earlier run has restored the snapshot, so this one keeps that data, and only does the rest")
+		stale = where(stale, func(h spec.Host) bool { return r.Facts(h).Etcd.ClusterID != own.Etcd.ClusterID })
+		r.prepareRejoin(stale)
+		r.saveSides(losing, from)
+		r.stopMembers(stale)
+		if r.lead.Role == spec.Etcd && own.ResumePending {
+			r.add(step.Stage{Name: "start", Pace: step.Serial}, task(r.lead, "it has restored the snapshot", resumeNode(r.lead)))
 		}
 	} else {
-		b.replaceData(from, losing, begun)
+		r.replaceData(from, losing, begun)
 	}
-	b.add(step.Stage{Name: "clean up", Pace: step.Serial, OnFailure: step.CleanUp},
-		task(b.lead, "the snapshot has the cluster's keys", removeFile(b.lead, snapshotPath)))
-	if b.lead.Role == spec.Etcd {
-		b.add(step.Stage{Name: "start", Pace: step.Parallel}, tasks(b.joined(spec.ControlPlane), "etcd is back", func(h spec.Host) []step.Step {
+	r.add(step.Stage{Name: "clean up", Pace: step.Serial, OnFailure: step.CleanUp},
+		task(r.lead, "the snapshot has the cluster's keys", removeFile(r.lead, snapshotPath)))
+	if r.lead.Role == spec.Etcd {
+		r.add(step.Stage{Name: "start", Pace: step.Parallel}, tasks(r.joined(spec.ControlPlane), "etcd is back", func(h spec.Host) []step.Step {
 			return []step.Step{resumeNode(h)}
 		})...)
 	}
 	// Only a kubelet that starts registers again, if the snapshot lacks its Node.
-	b.add(step.Stage{Name: "reconnect", Pace: step.Parallel}, tasks(b.joined(spec.Worker), "it remembers the later data", func(h spec.Host) []step.Step {
+	r.add(step.Stage{Name: "reconnect", Pace: step.Parallel}, tasks(r.joined(spec.Worker), "it remembers the later data", func(h spec.Host) []step.Step {
 		return []step.Step{restartKubelet(h)}
 	})...)
-	b.rejoin(stale)
-	b.caveat("the cluster has the settings, labels and addons of the snapshot; to see how the file differs: hactl cluster plan")
+	r.rejoin(stale)
+	r.caveat("the cluster has the settings, labels and addons of the snapshot; to see how the file differs: hactl cluster plan")
 }
 
 // restorer returns the host that restores a snapshot: the one with the endpoint's address, or one that others can join.
-func (b *builder) restorer() spec.Host {
-	hosts := b.Present(b.memberRole())
+func (r *recoverer) restorer() spec.Host {
+	hosts := r.Present(r.memberRole())
 	best := where(hosts, func(h spec.Host) bool {
-		if f := b.Facts(h); h.Role == spec.Etcd {
+		if f := r.Facts(h); h.Role == spec.Etcd {
 			return (f.Etcd.HasData || f.Etcd.Recovering) && damagedData(f) == nil && f.Files[view.EtcdCAKey] != ""
 		}
-		return h.Address.String() == b.Spec.Cluster.ControlPlaneEndpoint.Host
+		return h.Address.String() == r.Spec.Cluster.ControlPlaneEndpoint.Host
 	})
 	if len(hosts) == 0 {
-		b.fail(phases.CodeUnsafe.Fault("no host of etcd that stays answers", nil, "bring one back"))
+		r.fail(phases.CodeUnsafe.Fault("no host of etcd that stays answers", nil, "bring one back"))
 		return spec.Host{}
 	}
 	return append(best, hosts...)[0]
 }
 
 // replaceData adds the stages up to the restore on the lead. Begun says that it has given up its data already.
-func (b *builder) replaceData(from Snapshot, losing []split.Side, begun bool) {
-	isUsed := func(h spec.Host) bool { return !b.Facts(h).Bare() }
-	planes := where(b.Answering(spec.ControlPlane), isUsed)
-	b.DataLoss = append(b.DataLoss, from.loss(b.Facts(b.lead).Time))
-	b.Consequences = append(b.Consequences, "the API is down until "+b.lead.Name+" has restored the snapshot, and the pods on the workers keep running")
-	if b.lead.Role == spec.Etcd {
-		b.rehearseInPlace(from)
+func (r *recoverer) replaceData(from Snapshot, losing []split.Side, begun bool) {
+	isUsed := func(h spec.Host) bool { return !r.Facts(h).Bare() }
+	planes := where(r.Answering(spec.ControlPlane), isUsed)
+	r.DataLoss = append(r.DataLoss, from.loss(r.Facts(r.lead).Time))
+	r.Consequences = append(r.Consequences, "the API is down until "+r.lead.Name+" has restored the snapshot, and the pods on the workers keep running")
+	if r.lead.Role == spec.Etcd {
+		r.rehearseInPlace(from)
 	} else {
-		b.rehearseRestore(from, planes, b.presentCAs())
+		r.rehearseRestore(from, planes, r.presentCAs())
 	}
 	if !begun {
-		marked := where(b.Answering(b.memberRole()), func(h spec.Host) bool { return b.Facts(h).Files[RestoredFile] != "" })
-		b.add(step.Stage{Name: "clean up", Pace: step.Serial}, tasks(marked, "it names an earlier restore", func(h spec.Host) []step.Step {
+		marked := where(r.Answering(r.memberRole()), func(h spec.Host) bool { return r.Facts(h).Files[RestoredFile] != "" })
+		r.add(step.Stage{Name: "clean up", Pace: step.Serial}, tasks(marked, "it names an earlier restore", func(h spec.Host) []step.Step {
 			return []step.Step{removeFile(h, RestoredFile)}
 		})...)
 	}
-	stale := b.usedHosts()
-	b.prepareRejoin(stale)
-	b.saveSides(losing, from)
-	mark := writeFile(b.lead, RestoredFile, []byte(from.restoredFrom()))
+	stale := r.usedHosts()
+	r.prepareRejoin(stale)
+	r.saveSides(losing, from)
+	mark := writeFile(r.lead, RestoredFile, []byte(from.restoredFrom()))
 	var steps []step.Step
 	switch {
-	case b.lead.Role == spec.Etcd:
-		b.stopMembers(planes)
-		b.stopMembers(stale)
-		steps = []step.Step{restoreInPlace(b.lead, from, "--yes").Also(step.RecoversEtcd), mark}
-		if b.Facts(b.lead).ResumePending {
-			steps = append(steps, resumeNode(b.lead))
+	case r.lead.Role == spec.Etcd:
+		r.stopMembers(planes)
+		r.stopMembers(stale)
+		steps = []step.Step{restoreInPlace(r.lead, from, "--yes").Also(step.RecoversEtcd), mark}
+		if r.Facts(r.lead).ResumePending {
+			steps = append(steps, resumeNode(r.lead))
 		}
 	case begun:
-		b.stopMembers(stale)
-		steps = []step.Step{b.restoreStep(from)}
+		r.stopMembers(stale)
+		steps = []step.Step{r.restoreStep(from)}
 	default:
-		b.stopMembers(planes)
-		steps = append(b.resetKeepingKeys(b.lead), mark, b.restoreStep(from))
+		r.stopMembers(planes)
+		steps = append(r.resetKeepingKeys(r.lead), mark, r.restoreStep(from))
 	}
-	if b.lead.Role == spec.ControlPlane {
-		b.dropTimers(b.lead)
+	if r.lead.Role == spec.ControlPlane {
+		r.dropTimers(r.lead)
 	}
-	b.add(step.Stage{Name: "restore", Summary: "replace all data by the snapshot", Pace: step.Serial}, task(b.lead, "the cluster goes back to the snapshot", steps...))
+	r.add(step.Stage{Name: "restore", Summary: "replace all data by the snapshot", Pace: step.Serial}, task(r.lead, "the cluster goes back to the snapshot", steps...))
 }
 
 // presentCAs returns the hashes of the CAs that the control planes trust. The workers could not follow an earlier one.
-func (b *builder) presentCAs() (hashes []string) {
-	for _, h := range b.Answering(spec.ControlPlane) {
-		hashes = append(append(hashes, b.Facts(h).CACertHash), b.Facts(h).OtherCACertHashes...)
+func (r *recoverer) presentCAs() (hashes []string) {
+	for _, h := range r.Answering(spec.ControlPlane) {
+		hashes = append(append(hashes, r.Facts(h).CACertHash), r.Facts(h).OtherCACertHashes...)
 	}
 	return slices.Compact(slices.Sorted(slices.Values(where(hashes, caHash.MatchString))))
 }
@@ -191,43 +191,43 @@ func restoreInPlace(h spec.Host, from Snapshot, mode string) step.Step {
 }
 
 // rehearseInPlace has the lead refuse a snapshot of another etcd, and a control plane one that it could not read.
-func (b *builder) rehearseInPlace(from Snapshot) {
-	planes := b.joined(spec.ControlPlane)
+func (r *recoverer) rehearseInPlace(from Snapshot) {
+	planes := r.joined(spec.ControlPlane)
 	if len(planes) == 0 {
-		b.fail(noControlPlane("no control plane could use the restored etcd"))
+		r.fail(noControlPlane("no control plane could use the restored etcd"))
 		return
 	}
 	rehearsal := func(h spec.Host) step.Step {
 		return restoreInPlace(h, from, "--rehearse").Also(step.Reads, step.Rehearses).Titled("check the snapshot")
 	}
 	if from.head.KubernetesVersion != "" {
-		b.note("%s gets the snapshot until it is restored, and with it the keys of a control plane", b.lead.Name)
+		r.note("%s gets the snapshot until it is restored, and with it the keys of a control plane", r.lead.Name)
 	}
 	plane := planes[0]
 	readable := rehearsal(plane)
 	for _, pin := range from.Pins {
 		readable = readable.With("--ca-cert-hash", pin)
 	}
-	if hashes := b.presentCAs(); len(hashes) > 0 && !from.OtherCluster {
+	if hashes := r.presentCAs(); len(hashes) > 0 && !from.OtherCluster {
 		readable = readable.With("--replace-ca", strings.Join(hashes, ","))
 	}
-	b.add(step.Stage{Name: "check", Pace: step.Serial},
+	r.add(step.Stage{Name: "check", Pace: step.Serial},
 		task(plane, "its API server must be able to read the snapshot", uploadSnapshot(plane, from), readable),
-		task(b.lead, "the snapshot must be able to replace the data", uploadSnapshot(b.lead, from), rehearsal(b.lead)))
-	b.add(step.Stage{Name: "clean up", Pace: step.Serial, OnFailure: step.CleanUp},
+		task(r.lead, "the snapshot must be able to replace the data", uploadSnapshot(r.lead, from), rehearsal(r.lead)))
+	r.add(step.Stage{Name: "clean up", Pace: step.Serial, OnFailure: step.CleanUp},
 		task(plane, "the snapshot has the cluster's keys", removeFile(plane, snapshotPath)))
 }
 
 // checkKubeletsFit refuses a snapshot from before a minor upgrade. A worker's word alone does not count.
-func (b *builder) checkKubeletsFit(from Snapshot) {
+func (r *recoverer) checkKubeletsFit(from Snapshot) {
 	saved := from.head.KubernetesVersion
 	if !exactVersion.MatchString(saved) {
 		return
 	}
-	for _, h := range b.Present(spec.ControlPlane) {
-		kubelet := b.Facts(h).Kubelet.Installed
+	for _, h := range r.Present(spec.ControlPlane) {
+		kubelet := r.Facts(h).Kubelet.Installed
 		if exactVersion.MatchString(kubelet) && !kubeletunit.Fits(kubelet, saved) {
-			b.fail(phases.CodeUnsafe.Fault(fmt.Sprintf("the snapshot is of Kubernetes %s, which does not work with the kubelets of %s", saved, kubelet),
+			r.fail(phases.CodeUnsafe.Fault(fmt.Sprintf("the snapshot is of Kubernetes %s, which does not work with the kubelets of %s", saved, kubelet),
 				nil, "use a snapshot of "+config.Minor(kubelet), "or rebuild the cluster: hactl help recovery.md all-control-planes-are-lost"))
 		}
 	}

@@ -12,10 +12,10 @@ const keptKeys = "/var/lib/hactl/keys-before-recovery"
 
 // resetKeepingKeys returns the steps that reset a control plane in a recovery. A reset moves the data
 // aside, but deletes the keys, without which that data is of no use.
-func (b *builder) resetKeepingKeys(h spec.Host) []step.Step {
+func (r *recoverer) resetKeepingKeys(h spec.Host) []step.Step {
 	const script = `test -d "$0" || exit 0; mkdir -p "$1"; to=$(mktemp -d "$1/$(date -u +%Y%m%d-%H%M%S)-XXX"); cp -aH "$0" "$to"; sync -f "$to"`
-	b.caveat("control planes that are reset keep their certificates and keys in " + keptKeys + "; delete those together with the old data")
-	keep := command(h, "sh", "-ec", script, b.Spec.Cluster.CertificatesDir, keptKeys).does(step.KeepsKeys).Titled("keep the keys")
+	r.caveat("control planes that are reset keep their certificates and keys in " + keptKeys + "; delete those together with the old data")
+	keep := command(h, "sh", "-ec", script, r.Spec.Cluster.CertificatesDir, keptKeys).does(step.KeepsKeys).Titled("keep the keys")
 	return []step.Step{keep, resetNode(h, "--force").Muting(nodeinfo.WarnMemberStays)}
 }
 

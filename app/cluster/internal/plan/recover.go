@@ -68,6 +68,9 @@ func (from Snapshot) mark() string {
 	return mark + "It restores the snapshot with the SHA-256 " + from.SHA256 + ".\n"
 }
 
+// recoverer plans a recovery.
+type recoverer struct{ *builder }
+
 // Recover returns the plan that leaves one etcd with a quorum: with the latest data, with that of one side of a split,
 // or with that of the snapshot if it has a File. The facts must include etcd's log.
 func Recover(s *spec.Spec, state *view.State, o Options, from Snapshot) (*step.Plan, error) {
@@ -75,7 +78,7 @@ func Recover(s *spec.Spec, state *view.State, o Options, from Snapshot) (*step.P
 	withoutAddons := *s
 	withoutAddons.PodNetwork, withoutAddons.Manifests, withoutAddons.Charts, withoutAddons.NetworkCharts = "", nil, nil, 0
 	state = withoutMisleading(state, damageOfData(s, state))
-	seen := newBuilder(view.New(&withoutAddons, state, view.Rebuild, o.consent()), o)
+	seen := &recoverer{newBuilder(view.New(&withoutAddons, state, view.Rebuild, o.consent()), o)}
 	goesBack := seen.goesBack(from)
 	sides := MembersOf(s, state).Split()
 	// An interrupted restore also leaves the members of two clusters.
@@ -84,29 +87,30 @@ func Recover(s *spec.Spec, state *view.State, o Options, from Snapshot) (*step.P
 		state = withoutAPI(state)
 	}
 	return build(&withoutAddons, state, o, view.Rebuild, func(b *builder) {
-		step.MarkRecovery(&b.Plan, from.mark())
+		r := &recoverer{b}
+		step.MarkRecovery(&r.Plan, from.mark())
 		if from.File != "" {
-			step.MarkRestore(&b.Plan)
+			step.MarkRestore(&r.Plan)
 		}
-		if endsSplit && (from.File != "" || b.kept(sides) == nil) {
-			b.refuseSplit(sides, from)
+		if endsSplit && (from.File != "" || r.kept(sides) == nil) {
+			r.refuseSplit(sides, from)
 			return
 		}
-		b.checkRecoverable()
-		b.refuseFullDisks()
+		r.checkRecoverable()
+		r.refuseFullDisks()
 		switch {
-		case b.refused():
+		case r.refused():
 		case goesBack:
-			b.Target = seen.Target
-			b.goBack(from, where(seen.unlisted(), func(name string) bool { return seen.Nodes[name].ControlPlane() }))
+			r.Target = seen.Target
+			r.goBack(from, where(seen.unlisted(), func(name string) bool { return seen.Nodes[name].ControlPlane() }))
 		case endsSplit:
-			b.keepSide(sides, *b.kept(sides))
+			r.keepSide(sides, *r.kept(sides))
 		default:
-			b.recoverOneEtcd(from)
+			r.recoverOneEtcd(from)
 		}
-		b.prove()
-		if goesBack && !b.refused() {
-			b.add(step.Stage{Name: "finish", Pace: step.Serial}, task(b.lead, "the restore has ended", removeFile(b.lead, RestoredFile)))
+		r.prove()
+		if goesBack && !r.refused() {
+			r.add(step.Stage{Name: "finish", Pace: step.Serial}, task(r.lead, "the restore has ended", removeFile(r.lead, RestoredFile)))
 		}
 	})
 }
@@ -121,24 +125,24 @@ func withoutAPI(state *view.State) *view.State {
 }
 
 // recoverOneEtcd is Recover where no usable data is given up.
-func (b *builder) recoverOneEtcd(from Snapshot) {
-	survivors := where(b.Answering(b.memberRole()), func(h spec.Host) bool { return b.Facts(h).Etcd.HasData })
-	switch working := b.workingMember(survivors); {
-	case b.Spec.Cluster.Datastore != nil:
-		b.restoreDatastore(from)
-	case working.Name != "" && !b.Facts(working).Etcd.Recovering:
-		b.lead = working
-		b.finishRecovery(survivors, from)
-	case b.memberRole() == spec.Etcd && (from.File != "" || len(survivors) == 0):
+func (r *recoverer) recoverOneEtcd(from Snapshot) {
+	survivors := where(r.Answering(r.memberRole()), func(h spec.Host) bool { return r.Facts(h).Etcd.HasData })
+	switch working := r.workingMember(survivors); {
+	case r.Spec.Cluster.Datastore != nil:
+		r.restoreDatastore(from)
+	case working.Name != "" && !r.Facts(working).Etcd.Recovering:
+		r.lead = working
+		r.finishRecovery(survivors, from)
+	case r.memberRole() == spec.Etcd && (from.File != "" || len(survivors) == 0):
 		fixes := []string{"restore a snapshot on one of them; see: hactl help recovery.md", "then add the others: hactl cluster apply"}
-		if len(MembersOf(b.Spec, b.State).sides()) > 0 {
+		if len(MembersOf(r.Spec, r.State).sides()) > 0 {
 			fixes = []string{"leave out --snapshot", goBackFix}
 		}
-		b.fail(phases.CodeUsage.Fault("hactl cluster recovers etcd hosts only from their own data", nil, fixes...))
+		r.fail(phases.CodeUsage.Fault("hactl cluster recovers etcd hosts only from their own data", nil, fixes...))
 	case from.File != "":
-		b.restore(from, survivors)
+		r.restore(from, survivors)
 	default:
-		b.recoverFromLog(survivors)
+		r.recoverFromLog(survivors)
 	}
 }
 
@@ -162,10 +166,10 @@ func damagedData(h *view.HostState) *nodeinfo.Damage {
 }
 
 // whyDamaged returns the evidence for the damaged data of some hosts, nil if there is none.
-func (b *builder) whyDamaged(hosts []spec.Host) error {
+func (r *recoverer) whyDamaged(hosts []spec.Host) error {
 	var list []error
 	for _, h := range hosts {
-		if d := damagedData(b.Facts(h)); d != nil {
+		if d := damagedData(r.Facts(h)); d != nil {
 			list = append(list, errors.New(h.Name+": "+strings.Join(d.Evidence, "\n")))
 		}
 	}
@@ -173,12 +177,12 @@ func (b *builder) whyDamaged(hosts []spec.Host) error {
 }
 
 // refuseFullDisks names a cause that a recovery would not remove, and that keeps the data intact.
-func (b *builder) refuseFullDisks() {
-	for _, h := range b.Present(b.memberRole()) {
-		for _, d := range b.Facts(h).Damage {
-			if d = printable(d); d.Kind == nodeinfo.KindDisk && !b.Lost(h) {
+func (r *recoverer) refuseFullDisks() {
+	for _, h := range r.Present(r.memberRole()) {
+		for _, d := range r.Facts(h).Damage {
+			if d = printable(d); d.Kind == nodeinfo.KindDisk && !r.Lost(h) {
 				fault := phases.CodeUnsafe.Fault(d.Thing+" is full", errors.New(strings.Join(d.Evidence, "\n")))
-				b.refusals.Add(h.Name, fault.With(nodeinfo.Pair(d.Fix, d.Actions)...))
+				r.refusals.Add(h.Name, fault.With(nodeinfo.Pair(d.Fix, d.Actions)...))
 			}
 		}
 	}
@@ -188,141 +192,141 @@ func (b *builder) refuseFullDisks() {
 func (b *builder) memberRole() spec.Role { return memberRole(b.Spec) }
 
 // workingMember returns a host whose etcd has a quorum, or the zero value.
-func (b *builder) workingMember(survivors []spec.Host) spec.Host {
-	if b.memberRole() == spec.ControlPlane {
-		return b.lead
+func (r *recoverer) workingMember(survivors []spec.Host) spec.Host {
+	if r.memberRole() == spec.ControlPlane {
+		return r.lead
 	}
 	for _, h := range survivors {
-		if m := b.EtcdMember(h); m != nil && m.Error == "" {
+		if m := r.EtcdMember(h); m != nil && m.Error == "" {
 			return h
 		}
 	}
 	return spec.Host{}
 }
 
-func (b *builder) checkRecoverable() {
-	if b.Spec.Cluster.Etcd.Local == nil && b.memberRole() != spec.Etcd && b.Spec.Cluster.Datastore == nil {
-		b.fail(phases.CodeUsage.Fault("hactl cluster recovers only an etcd whose hosts are in the file", nil,
+func (r *recoverer) checkRecoverable() {
+	if r.Spec.Cluster.Etcd.Local == nil && r.memberRole() != spec.Etcd && r.Spec.Cluster.Datastore == nil {
+		r.fail(phases.CodeUsage.Fault("hactl cluster recovers only an etcd whose hosts are in the file", nil,
 			"recover it on its own host; see: hactl help recovery.md"))
 	}
-	for _, h := range where(b.Spec.Hosts, b.Silent) {
-		if h.Role == b.memberRole() && !b.Lost(h) {
-			b.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it may have newer data, or still serve clients",
-				errors.New(b.State.Silent[h.Name]), append(b.comeBack(h), "or make sure that it stays off, and add: --lost "+h.Name)...))
-		} else if !h.Absent && b.Lost(h) {
-			b.note("once %s is reinstalled: hactl cluster apply --lost %[1]s; if it will not be, set absent: true for it", h.Name)
+	for _, h := range where(r.Spec.Hosts, r.Silent) {
+		if h.Role == r.memberRole() && !r.Lost(h) {
+			r.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it may have newer data, or still serve clients",
+				errors.New(r.State.Silent[h.Name]), append(r.comeBack(h), "or make sure that it stays off, and add: --lost "+h.Name)...))
+		} else if !h.Absent && r.Lost(h) {
+			r.note("once %s is reinstalled: hactl cluster apply --lost %[1]s; if it will not be, set absent: true for it", h.Name)
 		} else if !h.Absent {
-			b.note("%s does not answer; when it is back or replaced: hactl cluster apply", h.Name)
+			r.note("%s does not answer; when it is back or replaced: hactl cluster apply", h.Name)
 		}
 	}
-	if len(b.Present(spec.ControlPlane)) == 0 {
-		b.fail(phases.CodeUnsafe.Fault("no control plane of the file answers", nil, "add a new one to the file"))
+	if len(r.Present(spec.ControlPlane)) == 0 {
+		r.fail(phases.CodeUnsafe.Fault("no control plane of the file answers", nil, "add a new one to the file"))
 	}
 }
 
-func (b *builder) recoverFromLog(survivors []spec.Host) {
+func (r *recoverer) recoverFromLog(survivors []spec.Host) {
 	if len(survivors) == 0 {
-		b.fail(phases.CodeUnsafe.Fault("no control plane has data of etcd", nil, "name a snapshot: --snapshot FILE"))
+		r.fail(phases.CodeUnsafe.Fault("no control plane has data of etcd", nil, "name a snapshot: --snapshot FILE"))
 		return
 	}
-	if !slices.ContainsFunc(survivors, func(h spec.Host) bool { return damagedData(b.Facts(h)) == nil }) {
-		b.fail(phases.CodeUnsafe.Fault("the data of every member that answers is damaged", b.whyDamaged(survivors),
+	if !slices.ContainsFunc(survivors, func(h spec.Host) bool { return damagedData(r.Facts(h)) == nil }) {
+		r.fail(phases.CodeUnsafe.Fault("the data of every member that answers is damaged", r.whyDamaged(survivors),
 			"name a snapshot: --snapshot FILE", "without one, see what can be saved: "+advice.On(survivors[0].Name, "hactl recover --dry-run")))
 		return
 	}
 	reason := "its recovery was interrupted"
-	if i := slices.IndexFunc(survivors, func(h spec.Host) bool { return b.Facts(h).Etcd.Recovering }); i >= 0 {
-		b.lead = survivors[i]
+	if i := slices.IndexFunc(survivors, func(h spec.Host) bool { return r.Facts(h).Etcd.Recovering }); i >= 0 {
+		r.lead = survivors[i]
 	} else {
-		b.lead = b.latest(survivors)
-		log := b.Facts(b.lead).Etcd
+		r.lead = r.latest(survivors)
+		log := r.Facts(r.lead).Etcd
 		reason = fmt.Sprintf("its log ends last, at term %d and index %d", log.Term, log.Index)
-		rehearsal := hactl(b.lead, "recover", "--dry-run").does(step.Reads, step.Rehearses)
-		b.add(step.Stage{Name: "check", Pace: step.Serial}, task(b.lead, "it refuses a needless recovery", rehearsal))
+		rehearsal := hactl(r.lead, "recover", "--dry-run").does(step.Reads, step.Rehearses)
+		r.add(step.Stage{Name: "check", Pace: step.Serial}, task(r.lead, "it refuses a needless recovery", rehearsal))
 	}
-	stale := b.usedHosts()
-	b.prepareRejoin(stale)
-	b.stopMembers(stale)
-	b.add(step.Stage{Name: "recover", Summary: "rebuild etcd from the data", Pace: step.Serial}, task(b.lead, reason, hactl(b.lead, "recover", "--yes").does(step.RecoversEtcd)))
-	b.rejoin(stale)
+	stale := r.usedHosts()
+	r.prepareRejoin(stale)
+	r.stopMembers(stale)
+	r.add(step.Stage{Name: "recover", Summary: "rebuild etcd from the data", Pace: step.Serial}, task(r.lead, reason, hactl(r.lead, "recover", "--yes").does(step.RecoversEtcd)))
+	r.rejoin(stale)
 }
 
 // latest compares logs as an election does, so that no confirmed write is lost.
-func (b *builder) latest(survivors []spec.Host) spec.Host {
-	b.checkOneEtcd()
-	usable := func(h spec.Host) bool { return b.Facts(h).Etcd.HasData && damagedData(b.Facts(h)) == nil }
-	gone := where(b.Spec.Hosts, func(h spec.Host) bool {
-		return h.Role == b.memberRole() && (b.Lost(h) || b.Facts(h) != nil && !h.Absent && !usable(h))
+func (r *recoverer) latest(survivors []spec.Host) spec.Host {
+	r.checkOneEtcd()
+	usable := func(h spec.Host) bool { return r.Facts(h).Etcd.HasData && damagedData(r.Facts(h)) == nil }
+	gone := where(r.Spec.Hosts, func(h spec.Host) bool {
+		return h.Role == r.memberRole() && (r.Lost(h) || r.Facts(h) != nil && !h.Absent && !usable(h))
 	})
-	intact := where(survivors, func(h spec.Host) bool { return !b.Lost(h) && usable(h) })
+	intact := where(survivors, func(h spec.Host) bool { return !r.Lost(h) && usable(h) })
 	if len(intact) > len(gone) {
-		b.fail(phases.CodeUnsafe.Fault("most members have their data, so etcd can regain its quorum", b.State.Unavailable,
+		r.fail(phases.CodeUnsafe.Fault("most members have their data, so etcd can regain its quorum", r.State.Unavailable,
 			"see what is wrong: hactl cluster status", "repair it: "+RepairCommand, "keep lost hosts in the file, and name them in --lost"))
 	}
 	for _, h := range where(survivors, func(h spec.Host) bool { return !usable(h) }) {
-		b.caveat("the data of " + h.Name + " is damaged, so writes that only the damaged members had are lost")
+		r.caveat("the data of " + h.Name + " is damaged, so writes that only the damaged members had are lost")
 	}
-	b.checkLogs(intact)
+	r.checkLogs(intact)
 	if len(intact) == 0 {
-		b.fail(phases.CodeUsage.Fault("--lost names every host that has data", nil, "leave out the one to keep"))
+		r.fail(phases.CodeUsage.Fault("--lost names every host that has data", nil, "leave out the one to keep"))
 		return survivors[0]
 	}
-	return b.longestLog(intact)
+	return r.longestLog(intact)
 }
 
 // hasBegun reports whether an earlier run has begun this recovery, and has not reached its end.
-func (b *builder) hasBegun(from Snapshot) bool {
-	return slices.ContainsFunc(b.Spec.Hosts, func(h spec.Host) bool {
-		return b.Facts(h) != nil && b.Facts(h).Files[UncheckedFile] == digest(from.mark())
+func (r *recoverer) hasBegun(from Snapshot) bool {
+	return slices.ContainsFunc(r.Spec.Hosts, func(h spec.Host) bool {
+		return r.Facts(h) != nil && r.Facts(h).Files[UncheckedFile] == digest(from.mark())
 	})
 }
 
 // finishRecovery does what an interrupted run has left after etcd got its quorum back, such as
 // replacing the members that it has stopped, but not yet reset.
-func (b *builder) finishRecovery(survivors []spec.Host, from Snapshot) {
+func (r *recoverer) finishRecovery(survivors []spec.Host, from Snapshot) {
 	stale := where(survivors, func(h spec.Host) bool {
-		f := b.Facts(h)
-		return f.Etcd.ClusterID != b.Facts(b.lead).Etcd.ClusterID && (f.ResumePending || b.whyDamaged([]spec.Host{h, b.lead}) == nil)
+		f := r.Facts(h)
+		return f.Etcd.ClusterID != r.Facts(r.lead).Etcd.ClusterID && (f.ResumePending || r.whyDamaged([]spec.Host{h, r.lead}) == nil)
 	})
-	if b.hasBegun(from) {
-		isHalfReset := func(h spec.Host) bool { return !b.Facts(h).Etcd.HasData && !b.Facts(h).Unfinished }
-		stale = append(stale, where(b.usedHosts(), isHalfReset)...)
+	if r.hasBegun(from) {
+		isHalfReset := func(h spec.Host) bool { return !r.Facts(h).Etcd.HasData && !r.Facts(h).Unfinished }
+		stale = append(stale, where(r.usedHosts(), isHalfReset)...)
 	}
 	switch apply := "to add or replace hosts: hactl cluster apply"; {
-	case from.File != "" && !b.hasBegun(from) && (len(stale) > 0 || b.hasBegun(Snapshot{})):
-		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum again, so hactl does not restore this snapshot", nil,
+	case from.File != "" && !r.hasBegun(from) && (len(stale) > 0 || r.hasBegun(Snapshot{})):
+		r.fail(phases.CodeUnsafe.Fault("etcd has a quorum again, so hactl does not restore this snapshot", nil,
 			"to keep the current data and finish the earlier recovery, leave out --snapshot", goBackFix))
-	case from.File != "" && !b.hasBegun(from) && len(b.joined(spec.ControlPlane)) > 0:
-		b.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, and the snapshot would replace its data",
-			errors.New(from.loss(b.Facts(b.lead).Time)), goBackFix,
+	case from.File != "" && !r.hasBegun(from) && len(r.joined(spec.ControlPlane)) > 0:
+		r.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, and the snapshot would replace its data",
+			errors.New(from.loss(r.Facts(r.lead).Time)), goBackFix,
 			"to get back only some objects: hactl help recovery.md get-back-a-single-object"))
 	case len(stale) > 0:
-	case b.whyDamaged(survivors) != nil:
-		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so a damaged member can get its data from the others",
-			b.whyDamaged(survivors), RepairCommand))
-	case len(b.joined(spec.ControlPlane)) == 0:
-		b.fail(noControlPlane("etcd has a quorum, but no control plane is left"))
-	case b.State.Cluster == nil: // apply would send the user back here
-		b.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so there is nothing to recover, but no API server works", b.State.Unavailable,
+	case r.whyDamaged(survivors) != nil:
+		r.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so a damaged member can get its data from the others",
+			r.whyDamaged(survivors), RepairCommand))
+	case len(r.joined(spec.ControlPlane)) == 0:
+		r.fail(noControlPlane("etcd has a quorum, but no control plane is left"))
+	case r.State.Cluster == nil: // apply would send the user back here
+		r.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so there is nothing to recover, but no API server works", r.State.Unavailable,
 			"see what is wrong: hactl cluster status", "repair it: "+RepairCommand, "if certificates have expired: hactl cluster renew all"))
-	case !b.hasBegun(from):
-		if len(b.options.Lost) > 0 {
-			apply += " --lost " + strings.Join(b.options.Lost, ",")
+	case !r.hasBegun(from):
+		if len(r.options.Lost) > 0 {
+			apply += " --lost " + strings.Join(r.options.Lost, ",")
 		}
-		b.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, so there is nothing to recover", nil, apply))
+		r.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, so there is nothing to recover", nil, apply))
 	}
-	if b.hasBegun(from) {
-		b.caveat("an earlier run has recovered etcd, so this one keeps its data, and only does the rest")
+	if r.hasBegun(from) {
+		r.caveat("an earlier run has recovered etcd, so this one keeps its data, and only does the rest")
 	}
 	const leftOver = "an earlier run may have left a snapshot, which has the cluster's keys"
-	b.add(step.Stage{Name: "clean up", Pace: step.Serial}, tasks(b.joined(spec.ControlPlane), leftOver,
+	r.add(step.Stage{Name: "clean up", Pace: step.Serial}, tasks(r.joined(spec.ControlPlane), leftOver,
 		func(h spec.Host) []step.Step { return []step.Step{removeFile(h, snapshotPath)} })...)
-	b.prepareRejoin(stale)
-	b.rejoin(stale)
+	r.prepareRejoin(stale)
+	r.rejoin(stale)
 }
 
-func (b *builder) stopMembers(hosts []spec.Host) {
-	b.add(step.Stage{Name: "stop", Pace: step.Parallel}, tasks(hosts, "it must not serve its old data", func(h spec.Host) []step.Step {
+func (r *recoverer) stopMembers(hosts []spec.Host) {
+	r.add(step.Stage{Name: "stop", Pace: step.Parallel}, tasks(hosts, "it must not serve its old data", func(h spec.Host) []step.Step {
 		return []step.Step{stopNode(h)}
 	})...)
 }
@@ -332,84 +336,84 @@ func stopNode(h spec.Host) step.Step { return hactl(h, "node", "stop", "--yes").
 func resumeNode(h spec.Host) step.Step { return hactl(h, "node", "resume").does(step.Resumes) }
 
 // dropTimers makes the rest of the plan set up the timers of a host again, which it loses with its member.
-func (b *builder) dropTimers(h spec.Host) {
-	facts := *b.Facts(h)
+func (r *recoverer) dropTimers(h spec.Host) {
+	facts := *r.Facts(h)
 	facts.Snapshots = nil
 	facts.Renewal = nil
-	state := *b.State
+	state := *r.State
 	state.Hosts = maps.Clone(state.Hosts)
 	state.Hosts[h.Name] = &facts
-	b.State = &state
+	r.State = &state
 }
 
 // usedHosts returns the hosts of etcd besides the lead that have something of the old cluster.
-func (b *builder) usedHosts() []spec.Host {
-	return where(b.Answering(b.memberRole()), func(h spec.Host) bool {
-		return h.Name != b.lead.Name && (!b.Facts(h).Bare() || b.Facts(h).ResumePending)
+func (r *recoverer) usedHosts() []spec.Host {
+	return where(r.Answering(r.memberRole()), func(h spec.Host) bool {
+		return h.Name != r.lead.Name && (!r.Facts(h).Bare() || r.Facts(h).ResumePending)
 	})
 }
 
-func (b *builder) outsiders() []spec.Host {
-	return where(b.Present(spec.ControlPlane), func(h spec.Host) bool { return !b.members[h.Name] })
+func (r *recoverer) outsiders() []spec.Host {
+	return where(r.Present(spec.ControlPlane), func(h spec.Host) bool { return !r.members[h.Name] })
 }
 
 // prepareRejoin installs software for the version that the survivor runs, which an unfinished
 // upgrade may have left behind the file's.
-func (b *builder) prepareRejoin(stale []spec.Host) {
-	cluster := b.Spec.Cluster
-	if b.lead.Role == spec.Etcd {
-		b.prepare(&cluster, nil)
+func (r *recoverer) prepareRejoin(stale []spec.Host) {
+	cluster := r.Spec.Cluster
+	if r.lead.Role == spec.Etcd {
+		r.prepare(&cluster, nil)
 		return
 	}
-	if version := b.Facts(b.lead).APIServerVersion; exactVersion.MatchString(version) {
+	if version := r.Facts(r.lead).APIServerVersion; exactVersion.MatchString(version) {
 		cluster.SetVersion(version)
 	}
-	b.prepare(&cluster, b.outsiders())
-	b.balance(b.Present(spec.LoadBalancer), "it must reach the recovered control plane", where([]spec.Host{b.lead},
+	r.prepare(&cluster, r.outsiders())
+	r.balance(r.Present(spec.LoadBalancer), "it must reach the recovered control plane", where([]spec.Host{r.lead},
 		func(h spec.Host) bool { return h.Absent })...)
 	for _, h := range stale {
-		b.members[h.Name] = false
+		r.members[h.Name] = false
 	}
-	b.members[b.lead.Name] = true
+	r.members[r.lead.Name] = true
 }
 
-func (b *builder) rejoin(stale []spec.Host) {
+func (r *recoverer) rejoin(stale []spec.Host) {
 	for _, h := range stale {
-		b.dropTimers(h)
+		r.dropTimers(h)
 	}
-	if b.lead.Role == spec.Etcd {
-		b.rejoinEtcdHosts(stale)
+	if r.lead.Role == spec.Etcd {
+		r.rejoinEtcdHosts(stale)
 		return
 	}
-	b.add(step.Stage{Name: "reset", Pace: step.Serial}, tasks(stale, isStale, func(h spec.Host) []step.Step {
+	r.add(step.Stage{Name: "reset", Pace: step.Serial}, tasks(stale, isStale, func(h spec.Host) []step.Step {
 		// The host is stopped. After its reset, no repeated run would see that its member is still to be removed.
-		return append([]step.Step{b.forgetAfterReset(h)}, b.resetKeepingKeys(h)...)
+		return append([]step.Step{r.forgetAfterReset(h)}, r.resetKeepingKeys(h)...)
 	})...)
-	joining := b.outsiders()
-	b.join(&b.Spec.Cluster, joining)
+	joining := r.outsiders()
+	r.join(&r.Spec.Cluster, joining)
 	for _, h := range joining {
-		if h.Address.String() == b.Endpoint.Host { // it cannot join through itself
-			b.Endpoint = config.HostPort{Host: b.lead.Address.String(), Port: b.Spec.APIServer(b.lead).Port}
-			b.Consequences = append(b.Consequences, "the endpoint is down until "+h.Name+", whose address it is, has joined again")
+		if h.Address.String() == r.Endpoint.Host { // it cannot join through itself
+			r.Endpoint = config.HostPort{Host: r.lead.Address.String(), Port: r.Spec.APIServer(r.lead).Port}
+			r.Consequences = append(r.Consequences, "the endpoint is down until "+h.Name+", whose address it is, has joined again")
 		}
 	}
-	b.awaitControlPlane(b.lead)
-	b.scheduleSnapshots()
-	b.scheduleRenewal()
+	r.awaitControlPlane(r.lead)
+	r.scheduleSnapshots()
+	r.scheduleRenewal()
 }
 
-func (b *builder) rejoinEtcdHosts(stale []spec.Host) {
-	if b.Facts(b.lead).Files[view.EtcdCAKey] == "" {
-		b.refuse(b.lead, "it lacks "+view.EtcdCAKey+", so no other host could join it", "copy that file to it")
+func (r *recoverer) rejoinEtcdHosts(stale []spec.Host) {
+	if r.Facts(r.lead).Files[view.EtcdCAKey] == "" {
+		r.refuse(r.lead, "it lacks "+view.EtcdCAKey+", so no other host could join it", "copy that file to it")
 	}
-	b.add(step.Stage{Name: "reset", Pace: step.Serial}, tasks(stale, isStale, func(h spec.Host) []step.Step {
-		return append(b.stopEtcd(h), resumeNode(h))
+	r.add(step.Stage{Name: "reset", Pace: step.Serial}, tasks(stale, isStale, func(h spec.Host) []step.Step {
+		return append(r.stopEtcd(h), resumeNode(h))
 	})...)
-	b.joinEtcd(b.lead, where(b.Present(spec.Etcd), func(h spec.Host) bool {
-		return b.Facts(h).Bare() || slices.Contains(names(stale), h.Name)
+	r.joinEtcd(r.lead, where(r.Present(spec.Etcd), func(h spec.Host) bool {
+		return r.Facts(h).Bare() || slices.Contains(names(stale), h.Name)
 	}))
-	if len(b.joined(spec.ControlPlane)) == len(b.Spec.Present(spec.ControlPlane)) {
-		b.awaitControlPlane(b.lead)
-		b.scheduleSnapshots()
+	if len(r.joined(spec.ControlPlane)) == len(r.Spec.Present(spec.ControlPlane)) {
+		r.awaitControlPlane(r.lead)
+		r.scheduleSnapshots()
 	}
 }

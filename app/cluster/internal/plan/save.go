@@ -17,23 +17,23 @@ const GivenUpPrefix = "before-recovery-"
 
 // saveSides saves the data that a recovery gives up, with the key of the snapshot that replaces it if there is one.
 // A repeated run saves again what is left of it, because nothing proves that it has not been used since.
-func (b *builder) saveSides(sides []split.Side, from Snapshot) {
+func (r *recoverer) saveSides(sides []split.Side, from Snapshot) {
 	var list []step.Task
 	for _, side := range sides {
-		hosts := where(b.hostsOf(side), func(h spec.Host) bool { return b.Facts(h).Etcd.HasData && !b.Facts(h).Etcd.Recovering })
+		hosts := where(r.hostsOf(side), func(h spec.Host) bool { return r.Facts(h).Etcd.HasData && !r.Facts(h).Etcd.Recovering })
 		if len(hosts) == 0 {
 			continue
 		}
-		h := b.longestLog(hosts)
-		list = append(list, task(h, "the data of "+side.Names()+" is given up", b.save(h, from)))
+		h := r.longestLog(hosts)
+		list = append(list, task(h, "the data of "+side.Names()+" is given up", r.save(h, from)))
 	}
 	slices.SortFunc(list, func(x, y step.Task) int { return strings.Compare(x.Host, y.Host) })
-	b.add(step.Stage{Name: "save", Pace: step.Serial}, list...)
+	r.add(step.Stage{Name: "save", Pace: step.Serial}, list...)
 }
 
 // save returns the step that saves the data of a host's member, and says how to get it back.
-func (b *builder) save(h spec.Host, from Snapshot) step.Step {
-	name := GivenUpPrefix + h.Name + "-" + b.Facts(h).Time.UTC().Format("20060102T150405Z") + ".snapshot"
+func (r *recoverer) save(h spec.Host, from Snapshot) step.Step {
+	name := GivenUpPrefix + h.Name + "-" + r.Facts(h).Time.UTC().Format("20060102T150405Z") + ".snapshot"
 	s := hactl(h, "etcd", "snapshot", "save", snapshot.Dir+"/"+name, "--own-member").does(step.WritesFiles).As(step.Export)
 	s.Path = snapshot.Dir + "/" + name
 	then := "and then"
@@ -47,9 +47,9 @@ func (b *builder) save(h spec.Host, from Snapshot) step.Step {
 		then += ", with the same passphrase"
 	default:
 		s = s.With("--plain")
-		b.caveat(s.Path + " on " + h.Name + " is not encrypted; delete it together with the old data")
+		r.caveat(s.Path + " on " + h.Name + " is not encrypted; delete it together with the old data")
 	}
-	b.caveat("to get the present data of " + h.Name + " back, first: hactl cluster snapshot fetch " + name + "\n" +
+	r.caveat("to get the present data of " + h.Name + " back, first: hactl cluster snapshot fetch " + name + "\n" +
 		then + ": hactl cluster recover --snapshot " + name + " --allow-data-loss")
 	return s
 }
