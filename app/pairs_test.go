@@ -137,7 +137,7 @@ func TestPairs(t *testing.T) {
 		// These have their marks in the cluster.
 		state.Upgrade: true, state.Reconfiguration: true, state.Encryption: true,
 		// Only hactl cluster leaves these marks. The test of this name in app/cluster requires their drivers.
-		state.Move: true, state.Check: true,
+		state.Move: true, state.Check: true, state.ClusterRecovery: true,
 	}
 	datastore, drawn := startDatastore(t), rand.New(rand.NewPCG(1, 0))
 	for _, sh := range shapes() {

@@ -182,7 +182,7 @@ func (c *Client) conclude(ctx context.Context, asked map[string]answer) (survey,
 	for _, a := range asked {
 		if a.status != nil && a.status.Header.ClusterId != cluster {
 			err := fmt.Errorf("%w: %s has cluster ID %x, and %s has %x", ErrClusters, best.url, cluster, a.url, a.status.Header.ClusterId)
-			return survey{}, withSides(err, asked)
+			return survey{}, c.withSides(ctx, err, asked)
 		}
 	}
 	if slices.ContainsFunc(lists, func(l listed) bool { return !l.sameAs(lists[0]) }) {
@@ -194,7 +194,7 @@ func (c *Client) conclude(ctx context.Context, asked map[string]answer) (survey,
 		case err == nil:
 			best.list = confirmed[0].list
 		case errors.Is(err, ErrClusters):
-			return survey{}, withSides(err, asked)
+			return survey{}, c.withSides(ctx, err, asked)
 		case ctx.Err() != nil:
 			return survey{}, err
 		}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/hactl/hactl/app"
 	appetcd "github.com/hactl/hactl/app/etcd"
-	"github.com/hactl/hactl/app/internal/datadir"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
@@ -100,8 +99,9 @@ func openSavedHost(ctx context.Context, content *snapshot.Content) (*savedHost, 
 // the data of the snapshot.
 type restoringHost struct {
 	*appetcd.HostTasks
-	files bundle.Import
-	data  recovery.Snapshot
+	files    bundle.Import
+	data     recovery.Snapshot
+	recorder recorder
 }
 
 // RestoreHostPhases is recover on an etcd host with a snapshot, from top to bottom.
@@ -118,7 +118,7 @@ func RestoreHostPhases() []phases.Phase[restoringHost] {
 		}
 		list = append(list, phases.Lift(p, func(r *restoringHost) *appetcd.HostTasks { return r.HostTasks }))
 	}
-	return append(list, phases.Lift(recovery.RestoredPhase(), data))
+	return append(list, sharing(phases.Lift(recovery.RestoredPhase(), data), func(r *restoringHost) *recorder { return &r.recorder }))
 }
 
 // restoreHost makes this machine the first member of an etcd with the data of the snapshot.
@@ -156,6 +156,7 @@ func restoreHost(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 		notify(m.Warning(fmt.Sprintf("the snapshot is of etcd %s, and this host runs %s: all further members need that version, too", was, version)))
 	}
 	r := &restoringHost{HostTasks: tasks, files: bundle.Import{Host: m.Host, Etcd: true, Bundle: saved.authority(h.In.CertDir)}}
+	r.recorder = recorder{m, saved.content, in.File}
 	result := &RestoredHostResult{Snapshot: saved.content.Stored, Endpoints: etcd.Endpoints(saved.members)}
 	own, err := nodefiles.ReadIfExists(ctx, m.Host, path.Join(h.In.CertDir, "etcd/ca.crt"))
 	if err != nil {
@@ -226,7 +227,7 @@ A snapshot that the first etcd host saved has it.
 		Room:        func(ctx context.Context) error { return saved.content.CheckSpace(ctx, h.Host, t.DataDir) },
 		Restore: func(ctx context.Context, to database.Dirs) error {
 			defer database.ShowRestore(ctx, to, saved.content.Size)()
-			return datadir.OrLocal(h.DataDirs).Restore(saved.content, t.Name, t.PeerURL(), to)
+			return recorder{h.Machine, saved.content, in.File}.restore(ctx, t.Name, t.PeerURL(), t.DataDir, to)
 		},
 		Text: text,
 	}, nil

@@ -25,21 +25,22 @@ import (
 
 // restoreInPlace is a recovery of an etcd host that takes the new data from a snapshot. The host keeps its
 // certificates and its settings.
-func restoreInPlace(ctx context.Context, m *app.Machine, in Input, content *snapshot.Content, notify func(phases.Event)) (*Result, error) {
+func restoreInPlace(ctx context.Context, m *app.Machine, in RestoreInput, content *snapshot.Content, notify func(phases.Event)) (*Result, error) {
 	if err := checkInPlace(ctx, m.Host, content); err != nil {
 		return nil, err
 	}
 	for {
 		// An interrupted run may have made its data from something else, so it is finished first.
 		resumes := state.Unfinished(ctx, host.AsFiles(m.Host), config.DefaultCertsDir).Of(state.Recovery) != nil
-		r, err := recovering(ctx, m, in)
+		r, err := recovering(ctx, m, in.Input)
 		if err != nil {
 			return nil, err
 		}
-		r.recovery.Rebuild = func(ctx context.Context, _ database.Dirs, name, peerURL string, to database.Dirs) error {
+		r.recorder = recorder{m, content, in.File}
+		r.recovery.Rebuild = r.recording(func(ctx context.Context, _ database.Dirs, name, peerURL string, to database.Dirs) error {
 			defer database.ShowRestore(ctx, to, content.Size)()
 			return datadir.OrLocal(m.DataDirs).Restore(content, name, peerURL, to)
-		}
+		})
 		result, err := r.run(ctx, notify)
 		switch {
 		case err != nil:

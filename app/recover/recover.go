@@ -46,6 +46,7 @@ type Input struct {
 type Recovering struct {
 	recovery recovery.Task
 	ready    ready.Task
+	recorder recorder
 	result   Result
 }
 
@@ -70,7 +71,7 @@ func Phases() []phases.Phase[Recovering] {
 		Writes: []string{"Nodes of the other control planes, and their Leases"},
 		Skip:   keepsNodes,
 		Apply:  removeLost,
-	}, pods, phases.Lift(recovery.FinishPhase(), data))
+	}, pods, sharing(phases.Lift(recovery.FinishPhase(), data), func(r *Recovering) *recorder { return &r.recorder }))
 }
 
 // host returns why there is no control plane, "" if there is one.
@@ -178,6 +179,7 @@ func recovering(ctx context.Context, m *app.Machine, in Input) (*Recovering, err
 	own := m.DialAPI(m.Host, staticpods.ServerURL(ctx, m.Host), app.AdminKubeconfigs)
 	r, data := &Recovering{}, datadir.OrLocal(m.DataDirs)
 	*r = Recovering{
+		recorder: recorder{machine: m},
 		recovery: recovery.Task{
 			Node: staticpods.Node{Host: m.Host, Runtime: m.Runtime, Name: names[0]}, CertDir: plane.CertificatesDir, Unit: unit,
 			Dial: func(ctx context.Context, endpoints []string) (etcd.Cluster, func() error, error) {
@@ -189,7 +191,7 @@ func recovering(ctx context.Context, m *app.Machine, in Input) (*Recovering, err
 			LogEnd: func(ctx context.Context, cluster uint64, member etcd.Member, lost []etcd.Member) (peer.Position, error) {
 				return m.EtcdLogEnd(ctx, m.Host, r.recovery.CertDir, cluster, member, lost)
 			},
-			Connect: m.DialTCP, OwnLogEnd: database.LogEnd, Members: data.Members, Rebuild: data.Rebuild,
+			Connect: m.DialTCP, OwnLogEnd: database.LogEnd, Members: data.Members, Rebuild: r.recording(data.Rebuild),
 			Serves: app.Readiness(own),
 			Ask:    in.Ask, DryRun: in.DryRun, Patience: recoveryPatience, Now: m.Now,
 			ForceNewCluster: in.ForceNewCluster,
@@ -201,6 +203,19 @@ func recovering(ctx context.Context, m *app.Machine, in Input) (*Recovering, err
 		r.recovery.Serves = nil
 	}
 	return r, nil
+}
+
+// rebuild is recovery.Task.Rebuild.
+type rebuild = func(ctx context.Context, from database.Dirs, name, peerURL string, to database.Dirs) error
+
+// recording returns a rebuild that also records the new cluster.
+func (r *Recovering) recording(makeData rebuild) rebuild {
+	return func(ctx context.Context, from database.Dirs, name, peerURL string, to database.Dirs) error {
+		if err := makeData(ctx, from, name, peerURL, to); err != nil {
+			return err
+		}
+		return r.recorder.record(ctx, name, from, to)
+	}
 }
 
 // NeedsYes is the error of a recovery that has to ask and cannot.

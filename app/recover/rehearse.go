@@ -30,7 +30,7 @@ type Replaced struct {
 }
 
 // Rehearse returns why Restore would refuse a snapshot as that of a control plane, once this machine is
-// reset. It changes nothing, so a caller runs it before it gives up any data or keys.
+// reset. It only pulls the images that the restore needs, so a caller runs it before it gives up any data or keys.
 func Rehearse(ctx context.Context, a *app.App, in RestoreInput, old Replaced, notify func(phases.Event)) (*snapshot.Inspected, error) {
 	quiet := func(e phases.Event) {
 		if e.Kind != phases.Warning { // the restore gives these
@@ -122,7 +122,10 @@ func (old Replaced) rehearse(ctx context.Context, a *app.App, in RestoreInput, c
 	}
 	data.Servers = old.notStopping(saved, cmp.Or(in.Config.Local.Port, config.DefaultBindPort))
 	data.Room = func(ctx context.Context) error { return content.CheckSpace(ctx, a.Host, data.DataDir) }
-	return recovery.CheckPhase().Apply(ctx, &data)
+	if err := recovery.CheckPhase().Apply(ctx, &data); err != nil {
+		return err
+	}
+	return saved.pullImages(ctx, a, in.Config, notify)
 }
 
 // notStopping returns the API servers of the saved control planes that would outlast the caller's stop.

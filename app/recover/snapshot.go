@@ -11,7 +11,6 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/bootstrap"
-	"github.com/hactl/hactl/app/internal/datadir"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
@@ -54,12 +53,13 @@ type RestoreInput struct {
 // Restoring is the data of one run of Restore: an init with what the snapshot has.
 type Restoring struct {
 	*bootstrap.Initial
-	machine *app.Machine
-	files   bundle.Import
-	data    recovery.Snapshot
-	node    recovery.SavedNode
-	kept    recovery.SavedFiles
-	saved   *savedCluster
+	machine  *app.Machine
+	files    bundle.Import
+	data     recovery.Snapshot
+	node     recovery.SavedNode
+	kept     recovery.SavedFiles
+	saved    *savedCluster
+	recorder recorder
 }
 
 // RestorePhases is recover with a snapshot, from top to bottom.
@@ -99,7 +99,7 @@ func RestorePhases() []phases.Phase[Restoring] {
 	pods := removal.PodsPhase(func(r *Restoring) kube.API { return r.node.API }, nil, app.RemovalAPILimit)
 	pods.Hidden = true
 	return append(list, phases.Lift(recovery.LabelsPhase(), node), pods, phases.Lift(recovery.PodNetworkPhase(), node),
-		phases.Lift(recovery.RestoredPhase(), data))
+		sharing(phases.Lift(recovery.RestoredPhase(), data), func(r *Restoring) *recorder { return &r.recorder }))
 }
 
 func skipIf(holds func(*savedCluster) bool, reason string) func(*Restoring) string {
@@ -166,7 +166,7 @@ func Restore(ctx context.Context, a *app.App, in RestoreInput, title func(string
 	defer content.Close()
 	if in.ForceNewCluster {
 		title("recovery of etcd on this host, with its data of " + at(content.Time))
-		return restoreInPlace(ctx, m, in.Input, content, notify)
+		return restoreInPlace(ctx, m, in, content, notify)
 	}
 	if saved, err := openSavedHost(ctx, content); err != nil || saved != nil {
 		if err != nil {
@@ -239,6 +239,7 @@ func restoring(ctx context.Context, m *app.Machine, in RestoreInput, content *sn
 		Host: m.Host, Dirs: dirs, API: m.API, Limit: c.Timeouts.KubernetesAPI,
 		Name: c.Node.Name, Was: saved.nodeObject(c.Node.Name), Endpoint: c.ProxyEndpoint(),
 	}
+	r.recorder = recorder{m, content, in.File}
 	r.data = savedData(m, in, c, saved, files.Files["ca.crt"].Data)
 	r.data.Text += placesNote(files, kept.Kubelet)
 	return r, init, nil
@@ -289,7 +290,7 @@ func savedData(m *app.Machine, in RestoreInput, c *config.Init, saved *savedClus
 			if err := content.Forget(name, gone); err != nil {
 				return err
 			}
-			return datadir.OrLocal(m.DataDirs).Restore(content, name, peer, to)
+			return recorder{m, content, in.File}.restore(ctx, name, peer, dir, to)
 		},
 		Text: fmt.Sprintf(`The cluster of %s comes back on this machine with its data of %s.
 What was written later is lost. Its endpoint is %s.

@@ -15,7 +15,7 @@ import (
 // them. It names none while a command runs.
 func addUnfinished(ctx context.Context, m *app.Machine, s *health.Status) {
 	var advice []nodeinfo.Action
-	for _, p := range state.Unfinished(ctx, host.AsFiles(m.Host), "") {
+	for _, p := range state.Unfinished(ctx, host.AsFiles(m.Host), "").Advised() {
 		shown := p.Op == state.AddressChange || p.Op == state.CARotation && s.Rotation != nil
 		if a := p.Action().Under(p.What()); (!shown || p.Unreadable != "") && !slices.Contains(advice, a) {
 			advice = append(advice, a)

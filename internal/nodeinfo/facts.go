@@ -42,6 +42,8 @@ type Facts struct {
 	Rebooted bool `json:"rebooted,omitempty"`
 	// Pending lists the operations that have begun on the machine, and have not ended.
 	Pending []Pending `json:"pending,omitempty"`
+	// Recovery is the content of RecoveryFile.
+	Recovery *Recovery `json:"recovery,omitempty"`
 	// Busy is the hactl command that is changing the machine.
 	Busy string `json:"busy,omitempty"`
 
@@ -195,6 +197,8 @@ type Etcd struct {
 	Index uint64 `json:"index,omitempty"`
 	// Recovering says that hactl recover was interrupted here.
 	Recovering bool `json:"recovering,omitempty"`
+	// History is nil on a machine that knows of no recovery.
+	History *History `json:"history,omitempty"`
 }
 
 // LoadBalancer describes the HAProxy or nginx that hactl has set up on a machine.

@@ -3,15 +3,17 @@ package split
 import (
 	"errors"
 	"slices"
-	"strconv"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/history"
+	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
 // sided is an etcd.ErrClusters that has a report of each cluster.
 type sided interface {
 	error
 	Sides() []etcd.Report
+	Histories() []nodeinfo.History
 }
 
 // Of returns the split behind an error of etcd's Health, nil if there is none.
@@ -21,10 +23,13 @@ func Of(err error) *Split {
 		return nil
 	}
 	var sides []Side
-	for _, r := range found.Sides() {
-		side := Side{ClusterID: strconv.FormatUint(r.ClusterID, 16), Quorum: r.HasQuorum()}
+	for i, r := range found.Sides() {
+		side := Side{ClusterID: history.FormatID(r.ClusterID), Quorum: r.HasQuorum(), History: found.Histories()[i]}
 		side.Voters, _ = r.Voters()
 		for _, m := range r.Members {
+			if (history.Member{ClusterID: r.ClusterID, ID: m.ID, PeerURLs: m.PeerURLs}).FoundedByRecovery() {
+				side.History.Traces = true
+			}
 			if m.Err == nil && !m.Learner {
 				side.Hosts = append(side.Hosts, m.Title())
 			}

@@ -1,6 +1,7 @@
 // Package split describes an etcd whose members have fallen into several clusters, as after a snapshot was restored on
-// one of them, and says which side to keep. It counts members, and never compares revisions or logs: those of two
-// clusters say nothing about each other. The package does no I/O.
+// one of them, and says which side to keep. It believes the records of recoveries, and counts members where there are
+// none. It never compares revisions or logs: those of two clusters say nothing about each other.
+// The package does no I/O.
 package split
 
 import (
@@ -26,6 +27,8 @@ type Side struct {
 	Voters int `json:"voters,omitempty"`
 	// Quorum says that it accepts writes.
 	Quorum bool `json:"quorum"`
+	// History is what its hosts know of recoveries.
+	History nodeinfo.History `json:"history,omitzero"`
 }
 
 // Split is two or more sides.
@@ -97,31 +100,4 @@ func (s *Split) Error() string {
 			side.Names(), textfile.Foreign(side.ClusterID), len(side.Hosts), s.Members, state))
 	}
 	return strings.Join(lines, "\n")
-}
-
-// Choices returns the advice: to keep the majority, or else to choose. Keep returns the fix that keeps a side.
-func (s *Split) Choices(keep func(Side) nodeinfo.Action) (list []nodeinfo.Action) {
-	if s.Majority() == nil {
-		list = append(list, nodeinfo.Say("no side has most of the original members, so decide which has the data that you need"))
-	}
-	for i, side := range s.Sides {
-		heading := "to keep the data of " + side.Names()
-		switch {
-		case s.Majority() == nil:
-		case i == 0:
-			heading = "keep the data of the majority, " + side.Names()
-		default:
-			heading = "only if you need the data of " + side.Names() + " instead, and can give up that of the majority"
-		}
-		list = append(list, keep(side).Under(heading))
-	}
-	return list
-}
-
-// OnNodes returns the advice of a node command.
-func (s *Split) OnNodes() []nodeinfo.Action {
-	choices := s.Choices(func(kept Side) nodeinfo.Action {
-		return nodeinfo.Say("save the data of " + strings.Join(s.Besides(kept), ", ") + ", and replace their members")
-	})
-	return append(choices, nodeinfo.Say("the steps are in: hactl help recovery.md etcd-has-split"))
 }

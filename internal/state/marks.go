@@ -35,6 +35,12 @@ func readReset(r *reader, p *Pending) bool {
 	return found && (!mark.External || !kubeletWritten.IsZero() && !r.written(p.Mark).Before(kubeletWritten))
 }
 
+func readRecovery(r *reader, p *Pending) bool {
+	recovery, found := decode[nodeinfo.Recovery](r, p)
+	p.require(recovery.Kind != "" && !recovery.Began.IsZero())
+	return found
+}
+
 func readCreation(r *reader, p *Pending) bool {
 	role, found := decode[nodeinfo.Role](r, p)
 	p.require(role == nodeinfo.ControlPlane || role == nodeinfo.Worker)

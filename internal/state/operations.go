@@ -12,6 +12,7 @@ type Op string
 const (
 	Creation        Op = "creation"
 	Reset           Op = "reset"
+	ClusterRecovery Op = "cluster-recovery"
 	Recovery        Op = "recovery"
 	Restore         Op = "restore"
 	Maintenance     Op = "maintenance"
@@ -58,9 +59,10 @@ const (
 )
 
 const (
-	repairCommand = "hactl node repair"
-	applyCommand  = "hactl cluster apply"
-	statusOfCA    = "hactl certs rotate-ca --status"
+	repairCommand  = "hactl node repair"
+	recoverCommand = "hactl cluster recover"
+	applyCommand   = "hactl cluster apply"
+	statusOfCA     = "hactl certs rotate-ca --status"
 )
 
 // Rules returns the rule of each operation. No operation blocks itself, so each can be continued.
@@ -69,6 +71,7 @@ var Rules = sync.OnceValue(func() []Rule {
 	withCertificates := append([]string{pki + "/etcd"}, member...)
 	kine := []string{"hactl-kine.service", units + "/hactl-kine.service", kineSettings, "kube-*"}
 	return []Rule{
+		{Op: ClusterRecovery, Title: recoverCommand, Finish: recoverCommand},
 		{Op: Reset, Title: "hactl reset", Touches: []string{WholeNode}},
 		{Op: Restore, Title: "hactl recover --snapshot", Touches: []string{WholeNode}},
 		{Op: Creation, Title: "hactl init or hactl join", Touches: []string{WholeNode}},

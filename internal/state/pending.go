@@ -82,6 +82,17 @@ func (list List) Of(ops ...Op) *Pending {
 	return nil
 }
 
+// Advised returns the operations whose ends may be advised. Only a recovery may resume a host that it has stopped.
+func (list List) Advised() List {
+	if list.Of(ClusterRecovery) == nil {
+		return list
+	}
+	return slices.DeleteFunc(slices.Clone(list), func(p Pending) bool { return p.Op == Maintenance })
+}
+
+// endsFromFile reports whether a command on the operator's machine ends the operation.
+func (p Pending) endsFromFile() bool { return p.Finish == applyCommand || p.Finish == recoverCommand }
+
 // Touch reports whether the operation may have left a file, a unit or a static pod half changed.
 func (p Pending) Touch(thing string) bool {
 	return slices.ContainsFunc(p.Touches, func(pattern string) bool {
@@ -107,12 +118,12 @@ type Failure struct {
 // a node that its own operation only waits for.
 func Hints(ctx context.Context, files ports.Files, failed Failure) (fixes []nodeinfo.Action) {
 	r := &reader{ctx: ctx, files: files}
-	for _, p := range Unfinished(ctx, files, "") {
+	for _, p := range Unfinished(ctx, files, "").Advised() {
 		if failed.Refused && p.Op == CARotation { // it can last for days, and the commands that wait for it say so
 			continue
 		}
 		mayBeCause := p.isOtherThan(failed.Command) || p.Unreadable != "" || p.Copy != nil // the same command may have been for another file
-		if mayBeCause && p.Finish != applyCommand && !r.written(p.Mark).After(failed.Began) {
+		if mayBeCause && !p.endsFromFile() && !r.written(p.Mark).After(failed.Began) {
 			fixes = append(fixes, p.Action().Under(p.What()))
 		}
 		if waitsForNode := p.Op == Maintenance || p.Op == AddressChange; waitsForNode && !mayBeCause && !failed.Refused {
@@ -143,7 +154,7 @@ func (p Pending) Action() nodeinfo.Action {
 		return nodeinfo.Here.Run("restore it, or use the hactl that wrote it; if no CA is being rotated", p.Finish)
 	case p.Unreadable != "":
 		return nodeinfo.Here.Run("settle it", p.Finish)
-	case p.Finish == applyCommand:
+	case p.endsFromFile():
 		return nodeinfo.Operator.Run("finish it", p.Finish)
 	case p.Finish == statusOfCA:
 		return nodeinfo.Here.Run("see how to continue", p.Finish)

@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
@@ -90,6 +91,8 @@ func (item Item) marking(op Op, read func(*reader, *Pending) bool) Item {
 // marks are the files that show an unfinished operation, the most far-reaching first.
 func marks() []Item {
 	return []Item{
+		file(Keep, "the data that a recovery has chosen, from its first stop until the members have rejoined", nodeinfo.RecoveryFile).
+			marking(ClusterRecovery, readRecovery),
 		file(TakeDown, "what the removed manifests said about etcd; stays if etcd is external", kubelet+"/"+ResetName).
 			marking(Reset, readReset),
 		file(Keep, "the snapshot that is being restored", path.Join(config.DefaultEtcdDir, RestoreDir, RestoreName)).marking(Restore, ofThisNode),
@@ -147,7 +150,8 @@ func records() []Item {
 		file(Keep, "that the cluster's file has set up the timer of snapshots", own+"/snapshots-from-file"),
 		file(Keep, "snapshots", own+"/snapshots", own+"/*.snapshot", own+"/.in-transit-*"),
 		file(Keep, "copies of keys for encryption at rest, which backups may need", own+"/encryption-keys"),
-		file(Keep, "the snapshot to which the cluster is going back", own+"/restored-from"),
+		file(Keep, "which etcd cluster has replaced which others, from what, and when", nodeinfo.HistoryFile),
+		file(Keep, "the snapshot to which an earlier release is taking the cluster back", own+"/restored-from"),
 		file(Keep, "the keys of a host that a recovery has reset", own+"/keys-before-recovery"),
 		file(Keep, "uploads, by their sums; they expire after a week", ProgramsDir, UploadsDir),
 		file(Keep, "an offline bundle, and the images that it has supplied", own+"/bundle", own+"/images.txt"),
@@ -238,6 +242,7 @@ func inCluster() []Item {
 		label("", "the DNS pods of the nodes", "hactl.io/node-dns"),
 		label("", "images in a runtime that hactl has pinned", "hactl.io/pinned"),
 		key(CARotation, "the stage of a CA rotation, for etcd hosts", "/hactl/ca-rotation", "/hactl/ca-rotation-bridge"),
+		key("", "the records of recoveries, for hosts that join", history.Key),
 		key("", "the turn to restart the member of an etcd host", "/hactl/restart"),
 		key("", "never written: a transaction on it advances etcd's log", "/hactl.io/no-op"),
 	}

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/history"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 )
@@ -136,6 +137,7 @@ func (j *Join) decide(ctx context.Context, v View) (etcd.Course, error) {
 func (m *Member) Apply(ctx context.Context) error {
 	return m.withState(ctx, func(j *Join, v View, course etcd.Course) error {
 		m.Made.endpoints = j.endpoints
+		j.shareHistory(ctx, v.Report)
 		switch {
 		case m.API == nil:
 			return j.startAndPromote(ctx, v, course)
@@ -148,6 +150,17 @@ func (m *Member) Apply(ctx context.Context) error {
 		}()
 		return j.startAndPromote(ctx, v, course)
 	})
+}
+
+// shareHistory gives this machine the records of the cluster's recoveries, before it gets the data. A dry run has no store.
+func (j *Join) shareHistory(ctx context.Context, r etcd.Report) {
+	store, isStore := j.cluster.(history.Store)
+	if !isStore || !r.HasQuorum() {
+		return
+	}
+	if err := history.Share(ctx, j.own.Files, store, history.FormatID(r.ClusterID)); err != nil && ctx.Err() == nil {
+		phases.Warn(ctx, "this machine may not know of the cluster's recoveries: "+err.Error())
+	}
 }
 
 func (j *Join) startAndPromote(ctx context.Context, v View, course etcd.Course) error {

@@ -1,0 +1,126 @@
+package recover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path"
+
+	"github.com/hactl/hactl/app"
+	appetcd "github.com/hactl/hactl/app/etcd"
+	"github.com/hactl/hactl/app/internal/datadir"
+	"github.com/hactl/hactl/app/internal/olddata"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/history"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/database"
+	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/snapshot"
+)
+
+// recorder writes the record of a recovery on this machine.
+type recorder struct {
+	machine *app.Machine
+	// content is the snapshot that is restored from file, nil for a recovery with the member's own data.
+	content *snapshot.Content
+	file    string
+}
+
+// record notes that new data replaces all that this machine has or had in own. The new member must not have started.
+func (r recorder) record(ctx context.Context, member string, own, made database.Dirs) error {
+	id, err := r.clusterID(ctx, made)
+	if err != nil || id == "" {
+		return cmp.Or(err, errors.New("the new data of etcd has no log"))
+	}
+	if history.Records(history.Read(ctx, r.machine.Host).Records).Latest(id) != nil {
+		return nil
+	}
+	earlier, _ := r.clusterID(ctx, own) // a snapshot may replace damaged data
+	record := nodeinfo.RecoveryRecord{
+		ClusterID: id, Time: r.machine.Now().UTC(), Replaces: append(olddata.ClusterIDs(ctx, r.machine.Host, own.Data), earlier),
+	}
+	if r.content == nil {
+		record.Member = member
+	} else {
+		record.Snapshot = r.content.ID
+		record.Replaces = append(record.Replaces, r.content.ClusterID)
+	}
+	return history.Add(ctx, r.machine.Host, history.Completed(record, r.run(ctx)))
+}
+
+// restore makes new data from the snapshot for an empty data directory, and records it.
+func (r recorder) restore(ctx context.Context, member, peerURL, dataDir string, to database.Dirs) error {
+	if err := datadir.OrLocal(r.machine.DataDirs).Restore(r.content, member, peerURL, to); err != nil {
+		return err
+	}
+	return r.record(ctx, member, database.Dirs{Data: dataDir}, to)
+}
+
+// run returns the recovery of hactl cluster of which this one is a step, or nil.
+func (r recorder) run(ctx context.Context) *nodeinfo.Recovery {
+	run := history.ReadRecovery(ctx, r.machine.Host)
+	if run == nil || run.Kind == nodeinfo.Rollback {
+		return nil
+	}
+	file := ""
+	if run.Snapshot != "" {
+		file = nodeinfo.RecoverySnapshot
+	}
+	if r.file != file {
+		return nil
+	}
+	return run
+}
+
+// clusterID returns "" for directories without data.
+func (r recorder) clusterID(ctx context.Context, dirs database.Dirs) (string, error) {
+	owner, _, err := membership.ReadOwner(ctx, r.machine.Host, cmp.Or(dirs.Log, nodefiles.WAL(dirs.Data)))
+	if owner == nil {
+		return "", err
+	}
+	return history.FormatID(owner.Cluster), nil
+}
+
+// share copies the record into the new etcd, for the hosts that join it. The cluster works without that, so it only warns.
+func (r recorder) share(ctx context.Context) {
+	if err := r.tryShare(ctx); err != nil && ctx.Err() == nil {
+		phases.Warn(ctx, "hosts that join will not know of this recovery: "+err.Error())
+	}
+}
+
+func (r recorder) tryShare(ctx context.Context) error {
+	flags, err := appetcd.MemberFlags(ctx, r.machine.Host)
+	if err != nil || flags == nil { // an SQL datastore has no member
+		return err
+	}
+	dirs := database.Dirs{Data: cmp.Or(flags("data-dir"), config.DefaultEtcdDir), Log: flags("wal-dir")}
+	if err := r.record(ctx, flags("name"), dirs, dirs); err != nil { // an earlier hactl may have made the data
+		return err
+	}
+	id, err := r.clusterID(ctx, dirs)
+	if err != nil {
+		return err
+	}
+	cluster, hangUp, err := r.machine.DialEtcd(ctx, r.machine.Host, path.Dir(path.Dir(flags("trusted-ca-file"))), flags.ClientURLs())
+	if err != nil {
+		return err
+	}
+	if store, isStore := cluster.(history.Store); isStore {
+		err = history.Share(ctx, r.machine.Host, store, id)
+	}
+	return errors.Join(err, hangUp())
+}
+
+// sharing returns the last phase of a recovery, which first shares the record.
+func sharing[T any](finish phases.Phase[T], of func(*T) *recorder) phases.Phase[T] {
+	apply := finish.Apply
+	finish.Apply = func(ctx context.Context, task *T) error {
+		if r := of(task); r.machine.Files == nil { // a dry run has made no data
+			r.share(ctx)
+		}
+		return apply(ctx, task)
+	}
+	return finish
+}

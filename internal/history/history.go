@@ -1,0 +1,113 @@
+// Package history keeps the records of recoveries: which etcd cluster has replaced which others. A host has them in
+// a file, which can be read while etcd is down. etcd has a copy, from which joining hosts get theirs.
+package history
+
+import (
+	"encoding/json"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+)
+
+const (
+	// Key is where etcd has the records.
+	Key = "/hactl/recoveries"
+	// DefaultID is the ID of every cluster that etcdutl restores with its defaults, so it names none of them.
+	DefaultID = "cdf818194e3a8c32"
+
+	// mostRecords are kept, and sizeLimit is how many bytes of a file are read.
+	mostRecords = 100
+	sizeLimit   = 1 << 20
+)
+
+// Records is a list with the oldest first.
+type Records []nodeinfo.RecoveryRecord
+
+var clusterID = regexp.MustCompile(`^[0-9a-f]{1,16}$`)
+
+// Decode returns the history in the content of a file or of Key.
+func Decode(data []byte) nodeinfo.History {
+	var stored nodeinfo.History
+	err := json.Unmarshal(data, &stored)
+	isIncomplete := func(r nodeinfo.RecoveryRecord) bool { return !clusterID.MatchString(r.ClusterID) || r.Time.IsZero() }
+	if err != nil || len(stored.Records) == 0 || slices.ContainsFunc(stored.Records, isIncomplete) {
+		return nodeinfo.History{Damaged: true}
+	}
+	return nodeinfo.History{Records: stored.Records}
+}
+
+// Encode is the reverse of Decode.
+func (list Records) Encode() ([]byte, error) { return json.Marshal(nodeinfo.History{Records: list}) }
+
+// With returns the records of both lists, each once.
+func (list Records) With(more ...nodeinfo.RecoveryRecord) Records {
+	all := slices.Clone(list)
+	for _, r := range more {
+		isSame := func(known nodeinfo.RecoveryRecord) bool {
+			return known.ClusterID == r.ClusterID && known.Time.Equal(r.Time)
+		}
+		if !slices.ContainsFunc(all, isSame) {
+			all = append(all, r)
+		}
+	}
+	slices.SortStableFunc(all, func(a, b nodeinfo.RecoveryRecord) int { return a.Time.Compare(b.Time) })
+	return all[max(len(all)-mostRecords, 0):]
+}
+
+// Latest returns the last record that has made or kept a cluster, or nil.
+func (list Records) Latest(id string) *nodeinfo.RecoveryRecord {
+	for i, r := range slices.Backward(list) {
+		if r.ClusterID == id {
+			return &list[i]
+		}
+	}
+	return nil
+}
+
+// Lineage returns the records that count for a member of a cluster: its own, and those of the clusters that it has replaced.
+func (list Records) Lineage(id string) (found Records) {
+	ids := []string{id}
+	for i := 0; i < len(ids); i++ {
+		for _, r := range list {
+			if r.ClusterID != ids[i] {
+				continue
+			}
+			found = found.With(r)
+			for _, earlier := range r.Replaces {
+				if !slices.Contains(ids, earlier) {
+					ids = append(ids, earlier)
+				}
+			}
+		}
+	}
+	return found
+}
+
+// Replaced returns when a cluster has first been replaced since a time, or the zero time.
+func (list Records) Replaced(id string, since time.Time) time.Time {
+	for _, r := range list {
+		if slices.Contains(r.Replaces, id) && !r.Time.Before(since) {
+			return r.Time
+		}
+	}
+	return time.Time{}
+}
+
+// Completed returns a record with what a run of hactl cluster, which may be nil, knows of the recovery. It leaves out
+// the IDs that name no other cluster.
+func Completed(r nodeinfo.RecoveryRecord, run *nodeinfo.Recovery) nodeinfo.RecoveryRecord {
+	replaces := slices.Clone(r.Replaces)
+	if run != nil {
+		replaces = append(replaces, run.Replaces...)
+		r.Began = run.Began
+		r.Saved = run.Saved
+	}
+	replaces = slices.DeleteFunc(replaces, func(id string) bool {
+		return id == r.ClusterID || id == DefaultID || !clusterID.MatchString(id)
+	})
+	slices.Sort(replaces)
+	r.Replaces = slices.Compact(replaces)
+	return r
+}
