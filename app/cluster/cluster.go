@@ -251,8 +251,15 @@ func (in Input) runPlan(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, p
 	if refusal, is := errors.AsType[execute.Refusal](err); is {
 		return refusal.Unwrap()
 	}
-	if fault, ok := errors.AsType[*phases.Fault](err); ok && !isRefusal(fault) {
-		fault.Fixes = append(fault.Fixes, "to continue, run the same hactl cluster command again")
+	switch fault, ok := errors.AsType[*phases.Fault](err); {
+	case !ok:
+	case p.WayOn != nil:
+		if isRefusal(fault) || fault.Code() == phases.CodeUnsafe { // the run has changed something
+			fault.Exit = phases.CodeFailed
+		}
+		fault.Fixes = append(fault.Fixes, p.WayOn...)
+	case !isRefusal(fault):
+		fault.Fixes = append(fault.Fixes, plan.RunAgain)
 	}
 	return err
 }

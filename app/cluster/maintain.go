@@ -3,13 +3,17 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // Renew renews "all" certificates, or the CA with that name.
@@ -26,12 +30,15 @@ func Renew(ctx context.Context, in Input, name string) (*Result, error) {
 // Recover brings back a cluster whose etcd has lost its quorum, or all of its data, or has split. With
 // AllowDataLoss, the snapshot also replaces data that the hosts have.
 func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
+	if in.Rollback && from.File != "" {
+		return nil, phases.CodeUsage.Fault("--rollback restores no snapshot", nil, "leave out --snapshot, or --rollback")
+	}
 	in.Access.Hurries = true
 	op := operation{
 		depth:    observe.EtcdLogs,
 		minority: true,
 		plan:     func(s *view.State) (*step.Plan, error) { return plan.Recover(in.Spec, s, in.Options, from) },
-		verify:   noteUnready,
+		verify:   in.noteLeftOut,
 		records:  true,
 	}
 	if from.File != "" {
@@ -49,10 +56,32 @@ func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 		// The file is recorded only afterwards, so that a refused snapshot changes no host.
 		op.records, op.verify = false, func(ctx context.Context, f *fleet.Fleet, r *Result) error {
 			in.recordFile(ctx, f)
-			return noteUnready(ctx, f, r)
+			return in.noteLeftOut(ctx, f, r)
 		}
 	}
 	return in.change(ctx, op)
+}
+
+// noteLeftOut is noteUnready after a recovery. It also names the nodes that the file does not list, if they must be reconnected.
+func (in Input) noteLeftOut(ctx context.Context, f *fleet.Fleet, r *Result) error {
+	status, err := awaitStatus(ctx, f, r)
+	if err != nil || r.UnlistedFix == "" {
+		return err
+	}
+	var unlisted []string
+	if r.Target != nil { // the snapshot may lack them
+		unlisted = slices.Clone(r.Target.Unlisted)
+	}
+	for _, n := range status.Nodes.Items {
+		isListed := slices.ContainsFunc(in.Spec.Hosts, func(h spec.Host) bool { return h.Name == n.Name })
+		if !isListed && !slices.Contains(unlisted, n.Name) {
+			unlisted = append(unlisted, n.Name)
+		}
+	}
+	if len(unlisted) > 0 {
+		r.Notes = append(r.Notes, "not in the file, and so not reconnected: "+phases.Foreign(report.Names(unlisted, report.Most))+"; "+r.UnlistedFix)
+	}
+	return nil
 }
 
 // Reset destroys the cluster. The software stays on the hosts.
@@ -66,11 +95,17 @@ func Reset(ctx context.Context, in Input) (*Result, error) {
 
 // noteUnready names the nodes that have not come back with the control plane, and a dead endpoint.
 func noteUnready(ctx context.Context, f *fleet.Fleet, r *Result) error {
+	_, err := awaitStatus(ctx, f, r)
+	return err
+}
+
+// awaitStatus is noteUnready, and returns the status that it has seen.
+func awaitStatus(ctx context.Context, f *fleet.Fleet, r *Result) (*health.Status, error) {
 	status, err := awaitEndpoint(ctx, f, r.Observers)
 	if err != nil {
-		return cmp.Or(context.Cause(ctx), error(phases.CodeFailed.Fault("all steps have run, but no control plane reaches the API", err,
+		return nil, cmp.Or(context.Cause(ctx), error(phases.CodeFailed.Fault("all steps have run, but no control plane reaches the API", err,
 			"see what is wrong: hactl cluster status", "if control planes are gone for good: hactl cluster recover")))
 	}
 	r.Notes, r.Skipped = append(r.Notes, plan.Unready(status)...), append(r.Skipped, view.DeadEndpoint(status)...)
-	return nil
+	return status, nil
 }

@@ -237,7 +237,7 @@ func TestPairs(t *testing.T) {
 		}
 	}
 	t.Log(pairs, "pairs")
-	for _, op := range []state.Op{state.Move, state.Check} {
+	for _, op := range []state.Op{state.Move, state.Check, state.ClusterRecovery} {
 		if !seen[string(op)] && !testing.Short() {
 			t.Errorf("no operation leaves the mark of %s", op)
 		}

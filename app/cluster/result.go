@@ -244,6 +244,8 @@ func describeStep(t step.Task, s step.Step, name string) string {
 		line += " ID"
 	case s.Action == step.Export:
 		line = remote.Quote("rm", "-rf", s.Path) + "; " + line
+	case s.Action == step.Pipe:
+		line += " <(on " + s.SourceHost + ": " + remote.Quote(s.Feed...) + ")"
 	case s.Action == step.Pull:
 		line += " &"
 	case s.Action == step.Run && s.Source != "":

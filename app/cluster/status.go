@@ -31,6 +31,8 @@ type StatusResult struct {
 	// Split has the sides if the members of etcd are not one cluster, and SplitFix the advice. Cluster is then one side's view.
 	Split    *split.Split `json:"split,omitempty"`
 	SplitFix []string     `json:"splitFix,omitempty"`
+	// Recovery is the one that is not finished, with the commands that end it.
+	Recovery *phases.Finding `json:"recovery,omitempty"`
 	// Damage are the causes that the hosts and the cluster's objects show.
 	Damage  []nodeinfo.Damage `json:"damage,omitempty"`
 	Healthy bool              `json:"healthy"`
@@ -81,6 +83,10 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 	for _, h := range r.Hosts {
 		h.Problem = phases.Foreign(r.inspect(f, seen, h))
 	}
+	if seen.Obstacle != nil && seen.Obstacle.Code == plan.RecoverySymptom {
+		r.addRecovery(seen)
+		return r, context.Cause(ctx)
+	}
 	if seen.Split != nil {
 		r.addSplit(seen)
 		return r, context.Cause(ctx)
@@ -125,7 +131,7 @@ func (r *StatusResult) markDown(f *fleet.Fleet) {
 // addSplit puts a split in the place of the findings of the one side that was asked.
 func (r *StatusResult) addSplit(seen *observe.Examination) {
 	r.Split = seen.Split
-	r.SplitFix = seen.SplitFinding.Fix
+	r.SplitFix = seen.Obstacle.Fix
 	for _, h := range r.Hosts {
 		for _, side := range r.Split.Sides {
 			if slices.Contains(side.Hosts, h.Name) {
@@ -138,7 +144,7 @@ func (r *StatusResult) addSplit(seen *observe.Examination) {
 		return
 	}
 	r.Cluster.Damage = nil
-	r.Cluster.Findings = []phases.Finding{seen.SplitFinding}
+	r.Cluster.Findings = []phases.Finding{*seen.Obstacle}
 	r.Cluster.Explain(r.Damage, plan.RepairCommand)
 }
 
@@ -209,6 +215,12 @@ func (r *StatusResult) Text(w io.Writer) error {
 	p := report.To(w)
 	if r.unreachable != nil {
 		printFinding(p, "error", findingOf(r.unreachable))
+		return p.Err
+	}
+	if r.Recovery != nil {
+		printFinding(p, "problem", *r.Recovery)
+		p.Line("")
+		r.printHosts(p)
 		return p.Err
 	}
 	hasReport := r.Cluster != nil && r.Cluster.Report != nil

@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/phases"
 )
 
 // unfinished returns how to end the operations that the hosts report, except for one host. The commands come from
@@ -20,12 +21,32 @@ func unfinished(seen *observe.Examination, except string) (list []nodeinfo.Actio
 		}
 		for _, rule := range state.Rules() {
 			isOpen := func(p nodeinfo.Pending) bool { return p.Operation == string(rule.Op) && p.Unreadable == "" }
-			if rule.Op != state.Check && slices.ContainsFunc(facts.Pending, isOpen) {
+			if rule.Op != state.Check && rule.Op != state.ClusterRecovery && slices.ContainsFunc(facts.Pending, isOpen) {
 				list = append(list, endOf(rule, name))
 			}
 		}
 	}
 	return list
+}
+
+// addRecovery puts an unfinished recovery in the place of all advice, which would work against it.
+func (r *StatusResult) addRecovery(seen *observe.Examination) {
+	r.Recovery = seen.Obstacle
+	if r.Split = seen.Split; r.Split != nil {
+		r.SplitFix = r.Recovery.Fix
+	}
+	for _, h := range r.Hosts {
+		h.Fix = nil
+		if facts := seen.Hosts[h.Name]; facts != nil && facts.ResumePending && facts.Recovery != nil {
+			h.Problem = "stopped by the recovery"
+		}
+	}
+	if r.Cluster != nil && r.Cluster.Report != nil {
+		r.Cluster.Healthy = false
+		r.Cluster.Findings = []phases.Finding{*r.Recovery}
+		r.Cluster.Advice = nil
+		r.Cluster.Actions = nil
+	}
 }
 
 func endOf(rule state.Rule, host string) nodeinfo.Action {

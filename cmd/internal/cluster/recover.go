@@ -27,6 +27,10 @@ func newRecover(h *cli.Program) *cobra.Command {
 			--lost. With --allow-data-loss, a snapshot replaces the data of a cluster that works,
 			with an outage of the API. In both cases, that data is saved first.
 
+			If a recovery is interrupted, hactl cluster status names the command that finishes
+			it. Going back to a snapshot can also be abandoned with --rollback, until the
+			snapshot is restored.
+
 			Otherwise, if etcd has a quorum or can regain it, nothing is changed and the exit
 			code is 5.
 		`),
@@ -34,6 +38,7 @@ func newRecover(h *cli.Program) *cobra.Command {
 			hactl cluster recover --lost cp-1,cp-2
 			hactl cluster recover --snapshot saved.snapshot --identity key.txt
 			hactl cluster recover --snapshot saved.snapshot --identity key.txt --allow-data-loss
+			hactl cluster recover --rollback
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
 			from, err := snapshot.read(ctx, h, f.config, f.sudoPasswordFile)
@@ -48,6 +53,7 @@ func newRecover(h *cli.Program) *cobra.Command {
 		"skip-check of cluster": &f.SkipCheck, "lost": &f.Lost, "snapshot of cluster": &snapshot.file,
 		"passphrase-file": &snapshot.passphraseFile, "identity": &snapshot.identity, "ca-cert-hash": &snapshot.pins,
 		"allow-other-cluster": &snapshot.otherCluster, "allow-data-loss of cluster recover": &f.AllowDataLoss,
+		"rollback of cluster recover": &f.Rollback,
 	})
 }
 
@@ -75,6 +81,7 @@ func (f snapshotFlags) read(ctx context.Context, h *cli.Program, others ...strin
 	default:
 		s.KeyFlag = "--passphrase-file"
 	}
+	s.KeyFile = keyFile
 	if err = cli.OneInput(append(others, keyFile)...); err == nil {
 		s.Key, err = h.ReadInput(keyFile)
 	}

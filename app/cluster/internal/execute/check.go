@@ -16,7 +16,6 @@ import (
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
-	"github.com/hactl/hactl/phases/health"
 )
 
 // baselineLimit is short, because nothing has just restarted.
@@ -110,10 +109,7 @@ func (x *executor) check(ctx context.Context, host string, o proof.Options) (r *
 
 // checkAll is the step Check. What was broken before fails no step, but the run does not end as done.
 func (x *executor) checkAll(ctx context.Context, s step.Step) error {
-	nodes, err := x.withoutNewerNodes(ctx, s)
-	if err != nil {
-		return err
-	}
+	nodes := slices.DeleteFunc(slices.Clone(s.Ready), func(node string) bool { return node != s.Host && x.misses.has(node) })
 	r, err := x.check(ctx, s.Host, proof.Options{Nodes: nodes})
 	if err != nil {
 		return err
@@ -139,7 +135,7 @@ func (x *executor) checkAll(ctx context.Context, s step.Step) error {
 			failing[node] = true
 		}
 	}
-	x.markChecked(ctx, slices.DeleteFunc(slices.Clone(s.Ready), func(node string) bool { return failing[node] }))
+	x.markChecked(ctx, slices.DeleteFunc(nodes, func(node string) bool { return failing[node] }))
 	return nil
 }
 
@@ -171,31 +167,6 @@ func (x *executor) checkRollback(ctx context.Context, failed []step.Task) {
 			x.fleet.Notify(fleet.Event{Kind: phases.Warning, Host: t.Host, Reason: "the change has failed, but pods still work"})
 		}
 	}
-}
-
-// withoutNewerNodes returns the nodes of a check. After a restore, it leaves out those that the snapshot does not have.
-func (x *executor) withoutNewerNodes(ctx context.Context, s step.Step) (nodes []string, _ error) {
-	if !step.Restores(x.plan) {
-		return s.Ready, nil
-	}
-	status, err := x.await(ctx, s.Host, func(status *health.Status) error {
-		if len(status.Nodes.Items) == 0 {
-			return errors.New("the Nodes are not known")
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, err
-	}
-	listed := readiness(status)
-	for _, name := range s.Ready {
-		if _, exists := listed[name]; exists {
-			nodes = append(nodes, name)
-		} else {
-			x.plan.Caveats = append(x.plan.Caveats, "the snapshot has no Node "+name+"; to bring that host back: "+plan.RepairCommand)
-		}
-	}
-	return nodes, nil
 }
 
 // withoutTaints accepts a cluster whose nodes are all tainted: its workers may be still to come, or

@@ -60,6 +60,9 @@ type executor struct {
 	lending  sync.Mutex
 	ahead    ahead
 	troubles troubles
+	misses   misses
+	// newNodes are those that the step Register has found.
+	newNodes []string
 }
 
 // Run returns the errors of all hosts together. After a failure, or when ctx ends, the steps
@@ -90,6 +93,10 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 		default:
 			x.halted.Store(true) // later stages may depend on this one
 		}
+		hasSucceeded := stopped == nil && ctx.Err() == nil && !x.halted.Load() && x.failures.Err() == nil
+		if hasSucceeded && stage.WayOn != nil {
+			p.WayOn = stage.WayOn
+		}
 		if stopped == nil && uploads(stage) && !lock.Intact() {
 			stopped = phases.CodeUnsafe.Fault("the cluster may have changed", ErrLockLapsed)
 		}
@@ -99,7 +106,7 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 		return Refusal{x.failures.Err()}
 	}
 	failed := x.withWayPast(cmp.Or(x.failures.Err(), context.Cause(ctx), x.verdict, stopped))
-	return x.withSpared(ctx, x.troubles.with(x.takeBack(ctx, failed)))
+	return x.withMisses(x.withSpared(ctx, x.troubles.with(x.takeBack(ctx, failed))))
 }
 
 // Refusal is the error of a run that a rehearsal has ended. The same command would get no further.
@@ -141,6 +148,12 @@ func (x *executor) stage(ctx context.Context, s step.Stage) error {
 	if s.Pace == plan.Staged {
 		return x.staged(ctx, s)
 	}
+	if s.OnlyNewNodes {
+		s.Tasks = slices.DeleteFunc(slices.Clone(s.Tasks), func(t step.Task) bool { return !slices.Contains(x.newNodes, t.Host) })
+	}
+	if len(s.Tasks) == 0 || s.Via != "" && !x.endpointWorks(ctx, s) {
+		return context.Cause(ctx)
+	}
 	x.fleet.BeginStage(s.Name, s.Steps())
 	switch s.Pace {
 	case step.Parallel:
@@ -173,7 +186,7 @@ func (x *executor) wave(ctx context.Context, tasks ...step.Task) error {
 		return err
 	}
 	fleet.Each(tasks, func(t step.Task) {
-		if x.caughtUp(t.Host) && !x.spared.Has(t.Host) {
+		if x.caughtUp(t.Host) && (!x.spared.Has(t.Host) || t.Mend != nil) {
 			x.task(ctx, t)
 		}
 	})
@@ -198,6 +211,10 @@ func (x *executor) steps(ctx context.Context, t step.Task, steps []step.Step) bo
 			x.halted.Store(true)
 			return false
 		}
+		if s.Optional {
+			x.fleet.Notify(fleet.Event{Kind: phases.Warning, Host: s.Host, Reason: "could not " + s.Title() + ": " + phases.Foreign(fault.Error())})
+			continue
+		}
 		x.afterFailure(ctx, t, s, err)
 		fault.What = s.Title() + ": " + fault.What
 		if s.Host != t.Host {
@@ -206,6 +223,10 @@ func (x *executor) steps(ctx context.Context, t step.Task, steps []step.Step) bo
 		}
 		if len(t.Undo) > 0 && (s.Has(step.Resumes) || s.Action == step.AwaitWorkloads) {
 			x.harmed.Add(t.Host, fault)
+			return false
+		}
+		if t.Mend != nil {
+			x.miss(t.Host, fault, t.Mend)
 			return false
 		}
 		if x.spares(t) {

@@ -42,6 +42,8 @@ func (x *executor) step(ctx context.Context, t step.Task, s step.Step) error {
 	case step.AwaitNodes:
 		_, err := x.await(ctx, s.Host, nodesExist(s.Ready))
 		return err
+	case step.Register:
+		return x.register(ctx, s)
 	case step.Try:
 		return x.tryNetwork(ctx, s.Orders)
 	case step.Check:
@@ -120,6 +122,8 @@ func (x *executor) attempt(ctx context.Context, t step.Task, s step.Step) (err e
 		return write(ctx, h, s.Path, content)
 	case step.Export:
 		return x.export(ctx, s)
+	case step.Pipe:
+		return x.pipe(ctx, s)
 	case step.Lend:
 		return x.lend(ctx, s, x.fleet.Host(t.Host))
 	case step.Invite:
@@ -140,7 +144,7 @@ func (x *executor) attempt(ctx context.Context, t step.Task, s step.Step) (err e
 }
 
 func (x *executor) command(ctx context.Context, s step.Step) ([]byte, error) {
-	out, err := x.fleet.Host(s.Host).Run(ctx, fleet.Call{
+	out, err := x.fleet.Session(s.Host).Run(ctx, fleet.Call{
 		Argv:  s.Command,
 		Stdin: bytes.NewReader(s.Input),
 		Events: func(e fleet.Event) {

@@ -46,7 +46,7 @@ type Options struct {
 	Notify func(Event)
 	// Reread discards what the hosts know of their programs: a failing disk changes no file's time.
 	Reread bool
-	// Hurries leaves out the workers that cannot get hactl within seconds.
+	// Hurries sets aside the workers that cannot get hactl within seconds; see Fleet.Plain.
 	Hurries bool
 }
 
@@ -56,6 +56,8 @@ type Fleet struct {
 	// they do not answer (see IsSilence), or they answer with an error.
 	Hosts  []*Host
 	Silent map[string]error
+	// Plain are the workers in Silent that a fleet in a hurry could not give hactl. They still run other programs.
+	Plain []*Host
 
 	options  Options
 	byName   map[string]*Host
@@ -102,7 +104,16 @@ func Connect(ctx context.Context, hosts []spec.Host, o Options) (*Fleet, error) 
 		setAside(h, f.Track(h.Name, "connect", func() error { return blameJumpHost(h.open(ctx)) }))
 	})
 	f.Hosts = slices.DeleteFunc(f.Hosts, isSetAside)
-	f.sendPrograms(ctx, f.Hosts, setAside)
+	f.sendPrograms(ctx, f.Hosts, func(h *Host, err error) {
+		if err == nil || !o.Hurries || h.Role != spec.Worker {
+			setAside(h, err)
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		f.Silent[h.Name] = err
+		f.Plain = append(f.Plain, h)
+	})
 	f.Hosts = slices.DeleteFunc(f.Hosts, isSetAside)
 	for _, h := range f.Hosts {
 		f.byName[h.Name] = h
@@ -127,6 +138,14 @@ func IsSilence(err error) bool {
 // Host returns the session with a host, or nil.
 func (f *Fleet) Host(name string) *Host { return f.byName[name] }
 
+// Session is Host, but also returns one of Plain.
+func (f *Fleet) Session(name string) *Host {
+	if i := slices.IndexFunc(f.Plain, func(h *Host) bool { return h.Name == name }); i >= 0 {
+		return f.Plain[i]
+	}
+	return f.Host(name)
+}
+
 // Select returns the sessions with hosts that have answered.
 func (f *Fleet) Select(names []string) (hosts []*Host) {
 	for _, name := range names {
@@ -137,7 +156,7 @@ func (f *Fleet) Select(names []string) (hosts []*Host) {
 
 // Close disconnects.
 func (f *Fleet) Close() {
-	Each(f.Hosts, (*Host).close)
+	Each(slices.Concat(f.Hosts, f.Plain), (*Host).close)
 	f.packed.close()
 }
 

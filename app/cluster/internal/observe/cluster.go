@@ -129,6 +129,9 @@ func (o *observer) cluster(ctx context.Context) error {
 	}
 	var group errgroup.Group
 	group.Go(func() error { return o.identity(ctx, via) })
+	if o.depth == EtcdLogs {
+		o.state.Cluster.Pods = o.pods(ctx, via)
+	}
 	if o.depth >= Nodes {
 		group.Go(func() error {
 			if err := o.nodes(ctx, via); err != nil || o.depth != Full {

@@ -25,9 +25,10 @@ type Examination struct {
 	// Report is the status of a control plane. Unavailable says why it is nil, or only partial.
 	Report      *health.Status
 	Unavailable error
-	// Split is nil if the members of etcd are one cluster. SplitFinding has the advice for it.
-	Split        *split.Split
-	SplitFinding phases.Finding
+	// Split is nil if the members of etcd are one cluster.
+	Split *split.Split
+	// Obstacle has the advice for a split or an unfinished recovery, and is nil without either.
+	Obstacle *phases.Finding
 }
 
 // Examine lets each host look for its damage, and one control plane for that of the cluster's

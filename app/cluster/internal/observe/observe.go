@@ -98,6 +98,17 @@ func (o *observer) hosts(ctx context.Context) {
 			unusable(h.Name, err)
 		}
 	})
+	fleet.Each(o.fleet.Plain, func(h *fleet.Host) {
+		state, err := o.plainWorker(ctx, h)
+		if err != nil { // the upload's error says more
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		o.state.Hosts[h.Name] = state
+		delete(o.state.Silent, h.Name)
+		delete(o.state.Faults, h.Name)
+	})
 }
 
 func (o *observer) host(ctx context.Context, h *fleet.Host, state *view.HostState) error {
@@ -120,6 +131,10 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *view.HostStat
 	state.BootedAt = time.Now().Add(facts.BootTime.Sub(facts.Time))
 	if o.depth >= Nodes {
 		state.ServerAddresses = resolve(ctx, h, view.ServerOf(facts.Kubelet.Server).Host)
+	}
+	if o.depth == EtcdLogs && h.Role == spec.ControlPlane {
+		state.EndpointAddresses = resolve(ctx, h, o.spec.Cluster.ControlPlaneEndpoint.Host)
+		state.Pods = runningPods(ctx, h)
 	}
 	if o.depth == Full && !h.Absent && state.InService() {
 		o.settings(ctx, h, state)

@@ -22,6 +22,8 @@ func askFacts(ctx context.Context, s *spec.Spec, h *fleet.Host, args ...string) 
 func reduce(f *nodeinfo.Facts, s *spec.Spec, h spec.Host) {
 	f.Cluster, f.Moves, f.Shared, f.EtcdClients = nodeinfo.Cluster{}, nil, nil, nil
 	f.KubeVIP = nil
+	f.Recovery = nil
+	f.Etcd.History = nil
 	f.EtcdStalled = nil
 	f.Etcd.Term, f.Etcd.Index, f.Etcd.Recovering = 0, 0, false
 	isOther := func(other spec.Host) bool { return other.Address.String() == f.LoadBalancer.VirtualIP }

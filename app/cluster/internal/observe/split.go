@@ -11,8 +11,6 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/split"
-	"github.com/hactl/hactl/phases"
 )
 
 // Sides adds to a state what tells the sides of a split apart, and a restored cluster from the one that it replaces.
@@ -26,13 +24,14 @@ func Sides(ctx context.Context, f *fleet.Fleet, s *spec.Spec, state *view.State,
 	return nil
 }
 
-// describeSides returns the split among some facts, nil if there is none. Only then does it ask the hosts again.
-func describeSides(ctx context.Context, f *fleet.Fleet, members plan.Members) *split.Split {
-	if members.Split() == nil {
-		return nil
+// describeSides asks the hosts again, but only if their facts show a split, or may show a recovery.
+func describeSides(ctx context.Context, f *fleet.Fleet, members plan.Members) {
+	if members.Split() == nil && members.MayBeRecovering() {
+		_ = askMembers(ctx, f, members) // most stopped hosts only await their resume, which needs no log
 	}
-	_ = askMembers(ctx, f, members, "--etcd-log") // the first answer of a host still shows its side
-	return members.Split()
+	if members.Split() != nil || members.Unfinished() != nil {
+		_ = askMembers(ctx, f, members, "--etcd-log") // the first answer of a host still shows its side
+	}
 }
 
 // askMembers adds the marks of a recovery to the facts, and with --etcd-log the members that each host lists.
@@ -64,12 +63,13 @@ func askMembers(ctx context.Context, f *fleet.Fleet, members plan.Members, flags
 // comes from the largest side that has one.
 func (e *Examination) examineSplit(ctx context.Context, f *fleet.Fleet) {
 	members := plan.Members{Spec: e.Spec, Facts: e.Hosts}
-	s := describeSides(ctx, f, members)
+	describeSides(ctx, f, members)
+	e.Obstacle = members.Finding()
+	s := members.Split()
 	if s == nil {
 		return
 	}
 	e.Split = s
-	e.SplitFinding = phases.Finding{Code: split.Symptom, What: s.What(), Why: s.Error()}.With(members.Advice(s)...)
 	e.Objects = nil
 	e.Status = nil
 	if slices.Contains(s.Sides[0].Hosts, e.Examiner) {

@@ -35,6 +35,9 @@ type Options struct {
 	// SkipCheck leaves out the trial of the network, and the check that pods work.
 	SkipCheck bool
 
+	// Rollback makes Recover abandon going back to a snapshot.
+	Rollback bool
+
 	// The rest is for Apply.
 
 	// AdoptKubelets lets an upgrade take over the kubelets that packages have installed.

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
@@ -174,13 +175,16 @@ func (b *builder) stopEtcd(h spec.Host) (steps []step.Step) {
 		steps = append(steps, command(h, "systemctl", "disable", "--now", "etcd.service").does(step.Stops))
 	} else if f.Files[EtcdUnit] != "" {
 		steps = append(steps, command(h, "systemctl", "disable", "--now", "hactl-etcd").does(step.Stops))
-	} else if !f.Bare() {
+	} else if !f.Bare() && !f.Etcd.Recovering { // a recovery gives the unit another name
 		b.refuse(h, "hactl-etcd.service does not run its etcd", "remove the host; see: hactl help external-etcd.md")
 	}
 	if f.Etcd.HasData {
 		// A repetition waits for an attempt that has lost its connection, and may then find nothing.
 		steps = append(steps, command(h, "flock", "/var/lib/etcd", "-c",
 			"test ! -e /var/lib/etcd/member || mv --backup=numbered -T /var/lib/etcd/member /var/lib/etcd-member.old").does(step.DeletesData))
+	}
+	if f.Etcd.Recovering {
+		steps = append(steps, command(h, "rm", "-rf", state.UnitBeforeRecovery, config.DefaultEtcdDir+"/recovery").does(step.WritesFiles))
 	}
 	return append(steps,
 		command(h, "rm", "-rf", EtcdUnit, pki+spec.EtcdClientCert, pki+spec.EtcdClientKey, pki+"etcd").does(step.DeletesKey.Of(view.EtcdCAKey)),

@@ -1,75 +1,88 @@
 package plan
 
 import (
-	"bytes"
-	"encoding/json"
-	"errors"
-	"fmt"
-	"maps"
-	"slices"
-	"strings"
-
-	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/snapshot"
+	"github.com/hactl/hactl/internal/split"
 )
+
+// recoverer plans a recovery. All kinds have the stages of its method plan; they differ in the choice that comes first.
+type recoverer struct {
+	*builder
+	from Snapshot
+	// seen has what the API says, even if the plan must not depend on that.
+	seen *view.View
+	etcd Members
+	// unfinished is the recovery that an earlier run has left, or nil.
+	unfinished *nodeinfo.Recovery
+	// plain are the workers that have only told which nodes they are.
+	plain []spec.Host
+
+	choice
+	// stopsLead says that the lead is stopped for its save, although it rebuilds in place.
+	stopsLead bool
+	// run is what the hosts are told of this recovery.
+	run nodeinfo.Recovery
+}
+
+// choice says which data a recovery keeps, and what becomes of the members. The builder's lead has that data, or gets it.
+type choice struct {
+	kind nodeinfo.RecoveryKind
+	// rebuild says how the lead makes a new etcd, and reason why it is the lead.
+	rebuild method
+	reason  string
+	// kept is the side that goes on if there is no rebuild.
+	kept split.Side
+	// givenUp are the sides whose data ends, and stale the hosts besides the lead that are reset.
+	givenUp []split.Side
+	stale   []spec.Host
+	// continues says that this is the unfinished recovery, and not one that takes its place.
+	continues bool
+}
+
+// method is a way to make a new etcd.
+type method int
 
 const (
-	snapshotPath = "/var/lib/hactl/recover.snapshot"
-	isStale      = "its member belongs to the old etcd"
+	noRebuild method = iota
+	fromLog          // with the lead's data, unless its cluster has a quorum
+	fromSide         // with the lead's data, whatever other clusters answer
+	fromSnapshot
 )
 
-// Snapshot is a local snapshot to recover from.
-type Snapshot struct {
-	File string
-	// KeyFlag is the flag of hactl recover that reads Key; "" for a snapshot that is not encrypted.
-	KeyFlag string
-	Key     []byte
-	// Pins are hashes of which the CA in the snapshot must have one; none means any.
-	Pins []string
-	// OtherCluster lets it replace another cluster than its own.
-	OtherCluster bool
-	// SHA256 is the digest of File. Recover of package cluster sets it.
-	SHA256 string
-
-	// head is zero if the file has none; see Describe. replacesData says that it may replace the data of the hosts.
-	head         snapshot.Head
-	replacesData bool
-	// fileKey opens only this snapshot; see Unlock.
-	fileKey []byte
-}
-
-// Describe adds what the beginning of its file says to a snapshot, which no host has verified yet.
-func Describe(from Snapshot, beginning []byte) Snapshot {
-	line, _, _ := bytes.Cut(beginning, []byte("\n"))
-	if json.Unmarshal(line, &from.head) != nil { // as in a file of etcdctl
-		from.head = snapshot.Head{}
+// saves reports whether the plan has the stage that saves a side.
+func (r *recoverer) saves(side split.Side) bool {
+	switch r.kind {
+	case nodeinfo.LostQuorum: // the other members have only a beginning of the log that is kept
+		return false
+	case nodeinfo.LostData: // what the hosts had is damaged
+		return r.hasReturned(side)
 	}
-	return from
+	return true
 }
 
-// ReplacingData returns a snapshot that may replace data which the hosts still have.
-func ReplacingData(from Snapshot) Snapshot {
-	from.replacesData = true
-	return from
+// reconnection is what a node needs to follow the chosen data.
+type reconnection struct {
+	// registers is for a node that the data may not know, with pods that it may not know either.
+	registers bool
+	// relists is for controllers whose watches would stay silent, because they have seen later revisions.
+	relists bool
 }
 
-// mark returns the content of UncheckedFile by which a repeated run knows the same recovery.
-func (from Snapshot) mark() string {
-	const mark = "hactl cluster recover will check this node.\n"
-	if from.File == "" {
-		return mark
+// reconnection returns the zero value if the plan has no stage that reconnects the nodes.
+func (r *recoverer) reconnection() reconnection {
+	switch r.kind {
+	case nodeinfo.LostQuorum: // the data is the same, and its new revisions make every client list again
+		return reconnection{}
+	case nodeinfo.LostData, nodeinfo.GoingBack: // so do those of a restored etcd
+		return reconnection{registers: true}
+	case nodeinfo.Rollback:
+		return reconnection{relists: len(r.stale) > 0 || r.continues || len(r.outsiders()) > 0} // unless no restore has begun
 	}
-	return mark + "It restores the snapshot with the SHA-256 " + from.SHA256 + ".\n"
+	return reconnection{registers: true, relists: true}
 }
-
-// recoverer plans a recovery.
-type recoverer struct{ *builder }
 
 // Recover returns the plan that leaves one etcd with a quorum: with the latest data, with that of one side of a split,
 // or with that of the snapshot if it has a File. The facts must include etcd's log.
@@ -78,41 +91,53 @@ func Recover(s *spec.Spec, state *view.State, o Options, from Snapshot) (*step.P
 	withoutAddons := *s
 	withoutAddons.PodNetwork, withoutAddons.Manifests, withoutAddons.Charts, withoutAddons.NetworkCharts = "", nil, nil, 0
 	state = withoutMisleading(state, damageOfData(s, state))
-	seen := &recoverer{newBuilder(view.New(&withoutAddons, state, view.Rebuild, o.consent()), o)}
-	goesBack := seen.goesBack(from)
-	sides := MembersOf(s, state).Split()
-	// An interrupted restore also leaves the members of two clusters.
-	endsSplit := sides != nil && !goesBack && (from.File == "" || !seen.hasBegun(from))
-	if goesBack || endsSplit {
+	seen := newBuilder(view.New(&withoutAddons, state, view.Rebuild, o.consent()), o)
+	etcd := MembersOf(s, state)
+	if etcd.Split() != nil || from.replacesData && s.Cluster.Datastore == nil || o.Rollback {
 		state = withoutAPI(state)
 	}
 	return build(&withoutAddons, state, o, view.Rebuild, func(b *builder) {
-		r := &recoverer{b}
-		step.MarkRecovery(&r.Plan, from.mark())
-		if from.File != "" {
-			step.MarkRestore(&r.Plan)
-		}
-		if endsSplit && (from.File != "" || r.kept(sides) == nil) {
-			r.refuseSplit(sides, from)
-			return
-		}
-		r.checkRecoverable()
-		r.refuseFullDisks()
-		switch {
-		case r.refused():
-		case goesBack:
+		r := &recoverer{builder: b, from: from, seen: seen.View, etcd: etcd, unfinished: etcd.Unfinished()}
+		if etcd.Split() == nil {
 			r.Target = seen.Target
-			r.goBack(from, where(seen.unlisted(), func(name string) bool { return seen.Nodes[name].ControlPlane() }))
-		case endsSplit:
-			r.keepSide(sides, *r.kept(sides))
-		default:
-			r.recoverOneEtcd(from)
 		}
-		r.prove()
-		if goesBack && !r.refused() {
-			r.add(step.Stage{Name: "finish", Pace: step.Serial}, task(r.lead, "the restore has ended", removeFile(r.lead, RestoredFile)))
-		}
+		r.plan()
 	})
+}
+
+func (r *recoverer) plan() {
+	r.setPlainAside()
+	if r.choose(); r.refused() {
+		return
+	}
+	r.describeRun()
+	r.describeLostPods()
+	r.rehearse()
+	r.prepareRejoin()
+	r.stopAndSave()
+	r.rebuildEtcd()
+	r.stopPods(r.stale)
+	if r.endpointOwner() == nil {
+		r.reconnect()
+		r.rejoin()
+	} else { // no kubelet would start again what is stopped while the endpoint is down
+		r.rejoin()
+		r.reconnect()
+	}
+	r.finish()
+	r.labelNewNodes()
+	r.prove()
+}
+
+// setPlainAside keeps the workers without hactl out of all stages but the one that reconnects them.
+func (r *recoverer) setPlainAside() {
+	plain := where(r.Answering(spec.Worker), func(h spec.Host) bool { return r.Facts(h).Plain })
+	r.plain = where(plain, func(h spec.Host) bool { return r.members[h.Name] && !h.Absent })
+	for _, h := range plain {
+		r.members[h.Name] = false
+		r.caveat(h.Name + " lacks this version of hactl, so it is not checked; afterwards: hactl cluster apply")
+	}
+	r.View = r.Without(names(plain))
 }
 
 // withoutAPI leaves out what a single control plane or member says of the cluster, for a plan that must not depend
@@ -124,296 +149,101 @@ func withoutAPI(state *view.State) *view.State {
 	return &rest
 }
 
-// recoverOneEtcd is Recover where no usable data is given up.
-func (r *recoverer) recoverOneEtcd(from Snapshot) {
-	survivors := where(r.Answering(r.memberRole()), func(h spec.Host) bool { return r.Facts(h).Etcd.HasData })
-	switch working := r.workingMember(survivors); {
-	case r.Spec.Cluster.Datastore != nil:
-		r.restoreDatastore(from)
-	case working.Name != "" && !r.Facts(working).Etcd.Recovering:
-		r.lead = working
-		r.finishRecovery(survivors, from)
-	case r.memberRole() == spec.Etcd && (from.File != "" || len(survivors) == 0):
-		fixes := []string{"restore a snapshot on one of them; see: hactl help recovery.md", "then add the others: hactl cluster apply"}
-		if len(MembersOf(r.Spec, r.State).sides()) > 0 {
-			fixes = []string{"leave out --snapshot", goBackFix}
-		}
-		r.fail(phases.CodeUsage.Fault("hactl cluster recovers etcd hosts only from their own data", nil, fixes...))
-	case from.File != "":
-		r.restore(from, survivors)
-	default:
-		r.recoverFromLog(survivors)
+// rehearse lets the lead refuse while all hosts are as they were.
+func (r *recoverer) rehearse() {
+	switch {
+	case r.rebuild == noRebuild:
+	case r.rebuild == fromSnapshot && r.lead.Role == spec.Etcd:
+		r.rehearseInPlace()
+	case r.rebuild == fromSnapshot:
+		r.rehearseRestore()
+	case !r.Facts(r.lead).Etcd.Recovering: // its first run was rehearsed
+		rehearsal := r.recoverFromLog("--dry-run").does(step.Reads, step.Rehearses)
+		r.add(step.Stage{Name: "check", Pace: step.Serial}, task(r.lead, "it refuses data that is unusable, or needs no recovery", rehearsal))
 	}
 }
 
-// damageOfData returns that of the members' data, as their hosts report it.
-func damageOfData(s *spec.Spec, state *view.State) (list []nodeinfo.Damage) {
-	for _, h := range s.Hosts {
-		if f := state.Hosts[h.Name]; f != nil && damagedData(f) != nil {
-			list = append(list, nodeinfo.Damage{Node: h.Name, Kind: nodeinfo.KindEtcdData})
-		}
+func (r *recoverer) recoverFromLog(mode string) draft {
+	if r.rebuild == fromSide {
+		return hactl(r.lead, "recover", mode, "--force-new-cluster")
 	}
-	return list
+	return hactl(r.lead, "recover", mode)
 }
 
-// damagedData returns why the data of a host's member is of no use, or nil.
-func damagedData(h *view.HostState) *nodeinfo.Damage {
-	i := slices.IndexFunc(h.Damage, isEtcdData)
-	if i < 0 || h.Etcd.Recovering {
-		return nil
-	}
-	return new(printable(h.Damage[i]))
-}
-
-// whyDamaged returns the evidence for the damaged data of some hosts, nil if there is none.
-func (r *recoverer) whyDamaged(hosts []spec.Host) error {
-	var list []error
-	for _, h := range hosts {
-		if d := damagedData(r.Facts(h)); d != nil {
-			list = append(list, errors.New(h.Name+": "+strings.Join(d.Evidence, "\n")))
-		}
-	}
-	return errors.Join(list...)
-}
-
-// refuseFullDisks names a cause that a recovery would not remove, and that keeps the data intact.
-func (r *recoverer) refuseFullDisks() {
-	for _, h := range r.Present(r.memberRole()) {
-		for _, d := range r.Facts(h).Damage {
-			if d = printable(d); d.Kind == nodeinfo.KindDisk && !r.Lost(h) {
-				fault := phases.CodeUnsafe.Fault(d.Thing+" is full", errors.New(strings.Join(d.Evidence, "\n")))
-				r.refusals.Add(h.Name, fault.With(nodeinfo.Pair(d.Fix, d.Actions)...))
-			}
-		}
+// stopAndSave saves a side that accepts writes while it runs, so that a failed save harms nothing. Any other is saved
+// afterwards: a member that has started without a quorum serves no client, and locks its database.
+func (r *recoverer) stopAndSave() {
+	r.saveSides(where(r.givenUp, func(side split.Side) bool { return side.Quorum }))
+	r.begin()
+	r.add(step.Stage{Name: "stop", Pace: step.Parallel}, tasks(r.stoppedPlanes(), "it must not use the old data", stopSteps)...)
+	r.add(step.Stage{Name: "stop", Pace: step.Parallel}, tasks(r.stoppedMembers(), "it must not serve its old data", stopSteps)...)
+	if r.saveSides(where(r.givenUp, func(side split.Side) bool { return !side.Quorum })) {
+		r.add(step.Stage{Name: "record", Pace: step.Parallel}, tasks(r.participants(), "the saved data has a name", r.writeRun)...)
 	}
 }
 
-// memberRole is the role of the hosts that run etcd.
-func (b *builder) memberRole() spec.Role { return memberRole(b.Spec) }
+func stopSteps(h spec.Host) []step.Step { return []step.Step{stopNode(h)} }
 
-// workingMember returns a host whose etcd has a quorum, or the zero value.
-func (r *recoverer) workingMember(survivors []spec.Host) spec.Host {
-	if r.memberRole() == spec.ControlPlane {
-		return r.lead
-	}
-	for _, h := range survivors {
-		if m := r.EtcdMember(h); m != nil && m.Error == "" {
-			return h
-		}
-	}
-	return spec.Host{}
-}
-
-func (r *recoverer) checkRecoverable() {
-	if r.Spec.Cluster.Etcd.Local == nil && r.memberRole() != spec.Etcd && r.Spec.Cluster.Datastore == nil {
-		r.fail(phases.CodeUsage.Fault("hactl cluster recovers only an etcd whose hosts are in the file", nil,
-			"recover it on its own host; see: hactl help recovery.md"))
-	}
-	for _, h := range where(r.Spec.Hosts, r.Silent) {
-		if h.Role == r.memberRole() && !r.Lost(h) {
-			r.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it may have newer data, or still serve clients",
-				errors.New(r.State.Silent[h.Name]), append(r.comeBack(h), "or make sure that it stays off, and add: --lost "+h.Name)...))
-		} else if !h.Absent && r.Lost(h) {
-			r.note("once %s is reinstalled: hactl cluster apply --lost %[1]s; if it will not be, set absent: true for it", h.Name)
-		} else if !h.Absent {
-			r.note("%s does not answer; when it is back or replaced: hactl cluster apply", h.Name)
-		}
-	}
-	if len(r.Present(spec.ControlPlane)) == 0 {
-		r.fail(phases.CodeUnsafe.Fault("no control plane of the file answers", nil, "add a new one to the file"))
-	}
-}
-
-func (r *recoverer) recoverFromLog(survivors []spec.Host) {
-	if len(survivors) == 0 {
-		r.fail(phases.CodeUnsafe.Fault("no control plane has data of etcd", nil, "name a snapshot: --snapshot FILE"))
-		return
-	}
-	if !slices.ContainsFunc(survivors, func(h spec.Host) bool { return damagedData(r.Facts(h)) == nil }) {
-		r.fail(phases.CodeUnsafe.Fault("the data of every member that answers is damaged", r.whyDamaged(survivors),
-			"name a snapshot: --snapshot FILE", "without one, see what can be saved: "+advice.On(survivors[0].Name, "hactl recover --dry-run")))
-		return
-	}
-	reason := "its recovery was interrupted"
-	if i := slices.IndexFunc(survivors, func(h spec.Host) bool { return r.Facts(h).Etcd.Recovering }); i >= 0 {
-		r.lead = survivors[i]
-	} else {
-		r.lead = r.latest(survivors)
-		log := r.Facts(r.lead).Etcd
-		reason = fmt.Sprintf("its log ends last, at term %d and index %d", log.Term, log.Index)
-		rehearsal := hactl(r.lead, "recover", "--dry-run").does(step.Reads, step.Rehearses)
-		r.add(step.Stage{Name: "check", Pace: step.Serial}, task(r.lead, "it refuses a needless recovery", rehearsal))
-	}
-	stale := r.usedHosts()
-	r.prepareRejoin(stale)
-	r.stopMembers(stale)
-	r.add(step.Stage{Name: "recover", Summary: "rebuild etcd from the data", Pace: step.Serial}, task(r.lead, reason, hactl(r.lead, "recover", "--yes").does(step.RecoversEtcd)))
-	r.rejoin(stale)
-}
-
-// latest compares logs as an election does, so that no confirmed write is lost.
-func (r *recoverer) latest(survivors []spec.Host) spec.Host {
-	r.checkOneEtcd()
-	usable := func(h spec.Host) bool { return r.Facts(h).Etcd.HasData && damagedData(r.Facts(h)) == nil }
-	gone := where(r.Spec.Hosts, func(h spec.Host) bool {
-		return h.Role == r.memberRole() && (r.Lost(h) || r.Facts(h) != nil && !h.Absent && !usable(h))
-	})
-	intact := where(survivors, func(h spec.Host) bool { return !r.Lost(h) && usable(h) })
-	if len(intact) > len(gone) {
-		r.fail(phases.CodeUnsafe.Fault("most members have their data, so etcd can regain its quorum", r.State.Unavailable,
-			"see what is wrong: hactl cluster status", "repair it: "+RepairCommand, "keep lost hosts in the file, and name them in --lost"))
-	}
-	for _, h := range where(survivors, func(h spec.Host) bool { return !usable(h) }) {
-		r.caveat("the data of " + h.Name + " is damaged, so writes that only the damaged members had are lost")
-	}
-	r.checkLogs(intact)
-	if len(intact) == 0 {
-		r.fail(phases.CodeUsage.Fault("--lost names every host that has data", nil, "leave out the one to keep"))
-		return survivors[0]
-	}
-	return r.longestLog(intact)
-}
-
-// hasBegun reports whether an earlier run has begun this recovery, and has not reached its end.
-func (r *recoverer) hasBegun(from Snapshot) bool {
-	return slices.ContainsFunc(r.Spec.Hosts, func(h spec.Host) bool {
-		return r.Facts(h) != nil && r.Facts(h).Files[UncheckedFile] == digest(from.mark())
-	})
-}
-
-// finishRecovery does what an interrupted run has left after etcd got its quorum back, such as
-// replacing the members that it has stopped, but not yet reset.
-func (r *recoverer) finishRecovery(survivors []spec.Host, from Snapshot) {
-	stale := where(survivors, func(h spec.Host) bool {
-		f := r.Facts(h)
-		return f.Etcd.ClusterID != r.Facts(r.lead).Etcd.ClusterID && (f.ResumePending || r.whyDamaged([]spec.Host{h, r.lead}) == nil)
-	})
-	if r.hasBegun(from) {
-		isHalfReset := func(h spec.Host) bool { return !r.Facts(h).Etcd.HasData && !r.Facts(h).Unfinished }
-		stale = append(stale, where(r.usedHosts(), isHalfReset)...)
-	}
-	switch apply := "to add or replace hosts: hactl cluster apply"; {
-	case from.File != "" && !r.hasBegun(from) && (len(stale) > 0 || r.hasBegun(Snapshot{})):
-		r.fail(phases.CodeUnsafe.Fault("etcd has a quorum again, so hactl does not restore this snapshot", nil,
-			"to keep the current data and finish the earlier recovery, leave out --snapshot", goBackFix))
-	case from.File != "" && !r.hasBegun(from) && len(r.joined(spec.ControlPlane)) > 0:
-		r.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, and the snapshot would replace its data",
-			errors.New(from.loss(r.Facts(r.lead).Time)), goBackFix,
-			"to get back only some objects: hactl help recovery.md get-back-a-single-object"))
-	case len(stale) > 0:
-	case r.whyDamaged(survivors) != nil:
-		r.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so a damaged member can get its data from the others",
-			r.whyDamaged(survivors), RepairCommand))
-	case len(r.joined(spec.ControlPlane)) == 0:
-		r.fail(noControlPlane("etcd has a quorum, but no control plane is left"))
-	case r.State.Cluster == nil: // apply would send the user back here
-		r.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so there is nothing to recover, but no API server works", r.State.Unavailable,
-			"see what is wrong: hactl cluster status", "repair it: "+RepairCommand, "if certificates have expired: hactl cluster renew all"))
-	case !r.hasBegun(from):
-		if len(r.options.Lost) > 0 {
-			apply += " --lost " + strings.Join(r.options.Lost, ",")
-		}
-		r.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, so there is nothing to recover", nil, apply))
-	}
-	if r.hasBegun(from) {
-		r.caveat("an earlier run has recovered etcd, so this one keeps its data, and only does the rest")
-	}
-	const leftOver = "an earlier run may have left a snapshot, which has the cluster's keys"
-	r.add(step.Stage{Name: "clean up", Pace: step.Serial}, tasks(r.joined(spec.ControlPlane), leftOver,
-		func(h spec.Host) []step.Step { return []step.Step{removeFile(h, snapshotPath)} })...)
-	r.prepareRejoin(stale)
-	r.rejoin(stale)
-}
-
-func (r *recoverer) stopMembers(hosts []spec.Host) {
-	r.add(step.Stage{Name: "stop", Pace: step.Parallel}, tasks(hosts, "it must not serve its old data", func(h spec.Host) []step.Step {
-		return []step.Step{stopNode(h)}
-	})...)
-}
+func resumeSteps(h spec.Host) []step.Step { return []step.Step{resumeNode(h)} }
 
 func stopNode(h spec.Host) step.Step { return hactl(h, "node", "stop", "--yes").does(step.Stops) }
 
 func resumeNode(h spec.Host) step.Step { return hactl(h, "node", "resume").does(step.Resumes) }
 
-// dropTimers makes the rest of the plan set up the timers of a host again, which it loses with its member.
-func (r *recoverer) dropTimers(h spec.Host) {
-	facts := *r.Facts(h)
-	facts.Snapshots = nil
-	facts.Renewal = nil
-	state := *r.State
-	state.Hosts = maps.Clone(state.Hosts)
-	state.Hosts[h.Name] = &facts
-	r.State = &state
+// stoppedPlanes returns the control planes that stop while their etcd hosts get a snapshot.
+func (r *recoverer) stoppedPlanes() []spec.Host {
+	if r.rebuild != fromSnapshot || r.lead.Role != spec.Etcd {
+		return nil
+	}
+	return where(r.Answering(spec.ControlPlane), func(h spec.Host) bool { return !r.Facts(h).Bare() })
 }
 
-// usedHosts returns the hosts of etcd besides the lead that have something of the old cluster.
-func (r *recoverer) usedHosts() []spec.Host {
-	return where(r.Answering(r.memberRole()), func(h spec.Host) bool {
-		return h.Name != r.lead.Name && (!r.Facts(h).Bare() || r.Facts(h).ResumePending)
-	})
+// stoppedMembers returns the hosts of etcd that stop before the rebuild. One that rebuilds in place stops by itself.
+func (r *recoverer) stoppedMembers() []spec.Host {
+	if r.resetsLead() {
+		return append([]spec.Host{r.lead}, r.stale...)
+	}
+	return r.stale
 }
 
-func (r *recoverer) outsiders() []spec.Host {
-	return where(r.Present(spec.ControlPlane), func(h spec.Host) bool { return !r.members[h.Name] })
-}
-
-// prepareRejoin installs software for the version that the survivor runs, which an unfinished
-// upgrade may have left behind the file's.
-func (r *recoverer) prepareRejoin(stale []spec.Host) {
-	cluster := r.Spec.Cluster
+// rebuildEtcd ends with an etcd that has the chosen data and a quorum, and with API servers that use it.
+func (r *recoverer) rebuildEtcd() {
+	var paused []spec.Host
+	switch r.rebuild {
+	case noRebuild:
+		paused = where(r.hostsOf(r.kept), r.isPaused)
+	case fromSnapshot:
+		r.restore()
+	default:
+		r.add(step.Stage{Name: "recover", Summary: "rebuild etcd from the data", Pace: step.Serial},
+			task(r.lead, r.reason, r.recoverFromLog("--yes").does(step.RecoversEtcd)))
+	}
+	if r.rebuild != noRebuild && !r.resetsLead() && (r.stopsLead || r.Facts(r.lead).ResumePending) {
+		paused = []spec.Host{r.lead}
+	}
+	if r.from.File != "" || r.unfinished != nil {
+		r.add(step.Stage{Name: "clean up", Pace: step.Parallel, OnFailure: step.CleanUp},
+			tasks(r.snapshotHolders(), "a snapshot has the cluster's keys", func(h spec.Host) []step.Step {
+				return []step.Step{removeFile(h, snapshotPath)}
+			})...)
+	}
+	// Each waits for a quorum, so they start together.
+	r.add(step.Stage{Name: "start", Pace: step.Parallel}, tasks(paused, "it has the data that is kept", resumeSteps)...)
 	if r.lead.Role == spec.Etcd {
-		r.prepare(&cluster, nil)
-		return
+		planes := where(r.joined(spec.ControlPlane), func(h spec.Host) bool { return r.rebuild == fromSnapshot || r.isPaused(h) })
+		r.add(step.Stage{Name: "start", Pace: step.Parallel}, tasks(planes, "etcd is back", resumeSteps)...)
 	}
-	if version := r.Facts(r.lead).APIServerVersion; exactVersion.MatchString(version) {
-		cluster.SetVersion(version)
-	}
-	r.prepare(&cluster, r.outsiders())
-	r.balance(r.Present(spec.LoadBalancer), "it must reach the recovered control plane", where([]spec.Host{r.lead},
-		func(h spec.Host) bool { return h.Absent })...)
-	for _, h := range stale {
-		r.members[h.Name] = false
-	}
-	r.members[r.lead.Name] = true
 }
 
-func (r *recoverer) rejoin(stale []spec.Host) {
-	for _, h := range stale {
-		r.dropTimers(h)
-	}
-	if r.lead.Role == spec.Etcd {
-		r.rejoinEtcdHosts(stale)
-		return
-	}
-	r.add(step.Stage{Name: "reset", Pace: step.Serial}, tasks(stale, isStale, func(h spec.Host) []step.Step {
-		// The host is stopped. After its reset, no repeated run would see that its member is still to be removed.
-		return append([]step.Step{r.forgetAfterReset(h)}, r.resetKeepingKeys(h)...)
-	})...)
-	joining := r.outsiders()
-	r.join(&r.Spec.Cluster, joining)
-	for _, h := range joining {
-		if h.Address.String() == r.Endpoint.Host { // it cannot join through itself
-			r.Endpoint = config.HostPort{Host: r.lead.Address.String(), Port: r.Spec.APIServer(r.lead).Port}
-			r.Consequences = append(r.Consequences, "the endpoint is down until "+h.Name+", whose address it is, has joined again")
-		}
-	}
-	r.awaitControlPlane(r.lead)
-	r.scheduleSnapshots()
-	r.scheduleRenewal()
+// isPaused reports whether an earlier run has stopped a host.
+func (r *recoverer) isPaused(h spec.Host) bool {
+	return r.unfinished != nil && r.Facts(h).ResumePending
 }
 
-func (r *recoverer) rejoinEtcdHosts(stale []spec.Host) {
-	if r.Facts(r.lead).Files[view.EtcdCAKey] == "" {
-		r.refuse(r.lead, "it lacks "+view.EtcdCAKey+", so no other host could join it", "copy that file to it")
+// snapshotHolders returns the hosts to which this run or an earlier one may have sent a snapshot.
+func (r *recoverer) snapshotHolders() []spec.Host {
+	if r.unfinished == nil {
+		return []spec.Host{r.lead}
 	}
-	r.add(step.Stage{Name: "reset", Pace: step.Serial}, tasks(stale, isStale, func(h spec.Host) []step.Step {
-		return append(r.stopEtcd(h), resumeNode(h))
-	})...)
-	r.joinEtcd(r.lead, where(r.Present(spec.Etcd), func(h spec.Host) bool {
-		return r.Facts(h).Bare() || slices.Contains(names(stale), h.Name)
-	}))
-	if len(r.joined(spec.ControlPlane)) == len(r.Spec.Present(spec.ControlPlane)) {
-		r.awaitControlPlane(r.lead)
-		r.scheduleSnapshots()
-	}
+	return r.participants()
 }

@@ -9,36 +9,68 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
-// restore brings the cluster back from a snapshot, on the first control plane.
-func (r *recoverer) restore(from Snapshot, survivors []spec.Host) {
-	r.lead = r.Present(spec.ControlPlane)[0]
+// chooseSnapshot brings the cluster back from a snapshot where no usable data is left.
+func (r *recoverer) chooseSnapshot(kind nodeinfo.RecoveryKind, survivors []spec.Host) {
+	planes := r.Present(spec.ControlPlane)
+	hasBegun := func(h spec.Host) bool { return isRestoring(&r.Facts(h).Facts) }
+	lead := append(where(planes, hasBegun), planes...)[0]
 	for _, h := range survivors {
 		f := r.Facts(h)
-		if damagedData(f) == nil && (h.Name != r.lead.Name || f.Joined() && !f.Etcd.Recovering) {
+		if damagedData(f) == nil && (h.Name != lead.Name || f.Joined() && !f.Etcd.Recovering) {
 			r.refuse(h, "it has data of etcd, which may be newer than the snapshot",
 				"leave out --snapshot, or first run there: "+advice.On(h.Name, "hactl reset --force"), "or, "+goBackFix)
 		}
 	}
-	damaged := where(survivors, func(h spec.Host) bool { return damagedData(r.Facts(h)) != nil })
-	r.rehearseRestore(from, damaged, r.clusterCAs(from))
-	stale := r.usedHosts()
-	r.prepareRejoin(stale)
-	r.add(step.Stage{Name: "stop", Pace: step.Serial}, tasks(damaged, "its data is damaged", func(h spec.Host) []step.Step {
-		if h.Name == r.lead.Name {
-			return r.resetKeepingKeys(h)
-		}
-		return []step.Step{stopNode(h)}
-	})...)
-	r.add(step.Stage{Name: "restore", Summary: "restore the snapshot", Pace: step.Serial}, task(r.lead, "no control plane has data", r.restoreStep(from)))
-	r.add(step.Stage{Name: "clean up", Pace: step.Serial, OnFailure: step.CleanUp},
-		task(r.lead, "the snapshot has the cluster's keys", removeFile(r.lead, snapshotPath)))
-	r.rejoin(stale)
+	r.rebuildOn(lead, kind, fromSnapshot, "no control plane has data")
 }
 
-func (r *recoverer) restoreStep(from Snapshot) step.Step {
-	return r.recoverFrom(from, "--yes").Also(step.RecoversEtcd).With("--token-ttl", spec.InitTokenTTL.String())
+// hasSameSnapshot reports whether this command and the unfinished recovery have the same snapshot, or both have none.
+func (r *recoverer) hasSameSnapshot() bool {
+	run := r.unfinished
+	switch {
+	case run == nil:
+		return false
+	case !run.Began.IsZero() || r.from.File == "":
+		return run.Snapshot == r.from.SHA256
+	case run.Kind == nodeinfo.GoingBack:
+		lead := r.etcd.Facts[run.Lead]
+		return lead != nil && lead.Files[RestoredFile] == digest(r.from.SHA256+"\n")
+	}
+	return r.awaitsCheck(r.from)
+}
+
+// resetsLead reports whether the lead must become empty for the snapshot. A restore that was interrupted goes on instead.
+func (r *recoverer) resetsLead() bool {
+	if r.rebuild != fromSnapshot || r.lead.Role == spec.Etcd || r.Facts(r.lead).Bare() && !r.Facts(r.lead).ResumePending {
+		return false
+	}
+	isOtherRestore := r.unfinished != nil && !r.unfinished.Began.IsZero() && !r.continues
+	goesOn := isRestoring(&r.Facts(r.lead).Facts) && !isOtherRestore && (r.continues || r.kind != nodeinfo.GoingBack)
+	return !goesOn
+}
+
+// restore adds the stage in which the lead makes a new etcd from the snapshot. That moves the revisions beyond those that
+// any client has seen, and marks the earlier ones as compacted.
+func (r *recoverer) restore() {
+	var steps []step.Step
+	if r.resetsLead() {
+		r.stopPods([]spec.Host{r.lead})
+		steps = r.resetKeepingKeys(r.lead)
+	}
+	if r.lead.Role == spec.Etcd {
+		steps = append(steps, restoreInPlace(r.lead, r.from, "--yes").Also(step.RecoversEtcd))
+	} else {
+		steps = append(steps, r.recoverFrom("--yes").Also(step.RecoversEtcd).With("--token-ttl", spec.InitTokenTTL.String()))
+		r.dropTimers(r.lead)
+	}
+	stage := step.Stage{Name: "restore", Summary: "restore the snapshot", Pace: step.Serial, WayOn: []string{RunAgain}}
+	if r.kind == nodeinfo.GoingBack {
+		stage.Summary = "replace all data by the snapshot"
+	}
+	r.add(stage, task(r.lead, r.reason, steps...))
 }
 
 func uploadSnapshot(h spec.Host, from Snapshot) step.Step {
@@ -50,7 +82,7 @@ func uploadSnapshot(h spec.Host, from Snapshot) step.Step {
 
 // recoverFrom returns hactl recover for the uploaded snapshot, without effects. The rehearsal and the
 // restore share it, so that they cannot judge by different arguments.
-func (r *recoverer) recoverFrom(from Snapshot, mode string) step.Step {
+func (r *recoverer) recoverFrom(mode string) step.Step {
 	s := hactl(r.lead, "recover", mode, "--snapshot", snapshotPath,
 		"--node-name", r.lead.Name, "--apiserver-advertise-address", r.lead.Address.String()).step
 	// The snapshot may be from before a move, so the file says where the cluster is.
@@ -65,43 +97,89 @@ func (r *recoverer) recoverFrom(from Snapshot, mode string) step.Step {
 	if store := r.Spec.Cluster.Datastore; store != nil {
 		s = s.With("--datastore", string(store.Type), "--datastore-endpoint="+store.Endpoint)
 	}
-	for _, pin := range from.Pins {
+	for _, pin := range r.from.Pins {
 		s = s.With("--ca-cert-hash", pin)
 	}
-	flags, key := HostKey(from)
+	flags, key := HostKey(r.from)
 	return s.With(flags...).Reading(key)
 }
 
-// rehearseRestore uploads the snapshot, and has the lead refuse it while all hosts are as they were.
-// Its CA must have one of the hashes.
-func (r *recoverer) rehearseRestore(from Snapshot, stopping []spec.Host, hashes []string) {
-	upload := uploadSnapshot(r.lead, from)
-	rehearsal := r.recoverFrom(from, "--rehearse").Also(step.Reads, step.Rehearses).Titled("check the snapshot")
+// rehearseRestore uploads the snapshot, and has the lead refuse it, or pull its images.
+func (r *recoverer) rehearseRestore() {
+	hashes := r.presentCAs()
+	if r.kind != nodeinfo.GoingBack || len(hashes) == 0 {
+		hashes = r.clusterCAs()
+	}
+	rehearsal := r.recoverFrom("--rehearse").Also(step.Reads, step.Rehearses).Titled("check the snapshot")
 	switch {
-	case from.OtherCluster:
+	case r.from.OtherCluster:
 		r.note("because of --allow-other-cluster, the snapshot replaces the cluster on these hosts even if it is of another one")
 	case len(hashes) > 0:
 		rehearsal = rehearsal.With("--replace-ca", strings.Join(hashes, ","))
-	case len(from.Pins) == 0:
+	case len(r.from.Pins) == 0:
 		r.note("no control plane shows which cluster this was, so any snapshot is accepted; to check it, add --ca-cert-hash")
 	}
-	for _, h := range stopping {
+	for _, h := range r.stoppedMembers() {
 		rehearsal = rehearsal.With("--stopping", h.Address.String())
 	}
-	r.add(step.Stage{Name: "check", Pace: step.Serial}, task(r.lead, "the snapshot must be able to replace the data", upload, rehearsal))
+	r.add(step.Stage{Name: "check", Pace: step.Serial},
+		task(r.lead, "the snapshot must be able to replace the data", uploadSnapshot(r.lead, r.from), rehearsal))
 }
 
 // clusterCAs returns the hashes of the CAs that the cluster on the hosts has or had, the current one first.
 // Workers count only if neither a control plane nor the operator can tell.
-func (r *recoverer) clusterCAs(from Snapshot) (hashes []string) {
+func (r *recoverer) clusterCAs() (hashes []string) {
 	of := func(f *view.HostState) []string {
 		return where(slices.Concat([]string{f.CACertHash}, f.OtherCACertHashes, f.RotatedCACertHashes), caHash.MatchString)
 	}
 	for _, h := range r.Answering(spec.ControlPlane) {
 		hashes = append(hashes, where(of(r.Facts(h)), func(hash string) bool { return !slices.Contains(hashes, hash) })...)
 	}
-	if len(hashes) > 0 || len(from.Pins) > 0 {
+	if len(hashes) > 0 || len(r.from.Pins) > 0 {
 		return hashes
 	}
 	return r.confirmed(r.Answering(spec.Worker), of)
+}
+
+// presentCAs returns the hashes of the CAs that the control planes trust. The workers could not follow an earlier one.
+func (r *recoverer) presentCAs() (hashes []string) {
+	for _, h := range r.Answering(spec.ControlPlane) {
+		hashes = append(append(hashes, r.Facts(h).CACertHash), r.Facts(h).OtherCACertHashes...)
+	}
+	return slices.Compact(slices.Sorted(slices.Values(where(hashes, caHash.MatchString))))
+}
+
+// restoreInPlace returns hactl recover for the uploaded snapshot in a cluster with etcd hosts, without effects.
+func restoreInPlace(h spec.Host, from Snapshot, mode string) step.Step {
+	s := hactl(h, "recover", mode, "--force-new-cluster", "--snapshot", snapshotPath).step
+	flags, key := HostKey(from)
+	return s.With(flags...).Reading(key)
+}
+
+// rehearseInPlace has the lead refuse a snapshot of another etcd, and a control plane one that it could not read.
+func (r *recoverer) rehearseInPlace() {
+	planes := r.joined(spec.ControlPlane)
+	if len(planes) == 0 {
+		r.fail(noControlPlane("no control plane could use the restored etcd"))
+		return
+	}
+	rehearsal := func(h spec.Host) step.Step {
+		return restoreInPlace(h, r.from, "--rehearse").Also(step.Reads, step.Rehearses).Titled("check the snapshot")
+	}
+	if r.from.head.KubernetesVersion != "" {
+		r.note("%s gets the snapshot until it is restored, and with it the keys of a control plane", r.lead.Name)
+	}
+	plane := planes[0]
+	readable := rehearsal(plane)
+	for _, pin := range r.from.Pins {
+		readable = readable.With("--ca-cert-hash", pin)
+	}
+	if hashes := r.presentCAs(); len(hashes) > 0 && !r.from.OtherCluster {
+		readable = readable.With("--replace-ca", strings.Join(hashes, ","))
+	}
+	r.add(step.Stage{Name: "check", Pace: step.Serial},
+		task(plane, "its API server must be able to read the snapshot", uploadSnapshot(plane, r.from), readable),
+		task(r.lead, "the snapshot must be able to replace the data", uploadSnapshot(r.lead, r.from), rehearsal(r.lead)))
+	r.add(step.Stage{Name: "clean up", Pace: step.Serial, OnFailure: step.CleanUp},
+		task(plane, "the snapshot has the cluster's keys", removeFile(plane, snapshotPath)))
 }

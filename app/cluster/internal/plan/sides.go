@@ -6,11 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
 )
@@ -41,12 +40,12 @@ func memberRole(s *spec.Spec) spec.Role {
 // Split returns nil if all usable data is of one cluster.
 func (m Members) Split() *split.Split { return split.New(m.sides(), len(m.silent())) }
 
-// sides groups the hosts whose data is not damaged.
+// sides groups the hosts whose data is neither damaged nor half made, in the order of their names.
 func (m Members) sides() []split.Side {
 	data := map[string]nodeinfo.Etcd{}
 	for _, h := range m.Spec.Hosts {
 		f := m.Facts[h.Name]
-		if f == nil || h.Role != memberRole(m.Spec) {
+		if f == nil || h.Role != memberRole(m.Spec) || isHalfMade(f) {
 			continue
 		}
 		isUsable := f.Etcd.ClusterID != "" && !slices.ContainsFunc(f.Damage, isEtcdData)
@@ -64,10 +63,21 @@ func (m Members) sides() []split.Side {
 		side := sides[key]
 		sides[key] = split.Side{
 			ClusterID: cmp.Or(own.ClusterID, "unknown"), Hosts: append(side.Hosts, name),
-			Voters: max(side.Voters, own.Voters), Quorum: side.Quorum || own.Quorum,
+			Voters: max(side.Voters, own.Voters), Quorum: side.Quorum || own.Quorum, History: merged(side.History, own.History),
 		}
 	}
-	return slices.Collect(maps.Values(sides))
+	return slices.SortedFunc(maps.Values(sides), func(a, b split.Side) int { return slices.Compare(a.Hosts, b.Hosts) })
+}
+
+// merged adds what a further host, which may be nil, knows of its side.
+func merged(known nodeinfo.History, more *nodeinfo.History) nodeinfo.History {
+	if more == nil {
+		return known
+	}
+	return nodeinfo.History{
+		Records: history.Records(known.Records).With(more.Records...),
+		Damaged: known.Damaged || more.Damaged, Traces: known.Traces || more.Traces,
+	}
 }
 
 // hasTwin reports whether another host has the data of the same member, as after two restores with etcdutl's defaults.
@@ -87,58 +97,23 @@ func (m Members) silent() []string {
 	return slices.Sorted(slices.Values(silent))
 }
 
-// Advice returns the fixes for a split.
-func (m Members) Advice(s *split.Split) []nodeinfo.Action {
-	if kept := m.begun(s); kept != nil {
-		return []nodeinfo.Action{m.recoverWithout(nil).Under("to finish a recovery")}
-	}
-	choices := s.Choices(func(kept split.Side) nodeinfo.Action { return m.recoverWithout(s.Besides(kept)) })
-	return append(choices, nodeinfo.Say("if a host belongs to another Kubernetes cluster, remove it from the file instead"))
+// besides returns all sides but one.
+func (m Members) besides(kept split.Side) []split.Side {
+	return where(m.sides(), func(side split.Side) bool { return !slices.Contains(kept.Hosts, side.Hosts[0]) })
 }
 
-// recoverWithout returns the recovery that gives up some hosts, and the silent ones.
-func (m Members) recoverWithout(hosts []string) nodeinfo.Action {
-	a := nodeinfo.Operator.Run("", "hactl cluster recover")
-	silent := m.silent()
-	if lost := slices.Concat(hosts, silent); len(lost) > 0 {
-		a.Command += " --lost " + strings.Join(lost, ",")
+// records returns those of all members.
+func (m Members) records() (all history.Records) {
+	_, facts := m.trusted()
+	for _, f := range facts {
+		if f.Etcd.History != nil {
+			all = all.With(f.Etcd.History.Records...)
+		}
 	}
-	if len(silent) > 0 {
-		a.Text = "bring " + strings.Join(silent, ", ") + " back and look again, or keep that off and run"
-	}
-	return a
+	return all
 }
 
-// begun returns the side that an interrupted recovery keeps, nil if there is none or if another side may be in use.
-func (m Members) begun(s *split.Split) *split.Side {
-	runs := func(host string) bool { return !m.Facts[host].ResumePending }
-	running := where(s.Sides, func(side split.Side) bool { return slices.ContainsFunc(side.Hosts, runs) })
-	for _, side := range s.Sides {
-		own := m.Facts[side.Hosts[0]].Etcd
-		isOther := func(other split.Side) bool { return other.Hosts[0] != side.Hosts[0] }
-		rivals := where(s.Sides, func(other split.Side) bool { return isOther(other) && other.Quorum })
-		isLeft := side.Quorum && !own.Misaddressed && !slices.ContainsFunc(running, isOther)
-		if own.Recovering && len(rivals) == 0 || isLeft && m.haveRecoveryMark() {
-			return &side
-		}
-	}
-	return nil
-}
-
-// haveRecoveryMark reports whether some recovery has begun, and has not passed its check.
-func (m Members) haveRecoveryMark() bool {
-	ofApply := digest(string(new(step.Plan).UncheckedMark()))
-	for _, h := range m.Spec.Hosts {
-		f := m.Facts[h.Name]
-		if f == nil || h.Role.Untrusted() {
-			continue
-		}
-		if mark := f.Files[UncheckedFile]; mark != "" && mark != ofApply || f.Files[RestoredFile] != "" {
-			return true
-		}
-	}
-	return false
-}
+func (m Members) hasRecords() bool { return len(m.records()) > 0 }
 
 // digest returns what the facts have for a file with that content.
 func digest(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(content))) }

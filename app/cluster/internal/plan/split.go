@@ -8,48 +8,69 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
-	"github.com/hactl/hactl/phases"
 )
 
-// checkOneEtcd refuses a split, and data of etcd on hosts that are not meant to have any.
+// checkOneEtcd refuses an unfinished recovery, a split, and data of etcd on hosts that are not meant to have any. The
+// files of a recovery that has ended go before anything else happens, so that no later stop is taken for its own.
 func (b *builder) checkOneEtcd() {
 	members := MembersOf(b.Spec, b.State)
-	if s := members.Split(); s != nil {
-		b.fail(phases.CodeUnsafe.Fault(s.What(), s).With(members.Advice(s)...))
+	isUnfinished := members.Unfinished() != nil
+	mayGoOn := b.Intent == view.Relocate || b.Intent == view.Destroy // no recovery follows a new address
+	if members.Split() != nil || isUnfinished && !mayGoOn {
+		b.fail(members.Refusal())
 	}
 	b.checkSame("etcd cluster", func(f *view.HostState) string { return f.Etcd.ClusterID })
+	if !isUnfinished || b.Intent == view.Destroy {
+		marked := where(b.Answering(spec.ControlPlane, spec.Etcd), func(h spec.Host) bool { return b.Facts(h).Recovery != nil })
+		b.add(step.Stage{Name: "clean up", Pace: step.Parallel}, tasks(marked, "it names a recovery that has ended", removeRun)...)
+	}
 }
 
 // refuseSplit shows the sides to an operator who has not chosen one.
-func (r *recoverer) refuseSplit(s *split.Split, from Snapshot) {
-	members := MembersOf(r.Spec, r.State)
-	fault := phases.CodeUnsafe.Fault(s.What(), s).With(members.Advice(s)...)
-	if from.File != "" {
-		fault.Fixes = append(fault.Fixes, "for that, leave out --snapshot", "or, "+goBackFix)
+func (r *recoverer) refuseSplit() {
+	fault := r.etcd.Refusal()
+	if r.from.File != "" {
+		fault.Fixes = append(fault.Fixes, "to keep the data of a side, leave out --snapshot", "or, "+goBackFix)
 	}
 	r.fail(fault)
 }
 
-// chosen returns the side that is left if --lost names all hosts of the others, and none of its own.
-func (r *recoverer) chosen(s *split.Split) *split.Side {
-	isLost := func(host string) bool { return slices.Contains(r.options.Lost, host) }
+// namedSide returns the side that is left if --lost names all hosts of the others, and none of its own.
+func (r *recoverer) namedSide(s *split.Split) *split.Side {
+	if s == nil || r.from.File != "" {
+		return nil
+	}
 	for _, side := range s.Sides {
 		others := s.Besides(side)
-		if !slices.ContainsFunc(side.Hosts, isLost) && len(where(others, isLost)) == len(others) {
+		if !slices.ContainsFunc(side.Hosts, r.isLost) && len(where(others, r.isLost)) == len(others) {
 			return &side
 		}
 	}
 	return nil
 }
 
-// kept returns the side that the operator keeps, by this command or by an interrupted one; nil if that is open.
-func (r *recoverer) kept(s *split.Split) *split.Side {
-	if side := r.chosen(s); side != nil {
+func (r *recoverer) isLost(host string) bool { return slices.Contains(r.options.Lost, host) }
+
+// keptSide returns the side that the operator keeps, by this command or by an unfinished one; nil if there is none.
+// S is nil without a split.
+func (r *recoverer) keptSide(s *split.Split) *split.Side {
+	if side := r.namedSide(s); side != nil {
 		return side
 	}
-	side := MembersOf(r.Spec, r.State).begun(s)
-	if side == nil || slices.ContainsFunc(r.hostsOf(*side), r.Lost) {
+	side := r.etcd.result(r.unfinished)
+	if side == nil && s != nil && r.from.File == "" {
+		side = r.etcd.begun()
+	}
+	if side == nil || r.from.File != "" && !r.hasSameSnapshot() {
+		return nil
+	}
+	isInUse := func(other split.Side) bool {
+		return other.Quorum && len(where(other.Hosts, r.isLost)) < len(other.Hosts)
+	}
+	isGivenUp := len(where(side.Hosts, r.isLost)) == len(side.Hosts)
+	if isGivenUp || !r.from.replacesData && slices.ContainsFunc(r.etcd.besides(*side), isInUse) {
 		return nil
 	}
 	return side
@@ -62,66 +83,69 @@ func (r *recoverer) hostsOf(side split.Side) []spec.Host {
 	return hosts
 }
 
-// keepSide ends a split: the hosts of the other sides join the kept one.
-func (r *recoverer) keepSide(s *split.Split, kept split.Side) {
-	losing := where(s.Sides, func(side split.Side) bool { return side.Hosts[0] != kept.Hosts[0] })
-	haveServed := slices.ContainsFunc(losing, func(side split.Side) bool { return side.Quorum })
-	own := r.hostsOf(kept)
-	first := r.Facts(own[0]).Etcd
-	worksAlone := kept.Quorum && kept.Voters == 1
-	for _, side := range losing {
-		r.Consequences = append(r.Consequences, "the data of "+side.Names()+" is given up, with all writes that "+kept.Names()+" did not get")
+// chooseSide continues the recovery that has chosen a side, or else ends a split.
+func (r *recoverer) chooseSide(side split.Side) {
+	result, begun := r.etcd.result(r.unfinished), r.etcd.begun()
+	isResult := result != nil && slices.Equal(result.Hosts, side.Hosts)
+	isBegun := isResult || r.unfinished != nil && begun != nil && slices.Equal(begun.Hosts, side.Hosts)
+	kind := nodeinfo.EndOfSplit
+	if isResult || isBegun && r.unfinished.Kind == nodeinfo.LostQuorum {
+		kind = r.unfinished.Kind
 	}
-	// A rebuild gives a single member its real address, and revisions that no client has seen on the other side.
-	if !kept.Quorum || first.Recovering || worksAlone && (first.Misaddressed || haveServed) {
-		r.rebuildSide(kept, losing)
-		return
+	if kind == nodeinfo.LostQuorum && slices.ContainsFunc(r.etcd.besides(side), r.hasReturned) {
+		kind = nodeinfo.EndOfSplit
 	}
-	r.lead = append(where(own, func(h spec.Host) bool { return !h.Absent }), own...)[0]
-	isOutside := func(h spec.Host) bool { return h.Role == r.memberRole() && !slices.Contains(kept.Hosts, h.Name) }
-	stale := where(r.usedHosts(), isOutside)
-	r.prepareRejoin(stale)
-	r.saveSides(losing, Snapshot{})
-	r.stopMembers(stale)
-	isRepeated := MembersOf(r.Spec, r.State).haveRecoveryMark() && !worksAlone // the earlier run may have stopped the other side
-	if haveServed || isRepeated {
-		r.reconnectPlanes()
-		r.reconnectWorkers(step.Serial, "it may remember objects of the other side")
-		r.caveat("restart the controllers outside kube-system, because they may remember objects of the other side")
+	if isResult {
+		r.caveat(onlyTheRest)
 	}
-	r.removeMembers(where(r.Spec.Hosts, isOutside), stale)
-	r.rejoin(stale)
+	r.keep(side, kind)
+	r.continues = isResult || isBegun && r.unfinished.Snapshot == ""
 }
 
-// rebuildSide makes a new etcd from the latest data of a side.
-func (r *recoverer) rebuildSide(kept split.Side, losing []split.Side) {
-	own := r.hostsOf(kept)
-	r.lead = r.longestLog(own)
-	if len(own) > 1 {
-		r.checkLogs(own)
+// hasReturned reports whether a side has been in use, or was silent, since the unfinished recovery has stopped the others.
+func (r *recoverer) hasReturned(side split.Side) bool {
+	isOutsider := func(host string) bool { return r.unfinished == nil || !slices.Contains(r.unfinished.Hosts, host) }
+	return side.Quorum || slices.ContainsFunc(side.Hosts, isOutsider)
+}
+
+// keep lets the hosts of all other sides join one. That is rebuilt first if it cannot take them as it is.
+func (r *recoverer) keep(side split.Side, kind nodeinfo.RecoveryKind) {
+	r.givenUp = r.etcd.besides(side)
+	for _, other := range r.givenUp {
+		if kind != nodeinfo.LostQuorum {
+			r.Consequences = append(r.Consequences, "the data of "+other.Names()+" is given up, with all writes that "+side.Names()+" did not get")
+		}
 	}
-	recovery := func(mode string) draft { return hactl(r.lead, "recover", mode, "--force-new-cluster") }
-	if !r.Facts(r.lead).Etcd.Recovering {
-		r.add(step.Stage{Name: "check", Pace: step.Serial}, task(r.lead, "its data must be usable", recovery("--dry-run").does(step.Reads, step.Rehearses)))
+	own := r.hostsOf(side)
+	if r.needsRebuild(side) && kind != nodeinfo.Rollback {
+		if len(own) > 1 {
+			r.checkLogs(own)
+		}
+		r.rebuildOn(r.longestLog(own), kind, fromSide, "its data is kept")
+		r.Consequences = append(r.Consequences, "the API is down until "+r.lead.Name+" has restarted as a new etcd cluster")
+		return
 	}
-	r.Consequences = append(r.Consequences, "the API is down until "+r.lead.Name+" has restarted as a new etcd cluster")
-	stale := r.usedHosts()
-	r.prepareRejoin(stale)
-	r.saveSides(losing, Snapshot{})
-	// Members that run would keep one without a quorum waiting. One that works goes first, so that a run that finds
-	// all others stopped need not rebuild it again.
-	if !kept.Quorum {
-		r.stopMembers(stale)
+	canLead := func(h spec.Host) bool { return !h.Absent && r.Facts(h).Serves() }
+	r.lead = slices.Concat(where(own, func(h spec.Host) bool { return h.Name == r.lead.Name }), where(own, canLead), own)[0]
+	r.kind = kind
+	r.kept = side
+	r.stale = where(r.usedHosts(), func(h spec.Host) bool { return !slices.Contains(side.Hosts, h.Name) })
+}
+
+// needsRebuild also holds for a single member that lacks its real address, or whose revisions may be below those
+// that clients have seen on another side.
+func (r *recoverer) needsRebuild(side split.Side) bool {
+	own := r.hostsOf(side)
+	first := r.Facts(own[0]).Etcd
+	regainsQuorum := slices.ContainsFunc(own, r.isPaused) && side.Voters > 0 && 2*len(own) > side.Voters
+	othersServe := slices.ContainsFunc(r.givenUp, func(other split.Side) bool { return other.Quorum })
+	switch {
+	case first.Recovering:
+		return true
+	case side.Voters == 1 && (first.Misaddressed || othersServe):
+		return true
 	}
-	steps := []step.Step{recovery("--yes").does(step.RecoversEtcd)}
-	if r.Facts(r.lead).ResumePending {
-		steps = append(steps, resumeNode(r.lead))
-	}
-	r.add(step.Stage{Name: "recover", Summary: "rebuild etcd from the data", Pace: step.Serial}, task(r.lead, "its data is kept", steps...))
-	if kept.Quorum {
-		r.stopMembers(stale)
-	}
-	r.rejoin(stale)
+	return !side.Quorum && !regainsQuorum
 }
 
 // longestLog compares the logs of one cluster as an election does, so that no confirmed write is lost.
@@ -139,32 +163,4 @@ func (r *recoverer) checkLogs(hosts []spec.Host) {
 			r.refuse(h, "the end of its etcd log cannot be read", "to give up its data: --lost "+h.Name)
 		}
 	}
-}
-
-// removeMembers takes the hosts outside a side that goes on out of its list of members. The reset of a stale control
-// plane has such a step of its own.
-func (r *recoverer) removeMembers(outside, stale []spec.Host) {
-	r.add(step.Stage{Name: "remove", Pace: step.Serial}, tasks(outside, "it is not on the side that is kept", func(h spec.Host) []step.Step {
-		switch {
-		case h.Role == spec.Etcd:
-			return []step.Step{etcd(r.lead, "remove", h.Name).does(step.RemovesMember.Of(h.Name))}
-		case slices.Contains(names(stale), h.Name):
-			return nil
-		}
-		return []step.Step{r.forgetAfterReset(h)}
-	})...)
-}
-
-// reconnectPlanes restarts the control planes of etcd hosts, each of which may have read from any side.
-func (r *recoverer) reconnectPlanes() {
-	if r.memberRole() != spec.Etcd {
-		return
-	}
-	planes := r.joined(spec.ControlPlane)
-	if len(planes) == 1 {
-		r.Consequences = append(r.Consequences, "the API is down while "+planes[0].Name+" restarts")
-	}
-	r.add(step.Stage{Name: "restart", Pace: step.Serial}, tasks(planes, "it may remember objects of the other side", func(h spec.Host) []step.Step {
-		return []step.Step{stopNode(h), resumeNode(h)}
-	})...)
 }

@@ -67,6 +67,10 @@ type Plan struct {
 	Caveats []string `json:"-"`
 	// Postponed are the addons that Skipped has.
 	Postponed []Addon `json:"-"`
+	// WayOn are the fixes with which to go on after a failure, once the run has set them; see Stage.WayOn.
+	WayOn []string `json:"-"`
+	// UnlistedFix says how to reconnect a node that the file does not list, "" if none needs that.
+	UnlistedFix string `json:"-"`
 	// Observers are the control planes to ask for the cluster's status.
 	Observers []string `json:"-"`
 	// Endpoint is where hosts join.
@@ -85,6 +89,12 @@ type Stage struct {
 	Needs []Addon `json:"-"`
 	// Summary is the line of the whole stage in the summary, if its steps have none.
 	Summary string `json:"-"`
+	// WayOn, if there is one, is how to go on after any failure that follows this stage.
+	WayOn []string `json:"-"`
+	// Via is set for a stage that needs the endpoint. It is the control plane that tells whether that works.
+	Via string `json:"-"`
+	// OnlyNewNodes leaves out the tasks for Nodes that the step Register has found to be old.
+	OnlyNewNodes bool `json:"-"`
 	// Prepares says that the stage gives the hosts hactl, their files and their software.
 	Prepares bool `json:"-"`
 	// KeyFile is where control planes keep the secret of a Staged CA rotation. Resumes says that
@@ -125,6 +135,8 @@ type Task struct {
 	Reason string    `json:"reason"`
 	Steps  []Step    `json:"steps"`
 
+	// Mend, if set, says that a failure stops no other task, and how the user does this one's work.
+	Mend []string `json:"-"`
 	// RollsBack says that the host takes the change back by itself if it fails.
 	RollsBack bool `json:"-"`
 	// Canary says that pods are checked after this Rolling task, whatever its role. Undo runs if the

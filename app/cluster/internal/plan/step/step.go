@@ -22,6 +22,8 @@ type Step struct {
 	Path       string `json:"path,omitempty"`
 	Source     string `json:"source,omitempty"`
 	SourceHost string `json:"sourceHost,omitempty"`
+	// Feed is the command on SourceHost whose output Pipe reads.
+	Feed []string `json:"feed,omitempty"`
 	// DrainChecks are those that AwaitChecks runs.
 	DrainChecks []spec.DrainCheck `json:"drainChecks,omitempty"`
 
@@ -31,6 +33,8 @@ type Step struct {
 	Input []byte `json:"-"`
 	// Partial accepts a result with a failing exit code, because later steps do the rest.
 	Partial bool `json:"-"`
+	// Optional says that its failure is only a warning.
+	Optional bool `json:"-"`
 	// Gate says that no cluster is created before this step has succeeded.
 	Gate bool `json:"-"`
 	// Mute is the code of a warning that is right for the command alone, but not within this plan.
@@ -39,6 +43,8 @@ type Step struct {
 	BootID string `json:"-"`
 	// Ready names the nodes that Await waits for, or Check checks.
 	Ready []string `json:"-"`
+	// Since is when the earliest Node that counts as new for Register was created.
+	Since time.Time `json:"-"`
 	// Drained names the nodes that an earlier run has drained, and that are not back when AwaitChecks runs.
 	Drained []string `json:"-"`
 	// Tokens are the IDs of those that Discard deletes.
@@ -98,6 +104,9 @@ const (
 	Await      Action = "await"       // waits until the nodes in Ready are
 	AwaitNodes Action = "await-nodes" // waits until the nodes in Ready exist
 	AwaitAPI   Action = "await-api"   // waits until all API servers and etcd members work
+
+	Pipe     Action = "pipe"     // runs Command with the output of Feed as its input
+	Register Action = "register" // runs Command until it prints the nodes in Ready
 
 	Lend         Action = "lend"          // runs Command, and writes the kubeconfig that it issues to Path on the task's host
 	AwaitKubelet Action = "await-kubelet" // waits until the kubelet has a valid certificate
@@ -170,7 +179,7 @@ func (s Step) Title() string {
 		return "copy " + s.Path + " from " + s.SourceHost
 	case Await:
 		return "wait until the nodes are Ready"
-	case AwaitNodes:
+	case AwaitNodes, Register:
 		return "wait until the nodes have registered"
 	case Try:
 		return "try ports, MTU and virtual address"

@@ -24,6 +24,7 @@ func IsForeign(v *view.View, p *step.Plan, h spec.Host) bool {
 func (c *checker) foreign(h spec.Host) *Violation {
 	f, leave := c.Facts(h), "remove "+h.Name+" from the file"
 	switch {
+	case f == nil: // a worker without hactl, whose CA the plan has compared
 	case f.Role == nodeinfo.None && f.LoadBalancer.Enabled && !c.keepsEndpoint(h):
 		if servers := view.ServerAddresses(f.LoadBalancer.Servers); len(servers) > 0 && !slices.ContainsFunc(servers, c.isControlPlane) {
 			return Violates(h.Name, "it is the load balancer of another cluster",

@@ -39,10 +39,16 @@ type HostState struct {
 	nodeinfo.Facts
 	// Installed means that it has this version of hactl.
 	Installed bool
+	// Plain means that it has no hactl to ask, so that the facts say only which node it is.
+	Plain bool
 	// Offered is the hactl that it would get.
 	Offered nodeinfo.Build
 	// ServerAddresses are those that the name of the kubelet's server has on this host.
 	ServerAddresses []netip.Addr
+	// EndpointAddresses are the same for the file's endpoint, and Pods are its applications as NAMESPACE/NAME, nil if they
+	// are not known. Both are read only on control planes, for a recovery.
+	EndpointAddresses []netip.Addr
+	Pods              []string
 	// BootedAt is by the operator's clock.
 	BootedAt time.Time
 	// ClockAhead is how far its clock is ahead of the operator's, give or take ClockError.
@@ -71,6 +77,8 @@ type Cluster struct {
 	Addresses map[string][]netip.Addr
 	// Nodes have only their metadata and specification.
 	Nodes map[string]corev1.Node
+	// Pods are the running applications, nil if they are not known. They are read only for a recovery.
+	Pods []Pod
 	// Drains answers the Questions of a plan, by node.
 	Drains map[string]nodeinfo.Drain
 	// Unmatched are the targets of the file's exceptions that match no pod. They are known with Drains.
@@ -98,6 +106,13 @@ type Cluster struct {
 	// Managed has the metadata of the ConfigMaps with the configuration, and of the Nodes on which
 	// someone has given one of the file's labels or taints another value.
 	Managed []manifest.Live
+}
+
+// Pod is a pod outside kube-system.
+type Pod struct {
+	// Name is NAMESPACE/NAME.
+	Name, Node string
+	Created    time.Time
 }
 
 // Installed compares the revision of a release that is in effect with the file.

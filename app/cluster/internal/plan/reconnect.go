@@ -1,0 +1,155 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/phases/shared/shell"
+)
+
+const (
+	// restartKubeletAndSystem and restartKubeletAndAddons do by hand what a reconnection does. The second spares static pods.
+	restartKubeletAndSystem = "systemctl restart kubelet && crictl ps -q --label io.kubernetes.pod.namespace=kube-system | xargs -r crictl stop"
+	restartKubeletAndAddons = `systemctl restart kubelet && crictl ps -q --name "proxy|dns|flannel|calico|cilium" | xargs -r crictl stop`
+	// rebootWithoutRange lets a node start again with the pod range that its new Node gets.
+	rebootWithoutRange = "rm -f " + podnetwork.ConfigFile + " && systemctl reboot"
+)
+
+// reconnect makes each node that is not reset follow the chosen data. None of its steps needs hactl.
+func (r *recoverer) reconnect() {
+	needs := r.reconnection()
+	planes := r.joined(spec.ControlPlane)
+	if needs == (reconnection{}) || len(planes) == 0 {
+		return
+	}
+	via := r.plane()
+	stage := step.Stage{Name: "reconnect", Pace: step.Parallel, Via: via.Name}
+	if needs.relists && !r.restores() { // applications are running, and need some DNS pod at any time
+		stage.Pace = step.Serial
+	}
+	if r.kind == nodeinfo.EndOfSplit && r.rebuild == noRebuild && r.lead.Role == spec.Etcd {
+		r.restartServers(planes)
+	}
+	var list []step.Task
+	for _, h := range r.keptNodes() {
+		t := task(h, "it may remember other data")
+		if needs.registers {
+			t.Steps = append(t.Steps, r.renumberPods(h, via), r.stopUnknownPods(h, via))
+		}
+		t.Steps = append(t.Steps, restartKubelet(h))
+		if needs.relists {
+			t.Steps = append(t.Steps, restartSystemPods(h))
+		}
+		t.Mend = needs.byHand(h.Role, func(command string) string { return advice.On(h.Name, command) })
+		list = append(list, t)
+	}
+	r.add(stage, list...)
+	r.noteUnreached(needs)
+	if needs.relists {
+		r.caveat("restart the controllers outside kube-system, because they may remember objects of other data, and miss changes")
+	}
+}
+
+// plane returns a control plane whose API server has the chosen data.
+func (r *recoverer) plane() spec.Host {
+	if r.lead.Role == spec.ControlPlane {
+		return r.lead
+	}
+	return r.joined(spec.ControlPlane)[0]
+}
+
+// keptNodes returns the nodes that have run since before the recovery.
+func (r *recoverer) keptNodes() []spec.Host {
+	isKept := func(h spec.Host) bool {
+		isRestorer := h.Name == r.lead.Name && r.restores()
+		return r.Facts(h).Joined() && !isRestorer && !slices.Contains(names(r.stale), h.Name)
+	}
+	return append(where(r.joined(spec.ControlPlane, spec.Worker), isKept), r.plain...)
+}
+
+// byHand returns the fixes that reconnect a node. On returns how to run a command there.
+func (needs reconnection) byHand(role spec.Role, on func(command string) string) []string {
+	command := "systemctl restart kubelet"
+	if needs.relists && role == spec.Worker {
+		command = restartKubeletAndSystem
+	} else if needs.relists {
+		command = restartKubeletAndAddons
+	}
+	fixes := []string{"to reconnect it: " + on(command)}
+	if needs.registers {
+		fixes = append(fixes, "if it has joined after the chosen data was written, instead: "+on(rebootWithoutRange))
+	}
+	return fixes
+}
+
+// noteUnreached says how to reconnect the nodes that the plan cannot. Only those that answer fail the run.
+func (r *recoverer) noteUnreached(needs reconnection) {
+	for _, h := range where(r.Spec.Present(spec.ControlPlane, spec.Worker), r.Silent) {
+		fixes := needs.byHand(h.Role, func(command string) string { return advice.On(h.Name, command) })
+		switch {
+		case h.Role == r.memberRole(): // it is lost
+		case r.State.Faults[h.Name] != nil:
+			r.skip(h.Name+" is not reconnected, so it may remember other data", r.State.Silent[h.Name], fixes...)
+		default:
+			r.caveat(h.Name + " does not answer, so it may remember other data when it is back; " + strings.Join(fixes, "\n"))
+		}
+	}
+	r.UnlistedFix = strings.Join(needs.byHand(spec.Worker, func(command string) string { return "log in, and run there " + shell.Quote(command) }), "\n")
+}
+
+// restartServers restarts the control planes of etcd hosts, each of which may have read from any side.
+func (r *recoverer) restartServers(planes []spec.Host) {
+	if len(planes) == 1 {
+		r.Consequences = append(r.Consequences, "the API is down while "+planes[0].Name+" restarts")
+	}
+	r.add(step.Stage{Name: "restart", Pace: step.Serial}, tasks(planes, "it may remember objects of the other side", func(h spec.Host) []step.Step {
+		return []step.Step{stopNode(h), resumeNode(h)}
+	})...)
+}
+
+// restartKubelet also lets a node register again, which only a kubelet that starts does.
+func restartKubelet(h spec.Host) step.Step {
+	return command(h, "systemctl", "restart", "kubelet").does(step.RestartsServices)
+}
+
+// labelNewNodes waits for the Nodes that the chosen data lacks, and gives them the labels and taints of the file.
+// The other Nodes keep those of that data.
+func (r *recoverer) labelNewNodes() {
+	needs := r.reconnection()
+	if !needs.registers && r.kind != nodeinfo.Rollback || len(r.joined(spec.ControlPlane)) == 0 {
+		return
+	}
+	via := r.plane()
+	nodes := where(append(r.joined(spec.ControlPlane, spec.Worker), r.plain...), func(h spec.Host) bool { return !h.Absent })
+	register := watch(via, step.Register, names(nodes))
+	register.Command = Kubectl(r.Spec, via, "get", "nodes", "--output", `jsonpath={range .items[*]}{.metadata.name}={.metadata.creationTimestamp} {end}`)
+	register.Since = r.run.Began.Add(-tokenLeeway)
+	r.add(step.Stage{Name: "register", Pace: step.Serial}, task(via, "the chosen data may lack Nodes", register))
+	if r.Spec.Keeps(spec.KeepMarks) {
+		return
+	}
+	r.add(step.Stage{Name: "label and taint", Pace: step.Parallel, OnlyNewNodes: true}, tasks(nodes, "its Node may be new", func(h spec.Host) (steps []step.Step) {
+		want := r.Spec.Marks(h)
+		var edit markEdit
+		for _, mark := range want.Lasting {
+			edit.add(mark)
+		}
+		if want.Balanced {
+			edit.add(corev1.LabelNodeExcludeBalancers + "-")
+		}
+		for i, marks := range [][]string{edit.taints, edit.labels} {
+			if verb := []string{"taint", "label"}[i]; len(marks) > 0 {
+				argv := Kubectl(r.Spec, via, slices.Concat([]string{verb, "nodes", h.Name}, marks, []string{"--overwrite"})...)
+				steps = append(steps, command(via, argv...).does(step.MarksNodes).Titled("kubectl "+verb))
+			}
+		}
+		return steps
+	})...)
+}

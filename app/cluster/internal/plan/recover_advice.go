@@ -1,0 +1,140 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/shell"
+)
+
+// Finding returns what keeps all commands but a recovery from the cluster: an unfinished one, or a split. Otherwise it is nil.
+func (m Members) Finding() *phases.Finding {
+	run, s := m.Unfinished(), m.Split()
+	if run == nil && s == nil {
+		return nil
+	}
+	fault := m.Refusal()
+	f := phases.Finding{Code: split.Symptom, What: fault.What, Why: fault.Why.Error()}.With(nodeinfo.Pair(fault.Fixes, fault.Actions)...)
+	if run != nil {
+		f.Code = RecoverySymptom
+	}
+	return &f
+}
+
+// Refusal is a Finding that is not nil, as an error.
+func (m Members) Refusal() *phases.Fault {
+	run, s := m.Unfinished(), m.Split()
+	if run == nil {
+		return phases.CodeUnsafe.Fault(s.What(), s).With(m.choices(s)...)
+	}
+	causes := []error{errors.New(m.progress(run))}
+	fixes := []nodeinfo.Action{m.finish(run)}
+	if run.Kind == nodeinfo.GoingBack && m.result(run) == nil && m.oldMajority(run) != nil {
+		fixes = append(fixes, m.withLost(rollBackCommand, nil).Under(rollBackText))
+	}
+	if s != nil {
+		causes = append(causes, fmt.Errorf("%s:\n%w", s.What(), s))
+	}
+	switch chosen := m.begun(); {
+	case s == nil:
+	case chosen != nil:
+		fixes = append(fixes, s.Alternatives(*chosen, m.keeping(s))...)
+	case run.Kind != nodeinfo.GoingBack:
+		fixes = append(fixes, s.Choices(m.keeping(s))...)
+	}
+	fixes = append(fixes, nodeinfo.Say("if a damaged host stops that, set absent: true for it, or repair it: "+advice.On(advice.SomeHost, "hactl node repair")))
+	return phases.CodeUnsafe.Fault(titleOf(run.Kind)+" is not finished", errors.Join(causes...)).With(fixes...)
+}
+
+func titleOf(kind nodeinfo.RecoveryKind) string {
+	switch kind {
+	case nodeinfo.GoingBack:
+		return "the recovery that goes back to a snapshot"
+	case nodeinfo.LostData, nodeinfo.LostDatabase:
+		return "the recovery that restores a snapshot"
+	case nodeinfo.Rollback:
+		return "the rollback of a recovery"
+	}
+	return "the recovery of etcd"
+}
+
+// progress says how far a recovery has come.
+func (m Members) progress(run *nodeinfo.Recovery) string {
+	parts := []string{"an earlier hactl has begun it"}
+	if !run.Began.IsZero() {
+		parts[0] = "it began on " + run.Began.UTC().Format("2006-01-02 15:04 MST")
+	}
+	if side := m.result(run); side != nil {
+		parts = append(parts, "the chosen data is on "+side.Names())
+	} else if run.Kind == nodeinfo.GoingBack || run.Kind == nodeinfo.LostData {
+		parts = append(parts, "no host that answers has restored the snapshot")
+	}
+	hosts, _ := m.trusted()
+	if stopped := where(hosts, func(host string) bool { return m.Facts[host].ResumePending }); len(stopped) > 0 {
+		parts = append(parts, "it has stopped "+report.Names(stopped, report.Most))
+	}
+	if busy := where(hosts, func(host string) bool { return m.Facts[host].Busy != "" }); len(busy) > 0 {
+		parts = append(parts, "a command is still running on "+report.Names(busy, report.Most))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// finish returns the command that ends a recovery. It names the sides that are in use, which would otherwise be refused.
+func (m Members) finish(run *nodeinfo.Recovery) nodeinfo.Action {
+	command := recoverCommand
+	chosen := m.begun()
+	switch {
+	case run.Kind == nodeinfo.Rollback && m.oldMajority(run) != nil:
+		command = rollBackCommand
+	case len(run.Arguments) > 0:
+		command += " " + phases.Foreign(shell.Quote(run.Arguments...))
+	case run.Kind == nodeinfo.GoingBack && chosen == nil:
+		command += " --snapshot FILE --allow-data-loss"
+	case run.Began.IsZero() && run.Kind != nodeinfo.EndOfSplit && chosen == nil:
+		command += " --snapshot FILE"
+	}
+	var inUse []string
+	if chosen != nil {
+		for _, side := range where(m.besides(*chosen), func(side split.Side) bool { return side.Quorum }) {
+			inUse = append(inUse, side.Hosts...)
+		}
+	}
+	return m.withLost(command, inUse).Under("to finish a recovery")
+}
+
+// choices returns the fixes for a split.
+func (m Members) choices(s *split.Split) []nodeinfo.Action {
+	if kept := m.begun(); kept != nil { // by a node command
+		return append([]nodeinfo.Action{m.withLost(recoverCommand, nil).Under("to finish a recovery")}, s.Alternatives(*kept, m.keeping(s))...)
+	}
+	return append(s.Choices(m.keeping(s)), nodeinfo.Say("if a host belongs to another Kubernetes cluster, remove it from the file instead"))
+}
+
+// keeping returns the command that keeps a side.
+func (m Members) keeping(s *split.Split) func(split.Side) nodeinfo.Action {
+	return func(kept split.Side) nodeinfo.Action { return m.withLost(recoverCommand, s.Besides(kept)) }
+}
+
+// withLost returns a command that gives up some hosts, and the silent ones.
+func (m Members) withLost(command string, hosts []string) nodeinfo.Action {
+	silent := m.silent()
+	a := nodeinfo.Operator.Run("", command+lostFlag(slices.Concat(hosts, silent)))
+	if len(silent) > 0 {
+		a.Text = "bring " + strings.Join(silent, ", ") + " back and look again, or keep that off and run"
+	}
+	return a
+}
+
+func lostFlag(hosts []string) string {
+	if len(hosts) == 0 {
+		return ""
+	}
+	return " --lost " + strings.Join(hosts, ",")
+}

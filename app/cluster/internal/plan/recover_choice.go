@@ -1,0 +1,304 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/phases"
+)
+
+// choose decides which data the cluster goes on with.
+func (r *recoverer) choose() {
+	sides := r.etcd.Split()
+	side := r.keptSide(sides)
+	isRestore := r.goesBack() || r.rollsBack() || r.Spec.Cluster.Datastore != nil
+	if sides != nil && side == nil && !isRestore {
+		r.refuseSplit()
+		return
+	}
+	r.checkRecoverable()
+	r.refuseFullDisks()
+	switch {
+	case r.refused():
+	case r.rollsBack():
+		r.chooseOldMajority()
+	case r.Spec.Cluster.Datastore != nil:
+		r.chooseDatastore()
+	case side != nil:
+		r.chooseSide(*side)
+	case r.goesBack():
+		r.chooseSnapshotOverData()
+	case r.unfinished != nil && r.unfinished.Kind == nodeinfo.GoingBack && r.from.File == "":
+		r.fail(r.etcd.Refusal())
+	default:
+		r.chooseInOneEtcd()
+	}
+}
+
+// chooseInOneEtcd is choose where no usable data is given up.
+func (r *recoverer) chooseInOneEtcd() {
+	survivors := where(r.Answering(r.memberRole()), func(h spec.Host) bool {
+		return r.Facts(h).Etcd.HasData && !isHalfMade(&r.Facts(h).Facts)
+	})
+	switch working := r.workingSide(survivors); {
+	case working != nil:
+		r.chooseWorkingSide(*working, survivors)
+	case r.memberRole() == spec.Etcd && (r.from.File != "" || len(survivors) == 0):
+		fixes := []string{"restore a snapshot on one of them; see: hactl help recovery.md", "then add the others: hactl cluster apply"}
+		if len(r.etcd.sides()) > 0 {
+			fixes = []string{"leave out --snapshot", goBackFix}
+		}
+		r.fail(phases.CodeUsage.Fault("hactl cluster recovers etcd hosts only from their own data", nil, fixes...))
+	case r.from.File != "":
+		r.chooseSnapshot(nodeinfo.LostData, survivors)
+	default:
+		r.chooseLatestLog(survivors)
+	}
+}
+
+// damageOfData returns that of the members' data, as their hosts report it.
+func damageOfData(s *spec.Spec, state *view.State) (list []nodeinfo.Damage) {
+	for _, h := range s.Hosts {
+		if f := state.Hosts[h.Name]; f != nil && damagedData(f) != nil {
+			list = append(list, nodeinfo.Damage{Node: h.Name, Kind: nodeinfo.KindEtcdData})
+		}
+	}
+	return list
+}
+
+// damagedData returns why the data of a host's member is of no use, or nil.
+func damagedData(h *view.HostState) *nodeinfo.Damage {
+	i := slices.IndexFunc(h.Damage, isEtcdData)
+	if i < 0 || h.Etcd.Recovering {
+		return nil
+	}
+	return new(printable(h.Damage[i]))
+}
+
+// whyDamaged returns the evidence for the damaged data of some hosts, nil if there is none.
+func (r *recoverer) whyDamaged(hosts []spec.Host) error {
+	var list []error
+	for _, h := range hosts {
+		if d := damagedData(r.Facts(h)); d != nil {
+			list = append(list, errors.New(h.Name+": "+strings.Join(d.Evidence, "\n")))
+		}
+	}
+	return errors.Join(list...)
+}
+
+// refuseFullDisks names a cause that a recovery would not remove, and that keeps the data intact.
+func (r *recoverer) refuseFullDisks() {
+	for _, h := range r.Present(r.memberRole()) {
+		for _, d := range r.Facts(h).Damage {
+			if d = printable(d); d.Kind == nodeinfo.KindDisk && !r.Lost(h) {
+				fault := phases.CodeUnsafe.Fault(d.Thing+" is full", errors.New(strings.Join(d.Evidence, "\n")))
+				r.refusals.Add(h.Name, fault.With(nodeinfo.Pair(d.Fix, d.Actions)...))
+			}
+		}
+	}
+}
+
+// memberRole is the role of the hosts that run etcd.
+func (b *builder) memberRole() spec.Role { return memberRole(b.Spec) }
+
+// workingSide returns the only side if it has a quorum, or nil.
+func (r *recoverer) workingSide(survivors []spec.Host) *split.Side {
+	works := func(h spec.Host) bool {
+		if h.Role == spec.ControlPlane {
+			return r.seen.State.Cluster != nil && r.seen.State.Cluster.Via == h.Name
+		}
+		m := r.seen.EtcdMember(h)
+		return m != nil && m.Error == ""
+	}
+	working := where(survivors, func(h spec.Host) bool { return works(h) && !r.Facts(h).Etcd.Recovering })
+	if len(working) == 0 {
+		return nil
+	}
+	side := split.Side{Hosts: names(working)}
+	if sides := r.etcd.sides(); len(sides) > 0 {
+		side = sides[0]
+	}
+	side.Quorum = true
+	return &side
+}
+
+func (r *recoverer) checkRecoverable() {
+	if r.Spec.Cluster.Etcd.Local == nil && r.memberRole() != spec.Etcd && r.Spec.Cluster.Datastore == nil {
+		r.fail(phases.CodeUsage.Fault("hactl cluster recovers only an etcd whose hosts are in the file", nil,
+			"recover it on its own host; see: hactl help recovery.md"))
+	}
+	for _, h := range where(r.Spec.Hosts, r.Silent) {
+		if h.Role == r.memberRole() && !r.Lost(h) {
+			r.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it may have newer data, or still serve clients",
+				errors.New(r.State.Silent[h.Name]), append(r.comeBack(h), "or make sure that it stays off, and add: --lost "+h.Name)...))
+		} else if !h.Absent && r.Lost(h) {
+			r.note("once %s is reinstalled: hactl cluster apply --lost %[1]s; if it will not be, set absent: true for it", h.Name)
+		} else if !h.Absent && r.State.Faults[h.Name] != nil {
+			r.note("%s cannot be used; when that is mended: hactl cluster apply", h.Name)
+		} else if !h.Absent {
+			r.note("%s does not answer; when it is back or replaced: hactl cluster apply", h.Name)
+		}
+	}
+	if len(r.Present(spec.ControlPlane)) == 0 {
+		r.fail(phases.CodeUnsafe.Fault("no control plane of the file answers", nil, "add a new one to the file"))
+	}
+}
+
+// chooseLatestLog compares logs as an election does, so that no confirmed write is lost.
+func (r *recoverer) chooseLatestLog(survivors []spec.Host) {
+	usable := where(survivors, func(h spec.Host) bool { return damagedData(r.Facts(h)) == nil })
+	intact := where(usable, func(h spec.Host) bool { return !r.Lost(h) })
+	gone := where(r.Spec.Hosts, func(h spec.Host) bool {
+		isUnusable := r.Facts(h) != nil && !h.Absent && !slices.Contains(names(usable), h.Name)
+		return h.Role == r.memberRole() && (r.Lost(h) || isUnusable)
+	})
+	interrupted := where(survivors, func(h spec.Host) bool { return r.Facts(h).Etcd.Recovering })
+	switch {
+	case len(survivors) == 0:
+		r.fail(phases.CodeUnsafe.Fault("no control plane has data of etcd", nil, "name a snapshot: --snapshot FILE"))
+	case len(usable) == 0:
+		r.fail(phases.CodeUnsafe.Fault("the data of every member that answers is damaged", r.whyDamaged(survivors),
+			"name a snapshot: --snapshot FILE", "without one, see what can be saved: "+advice.On(survivors[0].Name, "hactl recover --dry-run")))
+	case len(interrupted) > 0:
+		r.rebuildOn(interrupted[0], nodeinfo.LostQuorum, fromLog, "its recovery was interrupted")
+	case len(intact) > len(gone) && slices.ContainsFunc(intact, r.isPaused) && len(r.etcd.sides()) > 0:
+		r.keep(r.etcd.sides()[0], r.kindOfAnotherChoice())
+	case len(intact) > len(gone):
+		r.fail(phases.CodeUnsafe.Fault("most members have their data, so etcd can regain its quorum", r.State.Unavailable,
+			"see what is wrong: hactl cluster status", "repair it: "+RepairCommand, "keep lost hosts in the file, and name them in --lost"))
+	case len(intact) == 0:
+		r.fail(phases.CodeUsage.Fault("--lost names every host that has data", nil, "leave out the one to keep"))
+	default:
+		for _, h := range where(survivors, func(h spec.Host) bool { return damagedData(r.Facts(h)) != nil }) {
+			r.caveat("the data of " + h.Name + " is damaged, so writes that only the damaged members had are lost")
+		}
+		r.checkLogs(intact)
+		lead := r.longestLog(intact)
+		log := r.Facts(lead).Etcd
+		r.rebuildOn(lead, r.kindOfAnotherChoice(), fromLog, fmt.Sprintf("its log ends last, at term %d and index %d", log.Term, log.Index))
+	}
+}
+
+// kindOfAnotherChoice returns the kind of a recovery that keeps the only data that is left. Nodes may have followed
+// other data if an unfinished recovery had chosen that.
+func (r *recoverer) kindOfAnotherChoice() nodeinfo.RecoveryKind {
+	if r.unfinished == nil || r.unfinished.Kind == nodeinfo.LostQuorum {
+		return nodeinfo.LostQuorum
+	}
+	return nodeinfo.EndOfSplit
+}
+
+// rebuildOn chooses a host for the new etcd. All other members join it.
+func (r *recoverer) rebuildOn(lead spec.Host, kind nodeinfo.RecoveryKind, how method, reason string) {
+	r.lead = lead
+	r.kind = kind
+	r.rebuild = how
+	r.reason = reason
+	r.stale = r.usedHosts()
+	r.continues = r.unfinished != nil && r.unfinished.Lead == lead.Name && r.unfinished.Kind == kind && r.hasSameSnapshot()
+}
+
+// usedHosts returns the hosts of etcd besides the lead that have something of the old cluster.
+func (r *recoverer) usedHosts() []spec.Host {
+	return where(r.Answering(r.memberRole()), func(h spec.Host) bool {
+		return h.Name != r.lead.Name && (!r.Facts(h).Bare() || r.Facts(h).ResumePending)
+	})
+}
+
+// awaitsCheck reports whether an earlier run of the same command has yet to pass its check.
+func (r *recoverer) awaitsCheck(from Snapshot) bool {
+	return slices.ContainsFunc(r.participants(), func(h spec.Host) bool { return r.Facts(h).Files[UncheckedFile] == digest(from.mark()) })
+}
+
+// chooseWorkingSide refuses a recovery of an etcd that has a quorum, unless an earlier run has left something to do.
+func (r *recoverer) chooseWorkingSide(side split.Side, survivors []spec.Host) {
+	hasBegun := r.awaitsCheck(r.from) || r.unfinished != nil && r.from.File == ""
+	isStopped := func(h spec.Host) bool { return r.Facts(h).ResumePending && !slices.Contains(side.Hosts, h.Name) }
+	hasStale := slices.ContainsFunc(survivors, isStopped)
+	switch apply := "to add or replace hosts: hactl cluster apply"; {
+	case r.from.File != "" && !hasBegun && (hasStale || r.unfinished != nil || r.awaitsCheck(Snapshot{})):
+		r.refuseLaterSnapshot()
+	case r.from.File != "" && !hasBegun && len(r.joined(spec.ControlPlane)) > 0:
+		r.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, and the snapshot would replace its data",
+			errors.New(r.from.loss(r.Facts(survivors[0]).Time)), goBackFix,
+			"to get back only some objects: hactl help recovery.md get-back-a-single-object"))
+	case r.from.File != "" && r.unfinished != nil && !r.unfinished.Began.IsZero(): // or its record would be on this side
+		r.refuseLaterSnapshot()
+	case hasStale, r.unfinished != nil:
+	case r.whyDamaged(survivors) != nil:
+		r.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so a damaged member can get its data from the others",
+			r.whyDamaged(survivors), RepairCommand))
+	case len(r.joined(spec.ControlPlane)) == 0:
+		r.fail(noControlPlane("etcd has a quorum, but no control plane is left"))
+	case r.seen.State.Cluster == nil: // apply would send the user back here
+		r.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so there is nothing to recover, but no API server works", r.State.Unavailable,
+			"see what is wrong: hactl cluster status", "repair it: "+RepairCommand, "if certificates have expired: hactl cluster renew all"))
+	case !hasBegun:
+		if len(r.options.Lost) > 0 {
+			apply += " --lost " + strings.Join(r.options.Lost, ",")
+		}
+		r.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, so there is nothing to recover", nil, apply))
+	case r.from.File != "" && !r.stemsFromSnapshot(side):
+		r.refuseLaterSnapshot()
+	}
+	if r.refused() {
+		return
+	}
+	if r.unfinished == nil && hasBegun {
+		r.caveat(onlyTheRest)
+	}
+	if r.from.File != "" {
+		r.keep(side, nodeinfo.LostData)
+		return
+	}
+	r.keep(side, r.kindOfAnotherChoice())
+}
+
+// stemsFromSnapshot reports whether a restore may have made a side. Earlier releases leave no record of that.
+func (r *recoverer) stemsFromSnapshot(side split.Side) bool {
+	return len(side.Lineage()) > 0 || !r.etcd.hasRecords()
+}
+
+const onlyTheRest = "an earlier run has recovered etcd, so this one keeps its data, and only does the rest"
+
+func (r *recoverer) refuseLaterSnapshot() {
+	r.fail(phases.CodeUnsafe.Fault("etcd has a quorum again, so hactl does not restore this snapshot", nil,
+		"to keep the current data and finish the earlier recovery, leave out --snapshot", goBackFix))
+}
+
+// chooseDatastore is choose for a cluster whose data is in SQL. The node refuses a database that is not empty.
+func (r *recoverer) chooseDatastore() {
+	works := r.State.Cluster != nil && !isRestoring(&r.Facts(r.lead).Facts)
+	hasBegun := r.awaitsCheck(r.from) || r.unfinished != nil && (r.from.File == "" || r.hasSameSnapshot())
+	switch {
+	case works && hasBegun:
+		r.caveat(onlyTheRest)
+		r.kind = nodeinfo.LostDatabase
+		r.continues = r.unfinished != nil
+	case works && r.from.File != "":
+		r.fail(phases.CodeUnsafe.Fault("the cluster works, and hactl restores a snapshot only into an empty database", nil,
+			"to go back, first save the present data: hactl cluster snapshot save",
+			"then follow these steps: hactl help datastores.md back-up-and-restore"))
+	case works:
+		r.fail(phases.CodeUnsafe.Fault("the cluster works, so there is nothing to recover", nil, "to add or replace hosts: hactl cluster apply"))
+	case r.from.File == "" && r.unfinished != nil:
+		r.fail(r.etcd.Refusal())
+	case r.from.File == "":
+		r.fail(phases.CodeUsage.Fault(fmt.Sprintf("a cluster with %s is recovered only from a snapshot", r.Spec.Cluster.Datastore.Type), nil,
+			"if the database still has the data: "+RepairCommand, "otherwise name one: --snapshot FILE"))
+	default:
+		for _, h := range where(r.joined(spec.ControlPlane), func(h spec.Host) bool { return !isRestoring(&r.Facts(h).Facts) }) {
+			r.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it is still a control plane",
+				errors.New("its database may have newer data than the snapshot"), "if so: "+RepairCommand,
+				"if that data is lost, first run there: "+advice.On(h.Name, "hactl reset --force")))
+		}
+		r.chooseSnapshot(nodeinfo.LostDatabase, nil)
+	}
+}

@@ -1,0 +1,113 @@
+package plan
+
+import (
+	"cmp"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/history"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/split"
+)
+
+// RunAgain is the usual way on after a failure.
+const RunAgain = "to continue, run the same hactl cluster command again"
+
+// describeRun fills in what the hosts are told, and what the check needs to know.
+func (r *recoverer) describeRun() {
+	run := nodeinfo.Recovery{Kind: r.kind, Began: r.Facts(r.lead).Time.UTC(), Lead: r.lead.Name, Hosts: names(r.participants())}
+	for _, side := range r.etcd.sides() {
+		run.Replaces = append(run.Replaces, side.ClusterID)
+		run.Voters = max(run.Voters, side.Voters)
+	}
+	run.Voters = cmp.Or(run.Voters, len(r.Spec.Present(r.memberRole())))
+	if r.from.File != "" {
+		run.Snapshot = r.from.SHA256
+		run.Arguments = r.from.arguments()
+	}
+	if earlier := r.unfinished; earlier != nil {
+		run.Replaces = append(run.Replaces, earlier.Replaces...)
+		run.Saved = slices.Clone(earlier.Saved)
+		// A new choice must be the later one, whatever the clocks of two leads say.
+		if !run.Began.After(earlier.Began) {
+			run.Began = earlier.Began.Add(time.Second)
+		}
+		if !earlier.Began.IsZero() && (r.continues || r.kind == nodeinfo.Rollback) {
+			run.Voters = earlier.Voters
+		}
+		if !earlier.Began.IsZero() && r.continues {
+			run.Began = earlier.Began
+		}
+		if r.continues && r.from.File == "" && r.rebuild == noRebuild {
+			run.Snapshot = earlier.Snapshot
+			run.Arguments = earlier.Arguments
+		}
+	}
+	slices.Sort(run.Replaces)
+	run.Replaces = slices.Compact(run.Replaces)
+	r.run = run
+
+	step.MarkRecovery(&r.Plan, r.from.mark())
+	if r.kind == nodeinfo.GoingBack {
+		step.MarkRecovery(&r.Plan, wentBackMark)
+	}
+	if r.restores() {
+		step.MarkRestore(&r.Plan)
+	}
+}
+
+// restores reports whether the chosen data is that of a snapshot.
+func (r *recoverer) restores() bool {
+	return slices.Contains([]nodeinfo.RecoveryKind{nodeinfo.LostData, nodeinfo.LostDatabase, nodeinfo.GoingBack}, r.kind)
+}
+
+// participants returns the hosts that are told of a recovery. A worker's word about one would count for nothing.
+func (r *recoverer) participants() []spec.Host { return r.Answering(spec.ControlPlane, spec.Etcd) }
+
+// begin makes the recovery an unfinished operation, and gives the members the records that any of them has. A rebuild
+// adds its own record; for a side that is kept as it is, this does.
+func (r *recoverer) begin() {
+	stage := step.Stage{Name: "record", Pace: step.Parallel, WayOn: []string{RunAgain}}
+	if r.kind == nodeinfo.GoingBack && r.rebuild == fromSnapshot && r.couldRollBack() {
+		stage.WayOn = append(stage.WayOn, rollBackText+": "+rollBackCommand+lostFlag(r.etcd.silent()))
+	}
+	r.add(stage, tasks(r.participants(), "a later command must know of this recovery", r.writeRun)...)
+
+	records := r.etcd.records()
+	isRecorded := r.continues && !r.unfinished.Began.IsZero() && r.etcd.result(r.unfinished) != nil
+	if r.kept.ClusterID != "" && !isRecorded {
+		kept := nodeinfo.RecoveryRecord{ClusterID: r.kept.ClusterID, Time: r.Facts(r.lead).Time.UTC(), Member: r.lead.Name}
+		records = records.With(history.Completed(kept, &r.run))
+	}
+	lacking := where(r.Answering(r.memberRole()), func(h spec.Host) bool {
+		own := cmp.Or(r.Facts(h).Etcd.History, &nodeinfo.History{})
+		return len(own.Records) < len(records)
+	})
+	r.add(step.Stage{Name: "record", Pace: step.Parallel}, tasks(lacking, "it must know which data was chosen", func(h spec.Host) []step.Step {
+		return []step.Step{writeFile(h, nodeinfo.HistoryFile, r.encoded(records.Encode()))}
+	})...)
+}
+
+// couldRollBack reports whether most members keep their data while the lead restores.
+func (r *recoverer) couldRollBack() bool {
+	return slices.ContainsFunc(r.givenUp, func(side split.Side) bool {
+		return 2*len(where(side.Hosts, func(host string) bool { return host != r.lead.Name })) > r.run.Voters
+	})
+}
+
+func (r *recoverer) writeRun(h spec.Host) []step.Step {
+	return []step.Step{writeFile(h, nodeinfo.RecoveryFile, r.encoded(json.Marshal(r.run)))}
+}
+
+func removeRun(h spec.Host) []step.Step {
+	return []step.Step{command(h, "rm", "-f", nodeinfo.RecoveryFile, RestoredFile).does(step.WritesFiles)}
+}
+
+// finish ends the unfinished operation. What follows needs no recovery, and the same command might restore again.
+func (r *recoverer) finish() {
+	wayOn := []string{"the recovery itself has ended; to check the cluster again: hactl cluster apply"}
+	r.add(step.Stage{Name: "finish", Pace: step.Parallel, WayOn: wayOn}, tasks(r.participants(), "the members have rejoined", removeRun)...)
+}
