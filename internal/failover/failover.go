@@ -48,11 +48,10 @@ const (
 
 // LevelOf returns the level of a configuration.
 func LevelOf(c *config.Cluster) Level {
-	_, hasPeriod := config.LastArg(c.ControllerManager.ExtraArgs, gracePeriodFlag)
 	switch {
 	case c.Failover != config.FailoverFast:
 		return Off
-	case hasPeriod || !hasStackedEtcd(c):
+	case hasArg(c, gracePeriodFlag) || !hasStackedEtcd(c):
 		return Complete
 	}
 	return Kubelets
@@ -77,30 +76,40 @@ func Add(c *config.Cluster) {
 }
 
 // Follow adjusts to, the next configuration of a running cluster, so that it is one level nearer to what it asks for.
+// Values of the user's that it cannot tell from hactl's come back in the rollout after the last level.
 func Follow(from, to *config.Cluster) {
 	wantsFast := to.Failover == config.FailoverFast
 	level := LevelOf(from)
+	// Only a period that a cluster gains or loses has to wait for its turn.
+	keepsUsersPeriod := level == Off && periodOf(from) == periodOf(to)
 	switch {
 	case level == Off && !wantsFast:
 		to.Failover = ""
-	case level == Off:
-		set(to, Kubelets)
-	case wantsFast:
+		return
+	case level != Off && wantsFast && hasStackedEtcd(from) && hasStackedEtcd(to):
 		set(to, Complete)
-	case hasArg(from, controllerArgs()[0]):
+		return
+	case hasStackedEtcd(from) && !keepsUsersPeriod:
+		removeOwnArgs(to)
+	}
+	hasOwnPeriod := hasStackedEtcd(from) && hasBothFlags(from) && periodOf(from) == gracePeriod.String()
+	if wantsFast || hasOwnPeriod && periodOf(to) == "" {
 		set(to, Kubelets)
-	default:
+	} else {
 		set(to, Off)
 	}
 }
 
 // Hold takes back what Follow has done to the next configuration of a cluster at the level Kubelets.
-func Hold(to *config.Cluster) { set(to, Kubelets) }
+func Hold(to *config.Cluster) {
+	removeOwnArgs(to)
+	set(to, Kubelets)
+}
 
 // Request returns what to apply to a cluster so that Follow makes the configuration to of it.
 func Request(from, to *config.Cluster) *config.Cluster {
 	request := *to
-	if LevelOf(from) == Complete && LevelOf(to) == Kubelets {
+	if hasStackedEtcd(from) && LevelOf(from) == Complete && LevelOf(to) == Kubelets {
 		request.Failover = ""
 	}
 	return &request
@@ -108,28 +117,41 @@ func Request(from, to *config.Cluster) *config.Cluster {
 
 // Strip takes out the settings that Add and Follow would add again.
 func Strip(c *config.Cluster) {
-	if c.Failover == config.FailoverFast {
-		set(c, Off)
-		c.Failover = config.FailoverFast
+	if c.Failover != config.FailoverFast {
+		return
 	}
+	if hasStackedEtcd(c) {
+		removeOwnArgs(c)
+	}
+	set(c, Off)
+	c.Failover = config.FailoverFast
 }
 
-// set adds and removes hactl's own values. The configuration may share its slices.
-func set(c *config.Cluster, level Level) {
-	args := slices.Clone(c.ControllerManager.ExtraArgs)
-	for _, own := range controllerArgs() {
-		_, given := config.LastArg(args, own.Name)
-		switch wanted := level == Complete && hasStackedEtcd(c); {
-		case wanted && !given:
-			args = append(args, own)
-		case !wanted:
-			args = slices.DeleteFunc(args, func(a config.Arg) bool { return a == own })
+// hasBothFlags reports whether a configuration may have hactl's values, as a copy of a cluster's does. hactl leaves a
+// cluster with both flags, so one that stands alone is the user's, whatever its value.
+func hasBothFlags(c *config.Cluster) bool { return hasArg(c, gracePeriodFlag) && hasArg(c, monitorPeriodFlag) }
+
+// removeOwnArgs takes hactl's values out of a configuration, which may share its slices.
+func removeOwnArgs(c *config.Cluster) {
+	if !hasBothFlags(c) {
+		return
+	}
+	var args []config.Arg
+	for _, a := range c.ControllerManager.ExtraArgs {
+		if !slices.Contains(controllerArgs(), a) {
+			args = append(args, a)
 		}
 	}
-	if len(args) == 0 {
-		args = nil
-	}
 	c.ControllerManager.ExtraArgs = args
+}
+
+// set adds the values that a level needs, and removes that of the kubelets for Off. The configuration may share its slices.
+func set(c *config.Cluster, level Level) {
+	for _, own := range controllerArgs() {
+		if level == Complete && hasStackedEtcd(c) && !hasArg(c, own.Name) {
+			c.ControllerManager.ExtraArgs = append(slices.Clip(c.ControllerManager.ExtraArgs), own)
+		}
+	}
 
 	lease := &c.Kubelet.NodeLeaseDurationSeconds
 	if level == Off {
@@ -146,7 +168,13 @@ func set(c *config.Cluster, level Level) {
 	}
 }
 
-func hasArg(c *config.Cluster, want config.Arg) bool {
-	have, _ := config.LastArg(c.ControllerManager.ExtraArgs, want.Name)
-	return have == want
+func hasArg(c *config.Cluster, name string) bool {
+	_, has := config.LastArg(c.ControllerManager.ExtraArgs, name)
+	return has
+}
+
+// periodOf returns the value of the flag for the grace period, "" without it.
+func periodOf(c *config.Cluster) string {
+	arg, _ := config.LastArg(c.ControllerManager.ExtraArgs, gracePeriodFlag)
+	return arg.Value
 }

@@ -47,6 +47,10 @@ func TestRollouts(t *testing.T) {
 		{"the period goes first", file("fast"), file(""), []timers{{"", 20, true}, {}}},
 		{"the user's period wins", file(""), file("fast", period("40s")), []timers{{"40s", 20, true}, {"40s", 20, true}}},
 		{"and stays", file("fast", period("40s")), file("", period("40s")), []timers{{period: "40s"}}},
+		{"even if it is hactl's value", file("fast", period("30s")), file("", period("30s")), []timers{{period: "30s"}}},
+		{"a copy of the cluster's has hactl's", file("fast"), file("fast", controllerArgs()...), nil},
+		{"external etcd keeps the user's", external(file("")), external(file("fast", period("30s"))), []timers{{"30s", 20, true}}},
+		{"the period follows etcd in", external(file("fast")), file("fast"), []timers{{"", 20, true}, {"30s", 20, true}}},
 		{"external etcd keeps the default", external(file("")), external(file("fast")), []timers{{"", 20, true}}},
 		{"also when etcd moves out", file("fast"), external(file("fast")), []timers{{"", 20, true}}},
 	} {

@@ -104,20 +104,32 @@ func virtualIPFlags(lb *config.LoadBalancer) []string {
 	return flags
 }
 
-// configure applies the file's other settings. A change of failover takes a second rollout.
+// configure applies the file's other settings. A change of failover takes further rollouts.
 func (b *builder) configure(from *config.Cluster) {
 	to := b.wanted(from)
 	for _, warning := range failover.Warnings(to) {
 		b.note("%s", warning)
 	}
-	b.holdFailover(from, to)
-	if !b.rollOut(from, to) || failover.LevelOf(from) == failover.Kubelets {
-		return
+	const mostRollouts = 3 // two levels, and then the values of the user's that equal hactl's
+	for range mostRollouts {
+		b.holdFailover(from, to)
+		isHeld := failover.LevelOf(from) == failover.Kubelets && failover.LevelOf(to) == failover.Kubelets
+		staysOff := failover.LevelOf(from) == failover.Off && failover.LevelOf(to) == failover.Off
+		if !b.rollOut(from, to) || isHeld || staysOff {
+			return
+		}
+		from = to
+		to = b.wanted(from)
 	}
-	if next := b.wanted(to); failover.LevelOf(next) != failover.LevelOf(to) || failover.LevelOf(to) != failover.Off {
-		b.holdFailover(to, next)
-		b.rollOut(to, next)
-	}
+}
+
+// continuesRollout reports whether an earlier rollout has missed a control plane, or a worker that this plan changes.
+// A worker that is dead or left out may stay behind for months, while all others prove the configuration.
+func (b *builder) continuesRollout() bool {
+	unfinished := b.State.Cluster.Status.Rollout
+	return unfinished != nil && slices.ContainsFunc(unfinished.Remaining, func(name string) bool {
+		return b.members[name] || b.Nodes[name].ControlPlane()
+	})
 }
 
 // rollOut takes all nodes from one configuration to another, with the comparison of hactl apply. It reports whether
@@ -160,14 +172,14 @@ func (b *builder) rollOut(from, to *config.Cluster) bool {
 	apply := b.restart(b.lead, args...).Also(effects...).Muting(nodeinfo.WarnEncryptionOff)
 	refresh := b.refresh
 	// An unfinished rollout may bring other changes along.
-	if !slices.ContainsFunc(settings, concernsControlPlane) && b.State.Cluster.Status.Rollout == nil {
+	if !slices.ContainsFunc(settings, concernsControlPlane) && !b.continuesRollout() {
 		apply = sparingControlPlane(apply)
 		refresh = func(h spec.Host) step.Step { return sparingControlPlane(b.refresh(h)) }
 	}
 	first := task(b.lead, "the file changes "+report.Names(settings, report.Most), apply.Reading(b.documents(failover.Request(from, to))).Changing(changesOfSettings(changes)...))
 	others := tasks(b.followers(spec.ControlPlane, spec.Worker), hasOldConfig, func(h spec.Host) []step.Step { return []step.Step{refresh(h)} })
 	// The previous configuration of an unfinished rollout may be the one that does not work.
-	if !slices.ContainsFunc(settings, isOneWay) && b.State.Cluster.Status.Rollout == nil {
+	if !slices.ContainsFunc(settings, isOneWay) && !b.continuesRollout() {
 		first.TakeBack = []step.Step{apply.Reading(b.documents(failover.Request(to, from)))}
 		for i := range others {
 			others[i].TakeBack = others[i].Steps
