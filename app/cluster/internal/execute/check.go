@@ -13,7 +13,6 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
-	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 )
@@ -147,6 +146,7 @@ func (x *executor) markChecked(ctx context.Context, nodes []string) {
 		}
 		_, _ = h.Run(ctx, fleet.Call{Argv: remove}) // if it stays, the next run checks again
 	})
+	x.unmarkBroken(ctx, nodes)
 }
 
 // checkRollback runs the check after failed tasks have taken their change back. If it passes, no node keeps a mark
@@ -163,7 +163,6 @@ func (x *executor) checkRollback(ctx context.Context, failed []step.Task) {
 	x.markChecked(ctx, final.Ready)
 	for _, t := range failed {
 		if slices.Contains(final.Ready, t.Host) {
-			x.annotate(ctx, []string{t.Host}, state.SuspectAnnotation+"-")
 			x.fleet.Notify(fleet.Event{Kind: phases.Warning, Host: t.Host, Reason: "the change has failed, but pods still work"})
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -99,6 +100,25 @@ func (x *executor) markBroken(ctx context.Context, before *health.Status, wave [
 		x.stoppedAtWorker = true
 		x.annotate(ctx, x.mustReturn(before, wave), state.SuspectAnnotation+"=true")
 	}
+}
+
+// unmarkBroken takes the mark of markBroken from nodes that have passed a check. Otherwise a later run would be
+// blamed for their next failure.
+func (x *executor) unmarkBroken(ctx context.Context, checked []string) {
+	if x.plan.Target == nil && !x.stoppedAtWorker { // a new cluster has no marks
+		return
+	}
+	s, _, err := observe.Status(ctx, x.fleet.Select(x.plan.Observers))
+	if err != nil { // the next wave of any run tries again
+		return
+	}
+	var marked []string
+	for _, n := range s.Nodes.Items {
+		if n.Suspect && slices.Contains(checked, n.Name) {
+			marked = append(marked, n.Name)
+		}
+	}
+	x.annotate(ctx, marked, state.SuspectAnnotation+"-")
 }
 
 // withWayPast adds the way past a worker to the error of a run that has stopped there.

@@ -22,7 +22,8 @@ import (
 // badWorkers returns the workers that are silent or not Ready, and that no run has left in that state.
 func (b *builder) badWorkers() []spec.Host {
 	someAreReady := slices.ContainsFunc(b.Now().Status.Nodes.Items, func(n health.Node) bool { return n.Ready })
-	return where(b.Spec.Present(spec.Worker), func(h spec.Host) bool {
+	outlastsRun := func(h spec.Host) bool { return h.Role == spec.Worker && (!h.Absent || b.Silent(h) && !b.Lost(h)) }
+	return where(where(b.Spec.Hosts, outlastsRun), func(h spec.Host) bool {
 		node, isListed := b.Nodes[h.Name]
 		isBad := isListed && (!node.Ready && someAreReady || b.Silent(h))
 		f := cmp.Or(b.Observed.Hosts[h.Name], &view.HostState{})
