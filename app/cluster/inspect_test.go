@@ -22,7 +22,7 @@ func TestImportedFileOnlyInstallsHactl(t *testing.T) {
 			}
 			s.file = r.Config
 			s.apply().exits(0, "Done").unchanged()
-			equal(s, "files", "/usr/local/bin/hactl", keys(s.Machines["worker-1"].Disk))
+			equal(s, "files", "/usr/local/bin/hactl", keys(filesOf(s.Machines["worker-1"])))
 		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -126,6 +127,7 @@ func (p *process) tool() (out string, ok bool) {
 			return disk[LogFile], true
 		}
 		if strings.Contains(p.argv[2], "echo kept") {
+			p.m.followLink()
 			if kept, has := disk[p.argv[3]+"/"+last]; has && Sum(kept) == last {
 				return "kept\n", true
 			}
@@ -149,11 +151,12 @@ func (p *process) tool() (out string, ok bool) {
 	case "head":
 		return content, exists
 	case "getent":
-		return p.Names[last] + " STREAM " + last + "\n", p.Names[last] != ""
+		return strings.ReplaceAll(p.Names[last], " ", " STREAM\n") + " STREAM " + last + "\n", p.Names[last] != ""
 	case "kubectl":
 		return p.kubectl()
 	case "ln":
 		disk[last], p.m.Hactl = disk[p.argv[2]], nodeinfo.Build{}
+		p.m.linked = p.argv[2]
 	case "chmod":
 		p.m.Modes[last] = p.argv[1]
 	case "find":
@@ -161,7 +164,10 @@ func (p *process) tool() (out string, ok bool) {
 			p.remove(p.argv[1] + "/" + p.value("-name"))
 			return "", true
 		}
-		p.remove("/usr/local/bin/.hactl-")
+		maps.DeleteFunc(disk, func(name, _ string) bool {
+			matches, _ := path.Match(p.value("-name"), path.Base(name))
+			return matches && strings.HasPrefix(name, p.argv[1])
+		})
 	case "rm":
 		before := len(disk)
 		if p.remove(p.argv[2:]...); len(disk) == before {
@@ -202,6 +208,14 @@ func (p *process) copyDir(from, to string) {
 		if rest, inside := strings.CutPrefix(name, from+"/"); inside {
 			p.m.Disk[to+"/"+rest] = content
 		}
+	}
+}
+
+// followLink gives the upload of hactl what a test has written to the installed program: they are one file.
+func (m *Machine) followLink() {
+	if m.linked != "" && m.Disk[m.linked] != m.Disk[nodeinfo.InstallPath] {
+		m.Disk[m.linked] = m.Disk[nodeinfo.InstallPath]
+		m.linked = ""
 	}
 }
 

@@ -27,8 +27,10 @@ func (w *World) Endpoint() string {
 // has ever served belongs to a load balancer outside the world, which knows all control planes.
 func (w *World) Leads(url string) bool {
 	to, _ := config.ParseHostPort(strings.TrimPrefix(url, "https://"))
-	if address, known := w.Names[to.Host]; known {
-		to.Host = address
+	if addresses, known := w.Names[to.Host]; known {
+		return slices.ContainsFunc(strings.Fields(addresses), func(address string) bool {
+			return w.Leads(config.HostPort{Host: address, Port: to.Port}.String())
+		})
 	}
 	if w.planes[to.Host] {
 		return w.serves(w.byAddress[to.Host])
@@ -36,12 +38,27 @@ func (w *World) Leads(url string) bool {
 	if w.isKubeVIPs(to.Host) {
 		return w.kubeVIPLeads(to.Host)
 	}
+	if w.haveStoppedBalancing(to) {
+		return false
+	}
 	for _, m := range w.Machines {
 		if !w.fronted[to] && w.serves(m) || m.fronts(to) && slices.ContainsFunc(m.LoadBalancer.Servers, w.backendServes) {
 			return true
 		}
 	}
 	return false
+}
+
+// haveStoppedBalancing reports whether control planes have load balancers for an address, and none runs anywhere.
+func (w *World) haveStoppedBalancing(to config.HostPort) (stopped bool) {
+	for _, m := range w.Machines {
+		if m.fronts(to) {
+			return false
+		}
+		lb := m.LoadBalancer
+		stopped = stopped || m.Role == nodeinfo.ControlPlane && lb.VirtualIP == to.Host && lb.Port == to.Port
+	}
+	return stopped
 }
 
 func (m *Machine) fronts(to config.HostPort) bool {

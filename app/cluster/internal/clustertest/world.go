@@ -69,7 +69,7 @@ type World struct {
 	After func(change string)
 	// DrainCheck stands for the shell that runs a drain check. Without it, each check passes.
 	DrainCheck func(script, node string) (output string, code int)
-	// Names has the address of each name that hosts can resolve.
+	// Names has the addresses of each name that hosts can resolve, separated by spaces.
 	Names map[string]string
 	// Calls are all commands. Changes are those that changed something, as "HOST: COMMAND".
 	Calls   [][]string
@@ -155,6 +155,7 @@ type Machine struct {
 	heard             []reach.Traffic
 	prepared, stopped bool
 	holder            string
+	linked            string // the upload that is installed
 	links             map[*link]bool
 }
 

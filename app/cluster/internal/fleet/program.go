@@ -123,13 +123,10 @@ func (h *Host) Install(ctx context.Context) error {
 		return err
 	}
 	h.mu.Lock()
-	own := path.Base(h.program)
 	h.program = InstallPath
 	h.mu.Unlock()
-	// This also removes what killed runs have left over a day ago. What remains only takes up room.
-	_, _ = h.Run(ctx, Call{Argv: []string{
-		"find", "/usr/local/bin/", "-maxdepth", "2", "(", "-name", own, "-o", "-name", path.Base(state.ProgramsDir), "-empty",
-		"-o", "-name", ".hactl-*", "-type", "f", "-mtime", "+0", ")", "-delete",
-	}})
+	// The upload stays until it expires, because a command that began earlier may still run it. This removes what
+	// killed runs have left over a day ago, which only takes up room.
+	_, _ = h.Run(ctx, Call{Argv: []string{"find", "/usr/local/bin/", "-maxdepth", "2", "-name", ".hactl-*", "-type", "f", "-mtime", "+0", "-delete"}})
 	return nil
 }

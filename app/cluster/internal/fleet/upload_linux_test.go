@@ -84,6 +84,16 @@ func TestUploads(t *testing.T) {
 			}
 		})
 	}
+	t.Run("DirectoryIsALink", func(t *testing.T) {
+		elsewhere, dir := t.TempDir(), filepath.Join(t.TempDir(), "uploads")
+		if err := os.Symlink(elsewhere, dir); err != nil {
+			t.Fatal(err)
+		}
+		err := hostOf(t, &localShell{}).send(t.Context(), upload{cargoOf(content), dir, filepath.Join(dir, sum), 0o755})
+		if written, _ := os.ReadDir(elsewhere); err == nil || len(written) > 0 {
+			t.Errorf("got %v, and the link's target has %v", err, written)
+		}
+	})
 	t.Run("FullDisk", func(t *testing.T) {
 		dir := t.TempDir()
 		if err := os.Symlink("/dev/full", filepath.Join(dir, sum+".part")); err != nil {
