@@ -4,7 +4,6 @@ package extension
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
@@ -58,11 +57,14 @@ func unservedWebhooks(ctx context.Context, api kube.API, kind string) (list []no
 			if service == nil || len(hook.Rules) == 0 || hook.FailurePolicy != nil && *hook.FailurePolicy == admissionv1.Ignore {
 				continue
 			}
-			if why := unserved(ctx, api, service.Namespace, service.Name); why != "" {
+			why := unserved(ctx, api, service.Namespace, service.Name)
+			if why == "" {
+				continue
+			}
+			if effect := effectOf(ctx, api, hook); effect != "" {
 				list = append(list, withFixes(nodeinfo.Damage{
 					Kind: nodeinfo.KindExtension, Thing: webhookThing(hook.Name), Condition: nodeinfo.NoServer,
-					Evidence: []string{why, phases.Foreign(fmt.Sprintf("so the API refuses %v of %v", hook.Rules[0].Operations,
-						hook.Rules[0].Resources))},
+					Evidence: []string{why, phases.Foreign(effect)},
 				}, service.Namespace, kind+" "+c.Name))
 			}
 		}
