@@ -66,6 +66,8 @@ type Workload struct {
 	// Obstacle is what keeps it from moving unnoticed, and Detail says more for people.
 	Obstacle Obstacle `json:"obstacle,omitempty"`
 	Detail   string   `json:"detail,omitempty"`
+	// DownNode is the Node that is not Ready, if a Degraded workload lacks a pod there.
+	DownNode string `json:"downNode,omitempty"`
 
 	// Allows has its exceptions, and Mistake says why one of its annotations is not understood.
 	Allows  Allowance `json:"allows,omitempty"`

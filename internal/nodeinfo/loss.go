@@ -50,6 +50,10 @@ type Exposure struct {
 	Workloads []string
 	// DNSPods counts the ready pods of the cluster's DNS.
 	DNSPods int
+	// ReadyPods counts all that are ready, except static ones.
+	ReadyPods int
+	// OtherProxy says that the lookups of its pods may not go through kube-proxy, and so not to its own DNS pod.
+	OtherProxy bool
 	// Held and Unmanaged are those of DownHost.
 	Held, Unmanaged []string
 }

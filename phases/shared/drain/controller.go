@@ -210,7 +210,7 @@ func (c *controller) replacement(old *corev1.Pod) *corev1.Pod {
 		return p
 	}
 	p.Labels, p.Annotations, p.Spec = c.template.Labels, c.template.Annotations, *c.template.Spec.DeepCopy()
-	if c.Kind != "StatefulSet" {
+	if c.Kind != statefulSet {
 		return p
 	}
 	// The template of a StatefulSet lacks the volumes of its claims.

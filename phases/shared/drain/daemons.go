@@ -49,16 +49,24 @@ func (s *surveyor) judgeDaemons(ctx context.Context, f *finding) error {
 
 func (s *surveyor) judgeLastDaemon(ctx context.Context, node string, c *controller, w *nodeinfo.Workload) error {
 	w.Obstacle, w.Detail = nodeinfo.Stays, "it runs on no other node"
-	return c.eachPod(ctx, s.api, func(p *corev1.Pod) bool {
+	var stuck *corev1.Pod
+	err := c.eachPod(ctx, s.api, func(p *corev1.Pod) bool {
 		switch {
 		case p.Spec.NodeName == node:
 		case ready(p) || time.Since(lastChange(p)) < startPatience:
 			w.Obstacle, w.Detail = nodeinfo.Starting, "its other pods are not ready yet"
 		default:
-			w.Obstacle, w.Detail = nodeinfo.Degraded, fmt.Sprintf("only 1 of its %d pods is ready; %s", w.Desired, whyNotReady(p))
+			stuck = p
 		}
 		return w.Obstacle != nodeinfo.Starting
 	})
+	if stuck != nil && w.Obstacle != nodeinfo.Starting {
+		why, downNode := explainUnready(ctx, s.api, stuck)
+		w.Obstacle = nodeinfo.Degraded
+		w.Detail = fmt.Sprintf("only 1 of its %d pods is ready; %s", w.Desired, why)
+		w.DownNode = downNode
+	}
+	return err
 }
 
 // awaitOtherDaemons waits for a second pod of each DaemonSet whose only ready pod is on the node.

@@ -123,6 +123,7 @@ func (n Node) move(ctx context.Context, a *awaiter, found *finding) error {
 		if len(e.refused) > 0 {
 			why, fixes = e.explainRefusals(ctx)
 		}
+		why, fixes = e.blameDownNode(ctx, why, fixes)
 		return phases.CodeTimeout.Fault(what, errors.New(why)).With(slices.Insert(fixes, min(1, len(fixes)), nodeinfo.Say(moreTime))...)
 	}
 	if err != nil {

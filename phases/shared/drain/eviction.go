@@ -36,6 +36,8 @@ type eviction struct {
 	fixes []nodeinfo.Action
 	// refused are the pods that budgets have kept in the last round that the time limit has not cut short.
 	refused []refusedPod
+	// held is a workload whose last ready pod has stayed in that round, or nil.
+	held *group
 }
 
 func newEviction(ctx context.Context, n Node, found *finding) (*eviction, error) {
@@ -99,6 +101,7 @@ func (e *eviction) round(ctx context.Context) (bool, string, error) {
 	}
 	if ctx.Err() == nil {
 		e.refused = refused
+		e.held = held
 	}
 	return false, status, nil
 }

@@ -15,7 +15,7 @@ import (
 
 // Exposures says, by node, what depends on that node alone. It reads each pod once, and no controller.
 func Exposures(ctx context.Context, api kube.API) (map[string]nodeinfo.Exposure, error) {
-	c := census{nodes: map[string]nodeinfo.Exposure{}, ready: map[string]int{}, here: map[placed]int{}}
+	c := census{nodes: map[string]nodeinfo.Exposure{}, ready: map[string]int{}, here: map[placed]int{}, proxies: map[string]proxies{}}
 	err := each(ctx, api, "/api/v1/pods", "", func(p *corev1.Pod) bool {
 		c.add(p)
 		return true
@@ -30,8 +30,10 @@ func Exposures(ctx context.Context, api kube.API) (map[string]nodeinfo.Exposure,
 			c.nodes[at.node] = e
 		}
 	}
-	for _, e := range c.nodes {
+	for node, e := range c.nodes {
 		slices.Sort(e.Workloads)
+		e.OtherProxy = !c.proxies[node].prefersOwnNode()
+		c.nodes[node] = e
 	}
 	return c.nodes, nil
 }
@@ -41,9 +43,10 @@ type placed struct{ workload, node string }
 
 // census counts ready pods.
 type census struct {
-	nodes map[string]nodeinfo.Exposure
-	ready map[string]int
-	here  map[placed]int
+	nodes   map[string]nodeinfo.Exposure
+	ready   map[string]int
+	here    map[placed]int
+	proxies map[string]proxies // by node
 }
 
 func (c *census) add(p *corev1.Pod) {
@@ -51,12 +54,16 @@ func (c *census) add(p *corev1.Pod) {
 	if node == "" || ended(p) || p.Annotations[corev1.MirrorPodAnnotationKey] != "" {
 		return
 	}
+	c.proxies[node] = c.proxies[node].with(p)
 	e := c.nodes[node]
+	if ready(p) {
+		e.ReadyPods++
+	}
 	ref := metav1.GetControllerOf(p)
 	switch {
 	case ref == nil:
 		e.Unmanaged = append(e.Unmanaged, name(p))
-	case ref.Kind == "StatefulSet", ref.Kind != daemonSet && toleratesLoss(p):
+	case ref.Kind == statefulSet, ref.Kind != daemonSet && patienceWith(p, corev1.TaintNodeUnreachable) == forEver:
 		e.Held = append(e.Held, name(p))
 	}
 	w, serves := ownerOf(p)
@@ -73,19 +80,4 @@ func (c *census) add(p *corev1.Pod) {
 		c.here[placed{w.Title(), node}]++
 	}
 	c.nodes[node] = e
-}
-
-// toleratesLoss reports whether a pod is never evicted from a node that is unreachable.
-func toleratesLoss(p *corev1.Pod) bool {
-	forEver := false
-	for _, t := range p.Spec.Tolerations {
-		matchesKey := t.Key == corev1.TaintNodeUnreachable || t.Key == "" && t.Operator == corev1.TolerationOpExists
-		if matchesKey && (t.Effect == "" || t.Effect == corev1.TaintEffectNoExecute) {
-			if t.TolerationSeconds != nil {
-				return false
-			}
-			forEver = true
-		}
-	}
-	return forEver
 }

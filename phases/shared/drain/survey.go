@@ -324,14 +324,17 @@ func (s *surveyor) judgeOthers(ctx context.Context, node string, g *group) error
 		case p.Spec.NodeName == node && (ready(p) || g.Movable == 0):
 		case ready(p) || maySoonBeReady(p):
 			starting = true
-		default:
+		case stuck == nil || p.DeletionTimestamp == nil: // a replacement says more than the pod before it
 			stuck = p
 		}
 		return !starting
 	})
 	switch {
 	case stuck != nil && !starting:
-		g.Obstacle, g.Detail = nodeinfo.Degraded, fmt.Sprintf("only %d of its %d pods are ready; %s", g.Ready, g.Desired, whyNotReady(stuck))
+		why, downNode := explainUnready(ctx, s.api, stuck)
+		g.Obstacle = nodeinfo.Degraded
+		g.Detail = fmt.Sprintf("only %d of its %d pods are ready; %s", g.Ready, g.Desired, why)
+		g.DownNode = downNode
 	case starting || g.Movable > 0:
 		g.Obstacle, g.Detail = nodeinfo.Starting, "its other pods are not ready yet"
 	}

@@ -73,6 +73,9 @@ func remedy(w nodeinfo.Workload) nodeinfo.Action {
 	case nodeinfo.Tied:
 		return nodeinfo.Say("add a node that its selectors and tolerations allow, or scale it to zero")
 	}
+	if w.DownNode != "" {
+		return bringBack(w.DownNode)
+	}
 	return nodeinfo.AnyControlPlane.Run("first bring its other pods back; see why they fail", describe(w))
 }
 

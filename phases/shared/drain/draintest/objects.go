@@ -122,6 +122,11 @@ func (p *pod) object() corev1.Pod {
 	object.Namespace, object.Name, object.UID = Namespace, p.name(), p.uid()
 	object.CreationTimestamp, object.OwnerReferences = metav1.NewTime(p.created), controlledBy("ReplicaSet", p.app.Name)
 	object.Spec.NodeName = p.node
+	if !p.app.Tolerant { // as admission does
+		object.Spec.Tolerations = []corev1.Toleration{{
+			Key: corev1.TaintNodeUnreachable, Operator: corev1.TolerationOpExists, Effect: corev1.TaintEffectNoExecute, TolerationSeconds: new(int64(300)),
+		}}
+	}
 	object.Status.Conditions = []corev1.PodCondition{
 		{Type: corev1.PodReady, Status: condition(p.ready()), LastTransitionTime: metav1.NewTime(p.kubeletRestarted)},
 		{Type: corev1.PodScheduled, Status: condition(p.node != ""), Message: "no node is available"},
