@@ -91,6 +91,7 @@ func (l *hostLoss) addTo(s *health.Status) {
 	for _, host := range slices.Concat(s.SilentPlanes(), l.silent) {
 		s.MarkDown(host, l.exposures[host])
 	}
+	s.Weigh(s.Picture())
 	if l.exposures != nil {
 		s.Predict(l.exposures)
 	}

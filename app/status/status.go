@@ -65,7 +65,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		return nil, err
 	}
 	var advice, awaited []string
-	var shortages []nodeinfo.Action
+	var workloads workloadState
 	var keys keyState
 	var loss hostLoss
 	var outdated []nodeinfo.OutdatedPods
@@ -85,7 +85,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		ParseToken: token.Parse, Cluster: publish.FetchCluster,
 		Rollout:   func(ctx context.Context, api kube.API) *health.Rollout { return rolloutState(ctx, api, limit) },
 		Snapshots: func(ctx context.Context, api kube.API) *health.Snapshots { return appetcd.SnapshotState(ctx, m, api) },
-		Workloads: func(ctx context.Context, api kube.API, nodes []health.Node) (findings []phases.Finding) {
+		Workloads: func(ctx context.Context, api kube.API, nodes []health.Node) []phases.Finding {
 			var reading sync.WaitGroup
 			reading.Go(func() { loss.readDNS(ctx, api, limit) })
 			reading.Go(func() { outdated = outdatedPods(ctx, api, nodes) })
@@ -93,9 +93,9 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 				reading.Go(func() { loss.readPods(ctx, api) })
 				reading.Go(func() { loss.findSilent(ctx, m.DialTCP, nodes, limit) })
 			}
-			findings, shortages = workloadProblems(ctx, api, nodes, m.Now(), limit)
+			workloads = readWorkloads(ctx, api, nodes, m.Now(), limit)
 			reading.Wait()
-			return findings
+			return workloads.findings
 		},
 		Joins: func(ctx context.Context, api kube.API) []phases.Finding {
 			keys = readKeyState(ctx, api, limit)
@@ -112,6 +112,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		damage = startDiagnosis(limited, a, in.OnlyObjects)
 	}
 	r := health.Gather(ctx, t)
+	r.Incomplete = r.Incomplete || workloads.late
 	if renewal, err := m.RenewalState(ctx); err == nil && (renewal.Enabled || renewal.Last != nil) {
 		r.Renewal = renewal
 	}
@@ -125,7 +126,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		s.Healthy, s.Findings = false, slices.Insert(s.Findings, 0, f)
 	}
 	s.Advice, s.Awaited = append(s.Advice, advice...), awaited
-	s.Advise(shortages...)
+	s.Advise(workloads.shortages...)
 	keys.addTo(s)
 	if in.Diagnose {
 		s.Advise(loopbackAdvice(limited, m.DialTCP, r)...)
@@ -136,11 +137,12 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 		addGroupConflict(ctx, m.Host, s)
 	}
 	if local != "" && in.ManualChanges && s.Rotation == nil && r.Nodes.Error == "" {
-		s.Advise(manualChanges(limited, a, in)...)
+		addManualChanges(limited, a, in, s)
 	}
 	found, late := damage()
-	if late && !r.Incomplete {
-		r.Incomplete, s.Advice = true, append(s.Advice, "the search for damage has not ended in time; give it more: --timeout 15s")
+	if late {
+		r.Incomplete = true
+		s.Advice = append(s.Advice, "the search for damage has not ended in time; give it more: --timeout 15s")
 	}
 	addOutdatedPods(s, outdated)
 	loss.addTo(s)

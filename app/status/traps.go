@@ -97,22 +97,21 @@ func inSystem(name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: name}
 }
 
-// manualChanges returns advice about what hactl diff shows.
-func manualChanges(ctx context.Context, a *app.App, in Input) []nodeinfo.Action {
+// addManualChanges adds advice about what hactl diff shows.
+func addManualChanges(ctx context.Context, a *app.App, in Input, s *health.Status) {
 	r, err := upgrade.Diff(ctx, a, upgrade.DiffInput{Kubeconfig: in.Kubeconfig}, func(string) {}, func(phases.Event) {})
 	if err != nil {
-		return []nodeinfo.Action{nodeinfo.Here.Run("manual changes were not checked. To see them", "hactl diff")}
+		s.Incomplete = s.Incomplete || ctx.Err() != nil
+		s.Advise(nodeinfo.Here.Run("manual changes were not checked. To see them", "hactl diff"))
+		return
 	}
 	var names []string
 	for _, it := range r.Differences {
 		names = append(names, it.Name)
 	}
-	if len(names) == 0 {
-		return nil
+	if len(names) > 0 {
+		s.Advise(nodeinfo.Here.Run("these differ from the cluster's configuration: "+report.Names(names, report.Most)+". To see how", "hactl diff"))
 	}
-	return []nodeinfo.Action{nodeinfo.Here.Run("these differ from the cluster's configuration: "+report.Names(names,
-		report.Most)+". To see how",
-		"hactl diff")}
 }
 
 func finding(err error) phases.Finding {

@@ -14,8 +14,16 @@ import (
 	"github.com/hactl/hactl/phases/shared/drain"
 )
 
-// workloadProblems returns what shows, without a change, that pods do not work, and advice for disks that fill up.
-func workloadProblems(ctx context.Context, api kube.API, nodes []health.Node, now time.Time, limit time.Duration) (_ []phases.Finding, advice []nodeinfo.Action) {
+// workloadState is what shows, without a change, that pods do not work.
+type workloadState struct {
+	findings []phases.Finding
+	// shortages is the advice for disks that fill up.
+	shortages []nodeinfo.Action
+	// late says that time ran out before the pods were read.
+	late bool
+}
+
+func readWorkloads(ctx context.Context, api kube.API, nodes []health.Node, now time.Time, limit time.Duration) (w workloadState) {
 	var ready []string
 	for _, n := range nodes {
 		if n.Ready {
@@ -24,11 +32,15 @@ func workloadProblems(ctx context.Context, api kube.API, nodes []health.Node, no
 	}
 	var pods, pressed []phases.Finding
 	var reading sync.WaitGroup
-	reading.Go(func() { pods = check.FailingPods(ctx, api, now) })
-	reading.Go(func() { pressed, advice = pressure(ctx, api, now, limit) })
+	reading.Go(func() {
+		pods = check.FailingPods(ctx, api, now)
+		w.late = ctx.Err() != nil
+	})
+	reading.Go(func() { pressed, w.shortages = pressure(ctx, api, now, limit) })
 	kubelets := check.UnreachableKubelets(ctx, api, ready, limit)
 	reading.Wait()
-	return slices.Concat(pressed, pods, kubelets), advice
+	w.findings = slices.Concat(pressed, pods, kubelets)
+	return w
 }
 
 func awaitedNodes(ctx context.Context, api kube.API) (nodes []string) {

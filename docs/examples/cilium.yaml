@@ -25,6 +25,7 @@ charts:
   values:
     ipam: {mode: kubernetes}
     kubeProxyReplacement: true
+    loadBalancer: {serviceTopology: true} # for the nodes' own DNS pods, with failover: fast
     # controlPlaneEndpoint, because no Service works before Cilium runs.
     k8sServiceHost: 10.0.0.100
     k8sServicePort: 8443

@@ -24,6 +24,9 @@ type Picture struct {
 	Servers  []Server
 	// Addresses are those of the endpoint. It works if one of them does.
 	Addresses []Address
+	// Probe is what a request to the endpoint has shown, "" if none was made. Only Now reads it: one
+	// request that fails must not make the rest of the picture expendable.
+	Probe State
 }
 
 // Member is a voting member of etcd.

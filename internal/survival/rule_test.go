@@ -98,6 +98,10 @@ func TestWithout(t *testing.T) {
 			p.Servers[0].Members = []string{"c"}
 			p.Servers[1].Members = []string{"c"}
 		}}, Loss{"c", Machine}, "no api-server"},
+		{"a server that works under only some leaders", 3, []edit{cut("b", "c"), func(p *Picture) {
+			p.Members[0].Leader = false
+			p.Servers = p.Servers[:2]
+		}}, Loss{"a", APIServer}, "unknown api-server"},
 		{"the last kube-vip", 3, []edit{held(kubeVIP("a", Up), kubeVIP("b", Down))}, Loss{"a", APIServer}, "no endpoint"},
 		{"another kube-vip", 3, []edit{held(kubeVIP("a", Up), kubeVIP("b", Up))}, Loss{"a", removed}, "yes "},
 		{"a kube-vip whose server is not ready", 3, []edit{

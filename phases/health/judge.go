@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
@@ -218,20 +219,27 @@ func (r *Report) unlisted() []phases.Finding {
 
 // endpointProblems judges the control-plane endpoint.
 func (r *Report) endpointProblems() []phases.Finding {
-	for _, s := range r.APIServers.Items {
-		if s.Name == "" && s.State != OK {
-			f := phases.Finding{Code: phases.EndpointDown, What: fmt.Sprintf("the control-plane endpoint %s: %s", s.URL, s.State)}
-			if blamed, is := r.blameKubeVIP(f, s); is {
-				return []phases.Finding{blamed}
-			}
-			fix := nodeinfo.Say(endpointFix(s))
-			if fix.Text == "" {
-				fix = nodeinfo.Here.Look("query it", "curl -k "+s.URL+"/readyz?verbose")
-			}
-			return []phases.Finding{f.With(fix)}
-		}
+	s := r.probedEndpoint()
+	if s.State == "" || s.State == OK {
+		return nil
 	}
-	return nil
+	f := endpointDown(s)
+	if blamed, is := r.blameKubeVIP(f, s); is {
+		return []phases.Finding{blamed}
+	}
+	fix := nodeinfo.Say(endpointFix(s))
+	if fix.Text == "" {
+		fix = nodeinfo.Here.Look("query it", "curl -k "+s.URL+"/readyz?verbose")
+	}
+	f = f.With(fix)
+	if s.State == Timeout || s.State == Unreachable { // no picture shows the address of a host that has left
+		f = f.With(nodeinfo.Say("if the host that had its address is gone, " + survival.LostEndpointFix))
+	}
+	return []phases.Finding{f}
+}
+
+func endpointDown(s APIServer) phases.Finding {
+	return phases.Finding{Code: phases.EndpointDown, What: fmt.Sprintf("the control-plane endpoint %s: %s", s.URL, s.State)}
 }
 
 // endpointFix returns "" if the state does not show the cause.

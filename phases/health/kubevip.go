@@ -147,12 +147,7 @@ func (r *Report) afterKubeVIP(list []phases.Finding) []phases.Finding {
 	}
 	endpoint := list[i]
 	list = slices.Delete(list, i, i+1)
-	for i, f := range list {
-		isItsWorker := func(n Node) bool { return n.Name == f.Node && !n.ControlPlane() }
-		if f.Code == phases.MachineDown && slices.ContainsFunc(r.Nodes.Items, isItsWorker) {
-			list[i] = phases.Finding{What: f.What, Code: f.Code, Node: f.Node, Why: "its kubelet needs the endpoint; mend that first"}
-		}
-	}
+	r.deferWorkers(list, func(string) bool { return false })
 	return slices.Insert(list, 0, endpoint)
 }
 

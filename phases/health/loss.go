@@ -1,7 +1,6 @@
 package health
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -15,30 +14,47 @@ import (
 func (r *Status) Predict(exposures map[string]nodeinfo.Exposure) {
 	r.Losses = []nodeinfo.HostLoss{}
 	running := slices.DeleteFunc(slices.Clone(r.Nodes.Items), func(n Node) bool { return !n.Ready || r.isDown(n.Name) })
-	var withDNS, withoutDNS []string
 	for _, n := range running {
-		if exposures[n.Name].DNSPods > 0 {
-			withDNS = append(withDNS, n.Name)
-		} else {
-			withoutDNS = append(withoutDNS, n.Name)
-		}
-	}
-	eachAsksItself := r.NodeDNS != nil && r.NodeDNS.Preferred && len(withoutDNS) == 0
-	for _, n := range running {
-		loss := nodeinfo.HostLoss{Host: n.Name, API: nodeinfo.Unaffected, DNS: nodeinfo.Unaffected, Workloads: exposures[n.Name].Workloads}
-		switch {
-		case !slices.Contains(withDNS, n.Name):
-		case len(withDNS) == 1:
-			loss.DNS = nodeinfo.Outage
-		case !eachAsksItself:
-			loss.DNS = nodeinfo.Impaired
-		}
+		loss := nodeinfo.HostLoss{Host: n.Name, DNS: nodeinfo.Unaffected, Workloads: exposures[n.Name].Workloads}
 		r.Losses = append(r.Losses, loss)
+	}
+	impact, hosts := r.predictDNS(running, exposures)
+	for i, loss := range r.Losses {
+		if len(hosts) == 0 || slices.Contains(hosts, loss.Host) {
+			r.Losses[i].DNS = impact
+		}
 	}
 	r.weighLosses()
 }
 
-// weighLosses takes the cost for the API from Needed, and leaves out the hosts whose loss costs nothing.
+// predictDNS returns the nodes with a DNS pod, and what the loss of one of them does to the others' lookups.
+func (r *Status) predictDNS(running []Node, exposures map[string]nodeinfo.Exposure) (_ nodeinfo.Impact, hosts []string) {
+	eachAsksItself := r.NodeDNS != nil && r.NodeDNS.Preferred
+	hasOtherProxy := false
+	for _, n := range running {
+		e := exposures[n.Name]
+		asksNothing := n.Cordoned && e.ReadyPods == 0
+		if e.DNSPods > 0 {
+			hosts = append(hosts, n.Name)
+			hasOtherProxy = hasOtherProxy || e.OtherProxy
+		} else if !asksNothing {
+			eachAsksItself = false
+		}
+	}
+	switch {
+	case len(hosts) == 0:
+		return nodeinfo.Unclear, nil
+	case len(hosts) == 1:
+		return nodeinfo.Outage, hosts
+	case !eachAsksItself:
+		return nodeinfo.Impaired, hosts
+	case hasOtherProxy:
+		return nodeinfo.Unclear, hosts
+	}
+	return nodeinfo.Unaffected, hosts
+}
+
+// weighLosses takes the cost for the API from Needed, and leaves out the hosts whose loss is known to cost nothing.
 func (r *Status) weighLosses() {
 	if r.Losses == nil {
 		return
@@ -57,7 +73,12 @@ func (r *Status) weighLosses() {
 			r.Losses[at].API = nodeinfo.Unclear
 		}
 	}
-	r.Losses = slices.DeleteFunc(r.Losses, func(l nodeinfo.HostLoss) bool { return describeLoss(l) == "" })
+	r.Losses = slices.DeleteFunc(r.Losses, func(l nodeinfo.HostLoss) bool { return describeLoss(l) == "" && l.DNS != nodeinfo.Unclear })
+	if r.picture().Now().Answer != survival.Yes {
+		for i := range r.Losses {
+			r.Losses[i].API = nodeinfo.Unclear
+		}
+	}
 }
 
 // mostLosses is how many different costs the text has, and mostNamed how many hosts or objects one line names.
@@ -66,7 +87,7 @@ const (
 	mostNamed  = 3
 )
 
-// describeLoss returns "" for a loss that costs nothing.
+// describeLoss returns "" for a loss that has no known cost.
 func describeLoss(l nodeinfo.HostLoss) string {
 	parts := []string{
 		map[nodeinfo.Impact]string{nodeinfo.Outage: "the API stops", nodeinfo.Unclear: "the API may stop"}[l.API],
@@ -78,22 +99,23 @@ func describeLoss(l nodeinfo.HostLoss) string {
 	return strings.Join(slices.DeleteFunc(parts, func(part string) bool { return part == "" }), "; ")
 }
 
+// losses predicts nothing while the API fails without any further loss.
 func (r *Status) losses(p *report.Printer) {
-	if r.Losses == nil {
-		return
-	}
-	if len(r.Losses) == 0 {
-		p.Line("if one host fails      the API and DNS keep working, and each workload keeps a pod")
+	if r.Losses == nil || r.picture().Now().Answer != survival.Yes {
 		return
 	}
 	var costs []string
 	hosts := map[string][]string{}
 	for _, l := range r.Losses {
 		cost := describeLoss(l)
-		if hosts[cost] == nil {
+		if hosts[cost] == nil && cost != "" {
 			costs = append(costs, cost)
 		}
 		hosts[cost] = append(hosts[cost], l.Host)
+	}
+	if len(costs) == 0 {
+		p.Line("if one host fails      %s", r.describeHarmless())
+		return
 	}
 	p.Line("if one host fails")
 	for _, cost := range costs[:min(len(costs), mostLosses)] {
@@ -102,6 +124,21 @@ func (r *Status) losses(p *report.Printer) {
 	if len(costs) > mostLosses {
 		p.Line("  and more; to see all: --output json")
 	}
+}
+
+// describeHarmless names only what is known to outlast the loss of any host.
+func (r *Status) describeHarmless() string {
+	const workloads = "each workload keeps a pod"
+	knowsDNS := !slices.ContainsFunc(r.Losses, func(l nodeinfo.HostLoss) bool { return l.DNS == nodeinfo.Unclear })
+	switch {
+	case r.knowsNeeded() && knowsDNS:
+		return "the API and DNS keep working, and " + workloads
+	case r.knowsNeeded():
+		return "the API keeps working, and " + workloads
+	case knowsDNS:
+		return "DNS keeps working, and " + workloads
+	}
+	return workloads
 }
 
 func (r *Status) isDown(host string) bool {
@@ -140,48 +177,5 @@ func (r *Status) MarkDown(host string, e nodeinfo.Exposure) {
 		}
 		bringBack := nodeinfo.Say("check the power and the network of " + host)
 		r.Findings[i].Fix, r.Findings[i].Actions = nodeinfo.Split(slices.Insert(slices.DeleteFunc(fixes, runsThere), 0, bringBack)...)
-	}
-}
-
-// PrintDown writes the hosts that do not answer, what may not fail next, and the pods that stay where they are.
-func (r *Status) PrintDown(p *report.Printer) {
-	if len(r.Down) == 0 {
-		return
-	}
-	var down, needed []string
-	for _, d := range r.Down {
-		down = append(down, d.Host)
-	}
-	for _, n := range r.Needed {
-		needed = append(needed, n.Host)
-	}
-	verb := "does"
-	if len(down) > 1 {
-		verb = "do"
-	}
-	p.Line("%s %s not answer.", report.Names(down, report.Most), verb)
-	switch {
-	case r.Nodes.Error != "":
-		p.Line("  The API does not work.")
-	case len(needed) > 0:
-		p.Line("  The API works, but none of these may fail now: %s.", report.Names(needed, report.Most))
-	default:
-		p.Line("  The API works, and any one other host may fail.")
-	}
-	withPods := slices.DeleteFunc(slices.Clone(r.Down), func(d nodeinfo.DownHost) bool { return len(d.Held)+len(d.Unmanaged) == 0 })
-	slices.SortStableFunc(withPods, func(a, b nodeinfo.DownHost) int { return cmp.Compare(len(b.Held), len(a.Held)) })
-	for _, d := range withPods[:min(len(withPods), mostNamed)] {
-		if len(d.Unmanaged) > 0 {
-			p.Line("  Nothing will replace these pods of %s: %s.", d.Host, phases.Foreign(report.Names(d.Unmanaged, mostAlike)))
-		}
-		if len(d.Held) > 0 {
-			p.Line("  These pods will not leave %s by themselves: %s.", d.Host, phases.Foreign(report.Names(d.Held, mostAlike)))
-		}
-		for _, fix := range d.Fix {
-			p.Line("    fix  %s", fix)
-		}
-	}
-	if len(withPods) > mostNamed {
-		p.Line("  Further hosts have such pods; to see all: --output json")
 	}
 }

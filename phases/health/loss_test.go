@@ -11,7 +11,13 @@ import (
 )
 
 func threeReadyNodes() *Status {
-	return &Status{Report: &Report{Node: "a", Nodes: Nodes{Items: []Node{{Name: "a", Ready: true}, {Name: "b", Ready: true}, {Name: "c", Ready: true}}}}}
+	r := &Report{Node: "a", EndpointAddresses: []survival.Address{{Address: "10.0.0.100", Holders: []survival.Holder{{State: survival.Up}}}}}
+	r.APIServers.Items = []APIServer{{URL: "https://api.example.com:6443", State: OK}}
+	for _, name := range []string{"a", "b", "c"} {
+		r.Nodes.Items = append(r.Nodes.Items, Node{Name: name, Ready: true})
+		r.APIServers.Items = append(r.APIServers.Items, APIServer{Name: name, State: OK})
+	}
+	return &Status{Report: r}
 }
 
 func TestPredict(t *testing.T) {
@@ -22,7 +28,9 @@ func TestPredict(t *testing.T) {
 		preferred bool
 		needed    []NeededHost
 	}{
-		"each workload keeps a pod":          {exposures: everywhere, preferred: true},
+		"the API and DNS keep working":       {exposures: everywhere, preferred: true},
+		"the API keeps working, and":         {exposures: exposures{"a": {DNSPods: 1}, "b": {DNSPods: 1}, "c": {DNSPods: 1, OtherProxy: true}}, preferred: true},
+		"API keeps working, and each":        {preferred: true}, // no DNS pod is known
 		"a, b, c: some DNS lookups fail":     {exposures: everywhere},
 		"a, b: some DNS lookups fail":        {exposures: exposures{"a": {DNSPods: 1}, "b": {DNSPods: 1}}, preferred: true},
 		"b: DNS stops; no pod is left of db": {exposures: exposures{"b": {DNSPods: 2, Workloads: []string{"db"}}}},
@@ -52,6 +60,18 @@ func TestAHostThatIsDownGetsNoCommand(t *testing.T) {
 	for _, want := range []string{"none of these may fail now: a, c", "shop/db-0", "kubectl taint node b node.kubernetes.io/out-of-service"} {
 		if !strings.HasPrefix(text, "b does not answer.") || !strings.Contains(text, want) || strings.Contains(text, "journalctl") {
 			t.Errorf("want %q, and no command for b:\n%s", want, text)
+		}
+	}
+}
+
+func TestACordonedNodeWithoutPodsNeedsNoDNS(t *testing.T) {
+	for pods, want := range []string{"the API and DNS keep working", "some DNS lookups fail"} {
+		s := threeReadyNodes()
+		s.NodeDNS = &nodeinfo.NodeDNS{Preferred: true}
+		s.Nodes.Items[2].Cordoned = true
+		s.Predict(map[string]nodeinfo.Exposure{"a": {DNSPods: 1}, "b": {DNSPods: 1}, "c": {ReadyPods: pods}})
+		if text := textOf(t, s); !strings.Contains(text, want) {
+			t.Errorf("with %d pods, want %q:\n%s", pods, want, text)
 		}
 	}
 }

@@ -41,9 +41,11 @@ func (r *Report) Picture() survival.Picture {
 		}
 	}
 	for _, s := range r.APIServers.Items {
-		if s.Name != "" {
-			p.Servers = append(p.Servers, survival.Server{Host: s.Name, State: s.State.certainty(), Members: r.APIServers.EtcdMembers[s.Name]})
+		if s.Name == "" {
+			p.Probe = s.State.certainty()
+			continue
 		}
+		p.Servers = append(p.Servers, survival.Server{Host: s.Name, State: s.State.certainty(), Members: r.APIServers.EtcdMembers[s.Name]})
 	}
 	p.Addresses = r.EndpointAddresses
 	return p.Reconciled()
@@ -60,9 +62,20 @@ func (r Reach) certainty() survival.State {
 	return survival.Down
 }
 
-// Weigh asks the rule about each host of a picture, which may know more than this node has seen.
+// picture returns the source of each sentence about the API.
+func (r *Status) picture() survival.Picture {
+	if r.weighed == nil {
+		return r.Picture()
+	}
+	return *r.weighed
+}
+
+// Weigh asks the rule about each host of a picture, which may know more than this node has seen. The hosts that
+// are down must be marked before.
 func (r *Status) Weigh(p survival.Picture) {
+	r.weighed = &p
 	r.learnLinks(p)
+	r.blameGoneHosts()
 	r.Needed = nil
 	for _, host := range p.Hosts() {
 		if verdict := p.Without(survival.Loss{Host: host, Parts: survival.Machine}); verdict.Answer != survival.Yes {

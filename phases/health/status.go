@@ -45,6 +45,9 @@ type Status struct {
 	OutdatedPods []nodeinfo.OutdatedPods `json:"outdatedPods,omitempty"`
 	// NodeDNS is nil unless the cluster has fast failover, or its DNS pods.
 	NodeDNS *nodeinfo.NodeDNS `json:"nodeDNS,omitempty"`
+
+	// weighed is the picture that Weigh has got, nil before that.
+	weighed *survival.Picture
 }
 
 // NewStatus judges a report.
@@ -105,7 +108,9 @@ const textWidth = 90
 func (r *Status) Text(w io.Writer) error {
 	p := report.To(w)
 	r.PrintDown(p)
-	p.Line("%s", Verdict(len(r.Findings)))
+	if len(r.Findings) > 0 || !r.Incomplete {
+		p.Line("%s", Verdict(len(r.Findings)))
+	}
 	p.Line("")
 	r.PrintDetails(p)
 	return p.Err

@@ -1,0 +1,97 @@
+package health
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/survival"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// endpointAddresses is the Thing of a finding about an endpoint whose hosts are gone.
+const endpointAddresses = "the addresses of the endpoint"
+
+// probedEndpoint returns how this node has found the endpoint, the zero value if it knows none.
+func (r *Report) probedEndpoint() APIServer {
+	for _, s := range r.APIServers.Items {
+		if s.Name == "" {
+			return s
+		}
+	}
+	return APIServer{}
+}
+
+// strandedAddresses returns a sentence for each address of the endpoint whose hosts are down or removed, and the fix.
+func (r *Status) strandedAddresses() (causes []string, fix string) {
+	p := r.picture()
+	isRemoved := func(host string) bool {
+		isNode := slices.ContainsFunc(r.Nodes.Items, func(n Node) bool { return n.Name == host })
+		ownsAddress := slices.ContainsFunc(p.Addresses, func(a survival.Address) bool {
+			return a.Fixed && slices.ContainsFunc(a.Holders, func(h survival.Holder) bool { return h.Host == host })
+		})
+		return ownsAddress && !isNode && r.Nodes.Error == ""
+	}
+	var down []string
+	for _, a := range p.Stranded(func(host string) bool { return isRemoved(host) || r.isDown(host) }) {
+		var hosts []string
+		for _, h := range a.Holders {
+			hosts = append(hosts, h.Host)
+		}
+		which := "is not a node of the cluster"
+		if !isRemoved(hosts[0]) {
+			which = doNotAnswer(hosts)
+			down = append(down, hosts...)
+		}
+		causes = append(causes, phases.Foreign(a.Address+" belongs to "+report.Names(hosts, report.Most)+", which "+which))
+	}
+	if len(down) == 0 {
+		return causes, survival.LostEndpointFix
+	}
+	slices.Sort(down)
+	return causes, "bring back " + phases.Foreign(report.Names(slices.Compact(down), report.Most)) + ", or " + survival.LostEndpointFix
+}
+
+func doNotAnswer(hosts []string) string {
+	if len(hosts) > 1 {
+		return "do not answer"
+	}
+	return "does not answer"
+}
+
+// blameGoneHosts gives the finding about the endpoint its cause, if that is a host which is down or removed.
+func (r *Status) blameGoneHosts() {
+	causes, fix := r.strandedAddresses()
+	if len(causes) == 0 || r.Etcd.Split != nil {
+		return
+	}
+	endpoint := r.probedEndpoint()
+	f := phases.Finding{What: "an address of the control-plane endpoint leads to no API server"}
+	if endpoint.URL != "" && endpoint.State != OK {
+		f = endpointDown(endpoint)
+		r.deferWorkers(r.Findings, r.isDown)
+	}
+	f.Thing = endpointAddresses
+	f.Why = strings.Join(causes, "; ")
+	f = f.With(nodeinfo.Say(fix))
+	r.Healthy = false
+	at := slices.IndexFunc(r.Findings, func(old phases.Finding) bool {
+		return old.Code == phases.EndpointDown || old.Thing == endpointAddresses
+	})
+	if at < 0 {
+		r.Findings = append(r.Findings, f)
+		return
+	}
+	r.Findings[at] = f
+}
+
+// deferWorkers takes the advice from the findings about workers that may only lack the endpoint.
+func (r *Report) deferWorkers(list []phases.Finding, isDown func(host string) bool) {
+	for i, f := range list {
+		isItsWorker := func(n Node) bool { return n.Name == f.Node && !n.ControlPlane() }
+		if f.Code == phases.MachineDown && slices.ContainsFunc(r.Nodes.Items, isItsWorker) && !isDown(f.Node) {
+			list[i] = phases.Finding{What: f.What, Code: f.Code, Node: f.Node, Why: "its kubelet needs the endpoint; mend that first"}
+		}
+	}
+}
