@@ -21,6 +21,7 @@ import (
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/cmd"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
@@ -36,6 +37,8 @@ type site struct {
 	operator *clustertest.Operator
 	// neighbor has the machines of another cluster, or is nil.
 	neighbor *clustertest.World
+	// promised is what each plan of the latest run has said about the API before it asked.
+	promised []step.Availability
 }
 
 // namedEtcd is the line with which an example names etcd's version. Most tests change that of Kubernetes.
@@ -103,7 +106,13 @@ func (s *site) input() cluster.Input {
 	binaries := fleet.Binaries{"amd64": {SHA256: clustertest.Sum("hactl"), Open: open}}
 	s.operator, s.Changes = &clustertest.Operator{World: s.World, Neighbor: s.neighbor}, nil
 	in.Access = cluster.Access{Dialer: s.operator, Binary: binaries.For, Version: ownVersion, Notify: func(cluster.Event) {}}
-	in.Confirm = func(context.Context, *cluster.Result) error { return nil }
+	s.promised = nil
+	in.Confirm = func(_ context.Context, r *cluster.Result) error {
+		if r.Cost != nil {
+			s.promised = append(s.promised, r.Cost.API)
+		}
+		return nil
+	}
 	return in
 }
 

@@ -94,7 +94,7 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 	if r.Cluster != nil && r.Cluster.Report != nil {
 		r.Cluster.Explain(r.Damage, plan.RepairCommand)
 		r.Cluster.Advise(unfinished(seen, seen.Examiner)...)
-		r.markDown(f)
+		r.markDown(f, in.Spec)
 	}
 	if seen.Status != nil && r.Cluster.Snapshots == nil && in.Spec.Snapshots == nil {
 		r.Cluster.Advice = append(r.Cluster.Advice, plan.NoSnapshots)
@@ -119,10 +119,10 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 }
 
 // markDown goes by SSH: a host that answers there is not down, whatever a control plane has seen.
-func (r *StatusResult) markDown(f *fleet.Fleet) {
+func (r *StatusResult) markDown(f *fleet.Fleet, s *spec.Spec) {
 	r.Cluster.Down = slices.DeleteFunc(r.Cluster.Down, func(d nodeinfo.DownHost) bool { return f.Answers(d.Host) })
-	for _, h := range r.Hosts {
-		if fleet.IsSilence(f.Silent[h.Name]) {
+	for _, h := range s.Hosts {
+		if fleet.IsSilence(f.Silent[h.Name]) && (!h.Absent || view.Knows(r.Cluster, h.Name)) {
 			r.Cluster.MarkDown(h.Name, nodeinfo.Exposure{})
 		}
 	}
@@ -227,7 +227,9 @@ func (r *StatusResult) Text(w io.Writer) error {
 	if hasReport {
 		r.Cluster.PrintDown(p)
 	}
-	p.Line("%s", health.Verdict(r.problems()))
+	if isIncomplete := hasReport && r.Cluster.Incomplete; !r.Healthy || !isIncomplete {
+		p.Line("%s", health.Verdict(r.problems()))
+	}
 	p.Line("")
 	if hasReport {
 		r.Cluster.PrintDetails(p)

@@ -96,6 +96,15 @@ func (m *mishap) happen(kind string, random *rand.Rand) (well string) {
 	case "split":
 		m.RestoreByHand(first.Hostname)
 		m.majority = []string{members[0], members[2]}
+	case "two dead hosts":
+		first.Off = true
+		second.Off = true
+	case "dead endpoint":
+		for name, h := range m.Machines {
+			h.KubeVIPExits = true
+			h.Off = strings.HasPrefix(name, "lb-") || m.endpoint == byFirst && name == "cp-1"
+			h.LoadBalancer.Running = h.LoadBalancer.Running && h.Off
+		}
 	case "holders":
 		if m.Machines["lb-1"] != nil {
 			m.Machines["lb-2"].LoadBalancer.Running = false
@@ -195,6 +204,9 @@ func (m *mishap) watch(harm *string) {
 		if takes && m.harms(a) && !m.in.AllowOutage {
 			*harm = h.Hostname + ": " + command + " stops the API"
 		}
+		if m.breaksPromise(h, command) {
+			*harm = h.Hostname + ": " + command + " stops an API that was to stay available"
+		}
 		if takes && a.forever && slices.Contains(m.majority, a.host) && m.isSplit() {
 			*harm = h.Hostname + ": " + command + " gives up a member of the majority"
 		}
@@ -215,6 +227,7 @@ func (m *mishap) run(command string, lost []string) outcome {
 	m.watch(&harm)
 	m.site.file = m.file.String()
 	m.in.Lost = lost
+	worked, wasSplit := m.apiWorks(absence{}), m.isSplit()
 	var o outcome
 	switch command {
 	case "status":
@@ -237,6 +250,11 @@ func (m *mishap) run(command string, lost []string) outcome {
 	}
 	if m.Data != "the latest data" {
 		m.fail("the cluster has %q", m.Data)
+	}
+	if command == "status" {
+		m.judgeStatus(o.text)
+	} else if len(m.promised) > 0 && !wasSplit {
+		m.judgePlan(m.promised[0], worked)
 	}
 	return o
 }

@@ -121,6 +121,7 @@ func (o *observer) cluster(ctx context.Context) error {
 	}
 	if err != nil {
 		o.state.Unavailable = err
+		o.partial = status
 		return nil
 	}
 	o.state.Cluster = &view.Cluster{Via: via.Name, Status: status}

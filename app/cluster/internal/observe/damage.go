@@ -80,7 +80,7 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nod
 			facts.Damage = append(facts.Damage, d)
 		}
 	}
-	o := &observer{fleet: f, spec: s, depth: Urgent}
+	o := &observer{fleet: f, spec: s, depth: Urgent, partial: e.Report}
 	o.state = view.State{
 		Hosts: map[string]*view.HostState{}, Silent: map[string]string{}, Faults: map[string]*phases.Fault{}, Unavailable: e.Unavailable,
 	}
@@ -123,6 +123,7 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nod
 		o.etcd(ctx)
 		addWitnesses(ctx, f, s, &o.state)
 	}
+	o.judgeAPI()
 	return &o.state, e, context.Cause(ctx)
 }
 

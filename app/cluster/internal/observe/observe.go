@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -48,6 +49,8 @@ type observer struct {
 	state view.State
 	// search is nil unless the hosts also look for damage.
 	search *search
+	// partial is the status of a control plane that does not reach the API, or nil.
+	partial *health.Status
 }
 
 // State returns what the hosts report. It waits for node commands that are still running.
@@ -69,6 +72,7 @@ func (o *observer) observe(ctx context.Context) (*view.State, error) {
 		o.state.Etcd = &c.Status.Etcd // they join it, or have left it
 	}
 	addWitnesses(ctx, o.fleet, o.spec, &o.state)
+	o.judgeAPI()
 	return &o.state, cmp.Or(context.Cause(ctx), err)
 }
 

@@ -2,6 +2,7 @@ package observe
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"sync"
 
@@ -45,12 +46,32 @@ func Picture(s *spec.Spec, state *view.State) survival.Picture {
 	return verify.Picture(view.New(s, state, view.Maintain, view.Consent{}))
 }
 
+// judgeAPI notes whether the API works, if any control plane has looked.
+func (o *observer) judgeAPI() {
+	switch {
+	case o.state.Cluster != nil:
+		o.state.API = Picture(o.spec, &o.state).Now()
+	case o.partial != nil:
+		o.state.API = o.partial.Picture().Now()
+	}
+}
+
 // Picture returns what the API depends on, according to all hosts of an examination that has a status.
 func (e *Examination) Picture(ctx context.Context, f *fleet.Fleet) survival.Picture {
-	state := &view.State{Hosts: map[string]*view.HostState{}, Cluster: &view.Cluster{Via: e.Examiner, Status: e.Status}}
+	cluster := &view.Cluster{Via: e.Examiner, Status: e.Status}
+	state := &view.State{Hosts: map[string]*view.HostState{}, Silent: map[string]string{}, Cluster: cluster}
 	for name, facts := range e.Hosts {
 		state.Hosts[name] = &view.HostState{Facts: *facts}
 	}
-	addWitnesses(ctx, f, e.Spec, state)
-	return Picture(e.Spec, state)
+	for name, err := range f.Silent {
+		state.Silent[name] = err.Error()
+	}
+	running := *e.Spec
+	if entry := view.EndpointEntry(e.Status); entry != nil { // the file may have another one by now
+		endpoint := view.ServerOf(entry.URL)
+		running.Cluster.ControlPlaneEndpoint = endpoint
+		cluster.Addresses = map[string][]netip.Addr{endpoint.Host: resolve(ctx, f.Host(e.Examiner), endpoint.Host)}
+	}
+	addWitnesses(ctx, f, &running, state)
+	return Picture(&running, state)
 }

@@ -63,14 +63,16 @@ func (b *builder) noteAddressMoves() {
 		return
 	}
 	for _, k := range list {
-		switch {
-		case !k.Holds || !b.stopsServer(k.Node):
-		case k.HandoverSeconds == 0:
-			b.note("hactl cannot withdraw a route of %s, so requests to %s may fail while an API server stops", kubevip.Name, k.Address())
-		default:
-			b.note("%s moves %s to another host before the API server of its holder stops, which is now %s; "+
-				"each move interrupts the API for up to about %d s", kubevip.Name, k.Address(), phases.Foreign(k.Node), k.HandoverSeconds)
+		if !k.Holds || !b.stopsServer(k.Node) {
+			continue
 		}
+		b.ClientsMayWait = true
+		if k.HandoverSeconds == 0 {
+			b.note("hactl cannot withdraw a route of %s, so requests to %s may fail while an API server stops", kubevip.Name, k.Address())
+			continue
+		}
+		b.note("%s moves %s to another host before the API server of its holder stops, which is now %s; "+
+			"each move interrupts the API for up to about %d s", kubevip.Name, k.Address(), phases.Foreign(k.Node), k.HandoverSeconds)
 	}
 }
 
@@ -89,6 +91,7 @@ func (b *builder) stopsServer(host string) bool {
 // noteKubeVIPRestarts is for a renewal, which stops no API server.
 func (b *builder) noteKubeVIPRestarts() {
 	if k, found := b.addressHolder(); found {
+		b.ClientsMayWait = true
 		b.note("%s restarts to read its new admin.conf; each restart of its holder interrupts the API for up to about %d s",
 			kubevip.Name, k.HandoverSeconds)
 	}

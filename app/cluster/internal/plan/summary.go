@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/rollout"
 )
@@ -39,6 +40,9 @@ func (b *builder) summarize() {
 		b.summarizeStages()
 	}
 	b.Cost = b.cost()
+	if b.State.API.Need == survival.Endpoint && b.Intent != view.Destroy {
+		b.note("API servers run, but the endpoint does not lead to them now; see why: hactl cluster status")
+	}
 }
 
 // withoutStopovers makes one change of those that take the same program on the same hosts through several versions.
@@ -130,17 +134,20 @@ func (b *builder) availability() step.Availability {
 	has := func(kinds ...step.EffectKind) bool { return len(b.subjects(kinds...)) > 0 }
 	planes := b.Spec.Present(spec.ControlPlane)
 	isNew := b.Intent == view.Converge && b.State.Cluster == nil && b.Target == nil
+	works := b.State.API.Answer == survival.Yes
+	restartsOnlyPlane := len(planes) == 1 && b.Intent.Rescues() && slices.Contains(b.subjects(step.RestartsServices), planes[0].Name)
 	switch {
 	case b.Intent == view.Destroy:
 		return step.Destroyed
 	case isNew:
 		return ""
-	case b.State.Cluster == nil:
+	case b.State.API.Answer == survival.No, !works && b.State.Unavailable != nil:
 		return step.Down
 	case has(step.RecoversEtcd), step.Restores(&b.Plan), b.needsOutage():
 		return step.Interrupted
-	case b.ClientsMayWait, b.Intent == view.Relocate, b.Intent == view.Rebuild,
-		len(planes) == 1 && b.Intent.Rescues() && slices.Contains(b.subjects(step.RestartsServices), planes[0].Name):
+	case b.ClientsMayWait, restartsOnlyPlane, b.Intent == view.Relocate, b.Intent == view.Rebuild:
+		return step.MayPause
+	case !works, b.State.Cluster == nil: // too little is known for a promise
 		return step.MayPause
 	}
 	return step.Available

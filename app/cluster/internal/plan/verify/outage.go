@@ -85,6 +85,7 @@ func (f *forecast) checkOutage(s step.Step) *Violation {
 		f.plan.ClientsMayWait = true
 		f.note("only %s serves the endpoint, so clients have to wait if its API server restarts", s.Host)
 	case v.Need == survival.Serving && !s.Has(step.Reboots) && f.Intent.Rescues(): // a repair goes on with the other servers
+		f.plan.ClientsMayWait = true
 	case !f.refuses(v):
 		f.warnOfEndpoint()
 	case v.Need == survival.Endpoint:

@@ -16,7 +16,11 @@ import (
 // Picture returns what the API depends on before any step, according to all hosts that have answered.
 func Picture(v *view.View) survival.Picture {
 	f := newForecast(&checker{View: v})
-	return f.picture(f.endpoint)
+	p := f.picture(f.endpoint)
+	if c := v.Observed.Cluster; c != nil {
+		p.Probe = c.Status.Picture().Probe
+	}
+	return p
 }
 
 // picture returns what the clients of a route depend on after the steps so far.
@@ -44,7 +48,10 @@ func (f *forecast) address(target config.HostPort) survival.Address {
 	case isFloating && !f.everBalanced[target]:
 		a.Holders = slices.Clone(floating.holders)
 	case !f.everBalanced[target] || ip.IsLoopback():
-		a.Holders = []survival.Holder{{State: survival.Up}}
+		a.Holders = f.stoppedBalancers(ip)
+		if len(a.Holders) == 0 { // a load balancer of the user's
+			a.Holders = []survival.Holder{{State: survival.Up}}
+		}
 	default:
 		for _, name := range slices.Sorted(maps.Keys(f.balancers)) {
 			if lb := f.balancers[name]; slices.Contains(lb.fronts, target) {
@@ -53,6 +60,22 @@ func (f *forecast) address(target config.HostPort) survival.Address {
 		}
 	}
 	return a
+}
+
+// stoppedBalancers returns the load balancer hosts that should serve an address which none serves, unless the endpoint
+// answers all the same.
+func (f *forecast) stoppedBalancers(address netip.Addr) (list []survival.Holder) {
+	if c := f.Observed.Cluster; c == nil || view.DeadEndpoint(c.Status) == nil || !address.IsValid() {
+		return nil
+	}
+	for _, h := range f.Spec.Present(spec.LoadBalancer) {
+		facts := f.Observed.Hosts[h.Name]
+		hasStopped := f.Silent(h) || facts != nil && facts.LoadBalancer.Installed && !facts.LoadBalancer.Running
+		if hasStopped && (address == h.Address || address == f.Spec.VirtualIP()) {
+			list = append(list, survival.Holder{Host: h.Name, State: survival.Down})
+		}
+	}
+	return list
 }
 
 // serversAt returns the hosts of the API servers at these addresses; never nil, which would mean all.

@@ -204,3 +204,20 @@ func TestStepWithoutEffectsIsRefused(t *testing.T) {
 		t.Errorf("got %q", describe(found))
 	}
 }
+
+// A rescue may act on a guess only if there is no API left to lose.
+func TestARescueHeedsAnUnknownQuorumWhileTheAPIWorks(t *testing.T) {
+	for _, apiWorks := range []bool{true, false} {
+		v := healthy(t)
+		v.Intent = view.Rescue
+		v.State.Etcd = &v.State.Cluster.Status.Etcd
+		v.State.Etcd.Error = "no answer within 2s"
+		if !apiWorks {
+			v.State.Cluster = nil
+		}
+		found := verify.Check(v, planOf(v, []step.Step{on("cp-2", step.PausesMember)}))
+		if refused := len(found) > 0; refused != apiWorks {
+			t.Errorf("the API works: %t; refusals: %q", apiWorks, describe(found))
+		}
+	}
+}

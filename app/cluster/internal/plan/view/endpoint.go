@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
@@ -15,7 +16,7 @@ import (
 const (
 	deadEndpoint = "the endpoint does not work"
 	// LostEndpointFix is the fix for an endpoint that nothing serves any more.
-	LostEndpointFix = "follow these steps: hactl help cluster.md the-endpoint-is-lost"
+	LostEndpointFix = survival.LostEndpointFix
 )
 
 // ServerOf returns the host and the port of an API server's URL, zero if it has none.

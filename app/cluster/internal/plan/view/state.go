@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/health"
@@ -28,6 +29,8 @@ type State struct {
 	// Cluster is nil if no API server answers; Unavailable then says why.
 	Cluster     *Cluster
 	Unavailable error
+	// API says whether clients of the endpoint can use the API. It also holds for a plan that does without Cluster.
+	API survival.Verdict
 	// Etcd is what the hosts with the role etcd say about themselves, or nil.
 	Etcd *health.Etcd
 	// Witnesses are the reports on etcd of the hosts whose members the first report leaves in doubt, by host.
