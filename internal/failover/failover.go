@@ -129,7 +129,9 @@ func Strip(c *config.Cluster) {
 
 // hasBothFlags reports whether a configuration may have hactl's values, as a copy of a cluster's does. hactl leaves a
 // cluster with both flags, so one that stands alone is the user's, whatever its value.
-func hasBothFlags(c *config.Cluster) bool { return hasArg(c, gracePeriodFlag) && hasArg(c, monitorPeriodFlag) }
+func hasBothFlags(c *config.Cluster) bool {
+	return hasArg(c, gracePeriodFlag) && hasArg(c, monitorPeriodFlag)
+}
 
 // removeOwnArgs takes hactl's values out of a configuration, which may share its slices.
 func removeOwnArgs(c *config.Cluster) {
