@@ -6,7 +6,6 @@ import (
 	"errors"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/health"
@@ -76,15 +74,7 @@ func (l *hostLoss) findSilent(ctx context.Context, dial contact.Dial, nodes []he
 }
 
 func (l *hostLoss) addTo(s *health.Status) {
-	s.NodeDNS = l.dns
-	if l.dns != nil && len(l.dns.Differences) > 0 {
-		f := phases.Finding{What: "the DNS pods of the nodes are not as failover asks for", Why: strings.Join(l.dns.Differences, "\n")}
-		s.Findings = append(s.Findings, f.With(nodeinfo.AnyControlPlane.Run("", "hactl init phase addon "+failover.DNSPhase).OrFromFile("hactl cluster apply")))
-		s.Healthy = false
-	}
-	if l.dns != nil && l.dns.LeftOut != "" {
-		s.Advice = append(s.Advice, failover.NoDNS(l.dns.LeftOut))
-	}
+	addNodeDNS(s, l.dns)
 	if c := cmp.Or(l.cluster, &config.Cluster{}); failover.LevelOf(c) == failover.Kubelets {
 		s.Advice = append(s.Advice, "a change of failover is only half done; to finish it, apply the configuration again")
 	}

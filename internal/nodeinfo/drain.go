@@ -76,6 +76,8 @@ type Workload struct {
 	Budget string `json:"budget,omitempty"`
 	// BudgetManager names the controller that manages one of its disruption budgets, closed or not.
 	BudgetManager string `json:"budgetManager,omitempty"`
+	// DNSCollision is a budget or an anti-affinity of its pods that does not work with the DNS pods of the nodes.
+	DNSCollision DNSCollision `json:"dnsCollision,omitzero"`
 	// Spread says that the scheduler counts Nodes to place its pods, also those that are cordoned.
 	Spread bool `json:"spread,omitempty"`
 	// UID and Generation are those of the controller.

@@ -9,6 +9,8 @@ type NodeDNS struct {
 	LeftOut string `json:"leftOut,omitempty"`
 	// Differences are what their phase would change, as after an upgrade by kubeadm.
 	Differences []string `json:"differences,omitempty"`
+	// Collisions are the rules that do not work with the pods. Unless Installed, they are why the cluster gets none.
+	Collisions []DNSCollision `json:"collisions,omitempty"`
 }
 
 // HostLoss is what the sudden loss of one host would cost.

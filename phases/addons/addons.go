@@ -59,6 +59,7 @@ type Task struct {
 	corefileEdited bool // as coreDNS last found it
 	corefileTold   bool // once is enough
 	nodeDNSTold    bool
+	nodeDNSWritten bool // until the next observation
 	asFound        bool // renders the defaults of the kubeadm that made the addons
 }
 

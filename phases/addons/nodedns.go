@@ -3,10 +3,12 @@ package addons
 import (
 	"cmp"
 	"context"
-	"maps"
+	"encoding/json"
+	"fmt"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -14,48 +16,72 @@ import (
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/nodedns"
 	"github.com/hactl/hactl/phases/port/kube"
 )
 
 const (
 	dnsService = "kube-dns"
-	// nodeDNSLabel tells the pods of the DaemonSet from those of the Deployment. The Service selects both.
-	nodeDNSLabel = "hactl.io/node-dns"
-	preferOwn    = corev1.ServiceTrafficDistributionPreferSameNode
+	theSet     = "the DaemonSet " + failover.DNSName
+	preferOwn  = corev1.ServiceTrafficDistributionPreferSameNode
 )
 
 // nodeDNSPhase gives each node a pod like those of CoreDNS's Deployment, or takes these pods away.
 func nodeDNSPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: failover.DNSPhase, Title: "with failover: fast, run a DNS pod on each node", Flags: []string{"kubeconfig"}, Version: true,
-		Writes: []string{"DaemonSet kube-system/" + failover.DNSName, "Service kube-system/" + dnsService + ": trafficDistribution"},
-		Skip:   func(*Task) string { return "" }, // a cluster without the setting may still have the pods
-		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
-			n, err := t.readNodeDNS(ctx)
-			switch {
-			case err != nil:
-				return phases.Missing, err
-			case n.isWanted():
-				same, err := kube.MatchAll(ctx, t.API, t.Limit, n.daemonSet())
-				return phases.DoneIf(same && !n.lacksPreference(), err)
-			}
-			if n.leftOut != "" && !t.nodeDNSTold {
-				t.nodeDNSTold = true
-				phases.Warn(ctx, failover.NoDNS(n.leftOut))
-			}
-			return phases.DoneIf(!n.isSuperfluous(), nil)
-		},
+		Writes:  []string{"DaemonSet kube-system/" + failover.DNSName, "Service kube-system/" + dnsService + ": trafficDistribution"},
+		Skip:    func(*Task) string { return "" }, // a cluster without the setting may still have the pods
+		Observe: observeNodeDNS,
 		Apply: func(ctx context.Context, t *Task) error {
 			return kube.Retry(ctx, t.API, t.Limit, "the DNS pods of the nodes", t.writeNodeDNS)
 		},
 	}
 }
 
+func observeNodeDNS(ctx context.Context, t *Task) (phases.State, error) {
+	n, err := t.readNodeDNS(ctx)
+	if err != nil {
+		return phases.Missing, err
+	}
+	wasWritten := t.nodeDNSWritten
+	t.nodeDNSWritten = false
+	if !t.nodeDNSTold {
+		t.nodeDNSTold = n.warn(ctx)
+	}
+	if !n.isWanted() {
+		return phases.DoneIf(!n.isSuperfluous(), nil)
+	}
+	follows := n.difference() == ""
+	if !follows && wasWritten && n.set != nil { // no upgrade must fail for that
+		phases.Warn(ctx, "something, such as an admission webhook, changes "+theSet+"; to leave it alone: hactl diff --adopt '"+kube.Title(n.set)+"'")
+		follows = true
+	}
+	return phases.DoneIf(follows && !n.lacksPreference(), nil)
+}
+
+// warn reports whether it had anything to say.
+func (n *nodeDNS) warn(ctx context.Context) bool {
+	for _, c := range n.collisions {
+		what := c.String()
+		if n.set == nil {
+			what = failover.NoDNS(what)
+		}
+		phases.Warn(ctx, what+"; "+c.Fix().String())
+	}
+	if n.leftOut != "" && len(n.collisions) == 0 {
+		phases.Warn(ctx, failover.NoDNS(n.leftOut))
+	}
+	return n.leftOut != "" || len(n.collisions) > 0
+}
+
 // nodeDNS is what a cluster has for the DNS pods of its nodes. An object that it lacks is nil.
 type nodeDNS struct {
 	fast bool
 	// leftOut says why a cluster with fast failover gets none.
-	leftOut    string
+	leftOut string
+	// collisions keep the DaemonSet from being created. One that exists stays.
+	collisions []nodeinfo.DNSCollision
 	deployment *appsv1.Deployment
 	set        *appsv1.DaemonSet
 	service    *corev1.Service
@@ -96,7 +122,26 @@ func (t *Task) readNodeDNS(ctx context.Context) (*nodeDNS, error) {
 		return n, err
 	}
 	n.leftOut = cmp.Or(n.otherOwner(t.Cluster), failover.WhyNoDNS(t.Cluster, len(nodes.Items)))
-	return n, nil
+	if n.leftOut != "" {
+		return n, nil
+	}
+	return n, n.findCollisions(ctx, api)
+}
+
+func (n *nodeDNS) findCollisions(ctx context.Context, api kube.API) error {
+	var budgets policyv1.PodDisruptionBudgetList
+	data, err := api.Raw(ctx, "/apis/policy/v1/namespaces/kube-system/poddisruptionbudgets")
+	if err == nil {
+		err = json.Unmarshal(data, &budgets)
+	}
+	if err != nil && !apierrors.IsNotFound(err) { // the dry run of init has no API yet
+		return fmt.Errorf("read the disruption budgets of kube-system: %w", err)
+	}
+	n.collisions = nodedns.Like(&n.deployment.Spec.Template).Collisions(n.deployment, budgets.Items)
+	if len(n.collisions) > 0 && n.set == nil {
+		n.leftOut = n.collisions[0].String()
+	}
+	return nil
 }
 
 // otherOwner says who else looks after the cluster's DNS, "" if nobody does.
@@ -124,22 +169,31 @@ func (n *nodeDNS) lacksPreference() bool {
 	return n.service.Spec.TrafficDistribution == nil && !n.isAdopted(n.service)
 }
 
-// daemonSet returns the wanted one. It follows the Deployment that runs, with the user's patches and edits.
-func (n *nodeDNS) daemonSet() *appsv1.DaemonSet {
-	pod := n.deployment.Spec.Template.DeepCopy()
-	delete(pod.Annotations, restartedAt)
-	metav1.SetMetaDataLabel(&pod.ObjectMeta, nodeDNSLabel, "true")
-	pod.Spec.Affinity = nil
-	pod.Spec.TopologySpreadConstraints = nil
-	pod.Spec.NodeSelector = map[string]string{corev1.LabelOSStable: "linux"}
-	pod.Spec.Tolerations = []corev1.Toleration{{Operator: corev1.TolerationOpExists}}
-	pod.Spec.PriorityClassName = "system-node-critical"
-	own := map[string]string{nodeDNSLabel: "true"}
-	return &appsv1.DaemonSet{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "apps/v1", Kind: "DaemonSet"},
-		ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: failover.DNSName, Labels: maps.Clone(own)},
-		Spec:       appsv1.DaemonSetSpec{Selector: &metav1.LabelSelector{MatchLabels: own}, Template: *pod},
+// difference says how the wanted DaemonSet differs from the cluster's, "" if it does not or is the user's.
+func (n *nodeDNS) difference() string {
+	want := n.daemonSet()
+	switch {
+	case n.isAdopted(want):
+		return ""
+	case n.set == nil:
+		return "is missing"
 	}
+	if part := templateDifference(&n.set.Spec.Template, &want.Spec.Template); part != "" {
+		return "does not follow the Deployment " + CoreDNS + ": it has " + part
+	}
+	return ""
+}
+
+// writeDaemonSet replaces the whole template, because a Put would keep what others have added to it.
+func (t *Task) writeDaemonSet(ctx context.Context, n *nodeDNS) error {
+	if n.difference() == "" {
+		return nil
+	}
+	if n.set == nil {
+		return t.API.Put(ctx, n.daemonSet())
+	}
+	n.set.Spec.Template = n.daemonSet().Spec.Template
+	return t.API.Update(ctx, n.set)
 }
 
 // writeNodeDNS updates the Service instead of putting it, so that the phase of CoreDNS does not take the field for its own.
@@ -149,8 +203,12 @@ func (t *Task) writeNodeDNS(ctx context.Context) error {
 	case err != nil:
 		return err
 	case n.isWanted():
-		if err := kube.PutAll(ctx, t.API, t.Limit, n.daemonSet()); err != nil || !n.lacksPreference() {
+		if err := t.writeDaemonSet(ctx, n); err != nil {
 			return err
+		}
+		t.nodeDNSWritten = true
+		if !n.lacksPreference() {
+			return nil
 		}
 		n.service.Spec.TrafficDistribution = new(preferOwn)
 		return t.API.Update(ctx, n.service)
@@ -176,27 +234,16 @@ func NodeDNSState(ctx context.Context, t *Task) (*nodeinfo.NodeDNS, error) {
 	if err != nil || !n.fast && n.set == nil {
 		return nil, err
 	}
-	state := &nodeinfo.NodeDNS{LeftOut: n.leftOut, Installed: n.set != nil, Preferred: n.prefersOwn()}
-	const theSet = "the DaemonSet " + failover.DNSName
+	state := &nodeinfo.NodeDNS{LeftOut: n.leftOut, Installed: n.set != nil, Preferred: n.prefersOwn(), Collisions: n.collisions}
 	differs := func(what string) { state.Differences = append(state.Differences, what) }
 	switch {
 	case n.isSuperfluous():
 		differs(theSet + " is no longer wanted")
-	case !n.isWanted(), n.isAdopted(n.daemonSet()):
-	case n.set == nil:
-		differs(theSet + " is missing")
-	case imagesOf(&n.set.Spec.Template) != imagesOf(&n.deployment.Spec.Template):
-		differs(theSet + " has another image than the Deployment " + CoreDNS)
+	case n.isWanted() && n.difference() != "":
+		differs(theSet + " " + n.difference())
 	}
 	if n.isWanted() && n.lacksPreference() {
 		differs("the Service " + dnsService + " does not prefer the DNS pod on a client's own node")
 	}
 	return state, nil
-}
-
-func imagesOf(pod *corev1.PodTemplateSpec) (images string) {
-	for _, c := range pod.Spec.Containers {
-		images += c.Image + " "
-	}
-	return images
 }

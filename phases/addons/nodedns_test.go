@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 )
 
@@ -80,4 +81,15 @@ func TestNodeDNSIsLeftOut(t *testing.T) {
 			t.Errorf("want no DaemonSet and %q, got %q", reason, warnings)
 		}
 	}
+}
+
+// runNodeDNS runs that phase alone, and returns its warnings.
+func runNodeDNS(t *testing.T, task *Task) (warnings []string) {
+	t.Helper()
+	noError(t, phases.Run(t.Context(), []phases.Phase[Task]{nodeDNSPhase()}, task, phases.Options{Notify: func(e phases.Event) {
+		if e.Kind == phases.Warning {
+			warnings = append(warnings, e.Reason)
+		}
+	}}))
+	return warnings
 }

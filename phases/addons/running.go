@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/nodedns"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -133,7 +134,7 @@ func (w *workload) describes(pod *corev1.Pod) bool {
 			return false
 		}
 	}
-	isOwn := pod.Labels[nodeDNSLabel] == w.template.Labels[nodeDNSLabel]
+	isOwn := pod.Labels[nodedns.Label] == w.template.Labels[nodedns.Label]
 	return isOwn && pod.DeletionTimestamp == nil && pod.Annotations[restartedAt] == w.template.Annotations[restartedAt]
 }
 

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/internal/nodedns"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -94,7 +95,7 @@ func (s *Spread) crowded(ctx context.Context) ([]corev1.Pod, error) {
 	}
 	var list []corev1.Pod
 	for _, p := range pods.Items {
-		if p.DeletionTimestamp == nil && p.Labels[nodeDNSLabel] == "" {
+		if p.DeletionTimestamp == nil && p.Labels[nodedns.Label] == "" {
 			list = append(list, p)
 		}
 	}

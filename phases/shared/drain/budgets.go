@@ -104,6 +104,9 @@ func (s *surveyor) noteBudgets(ctx context.Context, f *finding, p *corev1.Pod) (
 	own, w := all.of(p), f.subjects[p.UID]
 	f.budgets[p.UID] = len(own)
 	w.BudgetManager = cmp.Or(w.BudgetManager, own.manager())
+	if !collides(*w) {
+		w.DNSCollision = dnsCollision(ctx, s.api, *w, p, own)
+	}
 	if own.closed() && p.Status.Phase != corev1.PodPending { // which no budget protects
 		w.Budget = cmp.Or(w.Budget, own.names())
 	}
@@ -134,7 +137,10 @@ func (e *eviction) explainRefusals(ctx context.Context) (status string, fixes []
 		own := all.of(p.Pod)
 		status = name(p.Pod) + ": " + p.why
 		look := "kubectl describe pdb -n " + phases.Foreign(p.Namespace)
+		collision := dnsCollision(ctx, e.API, nodeinfo.Workload{}, p.Pod, own)
 		switch manager := own.manager(); {
+		case collision.Command != "":
+			return name(p.Pod) + ": " + collision.String(), []nodeinfo.Action{collision.Fix()}
 		case manager != "":
 			status += "; the budget " + phases.Foreign(own.names()) + " is managed by " + manager
 			fixes = []nodeinfo.Action{nodeinfo.AnyControlPlane.Run("see in the status and the log of that controller what it waits for; for its budgets", look)}

@@ -39,13 +39,15 @@ func (s *surveyor) readSubjects(ctx context.Context, f *finding) error {
 		g.Kind, g.Name = subject.Kind, subject.Name
 		g.Allows, g.Mistake = subject.Allows, subject.Mistake
 		g.Budget, g.BudgetManager = subject.Budget, subject.BudgetManager
+		g.DNSCollision = subject.DNSCollision
 		if f.keeps(g.pods[0]) {
 			g.Obstacle, g.Detail = nodeinfo.Stays, "it is left in place"
 		}
 	}
 	for _, title := range slices.Sorted(maps.Keys(byTitle)) {
 		w := byTitle[title]
-		if w.Allows != "" || w.Mistake != "" || w.Budget != "" {
+		hasException := w.Allows != "" || w.Mistake != ""
+		if hasException || w.Budget != "" || collides(*w) {
 			f.Others = append(f.Others, *w)
 		}
 	}

@@ -54,6 +54,9 @@ func Refusal(d nodeinfo.Drain, c Consent) *phases.Fault {
 	}
 	for _, w := range blocking[:min(len(blocking), named)] {
 		why = append(why, errors.New(phases.Foreign(w.Title())+": "+w.Detail))
+		if collides(w) {
+			fixes = append(fixes, w.DNSCollision.Fix().Under(w.DNSCollision.What))
+		}
 		if fix := remedy(w); !slices.Contains(fixes, fix) {
 			fixes = append(fixes, fix)
 		}
@@ -133,6 +136,8 @@ func budgetOf(d nodeinfo.Drain, w nodeinfo.Workload) string {
 	case ignored && managed:
 		return fmt.Sprintf("has a disruption budget that %s manages; with %s, its pods are deleted without waiting for that controller, "+
 			"which can lose data", w.BudgetManager, nodeinfo.IgnoreBudget)
+	case collides(w) && !ignored:
+		return "cannot move, because " + w.DNSCollision.String() + "; " + w.DNSCollision.Fix().String()
 	case ignored, w.Budget == "":
 		return ""
 	case managed:

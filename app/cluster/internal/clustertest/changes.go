@@ -47,7 +47,7 @@ var changes = commands{
 	"endpoint set":            (*process).setEndpoint,
 	"node refresh":            (*process).refresh,
 	"upgrade":                 (*process).upgrade,
-	"init phase addon":        always(func(*process) {}),
+	"init phase addon":        always((*process).installAddon),
 	"upgrade etcd":            (*process).restart,
 	"encryption":              (*process).changeEncryption,
 	"certs rotate-ca":         (*process).rotateCA,

@@ -178,6 +178,7 @@ func (p *process) status() error {
 		r.Nodes, p.code = health.Nodes{Error: "the API does not answer"}, 1
 	}
 	status := health.Status{Report: r, Healthy: p.code == 0, Rotation: p.Rotation(), Awaited: p.awaited()}
+	status.NodeDNS = p.NodeDNS
 	p.addKubeVIPStatus(&status)
 	if p.serves(p.m) && (!p.has("--skip-diff") || p.has("--diagnose-objects")) {
 		status.Explain(p.Damage, "hactl node repair")

@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
@@ -115,6 +116,12 @@ func (p *process) installFlannel() {
 	p.objects[flannel], p.Flannel = true, cmp.Or(strings.Join(p.values("--flannel-version"), ""), "v0.28.11")
 }
 
+func (p *process) installAddon() {
+	if p.has(failover.DNSPhase) && p.NodeDNS != nil {
+		p.NodeDNS.Differences = nil
+	}
+}
+
 func (p *process) update() error {
 	m := p.m
 	if delete(m.Disk, nodeinfo.UpdateFile); p.has("--rollback") {
@@ -127,6 +134,7 @@ func (p *process) update() error {
 	if err != nil {
 		return err
 	}
+	p.UnguardedFlannel = p.UnguardedFlannel && versions[nodeinfo.Flannel] == ""
 	if p.Flannel = cmp.Or(versions[nodeinfo.Flannel], p.Flannel); len(versions.OfHosts()) == 0 {
 		return nil
 	}

@@ -39,6 +39,10 @@ type World struct {
 
 	// Flannel is the version of hactl's own pod network.
 	Flannel string
+	// UnguardedFlannel says that it is from a release that left its port open.
+	UnguardedFlannel bool
+	// NodeDNS is what status says of the DNS pods of the nodes. Their phase ends the differences.
+	NodeDNS *nodeinfo.NodeDNS
 	// Releases have the labels of each latest revision, by NAMESPACE/NAME.
 	Releases map[string]map[string]string
 	// Deployed has what is in effect of each, and Objects those of manifests, by "KIND NAMESPACE/NAME".

@@ -177,6 +177,7 @@ func (b *builder) rollOut(from, to *config.Cluster) bool {
 		refresh = func(h spec.Host) step.Step { return sparingControlPlane(b.refresh(h)) }
 	}
 	first := task(b.lead, "the file changes "+report.Names(settings, report.Most), apply.Reading(b.documents(failover.Request(from, to))).Changing(changesOfSettings(changes)...))
+	first.Steps[0] = first.Steps[0].Changing(b.changesOfNodeDNS(from, to)...)
 	others := tasks(b.followers(spec.ControlPlane, spec.Worker), hasOldConfig, func(h spec.Host) []step.Step { return []step.Step{refresh(h)} })
 	// The previous configuration of an unfinished rollout may be the one that does not work.
 	if !slices.ContainsFunc(settings, isOneWay) && !b.continuesRollout() {

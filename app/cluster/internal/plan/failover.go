@@ -1,14 +1,10 @@
 package plan
 
 import (
-	"cmp"
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/failover"
-	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -30,32 +26,5 @@ func (b *builder) holdFailover(from, to *config.Cluster) {
 		failover.Hold(to)
 		b.skip("the change of failover stops halfway", "the kubelets and the grace period change in turn, and this run does not reach "+
 			report.Names(behind, report.Most), "on each of them: hactl node refresh", "then apply the file again")
-	}
-}
-
-// restoreNodeDNS adds the stage for the DNS pods of the nodes, if these are not as fast failover asks for, or
-// if the nodes that come and go change that.
-func (b *builder) restoreNodeDNS() {
-	cluster := cmp.Or(b.Now().Config, &b.Spec.Cluster)
-	nodes := len(b.joined(spec.ControlPlane, spec.Worker))
-	for name := range b.Nodes {
-		if !b.members[name] && !b.hostNamed(name).Absent {
-			nodes++
-		}
-	}
-	leftOut := failover.WhyNoDNS(cluster, nodes)
-	var reason string
-	switch dns := b.Now().Status.NodeDNS; {
-	case dns != nil && len(dns.Differences) > 0:
-		reason = phases.Foreign(dns.Differences[0])
-	case cluster.Failover == config.FailoverFast && leftOut != failover.WhyNoDNS(cluster, len(b.Nodes)):
-		reason = cmp.Or(leftOut, "the cluster is small enough for them again")
-	}
-	if cluster.Failover == config.FailoverFast && leftOut != "" {
-		b.note("%s", failover.NoDNS(leftOut))
-	}
-	if reason != "" && !b.refused() {
-		restore := hactl(b.lead, "init", "phase", "addon", failover.DNSPhase).does(step.AffectsPods)
-		b.add(step.Stage{Name: "DNS pods of the nodes", Summary: "DNS pods of the nodes", Pace: step.Serial}, task(b.lead, reason, restore))
 	}
 }

@@ -1,0 +1,36 @@
+package status
+
+import (
+	"strings"
+
+	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+)
+
+// addNodeDNS reports on the DNS pods of the nodes. A collision needs attention only where they exist.
+func addNodeDNS(s *health.Status, dns *nodeinfo.NodeDNS) {
+	s.NodeDNS = dns
+	if dns == nil {
+		return
+	}
+	add := func(f phases.Finding) {
+		s.Findings = append(s.Findings, f)
+		s.Healthy = false
+	}
+	if len(dns.Differences) > 0 {
+		f := phases.Finding{What: "the DNS pods of the nodes are not as failover asks for", Why: strings.Join(dns.Differences, "\n")}
+		add(f.With(nodeinfo.AnyControlPlane.Run("", "hactl init phase addon "+failover.DNSPhase).OrFromFile("hactl cluster apply")))
+	}
+	for _, c := range dns.Collisions {
+		if dns.Installed {
+			add(phases.Finding{What: c.What, Why: c.Effect}.With(c.Fix()))
+		} else {
+			s.Advise(c.Fix().Under(failover.NoDNS(c.String())))
+		}
+	}
+	if dns.LeftOut != "" && len(dns.Collisions) == 0 {
+		s.Advice = append(s.Advice, failover.NoDNS(dns.LeftOut))
+	}
+}

@@ -1,0 +1,40 @@
+package drain
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/internal/nodedns"
+	"github.com/hactl/hactl/phases/port/kube"
+)
+
+// dnsCollision returns the first budget or anti-affinity of a workload's pod that collides with the DNS pods of
+// the nodes. It returns the zero value if none does, or if their DaemonSet cannot be read.
+func dnsCollision(ctx context.Context, api kube.API, w nodeinfo.Workload, p *corev1.Pod, own budgets) nodeinfo.DNSCollision {
+	hasRules := len(own) > 0 || p.Spec.Affinity != nil
+	if p.Namespace != metav1.NamespaceSystem || !hasRules {
+		return nodeinfo.DNSCollision{}
+	}
+	set, err := get[appsObject](ctx, api, below("/apis/apps/v1/namespaces", p.Namespace, "daemonsets", failover.DNSName), nil)
+	if err != nil {
+		return nodeinfo.DNSCollision{}
+	}
+	pods := nodedns.Pods(set.Spec.Template.Labels)
+	var found []nodeinfo.DNSCollision
+	for _, b := range own {
+		found = append(found, pods.WithBudget(b)...)
+	}
+	if w.Kind == "Deployment" {
+		found = append(found, pods.WithAffinity(w.Name, p)...)
+	}
+	if len(found) == 0 {
+		return nodeinfo.DNSCollision{}
+	}
+	return found[0]
+}
+
+func collides(w nodeinfo.Workload) bool { return w.DNSCollision != nodeinfo.DNSCollision{} }
