@@ -32,7 +32,9 @@ func (s *starter) agentCauses(ctx context.Context) (causes []Cause) {
 	if s.API.List(ctx, &sets, "", "") != nil {
 		return nil
 	}
-	for _, p := range unreadyAgents(ctx, s.API, sets.Items) {
+	unready := unreadyAgents(ctx, s.API, sets.Items)
+	causes = findMissingRanges(ctx, s.API, unready).causes()
+	for _, p := range unready {
 		if !s.cluster.isOff(p.Spec.NodeName) { // that explains the pod, and hides its log
 			causes = append(causes, agentCause(p).asSymptom())
 		}

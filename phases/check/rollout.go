@@ -148,6 +148,12 @@ func (t *Task) rolloutFault(ctx context.Context, r rollout, timeout error) error
 		fault.Why = errors.New(r.pending)
 	}
 	stuck := slices.DeleteFunc(unreadyAgents(ctx, t.API, r.sets), func(p corev1.Pod) bool { return slices.Contains(r.down, p.Spec.NodeName) })
+	if ranges := findMissingRanges(ctx, t.API, stuck); len(ranges.pods) > 0 { // more time would not help
+		cause := ranges.finding()
+		fault.Why = fmt.Errorf("%w\n%s\n%s", fault.Why, cause.What, cause.Why)
+		fault.Fixes, fault.Actions = nodeinfo.Split(ranges.fix())
+		return fault
+	}
 	if len(stuck) == 0 {
 		fault.Fixes, fault.Actions = nodeinfo.Split(
 			nodeinfo.AnyControlPlane.Look("see the log of the network's operator, and", "kubectl events --all-namespaces --types Warning"))

@@ -116,6 +116,12 @@ func FailingPods(ctx context.Context, api kube.API, now time.Time) []phases.Find
 	_ = api.List(ctx, &dns, metav1.NamespaceSystem, dnsSelector)
 	var findings []phases.Finding
 	agents := unreadyAgents(ctx, api, sets.Items)
+	// A new Node gets its range within seconds.
+	settled := slices.DeleteFunc(slices.Clone(agents), func(p corev1.Pod) bool { return now.Sub(p.CreationTimestamp.Time) < lasting })
+	if ranges := findMissingRanges(ctx, api, settled); len(ranges.pods) > 0 {
+		findings = append(findings, ranges.finding())
+		agents = slices.DeleteFunc(agents, ranges.explains)
+	}
 	failing := slices.DeleteFunc(slices.Concat(agents, dns.Items), func(p corev1.Pod) bool {
 		return p.DeletionTimestamp != nil || failure(p) == ""
 	})

@@ -40,6 +40,9 @@ func (t *Task) pending(ctx context.Context) string {
 		return phases.Foreign(err.Error())
 	}
 	if why := t.unready(ctx, objectName, node.Name); why != "" {
+		if node.Spec.PodCIDR == "" {
+			why += "; it needs a pod range, and the Node has none"
+		}
 		return "flannel: " + why
 	}
 	if !kube.NodeReady(*node) {
