@@ -52,6 +52,8 @@ func newNodeUpdate(h *cli.Program) *cobra.Command {
 
 			On a control plane, flannel=VERSION updates the whole cluster: one node first,
 			then the others. If a pod of it fails, the previous version comes back.
+			With its present version, flannel only gets the rule that closes its port on
+			public addresses, if it lacks that.
 		`),
 		Example: cli.Examples(`
 			hactl node update containerd=v2.4.3 runc=v1.5.2

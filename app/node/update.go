@@ -40,6 +40,10 @@ type UpdateResult struct {
 func (r *UpdateResult) Text(w io.Writer) error {
 	p := report.To(w)
 	for _, u := range r.Updated {
+		if u.Name == nodeinfo.Flannel && u.From == u.To {
+			p.Line("flannel %s has restarted on all ready nodes.", u.To)
+			continue
+		}
 		p.Line("%s went from %s to %s.", u.Name, cmp.Or(u.From, "an unknown version"), u.To)
 	}
 	if len(r.Updated) == 0 && r.RolledBack {

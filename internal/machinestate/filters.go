@@ -5,9 +5,11 @@ import (
 	"errors"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/hactl/hactl/internal/secret"
+	"github.com/hactl/hactl/internal/vxlanguard"
 )
 
 var (
@@ -36,6 +38,7 @@ func (r reader) tables(tool Area) func(context.Context) Things {
 			case len(words) < 2:
 			case words[0][0] == ':' && words[1] != "-" && words[1] != "ACCEPT":
 				things[string(tool)+" -t "+table+" -P "+words[0][1:]+" "+words[1]] = ""
+			case slices.Contains(words, vxlanguard.Chain): // repair examines it by itself
 			case words[0] == "-A" && !passingChain.MatchString(words[1]) && !strings.HasPrefix(after(words, "-j"), "CNI-"):
 				things[secret.Hide(string(tool)+" -t "+table+" "+strings.Join(words, " "))] = ""
 			}

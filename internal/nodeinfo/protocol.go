@@ -16,6 +16,8 @@ const (
 const (
 	// WarnEvenMembers means that etcd has an even number of voting members.
 	WarnEvenMembers = "even-members"
+	// WarnPublicFlannel means that flannel uses a public address, so that its port stays open there.
+	WarnPublicFlannel = "public-flannel"
 	// WarnStillAlive means that a node was removed although it seems to run.
 	WarnStillAlive = "still-alive"
 	// WarnMemberStays means that a reset has left the node's member in etcd.

@@ -181,6 +181,7 @@ func products() []Item {
 		file(TakeDown, "kine's settings, with the password of its database", kineSettings),
 		file(MoveAside, "the cluster's data", config.DefaultEtcdDir, "/var/lib/kine"),
 		file(TakeDown, "the configuration of flannel", "/etc/cni/net.d/10-hactl-flannel.conflist"),
+		file(TakeDown, "whether flannel closes its port on public addresses; a reset removes that rule too", "/etc/cni/net.d/10-hactl-flannel.conflist.guard"),
 		file(TakeDown, "load balancers", "/etc/haproxy/haproxy.cfg", "/etc/keepalived/keepalived.conf", "/etc/nginx/nginx.conf"),
 		file(Keep, "etcd as a service, or as a static pod without a cluster", units+"/hactl-etcd.service", units+"/kubelet.service.d/20-hactl-etcd.conf"),
 		file(TakeDown, "hactl's services and timers, and the copy of hactl that they run", units+"/hactl-*", "/opt/hactl-services"),

@@ -30,8 +30,12 @@ var (
 	daemonSetYAML []byte
 	//go:embed flannel/policy.yaml
 	policyYAML []byte
+	//go:embed flannel/guard.sh
+	guardScript string
 	//go:embed flannel/start.sh
-	startScript string
+	mainScript string
+	// startScript is start.sh in the ConfigMap.
+	startScript = guardScript + mainScript
 )
 
 // Image returns the image of flannel. A cluster with its own repository has it there.

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/kmod"
 	"github.com/hactl/hactl/phases/port/cri"
@@ -90,7 +91,11 @@ func apply(ctx context.Context, t *Task) error {
 	if err := kube.PutAll(ctx, t.API, t.Config.Timeouts.KubernetesAPI, list...); err != nil || t.Config.DryRun {
 		return err
 	}
-	return t.await(ctx)
+	if err := t.await(ctx); err != nil {
+		return err
+	}
+	t.warnOfPublicAddress(ctx)
+	return nil
 }
 
 // Check is the preflight check PodNetwork.
@@ -162,7 +167,7 @@ func ResetPhase() phases.Phase[Task] {
 		Writes: []string{ConfigFile},
 		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
 			// A node that still has its kubeconfig was not cleaned up, and may have pods.
-			return phases.DoneIf(!nodefiles.Any(ctx, t.Host, ConfigFile) || nodefiles.Any(ctx, t.Host, nodefiles.Conf("kubelet.conf")), nil)
+			return phases.DoneIf(!nodefiles.Any(ctx, t.Host, ConfigFile, vxlanguard.RecordFile) || nodefiles.Any(ctx, t.Host, nodefiles.Conf("kubelet.conf")), nil)
 		},
 		Apply: func(ctx context.Context, t *Task) error {
 			for _, device := range []string{"cni0", "flannel.1", "flannel-v6.1"} {
@@ -173,7 +178,8 @@ func ResetPhase() phases.Phase[Task] {
 					phases.Warn(ctx, fmt.Sprintf("the device %s stays until the next boot: %v", device, err))
 				}
 			}
-			return t.Host.Remove(ctx, ConfigFile)
+			removeGuard(ctx, t.Host)
+			return t.Host.RemoveAll(ctx, ConfigFile, vxlanguard.RecordFile)
 		},
 	}
 }

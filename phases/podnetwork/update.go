@@ -36,20 +36,25 @@ type Update struct {
 	// MaxUnavailable is how many nodes change at once, after the first.
 	MaxUnavailable int
 
-	// From is the version before, if the phase has changed it.
+	// From is the version before, if the phase has restarted flannel.
 	From string
 }
 
 // VersionOf returns the tag of an image of flannel.
 func VersionOf(image string) string { return image[strings.LastIndex(image, ":")+1:] }
 
-// UpdatePhase gives all nodes another version of flannel, or else brings the previous one back.
+// UpdatePhase gives all nodes another version of flannel, or else brings the previous one back. The flannel
+// of an earlier release also gets the rule for public addresses, even if its version stays.
 func UpdatePhase() phases.Phase[Update] {
 	return phases.Phase[Update]{
 		Name: "flannel", Title: "update flannel on one node, and then on the others",
 		Observe: func(ctx context.Context, u *Update) (phases.State, error) {
 			d, err := u.read(ctx)
-			return phases.DoneIf(err == nil && VersionOf(*imageOf(d)) == u.Version && d.Annotations[PreviousImage] == "", err)
+			if err != nil {
+				return phases.Missing, err
+			}
+			guarded, err := u.isGuarded(ctx, d)
+			return phases.DoneIf(guarded && VersionOf(*imageOf(d)) == u.Version && d.Annotations[PreviousImage] == "", err)
 		},
 		Apply: func(ctx context.Context, u *Update) error { return u.apply(ctx) },
 	}
@@ -71,6 +76,13 @@ func (u *Update) apply(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	guarded, err := u.isGuarded(ctx, d)
+	if err == nil && !guarded {
+		err = kube.Retry(ctx, u.API, time.Minute, "flannel's start script", u.writeScript)
+	}
+	if err != nil {
+		return err
+	}
 	previous := d.Annotations[PreviousImage]
 	if previous == "" {
 		previous = *imageOf(d)
@@ -86,7 +98,7 @@ func (u *Update) apply(ctx context.Context) error {
 	if failed == nil {
 		return u.change(ctx, image, "", 1)
 	}
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || image == previous {
 		return failed // the same command continues
 	}
 	if err := u.roll(ctx, previous, previous, u.MaxUnavailable, func(s appsv1.DaemonSetStatus) bool {
@@ -113,7 +125,7 @@ func complete(s appsv1.DaemonSetStatus) bool {
 	return s.UpdatedNumberScheduled == s.DesiredNumberScheduled && s.NumberAvailable == s.DesiredNumberScheduled
 }
 
-// change sets the image, the annotation unless previous is "", and the pace.
+// change sets the image, the annotation unless previous is "", and the pace. The pods have the current script.
 func (u *Update) change(ctx context.Context, image, previous string, width int) error {
 	return wait.For(ctx, time.Minute, wait.Condition{What: "flannel's DaemonSet is changed", Check: func(ctx context.Context) (bool, string, error) {
 		d, err := u.read(ctx)
@@ -122,6 +134,7 @@ func (u *Update) change(ctx context.Context, image, previous string, width int) 
 				metav1.SetMetaDataAnnotation(&d.ObjectMeta, PreviousImage, previous)
 			}
 			*imageOf(d), d.Spec.MinReadySeconds = image, trialSeconds
+			switchGuardOn(&d.Spec.Template.Spec)
 			d.Spec.UpdateStrategy = appsv1.DaemonSetUpdateStrategy{
 				Type:          appsv1.RollingUpdateDaemonSetStrategyType,
 				RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: new(intstr.FromInt(width))},

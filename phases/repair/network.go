@@ -114,6 +114,9 @@ func (t *Task) examinePodNetwork(ctx context.Context, causes findings) (list fin
 	if f := t.examineFlannel(ctx, pods); f != nil {
 		return findings{f}
 	}
+	if slices.ContainsFunc(pods, func(p cri.Sandbox) bool { return isFlannel(p) && p.Ready }) {
+		list.add(t.examineGuard(ctx))
+	}
 	dir, subnets := t.addressing(ctx)
 	size := 253 // of the usual range of a node
 	if i := slices.IndexFunc(subnets, func(s netip.Prefix) bool { return s.Addr().Is4() }); i >= 0 {

@@ -42,5 +42,6 @@ for network in ${POD_NETWORKS:-}; do
 done
 
 rm -f "$STATE_DIR/subnet.env" "$STATE_DIR/configured"
+[ -z "${CLOSE_PUBLIC_VXLAN:-}" ] || guard "$@" &
 configure &
 exec "$@"

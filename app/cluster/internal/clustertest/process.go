@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -242,8 +243,12 @@ func (p *process) kubectl() (string, bool) {
 			fmt.Fprintf(&out, `, {"kind": "ConfigMap", "data": %s}`, p.Marks)
 		}
 		if p.objects[flannel] {
-			const set = `, {"kind": "DaemonSet", "spec": {"template": {"spec": {"containers": [{"image": %q}]}}}}`
-			fmt.Fprintf(&out, set, "ghcr.io/flannel-io/flannel:"+p.Flannel)
+			const set = `, {"kind": "DaemonSet", "spec": {"template": {"spec": {"containers": [{"image": %q, "env": [{"name": %q}]}]}}}}`
+			variable := vxlanguard.Variable
+			if p.UnguardedFlannel {
+				variable = "NODE_IP"
+			}
+			fmt.Fprintf(&out, set, "ghcr.io/flannel-io/flannel:"+p.Flannel, variable)
 		}
 		out.WriteString("]}")
 	case p.argv[1] == "create" && strings.HasPrefix(string(p.stdin), `{"kind":"Node"`):

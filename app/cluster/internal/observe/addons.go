@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases/podnetwork"
 )
 
@@ -44,6 +45,8 @@ func (o *observer) ownObjects(ctx context.Context, via *fleet.Host) error {
 			c.Created = item.CreationTimestamp.UTC()
 		case len(containers) > 0 && o.depth == Full && o.spec.NamesPodNetwork():
 			c.Flannel, c.FlannelUpdating = containers[0].Image, item.Annotations[podnetwork.PreviousImage] != ""
+			onlyRestarts := item.Annotations[podnetwork.PreviousImage] == c.Flannel
+			c.FlannelUnguarded = onlyRestarts || !c.FlannelUpdating && !vxlanguard.IsSetIn(&item.Spec.Template.Spec)
 		case item.Data != nil:
 			err = o.marks(item.Data)
 		}

@@ -214,6 +214,7 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 	b.checkFitness(cluster, newNodes)
 	b.checkPodRanges(cluster, newNodes)
 	b.checkCNIFiles(newNodes)
+	b.warnOfPublicNodes(newNodes)
 	b.tryNetwork(lacksSoftware)
 	b.Preliminary = len(b.Stages)
 	var list []step.Task

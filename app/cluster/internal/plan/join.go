@@ -129,6 +129,9 @@ func (b *builder) flannel(cluster *config.Cluster) step.Task {
 		if version := b.Spec.Versions[nodeinfo.Flannel]; version != "" {
 			s = s.With("--flannel-version", version)
 		}
+		if !b.isNode(b.lead) && len(b.publicNodes([]spec.Host{b.lead})) > 0 { // the plan has said it
+			s = s.Muting(nodeinfo.WarnPublicFlannel)
+		}
 		s = s.Changing(step.Change{Kind: step.Adds, What: "pod network", To: name})
 		t.Steps = []step.Step{s.Reading(b.encoded(kubeadm.EncodeInit(c)))}
 	}

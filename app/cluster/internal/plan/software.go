@@ -117,10 +117,21 @@ func (b *builder) skipForeignSoftware() {
 func (b *builder) updateFlannel() {
 	c := b.State.Cluster
 	have, want := podnetwork.VersionOf(c.Flannel), b.Spec.Versions[nodeinfo.Flannel]
-	if c.Flannel == "" || want == "" || have == want && !c.FlannelUpdating {
-		return
+	keepsVersion := want == "" || have == want && !c.FlannelUpdating
+	switch {
+	case c.Flannel == "":
+	case !keepsVersion:
+		s := b.flannelUpdate(want).Also(step.NeedsRelease, step.VersionOf(nodeinfo.Flannel, want))
+		if c.FlannelUnguarded {
+			s = s.Changing(closesPort)
+		}
+		b.add(step.Stage{Name: "update flannel", Pace: step.Serial}, task(b.lead, "the cluster has flannel "+phases.Foreign(have), s))
+	case c.FlannelUnguarded:
+		b.guardFlannel(have)
 	}
-	s := hactl(b.lead, "node", "update", nodeinfo.Flannel+"="+want, "--max-unavailable", fmt.Sprint(b.Spec.MaxUnavailable)).
-		does(step.AffectsNetwork, step.NeedsRelease, step.VersionOf(nodeinfo.Flannel, want))
-	b.add(step.Stage{Name: "update flannel", Pace: step.Serial}, task(b.lead, "the cluster has flannel "+phases.Foreign(have), s))
+}
+
+func (b *builder) flannelUpdate(version string) step.Step {
+	return hactl(b.lead, "node", "update", nodeinfo.Flannel+"="+version, "--max-unavailable", fmt.Sprint(b.Spec.MaxUnavailable)).
+		does(step.AffectsNetwork)
 }

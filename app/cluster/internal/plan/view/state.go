@@ -92,6 +92,9 @@ type Cluster struct {
 	// update has not ended.
 	Flannel         string
 	FlannelUpdating bool
+	// FlannelUnguarded says that it is from a release that left its port open on public addresses, or that the
+	// restart which closes the port has not ended.
+	FlannelUnguarded bool
 	// ProxyServer is the URL at which kube-proxy finds the API. It is read only if a worker is to join.
 	ProxyServer string
 	// Marks are those that earlier runs have given the Nodes.

@@ -1,0 +1,57 @@
+package repair
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/vxlanguard"
+	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/phases/port/cri/critest"
+	"github.com/hactl/hactl/phases/port/host/hosttest"
+)
+
+func TestALostRuleForFlannelsPort(t *testing.T) {
+	const (
+		jump   = "-A INPUT -p udp -m udp --dport 8472 -j HACTL-VXLAN\n"
+		drop   = "-A HACTL-VXLAN -j DROP\n"
+		closed = "iptables-nft closed\nip6tables-nft closed\n"
+		public = "inet 203.0.113.5/24"
+	)
+	for name, c := range map[string]struct {
+		record, address, rules string
+		unreadable             error
+		lost                   bool
+	}{
+		"InForce":         {record: closed, address: public, rules: jump + drop},
+		"Reloaded":        {record: closed, address: public, lost: true},
+		"Flushed":         {record: closed, address: public, rules: jump, lost: true},
+		"Unhooked":        {record: closed, address: public, rules: drop, lost: true},
+		"NoPublicAddress": {record: closed, address: "inet 100.64.0.5/10"},
+		"NoIPv6Tunnel":    {record: closed, address: "inet6 2001:db8::5/64"},
+		"LeftOpen":        {record: "iptables-nft open\nip6tables-nft closed\n", address: public},
+		"Starting":        {address: public},
+		"OtherVariant":    {record: "iptables-legacy closed\n", address: public},
+		"Unreadable":      {record: closed, address: public, unreadable: errors.New("incompatible")},
+	} {
+		h := hosttest.NewMemory()
+		for file, text := range map[string]string{vxlanguard.RecordFile: c.record, "/sys/class/net/flannel.1/flags": "0x1003"} {
+			if err := h.WriteFile(t.Context(), file, []byte(text), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		h.Handle("ip", func([]string) ([]byte, error) { return []byte("3: eth1    " + c.address + " scope global\n"), nil })
+		h.Handle("iptables", func([]string) ([]byte, error) { return []byte(c.rules), c.unreadable })
+		h.Handle("ip6tables", func([]string) ([]byte, error) { return nil, nil })
+		runtime := critest.NewMemory()
+		runtime.SetSandbox(cri.Sandbox{ID: "a", Namespace: "kube-system", Pod: "hactl-flannel-x", Ready: true})
+		task := &Task{Host: h, Runtime: runtime}
+		task.Role = nodeinfo.Worker
+		found := task.examinePodNetwork(t.Context(), nil)
+		named := len(found) == 1 && strings.Contains(found[0].Evidence[0], "203.0.113.5") && found[0].Has(nodeinfo.Start)
+		if named != c.lost || !c.lost && len(found) > 0 {
+			t.Errorf("%s: %+v", name, found)
+		}
+	}
+}
