@@ -127,6 +127,6 @@ func TestSnapshotReplacesDamagedDataOnlyIfItOpens(t *testing.T) {
 		s.recover(withPassphrase(file, "another")).exits(5, "does not open")
 		s.neverRan("reset")
 		s.neverRan("node stop")
-		s.recover(withPassphrase(file, passphrase)).exits(0).ran("cp-1: reset", "cp-3: node stop", "cp-1: recover", "cp-3: reset", "cp-3: join")
+		s.recover(withPassphrase(file, passphrase)).exits(0).ran("cp-3: node stop", "cp-1: reset", "cp-1: recover", "cp-3: reset", "cp-3: join")
 	})
 }

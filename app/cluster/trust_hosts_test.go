@@ -76,6 +76,9 @@ func (s *site) untruths() []string {
 	}
 }
 
+// began matches the time in the file of a recovery, which is that of the run.
+var began = regexp.MustCompile(`"began":"[^"]*"`)
+
 var errOnlyPlanned = errors.New("the test wants only the plan")
 
 // stepsBeside returns the steps that a command would run, apart from those on a host or about it. Checks
@@ -85,8 +88,8 @@ func (s *site) stepsBeside(host string, in cluster.Input, c incident) (steps []s
 		for _, stage := range r.Stages {
 			for _, t := range stage.Tasks {
 				for _, st := range t.Steps {
-					text := fmt.Sprintln(st.Host, st.Action, st.Command, st.Path, st.SourceHost, st.Source, string(st.Input))
-					shared := []step.Action{step.Check, step.Try, step.Await, step.AwaitNodes, step.Invite, step.Revoke}
+					text := fmt.Sprintln(st.Host, st.Action, st.Command, st.Path, st.SourceHost, st.Source, began.ReplaceAllString(string(st.Input), ""))
+					shared := []step.Action{step.Check, step.Try, step.Await, step.AwaitNodes, step.Register, step.Invite, step.Revoke}
 					isOwn := t.Host == host || strings.Contains(text, host) || strings.Contains(text, nodeinfo.MovesFile)
 					if !isOwn && !slices.Contains(shared, st.Action) {
 						steps = append(steps, text)

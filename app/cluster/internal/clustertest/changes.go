@@ -2,7 +2,6 @@ package clustertest
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 	"time"
 
@@ -59,7 +58,7 @@ var changes = commands{
 	"node adopt-kubelet":      always(func(p *process) { p.m.Kubelet.Packaged = false }),
 	"node reboot":             (*process).reboot,
 	"node resume":             (*process).resume,
-	"node stop":               always(func(p *process) { p.m.stopped, p.m.ResumePending = true, true }),
+	"node stop":               always((*process).stop),
 	"recover":                 (*process).recover,
 }
 
@@ -277,37 +276,12 @@ func (p *process) resume() error {
 	if p.m.stopped && p.m.previous != nil { // by its new software
 		return phases.CodeTimeout.Fault("the Node is not Ready", nil)
 	}
-	p.m.ResumePending, p.m.stopped, p.node(p.m.Hostname).Drained = false, false, false
-	return nil
-}
-
-func (p *process) recover() error {
-	switch {
-	case p.has("--rehearse"):
-		return p.checkSnapshot()
-	case p.mayRecover() != nil:
-		return p.mayRecover()
-	case p.has("--dry-run"):
-		return nil
-	case p.has("--snapshot") && p.checkSnapshot() != nil:
-		return p.checkSnapshot()
-	case p.has("--force-new-cluster"):
-	case p.has("--snapshot") && p.m.Etcd.HasData && !p.m.Etcd.Recovering && p.m.Etcd.ClusterID != p.restoredID:
-		return refusal("this machine has the data of a cluster")
-	}
-	p.retireEtcd()
-	p.etcdID = p.newID()
 	p.m.stopped = false
-	if p.has("--snapshot") {
-		_, ca := p.open(p.value("--snapshot"))
-		p.restoredID, p.ca = p.etcdID, cmp.Or(ca, p.ca)
-		p.change = nil // the snapshot is older than its record
+	if err := p.awaitQuorum(); err != nil {
+		return err
 	}
-	clear(p.Members)
-	if p.m.Role == nodeinfo.EtcdHost {
-		p.addMember()
-		return nil
-	}
-	maps.DeleteFunc(p.Nodes, func(_ string, n *Node) bool { return n.controlPlane })
-	return p.register(config.Node{Name: p.m.Hostname}, nodeinfo.ControlPlane)
+	p.settle()
+	p.m.ResumePending = false
+	p.node(p.m.Hostname).Drained = false
+	return nil
 }

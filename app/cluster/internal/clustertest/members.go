@@ -110,6 +110,7 @@ func (p *process) register(n config.Node, role nodeinfo.Role) error {
 		p.Nodes[n.Name] = &Node{controlPlane: role == nodeinfo.ControlPlane, Created: time.Now()}
 	}
 	p.startKubelet(n)
+	m.Remembers = Memories{}
 	if p.follow(); role == nodeinfo.ControlPlane {
 		p.planes[m.Addresses[0]] = true
 		m.APIServerVersion = p.Config.Version
@@ -125,6 +126,7 @@ func (p *process) addMember() {
 		p.Learner = ""
 	}
 	p.Members[p.m.Hostname] = true
+	p.shareRecords()
 	p.m.Etcd = nodeinfo.Etcd{HasData: true, ClusterID: p.etcdID, Term: 2, Index: 100, StaticPod: p.m.Role == nodeinfo.ControlPlane}
 	p.m.Etcd.MemberID = Sum(p.m.Hostname)[:16]
 	p.tuneMember()
@@ -165,6 +167,11 @@ func (p *process) join() error {
 	case j.ControlPlane.CertificateKey != CertificateKey || p.Config.ControlPlaneEndpoint.IsZero() || !p.allVote():
 		return refusal("no control plane can join", seeStatus)
 	}
+	if err := p.halfway(); err != nil {
+		p.m.Role, p.m.NodeName = nodeinfo.ControlPlane, j.Node.Name
+		p.m.Journal, p.m.Unfinished = "join", true
+		return err
+	}
 	return p.register(j.Node, nodeinfo.ControlPlane)
 }
 
@@ -193,6 +200,14 @@ func (p *process) reset() error {
 	if n := p.Nodes[m.Hostname]; n != nil && !n.unschedulable() && !p.has("--force") {
 		panic(m.Hostname + " is reset with its pods")
 	}
+	if err := p.halfway(); err != nil {
+		m.resetting = m.Role != nodeinfo.None
+		return err
+	}
+	m.resetting = false
+	m.restoring = ""
+	m.HasTraces = false
+	m.Remembers = Memories{}
 	if p.votes(m) {
 		delete(p.Members, m.Hostname)
 	}

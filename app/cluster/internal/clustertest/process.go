@@ -65,6 +65,7 @@ func (p *process) run(out io.Writer) int {
 	if isHactl {
 		p.argv = append([]string{"hactl"}, p.argv[2:]...)
 	}
+	p.settle()
 	if p.Before != nil {
 		if err := p.Before(p.m, p.line()); err != nil {
 			return writeError(out, err, "")
@@ -124,6 +125,9 @@ func (p *process) tool() (out string, ok bool) {
 	content, exists := disk[last]
 	switch p.argv[0] {
 	case "sh": // the script that prints a log, looks for an upload, keeps keys, or describes the host
+		if out, known := p.runtimeScript(); known {
+			return out, true
+		}
 		if strings.Contains(p.argv[2], "journalctl") {
 			return disk[LogFile], true
 		}
@@ -139,6 +143,8 @@ func (p *process) tool() (out string, ok bool) {
 			break
 		}
 		return "Linux x86_64\n" + Sum(content), true
+	case "crictl":
+		return p.runtimePods(), true
 	case "env":
 		return p.drainCheck(), true
 	case "cat":
@@ -176,9 +182,10 @@ func (p *process) tool() (out string, ok bool) {
 		}
 	case "flock": // the script that moves etcd's data
 		p.m.Etcd = nodeinfo.Etcd{}
+		p.m.HasTraces = false
 	case "systemctl":
 		if last == "kubelet" {
-			p.m.Kubelet.Expired = p.m.Kubelet.Expired && disk["/etc/kubernetes/bootstrap-kubelet.conf"] == ""
+			p.restartKubelet()
 			break
 		}
 		p.m.LoadBalancer.Running, p.m.LoadBalancer.Enabled = false, false
@@ -257,6 +264,8 @@ func (p *process) kubectl() (string, bool) {
 			return "", false
 		}
 		p.Nodes[n.Name] = &Node{Labels: n.Labels, Taints: n.Spec.Taints, Cordoned: n.Spec.Unschedulable, Created: time.Now(), vacant: true}
+	case p.has("pods") && p.has("--all-namespaces"):
+		out.WriteString(p.listedPods())
 	case p.has("--filename"):
 		return p.manifest()
 	case p.has("--show-managed-fields"), strings.Contains(p.line(), nodeinfo.UninitializedTaint):

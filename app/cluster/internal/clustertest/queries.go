@@ -93,6 +93,7 @@ func (p *process) facts() error {
 	}
 	_ = json.Unmarshal([]byte(p.m.Disk[nodeinfo.MovesFile]), &f.Moves) // mostly there is none
 	p.addKubeVIPFacts(&f)
+	p.addRecoveryFacts(&f)
 	f.EtcdStalled = p.stalledPeers(p.m)
 	if !p.has("--software") {
 		f.Software = nil

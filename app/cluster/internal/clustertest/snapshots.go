@@ -94,6 +94,9 @@ func (p *process) saveSnapshot() error {
 		return nil
 	}
 	if p.has("--own-member") {
+		if p.m.runs() && !p.m.MemberDown && !p.sideOf(p.m).Quorum {
+			return errLocked
+		}
 		p.m.Disk[p.argv[4]] = ArchiveWith(string(p.stdin), p.DataOf(p.m.Hostname))
 		return nil
 	}

@@ -16,8 +16,10 @@ const (
 
 // formerEtcd is a cluster that a recovery has replaced, and of which machines may still have the data.
 type formerEtcd struct {
-	voters int
-	data   string
+	members map[string]bool
+	nodes   map[string]*Node
+	data    string
+	records []byte
 }
 
 // RestoreByHand restores a snapshot with etcdutl on one host. Its member becomes a cluster of its own, which works,
@@ -51,7 +53,7 @@ func (m *Machine) runsApart() bool {
 
 // sideOf returns the cluster of a machine's member, with the hosts that answer as its members.
 func (w *World) sideOf(m *Machine) split.Side {
-	side := split.Side{ClusterID: m.Etcd.ClusterID, Voters: w.former[m.Etcd.ClusterID].voters}
+	side := split.Side{ClusterID: m.Etcd.ClusterID, Voters: len(w.former[m.Etcd.ClusterID].members)}
 	switch side.ClusterID {
 	case w.etcdID:
 		side.Voters = len(w.Members)
@@ -110,12 +112,61 @@ func (p *process) mayRecover() error {
 	return nil
 }
 
-// retireEtcd remembers the cluster that a recovery replaces, and takes the data for the next one.
-func (p *process) retireEtcd() {
-	data := p.DataOf(p.m.Hostname)
-	if p.has("--snapshot") {
-		data = p.dataIn(p.value("--snapshot"))
+// retireEtcd remembers the present cluster, whose members may return.
+func (w *World) retireEtcd() {
+	w.former[w.etcdID] = formerEtcd{maps.Clone(w.Members), maps.Clone(w.Nodes), w.Data, w.sharedRecords}
+}
+
+// turnTo makes a former cluster the present one. It ignores any other ID.
+func (w *World) turnTo(id string) {
+	next, isFormer := w.former[id]
+	if !isFormer || id == w.etcdID || id == "" {
+		return
 	}
-	p.former[p.etcdID] = formerEtcd{voters: len(p.Members), data: p.Data}
-	p.Data = data
+	w.retireEtcd()
+	w.etcdID = id
+	w.Members = next.members
+	w.Nodes = next.nodes
+	w.Data = next.data
+	w.sharedRecords = next.records
+	w.setMemories(true)
+}
+
+// settle lets the clients turn to a former cluster if only that has a quorum.
+func (w *World) settle() {
+	if len(w.former) == 0 || w.MayFail() >= 0 {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(w.Machines)) {
+		if m := w.Machines[name]; m.Etcd.HasData && w.sideOf(m).Quorum {
+			w.turnTo(m.Etcd.ClusterID)
+			return
+		}
+	}
+}
+
+// Write adds a text to the data of a host's member, and reports whether its cluster has acknowledged that.
+func (w *World) Write(host, text string) bool {
+	m := w.Machines[host]
+	id := m.Etcd.ClusterID
+	if !m.runs() || !m.Etcd.HasData || id == restoredCluster || m.Unfinished || !w.sideOf(m).Quorum {
+		return false
+	}
+	if id == w.etcdID {
+		w.Data += text
+		return true
+	}
+	other := w.former[id]
+	other.data += text
+	w.former[id] = other
+	return true
+}
+
+// PowerOn boots a machine, which starts whatever node stop has stopped.
+func (w *World) PowerOn(host string) {
+	m := w.Machines[host]
+	m.Off = false
+	m.stopped = false
+	m.Rebooted = m.ResumePending
+	m.Remembers = Memories{PodRange: m.Remembers.PodRange}
 }

@@ -69,6 +69,10 @@ type World struct {
 	Slow bool
 	// Before is called before each command. Its error fails the command.
 	Before func(m *Machine, command string) error
+	// Halfway is the same for the middle of a recovery, a reset and a join, which then leave their work half done.
+	Halfway func(m *Machine, command string) error
+	// Forgetful makes recoveries leave no record, as those of earlier releases.
+	Forgetful bool
 	// After is called after each change, and when a machine has gone down for a reboot.
 	After func(change string)
 	// DrainCheck stands for the shell that runs a drain check. Without it, each check passes.
@@ -83,24 +87,25 @@ type World struct {
 	// MostDown is the largest number of nodes of a role that were restarting at once.
 	MostDown map[nodeinfo.Role]int
 
-	mu         sync.Mutex
-	revisions  map[string]revision // by "NAMESPACE/NAME NUMBER"
-	brokenBy   string              // the release that breaks Services
-	byAddress  map[string]*Machine
-	down       map[nodeinfo.Role]int
-	etcdID     string
-	former     map[string]formerEtcd // by ID
-	restoredID string                // that of the etcd which a snapshot has brought back
-	serial     int
-	change     *keyChange
-	created    time.Time
-	founder    string // the address of the first control plane
-	previous   string // the URL of the endpoint before its last change
-	ca         string
-	planes     map[string]bool          // addresses that control planes have had
-	fronted    map[config.HostPort]bool // and those that load balancers have served
-	outcome    string                   // of the last CA rotation
-	objects    map[string]bool          // the pod network and the manifests
+	mu            sync.Mutex
+	revisions     map[string]revision // by "NAMESPACE/NAME NUMBER"
+	brokenBy      string              // the release that breaks Services
+	byAddress     map[string]*Machine
+	down          map[nodeinfo.Role]int
+	etcdID        string
+	former        map[string]formerEtcd // by ID
+	sharedRecords []byte                // the records of recoveries in the present etcd
+	nodesIn       map[string][]string   // the Nodes of the snapshots, by their data
+	serial        int
+	change        *keyChange
+	created       time.Time
+	founder       string // the address of the first control plane
+	previous      string // the URL of the endpoint before its last change
+	ca            string
+	planes        map[string]bool          // addresses that control planes have had
+	fronted       map[config.HostPort]bool // and those that load balancers have served
+	outcome       string                   // of the last CA rotation
+	objects       map[string]bool          // the pod network and the manifests
 
 	manifests map[string]*holders.KubeVIP // of static pods, by their content
 }
@@ -150,6 +155,11 @@ type Machine struct {
 	Breaks     check.Kind
 	ClockAhead time.Duration
 
+	// HasTraces says that its files show a recovery.
+	HasTraces bool
+	Remembers Memories
+	Pods      []Pod
+
 	// Settings are those in effect.
 	Settings nodeinfo.Settings
 
@@ -158,6 +168,8 @@ type Machine struct {
 	listens           []uint16
 	heard             []reach.Traffic
 	prepared, stopped bool
+	resetting         bool
+	restoring         string // the snapshot of an unfinished restore
 	holder            string
 	linked            string // the upload that is installed
 	links             map[*link]bool
@@ -189,7 +201,8 @@ func NewWorld() *World {
 		byAddress: map[string]*Machine{}, objects: map[string]bool{},
 		Releases: map[string]map[string]string{}, Deployed: map[string]Release{}, Objects: map[string]Object{}, revisions: map[string]revision{},
 		Names: map[string]string{}, planes: map[string]bool{}, fronted: map[config.HostPort]bool{},
-		ca: "sha256:" + Sum("the cluster's CA"), former: map[string]formerEtcd{}, manifests: map[string]*holders.KubeVIP{},
+		ca: "sha256:" + Sum("the cluster's CA"), former: map[string]formerEtcd{}, nodesIn: map[string][]string{},
+		manifests: map[string]*holders.KubeVIP{},
 	}
 	w.Applications = &draintest.Cluster{Lock: &w.mu, Nodes: worldNodes{w}}
 	return w
@@ -231,7 +244,8 @@ func (w *World) votes(m *Machine) bool {
 }
 
 func (m *Machine) runs() bool {
-	return !m.Off && !m.stopped && !m.Expired && m.Role != nodeinfo.None && !m.hasMoved()
+	isHalfDone := m.resetting || m.Etcd.Recovering
+	return !m.Off && !m.stopped && !isHalfDone && !m.Expired && m.Role != nodeinfo.None && !m.hasMoved()
 }
 
 // MayFail returns how many more members etcd can lose; it is negative without a quorum.

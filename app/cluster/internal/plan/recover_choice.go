@@ -169,7 +169,7 @@ func (r *recoverer) chooseLatestLog(survivors []spec.Host) {
 	case len(interrupted) > 0:
 		r.rebuildOn(interrupted[0], nodeinfo.LostQuorum, fromLog, "its recovery was interrupted")
 	case len(intact) > len(gone) && slices.ContainsFunc(intact, r.isPaused) && len(r.etcd.sides()) > 0:
-		r.keep(r.etcd.sides()[0], r.kindOfAnotherChoice())
+		r.keep(r.etcd.sides()[0], r.kindKeeping(names(intact)))
 	case len(intact) > len(gone):
 		r.fail(phases.CodeUnsafe.Fault("most members have their data, so etcd can regain its quorum", r.State.Unavailable,
 			"see what is wrong: hactl cluster status", "repair it: "+RepairCommand, "keep lost hosts in the file, and name them in --lost"))
@@ -182,14 +182,14 @@ func (r *recoverer) chooseLatestLog(survivors []spec.Host) {
 		r.checkLogs(intact)
 		lead := r.longestLog(intact)
 		log := r.Facts(lead).Etcd
-		r.rebuildOn(lead, r.kindOfAnotherChoice(), fromLog, fmt.Sprintf("its log ends last, at term %d and index %d", log.Term, log.Index))
+		r.rebuildOn(lead, r.kindKeeping(names(intact)), fromLog, fmt.Sprintf("its log ends last, at term %d and index %d", log.Term, log.Index))
 	}
 }
 
-// kindOfAnotherChoice returns the kind of a recovery that keeps the only data that is left. Nodes may have followed
-// other data if an unfinished recovery had chosen that.
-func (r *recoverer) kindOfAnotherChoice() nodeinfo.RecoveryKind {
-	if r.unfinished == nil || r.unfinished.Kind == nodeinfo.LostQuorum {
+// kindKeeping returns the kind of a recovery that keeps the only data that is left, on some hosts. Nodes may have
+// followed other data if an unfinished recovery had chosen that.
+func (r *recoverer) kindKeeping(hosts []string) nodeinfo.RecoveryKind {
+	if r.unfinished == nil || r.unfinished.Kind == nodeinfo.LostQuorum && slices.Contains(hosts, r.unfinished.Lead) {
 		return nodeinfo.LostQuorum
 	}
 	return nodeinfo.EndOfSplit
@@ -258,7 +258,7 @@ func (r *recoverer) chooseWorkingSide(side split.Side, survivors []spec.Host) {
 		r.keep(side, nodeinfo.LostData)
 		return
 	}
-	r.keep(side, r.kindOfAnotherChoice())
+	r.keep(side, r.kindKeeping(side.Hosts))
 }
 
 // stemsFromSnapshot reports whether a restore may have made a side. Earlier releases leave no record of that.
