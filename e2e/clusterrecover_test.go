@@ -33,8 +33,6 @@ func TestUnfinishedRecoveries(t *testing.T) {
 	prerequisite(t, "ReturnsAlone", f.givesUpReturnedMember)
 }
 
-var allPlanes = []string{"cp-1", "cp-2", "cp-3"}
-
 // killRestore kills hactl cluster and the restore on cp-1, once that has placed the data.
 func (f *fleetLab) killRestore(t *testing.T) {
 	f.interrupt(t, goBack, func(kill func()) {
@@ -49,7 +47,7 @@ func (f *fleetLab) rollsBack(t *testing.T) {
 		f.cluster(t, command, code, "goes back to a snapshot is not finished", goBack, "recover --rollback")
 	}
 	f.change(t, "recover --rollback")
-	f.serveAll(t, allPlanes, "configmaps", "friday", "monday", "friday")
+	f.serveAll(t, threePlanes, "configmaps", "friday", "monday", "friday")
 	f.settled(t, "cp-1", 3)
 	f.cluster(t, "status", 0)
 	f.cluster(t, "recover --rollback --yes", 5, "nothing to roll back", "snapshot fetch before-recovery-")
@@ -86,8 +84,8 @@ func (f *fleetLab) finishesGoingBack(t *testing.T) {
 	kubectl(t, f.Node("cp-1"), "create", "configmap", "since-the-restore")
 	f.change(t, goBack, "only does the rest")
 
-	f.serveAll(t, allPlanes, "configmaps", "monday", "monday", "friday")
-	f.serveAll(t, allPlanes, "configmaps", "since-the-restore", "since-the-restore")
+	f.serveAll(t, threePlanes, "configmaps", "monday", "monday", "friday")
+	f.serveAll(t, threePlanes, "configmaps", "since-the-restore", "since-the-restore")
 	for node, file := range ended {
 		if run(t, f.Node(node), "test", "-e", file).code != 0 {
 			t.Errorf("the pod on %s has not had its grace period", node)

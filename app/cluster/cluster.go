@@ -327,11 +327,17 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 	} else {
 		state, err = observe.State(ctx, f, in.Spec, op.depth)
 	}
-	if err != nil {
+	if err != nil && (state == nil || ctx.Err() != nil) {
 		return nil, unreadError{err}
 	}
 	if err := observe.Sides(ctx, f, in.Spec, state, op.depth); err != nil {
 		return nil, err
+	}
+	if members := plan.MembersOf(in.Spec, state); err != nil && members.Finding() != nil { // which is the likely cause
+		return nil, members.Refusal()
+	}
+	if err != nil {
+		return nil, unreadError{err}
 	}
 	p, err := in.planWithCharts(ctx, state, op.withDrains(ctx, f))
 	if err == nil && in.bundle != nil {

@@ -102,6 +102,9 @@ func (p *process) foundEtcd() error {
 		p.addMember()
 		return nil
 	}
+	if p.Config.Datastore != nil { // it counts as an etcd of one member
+		p.addMember()
+	}
 	maps.DeleteFunc(p.Nodes, func(_ string, n *Node) bool { return n.controlPlane })
 	return p.register(config.Node{Name: p.m.Hostname}, nodeinfo.ControlPlane)
 }
@@ -191,3 +194,6 @@ func (k recordsKey) Write(_ context.Context, _ string, value []byte) (int64, err
 	k.world.sharedRecords = value
 	return 1, nil
 }
+
+// IsHalfMade reports whether a restore or a reset has ended halfway on a machine.
+func (m *Machine) IsHalfMade() bool { return m.restoring != "" || m.resetting }

@@ -276,9 +276,13 @@ func (r *recoverer) refuseLaterSnapshot() {
 // chooseDatastore is choose for a cluster whose data is in SQL. The node refuses a database that is not empty.
 func (r *recoverer) chooseDatastore() {
 	works := r.State.Cluster != nil && !isRestoring(&r.Facts(r.lead).Facts)
+	restored := where(r.joined(spec.ControlPlane), func(h spec.Host) bool { return !isRestoring(&r.Facts(h).Facts) })
 	hasBegun := r.awaitsCheck(r.from) || r.unfinished != nil && (r.from.File == "" || r.hasSameSnapshot())
 	switch {
-	case works && hasBegun:
+	case hasBegun && len(restored) > 0 && (works || r.unfinished != nil):
+		if !works {
+			r.lead = restored[0]
+		}
 		r.caveat(onlyTheRest)
 		r.kind = nodeinfo.LostDatabase
 		r.continues = r.unfinished != nil
@@ -294,7 +298,7 @@ func (r *recoverer) chooseDatastore() {
 		r.fail(phases.CodeUsage.Fault(fmt.Sprintf("a cluster with %s is recovered only from a snapshot", r.Spec.Cluster.Datastore.Type), nil,
 			"if the database still has the data: "+RepairCommand, "otherwise name one: --snapshot FILE"))
 	default:
-		for _, h := range where(r.joined(spec.ControlPlane), func(h spec.Host) bool { return !isRestoring(&r.Facts(h).Facts) }) {
+		for _, h := range restored {
 			r.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it is still a control plane",
 				errors.New("its database may have newer data than the snapshot"), "if so: "+RepairCommand,
 				"if that data is lost, first run there: "+advice.On(h.Name, "hactl reset --force")))
