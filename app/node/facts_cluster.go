@@ -240,7 +240,7 @@ func (s *survey) readBalancer(ctx context.Context) {
 		if group := vrrp.Configured(data); group.Address.IsValid() {
 			lb.VirtualIP = group.Address.String()
 			lb.RouterID = group.ID
-			lb.RouterIDTaken = !lbfiles.OfNode(data) && vrrp.Complains(ctx, host.AsMachine(s.m.Host), group.ID, s.m.Now())
+			lb.RouterIDTaken = !lbfiles.OfNode(data) && vrrp.HasRival(ctx, host.AsMachine(s.m.Host), s.m.Addresses, s.m.Now())
 		}
 		if p.Balances() {
 			lb.Installed, lb.Port = true, lbfiles.Port(data)

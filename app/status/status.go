@@ -111,6 +111,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	if in.Diagnose && in.Kubeconfig == "" {
 		damage = startDiagnosis(limited, a, in.OnlyObjects)
 	}
+	addGroupConflict := startGroupCheck(limited, m)
 	r := health.Gather(ctx, t)
 	r.Incomplete = r.Incomplete || workloads.late
 	if renewal, err := m.RenewalState(ctx); err == nil && (renewal.Enabled || renewal.Last != nil) {
@@ -134,7 +135,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	addUnfinished(ctx, m, s)
 	if local != "" || in.Kubeconfig == "" {
 		addTraps(ctx, m.Host, s)
-		addGroupConflict(ctx, m.Host, s)
+		addGroupConflict(s)
 	}
 	if local != "" && in.ManualChanges && s.Rotation == nil && r.Nodes.Error == "" {
 		addManualChanges(limited, a, in, s)

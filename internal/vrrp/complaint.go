@@ -3,7 +3,9 @@ package vrrp
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"regexp"
+	"slices"
 	"time"
 
 	"github.com/hactl/hactl/internal/ports"
@@ -12,20 +14,79 @@ import (
 // settleTime is how long after a change of its file a host may have heard partners that lacked the change.
 const settleTime = 5 * time.Minute
 
-// Complains reports whether Keepalived has lately dropped an advertisement that has the ID of its group, but
-// other addresses or another version of VRRP.
-func Complains(ctx context.Context, on ports.Machine, id int, now time.Time) bool {
+// HasRival reports whether another group has the ID of the one in this machine's keepalived.conf. Own returns
+// the machine's addresses. It may listen for a little more than a second.
+func HasRival(ctx context.Context, on ports.Machine, own func() ([]netip.Prefix, error), now time.Time) bool {
+	file, _ := on.ReadFile(ctx, ConfigFile) // most machines have none
+	group := Configured(file)
+	if group.ID == 0 {
+		return false
+	}
+	log := journal(ctx, on, "--boot")
+	if stateChange.Match(log) && !complaint(group.ID).Match(log) {
+		return false
+	}
+	if complainsNow(ctx, on, group.ID, now) {
+		return true
+	}
+	// From 2.3.3 on, Keepalived complains only once after each change of its state, and obeys the other
+	// group. So the log cannot tell whether that group is still there.
+	device := configuredDevice.FindSubmatch(file)
+	if device == nil || usesUnicast.Match(file) || !group.Address.IsValid() {
+		return false
+	}
+	addresses, _ := own() // without them, nothing is heard
+	i := slices.IndexFunc(addresses, func(p netip.Prefix) bool { return p.Addr().IsGlobalUnicast() })
+	if i < 0 {
+		return false
+	}
+	next, hangUp := group.overhear(ctx, string(device[1]), addresses[i].Addr())
+	defer hangUp()
+	return group.hearsRival(next)
+}
+
+var (
+	stateChange      = regexp.MustCompile(`(?m)^\(haproxy-vip\) Entering \w+ STATE`)
+	configuredDevice = regexp.MustCompile(`(?m)^\s*interface\s+(\S+)`)
+	usesUnicast      = regexp.MustCompile(`(?m)^\s*unicast_peer\s`)
+)
+
+// complaint matches what Keepalived 2.2.7 and 2.3.3 log about an advertisement that has the ID of their
+// group, but other addresses or another version of VRRP (keepalived/vrrp/vrrp.c).
+func complaint(id int) *regexp.Regexp {
+	return regexp.MustCompile(fmt.Sprintf(`(?m)^\(haproxy-vip\) (ip address associated with VRID %d not present|`+
+		`received an unexpected ip number count|expected \d+ VIPs but received|wrong (VRRP )?version)`, id))
+}
+
+// complainsNow reports whether Keepalived has lately logged a complaint.
+func complainsNow(ctx context.Context, on ports.Machine, id int, now time.Time) bool {
 	// Two groups with one ID delay each other's advertisements, so the complaints can be rare. But while
 	// a group takes a new address, its own hosts cause some, which must not count for long.
 	since := "-2min"
 	if file, err := on.Stat(ctx, ConfigFile); err != nil || now.Sub(file.Changed) < settleTime {
 		since = "-10s"
 	}
-	log, _ := on.Probe(ctx, "journalctl", "-u", "keepalived.service", "--since", since, "-n", "500", "-o", "cat", "--no-pager")
-	// These are the messages of Keepalived 2.2.7, which offers no other way to learn it.
-	complaint := fmt.Sprintf(`(?m)^\(haproxy-vip\) (ip address associated with VRID %d not present|`+
-		`received an unexpected ip number count|expected \d+ VIPs but received|wrong version)`, id)
-	return regexp.MustCompile(complaint).Match(log)
+	return complaint(id).Match(journal(ctx, on, "--since", since))
+}
+
+// journal returns Keepalived's latest lines, none if they cannot be read.
+func journal(ctx context.Context, on ports.Machine, filter ...string) []byte {
+	argv := []string{"journalctl", "-u", "keepalived.service", "-n", "500", "-o", "cat", "--no-pager"}
+	log, _ := on.Probe(ctx, append(argv, filter...)...)
+	return log
+}
+
+// hearsRival reports whether an advertisement has the group's ID, but not its address.
+func (g Group) hearsRival(next receiver) bool {
+	for {
+		packet, _, err := next()
+		if err != nil {
+			return false
+		}
+		if addresses, isAdvert := advertised(packet, g); isAdvert && !slices.Contains(addresses, g.Address) {
+			return true
+		}
+	}
 }
 
 // Conflict is another group in the network that has the same ID.

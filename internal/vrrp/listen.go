@@ -3,6 +3,7 @@ package vrrp
 import (
 	"context"
 	"fmt"
+	"io"
 	"net"
 	"net/netip"
 	"slices"
@@ -29,17 +30,28 @@ type Newcomer struct {
 // Check returns a conflict if another group advertises the newcomer's ID, and its own group does not exist
 // yet. It listens for a little more than a second, and returns nil if it cannot listen.
 func (n Newcomer) Check(ctx context.Context) *Conflict {
-	link := n.link()
-	if link == nil {
-		return nil
-	}
-	next, hangUp, err := listen(link, n.Address.Is4())
-	if err != nil {
-		return nil
-	}
+	next, hangUp := n.overhear(ctx, n.Device, n.Own)
 	defer hangUp()
-	defer context.AfterFunc(ctx, hangUp)()
 	return n.judge(next)
+}
+
+// overhear listens on the group's interface, if this machine has the address own. If it cannot listen,
+// the receiver ends at once. The caller hangs up.
+func (g Group) overhear(ctx context.Context, device string, own netip.Addr) (_ receiver, hangUp func()) {
+	silence := func() ([]byte, net.Addr, error) { return nil, nil, io.EOF }
+	link := g.link(device, own)
+	if link == nil {
+		return silence, func() {}
+	}
+	next, closeSocket, err := listen(link, g.Address.Is4())
+	if err != nil {
+		return silence, func() {}
+	}
+	stop := context.AfterFunc(ctx, closeSocket)
+	return next, func() {
+		stop()
+		closeSocket()
+	}
 }
 
 // receiver returns the next VRRP packet and its sender, or an error at the end.
@@ -82,21 +94,21 @@ func advertised(packet []byte, g Group) (addresses []netip.Addr, isAdvert bool) 
 	return addresses, true
 }
 
-// link returns the group's interface, nil if this machine lacks it or is not the newcomer.
-func (n Newcomer) link() (found *net.Interface) {
+// link returns the group's interface, nil if this machine lacks it or the address own.
+func (g Group) link(device string, own netip.Addr) (found *net.Interface) {
 	links, _ := net.Interfaces() // without them, nothing is heard
-	isNewcomer := false
+	hasOwn := false
 	for _, link := range links {
 		addresses, _ := link.Addrs()
 		for _, a := range addresses {
 			network, _ := netip.ParsePrefix(a.String())
-			isNewcomer = isNewcomer || network.Addr() == n.Own
-			if link.Name == n.Device || n.Device == "" && network.Contains(n.Address) {
+			hasOwn = hasOwn || network.Addr() == own
+			if link.Name == device || device == "" && network.Contains(g.Address) {
 				found = &link
 			}
 		}
 	}
-	if !isNewcomer {
+	if !hasOwn {
 		return nil
 	}
 	return found

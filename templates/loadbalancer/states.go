@@ -72,9 +72,10 @@ func HasFallback(file []byte) bool {
 func Outdated(file []byte) bool {
 	has := func(text string) bool { return bytes.Contains(file, []byte(text)) }
 	cutsSlowServers := has("\nbackend k8s-api-backend\n") && !has("\nbackend "+readyBackend+"\n")
-	leavesSlowHosts := has("\nvrrp_instance ") && has(" --max-time 2 ")
+	// Earlier files left a slow host after 2 s, or kept a hung one for a minute.
+	misjudgesSilence := has("\nvrrp_instance ") && !has("\nvrrp_script chk_silence ")
 	hasExpression := has(" expect rstatus ")
-	return OriginOf(file) == Own && (cutsSlowServers || leavesSlowHosts || hasExpression || hasNetwork(file))
+	return OriginOf(file) == Own && (cutsSlowServers || misjudgesSilence || hasExpression || hasNetwork(file))
 }
 
 // StallLimit is how long an API server may stall without losing its connections to a good balancer.

@@ -45,6 +45,13 @@ func TestOutdatedLines(t *testing.T) {
 	}
 }
 
+func TestAFileThatWaitsForThreeTimeoutsIsOutdated(t *testing.T) {
+	_, body, _ := strings.Cut(string(testdata(t, "keepalived.conf")), "\n")
+	if earlier := strings.ReplaceAll(body, "chk_silence", "chk_other"); !Outdated(Sign([]byte(earlier))) {
+		t.Error("it would stay")
+	}
+}
+
 func TestTheVirtualAddressHasNoNetwork(t *testing.T) {
 	for given, want := range map[string]string{
 		"10.0.0.100/24": "10.0.0.100/32", "10.0.0.100/8": "10.0.0.100/32", "10.0.0.100/32": "10.0.0.100/32", "fd77::5/64": "fd77::5/128",
