@@ -13,8 +13,8 @@ import (
 
 // The releases that are installed beside Kubernetes.
 const (
-	containerdVersion = "v2.4.2"
-	runcVersion       = "v1.5.2" // containerd v2.4.2, script/setup/runc-version
+	containerdVersion = "v2.4.3"
+	runcVersion       = "v1.5.4"
 	cniVersion        = "v1.9.1"
 	kineVersion       = "v0.17.8"
 	helmVersion       = "v4.2.0"

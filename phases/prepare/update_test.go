@@ -38,7 +38,7 @@ func updatableMachine(t *testing.T) *machine {
 	m := newMachine(t, apt)
 	m.mustPrepare()
 	m.task.Host, m.task.Runtime = podHost{m}, noSandboxes{unitRuntime{on: m}}
-	for version, content := range map[string]string{"v1.5.3": "runc 1.5.3", "v1.5.4": "faulty 1.5.4", "v1.5.5": "runc 1.5.0"} {
+	for version, content := range map[string]string{"v1.5.3": "runc 1.5.3", "v1.5.7": "faulty 1.5.7", "v1.5.5": "runc 1.5.0"} {
 		m.publish(runc(version, m.task.Arch), content)
 	}
 	return m
@@ -61,7 +61,7 @@ func TestUpdateKeepsWhatWorks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := updatableMachine(t)
 		before := m.text(runcFile)
-		for version, want := range map[string]string{"v1.5.4": "runc create failed", "v1.5.5": "reports the version", "v1.5.6": "v1.5.6"} {
+		for version, want := range map[string]string{"v1.5.7": "runc create failed", "v1.5.5": "reports the version", "v1.5.6": "v1.5.6"} {
 			if err := m.update(version); err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: %v, want %q", version, err, want)
 			}

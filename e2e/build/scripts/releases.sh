@@ -30,15 +30,23 @@ at dl.k8s.io/release
 printf %s "$VERSION" >stable-1.txt
 [ ! -d "$OTHERS" ] || cp -alf "$OTHERS/." "$top"
 
-github containerd/containerd v2.4.2
-file=containerd-static-2.4.2-linux-$ARCH.tar.gz
+# One build stands for the default of this hactl and for that of the previous release.
+file=$top/containerd.tar.gz
 pack "$file" -C "$CONTAINERD" --transform 's|^|bin/|' containerd containerd-shim-runc-v2 ctr
-sha256sum "$file" >"$file.sha256sum"
+for version in 2.4.2 2.4.3; do
+	github containerd/containerd v$version
+	name=containerd-static-$version-linux-$ARCH.tar.gz
+	place "$file" "$name"
+	sha256sum "$name" >"$name.sha256sum"
+done
+rm "$file"
 
-# This is Debian's runc, which is older than its place says.
-github opencontainers/runc v1.5.2
-cp "$ROOT/usr/sbin/runc" "runc.$ARCH"
-{ printf -- '-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA256\n\n'; sha256sum "runc.$ARCH"; } >runc.sha256sum
+# This is Debian's runc, which is older than its places say.
+for version in v1.5.2 v1.5.4; do
+	github opencontainers/runc $version
+	cp "$ROOT/usr/sbin/runc" "runc.$ARCH"
+	{ printf -- '-----BEGIN PGP SIGNED MESSAGE-----\nHash: SHA256\n\n'; sha256sum "runc.$ARCH"; } >runc.sha256sum
+done
 
 github etcd-io/etcd v3.7.0
 name=etcd-v3.7.0-linux-$ARCH

@@ -52,7 +52,7 @@ func needsOf(s *spec.Spec, d Demand) (n needs, err error) {
 		if d.Role == spec.Etcd {
 			s.PinEtcd(&c)
 		}
-		t := prepare.Task{Role: prepare.Role(d.Role), Arch: d.Arch, Cluster: &c, Versions: s.Versions}
+		t := prepare.Task{Role: prepare.Role(d.Role), Arch: d.Arch, Cluster: &c, Versions: s.NewHostVersions()}
 		switch {
 		case i == 0 && d.New:
 			n.files = t.Files()

@@ -26,6 +26,7 @@ const (
 // Redirect makes the plans for a description take their software from where Supply puts it.
 func (b *Bundle) Redirect(s *spec.Spec) error {
 	s.Software.Mirror, s.FromBundle = hostDir, true
+	s.BundledVersions = b.otherDefaults(&s.Cluster)
 	for _, c := range s.Charts {
 		stored, has := b.Charts[c.Origin()]
 		if !has {

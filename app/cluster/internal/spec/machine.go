@@ -124,9 +124,17 @@ func dotted(key string) string {
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
 
-// SoftwareFlags returns the flag that gives a new node the versions of the file, if it names any.
+// NewHostVersions returns the versions that a new node gets in place of the defaults.
+func (s *Spec) NewHostVersions() nodeinfo.Versions {
+	versions := nodeinfo.Versions{}
+	maps.Copy(versions, s.BundledVersions)
+	maps.Copy(versions, s.Versions.OfHosts())
+	return versions
+}
+
+// SoftwareFlags returns the flag that gives a new node those versions, if there are any.
 func (s *Spec) SoftwareFlags() []string {
-	if entries := s.Versions.OfHosts().Entries(); len(entries) > 0 {
+	if entries := s.NewHostVersions().Entries(); len(entries) > 0 {
 		return []string{"--software", strings.Join(entries, ",")}
 	}
 	return nil

@@ -83,6 +83,8 @@ type Spec struct {
 	Record []byte
 	// FromBundle says that the hosts get their software from a bundle.
 	FromBundle bool
+	// BundledVersions are those that the bundle has in place of the defaults. Hosts that run keep theirs.
+	BundledVersions nodeinfo.Versions
 	// DrainChecks are in the order of the file.
 	DrainChecks []DrainCheck
 	// MaxUnavailable is how many workers may be down at once; at least one.
