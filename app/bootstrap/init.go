@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/internal/usercopy"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/release"
@@ -205,6 +206,9 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 	}
 	reportDisk(notify)
 	s.Endpoint.Report(notify)
+	if len(in.Only) == 0 && !in.Config.DryRun {
+		usercopy.Warn(ctx, m.Host, m.Now(), notify)
+	}
 	if err := m.NotePatches(ctx, in.Only, in.Config.PatchesDir); err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/internal/usercopy"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
@@ -152,6 +153,9 @@ func Renew(ctx context.Context, a *app.App, in RenewInput, notify func(phases.Ev
 		for _, warning := range staleReaders(ctx, m.Host, &s.Renewal) {
 			notify(m.Warning(warning))
 		}
+	}
+	if !in.DryRun {
+		usercopy.Warn(ctx, m.Host, m.Now(), notify)
 	}
 	return r, nil
 }

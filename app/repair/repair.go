@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/bootstrap"
+	"github.com/hactl/hactl/app/internal/usercopy"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -73,6 +74,9 @@ func Repair(ctx context.Context, a *app.App, in Input, notify func(phases.Event)
 		return nil, err
 	}
 	defer s.nameUnfinished(ctx)
+	if in.Scope != nodeinfo.ScopeCluster {
+		defer func() { usercopy.Warn(ctx, m.Host, m.Now(), notify) }()
+	}
 	found, unread := s.diagnose(ctx)
 	r := &Result{Mended: []nodeinfo.Damage{}, Damage: append([]nodeinfo.Damage{}, certain(found)...), DryRun: in.DryRun}
 	if ctx.Err() != nil {
@@ -166,7 +170,7 @@ func (in Input) validate() error {
 func (in Input) versions() (nodeinfo.Versions, error) {
 	versions, err := nodeinfo.ParseVersions(strings.FieldsFunc(in.Software, func(r rune) bool { return r == ',' }))
 	if err != nil {
-		return nil, phases.CodeUsage.Fault("--software is not a list of versions", err, "for example: --software runc=v1.5.2")
+		return nil, phases.CodeUsage.Fault("--software is not a list of versions", err, "for example: --software runc=v1.5.4")
 	}
 	return versions, nil
 }

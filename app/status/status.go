@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	appetcd "github.com/hactl/hactl/app/etcd"
+	"github.com/hactl/hactl/app/internal/usercopy"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -136,6 +137,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	if local != "" || in.Kubeconfig == "" {
 		addTraps(ctx, m.Host, s)
 		addGroupConflict(s)
+		s.Advise(usercopy.Stale(ctx, m.Host, m.Now())...)
 	}
 	if local != "" && in.ManualChanges && s.Rotation == nil && r.Nodes.Error == "" {
 		addManualChanges(limited, a, in, s)

@@ -58,7 +58,7 @@ func EndpointPhase() phases.Phase[Local] {
 				return err
 			}
 			if c, err := nodefiles.ReadKubeconfig(ctx, t.Host, person); err == nil && c.Cluster != nil && c.Cluster.Server != t.Endpoint && slices.Contains(t.Earlier, c.Cluster.Server) {
-				phases.Warn(ctx, person+" still uses the earlier endpoint; copy "+nodefiles.Conf("admin.conf")+" there again")
+				phases.Warn(ctx, person+" still uses the earlier endpoint; change that server to "+t.Endpoint)
 			}
 			for file, server := range t.outdated(ctx) {
 				if err := t.use(ctx, file, server); err != nil {

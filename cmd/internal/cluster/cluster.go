@@ -46,6 +46,8 @@ type flags struct {
 	hasFile bool
 	// streams says that standard output belongs to a host, so that no progress is shown.
 	streams bool
+	// warn shows a warning while the use case runs.
+	warn func(string)
 }
 
 // register adds the flags of every command that reads the file, and the command's own.
@@ -91,6 +93,10 @@ func (f *flags) runs(h *cli.Program, use useCase) func(*cobra.Command, []string)
 		v := newView(h.Streams, cli.OutputFormat(c))
 		v.complete = f.completer(c).text
 		defer v.Close()
+		f.warn = func(text string) {
+			v.Flush()
+			cli.Warn(r, text)
+		}
 		notify := func(cluster.Event) {}
 		if !f.streams {
 			notify = v.Event

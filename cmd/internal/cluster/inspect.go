@@ -2,9 +2,12 @@ package cluster
 
 import (
 	"context"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
@@ -68,30 +71,55 @@ func newKubeconfig(h *cli.Program) *cobra.Command {
 		Short: "Print a short-lived kubeconfig for the cluster",
 		Long: cli.Text(`
 			Print a kubeconfig with a new client certificate: by default an administrator's,
-			valid for a day. A certificate cannot be revoked.
+			valid for a day. The rights come from --org, so another --client-name alone is
+			an administrator too. A certificate cannot be revoked.
 
 			With --merge, it becomes a context of your own kubeconfig, which $KUBECONFIG or
 			~/.kube/config names. It becomes the current one only if there is none yet.
+			Use it if you have two clusters: their printed files can have the same names
+			for cluster, user and context, and kubectl then sees only the first.
 		`),
 		Example: cli.Examples(`
 			(umask 077; hactl cluster kubeconfig >admin.conf)
 			hactl cluster kubeconfig --merge
 		`),
-		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
-			if merge {
-				return cluster.MergeKubeconfig(ctx, in, user, name)
-			}
-			if name != "" {
-				return nil, cli.Usage("--context has no effect without --merge", "add --merge, or leave it out")
-			}
-			text, err := cluster.Kubeconfig(ctx, in, user)
-			return h.DatedKubeconfig(text, "hactl cluster kubeconfig"), err
-		}),
 	}
+	c.RunE = f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
+		issued := func(expires time.Time) {
+			if warning := administratorWarning(c, user, expires); warning != "" {
+				f.warn(warning)
+			}
+		}
+		if merge {
+			merged, err := cluster.MergeKubeconfig(ctx, in, user, name)
+			if err == nil {
+				issued(merged.Expires)
+			}
+			return merged, err
+		}
+		if name != "" {
+			return nil, cli.Usage("--context has no effect without --merge", "add --merge, or leave it out")
+		}
+		text, err := cluster.Kubeconfig(ctx, in, user)
+		if err == nil {
+			issued(app.KubeconfigExpiry(text))
+		}
+		return h.DatedKubeconfig(text, "hactl cluster kubeconfig"), err
+	})
 	return f.register(c, cli.Vars{
 		"merge of cluster": &merge, "context of cluster": &name,
 		"client-name of cluster":     &user.Name,
 		"org of cluster":             &user.Groups,
 		"validity-period of cluster": &user.Validity,
 	})
+}
+
+// administratorWarning is for someone who has named a user, and may expect one without rights. Others get "".
+func administratorWarning(c *cobra.Command, u cluster.User, expires time.Time) string {
+	if !c.Flags().Changed("client-name") || c.Flags().Changed("org") {
+		return ""
+	}
+	return u.Name + " is an administrator of the cluster until " + expires.Local().Format(time.DateTime+" MST") +
+		", and the certificate cannot be revoked. Without --org, the group is " + strings.Join(u.Groups, ", ") +
+		"; for fewer rights, name another: --org GROUP"
 }
