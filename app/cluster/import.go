@@ -83,7 +83,7 @@ func Import(ctx context.Context, access Access, destination string, o SSHOptions
 	named, err := spec.CheckImported("the file", []byte(r.Config))
 	if len(named) > 1 || len(named) == 1 && named[0] != o.ConfigFile {
 		return nil, failure.On(destination, phases.CodeUnsafe.Fault("its answers name files of this machine, which hactl never records",
-			errors.New(phases.Foreign(strings.Join(named, ", "))), "find out who has changed "+spec.RecordFile, "import from another control plane"))
+			errors.New(phases.Foreign(strings.Join(named, ", "))), "find out who has changed "+spec.RecordFile, "then import from another control plane"))
 	}
 	if err != nil {
 		r.Warnings = append(r.Warnings, "edit it before use: "+err.Error())

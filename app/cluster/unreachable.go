@@ -43,9 +43,10 @@ func (in Input) unreachable(f *fleet.Fleet, code phases.Code) *phases.Fault {
 	if user := in.Spec.SSH.User; user != "" && !strings.Contains(tried[0].Destination, "@") {
 		login = append(login, "-l", user)
 	}
-	return code.Fault(what, errors.Join(why...),
-		"check the addresses in "+in.Spec.Source+" and your VPN; try: "+remote.Quote(append(login, tried[0].Destination, "true")...),
-		"if the link is only slow, raise ConnectTimeout in your SSH configuration")
+	fixes := []string{"check the addresses in " + in.Spec.Source + " and your VPN; try: " + remote.Quote(append(login, tried[0].Destination, "true")...)}
+	fixes = append(fixes, remote.AliasFix(tried[0].Destination)...)
+	fixes = append(fixes, "if the link is only slow, raise ConnectTimeout in your SSH configuration")
+	return code.Fault(what, errors.Join(why...), fixes...)
 }
 
 func findingOf(f *phases.Fault) phases.Finding {

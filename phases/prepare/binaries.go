@@ -121,7 +121,7 @@ func (t *Task) stage(ctx context.Context, r release) error {
 	if err != nil {
 		return phases.CodeFailed.Fault("the downloaded "+r.binaries[0]+" does not run on this machine", err,
 			"check that "+t.Source.Address(r.file)+" is for "+t.Arch,
-			"check that the file system is not mounted with noexec: findmnt -T "+r.dir)
+			"if it is, check that the file system is not mounted with noexec: findmnt -T "+r.dir)
 	}
 	if !t.accepts(r, words) {
 		return t.wrongVersion(r, versionIn(strings.Join(words, " ")))

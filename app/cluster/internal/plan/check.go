@@ -160,7 +160,7 @@ func (b *builder) unavailable() error { return noAPI{cmp.Or(b.State.Unavailable,
 func (b *builder) failUnavailable() {
 	b.fail(phases.CodeUnsafe.Fault("no control plane can reach the cluster's API", b.unavailable(),
 		"see what is wrong: hactl cluster status",
-		"repair it: "+RepairCommand,
+		"then repair it: "+RepairCommand,
 		"if certificates have expired: hactl cluster renew all",
 		"if control planes are gone for good: hactl cluster recover"))
 }

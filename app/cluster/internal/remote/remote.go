@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"net/netip"
 	"strings"
 
 	"github.com/hactl/hactl/phases/shared/shell"
@@ -72,6 +73,15 @@ type File struct {
 
 // Quote returns the command line that a shell splits into exactly these words.
 func Quote(words ...string) string { return shell.Quote(words...) }
+
+// AliasFix returns advice for a destination that is an address, to which ssh applies no settings of an alias.
+func AliasFix(destination string) []string {
+	host := destination[strings.LastIndex(destination, "@")+1:]
+	if _, err := netip.ParseAddr(host); err != nil {
+		return nil
+	}
+	return []string{"if you log in by an alias from your SSH configuration, write it in the host's field ssh, because hactl otherwise uses the address"}
+}
 
 // Tail keeps the last 4 KiB written to it, for error messages.
 type Tail struct{ data []byte }

@@ -58,15 +58,14 @@ func (d *Dialer) Dial(ctx context.Context, destination string) (remote.Conn, err
 		return nil, context.Cause(ctx)
 	}
 	settings := d.settings(ctx, destination)
-	connect := timeoutFor(settings)
-	limit := connect + loginTimeout
+	limit := timeoutFor(settings) + loginTimeout
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("%w within %s", remote.ErrSilent, limit))
 	defer cancel()
-	c, err := d.login(ctx, destination, connect)
-	for attempt := 1; errors.Is(err, errDropped) && attempt < loginAttempts; attempt++ {
+	c, err := d.login(ctx, destination, settings)
+	for tries := 1; errors.Is(err, errDropped) && tries < loginAttempts; tries++ {
 		select {
-		case <-time.After(time.Duration(attempt) * 300 * time.Millisecond):
-			c, err = d.login(ctx, destination, connect)
+		case <-time.After(time.Duration(tries) * 300 * time.Millisecond):
+			c, err = d.login(ctx, destination, settings)
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		}
@@ -109,7 +108,7 @@ func timeoutFor(settings string) time.Duration {
 
 // login starts the process that holds the connection. Its session reads a pipe of this
 // process, so that it ends even if hactl is killed.
-func (d *Dialer) login(ctx context.Context, destination string, connect time.Duration) (*conn, error) {
+func (d *Dialer) login(ctx context.Context, destination, settings string) (*conn, error) {
 	// Not in TMPDIR: the path of a socket may have only about 100 bytes.
 	dir, err := os.MkdirTemp("/tmp", "hactl-ssh-")
 	if err != nil {
@@ -118,7 +117,7 @@ func (d *Dialer) login(ctx context.Context, destination string, connect time.Dur
 	lifetime, hangUp := context.WithCancel(context.WithoutCancel(ctx))
 	c := &conn{socket: filepath.Join(dir, "socket"), hangUp: hangUp, closed: make(chan struct{})}
 	ready, stdout, stderr := make(chan struct{}), &remote.Tail{}, &remote.Tail{}
-	flags := append(d.flags(destination), fmt.Sprintf("-oConnectTimeout=%.0f", connect.Seconds()))
+	flags := append(d.flags(destination), fmt.Sprintf("-oConnectTimeout=%.0f", timeoutFor(settings).Seconds()))
 	master := command(lifetime, append(flags, "-M", "-S", c.socket, "--", destination, script("cat"))...)
 	master.Stdout, master.Stderr = io.MultiWriter(stdout, &afterMarker{found: func() { close(ready) }}), stderr
 	go func() {
@@ -140,7 +139,8 @@ func (d *Dialer) login(ctx context.Context, destination string, connect time.Dur
 	if master.Process == nil {
 		return nil, cannotStart(err)
 	}
-	return nil, loginError(append(d.loginFlags(destination), destination), stdout.String(), stderr.String())
+	failed := attempt{destination: destination, flags: d.loginFlags(destination), settings: settings}
+	return nil, failed.loginError(stdout.String(), stderr.String())
 }
 
 func (d *Dialer) hostKeyFlag() string {

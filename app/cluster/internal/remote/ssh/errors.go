@@ -20,11 +20,11 @@ var errUnconnected = fmt.Errorf("%w", remote.ErrSilent)
 
 // atJumpHost finds the jump host behind a failed connection: with ProxyJump, ssh itself connects to no other.
 func atJumpHost(settings string, err error) error {
-	_, jumps, isJumped := strings.Cut("\n"+settings, "\nproxyjump ")
-	if !isJumped || !errors.Is(err, errUnconnected) {
+	jumps := setting(settings, "proxyjump")
+	if jumps == "" || !errors.Is(err, errUnconnected) {
 		return err
 	}
-	first := strings.FieldsFunc(jumps, func(r rune) bool { return r == ',' || r == '\n' })[0]
+	first, _, _ := strings.Cut(jumps, ",")
 	jump, parseErr := url.Parse("ssh://" + strings.TrimPrefix(first, "ssh://"))
 	if parseErr != nil { // as for an IPv4 address, which ssh -G puts in brackets
 		jump, parseErr = url.Parse("ssh://" + strings.NewReplacer("[", "", "]", "").Replace(first))
@@ -53,8 +53,7 @@ func tooFewSessions() error {
 }
 
 // loginError interprets what ssh and the host printed: the exit code is 255 for every cause of ssh's.
-// Login has the arguments with which a person can repeat the attempt.
-func loginError(login []string, stdout, stderr string) error {
+func (a attempt) loginError(stdout, stderr string) error {
 	var why error
 	says := func(phrases ...string) bool {
 		for line := range strings.Lines(stderr) {
@@ -65,17 +64,13 @@ func loginError(login []string, stdout, stderr string) error {
 		}
 		return false
 	}
-	try := "check that this works without a question: " + remote.Quote(slices.Concat([]string{"ssh"}, login, []string{"true"})...)
 	switch {
 	case says("has changed and you have requested strict checking"):
-		return phases.CodeUnsafe.Fault("the SSH host key has changed", why,
-			"if the machine was reinstalled, remove its old key with ssh-keygen -R, and add the new one",
-			"otherwise, someone may be intercepting the connection")
+		return phases.CodeUnsafe.Fault("the SSH host key has changed", why, a.changedKeyFixes(why.Error())...)
 	case says("host key is known", "Host key verification failed"):
-		return phases.CodePreflight.Fault("the SSH host key is not known", why,
-			"add it to known_hosts, or trust it on first use: --accept-new-host-keys (not for jump hosts)")
+		return phases.CodePreflight.Fault("the SSH host key is not known", why, a.unknownKeyFixes()...)
 	case says("Permission denied", "Too many authentication failures"):
-		return phases.CodePreflight.Fault("the SSH login was refused", remote.Denied(why), "set ssh.user, and load your key: ssh-add", try)
+		return phases.CodePreflight.Fault("the SSH login was refused", remote.Denied(why), a.loginFixes("set ssh.user, and load your key: ssh-add")...)
 	case says("connect to host"):
 		return fmt.Errorf("%w: %w", errUnconnected, why)
 	case says("timed out", "open failed", "Could not resolve", "System is booting", "System is going down"):
@@ -84,5 +79,6 @@ func loginError(login []string, stdout, stderr string) error {
 		return fmt.Errorf("%w: %w", errDropped, why)
 	}
 	// A forced command may name the right user, as cloud-init's does for root.
-	return phases.CodePreflight.Fault("ssh cannot run commands on the host", errors.New(phases.Foreign(stdout+" "+stderr)), try, "check ssh.user")
+	return phases.CodePreflight.Fault("ssh cannot run commands on the host", errors.New(phases.Foreign(stdout+" "+stderr)),
+		a.loginFixes("check ssh.user")...)
 }

@@ -51,7 +51,7 @@ func TestOnlyNetworkErrorsAreSilence(t *testing.T) {
 		"Host key verification failed." + closed:                            false,
 		"config: line 1: Bad configuration option: hots":                    false,
 	} {
-		if err := loginError([]string{"host"}, "", stderr); errors.Is(err, remote.ErrSilent) != silent {
+		if err := (attempt{destination: "host"}).loginError("", stderr); errors.Is(err, remote.ErrSilent) != silent {
 			t.Errorf("%q: %v", stderr, err)
 		}
 	}
