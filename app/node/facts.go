@@ -181,6 +181,7 @@ func (s *survey) readSystem(ctx context.Context) {
 	for _, p := range prefixes {
 		if p.Addr().IsGlobalUnicast() {
 			s.Addresses = append(s.Addresses, p.Addr().Unmap().String())
+			s.Networks = append(s.Networks, p.String())
 		}
 	}
 	s.CNIFiles = cnifiles.List(ctx, s.m.Host)

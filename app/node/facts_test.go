@@ -44,7 +44,8 @@ func TestFactsOfBareMachine(t *testing.T) {
 		got := facts(t, w.Ports(), "/usr/bin/cp", "/missing")
 		want := &FactsResult{
 			Hostname: "cp-1", Arch: got.Arch, Addresses: []string{"10.0.0.11"}, Role: nodeinfo.None,
-			Time: w.Now(), BootTime: w.Now().Add(-time.Minute), RebootRequired: true,
+			Networks: []string{"10.0.0.11/24"},
+			Time:     w.Now(), BootTime: w.Now().Add(-time.Minute), RebootRequired: true,
 			Files: map[string]string{"/usr/bin/cp": "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"},
 			Modes: map[string]string{"/usr/bin/cp": "0755"},
 

@@ -22,6 +22,8 @@ type Facts struct {
 	OS        string   `json:"os,omitempty"`
 	Arch      string   `json:"arch"` // as Go names it
 	Addresses []string `json:"addresses,omitempty"`
+	// Networks are the same addresses with their prefix lengths, such as 10.0.0.11/24.
+	Networks []string `json:"networks,omitempty"`
 	// Firewall is "firewalld" or "ufw" if one of them is on.
 	Firewall string `json:"firewall,omitempty"`
 

@@ -89,7 +89,7 @@ func (g Group) hearsRival(next receiver) bool {
 	}
 }
 
-// Conflict is another group in the network that has the same ID.
+// Conflict is what keeps a group from working in its network, such as another group with the same ID.
 type Conflict struct{ What, Why, Fix string }
 
 func conflict(id int, why, fix string) *Conflict {

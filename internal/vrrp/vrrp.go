@@ -1,5 +1,5 @@
 // Package vrrp keeps the VRRP groups of a network apart: it chooses the ID of a new group, and finds
-// another group that has the same one. It sends nothing.
+// another group that has the same one, or an address outside the network. It sends nothing.
 package vrrp
 
 import (

@@ -81,8 +81,9 @@ func (b *Balancer) chooseAddress(here []Interface) error {
 	}
 	k.Interface = cmp.Or(k.Interface, device)
 	if k.Interface == "" {
-		return usage(fmt.Sprintf("no interface of this host has a network with the address %s", address), "name the interface: "+
-			words(b.ofNode, "--interface", "loadBalancer.interface (--virtual-ip-interface)")+", such as eth0")
+		return usage(fmt.Sprintf("no interface of this host has a network with the address %s", address),
+			"choose an unused address in the network that the hosts share; in a cloud, use its load balancer instead",
+			"if your router forwards it to this host, name the interface: "+words(b.ofNode, "--interface", "loadBalancer.interface (--virtual-ip-interface)")+", such as eth0")
 	}
 	if !k.Address.IsValid() {
 		if !around.IsValid() {

@@ -215,6 +215,7 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 	b.checkPodRanges(cluster, newNodes)
 	b.checkCNIFiles(newNodes)
 	b.warnOfPublicNodes(newNodes)
+	b.checkVirtualNetwork(where(b.Present(allRoles...), lacksSoftware))
 	b.tryNetwork(lacksSoftware)
 	b.Preliminary = len(b.Stages)
 	var list []step.Task
