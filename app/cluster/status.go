@@ -94,6 +94,7 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 	if r.Cluster != nil && r.Cluster.Report != nil {
 		r.Cluster.Explain(r.Damage, plan.RepairCommand)
 		r.Cluster.Advise(unfinished(seen, seen.Examiner)...)
+		r.Cluster.Advice = append(r.Cluster.Advice, ignoredRegistries(seen.Hosts)...)
 		r.markDown(f, in.Spec)
 	}
 	if seen.Status != nil && r.Cluster.Snapshots == nil && in.Spec.Snapshots == nil {

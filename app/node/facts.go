@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/internal/registries"
 	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -104,6 +105,7 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	if in.Diagnose != "" && s.Busy == "" {
 		repair.Examine(ctx, a, in.Diagnose, &s.Facts)
 		s.readFailingServices(ctx)
+		s.IgnoredRegistries = registries.Ignored(ctx, m.Host, m.Programs)
 	}
 	return (*FactsResult)(&s.Facts), context.Cause(ctx)
 }

@@ -137,6 +137,7 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	if local != "" || in.Kubeconfig == "" {
 		addTraps(ctx, m.Host, s)
 		addGroupConflict(s)
+		s.Advice = append(s.Advice, ignoredRegistries(ctx, m, in)...)
 		s.Advise(usercopy.Stale(ctx, m.Host, m.Now())...)
 	}
 	if local != "" && in.ManualChanges && s.Rotation == nil && r.Nodes.Error == "" {

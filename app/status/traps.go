@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/internal/registries"
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -118,4 +119,15 @@ func finding(err error) phases.Finding {
 	x := app.Explain(err)
 	// Scripts read the cause from What.
 	return phases.Finding{What: strings.TrimSuffix(x.What+": "+phases.Foreign(x.Why), ": "), Fix: x.Fix, Actions: x.Actions}
+}
+
+// ignoredRegistries returns advice if containerd does not use hactl's settings. hactl cluster asks each host itself.
+func ignoredRegistries(ctx context.Context, m *app.Machine, in Input) []string {
+	if !in.Diagnose || in.OnlyObjects {
+		return nil
+	}
+	if why := registries.Ignored(ctx, m.Host, m.Programs); why != "" {
+		return []string{why}
+	}
+	return nil
 }

@@ -2,6 +2,7 @@ package kubeadm
 
 import (
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +13,9 @@ import (
 	"github.com/hactl/hactl/config/kubeadm/document"
 	"github.com/hactl/hactl/config/kubeadm/wire"
 )
+
+// withoutTLS matches the names under which other tools turn off TLS, or its checks, for a registry.
+var withoutTLS = regexp.MustCompile(`(?i)insecure|verify|http|tls`)
 
 // unknown reports a field that the type does not have, with a suggestion if there
 // is one.
@@ -26,6 +30,9 @@ func (s *strict) unknown(key *yaml.Node, t reflect.Type, fields []wire.Field, at
 		where = s.kind
 	}
 	p := document.ProblemAt(key, s.inKind(path), s.meant(key.Value, fields), "%s does not have field %s", where, name)
+	if t == reflect.TypeFor[wire.Registry]() && withoutTLS.MatchString(key.Value) {
+		p.Fix = `for a registry without TLS, write mirrors: ["http://HOST:PORT"]; see: hactl help hosts.md a-registry-without-tls`
+	}
 	if f, ok := wire.Find(fields, key.Value); ok { // of another version
 		p = document.ProblemAt(key, s.inKind(path), successor(path), "%s does not have field %s in %s; it exists in %s",
 			where, key.Value, s.version, strings.Join(f.Versions, " and "))

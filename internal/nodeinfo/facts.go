@@ -111,6 +111,8 @@ type Facts struct {
 	Damage []Damage `json:"damage,omitempty"`
 	// FailingServices are known only with --diagnose.
 	FailingServices []FailingService `json:"failingServices,omitempty"`
+	// IgnoredRegistries says why containerd does not use hactl's registry settings, only with --diagnose.
+	IgnoredRegistries string `json:"ignoredRegistries,omitempty"`
 	// Changes are the lines of files that have changed since their readers last worked, only with --diagnose.
 	Changes []string `json:"changes,omitempty"`
 	// Unfit is what preflight would refuse if this node were new, only with --diagnose.

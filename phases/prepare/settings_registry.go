@@ -12,12 +12,14 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/registryconf"
 	releases "github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 )
 
 const (
-	hostsDir    = "/etc/containerd/certs.d"
+	hostsDir    = registryconf.Dir
 	defaultHost = "_default"
 	caName      = "hactl-ca.crt"
 )
@@ -27,10 +29,15 @@ const (
 func (c *Configuration) hostsFiles(ctx context.Context) (files []configFile, _ error) {
 	s := c.Settings
 	ours := c.ownsContainerd(ctx) || c.usesContainerd() && strings.HasPrefix(c.text(ctx, containerdConfig), packagedHeader)
-	reads := ours || c.usesContainerd() && strings.Contains(c.text(ctx, containerdConfig), hostsDir)
+	namesDir := c.usesContainerd() && strings.Contains(c.text(ctx, containerdConfig), hostsDir)
+	use := c.registryUse(ctx)
+	reads := ours || namesDir || use.Reads
 	if len(s.Registries) > 0 && !reads && strings.Contains(c.Socket, "crio") {
 		return nil, phases.CodeUnsafe.Fault("hactl sets registries only for containerd", nil,
 			"for CRI-O, write them to /etc/containers/registries.conf.d, and remove registries from the file")
+	}
+	if len(s.Registries) > 0 && !reads && use.Ignored != "" {
+		return nil, phases.CodeUnsafe.Fault("registries would have no effect", nil, use.Ignored)
 	}
 	if len(s.Registries) > 0 && !reads {
 		return nil, phases.CodeUnsafe.Fault("the container runtime does not read "+hostsDir+", so registries would have no effect", nil,
@@ -58,7 +65,25 @@ func (c *Configuration) hostsFiles(ctx context.Context) (files []configFile, _ e
 			return nil, phases.CodeUnsafe.Fault(f.path+" has other settings already", nil, "remove that file, or the registry from the cluster's file")
 		}
 	}
+	if len(hosts) > 0 && use.Ignored != "" {
+		c.noteOnce(use.Ignored)
+	}
 	return append(files, hosts...), nil
+}
+
+// registryUse asks containerd only if there are settings that it could ignore.
+func (c *Configuration) registryUse(ctx context.Context) registryconf.Use {
+	hasSettings := len(c.Settings.Registries) > 0 || c.Settings.RegistryMirror != ""
+	if !hasSettings || !c.usesContainerd() {
+		return registryconf.Use{}
+	}
+	return registryconf.Ask(ctx, host.AsMachine(c.Host), c.find(ctx, "containerd"))
+}
+
+func (c *Configuration) noteOnce(note string) {
+	if !slices.Contains(c.Notes, note) {
+		c.Notes = append(c.Notes, note)
+	}
 }
 
 // managesMirror leaves the mirror of all registries to the user of another runtime, and to one who
@@ -72,10 +97,7 @@ func (c *Configuration) managesMirror(ctx context.Context, ours bool, f configFi
 	case ours && (have == "" || !edited):
 		return true
 	case !strings.Contains(have, fmt.Sprintf("%q", c.Settings.RegistryMirror)):
-		const note = "software.registryMirror is not applied, because the container runtime keeps its own configuration"
-		if !slices.Contains(c.Notes, note) {
-			c.Notes = append(c.Notes, note)
-		}
+		c.noteOnce("software.registryMirror is not applied, because the container runtime keeps its own configuration")
 	}
 	return false
 }
@@ -174,9 +196,7 @@ func (c *Configuration) checkLogins(ctx context.Context, wanted []configFile) er
 				"or leave out loginFile, and give the pods imagePullSecrets")
 		}
 	}
-	if !slices.Contains(c.Notes, why) {
-		c.Notes = append(c.Notes, why)
-	}
+	c.noteOnce(why)
 	return nil
 }
 

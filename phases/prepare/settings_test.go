@@ -197,3 +197,14 @@ func TestDifferencesHaveTheirValues(t *testing.T) {
 		t.Errorf("%v; values (-want +got):\n%s", err, diff)
 	}
 }
+
+func TestRegistrySettingsThatContainerdIgnoresAreNamed(t *testing.T) {
+	m := preparedMachine(t)
+	const table = "[plugins.'io.containerd.cri.v1.images'.registry.mirrors.'r:5000']\n"
+	m.put(containerdConfig, "version = 3\n"+table)
+	m.put(binDir+"/containerd", table) // which it prints
+	c := &Configuration{Task: &m.task, Settings: &nodeinfo.Settings{RegistryMirror: m.task.RegistryMirror}}
+	if _, err := c.registryDifferences(t.Context()); err != nil || len(c.Notes) != 1 || !strings.Contains(c.Notes[0], containerdConfig+", line 2") {
+		t.Errorf("%v; notes: %q", err, c.Notes)
+	}
+}
