@@ -350,6 +350,7 @@ func Remove(ctx context.Context, a *app.App, in RemoveInput, title func(string),
 		Removal: membership.Removal{Etcd: cluster, Data: data, Limit: host.Timeouts.Etcd},
 		Member:  in.Member, Force: in.Force,
 	}
+	before, unlisted := cluster.Members(ctx) // afterwards, the member that answers here may be gone
 	title("removal of etcd member " + in.Member)
 	if err := phases.Run(ctx, etcdhost.RemovePhases(), t, phases.Options{Notify: notify, Now: h.Now}); err != nil {
 		return nil, err
@@ -358,7 +359,15 @@ func Remove(ctx context.Context, a *app.App, in RemoveInput, title func(string),
 		return nil, err
 	}
 	found := len(t.Members) > 0
-	return &RemoveResult{Member: in.Member, Found: found, DryRun: found && in.DryRun, Voters: t.VotersAfter}, nil
+	r := &RemoveResult{Member: in.Member, Found: found, DryRun: found && in.DryRun, Voters: t.VotersAfter}
+	if found && unlisted == nil {
+		var removed []etcd.Member
+		for _, m := range t.Members {
+			removed = append(removed, m.Member)
+		}
+		r.lists = h.compareLists(ctx, before, removed)
+	}
+	return r, nil
 }
 
 // stopSnapshots removes the timer for snapshots from this host if its own member was removed.

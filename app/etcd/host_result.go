@@ -35,6 +35,7 @@ type HostResult struct {
 	DryRun *report.DryRun `json:"dryRun,omitempty"`
 
 	only, first bool
+	lists       *serverLists
 }
 
 func (h *Hoster) Result(ctx context.Context, s *HostTasks) *HostResult {
@@ -59,6 +60,9 @@ func (h *Hoster) Result(ctx context.Context, s *HostTasks) *HostResult {
 	if members, err := cluster.Members(ctx); err == nil {
 		r.Voters = etcd.Voters(members)
 		r.Tolerance = etcd.Tolerance(r.Voters)
+		if !r.first {
+			r.lists = h.compareLists(ctx, members, nil)
+		}
 	}
 	return r
 }
@@ -85,6 +89,7 @@ func (r *HostResult) Text(w io.Writer) error {
 	if r.Runtime == string(etcdhost.Systemd) {
 		p.Line("Its service: systemctl status %s", etcdhost.Unit)
 	}
+	r.lists.print(p)
 	if r.first {
 		p.Line("")
 		p.Line("Make it three or five. For each further host, here:")
@@ -178,6 +183,8 @@ type RemoveResult struct {
 	DryRun bool `json:"dryRun,omitempty"`
 	// Voters is how many members vote after it.
 	Voters int `json:"voters"`
+
+	lists *serverLists
 }
 
 // Text writes the result for people.
@@ -192,6 +199,7 @@ func (r *RemoveResult) Text(w io.Writer) error {
 		p.Line("%s is no longer a member.", r.Member)
 	}
 	p.Line("Then etcd has %s, of which %d may fail.", etcd.Voting(r.Voters), etcd.Tolerance(r.Voters))
+	r.lists.print(p)
 	return p.Err
 }
 

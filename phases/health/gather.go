@@ -127,6 +127,7 @@ func Gather(ctx context.Context, t *Task) *Report {
 	group.Wait()
 	listed, _ := pods.wait(ctx) // the API servers show the error
 	r.APIServers.addMembers(listed, members)
+	r.outdatedLists = outdatedLists(r.Etcd, members, listed)
 	r.Incomplete = r.Incomplete || r.kubeVIPLate || r.unanswered()
 	return r
 }

@@ -55,6 +55,8 @@ type Report struct {
 	timeout   time.Duration // that of the Task
 	// hadKubeVIP says that only its Lease is left, and kubeVIPLate that time has run out.
 	hadKubeVIP, kubeVIPLate bool
+	// outdatedLists is advice about the etcd hosts that the API servers know.
+	outdatedLists []string
 }
 
 // Rollout is a change of the cluster's configuration that some nodes still lack.

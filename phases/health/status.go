@@ -63,6 +63,7 @@ func NewStatus(r *Report) *Status {
 	if advice := r.Etcd.Advice(); advice != "" {
 		s.Advice = append(s.Advice, advice)
 	}
+	s.Advice = append(s.Advice, r.outdatedLists...)
 	s.Advice = append(s.Advice, r.Etcd.SlowDisks()...)
 	s.Advice = append(s.Advice, r.Services.Advice()...)
 	s.Advice = append(s.Advice, r.kubeVIPAdvice()...)
