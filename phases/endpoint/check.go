@@ -82,6 +82,7 @@ func Inspect(ctx context.Context, i Inspection) (*Report, error) {
 	if i.Files != nil {
 		i.ownFile(ctx)
 	}
+	i.idleTimeouts(ctx)
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}

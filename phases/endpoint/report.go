@@ -61,7 +61,7 @@ const (
 // Code is the exit code of an answer: zero for what needs nothing.
 func (a Answer) Code() phases.Code {
 	switch a {
-	case Good, BackendDown, SingleBalancer, Unverified, CutsSlow:
+	case Good, BackendDown, SingleBalancer, Unverified, CutsSlow, cutsIdle:
 		return 0
 	case Refused, NothingBehind:
 		return phases.CodePreflight
@@ -117,6 +117,8 @@ type Report struct {
 	Warnings []Finding `json:"warnings,omitempty"`
 	Backends []Backend `json:"backends,omitempty"`
 	Failover *Gap      `json:"failover,omitempty"`
+	// NotTried is what the answer does not cover.
+	NotTried []string `json:"notTried,omitempty"`
 }
 
 // Code is the exit code of the report: that of the first problem.
@@ -145,6 +147,9 @@ func (r *Report) Text(w io.Writer) error {
 				p.Line("  fix  %s", fix)
 			}
 		}
+	}
+	for _, what := range r.NotTried {
+		p.Line("not tried: %s", what)
 	}
 	return p.Err
 }

@@ -27,12 +27,7 @@ const (
 // ownFile warns if the HAProxy on this host closes the connections of an API server that stalls.
 func (i *Inspection) ownFile(ctx context.Context) {
 	file, _ := i.Files.ReadHead(ctx, haproxyFile, fileLimit) // most hosts have none
-	ports := []uint16{config.DefaultBindPort}
-	for _, s := range i.Servers {
-		ports = append(ports, s.Address.Port())
-	}
-	slices.Sort(ports)
-	for _, port := range slices.Compact(ports) {
+	for _, port := range i.serverPorts() {
 		after := lbfiles.CutsAfter(file, port)
 		if after == 0 || after >= lbfiles.StallLimit {
 			continue
@@ -44,6 +39,16 @@ func (i *Inspection) ownFile(ctx context.Context) {
 		i.report.add(CutsSlow.finding(fmt.Sprintf("this host's HAProxy closes all connections of an API server that stalls for %s", after),
 			fmt.Errorf("%s has on-marked-down shutdown-sessions with a quick check", haproxyFile), fix))
 	}
+}
+
+// serverPorts returns those of the known API servers, and the usual one.
+func (i *Inspection) serverPorts() []uint16 {
+	ports := []uint16{config.DefaultBindPort}
+	for _, s := range i.Servers {
+		ports = append(ports, s.Address.Port())
+	}
+	slices.Sort(ports)
+	return slices.Compact(ports)
 }
 
 // course is what one open connection has gone through.
