@@ -274,7 +274,7 @@ func (p *page) fill(t *testing.T, text string) string {
 			return m[1] + m[2] + value(m[1])
 		})
 	}
-	return p.addresses(t, strings.ReplaceAll(text, "gcr.io/google-samples/hello-app:1.0", build.EchoImage))
+	return p.addresses(t, strings.ReplaceAll(text, "registry.k8s.io/e2e-test-images/agnhost:2.53 -- /agnhost netexec", build.EchoImage))
 }
 
 // addresses replaces the page's addresses with the lab's.

@@ -6,14 +6,11 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 )
 
-const (
-	// defaultGracePeriod is that of the controller manager since Kubernetes v1.32.
-	defaultGracePeriod = 50 * time.Second
-	// retryPause is the longest pause of a kubelet between two attempts to renew its Lease.
-	retryPause = 7 * time.Second
-)
+// retryPause is the longest pause of a kubelet between two attempts to renew its Lease.
+const retryPause = 7 * time.Second
 
 // Warnings says what a configuration with fast failover does not get, and which of the user's values do not fit.
 func Warnings(c *config.Cluster) (list []string) {
@@ -22,6 +19,7 @@ func Warnings(c *config.Cluster) (list []string) {
 	}
 	complete := *c
 	set(&complete, Complete)
+	defaultGracePeriod := release.NodeGracePeriod(c.Version)
 	period := defaultGracePeriod
 	if arg, given := config.LastArg(complete.ControllerManager.ExtraArgs, gracePeriodFlag); given {
 		parsed, _ := time.ParseDuration(arg.Value) // the controller manager refuses any other text

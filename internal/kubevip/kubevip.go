@@ -111,9 +111,15 @@ func (s settings) lease() Lease {
 		return Lease{}
 	}
 	usual := DefaultLease()
+	namespace := s.value("cp_namespace", "namespace")
+	name := s.value("vip_leasename", "leaseName")
+	if parts := strings.Split(name, "/"); len(parts) > 1 { // kube-vip v1.1, pkg/lease/lease.go
+		namespace = parts[0]
+		name = parts[1]
+	}
 	return Lease{
-		Namespace: cmp.Or(s.value("cp_namespace", "namespace"), usual.Namespace),
-		Name:      cmp.Or(s.value("vip_leasename", "leaseName"), usual.Name),
+		Namespace: cmp.Or(namespace, usual.Namespace),
+		Name:      cmp.Or(name, usual.Name),
 		Duration:  cmp.Or(s.seconds("vip_leaseduration", "leaseDuration"), usual.Duration),
 		Retry:     cmp.Or(s.seconds("vip_retryperiod", "leaseRetry"), usual.Retry),
 	}

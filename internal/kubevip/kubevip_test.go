@@ -36,6 +36,11 @@ func TestFind(t *testing.T) {
 				"vip_leasename", "lock", "cp_namespace", "vip", "vip_leaseduration", "5", "vip_retryperiod", "1"),
 			found(Lease{Namespace: "vip", Name: "lock", Duration: 5 * time.Second, Retry: time.Second}, "10.0.0.9"),
 		},
+		{
+			"a Lease with its namespace",
+			podOf(image, manager, "vip_arp", "true", "cp_enable", "true", "address", "10.0.0.9", "vip_leasename", "vip/lock", "cp_namespace", "other"),
+			found(Lease{Namespace: "vip", Name: "lock", Duration: usual.Duration, Retry: usual.Retry}, "10.0.0.9"),
+		},
 		{"the first versions", podOf(image, []string{"start"}, "vip_arp", "true", "vip_address", "10.0.0.9"), found(usual, "10.0.0.9")},
 		{"flags", podOf(image, []string{"manager", "--controlplane", "--arp", "--address", "API.example.org"}), found(usual, "api.example.org")},
 		{

@@ -101,6 +101,7 @@ var table = []Release{
 	},
 	{
 		Version: "v1.38.0", Candidate: "v1.38.0-rc.0", Etcd: "3.7.3-0", CoreDNS: "v1.15.0", Pause: "3.10.2",
+		EndOfSupport:    "2028-02-28",
 		MinExternalEtcd: "3.5.24", StoredAPI: V1beta4,
 		Gates:     map[string]Gate{Rootless: Off},
 		Emulation: ReportedEmulation,

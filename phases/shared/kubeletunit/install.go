@@ -108,7 +108,7 @@ func service(binary string) ([]byte, error) {
 [Unit]
 Description=Kubernetes node agent
 Wants=network-online.target
-After=network-online.target containerd.service crio.service
+After=network-online.target time-sync.target containerd.service crio.service
 StartLimitIntervalSec=0
 
 [Install]
