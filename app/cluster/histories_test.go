@@ -24,7 +24,7 @@ import (
 type dataset struct {
 	// id is "" until the snapshot is restored.
 	id, data string
-	// snapshot is the file of a restore that has not ended.
+	// snapshot is the file that it comes from.
 	snapshot string
 }
 
@@ -49,7 +49,9 @@ func (c *chronicle) failf(format string, args ...any) {
 	c.Fatalf("%s\nafter:\n%s", fmt.Sprintf(format, args...), strings.Join(c.log, "\n"))
 }
 
-func (c *chronicle) notef(format string, args ...any) { c.log = append(c.log, fmt.Sprintf(format, args...)) }
+func (c *chronicle) notef(format string, args ...any) {
+	c.log = append(c.log, fmt.Sprintf(format, args...))
+}
 
 func pick[T any](random *rand.Rand, list []T) T { return list[random.IntN(len(list))] }
 
@@ -110,33 +112,33 @@ func (c *chronicle) offers(text string) (list []commandLine) {
 	return list
 }
 
-// keeps returns the data that a command asks for. Known is false if it leaves the choice open.
-func (c *chronicle) keeps(line commandLine) (d dataset, known bool) {
+// keeps returns the data that a command asks for: none if it leaves the choice open, and several if it may mean either.
+func (c *chronicle) keeps(line commandLine) []dataset {
 	sides := map[string]string{}
+	hasEnded := false
 	for _, name := range c.membersThat(hasWholeData) {
-		if m := c.Machines[name]; !slices.Contains(line.lost, name) {
+		m := c.Machines[name]
+		if !slices.Contains(line.lost, name) {
 			sides[m.Etcd.ClusterID] = c.DataOf(name)
 		}
+		isChosen := slices.ContainsFunc(c.chosen, func(d dataset) bool { return d.id == m.Etcd.ClusterID })
+		hasEnded = hasEnded || isChosen && m.Disk[nodeinfo.RecoveryFile] == ""
 	}
-	last := c.chosen[len(c.chosen)-1]
-	_, isThere := sides[last.id]
+	there := slices.DeleteFunc(slices.Clone(c.chosen), func(d dataset) bool { return sides[d.id] == "" })
 	switch {
 	case line.rollback:
-		return dataset{id: c.beforeGoingBack, data: sides[c.beforeGoingBack]}, true
+		return []dataset{{id: c.beforeGoingBack, data: sides[c.beforeGoingBack]}}
 	case line.snapshot != "":
-		for _, d := range c.chosen {
-			if _, isRestored := sides[d.id]; isRestored && d.snapshot == line.snapshot {
-				return d, true
-			}
+		i := slices.IndexFunc(there, func(d dataset) bool { return d.snapshot == line.snapshot })
+		if i >= 0 && !(hasEnded && line.replaces) {
+			return there[i : i+1]
 		}
-		return dataset{data: c.snapshots[line.snapshot], snapshot: line.snapshot}, true
-	case isThere:
-		return last, true
-	case len(sides) == 1:
+		return []dataset{{data: c.snapshots[line.snapshot], snapshot: line.snapshot}}
+	case len(there) == 0 && len(sides) == 1:
 		id := slices.Collect(maps.Keys(sides))[0]
-		return dataset{id: id, data: sides[id]}, true
+		return []dataset{{id: id, data: sides[id]}}
 	}
-	return c.chosen[0], false
+	return there
 }
 
 var errInjected = errors.New("an injected failure")
@@ -196,7 +198,7 @@ var stopsOrStarts = regexp.MustCompile(`hactl (node stop|node resume|recover --y
 // recover runs a command, lets the model follow it, and judges its exit code.
 func (c *chronicle) recover(line commandLine, withMishap bool) outcome {
 	c.Helper()
-	wanted, known := c.keeps(line)
+	wanted := c.keeps(line)
 	before := c.chosen[0].id
 	c.in.Lost, c.in.AllowDataLoss, c.in.Rollback = line.lost, line.replaces, line.rollback
 	var from cluster.Snapshot
@@ -211,10 +213,9 @@ func (c *chronicle) recover(line commandLine, withMishap bool) outcome {
 	c.After = func(change string) {
 		host, command, _ := strings.Cut(change, ": ")
 		if m := c.Machines[host]; strings.HasPrefix(command, "hactl recover --yes") && hasWholeData(m) && !m.Etcd.Recovering {
-			wanted.id = m.Etcd.ClusterID
-		}
-		if strings.HasPrefix(command, "rm -f "+nodeinfo.RecoveryFile) {
-			wanted.snapshot = ""
+			for i := range wanted {
+				wanted[i].id = m.Etcd.ClusterID
+			}
 		}
 	}
 	seen := c.site.recover(from)
@@ -226,14 +227,14 @@ func (c *chronicle) recover(line commandLine, withMishap bool) outcome {
 	switch {
 	case seen.code == phases.CodeUnsafe && hasBegun:
 		c.failf("a refusal has changed something")
-	case !known && hasBegun:
+	case len(wanted) == 0 && (hasBegun || seen.code == 0):
 		c.failf("hactl has chosen between sides")
 	case hasBegun || seen.code == 0:
-		c.chosen = []dataset{wanted}
-	case len(c.promised) > 0 && known:
-		c.chosen = append(c.chosen, wanted)
+		c.chosen = wanted
+	case len(c.promised) > 0:
+		c.chosen = append(c.chosen, wanted...)
 	}
-	if line.replaces && before != "" && wanted.id == "" {
+	if line.replaces && before != "" && len(c.promised) > 0 && c.chosen[len(c.chosen)-1].id == "" {
 		c.beforeGoingBack = before
 	}
 	if seen.code == 0 {
@@ -245,6 +246,9 @@ func (c *chronicle) recover(line commandLine, withMishap bool) outcome {
 // checkDone requires the chosen data on every node that answers.
 func (c *chronicle) checkDone() {
 	c.Helper()
+	if i := slices.IndexFunc(c.chosen, func(d dataset) bool { return d.data == c.Data }); i >= 0 {
+		c.chosen = c.chosen[i : i+1]
+	}
 	for _, name := range c.members {
 		if m := c.Machines[name]; !m.Off && (c.DataOf(name) != c.chosen[0].data || !c.Members[name]) {
 			c.failf("done, but %s has %q instead of %q, or is no member", name, c.DataOf(name), c.chosen[0].data)
@@ -282,13 +286,18 @@ func (c *chronicle) checkFirstAdvice() []commandLine {
 	}
 	countsMembers := strings.Contains(status.text, "no side has most of the original members")
 	if len(offers) > 0 && !countsMembers && !slices.ContainsFunc(c.chosen, func(d dataset) bool { return !isThere(d) }) {
-		advised, _ := c.keeps(offers[0])
-		if !slices.ContainsFunc(c.chosen, func(d dataset) bool { return d.data == advised.data }) {
+		advised := c.keeps(offers[0])
+		if len(advised) == 0 || !slices.ContainsFunc(c.chosen, func(d dataset) bool { return d.data == advised[0].data }) {
 			c.failf("the first advice keeps %+v, but the operator has chosen %+v", advised, c.chosen)
 		}
 	}
-	if stopped := c.membersThat(func(m *clustertest.Machine) bool { return !m.Off && m.ResumePending }); len(stopped) > 0 && len(offers) == 0 {
+	if stopped := c.membersThat(func(m *clustertest.Machine) bool { return hasWholeData(m) && m.ResumePending }); len(stopped) > 0 && len(offers) == 0 {
 		c.failf("status names no recovery, although one has stopped %q", stopped)
+	}
+	if len(offers) == 0 { // hactl cannot know of a side that has come and gone between two commands
+		for _, m := range c.Machines {
+			m.Remembers = clustertest.Memories{}
+		}
 	}
 	if !strings.Contains(status.text, "is not finished\n") || len(c.membersThat(isOff)) > 0 {
 		return offers
@@ -369,6 +378,9 @@ func (c *chronicle) findWayOut() {
 		offers := c.checkFirstAdvice()
 		if len(offers) == 0 && last.code != 0 {
 			offers = c.offers(last.text)
+		}
+		if len(offers) == 0 && len(c.membersThat(hasWholeData)) == 0 { // no host shows that there was a cluster
+			offers = c.offers("hactl cluster recover --snapshot FILE")
 		}
 		status := c.diagnose()
 		switch next := otherAdvice.FindString(status.text); {

@@ -66,20 +66,12 @@ func (list Records) Latest(id string) *nodeinfo.RecoveryRecord {
 	return nil
 }
 
-// Lineage returns the records that count for a member of a cluster: its own, and those of the clusters that it has replaced.
+// Lineage returns the records that count for a member of a cluster: its own, and those that the clusters which it has
+// replaced had by then.
 func (list Records) Lineage(id string) (found Records) {
-	ids := []string{id}
-	for i := 0; i < len(ids); i++ {
-		for _, r := range list {
-			if r.ClusterID != ids[i] {
-				continue
-			}
+	for _, r := range slices.Backward(list) {
+		if r.ClusterID == id || !found.Replaced(r.ClusterID, r.Time).IsZero() {
 			found = found.With(r)
-			for _, earlier := range r.Replaces {
-				if !slices.Contains(ids, earlier) {
-					ids = append(ids, earlier)
-				}
-			}
 		}
 	}
 	return found

@@ -144,9 +144,9 @@ func (p *process) stop() {
 	if p.m.Role == nodeinfo.None {
 		return
 	}
-	isApart := func(other *Machine) bool { return other.Etcd.HasData && other.Etcd.ClusterID != p.m.Etcd.ClusterID }
-	if p.m.Etcd.HasData && p.sideOf(p.m).Quorum && slices.ContainsFunc(slices.Collect(maps.Values(p.Machines)), isApart) {
-		p.setMemories(true) // any node may have read from its side
+	isOlder := func(other *Machine) bool { return other.Etcd.HasData && other.Etcd.ClusterID < p.m.Etcd.ClusterID }
+	if p.m.Etcd.HasData && p.sideOf(p.m).Quorum && slices.ContainsFunc(slices.Collect(maps.Values(p.Machines)), isOlder) {
+		p.setMemories(true) // any node may have seen the later revisions of its side
 	}
 	p.m.stopped = true
 	p.m.ResumePending = true

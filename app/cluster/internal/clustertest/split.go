@@ -123,13 +123,15 @@ func (w *World) turnTo(id string) {
 	if !isFormer || id == w.etcdID || id == "" {
 		return
 	}
+	if id < w.etcdID { // its revisions are lower than those that the nodes have seen
+		w.setMemories(true)
+	}
 	w.retireEtcd()
 	w.etcdID = id
 	w.Members = next.members
 	w.Nodes = next.nodes
 	w.Data = next.data
 	w.sharedRecords = next.records
-	w.setMemories(true)
 }
 
 // settle lets the clients turn to a former cluster if only that has a quorum.

@@ -77,6 +77,10 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 		if i >= p.Preliminary && stopped == nil && x.failures.Err() == nil && !x.halted.Load() {
 			stopped = begin()
 		}
+		hasSucceeded := stopped == nil && ctx.Err() == nil && !x.halted.Load() && x.failures.Err() == nil
+		if hasSucceeded && stage.WayOn != nil {
+			p.WayOn = stage.WayOn
+		}
 		preparesNewCluster := i == p.Preliminary && p.Target == nil && !p.Rescues && stage.Pace == step.Parallel
 		switch {
 		case stage.OnFailure == step.CleanUp:
@@ -92,10 +96,6 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 			stopped = x.stage(ctx, stage)
 		default:
 			x.halted.Store(true) // later stages may depend on this one
-		}
-		hasSucceeded := stopped == nil && ctx.Err() == nil && !x.halted.Load() && x.failures.Err() == nil
-		if hasSucceeded && stage.WayOn != nil {
-			p.WayOn = stage.WayOn
 		}
 		if stopped == nil && uploads(stage) && !lock.Intact() {
 			stopped = phases.CodeUnsafe.Fault("the cluster may have changed", ErrLockLapsed)

@@ -222,7 +222,7 @@ func (r *recoverer) rebuildEtcd() {
 		paused = []spec.Host{r.lead}
 	}
 	if r.from.File != "" || r.unfinished != nil {
-		r.add(step.Stage{Name: "clean up", Pace: step.Parallel, OnFailure: step.CleanUp},
+		r.add(step.Stage{Name: "clean up", Pace: step.Parallel, OnFailure: step.CleanUp, WayOn: []string{RunAgain}},
 			tasks(r.snapshotHolders(), "a snapshot has the cluster's keys", func(h spec.Host) []step.Step {
 				return []step.Step{removeFile(h, snapshotPath)}
 			})...)

@@ -39,6 +39,9 @@ func (m Members) Refusal() *phases.Fault {
 	if run.Kind == nodeinfo.GoingBack && m.result(run) == nil && m.oldMajority(run) != nil {
 		fixes = append(fixes, m.withLost(rollBackCommand, nil).Under(rollBackText))
 	}
+	if m.hasOutlivedRestore(run) && s == nil {
+		fixes = append(fixes, m.withLost(recoverCommand, nil).Under("or, to keep the data of "+m.sides()[0].Names()+", which may be newer"))
+	}
 	if s != nil {
 		causes = append(causes, fmt.Errorf("%s:\n%w", s.What(), s))
 	}
@@ -51,6 +54,11 @@ func (m Members) Refusal() *phases.Fault {
 	}
 	fixes = append(fixes, nodeinfo.Say("if a damaged host stops that, set absent: true for it, or repair it: "+advice.On(advice.SomeHost, "hactl node repair")))
 	return phases.CodeUnsafe.Fault(titleOf(run.Kind)+" is not finished", errors.Join(causes...)).With(fixes...)
+}
+
+// hasOutlivedRestore reports whether hosts have returned with data before a snapshot has taken the place of none.
+func (m Members) hasOutlivedRestore(run *nodeinfo.Recovery) bool {
+	return run.Kind == nodeinfo.LostData && m.result(run) == nil && len(m.sides()) > 0
 }
 
 func titleOf(kind nodeinfo.RecoveryKind) string {
@@ -96,9 +104,12 @@ func (m Members) finish(run *nodeinfo.Recovery) nodeinfo.Action {
 	case len(run.Arguments) > 0:
 		command += " " + phases.Foreign(shell.Quote(run.Arguments...))
 	case run.Kind == nodeinfo.GoingBack && chosen == nil:
-		command += " --snapshot FILE --allow-data-loss"
+		command += " --snapshot FILE " + allowDataLoss
 	case run.Began.IsZero() && run.Kind != nodeinfo.EndOfSplit && chosen == nil:
 		command += " --snapshot FILE"
+	}
+	if m.hasOutlivedRestore(run) && !slices.Contains(run.Arguments, allowDataLoss) {
+		command += " " + allowDataLoss
 	}
 	var inUse []string
 	if chosen != nil {

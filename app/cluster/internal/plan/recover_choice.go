@@ -168,7 +168,7 @@ func (r *recoverer) chooseLatestLog(survivors []spec.Host) {
 			"name a snapshot: --snapshot FILE", "without one, see what can be saved: "+advice.On(survivors[0].Name, "hactl recover --dry-run")))
 	case len(interrupted) > 0:
 		r.rebuildOn(interrupted[0], nodeinfo.LostQuorum, fromLog, "its recovery was interrupted")
-	case len(intact) > len(gone) && slices.ContainsFunc(intact, r.isPaused) && len(r.etcd.sides()) > 0:
+	case len(intact) > len(gone) && r.unfinished != nil && len(r.etcd.sides()) > 0: // no repair would run
 		r.keep(r.etcd.sides()[0], r.kindKeeping(names(intact)))
 	case len(intact) > len(gone):
 		r.fail(phases.CodeUnsafe.Fault("most members have their data, so etcd can regain its quorum", r.State.Unavailable,

@@ -108,6 +108,6 @@ func removeRun(h spec.Host) []step.Step {
 
 // finish ends the unfinished operation. What follows needs no recovery, and the same command might restore again.
 func (r *recoverer) finish() {
-	wayOn := []string{"the recovery itself has ended; to check the cluster again: hactl cluster apply"}
+	wayOn := []string{"the members have rejoined, so do not repeat the recovery; to go on: hactl cluster apply"}
 	r.add(step.Stage{Name: "finish", Pace: step.Parallel, WayOn: wayOn}, tasks(r.participants(), "the members have rejoined", removeRun)...)
 }

@@ -66,7 +66,7 @@ func (r *recoverer) restore() {
 		steps = append(steps, r.recoverFrom("--yes").Also(step.RecoversEtcd).With("--token-ttl", spec.InitTokenTTL.String()))
 		r.dropTimers(r.lead)
 	}
-	stage := step.Stage{Name: "restore", Summary: "restore the snapshot", Pace: step.Serial, WayOn: []string{RunAgain}}
+	stage := step.Stage{Name: "restore", Summary: "restore the snapshot", Pace: step.Serial}
 	if r.kind == nodeinfo.GoingBack {
 		stage.Summary = "replace all data by the snapshot"
 	}

@@ -12,7 +12,10 @@ import (
 	"github.com/hactl/hactl/phases/snapshot"
 )
 
-const snapshotPath = nodeinfo.RecoverySnapshot
+const (
+	snapshotPath  = nodeinfo.RecoverySnapshot
+	allowDataLoss = "--allow-data-loss"
+)
 
 // Snapshot is a local snapshot to recover from.
 type Snapshot struct {
@@ -82,7 +85,7 @@ func (from Snapshot) arguments() []string {
 		args = append(args, "--allow-other-cluster")
 	}
 	if from.replacesData {
-		args = append(args, "--allow-data-loss")
+		args = append(args, allowDataLoss)
 	}
 	return args
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/phases/health"
 )
 
 // checkOneEtcd refuses an unfinished recovery, a split, and data of etcd on hosts that are not meant to have any. The
@@ -125,11 +126,28 @@ func (r *recoverer) keep(side split.Side, kind nodeinfo.RecoveryKind) {
 		r.Consequences = append(r.Consequences, "the API is down until "+r.lead.Name+" has restarted as a new etcd cluster")
 		return
 	}
+	if listed := where(own, r.isListed); side.Quorum && len(listed) > 0 {
+		own = listed
+		side.Hosts = names(listed)
+	}
 	canLead := func(h spec.Host) bool { return !h.Absent && r.Facts(h).Serves() }
 	r.lead = slices.Concat(where(own, func(h spec.Host) bool { return h.Name == r.lead.Name }), where(own, canLead), own)[0]
 	r.kind = kind
 	r.kept = side
 	r.stale = where(r.usedHosts(), func(h spec.Host) bool { return !slices.Contains(side.Hosts, h.Name) })
+}
+
+// isListed reports whether etcd lists the member of a host, which an earlier run may have removed while it was lost.
+// Without one etcd that answers, it is taken to.
+func (r *recoverer) isListed(h spec.Host) bool {
+	etcd := r.seen.State.Etcd
+	if h.Role == spec.ControlPlane {
+		etcd = &r.seen.Now().Status.Etcd
+	}
+	if etcd == nil || len(etcd.Members) == 0 || r.etcd.Split() != nil {
+		return true
+	}
+	return slices.ContainsFunc(etcd.Members, func(m health.Member) bool { return m.Name == h.Name || m.Address == h.Address.String() })
 }
 
 // needsRebuild also holds for a single member that lacks its real address, or whose revisions may be below those

@@ -89,7 +89,7 @@ type Stage struct {
 	Needs []Addon `json:"-"`
 	// Summary is the line of the whole stage in the summary, if its steps have none.
 	Summary string `json:"-"`
-	// WayOn, if there is one, is how to go on after any failure that follows this stage.
+	// WayOn, if there is one, is how to go on after a failure in this stage or a later one.
 	WayOn []string `json:"-"`
 	// Via is set for a stage that needs the endpoint. It is the control plane that tells whether that works.
 	Via string `json:"-"`
