@@ -24,7 +24,7 @@ import (
 type dataset struct {
 	// id is "" until the snapshot is restored.
 	id, data string
-	// snapshot is the file that it comes from.
+	// snapshot is the file of a restore that may not have ended.
 	snapshot string
 }
 
@@ -299,7 +299,13 @@ func (c *chronicle) checkFirstAdvice() []commandLine {
 			m.Remembers = clustertest.Memories{}
 		}
 	}
-	if !strings.Contains(status.text, "is not finished\n") || len(c.membersThat(isOff)) > 0 {
+	isUnfinished := strings.Contains(status.text, "is not finished\n")
+	for i := range c.chosen {
+		if !isUnfinished && isThere(c.chosen[i]) {
+			c.chosen[i].snapshot = ""
+		}
+	}
+	if !isUnfinished || len(c.membersThat(isOff)) > 0 {
 		return offers
 	}
 	others := map[string]func() outcome{"apply": c.apply, "repair": c.repair, "reboot": func() outcome {

@@ -161,8 +161,9 @@ func (x *executor) stage(ctx context.Context, s step.Stage) error {
 	case step.Rolling:
 		return x.roll(ctx, s.Tasks)
 	}
-	for _, t := range s.Tasks {
-		if err := x.wave(ctx, t); err != nil || x.halted.Load() || s.OnFailure == step.Stop && x.failures.Has(t.Host) {
+	hasFailed := func(t step.Task) bool { return x.failures.Has(t.Host) }
+	for wave := range slices.Chunk(s.Tasks, max(s.Width, 1)) {
+		if err := x.wave(ctx, wave...); err != nil || x.halted.Load() || s.OnFailure == step.Stop && slices.ContainsFunc(wave, hasFailed) {
 			return err
 		}
 	}
@@ -186,7 +187,11 @@ func (x *executor) wave(ctx context.Context, tasks ...step.Task) error {
 		return err
 	}
 	fleet.Each(tasks, func(t step.Task) {
-		if x.caughtUp(t.Host) && (!x.spared.Has(t.Host) || t.Mend != nil) {
+		isLeftOut := x.spared.Has(t.Host)
+		if t.Mend != nil { // which needs nothing that earlier tasks have failed to do
+			isLeftOut = x.misses.has(t.Host)
+		}
+		if x.caughtUp(t.Host) && !isLeftOut {
 			x.task(ctx, t)
 		}
 	})

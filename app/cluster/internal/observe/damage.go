@@ -110,7 +110,7 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nod
 	if e.Status != nil {
 		o.state.Cluster = &view.Cluster{Via: e.Examiner, Status: e.Status}
 	}
-	if len(e.Damage()) > 0 { // only a plan with steps needs more
+	if len(e.Damage()) > 0 && e.Obstacle == nil { // only a plan with steps needs more
 		if e.Status != nil {
 			_ = o.identity(ctx, f.Host(e.Examiner)) // without it, the hosts' files say which cluster this is
 		}

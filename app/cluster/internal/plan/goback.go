@@ -24,7 +24,7 @@ func (r *recoverer) goesBack() bool {
 	if !r.from.replacesData || r.Spec.Cluster.Datastore != nil {
 		return false
 	}
-	if r.awaitsCheck(r.from) && !r.etcd.hasRecords() { // an earlier release has restored it on empty hosts
+	if r.awaitsCheck(r.from) && slices.ContainsFunc(r.etcd.sides(), isUnrecorded) { // an earlier release has restored it on empty hosts
 		return false
 	}
 	return len(r.etcd.sides()) > 0 || r.unfinished != nil && r.unfinished.Kind == nodeinfo.GoingBack
@@ -117,6 +117,9 @@ func (r *recoverer) chooseOldMajority() {
 		r.keep(*r.etcd.oldMajority(run), nodeinfo.Rollback)
 		r.givenUp = where(r.givenUp, func(side split.Side) bool { return !r.Facts(r.hostNamed(side.Hosts[0])).Etcd.Recovering })
 		r.continues = run.Kind == nodeinfo.Rollback
+		for _, h := range where(r.stale, func(h spec.Host) bool { return isRestoring(&r.Facts(h).Facts) }) {
+			r.Consequences = append(r.Consequences, "what "+h.Name+" has restored is moved aside, with anything that clients have written to it")
+		}
 	}
 }
 

@@ -22,37 +22,33 @@ const (
 	rebootWithoutRange = "rm -f " + podnetwork.ConfigFile + " && systemctl reboot"
 )
 
-// reconnect makes each node that is not reset follow the chosen data. None of its steps needs hactl.
+// reconnect makes each node that is not reset follow the chosen data. None of its steps needs hactl. Controllers would
+// otherwise miss changes: for a minute or two where the revisions have moved on, and for good where they have not.
 func (r *recoverer) reconnect() {
-	needs := r.reconnection()
 	planes := r.joined(spec.ControlPlane)
-	if needs == (reconnection{}) || len(planes) == 0 {
+	if !r.reconnects() || len(planes) == 0 {
 		return
-	}
-	via := r.plane()
-	stage := step.Stage{Name: "reconnect", Pace: step.Parallel, Via: via.Name}
-	if needs.relists && !r.restores() { // applications are running, and need some DNS pod at any time
-		stage.Pace = step.Serial
 	}
 	if r.kind == nodeinfo.EndOfSplit && r.rebuild == noRebuild && r.lead.Role == spec.Etcd {
 		r.restartServers(planes)
 	}
-	var list []step.Task
-	for _, h := range r.keptNodes() {
-		t := task(h, "it may remember other data")
-		if needs.registers {
-			t.Steps = append(t.Steps, r.renumberPods(h, via), r.stopUnknownPods(h, via))
+	via, nodes := r.plane(), r.keptNodes()
+	add := func(stage step.Stage, steps func(spec.Host) []step.Step) {
+		list := tasks(nodes, "it may remember other data", steps)
+		for i, h := range nodes {
+			list[i].Mend = reconnectOn(h)
 		}
-		t.Steps = append(t.Steps, restartKubelet(h))
-		if needs.relists {
-			t.Steps = append(t.Steps, restartSystemPods(h))
-		}
-		t.Mend = needs.byHand(h.Role, func(command string) string { return advice.On(h.Name, command) })
-		list = append(list, t)
+		r.add(stage, list...)
 	}
-	r.add(stage, list...)
-	r.noteUnreached(needs)
-	if needs.relists {
+	add(step.Stage{Name: "reconnect", Pace: step.Parallel, Via: via.Name}, func(h spec.Host) []step.Step {
+		return []step.Step{r.renumberPods(h, via), r.stopUnknownPods(h, via), restartKubelet(h)}
+	})
+	// A tenth of the nodes at a time, because applications need some DNS pod.
+	add(step.Stage{Name: "restart system pods", Pace: step.Serial, Width: len(nodes) / 10}, func(h spec.Host) []step.Step {
+		return []step.Step{restartSystemPods(h)}
+	})
+	r.noteUnreached()
+	if hasNewRevisions := r.kind == nodeinfo.GoingBack || r.kind == nodeinfo.LostData || r.rebuild == fromSide; !hasNewRevisions {
 		r.caveat("restart the controllers outside kube-system, because they may remember objects of other data, and miss changes")
 	}
 }
@@ -74,34 +70,32 @@ func (r *recoverer) keptNodes() []spec.Host {
 	return append(where(r.joined(spec.ControlPlane, spec.Worker), isKept), r.plain...)
 }
 
-// byHand returns the fixes that reconnect a node. On returns how to run a command there.
-func (needs reconnection) byHand(role spec.Role, on func(command string) string) []string {
-	command := "systemctl restart kubelet"
-	if needs.relists && role == spec.Worker {
-		command = restartKubeletAndSystem
-	} else if needs.relists {
-		command = restartKubeletAndAddons
+// reconnectOn returns the fixes that reconnect a host of the file.
+func reconnectOn(h spec.Host) []string {
+	return reconnectByHand(h.Role, func(command string) string { return advice.On(h.Name, command) })
+}
+
+// reconnectByHand returns the fixes that reconnect a node. On returns how to run a command there.
+func reconnectByHand(role spec.Role, on func(command string) string) []string {
+	restart := restartKubeletAndSystem
+	if role == spec.ControlPlane {
+		restart = restartKubeletAndAddons
 	}
-	fixes := []string{"to reconnect it: " + on(command)}
-	if needs.registers {
-		fixes = append(fixes, "if it has joined after the chosen data was written, instead: "+on(rebootWithoutRange))
-	}
-	return fixes
+	return []string{"to reconnect it: " + on(restart), "if it is newer than the chosen data, instead: " + on(rebootWithoutRange)}
 }
 
 // noteUnreached says how to reconnect the nodes that the plan cannot. Only those that answer fail the run.
-func (r *recoverer) noteUnreached(needs reconnection) {
+func (r *recoverer) noteUnreached() {
 	for _, h := range where(r.Spec.Present(spec.ControlPlane, spec.Worker), r.Silent) {
-		fixes := needs.byHand(h.Role, func(command string) string { return advice.On(h.Name, command) })
 		switch {
 		case h.Role == r.memberRole(): // it is lost
 		case r.State.Faults[h.Name] != nil:
-			r.skip(h.Name+" is not reconnected, so it may remember other data", r.State.Silent[h.Name], fixes...)
+			r.skip(h.Name+" is not reconnected, so it may remember other data", r.State.Silent[h.Name], reconnectOn(h)...)
 		default:
-			r.caveat(h.Name + " does not answer, so it may remember other data when it is back; " + strings.Join(fixes, "\n"))
+			r.caveat(h.Name + " does not answer, and may remember other data when it is back; " + strings.Join(reconnectOn(h), "\n"))
 		}
 	}
-	r.UnlistedFix = strings.Join(needs.byHand(spec.Worker, func(command string) string { return "log in, and run there " + shell.Quote(command) }), "\n")
+	r.UnlistedFix = strings.Join(reconnectByHand(spec.Worker, func(command string) string { return "as root on it, sh -c " + shell.Quote(command) }), "\n")
 }
 
 // restartServers restarts the control planes of etcd hosts, each of which may have read from any side.
@@ -122,8 +116,7 @@ func restartKubelet(h spec.Host) step.Step {
 // labelNewNodes waits for the Nodes that the chosen data lacks, and gives them the labels and taints of the file.
 // The other Nodes keep those of that data.
 func (r *recoverer) labelNewNodes() {
-	needs := r.reconnection()
-	if !needs.registers && r.kind != nodeinfo.Rollback || len(r.joined(spec.ControlPlane)) == 0 {
+	if !r.reconnects() || len(r.joined(spec.ControlPlane)) == 0 {
 		return
 	}
 	via := r.plane()

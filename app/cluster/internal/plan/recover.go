@@ -63,25 +63,9 @@ func (r *recoverer) saves(side split.Side) bool {
 	return true
 }
 
-// reconnection is what a node needs to follow the chosen data.
-type reconnection struct {
-	// registers is for a node that the data may not know, with pods that it may not know either.
-	registers bool
-	// relists is for controllers whose watches would stay silent, because they have seen later revisions.
-	relists bool
-}
-
-// reconnection returns the zero value if the plan has no stage that reconnects the nodes.
-func (r *recoverer) reconnection() reconnection {
-	switch r.kind {
-	case nodeinfo.LostQuorum: // the data is the same, and its new revisions make every client list again
-		return reconnection{}
-	case nodeinfo.LostData, nodeinfo.GoingBack: // so do those of a restored etcd
-		return reconnection{registers: true}
-	case nodeinfo.Rollback:
-		return reconnection{relists: len(r.stale) > 0 || r.continues || len(r.outsiders()) > 0} // unless no restore has begun
-	}
-	return reconnection{registers: true, relists: true}
+// reconnects reports whether the plan has the stages that reconnect the nodes.
+func (r *recoverer) reconnects() bool {
+	return r.kind != nodeinfo.LostQuorum // the data is what the nodes have seen, and its new revisions make them list again
 }
 
 // Recover returns the plan that leaves one etcd with a quorum: with the latest data, with that of one side of a split,

@@ -245,7 +245,7 @@ func (r *recoverer) chooseWorkingSide(side split.Side, survivors []spec.Host) {
 			apply += " --lost " + strings.Join(r.options.Lost, ",")
 		}
 		r.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, so there is nothing to recover", nil, apply))
-	case r.from.File != "" && !r.stemsFromSnapshot(side):
+	case r.from.File != "" && !stemsFromSnapshot(side):
 		r.refuseLaterSnapshot()
 	}
 	if r.refused() {
@@ -261,10 +261,14 @@ func (r *recoverer) chooseWorkingSide(side split.Side, survivors []spec.Host) {
 	r.keep(side, r.kindKeeping(side.Hosts))
 }
 
-// stemsFromSnapshot reports whether a restore may have made a side. Earlier releases leave no record of that.
-func (r *recoverer) stemsFromSnapshot(side split.Side) bool {
-	return len(side.Lineage()) > 0 || !r.etcd.hasRecords()
+// stemsFromSnapshot reports whether a restore may have made a side.
+func stemsFromSnapshot(side split.Side) bool {
+	isRestore := func(r nodeinfo.RecoveryRecord) bool { return r.ClusterID == side.ClusterID && r.Snapshot != "" }
+	return slices.ContainsFunc(side.Lineage(), isRestore) || isUnrecorded(side)
 }
+
+// isUnrecorded reports whether a recovery of an earlier release seems to have made a side.
+func isUnrecorded(side split.Side) bool { return side.History.Traces && len(side.Lineage()) == 0 }
 
 const onlyTheRest = "an earlier run has recovered etcd, so this one keeps its data, and only does the rest"
 
@@ -277,7 +281,8 @@ func (r *recoverer) refuseLaterSnapshot() {
 func (r *recoverer) chooseDatastore() {
 	works := r.State.Cluster != nil && !isRestoring(&r.Facts(r.lead).Facts)
 	restored := where(r.joined(spec.ControlPlane), func(h spec.Host) bool { return !isRestoring(&r.Facts(h).Facts) })
-	hasBegun := r.awaitsCheck(r.from) || r.unfinished != nil && (r.from.File == "" || r.hasSameSnapshot())
+	awaitsCheck := r.awaitsCheck(r.from) && !r.from.replacesData
+	hasBegun := awaitsCheck || r.unfinished != nil && (r.from.File == "" || r.hasSameSnapshot())
 	switch {
 	case hasBegun && len(restored) > 0 && (works || r.unfinished != nil):
 		if !works {

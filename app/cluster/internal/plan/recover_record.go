@@ -78,7 +78,8 @@ func (r *recoverer) begin() {
 
 	records := r.etcd.records()
 	isRecorded := r.continues && !r.unfinished.Began.IsZero() && r.etcd.result(r.unfinished) != nil
-	if r.kept.ClusterID != "" && !isRecorded {
+	isChoice := r.unfinished != nil || len(r.givenUp) > 0
+	if r.kept.ClusterID != "" && isChoice && !isRecorded {
 		kept := nodeinfo.RecoveryRecord{ClusterID: r.kept.ClusterID, Time: r.Facts(r.lead).Time.UTC(), Member: r.lead.Name}
 		records = records.With(history.Completed(kept, &r.run))
 	}

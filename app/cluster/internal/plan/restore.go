@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 )
 
 // chooseSnapshot brings the cluster back from a snapshot where no usable data is left.
@@ -42,14 +43,26 @@ func (r *recoverer) hasSameSnapshot() bool {
 	return r.awaitsCheck(r.from)
 }
 
-// resetsLead reports whether the lead must become empty for the snapshot. A restore that was interrupted goes on instead.
+// resetsLead reports whether the lead must become empty for the snapshot.
 func (r *recoverer) resetsLead() bool {
-	if r.rebuild != fromSnapshot || r.lead.Role == spec.Etcd || r.Facts(r.lead).Bare() && !r.Facts(r.lead).ResumePending {
+	f := r.Facts(r.lead)
+	isEmpty := f.Bare() && !f.ResumePending && !isHalfMade(&f.Facts)
+	return r.rebuild == fromSnapshot && r.lead.Role == spec.ControlPlane && !isEmpty && !r.resumesRestore()
+}
+
+// resumesRestore reports whether the lead has begun to restore this very snapshot. Clients may have written to that data.
+func (r *recoverer) resumesRestore() bool {
+	f := r.Facts(r.lead)
+	record := r.etcd.records().Latest(f.Etcd.ClusterID)
+	switch {
+	case !isRestoring(&f.Facts) || isPending(&f.Facts, state.Reset):
 		return false
+	case r.kind == nodeinfo.LostDatabase: // a reset would not empty the database
+		return true
+	case record == nil: // an earlier release has begun it
+		return f.Etcd.HasData && (r.continues || r.kind != nodeinfo.GoingBack)
 	}
-	isOtherRestore := r.unfinished != nil && !r.unfinished.Began.IsZero() && !r.continues
-	goesOn := isRestoring(&r.Facts(r.lead).Facts) && !isOtherRestore && (r.continues || r.kind != nodeinfo.GoingBack)
-	return !goesOn
+	return r.continues && record.Began.Equal(r.unfinished.Began)
 }
 
 // restore adds the stage in which the lead makes a new etcd from the snapshot. That moves the revisions beyond those that

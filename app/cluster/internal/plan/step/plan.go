@@ -93,6 +93,8 @@ type Stage struct {
 	WayOn []string `json:"-"`
 	// Via is set for a stage that needs the endpoint. It is the control plane that tells whether that works.
 	Via string `json:"-"`
+	// Width is how many Serial tasks run at once; zero means one.
+	Width int `json:"-"`
 	// OnlyNewNodes leaves out the tasks for Nodes that the step Register has found to be old.
 	OnlyNewNodes bool `json:"-"`
 	// Prepares says that the stage gives the hosts hactl, their files and their software.
