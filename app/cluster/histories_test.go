@@ -24,8 +24,8 @@ import (
 type dataset struct {
 	// id is "" until the snapshot is restored.
 	id, data string
-	// snapshot is the file of a restore that may not have ended.
-	snapshot string
+	// snapshot is the file that it comes from. Run tells the command that has restored that from later ones.
+	snapshot, run string
 }
 
 // chronicle is a cluster with a history, and a model of it. The model knows only the simulated disks, the writes that
@@ -58,6 +58,8 @@ func pick[T any](random *rand.Rand, list []T) T { return list[random.IntN(len(li
 func (c *chronicle) membersThat(holds func(*clustertest.Machine) bool) []string {
 	return slices.DeleteFunc(slices.Clone(c.members), func(name string) bool { return !holds(c.Machines[name]) })
 }
+
+func runOf(m *clustertest.Machine) string { return began.FindString(m.Disk[nodeinfo.RecoveryFile]) }
 
 func isOff(m *clustertest.Machine) bool { return m.Off }
 
@@ -121,8 +123,8 @@ func (c *chronicle) keeps(line commandLine) []dataset {
 		if !slices.Contains(line.lost, name) {
 			sides[m.Etcd.ClusterID] = c.DataOf(name)
 		}
-		isChosen := slices.ContainsFunc(c.chosen, func(d dataset) bool { return d.id == m.Etcd.ClusterID })
-		hasEnded = hasEnded || isChosen && m.Disk[nodeinfo.RecoveryFile] == ""
+		hasLeftRun := func(d dataset) bool { return d.id == m.Etcd.ClusterID && d.snapshot != "" && d.run != runOf(m) }
+		hasEnded = hasEnded || slices.ContainsFunc(c.chosen, hasLeftRun)
 	}
 	there := slices.DeleteFunc(slices.Clone(c.chosen), func(d dataset) bool { return sides[d.id] == "" })
 	switch {
@@ -215,6 +217,7 @@ func (c *chronicle) recover(line commandLine, withMishap bool) outcome {
 		if m := c.Machines[host]; strings.HasPrefix(command, "hactl recover --yes") && hasWholeData(m) && !m.Etcd.Recovering {
 			for i := range wanted {
 				wanted[i].id = m.Etcd.ClusterID
+				wanted[i].run = runOf(m)
 			}
 		}
 	}
@@ -299,13 +302,7 @@ func (c *chronicle) checkFirstAdvice() []commandLine {
 			m.Remembers = clustertest.Memories{}
 		}
 	}
-	isUnfinished := strings.Contains(status.text, "is not finished\n")
-	for i := range c.chosen {
-		if !isUnfinished && isThere(c.chosen[i]) {
-			c.chosen[i].snapshot = ""
-		}
-	}
-	if !isUnfinished || len(c.membersThat(isOff)) > 0 {
+	if !strings.Contains(status.text, "is not finished\n") || len(c.membersThat(isOff)) > 0 {
 		return offers
 	}
 	others := map[string]func() outcome{"apply": c.apply, "repair": c.repair, "reboot": func() outcome {

@@ -148,7 +148,7 @@ func TestRestoreChecksTheWorkers(t *testing.T) {
 		}
 		delete(s.Nodes, "worker-2") // it has joined after the snapshot
 		s.recover(from).exits(0).ran("worker-2: renumber-pods", "worker-2: systemctl restart kubelet")
-		equal(s, "the last check", "cp-1,cp-2,cp-3,worker-2,worker-1", s.Checked[len(s.Checked)-1])
+		equal(s, "the last check", "cp-1,cp-2,cp-3,worker-1,worker-2", s.Checked[len(s.Checked)-1])
 	})
 }
 

@@ -55,7 +55,7 @@ func (p *process) restartKubelet() {
 	m.Remembers.Kubelet = false
 	isNode := m.Role == nodeinfo.Worker || m.Role == nodeinfo.ControlPlane
 	if isNode && p.Nodes[m.Hostname] == nil && !m.Broken && !m.Kubelet.Expired {
-		p.Nodes[m.Hostname] = &Node{Created: time.Now(), controlPlane: m.Role == nodeinfo.ControlPlane}
+		p.Nodes[m.Hostname] = &Node{Created: time.Now(), Labels: map[string]string{}, controlPlane: m.Role == nodeinfo.ControlPlane}
 	}
 }
 

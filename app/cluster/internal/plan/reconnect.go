@@ -64,7 +64,7 @@ func (r *recoverer) plane() spec.Host {
 // keptNodes returns the nodes that have run since before the recovery.
 func (r *recoverer) keptNodes() []spec.Host {
 	isKept := func(h spec.Host) bool {
-		isRestorer := h.Name == r.lead.Name && r.restores()
+		isRestorer := h.Name == r.lead.Name && r.rebuild == fromSnapshot
 		return r.Facts(h).Joined() && !isRestorer && !slices.Contains(names(r.stale), h.Name)
 	}
 	return append(where(r.joined(spec.ControlPlane, spec.Worker), isKept), r.plain...)

@@ -118,7 +118,8 @@ func (r *recoverer) keep(side split.Side, kind nodeinfo.RecoveryKind) {
 		}
 	}
 	own := r.hostsOf(side)
-	if r.needsRebuild(side) && kind != nodeinfo.Rollback {
+	resumesMajority := kind == nodeinfo.Rollback && r.etcd.oldMajority(r.unfinished) != nil
+	if r.needsRebuild(side) && !resumesMajority {
 		if len(own) > 1 {
 			r.checkLogs(own)
 		}

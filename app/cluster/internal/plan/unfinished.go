@@ -57,7 +57,9 @@ func (m Members) trusted() (hosts []string, facts []*nodeinfo.Facts) {
 // MayBeRecovering reports whether Unfinished needs the quorum of each side, and the files of earlier releases.
 func (m Members) MayBeRecovering() bool {
 	_, facts := m.trusted()
-	return slices.ContainsFunc(facts, func(f *nodeinfo.Facts) bool { return f.Recovery != nil || isInterrupted(f) })
+	isMarked := func(f *nodeinfo.Facts) bool { return f.Recovery != nil || isInterrupted(f) }
+	mayAwaitJoin := func(f *nodeinfo.Facts) bool { return !f.Etcd.HasData && f.Role == nodeinfo.None }
+	return slices.ContainsFunc(facts, isMarked) || len(m.sides()) > 0 && !m.hasRecords() && slices.ContainsFunc(facts, mayAwaitJoin)
 }
 
 // current returns the latest recovery that a host has been told of, unless others show that it has ended.
