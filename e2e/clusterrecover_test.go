@@ -35,10 +35,13 @@ func TestUnfinishedRecoveries(t *testing.T) {
 
 // killRestore kills hactl cluster and the restore on cp-1, once that has placed the data.
 func (f *fleetLab) killRestore(t *testing.T) {
-	f.interrupt(t, goBack, func(kill func()) {
+	code := f.interrupt(t, goBack, func(kill func()) {
 		kill()
 		run(t, f.Node("cp-1"), "pkill", "-KILL", "-f", "^[^ ]*hactl[^ ]* --output=json recover")
-	}, "^cp-1: recover: kubelet-start finished")
+	}, "^cp-1: recover: kubelet-(start|restore) finished")
+	if code == 0 {
+		t.FailNow()
+	}
 }
 
 func (f *fleetLab) rollsBack(t *testing.T) {

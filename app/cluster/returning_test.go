@@ -21,6 +21,12 @@ func (s *site) recoverOnThird() {
 	s.Write("cp-3", " since")
 }
 
+func (s *site) powerOff(hosts ...string) {
+	for _, name := range hosts {
+		s.Machines[name].Off = true
+	}
+}
+
 func (s *site) powerOn(hosts ...string) {
 	for _, name := range hosts {
 		s.PowerOn(name)

@@ -47,7 +47,7 @@ func (r recorder) record(ctx context.Context, member string, own, made database.
 		record.Snapshot = r.content.ID
 		record.Replaces = append(record.Replaces, r.content.ClusterID)
 	}
-	return history.Add(ctx, r.machine.Host, history.Completed(record, r.run(ctx)))
+	return history.Append(ctx, r.machine.Host, record, r.run(ctx))
 }
 
 // restore makes new data from the snapshot for an empty data directory, and records it.

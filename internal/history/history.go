@@ -56,6 +56,14 @@ func (list Records) With(more ...nodeinfo.RecoveryRecord) Records {
 	return all[max(len(all)-mostRecords, 0):]
 }
 
+// Next returns the time of a new record. It must be the last one, even if the clock of an earlier one was ahead.
+func (list Records) Next(now time.Time) time.Time {
+	if len(list) == 0 || now.After(list[len(list)-1].Time) {
+		return now.UTC()
+	}
+	return list[len(list)-1].Time.Add(time.Second)
+}
+
 // Latest returns the last record that has made or kept a cluster, or nil.
 func (list Records) Latest(id string) *nodeinfo.RecoveryRecord {
 	for i, r := range slices.Backward(list) {

@@ -44,6 +44,12 @@ func Add(ctx context.Context, disk Disk, records ...nodeinfo.RecoveryRecord) err
 	return nil
 }
 
+// Append writes the record of a rebuild into a host's file, as its last one. Run may be nil.
+func Append(ctx context.Context, disk Disk, record nodeinfo.RecoveryRecord, run *nodeinfo.Recovery) error {
+	record.Time = Records(Read(ctx, disk).Records).Next(record.Time)
+	return Add(ctx, disk, Completed(record, run))
+}
+
 // Share gives a host and the etcd with an ID the records of that cluster which only the other has.
 func Share(ctx context.Context, disk Disk, store Store, id string) error {
 	stored, _, err := store.Read(ctx, Key)

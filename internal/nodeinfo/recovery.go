@@ -31,12 +31,16 @@ type Recovery struct {
 	Kind RecoveryKind `json:"kind"`
 	// Began tells it from other recoveries. A run that continues it keeps this time.
 	Began time.Time `json:"began"`
-	// Lead has the chosen data, or gets it. Hosts are all that get RecoveryFile.
+	// Lead has the chosen data, or gets it. Hosts have RecoveryFile before anything stops, and until it has ended.
 	Lead  string   `json:"lead"`
 	Hosts []string `json:"hosts"`
 	// Replaces has the IDs of the etcd clusters that were on the hosts, and Voters is how many members etcd had.
 	Replaces []string `json:"replaces,omitempty"`
 	Voters   int      `json:"voters,omitempty"`
+	// Before is the ID of the cluster that was in use, which a rollback resumes. It is empty if that was in doubt.
+	Before string `json:"before,omitempty"`
+	// Made is the ID of its result, if a release without records has begun it and has come that far.
+	Made string `json:"made,omitempty"`
 	// Snapshot is the SHA-256 of the file that it restores. Arguments name that file, and the file of its key.
 	Snapshot  string   `json:"snapshot,omitempty"`
 	Arguments []string `json:"arguments,omitempty"`

@@ -115,7 +115,7 @@ func (p *process) recordRecovery(record nodeinfo.RecoveryRecord) {
 		run = nil
 	}
 	record.ClusterID = p.etcdID
-	_ = history.Add(context.Background(), disk(p.m.Disk), history.Completed(record, run)) // that disk never fails
+	_ = history.Append(context.Background(), disk(p.m.Disk), record, run) // that disk never fails
 }
 
 // shareRecords is what a member does when it founds or joins the present etcd.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
@@ -62,7 +63,18 @@ func askMembers(ctx context.Context, f *fleet.Fleet, members plan.Members, flags
 // examineSplit replaces what one side says of the cluster, which would blame the other. The status that is left
 // comes from the largest side that has one.
 func (e *Examination) examineSplit(ctx context.Context, f *fleet.Fleet) {
-	members := plan.Members{Spec: e.Spec, Facts: e.Hosts}
+	members := plan.Members{Spec: e.Spec, Facts: maps.Clone(e.Hosts)}
+	var mu sync.Mutex
+	fleet.Each(f.Hosts, func(h *fleet.Host) {
+		if !h.Absent || h.Role.Untrusted() {
+			return
+		}
+		if facts, err := askFacts(ctx, e.Spec, h, "node", "facts"); err == nil { // it may have returned with a quorum
+			mu.Lock()
+			defer mu.Unlock()
+			members.Facts[h.Name] = facts
+		}
+	})
 	describeSides(ctx, f, members)
 	e.Obstacle = members.Finding()
 	s := members.Split()

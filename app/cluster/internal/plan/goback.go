@@ -51,7 +51,10 @@ func (r *recoverer) chooseSnapshotOverData() {
 	r.givenUp = r.etcd.sides()
 	r.DataLoss = append(r.DataLoss, r.from.loss(r.Facts(lead).Time))
 	r.Consequences = append(r.Consequences, "the API is down until "+lead.Name+" has restored the snapshot")
-	awaitsCheck := func(h spec.Host) bool { return r.Facts(h).Files[UncheckedFile] == digest(wentBackMark) }
+	awaitsCheck := func(h spec.Host) bool {
+		mark := r.Facts(h).Files[UncheckedFile]
+		return mark == digest(wentBackMark) || mark == digest(earlierWentBackMark)
+	}
 	if r.unfinished == nil && slices.ContainsFunc(r.participants(), awaitsCheck) {
 		r.Consequences = append(r.Consequences, "this restores anew; if an earlier run has left only its check, do that instead: hactl cluster apply")
 	}

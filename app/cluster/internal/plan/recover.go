@@ -74,7 +74,7 @@ func Recover(s *spec.Spec, state *view.State, o Options, from Snapshot) (*step.P
 	// Addons are part of the recovered data.
 	withoutAddons := *s
 	withoutAddons.PodNetwork, withoutAddons.Manifests, withoutAddons.Charts, withoutAddons.NetworkCharts = "", nil, nil, 0
-	state = withoutMisleading(state, damageOfData(s, state))
+	state = withoutMisleading(s, state, damageOfData(s, state))
 	seen := newBuilder(view.New(&withoutAddons, state, view.Rebuild, o.consent()), o)
 	etcd := MembersOf(s, state)
 	if etcd.Split() != nil || from.replacesData && s.Cluster.Datastore == nil || o.Rollback {
@@ -162,8 +162,9 @@ func (r *recoverer) stopAndSave() {
 	r.add(step.Stage{Name: "stop", Pace: step.Parallel}, tasks(r.stoppedPlanes(), "it must not use the old data", stopSteps)...)
 	r.add(step.Stage{Name: "stop", Pace: step.Parallel}, tasks(r.stoppedMembers(), "it must not serve its old data", stopSteps)...)
 	if r.saveSides(where(r.givenUp, func(side split.Side) bool { return !side.Quorum })) {
-		r.add(step.Stage{Name: "record", Pace: step.Parallel}, tasks(r.participants(), "the saved data has a name", r.writeRun)...)
+		r.add(step.Stage{Name: "record", Pace: step.Parallel}, tasks(r.informed(), "the saved data has a name", r.writeRun)...)
 	}
+	r.recordChoice()
 }
 
 func stopSteps(h spec.Host) []step.Step { return []step.Step{stopNode(h)} }
@@ -229,5 +230,5 @@ func (r *recoverer) snapshotHolders() []spec.Host {
 	if r.unfinished == nil {
 		return []spec.Host{r.lead}
 	}
-	return r.participants()
+	return r.informed()
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/phases"
@@ -52,7 +53,8 @@ func (m Members) Refusal() *phases.Fault {
 	case run.Kind != nodeinfo.GoingBack:
 		fixes = append(fixes, s.Choices(m.keeping(s))...)
 	}
-	fixes = append(fixes, nodeinfo.Say("if a damaged host stops that, set absent: true for it, or repair it: "+advice.On(advice.SomeHost, "hactl node repair")))
+	fixes = append(fixes, nodeinfo.Say("if a damaged host stops that, repair it: "+advice.On(advice.SomeHost, "hactl node repair")),
+		nodeinfo.Say("or switch that host off, set absent: true for it, and name it in --lost"))
 	return phases.CodeUnsafe.Fault(titleOf(run.Kind)+" is not finished", errors.Join(causes...)).With(fixes...)
 }
 
@@ -139,6 +141,10 @@ func (m Members) withLost(command string, hosts []string) nodeinfo.Action {
 	a := nodeinfo.Operator.Run("", command+lostFlag(slices.Concat(hosts, silent)))
 	if len(silent) > 0 {
 		a.Text = "bring " + strings.Join(silent, ", ") + " back and look again, or keep that off and run"
+	}
+	isAbsent := func(h spec.Host) bool { return h.Absent && slices.Contains(hosts, h.Name) }
+	if absent := names(where(m.Spec.Hosts, isAbsent)); len(absent) > 0 { // with --lost, they would not be contacted
+		a.Text = "switch " + strings.Join(absent, ", ") + " off for good, or remove absent: true there and run"
 	}
 	return a
 }

@@ -20,7 +20,8 @@ const (
 	listPods = `ids=$(crictl pods --quiet --state ready) || exit; ` +
 		`pods=$(for id in $ids; do crictl inspectp --output go-template --template ` +
 		`'{{index .status.annotations "kubernetes.io/config.source"}} {{.status.id}} {{.status.metadata.namespace}} {{.status.metadata.uid}}' ` +
-		`"$id"; done | sed -n 's/^api //p'); `
+		`"$id" || { left=$(crictl pods --quiet --id "$id") && test -z "$left"; } || exit; done) || exit; ` +
+		`pods=$(echo "$pods" | sed -n 's/^api //p'); `
 	// listDoomed sets doomed to the sandboxes of applications whose UIDs are not in known.
 	listDoomed = `doomed=$(echo "$pods" | while read -r id namespace uid; do ` +
 		`case "$namespace $known " in "kube-system "* | *" $uid "*) ;; *) echo "$id" ;; esac; done); `

@@ -18,7 +18,8 @@ const RunAgain = "to continue, run the same hactl cluster command again"
 
 // describeRun fills in what the hosts are told, and what the check needs to know.
 func (r *recoverer) describeRun() {
-	run := nodeinfo.Recovery{Kind: r.kind, Began: r.Facts(r.lead).Time.UTC(), Lead: r.lead.Name, Hosts: names(r.participants())}
+	run := nodeinfo.Recovery{Kind: r.kind, Began: r.Facts(r.lead).Time.UTC(), Lead: r.lead.Name, Hosts: names(r.informed())}
+	run.Before = r.etcd.inUse(r.unfinished)
 	for _, side := range r.etcd.sides() {
 		run.Replaces = append(run.Replaces, side.ClusterID)
 		run.Voters = max(run.Voters, side.Voters)
@@ -40,6 +41,15 @@ func (r *recoverer) describeRun() {
 		}
 		if !earlier.Began.IsZero() && r.continues {
 			run.Began = earlier.Began
+			run.Before = earlier.Before
+			run.Made = earlier.Made
+		}
+		if result := r.etcd.result(earlier); earlier.Began.IsZero() && r.continues && result != nil {
+			run.Made = result.ClusterID
+		}
+		// If the file fails to reach a further host, that must not look as if the recovery had ended.
+		if told := where(r.informed(), func(h spec.Host) bool { return r.Facts(h).Recovery != nil }); len(told) > 0 {
+			run.Hosts = names(told)
 		}
 		if r.continues && r.from.File == "" && r.rebuild == noRebuild {
 			run.Snapshot = earlier.Snapshot
@@ -51,7 +61,11 @@ func (r *recoverer) describeRun() {
 	r.run = run
 
 	step.MarkRecovery(&r.Plan, r.from.mark())
-	if r.kind == nodeinfo.GoingBack {
+	switch {
+	case r.kind != nodeinfo.GoingBack:
+	case r.unfinished != nil && r.unfinished.Began.IsZero(): // until the record, nothing else shows that recovery
+		step.MarkRecovery(&r.Plan, earlierWentBackMark)
+	default:
 		step.MarkRecovery(&r.Plan, wentBackMark)
 	}
 	if r.restores() {
@@ -64,23 +78,33 @@ func (r *recoverer) restores() bool {
 	return slices.Contains([]nodeinfo.RecoveryKind{nodeinfo.LostData, nodeinfo.LostDatabase, nodeinfo.GoingBack}, r.kind)
 }
 
-// participants returns the hosts that are told of a recovery. A worker's word about one would count for nothing.
+// participants returns the hosts whose marks of a recovery count. A worker's do not.
 func (r *recoverer) participants() []spec.Host { return r.Answering(spec.ControlPlane, spec.Etcd) }
 
-// begin makes the recovery an unfinished operation, and gives the members the records that any of them has. A rebuild
-// adds its own record; for a side that is kept as it is, this does.
+// informed returns the hosts that are told of a recovery. A broken one that it would not touch must not stop it.
+func (r *recoverer) informed() []spec.Host {
+	return where(r.participants(), func(h spec.Host) bool {
+		return h.Role == r.memberRole() || r.rebuild == fromSnapshot || r.Facts(h).Recovery != nil
+	})
+}
+
+// begin makes the recovery an unfinished operation.
 func (r *recoverer) begin() {
 	stage := step.Stage{Name: "record", Pace: step.Parallel, WayOn: []string{RunAgain}}
 	if r.kind == nodeinfo.GoingBack && r.rebuild == fromSnapshot && r.couldRollBack() {
 		stage.WayOn = append(stage.WayOn, rollBackText+": "+rollBackCommand+lostFlag(r.etcd.silent()))
 	}
-	r.add(stage, tasks(r.participants(), "a later command must know of this recovery", r.writeRun)...)
+	r.add(stage, tasks(r.informed(), "a later command must know of this recovery", r.writeRun)...)
+}
 
+// recordChoice gives the members the records that any of them has. A rebuild adds its own; for a side that is kept as
+// it is, this does.
+func (r *recoverer) recordChoice() {
 	records := r.etcd.records()
-	isRecorded := r.continues && !r.unfinished.Began.IsZero() && r.etcd.result(r.unfinished) != nil
+	isRecorded := isMadeBy(r.kept, &r.run)
 	isChoice := r.unfinished != nil || len(r.givenUp) > 0
 	if r.kept.ClusterID != "" && isChoice && !isRecorded {
-		kept := nodeinfo.RecoveryRecord{ClusterID: r.kept.ClusterID, Time: r.Facts(r.lead).Time.UTC(), Member: r.lead.Name}
+		kept := nodeinfo.RecoveryRecord{ClusterID: r.kept.ClusterID, Time: records.Next(r.Facts(r.lead).Time), Member: r.lead.Name}
 		records = records.With(history.Completed(kept, &r.run))
 	}
 	lacking := where(r.Answering(r.memberRole()), func(h spec.Host) bool {
@@ -95,7 +119,8 @@ func (r *recoverer) begin() {
 // couldRollBack reports whether most members keep their data while the lead restores.
 func (r *recoverer) couldRollBack() bool {
 	return slices.ContainsFunc(r.givenUp, func(side split.Side) bool {
-		return 2*len(where(side.Hosts, func(host string) bool { return host != r.lead.Name })) > r.run.Voters
+		others := where(side.Hosts, func(host string) bool { return host != r.lead.Name })
+		return side.ClusterID == r.run.Before && 2*len(others) > cmp.Or(side.Voters, r.run.Voters)
 	})
 }
 
@@ -110,5 +135,5 @@ func removeRun(h spec.Host) []step.Step {
 // finish ends the unfinished operation. What follows needs no recovery, and the same command might restore again.
 func (r *recoverer) finish() {
 	wayOn := []string{"the members have rejoined, so do not repeat the recovery; to go on: hactl cluster apply"}
-	r.add(step.Stage{Name: "finish", Pace: step.Parallel, WayOn: wayOn}, tasks(r.participants(), "the members have rejoined", removeRun)...)
+	r.add(step.Stage{Name: "finish", Pace: step.Parallel, WayOn: wayOn}, tasks(r.informed(), "the members have rejoined", removeRun)...)
 }

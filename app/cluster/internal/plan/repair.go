@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -35,7 +36,7 @@ type repairer struct {
 func Repair(s *spec.Spec, state *view.State, o Options, d *Diagnosis, givenUp []nodeinfo.Damage) (*Treatment, error) {
 	all := d.Damage()
 	var r *repairer
-	p, err := build(s, withoutMisleading(state, all), o, view.Rescue, func(b *builder) {
+	p, err := build(s, withoutMisleading(s, state, all), o, view.Rescue, func(b *builder) {
 		r = &repairer{builder: b, diagnosis: d}
 		r.treated = where(all, func(damage nodeinfo.Damage) bool {
 			return r.treats(damage) && !slices.ContainsFunc(givenUp, damage.Same)
@@ -62,13 +63,15 @@ func Repair(s *spec.Spec, state *view.State, o Options, d *Diagnosis, givenUp []
 
 // withoutMisleading leaves out the facts that damage has falsified, for which a plan would be refused:
 // a host with another address, and the etcd cluster of a member that has lost its data.
-func withoutMisleading(state *view.State, damage []nodeinfo.Damage) *view.State {
+func withoutMisleading(s *spec.Spec, state *view.State, damage []nodeinfo.Damage) *view.State {
 	rest := *state
 	rest.Hosts = maps.Clone(state.Hosts)
+	sides := MembersOf(s, state).sides()
 	for _, d := range damage {
+		isSide := slices.ContainsFunc(sides, func(side split.Side) bool { return slices.Contains(side.Hosts, d.Node) })
 		if d.Kind == nodeinfo.KindAddress {
 			delete(rest.Hosts, d.Node)
-		} else if f := rest.Hosts[d.Node]; f != nil && isEtcdData(d) {
+		} else if f := rest.Hosts[d.Node]; f != nil && isEtcdData(d) && !isSide {
 			rest.Hosts[d.Node] = new(*f)
 			rest.Hosts[d.Node].Etcd.ClusterID = ""
 		}

@@ -21,7 +21,10 @@ func (r *recoverer) saveSides(sides []split.Side) bool {
 	var list []step.Task
 	for _, side := range where(sides, r.saves) {
 		hosts := where(r.hostsOf(side), func(h spec.Host) bool { return r.Facts(h).Etcd.HasData && !r.Facts(h).Etcd.Recovering })
-		if len(hosts) == 0 {
+		for _, h := range where(hosts, func(h spec.Host) bool { return damagedData(r.Facts(h)) != nil }) {
+			r.caveat("the data of " + h.Name + " is damaged, so it is not saved, but only moved aside")
+		}
+		if hosts = where(hosts, func(h spec.Host) bool { return damagedData(r.Facts(h)) == nil }); len(hosts) == 0 {
 			continue
 		}
 		h := r.longestLog(hosts)

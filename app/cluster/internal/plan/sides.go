@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -40,9 +41,10 @@ func memberRole(s *spec.Spec) spec.Role {
 // Split returns nil if all usable data is of one cluster.
 func (m Members) Split() *split.Split { return split.New(m.sides(), len(m.silent())) }
 
-// sides groups the hosts whose data is neither damaged nor half made, in the order of their names.
+// sides groups the hosts whose data is neither damaged nor half made, in the order of their names. Damaged data counts
+// if a recovery has chosen it over all that is left, which must not pass for the cluster.
 func (m Members) sides() []split.Side {
-	data := map[string]nodeinfo.Etcd{}
+	data, damaged := map[string]nodeinfo.Etcd{}, map[string]nodeinfo.Etcd{}
 	for _, h := range m.Spec.Hosts {
 		f := m.Facts[h.Name]
 		if f == nil || h.Role != memberRole(m.Spec) || isHalfMade(f) {
@@ -51,8 +53,13 @@ func (m Members) sides() []split.Side {
 		isUsable := f.Etcd.ClusterID != "" && !slices.ContainsFunc(f.Damage, isEtcdData)
 		if isUsable || f.Etcd.Recovering {
 			data[h.Name] = f.Etcd
+		} else if f.Etcd.History != nil {
+			damaged[h.Name] = f.Etcd
 		}
 	}
+	usable := slices.Collect(maps.Values(data))
+	maps.DeleteFunc(damaged, func(_ string, own nodeinfo.Etcd) bool { return !hasReplacedAll(own, usable) })
+	maps.Copy(data, damaged)
 	sides := map[string]split.Side{}
 	for _, name := range slices.Sorted(maps.Keys(data)) {
 		own := data[name]
@@ -67,6 +74,14 @@ func (m Members) sides() []split.Side {
 		}
 	}
 	return slices.SortedFunc(maps.Values(sides), func(a, b split.Side) int { return slices.Compare(a.Hosts, b.Hosts) })
+}
+
+// hasReplacedAll reports whether there are other members, and a member's cluster has replaced that of each.
+func hasReplacedAll(own nodeinfo.Etcd, others []nodeinfo.Etcd) bool {
+	lineage := history.Records(own.History.Records).Lineage(own.ClusterID)
+	return len(others) > 0 && !slices.ContainsFunc(others, func(other nodeinfo.Etcd) bool {
+		return other.ClusterID == own.ClusterID || lineage.Replaced(other.ClusterID, time.Time{}).IsZero()
+	})
 }
 
 // merged adds what a further host, which may be nil, knows of its side.

@@ -22,7 +22,12 @@ func (b *builder) checkOneEtcd() {
 	if members.Split() != nil || isUnfinished && !mayGoOn {
 		b.fail(members.Refusal())
 	}
-	b.checkSame("etcd cluster", func(f *view.HostState) string { return f.Etcd.ClusterID })
+	b.checkSame("etcd cluster", func(f *view.HostState) string {
+		if isHalfMade(&f.Facts) {
+			return ""
+		}
+		return f.Etcd.ClusterID
+	})
 	if !isUnfinished || b.Intent == view.Destroy {
 		marked := where(b.Answering(spec.ControlPlane, spec.Etcd), func(h spec.Host) bool { return b.Facts(h).Recovery != nil })
 		b.add(step.Stage{Name: "clean up", Pace: step.Parallel}, tasks(marked, "it names a recovery that has ended", removeRun)...)

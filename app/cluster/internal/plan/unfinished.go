@@ -15,8 +15,9 @@ import (
 const (
 	// RestoredFile names a snapshot on the host on which an earlier release was restoring it over data.
 	RestoredFile = "/var/lib/hactl/restored-from"
-	// wentBackMark is the content of UncheckedFile after going back.
-	wentBackMark = "hactl cluster recover will check this node, after going back to a snapshot.\n"
+	// wentBackMark is the content of UncheckedFile after going back, and earlierWentBackMark that of a release without records.
+	wentBackMark        = "hactl cluster recover will check this node, once it has gone back to a snapshot.\n"
+	earlierWentBackMark = "hactl cluster recover will check this node, after going back to a snapshot.\n"
 
 	// RecoverySymptom is the code of the finding about an unfinished recovery.
 	RecoverySymptom = "unfinished-recovery"
@@ -99,8 +100,8 @@ func (m Members) Unfinished() *nodeinfo.Recovery {
 		return m.ofEarlierRelease()
 	}
 	_, facts := m.trusted()
-	isUntouched := run.Kind != nodeinfo.LostDatabase && m.result(run) == nil && m.oldMajority(run) != nil && !slices.ContainsFunc(facts, isInterrupted)
-	if isUntouched {
+	hasOldData := slices.ContainsFunc(m.sides(), func(side split.Side) bool { return slices.Contains(run.Replaces, side.ClusterID) })
+	if hasOldData && m.result(run) == nil && !slices.ContainsFunc(facts, isInterrupted) {
 		return nil
 	}
 	return run
@@ -115,10 +116,10 @@ func (m Members) ofEarlierRelease() *nodeinfo.Recovery {
 	hosts, facts := m.trusted()
 	for i, f := range facts {
 		switch f.Files[UncheckedFile] {
-		case "", digest(string(new(step.Plan).UncheckedMark())):
+		case "", digest(wentBackMark), digest(string(new(step.Plan).UncheckedMark())):
 		case digest(Snapshot{}.mark()):
 			run.Kind = cmp.Or(run.Kind, nodeinfo.EndOfSplit)
-		case digest(wentBackMark):
+		case digest(earlierWentBackMark):
 			run.Kind = nodeinfo.GoingBack
 		default:
 			run.Kind = cmp.Or(run.Kind, nodeinfo.LostData)
@@ -135,6 +136,9 @@ func (m Members) ofEarlierRelease() *nodeinfo.Recovery {
 		run.Kind = nodeinfo.GoingBack // without the check, it has left no other mark
 	}
 	if run.Kind == nodeinfo.LostData && m.Spec.Cluster.Datastore != nil {
+		if !slices.ContainsFunc(facts, isHalfMade) { // that restore stops no host
+			return nil
+		}
 		run.Kind = nodeinfo.LostDatabase
 	}
 	awaitsJoins := run.Kind == nodeinfo.GoingBack && m.result(run) != nil && len(m.result(run).Hosts) < run.Voters-len(m.silent())
@@ -157,7 +161,8 @@ func (m Members) result(run *nodeinfo.Recovery) *split.Side {
 		if m.Facts[side.Hosts[0]].Etcd.Recovering {
 			continue
 		}
-		if run.Began.IsZero() && m.isEarlierResult(side, run) || !run.Began.IsZero() && isMadeBy(side, run) {
+		isRecorded := !run.Began.IsZero() && (isMadeBy(side, run) || side.ClusterID == run.Made)
+		if isRecorded || run.Began.IsZero() && m.isEarlierResult(side, run) {
 			return &side
 		}
 	}
@@ -198,12 +203,31 @@ func (m Members) begun() *split.Side {
 // oldMajority returns the side that has most of the members from before a recovery, or nil.
 func (m Members) oldMajority(run *nodeinfo.Recovery) *split.Side {
 	for _, side := range m.sides() {
-		isOld := slices.Contains(run.Replaces, side.ClusterID) && !m.Facts[side.Hosts[0]].Etcd.Recovering
-		if isOld && 2*len(side.Hosts) > cmp.Or(side.Voters, run.Voters) {
+		wasInUse := side.ClusterID == run.Before || run.Began.IsZero() && slices.Contains(run.Replaces, side.ClusterID)
+		if wasInUse && !m.Facts[side.Hosts[0]].Etcd.Recovering && 2*len(side.Hosts) > cmp.Or(side.Voters, run.Voters) {
 			return &side
 		}
 	}
 	return nil
+}
+
+// inUse returns the ID of the cluster that the operator has chosen last, or "" if that is in doubt. Run is unfinished, or nil.
+func (m Members) inUse(run *nodeinfo.Recovery) string {
+	var side *split.Side
+	switch s := m.Split(); {
+	case m.begun() != nil:
+		side = m.begun()
+	case run != nil && !run.Began.IsZero():
+		return run.Before
+	case s != nil:
+		side, _ = s.Advised()
+	case len(m.sides()) > 0:
+		side = &m.sides()[0]
+	}
+	if side == nil {
+		return ""
+	}
+	return side.ClusterID
 }
 
 // saved returns the names of the snapshots with the data that a recovery has given up, or else the last one that has ended.

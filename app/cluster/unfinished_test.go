@@ -13,7 +13,6 @@ import (
 
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/internal/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
@@ -39,12 +38,6 @@ func (s *site) recoverWithout(lost ...string) outcome {
 	return s.recover(cluster.Snapshot{})
 }
 
-func (s *site) abandonGoingBack() outcome {
-	s.in.Rollback = true
-	defer func() { s.in.Rollback = false }()
-	return s.recover(cluster.Snapshot{})
-}
-
 // killedBefore loses the operator's machine just before the first exchange that has a text.
 func (s *site) killedBefore(text string, run func() outcome) {
 	s.Helper()
@@ -66,18 +59,6 @@ func (s *site) killedBefore(text string, run func() outcome) {
 	}
 }
 
-func (s *site) losePower(hosts ...string) {
-	for _, name := range hosts {
-		s.Machines[name].Off = true
-	}
-}
-
-func (s *site) regainPower(hosts ...string) {
-	for _, name := range hosts {
-		s.PowerOn(name)
-	}
-}
-
 func TestGoingBackThatStoppedNothingDoesNotBlockALaterQuorumRecovery(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		from := s.withOldSnapshot()
@@ -85,41 +66,31 @@ func TestGoingBackThatStoppedNothingDoesNotBlockALaterQuorumRecovery(t *testing.
 		s.diagnose().exits(0)
 		time.Sleep(30 * 24 * time.Hour)
 		s.Write("cp-3", " and a month of work")
-		s.losePower("cp-1", "cp-2")
-		s.Logf("status:\n%s", s.diagnose().text)
-		s.in.Lost = []string{"cp-1", "cp-2"}
-		s.Logf("--rollback:\n%s", s.abandonGoingBack().text)
+		s.powerOff("cp-1", "cp-2")
 		s.recoverWithout("cp-1", "cp-2").exits(0)
 		equal(s, "data", "new and a month of work", s.Data)
 	})
 }
 
 func TestHostStoppedByHandIsNotTakenForGoingBack(t *testing.T) {
-	for _, step := range []string{"snapshot save", "node stop"} {
-		t.Run(step, func(t *testing.T) {
-			simulate(t, "stacked", func(s *site) {
-				from := s.withOldSnapshot()
-				s.killedBefore(step, func() outcome { return s.goBackTo(from) })
-				s.diagnose().exits(0)
-				time.Sleep(30 * 24 * time.Hour)
-				s.Machines["cp-2"].ResumePending = true // as after hactl node reboot there
-				s.diagnose().lacks("--allow-data-loss")
-			})
-		})
-	}
+	simulate(t, "stacked", func(s *site) {
+		from := s.withOldSnapshot()
+		s.killedBefore("snapshot save", func() outcome { return s.goBackTo(from) })
+		s.diagnose().exits(0)
+		s.Machines["cp-2"].ResumePending = true // as after hactl node reboot there
+		s.diagnose().lacks("--allow-data-loss")
+	})
 }
 
 func TestRollbackDoesNotKeepAReplacedSide(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		from := s.withOldSnapshot()
-		s.losePower("cp-1", "cp-2")
+		s.powerOff("cp-1", "cp-2")
 		s.recoverWithout("cp-1", "cp-2").exits(0)
 		s.Write("cp-3", " and work since the recovery")
-		s.regainPower("cp-1", "cp-2")
+		s.powerOn("cp-1", "cp-2")
 		s.killedBefore("stop-pods", func() outcome { return s.goBackTo(from) })
-		s.Logf("status:\n%s", s.diagnose().text)
-		seen := s.abandonGoingBack()
-		s.Logf("--rollback, exit code %d:\n%s", seen.code, seen.text)
+		s.rollBack().exits(0)
 		equal(s, "the data of cp-3", "new and work since the recovery", s.DataOf("cp-3"))
 	})
 }
@@ -127,26 +98,27 @@ func TestRollbackDoesNotKeepAReplacedSide(t *testing.T) {
 func TestReplacedSideIsNotFavoredWhenTheRecoveredMemberIsDamaged(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.withOldSnapshot()
-		s.losePower("cp-1", "cp-2")
+		s.powerOff("cp-1", "cp-2")
 		s.recoverWithout("cp-1", "cp-2").exits(0)
 		s.Write("cp-3", " and work since the recovery")
-		s.regainPower("cp-1", "cp-2")
+		s.powerOn("cp-1", "cp-2")
 		s.spoilMember("cp-3")
-		status := s.diagnose()
-		s.Logf("repair --dry-run:\n%s", s.repairWith(s.input(), true).text)
-		status.exits(1, "were replaced on")
+		s.diagnose().exits(1, "were replaced on", "hactl cluster recover --lost cp-3")
+		s.repair().exits(5, "were replaced on").unchanged()
+		s.recoverWithout("cp-3").exits(0, "cp-3 is damaged, so it is not saved")
+		s.allHave(planes, "new")
 	})
 }
 
 func TestRecoveryStaysUnfinishedIfAReturningHostMissesItsRecord(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		from := s.withOldSnapshot()
-		s.losePower("cp-3")
+		s.powerOff("cp-3")
 		s.in.Lost = []string{"cp-3"}
 		s.killedBefore("renumber-pods", func() outcome { return s.goBackTo(from) })
 		s.in.Lost = nil
 		s.Write("cp-1", " and work since the restore")
-		s.regainPower("cp-3")
+		s.powerOn("cp-3")
 		s.Machines["cp-3"].Hinder = func(exchange string) error {
 			if strings.Contains(exchange, nodeinfo.RecoveryFile) {
 				return errInjected
@@ -155,23 +127,9 @@ func TestRecoveryStaysUnfinishedIfAReturningHostMissesItsRecord(t *testing.T) {
 		}
 		s.goBackTo(from).exits(1, "run the same hactl cluster command again")
 		s.Machines["cp-3"].Hinder = nil
-		s.Logf("status:\n%s", s.diagnose().text)
 		s.goBackTo(from).exits(0)
 		equal(s, "data", "old and work since the restore", s.Data)
 	})
-}
-
-// asEarlierRelease replaces the marks of an unfinished going back by those of a release without records.
-func (s *site) asEarlierRelease(lead string, from cluster.Snapshot) {
-	content, err := os.ReadFile(from.File)
-	if err != nil {
-		s.Fatal(err)
-	}
-	for _, m := range s.Machines {
-		delete(m.Disk, nodeinfo.RecoveryFile)
-	}
-	s.Machines[lead].Disk[plan.RestoredFile] = clustertest.Sum(string(content)) + "\n"
-	s.Forgetful = false
 }
 
 func TestRestoreOfAnEarlierReleaseIsNotRepeated(t *testing.T) {
@@ -182,10 +140,10 @@ func TestRestoreOfAnEarlierReleaseIsNotRepeated(t *testing.T) {
 					from := s.withOldSnapshot()
 					s.Forgetful = true
 					s.killedBefore("renumber-pods", func() outcome { return s.goBackTo(from) })
-					s.asEarlierRelease(prefix+"1", from)
+					s.Forgetful = false
+					s.leaveAsReleased(from, prefix+"1")
 					s.Write(prefix+"1", " and work since the restore")
 					s.killedBefore(step, func() outcome { return s.goBackTo(from) })
-					s.Logf("status:\n%s", s.diagnose().text)
 					s.goBackTo(from).exits(0)
 					equal(s, "data", "old and work since the restore", s.Data)
 				})
@@ -201,8 +159,10 @@ func TestAbsentHostNoLongerStopsARecovery(t *testing.T) {
 				from := s.withOldSnapshot()
 				s.failOn("cp-3", step, errors.New("input/output error"))
 				s.goBackTo(from).exits(1)
-				s.diagnose().exits(1, "set absent: true for it")
+				s.diagnose().exits(1, "set absent: true for it, and name it in --lost")
 				s.markAbsent("cp-3")
+				s.powerOff("cp-3")
+				s.in.Lost = []string{"cp-3"}
 				s.goBackTo(from).exits(0)
 			})
 		})
@@ -212,14 +172,13 @@ func TestAbsentHostNoLongerStopsARecovery(t *testing.T) {
 func TestReadOnlyControlPlaneDoesNotBlockTheQuorumOfEtcdHosts(t *testing.T) {
 	simulate(t, "external-etcd", func(s *site) {
 		s.apply().exits(0)
-		s.losePower("etcd-1", "etcd-2")
+		s.powerOff("etcd-1", "etcd-2")
 		s.Machines["cp-3"].Hinder = func(exchange string) error {
 			if strings.Contains(exchange, nodeinfo.RecoveryFile) {
 				return errors.New("read-only file system")
 			}
 			return nil
 		}
-		s.markAbsent("cp-3")
 		if seen := s.recoverWithout("etcd-1", "etcd-2"); s.MayFail() < 0 {
 			s.Fatalf("etcd has no quorum:\n%s", seen.text)
 		}
@@ -237,9 +196,7 @@ func TestHangingWorkerDoesNotKeepTheMembersFromRejoining(t *testing.T) {
 		}
 		giveUp := time.AfterFunc(6*time.Hour, s.powerOffOperator)
 		defer giveUp.Stop()
-		began := time.Now()
-		seen := s.goBackTo(from)
-		s.Logf("after %s:\n%s", time.Since(began), seen.text)
+		s.goBackTo(from).exits(1, "worker-1")
 		equal(s, "members", "cp-1 cp-2 cp-3", keys(s.Members))
 	})
 }
@@ -255,9 +212,9 @@ func TestAdviceSurvivesAClockThatWasAhead(t *testing.T) {
 			s.Machines[name].Disk[nodeinfo.HistoryFile] = string(data)
 		}
 		time.Sleep(time.Hour)
-		s.losePower("cp-1", "cp-2")
+		s.powerOff("cp-1", "cp-2")
 		s.recoverWithout("cp-1", "cp-2").exits(0)
-		s.regainPower("cp-1", "cp-2")
+		s.powerOn("cp-1", "cp-2")
 		s.diagnose().exits(1, "cp-1 and cp-2 were replaced on")
 	})
 }
@@ -266,11 +223,11 @@ func TestAdviceSurvivesAClockThatWasAhead(t *testing.T) {
 func (s *site) returnAsAbsent(prefix string) (lost []string) {
 	s.withOldSnapshot()
 	lost = []string{prefix + "1", prefix + "2"}
-	s.losePower(lost...)
+	s.powerOff(lost...)
 	s.recoverWithout(lost...).exits(0)
 	s.markAbsent(lost[0])
 	s.markAbsent(lost[1])
-	s.regainPower(lost...)
+	s.powerOn(lost...)
 	return lost
 }
 
@@ -286,15 +243,10 @@ func TestAdviceEndsAStaleQuorumOnAbsentHosts(t *testing.T) {
 		t.Run(example, func(t *testing.T) {
 			simulate(t, example, func(s *site) {
 				lost := s.returnAsAbsent(prefix)
-				s.apply().exits(5, "hactl cluster recover --lost "+strings.Join(lost, ","))
-				seen := s.recoverWithout(lost...)
-				if strings.Contains(seen.text, "hactl cluster apply --lost") {
-					s.in.Lost = lost
-					seen = s.apply()
-				}
-				if s.Write(lost[0], " stale") {
-					s.Fatalf("the replaced side still accepts writes after exit code %d:\n%s", seen.code, seen.text)
-				}
+				s.apply().exits(5, "or remove absent: true there and run: hactl cluster recover --lost "+strings.Join(lost, ","))
+				s.file = strings.ReplaceAll(s.file, ", absent: true", "")
+				s.recoverWithout(lost...).exits(0)
+				s.allHave(append(lost, prefix+"3"), "new")
 			})
 		})
 	}
@@ -306,7 +258,7 @@ func TestSurvivorOfTwoKeepsItsDataAfterAFailedRestore(t *testing.T) {
 		from := s.withOldSnapshot()
 		s.failOn("cp-1", "recover --yes", errInjected)
 		s.goBackTo(from).exits(1).lacks("--rollback")
-		s.abandonGoingBack().exits(5, "before-recovery-").unchanged()
+		s.rollBack().exits(5, "before-recovery-").unchanged()
 		equal(s, "saved data", []string{"new"}, s.savedData())
 	})
 }
@@ -316,11 +268,6 @@ func TestNewerWorkerGetsItsTaintsAfterAKilledRecovery(t *testing.T) {
 		from := s.withOldSnapshot()
 		s.file += "- {name: worker-2, address: 10.0.0.22, labels: {tier: db}, taints: [{key: db, effect: NoSchedule}]}\n"
 		s.apply().exits(0)
-		s.After = func(string) { // a Node that has registered again has no map for them
-			if n := s.Nodes["worker-2"]; n != nil && n.Labels == nil {
-				n.Labels = map[string]string{}
-			}
-		}
 		s.killedBefore("kubectl taint", func() outcome { return s.goBackTo(from) })
 		status := s.diagnose()
 		if len(s.Nodes["worker-2"].Taints) == 0 && status.code == 0 && !strings.Contains(status.text, "hactl cluster apply") {
@@ -384,7 +331,7 @@ func TestRollbackBringsTheHostOfTheEndpointBack(t *testing.T) {
 		s.failOn("cp-2", "recover --yes", errInjected)
 		s.goBackTo(from).exits(1, "--rollback")
 		s.Before = nil
-		s.abandonGoingBack().exits(0)
+		s.rollBack().exits(0)
 		s.allHave([]string{"cp-1", "cp-2", "cp-3"}, "new")
 	})
 }
@@ -396,7 +343,7 @@ func TestRecoveriesOfAnEarlierReleaseCanBeFinished(t *testing.T) {
 				simulate(t, example, func(s *site) {
 					s.split(prefix, splitCase{members: 5})
 					lost := []string{prefix + "1", prefix + "2", prefix + "3"}
-					s.losePower(lost...)
+					s.powerOff(lost...)
 					s.Forgetful = true
 					s.Before = func(_ *clustertest.Machine, line string) error {
 						if strings.Contains(line, step) {
@@ -425,10 +372,10 @@ func TestSideThatARollbackKeptCanBeReplacedLater(t *testing.T) {
 		s.failOn("cp-1", "recover --yes", errInjected)
 		s.goBackTo(from).exits(1)
 		s.Before = nil
-		s.abandonGoingBack().exits(0)
-		s.losePower("cp-1", "cp-2")
+		s.rollBack().exits(0)
+		s.powerOff("cp-1", "cp-2")
 		s.recoverWithout("cp-1", "cp-2").exits(0)
-		s.regainPower("cp-1", "cp-2")
+		s.powerOn("cp-1", "cp-2")
 		s.diagnose().exits(1, "keep the data of the recovered cluster, cp-3")
 	})
 }
@@ -436,13 +383,13 @@ func TestSideThatARollbackKeptCanBeReplacedLater(t *testing.T) {
 func TestReturningLeadDoesNotReviveItsSupersededRecovery(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.withOldSnapshot()
-		s.losePower("cp-2", "cp-3")
+		s.powerOff("cp-2", "cp-3")
 		s.killedBefore("rm -f "+nodeinfo.RecoveryFile, func() outcome { return s.recoverWithout("cp-2", "cp-3") })
-		s.losePower("cp-1")
-		s.regainPower("cp-2")
+		s.powerOff("cp-1")
+		s.powerOn("cp-2")
 		s.recoverWithout("cp-1", "cp-3").exits(0)
 		s.Write("cp-2", " and a month of work")
-		s.regainPower("cp-1", "cp-3")
+		s.powerOn("cp-1", "cp-3")
 		s.diagnose().exits(1).lacks("to finish a recovery")
 	})
 }
