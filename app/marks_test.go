@@ -34,8 +34,10 @@ func TestEachMark(t *testing.T) {
 					w.survivesMark(mark)
 					succeed(t, w.Host.Remove(t.Context(), mark))
 				}
-				for _, mark := range marks[1:] { // the first is the reset's own
-					w.File(mark, content, 0o600)
+				for _, mark := range marks {
+					if path.Base(mark) != state.ResetName { // that is the reset's own
+						w.File(mark, content, 0o600)
+					}
 				}
 				w.must("hactl reset")
 				for _, mark := range marks {
