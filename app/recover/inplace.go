@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"slices"
 
 	"github.com/hactl/hactl/app"
@@ -17,8 +18,10 @@ import (
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
+	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/units"
 	"github.com/hactl/hactl/phases/snapshot"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -65,7 +68,10 @@ func checkInPlace(ctx context.Context, machine host.Host, content *snapshot.Cont
 		return err
 	}
 	flags, err := appetcd.MemberFlags(ctx, machine)
-	if err != nil || flags == nil { // the recovery refuses a machine without a member, unless it has taken that away itself
+	if err == nil && flags == nil {
+		flags, err = flagsBeforeRecovery(ctx, machine)
+	}
+	if err != nil || flags == nil { // the recovery refuses a machine without a member
 		return err
 	}
 	trusted, err := machine.ReadFile(ctx, flags("trusted-ca-file"))
@@ -80,7 +86,7 @@ func checkInPlace(ctx context.Context, machine host.Host, content *snapshot.Cont
 	if service.Runtime, err = service.Installed(ctx); err != nil {
 		return err
 	}
-	if service.Runtime == etcdhost.Systemd {
+	if service.Runtime == etcdhost.Systemd || nodefiles.Any(ctx, machine, state.UnitBeforeRecovery) {
 		version, err := service.Version(ctx)
 		if err == nil {
 			err = content.CheckVersion(version)
@@ -90,6 +96,22 @@ func checkInPlace(ctx context.Context, machine host.Host, content *snapshot.Cont
 		}
 	}
 	return content.CheckSpace(ctx, machine, cmp.Or(flags("data-dir"), config.DefaultEtcdDir))
+}
+
+// flagsBeforeRecovery returns those of the member that an interrupted run has taken away, nil if there is none.
+func flagsBeforeRecovery(ctx context.Context, machine host.Host) (membership.Flags, error) {
+	unit, err := nodefiles.ReadIfExists(ctx, machine, state.UnitBeforeRecovery)
+	if err != nil || unit != nil {
+		return membership.WordFlags(units.Command(unit)), err
+	}
+	pod, err := staticpod.Read(ctx, machine, config.ManifestsDir, state.BeforeRecoveryName)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return membership.PodFlags(pod), nil
 }
 
 // savedOfEtcdHosts refuses a snapshot of a stacked etcd.

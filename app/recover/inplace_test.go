@@ -201,3 +201,20 @@ func TestRehearsalInPlace(t *testing.T) {
 		s.must(s.rehearse(s.inPlace(own.saved)))
 	})
 }
+
+func TestInterruptedHostRefusesAnotherEtcdsSnapshot(t *testing.T) {
+	own, other := newHosted(t, "3.7.0"), newHosted(t, "3.7.0")
+	for change := int64(1); change < 10; change++ {
+		inBubble(t, fmt.Sprint(change), func(t *testing.T) {
+			s := own.host(t)
+			s.Fuse.Store(change)
+			s.Dead.Store(true)
+			_ = s.restore(s.inPlace(own.saved))
+			s.Fuse.Store(0)
+			s.Dead.Store(false)
+			if s.restore(s.inPlace(other.saved)) == nil {
+				t.Errorf("accepted: %+v", s.records())
+			}
+		})
+	}
+}

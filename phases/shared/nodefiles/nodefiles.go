@@ -97,7 +97,9 @@ func SetAside(ctx context.Context, files host.Files, dataDir, logDir string, now
 	if !Any(ctx, files, data) {
 		return "", nil
 	}
-	backup = path.Join(dataDir, "backup-"+now.UTC().Format("20060102-150405"))
+	for ; backup == "" || Any(ctx, files, path.Join(backup, "member")); now = now.Add(time.Second) {
+		backup = path.Join(dataDir, "backup-"+now.UTC().Format("20060102-150405"))
+	}
 	if err := files.Mkdir(ctx, backup, 0o700); err != nil {
 		return "", err
 	}
