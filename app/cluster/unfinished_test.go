@@ -393,3 +393,14 @@ func TestReturningLeadDoesNotReviveItsSupersededRecovery(t *testing.T) {
 		s.diagnose().exits(1).lacks("to finish a recovery")
 	})
 }
+
+func TestFinishedRecoveryLeavesNoToken(t *testing.T) {
+	for _, step := range []string{"join --config", "token delete"} {
+		simulate(t, "stacked", func(s *site) {
+			from := s.withOldSnapshot()
+			s.killedBefore(step, func() outcome { return s.goBackTo(from) })
+			s.goBackTo(from).exits(0)
+			equal(s, "tokens", "", keys(s.Tokens))
+		})
+	}
+}

@@ -50,7 +50,7 @@ func (b *builder) newcomers() []spec.Host {
 // their labels and taints.
 func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 	b.Endpoint = b.joinEndpoint(cluster)
-	b.deleteLeftTokens()
+	b.deleteLeftTokens(b.State)
 	if len(hosts) == 0 {
 		b.add(step.Stage{Name: "pod network", Pace: step.Serial}, b.flannel(cluster))
 		b.markNodes(nil)

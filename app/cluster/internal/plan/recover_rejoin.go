@@ -77,6 +77,9 @@ func (r *recoverer) rejoin() {
 		// The host is stopped. After its reset, no repeated run would see that its member is still to be removed.
 		return slices.Concat([]step.Step{r.forgetAfterReset(h)}, r.resetKeepingKeys(h), r.discardRestore(h))
 	})...)
+	if seen := r.seen.State; r.State.Cluster == nil && seen.Cluster != nil && slices.Contains(r.kept.Hosts, seen.Cluster.Via) {
+		r.deleteLeftTokens(seen)
+	}
 	owner := r.endpointOwner()
 	r.join(&r.Spec.Cluster, r.outsiders())
 	if owner != nil { // it cannot join through itself

@@ -4,6 +4,7 @@ import (
 	"regexp"
 
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -22,11 +23,11 @@ func JoinTokens(s *health.Status) (ids []string) {
 	return ids
 }
 
-func (b *builder) deleteLeftTokens() {
-	if b.State.Cluster == nil {
+func (b *builder) deleteLeftTokens(state *view.State) {
+	if state.Cluster == nil {
 		return
 	}
-	if ids := JoinTokens(b.State.Cluster.Status); len(ids) > 0 {
+	if ids := JoinTokens(state.Cluster.Status); len(ids) > 0 {
 		s := hactl(b.lead, "token", "delete").does(step.WritesObjects).With(ids...).As(step.Discard)
 		s.Tokens = ids
 		b.add(step.Stage{Name: "delete old tokens", Pace: step.Serial, OnFailure: step.SpareWorkers},
