@@ -3,6 +3,7 @@ package cluster_test
 import (
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
@@ -131,10 +133,14 @@ func TestSecondAttemptRestores(t *testing.T) {
 		s.failOn("cp-1", "recover --yes", errors.New("cannot pull the image"))
 		s.recover(from).exits(1)
 		s.Before = nil
-		s.PowerOn("cp-3")
-		s.onHost("cp-2", "node resume")
-		s.onHost("cp-3", "node resume")
-		s.repair().exits(0)
+		for _, address := range []string{"10.0.0.12", "10.0.0.13"} { // the first one waits for a quorum in vain
+			conn, err := s.operator.Dial(s.Context(), address)
+			noError(s, err)
+			_, err = conn.Run(s.Context(), remote.Command{Argv: []string{nodeinfo.InstallPath, "--output=json", "node", "resume"}, Stdout: io.Discard})
+			noError(s, err)
+		}
+		s.diagnose().lacks("--allow-data-loss")
+		s.repair().exits(0).ran("cp-2: node resume")
 		s.allHave(members, "friday")
 		equal(s, "the file of the recovery", "", s.Machines["cp-2"].Disk[nodeinfo.RecoveryFile])
 		s.recover(from).exits(0)

@@ -28,6 +28,10 @@ func (b *builder) checkOneEtcd() {
 		}
 		return f.Etcd.ClusterID
 	})
+	if run := members.current(); run != nil && members.isResumedByHand(run) && b.Intent == view.Rescue {
+		stopped := where(b.Present(spec.ControlPlane, spec.Etcd), func(h spec.Host) bool { return b.Facts(h).ResumePending })
+		b.add(step.Stage{Name: "start", Pace: step.Parallel}, tasks(stopped, "a recovery that was undone has stopped it", resumeSteps)...)
+	}
 	if !isUnfinished || b.Intent == view.Destroy {
 		marked := where(b.Answering(spec.ControlPlane, spec.Etcd), func(h spec.Host) bool { return b.Facts(h).Recovery != nil })
 		b.add(step.Stage{Name: "clean up", Pace: step.Parallel}, tasks(marked, "it names a recovery that has ended", removeRun)...)

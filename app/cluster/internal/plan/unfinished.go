@@ -101,10 +101,18 @@ func (m Members) Unfinished() *nodeinfo.Recovery {
 	}
 	_, facts := m.trusted()
 	hasOldData := slices.ContainsFunc(m.sides(), func(side split.Side) bool { return slices.Contains(run.Replaces, side.ClusterID) })
-	if hasOldData && m.result(run) == nil && !slices.ContainsFunc(facts, isInterrupted) {
+	isUntouched := hasOldData && !slices.ContainsFunc(facts, isInterrupted)
+	if m.result(run) == nil && (isUntouched || m.isResumedByHand(run)) {
 		return nil
 	}
 	return run
+}
+
+// isResumedByHand reports whether the old members have a quorum, although going back resets its lead only after their stop.
+func (m Members) isResumedByHand(run *nodeinfo.Recovery) bool {
+	lead, old := m.Facts[run.Lead], m.oldMajority(run)
+	isReset := lead != nil && lead.Role == nodeinfo.None && !lead.Etcd.HasData && !isInterrupted(lead)
+	return run.Kind == nodeinfo.GoingBack && isReset && old != nil && old.Quorum
 }
 
 // ofEarlierRelease returns what the marks of a release without RecoveryFile show of an unfinished recovery, or nil.
