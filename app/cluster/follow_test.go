@@ -184,26 +184,36 @@ func TestImportAfterAFailedFlagOfOneHost(t *testing.T) {
 }
 
 func TestImportAfterAFailedApply(t *testing.T) {
-	simulate(t, "stacked", func(s *site) {
-		s.set("Hosts", "sysctls: {vm.swappiness: 1}")
-		s.apply().exits(0)
-		s.edit("vm.swappiness: 1", "vm.swappiness: 999")
-		s.Before = func(_ *clustertest.Machine, line string) error {
-			if strings.HasPrefix(line, "hactl node configure") && !strings.Contains(line, "--dry-run") {
-				return errors.New("it has failed")
-			}
-			return nil
+	for _, c := range []struct{ part, setting string }{{"sysctls", "sysctls: {vm.swappiness: 111}"}, {"modules", "modules: [m111]"}} {
+		for level, set := range map[string]func(*site){
+			"all":  func(s *site) { s.set("Hosts", c.setting) },
+			"role": func(s *site) { s.set("Hosts", "roles: {worker: {"+c.setting+"}}") },
+			"host": func(s *site) { s.edit("name: worker-1,", "name: worker-1, "+c.setting+",") },
+		} {
+			t.Run(c.part+"/"+level, func(t *testing.T) {
+				simulate(t, "stacked", func(s *site) {
+					set(s)
+					s.apply().exits(0)
+					s.edit(c.setting, strings.Replace(c.setting, "111", "999", 1))
+					s.Before = func(_ *clustertest.Machine, line string) error {
+						if strings.HasPrefix(line, "hactl node configure") && !strings.Contains(line, "--dry-run") {
+							return errors.New("it has failed")
+						}
+						return nil
+					}
+					for range 2 {
+						s.apply().exits(1)
+					}
+					s.Before = nil
+					r, err := cluster.Import(s.Context(), s.input().Access, "10.0.0.11", cluster.SSHOptions{})
+					noError(s, err)
+					if strings.Contains(r.Config, "999") || !strings.Contains(strings.Join(r.Warnings, " "), "edits of: "+c.part) {
+						t.Errorf("%q: %s", r.Warnings, r.Config)
+					}
+					s.file = r.Config
+					s.plan().exits(0)
+				})
+			})
 		}
-		for range 2 {
-			s.apply().exits(1)
-		}
-		s.Before = nil
-		r, err := cluster.Import(s.Context(), s.input().Access, "10.0.0.11", cluster.SSHOptions{})
-		noError(s, err)
-		if strings.Contains(r.Config, "999") || !strings.Contains(strings.Join(r.Warnings, " "), "edits of: sysctls") {
-			t.Errorf("%q: %s", r.Warnings, r.Config)
-		}
-		s.file = r.Config
-		s.plan().exits(0)
-	})
+	}
 }

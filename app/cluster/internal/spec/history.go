@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"maps"
 	"reflect"
 	"slices"
 
@@ -85,7 +86,8 @@ func (r *Record) differences(other *Record) (names []string) {
 	a, b := &r.Hosts, &other.Hosts
 	for name, same := range map[string]bool{
 		nodeinfo.PartProxy: sameJSON(a.Proxy, b.Proxy), nodeinfo.PartRegistries: sameJSON(a.Registries, b.Registries),
-		nodeinfo.PartSysctls: sameJSON(a.Sysctls, b.Sysctls), nodeinfo.PartModules: sameJSON(a.Modules, b.Modules),
+		nodeinfo.PartSysctls: r.setsUpAs(other, func(x, y wire.Machine) bool { return maps.Equal(x.Sysctls, y.Sysctls) }),
+		nodeinfo.PartModules: r.setsUpAs(other, func(x, y wire.Machine) bool { return slices.Equal(x.Modules, y.Modules) }),
 		nodeinfo.PartKubelet: sameJSON(r.Registrations, other.Registrations) && r.registersHostsAs(other),
 		KeepSnapshots:        sameJSON(a.Snapshots, b.Snapshots),
 		"software":           sameJSON(a.Software, b.Software), "charts": sameJSON(a.Charts, b.Charts),
@@ -96,6 +98,37 @@ func (r *Record) differences(other *Record) (names []string) {
 	}
 	slices.Sort(names)
 	return names
+}
+
+// setsUpAs reports whether two records have the same setting for all hosts, for each role, and for each host of this one.
+func (r *Record) setsUpAs(other *Record, same func(x, y wire.Machine) bool) bool {
+	a, b := &r.Hosts, &other.Hosts
+	hostDiffers := func(h wire.Host) bool {
+		earlier, _ := other.host(h.Name)
+		return !same(*ownMachine(h), *ownMachine(earlier))
+	}
+	sharesSame := slices.EqualFunc(sharedMachines(a), sharedMachines(b), func(x, y *wire.Machine) bool { return same(*x, *y) })
+	return sharesSame && !slices.ContainsFunc(a.Hosts, hostDiffers)
+}
+
+// sharedMachines returns the settings for all hosts, and those for each role.
+func sharedMachines(h *wire.Hosts) []*wire.Machine {
+	return []*wire.Machine{&h.Machine, &h.Roles.ControlPlane.Machine, &h.Roles.Worker.Machine, &h.Roles.Etcd, &h.Roles.LoadBalancer}
+}
+
+// editMachines changes the settings for all hosts, for each role, and for each host.
+func (r *Record) editMachines(edit func(*wire.Machine)) {
+	for _, m := range sharedMachines(&r.Hosts) {
+		edit(m)
+	}
+	for _, h := range r.Hosts.Hosts {
+		edit(ownMachine(h))
+	}
+}
+
+// ownMachine returns the settings of a host's own entry.
+func ownMachine(h wire.Host) *wire.Machine {
+	return &cmp.Or(h.HostSettings, &wire.HostSettings{}).Machine
 }
 
 // registersHostsAs reports whether the hosts that both records list have the same nodeRegistration.
@@ -135,9 +168,9 @@ func (r *Record) WithoutUnproven() (names []string) {
 		case nodeinfo.PartRegistries:
 			h.Registries = nil
 		case nodeinfo.PartSysctls:
-			h.Sysctls = nil
+			r.editMachines(func(m *wire.Machine) { m.Sysctls = nil })
 		case nodeinfo.PartModules:
-			h.Modules = nil
+			r.editMachines(func(m *wire.Machine) { m.Modules = nil })
 		case KeepSnapshots:
 			h.Snapshots = nil
 		case nodeinfo.PartKubelet:
