@@ -83,6 +83,20 @@ func TestWorkerWithoutHactlIsReconnected(t *testing.T) {
 	})
 }
 
+func TestWorkerThatCannotStoreHactlIsReconnected(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.giveUpFirst()
+		s.withholdHactl("worker-1")
+		s.Machines["worker-1"].Hinder = func(exchange string) error {
+			if strings.Contains(exchange, state.ProgramsDir) {
+				return errors.New("read-only file system")
+			}
+			return nil
+		}
+		s.recover(cluster.Snapshot{}).exits(0, "worker-1 lacks this version of hactl").ran("worker-1: systemctl restart kubelet")
+	})
+}
+
 func TestWorkerWithoutHactlMustBeTheFilesNode(t *testing.T) {
 	for name, change := range map[string]func(*site, *clustertest.Machine){
 		"OtherName": func(_ *site, m *clustertest.Machine) { m.NodeName = "another" },

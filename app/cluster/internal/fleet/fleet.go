@@ -105,7 +105,7 @@ func Connect(ctx context.Context, hosts []spec.Host, o Options) (*Fleet, error) 
 	})
 	f.Hosts = slices.DeleteFunc(f.Hosts, isSetAside)
 	f.sendPrograms(ctx, f.Hosts, func(h *Host, err error) {
-		if err == nil || !o.Hurries || h.Role != spec.Worker {
+		if err == nil || !h.mayBePlain() {
 			setAside(h, err)
 			return
 		}

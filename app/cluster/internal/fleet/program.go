@@ -41,10 +41,16 @@ func (h *Host) findProgram(ctx context.Context, installedSum string) error {
 	h.program = u.file
 	has, err := h.find(ctx, u)
 	if h.lacksProgram = !has.kept; err != nil || h.lacksProgram {
+		if h.mayBePlain() && !IsSilence(err) { // the upload will fail as well, as on a read-only disk
+			return nil
+		}
 		return err
 	}
 	return h.checkVersion(ctx)
 }
+
+// mayBePlain reports whether a host is of use without hactl.
+func (h *Host) mayBePlain() bool { return h.fleet.options.Hurries && h.Role == spec.Worker }
 
 // sendPrograms gives hactl to the hosts that lack it, the control planes first, and tells done the outcome for each.
 func (f *Fleet) sendPrograms(ctx context.Context, hosts []*Host, done func(*Host, error)) {

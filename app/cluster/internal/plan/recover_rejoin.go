@@ -84,6 +84,8 @@ func (r *recoverer) rejoin() {
 	r.join(&r.Spec.Cluster, r.outsiders())
 	if owner != nil { // it cannot join through itself
 		r.Endpoint = config.HostPort{Host: r.lead.Address.String(), Port: r.Spec.APIServer(r.lead).Port}
+	}
+	if owner != nil && !r.ownsEndpoint(r.lead) { // a name may have several addresses
 		r.Consequences = append(r.Consequences, "the endpoint is down until "+owner.Name+", whose address it is, has joined again")
 	}
 	r.awaitControlPlane(r.lead)
