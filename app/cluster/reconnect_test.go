@@ -88,7 +88,7 @@ func TestWorkerThatCannotStoreHactlIsReconnected(t *testing.T) {
 		s.giveUpFirst()
 		s.withholdHactl("worker-1")
 		s.Machines["worker-1"].Hinder = func(exchange string) error {
-			if strings.Contains(exchange, state.ProgramsDir) {
+			if strings.Contains(exchange, "echo kept") || strings.HasPrefix(exchange, "put "+state.ProgramsDir) {
 				return errors.New("read-only file system")
 			}
 			return nil
