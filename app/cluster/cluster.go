@@ -253,11 +253,11 @@ func (in Input) runPlan(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, p
 	}
 	switch fault, ok := errors.AsType[*phases.Fault](err); {
 	case !ok:
-	case p.WayOn != nil:
+	case step.FixesOf(p).WayOn != nil:
 		if isRefusal(fault) || fault.Code() == phases.CodeUnsafe { // the run has changed something
 			fault.Exit = phases.CodeFailed
 		}
-		fault.Fixes = append(fault.Fixes, p.WayOn...)
+		fault.Fixes = append(fault.Fixes, step.FixesOf(p).WayOn...)
 	case !isRefusal(fault):
 		fault.Fixes = append(fault.Fixes, plan.RunAgain)
 	}

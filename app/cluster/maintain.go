@@ -65,7 +65,8 @@ func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 // noteLeftOut is noteUnready after a recovery. It also names the nodes that the file does not list, if they must be reconnected.
 func (in Input) noteLeftOut(ctx context.Context, f *fleet.Fleet, r *Result) error {
 	status, err := awaitStatus(ctx, f, r)
-	if err != nil || r.UnlistedFix == "" {
+	fix := step.FixesOf(&r.Plan).Unlisted
+	if err != nil || fix == "" {
 		return err
 	}
 	var unlisted []string
@@ -79,7 +80,7 @@ func (in Input) noteLeftOut(ctx context.Context, f *fleet.Fleet, r *Result) erro
 		}
 	}
 	if len(unlisted) > 0 {
-		r.Notes = append(r.Notes, "not in the file, and so not reconnected: "+phases.Foreign(report.Names(unlisted, report.Most))+"; "+r.UnlistedFix)
+		r.Notes = append(r.Notes, "not in the file, and so not reconnected: "+phases.Foreign(report.Names(unlisted, report.Most))+"; "+fix)
 	}
 	return nil
 }

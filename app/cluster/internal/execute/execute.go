@@ -79,7 +79,7 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 		}
 		hasSucceeded := stopped == nil && ctx.Err() == nil && !x.halted.Load() && x.failures.Err() == nil
 		if hasSucceeded && stage.WayOn != nil {
-			p.WayOn = stage.WayOn
+			step.FixesOf(p).WayOn = stage.WayOn
 		}
 		preparesNewCluster := i == p.Preliminary && p.Target == nil && !p.Rescues && stage.Pace == step.Parallel
 		switch {

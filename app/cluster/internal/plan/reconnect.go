@@ -95,7 +95,7 @@ func (r *recoverer) noteUnreached() {
 			r.caveat(h.Name + " does not answer, and may remember other data when it is back; " + strings.Join(reconnectOn(h), "\n"))
 		}
 	}
-	r.UnlistedFix = strings.Join(reconnectByHand(spec.Worker, func(command string) string { return "as root on it, sh -c " + shell.Quote(command) }), "\n")
+	step.FixesOf(&r.Plan).Unlisted = strings.Join(reconnectByHand(spec.Worker, func(command string) string { return "as root on it, sh -c " + shell.Quote(command) }), "\n")
 }
 
 // restartServers restarts the control planes of etcd hosts, each of which may have read from any side.

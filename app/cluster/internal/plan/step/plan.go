@@ -67,10 +67,7 @@ type Plan struct {
 	Caveats []string `json:"-"`
 	// Postponed are the addons that Skipped has.
 	Postponed []Addon `json:"-"`
-	// WayOn are the fixes with which to go on after a failure, once the run has set them; see Stage.WayOn.
-	WayOn []string `json:"-"`
-	// UnlistedFix says how to reconnect a node that the file does not list, "" if none needs that.
-	UnlistedFix string `json:"-"`
+	fixes     Fixes
 	// Observers are the control planes to ask for the cluster's status.
 	Observers []string `json:"-"`
 	// Endpoint is where hosts join.
@@ -224,6 +221,17 @@ func (p *Plan) CheckStep() *Step {
 	}
 	return nil
 }
+
+// Fixes are what a plan may have to advise after its run.
+type Fixes struct {
+	// WayOn says how to go on after a failure, once the run has set it; see Stage.WayOn.
+	WayOn []string
+	// Unlisted says how to reconnect a node that the file does not list, "" if none needs that.
+	Unlisted string
+}
+
+// FixesOf returns those of a plan, to read or to set.
+func FixesOf(p *Plan) *Fixes { return &p.fixes }
 
 // MarkRecovery makes a plan that of a recovery, whose UncheckedMark is mark.
 func MarkRecovery(p *Plan, mark string) { p.recoveryMark = mark }
