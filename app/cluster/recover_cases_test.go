@@ -1,0 +1,130 @@
+package cluster_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/hactl/hactl/app/cluster"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/internal/nodeinfo"
+)
+
+func TestPlanOfARecoverySaysWhatIsLost(t *testing.T) {
+	const givenUp = "the data of cp-1 is given up, with all writes that cp-2, cp-3 did not get"
+	simulate(t, "stacked", func(s *site) {
+		s.giveUpFirst()
+		s.recoverPlan(cluster.Snapshot{}).exits(0, givenUp)
+	})
+	simulate(t, "stacked", func(s *site) {
+		from := s.withOldSnapshot() // it does not tell its age
+		s.in.AllowDataLoss = true
+		s.recoverPlan(from).exits(0, "everything that was written after the snapshot is lost")
+	})
+	simulate(t, "external-etcd", func(s *site) {
+		for _, name := range []string{"cp-2", "cp-3"} {
+			s.file = withoutLine(s.file, "name: "+name+",")
+		}
+		s.choose(s.split("etcd-", splitCases["FirstOfThree"]), "etcd-1")
+		s.recoverPlan(cluster.Snapshot{}).exits(0, "the API is down while cp-1 restarts")
+	})
+}
+
+func withoutLine(text, part string) (rest string) {
+	for line := range strings.Lines(text) {
+		if !strings.Contains(line, part) {
+			rest += line
+		}
+	}
+	return rest
+}
+
+func TestRecoveryRefusesBeforeItChangesAnything(t *testing.T) {
+	for name, c := range map[string]struct {
+		example string
+		happens func(*site)
+		want    string
+	}{
+		"FullDisk": {"stacked", func(s *site) {
+			s.damage("cp-3", nodeinfo.Damage{Kind: nodeinfo.KindDisk, Thing: "the disk under /var/lib/etcd", Evidence: []string{"0 MB are free"}})
+		}, "the disk under /var/lib/etcd is full"},
+		"DamagedSurvivor": {"stacked", func(s *site) { s.spoilMember("cp-3") }, "cp-3: db has no valid header"},
+		"NoKeyOfTheCA":    {"external-etcd", func(s *site) { delete(s.Machines["etcd-3"].Disk, view.EtcdCAKey) }, "no other host could join it"},
+		"NoControlPlane":  {"external-etcd", func(s *site) { s.powerOff(planes...) }, "no control plane of the file answers"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, c.example, func(s *site) {
+				s.apply().exits(0)
+				lost := []string{memberPrefixes[c.example] + "1", memberPrefixes[c.example] + "2"}
+				s.powerOff(lost...)
+				c.happens(s)
+				s.recoverWithout(lost...).exits(5, c.want).unchanged()
+			})
+		})
+	}
+}
+
+func TestReleasedGoingBackWithoutACheckIsFinished(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		from := s.withOldSnapshot()
+		s.in.SkipCheck = true
+		s.failOn("cp-1", "recover --yes", errInjected)
+		s.goBackTo(from).exits(1)
+		s.Before = nil
+		s.leaveAsReleased(from, "cp-1")
+		s.diagnose().exits(1, goingBackIsUnfinished, "an earlier hactl has begun it", "--rollback")
+		s.goBackTo(from).exits(0)
+		s.allHave(planes, "old")
+	})
+}
+
+func TestHostsThatReturnBeforeARestoreKeepTheirData(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		from := s.withOldSnapshot()
+		s.wipe("cp-1")
+		s.powerOff("cp-2", "cp-3")
+		s.in.Lost = []string{"cp-2", "cp-3"}
+		s.failOn("cp-1", "recover --yes", errInjected)
+		s.recover(from).exits(1)
+		s.Before, s.in.Lost = nil, nil
+		s.powerOn("cp-2", "cp-3")
+		s.diagnose().exits(1, "--allow-data-loss", "to keep the data of cp-2, cp-3, which may be newer: hactl cluster recover\n")
+		s.recover(cluster.Snapshot{}).exits(0)
+		s.allHave(planes, "new")
+	})
+}
+
+func TestStatusNamesTheStepOfARecoveryThatStillRuns(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.failRestore()
+		s.Machines["cp-1"].Busy = "hactl recover"
+		s.diagnose().exits(1, "a command is still running on cp-1")
+	})
+}
+
+func TestRollbackIsTheLaterChoiceIfAClockWasAhead(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.failRestore()
+		for _, name := range planes {
+			disk := s.Machines[name].Disk
+			disk[nodeinfo.RecoveryFile] = began.ReplaceAllString(disk[nodeinfo.RecoveryFile], `"began":"2000-01-02T00:00:00Z"`)
+		}
+		s.Machines["cp-3"].Hinder = func(exchange string) error {
+			if strings.Contains(exchange, nodeinfo.RecoveryFile) {
+				return errors.New("it fails")
+			}
+			return nil
+		}
+		s.rollBack().exits(1)
+		s.diagnose().exits(1, "the rollback of a recovery is not finished")
+	})
+}
+
+func TestSplitNamesARecoveryThatANodeCommandHasBegun(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.powerOff("cp-1")
+		s.Machines["cp-3"].Etcd.Recovering = true
+		s.diagnose().exits(1, "to finish a recovery", "hactl cluster recover --lost cp-1")
+	})
+}
