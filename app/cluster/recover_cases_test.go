@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
 )
 
 func TestPlanOfARecoverySaysWhatIsLost(t *testing.T) {
@@ -126,5 +127,116 @@ func TestSplitNamesARecoveryThatANodeCommandHasBegun(t *testing.T) {
 		s.powerOff("cp-1")
 		s.Machines["cp-3"].Etcd.Recovering = true
 		s.diagnose().exits(1, "to finish a recovery", "hactl cluster recover --lost cp-1")
+	})
+}
+
+func TestStatusOfAnUnfinishedRecoveryAdvisesNothingElse(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		from := s.withOldSnapshot()
+		from.OtherCluster = true
+		s.killedBefore("renumber-pods", func() outcome { return s.goBackTo(from) })
+		r, err := cluster.Status(s.Context(), s.input())
+		s.saw(r, err).exits(1, "stopped by the recovery", "--allow-other-cluster --allow-data-loss")
+		equal(s, "the fixes of the split", r.Recovery.Fix, r.SplitFix)
+		equal(s, "the findings", []phases.Finding{*r.Recovery}, r.Cluster.Findings)
+	})
+}
+
+func TestRecoveryRemembersItsSnapshotWhenItIsContinuedWithout(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		from := s.withOldSnapshot()
+		s.killedBefore("renumber-pods", func() outcome { return s.goBackTo(from) })
+		s.Write("cp-1", " and more")
+		s.killedBefore("renumber-pods", func() outcome { return s.recover(cluster.Snapshot{}) })
+		s.goBackTo(from).exits(0)
+		s.allHave(planes, "old and more")
+	})
+}
+
+func TestRecoveryNamesTheHostsThatItLeavesOut(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.add("worker-2", "worker")
+		s.apply().exits(0)
+		s.powerOff("cp-1", "cp-2", "worker-1")
+		s.Machines["worker-2"].Hinder = func(string) error { return errInjected }
+		s.in.Lost = []string{"cp-1", "cp-2"}
+		s.recoverPlan(cluster.Snapshot{}).exits(0, "worker-1 does not answer; when it is back", "worker-2 cannot be used; when that is mended")
+	})
+}
+
+func TestNeedlessRecoveryNamesTheRightCommand(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.powerOff("cp-3")
+		s.recoverWithout("cp-3").exits(5, "hactl cluster apply --lost cp-3").unchanged()
+	})
+	simulate(t, "external-etcd", func(s *site) {
+		from := s.withOldSnapshot()
+		s.in.Lost = []string{"etcd-1", "etcd-2"}
+		s.powerOff(s.in.Lost...)
+		s.recover(from).exits(2, "leave out --snapshot").unchanged()
+	})
+}
+
+func TestRepeatedRecoveryOnlyChecks(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		from := s.withOldSnapshot()
+		for _, name := range planes {
+			s.wipe(name)
+		}
+		s.failOn("cp-1", "check", errInjected)
+		s.recover(from).exits(1)
+		s.Before = nil
+		s.Write("cp-1", " and more")
+		s.recover(from).exits(0, "only does the rest").ran("worker-1: systemctl restart kubelet")
+		s.allHave(planes, "old and more")
+	})
+}
+
+func TestSideWithoutAQuorumIsRebuiltOnlyFromKnownLogs(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.split("cp-", splitCases["TwoLeftOfFive"])
+		s.Machines["cp-2"].Etcd.Index = 0
+		s.recoverWithout("cp-1", "cp-4", "cp-5").exits(5, "the end of its etcd log cannot be read").unchanged()
+	})
+}
+
+func TestEtcdHostsGoBackOnlyWithWhatTheRestoreNeeds(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		from := s.withOldSnapshot()
+		delete(s.Machines["etcd-1"].Disk, view.EtcdCAKey)
+		s.goBackTo(from).exits(0).ran("etcd-2: recover --yes")
+	})
+	simulate(t, "external-etcd", func(s *site) {
+		from := s.withOldSnapshot()
+		for _, name := range planes {
+			s.wipe(name)
+		}
+		s.goBackTo(from).exits(5, "no control plane could use the restored etcd").unchanged()
+	})
+	simulate(t, "external-etcd", func(s *site) {
+		from := s.withOldSnapshot()
+		s.in.Lost = []string{"etcd-1", "etcd-2", "etcd-3"}
+		s.powerOff(s.in.Lost...)
+		s.goBackTo(from).exits(2).unchanged()
+	})
+}
+
+func TestRecoveredControlPlanesThatRunPodsServeLoadBalancers(t *testing.T) {
+	const exclusion = "exclude-from-external-load-balancers-"
+	simulate(t, "stacked", func(s *site) {
+		s.set("Hosts", "runPodsOnControlPlanes: true")
+		from := s.withOldSnapshot()
+		s.in.AllowDataLoss = true
+		s.recoverPlan(from).exits(0, exclusion)
+	})
+}
+
+func TestRestoreNamesTheDatastoreOfTheFile(t *testing.T) {
+	simulate(t, "single", func(s *site) {
+		s.file += "---\n{apiVersion: hactl.io/v1alpha1, kind: HighAvailability, datastore: {type: sqlite}}\n"
+		from := s.withOldSnapshot()
+		s.wipe("cp-1")
+		s.recoverPlan(from).exits(0, "--datastore sqlite")
 	})
 }
