@@ -240,3 +240,13 @@ func TestRestoreNamesTheDatastoreOfTheFile(t *testing.T) {
 		s.recoverPlan(from).exits(0, "--datastore sqlite")
 	})
 }
+
+func TestRecoveryThatANodeCommandHasBegunIsFinished(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.withOldSnapshot()
+		s.powerOff("cp-1")
+		s.Machines["cp-3"].Etcd.Recovering = true
+		s.recoverWithout("cp-1").exits(0).ran("cp-3: recover --yes", "cp-2: join")
+		s.allHave([]string{"cp-2", "cp-3"}, "new")
+	})
+}

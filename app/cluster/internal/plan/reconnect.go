@@ -125,9 +125,6 @@ func (r *recoverer) labelNewNodes() {
 	register.Command = Kubectl(r.Spec, via, "get", "nodes", "--output", `jsonpath={range .items[*]}{.metadata.name}={.metadata.creationTimestamp} {end}`)
 	register.Since = r.run.Began.Add(-tokenLeeway)
 	r.add(step.Stage{Name: "register", Pace: step.Serial}, task(via, "the chosen data may lack Nodes", register))
-	if r.Spec.Keeps(spec.KeepMarks) {
-		return
-	}
 	r.add(step.Stage{Name: "label and taint", Pace: step.Parallel, OnlyNewNodes: true}, tasks(nodes, "its Node may be new", func(h spec.Host) (steps []step.Step) {
 		want := r.Spec.Marks(h)
 		var edit markEdit
