@@ -62,7 +62,7 @@ func TestPublicAddress(t *testing.T) {
 		t.Fatal("no packet arrives without the rule, so the test proves nothing")
 	}
 	f.cluster(t, "status", 1, "flannel's port", publicAddress(worker))
-	f.change(t, "repair")
+	f.cluster(t, "repair --yes", 0, "Repaired.")
 	isClosed("after a repair")
 
 	// This is how the DaemonSet of an earlier release looks.
