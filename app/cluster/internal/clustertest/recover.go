@@ -167,7 +167,7 @@ func (p *process) awaitQuorum() error {
 // errLocked is what a save gets from a member that has started without a quorum.
 var errLocked = errors.New("no voting member of etcd gives a copy of its database")
 
-// disk is that of a machine, for package history.
+// disk lets package history read and write the files of a machine.
 type disk map[string]string
 
 func (d disk) ReadHead(_ context.Context, path string, _ int) ([]byte, error) {

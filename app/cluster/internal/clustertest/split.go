@@ -151,7 +151,9 @@ func (w *World) settle() {
 func (w *World) Write(host, text string) bool {
 	m := w.Machines[host]
 	id := m.Etcd.ClusterID
-	if !m.runs() || !m.Etcd.HasData || id == restoredCluster || m.Unfinished || !w.sideOf(m).Quorum {
+	isMember := m.runs() && m.Etcd.HasData && !m.Unfinished
+	isRestoredByHand := id == restoredCluster
+	if !isMember || isRestoredByHand || !w.sideOf(m).Quorum {
 		return false
 	}
 	if id == w.etcdID {

@@ -245,7 +245,9 @@ func (w *World) votes(m *Machine) bool {
 
 func (m *Machine) runs() bool {
 	isHalfDone := m.resetting || m.Etcd.Recovering
-	return !m.Off && !m.stopped && !isHalfDone && !m.Expired && m.Role != nodeinfo.None && !m.hasMoved()
+	isUp := !m.Off && !m.stopped
+	isSetUp := m.Role != nodeinfo.None && !isHalfDone
+	return isUp && isSetUp && !m.Expired && !m.hasMoved()
 }
 
 // MayFail returns how many more members etcd can lose; it is negative without a quorum.

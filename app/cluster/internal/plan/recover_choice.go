@@ -63,7 +63,7 @@ func (r *recoverer) chooseInOneEtcd() {
 	}
 }
 
-// damageOfData returns that of the members' data, as their hosts report it.
+// damageOfData returns the damage to the members' data, as their hosts report it.
 func damageOfData(s *spec.Spec, state *view.State) (list []nodeinfo.Damage) {
 	for _, h := range s.Hosts {
 		if f := state.Hosts[h.Name]; f != nil && damagedData(f) != nil {
@@ -222,10 +222,12 @@ func (r *recoverer) chooseWorkingSide(side split.Side, survivors []spec.Host) {
 	hasBegun := r.awaitsCheck(r.from) || r.unfinished != nil && r.from.File == ""
 	isStopped := func(h spec.Host) bool { return r.Facts(h).ResumePending && !slices.Contains(side.Hosts, h.Name) }
 	hasStale := slices.ContainsFunc(survivors, isStopped)
+	isNewSnapshot := r.from.File != "" && !hasBegun
+	followsAnother := hasStale || r.unfinished != nil || r.awaitsCheck(Snapshot{})
 	switch apply := "to add or replace hosts: hactl cluster apply"; {
-	case r.from.File != "" && !hasBegun && (hasStale || r.unfinished != nil || r.awaitsCheck(Snapshot{})):
+	case isNewSnapshot && followsAnother:
 		r.refuseLaterSnapshot()
-	case r.from.File != "" && !hasBegun && len(r.joined(spec.ControlPlane)) > 0:
+	case isNewSnapshot && len(r.joined(spec.ControlPlane)) > 0:
 		r.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, and the snapshot would replace its data",
 			errors.New(r.from.loss(r.Facts(survivors[0]).Time)), goBackFix,
 			"to get back only some objects: hactl help recovery.md get-back-a-single-object"))

@@ -16,11 +16,13 @@ import (
 // These scripts need only the runtime: no hactl, and no API. They delete and evict nothing, because controllers would
 // replace it, and they leave static pods alone.
 const (
+	// podIsGone succeeds if the runtime no longer lists the sandbox $id.
+	podIsGone = `{ left=$(crictl pods --quiet --id "$id") && test -z "$left"; }`
 	// listPods sets pods to a line for each pod from the API: the ID of its sandbox, its namespace and its UID.
 	listPods = `ids=$(crictl pods --quiet --state ready) || exit; ` +
 		`pods=$(for id in $ids; do crictl inspectp --output go-template --template ` +
 		`'{{index .status.annotations "kubernetes.io/config.source"}} {{.status.id}} {{.status.metadata.namespace}} {{.status.metadata.uid}}' ` +
-		`"$id" || { left=$(crictl pods --quiet --id "$id") && test -z "$left"; } || exit; done) || exit; ` +
+		`"$id" || ` + podIsGone + ` || exit; done) || exit; ` +
 		`pods=$(echo "$pods" | sed -n 's/^api //p'); `
 	// listDoomed sets doomed to the sandboxes of applications whose UIDs are not in known.
 	listDoomed = `doomed=$(echo "$pods" | while read -r id namespace uid; do ` +

@@ -73,7 +73,7 @@ func (r *recoverer) describeRun() {
 	}
 }
 
-// restores reports whether the chosen data is that of a snapshot.
+// restores reports whether the chosen data comes from a snapshot.
 func (r *recoverer) restores() bool {
 	return slices.Contains([]nodeinfo.RecoveryKind{nodeinfo.LostData, nodeinfo.LostDatabase, nodeinfo.GoingBack}, r.kind)
 }

@@ -117,7 +117,7 @@ func (m Members) besides(kept split.Side) []split.Side {
 	return where(m.sides(), func(side split.Side) bool { return !slices.Contains(kept.Hosts, side.Hosts[0]) })
 }
 
-// records returns those of all members.
+// records returns the records of recoveries that any member has.
 func (m Members) records() (all history.Records) {
 	_, facts := m.trusted()
 	for _, f := range facts {
