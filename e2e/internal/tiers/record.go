@@ -14,8 +14,8 @@ import (
 
 const (
 	recordFile   = "e2e/release-check.txt"
-	recordHeader = `# Written by "make release-check". Each line is an attempt: when it began, at which commit, its step, how it ended,
-# its time, and its tests. A + after a commit says that tests or pages had changes that were not committed.
+	recordHeader = `# Written by "make release-check". Each line is an attempt of the current round: when it began, at which commit, its step,
+# how it ended, its time, and its tests. A + after a commit says that tests or pages had changes that were not committed.
 `
 	beganLayout = "2006-01-02T15:04Z"
 )

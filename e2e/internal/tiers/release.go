@@ -18,11 +18,10 @@ const raceStep = "race"
 type releaseCheck struct {
 	shards []shard
 	// steps are the names of all that must pass.
-	steps   []string
+	steps []string
+	// entries are the attempts of the round, and commit is its first.
 	entries []entry
-	// commit is the first of the round, and inRound has all its commits.
 	commit  string
-	inRound map[string]bool
 }
 
 // checkRelease runs the steps that have not passed with the product in the checkout, or those of them that are named.
@@ -63,32 +62,29 @@ func openReleaseCheck() (*releaseCheck, error) {
 	if err := sameProduct(head); err != nil {
 		return nil, fmt.Errorf("%w: commit that first, because the record names a commit", err)
 	}
-	c := &releaseCheck{shards: shards, steps: []string{raceStep}, entries: entries, inRound: map[string]bool{}}
+	c := &releaseCheck{shards: shards, steps: []string{raceStep}}
 	for _, s := range shards {
 		if s.tier == release {
 			c.steps = append(c.steps, s.name)
 		}
 	}
+	inRound := map[string]bool{}
 	for _, e := range entries {
-		if _, isKnown := c.inRound[e.commit]; !isKnown {
-			c.inRound[e.commit] = sameProduct(e.commit) == nil
+		if _, isKnown := inRound[e.commit]; !isKnown {
+			inRound[e.commit] = sameProduct(e.commit) == nil
 		}
-		if c.commit == "" && c.inRound[e.commit] {
+		if c.commit == "" && inRound[e.commit] {
 			c.commit = e.commit
 		}
 	}
 	c.commit = cmp.Or(c.commit, head)
+	c.entries = slices.DeleteFunc(entries, func(e entry) bool { return !inRound[e.commit] })
 	return c, nil
-}
-
-// round returns the attempts that count for the product in the checkout.
-func (c *releaseCheck) round() []entry {
-	return slices.DeleteFunc(slices.Clone(c.entries), func(e entry) bool { return !c.inRound[e.commit] })
 }
 
 // progress adds up the round's attempts of a step. The race run counts as a test of its own name.
 func (c *releaseCheck) progress(step string) (p progress) {
-	for _, e := range c.round() {
+	for _, e := range c.entries {
 		if e.step != step {
 			continue
 		}
@@ -125,7 +121,6 @@ func (c *releaseCheck) run(step string) (failure, err error) {
 	if err := cmp.Or(sameProduct(c.commit), sameProduct(head)); err != nil {
 		return nil, stale(err)
 	}
-	c.inRound[head] = true
 	c.entries = append(c.entries, entry{began: time.Now(), commit: head, edited: isClean(head) != nil, step: step, outcome: interrupted})
 	if err := c.write(); err != nil {
 		return nil, err
@@ -178,8 +173,8 @@ func (c *releaseCheck) verdict() string {
 			c.commit, strings.Join(missing, " "))
 	}
 	var took time.Duration
-	for _, e := range c.round() {
+	for _, e := range c.entries {
 		took += e.took
 	}
-	return fmt.Sprintf("The code of commit %s has passed all %d steps, in %d attempts and %s.", c.commit, len(c.steps), len(c.round()), took)
+	return fmt.Sprintf("The code of commit %s has passed all %d steps, in %d attempts and %s.", c.commit, len(c.steps), len(c.entries), took)
 }

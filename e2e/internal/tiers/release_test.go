@@ -71,7 +71,7 @@ func TestAnotherProductBeginsANewRound(t *testing.T) {
 	if err := c.check("TestC", "TestC", "c"); err != nil {
 		t.Error(err)
 	}
-	const attempts = "race passed, a passed, c failed, c passed"
+	const attempts = "c passed" // those of the earlier round are gone
 	c.records("No single commit has passed since "+fix+". With its code, these steps have not passed: race a.", attempts)
 	if err := c.check("TestA TestB", "race TestA|TestB"); err != nil {
 		t.Error(err)
