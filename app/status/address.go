@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"slices"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -9,6 +10,13 @@ import (
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/readdress"
 )
+
+// reportAddress puts a lost address first, because it causes the other findings.
+func (x *session) reportAddress(ctx context.Context, s *health.Status) {
+	if f, found := addressProblem(ctx, x.m, s, x.ownServer); found {
+		s.Findings = slices.Insert(s.Findings, 0, f)
+	}
+}
 
 // addressProblem returns a finding if this control plane has lost its address, or its repair was
 // interrupted. Server is the URL of its API server.

@@ -5,30 +5,39 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/health"
 )
 
-// startDiagnosis examines this node and the cluster's objects beside the other checks. The returned
-// function waits for the result, and reports whether the time was too short. Why else the objects
-// cannot be read shows in the other findings.
-func startDiagnosis(ctx context.Context, a *app.App, onlyObjects bool) func() (_ []nodeinfo.Damage, late bool) {
-	var own, objects []nodeinfo.Damage
-	var ownLate, objectsLate bool
+// diagnosis is the search for damage on this node and among the cluster's objects.
+type diagnosis struct {
+	*session
+	found    []nodeinfo.Damage
+	timedOut bool
+}
+
+// search ignores why the objects cannot be read, because that shows in the other findings.
+func (d *diagnosis) search(ctx context.Context) {
+	var own []nodeinfo.Damage
 	var examining sync.WaitGroup
-	if !onlyObjects {
-		examining.Go(func() {
-			own = repair.Diagnose(ctx, a)
-			ownLate = ctx.Err() != nil
-		})
+	if !d.in.OnlyObjects {
+		examining.Go(func() { own = repair.Diagnose(ctx, d.app) })
 	}
-	examining.Go(func() {
-		objects, _ = repair.DiagnoseObjects(ctx, a)
-		objectsLate = ctx.Err() != nil
-	})
-	return func() ([]nodeinfo.Damage, bool) {
-		examining.Wait()
-		return slices.Concat(own, objects), ownLate || objectsLate
+	objects, _ := repair.DiagnoseObjects(ctx, d.app)
+	examining.Wait()
+	d.found = slices.Concat(own, objects)
+	d.timedOut = ctx.Err() != nil
+}
+
+func (d *diagnosis) reportLate(_ context.Context, s *health.Status) {
+	if d.timedOut {
+		s.Incomplete = true
+		s.Advice = append(s.Advice, "the search for damage has not ended in time; give it more: --timeout 15s")
 	}
+}
+
+// explain puts the damage before the findings, so it comes after the last check that makes one.
+func (d *diagnosis) explain(_ context.Context, s *health.Status) {
+	s.Explain(d.found, "hactl node repair")
 }

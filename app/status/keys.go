@@ -21,6 +21,19 @@ type keyState struct {
 	err      error
 }
 
+// keysCheck is urgent, because a cluster command must know of a rotation.
+func (x *session) keysCheck() check {
+	var keys keyState
+	return check{
+		urgent: true,
+		readObjects: func(ctx context.Context, api kube.API) []phases.Finding {
+			keys = readKeyState(ctx, api, x.limit)
+			return nil
+		},
+		report: func(_ context.Context, s *health.Status) { keys.addTo(s) },
+	}
+}
+
 func readKeyState(ctx context.Context, api kube.API, limit time.Duration) (k keyState) {
 	k.rotation, k.err = rotation.Store{API: api, Limit: limit}.Current(ctx)
 	if c, err := publish.FetchCluster(ctx, api); err == nil && publish.FetchOwn(ctx, api, limit, c) == nil {
@@ -33,7 +46,8 @@ func (k keyState) addTo(s *health.Status) {
 	if k.mode != atrest.Disabled {
 		s.Encryption = string(k.mode)
 	}
-	switch s.Rotation = k.rotation; {
+	s.Rotation = k.rotation
+	switch {
 	case k.err != nil:
 		s.Advice = append(s.Advice, "it is not known whether keys are being rotated: "+phases.Foreign(k.err.Error()))
 	case k.rotation != nil:

@@ -13,6 +13,12 @@ import (
 	"github.com/hactl/hactl/phases/shared/contact"
 )
 
+func (x *session) reportLoopback(ctx context.Context, s *health.Status) {
+	ctx, cancel := x.limited(ctx)
+	defer cancel()
+	s.Advise(loopbackAdvice(ctx, x.m.DialTCP, s.Report)...)
+}
+
 // loopbackAdvice names the API servers whose loopback certificate is past its time.
 func loopbackAdvice(ctx context.Context, dial contact.Dial, r *health.Report) (advice []nodeinfo.Action) {
 	ends := make([]time.Time, len(r.APIServers.Items))

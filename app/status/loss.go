@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/health"
@@ -30,6 +31,23 @@ type hostLoss struct {
 	exposures map[string]nodeinfo.Exposure
 	// silent are the nodes that are not ready, and from which no packet comes back.
 	silent []string
+}
+
+func (x *session) lossCheck() check {
+	loss := &hostLoss{}
+	return check{
+		readNodes: func(ctx context.Context, api kube.API, nodes []health.Node) []phases.Finding {
+			var reading sync.WaitGroup
+			reading.Go(func() { loss.readDNS(ctx, api, x.limit) })
+			if x.in.Diagnose { // a run asks again and again while it waits, and the list of pods is long
+				reading.Go(func() { loss.readPods(ctx, api) })
+				reading.Go(func() { loss.findSilent(ctx, x.m.DialTCP, nodes, x.limit) })
+			}
+			reading.Wait()
+			return nil
+		},
+		report: loss.report,
+	}
 }
 
 // readDNS reads the cluster's configuration, and the DNS pods that it asks for.
@@ -73,7 +91,7 @@ func (l *hostLoss) findSilent(ctx context.Context, dial contact.Dial, nodes []he
 	}
 }
 
-func (l *hostLoss) addTo(s *health.Status) {
+func (l *hostLoss) report(_ context.Context, s *health.Status) {
 	addNodeDNS(s, l.dns)
 	if c := cmp.Or(l.cluster, &config.Cluster{}); failover.LevelOf(c) == failover.Kubelets {
 		s.Advice = append(s.Advice, "a change of failover is only half done; to finish it, apply the configuration again")

@@ -15,17 +15,14 @@ func addNodeDNS(s *health.Status, dns *nodeinfo.NodeDNS) {
 	if dns == nil {
 		return
 	}
-	add := func(f phases.Finding) {
-		s.Findings = append(s.Findings, f)
-		s.Healthy = false
-	}
 	if len(dns.Differences) > 0 {
 		f := phases.Finding{What: "the DNS pods of the nodes are not as failover asks for", Why: strings.Join(dns.Differences, "\n")}
-		add(f.With(nodeinfo.AnyControlPlane.Run("", "hactl init phase addon "+failover.DNSPhase).OrFromFile("hactl cluster apply")))
+		fix := nodeinfo.AnyControlPlane.Run("", "hactl init phase addon "+failover.DNSPhase).OrFromFile("hactl cluster apply")
+		s.Findings = append(s.Findings, f.With(fix))
 	}
 	for _, c := range dns.Collisions {
 		if dns.Installed {
-			add(phases.Finding{What: c.What, Why: c.Effect}.With(c.Fix()))
+			s.Findings = append(s.Findings, phases.Finding{What: c.What, Why: c.Effect}.With(c.Fix()))
 		} else {
 			s.Advise(c.Fix().Under(failover.NoDNS(c.String())))
 		}

@@ -11,6 +11,17 @@ import (
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
+func outdatedCheck() check {
+	var pods []nodeinfo.OutdatedPods
+	return check{
+		readNodes: func(ctx context.Context, api kube.API, nodes []health.Node) []phases.Finding {
+			pods = outdatedPods(ctx, api, nodes)
+			return nil
+		},
+		report: func(_ context.Context, s *health.Status) { addOutdatedPods(s, pods) },
+	}
+}
+
 func outdatedPods(ctx context.Context, api kube.API, nodes []health.Node) []nodeinfo.OutdatedPods {
 	var unready []string
 	for _, n := range nodes {
@@ -32,6 +43,5 @@ func addOutdatedPods(s *health.Status, list []nodeinfo.OutdatedPods) {
 		}
 		f := phases.Finding{What: what, Why: "their rollout waits for nodes that are not Ready"}
 		s.Findings = append(s.Findings, f.With(nodeinfo.AnyControlPlane.Run("", "hactl upgrade node phase addon").OrFromFile("hactl cluster apply")))
-		s.Healthy = false
 	}
 }

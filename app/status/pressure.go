@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/status/internal/eviction"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -28,6 +29,17 @@ var pressures = map[corev1.NodeConditionType]nodeinfo.Action{
 	corev1.NodeDiskPressure:   nodeinfo.Here.Look("see which file system lacks space or inodes", "df --output=target,pcent,ipcent"),
 	corev1.NodeMemoryPressure: nodeinfo.Here.Look("see what uses the memory", "ps -eo rss,comm --sort=-rss | head"),
 	corev1.NodePIDPressure:    nodeinfo.Here.Look("see what has the most threads", "ps -eo nlwp,comm --sort=-nlwp | head"),
+}
+
+func (x *session) pressureCheck() check {
+	var advice []nodeinfo.Action
+	return check{
+		readNodes: func(ctx context.Context, api kube.API, _ []health.Node) (findings []phases.Finding) {
+			findings, advice = pressure(ctx, api, x.m.Now(), x.limit)
+			return findings
+		},
+		report: func(_ context.Context, s *health.Status) { s.Advise(advice...) },
+	}
 }
 
 // pressure returns a finding for each condition under which a kubelet evicts pods, and advice for the file systems

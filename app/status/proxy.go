@@ -1,6 +1,7 @@
 package status
 
 import (
+	"context"
 	"net/http"
 	"net/url"
 	"slices"
@@ -9,6 +10,10 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
+
+func reportProxy(_ context.Context, s *health.Status) {
+	s.Findings = slices.Insert(s.Findings, 0, proxyFindings(s.Report, http.ProxyFromEnvironment)...)
+}
 
 // proxyFindings names the proxy if the API cannot be read and its requests go through
 // one. The probes of single servers connect directly, so they may still succeed.

@@ -4,20 +4,15 @@ package status
 import (
 	"cmp"
 	"context"
-	"net/http"
 	"slices"
-	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hactl/hactl/app"
 	appetcd "github.com/hactl/hactl/app/etcd"
-	"github.com/hactl/hactl/app/internal/usercopy"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/identity"
 	"github.com/hactl/hactl/phases/localbalancer"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/publish"
@@ -47,13 +42,62 @@ type Input struct {
 // nothing and returns within the timeout. What cannot be read is reported in
 // the result; the error is of a node without a cluster.
 func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
-	began := time.Now()
 	ctx = kube.ReadOnce(ctx) // the health, the damage and the manual changes concern the same objects
-	m := app.NewMachine(a.Ports, false)
-	defer m.Close()
-	files := app.Kubeconfigs(in.Kubeconfig, app.AdminKubeconfigs)
-	local := staticpods.ServerURL(ctx, m.Host)
-	if local == "" && !nodefiles.Any(ctx, m.Host, files...) {
+	x := &session{app: a, in: in, began: time.Now(), limit: health.TimeoutsOf(in.Timeout).Source}
+	x.m = app.NewMachine(a.Ports, false)
+	defer x.m.Close()
+	x.ownServer = staticpods.ServerURL(ctx, x.m.Host)
+	task, err := x.task(ctx)
+	if err != nil {
+		return nil, err
+	}
+	checks := x.checks()
+	task.Workloads = checks.readNodes
+	task.Joins = checks.readObjects
+
+	limited, cancel := x.limited(ctx)
+	defer cancel()
+	reading := checks.start(limited)
+	r := x.gather(ctx, task)
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	s := health.NewStatus(r)
+	checks.report(ctx, s, reading)
+	return s, nil
+}
+
+// session is what the checks of one status share.
+type session struct {
+	app   *app.App
+	m     *app.Machine
+	in    Input
+	began time.Time
+	// limit is how long one source may take.
+	limit time.Duration
+	// ownServer is the URL of this node's API server, if it has one.
+	ownServer string
+	// late says that the time ran out before a check had read the API.
+	late atomic.Bool
+}
+
+// onNode reports whether this machine belongs to the cluster that is looked at.
+func (x *session) onNode() bool { return x.ownServer != "" || x.in.Kubeconfig == "" }
+
+func (x *session) diagnosesMachine() bool { return x.in.Diagnose && !x.in.OnlyObjects }
+
+func (x *session) timeout() time.Duration { return cmp.Or(x.in.Timeout, health.DefaultTimeout) }
+
+// limited returns a context that ends early enough for the last checks.
+func (x *session) limited(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithDeadline(ctx, x.began.Add(x.timeout()*5/6))
+}
+
+// task returns the input of health.Gather, or the error of a node without a cluster.
+func (x *session) task(ctx context.Context) (*health.Task, error) {
+	m := x.m
+	files := app.Kubeconfigs(x.in.Kubeconfig, app.AdminKubeconfigs)
+	if x.ownServer == "" && !nodefiles.Any(ctx, m.Host, files...) {
 		none := &kube.KubeconfigError{Paths: files}
 		fixes := none.Fix()
 		if localbalancer.Installed(ctx, m.Host) {
@@ -65,94 +109,34 @@ func Status(ctx context.Context, a *app.App, in Input) (*health.Status, error) {
 	if err != nil {
 		return nil, err
 	}
-	var advice, awaited []string
-	var workloads workloadState
-	var keys keyState
-	var loss hostLoss
-	var outdated []nodeinfo.OutdatedPods
-	// Manual changes are looked for last, with the time that is left.
-	limited, cancel := context.WithTimeout(ctx, cmp.Or(in.Timeout, health.DefaultTimeout)*5/6)
-	defer cancel()
-	limit := health.TimeoutsOf(in.Timeout).Source
 	t := &health.Task{
 		Files: m.Host, APIs: []kube.API{m.DialAPI(m.Host, "", files)},
-		Kubeconfig: existing(ctx, m, files), Node: names[0], Now: m.Now, Timeout: in.Timeout,
+		Kubeconfig: existing(ctx, m, files), Node: names[0], Now: m.Now, Timeout: x.in.Timeout,
 		Dial: func(ctx context.Context, a health.EtcdAccess) (etcd.Cluster, func() error, error) {
-			return dialEtcd(ctx, m, a, limit)
+			return dialEtcd(ctx, m, a, x.limit)
 		},
 		Sync:       m.MemberSync,
 		Ask:        m.AskServer,
 		Holders:    m.Holders(names[0]).Find,
 		ParseToken: token.Parse, Cluster: publish.FetchCluster,
-		Rollout:   func(ctx context.Context, api kube.API) *health.Rollout { return rolloutState(ctx, api, limit) },
+		Rollout:   func(ctx context.Context, api kube.API) *health.Rollout { return rolloutState(ctx, api, x.limit) },
 		Snapshots: func(ctx context.Context, api kube.API) *health.Snapshots { return appetcd.SnapshotState(ctx, m, api) },
-		Workloads: func(ctx context.Context, api kube.API, nodes []health.Node) []phases.Finding {
-			var reading sync.WaitGroup
-			reading.Go(func() { loss.readDNS(ctx, api, limit) })
-			reading.Go(func() { outdated = outdatedPods(ctx, api, nodes) })
-			if in.Diagnose { // a run asks again and again while it waits, and the list of pods is long
-				reading.Go(func() { loss.readPods(ctx, api) })
-				reading.Go(func() { loss.findSilent(ctx, m.DialTCP, nodes, limit) })
-			}
-			workloads = readWorkloads(ctx, api, nodes, m.Now(), limit)
-			reading.Wait()
-			return workloads.findings
-		},
-		Joins: func(ctx context.Context, api kube.API) []phases.Finding {
-			keys = readKeyState(ctx, api, limit)
-			advice, awaited = append(removedProxy(ctx, api), check.IgnoredPolicies(ctx, api)...), awaitedNodes(ctx, api)
-			// A new node needs the configuration and its pods.
-			return slices.Concat(joinProblems(ctx, m, api), brokenConfig(ctx, api), deadWebhooks(ctx, api))
-		},
 	}
-	if in.Kubeconfig == "" && local != "" {
-		t.APIs = slices.Insert(t.APIs, 0, m.DialAPI(m.Host, local, files))
+	if x.in.Kubeconfig == "" && x.ownServer != "" {
+		t.APIs = slices.Insert(t.APIs, 0, m.DialAPI(m.Host, x.ownServer, files))
 	}
-	damage := func() ([]nodeinfo.Damage, bool) { return nil, false }
-	if in.Diagnose && in.Kubeconfig == "" {
-		damage = startDiagnosis(limited, a, in.OnlyObjects)
-	}
-	addGroupConflict := startGroupCheck(limited, m)
+	return t, nil
+}
+
+// gather returns the report of the cluster, with this node's timers.
+func (x *session) gather(ctx context.Context, t *health.Task) *health.Report {
 	r := health.Gather(ctx, t)
-	r.Incomplete = r.Incomplete || workloads.late
-	if renewal, err := m.RenewalState(ctx); err == nil && (renewal.Enabled || renewal.Last != nil) {
+	r.Incomplete = r.Incomplete || x.late.Load()
+	if renewal, err := x.m.RenewalState(ctx); err == nil && (renewal.Enabled || renewal.Last != nil) {
 		r.Renewal = renewal
 	}
-	r.Services, _ = m.Services(ctx) // a user who cannot read the units still sees the cluster
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
-	s := health.NewStatus(r)
-	s.Findings = slices.Insert(s.Findings, 0, proxyFindings(r, http.ProxyFromEnvironment)...)
-	if f, found := addressProblem(ctx, m, s, local); found { // first, because it causes the other findings
-		s.Healthy, s.Findings = false, slices.Insert(s.Findings, 0, f)
-	}
-	s.Advice, s.Awaited = append(s.Advice, advice...), awaited
-	s.Advise(workloads.shortages...)
-	keys.addTo(s)
-	if in.Diagnose {
-		s.Advise(loopbackAdvice(limited, m.DialTCP, r)...)
-	}
-	addUnfinished(ctx, m, s)
-	if local != "" || in.Kubeconfig == "" {
-		addTraps(ctx, m.Host, s)
-		addGroupConflict(s)
-		s.Advice = append(s.Advice, ignoredRegistries(ctx, m, in)...)
-		s.Advise(usercopy.Stale(ctx, m.Host, m.Now())...)
-	}
-	if local != "" && in.ManualChanges && s.Rotation == nil && r.Nodes.Error == "" {
-		addManualChanges(limited, a, in, s)
-	}
-	found, late := damage()
-	if late {
-		r.Incomplete = true
-		s.Advice = append(s.Advice, "the search for damage has not ended in time; give it more: --timeout 15s")
-	}
-	addOutdatedPods(s, outdated)
-	loss.addTo(s)
-	s.Explain(found, "hactl node repair")
-	addChanges(ctx, a, in, began, s)
-	return s, nil
+	r.Services, _ = x.m.Services(ctx) // a user who cannot read the units still sees the cluster
+	return r
 }
 
 // dialEtcd returns a cluster whose members get limit to report their health.
@@ -176,17 +160,6 @@ func existing(ctx context.Context, m *app.Machine, files []string) string {
 		}
 	}
 	return files[0]
-}
-
-// joinProblems returns what status shows if kubelets cannot get their certificates.
-func joinProblems(ctx context.Context, m *app.Machine, api kube.API) []phases.Finding {
-	if c, _ := app.HardenedCluster(ctx, api); c != nil {
-		return append(identity.Unattended(ctx, api, m.Now()), identity.WaitingKubelets(ctx, api, c, m.Now())...)
-	}
-	if strict, err := app.StrictIdentity(ctx, api); err != nil || !strict {
-		return nil
-	}
-	return identity.Unattended(ctx, api, m.Now())
 }
 
 // rolloutState returns what status shows of the latest change, nil if all nodes have it.

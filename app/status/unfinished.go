@@ -4,24 +4,23 @@ import (
 	"context"
 	"slices"
 
-	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
-// addUnfinished names the operations that have not ended on this node, unless the status has its own words for
+// reportUnfinished names the operations that have not ended on this node, unless the status has its own words for
 // them. It names none while a command runs.
-func addUnfinished(ctx context.Context, m *app.Machine, s *health.Status) {
+func (x *session) reportUnfinished(ctx context.Context, s *health.Status) {
 	var advice []nodeinfo.Action
-	for _, p := range state.Unfinished(ctx, host.AsFiles(m.Host), "").Advised() {
+	for _, p := range state.Unfinished(ctx, host.AsFiles(x.m.Host), "").Advised() {
 		shown := p.Op == state.AddressChange || p.Op == state.CARotation && s.Rotation != nil
 		if a := p.Action().Under(p.What()); (!shown || p.Unreadable != "") && !slices.Contains(advice, a) {
 			advice = append(advice, a)
 		}
 	}
-	if len(advice) > 0 && m.LockHolder(ctx) == "" {
+	if len(advice) > 0 && x.m.LockHolder(ctx) == "" {
 		s.Advise(advice...)
 	}
 }

@@ -2,51 +2,45 @@ package status
 
 import (
 	"context"
-	"slices"
-	"sync"
-	"time"
 
-	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/check"
+	podcheck "github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/drain"
 )
 
-// workloadState is what shows, without a change, that pods do not work.
-type workloadState struct {
-	findings []phases.Finding
-	// shortages is the advice for disks that fill up.
-	shortages []nodeinfo.Action
-	// late says that time ran out before the pods were read.
-	late bool
+func (x *session) failingPods(ctx context.Context, api kube.API, _ []health.Node) []phases.Finding {
+	findings := podcheck.FailingPods(ctx, api, x.m.Now())
+	if ctx.Err() != nil {
+		x.late.Store(true)
+	}
+	return findings
 }
 
-func readWorkloads(ctx context.Context, api kube.API, nodes []health.Node, now time.Time, limit time.Duration) (w workloadState) {
+func (x *session) unreachableKubelets(ctx context.Context, api kube.API, nodes []health.Node) []phases.Finding {
 	var ready []string
 	for _, n := range nodes {
 		if n.Ready {
 			ready = append(ready, n.Name)
 		}
 	}
-	var pods, pressed []phases.Finding
-	var reading sync.WaitGroup
-	reading.Go(func() {
-		pods = check.FailingPods(ctx, api, now)
-		w.late = ctx.Err() != nil
-	})
-	reading.Go(func() { pressed, w.shortages = pressure(ctx, api, now, limit) })
-	kubelets := check.UnreachableKubelets(ctx, api, ready, limit)
-	reading.Wait()
-	w.findings = slices.Concat(pressed, pods, kubelets)
-	return w
+	return podcheck.UnreachableKubelets(ctx, api, ready, x.limit)
 }
 
-func awaitedNodes(ctx context.Context, api kube.API) (nodes []string) {
-	drains, _ := drain.Remembered(ctx, api) // each drain asks again, and fails without an answer
-	for _, d := range drains {
-		nodes = append(nodes, d.Node)
+func policiesCheck() check { return adviceCheck(podcheck.IgnoredPolicies) }
+
+// awaitedCheck lists the drained nodes whose workloads no run has seen back yet.
+func awaitedCheck() check {
+	var nodes []string
+	return check{
+		readObjects: func(ctx context.Context, api kube.API) []phases.Finding {
+			drains, _ := drain.Remembered(ctx, api) // each drain asks again, and fails without an answer
+			for _, d := range drains {
+				nodes = append(nodes, d.Node)
+			}
+			return nil
+		},
+		report: func(_ context.Context, s *health.Status) { s.Awaited = nodes },
 	}
-	return nodes
 }
