@@ -184,12 +184,24 @@ func TestImportAfterAFailedFlagOfOneHost(t *testing.T) {
 }
 
 func TestImportAfterAFailedApply(t *testing.T) {
-	for _, c := range []struct{ part, setting string }{{"sysctls", "sysctls: {vm.swappiness: 111}"}, {"modules", "modules: [m111]"}} {
+	for _, c := range []struct {
+		part, setting string
+		hasLevels     bool
+	}{
+		{"sysctls", "sysctls: {vm.swappiness: 111}", true},
+		{"modules", "modules: [m111]", true},
+		{"packages", "packages: [p111]", true},
+		{"proxy", "proxy: {url: 'http://p111.example.com'}", false},
+		{"registries", "registries: [{name: docker.io, mirrors: ['https://m111.example.com']}]", false},
+	} {
 		for level, set := range map[string]func(*site){
 			"all":  func(s *site) { s.set("Hosts", c.setting) },
 			"role": func(s *site) { s.set("Hosts", "roles: {worker: {"+c.setting+"}}") },
 			"host": func(s *site) { s.edit("name: worker-1,", "name: worker-1, "+c.setting+",") },
 		} {
+			if level != "all" && !c.hasLevels {
+				continue
+			}
 			t.Run(c.part+"/"+level, func(t *testing.T) {
 				simulate(t, "stacked", func(s *site) {
 					set(s)

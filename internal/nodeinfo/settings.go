@@ -35,18 +35,14 @@ type Settings struct {
 	PatchesDir string `json:"patchesDir,omitempty"`
 }
 
-// The parts of Settings that can be undone, besides PartKubelet.
+// The parts of Settings, besides PartKubelet.
 const (
 	PartProxy      = "proxy"
+	PartPackages   = "packages"
 	PartModules    = "modules"
 	PartSysctls    = "sysctls"
 	PartRegistries = "registries"
 )
-
-// KeptParts returns those that Settings.Keep can name.
-func KeptParts() []string {
-	return []string{PartProxy, PartModules, PartSysctls, PartRegistries, PartKubelet}
-}
 
 // Registry says how a registry is reached.
 type Registry struct {

@@ -30,12 +30,10 @@ func joinFlags(s *spec.Spec) []string {
 }
 
 // Omitted names the settings of the file that another engine does not give its workers.
-func Omitted(s *spec.Spec) (fields []string) {
-	w := s.Settings(anyWorker())
+func Omitted(s *spec.Spec) []string {
+	fields := s.Unexported(anyWorker())
 	for field, isSet := range map[string]bool{
-		"labels":  slices.ContainsFunc(s.Marks(anyWorker()).Lasting, func(mark string) bool { return !strings.Contains(mark, ":") }),
-		"sysctls": len(w.Sysctls) > 0, "modules": len(w.Modules) > 0, "packages": len(w.Packages) > 0,
-		"registries": len(w.Registries) > 0, "proxy": w.Proxy != nil,
+		"labels":      slices.ContainsFunc(s.Marks(anyWorker()).Lasting, func(mark string) bool { return !strings.Contains(mark, ":") }),
 		"drainChecks": len(s.DrainChecks) > 0, "files with a selector": s.SelectsFiles(spec.Worker),
 	} {
 		if isSet {

@@ -203,7 +203,7 @@ func (b *builder) setAddress(h spec.Host, effect step.EffectKind) step.Step {
 func (b *builder) prepareMove(h spec.Host) (steps []step.Step) {
 	s := b.Spec.Settings(h)
 	if s.Proxy != nil {
-		others := where(nodeinfo.KeptParts(), func(part string) bool { return part != nodeinfo.PartProxy })
+		others := where(spec.KeepableSettings(), func(part string) bool { return part != nodeinfo.PartProxy })
 		steps = append(steps, b.configureHost(h, &nodeinfo.Settings{Proxy: s.Proxy, Keep: others}))
 	}
 	if h.Role.IsNode() && !b.options.SkipCheck {

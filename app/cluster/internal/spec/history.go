@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"maps"
 	"reflect"
 	"slices"
 
@@ -26,7 +25,7 @@ func Follow(record, previous []byte, unproven bool) ([]byte, error) {
 	if left := r.stillOmitted(old); !reflect.DeepEqual(left, wire.Hosts{}) {
 		r.Inherited = &left
 	}
-	if proven := cmp.Or(old.Before, old); unproven && len(r.differences(proven)) > 0 {
+	if proven := cmp.Or(old.Before, old); unproven && len(r.editedParts(proven)) > 0 {
 		r.Before = &Record{Format: RecordFormat, Hosts: proven.Hosts, Registrations: proven.Registrations}
 	}
 	if r.Before == nil && r.Inherited == nil {
@@ -81,62 +80,28 @@ func (r *Record) stillOmitted(older *Record) (left wire.Hosts) {
 	return left
 }
 
-// differences names the fields that a failed apply rolls back, and in which two records differ.
-func (r *Record) differences(other *Record) (names []string) {
-	a, b := &r.Hosts, &other.Hosts
-	for name, same := range map[string]bool{
-		nodeinfo.PartProxy: sameJSON(a.Proxy, b.Proxy), nodeinfo.PartRegistries: sameJSON(a.Registries, b.Registries),
-		nodeinfo.PartSysctls: r.setsUpAs(other, func(x, y wire.Machine) bool { return maps.Equal(x.Sysctls, y.Sysctls) }),
-		nodeinfo.PartModules: r.setsUpAs(other, func(x, y wire.Machine) bool { return slices.Equal(x.Modules, y.Modules) }),
-		nodeinfo.PartKubelet: sameJSON(r.Registrations, other.Registrations) && r.registersHostsAs(other),
-		KeepSnapshots:        sameJSON(a.Snapshots, b.Snapshots),
-		"software":           sameJSON(a.Software, b.Software), "charts": sameJSON(a.Charts, b.Charts),
-	} {
-		if !same {
-			names = append(names, name)
-		}
-	}
-	slices.Sort(names)
-	return names
+// editedParts returns the parts in which a record differs from an earlier one.
+func (r *Record) editedParts(earlier *Record) []part {
+	return slices.DeleteFunc(parts(), func(p part) bool { return p.same == nil || p.same(r, earlier) })
 }
 
-// setsUpAs reports whether two records have the same setting for all hosts, for each role, and for each host of this one.
-func (r *Record) setsUpAs(other *Record, same func(x, y wire.Machine) bool) bool {
-	a, b := &r.Hosts, &other.Hosts
+// registersAs reports whether two records have the same nodeRegistration for each role, and for the hosts
+// that both list.
+func (r *Record) registersAs(other *Record) bool {
 	hostDiffers := func(h wire.Host) bool {
-		earlier, _ := other.host(h.Name)
-		return !same(*ownMachine(h), *ownMachine(earlier))
-	}
-	sharesSame := slices.EqualFunc(sharedMachines(a), sharedMachines(b), func(x, y *wire.Machine) bool { return same(*x, *y) })
-	return sharesSame && !slices.ContainsFunc(a.Hosts, hostDiffers)
-}
-
-// sharedMachines returns the settings for all hosts, and those for each role.
-func sharedMachines(h *wire.Hosts) []*wire.Machine {
-	return []*wire.Machine{&h.Machine, &h.Roles.ControlPlane.Machine, &h.Roles.Worker.Machine, &h.Roles.Etcd, &h.Roles.LoadBalancer}
-}
-
-// editMachines changes the settings for all hosts, for each role, and for each host.
-func (r *Record) editMachines(edit func(*wire.Machine)) {
-	for _, m := range sharedMachines(&r.Hosts) {
-		edit(m)
-	}
-	for _, h := range r.Hosts.Hosts {
-		edit(ownMachine(h))
-	}
-}
-
-// ownMachine returns the settings of a host's own entry.
-func ownMachine(h wire.Host) *wire.Machine {
-	return &cmp.Or(h.HostSettings, &wire.HostSettings{}).Machine
-}
-
-// registersHostsAs reports whether the hosts that both records list have the same nodeRegistration.
-func (r *Record) registersHostsAs(other *Record) bool {
-	return !slices.ContainsFunc(r.Hosts.Hosts, func(h wire.Host) bool {
 		earlier, isListed := other.host(h.Name)
 		return isListed && !sameJSON(h.Node, earlier.Node)
-	})
+	}
+	return sameJSON(r.Registrations, other.Registrations) && !slices.ContainsFunc(r.Hosts.Hosts, hostDiffers)
+}
+
+func (r *Record) restoreRegistrations() {
+	r.Registrations = r.Before.Registrations
+	for i, host := range r.Hosts.Hosts {
+		if earlier, isListed := r.Before.host(host.Name); isListed {
+			r.Hosts.Hosts[i].Node = earlier.Node
+		}
+	}
 }
 
 func (r *Record) host(name string) (wire.Host, bool) {
@@ -159,34 +124,13 @@ func (r *Record) WithoutUnproven() (names []string) {
 	if r.Before == nil {
 		return nil
 	}
-	names = r.differences(r.Before)
-	h, before := &r.Hosts, &r.Before.Hosts
-	for _, name := range names {
-		switch name {
-		case nodeinfo.PartProxy:
-			h.Proxy = nil
-		case nodeinfo.PartRegistries:
-			h.Registries = nil
-		case nodeinfo.PartSysctls:
-			r.editMachines(func(m *wire.Machine) { m.Sysctls = nil })
-		case nodeinfo.PartModules:
-			r.editMachines(func(m *wire.Machine) { m.Modules = nil })
-		case KeepSnapshots:
-			h.Snapshots = nil
-		case nodeinfo.PartKubelet:
-			r.Registrations = r.Before.Registrations
-			for i, host := range h.Hosts {
-				if earlier, isListed := r.Before.host(host.Name); isListed {
-					h.Hosts[i].Node = earlier.Node
-				}
-			}
-		case "software":
-			h.Software = before.Software
-		case "charts":
-			h.Charts, h.PodNetwork, h.CloudProvider = before.Charts, before.PodNetwork, before.CloudProvider
-		}
-		if slices.Contains(Keepable(), name) && !slices.Contains(h.Keep, name) {
-			h.Keep = append(h.Keep, name)
+	edited := r.editedParts(r.Before)
+	slices.SortFunc(edited, func(a, b part) int { return cmp.Compare(a.name, b.name) })
+	for _, p := range edited {
+		names = append(names, p.name)
+		p.dropEdit(r)
+		if p.keepable && !slices.Contains(r.Hosts.Keep, p.name) {
+			r.Hosts.Keep = append(r.Hosts.Keep, p.name)
 		}
 	}
 	return names

@@ -38,28 +38,34 @@ func (l *loader) readMachines(w *wire.Hosts) {
 
 // checkSettings validates those whose paths begin with a prefix.
 func (l *loader) checkSettings(prefix string, role Role, s wire.HostSettings) {
-	for field, n := range map[string]int{
-		"sysctls": len(s.Sysctls), "modules": len(s.Modules), "packages": len(s.Packages), "labels": len(s.Labels), "taints": len(s.Taints),
-	} {
+	entries := map[string]int{"labels": len(s.Labels), "taints": len(s.Taints)}
+	for _, p := range machineParts() {
+		entries[p.name] = p.field.entries(s.Machine)
+	}
+	for field, n := range entries {
 		if n > maxEntries {
 			l.problem(prefix+field, "", "has %d entries; the limit is %d", n, maxEntries)
 			return
 		}
-		if n > 0 && !role.IsNode() && (field == "labels" || field == "taints") {
+		needsNode := field == "labels" || field == "taints"
+		if n > 0 && needsNode && !role.IsNode() {
 			l.problem(prefix+field, "remove it", "a host with the role %s is not a node", role)
 		}
 	}
-	for key, value := range s.Sysctls {
-		at := prefix + "sysctls." + key
-		l.check(at, cmp.Or(nodeinfo.SysctlKey.Check(key), nodeinfo.SysctlValue.Check(string(value))))
-		if fixed, is := fixedSysctls[strings.ReplaceAll(key, "/", ".")]; is && role.IsNode() && value != fixed {
-			l.problem(at, "remove it, or set it only for hosts that are not nodes", "must be %s on a node", fixed)
-		}
+	for _, p := range machineParts() {
+		p.field.check(l, prefix+p.name, role, s.Machine)
 	}
-	l.checkAll(prefix+"modules", nodeinfo.ModuleName, s.Modules)
-	l.checkAll(prefix+"packages", nodeinfo.PackageName, s.Packages)
 	l.checkLabels(prefix+"labels", s.Labels)
 	l.checkTaints(prefix+"taints", s.Taints)
+}
+
+func (l *loader) checkSysctls(at string, role Role, m wire.Machine) {
+	for key, value := range m.Sysctls {
+		l.check(at+"."+key, cmp.Or(nodeinfo.SysctlKey.Check(key), nodeinfo.SysctlValue.Check(string(value))))
+		if fixed, is := fixedSysctls[strings.ReplaceAll(key, "/", ".")]; is && role.IsNode() && value != fixed {
+			l.problem(at+"."+key, "remove it, or set it only for hosts that are not nodes", "must be %s on a node", fixed)
+		}
+	}
 }
 
 func (l *loader) check(at string, err error) {
@@ -78,18 +84,16 @@ func (l *loader) checkAll(at string, form nodeinfo.Form, values []string) {
 // those of its role, then its own.
 func (s *Spec) Settings(h Host) *nodeinfo.Settings {
 	out := &nodeinfo.Settings{Sysctls: map[string]string{}, Proxy: s.proxyOf(h)}
-	for _, part := range nodeinfo.KeptParts() {
-		if s.Keeps(part) {
-			out.Keep = append(out.Keep, part)
+	for _, name := range KeepableSettings() {
+		if s.Keeps(name) {
+			out.Keep = append(out.Keep, name)
 		}
 	}
-	for _, m := range []wire.Machine{s.all, s.roles[h.Role].Machine, h.own.Machine} {
-		for _, key := range slices.Sorted(maps.Keys(m.Sysctls)) {
-			out.Sysctls[dotted(key)] = string(m.Sysctls[key])
+	for _, p := range machineParts() {
+		for _, m := range s.levelsOf(h) {
+			p.field.merge(out, m)
 		}
-		out.Modules, out.Packages = append(out.Modules, m.Modules...), append(out.Packages, m.Packages...)
 	}
-	out.Modules, out.Packages = sortedSet(out.Modules), sortedSet(out.Packages)
 	if !h.Role.IsNode() {
 		return out
 	}
@@ -113,6 +117,12 @@ func (s *Spec) Settings(h Host) *nodeinfo.Settings {
 	return out
 }
 
+func mergeSysctls(to *nodeinfo.Settings, m wire.Machine) {
+	for _, key := range slices.Sorted(maps.Keys(m.Sysctls)) {
+		to.Sysctls[dotted(key)] = string(m.Sysctls[key])
+	}
+}
+
 // dotted returns a sysctl's name with dots between its parts, and slashes for the dots within
 // them (sysctl.d(5)).
 func dotted(key string) string {
@@ -123,6 +133,8 @@ func dotted(key string) string {
 }
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
+
+func union(a, b []string) []string { return sortedSet(slices.Concat(a, b)) }
 
 // NewHostVersions returns the versions that a new node gets in place of the defaults.
 func (s *Spec) NewHostVersions() nodeinfo.Versions {
