@@ -15,7 +15,7 @@ func TestSurvivors(t *testing.T) {
 	f := startFleet(t, nodes.Options{Name: "survivors", Bare: true, ControlPlanes: 3}, "stacked")
 	f.file, _, _ = strings.Cut(f.file, "- {name: worker-1")
 	f.change(t, "apply")
-	t.Run("BrokenLink", f.keepsTheMemberBetween)
+	prerequisite(t, "BrokenLink", f.keepsTheMemberBetween)
 	t.Run("LastKeepalived", f.keepsTheLastKeepalived)
 }
 
@@ -44,14 +44,16 @@ func (f *fleetLab) keepsTheMemberBetween(t *testing.T) {
 		}
 	}
 	filter("-I")
+	probed := time.After(45 * time.Second) // a node command goes by etcd's probes, which show a new break after about 40 s
 	eventually(t, time.Minute, "status to name the link", showsLink(true))
 	f.cluster(t, "status", 1, link, "the API needs cp-1")
-	refusesOn(t, cp, link, "node", "reboot")
 	f.cluster(t, "reboot --yes", 5, link, "--allow-outage")
 	whole := f.file
 	f.edit(t, "cp-1,", "cp-1, absent: true,")
 	f.cluster(t, "apply --yes", 5, link)
 	f.file = whole
+	<-probed
+	refusesOn(t, cp, link, "node", "reboot")
 	filter("-D")
 	eventually(t, time.Minute, "the link is back", showsLink(false))
 }
