@@ -4,16 +4,17 @@ import (
 	"context"
 	"path"
 	"slices"
-	"strings"
 
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // readRebootRequired needs BootTime. Distributions say it in different ways, and minimal installations
 // of them in none, so any one sign counts.
 func (s *survey) readRebootRequired(ctx context.Context) {
-	s.RebootRequired = nodefiles.Any(ctx, s.m.Host, "/run/reboot-required") || s.hasNewKernel(ctx) || s.dnfAsksForReboot(ctx)
+	s.RebootRequired = s.hasNewKernel(ctx) || linux.UpdatesNeedReboot(ctx, host.AsMachine(s.m.Host), probeLimit)
 }
 
 // hasNewKernel reports whether a later kernel has been installed since the boot. One that was there
@@ -21,7 +22,7 @@ func (s *survey) readRebootRequired(ctx context.Context) {
 func (s *survey) hasNewKernel(ctx context.Context) bool {
 	const modules = "/lib/modules"
 	running := s.text(ctx, "/proc/sys/kernel/osrelease")
-	if running == "" || s.BootTime.IsZero() || nodefiles.Any(ctx, s.m.Host, "/run/systemd/container") {
+	if running == "" || s.BootTime.IsZero() || linux.InContainer(ctx, host.AsFiles(s.m.Host)) {
 		return false
 	}
 	installed, _ := s.m.Host.Stat(ctx, modules) // a kernel without modules has none
@@ -31,14 +32,4 @@ func (s *survey) hasNewKernel(ctx context.Context) bool {
 		isNew := err == nil && index.Changed.After(s.BootTime) && nodeinfo.CompareKernels(kernel, running) > 0
 		return isNew && nodefiles.Any(ctx, s.m.Host, "/boot/vmlinuz-"+kernel, path.Join(modules, kernel, "vmlinuz"))
 	})
-}
-
-// dnfAsksForReboot reads the answer of dnf's plugin, whose exit code does not tell "yes" from a failure.
-// Without repositories, dnf contacts no server.
-func (s *survey) dnfAsksForReboot(ctx context.Context) bool {
-	advice, err := s.probe(ctx, "needs-restarting", "-r")
-	if err != nil && advice == "" {
-		advice, _ = s.probe(ctx, "dnf", "--disablerepo=*", "needs-restarting", "-r")
-	}
-	return strings.Contains(advice, "Reboot is required")
 }

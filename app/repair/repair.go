@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/app/internal/usercopy"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
@@ -177,8 +178,8 @@ func (in Input) versions() (nodeinfo.Versions, error) {
 
 // refuse returns a fault if there is nothing here that could be repaired.
 func (s *session) refuse(ctx context.Context) error {
-	status, _ := s.m.Host.ReadFile(ctx, "/proc/self/status")
-	if _, ids, found := strings.Cut(string(status), "Uid:"); found && strings.Fields(ids)[1] != "0" {
+	root, err := linux.IsRoot(ctx, host.AsFiles(s.m.Host))
+	if err == nil && !root {
 		return phases.CodePreflight.Fault("not root", nil, "run the same command with sudo")
 	}
 	hasDamagedMark := slices.ContainsFunc(s.unfinished(ctx), func(p state.Pending) bool { return p.Unreadable != "" })

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/port/download"
@@ -53,8 +54,10 @@ func (s *session) software(ctx context.Context) []repair.File {
 	for _, b := range t.Binaries(ctx) {
 		f := repair.File{Path: b.Path, Form: repair.Program, Mode: 0o755, Remedy: nodeinfo.Download, Readers: programReaders[path.Base(b.Path)]}
 		if !b.Own {
-			f.Remedy, f.Action = "", nodeinfo.Action{
-				Text: "install its package again, with apt-get install --reinstall or dnf reinstall; to find it", Command: "dpkg -S " + b.Path,
+			f.Remedy = ""
+			f.Action = nodeinfo.Action{
+				Text:    "install its package again, with " + strings.Join(linux.ReinstallCommands(), " or ") + "; to find it",
+				Command: linux.HowToFindPackage(b.Path),
 			}
 		}
 		list = append(list, f)

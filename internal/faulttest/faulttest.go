@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/hactl/hactl/internal/linux"
 )
 
 // Machine is where faults are drawn.
@@ -98,9 +100,8 @@ func (m Machine) routes() (list []Fault) {
 // settings turns off a switch of the network that is on.
 func (m Machine) settings() (list []Fault) {
 	const command = "grep -rs ^1$ /proc/sys/net/ipv4/ip_forward /proc/sys/net/ipv4/conf /proc/sys/net/bridge"
-	dotted := strings.NewReplacer("/", ".", ".", "/")
 	for _, s := range m.matches(command, `^(/proc/sys/(\S+)):1$`) {
-		list = append(list, fault("kernel setting", "echo 0 >"+s[0], "echo 1 >"+s[0], dotted.Replace(s[1])))
+		list = append(list, fault("kernel setting", "echo 0 >"+s[0], "echo 1 >"+s[0], linux.SysctlName(s[1])))
 	}
 	return list
 }

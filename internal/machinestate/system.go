@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/hactl/hactl/internal/linux"
 )
 
 // passingSysctl matches the settings that the kernel changes by itself, those that repeat another thing,
@@ -19,22 +21,22 @@ var passingSysctl = regexp.MustCompile(`^kernel/(ns_last_pid|tainted|random|sche
 // read, which leaves out the keys.
 func (r reader) sysctls(ctx context.Context) Things {
 	const ownerWrites, allRead, valueLimit = 0o200, 0o004, 256
-	things, dotted := Things{}, strings.NewReplacer("/", ".", ".", "/")
+	things := Things{}
 	var walk func(key string)
 	walk = func(key string) {
 		ofNeighbors := path.Base(path.Dir(key)) == "neigh" && path.Base(key) != "default"
 		if ofNeighbors || isPodLink(path.Base(key)) || passingSysctl.MatchString(key) {
 			return
 		}
-		info, _ := r.host.Stat(ctx, "/proc/sys/"+key) // it may have just gone
+		info, _ := r.host.Stat(ctx, linux.SysctlPath(key)) // it may have just gone
 		for _, name := range info.Names {
 			walk(key + "/" + name)
 		}
 		if !info.Mode.IsRegular() || info.Mode&ownerWrites == 0 || info.Mode&allRead == 0 {
 			return
 		}
-		if value, err := r.host.ReadHead(ctx, "/proc/sys/"+key, valueLimit); err == nil {
-			things[dotted.Replace(key)] = string(value)
+		if value, err := r.host.ReadHead(ctx, linux.SysctlPath(key), valueLimit); err == nil {
+			things[linux.SysctlName(key)] = string(value)
 		}
 	}
 	for _, top := range []string{"net", "fs", "kernel", "user", "vm"} {
@@ -57,9 +59,10 @@ func (r reader) kernel(ctx context.Context) Things {
 			things[name] = value
 		}
 	}
-	for _, words := range rows(r.text(ctx, "/proc/swaps")) {
-		if path.IsAbs(words[0]) {
-			things["the swap space "+words[0]] = ""
+	spaces, _ := linux.SwapSpaces(ctx, r.host) // what cannot be read is left out
+	for _, space := range spaces {
+		if path.IsAbs(space) {
+			things["the swap space "+space] = ""
 		}
 	}
 	return things

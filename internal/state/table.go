@@ -45,6 +45,14 @@ const (
 	// FailoverDropIn has the kubelet's timeouts for fast failover.
 	FailoverDropIn = units + "/kubelet.service.d/30-hactl-failover.conf"
 
+	// PendingPackagesFile lists the packages whose installation has begun. Their binaries exist before
+	// they are configured, so these alone would not show an interruption.
+	PendingPackagesFile = "/var/cache/hactl-packages.pending"
+	// NetworkManagerFile keeps NetworkManager from changing the devices of the pod network.
+	NetworkManagerFile = "/etc/NetworkManager/conf.d/hactl.conf"
+	// AppArmorFile has rules that every profile includes.
+	AppArmorFile = "/etc/apparmor.d/abstractions/base.d/hactl"
+
 	KineBeforeMigration = kubernetes + "/.kine.env.before-migration"
 	MovedOutManifest    = manifests + "/" + MovedOutName + ".yaml"
 	UncheckedFile       = kubelet + "/hactl-unchecked"
@@ -155,7 +163,7 @@ func records() []Item {
 		file(Keep, "the keys of a host that a recovery has reset", own+"/keys-before-recovery"),
 		file(Keep, "uploads, by their sums; they expire after a week", ProgramsDir, UploadsDir),
 		file(Keep, "an offline bundle, and the images that it has supplied", own+"/bundle", own+"/images.txt"),
-		file(Keep, "the packages whose installation has begun", "/var/cache/hactl-packages.pending"),
+		file(Keep, "the packages whose installation has begun", PendingPackagesFile),
 		file(Keep, "the identity of this machine; `--forget-identity` removes it", kubernetes+"/node"),
 		file(Keep, "backups of upgrades, renewals, moves and repairs; `--cleanup-tmp-dir` removes them", kubernetes+"/tmp"),
 		file(TakeDown, "a load balancer's previous and next file", "*.hactl-old", "*.hactl-new"),
@@ -188,8 +196,8 @@ func products() []Item {
 		file(Remove, "the kubelet's timeouts for fast failover", FailoverDropIn),
 		file(Keep, "the units of the kubelet and the runtime, and drop-ins", units+"/kubelet.service", units+"/containerd.service", units+"/*.d/*hactl*"),
 		file(Keep, "the runtime's settings", "/etc/containerd", "/etc/crictl.yaml"),
-		file(Keep, "settings of the kernel, the network and AppArmor", "/etc/sysctl.d/*hactl*", "/etc/modules-load.d/hactl*", "/etc/NetworkManager/conf.d/hactl.conf",
-			"/etc/apparmor.d/abstractions/base.d/hactl"),
+		file(Keep, "settings of the kernel, the network and AppArmor", "/etc/sysctl.d/*hactl*", "/etc/modules-load.d/hactl*",
+			NetworkManagerFile, AppArmorFile),
 		file(Keep, "settings and credentials for hactl's own commands", "/etc/hactl"),
 		file(Keep, "programs", "/usr/local/bin", "/usr/local/sbin", "/usr/local/lib/hactl-tools", "/opt/cni/bin"),
 		file(Keep, "the audit log of the hardened profile", "/var/log/kubernetes/audit"),

@@ -8,7 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 )
 
 // rootCheck is kubeadm's name of the only check.
@@ -45,16 +47,9 @@ func PreflightPhase() phases.Phase[Task] {
 
 // root returns a fault unless the effective user is root.
 func (t *Task) root(ctx context.Context) error {
-	status, err := t.Host.ReadFile(ctx, "/proc/self/status")
-	if err != nil {
-		return fmt.Errorf("find out which user runs this: %w", err)
-	}
-	for line := range strings.Lines(string(status)) {
-		// real, effective, saved, file system: proc_pid_status(5)
-		fields := strings.Fields(line)
-		if len(fields) > 2 && fields[0] == "Uid:" && fields[2] == "0" {
-			return nil
-		}
+	root, err := linux.IsRoot(ctx, host.AsFiles(t.Host))
+	if err != nil || root {
+		return err
 	}
 	fault := phases.CodePreflight.Fault("not root", errors.New("only root may stop services and remove files of the node"),
 		"run the same command with sudo")

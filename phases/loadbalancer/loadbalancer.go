@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -47,36 +48,40 @@ func (p Program) writes() []string {
 
 // details are what differs between the programs.
 type details struct {
-	file     string
-	needs    [][]string // programs that must exist, each with an argument that makes it do nothing
-	apt, dnf string     // the packages of Debian and of Red Hat
-	owner    string     // the package of Debian that brings file
-	test     []string   // the command that checks the file named after it
+	file  string
+	needs [][]string // programs that must exist, each with an argument that makes it do nothing
+	test  []string   // the command that checks the file named after it
 }
 
 func (p Program) details() details {
 	switch p {
 	case HAProxy:
 		return details{
-			"/etc/haproxy/haproxy.cfg", [][]string{{"haproxy", "-v"}}, "haproxy", "haproxy", "haproxy",
-			[]string{"haproxy", "-c", "-f"},
+			file:  "/etc/haproxy/haproxy.cfg",
+			needs: [][]string{{"haproxy", "-v"}},
+			test:  []string{"haproxy", "-c", "-f"},
 		}
 	case Keepalived:
 		return details{
-			"/etc/keepalived/keepalived.conf", [][]string{{"keepalived", "--version"}, {"killall", "--version"}, {"curl", "--version"}},
-			"keepalived psmisc curl", "keepalived psmisc curl", "keepalived", []string{"keepalived", "-t", "-f"},
+			file:  "/etc/keepalived/keepalived.conf",
+			needs: [][]string{{"keepalived", "--version"}, {"killall", "--version"}, {"curl", "--version"}},
+			test:  []string{"keepalived", "-t", "-f"},
 		}
 	}
 	return details{
-		"/etc/nginx/nginx.conf", [][]string{{"nginx", "-v"}}, "nginx libnginx-mod-stream", "nginx nginx-mod-stream", "nginx-common",
-		[]string{"nginx", "-t", "-c"},
+		file:  "/etc/nginx/nginx.conf",
+		needs: [][]string{{"nginx", "-v"}},
+		test:  []string{"nginx", "-t", "-c"},
 	}
 }
 
 // install says how to install the packages.
 func (p Program) install() []string {
-	d := p.details()
-	fixes := []string{"Debian, Ubuntu: apt-get install " + d.apt, "Fedora, RHEL: dnf install " + d.dnf}
+	var programs []string
+	for _, argv := range p.details().needs {
+		programs = append(programs, argv[0])
+	}
+	fixes := linux.HowToInstall(programs...)
 	if p == HAProxy || p == Keepalived {
 		fixes = append(fixes, "or on either: hactl node prepare --role load-balancer")
 	}

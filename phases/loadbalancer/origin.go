@@ -2,12 +2,10 @@ package loadbalancer
 
 import (
 	"context"
-	"crypto/md5"
 	"errors"
-	"fmt"
 	"io/fs"
-	"strings"
 
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
@@ -33,7 +31,8 @@ func (t *Task) readFile(ctx context.Context) (currentFile, error) {
 	}
 	f := currentFile{data: data, exists: true, origin: loadbalancer.OriginOf(data)}
 	if f.origin == loadbalancer.Foreign {
-		f.stock = t.stock(ctx, data)
+		file := linux.ConfigFile{Program: string(t.Program), Path: t.Program.File(), Data: data}
+		f.stock = linux.IsAsShipped(ctx, host.AsMachine(t.Host), file)
 	}
 	return f, nil
 }
@@ -60,35 +59,6 @@ func (t *Task) replaceable(ctx context.Context) (currentFile, error) {
 			"mv "+t.Program.File()+" "+t.Program.File()+".old")}
 	}
 	return f, phases.CodeUnsafe.Fault(what, nil).With(fixes...)
-}
-
-// stock says whether the file is as its package brought it. Packages of
-// Debian know the MD5 of their configuration files; rpm lists the files
-// that differ. Without either, the file counts as a user's.
-func (t *Task) stock(ctx context.Context, data []byte) bool {
-	file := t.Program.File()
-	out, err := t.Host.Probe(ctx, "dpkg-query", "--show", "--showformat", "${Conffiles}\n", t.Program.details().owner)
-	if err == nil {
-		sum := fmt.Sprintf("%x", md5.Sum(data))
-		for line := range strings.Lines(string(out)) {
-			if f := strings.Fields(line); len(f) == 2 && f[0] == file && f[1] == sum {
-				return true
-			}
-		}
-		return false
-	}
-	if _, err := t.Host.Probe(ctx, "rpm", "--query", "--file", file); err != nil {
-		return false
-	}
-	// rpm --verify exits with an error if any file of the package differs;
-	// only this one counts.
-	out, err = t.Host.Probe(ctx, "rpm", "--verify", "--nomtime", "--file", file)
-	for line := range strings.Lines(string(out)) {
-		if strings.HasSuffix(strings.TrimSpace(line), " "+file) {
-			return false
-		}
-	}
-	return err == nil || len(out) > 0
 }
 
 // Outdated reports whether a program's file is as an earlier hactl wrote it, and should be replaced.

@@ -28,7 +28,6 @@ type inspection struct {
 	resumed bool // an earlier run of this node goes on
 	runtime func() (cri.Status, error)
 	kubelet func() (*version.Version, error)
-	process func() (map[string]string, error)
 }
 
 func (t *Task) inspect(ctx context.Context, resumed bool) *inspection {
@@ -36,7 +35,6 @@ func (t *Task) inspect(ctx context.Context, resumed bool) *inspection {
 		Task: t, resumed: resumed,
 		runtime: sync.OnceValues(func() (cri.Status, error) { return t.Runtime.Status(ctx) }),
 		kubelet: sync.OnceValues(func() (*version.Version, error) { return t.kubeletVersion(ctx) }),
-		process: sync.OnceValues(func() (map[string]string, error) { return t.process(ctx) }),
 	}
 }
 

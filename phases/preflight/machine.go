@@ -4,41 +4,23 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/netip"
 	"path/filepath"
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/fitness"
 	"github.com/hactl/hactl/phases/shared/forwarding"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
-// process reads what the kernel says about this process, such as its user.
-func (t *Task) process(ctx context.Context) (map[string]string, error) {
-	data, err := t.Host.ReadFile(ctx, "/proc/self/status")
-	if err != nil {
-		return nil, err
-	}
-	fields := map[string]string{}
-	for line := range strings.Lines(string(data)) {
-		name, value, _ := strings.Cut(line, ":")
-		fields[name] = strings.TrimSpace(value)
-	}
-	return fields, nil
-}
-
 // privileged reports an effective user other than root.
-func (i *inspection) privileged(context.Context) error {
-	status, err := i.process()
-	if err != nil {
-		return fmt.Errorf("find out which user runs this: %w", err)
-	}
-	ids := strings.Fields(status["Uid"]) // real, effective, saved, file system: proc_pid_status(5)
-	if len(ids) > 1 && ids[1] == "0" {
-		return nil
+func (i *inspection) privileged(ctx context.Context) error {
+	root, err := linux.IsRoot(ctx, host.AsFiles(i.Host))
+	if err != nil || root {
+		return err
 	}
 	fixes := []string{"run the same command with sudo"}
 	if i.DryRun && !i.Joining {
@@ -56,29 +38,17 @@ func (t *Task) memory(ctx context.Context) error {
 
 // swap reports swap as a failure unless the kubelet is configured to accept it.
 func (t *Task) swap(ctx context.Context) error {
-	data, err := t.Host.ReadFile(ctx, "/proc/swaps")
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // a kernel without swap
+	spaces, err := linux.SwapSpaces(ctx, host.AsFiles(t.Host))
+	if len(spaces) == 0 {
+		return err
 	}
-	if err != nil {
-		return fmt.Errorf("find out whether swap is on: %w", err)
-	}
-	var devices []string
-	for i, line := range strings.Split(strings.TrimSpace(string(data)), "\n") {
-		if fields := strings.Fields(line); i > 0 && len(fields) > 0 {
-			devices = append(devices, fields[0])
-		}
-	}
-	if len(devices) == 0 {
-		return nil
-	}
-	what := "swap is on: " + strings.Join(devices, ", ")
+	what := "swap is on: " + strings.Join(spaces, ", ")
 	if t.SwapAllowed {
 		return phases.WarningError(what + "; the kubelet is configured to accept it, which works well only with cgroup v2")
 	}
 	const accept = "configure the kubelet to accept it: failSwapOn: false in a KubeletConfiguration in the file of --config"
 	why := errors.New("the kubelet does not start with swap on")
-	if nodefiles.Any(ctx, t.Host, "/run/systemd/container") { // the swap is its host's
+	if linux.InContainer(ctx, host.AsFiles(t.Host)) { // the swap is its host's
 		return fault(what, why, accept)
 	}
 	return fault(what, why, "turn it off, now and after a reboot: hactl node prepare phase swap", "or "+accept)
@@ -116,14 +86,14 @@ func (t *Task) forwardingChecks() []phases.Check {
 	var list []phases.Check
 	for _, key := range forwarding.Needed(addresses...) {
 		run := func(ctx context.Context) error { return t.forwards(ctx, key) }
-		list = append(list, phases.Check{Name: "FileContent-" + dashed("/proc/sys/"+key), Run: run})
+		list = append(list, phases.Check{Name: "FileContent-" + dashed(linux.SysctlPath(key)), Run: run})
 	}
 	return list
 }
 
 func (t *Task) forwards(ctx context.Context, key string) error {
 	off, err := forwarding.IsOff(ctx, t.Host, key)
-	key = strings.ReplaceAll(key, "/", ".")
+	key = linux.SysctlName(key)
 	if err != nil {
 		return fault("the kernel setting "+key+" cannot be read", err, "see what this kernel has: sysctl -a --pattern forward")
 	}

@@ -1,9 +1,6 @@
 package prepare
 
-import (
-	"context"
-	"strings"
-)
+import "context"
 
 // Where a kernel restricts unconfined processes, as Ubuntu's does from 25.10 on, a command of kubectl exec
 // or of a probe gets the label of containerd's profile stacked with "unconfined". That profile lets a
@@ -14,16 +11,13 @@ import (
 // The profile includes AppArmor's base abstraction, and that includes this file. So containerd keeps its
 // own profile, with all its updates. Other profiles include the rules too, but each only for its own
 // processes.
-const (
-	appArmorFile      = "/etc/apparmor.d/abstractions/base.d/hactl"
-	stackedLabelRules = `signal (send, receive) peer=@{profile_name}//&**,
+const stackedLabelRules = `signal (send, receive) peer=@{profile_name}//&**,
 signal (send, receive) peer=**//&@{profile_name},
 ptrace (read) peer=@{profile_name}//&**,
 ptrace (read) peer=**//&@{profile_name},
 `
-)
 
 func (t *Task) stacksAppArmorLabels(ctx context.Context) bool {
-	restricts := strings.TrimSpace(t.text(ctx, "/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined")) == "1"
-	return restricts && !t.inContainer(ctx) && t.usesContainerd()
+	restricts, _ := t.readSysctl(ctx, "kernel.apparmor_restrict_unprivileged_unconfined") // most kernels lack it
+	return restricts == "1" && !t.inContainer(ctx) && t.usesContainerd()
 }

@@ -7,18 +7,11 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
 
-const (
-	modulesFile = "/etc/modules-load.d/hactl.conf"
-	// These sort after 99-sysctl.conf, in which hardened images turn forwarding off.
-	sysctlFile  = "/etc/sysctl.d/99-zz-hactl.conf"
-	sysctl6File = "/etc/sysctl.d/99-zz-hactl-ipv6.conf"
-	// networkManagerFile keeps NetworkManager from changing the devices of the pod network.
-	networkManagerFile = "/etc/NetworkManager/conf.d/hactl.conf"
-	bridgeSettings     = "/proc/sys/net/bridge"
-)
+const bridgeSettings = "/proc/sys/net/bridge"
 
 // sysctl is a kernel setting. Its key has slashes, because names of interfaces may have dots.
 type sysctl struct{ key, value string }
@@ -26,7 +19,7 @@ type sysctl struct{ key, value string }
 func kernelPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "kernel", Title: "load kernel modules and turn on forwarding",
-		Writes: []string{modulesFile, sysctlFile},
+		Writes: []string{state.PreparedModules, state.PreparedSysctls},
 		Skip:   unlessNode,
 		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
 			todo := len(t.missingModules(ctx)) + len(t.unsetSysctls(ctx)) + len(t.outdated(ctx, t.kernelFiles(ctx)))
@@ -49,7 +42,7 @@ func configureKernel(ctx context.Context, t *Task) error {
 	if err := t.write(ctx, files...); err != nil {
 		return err
 	}
-	if slices.ContainsFunc(files, func(f configFile) bool { return f.path == networkManagerFile }) {
+	if slices.ContainsFunc(files, func(f configFile) bool { return f.path == state.NetworkManagerFile }) {
 		t.reloadNetworkManager(ctx)
 	}
 	for _, s := range t.unsetSysctls(ctx) {
@@ -69,7 +62,7 @@ func (t *Task) reloadNetworkManager(ctx context.Context) {
 		err = t.Host.Services().ReloadUnit(ctx, unit)
 	}
 	if err != nil {
-		phases.Warn(ctx, "NetworkManager has not read "+networkManagerFile+", and may change the pod network's devices: systemctl reload "+unit)
+		phases.Warn(ctx, "NetworkManager has not read "+state.NetworkManagerFile+", and may change the pod network's devices: systemctl reload "+unit)
 	}
 }
 
@@ -122,29 +115,30 @@ func advertisedRoutes(table string) []string {
 
 func (t *Task) unsetSysctls(ctx context.Context) []sysctl {
 	return slices.DeleteFunc(append(ipv4Sysctls(), t.ipv6Sysctls(ctx)...), func(s sysctl) bool {
-		return strings.TrimSpace(t.text(ctx, "/proc/sys/"+s.key)) == s.value
+		now, _ := t.readSysctl(ctx, s.key) // it may come with a module
+		return now == s.value
 	})
 }
 
 // kernelFiles returns the files that make the settings last.
 func (t *Task) kernelFiles(ctx context.Context) []configFile {
-	files := []configFile{sysctlConfig(sysctlFile, ipv4Sysctls())}
+	files := []configFile{sysctlConfig(state.PreparedSysctls, ipv4Sysctls())}
 	if t.IPv6 {
-		files = append(files, sysctlConfig(sysctl6File, t.ipv6Sysctls(ctx)))
+		files = append(files, sysctlConfig(state.PreparedIPv6Sysctls, t.ipv6Sysctls(ctx)))
 	}
 	if !t.inContainer(ctx) {
-		files = append(files, configFile{modulesFile, header + "overlay\nbr_netfilter\n", 0o644})
+		files = append(files, configFile{state.PreparedModules, header + "overlay\nbr_netfilter\n", 0o644})
 	}
 	if t.stacksAppArmorLabels(ctx) {
-		files = append(files, configFile{appArmorFile, header + stackedLabelRules, 0o644})
+		files = append(files, configFile{state.AppArmorFile, header + stackedLabelRules, 0o644})
 	}
-	if t.exists(ctx, path.Dir(networkManagerFile)) {
+	if t.exists(ctx, path.Dir(state.NetworkManagerFile)) {
 		devices := []string{"cni0", "flannel*", "cali*", "tunl*", "vxlan*.calico", "wireguard.cali", "wg-v6.cali", "cilium_*"}
 		if t.inContainer(ctx) { // elsewhere, a rule of udev keeps NetworkManager from taking the pods' links off the bridge
 			devices = append(devices, "veth*")
 		}
 		unmanaged := "[device-hactl]\nmatch-device=interface-name:" + strings.Join(devices, ";interface-name:") + "\nmanaged=0\n"
-		files = append(files, configFile{networkManagerFile, header + unmanaged, 0o644})
+		files = append(files, configFile{state.NetworkManagerFile, header + unmanaged, 0o644})
 	}
 	return files
 }

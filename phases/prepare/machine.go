@@ -12,7 +12,9 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
@@ -34,30 +36,26 @@ func (t *Task) exists(ctx context.Context, paths ...string) bool {
 	return nodefiles.Any(ctx, t.Host, paths...)
 }
 
-// statusFields returns the values of a line in a process's status (proc_pid_status(5)).
-func (t *Task) statusFields(ctx context.Context, process, name string) []string {
-	for line := range strings.Lines(t.text(ctx, "/proc/"+process+"/status")) {
-		if values, found := strings.CutPrefix(line, name+":"); found {
-			return strings.Fields(values)
-		}
-	}
-	return nil
+func (t *Task) isRoot(ctx context.Context) bool {
+	root, _ := linux.IsRoot(ctx, host.AsFiles(t.Host))
+	return root
 }
 
-func (t *Task) isRoot(ctx context.Context) bool {
-	ids := t.statusFields(ctx, "self", "Uid")
-	return len(ids) > 1 && ids[1] == "0"
+func (t *Task) readSysctl(ctx context.Context, setting string) (string, error) {
+	return linux.ReadSysctl(ctx, host.AsFiles(t.Host), setting)
 }
 
 // mayLowerOOMScore reports whether services have CAP_SYS_RESOURCE.
 func (t *Task) mayLowerOOMScore(ctx context.Context) bool {
 	const capSysResource = 1 << 24
-	set, err := strconv.ParseUint(strings.Join(t.statusFields(ctx, "1", "CapBnd"), ""), 16, 64)
+	bounding, _ := linux.ProcessStatus(ctx, host.AsFiles(t.Host), "1", "CapBnd")
+	set, err := strconv.ParseUint(strings.Join(bounding, ""), 16, 64)
 	return err != nil || set&capSysResource != 0
 }
 
-// inContainer reports whether the kernel, with its modules and swap, is another machine's.
-func (t *Task) inContainer(ctx context.Context) bool { return t.exists(ctx, "/run/systemd/container") }
+func (t *Task) inContainer(ctx context.Context) bool {
+	return linux.InContainer(ctx, host.AsFiles(t.Host))
+}
 
 func (t *Task) hasSELinux(ctx context.Context) bool { return t.exists(ctx, "/sys/fs/selinux/enforce") }
 

@@ -25,6 +25,8 @@ import (
 	"github.com/hactl/hactl/phases/port/host/hosttest"
 )
 
+const apt = "apt-get"
+
 // machine is a bare machine in memory, with swap, and a mirror in /mirror. A binary prints its
 // own content; the system's tools change the files that the real ones would.
 type machine struct {

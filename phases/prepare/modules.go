@@ -3,6 +3,7 @@ package prepare
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -10,10 +11,6 @@ import (
 	"github.com/hactl/hactl/phases/internal/kmod"
 	"github.com/hactl/hactl/phases/shared/shell"
 )
-
-// extraModules and a kernel's release name the package in which RHEL 10 has br_netfilter and the
-// matches of iptables. Once it is installed, dnf brings it along with each update of the kernel.
-const extraModules = "kernel-modules-extra-"
 
 // checkModules refuses a new node that could not load the modules it needs, now or after a reboot.
 func (t *Task) checkModules(ctx context.Context) error {
@@ -31,9 +28,6 @@ func (t *Task) checkModules(ctx context.Context) error {
 		if !kmod.Lacks(ctx, t.Host, module) {
 			continue
 		}
-		if t.packageManager(ctx) != "dnf" {
-			return phases.CodePreflight.Fault("the kernel module "+module+" is not installed", nil, kmod.ExtraPackages, sameAgain)
-		}
 		if err := t.checkExtraModules(ctx, module); err != nil {
 			return err
 		}
@@ -49,17 +43,23 @@ func blockedModule(module string, files []string) error {
 		nodeinfo.Say(sameAgain))
 }
 
-// checkExtraModules refuses a kernel whose modules the repositories no longer have: Rocky Linux and
-// AlmaLinux move the packages of earlier minor releases to a vault.
+// checkExtraModules refuses a missing module that hactl cannot install. Even the repositories may no
+// longer have it: Rocky Linux and AlmaLinux move the packages of earlier minor releases to a vault.
 func (t *Task) checkExtraModules(ctx context.Context, module string) error {
-	name := extraModules + kmod.Running(ctx, t.Host)
-	offered, err := t.Host.Probe(ctx, t.find(ctx, "dnf"), "-q", "repoquery", name)
+	manager := t.packageManager(ctx)
+	extra := manager.ExtraModules
+	if extra.Prefix == "" {
+		return phases.CodePreflight.Fault("the kernel module "+module+" is not installed", nil, kmod.ExtraPackages, sameAgain)
+	}
+	name := extra.Prefix + kmod.Running(ctx, t.Host)
+	search := slices.Concat([]string{t.find(ctx, manager.Name)}, extra.Search, []string{name})
+	offered, err := t.Host.Probe(ctx, search...)
 	if err != nil || strings.TrimSpace(string(offered)) != "" { // the installation reports a repository that does not answer
 		return nil
 	}
 	return phases.CodePreflight.Fault("the kernel module "+module+" is not installed, and cannot be for the running kernel",
 		errors.New("no repository has the package "+name)).With(
-		nodeinfo.Here.Run("boot a kernel that they have", "dnf upgrade -y kernel && reboot"), nodeinfo.Say(sameAgain))
+		nodeinfo.Here.Run("boot a kernel that they have", extra.NewKernel), nodeinfo.Say(sameAgain))
 }
 
 func (t *Task) loadModule(ctx context.Context, module string) error {
@@ -69,8 +69,9 @@ func (t *Task) loadModule(ctx context.Context, module string) error {
 	}
 	err := t.run(ctx, "modprobe", module)
 	kernel := kmod.Running(ctx, t.Host)
-	if err != nil && t.packageManager(ctx) == "dnf" {
-		err = t.installPackages(ctx, extraModules+kernel)
+	prefix := t.packageManager(ctx).ExtraModules.Prefix
+	if err != nil && prefix != "" {
+		err = t.installPackages(ctx, prefix+kernel)
 		if err == nil {
 			err = t.run(ctx, "modprobe", module)
 		}
@@ -85,7 +86,7 @@ func (t *Task) loadModule(ctx context.Context, module string) error {
 // KernelsWithoutModules returns the installed kernels that are newer than the running one, and
 // lack a package with modules that a node needs. The phase kernel installs it.
 func (t *Task) KernelsWithoutModules(ctx context.Context) (list []string) {
-	if t.inContainer(ctx) || t.packageManager(ctx) != "dnf" {
+	if t.inContainer(ctx) || t.packageManager(ctx).ExtraModules.Prefix == "" {
 		return nil
 	}
 	running := kmod.Running(ctx, t.Host)
@@ -107,5 +108,5 @@ func (t *Task) equipLaterKernels(ctx context.Context) error {
 	if len(kernels) == 0 {
 		return nil
 	}
-	return t.installPackages(ctx, prefixed(extraModules, kernels)...)
+	return t.installPackages(ctx, prefixed(t.packageManager(ctx).ExtraModules.Prefix, kernels)...)
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -67,7 +68,7 @@ func TestAppArmorGetsRulesOnlyWhereItStacksLabels(t *testing.T) {
 		m := newMachine(t, apt)
 		m.put("/proc/sys/kernel/apparmor_restrict_unprivileged_unconfined", setting)
 		m.mustPrepare()
-		if got := strings.Contains(m.text(appArmorFile), "peer=**//&@{profile_name}"); got != want {
+		if got := strings.Contains(m.text(state.AppArmorFile), "peer=**//&@{profile_name}"); got != want {
 			t.Errorf("with the setting %q, it has rules: %t", setting, got)
 		}
 	}

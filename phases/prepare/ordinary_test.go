@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
@@ -177,7 +178,7 @@ func TestNetworkManagerLeavesThePodsOfAContainerAlone(t *testing.T) {
 	m.put("/etc/NetworkManager/conf.d/other.conf", "")
 	m.put("/run/systemd/container", "lxc")
 	m.mustPrepare()
-	if text := m.text(networkManagerFile); !strings.Contains(text, "interface-name:veth*") {
+	if text := m.text(state.NetworkManagerFile); !strings.Contains(text, "interface-name:veth*") {
 		t.Errorf("the file is:\n%s", text)
 	}
 }

@@ -9,7 +9,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
@@ -32,7 +34,7 @@ func (t *Task) hasSetUpContainerd(ctx context.Context) bool {
 
 // Prepared reports whether the machine has been prepared as a node.
 func (t *Task) Prepared(ctx context.Context) bool {
-	return t.signed(ctx, sysctlFile, modulesFile) || t.hasSetUpContainerd(ctx)
+	return t.signed(ctx, state.PreparedSysctls, state.PreparedModules) || t.hasSetUpContainerd(ctx)
 }
 
 // OwnFiles returns the settings that the preparation has written on this node, as it would write
@@ -41,7 +43,7 @@ func (t *Task) OwnFiles(ctx context.Context) (list []host.Content) {
 	var files []configFile
 	if t.Prepared(ctx) {
 		files = slices.DeleteFunc(t.kernelFiles(ctx), func(f configFile) bool { // NetworkManager may have come later
-			return f.path == networkManagerFile && !t.exists(ctx, f.path)
+			return f.path == state.NetworkManagerFile && !t.exists(ctx, f.path)
 		})
 	}
 	if t.hasSetUpContainerd(ctx) {
@@ -178,7 +180,10 @@ func (t *Task) KernelDamage(ctx context.Context) (swap bool, modules []string) {
 	if t.Prepared(ctx) {
 		modules = t.missingModules(ctx)
 	}
-	on := strings.Contains(strings.TrimSpace(t.text(ctx, "/proc/swaps")), "\n") // more than the heading
+	hasOwnSwap := linux.SwapIsOn(ctx, host.AsFiles(t.Host)) && !t.inContainer(ctx)
+	if !hasOwnSwap || t.kubeletAcceptsSwap(ctx) {
+		return false, modules
+	}
 	// A file that cannot be read may be the one that allows swap.
-	return on && !t.inContainer(ctx) && !t.kubeletAcceptsSwap(ctx) && kubeletconf.Read(ctx, t.Host).Unreadable == nil, modules
+	return kubeletconf.Read(ctx, t.Host).Unreadable == nil, modules
 }

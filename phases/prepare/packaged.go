@@ -2,13 +2,14 @@ package prepare
 
 import (
 	"context"
-	"crypto/md5"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/runtimeconf"
 )
@@ -65,9 +66,9 @@ func (t *Task) managesPackaged(ctx context.Context) bool {
 	if t.isRunningNode(ctx) || t.misfit(ctx) == nil {
 		return false
 	}
-	// dpkg records a configuration file by its MD5 sum.
-	shipped, _ := t.Host.Probe(ctx, "dpkg-query", "--show", "--showformat=${Conffiles}", "containerd")
-	return !t.exists(ctx, containerdConfig) || strings.Contains(string(shipped), fmt.Sprintf("%s %x", containerdConfig, md5.Sum([]byte(settings))))
+	file := linux.ConfigFile{Program: "containerd", Path: containerdConfig, Data: []byte(settings)}
+	unedited := linux.IsAsShippedByDebian(ctx, host.AsMachine(t.Host), file)
+	return unedited || !t.exists(ctx, containerdConfig)
 }
 
 // checkPackaged refuses a runtime that does not fit, unless hactl can mend that.

@@ -7,87 +7,68 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/internal/linux"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
 )
 
-const (
-	// pendingFile lists the packages whose installation has begun. Their binaries exist before
-	// they are configured, so these alone would not show an interruption.
-	pendingFile = "/var/cache/hactl-packages.pending"
-	// lockLimit is how long another installation, such as that of cloud-init, may take.
-	lockLimit = 10 * time.Minute
-	apt       = "apt-get"
-)
+// lockLimit is how long another installation, such as that of cloud-init, may take.
+const lockLimit = 10 * time.Minute
 
-// requirement is a binary with the packages that have it.
-type requirement struct{ binary, debian, rhel string }
-
-func (t *Task) requirements(ctx context.Context) []requirement {
-	var list []requirement
+// requiredPrograms returns those that the role needs from the distribution.
+func (t *Task) requiredPrograms(ctx context.Context) []string {
+	var list []string
 	if t.isNode() {
-		list = []requirement{
-			{"iptables", "iptables", "iptables"}, {"sysctl", "procps", "procps-ng"}, {"ss", "iproute2", "iproute"},
-			{"mount", "mount", "util-linux"}, {"losetup", "mount", "util-linux"},
-		}
+		list = []string{"iptables", "sysctl", "ss", "mount", "losetup"}
 		if t.Cluster.KubeProxy.Mode == "nftables" {
-			list = append(list, requirement{"nft", "nftables", "nftables"})
+			list = append(list, "nft")
 		}
 	}
 	if t.isNode() && !t.inContainer(ctx) {
-		list = append(list, requirement{"modprobe", "kmod", "kmod"})
+		list = append(list, "modprobe")
 		// With AppArmor in the kernel, containerd needs the parser to load its profile.
 		if strings.HasPrefix(t.text(ctx, "/sys/module/apparmor/parameters/enabled"), "Y") {
-			list = append(list, requirement{"apparmor_parser", "apparmor", "apparmor-parser"})
+			list = append(list, "apparmor_parser")
 		}
 	}
 	if t.balances() {
-		list = append(list, []requirement{
-			{"haproxy", "haproxy", "haproxy"}, {"keepalived", "keepalived", "keepalived"},
-			{"killall", "psmisc", "psmisc"}, {"curl", "curl", "curl"},
-		}...)
+		list = append(list, "haproxy", "keepalived", "killall", "curl")
 		// arping only adds a check, so a machine that needs no other package does without.
 		if t.find(ctx, "keepalived") == "" {
-			list = append(list, requirement{"arping", "iputils-arping", "iputils"})
+			list = append(list, "arping")
 		}
 	}
 	return list
 }
 
-// packageManager returns the name of the machine's package manager, "" for an unknown one.
-func (t *Task) packageManager(ctx context.Context) string {
-	managers := []string{"dnf", "yum", apt}
-	if t.exists(ctx, "/etc/debian_version") {
-		managers = []string{apt}
-	}
-	for _, name := range managers {
-		if t.find(ctx, name) != "" {
-			return name
-		}
-	}
-	return ""
+func (t *Task) packageManager(ctx context.Context) linux.PackageManager {
+	hasProgram := func(name string) bool { return t.find(ctx, name) != "" }
+	return linux.FindPackageManager(ctx, host.AsFiles(t.Host), hasProgram)
 }
 
+// missingPackages returns the names of programs instead if the package manager is unknown.
 func (t *Task) missingPackages(ctx context.Context) []string {
 	manager := t.packageManager(ctx)
-	var missing []string
-	pending := strings.Fields(t.text(ctx, pendingFile))
-	for _, r := range t.requirements(ctx) {
-		name := r.rhel
-		if manager == apt {
-			name = r.debian
-		}
-		if t.find(ctx, r.binary) == "" || slices.Contains(pending, name) {
-			missing = append(missing, name)
+	var missing, pending []string
+	if manager.Known() { // no other could finish the installation
+		pending = strings.Fields(t.text(ctx, state.PendingPackagesFile))
+	}
+	for _, program := range t.requiredPrograms(ctx) {
+		for _, name := range manager.Packages(program) {
+			if t.find(ctx, program) == "" || slices.Contains(pending, name) {
+				missing = append(missing, name)
+			}
 		}
 	}
-	if manager == apt && !t.exists(ctx, "/etc/ssl/certs/ca-certificates.crt") {
-		missing = append(missing, "ca-certificates")
+	if manager.CAPackage != "" && !t.exists(ctx, manager.CAFile) {
+		missing = append(missing, manager.CAPackage)
 	}
-	if manager != apt && manager != "" && t.isNode() && t.hasSELinux(ctx) {
-		if _, err := t.Host.Probe(ctx, "rpm", "-q", "container-selinux"); err != nil {
-			missing = append(missing, "container-selinux")
+	needsPolicy := t.isNode() && t.hasSELinux(ctx)
+	if needsPolicy && manager.SELinuxPackage != "" {
+		if _, err := t.Host.Probe(ctx, manager.SELinuxQuery...); err != nil {
+			missing = append(missing, manager.SELinuxPackage)
 		}
 	}
 	slices.Sort(missing)
@@ -97,68 +78,69 @@ func (t *Task) missingPackages(ctx context.Context) []string {
 func packagesPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "packages", Title: "install packages of the distribution",
-		Writes: []string{"missing packages, with apt-get or dnf"},
+		Writes: []string{"missing packages, with " + strings.Join(linux.ManagerNames(), " or ")},
 		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
 			return phases.DoneIf(len(t.missingPackages(ctx)) == 0, nil)
 		},
-		Apply: func(ctx context.Context, t *Task) error { return t.installPackages(ctx, t.missingPackages(ctx)...) },
+		Apply: func(ctx context.Context, t *Task) error {
+			missing := t.missingPackages(ctx)
+			if !t.packageManager(ctx).Known() {
+				return cannotInstall("programs are missing: "+strings.Join(missing, " "), "install the packages that have them")
+			}
+			return t.installPackages(ctx, missing...)
+		},
 	}
+}
+
+// cannotInstall returns the fault of a machine with an unknown package manager.
+func cannotInstall(what, fix string) error {
+	why := errors.New("this machine has neither " + strings.Join(linux.ManagerNames(), " nor "))
+	return phases.CodePreflight.Fault(what, why, fix+", with the tools of your distribution", sameAgain)
 }
 
 func (t *Task) installPackages(ctx context.Context, names ...string) error {
-	manager, list := t.packageManager(ctx), strings.Join(names, " ")
-	if manager == "" {
-		return phases.CodePreflight.Fault("packages are missing: "+list, errors.New("this machine has neither apt-get nor dnf"),
-			"install them, or their equivalents, with the tools of your distribution", sameAgain)
+	manager := t.packageManager(ctx)
+	list := strings.Join(names, " ")
+	if !manager.Known() {
+		return cannotInstall("packages are missing: "+list, "install them, or their equivalents")
 	}
-	interrupted := t.exists(ctx, pendingFile)
-	if err := t.write(ctx, configFile{pendingFile, list + "\n", 0o644}); err != nil {
+	interrupted := t.exists(ctx, state.PendingPackagesFile)
+	if err := t.write(ctx, configFile{state.PendingPackagesFile, list + "\n", 0o644}); err != nil {
 		return err
 	}
-	phases.Report(ctx, manager+" install "+list)
-	var err error
-	if manager == apt {
-		if interrupted {
-			// What dpkg cannot configure, apt-get installs again or reports.
-			_ = t.runDebian(ctx, "dpkg", "--force-confold", "--configure", "--pending")
-		}
-		err = t.aptInstall(ctx, names)
-	} else {
-		err = t.run(ctx, manager, append([]string{"install", "-y"}, names...)...)
+	phases.Report(ctx, manager.Name+" install "+list)
+	if interrupted {
+		// What this cannot finish, the installation does again or reports.
+		_ = t.runManager(ctx, manager, manager.Resume)
 	}
-	if err != nil {
+	if err := t.runManager(ctx, manager, manager.Refresh); err != nil && ctx.Err() == nil {
+		// One dead source fails the update, but the others may have the packages.
+		phases.Warn(ctx, manager.Name+" update failed: "+phases.Foreign(err.Error()))
+	}
+	if err := t.runManager(ctx, manager, slices.Concat(manager.Install, names)); err != nil {
 		return phases.CodeFailed.Fault("cannot install the packages "+list, err,
-			"see whether the package sources are reachable and the disk has space: "+manager+" install "+list, sameAgain)
+			"see whether the package sources are reachable and the disk has space: "+manager.Name+" install "+list, sameAgain)
 	}
 	for _, name := range names {
-		t.Installed = append(t.Installed, Software{Name: name, From: manager})
+		t.Installed = append(t.Installed, Software{Name: name, From: manager.Name})
 	}
-	return t.Host.Remove(ctx, pendingFile)
+	return t.Host.Remove(ctx, state.PendingPackagesFile)
 }
 
-func (t *Task) aptInstall(ctx context.Context, names []string) error {
-	if err := t.runDebian(ctx, apt, "-q", "update"); err != nil && ctx.Err() == nil {
-		// One dead source fails the update, but the others may have the packages.
-		phases.Warn(ctx, "apt-get update failed: "+phases.Foreign(err.Error()))
+// runManager runs a command of the package manager, if it has one, as soon as no other process has its lock.
+func (t *Task) runManager(ctx context.Context, manager linux.PackageManager, argv []string) error {
+	if len(argv) == 0 {
+		return nil
 	}
-	return t.runDebian(ctx, append([]string{
-		apt, "-q", "install", "-y", "--fix-broken", "--no-install-recommends", "--no-remove",
-		"-o", "Dpkg::Options::=--force-confold",
-	}, names...)...)
-}
-
-// runDebian runs apt-get or dpkg as soon as no other process has their lock. They ask no
-// questions, and restart no other service.
-func (t *Task) runDebian(ctx context.Context, argv ...string) error {
-	argv = append([]string{
-		"env", "DEBIAN_FRONTEND=noninteractive", "NEEDRESTART_MODE=l", "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
-	}, argv...)
+	if len(manager.Locked) == 0 { // it waits by itself
+		return t.run(ctx, argv[0], argv[1:]...)
+	}
 	return wait.For(ctx, lockLimit, wait.Condition{
 		What: "the package manager is free", Remote: true,
 		Check: func(context.Context) (bool, string, error) {
 			_, err := t.Host.Exec(ctx, argv...) // the limit must not end a slow installation
 			exit, failed := errors.AsType[*host.ExitError](err)
-			if failed && (strings.Contains(exit.Stderr, "Could not get lock") || strings.Contains(exit.Stderr, "locked by another process")) {
+			if failed && manager.IsLocked(exit.Stderr) {
 				return false, "another installation is running", nil
 			}
 			return true, "", err

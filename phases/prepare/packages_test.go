@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 )
 
 // recorder notes each command that reaches a machine. A package is installed if /usr/sbin has a file of its name.
@@ -176,4 +178,43 @@ func TestCommandsForPackages(t *testing.T) {
 		records = append(records, record)
 	}
 	goldentest.Check(t, "packages.golden", text)
+}
+
+// failingOnce fails the first command that has a word.
+type failingOnce struct {
+	*machine
+	word, stderr string
+	tries        int
+}
+
+func (f *failingOnce) Exec(ctx context.Context, argv ...string) ([]byte, error) {
+	if slices.Contains(argv, f.word) {
+		f.tries++
+		if f.tries == 1 {
+			return nil, &host.ExitError{Argv0: argv[0], Code: 100, Stderr: f.stderr}
+		}
+	}
+	return f.machine.Exec(ctx, argv...)
+}
+
+func TestAFailureOfThePackageManager(t *testing.T) {
+	for _, c := range []struct {
+		reason, manager, word, stderr string
+		tries                         int
+		installs                      bool
+	}{
+		{"a lock goes away", apt, "install", "E: Could not get lock", 2, true},
+		{"another failure stays", apt, "install", "E: Unable to locate package", 1, false},
+		{"other sources may have the package", apt, "update", "E: Failed to fetch", 1, true},
+		{"dnf waits by itself", "dnf", "install", "Could not get lock", 1, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := &failingOnce{machine: newMachine(t, c.manager), word: c.word, stderr: c.stderr}
+			m.task.Host = m
+			err := m.task.installPackages(t.Context(), "jq")
+			if (err == nil) != c.installs || m.tries != c.tries {
+				t.Errorf("%s: %v after %d tries", c.reason, err, m.tries)
+			}
+		})
+	}
 }

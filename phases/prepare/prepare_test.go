@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 )
@@ -25,8 +26,8 @@ func (m *machine) checkPrepared() {
 	}
 	m.checkFiles(map[string]string{
 		fstab:                  "/dev/sda1 / ext4 defaults 0 1\n#/old none swap sw\n# disabled by hactl: /swapfile\tnone\tswap\tsw 0 0",
-		modulesFile:            "overlay\nbr_netfilter\n",
-		sysctlFile:             "net/ipv4/ip_forward = 1\n",
+		state.PreparedModules:  "overlay\nbr_netfilter\n",
+		state.PreparedSysctls:  "net/ipv4/ip_forward = 1\n",
 		containerdConfig:       "SystemdCgroup = true",
 		sandboxConfig:          m.task.Cluster.PauseImage(),
 		kubeletunit.DropInFile: "ExecStart=/usr/local/bin/kubelet $KUBELET_KUBECONFIG_ARGS",
@@ -122,7 +123,7 @@ func TestLaterSettings(t *testing.T) {
 	m.checkFiles(map[string]string{
 		containerdConfig: "edited", sandboxConfig: "registry.test/k8s/pause:", mirrorConfig: `[host."https://mirror.test"]`,
 		proxyConfig: `HTTPS_PROXY="http://user:secret@proxy.test"`, binDir + "/kubelet": "v1.37.1",
-		sysctl6File: header + "net/ipv6/conf/eth0.7/accept_ra = 2\nnet/ipv6/conf/all/forwarding = 1\n",
+		state.PreparedIPv6Sysctls: header + "net/ipv6/conf/eth0.7/accept_ra = 2\nnet/ipv6/conf/all/forwarding = 1\n",
 	})
 	if info, _ := m.Stat(t.Context(), proxyConfig); info.Mode.Perm() != 0o600 {
 		t.Errorf("the proxy's password has mode %v", info.Mode)

@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/proxyenv"
 	"github.com/hactl/hactl/phases/shared/units"
@@ -88,7 +90,7 @@ func (c *Configuration) Save(ctx context.Context) error {
 		return err
 	}
 	// Even an empty record tells hactl cluster that there may be something to undo.
-	if string(data) == "{}" && !c.exists(ctx, proxyenv.File, settingsModules) && c.Settings.Empty() {
+	if string(data) == "{}" && !c.exists(ctx, proxyenv.File, state.ConfiguredModules) && c.Settings.Empty() {
 		return c.Host.Remove(ctx, nodeinfo.SettingsFile)
 	}
 	if c.text(ctx, nodeinfo.SettingsFile) == string(data) {
@@ -191,22 +193,10 @@ func (c *Configuration) applyProxy(ctx context.Context) error {
 
 // absentPackages returns the wanted ones that are not installed, and that of sysctl if it is needed.
 func (c *Configuration) absentPackages(ctx context.Context) []string {
-	names, manager := slices.Clone(c.Settings.Packages), c.packageManager(ctx)
-	if len(names) > 0 && manager == apt {
-		// It fails if one of the names is unknown, but lists the others.
-		out, _ := c.Host.Probe(ctx, append([]string{"dpkg-query", "--show", "--showformat=${Package}=${db:Status-Status} "}, names...)...)
-		names = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(strings.Fields(string(out)), name+"=installed") })
-	} else {
-		names = slices.DeleteFunc(names, func(name string) bool {
-			_, err := c.Host.Probe(ctx, "rpm", "--query", "--whatprovides", name)
-			return err == nil
-		})
-	}
+	manager := c.packageManager(ctx)
+	names := manager.Absent(ctx, host.AsMachine(c.Host), c.Settings.Packages)
 	if len(c.Settings.Sysctls) > 0 && c.find(ctx, "sysctl") == "" {
-		if manager == apt {
-			return append(names, "procps")
-		}
-		return append(names, "procps-ng")
+		return append(names, manager.Packages("sysctl")...)
 	}
 	return names
 }

@@ -9,17 +9,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/linux"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
 
-const (
-	settingsModules = "/etc/modules-load.d/hactl-settings.conf"
-	// settingsSysctls sorts after sysctlFile.
-	settingsSysctls = "/etc/sysctl.d/99-zzz-hactl-settings.conf"
-)
-
 func (c *Configuration) modulesFile() configFile {
-	f := configFile{path: settingsModules, mode: 0o644}
+	f := configFile{path: state.ConfiguredModules, mode: 0o644}
 	if len(c.Settings.Modules) > 0 {
 		f.text = settingsHeader + strings.Join(c.Settings.Modules, "\n") + "\n"
 	}
@@ -67,31 +63,15 @@ func (c *Configuration) applyModules(ctx context.Context) error {
 	return c.sync(ctx, c.modulesFile())
 }
 
-// sysctlPath returns the file of a setting, whose name has slashes for the dots in that of an interface.
-func sysctlPath(key string) string {
-	if i := strings.IndexAny(key, "./"); i >= 0 && key[i] == '.' {
-		key = strings.NewReplacer(".", "/", "/", ".").Replace(key)
-	}
-	return "/proc/sys/" + key
-}
-
-func (c *Configuration) readSysctl(ctx context.Context, key string) (string, error) {
-	data, err := c.Host.ReadHead(ctx, sysctlPath(key), 4096)
-	return words(string(data)), err
-}
-
-// words returns a value with single blanks, for the tabs that the kernel prints.
-func words(value string) string { return strings.Join(strings.Fields(value), " ") }
-
 func (c *Configuration) sysctlsFile() configFile {
 	var list []sysctl
 	for _, key := range slices.Sorted(maps.Keys(c.Settings.Sysctls)) {
 		list = append(list, sysctl{key, c.Settings.Sysctls[key]})
 	}
 	if len(list) == 0 {
-		return configFile{path: settingsSysctls}
+		return configFile{path: state.ConfiguredSysctls}
 	}
-	f := sysctlConfig(settingsSysctls, list)
+	f := sysctlConfig(state.ConfiguredSysctls, list)
 	f.text = settingsHeader + strings.TrimPrefix(f.text, header)
 	return f
 }
@@ -105,9 +85,9 @@ func (c *Configuration) sysctlDifferences(ctx context.Context) (list []string, _
 					"check its name; if a kernel module provides it, add that to modules")
 			}
 		}
-		if now != words(c.Settings.Sysctls[key]) {
+		if now != linux.SysctlValue(c.Settings.Sysctls[key]) {
 			list = append(list, "sysctl "+key)
-			c.Values.Note("sysctl "+key, now, words(c.Settings.Sysctls[key]))
+			c.Values.Note("sysctl "+key, now, linux.SysctlValue(c.Settings.Sysctls[key]))
 		}
 	}
 	for _, key := range slices.Sorted(maps.Keys(c.Record.Sysctls)) {
@@ -124,14 +104,14 @@ func (c *Configuration) sysctlDifferences(ctx context.Context) (list []string, _
 }
 
 func (c *Configuration) setSysctl(ctx context.Context, key, value string) error {
-	if now, err := c.readSysctl(ctx, key); err != nil || now == words(value) {
+	if now, err := c.readSysctl(ctx, key); err != nil || now == linux.SysctlValue(value) {
 		return err
 	}
 	if err := c.run(ctx, "sysctl", "-w", key+"="+value); err != nil {
 		return err
 	}
 	now, err := c.readSysctl(ctx, key) // some versions of sysctl exit with 0 after an error
-	if err == nil && now != words(value) {
+	if err == nil && now != linux.SysctlValue(value) {
 		err = fmt.Errorf("it then has the value %q", now)
 	}
 	return err

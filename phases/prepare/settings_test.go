@@ -11,7 +11,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/proxyenv"
@@ -25,7 +27,7 @@ func (k kernel) Exec(ctx context.Context, argv ...string) ([]byte, error) {
 		if strings.Trim(value, "0123456789 ") != "" {
 			return nil, errors.New("invalid argument")
 		}
-		argv = []string{argv[0], "-w", strings.TrimPrefix(sysctlPath(key), "/proc/sys/") + "=" + value}
+		argv = []string{argv[0], "-w", linux.SysctlKey(key) + "=" + value}
 	}
 	return k.machine.Exec(ctx, argv...)
 }
@@ -73,18 +75,18 @@ func TestSysctls(t *testing.T) {
 	m := preparedMachine(t)
 	m.converges(nodeinfo.Settings{Sysctls: map[string]string{"vm.swappiness": "1", "net.ipv4.conf.eth0/7.rp_filter": "2"}},
 		"sysctl net.ipv4.conf.eth0/7.rp_filter", "sysctl vm.swappiness")
-	file := m.text(settingsSysctls)
+	file := m.text(state.ConfiguredSysctls)
 	for _, bad := range []map[string]string{
 		{"vm.max_map_count": "9", "vm.swappiness": "many"}, {"vm.max_map_count": "9", "vm.missing": "1"}, {"vm.swappiness": "1\nkernel.sysrq=1"},
 	} {
-		if _, err := m.configure(nodeinfo.Settings{Sysctls: bad}); err == nil || m.text(settingsSysctls) != file {
-			t.Errorf("%q: %v\n%s", bad, err, m.text(settingsSysctls))
+		if _, err := m.configure(nodeinfo.Settings{Sysctls: bad}); err == nil || m.text(state.ConfiguredSysctls) != file {
+			t.Errorf("%q: %v\n%s", bad, err, m.text(state.ConfiguredSysctls))
 		}
 		m.checkFiles(map[string]string{"/proc/sys/vm/max_map_count": "60", "/proc/sys/vm/swappiness": "1"})
 	}
 	m.converges(nodeinfo.Settings{}, "sysctl net.ipv4.conf.eth0/7.rp_filter", "sysctl vm.swappiness")
 	m.checkFiles(map[string]string{"/proc/sys/net/ipv4/conf/eth0.7/rp_filter": "60", "/proc/sys/vm/swappiness": "60"})
-	if m.task.exists(t.Context(), settingsSysctls, nodeinfo.SettingsFile) {
+	if m.task.exists(t.Context(), state.ConfiguredSysctls, nodeinfo.SettingsFile) {
 		t.Error("files are left")
 	}
 }

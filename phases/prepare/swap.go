@@ -9,6 +9,7 @@ import (
 
 	kubeletconfig "k8s.io/kubelet/config/v1beta1"
 
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
@@ -36,7 +37,7 @@ func swapPhase() phases.Phase[Task] {
 			if t.inContainer(ctx) || t.kubeletAcceptsSwap(ctx) {
 				return phases.Done, nil
 			}
-			on := strings.Contains(strings.TrimSpace(t.text(ctx, "/proc/swaps")), "\n") // more than the heading
+			on := linux.SwapIsOn(ctx, host.AsFiles(t.Host))
 			table := t.text(ctx, fstab)
 			return phases.DoneIf(!on && withoutSwap(table) == table && len(t.swapServices(ctx)) == 0, nil)
 		},

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/drain"
@@ -118,7 +119,7 @@ func (t *Task) Survey(ctx context.Context) map[string]nodeinfo.Program {
 		own := path.Join(r.dir, r.binaries[0])
 		binary, installed := t.find(ctx, r.binaries[0]), t.ownsContainerd(ctx)
 		if r.dir == cniDir {
-			binary, installed = own, t.exists(ctx, sysctlFile) && !t.isPackaged(ctx, own)
+			binary, installed = own, t.exists(ctx, state.PreparedSysctls) && !t.isPackaged(ctx, own)
 		}
 		if info, err := t.Host.Stat(ctx, binary); binary != "" && err == nil {
 			found[r.name] = nodeinfo.Program{Version: t.versionOf(ctx, binary), Foreign: !installed || binary != own || info.Link}
@@ -128,12 +129,7 @@ func (t *Task) Survey(ctx context.Context) map[string]nodeinfo.Program {
 }
 
 func (t *Task) isPackaged(ctx context.Context, file string) bool {
-	query := []string{"rpm", "--query", "--file", file}
-	if t.packageManager(ctx) == apt {
-		query = []string{"dpkg-query", "--search", file}
-	}
-	_, err := t.Host.Probe(ctx, query...)
-	return err == nil
+	return t.packageManager(ctx).Owns(ctx, host.AsMachine(t.Host), file)
 }
 
 // UpdatePhases is node update, for the software of one machine.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
@@ -298,7 +299,7 @@ func (t *Task) settingsFiles(ctx context.Context) (list []File) {
 	}
 	_ = json.Unmarshal([]byte(t.text(ctx, nodeinfo.SettingsFile)), &record) // most machines have none
 	if len(record.Sysctls) > 0 {
-		record.RegistryFiles = append(record.RegistryFiles, settingsSysctls)
+		record.RegistryFiles = append(record.RegistryFiles, state.ConfiguredSysctls)
 	}
 	for _, file := range record.RegistryFiles {
 		list = append(list, File{Path: file, Mode: 0o644, Remedy: nodeinfo.Configure, Fix: []string{"hactl cluster repair"}})

@@ -12,7 +12,9 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/cnifiles"
@@ -20,14 +22,7 @@ import (
 )
 
 const (
-	// ownSysctls is written by the preparation of a machine, and settingsSysctls by hactl node configure.
-	ownSysctls      = "/etc/sysctl.d/99-zz-hactl.conf"
-	settingsSysctls = "/etc/sysctl.d/99-zzz-hactl-settings.conf"
-	settingsModules = "/etc/modules-load.d/hactl-settings.conf"
-	// mendedSysctls and mendedModules keep what a repair has set on a machine that hactl has not prepared.
-	mendedSysctls = "/etc/sysctl.d/99-zz-hactl-repair.conf"
-	mendedModules = "/etc/modules-load.d/hactl-repair.conf"
-	bridgeFilter  = "net/bridge/bridge-nf-call-iptables"
+	bridgeFilter = "net/bridge/bridge-nf-call-iptables"
 	// disabledSetting goes before a line that would undo a setting, and makes it a comment.
 	disabledSetting = "# disabled by hactl: "
 )
@@ -47,13 +42,11 @@ func (t *Task) assignments(ctx context.Context, file string) (list []assignment)
 		if !found || key == "" || key[0] == '#' || key[0] == ';' {
 			continue
 		}
-		if at := strings.IndexAny(key, "./"); at >= 0 && key[at] == '.' {
-			key = strings.NewReplacer(".", "/", "/", ".").Replace(key)
-		}
+		key = linux.SysctlKey(key)
 		if key == "net/ipv4/conf/all/forwarding" { // another name of the same switch
 			key = forwarding.IPv4
 		}
-		list = append(list, assignment{file, i + 1, key, strings.Join(strings.Fields(value), " ")})
+		list = append(list, assignment{file, i + 1, key, linux.SysctlValue(value)})
 	}
 	return list
 }
@@ -84,9 +77,9 @@ func (t *Task) lastAssignments(ctx context.Context) map[string]assignment {
 // wantedSysctls returns the settings that hactl has made, and forwarding, which every node needs.
 func (t *Task) wantedSysctls(ctx context.Context) map[string]string {
 	wanted := map[string]string{}
-	files := []string{settingsSysctls}
+	files := []string{state.ConfiguredSysctls}
 	if t.IsNode() {
-		files = append(files, ownSysctls, strings.TrimSuffix(ownSysctls, ".conf")+"-ipv6.conf")
+		files = append(files, state.PreparedSysctls, state.PreparedIPv6Sysctls)
 		if t.mustForward(forwarding.IPv4) {
 			wanted[forwarding.IPv4] = "1"
 		}
@@ -122,7 +115,7 @@ func (t *Task) examineKernel(ctx context.Context) (list findings) {
 			with(nodeinfo.Start, func(ctx context.Context) error {
 				_, err := t.Host.Exec(ctx, "modprobe", module)
 				if err == nil && !prepared && slices.Contains(modules, module) {
-					return t.addLine(ctx, mendedModules, module)
+					return t.addLine(ctx, state.RepairedModules, module)
 				}
 				if err != nil && prepared && slices.Contains(modules, module) { // the preparation knows its package
 					return t.Prepare(ctx, "kernel")
@@ -135,7 +128,7 @@ func (t *Task) examineKernel(ctx context.Context) (list findings) {
 	off, _ := forwarding.IsOff(ctx, t.Host, forwarding.IPv6)
 	if off && t.mustForward(forwarding.IPv6) && wanted[forwarding.IPv6] == "" {
 		// No remedy: a kernel that begins to forward can lose its default route.
-		list.add(t.found(nodeinfo.KindKernel, dotted(forwarding.IPv6), nodeinfo.Changed, "it is 0, and must be 1").
+		list.add(t.found(nodeinfo.KindKernel, linux.SysctlName(forwarding.IPv6), nodeinfo.Changed, "it is 0, and must be 1").
 			orElse("set net.ipv6.conf.all.forwarding to 1; first set accept_ra to 2 if a router advertises the routes"))
 	}
 	for _, key := range slices.Sorted(maps.Keys(wanted)) {
@@ -183,7 +176,7 @@ func (t *Task) examineNextKernels(ctx context.Context) *finding {
 
 // unloadedModules returns those that hactl node configure has loaded, and that are gone.
 func (t *Task) unloadedModules(ctx context.Context) (list []string) {
-	for line := range strings.Lines(t.text(ctx, settingsModules)) {
+	for line := range strings.Lines(t.text(ctx, state.ConfiguredModules)) {
 		name := strings.TrimSpace(line)
 		if nodeinfo.ModuleName.Check(name) != nil || t.exists(ctx, "/sys/module/"+strings.ReplaceAll(name, "-", "_")) {
 			continue
@@ -197,12 +190,12 @@ func (t *Task) unloadedModules(ctx context.Context) (list []string) {
 }
 
 func (t *Task) examineSysctl(ctx context.Context, want, last assignment) *finding {
-	now := strings.Join(strings.Fields(t.text(ctx, "/proc/sys/"+want.key)), " ")
+	now := t.sysctl(ctx, want.key)
 	wrongNow, wrongLater := now != "" && now != want.value, last.file != "" && last.value != want.value
 	if !wrongNow && !wrongLater {
 		return nil
 	}
-	f := t.found(nodeinfo.KindKernel, dotted(want.key), nodeinfo.Changed)
+	f := t.found(nodeinfo.KindKernel, linux.SysctlName(want.key), nodeinfo.Changed)
 	f.Latent = !wrongNow
 	if wrongNow {
 		f.Evidence = append(f.Evidence, fmt.Sprintf("it is %s, and must be %s", phases.Foreign(now), want.value))
@@ -215,7 +208,11 @@ func (t *Task) examineSysctl(ctx context.Context, want, last assignment) *findin
 		orElse("set it to " + want.value + " with sysctl -w, and in the files of /etc/sysctl.d")
 }
 
-func dotted(key string) string { return strings.NewReplacer("/", ".", ".", "/").Replace(key) }
+// sysctl returns the value of a setting, "" if it cannot be read.
+func (t *Task) sysctl(ctx context.Context, key string) string {
+	value, _ := linux.ReadSysctl(ctx, host.AsFiles(t.Host), key)
+	return value
+}
 
 // setSysctl disables the lines that win against a setting, and then sets it, also for the next boot.
 func (t *Task) setSysctl(ctx context.Context, want assignment) error {
@@ -237,12 +234,12 @@ func (t *Task) setSysctl(ctx context.Context, want assignment) error {
 	// Debian 13 no longer reads sysctl.conf at boot.
 	source := t.lastAssignments(ctx)[want.key].file
 	if source == "" || source == "/etc/sysctl.conf" {
-		err := t.addLine(ctx, mendedSysctls, dotted(want.key)+" = "+want.value)
+		err := t.addLine(ctx, state.RepairedSysctls, linux.SysctlName(want.key)+" = "+want.value)
 		if err != nil {
 			return err
 		}
 	}
-	if strings.Join(strings.Fields(t.text(ctx, "/proc/sys/"+want.key)), " ") == want.value {
+	if t.sysctl(ctx, want.key) == want.value {
 		return nil
 	}
 	_, err := t.Host.Exec(ctx, "sysctl", "-w", want.key+"="+want.value)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
@@ -46,8 +47,7 @@ func NotInstalled(ctx context.Context, files host.Files, kernel, module string) 
 // Lacks is NotInstalled for the running kernel. A container does not see that kernel's files.
 func Lacks(ctx context.Context, files host.Files, module string) bool {
 	_, notLoaded := files.Stat(ctx, "/sys/module/"+module)
-	_, noContainer := files.Stat(ctx, "/run/systemd/container")
-	if notLoaded == nil || noContainer == nil {
+	if notLoaded == nil || linux.InContainer(ctx, host.AsFiles(files)) {
 		return false
 	}
 	return NotInstalled(ctx, files, Running(ctx, files), module)

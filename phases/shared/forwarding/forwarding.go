@@ -5,8 +5,8 @@ import (
 	"context"
 	"net/netip"
 	"slices"
-	"strings"
 
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/phases/port/host"
 )
 
@@ -29,6 +29,6 @@ func Needed(addresses ...netip.Addr) (keys []string) {
 
 // IsOff is false for a setting that cannot be read.
 func IsOff(ctx context.Context, files host.Files, key string) (bool, error) {
-	value, err := files.ReadHead(ctx, "/proc/sys/"+key, 8)
-	return err == nil && strings.TrimSpace(string(value)) == "0", err
+	value, err := linux.ReadSysctl(ctx, host.AsFiles(files), key)
+	return err == nil && value == "0", err
 }

@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/hactl/hactl/internal/linux"
 )
 
 // MaxSkew is how many minor versions a kubelet may be behind the API server
@@ -26,11 +28,5 @@ func HowToInstall(binary, wanted string) []string {
 	if binary == OwnProgram {
 		return []string{"hactl node prepare --replace-kubelet --kubernetes-version " + wanted}
 	}
-	number := strings.TrimPrefix(wanted, "v")
-	return []string{
-		// From Ubuntu 24.04 on, needrestart restarts services unless it is told to only list them.
-		"with apt-get: NEEDRESTART_MODE=l apt-get install --allow-downgrades --allow-change-held-packages " +
-			"kubelet='" + number + "-*' kubectl='" + number + "-*'",
-		"with dnf: dnf install --disableexcludes=kubernetes kubelet-" + number + " kubectl-" + number,
-	}
+	return linux.HowToInstallKubelet(strings.TrimPrefix(wanted, "v"))
 }
