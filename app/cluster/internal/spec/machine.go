@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/internal/linux"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -119,17 +120,8 @@ func (s *Spec) Settings(h Host) *nodeinfo.Settings {
 
 func mergeSysctls(to *nodeinfo.Settings, m wire.Machine) {
 	for _, key := range slices.Sorted(maps.Keys(m.Sysctls)) {
-		to.Sysctls[dotted(key)] = string(m.Sysctls[key])
+		to.Sysctls[linux.SysctlName(key)] = string(m.Sysctls[key])
 	}
-}
-
-// dotted returns a sysctl's name with dots between its parts, and slashes for the dots within
-// them (sysctl.d(5)).
-func dotted(key string) string {
-	if i := strings.IndexAny(key, "./"); i < 0 || key[i] == '.' {
-		return key
-	}
-	return strings.NewReplacer("/", ".", ".", "/").Replace(key)
 }
 
 func sortedSet(list []string) []string { return slices.Compact(slices.Sorted(slices.Values(list))) }
