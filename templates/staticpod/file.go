@@ -12,6 +12,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/equality"
 
+	"github.com/hactl/hactl/internal/cmdline"
 	"github.com/hactl/hactl/templates/patch"
 )
 
@@ -104,14 +105,5 @@ func Read(ctx context.Context, files Files, dir, name string) (*corev1.Pod, erro
 // Flag returns the last value of a flag in the command or the arguments of a pod's component.
 func Flag(pod *corev1.Pod, name string) (string, bool) {
 	c := Main(pod)
-	words := slices.Concat(c.Command, c.Args)
-	for i, word := range slices.Backward(words) {
-		if value, ok := strings.CutPrefix(word, "--"+name+"="); ok {
-			return value, true
-		}
-		if word == "--"+name && i+1 < len(words) && !strings.HasPrefix(words[i+1], "-") {
-			return words[i+1], true
-		}
-	}
-	return "", false
+	return cmdline.Last(slices.Concat(c.Command, c.Args), name)
 }

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/hactl/hactl/internal/cmdline"
 )
 
 // Setting is one line of a section. It has a Value, the Words of a command, or a
@@ -190,27 +192,9 @@ func Values(file []byte, flag string) []string {
 	return list
 }
 
-// word matches a word of a command line as quote writes it.
-var word = regexp.MustCompile(`"(?:\\.|[^"\\])*"|[\w/:.,=@+~-]+`)
-
-var literal = strings.NewReplacer(`\\`, `\`, `\"`, `"`, "%%", "%", "$$", "$")
-
 // Command returns the words of ExecStart in a unit file that Render made,
 // nil if there is none.
-func Command(file []byte) []string {
-	_, text, ok := strings.Cut(strings.ReplaceAll(string(file), " \\\n", " "), "\nExecStart=")
-	if !ok {
-		return nil
-	}
-	text, _, _ = strings.Cut(text, "\n")
-	words := word.FindAllString(text, -1)
-	for i, w := range words {
-		if strings.HasPrefix(w, `"`) {
-			words[i] = literal.Replace(w[1 : len(w)-1])
-		}
-	}
-	return words
-}
+func Command(file []byte) []string { return cmdline.OfUnit(file) }
 
 // SetFlag returns a unit file that Render made with another value of a flag ("--name=value")
 // on its command line, or without the flag if the value is "". A value needs no quotes, or
