@@ -3,8 +3,6 @@ package membership
 import (
 	"cmp"
 	"context"
-	"errors"
-	"io/fs"
 	"path"
 	"strings"
 	"time"
@@ -13,6 +11,8 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/cmdline"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -20,7 +20,7 @@ import (
 
 const (
 	// PodName is the name of etcd's static pod and of its manifest.
-	PodName = "etcd"
+	PodName = etcdmember.PodName
 )
 
 // Pod returns the static pod of a member with that initial cluster. The extra
@@ -47,43 +47,17 @@ type Flags func(name string) string
 
 // PodFlags are those of a pod, also where it sets them through etcd's environment variables.
 // The directories of the data and the log are those on the node, not in the container.
-func PodFlags(pod *corev1.Pod) Flags {
-	return func(name string) string {
-		value, _ := staticpod.Flag(pod, name)
-		for _, e := range staticpod.Main(pod).Env {
-			if e.Name == "ETCD_"+strings.ToUpper(strings.ReplaceAll(name, "-", "_")) {
-				value = cmp.Or(value, e.Value)
-			}
-		}
-		if name == "data-dir" || name == "wal-dir" {
-			value, _ = staticpod.HostPath(pod, value)
-		}
-		return value
-	}
-}
+func PodFlags(pod *corev1.Pod) Flags { return etcdmember.OfPod(pod).Flag }
 
 // WordFlags are those of a command line.
 func WordFlags(words []string) Flags {
-	return func(name string) string {
-		for _, word := range words {
-			if value, ok := strings.CutPrefix(word, "--"+name+"="); ok {
-				return value
-			}
-		}
-		return ""
-	}
+	return func(name string) string { return cmdline.First(words, name) }
 }
 
 // ReadFlags reads those of the manifest in a directory, nil if there is none.
 func ReadFlags(ctx context.Context, files staticpod.Files, dir string) (Flags, error) {
-	pod, err := staticpod.Read(ctx, files, dir, PodName)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	return PodFlags(pod), nil
+	pod := etcdmember.PodAt(staticpod.Path(dir, PodName))
+	return pod.ReadFlags(ctx, files, pod.File)
 }
 
 // LogDir is where the write-ahead log lies, if the data lies in dataDir unless
