@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
@@ -99,7 +98,7 @@ func (t *Task) works(ctx context.Context, r etcd.Report) error {
 		}
 	}
 	err := wait.For(ctx, 3*t.Patience, wait.Condition{
-		What: "this node's member and API server answer", Progress: symptom.NewLoading(t.Host, t.dataDir()).Progress,
+		What: "this node's member and API server answer", Progress: symptom.NewLoading(t.Host, t.old.DataDir()).Progress,
 		Check: func(ctx context.Context) (bool, string, error) {
 			if !t.answered {
 				_, _ = t.health(ctx)
@@ -141,7 +140,7 @@ func (t *Task) elsewhere(why error) error {
 }
 
 // replacement is the command that gives this machine's member the data of the others.
-func (t *Task) replacement() string { return "hactl etcd member replace " + t.flag("name") }
+func (t *Task) replacement() string { return "hactl etcd member replace " + t.old.Name() }
 
 // explainDamage explains an error of package database.
 func (t *Task) explainDamage(err error) error {
@@ -173,7 +172,7 @@ func (t *Task) compare(ctx context.Context, s memberStates) error {
 	if err != nil {
 		return t.explainDamage(err)
 	}
-	owner, _, err := membership.ReadOwner(ctx, t.Host, membership.PodFlags(t.pod).LogDir(t.dataDir()))
+	owner, _, err := membership.ReadOwner(ctx, t.Host, t.old.LogDir())
 	if err != nil || owner == nil {
 		return cmp.Or(err, fs.ErrNotExist)
 	}
@@ -231,17 +230,17 @@ func (t *Task) checkCertificates(ctx context.Context) error {
 
 // checkData refuses a node without data.
 func (t *Task) checkData(ctx context.Context) error {
-	owner, _, err := membership.ReadOwner(ctx, t.Host, membership.PodFlags(t.pod).LogDir(config.DefaultEtcdDir))
+	owner, _, err := membership.ReadOwner(ctx, t.Host, t.old.LogDir())
 	if err != nil {
 		return err
 	}
 	if owner != nil {
-		if _, err := t.Members(t.dataDir()); errors.Is(err, database.ErrDamaged) { // it cannot be read while etcd runs
+		if _, err := t.Members(t.old.DataDir()); errors.Is(err, database.ErrDamaged) { // it cannot be read while etcd runs
 			return t.explainDamage(err)
 		}
 		return nil
 	}
-	return phases.CodeUnsafe.Fault("etcd has no data on this node", errors.New(t.dataDir()+" has no log")).With(
+	return phases.CodeUnsafe.Fault("etcd has no data on this node", errors.New(t.old.DataDir()+" has no log")).With(
 		nodeinfo.Say("run the same command on a control plane that has data"),
 		nodeinfo.Here.Run("if none has, see which snapshots there are", "hactl etcd snapshot list"))
 }
@@ -274,7 +273,7 @@ func (t *Task) describe(r etcd.Report, active bool) {
 	if t.Serves == nil {
 		stop, start = "stop etcd on this host", "start etcd"
 	}
-	t.Plan = append(t.Plan, stop, "make a new etcd cluster with the data of this node, and keep the old data in "+t.dataDir(), start)
+	t.Plan = append(t.Plan, stop, "make a new etcd cluster with the data of this node, and keep the old data in "+t.old.DataDir(), start)
 	if t.placed {
 		t.Plan = t.Plan[2:]
 	}

@@ -18,21 +18,17 @@ import (
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/peer"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/split"
-	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/contact"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/shared/units"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -82,14 +78,16 @@ type Task struct {
 	// Backup is the directory with the old data of etcd, "" if that is in use.
 	Backup string
 
-	pod      *corev1.Pod // of etcd, as it was before
-	finished bool        // an earlier run that was not, as it has turned out
-	resumed  bool        // an earlier run has renamed the manifest
-	placed   bool        // and has written it again
-	surveyed bool        // this node's member has named the others that run
-	answered bool        // this node's member did
-	sole     bool        // ForceNewCluster has found no other member to wait for
-	memberID uint64      // of this node's data, only with ForceNewCluster
+	// old is this node's member, as it was before the recovery.
+	old etcdmember.Member
+
+	finished bool   // an earlier run that was not, as it has turned out
+	resumed  bool   // an earlier run has renamed the manifest
+	placed   bool   // and has written it again
+	surveyed bool   // this node's member has named the others that run
+	answered bool   // this node's member did
+	sole     bool   // ForceNewCluster has found no other member to wait for
+	memberID uint64 // of this node's data, only with ForceNewCluster
 }
 
 // Phases lists the phases until the control plane of this node starts again.
@@ -131,7 +129,7 @@ func FinishPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "finish", Title: "remove the earlier manifest of etcd", Hidden: true,
 		Skip:  (*Task).Done,
-		Apply: func(ctx context.Context, t *Task) error { return t.Host.Remove(ctx, t.kept()) },
+		Apply: func(ctx context.Context, t *Task) error { return t.Host.Remove(ctx, t.source().BeforeRecovery) },
 	}
 }
 
@@ -158,27 +156,17 @@ func (t *Task) inPlace() string {
 	return t.Done()
 }
 
-// file has the command line of etcd.
-func (t *Task) file() string {
-	return cmp.Or(t.Unit, staticpod.Path(config.ManifestsDir, membership.PodName))
-}
-
-// kept is the file as it was, while a recovery is not finished.
-func (t *Task) kept() string {
+// source is where the command line of etcd is kept.
+func (t *Task) source() etcdmember.Source {
 	if t.Unit != "" {
-		return KeptUnit(t.Unit)
+		return etcdmember.UnitAt(t.Unit)
 	}
-	return staticpod.Path(config.ManifestsDir, nodefiles.EtcdBeforeRecovery)
+	return etcdmember.Pod()
 }
 
 // KeptUnit is where the unit file of etcd is while a recovery is not finished. systemd ignores
 // this name.
-func KeptUnit(unit string) string { return unit + state.BeforeRecoverySuffix }
-
-// beforeReplacement is the copy of the file that an unfinished replacement of the member has made.
-func (t *Task) beforeReplacement() string {
-	return path.Join(path.Dir(t.file()), nodefiles.BeforeReplacement+path.Base(t.file()))
-}
+func KeptUnit(unit string) string { return etcdmember.UnitAt(unit).BeforeRecovery }
 
 // service runs etcd.
 func (t *Task) service() string {
@@ -188,36 +176,16 @@ func (t *Task) service() string {
 	return config.KubeletUnit
 }
 
-// read reads the command line of etcd. A unit is returned as the pod that would run the same.
-func (t *Task) read(ctx context.Context, file string) (*corev1.Pod, error) {
-	if t.Unit == "" {
-		return staticpod.Read(ctx, t.Host, config.ManifestsDir, strings.TrimSuffix(path.Base(file), path.Ext(file)))
-	}
-	data, err := t.Host.ReadFile(ctx, file)
-	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: membership.PodName}}
-	pod.Spec.Containers = []corev1.Container{{Name: membership.PodName, Command: units.Command(data)}}
-	return pod, err
-}
-
 // backupPrefix begins the names of the directories in the data directory that have old data.
 const backupPrefix = "backup-"
 
 // dirs are where this node's member has its data.
-func (t *Task) dirs() database.Dirs { return database.Dirs{Data: t.dataDir(), Log: t.flag("wal-dir")} }
-
-func (t *Task) flag(name string) string { return membership.PodFlags(t.pod)(name) }
-
-func (t *Task) dataDir() string {
-	if dir := t.flag("data-dir"); dir != "" {
-		return dir
-	}
-	return config.DefaultEtcdDir
+func (t *Task) dirs() database.Dirs {
+	return database.Dirs{Data: t.old.DataDir(), Log: t.old.SeparateLogDir()}
 }
 
 // ClientURL is where clients reach this machine's member.
-func (t *Task) ClientURL() string { return etcd.ClientURL(etcd.HostOf(t.peerURL())) }
-
-func (t *Task) peerURL() string { return t.flag("initial-advertise-peer-urls") }
+func (t *Task) ClientURL() string { return etcd.ClientURL(etcd.HostOf(t.old.PeerURL())) }
 
 // look reads the manifest and the health of etcd.
 func (t *Task) look(ctx context.Context) (etcd.Report, error) {
@@ -238,24 +206,25 @@ func (t *Task) grown(ctx context.Context, r etcd.Report) bool {
 	if own := t.own(r); own != nil && own.Err == nil && len(r.Members) > 1 { // others can be of the old cluster
 		return true
 	}
-	voters, _, _ := t.Presence(ctx, t.peerURL())
-	members, _ := t.Members(t.dataDir())
+	voters, _, _ := t.Presence(ctx, t.old.PeerURL())
+	members, _ := t.Members(t.old.DataDir())
 	return max(len(voters), len(members)) > 1
 }
 
-// load reads the manifest of etcd, as it was before an interrupted run.
+// load reads the manifest or the unit of etcd, as it was before an interrupted run.
 func (t *Task) load(ctx context.Context) error {
-	pod, err := t.read(ctx, t.kept())
+	source := t.source()
+	old, err := source.Read(ctx, t.Host, source.BeforeRecovery)
 	if t.finished {
 		err = fs.ErrNotExist
 	}
 	t.resumed = err == nil
-	t.placed = t.resumed && nodefiles.Any(ctx, t.Host, t.file())
+	t.placed = t.resumed && nodefiles.Any(ctx, t.Host, source.File)
 	if errors.Is(err, fs.ErrNotExist) {
-		pod, err = t.read(ctx, t.file())
+		old, err = source.Read(ctx, t.Host, source.File)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		pod, err = t.read(ctx, t.beforeReplacement())
+		old, err = source.Read(ctx, t.Host, source.BeforeReplacement)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
 		return phases.CodeUsage.Fault("this node has no member of etcd", nil,
@@ -264,13 +233,13 @@ func (t *Task) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if t.Unit == "" { // a copy would start the old member while its data is replaced
+	if !source.IsUnit { // a copy would start the old member while its data is replaced
 		if err := nodefiles.CheckManifests(ctx, t.Host, membership.PodName); err != nil {
 			return err
 		}
 	}
-	t.pod = pod
-	if ca := t.flag("trusted-ca-file"); ca != "" {
+	t.old = old.LastFlagWins() // as for etcd itself, whose data is to be found
+	if ca := t.old.Flag("trusted-ca-file"); ca != "" {
 		t.CertDir = path.Dir(path.Dir(ca))
 	}
 	t.Backup, err = t.latestBackup(ctx)
@@ -280,12 +249,12 @@ func (t *Task) load(ctx context.Context) error {
 // latestBackup returns the latest directory with data that was moved aside, "" if this run
 // continues no other.
 func (t *Task) latestBackup(ctx context.Context) (string, error) {
-	info, err := t.Host.Stat(ctx, t.dataDir())
+	info, err := t.Host.Stat(ctx, t.old.DataDir())
 	if !t.resumed || err != nil {
 		return "", ignoreMissing(err)
 	}
 	for _, name := range slices.Backward(info.Names) {
-		dir := path.Join(t.dataDir(), name)
+		dir := path.Join(t.old.DataDir(), name)
 		if strings.HasPrefix(name, backupPrefix) && nodefiles.Any(ctx, t.Host, path.Join(dir, member)) {
 			return dir, nil
 		}
@@ -303,8 +272,8 @@ func ignoreMissing(err error) error {
 // health asks all members that are known for their health. The error is etcd.ErrUnreachable
 // if none answers.
 func (t *Task) health(ctx context.Context) (etcd.Report, error) {
-	endpoints := membership.PodFlags(t.pod).ClientURLs()
-	for _, dir := range []string{t.dataDir(), t.Backup} {
+	endpoints := membership.Flags(t.old.Flag).ClientURLs()
+	for _, dir := range []string{t.old.DataDir(), t.Backup} {
 		if dir == "" {
 			continue
 		}
@@ -327,12 +296,12 @@ func (t *Task) health(ctx context.Context) (etcd.Report, error) {
 
 // ownSide leaves other clusters out of the result of a question for etcd's health.
 func (t *Task) ownSide(ctx context.Context, r etcd.Report, healthErr error) (etcd.Report, error) {
-	owner, _, err := membership.ReadOwner(ctx, t.Host, membership.PodFlags(t.pod).LogDir(t.dataDir()))
+	owner, _, err := membership.ReadOwner(ctx, t.Host, t.old.LogDir())
 	if err != nil || owner == nil { // without data, it has no cluster
 		return etcd.Report{}, cmp.Or(err, etcd.ErrUnreachable)
 	}
 	t.memberID = owner.Member
-	return split.Own{Owner: *owner, Name: t.flag("name")}.Side(r, healthErr)
+	return split.Own{Owner: *owner, Name: t.old.Name()}.Side(r, healthErr)
 }
 
 // isSole reports whether this node's member is the only one of its cluster.
@@ -340,13 +309,13 @@ func (t *Task) isSole(r etcd.Report) bool {
 	if len(r.Members) > 0 {
 		return len(r.Members) == 1 && t.own(r) != nil
 	}
-	stored, _ := t.Members(t.dataDir()) // preflight reports damage
+	stored, _ := t.Members(t.old.DataDir()) // preflight reports damage
 	return len(stored) == 1
 }
 
 // isOwn also compares the ID, because etcdutl restores a member with the peer URL of localhost by default.
 func (t *Task) isOwn(m etcd.Member) bool {
-	return m.HasPeer(t.peerURL()) || t.memberID != 0 && m.ID == t.memberID
+	return m.HasPeer(t.old.PeerURL()) || t.memberID != 0 && m.ID == t.memberID
 }
 
 // own returns this node's member, nil if the report does not have it.

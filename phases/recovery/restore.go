@@ -55,7 +55,7 @@ func startAgain(ctx context.Context, t *Task) error {
 		return err
 	}
 	return wait.For(ctx, startLimit, wait.Condition{
-		What: "etcd has a quorum", Progress: symptom.NewLoading(t.Host, t.dataDir()).Progress,
+		What: "etcd has a quorum", Progress: symptom.NewLoading(t.Host, t.old.DataDir()).Progress,
 		Check: func(ctx context.Context) (bool, string, error) {
 			r, err := t.health(ctx)
 			if err != nil && !errors.Is(err, etcd.ErrUnreachable) {
@@ -70,17 +70,18 @@ func startAgain(ctx context.Context, t *Task) error {
 // reinstateMember brings back the file of a member that an interrupted replacement has stopped. Preflight has
 // found its data, which may be the last.
 func (t *Task) reinstateMember(ctx context.Context) error {
-	if nodefiles.Any(ctx, t.Host, t.file()) {
+	source := t.source()
+	if nodefiles.Any(ctx, t.Host, source.File) {
 		return nil
 	}
-	data, err := t.Host.ReadFile(ctx, t.beforeReplacement())
+	data, err := t.Host.ReadFile(ctx, source.BeforeReplacement)
 	switch {
 	case err != nil:
 		return err
-	case t.Unit != "":
-		return units.Start(ctx, t.Host, t.Unit, data)
+	case source.IsUnit:
+		return units.Start(ctx, t.Host, source.File, data)
 	}
-	return t.Host.WriteFile(ctx, t.file(), data, 0o600)
+	return t.Host.WriteFile(ctx, source.File, data, 0o600)
 }
 
 // start starts etcd, and returns when etcd has a quorum or will not get one.
@@ -98,7 +99,7 @@ func start(ctx context.Context, t *Task) error {
 	var now memberStates
 	var since time.Time // when this node's member began to run
 	err := wait.For(ctx, t.loadLimit(ctx), wait.Condition{
-		What: "etcd has a quorum", Progress: symptom.NewLoading(t.Host, t.dataDir()).Progress,
+		What: "etcd has a quorum", Progress: symptom.NewLoading(t.Host, t.old.DataDir()).Progress,
 		Check: func(ctx context.Context) (_ bool, _ string, err error) {
 			seen, err := t.state(ctx)
 			if err != nil || ctx.Err() != nil { // at the limit, everyone seems to be gone
@@ -153,7 +154,7 @@ func (t *Task) state(ctx context.Context) (s memberStates, err error) {
 	}
 	own := t.own(s.report)
 	t.Quorum = s.report.HasQuorum() && own != nil && own.Err == nil
-	voters, running, err := t.Presence(ctx, t.peerURL())
+	voters, running, err := t.Presence(ctx, t.old.PeerURL())
 	if err == nil {
 		s.voters, s.running, s.enough = voters, running, len(running) >= etcd.Quorum(len(voters))
 	}
@@ -194,18 +195,19 @@ func making(dataDir, logDir, name string) (d database.Dirs, all []string) {
 
 // restore replaces the data of etcd and its manifest.
 func restore(ctx context.Context, t *Task) error {
-	made, all := making(t.dataDir(), t.flag("wal-dir"), staging)
+	source := t.source()
+	made, all := making(t.old.DataDir(), t.old.SeparateLogDir(), staging)
 	if !t.resumed {
 		if err := t.rebuild(ctx, made, all); err != nil {
 			return errors.Join(err, t.Host.RemoveAll(context.WithoutCancel(ctx), all...))
 		}
 		if t.finished {
-			if err := t.Host.RemoveAll(ctx, t.kept()); err != nil {
+			if err := t.Host.RemoveAll(ctx, source.BeforeRecovery); err != nil {
 				return err
 			}
 		}
 		// From here on, nothing starts the old member.
-		if err := t.Host.Rename(ctx, t.file(), t.kept()); err != nil {
+		if err := t.Host.Rename(ctx, source.File, source.BeforeRecovery); err != nil {
 			return err
 		}
 	}
@@ -215,7 +217,7 @@ func restore(ctx context.Context, t *Task) error {
 		}
 	}
 	// No member is left from which an unfinished replacement could get data.
-	if err := t.Host.RemoveAll(ctx, append(all, t.beforeReplacement())...); err != nil {
+	if err := t.Host.RemoveAll(ctx, append(all, source.BeforeReplacement)...); err != nil {
 		return err
 	}
 	phases.Report(ctx, "the old data of etcd is now in "+t.Backup)
@@ -242,10 +244,10 @@ func (t *Task) rebuild(ctx context.Context, to database.Dirs, all []string) erro
 	if err := t.Host.RemoveAll(ctx, all...); err != nil {
 		return err
 	}
-	if err := t.Rebuild(ctx, t.dirs(), t.flag("name"), t.peerURL(), to); err != nil {
+	if err := t.Rebuild(ctx, t.dirs(), t.old.Name(), t.old.PeerURL(), to); err != nil {
 		return t.explainDamage(err)
 	}
-	old, err := t.Host.Stat(ctx, path.Join(t.dataDir(), member))
+	old, err := t.Host.Stat(ctx, path.Join(t.old.DataDir(), member))
 	if err != nil || old.Owner == (host.Owner{}) {
 		return err
 	}
@@ -258,12 +260,12 @@ func (t *Task) rebuild(ctx context.Context, to database.Dirs, all []string) erro
 // replaceData moves the old data aside, unless an earlier run has done so, and the new data
 // to its place.
 func (t *Task) replaceData(ctx context.Context, made database.Dirs) error {
-	backup, err := nodefiles.SetAside(ctx, t.Host, t.dataDir(), membership.PodFlags(t.pod).LogDir(t.dataDir()), t.Now())
+	backup, err := nodefiles.SetAside(ctx, t.Host, t.old.DataDir(), t.old.LogDir(), t.Now())
 	if err != nil {
 		return err
 	}
 	t.Backup = cmp.Or(backup, t.Backup)
-	return place(ctx, t.Host, made, t.dataDir(), t.flag("wal-dir"))
+	return place(ctx, t.Host, made, t.old.DataDir(), t.old.SeparateLogDir())
 }
 
 // place moves new data to where etcd will find it. The data comes last, so that it is there when
@@ -279,15 +281,18 @@ func place(ctx context.Context, files host.Files, made database.Dirs, dataDir, l
 
 // writeManifest writes the manifest of etcd as it was, but for the only member of a cluster.
 func (t *Task) writeManifest(ctx context.Context) error {
-	founding := etcd.Founding(t.flag("name"), t.peerURL()).Cluster
-	if t.Unit != "" {
-		data, err := t.Host.ReadFile(ctx, t.kept())
+	source := t.source()
+	founding := etcd.Founding(t.old.Name(), t.old.PeerURL()).Cluster
+	if source.IsUnit {
+		data, err := t.Host.ReadFile(ctx, source.BeforeRecovery)
 		if err != nil {
 			return err
 		}
-		return t.Host.WriteFile(ctx, t.Unit, units.SetFlag(units.SetFlag(data, "initial-cluster", founding), "initial-cluster-state", ""), 0o644)
+		data = units.SetFlag(data, "initial-cluster", founding)
+		data = units.SetFlag(data, "initial-cluster-state", "")
+		return t.Host.WriteFile(ctx, source.File, data, 0o644)
 	}
-	pod := t.pod.DeepCopy()
+	pod := t.old.Pod.DeepCopy()
 	c := staticpod.Main(pod)
 	c.Command = slices.DeleteFunc(c.Command, func(arg string) bool {
 		return strings.HasPrefix(arg, "--initial-cluster-state") || strings.HasPrefix(arg, "--force-new-cluster")
@@ -301,5 +306,5 @@ func (t *Task) writeManifest(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return t.Host.WriteFile(ctx, t.file(), data, 0o600)
+	return t.Host.WriteFile(ctx, source.File, data, 0o600)
 }

@@ -69,7 +69,7 @@ func (t *Task) checkNoneStarts(ctx context.Context, s memberStates) error {
 
 // survey adds the members that this node's data names to s, for an etcd that never answered.
 func (t *Task) survey(ctx context.Context, s memberStates) memberStates {
-	s.voters, _ = t.Members(t.dataDir()) // Rebuild reports damage
+	s.voters, _ = t.Members(t.old.DataDir()) // Rebuild reports damage
 	_, silent := t.others(s)
 	for _, m := range t.listening(ctx, silent) {
 		if _, _, err := t.Presence(ctx, m.PeerURLs[0]); err == nil {
@@ -81,7 +81,7 @@ func (t *Task) survey(ctx context.Context, s memberStates) memberStates {
 
 // size returns that of this node's database, zero if it has none.
 func (t *Task) size(ctx context.Context) int64 {
-	info, _ := t.Host.Stat(ctx, path.Join(t.dataDir(), member, "snap", "db"))
+	info, _ := t.Host.Stat(ctx, path.Join(t.old.DataDir(), member, "snap", "db"))
 	return info.Size
 }
 
@@ -93,15 +93,15 @@ func (t *Task) loadLimit(ctx context.Context) time.Duration {
 
 // checkSpace returns a fault unless a working copy and the new data fit beside the old.
 func (t *Task) checkSpace(ctx context.Context, r etcd.Report) error {
-	_, left := making(t.dataDir(), t.flag("wal-dir"), staging)
+	_, left := making(t.old.DataDir(), t.old.SeparateLogDir(), staging)
 	if nodefiles.Any(ctx, t.Host, left...) { // a killed run has passed this check, and its copy makes room
 		return nil
 	}
 	size := t.size(ctx)
 	needs := []disk.Need{
 		{Dir: database.ScratchDir, Bytes: size},
-		{Dir: t.dataDir(), Bytes: size},
-		{Dir: cmp.Or(t.flag("wal-dir"), t.dataDir()), Bytes: disk.EtcdLog},
+		{Dir: t.old.DataDir(), Bytes: size},
+		{Dir: cmp.Or(t.old.SeparateLogDir(), t.old.DataDir()), Bytes: disk.EtcdLog},
 	}
 	if own := t.own(r); own != nil && len(own.Alarms) > 0 { // it is defragmented, too
 		needs[1].Bytes += own.InUse
