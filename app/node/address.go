@@ -13,8 +13,8 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/etcdhost"
@@ -31,7 +31,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
-	"github.com/hactl/hactl/phases/shared/units"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -132,7 +131,10 @@ func newReaddressing(ctx context.Context, m *app.Machine, in AddressInput) (*rea
 	prefixes, addressErr := m.Addresses()
 	plane, planeErr := nodefiles.Cluster(ctx, m.Host, "")
 	socket, socketErr := m.RuntimeSocket(ctx)
-	isEtcdHost := plane == nil && nodefiles.Any(ctx, m.Host, etcdUnitFiles...)
+	unit := etcdmember.Unit()
+	// Unfinished operations will write the unit again from its copies.
+	unitFiles := []string{unit.File, unit.BeforeRecovery, unit.BeforeReplacement}
+	isEtcdHost := plane == nil && nodefiles.Any(ctx, m.Host, unitFiles...)
 	if isEtcdHost {
 		socketErr = nil
 	}
@@ -165,8 +167,9 @@ func newReaddressing(ctx context.Context, m *app.Machine, in AddressInput) (*rea
 		Resolve: m.Resolve, Now: m.Now, DryRun: in.DryRun, Moves: moves, Dial: m.DialTCP,
 	}
 	if isEtcdHost {
-		t.Records, t.Units = etcdUnitFiles, nil
-		if nodefiles.Any(ctx, m.Host, etcdhost.UnitFile) {
+		t.Records = unitFiles
+		t.Units = nil
+		if nodefiles.Any(ctx, m.Host, unit.File) {
 			t.Units = []string{etcdhost.Unit}
 		}
 		t.Service = func(ctx context.Context) (membership.Flags, error) { return etcdUnitFlags(ctx, m.Host) }
@@ -180,18 +183,11 @@ func newReaddressing(ctx context.Context, m *app.Machine, in AddressInput) (*rea
 	}}, nil
 }
 
-// etcdUnitFiles are etcd's unit, and the copies from which unfinished operations will write it again.
-var etcdUnitFiles = []string{etcdhost.UnitFile, state.UnitBeforeRecovery, state.UnitBeforeReplacement}
-
-// etcdUnitFlags reads the first of etcdUnitFiles that exists.
+// etcdUnitFlags reads etcd's unit, or else the copy of an unfinished operation.
 func etcdUnitFlags(ctx context.Context, files host.Files) (membership.Flags, error) {
 	if flags, err := etcdhost.UnitFlags(ctx, files); err != nil || flags != nil {
 		return flags, err
 	}
-	for _, file := range etcdUnitFiles[1:] {
-		if data, err := nodefiles.ReadIfExists(ctx, files, file); err != nil || data != nil {
-			return membership.WordFlags(units.Command(data)), err
-		}
-	}
-	return nil, nil
+	unit := etcdmember.Unit()
+	return unit.ReadFlags(ctx, files, unit.BeforeRecovery, unit.BeforeReplacement)
 }

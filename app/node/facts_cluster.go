@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/jobstatus"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/ownaddress"
@@ -26,7 +27,6 @@ import (
 	"github.com/hactl/hactl/phases/loadbalancer"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/prepare"
-	"github.com/hactl/hactl/phases/recovery"
 	"github.com/hactl/hactl/phases/repair"
 	"github.com/hactl/hactl/phases/rotateca"
 	"github.com/hactl/hactl/phases/shared/database"
@@ -128,22 +128,23 @@ func (s *survey) readKubelet(ctx context.Context) {
 // readEtcd returns the file of the member's CA, "" without a member.
 func (s *survey) readEtcd(ctx context.Context, dataDir string) (ca string) {
 	files := s.m.Host
-	manifest := func(name string) string { return staticpod.Path(config.ManifestsDir, name) }
+	unit := etcdmember.Unit()
+	pod := etcdmember.Pod()
 	var err error
-	if nodefiles.Any(ctx, files, etcdhost.UnitFile, recovery.KeptUnit(etcdhost.UnitFile)) {
+	if nodefiles.Any(ctx, files, unit.File, unit.BeforeRecovery) {
 		s.unit = etcdhost.Unit
 		s.member, err = etcdhost.UnitFlags(ctx, files)
 	} else {
-		s.member, err = membership.ReadFlags(ctx, files, config.ManifestsDir)
+		s.member, err = pod.ReadFlags(ctx, files, pod.File)
 	}
 	s.ok(err)
-	if s.Etcd.Recovering || nodefiles.Any(ctx, files, etcdhost.UnitFile, manifest(membership.PodName)) {
+	if s.Etcd.Recovering || nodefiles.Any(ctx, files, unit.File, pod.File) {
 		if s.Role == nodeinfo.None {
 			s.Role = nodeinfo.EtcdHost
 		}
 	}
 	s.Etcd.Service = etcdservice.Find(ctx, files) != nil
-	s.Etcd.StaticPod = nodefiles.Any(ctx, files, manifest(membership.PodName))
+	s.Etcd.StaticPod = nodefiles.Any(ctx, files, pod.File)
 	s.logDir = nodefiles.WAL(dataDir)
 	if s.member != nil {
 		s.logDir, ca = s.member.LogDir(dataDir), s.member("trusted-ca-file")

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io/fs"
 	"slices"
 
 	"github.com/hactl/hactl/app"
@@ -12,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/internal/datadir"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/etcdhost"
@@ -21,7 +21,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/units"
 	"github.com/hactl/hactl/phases/snapshot"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -86,7 +85,7 @@ func checkInPlace(ctx context.Context, machine host.Host, content *snapshot.Cont
 	if service.Runtime, err = service.Installed(ctx); err != nil {
 		return err
 	}
-	if service.Runtime == etcdhost.Systemd || nodefiles.Any(ctx, machine, state.UnitBeforeRecovery) {
+	if service.Runtime == etcdhost.Systemd || nodefiles.Any(ctx, machine, etcdmember.Unit().BeforeRecovery) {
 		version, err := service.Version(ctx)
 		if err == nil {
 			err = content.CheckVersion(version)
@@ -100,18 +99,13 @@ func checkInPlace(ctx context.Context, machine host.Host, content *snapshot.Cont
 
 // flagsBeforeRecovery returns those of the member that an interrupted run has taken away, nil if there is none.
 func flagsBeforeRecovery(ctx context.Context, machine host.Host) (membership.Flags, error) {
-	unit, err := nodefiles.ReadIfExists(ctx, machine, state.UnitBeforeRecovery)
-	if err != nil || unit != nil {
-		return membership.WordFlags(units.Command(unit)), err
+	for _, source := range []etcdmember.Source{etcdmember.Unit(), etcdmember.Pod()} {
+		flags, err := source.ReadFlags(ctx, machine, source.BeforeRecovery)
+		if err != nil || flags != nil {
+			return flags, err
+		}
 	}
-	pod, err := staticpod.Read(ctx, machine, config.ManifestsDir, state.BeforeRecoveryName)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	return membership.PodFlags(pod), nil
+	return nil, nil
 }
 
 // savedOfEtcdHosts refuses a snapshot of a stacked etcd.

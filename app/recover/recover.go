@@ -15,7 +15,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/peer"
-	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -164,8 +164,9 @@ func recovering(ctx context.Context, m *app.Machine, in Input) (*Recovering, err
 	if err != nil {
 		return nil, err
 	}
-	if runs == etcdhost.Systemd || nodefiles.Any(ctx, m.Host, state.UnitBeforeRecovery, state.UnitBeforeReplacement) {
-		unit = etcdhost.UnitFile
+	service := etcdmember.Unit()
+	if runs == etcdhost.Systemd || nodefiles.Any(ctx, m.Host, service.BeforeRecovery, service.BeforeReplacement) {
+		unit = service.File
 	} else if plane != nil || runs != "" {
 		socket, err := m.RuntimeSocket(ctx)
 		if err != nil {

@@ -31,9 +31,8 @@ const (
 	ReplacedDir = kubernetes + "/tmp/hactl-replaced"
 	// TrialFile is the mark with which earlier releases have tried a content during a repair.
 	TrialFile = own + "/last-worked/trial"
-	// These have etcd's unit while a recovery or a replacement of its member is unfinished.
-	UnitBeforeRecovery    = units + "/hactl-etcd.service" + BeforeRecoverySuffix
-	UnitBeforeReplacement = units + "/" + BeforeReplacementPrefix + "hactl-etcd.service"
+	// UnitBeforeRecovery has etcd's unit while a recovery is unfinished.
+	UnitBeforeRecovery = units + "/hactl-etcd.service" + BeforeRecoverySuffix
 
 	// ProgramsDir has the builds of hactl that operators have uploaded, and UploadsDir their other files.
 	ProgramsDir = "/usr/local/bin/.hactl-uploads"

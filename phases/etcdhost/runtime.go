@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -114,12 +115,20 @@ func (t *Task) onDisk(ctx context.Context) (*etcd.Initial, error) {
 	return flag.Initial(), nil
 }
 
-// file is where the runtime keeps etcd's command line.
-func (t *Task) file() string {
+// source is where the runtime keeps etcd's command line.
+func (t *Task) source() etcdmember.Source {
 	if t.Runtime == Systemd {
-		return UnitFile
+		return etcdmember.Unit()
 	}
-	return staticpod.Path(t.Manifests, membership.PodName)
+	return etcdmember.PodAt(staticpod.Path(t.Manifests, membership.PodName))
+}
+
+// file is the unit or the manifest.
+func (t *Task) file() string { return t.source().File }
+
+// readMember reads the unit or the manifest. Unlike liveFlags, it accepts a unit that hactl did not write.
+func (t *Task) readMember(ctx context.Context) (etcdmember.Member, error) {
+	return t.source().Read(ctx, t.Host, t.file())
 }
 
 // liveFlags are those of etcd's command line on this host, nil if there is none.

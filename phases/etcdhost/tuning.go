@@ -11,17 +11,14 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases/shared/capacity"
-	"github.com/hactl/hactl/phases/shared/membership"
-	"github.com/hactl/hactl/phases/shared/units"
-	"github.com/hactl/hactl/templates/staticpod"
 )
 
 // tuning returns the member's settings beyond the usual ones. A member that exists keeps its own. A
 // new one gets at least the quota of the others, because a smaller one would stop the writes of all.
 func (t *Task) tuning(ctx context.Context) (args []config.Arg) {
-	command := t.liveCommand(ctx)
-	settings := etcd.Tuning(command, nil)
-	if command == nil && t.othersQuota(ctx) > capacity.DefaultQuota {
+	live, _ := t.readMember(ctx) // one that cannot be read counts as new
+	settings := etcd.Tuning(live.Command, nil)
+	if live.Command == nil && t.othersQuota(ctx) > capacity.DefaultQuota {
 		settings[etcd.QuotaFlag] = strconv.FormatInt(t.quota, 10)
 	}
 	maps.Copy(settings, t.Tuning)
@@ -33,19 +30,6 @@ func (t *Task) tuning(ctx context.Context) (args []config.Arg) {
 		}
 	}
 	return args
-}
-
-// liveCommand returns etcd's command line on this host, nil if there is none that can be read.
-func (t *Task) liveCommand(ctx context.Context) []string {
-	if t.Runtime == Systemd {
-		unit, _ := t.Host.ReadFile(ctx, UnitFile)
-		return units.Command(unit)
-	}
-	pod, err := staticpod.Read(ctx, t.Host, t.Manifests, membership.PodName)
-	if err != nil {
-		return nil
-	}
-	return staticpod.Main(pod).Command
 }
 
 // dropIns returns the text of the user's additions to the unit.

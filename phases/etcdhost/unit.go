@@ -7,6 +7,7 @@ import (
 	"io/fs"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/symptom"
@@ -16,8 +17,8 @@ import (
 
 // Unit is the service that runs etcd where it is installed.
 const (
-	Unit     = "hactl-etcd.service"
-	UnitFile = "/etc/systemd/system/" + Unit
+	Unit     = etcdmember.UnitName
+	UnitFile = etcdmember.UnitFile
 )
 
 // unitHead is the first line of every unit that hactl writes.
@@ -49,17 +50,17 @@ func (t *Task) unitOf(command []string) ([]byte, error) {
 // UnitFlags returns the flags of the unit's command line, nil if the unit
 // does not exist. It refuses a unit that hactl did not write.
 func UnitFlags(ctx context.Context, files host.Files) (membership.Flags, error) {
-	data, err := files.ReadFile(ctx, UnitFile)
+	member, err := etcdmember.Unit().Read(ctx, files, UnitFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	if err != nil {
 		return nil, err
 	}
-	if !bytes.HasPrefix(data, []byte(unitHead+"\n")) {
+	if !bytes.HasPrefix(member.Unit, []byte(unitHead+"\n")) {
 		return nil, foreignUnit()
 	}
-	return membership.WordFlags(units.Command(data)), nil
+	return member.Flag, nil
 }
 
 // startUnit writes the unit and restarts it.

@@ -12,6 +12,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
@@ -35,35 +36,46 @@ func (u *Upgrade) previous() string {
 	return staticpod.Path(u.Manifests, previousName)
 }
 
+// current is the binary, or the manifest, of which previous is a copy.
+func (u *Upgrade) current() string {
+	if u.Runtime == Systemd {
+		return u.Program
+	}
+	return u.file()
+}
+
+// versionIn returns the version of a binary or a manifest. It also reads a manifest's image and command line.
+func (u *Upgrade) versionIn(ctx context.Context, file string) (string, error) {
+	if u.Runtime == Systemd {
+		return u.versionOf(ctx, file)
+	}
+	member, err := u.source().Read(ctx, u.Host, file)
+	if err != nil {
+		return "", err
+	}
+	u.Image = staticpod.Main(member.Pod).Image
+	u.commandLine = member.Command
+	return roster.Tag(u.Image), nil
+}
+
 // versions returns the version from before an interrupted upgrade, and the installed one. They are
 // the same if none was interrupted. It also reads the command line.
 func (u *Upgrade) versions(ctx context.Context) (before, installed string, err error) {
-	of := func(program, manifest string) (string, error) {
-		if u.Runtime == Systemd {
-			return u.versionOf(ctx, program)
-		}
-		pod, err := staticpod.Read(ctx, u.Host, u.Manifests, manifest)
-		if err != nil {
-			return "", err
-		}
-		u.Image, u.commandLine = staticpod.Main(pod).Image, staticpod.Main(pod).Command
-		return roster.Tag(u.Image), nil
-	}
 	if nodefiles.Any(ctx, u.Host, u.previous()) {
-		if before, err = of(u.previous(), previousName); err != nil {
+		if before, err = u.versionIn(ctx, u.previous()); err != nil {
 			return "", "", err
 		}
 	}
-	if installed, err = of(u.Program, membership.PodName); err != nil {
+	if installed, err = u.versionIn(ctx, u.current()); err != nil {
 		return "", "", err
 	}
 	if release.Etcd(installed).Minor() == "" {
 		return "", "", phases.CodePreflight.Fault(fmt.Sprintf("the version of this host's etcd is not known: %q", installed), nil, "name the image by its tag in "+u.file())
 	}
 	if u.Runtime == Systemd {
-		var unit []byte
-		unit, err = u.Host.ReadFile(ctx, UnitFile)
-		u.commandLine = units.Command(unit)
+		var member etcdmember.Member
+		member, err = u.readMember(ctx)
+		u.commandLine = member.Command
 	}
 	if before == "" {
 		before = installed
@@ -183,12 +195,14 @@ func (u *Upgrade) write(ctx context.Context, command []string, tag string) error
 		}
 		return err
 	}
-	pod, err := staticpod.Read(ctx, u.Host, u.Manifests, membership.PodName)
+	member, err := u.readMember(ctx)
 	if err != nil {
 		return err
 	}
-	staticpod.Main(pod).Image, staticpod.Main(pod).Command = u.imageOf(tag), command
-	data, err := yaml.Marshal(pod)
+	container := staticpod.Main(member.Pod)
+	container.Image = u.imageOf(tag)
+	container.Command = command
+	data, err := yaml.Marshal(member.Pod)
 	if err != nil {
 		return err
 	}

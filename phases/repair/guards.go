@@ -11,11 +11,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/repair/internal/edits"
-	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/roster"
-	"github.com/hactl/hactl/phases/shared/units"
 	"github.com/hactl/hactl/templates/loadbalancer"
 )
 
@@ -68,9 +67,9 @@ func (t *Task) mayGoBack(ctx context.Context, reader, file, next string) error {
 func dataDirIn(text string) string {
 	pod := parsePod([]byte(text))
 	if pod != nil {
-		return membership.PodFlags(pod)("data-dir")
+		return etcdmember.OfPod(pod).Flag("data-dir")
 	}
-	return membership.WordFlags(units.Command([]byte(text)))("data-dir")
+	return etcdmember.OfUnit([]byte(text)).Flag("data-dir")
 }
 
 // mayHaveEncrypted reports whether an API server with this damaged manifest may have encrypted data.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/shared/atrest"
@@ -386,7 +387,7 @@ func (t *Task) manifests(ctx context.Context) (list []File) {
 		file := manifest(component)
 		// The kubelet may run the component from another file, which status reports.
 		elsewhere := !t.exists(ctx, file) && nodefiles.CheckManifests(ctx, t.Host, component) != nil
-		if !elsewhere && !t.exists(ctx, interruptedReplacement(file)) {
+		if !elsewhere && !t.exists(ctx, etcdmember.PodAt(file).BeforeReplacement) {
 			list = append(list, File{Path: file, Form: Manifest, Mode: 0o600, Remedy: nodeinfo.Write, Readers: []string{component}})
 		}
 	}

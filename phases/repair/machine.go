@@ -13,8 +13,8 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/etcdservice"
@@ -29,7 +29,7 @@ import (
 const (
 	controllerManager = "kube-controller-manager"
 	scheduler         = "kube-scheduler"
-	etcdUnit          = "hactl-etcd.service"
+	etcdUnit          = etcdmember.UnitName
 	// textLimit is how much of a file is read, in bytes.
 	textLimit = 4 << 20
 )
@@ -73,7 +73,8 @@ func Identify(ctx context.Context, files host.Files, hostname string) Machine {
 		m.Socket = cmp.Or(detected, cri.DefaultSocket)
 	}
 	m.CertDir = m.findCertDir(ctx, files)
-	m.EtcdService = hasUnit(ctx, files, etcdUnit) || nodefiles.Any(ctx, files, state.UnitBeforeRecovery, state.UnitBeforeReplacement)
+	unit := etcdmember.Unit()
+	m.EtcdService = hasUnit(ctx, files, etcdUnit) || nodefiles.Any(ctx, files, unit.BeforeRecovery, unit.BeforeReplacement)
 	m.Role = m.findRole(ctx, files)
 	m.Kine = m.Role == nodeinfo.ControlPlane && (hasUnit(ctx, files, nodefiles.KineUnit) || nodefiles.Any(ctx, files, nodefiles.KineSettings))
 	m.Member = m.Role == nodeinfo.EtcdHost || m.Role == nodeinfo.ControlPlane && !m.Kine && m.hasStackedEtcd(ctx, files)
@@ -134,7 +135,8 @@ func (m *Machine) findCertDir(ctx context.Context, files host.Files) string {
 
 // hasStackedEtcd reports whether a control plane has, or has lost, a static pod of etcd.
 func (m *Machine) hasStackedEtcd(ctx context.Context, files host.Files) bool {
-	if nodefiles.Any(ctx, files, manifest(roster.Etcd), interruptedReplacement(manifest(roster.Etcd))) {
+	pod := etcdmember.Pod()
+	if nodefiles.Any(ctx, files, pod.File, pod.BeforeReplacement) {
 		return true
 	}
 	hasPeer := nodefiles.Any(ctx, files, path.Join(m.CertDir, "etcd/peer.crt"), path.Join(m.CertDir, "etcd/peer.key"))
@@ -167,10 +169,6 @@ func (m *Machine) RunsPods() bool { return m.IsNode() || len(m.components()) > 0
 
 func manifest(component string) string { return staticpod.Path(config.ManifestsDir, component) }
 
-func interruptedReplacement(file string) string {
-	return path.Join(path.Dir(file), nodefiles.BeforeReplacement+path.Base(file))
-}
-
 // ReadPod returns the manifest of a component, nil if it is missing or damaged. Like the kubelet, it
 // accepts unknown fields.
 func ReadPod(ctx context.Context, files host.Files, component string) *corev1.Pod {
@@ -182,12 +180,7 @@ func (t *Task) pod(ctx context.Context, component string) *corev1.Pod {
 	return ReadPod(ctx, t.Host, component)
 }
 
-func (t *Task) etcdFlags(ctx context.Context) membership.Flags {
-	if pod := t.pod(ctx, roster.Etcd); pod != nil {
-		return membership.PodFlags(pod)
-	}
-	return EtcdFlags(ctx, t.Host)
-}
+func (t *Task) etcdFlags(ctx context.Context) membership.Flags { return EtcdFlags(ctx, t.Host) }
 
 // flagFile returns the path on the machine of the file that a flag names, "" without the flag.
 func flagFile(pod *corev1.Pod, flag string) string {
@@ -197,15 +190,16 @@ func flagFile(pod *corev1.Pod, flag string) string {
 }
 
 // EtcdFlags returns those of this machine's member. They are all "" if its manifest or unit is damaged.
+// An intact manifest counts before a unit, and no copy of an unfinished operation counts.
 func EtcdFlags(ctx context.Context, files host.Files) membership.Flags {
 	if pod := ReadPod(ctx, files, roster.Etcd); pod != nil {
-		return membership.PodFlags(pod)
+		return etcdmember.OfPod(pod).Flag
 	}
-	data, _ := files.ReadHead(ctx, units.Dir+etcdUnit, textLimit)
-	if judgeUnit(data).condition != "" {
-		data = nil
+	unit, _ := files.ReadHead(ctx, etcdmember.UnitFile, textLimit)
+	if judgeUnit(unit).condition != "" {
+		return etcdmember.Member{}.Flag
 	}
-	return membership.WordFlags(units.Command(data))
+	return etcdmember.OfUnit(unit).Flag
 }
 
 // hasUnit reports whether a unit is installed, or is still enabled although its file is gone.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
@@ -25,7 +26,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/symptom"
-	"github.com/hactl/hactl/phases/shared/units"
 )
 
 // EtcdDataDir returns the directory that this machine's member uses, or has used.
@@ -59,7 +59,7 @@ func (t *Task) examineEtcdData(ctx context.Context, causes findings) *finding {
 	}
 	dir, flags := t.EtcdDataDir(ctx), t.etcdFlags(ctx)
 	v := verdict{nodeinfo.Interrupted, "the replacement of the member has not ended"}
-	if !t.exists(ctx, interruptedReplacement(manifest(roster.Etcd)), interruptedReplacement(units.Dir+etcdUnit)) {
+	if !t.exists(ctx, etcdmember.Pod().BeforeReplacement, etcdmember.Unit().BeforeReplacement) {
 		if flags("name") == "" { // without its manifest, it is not known where the data is
 			return nil
 		}

@@ -7,11 +7,9 @@ import (
 	"path"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
-	"sigs.k8s.io/yaml"
-
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/symptom"
@@ -23,16 +21,21 @@ const maxExits = 3
 
 func (t *Task) isPod() bool { return path.Ext(t.File) == ".yaml" }
 
-// parse returns the flags in the content of File.
-func (t *Task) parse(text string) (membership.Flags, error) {
-	if !t.isPod() {
-		return membership.WordFlags(units.Command([]byte(text))), nil
+// source has File and its copies.
+func (t *Task) source() etcdmember.Source {
+	if t.isPod() {
+		return etcdmember.PodAt(t.File)
 	}
-	pod := &corev1.Pod{}
-	if err := yaml.Unmarshal([]byte(text), pod); err != nil || len(pod.Spec.Containers) == 0 {
-		return nil, errors.Join(fmt.Errorf("%s is not the manifest of a pod", t.File), err)
+	return etcdmember.UnitAt(t.File)
+}
+
+// initialIn returns the initial cluster in a content of File.
+func (t *Task) initialIn(text string) (*etcd.Initial, error) {
+	member, err := t.source().Parse([]byte(text))
+	if err != nil {
+		return nil, err
 	}
-	return membership.PodFlags(pod), nil
+	return membership.Flags(member.Flag).Initial(), nil
 }
 
 // machine is how etcd runs here, for package membership.
@@ -63,20 +66,16 @@ func (t *Task) onDisk(ctx context.Context) (*etcd.Initial, error) {
 	if err != nil || data == nil {
 		return nil, err
 	}
-	flags, err := t.parse(string(data))
-	if err != nil {
-		return nil, err
-	}
-	return flags.Initial(), nil
+	return t.initialIn(string(data))
 }
 
 // put starts the new member, which differs from the old one only in its initial cluster.
 func (t *Task) put(ctx context.Context, in etcd.Initial) error {
-	text := joining(t.text, t.flags("initial-cluster"), in)
-	if flags, err := t.parse(text); err != nil || *flags.Initial() != in {
+	text := joining(t.text, t.old.Flag("initial-cluster"), in)
+	if written, err := t.initialIn(text); err != nil || *written != in {
 		return errors.Join(fmt.Errorf("%s has an --initial-cluster that hactl cannot replace", t.File), err)
 	}
-	if err := t.Host.Mkdir(ctx, t.dataDir(), 0o700); err != nil {
+	if err := t.Host.Mkdir(ctx, t.old.DataDir(), 0o700); err != nil {
 		return err
 	}
 	if err := t.halt(ctx); err != nil {
@@ -87,8 +86,8 @@ func (t *Task) put(ctx context.Context, in etcd.Initial) error {
 
 // writes reports whether put would write this content of File.
 func (t *Task) writes(text string) bool {
-	flags, err := t.parse(text)
-	return err == nil && joining(t.text, t.flags("initial-cluster"), *flags.Initial()) == text
+	in, err := t.initialIn(text)
+	return err == nil && joining(t.text, t.old.Flag("initial-cluster"), *in) == text
 }
 
 // joining returns the content of a manifest or a unit, in which each flag has a line of its

@@ -17,6 +17,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
@@ -53,8 +54,8 @@ type Task struct {
 	// Backup is the directory with the old data, "" if there was none.
 	Backup string
 
-	text    string           // of File, as it was before the replacement
-	flags   membership.Flags // in text
+	text    string            // of File, as it was before the replacement
+	old     etcdmember.Member // in text
 	address netip.Addr
 	dial    membership.Dial
 	placed  bool // an earlier run has written File for the new member
@@ -93,9 +94,7 @@ func Phases() []phases.Phase[Task] {
 }
 
 // kept is File as it was, while a replacement is not finished.
-func (t *Task) kept() string {
-	return path.Join(path.Dir(t.File), nodefiles.BeforeReplacement+path.Base(t.File))
-}
+func (t *Task) kept() string { return t.source().BeforeReplacement }
 
 // Found reports whether the file, or its copy of an interrupted replacement, is there.
 func (t *Task) Found(ctx context.Context) bool { return nodefiles.Any(ctx, t.Host, t.File, t.kept()) }
@@ -115,24 +114,25 @@ func (t *Task) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if t.text = string(before); before == nil {
-		t.text = string(now)
+	original := before
+	if before == nil {
+		original = now
 	}
-	if t.flags, err = t.parse(t.text); err != nil {
+	if err := t.setOld(original); err != nil {
 		return err
 	}
-	if before != nil && now != nil && string(now) != t.text {
-		if t.placed = t.writes(string(now)); !t.placed { // something else has changed it since
-			t.text = string(now)
-			if t.flags, err = t.parse(t.text); err != nil {
+	if now != nil && string(now) != t.text {
+		t.placed = t.writes(string(now))
+		if !t.placed { // something else has changed it since
+			if err := t.setOld(now); err != nil {
 				return err
 			}
 		}
 	}
-	if name := t.flags("name"); name != t.Member {
+	if name := t.old.Name(); name != t.Member {
 		return phases.CodeUsage.Fault(fmt.Sprintf("the etcd member of this machine is %q, not %q", name, t.Member), nil, "run this on the machine of that member")
 	}
-	peer := t.flags("initial-advertise-peer-urls")
+	peer := t.old.PeerURL()
 	t.address, err = netip.ParseAddr(etcd.HostOf(peer))
 	if err != nil || etcd.PeerURL(t.address.String()) != peer {
 		return phases.CodeUnsafe.Fault("hactl cannot replace a member with these settings",
@@ -140,20 +140,21 @@ func (t *Task) load(ctx context.Context) error {
 			nodeinfo.Here.Run("on a control plane, begin with", "hactl reset"),
 			nodeinfo.Say("then join it again"))
 	}
-	t.dial = t.Dial(path.Dir(path.Dir(t.flags("trusted-ca-file"))), t.address.String())
+	t.dial = t.Dial(path.Dir(path.Dir(t.old.Flag("trusted-ca-file"))), t.address.String())
 	return nil
 }
 
-func (t *Task) dataDir() string {
-	if dir := t.flags("data-dir"); dir != "" {
-		return dir
-	}
-	return config.DefaultEtcdDir
+// setOld takes a content of File as the member that is to be replaced.
+func (t *Task) setOld(content []byte) (err error) {
+	t.text = string(content)
+	t.old, err = t.source().Parse(content)
+	return err
 }
 
 // others returns client URLs of other members.
 func (t *Task) others(context.Context) ([]string, error) {
-	urls := slices.DeleteFunc(append(t.flags.ClientURLs(), t.Endpoints...), func(u string) bool {
+	named := membership.Flags(t.old.Flag).ClientURLs()
+	urls := slices.DeleteFunc(append(named, t.Endpoints...), func(u string) bool {
 		host := etcd.HostOf(u)
 		return host == "" || host == t.address.String()
 	})
@@ -184,7 +185,7 @@ func works(m etcd.MemberHealth) bool {
 // check returns the ID of this machine's member, zero if etcd does not list it. It refuses a
 // replacement that etcd would not survive, and that of a member that works or is of another machine.
 func (t *Task) check(ctx context.Context) (id uint64, err error) {
-	data, _, _ := membership.ReadOwner(ctx, t.Host, t.flags.LogDir(t.dataDir())) // damaged data may not say whose it is
+	data, _, _ := membership.ReadOwner(ctx, t.Host, t.old.LogDir()) // damaged data may not say whose it is
 	err = t.ask(ctx, func(c etcd.Cluster) error {
 		r, err := t.healthAfterElection(ctx, c)
 		if err != nil {
@@ -290,7 +291,7 @@ func (t *Task) evict(ctx context.Context) error {
 		ctx := context.WithoutCancel(ctx)
 		return errors.Join(err, t.start(ctx, t.text), t.Host.Remove(ctx, t.kept()))
 	}
-	t.Backup, err = nodefiles.SetAside(ctx, t.Host, t.dataDir(), t.flags.LogDir(t.dataDir()), t.Now())
+	t.Backup, err = nodefiles.SetAside(ctx, t.Host, t.old.DataDir(), t.old.LogDir(), t.Now())
 	if err == nil && t.Backup != "" {
 		phases.Report(ctx, "the old data of etcd is now in "+t.Backup)
 	}
@@ -316,13 +317,13 @@ func (t *Task) member() *membership.Member {
 	}
 	status := "hactl etcd status"
 	return &membership.Member{
-		Name: t.Member, Address: t.address, Files: t.Host, Disk: t.Host, DataDir: t.dataDir(), LogDir: t.flags.LogDir(t.dataDir()),
+		Name: t.Member, Address: t.address, Files: t.Host, Disk: t.Host, DataDir: t.old.DataDir(), LogDir: t.old.LogDir(),
 		Timeouts: t.Timeouts, Now: t.Now, Find: t.others, Dial: t.dial, Machine: t.machine(), Made: &t.made,
 		Words: membership.Words{
 			Machine: "machine", Peer: "machine with a member", Again: again, Remove: t.Remove, Leave: t.Remove + " " + t.Member,
 			Lost: "find out who removed it", Address: "another address", Directory: "--data-dir of etcd",
-			Actions:  []nodeinfo.Action{{Command: etcd.SetAside(t.dataDir())}},
-			MakeRoom: []string{etcd.SetAside(t.dataDir())}, Logs: []string{logs}, PeerLogs: status, Reach: []string{"see which members answer: " + status},
+			Actions:  []nodeinfo.Action{{Command: etcd.SetAside(t.old.DataDir())}},
+			MakeRoom: []string{etcd.SetAside(t.old.DataDir())}, Logs: []string{logs}, PeerLogs: status, Reach: []string{"see which members answer: " + status},
 		},
 	}
 }
