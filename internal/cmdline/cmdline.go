@@ -29,17 +29,6 @@ func OfUnit(file []byte) []string {
 	return words
 }
 
-// First returns the first value of a flag, "" if it is not set. It knows only the form that hactl
-// writes: "--name=value".
-func First(words []string, name string) string {
-	for _, word := range words {
-		if value, ok := strings.CutPrefix(word, "--"+name+"="); ok {
-			return value
-		}
-	}
-	return ""
-}
-
 // Last returns the last value of a flag, and whether it is set. It knows both "--name=value" and
 // "--name value".
 func Last(words []string, name string) (string, bool) {

@@ -27,27 +27,23 @@ func TestOfUnit(t *testing.T) {
 	}
 }
 
-func TestFirstAndLast(t *testing.T) {
+func TestLast(t *testing.T) {
 	for name, c := range map[string]struct {
-		reason, words, first, last string
-		set                        bool
+		reason, words, want string
+		set                 bool
 	}{
-		"Missing":     {"another flag has no say", "etcd --other x", "", "", false},
-		"LongerName":  {"the whole name must match", "etcd --dirs=x --dirs y", "", "", false},
-		"Joined":      {"both know this form", "etcd --dir=x", "x", "x", true},
-		"Empty":       {"an empty value is one", "etcd --dir=", "", "", true},
-		"Twice":       {"each takes its own end", "etcd --dir=x --dir=y", "x", "y", true},
-		"Separate":    {"only Last knows this form", "etcd --dir x", "", "x", true},
-		"AtTheEnd":    {"no value follows", "etcd --dir", "", "", false},
-		"FlagFollows": {"a flag is no value", "etcd --dir --other=x", "", "", false},
+		"Missing":     {"another flag has no say", "etcd --other x", "", false},
+		"LongerName":  {"the whole name must match", "etcd --dirs=x --dirs y", "", false},
+		"Joined":      {"hactl writes this form", "etcd --dir=x", "x", true},
+		"Empty":       {"an empty value is one", "etcd --dir=", "", true},
+		"Twice":       {"the last value counts", "etcd --dir=x --dir=y", "y", true},
+		"Separate":    {"people write this form", "etcd --dir x", "x", true},
+		"AtTheEnd":    {"no value follows", "etcd --dir", "", false},
+		"FlagFollows": {"a flag is no value", "etcd --dir --other=x", "", false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			words := strings.Fields(c.words)
-			if got := First(words, "dir"); got != c.first {
-				t.Errorf("%s: First returns %q, want %q", c.reason, got, c.first)
-			}
-			if got, set := Last(words, "dir"); got != c.last || set != c.set {
-				t.Errorf("%s: Last returns %q, %t, want %q, %t", c.reason, got, set, c.last, c.set)
+			if got, set := Last(strings.Fields(c.words), "dir"); got != c.want || set != c.set {
+				t.Errorf("%s: got %q, %t, want %q, %t", c.reason, got, set, c.want, c.set)
 			}
 		})
 	}

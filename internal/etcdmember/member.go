@@ -20,8 +20,6 @@ type Member struct {
 	Unit []byte
 	// Command is the program with its flags. A pod may have more in its arguments and variables.
 	Command []string
-
-	lastFlagWins bool
 }
 
 // OfPod returns the member that a static pod runs.
@@ -34,25 +32,15 @@ func OfUnit(content []byte) Member {
 	return Member{Unit: content, Command: cmdline.OfUnit(content)}
 }
 
-// LastFlagWins returns the member with another rule for a unit that was edited by hand: as in a pod,
-// a flag has its last value, and may be written as "--name value".
-func (m Member) LastFlagWins() Member {
-	m.lastFlagWins = true
-	return m
-}
-
-// Flag returns the value of a flag of etcd, "" if it is not set. In a unit, that is the first
-// "--name=value". In a pod, it is the last value in either form, or else the value of etcd's variable.
-// The directories of the data and the log are those on the machine, not in the container.
+// Flag returns the value of a flag, "" if it is not set. As for etcd itself, the last value counts, and
+// in a pod a variable stands in for a missing flag. The directories of the data and the log are those
+// on the machine, not in the container.
 func (m Member) Flag(name string) string {
-	switch {
-	case m.Pod != nil:
+	if m.Pod != nil {
 		return podFlag(m.Pod, name)
-	case m.lastFlagWins:
-		value, _ := cmdline.Last(m.Command, name)
-		return value
 	}
-	return cmdline.First(m.Command, name)
+	value, _ := cmdline.Last(m.Command, name)
+	return value
 }
 
 func podFlag(pod *corev1.Pod, name string) string {

@@ -32,20 +32,17 @@ func TestFlag(t *testing.T) {
 		member     Member
 		flag, want string
 	}{
-		"Zero":             {"no flag is set", Member{}, "name", ""},
-		"UnitTwice":        {"the first counts", unitWith("--name=a --name=b"), "name", "a"},
-		"UnitSeparate":     {"hactl does not write this form", unitWith("--name a"), "name", ""},
-		"LastWinsTwice":    {"the last counts", unitWith("--name=a --name=b").LastFlagWins(), "name", "b"},
-		"LastWinsSeparate": {"both forms count", unitWith("--name a").LastFlagWins(), "name", "a"},
-		"LastWinsInPod":    {"a pod keeps its rules", podWith("", variable).LastFlagWins(), "data-dir", "/env"},
-		"PodTwice":         {"the last counts", podWith("--name=a --name=b"), "name", "b"},
-		"PodSeparate":      {"both forms count", podWith("--name a"), "name", "a"},
-		"Variable":         {"it stands in for the flag", podWith("", variable), "data-dir", "/env"},
-		"OtherVariable":    {"it is for another flag", podWith("", variable), "name", ""},
-		"FlagAndVariable":  {"the flag counts", podWith("--data-dir=/flag", variable), "data-dir", "/flag"},
-		"MountedData":      {"the data is on the machine", podWith("--data-dir=/inside/a"), "data-dir", "/outside/a"},
-		"MountedLog":       {"the log is on the machine", podWith("--wal-dir=/inside/a"), "wal-dir", "/outside/a"},
-		"MountedOther":     {"other paths stay as they are", podWith("--key-file=/inside/a"), "key-file", "/inside/a"},
+		"Zero":            {"no flag is set", Member{}, "name", ""},
+		"UnitTwice":       {"the last counts", unitWith("--name=a --name=b"), "name", "b"},
+		"UnitSeparate":    {"both forms count", unitWith("--name a"), "name", "a"},
+		"PodTwice":        {"the last counts", podWith("--name=a --name=b"), "name", "b"},
+		"PodSeparate":     {"both forms count", podWith("--name a"), "name", "a"},
+		"Variable":        {"it stands in for the flag", podWith("", variable), "data-dir", "/env"},
+		"OtherVariable":   {"it is for another flag", podWith("", variable), "name", ""},
+		"FlagAndVariable": {"the flag counts", podWith("--data-dir=/flag", variable), "data-dir", "/flag"},
+		"MountedData":     {"the data is on the machine", podWith("--data-dir=/inside/a"), "data-dir", "/outside/a"},
+		"MountedLog":      {"the log is on the machine", podWith("--wal-dir=/inside/a"), "wal-dir", "/outside/a"},
+		"MountedOther":    {"other paths stay as they are", podWith("--key-file=/inside/a"), "key-file", "/inside/a"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if got := c.member.Flag(c.flag); got != c.want {

@@ -238,7 +238,7 @@ func (t *Task) load(ctx context.Context) error {
 			return err
 		}
 	}
-	t.old = old.LastFlagWins() // as for etcd itself, whose data is to be found
+	t.old = old
 	if ca := t.old.Flag("trusted-ca-file"); ca != "" {
 		t.CertDir = path.Dir(path.Dir(ca))
 	}

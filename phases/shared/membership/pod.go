@@ -11,7 +11,6 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
-	"github.com/hactl/hactl/internal/cmdline"
 	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -51,7 +50,7 @@ func PodFlags(pod *corev1.Pod) Flags { return etcdmember.OfPod(pod).Flag }
 
 // WordFlags are those of a command line.
 func WordFlags(words []string) Flags {
-	return func(name string) string { return cmdline.First(words, name) }
+	return etcdmember.Member{Command: words}.Flag
 }
 
 // ReadFlags reads those of the manifest in a directory, nil if there is none.
