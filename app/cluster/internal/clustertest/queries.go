@@ -143,6 +143,9 @@ func (p *process) status() error {
 		r.APIServers.Items = []health.APIServer{{URL: url, State: health.OK}}
 		if !p.Leads(url) {
 			r.APIServers.Items[0].State, p.code = health.Refused, 1
+			if p.Drops {
+				r.APIServers.Items[0].State = health.Timeout
+			}
 		}
 	}
 	for id, description := range p.Tokens {

@@ -67,6 +67,8 @@ type World struct {
 	Reworded bool
 	// Slow makes status run out of time, unless it has --timeout.
 	Slow bool
+	// Drops makes a request to an endpoint that leads nowhere time out, as at an address that no machine has.
+	Drops bool
 	// Before is called before each command. Its error fails the command.
 	Before func(m *Machine, command string) error
 	// Halfway is the same for the middle of a recovery, a reset and a join, which then leave their work half done.
