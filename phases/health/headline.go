@@ -64,6 +64,8 @@ func (r *Status) describeAPI() string {
 		return "The API works, but it is not known whether another host may fail."
 	case now.Need == survival.Quorum:
 		return "The API does not work, because etcd has no quorum."
+	case probed.State == OK:
+		return "The endpoint answers, but no data could be read, so it is not known whether the API works."
 	case probed.URL == "":
 		return "It is not known whether clients reach the API."
 	case now.Need == survival.Endpoint:

@@ -40,15 +40,31 @@ func (r *Report) Picture() survival.Picture {
 			p.Members[voter].Host = r.Nodes.Items[node].Name
 		}
 	}
+	mayLackData := r.mayLackData()
 	for _, s := range r.APIServers.Items {
+		state := s.State.certainty()
+		if state == survival.Up && mayLackData { // a server that requires credentials answers a probe all the same
+			state = survival.Unsure
+		}
 		if s.Name == "" {
-			p.Probe = s.State.certainty()
+			p.Probe = state
 			continue
 		}
-		p.Servers = append(p.Servers, survival.Server{Host: s.Name, State: s.State.certainty(), Members: r.APIServers.EtcdMembers[s.Name]})
+		p.Servers = append(p.Servers, survival.Server{Host: s.Name, State: state, Members: r.APIServers.EtcdMembers[s.Name]})
 	}
 	p.Addresses = r.EndpointAddresses
 	return p.Reconciled()
+}
+
+// mayLackData reports whether neither a request to the API nor its datastore has shown that the data can be read.
+func (r *Report) mayLackData() bool {
+	switch {
+	case r.Nodes.Error == "", r.Nodes.Forbidden:
+		return false
+	case r.Datastore != nil:
+		return r.Datastore.Error != ""
+	}
+	return r.Etcd.Picture().Has(survival.Quorum) != survival.Yes
 }
 
 // certainty takes a server that is late or not ready for one that may work in a moment.
