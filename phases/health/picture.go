@@ -48,6 +48,9 @@ func (r *Report) Picture() survival.Picture {
 		}
 		if s.Name == "" {
 			p.Probe = state
+			if s.State == Timeout { // a dead host refuses nothing, and the endpoint gets several tries
+				p.Probe = survival.Down
+			}
 			continue
 		}
 		p.Servers = append(p.Servers, survival.Server{Host: s.Name, State: state, Members: r.APIServers.EtcdMembers[s.Name]})
