@@ -33,18 +33,23 @@ func (r *Status) strandedAddresses() (causes []string, fix string) {
 		})
 		return ownsAddress && !isNode && r.Nodes.Error == ""
 	}
-	var down []string
+	var down, strangers []string
 	for _, a := range p.Stranded(func(host string) bool { return isRemoved(host) || r.isDown(host) }) {
 		var hosts []string
 		for _, h := range a.Holders {
 			hosts = append(hosts, h.Host)
 		}
 		which := "is not a node of the cluster"
-		if !isRemoved(hosts[0]) {
+		if isRemoved(hosts[0]) {
+			strangers = append(strangers, hosts[0])
+		} else {
 			which = doNotAnswer(hosts)
 			down = append(down, hosts...)
 		}
 		causes = append(causes, phases.Foreign(a.Address+" belongs to "+report.Names(hosts, report.Most)+", which "+which))
+	}
+	if len(down) == 0 && p.Probe == survival.Up { // a name may get a host's address before that joins
+		return causes, "let " + phases.Foreign(report.Names(strangers, report.Most)) + " join, or " + survival.LostEndpointFix
 	}
 	if len(down) == 0 {
 		return causes, survival.LostEndpointFix
