@@ -27,6 +27,8 @@ import (
 type hostLoss struct {
 	cluster *config.Cluster
 	dns     *nodeinfo.NodeDNS
+	// dnsLate says that time ran out before those two were read.
+	dnsLate bool
 	// exposures is nil if the pods are not known.
 	exposures map[string]nodeinfo.Exposure
 	// silent are the nodes that are not ready, and from which no packet comes back.
@@ -52,6 +54,8 @@ func (x *session) lossCheck() check {
 
 // readDNS reads the cluster's configuration, and the DNS pods that it asks for.
 func (l *hostLoss) readDNS(ctx context.Context, api kube.API, limit time.Duration) {
+	began := time.Now()
+	defer func() { l.dnsLate = ctx.Err() != nil || time.Since(began) >= limit }()
 	cluster, err := publish.FetchCluster(ctx, api)
 	if err != nil || publish.FetchOwn(ctx, api, limit, cluster) != nil {
 		return
@@ -93,6 +97,10 @@ func (l *hostLoss) findSilent(ctx context.Context, dial contact.Dial, nodes []he
 
 func (l *hostLoss) report(_ context.Context, s *health.Status) {
 	addNodeDNS(s, l.dns)
+	if l.dnsLate && !s.Incomplete {
+		s.Incomplete = true
+		s.Advice = append(s.Advice, "the check of DNS has not ended in time; give it more: --timeout 15s")
+	}
 	if c := cmp.Or(l.cluster, &config.Cluster{}); failover.LevelOf(c) == failover.Kubelets {
 		s.Advice = append(s.Advice, "a change of failover is only half done; to finish it, apply the configuration again")
 	}
