@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/netip"
+	"slices"
 	"time"
 
 	"github.com/hactl/hactl/app"
@@ -44,7 +45,25 @@ func Check(ctx context.Context, a *app.App, in CheckInput, notify func(phases.Ev
 	if err != nil {
 		return nil, err
 	}
-	return endpoint.Inspect(ctx, *i)
+	r, err := endpoint.Inspect(ctx, *i)
+	if err != nil {
+		return nil, err
+	}
+	hasAnswered := slices.ContainsFunc(r.Backends, func(b endpoint.Backend) bool { return b.Connections > 0 })
+	if hasAnswered && len(r.NotTried) == 0 && !servesHere(ctx, m, r.Addresses) {
+		r.NotTried = []string{"idle timeouts at " + r.Address + ", which is not known to be this host's balancer; to read them, run this there"}
+	}
+	return r, nil
+}
+
+// servesHere reports whether one of the addresses is this host's own, or its virtual one.
+func servesHere(ctx context.Context, m *app.Machine, addresses []string) bool {
+	own, _ := m.Addresses() // without them, less counts as tried
+	return slices.ContainsFunc(addresses, func(text string) bool {
+		address, _ := netip.ParseAddr(text)
+		isOwn := slices.ContainsFunc(own, func(p netip.Prefix) bool { return p.Addr() == address })
+		return isOwn || address.IsLoopback() || loadbalancer.HoldsVirtual(ctx, m.Host, text)
+	})
 }
 
 // Inspection collects what is known of the cluster and of the balancer.
