@@ -7,11 +7,14 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/phases/health"
 )
 
 // CheckOptions select what Check checks.
@@ -58,5 +61,22 @@ func Check(ctx context.Context, in Input, o CheckOptions) (*check.Result, error)
 		}
 	}
 	r.Changes = append(r.Changes, proof.Remember(ctx, f, r)...)
+	clearSuspects(ctx, in.Spec, lead, status, r)
 	return r, nil
+}
+
+// clearSuspects takes the mark of a failed run from the workers that have passed. Otherwise that run would be
+// blamed for their next failure.
+func clearSuspects(ctx context.Context, s *spec.Spec, lead *fleet.Host, status *health.Status, r *check.Result) {
+	var passed []string
+	for _, n := range status.Nodes.Items {
+		if n.Suspect && n.Ready && r.Proves(n.Name) {
+			passed = append(passed, n.Name)
+		}
+	}
+	if len(passed) == 0 {
+		return
+	}
+	args := slices.Concat([]string{"annotate", "--overwrite", "nodes"}, passed, []string{state.SuspectAnnotation + "-"})
+	_, _ = lead.Query(ctx, fleet.Call{Argv: plan.Kubectl(s, lead.Host, args...)}) // the next run tries again
 }
