@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/check"
@@ -271,7 +272,24 @@ func (s *session) flannel(ctx context.Context, api kube.API, c *config.Init) ([]
 		return nil, err
 	}
 	own.Cluster.ProxyDisabled = false
-	return collect(ctx, s, api, podnetwork.Phase(), func(api kube.API) *podnetwork.Task {
+	objects, err := collect(ctx, s, api, podnetwork.Phase(), func(api kube.API) *podnetwork.Task {
 		return &podnetwork.Task{Host: s.m.Host, API: api, Config: &own, Wanted: true, Version: versions[nodeinfo.Flannel]}
 	})
+	fitEarlierScript(ctx, api, objects)
+	return objects, err
+}
+
+// fitEarlierScript keeps flannel's DaemonSet from claiming the rule for public addresses if the cluster's start
+// script cannot add it. The next apply then replaces the script.
+func fitEarlierScript(ctx context.Context, api kube.API, objects []kube.Object) {
+	settings := configMap(flannelName)
+	if api.Get(ctx, settings) != nil || strings.Contains(settings.Data["start.sh"], vxlanguard.Variable) {
+		return
+	}
+	for _, o := range objects {
+		if set, is := o.(*appsv1.DaemonSet); is {
+			c := &set.Spec.Template.Spec.Containers[0]
+			c.Env = slices.DeleteFunc(c.Env, func(v corev1.EnvVar) bool { return v.Name == vxlanguard.Variable })
+		}
+	}
 }
