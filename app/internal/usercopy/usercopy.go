@@ -135,8 +135,15 @@ func (n node) isOwnCA(ca *x509.Certificate) bool {
 	})
 }
 
-func isSameUser(a, b login) bool {
-	return a.client != nil && b.client != nil && a.client.Subject.CommonName == b.client.Subject.CommonName
+// isSameUser reports whether the original has the name of a copy, and gives it no rights that it lacks. Before
+// v1.29, admin.conf was in the group that may do everything.
+func isSameUser(copied, original login) bool {
+	if copied.client == nil || original.client == nil {
+		return false
+	}
+	have, would := copied.client.Subject, original.client.Subject
+	hasRights := slices.Equal(have.Organization, would.Organization) || slices.Contains(have.Organization, "system:masters")
+	return have.CommonName == would.CommonName && hasRights
 }
 
 func day(c *x509.Certificate) string { return c.NotAfter.UTC().Format(time.DateOnly) }

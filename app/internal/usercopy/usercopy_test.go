@@ -20,7 +20,7 @@ import (
 const (
 	here      = "https://10.0.0.100:8443"
 	elsewhere = "https://10.0.9.100:8443"
-	admin     = "kubernetes-admin"
+	admin     = "kubernetes-admin kubeadm:cluster-admins"
 )
 
 var now = time.Date(2030, 1, 11, 0, 0, 0, 0, time.UTC)
@@ -34,7 +34,8 @@ type credential struct {
 
 func certificate(t *testing.T, name string, keyNumber byte, days int) []byte {
 	key := ed25519.NewKeyFromSeed(append(make([]byte, ed25519.SeedSize-1), keyNumber))
-	c := &x509.Certificate{Subject: pkix.Name{CommonName: name}, NotAfter: now.AddDate(0, 0, days)}
+	words := strings.Fields(name) // the groups follow the name
+	c := &x509.Certificate{Subject: pkix.Name{CommonName: words[0], Organization: words[1:]}, NotAfter: now.AddDate(0, 0, days)}
 	der, err := x509.CreateCertificate(rand.Reader, c, c, key.Public(), key)
 	if err != nil {
 		t.Fatal(err)
@@ -70,16 +71,18 @@ func TestStale(t *testing.T) {
 		copied        []credential
 		text, command string
 	}{
-		"a fresh copy":            {fresh, []credential{fresh}, "", ""},
-		"another cluster's":       {fresh, []credential{other}, "", ""},
-		"the original is expired": {expired, []credential{expired}, "", ""},
-		"another valid user":      {fresh, []credential{{here, "bob", 1, 900, 1}}, "", ""},
-		"expired":                 {fresh, []credential{expired}, "expired on 2030-01-01", replace},
-		"renewed in time":         {fresh, []credential{{here, admin, 1, 900, 20}}, "expires on 2030-01-31", replace},
-		"a new cluster":           {fresh, []credential{{here, admin, 2, 900, 300}}, "another CA", replace},
-		"the CA was renewed":      {fresh, []credential{{elsewhere, admin, 1, -1, 300}}, "copy of the CA expired", replace},
-		"it holds more":           {fresh, []credential{other, expired}, "the context second in /root/.kube/config", ""},
-		"no user becomes admin":   {fresh, []credential{{here, "bob", 1, 900, -1}}, "not a copy of admin.conf", ""},
+		"a fresh copy":              {fresh, []credential{fresh}, "", ""},
+		"another cluster's":         {fresh, []credential{other}, "", ""},
+		"the original is expired":   {expired, []credential{expired}, "", ""},
+		"another valid user":        {fresh, []credential{{here, "bob", 1, 900, 1}}, "", ""},
+		"expired":                   {fresh, []credential{expired}, "expired on 2030-01-01", replace},
+		"renewed in time":           {fresh, []credential{{here, admin, 1, 900, 20}}, "expires on 2030-01-31", replace},
+		"a new cluster":             {fresh, []credential{{here, admin, 2, 900, 300}}, "another CA", replace},
+		"the CA was renewed":        {fresh, []credential{{elsewhere, admin, 1, -1, 300}}, "copy of the CA expired", replace},
+		"it holds more":             {fresh, []credential{other, expired}, "the context second in /root/.kube/config", ""},
+		"no namesake becomes admin": {fresh, []credential{{here, "kubernetes-admin viewers", 1, 900, -1}}, "not a copy of admin.conf", ""},
+		"an old kubeadm's":          {fresh, []credential{{here, "kubernetes-admin system:masters", 1, 900, -1}}, "expired", replace},
+		"no user becomes admin":     {fresh, []credential{{here, "bob", 1, 900, -1}}, "not a copy of admin.conf", ""},
 	} {
 		m := hosttest.NewMemory()
 		write(t, m, "/etc/kubernetes/admin.conf", c.original)
