@@ -95,3 +95,17 @@ func TestFirstLines(t *testing.T) {
 		})
 	}
 }
+
+func TestAnEndpointIsNotDeadIfAllServersAreAsSlow(t *testing.T) {
+	r := threeReadyNodes().Report
+	for i := range r.APIServers.Items {
+		r.APIServers.Items[i].State = Timeout
+	}
+	if now := r.Picture().Now(); now.Answer != survival.Unknown {
+		t.Errorf("whether the API works: %+v", now)
+	}
+	r.APIServers.Items[1].State = OK
+	if now := r.Picture().Now(); now.Answer != survival.No || now.Need != survival.Endpoint {
+		t.Errorf("whether the API works if only the endpoint is late: %+v", now)
+	}
+}

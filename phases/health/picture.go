@@ -41,6 +41,7 @@ func (r *Report) Picture() survival.Picture {
 		}
 	}
 	mayLackData := r.mayLackData()
+	anyAnswers := slices.ContainsFunc(r.APIServers.Items, func(s APIServer) bool { return s.State == OK })
 	for _, s := range r.APIServers.Items {
 		state := s.State.certainty()
 		if state == survival.Up && mayLackData { // a server that requires credentials answers a probe all the same
@@ -48,7 +49,7 @@ func (r *Report) Picture() survival.Picture {
 		}
 		if s.Name == "" {
 			p.Probe = state
-			if s.State == Timeout { // a dead host refuses nothing, and the endpoint gets several tries
+			if s.State == Timeout && anyAnswers { // a dead host refuses nothing; if all are late, they may only be slow
 				p.Probe = survival.Down
 			}
 			continue
