@@ -100,7 +100,7 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 	if seen.Status != nil && r.Cluster.Snapshots == nil && in.Spec.Snapshots == nil {
 		r.Cluster.Advice = append(r.Cluster.Advice, plan.NoSnapshots)
 	}
-	if seen.Status != nil {
+	if r.Cluster != nil && r.Cluster.Report != nil {
 		r.Cluster.Weigh(seen.Picture(ctx, f))
 	}
 	if r.Cluster != nil {

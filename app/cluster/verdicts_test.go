@@ -45,6 +45,23 @@ func TestStatusNamesTheHostOfTheEndpoint(t *testing.T) {
 	})
 }
 
+func TestStatusNamesTheHostOfTheEndpointWithoutAQuorum(t *testing.T) {
+	for survivor, isStranded := range map[string]bool{"cp-1": false, "cp-3": true} {
+		simulate(t, "stacked", func(s *site) {
+			s.createBehind("10.0.0.11:6443")
+			for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
+				s.Machines[name].Off = name != survivor
+			}
+			o := s.diagnose().exits(1, "etcd has no quorum").lacks("The API works")
+			if isStranded {
+				o.exits(1, "10.0.0.11:6443 belongs to cp-1, which does not answer", lostEndpointSteps)
+			} else {
+				o.lacks(lostEndpointSteps)
+			}
+		})
+	}
+}
+
 func TestStatusNamesTheHostOfOneAddressOfTheEndpoint(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.Names["api.example.com"] = "10.0.0.11 10.0.0.12 10.0.0.13"

@@ -3,7 +3,7 @@ package survival
 import "slices"
 
 // LostEndpointFix is the fix for an endpoint that nothing serves any more.
-const LostEndpointFix = "follow these steps: hactl help cluster.md the-endpoint-is-lost"
+const LostEndpointFix = "follow these steps: hactl help recovery.md the-endpoint-is-lost"
 
 // Now answers whether clients of the endpoint can use the API. An answer of the endpoint counts more than what
 // is known of its holders. The verdict has only Answer and Need.

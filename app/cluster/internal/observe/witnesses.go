@@ -56,9 +56,10 @@ func (o *observer) judgeAPI() {
 	}
 }
 
-// Picture returns what the API depends on, according to all hosts of an examination that has a status.
+// Picture returns what the API depends on, according to all hosts of an examination that has a Report. If the
+// API could not be read, they only tell who serves the endpoint.
 func (e *Examination) Picture(ctx context.Context, f *fleet.Fleet) survival.Picture {
-	cluster := &view.Cluster{Via: e.Examiner, Status: e.Status}
+	cluster := &view.Cluster{Via: e.Examiner, Status: e.Report}
 	state := &view.State{Hosts: map[string]*view.HostState{}, Silent: map[string]string{}, Cluster: cluster}
 	for name, facts := range e.Hosts {
 		state.Hosts[name] = &view.HostState{Facts: *facts}
@@ -67,10 +68,17 @@ func (e *Examination) Picture(ctx context.Context, f *fleet.Fleet) survival.Pict
 		state.Silent[name] = err.Error()
 	}
 	running := *e.Spec
-	if entry := view.EndpointEntry(e.Status); entry != nil { // the file may have another one by now
+	if entry := view.EndpointEntry(e.Report); entry != nil { // the file may have another one by now
 		endpoint := view.ServerOf(entry.URL)
 		running.Cluster.ControlPlaneEndpoint = endpoint
-		cluster.Addresses = map[string][]netip.Addr{endpoint.Host: resolve(ctx, f.Host(e.Examiner), endpoint.Host)}
+		if examiner := f.Host(e.Examiner); examiner != nil { // a partial report only has the name of its node
+			cluster.Addresses = map[string][]netip.Addr{endpoint.Host: resolve(ctx, examiner, endpoint.Host)}
+		}
+	}
+	if e.Status == nil {
+		p := e.Report.Picture()
+		p.Addresses = Picture(&running, state).Addresses
+		return p
 	}
 	addWitnesses(ctx, f, &running, state)
 	return Picture(&running, state)
