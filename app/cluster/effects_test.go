@@ -156,7 +156,10 @@ func TestStepsAreBuiltAndReadByTheirEffects(t *testing.T) {
 	below, err := filepath.Glob("internal/plan/*/*.go")
 	noError(t, err)
 	files = slices.DeleteFunc(append(files, below...), func(name string) bool { return strings.HasSuffix(name, "_test.go") })
-	judges := []string{"internal/plan/keys.go", "internal/plan/prove.go", "internal/plan/step/plan.go", "internal/bundle/supply.go"}
+	judges := []string{
+		"internal/plan/apply_etcdmove.go", "internal/plan/recover_keys.go", "internal/plan/prove.go",
+		"internal/plan/step/plan.go", "internal/bundle/supply.go",
+	}
 	positions := token.NewFileSet()
 	for _, name := range files {
 		file, err := parser.ParseFile(positions, name, nil, parser.SkipObjectResolution)

@@ -2,12 +2,12 @@ package plan
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
+	"github.com/hactl/hactl/app/cluster/internal/manifest"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
@@ -22,7 +22,7 @@ const defaultChartTimeout = 5 * time.Minute
 
 // addonPlanner adds the stages for charts and manifests.
 type addonPlanner struct {
-	*builder
+	*applier
 	// endpoint is the host of the cluster's endpoint after the stages so far.
 	endpoint string
 	// inNetwork says that the addons now being planned make the pod network, or may do so.
@@ -36,12 +36,12 @@ type addonPlanner struct {
 
 // addons installs, in this order: the cloud provider, the charts of the pod network, the manifests,
 // and the other charts. Only the first call adds stages.
-func (b *builder) addons(cluster *config.Cluster) {
-	if b.addonsDone {
+func (a *applier) addons(cluster *config.Cluster) {
+	if a.addonsDone {
 		return
 	}
-	b.addonsDone = true
-	p := &addonPlanner{builder: b, endpoint: cluster.ControlPlaneEndpoint.Host}
+	a.addonsDone = true
+	p := &addonPlanner{applier: a, endpoint: cluster.ControlPlaneEndpoint.Host}
 	p.noteReleases()
 	provider, network, others := p.sortCharts()
 	uninitialized := p.hasUninitializedNodes()
@@ -51,9 +51,9 @@ func (b *builder) addons(cluster *config.Cluster) {
 	p.podNetwork(network)
 
 	// Without a pod network in the file, any addon may be that.
-	p.inNetwork = !b.hasPodNetwork() && !b.Spec.NamesPodNetwork()
+	p.inNetwork = !a.hasPodNetwork() && !a.Spec.NamesPodNetwork()
 	p.holdsWaits = uninitialized || p.inNetwork
-	p.manifests("manifests", b.Spec.Manifests, nil)
+	p.manifests("manifests", a.Spec.Manifests, nil)
 	if installsProvider {
 		p.awaitProvider(provider)
 	}
@@ -124,36 +124,16 @@ func (p *addonPlanner) takeOver(a step.Addon, loss string, keep string) bool {
 
 // addonsMustWait reports whether a later stage has to come before the addons: the removal of a node
 // that is down, or the move of the endpoint to where an installed chart is to find it.
-func (b *builder) addonsMustWait(cluster *config.Cluster) bool {
-	if !b.hasPodNetwork() {
+func (a *applier) addonsMustWait(cluster *config.Cluster) bool {
+	if !a.hasPodNetwork() {
 		return false
 	}
-	for _, h := range b.Answering(spec.ControlPlane, spec.Worker) {
-		if h.Absent && chart.Unreachable(b.Now().Nodes[h.Name]) {
+	for _, h := range a.Answering(spec.ControlPlane, spec.Worker) {
+		if h.Absent && chart.Unreachable(a.Now().Nodes[h.Name]) {
 			return true
 		}
 	}
-	return b.endpointMoves(cluster) && slices.ContainsFunc(b.Spec.Charts, b.followsEndpoint)
-}
-
-// followsEndpoint reports whether an upgrade gives a release the file's endpoint. A first installation
-// does not count, because it may be what provides that address.
-func (b *builder) followsEndpoint(c spec.Chart) bool {
-	r := b.Now().Releases[c.Key()]
-	return r.Works && !r.Is(c.ID()) && !c.HandOver && len(chart.KeysWithHost(c.Values, b.Spec.Cluster.ControlPlaneEndpoint.Host)) > 0
-}
-
-// noteOldEndpoint names the values that keep the address which the cluster is about to give up.
-func (b *builder) noteOldEndpoint(cluster *config.Cluster) {
-	old := cluster.ControlPlaneEndpoint.Host
-	if !b.endpointMoves(cluster) || old == b.Spec.Cluster.ControlPlaneEndpoint.Host {
-		return
-	}
-	for _, c := range b.Spec.Charts {
-		if keys := chart.KeysWithHost(c.Values, old); len(keys) > 0 {
-			b.caveat(fmt.Sprintf("the chart %s has the previous endpoint in %s; change that before this address goes away", c.Name, listKeys(keys)))
-		}
-	}
+	return a.endpointMoves(cluster) && slices.ContainsFunc(a.Spec.Charts, a.followsEndpoint)
 }
 
 func listKeys(keys []string) string { return phases.Foreign(report.Names(keys, report.Most)) }
@@ -188,5 +168,14 @@ func (p *addonPlanner) awaitProvider(c *spec.Chart) {
 	p.addStage(step.Stage{Name: "wait for " + c.Name, Addon: addon, Needs: []step.Addon{chartAddon(c)}}, task(p.lead, "its taint keeps pods off the nodes", s))
 	if p.Now().Status.Nodes.Items == nil { // without it, no pod would start in the new cluster
 		p.networkAddons = append(slices.Clip(p.networkAddons), addon)
+	}
+}
+
+func (p *addonPlanner) overrideFields(list []manifest.Override) {
+	for _, o := range list[:min(len(list), report.Most)] {
+		p.override("%s", o)
+	}
+	if more := len(list) - report.Most; more > 0 {
+		p.override("others have set fields of %d more objects", more)
 	}
 }

@@ -1,291 +1,237 @@
 package plan
 
 import (
-	"errors"
-	"fmt"
+	"cmp"
 	"slices"
-
-	corev1 "k8s.io/api/core/v1"
+	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/atrest"
+	"github.com/hactl/hactl/phases/shared/drain"
+	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/rotation"
 )
+
+// applier plans hactl cluster apply. Its methods create and update have the order of the stages.
+type applier struct {
+	*builder
+	// addonsDone says that the plan has the stages for charts and manifests.
+	addonsDone bool
+}
 
 // Apply returns the plan that makes the hosts what the file describes.
 func Apply(s *spec.Spec, state *view.State, o Options) (*step.Plan, error) {
-	moves := newBuilder(view.New(s, state, view.Relocate, o.consent()), o).findMoves()
-	if len(moves) > 0 {
+	finder := &relocator{newBuilder(view.New(s, state, view.Relocate, o.consent()), o)}
+	if moves := finder.findMoves(); len(moves) > 0 {
 		return build(s, state, o, view.Relocate, func(b *builder) {
-			b.Moves = moves
-			b.relocate()
+			r := &relocator{b}
+			r.Moves = moves
+			r.plan()
 		})
 	}
 	return build(s, state, o, view.Converge, func(b *builder) {
-		b.sparesBadWorkers = true
-		b.checkOneEtcd()
-		if !b.refused() {
-			b.checkLost()
-		}
-		switch {
-		case b.refused():
-		case b.followDatastore():
-		case state.Cluster != nil && b.widensPods():
-			b.widenPods()
-		case state.Cluster != nil:
-			b.update()
-		case len(b.joined(spec.ControlPlane)) > 0:
-			b.failUnavailable()
-		default:
-			b.create()
-		}
-		b.awaitRemembered()
-		b.prove()
-		b.guardDrains()
+		a := &applier{builder: b}
+		a.plan()
 	})
+}
+
+func (a *applier) plan() {
+	a.sparesBadWorkers = true
+	a.checkOneEtcd()
+	if !a.refused() {
+		a.checkLost()
+	}
+	switch {
+	case a.refused():
+	case a.followDatastore():
+	case a.State.Cluster != nil && a.widensPods():
+		a.widenPods()
+	case a.State.Cluster != nil:
+		a.update()
+	case len(a.joined(spec.ControlPlane)) > 0:
+		a.failUnavailable()
+	default:
+		a.create()
+	}
+	a.awaitRemembered()
+	a.prove()
+	a.guardDrains()
 }
 
 // create makes a cluster of bare hosts.
-func (b *builder) create() {
-	b.chooseFounder()
-	if b.refused() {
+func (a *applier) create() {
+	a.chooseFounder()
+	if a.refused() {
 		return
 	}
-	cluster := &b.Spec.Cluster
-	if problems := append(cluster.InstallProblems(), b.Spec.Unbuildable...); len(problems) > 0 {
-		b.fail(&config.InvalidError{Problems: problems})
+	cluster := &a.Spec.Cluster
+	if problems := append(cluster.InstallProblems(), a.Spec.Unbuildable...); len(problems) > 0 {
+		a.fail(&config.InvalidError{Problems: problems})
 	}
-	b.prepare(cluster, b.newcomers())
-	b.growEtcd()
-	b.installBalancers()
-	b.initialize()
-	b.join(cluster, b.newcomers())
-	b.restoreNodeDNS()
-	b.addons(cluster)
-	b.scheduleSnapshots()
-	b.scheduleRenewal()
+	a.prepare(cluster, a.newcomers())
+	a.growEtcd()
+	a.installBalancers()
+	a.initialize()
+	a.join(cluster, a.newcomers())
+	a.restoreNodeDNS()
+	a.addons(cluster)
+	a.scheduleSnapshots()
+	a.scheduleRenewal()
 }
 
 // update changes a running cluster. It adds before it removes, and restarts last.
-func (b *builder) update() {
-	cluster := *b.State.Cluster.Config // as it is after the stages so far
-	b.skipSilent()
-	b.noteDifferences()
-	b.respectCARotation()
-	newcomers := b.newcomers()
-	b.prepare(&cluster, newcomers)
-	b.checkMove()
-	b.checkForeignMembers()
-	b.removeLost() // a dead member blocks joins
-	b.growEtcd()
-	b.installBalancers()
+func (a *applier) update() {
+	cluster := *a.State.Cluster.Config // as it is after the stages so far
+	removal := &remover{a}
+	etcdMove := &etcdMover{a}
+	software := &softwareUpdater{a.builder}
+
+	a.skipSilent()
+	a.noteDifferences()
+	a.respectCARotation()
+	newcomers := a.newcomers()
+	a.prepare(&cluster, newcomers)
+	etcdMove.checkMove()
+	removal.checkForeignMembers()
+	removal.removeLost() // a dead member blocks joins
+	a.growEtcd()
+	a.installBalancers()
 	needsEndpoint := cluster.ControlPlaneEndpoint.IsZero() // before a second control plane can join
 	if needsEndpoint {
-		b.moveEndpoint(&cluster)
+		a.moveEndpoint(&cluster)
 	}
-	b.join(&cluster, newcomers)
-	disrupted := b.withDisruptiveSettings()
+	a.join(&cluster, newcomers)
+	disrupted := a.withDisruptiveSettings()
 	earlyAddons := func() {
-		if len(disrupted) == 0 && !b.addonsMustWait(&cluster) { // they may need the hosts' new settings
-			b.addons(&cluster)
+		if len(disrupted) == 0 && !a.addonsMustWait(&cluster) { // they may need the hosts' new settings
+			a.addons(&cluster)
 		}
 	}
-	b.noteOldEndpoint(&cluster)
+	a.noteOldEndpoint(&cluster)
 	earlyAddons()
-	if !needsEndpoint && b.endpointLeaves(&cluster) {
-		b.moveEndpoint(&cluster)
+	if !needsEndpoint && a.endpointLeaves(&cluster) {
+		a.moveEndpoint(&cluster)
 		earlyAddons() // before the previous endpoint goes away
 	}
-	b.noteCNIFiles(where(b.joined(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return h.Absent }))
-	b.removeAbsentNodes()
+	a.noteCNIFiles(where(a.joined(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return h.Absent }))
+	removal.removeAbsentNodes()
 	if !needsEndpoint {
-		b.moveEndpoint(&cluster)
+		a.moveEndpoint(&cluster)
 	}
-	b.reloadFiles()
-	b.moveEtcdIn()
-	b.configure(&cluster)
-	b.moveEtcdOut()
-	b.followEncryption(&cluster)
-	b.rollSettings(disrupted)
-	b.updateSoftware()
-	b.updateFlannel()
-	b.addons(&cluster)
-	b.removeAbsentServers()
-	b.scheduleSnapshots()
-	b.scheduleRenewal()
-	b.upgrade()
-	b.restoreNodeDNS()
-	b.replaceOutdatedPods()
-	if len(b.Stages) == 0 { // otherwise they may repair it, and the plan after the run has this
-		b.Skipped = append(b.Skipped, view.DeadEndpoint(b.State.Cluster.Status)...)
-	}
-}
-
-// chooseFounder picks the host for init. Any doubt that the cluster is new is a refusal.
-func (b *builder) chooseFounder() {
-	b.lead = b.Spec.Present(spec.ControlPlane)[0]
-	began := func(h spec.Host) bool { return b.Facts(h).Unfinished && b.Facts(h).Journal == "init" }
-	if interrupted := where(b.Present(spec.ControlPlane), began); len(interrupted) > 0 {
-		b.lead = interrupted[0]
-	}
-	if !b.Stacked() && slices.ContainsFunc(b.Spec.Hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane && b.Lost(h) }) {
-		b.fail(noControlPlane("no control plane is left that others could join"))
-		return
-	}
-	for _, h := range b.Spec.Hosts {
-		switch f := b.Facts(h); {
-		case b.State.Faults[h.Name] != nil:
-			b.refusals.Add(h.Name, b.State.Faults[h.Name])
-		case b.Silent(h):
-			b.refusals.Add(h.Name, phases.CodeUnsafe.Fault("a cluster is created only if every host answers",
-				errors.New(b.State.Silent[h.Name]), append(b.comeBack(h), "or remove "+h.Name+" from the file")...))
-		case f == nil:
-			b.fail(phases.CodeUsage.Fault("a cluster is created only if every host is asked", nil, "leave out --limit"))
-		case !h.Role.IsNode(), h.Name == b.lead.Name && began(h):
-		case len(f.Problems) > 0:
-			b.refuse(h, "it may belong to a cluster: "+phases.Foreign(f.Problems[0]),
-				"see there: "+advice.On(h.Name, "hactl node facts"))
-		case !f.Bare() || f.CACertHash != "" && !b.getsCA(h):
-			b.refuseOrphan(h)
-		}
+	a.reloadFiles()
+	etcdMove.moveEtcdIn()
+	a.configure(&cluster)
+	etcdMove.moveEtcdOut()
+	a.followEncryption(&cluster)
+	a.rollSettings(disrupted)
+	software.updateSoftware()
+	software.updateFlannel()
+	a.addons(&cluster)
+	removal.removeAbsentServers()
+	a.scheduleSnapshots()
+	a.scheduleRenewal()
+	a.upgrade()
+	a.restoreNodeDNS()
+	a.replaceOutdatedPods()
+	if len(a.Stages) == 0 { // otherwise they may repair it, and the plan after the run has this
+		a.Skipped = append(a.Skipped, view.DeadEndpoint(a.State.Cluster.Status)...)
 	}
 }
 
-// refuseOrphan refuses a node of a cluster that has no control plane in the file.
-func (b *builder) refuseOrphan(h spec.Host) {
-	const what = "it belongs to a cluster that has no control plane left"
-	switch server := view.ServerOf(b.Facts(h).Kubelet.Server); {
-	case !server.IsZero() && !b.isDirect(server) && server != b.EndpointOf(&b.Spec.Cluster):
-		b.refuse(h, "it belongs to the cluster at "+server.String(), "remove "+h.Name+" from the file",
-			"if that cluster is gone, first run there: "+advice.On(h.Name, "hactl reset --force"))
-	case b.Stacked():
-		b.refuse(h, what, "restore that cluster: hactl cluster recover --snapshot FILE", "or give it up: hactl cluster reset")
-	default:
-		b.refusals.Add(h.Name, noControlPlane(what))
-	}
-}
-
-// noControlPlane is the refusal for a cluster whose data has outlasted all its control planes.
-func noControlPlane(what string) error {
-	return phases.CodeUnsafe.Fault(what, errors.New("the cluster's data is elsewhere, and a new control plane needs the old keys for it"),
-		"follow these steps: hactl help cluster.md all-control-planes-are-lost")
-}
-
-// getsCA reports whether the CA on a host is one that the user supplies with the file.
-func (b *builder) getsCA(h spec.Host) bool {
-	return slices.ContainsFunc(b.Spec.FilesOf(h), func(f spec.File) bool {
-		return f.To == b.Spec.Cluster.CertificatesDir+"/ca.crt" && b.Facts(h).Files[f.To] == f.SHA256
+// newcomers returns the hosts that have yet to become nodes, and can do so now.
+func (a *applier) newcomers() []spec.Host {
+	return where(a.Present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
+		return !a.members[h.Name] && (h.Role == spec.Worker || !a.blocked("the join of "+h.Name))
 	})
 }
 
-func (b *builder) initialize() {
-	input := b.encoded(kubeadm.EncodeInit(b.Spec.Init(b.lead)))
-	create := hactl(b.lead, "init", "--config", "-", "--skip-token-print").does(step.AddsNode, step.AffectsPods)
-	c := &b.Spec.Cluster
-	about := fmt.Sprintf("Kubernetes %s at %s", c.Version, b.joinEndpoint(c))
-	create = create.Changing(step.Change{Kind: step.Adds, What: "cluster " + c.Name, To: about})
-	steps := append(b.etcdClientCredentials(b.lead), create.Reading(input))
-	b.add(step.Stage{Name: "create", Pace: step.Serial, OnFailure: step.SpareWorkers}, task(b.lead, "there is no cluster yet", steps...))
-	b.members[b.lead.Name] = true
+// noteDifferences names what differs from the file, and stays so.
+func (a *applier) noteDifferences() {
+	a.Notes = append(a.Notes, Unready(a.State.Cluster.Status)...)
+	if len(a.Spec.Kept) > 0 {
+		a.note("because of keep, these stay as they are, and new hosts do not get them: %s", strings.Join(a.Spec.Kept, ", "))
+	}
+	if !a.mayGetPodNetwork() {
+		a.note("nodes need a pod network: set podNetwork to flannel, or to the name of a chart")
+	}
+	for _, h := range a.Spec.Hosts {
+		if !h.Absent && a.Facts(h).Joined() {
+			a.noteMaintenance(h)
+			for _, p := range a.Spec.Unjoinable[h.Name] {
+				a.note("%s could not join again: %s", h.Name, p.What)
+			}
+		}
+	}
+	if unlisted := a.unlisted(); len(unlisted) > 0 {
+		a.note("left alone, because the file does not list them: %s", report.Names(unlisted, report.Most))
+	}
 }
 
-// prepare gives all hosts hactl and their files, and new hosts the software for the cluster.
-func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
-	isNew := map[string]bool{}
-	for _, h := range newNodes {
-		isNew[h.Name] = true
+func (a *applier) noteMaintenance(h spec.Host) {
+	node := a.State.Cluster.Nodes[h.Name]
+	if a.Facts(h).ResumePending {
+		a.note("%s has not been resumed after a reboot: hactl cluster reboot --if-needed", h.Name)
+	} else if drain.Pending(&node) && a.Facts(h).Files[nodeinfo.UpdateFile] == "" {
+		a.note("%s is still drained; to end that: %s", h.Name, advice.On(h.Name, "hactl node resume"))
 	}
-	lacksSoftware := func(h spec.Host) bool {
-		f := b.Facts(h)
-		return isNew[h.Name] || h.Role == spec.Etcd && f.Role == nodeinfo.None || h.Role == spec.LoadBalancer && !f.LoadBalancer.Installed
-	}
-	var problems []config.Problem
-	for _, h := range where(b.Present(allRoles...), lacksSoftware) {
-		problems = append(problems, where(b.Spec.Unjoinable[h.Name], func(p config.Problem) bool { return !slices.Contains(problems, p) })...)
-	}
-	if len(problems) > 0 {
-		b.fail(&config.InvalidError{Problems: problems})
-	}
-	b.checkFitness(cluster, newNodes)
-	b.checkPodRanges(cluster, newNodes)
-	b.checkCNIFiles(newNodes)
-	b.warnOfPublicNodes(newNodes)
-	b.checkVirtualNetwork(where(b.Present(allRoles...), lacksSoftware))
-	b.tryNetwork(lacksSoftware)
-	b.Preliminary = len(b.Stages)
-	var list []step.Task
-	for _, h := range b.Present(allRoles...) {
-		t := task(h, "hactl or a file is outdated", b.install(h)...)
-		t.Steps = append(t.Steps, b.writeFiles(h)...)
-		if lacksSoftware(h) {
-			t.Reason, t.Steps = "new host", append(t.Steps, b.setUp(h, cluster)...)
-			t.Steps = b.aheadOfCreation(h, append(t.Steps, b.pullFlannel(h, cluster)...))
-		} else if changes := b.harmlessSettings(h); changes != "" {
-			t.Reason, t.Steps = "the file changes "+changes, append(t.Steps, b.configureHost(h, b.Spec.Settings(h)).Changing(b.changesOfHost(h)...))
-		}
-		list = append(list, t)
-	}
-	b.add(step.Stage{Name: "prepare", Pace: step.Parallel, Prepares: true}, list...)
 }
 
-// aheadOfCreation completes the preparation of a control plane that joins a new cluster, which runs while
-// the first control plane is created. Only the host's checks must have passed before that.
-func (b *builder) aheadOfCreation(h spec.Host, steps []step.Step) []step.Step {
-	if b.Intent != view.Converge || b.State.Cluster != nil || h.Role != spec.ControlPlane || h.Name == b.lead.Name || b.Spec.FromBundle {
-		return steps
+// respectCARotation reminds Apply's user of a rotation, and refuses etcd hosts that would miss it.
+// Nodes refuse their own commands.
+func (a *applier) respectCARotation() {
+	if a.rotation(rotation.CA) == nil {
+		return
 	}
-	at := slices.IndexFunc(steps, func(s step.Step) bool { return s.Has(step.InstallsSoftware) })
-	checks := command(h, steps[at].Command...).does(step.Reads).With("--dry-run").Reading(steps[at].Input).Titled("check the host")
-	checks.Gate = true
-	steps = slices.Insert(steps, at, checks)
-	c := b.Spec.Init(h)
-	if c.Node.PullPolicy == corev1.PullNever {
-		return steps
+	a.note("a CA rotation is under way: hactl cluster rotate-ca --status")
+	for _, h := range a.Present(spec.Etcd) {
+		if a.Facts(h).Role == nodeinfo.None {
+			a.refuse(h, "etcd cannot grow during a CA rotation", "first: hactl cluster rotate-ca --finish")
+		}
 	}
-	pull := hactl(h, "config", "images", "pull", "--config", "-").does(step.PullsImages).As(step.Pull)
-	return append(steps, pull.Reading(b.encoded(kubeadm.EncodeInit(c))))
 }
 
-func (b *builder) install(h spec.Host) []step.Step {
-	if b.Facts(h).Installed {
-		return nil
+// followEncryption makes encryption at rest what the file says. Only an explicit false turns it off.
+func (a *applier) followEncryption(from *config.Cluster) {
+	to := a.wanted(from)
+	var action EncryptionAction
+	var due bool
+	switch mode := atrest.ModeOf(to); {
+	case to.WantsEncryption():
+		action, due = EnableEncryption, mode == atrest.Disabled
+	case a.Spec.Cluster.SecretsEncryption == config.Off:
+		action, due = DisableEncryption, mode == atrest.Enabled
 	}
-	return []step.Step{action(h, step.Install).does(step.VersionOf(step.ProgramHactl, b.Facts(h).Offered.Version))}
+	if r := a.rotation(rotation.Encryption); r != nil {
+		due = slices.Contains(r.Command, string(action))
+		if !due {
+			a.skip("a change of encryption at rest is unfinished", "the file does not ask for it",
+				"run the same hactl cluster encryption command again")
+		}
+	}
+	if due && !a.blocked("the change of encryption at rest") {
+		a.changeEncryption(EncryptionChange{Action: action}, "the file asks for it")
+	}
 }
 
-// software returns node prepare, or the part of it that the arguments select.
-func (b *builder) software(h spec.Host, cluster *config.Cluster, part ...string) step.Step {
-	args := slices.Concat([]string{"node", "prepare"}, part, []string{"--role", string(h.Role), "--config", "-"})
-	effect := step.WritesFiles
-	if len(part) == 0 {
-		effect = step.InstallsSoftware
-		args = append(args, b.Spec.SourceFlags()...)
-		if h.Role.IsNode() {
-			args = append(args, b.Spec.SoftwareFlags()...)
-		}
-		if h.Role.IsNode() && b.Facts(h).HasLeftoverKubelet(cluster.Version) {
-			args = append(args, "--replace-kubelet")
-		}
-		if h.Role.IsNode() && b.Spec.PodNetwork != "" { // the kernel must have what it needs
-			args = append(args, "--pod-network", b.Spec.PodNetwork)
-		}
-		if mirror := b.Spec.Software.RegistryMirror; mirror != "" && h.Role.IsNode() {
-			args = append(args, "--registry-mirror", mirror)
+// replaceOutdatedPods finishes the rollouts of hactl's DaemonSets that wait for bad nodes.
+func (a *applier) replaceOutdatedPods() {
+	var stalled string
+	for _, pods := range a.Now().Status.OutdatedPods {
+		what := phases.Foreign("the pods of " + pods.DaemonSet + " are outdated on " + report.Names(pods.Nodes, report.Most))
+		if pods.Stalled {
+			stalled = cmp.Or(stalled, what)
+		} else {
+			a.note("%s; Kubernetes is replacing them", what)
 		}
 	}
-	c := b.Spec.Init(h)
-	c.Cluster = *cluster
-	if cluster.ControlPlaneEndpoint.IsZero() { // it gets the file's before any host joins
-		c.Cluster.ControlPlaneEndpoint = b.Spec.Cluster.ControlPlaneEndpoint
-		c.Cluster.LoadBalancer = b.Spec.Cluster.LoadBalancer
+	if stalled != "" && !a.blocked("the replacement of outdated pods") {
+		replace := hactl(a.lead, "upgrade", "node", "phase", "addon").does(step.AffectsPods)
+		a.add(step.Stage{Name: "replace outdated pods", Summary: "replace outdated pods of DaemonSets", Pace: step.Serial}, task(a.lead, stalled, replace))
 	}
-	if h.Role == spec.Etcd {
-		b.matchEtcdMembers(&c.Cluster)
-	}
-	return hactl(h, args...).does(effect).Reading(b.encoded(kubeadm.EncodeInit(c)))
 }

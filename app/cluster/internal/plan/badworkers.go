@@ -12,10 +12,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -77,44 +75,10 @@ func (b *builder) checkRoom() {
 	}
 }
 
-// checkSkew refuses a version that the kubelet of a node which the plan does not reach would not work with.
-func (u *upgrader) checkSkew(version string) {
-	var behind []string
-	for _, n := range u.Now().Status.Nodes.Items {
-		_, isReached := u.kubelets[n.Name]
-		isOlder := exactVersion.MatchString(n.Version) && release.Older(n.Version, version)
-		if !isReached && !u.hostNamed(n.Name).Absent && isOlder && !kubeletunit.Fits(n.Version, version) {
-			behind = append(behind, n.Name+" ("+n.Version+")")
-		}
-	}
-	if len(behind) > 0 {
-		u.fail(phases.CodeUnsafe.Fault("the upgrade would leave kubelets too far behind "+version,
-			errors.New("this run does not reach "+report.Names(behind, report.Most)),
-			"first repair those nodes, or remove them", "or choose an earlier kubernetesVersion"))
-	}
-}
-
 // leaveBehind names the Nodes outside the file that a change does not reach, with the command that they need.
 func (b *builder) leaveBehind(change, command string) {
 	if unlisted := b.unlisted(); len(unlisted) > 0 {
 		b.caveat(fmt.Sprintf("%s does not reach %s, which the file does not list; for one after the other: %s",
 			change, phases.Foreign(report.Names(unlisted, report.Most)), advice.On(advice.SomeHost, command)))
-	}
-}
-
-// replaceOutdatedPods finishes the rollouts of hactl's DaemonSets that wait for bad nodes.
-func (b *builder) replaceOutdatedPods() {
-	var stalled string
-	for _, pods := range b.Now().Status.OutdatedPods {
-		what := phases.Foreign("the pods of " + pods.DaemonSet + " are outdated on " + report.Names(pods.Nodes, report.Most))
-		if pods.Stalled {
-			stalled = cmp.Or(stalled, what)
-		} else {
-			b.note("%s; Kubernetes is replacing them", what)
-		}
-	}
-	if stalled != "" && !b.blocked("the replacement of outdated pods") {
-		replace := hactl(b.lead, "upgrade", "node", "phase", "addon").does(step.AffectsPods)
-		b.add(step.Stage{Name: "replace outdated pods", Summary: "replace outdated pods of DaemonSets", Pace: step.Serial}, task(b.lead, stalled, replace))
 	}
 }

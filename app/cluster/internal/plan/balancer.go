@@ -3,7 +3,6 @@ package plan
 import (
 	"cmp"
 	"fmt"
-	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -52,18 +51,6 @@ func balancedServers(s *spec.Spec, leaving []spec.Host) (servers []string) {
 		servers = append(servers, h.Name+"="+s.APIServer(h).String())
 	}
 	return servers
-}
-
-func (b *builder) installBalancers() {
-	leaving := where(b.joined(spec.ControlPlane), func(h spec.Host) bool { return h.Absent })
-	outdated := where(b.Present(spec.LoadBalancer), func(h spec.Host) bool { return !b.Facts(h).BalancerCurrent })
-	b.balance(outdated, "it does not serve the control planes of the file", leaving...)
-}
-
-func (b *builder) dropFromBalancers(left []spec.Host) {
-	if slices.ContainsFunc(left, func(h spec.Host) bool { return h.Role == spec.ControlPlane }) {
-		b.balance(b.Present(spec.LoadBalancer), "a control plane has left")
-	}
 }
 
 func (b *builder) balance(hosts []spec.Host, reason string, leaving ...spec.Host) {

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -74,10 +75,6 @@ type builder struct {
 	joining []spec.Host
 	// sparesBadWorkers says that the plan leaves bad workers for a later run.
 	sparesBadWorkers bool
-	// configured says that the plan has compared the configurations once.
-	configured bool
-	// addonsDone says that the plan has the stages for charts and manifests.
-	addonsDone bool
 	// networkAddons are those without which the cluster has no pod network.
 	networkAddons []step.Addon
 	refusals      failure.List // of single hosts
@@ -265,4 +262,12 @@ func names(hosts []spec.Host) (list []string) {
 func Without(o Options, i verify.Invariant) Options {
 	o.unchecked = i
 	return o
+}
+
+// inService returns the hosts that are part of the cluster, in the order of the roles.
+func (b *builder) inService(roles ...spec.Role) []spec.Host {
+	return where(b.inTurn(roles...), func(h spec.Host) bool {
+		f := b.Facts(h)
+		return f.Joined() || f.Role == nodeinfo.EtcdHost || f.LoadBalancer.Installed && !h.Absent
+	})
 }

@@ -9,15 +9,13 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/shared/drain"
-	"github.com/hactl/hactl/phases/shared/fitness"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -165,28 +163,6 @@ func (b *builder) failUnavailable() {
 		"if control planes are gone for good: hactl cluster recover"))
 }
 
-// noteDifferences names what differs from the file, and stays so.
-func (b *builder) noteDifferences() {
-	b.Notes = append(b.Notes, Unready(b.State.Cluster.Status)...)
-	if len(b.Spec.Kept) > 0 {
-		b.note("because of keep, these stay as they are, and new hosts do not get them: %s", strings.Join(b.Spec.Kept, ", "))
-	}
-	if !b.mayGetPodNetwork() {
-		b.note("nodes need a pod network: set podNetwork to flannel, or to the name of a chart")
-	}
-	for _, h := range b.Spec.Hosts {
-		if !h.Absent && b.Facts(h).Joined() {
-			b.noteMaintenance(h)
-			for _, p := range b.Spec.Unjoinable[h.Name] {
-				b.note("%s could not join again: %s", h.Name, p.What)
-			}
-		}
-	}
-	if unlisted := b.unlisted(); len(unlisted) > 0 {
-		b.note("left alone, because the file does not list them: %s", report.Names(unlisted, report.Most))
-	}
-}
-
 // Unready returns a note on the nodes that are not Ready, if there are any. It has their reason if they share one.
 func Unready(s *health.Status) []string {
 	var names []string
@@ -207,25 +183,51 @@ func Unready(s *health.Status) []string {
 	return []string{note}
 }
 
-func (b *builder) noteMaintenance(h spec.Host) {
-	node := b.State.Cluster.Nodes[h.Name]
-	if b.Facts(h).ResumePending {
-		b.note("%s has not been resumed after a reboot: hactl cluster reboot --if-needed", h.Name)
-	} else if drain.Pending(&node) && b.Facts(h).Files[nodeinfo.UpdateFile] == "" {
-		b.note("%s is still drained; to end that: %s", h.Name, advice.On(h.Name, "hactl node resume"))
+// noControlPlane is the refusal for a cluster whose data has outlasted all its control planes.
+func noControlPlane(what string) error {
+	return phases.CodeUnsafe.Fault(what, errors.New("the cluster's data is elsewhere, and a new control plane needs the old keys for it"),
+		"follow these steps: hactl help cluster.md all-control-planes-are-lost")
+}
+
+// checkOneEtcd refuses an unfinished recovery, a split, and data of etcd on hosts that are not meant to have any. The
+// files of a recovery that has ended go before anything else happens, so that no later stop is taken for its own.
+func (b *builder) checkOneEtcd() {
+	members := MembersOf(b.Spec, b.State)
+	isUnfinished := members.Unfinished() != nil
+	mayGoOn := b.Intent == view.Relocate || b.Intent == view.Destroy // no recovery follows a new address
+	if members.Split() != nil || isUnfinished && !mayGoOn {
+		b.fail(members.Refusal())
+	}
+	b.checkSame("etcd cluster", func(f *view.HostState) string {
+		if isHalfMade(&f.Facts) {
+			return ""
+		}
+		return f.Etcd.ClusterID
+	})
+	if run := members.current(); run != nil && members.isResumedByHand(run) && b.Intent == view.Rescue {
+		stopped := where(b.Present(spec.ControlPlane, spec.Etcd), func(h spec.Host) bool { return b.Facts(h).ResumePending })
+		b.add(step.Stage{Name: "start", Pace: step.Parallel}, tasks(stopped, "a recovery that was undone has stopped it", resumeSteps)...)
+	}
+	if !isUnfinished || b.Intent == view.Destroy {
+		marked := where(b.Answering(spec.ControlPlane, spec.Etcd), func(h spec.Host) bool { return b.Facts(h).Recovery != nil })
+		b.add(step.Stage{Name: "clean up", Pace: step.Parallel}, tasks(marked, "it names a recovery that has ended", removeRun)...)
 	}
 }
 
-// checkFitness refuses all new hosts that their preflight would refuse even after an installation.
-func (b *builder) checkFitness(cluster *config.Cluster, hosts []spec.Host) {
+// checkSameCA is checkSame for a CA. While it is rotated, hosts sign with different ones, but each
+// trusts them both.
+func (b *builder) checkSameCA(what string, signer func(*view.HostState) string) {
+	hosts := where(b.witnesses(), func(h spec.Host) bool { return signer(b.Facts(h)) != "" })
+	signers := map[string]bool{}
 	for _, h := range hosts {
-		if slices.Contains(b.Spec.Init(h).SkipPhases, "preflight") || slices.Contains(b.Spec.Join(h, spec.Invitation{}).SkipPhases, "preflight") {
-			continue
+		signers[signer(b.Facts(h))] = true
+	}
+	for _, h := range hosts {
+		for hash := range signers {
+			if f := b.Facts(h); hash != signer(f) && !slices.Contains(f.OtherCACertHashes, hash) {
+				b.checkSame(what, signer)
+				return
+			}
 		}
-		f := b.Facts(h)
-		b.refusals.Add(h.Name, fitness.Judge(f.Resources, fitness.Node{
-			Cluster: cluster, ControlPlane: h.Role == spec.ControlPlane,
-			Kubelet: f.Kubelet.Installed, Ignore: b.Spec.Registration(h).IgnorePreflight,
-		}))
 	}
 }

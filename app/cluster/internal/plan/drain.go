@@ -2,7 +2,6 @@ package plan
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
@@ -60,17 +59,6 @@ func (b *builder) drained(h spec.Host, reason string, steps ...step.Step) step.T
 	await := b.withDrainFlags(hactl(on, "node", "await-workloads", "-").does(step.Reads)).As(step.AwaitWorkloads)
 	t.Steps = slices.Concat([]step.Step{ask}, t.Steps, []step.Step{await.Titled("wait for the workloads of " + h.Name)})
 	return t
-}
-
-// drainForGood returns the step that empties the first of the leaving nodes, after it has cordoned all
-// of them. It ends when the pods run elsewhere.
-func (b *builder) drainForGood(leaving []spec.Host) step.Step {
-	h := leaving[0]
-	s := hactl(b.lead, "node", "drain", h.Name, "--leaving", strings.Join(names(leaving), ",")).does(step.Cordons.Of(h.Name))
-	for _, other := range leaving[1:] {
-		s = s.Also(step.Cordons.Of(other.Name))
-	}
-	return b.evicting(s, h).With("--remember").As(step.Drain)
 }
 
 // awaited returns the nodes whose workloads an earlier run has not seen back.

@@ -25,8 +25,8 @@ func (b *builder) isDrained(h spec.Host) bool {
 	return node.Spec.Unschedulable && (drain.Pending(&node) || b.Facts(h).ResumePending)
 }
 
-func (b *builder) hostOf(t step.Task) spec.Host {
-	return b.Spec.Hosts[slices.IndexFunc(b.Spec.Hosts, func(h spec.Host) bool { return h.Name == t.Host })]
+func (g *guard) hostOf(t step.Task) spec.Host {
+	return g.Spec.Hosts[slices.IndexFunc(g.Spec.Hosts, func(h spec.Host) bool { return h.Name == t.Host })]
 }
 
 // guardDrains adds the drain checks to a finished plan: before each drain of a node that they select, and at

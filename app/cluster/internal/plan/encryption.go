@@ -7,7 +7,6 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/rotation"
 )
 
@@ -51,27 +50,4 @@ func (b *builder) changeEncryption(c EncryptionChange, reason string) {
 		first = then // a repetition after a lost answer must not begin another one
 	}
 	b.staged(step.Stage{Name: string(c.Action) + " encryption", Summary: string(c.Action) + " the encryption of Secrets"}, reason, b.joined(spec.ControlPlane), first, then)
-}
-
-// followEncryption makes encryption at rest what the file says. Only an explicit false turns it off.
-func (b *builder) followEncryption(from *config.Cluster) {
-	to := b.wanted(from)
-	var action EncryptionAction
-	var due bool
-	switch mode := atrest.ModeOf(to); {
-	case to.WantsEncryption():
-		action, due = EnableEncryption, mode == atrest.Disabled
-	case b.Spec.Cluster.SecretsEncryption == config.Off:
-		action, due = DisableEncryption, mode == atrest.Enabled
-	}
-	if r := b.rotation(rotation.Encryption); r != nil {
-		due = slices.Contains(r.Command, string(action))
-		if !due {
-			b.skip("a change of encryption at rest is unfinished", "the file does not ask for it",
-				"run the same hactl cluster encryption command again")
-		}
-	}
-	if due && !b.blocked("the change of encryption at rest") {
-		b.changeEncryption(EncryptionChange{Action: action}, "the file asks for it")
-	}
 }

@@ -1,10 +1,10 @@
 package plan
 
 import (
-	"errors"
+	"maps"
+	"regexp"
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -33,14 +33,6 @@ func EtcdArgs(h spec.Host, args ...string) []string {
 }
 
 func etcd(h spec.Host, args ...string) draft { return hactl(h, EtcdArgs(h, args...)...) }
-
-// memberName returns the name by which commands know the member of an etcd host.
-func (b *builder) memberName(h spec.Host) string {
-	if m := b.EtcdMember(h); m != nil && spec.IsName(m.Name) {
-		return m.Name
-	}
-	return h.Name
-}
 
 func (b *builder) votes(h spec.Host) bool {
 	m := b.EtcdMember(h)
@@ -87,36 +79,6 @@ func (b *builder) matchEtcdMembers(c *config.Cluster) {
 	if release.MinorsApart(oldest, c.EtcdTag()) > 0 || patched {
 		c.Etcd = config.Etcd{Local: &config.LocalEtcd{ImageTag: oldest, DataDir: config.DefaultEtcdDir}}
 	}
-}
-
-// growEtcd makes all etcd hosts voting members. Each gets the CA's key, as a control plane with
-// stacked etcd does, so that any of them can be lost.
-func (b *builder) growEtcd() {
-	gone := b.deadFirst(where(b.Spec.Hosts, func(h spec.Host) bool { return h.Role == spec.Etcd && b.Gone(h) }))
-	newcomers := where(b.Present(spec.Etcd), func(h spec.Host) bool { return !b.votes(h) })
-	if len(gone)+len(newcomers) == 0 || b.wantsStacked() || b.blocked("the change of etcd's members") {
-		return
-	}
-	signer := b.etcdSigner()
-	newcomers = where(newcomers, func(h spec.Host) bool { return h.Name != signer.Name })
-	if b.State.Etcd == nil {
-		if b.State.Cluster != nil || slices.ContainsFunc(newcomers, func(h spec.Host) bool { return !b.Facts(h).Bare() }) {
-			b.fail(phases.CodeUnsafe.Fault("the etcd hosts do not report a working etcd",
-				errors.New("a new one would not have the cluster's data"), "see why: "+advice.On(signer.Name, "hactl etcd status")))
-		}
-		b.add(step.Stage{Name: "create etcd", Pace: step.Serial, OnFailure: step.SpareWorkers},
-			task(signer, "there is no etcd yet", etcd(signer, "init").does(step.AddsMember, step.CreatesKey.Of(view.EtcdCAKey))))
-	}
-	b.add(step.Stage{Name: "remove lost", Pace: step.Serial, OnFailure: step.SpareWorkers},
-		tasks(gone, "it is named in --lost", func(h spec.Host) []step.Step {
-			args := []string{"remove", b.memberName(h)}
-			if h.Absent && b.answers(h) {
-				b.caveat(h.Name + stillValid)
-				args = append(args, "--force")
-			}
-			return []step.Step{etcd(signer, args...).does(step.RemovesMember.Of(h.Name))}
-		})...)
-	b.joinEtcd(signer, newcomers)
 }
 
 // joinEtcd adds one member after the other, because etcd takes one learner at a time and keeps each
@@ -197,4 +159,55 @@ func (b *builder) retireUpkeep(h spec.Host) (steps []step.Step) {
 		steps = append(steps, hactl(h, "certs", "auto", "disable").does(step.WritesFiles))
 	}
 	return append(steps, removeFile(h, upgradeSnapshot))
+}
+
+// wantsEtcdHosts reports whether the file gives etcd to its hosts with that role.
+func (b *builder) wantsEtcdHosts() bool { return len(b.Spec.Present(spec.Etcd)) > 0 }
+
+// memberOn returns the member of etcd that runs on a control plane, nil if there is none.
+func (b *builder) memberOn(h spec.Host) *health.Member {
+	members := b.State.Cluster.Status.Etcd.Members
+	if i := slices.IndexFunc(members, func(m health.Member) bool { return m.Address == h.Address.String() }); i >= 0 {
+		return &members[i]
+	}
+	return nil
+}
+
+// planeWithEtcdKey returns a control plane from which the first etcd hosts get the CA and the data.
+func (b *builder) planeWithEtcdKey() (spec.Host, bool) {
+	for _, h := range b.joined(spec.ControlPlane) {
+		if b.State.Cluster != nil && b.memberOn(h) != nil && b.Facts(h).Files[view.EtcdCAKey] != "" {
+			return h, true
+		}
+	}
+	return spec.Host{}, false
+}
+
+// memberRole is the role of the hosts that run etcd.
+func (b *builder) memberRole() spec.Role { return memberRole(b.Spec) }
+
+// RetiredService exists on a control plane whose member was a service of another installer.
+const RetiredService = "/etc/systemd/system/etcd.service.before-hactl"
+
+// noteForeignKeys names what another installer has left on a host that leaves.
+func (b *builder) noteForeignKeys(h spec.Host) {
+	b.caveat(h.Name + " keeps the keys that another installer has made for etcd, and they stay valid; kubespray's are in /etc/ssl/etcd: delete them")
+}
+
+var flagName = regexp.MustCompile(`^[a-z][a-z0-9-]{0,79}$`)
+
+// tuningOf returns the names of the settings that someone has given a host's member.
+func (b *builder) tuningOf(h spec.Host) []string {
+	if b.Facts(h) == nil {
+		return nil
+	}
+	return where(slices.Sorted(maps.Keys(b.Facts(h).EtcdTuning)), flagName.MatchString)
+}
+
+// tuningFlags returns the flags with which a new etcd host gets the settings of a member.
+func (b *builder) tuningFlags(member spec.Host) (flags []string) {
+	for _, name := range b.tuningOf(member) {
+		flags = append(flags, "--etcd-arg", name+"="+b.Facts(member).EtcdTuning[name])
+	}
+	return flags
 }

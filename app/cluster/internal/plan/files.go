@@ -59,20 +59,6 @@ func (b *builder) noteNoRestart(h spec.Host, file spec.File) {
 	b.caveat(note)
 }
 
-// reloadFiles changes the files that components read one host after the other, so that a wrong
-// file reaches only the first.
-func (b *builder) reloadFiles() {
-	var list []step.Task
-	for _, h := range where(b.Present(allRoles...), func(h spec.Host) bool { return b.Facts(h).Serves() }) {
-		if t := b.reloadTask(h); len(t.Steps) > 0 {
-			list = append(list, t)
-		}
-	}
-	if len(list) > 0 && !b.blocked("the change of files") {
-		b.add(step.Stage{Name: "reload", Pace: step.Rolling}, list...)
-	}
-}
-
 func (b *builder) reloadTask(h spec.Host) step.Task {
 	f, t := b.Facts(h), task(h, "")
 	var paths, readers []string

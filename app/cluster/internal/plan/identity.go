@@ -109,3 +109,21 @@ func Describes(s *spec.Spec, state *view.State) error {
 	_, err := build(s, state, Options{}, view.Maintain, func(*builder) {})
 	return err
 }
+
+// unlistedPlanes returns the control planes outside the file that lack the cluster's configuration,
+// or all of them if the plan changes that.
+func (b *builder) unlistedPlanes(all bool) []string {
+	behind := b.State.Cluster.Status.Rollout
+	return where(b.unlisted(), func(name string) bool {
+		return b.Nodes[name].ControlPlane() && (all || behind != nil && slices.Contains(behind.Remaining, name))
+	})
+}
+
+func (b *builder) hostNamed(name string) spec.Host {
+	for _, h := range b.Spec.Hosts {
+		if h.Name == name {
+			return h
+		}
+	}
+	return spec.Host{}
+}

@@ -1,13 +1,9 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
-
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
@@ -15,8 +11,8 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases/health"
-	"github.com/hactl/hactl/phases/podnetwork"
 )
 
 // Kubectl returns a command line for kubectl on a control plane. It uses that host's own API
@@ -37,13 +33,6 @@ const FieldManager = "hactl-cluster"
 // apply drafts a step that applies the manifest on its standard input.
 func (b *builder) apply(flags ...string) draft {
 	return b.kubectl(slices.Concat([]string{"apply", "--server-side", "--field-manager", FieldManager}, flags, []string{"--filename", "-"})...)
-}
-
-// newcomers returns the hosts that have yet to become nodes, and can do so now.
-func (b *builder) newcomers() []spec.Host {
-	return where(b.Present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
-		return !b.members[h.Name] && (h.Role == spec.Worker || !b.blocked("the join of "+h.Name))
-	})
 }
 
 // join adds hosts to the cluster. The lead installs flannel at the same time. Then all nodes get
@@ -138,24 +127,6 @@ func (b *builder) flannel(cluster *config.Cluster) step.Task {
 	return t
 }
 
-// pullFlannel gives a new node flannel's image. If its kubelet pulled that, a slow or refused pull would only show
-// as a node that is not Ready.
-func (b *builder) pullFlannel(h spec.Host, cluster *config.Cluster) []step.Step {
-	node := b.Spec.Registration(h)
-	isWaived := node.PullPolicy == corev1.PullNever || slices.ContainsFunc(node.IgnorePreflight, func(check string) bool {
-		return strings.EqualFold(check, "ImagePull") || strings.EqualFold(check, "all")
-	})
-	if !h.Role.IsNode() || b.Spec.PodNetwork == "" || b.Spec.FromBundle || isWaived {
-		return nil
-	}
-	image := cmp.Or(b.Now().Flannel, podnetwork.ImageAt(cluster, b.Spec.Versions[nodeinfo.Flannel]))
-	pull := hactl(h, "config", "images", "pull", "--image="+image).does(step.PullsImages).Titled("pull flannel")
-	if node.CRISocket != "" {
-		pull = pull.With("--cri-socket", node.CRISocket)
-	}
-	return []step.Step{pull}
-}
-
 // awaitJoined waits until the new nodes are Ready.
 func (b *builder) awaitJoined() {
 	if len(b.joining) > 0 {
@@ -173,4 +144,8 @@ func (b *builder) hasPodNetwork() bool {
 // mayGetPodNetwork also counts the addons of the file.
 func (b *builder) mayGetPodNetwork() bool {
 	return b.hasPodNetwork() || len(b.Spec.Manifests)+len(b.Spec.Charts) > 0
+}
+
+func (b *builder) publicNodes(hosts []spec.Host) []spec.Host {
+	return where(hosts, func(h spec.Host) bool { return b.Spec.PodNetwork != "" && vxlanguard.IsPublic(h.Address) })
 }

@@ -88,15 +88,6 @@ func (b *builder) stopsServer(host string) bool {
 	})
 }
 
-// noteKubeVIPRestarts is for a renewal, which stops no API server.
-func (b *builder) noteKubeVIPRestarts() {
-	if k, found := b.addressHolder(); found {
-		b.ClientsMayWait = true
-		b.note("%s restarts to read its new admin.conf; each restart of its holder interrupts the API for up to about %d s",
-			kubevip.Name, k.HandoverSeconds)
-	}
-}
-
 // checkKubeVIP refuses a new control plane that would lack the static pod with which the others hold the endpoint.
 func (b *builder) checkKubeVIP(h spec.Host) {
 	source, found := b.endpointPod()

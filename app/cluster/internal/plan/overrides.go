@@ -4,13 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/manifest"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // ConfigMaps are those in kube-system that have the cluster's configuration. Each has it under
@@ -25,15 +22,6 @@ var ConfigMaps = []struct{ Name, Key, Document string }{
 func (b *builder) override(format string, args ...any) {
 	if line := fmt.Sprintf(format, args...); !slices.Contains(b.Overrides, line) {
 		b.Overrides = append(b.Overrides, line)
-	}
-}
-
-func (b *builder) overrideFields(list []manifest.Override) {
-	for _, o := range list[:min(len(list), report.Most)] {
-		b.override("%s", o)
-	}
-	if more := len(list) - report.Most; more > 0 {
-		b.override("others have set fields of %d more objects", more)
 	}
 }
 
@@ -74,23 +62,4 @@ func ContestedNodes(s *spec.Spec, c *view.Cluster) (names []string) {
 		}
 	}
 	return names
-}
-
-func documentOf(setting string) string {
-	first, _, _ := strings.Cut(setting, ".")
-	if slices.Contains([]string{"kubeletConfiguration", "kubeProxyConfiguration", "highAvailability"}, first) {
-		return first
-	}
-	return ""
-}
-
-// noteConfigOverrides names who has edited a ConfigMap in which the plan changes settings.
-func (b *builder) noteConfigOverrides(settings []string) {
-	for _, cm := range ConfigMaps {
-		changed := where(settings, func(setting string) bool { return documentOf(setting) == cm.Document })
-		manager := b.managerOf("ConfigMap", cm.Name, "data", cm.Key)
-		if len(changed) > 0 && manager != "" && manager != "hactl" && manager != "kubeadm" {
-			b.override("%s has edited ConfigMap kube-system/%s, in which the file changes %s", manager, cm.Name, report.Names(changed, report.Most))
-		}
-	}
 }

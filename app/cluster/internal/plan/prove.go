@@ -92,3 +92,7 @@ func (b *builder) isNode(h spec.Host) bool {
 	_, listed := b.Nodes[h.Name]
 	return listed
 }
+
+func (b *builder) awaitControlPlane(on spec.Host) {
+	b.add(step.Stage{Name: "wait", Pace: step.Serial}, task(on, "components have restarted", watch(on, step.AwaitAPI, nil)))
+}

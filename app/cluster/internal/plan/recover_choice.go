@@ -105,9 +105,6 @@ func (r *recoverer) refuseFullDisks() {
 	}
 }
 
-// memberRole is the role of the hosts that run etcd.
-func (b *builder) memberRole() spec.Role { return memberRole(b.Spec) }
-
 // workingSide returns the only side if it has a quorum, or nil.
 func (r *recoverer) workingSide(survivors []spec.Host) *split.Side {
 	works := func(h spec.Host) bool {

@@ -48,15 +48,6 @@ func (d *Diagnosis) ofEmptied(h spec.Host) []nodeinfo.Damage {
 	return []nodeinfo.Damage{damage}
 }
 
-// wayBack returns the command for an emptied machine that the cluster still lists. A repair neither
-// sets up etcd hosts nor removes any host.
-func (b *builder) wayBack(h spec.Host) string {
-	if h.Role.IsNode() && !h.Absent {
-		return RepairCommand
-	}
-	return "hactl cluster apply --lost " + h.Name
-}
-
 // joinAgain is the last remedy, for machines that have nothing left to mend.
 func (r *repairer) joinAgain() {
 	hosts := where(r.Present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {

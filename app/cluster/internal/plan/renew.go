@@ -7,6 +7,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/kubevip"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -15,49 +16,57 @@ const (
 	hasCA         = "it has the CA's certificate"
 )
 
+// renewer plans hactl cluster renew.
+type renewer struct{ *builder }
+
 // Renew returns the plan that renews all certificates, or one CA as hactl certs renew names it.
 // It needs no API, because expired certificates take that down.
 func Renew(s *spec.Spec, state *view.State, o Options, name string) (*step.Plan, error) {
 	return build(s, state, o, view.Rescue, func(b *builder) {
-		b.checkOneEtcd()
-		b.skipSilent()
-		switch planes := b.joined(spec.ControlPlane); {
-		case len(planes) == 0:
-			b.failUnavailable()
-		case name == "all":
-			b.lead = planes[0]
-			b.renewAll()
-		default:
-			b.renewCA(name)
-		}
-		b.prove()
+		r := &renewer{b}
+		r.plan(name)
 	})
 }
 
-func (b *builder) renewAll() {
+func (r *renewer) plan(name string) {
+	r.checkOneEtcd()
+	r.skipSilent()
+	switch planes := r.joined(spec.ControlPlane); {
+	case len(planes) == 0:
+		r.failUnavailable()
+	case name == "all":
+		r.lead = planes[0]
+		r.renewAll()
+	default:
+		r.renewCA(name)
+	}
+	r.prove()
+}
+
+func (r *renewer) renewAll() {
 	const reason = "it has certificates"
-	b.noteKubeVIPRestarts()
-	b.add(step.Stage{Name: "renew", Pace: step.Serial}, tasks(b.inService(spec.Etcd, spec.ControlPlane), reason, func(h spec.Host) []step.Step {
+	r.noteKubeVIPRestarts()
+	r.add(step.Stage{Name: "renew", Pace: step.Serial}, tasks(r.inService(spec.Etcd, spec.ControlPlane), reason, func(h spec.Host) []step.Step {
 		renew := hactl(h, "certs", "renew", "all").does(step.RestartsServices)
 		if h.Role == spec.Etcd {
 			return []step.Step{renew}
 		}
-		return append(b.etcdClientCredentials(h), renew)
+		return append(r.etcdClientCredentials(h), renew)
 	})...)
-	missing := func(h spec.Host) bool { return b.Facts(h) == nil || !b.Facts(h).Serves() }
-	if !slices.ContainsFunc(b.Spec.Present(spec.Etcd, spec.ControlPlane), missing) {
-		b.awaitControlPlane(b.lead)
+	missing := func(h spec.Host) bool { return r.Facts(h) == nil || !r.Facts(h).Serves() }
+	if !slices.ContainsFunc(r.Spec.Present(spec.Etcd, spec.ControlPlane), missing) {
+		r.awaitControlPlane(r.lead)
 	}
-	b.readmitWorkers()
+	r.readmitWorkers()
 }
 
 // readmitWorkers lends each expired kubelet a short-lived certificate, with which it requests its
 // own. Another join would do that too, but replace the kubelet's settings.
-func (b *builder) readmitWorkers() {
-	expired := where(b.joined(spec.Worker), func(h spec.Host) bool { return b.Facts(h).Kubelet.Expired && !h.Absent })
-	b.add(step.Stage{Name: "renew kubelets", Pace: step.Parallel}, tasks(expired, "its kubelet's certificate has expired", func(h spec.Host) []step.Step {
+func (r *renewer) readmitWorkers() {
+	expired := where(r.joined(spec.Worker), func(h spec.Host) bool { return r.Facts(h).Kubelet.Expired && !h.Absent })
+	r.add(step.Stage{Name: "renew kubelets", Pace: step.Parallel}, tasks(expired, "its kubelet's certificate has expired", func(h spec.Host) []step.Step {
 		return []step.Step{
-			lend(b.lead, h), command(h, "systemctl", "restart", "kubelet").does(step.RestartsServices),
+			lend(r.lead, h), command(h, "systemctl", "restart", "kubelet").does(step.RestartsServices),
 			watch(h, step.AwaitKubelet, nil), removeFile(h, bootstrapConf),
 		}
 	})...)
@@ -71,36 +80,45 @@ func lend(signer, node spec.Host) step.Step {
 	return s
 }
 
-func (b *builder) renewCA(name string) {
-	hosts := b.joined(spec.ControlPlane)
+func (r *renewer) renewCA(name string) {
+	hosts := r.joined(spec.ControlPlane)
 	if name == "ca" {
-		hosts = b.joined(spec.ControlPlane, spec.Worker)
+		hosts = r.joined(spec.ControlPlane, spec.Worker)
 	}
-	external := name == "etcd-ca" && b.Spec.Cluster.Etcd.External != nil
+	external := name == "etcd-ca" && r.Spec.Cluster.Etcd.External != nil
 	switch {
-	case external && len(b.Spec.Present(spec.Etcd)) == 0:
-		b.fail(phases.CodeUsage.Fault("etcd is external, and the file does not list its hosts", nil, "renew the CA where its key is"))
-	case b.State.Cluster == nil:
-		b.fail(phases.CodeUnsafe.Fault("a CA is renewed through the API, which does not answer", b.State.Unavailable,
+	case external && len(r.Spec.Present(spec.Etcd)) == 0:
+		r.fail(phases.CodeUsage.Fault("etcd is external, and the file does not list its hosts", nil, "renew the CA where its key is"))
+	case r.State.Cluster == nil:
+		r.fail(phases.CodeUnsafe.Fault("a CA is renewed through the API, which does not answer", r.State.Unavailable,
 			"if the CA has expired, follow these steps: hactl help certificate-renewal.md"))
-	case b.blocked("the renewal"):
+	case r.blocked("the renewal"):
 	case external:
-		b.renewEtcdHostsCA()
+		r.renewEtcdHostsCA()
 	default:
-		b.roll("renew "+name, hasCA, hosts, func(h spec.Host) step.Step { return b.restart(h, "certs", "renew", name) })
+		r.roll("renew "+name, hasCA, hosts, func(h spec.Host) step.Step { return r.restart(h, "certs", "renew", name) })
 		if name == "ca" {
-			b.leaveBehind("the renewed CA", "hactl certs renew ca")
+			r.leaveBehind("the renewed CA", "hactl certs renew ca")
 		}
 	}
 }
 
 // renewEtcdHostsCA copies the new certificate, because etcd hosts cannot publish it in the API.
-func (b *builder) renewEtcdHostsCA() {
+func (r *renewer) renewEtcdHostsCA() {
 	const file = pki + spec.EtcdCA
-	signer := b.etcdSigner()
+	signer := r.etcdSigner()
 	renew := hactl(signer, "certs", "renew", "etcd-ca").does(step.RestartsServices)
-	b.add(step.Stage{Name: "renew etcd-ca", Pace: step.Serial}, task(signer, "it has the CA's key", renew))
-	b.add(step.Stage{Name: "reload", Pace: step.Rolling}, tasks(b.inService(spec.Etcd, spec.ControlPlane), hasCA, func(h spec.Host) []step.Step {
-		return append([]step.Step{copyFile(signer, file, h, step.StagingDir+file)}, b.reload(h, file)...)
+	r.add(step.Stage{Name: "renew etcd-ca", Pace: step.Serial}, task(signer, "it has the CA's key", renew))
+	r.add(step.Stage{Name: "reload", Pace: step.Rolling}, tasks(r.inService(spec.Etcd, spec.ControlPlane), hasCA, func(h spec.Host) []step.Step {
+		return append([]step.Step{copyFile(signer, file, h, step.StagingDir+file)}, r.reload(h, file)...)
 	})...)
+}
+
+// noteKubeVIPRestarts is for a renewal, which stops no API server.
+func (r *renewer) noteKubeVIPRestarts() {
+	if k, found := r.addressHolder(); found {
+		r.ClientsMayWait = true
+		r.note("%s restarts to read its new admin.conf; each restart of its holder interrupts the API for up to about %d s",
+			kubevip.Name, k.HandoverSeconds)
+	}
 }

@@ -9,10 +9,12 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/internal/vrrp"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -346,4 +348,13 @@ func (r *repairer) restoreMarks() {
 	taints := func(h spec.Host) []string { return where(r.diagnosis.lostMarks(h), isTaint) }
 	steps := append(r.markSteps("label", step.WritesObjects, hosts, labels), r.markSteps("taint", step.AffectsPods, hosts, taints)...)
 	r.add(step.Stage{Name: "label and taint", Pace: step.Serial}, task(r.lead, "Nodes have lost those of the file", steps...))
+}
+
+// repairConfig returns the configuration from which a node repairs itself if the cluster cannot say.
+func (r *repairer) repairConfig(h spec.Host) *config.Init {
+	c := r.Spec.Init(h)
+	if id := r.usedRouterID(spec.ControlPlane); id != 0 {
+		c.Cluster.LoadBalancer = vrrp.Complete(c.Cluster.LoadBalancer, &config.LoadBalancer{RouterID: id})
+	}
+	return c
 }

@@ -57,12 +57,3 @@ func (b *builder) balancerRouterID(h spec.Host) int {
 	}
 	return id
 }
-
-// repairConfig returns the configuration from which a node repairs itself if the cluster cannot say.
-func (b *builder) repairConfig(h spec.Host) *config.Init {
-	c := b.Spec.Init(h)
-	if id := b.usedRouterID(spec.ControlPlane); id != 0 {
-		c.Cluster.LoadBalancer = vrrp.Complete(c.Cluster.LoadBalancer, &config.LoadBalancer{RouterID: id})
-	}
-	return c
-}

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -19,9 +18,6 @@ import (
 
 // SnapshotsFile says that the cluster's file has set up a host's timer, and with which settings.
 const SnapshotsFile = "/var/lib/hactl/snapshots-from-file"
-
-// leastFirst is the order of the roles for a change that no node has tried yet.
-var leastFirst = []spec.Role{spec.Worker, spec.LoadBalancer, spec.Etcd, spec.ControlPlane}
 
 // ConfigureCommand returns the one that reads a host's settings from standard input.
 func ConfigureCommand() []string { return []string{"hactl", "node", "configure", "--config", "-"} }
@@ -46,63 +42,8 @@ func (b *builder) setUp(h spec.Host, cluster *config.Cluster) (steps []step.Step
 	return steps
 }
 
-// harmlessSettings names the changes of a host in service, if none of them can affect its pods. It
-// also reports what cannot change.
-func (b *builder) harmlessSettings(h spec.Host) string {
-	f := b.Facts(h)
-	switch fault := f.SettingsFault; {
-	case fault != nil && slices.Contains([]phases.Code{phases.CodeUsage, phases.CodePreflight, phases.CodeUnsafe}, fault.Code()):
-		b.refusals.Add(h.Name, fault)
-	case fault != nil:
-		b.skip("the settings of "+h.Name+" are not known", fault.Error(), fault.Fixes...)
-	case f.Settings != nil:
-		for _, note := range f.Settings.Notes[:min(len(f.Settings.Notes), report.Most)] {
-			b.note("%s: %s", h.Name, phases.Foreign(note))
-		}
-		if dir := b.Spec.Settings(h).PatchesDir; f.Settings.OldPatches {
-			b.skip(h.Name+" has other patches than those in "+dir, "a joined node keeps its patches",
-				"on one node after the other: "+advice.On(h.Name, "hactl upgrade node --patches "+dir))
-		}
-		if !f.Settings.Disruptive {
-			return changesOf(f)
-		}
-	}
-	return ""
-}
-
 func changesOf(f *view.HostState) string {
 	return phases.Foreign(report.Names(f.Settings.Changes, report.Most))
-}
-
-// withDisruptiveSettings returns the hosts whose new settings can affect pods.
-func (b *builder) withDisruptiveSettings() []spec.Host {
-	return where(b.Present(leastFirst...), func(h spec.Host) bool { return b.Facts(h).Settings != nil && b.Facts(h).Settings.Disruptive })
-}
-
-// rollSettings changes one host after the other, so that a harmful setting reaches only the first.
-func (b *builder) rollSettings(hosts []spec.Host) {
-	if len(hosts) == 0 || b.blocked("the change of the hosts' settings") {
-		return
-	}
-	var list []step.Task
-	for _, h := range hosts {
-		// Only the kubelet's flags can have such problems on a host that has joined.
-		f, problems := b.Facts(h), b.Spec.Unjoinable[h.Name]
-		if len(problems) > 0 && slices.Contains(f.Settings.Parts, nodeinfo.PartKubelet) {
-			// For a file that has always had them, and sets nothing else, a note is enough.
-			if f.Files[nodeinfo.SettingsFile] != "" || len(f.Settings.Parts) > 1 {
-				b.skip(h.Name+" keeps its settings", problems[0].String())
-			}
-			continue
-		}
-		t := task(h, "the file changes "+changesOf(f), b.configureHost(h, b.Spec.Settings(h)).Changing(b.changesOfHost(h)...))
-		t.RollsBack = true
-		list = append(list, t)
-	}
-	if i := slices.IndexFunc(list, func(t step.Task) bool { return t.Role.IsNode() }); i >= 0 {
-		list[i].Canary = true
-	}
-	b.add(step.Stage{Name: "settings", Pace: step.Rolling}, list...)
 }
 
 // NoSnapshots is the note for a cluster without backups.

@@ -16,37 +16,48 @@ type Settlement struct {
 	Names map[string][]string
 }
 
+// settler plans what becomes of manual changes.
+type settler struct {
+	*builder
+	Settlement
+}
+
 // Settle returns the plan that adopts or reverts exactly the changes that the user has seen.
 func Settle(s *spec.Spec, state *view.State, o Options, what Settlement) (*step.Plan, error) {
 	return build(s, state, o, view.Maintain, func(b *builder) {
-		if state.Cluster == nil {
-			b.failUnavailable()
-			return
-		}
-		var list []step.Task
-		for _, h := range b.joined(spec.ControlPlane, spec.Worker) {
-			if names := what.Names[h.Name]; len(names) > 0 {
-				list = append(list, task(h, "for "+phases.Foreign(report.Names(names, 3)), b.settle(h, what)))
-			}
-		}
-		switch {
-		case !what.Drop:
-			b.add(step.Stage{Name: "adopt", Pace: step.Serial}, list...)
-		case len(list) > 0 && !b.blocked("reverting the changes"):
-			b.add(step.Stage{Name: "revert", Pace: step.Rolling}, list...)
-			b.prove()
-		}
+		p := &settler{builder: b, Settlement: what}
+		p.plan()
 	})
 }
 
-func (b *builder) settle(h spec.Host, what Settlement) step.Step {
-	s := hactl(h, "diff", "--adopt").does(step.WritesFiles, step.WritesObjects)
-	if what.Drop {
-		s = b.restart(h, "diff", "--drop").Also(step.AffectsPods)
+func (p *settler) plan() {
+	if p.State.Cluster == nil {
+		p.failUnavailable()
+		return
 	}
-	if what.Drop && what.All {
+	var list []step.Task
+	for _, h := range p.joined(spec.ControlPlane, spec.Worker) {
+		if names := p.Names[h.Name]; len(names) > 0 {
+			list = append(list, task(h, "for "+phases.Foreign(report.Names(names, 3)), p.settle(h)))
+		}
+	}
+	switch {
+	case !p.Drop:
+		p.add(step.Stage{Name: "adopt", Pace: step.Serial}, list...)
+	case len(list) > 0 && !p.blocked("reverting the changes"):
+		p.add(step.Stage{Name: "revert", Pace: step.Rolling}, list...)
+		p.prove()
+	}
+}
+
+func (p *settler) settle(h spec.Host) step.Step {
+	s := hactl(h, "diff", "--adopt").does(step.WritesFiles, step.WritesObjects)
+	if p.Drop {
+		s = p.restart(h, "diff", "--drop").Also(step.AffectsPods)
+	}
+	if p.Drop && p.All {
 		s = s.With("--all")
 	}
 	s.Partial = true // the comparison after the run shows what is left
-	return s.With("--").With(what.Names[h.Name]...)
+	return s.With("--").With(p.Names[h.Name]...)
 }

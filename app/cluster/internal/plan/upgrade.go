@@ -44,25 +44,25 @@ type upgrader struct {
 
 // upgrade takes the cluster to the file's version, along the path that a control plane has
 // worked out. Of that answer it uses only the versions and the number of rounds for etcd.
-func (b *builder) upgrade() {
-	c, want := b.State.Cluster, b.Spec.Cluster.Version
-	u := upgrader{builder: b, version: c.Config.Version, emulating: c.Config.Emulated() != ""}
+func (a *applier) upgrade() {
+	c, want := a.State.Cluster, a.Spec.Cluster.Version
+	u := upgrader{builder: a.builder, version: c.Config.Version, emulating: c.Config.Emulated() != ""}
 	u.kubelets, u.adopted = map[string]string{}, map[string]bool{}
-	for _, h := range b.joined(spec.ControlPlane, spec.Worker) {
-		f := b.Facts(h)
+	for _, h := range a.joined(spec.ControlPlane, spec.Worker) {
+		f := a.Facts(h)
 		u.kubelets[h.Name] = cmp.Or(f.KubeletVersion(), u.version)
 		if h.Role == spec.ControlPlane && f.Joined() && (f.Behind(c.Config) || f.OnTrial) {
 			u.behind = append(u.behind, h)
 		}
 	}
-	u.etcd = b.etcdVersions()
+	u.etcd = u.etcdVersions()
 	u.followNamedEtcd()
 	defer u.noteEtcdHosts()
-	if c.Upgrade != nil && (b.blocked("the upgrade") || !u.follow(*c.Upgrade)) {
+	if c.Upgrade != nil && (a.blocked("the upgrade") || !u.follow(*c.Upgrade)) {
 		return
 	}
 	if u.emulating {
-		b.note("the cluster emulates the previous version: apply without --emulate to finish, or the previous file to go back")
+		a.note("the cluster emulates the previous version: apply without --emulate to finish, or the previous file to go back")
 		return
 	}
 	u.replaceKubelets(func(h spec.Host) bool { return u.kubelets[h.Name] != want })
@@ -233,4 +233,21 @@ func (u *upgrader) replaceKubelet(h spec.Host, reason string, first []step.Step)
 		return task(h, reason, append(first, replace)...)
 	}
 	return u.drained(h, reason, append(first, replace)...) // the command lifts the cordon
+}
+
+// checkSkew refuses a version that the kubelet of a node which the plan does not reach would not work with.
+func (u *upgrader) checkSkew(version string) {
+	var behind []string
+	for _, n := range u.Now().Status.Nodes.Items {
+		_, isReached := u.kubelets[n.Name]
+		isOlder := exactVersion.MatchString(n.Version) && release.Older(n.Version, version)
+		if !isReached && !u.hostNamed(n.Name).Absent && isOlder && !kubeletunit.Fits(n.Version, version) {
+			behind = append(behind, n.Name+" ("+n.Version+")")
+		}
+	}
+	if len(behind) > 0 {
+		u.fail(phases.CodeUnsafe.Fault("the upgrade would leave kubelets too far behind "+version,
+			errors.New("this run does not reach "+report.Names(behind, report.Most)),
+			"first repair those nodes, or remove them", "or choose an earlier kubernetesVersion"))
+	}
 }

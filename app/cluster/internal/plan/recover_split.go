@@ -5,38 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/plan/step"
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/phases/health"
 )
-
-// checkOneEtcd refuses an unfinished recovery, a split, and data of etcd on hosts that are not meant to have any. The
-// files of a recovery that has ended go before anything else happens, so that no later stop is taken for its own.
-func (b *builder) checkOneEtcd() {
-	members := MembersOf(b.Spec, b.State)
-	isUnfinished := members.Unfinished() != nil
-	mayGoOn := b.Intent == view.Relocate || b.Intent == view.Destroy // no recovery follows a new address
-	if members.Split() != nil || isUnfinished && !mayGoOn {
-		b.fail(members.Refusal())
-	}
-	b.checkSame("etcd cluster", func(f *view.HostState) string {
-		if isHalfMade(&f.Facts) {
-			return ""
-		}
-		return f.Etcd.ClusterID
-	})
-	if run := members.current(); run != nil && members.isResumedByHand(run) && b.Intent == view.Rescue {
-		stopped := where(b.Present(spec.ControlPlane, spec.Etcd), func(h spec.Host) bool { return b.Facts(h).ResumePending })
-		b.add(step.Stage{Name: "start", Pace: step.Parallel}, tasks(stopped, "a recovery that was undone has stopped it", resumeSteps)...)
-	}
-	if !isUnfinished || b.Intent == view.Destroy {
-		marked := where(b.Answering(spec.ControlPlane, spec.Etcd), func(h spec.Host) bool { return b.Facts(h).Recovery != nil })
-		b.add(step.Stage{Name: "clean up", Pace: step.Parallel}, tasks(marked, "it names a recovery that has ended", removeRun)...)
-	}
-}
 
 // refuseSplit shows the sides to an operator who has not chosen one.
 func (r *recoverer) refuseSplit() {

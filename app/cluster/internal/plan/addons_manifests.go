@@ -35,8 +35,8 @@ func UnawaitedFileOf(m *spec.Manifest) string {
 func manifestAddon(m *spec.Manifest) step.Addon { return step.Addon("the manifest " + m.ID()) }
 
 // holders returns the control planes on which an earlier run has left a file.
-func (b *builder) holders(file string) []spec.Host {
-	return where(b.joined(spec.ControlPlane), func(h spec.Host) bool { return b.Facts(h).Files[file] != "" })
+func (p *addonPlanner) holders(file string) []spec.Host {
+	return where(p.joined(spec.ControlPlane), func(h spec.Host) bool { return p.Facts(h).Files[file] != "" })
 }
 
 // manifests adds a stage for each manifest that differs. After is the chart that they follow, or nil.

@@ -67,16 +67,16 @@ func withTimeout(s step.Step, c *spec.Chart) step.Step {
 }
 
 // refuseSecondNetwork keeps a chart from becoming the pod network of a cluster that has another one.
-func (b *builder) refuseSecondNetwork(c *spec.Chart) {
+func (p *addonPlanner) refuseSecondNetwork(c *spec.Chart) {
 	const what = "a running cluster cannot change its pod network"
 	// Before its first check, a node may be Ready only with what an earlier cluster has left.
-	checked := b.Facts(b.lead).Files[UncheckedFile] == ""
+	checked := p.Facts(p.lead).Files[UncheckedFile] == ""
 	switch {
-	case b.Now().Flannel != "":
-		b.fail(phases.CodeUnsafe.Fault(what, errors.New("it has the flannel that hactl has installed"),
+	case p.Now().Flannel != "":
+		p.fail(phases.CodeUnsafe.Fault(what, errors.New("it has the flannel that hactl has installed"),
 			"set podNetwork: flannel, and remove the other network from charts"))
-	case b.hasPodNetwork() && checked && b.Now().Releases[c.Key()].Revision == 0:
-		b.fail(phases.CodeUnsafe.Fault(what, errors.New("its nodes are Ready without the release "+c.Key()),
+	case p.hasPodNetwork() && checked && p.Now().Releases[c.Key()].Revision == 0:
+		p.fail(phases.CodeUnsafe.Fault(what, errors.New("its nodes are Ready without the release "+c.Key()),
 			"give the chart the name and the namespace of the release that the cluster has",
 			"or, if this is intentional: leave out podNetwork until the chart is installed, and set podSubnet"))
 	}
@@ -112,8 +112,8 @@ func (p *addonPlanner) chart(c *spec.Chart, reach step.EffectKind) bool {
 }
 
 // whyChart returns "" for a release that stays as it is.
-func (b *builder) whyChart(c *spec.Chart) string {
-	r := b.Now().Releases[c.Key()]
+func (p *addonPlanner) whyChart(c *spec.Chart) string {
+	r := p.Now().Releases[c.Key()]
 	switch {
 	case r.Is(c.ID()):
 		return ""
@@ -121,7 +121,7 @@ func (b *builder) whyChart(c *spec.Chart) string {
 		return "the cluster lacks the release"
 	case c.HandOver && (r.Works || !r.Own):
 		if r.ID != "" && r.ID != c.ID() {
-			b.note("%s is handed over, so the file's version and values for it have no effect", c.Name)
+			p.note("%s is handed over, so the file's version and values for it have no effect", c.Name)
 		}
 		return ""
 	case r.Status != chart.Deployed:
@@ -156,12 +156,12 @@ func (p *addonPlanner) mayDeploy(c *spec.Chart, reach step.EffectKind) bool {
 }
 
 // nodesThatStayDown returns the Nodes that the cluster does not reach, and that the plan does not remove.
-func (b *builder) nodesThatStayDown() (names []string) {
-	for _, name := range slices.Sorted(maps.Keys(b.Now().Nodes)) {
-		leaves := slices.ContainsFunc(b.Spec.Hosts, func(h spec.Host) bool {
-			return h.Name == name && (b.Lost(h) || h.Absent && b.Facts(h) != nil)
+func (p *addonPlanner) nodesThatStayDown() (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(p.Now().Nodes)) {
+		leaves := slices.ContainsFunc(p.Spec.Hosts, func(h spec.Host) bool {
+			return h.Name == name && (p.Lost(h) || h.Absent && p.Facts(h) != nil)
 		})
-		if chart.Unreachable(b.Now().Nodes[name]) && !leaves {
+		if chart.Unreachable(p.Now().Nodes[name]) && !leaves {
 			names = append(names, phases.Foreign(name))
 		}
 	}
@@ -196,32 +196,32 @@ const mostKeys = 20
 
 // noteReleases names those that hactl has installed and the file no longer lists. It refuses to
 // install one of them a second time.
-func (b *builder) noteReleases() {
+func (p *addonPlanner) noteReleases() {
 	var unlisted []string
-	releases := b.Now().Releases
+	releases := p.Now().Releases
 	for _, key := range slices.Sorted(maps.Keys(releases)) {
-		if releases[key].ID == "" || b.Spec.HasRelease(key) {
+		if releases[key].ID == "" || p.Spec.HasRelease(key) {
 			continue
 		}
 		unlisted = append(unlisted, phases.Foreign(key))
 		namespace, name, _ := strings.Cut(key, "/")
 		if !releases[key].Works {
-			b.note("the release %s has never worked; to remove what it has left: %s", phases.Foreign(key),
+			p.note("the release %s has never worked; to remove what it has left: %s", phases.Foreign(key),
 				uninstallAdvice(name, namespace))
 		}
-		for _, c := range b.Spec.Charts {
+		for _, c := range p.Spec.Charts {
 			if c.Name == name && releases[c.Namespace+"/"+name].Revision == 0 {
-				b.fail(phases.CodeUnsafe.Fault(b.Spec.Place(&c)+": a release cannot move to another namespace",
+				p.fail(phases.CodeUnsafe.Fault(p.Spec.Place(&c)+": a release cannot move to another namespace",
 					errors.New("the cluster has "+phases.Foreign(key)), "set namespace: "+phases.Foreign(namespace),
 					"or first remove it: "+uninstallAdvice(name, namespace)))
 			}
 		}
 	}
 	if len(unlisted) > 0 {
-		b.note("these releases stay, although the file no longer lists them: %s", report.Names(unlisted, report.Most))
+		p.note("these releases stay, although the file no longer lists them: %s", report.Names(unlisted, report.Most))
 	}
-	if unrecorded := b.Now().Unrecorded; len(unrecorded) > 0 {
-		b.note("these releases are ignored, because neither the file nor hactl's record of earlier files names them: %s",
+	if unrecorded := p.Now().Unrecorded; len(unrecorded) > 0 {
+		p.note("these releases are ignored, because neither the file nor hactl's record of earlier files names them: %s",
 			phases.Foreign(report.Names(unrecorded, report.Most)))
 	}
 }

@@ -16,13 +16,13 @@ import (
 )
 
 // etcdVersions returns those of the etcd hosts after the stages so far, by name.
-func (b *builder) etcdVersions() map[string]string {
-	versions, fresh := map[string]string{}, *b.State.Cluster.Config
-	b.matchEtcdMembers(&fresh)
-	for _, h := range b.Present(spec.Etcd) {
-		if m := b.EtcdMember(h); m != nil && release.Etcd(m.Version).Minor() != "" {
+func (u *upgrader) etcdVersions() map[string]string {
+	versions, fresh := map[string]string{}, *u.State.Cluster.Config
+	u.matchEtcdMembers(&fresh)
+	for _, h := range u.Present(spec.Etcd) {
+		if m := u.EtcdMember(h); m != nil && release.Etcd(m.Version).Minor() != "" {
 			versions[h.Name] = m.Version
-		} else if !b.votes(h) {
+		} else if !u.votes(h) {
 			versions[h.Name], _, _ = strings.Cut(fresh.EtcdTag(), "-")
 		}
 	}

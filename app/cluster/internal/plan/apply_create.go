@@ -1,0 +1,76 @@
+package plan
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/phases"
+)
+
+// chooseFounder picks the host for init. Any doubt that the cluster is new is a refusal.
+func (a *applier) chooseFounder() {
+	a.lead = a.Spec.Present(spec.ControlPlane)[0]
+	began := func(h spec.Host) bool { return a.Facts(h).Unfinished && a.Facts(h).Journal == "init" }
+	if interrupted := where(a.Present(spec.ControlPlane), began); len(interrupted) > 0 {
+		a.lead = interrupted[0]
+	}
+	if !a.Stacked() && slices.ContainsFunc(a.Spec.Hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane && a.Lost(h) }) {
+		a.fail(noControlPlane("no control plane is left that others could join"))
+		return
+	}
+	for _, h := range a.Spec.Hosts {
+		switch f := a.Facts(h); {
+		case a.State.Faults[h.Name] != nil:
+			a.refusals.Add(h.Name, a.State.Faults[h.Name])
+		case a.Silent(h):
+			a.refusals.Add(h.Name, phases.CodeUnsafe.Fault("a cluster is created only if every host answers",
+				errors.New(a.State.Silent[h.Name]), append(a.comeBack(h), "or remove "+h.Name+" from the file")...))
+		case f == nil:
+			a.fail(phases.CodeUsage.Fault("a cluster is created only if every host is asked", nil, "leave out --limit"))
+		case !h.Role.IsNode(), h.Name == a.lead.Name && began(h):
+		case len(f.Problems) > 0:
+			a.refuse(h, "it may belong to a cluster: "+phases.Foreign(f.Problems[0]),
+				"see there: "+advice.On(h.Name, "hactl node facts"))
+		case !f.Bare() || f.CACertHash != "" && !a.getsCA(h):
+			a.refuseOrphan(h)
+		}
+	}
+}
+
+// refuseOrphan refuses a node of a cluster that has no control plane in the file.
+func (a *applier) refuseOrphan(h spec.Host) {
+	const what = "it belongs to a cluster that has no control plane left"
+	switch server := view.ServerOf(a.Facts(h).Kubelet.Server); {
+	case !server.IsZero() && !a.isDirect(server) && server != a.EndpointOf(&a.Spec.Cluster):
+		a.refuse(h, "it belongs to the cluster at "+server.String(), "remove "+h.Name+" from the file",
+			"if that cluster is gone, first run there: "+advice.On(h.Name, "hactl reset --force"))
+	case a.Stacked():
+		a.refuse(h, what, "restore that cluster: hactl cluster recover --snapshot FILE", "or give it up: hactl cluster reset")
+	default:
+		a.refusals.Add(h.Name, noControlPlane(what))
+	}
+}
+
+// getsCA reports whether the CA on a host is one that the user supplies with the file.
+func (a *applier) getsCA(h spec.Host) bool {
+	return slices.ContainsFunc(a.Spec.FilesOf(h), func(f spec.File) bool {
+		return f.To == a.Spec.Cluster.CertificatesDir+"/ca.crt" && a.Facts(h).Files[f.To] == f.SHA256
+	})
+}
+
+func (a *applier) initialize() {
+	input := a.encoded(kubeadm.EncodeInit(a.Spec.Init(a.lead)))
+	create := hactl(a.lead, "init", "--config", "-", "--skip-token-print").does(step.AddsNode, step.AffectsPods)
+	c := &a.Spec.Cluster
+	about := fmt.Sprintf("Kubernetes %s at %s", c.Version, a.joinEndpoint(c))
+	create = create.Changing(step.Change{Kind: step.Adds, What: "cluster " + c.Name, To: about})
+	steps := append(a.etcdClientCredentials(a.lead), create.Reading(input))
+	a.add(step.Stage{Name: "create", Pace: step.Serial, OnFailure: step.SpareWorkers}, task(a.lead, "there is no cluster yet", steps...))
+	a.members[a.lead.Name] = true
+}

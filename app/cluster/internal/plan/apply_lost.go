@@ -1,0 +1,88 @@
+package plan
+
+import (
+	"net/netip"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+)
+
+// checkLost refuses hosts on which the host and the cluster disagree, until the user decides.
+func (a *applier) checkLost() {
+	for _, h := range a.Answering(spec.Etcd, spec.ControlPlane, spec.Worker) {
+		f := a.Facts(h)
+		switch {
+		case a.Lost(h) && a.Known(h) && !f.Bare():
+			if f.Serves() { // the same command may be running again, after it has replaced the host
+				a.note("%s is kept despite --lost, because it answers and has its files; to remove it anyway, set absent: true", h.Name)
+			}
+		case f.Bare() && a.livesElsewhere(h):
+			a.refuseElsewhere(h)
+		case f.Bare() && a.Known(h) && !a.Lost(h) && !a.wasReset(h):
+			a.refuse(h, "the cluster lists it, but the machine has nothing of the cluster",
+				"check its address", "if it was reinstalled: "+a.wayBack(h))
+		case f.Joined() && a.State.Cluster != nil && !a.Known(h) && !h.Absent:
+			a.refuse(h, "it has the files of a node, but the cluster does not list it",
+				"to let it join again, first run there: "+advice.On(h.Name, "hactl reset"))
+		}
+	}
+	for _, h := range where(a.Spec.Hosts, a.Silent) {
+		if a.Lost(h) && a.livesElsewhere(h) {
+			a.refuseElsewhere(h)
+		}
+	}
+}
+
+// wayBack returns the command for an emptied machine that the cluster still lists. A repair neither
+// sets up etcd hosts nor removes any host.
+func (a *applier) wayBack(h spec.Host) string {
+	if h.Role.IsNode() && !h.Absent {
+		return RepairCommand
+	}
+	return "hactl cluster apply --lost " + h.Name
+}
+
+// hasAddress reports whether the cluster's Node of a host has an address that the file gives it.
+func (a *applier) hasAddress(h spec.Host) bool {
+	address, _ := netip.ParseAddr(a.Nodes[h.Name].Address)
+	return address == h.Address || slices.Contains(a.Spec.NodeAddresses(h), address)
+}
+
+// livesElsewhere reports whether another machine than the file's runs the Node with a host's name.
+func (a *applier) livesElsewhere(h spec.Host) bool {
+	return a.Nodes[h.Name].Ready && a.Nodes[h.Name].Address != "" && !a.hasAddress(h)
+}
+
+func (a *applier) refuseElsewhere(h spec.Host) {
+	address := phases.Foreign(a.Nodes[h.Name].Address)
+	a.refuse(h, "the cluster's Node of this name is Ready, and has the address "+address,
+		"in the file, give the host at "+h.Address.String()+" address: "+address,
+		"if that machine has just been lost, wait a minute and run the same command again")
+}
+
+// wasReset reports whether only the last step of a host's removal is left.
+func (a *applier) wasReset(h spec.Host) bool { return h.Absent && a.emptied(h) }
+
+// emptied reports whether the machine at a Node's address is bare, which proves that Node dead.
+func (a *applier) emptied(h spec.Host) bool {
+	return a.Facts(h).Bare() && a.hasAddress(h)
+}
+
+// deadFirst orders hosts so that etcd does not lose members that vote while it counts dead ones.
+func (a *applier) deadFirst(hosts []spec.Host) []spec.Host {
+	return append(where(hosts, func(h spec.Host) bool { return !a.answers(h) }), where(hosts, a.answers)...)
+}
+
+// answers reports whether the cluster has heard from a host's kubelet or etcd member.
+func (a *applier) answers(h spec.Host) bool {
+	if h.Role == spec.Etcd {
+		m := a.EtcdMember(h)
+		return m != nil && m.Error == ""
+	}
+	return a.Nodes[h.Name].Ready || slices.ContainsFunc(a.State.Cluster.Status.Etcd.Members, func(m health.Member) bool {
+		return m.Name == h.Name && m.Error == ""
+	})
+}

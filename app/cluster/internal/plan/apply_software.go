@@ -1,0 +1,134 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// softwareUpdater adds the stages that give nodes in service, and flannel, the versions of the file.
+type softwareUpdater struct{ *builder }
+
+// updateSoftware tries new versions on one node, a worker if there is one, before any other gets them.
+func (u *softwareUpdater) updateSoftware() {
+	var list []step.Task
+	for _, h := range where(u.joined(spec.Worker, spec.ControlPlane), func(h spec.Host) bool { return !h.Absent && u.Facts(h).Joined() }) {
+		if due := u.outdated(h); len(due) > 0 {
+			list = append(list, u.updateNode(h, due))
+		} else if u.Facts(h).Files[nodeinfo.UpdateFile] != "" {
+			list = append(list, task(h, "an update was interrupted", u.rollBack(h)))
+		}
+	}
+	u.skipForeignSoftware()
+	if len(list) > 0 && !u.blocked("the update of the hosts' software") {
+		list[0].Canary = true
+		u.add(step.Stage{Name: "update", Pace: step.Rolling}, list...)
+	}
+}
+
+// updateNode returns the task that updates a node in service. Another minor version needs a drain.
+func (u *softwareUpdater) updateNode(h spec.Host, due nodeinfo.Versions) step.Task {
+	f, s := u.Facts(h), u.updateHost(h, due)
+	needsDrain := false
+	for name, want := range due {
+		needsDrain = needsDrain || prepare.NeedsDrain(name, f.Software[name].Version, want)
+	}
+	t, undo := task(h, u.whyUpdate(h, due), s), []step.Step{u.rollBack(h)}
+	switch {
+	case len(u.Nodes) == 1: // pods have nowhere to go
+		t.Steps = []step.Step{s.With("--skip-drain")}
+	case f.Files[nodeinfo.UpdateFile] != "": // the node first rolls back, without which its pods may never end
+		t.Steps = []step.Step{u.evicting(s, h)}
+		if u.hasDrainChecks(h) && !u.isDrained(h) { // nor may its checks pass before that
+			t.Steps = slices.Insert(t.Steps, 0, u.rollBack(h))
+		}
+	case needsDrain:
+		resume := hactl(h, "node", "resume").does(step.Resumes)
+		t, undo = u.drained(h, t.Reason, s.With("--skip-drain"), resume), append(undo, resume)
+	}
+	t.Undo = undo
+	return t
+}
+
+// rollBack returns the step that brings back a node's previous binaries. It drains the node if they have
+// another minor version.
+func (u *softwareUpdater) rollBack(h spec.Host) step.Step {
+	s := hactl(h, "node", "update", "--rollback").does(step.RestartsServices)
+	if len(u.Nodes) == 1 {
+		return s.With("--skip-drain")
+	}
+	return s.Also(step.MayEvictPods)
+}
+
+func (u *softwareUpdater) whyUpdate(h spec.Host, due nodeinfo.Versions) string {
+	var has []string
+	drains := ""
+	for _, name := range slices.Sorted(maps.Keys(due)) {
+		from := u.Facts(h).Software[name].Version
+		has = append(has, name+" "+cmp.Or(phases.Foreign(from), "that does not run"))
+		if len(u.Nodes) > 1 && prepare.NeedsDrain(name, from, due[name]) {
+			drains = ", and is drained for another minor version"
+		}
+	}
+	return "it has " + strings.Join(has, ", ") + drains
+}
+
+func (u *softwareUpdater) skipForeignSoftware() {
+	versions := u.Spec.Versions.OfHosts()
+	for _, name := range slices.Sorted(maps.Keys(versions)) {
+		others := where(u.Present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
+			p, has := u.Facts(h).Software[name]
+			return p.Foreign && p.Version != versions[name] || !has && u.Facts(h).Joined()
+		})
+		if len(others) > 0 {
+			u.skip(report.Names(names(others), report.Most)+" cannot get "+name+" "+versions[name], "hactl replaces only what it has installed",
+				"update it there as it was installed, or remove the version from software")
+		}
+	}
+}
+
+func (u *softwareUpdater) updateFlannel() {
+	c := u.State.Cluster
+	have, want := podnetwork.VersionOf(c.Flannel), u.Spec.Versions[nodeinfo.Flannel]
+	keepsVersion := want == "" || have == want && !c.FlannelUpdating
+	switch {
+	case c.Flannel == "":
+	case !keepsVersion:
+		s := u.flannelUpdate(want).Also(step.NeedsRelease, step.VersionOf(nodeinfo.Flannel, want))
+		if c.FlannelUnguarded {
+			s = s.Changing(closesPort)
+		}
+		u.add(step.Stage{Name: "update flannel", Pace: step.Serial}, task(u.lead, "the cluster has flannel "+phases.Foreign(have), s))
+	case c.FlannelUnguarded:
+		u.guardFlannel(have)
+	}
+}
+
+func (u *softwareUpdater) flannelUpdate(version string) step.Step {
+	return hactl(u.lead, "node", "update", nodeinfo.Flannel+"="+version, "--max-unavailable", fmt.Sprint(u.Spec.MaxUnavailable)).
+		does(step.AffectsNetwork)
+}
+
+// closesPort is what the flannel of an earlier release gets with its next update.
+var closesPort = step.Change{Kind: step.Adds, What: "rule for flannel", To: "drops 8472/udp on public addresses"}
+
+// guardFlannel restarts the flannel of an earlier release in the version that it has.
+func (u *softwareUpdater) guardFlannel(version string) {
+	if err := (nodeinfo.Versions{}).Set(nodeinfo.Flannel, version); err != nil {
+		u.note("flannel's port stays open on public addresses, because its image has the tag %s; to close it, name a version in software",
+			phases.Foreign(version))
+		return
+	}
+	s := u.flannelUpdate(version).Changing(closesPort)
+	u.add(step.Stage{Name: "restart flannel", Pace: step.Serial}, task(u.lead, "its pods lack the rule for public addresses", s))
+}

@@ -1,0 +1,135 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// preparer adds the stages that come before any change to the cluster. It refuses new hosts that cannot work.
+type preparer struct {
+	*builder
+	// cluster is the configuration that the new hosts get their software for.
+	cluster  *config.Cluster
+	newNodes []spec.Host
+}
+
+// prepare gives all hosts hactl and their files, and new hosts the software for the cluster.
+func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
+	p := &preparer{builder: b, cluster: cluster, newNodes: newNodes}
+	p.checkJoinable()
+	p.checkFitness()
+	p.checkPodRanges()
+	p.checkCNIFiles()
+	p.warnOfPublicNodes()
+	p.checkVirtualNetwork()
+	p.tryNetwork()
+	p.Preliminary = len(p.Stages)
+	var list []step.Task
+	for _, h := range p.Present(allRoles...) {
+		list = append(list, p.prepareHost(h))
+	}
+	p.add(step.Stage{Name: "prepare", Pace: step.Parallel, Prepares: true}, list...)
+}
+
+// isNew reports whether a host has yet to get the software for its role.
+func (p *preparer) isNew(h spec.Host) bool {
+	switch {
+	case slices.ContainsFunc(p.newNodes, func(node spec.Host) bool { return node.Name == h.Name }):
+		return true
+	case h.Role == spec.Etcd:
+		return p.Facts(h).Role == nodeinfo.None
+	case h.Role == spec.LoadBalancer:
+		return !p.Facts(h).LoadBalancer.Installed
+	}
+	return false
+}
+
+// newHosts returns the new nodes, etcd hosts and load balancers.
+func (p *preparer) newHosts() []spec.Host { return where(p.Present(allRoles...), p.isNew) }
+
+func (p *preparer) prepareHost(h spec.Host) step.Task {
+	steps := append(p.install(h), p.writeFiles(h)...)
+	if p.isNew(h) {
+		steps = slices.Concat(steps, p.setUp(h, p.cluster), p.pullFlannel(h))
+		return task(h, "new host", p.aheadOfCreation(h, steps)...)
+	}
+	if changes := p.harmlessSettings(h); changes != "" {
+		configure := p.configureHost(h, p.Spec.Settings(h)).Changing(p.changesOfHost(h)...)
+		return task(h, "the file changes "+changes, append(steps, configure)...)
+	}
+	return task(h, "hactl or a file is outdated", steps...)
+}
+
+// aheadOfCreation completes the preparation of a control plane that joins a new cluster, which runs while
+// the first control plane is created. Only the host's checks must have passed before that.
+func (p *preparer) aheadOfCreation(h spec.Host, steps []step.Step) []step.Step {
+	if p.Intent != view.Converge || p.State.Cluster != nil || h.Role != spec.ControlPlane || h.Name == p.lead.Name || p.Spec.FromBundle {
+		return steps
+	}
+	at := slices.IndexFunc(steps, func(s step.Step) bool { return s.Has(step.InstallsSoftware) })
+	checks := command(h, steps[at].Command...).does(step.Reads).With("--dry-run").Reading(steps[at].Input).Titled("check the host")
+	checks.Gate = true
+	steps = slices.Insert(steps, at, checks)
+	c := p.Spec.Init(h)
+	if c.Node.PullPolicy == corev1.PullNever {
+		return steps
+	}
+	pull := hactl(h, "config", "images", "pull", "--config", "-").does(step.PullsImages).As(step.Pull)
+	return append(steps, pull.Reading(p.encoded(kubeadm.EncodeInit(c))))
+}
+
+// pullFlannel gives a new node flannel's image. If its kubelet pulled that, a slow or refused pull would only show
+// as a node that is not Ready.
+func (p *preparer) pullFlannel(h spec.Host) []step.Step {
+	node := p.Spec.Registration(h)
+	isWaived := node.PullPolicy == corev1.PullNever || slices.ContainsFunc(node.IgnorePreflight, func(check string) bool {
+		return strings.EqualFold(check, "ImagePull") || strings.EqualFold(check, "all")
+	})
+	if !h.Role.IsNode() || p.Spec.PodNetwork == "" || p.Spec.FromBundle || isWaived {
+		return nil
+	}
+	image := cmp.Or(p.Now().Flannel, podnetwork.ImageAt(p.cluster, p.Spec.Versions[nodeinfo.Flannel]))
+	pull := hactl(h, "config", "images", "pull", "--image="+image).does(step.PullsImages).Titled("pull flannel")
+	if node.CRISocket != "" {
+		pull = pull.With("--cri-socket", node.CRISocket)
+	}
+	return []step.Step{pull}
+}
+
+// harmlessSettings names the changes of a host in service, if none of them can affect its pods. It
+// also reports what cannot change.
+func (p *preparer) harmlessSettings(h spec.Host) string {
+	f := p.Facts(h)
+	switch fault := f.SettingsFault; {
+	case fault != nil && slices.Contains([]phases.Code{phases.CodeUsage, phases.CodePreflight, phases.CodeUnsafe}, fault.Code()):
+		p.refusals.Add(h.Name, fault)
+	case fault != nil:
+		p.skip("the settings of "+h.Name+" are not known", fault.Error(), fault.Fixes...)
+	case f.Settings != nil:
+		for _, note := range f.Settings.Notes[:min(len(f.Settings.Notes), report.Most)] {
+			p.note("%s: %s", h.Name, phases.Foreign(note))
+		}
+		if dir := p.Spec.Settings(h).PatchesDir; f.Settings.OldPatches {
+			p.skip(h.Name+" has other patches than those in "+dir, "a joined node keeps its patches",
+				"on one node after the other: "+advice.On(h.Name, "hactl upgrade node --patches "+dir))
+		}
+		if !f.Settings.Disruptive {
+			return changesOf(f)
+		}
+	}
+	return ""
+}
