@@ -15,11 +15,9 @@ import (
 
 // chooseFounder picks the host for init. Any doubt that the cluster is new is a refusal.
 func (a *applier) chooseFounder() {
-	a.lead = a.Spec.Present(spec.ControlPlane)[0]
 	began := func(h spec.Host) bool { return a.Facts(h).Unfinished && a.Facts(h).Journal == "init" }
-	if interrupted := where(a.Present(spec.ControlPlane), began); len(interrupted) > 0 {
-		a.lead = interrupted[0]
-	}
+	interrupted := where(a.Present(spec.ControlPlane), began)
+	a.setLead(slices.Concat(interrupted, a.Spec.Present(spec.ControlPlane))[0])
 	if !a.Stacked() && slices.ContainsFunc(a.Spec.Hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane && a.Lost(h) }) {
 		a.fail(noControlPlane("no control plane is left that others could join"))
 		return
@@ -72,5 +70,5 @@ func (a *applier) initialize() {
 	create = create.Changing(step.Change{Kind: step.Adds, What: "cluster " + c.Name, To: about})
 	steps := append(a.etcdClientCredentials(a.lead), create.Reading(input))
 	a.add(step.Stage{Name: "create", Pace: step.Serial, OnFailure: step.SpareWorkers}, task(a.lead, "there is no cluster yet", steps...))
-	a.members[a.lead.Name] = true
+	a.setJoined(a.lead)
 }

@@ -45,7 +45,7 @@ func (a *applier) followDatastore() bool {
 }
 
 func (a *applier) migrate(h spec.Host) {
-	a.lead = h
+	a.setLead(h)
 	a.continueAfter("the move of the data to etcd")
 	a.Consequences = append(a.Consequences, "the API stops while its data is copied to etcd; the old database stays, but there is no way back to it")
 	steps := append(a.install(h), hactl(h, "datastore", "migrate", "--to", "etcd").does(step.Restarts, step.AddsMember, step.NeedsRelease))

@@ -46,16 +46,14 @@ func (r *remover) removeAbsentNodes() {
 		remains := r.Facts(h).Role != nodeinfo.None || r.wasReset(h) && !r.Gone(h)
 		return h.Absent && remains && (h.Role == spec.Worker || !r.blocked("the removal of "+h.Name))
 	})
-	for _, h := range leaving {
-		r.members[h.Name] = false
-	}
+	r.setLeft(leaving...)
 	if !r.members[r.lead.Name] {
 		successors := r.joined(spec.ControlPlane)
 		if len(successors) == 0 {
 			r.refuse(r.lead, "it is absent, but no other control plane can take over", "bring the new control planes up")
 			return
 		}
-		r.lead = successors[0]
+		r.setLead(successors[0])
 	}
 	// A node with drain checks is cordoned only once they have passed, so it leaves alone, and after the others.
 	unchecked := func(h spec.Host) bool { return !r.hasDrainChecks(h) }

@@ -66,9 +66,10 @@ type builder struct {
 	*view.View
 	options Options
 
-	// members are the hosts that answer and are nodes, after the stages so far.
+	// members are the hosts that answer and are nodes, after the stages so far. Only setJoined and
+	// setLeft change it.
 	members map[string]bool
-	// lead is the control plane that runs the commands for the whole cluster.
+	// lead is the control plane that runs the commands for the whole cluster. Only setLead changes it.
 	lead spec.Host
 
 	// joining are the hosts that the plan makes nodes, until it has waited for them.
@@ -144,9 +145,11 @@ func newBuilder(v *view.View, o Options) *builder {
 	b := &builder{View: v, options: o, members: map[string]bool{}}
 	b.Stages = []step.Stage{}
 	for _, h := range v.Spec.Hosts {
-		b.members[h.Name] = b.Facts(h).Joined()
+		if b.Facts(h).Joined() {
+			b.setJoined(h)
+		}
 		if v.State.Cluster != nil && v.State.Cluster.Via == h.Name {
-			b.lead = h
+			b.setLead(h)
 		}
 	}
 	if v.Intent == view.Converge || v.Intent == view.Maintain {
@@ -202,6 +205,20 @@ func (b *builder) add(s step.Stage, tasks ...step.Task) {
 	}
 	if len(s.Tasks) > 0 {
 		b.Stages = append(b.Stages, s)
+	}
+}
+
+// setLead lets a host run the commands for the whole cluster in all further stages. In a recovery, that may be
+// an etcd host.
+func (b *builder) setLead(h spec.Host) { b.lead = h }
+
+// setJoined makes all further stages treat a host as a node.
+func (b *builder) setJoined(h spec.Host) { b.members[h.Name] = true }
+
+// setLeft keeps hosts out of all further stages for nodes, unless they join again.
+func (b *builder) setLeft(hosts ...spec.Host) {
+	for _, h := range hosts {
+		delete(b.members, h.Name)
 	}
 }
 

@@ -68,7 +68,7 @@ func (b *builder) admit(hosts []spec.Host, beside ...step.Task) {
 	}
 	joins := tasks(hosts, "not in the cluster yet", func(h spec.Host) []step.Step {
 		b.checkKubeVIP(h)
-		b.members[h.Name] = true
+		b.setJoined(h)
 		join := joinCommand(h)
 		join.Path = spec.DiscoveryFile
 		return slices.Concat([]step.Step{join.As(step.Join).Muting(b.evenForNow(spec.ControlPlane))}, b.markAfterJoin(h), b.serveLoopback(h))

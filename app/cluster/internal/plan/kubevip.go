@@ -49,7 +49,7 @@ func (b *builder) spareHolder() {
 	for _, h := range b.followers(spec.ControlPlane) {
 		works := func(s health.APIServer) bool { return s.Name == h.Name && s.State == health.OK }
 		if !h.Absent && b.Nodes[h.Name].Ready && slices.ContainsFunc(b.Now().Status.APIServers.Items, works) {
-			b.lead = h
+			b.setLead(h)
 			return
 		}
 	}

@@ -117,8 +117,8 @@ func (r *recoverer) plan() {
 func (r *recoverer) setPlainAside() {
 	plain := where(r.Answering(spec.Worker), func(h spec.Host) bool { return r.Facts(h).Plain })
 	r.plain = where(plain, func(h spec.Host) bool { return r.members[h.Name] && !h.Absent })
+	r.setLeft(plain...)
 	for _, h := range plain {
-		r.members[h.Name] = false
 		r.caveat(h.Name + " lacks this version of hactl, so it is not checked; afterwards: hactl cluster apply")
 	}
 	r.View = r.Without(names(plain))

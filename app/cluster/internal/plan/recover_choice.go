@@ -194,7 +194,7 @@ func (r *recoverer) kindKeeping(hosts []string) nodeinfo.RecoveryKind {
 
 // rebuildOn chooses a host for the new etcd. All other members join it.
 func (r *recoverer) rebuildOn(lead spec.Host, kind nodeinfo.RecoveryKind, how method, reason string) {
-	r.lead = lead
+	r.setLead(lead)
 	r.kind = kind
 	r.rebuild = how
 	r.reason = reason
@@ -285,7 +285,7 @@ func (r *recoverer) chooseDatastore() {
 	switch {
 	case hasBegun && len(restored) > 0 && (works || r.unfinished != nil):
 		if !works {
-			r.lead = restored[0]
+			r.setLead(restored[0])
 		}
 		r.caveat(onlyTheRest)
 		r.kind = nodeinfo.LostDatabase

@@ -43,10 +43,8 @@ func (r *recoverer) prepareRejoin() {
 	r.prepare(&cluster, r.outsiders())
 	r.balance(r.Present(spec.LoadBalancer), "it must reach the recovered control plane", where([]spec.Host{r.lead},
 		func(h spec.Host) bool { return h.Absent })...)
-	for _, h := range r.stale {
-		r.members[h.Name] = false
-	}
-	r.members[r.lead.Name] = true
+	r.setLeft(r.stale...)
+	r.setJoined(r.lead)
 }
 
 // ownsEndpoint reports whether the endpoint is a host's own address, or a name for that.

@@ -114,7 +114,8 @@ func (r *recoverer) keep(side split.Side, kind nodeinfo.RecoveryKind) {
 		side.Hosts = names(listed)
 	}
 	canLead := func(h spec.Host) bool { return !h.Absent && r.Facts(h).Serves() }
-	r.lead = slices.Concat(where(own, func(h spec.Host) bool { return h.Name == r.lead.Name }), where(own, canLead), own)[0]
+	leads := func(h spec.Host) bool { return h.Name == r.lead.Name }
+	r.setLead(slices.Concat(where(own, leads), where(own, canLead), own)[0])
 	r.kind = kind
 	r.kept = side
 	r.stale = where(r.usedHosts(), func(h spec.Host) bool { return !slices.Contains(side.Hosts, h.Name) })

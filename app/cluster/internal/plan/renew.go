@@ -35,7 +35,7 @@ func (r *renewer) plan(name string) {
 	case len(planes) == 0:
 		r.failUnavailable()
 	case name == "all":
-		r.lead = planes[0]
+		r.setLead(planes[0])
 		r.renewAll()
 	default:
 		r.renewCA(name)
