@@ -22,7 +22,7 @@ func (o *observer) kubectl(ctx context.Context, via *fleet.Host, args ...string)
 
 // ownObjects reads the cluster's age, the record of the nodes' marks and hactl's flannel, with one kubectl.
 func (o *observer) ownObjects(ctx context.Context, via *fleet.Host) error {
-	out, err := o.kubectl(ctx, via, "get", "namespace/kube-system", "daemonset/hactl-flannel", "configmap/"+plan.MarksRecord,
+	out, err := o.kubectl(ctx, via, "get", "namespace/kube-system", "daemonset/hactl-flannel", "configmap/"+plan.LabelRecord,
 		"--namespace", "kube-system", "--ignore-not-found", "--output", "json")
 	if err != nil {
 		return err
@@ -55,16 +55,16 @@ func (o *observer) ownObjects(ctx context.Context, via *fleet.Host) error {
 }
 
 func (o *observer) marks(entries map[string]string) (err error) {
-	o.state.Cluster.Marks = map[string]spec.Marks{}
+	o.state.Cluster.LabelRecord = map[string]spec.Marks{}
 	for name, text := range entries {
 		var m spec.Marks
 		if err == nil {
 			err = json.Unmarshal([]byte(text), &m)
 		}
-		o.state.Cluster.Marks[name] = m
+		o.state.Cluster.LabelRecord[name] = m
 	}
 	if err != nil {
-		return fmt.Errorf("read ConfigMap kube-system/%s: %w", plan.MarksRecord, err)
+		return fmt.Errorf("read ConfigMap kube-system/%s: %w", plan.LabelRecord, err)
 	}
 	return nil
 }

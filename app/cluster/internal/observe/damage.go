@@ -140,16 +140,16 @@ func (e *Examination) examineCluster(ctx context.Context, f *fleet.Fleet) {
 		return
 	}
 	e.Status, e.Examiner = e.Report, via.Name
-	e.readMarks(ctx, f, via)
+	e.readLabels(ctx, f, via)
 }
 
-func (e *Examination) readMarks(ctx context.Context, f *fleet.Fleet, via *fleet.Host) {
+func (e *Examination) readLabels(ctx context.Context, f *fleet.Fleet, via *fleet.Host) {
 	if !slices.ContainsFunc(e.Spec.Hosts, func(h spec.Host) bool { return len(e.Spec.Marks(h).Lasting) > 0 }) {
 		return
 	}
 	o := &observer{fleet: f, spec: e.Spec, state: view.State{Cluster: &view.Cluster{}}}
 	o.state.Hosts = map[string]*view.HostState{}
 	if o.nodes(ctx, via) == nil && o.ownObjects(ctx, via) == nil { // what cannot be read is not known to be lost
-		e.Nodes, e.Marks = o.state.Cluster.Nodes, o.state.Cluster.Marks
+		e.Nodes, e.LabelRecord = o.state.Cluster.Nodes, o.state.Cluster.LabelRecord
 	}
 }

@@ -34,9 +34,9 @@ func Search(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (_ *
 	if err != nil || found.partial || found.Status == nil {
 		return state, nil, err
 	}
-	found.Nodes, found.Marks = state.Cluster.Nodes, state.Cluster.Marks
+	found.Nodes, found.LabelRecord = state.Cluster.Nodes, state.Cluster.LabelRecord
 	if depth != Full {
-		found.readMarks(ctx, f, f.Host(state.Cluster.Via))
+		found.readLabels(ctx, f, f.Host(state.Cluster.Via))
 	}
 	if len(found.Damage()) > 0 {
 		return state, nil, nil

@@ -67,8 +67,8 @@ func (p *addonPlanner) manifest(m *spec.Manifest, stage step.Stage, patience tim
 			"see whether an extension of the API is down: "+advice.On(advice.AnyControlPlane, "kubectl get apiservices"))
 		return
 	}
-	marker := UnawaitedFileOf(m)
-	unfinished := len(p.holders(marker)) > 0 || len(p.holders(UnawaitedFile)) > 0 && !m.HandOver
+	mark := UnawaitedFileOf(m)
+	unfinished := len(p.holders(mark)) > 0 || len(p.holders(UnawaitedFile)) > 0 && !m.HandOver
 	d := p.differenceOf(m, unfinished)
 	if len(d.Due) == 0 && !unfinished || !p.mayApply(stage, d) {
 		return
@@ -78,14 +78,14 @@ func (p *addonPlanner) manifest(m *spec.Manifest, stage step.Stage, patience tim
 	if unfinished {
 		t.Reason, waits = "an earlier run has not seen the workloads of the manifests become ready", p.workloadWaits(m.Objects)
 	}
-	markers := p.holders(marker)
-	// The marker also tells a first installation that has failed from one that is handed over.
-	if len(markers) == 0 && len(d.Due) > 0 && (len(waits) > 0 || m.HandOver) {
-		markers = []spec.Host{p.lead}
-		t.Steps = slices.Insert(t.Steps, 0, writeFile(p.lead, marker, []byte("hactl cluster apply will wait for a manifest.\n")))
+	marked := p.holders(mark)
+	// The mark also tells a first installation that has failed from one that is handed over.
+	if len(marked) == 0 && len(d.Due) > 0 && (len(waits) > 0 || m.HandOver) {
+		marked = []spec.Host{p.lead}
+		t.Steps = slices.Insert(t.Steps, 0, writeFile(p.lead, mark, []byte("hactl cluster apply will wait for a manifest.\n")))
 	}
-	for _, h := range markers {
-		waits = append(waits, removeFile(h, marker))
+	for _, h := range marked {
+		waits = append(waits, removeFile(h, mark))
 	}
 	if p.holdsWaits && len(waits) > 0 {
 		later := step.Stage{Name: "wait for " + m.From, Addon: "the workloads of " + stage.Addon, Needs: append(slices.Clip(stage.Needs), stage.Addon)}

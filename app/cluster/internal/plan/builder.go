@@ -80,8 +80,8 @@ type builder struct {
 	networkAddons []step.Addon
 	refusals      failure.List // of single hosts
 	err           error
-	// lateMarks are the Nodes whose labels, taints and cordon come back after their join.
-	lateMarks []corev1.Node
+	// keptForJoin are the deleted Nodes whose labels, taints and cordon come back after their join.
+	keptForJoin []corev1.Node
 }
 
 // build checks that the hosts belong together, lets describe add the stages, and verifies the

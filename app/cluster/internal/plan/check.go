@@ -148,7 +148,7 @@ func (b *builder) blocked(work string) bool {
 // ErrNoAPI is in the error of a plan that needs the cluster's API, which does not work.
 var ErrNoAPI = errors.New("the API does not work")
 
-// noAPI marks a cause as ErrNoAPI, and keeps its text.
+// noAPI makes a cause match ErrNoAPI, and keeps its text.
 type noAPI struct{ error }
 
 func (noAPI) Is(target error) bool { return target == ErrNoAPI }

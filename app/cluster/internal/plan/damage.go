@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/labeling"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
@@ -41,9 +42,9 @@ type Diagnosis struct {
 	Examiner string
 	// Status is nil if no control plane reaches the API.
 	Status *health.Status
-	// Nodes and Marks are those of Cluster. They are read only if the file has labels or taints.
-	Nodes map[string]corev1.Node
-	Marks map[string]spec.Marks
+	// Nodes and LabelRecord are as in view.Cluster. They are read only if the file has labels or taints.
+	Nodes       map[string]corev1.Node
+	LabelRecord map[string]spec.Marks
 	// Answers reports whether a host without facts answers over SSH; it may be nil.
 	Answers func(host string) bool
 }
@@ -290,19 +291,19 @@ func (d *Diagnosis) ofNode(h spec.Host) []nodeinfo.Damage {
 		return found(nodeinfo.Missing, nodeinfo.Register, "the host has joined, but the cluster does not list it")
 	case h.Role == spec.ControlPlane && !d.Status.Nodes.Items[i].ControlPlane():
 		return found(nodeinfo.Unlabeled, nodeinfo.Register, "it lacks "+config.ControlPlaneRole)
-	case len(d.lostMarks(h)) > 0:
-		return found(nodeinfo.Unlabeled, nodeinfo.Mark, "it lacks "+strings.Join(d.lostMarks(h), ", "))
+	case len(d.lostLabels(h)) > 0:
+		return found(nodeinfo.Unlabeled, nodeinfo.Mark, "it lacks "+strings.Join(d.lostLabels(h), ", "))
 	}
 	return nil
 }
 
-// lostMarks returns the labels and taints that apply has given a Node, and that it no longer has.
+// lostLabels returns the labels and taints that apply has given a Node, and that it no longer has.
 // One with another value is someone's change.
-func (d *Diagnosis) lostMarks(h spec.Host) []string {
+func (d *Diagnosis) lostLabels(h spec.Host) []string {
 	node, listed := d.Nodes[h.Name]
-	return where(d.Spec.Marks(h).Lasting, func(mark string) bool {
-		has := slices.ContainsFunc(marksOf(node), func(other string) bool { return markKey(other) == markKey(mark) })
-		return listed && !has && slices.Contains(d.Marks[h.Name].Lasting, mark)
+	return where(d.Spec.Marks(h).Lasting, func(entry string) bool {
+		_, hasKey := labeling.Find(labeling.Of(node), entry)
+		return listed && !hasKey && slices.Contains(d.LabelRecord[h.Name].Lasting, entry)
 	})
 }
 
@@ -346,4 +347,43 @@ func (d *Diagnosis) withoutQuorum(list []nodeinfo.Damage) []nodeinfo.Damage {
 		}
 	}
 	return list
+}
+
+// ofEmptied returns the damage of a machine that has been reset or reinstalled, although the cluster still lists it.
+func (d *Diagnosis) ofEmptied(h spec.Host) []nodeinfo.Damage {
+	if !h.Role.IsNode() || !d.isEmpty(h) || !d.isListed(h) {
+		return nil
+	}
+	damage := nodeinfo.Damage{
+		Node:      h.Name,
+		Kind:      nodeinfo.KindMachine,
+		Thing:     "everything that made it a node",
+		Condition: nodeinfo.Missing,
+		Evidence:  []string{"the cluster lists it, but the machine has been reset or reinstalled"},
+	}
+	// A strict cluster admits nobody without a token, which a worker does not get on its own word.
+	canLend := d.signer(h).Name != "" && d.Spec.Cluster.NodeIdentity != config.IdentityStrict
+	if h.Role == spec.ControlPlane || canLend {
+		damage.Remedies = []nodeinfo.Remedy{nodeinfo.Join}
+	} else {
+		damage.Fix = []string{"if you trust the machine with a token: hactl cluster apply --lost " + h.Name}
+	}
+	return []nodeinfo.Damage{damage}
+}
+
+// isEmpty reports whether a host has nothing of a cluster, and no command is running there.
+func (d *Diagnosis) isEmpty(h spec.Host) bool {
+	f := d.Hosts[h.Name]
+	return f != nil && f.Busy == "" && (&view.HostState{Facts: *f}).Bare()
+}
+
+// isListed reports whether the cluster has a Node with a host's name, address and role. It may also be the
+// placeholder of an interrupted repair, which has no address.
+func (d *Diagnosis) isListed(h spec.Host) bool {
+	return d.Status != nil && slices.ContainsFunc(d.Status.Nodes.Items, func(n health.Node) bool {
+		isPlaceholder := n.Address == ""
+		hasRole := n.ControlPlane() == (h.Role == spec.ControlPlane)
+		isSameMachine := n.Address == h.Address.String() && hasRole
+		return n.Name == h.Name && (isPlaceholder || isSameMachine)
+	})
 }

@@ -42,11 +42,11 @@ func (b *builder) join(cluster *config.Cluster, hosts []spec.Host) {
 	b.deleteLeftTokens(b.State)
 	if len(hosts) == 0 {
 		b.add(step.Stage{Name: "pod network", Pace: step.Serial}, b.flannel(cluster))
-		b.markNodes(nil)
+		b.labelNodes(nil)
 		return
 	}
 	b.admit(hosts, b.flannel(cluster))
-	b.markNodes(hosts)
+	b.labelNodes(hosts)
 	b.joining = hosts
 	if b.hasPodNetwork() {
 		b.awaitJoined()
@@ -71,7 +71,8 @@ func (b *builder) admit(hosts []spec.Host, beside ...step.Task) {
 		b.setJoined(h)
 		join := joinCommand(h)
 		join.Path = spec.DiscoveryFile
-		return slices.Concat([]step.Step{join.As(step.Join).Muting(b.evenForNow(spec.ControlPlane))}, b.markAfterJoin(h), b.serveLoopback(h))
+		join = join.As(step.Join).Muting(b.evenForNow(spec.ControlPlane))
+		return slices.Concat([]step.Step{join}, b.restoreAfterJoin(h), b.serveLoopback(h))
 	})
 	token := hactl(b.lead, "token", "create", "--ttl", "2h", "--description", tokenDescription).does(step.WritesObjects)
 	if slices.ContainsFunc(hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane }) {

@@ -1,12 +1,9 @@
 package plan
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/plan/view"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -33,33 +30,4 @@ func (b *builder) managerOf(kind, name string, field ...string) string {
 		}
 	}
 	return ""
-}
-
-// noteMarkOverride names who has changed or removed a label or a taint that the plan sets.
-func (b *builder) noteMarkOverride(h spec.Host, mark string, has []string, old spec.Marks) {
-	what, field := "the label "+markKey(mark), []string{"metadata", "labels", markKey(mark)}
-	if isTaint(mark) {
-		what, field = "the taint "+markKey(mark), []string{"spec", "taints"}
-	}
-	i := slices.IndexFunc(has, func(other string) bool { return markKey(other) == markKey(mark) })
-	switch {
-	case i >= 0 && !slices.Contains(slices.Concat(old.Lasting, old.Initial), has[i]):
-		b.override("%s has set %s of %s", cmp.Or(b.managerOf("Node", h.Name, field...), "someone"), what, h.Name)
-	case i < 0 && slices.Contains(old.Lasting, mark):
-		b.override("someone has removed %s of %s", what, h.Name)
-	}
-}
-
-// ContestedNodes returns the nodes that have one of the file's labels or taints with another value.
-func ContestedNodes(s *spec.Spec, c *view.Cluster) (names []string) {
-	for _, h := range s.Present(spec.ControlPlane, spec.Worker) {
-		marks, has := s.Marks(h), marksOf(c.Nodes[h.Name])
-		contested := func(mark string) bool {
-			return slices.ContainsFunc(has, func(other string) bool { return other != mark && markKey(other) == markKey(mark) })
-		}
-		if slices.ContainsFunc(marks.Lasting, contested) {
-			names = append(names, h.Name)
-		}
-	}
-	return names
 }

@@ -4,9 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/labeling"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -126,20 +125,15 @@ func (r *recoverer) labelNewNodes() {
 	register.Since = r.run.Began.Add(-tokenLeeway)
 	r.add(step.Stage{Name: "register", Pace: step.Serial}, task(via, "the chosen data may lack Nodes", register))
 	r.add(step.Stage{Name: "label and taint", Pace: step.Parallel, OnlyNewNodes: true}, tasks(nodes, "its Node may be new", func(h spec.Host) (steps []step.Step) {
-		want := r.Spec.Marks(h)
-		var edit markEdit
-		for _, mark := range want.Lasting {
-			edit.add(mark)
-		}
-		if want.Balanced {
-			edit.add(corev1.LabelNodeExcludeBalancers + "-")
-		}
-		for i, marks := range [][]string{edit.taints, edit.labels} {
-			if verb := []string{"taint", "label"}[i]; len(marks) > 0 {
-				argv := Kubectl(r.Spec, via, slices.Concat([]string{verb, "nodes", h.Name}, marks, []string{"--overwrite"})...)
-				steps = append(steps, command(via, argv...).does(step.MarksNodes).Titled("kubectl "+verb))
+		edit := labeling.ForNewNode(r.Spec.Marks(h))
+		run := func(verb string, arguments []string) {
+			if len(arguments) > 0 {
+				args := slices.Concat([]string{verb, "nodes", h.Name}, arguments, []string{"--overwrite"})
+				steps = append(steps, command(via, Kubectl(r.Spec, via, args...)...).does(step.LabelsNodes).Titled("kubectl "+verb))
 			}
 		}
+		run("taint", edit.Taints)
+		run("label", edit.Labels)
 		return steps
 	})...)
 }

@@ -60,16 +60,16 @@ func (r *recoverer) describeRun() {
 	run.Replaces = slices.Compact(run.Replaces)
 	r.run = run
 
-	step.MarkRecovery(&r.Plan, r.from.mark())
+	step.SetRecoveryMark(&r.Plan, r.from.mark())
 	switch {
 	case r.kind != nodeinfo.GoingBack:
 	case r.unfinished != nil && r.unfinished.Began.IsZero(): // until the record, nothing else shows that recovery
-		step.MarkRecovery(&r.Plan, earlierWentBackMark)
+		step.SetRecoveryMark(&r.Plan, earlierWentBackMark)
 	default:
-		step.MarkRecovery(&r.Plan, wentBackMark)
+		step.SetRecoveryMark(&r.Plan, wentBackMark)
 	}
 	if r.restores() {
-		step.MarkRestore(&r.Plan)
+		step.SetRestores(&r.Plan)
 	}
 }
 

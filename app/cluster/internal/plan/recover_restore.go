@@ -66,7 +66,7 @@ func (r *recoverer) resumesRestore() bool {
 }
 
 // restore adds the stage in which the lead makes a new etcd from the snapshot. That moves the revisions beyond those that
-// any client has seen, and marks the earlier ones as compacted.
+// any client has seen, and makes the earlier ones count as compacted.
 func (r *recoverer) restore() {
 	var steps []step.Step
 	if r.resetsLead() {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/labeling"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -53,7 +54,7 @@ func Repair(s *spec.Spec, state *view.State, o Options, d *Diagnosis, givenUp []
 		r.mendObjects()
 		r.lendToPlanes()
 		r.mendHosts("repair workers", step.Parallel, spec.Worker)
-		r.restoreMarks()
+		r.restoreLabels()
 		r.joinAgain()
 	})
 	if err != nil {
@@ -340,14 +341,17 @@ func (r *repairer) mendObjects() {
 	}
 }
 
-func (r *repairer) restoreMarks() {
-	hosts := where(r.Present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return needs(r.damageOf(h.Name), nodeinfo.Mark) })
-	labels := func(h spec.Host) []string {
-		return where(r.diagnosis.lostMarks(h), func(mark string) bool { return !isTaint(mark) })
+// restoreLabels gives Nodes the labels and taints of the file that they have lost.
+func (r *repairer) restoreLabels() {
+	hosts := where(r.Present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
+		return needs(r.damageOf(h.Name), nodeinfo.Mark)
+	})
+	edits := map[string]labeling.Edit{}
+	for _, h := range hosts {
+		edits[h.Name] = labeling.Setting(r.diagnosis.lostLabels(h))
 	}
-	taints := func(h spec.Host) []string { return where(r.diagnosis.lostMarks(h), isTaint) }
-	steps := append(r.markSteps("label", step.WritesObjects, hosts, labels), r.markSteps("taint", step.AffectsPods, hosts, taints)...)
-	r.add(step.Stage{Name: "label and taint", Pace: step.Serial}, task(r.lead, "Nodes have lost those of the file", steps...))
+	r.add(step.Stage{Name: "label and taint", Pace: step.Serial},
+		task(r.lead, "Nodes have lost those of the file", r.editNodes(hosts, edits)...))
 }
 
 // repairConfig returns the configuration from which a node repairs itself if the cluster cannot say.

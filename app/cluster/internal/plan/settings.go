@@ -75,14 +75,14 @@ func (b *builder) schedule(h spec.Host) []step.Step {
 	flags := slices.Concat(s.Schedule, s.Save)
 	proxy, err := json.Marshal(b.Spec.Settings(h).Proxy) // which the service gets too
 	b.fail(err)
-	mark := fmt.Appendf(nil, "%x\n", sha256.Sum256(fmt.Append(proxy, flags, s.Access)))
+	record := fmt.Appendf(nil, "%x\n", sha256.Sum256(fmt.Append(proxy, flags, s.Access)))
 	lacks := func(flag string) bool { return !slices.Contains(f.Snapshots, flag) }
-	if f.Files[SnapshotsFile] == fmt.Sprintf("%x", sha256.Sum256(mark)) && !slices.ContainsFunc(flags, lacks) {
+	if f.Files[SnapshotsFile] == fmt.Sprintf("%x", sha256.Sum256(record)) && !slices.ContainsFunc(flags, lacks) {
 		return nil
 	}
-	// The mark comes last, because the command leaves the timer even if its first run fails.
+	// The record comes last, because the command leaves the timer even if its first run fails.
 	return []step.Step{
 		hactl(h, "etcd", "snapshot", "schedule", "enable").does(step.WritesFiles).With(flags...).Changing(changeOfFlags("snapshots", f.Snapshots, flags)),
-		writeFile(h, SnapshotsFile, mark),
+		writeFile(h, SnapshotsFile, record),
 	}
 }

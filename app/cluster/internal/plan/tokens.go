@@ -8,7 +8,7 @@ import (
 	"github.com/hactl/hactl/phases/health"
 )
 
-// tokenDescription marks the tokens that exist only while a run lets hosts join.
+// tokenDescription identifies the tokens that exist only while a run lets hosts join.
 const tokenDescription = "hactl cluster"
 
 var tokenID = regexp.MustCompile(`^[a-z0-9]{6}$`)

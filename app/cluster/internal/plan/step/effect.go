@@ -40,8 +40,8 @@ const (
 	AffectsPods EffectKind = "affects-pods"
 	// AffectsNetwork can break all pods, as a change of the pod network can.
 	AffectsNetwork EffectKind = "affects-network"
-	// MarksNodes changes labels or taints, and with them where pods may run.
-	MarksNodes EffectKind = "marks-nodes"
+	// LabelsNodes changes labels or taints, and with them where pods may run.
+	LabelsNodes EffectKind = "marks-nodes"
 	// Cordons keeps new pods off a node.
 	Cordons EffectKind = "cordons"
 	// EvictsPods moves the pods of a node to other nodes.

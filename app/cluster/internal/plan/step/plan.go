@@ -233,11 +233,11 @@ type Fixes struct {
 // FixesOf returns those of a plan, to read or to set.
 func FixesOf(p *Plan) *Fixes { return &p.fixes }
 
-// MarkRecovery makes a plan that of a recovery, whose UncheckedMark is mark.
-func MarkRecovery(p *Plan, mark string) { p.recoveryMark = mark }
+// SetRecoveryMark makes a plan that of a recovery, whose UncheckedMark is mark.
+func SetRecoveryMark(p *Plan, mark string) { p.recoveryMark = mark }
 
-// MarkRestore records that a plan goes back to a snapshot.
-func MarkRestore(p *Plan) { p.restores = true }
+// SetRestores records that a plan goes back to a snapshot.
+func SetRestores(p *Plan) { p.restores = true }
 
 // AddNote adds a note that a plan does not have yet.
 func AddNote(p *Plan, note string) {

@@ -56,7 +56,7 @@ func (c *checker) verifyAvailability() *Violation {
 }
 
 func (a *applications) advance(s step.Step) *Violation {
-	a.moreRoom = a.moreRoom || s.Has(step.AddsNode, step.MarksNodes)
+	a.moreRoom = a.moreRoom || s.Has(step.AddsNode, step.LabelsNodes)
 	for _, node := range s.Subjects(step.EvictsPods) {
 		if v := a.judgeDrain(a.State.Cluster.Drains[node]); v != nil {
 			return v

@@ -152,8 +152,8 @@ func TestPlansThatNoBuilderMade(t *testing.T) {
 				web := nodeinfo.Workload{Kind: "Deployment", Namespace: "shop", Name: "web", Desired: 2, Ready: 2, Here: 2, Obstacle: nodeinfo.NoRoom}
 				v.State.Cluster.Drains = map[string]nodeinfo.Drain{"worker-1": {Node: "worker-1", Workloads: []nodeinfo.Workload{web}}}
 			},
-			bad:  steps{on("worker-1", step.EvictsPods), on("worker-2", step.MarksNodes)},
-			good: steps{on("worker-2", step.MarksNodes), on("worker-1", step.EvictsPods)},
+			bad:  steps{on("worker-1", step.EvictsPods), on("worker-2", step.LabelsNodes)},
+			good: steps{on("worker-2", step.LabelsNodes), on("worker-1", step.EvictsPods)},
 		},
 		"RehearsalAfterDataIsGone": {
 			invariant: verify.Proven, culprit: "cp-1", bad: steps{deleteData, rehearse}, good: steps{rehearse, deleteData},

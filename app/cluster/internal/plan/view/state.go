@@ -97,8 +97,8 @@ type Cluster struct {
 	FlannelUnguarded bool
 	// ProxyServer is the URL at which kube-proxy finds the API. It is read only if a worker is to join.
 	ProxyServer string
-	// Marks are those that earlier runs have given the Nodes.
-	Marks map[string]spec.Marks
+	// LabelRecord has the labels and taints that earlier runs have given the Nodes, by name.
+	LabelRecord map[string]spec.Marks
 	// Releases are Helm's, by NAMESPACE/NAME; they are read only if the file has charts.
 	Releases map[string]chart.Release
 	// Unrecorded are left out of Releases: they have hactl's labels, but nothing shows that it has installed them.
