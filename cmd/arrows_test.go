@@ -42,24 +42,27 @@ const orchestrator = "app/cluster/internal/"
 // orchestratorArrows are the packages of hactl cluster, and those of them that each one uses.
 // The planner has no way to a host, and its verifier none to the planner.
 var orchestratorArrows = map[string][]string{
-	"manifest":      nil,
-	"spec":          {"manifest"},
-	"advice":        nil,
-	"failure":       {"advice"},
-	"remote":        {"remote"},
-	"fleet":         {"advice", "spec", "failure", "remote"},
-	"plan/step":     {"spec"},
-	"plan/view":     {"manifest", "spec"},
-	"plan/verify":   {"advice", "spec", "plan/step", "plan/view"},
-	"plan/labeling": {"spec"},
-	"plan":          {"advice", "manifest", "spec", "failure", "plan/step", "plan/view", "plan/verify", "plan/labeling"},
-	"observe":       {"advice", "manifest", "spec", "failure", "remote", "fleet", "plan", "plan/step", "plan/view", "plan/verify"},
-	"execute":       {"advice", "spec", "failure", "remote", "fleet", "plan", "plan/step", "plan/view", "observe", "proof"},
-	"proof":         {"advice", "spec", "failure", "remote", "fleet"},
-	"registry":      {"spec"},
-	"bundle":        {"manifest", "spec", "failure", "plan", "plan/step", "plan/view", "registry"},
-	"export":        {"spec", "remote"},
-	"clustertest":   {"manifest", "remote"}, // for tests only
+	"manifest":       nil,
+	"spec":           {"manifest"},
+	"advice":         nil,
+	"failure":        {"advice"},
+	"remote":         {"remote"},
+	"fleet":          {"advice", "spec", "failure", "remote"},
+	"plan/step":      {"spec"},
+	"plan/view":      {"manifest", "spec"},
+	"plan/verify":    {"advice", "spec", "plan/step", "plan/view"},
+	"plan/labeling":  {"spec"},
+	"plan/diagnosis": {"advice", "spec", "plan/view", "plan/labeling"},
+	"plan/summary":   {"spec", "plan/step", "plan/view", "plan/verify"},
+	"plan/trial":     {"spec", "plan/view"},
+	"plan":           {"advice", "manifest", "spec", "failure", "plan/step", "plan/view", "plan/verify", "plan/labeling", "plan/diagnosis", "plan/summary", "plan/trial"},
+	"observe":        {"advice", "manifest", "spec", "failure", "remote", "fleet", "plan", "plan/step", "plan/view", "plan/verify", "plan/diagnosis"},
+	"execute":        {"advice", "spec", "failure", "remote", "fleet", "plan", "plan/step", "plan/view", "plan/diagnosis", "observe", "proof"},
+	"proof":          {"advice", "spec", "failure", "remote", "fleet"},
+	"registry":       {"spec"},
+	"bundle":         {"manifest", "spec", "failure", "plan", "plan/step", "plan/view", "registry"},
+	"export":         {"spec", "remote"},
+	"clustertest":    {"manifest", "remote"}, // for tests only
 }
 
 // mayImport reports whether a package of ours may import another one. The

@@ -19,6 +19,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
@@ -320,7 +321,7 @@ func (in Input) confirm(ctx context.Context, r *Result) error {
 
 func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Result, error) {
 	var state *view.State
-	var intact *plan.Diagnosis
+	var intact *diagnosis.Diagnosis
 	var err error
 	if op.diagnose {
 		state, intact, err = observe.Search(ctx, f, in.Spec, op.depth)

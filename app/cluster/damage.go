@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
@@ -83,7 +84,7 @@ func (in Input) explain(ctx context.Context, f *fleet.Fleet, err error) error {
 		fixes = []string{"renew the expired certificates: hactl cluster renew all"}
 	}
 	for _, d := range found[:min(len(found), report.Most)] {
-		finding := health.Finding(d, plan.RepairCommand)
+		finding := health.Finding(d, diagnosis.RepairCommand)
 		causes = append(causes, errors.New(strings.TrimSpace(finding.What+"\n"+finding.Why)))
 		for _, fix := range finding.Fix {
 			if !slices.Contains(fixes, fix) {
@@ -135,7 +136,7 @@ func printTreatment(p *report.Printer, damage []nodeinfo.Damage) {
 // printDamage writes damage with the advice for it.
 func printDamage(p *report.Printer, damage []nodeinfo.Damage) {
 	for _, d := range damage {
-		printFinding(p, "damage", health.Finding(d, plan.RepairCommand))
+		printFinding(p, "damage", health.Finding(d, diagnosis.RepairCommand))
 	}
 }
 

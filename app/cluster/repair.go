@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
@@ -226,7 +227,7 @@ func (run *repairRun) afterEarlierRounds(err error) error {
 	if len(run.treated) == 0 {
 		return err
 	}
-	return phases.CodeFailed.Fault("the further steps were not confirmed; the earlier ones have run", nil, "to continue: "+plan.RepairCommand)
+	return phases.CodeFailed.Fault("the further steps were not confirmed; the earlier ones have run", nil, "to continue: "+diagnosis.RepairCommand)
 }
 
 // resurvey is survey after a round. It gives what was repaired the time to work, and keeps looking

@@ -9,7 +9,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -37,7 +37,7 @@ type Result struct {
 	// preface is shown before the steps; it may be nil.
 	preface func(*report.Printer)
 	// intact is the search that has found no damage since the last step, or nil.
-	intact *plan.Diagnosis
+	intact *diagnosis.Diagnosis
 }
 
 // Code is 1 if something that the file asks for had to be skipped, or if the cluster is damaged.

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -92,7 +93,7 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 		return r, context.Cause(ctx)
 	}
 	if r.Cluster != nil && r.Cluster.Report != nil {
-		r.Cluster.Explain(r.Damage, plan.RepairCommand)
+		r.Cluster.Explain(r.Damage, diagnosis.RepairCommand)
 		r.Cluster.Advise(unfinished(seen, seen.Examiner)...)
 		r.Cluster.Advice = append(r.Cluster.Advice, ignoredRegistries(seen.Hosts)...)
 		r.markDown(f, in.Spec)
@@ -146,7 +147,7 @@ func (r *StatusResult) addSplit(seen *observe.Examination) {
 	}
 	r.Cluster.Damage = nil
 	r.Cluster.Findings = []phases.Finding{*seen.Obstacle}
-	r.Cluster.Explain(r.Damage, plan.RepairCommand)
+	r.Cluster.Explain(r.Damage, diagnosis.RepairCommand)
 }
 
 func (r *StatusResult) inspect(f *fleet.Fleet, seen *observe.Examination, h *HostStatus) (problem string) {

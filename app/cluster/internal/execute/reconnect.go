@@ -14,7 +14,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/phases"
@@ -120,7 +120,7 @@ func (x *executor) register(ctx context.Context, s step.Step) error {
 	}
 	for _, node := range awaited() {
 		x.miss(node, fmt.Errorf("its kubelet has not registered within %s", registerLimit),
-			[]string{"repair it: " + plan.RepairCommand, "or see why: " + advice.On(node, "journalctl -n 30 -u kubelet")})
+			[]string{"repair it: " + diagnosis.RepairCommand, "or see why: " + advice.On(node, "journalctl -n 30 -u kubelet")})
 	}
 	for node, at := range created {
 		if !at.Before(s.Since) {

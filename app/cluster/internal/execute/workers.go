@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/state"
@@ -91,7 +92,7 @@ func (x *executor) checkBroken(ctx context.Context, s *health.Status, next step.
 	}
 	return phases.CodeFailed.Fault("no further worker is changed",
 		errors.New(phases.Foreign(report.Names(broken, report.Most))+" has not been Ready since a run changed it"),
-		"see what is wrong: hactl cluster status", "take the change back, or repair the worker: "+plan.RepairCommand, leaveOut)
+		"see what is wrong: hactl cluster status", "take the change back, or repair the worker: "+diagnosis.RepairCommand, leaveOut)
 }
 
 // markBroken notes on their Nodes that workers have failed in their wave, because their hosts may no longer answer.

@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -19,7 +20,7 @@ import (
 
 // Examination is a diagnosis, with the reasons for what it lacks.
 type Examination struct {
-	plan.Diagnosis
+	diagnosis.Diagnosis
 	// Failures has the errors of the hosts that are connected, but have reported no facts.
 	Failures map[string]error
 	// Report is the status of a control plane. Unavailable says why it is nil, or only partial.
@@ -34,7 +35,7 @@ type Examination struct {
 // Examine lets each host look for its damage, and one control plane for that of the cluster's
 // objects. It waits for no command that is running.
 func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
-	e := &Examination{Diagnosis: plan.Diagnosis{Spec: s, Hosts: map[string]*nodeinfo.Facts{}}, Failures: map[string]error{}}
+	e := &Examination{Diagnosis: diagnosis.Diagnosis{Spec: s, Hosts: map[string]*nodeinfo.Facts{}}, Failures: map[string]error{}}
 	e.Answers = f.Answers
 	present := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Absent })
 	var cluster sync.WaitGroup

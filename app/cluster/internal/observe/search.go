@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -26,9 +27,9 @@ type search struct {
 
 // Search is State, and also returns the hosts' diagnosis if they have found no damage. That is nil if
 // Examine has to tell.
-func Search(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (_ *view.State, intact *plan.Diagnosis, _ error) {
+func Search(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (_ *view.State, intact *diagnosis.Diagnosis, _ error) {
 	found := &search{}
-	found.Diagnosis = plan.Diagnosis{Spec: s, Hosts: map[string]*nodeinfo.Facts{}, Answers: f.Answers}
+	found.Diagnosis = diagnosis.Diagnosis{Spec: s, Hosts: map[string]*nodeinfo.Facts{}, Answers: f.Answers}
 	o := &observer{fleet: f, spec: s, depth: depth, search: found}
 	state, err := o.observe(ctx)
 	if err != nil || found.partial || found.Status == nil {

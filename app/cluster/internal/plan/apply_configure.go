@@ -233,7 +233,7 @@ func (c *configurer) holdFailover(from, to *config.Cluster) {
 	var behind []string
 	for _, n := range c.State.Cluster.Status.Nodes.Items {
 		lacksFirstStep := c.compared || unfinished != nil && slices.Contains(unfinished.Remaining, n.Name)
-		if n.Ready && lacksFirstStep && !c.members[n.Name] && !c.hostNamed(n.Name).Absent {
+		if n.Ready && lacksFirstStep && !c.members[n.Name] && !c.HostNamed(n.Name).Absent {
 			behind = append(behind, n.Name)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
@@ -18,7 +19,7 @@ func (a *applier) installBalancers() {
 // file reaches only the first.
 func (a *applier) reloadFiles() {
 	var list []step.Task
-	for _, h := range where(a.Present(allRoles...), func(h spec.Host) bool { return a.Facts(h).Serves() }) {
+	for _, h := range where(a.Present(view.AllRoles...), func(h spec.Host) bool { return a.Facts(h).Serves() }) {
 		if t := a.reloadTask(h); len(t.Steps) > 0 {
 			list = append(list, t)
 		}

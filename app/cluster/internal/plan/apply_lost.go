@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
@@ -40,7 +41,7 @@ func (a *applier) checkLost() {
 // sets up etcd hosts nor removes any host.
 func (a *applier) wayBack(h spec.Host) string {
 	if h.Role.IsNode() && !h.Absent {
-		return RepairCommand
+		return diagnosis.RepairCommand
 	}
 	return "hactl cluster apply --lost " + h.Name
 }

@@ -20,7 +20,7 @@ func (a *applier) restoreNodeDNS() {
 	isFast := cluster.Failover == config.FailoverFast
 	nodes := len(a.joined(spec.ControlPlane, spec.Worker))
 	for name := range a.Nodes {
-		if !a.members[name] && !a.hostNamed(name).Absent {
+		if !a.members[name] && !a.HostNamed(name).Absent {
 			nodes++
 		}
 	}

@@ -1,6 +1,9 @@
 package plan
 
-import "github.com/hactl/hactl/phases/rollout"
+import (
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/phases/rollout"
+)
 
 // widensPods reports whether the file gives hactl's flannel a pod range that contains the old one.
 func (a *applier) widensPods() bool {
@@ -9,7 +12,7 @@ func (a *applier) widensPods() bool {
 
 // widenPods has a plan of its own: no node may get a new range before all controller managers know it.
 func (a *applier) widenPods() {
-	for _, h := range a.Spec.Present(allRoles...) {
+	for _, h := range a.Spec.Present(view.AllRoles...) {
 		for _, subnet := range a.Spec.Cluster.Networking.PodSubnets {
 			if subnet.Contains(h.Address) {
 				a.refuse(h, "the pod range "+subnet.String()+" contains its address", "choose a range that no host uses")

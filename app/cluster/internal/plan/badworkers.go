@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
@@ -52,7 +53,7 @@ func (b *builder) spareBadWorkers() (aside []*verify.Violation) {
 	for _, h := range b.badWorkers() {
 		if rolled[h.Name] && !slices.Contains(b.options.Named, h.Name) {
 			aside = append(aside, verify.Violates(h.Name, "it was not Ready before this run", errors.New(phases.Foreign(b.Nodes[h.Name].Reason)),
-				"repair it: "+RepairCommand+" --limit "+h.Name, "a later run brings it up to date; to try it as it is, add: --limit "+h.Name))
+				"repair it: "+diagnosis.RepairCommand+" --limit "+h.Name, "a later run brings it up to date; to try it as it is, add: --limit "+h.Name))
 		}
 	}
 	return aside
@@ -69,7 +70,7 @@ func (b *builder) checkRoom() {
 		if b.Nodes[name].Ready {
 			b.fail(phases.CodeUnsafe.Fault(fmt.Sprintf("bad workers use up maxUnavailable, which is %d", b.Spec.MaxUnavailable),
 				errors.New("these do not answer, or are not Ready: "+report.Names(bad, report.Most)),
-				fmt.Sprintf("set maxUnavailable: %d, or remove the field", len(bad)+1), "or first repair them: "+RepairCommand))
+				fmt.Sprintf("set maxUnavailable: %d, or remove the field", len(bad)+1), "or first repair them: "+diagnosis.RepairCommand))
 			return
 		}
 	}

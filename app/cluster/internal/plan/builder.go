@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/summary"
 	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -133,7 +134,7 @@ func build(s *spec.Spec, state *view.State, o Options, i view.Intent, describe f
 			b.skip(v.Host+" is left alone", v.Fault.Error(), fixes...)
 		}
 		b.noteAddressMoves()
-		b.summarize()
+		summary.Add(&b.Plan, b.View, o.unchecked)
 		b.Questions, b.Regardless = b.questions(), b.regardless()
 		b.Rescues = i.Rescues()
 		b.Observers = names(b.joined(spec.ControlPlane))

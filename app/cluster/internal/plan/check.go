@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
@@ -21,8 +22,6 @@ import (
 
 // clusterAPIOwner is the annotation of a Node that a Machine of Cluster API manages.
 const clusterAPIOwner = "cluster.x-k8s.io/machine"
-
-var allRoles = []spec.Role{spec.Etcd, spec.LoadBalancer, spec.ControlPlane, spec.Worker}
 
 // checkIdentities refuses hosts that are not what the file says, or belong to different clusters.
 func (b *builder) checkIdentities() {
@@ -49,7 +48,7 @@ func (b *builder) misdescribed() (found []*verify.Violation) {
 		}
 		// Clones of an image often share the machine ID, and containers the boot ID.
 		machine, inUse := f.MachineID+f.BootID, f.Role != nodeinfo.None
-		former := formerAddress(h, &f.Facts)
+		former := diagnosis.FormerAddress(h, &f.Facts)
 		twin, hasTwin := machines[machine]
 		// An untrusted host may only have copied the IDs.
 		hasTwin = hasTwin && machine != "" && (!twin.Role.Untrusted() || slices.Contains(f.Addresses, twin.Address.String()))
@@ -71,7 +70,7 @@ func (b *builder) misdescribed() (found []*verify.Violation) {
 		case inUse && f.NodeName != "" && f.NodeName != h.Name:
 			differs("it has joined under the name "+phases.Foreign(f.NodeName), "name", f.NodeName)
 		case former.IsValid() && b.Intent != view.Relocate:
-			found = append(found, verify.Violates(h.Name, "it has moved from "+former.String(), nil, followMove(h, former)...))
+			found = append(found, verify.Violates(h.Name, "it has moved from "+former.String(), nil, diagnosis.FollowMove(h, former)...))
 		case inUse && !former.IsValid() && f.Address != "" && !slices.Contains(strings.Split(f.Address, ","), h.Address.String()):
 			first, _, _ := strings.Cut(f.Address, ",")
 			differs("it has joined with the address "+phases.Foreign(f.Address), "address", first)
@@ -85,7 +84,7 @@ func (b *builder) misdescribed() (found []*verify.Violation) {
 
 // answersAs reports whether the file's host of that name answers, and has joined under it.
 func (b *builder) answersAs(name string) bool {
-	return slices.ContainsFunc(b.Answering(allRoles...), func(h spec.Host) bool {
+	return slices.ContainsFunc(b.Answering(view.AllRoles...), func(h spec.Host) bool {
 		return h.Name == name && b.Facts(h).Role != nodeinfo.None && b.Facts(h).NodeName == name
 	})
 }
@@ -158,7 +157,7 @@ func (b *builder) unavailable() error { return noAPI{cmp.Or(b.State.Unavailable,
 func (b *builder) failUnavailable() {
 	b.fail(phases.CodeUnsafe.Fault("no control plane can reach the cluster's API", b.unavailable(),
 		"see what is wrong: hactl cluster status",
-		"then repair it: "+RepairCommand,
+		"then repair it: "+diagnosis.RepairCommand,
 		"if certificates have expired: hactl cluster renew all",
 		"if control planes are gone for good: hactl cluster recover"))
 }

@@ -4,4 +4,15 @@
 // A plan only orders commands that a person could type. The planners ask package view about the hosts,
 // and write the types of package step. Package verify checks each finished plan against the
 // invariants, and each node still decides whether its command is safe.
+//
+// Each command has a planner: a type that embeds builder, and whose method plan has the order of its stages.
+// The builder has only what several planners share. A planner with several files gives them its prefix:
+//
+//	applier    apply*.go, with addonPlanner in addons*.go and upgrader in upgrade*.go
+//	relocator  relocate.go, for an apply that finds new addresses
+//	recoverer  recover*.go
+//	repairer   repair*.go
+//	rebooter, renewer, resetter, caRotator and settler have one file each
+//
+// What needs no builder has a package below this one: diagnosis, labeling, summary and trial.
 package plan

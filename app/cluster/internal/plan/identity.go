@@ -118,12 +118,3 @@ func (b *builder) unlistedPlanes(all bool) []string {
 		return b.Nodes[name].ControlPlane() && (all || behind != nil && slices.Contains(behind.Remaining, name))
 	})
 }
-
-func (b *builder) hostNamed(name string) spec.Host {
-	for _, h := range b.Spec.Hosts {
-		if h.Name == name {
-			return h
-		}
-	}
-	return spec.Host{}
-}

@@ -39,7 +39,7 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 	p.tryNetwork()
 	p.Preliminary = len(p.Stages)
 	var list []step.Task
-	for _, h := range p.Present(allRoles...) {
+	for _, h := range p.Present(view.AllRoles...) {
 		list = append(list, p.prepareHost(h))
 	}
 	p.add(step.Stage{Name: "prepare", Pace: step.Parallel, Prepares: true}, list...)
@@ -59,7 +59,7 @@ func (p *preparer) isNew(h spec.Host) bool {
 }
 
 // newHosts returns the new nodes, etcd hosts and load balancers.
-func (p *preparer) newHosts() []spec.Host { return where(p.Present(allRoles...), p.isNew) }
+func (p *preparer) newHosts() []spec.Host { return where(p.Present(view.AllRoles...), p.isNew) }
 
 func (p *preparer) prepareHost(h spec.Host) step.Task {
 	steps := append(p.install(h), p.writeFiles(h)...)

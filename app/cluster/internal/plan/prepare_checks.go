@@ -132,7 +132,7 @@ func (p *preparer) checkVirtualNetwork() {
 	lb := p.Spec.Cluster.LoadBalancer
 	var doubtful []string
 	var warning string
-	for _, h := range where(p.newHosts(), p.balances) {
+	for _, h := range where(p.newHosts(), p.Balances) {
 		c := vrrp.Outside(virtual, p.networksOf(h))
 		switch {
 		case c == nil:

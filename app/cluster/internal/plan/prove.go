@@ -62,7 +62,7 @@ func (b *builder) baselineHost(staying []spec.Host) spec.Host {
 			return h
 		}
 	}
-	return b.hostNamed(b.State.Cluster.Via)
+	return b.HostNamed(b.State.Cluster.Via)
 }
 
 // dueForCheck returns which nodes the plan has to check. The control plane that leads the check stands

@@ -48,7 +48,7 @@ func (r *rebooter) plan() {
 		return
 	}
 	var interrupted, due []spec.Host
-	for _, h := range r.inService(allRoles...) {
+	for _, h := range r.inService(view.AllRoles...) {
 		switch f := r.Facts(h); {
 		case f.ResumePending:
 			interrupted = append(interrupted, h)
@@ -72,7 +72,7 @@ func (r *rebooter) plan() {
 
 // MayBeBooting returns the hosts whose silence may be that of a reboot. The state must include the Nodes.
 func MayBeBooting(s *spec.Spec, state *view.State) []spec.Host {
-	return where(s.Present(allRoles...), func(h spec.Host) bool {
+	return where(s.Present(view.AllRoles...), func(h spec.Host) bool {
 		return state.Faults[h.Name] == nil && state.MayBeRebooted(h)
 	})
 }

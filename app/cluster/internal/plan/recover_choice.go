@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -75,11 +76,11 @@ func damageOfData(s *spec.Spec, state *view.State) (list []nodeinfo.Damage) {
 
 // damagedData returns why the data of a host's member is of no use, or nil.
 func damagedData(h *view.HostState) *nodeinfo.Damage {
-	i := slices.IndexFunc(h.Damage, isEtcdData)
+	i := slices.IndexFunc(h.Damage, diagnosis.IsEtcdData)
 	if i < 0 || h.Etcd.Recovering {
 		return nil
 	}
-	return new(printable(h.Damage[i]))
+	return new(diagnosis.Printable(h.Damage[i]))
 }
 
 // whyDamaged returns the evidence for the damaged data of some hosts, nil if there is none.
@@ -97,7 +98,7 @@ func (r *recoverer) whyDamaged(hosts []spec.Host) error {
 func (r *recoverer) refuseFullDisks() {
 	for _, h := range r.Present(r.memberRole()) {
 		for _, d := range r.Facts(h).Damage {
-			if d = printable(d); d.Kind == nodeinfo.KindDisk && !r.Lost(h) {
+			if d = diagnosis.Printable(d); d.Kind == nodeinfo.KindDisk && !r.Lost(h) {
 				fault := phases.CodeUnsafe.Fault(d.Thing+" is full", errors.New(strings.Join(d.Evidence, "\n")))
 				r.refusals.Add(h.Name, fault.With(nodeinfo.Pair(d.Fix, d.Actions)...))
 			}
@@ -169,7 +170,7 @@ func (r *recoverer) chooseLatestLog(survivors []spec.Host) {
 		r.keep(r.etcd.sides()[0], r.kindKeeping(names(intact)))
 	case len(intact) > len(gone):
 		r.fail(phases.CodeUnsafe.Fault("most members have their data, so etcd can regain its quorum", r.State.Unavailable,
-			"see what is wrong: hactl cluster status", "repair it: "+RepairCommand, "keep lost hosts in the file, and name them in --lost"))
+			"see what is wrong: hactl cluster status", "repair it: "+diagnosis.RepairCommand, "keep lost hosts in the file, and name them in --lost"))
 	case len(intact) == 0:
 		r.fail(phases.CodeUsage.Fault("--lost names every host that has data", nil, "leave out the one to keep"))
 	default:
@@ -233,12 +234,12 @@ func (r *recoverer) chooseWorkingSide(side split.Side, survivors []spec.Host) {
 	case hasStale, r.unfinished != nil:
 	case r.whyDamaged(survivors) != nil:
 		r.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so a damaged member can get its data from the others",
-			r.whyDamaged(survivors), RepairCommand))
+			r.whyDamaged(survivors), diagnosis.RepairCommand))
 	case len(r.joined(spec.ControlPlane)) == 0:
 		r.fail(noControlPlane("etcd has a quorum, but no control plane is left"))
 	case r.seen.State.Cluster == nil: // apply would send the user back here
 		r.fail(phases.CodeUnsafe.Fault("etcd has a quorum, so there is nothing to recover, but no API server works", r.State.Unavailable,
-			"see what is wrong: hactl cluster status", "repair it: "+RepairCommand, "if certificates have expired: hactl cluster renew all"))
+			"see what is wrong: hactl cluster status", "repair it: "+diagnosis.RepairCommand, "if certificates have expired: hactl cluster renew all"))
 	case !hasBegun:
 		if len(r.options.Lost) > 0 {
 			apply += " --lost " + strings.Join(r.options.Lost, ",")
@@ -300,11 +301,11 @@ func (r *recoverer) chooseDatastore() {
 		r.fail(r.etcd.Refusal())
 	case r.from.File == "":
 		r.fail(phases.CodeUsage.Fault(fmt.Sprintf("a cluster with %s is recovered only from a snapshot", r.Spec.Cluster.Datastore.Type), nil,
-			"if the database still has the data: "+RepairCommand, "otherwise name one: --snapshot FILE"))
+			"if the database still has the data: "+diagnosis.RepairCommand, "otherwise name one: --snapshot FILE"))
 	default:
 		for _, h := range restored {
 			r.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it is still a control plane",
-				errors.New("its database may have newer data than the snapshot"), "if so: "+RepairCommand,
+				errors.New("its database may have newer data than the snapshot"), "if so: "+diagnosis.RepairCommand,
 				"if that data is lost, first run there: "+advice.On(h.Name, "hactl reset --force")))
 		}
 		r.chooseSnapshot(nodeinfo.LostDatabase, nil)

@@ -85,12 +85,12 @@ func (r *recoverer) restorer() spec.Host {
 // checkKubeletsFit refuses a snapshot from before a minor upgrade. A worker's word alone does not count.
 func (r *recoverer) checkKubeletsFit() {
 	saved := r.from.head.KubernetesVersion
-	if !exactVersion.MatchString(saved) {
+	if !view.IsExactVersion(saved) {
 		return
 	}
 	for _, h := range r.Present(spec.ControlPlane) {
 		kubelet := r.Facts(h).Kubelet.Installed
-		if exactVersion.MatchString(kubelet) && !kubeletunit.Fits(kubelet, saved) {
+		if view.IsExactVersion(kubelet) && !kubeletunit.Fits(kubelet, saved) {
 			r.fail(phases.CodeUnsafe.Fault(fmt.Sprintf("the snapshot is of Kubernetes %s, which does not work with the kubelets of %s", saved, kubelet),
 				nil, "use a snapshot of "+config.Minor(kubelet), "or rebuild the cluster: hactl help recovery.md all-control-planes-are-lost"))
 		}
@@ -118,7 +118,7 @@ func (r *recoverer) chooseOldMajority() {
 	default:
 		r.unfinished = run
 		r.keep(*r.etcd.oldMajority(run), nodeinfo.Rollback)
-		r.givenUp = where(r.givenUp, func(side split.Side) bool { return !r.Facts(r.hostNamed(side.Hosts[0])).Etcd.Recovering })
+		r.givenUp = where(r.givenUp, func(side split.Side) bool { return !r.Facts(r.HostNamed(side.Hosts[0])).Etcd.Recovering })
 		r.continues = run.Kind == nodeinfo.Rollback
 		for _, h := range where(r.stale, func(h spec.Host) bool { return isRestoring(&r.Facts(h).Facts) }) {
 			r.Consequences = append(r.Consequences, "what "+h.Name+" has restored is moved aside, with anything that clients have written to it")

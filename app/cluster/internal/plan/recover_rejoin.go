@@ -37,7 +37,7 @@ func (r *recoverer) prepareRejoin() {
 		r.prepare(&cluster, nil)
 		return
 	}
-	if version := r.Facts(r.lead).APIServerVersion; exactVersion.MatchString(version) {
+	if version := r.Facts(r.lead).APIServerVersion; view.IsExactVersion(version) {
 		cluster.SetVersion(version)
 	}
 	r.prepare(&cluster, r.outsiders())

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
@@ -24,32 +24,6 @@ import (
 // relocator plans hactl cluster apply while machines have new addresses. The rest of the file gets a second plan.
 type relocator struct{ *builder }
 
-// formerAddress returns the address with which a host has joined, if its machine has lost that and has the
-// file's instead. Otherwise it returns the zero value.
-func formerAddress(h spec.Host, f *nodeinfo.Facts) (former netip.Addr) {
-	joined := strings.Split(f.Address, ",")
-	same := f.NodeName == h.Name && string(f.Role) == string(h.Role) && !h.Absent
-	if !same || slices.Contains(joined, h.Address.String()) || !slices.Contains(f.Addresses, h.Address.String()) {
-		return netip.Addr{}
-	}
-	for _, text := range joined {
-		address, err := netip.ParseAddr(text)
-		lost := err == nil && address.IsGlobalUnicast() && !slices.Contains(f.Addresses, text)
-		if lost && (len(joined) == 1 || address.Is4() == h.Address.Is4()) {
-			former = address
-		}
-	}
-	return former
-}
-
-// followMove returns the fixes for a host that has moved.
-func followMove(h spec.Host, former netip.Addr) []string {
-	return []string{
-		"let the cluster follow: hactl cluster apply",
-		"or only this host: " + advice.On(h.Name, "hactl node set-address "+h.Address.String()+" --from "+former.String()),
-	}
-}
-
 // findMoves returns the address changes that are new or unfinished.
 func (r *relocator) findMoves() (moves []nodeinfo.Move) {
 	add := func(m nodeinfo.Move) {
@@ -63,7 +37,7 @@ func (r *relocator) findMoves() (moves []nodeinfo.Move) {
 	for _, h := range r.Present(spec.Etcd, spec.ControlPlane) { // a worker speaks only for itself
 		for _, m := range r.Facts(h).Moves {
 			if r.Facts(h).Role != nodeinfo.None {
-				m.New = cmp.Or(r.hostNamed(m.Host).Address, m.New) // it may have moved again
+				m.New = cmp.Or(r.HostNamed(m.Host).Address, m.New) // it may have moved again
 				add(m)
 			}
 		}
@@ -72,7 +46,7 @@ func (r *relocator) findMoves() (moves []nodeinfo.Move) {
 		f := r.Facts(h)
 		isServer := h.Role != spec.Worker
 		add(nodeinfo.Move{
-			Host: h.Name, Old: formerAddress(h, &f.Facts), New: h.Address, Member: isServer && f.Etcd.HasData, ByHand: isServer && f.MovedByHand,
+			Host: h.Name, Old: diagnosis.FormerAddress(h, &f.Facts), New: h.Address, Member: isServer && f.Etcd.HasData, ByHand: isServer && f.MovedByHand,
 		})
 	}
 	if r.State.Cluster != nil && view.DeadEndpoint(r.State.Cluster.Status) == nil {
@@ -106,7 +80,7 @@ func (r *relocator) hasLeftEndpoint(h spec.Host) bool {
 // ofServers leaves out the moves of workers, which no other host needs, and which nobody can confirm.
 func (r *relocator) ofServers(moves []nodeinfo.Move) []nodeinfo.Move {
 	return where(moves, func(m nodeinfo.Move) bool {
-		role := r.hostNamed(m.Host).Role
+		role := r.HostNamed(m.Host).Role
 		return m.Host == "" || role == spec.ControlPlane || role == spec.Etcd
 	})
 }
@@ -159,7 +133,7 @@ func (r *relocator) plan() {
 		})
 	}
 	// A node that has not followed needs the record when it is back.
-	if len(r.ofServers(r.Moves)) > 0 && slices.ContainsFunc(r.Spec.Present(allRoles...), r.isUnasked) {
+	if len(r.ofServers(r.Moves)) > 0 && slices.ContainsFunc(r.Spec.Present(view.AllRoles...), r.isUnasked) {
 		r.Continues = false
 		r.skip("the move is not finished", "some hosts have not been reached", "apply the file again when all answer, or leave those out of it")
 		return

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/labeling"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
@@ -29,25 +30,25 @@ type Treatment struct {
 // repairer adds the stages of a repair.
 type repairer struct {
 	*builder
-	diagnosis *Diagnosis
-	treated   []nodeinfo.Damage
+	found   *diagnosis.Diagnosis
+	treated []nodeinfo.Damage
 }
 
 // Repair returns the plan that mends the damage of a diagnosis, except that which is given up. It
 // needs no API. Each host chooses and verifies its own remedies; the plan orders the hosts, and brings
 // them what only another host or the file has.
-func Repair(s *spec.Spec, state *view.State, o Options, d *Diagnosis, givenUp []nodeinfo.Damage) (*Treatment, error) {
+func Repair(s *spec.Spec, state *view.State, o Options, d *diagnosis.Diagnosis, givenUp []nodeinfo.Damage) (*Treatment, error) {
 	all := d.Damage()
 	var r *repairer
 	p, err := build(s, withoutMisleading(s, state, all), o, view.Rescue, func(b *builder) {
-		r = &repairer{builder: b, diagnosis: d}
+		r = &repairer{builder: b, found: d}
 		r.treated = where(all, func(damage nodeinfo.Damage) bool {
 			return r.treats(damage) && !slices.ContainsFunc(givenUp, damage.Same)
 		})
 		b.checkOneEtcd()
 		b.skipSilent()
 		r.skipOutsiders()
-		r.openFirewalls(where(r.Present(allRoles...), func(h spec.Host) bool { return needs(r.damageOf(h.Name), nodeinfo.Open) }))
+		r.openFirewalls(where(r.Present(view.AllRoles...), func(h spec.Host) bool { return needs(r.damageOf(h.Name), nodeinfo.Open) }))
 		r.mendHosts("repair etcd hosts", step.Serial, spec.Etcd)
 		r.mendBalancers()
 		r.mendHosts("repair control planes", step.Serial, spec.ControlPlane)
@@ -74,7 +75,7 @@ func withoutMisleading(s *spec.Spec, state *view.State, damage []nodeinfo.Damage
 		isSide := slices.ContainsFunc(sides, func(side split.Side) bool { return slices.Contains(side.Hosts, d.Node) })
 		if d.Kind == nodeinfo.KindAddress {
 			delete(rest.Hosts, d.Node)
-		} else if f := rest.Hosts[d.Node]; f != nil && isEtcdData(d) && !isSide {
+		} else if f := rest.Hosts[d.Node]; f != nil && diagnosis.IsEtcdData(d) && !isSide {
 			rest.Hosts[d.Node] = new(*f)
 			rest.Hosts[d.Node].Etcd.ClusterID = ""
 		}
@@ -88,7 +89,7 @@ func (r *repairer) treats(d nodeinfo.Damage) bool {
 	case len(d.Remedies) == 0:
 		return false
 	case d.Node == "":
-		return r.State.Hosts[r.diagnosis.Examiner] != nil
+		return r.State.Hosts[r.found.Examiner] != nil
 	case d.Has(nodeinfo.Lend) && r.State.Cluster == nil: // only the API can say that it is a node
 		return false
 	case d.Has(nodeinfo.Join) && r.State.Cluster.Config == nil: // a later round has it
@@ -108,8 +109,8 @@ func needs(damage []nodeinfo.Damage, remedy nodeinfo.Remedy) bool {
 
 // skipOutsiders names the hosts of the file that have nothing to repair, because they were never set up.
 func (r *repairer) skipOutsiders() {
-	for _, h := range r.Present(allRoles...) {
-		if f := r.Facts(h); !f.InService() && len(r.diagnosis.ofHost(h)) == 0 {
+	for _, h := range r.Present(view.AllRoles...) {
+		if f := r.Facts(h); !f.InService() && len(r.found.OfHost(h)) == 0 {
 			fix := "hactl cluster apply"
 			if r.Known(h) {
 				fix = "if it was reinstalled: hactl cluster apply --lost " + h.Name
@@ -145,7 +146,7 @@ func (r *repairer) mendHosts(name string, pace step.Pace, role spec.Role) {
 		damage := r.damageOf(h.Name)
 		t := task(h, reasonOf(damage), r.mendHost(h, damage)...)
 		switch {
-		case slices.ContainsFunc(damage, isEtcdData):
+		case slices.ContainsFunc(damage, diagnosis.IsEtcdData):
 			last = append(last, t)
 		case slices.ContainsFunc(damage, isRuntimeData) && pace == step.Parallel:
 			rebuilt = append(rebuilt, t)
@@ -212,7 +213,7 @@ func (r *repairer) loadImages(h spec.Host) step.Step {
 // supply returns the steps that bring a host a file which it cannot make itself.
 func (r *repairer) supply(h spec.Host, d nodeinfo.Damage) (steps []step.Step) {
 	if d.Has(nodeinfo.Copy) {
-		steps = append(steps, copyFile(r.diagnosis.source(h, d.Thing), d.Thing, h, nodeinfo.IncomingDir+d.Thing))
+		steps = append(steps, copyFile(r.found.Source(h, d.Thing), d.Thing, h, nodeinfo.IncomingDir+d.Thing))
 	}
 	if d.Has(nodeinfo.EtcdClient) && d.Condition != nodeinfo.Missing {
 		steps = append(steps, command(h, "cp", "-p", "--backup=numbered", "--", d.Thing, d.Thing+".before-repair").does(step.WritesFiles))
@@ -227,7 +228,7 @@ func (r *repairer) supply(h spec.Host, d nodeinfo.Damage) (steps []step.Step) {
 
 // loan returns the step that gives a host a certificate for the name that the file has for it,
 // whatever the host says.
-func (r *repairer) loan(h spec.Host) step.Step { return lend(r.diagnosis.signer(h), h) }
+func (r *repairer) loan(h spec.Host) step.Step { return lend(r.found.Signer(h), h) }
 
 // lendToPlanes serves the control planes that cannot sign the certificate of their kubelet.
 func (r *repairer) lendToPlanes() {
@@ -269,14 +270,14 @@ func (r *repairer) repairStep(h spec.Host, damage []nodeinfo.Damage) step.Step {
 	runtimes := where(r.treated, isRuntimeData)
 	switch {
 	case scope != nodeinfo.ScopeHost:
-	case !slices.ContainsFunc(damage, isEtcdData) && !slices.ContainsFunc(damage, isRuntimeData):
+	case !slices.ContainsFunc(damage, diagnosis.IsEtcdData) && !slices.ContainsFunc(damage, isRuntimeData):
 		s = s.With("--keep-data") // what it finds on the way gets a plan of its own
 	case slices.ContainsFunc(damage, isRuntimeData) && runtimes[len(runtimes)-1].Node != h.Name && r.State.Cluster != nil && !r.Spec.FromBundle:
 		s = s.With("--await-pods")
 	}
 	for _, d := range damage {
 		switch {
-		case isEtcdData(d):
+		case diagnosis.IsEtcdData(d):
 			s = s.Also(step.DeletesData, step.AddsMember)
 		case isRuntimeData(d) && h.Role == spec.ControlPlane && r.Stacked():
 			s = s.Also(step.AffectsPods, step.PausesMember)
@@ -327,11 +328,11 @@ func (r *repairer) mendBalancers() {
 func (r *repairer) mendObjects() {
 	damage := r.damageOf("")
 	for _, h := range r.Present(spec.ControlPlane) {
-		if h.Name != r.diagnosis.Examiner || len(damage) == 0 {
+		if h.Name != r.found.Examiner || len(damage) == 0 {
 			continue
 		}
 		s := r.repairStep(h, damage).Also(step.WritesObjects, step.AffectsPods)
-		if unwanted := UnwantedAddons(r.Spec); len(unwanted) > 0 {
+		if unwanted := diagnosis.UnwantedAddons(r.Spec); len(unwanted) > 0 {
 			s = s.With("--without", strings.Join(unwanted, ","))
 		}
 		if version := r.Spec.Versions[nodeinfo.Flannel]; version != "" {
@@ -348,7 +349,7 @@ func (r *repairer) restoreLabels() {
 	})
 	edits := map[string]labeling.Edit{}
 	for _, h := range hosts {
-		edits[h.Name] = labeling.Setting(r.diagnosis.lostLabels(h))
+		edits[h.Name] = labeling.Setting(r.found.LostLabels(h))
 	}
 	r.add(step.Stage{Name: "label and taint", Pace: step.Serial},
 		task(r.lead, "Nodes have lost those of the file", r.editNodes(hosts, edits)...))

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/history"
@@ -50,7 +51,7 @@ func (m Members) sides() []split.Side {
 		if f == nil || h.Role != memberRole(m.Spec) || isHalfMade(f) {
 			continue
 		}
-		isUsable := f.Etcd.ClusterID != "" && !slices.ContainsFunc(f.Damage, isEtcdData)
+		isUsable := f.Etcd.ClusterID != "" && !slices.ContainsFunc(f.Damage, diagnosis.IsEtcdData)
 		if isUsable || f.Etcd.Recovering {
 			data[h.Name] = f.Etcd
 		} else if f.Etcd.History != nil {

@@ -34,7 +34,7 @@ func (b *builder) confirmed(hosts []spec.Host, claims func(*view.HostState) []st
 
 // witnesses returns the hosts whose word on the cluster's identity can refuse this plan.
 func (b *builder) witnesses() []spec.Host {
-	return where(b.Answering(allRoles...), func(h spec.Host) bool { return !h.Role.Untrusted() || !b.Intent.Rescues() })
+	return where(b.Answering(view.AllRoles...), func(h spec.Host) bool { return !h.Role.Untrusted() || !b.Intent.Rescues() })
 }
 
 // strangers returns the workers and load balancers that, by their own word, are not of this cluster.

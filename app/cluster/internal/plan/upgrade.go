@@ -3,7 +3,6 @@ package plan
 import (
 	"cmp"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -18,8 +17,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/upgrade"
 )
-
-var exactVersion = regexp.MustCompile(`^v\d+\.\d+\.\d+[\w.+-]{0,64}$`)
 
 // UpgradeDue reports whether Apply needs the result of hactl upgrade plan.
 func UpgradeDue(s *spec.Spec, state *view.State) bool {
@@ -79,7 +76,7 @@ func (u *upgrader) follow(p upgrade.Plan) bool {
 		u.fail(phases.CodePreflight.Fault("the cluster cannot go to "+want, errors.New(strings.Join(p.Problems, "\n")),
 			"for details: "+advice.On(u.State.Cluster.Via, "hactl upgrade plan "+want)))
 	case p.Path[len(p.Path)-1].Version != want ||
-		slices.ContainsFunc(p.Path, func(h upgrade.Hop) bool { return !exactVersion.MatchString(h.Version) }):
+		slices.ContainsFunc(p.Path, func(h upgrade.Hop) bool { return !view.IsExactVersion(h.Version) }):
 		u.fail(errors.New("hactl upgrade plan on " + u.State.Cluster.Via + " has no valid path to " + want))
 	}
 	u.Notes = append(u.Notes, p.Warnings...)
@@ -240,8 +237,8 @@ func (u *upgrader) checkSkew(version string) {
 	var behind []string
 	for _, n := range u.Now().Status.Nodes.Items {
 		_, isReached := u.kubelets[n.Name]
-		isOlder := exactVersion.MatchString(n.Version) && release.Older(n.Version, version)
-		if !isReached && !u.hostNamed(n.Name).Absent && isOlder && !kubeletunit.Fits(n.Version, version) {
+		isOlder := view.IsExactVersion(n.Version) && release.Older(n.Version, version)
+		if !isReached && !u.HostNamed(n.Name).Absent && isOlder && !kubeletunit.Fits(n.Version, version) {
 			behind = append(behind, n.Name+" ("+n.Version+")")
 		}
 	}

@@ -80,3 +80,8 @@ func (v *View) IsControlPlane(address netip.Addr) bool {
 	}
 	return slices.ContainsFunc(v.Spec.Hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane && h.Address == address })
 }
+
+// Balances reports whether a host runs hactl's load balancer.
+func (v *View) Balances(h spec.Host) bool {
+	return h.Role == spec.LoadBalancer || h.Role == spec.ControlPlane && v.Spec.Cluster.LoadBalancer != nil
+}

@@ -3,6 +3,7 @@ package view
 import (
 	"cmp"
 	"net/netip"
+	"regexp"
 	"slices"
 	"time"
 
@@ -181,3 +182,8 @@ func (h *HostState) KubeletVersion() string { return cmp.Or(h.Kubelet.Running, h
 
 // Version returns that of the cluster's configuration, "" if it is not known.
 func (c *Cluster) Version() string { return cmp.Or(c.Config, &config.Cluster{}).Version }
+
+var exactVersion = regexp.MustCompile(`^v\d+\.\d+\.\d+[\w.+-]{0,64}$`)
+
+// IsExactVersion reports whether a text that a host has reported is a version such as v1.35.2.
+func IsExactVersion(text string) bool { return exactVersion.MatchString(text) }

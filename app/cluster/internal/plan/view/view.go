@@ -22,6 +22,9 @@ type View struct {
 	Nodes map[string]health.Node
 }
 
+// AllRoles has the roles on which others depend first.
+var AllRoles = []spec.Role{spec.Etcd, spec.LoadBalancer, spec.ControlPlane, spec.Worker}
+
 // Consent is what the user has accepted with flags.
 type Consent struct {
 	// Lost names hosts whose disks are gone for good.
@@ -73,6 +76,16 @@ func (v *View) Stacked() bool {
 		return c.Config.Etcd.External == nil && c.Config.Datastore == nil
 	}
 	return v.Spec.Stacked()
+}
+
+// HostNamed returns the zero value for a name that the file does not list.
+func (v *View) HostNamed(name string) spec.Host {
+	for _, h := range v.Spec.Hosts {
+		if h.Name == name {
+			return h
+		}
+	}
+	return spec.Host{}
 }
 
 // Facts returns nil for a host that was not asked, or does not answer.

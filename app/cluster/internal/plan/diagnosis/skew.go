@@ -1,9 +1,10 @@
-package plan
+package diagnosis
 
 import (
 	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -26,13 +27,13 @@ func (d *Diagnosis) withSkew(h spec.Host, list []nodeinfo.Damage) []nodeinfo.Dam
 func (d *Diagnosis) kubeletSkew(h spec.Host) (nodeinfo.Damage, bool) {
 	f := d.Hosts[h.Name]
 	installed := f.Kubelet.Installed
-	if !exactVersion.MatchString(installed) {
+	if !view.IsExactVersion(installed) {
 		return nodeinfo.Damage{}, false
 	}
 	var server string
 	for _, plane := range d.serving(spec.ControlPlane) {
 		version := d.Hosts[plane.Name].APIServerVersion
-		if !exactVersion.MatchString(version) {
+		if !view.IsExactVersion(version) {
 			continue
 		}
 		if server = version; kubeletunit.Fits(installed, server) {
