@@ -17,7 +17,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
-// defaultChartTimeout is that of hactl node chart.
+// defaultChartTimeout is the default of hactl node chart.
 const defaultChartTimeout = 5 * time.Minute
 
 // addonPlanner adds the stages for charts and manifests.
@@ -91,7 +91,8 @@ func (p *addonPlanner) addStage(s step.Stage, t step.Task) {
 	if len(t.Steps) == 0 {
 		return
 	}
-	s.Pace, s.Needs = step.Serial, slices.Concat(s.Needs, p.networkAddons)
+	s.Pace = step.Serial
+	s.Needs = slices.Concat(s.Needs, p.networkAddons)
 	if p.inNetwork && p.Spec.NetworkCharts > 0 { // the nodes that have joined need it
 		s.OnFailure = step.SpareWorkers
 	}
@@ -142,14 +143,16 @@ func listKeys(keys []string) string { return phases.Foreign(report.Names(keys, r
 func (p *addonPlanner) hasUninitializedNodes() bool {
 	tainted := func(t corev1.Taint) bool { return t.Key == nodeinfo.UninitializedTaint }
 	return slices.ContainsFunc(p.Present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
-		return !p.Facts(h).Joined() && p.Spec.HasExternalProvider(h) || slices.ContainsFunc(p.Now().Nodes[h.Name].Spec.Taints, tainted)
+		return !p.Facts(h).Joined() && p.Spec.HasExternalProvider(h) ||
+			slices.ContainsFunc(p.Now().Nodes[h.Name].Spec.Taints, tainted)
 	})
 }
 
 // cloudProvider adds the provider's chart, and reports whether that is its first installation. That
 // one does not wait: the provider may need the pod network, or a Secret from the manifests.
 func (p *addonPlanner) cloudProvider(c *spec.Chart) (first bool) {
-	installed, stages := *c, len(p.Stages)
+	installed := *c
+	stages := len(p.Stages)
 	first = !p.Now().Releases[c.Key()].Works
 	installed.NoWait = c.NoWait || first
 	first = p.chart(&installed, step.AffectsPods) && first
@@ -162,10 +165,12 @@ func (p *addonPlanner) cloudProvider(c *spec.Chart) (first bool) {
 
 func (p *addonPlanner) awaitProvider(c *spec.Chart) {
 	const tainted = `jsonpath={range .items[*]}{.metadata.name}={.spec.taints[?(@.key=="` + nodeinfo.UninitializedTaint + `")].key} {end}`
-	s := p.kubectl("get", "nodes", "--output", tainted).does(step.Reads).As(step.AwaitProvider).Titled("wait for the cloud provider")
+	s := p.kubectl("get", "nodes", "--output", tainted).does(step.Reads).As(step.AwaitProvider).
+		Titled("wait for the cloud provider")
 	s.Patience = cmp.Or(c.Timeout, defaultChartTimeout)
 	const addon = "the initialization of the Nodes"
-	p.addStage(step.Stage{Name: "wait for " + c.Name, Addon: addon, Needs: []step.Addon{chartAddon(c)}}, task(p.lead, "its taint keeps pods off the nodes", s))
+	p.addStage(step.Stage{Name: "wait for " + c.Name, Addon: addon, Needs: []step.Addon{chartAddon(c)}},
+		task(p.lead, "its taint keeps pods off the nodes", s))
 	if p.Now().Status.Nodes.Items == nil { // without it, no pod would start in the new cluster
 		p.networkAddons = append(slices.Clip(p.networkAddons), addon)
 	}

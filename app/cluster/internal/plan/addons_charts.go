@@ -53,7 +53,8 @@ func (p *addonPlanner) awaitNetwork(c *spec.Chart, deploys bool) {
 		if !p.options.SkipCheck {
 			t.Steps = append(t.Steps, watch(p.lead, step.CheckNetwork, nil))
 		}
-		rollback := hactl(p.lead, "node", "chart", c.Name, "--namespace", c.Namespace, "--rollback-to", strconv.Itoa(r.InEffect)).does(step.AffectsNetwork)
+		rollback := hactl(p.lead, "node", "chart", c.Name, "--namespace", c.Namespace,
+			"--rollback-to", strconv.Itoa(r.InEffect)).does(step.AffectsNetwork)
 		t.Undo = []step.Step{withTimeout(rollback.With(p.Spec.SourceFlags()...), c), await}
 	}
 	p.addStage(step.Stage{Name: "wait for " + c.Name, Addon: "the pod network", Needs: []step.Addon{chartAddon(c)}}, t)
@@ -134,9 +135,12 @@ func (p *addonPlanner) whyChart(c *spec.Chart) string {
 
 // mayDeploy reports whether a release can change in this run. Otherwise it postpones that.
 func (p *addonPlanner) mayDeploy(c *spec.Chart, reach step.EffectKind) bool {
-	addon, r, installed := chartAddon(c), p.Now().Releases[c.Key()], p.Now().Installed[c.Key()]
+	addon := chartAddon(c)
+	r := p.Now().Releases[c.Key()]
+	installed := p.Now().Installed[c.Key()]
 	upgrade := "the upgrade of " + string(addon) + " has to wait"
 	isNetwork := reach == step.AffectsNetwork && c.Name == p.Spec.Charts[p.Spec.NetworkCharts-1].Name
+	waitsForAllNodes := (installed.HasDaemonSet || isNetwork) && !c.NoWait
 	down := p.nodesThatStayDown()
 	switch fault := p.Now().Unfetched[c.Key()]; {
 	case fault != nil:
@@ -144,7 +148,7 @@ func (p *addonPlanner) mayDeploy(c *spec.Chart, reach step.EffectKind) bool {
 	case p.endpoint != p.Spec.Cluster.ControlPlaneEndpoint.Host && p.hasPodNetwork() && p.followsEndpoint(*c):
 		p.postpone(addon, upgrade, "its values have the new endpoint, which has to move first")
 	// A release that has failed may be what the file repairs, so that does not wait.
-	case len(down) > 0 && r.Status == chart.Deployed && (installed.HasDaemonSet || isNetwork) && !c.NoWait:
+	case len(down) > 0 && r.Status == chart.Deployed && waitsForAllNodes:
 		p.postpone(addon, upgrade, "its DaemonSet cannot be rolled out while these nodes are down: "+report.Names(down, report.Most),
 			"bring these nodes back, or remove them")
 	case r.Works && !r.InEffectOwn:
@@ -159,7 +163,8 @@ func (p *addonPlanner) mayDeploy(c *spec.Chart, reach step.EffectKind) bool {
 func (p *addonPlanner) nodesThatStayDown() (names []string) {
 	for _, name := range slices.Sorted(maps.Keys(p.Now().Nodes)) {
 		leaves := slices.ContainsFunc(p.Spec.Hosts, func(h spec.Host) bool {
-			return h.Name == name && (p.Lost(h) || h.Absent && p.Facts(h) != nil)
+			isRemoved := p.Lost(h) || h.Absent && p.Facts(h) != nil
+			return h.Name == name && isRemoved
 		})
 		if chart.Unreachable(p.Now().Nodes[name]) && !leaves {
 			names = append(names, phases.Foreign(name))
@@ -174,7 +179,8 @@ func (p *addonPlanner) takeOverRelease(c *spec.Chart, r chart.Release, installed
 	if r.ID == "" || len(installed.Dropped) > 0 || !chart.SameVersion(installed.Version, c.Version) {
 		loss := "another tool has installed a revision that cannot be read"
 		if installed.Version != "" {
-			loss = fmt.Sprintf("another tool has installed %s, and the file has %s", phases.Foreign(installed.Chart+" "+installed.Version), phases.Foreign(c.Version))
+			loss = fmt.Sprintf("another tool has installed %s, and the file has %s",
+				phases.Foreign(installed.Chart+" "+installed.Version), phases.Foreign(c.Version))
 		}
 		if len(installed.Dropped) > 0 {
 			loss += "; these values would go: " + phases.Foreign(report.Names(installed.Dropped, mostKeys))

@@ -42,7 +42,8 @@ func (p *addonPlanner) holders(file string) []spec.Host {
 // manifests adds a stage for each manifest that differs. After is the chart that they follow, or nil.
 func (p *addonPlanner) manifests(name string, list []*spec.Manifest, after *spec.Chart) {
 	for _, m := range list {
-		stage, patience := step.Stage{Name: name, Addon: manifestAddon(m)}, time.Duration(0)
+		stage := step.Stage{Name: name, Addon: manifestAddon(m)}
+		patience := time.Duration(0)
 		if p.changed {
 			patience = webhookPatience
 		}
@@ -76,11 +77,13 @@ func (p *addonPlanner) manifest(m *spec.Manifest, stage step.Stage, patience tim
 	t := task(p.lead, "the cluster differs from a manifest", p.applySteps(m, d, patience)...)
 	waits := p.workloadWaits(d.Due)
 	if unfinished {
-		t.Reason, waits = "an earlier run has not seen the workloads of the manifests become ready", p.workloadWaits(m.Objects)
+		t.Reason = "an earlier run has not seen the workloads of the manifests become ready"
+		waits = p.workloadWaits(m.Objects)
 	}
 	marked := p.holders(mark)
 	// The mark also tells a first installation that has failed from one that is handed over.
-	if len(marked) == 0 && len(d.Due) > 0 && (len(waits) > 0 || m.HandOver) {
+	needsMark := len(d.Due) > 0 && (len(waits) > 0 || m.HandOver)
+	if needsMark && len(marked) == 0 {
 		marked = []spec.Host{p.lead}
 		t.Steps = slices.Insert(t.Steps, 0, writeFile(p.lead, mark, []byte("hactl cluster apply will wait for a manifest.\n")))
 	}
@@ -88,9 +91,14 @@ func (p *addonPlanner) manifest(m *spec.Manifest, stage step.Stage, patience tim
 		waits = append(waits, removeFile(h, mark))
 	}
 	if p.holdsWaits && len(waits) > 0 {
-		later := step.Stage{Name: "wait for " + m.From, Addon: "the workloads of " + stage.Addon, Needs: append(slices.Clip(stage.Needs), stage.Addon)}
+		later := step.Stage{
+			Name:  "wait for " + m.From,
+			Addon: "the workloads of " + stage.Addon,
+			Needs: append(slices.Clip(stage.Needs), stage.Addon),
+		}
 		later.Tasks = []step.Task{task(p.lead, "its pods could not start before", waits...)}
-		p.held, waits = append(p.held, later), nil
+		p.held = append(p.held, later)
+		waits = nil
 	}
 	t.Steps = append(t.Steps, waits...)
 	p.addStage(stage, t)
@@ -136,7 +144,8 @@ func (p *addonPlanner) applySteps(m *spec.Manifest, d manifest.Difference, patie
 	apply := func(objects []manifest.Object) {
 		if len(objects) > 0 {
 			s := p.apply(flags...).does(step.AffectsPods).Reading(manifest.Encode(objects))
-			s.Source, s.Patience = m.From, patience
+			s.Source = m.From
+			s.Patience = patience
 			var titles []string
 			for _, o := range objects {
 				titles = append(titles, o.Kind+" "+o.Name)
@@ -153,7 +162,8 @@ func (p *addonPlanner) applySteps(m *spec.Manifest, d manifest.Difference, patie
 		}
 	}
 	if len(definitions) > 0 {
-		steps = append(steps, p.kubectl(slices.Concat([]string{"wait", "--for=condition=Established", waitLimit}, definitions)...).does(step.Reads))
+		args := slices.Concat([]string{"wait", "--for=condition=Established", waitLimit}, definitions)
+		steps = append(steps, p.kubectl(args...).does(step.Reads))
 	}
 	apply(where(d.Due, func(o manifest.Object) bool { return !o.IsFoundation() }))
 	return steps
@@ -163,8 +173,11 @@ func (p *addonPlanner) workloadWaits(objects []manifest.Object) (steps []step.St
 	// A DaemonSet never becomes ready on a node that is down.
 	someDown := p.hasPodNetwork() && len(Unready(p.Now().Status)) > 0
 	for _, o := range objects {
-		if o.RollsOut && spec.IsName(o.Name) && spec.IsName(o.Namespace) && (o.Kind != "DaemonSet" || !someDown) {
-			steps = append(steps, p.kubectl("rollout", "status", strings.ToLower(o.Kind)+"/"+o.Name, "--namespace", o.Namespace, waitLimit).does(step.Reads))
+		hasValidNames := spec.IsName(o.Name) && spec.IsName(o.Namespace)
+		mayBecomeReady := o.Kind != "DaemonSet" || !someDown
+		if o.RollsOut && hasValidNames && mayBecomeReady {
+			wait := p.kubectl("rollout", "status", strings.ToLower(o.Kind)+"/"+o.Name, "--namespace", o.Namespace, waitLimit)
+			steps = append(steps, wait.does(step.Reads))
 		}
 	}
 	return steps

@@ -203,9 +203,11 @@ func (a *applier) followEncryption(from *config.Cluster) {
 	var due bool
 	switch mode := atrest.ModeOf(to); {
 	case to.WantsEncryption():
-		action, due = EnableEncryption, mode == atrest.Disabled
+		action = EnableEncryption
+		due = mode == atrest.Disabled
 	case a.Spec.Cluster.SecretsEncryption == config.Off:
-		action, due = DisableEncryption, mode == atrest.Enabled
+		action = DisableEncryption
+		due = mode == atrest.Enabled
 	}
 	if r := a.rotation(rotation.Encryption); r != nil {
 		due = slices.Contains(r.Command, string(action))
@@ -232,6 +234,7 @@ func (a *applier) replaceOutdatedPods() {
 	}
 	if stalled != "" && !a.blocked("the replacement of outdated pods") {
 		replace := hactl(a.lead, "upgrade", "node", "phase", "addon").does(step.AffectsPods)
-		a.add(step.Stage{Name: "replace outdated pods", Summary: "replace outdated pods of DaemonSets", Pace: step.Serial}, task(a.lead, stalled, replace))
+		a.add(step.Stage{Name: "replace outdated pods", Summary: "replace outdated pods of DaemonSets", Pace: step.Serial},
+			task(a.lead, stalled, replace))
 	}
 }

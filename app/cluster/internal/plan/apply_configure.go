@@ -70,20 +70,22 @@ func (c *configurer) continuesRollout() bool {
 func (c *configurer) rollOut(from, to *config.Cluster) bool {
 	changes, err := rollout.Compare(from, to)
 	c.fail(err)
-	args, effects := []string{"apply", "--config", "-"}, []step.Declaration{step.AffectsPods}
 	isFirst := !c.compared
 	c.compared = true
-	if !isFirst {
-		if len(changes) == 0 {
-			return false
-		}
-	} else if c.movesEtcd() {
-		args, effects = append(args, "--move-etcd"), append(effects, step.MovesEtcd)
+	args := []string{"apply", "--config", "-"}
+	effects := []step.Declaration{step.AffectsPods}
+	switch {
+	case !isFirst && len(changes) == 0:
+		return false
+	case !isFirst: // a further step of failover
+	case c.movesEtcd():
+		args = append(args, "--move-etcd")
+		effects = append(effects, step.MovesEtcd)
 		c.fail(readdressed(rollout.Refuse(rollout.BesidesEtcd(changes), false)))
-	} else if c.widensPods() {
+	case c.widensPods():
 		effects = append(effects, step.AffectsNetwork)
 		c.fail(readdressed(rollout.Refuse(rollout.BesidesPodSubnet(changes), false)))
-	} else {
+	default:
 		c.fail(readdressed(rollout.Refuse(changes, (from.Etcd.External == nil) != (to.Etcd.External == nil))))
 	}
 	if len(changes) == 0 {
@@ -96,22 +98,31 @@ func (c *configurer) rollOut(from, to *config.Cluster) bool {
 	if isFirst && failover.LevelOf(from) == failover.Kubelets && failover.LevelOf(to) != failover.Kubelets {
 		c.finishRollout()
 	}
+	apply := c.restart(c.lead, args...).Also(effects...).Muting(nodeinfo.WarnEncryptionOff)
+	c.addRollout(from, to, changes, apply)
+	return true
+}
+
+// addRollout adds the stages in which the lead runs apply, and all other nodes follow.
+func (c *configurer) addRollout(from, to *config.Cluster, changes []rollout.Change, apply step.Step) {
 	var settings []string
 	for _, change := range changes {
 		settings = append(settings, change.Setting)
 	}
 	c.noteConfigOverrides(settings)
 	c.noteSmallRanges(to)
-	apply := c.restart(c.lead, args...).Also(effects...).Muting(nodeinfo.WarnEncryptionOff)
 	refresh := c.refresh
 	// An unfinished rollout may bring other changes along.
 	if !slices.ContainsFunc(settings, concernsControlPlane) && !c.continuesRollout() {
 		apply = sparingControlPlane(apply)
 		refresh = func(h spec.Host) step.Step { return sparingControlPlane(c.refresh(h)) }
 	}
-	first := task(c.lead, "the file changes "+report.Names(settings, report.Most), apply.Reading(c.documents(failover.Request(from, to))).Changing(changesOfSettings(changes)...))
-	first.Steps[0] = first.Steps[0].Changing(c.changesOfNodeDNS(from, to)...)
-	others := tasks(c.followers(spec.ControlPlane, spec.Worker), hasOldConfig, func(h spec.Host) []step.Step { return []step.Step{refresh(h)} })
+	forward := apply.Reading(c.documents(failover.Request(from, to))).
+		Changing(changesOfSettings(changes)...).Changing(c.changesOfNodeDNS(from, to)...)
+	first := task(c.lead, "the file changes "+report.Names(settings, report.Most), forward)
+	others := tasks(c.followers(spec.ControlPlane, spec.Worker), hasOldConfig, func(h spec.Host) []step.Step {
+		return []step.Step{refresh(h)}
+	})
 	// The previous configuration of an unfinished rollout may be the one that does not work.
 	if !slices.ContainsFunc(settings, isOneWay) && !c.continuesRollout() {
 		first.TakeBack = []step.Step{apply.Reading(c.documents(failover.Request(to, from)))}
@@ -129,7 +140,6 @@ func (c *configurer) rollOut(from, to *config.Cluster) bool {
 	c.add(step.Stage{Name: "configure", Pace: step.Rolling}, first)
 	c.add(step.Stage{Name: "refresh", Pace: step.Rolling}, others...)
 	c.leaveBehind("the new configuration", "hactl node refresh")
-	return true
 }
 
 func concernsControlPlane(setting string) bool {
@@ -160,7 +170,8 @@ func (c *configurer) documents(cluster *config.Cluster) []byte {
 // wanted returns the file's configuration, without what other stages change.
 func (a *applier) wanted(from *config.Cluster) *config.Cluster {
 	given := a.Spec.Cluster
-	given.Version, given.ControlPlaneEndpoint = from.Version, from.ControlPlaneEndpoint
+	given.Version = from.Version
+	given.ControlPlaneEndpoint = from.ControlPlaneEndpoint
 	if given.Etcd.Local != nil { // Merge may write to it
 		given.Etcd.Local = new(*given.Etcd.Local)
 	}
@@ -233,14 +244,16 @@ func (c *configurer) holdFailover(from, to *config.Cluster) {
 	var behind []string
 	for _, n := range c.State.Cluster.Status.Nodes.Items {
 		lacksFirstStep := c.compared || unfinished != nil && slices.Contains(unfinished.Remaining, n.Name)
-		if n.Ready && lacksFirstStep && !c.members[n.Name] && !c.HostNamed(n.Name).Absent {
+		isUnreached := !c.members[n.Name] && !c.HostNamed(n.Name).Absent
+		if n.Ready && lacksFirstStep && isUnreached {
 			behind = append(behind, n.Name)
 		}
 	}
 	if len(behind) > 0 {
 		failover.Hold(to)
-		c.skip("the change of failover stops halfway", "the kubelets and the grace period change in turn, and this run does not reach "+
-			report.Names(behind, report.Most), "on each of them: hactl node refresh", "then apply the file again")
+		c.skip("the change of failover stops halfway",
+			"the kubelets and the grace period change in turn, and this run does not reach "+
+				report.Names(behind, report.Most), "on each of them: hactl node refresh", "then apply the file again")
 	}
 }
 
@@ -268,8 +281,10 @@ func (c *configurer) noteConfigOverrides(settings []string) {
 	for _, cm := range ConfigMaps {
 		changed := where(settings, func(setting string) bool { return documentOf(setting) == cm.Document })
 		manager := c.managerOf("ConfigMap", cm.Name, "data", cm.Key)
-		if len(changed) > 0 && manager != "" && manager != "hactl" && manager != "kubeadm" {
-			c.override("%s has edited ConfigMap kube-system/%s, in which the file changes %s", manager, cm.Name, report.Names(changed, report.Most))
+		isForeign := manager != "" && manager != "hactl" && manager != "kubeadm"
+		if len(changed) > 0 && isForeign {
+			c.override("%s has edited ConfigMap kube-system/%s, in which the file changes %s",
+				manager, cm.Name, report.Names(changed, report.Most))
 		}
 	}
 }

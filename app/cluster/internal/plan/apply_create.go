@@ -18,7 +18,8 @@ func (a *applier) chooseFounder() {
 	began := func(h spec.Host) bool { return a.Facts(h).Unfinished && a.Facts(h).Journal == "init" }
 	interrupted := where(a.Present(spec.ControlPlane), began)
 	a.setLead(slices.Concat(interrupted, a.Spec.Present(spec.ControlPlane))[0])
-	if !a.Stacked() && slices.ContainsFunc(a.Spec.Hosts, func(h spec.Host) bool { return h.Role == spec.ControlPlane && a.Lost(h) }) {
+	isLostPlane := func(h spec.Host) bool { return h.Role == spec.ControlPlane && a.Lost(h) }
+	if !a.Stacked() && slices.ContainsFunc(a.Spec.Hosts, isLostPlane) {
 		a.fail(noControlPlane("no control plane is left that others could join"))
 		return
 	}
@@ -69,6 +70,7 @@ func (a *applier) initialize() {
 	about := fmt.Sprintf("Kubernetes %s at %s", c.Version, a.joinEndpoint(c))
 	create = create.Changing(step.Change{Kind: step.Adds, What: "cluster " + c.Name, To: about})
 	steps := append(a.etcdClientCredentials(a.lead), create.Reading(input))
-	a.add(step.Stage{Name: "create", Pace: step.Serial, OnFailure: step.SpareWorkers}, task(a.lead, "there is no cluster yet", steps...))
+	a.add(step.Stage{Name: "create", Pace: step.Serial, OnFailure: step.SpareWorkers},
+		task(a.lead, "there is no cluster yet", steps...))
 	a.setJoined(a.lead)
 }

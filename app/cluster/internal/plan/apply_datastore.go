@@ -16,7 +16,8 @@ func (a *applier) followDatastore() bool {
 	for _, h := range planes {
 		f := a.Facts(h)
 		// An interrupted migration may have left the API server stopped.
-		interrupted := f.Files[nodefiles.KineBeforeMigration] != "" || a.State.Cluster == nil && f.Files[nodefiles.KineSettings] != ""
+		interrupted := f.Files[nodefiles.KineBeforeMigration] != "" ||
+			a.State.Cluster == nil && f.Files[nodefiles.KineSettings] != ""
 		if interrupted && a.Spec.WantsEtcd {
 			a.migrate(h)
 			return true
@@ -36,7 +37,8 @@ func (a *applier) followDatastore() bool {
 	case a.Spec.WantsEtcd:
 		a.migrate(a.lead)
 	case a.Spec.LocalEtcd, !have.Shared() && len(a.Spec.Present(spec.ControlPlane)) > 1:
-		a.fail(phases.CodeUnsafe.Fault("the cluster's data is in "+string(have.Type)+", but the file describes a cluster with etcd", nil, toEtcd))
+		a.fail(phases.CodeUnsafe.Fault("the cluster's data is in "+string(have.Type)+", but the file describes a cluster with etcd",
+			nil, toEtcd))
 	default:
 		a.note("the cluster's data stays in %s, which the file does not say; %s", have.Type, toEtcd)
 		return false
@@ -48,6 +50,8 @@ func (a *applier) migrate(h spec.Host) {
 	a.setLead(h)
 	a.continueAfter("the move of the data to etcd")
 	a.Consequences = append(a.Consequences, "the API stops while its data is copied to etcd; the old database stays, but there is no way back to it")
-	steps := append(a.install(h), hactl(h, "datastore", "migrate", "--to", "etcd").does(step.Restarts, step.AddsMember, step.NeedsRelease))
-	a.add(step.Stage{Name: "migrate", Summary: "move the datastore from SQL to etcd", Pace: step.Serial}, task(h, "the file has datastore: {type: etcd}", steps...))
+	migrate := hactl(h, "datastore", "migrate", "--to", "etcd").does(step.Restarts, step.AddsMember, step.NeedsRelease)
+	steps := append(a.install(h), migrate)
+	a.add(step.Stage{Name: "migrate", Summary: "move the datastore from SQL to etcd", Pace: step.Serial},
+		task(h, "the file has datastore: {type: etcd}", steps...))
 }

@@ -64,7 +64,8 @@ func (a *applier) moveEndpoint(cluster *config.Cluster) {
 		a.roll("refresh", reason, others, a.refresh)
 	}
 	a.roll("move endpoint", "the file has another endpoint", []spec.Host{a.lead}, func(h spec.Host) step.Step {
-		return a.restart(h, args...).Also(step.NeedsEndpoint, step.MovesEndpoint, step.FollowsEndpoint, step.AffectsPods).Changing(moved)
+		return a.restart(h, args...).Also(step.NeedsEndpoint, step.MovesEndpoint, step.FollowsEndpoint, step.AffectsPods).
+			Changing(moved)
 	})
 	a.roll("refresh", "it uses the previous endpoint", a.followers(spec.ControlPlane, spec.Worker), a.refresh)
 }
@@ -84,7 +85,8 @@ func virtualIPFlags(lb *config.LoadBalancer) []string {
 // does not count, because it may be what provides that address.
 func (a *applier) followsEndpoint(c spec.Chart) bool {
 	r := a.Now().Releases[c.Key()]
-	return r.Works && !r.Is(c.ID()) && !c.HandOver && len(chart.KeysWithHost(c.Values, a.Spec.Cluster.ControlPlaneEndpoint.Host)) > 0
+	isUpgraded := r.Works && !r.Is(c.ID()) && !c.HandOver
+	return isUpgraded && len(chart.KeysWithHost(c.Values, a.Spec.Cluster.ControlPlaneEndpoint.Host)) > 0
 }
 
 // noteOldEndpoint names the values that keep the address which the cluster is about to give up.
@@ -95,7 +97,8 @@ func (a *applier) noteOldEndpoint(cluster *config.Cluster) {
 	}
 	for _, c := range a.Spec.Charts {
 		if keys := chart.KeysWithHost(c.Values, old); len(keys) > 0 {
-			a.caveat(fmt.Sprintf("the chart %s has the previous endpoint in %s; change that before this address goes away", c.Name, listKeys(keys)))
+			a.caveat(fmt.Sprintf("the chart %s has the previous endpoint in %s; change that before this address goes away",
+				c.Name, listKeys(keys)))
 		}
 	}
 }

@@ -21,10 +21,14 @@ func (a *applier) wantsStacked() bool {
 // movesEtcd reports whether the cluster's configuration has yet to change for a move.
 func (a *applier) movesEtcd() bool {
 	c := a.State.Cluster
-	if c == nil || c.Config == nil || c.Config.Datastore != nil || a.Intent != view.Converge {
+	usesEtcd := c != nil && c.Config != nil && c.Config.Datastore == nil
+	if !usesEtcd || a.Intent != view.Converge {
 		return false
 	}
-	return a.Stacked() && a.wantsEtcdHosts() || !a.Stacked() && a.wantsStacked()
+	if a.Stacked() {
+		return a.wantsEtcdHosts()
+	}
+	return a.wantsStacked()
 }
 
 // memberName returns the name by which commands know the member of an etcd host.

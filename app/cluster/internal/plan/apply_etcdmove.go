@@ -37,25 +37,30 @@ func (e *etcdMover) checkMove() {
 		return
 	}
 	changing := where(e.Spec.Hosts, func(h spec.Host) bool {
-		return h.Role == spec.ControlPlane && (e.Silent(h) && e.Known(h) || e.Facts(h) != nil && h.Absent == e.members[h.Name])
+		isMissing := e.Silent(h) && e.Known(h)
+		joinsOrLeaves := e.Facts(h) != nil && h.Absent == e.members[h.Name]
+		return h.Role == spec.ControlPlane && (isMissing || joinsOrLeaves)
 	})
 	if others := append(names(changing), e.unlistedPlanes(true)...); len(others) > 0 {
 		e.fail(phases.CodeUnsafe.Fault("etcd moves only while all control planes are in the file, answer, and stay",
-			errors.New("that is not true of "+report.Names(others, report.Most)), "apply the changes of the control planes first, and then the move"))
+			errors.New("that is not true of "+report.Names(others, report.Most)),
+			"apply the changes of the control planes first, and then the move"))
 	}
 	if unlisted := e.unlistedEndpoints(); len(unlisted) > 0 {
 		e.fail(phases.CodeUnsafe.Fault("the file has stacked etcd, and the cluster uses etcd hosts that it does not list",
 			errors.New("the file may be from before a move: "+phases.Foreign(report.Names(unlisted, report.Most))),
-			"add them with role: etcd, and remove the section etcd", "to move etcd to the control planes, also give them absent: true"))
+			"add them with role: etcd, and remove the section etcd",
+			"to move etcd to the control planes, also give them absent: true"))
 	}
 	e.checkMembersListed()
 	if e.wantsStacked() {
 		e.checkTuningKept()
 	}
-	e.add(step.Stage{Name: "check etcd", Pace: step.Serial}, task(e.lead, "etcd is to move", hactl(e.lead, "etcd", "move", "check").does(step.Reads, step.Rehearses)))
+	e.add(step.Stage{Name: "check etcd", Pace: step.Serial},
+		task(e.lead, "etcd is to move", hactl(e.lead, "etcd", "move", "check").does(step.Reads, step.Rehearses)))
 }
 
-// unlistedEndpoints returns those of an external etcd that belong to no host of the file.
+// unlistedEndpoints returns the endpoints of an external etcd that belong to no host of the file.
 func (e *etcdMover) unlistedEndpoints() []string {
 	external := e.State.Cluster.Config.Etcd.External
 	if external == nil {
@@ -72,10 +77,14 @@ func (e *etcdMover) moveEtcdIn() {
 		return
 	}
 	input := e.encoded(rollout.Documents(&e.Spec.Cluster))
-	holders := where(e.Answering(spec.Etcd, spec.ControlPlane), func(h spec.Host) bool { return e.Facts(h).Files[view.EtcdCAKey] != "" })
-	e.add(step.Stage{Name: "move etcd in", Summary: "move etcd to the control planes", Pace: step.Serial}, tasks(e.joined(spec.ControlPlane), "it has no voting member of etcd", func(h spec.Host) (steps []step.Step) {
+	hasKey := func(h spec.Host) bool { return e.Facts(h).Files[view.EtcdCAKey] != "" }
+	holders := where(e.Answering(spec.Etcd, spec.ControlPlane), hasKey)
+	stage := step.Stage{Name: "move etcd in", Summary: "move etcd to the control planes", Pace: step.Serial}
+	e.add(stage, tasks(e.joined(spec.ControlPlane), "it has no voting member of etcd", func(h spec.Host) (steps []step.Step) {
 		f := e.Facts(h)
-		if m := e.memberOn(h); m != nil && m.Role != health.Learner && m.Error == "" && f.Etcd.StaticPod && !f.Etcd.Service {
+		m := e.memberOn(h)
+		votes := m != nil && m.Role != health.Learner && m.Error == ""
+		if votes && f.Etcd.StaticPod && !f.Etcd.Service {
 			return nil
 		}
 		if f.Files[EtcdMovedOut] != "" {
@@ -103,13 +112,15 @@ func (e *etcdMover) moveEtcdOut() {
 	}
 	leaving := where(e.joined(spec.ControlPlane), func(h spec.Host) bool {
 		f := e.Facts(h)
-		return f.Joined() && (e.memberOn(h) != nil || f.Etcd.StaticPod || f.Files[EtcdMovedOut] != "")
+		hasMember := e.memberOn(h) != nil || f.Etcd.StaticPod
+		return f.Joined() && (hasMember || f.Files[EtcdMovedOut] != "")
 	})
 	if len(leaving) == 0 || e.blocked("the move of etcd") {
 		return
 	}
 	e.shareEtcdKey(leaving)
-	e.add(step.Stage{Name: "move etcd out", Summary: "move etcd to its own hosts", Pace: step.Serial}, tasks(leaving, "etcd has hosts of its own", func(h spec.Host) []step.Step {
+	stage := step.Stage{Name: "move etcd out", Summary: "move etcd to its own hosts", Pace: step.Serial}
+	e.add(stage, tasks(leaving, "etcd has hosts of its own", func(h spec.Host) []step.Step {
 		if e.signsEtcdClient() {
 			return []step.Step{moveMemberOut(h)}
 		}
@@ -160,12 +171,14 @@ func (e *etcdMover) checkMembersListed() {
 // hosts have joined without hactl cluster.
 func (e *etcdMover) shareEtcdKey(planes []spec.Host) {
 	hasKey := func(h spec.Host) bool { return e.Facts(h).Files[view.EtcdCAKey] != "" }
-	hosts, holders := e.Present(spec.Etcd), where(planes, hasKey)
+	hosts := e.Present(spec.Etcd)
+	holders := where(planes, hasKey)
 	lacking := where(hosts, func(h spec.Host) bool { return e.votes(h) && !hasKey(h) }) // a newcomer has got it
 	if len(holders) == 0 || len(lacking) < len(hosts) {
 		return
 	}
-	e.add(step.Stage{Name: "share key", Pace: step.Serial}, tasks(lacking, "the control planes give up the key of etcd's CA", func(h spec.Host) []step.Step {
+	stage := step.Stage{Name: "share key", Pace: step.Serial}
+	e.add(stage, tasks(lacking, "the control planes give up the key of etcd's CA", func(h spec.Host) []step.Step {
 		return []step.Step{copyFile(holders[0], view.EtcdCAKey, h, view.EtcdCAKey)}
 	})...)
 }

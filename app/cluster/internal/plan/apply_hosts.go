@@ -34,7 +34,10 @@ var leastFirst = []spec.Role{spec.Worker, spec.LoadBalancer, spec.Etcd, spec.Con
 
 // withDisruptiveSettings returns the hosts whose new settings can affect pods.
 func (a *applier) withDisruptiveSettings() []spec.Host {
-	return where(a.Present(leastFirst...), func(h spec.Host) bool { return a.Facts(h).Settings != nil && a.Facts(h).Settings.Disruptive })
+	return where(a.Present(leastFirst...), func(h spec.Host) bool {
+		settings := a.Facts(h).Settings
+		return settings != nil && settings.Disruptive
+	})
 }
 
 // rollSettings changes one host after the other, so that a harmful setting reaches only the first.
@@ -45,7 +48,8 @@ func (a *applier) rollSettings(hosts []spec.Host) {
 	var list []step.Task
 	for _, h := range hosts {
 		// Only the kubelet's flags can have such problems on a host that has joined.
-		f, problems := a.Facts(h), a.Spec.Unjoinable[h.Name]
+		f := a.Facts(h)
+		problems := a.Spec.Unjoinable[h.Name]
 		if len(problems) > 0 && slices.Contains(f.Settings.Parts, nodeinfo.PartKubelet) {
 			// For a file that has always had them, and sets nothing else, a note is enough.
 			if f.Files[nodeinfo.SettingsFile] != "" || len(f.Settings.Parts) > 1 {

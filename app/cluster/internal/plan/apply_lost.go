@@ -15,17 +15,20 @@ import (
 func (a *applier) checkLost() {
 	for _, h := range a.Answering(spec.Etcd, spec.ControlPlane, spec.Worker) {
 		f := a.Facts(h)
+		isExpected := a.Known(h) && !a.Lost(h)
+		isUnlisted := a.State.Cluster != nil && !a.Known(h)
 		switch {
 		case a.Lost(h) && a.Known(h) && !f.Bare():
 			if f.Serves() { // the same command may be running again, after it has replaced the host
-				a.note("%s is kept despite --lost, because it answers and has its files; to remove it anyway, set absent: true", h.Name)
+				a.note("%s is kept despite --lost, because it answers and has its files; to remove it anyway, set absent: true",
+					h.Name)
 			}
 		case f.Bare() && a.livesElsewhere(h):
 			a.refuseElsewhere(h)
-		case f.Bare() && a.Known(h) && !a.Lost(h) && !a.wasReset(h):
+		case f.Bare() && isExpected && !a.wasReset(h):
 			a.refuse(h, "the cluster lists it, but the machine has nothing of the cluster",
 				"check its address", "if it was reinstalled: "+a.wayBack(h))
-		case f.Joined() && a.State.Cluster != nil && !a.Known(h) && !h.Absent:
+		case f.Joined() && isUnlisted && !h.Absent:
 			a.refuse(h, "it has the files of a node, but the cluster does not list it",
 				"to let it join again, first run there: "+advice.On(h.Name, "hactl reset"))
 		}

@@ -35,7 +35,8 @@ func (r *remover) removeLost() {
 			return []step.Step{r.releasingVolumes(s, h)}
 		}
 		if r.Nodes[h.Name].Volumes > 0 {
-			r.note("the volumes of %s stay attached for six minutes, because it may still write to them; if it is switched off, add: --powered-off", h.Name)
+			r.note("the volumes of %s stay attached for six minutes, because it may still write to them; "+
+				"if it is switched off, add: --powered-off", h.Name)
 		}
 		return []step.Step{s}
 	})...)
@@ -44,7 +45,10 @@ func (r *remover) removeLost() {
 func (r *remover) removeAbsentNodes() {
 	leaving := where(r.inTurn(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
 		remains := r.Facts(h).Role != nodeinfo.None || r.wasReset(h) && !r.Gone(h)
-		return h.Absent && remains && (h.Role == spec.Worker || !r.blocked("the removal of "+h.Name))
+		if !h.Absent || !remains {
+			return false
+		}
+		return h.Role == spec.Worker || !r.blocked("the removal of "+h.Name)
 	})
 	r.setLeft(leaving...)
 	if !r.members[r.lead.Name] {
@@ -69,7 +73,8 @@ func (r *remover) removeAbsentNodes() {
 		forget := r.forgetAfterReset(h)
 		if len(undrained) > 0 && undrained[0].Name == h.Name {
 			together := append([]spec.Host{h}, where(undrained[1:], unchecked)...)
-			steps, undrained = append(steps, r.drainForGood(together)), undrained[1:]
+			steps = append(steps, r.drainForGood(together))
+			undrained = undrained[1:]
 		} else {
 			forget = r.releasingVolumes(forget, h)
 		}
@@ -85,12 +90,14 @@ func (r *remover) removeAbsentNodes() {
 func (r *remover) removeAbsentServers() {
 	if r.wantsStacked() { // otherwise growEtcd has removed them
 		gone := where(r.Spec.Hosts, func(h spec.Host) bool { return h.Role == spec.Etcd && r.Gone(h) })
-		r.add(step.Stage{Name: "remove lost", Pace: step.Serial}, tasks(gone, "it is named in --lost", func(h spec.Host) []step.Step { return []step.Step{r.removeEtcdHost(h)} })...)
+		remove := func(h spec.Host) []step.Step { return []step.Step{r.removeEtcdHost(h)} }
+		r.add(step.Stage{Name: "remove lost", Pace: step.Serial}, tasks(gone, "it is named in --lost", remove)...)
 	}
 	leaving := where(r.Answering(spec.Etcd, spec.LoadBalancer), func(h spec.Host) bool { return h.Absent })
 	r.add(step.Stage{Name: "retire", Pace: step.Serial}, tasks(leaving, isAbsent, func(h spec.Host) []step.Step {
 		steps := r.stopServer(h)
-		if len(steps) > 0 && h.Role == spec.Etcd && (r.blocked("the removal of "+h.Name) || r.awaitsUnlisted(h)) {
+		stopsEtcd := len(steps) > 0 && h.Role == spec.Etcd
+		if stopsEtcd && (r.blocked("the removal of "+h.Name) || r.awaitsUnlisted(h)) {
 			return nil
 		}
 		if h.Role == spec.Etcd && r.Known(h) && !r.Gone(h) {
@@ -132,7 +139,8 @@ func (r *remover) dropFromBalancers(left []spec.Host) {
 // removeEtcdHost returns the step that takes the member of an etcd host out.
 func (r *remover) removeEtcdHost(h spec.Host) step.Step {
 	if r.wantsStacked() {
-		return hactl(r.lead, "node", "remove", r.memberName(h), "--force").does(step.RemovesMember.Of(h.Name)).Muting(nodeinfo.WarnStillAlive)
+		return hactl(r.lead, "node", "remove", r.memberName(h), "--force").
+			does(step.RemovesMember.Of(h.Name)).Muting(nodeinfo.WarnStillAlive)
 	}
 	return etcd(r.etcdSigner(), "remove", r.memberName(h), "--force").does(step.RemovesMember.Of(h.Name))
 }

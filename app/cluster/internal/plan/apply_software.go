@@ -22,7 +22,8 @@ type softwareUpdater struct{ *builder }
 // updateSoftware tries new versions on one node, a worker if there is one, before any other gets them.
 func (u *softwareUpdater) updateSoftware() {
 	var list []step.Task
-	for _, h := range where(u.joined(spec.Worker, spec.ControlPlane), func(h spec.Host) bool { return !h.Absent && u.Facts(h).Joined() }) {
+	staysInService := func(h spec.Host) bool { return !h.Absent && u.Facts(h).Joined() }
+	for _, h := range where(u.joined(spec.Worker, spec.ControlPlane), staysInService) {
 		if due := u.outdated(h); len(due) > 0 {
 			list = append(list, u.updateNode(h, due))
 		} else if u.Facts(h).Files[nodeinfo.UpdateFile] != "" {
@@ -38,12 +39,14 @@ func (u *softwareUpdater) updateSoftware() {
 
 // updateNode returns the task that updates a node in service. Another minor version needs a drain.
 func (u *softwareUpdater) updateNode(h spec.Host, due nodeinfo.Versions) step.Task {
-	f, s := u.Facts(h), u.updateHost(h, due)
+	f := u.Facts(h)
+	s := u.updateHost(h, due)
 	needsDrain := false
 	for name, want := range due {
 		needsDrain = needsDrain || prepare.NeedsDrain(name, f.Software[name].Version, want)
 	}
-	t, undo := task(h, u.whyUpdate(h, due), s), []step.Step{u.rollBack(h)}
+	t := task(h, u.whyUpdate(h, due), s)
+	undo := []step.Step{u.rollBack(h)}
 	switch {
 	case len(u.Nodes) == 1: // pods have nowhere to go
 		t.Steps = []step.Step{s.With("--skip-drain")}
@@ -54,7 +57,8 @@ func (u *softwareUpdater) updateNode(h spec.Host, due nodeinfo.Versions) step.Ta
 		}
 	case needsDrain:
 		resume := hactl(h, "node", "resume").does(step.Resumes)
-		t, undo = u.drained(h, t.Reason, s.With("--skip-drain"), resume), append(undo, resume)
+		t = u.drained(h, t.Reason, s.With("--skip-drain"), resume)
+		undo = append(undo, resume)
 	}
 	t.Undo = undo
 	return t
@@ -88,7 +92,10 @@ func (u *softwareUpdater) skipForeignSoftware() {
 	for _, name := range slices.Sorted(maps.Keys(versions)) {
 		others := where(u.Present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
 			p, has := u.Facts(h).Software[name]
-			return p.Foreign && p.Version != versions[name] || !has && u.Facts(h).Joined()
+			if !has {
+				return u.Facts(h).Joined()
+			}
+			return p.Foreign && p.Version != versions[name]
 		})
 		if len(others) > 0 {
 			u.skip(report.Names(names(others), report.Most)+" cannot get "+name+" "+versions[name], "hactl replaces only what it has installed",
@@ -99,7 +106,8 @@ func (u *softwareUpdater) skipForeignSoftware() {
 
 func (u *softwareUpdater) updateFlannel() {
 	c := u.State.Cluster
-	have, want := podnetwork.VersionOf(c.Flannel), u.Spec.Versions[nodeinfo.Flannel]
+	have := podnetwork.VersionOf(c.Flannel)
+	want := u.Spec.Versions[nodeinfo.Flannel]
 	keepsVersion := want == "" || have == want && !c.FlannelUpdating
 	switch {
 	case c.Flannel == "":
@@ -108,7 +116,8 @@ func (u *softwareUpdater) updateFlannel() {
 		if c.FlannelUnguarded {
 			s = s.Changing(closesPort)
 		}
-		u.add(step.Stage{Name: "update flannel", Pace: step.Serial}, task(u.lead, "the cluster has flannel "+phases.Foreign(have), s))
+		u.add(step.Stage{Name: "update flannel", Pace: step.Serial},
+			task(u.lead, "the cluster has flannel "+phases.Foreign(have), s))
 	case c.FlannelUnguarded:
 		u.guardFlannel(have)
 	}

@@ -13,7 +13,12 @@ import (
 )
 
 // settingNames shortens the paths of a comparison.
-var settingNames = strings.NewReplacer("kubeletConfiguration.", "kubelet ", "kubeProxyConfiguration.", "kube-proxy ", "highAvailability.", "", "].value", "]")
+var settingNames = strings.NewReplacer(
+	"kubeletConfiguration.", "kubelet ",
+	"kubeProxyConfiguration.", "kube-proxy ",
+	"highAvailability.", "",
+	"].value", "]",
+)
 
 // changesOfSettings returns the differences between two configurations, without the values that may be secret.
 func changesOfSettings(differences []rollout.Change) (list []step.Change) {
@@ -54,7 +59,8 @@ func changeOfFlags(what string, have, want []string) step.Change {
 		}), " "))
 	}
 	if len(have) == 0 { // the keys are long
-		return step.Change{Kind: step.Adds, What: what, To: only(where(want, func(flag string) bool { return !strings.HasPrefix(flag, "--recipient") }), nil)}
+		withoutKeys := where(want, func(flag string) bool { return !strings.HasPrefix(flag, "--recipient") })
+		return step.Change{Kind: step.Adds, What: what, To: only(withoutKeys, nil)}
 	}
 	return step.Altered(what, only(have, want), only(want, have))
 }

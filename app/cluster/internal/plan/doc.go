@@ -5,7 +5,7 @@
 // and write the types of package step. Package verify checks each finished plan against the
 // invariants, and each node still decides whether its command is safe.
 //
-// Each command has a planner: a type that embeds builder, and whose method plan has the order of its stages.
+// A planner is a type that embeds builder, and whose method plan has the order of a command's stages.
 // The builder has only what several planners share. A planner with several files gives them its prefix:
 //
 //	applier    apply*.go, with addonPlanner in addons*.go and upgrader in upgrade*.go

@@ -77,7 +77,9 @@ func (p *preparer) prepareHost(h spec.Host) step.Task {
 // aheadOfCreation completes the preparation of a control plane that joins a new cluster, which runs while
 // the first control plane is created. Only the host's checks must have passed before that.
 func (p *preparer) aheadOfCreation(h spec.Host, steps []step.Step) []step.Step {
-	if p.Intent != view.Converge || p.State.Cluster != nil || h.Role != spec.ControlPlane || h.Name == p.lead.Name || p.Spec.FromBundle {
+	createsCluster := p.Intent == view.Converge && p.State.Cluster == nil
+	isFurtherPlane := h.Role == spec.ControlPlane && h.Name != p.lead.Name
+	if !createsCluster || !isFurtherPlane || p.Spec.FromBundle {
 		return steps
 	}
 	at := slices.IndexFunc(steps, func(s step.Step) bool { return s.Has(step.InstallsSoftware) })
@@ -99,7 +101,8 @@ func (p *preparer) pullFlannel(h spec.Host) []step.Step {
 	isWaived := node.PullPolicy == corev1.PullNever || slices.ContainsFunc(node.IgnorePreflight, func(check string) bool {
 		return strings.EqualFold(check, "ImagePull") || strings.EqualFold(check, "all")
 	})
-	if !h.Role.IsNode() || p.Spec.PodNetwork == "" || p.Spec.FromBundle || isWaived {
+	runsFlannel := h.Role.IsNode() && p.Spec.PodNetwork != ""
+	if !runsFlannel || p.Spec.FromBundle || isWaived {
 		return nil
 	}
 	image := cmp.Or(p.Now().Flannel, podnetwork.ImageAt(p.cluster, p.Spec.Versions[nodeinfo.Flannel]))

@@ -34,7 +34,8 @@ func (p *preparer) checkJoinable() {
 // checkFitness refuses all new hosts that their preflight would refuse even after an installation.
 func (p *preparer) checkFitness() {
 	for _, h := range p.newNodes {
-		if slices.Contains(p.Spec.Init(h).SkipPhases, "preflight") || slices.Contains(p.Spec.Join(h, spec.Invitation{}).SkipPhases, "preflight") {
+		skipped := slices.Concat(p.Spec.Init(h).SkipPhases, p.Spec.Join(h, spec.Invitation{}).SkipPhases)
+		if slices.Contains(skipped, "preflight") {
 			continue
 		}
 		f := p.Facts(h)
@@ -101,7 +102,7 @@ func (p *preparer) checkCNIFiles() {
 	}
 }
 
-// isNamedAfterNetwork recognizes a file such as 10-calico.conflist as that of the chart calico, which
+// isNamedAfterNetwork recognizes a file such as 10-calico.conflist as belonging to the chart calico, which
 // will replace it.
 func (p *preparer) isNamedAfterNetwork(file string) bool {
 	words := func(text string) []string {

@@ -52,8 +52,11 @@ func (p *preparer) compareClocks(all, fresh []spec.Host) {
 		}
 		skew := ((own.ClockAhead - reference.ClockAhead).Abs() - own.ClockError - reference.ClockError).Round(time.Second)
 		what := fmt.Sprintf("its clock differs from that of %s by %s", p.lead.Name, skew)
-		if skew > tokenLeeway && h.Role == spec.ControlPlane || skew > 5*time.Minute && h.Role != spec.LoadBalancer {
-			p.refusals.Add(h.Name, phases.CodePreflight.Fault(what, errors.New("one would take the other's new certificates or tokens for not valid yet"),
+		breaksTokens := skew > tokenLeeway && h.Role == spec.ControlPlane
+		breaksCertificates := skew > 5*time.Minute && h.Role != spec.LoadBalancer
+		if breaksTokens || breaksCertificates {
+			p.refusals.Add(h.Name, phases.CodePreflight.Fault(what,
+				errors.New("one would take the other's new certificates or tokens for not valid yet"),
 				"synchronize all hosts with the same time servers; see: timedatectl"))
 		} else if skew > notableSkew {
 			p.note("%s: %s; synchronize them", h.Name, what)

@@ -70,7 +70,7 @@ func (r *rebooter) plan() {
 	r.guardDrains()
 }
 
-// MayBeBooting returns the hosts whose silence may be that of a reboot. The state must include the Nodes.
+// MayBeBooting returns the hosts that may be silent because they reboot. The state must include the Nodes.
 func MayBeBooting(s *spec.Spec, state *view.State) []spec.Host {
 	return where(s.Present(view.AllRoles...), func(h spec.Host) bool {
 		return state.Faults[h.Name] == nil && state.MayBeRebooted(h)
@@ -98,7 +98,8 @@ func (r *rebooter) reboots(hosts []spec.Host, reason string) (list []step.Task) 
 }
 
 func (r *rebooter) reboot(h spec.Host, reason string) step.Task {
-	f, resume := r.Facts(h), hactl(h, "node", "resume").does(step.Resumes)
+	f := r.Facts(h)
+	resume := hactl(h, "node", "resume").does(step.Resumes)
 	if f.ResumePending && f.Rebooted {
 		return task(h, reason, resume)
 	}

@@ -30,7 +30,8 @@ func (r *relocator) findMoves() (moves []nodeinfo.Move) {
 		same := func(other nodeinfo.Move) bool {
 			return other.Host == m.Host && other.Old == m.Old && other.New == m.New
 		}
-		if m.Old.IsValid() && m.New.IsValid() && m.Old != m.New && !slices.ContainsFunc(moves, same) {
+		isChange := m.Old.IsValid() && m.New.IsValid() && m.Old != m.New
+		if isChange && !slices.ContainsFunc(moves, same) {
 			moves = append(moves, m)
 		}
 	}
@@ -46,7 +47,11 @@ func (r *relocator) findMoves() (moves []nodeinfo.Move) {
 		f := r.Facts(h)
 		isServer := h.Role != spec.Worker
 		add(nodeinfo.Move{
-			Host: h.Name, Old: diagnosis.FormerAddress(h, &f.Facts), New: h.Address, Member: isServer && f.Etcd.HasData, ByHand: isServer && f.MovedByHand,
+			Host:   h.Name,
+			Old:    diagnosis.FormerAddress(h, &f.Facts),
+			New:    h.Address,
+			Member: isServer && f.Etcd.HasData,
+			ByHand: isServer && f.MovedByHand,
 		})
 	}
 	if r.State.Cluster != nil && view.DeadEndpoint(r.State.Cluster.Status) == nil {
@@ -123,8 +128,12 @@ func (r *relocator) plan() {
 	}
 	// Members need each other for their quorum, and what has moved is down anyway.
 	follow("move etcd hosts", step.Parallel, step.Restarts, func(h spec.Host) bool { return h.Role == spec.Etcd })
-	follow("move control planes", step.Parallel, step.Restarts, func(h spec.Host) bool { return h.Role == spec.ControlPlane && r.hasMoved(h) })
-	follow("other control planes", step.Serial, step.Restarts, func(h spec.Host) bool { return h.Role == spec.ControlPlane && !r.hasMoved(h) })
+	follow("move control planes", step.Parallel, step.Restarts, func(h spec.Host) bool {
+		return h.Role == spec.ControlPlane && r.hasMoved(h)
+	})
+	follow("other control planes", step.Serial, step.Restarts, func(h spec.Host) bool {
+		return h.Role == spec.ControlPlane && !r.hasMoved(h)
+	})
 	follow("move workers", step.Parallel, step.RestartsServices, func(h spec.Host) bool { return h.Role == spec.Worker })
 	if r.Spec.PodNetwork != "" && len(r.Spec.Cluster.Networking.PodSubnets) > 1 {
 		// With two IP families, flannel ignores a peer's change unless both of its addresses differ.
@@ -135,10 +144,13 @@ func (r *relocator) plan() {
 	// A node that has not followed needs the record when it is back.
 	if len(r.ofServers(r.Moves)) > 0 && slices.ContainsFunc(r.Spec.Present(view.AllRoles...), r.isUnasked) {
 		r.Continues = false
-		r.skip("the move is not finished", "some hosts have not been reached", "apply the file again when all answer, or leave those out of it")
+		r.skip("the move is not finished", "some hosts have not been reached",
+			"apply the file again when all answer, or leave those out of it")
 		return
 	}
-	stage("clean up", step.Parallel, keepers, func(h spec.Host) []step.Step { return []step.Step{removeFile(h, nodeinfo.MovesFile)} })
+	stage("clean up", step.Parallel, keepers, func(h spec.Host) []step.Step {
+		return []step.Step{removeFile(h, nodeinfo.MovesFile)}
+	})
 }
 
 func (r *relocator) isUnasked(h spec.Host) bool { return r.Facts(h) == nil && !r.Lost(h) }
@@ -180,8 +192,8 @@ func (r *relocator) prepareMove(h spec.Host) (steps []step.Step) {
 	return steps
 }
 
-// restartContainers stops those of kube-system with a label, which the kubelet then starts again. Their pods
-// stay, so no webhook is asked.
+// restartContainers stops the containers in kube-system that have a label, which the kubelet then starts
+// again. Their pods stay, so no webhook is asked.
 func restartContainers(h spec.Host, label string) step.Step {
 	const script = `ids=$(crictl ps --quiet --label io.kubernetes.pod.namespace=kube-system --label "$0") && ` +
 		`{ test -z "$ids" || crictl --timeout 1m stop --timeout 5 $ids; }`
@@ -193,7 +205,8 @@ func (r *relocator) checkMoves() {
 	refuse := func(what string, why error, fixes ...string) { r.fail(phases.CodeUnsafe.Fault(what, why, fixes...)) }
 	err := nodeinfo.CheckMoves(r.Moves)
 	if err != nil {
-		refuse("the hosts cannot move to these addresses", err, "give them addresses of the same family that the cluster has not used")
+		refuse("the hosts cannot move to these addresses",
+			err, "give them addresses of the same family that the cluster has not used")
 	}
 	ranges := slices.Concat(r.Spec.Cluster.Networking.PodSubnets, r.Spec.Cluster.Networking.ServiceSubnets)
 	for _, m := range r.Moves {
@@ -204,7 +217,8 @@ func (r *relocator) checkMoves() {
 		case m.Old.String() == r.Spec.Cluster.ControlPlaneEndpoint.Host:
 			refuse("the file's endpoint has the old address "+m.Old.String(), nil, "in controlPlaneEndpoint, write "+m.New.String())
 		case m.Member && r.answersAt(m.Old):
-			refuse(phases.Foreign(m.Host)+" may be a clone of a machine that still runs", errors.New("etcd answers at "+m.Old.String()),
+			refuse(phases.Foreign(m.Host)+" may be a clone of a machine that still runs",
+				errors.New("etcd answers at "+m.Old.String()),
 				"if the new machine takes its place, switch the old one off")
 		}
 	}
@@ -234,7 +248,8 @@ func (r *relocator) checkServersMove() {
 	if r.State.Cluster == nil {
 		return
 	}
-	unlisted, planes := r.unlistedPlanes(true), r.joined(spec.ControlPlane)
+	unlisted := r.unlistedPlanes(true)
+	planes := r.joined(spec.ControlPlane)
 	if len(unlisted) > 0 {
 		r.fail(phases.CodeUnsafe.Fault("addresses change only while all control planes are in the file",
 			errors.New("it does not list "+report.Names(unlisted, report.Most)), "add them to the file"))

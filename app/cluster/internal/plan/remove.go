@@ -40,10 +40,13 @@ func resetNode(h spec.Host, flag string) step.Step {
 
 // stopServer returns the steps that take an etcd host or a load balancer out of service.
 func (b *builder) stopServer(h spec.Host) []step.Step {
-	switch f := b.Facts(h); {
+	f := b.Facts(h)
+	isOwnMember := f.Role == nodeinfo.EtcdHost || f.EtcdCACertHash != ""
+	isForeignMember := f.Etcd.Service && f.Etcd.HasData
+	switch {
 	case h.Role == spec.LoadBalancer && f.LoadBalancer.Enabled:
 		return []step.Step{command(h, "systemctl", "disable", "--now", "keepalived", "haproxy").does(step.Stops)}
-	case h.Role == spec.Etcd && (f.Role == nodeinfo.EtcdHost || f.EtcdCACertHash != "" || f.Etcd.Service && f.Etcd.HasData):
+	case h.Role == spec.Etcd && (isOwnMember || isForeignMember):
 		return b.stopEtcd(h)
 	}
 	return nil

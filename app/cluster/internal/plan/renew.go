@@ -46,7 +46,8 @@ func (r *renewer) plan(name string) {
 func (r *renewer) renewAll() {
 	const reason = "it has certificates"
 	r.noteKubeVIPRestarts()
-	r.add(step.Stage{Name: "renew", Pace: step.Serial}, tasks(r.inService(spec.Etcd, spec.ControlPlane), reason, func(h spec.Host) []step.Step {
+	stage := step.Stage{Name: "renew", Pace: step.Serial}
+	r.add(stage, tasks(r.inService(spec.Etcd, spec.ControlPlane), reason, func(h spec.Host) []step.Step {
 		renew := hactl(h, "certs", "renew", "all").does(step.RestartsServices)
 		if h.Role == spec.Etcd {
 			return []step.Step{renew}
@@ -64,7 +65,8 @@ func (r *renewer) renewAll() {
 // own. Another join would do that too, but replace the kubelet's settings.
 func (r *renewer) readmitWorkers() {
 	expired := where(r.joined(spec.Worker), func(h spec.Host) bool { return r.Facts(h).Kubelet.Expired && !h.Absent })
-	r.add(step.Stage{Name: "renew kubelets", Pace: step.Parallel}, tasks(expired, "its kubelet's certificate has expired", func(h spec.Host) []step.Step {
+	stage := step.Stage{Name: "renew kubelets", Pace: step.Parallel}
+	r.add(stage, tasks(expired, "its kubelet's certificate has expired", func(h spec.Host) []step.Step {
 		return []step.Step{
 			lend(r.lead, h), command(h, "systemctl", "restart", "kubelet").does(step.RestartsServices),
 			watch(h, step.AwaitKubelet, nil), removeFile(h, bootstrapConf),
@@ -88,7 +90,8 @@ func (r *renewer) renewCA(name string) {
 	external := name == "etcd-ca" && r.Spec.Cluster.Etcd.External != nil
 	switch {
 	case external && len(r.Spec.Present(spec.Etcd)) == 0:
-		r.fail(phases.CodeUsage.Fault("etcd is external, and the file does not list its hosts", nil, "renew the CA where its key is"))
+		r.fail(phases.CodeUsage.Fault("etcd is external, and the file does not list its hosts",
+			nil, "renew the CA where its key is"))
 	case r.State.Cluster == nil:
 		r.fail(phases.CodeUnsafe.Fault("a CA is renewed through the API, which does not answer", r.State.Unavailable,
 			"if the CA has expired, follow these steps: hactl help certificate-renewal.md"))
@@ -109,7 +112,8 @@ func (r *renewer) renewEtcdHostsCA() {
 	signer := r.etcdSigner()
 	renew := hactl(signer, "certs", "renew", "etcd-ca").does(step.RestartsServices)
 	r.add(step.Stage{Name: "renew etcd-ca", Pace: step.Serial}, task(signer, "it has the CA's key", renew))
-	r.add(step.Stage{Name: "reload", Pace: step.Rolling}, tasks(r.inService(spec.Etcd, spec.ControlPlane), hasCA, func(h spec.Host) []step.Step {
+	stage := step.Stage{Name: "reload", Pace: step.Rolling}
+	r.add(stage, tasks(r.inService(spec.Etcd, spec.ControlPlane), hasCA, func(h spec.Host) []step.Step {
 		return append([]step.Step{copyFile(signer, file, h, step.StagingDir+file)}, r.reload(h, file)...)
 	})...)
 }

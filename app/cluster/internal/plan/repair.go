@@ -45,24 +45,30 @@ func Repair(s *spec.Spec, state *view.State, o Options, d *diagnosis.Diagnosis, 
 		r.treated = where(all, func(damage nodeinfo.Damage) bool {
 			return r.treats(damage) && !slices.ContainsFunc(givenUp, damage.Same)
 		})
-		b.checkOneEtcd()
-		b.skipSilent()
-		r.skipOutsiders()
-		r.openFirewalls(where(r.Present(view.AllRoles...), func(h spec.Host) bool { return needs(r.damageOf(h.Name), nodeinfo.Open) }))
-		r.mendHosts("repair etcd hosts", step.Serial, spec.Etcd)
-		r.mendBalancers()
-		r.mendHosts("repair control planes", step.Serial, spec.ControlPlane)
-		r.mendObjects()
-		r.lendToPlanes()
-		r.mendHosts("repair workers", step.Parallel, spec.Worker)
-		r.restoreLabels()
-		r.joinAgain()
+		r.plan()
 	})
 	if err != nil {
 		return nil, err
 	}
 	left := where(all, func(damage nodeinfo.Damage) bool { return !slices.ContainsFunc(r.treated, damage.Same) })
 	return &Treatment{Plan: *p, Treated: r.treated, Left: left}, nil
+}
+
+func (r *repairer) plan() {
+	r.checkOneEtcd()
+	r.skipSilent()
+	r.skipOutsiders()
+	r.openFirewalls(where(r.Present(view.AllRoles...), func(h spec.Host) bool {
+		return needs(r.damageOf(h.Name), nodeinfo.Open)
+	}))
+	r.mendHosts("repair etcd hosts", step.Serial, spec.Etcd)
+	r.mendBalancers()
+	r.mendHosts("repair control planes", step.Serial, spec.ControlPlane)
+	r.mendObjects()
+	r.lendToPlanes()
+	r.mendHosts("repair workers", step.Parallel, spec.Worker)
+	r.restoreLabels()
+	r.joinAgain()
 }
 
 // withoutMisleading leaves out the facts that damage has falsified, for which a plan would be refused:

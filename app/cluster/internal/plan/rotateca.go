@@ -47,7 +47,8 @@ func (r CARotation) Files() (list []string) {
 
 // roles returns those that may take part. Only the nodes know the keys of a rotation that continues.
 func (r CARotation) roles() []spec.Role {
-	roles, continues := []spec.Role{spec.ControlPlane}, len(r.Keys) == 0
+	roles := []spec.Role{spec.ControlPlane}
+	continues := len(r.Keys) == 0
 	if continues || r.names("etcd-ca") {
 		roles = append(roles, spec.Etcd)
 	}
@@ -122,7 +123,8 @@ func (r *caRotator) plan() {
 func (r *caRotator) refuseListedKeys() {
 	for _, h := range r.Spec.Hosts {
 		for _, f := range r.Spec.FilesOf(h) {
-			if slices.ContainsFunc(r.Files(), func(name string) bool { return f.To == path.Join(r.Spec.Cluster.CertificatesDir, name) }) {
+			isAt := func(name string) bool { return f.To == path.Join(r.Spec.Cluster.CertificatesDir, name) }
+			if slices.ContainsFunc(r.Files(), isAt) {
 				r.fail(phases.CodeUnsafe.Fault("hactl cluster apply would write the old "+f.To+" back", nil,
 					"remove it from files: only the creation of the cluster needed it"))
 			}
@@ -132,7 +134,9 @@ func (r *caRotator) refuseListedKeys() {
 
 func (r *caRotator) noteUnlisted() {
 	if unlisted := r.unlisted(); len(unlisted) > 0 && slices.Contains(r.roles(), spec.Worker) {
-		r.Consequences = append(r.Consequences, "the run stops in each stage for nodes that the file does not list: "+report.Names(unlisted, report.Most)+
-			"; add them to the file first, or each time run for all of them: "+advice.On(advice.SomeHost, shell.Quote(append([]string{"hactl", "certs", "rotate-ca"}, r.flags()...)...)))
+		rotate := shell.Quote(append([]string{"hactl", "certs", "rotate-ca"}, r.flags()...)...)
+		r.Consequences = append(r.Consequences,
+			"the run stops in each stage for nodes that the file does not list: "+report.Names(unlisted, report.Most)+
+				"; add them to the file first, or each time run for all of them: "+advice.On(advice.SomeHost, rotate))
 	}
 }

@@ -42,9 +42,15 @@ type upgrader struct {
 // upgrade takes the cluster to the file's version, along the path that a control plane has
 // worked out. Of that answer it uses only the versions and the number of rounds for etcd.
 func (a *applier) upgrade() {
-	c, want := a.State.Cluster, a.Spec.Cluster.Version
-	u := upgrader{builder: a.builder, version: c.Config.Version, emulating: c.Config.Emulated() != ""}
-	u.kubelets, u.adopted = map[string]string{}, map[string]bool{}
+	c := a.State.Cluster
+	want := a.Spec.Cluster.Version
+	u := upgrader{
+		builder:   a.builder,
+		version:   c.Config.Version,
+		kubelets:  map[string]string{},
+		adopted:   map[string]bool{},
+		emulating: c.Config.Emulated() != "",
+	}
 	for _, h := range a.joined(spec.ControlPlane, spec.Worker) {
 		f := a.Facts(h)
 		u.kubelets[h.Name] = cmp.Or(f.KubeletVersion(), u.version)
@@ -238,7 +244,8 @@ func (u *upgrader) checkSkew(version string) {
 	for _, n := range u.Now().Status.Nodes.Items {
 		_, isReached := u.kubelets[n.Name]
 		isOlder := view.IsExactVersion(n.Version) && release.Older(n.Version, version)
-		if !isReached && !u.HostNamed(n.Name).Absent && isOlder && !kubeletunit.Fits(n.Version, version) {
+		staysBehind := !isReached && !u.HostNamed(n.Name).Absent
+		if staysBehind && isOlder && !kubeletunit.Fits(n.Version, version) {
 			behind = append(behind, n.Name+" ("+n.Version+")")
 		}
 	}

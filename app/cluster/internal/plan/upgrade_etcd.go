@@ -15,9 +15,10 @@ import (
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
-// etcdVersions returns those of the etcd hosts after the stages so far, by name.
+// etcdVersions returns the versions of the etcd hosts after the stages so far, by name.
 func (u *upgrader) etcdVersions() map[string]string {
-	versions, fresh := map[string]string{}, *u.State.Cluster.Config
+	versions := map[string]string{}
+	fresh := *u.State.Cluster.Config
 	u.matchEtcdMembers(&fresh)
 	for _, h := range u.Present(spec.Etcd) {
 		if m := u.EtcdMember(h); m != nil && release.Etcd(m.Version).Minor() != "" {

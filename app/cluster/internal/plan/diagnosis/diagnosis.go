@@ -26,7 +26,8 @@ const RepairCommand = "hactl cluster repair"
 
 const (
 	// mostDamage limits the damage of one host, and mostLines each of its lists.
-	mostDamage, mostLines = 100, 12
+	mostDamage = 100
+	mostLines  = 12
 	// mostSkew is how far a clock may be ahead before it explains an expiry.
 	mostSkew = time.Hour
 )
@@ -61,7 +62,7 @@ func (d *Diagnosis) readdress(damage *nodeinfo.Damage, speaker string, role spec
 	damage.Fix, damage.Actions = origin.Fixes(damage.Fix, damage.Actions)
 }
 
-// Damage returns all damage, that of the hosts on which others depend first. Each has only those
+// Damage returns all damage, beginning with the hosts on which others depend. Each has only those
 // remedies that this cluster can offer.
 func (d *Diagnosis) Damage() (list []nodeinfo.Damage) {
 	for _, role := range view.AllRoles {
@@ -150,14 +151,16 @@ func (d *Diagnosis) OfHost(h spec.Host) (list []nodeinfo.Damage) {
 	list = d.lostFiles(h)
 	for _, damage := range f.Damage[:min(len(f.Damage), mostDamage)] {
 		damage.Node = h.Name
-		if damage = Printable(damage); damage.Doubtful && d.Source(h, damage.Thing).Name == "" {
+		damage = Printable(damage)
+		if damage.Doubtful && d.Source(h, damage.Thing).Name == "" {
 			continue
 		}
 		damage.Doubtful = false
 		d.readdress(&damage, h.Name, h.Role)
 		damage.Remedies = where(damage.Remedies, func(r nodeinfo.Remedy) bool { return d.offers(h, damage, r) })
 		if ahead := d.clockAhead(f); damage.Condition == nodeinfo.Expired && ahead > mostSkew {
-			damage.Evidence = append(damage.Evidence, fmt.Sprintf("its clock is %s ahead of the other hosts", ahead.Round(time.Minute)))
+			damage.Evidence = append(damage.Evidence,
+				fmt.Sprintf("its clock is %s ahead of the other hosts", ahead.Round(time.Minute)))
 			damage.Remedies = nil
 			damage.Fix, damage.Actions = nodeinfo.Split(
 				nodeinfo.Operator.Run("set its clock", advice.On(h.Name, "timedatectl set-ntp true")), nodeinfo.Say("then repair again"))
@@ -168,7 +171,8 @@ func (d *Diagnosis) OfHost(h spec.Host) (list []nodeinfo.Damage) {
 	elsewhere := slices.ContainsFunc(list, func(other nodeinfo.Damage) bool {
 		return other.Kind == nodeinfo.KindCommand || other.Kind == nodeinfo.KindAddress
 	})
-	if h.Role.IsNode() && !f.Unfinished && !f.ResumePending && !elsewhere {
+	isUnderWay := f.Unfinished || f.ResumePending
+	if h.Role.IsNode() && !isUnderWay && !elsewhere {
 		list = append(list, d.ofNode(h)...)
 	}
 	return list
@@ -182,8 +186,11 @@ func Printable(d nodeinfo.Damage) nodeinfo.Damage {
 		}
 		return plain
 	}
-	d.Thing, d.Condition = phases.Foreign(d.Thing), nodeinfo.Condition(phases.Foreign(string(d.Condition)))
-	d.Evidence, d.Tried, d.Breaks = lines(d.Evidence), lines(d.Tried), lines(d.Breaks)
+	d.Thing = phases.Foreign(d.Thing)
+	d.Condition = nodeinfo.Condition(phases.Foreign(string(d.Condition)))
+	d.Evidence = lines(d.Evidence)
+	d.Tried = lines(d.Tried)
+	d.Breaks = lines(d.Breaks)
 	fixes := nodeinfo.Pair(d.Fix[:min(len(d.Fix), mostLines)], d.Actions)
 	for i := range fixes {
 		fixes[i].Text = phases.Foreign(fixes[i].Text)
@@ -203,15 +210,18 @@ func (d *Diagnosis) clockAhead(f *nodeinfo.Facts) (ahead time.Duration) {
 
 // lostFiles returns the entries of the file's list files that a component reads, and that are gone.
 func (d *Diagnosis) lostFiles(h spec.Host) (list []nodeinfo.Damage) {
-	f, empty := d.Hosts[h.Name], fmt.Sprintf("%x", sha256.Sum256(nil))
+	f := d.Hosts[h.Name]
+	empty := fmt.Sprintf("%x", sha256.Sum256(nil))
 	for _, file := range d.Spec.FilesOf(h) {
 		condition := map[string]nodeinfo.Condition{"": nodeinfo.Missing, empty: nodeinfo.Empty}[f.Files[file.To]]
 		reported := slices.ContainsFunc(f.Damage, func(other nodeinfo.Damage) bool { return other.Thing == file.To })
-		if condition == "" || len(file.Content) == 0 || len(f.Readers[file.To]) == 0 || reported {
+		isNeeded := len(file.Content) > 0 && len(f.Readers[file.To]) > 0
+		if condition == "" || !isNeeded || reported {
 			continue
 		}
 		list = append(list, nodeinfo.Damage{
-			Node: h.Name, Kind: nodeinfo.KindFile, Thing: file.To, Condition: condition, Remedies: []nodeinfo.Remedy{nodeinfo.Supply},
+			Node: h.Name, Kind: nodeinfo.KindFile, Thing: file.To, Condition: condition,
+			Remedies: []nodeinfo.Remedy{nodeinfo.Supply},
 			Evidence: []string{"it is read by " + phases.Foreign(report.Names(f.Readers[file.To], report.Most))},
 		})
 	}

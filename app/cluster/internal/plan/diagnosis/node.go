@@ -27,7 +27,8 @@ func (d *Diagnosis) ofNode(h spec.Host) []nodeinfo.Damage {
 			nodeinfo.Operator.Run("to let it join again", advice.On(h.Name, "hactl reset --force")),
 			nodeinfo.Operator.Run("and then", join))
 		return []nodeinfo.Damage{{
-			Node: h.Name, Kind: nodeinfo.KindNode, Thing: "Node " + h.Name, Condition: c, Evidence: evidence, Remedies: []nodeinfo.Remedy{r},
+			Node: h.Name, Kind: nodeinfo.KindNode, Thing: "Node " + h.Name, Condition: c,
+			Evidence: evidence, Remedies: []nodeinfo.Remedy{r},
 			Fix: fixes, Actions: actions,
 		}}
 	}

@@ -69,7 +69,9 @@ func (d *Diagnosis) withoutQuorum(list []nodeinfo.Damage) []nodeinfo.Damage {
 	}
 	var intact, silent []string
 	for _, h := range members {
-		damaged := slices.ContainsFunc(list, func(damage nodeinfo.Damage) bool { return damage.Node == h.Name && IsEtcdData(damage) })
+		damaged := slices.ContainsFunc(list, func(damage nodeinfo.Damage) bool {
+			return damage.Node == h.Name && IsEtcdData(damage)
+		})
 		if d.Hosts[h.Name] == nil {
 			silent = append(silent, h.Name)
 		} else if d.serves(h) && !damaged {

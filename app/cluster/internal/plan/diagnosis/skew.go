@@ -36,7 +36,8 @@ func (d *Diagnosis) kubeletSkew(h spec.Host) (nodeinfo.Damage, bool) {
 		if !view.IsExactVersion(version) {
 			continue
 		}
-		if server = version; kubeletunit.Fits(installed, server) {
+		server = version
+		if kubeletunit.Fits(installed, server) {
 			return nodeinfo.Damage{}, false
 		}
 	}
@@ -47,7 +48,8 @@ func (d *Diagnosis) kubeletSkew(h spec.Host) (nodeinfo.Damage, bool) {
 	if release.Older(server, installed) {
 		how = "newer than"
 	}
-	fixes := []nodeinfo.Action{nodeinfo.Operator.Run("", advice.On(h.Name, kubeletunit.HowToInstall(kubeletunit.OwnProgram, server)[0]))}
+	install := kubeletunit.HowToInstall(kubeletunit.OwnProgram, server)[0]
+	fixes := []nodeinfo.Action{nodeinfo.Operator.Run("", advice.On(h.Name, install))}
 	if f.Kubelet.Packaged {
 		fixes = nil
 		for _, command := range kubeletunit.HowToInstall("", server) {
@@ -56,7 +58,8 @@ func (d *Diagnosis) kubeletSkew(h spec.Host) (nodeinfo.Damage, bool) {
 	}
 	fixes = append(fixes, nodeinfo.Operator.Run("then", advice.On(h.Name, "systemctl restart kubelet")))
 	damage := nodeinfo.Damage{
-		Node: h.Name, Kind: nodeinfo.KindService, Thing: config.KubeletUnit, Condition: nodeinfo.Failing, Breaks: []string{nodeinfo.AnyPod},
+		Node: h.Name, Kind: nodeinfo.KindService, Thing: config.KubeletUnit, Condition: nodeinfo.Failing,
+		Breaks:   []string{nodeinfo.AnyPod},
 		Evidence: []string{"version skew: the kubelet " + installed + " is " + how + " the control plane's " + server},
 	}
 	damage.Fix, damage.Actions = nodeinfo.Split(fixes...)
