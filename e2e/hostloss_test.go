@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -79,6 +80,7 @@ func TestHostLoss(t *testing.T) {
 		}
 	}
 	measure("with failover: fast", 55*time.Second, 35*time.Second)
+	t.Run("BudgetForCoreDNS", f.narrowsTheBudget)
 	if os.Getenv("HACTL_SOAK") != "0" {
 		f.edit(t, fastFailover, "kind: HighAvailability\n")
 		f.change(t, "apply")
@@ -88,6 +90,24 @@ func TestHostLoss(t *testing.T) {
 	if file := os.Getenv("HACTL_PICTURE"); file != "" {
 		fatalIf(t, os.WriteFile(file, timeline.SVG(losses), 0o644))
 	}
+}
+
+// narrowsTheBudget adds the usual disruption budget for CoreDNS, and runs the command that status advises.
+func (f *fleetLab) narrowsTheBudget(t *testing.T) {
+	cp := f.Node("cp-1")
+	kubectl(t, cp, "-n", "kube-system", "create", "poddisruptionbudget", "coredns", "--selector", "k8s-app=kube-dns", "--max-unavailable", "1")
+	defer kubectl(t, cp, "-n", "kube-system", "delete", "poddisruptionbudget", "coredns")
+	status := run(t, f.laptop, "sh", "-c", f.commandLine(t, "status"))
+	fix := regexp.MustCompile(`hactl cluster ssh .* patch poddisruptionbudget.*`).FindString(status.stdout)
+	if status.code != 1 || fix == "" {
+		t.Fatalf("exit code %d, want 1 and a command that narrows the budget:\n%s", status.code, status.stdout)
+	}
+	must(t, f.laptop, "sh", "-c", "cd /root; "+fix)
+	node := kubectl(t, cp, "-n", "kube-system", "get", "pods", "-l", "pod-template-hash,k8s-app=kube-dns", "-o", "jsonpath={.items[0].spec.nodeName}")
+	kubectl(t, cp, "drain", node, "--ignore-daemonsets", "--pod-selector", "k8s-app=kube-dns", "--timeout=2m")
+	kubectl(t, cp, "uncordon", node)
+	kubectl(t, cp, "-n", "kube-system", "rollout", "status", "deployment/coredns", "--timeout=2m")
+	f.cluster(t, "status", 0)
 }
 
 func describeLoss(loss timeline.Loss) (text string) {
