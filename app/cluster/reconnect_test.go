@@ -201,7 +201,7 @@ func (s *site) goBackBeforeWorker() cluster.Snapshot {
 	return from
 }
 
-func TestNewerNodeGetsItsRangeAndItsMarks(t *testing.T) {
+func TestNewerNodeGetsItsRangeAndItsLabels(t *testing.T) {
 	for example := range memberPrefixes {
 		simulate(t, example, func(s *site) {
 			from := s.goBackBeforeWorker()

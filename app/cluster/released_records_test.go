@@ -47,7 +47,7 @@ func TestReleasedRecords(t *testing.T) {
 			dir := filepath.Join("testdata/released", *recordBundle)
 			s.applyWithoutCharts(dir)
 			disk := s.Machines["cp-1"].Disk
-			stored := records{s.Marks, disk[snapshotsRecord], s.input().Spec.Charts[0].ID(), s.Objects, disk[fileRecord]}
+			stored := records{s.LabelRecord, disk[snapshotsRecord], s.input().Spec.Charts[0].ID(), s.Objects, disk[fileRecord]}
 			data, err := json.MarshalIndent(stored, "", " ")
 			noError(t, err)
 			noError(t, os.WriteFile(filepath.Join(dir, "records.json"), append(data, '\n'), 0o644))
@@ -64,7 +64,7 @@ func TestReleasedRecords(t *testing.T) {
 			noError(t, err)
 			noError(t, json.Unmarshal(data, &stored))
 			s.applyWithoutCharts(filepath.Dir(file))
-			s.Marks, s.Machines["cp-1"].Disk[snapshotsRecord] = stored.Marks, stored.Snapshots
+			s.LabelRecord, s.Machines["cp-1"].Disk[snapshotsRecord] = stored.Marks, stored.Snapshots
 			maps.Copy(s.Objects, stored.Objects)
 			s.Releases["monitoring/metrics"] = map[string]string{
 				"name": "metrics", "owner": "helm", "status": "deployed", "version": "1",

@@ -13,7 +13,7 @@ import (
 	"github.com/hactl/hactl/phases"
 )
 
-func TestReinstalledNodeKeepsItsMarks(t *testing.T) {
+func TestReinstalledNodeKeepsItsLabels(t *testing.T) {
 	for _, byApply := range []bool{false, true} {
 		damageable(t, func(s *site) {
 			taints := []corev1.Taint{{Key: "quarantine", Effect: corev1.TaintEffectNoExecute}}

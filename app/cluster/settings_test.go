@@ -74,7 +74,7 @@ func TestClusterWithoutRecords(t *testing.T) {
 		s.edit("name: cp-2,", "name: cp-2,"+registration)
 		s.edit("name: worker-1,", "name: worker-1,"+registration)
 		s.apply().exits(0)
-		s.Marks = ""
+		s.LabelRecord = ""
 		for name, m := range s.Machines {
 			delete(m.Disk, nodeinfo.SettingsFile)
 			s.Nodes[name].Taints, s.Nodes[name].Labels = nil, map[string]string{}

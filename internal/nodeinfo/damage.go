@@ -167,7 +167,7 @@ const (
 	Schedule   Remedy = "schedule"    // hactl etcd snapshot schedule enable
 	Install    Remedy = "install"     // hactl itself
 	Supply     Remedy = "supply"      // an entry of the file's list files
-	Mark       Remedy = "mark"        // the labels and taints of the file
+	Relabel    Remedy = "mark"        // the labels and taints of the file
 	Open       Remedy = "open"        // the ports that the file has hactl open
 	Join       Remedy = "join"        // hactl join, on a machine that has nothing left of its node
 )
@@ -178,7 +178,7 @@ var remedyTexts = map[Remedy]string{
 	Copy: "copy it from another host", Lend: "let the kubelet request a new certificate",
 	EtcdClient: "get it from an etcd host", Configure: "apply the host's settings",
 	Balance: "set up the load balancer", Schedule: "schedule the snapshots", Install: "install it",
-	Supply: "write it from the cluster's file", Mark: "set the labels and taints", Join: "join again",
+	Supply: "write it from the cluster's file", Relabel: "set the labels and taints", Join: "join again",
 	Revert: "take the change back", Open: "open the ports", Settle: "settle what an interrupted command has left",
 }
 

@@ -94,7 +94,7 @@ func (w *World) forgetDestroyed() {
 	clear(w.Members)
 	clear(w.Tokens)
 	clear(w.objects)
-	w.change, w.Marks, w.previous = nil, "", ""
+	w.change, w.LabelRecord, w.previous = nil, "", ""
 }
 
 func (p *process) register(n config.Node, role nodeinfo.Role) error {

@@ -241,13 +241,13 @@ func (p *process) kubectl() (string, bool) {
 		if p.record(); json.Unmarshal(p.stdin, &record) != nil {
 			return "", false
 		}
-		p.Marks = encode(record.Data)
+		p.LabelRecord = encode(record.Data)
 	case p.has("configmap") && p.has("kube-proxy"):
 		fmt.Fprintf(&out, `{"clusters": [{"name": "default", "cluster": {"server": %q}}]}`, cmp.Or(p.ProxyServer, p.Endpoint()))
 	case p.has("namespace/kube-system"):
 		fmt.Fprintf(&out, `{"items": [{"kind": "Namespace", "metadata": {"creationTimestamp": %q}}`, p.created.UTC().Format(time.RFC3339))
-		if p.Marks != "" {
-			fmt.Fprintf(&out, `, {"kind": "ConfigMap", "data": %s}`, p.Marks)
+		if p.LabelRecord != "" {
+			fmt.Fprintf(&out, `, {"kind": "ConfigMap", "data": %s}`, p.LabelRecord)
 		}
 		if p.objects[flannel] {
 			const set = `, {"kind": "DaemonSet", "spec": {"template": {"spec": {"containers": [{"image": %q, "env": [{"name": %q}]}]}}}}`

@@ -52,8 +52,8 @@ type World struct {
 	ProxyServer string
 	// Bucket has the objects that all hosts reach, by URL.
 	Bucket map[string]string
-	// Marks is the data of the ConfigMap with the Nodes' labels and taints.
-	Marks string
+	// LabelRecord is the data of the ConfigMap with the Nodes' labels and taints.
+	LabelRecord string
 
 	// LeaseHolder is the host that has last had the address of kube-vip; see Holder.
 	LeaseHolder string

@@ -33,7 +33,7 @@ func joinFlags(s *spec.Spec) []string {
 func Omitted(s *spec.Spec) []string {
 	fields := s.Unexported(anyWorker())
 	for field, isSet := range map[string]bool{
-		"labels":      slices.ContainsFunc(s.Marks(anyWorker()).Lasting, func(mark string) bool { return !strings.Contains(mark, ":") }),
+		"labels":      slices.ContainsFunc(s.Labeling(anyWorker()).Lasting, func(entry string) bool { return !strings.Contains(entry, ":") }),
 		"drainChecks": len(s.DrainChecks) > 0, "files with a selector": s.SelectsFiles(spec.Worker),
 	} {
 		if isSet {

@@ -20,7 +20,7 @@ func (o *observer) kubectl(ctx context.Context, via *fleet.Host, args ...string)
 	return via.Query(ctx, fleet.Call{Argv: plan.Kubectl(o.spec, via.Host, args...)})
 }
 
-// ownObjects reads the cluster's age, the record of the nodes' marks and hactl's flannel, with one kubectl.
+// ownObjects reads the cluster's age, the record of the nodes' labels and hactl's flannel, with one kubectl.
 func (o *observer) ownObjects(ctx context.Context, via *fleet.Host) error {
 	out, err := o.kubectl(ctx, via, "get", "namespace/kube-system", "daemonset/hactl-flannel", "configmap/"+plan.LabelRecord,
 		"--namespace", "kube-system", "--ignore-not-found", "--output", "json")
@@ -48,16 +48,16 @@ func (o *observer) ownObjects(ctx context.Context, via *fleet.Host) error {
 			onlyRestarts := item.Annotations[podnetwork.PreviousImage] == c.Flannel
 			c.FlannelUnguarded = onlyRestarts || !c.FlannelUpdating && !vxlanguard.IsSetIn(&item.Spec.Template.Spec)
 		case item.Data != nil:
-			err = o.marks(item.Data)
+			err = o.labelRecord(item.Data)
 		}
 	}
 	return err
 }
 
-func (o *observer) marks(entries map[string]string) (err error) {
-	o.state.Cluster.LabelRecord = map[string]spec.Marks{}
+func (o *observer) labelRecord(entries map[string]string) (err error) {
+	o.state.Cluster.LabelRecord = map[string]spec.Labeling{}
 	for name, text := range entries {
-		var m spec.Marks
+		var m spec.Labeling
 		if err == nil {
 			err = json.Unmarshal([]byte(text), &m)
 		}

@@ -145,7 +145,7 @@ func (e *Examination) examineCluster(ctx context.Context, f *fleet.Fleet) {
 }
 
 func (e *Examination) readLabels(ctx context.Context, f *fleet.Fleet, via *fleet.Host) {
-	if !slices.ContainsFunc(e.Spec.Hosts, func(h spec.Host) bool { return len(e.Spec.Marks(h).Lasting) > 0 }) {
+	if !slices.ContainsFunc(e.Spec.Hosts, func(h spec.Host) bool { return len(e.Spec.Labeling(h).Lasting) > 0 }) {
 		return
 	}
 	o := &observer{fleet: f, spec: e.Spec, state: view.State{Cluster: &view.Cluster{}}}

@@ -147,7 +147,7 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *view.HostStat
 	case o.depth != Full || h.Absent:
 	case h.Role == spec.LoadBalancer && facts.LoadBalancer.Running:
 		state.BalancerCurrent = o.balancerCurrent(ctx, h, plan.RouterIDOf(facts.LoadBalancer))
-	case state.Joined() && len(o.spec.Marks(h.Host).Initial) > 0:
+	case state.Joined() && len(o.spec.Labeling(h.Host).Initial) > 0:
 		flags, _ := h.Query(ctx, fleet.Call{Argv: []string{"cat", kubeletFlagsFile}}) // no file, no flags
 		state.KubeletFlags = string(flags)
 	}

@@ -28,7 +28,7 @@ type labeler struct{ *builder }
 // labelNodes gives all nodes their labels and taints, and then records those. In a recovery, the cluster cannot
 // say which it has, so that is left to the next apply.
 func (b *builder) labelNodes(newcomers []spec.Host) {
-	if b.Intent != view.Converge || b.Spec.Keeps(spec.KeepMarks) {
+	if b.Intent != view.Converge || b.Spec.Keeps(spec.KeepLabels) {
 		return
 	}
 	l := &labeler{b}
@@ -53,7 +53,7 @@ func (b *builder) labelNodes(newcomers []spec.Host) {
 
 // editOf returns what the Node of a host needs, and notes whose changes that undoes.
 func (l *labeler) editOf(h spec.Host) labeling.Edit {
-	want := l.Spec.Marks(h)
+	want := l.Spec.Labeling(h)
 	if !l.Facts(h).Joined() { // it registers with its taints
 		return labeling.Edit{Labels: labeling.ForNewNode(want).Labels}
 	}
@@ -78,8 +78,8 @@ func (l *labeler) editOf(h spec.Host) labeling.Edit {
 
 // guessRecord stands in for the record of a Node that has none. It only keeps initial entries from being
 // set again, and names what may be an edit of the file.
-func (l *labeler) guessRecord(h spec.Host, want spec.Marks, has []string) spec.Marks {
-	old := spec.Marks{Decides: want.Decides}
+func (l *labeler) guessRecord(h spec.Host, want spec.Labeling, has []string) spec.Labeling {
+	old := spec.Labeling{Decides: want.Decides}
 	registered := registeredWith(l.Facts(h).KubeletFlags)
 	for _, entry := range want.Initial {
 		isUnknown := h.Role == spec.ControlPlane && labeling.IsTaint(entry) // its kubelet's flags have no taints
@@ -132,7 +132,7 @@ func (l *labeler) noteOverride(h spec.Host, entry string, c labeling.Comparison)
 
 // needsRecord reports whether the record must be written for a host, even if no Node changes.
 func (l *labeler) needsRecord(h spec.Host) bool {
-	want := l.Spec.Marks(h)
+	want := l.Spec.Labeling(h)
 	old, isRecorded := l.Now().LabelRecord[h.Name]
 	switch {
 	case !l.Facts(h).Joined():
@@ -160,7 +160,7 @@ func (l *labeler) writeRecord(hosts []spec.Host) step.Step {
 		}
 	}
 	for _, h := range hosts {
-		record.Data[h.Name] = string(l.encoded(json.Marshal(l.Spec.Marks(h))))
+		record.Data[h.Name] = string(l.encoded(json.Marshal(l.Spec.Labeling(h))))
 	}
 	s := l.apply().does(step.WritesObjects).Reading(l.encoded(json.Marshal(record)))
 	s.Source = LabelRecord
@@ -223,7 +223,7 @@ func ContestedNodes(s *spec.Spec, c *view.Cluster) (names []string) {
 				return other != entry && labeling.Key(other) == labeling.Key(entry)
 			})
 		}
-		if slices.ContainsFunc(s.Marks(h).Lasting, isContested) {
+		if slices.ContainsFunc(s.Labeling(h).Lasting, isContested) {
 			names = append(names, h.Name)
 		}
 	}

@@ -125,7 +125,7 @@ func (r *recoverer) labelNewNodes() {
 	register.Since = r.run.Began.Add(-tokenLeeway)
 	r.add(step.Stage{Name: "register", Pace: step.Serial}, task(via, "the chosen data may lack Nodes", register))
 	r.add(step.Stage{Name: "label and taint", Pace: step.Parallel, OnlyNewNodes: true}, tasks(nodes, "its Node may be new", func(h spec.Host) (steps []step.Step) {
-		edit := labeling.ForNewNode(r.Spec.Marks(h))
+		edit := labeling.ForNewNode(r.Spec.Labeling(h))
 		run := func(verb string, arguments []string) {
 			if len(arguments) > 0 {
 				args := slices.Concat([]string{verb, "nodes", h.Name}, arguments, []string{"--overwrite"})

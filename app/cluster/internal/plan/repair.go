@@ -181,7 +181,7 @@ func (r *repairer) mendHost(h spec.Host, damage []nodeinfo.Damage) (steps []step
 			steps = append(steps, command(h, "chmod", "0755", nodeinfo.InstallPath).does(step.WritesFiles))
 		case d.Thing == nodeinfo.InstallPath:
 			steps = append(steps, r.install(h)...)
-		case d.Has(nodeinfo.Mark), d.Has(nodeinfo.Join), d.Has(nodeinfo.Open):
+		case d.Has(nodeinfo.Relabel), d.Has(nodeinfo.Join), d.Has(nodeinfo.Open):
 		case d.Has(nodeinfo.Lend) && h.Role == spec.ControlPlane: // lendToPlanes waits for the objects
 		default:
 			steps, own = append(steps, r.supply(h, d)...), append(own, d)
@@ -351,7 +351,7 @@ func (r *repairer) mendObjects() {
 // restoreLabels gives Nodes the labels and taints of the file that they have lost.
 func (r *repairer) restoreLabels() {
 	hosts := where(r.Present(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
-		return needs(r.damageOf(h.Name), nodeinfo.Mark)
+		return needs(r.damageOf(h.Name), nodeinfo.Relabel)
 	})
 	edits := map[string]labeling.Edit{}
 	for _, h := range hosts {

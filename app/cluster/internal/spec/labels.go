@@ -15,8 +15,8 @@ import (
 // PlaneTaint keeps ordinary pods off a control plane.
 const PlaneTaint = config.ControlPlaneRole + ":" + string(corev1.TaintEffectNoSchedule)
 
-// Marks are the labels ("key=value") and taints ("key=value:effect") that the file gives a Node.
-type Marks struct {
+// Labeling has the labels ("key=value") and taints ("key=value:effect") that the file gives a Node.
+type Labeling struct {
 	// Lasting ones come back if something removes them.
 	Lasting []string `json:"lasting,omitempty"`
 	// Initial ones, those of nodeRegistration, are set once: agents remove such taints when they start.
@@ -29,8 +29,8 @@ type Marks struct {
 	Balanced bool `json:"balanced,omitempty"`
 }
 
-// Marks returns those of a host, sorted.
-func (s *Spec) Marks(h Host) (m Marks) {
+// Labeling returns the labels and taints of a host, sorted.
+func (s *Spec) Labeling(h Host) (m Labeling) {
 	labels := s.givenLabels(h)
 	for key, value := range labels {
 		m.Lasting = append(m.Lasting, key+"="+value)

@@ -10,7 +10,7 @@ import (
 
 // The names of the parts that hactl node configure does not set.
 const (
-	KeepMarks     = "labels-and-taints"
+	KeepLabels    = "labels-and-taints"
 	KeepSnapshots = "snapshots"
 )
 
@@ -78,9 +78,9 @@ func parts() []part {
 			dropEdit: (*Record).restoreRegistrations,
 		},
 		{
-			name: KeepMarks, keepable: true,
+			name: KeepLabels, keepable: true,
 			isSet: func(s *Spec, h Host) bool {
-				m := s.Marks(h)
+				m := s.Labeling(h)
 				return len(m.Lasting)+len(m.Initial) > 0 || m.Decides
 			},
 		},

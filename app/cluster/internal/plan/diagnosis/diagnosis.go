@@ -44,7 +44,7 @@ type Diagnosis struct {
 	Status *health.Status
 	// Nodes and LabelRecord are as in view.Cluster. They are read only if the file has labels or taints.
 	Nodes       map[string]corev1.Node
-	LabelRecord map[string]spec.Marks
+	LabelRecord map[string]spec.Labeling
 	// Answers reports whether a host without facts answers over SSH; it may be nil.
 	Answers func(host string) bool
 }

@@ -39,7 +39,7 @@ func (d *Diagnosis) ofNode(h spec.Host) []nodeinfo.Damage {
 	case h.Role == spec.ControlPlane && !d.Status.Nodes.Items[i].ControlPlane():
 		return found(nodeinfo.Unlabeled, nodeinfo.Register, "it lacks "+config.ControlPlaneRole)
 	case len(d.LostLabels(h)) > 0:
-		return found(nodeinfo.Unlabeled, nodeinfo.Mark, "it lacks "+strings.Join(d.LostLabels(h), ", "))
+		return found(nodeinfo.Unlabeled, nodeinfo.Relabel, "it lacks "+strings.Join(d.LostLabels(h), ", "))
 	}
 	return nil
 }
@@ -48,7 +48,7 @@ func (d *Diagnosis) ofNode(h spec.Host) []nodeinfo.Damage {
 // One with another value is someone's change.
 func (d *Diagnosis) LostLabels(h spec.Host) []string {
 	node, listed := d.Nodes[h.Name]
-	return where(d.Spec.Marks(h).Lasting, func(entry string) bool {
+	return where(d.Spec.Labeling(h).Lasting, func(entry string) bool {
 		_, hasKey := labeling.Find(labeling.Of(node), entry)
 		return listed && !hasKey && slices.Contains(d.LabelRecord[h.Name].Lasting, entry)
 	})

@@ -26,7 +26,7 @@ func (d *Diagnosis) offers(h spec.Host, damage nodeinfo.Damage, r nodeinfo.Remed
 		return h.Role == spec.LoadBalancer
 	case nodeinfo.Schedule:
 		return d.Spec.Snapshots != nil && (h.Role == spec.ControlPlane || h.Role == spec.Etcd)
-	case nodeinfo.Mark, nodeinfo.Supply, nodeinfo.Join: // no host can know that it needs these
+	case nodeinfo.Relabel, nodeinfo.Supply, nodeinfo.Join: // no host can know that it needs these
 		return false
 	}
 	return true

@@ -17,7 +17,7 @@ type Comparison struct {
 	// Has are the Node's entries.
 	Has []string
 	// Old is what the file gave it in the last run, and Want what the file gives it now.
-	Old, Want spec.Marks
+	Old, Want spec.Labeling
 
 	IsControlPlane bool
 	// RegistersTainted says that the host would get spec.PlaneTaint if it joined now.
@@ -110,7 +110,7 @@ const (
 	runsPods              // the Node must not have the taint
 )
 
-func ruleOf(given spec.Marks) planeRule {
+func ruleOf(given spec.Labeling) planeRule {
 	switch {
 	case given.RunsPods:
 		return runsPods

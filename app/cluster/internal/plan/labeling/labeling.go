@@ -61,7 +61,7 @@ func Setting(entries []string) (e Edit) {
 }
 
 // ForNewNode returns the edit for a Node that has just registered.
-func ForNewNode(want spec.Marks) Edit {
+func ForNewNode(want spec.Labeling) Edit {
 	e := Setting(want.Lasting)
 	if want.Balanced {
 		e.remove(excludedFromBalancers)

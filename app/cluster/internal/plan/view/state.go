@@ -99,7 +99,7 @@ type Cluster struct {
 	// ProxyServer is the URL at which kube-proxy finds the API. It is read only if a worker is to join.
 	ProxyServer string
 	// LabelRecord has the labels and taints that earlier runs have given the Nodes, by name.
-	LabelRecord map[string]spec.Marks
+	LabelRecord map[string]spec.Labeling
 	// Releases are Helm's, by NAMESPACE/NAME; they are read only if the file has charts.
 	Releases map[string]chart.Release
 	// Unrecorded are left out of Releases: they have hactl's labels, but nothing shows that it has installed them.
