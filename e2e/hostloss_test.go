@@ -81,6 +81,7 @@ func TestHostLoss(t *testing.T) {
 	}
 	measure("with failover: fast", 55*time.Second, 35*time.Second)
 	t.Run("BudgetForCoreDNS", f.narrowsTheBudget)
+	t.Run("ZoneForCoreDNS", f.copiesAZone)
 	if os.Getenv("HACTL_SOAK") != "0" {
 		f.edit(t, fastFailover, "kind: HighAvailability\n")
 		f.change(t, "apply")
@@ -107,6 +108,33 @@ func (f *fleetLab) narrowsTheBudget(t *testing.T) {
 	kubectl(t, cp, "drain", node, "--ignore-daemonsets", "--pod-selector", "k8s-app=kube-dns", "--timeout=2m")
 	kubectl(t, cp, "uncordon", node)
 	kubectl(t, cp, "-n", "kube-system", "rollout", "status", "deployment/coredns", "--timeout=2m")
+	f.cluster(t, "status", 0)
+}
+
+// addZone has CoreDNS import a file that only its Deployment mounts.
+const addZone = `cd /root
+printf 'shop.test:53 {\n    kubernetes shop.test\n}\n' >shop.server
+kubectl -n kube-system get configmap coredns -o 'jsonpath={.data.Corefile}' >Corefile
+echo 'import /etc/coredns/shop.server' >>Corefile
+kubectl -n kube-system create configmap coredns --from-file Corefile --from-file shop.server --dry-run=client -o yaml | kubectl replace -f -
+kubectl -n kube-system patch deployment coredns --type json \
+  -p '[{"op": "add", "path": "/spec/template/spec/volumes/0/configMap/items/-", "value": {"key": "shop.server", "path": "shop.server"}}]'
+kubectl -n kube-system rollout status deployment/coredns --timeout=2m`
+
+// copiesAZone has a pod on each node resolve a name that an edit of CoreDNS's Deployment has added.
+func (f *fleetLab) copiesAZone(t *testing.T) {
+	cp := f.Node("cp-1")
+	must(t, cp, "env", admin, "sh", "-ec", addZone)
+	f.cluster(t, "status", 1, "hactl-node-dns does not follow")
+	f.change(t, "apply")
+	kubectl(t, cp, "-n", "kube-system", "rollout", "status", "daemonset/hactl-node-dns", "--timeout=3m")
+	deployWeb(t, cp, len(f.allButLaptop()))
+	for _, pod := range strings.Fields(kubectl(t, cp, "get", "pods", "-l", "app=web", "-o", "name")) {
+		eventually(t, 30*time.Second, pod+" to resolve the zone", func() (bool, string) {
+			o := run(t, cp, "env", admin, "kubectl", "exec", pod, "--", "/echo", "resolve", "kubernetes.default.svc.shop.test.")
+			return strings.Contains(o.stdout, "10.96.0.1"), o.stdout + o.stderr
+		})
+	}
 	f.cluster(t, "status", 0)
 }
 
