@@ -35,7 +35,7 @@ func Ask(ctx context.Context, on ports.Machine, program string) Use {
 		return Use{}
 	}
 	d := parse(string(out))
-	const lead = "containerd ignores hactl's registries, because "
+	const lead = "containerd does not read hactl's registry settings, because "
 	switch {
 	case d.hasMirrors:
 		return Use{Ignored: lead + "of registry.mirrors" + d.find(ctx, on, mirrorsLine) +
