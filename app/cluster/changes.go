@@ -69,7 +69,7 @@ func printCost(p *report.Printer, c *step.Cost) {
 	say("May restart the control plane of", c.Restarts)
 	say("May restart the kubelet or other services of", c.ServiceRestarts)
 	if len(sentences) == 0 && c.API == step.Available {
-		sentences = append(sentences, "Restarts nothing.")
+		sentences = append(sentences, "Restarts no host or service.")
 	}
 	if say("Drains", c.Drains); len(c.Drains) == 0 && c.API != step.Destroyed {
 		sentences = append(sentences, "Drains no node.")
