@@ -9,6 +9,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/drift"
@@ -87,6 +88,7 @@ func compare(ctx context.Context, a *app.App, kubeconfig string, with target, ou
 		r.addProblem(err)
 	}
 	for _, p := range driftPhases() {
+		p.Phases = nodeDNSFirst(p.Phases)
 		files, objects := len(m.Files.Changes()), len(m.Objects.Changes())
 		err := phases.Run(ctx, []phases.Phase[configuring]{p}, s, phases.Options{Now: m.Now})
 		if ctx.Err() != nil {
@@ -100,6 +102,16 @@ func compare(ctx context.Context, a *app.App, kubeconfig string, with target, ou
 	}
 	slices.SortStableFunc(r.Differences, func(a, b drift.Item) int { return strings.Compare(a.Name, b.Name) })
 	return r, nil
+}
+
+// nodeDNSFirst lets the DNS pods of the nodes be compared with CoreDNS's Deployment as it is, before its phase
+// takes an edit back. A copy of that edit is no manual change, and would stop following if it were adopted.
+func nodeDNSFirst(list []phases.Phase[configuring]) []phases.Phase[configuring] {
+	i := slices.IndexFunc(list, func(p phases.Phase[configuring]) bool { return p.Name == failover.DNSPhase })
+	if i < 0 {
+		return list
+	}
+	return slices.Concat(list[i:i+1], list[:i], list[i+1:])
 }
 
 // adoptChanges records the selected differences.
