@@ -146,6 +146,9 @@ func (p *process) status() error {
 			if p.Drops {
 				r.APIServers.Items[0].State = health.Timeout
 			}
+			if p.Borrowed {
+				r.APIServers.Items[0].State = health.NotReady
+			}
 		}
 	}
 	for id, description := range p.Tokens {

@@ -69,6 +69,8 @@ type World struct {
 	Slow bool
 	// Drops makes a request to an endpoint that leads nowhere time out, as at an address that no machine has.
 	Drops bool
+	// Borrowed gives the address of such an endpoint to a control plane, whose API server answers that it is not ready.
+	Borrowed bool
 	// Before is called before each command. Its error fails the command.
 	Before func(m *Machine, command string) error
 	// Halfway is the same for the middle of a recovery, a reset and a join, which then leave their work half done.
