@@ -100,7 +100,24 @@ func (u *Upgrade) command(from, to string) ([]string, error) {
 			return nil, phases.CodePreflight.Fault("etcd "+to+" would not start with "+phases.Foreign(word), nil, "replace or remove it in "+u.file()+", "+sameAgain)
 		}
 	}
-	return staticpod.Sorted(words), nil
+	return sortedByFlag(words), nil
+}
+
+// sortedByFlag orders a command line by the names of its flags, without changing what it means: a separate
+// value stays behind its flag, and the values of a repeated flag keep their order.
+func sortedByFlag(words []string) []string {
+	groups := [][]string{nil} // the first has the program
+	for _, word := range words {
+		if strings.HasPrefix(word, "--") {
+			groups = append(groups, nil)
+		}
+		last := len(groups) - 1
+		groups[last] = append(groups[last], word)
+	}
+	slices.SortStableFunc(groups[1:], func(a, b []string) int {
+		return strings.Compare(patch.FlagName(a[0]), patch.FlagName(b[0]))
+	})
+	return slices.Concat(groups...)
 }
 
 func (u *Upgrade) imageOf(tag string) string {
