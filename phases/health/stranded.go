@@ -33,8 +33,12 @@ func (r *Status) strandedAddresses() (causes []string, fix string) {
 		})
 		return ownsAddress && !isNode && r.Nodes.Error == ""
 	}
+	reached := p
+	if state := r.probedEndpoint().State; state == OK || state == NotReady { // a machine has the address, even if it lacks data
+		reached.Probe = survival.Up
+	}
 	var down, strangers []string
-	for _, a := range p.Stranded(func(host string) bool { return isRemoved(host) || r.isDown(host) }) {
+	for _, a := range reached.Stranded(func(host string) bool { return isRemoved(host) || r.isDown(host) }) {
 		var hosts []string
 		for _, h := range a.Holders {
 			hosts = append(hosts, h.Host)
