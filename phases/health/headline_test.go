@@ -109,3 +109,14 @@ func TestAnEndpointIsNotDeadIfAllServersAreAsSlow(t *testing.T) {
 		t.Errorf("whether the API works if only the endpoint is late: %+v", now)
 	}
 }
+
+func TestAReadyServerShowsThatSilentMembersMayOnlyBeSlow(t *testing.T) {
+	r := threeReadyNodes().Report
+	r.Nodes = Nodes{Error: "no answer in time"}
+	for i := range r.Etcd.Members {
+		r.Etcd.Members[i].Error = "no answer in time"
+	}
+	if now := r.Picture().Now(); now.Answer != survival.Yes {
+		t.Errorf("whether the API works: %+v", now)
+	}
+}

@@ -44,7 +44,8 @@ func (r *Report) Picture() survival.Picture {
 	anyAnswers := slices.ContainsFunc(r.APIServers.Items, func(s APIServer) bool { return s.State == OK })
 	for _, s := range r.APIServers.Items {
 		state := s.State.certainty()
-		if state == survival.Up && mayLackData { // a server that requires credentials answers a probe all the same
+		refusedProbe := s.State == OK && s.Detail != ""
+		if refusedProbe && mayLackData { // it does that without data, too
 			state = survival.Unsure
 		}
 		if s.Name == "" {
@@ -96,6 +97,7 @@ func (r *Status) Weigh(p survival.Picture) {
 	r.weighed = &p
 	r.learnLinks(p)
 	r.blameGoneHosts()
+	r.Healthy = r.Healthy && len(r.Findings) == 0
 	r.Needed = nil
 	for _, host := range p.Hosts() {
 		if verdict := p.Without(survival.Loss{Host: host, Parts: survival.Machine}); verdict.Answer != survival.Yes {
@@ -119,7 +121,6 @@ func (r *Status) learnLinks(p survival.Picture) {
 		}
 		r.Etcd.weigh()
 		r.Findings = slices.Insert(r.Findings, 0, linkFinding(link))
-		r.Healthy = false
 	}
 }
 

@@ -142,7 +142,7 @@ func (t *Task) reach(ctx context.Context, s *APIServer, ca []byte) {
 	s.State = OK
 	switch {
 	case answer.Status == http.StatusUnauthorized || answer.Status == http.StatusForbidden:
-		// It answers, but requires credentials.
+		s.Detail = "/readyz requires credentials" // so it does not tell whether the server has its data
 	case answer.Status != http.StatusOK:
 		s.State, s.Detail = NotReady, fmt.Sprintf("/readyz answers %d %s", answer.Status, http.StatusText(answer.Status))
 	}

@@ -84,7 +84,6 @@ func (r *Status) blameGoneHosts() {
 	f.Thing = endpointAddresses
 	f.Why = strings.Join(causes, "; ")
 	f = f.With(nodeinfo.Say(fix))
-	r.Healthy = false
 	at := slices.IndexFunc(r.Findings, func(old phases.Finding) bool {
 		return old.Code == phases.EndpointDown || old.Thing == endpointAddresses
 	})
