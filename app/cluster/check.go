@@ -65,7 +65,7 @@ func Check(ctx context.Context, in Input, o CheckOptions) (*check.Result, error)
 	return r, nil
 }
 
-// clearSuspects takes the mark of a failed run from the workers that have passed. Otherwise that run would be
+// clearSuspects takes the annotation of a failed run from the workers that have passed. Otherwise that run would be
 // blamed for their next failure.
 func clearSuspects(ctx context.Context, s *spec.Spec, lead *fleet.Host, status *health.Status, r *check.Result) {
 	var passed []string

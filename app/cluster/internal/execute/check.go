@@ -146,7 +146,7 @@ func (x *executor) markChecked(ctx context.Context, nodes []string) {
 		}
 		_, _ = h.Run(ctx, fleet.Call{Argv: remove}) // if it stays, the next run checks again
 	})
-	x.unmarkBroken(ctx, nodes)
+	x.clearPassedSuspects(ctx, nodes)
 }
 
 // checkRollback runs the check after failed tasks have taken their change back. If it passes, no node keeps a mark

@@ -53,7 +53,7 @@ func (x *executor) roll(ctx context.Context, tasks []step.Task) error {
 		if err != nil || x.failures.Err() != nil {
 			x.halted.Store(true)
 			failed := slices.DeleteFunc(wave, func(t step.Task) bool { return !x.failures.Has(t.Host) })
-			x.markBroken(ctx, before, failed)
+			x.noteSuspects(ctx, before, failed)
 			x.checkRollback(ctx, failed)
 			return err
 		}
@@ -64,7 +64,7 @@ func (x *executor) roll(ctx context.Context, tasks []step.Task) error {
 			recovered = append(recovered, controlPlaneWorks(""), endpointStillWorks(before))
 		}
 		if _, err := x.await(ctx, next.Host, recovered...); err != nil {
-			x.markBroken(ctx, before, wave)
+			x.noteSuspects(ctx, before, wave)
 			return x.undo(ctx, wave, err)
 		}
 		tasks = slices.DeleteFunc(slices.Clone(tasks), func(t step.Task) bool {

@@ -95,17 +95,17 @@ func (x *executor) checkBroken(ctx context.Context, s *health.Status, next step.
 		"see what is wrong: hactl cluster status", "take the change back, or repair the worker: "+diagnosis.RepairCommand, leaveOut)
 }
 
-// markBroken notes on their Nodes that workers have failed in their wave, because their hosts may no longer answer.
-func (x *executor) markBroken(ctx context.Context, before *health.Status, wave []step.Task) {
+// noteSuspects notes on their Nodes that workers have failed in their wave, because their hosts may no longer answer.
+func (x *executor) noteSuspects(ctx context.Context, before *health.Status, wave []step.Task) {
 	if len(wave) > 0 && wave[0].Role == spec.Worker && ctx.Err() == nil {
 		x.stoppedAtWorker = true
 		x.annotate(ctx, x.mustReturn(before, wave), state.SuspectAnnotation+"=true")
 	}
 }
 
-// unmarkBroken takes the mark of markBroken from nodes that have passed a check. Otherwise a later run would be
+// clearPassedSuspects takes the annotation of noteSuspects from nodes that have passed a check. Otherwise a later run would be
 // blamed for their next failure.
-func (x *executor) unmarkBroken(ctx context.Context, checked []string) {
+func (x *executor) clearPassedSuspects(ctx context.Context, checked []string) {
 	if x.plan.Target == nil && !x.stoppedAtWorker { // a new cluster has no marks
 		return
 	}
