@@ -61,6 +61,9 @@ func writeFiles(ctx context.Context, t *Task) error {
 			return err
 		}
 	}
+	if err := t.separateSigner(ctx); err != nil {
+		return err
+	}
 	if t.isWorker() && t.state.Stage == "" { // from here on, a rollback waits for it
 		if err := t.annotate(ctx, t.plan.id+"/"); err != nil {
 			return err

@@ -126,7 +126,7 @@ func applyRestarts(ctx context.Context, t *Task) error {
 	if err != nil {
 		return err
 	}
-	t.result.Restarted = slices.Concat(t.result.Restarted, pods, units)
+	t.noteRestarts(slices.Concat(pods, units)...)
 	t.state.Remount = nil
 	return t.saveState(ctx)
 }
@@ -139,8 +139,17 @@ func (t *Task) swapSigner(ctx context.Context) error {
 	if err := t.Plane.Swap(ctx, map[string][]byte{controller: manifest}); err != nil {
 		return err
 	}
-	t.result.Restarted = append(t.result.Restarted, controller, config.KubeletUnit)
+	t.noteRestarts(controller, config.KubeletUnit)
 	return t.readLayout(ctx)
+}
+
+// noteRestarts names each component once in the result.
+func (t *Task) noteRestarts(names ...string) {
+	for _, name := range names {
+		if !slices.Contains(t.result.Restarted, name) {
+			t.result.Restarted = append(t.result.Restarted, name)
+		}
+	}
 }
 
 // restartNode restarts servers before their clients.
@@ -163,7 +172,7 @@ func (t *Task) restartNode(ctx context.Context, pods, units []string) error {
 		} else if err != nil {
 			return err
 		}
-		t.result.Restarted = append(t.result.Restarted, others...)
+		t.noteRestarts(others...)
 	}
 	return t.restartUnits(ctx, units...)
 }

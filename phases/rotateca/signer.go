@@ -34,6 +34,23 @@ func (t *Task) writeSigner(ctx context.Context) error {
 	return t.readLayout(ctx)
 }
 
+// separateSigner has the controller manager name its own file before ca.crt gets a second certificate. It reads
+// the file only as the leader, so it could otherwise end long after an interrupted run, and so could a rollback of
+// its manifest.
+func (t *Task) separateSigner(ctx context.Context) error {
+	if !t.needsSigner() || t.stage() != trust {
+		return nil
+	}
+	t.state.Stage = trust // from here on, the next run mends an interrupted restart
+	if err := t.saveState(ctx); err != nil {
+		return err
+	}
+	if err := t.writeSigner(ctx); err != nil {
+		return err
+	}
+	return t.swapSigner(ctx)
+}
+
 // signerManifest returns the controller manager's manifest for a stage, nil if it is in use. It
 // edits the text, so that the rotation ends with the user's file as it was.
 func (t *Task) signerManifest(ctx context.Context, s stage) ([]byte, error) {
