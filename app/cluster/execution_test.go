@@ -1,0 +1,73 @@
+package cluster_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster"
+	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/phases"
+)
+
+func TestCreationWaitsForTheHostsThatItNeeds(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.busyUntil("etcd-3", time.Minute, errors.New("the disk is full"))
+		s.apply().exits(phases.CodeFailed, "etcd-3", "the disk is full").neverRan("etcd init")
+	})
+}
+
+// Another operator may have taken the lock meanwhile.
+func TestLockThatEndsDuringAnUploadMakesANewPlan(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		from := s.withOldSnapshot()
+		s.in.AllowDataLoss = true
+		wasCut, lookedAgain := false, false
+		for _, m := range s.Machines {
+			m.Hinder = func(exchange string) error {
+				if !wasCut && strings.HasPrefix(exchange, "put ") && strings.Contains(exchange, "snapshot") {
+					wasCut = true
+					s.operator.Cut()
+				}
+				return nil
+			}
+		}
+		in := s.input()
+		in.Access.Notify = func(e cluster.Event) {
+			isStop := func(change string) bool { return strings.Contains(change, "node stop") }
+			if e.Host == "" && e.Step == "observe" && wasCut && !slices.ContainsFunc(s.Changes, isStop) {
+				lookedAgain = true
+			}
+		}
+		s.saw(cluster.Recover(s.Context(), in, from)).exits(0)
+		equal(s, "it has looked again before the first stop", true, lookedAgain)
+		equal(s, "the data", "old", s.Data)
+	})
+}
+
+func TestRenewalLeavesTheKubeconfigOfAWorkerWithoutLocalBalancer(t *testing.T) {
+	const file, content = "/etc/kubernetes/kubelet.conf", "clusters: [{name: a, cluster: {server: 'https://10.0.0.100:8443'}}] # the kubelet's"
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		worker := s.Machines["worker-1"]
+		worker.Kubelet.Expired, worker.Disk[file] = true, content
+		s.Machines["cp-1"].Disk[clustertest.KubeconfigFile] = "clusters: [{name: a, cluster: {server: 'https://endpoint'}}]"
+		s.saw(cluster.Renew(s.Context(), s.input(), "all")).exits(0)
+		equal(s, "expired", false, worker.Kubelet.Expired)
+		equal(s, file, content, worker.Disk[file])
+	})
+}
+
+func TestKubeVIPFromTheFileStandsInWithinTheSameRun(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.createWithKubeVIP()
+		delete(s.Machines["cp-2"].Disk, clustertest.KubeVIPFile)
+		delete(s.Machines["cp-3"].Disk, clustertest.KubeVIPFile)
+		s.set("ClusterConfiguration", "apiServer: {extraArgs: [{name: event-ttl, value: 2h}]}")
+		s.apply().exits(phases.CodeUnsafe, "no other host can serve the endpoint").unchanged()
+		s.set("Hosts", "files: ["+kubeVIPEntry+"]")
+		s.apply().exits(0)
+	})
+}
