@@ -1,0 +1,89 @@
+package cluster_test
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/hactl/hactl/app/cluster/internal/clustertest"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+)
+
+func TestMigrationThatHasStoppedTheAPIContinues(t *testing.T) {
+	simulate(t, "single", func(s *site) {
+		s.file = withoutLine(s.file, "etcd:") + "---\n{apiVersion: hactl.io/v1alpha1, kind: HighAvailability, datastore: {type: sqlite}}\n"
+		s.apply().exits(0)
+		s.edit("sqlite", "etcd")
+		s.Machines["cp-1"].Disk[nodefiles.KineBeforeMigration], s.Machines["cp-1"].MemberDown = "kine", true
+		s.Before = func(m *clustertest.Machine, line string) error {
+			if strings.HasPrefix(line, "hactl datastore migrate") {
+				m.MemberDown = false
+				delete(m.Disk, nodefiles.KineBeforeMigration)
+			}
+			return nil
+		}
+		s.in.AllowOutage = true
+		s.apply().exits(0).ran("cp-1: datastore migrate --to etcd")
+	})
+}
+
+func TestRunningClusterGetsNoSecondEtcd(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		s.Before = func(_ *clustertest.Machine, line string) error {
+			if strings.HasPrefix(line, "hactl etcd status") {
+				return errors.New("no answer")
+			}
+			return nil
+		}
+		s.apply().exits(phases.CodeUnsafe, "do not report a working etcd", "etcd status").unchanged()
+	})
+}
+
+func TestEtcdCannotGrowWithoutTheKeyOfItsCA(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		for _, name := range newEtcdHosts {
+			delete(s.Machines[name].Disk, view.EtcdCAKey)
+		}
+		s.add("etcd-4", "etcd")
+		s.apply().exits(phases.CodeUnsafe, view.EtcdCAKey, "copy it to one of them").unchanged()
+	})
+}
+
+func TestFileWithoutEtcdHostsLeavesEtcdOnThem(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		s.file = withoutLine(s.file, "role: etcd")
+		s.apply().exits(0, "etcd stays external", "etcd: {local: {}}").unchanged()
+	})
+}
+
+// The member has left, so its data must not be that of the new one.
+func TestMoveThatTurnsBackPutsTheOldDataAside(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.createStacked()
+		s.apply().exits(0)
+		s.Machines["cp-2"].Disk[plan.EtcdMovedOut] = "manifest"
+		s.retireEtcdHosts()
+		s.apply().exits(0).ran("cp-2: etcd move out", "cp-2: etcd move in")
+		s.neverRan("cp-1: hactl etcd move out")
+	})
+}
+
+func TestEtcdHostStaysForAControlPlaneOutsideTheFile(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		s.file = withoutLine(s.file, "name: cp-3")
+		s.markAbsent("etcd-3")
+		s.apply().exits(phases.CodeFailed, "the removal of etcd-3 has to wait", "may still use it: cp-3")
+		equal(s, "members", "etcd-1 etcd-2 etcd-3", keys(s.Members))
+
+		s.Nodes["cp-3"].Outdated = false
+		s.apply().exits(0)
+		equal(s, "members after the refresh", "etcd-1 etcd-2", keys(s.Members))
+	})
+}
