@@ -3,8 +3,10 @@ package cluster_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -117,5 +119,134 @@ func TestPlanSaysThatACollisionKeepsNodeDNSOut(t *testing.T) {
 		s.plan().exits(0, "the budget selects them").lacks(leftOut)
 		s.NodeDNS.Installed = false
 		s.plan().exits(0, "the budget selects them", leftOut)
+	})
+}
+
+// chartCommands returns the last run's commands that have installed a chart.
+func (s *site) chartCommands() []string {
+	return slices.DeleteFunc(slices.Clone(s.Changes), func(change string) bool { return !strings.Contains(change, "node chart") })
+}
+
+func TestFieldsOfAChartReachItsUpgrade(t *testing.T) {
+	for field, want := range map[string]string{
+		"handOver: false": "",
+		"timeout: 10m":    "--timeout 10m0s",
+		"wait: false":     "--no-wait",
+		"rollback: true":  "--allow-downgrade",
+	} {
+		simulate(t, "single", func(s *site) {
+			s.addChart("app", field)
+			s.apply().exits(0)
+			s.writeLocal("app.tgz", string(packChart(s, "app", "2.0.0")))
+			s.apply().exits(0)
+			equal(s, "upgrades", 1, len(s.chartCommands()))
+			_, flags, _ := strings.Cut(s.chartCommands()[0], "--values -")
+			equal(s, "flags for "+field, want, strings.TrimSpace(flags))
+		})
+	}
+}
+
+func TestSummaryNamesAChartThatKeepsItsVersion(t *testing.T) {
+	simulate(t, "single", func(s *site) {
+		s.addChart("app", "values: {password: first}")
+		s.apply().exits(0)
+		s.writeLocal("app.tgz", string(packChart(s, "app", "1.0.0\ndescription: packed again")))
+		s.plan().exits(0, "~ chart kube-system/app")
+		s.edit("password: first", "password: hunter2")
+		s.plan().exits(0, "~ values of chart kube-system/app", "password").lacks("hunter2")
+	})
+}
+
+func TestPlanNamesOnlyItsOwnReleasesThatTheFileHasDropped(t *testing.T) {
+	simulate(t, "single", func(s *site) {
+		s.addChart("app", "")
+		s.apply().exits(0)
+		s.InstallRelease("kube-system/theirs", clustertest.Release{Version: "1.0.0", Values: "{}"})
+		s.plan().exits(0).lacks("no longer lists")
+
+		s.addChart("broken", "values: {fails: helm}")
+		s.apply().exits(1)
+		s.file = withoutLine(s.file, "name: broken")
+		s.plan().exits(0, "kube-system/broken has never worked", "helm uninstall broken").lacks("theirs")
+	})
+}
+
+func TestManifestWaitsForWhatAChartStarts(t *testing.T) {
+	for name, c := range map[string]struct {
+		ofHosts, ofChart string
+		startsIn         time.Duration
+	}{
+		"WebhookOfAnEarlierChart": {"manifests: [pool.yaml]", "", 30 * time.Second},
+		"OperatorOfItsOwnChart":   {"", "manifests: [pool.yaml]", 4 * time.Minute},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, "single", func(s *site) {
+				s.writeLocal("pool.yaml", "{apiVersion: example.com/v1, kind: Pool, metadata: {name: pods}}")
+				s.edit("podNetwork: flannel", "podNetwork: network\n"+c.ofHosts)
+				s.addChart("network", c.ofChart)
+				var installed time.Time
+				s.Before = func(_ *clustertest.Machine, line string) error {
+					if strings.HasPrefix(line, "hactl node chart") {
+						installed = time.Now()
+					}
+					if strings.HasPrefix(line, "kubectl apply") && time.Since(installed) < c.startsIn {
+						return phases.CodeFailed.Fault("connection refused", nil)
+					}
+					return nil
+				}
+				s.apply().exits(0)
+				equal(s, "objects", 1, len(s.Objects))
+			})
+		})
+	}
+}
+
+func TestManifestOfAFailedChartIsNotApplied(t *testing.T) {
+	simulate(t, "single", func(s *site) {
+		s.writeDeployments("web.yaml", 1, 1)
+		s.addChart("app", "manifests: [web.yaml], values: {fails: helm}")
+		s.apply().exits(1, "helm cannot deploy")
+		equal(s, "objects", "", keys(s.Objects))
+	})
+}
+
+func TestPlanSaysThatNodesLackAPodNetwork(t *testing.T) {
+	simulate(t, "single", func(s *site) {
+		s.edit("podNetwork: flannel\n", "")
+		s.apply().exits(0)
+		s.plan().exits(0, "nodes need a pod network", "podNetwork")
+	})
+}
+
+func TestNodesOutsideTheFileCountAgainstNodeDNS(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		withNodeDNS(s)
+		s.NodeDNS.Installed = false
+		s.planAmended(s.amendStatus(func(status *health.Status) {
+			for i := range 50 {
+				status.Nodes.Items = append(status.Nodes.Items, health.Node{Name: fmt.Sprint("cloud-", i), Ready: true, Version: "v1.37.1"})
+			}
+		})).exits(0, "no DNS pods of their own", "more than 50 nodes", "Nothing to do.")
+	})
+}
+
+func TestPlanAnnouncesNoRemovalOfNodeDNSThatIsNotThere(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		withNodeDNS(s)
+		s.NodeDNS.Installed = false
+		s.edit("failover: fast\n", "")
+		s.plan().exits(0, "failover").lacks(removesNodeDNS)
+	})
+}
+
+func TestChartIsNamedOnlyWhenItsEndpointGoesAway(t *testing.T) {
+	const warning = "the chart app has the previous endpoint in k8sServiceHost"
+	simulate(t, "stacked", func(s *site) {
+		s.addChart("app", "values: {k8sServiceHost: 10.0.0.100}")
+		s.apply().exits(0)
+		s.plan().exits(0).lacks(warning)
+		s.edit("10.0.0.100:8443", "10.0.0.101:8443")
+		s.edit("10.0.0.100/24", "10.0.0.101/24")
+		s.plan().exits(0, warning)
 	})
 }

@@ -87,3 +87,55 @@ func TestEtcdHostStaysForAControlPlaneOutsideTheFile(t *testing.T) {
 		equal(s, "members after the refresh", "etcd-1 etcd-2", keys(s.Members))
 	})
 }
+
+// A new cluster would have new keys, and the data of the old one.
+func TestLostControlPlanesOfAnExternalEtcdAreNotCreatedAgain(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.file = withoutLine(s.file, "name: worker-1")
+		s.apply().exits(0)
+		s.in.Lost = []string{"cp-1", "cp-2", "cp-3"}
+		for _, name := range s.in.Lost {
+			s.wipe(name)
+		}
+		s.apply().exits(phases.CodeUnsafe, "no control plane is left", "the old keys").unchanged()
+	})
+}
+
+func TestContinuedMoveLeavesTheNewMembersAlone(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		s.retireEtcdHosts()
+		s.failOn("cp-2", "etcd move in", errors.New("power cut"))
+		s.apply().exits(phases.CodeFailed, "power cut").ran("cp-1: etcd move in")
+		s.Before = nil
+		s.apply().exits(0).neverRan("cp-1: hactl etcd move in")
+		s.hasEtcd("cp-1 cp-2 cp-3")
+	})
+}
+
+// stopBeforeMembersLeave leaves a move to etcd hosts with members on all six machines.
+func (s *site) stopBeforeMembersLeave() {
+	s.createStacked()
+	s.failOn("cp-1", "etcd move out", errors.New("power cut"))
+	s.apply().exits(phases.CodeFailed, "power cut")
+	s.Before = nil
+}
+
+func TestOldMembersStayWhileAnEtcdHostIsSilent(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.stopBeforeMembersLeave()
+		s.powerOff("etcd-3")
+		s.apply().exits(phases.CodeFailed, "the move of etcd has to wait", "etcd-3").unchanged()
+	})
+}
+
+func TestMoveEndsIfNoHostHasTheKeyOfEtcdAnyMore(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.stopBeforeMembersLeave()
+		for _, m := range s.Machines {
+			delete(m.Disk, view.EtcdCAKey)
+		}
+		s.apply().exits(0)
+		s.hasEtcd("etcd-1 etcd-2 etcd-3")
+	})
+}

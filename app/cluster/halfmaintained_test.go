@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"testing"
@@ -54,5 +55,40 @@ func TestDrainCheckDoesNotKeepTheOnlyControlPlaneFromResuming(t *testing.T) {
 		}
 		s.reboot(cluster.RebootOptions{}).exits(0)
 		equal(s, "order", []string{"resume", "check"}, slices.Compact(order))
+	})
+}
+
+func TestWorkerThatIsNotReadyMissesARolloutButNoRenewedCA(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.Machines["worker-1"].Broken = true
+		s.setMaxPods(200)
+		s.apply().exits(1, "worker-1 is left alone").neverRan("worker-1")
+		s.saw(cluster.Renew(s.Context(), s.input(), "ca")).lacks("left alone").ran("worker-1: certs renew ca")
+	})
+}
+
+func TestApplyRemovesTheMarkOfARecoveryThatHasEnded(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		from := s.withOldSnapshot()
+		var mark string
+		s.After = func(string) { mark = cmp.Or(s.Machines["cp-3"].Disk[nodeinfo.RecoveryFile], mark) }
+		s.goBackTo(from).exits(0)
+		equal(s, "the recovery had a mark", true, mark != "")
+		s.Machines["cp-3"].Disk[nodeinfo.RecoveryFile] = mark
+		s.apply().exits(0)
+		equal(s, "the mark", "", s.Machines["cp-3"].Disk[nodeinfo.RecoveryFile])
+	})
+}
+
+// The check may be unable to pass while that node is out.
+func TestChangeWithoutADrainRunsNoDrainCheckForADrainedNode(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.set("Hosts", "drainChecks: [{name: store, check: store-status}]")
+		s.apply().exits(0)
+		s.Nodes["worker-1"].Drained = true
+		s.DrainCheck = func(string, string) (string, int) { return "a copy is missing", 1 }
+		s.setMaxPods(200)
+		s.apply().exits(0).ran("worker-1: node refresh")
 	})
 }

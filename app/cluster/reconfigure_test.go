@@ -4,11 +4,15 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/phases/shared/firewall"
 )
 
 func (s *site) setMaxPods(n int) {
@@ -124,5 +128,144 @@ func TestNewPatchFileComesWithTheCommandThatUsesIt(t *testing.T) {
 		s.apply().exits(0)
 		s.writeLocal("patch.yaml", "maxPods: 120")
 		s.apply().exits(0, "joined nodes keep their patches", "upgrade node --patches /etc/patches")
+	})
+}
+
+func TestRestartsWaitForASilentControlPlane(t *testing.T) {
+	for name, change := range map[string]func(*site){
+		"RestOfARollout": func(s *site) { s.Nodes["worker-1"].Outdated = true },
+		"HostSettings":   func(s *site) { s.set("Hosts", "sysctls: {vm.swappiness: 1}") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, "stacked", func(s *site) {
+				s.apply().exits(0)
+				s.powerOff("cp-3")
+				change(s)
+				s.apply().exits(phases.CodeFailed, "has to wait", "no answer from cp-3").unchanged()
+			})
+		})
+	}
+}
+
+func TestSummaryShowsNewValuesUnlessTheyAreSecret(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.set("ClusterConfiguration", "apiServer: {extraArgs: [{name: oidc-issuer-url, value: 'https://robot:hunter2@id.example.com'}]}")
+		s.edit("name: worker-1,", "name: worker-1, nodeRegistration: {kubeletExtraArgs: [{name: v, value: '4'}]},")
+		s.plan().exits(0, "oidc-issuer-url", "→ --v=4").lacks("hunter2")
+	})
+}
+
+func TestPlanNamesWhatKeepLeavesAlone(t *testing.T) {
+	simulate(t, "single", func(s *site) {
+		s.apply().exits(0)
+		s.set("Hosts", "keep: [sysctls]")
+		s.plan().exits(0, "because of keep", "new hosts do not get them: sysctls")
+	})
+}
+
+func TestKubeletGetsNoFlagWithWhichItCannotStart(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.set("Hosts", "sysctls: {vm.swappiness: 1}")
+		s.apply().exits(0)
+		s.edit("name: worker-1,", "name: worker-1, nodeRegistration: {kubeletExtraArgs: [{name: node-labels, value: node-role.kubernetes.io/db=}]},")
+		s.apply().exits(phases.CodeFailed, "worker-1 keeps its settings", "does not start with the label")
+		equal(s, "the kubelet's flags", nil, s.Machines["worker-1"].Settings.KubeletFlags)
+	})
+}
+
+func TestHarmfulSettingReachesOneControlPlaneIfThereIsNoWorker(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.file = withoutLine(s.file, "name: worker-1")
+		s.apply().exits(0)
+		s.set("Hosts", "sysctls: {vm.swappiness: 1}")
+		s.After = func(change string) {
+			if host, _, found := strings.Cut(change, ": hactl node configure"); found {
+				s.Machines[host].Breaks = check.DNS
+			}
+		}
+		s.apply().exits(phases.CodeFailed).ran("cp-1: node configure")
+		s.neverRan("cp-2: hactl node configure")
+	})
+}
+
+func TestFileThatTheOnlyAPIServerReadsNeedsAnOutage(t *testing.T) {
+	const file = "/etc/audit.yaml"
+	simulate(t, "single", func(s *site) {
+		s.writeLocal("audit.yaml", "old")
+		s.set("Hosts", "files: [{from: audit.yaml, to: "+file+"}]")
+		s.apply().exits(0)
+		s.Machines["cp-1"].Readers = map[string][]string{file: {"kube-apiserver"}}
+		s.writeLocal("audit.yaml", "new")
+		s.apply().exits(phases.CodeUnsafe, "--allow-outage").unchanged()
+		s.in.AllowOutage = true
+		s.apply().exits(0)
+		equal(s, "the file", "new", s.Machines["cp-1"].Disk[file])
+	})
+}
+
+func TestContainerdOfANewHostReadsItsFileBeforeTheJoin(t *testing.T) {
+	const file = "/etc/containerd/conf.d/gpu.toml"
+	simulate(t, "single", func(s *site) {
+		s.apply().exits(0)
+		s.Install("worker-1", "10.0.0.21")
+		s.Machines["worker-1"].Readers = map[string][]string{file: {"containerd"}}
+		s.file += "- {name: worker-1, address: 10.0.0.21}\n"
+		s.writeLocal("gpu.toml", "version = 3")
+		s.set("Hosts", "files: [{from: gpu.toml, to: "+file+", role: worker}]")
+		s.apply().exits(0).ran("worker-1: node reload", "worker-1: join")
+	})
+}
+
+// Otherwise the address could move to a control plane that has yet to restart, and then move again.
+func TestHolderOfKubeVIPRestartsLast(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.createWithKubeVIP()
+		s.LeaseHolder = "cp-1"
+		s.set("ClusterConfiguration", "apiServer: {extraArgs: [{name: v, value: '2'}]}")
+		s.apply().exits(0).ran("cp-2: apply", "cp-3: node refresh", "cp-1: node refresh")
+	})
+}
+
+func TestPlanSaysWhichUpdateDrainsAndWhichCannotBeDone(t *testing.T) {
+	const drains = "is drained for another minor version"
+	simulate(t, "stacked", func(s *site) {
+		s.set("Hosts", "software: {runc: v1.4.1}")
+		s.apply().exits(0)
+		s.edit("v1.4.1", "v1.4.2")
+		s.plan().exits(0, "runc=v1.4.2").lacks(drains)
+		s.edit("v1.4.2", "v1.5.2")
+		s.plan().exits(0, drains)
+		delete(s.Machines["worker-1"].Software, nodeinfo.Runc) // as with CRI-O and crun
+		s.plan().exits(phases.CodeFailed, "worker-1 cannot get runc v1.5.2")
+	})
+}
+
+func TestSummaryNamesTheLoadBalancersThatGetAnotherServer(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.plan().exits(0).lacks("~ load balancer")
+		s.apply().exits(0)
+		s.add("cp-4", "control-plane")
+		s.plan().exits(0, "~ load balancer")
+	})
+}
+
+func TestUnknownRouterIDIsNoOtherGroup(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		s.Machines["lb-2"].LoadBalancer.RouterID = 0
+		s.diagnose().exits(0).lacks("router ID")
+	})
+}
+
+func TestFirewallOpensThePortOfFlannel(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.input()
+		s.Machines["worker-1"].Firewall, s.Machines["worker-1"].Closed = "ufw", []firewall.Opening{firewall.Flannel}
+		s.apply().exits(0)
+		opensPort := func(change string) bool {
+			return strings.HasPrefix(change, "worker-1: hactl node prepare phase firewall") && strings.Contains(change, "--pod-network flannel")
+		}
+		equal(s, "the port is opened", true, slices.ContainsFunc(s.Changes, opensPort))
 	})
 }
