@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
@@ -37,10 +36,7 @@ func TestGracePeriodWaitsForAKubeletOutsideTheFile(t *testing.T) {
 		s.apply().exits(0)
 		s.file = withoutLine(s.file, "name: worker-1")
 		s.set("HighAvailability", "failover: fast")
-		r, err := cluster.Apply(s.Context(), s.input())
-		noError(s, err)
-		equal(s, "exit code", phases.CodeFailed, r.Code())
-		equal(s, "the worker is named", true, strings.Contains(fmt.Sprint(r.Skipped), "does not reach worker-1"))
+		s.apply().exits(phases.CodeFailed, "stops halfway", "does not reach worker-1", "node refresh")
 		equal(s, "arguments of the controller manager", 0, len(s.Config.ControllerManager.ExtraArgs))
 
 		s.Nodes["worker-1"].Outdated = false

@@ -22,7 +22,7 @@ func (a *applier) wantsStacked() bool {
 func (a *applier) movesEtcd() bool {
 	c := a.State.Cluster
 	usesEtcd := c != nil && c.Config != nil && c.Config.Datastore == nil
-	if !usesEtcd || a.Intent != view.Converge {
+	if !usesEtcd {
 		return false
 	}
 	if a.Stacked() {
