@@ -1,0 +1,119 @@
+package cluster_test
+
+import (
+	"testing"
+
+	"github.com/hactl/hactl/app/cluster"
+	"github.com/hactl/hactl/phases"
+)
+
+// snapshotOfVersion returns a file that has only the first line of a snapshot, which is enough for a plan.
+func (s *site) snapshotOfVersion(version string) cluster.Snapshot {
+	head := `{"format":1,"time":"2000-01-01T00:00:00Z","kubernetesVersion":"` + version + `"}` + "\n"
+	return withPassphrase(s.writeLocal("saved", head), passphrase)
+}
+
+func TestRecoveryLeavesAnEtcdOutsideTheFileToItsHosts(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.set("ClusterConfiguration", "etcd: {external: {endpoints: [https://10.0.0.31:2379]}}")
+		s.recover(cluster.Snapshot{File: s.writeLocal("saved", "")}).exits(phases.CodeUsage, "only an etcd whose hosts are in the file").unchanged()
+	})
+}
+
+func TestGoingBackNeedsAHostOfEtcdThatStays(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		from := s.withOldSnapshot()
+		s.killedBefore("recover --yes", func() outcome { return s.goBackTo(from) })
+		s.in.Lost = []string{"etcd-1", "etcd-2", "etcd-3"}
+		s.powerOff(s.in.Lost...)
+		s.goBackTo(from).exits(phases.CodeUnsafe, "no host of etcd that stays answers", "bring one back").unchanged()
+	})
+}
+
+func TestRestoreTakesTheVirtualAddressOfTheFile(t *testing.T) {
+	for _, address := range []string{"10.0.0.100/24", "10.0.0.100"} {
+		simulate(t, "stacked", func(s *site) {
+			s.edit("10.0.0.100/24", address)
+			from := s.withOldSnapshot()
+			s.in.AllowDataLoss = true
+			s.recoverPlan(from).exits(0, "--control-plane-endpoint 10.0.0.100:8443 --virtual-ip "+address+" ")
+		})
+	}
+}
+
+func TestPlanSaysThatAnEtcdHostGetsTheKeysOfAControlPlane(t *testing.T) {
+	const warning = "etcd-1 gets the snapshot until it is restored, and with it the keys of a control plane"
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		s.in.AllowDataLoss = true
+		s.recoverPlan(s.snapshotOfVersion("v1.37.1")).exits(0, warning)
+		s.recoverPlan(s.snapshotOfVersion("")).exits(0).lacks(warning) // that of an etcd host has none
+	})
+}
+
+func TestPlanOfGoingBackShowsWhatItReplaces(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		from := s.withOldSnapshot()
+		s.in.AllowDataLoss = true
+		s.recoverPlan(from).exits(0, "Nodes     4: cp-1, cp-2, cp-3, worker-1", "replace all data by the snapshot",
+			"everything that was written after the snapshot is lost")
+		s.recoverPlan(s.snapshotOfVersion("v1.37.1")).exits(0, "everything that was written after 2000-01-01T00:00:00Z is lost")
+	})
+}
+
+func TestRecoveryOfTheQuorumLeavesWorkersAloneEvenIfItIsContinued(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.set("Hosts", "roles: {worker: {labels: {tier: gold}}}")
+		s.loseThreeOfFive()
+		s.failOn("cp-4", "reset", errInjected)
+		s.recover(cluster.Snapshot{}).exits(phases.CodeFailed).neverRan("worker-1")
+		s.Before = nil
+		s.recoverPlan(cluster.Snapshot{}).exits(0).lacks("is given up", "nodes worker-1")
+		s.recover(cluster.Snapshot{}).exits(0).neverRan("worker-1")
+	})
+}
+
+func TestHostThatARecoveryHasRemovedJoinsAgainWhenItReturns(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.split("cp-", splitCases["FiveWithOneDead"])
+		s.in.Lost = []string{"cp-2", "cp-5"}
+		s.recoverPlan(cluster.Snapshot{}).exits(0, "the data of cp-2 is given up, with all writes that cp-1, cp-3, cp-4 did not get")
+		s.failOn("cp-2", "join", errInjected)
+		s.recover(cluster.Snapshot{}).exits(phases.CodeFailed).ran("cp-1: node remove cp-5")
+		s.Before, s.in.Lost = nil, nil
+		s.powerOn("cp-5")
+		s.recover(cluster.Snapshot{}).exits(0).ran("cp-5: reset", "cp-5: join")
+		equal(s, "members", "cp-1 cp-2 cp-3 cp-4 cp-5", keys(s.Members))
+	})
+}
+
+func TestStopAfterAnUncheckedRecoveryDoesNotReopenIt(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.loseThreeOfFive()
+		s.failOn("cp-5", "check", errInjected)
+		s.recover(cluster.Snapshot{}).exits(phases.CodeFailed)
+		s.Before = nil
+		s.onHost("cp-4", "node stop --yes")
+		s.diagnose().exits(phases.CodeFailed).lacks("to finish a recovery")
+	})
+}
+
+func TestRestoreThatHasNotEndedOnAnEtcdHostCanBeRolledBack(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		from := s.withOldSnapshot()
+		s.killedBefore("node resume", func() outcome { return s.goBackTo(from) })
+		s.Machines["etcd-1"].Etcd.Recovering = true // it has the new data, and still its mark
+		s.diagnose().exits(phases.CodeFailed, "hactl cluster recover --rollback")
+		s.rollBack().exits(0)
+		s.allHave([]string{"etcd-1", "etcd-2", "etcd-3"}, "new")
+	})
+}
+
+func TestStatusNamesOldMembersThatWorkAgainAfterARestore(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		from := s.withOldSnapshot()
+		s.killedBefore("renumber-pods", func() outcome { return s.goBackTo(from) })
+		s.powerOn("cp-2", "cp-3") // a boot ends their stop
+		s.diagnose().exits(phases.CodeFailed, "--allow-data-loss --lost cp-2,cp-3", "hactl cluster recover --lost cp-1")
+	})
+}

@@ -1,0 +1,70 @@
+package cluster_test
+
+import (
+	"slices"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+)
+
+// reinstallReservedWorker reinstalls worker-1 after someone has labeled, tainted and cordoned its Node.
+func (s *site) reinstallReservedWorker() {
+	s.apply().exits(0)
+	n := s.Nodes["worker-1"]
+	n.Labels["team"], n.Cordoned = "shop", true
+	n.Taints = append(n.Taints, corev1.Taint{Key: "reserved", Effect: corev1.TaintEffectNoSchedule})
+	s.wipe("worker-1")
+	s.in.Lost = []string{"worker-1"}
+}
+
+func (s *site) taintKeysOfNode(name string) (list []string) {
+	for _, t := range s.Nodes[name].Taints {
+		list = append(list, t.Key)
+	}
+	slices.Sort(list)
+	return list
+}
+
+func TestReplacedNodeAlsoGetsTheTaintsOfANewOne(t *testing.T) {
+	for name, c := range map[string]struct {
+		registration string
+		want         []string
+	}{
+		"None":          {"", []string{"reserved"}},
+		"Registration":  {"taints: [{key: starting, effect: NoSchedule}]", []string{"reserved", "starting"}},
+		"CloudProvider": {"kubeletExtraArgs: [{name: cloud-provider, value: external}]", []string{nodeinfo.UninitializedTaint, "reserved"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, "stacked", func(s *site) {
+				s.reinstallReservedWorker()
+				s.edit("name: worker-1,", "name: worker-1, nodeRegistration: {"+c.registration+"},")
+				s.apply().exits(0).ran("worker-1: join")
+				equal(s, "taints", c.want, s.taintKeysOfNode("worker-1"))
+				equal(s, "label", "shop", s.Nodes["worker-1"].Labels["team"])
+				equal(s, "cordoned", true, s.Nodes["worker-1"].Cordoned)
+			})
+		})
+	}
+}
+
+func TestReplacedNodeOfAStrictClusterIsReservedAgainAfterItsJoin(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.set("HighAvailability", "nodeIdentity: strict")
+		s.reinstallReservedWorker()
+		s.plan().exits(0, "kubectl cordon worker-1")
+		s.apply().exits(0).neverRan("kubectl create")
+		equal(s, "taints", []string{"reserved"}, s.taintKeysOfNode("worker-1"))
+		equal(s, "label", "shop", s.Nodes["worker-1"].Labels["team"])
+	})
+}
+
+func TestReplacedNodeIsCalledPoweredOffOnlyForItsVolumes(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.reinstallReservedWorker()
+		s.plan().exits(0, "node remove worker-1").lacks("--powered-off")
+		s.Nodes["worker-1"].Volumes = 1
+		s.plan().exits(0, "node remove worker-1 --force --powered-off")
+	})
+}
