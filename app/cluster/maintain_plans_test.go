@@ -185,3 +185,28 @@ func TestRepairTakesNoDamagedMemberForAnotherCluster(t *testing.T) {
 		s.repair().exits(0).ran("cp-2: node repair")
 	})
 }
+
+func TestRenewalWaitsForTheControlPlaneOnlyIfAllOfItAnswers(t *testing.T) {
+	const wait = "wait for the control plane"
+	simulate(t, "stacked", func(s *site) {
+		renew := func(in cluster.Input) (*cluster.Result, error) { return cluster.Renew(s.Context(), in, "all") }
+		s.apply().exits(0)
+		s.expireAllPlanes()
+		s.maintenancePlan(renew).exits(0, wait)
+		s.powerOff("cp-3")
+		s.maintenancePlan(renew).exits(phases.CodeFailed, "hactl certs renew all").lacks(wait)
+	})
+}
+
+// The other control planes refuse to go on while that one is half done.
+func TestInterruptedRotationContinuesWhereItStopped(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.failOn("cp-2", "certs rotate-ca", errInjected)
+		s.rotateCA(allKeys).exits(phases.CodeFailed)
+		s.Before = nil
+		s.rotateCA(certs.RotateInput{}).exits(0)
+		first, _, _ := strings.Cut(s.Changes[0], ":")
+		equal(s, "the host that runs first", "cp-2", first)
+	})
+}

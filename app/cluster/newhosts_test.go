@@ -104,7 +104,7 @@ func TestNewHostWithALeftoverKubeletGetsTheClusters(t *testing.T) {
 func TestNewHostsInstallWhatTheFileNames(t *testing.T) {
 	const mirror = "https://images.example.com"
 	simulate(t, "stacked", func(s *site) {
-		s.set("Hosts", `software: {flannel: v0.28.9, registryMirror: "`+mirror+`"}`)
+		s.set("Hosts", `software: {containerd: v2.3.1, flannel: v0.28.9, registryMirror: "`+mirror+`"}`)
 		s.After = func(change string) {
 			host, line, _ := strings.Cut(change, ": hactl ")
 			if strings.HasPrefix(line, "node prepare --role") && s.Machines[host].Settings.RegistryMirror != mirror {
@@ -113,6 +113,7 @@ func TestNewHostsInstallWhatTheFileNames(t *testing.T) {
 		}
 		s.apply().exits(0).neverRan("node update")
 		equal(s, "flannel", "v0.28.9", s.Flannel)
+		equal(s, "containerd", "v2.3.1", s.Machines["worker-1"].Software[nodeinfo.Containerd].Version)
 	})
 }
 
@@ -224,4 +225,14 @@ func TestNewEtcdHostsRenewThemselvesOnlyIfAsked(t *testing.T) {
 			equal(s, "etcd-2 has the timer", renews, s.Machines["etcd-2"].Disk[plan.RenewalTimer] != "")
 		})
 	}
+}
+
+// A cloud gives each host a network of one address.
+func TestNewBalancerWithoutAVirtualAddressNeedsNoNetworkForOne(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.file = withoutLine(s.file, "name: lb-2,")
+		s.edit("10.0.0.100", "10.0.0.98")
+		s.maskAddresses("/32")
+		s.apply().exits(0)
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/app/cluster"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -115,5 +116,83 @@ func TestStatusNamesOldMembersThatWorkAgainAfterARestore(t *testing.T) {
 		s.killedBefore("renumber-pods", func() outcome { return s.goBackTo(from) })
 		s.powerOn("cp-2", "cp-3") // a boot ends their stop
 		s.diagnose().exits(phases.CodeFailed, "--allow-data-loss --lost cp-2,cp-3", "hactl cluster recover --lost cp-1")
+	})
+}
+
+func TestRestoredDatabaseIsKeptWhileItsAPIIsStillDown(t *testing.T) {
+	simulate(t, "single", func(s *site) {
+		s.file += "---\n{apiVersion: hactl.io/v1alpha1, kind: HighAvailability, datastore: {type: sqlite}}\n"
+		from := s.withOldSnapshot()
+		s.wipe("cp-1")
+		s.killedBefore("rm -f "+nodeinfo.RecoveryFile, func() outcome { return s.recover(from) })
+		s.Machines["cp-1"].MemberDown = true
+		s.recoverPlan(from).exits(0, "only does the rest", "cp-1: components have restarted").lacks("hactl recover")
+	})
+}
+
+func TestRecoveryGoesOnBesideTheLoadBalancerOfAnotherCluster(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		for _, name := range newEtcdHosts {
+			s.file = withoutLine(s.file, "name: "+name+",")
+		}
+		s.apply().exits(0)
+		other := s.Machines["lb-2"]
+		other.LoadBalancer.VirtualIP, other.LoadBalancer.Servers = "10.0.7.100", []string{"theirs=10.0.7.11:6443"}
+		other.Disk["haproxy"] = "of the other cluster"
+		s.powerOff("cp-1", "cp-2")
+		s.recoverWithout("cp-1", "cp-2").exits(phases.CodeFailed, "lb-2 is left alone", "load balancer of another cluster").ran("cp-3: recover --yes")
+		s.neverRan("lb-2")
+	})
+}
+
+func TestRecoveryTakesNoDamagedMemberForAnotherCluster(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.withOldSnapshot()
+		s.powerOff("cp-1")
+		s.spoilMember("cp-2")
+		s.Machines["cp-2"].Etcd.ClusterID = "ffffff"
+		s.recoverWithout("cp-1").exits(0).ran("cp-3: recover --yes", "cp-2: join")
+		s.allHave([]string{"cp-2", "cp-3"}, "new")
+	})
+}
+
+func TestPlanOfARecoverySaysHowLostHostsComeBack(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.in.Lost = []string{"cp-1", "cp-2"}
+		s.powerOff(s.in.Lost...)
+		s.markAbsent("cp-2")
+		s.recoverPlan(cluster.Snapshot{}).exits(0, "once cp-1 is reinstalled: hactl cluster apply --lost cp-1").lacks("once cp-2")
+	})
+}
+
+func TestRecoveryBeforeAnUpgradeInstallsTheVersionThatRuns(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.createAt("v1.36.5")
+		s.wipe("cp-1")
+		s.wipe("cp-2")
+		s.recover(cluster.Snapshot{}).exits(0)
+		s.allRun("v1.36.5")
+	})
+}
+
+func TestRecoveredEtcdHostsSaveSnapshotsAgain(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.set("Hosts", "snapshots: {recipients: ["+recipient+"]}")
+		s.apply().exits(0)
+		s.wipe("etcd-2")
+		s.wipe("etcd-3")
+		s.recover(cluster.Snapshot{}).exits(0).ran("etcd-3: etcd join", "etcd-2: etcd snapshot schedule enable", "etcd-3: etcd snapshot schedule enable")
+	})
+}
+
+func TestRecoveryOfEtcdHostsLeavesANewControlPlaneToApply(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		s.wipe("etcd-2")
+		s.wipe("etcd-3")
+		s.add("cp-4", "control-plane")
+		s.recover(cluster.Snapshot{}).exits(0).neverRan("cp-4: hactl")
+		s.apply().exits(0).ran("cp-4: join")
 	})
 }

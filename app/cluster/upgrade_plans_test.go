@@ -83,3 +83,10 @@ func TestEtcdHostJoinsInTheRunThatUpgradesTheOthers(t *testing.T) {
 		equal(s, "members", "etcd-1 etcd-2 etcd-3 etcd-4", keys(s.Members))
 	})
 }
+
+func TestUpgradeOfEtcdHostsEndsWithACheck(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.createWithOlderEtcdHosts()
+		s.apply().exits(0, "Checked on cp-1")
+	})
+}
