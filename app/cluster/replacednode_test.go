@@ -68,3 +68,13 @@ func TestReplacedNodeIsCalledPoweredOffOnlyForItsVolumes(t *testing.T) {
 		s.plan().exits(0, "node remove worker-1 --force --powered-off")
 	})
 }
+
+func TestRepairNamesTheCommandForAReinstalledEtcdHost(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		s.wipe("etcd-3")
+		s.repair().exits(1, "hactl cluster apply --lost etcd-3")
+		s.in.Lost = []string{"etcd-3"}
+		s.apply().exits(0)
+	})
+}

@@ -111,6 +111,9 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nod
 	if e.Status != nil {
 		o.state.Cluster = &view.Cluster{Via: e.Examiner, Status: e.Status}
 	}
+	if e.Obstacle == nil {
+		o.etcd(ctx) // its members tell a reinstalled host from a new one
+	}
 	if len(e.Damage()) > 0 && e.Obstacle == nil { // only a plan with steps needs more
 		if e.Status != nil {
 			_ = o.identity(ctx, f.Host(e.Examiner)) // without it, the hosts' files say which cluster this is
@@ -121,7 +124,6 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nod
 				return nil, nil, failure.On(e.Examiner, err)
 			}
 		}
-		o.etcd(ctx)
 		addWitnesses(ctx, f, s, &o.state)
 	}
 	o.judgeAPI()
