@@ -101,6 +101,32 @@ func TestNewHostWithALeftoverKubeletGetsTheClusters(t *testing.T) {
 	})
 }
 
+func TestALeftoverKubeletIsNeitherUpgradedNorADowngrade(t *testing.T) {
+	for _, leftover := range []string{"v1.36.5", "v1.37.9"} {
+		simulate(t, "stacked", func(s *site) {
+			s.apply().exits(0)
+			s.add("worker-2", "worker")
+			s.input()
+			s.Machines["worker-2"].Kubelet.Installed = leftover
+			s.plan().exits(0, "worker-2").lacks("downgrade", "node drain worker-2", "upgrade node")
+		})
+	}
+}
+
+func TestClockOfTheHostThatReplacesTheOnlyControlPlane(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		for _, name := range []string{"cp-2", "cp-3", "worker-1"} {
+			s.file = withoutLine(s.file, "name: "+name)
+		}
+		s.apply().exits(0)
+		s.markAbsent("cp-1")
+		s.add("cp-4", "control-plane")
+		s.input()
+		s.Machines["cp-4"].ClockAhead = time.Hour
+		s.plan().exits(phases.CodePreflight, "cp-4: its clock differs")
+	})
+}
+
 func TestNewHostsInstallWhatTheFileNames(t *testing.T) {
 	const mirror = "https://images.example.com"
 	simulate(t, "stacked", func(s *site) {

@@ -32,7 +32,7 @@ func (p *preparer) tryNetwork() {
 	if len(fresh) == 0 || p.options.SkipCheck {
 		return
 	}
-	p.compareClocks(all, fresh)
+	p.compareClocks(fresh)
 	orders := trial.Orders(p.View, all, p.isNew)
 	if len(orders) > 0 {
 		try := action(fresh[0], step.Try).does(step.Reads)
@@ -43,13 +43,13 @@ func (p *preparer) tryNetwork() {
 
 // compareClocks compares each new host with the first control plane. The time that an answer took
 // counts in a clock's favor.
-func (p *preparer) compareClocks(all, fresh []spec.Host) {
+func (p *preparer) compareClocks(fresh []spec.Host) {
 	reference := p.Facts(p.lead)
+	if reference == nil {
+		return
+	}
 	for _, h := range fresh {
 		own := p.Facts(h)
-		if reference == nil || len(all) < 2 {
-			return
-		}
 		skew := ((own.ClockAhead - reference.ClockAhead).Abs() - own.ClockError - reference.ClockError).Round(time.Second)
 		what := fmt.Sprintf("its clock differs from that of %s by %s", p.lead.Name, skew)
 		breaksTokens := skew > tokenLeeway && h.Role == spec.ControlPlane
