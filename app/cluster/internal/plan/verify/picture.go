@@ -161,10 +161,15 @@ func flowingPeers(own survival.Member, etcd health.Etcd, stalled []string) []str
 	return peers
 }
 
-// addMember adds one that reaches all others, as etcd checks before it gives a member its vote.
+// addMember adds one that reaches all others, as etcd checks before it gives a member its vote. If it takes the
+// place of the host's member, it keeps the name by which the API servers' lists know that.
 func (f *forecast) addMember(host string) {
+	name := host
+	if i := slices.IndexFunc(f.etcd.Members, func(m survival.Member) bool { return m.Host == host }); i >= 0 {
+		name = f.etcd.Members[i].Name
+	}
 	f.dropMember(host)
-	added := survival.Member{Name: host, Host: host, State: survival.Up, Peers: []string{}}
+	added := survival.Member{Name: name, Host: host, State: survival.Up, Peers: []string{}}
 	for _, m := range f.etcd.Members {
 		added.Peers = append(added.Peers, m.Name)
 	}

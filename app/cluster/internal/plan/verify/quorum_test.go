@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -63,4 +64,21 @@ func TestQuorumInDoubt(t *testing.T) {
 			v.State.Cluster.Status.APIServers.EtcdMembers = map[string][]string{"cp-3": {"cp-3"}}
 		}, pause, "cp-3 may still vote"},
 	})
+}
+
+// kubespray calls its members etcd1, etcd2 and etcd3, and each API server lists all of them.
+func TestTakingOverMembersThatHaveOtherNamesThanTheirHosts(t *testing.T) {
+	names := []string{"etcd1", "etcd2", "etcd3"}
+	sprayed := func(v *view.View) {
+		v.Spec.Cluster.Etcd = config.Etcd{External: &config.ExternalEtcd{}}
+		for i, name := range names {
+			etcdOf(v).Members[i].Name = name
+		}
+		v.State.Cluster.Status.APIServers.EtcdMembers = map[string][]string{"cp-1": names, "cp-2": names, "cp-3": names}
+	}
+	var takeOver []step.Step
+	for _, host := range []string{"cp-1", "cp-2", "cp-3"} {
+		takeOver = append(takeOver, on(host, step.AddsMember, step.PausesMember))
+	}
+	judge(t, map[string]judgement{"OneByOne": {sprayed, takeOver, ""}})
 }
