@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -102,7 +103,7 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 		r.Cluster.Advice = append(r.Cluster.Advice, plan.NoSnapshots)
 	}
 	if r.Cluster != nil && r.Cluster.Report != nil {
-		r.Cluster.Weigh(seen.Picture(ctx, f))
+		r.Cluster.Weigh(r.withAbsentBalancers(seen.Picture(ctx, f), f, in.Spec))
 	}
 	if r.Cluster != nil {
 		balancing := plan.Balancing{Spec: in.Spec, Facts: seen.Hosts, Status: r.Cluster}
@@ -128,6 +129,26 @@ func (r *StatusResult) markDown(f *fleet.Fleet, s *spec.Spec) {
 			r.Cluster.MarkDown(h.Name, nodeinfo.Exposure{})
 		}
 	}
+}
+
+// withAbsentBalancers names a silent load balancer that the file has given up, if its own address is still one of
+// the endpoint's.
+func (r *StatusResult) withAbsentBalancers(p survival.Picture, f *fleet.Fleet, s *spec.Spec) survival.Picture {
+	if view.DeadEndpoint(r.Cluster) == nil { // another machine may have the address by now
+		return p
+	}
+	for _, h := range s.Hosts {
+		if h.Role != spec.LoadBalancer || !h.Absent || !fleet.IsSilence(f.Silent[h.Name]) {
+			continue
+		}
+		for i, a := range p.Addresses {
+			if view.ServerOf("https://"+a.Address).Host == h.Address.String() {
+				p.Addresses[i].Holders = []survival.Holder{{Host: h.Name, State: survival.Down}}
+				r.Cluster.MarkDown(h.Name, nodeinfo.Exposure{})
+			}
+		}
+	}
+	return p
 }
 
 // addSplit puts a split in the place of the findings of the one side that was asked.

@@ -25,6 +25,19 @@ func TestStatusSeesTheDeadEndpoint(t *testing.T) {
 	})
 }
 
+func TestStatusNamesAnAbsentLoadBalancerThatHadTheEndpoint(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.file = withoutLine(s.file, "name: lb-2")
+		s.input()
+		s.edit("10.0.0.100", s.Machines["lb-1"].Addresses[0])
+		s.apply().exits(0)
+		s.markAbsent("lb-1")
+		s.diagnose().lacks(lostEndpointSteps)
+		s.Machines["lb-1"].Off = true
+		s.diagnose().exits(1, "belongs to lb-1, which does not answer", lostEndpointSteps)
+	})
+}
+
 // createBehind creates a cluster whose endpoint has no load balancer.
 func (s *site) createBehind(endpoint string) {
 	s.Helper()
