@@ -68,7 +68,7 @@ type rebootSigns struct {
 
 // database is where a manager records what it has installed. A query that fails counts as "no".
 type database interface {
-	// absent returns those of the packages that are not installed.
+	// absent returns the named packages that are not installed.
 	absent(ctx context.Context, m ports.Machine, names []string) []string
 	// owns reports whether a package has brought the file.
 	owns(ctx context.Context, m ports.Machine, file string) bool
@@ -109,7 +109,7 @@ func (p PackageManager) Packages(programs ...string) (names []string) {
 	return names
 }
 
-// Absent returns those of the packages that are not known to be installed.
+// Absent returns the named packages that are not known to be installed.
 func (p PackageManager) Absent(ctx context.Context, m ports.Machine, names []string) []string {
 	if len(names) == 0 {
 		return nil

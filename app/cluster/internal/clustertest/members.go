@@ -94,7 +94,9 @@ func (w *World) forgetDestroyed() {
 	clear(w.Members)
 	clear(w.Tokens)
 	clear(w.objects)
-	w.change, w.LabelRecord, w.previous = nil, "", ""
+	w.change = nil
+	w.LabelRecord = ""
+	w.previous = ""
 }
 
 func (p *process) register(n config.Node, role nodeinfo.Role) error {

@@ -9,7 +9,7 @@ import (
 // Keepable returns all that apply removes when it is no longer in the file.
 func Keepable() []string { return partNames(func(p part) bool { return p.keepable }) }
 
-// KeepableSettings returns those of them that hactl node configure sets.
+// KeepableSettings returns the keepable parts that hactl node configure sets.
 func KeepableSettings() []string {
 	return partNames(func(p part) bool { return p.keepable && p.configured })
 }
