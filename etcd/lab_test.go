@@ -104,6 +104,8 @@ func (l *lab) ready(e *embed.Etcd) {
 	case <-time.After(20 * time.Second):
 		l.t.Fatalf("etcd member %s does not get ready", e.Config().Name)
 	}
+	// A ready cluster may still be deciding its version. Until then, a new member takes it for incompatible.
+	l.until("the cluster has a version", func() bool { return e.Server.ClusterVersion() != nil })
 }
 
 // start runs an added member, or one that was killed, and returns when it
