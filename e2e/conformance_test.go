@@ -4,116 +4,164 @@ package e2e
 
 import (
 	"encoding/json"
-	"maps"
+	"fmt"
 	"os"
-	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
+
+	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-const (
-	// networkConformance selects the conformance tests of SIG Network.
-	networkConformance = `\[sig-network\].*\[Conformance\]`
-	// networkConformanceTests is their number in Kubernetes v1.37.1, see
-	// test/conformance/testdata/conformance.yaml.
-	networkConformanceTests = 47
-)
-
-// excludedConformance has the reason for each test that is not run.
-var excludedConformance = map[string]string{
-	"EndpointSlice should create Endpoints and EndpointSlices for Pods matching a Service": "its pods need the image of nginx",
-	"EndpointsController should create Endpoints for Pods matching a Service":              "its pods need the image of nginx",
+// conformancePart is one of the two parts of Kubernetes' conformance tests.
+type conformancePart struct {
+	isSerial  bool
+	filter    string // in Ginkgo's syntax
+	processes int
 }
 
-// TestConformance runs Kubernetes' conformance tests of SIG Network on the cluster of
-// stacked.yaml. It adds a second worker, so that pods talk across nodes.
+var (
+	parallelConformance = conformancePart{filter: "Conformance && !Serial", processes: 8}
+	serialConformance   = conformancePart{isSerial: true, filter: "Conformance && Serial", processes: 1}
+)
+
+// TestConformance runs the parallel part on the cluster that the README's commands create.
 func TestConformance(t *testing.T) {
+	c := startConformance(t, "conformance", 1)
+	c.createAsInREADME(t)
+	c.passes(t, parallelConformance)
+}
+
+func TestConformanceSerial(t *testing.T) {
+	c := startConformance(t, "conformance-serial", 1)
+	c.createAsInREADME(t)
+	c.passes(t, serialConformance)
+}
+
+// TestConformanceHardened has the hardened profile, which encrypts Secrets, and control planes without pods.
+func TestConformanceHardened(t *testing.T) {
+	c := startConformance(t, "conformance-hardened", 2)
+	var addresses []string
+	for _, n := range c.allButLaptop() {
+		addresses = append(addresses, n.Address().String())
+	}
+	c.onLaptop(t, fmt.Sprintf(`hactl cluster new %s --virtual-ip %s/24 >cluster.yaml
+		sed -i '/^kind: HighAvailability/a profile: hardened' cluster.yaml
+		hactl cluster apply --yes
+		hactl cluster kubeconfig --merge`, strings.Join(addresses, " "), nodes.SpareAddress))
+	if status := c.onLaptop(t, "hactl cluster encryption status"); !strings.Contains(status, "is enabled on") {
+		t.Fatalf("Secrets are not encrypted:\n%s", status)
+	}
+	c.passes(t, parallelConformance)
+}
+
+// conformanceLab has bare hosts, whose registry has the tests' images, and the suite on the laptop.
+type conformanceLab struct {
+	newcomer
+	suite build.Conformance
+}
+
+func startConformance(t *testing.T, name string, workers int) conformanceLab {
+	t.Helper()
 	suite, err := build.EnsureConformance(t.Context(), build.Options{Progress: os.Stderr})
 	fatalIf(t, err)
-	programs, err := build.Ensure(t.Context(), build.Options{})
-	fatalIf(t, err)
-	f := startFleet(t, nodes.Options{Name: "conformance", Bare: true, ControlPlanes: 3, Workers: 2}, "stacked")
-	f.file += "- {name: worker-2, address: 10.0.0.22}\n"
+	f := startNewcomer(t, nodes.Options{Name: name, ControlPlanes: 3, Workers: workers, Images: suite.Images})
+	for _, n := range f.allButLaptop() {
+		makeFrugal(t, n)
+	}
 	// All nodes share one disk. If etcd has to wait for it, the load balancers
 	// close the suite's connections, and it does not repeat its requests.
 	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
 		must(t, f.Node(name), "mount", "-t", "tmpfs", "-o", "mode=700", "etcd", "/var/lib/etcd")
 	}
-	f.change(t, "apply")
-	if !f.cluster(t, "kubeconfig >admin.conf", 0) {
-		t.FailNow()
-	}
-	each(t, []*nodes.Node{f.Node("worker-1"), f.Node("worker-2")}, func(n *nodes.Node) error {
-		if err := n.CopyTo(t.Context(), suite.Images, "/root/images.tar", 0o600); err != nil {
-			return err
-		}
-		_, err := n.Run(t.Context(), "ctr", "-n", "k8s.io", "images", "import", "--local", "/root/images.tar")
-		return err
-	})
-	for _, program := range []string{suite.Suite, suite.Ginkgo, filepath.Join(programs.NodeLayer, "usr/bin/kubectl")} {
-		fatalIf(t, f.laptop.CopyTo(t.Context(), program, "/usr/local/bin/"+filepath.Base(program), 0o755))
-	}
-	if t.Failed() {
-		return
-	}
+	fatalIf(t, f.laptop.CopyTo(t.Context(), suite.Suite, "/usr/local/bin/e2e.test", 0o755))
+	fatalIf(t, f.laptop.CopyTo(t.Context(), suite.Ginkgo, "/usr/local/bin/ginkgo", 0o755))
+	return conformanceLab{f, suite}
+}
 
-	passed := 0
-	specs := runConformance(t, f.laptop)
-	for _, s := range specs {
-		switch reason := s.exclusion(); {
-		case reason != "":
-			t.Logf("excluded: %s: %s", s.name(), reason)
-		case s.State == "passed":
-			passed++
-		default:
-			t.Errorf("%s: %s: %s", s.State, s.name(), s.Failure.Message)
-		}
+func (c conformanceLab) createAsInREADME(t *testing.T) {
+	t.Helper()
+	readme := borrowPage(t, c.Lab, "../README.md", "TestLaptopAlone")
+	c.forgetHosts(t)
+	readme.section(t, "Run")
+}
+
+// keepPullsInLab makes the lab's registry the server of every registry that the suite knows. Some tests ask
+// for images that do not exist, and containerd would go on from the mirror to the registry itself.
+func (c conformanceLab) keepPullsInLab(t *testing.T) {
+	t.Helper()
+	registries := []string{"docker.io"}
+	for _, image := range c.suite.ImageNames {
+		host, _, _ := strings.Cut(image, "/")
+		registries = append(registries, host)
 	}
-	t.Logf("%d of the %d conformance tests of SIG Network ran and passed; %d are excluded", passed, len(specs), len(excludedConformance))
-	if want := networkConformanceTests - len(excludedConformance); passed < want {
-		t.Errorf("want at least %d", want)
+	const script = `cd /etc/containerd/certs.d
+		for registry; do mkdir -p "$registry"; echo "server = '$HACTL_REGISTRY_MIRROR'" >"$registry/hosts.toml"; done`
+	for _, n := range c.allButLaptop() {
+		must(t, n, append([]string{"sh", "-ec", script, "sh"}, registries...)...)
 	}
 }
 
-// ginkgoSpec is a test in Ginkgo's JSON report.
+// passes runs a part of the suite, and checks that hactl finds nothing wrong with the cluster afterwards.
+func (c conformanceLab) passes(t *testing.T, part conformancePart) {
+	c.keepPullsInLab(t)
+	passed := 0
+	for _, spec := range c.runSuite(t, part) {
+		if spec.State != "passed" {
+			t.Errorf("%s: %s: %s", spec.State, spec.name(), spec.Failure.Message)
+			continue
+		}
+		passed++
+		if spec.NumAttempts > 1 {
+			t.Logf("passed only when repeated: %s", spec.name())
+		}
+	}
+	listed := c.countListed(t, part)
+	t.Logf("%d of %d conformance tests passed", passed, listed)
+	if passed != listed {
+		t.Errorf("want all %d that Kubernetes lists", listed)
+	}
+	t.Log(c.onLaptop(t, "hactl cluster check 2>&1; hactl cluster status 2>&1; hactl cluster plan --exit-code 2>&1"))
+}
+
+// countListed returns how many tests of that part Kubernetes' own list has.
+func (c conformanceLab) countListed(t *testing.T, part conformancePart) int {
+	t.Helper()
+	list, err := os.ReadFile(c.suite.List)
+	fatalIf(t, err)
+	var tests []struct{ Codename string }
+	fatalIf(t, yaml.Unmarshal(list, &tests))
+	count := 0
+	for _, test := range tests {
+		if strings.Contains(test.Codename, "[Serial]") == part.isSerial {
+			count++
+		}
+	}
+	return count
+}
+
+// ginkgoSpec is an entry of Ginkgo's JSON report.
 type ginkgoSpec struct {
-	ContainerHierarchyTexts []string
-	LeafNodeText, State     string
-	Failure                 struct{ Message string }
+	ContainerHierarchyTexts           []string
+	LeafNodeType, LeafNodeText, State string
+	NumAttempts                       int
+	Failure                           struct{ Message string }
 }
 
 func (s ginkgoSpec) name() string {
 	return strings.Join(strings.Fields(strings.Join(s.ContainerHierarchyTexts, " ")+" "+s.LeafNodeText), " ")
 }
 
-// exclusion returns why the test is not run, or "".
-func (s ginkgoSpec) exclusion() string {
-	for name, reason := range excludedConformance {
-		if strings.Contains(s.name(), name) {
-			return reason
-		}
-	}
-	return ""
-}
-
-// runConformance runs the suite on the laptop, and returns every test that networkConformance
-// selects, whether it ran or not.
-func runConformance(t *testing.T, laptop *nodes.Node) []ginkgoSpec {
+// runSuite returns the tests that have run. Each failure is repeated once.
+func (c conformanceLab) runSuite(t *testing.T, part conformancePart) []ginkgoSpec {
 	t.Helper()
-	argv := []string{
-		"ginkgo", "--procs=4", "--no-color", "--silence-skips", "--timeout=40m",
-		"--output-dir=/root", "--json-report=report.json", "--focus=" + networkConformance,
-	}
-	for _, name := range slices.Sorted(maps.Keys(excludedConformance)) {
-		argv = append(argv, "--skip="+regexp.QuoteMeta(name))
-	}
-	argv = append(argv, "/usr/local/bin/e2e.test", "--", "--kubeconfig=/root/admin.conf", "--provider=skeleton")
-	ginkgo, err := laptop.Command(t.Context(), argv...)
+	ginkgo, err := c.laptop.Command(t.Context(), "env", "GOGC=400", "ginkgo", fmt.Sprint("--procs=", part.processes),
+		"--label-filter="+part.filter, "--flake-attempts=2", "--timeout=60m",
+		"--no-color", "--silence-skips", "--output-dir=/root", "--json-report=report.json",
+		"/usr/local/bin/e2e.test", "--", "--kubeconfig=/root/.kube/config", "--provider=skeleton")
 	fatalIf(t, err)
 	ginkgo.Stdout = t.Output()
 	ginkgo.Stderr = ginkgo.Stdout
@@ -121,10 +169,9 @@ func runConformance(t *testing.T, laptop *nodes.Node) []ginkgoSpec {
 		t.Error("ginkgo:", err)
 	}
 	var reports []struct{ SpecReports []ginkgoSpec }
-	fatalIf(t, json.Unmarshal([]byte(must(t, laptop, "cat", "/root/report.json")), &reports))
+	fatalIf(t, json.Unmarshal([]byte(must(t, c.laptop, "cat", "/root/report.json")), &reports))
 	if len(reports) != 1 {
 		t.Fatalf("the report has %d suites", len(reports))
 	}
-	selected := regexp.MustCompile(networkConformance)
-	return slices.DeleteFunc(reports[0].SpecReports, func(s ginkgoSpec) bool { return !selected.MatchString(s.name()) })
+	return slices.DeleteFunc(reports[0].SpecReports, func(s ginkgoSpec) bool { return s.LeafNodeType != "It" || s.State == "skipped" })
 }

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -22,6 +23,8 @@ type layer struct {
 	files map[string]string // path in the image → file on this machine
 	links map[string]string // path in the image → target of the symbolic link
 	dirs  map[string]os.FileMode
+	// setuid names the files that run as root, whoever starts them.
+	setuid []string
 }
 
 // image is one container image. Images with a layer in common share its bytes in
@@ -29,6 +32,7 @@ type layer struct {
 type image struct {
 	name       string
 	entrypoint []string
+	command    []string
 	layers     []string // keys of a map of layers
 }
 
@@ -47,6 +51,7 @@ type imageConfig struct {
 
 type runtimeConfig struct {
 	Entrypoint []string `json:"Entrypoint,omitempty"`
+	Cmd        []string `json:"Cmd,omitempty"`
 	Env        []string `json:"Env"`
 	WorkingDir string   `json:"WorkingDir"`
 	// Labels give images with the same layers different IDs: an image's ID is
@@ -111,6 +116,7 @@ func (img image) config(arch string, layers map[string]written) imageConfig {
 		Created: time.Unix(0, 0).UTC(), Architecture: arch, OS: "linux",
 		Config: runtimeConfig{
 			Entrypoint: img.entrypoint,
+			Cmd:        img.command,
 			Env:        []string{"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"},
 			WorkingDir: "/",
 			Labels:     map[string]string{"org.opencontainers.image.ref.name": img.name},
@@ -159,7 +165,7 @@ func writeLayer(file string, l layer) (written, error) {
 	}
 	first := make(map[uint64]string) // inode → its first name
 	for _, name := range sortedKeys(l.files) {
-		if err := addOnce(w, l.files[name], name, first); err != nil {
+		if err := l.addOnce(w, name, first); err != nil {
 			return written{}, err
 		}
 	}
@@ -199,12 +205,16 @@ func (l layer) parents() map[string]os.FileMode {
 
 // addOnce adds a file, or a hard link if the layer has the same file under another
 // name.
-func addOnce(w *tar.Writer, source, name string, first map[uint64]string) error {
+func (l layer) addOnce(w *tar.Writer, name string, first map[uint64]string) error {
+	source := l.files[name]
 	info, err := os.Stat(source)
 	if err != nil {
 		return err
 	}
 	h := header(name, int64(info.Mode().Perm()))
+	if slices.Contains(l.setuid, name) {
+		h.Mode |= syscall.S_ISUID
+	}
 	if stat, ok := info.Sys().(*syscall.Stat_t); ok {
 		if other, seen := first[stat.Ino]; seen {
 			h.Typeflag, h.Linkname = tar.TypeLink, other

@@ -233,7 +233,7 @@ func newBuild() *cobra.Command {
 	kubeadm := command.Flags().Bool("kubeadm", false, "print the path of the built kubeadm")
 	bare := command.Flags().Bool("bare", false, "also build bare nodes, and what they download")
 	extras := command.Flags().Bool("extras", false, "also build what only some tests need: earlier releases, kine, databases, S3, bare nodes")
-	conformance := command.Flags().Bool("conformance", false, "also build Kubernetes' tests of SIG Network, and their images")
+	conformance := command.Flags().Bool("conformance", false, "also build Kubernetes' conformance tests, and their images")
 	var from, to build.Release
 	releaseFlags(command, &from, &to)
 	command.RunE = func(command *cobra.Command, _ []string) error {

@@ -31,6 +31,7 @@ type Options struct {
 	To            build.Release // up to which they can be upgraded, see build.Options
 	Bare          bool          // the nodes have no Kubernetes software; the lab serves it
 	MoreSoftware  bool          // with Bare, it serves the files of build.Software
+	Images        string        // with Bare, the storage that its registry serves instead of the usual one
 	Debian        int           // the release of bare nodes, 12 or 13; 0 is that of all other nodes
 	Keep          bool          // the lab outlives this process, until Down
 	Progress      io.Writer     // nil prints nothing

@@ -60,6 +60,9 @@ func Up(ctx context.Context, o Options) (*Lab, error) {
 		}
 		artifacts.Mirror.Files = more.Files
 	}
+	if o.Bare && o.Images != "" {
+		artifacts.Mirror.Images = o.Images
+	}
 	other, err := o.otherSystem(ctx, wanted, names, artifacts)
 	if err != nil {
 		return nil, err
