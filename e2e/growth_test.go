@@ -85,8 +85,19 @@ func (s shopLab) addsServiceRange(t *testing.T) {
 // TestPostgresFromFile restores a cluster into an empty database.
 func TestPostgresFromFile(t *testing.T) {
 	t.Parallel()
-	f := startFleet(t, nodes.Options{Name: "postgres-file", ControlPlanes: 1, EtcdHosts: 1}, "single")
+	restoreIntoEmptyDatabase(t, "postgres", `su - postgres -c 'createdb --owner hactl empty'`)
+}
+
+func TestMySQLFromFile(t *testing.T) {
+	t.Parallel()
+	restoreIntoEmptyDatabase(t, "mysql", `mariadb -e 'create database empty; grant all on empty.* to hactl'`)
+}
+
+// restoreIntoEmptyDatabase takes the type of the datastore, and a script for its server that creates the database "empty".
+func restoreIntoEmptyDatabase(t *testing.T, datastore, createEmpty string) {
+	f := startFleet(t, nodes.Options{Name: datastore + "-file", ControlPlanes: 1, EtcdHosts: 1}, "single")
 	d, cp := startDatabases(t, f.Lab), f.Node("cp-1")
+	must(t, d.server, "mariadb", "-e", "set global auto_increment_increment = 1")
 	equip := func() {
 		installKine(t, f.Lab)
 		installCrictl(t, f.Lab)
@@ -99,7 +110,7 @@ func TestPostgresFromFile(t *testing.T) {
 	f.edit(t, "---\n", strings.ReplaceAll(`networking: {podSubnet: `+podCIDR+`}
 ---
 {apiVersion: hactl.io/v1alpha1, kind: HighAvailability,
-  datastore: {type: postgres, endpoint: db.example.com/kubernetes, user: hactl, passwordFile: DIR/password, caFile: DIR/ca.crt}}
+  datastore: {type: `+datastore+`, endpoint: db.example.com/kubernetes, user: hactl, passwordFile: DIR/password, caFile: DIR/ca.crt}}
 ---
 `, "DIR", databaseDir))
 	f.edit(t, "podNetwork: flannel", strings.ReplaceAll(
@@ -107,7 +118,7 @@ func TestPostgresFromFile(t *testing.T) {
 	f.change(t, "apply")
 	f.restoreSQL(t, func() {
 		equip()
-		must(t, d.server, "su", "-", "postgres", "-c", "createdb --owner hactl empty")
+		must(t, d.server, "sh", "-c", createEmpty)
 		f.edit(t, "/kubernetes, user", "/empty, user")
 	})
 }

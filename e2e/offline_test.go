@@ -82,7 +82,29 @@ func TestBundleAndExports(t *testing.T) {
 	})
 	t.Run("AnsibleUpgrades", func(t *testing.T) { s.playbook(t, to) })
 	t.Run("CloudInit", s.cloudInit)
+	t.Run("Recover", func(t *testing.T) { s.recoverFromBundle(t, to) })
 }
+
+// recoverFromBundle reinstalls the control plane, and restores a snapshot on it.
+func (s *offlineSite) recoverFromBundle(t *testing.T, version string) {
+	kubectl(t, s.cp, "create", "configmap", "saved")
+	s.shell(t, "echo a passphrase for this test >passphrase; hactl cluster snapshot save saved --passphrase-file passphrase")
+	fatalIf(t, s.cp.Wipe(t.Context()))
+	must(t, s.cp, "sh", "-ec", admitKey+cutOffServers, s.shell(t, "cat key.pub"))
+	s.shell(t, "ssh-keygen -R "+s.cp.Address().String())
+	s.shell(t, "hactl cluster recover --snapshot saved --passphrase-file passphrase --bundle software.zip --yes --accept-new-host-keys")
+	kubectl(t, s.cp, "get", "configmap", "saved")
+	s.runs(t, s.cp, version)
+	s.runs(t, s.byAnsible, version)
+	must(t, s.cp, "test", "!", "-e", "/var/lib/hactl/bundle")
+	s.shell(t, "hactl cluster check")
+}
+
+const (
+	admitKey        = `mkdir -p /root/.ssh; echo "$0" >>/root/.ssh/authorized_keys; `
+	installPackages = "apt-get update; apt-get install -y --no-install-recommends "
+	cutOffServers   = installPackages + "iptables; iptables -A OUTPUT -d 10.77.0.1 -p tcp -j REJECT"
+)
 
 func startOffline(t *testing.T) *offlineSite {
 	tools, err := build.Automation(t.Context(), build.Options{From: build.PatchBefore, Progress: os.Stderr})
@@ -93,17 +115,17 @@ func startOffline(t *testing.T) *offlineSite {
 	s := &offlineSite{lab, lab.Node("cp-1"), lab.Node("worker-1"), lab.Node("worker-2")}
 	key := s.shell(t, `ssh-keygen -q -t ed25519 -N '' -f key; cat key.pub
 		printf 'IdentityFile /root/key\nStrictHostKeyChecking accept-new\n' >ssh_config`)
-	const install, unpack = "apt-get update; apt-get install -y --no-install-recommends ", "tar -C / -xf /root/tools.tar; "
+	const unpack = "tar -C / -xf /root/tools.tar; "
 	setup := map[*nodes.Node]string{
-		s.cp:        install + "iptables; iptables -A OUTPUT -d 10.77.0.1 -p tcp -j REJECT; rm /usr/local/bin/hactl",
+		s.cp:        cutOffServers + "; rm /usr/local/bin/hactl",
 		s.byAnsible: unpack + "rm /usr/local/bin/hactl",
-		s.operator:  unpack + install + "curl",
+		s.operator:  unpack + installPackages + "curl",
 	}
 	each(t, []*nodes.Node{s.cp, s.byAnsible, s.operator}, func(n *nodes.Node) error {
 		if err := n.CopyTo(t.Context(), tools, "/root/tools.tar", 0o600); err != nil {
 			return err
 		}
-		_, err := n.Run(t.Context(), "sh", "-ec", `mkdir -p /root/.ssh; echo "$0" >>/root/.ssh/authorized_keys; `+setup[n], key)
+		_, err := n.Run(t.Context(), "sh", "-ec", admitKey+setup[n], key)
 		return err
 	})
 	return s

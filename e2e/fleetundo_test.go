@@ -1,0 +1,139 @@
+//go:build linux && e2e && soak
+
+package e2e
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/hactl/hactl/e2e/nodes"
+)
+
+const caFile = "/etc/kubernetes/pki/ca.crt"
+
+// TestFleetUndo renews the CA under load, and takes back a rotation and the encryption. Then it maintains the
+// cluster past a dead worker.
+func TestFleetUndo(t *testing.T) {
+	f := startFleet(t, nodes.Options{Name: "fleet-undo", Bare: true, ControlPlanes: 3, Workers: 2}, "stacked")
+	for _, n := range f.allButLaptop() {
+		makeFrugal(t, n)
+	}
+	f.change(t, "apply")
+	clients := &rotationClients{lab: f.Lab, endpoint: nodes.SpareAddress.String() + ":8443"}
+	t.Run("RenewCA", func(t *testing.T) { f.renewsCA(t, clients) })
+	prerequisite(t, "RollBackRotation", func(t *testing.T) { f.rollsBackRotation(t, clients) })
+	t.Run("DisableEncryption", func(t *testing.T) { f.disablesEncryption(t, clients) })
+	t.Logf("%d of %d requests failed", clients.failed, clients.requests)
+	t.Run("DeadWorker", f.maintainsPastDeadWorker)
+}
+
+func (f *fleetLab) renewsCA(t *testing.T, clients *rotationClients) {
+	cp := f.Node("cp-1")
+	field := func(n *nodes.Node, flag string) string {
+		return must(t, n, "openssl", "x509", "-noout", "-in", caFile, flag)
+	}
+	key, end := field(cp, "-pubkey"), field(cp, "-enddate")
+	must(t, cp, "cp", "/etc/kubernetes/admin.conf", "/root/old.conf")
+	clients.during(t, func() { f.change(t, "renew ca") })
+	renewedEnd := field(cp, "-enddate")
+	if renewedEnd == end {
+		t.Errorf("the CA still has %s", end)
+	}
+	for _, name := range []string{"cp-1", "cp-2", "cp-3", "worker-1"} {
+		if n := f.Node(name); field(n, "-pubkey") != key || field(n, "-enddate") != renewedEnd {
+			t.Errorf("%s has another key, or %s instead of %s", name, field(n, "-enddate"), renewedEnd)
+		}
+	}
+	must(t, cp, "kubectl", "--kubeconfig=/root/old.conf", "get", "nodes")
+	f.cluster(t, "status", 0)
+}
+
+// rollsBackRotation kills a rotation while the second control plane learns to trust the new CA, and lets a worker join
+// before it goes on.
+func (f *fleetLab) rollsBackRotation(t *testing.T, clients *rotationClients) {
+	cp := f.Node("cp-1")
+	oldCA := must(t, cp, "cat", caFile)
+	must(t, cp, "cp", "/etc/kubernetes/admin.conf", "/root/old.conf")
+	clients.during(t, func() {
+		f.killAt(t, "rotate-ca ca", "cp-2: .*: trust/.* started")
+		f.file += "- {name: worker-2, address: 10.0.0.22}\n"
+		f.change(t, "apply")
+		f.change(t, "rotate-ca ca", "still trusted")
+	})
+	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
+		prints(t, f.Node(name), "grep -rl 'expected 1 certificate' /var/log/pods/kube-system_kube-controller-manager* || true", "")
+	}
+	must(t, cp, "cp", "/etc/kubernetes/admin.conf", "/root/new.conf")
+
+	f.change(t, "rotate-ca --rollback")
+	for _, n := range f.allButLaptop() {
+		if must(t, n, "cat", caFile) != oldCA {
+			t.Errorf("%s does not have the old CA alone", n.Name())
+		}
+		reachesKubelet(t, cp, n.Name(), "PodList")
+	}
+	must(t, cp, "kubectl", "--kubeconfig=/root/old.conf", "get", "nodes")
+	if o := run(t, cp, "kubectl", "--kubeconfig=/root/new.conf", "--insecure-skip-tls-verify", "get", "--raw", "/api"); o.code == 0 {
+		t.Error("a certificate of the new CA is still accepted")
+	}
+	f.cluster(t, "status", 0)
+	f.cluster(t, "plan --exit-code", 0)
+}
+
+func (f *fleetLab) disablesEncryption(t *testing.T, clients *rotationClients) {
+	const word = "only-in-this-secret"
+	cp := f.Node("cp-1")
+	isStoredPlain := func() bool {
+		const pki = "/etc/kubernetes/pki/etcd/"
+		stored := kubectl(t, cp, "-n", "kube-system", "exec", "etcd-cp-1", "--", "etcdctl", "--cacert", pki+"ca.crt",
+			"--cert", pki+"healthcheck-client.crt", "--key", pki+"healthcheck-client.key", "get", "/registry/secrets/default/kept")
+		return strings.Contains(stored, word)
+	}
+	kubectl(t, cp, "create", "secret", "generic", "kept", "--from-literal=word="+word)
+	f.change(t, "encryption enable")
+	if isStoredPlain() {
+		t.Fatal("the Secret is not encrypted")
+	}
+	clients.during(t, func() { f.change(t, "encryption disable") })
+	if !isStoredPlain() {
+		t.Error("the Secret is still encrypted")
+	}
+	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
+		kubectl(t, cp, "--server", fmt.Sprintf("https://%s:6443", f.Node(name).Address()), "get", "secret", "kept")
+	}
+	f.cluster(t, "status", 0)
+	f.cluster(t, "plan --exit-code", 0)
+}
+
+// maintainsPastDeadWorker reconfigures the kubelets and reboots the hosts. A later run catches up with the dead one.
+func (f *fleetLab) maintainsPastDeadWorker(t *testing.T) {
+	const hasNewLimit = "--for=jsonpath={.status.capacity.pods}=50"
+	cp, dead := f.Node("cp-1"), f.Node("worker-1")
+	living := []string{"cp-1", "cp-2", "cp-3", "worker-2"}
+	f.cutPower(t, dead.Name())
+	kubectl(t, cp, "wait", "--for=condition=Ready=Unknown", "node/"+dead.Name(), "--timeout=3m")
+
+	f.file += "---\napiVersion: kubelet.config.k8s.io/v1beta1\nkind: KubeletConfiguration\nmaxPods: 50\n"
+	f.cluster(t, "apply --yes", 1, "worker-1 does not answer", "Everything else is done.")
+	kubectl(t, cp, append([]string{"wait", hasNewLimit, "nodes"}, living...)...)
+
+	bootID := func(name string) string { return must(t, f.Node(name), "cat", "/proc/sys/kernel/random/boot_id") }
+	before := make(map[string]string)
+	for _, name := range living {
+		before[name] = bootID(name)
+	}
+	f.cluster(t, "reboot --yes", 1, "worker-1 does not answer", "Everything else is done.")
+	for _, name := range living {
+		if bootID(name) == before[name] {
+			t.Errorf("%s was not rebooted", name)
+		}
+	}
+
+	fatalIf(t, dead.Boot(t.Context()))
+	kubectl(t, cp, "wait", "--for=condition=Ready", "node/"+dead.Name(), "--timeout=3m")
+	f.change(t, "apply")
+	kubectl(t, cp, "wait", hasNewLimit, "node/"+dead.Name())
+	f.settled(t, "cp-1", 3)
+	f.cluster(t, "plan --exit-code", 0)
+}
