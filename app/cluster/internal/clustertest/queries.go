@@ -164,7 +164,7 @@ func (p *process) status() error {
 		n.Zone = p.Nodes[name].Labels[corev1.LabelTopologyZone]
 		if p.Nodes[name].controlPlane {
 			server := health.APIServer{Name: name, URL: "https://" + net.JoinHostPort(n.Address, "6443"), State: health.Timeout}
-			if p.serves(m) {
+			if p.serves(p.answersAt(n.Address)) {
 				server.State = health.OK
 			}
 			n.Roles, r.APIServers.Items = []string{"control-plane"}, append(r.APIServers.Items, server)

@@ -33,7 +33,7 @@ func (w *World) Leads(url string) bool {
 		})
 	}
 	if w.planes[to.Host] {
-		return w.serves(w.byAddress[to.Host])
+		return w.serves(w.answersAt(to.Host))
 	}
 	if w.isKubeVIPs(to.Host) {
 		return w.kubeVIPLeads(to.Host)
@@ -47,6 +47,16 @@ func (w *World) Leads(url string) bool {
 		}
 	}
 	return false
+}
+
+// answersAt returns the machine whose own address that is, or one that has borrowed it.
+func (w *World) answersAt(address string) *Machine {
+	for _, m := range w.Machines {
+		if !m.Off && slices.Contains(m.Addresses[1:], address) {
+			return m
+		}
+	}
+	return w.byAddress[address]
 }
 
 // haveStoppedBalancing reports whether control planes have load balancers for an address, and none runs anywhere.

@@ -137,6 +137,10 @@ func (f *forecast) readServers() {
 			}
 		}
 		f.owners[server.address] = n.Name
+		if f.isBorrowed(server.address, n.Name) { // whatever answers there is not this Node's
+			delete(f.owners, server.address)
+			works = false
+		}
 		if works {
 			server.state = survival.Up
 		}
@@ -152,6 +156,20 @@ func (f *forecast) readServers() {
 			}
 		}
 	}
+}
+
+// isBorrowed reports whether a control plane has taken over the address of a host that does not answer.
+func (f *forecast) isBorrowed(address netip.Addr, owner string) bool {
+	if f.Observed.Hosts[owner] != nil {
+		return false
+	}
+	for name, facts := range f.planeFacts() {
+		isAdditional := f.hosts[name].Address != address
+		if isAdditional && slices.Contains(facts.Addresses, address.String()) {
+			return true
+		}
+	}
+	return false
 }
 
 func (f *forecast) readBalancers() {
