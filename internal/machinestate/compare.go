@@ -160,6 +160,8 @@ func (c Change) weight() int {
 		return unlikely - 5
 	case c.Thing == theKubeletVersion && c.How != Altered: // the records of earlier releases lack it
 		return 0
+	case c.Thing == hostPortSysctl:
+		return 0
 	case c.Thing == theKubeletVersion:
 		return likely + 2
 	case c.isFilter():
@@ -179,6 +181,9 @@ func (c Change) weight() int {
 	}
 	return weights[c.Area][c.How]
 }
+
+// hostPortSysctl is switched on for the first pod with a hostPort, by the CNI plugin portmap.
+const hostPortSysctl = "net.ipv4.conf.cni0.route_localnet"
 
 // kubeProxySysctls have other values after a boot, until kube-proxy starts.
 var kubeProxySysctls = []string{

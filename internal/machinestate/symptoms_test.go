@@ -28,6 +28,14 @@ func TestCausesComeBeforeWhatKubeProxyWouldHaveSet(t *testing.T) {
 	}
 }
 
+func TestAPodWithAHostPortIsNoChangeOfTheMachine(t *testing.T) {
+	then := State{Sysctls: {"net.ipv4.conf.cni0.route_localnet": "0", "net.ipv4.conf.cni0.forwarding": "1"}}
+	now := State{Sysctls: {"net.ipv4.conf.cni0.route_localnet": "1", "net.ipv4.conf.cni0.forwarding": "0"}}
+	if changes := Compare(then, now); len(changes) != 1 || changes[0].Thing != "net.ipv4.conf.cni0.forwarding" {
+		t.Errorf("got %v", changes)
+	}
+}
+
 func TestWhatDiffersBetweenAnyTwoHostsIsNoClue(t *testing.T) {
 	own := State{
 		Links:     {},
