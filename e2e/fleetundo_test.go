@@ -3,6 +3,10 @@
 package e2e
 
 import (
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
 	"fmt"
 	"strings"
 	"testing"
@@ -10,7 +14,7 @@ import (
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
-const caFile = "/etc/kubernetes/pki/ca.crt"
+const caFile = pkiDir + "/ca.crt"
 
 // TestFleetUndo renews the CA under load, and takes back a rotation and the encryption. Then it maintains the
 // cluster past a dead worker.
@@ -33,6 +37,8 @@ func (f *fleetLab) renewsCA(t *testing.T, clients *rotationClients) {
 	field := func(n *nodes.Node, flag string) string {
 		return must(t, n, "openssl", "x509", "-noout", "-in", caFile, flag)
 	}
+	f.cluster(t, "renew ca --yes", 0, "less than a day ago")
+	f.backdateCA(t)
 	key, end := field(cp, "-pubkey"), field(cp, "-enddate")
 	must(t, cp, "cp", "/etc/kubernetes/admin.conf", "/root/old.conf")
 	clients.during(t, func() { f.change(t, "renew ca") })
@@ -47,6 +53,22 @@ func (f *fleetLab) renewsCA(t *testing.T, clients *rotationClients) {
 	}
 	must(t, cp, "kubectl", "--kubeconfig=/root/old.conf", "get", "nodes")
 	f.cluster(t, "status", 0)
+}
+
+// backdateCA makes the CA's certificate two days older on all nodes.
+func (f *fleetLab) backdateCA(t *testing.T) {
+	cp := f.Node("cp-1")
+	ca, err := tls.X509KeyPair([]byte(must(t, cp, "cat", caFile)), []byte(must(t, cp, "cat", pkiDir+"/ca.key")))
+	fatalIf(t, err)
+	older := *ca.Leaf
+	older.NotBefore = older.NotBefore.AddDate(0, 0, -2)
+	older.NotAfter = older.NotAfter.AddDate(0, 0, -2)
+	signed, err := x509.CreateCertificate(rand.Reader, &older, &older, older.PublicKey, ca.PrivateKey)
+	fatalIf(t, err)
+	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: signed})
+	for _, name := range []string{"cp-1", "cp-2", "cp-3", "worker-1"} {
+		fatalIf(t, f.Node(name).WriteFile(t.Context(), caFile, text, 0o644))
+	}
 }
 
 // rollsBackRotation kills a rotation while the second control plane learns to trust the new CA, and lets a worker join

@@ -208,7 +208,7 @@ func (t *Task) choose(ctx context.Context) error {
 		return nil
 	}
 	if now.Sub(pair.Cert.NotBefore) < recent {
-		phases.Report(ctx, t.Title+" was renewed less than a day ago, so its certificate stays")
+		phases.Warn(ctx, t.Title+" was created or renewed less than a day ago, so its certificate stays")
 		return nil
 	}
 	ca, err := (&certs.Authority{Cert: pair.Cert, Key: pair.Key}).Renew(t.Validity, now)

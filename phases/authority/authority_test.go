@@ -119,6 +119,23 @@ func (c *cluster) trusts(h host.Files) *x509.Certificate {
 	return list[0]
 }
 
+// A cluster command shows only the warnings of its hosts, and would end with nothing but "Done."
+func TestACAThatStaysGetsAWarning(t *testing.T) {
+	c := newCluster(t)
+	_, task := c.node(false)
+	for run, want := range []int{0, 1} {
+		warnings := 0
+		c.check(phases.Run(t.Context(), authority.Phases(), task, phases.Options{Notify: func(e phases.Event) {
+			if e.Kind == phases.Warning {
+				warnings++
+			}
+		}}))
+		if warnings != want {
+			t.Errorf("run %d has %d warnings, want %d", run+1, warnings, want)
+		}
+	}
+}
+
 // TestEveryNode: the first control plane renews the CA, and all others take that
 // certificate. What the CA has signed is valid everywhere.
 func TestEveryNode(t *testing.T) {
