@@ -34,6 +34,14 @@ var clusterCommand = regexp.MustCompile(`^hactl cluster (apply|repair|reboot|ren
 // GiveUp is the advice for a host that is lost or cannot be trusted.
 func GiveUp(host string) string { return giveUp(host).String() }
 
+// SameMachine is the advice for two hosts at whose addresses one machine answers.
+func SameMachine() []string {
+	return []string{
+		"list each machine once",
+		"if it has borrowed the address of a lost host, set absent: true for that host, and name it in --lost",
+	}
+}
+
 func giveUp(host string) nodeinfo.Action {
 	return nodeinfo.Operator.Run("set absent: true for "+host+" and run", "hactl cluster apply --lost "+host)
 }

@@ -263,6 +263,7 @@ func (p *process) reboot() error {
 			l.cut()
 		}
 		m.Off, m.holder, m.BootID = true, "", p.newID()
+		p.dropBorrowed(m)
 		p.changed(m.Hostname + " goes down")
 		p.disrupt(m, time.Minute)
 		m.Off, m.Rebooted, m.RebootRequired, m.BootTime = m.StaysOff, true, false, time.Now()

@@ -40,6 +40,9 @@ func (o *Operator) Dial(ctx context.Context, destination string) (remote.Conn, e
 	o.World.mu.Lock()
 	defer o.World.mu.Unlock()
 	m := o.World.byAddress[destination]
+	if m != nil && m.Off {
+		m = o.World.answersAt(destination)
+	}
 	if m == nil || m.Off || o.Offline {
 		return nil, fmt.Errorf("%w: no route to host", remote.ErrSilent)
 	}

@@ -59,6 +59,13 @@ func (w *World) answersAt(address string) *Machine {
 	return w.byAddress[address]
 }
 
+// dropBorrowed takes other machines' addresses from one, as a boot does with those of "ip address add".
+func (w *World) dropBorrowed(m *Machine) {
+	m.Addresses = slices.DeleteFunc(slices.Clone(m.Addresses), func(address string) bool {
+		return address != m.Addresses[0] && w.byAddress[address] != nil
+	})
+}
+
 // haveStoppedBalancing reports whether control planes have load balancers for an address, and none runs anywhere.
 func (w *World) haveStoppedBalancing(to config.HostPort) (stopped bool) {
 	for _, m := range w.Machines {

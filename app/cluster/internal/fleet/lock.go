@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -54,7 +55,7 @@ func (l *Lock) Acquire(ctx context.Context) error {
 		})
 		for other := range l.holds {
 			if other != h.Name && l.heldFor(other, err) {
-				return failure.On(h.Name, phases.CodeUnsafe.Fault("it is the same machine as "+other, nil, "list each machine once"))
+				return failure.On(h.Name, phases.CodeUnsafe.Fault("it is the same machine as "+other, nil, advice.SameMachine()...))
 			}
 		}
 		if ctx.Err() != nil || Exit(err).Reason == nodeinfo.ReasonHeld {

@@ -54,7 +54,7 @@ func (b *builder) misdescribed() (found []*verify.Violation) {
 		hasTwin = hasTwin && machine != "" && (!twin.Role.Untrusted() || slices.Contains(f.Addresses, twin.Address.String()))
 		switch {
 		case hasTwin:
-			refuse("it is the same machine as "+twin.Name, "list each machine once")
+			refuse("it is the same machine as "+twin.Name, advice.SameMachine()...)
 		case !slices.Contains(f.Addresses, h.Address.String()):
 			refuse(fmt.Sprintf("it has no address %s, only %s", h.Address, phases.Foreign(strings.Join(f.Addresses, ", "))),
 				"set address to its own; one behind NAT belongs in the field ssh")

@@ -48,7 +48,7 @@ func (m Members) sides() []split.Side {
 	data, damaged := map[string]nodeinfo.Etcd{}, map[string]nodeinfo.Etcd{}
 	for _, h := range m.Spec.Hosts {
 		f := m.Facts[h.Name]
-		if f == nil || h.Role != memberRole(m.Spec) || isHalfMade(f) {
+		if f == nil || h.Role != memberRole(m.Spec) || isHalfMade(f) || m.isAlias(h.Name) {
 			continue
 		}
 		isUsable := f.Etcd.ClusterID != "" && !slices.ContainsFunc(f.Damage, diagnosis.IsEtcdData)
@@ -75,6 +75,17 @@ func (m Members) sides() []split.Side {
 		}
 	}
 	return slices.SortedFunc(maps.Values(sides), func(a, b split.Side) int { return slices.Compare(a.Hosts, b.Hosts) })
+}
+
+// isAlias reports whether another host's machine has answered in a host's name, as at a borrowed address.
+func (m Members) isAlias(host string) bool {
+	own := m.Facts[host]
+	other := m.Facts[own.NodeName]
+	if other == nil || own.NodeName == host {
+		return false
+	}
+	isSameBoot := other.MachineID == own.MachineID && other.BootID == own.BootID
+	return isSameBoot && slices.Equal(other.Addresses, own.Addresses)
 }
 
 // hasReplacedAll reports whether there are other members, and a member's cluster has replaced that of each.

@@ -1,6 +1,7 @@
 package verify
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 
@@ -137,8 +138,7 @@ func (f *forecast) readServers() {
 			}
 		}
 		f.owners[server.address] = n.Name
-		if f.isBorrowed(server.address, n.Name) { // whatever answers there is not this Node's
-			delete(f.owners, server.address)
+		if f.borrower(server.address) != "" { // whatever answers there is not this Node's
 			works = false
 		}
 		if works {
@@ -147,6 +147,9 @@ func (f *forecast) readServers() {
 		if works || !f.Gone(f.hosts[n.Name]) {
 			f.servers[n.Name] = server
 		}
+	}
+	for address := range f.owners {
+		f.owners[address] = cmp.Or(f.borrower(address), f.owners[address])
 	}
 	if entry := view.EndpointEntry(status); entry != nil && entry.State == health.OK {
 		// Another machine may have taken over the address of a lost control plane.
@@ -158,18 +161,18 @@ func (f *forecast) readServers() {
 	}
 }
 
-// isBorrowed reports whether a control plane has taken over the address of a host that does not answer.
-func (f *forecast) isBorrowed(address netip.Addr, owner string) bool {
-	if f.Observed.Hosts[owner] != nil {
-		return false
+// borrower returns the control plane that has taken over the address of a host that does not answer, or "".
+func (f *forecast) borrower(address netip.Addr) string {
+	if f.Observed.Hosts[f.owners[address]] != nil {
+		return ""
 	}
 	for name, facts := range f.planeFacts() {
 		isAdditional := f.hosts[name].Address != address
 		if isAdditional && slices.Contains(facts.Addresses, address.String()) {
-			return true
+			return name
 		}
 	}
-	return false
+	return ""
 }
 
 func (f *forecast) readBalancers() {

@@ -65,7 +65,7 @@ func (f *forecast) address(target config.HostPort) survival.Address {
 // stoppedBalancers returns the load balancer hosts that should serve an address which none serves, unless the endpoint
 // answers all the same.
 func (f *forecast) stoppedBalancers(address netip.Addr) (list []survival.Holder) {
-	if c := f.Observed.Cluster; c == nil || view.DeadEndpoint(c.Status) == nil || !address.IsValid() {
+	if !f.hasDeadEndpoint() || !address.IsValid() {
 		return nil
 	}
 	for _, h := range f.Spec.Present(spec.LoadBalancer) {

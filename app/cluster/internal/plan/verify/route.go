@@ -113,6 +113,9 @@ func (f *forecast) cutOff(h spec.Host, r route, isEndpoint bool) *Violation {
 	}
 	v := Violates(h.Name, what, errors.New("nothing else there is known to lead to an API server, so these would lose the cluster: "+users))
 	switch {
+	case isEndpoint && h.Role == spec.ControlPlane && f.hasDeadEndpoint(): // nodes could not learn of another one
+		v.Fault.Fixes = []string{view.LostEndpointFix}
+		return v
 	case !h.Absent && h.Role == spec.LoadBalancer:
 		v.Fault.Fixes = []string{"set absent: true for it, and add new load balancers with another keepalived.routerID"}
 	case isEndpoint && h.Role == spec.LoadBalancer:
@@ -130,6 +133,10 @@ func (f *forecast) cutOff(h spec.Host, r route, isEndpoint bool) *Violation {
 		v.Fault.Fixes = append(v.Fault.Fixes, "or keep controlPlaneEndpoint: "+r.String())
 	}
 	return v
+}
+
+func (f *forecast) hasDeadEndpoint() bool {
+	return f.Observed.Cluster != nil && view.DeadEndpoint(f.Observed.Cluster.Status) != nil
 }
 
 // checkNeeds refuses a step on a node that has no way to the API. It runs after apply.
