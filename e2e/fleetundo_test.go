@@ -9,8 +9,11 @@ import (
 	"encoding/pem"
 	"fmt"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
+	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/e2e/nodes"
 )
 
@@ -39,13 +42,11 @@ func (f *fleetLab) renewsCA(t *testing.T, clients *rotationClients) {
 	}
 	f.cluster(t, "renew ca --yes", 0, "less than a day ago")
 	f.backdateCA(t)
-	key, end := field(cp, "-pubkey"), field(cp, "-enddate")
+	key := field(cp, "-pubkey")
 	must(t, cp, "cp", "/etc/kubernetes/admin.conf", "/root/old.conf")
 	clients.during(t, func() { f.change(t, "renew ca") })
 	renewedEnd := field(cp, "-enddate")
-	if renewedEnd == end {
-		t.Errorf("the CA still has %s", end)
-	}
+	must(t, cp, "openssl", "x509", "-noout", "-in", caFile, "-checkend", fmt.Sprint(int((certs.DefaultCAValidity - time.Hour).Seconds())))
 	for _, name := range []string{"cp-1", "cp-2", "cp-3", "worker-1"} {
 		if n := f.Node(name); field(n, "-pubkey") != key || field(n, "-enddate") != renewedEnd {
 			t.Errorf("%s has another key, or %s instead of %s", name, field(n, "-enddate"), renewedEnd)
@@ -71,6 +72,13 @@ func (f *fleetLab) backdateCA(t *testing.T) {
 	}
 }
 
+// killAtSecondCA ends a node's hactl as soon as its ca.crt has two certificates. It prints how many the running
+// controller manager would then find, which signs only with a single one.
+const killAtSecondCA = `count() { grep -c 'BEGIN CERTIFICATE' "$1"; }
+until [ "$(count ` + caFile + `)" -gt 1 ]; do sleep 0.05; done
+pkill -KILL -f '^[^ ]*hactl.* certs rotate-ca'
+count "$(pgrep -af '^kube-controller-manager' | sed 's/.*--cluster-signing-cert-file=//; s/ .*//')"`
+
 // rollsBackRotation kills a rotation while the second control plane learns to trust the new CA, and lets a worker join
 // before it goes on.
 func (f *fleetLab) rollsBackRotation(t *testing.T, clients *rotationClients) {
@@ -78,14 +86,18 @@ func (f *fleetLab) rollsBackRotation(t *testing.T, clients *rotationClients) {
 	oldCA := must(t, cp, "cat", caFile)
 	must(t, cp, "cp", "/etc/kubernetes/admin.conf", "/root/old.conf")
 	clients.during(t, func() {
-		f.killAt(t, "rotate-ca ca", "cp-2: .*: trust/.* started")
+		var killer sync.WaitGroup
+		killer.Go(func() {
+			if o := run(t, f.Node("cp-2"), "timeout", "300", "sh", "-ec", killAtSecondCA); o.code != 0 || strings.TrimSpace(o.stdout) != "1" {
+				t.Errorf("exit code %d; the controller manager's signing file has %q certificates\n%s", o.code, o.stdout, o.stderr)
+			}
+		})
+		f.follow(t, "rotate-ca ca", func(string, func()) {})
+		killer.Wait()
 		f.file += "- {name: worker-2, address: 10.0.0.22}\n"
 		f.change(t, "apply")
 		f.change(t, "rotate-ca ca", "still trusted")
 	})
-	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
-		prints(t, f.Node(name), "grep -rl 'expected 1 certificate' /var/log/pods/kube-system_kube-controller-manager* || true", "")
-	}
 	must(t, cp, "cp", "/etc/kubernetes/admin.conf", "/root/new.conf")
 
 	f.change(t, "rotate-ca --rollback")
@@ -96,8 +108,9 @@ func (f *fleetLab) rollsBackRotation(t *testing.T, clients *rotationClients) {
 		reachesKubelet(t, cp, n.Name(), "PodList")
 	}
 	must(t, cp, "kubectl", "--kubeconfig=/root/old.conf", "get", "nodes")
-	if o := run(t, cp, "kubectl", "--kubeconfig=/root/new.conf", "--insecure-skip-tls-verify", "get", "--raw", "/api"); o.code == 0 {
-		t.Error("a certificate of the new CA is still accepted")
+	o := run(t, cp, "kubectl", "--kubeconfig=/root/new.conf", "--insecure-skip-tls-verify", "get", "--raw", "/api")
+	if !strings.Contains(o.stderr, "You must be logged in") {
+		t.Errorf("a certificate of the new CA is not refused: %s%s", o.stdout, o.stderr)
 	}
 	f.cluster(t, "status", 0)
 	f.cluster(t, "plan --exit-code", 0)
@@ -149,6 +162,9 @@ func (f *fleetLab) maintainsPastDeadWorker(t *testing.T) {
 	for _, name := range living {
 		if bootID(name) == before[name] {
 			t.Errorf("%s was not rebooted", name)
+		}
+		if kubectl(t, cp, "get", "node", name, "-o", "jsonpath={.spec.unschedulable}") != "" {
+			t.Errorf("%s is still cordoned", name)
 		}
 	}
 

@@ -89,8 +89,8 @@ func TestBundleAndExports(t *testing.T) {
 func (s *offlineSite) recoverFromBundle(t *testing.T, version string) {
 	kubectl(t, s.cp, "create", "configmap", "saved")
 	s.shell(t, "echo a passphrase for this test >passphrase; hactl cluster snapshot save saved --passphrase-file passphrase")
-	fatalIf(t, s.cp.Wipe(t.Context()))
-	must(t, s.cp, "sh", "-ec", admitKey+cutOffServers, s.shell(t, "cat key.pub"))
+	wipe(t, s.lab, s.cp)
+	must(t, s.cp, "sh", "-ec", admitKey+goOffline, s.shell(t, "cat key.pub"))
 	s.shell(t, "ssh-keygen -R "+s.cp.Address().String())
 	s.shell(t, "hactl cluster recover --snapshot saved --passphrase-file passphrase --bundle software.zip --yes --accept-new-host-keys")
 	kubectl(t, s.cp, "get", "configmap", "saved")
@@ -103,7 +103,7 @@ func (s *offlineSite) recoverFromBundle(t *testing.T, version string) {
 const (
 	admitKey        = `mkdir -p /root/.ssh; echo "$0" >>/root/.ssh/authorized_keys; `
 	installPackages = "apt-get update; apt-get install -y --no-install-recommends "
-	cutOffServers   = installPackages + "iptables; iptables -A OUTPUT -d 10.77.0.1 -p tcp -j REJECT"
+	goOffline       = installPackages + "iptables; iptables -A OUTPUT -d 10.77.0.1 -p tcp -j REJECT; rm /usr/local/bin/hactl"
 )
 
 func startOffline(t *testing.T) *offlineSite {
@@ -117,7 +117,7 @@ func startOffline(t *testing.T) *offlineSite {
 		printf 'IdentityFile /root/key\nStrictHostKeyChecking accept-new\n' >ssh_config`)
 	const unpack = "tar -C / -xf /root/tools.tar; "
 	setup := map[*nodes.Node]string{
-		s.cp:        cutOffServers + "; rm /usr/local/bin/hactl",
+		s.cp:        goOffline,
 		s.byAnsible: unpack + "rm /usr/local/bin/hactl",
 		s.operator:  unpack + installPackages + "curl",
 	}
