@@ -92,7 +92,7 @@ func (f *fleetLab) rollsBackRotation(t *testing.T, clients *rotationClients) {
 				t.Errorf("exit code %d; the controller manager's signing file has %q certificates\n%s", o.code, o.stdout, o.stderr)
 			}
 		})
-		f.follow(t, "rotate-ca ca", func(string, func()) {})
+		f.killAt(t, "rotate-ca ca", "^cp-2: : progress$") // it would try again
 		killer.Wait()
 		f.file += "- {name: worker-2, address: 10.0.0.22}\n"
 		f.change(t, "apply")
