@@ -68,7 +68,7 @@ func startConformance(t *testing.T, name string, workers int) conformanceLab {
 	t.Helper()
 	suite, err := build.EnsureConformance(t.Context(), build.Options{Progress: os.Stderr})
 	fatalIf(t, err)
-	f := startNewcomer(t, nodes.Options{Name: name, ControlPlanes: 3, Workers: workers, Images: suite.Images})
+	f := startNewcomer(t, nodes.Options{Name: name, ControlPlanes: 3, Workers: workers, Images: suite.Storage})
 	for _, n := range f.allButLaptop() {
 		makeFrugal(t, n)
 	}
@@ -93,8 +93,10 @@ func (c conformanceLab) createAsInREADME(t *testing.T) {
 // for images that do not exist, and containerd would go on from the mirror to the registry itself.
 func (c conformanceLab) keepPullsInLab(t *testing.T) {
 	t.Helper()
+	images, err := c.suite.ImageNames(t.Context())
+	fatalIf(t, err)
 	registries := []string{"docker.io"}
-	for _, image := range c.suite.ImageNames {
+	for _, image := range images {
 		host, _, _ := strings.Cut(image, "/")
 		registries = append(registries, host)
 	}

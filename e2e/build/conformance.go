@@ -14,11 +14,19 @@ import (
 type Conformance struct {
 	Suite  string // e2e.test
 	Ginkgo string // runs Suite in several processes
-	List   string // conformance.yaml, in which Kubernetes names the tests
-	// ImageNames are all images that Suite knows. The conformance tests use only some.
-	ImageNames []string
-	// Images is the storage of a registry with the lab's images, and stand-ins for the tests' own.
-	Images string
+	Images string // stand-ins for the tests' images, as an archive for "ctr images import"
+	// Storage is that of a registry with the lab's images and the stand-ins.
+	Storage string
+	List    string // conformance.yaml, in which Kubernetes names the tests
+}
+
+// ImageNames returns all images that the suite knows. The conformance tests use only some.
+func (c Conformance) ImageNames(ctx context.Context) ([]string, error) {
+	names, err := exec.CommandContext(ctx, c.Suite, "--list-images").Output()
+	if err != nil {
+		return nil, fmt.Errorf("e2e.test --list-images: %w", err)
+	}
+	return strings.Fields(string(names)), nil
 }
 
 // EnsureConformance builds what is missing of them. Their module has the versions of the
@@ -60,12 +68,15 @@ func EnsureConformance(ctx context.Context, o Options) (Conformance, error) {
 		Ginkgo: filepath.Join(programs, "ginkgo"),
 		List:   filepath.Join(tests, "conformance/testdata/conformance.yaml"),
 	}
-	names, err := exec.CommandContext(ctx, built.Suite, "--list-images").Output()
+	names, err := built.ImageNames(ctx)
 	if err != nil {
-		return Conformance{}, fmt.Errorf("e2e.test --list-images: %w", err)
+		return Conformance{}, err
 	}
-	built.ImageNames = strings.Fields(string(names))
 	parts := standInParts{programs: programs, sources: filepath.Join(tests, "images")}
-	built.Images, err = b.standInStorage(ctx, built.ImageNames, parts, bare.Mirror.Images)
-	return built, err
+	built.Storage, err = b.standInStorage(ctx, names, parts, bare.Mirror.Images)
+	if err != nil {
+		return Conformance{}, err
+	}
+	built.Images = filepath.Join(built.Storage, standInArchive)
+	return built, nil
 }

@@ -63,7 +63,10 @@ type standInParts struct {
 	tools    string // the results of testToolsScript
 }
 
+const standInArchive = "images.tar"
+
 // standInStorage returns a copy of the registry's storage base, with the stand-ins for those names that have one.
+// It also holds them as standInArchive.
 func (b *builder) standInStorage(ctx context.Context, names []string, parts standInParts, base string) (string, error) {
 	debian, err := b.root(ctx)
 	if err != nil {
@@ -85,9 +88,12 @@ func (b *builder) standInStorage(ctx context.Context, names []string, parts stan
 			images = append(images, img)
 		}
 	}
-	return b.cache.ensure(ctx, "testimages", digest(base, fmt.Sprint(layers, images)), func(ctx context.Context, dir string) error {
+	return b.cache.ensure(ctx, "testimages", digest(base, standInArchive, fmt.Sprint(layers, images)), func(ctx context.Context, dir string) error {
 		defer b.log.during("assemble the images of the conformance tests", nil)()
 		if err := output(ctx, nil, "cp", "-a", "--reflink=auto", filepath.Join(base, "docker"), dir); err != nil {
+			return err
+		}
+		if err := writeArchive(filepath.Join(dir, standInArchive), dir, b.arch, layers, images); err != nil {
 			return err
 		}
 		return fillRegistry(dir, b.arch, layers, images)
