@@ -5,6 +5,7 @@ import (
 	"maps"
 	"os"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -42,6 +43,29 @@ func parsePasses(rows [][]string) (map[string]pass, error) {
 		passes[words[0]] = pass{took, words[2]}
 	}
 	return passes, nil
+}
+
+// passedSince says which commit the last passes of all shards contain, apart from those on demand.
+func passedSince(shards []shard, passes map[string]pass) string {
+	var commits, missing []string
+	for _, s := range shards {
+		if s.tier == onDemand {
+			continue
+		}
+		if p, hasPassed := passes[s.name]; hasPassed {
+			commits = append(commits, p.commit)
+		} else {
+			missing = append(missing, s.name)
+		}
+	}
+	if len(missing) > 0 {
+		return "These shards have no pass: " + strings.Join(missing, " ") + "."
+	}
+	base, err := git(append([]string{"merge-base", "--octopus", "--end-of-options"}, commits...)...)
+	if err != nil {
+		return fmt.Sprintf("This clone lacks the history of some passes: %v", err)
+	}
+	return fmt.Sprintf("Every shard that is not on demand has passed with commit %.8s or a later one.", base)
 }
 
 // recordPass replaces the pass of one shard.

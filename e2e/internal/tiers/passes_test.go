@@ -164,3 +164,26 @@ func TestCommitsDrawEachPart(t *testing.T) {
 		t.Errorf("60 commits have drawn %v", drawn)
 	}
 }
+
+func TestPassedSinceNamesTheOldestPass(t *testing.T) {
+	first, _ := commitShards(t, "a ./e2e TestA\nb ./e2e TestB +release\nrare ./e2e TestC +on-demand\n", "")
+	second := commitFile(t, "main.go")
+	third := commitFile(t, "main.go")
+	shards, err := readShards()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		passes map[string]pass
+		want   string
+	}{
+		{map[string]pass{"a": {commit: third}, "b": {commit: second}, "rare": {commit: first}}, "with commit " + second},
+		{map[string]pass{"a": {commit: first}, "b": {commit: third}}, "with commit " + first},
+		{map[string]pass{"a": {commit: third}}, "no pass: b."},
+		{map[string]pass{"a": {commit: third}, "b": {commit: "1111111"}}, "lacks the history"},
+	} {
+		if got := passedSince(shards, c.passes); !strings.Contains(got, c.want) {
+			t.Errorf("%v: want %q in: %s", c.passes, c.want, got)
+		}
+	}
+}

@@ -74,7 +74,9 @@ func soak(name string, onlyFailed bool) error {
 		return err
 	}
 	if name == "" {
-		return list(os.Stdout, shards, passes)
+		err := list(os.Stdout, shards, passes)
+		fmt.Println(passedSince(shards, passes))
+		return err
 	}
 	s, err := findShard(shards, name)
 	if err != nil {
