@@ -2,14 +2,14 @@ package main
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
 
-var evidence = regexp.MustCompile(`(Lab|No pass): ([a-z0-9, -]*[a-z0-9])`)
+// shardsCell is the second cell of a table's row, if it is a list of names.
+var shardsCell = regexp.MustCompile(`(?m)^\| [^|]+ \| ([a-z][a-z0-9, -]*) \|`)
 
-func TestSupportMatrixCallsLabOnlyWhatHasPassed(t *testing.T) {
+func TestCoverageNamesOnlyShardsThatHavePassed(t *testing.T) {
 	t.Chdir("../../..")
 	passes, err := readPasses()
 	if err != nil {
@@ -19,18 +19,19 @@ func TestSupportMatrixCallsLabOnlyWhatHasPassed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	claims := evidence.FindAllStringSubmatch(read(t, "e2e/COVERAGE.md"), -1)
-	if len(claims) == 0 {
-		t.Fatal("the page names no tests")
+	page := read(t, "e2e/COVERAGE.md")
+	rows := shardsCell.FindAllStringSubmatch(page, -1)
+	if want := strings.Count(page, "\n| ") - strings.Count(page, "\n| |"); len(rows) != want || want == 0 {
+		t.Fatalf("%d of %d rows name shards", len(rows), want)
 	}
-	for _, claim := range claims {
-		for name := range strings.SplitSeq(claim[2], ", ") {
-			_, passed := passes[name]
-			switch {
-			case name == "e2e":
-			case !slices.ContainsFunc(shards, func(s shard) bool { return s.name == name }):
-				t.Errorf("there is no shard %s", name)
-			case claim[1] == "Lab" && !passed:
+	for _, row := range rows {
+		for name := range strings.SplitSeq(row[1], ", ") {
+			if name == "e2e" {
+				continue
+			}
+			if _, err := findShard(shards, name); err != nil {
+				t.Error(err)
+			} else if _, hasPassed := passes[name]; !hasPassed {
 				t.Errorf("%s has no recorded pass", name)
 			}
 		}
