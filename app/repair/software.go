@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/etcdhost"
 	"github.com/hactl/hactl/phases/port/download"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/prepare"
 	"github.com/hactl/hactl/phases/repair"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -57,7 +58,7 @@ func (s *session) software(ctx context.Context) []repair.File {
 			f.Remedy = ""
 			f.Action = nodeinfo.Action{
 				Text:    "install its package again, with " + strings.Join(linux.ReinstallCommands(), " or ") + "; to find it",
-				Command: linux.HowToFindPackage(b.Path),
+				Command: linux.HowToFindPackage(ctx, host.AsFiles(s.m.Host), b.Path),
 			}
 		}
 		list = append(list, f)

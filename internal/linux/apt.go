@@ -103,5 +103,4 @@ func IsAsShippedByDebian(ctx context.Context, m ports.Machine, f ConfigFile) boo
 // conffile returns the entry with which dpkg would record the file.
 func conffile(f ConfigFile) string { return fmt.Sprintf("%s %x", f.Path, md5.Sum(f.Data)) }
 
-// HowToFindPackage returns the command with which a user of Debian finds the package of a file.
-func HowToFindPackage(file string) string { return "dpkg -S " + file }
+func (dpkg) search() string { return "dpkg -S" }

@@ -78,6 +78,8 @@ func (rpm) owns(ctx context.Context, m ports.Machine, file string) bool {
 	return err == nil
 }
 
+func (rpm) search() string { return "rpm -qf" }
+
 func (r rpm) isAsShipped(ctx context.Context, m ports.Machine, f ConfigFile) (asShipped, known bool) {
 	if !r.owns(ctx, m, f.Path) {
 		return false, false

@@ -72,6 +72,8 @@ type database interface {
 	absent(ctx context.Context, m ports.Machine, names []string) []string
 	// owns reports whether a package has brought the file.
 	owns(ctx context.Context, m ports.Machine, file string) bool
+	// search returns the command with which a user finds a file's package, without the file.
+	search() string
 	// isAsShipped reports whether nobody has edited the file, and whether the database knows its package.
 	isAsShipped(ctx context.Context, m ports.Machine, f ConfigFile) (asShipped, known bool)
 }
@@ -79,18 +81,27 @@ type database interface {
 // FindPackageManager returns the machine's package manager, which may be an unknown one. On a
 // distribution that has its own, no other counts.
 func FindPackageManager(ctx context.Context, files ports.Files, hasProgram func(name string) bool) PackageManager {
-	candidates := managers()
-	for _, p := range managers() {
-		if p.distributionFile != "" && exists(ctx, files, p.distributionFile) {
-			candidates = []PackageManager{p}
-		}
-	}
-	for _, p := range candidates {
+	for _, p := range possibleManagers(ctx, files) {
 		if hasProgram(p.Name) {
 			return p
 		}
 	}
 	return unknownManager()
+}
+
+// possibleManagers returns the distribution's own manager, or all if it has none.
+func possibleManagers(ctx context.Context, files ports.Files) []PackageManager {
+	for _, p := range managers() {
+		if p.distributionFile != "" && exists(ctx, files, p.distributionFile) {
+			return []PackageManager{p}
+		}
+	}
+	return managers()
+}
+
+// HowToFindPackage returns the command with which a user finds the package of a file on this machine.
+func HowToFindPackage(ctx context.Context, files ports.Files, file string) string {
+	return possibleManagers(ctx, files)[0].database.search() + " " + file
 }
 
 // Known reports whether hactl can install packages with the manager.

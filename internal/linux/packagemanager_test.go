@@ -203,6 +203,17 @@ func TestEachQueryForARebootHasItsOwnLimit(t *testing.T) {
 func TestAdvice(t *testing.T) {
 	lines := slices.Concat(
 		ManagerNames(), HowToInstall("nginx"), HowToInstall("keepalived", "killall", "curl"),
-		HowToInstallKubelet("1.37.1"), ReinstallCommands(), []string{HowToFindPackage("/usr/bin/runc")})
+		HowToInstallKubelet("1.37.1"), ReinstallCommands())
 	goldentest.Check(t, "advice.golden", strings.Join(lines, "\n")+"\n")
+}
+
+func TestHowToFindPackage(t *testing.T) {
+	for want, m := range map[string]machine{
+		"dpkg -S /usr/bin/runc": {"/etc/debian_version": "13.1\n"},
+		"rpm -qf /usr/bin/runc": {"/etc/redhat-release": "Rocky Linux release 9.6\n"},
+	} {
+		if got := HowToFindPackage(t.Context(), m, "/usr/bin/runc"); got != want {
+			t.Errorf("%v: got %q, want %q", m, got, want)
+		}
+	}
 }
