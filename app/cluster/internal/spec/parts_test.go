@@ -76,8 +76,10 @@ func TestEachRowIsWhole(t *testing.T) {
 			t.Errorf("%s needs both same and dropEdit, or neither", p.name)
 		}
 	}
-	if got := strings.Join(Keepable(), " "); !strings.HasPrefix(got, "proxy modules sysctls") || strings.Contains(got, "packages") {
-		t.Errorf("keep accepts: %s", got)
+	for name, want := range map[string]bool{"proxy": true, "modules": true, "sysctls": true, "packages": false} {
+		if got := slices.Contains(Keepable(), name); got != want {
+			t.Errorf("keep accepts %s: %t, want %t", name, got, want)
+		}
 	}
 }
 
