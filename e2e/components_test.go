@@ -277,6 +277,11 @@ func (c *componentLab) mends(t *testing.T, alone []string) {
 		o := run(t, c.cp, "env", admin, "kubectl", "get", "--raw", "/readyz")
 		return o.code == 0, o.stderr
 	})
+	// Until then, a kubelet ends no replaced static pod, and the next case may kill the API server.
+	eventually(t, 60*time.Second, "the kubelet to have read the API's pods", func() (bool, string) {
+		o := run(t, c.cp, "env", admin, "kubectl", "get", "--raw", "/api/v1/nodes/cp-1/proxy/pods")
+		return strings.Contains(o.stdout, `"kubernetes.io/config.source":"api"`), o.stderr
+	})
 }
 
 // dataDirectory starts etcd with data in a directory of its container: the cluster is
