@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -109,6 +110,7 @@ func TestOpenSSH(t *testing.T) {
 		})
 	}
 	t.Run("Refusals", func(t *testing.T) { refusals(t, file) })
+	t.Run("ChangedKey", func(t *testing.T) { followsAdviceForChangedKey(t, file) })
 	t.Run("ConnectTimeout", func(t *testing.T) {
 		for destination, want := range map[string]error{"slow": remote.ErrSilent, "slow-allowed": nil} {
 			c, err := dialer.Dial(t.Context(), destination)
@@ -199,8 +201,31 @@ func refusals(t *testing.T, file string) {
 			conn.Close()
 		}
 		fault, refused := errors.AsType[*phases.Fault](err)
-		if c.fix == "" && err != nil || c.fix != "" && (!refused || !strings.Contains(fault.Fixes[0], c.fix)) {
+		namesFix := refused && strings.Contains(strings.Join(fault.Fixes, "\n"), c.fix)
+		if c.fix == "" && err != nil || c.fix != "" && !namesFix {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
+}
+
+// followsAdviceForChangedKey pastes the command of the fix, after which the new key is accepted.
+func followsAdviceForChangedKey(t *testing.T, file string) {
+	o := Options{ConfigFile: file, AcceptNewHostKeys: true}
+	_, err := New(o).Dial(t.Context(), "changed")
+	fault, refused := errors.AsType[*phases.Fault](err)
+	if !refused {
+		t.Fatalf("a changed key: %v", err)
+	}
+	command := regexp.MustCompile(`ssh-keygen -R .* -f .*`).FindString(strings.Join(fault.Fixes, "\n"))
+	if command == "" {
+		t.Fatalf("no command names the file of the old key: %q", fault.Fixes)
+	}
+	if out, err := exec.Command("sh", "-c", command).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v: %s", command, err, out)
+	}
+	conn, err := New(o).Dial(t.Context(), "changed")
+	if err != nil {
+		t.Fatalf("after %s: %v", command, err)
+	}
+	conn.Close()
 }
