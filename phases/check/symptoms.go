@@ -42,7 +42,7 @@ func unreadyAgents(ctx context.Context, api kube.API, sets []appsv1.DaemonSet) (
 	return unready
 }
 
-// failure returns why a pod keeps failing, "" if it may only be starting.
+// failure returns why a pod's container has failed, "" if none has.
 func failure(p corev1.Pod) string {
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		waiting, ended := c.State.Waiting, c.State.Terminated
@@ -54,6 +54,17 @@ func failure(p corev1.Pod) string {
 		}
 	}
 	return ""
+}
+
+// keepsFailing gives a first error some time. A kubelet that has just started refuses containers
+// until it has read the Services, and tries again within 15 s.
+func keepsFailing(p corev1.Pod, now time.Time) bool {
+	reason := failure(p)
+	if reason == "" {
+		return false
+	}
+	isRepeated := strings.HasSuffix(reason, "BackOff")
+	return isRepeated || now.Sub(containersUnreadySince(p)) >= lasting
 }
 
 func logCommand(p corev1.Pod) nodeinfo.Action {
@@ -123,7 +134,7 @@ func FailingPods(ctx context.Context, api kube.API, now time.Time) []phases.Find
 		agents = slices.DeleteFunc(agents, ranges.explains)
 	}
 	failing := slices.DeleteFunc(slices.Concat(agents, dns.Items), func(p corev1.Pod) bool {
-		return p.DeletionTimestamp != nil || failure(p) == ""
+		return p.DeletionTimestamp != nil || !keepsFailing(p, now)
 	})
 	for _, pods := range groupBy(failing, appOf) {
 		findings = append(findings, phases.Finding{

@@ -79,3 +79,13 @@ func unreadySince(p corev1.Pod) time.Time {
 	}
 	return p.CreationTimestamp.Time
 }
+
+// containersUnreadySince leaves out the time in which the pod's node was down: only the kubelet sets this condition.
+func containersUnreadySince(p corev1.Pod) time.Time {
+	for _, c := range p.Status.Conditions {
+		if c.Type == corev1.ContainersReady && c.Status == corev1.ConditionFalse {
+			return c.LastTransitionTime.Time
+		}
+	}
+	return unreadySince(p)
+}
