@@ -71,7 +71,11 @@ func joinAgain(t *testing.T, lab *nodes.Lab, r initResult, names ...string) {
 				t.Errorf("%s, second run: %s changed something", name, e.Phase)
 			}
 		}
-		if diff := cmp.Diff(before, machineFiles(t, n)); diff != "" {
+		after := machineFiles(t, n)
+		// The first check that passes makes this directory for its record. Other files in it still count.
+		delete(before, "/var/lib/hactl")
+		delete(after, "/var/lib/hactl")
+		if diff := cmp.Diff(before, after); diff != "" {
 			t.Errorf("%s again: -before +after\n%s", name, diff)
 		}
 	}
