@@ -100,19 +100,22 @@ func (s *summarizer) addHosts() {
 			isInService := cmp.Or(s.Facts(h), &view.HostState{}).InService()
 			joins := slices.Contains(joining, h.Name)
 			starts := role == spec.LoadBalancer && slices.Contains(balancers, h.Name)
-			leaves := slices.Contains(leaving, h.Name) || h.Absent && s.retires(h)
+			leaves := slices.Contains(leaving, h.Name) || s.goes(h) && s.retires(h)
 			about := string(role) + ", " + h.Address.String()
 			switch {
 			case leaves && joins:
 				s.Changes = append(s.Changes, step.Change{Kind: step.Alters, What: h.Name, To: "is reset, and joins again"})
 			case (joins || starts) && !isInService:
 				s.Changes = append(s.Changes, step.Change{Kind: step.Adds, What: h.Name, To: about})
-			case leaves && (h.Absent || s.Intent == view.Destroy):
+			case leaves && s.goes(h):
 				s.Changes = append(s.Changes, step.Change{Kind: step.Removes, What: h.Name, From: about})
 			}
 		}
 	}
 }
+
+// goes reports whether a host is to be no part of a cluster after the run.
+func (s *summarizer) goes(h spec.Host) bool { return h.Absent || s.Intent == view.Destroy }
 
 // retires reports whether the plan stops a host's services, or deletes its data.
 func (s *summarizer) retires(h spec.Host) bool {
@@ -144,7 +147,7 @@ func (s *summarizer) cost() *step.Cost {
 	for _, name := range s.subjects(step.Restarts, step.PausesMember, step.Stops, step.RestartsServices) {
 		h := s.HostNamed(name)
 		switch f := s.Facts(h); {
-		case f == nil, !f.InService(), h.Absent: // it comes or goes
+		case f == nil, !f.InService(), s.goes(h): // it comes or goes
 		case slices.Contains(cost.Reboots, name):
 		case h.Role != spec.Worker && slices.Contains(stopping, name):
 			cost.Restarts = append(cost.Restarts, name)

@@ -26,6 +26,7 @@ hosts:
 - {name: worker-2, address: 10.0.0.22}
 - {name: cp-1, address: 10.0.0.11, role: control-plane}
 - {name: cp-2, address: 10.0.0.12, role: control-plane}
+- {name: lb-1, address: 10.0.0.31, role: load-balancer}
 `
 
 // summarized returns a plan for a cluster that works, and that worker-2 and cp-2 have yet to join.
@@ -43,6 +44,10 @@ func summarized(t *testing.T, intent view.Intent, stages ...step.Stage) *step.Pl
 	for name, role := range roles {
 		state.Hosts[name] = &view.HostState{Facts: nodeinfo.Facts{Role: role}}
 	}
+	balancer := &view.HostState{}
+	balancer.Role = nodeinfo.None
+	balancer.LoadBalancer.Installed = true
+	state.Hosts["lb-1"] = balancer
 	p := &step.Plan{Stages: stages}
 	summary.Add(p, view.New(s, state, intent, view.Consent{}), "")
 	return p
@@ -92,5 +97,19 @@ func TestCostNamesEachRunningHostOnce(t *testing.T) {
 	want := &step.Cost{Restarts: []string{"cp-1"}, Reboots: []string{"worker-1"}, Drains: []string{"worker-1"}, API: step.Available}
 	if diff := cmp.Diff(want, p.Cost); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
+	}
+}
+
+func TestResetListsEachHostThatGoesAndRestartsNone(t *testing.T) {
+	p := summarized(t, view.Destroy, doing(step.Stage{}, "cp-1", step.RemovesNode), doing(step.Stage{}, "lb-1", step.Stops))
+	want := []step.Change{
+		{Kind: step.Removes, What: "lb-1", From: "load-balancer, 10.0.0.31"},
+		{Kind: step.Removes, What: "cp-1", From: "control-plane, 10.0.0.11"},
+	}
+	if diff := cmp.Diff(want, p.Changes); diff != "" {
+		t.Errorf("changes: -want +got\n%s", diff)
+	}
+	if diff := cmp.Diff(&step.Cost{API: step.Destroyed}, p.Cost); diff != "" {
+		t.Errorf("cost: -want +got\n%s", diff)
 	}
 }
