@@ -64,7 +64,7 @@ func TestFleetRetire(t *testing.T) {
 	f.killAt(t, "apply", "etcd init: .+ started", "etcd join .*: .+ started",
 		"lb install haproxy: finished", "etcd credentials export: finished")
 	f.change(t, "apply")
-	f.cluster(t, "status", 0, "1 may fail")
+	f.cluster(t, "status", 0, "3 of 3 voting members answer", "etcd has a member to spare", "the API needs cp-1")
 
 	retired := f.Node("etcd-1")
 	recordCommands(t, retired, "/root")
