@@ -83,3 +83,29 @@ func TestStatusIsIncompleteWithoutTheDNSPodsOfTheNodes(t *testing.T) {
 		}
 	})
 }
+
+// slowPods never comes to the end of the list of all pods.
+type slowPods struct{ kube.API }
+
+func (a slowPods) Raw(ctx context.Context, path string) ([]byte, error) {
+	if !strings.HasPrefix(path, "/api/v1/pods?limit=") {
+		return a.API.Raw(ctx, path)
+	}
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestStatusIsIncompleteWithoutAllPods(t *testing.T) {
+	apptest.ThreeNodes(t, func(t *testing.T, w *apptest.Trio) {
+		ports := w.Ports()
+		ports.DialAPI = func(host.Files, string, []string) kube.API { return slowPods{w.API} }
+		s, err := Status(t.Context(), &app.App{Ports: ports}, Input{Diagnose: true, OnlyObjects: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		advisesPatience := strings.Contains(strings.Join(s.Advice, "\n"), "hactl status --timeout")
+		if !s.Incomplete || !advisesPatience || s.Code() != 0 {
+			t.Errorf("incomplete: %v, exit code %d, advice %q, findings %v", s.Incomplete, s.Code(), s.Advice, s.Findings)
+		}
+	})
+}

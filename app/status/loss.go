@@ -42,7 +42,7 @@ func (x *session) lossCheck() check {
 			var reading sync.WaitGroup
 			reading.Go(func() { loss.readDNS(ctx, api, x.limit) })
 			if x.in.Diagnose { // a run asks again and again while it waits, and the list of pods is long
-				reading.Go(func() { loss.readPods(ctx, api) })
+				reading.Go(func() { loss.exposures = x.readExposures(ctx, api) })
 				reading.Go(func() { loss.findSilent(ctx, x.m.DialTCP, nodes, x.limit) })
 			}
 			reading.Wait()
@@ -66,8 +66,13 @@ func (l *hostLoss) readDNS(ctx context.Context, api kube.API, limit time.Duratio
 	}
 }
 
-func (l *hostLoss) readPods(ctx context.Context, api kube.API) {
-	l.exposures, _ = drain.Exposures(ctx, api)
+// readExposures returns nil unless it has read all pods, for which a large cluster may need more time.
+func (x *session) readExposures(ctx context.Context, api kube.API) map[string]nodeinfo.Exposure {
+	exposures, err := drain.Exposures(ctx, api)
+	if err != nil && ctx.Err() != nil {
+		x.late.Store(true)
+	}
+	return exposures
 }
 
 // findSilent connects to the kubelets' port. A machine that runs answers, if only with a refusal.
