@@ -60,6 +60,9 @@ func TestScale(t *testing.T) {
 	if err := lab.PodNetwork(t.Context(), podCIDR); err != nil {
 		t.Fatal(err)
 	}
+	// No controller removes this taint here, and without DNS the cluster would not be healthy.
+	kubectl(t, s.cp, "taint", "node", s.cp.Name(), "node.kubernetes.io/not-ready-")
+	kubectl(t, s.cp, "-n", "kube-system", "rollout", "status", "deployment/coredns", "--timeout=120s")
 	small := s.measure(t)
 	reset(t, s.worker)
 	t.Run("Crowd", s.crowd)
@@ -126,6 +129,10 @@ func (s *scaleTest) measure(t *testing.T) []cost {
 		o, peak := measured(t, c.on, c.args...)
 		if o.code != 0 {
 			t.Errorf("%s: exit code %d\n%.3000s%.3000s", c.name, o.code, o.stdout, o.stderr)
+		}
+		isWholeOrSaysSo := strings.Contains(o.stdout, "if one host fails") || strings.HasPrefix(o.stdout, "Some checks have run out of time")
+		if c.name == "status" && !isWholeOrSaysSo {
+			t.Errorf("status leaves out what the loss of a host costs, without a word:\n%.3000s", o.stdout)
 		}
 		if c.name == "status" && budget.Strict() && (o.took > limitStatus || peak > limitStatusMemory) {
 			t.Errorf("status took %.1f s and %.0f MB", o.took.Seconds(), float64(peak)/1e6)
