@@ -109,3 +109,29 @@ func TestStatusIsIncompleteWithoutAllPods(t *testing.T) {
 		}
 	})
 }
+
+// refusedPods does not hand out the list of all pods.
+type refusedPods struct{ kube.API }
+
+func (a refusedPods) Raw(ctx context.Context, path string) ([]byte, error) {
+	if !strings.HasPrefix(path, "/api/v1/pods?limit=") {
+		return a.API.Raw(ctx, path)
+	}
+	return nil, errors.New("pods is forbidden")
+}
+
+func TestStatusSaysWhyItCannotListThePods(t *testing.T) {
+	apptest.ThreeNodes(t, func(t *testing.T, w *apptest.Trio) {
+		ports := w.Ports()
+		ports.DialAPI = func(host.Files, string, []string) kube.API { return refusedPods{w.API} }
+		s, err := Status(t.Context(), &app.App{Ports: ports}, Input{Diagnose: true, OnlyObjects: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		advice := strings.Join(s.Advice, "\n")
+		blamesTime := s.Incomplete || strings.Contains(advice, "--timeout")
+		if !strings.Contains(advice, "pods is forbidden") || blamesTime || s.Code() != 0 {
+			t.Errorf("incomplete: %v, exit code %d, advice %q, findings %v", s.Incomplete, s.Code(), s.Advice, s.Findings)
+		}
+	})
+}

@@ -31,6 +31,8 @@ type hostLoss struct {
 	dnsLate bool
 	// exposures is nil if the pods are not known.
 	exposures map[string]nodeinfo.Exposure
+	// podsErr is why they are not known, unless time ran out.
+	podsErr error
 	// silent are the nodes that are not ready, and from which no packet comes back.
 	silent []string
 }
@@ -42,7 +44,7 @@ func (x *session) lossCheck() check {
 			var reading sync.WaitGroup
 			reading.Go(func() { loss.readDNS(ctx, api, x.limit) })
 			if x.in.Diagnose { // a run asks again and again while it waits, and the list of pods is long
-				reading.Go(func() { loss.exposures = x.readExposures(ctx, api) })
+				reading.Go(func() { loss.exposures, loss.podsErr = x.readExposures(ctx, api) })
 				reading.Go(func() { loss.findSilent(ctx, x.m.DialTCP, nodes, x.limit) })
 			}
 			reading.Wait()
@@ -66,13 +68,14 @@ func (l *hostLoss) readDNS(ctx context.Context, api kube.API, limit time.Duratio
 	}
 }
 
-// readExposures returns nil unless it has read all pods, for which a large cluster may need more time.
-func (x *session) readExposures(ctx context.Context, api kube.API) map[string]nodeinfo.Exposure {
+// readExposures returns nil unless it has read all pods. A large cluster may need more time for that, which is no error.
+func (x *session) readExposures(ctx context.Context, api kube.API) (map[string]nodeinfo.Exposure, error) {
 	exposures, err := drain.Exposures(ctx, api)
 	if err != nil && ctx.Err() != nil {
 		x.late.Store(true)
+		return nil, nil
 	}
-	return exposures
+	return exposures, err
 }
 
 // findSilent connects to the kubelets' port. A machine that runs answers, if only with a refusal.
@@ -105,6 +108,9 @@ func (l *hostLoss) report(_ context.Context, s *health.Status) {
 	if l.dnsLate && !s.Incomplete {
 		s.Incomplete = true
 		s.Advice = append(s.Advice, "the check of DNS has not ended in time; give it more: --timeout 15s")
+	}
+	if l.podsErr != nil {
+		s.Advice = append(s.Advice, "what the loss of a host costs is unknown, because the pods cannot be listed: "+phases.Foreign(l.podsErr.Error()))
 	}
 	if c := cmp.Or(l.cluster, &config.Cluster{}); failover.LevelOf(c) == failover.Kubelets {
 		s.Advice = append(s.Advice, "a change of failover is only half done; to finish it, apply the configuration again")
