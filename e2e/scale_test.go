@@ -83,6 +83,11 @@ func TestScale(t *testing.T) {
 	for i, c := range large {
 		t.Logf("%-55s %s\n%-55s %s", c.name, small[i], "", c)
 	}
+	patient, peak := measured(t, s.cp, "status", "--timeout", "30s") // as a status that ran out of time advises
+	if patient.code != 0 || !strings.Contains(patient.stdout, "if one host fails") {
+		t.Errorf("with more time, status exits with %d, or leaves out what the loss of a host costs:\n%.3000s", patient.code, patient.stdout)
+	}
+	t.Logf("status --timeout 30s: %.2f s %.0f MB", patient.took.Seconds(), float64(peak)/1e6)
 }
 
 type scaleTest struct {
