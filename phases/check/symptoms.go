@@ -59,12 +59,27 @@ func failure(p corev1.Pod) string {
 // keepsFailing gives a first error some time. A kubelet that has just started refuses containers
 // until it has read the Services, and tries again within 15 s.
 func keepsFailing(p corev1.Pod, now time.Time) bool {
-	reason := failure(p)
-	if reason == "" {
+	if failure(p) == "" {
 		return false
 	}
-	isRepeated := strings.HasSuffix(reason, "BackOff")
-	return isRepeated || now.Sub(containersUnreadySince(p)) >= lasting
+	containers := slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses)
+	return slices.ContainsFunc(containers, failsAgain) || now.Sub(containersUnreadySince(p)) >= lasting
+}
+
+// steadyRun is how long a container must have run for the kubelet to forget its earlier crashes.
+const steadyRun = 10 * time.Minute
+
+// failsAgain reports whether a container backs off, or has crashed once more. Restarts alone do not show that,
+// because each boot counts as one. The runtime knows no reason for the end of a container that a power cut has ended.
+func failsAgain(c corev1.ContainerStatus) bool {
+	if waiting := c.State.Waiting; waiting != nil {
+		return strings.HasSuffix(waiting.Reason, "BackOff")
+	}
+	ended := c.State.Terminated
+	if ended == nil || ended.ExitCode == 0 || c.RestartCount <= 1 {
+		return false
+	}
+	return ended.Reason != "Unknown" && ended.FinishedAt.Sub(ended.StartedAt.Time) < steadyRun
 }
 
 func logCommand(p corev1.Pod) nodeinfo.Action {
