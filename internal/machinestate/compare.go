@@ -160,7 +160,7 @@ func (c Change) weight() int {
 		return unlikely - 5
 	case c.Thing == theKubeletVersion && c.How != Altered: // the records of earlier releases lack it
 		return 0
-	case c.Thing == hostPortSysctl:
+	case c.isOfHostPort():
 		return 0
 	case c.Thing == theKubeletVersion:
 		return likely + 2
@@ -182,8 +182,11 @@ func (c Change) weight() int {
 	return weights[c.Area][c.How]
 }
 
-// hostPortSysctl is switched on for the first pod with a hostPort, by the CNI plugin portmap.
-const hostPortSysctl = "net.ipv4.conf.cni0.route_localnet"
+// isOfHostPort recognizes what the CNI plugin portmap switches on for the first pod with a hostPort. The pod network
+// chooses the link.
+func (c Change) isOfHostPort() bool {
+	return c.Area == Sysctls && strings.HasSuffix(c.Thing, ".route_localnet") && !slices.Contains(kubeProxySysctls, c.Thing)
+}
 
 // kubeProxySysctls have other values after a boot, until kube-proxy starts.
 var kubeProxySysctls = []string{

@@ -68,3 +68,13 @@ func TestKubeletsAreComparedByVersion(t *testing.T) {
 		t.Errorf("against a record without the version: %v", changes)
 	}
 }
+
+// portmap sets route_localnet on the link that leads to the pod, whose name the pod network chooses.
+func TestAHostPortIsNoChangeWithOtherPodNetworks(t *testing.T) {
+	for _, link := range []string{"cilium_host", "kube-bridge", "antrea-gw0"} {
+		name := "net.ipv4.conf." + link + ".route_localnet"
+		if changes := Compare(State{Sysctls: {name: "0"}}, State{Sysctls: {name: "1"}}); len(changes) > 0 {
+			t.Errorf("got %v", changes)
+		}
+	}
+}
