@@ -18,6 +18,8 @@ var (
 	adviceLines = regexp.MustCompile(`(?m)^( *)fix  +.*(?:\n {9,}[^ \n].*)*|^(?:note|warning|To |See ).*`)
 	// quoted matches a host's own words, whose commands are for a login there.
 	quoted = regexp.MustCompile(`\S+ says: .*`)
+	// afterLogin matches a command for hosts that hactl does not reach.
+	afterLogin = regexp.MustCompile(`log in to each in turn, and run: (hactl .*)`)
 	// mention matches a program with the words up to the next punctuation.
 	mention = regexp.MustCompile(`(?:: |  |\bor |\brun |\bthen )((?:hactl|kubectl|systemctl|journalctl|crictl) [^;(\n]*?)(?:, |;|\.?$|\.? \(|\n)`)
 )
@@ -32,6 +34,12 @@ func (s *site) checkAdvice(text string) {
 			}
 			return ""
 		})
+		for _, m := range afterLogin.FindAllStringSubmatch(lines, -1) {
+			if err := parsesOnHost(strings.Fields(m[1])); err != nil {
+				s.Errorf("%q cannot be pasted: %v; in:\n%s", m[1], err, lines)
+			}
+		}
+		lines = afterLogin.ReplaceAllString(lines, "")
 		for _, m := range mention.FindAllStringSubmatch(lines, -1) {
 			if err := pasteable(strings.Fields(m[1])); err != nil {
 				s.Errorf("%q cannot be pasted: %v; in:\n%s", m[1], err, lines)

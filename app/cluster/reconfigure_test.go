@@ -36,7 +36,8 @@ func TestGracePeriodWaitsForAKubeletOutsideTheFile(t *testing.T) {
 		s.apply().exits(0)
 		s.file = withoutLine(s.file, "name: worker-1")
 		s.set("HighAvailability", "failover: fast")
-		s.apply().exits(phases.CodeFailed, "stops halfway", "does not reach worker-1", "node refresh")
+		s.apply().exits(phases.CodeFailed, "stops halfway", "does not reach worker-1", "run: hactl node refresh").
+			lacks("hactl cluster ssh HOST") // that knows only the hosts of the file
 		equal(s, "arguments of the controller manager", 0, len(s.Config.ControllerManager.ExtraArgs))
 
 		s.Nodes["worker-1"].Outdated = false

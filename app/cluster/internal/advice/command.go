@@ -17,6 +17,9 @@ func On(host, command string) string {
 	return "hactl cluster ssh " + host + " -- " + command
 }
 
+// AfterLogin returns the advice to run a line of shell on hosts that hactl does not reach, such as those outside the file.
+func AfterLogin(command string) string { return "log in to each in turn, and run: " + command }
+
 // isWords reports whether a shell only splits a line into words, and removes single quotes.
 func isWords(line string) bool {
 	quoted := false

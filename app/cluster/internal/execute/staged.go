@@ -72,7 +72,7 @@ func (r *rotator) next() (list []step.Task, err error) {
 	if len(list) == 0 {
 		return nil, phases.CodeFailed.Fault("it is the turn of hosts that the file does not list",
 			errors.New(phases.Foreign(report.Names(unknown, report.Most))),
-			"add them to the file, or run for each: "+advice.On(advice.SomeHost, remote.Quote(lastStep(r.Tasks[0]).Command...)))
+			"add them to the file, or "+advice.AfterLogin(remote.Quote(lastStep(r.Tasks[0]).Command...)))
 	}
 	return append(list, r.Tasks[0]), nil
 }

@@ -254,7 +254,7 @@ func (c *configurer) holdFailover(from, to *config.Cluster) {
 		c.skip("the change of failover stops halfway",
 			"the kubelets and the grace period change in turn, and this run does not reach "+
 				report.Names(behind, report.Most),
-			"for each of them: "+advice.On(advice.SomeHost, "hactl node refresh"), "then apply the file again")
+			advice.AfterLogin("hactl node refresh"), "then apply the file again")
 	}
 }
 

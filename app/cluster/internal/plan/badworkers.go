@@ -79,7 +79,7 @@ func (b *builder) checkRoom() {
 // leaveBehind names the Nodes outside the file that a change does not reach, with the command that they need.
 func (b *builder) leaveBehind(change, command string) {
 	if unlisted := b.unlisted(); len(unlisted) > 0 {
-		b.caveat(fmt.Sprintf("%s does not reach %s, which the file does not list; for one after the other: %s",
-			change, phases.Foreign(report.Names(unlisted, report.Most)), advice.On(advice.SomeHost, command)))
+		b.caveat(fmt.Sprintf("%s does not reach %s, which the file does not list; %s",
+			change, phases.Foreign(report.Names(unlisted, report.Most)), advice.AfterLogin(command)))
 	}
 }

@@ -137,6 +137,6 @@ func (r *caRotator) noteUnlisted() {
 		rotate := shell.Quote(append([]string{"hactl", "certs", "rotate-ca"}, r.flags()...)...)
 		r.Consequences = append(r.Consequences,
 			"the run stops in each stage for nodes that the file does not list: "+report.Names(unlisted, report.Most)+
-				"; add them to the file first, or each time run for all of them: "+advice.On(advice.SomeHost, rotate))
+				"; add them to the file first, or at each stop "+advice.AfterLogin(rotate))
 	}
 }
