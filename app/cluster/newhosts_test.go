@@ -262,3 +262,14 @@ func TestNewBalancerWithoutAVirtualAddressNeedsNoNetworkForOne(t *testing.T) {
 		s.apply().exits(0)
 	})
 }
+
+func TestALeftoverKubeletIsNoDowngradeDuringAnUpgrade(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.createAt("v1.36.5")
+		s.add("worker-2", "worker")
+		s.input()
+		s.Machines["worker-2"].Kubelet.Installed = "v1.37.9"
+		s.apply().exits(0)
+		s.allRun("v1.37.1")
+	})
+}

@@ -3,10 +3,12 @@ package cluster_test
 import (
 	"slices"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
 )
 
 // reinstallReservedWorker reinstalls worker-1 after someone has labeled, tainted and cordoned its Node.
@@ -77,4 +79,33 @@ func TestRepairNamesTheCommandForAReinstalledEtcdHost(t *testing.T) {
 		s.in.Lost = []string{"etcd-3"}
 		s.apply().exits(0)
 	})
+}
+
+// Three minutes are too much for the tokens of pods, and too little for a refusal by hactl join.
+func TestRepairComparesTheClockOfAReinstalledControlPlane(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.wipe("cp-3")
+		s.Machines["cp-3"].ClockAhead = 3 * time.Minute
+		s.in.Lost = []string{"cp-3"}
+		s.apply().exits(phases.CodePreflight, "cp-3: its clock differs")
+		s.in.Lost = nil
+		s.repair().exits(phases.CodeFailed, "cp-3 cannot join again", "its clock differs", "timedatectl")
+		s.neverRan("cp-3: hactl join")
+		s.Machines["cp-3"].ClockAhead = 0
+		s.repair().exits(0, "Repaired.")
+	})
+}
+
+func TestRepairAdvisesNoApplyThatRefusesWithoutAQuorum(t *testing.T) {
+	for example, prefix := range map[string]string{"external-etcd": "etcd-", "stacked": "cp-"} {
+		t.Run(example, func(t *testing.T) {
+			simulate(t, example, func(s *site) {
+				s.apply().exits(0)
+				s.wipe(prefix + "3")
+				s.powerOff(prefix + "2")
+				s.repair().exits(1, prefix+"3 is not in service", "no quorum without "+prefix+"2").lacks("fix    hactl cluster apply\n")
+			})
+		})
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
@@ -30,13 +31,15 @@ type Examination struct {
 	Split *split.Split
 	// Obstacle has the advice for a split or an unfinished recovery, and is nil without either.
 	Obstacle *phases.Finding
+
+	clocks map[string]view.Clock // by host
 }
 
 // Examine lets each host look for its damage, and one control plane for that of the cluster's
 // objects. It waits for no command that is running.
 func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
 	e := &Examination{Diagnosis: diagnosis.Diagnosis{Spec: s, Hosts: map[string]*nodeinfo.Facts{}}, Failures: map[string]error{}}
-	e.Answers = f.Answers
+	e.Answers, e.clocks = f.Answers, map[string]view.Clock{}
 	present := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Absent })
 	var cluster sync.WaitGroup
 	cluster.Go(func() { e.examineCluster(ctx, f) })
@@ -52,6 +55,7 @@ func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
 		for _, file := range s.FilesOf(h.Host) {
 			args = append(args, file.To)
 		}
+		asked := time.Now()
 		facts, err := askFacts(ctx, s, h, args...)
 		mu.Lock()
 		defer mu.Unlock()
@@ -59,7 +63,7 @@ func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
 			e.Failures[h.Name] = err
 			return
 		}
-		e.Hosts[h.Name] = facts
+		e.Hosts[h.Name], e.clocks[h.Name] = facts, view.ReadClock(asked, facts.Time, time.Now())
 	})
 	cluster.Wait()
 	e.examineSplit(ctx, f)
@@ -100,7 +104,7 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nod
 		if facts := e.Hosts[h.Name]; facts != nil && facts.Busy != "" {
 			unusable[h.Name] = phases.CodeTimeout.Fault("another command is still running: "+phases.Foreign(facts.Busy), nil, "wait for it, or stop it")
 		} else if facts != nil {
-			o.state.Hosts[h.Name] = &view.HostState{Facts: *facts, Installed: h.Installed(), Offered: h.Build}
+			o.state.Hosts[h.Name] = &view.HostState{Facts: *facts, Installed: h.Installed(), Offered: h.Build, Clock: e.clocks[h.Name]}
 		}
 	}
 	for name, err := range unusable {

@@ -126,8 +126,7 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *view.HostStat
 			return err
 		}
 	}
-	state.ClockError = time.Since(asked) / 2
-	state.ClockAhead = facts.Time.Sub(asked.Add(state.ClockError))
+	state.Clock = view.ReadClock(asked, facts.Time, time.Now())
 	if o.depth == Full && o.spec.OpenFirewall && facts.Firewall != "" && !h.Absent {
 		state.FirewallClosed = o.firewallClosed(ctx, h)
 	}

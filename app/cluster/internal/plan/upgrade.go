@@ -53,10 +53,7 @@ func (a *applier) upgrade() {
 	}
 	for _, h := range a.joined(spec.ControlPlane, spec.Worker) {
 		f := a.Facts(h)
-		u.kubelets[h.Name] = cmp.Or(f.KubeletVersion(), u.version)
-		if f.HasLeftoverKubelet(u.version) { // node prepare replaces it
-			u.kubelets[h.Name] = u.version
-		}
+		u.kubelets[h.Name] = cmp.Or(f.PreparedKubelet(u.version), u.version)
 		if h.Role == spec.ControlPlane && f.Joined() && (f.Behind(c.Config) || f.OnTrial) {
 			u.behind = append(u.behind, h)
 		}

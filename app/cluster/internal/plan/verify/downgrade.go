@@ -73,7 +73,7 @@ func (f *forecast) compareVersions(host, program, to string) (d downgrade, lower
 		}
 		d = downgrade{"the control plane", facts.APIServerVersion, to}
 	case step.ProgramKubelet:
-		d = downgrade{"the kubelet", facts.KubeletVersion(), to}
+		d = downgrade{"the kubelet", facts.PreparedKubelet(f.Now().Version()), to}
 	case step.ProgramEtcd:
 		member := f.EtcdMember(f.hosts[host])
 		if member == nil {

@@ -55,8 +55,7 @@ type HostState struct {
 	Pods              []string
 	// BootedAt is by the operator's clock.
 	BootedAt time.Time
-	// ClockAhead is how far its clock is ahead of the operator's, give or take ClockError.
-	ClockAhead, ClockError time.Duration
+	Clock    Clock
 	// FirewallClosed means that the file asks to open ports, and FirewallCommand would.
 	FirewallClosed bool
 	// BalancerCurrent means that BalancerCommands would change nothing.
@@ -161,6 +160,14 @@ func (h *HostState) HasLeftoverKubelet(version string) bool {
 		return false
 	}
 	return h.Kubelet.Installed != "" && h.Kubelet.Installed != version
+}
+
+// PreparedKubelet is KubeletVersion after the preparation for a cluster of that version, which replaces a leftover.
+func (h *HostState) PreparedKubelet(version string) string {
+	if h.HasLeftoverKubelet(version) {
+		return version
+	}
+	return h.KubeletVersion()
 }
 
 // Serves reports whether a restart on a host can affect the cluster.
