@@ -55,3 +55,14 @@ func TestOnlyACrashSoonAfterItsStartIsARepeatedFailure(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOldPodThatRunsDoesNotKeepFailing(t *testing.T) {
+	now := time.Now()
+	pod := corev1.Pod{ObjectMeta: metav1.ObjectMeta{CreationTimestamp: metav1.NewTime(now.Add(-time.Hour))}}
+	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{
+		RestartCount: 5, Ready: true, State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{}},
+	}}
+	if keepsFailing(pod, now) {
+		t.Error("it counts as failing")
+	}
+}
