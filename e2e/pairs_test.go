@@ -122,7 +122,8 @@ func followsPending(t *testing.T, n *nodes.Node, interrupted, said string) bool 
 }
 
 func (f *fleetLab) storesOnlyWhatIsListed(t *testing.T) {
-	const find = `find /etc/kubernetes /var/lib/hactl ! -type d; find /var/lib/kubelet -maxdepth 1 -name '.*' -type f
+	// A dot with only digits is a checkpoint that the kubelet was writing. hactl's temporary files have their target's name.
+	const find = `find /etc/kubernetes /var/lib/hactl ! -type d; find /var/lib/kubelet -maxdepth 1 -name '.*[!0-9]*' -type f
 		find /etc /opt /run /usr/local /var/cache /var/lib/kubelet -xdev -maxdepth 4 -name '*hactl*' ! -type l ! -path '/etc/hactl-lab*' ! -path '/run/*/*' ! -path '*/pods/*'`
 	for _, n := range f.allButLaptop() {
 		for _, file := range strings.Fields(run(t, n, "sh", "-c", find).stdout) {
