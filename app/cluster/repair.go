@@ -344,7 +344,8 @@ func (run *repairRun) prove(ctx context.Context, r *RepairResult, seen *observe.
 			r.Findings = append(r.Findings, phases.Finding{What: "the check could not run", Why: fault.Error(), Fix: fault.Fixes})
 		}
 	}
-	if explained || seen.Report.Healthy {
+	// A kubelet may report damage only after it was mended, so the status from before the check can be too early.
+	if explained || seen.Report.Healthy && len(r.Mended) == 0 {
 		return context.Cause(ctx)
 	}
 	if len(r.Mended) == 0 {

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -68,4 +69,33 @@ func TestDamageThatShowsDuringTheCheckIsMended(t *testing.T) {
 		}
 		s.repair().exits(0, "fixed: worker-1")
 	})
+}
+
+// A kubelet reports every ten seconds, so a Node can turn NotReady after its damage has been mended.
+func TestRepairWaitsForANodeThatReportsItsDamageLate(t *testing.T) {
+	for name, c := range map[string]struct {
+		notReadyFor time.Duration
+		code        phases.Code
+		says        string
+	}{
+		"Recovers": {10 * time.Second, 0, "Repaired."},
+		"Stays":    {time.Hour, phases.CodeFailed, "worker-1: the node is not ready"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			damageable(t, func(s *site) {
+				s.damage("worker-1", lostFile("/etc/cni/net.d/10-hactl-flannel.conflist", nodeinfo.Start))
+				worker := s.Machines["worker-1"]
+				var checked time.Time
+				s.Before = func(_ *clustertest.Machine, line string) error {
+					if strings.Contains(line, "check finish") {
+						checked = time.Now()
+					}
+					worker.Broken = !checked.IsZero() && time.Since(checked) < c.notReadyFor
+					return nil
+				}
+				s.repair().exits(c.code, c.says)
+				equal(s, "the Node is Ready in the end", c.code == 0, !checked.IsZero() && !worker.Broken)
+			})
+		})
+	}
 }

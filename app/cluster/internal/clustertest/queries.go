@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/drift"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/rollout"
@@ -155,6 +156,7 @@ func (p *process) status() error {
 		r.Tokens.Items = append(r.Tokens.Items, health.Token{ID: id, Description: description})
 	}
 	var outdated []string
+	var findings []phases.Finding
 	p.Applications.NodesListed += len(p.Nodes)
 	for _, name := range slices.Sorted(maps.Keys(p.Nodes)) {
 		m := p.Machines[name]
@@ -174,7 +176,7 @@ func (p *process) status() error {
 			r.Rollout = &health.Rollout{Remaining: outdated, Server: p.previous}
 		}
 		if r.Nodes.Items = append(r.Nodes.Items, n); !n.Ready {
-			p.code = 1
+			findings, p.code = append(findings, phases.Finding{What: name + ": the node is not ready"}), 1
 		}
 	}
 	if p.Slow && !p.has("--timeout") {
@@ -184,7 +186,7 @@ func (p *process) status() error {
 	if !p.serves(p.m) && !byEndpoint {
 		r.Nodes, p.code = health.Nodes{Error: "the API does not answer"}, 1
 	}
-	status := health.Status{Report: r, Healthy: p.code == 0, Rotation: p.Rotation(), Awaited: p.awaited()}
+	status := health.Status{Report: r, Healthy: p.code == 0, Findings: findings, Rotation: p.Rotation(), Awaited: p.awaited()}
 	status.NodeDNS = p.NodeDNS
 	p.addKubeVIPStatus(&status)
 	if p.serves(p.m) && (!p.has("--skip-diff") || p.has("--diagnose-objects")) {
