@@ -192,9 +192,11 @@ func (m *machine) run(command string) {
 	m.Fatalf("the simulation does not know %q", command)
 }
 
+const podLink = `9: veth1a2b3c4d@if2: <BROADCAST,MULTICAST,UP,LOWER_UP> mtu 1450 qdisc noqueue master cni0 state UP \    link/ether 6a:01:02:03:04:09`
+
 // live changes what pods, Services, leases and time change.
 func (m *machine) live() {
-	m.add(links, `9: veth1a2b3c4d@if2: <BROADCAST,MULTICAST,UP,LOWER_UP> mtu 1450 qdisc noqueue master cni0 state UP \    link/ether 6a:01:02:03:04:09`)
+	m.add(links, podLink)
 	m.edit(links, `04:06`, "04:09")
 	m.add(addresses, `9: veth1a2b3c4d    inet6 fe80::1/64 scope link \       valid_lft forever preferred_lft forever`)
 	m.add(addresses, `2: eth0    inet6 2001:db8::77/64 scope global temporary dynamic \       valid_lft 60sec preferred_lft 60sec`)

@@ -55,8 +55,8 @@ func (r reader) links(ctx context.Context) Things {
 	if err != nil {
 		return nil
 	}
-	things := Things{}
-	for _, words := range rows(string(out)) {
+	things, list := Things{}, rows(string(out))
+	for _, words := range list {
 		if len(words) < 3 || isPodLink(words[1]) {
 			continue
 		}
@@ -76,12 +76,13 @@ func (r reader) links(ctx context.Context) Things {
 			state += ", as a port of " + master
 		}
 		things[theLink+name], things["the MTU of "+name], things["the qdisc of "+name] = state, after(words, "mtu"), after(words, "qdisc")
-		if name == podBridge && slices.Contains(flags, "NO-CARRIER") {
-			delete(things, "the MTU of "+name)
-		}
 		if address := after(words, "link/ether"); address != "" && name != podBridge {
 			things[theHardwareAddress+name] = address
 		}
+	}
+	// The bridge's flags do not show that its last pod has just left: the kernel updates them up to a second later.
+	if !slices.ContainsFunc(list, func(words []string) bool { return after(words, "master") == podBridge }) {
+		delete(things, "the MTU of "+podBridge)
 	}
 	return things
 }

@@ -29,7 +29,10 @@ func TestSeededFaultsComeFirst(t *testing.T) {
 	kinds := map[string]bool{}
 	for seed := range seeds {
 		m := newMachine(t)
+		withoutPods := m.texts[links]
+		m.add(links, podLink)
 		m.remember()
+		m.set(links, withoutPods) // a fault of a pod's own link is not one of the machine
 		fault := faulttest.Machine{Read: m.read, Spare: "10.0.0.3"}.Draw(rand.New(rand.NewPCG(uint64(seed), 0)))
 		m.run(fault.Cause)
 		m.live()
@@ -61,6 +64,23 @@ func TestPodsChangeNothing(t *testing.T) {
 	writes := len(m.host.Changes())
 	if m.remember(); len(m.host.Changes()) != writes {
 		t.Error("the same state is written again")
+	}
+}
+
+// The bridge loses its MTU with its last pod, and its carrier up to a second later.
+func TestBridgeHasAnMTUOnlyWithPods(t *testing.T) {
+	m := newMachine(t)
+	m.run("ip link set cni0 mtu 1500")
+	m.remember()
+	m.run("ip link set cni0 mtu 1450")
+	m.live()
+	if r := machinestate.Examine(t.Context(), host.AsMachine(m.host)); r.Differs() {
+		t.Errorf("changed by the next pod: %v", r.Changes)
+	}
+	m.remember()
+	m.run("ip link set cni0 mtu 1200")
+	if !slices.Contains(m.summary(), "the MTU of cni0 is 1200, and was 1450") {
+		t.Errorf("on a node with a pod: %q", m.summary())
 	}
 }
 
