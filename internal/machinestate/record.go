@@ -69,7 +69,7 @@ func Remember(ctx context.Context, h ports.Machine, dial Dial, now time.Time) ([
 		}
 	}
 	changes := Compare(old.State, next.State)
-	if len(changes) == 0 && len(next.State) == len(old.State) && len(Compare(next.State, old.State)) == 0 {
+	if len(changes) == 0 && old.State.covers(next.State) {
 		return nil, nil
 	}
 	data, _ := json.Marshal(next) // it has only strings and a time
@@ -83,4 +83,19 @@ func Remember(ctx context.Context, h ports.Machine, dial Dial, now time.Time) ([
 		}
 	}
 	return changes, h.WriteFile(ctx, File, data, 0o600)
+}
+
+// covers reports whether a state has a value for each area and thing of another one.
+func (s State) covers(other State) bool {
+	for area, things := range other {
+		if _, known := s[area]; !known {
+			return false
+		}
+		for thing := range things {
+			if _, known := s[area][thing]; !known {
+				return false
+			}
+		}
+	}
+	return true
 }

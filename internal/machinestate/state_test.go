@@ -245,3 +245,15 @@ func TestTheQueryAsksForTheRootsNameServers(t *testing.T) {
 		}
 	})
 }
+
+// A new node is first recorded without pods.
+func TestALaterCheckRecordsTheMTUOfTheBridge(t *testing.T) {
+	m := newMachine(t)
+	m.remember()
+	m.add(links, podLink)
+	m.remember()
+	m.run("ip link set cni0 mtu 1200")
+	if !slices.Contains(m.summary(), "the MTU of cni0 is 1200, and was 1450") {
+		t.Errorf("after a check with pods: %q", m.summary())
+	}
+}
