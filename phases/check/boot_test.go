@@ -1,6 +1,7 @@
 package check
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -64,5 +65,40 @@ func TestAnOldPodThatRunsDoesNotKeepFailing(t *testing.T) {
 	}}
 	if keepsFailing(pod, now) {
 		t.Error("it counts as failing")
+	}
+}
+
+func TestAThirdBootIsJudgedAsTheFirst(t *testing.T) {
+	now := time.Now()
+	ago := func(d time.Duration) metav1.Time { return metav1.NewTime(now.Add(-d)) }
+	for name, c := range map[string]struct {
+		unready time.Duration
+		ended   corev1.ContainerStateTerminated
+	}{
+		"SandboxTakes35Seconds": {35 * time.Second, corev1.ContainerStateTerminated{ExitCode: 255, Reason: "Unknown"}},
+		"ShutdownAfterFiveMinutes": {3 * time.Second, corev1.ContainerStateTerminated{
+			ExitCode: 2, Reason: "Error", StartedAt: ago(6 * time.Minute), FinishedAt: ago(time.Minute),
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for earlierBoots := range int32(3) {
+				pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "coredns-x", Labels: map[string]string{"k8s-app": "kube-dns"}}}
+				pod.Spec.NodeName, pod.Status.Phase = "w-1", corev1.PodRunning
+				pod.Status.Conditions = []corev1.PodCondition{
+					{Type: corev1.ContainersReady, Status: corev1.ConditionFalse, LastTransitionTime: ago(c.unready)},
+					{Type: corev1.PodReadyToStartContainers, Status: corev1.ConditionFalse, LastTransitionTime: ago(c.unready)},
+				}
+				pod.Status.ContainerStatuses = []corev1.ContainerStatus{{RestartCount: earlierBoots, State: corev1.ContainerState{Terminated: &c.ended}}}
+				api := kubetest.NewMemory()
+				if err := api.Set(pod); err != nil {
+					t.Fatal(err)
+				}
+				for _, f := range FailingPods(t.Context(), api, now) {
+					if strings.Contains(f.What, "CrashLoopBackOff") {
+						t.Errorf("after %d earlier boots: %s", earlierBoots, f.What)
+					}
+				}
+			}
+		})
 	}
 }

@@ -44,12 +44,16 @@ func unreadyAgents(ctx context.Context, api kube.API, sets []appsv1.DaemonSet) (
 
 // failure returns why a pod's container has failed, "" if none has.
 func failure(p corev1.Pod) string {
+	// A boot ends the containers together with their sandbox, and counts as a restart.
+	lacksSandbox := slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodReadyToStartContainers && c.Status == corev1.ConditionFalse
+	})
 	for _, c := range slices.Concat(p.Status.InitContainerStatuses, p.Status.ContainerStatuses) {
 		waiting, ended := c.State.Waiting, c.State.Terminated
 		switch {
 		case waiting != nil && (strings.Contains(waiting.Reason, "BackOff") || strings.Contains(waiting.Reason, "Err")):
 			return phases.Foreign(waiting.Reason)
-		case ended != nil && ended.ExitCode != 0 && c.RestartCount > 1:
+		case ended != nil && ended.ExitCode != 0 && c.RestartCount > 1 && !lacksSandbox:
 			return "CrashLoopBackOff"
 		}
 	}
