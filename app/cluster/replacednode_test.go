@@ -2,6 +2,7 @@ package cluster_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -104,8 +105,88 @@ func TestRepairAdvisesNoApplyThatRefusesWithoutAQuorum(t *testing.T) {
 				s.apply().exits(0)
 				s.wipe(prefix + "3")
 				s.powerOff(prefix + "2")
-				s.repair().exits(1, prefix+"3 is not in service", "no quorum without "+prefix+"2").lacks("fix    hactl cluster apply\n")
+				s.repair().exits(1, prefix+"3 is not in service", prefix+"2 does not answer", "only once a control plane reaches the API").lacks("fix    hactl cluster apply\n")
 			})
 		})
 	}
+}
+
+func TestRepairAdvisesNoApplyThatRefuses(t *testing.T) {
+	for name, c := range map[string]struct {
+		example string
+		harm    func(*site)
+	}{
+		"CorruptMember":   {"stacked", func(s *site) { s.wipe("cp-3"); s.spoilMember("cp-2") }},
+		"CorruptEtcdHost": {"external-etcd", func(s *site) { s.wipe("etcd-3"); s.spoilMember("etcd-2") }},
+		"Worker":          {"stacked", func(s *site) { s.wipe("worker-1"); s.powerOff("cp-2", "cp-3") }},
+		"PlaneOfExternal": {"external-etcd", func(s *site) { s.wipe("cp-3"); s.powerOff("etcd-2", "etcd-3") }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, c.example, func(s *site) {
+				s.apply().exits(0)
+				c.harm(s)
+				seen := s.repair()
+				if applied := s.apply(); applied.code != 0 && strings.Contains(seen.text, "fix    hactl cluster apply\n") {
+					s.Errorf("repair says:\n%s\napply exits %d:\n%s", seen.text, applied.code, applied.text)
+				}
+			})
+		})
+	}
+}
+
+// Three of five members are left, so etcd has its quorum.
+func TestRepairBesideAWrongClockBeginsNoJoinThatFails(t *testing.T) {
+	for name, ahead := range map[string]time.Duration{"RightClock": 0, "WrongClock": 3 * time.Minute} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, "stacked", func(s *site) {
+				s.add("cp-4", "control-plane")
+				s.add("cp-5", "control-plane")
+				s.apply().exits(0)
+				s.wipe("cp-3")
+				s.wipe("cp-4")
+				s.Machines["cp-3"].ClockAhead = ahead
+				if ahead == 0 {
+					s.repair().exits(0, "Repaired.")
+					return
+				}
+				s.repair().exits(phases.CodeFailed, "cp-3 cannot join again", "its clock differs", "first see to cp-3")
+				s.neverRan("cp-4: hactl join")
+				s.Machines["cp-3"].ClockAhead = 0
+				s.repair().exits(0, "Repaired.")
+			})
+		})
+	}
+}
+
+func TestRepairJudgesTheFilesOfAnotherPodNetworkAsApplyDoes(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.wipe("cp-3")
+		s.Machines["cp-3"].CNIFiles = []string{"05-cilium.conflist"}
+		s.in.Lost = []string{"cp-3"}
+		s.apply().exits(phases.CodeUnsafe, "it has another pod network")
+		s.in.Lost = nil
+		s.repair().exits(phases.CodeFailed, "cp-3 cannot join again", "05-cilium.conflist").neverRan("cp-3: hactl join")
+	})
+}
+
+// A host that the file adds has no vote.
+func TestRepairClaimsNoLostQuorumForANewHost(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		s.add("etcd-4", "etcd")
+		s.powerOff("etcd-2", "cp-1", "cp-2", "cp-3")
+		s.repair().exits(phases.CodeFailed, "etcd-4 is not in service").lacks("etcd has no quorum")
+	})
+}
+
+func TestRepairBesideADeadMemberBeginsNoJoinThatFails(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.add("cp-4", "control-plane")
+		s.add("cp-5", "control-plane")
+		s.apply().exits(0)
+		s.powerOff("cp-3")
+		s.wipe("cp-4")
+		s.repair().exits(phases.CodeFailed, "cp-4 cannot join again", "first see to cp-3").unchanged()
+	})
 }

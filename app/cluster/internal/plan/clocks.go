@@ -7,7 +7,6 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
-	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -17,9 +16,6 @@ const (
 	tokenLeeway = time.Minute
 	// notableSkew is where hactl status begins to warn.
 	notableSkew = 5 * time.Second
-
-	whyClocksMatter   = "one would take the other's new certificates or tokens for not valid yet"
-	synchronizeClocks = "synchronize all hosts with the same time servers; see: timedatectl"
 )
 
 // skew is how far the clock of a host that is about to join differs from that of the lead.
@@ -37,10 +33,16 @@ func skewOf(v *view.View, host, lead spec.Host) skew {
 	return s
 }
 
-func (s skew) forbidsJoin() bool {
+// judge refuses the join of a host whose clock is too far off.
+func (s skew) judge() error {
 	breaksTokens := s.by > tokenLeeway && s.host.Role == spec.ControlPlane
 	breaksCertificates := s.by > 5*time.Minute && s.host.Role != spec.LoadBalancer
-	return breaksTokens || breaksCertificates
+	if !breaksTokens && !breaksCertificates {
+		return nil
+	}
+	return phases.CodePreflight.Fault(s.String(),
+		errors.New("one would take the other's new certificates or tokens for not valid yet"),
+		"synchronize all hosts with the same time servers; see: timedatectl")
 }
 
 func (s skew) String() string {
@@ -51,19 +53,10 @@ func (s skew) String() string {
 func (p *preparer) compareClocks(fresh []spec.Host) {
 	for _, h := range fresh {
 		s := skewOf(p.View, h, p.lead)
-		if s.forbidsJoin() {
-			p.refusals.Add(h.Name, phases.CodePreflight.Fault(s.String(), errors.New(whyClocksMatter), synchronizeClocks))
+		if err := s.judge(); err != nil {
+			p.refusals.Add(h.Name, err)
 		} else if s.by > notableSkew {
 			p.note("%s: %s; synchronize them", h.Name, s)
-		}
-	}
-}
-
-// skipWrongClocks names the hosts that cannot join again. Unlike a refusal, that lets the repair of the others go on.
-func (r *repairer) skipWrongClocks() {
-	for _, h := range r.Present(spec.ControlPlane, spec.Worker) {
-		if s := skewOf(r.View, h, r.lead); s.forbidsJoin() && needs(r.found.OfHost(h), nodeinfo.Join) {
-			r.skip(h.Name+" cannot join again", s.String()+", and "+whyClocksMatter, synchronizeClocks, "then repair again")
 		}
 	}
 }

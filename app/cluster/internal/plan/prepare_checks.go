@@ -34,16 +34,20 @@ func (p *preparer) checkJoinable() {
 // checkFitness refuses all new hosts that their preflight would refuse even after an installation.
 func (p *preparer) checkFitness() {
 	for _, h := range p.newNodes {
-		skipped := slices.Concat(p.Spec.Init(h).SkipPhases, p.Spec.Join(h, spec.Invitation{}).SkipPhases)
-		if slices.Contains(skipped, "preflight") {
-			continue
-		}
-		f := p.Facts(h)
-		p.refusals.Add(h.Name, fitness.Judge(f.Resources, fitness.Node{
-			Cluster: p.cluster, ControlPlane: h.Role == spec.ControlPlane,
-			Kubelet: f.Kubelet.Installed, Ignore: p.Spec.Registration(h).IgnorePreflight,
-		}))
+		p.refusals.Add(h.Name, p.judgeFitness(h, p.cluster))
 	}
+}
+
+func (b *builder) judgeFitness(h spec.Host, cluster *config.Cluster) error {
+	skipped := slices.Concat(b.Spec.Init(h).SkipPhases, b.Spec.Join(h, spec.Invitation{}).SkipPhases)
+	if slices.Contains(skipped, "preflight") {
+		return nil
+	}
+	f := b.Facts(h)
+	return fitness.Judge(f.Resources, fitness.Node{
+		Cluster: cluster, ControlPlane: h.Role == spec.ControlPlane,
+		Kubelet: f.Kubelet.Installed, Ignore: b.Spec.Registration(h).IgnorePreflight,
+	})
 }
 
 // checkPodRanges refuses nodes for which no range is left. Other networks than flannel may do without one.
@@ -79,37 +83,46 @@ const podNetworkCheck = "PodNetwork"
 // checkCNIFiles refuses new hosts that have the files of another pod network: a runtime uses the
 // first, so their pods would not start, or get wrong addresses.
 func (p *preparer) checkCNIFiles() {
-	known := map[string]bool{}
-	for _, h := range p.Answering(spec.ControlPlane, spec.Worker) {
-		for _, name := range p.Facts(h).CNIFiles {
-			known[name] = known[name] || p.Facts(h).Joined()
-		}
-	}
 	for _, h := range p.newNodes {
-		foreign := where(p.cniFilesOf(h), func(name string) bool { return !known[name] && !p.isNamedAfterNetwork(name) })
-		ignored := slices.ContainsFunc(p.Spec.Registration(h).IgnorePreflight, func(name string) bool {
-			return strings.EqualFold(name, podNetworkCheck) || strings.EqualFold(name, "all")
-		})
-		switch {
-		case len(foreign) == 0:
-		case ignored || !p.Spec.NamesPodNetwork():
+		if err := p.judgeCNIFiles(h); err != nil {
+			p.refusals.Add(h.Name, err)
+		} else if foreign := p.foreignCNIFiles(h); len(foreign) > 0 {
 			p.note("%s has the configuration of a pod network already: %s", h.Name, cniPaths(foreign))
-		default:
-			p.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it has another pod network", errors.New("it has "+cniPaths(foreign)),
-				"if that is left from a previous cluster, remove it, and reboot the host",
-				"if this is intentional, add "+podNetworkCheck+" to ignorePreflightErrors in its nodeRegistration"))
 		}
 	}
 }
 
+func (b *builder) judgeCNIFiles(h spec.Host) error {
+	foreign := b.foreignCNIFiles(h)
+	ignored := slices.ContainsFunc(b.Spec.Registration(h).IgnorePreflight, func(name string) bool {
+		return strings.EqualFold(name, podNetworkCheck) || strings.EqualFold(name, "all")
+	})
+	if len(foreign) == 0 || ignored || !b.Spec.NamesPodNetwork() {
+		return nil
+	}
+	return phases.CodeUnsafe.Fault("it has another pod network", errors.New("it has "+cniPaths(foreign)),
+		"if that is left from a previous cluster, remove it, and reboot the host",
+		"if this is intentional, add "+podNetworkCheck+" to ignorePreflightErrors in its nodeRegistration")
+}
+
+// foreignCNIFiles returns those of a host that belong neither to the file's pod network nor to that of a node.
+func (b *builder) foreignCNIFiles(h spec.Host) []string {
+	return where(b.cniFilesOf(h), func(name string) bool {
+		usesIt := func(node spec.Host) bool {
+			return b.Facts(node).Joined() && slices.Contains(b.Facts(node).CNIFiles, name)
+		}
+		return !b.isNamedAfterNetwork(name) && !slices.ContainsFunc(b.Answering(spec.ControlPlane, spec.Worker), usesIt)
+	})
+}
+
 // isNamedAfterNetwork recognizes a file such as 10-calico.conflist as belonging to the chart calico, which
 // will replace it.
-func (p *preparer) isNamedAfterNetwork(file string) bool {
+func (b *builder) isNamedAfterNetwork(file string) bool {
 	words := func(text string) []string {
 		return strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) })
 	}
 	var ofCharts []string
-	for _, c := range p.Spec.Charts[:p.Spec.NetworkCharts] {
+	for _, c := range b.Spec.Charts[:b.Spec.NetworkCharts] {
 		ofCharts = append(ofCharts, words(c.Name+" "+path.Base(c.Reference))...)
 	}
 	ofFile := words(strings.TrimSuffix(file, path.Ext(file)))

@@ -58,7 +58,7 @@ func (r *repairer) plan() {
 	r.checkOneEtcd()
 	r.skipSilent()
 	r.skipOutsiders()
-	r.skipWrongClocks()
+	r.skipUnjoinable()
 	r.openFirewalls(where(r.Present(view.AllRoles...), func(h spec.Host) bool {
 		return needs(r.damageOf(h.Name), nodeinfo.Open)
 	}))
@@ -101,7 +101,7 @@ func (r *repairer) treats(d nodeinfo.Damage) bool {
 		return false
 	case d.Has(nodeinfo.Join) && r.State.Cluster.Config == nil: // a later round has it
 		return false
-	case d.Has(nodeinfo.Join) && skewOf(r.View, r.HostNamed(d.Node), r.lead).forbidsJoin():
+	case d.Has(nodeinfo.Join) && r.judgeRejoin(r.HostNamed(d.Node)) != nil:
 		return false
 	}
 	return r.State.Hosts[d.Node] != nil
@@ -124,6 +124,9 @@ func (r *repairer) skipOutsiders() {
 			if r.Known(h) {
 				fix = "if it was reinstalled: hactl cluster apply --lost " + h.Name
 			}
+			if r.hasLostItsAPI() { // apply would refuse
+				fix = "it can join only once a control plane reaches the API; see to that first, and repair again"
+			}
 			if h.Role == r.memberRole() {
 				fix = cmp.Or(r.recovery(), fix)
 			}
@@ -132,19 +135,23 @@ func (r *repairer) skipOutsiders() {
 	}
 }
 
-// recovery returns the fix for a cluster without an API in which at least half of the hosts of etcd are empty or
-// silent, and "" for any other. hactl cluster apply would refuse such a cluster.
+// hasLostItsAPI reports whether control planes exist, or may, although none reaches the API.
+func (r *repairer) hasLostItsAPI() bool {
+	hasNodes := len(r.joined(spec.ControlPlane, spec.Worker)) > 0
+	mayHavePlanes := len(r.joined(spec.ControlPlane)) > 0 || slices.ContainsFunc(r.Spec.Present(spec.ControlPlane), r.Silent)
+	return r.State.Cluster == nil && hasNodes && mayHavePlanes
+}
+
+// recovery returns the fix for a cluster without an API in which at least half of the hosts of etcd are empty,
+// and "" for any other. hactl cluster apply would refuse such a cluster.
 func (r *repairer) recovery() string {
 	listed := len(r.Spec.Present(r.memberRole()))
-	silent := where(r.Spec.Present(r.memberRole()), r.Silent)
 	empty := len(where(r.Present(r.memberRole()), func(h spec.Host) bool { return r.Facts(h).Bare() }))
 	hasExisted := len(r.joined(spec.ControlPlane, spec.Worker)) > 0
 	ownsEtcd := r.Spec.Cluster.Etcd.Local != nil || r.memberRole() == spec.Etcd
 	switch {
-	case r.State.Cluster != nil, !hasExisted, !ownsEtcd, 2*(empty+len(silent)) < listed:
+	case r.State.Cluster != nil, !hasExisted, !ownsEtcd, 2*empty < listed:
 		return ""
-	case 2*empty < listed:
-		return "etcd has no quorum without " + report.Names(names(silent), report.Most) + "; see to that first, and repair again"
 	case empty == listed:
 		return "no host has etcd's data: hactl cluster recover --snapshot FILE"
 	}
