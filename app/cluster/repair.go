@@ -353,8 +353,12 @@ func (run *repairRun) prove(ctx context.Context, r *RepairResult, seen *observe.
 	}
 	findings := seen.Report.Findings[min(len(seen.Report.Damage), len(seen.Report.Findings)):]
 	err := fleet.Retry(ctx, min(limit, time.Minute), func() (bool, error) {
-		if status, _, err := observe.Status(ctx, run.planes()); err == nil {
+		status, _, err := observe.Status(ctx, run.planes())
+		if err == nil {
 			findings = status.Findings
+		} else if len(findings) == 0 {
+			unknown := phases.Finding{What: "there is no status after the check", Why: err.Error()}
+			findings = []phases.Finding{unknown.With(nodeinfo.Operator.Look("see whether the cluster works", "hactl cluster status"))}
 		}
 		return len(findings) > 0, nil
 	})
