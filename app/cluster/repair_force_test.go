@@ -1,6 +1,7 @@
 package cluster_test
 
 import (
+	"errors"
 	"strings"
 	"sync"
 	"testing"
@@ -98,4 +99,50 @@ func TestRepairWaitsForANodeThatReportsItsDamageLate(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestRepairIsNotDoneWithoutAStatusAfterTheCheck(t *testing.T) {
+	for name, c := range map[string]struct {
+		afterCheck func(s *site, line string) error
+	}{
+		"QuorumLost": {func(s *site, line string) error {
+			if strings.HasPrefix(line, "hactl status") {
+				s.Machines["cp-2"].MemberDown, s.Machines["cp-3"].MemberDown = true, true
+			}
+			return nil
+		}},
+		"StatusFails": {func(s *site, line string) error {
+			s.Machines["worker-1"].Broken = true
+			if strings.HasPrefix(line, "hactl status") {
+				return errors.New("signal: killed")
+			}
+			return nil
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			damageable(t, func(s *site) {
+				s.damage("worker-1", lostFile("/etc/cni/net.d/10-hactl-flannel.conflist", nodeinfo.Start))
+				checked := false
+				s.Before = func(_ *clustertest.Machine, line string) error {
+					if checked = checked || strings.Contains(line, "check finish"); checked {
+						return c.afterCheck(s, line)
+					}
+					return nil
+				}
+				seen := s.repair()
+				s.Before = nil
+				s.diagnose().exits(phases.CodeFailed)
+				seen.exits(phases.CodeFailed).lacks("Repaired.")
+			})
+		})
+	}
+}
+
+func TestAdviceOfTheCheckForANodeOutsideTheFile(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.file = withoutLine(s.file, "name: worker-1")
+		s.powerOff("worker-1")
+		s.repair().exits(phases.CodeFailed, "log in to worker-1").lacks("hactl cluster ssh worker-1")
+	})
 }

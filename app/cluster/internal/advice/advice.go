@@ -59,6 +59,8 @@ type Origin struct {
 	Answers func(host string) bool
 	// Silent reports whether a host was asked, and has not answered; nil if that is not known.
 	Silent func(host string) bool
+	// Listed reports whether the file has a host; nil if that is not known.
+	Listed func(host string) bool
 }
 
 // Of returns the origin of trusted advice for a host.
@@ -146,7 +148,12 @@ func (o Origin) lines(a nodeinfo.Action) (list []nodeinfo.Action) {
 		hosts = []string{hosts[0], SomeHost}
 	}
 	for _, host := range hosts {
-		list = append(list, a.ForOperator(pasteable(host, a.Command)))
+		isOutside := a.Place == nodeinfo.OnHost && host != SomeHost && o.Listed != nil && !o.Listed(host)
+		if isOutside { // hactl cluster ssh knows only the hosts of the file
+			list = append(list, nodeinfo.Say(a.Under("log in to "+host+" as root").String()))
+		} else {
+			list = append(list, a.ForOperator(pasteable(host, a.Command)))
+		}
 	}
 	return list
 }

@@ -180,5 +180,5 @@ func withoutTaints(r *check.Result) *check.Result {
 
 // newProblems returns the part of a result that this run may have broken.
 func (x *executor) newProblems(r *check.Result) *check.Result {
-	return proof.Readdressed(withoutTaints(r.Since(x.baseline)), advice.AnyControlPlane)
+	return proof.Readdressed(withoutTaints(r.Since(x.baseline)), advice.Of(advice.AnyControlPlane))
 }

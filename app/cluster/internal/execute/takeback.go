@@ -57,7 +57,7 @@ func (x *executor) clearSuspects(ctx context.Context, next step.Task) error {
 	if err != nil {
 		return err
 	}
-	err = proof.Readdressed(withoutTaints(r), advice.AnyControlPlane).Err(
+	err = proof.Readdressed(withoutTaints(r), advice.Of(advice.AnyControlPlane)).Err(
 		"pods have not worked since the last change of " + report.Names(suspects, report.Most) + ", so no further node is changed")
 	if err != nil {
 		return failure.AsFault(err).With(nodeinfo.Say("to go on without checks: --skip-check"))

@@ -48,6 +48,8 @@ type Options struct {
 	Reread bool
 	// Hurries sets aside the workers that cannot get hactl within seconds; see Fleet.Plain.
 	Hurries bool
+	// Listed reports whether the cluster's file has a host, which need not be in the fleet. It may be nil.
+	Listed func(host string) bool
 }
 
 // Fleet is a set of sessions.

@@ -78,13 +78,14 @@ func tryPaths(ctx context.Context, f *fleet.Fleet, lead *fleet.Host, o Options) 
 		defer mu.Unlock()
 		seen[h.Name] = observed
 	})
-	return Readdressed(check.Judge(*setup, seen), lead.Name), context.Cause(ctx)
+	origin := advice.Origin{Speaker: lead.Name, Listed: lead.Origin().Listed}
+	return Readdressed(check.Judge(*setup, seen), origin), context.Cause(ctx)
 }
 
 // Readdressed makes the fixes of a result usable on the operator's machine, and returns it.
-func Readdressed(r *check.Result, lead string) *check.Result {
+func Readdressed(r *check.Result, origin advice.Origin) *check.Result {
 	for i, p := range r.Problems {
-		r.Problems[i].Fix, r.Problems[i].Actions = advice.Of(lead).Fixes(p.Fix, p.Actions)
+		r.Problems[i].Fix, r.Problems[i].Actions = origin.Fixes(p.Fix, p.Actions)
 	}
 	return r
 }

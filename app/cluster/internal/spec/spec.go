@@ -185,5 +185,10 @@ func (s *Spec) FirewallFlags() []string {
 	return flags
 }
 
+// Lists reports whether the file has a host, even an absent one.
+func (s *Spec) Lists(name string) bool {
+	return slices.ContainsFunc(s.Hosts, func(h Host) bool { return h.Name == name })
+}
+
 // Stacked reports whether the control planes have the cluster's data in their own etcd.
 func (s *Spec) Stacked() bool { return s.Cluster.Etcd.External == nil && s.Cluster.Datastore == nil }

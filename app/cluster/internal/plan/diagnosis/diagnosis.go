@@ -55,7 +55,7 @@ func (d *Diagnosis) answers(host string) bool {
 
 // readdress makes the fixes that a host has reported usable on the operator's machine, and bounds them.
 func (d *Diagnosis) readdress(damage *nodeinfo.Damage, speaker string, role spec.Role) {
-	origin := advice.Origin{Speaker: speaker, Untrusted: role.Untrusted(), Answers: d.answers}
+	origin := advice.Origin{Speaker: speaker, Untrusted: role.Untrusted(), Answers: d.answers, Listed: d.Spec.Lists}
 	for _, h := range d.Spec.Present(spec.ControlPlane) {
 		origin.ControlPlanes = append(origin.ControlPlanes, h.Name)
 	}
