@@ -187,6 +187,6 @@ func TestRepairBesideADeadMemberBeginsNoJoinThatFails(t *testing.T) {
 		s.apply().exits(0)
 		s.powerOff("cp-3")
 		s.wipe("cp-4")
-		s.repair().exits(phases.CodeFailed, "cp-4 cannot join again", "first see to cp-3").unchanged()
+		s.repair().exits(phases.CodeFailed, "cp-4 cannot join again", "first see to cp-3").lacks("cp-1 cannot join").unchanged()
 	})
 }

@@ -62,7 +62,10 @@ func TestPodsChangeNothing(t *testing.T) {
 	}
 	m.remember() // with the new module
 	writes := len(m.host.Changes())
-	if m.remember(); len(m.host.Changes()) != writes {
+	if _, err := machinestate.Remember(t.Context(), host.AsMachine(m.host), noNetwork, time.Now()); err != nil {
+		t.Fatal(err)
+	}
+	if len(m.host.Changes()) != writes {
 		t.Error("the same state is written again")
 	}
 }
