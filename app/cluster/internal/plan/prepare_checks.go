@@ -105,7 +105,7 @@ func (b *builder) judgeCNIFiles(h spec.Host) error {
 		"if this is intentional, add "+podNetworkCheck+" to ignorePreflightErrors in its nodeRegistration")
 }
 
-// foreignCNIFiles returns those of a host that belong neither to the file's pod network nor to that of a node.
+// foreignCNIFiles returns a host's CNI files that no joined node has, and that no network chart will replace.
 func (b *builder) foreignCNIFiles(h spec.Host) []string {
 	return where(b.cniFilesOf(h), func(name string) bool {
 		usesIt := func(node spec.Host) bool {
