@@ -58,8 +58,8 @@ func exampleRecord() record {
 		r.Datastores = append(r.Datastores, oneNode{"SQLite", 7 * n, int64(50e6 * n), int64(900e6 * n)}, oneNode{"etcd", 6 * n, int64(60e6 * n), int64(950e6 * n)})
 	}
 	r.Ways = []way{{Name: "no balancer", Median: 5, Slowest: 12.5, Requests: 2000}, {Name: "HAProxy", Median: 6, Slowest: 14, Requests: 1900.4, Rest: 9e6, Held: 60e6, CPU: 0.004}}
-	for _, of := range []tool{hactl, kubeadm} {
-		slow := map[tool]float64{hactl: 1, kubeadm: 2.5}[of]
+	for _, of := range []tool{hactl, kubeadm, baseline} {
+		slow := map[tool]float64{hactl: 1, kubeadm: 2.5, baseline: 2}[of]
 		r.Upgrades = append(r.Upgrades, upgrade{Tool: of, Writes: 10, Requests: 5000, Failed: int(slow) - 1, Gap: 0.3 * slow, Others: 0.02, Total: 110 * slow, Nodes: map[string]float64{"cp-1": 36 * slow, "cp-2": 35 * slow, "cp-3": 38 * slow, "worker-1": slow}})
 	}
 	return r

@@ -35,14 +35,15 @@ type upgrade struct {
 // is that of a new cluster of the patch release before, which that release's kubeadm has
 // created.
 func measureUpgrades(ctx context.Context, o options, r *record) error {
+	tools := []tool{hactl, kubeadm}
+	if o.baseline != "" {
+		tools = append(tools, baseline)
+	}
 	var list []upgrade
 	for range o.upgrades {
-		for _, by := range []tool{hactl, kubeadm} {
+		for _, by := range tools {
 			err := o.inLab(ctx, r, nodes.Options{ControlPlanes: 3, Workers: 1, LoadBalancers: 1, From: build.PatchBefore}, func(b *bench) error {
-				if _, err := (&builder{lab: b.lab, tool: kubeadm, endpoint: b.lab.Endpoint()}).build(ctx, serial); err != nil {
-					return err
-				}
-				u, err := o.upgradeUnderLoad(ctx, b.lab, by)
+				u, err := b.upgradeNewCluster(ctx, by)
 				list = append(list, u)
 				o.say("upgrade by %s: %.1f s %v", by, u.Total, u.Nodes)
 				return err
@@ -54,6 +55,23 @@ func measureUpgrades(ctx context.Context, o options, r *record) error {
 	}
 	r.Upgrades, r.UpgradesBuild = list, r.build
 	return nil
+}
+
+// upgradeNewCluster lets kubeadm create a cluster, and a tool upgrade it.
+func (b *bench) upgradeNewCluster(ctx context.Context, by tool) (upgrade, error) {
+	program := by
+	if by == baseline {
+		program = hactl
+		if err := b.lab.InstallHactl(ctx, b.baseline); err != nil {
+			return upgrade{}, err
+		}
+	}
+	if _, err := (&builder{lab: b.lab, tool: kubeadm, endpoint: b.lab.Endpoint()}).build(ctx, serial); err != nil {
+		return upgrade{}, err
+	}
+	u, err := b.upgradeUnderLoad(ctx, b.lab, program)
+	u.Tool = by
+	return u, err
 }
 
 // upgradeUnderLoad upgrades all nodes while clients use the cluster.
@@ -110,8 +128,12 @@ func (r record) writeUpgrades(b *strings.Builder) {
 	if len(r.Upgrades) == 0 {
 		return
 	}
+	totals := map[tool][]float64{}
+	for _, u := range r.Upgrades {
+		totals[u.Tool] = append(totals[u.Tool], u.Total)
+	}
 	fmt.Fprintf(b, "\n### Upgrade to the next patch release\n\nhactl %s; %d writes/s and as many reads; pairs of runs: %d.\n\n%s",
-		r.UpgradesBuild, r.Upgrades[0].Writes, len(r.Upgrades)/2, comparisonHead)
+		r.UpgradesBuild, r.Upgrades[0].Writes, len(totals[hactl]), comparisonHead)
 	write := func(name string, of func(upgrade) []float64) {
 		values := map[tool][]float64{}
 		for _, u := range r.Upgrades {
@@ -119,7 +141,10 @@ func (r record) writeUpgrades(b *strings.Builder) {
 		}
 		writeMeasure(b, measure{name: name, unit: "s"}, values[hactl], values[kubeadm])
 	}
-	write("all four nodes", func(u upgrade) []float64 { return []float64{u.Total} })
+	writeMeasure(b, measure{name: "all four nodes", unit: "s"}, totals[hactl], totals[kubeadm])
+	if len(totals[baseline]) > 0 {
+		writeMeasure(b, measure{name: "the same with the earlier hactl", unit: "s"}, totals[baseline], totals[kubeadm])
+	}
 	write("a worker", func(u upgrade) []float64 { return []float64{u.Nodes["worker-1"]} })
 	write("longest gap between writes", func(u upgrade) []float64 { return []float64{u.Gap} })
 	r.writeUpgradeClients(b)
