@@ -139,9 +139,7 @@ func TestRepairBesideAWrongClockBeginsNoJoinThatFails(t *testing.T) {
 	for name, ahead := range map[string]time.Duration{"RightClock": 0, "WrongClock": 3 * time.Minute} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, "stacked", func(s *site) {
-				s.add("cp-4", "control-plane")
-				s.add("cp-5", "control-plane")
-				s.apply().exits(0)
+				s.createFivePlanes()
 				s.wipe("cp-3")
 				s.wipe("cp-4")
 				s.Machines["cp-3"].ClockAhead = ahead
@@ -182,9 +180,7 @@ func TestRepairClaimsNoLostQuorumForANewHost(t *testing.T) {
 
 func TestRepairBesideADeadMemberBeginsNoJoinThatFails(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
-		s.add("cp-4", "control-plane")
-		s.add("cp-5", "control-plane")
-		s.apply().exits(0)
+		s.createFivePlanes()
 		s.powerOff("cp-3")
 		s.wipe("cp-4")
 		s.repair().exits(phases.CodeFailed, "cp-4 cannot join again", "first see to cp-3").lacks("cp-1 cannot join").unchanged()

@@ -3,6 +3,7 @@ package plan
 import (
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
@@ -41,12 +42,13 @@ func (a *applier) checkLost() {
 }
 
 // wayBack returns the command for an emptied machine that the cluster still lists. A repair neither
-// sets up etcd hosts nor removes any host.
+// sets up etcd hosts nor removes any host, and lets no control plane join beside a lost one.
 func (a *applier) wayBack(h spec.Host) string {
-	if h.Role.IsNode() && !h.Absent {
+	mayMeetLostMember := h.Role == spec.ControlPlane && len(a.Consent.Lost) > 0
+	if h.Role.IsNode() && !h.Absent && !mayMeetLostMember {
 		return diagnosis.RepairCommand
 	}
-	return "hactl cluster apply --lost " + h.Name
+	return "hactl cluster apply --lost " + strings.Join(append(slices.Clone(a.Consent.Lost), h.Name), ",")
 }
 
 // hasAddress reports whether the cluster's Node of a host has an address that the file gives it.

@@ -97,14 +97,12 @@ func (r *repairer) treats(d nodeinfo.Damage) bool {
 		return false
 	case d.Node == "":
 		return r.State.Hosts[r.found.Examiner] != nil
+	case r.State.Hosts[d.Node] == nil:
+		return false
 	case d.Has(nodeinfo.Lend) && r.State.Cluster == nil: // only the API can say that it is a node
 		return false
-	case d.Has(nodeinfo.Join) && r.State.Cluster.Config == nil: // a later round has it
-		return false
-	case d.Has(nodeinfo.Join) && r.judgeRejoin(r.HostNamed(d.Node)) != nil:
-		return false
 	}
-	return r.State.Hosts[d.Node] != nil
+	return !d.Has(nodeinfo.Join) || r.mayRejoin(r.HostNamed(d.Node))
 }
 
 func (r *repairer) damageOf(name string) []nodeinfo.Damage {
@@ -149,8 +147,9 @@ func (r *repairer) recovery() string {
 	empty := len(where(r.Present(r.memberRole()), func(h spec.Host) bool { return r.Facts(h).Bare() }))
 	hasExisted := len(r.joined(spec.ControlPlane, spec.Worker)) > 0
 	ownsEtcd := r.Spec.Cluster.Etcd.Local != nil || r.memberRole() == spec.Etcd
+	hasQuorum := r.State.Etcd != nil && r.State.Etcd.Voters > 0 && r.State.Etcd.MayFail >= 0
 	switch {
-	case r.State.Cluster != nil, !hasExisted, !ownsEtcd, 2*empty < listed:
+	case r.State.Cluster != nil, hasQuorum, !hasExisted, !ownsEtcd, 2*empty < listed:
 		return ""
 	case empty == listed:
 		return "no host has etcd's data: hactl cluster recover --snapshot FILE"

@@ -44,28 +44,50 @@ func (r *repairer) joinAgain() {
 
 // skipUnjoinable names the emptied hosts that cannot join again. Unlike a refusal, that lets the repair of the others go on.
 func (r *repairer) skipUnjoinable() {
+	if !r.knowsConfig() {
+		return
+	}
 	for _, h := range r.Present(spec.ControlPlane, spec.Worker) {
 		if !needs(r.found.OfHost(h), nodeinfo.Join) {
 			continue
 		}
-		if err := r.judgeRejoin(h); err != nil {
+		if err := cmp.Or(r.judgeEmptied(h), r.judgeMembers(h)); err != nil {
 			fault := failure.AsFault(err)
 			r.skip(h.Name+" cannot join again", fault.Error(), append(fault.Fixes, "then repair again")...)
 		}
 	}
 }
 
-// judgeRejoin returns why an emptied host cannot join again.
-func (r *repairer) judgeRejoin(h spec.Host) error {
-	if r.State.Cluster == nil || r.State.Cluster.Config == nil { // nothing joins in this round
-		return nil
-	}
-	if err := r.judgeAsNew(h); err != nil || h.Role != spec.ControlPlane || !r.Stacked() {
+// knowsConfig reports whether the cluster has told its configuration, without which nothing joins.
+func (r *repairer) knowsConfig() bool { return r.State.Cluster != nil && r.State.Cluster.Config != nil }
+
+// mayRejoin reports whether an emptied host can join in this round.
+func (r *repairer) mayRejoin(h spec.Host) bool {
+	return r.knowsConfig() && r.judgeEmptied(h) == nil && len(r.blockers(h)) == 0
+}
+
+// judgeEmptied returns why the machine of an emptied host is unfit to be a node.
+func (r *repairer) judgeEmptied(h spec.Host) error {
+	if err := skewOf(r.View, h, r.lead).judge(); err != nil {
 		return err
 	}
+	if err := r.judgeFitness(h, r.State.Cluster.Config); err != nil {
+		fault := failure.AsFault(err) // apply changes no setting while the cluster lists an emptied host
+		return fault.With(nodeinfo.Say("to change a setting of the cluster for it, first remove it: set absent: true, and run hactl cluster apply --lost " + h.Name))
+	}
+	if r.isSameMachine(h) { // its CNI files are from this cluster
+		return nil
+	}
+	return r.judgeCNIFiles(h)
+}
+
+// judgeMembers returns an error if a member of etcd that this round does not treat keeps a host from joining.
+func (r *repairer) judgeMembers(h spec.Host) error {
 	var down []string
-	for _, m := range where(r.State.Cluster.Status.Etcd.Members, r.staysDown) {
-		down = append(down, phases.Foreign(cmp.Or(m.Name, m.Address)))
+	for _, m := range r.blockers(h) {
+		if name := r.hostOf(m).Name; name == "" || len(r.damageOf(name)) == 0 {
+			down = append(down, phases.Foreign(cmp.Or(m.Name, m.Address)))
+		}
 	}
 	if len(down) == 0 {
 		return nil
@@ -73,34 +95,34 @@ func (r *repairer) judgeRejoin(h spec.Host) error {
 	return phases.CodeUnsafe.Fault("etcd admits no member while another one is down", nil, "first see to "+report.Names(down, report.Most))
 }
 
-// judgeAsNew returns why hactl cluster apply would refuse a node.
-func (r *repairer) judgeAsNew(h spec.Host) error {
-	return cmp.Or(skewOf(r.View, h, r.lead).judge(), r.judgeFitness(h, r.State.Cluster.Config), r.judgeCNIFiles(h))
+// blockers returns the members of etcd that keep a host from joining: those that are down, and are not replaced along with it.
+// A remedy for one of them may fail, so only a later round can count on it.
+func (r *repairer) blockers(h spec.Host) []health.Member {
+	if h.Role != spec.ControlPlane || !r.Stacked() {
+		return nil
+	}
+	return where(r.State.Cluster.Status.Etcd.Members, func(m health.Member) bool {
+		other := r.hostOf(m)
+		isEmptied := !other.Absent && r.Facts(other) != nil && needs(r.found.OfHost(other), nodeinfo.Join)
+		isReplaced := isEmptied && r.judgeEmptied(other) == nil
+		return m.Error != "" && !isReplaced
+	})
 }
 
-// staysDown reports whether a member of etcd does not answer, and the repair has no remedy for its host.
-func (r *repairer) staysDown(m health.Member) bool {
-	if m.Error == "" {
-		return false
+func (r *repairer) hostOf(m health.Member) spec.Host {
+	if h, listed := r.HostOfMember(m); listed {
+		return h
 	}
-	h, listed := r.HostOfMember(m)
-	if !listed { // etcd may have a network of its own
-		h = r.HostNamed(m.Name)
-	}
-	if h.Absent || r.Facts(h) == nil {
-		return true
-	}
-	damage := r.found.OfHost(h)
-	if needs(damage, nodeinfo.Join) {
-		return r.judgeAsNew(h) != nil
-	}
-	return !slices.ContainsFunc(damage, func(d nodeinfo.Damage) bool { return len(d.Remedies) > 0 })
+	return r.HostNamed(m.Name) // etcd may have a network of its own
 }
+
+// isSameMachine reports whether an emptied host was only reset.
+func (r *repairer) isSameMachine(h spec.Host) bool { return r.Facts(h).Files[IdentityKey] != "" }
 
 // needsNewNode is false for a worker that is still the same machine. That keeps its Node, with the labels that
 // others have set.
 func (r *repairer) needsNewNode(h spec.Host) bool {
-	return h.Role == spec.ControlPlane || r.Facts(h).Files[IdentityKey] == ""
+	return h.Role == spec.ControlPlane || !r.isSameMachine(h)
 }
 
 // joinWithoutToken returns the steps with which a worker joins on a short-lived certificate of its own name, which
