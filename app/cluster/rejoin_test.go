@@ -1,8 +1,11 @@
 package cluster_test
 
 import (
+	"errors"
+	"strings"
 	"testing"
 
+	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
@@ -88,5 +91,19 @@ func TestRepairLetsAResetWorkerRejoinWithItsOwnCNIFile(t *testing.T) {
 		s.Machines["worker-1"].CNIFiles = []string{"00-multus.conf"}
 		s.Machines["worker-1"].Disk["/etc/kubernetes/node/identity.key"] = "key"
 		s.repair().exits(0, "Repaired.")
+	})
+}
+
+func TestRepairLetsNoHostRejoinWithoutTheClustersConfiguration(t *testing.T) {
+	damageable(t, func(s *site) {
+		s.wipe("worker-1")
+		s.Machines["worker-1"].Resources.CgroupV1 = true
+		s.Before = func(_ *clustertest.Machine, command string) error {
+			if strings.Contains(command, "config print cluster") {
+				return errors.New("the request has timed out")
+			}
+			return nil
+		}
+		s.repair().exits(phases.CodeFailed, "worker-1").unchanged()
 	})
 }
