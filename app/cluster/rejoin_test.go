@@ -16,6 +16,32 @@ func (s *site) createFivePlanes() {
 	s.apply().exits(0)
 }
 
+// createFiveStrictPlanes chooses an etcd that admits a member only while all others are up.
+func (s *site) createFiveStrictPlanes() {
+	s.set("ClusterConfiguration", "etcd: {local: {imageTag: 3.6.8-0}}")
+	s.createFivePlanes()
+}
+
+func TestRepairLetsAPlaneRejoinBesideADeadMemberThatEtcdCanDoWithout(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.createFivePlanes()
+		s.powerOff("cp-3")
+		s.wipe("cp-4")
+		s.repair().exits(phases.CodeFailed, "fixed: cp-4").lacks("cannot join again")
+		equal(s, "members that may fail", 1, s.MayFail())
+	})
+}
+
+// A reset keeps the identity, and the file that a DaemonSet has written on this node alone.
+func TestRepairLetsAResetPlaneRejoinWithItsOwnCNIFile(t *testing.T) {
+	damageable(t, func(s *site) {
+		s.wipe("cp-3")
+		s.Machines["cp-3"].CNIFiles = []string{"00-multus.conf"}
+		s.Machines["cp-3"].Disk[clustertest.IdentityKey] = "key"
+		s.repair().exits(0, "Repaired.")
+	})
+}
+
 // The worker answers at its SSH destination, but the new system lacks its address in the cluster's network.
 func TestRepairLeavesAReinstalledWorkerWithoutItsAddressAlone(t *testing.T) {
 	damageable(t, func(s *site) {
@@ -28,7 +54,7 @@ func TestRepairLeavesAReinstalledWorkerWithoutItsAddressAlone(t *testing.T) {
 
 func TestAdviceForAReinstalledPlaneBesideALostOneLeadsOut(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
-		s.createFivePlanes()
+		s.createFiveStrictPlanes()
 		s.powerOff("cp-3")
 		s.wipe("cp-4")
 		s.repair().exits(phases.CodeFailed, "first see to cp-3", "apply --lost cp-3")
@@ -42,7 +68,7 @@ func TestAdviceForAReinstalledPlaneBesideALostOneLeadsOut(t *testing.T) {
 
 func TestRepairBeginsAJoinOnlyOnceTheOtherMembersAreMended(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
-		s.createFivePlanes()
+		s.createFiveStrictPlanes()
 		s.spoilMember("cp-3")
 		s.Machines["cp-3"].BeyondRepair = true
 		s.wipe("cp-4")

@@ -139,7 +139,7 @@ func TestRepairBesideAWrongClockBeginsNoJoinThatFails(t *testing.T) {
 	for name, ahead := range map[string]time.Duration{"RightClock": 0, "WrongClock": 3 * time.Minute} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, "stacked", func(s *site) {
-				s.createFivePlanes()
+				s.createFiveStrictPlanes()
 				s.wipe("cp-3")
 				s.wipe("cp-4")
 				s.Machines["cp-3"].ClockAhead = ahead
@@ -180,7 +180,7 @@ func TestRepairClaimsNoLostQuorumForANewHost(t *testing.T) {
 
 func TestRepairBesideADeadMemberBeginsNoJoinThatFails(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
-		s.createFivePlanes()
+		s.createFiveStrictPlanes()
 		s.powerOff("cp-3")
 		s.wipe("cp-4")
 		s.repair().exits(phases.CodeFailed, "cp-4 cannot join again", "first see to cp-3").lacks("cp-1 cannot join").unchanged()

@@ -166,7 +166,7 @@ func (p *process) join() error {
 		return refusal("another machine has this name")
 	case j.ControlPlane == nil:
 		return p.register(j.Node, nodeinfo.Worker)
-	case j.ControlPlane.CertificateKey != CertificateKey || p.Config.ControlPlaneEndpoint.IsZero() || !p.allVote():
+	case j.ControlPlane.CertificateKey != CertificateKey || p.Config.ControlPlaneEndpoint.IsZero() || !p.admitsPlane():
 		return refusal("no control plane can join", seeStatus)
 	}
 	if err := p.halfway(); err != nil {

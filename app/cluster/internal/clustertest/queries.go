@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -126,6 +127,8 @@ func (w *World) etcd() health.Etcd {
 		m := health.Member{Name: cmp.Or(w.Machines[name].MemberName, name), Role: "follower", Address: w.Machines[name].Addresses[0]}
 		if w.Machines[name].Role == nodeinfo.EtcdHost {
 			m.Version = w.Machines[name].EtcdVersion
+		} else {
+			m.Version, _, _ = strings.Cut(w.Config.EtcdTag(), "-")
 		}
 		if !w.votes(w.Machines[name]) {
 			m.Role, m.Error = "", "no answer"

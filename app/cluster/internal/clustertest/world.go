@@ -5,6 +5,7 @@ package clustertest
 
 import (
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -266,6 +267,14 @@ func (w *World) MayFail() int {
 }
 
 func (w *World) allVote() bool { return w.MayFail() == (len(w.Members)-1)/2 }
+
+// admitsPlane reports whether etcd lets a control plane join. Since 3.7, it needs only those members that make a quorum
+// with the new one.
+func (w *World) admitsPlane() bool {
+	voting := w.MayFail() + len(w.Members)/2 + 1
+	isLenient := w.Config.Etcd.External == nil && strings.HasPrefix(w.Config.EtcdTag(), "3.7.")
+	return w.allVote() || isLenient && voting > (len(w.Members)+1)/2
+}
 
 // serves reports whether a machine's API server works.
 func (w *World) serves(m *Machine) bool {

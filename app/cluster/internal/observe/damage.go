@@ -49,7 +49,7 @@ func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
 		if h.Role == spec.Etcd {
 			args = append(args, view.EtcdCAKey)
 		}
-		if h.Role == spec.Worker {
+		if h.Role.IsNode() {
 			args = append(args, plan.IdentityKey)
 		}
 		for _, file := range s.FilesOf(h.Host) {

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 
+	"k8s.io/apimachinery/pkg/util/version"
+
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -92,21 +94,40 @@ func (r *repairer) judgeMembers(h spec.Host) error {
 	if len(down) == 0 {
 		return nil
 	}
-	return phases.CodeUnsafe.Fault("etcd admits no member while another one is down", nil, "first see to "+report.Names(down, report.Most))
+	return phases.CodeUnsafe.Fault("etcd admits no member beside those that are down", nil, "first see to "+report.Names(down, report.Most))
 }
 
-// blockers returns the members of etcd that keep a host from joining: those that are down, and are not replaced along with it.
-// A remedy for one of them may fail, so only a later round can count on it.
+// blockers returns the members of etcd that keep a host from joining: those that are down and are not replaced along with it,
+// unless etcd can do without them. A remedy for one of them may fail, so only a later round can count on it.
 func (r *repairer) blockers(h spec.Host) []health.Member {
 	if h.Role != spec.ControlPlane || !r.Stacked() {
 		return nil
 	}
-	return where(r.State.Cluster.Status.Etcd.Members, func(m health.Member) bool {
+	members := r.State.Cluster.Status.Etcd.Members
+	down := where(members, func(m health.Member) bool {
 		other := r.hostOf(m)
 		isEmptied := !other.Absent && r.Facts(other) != nil && needs(r.found.OfHost(other), nodeinfo.Join)
 		isReplaced := isEmptied && r.judgeEmptied(other) == nil
 		return m.Error != "" && !isReplaced
 	})
+	if admitsBeside(where(members, func(m health.Member) bool { return m.Error == "" }), down) {
+		return nil
+	}
+	return down
+}
+
+// lenientEtcd is the first version that admits a member while another one is down.
+var lenientEtcd = version.MajorMinor(3, 7)
+
+// admitsBeside reports whether etcd takes one more member although some are down.
+func admitsBeside(up, down []health.Member) bool {
+	isStrict := func(m health.Member) bool {
+		v, err := version.ParseGeneric(m.Version)
+		return err != nil || v.LessThan(lenientEtcd)
+	}
+	hasLearner := slices.ContainsFunc(slices.Concat(up, down), func(m health.Member) bool { return m.Role == health.Learner })
+	keepsQuorum := len(up) > len(down)+1 // even if the new one never starts
+	return !slices.ContainsFunc(up, isStrict) && !hasLearner && keepsQuorum
 }
 
 func (r *repairer) hostOf(m health.Member) spec.Host {

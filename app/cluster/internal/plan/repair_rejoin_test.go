@@ -1,0 +1,31 @@
+package plan
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/hactl/hactl/phases/health"
+)
+
+func TestAdmitsBeside(t *testing.T) {
+	up := func(n int, version string) []health.Member {
+		return slices.Repeat([]health.Member{{Role: health.Follower, Version: version}}, n)
+	}
+	dead := health.Member{Error: "no answer"}
+	for name, c := range map[string]struct {
+		up, down []health.Member
+		want     bool
+	}{
+		"ThreeOfFour":    {up(3, "3.7.0"), []health.Member{dead}, true},
+		"FourOfSix":      {up(4, "3.8.1"), []health.Member{dead, dead}, true},
+		"TwoOfThree":     {up(2, "3.7.0"), []health.Member{dead}, false},
+		"ThreeOfFive":    {up(3, "3.7.0"), []health.Member{dead, dead}, false},
+		"OneOlderMember": {append(up(2, "3.7.0"), up(1, "3.6.8")...), []health.Member{dead}, false},
+		"UnknownVersion": {up(3, ""), []health.Member{dead}, false},
+		"DeadLearner":    {up(3, "3.7.0"), []health.Member{{Role: health.Learner, Error: "no answer"}}, false},
+	} {
+		if got := admitsBeside(c.up, c.down); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
