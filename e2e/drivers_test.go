@@ -380,7 +380,11 @@ openssl genrsa -traditional -out sa.key 2048 && openssl rsa -in sa.key -pubout -
 	join("cp-4")
 	// Scale down: the member is removed over etcd's API, and the machine is deleted.
 	etcdctl := strings.TrimSuffix(memberList(pki), "member list -w simple")
-	d.on("cp-4", etcdctl+"member remove $("+memberList(pki)+" | sed -n 's/, started, cp-1,.*//p')")
+	// etcd refuses until its members have been connected for 5 s. The KubeadmControlPlane tries again, too.
+	eventually(d.t, 30*time.Second, "the removal of cp-1's member", func() (bool, string) {
+		o := run(d.t, d.lab.Node("cp-4"), "bash", "-c", etcdctl+"member remove $("+memberList(pki)+" | sed -n 's/, started, cp-1,.*//p')")
+		return o.code == 0, o.stderr
+	})
 	if err := d.lab.Node("cp-1").PowerOff(d.t.Context()); err != nil {
 		d.t.Fatal(err)
 	}
