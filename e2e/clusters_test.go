@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -172,7 +173,29 @@ func TestClusterGrowth(t *testing.T) {
 		healthyMembers(t, cp, "cp-1", "cp-2", "cp-3")
 		waitHealthy(t, cp)
 	})
-	t.Run("Reset", func(t *testing.T) { hactlResets(t, lab.Node("cp-3"), cp, "cp-1", "cp-2") })
+	t.Run("Reset", func(t *testing.T) {
+		leakTask(t, lab.Node("cp-3"))
+		hactlResets(t, lab.Node("cp-3"), cp, "cp-1", "cp-2")
+	})
+}
+
+// leakTask leaves what a kubelet can leave that is stopped while it starts a container: an exited
+// container with a task that has never started. ctr gives up between the two steps, at the pid file.
+func leakTask(t *testing.T, n *nodes.Node) {
+	t.Helper()
+	tasks := func() string { return must(t, n, "ctr", "-n", "k8s.io", "tasks", "list") }
+	ids := strings.Fields(must(t, n, "ctr", "-n", "k8s.io", "containers", "list", "-q", `labels."io.kubernetes.container.name"==kube-scheduler`))
+	running := slices.IndexFunc(ids, func(id string) bool { return strings.Contains(tasks(), id) })
+	if running < 0 {
+		t.Fatalf("no scheduler runs on %s", n.Name())
+	}
+	id := ids[running]
+	must(t, n, "ctr", "-n", "k8s.io", "tasks", "kill", "--signal", "SIGKILL", id)
+	onlyCreated := regexp.MustCompile(id + `\s+\d+\s+CREATED`)
+	eventually(t, 20*time.Second, "a task that is only created", func() (bool, string) {
+		o := run(t, n, "ctr", "-n", "k8s.io", "tasks", "start", "--detach", "--null-io", "--pid-file", "/nowhere/pid", id)
+		return onlyCreated.MatchString(tasks()), o.stderr
+	})
 }
 
 // TestClusterSQL runs three control planes on PostgreSQL, and then one on MariaDB.

@@ -224,7 +224,11 @@ func (c *Client) StopSandbox(ctx context.Context, id string) error {
 
 // RemoveSandbox implements Runtime.
 func (c *Client) RemoveSandbox(ctx context.Context, id string) error {
-	_, err := c.runtime.RemovePodSandbox(ctx, &runtimeapi.RemovePodSandboxRequest{PodSandboxId: id})
+	request := &runtimeapi.RemovePodSandboxRequest{PodSandboxId: id}
+	_, err := c.runtime.RemovePodSandbox(ctx, request)
+	if status.Code(err) == codes.FailedPrecondition && c.deleteLeakedTasks(ctx, id) {
+		_, err = c.runtime.RemovePodSandbox(ctx, request)
+	}
 	return c.done(ctx, err)
 }
 
