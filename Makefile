@@ -72,8 +72,8 @@ QUICK   := GOGC=$${GOGC:-400}
 # It therefore misses what yaml/v3 writes into a value, but not what sigs.k8s.io/yaml does.
 RACE    := -race -gcflags=golang.org/x/crypto/scrypt=-race=false -gcflags=go.yaml.in/yaml/...=-race=false
 # The packages in which goroutines meet. make check runs the race detector on these, and make race on all.
-RACED   := ./app/cluster/... ./app/status ./etcd/... ./internal/machinestate ./phases ./phases/check ./phases/endpoint \
-	./phases/health ./phases/localbalancer ./phases/port/...
+RACED   := ./app/cluster/... ./app/status ./etcd/... ./internal/machinestate ./phases ./phases/addons ./phases/check ./phases/endpoint \
+	./phases/health ./phases/localbalancer ./phases/podnetwork ./phases/port/...
 # make test runs these, too. They are slow under the race detector, and repeat code that other tests show it.
 UNRACED := TestReleased.*|TestNoCommandAndNoFix.*|TestNoNodeCommand.*|TestEachDamage.*|TestPairs|TestPairsOfDamage|TestSeededMistakes|TestJoinFailsAtEachChange|TestInterruptedAtEachCommand|TestUpgradeKeepsRandomEdits|TestImportedFileOpensNoLocalFile
 

@@ -26,18 +26,19 @@ func (t *Task) rollPastBadNodes(ctx context.Context) error {
 		if name == KubeProxy && t.Cluster.ProxyDisabled {
 			continue
 		}
-		roller, hasBegun, progress := &daemonset.Roller{API: t.API, Name: name, Unready: unready}, false, ""
+		roller, hasBegun := &daemonset.Roller{API: t.API, Name: name, Unready: unready}, false
+		var progress daemonset.Progress
 		err := wait.For(ctx, startLimit, wait.Condition{
 			What: "the Ready nodes have the new pods of " + name, Remote: true,
-			Progress: func(context.Context) string { return progress },
+			Progress: progress.Text,
 			Check: func(ctx context.Context) (bool, string, error) {
 				r, err := roller.Advance(ctx)
 				if err != nil {
 					return false, phases.Foreign(err.Error()), nil
 				}
 				hasBegun = hasBegun || r.Stalled
-				progress = fmt.Sprintf("%d are outdated", len(r.Outdated))
-				return !r.Stalled && (!hasBegun || r.Starting == 0), progress, nil
+				progress.Set(fmt.Sprintf("%d are outdated", len(r.Outdated)))
+				return !r.Stalled && (!hasBegun || r.Starting == 0), progress.Text(ctx), nil
 			},
 		})
 		if err != nil {

@@ -157,10 +157,10 @@ func (u *Update) roll(ctx context.Context, image, previous string, width int, do
 		return err
 	}
 	roller := &daemonset.Roller{API: u.API, Name: objectName, Unready: unready, Width: width}
-	var progress string
+	var progress daemonset.Progress
 	return wait.For(ctx, stallLimit, wait.Condition{
 		What: "the nodes run " + image, Remote: true,
-		Progress: func(context.Context) string { return progress },
+		Progress: progress.Text,
 		Check: func(ctx context.Context) (bool, string, error) {
 			d, err := u.read(ctx)
 			if err != nil {
@@ -176,8 +176,8 @@ func (u *Update) roll(ctx context.Context, image, previous string, width int, do
 				}
 				d.Status = onReadyNodes(d.Status, r, len(unready))
 			}
-			progress = fmt.Sprintf("%d of %d nodes", d.Status.UpdatedNumberScheduled, d.Status.DesiredNumberScheduled)
-			return err == nil && d.Status.ObservedGeneration >= d.Generation && done(d.Status), progress, err
+			progress.Set(fmt.Sprintf("%d of %d nodes", d.Status.UpdatedNumberScheduled, d.Status.DesiredNumberScheduled))
+			return err == nil && d.Status.ObservedGeneration >= d.Generation && done(d.Status), progress.Text(ctx), err
 		},
 	})
 }
