@@ -50,7 +50,7 @@ func probe(ctx context.Context, t *Task) error {
 	if t.OwnNode && p.pod != nil && t.Setup.APIService.IsValid() {
 		awaitServiceRules(ctx, p.pod.Dial, t.Setup.APIService)
 	}
-	paths := tryAll(ctx, t.patience(), attempts)
+	paths := t.tryAllAndCatchUp(ctx, attempts)
 	causes.Wait()
 	t.Seen.Paths = slices.Concat(t.Seen.Paths, paths, forwarding.Paths, exec, p.rejectedFromHost(ctx))
 	t.Seen.Causes = append(t.Seen.Causes, forwarding.Causes...)

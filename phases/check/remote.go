@@ -26,7 +26,7 @@ func (s *starter) remoteProbes(node string) (list []remoteProbe) {
 		list = append(list, remoteProbe{mainContainer, Endpoint, s.Setup.Endpoint})
 	}
 	if s.Setup.Service.IsValid() {
-		list = append(list, remoteProbe{"service", NodeToService, s.Setup.Service.String()})
+		list = append(list, remoteProbe{serviceContainer, NodeToService, s.Setup.Service.String()})
 	}
 	if s.cluster.dns.IsValid() {
 		list = append(list, remoteProbe{"dns", NodeToService, s.cluster.dns.String()})
@@ -34,29 +34,39 @@ func (s *starter) remoteProbes(node string) (list []remoteProbe) {
 	return list
 }
 
+// serviceContainer has the probe of the new Service.
+const serviceContainer = "service"
+
 // awaitRemoteProbes waits until each probe has succeeded once.
 func (s *starter) awaitRemoteProbes(ctx context.Context) (paths []Path) {
 	type probeOn struct{ node, container string }
 	passed := map[probeOn]bool{}
 	var pods map[string]corev1.Pod
-	err := wait.For(ctx, s.patience(), wait.Condition{
+	onlyService := false // all other probes have succeeded
+	tried := wait.Condition{
 		What: "the kubelets have tried their paths",
 		Check: func(ctx context.Context) (all bool, _ string, _ error) {
 			listed, err := s.testPods(ctx)
 			if err != nil {
 				return false, "", err
 			}
-			pods, all = listed, true
+			pods, all, onlyService = listed, true, true
 			for _, target := range s.Setup.Pods {
 				for _, p := range s.remote[target.Node] {
 					key := probeOn{target.Node, p.container}
 					passed[key] = passed[key] || containerOf(pods[target.Node], p.container).Ready
 					all = all && passed[key]
+					onlyService = onlyService && (passed[key] || p.container == serviceContainer)
 				}
 			}
 			return all, "", nil
 		},
-	})
+	}
+	err := wait.For(ctx, s.patience(), tried)
+	_, isLate := errors.AsType[*wait.TimeoutError](err)
+	if left := s.catchUp() - s.patience(); isLate && onlyService && left > 0 {
+		err = wait.For(ctx, left, tried)
+	}
 	for _, target := range s.Setup.Pods {
 		for _, p := range s.remote[target.Node] {
 			path, pod := Path{Kind: p.kind, From: target.Node}, pods[target.Node]

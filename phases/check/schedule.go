@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"strings"
-	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -33,10 +32,6 @@ func takesOrdinaryPods(n corev1.Node) bool {
 	})
 }
 
-// controllerPatience is how long the controllers may take to catch up. After several restarts of the only API server,
-// each of their watches pauses for up to a minute, and once more if it then has to list again.
-const controllerPatience = 3 * time.Minute
-
 // schedule has a Job create a pod, which needs admission, the controller manager and the scheduler.
 func (s *starter) schedule(ctx context.Context) Path {
 	path := Path{Kind: Scheduling}
@@ -48,7 +43,7 @@ func (s *starter) schedule(ctx context.Context) Path {
 	if err := s.create(ctx, job); err != nil {
 		return refusal(path, err)
 	}
-	return tryAll(ctx, min(s.Limit, controllerPatience), []attempt{{path, func(ctx context.Context) error {
+	return tryAll(ctx, s.catchUp(), []attempt{{path, func(ctx context.Context) error {
 		var pods corev1.PodList
 		if err := s.API.List(ctx, &pods, job.Namespace, batchv1.JobNameLabel+"="+job.Name); err != nil {
 			return err

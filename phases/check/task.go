@@ -87,7 +87,7 @@ func (t *Task) patience() time.Duration { return min(t.Limit, longestPatience) }
 
 // lifetime is when the objects of a killed check go away.
 func (t *Task) lifetime(nodes int) time.Duration {
-	return t.Limit + 3*t.patience() + time.Minute + time.Duration(nodes)*time.Second
+	return t.Limit + 2*t.catchUp() + t.patience() + time.Minute + time.Duration(nodes)*time.Second
 }
 
 func newID() string { return namePrefix + strings.ToLower(rand.Text()[:6]) }
