@@ -3,6 +3,7 @@ package check
 import (
 	"context"
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -79,10 +80,12 @@ func TestPodsWaitForAProxyThatBacksOff(t *testing.T) {
 				task := &Task{}
 				task.Limit = c.limit
 				paths := task.tryAllAndCatchUp(t.Context(), []attempt{
-					{Path{Kind: DNS}, func(context.Context) error { return failsIf(c.otherFails) }},
+					{Path{Kind: PodToPod}, func(context.Context) error { return failsIf(c.otherFails) }},
+					{Path{Kind: DNS}, func(context.Context) error { return failsIf(time.Since(began) < c.pause) }},
 					{Path{Kind: Service}, func(context.Context) error { return failsIf(time.Since(began) < c.pause) }},
 				})
-				if (paths[0].State == Broken) != c.otherFails || (paths[1].State == Broken) != c.isBroken || time.Since(began) > c.most {
+				broken := []bool{paths[0].State == Broken, paths[1].State == Broken, paths[2].State == Broken}
+				if !slices.Equal(broken, []bool{c.otherFails, c.isBroken, c.isBroken}) || time.Since(began) > c.most {
 					t.Errorf("after %s: %+v", time.Since(began), paths)
 				}
 			})
