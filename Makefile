@@ -129,7 +129,7 @@ linux:
 
 root: linux
 	@[ "$$(id -u)" = 0 ] || { echo "This needs root: sudo make $(MAKECMDGOALS)"; exit 1; }
-	@command -v $(GO) >/dev/null || { echo "This needs Go 1.26: install it, and add it to your PATH."; exit 1; }
+	@command -v $(GO) >/dev/null || { echo "This needs Go 1.27: install it, and add it to your PATH."; exit 1; }
 
 compat: apidiff ## check that everything in the release still works; needs git history, but no root
 	@$(QUICK) $(GO) test -vet=off -run '^Test(Released|Schema)|^TestScripts$$/^released$$' \

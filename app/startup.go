@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/kubeletkeys"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/controlplane"
 	"github.com/hactl/hactl/phases/member"
@@ -63,7 +64,7 @@ func (t *NodeTasks) judge(ctx context.Context, c *config.Init, etcd *member.Task
 		n, err = started(ctx, c, &t.ControlPlane, etcd)
 	}
 	n.Joining = joining
-	n.Kubelet = c.Cluster.Kubelet.DeepCopy()
+	n.Kubelet = kubeletkeys.Join(&c.Cluster)
 	return n, errors.Join(err, patch.ApplyTo(t.Kubelet.Patches, patch.KubeletConfiguration, n.Kubelet))
 }
 

@@ -70,7 +70,7 @@ type Cluster struct {
 	KubeletGiven   bool
 	KubeProxy      kubeproxy.KubeProxyConfiguration
 	KubeProxyGiven bool
-	// KubeletKeys belong to Kubelet, whose type lacks them.
+	// KubeletKeys belong to Kubelet. They take the place of its fields for them.
 	KubeletKeys KubeletKeys
 
 	HighAvailability

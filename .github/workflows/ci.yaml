@@ -81,7 +81,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: 1.26.x # a release gets the latest patch, even if go.mod names an earlier one
+          go-version: 1.27.x # a release gets the latest patch, even if go.mod names an earlier one
           check-latest: true
           cache: false
       - run: make vulncheck

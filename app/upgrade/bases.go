@@ -82,7 +82,7 @@ func withoutSettings(cluster *config.Cluster) *config.Cluster {
 		return !strings.HasPrefix(a.Name, "node-cidr-mask-size") // the pod subnet may be invalid without
 	})}
 	c.ImageRepository, c.DNS.ImageRepository = "", ""
-	c.Kubelet, c.KubeletGiven = kubeletconfig.KubeletConfiguration{}, false
+	c.Kubelet, c.KubeletKeys, c.KubeletGiven = kubeletconfig.KubeletConfiguration{}, config.KubeletKeys{}, false
 	if c.Etcd.Local != nil {
 		c.Etcd.Local = &config.LocalEtcd{DataDir: c.Etcd.Local.DataDir}
 	}

@@ -14,7 +14,6 @@ import (
 	kubeletconfig "k8s.io/kubelet/config/v1beta1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/kubelet"
@@ -114,11 +113,6 @@ func (s *Upgrading) keepKubeletText(ctx context.Context, live, merged []byte) er
 	var written, typed map[string]json.RawMessage
 	if err := errors.Join(readErr, err, yaml.Unmarshal(text, &written), json.Unmarshal(live, &typed)); err != nil {
 		return fmt.Errorf("read %s: %w", kubeletFile, err)
-	}
-	var keys config.KubeletKeys
-	if yaml.Unmarshal(text, &keys) == nil && keys == s.config.Cluster.KubeletKeys { // the new file has them, too
-		delete(written, "clientCertificateKeyAlgorithm")
-		delete(written, "serverCertificateKeyAlgorithm")
 	}
 	same := bytes.Equal(live, merged)
 	for _, field := range slices.Sorted(maps.Keys(written)) {

@@ -125,8 +125,22 @@ func flagRows(flags []*pflag.Flag) []row {
 	for _, f := range flags {
 		one := pflag.NewFlagSet("", pflag.ContinueOnError)
 		one.AddFlag(f)
-		name, text, _ := strings.Cut(strings.TrimSpace(one.FlagUsages()), "  ")
+		name, text, _ := strings.Cut(strings.TrimSpace(flagUsages(one)), "  ")
 		rows = append(rows, row{"  " + name, text})
 	}
 	return rows
+}
+
+// flagUsages is FlagUsages without the "[=true|false]" that pflag adds to each switch.
+func flagUsages(flags *pflag.FlagSet) string {
+	shown := pflag.NewFlagSet("", pflag.ContinueOnError)
+	shown.SortFlags = flags.SortFlags
+	flags.VisitAll(func(f *pflag.Flag) {
+		plain := *f
+		if f.Value.Type() == "bool" {
+			plain.Value = struct{ pflag.Value }{f.Value} // hides IsBoolFlag
+		}
+		shown.AddFlag(&plain)
+	})
+	return shown.FlagUsages()
 }

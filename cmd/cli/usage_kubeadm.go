@@ -36,10 +36,10 @@ func kubeadmUsage(c *cobra.Command) string {
 		b.WriteString("\n\nExamples:\n" + trimmed(c.Example))
 	}
 	if local.HasAvailableFlags() {
-		b.WriteString("\n\nFlags:\n" + trimmed(local.FlagUsages()))
+		b.WriteString("\n\nFlags:\n" + trimmed(flagUsages(local)))
 	}
 	if inherited.HasAvailableFlags() {
-		b.WriteString("\n\nGlobal flags:\n" + trimmed(inherited.FlagUsages()))
+		b.WriteString("\n\nGlobal flags:\n" + trimmed(flagUsages(inherited)))
 	}
 	return b.String() + "\n" + kubeadmFooter
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/document"
 	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/internal/kubeletkeys"
 )
 
 func (r *reader) convertInit() *config.Init {
@@ -31,7 +32,8 @@ func (r *reader) convertInit() *config.Init {
 		}
 	}
 	if r.kubelet != nil {
-		c.Cluster.Kubelet, c.Cluster.KubeletKeys, c.Cluster.KubeletGiven = r.kubelet.KubeletConfiguration, r.kubelet.KubeletKeys, true
+		c.Cluster.Kubelet, c.Cluster.KubeletKeys = kubeletkeys.Split(*r.kubelet)
+		c.Cluster.KubeletGiven = true
 	}
 	if r.kubeProxy != nil {
 		c.Cluster.KubeProxy, c.Cluster.KubeProxyGiven = *r.kubeProxy, true

@@ -8,6 +8,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 	kubeproxy "k8s.io/kube-proxy/config/v1alpha1"
+	kubelet "k8s.io/kubelet/config/v1beta1"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/document"
@@ -117,7 +118,7 @@ type reader struct {
 	join      *wire.JoinConfiguration
 	reset     *wire.ResetConfiguration
 	upgrade   *wire.UpgradeConfiguration
-	kubelet   *kubeletDocument
+	kubelet   *kubelet.KubeletConfiguration
 	kubeProxy *kubeproxy.KubeProxyConfiguration
 	own       *highAvailability
 	hosts     *wire.Hosts

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/wire"
+	"github.com/hactl/hactl/internal/kubeletkeys"
 	"github.com/hactl/hactl/internal/release"
 )
 
@@ -27,7 +28,7 @@ func EncodeCluster(c *config.Cluster) ([]byte, error) {
 // EncodeKubelet writes the KubeletConfiguration for ConfigMap
 // kube-system/kubelet-config.
 func EncodeKubelet(c *config.Cluster) ([]byte, error) {
-	data, err := marshal(KindKubelet, &kubeletDocument{*c.Kubelet.DeepCopy(), c.KubeletKeys})
+	data, err := marshal(KindKubelet, kubeletkeys.Join(c))
 	if release.Nearest(c.Version).Traits.Has(release.NoCrashLoopBackOff) {
 		data = bytes.Replace(data, []byte("\ncrashLoopBackOff: {}\n"), []byte("\n"), 1)
 	}

@@ -12,7 +12,6 @@ import (
 	kubeproxy "k8s.io/kube-proxy/config/v1alpha1"
 	kubelet "k8s.io/kubelet/config/v1beta1"
 
-	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/wire"
 )
 
@@ -64,7 +63,7 @@ var (
 		{group, KindJoin, allVersions, reflect.TypeFor[wire.JoinConfiguration]()},
 		{group, KindReset, newVersions, reflect.TypeFor[wire.ResetConfiguration]()},
 		{group, KindUpgrade, newVersions, reflect.TypeFor[wire.UpgradeConfiguration]()},
-		{kubeletGroup, KindKubelet, []string{"v1beta1"}, reflect.TypeFor[kubeletDocument]()},
+		{kubeletGroup, KindKubelet, []string{"v1beta1"}, reflect.TypeFor[kubelet.KubeletConfiguration]()},
 		{kubeProxyGroup, KindKubeProxy, []string{"v1alpha1"}, reflect.TypeFor[kubeproxy.KubeProxyConfiguration]()},
 		{ownGroup, KindOwn, []string{ownVersion}, reflect.TypeFor[highAvailability]()},
 		{ownGroup, KindHosts, []string{ownVersion}, reflect.TypeFor[wire.Hosts]()},
@@ -84,9 +83,3 @@ func kindNamed(name string) (kind, bool) {
 var groups = []string{group, kubeletGroup, kubeProxyGroup, ownGroup}
 
 func ours(apiGroup string) bool { return slices.Contains(groups, apiGroup) }
-
-// kubeletDocument is a KubeletConfiguration with the fields that are newer than its module.
-type kubeletDocument struct {
-	kubelet.KubeletConfiguration `json:",inline"`
-	config.KubeletKeys           `json:",inline"`
-}

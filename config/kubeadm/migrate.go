@@ -242,9 +242,9 @@ func take(root *yaml.Node, path string) *moved {
 	if key == nil {
 		return nil
 	}
-	if i := strings.LastIndex(path, "."); i >= 0 {
-		if _, outer := document.At(root, path[:i]); len(outer.Content) == 0 {
-			document.Remove(root, path[:i])
+	if parent, _, nested := strings.CutLast(path, "."); nested {
+		if _, outer := document.At(root, parent); len(outer.Content) == 0 {
+			document.Remove(root, parent)
 		}
 	}
 	return &moved{root, path, key, value}

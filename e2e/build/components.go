@@ -27,8 +27,6 @@ type component struct {
 	ldflags  func(version string) string
 	patch    bool // has the number of the patch release before
 	jobs     int  // how many compilers run at the same time
-	// toolchain is a value of GOTOOLCHAIN, "" for the Go of this machine.
-	toolchain string
 	// arch is a value of GOARCH, "" for that of this machine.
 	arch string
 	// workspace is the path of a go.work, "" for none.
@@ -239,9 +237,6 @@ func (c component) goCommand(ctx context.Context, argv ...string) *exec.Cmd {
 	command.Env = append(command.Env, "CGO_ENABLED=0", "GOWORK="+cmp.Or(c.workspace, "off"))
 	if c.arch != "" {
 		command.Env = append(command.Env, "GOARCH="+c.arch)
-	}
-	if c.toolchain != "" {
-		command.Env = append(command.Env, "GOTOOLCHAIN="+c.toolchain)
 	}
 	return command
 }

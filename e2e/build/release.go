@@ -35,9 +35,6 @@ var olderPatches = map[int]int{29: 4, 30: 3, 31: 4, 32: 3, 33: 4, 34: 3, 35: 4, 
 // candidates stand for the minor versions after the current one, whose release the lab cannot build yet.
 var candidates = map[int]string{38: "v1.38.0-rc.0"}
 
-// toolchains are for the minor versions that need a newer Go than hactl.
-var toolchains = map[int]string{38: "go1.27.3"}
-
 // etcdSteps are the tags from which etcd may go on to its next minor version.
 var etcdSteps = map[string]string{"3.5": "3.5.32-0", "3.6": "3.6.16-0"}
 

@@ -57,7 +57,6 @@ func (b *builder) kubernetesPrograms(ctx context.Context, version string) (strin
 		c.programs[c.pin+"/cmd/"+name] = name
 	}
 	_, minor, _ := Release(version).resolve(b.versions.Kubernetes)
-	c.toolchain = toolchains[minor]
 	return b.cache.ensure(ctx, c.name, b.arch, func(ctx context.Context, dir string) error {
 		if minor <= newestPackaged {
 			err := b.installPackaged(ctx, version, dir, releasePrograms)

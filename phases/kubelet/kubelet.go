@@ -19,6 +19,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/internal/kubeletkeys"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
@@ -190,7 +191,7 @@ func (t *Task) files(ctx context.Context) ([]file, error) {
 		return nil, err
 	}
 	c := *t.Cluster
-	c.Kubelet = *k
+	c.Kubelet, c.KubeletKeys = kubeletkeys.Split(*k)
 	data, err := kubeadm.EncodeKubelet(&c)
 	if err != nil {
 		return nil, err
@@ -236,7 +237,7 @@ func variable(name, value string) string {
 
 // configuration is the configuration of this node's kubelet, with its patches.
 func (t *Task) configuration(ctx context.Context) (*kubeletconfig.KubeletConfiguration, error) {
-	k := t.Cluster.Kubelet.DeepCopy()
+	k := kubeletkeys.Join(t.Cluster)
 	if t.socketInFiles(ctx) {
 		k.ContainerRuntimeEndpoint = t.Node.CRISocket
 	}

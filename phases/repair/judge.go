@@ -300,7 +300,7 @@ func judgeManifest(data []byte) verdict {
 	pod := &corev1.Pod{}
 	err := yaml.Unmarshal(data, pod)
 	if err != nil {
-		return corrupt("it is not the manifest of a pod" + parserSays(data, err))
+		return corrupt("it is not the manifest of a pod" + parserSays[corev1.Pod](data, err))
 	}
 	if lacks := incomplete(pod); lacks != "" {
 		return cutOff("it lacks " + lacks)
@@ -328,7 +328,7 @@ func judgeKubeletConfig(file string, data []byte) verdict {
 	var k kubeletconfig.KubeletConfiguration
 	err := yaml.Unmarshal(data, &k)
 	if err != nil {
-		return corrupt("it is not a KubeletConfiguration" + parserSays(data, err))
+		return corrupt("it is not a KubeletConfiguration" + parserSays[kubeletconfig.KubeletConfiguration](data, err))
 	}
 	if path.Base(file) != "config.yaml" {
 		if k.ContainerRuntimeEndpoint == "" {

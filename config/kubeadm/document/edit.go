@@ -40,11 +40,11 @@ func At(n *yaml.Node, path string) (key, value *yaml.Node) {
 
 // Remove removes a field from a mapping and returns it, nil if it does not exist.
 func Remove(n *yaml.Node, path string) (key, value *yaml.Node) {
-	if i := strings.LastIndex(path, "."); i >= 0 {
-		if _, n = At(n, path[:i]); n == nil {
+	if parent, field, nested := strings.CutLast(path, "."); nested {
+		if _, n = At(n, parent); n == nil {
 			return nil, nil
 		}
-		path = path[i+1:]
+		path = field
 	}
 	if n.Kind != yaml.MappingNode {
 		return nil, nil

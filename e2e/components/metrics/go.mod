@@ -1,6 +1,6 @@
 module github.com/hactl/hactl/e2e/components/metrics
 
-go 1.26.0
+go 1.27.0
 
 require (
 	cel.dev/expr v0.20.0 // indirect

@@ -1,6 +1,6 @@
 module github.com/hactl/hactl/e2e/components/s3
 
-go 1.26.0
+go 1.27.0
 
 require github.com/versity/versitygw v1.8.0
 

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/kubeletkeys"
 	"github.com/hactl/hactl/internal/release/options"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/templates/staticpod"
@@ -141,6 +142,7 @@ func (j *judge) kubelet() {
 	if k == nil {
 		return
 	}
+	j.kubeletKeys()
 	if d := k.CgroupDriver; d != "" && d != "systemd" && d != "cgroupfs" {
 		j.warning(kubeletPath+"cgroupDriver", "use systemd or cgroupfs", "%q is not a cgroup driver; the kubelet only starts if the container runtime says which one to use", d)
 	}
@@ -174,6 +176,21 @@ func (j *judge) kubelet() {
 	for _, name := range slices.Sorted(maps.Keys(k.FeatureGates)) {
 		if why := known.RefusesGate(name, k.FeatureGates[name]); why != "" {
 			j.warning(kubeletPath+"featureGates."+name, "remove it", "a kubelet %s does not start with it: %s", j.Config.Cluster.Version, why)
+		}
+	}
+}
+
+// kubeletKeys holds the algorithms that a patch sets to the rules for those of the configuration.
+func (j *judge) kubeletKeys() {
+	patched := j.Config.Cluster
+	_, patched.KubeletKeys = kubeletkeys.Split(*j.Kubelet)
+	if patched.KubeletKeys == j.Config.Cluster.KubeletKeys {
+		return
+	}
+	known := j.Config.Cluster.Validate()
+	for _, p := range patched.Validate() {
+		if !slices.Contains(known, p) {
+			j.problem(kubeletPath+p.Path, p.Fix, "%s", p.What)
 		}
 	}
 }
