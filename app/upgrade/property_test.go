@@ -65,6 +65,9 @@ func mutate(r *rand.Rand, v reflect.Value) {
 	}
 	switch v.Kind() {
 	case reflect.Struct:
+		if v.NumField() == 0 { // being there is its only setting
+			return
+		}
 		field := v.Field(r.IntN(v.NumField()))
 		for tries := r.IntN(2) * 20; field.IsZero() && tries > 0; tries-- { // most fields are not set
 			field = v.Field(r.IntN(v.NumField()))
