@@ -11,6 +11,7 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/apimachinery/pkg/util/version"
 
@@ -225,7 +226,7 @@ func (v *validator) node(n *Node) {
 	v.ignored("nodeRegistration.ignorePreflightErrors", n.IgnorePreflight)
 	for i, t := range n.Taints {
 		at := fmt.Sprintf("nodeRegistration.taints[%d]", i)
-		if len(validation.IsQualifiedName(t.Key)) > 0 {
+		if len(content.IsLabelKey(t.Key)) > 0 {
 			v.add(at+".key", "write it as example.com/dedicated", "%q cannot be the key of a taint", t.Key)
 		}
 		oneOf(v, at+".effect", t.Effect, effects)
@@ -235,10 +236,10 @@ func (v *validator) node(n *Node) {
 // nodeNameLength refuses a name that the kubelet cannot write into the label
 // kubernetes.io/hostname.
 func (v *validator) nodeNameLength(field, name string) {
-	if len(name) > validation.LabelValueMaxLength {
+	if len(name) > content.LabelValueMaxLength {
 		v.add(field, "choose a shorter name, with --node-name or nodeRegistration.name",
 			"%q has %d characters; the kubelet writes it into the label kubernetes.io/hostname, which takes %d, so the Node is refused",
-			name, len(name), validation.LabelValueMaxLength)
+			name, len(name), content.LabelValueMaxLength)
 	}
 }
 

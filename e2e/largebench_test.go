@@ -95,6 +95,7 @@ type largeRun struct {
 
 func measureLarge(b *testing.B, keys int) *largeRun {
 	ctx, r := b.Context(), &largeRun{b: b, keys: keys, seconds: map[string]float64{}}
+	//lint:ignore SA1019 Most users have this kind of key.
 	identity, err := age.GenerateX25519Identity()
 	r.check(err)
 	lab, err := nodes.Up(ctx, nodes.Options{Name: "bench-large", EtcdHosts: 2})

@@ -18,6 +18,7 @@ import (
 
 func TestSupportNotesHostsThatFail(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
+		//lint:ignore SA1019 Most users have this kind of key.
 		key, err := age.GenerateX25519Identity()
 		noError(t, err)
 		s.in.Recipients = []string{key.Recipient().String()}

@@ -272,6 +272,7 @@ func sealedFor(t testing.TB, identity *age.X25519Identity) string {
 // No host gets the operator's private key, or anything else that opens another snapshot.
 func TestIdentityStaysOnThisMachine(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
+		//lint:ignore SA1019 Most users have this kind of key.
 		identity, err := age.GenerateX25519Identity()
 		noError(s, err)
 		with := func(file string) cluster.Snapshot {
@@ -304,6 +305,7 @@ func TestIdentityStaysOnThisMachine(t *testing.T) {
 				}
 			}
 		}
+		//lint:ignore SA1019 Most users have this kind of key.
 		stranger, err := age.GenerateX25519Identity()
 		noError(s, err)
 		s.recover(with(s.writeLocal("foreign", sealedFor(s, stranger)))).exits(phases.CodeUsage, "encrypted for other recipients").unchanged()

@@ -20,6 +20,7 @@ import (
 // TestEtcdArchive brings the credentials to a control plane and to a further
 // host as archives for a public key.
 func TestEtcdArchive(t *testing.T) {
+	//lint:ignore SA1019 Most users have this kind of key.
 	key, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

@@ -300,6 +300,7 @@ func TestExternalCATravels(t *testing.T) {
 // TestArchiveOfStranger: anyone can write an archive for a public key, with the
 // real certificate of the cluster's CA and keys of their own.
 func TestArchiveOfStranger(t *testing.T) {
+	//lint:ignore SA1019 Most users have this kind of key.
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

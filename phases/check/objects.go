@@ -105,7 +105,7 @@ func (p remoteProbe) addTo(pod *corev1.Pod) {
 	host, port, _ := net.SplitHostPort(p.address) // the caller has joined them
 	number, _ := strconv.Atoi(port)
 	probe := &corev1.Probe{
-		ProbeHandler:  corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Host: host, Port: intstr.FromInt(number)}},
+		ProbeHandler:  corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{Host: host, Port: intstr.FromInt32(int32(number))}},
 		PeriodSeconds: 1, TimeoutSeconds: 3,
 	}
 	if p.container != mainContainer {

@@ -137,7 +137,7 @@ func (u *Update) change(ctx context.Context, image, previous string, width int) 
 			switchGuardOn(&d.Spec.Template.Spec)
 			d.Spec.UpdateStrategy = appsv1.DaemonSetUpdateStrategy{
 				Type:          appsv1.RollingUpdateDaemonSetStrategyType,
-				RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: new(intstr.FromInt(width))},
+				RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: new(intstr.FromInt32(int32(width)))},
 			}
 			err = u.API.Update(ctx, d)
 		}

@@ -9,8 +9,8 @@ import (
 	coordinationv1 "k8s.io/api/coordination/v1"
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/phases"
@@ -108,7 +108,7 @@ func (t *Task) leases(ctx context.Context) ([]coordinationv1.Lease, error) {
 		}
 	}
 	servers := &coordinationv1.LeaseList{}
-	if len(validation.IsValidLabelValue(t.Name)) > 0 {
+	if len(content.IsLabelValue(t.Name)) > 0 {
 		return own, nil // an IPv6 address: no API server calls itself so
 	}
 	err := t.call(ctx, "the leases of API servers", func(ctx context.Context) error {

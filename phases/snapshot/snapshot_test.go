@@ -114,6 +114,7 @@ func (s *saved) save(t *testing.T, file string, lock *sealed.Lock) (Save, error)
 // TestSave: an archive has everything, shows nothing without its key, and can be verified.
 func TestSave(t *testing.T) {
 	s := newSaved(t)
+	//lint:ignore SA1019 Most users have this kind of key.
 	identity, err := age.GenerateX25519Identity()
 	check(t, err)
 	for name, c := range map[string]struct {
@@ -146,6 +147,7 @@ func TestSave(t *testing.T) {
 			if _, err := s.save(t, task.File, c.lock); err == nil {
 				t.Error("a file was overwritten")
 			}
+			//lint:ignore SA1019 Most users have this kind of key.
 			other, err := age.GenerateX25519Identity()
 			check(t, err)
 			var fault *phases.Fault

@@ -17,6 +17,7 @@ import (
 // parseRecipient reads one public key. The error is a *phases.Fault.
 func parseRecipient(text string) (age.Recipient, error) {
 	if strings.HasPrefix(text, "ssh-") {
+		//lint:ignore SA1019 Users have X25519 and SSH keys, and those must keep working.
 		r, err := agessh.ParseRecipient(text)
 		if err != nil {
 			return nil, phases.CodeUsage.Fault(fmt.Sprintf("%q is not a usable ssh public key", shorten(text)), err,
@@ -24,6 +25,7 @@ func parseRecipient(text string) (age.Recipient, error) {
 		}
 		return r, nil
 	}
+	//lint:ignore SA1019 Users have X25519 and SSH keys, and those must keep working.
 	parsed, err := age.ParseRecipients(strings.NewReader(text))
 	if err != nil || len(parsed) != 1 {
 		return nil, phases.CodeUsage.Fault(fmt.Sprintf("%q is not a recipient", shorten(text)), nil,
@@ -42,6 +44,7 @@ func newIdentity(like string) (identity config.Secret, recipient string, err err
 		}
 		return config.Secret(i.String()), i.Recipient().String(), nil
 	}
+	//lint:ignore SA1019 Users have X25519 and SSH keys, and those must keep working.
 	i, err := age.GenerateX25519Identity()
 	if err != nil {
 		return "", "", err

@@ -43,10 +43,12 @@ func open(k Key, data []byte) (string, error) {
 }
 
 func TestDecrypt(t *testing.T) {
+	//lint:ignore SA1019 Most users have this kind of key.
 	mine, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)
 	}
+	//lint:ignore SA1019 Most users have this kind of key.
 	others, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)
@@ -139,6 +141,7 @@ func TestEncryptRefuses(t *testing.T) {
 
 // TestWithKey: the new key opens the archive, and so does that of the recipient.
 func TestWithKey(t *testing.T) {
+	//lint:ignore SA1019 Most users have this kind of key.
 	old, err := age.GenerateX25519Identity()
 	if err != nil {
 		t.Fatal(err)

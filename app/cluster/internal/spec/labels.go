@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/validation"
+	"k8s.io/apimachinery/pkg/api/validate/content"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm/wire"
@@ -94,9 +94,9 @@ func withTaint(list []corev1.Taint, t corev1.Taint) []corev1.Taint {
 // labelProblem returns why Kubernetes refuses a label, or the key and value of a taint.
 func labelProblem(key, value string) string {
 	switch {
-	case len(validation.IsQualifiedName(key)) > 0:
+	case len(content.IsLabelKey(key)) > 0:
 		return fmt.Sprintf("the key %.80q is not [DOMAIN/]NAME, with a name of up to 63 letters, digits, -, _ and .", key)
-	case len(validation.IsValidLabelValue(value)) > 0:
+	case len(content.IsLabelValue(value)) > 0:
 		return fmt.Sprintf("the value %.80q is not up to 63 letters, digits, -, _ and ., with a letter or digit at both ends", value)
 	}
 	return ""
