@@ -14,6 +14,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/wrongtype"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/kubelet"
@@ -61,7 +62,7 @@ func readDocuments(ctx context.Context, files host.Files) (documents, error) {
 func normalize[T corev1.Pod | kubeletconfig.KubeletConfiguration](data []byte) ([]byte, error) {
 	var typed T
 	if err := yaml.Unmarshal(data, &typed); err != nil {
-		return nil, err
+		return nil, wrongtype.Locate[T](data, err)
 	}
 	return json.Marshal(&typed)
 }

@@ -3,7 +3,6 @@ package repair
 import (
 	"cmp"
 	"encoding/json"
-	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"regexp"
@@ -11,8 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	kubeletconfig "k8s.io/kubelet/config/v1beta1"
-	"sigs.k8s.io/yaml"
 
+	"github.com/hactl/hactl/internal/wrongtype"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -32,7 +31,7 @@ func parserSays[T document](data []byte, err error) string {
 	if _, is := errors.AsType[*json.UnmarshalTypeError](err); !is {
 		return strings.TrimSuffix(": "+phases.Foreign(syntaxError.FindString(err.Error())), ": ")
 	}
-	names := wrongField[T](data)
+	names := wrongtype.Field[T](data)
 	field := phases.Foreign(cmp.Or(strings.Join(names, "."), "its content"))
 	if len(names) > 0 {
 		key := names[len(names)-1] + ":"
@@ -43,24 +42,4 @@ func parserSays[T document](data []byte, err error) string {
 		}
 	}
 	return ": " + field + " has the wrong type"
-}
-
-// wrongField returns the names that lead to the first value that does not fit T, without positions
-// in lists. The errors of encoding/json lack them for types that decode themselves, such as durations.
-func wrongField[T document](data []byte) (names []string) {
-	text, err := yaml.YAMLToJSON(data)
-	if err != nil {
-		return nil
-	}
-	err = jsonv2.Unmarshal(text, new(T), json.DefaultOptionsV1(), json.ReportErrorsWithLegacySemantics(false))
-	wrong, is := errors.AsType[*jsonv2.SemanticError](err)
-	if !is {
-		return nil
-	}
-	for name := range wrong.JSONPointer.Tokens() {
-		if isPosition := strings.Trim(name, "0123456789") == ""; !isPosition {
-			names = append(names, name)
-		}
-	}
-	return names
 }

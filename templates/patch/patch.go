@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/internal/wrongtype"
 )
 
 // The targets that a file can name.
@@ -221,7 +222,7 @@ func ApplyTo[T any](s *Set, target string, object *T) error {
 	}
 	var patched T
 	if err := yaml.UnmarshalStrict(after, &patched); err != nil {
-		return fmt.Errorf("the result of the patches of %s is not valid: %w", target, err)
+		return fmt.Errorf("the result of the patches of %s is not valid: %w", target, wrongtype.Locate[T](after, err))
 	}
 	*object = patched
 	return nil
