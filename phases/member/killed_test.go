@@ -231,6 +231,10 @@ func TestUndoLatePromotion(t *testing.T) {
 				return nil
 			}
 			n.after = func(string) error { return nil }
+			// The learner answers a moment before it has caught up, and only then can a promotion take effect.
+			if err := w.etcd.Sync(n.name()); err != nil {
+				return err
+			}
 			list, err := w.etcd.Members(t.Context())
 			if err != nil {
 				return err
