@@ -32,9 +32,7 @@ func EnsureArm64(ctx context.Context, o Options) (*Artifacts, error) {
 	}
 	cross := *native
 	cross.arch = "arm64"
-	if cross.versions.Etcd, err = cross.ownEtcdTag(); err != nil {
-		return nil, err
-	}
+	cross.versions.Etcd = exampleEtcdTag()
 	bins, err := cross.crossCompile(ctx)
 	if err != nil {
 		return nil, err
@@ -60,7 +58,7 @@ func (b *builder) crossCompile(ctx context.Context) (binaries, error) {
 			return nil, err
 		}
 	}
-	etcd, err := b.ownEtcd(ctx)
+	etcd, err := b.exampleEtcd(ctx)
 	bins.add(etcd, "etcd")
 	return bins, err
 }

@@ -3,6 +3,7 @@
 package build
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -10,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+
+	known "github.com/hactl/hactl/internal/release"
 )
 
 // source is one way to get the programs of the nodes.
@@ -32,17 +35,15 @@ type readyBuilder struct {
 }
 
 // EnsureReady is Ensure for a first look, not for tests: it takes the quickest source of programs that
-// this machine reaches, even if its Kubernetes is older. The nodes also get crictl, and the etcd of
-// hactl's own module. Hactl returns the path of that program once it is built.
+// this machine reaches, even if its Kubernetes is older. The nodes also get crictl, and the etcd that
+// the examples name. Hactl returns the path of that program once it is built.
 func EnsureReady(ctx context.Context, o Options, hactl func() (string, error)) (*Artifacts, error) {
 	plain, err := newBuilder(ctx, o)
 	if err != nil {
 		return nil, err
 	}
 	b := readyBuilder{plain, hactl, sync.OnceValues(func() (string, error) { return plain.root(ctx) })}
-	if b.versions.Etcd, err = b.ownEtcdTag(); err != nil {
-		return nil, err
-	}
+	b.versions.Etcd = exampleEtcdTag()
 	go func() { _, _ = b.debian() }() // the next call gets its error
 	bins, err := b.firstThatWorks(ctx, b.official(), b.fromPackages(), b.fromSource())
 	root, noRoot := b.debian()
@@ -105,7 +106,7 @@ func (b readyBuilder) fromSource() source {
 			if err != nil {
 				return nil, err
 			}
-			etcd, err := b.ownEtcd(ctx)
+			etcd, err := b.exampleEtcd(ctx)
 			bins.add(etcd, "etcd")
 			return bins, errors.Join(err, b.addComponent(ctx, bins, b.nodeTools(ctx)))
 		},
@@ -170,8 +171,8 @@ func (b readyBuilder) debianRuntime(ctx context.Context) (binaries, error) {
 	return bins, err
 }
 
-// compileUnpackaged adds the programs of which no package is recent enough. They share most of their
-// compiled packages with hactl, so they come after it.
+// compileUnpackaged adds the programs of which no package is recent enough. CoreDNS and crictl share
+// most of their compiled packages with hactl, so they come after it.
 func (b readyBuilder) compileUnpackaged(ctx context.Context, bins binaries) error {
 	c := b.component("coredns")
 	c.name, c.programs = "coredns-crictl", map[string]string{"./dns": "coredns", "sigs.k8s.io/cri-tools/cmd/crictl": "crictl"}
@@ -184,30 +185,21 @@ func (b readyBuilder) compileUnpackaged(ctx context.Context, bins binaries) erro
 	var etcd string
 	var noEtcd error
 	var build sync.WaitGroup
-	build.Go(func() { etcd, noEtcd = b.ownEtcd(ctx) })
+	build.Go(func() { etcd, noEtcd = b.exampleEtcd(ctx) })
 	err := b.addComponent(ctx, bins, c)
 	build.Wait()
 	bins.add(etcd, "etcd")
 	return errors.Join(err, noEtcd)
 }
 
-// ownEtcdComponent is the server of hactl's own module, which the examples name.
-func (b *builder) ownEtcdComponent() component {
-	const module = "go.etcd.io/etcd/server/v3"
-	return component{name: "own-etcd", dir: b.module, arch: b.arch, pin: module, tags: "grpcnotrace", programs: map[string]string{module: "etcd"}}
-}
+// exampleEtcdTag is the tag of the etcd that the examples name.
+func exampleEtcdTag() string { return cmp.Or(known.Default().SafeEtcd(), known.Default().Etcd) }
 
-func (b *builder) ownEtcdTag() (string, error) {
-	version, err := b.ownEtcdComponent().version()
-	return strings.TrimPrefix(version, "v") + "-0", err
-}
-
-// ownEtcd returns the directory with that server.
-func (b *builder) ownEtcd(ctx context.Context) (string, error) {
-	tag, err := b.ownEtcdTag()
-	if err != nil {
-		return "", err
-	}
-	c := b.ownEtcdComponent().alone(ctx)
-	return b.cache.ensure(ctx, c.name, digest(tag, b.arch), func(ctx context.Context, dir string) error { return c.compile(ctx, b.log, dir) })
+// exampleEtcd returns the directory with that server.
+func (b *builder) exampleEtcd(ctx context.Context) (string, error) {
+	c, tag := b.component("etcd"), exampleEtcdTag()
+	c.name, c.arch, c.tags, c.programs = "example-etcd", b.arch, "grpcnotrace", map[string]string{c.pin: "etcd"}
+	return b.cache.ensure(ctx, c.name, digest(tag, b.arch), func(ctx context.Context, dir string) error {
+		return b.compileUpstream(ctx, c, "v"+strings.TrimSuffix(tag, "-0"), dir)
+	})
 }

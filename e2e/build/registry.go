@@ -45,16 +45,13 @@ func (b *builder) registryStorage(ctx context.Context, root string, mirror Mirro
 	if err != nil {
 		return "", err
 	}
-	named, err := b.ownEtcdTag()
-	if err != nil {
-		return "", err
-	}
-	etcd, err := b.ownEtcd(ctx)
+	named := exampleEtcdTag()
+	etcd, err := b.exampleEtcd(ctx)
 	if err != nil {
 		return "", err
 	}
 	if _, has := b.others.etcd[named]; !has && named != b.versions.Etcd {
-		images = append(images, image{name: registry + "etcd:" + named, layers: []string{"own-etcd"}})
+		images = append(images, image{name: registry + "etcd:" + named, layers: []string{"example-etcd"}})
 	}
 	parts := []string{root, mirror.Busybox, bins.key(inImages...), bins.key("flanneld"), fmt.Sprint(images)}
 	key := digest(append(parts, b.others.keys()...)...)
@@ -65,7 +62,7 @@ func (b *builder) registryStorage(ctx context.Context, root string, mirror Mirro
 		if err != nil {
 			return err
 		}
-		layers["own-etcd"] = etcdLayer(filepath.Join(etcd, "etcd"), bins)
+		layers["example-etcd"] = etcdLayer(filepath.Join(etcd, "etcd"), bins)
 		layers["flannel"] = flannelLayer(layers["proxy"], bins.path("flanneld"), mirror.Busybox)
 		return fillRegistry(dir, b.arch, layers, images)
 	})
