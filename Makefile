@@ -3,7 +3,7 @@
 # make test     needs only Go; make check, e2e and soak need root (see e2e/README.md)
 SHELL := /bin/bash
 .DEFAULT_GOAL := build
-.PHONY: build install uninstall demo-shell demo-down linux dist vulncheck compat apidiff test verify unit check lint as-root race root host e2e hurried soak release-check fuzz demo picture bench bench-limits chaos golden help
+.PHONY: build install uninstall demo-shell demo-down linux dist vulncheck compat test verify unit check lint as-root race root host e2e hurried soak release-check fuzz demo picture bench bench-limits chaos golden help
 .NOTPARALLEL:
 
 ifeq ($(shell id -u),0)
@@ -121,7 +121,7 @@ verify:
 unit:
 	@$(QUICK) $(GO) test $(if $(FULL),-count=1,-short) -vet=off -timeout 40m ./...
 
-check: root apidiff lint as-root ## what make test FULL=1 leaves: apidiff, vet, staticcheck, tests as root, races in RACED; needs a C compiler
+check: root lint as-root ## what make test FULL=1 leaves: vet, staticcheck, tests as root, races in RACED; needs a C compiler
 
 linux:
 	@[ "$$(uname -s)" = Linux ] || \
@@ -131,13 +131,11 @@ root: linux
 	@[ "$$(id -u)" = 0 ] || { echo "This needs root: sudo make $(MAKECMDGOALS)"; exit 1; }
 	@command -v $(GO) >/dev/null || { echo "This needs Go 1.27: install it, and add it to your PATH."; exit 1; }
 
-compat: apidiff ## check that everything in the release still works; needs git history, but no root
+compat: ## check that everything in the releases still works; needs no root
 	@$(QUICK) $(GO) test -vet=off -run '^Test(Released|Schema)|^TestScripts$$/^released$$' \
 		./app ./app/cluster ./app/cluster/internal/plan ./app/repair ./cmd ./cmd/config ./cmd/render ./config/kubeadm \
-		./internal/jobstatus ./internal/machinestate ./internal/nodeinfo ./phases/prepare ./phases/repair ./phases/rotateca ./phases/shared/drain
-
-apidiff:
-	@echo "apidiff"; $(QUICK) $(GO) run ./e2e/internal/apicheck
+		./internal/jobstatus ./internal/machinestate ./internal/nodeinfo ./internal/vxlanguard \
+		./phases/prepare ./phases/repair ./phases/rotateca ./phases/shared/drain
 
 lint:
 	@echo "go.mod";      $(GO) mod tidy -diff

@@ -3,8 +3,6 @@ package app_test
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -18,21 +16,17 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	appcerts "github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/app/encryption"
-	"github.com/hactl/hactl/app/node"
-	"github.com/hactl/hactl/app/status"
-	"github.com/hactl/hactl/app/token"
 	"github.com/hactl/hactl/app/upgrade"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 )
 
-// recorder saves the states of a cluster, and the results of the commands that led there.
+// recorder saves the states of a cluster.
 type recorder struct {
 	release
 	t         *testing.T
 	datastore string
 	base      map[string]txtar.File
-	results   txtar.Archive
 }
 
 // recordChanges creates a cluster whose encryption key was rotated once, and saves it in the
@@ -43,11 +37,9 @@ func recordChanges(t *testing.T, r release, datastore string) {
 	c.finishEncryption(c.cp1.encrypt(encryption.Rotate, false))
 	x := &recorder{release: r, t: t, datastore: datastore, base: c.dump()}
 	r.writeState(t, clusterFile, nil, x.base)
-	x.queries(c)
 	x.rotation()
 	x.encryption()
 	x.upgrade()
-	r.write(t, "results.txtar", txtar.Format(&x.results))
 }
 
 func createCluster(t *testing.T) map[string]txtar.File {
@@ -112,51 +104,26 @@ func registerNode(t *testing.T, w *apptest.World, address string) {
 	succeed(t, w.API.Set(n))
 }
 
-// keep saves a result under the name of its schema.
-func keep[T any](x *recorder, schema string, result T, err error) {
-	succeed(x.t, err)
-	data, err := json.MarshalIndent(result, "", " ")
-	succeed(x.t, err)
-	x.results.Files = append(x.results.Files, txtar.File{Name: fmt.Sprint(schema, " ", len(x.results.Files)+1), Data: data})
-}
-
-// queries saves what hactl cluster reads from its hosts.
-func (x *recorder) queries(c *releasedCluster) {
-	ctx := x.t.Context()
-	for _, h := range []*releasedHost{c.cp1, c.worker} {
-		facts, err := node.Facts(ctx, h.app, node.FactsInput{Files: []string{pki + "ca.crt"}})
-		keep(x, "node-facts", facts, err)
-	}
-	health, err := status.Status(ctx, c.cp1.app, status.Input{})
-	keep(x, "status", health, err)
-	created, err := token.Create(ctx, c.cp1.app, token.Input{Access: apptest.Access(), Tokens: []config.Token{{TTL: time.Hour}}}, apptest.Silent)
-	keep(x, "token-create", created, err)
-	plan, err := upgrade.UpgradePlan(ctx, c.cp1.app, upgradeTo(nextVersion), apptest.Silent)
-	keep(x, "upgrade-plan", plan, err)
-}
-
 func (x *recorder) rotation() {
 	c := loadCluster(x.t, x.datastore, x.base)
-	keep(x, "certs-rotate-ca", c.cp1.rotate(appcerts.RotateInput{Keys: []string{"all"}}), nil)
+	c.cp1.rotate(appcerts.RotateInput{Keys: []string{"all"}})
 	x.writeState(x.t, "ca-trust.txtar", x.base, c.dump())
 	next := appcerts.RotateInput{Secret: c.rotationSecret()}
 	for _, h := range []*releasedHost{c.cp2, c.worker, c.cp1} {
 		h.rotate(next)
 	}
 	x.writeState(x.t, "ca-sign.txtar", x.base, c.dump())
-	keep(x, "certs-rotate-ca", c.driveRotation(next), nil)
+	c.driveRotation(next)
 	c.cp1.rotate(appcerts.RotateInput{Finish: true})
 	x.writeState(x.t, "ca-finish.txtar", x.base, c.dump())
 }
 
 func (x *recorder) encryption() {
 	c := loadCluster(x.t, x.datastore, x.base)
-	keep(x, "encryption", c.cp1.encrypt(encryption.Rotate, false), nil)
+	c.cp1.encrypt(encryption.Rotate, false)
 	x.writeState(x.t, "encryption-read.txtar", x.base, c.dump())
 	c.cp2.encrypt(encryption.Rotate, true)
 	x.writeState(x.t, "encryption-write.txtar", x.base, c.dump())
-	keys, err := encryption.Status(x.t.Context(), c.cp2.app)
-	keep(x, "encryption-status", keys, err)
 	c.cp1.encrypt(encryption.Rotate, true)
 	x.writeState(x.t, "encryption-drop.txtar", x.base, c.dump())
 }

@@ -21,7 +21,6 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # make compat reads the releases
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:

@@ -8,8 +8,8 @@ import (
 	"os/exec"
 )
 
-// Latest is the newest release. It has all commands, fields and Go names of the earlier ones.
-const Latest = "83f4c09cce6a08a472e58d479eafb53900f08314"
+// Latest is the newest release. It has all commands and fields of the earlier ones.
+const Latest = "55ed36324c7e5b998a50f9cab1e9e64a9b4ddd92"
 
 // Commits returns all releases, the oldest first.
 func Commits() []string {
@@ -20,6 +20,7 @@ func Commits() []string {
 		"bf797ac52008bcb4cc4a316e44f52d281ccf61e1",
 		"7b74339cb3010488c6f60d22320723cd86954495",
 		"675be85583cd58c79dab3ee1e61b40147809197d",
+		"83f4c09cce6a08a472e58d479eafb53900f08314",
 		Latest,
 	}
 }

@@ -2,10 +2,7 @@ module github.com/hactl/hactl/e2e/toolchain/release
 
 go 1.27.4
 
-tool (
-	github.com/goreleaser/nfpm/v2/cmd/nfpm
-	golang.org/x/exp/cmd/apidiff
-)
+tool github.com/goreleaser/nfpm/v2/cmd/nfpm
 
 require (
 	charm.land/lipgloss/v2 v2.0.4 // indirect
@@ -82,12 +79,10 @@ require (
 	go.yaml.in/yaml/v4 v4.0.0-rc.6 // indirect
 	golang.org/x/crypto v0.61.0 // indirect
 	golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f // indirect
-	golang.org/x/mod v0.44.0 // indirect
 	golang.org/x/net v0.65.0 // indirect
 	golang.org/x/sync v0.25.0 // indirect
 	golang.org/x/sys v0.51.0 // indirect
 	golang.org/x/text v0.45.0 // indirect
-	golang.org/x/tools v0.54.0 // indirect
 	gopkg.in/warnings.v0 v0.1.2 // indirect
 	software.sslmate.com/src/go-pkcs12 v0.8.0 // indirect
 )

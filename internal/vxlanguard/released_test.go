@@ -1,0 +1,30 @@
+package vxlanguard_test
+
+import (
+	"testing"
+
+	"github.com/hactl/hactl/internal/vxlanguard"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/host/hosttest"
+)
+
+// This is what the flannel of commit 55ed363 records on a host where flannel has a private IPv4 address and a public IPv6 address.
+func TestReleasedRecord(t *testing.T) {
+	h := hosttest.NewMemory()
+	if err := h.Mkdir(t.Context(), "/etc/cni/net.d", 0o755); err != nil {
+		t.Fatal(err)
+	}
+	stored := []byte("iptables-nft closed\nip6tables-nft open\n")
+	if err := h.WriteFile(t.Context(), "/etc/cni/net.d/10-hactl-flannel.conflist.guard", stored, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	for _, tool := range []string{"iptables-nft", "ip6tables-nft"} {
+		h.Handle(tool, func([]string) ([]byte, error) { return nil, nil })
+	}
+	for _, family := range vxlanguard.Families() {
+		rule, err := family.Read(t.Context(), host.AsMachine(h))
+		if want := family.Device == "flannel.1"; err != nil || rule.Wanted != want {
+			t.Errorf("%s: the rule is wanted: %t, want %t: %v", family.Device, rule.Wanted, want, err)
+		}
+	}
+}
