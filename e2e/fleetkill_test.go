@@ -57,6 +57,12 @@ func (f *fleetLab) interrupt(t *testing.T, args string, do func(kill func()), po
 // follow runs hactl cluster once, passes each event to see in the form of a point, and returns the exit code.
 func (f *fleetLab) follow(t *testing.T, args string, see func(event string, kill func())) int {
 	t.Helper()
+	return f.followLines(t, args, func(line string, kill func()) { see(logFleetEvent(t, line), kill) })
+}
+
+// followLines is follow for the JSON lines themselves.
+func (f *fleetLab) followLines(t *testing.T, args string, see func(line string, kill func())) int {
+	t.Helper()
 	const killer = "exec 3<&0 </dev/null; (read -r line <&3 && kill -KILL $$) >/dev/null 2>&1 & "
 	c, err := f.laptop.Command(t.Context(), "sh", "-c", killer+f.commandLine(t, args+" --yes -o json"))
 	if err != nil {
@@ -75,7 +81,7 @@ func (f *fleetLab) follow(t *testing.T, args string, see func(event string, kill
 		if err != nil {
 			break
 		}
-		see(logFleetEvent(t, line), func() { fmt.Fprintln(trigger) })
+		see(line, func() { fmt.Fprintln(trigger) })
 	}
 	return c.ProcessState.ExitCode()
 }
