@@ -44,7 +44,8 @@ func Describe(s *pflag.FlagSet, variables Vars) {
 		case *int:
 			s.IntVarP(v, name, f.short, value[int](f), f.usage)
 		case *uint16:
-			s.Uint16VarP(v, name, f.short, value[uint16](f), f.usage)
+			*v = value[uint16](f)
+			s.VarP((*portValue)(v), name, f.short, f.usage)
 		case *time.Duration:
 			s.DurationVarP(v, name, f.short, value[time.Duration](f), f.usage)
 		default:
