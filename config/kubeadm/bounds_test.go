@@ -40,7 +40,7 @@ func TestBounds(t *testing.T) {
 		says   string
 	}{
 		"Merges":       {"one map, merged often", merges(1000, 5000, 1), ""},
-		"MergesInMaps": {"maps that merge maps that merge maps", merges(100, 100, 4), "too many values"},
+		"MergesInMaps": {"maps that merge maps that merge maps", merges(100, 100, 4), "more than 100000 names and values, with its aliases"},
 		"Documents":    {"each is an unknown kind", many(20_000, "apiVersion: a/v1\nkind: K%d\n---\n"), "documents"},
 		"JSON":         {"one after the other, without a line", many(20_000, `{"apiVersion":"a/v1","kind":"K%d"}`), "documents"},
 		"Inline":       {"separators with content", many(20_000, "--- {apiVersion: a/v1, kind: K%d}\n"), "documents"},
@@ -48,8 +48,8 @@ func TestBounds(t *testing.T) {
 		"Syntax":       {"each document is no YAML", many(20_000, "a: b: c\n---\n"), "and more"},
 		"Fields":       {"each field is unknown", kubelet + many(60_000, "field%d: 1\n"), "and more"},
 		"Values":       {"each value is of the wrong type", kubelet + "evictionHard:\n" + many(60_000, "  field%d: 1\n"), "and more"},
-		"Aliases":      {"a long name, in many places", kubelet + "evictionHard: &a\n  ? " + strings.Repeat("k", 500_000) + "\n  : '1'\nreservedMemory: [" + many(30_000, "{limits: *a},") + "]\n", "too many values"},
-		"Texts":        {"a long text, in many places", kubelet + "evictionHard: {a: &a '" + strings.Repeat("1", 500_000) + "'}\nreservedMemory: [" + many(20_000, "{limits: {memory: *a}},") + "]\n", "too many values"},
+		"Aliases":      {"a long name, in many places", kubelet + "evictionHard: &a\n  ? " + strings.Repeat("k", 500_000) + "\n  : '1'\nreservedMemory: [" + many(30_000, "{limits: *a},") + "]\n", "more than 1 MiB of text, with its aliases"},
+		"Texts":        {"a long text, in many places", kubelet + "evictionHard: {a: &a '" + strings.Repeat("1", 500_000) + "'}\nreservedMemory: [" + many(20_000, "{limits: {memory: *a}},") + "]\n", "more than 1 MiB of text, with its aliases"},
 		"Size":         {"more than a cluster can store", "# " + strings.Repeat("x", document.MaxSize), "more than"},
 		"Invalid":      {"each value breaks a rule", "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\napiServer:\n  certSANs:\n" + many(40_000, "  - _%d_\n"), "and more"},
 		"Twice":        {"the same document", many(12_000, "apiVersion: kubeadm.k8s.io/v1beta4\nkind: ClusterConfiguration\n---\n"), "and more"},

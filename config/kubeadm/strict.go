@@ -31,6 +31,7 @@ type strict struct {
 	fields               map[reflect.Type][]wire.Field
 	nodes, size, depth   int  // values, bytes of text and levels so far, aliases expanded
 	full                 bool // the limits are reached
+	hasAliases           bool // so far
 }
 
 // location is the decoder's place in the tree.
@@ -130,11 +131,37 @@ func (s *strict) enter(n *yaml.Node, at location) bool {
 func (s *strict) spend(n *yaml.Node, at location, size int) bool {
 	s.nodes++
 	s.size += size
-	if !s.full && (s.nodes > maxNodes || s.size > document.MaxSize || s.depth >= maxDepth) {
-		s.add(n, at.path, "write it without aliases", "has too many values, or is nested too deep")
-		s.full = true
+	s.hasAliases = s.hasAliases || n.Kind == yaml.AliasNode
+	if s.full {
+		return false
 	}
-	return !s.full
+	excess, fix := s.excess()
+	if excess == "" {
+		return true
+	}
+	if s.hasAliases {
+		excess, fix = excess+", with its aliases expanded", "use fewer aliases, or "+fix
+	}
+	s.add(n, at.path, fix, "the document %s", excess)
+	s.full = true
+	return false
+}
+
+// excess names the limit that the document has passed, and the way below it. It returns "" within the limits.
+func (s *strict) excess() (what, fix string) {
+	fix = "leave out what has its default"
+	if s.kind == KindHosts {
+		fix = "set what hosts share once, under roles, and move the values of charts into valuesFiles"
+	}
+	switch {
+	case s.nodes > maxNodes:
+		return fmt.Sprintf("has more than %d names and values", maxNodes), fix
+	case s.size > document.MaxSize:
+		return fmt.Sprintf("has more than %d MiB of text", document.MaxSize>>20), fix
+	case s.depth >= maxDepth:
+		return fmt.Sprintf("is nested more than %d levels deep", maxDepth), "nest it less"
+	}
+	return "", ""
 }
 
 // argsAreMap reports whether extra arguments are a map of name to value.

@@ -17,7 +17,9 @@ import (
 
 func (s *strict) scalar(n *yaml.Node, v reflect.Value, at location) {
 	if v.Kind() == reflect.Interface {
-		v.Set(reflect.ValueOf(s.plain(n, at)))
+		if value := s.plainContent(n, at); value != nil { // it is nil beyond the limits
+			v.Set(reflect.ValueOf(value))
+		}
 		return
 	}
 	if n.Kind != yaml.ScalarNode {
@@ -80,7 +82,7 @@ func (s *strict) itself(n *yaml.Node, v reflect.Value, at location) {
 		s.duration(n, v, at)
 		return
 	}
-	data, err := json.Marshal(s.plain(n, at))
+	data, err := json.Marshal(s.plainContent(n, at))
 	if err == nil {
 		err = json.Unmarshal(data, v.Addr().Interface())
 	}
@@ -118,6 +120,11 @@ func (s *strict) plain(n *yaml.Node, at location) any {
 		return nil
 	}
 	defer func() { s.depth-- }()
+	return s.plainContent(n, at)
+}
+
+// plainContent is plain for a node that the caller has entered, and so has counted.
+func (s *strict) plainContent(n *yaml.Node, at location) any {
 	switch n = document.Resolve(n); n.Kind {
 	case yaml.MappingNode:
 		m := map[string]any{}

@@ -56,7 +56,7 @@ func Parse(data []byte) ([]Document, []config.Problem) {
 	var docs []Document
 	var problems []config.Problem
 	if len(data) > MaxSize {
-		return nil, []config.Problem{{What: fmt.Sprintf("has more than %d bytes, which no ConfigMap of a cluster can hold", MaxSize), Fix: "write only configurations into it"}}
+		return nil, []config.Problem{{What: fmt.Sprintf("has more than %d MiB, which no ConfigMap of a cluster can hold", MaxSize>>20), Fix: "write only configurations into it"}}
 	}
 	for _, c := range split(data) {
 		if len(problems) > MaxProblems || len(docs) > maxDocuments {
@@ -149,6 +149,9 @@ func (c chunk) splitJSON() []chunk {
 
 // parse returns the document nodes that have content.
 func (c chunk) parse() ([]*yaml.Node, error) {
+	if root := c.parseJSON(); root != nil {
+		return []*yaml.Node{root}, nil
+	}
 	var roots []*yaml.Node
 	d := yaml.NewDecoder(bytes.NewReader(c.text))
 	for len(roots) <= maxDocuments {

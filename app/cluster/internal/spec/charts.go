@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"k8s.io/apimachinery/pkg/util/validation"
-	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
@@ -191,7 +190,7 @@ func decodeValues(text []byte) (values map[string]any, err error) {
 	if len(text) > chart.MaxValues || secondDocument.Match(text) {
 		return nil, fmt.Errorf("not one document of up to %d bytes", chart.MaxValues)
 	}
-	data, err := yaml.YAMLToJSON(text)
+	data, err := toJSON(text)
 	if err != nil {
 		return nil, err
 	}

@@ -71,7 +71,7 @@ func (l *loader) checkScript(at, script string) {
 	switch {
 	case len(script) > maxCheckSize:
 		l.problem(at, "copy a longer script to the control planes with files, and call it here",
-			"has %d bytes; the limit is %d", len(script), maxCheckSize)
+			"has %d bytes; the limit is %d KiB", len(script), maxCheckSize>>10)
 	case strings.ContainsRune(script, 0):
 		l.problem(at, "remove it", "has a NUL character")
 	case !slices.ContainsFunc(strings.Split(script, "\n"), isCommand):

@@ -7,10 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	utilyaml "k8s.io/apimachinery/pkg/util/yaml"
-
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/config/kubeadm/document"
 	"github.com/hactl/hactl/config/kubeadm/wire"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/textfile"
@@ -48,22 +47,31 @@ func (l *loader) record(file []byte) ([]byte, error) {
 	r.Hosts.Hosts = slices.DeleteFunc(slices.Clone(r.Hosts.Hosts), func(entry wire.Host) bool { return entry.Absent })
 	r.Hosts.Keep = slices.Clone(l.Kept)
 	r.omitLocal()
-	text := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(string(textfile.Decode(file)))
-	for documents := utilyaml.NewYAMLToJSONDecoder(strings.NewReader(text)); ; {
-		var document json.RawMessage
-		if documents.Decode(&document) != nil { // the file is known to be valid, so this is its end
-			return json.Marshal(r)
+	documents, _ := document.Parse(textfile.Decode(file)) // the file is known to be valid
+	for _, d := range documents {
+		if d.Identify() != nil || !isRegistrationKind(d.GVK.Kind) {
+			continue
 		}
-		if isRegistration(document) {
-			r.Registrations = append(r.Registrations, document)
+		text, err := d.Write(false)
+		if err == nil {
+			text, err = toJSON(text)
 		}
+		if err != nil {
+			return nil, fmt.Errorf("record the %s: %w", d.GVK.Kind, err)
+		}
+		r.Registrations = append(r.Registrations, text)
 	}
+	return json.Marshal(r)
 }
 
-func isRegistration(document json.RawMessage) bool {
+func isRegistrationKind(kind string) bool {
+	return kind == kubeadm.KindInit || kind == kubeadm.KindJoin
+}
+
+func isRegistration(text json.RawMessage) bool {
 	var head wire.TypeMeta
-	_ = json.Unmarshal(document, &head) // a document may have only comments
-	return head.Kind == kubeadm.KindInit || head.Kind == kubeadm.KindJoin
+	_ = json.Unmarshal(text, &head) // what is no object has no kind
+	return isRegistrationKind(head.Kind)
 }
 
 // ReadRecord decodes the content of RecordFile, and applies the writer's filter again: a host does not say
@@ -79,9 +87,9 @@ func ReadRecord(data []byte) (*Record, error) {
 	r.omitLocal()
 	if r.Before != nil {
 		r.Before.omitLocal()
-		r.Before.Registrations = slices.DeleteFunc(r.Before.Registrations, func(document json.RawMessage) bool { return !isRegistration(document) })
+		r.Before.Registrations = slices.DeleteFunc(r.Before.Registrations, func(text json.RawMessage) bool { return !isRegistration(text) })
 	}
-	r.Registrations = slices.DeleteFunc(r.Registrations, func(document json.RawMessage) bool { return !isRegistration(document) })
+	r.Registrations = slices.DeleteFunc(r.Registrations, func(text json.RawMessage) bool { return !isRegistration(text) })
 	return r, nil
 }
 

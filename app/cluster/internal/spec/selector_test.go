@@ -65,7 +65,7 @@ func TestBadChecksAndSelectors(t *testing.T) {
 		check("timeout: 1m"):                                                     "has no command",
 		check(`check: "a\0"`):                                                    "NUL",
 		check("check: [curl, hunter2]"):                                          "as one text",
-		check("check: " + strings.Repeat("hunter2", maxCheckSize/6)):             "the limit is 16384",
+		check("check: " + strings.Repeat("hunter2", maxCheckSize/6)):             "the limit is 16 KiB",
 		check("check: b, timeout: 0s"):                                           "from 1s to 24h",
 		check("check: b, timeout: 2d"):                                           "from 1s to 24h",
 		check("check: b, selector: 'pool: storage'"):                             "is not a label selector",

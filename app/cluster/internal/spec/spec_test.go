@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hactl/hactl/config/fuzztest"
 	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/config/kubeadm"
 )
@@ -114,8 +115,12 @@ nodeRegistration: {taints: [{key: new, effect: NoSchedule}]}
 func FuzzLoad(f *testing.F) {
 	f.Add(example(f, "external-etcd"))
 	f.Add(read(f, "testdata/mistakes.yaml"))
+	f.Add(example(f, "single") + chartWith(aliasLevels(2)))
+	f.Add(jsonFile)
 	f.Fuzz(func(t *testing.T, text string) {
-		s, err := load(text)
+		var s *Spec
+		var err error
+		fuzztest.Within(t, func() { s, err = load(text) })
 		if err != nil {
 			return
 		}
