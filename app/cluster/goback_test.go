@@ -316,7 +316,7 @@ func TestPlanSaysWhatApplicationsLose(t *testing.T) {
 
 		s.Machines["cp-2"].Off, s.Machines["cp-3"].Off, s.in.Lost = true, true, []string{"cp-2", "cp-3"}
 		s.recoverPlan(from).exits(0, "the reset of cp-1 stops 3 pods", "hactl cannot tell how many")
-		s.recoverPlan(cluster.Snapshot{}).exits(0).lacks("pods (", "newer than")
+		s.recoverPlan(cluster.Snapshot{}).exits(0).lacks("the reset of", "newer than")
 	})
 }
 
@@ -324,15 +324,10 @@ func TestPodsEndBeforeTheirHostIsReset(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		from, _ := s.monday()
 		s.in.AllowDataLoss = true
-		s.recover(from).exits(0).ran("cp-1: stop-pods", "cp-1: reset", "cp-2: stop-pods",
-			"worker-1: stop-unknown-pods", "worker-1: systemctl restart kubelet", "cp-2: reset")
-		s.neverRan("node drain")
-		s.Before = func(_ *clustertest.Machine, line string) error {
-			if strings.HasSuffix(line, " stop-pods") || strings.HasSuffix(line, " stop-unknown-pods") {
-				return errors.New("the runtime does not answer")
-			}
-			return nil
+		s.recover(from).exits(0)
+		for _, name := range planes {
+			s.ran(name+": stop-pods", "cp-1: reset", "cp-1: recover --yes")
 		}
-		s.recover(from).exits(0).ran("worker-1: systemctl restart kubelet")
+		s.neverRan("node drain")
 	})
 }

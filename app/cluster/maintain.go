@@ -58,8 +58,9 @@ func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 			in.recordFile(ctx, f)
 			return in.noteLeftOut(ctx, f, r)
 		}
+		from = withSettings(from)
 	}
-	return in.change(ctx, op)
+	return in.change(ctx, in.namingUndoneSettings(op))
 }
 
 // noteLeftOut is noteUnready after a recovery. It also names the nodes that the file does not list, if they must be reconnected.

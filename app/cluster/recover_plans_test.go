@@ -69,7 +69,7 @@ func TestRecoveryOfTheQuorumLeavesWorkersAloneEvenIfItIsContinued(t *testing.T) 
 		s.failOn("cp-4", "reset", errInjected)
 		s.recover(cluster.Snapshot{}).exits(phases.CodeFailed).neverRan("worker-1")
 		s.Before = nil
-		s.recoverPlan(cluster.Snapshot{}).exits(0).lacks("is given up", "nodes worker-1")
+		s.recoverPlan(cluster.Snapshot{}).exits(0).lacks("is given up")
 		s.recover(cluster.Snapshot{}).exits(0).neverRan("worker-1")
 	})
 }

@@ -5,13 +5,10 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
-	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/controlplane"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/patch"
@@ -34,26 +31,6 @@ func (s *savedCluster) etcdTag(ctx context.Context) string {
 		return tag
 	}
 	return s.content.EtcdVersion // the image has only a digest, or a name
-}
-
-// pullImages gives this machine the images of a restore. One that is not a node has no cluster to lose, and may
-// yet have to get its runtime, its mirrors or a bundle.
-func (s *savedCluster) pullImages(ctx context.Context, a *app.App, c *config.Init, notify func(phases.Event)) error {
-	if !nodefiles.Any(ctx, a.Host, nodefiles.Conf("kubelet.conf")) {
-		return nil
-	}
-	var images []string
-	for _, name := range staticpods.Components() {
-		switch image := s.image(ctx, name); {
-		case name == roster.Etcd && c.Cluster.Datastore != nil:
-		case name == roster.Etcd:
-			images = append(images, cmp.Or(image, c.Cluster.EtcdImage()))
-		case image != "":
-			images = append(images, image)
-		}
-	}
-	_, err := bootstrap.PullNamedImages(ctx, a, c.Node.CRISocket, images, notify)
-	return err
 }
 
 // keepImages lets the components run their saved images, and has preflight pull no others. The

@@ -70,14 +70,13 @@ func TestRehearsalPullsTheSavedImages(t *testing.T) {
 			t.Errorf("%v, and it has pulled %q", err, pulled())
 		}
 	})
-	inBubble(t, "SQLDatastore", func(t *testing.T) {
-		s := controlPlane(t)
-		pulled, c := s.pulls(nil), config.NewInit()
-		c.Cluster.Datastore = &config.Datastore{}
-		s.Gone(staticpod.Path(config.ManifestsDir, "kube-scheduler"))
-		s.must((&savedCluster{node: s.Host}).pullImages(t.Context(), s.app(), c, s.notify))
-		if diff := cmp.Diff([]string{"registry.k8s.io/kube-apiserver:v1.37.1", "registry.k8s.io/kube-controller-manager:v1.37.1"}, pulled()); diff != "" {
-			t.Errorf("neither etcd, nor what the node did not run: -want +got\n%s", diff)
+	inBubble(t, "PreparedMachine", func(t *testing.T) {
+		s := emptyNode(t)
+		pulled := s.pulls(nil)
+		_, err := Rehearse(t.Context(), s.app(), s.with(saved), Replaced{Prepared: true}, s.notify)
+		s.must(err)
+		if diff := cmp.Diff(want, pulled()); diff != "" {
+			t.Errorf("-want +got\n%s", diff)
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/etcdmember"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/etcdhost"
@@ -137,22 +138,41 @@ func sharesKey(a, b []byte) bool {
 	return false
 }
 
-// rehearseInPlace is checkInPlace on an etcd host. On a control plane, which keeps its keys, it checks that the API
-// server can read the snapshot's objects.
-func rehearseInPlace(ctx context.Context, machine host.Host, content *snapshot.Content) error {
-	server, err := staticpod.Read(ctx, machine, config.ManifestsDir, roster.APIServer)
-	if err != nil {
-		return checkInPlace(ctx, machine, content)
+// rehearseInPlace runs the checks of restoreInPlace on an etcd host. On a control plane, which keeps its keys, it checks
+// that the API server can start again and read the snapshot's objects.
+func rehearseInPlace(ctx context.Context, a *app.App, in RestoreInput, content *snapshot.Content) (*nodeinfo.Inventory, error) {
+	if _, err := staticpod.Read(ctx, a.Host, config.ManifestsDir, roster.APIServer); err != nil {
+		return nil, rehearseOnEtcdHost(ctx, a, in, content)
 	}
 	if _, err := savedOfEtcdHosts(ctx, content); err != nil {
+		return nil, err
+	}
+	configuration, err := appetcd.EncryptionConfiguration(ctx, a.Host)
+	if err != nil {
+		return nil, err
+	}
+	if err := content.CheckReadable(ctx, configuration); err != nil {
+		return nil, err
+	}
+	if err := checkServerCertificates(ctx, a); err != nil {
+		return nil, err
+	}
+	return content.Inventory(ctx, configuration)
+}
+
+func rehearseOnEtcdHost(ctx context.Context, a *app.App, in RestoreInput, content *snapshot.Content) error {
+	m := app.NewMachine(a.Ports, true)
+	defer m.Close()
+	if err := checkInPlace(ctx, m.Host, content); err != nil {
 		return err
 	}
-	var configuration []byte
-	if inside, set := staticpod.Flag(server, "encryption-provider-config"); set {
-		file, _ := staticpod.HostPath(server, inside)
-		if configuration, err = machine.ReadFile(ctx, file); err != nil {
-			return err
-		}
+	r, err := recovering(ctx, m, Input{DryRun: true, Rehearsal: true, ForceNewCluster: in.ForceNewCluster})
+	if err != nil {
+		return err
 	}
-	return content.CheckReadable(ctx, configuration)
+	r.recovery.OthersStop = true
+	if _, err := r.run(ctx, func(phases.Event) {}); err != nil {
+		return err
+	}
+	return content.CheckSpaceAfterSave(ctx, a.Host, r.recovery.DataDir())
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 
@@ -126,6 +127,7 @@ func TestRestoreInPlaceRefused(t *testing.T) {
 		"OlderEtcd":   {own.saved, prints("/usr/bin/etcd", "etcd Version: 3.6.5\n", nil), phases.CodeUnsafe, "would run 3.6.5"},
 		"BrokenEtcd":  {own.saved, prints("/usr/bin/etcd", "", errBroken), phases.CodePreflight, "does not report its version"},
 		"NoSpace":     {own.saved, prints("df", full, nil), phases.CodeFailed, "has not enough space"},
+		"Expired":     {own.saved, func(*site) { time.Sleep(400 * 24 * time.Hour) }, phases.CodeUnsafe, "have expired"},
 		"HiddenUnit":  {own.saved, func(s *site) { s.unreadable = etcdhost.UnitFile }, phases.CodeFailed, "permission"},
 		"ForeignUnit": {own.saved, func(s *site) { s.File(etcdhost.UnitFile, "[Service]\n", 0o644) }, phases.CodeUnsafe, "hactl-etcd.service"},
 	} {
@@ -133,7 +135,7 @@ func TestRestoreInPlaceRefused(t *testing.T) {
 			s := own.host(t)
 			in := s.inPlace(c.saved)
 			c.change(s)
-			s.checkRefused(s.rehearse, in, c.code, c.says)
+			s.checkRefused(s.rehearse, in, phases.CodeUnsafe, c.says)
 			s.checkRefused(s.restore, in, c.code, c.says)
 		})
 	}
@@ -196,7 +198,7 @@ func TestRehearsalInPlace(t *testing.T) {
 		const mounted = "    volumeMounts: [{name: keys, mountPath: /etc/kubernetes/enc}]\n  volumes: [{name: keys, hostPath: {path: /srv/keys}}]\n"
 		s := emptyNode(t)
 		s.File(serverManifest, apptest.SnapshotServer+mounted, 0o600)
-		s.checkRefused(s.rehearse, s.inPlace(own.saved), phases.CodeFailed, "/srv/keys/enc.yaml")
+		s.checkRefused(s.rehearse, s.inPlace(own.saved), phases.CodeUnsafe, "/srv/keys/enc.yaml")
 		s.File("/srv/keys/enc.yaml", "resources: [{resources: [secrets], providers: [{identity: {}}]}]\n", 0o600)
 		s.must(s.rehearse(s.inPlace(own.saved)))
 	})

@@ -40,6 +40,8 @@ type Input struct {
 	DryRun bool
 	// ForceNewCluster is that of recovery.Task. With a snapshot, it replaces the data of an etcd host in place.
 	ForceNewCluster bool
+	// Rehearsal makes a dry run refuse all that would fail the recovery, also if the other members may still come back.
+	Rehearsal bool
 }
 
 // Recovering is the data of one run of Recover.
@@ -130,7 +132,11 @@ func Recover(ctx context.Context, a *app.App, in Input, title func(string), noti
 		return nil, err
 	}
 	title("recovery of the cluster with the data of " + r.recovery.Name)
-	return r.run(ctx, notify)
+	result, err := r.run(ctx, notify)
+	if in.Rehearsal {
+		err = asRefusal(err)
+	}
+	return result, err
 }
 
 func (r *Recovering) run(ctx context.Context, notify func(phases.Event)) (*Result, error) {
@@ -195,7 +201,7 @@ func recovering(ctx context.Context, m *app.Machine, in Input) (*Recovering, err
 			Connect: m.DialTCP, OwnLogEnd: database.LogEnd, Members: data.Members, Rebuild: r.recording(data.Rebuild),
 			Serves: app.Readiness(own),
 			Ask:    in.Ask, DryRun: in.DryRun, Patience: recoveryPatience, Now: m.Now,
-			ForceNewCluster: in.ForceNewCluster,
+			ForceNewCluster: in.ForceNewCluster, Rehearsal: in.Rehearsal,
 		},
 		ready: ready.Task{Host: m.Host, API: own, Runtime: m.Runtime, Cluster: plane, Dir: config.ManifestsDir, Healthy: m.Healthy},
 	}

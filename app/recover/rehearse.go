@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app"
+	appetcd "github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -27,11 +28,20 @@ type Replaced struct {
 	CAs []string
 	// Stopping are the addresses of the control planes that the caller stops before the restore.
 	Stopping []string
+	// Prepared says that this machine has its software, although it is not a node.
+	Prepared bool
+}
+
+// Rehearsed is the result of Rehearse.
+type Rehearsed struct {
+	appetcd.SnapshotInspectResult
+	// Inventory is that of the restored cluster. An etcd host, which lacks the keys of encrypted pods, has none.
+	Inventory *nodeinfo.Inventory `json:"inventory,omitempty"`
 }
 
 // Rehearse returns why Restore would refuse a snapshot as that of a control plane, once this machine is
 // reset. It only pulls the images that the restore needs, so a caller runs it before it gives up any data or keys.
-func Rehearse(ctx context.Context, a *app.App, in RestoreInput, old Replaced, notify func(phases.Event)) (*snapshot.Inspected, error) {
+func Rehearse(ctx context.Context, a *app.App, in RestoreInput, old Replaced, notify func(phases.Event)) (*Rehearsed, error) {
 	quiet := func(e phases.Event) {
 		if e.Kind != phases.Warning { // the restore gives these
 			notify(e)
@@ -39,16 +49,23 @@ func Rehearse(ctx context.Context, a *app.App, in RestoreInput, old Replaced, no
 	}
 	content, byPassphrase, err := openSnapshot(ctx, a, in, quiet)
 	if err != nil {
-		return nil, asBadInput(err)
+		return nil, asRefusal(asBadInput(err))
 	}
 	defer content.Close()
 	if err := old.checkOrigin(phases.Reporting(ctx, "snapshot", notify, a.Now), a.Host, content, byPassphrase); err != nil {
 		return nil, err
 	}
+	result := &Rehearsed{}
+	result.Inspected = content.Inspected
 	if in.ForceNewCluster {
-		return &content.Inspected, rehearseInPlace(ctx, a.Host, content)
+		result.Inventory, err = rehearseInPlace(ctx, a, in, content)
+	} else {
+		result.Inventory, err = old.rehearse(ctx, a, in, content, quiet)
 	}
-	return &content.Inspected, asBadInput(old.rehearse(ctx, a, in, content, quiet))
+	if err != nil {
+		return nil, asRefusal(asBadInput(err))
+	}
+	return result, nil
 }
 
 // asBadInput gives the fault of a key that does not fit the exit code of a wrong argument.
@@ -90,20 +107,37 @@ func (old Replaced) checkOrigin(ctx context.Context, machine host.Host, content 
 	return nil
 }
 
-// rehearse has the checks of a restore that need neither an empty machine nor its software.
-func (old Replaced) rehearse(ctx context.Context, a *app.App, in RestoreInput, content *snapshot.Content, notify func(phases.Event)) error {
+// rehearse has the checks of a restore on a control plane, and returns the inventory of what that restores.
+func (old Replaced) rehearse(ctx context.Context, a *app.App, in RestoreInput, content *snapshot.Content, notify func(phases.Event)) (*nodeinfo.Inventory, error) {
 	ofHost, err := openSavedHost(ctx, content)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if ofHost != nil {
-		return phases.CodeUsage.Fault("the snapshot is of an etcd that has hosts of its own, so it cannot bring back a control plane",
+		return nil, phases.CodeUsage.Fault("the snapshot is of an etcd that has hosts of its own, so it cannot bring back a control plane",
 			originOf(ctx, content), "use one that was saved with stacked etcd; for etcd hosts, see: hactl help recovery.md")
 	}
 	saved, err := openSaved(ctx, content)
 	if err != nil {
-		return err
+		return nil, err
 	}
+	if err := old.check(ctx, a, in, saved, notify); err != nil {
+		return nil, err
+	}
+	inventory, err := content.Inventory(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range saved.otherPlanes(in.Config.Node.Name) {
+		delete(inventory.Nodes, name)
+	}
+	return inventory, nil
+}
+
+// check first judges the snapshot as for an empty machine. It judges this machine only if that has its software: a new one
+// may yet have to get its runtime, its mirrors or a bundle.
+func (old Replaced) check(ctx context.Context, a *app.App, in RestoreInput, saved *savedCluster, notify func(phases.Event)) error {
+	given := *in.Config // plan completes it
 	ports := a.Ports
 	ports.Host = host.NewMemory()
 	empty := app.NewMachine(ports, false)
@@ -116,16 +150,17 @@ func (old Replaced) rehearse(ctx context.Context, a *app.App, in RestoreInput, c
 	if begun := (recovery.Snapshot{Host: a.Host, DataDir: data.DataDir, ID: data.ID}); begun.Unfinished(ctx) {
 		return nil // the cluster that answers, and the space that is taken, may be its own
 	}
-	if content.DatabaseOnly && nodefiles.Any(ctx, a.Host, path.Join(data.DataDir, "member")) {
+	if saved.content.DatabaseOnly && nodefiles.Any(ctx, a.Host, path.Join(data.DataDir, "member")) {
 		return phases.CodeUnsafe.Fault("a file of etcdctl has no certificates or keys, and a reset would take those of this machine", nil,
 			"use a snapshot of hactl, or follow these steps: hactl help recovery.md")
 	}
 	data.Servers = old.notStopping(saved, cmp.Or(in.Config.Local.Port, config.DefaultBindPort))
-	data.Room = func(ctx context.Context) error { return content.CheckSpace(ctx, a.Host, data.DataDir) }
-	if err := recovery.CheckPhase().Apply(ctx, &data); err != nil {
-		return err
+	data.Room = func(ctx context.Context) error { return saved.content.CheckSpaceAfterSave(ctx, a.Host, data.DataDir) }
+	if !old.Prepared && !nodefiles.Any(ctx, a.Host, nodefiles.Conf("kubelet.conf")) {
+		return recovery.CheckPhase().Apply(ctx, &data)
 	}
-	return saved.pullImages(ctx, a, in.Config, notify)
+	in.Config = &given
+	return rehearseChecks(ctx, a, in, saved.content, data, notify)
 }
 
 // notStopping returns the API servers of the saved control planes that would outlast the caller's stop.

@@ -190,3 +190,13 @@ func keepManual(ctx context.Context, m *app.Machine, c *config.Init, saved *save
 	}
 	return nil
 }
+
+// otherPlanes returns the control planes whose Nodes a restore on a node with this name leaves out.
+func (s *savedCluster) otherPlanes(name string) (others []string) {
+	for _, n := range s.planes {
+		if n.Name != name {
+			others = append(others, n.Name)
+		}
+	}
+	return others
+}

@@ -72,11 +72,8 @@ func RestorePhases() []phases.Phase[Restoring] {
 		p := phases.Lift(p, func(r *Restoring) *bootstrap.Initial { return r.Initial })
 		switch p.Name {
 		case preflight.InitPhase().Name:
-			list = append(list, phases.Lift(recovery.CheckPhase(), data))
-			check := p.Apply
-			p.Apply = func(ctx context.Context, r *Restoring) error {
-				return r.withFiles(ctx, func() error { return check(ctx, r) })
-			}
+			list = append(list, checkPhases()...)
+			continue
 		case claim.JournalPhase().Name:
 			list = append(list, phases.Lift(recovery.ConfirmPhase(), data))
 		case pki.Phase().Name:
@@ -255,12 +252,10 @@ func savedData(m *app.Machine, in RestoreInput, c *config.Init, saved *savedClus
 	if !saved.endpoint.IsZero() && saved.endpoint != c.Endpoint() {
 		servers = append(servers, saved.endpoint)
 	}
-	var planes, gone []string
+	var planes []string
+	gone := saved.otherPlanes(name)
 	for _, n := range saved.planes {
 		planes = append(planes, n.Name)
-		if n.Name != name {
-			gone = append(gone, n.Name)
-		}
 		for _, a := range roster.Addresses(&n) {
 			servers = append(servers, config.HostPort{Host: a, Port: c.Local.Port})
 		}

@@ -18,7 +18,7 @@ import (
 // New returns the commands about etcd.
 func New(h *cli.Program) *cobra.Command {
 	return cli.Group("etcd", "Manage etcd on dedicated hosts, and maintain any etcd",
-		newInit(h), newJoin(h), newCredentials(h), newStatus(h), newRemove(h), newUpgrade(h), newMove(h),
+		newInit(h), newJoin(h), newCredentials(h), newStatus(h), newInventory(h), newRemove(h), newUpgrade(h), newMove(h),
 		newMember(h), newDefrag(h), newCompact(h), newAlarm(h), newSnapshot(h))
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/hactl/hactl/app"
-	"github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/app/recover"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
@@ -65,10 +64,15 @@ func NewRecover(h *cli.Program) *cobra.Command {
 			if saved.File == "" && len(saved.Pins) > 0 {
 				return nil, cli.Usage("--ca-cert-hash needs --snapshot", "leave it out to recover with the data of this node")
 			}
-			if rehearse && saved.File == "" || !rehearse && len(replaced.CAs)+len(replaced.Stopping) > 0 {
-				return nil, cli.Usage("--rehearse needs --snapshot, and --replace-ca and --stopping need --rehearse",
+			describesReplaced := len(replaced.CAs)+len(replaced.Stopping) > 0 || replaced.Prepared
+			if describesReplaced && (!rehearse || saved.File == "") {
+				return nil, cli.Usage("--replace-ca, --stopping and --prepared need --rehearse and --snapshot",
 					"to see what a recovery would do: --dry-run")
 			}
+			if rehearse && saved.File == "" && !in.DryRun {
+				return nil, cli.Usage("--rehearse needs --snapshot or --dry-run", "to see what a recovery would do: --dry-run")
+			}
+			in.Rehearsal = rehearse
 			if saved.File == "" && cli.Typed(c, "virtual-ip") {
 				return nil, cli.Usage("--virtual-ip needs --snapshot", "leave it out to recover with the data of this node")
 			}
@@ -83,11 +87,7 @@ func NewRecover(h *cli.Program) *cobra.Command {
 				return nil, err
 			}
 			if rehearse {
-				inspected, err := recover.Rehearse(c.Context(), h.With(*storage), saved.RestoreInput, replaced, r.Event)
-				if err != nil {
-					return nil, err
-				}
-				return &etcd.SnapshotInspectResult{Inspected: *inspected}, nil
+				return recover.Rehearse(c.Context(), h.With(*storage), saved.RestoreInput, replaced, r.Event)
 			}
 			return recover.Restore(c.Context(), h.With(*storage), saved.RestoreInput, r.Title, r.Event)
 		}),
@@ -99,7 +99,7 @@ func NewRecover(h *cli.Program) *cobra.Command {
 		"ignore-preflight-errors": &saved.Config.Node.IgnorePreflight, "ca-cert-hash": &saved.Pins, "token-ttl": &saved.token.TTL,
 		"datastore of recover": &saved.Datastore, "datastore-endpoint of recover": &saved.DatastoreEndpoint,
 		"rehearse": &rehearse, "replace-ca": &replaced.CAs, "stopping": &replaced.Stopping,
-		"force-new-cluster": &in.ForceNewCluster,
+		"force-new-cluster": &in.ForceNewCluster, "prepared": &replaced.Prepared,
 	})
 	open.Register(c.Flags())
 	describeS3(c, storage)

@@ -9,15 +9,15 @@ import (
 	"github.com/hactl/hactl/phases"
 )
 
-// socketAnnotation is where kubeadm looks for a node's CRI socket without the gate NodeLocalCRISocket.
-const socketAnnotation = "kubeadm.alpha.kubernetes.io/cri-socket"
+// SocketAnnotation is where kubeadm looks for a node's CRI socket without the gate NodeLocalCRISocket.
+const SocketAnnotation = "kubeadm.alpha.kubernetes.io/cri-socket"
 
 // SocketPhase gives a worker the annotation that MarkPhase gives a control plane. kubeadm cannot
 // upgrade a node without it.
 func SocketPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "annotate-socket", Title: "record the CRI socket in the node", Hidden: true, Worker: true,
-		Writes: []string{"Node: annotation " + socketAnnotation},
+		Writes: []string{"Node: annotation " + SocketAnnotation},
 		Skip: func(t *Task) string {
 			if !t.recordsSocket() {
 				return "the kubelet's files have it"
@@ -36,8 +36,8 @@ func (t *Task) recordsSocket() bool {
 // update gives the node what it lacks, and reports whether that changed it.
 func (t *Task) update(n *corev1.Node) bool {
 	changed := !t.Worker && mark(n, t.Node.Taints)
-	if t.recordsSocket() && config.SocketURL(n.Annotations[socketAnnotation]) != t.Node.CRISocket {
-		metav1.SetMetaDataAnnotation(&n.ObjectMeta, socketAnnotation, t.Node.CRISocket)
+	if t.recordsSocket() && config.SocketURL(n.Annotations[SocketAnnotation]) != t.Node.CRISocket {
+		metav1.SetMetaDataAnnotation(&n.ObjectMeta, SocketAnnotation, t.Node.CRISocket)
 		return true
 	}
 	return changed

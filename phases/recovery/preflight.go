@@ -36,7 +36,7 @@ func preflight(ctx context.Context, t *Task) error {
 		return err
 	}
 	t.sole = t.ForceNewCluster && t.isSole(r)
-	quorum := r.HasQuorum() && !t.sole
+	quorum := r.HasQuorum() && !t.sole && !t.OthersStop
 	if quorum && service.Active && !t.resumed {
 		return t.works(ctx, r)
 	}
@@ -50,7 +50,7 @@ func preflight(ctx context.Context, t *Task) error {
 			return err
 		}
 	}
-	if !quorum || t.resumed {
+	if (!quorum || t.resumed) && !t.OthersStop {
 		if err := t.compare(ctx, memberStates{report: r}); err != nil {
 			return err
 		}
@@ -60,7 +60,7 @@ func preflight(ctx context.Context, t *Task) error {
 	}
 	if !quorum && !t.resumed {
 		err := t.checkSpace(ctx, r)
-		if err != nil && t.sole {
+		if err != nil && (t.sole || t.Rehearsal) {
 			return err
 		}
 		if err != nil { // it is not needed if the others come back

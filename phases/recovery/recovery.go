@@ -66,6 +66,9 @@ type Task struct {
 	// ForceNewCluster keeps this member's side of a split. Members of other clusters count as lost, and a member that
 	// is its cluster's only one is rebuilt although it has a quorum.
 	ForceNewCluster bool
+	// Rehearsal belongs to a dry run that comes before the caller stops anything: it counts on no member to come back.
+	// OthersStop says that the caller then stops all other members, so that their quorum and their data do not count.
+	Rehearsal, OthersStop bool
 	// Patience is how long the other members may take to answer once this node's does.
 	Patience time.Duration
 	Now      func() time.Time
@@ -183,6 +186,9 @@ const backupPrefix = "backup-"
 func (t *Task) dirs() database.Dirs {
 	return database.Dirs{Data: t.old.DataDir(), Log: t.old.SeparateLogDir()}
 }
+
+// DataDir is where this machine's member has its data. Preflight finds it.
+func (t *Task) DataDir() string { return t.old.DataDir() }
 
 // ClientURL is where clients reach this machine's member.
 func (t *Task) ClientURL() string { return etcd.ClientURL(etcd.HostOf(t.old.PeerURL())) }

@@ -308,3 +308,6 @@ func (t *Task) writeManifest(ctx context.Context) error {
 	}
 	return t.Host.WriteFile(ctx, source.File, data, 0o600)
 }
+
+// StagingDir returns where a recovery makes the new data for a data directory.
+func StagingDir(dataDir string) string { return path.Join(dataDir, staging) }

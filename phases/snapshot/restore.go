@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 
 	etcdversion "go.etcd.io/etcd/api/v3/version"
 	"k8s.io/apimachinery/pkg/util/version"
@@ -37,6 +38,13 @@ func (c *Content) Each(ctx context.Context, visit database.Put) error {
 // CheckSpace returns a fault if there is no space for the data of an etcd in dataDir.
 func (c *Content) CheckSpace(ctx context.Context, h host.Host, dataDir string) error {
 	return checkSpace(ctx, h, dataDir, c.restoredSize(), 0)
+}
+
+// CheckSpaceAfterSave is CheckSpace for a machine that first saves the data which it has in dataDir among the stored snapshots.
+func (c *Content) CheckSpaceAfterSave(ctx context.Context, h host.Host, dataDir string) error {
+	present, _ := h.Stat(ctx, path.Join(dataDir, "member", "snap", "db")) // without data, nothing is saved
+	return disk.CheckSpace(ctx, h, "a snapshot", 0,
+		disk.Need{Dir: Dir, Bytes: present.Size}, disk.Need{Dir: dataDir, Bytes: withMargin(c.restoredSize())})
 }
 
 // restoredSize returns the most space that Restore takes.

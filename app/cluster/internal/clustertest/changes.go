@@ -278,6 +278,7 @@ func (p *process) resume() error {
 		return phases.CodeTimeout.Fault("the Node is not Ready", nil)
 	}
 	p.m.stopped = false
+	p.m.pods.isHeld = false
 	if err := p.awaitQuorum(); err != nil {
 		return err
 	}

@@ -290,9 +290,7 @@ func (p *process) kubectl() (string, bool) {
 	case p.has("rollout"), p.has("wait"):
 		p.record()
 	case strings.Contains(p.line(), "creationTimestamp"):
-		for name, n := range p.Nodes {
-			fmt.Fprintf(&out, "%s=%s ", name, n.Created.UTC().Format(time.RFC3339))
-		}
+		out.WriteString(p.registeredNodes())
 	case p.has("nodes"):
 		p.Applications.NodesListed += len(p.Nodes)
 		for name, n := range p.Nodes {

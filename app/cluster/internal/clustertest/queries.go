@@ -44,6 +44,7 @@ var queries = commands{
 	"check finish":      func(*process) error { return nil },
 	// Images are nothing that a plan depends on.
 	"config images pull":    func(*process) error { return nil },
+	"etcd inventory":        (*process).inventory,
 	"etcd snapshot list":    (*process).listSnapshots,
 	"etcd snapshot inspect": (*process).openSnapshot,
 	"etcd snapshot verify":  (*process).openSnapshot,

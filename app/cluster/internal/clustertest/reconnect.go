@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 )
 
@@ -22,7 +23,14 @@ type Memories struct {
 type Pod struct {
 	Namespace, Name string
 	Created         time.Time
+	// UID is "" for a pod that no data has, and that no kubelet minds.
+	UID string
+
+	// ends is zero until its containers are told to stop.
+	ends time.Time
 }
+
+func (p Pod) sandbox() string { return p.Namespace + "." + p.Name + "." + p.UID }
 
 func (w *World) setMemories(stale bool) {
 	for _, m := range w.Machines {
@@ -32,9 +40,15 @@ func (w *World) setMemories(stale bool) {
 	}
 }
 
-// Snapshot returns one of the present data and Nodes, which a key opens.
+// Snapshot returns one of the present data, Nodes, pods and configuration, which a key opens.
 func (w *World) Snapshot(key string) string {
 	w.nodesIn[w.Data] = slices.Collect(maps.Keys(w.Nodes))
+	if w.pods.inSnapshot == nil {
+		w.pods.inSnapshot = map[string]placements{}
+		w.configIn = map[string]config.Cluster{}
+	}
+	w.pods.inSnapshot[w.Data] = w.pods.inCluster[w.etcdID]
+	w.configIn[w.Data] = *w.Config
 	return ArchiveWith(key, w.Data)
 }
 
@@ -44,20 +58,52 @@ func (w *World) forgetNewerNodes() {
 		maps.DeleteFunc(w.Nodes, func(name string, _ *Node) bool { return !slices.Contains(saved, name) })
 	}
 	for name, m := range w.Machines {
-		m.Remembers.PodRange = m.Remembers.PodRange || m.Role == nodeinfo.Worker && w.Nodes[name] == nil
+		m.Remembers.PodRange = m.Remembers.PodRange || m.isNode() && w.Nodes[name] == nil
 	}
 }
 
-// restartKubelet also registers a node whose Node is gone.
+// restartKubelet also lets a node whose Node is gone register.
 func (p *process) restartKubelet() {
 	m := p.m
 	m.Kubelet.Expired = m.Kubelet.Expired && m.Disk["/etc/kubernetes/bootstrap-kubelet.conf"] == ""
 	m.Remembers.Kubelet = false
-	isNode := m.Role == nodeinfo.Worker || m.Role == nodeinfo.ControlPlane
-	if isNode && p.Nodes[m.Hostname] == nil && !m.Broken && !m.Kubelet.Expired {
-		p.Nodes[m.Hostname] = &Node{Created: time.Now(), Labels: map[string]string{}, controlPlane: m.Role == nodeinfo.ControlPlane}
-	}
+	m.pods.isHeld = false
+	m.pods.kubelet = nil
+	p.unregistered = append(p.unregistered, m)
 }
+
+// registerNodes lets each kubelet that has started create its Node, once it reaches the API. It cannot give that a role.
+func (w *World) registerNodes() {
+	w.unregistered = slices.DeleteFunc(w.unregistered, func(m *Machine) bool {
+		if !m.isNode() || w.Machines[m.Hostname] != m {
+			return true
+		}
+		works := m.kubeletRuns() && !m.Broken && !m.Kubelet.Expired
+		if !works || w.apiOf(m) != w.etcdID {
+			return false
+		}
+		if w.Nodes[m.Hostname] == nil {
+			w.Nodes[m.Hostname] = &Node{Created: time.Now(), Labels: map[string]string{}}
+		}
+		return true
+	})
+}
+
+// registeredNodes is kubectl get nodes with their times and roles.
+func (p *process) registeredNodes() string {
+	var out strings.Builder
+	for name, n := range p.Nodes {
+		out.WriteString(name + "=" + n.Created.UTC().Format(time.RFC3339))
+		if n.controlPlane && strings.Contains(p.line(), config.ControlPlaneRole) {
+			out.WriteString("=control-plane")
+		}
+		out.WriteString(" ")
+	}
+	return out.String()
+}
+
+// IsControlPlane reports whether a Node has that role.
+func (n *Node) IsControlPlane() bool { return n.controlPlane }
 
 // runtimeScript runs a script of a recovery by its name. Known is false for any other.
 func (p *process) runtimeScript() (out string, known bool) {
@@ -71,6 +117,7 @@ func (p *process) runtimeScript() (out string, known bool) {
 		}
 		return out, true
 	case "stop-pods", "stop-unknown-pods":
+		p.endPods()
 	case "renumber-pods":
 		p.m.Remembers.PodRange = false
 	case "restart-system-pods":
@@ -87,8 +134,8 @@ func (p *process) runtimeScript() (out string, known bool) {
 func (p *process) runtimePods() string {
 	var items []string
 	for _, pod := range p.m.Pods {
-		const item = `{"metadata": {"name": %q, "namespace": %q}, "annotations": {"kubernetes.io/config.source": "api"}}`
-		items = append(items, fmt.Sprintf(item, pod.Name, pod.Namespace))
+		const item = `{"id": %q, "metadata": {"name": %q, "namespace": %q, "uid": %q}, "annotations": {"kubernetes.io/config.source": "api"}}`
+		items = append(items, fmt.Sprintf(item, pod.sandbox(), pod.Name, pod.Namespace, pod.UID))
 	}
 	return `{"items": [` + strings.Join(items, ",") + "]}"
 }

@@ -31,7 +31,10 @@ func (p *process) recover() error {
 	inPlace := !restores || p.has("--force-new-cluster")
 	resumes := p.m.Etcd.Recovering || restores && p.m.restoring != "" && p.m.restoring == p.stored()[p.value("--snapshot")]
 	switch {
-	case p.has("--rehearse"):
+	case p.checkMachine() != nil:
+		return p.checkMachine()
+	case p.has("--rehearse") && restores:
+		p.result = p.inventoryOfSnapshot()
 		return p.checkSnapshot()
 	case !resumes && p.mayRecover() != nil:
 		return p.mayRecover()
@@ -60,6 +63,19 @@ func (p *process) recover() error {
 	p.m.Unfinished = true
 	p.m.restoring = p.stored()[p.value("--snapshot")]
 	return p.finishRestore()
+}
+
+// checkMachine is the preflight of a recovery, and of its rehearsal.
+func (p *process) checkMachine() error {
+	keepsCertificates := !p.has("--snapshot") || p.has("--force-new-cluster")
+	switch {
+	case p.m.Expired && keepsCertificates:
+		return phases.CodeUnsafe.Fault("certificates have expired", nil).With(
+			nodeinfo.EachControlPlane.Run("on each control plane", "hactl certs renew all"))
+	case p.has("--prepared") && !p.m.prepared:
+		return refusal("the kubelet is not installed")
+	}
+	return nil
 }
 
 func (p *process) finishRestore() error {
@@ -91,7 +107,9 @@ func (p *process) foundEtcd() error {
 		record.Member = ""
 		record.Snapshot = Sum(p.stored()[p.value("--snapshot")])
 		p.forgetNewerNodes()
+		p.restoreConfig()
 	}
+	p.foundPods()
 	p.setMemories(p.Config.Datastore != nil) // etcd's new revisions make every client list again
 	if p.Config.Datastore == nil && !p.Forgetful {
 		p.recordRecovery(record)
@@ -107,6 +125,15 @@ func (p *process) foundEtcd() error {
 	}
 	maps.DeleteFunc(p.Nodes, func(_ string, n *Node) bool { return n.controlPlane })
 	return p.register(config.Node{Name: p.m.Hostname}, nodeinfo.ControlPlane)
+}
+
+// restoreConfig gives the cluster the configuration of its snapshot, but for the ways to the API.
+func (p *process) restoreConfig() {
+	if saved, isKnown := p.configIn[p.Data]; isKnown {
+		saved.ControlPlaneEndpoint = p.Config.ControlPlaneEndpoint
+		saved.LoadBalancer = p.Config.LoadBalancer
+		p.Config = &saved
+	}
 }
 
 func (p *process) recordRecovery(record nodeinfo.RecoveryRecord) {
@@ -149,6 +176,7 @@ func (p *process) stop() {
 		p.setMemories(true) // any node may have seen the later revisions of its side
 	}
 	p.m.stopped = true
+	p.unregistered = append(p.unregistered, p.m)
 	p.m.ResumePending = true
 	p.m.Rebooted = false
 }

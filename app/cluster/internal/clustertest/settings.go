@@ -181,6 +181,8 @@ func (p *process) mark() bool {
 			taint, before := corev1.Taint{Key: key, Value: value, Effect: corev1.TaintEffect(effect)}, len(n.Taints)
 			n.Taints = slices.DeleteFunc(n.Taints, func(t corev1.Taint) bool { return t.MatchTaint(&taint) })
 			switch {
+			case !isTaint && key == config.ControlPlaneRole:
+				n.controlPlane = !removes
 			case isTaint && removes && len(n.Taints) == before:
 				return false
 			case isTaint && !removes:

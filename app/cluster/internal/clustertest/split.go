@@ -171,6 +171,7 @@ func (w *World) PowerOn(host string) {
 	m := w.Machines[host]
 	m.Off = false
 	m.stopped = false
+	m.pods.isHeld = false
 	m.Rebooted = m.ResumePending
 	m.Remembers = Memories{PodRange: m.Remembers.PodRange}
 }

@@ -76,6 +76,8 @@ type World struct {
 	Before func(m *Machine, command string) error
 	// Halfway is the same for the middle of a recovery, a reset and a join, which then leave their work half done.
 	Halfway func(m *Machine, command string) error
+	// SealsPods encrypts the pods in the data with a key that no host has.
+	SealsPods bool
 	// Forgetful makes recoveries leave no record, as those of earlier releases.
 	Forgetful bool
 	// After is called after each change, and when a machine has gone down for a reboot.
@@ -111,6 +113,11 @@ type World struct {
 	fronted       map[config.HostPort]bool // and those that load balancers have served
 	outcome       string                   // of the last CA rotation
 	objects       map[string]bool          // the pod network and the manifests
+
+	pods statefulPods
+	// unregistered are the machines whose kubelets have started, and have not reached an API server since.
+	unregistered []*Machine
+	configIn     map[string]config.Cluster // the configurations of the snapshots, by their data
 
 	manifests map[string]*holders.KubeVIP // of static pods, by their content
 }
@@ -168,6 +175,7 @@ type Machine struct {
 	// Settings are those in effect.
 	Settings nodeinfo.Settings
 
+	pods              podMemories
 	patches           string
 	previous          map[string]nodeinfo.Program
 	listens           []uint16
@@ -221,6 +229,7 @@ func NewNeighbor() *World {
 }
 
 func (w *World) changed(change string) {
+	w.reconcile()
 	if len(w.Applications.Apps) > 0 {
 		w.Applications.Advance()
 	}

@@ -61,8 +61,10 @@ type executor struct {
 	ahead    ahead
 	troubles troubles
 	misses   misses
-	// newNodes are those that the step Register has found.
+	census   census
+	// newNodes are those that the step Register has found, and isPlane says which Nodes have the role of a control plane.
 	newNodes []string
+	isPlane  map[string]bool
 }
 
 // Run returns the errors of all hosts together. After a failure, or when ctx ends, the steps
@@ -148,9 +150,7 @@ func (x *executor) stage(ctx context.Context, s step.Stage) error {
 	if s.Pace == plan.Staged {
 		return x.staged(ctx, s)
 	}
-	if s.OnlyNewNodes {
-		s.Tasks = slices.DeleteFunc(slices.Clone(s.Tasks), func(t step.Task) bool { return !slices.Contains(x.newNodes, t.Host) })
-	}
+	s.Tasks = x.due(s.Tasks)
 	if len(s.Tasks) == 0 || s.Via != "" && !x.endpointWorks(ctx, s) {
 		return context.Cause(ctx)
 	}
@@ -172,7 +172,7 @@ func (x *executor) stage(ctx context.Context, s step.Stage) error {
 
 // cleanUp runs a stage that follows failures too, unless it would only delete a token that was never created.
 func (x *executor) cleanUp(ctx context.Context, s step.Stage) {
-	s.Tasks = slices.DeleteFunc(slices.Clone(s.Tasks), func(t step.Task) bool {
+	s.Tasks = slices.DeleteFunc(x.due(s.Tasks), func(t step.Task) bool {
 		return x.invitation.Token == "" && slices.ContainsFunc(t.Steps, func(s step.Step) bool { return s.Action == step.Revoke })
 	})
 	if len(s.Tasks) > 0 {
@@ -228,6 +228,10 @@ func (x *executor) steps(ctx context.Context, t step.Task, steps []step.Step) bo
 		}
 		if len(t.Undo) > 0 && (s.Has(step.Resumes) || s.Action == step.AwaitWorkloads) {
 			x.harmed.Add(t.Host, fault)
+			return false
+		}
+		if t.Shortfall != nil {
+			x.fallShort(t, fault)
 			return false
 		}
 		if t.Mend != nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -33,6 +34,8 @@ const (
 type misses struct {
 	mu   sync.Mutex
 	list []phases.Finding
+	// shortfalls are the failures of other tasks that stop nothing.
+	shortfalls []phases.Finding
 }
 
 func (m *misses) has(node string) bool {
@@ -50,15 +53,28 @@ func (x *executor) miss(node string, why error, fixes []string) {
 	x.misses.list = append(x.misses.list, f)
 }
 
+// fallShort records the failure of a task with a Shortfall, and warns of it at once.
+func (x *executor) fallShort(t step.Task, fault *phases.Fault) {
+	fixes, _ := advice.Of(t.Host).Fixes(fault.Fixes, fault.Actions)
+	f := phases.Finding{Node: t.Host, What: t.Shortfall.What, Why: fault.Error(), Fix: slices.Concat(fixes, t.Shortfall.Fix)}
+	x.fleet.Notify(fleet.Event{Kind: phases.Warning, Host: t.Host, Reason: f.What})
+	x.misses.mu.Lock()
+	defer x.misses.mu.Unlock()
+	if !slices.ContainsFunc(x.misses.shortfalls, func(other phases.Finding) bool { return other.What == f.What }) {
+		x.misses.shortfalls = append(x.misses.shortfalls, f)
+	}
+}
+
 // withMisses adds them to the error of a run, or else to what its plan has skipped.
 func (x *executor) withMisses(err error) error {
-	slices.SortFunc(x.misses.list, func(a, b phases.Finding) int { return strings.Compare(a.Node, b.Node) })
-	x.plan.Skipped = append(x.plan.Skipped, x.misses.list...)
+	all := slices.Concat(x.misses.list, x.misses.shortfalls)
+	slices.SortStableFunc(all, func(a, b phases.Finding) int { return strings.Compare(a.Node, b.Node) })
+	x.plan.Skipped = append(x.plan.Skipped, all...)
 	fault, is := errors.AsType[*phases.Fault](err)
 	if !is {
 		return err
 	}
-	for _, f := range x.misses.list {
+	for _, f := range all {
 		fault.Why = errors.Join(fault.Why, errors.New("also, "+f.What))
 		fault.Fixes = append(fault.Fixes, f.Fix...)
 	}
@@ -101,16 +117,20 @@ func (x *executor) pipe(ctx context.Context, s step.Step) error {
 	return err
 }
 
-// register waits for the Nodes of a step, and notes which of them are new. A node that does not register is missed.
+// register waits for the Nodes of a step, and notes their roles and which of them are new.
+// A node that does not register is missed.
 func (x *executor) register(ctx context.Context, s step.Step) error {
 	created := map[string]time.Time{}
+	x.isPlane = map[string]bool{}
 	awaited := func() []string {
 		return slices.DeleteFunc(slices.Clone(s.Ready), func(node string) bool { return !created[node].IsZero() || x.misses.has(node) })
 	}
 	err := fleet.Retry(ctx, registerLimit, func() (bool, error) {
 		out, err := x.fleet.Host(s.Host).Query(ctx, fleet.Call{Argv: s.Command})
 		for _, field := range strings.Fields(string(out)) {
-			node, at, _ := strings.Cut(field, "=")
+			node, rest, _ := strings.Cut(field, "=")
+			at, _, isPlane := strings.Cut(rest, "=")
+			x.isPlane[node] = isPlane
 			created[node], _ = time.Parse(time.RFC3339, at) // it is then awaited
 		}
 		return err != nil || len(awaited()) > 0, err
@@ -123,9 +143,15 @@ func (x *executor) register(ctx context.Context, s step.Step) error {
 			[]string{"repair it: " + diagnosis.RepairCommand, "or see why: " + advice.On(node, "journalctl -n 30 -u kubelet")})
 	}
 	for node, at := range created {
-		if !at.Before(s.Since) {
+		if !at.Before(s.Since) || x.census.lacksNode(node) {
 			x.newNodes = append(x.newNodes, node)
 		}
 	}
 	return nil
+}
+
+// hasWrongRole reports whether the Node of a task's host has registered, and has another role than that host.
+func (x *executor) hasWrongRole(t step.Task) bool {
+	isPlane, isRegistered := x.isPlane[t.Host]
+	return isRegistered && isPlane != (t.Role == spec.ControlPlane)
 }

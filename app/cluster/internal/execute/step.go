@@ -44,6 +44,8 @@ func (x *executor) step(ctx context.Context, t step.Task, s step.Step) error {
 		return err
 	case step.Register:
 		return x.register(ctx, s)
+	case step.ListPods:
+		return x.listPods(ctx, s)
 	case step.Try:
 		return x.tryNetwork(ctx, s.Orders)
 	case step.Check:
@@ -124,6 +126,10 @@ func (x *executor) attempt(ctx context.Context, t step.Task, s step.Step) (err e
 		return x.export(ctx, s)
 	case step.Pipe:
 		return x.pipe(ctx, s)
+	case step.Survey:
+		return x.survey(ctx, s)
+	case step.EndPods, step.EndStrays:
+		return x.endPods(ctx, s)
 	case step.Lend:
 		return x.lend(ctx, s, x.fleet.Host(t.Host))
 	case step.Invite:

@@ -169,17 +169,28 @@ func (c *configurer) documents(cluster *config.Cluster) []byte {
 
 // wanted returns the file's configuration, without what other stages change.
 func (a *applier) wanted(from *config.Cluster) *config.Cluster {
-	given := a.Spec.Cluster
+	to := mergeFile(a.Spec, from, a.certificateNames(from))
+	if a.movesEtcd() {
+		to.Etcd = a.Spec.Cluster.Etcd
+		if to.Etcd.Local != nil {
+			to.Etcd.Local = new(*to.Etcd.Local)
+		}
+		to.SetVersion(from.Version)
+	}
+	return to
+}
+
+// mergeFile returns a configuration with the settings of the file, but with its own version and endpoint, and with these
+// names in the API servers' certificates.
+func mergeFile(s *spec.Spec, from *config.Cluster, certificateNames []string) *config.Cluster {
+	given := s.Cluster
 	given.Version = from.Version
 	given.ControlPlaneEndpoint = from.ControlPlaneEndpoint
 	if given.Etcd.Local != nil { // Merge may write to it
 		given.Etcd.Local = new(*given.Etcd.Local)
 	}
-	given.APIServerSANs = a.certificateNames(from)
-	to := rollout.Merge(from, &given, a.Spec.Kinds)
-	if a.movesEtcd() {
-		to.Etcd = given.Etcd
-	}
+	given.APIServerSANs = certificateNames
+	to := rollout.Merge(from, &given, s.Kinds)
 	to.SetVersion(from.Version)
 	return to
 }

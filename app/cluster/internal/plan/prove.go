@@ -70,7 +70,7 @@ func (b *builder) baselineHost(staying []spec.Host) spec.Host {
 func (b *builder) dueForCheck(lead spec.Host) func(spec.Host) bool {
 	due, all := map[string]bool{}, step.Restores(&b.Plan)
 	for _, s := range b.Stages {
-		for _, t := range s.Tasks {
+		for _, t := range where(s.Tasks, func(t step.Task) bool { return t.If == step.Always }) {
 			restarted := s.Pace == step.Rolling || s.Pace == Staged || t.Has(step.Resumes, step.RecoversEtcd, step.AddsMember, step.RemovesMember, step.PausesMember) ||
 				b.Intent != view.Converge && t.Has(step.RestartsServices)
 			if restarted && t.Role.IsNode() {

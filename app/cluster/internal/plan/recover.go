@@ -63,11 +63,6 @@ func (r *recoverer) saves(side split.Side) bool {
 	return true
 }
 
-// reconnects reports whether the plan has the stages that reconnect the nodes.
-func (r *recoverer) reconnects() bool {
-	return r.kind != nodeinfo.LostQuorum // the data is what the nodes have seen, and its new revisions make them list again
-}
-
 // Recover returns the plan that leaves one etcd with a quorum: with the latest data, with that of one side of a split,
 // or with that of the snapshot if it has a File. The facts must include etcd's log.
 func Recover(s *spec.Spec, state *view.State, o Options, from Snapshot) (*step.Plan, error) {
@@ -96,11 +91,17 @@ func (r *recoverer) plan() {
 	}
 	r.describeRun()
 	r.describeLostPods()
+	r.describeUnreached()
+	r.describeUndoneSettings()
 	r.rehearse()
+	r.surveyAtRest()
 	r.prepareRejoin()
+	r.rehearseWithSoftware()
 	r.stopAndSave()
+	r.endPods()
+	r.restartServers()
+	r.releaseKubelets()
 	r.rebuildEtcd()
-	r.stopPods(r.stale)
 	if r.endpointOwner() == nil {
 		r.reconnect()
 		r.rejoin()
@@ -109,6 +110,7 @@ func (r *recoverer) plan() {
 		r.reconnect()
 	}
 	r.finish()
+	r.setUpTimers()
 	r.labelNewNodes()
 	r.prove()
 }
@@ -142,7 +144,7 @@ func (r *recoverer) rehearse() {
 	case r.rebuild == fromSnapshot:
 		r.rehearseRestore()
 	case !r.Facts(r.lead).Etcd.Recovering: // its first run was rehearsed
-		rehearsal := r.recoverFromLog("--dry-run").does(step.Reads, step.Rehearses)
+		rehearsal := r.recoverFromLog("--dry-run").does(step.Reads, step.Rehearses).With("--rehearse")
 		r.add(step.Stage{Name: "check", Pace: step.Serial}, task(r.lead, "it refuses data that is unusable, or needs no recovery", rehearsal))
 	}
 }
@@ -159,7 +161,10 @@ func (r *recoverer) recoverFromLog(mode string) draft {
 func (r *recoverer) stopAndSave() {
 	r.saveSides(where(r.givenUp, func(side split.Side) bool { return side.Quorum }))
 	r.begin()
-	r.add(step.Stage{Name: "stop", Pace: step.Parallel}, tasks(r.stoppedPlanes(), "it must not use the old data", stopSteps)...)
+	r.endPodsOfRivals()
+	if r.kind != nodeinfo.LostQuorum { // there, endPods finds out whether that is needed
+		r.add(step.Stage{Name: "stop", Pace: step.Parallel}, tasks(r.stoppedPlanes(), "it must not use the old data", stopSteps)...)
+	}
 	r.add(step.Stage{Name: "stop", Pace: step.Parallel}, tasks(r.stoppedMembers(), "it must not serve its old data", stopSteps)...)
 	if r.saveSides(where(r.givenUp, func(side split.Side) bool { return !side.Quorum })) {
 		r.add(step.Stage{Name: "record", Pace: step.Parallel}, tasks(r.informed(), "the saved data has a name", r.writeRun)...)
@@ -175,9 +180,16 @@ func stopNode(h spec.Host) step.Step { return hactl(h, "node", "stop", "--yes").
 
 func resumeNode(h spec.Host) step.Step { return hactl(h, "node", "resume").does(step.Resumes) }
 
-// stoppedPlanes returns the control planes that stop while their etcd hosts get a snapshot.
+// stopsPlanes reports whether the control planes stop until their etcd hosts serve the chosen data. An API server without
+// etcd still answers from its cache.
+func (r *recoverer) stopsPlanes() bool {
+	servesThroughout := r.rebuild == noRebuild && r.kept.Quorum
+	return r.lead.Role == spec.Etcd && !servesThroughout
+}
+
+// stoppedPlanes returns the control planes that stop for that.
 func (r *recoverer) stoppedPlanes() []spec.Host {
-	if r.rebuild != fromSnapshot || r.lead.Role != spec.Etcd {
+	if !r.stopsPlanes() {
 		return nil
 	}
 	return where(r.Answering(spec.ControlPlane), func(h spec.Host) bool { return !r.Facts(h).Bare() })
@@ -193,18 +205,13 @@ func (r *recoverer) stoppedMembers() []spec.Host {
 
 // rebuildEtcd ends with an etcd that has the chosen data and a quorum, and with API servers that use it.
 func (r *recoverer) rebuildEtcd() {
-	var paused []spec.Host
 	switch r.rebuild {
 	case noRebuild:
-		paused = where(r.hostsOf(r.kept), r.isPaused)
 	case fromSnapshot:
 		r.restore()
 	default:
 		r.add(step.Stage{Name: "recover", Summary: "rebuild etcd from the data", Pace: step.Serial},
 			task(r.lead, r.reason, r.recoverFromLog("--yes").does(step.RecoversEtcd)))
-	}
-	if r.rebuild != noRebuild && !r.resetsLead() && (r.stopsLead || r.Facts(r.lead).ResumePending) {
-		paused = []spec.Host{r.lead}
 	}
 	if r.from.File != "" || r.unfinished != nil {
 		r.add(step.Stage{Name: "clean up", Pace: step.Parallel, OnFailure: step.CleanUp, WayOn: []string{RunAgain}},
@@ -213,11 +220,34 @@ func (r *recoverer) rebuildEtcd() {
 			})...)
 	}
 	// Each waits for a quorum, so they start together.
-	r.add(step.Stage{Name: "start", Pace: step.Parallel}, tasks(paused, "it has the data that is kept", resumeSteps)...)
-	if r.lead.Role == spec.Etcd {
-		planes := where(r.joined(spec.ControlPlane), func(h spec.Host) bool { return r.rebuild == fromSnapshot || r.isPaused(h) })
-		r.add(step.Stage{Name: "start", Pace: step.Parallel}, tasks(planes, "etcd is back", resumeSteps)...)
+	r.add(step.Stage{Name: "start", Pace: step.Parallel}, tasks(r.pausedMembers(), "it has the data that is kept", resumeSteps)...)
+	planes := tasks(r.pausedPlanes(), "etcd is back", resumeSteps)
+	for i, h := range r.pausedPlanes() {
+		if r.kind == nodeinfo.LostQuorum && !r.isPaused(h) {
+			planes[i].If = step.IfAnyStrays
+			planes[i].Reason = "if it was stopped: etcd is back"
+		}
 	}
+	r.add(step.Stage{Name: "start", Pace: step.Parallel}, planes...)
+}
+
+// pausedMembers returns the hosts with the chosen data that this run or an earlier one stops.
+func (r *recoverer) pausedMembers() []spec.Host {
+	switch {
+	case r.rebuild == noRebuild:
+		return where(r.hostsOf(r.kept), r.isPaused)
+	case !r.resetsLead() && (r.stopsLead || r.Facts(r.lead).ResumePending):
+		return []spec.Host{r.lead}
+	}
+	return nil
+}
+
+// pausedPlanes returns the control planes of etcd hosts that this run or an earlier one stops.
+func (r *recoverer) pausedPlanes() []spec.Host {
+	if r.lead.Role != spec.Etcd {
+		return nil
+	}
+	return where(r.joined(spec.ControlPlane), func(h spec.Host) bool { return r.stopsPlanes() || r.isPaused(h) })
 }
 
 // isPaused reports whether an earlier run has stopped a host.

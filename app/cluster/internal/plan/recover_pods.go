@@ -5,89 +5,175 @@ import (
 	"slices"
 	"time"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/running"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
-// These scripts need only the runtime: no hactl, and no API. They delete and evict nothing, because controllers would
-// replace it, and they leave static pods alone.
-const (
-	// podIsGone succeeds if the runtime no longer lists the sandbox $id.
-	podIsGone = `{ left=$(crictl pods --quiet --id "$id") && test -z "$left"; }`
-	// listPods sets pods to a line for each pod from the API: the ID of its sandbox, its namespace and its UID.
-	listPods = `ids=$(crictl pods --quiet --state ready) || exit; ` +
-		`pods=$(for id in $ids; do crictl inspectp --output go-template --template ` +
-		`'{{index .status.annotations "kubernetes.io/config.source"}} {{.status.id}} {{.status.metadata.namespace}} {{.status.metadata.uid}}' ` +
-		`"$id" || ` + podIsGone + ` || exit; done) || exit; ` +
-		`pods=$(echo "$pods" | sed -n 's/^api //p'); `
-	// listDoomed sets doomed to the sandboxes of applications whose UIDs are not in known.
-	listDoomed = `doomed=$(echo "$pods" | while read -r id namespace uid; do ` +
-		`case "$namespace $known " in "kube-system "* | *" $uid "*) ;; *) echo "$id" ;; esac; done); `
-	// stopDoomed gives their containers their grace periods, up to a minute. It sets failed if one does not stop.
-	stopDoomed = `jobs=; failed=0; for id in $doomed; do for container in $(crictl ps --quiet --pod "$id"); do ` +
-		`grace=$(crictl inspect --output go-template --template '{{index .status.annotations "io.kubernetes.pod.terminationGracePeriod"}}' "$container"); ` +
-		`test "$grace" -le 60 2>/dev/null || grace=60; ` +
-		`crictl --timeout 2m stop --timeout "$grace" "$container" & jobs="$jobs $!"; done; done; ` +
-		`for job in $jobs; do wait "$job" || failed=1; done; `
-	startKubeletAtExit = `trap 'systemctl start kubelet' EXIT; `
-	stopKubelet        = `systemctl stop kubelet || exit; `
+// No pod may run twice, so a recovery ends the strays first: the pods that the chosen data lacks, has on another node, or
+// will delete. A kubelet would start them again as long as it remembers them, or as soon as an API server with other
+// data answers it. So the kubelet of a node with strays stops, and starts again only when no such server is left.
 
-	// stopAllScript is for a host that is about to be reset.
-	stopAllScript = `known=; ` + stopKubelet + listPods + listDoomed + stopDoomed + `exit "$failed"`
-	// stopUnknownScript reads the UIDs of the pods that stay. A kubelet that starts would give the others two seconds.
-	stopUnknownScript = `known=$(cat); ` + listPods + listDoomed + `test -n "$doomed" || exit 0; ` +
-		startKubeletAtExit + stopKubelet + stopDoomed + `exit "$failed"`
-	// renumberScript reads the name and the pod range of the Node. If there is none, or if flannel's configuration $1 has
-	// another range, it removes all pods and that file, so that no pod starts before the pod network has the new range.
-	renumberScript = `read -r node range; ` +
-		`if test -n "$node"; then test -n "$range" && test -e "$1" || exit 0; grep -qF "\"${range%/*}" "$1" && exit 0; fi; ` +
-		`known=; ` + startKubeletAtExit + stopKubelet + listPods + listDoomed + stopDoomed +
-		`for id in $(echo "$pods" | cut -d' ' -f1); do crictl --timeout 1m rmp --force "$id" || exit; done; rm -f "$1"`
-	// restartSystemScript stops the containers of kube-system, which the kubelet then starts again.
-	restartSystemScript = listPods +
-		`ids=$(echo "$pods" | while read -r id namespace _; do test "$namespace" != kube-system || crictl ps --quiet --pod "$id"; done); ` +
-		`test -z "$ids" || crictl --timeout 1m stop --timeout 5 $ids`
-)
-
-// script drafts a step that runs a script, whose name is what the host's list of processes shows.
-func script(h spec.Host, text, name string, args ...string) draft {
-	return command(h, append([]string{"sh", "-c", text, name}, args...)...)
+// isLive reports whether the chosen data is in use already, and so changes during the run.
+func (r *recoverer) isLive() bool {
+	if r.rebuild == fromSnapshot {
+		return false
+	}
+	return r.kind == nodeinfo.LostDatabase || r.kept.Quorum || r.Facts(r.keeper()).Etcd.Quorum
 }
 
-// fedBy gives a step the output of kubectl on a control plane as its input.
-func (r *recoverer) fedBy(s step.Step, via spec.Host, args ...string) step.Step {
-	s.SourceHost = via.Name
-	s.Feed = Kubectl(r.Spec, via, args...)
-	return s.As(step.Pipe)
+// keeper returns the host that has most of the chosen data.
+func (r *recoverer) keeper() spec.Host {
+	usable := where(r.hostsOf(r.kept), func(h spec.Host) bool { return r.Facts(h).Etcd.HasData && damagedData(r.Facts(h)) == nil })
+	if serving := where(usable, func(h spec.Host) bool { return r.Facts(h).Etcd.Quorum }); len(serving) > 0 {
+		usable = serving
+	}
+	if len(usable) == 0 {
+		return r.lead
+	}
+	return r.longestLog(usable)
 }
 
-// stopPods gives the applications on control planes their grace periods before a reset, which would not.
-func (r *recoverer) stopPods(hosts []spec.Host) {
-	nodes := where(hosts, func(h spec.Host) bool { return h.Role.IsNode() && r.Facts(h).Role != nodeinfo.None })
-	r.add(step.Stage{Name: "stop pods", Pace: step.Parallel}, tasks(nodes, "it is about to be reset", func(h spec.Host) []step.Step {
-		s := script(h, stopAllScript, "stop-pods").does(step.AffectsPods).Titled("stop its pods")
+func readInventory(h spec.Host) step.Step {
+	return hactl(h, "etcd", "inventory").does(step.Reads).As(step.Survey).Titled("read where the data has its pods")
+}
+
+// surveyAtRest reads data that does not change, before anything stops. The rehearsal of a restore reads its snapshot.
+func (r *recoverer) surveyAtRest() {
+	switch {
+	case r.rebuild != fromSnapshot && !r.isLive():
+		r.survey(readInventory(r.keeper()))
+	case r.rebuild == fromSnapshot && r.lead.Role == spec.ControlPlane && r.resumesRestore():
+		// An API server may have served the restored data, and have placed further pods.
+		s := readInventory(r.lead)
 		s.Optional = true
-		return []step.Step{s}
-	})...)
+		r.survey(s)
+	}
 }
 
-func (r *recoverer) stopUnknownPods(h, via spec.Host) step.Step {
-	s := script(h, stopUnknownScript, "stop-unknown-pods").does(step.AffectsPods).Titled("stop the pods that the data lacks")
-	s.Optional = true
-	return r.fedBy(s, via, "get", "pods", "--all-namespaces", "--field-selector", "spec.nodeName="+h.Name, "--output", "jsonpath={.items[*].metadata.uid}")
+func (r *recoverer) survey(s step.Step) {
+	r.add(step.Stage{Name: "read data", Pace: step.Serial}, task(r.HostNamed(s.Host), "no pod may run twice", s))
 }
 
-func (r *recoverer) renumberPods(h, via spec.Host) step.Step {
-	s := script(h, renumberScript, "renumber-pods", podnetwork.ConfigFile).does(step.AffectsPods).Titled("follow its pod range")
-	return r.fedBy(s, via, "get", "node", h.Name, "--ignore-not-found", "--output", "jsonpath={.metadata.name} {.spec.podCIDR}")
+// endPodsOfRivals ends the strays before a side that serves is stopped. Its nodes then turn to the chosen side, which
+// serves too, and start the pods that it has for them.
+func (r *recoverer) endPodsOfRivals() {
+	hasRival := slices.ContainsFunc(r.givenUp, func(side split.Side) bool { return side.Quorum })
+	if r.isLive() && hasRival && !r.stopsPlanes() {
+		r.endPods()
+	}
 }
 
-func restartSystemPods(h spec.Host) step.Step {
-	return script(h, restartSystemScript, "restart-system-pods").does(step.AffectsPods).Titled("restart containers")
+// endPods ends the strays on all nodes at once, and all applications on those that are about to be reset.
+func (r *recoverer) endPods() {
+	reset := r.resetNodes()
+	nodes := append(slices.Clone(reset), r.keptNodes()...)
+	isReset := func(h spec.Host) bool { return slices.Contains(names(reset), h.Name) }
+	var listing, ending []step.Task
+	for _, h := range nodes {
+		list := task(h, "no pod may run twice", command(h, running.Command()...).does(step.Reads).As(step.ListPods).Titled("list its pods"))
+		end := task(h, "if it runs pods that the chosen data does not have there", endStrays(h))
+		end.If = step.IfStrays
+		if isReset(h) {
+			end = task(h, "it is about to be reset", endAllPods(h))
+		}
+		// No worker holds up a recovery, nor does a control plane whose pods the plan has called unknown.
+		if h.Role == spec.Worker || r.Facts(h).Pods == nil {
+			list.Shortfall = mayRunTwice(h)
+			end.Shortfall = mayRunTwice(h)
+		}
+		listing = append(listing, list)
+		ending = append(ending, end)
+	}
+	if len(nodes) == 0 {
+		return
+	}
+	r.add(step.Stage{Name: "list pods", Pace: step.Parallel}, listing...)
+	if r.isLive() { // after the lists, so that it has each new pod of them
+		r.survey(readInventory(r.keeper()))
+	}
+	if r.kind == nodeinfo.LostQuorum {
+		r.add(step.Stage{Name: "stop", Pace: step.Parallel},
+			when(step.IfAnyStrays, tasks(r.stoppedPlanes(), "if pods must end: its API server remembers them", stopSteps))...)
+	}
+	r.add(step.Stage{Name: "stop pods", Pace: step.Parallel}, ending...)
+}
+
+func mayRunTwice(h spec.Host) *phases.Finding {
+	return &phases.Finding{
+		What: "hactl could not stop pods on " + h.Name + " in time, so they may have run twice",
+		Fix:  []string{"check the data of its applications; to see what it runs: " + advice.On(h.Name, "crictl pods")},
+	}
+}
+
+// when gives tasks a condition.
+func when(condition step.Condition, list []step.Task) []step.Task {
+	for i := range list {
+		list[i].If = condition
+	}
+	return list
+}
+
+// resetNodes returns the nodes that the plan resets.
+func (r *recoverer) resetNodes() []spec.Host {
+	return where(r.stoppedMembers(), func(h spec.Host) bool { return h.Role.IsNode() && r.Facts(h).Role != nodeinfo.None })
+}
+
+func endAllPods(h spec.Host) step.Step {
+	return script(h, endPodsScript, "stop-pods").does(step.AffectsPods).As(step.EndPods).Titled("stop its pods")
+}
+
+func endStrays(h spec.Host) step.Step {
+	s := script(h, endPodsScript, "stop-unknown-pods", podnetwork.ConfigFile).does(step.AffectsPods, step.RestartsServices)
+	return s.As(step.EndStrays).Titled("stop the pods that the data lacks")
+}
+
+// releaseKubelets starts the kubelets that endPods has stopped, even after a failure. A stopped host gets its own back
+// when it is resumed.
+func (r *recoverer) releaseKubelets() {
+	resumed := names(append(r.pausedMembers(), r.pausedPlanes()...))
+	nodes := where(r.keptNodes(), func(h spec.Host) bool { return !slices.Contains(resumed, h.Name) })
+	list := tasks(nodes, "if its kubelet was stopped for that", func(h spec.Host) []step.Step {
+		start := command(h, "systemctl", "start", "kubelet").does(step.RestartsServices)
+		start.Optional = true // its reconnection tries again
+		return []step.Step{start}
+	})
+	r.add(step.Stage{Name: "start kubelets", Pace: step.Parallel, OnFailure: step.CleanUp}, when(step.IfHeld, list)...)
+}
+
+// describeUnreached names the nodes on which the plan can end no pod.
+func (r *recoverer) describeUnreached() {
+	const warning = "a pod may run twice if it still runs on "
+	silent := where(r.seen.Spec.Hosts, func(h spec.Host) bool {
+		return h.Role.IsNode() && r.seen.Facts(h) == nil && (!h.Absent || r.Lost(h))
+	})
+	if len(silent) > 0 {
+		r.Consequences = append(r.Consequences, warning+report.Names(names(silent), report.Most)+", which hactl does not reach")
+	}
+	switch {
+	case r.seen.State.Cluster == nil:
+		r.Consequences = append(r.Consequences, warning+"a node that the file does not list; without the API, hactl cannot name those")
+	case len(r.unlistedNodes()) > 0:
+		unlisted := phases.Foreign(report.Names(r.unlistedNodes(), report.Most))
+		r.Consequences = append(r.Consequences, warning+unlisted+", which the file does not list")
+	}
+}
+
+// unlistedNodes returns the Nodes that the API has and the file lacks.
+func (r *recoverer) unlistedNodes() (unlisted []string) {
+	for name := range r.seen.Nodes {
+		if !slices.Contains(names(r.seen.Spec.Hosts), name) {
+			unlisted = append(unlisted, name)
+		}
+	}
+	slices.Sort(unlisted)
+	return unlisted
 }
 
 // mostPods are named in a line of the plan.
@@ -96,7 +182,7 @@ const mostPods = 3
 // describeLostPods says which applications the recovery stops: those on the hosts that it resets, and those that the
 // snapshot lacks.
 func (r *recoverer) describeLostPods() {
-	reset := where(r.stoppedMembers(), func(h spec.Host) bool { return h.Role.IsNode() && r.Facts(h).Role != nodeinfo.None })
+	reset := r.resetNodes()
 	var onReset, uncounted []string
 	for _, h := range reset {
 		onReset = append(onReset, r.Facts(h).Pods...)

@@ -36,10 +36,10 @@ func TestScriptsOfARecovery(t *testing.T) {
 		ran                  []string
 		removesConfig        bool
 	}{
-		"BeforeAReset":  {script: stopAllScript, ran: append([]string{"stop kubelet"}, graceful...)},
-		"AllAreKnown":   {script: stopUnknownScript, input: "uid-old uid-new uid-slow"},
-		"OneIsNew":      {script: stopUnknownScript, input: "uid-old uid-slow", ran: []string{"stop kubelet", graceful[0], "start kubelet"}},
-		"ItDoesNotStop": {script: stopUnknownScript, input: "uid-old uid-slow", fails: graceful[0], ran: []string{"stop kubelet", graceful[0], "start kubelet"}},
+		"NoPods":        {script: endPodsScript, input: "\n\n", ran: []string{"stop kubelet"}},
+		"SeveralPods":   {script: endPodsScript, input: "old new slow\n\n", ran: append([]string{"stop kubelet"}, graceful...)},
+		"ItDoesNotStop": {script: endPodsScript, input: "new\n\n", fails: graceful[0], ran: []string{"stop kubelet", graceful[0]}},
+		"NodeIsGone":    {script: endPodsScript, input: "old new slow\ndns old new slow\n", ran: renumbered[:len(renumbered)-1], removesConfig: true},
 		"SameRange":     {script: renumberScript, input: "worker-1 10.244.1.0/24"},
 		"NoRange":       {script: renumberScript, input: "worker-1 "},
 		"OtherRange":    {script: renumberScript, input: "worker-1 10.244.11.0/24", ran: renumbered, removesConfig: true},

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
-	"github.com/hactl/hactl/app/cluster/internal/plan/labeling"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -24,30 +23,40 @@ const (
 // reconnect makes each node that is not reset follow the chosen data. None of its steps needs hactl. Controllers would
 // otherwise miss changes: for a minute or two where the revisions have moved on, and for good where they have not.
 func (r *recoverer) reconnect() {
-	planes := r.joined(spec.ControlPlane)
-	if !r.reconnects() || len(planes) == 0 {
+	if len(r.joined(spec.ControlPlane)) == 0 {
 		return
 	}
-	if r.kind == nodeinfo.EndOfSplit && r.rebuild == noRebuild && r.lead.Role == spec.Etcd {
-		r.restartServers(planes)
-	}
 	via, nodes := r.plane(), r.keptNodes()
+	reason, condition := "it may remember other data", step.Always
+	if r.kind == nodeinfo.LostQuorum { // most nodes have seen no other data, and the new revisions make them list again
+		reason, condition = "if it differs from the chosen data", step.IfDiffers
+	}
 	add := func(stage step.Stage, steps func(spec.Host) []step.Step) {
-		list := tasks(nodes, "it may remember other data", steps)
+		list := when(condition, tasks(nodes, reason, steps))
 		for i, h := range nodes {
 			list[i].Mend = reconnectOn(h)
 		}
 		r.add(stage, list...)
 	}
+	// A control plane gets its taint as soon as its kubelet has started, so that no application gets there first.
+	haveRestarted := r.stopsPlanes() && r.kind != nodeinfo.LostQuorum
+	planes := where(nodes, func(h spec.Host) bool { return h.Role == spec.ControlPlane })
+	if haveRestarted {
+		r.markPlanes(planes)
+	}
 	add(step.Stage{Name: "reconnect", Pace: step.Parallel, Via: via.Name}, func(h spec.Host) []step.Step {
-		return []step.Step{r.renumberPods(h, via), r.stopUnknownPods(h, via), restartKubelet(h)}
+		return []step.Step{r.renumberPods(h, via), restartKubelet(h)}
 	})
+	if !haveRestarted {
+		r.markPlanes(planes)
+	}
 	// A tenth of the nodes at a time, because applications need some DNS pod.
 	add(step.Stage{Name: "restart system pods", Pace: step.Serial, Width: len(nodes) / 10}, func(h spec.Host) []step.Step {
 		return []step.Step{restartSystemPods(h)}
 	})
 	r.noteUnreached()
-	if hasNewRevisions := r.kind == nodeinfo.GoingBack || r.kind == nodeinfo.LostData || r.rebuild == fromSide; !hasNewRevisions {
+	hasNewRevisions := slices.Contains([]nodeinfo.RecoveryKind{nodeinfo.GoingBack, nodeinfo.LostData, nodeinfo.LostQuorum}, r.kind)
+	if !hasNewRevisions && r.rebuild != fromSide {
 		r.caveat("restart the controllers outside kube-system, because they may remember objects of other data, and miss changes")
 	}
 }
@@ -88,7 +97,7 @@ func (r *recoverer) noteUnreached() {
 	for _, h := range where(r.Spec.Present(spec.ControlPlane, spec.Worker), r.Silent) {
 		switch {
 		case h.Role == r.memberRole(): // it is lost
-		case r.State.Faults[h.Name] != nil:
+		case r.State.Faults[h.Name] != nil && r.kind != nodeinfo.LostQuorum:
 			r.skip(h.Name+" is not reconnected, so it may remember other data", r.State.Silent[h.Name], reconnectOn(h)...)
 		default:
 			r.caveat(h.Name + " does not answer, and may remember other data when it is back; " + strings.Join(reconnectOn(h), "\n"))
@@ -97,8 +106,12 @@ func (r *recoverer) noteUnreached() {
 	step.FixesOf(&r.Plan).Unlisted = strings.Join(reconnectByHand(spec.Worker, func(command string) string { return "as root on it, sh -c " + shell.Quote(command) }), "\n")
 }
 
-// restartServers restarts the control planes of etcd hosts, each of which may have read from any side.
-func (r *recoverer) restartServers(planes []spec.Host) {
+// restartServers restarts the control planes of etcd hosts that have not stopped, each of which may have read from any side.
+func (r *recoverer) restartServers() {
+	if r.kind != nodeinfo.EndOfSplit || r.lead.Role != spec.Etcd || r.stopsPlanes() {
+		return
+	}
+	planes := r.joined(spec.ControlPlane)
 	if len(planes) == 1 {
 		r.Consequences = append(r.Consequences, "the API is down while "+planes[0].Name+" restarts")
 	}
@@ -110,30 +123,4 @@ func (r *recoverer) restartServers(planes []spec.Host) {
 // restartKubelet also lets a node register again, which only a kubelet that starts does.
 func restartKubelet(h spec.Host) step.Step {
 	return command(h, "systemctl", "restart", "kubelet").does(step.RestartsServices)
-}
-
-// labelNewNodes waits for the Nodes that the chosen data lacks, and gives them the labels and taints of the file.
-// The other Nodes keep those of that data.
-func (r *recoverer) labelNewNodes() {
-	if !r.reconnects() || len(r.joined(spec.ControlPlane)) == 0 {
-		return
-	}
-	via := r.plane()
-	nodes := where(append(r.joined(spec.ControlPlane, spec.Worker), r.plain...), func(h spec.Host) bool { return !h.Absent })
-	register := watch(via, step.Register, names(nodes))
-	register.Command = Kubectl(r.Spec, via, "get", "nodes", "--output", `jsonpath={range .items[*]}{.metadata.name}={.metadata.creationTimestamp} {end}`)
-	register.Since = r.run.Began.Add(-tokenLeeway)
-	r.add(step.Stage{Name: "register", Pace: step.Serial}, task(via, "the chosen data may lack Nodes", register))
-	r.add(step.Stage{Name: "label and taint", Pace: step.Parallel, OnlyNewNodes: true}, tasks(nodes, "its Node may be new", func(h spec.Host) (steps []step.Step) {
-		edit := labeling.ForNewNode(r.Spec.Labeling(h))
-		run := func(verb string, arguments []string) {
-			if len(arguments) > 0 {
-				args := slices.Concat([]string{verb, "nodes", h.Name}, arguments, []string{"--overwrite"})
-				steps = append(steps, command(via, Kubectl(r.Spec, via, args...)...).does(step.LabelsNodes).Titled("kubectl "+verb))
-			}
-		}
-		run("taint", edit.Taints)
-		run("label", edit.Labels)
-		return steps
-	})...)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/phases"
 )
 
 const isStale = "its member belongs to the old etcd"
@@ -87,8 +88,30 @@ func (r *recoverer) rejoin() {
 		r.Consequences = append(r.Consequences, "the endpoint is down until "+owner.Name+", whose address it is, has joined again")
 	}
 	r.awaitControlPlane(r.lead)
-	r.scheduleSnapshots()
-	r.scheduleRenewal()
+}
+
+// setUpTimers comes after the end of the recovery, and its failures stop nothing: the first run of a timer needs things,
+// such as a bucket, that may have been lost too.
+func (r *recoverer) setUpTimers() {
+	first := len(r.Stages)
+	if r.lead.Role != spec.Etcd {
+		r.scheduleSnapshots()
+		r.scheduleRenewal()
+	} else if r.hasAllPlanes() {
+		r.scheduleSnapshots()
+	}
+	for _, stage := range r.Stages[first:] {
+		for i, t := range stage.Tasks {
+			stage.Tasks[i].Shortfall = &phases.Finding{
+				What: "a timer of " + t.Host + " is not set up",
+				Fix:  []string{"the recovery has ended, so do not repeat it; to set up the timer: hactl cluster apply"},
+			}
+		}
+	}
+}
+
+func (r *recoverer) hasAllPlanes() bool {
+	return len(r.joined(spec.ControlPlane)) == len(r.Spec.Present(spec.ControlPlane))
 }
 
 // discardRestore returns the step that removes what an abandoned restore has left on a host. A reset keeps that.
@@ -128,8 +151,7 @@ func (r *recoverer) rejoinEtcdHosts() {
 	r.joinEtcd(r.lead, where(r.Present(spec.Etcd), func(h spec.Host) bool {
 		return h.Name != r.lead.Name && !slices.Contains(r.kept.Hosts, h.Name)
 	}))
-	if len(r.joined(spec.ControlPlane)) == len(r.Spec.Present(spec.ControlPlane)) {
+	if r.hasAllPlanes() {
 		r.awaitControlPlane(r.lead)
-		r.scheduleSnapshots()
 	}
 }

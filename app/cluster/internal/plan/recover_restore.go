@@ -70,7 +70,6 @@ func (r *recoverer) resumesRestore() bool {
 func (r *recoverer) restore() {
 	var steps []step.Step
 	if r.resetsLead() {
-		r.stopPods([]spec.Host{r.lead})
 		steps = r.resetKeepingKeys(r.lead)
 	}
 	if r.lead.Role == spec.Etcd {
@@ -113,12 +112,29 @@ func (r *recoverer) recoverFrom(mode string) step.Step {
 	for _, pin := range r.from.Pins {
 		s = s.With("--ca-cert-hash", pin)
 	}
+	if ignored := r.Spec.Registration(r.lead).IgnorePreflight; len(ignored) > 0 {
+		s = s.With("--ignore-preflight-errors", strings.Join(ignored, ","))
+	}
 	flags, key := HostKey(r.from)
 	return s.With(flags...).Reading(key)
 }
 
 // rehearseRestore uploads the snapshot, and has the lead refuse it, or pull its images.
 func (r *recoverer) rehearseRestore() {
+	r.add(step.Stage{Name: "check", Pace: step.Serial},
+		task(r.lead, "the snapshot must be able to replace the data", uploadSnapshot(r.lead, r.from), r.rehearsal().As(step.Survey)))
+}
+
+// rehearseWithSoftware repeats the rehearsal on a lead that the plan has prepared, whose machine could not be checked before.
+func (r *recoverer) rehearseWithSoftware() {
+	isNew := r.lead.Role == spec.ControlPlane && !r.Facts(r.lead).Joined()
+	if r.rebuild == fromSnapshot && isNew && !r.resumesRestore() {
+		r.add(step.Stage{Name: "check", Pace: step.Serial},
+			task(r.lead, "it must be able to become a control plane", r.rehearsal().With("--prepared").Titled("check the machine")))
+	}
+}
+
+func (r *recoverer) rehearsal() step.Step {
 	hashes := r.presentCAs()
 	if r.kind != nodeinfo.GoingBack || len(hashes) == 0 {
 		hashes = r.clusterCAs()
@@ -135,8 +151,7 @@ func (r *recoverer) rehearseRestore() {
 	for _, h := range r.stoppedMembers() {
 		rehearsal = rehearsal.With("--stopping", h.Address.String())
 	}
-	r.add(step.Stage{Name: "check", Pace: step.Serial},
-		task(r.lead, "the snapshot must be able to replace the data", uploadSnapshot(r.lead, r.from), rehearsal))
+	return rehearsal
 }
 
 // clusterCAs returns the hashes of the CAs that the cluster on the hosts has or had, the current one first.
@@ -183,7 +198,7 @@ func (r *recoverer) rehearseInPlace() {
 		r.note("%s gets the snapshot until it is restored, and with it the keys of a control plane", r.lead.Name)
 	}
 	plane := planes[0]
-	readable := rehearsal(plane)
+	readable := rehearsal(plane).As(step.Survey) // only a control plane has the keys of encrypted pods
 	for _, pin := range r.from.Pins {
 		readable = readable.With("--ca-cert-hash", pin)
 	}

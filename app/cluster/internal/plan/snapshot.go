@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/snapshot"
 )
@@ -35,6 +36,8 @@ type Snapshot struct {
 	// head is zero if the file has none; see Describe. replacesData says that it may replace the data of the hosts.
 	head         snapshot.Head
 	replacesData bool
+	// settings is the configuration of the saved cluster, nil if it is not known; see WithSettings.
+	settings *config.Cluster
 	// fileKey opens only this snapshot; see Unlock.
 	fileKey []byte
 }

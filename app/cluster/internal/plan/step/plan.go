@@ -92,8 +92,6 @@ type Stage struct {
 	Via string `json:"-"`
 	// Width is how many Serial tasks run at once; zero means one.
 	Width int `json:"-"`
-	// OnlyNewNodes leaves out the tasks for Nodes that the step Register has found to be old.
-	OnlyNewNodes bool `json:"-"`
 	// Prepares says that the stage gives the hosts hactl, their files and their software.
 	Prepares bool `json:"-"`
 	// KeyFile is where control planes keep the secret of a Staged CA rotation. Resumes says that
@@ -134,6 +132,10 @@ type Task struct {
 	Reason string    `json:"reason"`
 	Steps  []Step    `json:"steps"`
 
+	// If says when the task runs.
+	If Condition `json:"-"`
+	// Shortfall, if set, says that a failure stops no other task, and what the result then reports as skipped.
+	Shortfall *phases.Finding `json:"-"`
 	// Mend, if set, says that a failure stops no other task, and how the user does this one's work.
 	Mend []string `json:"-"`
 	// RollsBack says that the host takes the change back by itself if it fails.

@@ -108,6 +108,11 @@ const (
 	Pipe     Action = "pipe"     // runs Command with the output of Feed as its input
 	Register Action = "register" // runs Command until it prints the nodes in Ready
 
+	Survey    Action = "survey"     // runs Command, and keeps where its result says that the chosen data has pods
+	ListPods  Action = "list-pods"  // runs Command, and keeps the pods that it prints
+	EndPods   Action = "end-pods"   // runs Command with those pods as its input
+	EndStrays Action = "end-strays" // does the same with those of them that the chosen data does not have there
+
 	Lend         Action = "lend"          // runs Command, and writes the kubeconfig that it issues to Path on the task's host
 	AwaitKubelet Action = "await-kubelet" // waits until the kubelet has a valid certificate
 
