@@ -116,7 +116,9 @@ func (w *pairWorld) commands(a *app.App) map[string]command {
 			}
 			return err
 		},
-		"node stop": func(ctx context.Context, _ []string) error { return only(node.Stop(ctx, a, apptest.Silent)) },
+		"node stop": func(ctx context.Context, _ []string) error {
+			return only(node.Stop(ctx, a, node.StopInput{}, apptest.Silent))
+		},
 		"node resume": func(ctx context.Context, _ []string) error {
 			return only(node.Resume(ctx, a, time.Minute, apptest.Silent))
 		},

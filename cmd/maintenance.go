@@ -57,6 +57,7 @@ func newNodeResume(h *cli.Program) *cobra.Command {
 
 func newNodeStop(h *cli.Program) *cobra.Command {
 	var yes bool
+	var in node.StopInput
 	c := &cobra.Command{
 		Use:   "stop",
 		Short: "Stop the control plane and etcd of this machine",
@@ -70,10 +71,10 @@ func newNodeStop(h *cli.Program) *cobra.Command {
 			if !yes {
 				return nil, cli.Usage("node stop can cost etcd its quorum", "to accept that: --yes")
 			}
-			return node.Stop(c.Context(), h.App, r.Event)
+			return node.Stop(c.Context(), h.App, in, r.Event)
 		}),
 	}
-	cli.Describe(c.Flags(), cli.Vars{"yes of node stop": &yes})
+	cli.Describe(c.Flags(), cli.Vars{"for-recovery": &in.ForRecovery, "yes of node stop": &yes})
 	return c
 }
 

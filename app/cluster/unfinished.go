@@ -37,7 +37,7 @@ func (r *StatusResult) addRecovery(seen *observe.Examination) {
 	}
 	for _, h := range r.Hosts {
 		h.Fix = nil
-		if facts := seen.Hosts[h.Name]; facts != nil && facts.ResumePending && facts.Recovery != nil {
+		if facts := seen.Hosts[h.Name]; facts != nil && facts.StoppedByRecovery && facts.Recovery != nil {
 			h.Problem = "stopped by the recovery"
 		}
 	}

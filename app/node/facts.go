@@ -147,6 +147,7 @@ func (s *survey) readPending(ctx context.Context, certDir string) {
 	if s.ResumePending {
 		note, _ := maintenance.ReadNote(ctx, s.m.Host) // Pending says why not
 		s.Rebooted = note.BootID != s.BootID
+		s.StoppedByRecovery = note.MayBeOfRecovery()
 	}
 }
 

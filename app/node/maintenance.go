@@ -85,8 +85,14 @@ func Reboot(ctx context.Context, a *app.App, in RebootInput, notify func(phases.
 	return s.run(ctx, maintenance.RebootPhases(), t, "rebooting", notify)
 }
 
+// StopInput is what Stop needs from its caller.
+type StopInput struct {
+	// ForRecovery says that hactl cluster recover stops the machine.
+	ForRecovery bool
+}
+
 // Stop ends the control plane and the etcd of this machine, whatever that costs the cluster.
-func Stop(ctx context.Context, a *app.App, notify func(phases.Event)) (*MaintenanceResult, error) {
+func Stop(ctx context.Context, a *app.App, in StopInput, notify func(phases.Event)) (*MaintenanceResult, error) {
 	m, err := a.Begin(ctx, false, "hactl node stop")
 	if err != nil {
 		return nil, err
@@ -101,6 +107,7 @@ func Stop(ctx context.Context, a *app.App, notify func(phases.Event)) (*Maintena
 			"to take a worker out of service: hactl node drain")
 	}
 	t := s.localTask()
+	t.ForRecovery = in.ForRecovery
 	if err := s.addPods(ctx, t); err != nil {
 		return nil, err
 	}

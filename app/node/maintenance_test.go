@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -165,14 +166,39 @@ func TestStopIgnoresQuorumButNotLock(t *testing.T) {
 		w.Burn(2)
 		release, err := w.Lock(t.Context(), "process 1: hactl join")
 		must(t, err)
-		_, err = Stop(t.Context(), w.app, apptest.Silent)
+		_, err = Stop(t.Context(), w.app, StopInput{}, apptest.Silent)
 		refused(t, err, phases.CodeUnsafe, nodeinfo.ReasonBusy)
 		must(t, release())
-		_, err = Stop(t.Context(), w.app, apptest.Silent)
+		_, err = Stop(t.Context(), w.app, StopInput{}, apptest.Silent)
 		must(t, err)
 		w.expect(serviceState{Stopped: true, Pending: true})
 		must(t, w.resume())
 		w.expect(serviceState{})
+	})
+}
+
+func TestStopRecordsWhoMadeIt(t *testing.T) {
+	withRebootable(t, func(t *testing.T, w *rebootable) {
+		for i, c := range []struct{ forRecovery, want bool }{
+			{forRecovery: false, want: false},
+			{forRecovery: true, want: true},
+			{forRecovery: false, want: true}, // the recovery's stop has not ended
+		} {
+			_, err := Stop(t.Context(), w.app, StopInput{ForRecovery: c.forRecovery}, apptest.Silent)
+			must(t, err)
+			if got := facts(t, w.app.Ports).StoppedByRecovery; got != c.want {
+				t.Errorf("after stop %d, stopped by a recovery: %t", i+1, got)
+			}
+		}
+		must(t, w.resume())
+		if facts(t, w.app.Ports).StoppedByRecovery {
+			t.Error("the resume has left the mark")
+		}
+		// Earlier releases have not recorded the cause, and their recoveries must still show.
+		must(t, w.app.Ports.Host.WriteFile(t.Context(), state.MaintenanceFile, []byte(`{"bootID":"1","stopped":true}`), 0o600))
+		if !facts(t, w.app.Ports).StoppedByRecovery {
+			t.Error("a note without a cause does not count")
+		}
 	})
 }
 

@@ -153,6 +153,7 @@ var nodeFlags = map[string]flag{
 	"file":                                 {usage: "archive to write", value: exportedFile, typed: true},
 	"file of etcd credentials":             {usage: "archive to write", value: exportedCredentials, typed: true},
 	"for-member":                           {usage: "host that will join, as NAME=ADDRESS", typed: true},
+	"for-recovery":                         {usage: "record that hactl cluster recover has stopped this machine", typed: true},
 	"force of etcd defrag":                 {usage: "also defragment members that would shrink by less than 30%", typed: true},
 	"force of etcd member replace":         {usage: "replace a member even if it is healthy", typed: true},
 	"force of etcd remove":                 {usage: "remove a member that is running: its etcd stops, and API servers lose its endpoint", typed: true},

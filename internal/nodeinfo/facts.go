@@ -40,6 +40,8 @@ type Facts struct {
 	RebootRequired bool      `json:"rebootRequired,omitempty"`
 	// ResumePending says that node reboot or node stop has begun, and node resume has not ended.
 	ResumePending bool `json:"resumePending,omitempty"`
+	// StoppedByRecovery says that a recovery has done that, or an earlier release, which did not record it.
+	StoppedByRecovery bool `json:"stoppedByRecovery,omitempty"`
 	// Rebooted says that the machine has booted since then.
 	Rebooted bool `json:"rebooted,omitempty"`
 	// Pending lists the operations that have begun on the machine, and have not ended.

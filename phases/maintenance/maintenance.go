@@ -43,6 +43,8 @@ type Task struct {
 	// Command is a shell command to run before the reboot.
 	Command                string
 	SkipDrain, AllowOutage bool
+	// ForRecovery says that a recovery stops the machine.
+	ForRecovery bool
 	// Remember, Consent and Leaving are for a drain; see drain.Node.EvictBeforeRemoval.
 	Remember bool
 	Consent  drain.Consent

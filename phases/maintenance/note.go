@@ -24,9 +24,23 @@ type Note struct {
 	NotReady bool `json:"notReady,omitempty"`
 	// Stopped says that services may have been stopped.
 	Stopped bool `json:"stopped,omitempty"`
+	// By says who has taken the machine out of service. The notes of earlier releases lack it.
+	By Cause `json:"by,omitempty"`
 	// Scheduled is when the reboot was requested.
 	Scheduled time.Time `json:"scheduled,omitzero"`
 }
+
+// Cause is why a machine is out of service.
+type Cause string
+
+// The causes.
+const (
+	Maintenance Cause = "maintenance"
+	Recovery    Cause = "recovery"
+)
+
+// MayBeOfRecovery is false only if the note says that no recovery has stopped the machine.
+func (n Note) MayBeOfRecovery() bool { return n.By != Maintenance }
 
 // ReadNote returns the zero Note if there is none.
 func ReadNote(ctx context.Context, files host.Files) (n Note, err error) {
@@ -59,8 +73,12 @@ func (t *Task) note(ctx context.Context, change func(*Note)) error {
 	}
 	if n.BootID == "" {
 		n.NotReady = t.notReady(ctx)
+		n.By = Maintenance
 	}
-	n = Note{BootID: t.BootID, NotReady: n.NotReady, Stopped: n.Stopped && n.BootID == t.BootID}
+	if t.ForRecovery {
+		n.By = Recovery
+	}
+	n = Note{BootID: t.BootID, NotReady: n.NotReady, By: n.By, Stopped: n.Stopped && n.BootID == t.BootID}
 	change(&n)
 	data, err := json.Marshal(n)
 	if err != nil {

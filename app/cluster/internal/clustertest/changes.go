@@ -284,6 +284,7 @@ func (p *process) resume() error {
 	}
 	p.settle()
 	p.m.ResumePending = false
+	p.m.StoppedByRecovery = false
 	p.node(p.m.Hostname).Drained = false
 	return nil
 }

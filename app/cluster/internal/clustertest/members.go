@@ -217,6 +217,7 @@ func (p *process) reset() error {
 	m.Kubelet.Server, m.Cluster, m.Unfinished, m.MemberDown = "", nodeinfo.Cluster{}, false, false
 	m.Address, m.EtcdTuning, m.LoadBalancer = "", nil, nodeinfo.LoadBalancer{}
 	m.Etcd, m.stopped, m.ResumePending, m.Snapshots = nodeinfo.Etcd{}, false, false, nil
+	m.StoppedByRecovery = false
 	if p.Config == nil || p.Config.Etcd.External == nil { // whose credentials stay
 		p.remove("/etc/kubernetes/pki")
 	}

@@ -178,6 +178,7 @@ func (p *process) stop() {
 	p.m.stopped = true
 	p.unregistered = append(p.unregistered, p.m)
 	p.m.ResumePending = true
+	p.m.StoppedByRecovery = p.m.StoppedByRecovery || p.has("--for-recovery")
 	p.m.Rebooted = false
 }
 

@@ -176,7 +176,9 @@ func stopSteps(h spec.Host) []step.Step { return []step.Step{stopNode(h)} }
 
 func resumeSteps(h spec.Host) []step.Step { return []step.Step{resumeNode(h)} }
 
-func stopNode(h spec.Host) step.Step { return hactl(h, "node", "stop", "--yes").does(step.Stops) }
+func stopNode(h spec.Host) step.Step {
+	return hactl(h, "node", "stop", "--yes", "--for-recovery").does(step.Stops)
+}
 
 func resumeNode(h spec.Host) step.Step { return hactl(h, "node", "resume").does(step.Resumes) }
 

@@ -40,9 +40,9 @@ func isRestoring(f *nodeinfo.Facts) bool {
 // isHalfMade reports whether a host's data of etcd is on its way in or out, so that it cannot be kept as it is.
 func isHalfMade(f *nodeinfo.Facts) bool { return isRestoring(f) || isPending(f, state.Reset) }
 
-// isInterrupted reports whether a host is where only a stop, a reset or a rebuild leaves it.
+// isInterrupted reports whether a host is where only a recovery's stop, a reset or a rebuild leaves it.
 func isInterrupted(f *nodeinfo.Facts) bool {
-	return f.ResumePending || f.Etcd.Recovering || isHalfMade(f)
+	return f.StoppedByRecovery || f.Etcd.Recovering || isHalfMade(f)
 }
 
 // trusted returns the facts of the control planes and etcd hosts, in the order of their names.
