@@ -92,7 +92,7 @@ func recordedChanges(t *testing.T, n *nodes.Node) (commands []string) {
 	t.Helper()
 	program := regexp.MustCompile(`^/usr/local/bin/\S+ --output=json`)
 	ignored := regexp.MustCompile(`^(cat$|cat \S+/(pki/ca.crt|ip_forward)|id -u|kubectl (get|diff)|hactl (node facts|node remember|node configure .*--dry-run|node hold|node try-network|check|status|config print))` +
-		`|/usr/local/bin/|hactl-unchecked|hactl-discovery.conf|hactl-cluster.json`)
+		`|/usr/local/bin/|hactl-unchecked|hactl-discovery.conf|hactl-cluster.json|^head .*last-run.json`)
 	tokenID := regexp.MustCompile(`(token delete) \w+`)
 	for line := range strings.Lines(must(t, n, "cat", commandRecord)) {
 		_, command, _ := strings.Cut(strings.TrimSpace(line), `exec "$@"' sh `)

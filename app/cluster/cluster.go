@@ -144,13 +144,11 @@ type operation struct {
 	diagnose bool
 	// earlier is the number of its plans that have run.
 	earlier int
-	// isRepeated says that a plan has been made again, because the lock had expired.
-	isRepeated bool
 	// preface is shown before the plan; it may be nil.
 	preface func(*report.Printer)
 }
 
-func (in Input) change(ctx context.Context, op operation) (r *Result, err error) {
+func (in Input) change(ctx context.Context, op operation) (*Result, error) {
 	f, err := in.connect(ctx)
 	if err != nil {
 		return nil, err
@@ -164,27 +162,33 @@ func (in Input) change(ctx context.Context, op operation) (r *Result, err error)
 	if fault := in.unreachable(f, cmp.Or(op.unreachable, phases.CodeUnsafe)); fault != nil {
 		return nil, fault
 	}
-	lock := in.newLock(f, op)
-	defer lock.Release()
-	if err := lock.Acquire(ctx); err != nil {
-		return nil, err
-	}
-	defer func() {
-		if err == nil && r.Code() == 0 {
-			proof.Remember(ctx, f, r.Check) // what has changed is this run's own work
-		}
-	}()
-	r, err = in.carryOut(ctx, f, lock, op)
-	if !op.diagnose {
-		return r, err
-	}
-	if err == nil && r.intact != nil {
-		return r, nil
-	}
-	return in.withDamage(ctx, f, r, err)
+	return holding(ctx, in.newLock(f, op), func(ctx context.Context) (*Result, error) { return in.changeLocked(ctx, f, op) })
 }
 
-func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, op operation) (*Result, error) {
+// holding returns the result of work that it does with the lock; see fleet.Lock.Hold.
+func holding[R any](ctx context.Context, lock *fleet.Lock, work func(context.Context) (*R, error)) (r *R, err error) {
+	err = lock.Hold(ctx, func(ctx context.Context) (err error) {
+		r, err = work(ctx)
+		return err
+	})
+	if errors.Is(err, fleet.ErrOvertaken) {
+		return nil, err
+	}
+	return r, err
+}
+
+func (in Input) changeLocked(ctx context.Context, f *fleet.Fleet, op operation) (*Result, error) {
+	r, err := in.carryOut(ctx, f, op)
+	if op.diagnose && (err != nil || r.intact == nil) {
+		r, err = in.withDamage(ctx, f, r, err)
+	}
+	if err == nil && r.Code() == 0 {
+		proof.Remember(ctx, f, r.Check) // what has changed is this run's own work
+	}
+	return r, err
+}
+
+func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, op operation) (*Result, error) {
 	r, err := in.decide(ctx, f, op)
 	if err != nil {
 		return nil, err
@@ -201,14 +205,7 @@ func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, 
 	if len(r.Stages) == 0 {
 		return r, nil
 	}
-	err = in.runPlan(ctx, f, lock, &r.Plan)
-	if errors.Is(err, execute.ErrLockLapsed) && !op.isRepeated {
-		op.isRepeated = true
-		if err = lock.Acquire(ctx); err == nil {
-			return in.carryOut(ctx, f, lock, op)
-		}
-	}
-	if err != nil {
+	if err := in.runPlan(ctx, f, &r.Plan); err != nil {
 		return nil, err
 	}
 	if op.records { // the run may have reset hosts
@@ -217,7 +214,7 @@ func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, 
 	r.Done, r.intact = true, nil
 	r.addFindingsOfCheck()
 	if r.Continues && op.earlier < mostPlans {
-		return in.continueAfter(ctx, f, lock, op, r)
+		return in.continueAfter(ctx, f, op, r)
 	}
 	if op.verify != nil && len(r.Moves) == 0 {
 		err = op.verify(ctx, f, r)
@@ -229,10 +226,10 @@ func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, 
 const mostPlans = 3
 
 // continueAfter plans and runs the rest of an operation, and returns the result of all of it.
-func (in Input) continueAfter(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, op operation, first *Result) (*Result, error) {
+func (in Input) continueAfter(ctx context.Context, f *fleet.Fleet, op operation, first *Result) (*Result, error) {
 	_, _ = awaitEndpoint(ctx, f, first.Observers) // the next plan says what is wrong
 	op.earlier++
-	r, err := in.carryOut(ctx, f, lock, op)
+	r, err := in.carryOut(ctx, f, op)
 	if err != nil {
 		fault := failure.AsFault(err)
 		fault.What = "the first plan has run; for the rest of the file: " + fault.What
@@ -244,12 +241,11 @@ func (in Input) continueAfter(ctx context.Context, f *fleet.Fleet, lock *fleet.L
 }
 
 // runPlan executes a plan that the user has accepted.
-func (in Input) runPlan(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, p *step.Plan) error {
-	if !lock.Intact() { // as after a laptop has slept
-		return phases.CodeUnsafe.Fault("the cluster may have changed while the plan was waiting",
-			errors.New("the connection to a control plane was lost"), "run the same command again")
+func (in Input) runPlan(ctx context.Context, f *fleet.Fleet, p *step.Plan) error {
+	err := execute.Run(ctx, f, in.Spec, p)
+	if f.IsOvertaken() { // no way on is known
+		return context.Cause(ctx)
 	}
-	err := execute.Run(ctx, f, lock, in.Spec, p)
 	if refusal, is := errors.AsType[execute.Refusal](err); is {
 		return refusal.Unwrap()
 	}

@@ -60,16 +60,16 @@ func Diff(ctx context.Context, in Input, o DiffOptions) (*DiffResult, error) {
 	if !o.Adopt && !o.Drop {
 		return compare(ctx, f, nodes, o), context.Cause(ctx)
 	}
-	lock := in.newLock(f, operation{})
-	defer lock.Release()
-	if err := lock.Acquire(ctx); err != nil {
-		return nil, err
-	}
+	return holding(ctx, in.newLock(f, operation{}), func(ctx context.Context) (*DiffResult, error) { return in.settle(ctx, f, nodes, o) })
+}
+
+// settle adopts or drops the differences.
+func (in Input) settle(ctx context.Context, f *fleet.Fleet, nodes []spec.Host, o DiffOptions) (*DiffResult, error) {
 	found := compare(ctx, f, nodes, o)
 	if len(found.Differences) == 0 {
 		return found, context.Cause(ctx)
 	}
-	settled, err := in.carryOut(ctx, f, lock, operation{depth: observe.Nodes, plan: func(s *view.State) (*step.Plan, error) {
+	settled, err := in.carryOut(ctx, f, operation{depth: observe.Nodes, plan: func(s *view.State) (*step.Plan, error) {
 		return plan.Settle(in.Spec, s, in.Options, plan.Settlement{Drop: o.Drop, All: o.All, Names: found.namesByHost()})
 	}, preface: found.printDifferences})
 	if err != nil {

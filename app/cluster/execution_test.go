@@ -2,8 +2,6 @@ package cluster_test
 
 import (
 	"errors"
-	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -16,34 +14,6 @@ func TestCreationWaitsForTheHostsThatItNeeds(t *testing.T) {
 	simulate(t, "external-etcd", func(s *site) {
 		s.busyUntil("etcd-3", time.Minute, errors.New("the disk is full"))
 		s.apply().exits(phases.CodeFailed, "etcd-3", "the disk is full").neverRan("etcd init")
-	})
-}
-
-// Another operator may have taken the lock meanwhile.
-func TestLockThatEndsDuringAnUploadMakesANewPlan(t *testing.T) {
-	simulate(t, "stacked", func(s *site) {
-		from := s.withOldSnapshot()
-		s.in.AllowDataLoss = true
-		wasCut, lookedAgain := false, false
-		for _, m := range s.Machines {
-			m.Hinder = func(exchange string) error {
-				if !wasCut && strings.HasPrefix(exchange, "put ") && strings.Contains(exchange, "snapshot") {
-					wasCut = true
-					s.operator.Cut()
-				}
-				return nil
-			}
-		}
-		in := s.input()
-		in.Access.Notify = func(e cluster.Event) {
-			isStop := func(change string) bool { return strings.Contains(change, "node stop") }
-			if e.Host == "" && e.Step == "observe" && wasCut && !slices.ContainsFunc(s.Changes, isStop) {
-				lookedAgain = true
-			}
-		}
-		s.saw(cluster.Recover(s.Context(), in, from)).exits(0)
-		equal(s, "it has looked again before the first stop", true, lookedAgain)
-		equal(s, "the data", "old", s.Data)
 	})
 }
 

@@ -40,8 +40,11 @@ type chronicle struct {
 	chosen []dataset
 	// beforeGoingBack is the ID of the cluster that a rollback resumes.
 	beforeGoingBack string
-	serial          int
-	log             []string
+	// sleeper is a run whose machine sleeps, or nil. fellAsleep tells of the next one.
+	sleeper    *backgroundRun
+	fellAsleep chan struct{}
+	serial     int
+	log        []string
 }
 
 func (c *chronicle) failf(format string, args ...any) {
@@ -146,11 +149,11 @@ func (c *chronicle) keeps(line commandLine) []dataset {
 var errInjected = errors.New("an injected failure")
 
 // onlyAsks matches the exchanges that change nothing.
-var onlyAsks = regexp.MustCompile(`uname|getent|^cat |facts|status|^kubectl get|config print|^crictl|node hold|node remember|echo kept|hactl-uploads`)
+var onlyAsks = regexp.MustCompile(`uname|getent|^cat |facts|status|^kubectl get|config print|^crictl|node hold|node remember|echo kept|hactl-uploads|last-run`)
 
 // mishap lets the nth exchange that changes something fail, or be the last one of the operator's machine.
 func (c *chronicle) mishap(n int) string {
-	kind := pick(c.random, []string{"fails", "is killed", "outlives the operator", "ends halfway"})
+	kind := pick(c.random, []string{"fails", "is killed", "outlives the operator", "ends halfway", "sleeps", "naps"})
 	isDue := func(exchange string) bool {
 		if onlyAsks.MatchString(exchange) {
 			return false
@@ -163,6 +166,11 @@ func (c *chronicle) mishap(n int) string {
 		case !isDue(exchange):
 		case kind == "fails":
 			return errInjected
+		case kind == "sleeps":
+			c.operator.Sleep()
+			c.fellAsleep <- struct{}{}
+		case kind == "naps":
+			c.nap(c.random.IntN(2) == 0)
 		default:
 			c.powerOffOperator()
 		}
@@ -221,7 +229,8 @@ func (c *chronicle) recover(line commandLine, withMishap bool) outcome {
 			}
 		}
 	}
-	seen := c.site.recover(from)
+	earlier := c.sleeper
+	seen := c.recoverUntilAsleep(from)
 	c.endMishap()
 	c.in.Lost, c.in.AllowDataLoss, c.in.Rollback = nil, false, false
 	c.notef("# recover %+v; %s: exit code %d\n%s\n%s", line, mishap, seen.code, strings.Join(c.Changes, "\n"), seen.text)
@@ -243,6 +252,7 @@ func (c *chronicle) recover(line commandLine, withMishap bool) outcome {
 	if seen.code == 0 {
 		c.checkDone()
 	}
+	c.wakeIfOvertaken(earlier)
 	return seen
 }
 
@@ -368,7 +378,10 @@ func (c *chronicle) happen(offers []commandLine) {
 	}
 }
 
-var otherAdvice = regexp.MustCompile(`hactl cluster (repair|apply)`)
+var (
+	otherAdvice = regexp.MustCompile(`hactl cluster (repair|apply)`)
+	resetAdvice = regexp.MustCompile(`hactl cluster ssh (\S+) -- hactl reset --force\n *fix +and then: hactl cluster apply\n`)
+)
 
 // findWayOut brings all hosts back, and follows the first advice until nothing needs attention.
 func (c *chronicle) findWayOut() {
@@ -392,6 +405,9 @@ func (c *chronicle) findWayOut() {
 		case len(offers) > 0:
 			last = c.recover(offers[0], false)
 			continue
+		case resetAdvice.MatchString(last.text):
+			c.wipe(resetAdvice.FindStringSubmatch(last.text)[1])
+			last = c.apply()
 		case strings.HasSuffix(next, "apply") && last.code == 0:
 			last = c.apply()
 		default:
@@ -422,8 +438,8 @@ var topologies = []struct {
 	}},
 }
 
-// TestHistoriesOfRecoveries draws writes, lost and returning hosts, and recoveries of each kind that fail or are killed
-// at any step. HACTL_HISTORIES sets how many.
+// TestHistoriesOfRecoveries draws writes, lost and returning hosts, and recoveries of each kind that fail, are killed,
+// or pause while another one runs, at any step. HACTL_HISTORIES sets how many.
 func TestHistoriesOfRecoveries(t *testing.T) {
 	histories := 150
 	if testing.Short() {
@@ -437,6 +453,8 @@ func TestHistoriesOfRecoveries(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			simulate(t, topology.example, func(s *site) {
 				c := &chronicle{site: s, random: rand.New(rand.NewPCG(uint64(seed), 0)), snapshots: map[string]string{}}
+				c.fellAsleep = make(chan struct{}, 1)
+				defer func() { c.switchOff(c.sleeper) }()
 				c.members = topology.members(s)
 				s.apply().exits(0)
 				c.chosen = []dataset{{id: s.Machines[c.members[0]].Etcd.ClusterID}}

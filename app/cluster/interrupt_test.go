@@ -17,7 +17,7 @@ func (s *site) interruptAt(n int, do func()) (happened func() bool) {
 		if strings.Contains(line, "node remember") { // the work is over by then
 			return nil
 		}
-		for _, reads := range []string{"uname", "getent", "sha256sum", "cat ", "facts", "status", " get ", "config print", " plan", "--dry-run", "rm -f"} {
+		for _, reads := range []string{"uname", "getent", "sha256sum", "cat ", "facts", "status", " get ", "config print", " plan", "--dry-run", "rm -f", "last-run"} {
 			if strings.Contains(line, reads) {
 				return nil
 			}
@@ -113,13 +113,15 @@ func TestOneOperatorAtATime(t *testing.T) {
 		link := s.operator
 		first.Confirm = func(context.Context, *cluster.Result) error {
 			s.apply().exits(5, "alice@").unchanged()
+			link.Offline = true
 			link.Cut()
 			time.Sleep(40 * time.Second)
 			s.apply().exits(0)
+			link.Offline = false
 			return nil
 		}
 		// The first operator is back, with a plan that is out of date.
-		s.saw(cluster.Apply(s.Context(), first)).exits(5, "changed while the plan")
+		s.saw(cluster.Apply(s.Context(), first)).exits(5, "overtaken by alice@")
 	})
 }
 

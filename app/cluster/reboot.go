@@ -28,7 +28,7 @@ func Reboot(ctx context.Context, in Input, o RebootOptions) (*Result, error) {
 		return err
 	}
 	r, err := in.rebootOnceBack(ctx, o)
-	if err == nil || !began {
+	if err == nil || !began || errors.Is(err, fleet.ErrOvertaken) {
 		return r, err
 	}
 	fault := failure.AsFault(err)

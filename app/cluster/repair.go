@@ -36,7 +36,6 @@ const (
 type repairRun struct {
 	Input
 	fleet *fleet.Fleet
-	lock  *fleet.Lock
 	// treated has the damage of each round so far, and stages their stages.
 	treated [][]nodeinfo.Damage
 	stages  []step.Stage
@@ -60,28 +59,33 @@ func Repair(ctx context.Context, in Input, dryRun bool) (*RepairResult, error) {
 		return &RepairResult{DryRun: dryRun, Plan: step.Plan{Stages: []step.Stage{}, Skipped: []phases.Finding{findingOf(fault)}}}, nil
 	}
 	run := &repairRun{Input: in, fleet: f}
-	if !dryRun {
-		run.lock = in.newLock(f, operation{minority: true})
-		defer run.lock.Release()
-		if err := run.lock.Acquire(ctx); err != nil {
-			return nil, err
-		}
+	if dryRun {
+		return run.dryRun(ctx)
 	}
+	return holding(ctx, in.newLock(f, operation{minority: true}), run.repair)
+}
+
+func (run *repairRun) dryRun(ctx context.Context) (*RepairResult, error) {
 	t, seen, err := run.survey(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if dryRun {
-		r := run.result(t, seen)
-		r.DryRun = true
-		if seen.Unavailable == nil && len(r.Damage) == 0 {
-			r.Findings = append(r.Findings, endpointFindings(seen.Report)...)
-		}
-		return r, nil
+	r := run.result(t, seen)
+	r.DryRun = true
+	if seen.Unavailable == nil && len(r.Damage) == 0 {
+		r.Findings = append(r.Findings, endpointFindings(seen.Report)...)
+	}
+	return r, nil
+}
+
+func (run *repairRun) repair(ctx context.Context) (*RepairResult, error) {
+	t, seen, err := run.survey(ctx)
+	if err != nil {
+		return nil, err
 	}
 	// A control plane that is only starting shows no damage, and has no API yet.
 	unexplained := func() bool {
-		return err == nil && seen.Unavailable != nil && len(seen.Damage()) == 0 && len(f.Silent) == 0
+		return err == nil && seen.Unavailable != nil && len(seen.Damage()) == 0 && len(run.fleet.Silent) == 0
 	}
 	if unexplained() {
 		_ = fleet.Retry(ctx, time.Minute, func() (bool, error) { // the result has what is left
@@ -215,7 +219,7 @@ func (run *repairRun) treat(ctx context.Context, t *plan.Treatment) error {
 			return run.afterEarlierRounds(err)
 		}
 	}
-	if err := run.runPlan(ctx, run.fleet, run.lock, &t.Plan); err != nil {
+	if err := run.runPlan(ctx, run.fleet, &t.Plan); err != nil {
 		return err
 	}
 	run.treated, run.stages = append(run.treated, t.Treated), append(run.stages, t.Stages...)

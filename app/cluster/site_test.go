@@ -252,9 +252,11 @@ func equal[T any](t testing.TB, what string, want, got T) {
 	}
 }
 
-// filesOf returns the disk of a machine without the copy of hactl that each command may leave there.
+// filesOf returns the disk of a machine without the copy of hactl that each command may leave there, and without
+// the record of the last run.
 func filesOf(m *clustertest.Machine) map[string]string {
 	disk := maps.Clone(m.Disk)
 	maps.DeleteFunc(disk, func(name, _ string) bool { return filepath.Dir(name) == state.ProgramsDir })
+	delete(disk, state.LastRunFile)
 	return disk
 }

@@ -38,6 +38,9 @@ const (
 	ProgramsDir = "/usr/local/bin/.hactl-uploads"
 	UploadsDir  = own + "/uploads"
 
+	// LastRunFile names the last run of hactl cluster that has changed the cluster.
+	LastRunFile = own + "/last-run.json"
+
 	// SuspectAnnotation is on the Node of a worker whose wave has failed.
 	SuspectAnnotation = "hactl.io/suspect"
 
@@ -158,6 +161,7 @@ func records() []Item {
 		file(Keep, "snapshots", own+"/snapshots", own+"/*.snapshot", own+"/.in-transit-*"),
 		file(Keep, "copies of keys for encryption at rest, which backups may need", own+"/encryption-keys"),
 		file(Keep, "which etcd cluster has replaced which others, from what, and when", nodeinfo.HistoryFile),
+		file(Keep, "the last run of `hactl cluster` that has changed the cluster; a host refuses earlier ones", LastRunFile),
 		file(Keep, "the snapshot to which an earlier release is taking the cluster back", own+"/restored-from"),
 		file(Keep, "the keys of a host that a recovery has reset", own+"/keys-before-recovery"),
 		file(Keep, "uploads, by their sums; they expire after a week", ProgramsDir, UploadsDir),

@@ -23,6 +23,10 @@ type Operator struct {
 	Neighbor *World
 	// Offline fails new connections.
 	Offline bool
+
+	// awake is open while the machine sleeps.
+	awake chan struct{}
+	links []*link
 }
 
 // link is a connection.
@@ -34,6 +38,7 @@ type link struct {
 
 // Dial connects to the machine with that address.
 func (o *Operator) Dial(ctx context.Context, destination string) (remote.Conn, error) {
+	o.awaitWaking()
 	if o.Neighbor != nil && o.Neighbor.byAddress[destination] != nil {
 		return (&Operator{World: o.Neighbor}).Dial(ctx, destination)
 	}
@@ -51,6 +56,7 @@ func (o *Operator) Dial(ctx context.Context, destination string) (remote.Conn, e
 	}
 	l := &link{operator: o, machine: m, broken: make(chan struct{})}
 	m.links[l] = true
+	o.links = append(o.links, l)
 	return l, nil
 }
 
@@ -86,6 +92,8 @@ var ErrStall = errors.New("the host has stalled")
 const stallLimit = 4 * time.Hour
 
 func (l *link) hinder(ctx context.Context, exchange string) (err error) {
+	l.operator.awaitWaking()
+	defer l.operator.awaitWaking()
 	l.operator.World.mu.Lock()
 	if l.machine.Hinder != nil {
 		err = l.machine.Hinder(exchange)
@@ -117,6 +125,8 @@ func (l *link) Put(ctx context.Context, f remote.File) error {
 		return phases.CodeFailed.Fault("cannot write "+f.Path, errors.New("no space left on device"), "check that its file system is writable and has room")
 	case err != nil || Sum(string(content)) != f.SHA256:
 		return errors.New("the content arrived damaged")
+	case !l.machine.accepts(f.Fence):
+		return remote.ErrFenced
 	}
 	l.machine.Disk[f.Path], l.machine.Modes[f.Path] = string(content), fmt.Sprintf("%04o", f.Mode)
 	return nil
@@ -135,6 +145,11 @@ func (l *link) Run(ctx context.Context, c remote.Command) (int, error) {
 		w.mu.Unlock()
 		return 0, remote.ErrDisconnected
 	}
+	if !l.machine.accepts(c.Fence) {
+		w.mu.Unlock()
+		return 0, remote.ErrFenced
+	}
+	defer l.operator.awaitWaking()
 	w.Calls = append(w.Calls, c.Argv)
 	if slices.Contains(c.Argv, "hold") {
 		defer w.mu.Unlock()
@@ -177,11 +192,13 @@ func (l *link) hold(c remote.Command) (code int, err error) {
 		return writeError(c.Stdout, refusal("the cluster is held by "+m.holder), nodeinfo.ReasonHeld), nil
 	}
 	m.holder = holder
-	boot, ended := m.BootID, make(chan struct{})
+	boot, ended, lapsed := m.BootID, make(chan struct{}), make(chan struct{})
+	m.lapse = func() { close(lapsed) }
+	m.heldOver = l
 	release := func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		if m.BootID == boot {
+		if m.BootID == boot && m.heldOver == l {
 			m.holder = ""
 		}
 	}
@@ -196,6 +213,8 @@ func (l *link) hold(c remote.Command) (code int, err error) {
 	case <-l.broken:
 		time.AfterFunc(nodeinfo.HeartbeatLimit, release)
 		return 0, remote.ErrDisconnected
+	case <-lapsed:
+		return writeError(c.Stdout, phases.CodeTimeout.Fault("no heartbeat", nil), ""), nil
 	case <-ended:
 		release()
 		fmt.Fprintln(c.Stdout, `{"type":"result","result":{}}`)

@@ -184,6 +184,8 @@ type Machine struct {
 	resetting         bool
 	restoring         string // the snapshot of an unfinished restore
 	holder            string
+	heldOver          *link  // the holder's connection
+	lapse             func() // ends the holder's command
 	linked            string // the upload that is installed
 	links             map[*link]bool
 }

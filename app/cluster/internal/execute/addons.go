@@ -11,7 +11,6 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
-	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
@@ -74,8 +73,8 @@ func (t *troubles) with(other error) error {
 // addon runs the stage of a chart or a manifest, which has one task.
 func (x *executor) addon(ctx context.Context, s step.Stage) error {
 	x.fleet.BeginStage(s.Name, s.Steps())
-	if err := x.lock.Acquire(ctx); err != nil || len(s.Tasks) == 0 {
-		return err
+	if len(s.Tasks) == 0 {
+		return nil
 	}
 	t := s.Tasks[0]
 	fault := x.addonSteps(ctx, t, t.Steps)
@@ -107,7 +106,7 @@ func (x *executor) addonSteps(ctx context.Context, t step.Task, steps []step.Ste
 		}
 		fault := failure.AsFault(err)
 		fault.What = strings.TrimSpace(s.Title()+" "+s.Source) + ": " + fault.What
-		if errors.Is(err, remote.ErrSilent) || errors.Is(err, remote.ErrDisconnected) {
+		if fleet.IsSilence(err) || errors.Is(err, fleet.ErrHeld) {
 			x.failures.Add(s.Host, fault)
 			x.halted.Store(true)
 			return nil

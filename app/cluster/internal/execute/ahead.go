@@ -26,9 +26,6 @@ func (a *ahead) begin(ctx context.Context) { a.pulling, a.stopPulls = context.Wi
 // needed before the joins, and the others have passed their gates.
 func (x *executor) prepareNew(ctx context.Context, s step.Stage, later []step.Stage) error {
 	x.fleet.BeginStage(s.Name, s.Steps())
-	if err := x.lock.Acquire(ctx); err != nil {
-		return err
-	}
 	var needed, joining []step.Task
 	var gates sync.WaitGroup
 	prepared := map[string]chan struct{}{}

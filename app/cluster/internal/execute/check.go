@@ -29,6 +29,9 @@ func (x *executor) beforeChanges(ctx context.Context) error {
 	if err := x.checkBaseline(ctx); err != nil {
 		return err
 	}
+	if err := x.persist(ctx, final.Host, func() error { return x.fleet.BeginChanges(ctx) }); err != nil {
+		return err
+	}
 	var problems failure.List
 	fleet.Each(x.fleet.Select(final.Ready), func(h *fleet.Host) {
 		mark := func() error {

@@ -23,7 +23,6 @@ import (
 
 type executor struct {
 	fleet *fleet.Fleet
-	lock  *fleet.Lock
 	spec  *spec.Spec
 	plan  *step.Plan
 
@@ -67,10 +66,10 @@ type executor struct {
 	isPlane  map[string]bool
 }
 
-// Run returns the errors of all hosts together. After a failure, or when ctx ends, the steps
-// that are running finish, and only what the plan allows for begins.
-func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p *step.Plan) error {
-	x := &executor{fleet: f, lock: lock, spec: s, plan: p, drains: newDrains()}
+// Run needs a fleet that holds the lock, and returns the errors of all hosts together.
+// After a failure, or when ctx ends, the steps that are running finish, and only what the plan allows for begins.
+func Run(ctx context.Context, f *fleet.Fleet, s *spec.Spec, p *step.Plan) error {
+	x := &executor{fleet: f, spec: s, plan: p, drains: newDrains()}
 	x.ahead.begin(ctx)
 	var stopped error // by a cause that is not a task's
 	begin := sync.OnceValue(func() error { return x.beforeChanges(ctx) })
@@ -98,9 +97,6 @@ func Run(ctx context.Context, f *fleet.Fleet, lock *fleet.Lock, s *spec.Spec, p 
 			stopped = x.stage(ctx, stage)
 		default:
 			x.halted.Store(true) // later stages may depend on this one
-		}
-		if stopped == nil && uploads(stage) && !lock.Intact() {
-			stopped = phases.CodeUnsafe.Fault("the cluster may have changed", ErrLockLapsed)
 		}
 	}
 	x.ahead.finish()
@@ -175,17 +171,14 @@ func (x *executor) cleanUp(ctx context.Context, s step.Stage) {
 	s.Tasks = slices.DeleteFunc(x.due(s.Tasks), func(t step.Task) bool {
 		return x.invitation.Token == "" && slices.ContainsFunc(t.Steps, func(s step.Step) bool { return s.Action == step.Revoke })
 	})
-	if len(s.Tasks) > 0 {
+	if len(s.Tasks) > 0 && !x.fleet.IsOvertaken() {
 		x.fleet.BeginStage(s.Name, s.Steps())
 		fleet.Each(s.Tasks, func(t step.Task) { x.task(ctx, t) })
 	}
 }
 
-// wave runs tasks in parallel, unless another operator has taken over.
+// wave runs tasks in parallel.
 func (x *executor) wave(ctx context.Context, tasks ...step.Task) error {
-	if err := x.lock.Acquire(ctx); err != nil {
-		return err
-	}
 	fleet.Each(tasks, func(t step.Task) {
 		isLeftOut := x.spared.Has(t.Host)
 		if t.Mend != nil { // which needs nothing that earlier tasks have failed to do

@@ -37,10 +37,8 @@ func (x *executor) roll(ctx context.Context, tasks []step.Task) error {
 		if err != nil {
 			return err
 		}
-		if err = x.lock.Acquire(ctx); err == nil {
-			wave = x.drainInTurn(ctx, wave)
-			err = x.wave(ctx, wave...)
-		}
+		wave = x.drainInTurn(ctx, wave)
+		err = x.wave(ctx, wave...)
 		for _, t := range wave {
 			// A first node that fails has not changed the cluster's configuration.
 			if len(t.TakeBack) > 0 && (len(x.arrived) > 0 || !x.failures.Has(t.Host)) {

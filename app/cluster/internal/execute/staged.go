@@ -1,7 +1,6 @@
 package execute
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -84,7 +83,7 @@ func (r *rotator) run(ctx context.Context, title string, tasks []step.Task) erro
 	r.fleet.BeginStage(title, len(tasks))
 	sortWorkersByZone(tasks)
 	for width := 1; len(tasks) > 0; {
-		if err := cmp.Or(context.Cause(ctx), r.lock.Acquire(ctx)); err != nil {
+		if err := context.Cause(ctx); err != nil {
 			return err
 		}
 		n := 1
@@ -117,7 +116,7 @@ func (r *rotator) turn(ctx context.Context, t step.Task) error {
 		s.Command, s.Input = append(slices.Clip(s.Command), "--key-file", "-"), r.key
 	}
 	var out []byte
-	err := r.persist(ctx, s.Host, func() (err error) {
+	err := r.persistChange(ctx, s.Host, func() (err error) {
 		out, err = r.command(context.WithoutCancel(ctx), s)
 		return err
 	})

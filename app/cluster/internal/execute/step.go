@@ -65,7 +65,11 @@ func (x *executor) step(ctx context.Context, t step.Task, s step.Step) error {
 		_, err := x.await(ctx, s.Host, controlPlaneWorks(""))
 		return err
 	}
-	err := x.persist(ctx, s.Host, func() error { return x.attempt(context.WithoutCancel(ctx), t, s) })
+	persist := x.persistChange
+	if s.OnlyReads() {
+		persist = x.persist
+	}
+	err := persist(ctx, s.Host, func() error { return x.attempt(context.WithoutCancel(ctx), t, s) })
 	if err == nil && s.Action == step.Reboot {
 		return x.awaitBoot(ctx, s)
 	}
@@ -84,6 +88,16 @@ func nodesExist(names []string) condition {
 	}
 }
 
+// persistChange is persist for a change. The first one records the run on the hosts.
+func (x *executor) persistChange(ctx context.Context, host string, attempt func() error) error {
+	return x.persist(ctx, host, func() error {
+		if err := x.fleet.BeginChanges(context.WithoutCancel(ctx)); err != nil {
+			return err
+		}
+		return attempt()
+	})
+}
+
 // persist repeats a step whose outcome is unknown. A node command outlives its connection and
 // holds the node's lock, so the repetition waits for it, and then finds nothing left to do.
 func (x *executor) persist(ctx context.Context, host string, attempt func() error) error {
@@ -95,7 +109,7 @@ func (x *executor) persist(ctx context.Context, host string, attempt func() erro
 		case errors.Is(err, remote.ErrDisconnected):
 			disconnects++
 			again, lastContact = disconnects <= maxDisconnects, time.Now()
-		case fleet.Exit(err).Reason == nodeinfo.ReasonBusy:
+		case fleet.Exit(err).Reason == nodeinfo.ReasonBusy, errors.Is(err, fleet.ErrHeld):
 			again, lastContact = true, time.Now()
 		}
 		if again {
@@ -222,8 +236,8 @@ func (x *executor) introduce(ctx context.Context, h *fleet.Host, file string) ([
 func (x *executor) revoke(ctx context.Context, s step.Step) error {
 	id, _, _ := config.SplitToken(x.invitation.Token)
 	ids := []string{id}
-	// An attempt whose answer was lost has left a token too. Without the lock, it may be another run's.
-	if x.invites > 1 && x.lock.Acquire(ctx) == nil {
+	// An attempt whose answer was lost has left a token too.
+	if x.invites > 1 {
 		if status, _, err := observe.Status(ctx, x.fleet.Select(x.plan.Observers)); err == nil {
 			ids = append(ids, plan.JoinTokens(status)...)
 		}

@@ -19,7 +19,7 @@ import (
 // takeBack returns the hosts to the previous configuration if the new one has been disproved, and adds the
 // outcome to the run's error. After any other failure, the same command continues.
 func (x *executor) takeBack(ctx context.Context, failed error) error {
-	if failed == nil || !x.disproved.Load() || len(x.arrived) == 0 || ctx.Err() != nil || x.lock.Acquire(ctx) != nil {
+	if failed == nil || !x.disproved.Load() || len(x.arrived) == 0 || ctx.Err() != nil {
 		return failed
 	}
 	x.fleet.BeginStage("roll back", len(x.arrived))

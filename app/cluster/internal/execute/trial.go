@@ -62,7 +62,7 @@ func (x *executor) trial(ctx context.Context, orders map[string]*reach.Order, pa
 			_ = feed.Close()
 		})
 		ended.Go(func() {
-			data, err := x.fleet.Host(name).Run(ctx, fleet.Call{Argv: []string{"hactl", "node", "try-network"}, Stdin: input, Events: func(e fleet.Event) {
+			data, err := x.fleet.Host(name).Run(ctx, fleet.Call{Argv: []string{"hactl", "node", "try-network"}, Stdin: input, Harmless: true, Events: func(e fleet.Event) {
 				if pass := passed[e.Phase]; pass != nil && e.Kind == phases.Finished {
 					pass()
 				}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
@@ -138,7 +139,10 @@ func (x *executor) annotate(ctx context.Context, nodes []string, annotation stri
 	// A name that the API has accepted does not begin with a dash.
 	args := slices.Concat([]string{"annotate", "--overwrite", "nodes"}, nodes, []string{annotation})
 	for _, plane := range x.fleet.Select(x.plan.Observers) {
-		if _, err := plane.Query(ctx, fleet.Call{Argv: plan.Kubectl(x.spec, plane.Host, args...)}); err == nil {
+		ctx, cancel := context.WithTimeout(ctx, time.Minute)
+		_, err := plane.Run(ctx, fleet.Call{Argv: plan.Kubectl(x.spec, plane.Host, args...)})
+		cancel()
+		if err == nil {
 			return
 		}
 	}

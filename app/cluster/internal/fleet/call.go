@@ -22,6 +22,8 @@ type Call struct {
 	Stdin io.Reader // may be nil
 	// Events gets the progress of hactl; it may be nil.
 	Events func(Event)
+	// Harmless says that even a run which has been overtaken may send it.
+	Harmless bool
 }
 
 // ExitError is a command that has ended with another exit code than 0.
@@ -46,12 +48,31 @@ func Exit(err error) ExitError {
 }
 
 // Run returns the result of hactl, or the standard output of another program, also with an
-// *ExitError. Other errors include remote.ErrSilent and remote.ErrDisconnected.
-func (h *Host) Run(ctx context.Context, call Call) ([]byte, error) {
+// *ExitError. Other errors include remote.ErrSilent, remote.ErrDisconnected, ErrHeld and ErrOvertaken.
+func (h *Host) Run(ctx context.Context, call Call) (out []byte, err error) {
+	if call.Harmless {
+		return h.run(ctx, call, nil)
+	}
+	err = h.change(ctx, func(fence *remote.Fence) (err error) {
+		out, err = h.run(ctx, call, fence)
+		return err
+	})
+	return out, err
+}
+
+// change is the way of each change to a host. A fleet without the lock has no fence.
+func (h *Host) change(ctx context.Context, send func(*remote.Fence) error) error {
+	if f := h.fleet.fence.Load(); f != nil {
+		return f.pass(ctx, h, send)
+	}
+	return send(nil)
+}
+
+func (h *Host) run(ctx context.Context, call Call, fence *remote.Fence) ([]byte, error) {
 	ctx, abandon := context.WithCancelCause(ctx)
 	defer abandon(nil)
 	out := &output{isJSON: call.Argv[0] == "hactl", events: call.Events, overflow: abandon, origin: h.Origin()}
-	command := remote.Command{Argv: call.Argv, Stdin: call.Stdin, Stdout: out, Stderr: &out.stderr}
+	command := remote.Command{Argv: call.Argv, Stdin: call.Stdin, Stdout: out, Stderr: &out.stderr, Fence: fence}
 	if out.isJSON {
 		command.Argv = slices.Concat([]string{h.Program(), "--output=json"}, call.Argv[1:])
 	}
@@ -70,6 +91,7 @@ func (h *Host) Run(ctx context.Context, call Call) ([]byte, error) {
 func (h *Host) Query(ctx context.Context, call Call) ([]byte, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, queryTimeout, fmt.Errorf("%w within %s", remote.ErrSilent, queryTimeout))
 	defer cancel()
+	call.Harmless = true
 	out, err := h.Run(ctx, call)
 	if errors.Is(err, remote.ErrDisconnected) && call.Stdin == nil {
 		out, err = h.Run(ctx, call)

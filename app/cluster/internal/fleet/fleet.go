@@ -7,6 +7,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -69,6 +70,8 @@ type Fleet struct {
 	packed   packedFiles
 	// connected says that byName and Silent are complete.
 	connected bool
+	// fence is set once the fleet has the lock.
+	fence atomic.Pointer[fence]
 }
 
 // Connect opens a session with each host. A host that fails does not keep it from the others: the
@@ -156,9 +159,12 @@ func (f *Fleet) Select(names []string) (hosts []*Host) {
 	return hosts
 }
 
+// sessions returns all hosts that run commands.
+func (f *Fleet) sessions() []*Host { return slices.Concat(f.Hosts, f.Plain) }
+
 // Close disconnects.
 func (f *Fleet) Close() {
-	Each(slices.Concat(f.Hosts, f.Plain), (*Host).close)
+	Each(f.sessions(), (*Host).close)
 	f.packed.close()
 }
 

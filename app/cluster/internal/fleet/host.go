@@ -83,7 +83,10 @@ func (h *Host) close() {
 
 // Put writes a file.
 func (h *Host) Put(ctx context.Context, f remote.File) error {
-	return h.use(ctx, func(c remote.Conn) error { return c.Put(ctx, f) })
+	return h.change(ctx, func(fence *remote.Fence) error {
+		f.Fence = fence
+		return h.use(ctx, func(c remote.Conn) error { return c.Put(ctx, f) })
+	})
 }
 
 // Get streams a file of any size to w.
@@ -117,8 +120,12 @@ func (w strictWriter) Write(p []byte) (int, error) {
 func (h *Host) connection(ctx context.Context) (_ remote.Conn, err error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.conn == nil {
-		h.conn, err = h.fleet.options.Dialer.Dial(ctx, h.Destination)
+	if h.conn != nil {
+		return h.conn, nil
+	}
+	h.conn, err = h.fleet.options.Dialer.Dial(ctx, h.Destination)
+	if f := h.fleet.fence.Load(); f != nil && err == nil && !h.Role.Untrusted() {
+		f.doubt() // it may know of another run, and may lack the lock
 	}
 	return h.conn, err
 }

@@ -39,6 +39,8 @@ const (
 		`chmod "$4" "$new"; sync "$new"; mkdir -p "${3%/*}"; mv -fT "$new" "$3"`
 	// linkUpload gives the file $0 the further name $1.
 	linkUpload = `mkdir -p "${1%/*}"; [ "$0" -ef "$1" ] || ln -f "$0" "$1" 2>/dev/null || cp -p "$0" "$1"`
+	// moveUpload renames the file $0 to $1.
+	moveUpload = `mkdir -p "${1%/*}"; mv -fT "$0" "$1"`
 )
 
 // Cargo is a file for hosts.
@@ -83,7 +85,12 @@ func (h *Host) Supply(ctx context.Context, c Cargo, file string) error {
 	if err := h.send(ctx, upload{c, state.UploadsDir, kept, 0o600}); err != nil {
 		return err
 	}
-	_, err := h.Run(ctx, Call{Argv: []string{"sh", "-ec", linkUpload, kept, file}})
+	return h.place(ctx, linkUpload, kept, file)
+}
+
+// place runs linkUpload or moveUpload.
+func (h *Host) place(ctx context.Context, script, upload, file string) error {
+	_, err := h.Run(ctx, Call{Argv: []string{"sh", "-ec", script, upload, file}})
 	if Exit(err).Status != 0 {
 		return cannotWrite(file, err)
 	}
@@ -104,10 +111,15 @@ func (h *Host) Upload(ctx context.Context, source, file string) error {
 	if c.Size < block {
 		return h.putWhole(ctx, c, file, 0o600)
 	}
-	if err = h.send(ctx, upload{c, state.UploadsDir, file, 0o600}); err != nil {
+	// An upload can take hours, so only a command of its own gives it the name under which runs use it.
+	arrived := path.Join(state.UploadsDir, sum)
+	if err = h.send(ctx, upload{c, state.UploadsDir, arrived, 0o600}); err == nil {
+		err = h.place(ctx, moveUpload, arrived, file)
+	}
+	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 		defer cancel()
-		_, _ = h.Run(ctx, Call{Argv: []string{"rm", "-f", path.Join(state.UploadsDir, sum+".part")}}) // otherwise it expires
+		_, _ = h.Run(ctx, Call{Argv: []string{"rm", "-f", arrived + ".part", arrived}}) // otherwise it expires
 	}
 	return err
 }
@@ -207,7 +219,7 @@ func (h *Host) continueUpload(ctx context.Context, u upload, t *transfer) (offse
 	if err != nil && !errors.Is(err, io.EOF) {
 		return offset, err
 	}
-	_, err = h.Run(ctx, Call{Stdin: io.TeeReader(content, t), Argv: []string{
+	_, err = h.Run(ctx, Call{Stdin: io.TeeReader(content, t), Harmless: true, Argv: []string{
 		"sh", "-ec", receive, path.Join(u.dir, part), strconv.FormatInt(offset/block, 10), strconv.FormatInt(payload.Size, 10),
 		u.file, fmt.Sprintf("%o", u.mode), u.SHA256,
 	}})

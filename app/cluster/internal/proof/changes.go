@@ -2,6 +2,7 @@ package proof
 
 import (
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -174,10 +175,11 @@ func Remember(ctx context.Context, f *fleet.Fleet, r *check.Result) (notes []str
 	proven := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Absent || h.Role.IsNode() && !r.Proves(h.Name) })
 	var mu sync.Mutex
 	fleet.Each(proven, func(h *fleet.Host) {
-		result, err := fleet.Ask[struct{ Machine []string }](ctx, h, "node", "remember", "--checked")
+		var result struct{ Machine []string }
+		out, err := h.Run(ctx, fleet.Call{Argv: []string{"hactl", "node", "remember", "--checked"}})
 		mu.Lock()
 		defer mu.Unlock()
-		if err == nil && len(result.Machine) > 0 {
+		if err == nil && json.Unmarshal(out, &result) == nil && len(result.Machine) > 0 {
 			notes = append(notes, h.Name+": "+machinestate.Accepted(result.Machine))
 		}
 	})

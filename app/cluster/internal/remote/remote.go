@@ -47,7 +47,7 @@ type Dialer interface {
 
 // Conn is a connection to one host. It is safe for concurrent use.
 type Conn interface {
-	// Run returns the exit code of a command, or ErrDisconnected. The end of ctx abandons the
+	// Run returns the exit code of a command, ErrDisconnected or ErrFenced. The end of ctx abandons the
 	// command, but does not stop it.
 	Run(ctx context.Context, c Command) (int, error)
 	// Put replaces a file atomically, and creates its directory.
@@ -61,6 +61,8 @@ type Command struct {
 	Argv           []string
 	Stdin          io.Reader
 	Stdout, Stderr io.Writer
+	// Fence, unless it is nil, is checked once all of Stdin has arrived.
+	Fence *Fence
 }
 
 // File is a file to write. It appears only if its content arrives with the sum SHA256.
@@ -69,6 +71,8 @@ type File struct {
 	Mode    fs.FileMode
 	Content io.Reader
 	SHA256  string // hexadecimal
+	// Fence, unless it is nil, is checked once all of Content has arrived.
+	Fence *Fence
 }
 
 // Quote returns the command line that a shell splits into exactly these words.

@@ -136,6 +136,11 @@ func (s Step) Has(kinds ...EffectKind) bool {
 	return slices.ContainsFunc(s.Effects, func(e Effect) bool { return slices.Contains(kinds, e.Kind) })
 }
 
+// OnlyReads reports whether a step changes nothing.
+func (s Step) OnlyReads() bool {
+	return !slices.ContainsFunc(s.Effects, func(e Effect) bool { return e.Kind != Reads && e.Kind != Rehearses })
+}
+
 // Declares reports whether a step has an effect with that kind and subject.
 func (s Step) Declares(e Effect) bool { return slices.Contains(s.Subjects(e.Kind), s.SubjectOf(e)) }
 

@@ -20,19 +20,26 @@ const (
 	marker = "hactl-output-begins"
 	// prelude extends PATH because RHEL's sudo leaves out /usr/local/bin.
 	prelude = `echo ` + marker + `; export PATH=/usr/local/sbin:/usr/local/bin:$PATH:/usr/sbin:/sbin; ` +
-		`umask 022; cd /; exec "$@"`
-	// put takes a path, a mode and a sum.
-	put = `dir=$(dirname "$1"); mkdir -p "$dir"; new=$(mktemp "$dir/.hactl-XXXXXX"); trap 'rm -f "$new"' EXIT; ` +
+		`umask 022; cd /; `
+	// receiveFile and placeFile take a path, a mode and a sum.
+	receiveFile = `dir=$(dirname "$1"); mkdir -p "$dir"; new=$(mktemp "$dir/.hactl-XXXXXX"); trap 'rm -f "$new"' EXIT; ` +
 		`trap '' PIPE; cat >"$new"; ` +
 		`[ "$(sha256sum <"$new")" = "$3  -" ] || { echo "the content arrived damaged" >&2; exit 1; }; ` +
-		`chmod "$2" "$new"; sync "$new"; mv -fT "$new" "$1"`
+		`chmod "$2" "$new"; sync "$new"; `
+	placeFile = `mv -fT "$new" "$1"`
 	// exitUnknown is ssh's own exit code, and also that of a command that was killed.
 	exitUnknown = 255
 )
 
 // script returns what the login shell gets to run a command.
-func script(argv ...string) string {
-	return remote.Quote(append([]string{"sh", "-c", prelude, "sh"}, argv...)...)
+func script(c remote.Command) string {
+	text := prelude + conditionOf(c, inputDir) + `exec "$@"`
+	return remote.Quote(append([]string{"sh", "-c", text, "sh"}, c.Argv...)...)
+}
+
+// putCommand returns the command that writes a file.
+func putCommand(f remote.File) []string {
+	return []string{"sh", "-ec", receiveFile + checkFence(f.Fence) + placeFile, "sh", f.Path, fmt.Sprintf("%o", f.Mode.Perm()), f.SHA256}
 }
 
 type conn struct {
@@ -51,7 +58,7 @@ func (c *conn) Close() {
 
 func (c *conn) Run(ctx context.Context, r remote.Command) (int, error) {
 	// Without the socket, ssh would open a connection of its own; ProxyCommand prevents that.
-	ssh := command(ctx, "-F", os.DevNull, "-S", c.socket, "-oProxyCommand=false", "--", "host", c.sudo+script(r.Argv...))
+	ssh := command(ctx, "-F", os.DevNull, "-S", c.socket, "-oProxyCommand=false", "--", "host", c.sudo+script(r))
 	var stderr remote.Tail
 	stdout := &afterMarker{to: r.Stdout}
 	ssh.Stdout, ssh.Stderr = stdout, io.MultiWriter(&stderr, cmp.Or(r.Stderr, io.Discard))
@@ -78,6 +85,8 @@ func (c *conn) Run(ctx context.Context, r remote.Command) (int, error) {
 		return 0, tooFewSessions()
 	case code == exitUnknown:
 		return 0, remote.ErrDisconnected
+	case r.Fence != nil && isFenced(code, &stderr):
+		return 0, remote.ErrFenced
 	case code > 0:
 		return code, nil
 	}
@@ -86,8 +95,10 @@ func (c *conn) Run(ctx context.Context, r remote.Command) (int, error) {
 
 func (c *conn) Put(ctx context.Context, f remote.File) error {
 	var stderr remote.Tail
-	argv := []string{"sh", "-ec", put, "sh", f.Path, fmt.Sprintf("%o", f.Mode.Perm()), f.SHA256}
-	code, err := c.Run(ctx, remote.Command{Argv: argv, Stdin: f.Content, Stderr: &stderr})
+	code, err := c.Run(ctx, remote.Command{Argv: putCommand(f), Stdin: f.Content, Stderr: &stderr})
+	if isFenced(code, &stderr) {
+		return remote.ErrFenced
+	}
 	if code != 0 {
 		return phases.CodeFailed.Fault("cannot write "+f.Path, errors.New(phases.Foreign(stderr.String())),
 			"check that its file system is writable and has room")

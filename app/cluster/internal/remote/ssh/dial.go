@@ -118,7 +118,7 @@ func (d *Dialer) login(ctx context.Context, destination, settings string) (*conn
 	c := &conn{socket: filepath.Join(dir, "socket"), hangUp: hangUp, closed: make(chan struct{})}
 	ready, stdout, stderr := make(chan struct{}), &remote.Tail{}, &remote.Tail{}
 	flags := append(d.flags(destination), fmt.Sprintf("-oConnectTimeout=%.0f", timeoutFor(settings).Seconds()))
-	master := command(lifetime, append(flags, "-M", "-S", c.socket, "--", destination, script("cat"))...)
+	master := command(lifetime, append(flags, "-M", "-S", c.socket, "--", destination, script(remote.Command{Argv: []string{"cat"}}))...)
 	master.Stdout, master.Stderr = io.MultiWriter(stdout, &afterMarker{found: func() { close(ready) }}), stderr
 	go func() {
 		defer close(c.closed)

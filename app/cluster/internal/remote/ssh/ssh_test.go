@@ -16,7 +16,7 @@ import (
 var awkward = []string{"", "a b", "it's", `"`, `\`, "$HOME", "`id`", "a;b", "*", "~", "!1", "a\nb", "=ls", "#", "ü"}
 
 func TestScriptKeepsWordsAndDropsGreetings(t *testing.T) {
-	printed, err := exec.Command("sh", "-c", "printf Welcome; "+script(append([]string{"printf", "%s|"}, awkward...)...)).Output()
+	printed, err := exec.Command("sh", "-c", "printf Welcome; "+script(remote.Command{Argv: append([]string{"printf", "%s|"}, awkward...)})).Output()
 	if err != nil {
 		t.Fatal(err)
 	}

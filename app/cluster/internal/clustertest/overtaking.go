@@ -1,0 +1,67 @@
+package clustertest
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/internal/nodeinfo"
+)
+
+// accepts checks a fence, which may be nil. A full disk takes a record only in the place of another one.
+func (m *Machine) accepts(f *remote.Fence) bool {
+	if f == nil {
+		return true
+	}
+	record, exists := m.Disk[f.File]
+	if Sum(record) != f.Found && !strings.Contains(record, f.Run) {
+		return false
+	}
+	if f.Record != "" && (exists || !m.DiskFull) {
+		m.Disk[f.File] = fmt.Sprintf("%-*s\n", remote.RecordSize-1, f.Record)
+	}
+	return true
+}
+
+// Sleep suspends the operator's machine: it sends and learns nothing until Wake, and its locks lapse. An exchange that
+// Machine.Hinder has been asked about is sent only afterwards. Call it within that function or World.Before.
+func (o *Operator) Sleep() {
+	awake := make(chan struct{})
+	o.awake = awake
+	time.AfterFunc(nodeinfo.HeartbeatLimit, func() {
+		o.World.mu.Lock()
+		defer o.World.mu.Unlock()
+		for _, m := range o.World.Machines {
+			if o.awake == awake && m.holder != "" && m.heldOver.operator == o {
+				m.holder = ""
+				m.lapse()
+			}
+		}
+	})
+}
+
+// Wake ends Sleep. The machine has lost its connections, or with keepsLinks only those to hosts that are gone.
+func (o *Operator) Wake(keepsLinks bool) {
+	o.World.mu.Lock()
+	defer o.World.mu.Unlock()
+	for _, l := range o.links {
+		isGone := l.machine.Off || !slices.Contains(slices.Collect(maps.Values(o.World.Machines)), l.machine)
+		if !keepsLinks || isGone {
+			l.cut()
+		}
+	}
+	close(o.awake)
+	o.awake = nil
+}
+
+func (o *Operator) awaitWaking() {
+	o.World.mu.Lock()
+	awake := o.awake
+	o.World.mu.Unlock()
+	if awake != nil {
+		<-awake
+	}
+}

@@ -1,0 +1,53 @@
+package ssh
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+)
+
+const (
+	// A command that its fence has refused ends with exitFenced, and with fencedMarker on standard error.
+	exitFenced   = 75
+	fencedMarker = "hactl-fenced"
+
+	// acceptRun succeeds if the record in $file is that of $run, or has the sum $found. It then writes $record.
+	acceptRun = `if test -f "$file"; then exec 9<"$file"; flock 9; fi; ` +
+		`test "$(head -c "$size" "$file" | sha256sum)" = "$found  -" || grep -qF "$run" "$file" || exit 1; ` +
+		`if test -z "$record" || grep -qF "$record" "$file"; then exit 0; fi; ` +
+		`test -f "$file" || rm -rf "$file"; mkdir -p "${file%/*}"; umask 077; ` +
+		`printf "%-$((size - 1))s\n" "$record" | dd of="$file" conv=notrunc,fsync; exit 0`
+
+	// inputDir is in memory, because an input may be secret.
+	inputDir = "/run"
+)
+
+// checkFence returns shell commands that exit unless the host accepts a change. F may be nil.
+func checkFence(f *remote.Fence) string {
+	if f == nil {
+		return ""
+	}
+	values := fmt.Sprintf("size=%d file=%s run=%s found=%s record=%s",
+		remote.RecordSize, remote.Quote(f.File), remote.Quote(f.Run), remote.Quote(f.Found), remote.Quote(f.Record))
+	return fmt.Sprintf("(%s; %s) 2>/dev/null || { echo %s >&2; exit %d; }; ", values, acceptRun, fencedMarker, exitFenced)
+}
+
+// awaitInput returns shell commands that read all input into a nameless file in dir, and make that the input. A command
+// that waited for its input behind the fence could act at any later time.
+func awaitInput(dir string) string {
+	return `input=$(mktemp ` + remote.Quote(dir) + `/hactl-input.XXXXXX) && exec 3>"$input" 4<"$input" && rm "$input" && ` +
+		`cat >&3 && exec <&4 3>&- 4<&- || exit; `
+}
+
+// conditionOf returns the shell commands that precede a command.
+func conditionOf(c remote.Command, inputDir string) string {
+	if c.Fence == nil || c.Stdin == nil {
+		return checkFence(c.Fence)
+	}
+	return awaitInput(inputDir) + checkFence(c.Fence)
+}
+
+func isFenced(code int, stderr *remote.Tail) bool {
+	return code == exitFenced && strings.Contains(stderr.String(), fencedMarker)
+}
