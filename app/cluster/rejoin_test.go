@@ -133,3 +133,13 @@ func TestRepairLetsNoHostRejoinWithoutTheClustersConfiguration(t *testing.T) {
 		s.repair().exits(phases.CodeFailed, "worker-1").unchanged()
 	})
 }
+
+// Another installer has named the members, so only its address shows that the dead one is the reinstalled host's own.
+func TestRepairKnowsAReinstalledPlaneByItsMembersAddress(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.wipe("cp-3")
+		s.Machines["cp-3"].MemberName = "etcd3"
+		s.repair().lacks("first see to").ran("cp-3: join")
+	})
+}

@@ -1,9 +1,12 @@
 package plan
 
 import (
+	"net/netip"
 	"slices"
 	"testing"
 
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -26,6 +29,25 @@ func TestAdmitsBeside(t *testing.T) {
 	} {
 		if got := admitsBeside(c.up, c.down); got != c.want {
 			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestHostOfAMember(t *testing.T) {
+	var h spec.Host
+	h.Name = "cp-1"
+	h.Address = netip.MustParseAddr("10.0.0.11")
+	r := &repairer{builder: &builder{View: &view.View{Spec: &spec.Spec{Hosts: []spec.Host{h}}}}}
+	for name, c := range map[string]struct {
+		member health.Member
+		want   string
+	}{
+		"NamedByAnotherInstaller": {member: health.Member{Name: "etcd1", Address: "10.0.0.11"}, want: "cp-1"},
+		"InItsOwnNetwork":         {member: health.Member{Name: "cp-1", Address: "10.9.0.11"}, want: "cp-1"},
+		"NotInTheFile":            {member: health.Member{Name: "cp-2", Address: "10.0.0.12"}},
+	} {
+		if got := r.hostOf(c.member).Name; got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}
 }
