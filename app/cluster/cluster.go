@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/bundle"
 	"github.com/hactl/hactl/app/cluster/internal/execute"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
@@ -270,25 +269,20 @@ func isRefusal(f *phases.Fault) bool {
 // newLock returns a lock that needs most of the control planes that are not lost.
 func (in Input) newLock(f *fleet.Fleet, op operation) *fleet.Lock {
 	var staying int
-	var missing []string
 	planes := in.Spec.Present(spec.ControlPlane)
 	for _, h := range planes {
 		if !slices.Contains(in.Lost, h.Name) {
 			staying++
 		}
-		if !f.Answers(h.Name) {
-			missing = append(missing, h.Name)
-		}
 	}
-	needed, lost := staying/2+1, cmp.Or(strings.Join(missing, ","), "NAME,…")
-	fix := "if they are gone for good, " + advice.GiveUp(lost)
+	needed := staying/2 + 1
 	if in.Spec.Stacked() {
-		needed, fix = cmp.Or(staying, len(planes))/2+1, "if they are gone for good: hactl cluster recover --lost "+lost
+		needed = cmp.Or(staying, len(planes))/2 + 1
 	}
 	if op.minority {
 		needed = 0
 	}
-	return f.NewLock(operator(), needed, fix)
+	return f.NewLock(operator(), needed, in.adviseOnSilentPlanes(f))
 }
 
 // confirm asks for the plan, and separately for its loss of data, its takeovers and its downgrades.

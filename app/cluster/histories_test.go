@@ -117,15 +117,24 @@ func (c *chronicle) offers(text string) (list []commandLine) {
 	return list
 }
 
+// latestData returns, by cluster, the most that one of its members has which answers and is not lost.
+func (c *chronicle) latestData(lost []string) map[string]string {
+	sides := map[string]string{}
+	for _, name := range c.membersThat(hasWholeData) {
+		id := c.Machines[name].Etcd.ClusterID
+		if !slices.Contains(lost, name) && len(c.DataOf(name)) >= len(sides[id]) {
+			sides[id] = c.DataOf(name)
+		}
+	}
+	return sides
+}
+
 // keeps returns the data that a command asks for: none if it leaves the choice open, and several if it may mean either.
 func (c *chronicle) keeps(line commandLine) []dataset {
-	sides := map[string]string{}
+	sides := c.latestData(line.lost)
 	hasEnded := false
 	for _, name := range c.membersThat(hasWholeData) {
 		m := c.Machines[name]
-		if !slices.Contains(line.lost, name) {
-			sides[m.Etcd.ClusterID] = c.DataOf(name)
-		}
 		hasLeftRun := func(d dataset) bool { return d.id == m.Etcd.ClusterID && d.snapshot != "" && d.run != runOf(m) }
 		hasEnded = hasEnded || slices.ContainsFunc(c.chosen, hasLeftRun)
 	}
@@ -220,10 +229,15 @@ func (c *chronicle) recover(line commandLine, withMishap bool) outcome {
 	if withMishap {
 		mishap = c.mishap(1 + c.random.IntN(pick(c.random, []int{8, 16, 40})))
 	}
+	survivors := c.latestData(line.lost)
 	c.After = func(change string) {
 		host, command, _ := strings.Cut(change, ": ")
 		if m := c.Machines[host]; strings.HasPrefix(command, "hactl recover --yes") && hasWholeData(m) && !m.Etcd.Recovering {
 			for i := range wanted {
+				data, hasSurvivor := survivors[wanted[i].id]
+				if hasSurvivor && !strings.Contains(command, "--snapshot") && strings.HasPrefix(wanted[i].data, data) {
+					wanted[i].data = data // what only the lost members had is gone
+				}
 				wanted[i].id = m.Etcd.ClusterID
 				wanted[i].run = runOf(m)
 			}

@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -18,22 +19,35 @@ import (
 
 // Renew renews "all" certificates, or the CA with that name.
 func Renew(ctx context.Context, in Input, name string) (*Result, error) {
+	isRecovering := false
 	return in.change(ctx, operation{
 		depth:    observe.Urgent,
 		minority: name == "all",
-		plan:     func(s *view.State) (*step.Plan, error) { return plan.Renew(in.Spec, s, in.Options, name) },
-		verify:   noteUnready,
+		plan: func(s *view.State) (*step.Plan, error) {
+			isRecovering = plan.MembersOf(in.Spec, s).Unfinished() != nil
+			return plan.Renew(in.Spec, s, in.Options, name)
+		},
+		verify: func(ctx context.Context, f *fleet.Fleet, r *Result) error {
+			if isRecovering { // what the recovery has stopped is no damage, and only its end brings the API back
+				r.intact = &diagnosis.Diagnosis{Spec: in.Spec}
+				return nil
+			}
+			return noteUnready(ctx, f, r)
+		},
 		diagnose: true,
 	})
 }
 
 // Recover brings back a cluster whose etcd has lost its quorum, or all of its data, or has split. With
-// AllowDataLoss, the snapshot also replaces data that the hosts have.
+// AllowDataLoss, the snapshot also replaces data that the hosts have; without one, their data is kept even if a stored
+// snapshot is newer.
 func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 	if in.Rollback && from.File != "" {
 		return nil, phases.CodeUsage.Fault("--rollback restores no snapshot", nil, "leave out --snapshot, or --rollback")
 	}
 	in.Access.Hurries = true
+	in.Access.Recovers = true
+	in.AllowOlderData = in.AllowDataLoss
 	op := operation{
 		depth:    observe.EtcdLogs,
 		minority: true,

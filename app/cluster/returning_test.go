@@ -23,7 +23,7 @@ func (s *site) recoverOnThird() {
 
 func (s *site) powerOff(hosts ...string) {
 	for _, name := range hosts {
-		s.Machines[name].Off = true
+		s.PowerOff(name)
 	}
 }
 

@@ -10,14 +10,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
@@ -28,9 +27,6 @@ import (
 
 // Latest stands for the name of the latest snapshot that has the cluster's keys, and no data that a recovery has given up.
 const Latest = "latest"
-
-// storedName matches the names that are safe to show, and to use on this machine.
-var storedName = regexp.MustCompile(`^\w[\w.+=-]{0,200}$`)
 
 // StoredSnapshot is one that a host has, or reaches in a bucket.
 type StoredSnapshot struct {
@@ -95,26 +91,9 @@ func ListSnapshots(ctx context.Context, in Input) (*Snapshots, error) {
 
 func listSnapshots(ctx context.Context, f *fleet.Fleet, s *Spec) *Snapshots {
 	r, problems := &Snapshots{Snapshots: []StoredSnapshot{}}, silence(f)
-	var mu sync.Mutex
-	fleet.Each(f.Hosts, func(h *fleet.Host) {
-		for _, dir := range slices.Compact([]string{snapshot.Dir, s.Snapshots.Directory()}) {
-			if s3.IsObject(dir) && h != f.Hosts[0] { // all hosts see the same bucket
-				continue
-			}
-			args := append([]string{"etcd", "snapshot", "list", "--directory=" + dir}, s.Snapshots.BucketFlags(dir)...)
-			answer, err := fleet.Ask[struct{ Snapshots []snapshot.Stored }](ctx, h, args...)
-			if problems.Add(h.Name, err); err != nil {
-				continue
-			}
-			mu.Lock()
-			for _, stored := range answer.Snapshots {
-				if storedName.MatchString(stored.Name) {
-					r.Snapshots = append(r.Snapshots, StoredSnapshot{Stored: stored, Host: h.Name, Directory: dir})
-				}
-			}
-			mu.Unlock()
-		}
-	})
+	for _, found := range observe.Snapshots(ctx, f.Hosts, s, problems) {
+		r.Snapshots = append(r.Snapshots, StoredSnapshot{Stored: found.Stored, Host: found.Host, Directory: found.Directory})
+	}
 	slices.SortFunc(r.Snapshots, func(a, b StoredSnapshot) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.Host, b.Host)) })
 	if err := problems.Err(); err != nil {
 		fault := failure.AsFault(err)

@@ -97,7 +97,7 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 		r.Cluster.Explain(r.Damage, diagnosis.RepairCommand)
 		r.Cluster.Advise(unfinished(seen, seen.Examiner)...)
 		r.Cluster.Advice = append(r.Cluster.Advice, ignoredRegistries(seen.Hosts)...)
-		r.markDown(f, in.Spec)
+		r.markDown(f, in.Spec, seen.Silence)
 	}
 	if seen.Status != nil && r.Cluster.Snapshots == nil && in.Spec.Snapshots == nil {
 		r.Cluster.Advice = append(r.Cluster.Advice, plan.NoSnapshots)
@@ -122,11 +122,16 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 }
 
 // markDown goes by SSH: a host that answers there is not down, whatever a control plane has seen.
-func (r *StatusResult) markDown(f *fleet.Fleet, s *spec.Spec) {
+func (r *StatusResult) markDown(f *fleet.Fleet, s *spec.Spec, silence advice.Silence) {
 	r.Cluster.Down = slices.DeleteFunc(r.Cluster.Down, func(d nodeinfo.DownHost) bool { return f.Answers(d.Host) })
 	for _, h := range s.Hosts {
 		if fleet.IsSilence(f.Silent[h.Name]) && (!h.Absent || view.Knows(r.Cluster, h.Name)) {
 			r.Cluster.MarkDown(h.Name, nodeinfo.Exposure{})
+		}
+	}
+	for i, d := range r.Cluster.Down {
+		if silence.StaysOff(d.Host) {
+			r.Cluster.Down[i].StayOff = silence.Fixes([]string{d.Host}, "")[0]
 		}
 	}
 }
@@ -174,10 +179,10 @@ func (r *StatusResult) addSplit(seen *observe.Examination) {
 func (r *StatusResult) inspect(f *fleet.Fleet, seen *observe.Examination, h *HostStatus) (problem string) {
 	if err := f.Silent[h.Name]; err != nil {
 		if h.Fix = failure.AsFault(err).Fixes; len(h.Fix) == 0 {
-			h.Fix = []string{"bring " + h.Name + " back"}
+			h.Fix = seen.Silence.Fixes([]string{h.Name}, "")
 		}
 		if !f.Answers(h.Name) {
-			h.Fix = append(h.Fix, "if it is gone for good, "+advice.GiveUp(h.Name))
+			h.Fix = append(h.Fix, seen.Silence.GiveUp(h.Name))
 		}
 		return err.Error()
 	}

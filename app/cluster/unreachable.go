@@ -1,12 +1,14 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
@@ -51,4 +53,11 @@ func (in Input) unreachable(f *fleet.Fleet, code phases.Code) *phases.Fault {
 
 func findingOf(f *phases.Fault) phases.Finding {
 	return phases.Finding{What: f.What, Why: f.Why.Error(), Fix: f.Fixes}
+}
+
+// adviseOnSilentPlanes returns the advice for a lock that too few control planes hold.
+func (in Input) adviseOnSilentPlanes(f *fleet.Fleet) fleet.Advisor {
+	return func(ctx context.Context, silent []string) []string {
+		return observe.Members(ctx, f, in.Spec).WithoutPlanes(silent)
+	}
 }

@@ -42,6 +42,8 @@ type FactsInput struct {
 	Files []string
 	// EtcdLog asks for the end of etcd's log, which means reading it, and for the members of its cluster.
 	EtcdLog bool
+	// EtcdData is EtcdLog, and also asks how far the data of a member without a quorum reaches, which means copying it.
+	EtcdData bool
 	// Software asks for the versions of containerd, runc and the CNI plugins, which means running them.
 	Software bool
 	// Diagnose asks for the damage of that scope, "" for none.
@@ -86,9 +88,12 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 		s.Resources = fitness.Measure(ctx, m.Host)
 		s.Resources.Ignored = in.IgnorePreflight
 	}
-	if in.EtcdLog {
+	if in.EtcdLog || in.EtcdData {
 		s.readLogEnd()
 		s.readMembership(ctx)
+	}
+	if in.EtcdData {
+		s.readExtent(ctx)
 	}
 	if in.Software {
 		s.Software = s.preparation(ctx).Survey(ctx)

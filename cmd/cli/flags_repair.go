@@ -3,7 +3,7 @@ package cli
 // repairFlags are those of the commands that look for damage, or mend it.
 var repairFlags = map[string]flag{
 	"allow-other-cluster":                {usage: "restore a snapshot of another cluster than the one on the hosts, whose keys are moved aside", typed: true},
-	"allow-data-loss of cluster recover": {usage: "with --snapshot, replace data that the hosts still have, which is saved first", typed: true},
+	"allow-data-loss of cluster recover": {usage: "let --snapshot replace the hosts' data, or keep that although a snapshot is newer", typed: true},
 	"rollback of cluster recover":        {usage: "abandon going back to a snapshot that is not restored yet, and resume the old members", typed: true},
 	"force-new-cluster":                  {usage: "ignore other etcd clusters, and rebuild this member even if it works alone; on an etcd host, --snapshot then replaces its data", typed: true},
 	"own-member":                         {usage: "save the data of this machine's member, even if it is stopped or etcd has split", typed: true},

@@ -41,14 +41,18 @@ func Decode(data []byte) nodeinfo.History {
 // Encode is the reverse of Decode.
 func (list Records) Encode() ([]byte, error) { return json.Marshal(nodeinfo.History{Records: list}) }
 
+// Has reports whether a record is in the list.
+func (list Records) Has(r nodeinfo.RecoveryRecord) bool {
+	return slices.ContainsFunc(list, func(known nodeinfo.RecoveryRecord) bool {
+		return known.ClusterID == r.ClusterID && known.Time.Equal(r.Time)
+	})
+}
+
 // With returns the records of both lists, each once.
 func (list Records) With(more ...nodeinfo.RecoveryRecord) Records {
 	all := slices.Clone(list)
 	for _, r := range more {
-		isSame := func(known nodeinfo.RecoveryRecord) bool {
-			return known.ClusterID == r.ClusterID && known.Time.Equal(r.Time)
-		}
-		if !slices.ContainsFunc(all, isSame) {
+		if !all.Has(r) {
 			all = append(all, r)
 		}
 	}
@@ -72,6 +76,21 @@ func (list Records) Latest(id string) *nodeinfo.RecoveryRecord {
 		}
 	}
 	return nil
+}
+
+// Recoveries leaves out the records that only give hosts up.
+func (list Records) Recoveries() Records {
+	return slices.DeleteFunc(slices.Clone(list), func(r nodeinfo.RecoveryRecord) bool { return len(r.GivenUp) > 0 })
+}
+
+// GivenUp returns when a host has last been given up, or the zero time.
+func (list Records) GivenUp(host string) time.Time {
+	for _, r := range slices.Backward(list) {
+		if slices.Contains(r.GivenUp, host) {
+			return r.Time
+		}
+	}
+	return time.Time{}
 }
 
 // Lineage returns the records that count for a member of a cluster: its own, and those that the clusters which it has
@@ -103,6 +122,7 @@ func Completed(r nodeinfo.RecoveryRecord, run *nodeinfo.Recovery) nodeinfo.Recov
 		replaces = append(replaces, run.Replaces...)
 		r.Began = run.Began
 		r.Saved = run.Saved
+		r.Listed = run.Listed
 	}
 	replaces = slices.DeleteFunc(replaces, func(id string) bool {
 		return id == r.ClusterID || id == DefaultID || !clusterID.MatchString(id)

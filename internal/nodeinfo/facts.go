@@ -201,6 +201,10 @@ type Etcd struct {
 	// Term and Index are the end of the log, only with --etcd-log.
 	Term  uint64 `json:"term,omitempty"`
 	Index uint64 `json:"index,omitempty"`
+	// Members are those that it lists, only with --etcd-log. There are none if that is not known.
+	Members []EtcdMember `json:"members,omitempty"`
+	// Extent is known only with --etcd-data, and without a quorum.
+	Extent *Extent `json:"extent,omitempty"`
 	// Recovering says that hactl recover was interrupted here.
 	Recovering bool `json:"recovering,omitempty"`
 	// History is nil on a machine that knows of no recovery.

@@ -41,6 +41,8 @@ type DownHost struct {
 	Held []string `json:"heldPods,omitempty"`
 	// Unmanaged are its pods that nothing will create again.
 	Unmanaged []string `json:"unmanagedPods,omitempty"`
+	// StayOff is the advice for a host that must not return with its data, "" for any other.
+	StayOff string `json:"stayOff,omitempty"`
 	// Fix says how to release the held pods. Actions are those fixes that have a command.
 	Fix     []string `json:"fix,omitempty"`
 	Actions []Action `json:"actions,omitempty"`

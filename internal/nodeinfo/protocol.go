@@ -22,6 +22,8 @@ const (
 	WarnStillAlive = "still-alive"
 	// WarnMemberStays means that a reset has left the node's member in etcd.
 	WarnMemberStays = "member-stays"
+	// WarnKubeletDown means that a renewal has changed only files, because the kubelet does not run.
+	WarnKubeletDown = "kubelet-down"
 	// WarnFixedServers means that a load balancer does not learn of new control planes.
 	WarnFixedServers = "fixed-servers"
 	// WarnEncryptionOff means that the configuration asks for encryption at rest, which is off.

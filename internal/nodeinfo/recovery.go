@@ -46,6 +46,8 @@ type Recovery struct {
 	Arguments []string `json:"arguments,omitempty"`
 	// Saved names the stored snapshots with the data that it gives up.
 	Saved []string `json:"saved,omitempty"`
+	// Listed names all hosts of etcd in the cluster's file, whether or not they answer.
+	Listed []string `json:"listed,omitempty"`
 }
 
 // History is what a host knows of the origin of its etcd cluster.
@@ -68,7 +70,11 @@ type RecoveryRecord struct {
 	// Member names the member whose data it has. Otherwise, Snapshot is the SHA-256 that ends the restored archive.
 	Member   string `json:"member,omitempty"`
 	Snapshot string `json:"snapshot,omitempty"`
-	// Began and Saved come from the Recovery, if it was one of hactl cluster.
-	Began time.Time `json:"began,omitzero"`
-	Saved []string  `json:"saved,omitempty"`
+	// Began, Saved and Listed come from the Recovery, if it was one of hactl cluster.
+	Began  time.Time `json:"began,omitzero"`
+	Saved  []string  `json:"saved,omitempty"`
+	Listed []string  `json:"listed,omitempty"`
+	// GivenUp names the hosts without which the operator has let the cluster go on. Such a record is not of a recovery:
+	// it replaces whatever cluster those hosts had by then.
+	GivenUp []string `json:"givenUp,omitempty"`
 }

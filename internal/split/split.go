@@ -27,6 +27,8 @@ type Side struct {
 	Voters int `json:"voters,omitempty"`
 	// Quorum says that it accepts writes.
 	Quorum bool `json:"quorum"`
+	// Absent says that the cluster's file has absent: true for all its hosts.
+	Absent bool `json:"absent,omitempty"`
 	// History is what its hosts know of recoveries.
 	History nodeinfo.History `json:"history,omitzero"`
 }

@@ -59,7 +59,25 @@ func (r *Status) strandedAddresses() (causes []string, fix string) {
 		return causes, survival.LostEndpointFix
 	}
 	slices.Sort(down)
-	return causes, "bring back " + phases.Foreign(report.Names(slices.Compact(down), report.Most)) + ", or " + survival.LostEndpointFix
+	return causes, r.regainEndpoint(slices.Compact(down))
+}
+
+// regainEndpoint returns the fix for an endpoint whose hosts are down.
+func (r *Status) regainEndpoint(down []string) string {
+	var advice, mayReturn []string
+	for _, host := range down {
+		i := slices.IndexFunc(r.Down, func(d nodeinfo.DownHost) bool { return d.Host == host && d.StayOff != "" })
+		if i >= 0 {
+			advice = append(advice, r.Down[i].StayOff)
+		} else {
+			mayReturn = append(mayReturn, host)
+		}
+	}
+	fix := survival.LostEndpointFix
+	if len(mayReturn) > 0 {
+		fix = "bring back " + phases.Foreign(report.Names(mayReturn, report.Most)) + ", or " + fix
+	}
+	return strings.Join(append(advice, fix), "; ")
 }
 
 func doNotAnswer(hosts []string) string {

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -135,7 +136,8 @@ func applyRestart(ctx context.Context, t *Task) error {
 	}
 	if !status.Active && !status.Failed {
 		t.outcome.KubeletDown = true
-		phases.Warn(ctx, "the kubelet does not run, so only files were changed; to start it: systemctl start kubelet")
+		phases.WarnAs(ctx, nodeinfo.WarnKubeletDown,
+			"the kubelet does not run, so only files were changed; to start it: systemctl start kubelet")
 		return nil
 	}
 	list, err := t.outdated(ctx)

@@ -23,6 +23,9 @@ func newRecover(h *cli.Program) *cobra.Command {
 			It is checked before anything changes, and must be of the cluster on the hosts.
 			Their old data and keys are moved aside.
 
+			The plan says when the kept data ends; later writes are lost. If a snapshot of the
+			same etcd cluster is newer, nothing is changed until you choose between the two.
+
 			If etcd has split into several clusters, name the hosts whose data you give up in
 			--lost. With --allow-data-loss, a snapshot replaces the data of a cluster that works,
 			with an outage of the API. In both cases, that data is saved first.

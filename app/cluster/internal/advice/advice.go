@@ -61,6 +61,8 @@ type Origin struct {
 	Silent func(host string) bool
 	// Listed reports whether the file has a host; nil if that is not known.
 	Listed func(host string) bool
+	// Recovers says that the advice is for a recovery, during which most cluster commands refuse.
+	Recovers bool
 }
 
 // Of returns the origin of trusted advice for a host.
@@ -132,9 +134,12 @@ func (o Origin) lines(a nodeinfo.Action) (list []nodeinfo.Action) {
 		if len(lost) > mostHosts {
 			lost = []string{SomeHost}
 		}
+		if o.Recovers {
+			return []nodeinfo.Action{nodeinfo.Say("keep " + strings.Join(lost, ",") + " off, and add that to --lost").Under(a.Text)}
+		}
 		return []nodeinfo.Action{giveUp(strings.Join(lost, ",")).Under(a.Text).Then(a.After)}
 	}
-	if !o.Untrusted && clusterCommand.MatchString(a.Cluster) {
+	if !o.Untrusted && clusterCommand.MatchString(a.Cluster) && o.canRun(a.Cluster) {
 		return []nodeinfo.Action{nodeinfo.Operator.Run("", a.Cluster)}
 	}
 	hosts := o.hosts(a)
@@ -152,7 +157,7 @@ func (o Origin) lines(a nodeinfo.Action) (list []nodeinfo.Action) {
 		if isOutside { // hactl cluster ssh knows only the hosts of the file
 			list = append(list, nodeinfo.Say(a.Under("log in to "+host+" as root").String()))
 		} else {
-			list = append(list, a.ForOperator(pasteable(host, a.Command)))
+			list = append(list, a.ForOperator(o.pasteable(host, a.Command)))
 		}
 	}
 	return list

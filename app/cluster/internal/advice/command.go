@@ -1,6 +1,7 @@
 package advice
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 
@@ -63,14 +64,25 @@ var equivalents = map[string]string{
 	"hactl certs renew front-proxy-ca": "hactl cluster renew front-proxy-ca",
 }
 
+// duringRecovery are those cluster commands in the advice of hosts that run while a recovery is unfinished.
+var duringRecovery = []string{
+	"hactl cluster status", "hactl cluster recover", "hactl cluster recover --snapshot FILE",
+	"hactl cluster snapshot save", "hactl cluster snapshot list", "hactl cluster renew all",
+}
+
+// canRun reports whether a cluster command may take the place of a node command.
+func (o Origin) canRun(command string) bool {
+	return !o.Recovers || slices.Contains(duringRecovery, command)
+}
+
 // pasteable returns the command line for the operator's machine.
-func pasteable(host, command string) string {
-	if equivalents[command] != "" {
-		return equivalents[command]
+func (o Origin) pasteable(host, command string) string {
+	if same := equivalents[command]; same != "" && o.canRun(same) {
+		return same
 	}
 	args, isDiff := strings.CutPrefix(command, "hactl diff")
 	switch {
-	case !isDiff || !isWords(args):
+	case !isDiff || !isWords(args) || o.Recovers:
 		return On(host, command)
 	case host == AnyControlPlane || host == SomeHost:
 		return "hactl cluster diff" + args

@@ -29,7 +29,7 @@ func (o Origin) Confine(a nodeinfo.Action) nodeinfo.Action {
 		return a
 	}
 	isOwn := a.Place == nodeinfo.Here || a.Place == nodeinfo.OnHost && a.Host == o.Speaker
-	switch line := pasteable(o.Speaker, a.Command); {
+	switch line := o.pasteable(o.Speaker, a.Command); {
 	case o.imitates(a.Text), o.imitates(a.After), a.Lost != "" && a.Lost != o.Speaker:
 		return nodeinfo.Say(withheld)
 	case a.Command == "":

@@ -128,6 +128,7 @@ func (p *process) addMember() {
 		p.Learner = ""
 	}
 	p.Members[p.m.Hostname] = true
+	p.m.behind = nil
 	p.shareRecords()
 	p.m.Etcd = nodeinfo.Etcd{HasData: true, ClusterID: p.etcdID, Term: 2, Index: 100, StaticPod: p.m.Role == nodeinfo.ControlPlane}
 	p.m.Etcd.MemberID = Sum(p.m.Hostname)[:16]

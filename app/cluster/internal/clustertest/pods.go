@@ -260,6 +260,9 @@ func (p *process) inventory() error {
 
 // nodesOfMember returns the names of the Nodes in the data of the machine's member.
 func (p *process) nodesOfMember() []string {
+	if behind := p.behind(p.m); behind != nil {
+		return slices.Collect(maps.Keys(behind.nodeList))
+	}
 	if former, isFormer := p.former[p.m.Etcd.ClusterID]; isFormer && p.m.Etcd.ClusterID != p.etcdID {
 		return slices.Collect(maps.Keys(former.nodes))
 	}

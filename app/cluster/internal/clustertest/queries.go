@@ -104,7 +104,7 @@ func (p *process) facts() error {
 	if !p.has("--diagnose") {
 		f.Damage, f.Shared = nil, nil
 	}
-	if !p.has("--etcd-log") {
+	if !p.has("--etcd-log") && !p.has("--etcd-data") {
 		f.Etcd.Term, f.Etcd.Index = 0, 0
 	} else {
 		p.addMembership(&f.Etcd)

@@ -96,6 +96,7 @@ func (p *process) foundEtcd() error {
 	p.retireEtcd()
 	p.etcdID = p.newID()
 	p.Data = data
+	p.keepOwnNodes()
 	p.Members = map[string]bool{}
 	p.sharedRecords = nil
 	p.m.stopped = false

@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"encoding/json"
 	"maps"
 	"path"
 	"slices"
@@ -33,7 +34,8 @@ const holding = "holding "
 
 // dataIn returns the Data of a snapshot.
 func (p *process) dataIn(file string) string {
-	head, _, _ := strings.Cut(p.stored()[file], "\n")
+	_, content := cutHead(p.stored()[file])
+	head, _, _ := strings.Cut(content, "\n")
 	if data, found := strings.CutPrefix(head, holding); found {
 		return data
 	}
@@ -46,10 +48,30 @@ func ArchiveWith(key, data string) string {
 	return content + Sum(content) + "\n"
 }
 
+// SnapshotWithHead is Snapshot with the first line of a real one, which names the present etcd and its revision.
+func (w *World) SnapshotWithHead(key string) string {
+	w.replicate()
+	head := snapshot.Head{Format: 1, Encrypted: true, ClusterID: w.etcdID, Time: time.Now().UTC(), Revision: w.progress[w.etcdID].revision}
+	head.KubernetesVersion = w.Config.Version
+	content := encode(head) + "\n" + w.Snapshot(key)
+	return content + Sum(content) + "\n"
+}
+
+// cutHead is the reverse of SnapshotWithHead. It returns any other content as it is.
+func cutHead(content string) (*snapshot.Head, string) {
+	line, rest, _ := strings.Cut(content, "\n")
+	var head snapshot.Head
+	if !strings.HasPrefix(rest, holding) || json.Unmarshal([]byte(line), &head) != nil {
+		return nil, content
+	}
+	return &head, rest[:len(rest)-len(Sum(rest))-1]
+}
+
 // open returns whether the process has the key of a snapshot, and the hash of its CA. After a first line of
 // JSON, a snapshot is really encrypted for an identity.
 func (p *process) open(file string) (opens bool, ca string) {
-	content, key := p.stored()[file], string(p.stdin)
+	_, content := cutHead(p.stored()[file])
+	key := string(p.stdin)
 	head, rest, _ := strings.Cut(content, "\n")
 	if strings.HasPrefix(head, "{") {
 		_, err := sealed.Decrypt(strings.NewReader(rest), sealed.Key{Identities: []config.Secret{config.Secret(key)}})
@@ -84,6 +106,9 @@ func (p *process) describe(file string) snapshot.Stored {
 	head := snapshot.Head{Format: 1, Encrypted: true, Node: p.m.Hostname, Time: time.Now(), Keys: 300, KubernetesVersion: p.Config.Version}
 	if day, err := time.Parse(time.DateOnly, file[max(len(file)-len(time.DateOnly), 0):]); err == nil {
 		head.Time = day
+	}
+	if own, _ := cutHead(p.stored()[file]); own != nil {
+		head = *own
 	}
 	return snapshot.Stored{Name: file, Size: int64(len(p.stored()[file])), Head: head}
 }

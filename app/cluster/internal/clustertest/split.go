@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -34,6 +35,9 @@ func (w *World) RestoreByHand(host string) {
 
 // DataOf returns World.Data as a host's member has it: "restored on HOST" after RestoreByHand, "" without any.
 func (w *World) DataOf(host string) string {
+	if behind := w.behind(w.Machines[host]); behind != nil {
+		return behind.data
+	}
 	switch id := w.Machines[host].Etcd.ClusterID; id {
 	case "":
 		return ""
@@ -93,6 +97,14 @@ func (p *process) addMembership(e *nodeinfo.Etcd) {
 	e.Voters = side.Voters
 	e.Quorum = side.Quorum
 	e.Misaddressed = e.ClusterID == restoredCluster
+	e.Index -= p.membersAhead()
+	for _, name := range slices.Sorted(maps.Keys(p.etcdWithID(e.ClusterID).members)) {
+		member := nodeinfo.EtcdMember{Name: cmp.Or(p.Machines[name].MemberName, name), Address: p.Machines[name].Addresses[0]}
+		e.Members = append(e.Members, member)
+	}
+	if p.has("--etcd-data") && !side.Quorum {
+		e.Extent = p.extent()
+	}
 }
 
 // mayRecover returns why hactl recover leaves a machine's data alone.
@@ -136,6 +148,7 @@ func (w *World) turnTo(id string) {
 
 // settle lets the clients turn to a former cluster if only that has a quorum.
 func (w *World) settle() {
+	w.replicate()
 	if len(w.former) == 0 || w.MayFail() >= 0 {
 		return
 	}
@@ -156,6 +169,8 @@ func (w *World) Write(host, text string) bool {
 	if !isMember || isRestoredByHand || !w.sideOf(m).Quorum {
 		return false
 	}
+	w.replicate()
+	defer w.replicate()
 	if id == w.etcdID {
 		w.Data += text
 		return true
@@ -168,6 +183,8 @@ func (w *World) Write(host, text string) bool {
 
 // PowerOn boots a machine, which starts whatever node stop has stopped.
 func (w *World) PowerOn(host string) {
+	w.replicate()
+	defer w.replicate()
 	m := w.Machines[host]
 	m.Off = false
 	m.stopped = false

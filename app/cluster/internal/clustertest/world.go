@@ -103,6 +103,7 @@ type World struct {
 	former        map[string]formerEtcd // by ID
 	sharedRecords []byte                // the records of recoveries in the present etcd
 	nodesIn       map[string][]string   // the Nodes of the snapshots, by their data
+	progress      map[string]progress   // of each etcd cluster, by ID
 	serial        int
 	change        *keyChange
 	created       time.Time
@@ -182,6 +183,7 @@ type Machine struct {
 	heard             []reach.Traffic
 	prepared, stopped bool
 	resetting         bool
+	behind            *held  // nil if its member has all data of its cluster
 	restoring         string // the snapshot of an unfinished restore
 	holder            string
 	heldOver          *link  // the holder's connection
@@ -217,7 +219,7 @@ func NewWorld() *World {
 		Releases: map[string]map[string]string{}, Deployed: map[string]Release{}, Objects: map[string]Object{}, revisions: map[string]revision{},
 		Names: map[string]string{}, planes: map[string]bool{}, fronted: map[config.HostPort]bool{},
 		ca: "sha256:" + Sum("the cluster's CA"), former: map[string]formerEtcd{}, nodesIn: map[string][]string{},
-		manifests: map[string]*holders.KubeVIP{},
+		manifests: map[string]*holders.KubeVIP{}, progress: map[string]progress{},
 	}
 	w.Applications = &draintest.Cluster{Lock: &w.mu, Nodes: worldNodes{w}}
 	return w
@@ -232,6 +234,7 @@ func NewNeighbor() *World {
 
 func (w *World) changed(change string) {
 	w.reconcile()
+	w.replicate()
 	if len(w.Applications.Apps) > 0 {
 		w.Applications.Advance()
 	}

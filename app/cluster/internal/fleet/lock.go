@@ -24,16 +24,18 @@ type Lock struct {
 	fleet  *Fleet
 	holder string
 	needed int
-	fix    string
+	fixes  Advisor
 
 	mu    sync.Mutex
 	holds map[string]*hold
 }
 
+// Advisor returns the fixes for a lock that lacks the silent control planes.
+type Advisor func(ctx context.Context, silent []string) []string
+
 // NewLock returns a lock that needs a number of control planes. Holder names this run uniquely.
-// Fix is the advice for when too few of them answer.
-func (f *Fleet) NewLock(holder string, needed int, fix string) *Lock {
-	return &Lock{fleet: f, holder: holder, needed: needed, fix: fix, holds: map[string]*hold{}}
+func (f *Fleet) NewLock(holder string, needed int, fixes Advisor) *Lock {
+	return &Lock{fleet: f, holder: holder, needed: needed, fixes: fixes, holds: map[string]*hold{}}
 }
 
 // Hold takes the lock, and calls work behind a fence: no host accepts its changes once another run has changed the
@@ -45,7 +47,7 @@ func (l *Lock) Hold(ctx context.Context, work func(context.Context) error) error
 		return err
 	}
 	if len(l.held()) < l.needed {
-		return l.tooFew(missing)
+		return l.tooFew(ctx, missing)
 	}
 	return newFence(l).guard(ctx, work)
 }
@@ -80,12 +82,14 @@ func (l *Lock) takeMissing(ctx context.Context, hosts []*Host) (missing map[stri
 }
 
 // tooFew names the errors of hosts that answer first: those hosts are not gone.
-func (l *Lock) tooFew(missing map[string]error) error {
+func (l *Lock) tooFew(ctx context.Context, missing map[string]error) error {
 	var silent []error
+	var names []string
 	var refusals failure.List
 	for _, name := range l.fleet.planes {
 		if err := missing[name]; IsSilence(err) {
 			silent = append(silent, failure.On(name, err))
+			names = append(names, name)
 		} else {
 			refusals.Add(name, err)
 		}
@@ -94,8 +98,7 @@ func (l *Lock) tooFew(missing map[string]error) error {
 		return err
 	}
 	what := fmt.Sprintf("too few control planes answer: %d of the %d that are needed", len(l.held()), l.needed)
-	return phases.CodeUnsafe.Fault(what, errors.Join(silent...),
-		"bring them back", "if they are only slow, raise ConnectTimeout in your SSH configuration", l.fix)
+	return phases.CodeUnsafe.Fault(what, errors.Join(silent...), l.fixes(ctx, names)...)
 }
 
 func (l *Lock) label(host string) string { return l.holder + " [" + host + "]" }

@@ -24,6 +24,8 @@ func reduce(f *nodeinfo.Facts, s *spec.Spec, h spec.Host) {
 	f.KubeVIP = nil
 	f.Recovery = nil
 	f.Etcd.History = nil
+	f.Etcd.Members = nil
+	f.Etcd.Extent = nil
 	f.EtcdStalled = nil
 	f.Etcd.Term, f.Etcd.Index, f.Etcd.Recovering = 0, 0, false
 	isOther := func(other spec.Host) bool { return other.Address.String() == f.LoadBalancer.VirtualIP }

@@ -19,18 +19,20 @@ import (
 func Sides(ctx context.Context, f *fleet.Fleet, s *spec.Spec, state *view.State, depth Depth) error {
 	members := plan.MembersOf(s, state)
 	if depth == EtcdLogs {
+		addSurvivors(ctx, f, s, state)
 		return askMembers(ctx, f, members)
 	}
 	describeSides(ctx, f, members)
 	return nil
 }
 
-// describeSides asks the hosts again, but only if their facts show a split, or may show a recovery.
+// describeSides asks the hosts again, but only if their facts show a split, or may show a recovery, or if only
+// the list of members can tell whether a silent host has been replaced.
 func describeSides(ctx context.Context, f *fleet.Fleet, members plan.Members) {
 	if members.Split() == nil && members.MayBeRecovering() {
 		_ = askMembers(ctx, f, members) // most stopped hosts only await their resume, which needs no log
 	}
-	if members.Split() != nil || members.Unfinished() != nil {
+	if members.Split() != nil || members.Unfinished() != nil || members.MayHaveReplaced() {
 		_ = askMembers(ctx, f, members, "--etcd-log") // the first answer of a host still shows its side
 	}
 }
@@ -51,6 +53,9 @@ func askMembers(ctx context.Context, f *fleet.Fleet, members plan.Members, flags
 		maps.Copy(files, facts.Files)
 		maps.Copy(files, more.Files)
 		facts.Files = files
+		if len(more.Etcd.Members) > 0 {
+			facts.Etcd.Members = more.Etcd.Members
+		}
 		if more.Etcd.Voters > 0 {
 			facts.Etcd.Voters = more.Etcd.Voters
 			facts.Etcd.Quorum = more.Etcd.Quorum
@@ -77,6 +82,7 @@ func (e *Examination) examineSplit(ctx context.Context, f *fleet.Fleet) {
 	})
 	describeSides(ctx, f, members)
 	e.Obstacle = members.Finding()
+	e.Silence = members.Silence()
 	s := members.Split()
 	if s == nil {
 		return
@@ -94,3 +100,21 @@ func (e *Examination) examineSplit(ctx context.Context, f *fleet.Fleet) {
 }
 
 func isEtcdHost(h *fleet.Host) bool { return !h.Role.IsNode() }
+
+// Members returns what the control planes and etcd hosts say of their data, for advice where there is no plan.
+func Members(ctx context.Context, f *fleet.Fleet, s *spec.Spec) plan.Members {
+	members := plan.Members{Spec: s, Facts: map[string]*nodeinfo.Facts{}}
+	var mu sync.Mutex
+	fleet.Each(f.Hosts, func(h *fleet.Host) {
+		if h.Role.Untrusted() {
+			return
+		}
+		if facts, err := askFacts(ctx, s, h, "node", "facts"); err == nil { // otherwise it counts as silent
+			mu.Lock()
+			defer mu.Unlock()
+			members.Facts[h.Name] = facts
+		}
+	})
+	describeSides(ctx, f, members)
+	return members
+}

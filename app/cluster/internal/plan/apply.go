@@ -99,6 +99,7 @@ func (a *applier) update() {
 	a.prepare(&cluster, newcomers)
 	etcdMove.checkMove()
 	removal.checkForeignMembers()
+	a.recordLost()
 	removal.removeLost() // a dead member blocks joins
 	a.growEtcd()
 	a.installBalancers()

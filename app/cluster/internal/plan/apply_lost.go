@@ -7,7 +7,9 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
@@ -39,6 +41,27 @@ func (a *applier) checkLost() {
 			a.refuseElsewhere(h)
 		}
 	}
+}
+
+// recordLost notes that this etcd cluster goes on without the lost members. Unknown to it, they may have a cluster of
+// their own, which no later advice may then prefer.
+func (a *applier) recordLost() {
+	members := MembersOf(a.Spec, a.State)
+	sides := members.sides()
+	if len(sides) != 1 || a.Spec.Cluster.Datastore != nil {
+		return
+	}
+	lost := where(members.hosts(), func(h spec.Host) bool {
+		isRecorded := !a.Known(h) && !sides[0].Lineage().GivenUp(h.Name).IsZero()
+		return a.Lost(h) && a.Silent(h) && !isRecorded
+	})
+	if len(lost) == 0 {
+		return
+	}
+	records := members.records()
+	at := records.Next(members.Facts[sides[0].Hosts[0]].Time)
+	records = records.With(nodeinfo.RecoveryRecord{ClusterID: sides[0].ClusterID, Time: at, GivenUp: names(lost)})
+	a.add(step.Stage{Name: "record", Pace: step.Parallel}, a.spreadRecords(records, "it must know which hosts were given up")...)
 }
 
 // wayBack returns the command for an emptied machine that the cluster still lists. A repair neither

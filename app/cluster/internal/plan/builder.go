@@ -39,6 +39,8 @@ type Options struct {
 
 	// Rollback makes Recover abandon going back to a snapshot.
 	Rollback bool
+	// AllowOlderData lets Recover keep the data of a member although a snapshot is newer.
+	AllowOlderData bool
 
 	// The rest is for Apply.
 

@@ -108,31 +108,6 @@ func (b *builder) checkSame(what string, value func(*view.HostState) string, fix
 		append(fixes, "remove the wrong hosts from the file, or reset them: "+advice.On(advice.SomeHost, "hactl reset"))...))
 }
 
-// comeBack returns the advice that makes a silent host usable.
-func (b *builder) comeBack(h spec.Host) []string {
-	if fault := b.State.Faults[h.Name]; fault != nil && len(fault.Fixes) > 0 {
-		return slices.Clone(fault.Fixes)
-	}
-	return []string{"bring " + h.Name + " back, and run the same command again"}
-}
-
-// skipSilent reports the silent hosts, except those that are meant to be gone.
-func (b *builder) skipSilent() {
-	for _, h := range where(b.Spec.Hosts, b.Silent) {
-		if h.Absent && (!b.Known(h) || b.Lost(h)) {
-			continue
-		}
-		what, fixes, answers := h.Name+" does not answer", b.comeBack(h), b.State.Faults[h.Name] != nil
-		if answers {
-			what = h.Name + " cannot be used"
-		}
-		if !answers || b.Intent != view.Rescue {
-			fixes = append(fixes, "if it is gone for good, "+advice.GiveUp(h.Name))
-		}
-		b.skip(what, b.State.Silent[h.Name], fixes...)
-	}
-}
-
 // blocked reports whether a control plane or an etcd host is silent, and then skips the work.
 func (b *builder) blocked(work string) bool {
 	silent := where(b.Spec.Hosts, func(h spec.Host) bool {

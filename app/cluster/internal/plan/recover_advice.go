@@ -63,6 +63,19 @@ func (m Members) hasOutlivedRestore(run *nodeinfo.Recovery) bool {
 	return run.Kind == nodeinfo.LostData && m.result(run) == nil && len(m.sides()) > 0
 }
 
+// hasOutlivedDatabase reports whether old control planes have returned before a snapshot was restored into a database.
+func (m Members) hasOutlivedDatabase(run *nodeinfo.Recovery) bool {
+	if run == nil || run.Kind != nodeinfo.LostDatabase || run.Began.IsZero() {
+		return false
+	}
+	planes := where(m.Spec.Hosts, func(h spec.Host) bool {
+		f := m.Facts[h.Name]
+		return h.Role == spec.ControlPlane && f != nil && f.Role == nodeinfo.ControlPlane && !f.Unfinished && !isRestoring(f)
+	})
+	tookPart := func(h spec.Host) bool { return slices.Contains(run.Hosts, h.Name) }
+	return len(planes) > 0 && !slices.ContainsFunc(planes, tookPart)
+}
+
 func titleOf(kind nodeinfo.RecoveryKind) string {
 	switch kind {
 	case nodeinfo.GoingBack:
@@ -79,7 +92,7 @@ func titleOf(kind nodeinfo.RecoveryKind) string {
 func (m Members) progress(run *nodeinfo.Recovery) string {
 	parts := []string{"an earlier hactl has begun it"}
 	if !run.Began.IsZero() {
-		parts[0] = "it began on " + run.Began.UTC().Format("2006-01-02 15:04 MST")
+		parts[0] = "it began on " + split.Date(run.Began)
 	}
 	if side := m.result(run); side != nil {
 		parts = append(parts, "the chosen data is on "+side.Names())
@@ -101,6 +114,8 @@ func (m Members) finish(run *nodeinfo.Recovery) nodeinfo.Action {
 	command := recoverCommand
 	chosen := m.begun()
 	switch {
+	case m.hasOutlivedDatabase(run):
+		return m.withLost(command, nil).Under("to finish a recovery with the data that the database has, without the snapshot")
 	case run.Kind == nodeinfo.Rollback && m.oldMajority(run) != nil:
 		command = rollBackCommand
 	case len(run.Arguments) > 0:
@@ -139,9 +154,7 @@ func (m Members) keeping(s *split.Split) func(split.Side) nodeinfo.Action {
 func (m Members) withLost(command string, hosts []string) nodeinfo.Action {
 	silent := m.silent()
 	a := nodeinfo.Operator.Run("", command+lostFlag(slices.Concat(hosts, silent)))
-	if len(silent) > 0 {
-		a.Text = "bring " + strings.Join(silent, ", ") + " back and look again, or keep that off and run"
-	}
+	a.Text = m.Silence().BeforeLoss(silent)
 	isAbsent := func(h spec.Host) bool { return h.Absent && slices.Contains(hosts, h.Name) }
 	if absent := names(where(m.Spec.Hosts, isAbsent)); len(absent) > 0 { // with --lost, they would not be contacted
 		a.Text = "switch " + strings.Join(absent, ", ") + " off for good, or remove absent: true there and run"

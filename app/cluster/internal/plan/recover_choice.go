@@ -41,6 +41,9 @@ func (r *recoverer) choose() {
 	default:
 		r.chooseInOneEtcd()
 	}
+	if !r.refused() {
+		r.weighSurvivor()
+	}
 }
 
 // chooseInOneEtcd is choose where no usable data is given up.
@@ -51,6 +54,7 @@ func (r *recoverer) chooseInOneEtcd() {
 	switch working := r.workingSide(survivors); {
 	case working != nil:
 		r.chooseWorkingSide(*working, survivors)
+	case r.from.File != "" && r.refusesNewerThan(survivors):
 	case r.memberRole() == spec.Etcd && (r.from.File != "" || len(survivors) == 0):
 		fixes := []string{"restore a snapshot on one of them; see: hactl help recovery.md", "then add the others: hactl cluster apply"}
 		if len(r.etcd.sides()) > 0 {
@@ -134,8 +138,7 @@ func (r *recoverer) checkRecoverable() {
 	}
 	for _, h := range where(r.Spec.Hosts, r.Silent) {
 		if h.Role == r.memberRole() && !r.Lost(h) {
-			r.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it may have newer data, or still serve clients",
-				errors.New(r.State.Silent[h.Name]), append(r.comeBack(h), "or make sure that it stays off, and add: --lost "+h.Name)...))
+			r.refuseSilentMember(h)
 		} else if !h.Absent && r.Lost(h) {
 			r.note("once %s is reinstalled: hactl cluster apply --lost %[1]s; if it will not be, set absent: true for it", h.Name)
 		} else if !h.Absent && r.State.Faults[h.Name] != nil {
@@ -147,6 +150,17 @@ func (r *recoverer) checkRecoverable() {
 	if len(r.Present(spec.ControlPlane)) == 0 {
 		r.fail(phases.CodeUnsafe.Fault("no control plane of the file answers", nil, "add a new one to the file"))
 	}
+}
+
+// refuseSilentMember asks for the operator's word that a host stays off.
+func (r *recoverer) refuseSilentMember(h spec.Host) {
+	what := "it may have newer data, or still serve clients"
+	fix := "or make sure that it stays off, and add: --lost " + h.Name
+	if r.silence().StaysOff(h.Name) {
+		what = "it may still serve clients"
+		fix = strings.TrimPrefix(fix, "or ")
+	}
+	r.refusals.Add(h.Name, phases.CodeUnsafe.Fault(what, errors.New(r.State.Silent[h.Name]), append(r.comeBack(h), fix)...))
 }
 
 // chooseLatestLog compares logs as an election does, so that no confirmed write is lost.
@@ -268,46 +282,13 @@ func stemsFromSnapshot(side split.Side) bool {
 }
 
 // isUnrecorded reports whether a recovery of an earlier release seems to have made a side.
-func isUnrecorded(side split.Side) bool { return side.History.Traces && len(side.Lineage()) == 0 }
+func isUnrecorded(side split.Side) bool {
+	return side.History.Traces && len(side.Lineage().Recoveries()) == 0
+}
 
 const onlyTheRest = "an earlier run has recovered etcd, so this one keeps its data, and only does the rest"
 
 func (r *recoverer) refuseLaterSnapshot() {
 	r.fail(phases.CodeUnsafe.Fault("etcd has a quorum again, so hactl does not restore this snapshot", nil,
 		"to keep the current data and finish the earlier recovery, leave out --snapshot", goBackFix))
-}
-
-// chooseDatastore is choose for a cluster whose data is in SQL. The node refuses a database that is not empty.
-func (r *recoverer) chooseDatastore() {
-	works := r.State.Cluster != nil && !isRestoring(&r.Facts(r.lead).Facts)
-	restored := where(r.joined(spec.ControlPlane), func(h spec.Host) bool { return !isRestoring(&r.Facts(h).Facts) })
-	awaitsCheck := r.awaitsCheck(r.from) && !r.from.replacesData
-	hasBegun := awaitsCheck || r.unfinished != nil && (r.from.File == "" || r.hasSameSnapshot())
-	switch {
-	case hasBegun && len(restored) > 0 && (works || r.unfinished != nil):
-		if !works {
-			r.setLead(restored[0])
-		}
-		r.caveat(onlyTheRest)
-		r.kind = nodeinfo.LostDatabase
-		r.continues = r.unfinished != nil
-	case works && r.from.File != "":
-		r.fail(phases.CodeUnsafe.Fault("the cluster works, and hactl restores a snapshot only into an empty database", nil,
-			"to go back, first save the present data: hactl cluster snapshot save",
-			"then follow these steps: hactl help datastores.md back-up-and-restore"))
-	case works:
-		r.fail(phases.CodeUnsafe.Fault("the cluster works, so there is nothing to recover", nil, "to add or replace hosts: hactl cluster apply"))
-	case r.from.File == "" && r.unfinished != nil:
-		r.fail(r.etcd.Refusal())
-	case r.from.File == "":
-		r.fail(phases.CodeUsage.Fault(fmt.Sprintf("a cluster with %s is recovered only from a snapshot", r.Spec.Cluster.Datastore.Type), nil,
-			"if the database still has the data: "+diagnosis.RepairCommand, "otherwise name one: --snapshot FILE"))
-	default:
-		for _, h := range restored {
-			r.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it is still a control plane",
-				errors.New("its database may have newer data than the snapshot"), "if so: "+diagnosis.RepairCommand,
-				"if that data is lost, first run there: "+advice.On(h.Name, "hactl reset --force")))
-		}
-		r.chooseSnapshot(nodeinfo.LostDatabase, nil)
-	}
 }

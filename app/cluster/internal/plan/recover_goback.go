@@ -66,7 +66,7 @@ func (r *recoverer) chooseSnapshotOverData() {
 func (r *recoverer) restorer() spec.Host {
 	hosts := r.Present(r.memberRole())
 	if len(hosts) == 0 {
-		r.fail(phases.CodeUnsafe.Fault("no host of etcd that stays answers", nil, "bring one back"))
+		r.fail(phases.CodeUnsafe.Fault("no host of etcd that stays answers", nil, r.etcd.Silence().OneOf(r.etcd.silent())...))
 		return spec.Host{}
 	}
 	able := where(hosts, func(h spec.Host) bool {

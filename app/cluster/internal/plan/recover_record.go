@@ -20,6 +20,7 @@ const RunAgain = "to continue, run the same hactl cluster command again"
 func (r *recoverer) describeRun() {
 	run := nodeinfo.Recovery{Kind: r.kind, Began: r.Facts(r.lead).Time.UTC(), Lead: r.lead.Name, Hosts: names(r.informed())}
 	run.Before = r.etcd.inUse(r.unfinished)
+	run.Listed = names(r.etcd.hosts())
 	for _, side := range r.etcd.sides() {
 		run.Replaces = append(run.Replaces, side.ClusterID)
 		run.Voters = max(run.Voters, side.Voters)
@@ -107,13 +108,7 @@ func (r *recoverer) recordChoice() {
 		kept := nodeinfo.RecoveryRecord{ClusterID: r.kept.ClusterID, Time: records.Next(r.Facts(r.lead).Time), Member: r.lead.Name}
 		records = records.With(history.Completed(kept, &r.run))
 	}
-	lacking := where(r.Answering(r.memberRole()), func(h spec.Host) bool {
-		own := cmp.Or(r.Facts(h).Etcd.History, &nodeinfo.History{})
-		return len(own.Records) < len(records)
-	})
-	r.add(step.Stage{Name: "record", Pace: step.Parallel}, tasks(lacking, "it must know which data was chosen", func(h spec.Host) []step.Step {
-		return []step.Step{writeFile(h, nodeinfo.HistoryFile, r.encoded(records.Encode()))}
-	})...)
+	r.add(step.Stage{Name: "record", Pace: step.Parallel}, r.spreadRecords(records, "it must know which data was chosen")...)
 }
 
 // couldRollBack reports whether most members keep their data while the lead restores.

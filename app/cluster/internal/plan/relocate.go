@@ -8,7 +8,6 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/verify"
@@ -240,7 +239,7 @@ func (r *relocator) checkServersMove() {
 		switch f := r.Facts(h); {
 		case r.isUnasked(h):
 			r.refuse(h, "addresses change only while all control planes and etcd hosts answer",
-				append(r.comeBack(h), "if it is gone for good, "+advice.GiveUp(h.Name))...)
+				r.comeBackOrGiveUp(h)...)
 		case f != nil && f.OnTrial:
 			r.refuse(h, "its upgrade or its change of configuration is not finished", "finish that with the old addresses")
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/kubevip"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -29,6 +30,10 @@ func Renew(s *spec.Spec, state *view.State, o Options, name string) (*step.Plan,
 }
 
 func (r *renewer) plan(name string) {
+	if members := MembersOf(r.Spec, r.State); name == "all" && members.Unfinished() != nil {
+		r.renewForRecovery(members)
+		return
+	}
 	r.checkOneEtcd()
 	r.skipSilent()
 	switch planes := r.joined(spec.ControlPlane); {
@@ -43,17 +48,38 @@ func (r *renewer) plan(name string) {
 	r.prove()
 }
 
-func (r *renewer) renewAll() {
-	const reason = "it has certificates"
-	r.noteKubeVIPRestarts()
-	stage := step.Stage{Name: "renew", Pace: step.Serial}
-	r.add(stage, tasks(r.inService(spec.Etcd, spec.ControlPlane), reason, func(h spec.Host) []step.Step {
+// renewForRecovery renews what an unfinished recovery needs, and waits for no API. A host that is stopped stays so.
+func (r *renewer) renewForRecovery(members Members) {
+	hosts := r.inService(spec.Etcd, spec.ControlPlane)
+	if r.memberRole() == spec.Etcd && !members.couldHaveQuorum() { // a running control plane would wait for its API server
+		hosts = where(hosts, func(h spec.Host) bool { return h.Role == spec.Etcd || r.Facts(h).ResumePending })
+	}
+	if len(hosts) == 0 {
+		r.fail(members.Refusal())
+		return
+	}
+	r.renewOn(hosts)
+	run := members.Unfinished()
+	r.caveat(titleOf(run.Kind) + " is still open; " + members.finish(run).String())
+	r.caveat("afterwards, to renew what has to wait for the API: hactl cluster renew all")
+}
+
+func (r *renewer) renewOn(hosts []spec.Host) {
+	r.add(step.Stage{Name: "renew", Pace: step.Serial}, tasks(hosts, "it has certificates", func(h spec.Host) []step.Step {
 		renew := hactl(h, "certs", "renew", "all").does(step.RestartsServices)
+		if r.Facts(h).ResumePending {
+			renew = renew.Muting(nodeinfo.WarnKubeletDown)
+		}
 		if h.Role == spec.Etcd {
 			return []step.Step{renew}
 		}
 		return append(r.etcdClientCredentials(h), renew)
 	})...)
+}
+
+func (r *renewer) renewAll() {
+	r.noteKubeVIPRestarts()
+	r.renewOn(r.inService(spec.Etcd, spec.ControlPlane))
 	missing := func(h spec.Host) bool { return r.Facts(h) == nil || !r.Facts(h).Serves() }
 	if !slices.ContainsFunc(r.Spec.Present(spec.Etcd, spec.ControlPlane), missing) {
 		r.awaitControlPlane(r.lead)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -31,7 +30,7 @@ func (b *builder) prepareRotation(roles ...spec.Role) bool {
 	for _, h := range where(b.Spec.Hosts, b.Silent) {
 		if slices.Contains(roles, h.Role) && (b.Known(h) || b.State.Cluster == nil && !h.Absent) {
 			b.refusals.Add(h.Name, phases.CodeUnsafe.Fault("keys change only if every host that needs them answers",
-				errors.New(b.State.Silent[h.Name]), append(b.comeBack(h), "if it is gone for good, "+advice.GiveUp(h.Name))...))
+				errors.New(b.State.Silent[h.Name]), b.comeBackOrGiveUp(h)...))
 		}
 	}
 	if len(b.joined(spec.ControlPlane)) == 0 {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/history"
@@ -72,9 +73,14 @@ func (m Members) sides() []split.Side {
 		sides[key] = split.Side{
 			ClusterID: cmp.Or(own.ClusterID, "unknown"), Hosts: append(side.Hosts, name),
 			Voters: max(side.Voters, own.Voters), Quorum: side.Quorum || own.Quorum, History: merged(side.History, own.History),
+			Absent: m.isAbsent(name) && (side.Absent || len(side.Hosts) == 0),
 		}
 	}
 	return slices.SortedFunc(maps.Values(sides), func(a, b split.Side) int { return slices.Compare(a.Hosts, b.Hosts) })
+}
+
+func (m Members) isAbsent(host string) bool {
+	return slices.ContainsFunc(m.Spec.Hosts, func(h spec.Host) bool { return h.Name == host && h.Absent })
 }
 
 // isAlias reports whether another host's machine has answered in a host's name, as at a borrowed address.
@@ -118,6 +124,20 @@ func hasTwin(data map[string]nodeinfo.Etcd, host string) bool {
 	return false
 }
 
+// couldHaveQuorum reports whether most members of some side answer and are not stopped.
+func (m Members) couldHaveQuorum() bool {
+	return slices.ContainsFunc(m.sides(), func(side split.Side) bool {
+		running := where(side.Hosts, func(host string) bool { return !m.Facts[host].ResumePending && !isInterrupted(m.Facts[host]) })
+		return 2*len(running) > cmp.Or(side.Voters, len(m.Spec.Present(memberRole(m.Spec))))
+	})
+}
+
+// hosts returns those of the file that are meant to have a member, or had one.
+func (m Members) hosts() []spec.Host {
+	role := memberRole(m.Spec)
+	return where(m.Spec.Hosts, func(h spec.Host) bool { return h.Role == role })
+}
+
 // silent returns the hosts of etcd whose data is not known.
 func (m Members) silent() []string {
 	silent := names(where(m.Spec.Present(memberRole(m.Spec)), func(h spec.Host) bool { return m.Facts[h.Name] == nil }))
@@ -140,7 +160,27 @@ func (m Members) records() (all history.Records) {
 	return all
 }
 
-func (m Members) hasRecords() bool { return len(m.records()) > 0 }
+func (m Members) hasRecords() bool { return len(m.records().Recoveries()) > 0 }
 
 // digest returns what the facts have for a file with that content.
 func digest(content string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(content))) }
+
+// spreadRecords returns the tasks that give records to those hosts of etcd which lack some.
+func (b *builder) spreadRecords(records history.Records, reason string) []step.Task {
+	lacking := where(b.Answering(b.memberRole()), func(h spec.Host) bool {
+		own := history.Records(cmp.Or(b.Facts(h).Etcd.History, &nodeinfo.History{}).Records)
+		return slices.ContainsFunc(records, func(r nodeinfo.RecoveryRecord) bool { return !own.Has(r) })
+	})
+	return tasks(lacking, reason, func(h spec.Host) []step.Step {
+		return []step.Step{writeFile(h, nodeinfo.HistoryFile, b.encoded(records.Encode()))}
+	})
+}
+
+// isReplaced reports whether the records of some side show that a recovery has replaced a cluster since it was last chosen.
+func (m Members) isReplaced(id string) bool {
+	var chosen time.Time
+	if latest := m.records().Latest(id); latest != nil {
+		chosen = latest.Time
+	}
+	return slices.ContainsFunc(m.sides(), func(side split.Side) bool { return !side.Lineage().Replaced(id, chosen).IsZero() })
+}

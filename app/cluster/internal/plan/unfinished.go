@@ -244,7 +244,7 @@ func (m Members) saved(run *nodeinfo.Recovery) []string {
 		return run.Saved
 	}
 	for _, side := range m.sides() {
-		if latest := side.Lineage().Latest(side.ClusterID); latest != nil {
+		if latest := side.Lineage().Recoveries().Latest(side.ClusterID); latest != nil {
 			return latest.Saved
 		}
 	}

@@ -47,6 +47,8 @@ type Diagnosis struct {
 	LabelRecord map[string]spec.Labeling
 	// Answers reports whether a host without facts answers over SSH; it may be nil.
 	Answers func(host string) bool
+	// Silence has the advice for the hosts without facts.
+	Silence advice.Silence
 }
 
 func (d *Diagnosis) answers(host string) bool {

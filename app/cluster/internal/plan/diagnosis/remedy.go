@@ -87,10 +87,14 @@ func (d *Diagnosis) withoutQuorum(list []nodeinfo.Damage) []nodeinfo.Damage {
 	}
 	fixes := []nodeinfo.Action{nodeinfo.Operator.Run("", recovery)}
 	if len(silent) > 0 {
-		fixes[0] = nodeinfo.Say("bring " + strings.Join(silent, ",") + " back, and repair again")
+		fixes = nodeinfo.Pair(d.Silence.Fixes(silent, "repair again"), nil)
+	}
+	heading := "if that cannot be done"
+	if len(d.Silence.MayReturn(silent)) == 0 {
+		heading = "then"
 	}
 	if lost := slices.DeleteFunc(silent, d.answers); len(lost) > 0 {
-		fixes = append(fixes, nodeinfo.Operator.Run("if that cannot be done", recovery+" --lost "+strings.Join(lost, ",")))
+		fixes = append(fixes, nodeinfo.Operator.Run(heading, recovery+" --lost "+strings.Join(lost, ",")))
 	}
 	for i := range list {
 		if IsEtcdData(list[i]) {

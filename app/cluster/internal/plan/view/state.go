@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/drain"
+	"github.com/hactl/hactl/phases/snapshot"
 	"github.com/hactl/hactl/phases/upgrade"
 )
 
@@ -36,6 +37,10 @@ type State struct {
 	Etcd *health.Etcd
 	// Witnesses are the reports on etcd of the hosts whose members the first report leaves in doubt, by host.
 	Witnesses map[string]health.Etcd
+	// Snapshots are those that the hosts have, or reach in a bucket. Unlisted says why there may be more. Both are read
+	// only for the recovery of a quorum.
+	Snapshots []snapshot.Stored
+	Unlisted  error
 }
 
 // HostState is what one host reports.
