@@ -80,7 +80,7 @@ func TestRecordThatNamesNoHostsKeepsThemOffToo(t *testing.T) {
 	})
 }
 
-func TestEndpointOfAReplacedHostDoesNotCallItBack(t *testing.T) {
+func TestStatusWithoutTheAPICallsNoReplacedHostBack(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.recoverOnThird()
 		s.Machines["cp-3"].MemberDown = true

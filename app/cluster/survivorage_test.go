@@ -38,6 +38,7 @@ func withLaggingMember(t *testing.T, test func(*lagging)) {
 				s.powerOff(l.members[2])
 				time.Sleep(time.Hour)
 				s.Write(l.members[0], " late")
+				equal(s, "the member lags", true, s.Lags(l.members[2]))
 				l.late = s.SnapshotWithHead(passphrase + "\n")
 				test(l)
 			})
