@@ -32,7 +32,8 @@ type dataset struct {
 // were acknowledged, and the command lines that the operator has read and typed.
 type chronicle struct {
 	*site
-	random *rand.Rand
+	// random draws the events, and podRandom the moves of pods between them.
+	random, podRandom *rand.Rand
 	// members are the hosts of etcd, and snapshots has the data in each file.
 	members   []string
 	snapshots map[string]string
@@ -81,6 +82,15 @@ func (c *chronicle) write() {
 				c.chosen[i].data += text
 			}
 		}
+	}
+}
+
+// movePod gives one of two pods to any node that works.
+func (c *chronicle) movePod() {
+	name := pick(c.podRandom, []string{"shop/db-0", "shop/db-1"})
+	node := pick(c.podRandom, slices.Sorted(maps.Keys(c.Machines)))
+	if c.PlacePod(name, node) {
+		c.notef("%s moves to %s", name, node)
 	}
 }
 
@@ -232,6 +242,9 @@ func (c *chronicle) recover(line commandLine, withMishap bool) outcome {
 	survivors := c.latestData(line.lost)
 	c.After = func(change string) {
 		host, command, _ := strings.Cut(change, ": ")
+		if line.snapshot != "" && strings.HasPrefix(command, "hactl node stop") {
+			c.StartedTwice() // nodes may turn to the side of a split that stops last
+		}
 		if m := c.Machines[host]; strings.HasPrefix(command, "hactl recover --yes") && hasWholeData(m) && !m.Etcd.Recovering {
 			for i := range wanted {
 				data, hasSurvivor := survivors[wanted[i].id]
@@ -243,14 +256,18 @@ func (c *chronicle) recover(line commandLine, withMishap bool) outcome {
 			}
 		}
 	}
+	c.StartedTwice() // a split has run pods twice by itself
 	earlier := c.sleeper
 	seen := c.recoverUntilAsleep(from)
 	c.endMishap()
+	startedTwice := c.StartedTwice()
 	c.in.Lost, c.in.AllowDataLoss, c.in.Rollback = nil, false, false
 	c.notef("# recover %+v; %s: exit code %d\n%s\n%s", line, mishap, seen.code, strings.Join(c.Changes, "\n"), seen.text)
 
 	hasBegun := slices.ContainsFunc(c.Changes, stopsOrStarts.MatchString)
 	switch {
+	case len(startedTwice) > 0 && !strings.Contains(seen.text, "may have run twice"):
+		c.failf("the recovery runs pods twice: %q", startedTwice)
 	case seen.code == phases.CodeUnsafe && hasBegun:
 		c.failf("a refusal has changed something")
 	case len(wanted) == 0 && (hasBegun || seen.code == 0):
@@ -469,14 +486,17 @@ func TestHistoriesOfRecoveries(t *testing.T) {
 				c := &chronicle{site: s, random: rand.New(rand.NewPCG(uint64(seed), 0)), snapshots: map[string]string{}}
 				c.fellAsleep = make(chan struct{}, 1)
 				defer func() { c.switchOff(c.sleeper) }()
+				c.podRandom = rand.New(rand.NewPCG(uint64(seed), 1))
 				c.members = topology.members(s)
 				s.apply().exits(0)
 				c.chosen = []dataset{{id: s.Machines[c.members[0]].Etcd.ClusterID}}
 				c.write()
+				c.movePod()
 				c.saveSnapshot()
 				var offers []commandLine
 				for range 9 {
 					c.write()
+					c.movePod()
 					c.happen(offers)
 					c.write()
 					offers = c.checkFirstAdvice()

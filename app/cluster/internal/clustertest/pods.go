@@ -34,18 +34,23 @@ type podMemories struct {
 }
 
 // PlacePod gives a node the pod NAMESPACE/NAME of a StatefulSet. If that ran on another node, it has ended there. When its
-// Node is deleted, a controller replaces it as soon as an API server serves that data.
-func (w *World) PlacePod(name, node string) {
+// Node is deleted, a controller replaces it as soon as an API server serves that data. It does nothing and returns false
+// unless that node, and each one that runs the pod, follows the present data.
+func (w *World) PlacePod(name, node string) bool {
+	w.reconcile()
+	isOutOfReach := func(host string) bool { return !w.Machines[host].kubeletRuns() || w.apiOf(w.Machines[host]) != w.etcdID }
+	if w.Nodes[node] == nil || slices.ContainsFunc(append(w.Copies(name), node), isOutOfReach) {
+		return false
+	}
 	if w.pods.inCluster == nil {
 		w.pods.inCluster = map[string]placements{}
 	}
 	for _, m := range w.Machines {
-		if w.apiOf(m) == w.etcdID {
-			m.Pods = slices.DeleteFunc(m.Pods, func(p Pod) bool { return p.fullName() == name })
-		}
+		m.Pods = slices.DeleteFunc(m.Pods, func(p Pod) bool { return p.fullName() == name })
 	}
 	w.place(w.etcdID, name, node)
 	w.reconcile()
+	return true
 }
 
 func (w *World) place(cluster, name, node string) {
@@ -68,8 +73,10 @@ func (w *World) Copies(name string) (hosts []string) {
 	return hosts
 }
 
-// StartedTwice describes each start of a pod while another host ran it, since the last call.
+// StartedTwice describes each start of a pod while another host ran it, since the last call. It includes those of
+// machines that have just returned.
 func (w *World) StartedTwice() []string {
+	w.reconcile()
 	list := w.pods.startedTwice
 	w.pods.startedTwice = nil
 	return list
