@@ -17,6 +17,8 @@ const (
 	steadyPod = "shop/web-0"
 )
 
+const sqlDatastore = "datastore: {type: postgres, endpoint: 'db.example.com:5432/kubernetes', user: hactl, passwordFile: /etc/password}"
+
 // withPods creates a cluster with three workers, and returns a snapshot in which a node has movingPod.
 func (s *site) withPods(node string) cluster.Snapshot {
 	s.addWorkers(3)
@@ -87,8 +89,7 @@ func TestGoingBackRunsNoPodTwice(t *testing.T) {
 }
 
 func TestRestoreOnNewHostsRunsNoPodTwice(t *testing.T) {
-	const sql = "datastore: {type: postgres, endpoint: 'db.example.com:5432/kubernetes', user: hactl, passwordFile: /etc/password}"
-	for _, datastore := range []string{"", sql} {
+	for _, datastore := range []string{"", sqlDatastore} {
 		simulate(t, "stacked", func(s *site) {
 			s.set("HighAvailability", datastore)
 			from := s.withPods("worker-2")
@@ -276,4 +277,18 @@ func TestNodeThatASurvivorLacksIsReconnected(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDatabaseThatIsNotEmptyCostsNoPod(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.set("HighAvailability", sqlDatastore)
+		from := s.withPods("worker-2")
+		s.PlacePod(movingPod, "worker-3")
+		for _, name := range planes {
+			s.wipe(name)
+		}
+		s.failOn("cp-1", "recover --yes", errors.New("the database is not empty"))
+		s.recover(from).exits(1, "not empty").neverRan("-pods")
+		s.runsOnlyOn("worker-3")
+	})
 }

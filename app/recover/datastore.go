@@ -38,6 +38,15 @@ func intoDatabase(list []phases.Phase[Restoring]) []phases.Phase[Restoring] {
 	return slices.Insert(list, kine+1, phases.Lift(recovery.LoadPhase(), func(r *Restoring) *recovery.Snapshot { return &r.data }))
 }
 
+// untilLoaded returns the phases of a restore up to the one that writes the database.
+func untilLoaded(list []phases.Phase[Restoring]) ([]phases.Phase[Restoring], error) {
+	load := slices.IndexFunc(list, func(p phases.Phase[Restoring]) bool { return p.Name == recovery.LoadPhase().Name })
+	if load < 0 {
+		return nil, phases.CodeUsage.Fault("--load-only is for a restore into an SQL datastore", nil, "leave it out")
+	}
+	return list[:load+1], nil
+}
+
 // load writes the saved keys through this node's kine.
 func (s *savedCluster) load(ctx context.Context, m *app.Machine, kine *config.ExternalEtcd) error {
 	store, hangUp, err := m.DialDatastore(ctx, m.Host, app.Credentials(kine), kine.Endpoints)

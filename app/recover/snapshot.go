@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/bootstrap"
+	appetcd "github.com/hactl/hactl/app/etcd"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
@@ -44,6 +45,8 @@ type RestoreInput struct {
 	// Datastore is the type of the empty database to restore into; "" means etcd. DatastoreEndpoint
 	// replaces the saved one.
 	Datastore, DatastoreEndpoint string
+	// LoadOnly ends the run when that database has the snapshot, before any API server starts. A run without it goes on.
+	LoadOnly bool
 	// Config has this node's name and address and the control-plane endpoint, as far as the
 	// user sets them. The rest comes from the snapshot.
 	Config  *config.Init
@@ -142,7 +145,7 @@ func (r *Restoring) withFiles(ctx context.Context, do func() error) error {
 }
 
 // Restored is the result of Restore: a *RestoreResult or, for an etcd that has hosts of its
-// own, a *RestoredHostResult.
+// own, a *RestoredHostResult. With LoadOnly, it describes the snapshot.
 type Restored interface {
 	// Text writes the result for people.
 	Text(w io.Writer) error
@@ -182,8 +185,16 @@ func Restore(ctx context.Context, a *app.App, in RestoreInput, title func(string
 	if r.data.Load != nil {
 		list, r.Datastore.Restoring = intoDatabase(list), r.data.Unfinished(ctx)
 	}
+	if in.LoadOnly {
+		if list, err = untilLoaded(list); err != nil {
+			return nil, err
+		}
+	}
 	if err := phases.Run(ctx, bootstrap.Configured(list, &r.NodeTasks, nil), r, phases.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
 		return nil, err
+	}
+	if in.LoadOnly {
+		return &appetcd.SnapshotInspectResult{Inspected: content.Inspected}, nil
 	}
 	r.Endpoint.Report(notify)
 	made, err := bootstrap.Result(ctx, m, init, r.Initial)

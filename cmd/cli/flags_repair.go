@@ -8,6 +8,7 @@ var repairFlags = map[string]flag{
 	"force-new-cluster":                  {usage: "ignore other etcd clusters, and rebuild this member even if it works alone; on an etcd host, --snapshot then replaces its data", typed: true},
 	"own-member":                         {usage: "save the data of this machine's member, even if it is stopped or etcd has split", typed: true},
 	"rehearse":                           {usage: "only run the checks of the recovery, as hactl cluster recover does first; needs --snapshot or --dry-run", typed: true},
+	"load-only":                          {usage: "stop when the SQL datastore has the snapshot; the same command without this flag goes on", typed: true},
 	"prepared":                           {usage: "with --rehearse, also check the software of a machine that is not a node", typed: true},
 	"replace-ca":                         {usage: "with --rehearse, hashes of the CAs that the hosts have or had; a snapshot with another CA is refused", typed: true},
 	"stopping":                           {usage: "with --rehearse, addresses of control planes that will be stopped, and so may still answer", typed: true},

@@ -72,6 +72,10 @@ func NewRecover(h *cli.Program) *cobra.Command {
 			if rehearse && saved.File == "" && !in.DryRun {
 				return nil, cli.Usage("--rehearse needs --snapshot or --dry-run", "to see what a recovery would do: --dry-run")
 			}
+			isForSQL := saved.File != "" && saved.Datastore != "" && saved.Datastore != string(config.EtcdStore)
+			if saved.LoadOnly && (!isForSQL || in.ForceNewCluster || rehearse) {
+				return nil, cli.Usage("--load-only is for a restore into an SQL datastore", "use it with --snapshot and --datastore")
+			}
 			in.Rehearsal = rehearse
 			if saved.File == "" && cli.Typed(c, "virtual-ip") {
 				return nil, cli.Usage("--virtual-ip needs --snapshot", "leave it out to recover with the data of this node")
@@ -99,7 +103,7 @@ func NewRecover(h *cli.Program) *cobra.Command {
 		"ignore-preflight-errors": &saved.Config.Node.IgnorePreflight, "ca-cert-hash": &saved.Pins, "token-ttl": &saved.token.TTL,
 		"datastore of recover": &saved.Datastore, "datastore-endpoint of recover": &saved.DatastoreEndpoint,
 		"rehearse": &rehearse, "replace-ca": &replaced.CAs, "stopping": &replaced.Stopping,
-		"force-new-cluster": &in.ForceNewCluster, "prepared": &replaced.Prepared,
+		"force-new-cluster": &in.ForceNewCluster, "prepared": &replaced.Prepared, "load-only": &saved.LoadOnly,
 	})
 	open.Register(c.Flags())
 	describeS3(c, storage)

@@ -42,6 +42,12 @@ func (p *process) recover() error {
 		return nil
 	case restores && p.checkSnapshot() != nil:
 		return p.checkSnapshot()
+	case p.has("--load-only") && !p.m.Etcd.HasData:
+		p.m.Journal = "init"
+		p.m.Unfinished = true
+		return p.halfway()
+	case p.has("--load-only") && resumes:
+		return nil
 	case !inPlace && resumes:
 		return p.finishRestore()
 	case !inPlace && (p.m.Etcd.HasData || p.m.resetting):

@@ -98,6 +98,7 @@ func (r *recoverer) plan() {
 	r.prepareRejoin()
 	r.rehearseWithSoftware()
 	r.stopAndSave()
+	r.loadDatabase()
 	r.endPods()
 	r.restartServers()
 	r.releaseKubelets()

@@ -25,7 +25,7 @@ func (r *recoverer) isLive() bool {
 	if r.rebuild == fromSnapshot {
 		return false
 	}
-	return r.kind == nodeinfo.LostDatabase || r.kept.Quorum || r.Facts(r.keeper()).Etcd.Quorum
+	return r.Spec.Cluster.Datastore != nil || r.kept.Quorum || r.Facts(r.keeper()).Etcd.Quorum
 }
 
 // keeper returns the host that has most of the chosen data.

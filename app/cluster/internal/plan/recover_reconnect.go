@@ -27,6 +27,10 @@ func (r *recoverer) reconnect() {
 		return
 	}
 	via, nodes := r.plane(), r.keptNodes()
+	hasRunSinceRestore := r.rebuild == fromSnapshot && r.lead.Role == spec.ControlPlane && r.resumesRestore()
+	if hasRunSinceRestore && len(r.givenUp) > 0 { // the endpoint may have led its pods to the other side
+		nodes = append(nodes, r.lead)
+	}
 	reason, condition := "it may remember other data", step.Always
 	if r.kind == nodeinfo.LostQuorum { // most nodes have seen no other data, and the new revisions make them list again
 		reason, condition = "if it differs from the chosen data", step.IfDiffers

@@ -85,6 +85,15 @@ func (r *recoverer) restore() {
 	r.add(stage, task(r.lead, r.reason, steps...))
 }
 
+// loadDatabase writes the snapshot into an SQL database before any pod ends. Only kine can tell whether that is empty, so
+// no rehearsal does.
+func (r *recoverer) loadDatabase() {
+	if r.rebuild == fromSnapshot && r.Spec.Cluster.Datastore != nil && !r.resetsLead() {
+		load := r.recoverFrom("--yes").Also(step.WritesFiles, step.WritesObjects).With("--token-ttl", spec.InitTokenTTL.String(), "--load-only")
+		r.add(step.Stage{Name: "load", Pace: step.Serial}, task(r.lead, "it refuses a database that is not empty", load))
+	}
+}
+
 func uploadSnapshot(h spec.Host, from Snapshot) step.Step {
 	upload := action(h, step.Upload).does(step.WritesFiles)
 	upload.Source = from.File
