@@ -32,7 +32,9 @@ func TestPodsOfARecovery(t *testing.T) {
 		f.edit(t, "kind: HighAvailability\n", "kind: HighAvailability\nsecretsEncryption: true\n")
 		f.change(t, goBack, "warning: the snapshot turns encryption at rest off", "note: the snapshot turns encryption at rest off",
 			"undoes these settings of the file: highAvailability.secretsEncryption; ")
-		changedAt := func(n *nodes.Node, file string) string { return strings.TrimSpace(must(t, n, "stat", "--format=%Y", file)) }
+		changedAt := func(n *nodes.Node, file string) string {
+			return strings.TrimSpace(must(t, n, "stat", "--format=%Y", file))
+		}
 		served := changedAt(cp, config.ManifestsDir+"/kube-apiserver.yaml")
 		for node, file := range ended {
 			if at := changedAt(f.Node(node), file); at > served {
@@ -55,4 +57,22 @@ func TestPodsOfARecovery(t *testing.T) {
 	if container() != steady {
 		t.Error("a pod that the data has in its place has restarted")
 	}
+}
+
+// TestRestoreIntoSQLite restores in two steps, between which the pods end.
+func TestRestoreIntoSQLite(t *testing.T) {
+	f := startFrugalFleet(t, nodes.Options{Name: "restored-sqlite", Bare: true, ControlPlanes: 1}, "single")
+	f.file += "---\n{apiVersion: hactl.io/v1alpha1, kind: HighAvailability, datastore: {type: sqlite}}\n"
+	f.change(t, "apply")
+	cp := f.Node("cp-1")
+	kubectl(t, cp, "create", "configmap", "monday")
+	if counts := mustHactl(t, cp, "etcd", "inventory").stdout; !strings.Contains(counts, "cp-1: ") {
+		t.Errorf("the inventory of the datastore lacks its Node:\n%s", counts)
+	}
+	if !f.cluster(t, "snapshot save saved --recipients-file .ssh/id_ed25519.pub", 0) {
+		t.FailNow()
+	}
+	mustHactl(t, cp, "reset", "--force")
+	f.change(t, "recover --snapshot saved --identity .ssh/id_ed25519")
+	kubectl(t, cp, "get", "configmap", "monday")
 }

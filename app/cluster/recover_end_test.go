@@ -69,7 +69,8 @@ func (s *site) realArchive() string {
 			{"HighAvailability", "hactl-config", "HighAvailability"},
 		} {
 			if strings.Contains(document, "kind: "+cm.kind) {
-				files = append(files, [2]string{"cluster/" + cm.name + ".yaml", fmt.Sprintf("metadata: {name: %s}\ndata: {%s: %q}", cm.name, cm.key, document)})
+				object := fmt.Sprintf("metadata: {name: %s}\ndata: {%s: %q}", cm.name, cm.key, document)
+				files = append(files, [2]string{"cluster/" + cm.name + ".yaml", object})
 			}
 		}
 	}

@@ -34,7 +34,9 @@ var heldByOldCluster = []string{"VirtualAddress", "LoadBalancer"}
 
 // rehearseChecks runs checkPhases on this machine as a reset will leave it. Its own components may still run.
 // Data is the task of CheckPhase, which knows what the caller stops.
-func rehearseChecks(ctx context.Context, a *app.App, in RestoreInput, content *snapshot.Content, data recovery.Snapshot, notify func(phases.Event)) error {
+func rehearseChecks(ctx context.Context, a *app.App, in RestoreInput, content *snapshot.Content,
+	data recovery.Snapshot, notify func(phases.Event),
+) error {
 	m := app.NewMachine(a.Ports, true)
 	defer m.Close()
 	if err := imagineReset(ctx, m); err != nil {

@@ -108,7 +108,9 @@ func (old Replaced) checkOrigin(ctx context.Context, machine host.Host, content 
 }
 
 // rehearse has the checks of a restore on a control plane, and returns the inventory of what that restores.
-func (old Replaced) rehearse(ctx context.Context, a *app.App, in RestoreInput, content *snapshot.Content, notify func(phases.Event)) (*nodeinfo.Inventory, error) {
+func (old Replaced) rehearse(ctx context.Context, a *app.App, in RestoreInput, content *snapshot.Content,
+	notify func(phases.Event),
+) (*nodeinfo.Inventory, error) {
 	ofHost, err := openSavedHost(ctx, content)
 	if err != nil {
 		return nil, err

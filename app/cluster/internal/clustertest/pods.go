@@ -38,7 +38,9 @@ type podMemories struct {
 // unless that node, and each one that runs the pod, follows the present data.
 func (w *World) PlacePod(name, node string) bool {
 	w.reconcile()
-	isOutOfReach := func(host string) bool { return !w.Machines[host].kubeletRuns() || w.apiOf(w.Machines[host]) != w.etcdID }
+	isOutOfReach := func(host string) bool {
+		return !w.Machines[host].kubeletRuns() || w.apiOf(w.Machines[host]) != w.etcdID
+	}
 	if w.Nodes[node] == nil || slices.ContainsFunc(append(w.Copies(name), node), isOutOfReach) {
 		return false
 	}

@@ -31,6 +31,7 @@ func TestScriptsOfARecovery(t *testing.T) {
 	graceful := []string{"stop --timeout 30 in-new", "stop --timeout 60 in-old", "stop --timeout 60 in-slow"}
 	renumbered := slices.Concat([]string{"stop kubelet"}, graceful,
 		[]string{"rmp --force dns", "rmp --force old", "rmp --force new", "rmp --force slow", "start kubelet"})
+	removed := renumbered[:len(renumbered)-1]
 	for name, c := range map[string]struct {
 		script, input, fails string
 		ran                  []string
@@ -39,7 +40,7 @@ func TestScriptsOfARecovery(t *testing.T) {
 		"NoPods":        {script: endPodsScript, input: "\n\n", ran: []string{"stop kubelet"}},
 		"SeveralPods":   {script: endPodsScript, input: "old new slow\n\n", ran: append([]string{"stop kubelet"}, graceful...)},
 		"ItDoesNotStop": {script: endPodsScript, input: "new\n\n", fails: graceful[0], ran: []string{"stop kubelet", graceful[0]}},
-		"NodeIsGone":    {script: endPodsScript, input: "old new slow\ndns old new slow\n", ran: renumbered[:len(renumbered)-1], removesConfig: true},
+		"NodeIsGone":    {script: endPodsScript, input: "old new slow\ndns old new slow\n", ran: removed, removesConfig: true},
 		"SameRange":     {script: renumberScript, input: "worker-1 10.244.1.0/24"},
 		"NoRange":       {script: renumberScript, input: "worker-1 "},
 		"OtherRange":    {script: renumberScript, input: "worker-1 10.244.11.0/24", ran: renumbered, removesConfig: true},

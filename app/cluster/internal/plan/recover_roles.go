@@ -60,7 +60,10 @@ func (r *recoverer) markPlanes(planes []spec.Host) {
 func (r *recoverer) correctRoles(hosts []spec.Host, reason string, editOf func(spec.Host) labeling.Edit) {
 	list := when(step.IfWrongRole, tasks(hosts, reason, func(h spec.Host) []step.Step { return r.editNode(h, editOf(h)) }))
 	for i, h := range hosts {
-		list[i].Shortfall = &phases.Finding{What: "the Node " + h.Name + " has the wrong role", Fix: []string{"see what it needs: hactl cluster status"}}
+		list[i].Shortfall = &phases.Finding{
+			What: "the Node " + h.Name + " has the wrong role",
+			Fix:  []string{"see what it needs: hactl cluster status"},
+		}
 	}
 	r.add(step.Stage{Name: "set roles", Pace: step.Parallel}, list...)
 }
@@ -93,9 +96,10 @@ func (r *recoverer) labelNewNodes() {
 			return labeling.Edit{Labels: []string{config.ControlPlaneRole + "-", corev1.LabelNodeExcludeBalancers + "-"}}
 		})
 	}
-	r.add(step.Stage{Name: "label and taint", Pace: step.Parallel}, when(step.IfNew, tasks(nodes, "if its Node is new", func(h spec.Host) []step.Step {
+	list := tasks(nodes, "if its Node is new", func(h spec.Host) []step.Step {
 		return append(r.editNode(h, labeling.ForNewNode(r.Spec.Labeling(h))), r.annotateSocket(h)...)
-	}))...)
+	})
+	r.add(step.Stage{Name: "label and taint", Pace: step.Parallel}, when(step.IfNew, list)...)
 }
 
 // annotateSocket returns the step that tells kubeadm the runtime of a node, in the versions whose join does that.

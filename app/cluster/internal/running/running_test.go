@@ -9,7 +9,8 @@ import (
 )
 
 const listed = `{"items": [
-	{"id": "static", "metadata": {"name": "etcd", "namespace": "kube-system", "uid": "0"}, "annotations": {"kubernetes.io/config.source": "file"}},
+	{"id": "static", "metadata": {"name": "etcd", "namespace": "kube-system", "uid": "0"},
+		"annotations": {"kubernetes.io/config.source": "file"}},
 	{"id": "dns", "metadata": {"name": "coredns-1", "namespace": "kube-system", "uid": "1"},
 		"labels": {"k8s-app": "kube-dns", "pod-template-hash": "a"}, "annotations": {"kubernetes.io/config.source": "api"}},
 	{"id": "proxy", "metadata": {"name": "kube-proxy-1", "namespace": "kube-system", "uid": "2"},
