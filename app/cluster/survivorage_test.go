@@ -95,7 +95,7 @@ func TestRecoverySaysWhenItsDataEnds(t *testing.T) {
 		in := l.input()
 		in.Confirm = func(_ context.Context, r *cluster.Result) error {
 			ends := "warning: the data of " + l.members[2] + " ends at about " + l.off.UTC().Format(time.RFC3339)
-			l.saw(r, nil).exits(0, ends, "any later writes are lost", "no Node for worker-2", "lacks 1 pod (shop/new)")
+			l.saw(r, nil).exits(0, ends, "any later writes are lost", "register again: worker-2", "lost: 1 pod (shop/new)")
 			return nil
 		}
 		l.saw(cluster.Recover(l.Context(), in, cluster.Snapshot{})).exits(0, "any later writes are lost")

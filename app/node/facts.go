@@ -42,7 +42,7 @@ type FactsInput struct {
 	Files []string
 	// EtcdLog asks for the end of etcd's log, which means reading it, and for the members of its cluster.
 	EtcdLog bool
-	// EtcdData is EtcdLog, and also asks how far the data of a member without a quorum reaches, which means copying it.
+	// EtcdData asks how far the data of a member without a quorum reaches, which means copying it.
 	EtcdData bool
 	// Software asks for the versions of containerd, runc and the CNI plugins, which means running them.
 	Software bool
@@ -88,7 +88,7 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 		s.Resources = fitness.Measure(ctx, m.Host)
 		s.Resources.Ignored = in.IgnorePreflight
 	}
-	if in.EtcdLog || in.EtcdData {
+	if in.EtcdLog {
 		s.readLogEnd()
 		s.readMembership(ctx)
 	}

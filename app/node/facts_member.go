@@ -55,9 +55,9 @@ func (s *survey) readMemberNames(ctx context.Context, r etcd.Report) {
 	}
 }
 
-// readExtent leaves a member with a quorum alone, because its database changes while it is copied.
+// readExtent may fail for a member with a quorum, whose database changes while it is copied.
 func (s *survey) readExtent(ctx context.Context) {
-	if s.member == nil || s.owner == nil || s.Etcd.Quorum {
+	if s.member == nil || s.owner == nil {
 		return
 	}
 	dirs := database.Dirs{Data: cmp.Or(s.member("data-dir"), config.DefaultEtcdDir), Log: s.logDir}

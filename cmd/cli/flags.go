@@ -133,7 +133,7 @@ var nodeFlags = map[string]flag{
 	"dry-run":                              {usage: "show what would be done, without changing anything"},
 	"emulate":                              {usage: "emulate the current minor version, so that the upgrade can be rolled back until hactl upgrade finish"},
 	"endpoint":                             {usage: "address that clients connect to, as host or host:port (default: the control-plane endpoint from --config or from the cluster)"},
-	"etcd-data":                            {usage: "like --etcd-log; without a quorum, also read how far the data of etcd reaches", typed: true},
+	"etcd-data":                            {usage: "also read how far the data of an etcd without a quorum reaches", typed: true},
 	"etcd-log":                             {usage: "also read the term and index at which the log of etcd ends", typed: true},
 	"holder":                               {usage: "text that tells other operators who holds the lock", typed: true},
 	"prefer-endpoint":                      {usage: "use the endpoint, the API server of this node, as long as it works"},

@@ -203,7 +203,7 @@ type Etcd struct {
 	Index uint64 `json:"index,omitempty"`
 	// Members are those that it lists, only with --etcd-log. There are none if that is not known.
 	Members []EtcdMember `json:"members,omitempty"`
-	// Extent is known only with --etcd-data, and without a quorum.
+	// Extent is known only with --etcd-data.
 	Extent *Extent `json:"extent,omitempty"`
 	// Recovering says that hactl recover was interrupted here.
 	Recovering bool `json:"recovering,omitempty"`

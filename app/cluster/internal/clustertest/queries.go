@@ -104,7 +104,10 @@ func (p *process) facts() error {
 	if !p.has("--diagnose") {
 		f.Damage, f.Shared = nil, nil
 	}
-	if !p.has("--etcd-log") && !p.has("--etcd-data") {
+	if p.has("--etcd-data") && f.Etcd.HasData && !p.sideOf(p.m).Quorum {
+		f.Etcd.Extent = p.extent()
+	}
+	if !p.has("--etcd-log") {
 		f.Etcd.Term, f.Etcd.Index = 0, 0
 	} else {
 		p.addMembership(&f.Etcd)

@@ -102,9 +102,6 @@ func (p *process) addMembership(e *nodeinfo.Etcd) {
 		member := nodeinfo.EtcdMember{Name: cmp.Or(p.Machines[name].MemberName, name), Address: p.Machines[name].Addresses[0]}
 		e.Members = append(e.Members, member)
 	}
-	if p.has("--etcd-data") && !side.Quorum {
-		e.Extent = p.extent()
-	}
 }
 
 // mayRecover returns why hactl recover leaves a machine's data alone.

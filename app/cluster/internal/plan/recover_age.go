@@ -84,10 +84,10 @@ func (r *recoverer) describeLacking(data *nodeinfo.Extent) {
 		})...)
 	}
 	if len(nodes) > 0 {
-		r.tellLoss("that data is behind the nodes: it has no Node for " + report.Names(nodes, report.Most))
+		r.tellLoss("nodes that are newer than that data, and must register again: " + report.Names(nodes, report.Most))
 	}
 	if len(pods) > 0 {
-		r.tellLoss("that data is behind the nodes: it lacks " + countPods(pods))
+		r.tellLoss("newer than that data, and so lost: " + countPods(pods))
 	}
 }
 
