@@ -5,10 +5,8 @@ package cluster
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -164,18 +162,6 @@ func (in Input) change(ctx context.Context, op operation) (*Result, error) {
 	return holding(ctx, in.newLock(f, op), func(ctx context.Context) (*Result, error) { return in.changeLocked(ctx, f, op) })
 }
 
-// holding returns the result of work that it does with the lock; see fleet.Lock.Hold.
-func holding[R any](ctx context.Context, lock *fleet.Lock, work func(context.Context) (*R, error)) (r *R, err error) {
-	err = lock.Hold(ctx, func(ctx context.Context) (err error) {
-		r, err = work(ctx)
-		return err
-	})
-	if errors.Is(err, fleet.ErrOvertaken) {
-		return nil, err
-	}
-	return r, err
-}
-
 func (in Input) changeLocked(ctx context.Context, f *fleet.Fleet, op operation) (*Result, error) {
 	r, err := in.carryOut(ctx, f, op)
 	if op.diagnose && (err != nil || r.intact == nil) {
@@ -242,14 +228,15 @@ func (in Input) continueAfter(ctx context.Context, f *fleet.Fleet, op operation,
 // runPlan executes a plan that the user has accepted.
 func (in Input) runPlan(ctx context.Context, f *fleet.Fleet, p *step.Plan) error {
 	err := execute.Run(ctx, f, in.Spec, p)
-	if f.IsOvertaken() { // no way on is known
-		return context.Cause(ctx)
-	}
 	if refusal, is := errors.AsType[execute.Refusal](err); is {
 		return refusal.Unwrap()
 	}
 	switch fault, ok := errors.AsType[*phases.Fault](err); {
 	case !ok:
+	case f.Confirm(ctx) != nil: // the way on could undo the work of another run
+		if !slices.Contains(fault.Fixes, fleet.SeeStatus.String()) {
+			fault.With(fleet.SeeStatus)
+		}
 	case step.FixesOf(p).WayOn != nil:
 		if isRefusal(fault) || fault.Code() == phases.CodeUnsafe { // the run has changed something
 			fault.Exit = phases.CodeFailed
@@ -264,25 +251,6 @@ func (in Input) runPlan(ctx context.Context, f *fleet.Fleet, p *step.Plan) error
 // isRefusal reports whether the same command would get no further than one of the fault's own fixes takes it.
 func isRefusal(f *phases.Fault) bool {
 	return len(f.Fixes) > 0 && (f.Code() == phases.CodeUnsafe || f.Code() == phases.CodeUsage)
-}
-
-// newLock returns a lock that needs most of the control planes that are not lost.
-func (in Input) newLock(f *fleet.Fleet, op operation) *fleet.Lock {
-	var staying int
-	planes := in.Spec.Present(spec.ControlPlane)
-	for _, h := range planes {
-		if !slices.Contains(in.Lost, h.Name) {
-			staying++
-		}
-	}
-	needed := staying/2 + 1
-	if in.Spec.Stacked() {
-		needed = cmp.Or(staying, len(planes))/2 + 1
-	}
-	if op.minority {
-		needed = 0
-	}
-	return f.NewLock(operator(), needed, in.adviseOnSilentPlanes(f))
 }
 
 // confirm asks for the plan, and separately for its loss of data, its takeovers and its downgrades.
@@ -331,6 +299,7 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 	if err != nil {
 		return nil, unreadError{err}
 	}
+	f.RelyOn(in.reliedOn(state))
 	p, err := in.planWithCharts(ctx, state, op.withDrains(ctx, f))
 	if err == nil && in.bundle != nil {
 		err = in.bundle.Supply(p, in.Spec, state)
@@ -359,11 +328,4 @@ func (op operation) withDrains(ctx context.Context, f *fleet.Fleet) operation {
 		return describe(state)
 	}
 	return op
-}
-
-// operator names this run for other operators.
-func operator() string {
-	host, _ := os.Hostname() // the name is only a hint
-	user := cmp.Or(os.Getenv("USER"), fmt.Sprint("uid-", os.Getuid()))
-	return fmt.Sprintf("%.32s@%.64s (run %.6s)", user, host, rand.Text())
 }

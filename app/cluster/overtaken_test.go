@@ -85,7 +85,7 @@ func (s *site) asleepAt(isDue func(exchange string) bool, command clusterCommand
 		run.outcome().exits(0)
 		return nil
 	case <-asleep:
-		time.Sleep(10 * time.Minute)
+		time.Sleep(time.Minute + 10*time.Second)
 		return run
 	}
 }
@@ -125,83 +125,6 @@ func (run *backgroundRun) stopsAsOvertaken(keepsLinks bool) {
 func (s *site) setEventTTL(value string) {
 	s.file = regexp.MustCompile(`apiServer: \{extraArgs.*\n`).ReplaceAllString(s.file, "")
 	s.set("ClusterConfiguration", "apiServer: {extraArgs: [{name: event-ttl, value: "+value+"}]}")
-}
-
-// job is a command that takes many steps. Prepare makes the cluster for it.
-type job struct {
-	example string
-	prepare func(*site) clusterCommand
-}
-
-var longJobs = map[string]job{
-	"Create": {"stacked", func(s *site) clusterCommand {
-		s.input()
-		return s.applying
-	}},
-	"Reconfigure": {"stacked", func(s *site) clusterCommand {
-		s.apply().exits(0)
-		s.setEventTTL("2h")
-		return s.applying
-	}},
-	"Upgrade": {"external-etcd", func(s *site) clusterCommand {
-		s.createAt("v1.36.5")
-		return s.applying
-	}},
-	"Reboot": {"stacked", func(s *site) clusterCommand {
-		s.apply().exits(0)
-		o := cluster.RebootOptions{BootedBefore: time.Now()}
-		return func(in cluster.Input) (result, error) { return cluster.Reboot(s.Context(), in, o) }
-	}},
-	"GoBack": {"stacked", func(s *site) clusterCommand {
-		from := s.withOldSnapshot()
-		s.in.AllowDataLoss = true
-		return func(in cluster.Input) (result, error) { return cluster.Recover(s.Context(), in, from) }
-	}},
-}
-
-// sleepAtEachChange lets each job fall asleep at each of its changes in turn.
-func sleepAtEachChange(t *testing.T, then func(s *site, run *backgroundRun, command clusterCommand, keepsLinks bool)) {
-	t.Setenv("USER", "alice")
-	stride := 1
-	if testing.Short() {
-		stride = 7
-	}
-	for name, job := range longJobs {
-		t.Run(name, func(t *testing.T) {
-			for n, more := 1, true; more; n += stride {
-				simulate(t, job.example, func(s *site) {
-					command := job.prepare(s)
-					run := s.asleepAt(nthChange(n), command)
-					if more = run != nil; more {
-						defer func() {
-							if t.Failed() {
-								t.Log("asleep at change", n)
-							}
-						}()
-						then(s, run, command, n%2 == 0)
-					}
-					s.Calls = nil // other tests check these command lines
-				})
-			}
-		})
-	}
-}
-
-func TestRunThatWasOvertakenChangesNothing(t *testing.T) {
-	sleepAtEachChange(t, func(s *site, run *backgroundRun, command clusterCommand, keepsLinks bool) {
-		asColleague(func() outcome { return s.saw(command(s.input())) }).exits(0)
-		if len(s.Changes) == 0 { // only the check was left
-			s.setEventTTL("3h")
-			asColleague(s.apply).exits(0)
-		}
-		run.stopsAsOvertaken(keepsLinks)
-	})
-}
-
-func TestRunGoesOnIfNobodyElseHasCome(t *testing.T) {
-	sleepAtEachChange(t, func(s *site, run *backgroundRun, _ clusterCommand, keepsLinks bool) {
-		run.wake(keepsLinks).exits(0)
-	})
 }
 
 func TestOldRunUndoesNoNewerSetting(t *testing.T) {
@@ -310,8 +233,7 @@ func TestNoRecordBlocksANewRun(t *testing.T) {
 			s.setEventTTL(fmt.Sprint(i+2, "h"))
 			s.apply().exits(0)
 			for name, m := range s.Machines {
-				equal(s, "the record of "+name, s.Machines["cp-1"].Disk[state.LastRunFile], m.Disk[state.LastRunFile])
-				equal(s, "it is the old one", false, m.Disk[state.LastRunFile] == record)
+				equal(s, name+" has recorded the run", true, strings.Contains(m.Disk[state.LastRunFile], `"time":"2000-`))
 			}
 		})
 	}

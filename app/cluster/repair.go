@@ -176,6 +176,7 @@ func (run *repairRun) survey(ctx context.Context, suspects ...nodeinfo.Damage) (
 	if err != nil {
 		return nil, nil, err
 	}
+	run.fleet.RelyOn(run.reliedOn(state))
 	t, err := plan.Repair(run.Spec, state, run.Options, &seen.Diagnosis, run.givenUp(seen.Damage()))
 	if err == nil && run.bundle != nil {
 		err = run.bundle.Supply(&t.Plan, run.Spec, state)

@@ -40,6 +40,8 @@ const (
 
 	// LastRunFile names the last run of hactl cluster that has changed the cluster.
 	LastRunFile = own + "/last-run.json"
+	// SpareLastRunFile takes its place while the disk is full or read-only.
+	SpareLastRunFile = "/run/hactl-last-run.json"
 
 	// SuspectAnnotation is on the Node of a worker whose wave has failed.
 	SuspectAnnotation = "hactl.io/suspect"

@@ -263,6 +263,7 @@ func (p *process) reboot() error {
 			l.cut()
 		}
 		m.Off, m.holder, m.BootID = true, "", p.newID()
+		m.spareLastRun = ""
 		p.dropBorrowed(m)
 		p.changed(m.Hostname + " goes down")
 		p.disrupt(m, time.Minute)

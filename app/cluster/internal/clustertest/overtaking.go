@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 )
 
 // accepts checks a fence, which may be nil. A full disk takes a record only in the place of another one.
@@ -16,15 +18,23 @@ func (m *Machine) accepts(f *remote.Fence) bool {
 	if f == nil {
 		return true
 	}
-	record, exists := m.Disk[f.File]
-	if Sum(record) != f.Found && !strings.Contains(record, f.Run) {
+	if record := m.lastRun(); Sum(record) != f.Found && !strings.Contains(record, f.Run) {
 		return false
 	}
-	if f.Record != "" && (exists || !m.DiskFull) {
-		m.Disk[f.File] = fmt.Sprintf("%-*s\n", remote.RecordSize-1, f.Record)
+	if f.Record == "" {
+		return true
+	}
+	record := fmt.Sprintf("%-*s\n", remote.RecordSize-1, f.Record)
+	if _, exists := m.Disk[f.File]; exists || !m.DiskFull {
+		m.Disk[f.File] = record
+		m.spareLastRun = ""
+	} else {
+		m.spareLastRun = record
 	}
 	return true
 }
+
+func (m *Machine) lastRun() string { return cmp.Or(m.spareLastRun, m.Disk[state.LastRunFile]) }
 
 // Sleep suspends the operator's machine: it sends and learns nothing until Wake, and its locks lapse. An exchange that
 // Machine.Hinder has been asked about is sent only afterwards. Call it within that function or World.Before.

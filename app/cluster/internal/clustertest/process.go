@@ -15,6 +15,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 )
@@ -156,6 +157,9 @@ func (p *process) tool() (out string, ok bool) {
 		}
 		return content, exists
 	case "head":
+		if last == state.LastRunFile {
+			return p.m.lastRun(), false // one of its two files is missing
+		}
 		return content, exists
 	case "getent":
 		return strings.ReplaceAll(p.Names[last], " ", " STREAM\n") + " STREAM " + last + "\n", p.Names[last] != ""

@@ -185,6 +185,7 @@ type Machine struct {
 	resetting         bool
 	behind            *held  // nil if its member has all data of its cluster
 	restoring         string // the snapshot of an unfinished restore
+	spareLastRun      string // in memory
 	holder            string
 	heldOver          *link  // the holder's connection
 	lapse             func() // ends the holder's command

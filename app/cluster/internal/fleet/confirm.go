@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/remote"
-	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
@@ -18,6 +17,8 @@ const maxRounds = 3
 // ErrHeld is in the error of a change that must wait, because another operator has taken the lock during a gap. That
 // run has changed nothing yet.
 var ErrHeld = errors.New("this run has lost the lock")
+
+var errBreaking = errors.New("the connections to the control planes keep breaking")
 
 // round is one attempt to confirm a run, which all of its changes wait for.
 type round struct {
@@ -41,7 +42,7 @@ func (f *fence) confirm(ctx context.Context) error {
 			return f.whyOvertaken()
 		}
 		if rounds == maxRounds {
-			return unconfirmed(errors.New("the connections to the control planes keep breaking"))
+			return unconfirmed(errBreaking)
 		}
 		select {
 		case <-ctx.Done():
@@ -52,6 +53,12 @@ func (f *fence) confirm(ctx context.Context) error {
 			return r.err
 		}
 	}
+}
+
+// confirmAnew is confirm, but asks even without a gap.
+func (f *fence) confirmAnew(ctx context.Context) error {
+	f.doubt()
+	return f.confirm(ctx)
 }
 
 // dueRound returns the round to wait for, or nil if none is needed.
@@ -85,7 +92,7 @@ func (f *fence) askControlPlanes(ctx context.Context) error {
 	trusted, _ := f.known()
 	var agreeing []*Host
 	var problems []error
-	for _, a := range f.ask(ctx, trusted, func(*Host) *remote.Fence { return nil }) {
+	for _, a := range f.ask(ctx, trusted, nil) {
 		if err := f.judge(a); errors.Is(err, ErrOvertaken) {
 			return err
 		} else if err != nil {
@@ -94,12 +101,13 @@ func (f *fence) askControlPlanes(ctx context.Context) error {
 			agreeing = append(agreeing, a.host)
 		}
 	}
-	if !hasMajority(agreeing, trusted) {
+	if !f.isMajority(agreeing) {
 		return unconfirmed(problems...)
 	}
-	gaps := f.renewRecord()
+	gaps := f.gapsSoFar()
 	if _, err := f.lock.takeMissing(ctx, agreeing); err != nil {
-		return phases.CodeUnsafe.Fault(err.Error(), ErrHeld).With(seeStatus)
+		f.lock.release() // or each of the two runs could wait for the other's parts
+		return phases.CodeUnsafe.Fault(err.Error(), ErrHeld).With(SeeStatus)
 	}
 	var confirming []*Host
 	for _, a := range f.ask(ctx, agreeing, f.conditionFor) {
@@ -109,13 +117,11 @@ func (f *fence) askControlPlanes(ctx context.Context) error {
 			return nil
 		case a.err != nil:
 			problems = append(problems, fmt.Errorf("%s: %v", a.host.Name, a.err))
-		case !f.isCurrent(a.record): // so it may lack the record of a later run, too
-			problems = append(problems, fmt.Errorf("%s: cannot write %s", a.host.Name, state.LastRunFile))
 		default:
 			confirming = append(confirming, a.host)
 		}
 	}
-	if !hasMajority(confirming, trusted) || len(f.lock.held()) < f.lock.needed {
+	if !f.isMajority(confirming) || len(f.lock.held()) < f.lock.needed {
 		return unconfirmed(problems...)
 	}
 	f.mu.Lock()
@@ -124,12 +130,19 @@ func (f *fence) askControlPlanes(ctx context.Context) error {
 	return nil
 }
 
+// ask reads the records of some hosts: behind the fence that condition returns for each, unless it is nil.
 func (f *fence) ask(ctx context.Context, hosts []*Host, condition func(*Host) *remote.Fence) []*answer {
 	answers := make([]*answer, len(hosts))
 	for i, h := range hosts {
 		answers[i] = &answer{host: h}
 	}
-	Each(answers, func(a *answer) { a.record, a.err = a.host.readLastRun(ctx, condition(a.host)) })
+	Each(answers, func(a *answer) {
+		var fence *remote.Fence
+		if condition != nil {
+			fence = condition(a.host)
+		}
+		a.record, a.err = a.host.readLastRun(ctx, fence)
+	})
 	return answers
 }
 
@@ -151,34 +164,26 @@ func (f *fence) judge(a *answer) error {
 	}
 }
 
-// renewRecord makes the run's record one that no other run has found, and returns the number of gaps so far.
-func (f *fence) renewRecord() (gaps int) {
+// gapsSoFar returns the number of gaps that a round answers if it takes the lock from now on.
+func (f *fence) gapsSoFar() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.lock.forgetLapsed()
-	f.own.Gaps++
 	return f.gaps
 }
 
-// isCurrent reports whether a host has written the run's record, if the run has one yet.
-func (f *fence) isCurrent(record string) bool {
+// isMajority reports whether some hosts include most of the voters, if there are any.
+func (f *fence) isMajority(hosts []*Host) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.own.Run == "" || parseLastRun(record).encode() == f.own.encode()
-}
-
-// hasMajority reports whether some hosts include most of the control planes on which the run relies, if there are any.
-func hasMajority(some, all []*Host) bool {
-	count := func(hosts []*Host) int {
-		return len(slices.DeleteFunc(slices.Clone(hosts), func(h *Host) bool { return h.Role != spec.ControlPlane || h.Absent }))
-	}
-	return count(all) == 0 || 2*count(some) > count(all)
+	votes := slices.DeleteFunc(slices.Clone(hosts), func(h *Host) bool { return !slices.Contains(f.voters, h.Name) })
+	return len(f.voters) == 0 || 2*len(votes) > len(f.voters)
 }
 
 // unconfirmed returns an error that is remote.ErrSilent, so that a step is tried again for as long as for a silent host.
 func unconfirmed(causes ...error) error {
 	why := errors.Join(append([]error{tooFewError{}}, causes...)...)
-	return phases.CodeFailed.Fault("cannot find out whether another run has changed the cluster, so this one has stopped", why).With(seeStatus)
+	return phases.CodeFailed.Fault("cannot find out whether another run has changed the cluster, so this one has stopped", why).With(SeeStatus)
 }
 
 type tooFewError struct{}

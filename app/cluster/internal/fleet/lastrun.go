@@ -22,13 +22,14 @@ const (
 // ErrOvertaken is in the error of a run that has stopped, because another one has changed the cluster.
 var ErrOvertaken = errors.New("its plan may no longer fit the cluster, so it changes nothing more")
 
-var seeStatus = nodeinfo.Operator.Run("see where the cluster stands", "hactl cluster status")
+// SeeStatus is the only advice of a run that may have been overtaken.
+var SeeStatus = nodeinfo.Operator.Run("see where the cluster stands", "hactl cluster status")
 
 // lastRun is the content of state.LastRunFile.
 type lastRun struct {
 	Run string `json:"run"`
-	// Gaps counts the times that the run has gone on after a gap. The plan of another run does not outlast that either.
-	Gaps     int    `json:"gaps"`
+	// Serial differs for each change, so that a plan which another run has made in between does not outlast it.
+	Serial   int    `json:"serial"`
 	Operator string `json:"operator"`
 	// Time is that of the first change, by the operator's clock. It decides nothing.
 	Time time.Time `json:"time"`
@@ -58,7 +59,7 @@ func (r lastRun) byWhom() string {
 }
 
 func overtakenBy(other lastRun) error {
-	return phases.CodeUnsafe.Fault("this run was overtaken "+other.byWhom(), ErrOvertaken).With(seeStatus)
+	return phases.CodeUnsafe.Fault("this run was overtaken "+other.byWhom(), ErrOvertaken).With(SeeStatus)
 }
 
 // refusalBy explains the record for which one host has refused a run that the control planes still confirm.
@@ -67,7 +68,7 @@ func refusalBy(record string) error {
 	if other := parseLastRun(record); other.Run != "" {
 		why = errors.New("it says that this run was overtaken there " + other.byWhom())
 	}
-	return phases.CodeUnsafe.Fault(remote.ErrFenced.Error(), why).With(seeStatus)
+	return phases.CodeUnsafe.Fault(remote.ErrFenced.Error(), why).With(SeeStatus)
 }
 
 // readLastRun returns the host's record, "" if it has none. With a fence, that is the record which the fence leaves.
@@ -78,13 +79,13 @@ func (h *Host) readLastRun(ctx context.Context, fence *remote.Fence) (string, er
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, remote.ErrSilent)
 	defer cancel()
-	call := Call{Argv: []string{"head", "-c", strconv.Itoa(remote.RecordSize), state.LastRunFile}}
+	call := Call{Argv: []string{"head", "-qc", strconv.Itoa(remote.RecordSize), state.SpareLastRunFile, state.LastRunFile}}
 	record, err := h.run(ctx, call, fence)
 	if errors.Is(err, remote.ErrDisconnected) {
 		record, err = h.run(ctx, call, fence)
 	}
-	if Exit(err).Status != 0 {
-		return "", nil
+	if err != nil && Exit(err).Status != 1 { // with 1, head says that a file is missing
+		return "", err
 	}
-	return string(record), err
+	return string(record[:min(len(record), remote.RecordSize)]), nil
 }

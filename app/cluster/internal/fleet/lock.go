@@ -42,6 +42,21 @@ func (f *Fleet) NewLock(holder string, needed int, fixes Advisor) *Lock {
 // cluster. The context of work then ends, and Hold returns an error that is ErrOvertaken, whatever work returns.
 func (l *Lock) Hold(ctx context.Context, work func(context.Context) error) error {
 	defer l.release()
+	f := newFence(l)
+	for range maxRounds {
+		if err := l.acquire(ctx); err != nil {
+			return err
+		}
+		// Without the lock, a record may be that of a run which is still changing the cluster.
+		f.findRecords(ctx)
+		if !l.forgetLapsed() {
+			return f.guard(ctx, work)
+		}
+	}
+	return unconfirmed(errBreaking)
+}
+
+func (l *Lock) acquire(ctx context.Context) error {
 	missing, err := l.takeMissing(ctx, l.fleet.Hosts)
 	if err != nil {
 		return err
@@ -49,7 +64,7 @@ func (l *Lock) Hold(ctx context.Context, work func(context.Context) error) error
 	if len(l.held()) < l.needed {
 		return l.tooFew(ctx, missing)
 	}
-	return newFence(l).guard(ctx, work)
+	return nil
 }
 
 // takeMissing takes the lock on those of the hosts that lack it, and returns why it could not on some. Another
@@ -138,6 +153,7 @@ func (l *Lock) forgetLapsed() bool {
 func (l *Lock) release() {
 	l.mu.Lock()
 	holds := slices.Collect(maps.Values(l.holds))
+	clear(l.holds)
 	l.mu.Unlock()
 	Each(holds, (*hold).release)
 }

@@ -14,10 +14,12 @@ var ErrFenced = errors.New("the host has refused the change")
 type Fence struct {
 	// File has the record of the last run that has changed the cluster.
 	File string
+	// Spare is in memory. It has the record instead while File cannot be written.
+	Spare string
 	// Run is the ID of this run, which only its own records contain.
 	Run string
 	// Found is the SHA-256 of the record that this run has found at its start. A missing file is an empty record.
 	Found string
-	// Record is a line that replaces an accepted record, unless it is empty. A host that cannot write it goes on.
+	// Record is a line that replaces an accepted record, unless it is empty.
 	Record string
 }

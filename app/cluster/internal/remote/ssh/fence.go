@@ -12,12 +12,14 @@ const (
 	exitFenced   = 75
 	fencedMarker = "hactl-fenced"
 
-	// acceptRun succeeds if the record in $file is that of $run, or has the sum $found. It then writes $record.
-	acceptRun = `if test -f "$file"; then exec 9<"$file"; flock 9; fi; ` +
-		`test "$(head -c "$size" "$file" | sha256sum)" = "$found  -" || grep -qF "$run" "$file" || exit 1; ` +
-		`if test -z "$record" || grep -qF "$record" "$file"; then exit 0; fi; ` +
+	// acceptRun succeeds if the record in $spare or else $file is that of $run, or has the sum $found. It then writes
+	// $record, and succeeds even if it cannot.
+	acceptRun = `last() { cat "$spare" "$file" | head -c "$size"; }; ` +
+		`save() { printf "%-$((size - 1))s\n" "$record" | dd of="$1" conv=notrunc,fsync; }; ` +
+		`if test -f "$file"; then exec 9<"$file"; flock 9; fi; ` +
+		`test "$(last | sha256sum)" = "$found  -" || last | grep -qF "$run" || exit 1; test -n "$record" || exit 0; ` +
 		`test -f "$file" || rm -rf "$file"; mkdir -p "${file%/*}"; umask 077; ` +
-		`printf "%-$((size - 1))s\n" "$record" | dd of="$file" conv=notrunc,fsync; exit 0`
+		`if save "$file"; then rm -f "$spare"; else save "$spare"; fi; exit 0`
 
 	// inputDir is in memory, because an input may be secret.
 	inputDir = "/run"
@@ -28,8 +30,8 @@ func checkFence(f *remote.Fence) string {
 	if f == nil {
 		return ""
 	}
-	values := fmt.Sprintf("size=%d file=%s run=%s found=%s record=%s",
-		remote.RecordSize, remote.Quote(f.File), remote.Quote(f.Run), remote.Quote(f.Found), remote.Quote(f.Record))
+	values := fmt.Sprintf("size=%d file=%s spare=%s run=%s found=%s record=%s", remote.RecordSize,
+		remote.Quote(f.File), remote.Quote(f.Spare), remote.Quote(f.Run), remote.Quote(f.Found), remote.Quote(f.Record))
 	return fmt.Sprintf("(%s; %s) 2>/dev/null || { echo %s >&2; exit %d; }; ", values, acceptRun, fencedMarker, exitFenced)
 }
 

@@ -51,7 +51,7 @@ func TestFence(t *testing.T) {
 		"First":            {record: ownRecord, want: padded(ownRecord)},
 		"AfterEarlier":     {found: earlier, present: earlier, record: ownRecord, want: padded(ownRecord)},
 		"NoChangeYet":      {found: earlier, present: earlier, want: earlier},
-		"Renewed":          {found: earlier, present: padded(`{"run":"OWN","gaps":1}`), record: ownRecord, want: padded(ownRecord)},
+		"Renewed":          {found: earlier, present: padded(`{"run":"OWN","changes":1}`), record: ownRecord, want: padded(ownRecord)},
 		"DamagedBefore":    {found: garbage[:remote.RecordSize], present: garbage, record: ownRecord, want: padded(ownRecord)},
 		"Overtaken":        {found: earlier, present: later, record: ownRecord, isRefused: true, want: later},
 		"OvertakenAtFirst": {present: later, isRefused: true, want: later},
@@ -116,10 +116,24 @@ func TestFenceIsCheckedAfterTheInput(t *testing.T) {
 	}
 }
 
-func TestRecordThatCannotBeWrittenStopsNothing(t *testing.T) {
-	fence := &remote.Fence{File: "/dev/null/record", Run: "OWN", Found: sum(""), Record: ownRecord}
-	if runFenced(t, exec.Command("sh", "-c", script(remote.Command{Argv: []string{"true"}, Fence: fence}))) {
-		t.Error("refused")
+func TestRecordThatTheDiskDoesNotTakeStaysInMemory(t *testing.T) {
+	dir := t.TempDir()
+	own := &remote.Fence{File: "/dev/null/record", Spare: filepath.Join(dir, "spare"), Run: "OWN", Found: sum(""), Record: ownRecord}
+	isRefused := func(f *remote.Fence) bool {
+		return runFenced(t, exec.Command("sh", "-c", script(remote.Command{Argv: []string{"true"}, Fence: f})))
+	}
+	if isRefused(own) || isRefused(own) {
+		t.Error("the run is refused")
+	}
+	if !isRefused(&remote.Fence{File: own.File, Spare: own.Spare, Run: "EARLIER", Found: sum("")}) {
+		t.Error("an earlier run is accepted")
+	}
+	own.File = filepath.Join(dir, "record") // the disk has room again
+	if isRefused(own) {
+		t.Error("the run is refused")
+	}
+	if left, _ := filepath.Glob(dir + "/*"); len(left) != 1 || left[0] != own.File {
+		t.Errorf("the files are %q", left)
 	}
 }
 
