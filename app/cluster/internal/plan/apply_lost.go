@@ -61,7 +61,8 @@ func (a *applier) recordLost() {
 	records := members.records()
 	at := records.Next(members.Facts[sides[0].Hosts[0]].Time)
 	records = records.With(nodeinfo.RecoveryRecord{ClusterID: sides[0].ClusterID, Time: at, GivenUp: names(lost)})
-	a.add(step.Stage{Name: "record", Pace: step.Parallel}, a.spreadRecords(records, "it must know which hosts were given up")...)
+	stage := step.Stage{Name: "record", Summary: "record which hosts are given up", Pace: step.Parallel}
+	a.add(stage, a.spreadRecords(records, "it must know which hosts were given up")...)
 }
 
 // wayBack returns the command for an emptied machine that the cluster still lists. A repair neither
