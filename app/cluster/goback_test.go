@@ -331,3 +331,17 @@ func TestPodsEndBeforeTheirHostIsReset(t *testing.T) {
 		s.neverRan("node drain")
 	})
 }
+
+// A member that was restored by hand lists itself at localhost, where no other could join it.
+func TestRollbackRebuildsAMemberThatWasRestoredByHand(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		from := s.withOldSnapshot()
+		s.RestoreByHand("etcd-1")
+		s.wipe("etcd-2")
+		s.wipe("etcd-3")
+		data := s.DataOf("etcd-1")
+		s.killedBefore("recover --yes", func() outcome { return s.goBackTo(from) })
+		s.rollBack().exits(0)
+		s.allHave([]string{"etcd-1", "etcd-2", "etcd-3"}, data)
+	})
+}

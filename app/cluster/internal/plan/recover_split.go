@@ -100,7 +100,8 @@ func (r *recoverer) keep(side split.Side, kind nodeinfo.RecoveryKind) {
 		}
 	}
 	own := r.hostsOf(side)
-	resumesMajority := kind == nodeinfo.Rollback && r.etcd.oldMajority(r.unfinished) != nil
+	takesMembers := side.Voters != 1 || !r.Facts(own[0]).Etcd.Misaddressed
+	resumesMajority := kind == nodeinfo.Rollback && r.etcd.oldMajority(r.unfinished) != nil && takesMembers
 	if r.needsRebuild(side) && !resumesMajority {
 		if len(own) > 1 {
 			r.checkLogs(own)
