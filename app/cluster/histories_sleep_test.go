@@ -45,7 +45,9 @@ func (c *chronicle) wakeIfOvertaken(run *backgroundRun) {
 	changes := c.Changes
 	seen := run.wake(c.random.IntN(2) == 0)
 	c.notef("# an earlier run wakes up: exit code %d\n%s\n%s", seen.code, strings.Join(c.Changes, "\n"), seen.text)
-	if seen.code != phases.CodeUnsafe || !strings.Contains(seen.text, "overtaken") || run.hasChanged() {
+	knows := seen.code == phases.CodeUnsafe && strings.Contains(seen.text, "overtaken")
+	cannotKnow := seen.code == phases.CodeFailed && len(c.membersThat(isOff)) > 0 // its control planes may all be off
+	if !knows && !cannotKnow || run.hasChanged() {
 		c.failf("a run that was overtaken has not stopped")
 	}
 	c.Changes = changes

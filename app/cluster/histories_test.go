@@ -335,7 +335,11 @@ func (c *chronicle) checkFirstAdvice() []commandLine {
 			c.failf("the first advice keeps %+v, but the operator has chosen %+v", advised, c.chosen)
 		}
 	}
-	if stopped := c.membersThat(func(m *clustertest.Machine) bool { return hasWholeData(m) && m.ResumePending }); len(stopped) > 0 && len(offers) == 0 {
+	awaitsRecovery := func(m *clustertest.Machine) bool {
+		wasRemoved := !c.Members[m.Hostname] && m.Etcd.ClusterID == c.chosen[0].id // while it was lost
+		return hasWholeData(m) && m.ResumePending && !wasRemoved
+	}
+	if stopped := c.membersThat(awaitsRecovery); len(stopped) > 0 && len(offers) == 0 {
 		c.failf("status names no recovery, although one has stopped %q", stopped)
 	}
 	if len(offers) == 0 { // hactl cannot know of a side that has come and gone between two commands

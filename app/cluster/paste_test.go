@@ -41,7 +41,8 @@ func (s *site) checkAdvice(text string) {
 		}
 		lines = afterLogin.ReplaceAllString(lines, "")
 		for _, m := range mention.FindAllStringSubmatch(lines, -1) {
-			if err := pasteable(strings.Fields(m[1])); err != nil {
+			isTitle := strings.HasSuffix(m[1], " is not finished")
+			if err := pasteable(strings.Fields(m[1])); err != nil && !isTitle {
 				s.Errorf("%q cannot be pasted: %v; in:\n%s", m[1], err, lines)
 			}
 		}

@@ -38,7 +38,7 @@ type link struct {
 
 // Dial connects to the machine with that address.
 func (o *Operator) Dial(ctx context.Context, destination string) (remote.Conn, error) {
-	o.awaitWaking()
+	o.stayAwake()
 	if o.Neighbor != nil && o.Neighbor.byAddress[destination] != nil {
 		return (&Operator{World: o.Neighbor}).Dial(ctx, destination)
 	}
@@ -92,8 +92,8 @@ var ErrStall = errors.New("the host has stalled")
 const stallLimit = 4 * time.Hour
 
 func (l *link) hinder(ctx context.Context, exchange string) (err error) {
-	l.operator.awaitWaking()
-	defer l.operator.awaitWaking()
+	l.operator.stayAwake()
+	defer l.operator.stayAwake()
 	l.operator.World.mu.Lock()
 	if l.machine.Hinder != nil {
 		err = l.machine.Hinder(exchange)
@@ -149,12 +149,13 @@ func (l *link) Run(ctx context.Context, c remote.Command) (int, error) {
 		w.mu.Unlock()
 		return 0, remote.ErrFenced
 	}
-	defer l.operator.awaitWaking()
 	w.Calls = append(w.Calls, c.Argv)
 	if slices.Contains(c.Argv, "hold") {
+		defer l.operator.awaitWaking()
 		defer w.mu.Unlock()
 		return l.hold(c)
 	}
+	defer l.operator.stayAwake()
 	if slices.Contains(c.Argv, "try-network") {
 		defer w.mu.Unlock()
 		return l.tryNetwork(c)

@@ -67,11 +67,21 @@ func (o *Operator) Wake(keepsLinks bool) {
 	o.awake = nil
 }
 
-func (o *Operator) awaitWaking() {
+// awaitWaking reports whether the machine was asleep.
+func (o *Operator) awaitWaking() bool {
 	o.World.mu.Lock()
 	awake := o.awake
 	o.World.mu.Unlock()
 	if awake != nil {
 		<-awake
+	}
+	return awake != nil
+}
+
+// stayAwake holds an exchange back while the machine sleeps, and until its holds have ended. Those stand for the
+// clock, which tells a real process at once that it has slept.
+func (o *Operator) stayAwake() {
+	if o.awaitWaking() {
+		time.Sleep(time.Millisecond)
 	}
 }
