@@ -13,7 +13,11 @@ import (
 )
 
 // MayHaveReplaced reports whether Silence needs the members that etcd lists.
-func (m Members) MayHaveReplaced() bool { return len(m.silent()) > 0 && len(m.records()) > 0 }
+func (m Members) MayHaveReplaced() bool {
+	_, facts := m.trusted()
+	isDamaged := func(f *nodeinfo.Facts) bool { return f.Etcd.History != nil && f.Etcd.History.Damaged }
+	return len(m.silent()) > 0 && (len(m.records()) > 0 || slices.ContainsFunc(facts, isDamaged))
+}
 
 // Silence reads from the records which of the silent hosts must stay off. All advice about such hosts comes from it.
 func (m Members) Silence() advice.Silence {
@@ -38,7 +42,7 @@ func (m Members) leftOutOf(run *nodeinfo.Recovery, h spec.Host) advice.Replaced 
 	return advice.Replaced{Why: split.Were([]string{h.Name}, "given up", run.Began)}
 }
 
-// sideInUse returns the side that the operator has chosen last, or nil if that is in doubt. Run is unfinished, or nil.
+// sideInUse returns the side that the operator has chosen last, or nil. Run is unfinished, or nil.
 func (m Members) sideInUse(run *nodeinfo.Recovery) *split.Side {
 	id := m.inUse(run)
 	for _, side := range m.sides() {
@@ -46,7 +50,21 @@ func (m Members) sideInUse(run *nodeinfo.Recovery) *split.Side {
 			return &side
 		}
 	}
-	return nil
+	if run != nil {
+		return nil
+	}
+	return m.lastRecorded()
+}
+
+// lastRecorded returns the cluster of the latest record, even if its data is damaged or disputed; nil without a record.
+func (m Members) lastRecorded() *split.Side {
+	records := m.records()
+	if len(records) == 0 {
+		return nil
+	}
+	id := records[len(records)-1].ClusterID
+	hosts := where(m.hosts(), func(h spec.Host) bool { return m.Facts[h.Name] != nil && m.Facts[h.Name].Etcd.ClusterID == id })
+	return &split.Side{ClusterID: id, Hosts: names(hosts), History: nodeinfo.History{Records: records}}
 }
 
 // replacedIn describes a host that a side has gone on without, and that has not joined it since. Side may be nil.
@@ -69,6 +87,9 @@ func (m Members) replacedIn(side *split.Side, h spec.Host) advice.Replaced {
 		unless = "it has joined again since"
 	}
 	var unnamed advice.Replaced
+	if side.History.Damaged && len(listed) > 0 {
+		unnamed = advice.Replaced{Why: "a record of recoveries cannot be read, and " + h.Name + " is no member", Unless: "it is a new host"}
+	}
 	for _, r := range slices.Backward(side.Lineage()) {
 		switch {
 		case slices.Contains(r.GivenUp, h.Name):
