@@ -16,6 +16,8 @@ const (
 	Key = "/hactl/recoveries"
 	// DefaultID is the ID of every cluster that etcdutl restores with its defaults, so it names none of them.
 	DefaultID = "cdf818194e3a8c32"
+	// DatabaseID takes the place of etcd's ID in the records of a cluster with SQL.
+	DatabaseID = "0"
 
 	// mostRecords are kept, and sizeLimit is how many bytes of a file are read.
 	mostRecords = 100

@@ -68,7 +68,7 @@ func askMembers(ctx context.Context, f *fleet.Fleet, members plan.Members, flags
 // examineSplit replaces what one side says of the cluster, which would blame the other. The status that is left
 // comes from the largest side that has one.
 func (e *Examination) examineSplit(ctx context.Context, f *fleet.Fleet) {
-	members := plan.Members{Spec: e.Spec, Facts: maps.Clone(e.Hosts)}
+	members := plan.Members{Spec: e.Spec, Facts: maps.Clone(e.Hosts), Status: e.Status}
 	var mu sync.Mutex
 	fleet.Each(f.Hosts, func(h *fleet.Host) {
 		if !h.Absent || h.Role.Untrusted() {

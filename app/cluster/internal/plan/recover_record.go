@@ -127,8 +127,21 @@ func removeRun(h spec.Host) []step.Step {
 	return []step.Step{command(h, "rm", "-f", nodeinfo.RecoveryFile, RestoredFile).does(step.WritesFiles)}
 }
 
+// recordLeftOut notes without which control planes a database has been restored. With etcd, the rebuild leaves a record.
+func (r *recoverer) recordLeftOut() {
+	lost := where(r.etcd.hosts(), r.Silent)
+	if r.kind != nodeinfo.LostDatabase || len(lost) == 0 {
+		return
+	}
+	records := r.etcd.records()
+	at := records.Next(r.Facts(r.lead).Time)
+	records = records.With(nodeinfo.RecoveryRecord{ClusterID: history.DatabaseID, Time: at, GivenUp: names(lost)})
+	r.add(step.Stage{Name: "record", Pace: step.Parallel}, r.spreadRecords(records, "it must know which hosts were given up")...)
+}
+
 // finish ends the unfinished operation. What follows needs no recovery, and the same command might restore again.
 func (r *recoverer) finish() {
+	r.recordLeftOut()
 	wayOn := []string{"the members have rejoined, so do not repeat the recovery; to go on: hactl cluster apply"}
 	r.add(step.Stage{Name: "finish", Pace: step.Parallel, WayOn: wayOn}, tasks(r.informed(), "the members have rejoined", removeRun)...)
 }

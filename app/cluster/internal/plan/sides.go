@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/internal/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
+	"github.com/hactl/hactl/phases/health"
 )
 
 // Members shows whether the members of etcd are one cluster, by what each host says of its own data.
@@ -22,6 +23,8 @@ type Members struct {
 	Spec *spec.Spec
 	// Facts has those of the hosts that answer. The quorum of each side is known only if they include etcd's log.
 	Facts map[string]*nodeinfo.Facts
+	// Status is what the API says, or nil. With SQL, only that shows which control planes belong to the cluster.
+	Status *health.Status
 }
 
 // MembersOf returns the members in a state, and shares its facts.
@@ -29,6 +32,9 @@ func MembersOf(s *spec.Spec, state *view.State) Members {
 	m := Members{Spec: s, Facts: map[string]*nodeinfo.Facts{}}
 	for name, h := range state.Hosts {
 		m.Facts[name] = &h.Facts
+	}
+	if state.Cluster != nil {
+		m.Status = state.Cluster.Status
 	}
 	return m
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/hactl/hactl/internal/split"
 )
 
+const hasRejoined = "it has joined again since"
+
 // MayHaveReplaced reports whether Silence needs the members that etcd lists.
 func (m Members) MayHaveReplaced() bool {
 	_, facts := m.trusted()
@@ -24,7 +26,7 @@ func (m Members) Silence() advice.Silence {
 	silence := advice.Silence{}
 	run := m.Unfinished()
 	for _, h := range where(m.hosts(), func(h spec.Host) bool { return m.Facts[h.Name] == nil }) {
-		if replaced := cmp.Or(m.leftOutOf(run, h), m.replacedIn(m.sideInUse(run), h)); replaced.Why != "" {
+		if replaced := cmp.Or(m.leftOutOf(run, h), m.leftOutOfDatabase(h), m.replacedIn(m.sideInUse(run), h)); replaced.Why != "" {
 			silence[h.Name] = replaced
 		}
 	}
@@ -40,6 +42,19 @@ func (m Members) leftOutOf(run *nodeinfo.Recovery, h spec.Host) advice.Replaced 
 		return advice.Replaced{}
 	}
 	return advice.Replaced{Why: split.Were([]string{h.Name}, "given up", run.Began)}
+}
+
+// leftOutOfDatabase describes a control plane without which a snapshot was restored into SQL, and that has not joined since.
+func (m Members) leftOutOfDatabase(h spec.Host) advice.Replaced {
+	at := m.records().GivenUp(h.Name)
+	if m.Spec.Cluster.Datastore == nil || at.IsZero() || m.Status != nil && view.Knows(m.Status, h.Name) {
+		return advice.Replaced{}
+	}
+	replaced := advice.Replaced{Why: split.Were([]string{h.Name}, "given up", at)}
+	if m.Status == nil {
+		replaced.Unless = hasRejoined
+	}
+	return replaced
 }
 
 // sideInUse returns the side that the operator has chosen last, or nil. Run is unfinished, or nil.
@@ -69,7 +84,7 @@ func (m Members) lastRecorded() *split.Side {
 
 // replacedIn describes a host that a side has gone on without, and that has not joined it since. Side may be nil.
 func (m Members) replacedIn(side *split.Side, h spec.Host) advice.Replaced {
-	if side == nil {
+	if side == nil || m.Spec.Cluster.Datastore != nil {
 		return advice.Replaced{}
 	}
 	var listed []nodeinfo.EtcdMember
@@ -84,7 +99,7 @@ func (m Members) replacedIn(side *split.Side, h spec.Host) advice.Replaced {
 	}
 	unless := ""
 	if len(listed) == 0 {
-		unless = "it has joined again since"
+		unless = hasRejoined
 	}
 	var unnamed advice.Replaced
 	if side.History.Damaged && len(listed) > 0 {
