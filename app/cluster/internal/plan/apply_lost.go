@@ -44,25 +44,39 @@ func (a *applier) checkLost() {
 }
 
 // recordLost notes that this etcd cluster goes on without the lost members. Unknown to it, they may have a cluster of
-// their own, which no later advice may then prefer.
+// their own, which no later advice may then prefer. Hosts that join later are told too, because etcd lacks that record.
 func (a *applier) recordLost() {
 	members := MembersOf(a.Spec, a.State)
+	records := members.records()
+	record := a.lossRecord(members)
+	if record != nil {
+		records = records.With(*record)
+	}
+	isDue := func(t step.Task) bool {
+		h := a.HostNamed(t.Host)
+		return record != nil || !h.Absent && a.Facts(h).Bare()
+	}
+	if len(records) > len(records.Recoveries()) {
+		stage := step.Stage{Name: "record", Summary: "record which hosts are given up", Pace: step.Parallel}
+		a.add(stage, where(a.spreadRecords(records, "it must know which hosts were given up"), isDue)...)
+	}
+}
+
+// lossRecord returns the record of the members that this run gives up, or nil.
+func (a *applier) lossRecord(members Members) *nodeinfo.RecoveryRecord {
 	sides := members.sides()
 	if len(sides) != 1 || a.Spec.Cluster.Datastore != nil {
-		return
+		return nil
 	}
 	lost := where(members.hosts(), func(h spec.Host) bool {
 		isRecorded := !a.Known(h) && !sides[0].Lineage().GivenUp(h.Name).IsZero()
 		return a.Lost(h) && a.Silent(h) && !isRecorded
 	})
 	if len(lost) == 0 {
-		return
+		return nil
 	}
-	records := members.records()
-	at := records.Next(members.Facts[sides[0].Hosts[0]].Time)
-	records = records.With(nodeinfo.RecoveryRecord{ClusterID: sides[0].ClusterID, Time: at, GivenUp: names(lost)})
-	stage := step.Stage{Name: "record", Summary: "record which hosts are given up", Pace: step.Parallel}
-	a.add(stage, a.spreadRecords(records, "it must know which hosts were given up")...)
+	at := members.records().Next(members.Facts[sides[0].Hosts[0]].Time)
+	return &nodeinfo.RecoveryRecord{ClusterID: sides[0].ClusterID, Time: at, GivenUp: names(lost)}
 }
 
 // wayBack returns the command for an emptied machine that the cluster still lists. A repair neither
