@@ -30,11 +30,13 @@ type rival struct {
 
 // weighSurvivor says what a rebuild from a member without a quorum loses, and refuses it if a snapshot would lose less.
 func (r *recoverer) weighSurvivor() {
-	if r.rebuild != fromLog && r.rebuild != fromSide {
+	rebuilds := r.rebuild == fromLog || r.rebuild == fromSide
+	own := r.Facts(r.lead).Etcd
+	if rebuilds && own.Recovering || r.rebuild == noRebuild && r.continues && r.kind == nodeinfo.LostQuorum {
+		r.tellLoss("an earlier run has chosen the data of one member; any writes that it has missed are lost")
 		return
 	}
-	own := r.Facts(r.lead).Etcd
-	if own.Quorum || own.Recovering {
+	if !rebuilds || own.Quorum {
 		return
 	}
 	newer := r.storedRivals(r.lead)
@@ -47,6 +49,7 @@ func (r *recoverer) weighSurvivor() {
 	if len(newer) > 0 {
 		r.tellLoss("the snapshot " + newer[0].name + " has some of these writes, and is not used")
 	}
+	r.describeLongerLogs()
 	r.describeLacking(own.Extent)
 	r.noteUncompared()
 }
@@ -65,6 +68,17 @@ func (r *recoverer) describeEnd(h spec.Host) string {
 	end := f.Etcd.Extent.End
 	return fmt.Sprintf("the data of %s ends at about %s, %s ago; any later writes are lost",
 		h.Name, end.UTC().Format(time.RFC3339), duration.HumanDuration(max(f.Time.Sub(end), 0)))
+}
+
+// describeLongerLogs names the members that are named in --lost although they answer, and have more than the lead.
+func (r *recoverer) describeLongerLogs() {
+	own := r.Facts(r.lead).Etcd
+	for _, h := range where(r.stale, r.Lost) {
+		other := r.Facts(h).Etcd
+		if other.ClusterID == own.ClusterID && damagedData(r.Facts(h)) == nil && compareLogs(other, own) > 0 {
+			r.tellLoss(h.Name + " has a longer log than " + r.lead.Name + ", which is given up because --lost names it")
+		}
+	}
 }
 
 // describeLacking names what the nodes know and the data lacks. Workers could make that up, so it decides nothing.

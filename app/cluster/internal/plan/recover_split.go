@@ -154,9 +154,12 @@ func (r *recoverer) needsRebuild(side split.Side) bool {
 // longestLog compares the logs of one cluster as an election does, so that no confirmed write is lost.
 func (r *recoverer) longestLog(hosts []spec.Host) spec.Host {
 	return slices.MaxFunc(hosts, func(x, y spec.Host) int {
-		p, q := r.Facts(x).Etcd, r.Facts(y).Etcd
-		return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index), strings.Compare(y.Name, x.Name))
+		return cmp.Or(compareLogs(r.Facts(x).Etcd, r.Facts(y).Etcd), strings.Compare(y.Name, x.Name))
 	})
+}
+
+func compareLogs(p, q nodeinfo.Etcd) int {
+	return cmp.Or(cmp.Compare(p.Term, q.Term), cmp.Compare(p.Index, q.Index))
 }
 
 // checkLogs refuses members whose logs cannot be compared.
