@@ -24,7 +24,7 @@ func Renew(ctx context.Context, in Input, name string) (*Result, error) {
 		depth:    observe.Urgent,
 		minority: name == "all",
 		plan: func(s *view.State) (*step.Plan, error) {
-			isRecovering = plan.MembersOf(in.Spec, s).Unfinished() != nil
+			isRecovering = name == "all" && plan.MembersOf(in.Spec, s).AwaitsRecovery()
 			return plan.Renew(in.Spec, s, in.Options, name)
 		},
 		verify: func(ctx context.Context, f *fleet.Fleet, r *Result) error {

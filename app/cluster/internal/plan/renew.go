@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/internal/kubevip"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
 )
 
 const (
@@ -30,7 +31,7 @@ func Renew(s *spec.Spec, state *view.State, o Options, name string) (*step.Plan,
 }
 
 func (r *renewer) plan(name string) {
-	if members := MembersOf(r.Spec, r.State); name == "all" && members.Unfinished() != nil {
+	if members := MembersOf(r.Spec, r.State); name == "all" && members.AwaitsRecovery() {
 		r.renewForRecovery(members)
 		return
 	}
@@ -48,19 +49,28 @@ func (r *renewer) plan(name string) {
 	r.prove()
 }
 
-// renewForRecovery renews what an unfinished recovery needs, and waits for no API. A host that is stopped stays so.
+// renewForRecovery renews what a recovery needs, and waits for no API. A host that is stopped stays so.
 func (r *renewer) renewForRecovery(members Members) {
 	hosts := r.inService(spec.Etcd, spec.ControlPlane)
 	if r.memberRole() == spec.Etcd && !members.couldHaveQuorum() { // a running control plane would wait for its API server
 		hosts = where(hosts, func(h spec.Host) bool { return h.Role == spec.Etcd || r.Facts(h).ResumePending })
 	}
-	if len(hosts) == 0 {
+	run := members.Unfinished()
+	switch {
+	case len(hosts) == 0 && run == nil:
+		r.failUnavailable()
+		return
+	case len(hosts) == 0:
 		r.fail(members.Refusal())
 		return
+	case run == nil:
+		r.checkOneEtcd()
+		r.skip("etcd has no quorum", "no answer from "+report.Names(members.silent(), report.Most),
+			members.withLost(recoverCommand, nil).String())
+	default:
+		r.caveat(titleOf(run.Kind) + " is still open; " + members.finish(run).String())
 	}
 	r.renewOn(hosts)
-	run := members.Unfinished()
-	r.caveat(titleOf(run.Kind) + " is still open; " + members.finish(run).String())
 	r.caveat("afterwards, to renew what has to wait for the API: hactl cluster renew all")
 }
 

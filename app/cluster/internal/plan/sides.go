@@ -138,6 +138,12 @@ func (m Members) couldHaveQuorum() bool {
 	})
 }
 
+// AwaitsRecovery reports whether a recovery is unfinished, or silent members keep etcd from its quorum.
+func (m Members) AwaitsRecovery() bool {
+	lacksMembers := m.Spec.Cluster.Datastore == nil && len(m.sides()) > 0 && len(m.silent()) > 0 && !m.couldHaveQuorum()
+	return m.Unfinished() != nil || m.Status == nil && lacksMembers
+}
+
 // hosts returns those of the file that are meant to have a member, or had one.
 func (m Members) hosts() []spec.Host {
 	role := memberRole(m.Spec)
