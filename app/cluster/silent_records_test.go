@@ -74,3 +74,15 @@ func TestLaterMembersKnowWhichHostWasGivenUp(t *testing.T) {
 		s.diagnose().exits(1, "cp-3 was given up on").lacks("keep the data of the recovered cluster, cp-3")
 	})
 }
+
+func TestReplacedEtcdHostsStayOffWhileTheSurvivorIsSilent(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		s.powerOff("etcd-1", "etcd-2")
+		s.recoverWithout("etcd-1", "etcd-2").exits(0)
+		s.powerOff("etcd-3")
+		s.diagnose().exits(1, "bring etcd-3 back", "etcd-1 was replaced").lacks("bring etcd-1", "bring etcd-2")
+		s.repair().lacks("bring etcd-1", "bring etcd-2")
+		s.recoverWithout().lacks("bring etcd-1", "bring etcd-2")
+	})
+}

@@ -139,9 +139,23 @@ func (r *recoverer) recordLeftOut() {
 	r.add(step.Stage{Name: "record", Pace: step.Parallel}, r.spreadRecords(records, "it must know which hosts were given up")...)
 }
 
+// tellPlanes gives the control planes the record of a rebuild on an etcd host, which may fall silent like the others.
+func (r *recoverer) tellPlanes() {
+	if r.lead.Role != spec.Etcd || r.rebuild == noRebuild {
+		return
+	}
+	list := tasks(r.joined(spec.ControlPlane), "it must know which etcd hosts were replaced", func(h spec.Host) []step.Step {
+		s := copyFile(r.lead, nodeinfo.HistoryFile, h, nodeinfo.HistoryFile)
+		s.Optional = true
+		return []step.Step{s}
+	})
+	r.add(step.Stage{Name: "record", Pace: step.Parallel}, list...)
+}
+
 // finish ends the unfinished operation. What follows needs no recovery, and the same command might restore again.
 func (r *recoverer) finish() {
 	r.recordLeftOut()
+	r.tellPlanes()
 	wayOn := []string{"the members have rejoined, so do not repeat the recovery; to go on: hactl cluster apply"}
 	r.add(step.Stage{Name: "finish", Pace: step.Parallel, WayOn: wayOn}, tasks(r.informed(), "the members have rejoined", removeRun)...)
 }
