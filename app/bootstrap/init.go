@@ -190,6 +190,7 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 	for _, w := range warnings(in) {
 		notify(m.Warning(w))
 	}
+	m.WarnOfHiddenProxies(in.Environ, notify)
 	defer s.Endpoint.Stop()
 	if err := checkVirtualNetwork(m, in, o); err != nil {
 		return nil, err

@@ -40,7 +40,7 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 	cl := &c.Cluster
 	s := &Initial{
 		Publish: publish.Task{API: m.API, Host: m.Host, Cluster: cl, Key: c.CertificateKey, Upload: in.UploadCerts, Limit: c.Timeouts.KubernetesAPI, Now: m.Now},
-		Addons:  addons.Task{API: m.API, Cluster: cl, Endpoint: c.ProxyEndpoint(), Environ: in.Environ, Limit: c.Timeouts.KubernetesAPI},
+		Addons:  addons.Task{API: m.API, Cluster: cl, Endpoint: c.ProxyEndpoint(), Environ: m.PodEnviron(in.Environ), Limit: c.Timeouts.KubernetesAPI},
 	}
 	s.Kubelet = kubelet.Task{Host: m.Host, Cluster: cl, Node: &c.Node, Dir: config.KubeletDir, ConfDir: config.KubernetesDir}
 	s.Kubelet.StartEarly = m.Program == "kubeadm"

@@ -198,6 +198,9 @@ func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), not
 	for _, w := range in.Warnings {
 		notify(m.Warning(w))
 	}
+	if !j.worker() {
+		m.WarnOfHiddenProxies(in.Environ, notify)
+	}
 	if len(in.Only) == 0 && !in.Config.DryRun && !slices.Contains(o.Skip, "preflight") {
 		if err := preflight.RequireRoot(ctx, m.Host, in.Config.Node.IgnorePreflight); err != nil {
 			return nil, err
