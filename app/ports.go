@@ -259,8 +259,7 @@ func Credentials(x *config.ExternalEtcd) etcd.Credentials {
 	return etcd.Credentials{CA: x.CAFile, Cert: x.CertFile, Key: x.KeyFile}
 }
 
-// defaultAddress is the address of the interface with the default route, or
-// of the only interface if such a route does not exist.
+// defaultAddress is the address of the interface with the default route.
 func defaultAddress() (netip.Addr, error) {
 	ip, err := utilnet.ResolveBindAddress(nil)
 	if err == nil {

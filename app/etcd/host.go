@@ -162,19 +162,36 @@ func (h *Hoster) verb() string {
 	return "init"
 }
 
+// ownAddress returns the address of the default route, or without one the address of this machine's member.
+func (h *Hoster) ownAddress(ctx context.Context) (netip.Addr, error) {
+	if address, err := h.Address(); err == nil {
+		return address, nil
+	}
+	flags, err := MemberFlags(ctx, h.Host)
+	if flags != nil {
+		if address, err := netip.ParseAddr(etcd.HostOf(flags("initial-advertise-peer-urls"))); err == nil {
+			return address, nil
+		}
+	}
+	return netip.Addr{}, phases.CodeUsage.Fault("this machine has no default route to take its address from", err,
+		"name the address at which the other hosts reach this one: --advertise-address")
+}
+
 var flagName = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 
 // complete fills in the defaults and refuses what cannot be written into a
 // command line.
 func (h *Hoster) complete(ctx context.Context) error {
 	in := &h.In
-	f, err := h.Facts(ctx, !in.Address.IsValid(), false)
+	f, err := h.Facts(ctx, false, false)
 	if err != nil {
 		return err
 	}
 	in.Name = cmp.Or(in.Name, strings.ToLower(strings.TrimSpace(f.Hostname)))
 	if !in.Address.IsValid() {
-		in.Address = f.Address
+		if in.Address, err = h.ownAddress(ctx); err != nil {
+			return err
+		}
 	}
 	if bad := validation.IsDNS1123Subdomain(in.Name); len(bad) > 0 {
 		return phases.CodeUsage.Fault(fmt.Sprintf("%q cannot be the name of an etcd host: %s", in.Name, bad[0]), nil, "choose another: --node-name NAME")

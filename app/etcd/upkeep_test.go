@@ -3,6 +3,8 @@ package etcd
 import (
 	"bytes"
 	"context"
+	"errors"
+	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -77,6 +79,22 @@ func TestUpkeepStacked(t *testing.T) {
 }
 
 // The upkeep of an etcd cluster on hosts of its own, from one of them.
+func TestMemberNeedsNoDefaultRoute(t *testing.T) {
+	withoutRoute := func(p app.Ports) *app.App {
+		p.Address = func() (netip.Addr, error) { return netip.Addr{}, errors.New("no default route") }
+		return &app.App{Ports: p}
+	}
+	apptest.ThreeNodes(t, func(t *testing.T, w *apptest.Trio) {
+		if list, err := Members(t.Context(), withoutRoute(w.Ports()), HostInput{}); err != nil || len(list.Members) != 3 {
+			t.Errorf("%+v, %v", list, err)
+		}
+		_, err := Members(t.Context(), withoutRoute(apptest.NewWorld(t).Ports()), HostInput{})
+		if x := app.Explain(err); x.Code != phases.CodeUsage || !strings.HasSuffix(x.Fix[0], ": --advertise-address") {
+			t.Errorf("without a member: %+v", x)
+		}
+	})
+}
+
 func TestUpkeepHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := apptest.NewEtcdWorld(t)
