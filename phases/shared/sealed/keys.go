@@ -3,6 +3,7 @@ package sealed
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"filippo.io/age"
@@ -34,10 +35,23 @@ func parseRecipient(text string) (age.Recipient, error) {
 	return parsed[0], nil
 }
 
+func isPostQuantum(recipient string) bool { return strings.HasPrefix(recipient, "age1pq1") }
+
+// CheckKinds returns a *phases.Fault if some of the public keys resist quantum computers and others do not. Age refuses
+// that, because the weaker key would open the archive, too.
+func CheckKinds(recipients []string) error {
+	isOtherKind := func(r string) bool { return isPostQuantum(r) != isPostQuantum(recipients[0]) }
+	if !slices.ContainsFunc(recipients, isOtherKind) {
+		return nil
+	}
+	return phases.CodeUsage.Fault("post-quantum keys (age1pq1…) cannot be mixed with other age keys or SSH keys", nil,
+		"name only keys of one kind; age-keygen -pq makes a post-quantum one")
+}
+
 // newIdentity generates a private key and its recipient. Recipients that resist quantum
 // computers cannot be mixed with others, so it is of the same kind as the given one.
 func newIdentity(like string) (identity config.Secret, recipient string, err error) {
-	if strings.HasPrefix(like, "age1pq1") {
+	if isPostQuantum(like) {
 		i, err := age.GenerateHybridIdentity()
 		if err != nil {
 			return "", "", err

@@ -90,7 +90,7 @@ func (l Lock) recipients() ([]age.Recipient, error) {
 		}
 		list = append(list, r)
 	}
-	return list, nil
+	return list, CheckKinds(l.Recipients)
 }
 
 // Encrypt returns a writer that encrypts to w. The archive is complete only after

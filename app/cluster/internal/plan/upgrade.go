@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
+	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -15,6 +16,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/sealed"
 	"github.com/hactl/hactl/phases/upgrade"
 )
 
@@ -183,8 +185,13 @@ func (u *upgrader) snapshot() {
 	if u.State.Cluster.Config.Datastore != nil {
 		args = []string{"datastore", "dump"}
 	}
+	recipients := u.options.Recipients
 	if s := u.Spec.Snapshots; s != nil {
 		args = append(args, s.Save...)
+		recipients = slices.Concat(recipients, s.Recipients())
+	}
+	if err := sealed.CheckKinds(recipients); err != nil {
+		u.fail(failure.AsFault(err))
 	}
 	for _, key := range u.options.Recipients {
 		args = append(args, "--recipient", key)

@@ -75,10 +75,14 @@ func (l *loader) recipientFlags(given []string) (flags []string) {
 	for i, text := range limited(l, "snapshots.recipients", given) {
 		words := strings.Fields(text)
 		key := strings.Join(words[:min(len(words), 2)], " ") // without the comment of an SSH key
+		field := fmt.Sprintf("snapshots.recipients[%d]", i)
 		// The error would quote the text, which may be the private key.
-		if _, err := sealed.Encrypt(io.Discard, sealed.Lock{Recipients: append(keys, key)}); err != nil {
-			l.problem(fmt.Sprintf("snapshots.recipients[%d]", i), "write age1… or the line of a .pub file; age1pq1… does not mix with other kinds",
-				"is not a usable public key")
+		if _, err := sealed.Encrypt(io.Discard, sealed.Lock{Recipients: []string{key}}); err != nil {
+			l.problem(field, "write age1… or the line of a .pub file", "is not a usable public key")
+			continue
+		}
+		if err := sealed.CheckKinds(append(keys, key)); err != nil {
+			l.problem(field, "list only keys of one kind", "is of another kind than the keys before it: %v", err)
 			continue
 		}
 		keys, flags = append(keys, key), append(flags, "--recipient="+key)
