@@ -10,13 +10,16 @@ import (
 
 func dnf() PackageManager {
 	p := redHat("dnf")
+	p.Search = []string{"-q", "repoquery"}
 	// RHEL 10 has br_netfilter and the matches of iptables there. Once the package is installed, dnf
 	// brings it along with each update of the kernel.
 	p.ExtraModules = ExtraModules{
 		Prefix:    "kernel-modules-extra-",
-		Search:    []string{"-q", "repoquery"},
 		NewKernel: "dnf upgrade -y kernel && reboot",
 	}
+	// From RHEL 9 on, iptables is only a virtual name, for which dnf may pick EPEL's iptables-legacy. That
+	// package lags behind iptables-libs, and then blocks all updates.
+	p.preferred = map[string]string{"iptables": "iptables-nft"}
 	p.reboot = rebootSigns{
 		queries: [][]string{
 			{"needs-restarting", "-r"},

@@ -30,6 +30,10 @@ type PackageManager struct {
 
 	// packages has what to install for each program that hactl needs.
 	packages map[string][]string
+	// preferred has the packages that take the place of others where the repositories have them.
+	preferred map[string]string
+	// Search has the manager's arguments before the name of a package. It prints nothing if no repository has that.
+	Search []string
 	// CAPackage brings CAFile, the certificates of public authorities, where a minimal system lacks it.
 	CAPackage, CAFile string
 	// SELinuxPackage has the policy for containers. SELinuxQuery succeeds if it is installed.
@@ -51,8 +55,6 @@ type PackageManager struct {
 type ExtraModules struct {
 	// Prefix and a kernel's release are the name of its package.
 	Prefix string
-	// Search has the manager's arguments before that name. It prints nothing if no repository has it.
-	Search []string
 	// NewKernel is the command line with which a user boots a kernel that the repositories have.
 	NewKernel string
 }
@@ -118,6 +120,22 @@ func (p PackageManager) Packages(programs ...string) (names []string) {
 		names = append(names, packages...)
 	}
 	return names
+}
+
+// Choose returns what to ask the repositories for, in order to get some packages.
+func (p PackageManager) Choose(ctx context.Context, m ports.Machine, names []string) []string {
+	chosen := slices.Clone(names)
+	for i, name := range names {
+		preferred, has := p.preferred[name]
+		if !has {
+			continue
+		}
+		offered, err := m.Probe(ctx, slices.Concat([]string{p.Name}, p.Search, []string{preferred})...)
+		if err == nil && strings.TrimSpace(string(offered)) != "" {
+			chosen[i] = preferred
+		}
+	}
+	return chosen
 }
 
 // Absent returns the named packages that are not known to be installed.

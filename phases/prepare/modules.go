@@ -52,7 +52,7 @@ func (t *Task) checkExtraModules(ctx context.Context, module string) error {
 		return phases.CodePreflight.Fault("the kernel module "+module+" is not installed", nil, kmod.ExtraPackages, sameAgain)
 	}
 	name := extra.Prefix + kmod.Running(ctx, t.Host)
-	search := slices.Concat([]string{t.find(ctx, manager.Name)}, extra.Search, []string{name})
+	search := slices.Concat([]string{t.find(ctx, manager.Name)}, manager.Search, []string{name})
 	offered, err := t.Host.Probe(ctx, search...)
 	if err != nil || strings.TrimSpace(string(offered)) != "" { // the installation reports a repository that does not answer
 		return nil

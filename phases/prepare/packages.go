@@ -117,6 +117,8 @@ func (t *Task) installPackages(ctx context.Context, names ...string) error {
 		// One dead source fails the update, but the others may have the packages.
 		phases.Warn(ctx, manager.Name+" update failed: "+phases.Foreign(err.Error()))
 	}
+	names = manager.Choose(ctx, host.AsMachine(t.Host), names)
+	list = strings.Join(names, " ")
 	if err := t.runManager(ctx, manager, slices.Concat(manager.Install, names)); err != nil {
 		return phases.CodeFailed.Fault("cannot install the packages "+list, err,
 			"see whether the package sources are reachable and the disk has space: "+manager.Name+" install "+list, sameAgain)

@@ -104,6 +104,10 @@ var packageUses = []struct {
 		r.task.Cluster.LoadBalancer = &config.LoadBalancer{}
 		r.runPackagesPhase(ctx)
 	}},
+	{"repositories with iptables-nft", func(ctx context.Context, r *recorder) {
+		r.put("/usr/sbin/iptables-nft", "") // so that a search finds it
+		r.runPackagesPhase(ctx)
+	}},
 	{"a node that lacks nothing", func(ctx context.Context, r *recorder) {
 		r.put("/usr/sbin/iptables", "")
 		r.put("/usr/sbin/container-selinux", "")
