@@ -180,7 +180,7 @@ func (x *executor) cleanUp(ctx context.Context, s step.Stage) {
 // wave runs tasks in parallel.
 func (x *executor) wave(ctx context.Context, tasks ...step.Task) error {
 	fleet.Each(tasks, func(t step.Task) {
-		isLeftOut := x.spared.Has(t.Host)
+		isLeftOut := x.spared.Has(t.Host) && !slices.ContainsFunc(t.Steps, isAboutPods)
 		if t.Mend != nil { // which needs nothing that earlier tasks have failed to do
 			isLeftOut = x.misses.has(t.Host)
 		}

@@ -71,6 +71,11 @@ func applications(pods []running.Pod) []running.Pod {
 	return slices.DeleteFunc(slices.Clone(pods), running.Pod.ServesOthers)
 }
 
+// isAboutPods reports whether a step lists or ends pods. That needs only the runtime, whatever else has failed on its host.
+func isAboutPods(s step.Step) bool {
+	return s.Action == step.ListPods || s.Action == step.EndPods || s.Action == step.EndStrays
+}
+
 // survey runs a step whose result says where the chosen data has its pods.
 func (x *executor) survey(ctx context.Context, s step.Step) error {
 	out, err := x.command(ctx, s)

@@ -17,7 +17,7 @@ type recoverer struct {
 	etcd Members
 	// unfinished is the recovery that an earlier run has left, or nil.
 	unfinished *nodeinfo.Recovery
-	// plain are the workers that have only told which nodes they are.
+	// plain are the workers that have only told which nodes they are, and that stay.
 	plain []spec.Host
 
 	choice

@@ -73,7 +73,7 @@ func (r *recoverer) endPodsOfRivals() {
 // endPods ends the strays on all nodes at once, and all applications on those that are about to be reset.
 func (r *recoverer) endPods() {
 	reset := r.resetNodes()
-	nodes := append(slices.Clone(reset), r.keptNodes()...)
+	nodes := append(slices.Clone(reset), r.standingNodes()...)
 	isReset := func(h spec.Host) bool { return slices.Contains(names(reset), h.Name) }
 	var listing, ending []step.Task
 	for _, h := range nodes {
@@ -125,6 +125,16 @@ func (r *recoverer) resetNodes() []spec.Host {
 	return where(r.stoppedMembers(), func(h spec.Host) bool { return h.Role.IsNode() && r.Facts(h).Role != nodeinfo.None })
 }
 
+// standingNodes returns the nodes that answer, and that the plan neither resets nor restores on. Unlike keptNodes, they
+// include those that are on their way in or out, which run pods all the same.
+func (r *recoverer) standingNodes() []spec.Host {
+	kept := r.keptNodes()
+	known := append(names(kept), names(r.stoppedMembers())...)
+	return append(kept, where(r.seen.Answering(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
+		return spec.Role(r.seen.Facts(h).Role).IsNode() && h.Name != r.lead.Name && !slices.Contains(known, h.Name)
+	})...)
+}
+
 func endAllPods(h spec.Host) step.Step {
 	return script(h, endPodsScript, "stop-pods").does(step.AffectsPods).As(step.EndPods).Titled("stop its pods")
 }
@@ -137,8 +147,8 @@ func endStrays(h spec.Host) step.Step {
 // releaseKubelets starts the kubelets that endPods has stopped, even after a failure. A stopped host gets its own back
 // when it is resumed.
 func (r *recoverer) releaseKubelets() {
-	resumed := names(append(r.pausedMembers(), r.pausedPlanes()...))
-	nodes := where(r.keptNodes(), func(h spec.Host) bool { return !slices.Contains(resumed, h.Name) })
+	stopped := names(slices.Concat(r.pausedMembers(), r.pausedPlanes(), r.stoppedPlanes()))
+	nodes := where(r.standingNodes(), func(h spec.Host) bool { return !slices.Contains(stopped, h.Name) })
 	list := tasks(nodes, "if its kubelet was stopped for that", func(h spec.Host) []step.Step {
 		start := command(h, "systemctl", "start", "kubelet").does(step.RestartsServices)
 		start.Optional = true // its reconnection tries again
@@ -151,7 +161,7 @@ func (r *recoverer) releaseKubelets() {
 func (r *recoverer) describeUnreached() {
 	const warning = "a pod may run twice if it still runs on "
 	silent := where(r.seen.Spec.Hosts, func(h spec.Host) bool {
-		return h.Role.IsNode() && r.seen.Facts(h) == nil && (!h.Absent || r.Lost(h))
+		return h.Role.IsNode() && r.seen.Facts(h) == nil && (!h.Absent || r.Lost(h) || r.seen.Known(h))
 	})
 	if len(silent) > 0 {
 		r.Consequences = append(r.Consequences, warning+report.Names(names(silent), report.Most)+", which hactl does not reach")
