@@ -105,6 +105,7 @@ func (p *process) register(n config.Node, role nodeinfo.Role) error {
 	}
 	m := p.m
 	m.Role, m.NodeName, m.CACertHash, m.Unfinished = role, n.Name, p.ca, false
+	m.pods.isHeld = false
 	m.Address, m.Journal, m.Kubelet.Running = m.Addresses[0], cmp.Or(m.Journal, "join"), m.Kubelet.Installed
 	if waiting := p.Nodes[n.Name]; waiting != nil && waiting.vacant {
 		waiting.vacant, waiting.controlPlane = false, role == nodeinfo.ControlPlane

@@ -91,6 +91,9 @@ func (p *process) facts() error {
 			f.Files[name] = Sum(content)
 		}
 	}
+	if p.m.pods.isHeld {
+		f.Kubelet.Running = ""
+	}
 	if f.Role == nodeinfo.EtcdHost {
 		f.Etcd.Installed, f.EtcdClients = p.m.EtcdVersion, p.etcdClients()
 	}
@@ -167,7 +170,8 @@ func (p *process) status() error {
 	p.Applications.NodesListed += len(p.Nodes)
 	for _, name := range slices.Sorted(maps.Keys(p.Nodes)) {
 		m := p.Machines[name]
-		n := health.Node{Name: name, Ready: m.runs() && !m.Broken && len(p.objects) > 0, Version: m.Kubelet.Running, Address: m.Addresses[0]}
+		isReady := m.runs() && !m.pods.isHeld && !m.Broken && len(p.objects) > 0
+		n := health.Node{Name: name, Ready: isReady, Version: m.Kubelet.Running, Address: m.Addresses[0]}
 		n.Cordoned, n.Volumes = p.Nodes[name].unschedulable(), p.Nodes[name].Volumes
 		n.Drained, n.Suspect = p.Nodes[name].Drained, p.Nodes[name].Annotations[state.SuspectAnnotation] != ""
 		n.Zone = p.Nodes[name].Labels[corev1.LabelTopologyZone]

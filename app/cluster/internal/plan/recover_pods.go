@@ -149,12 +149,23 @@ func endStrays(h spec.Host) step.Step {
 func (r *recoverer) releaseKubelets() {
 	stopped := names(slices.Concat(r.pausedMembers(), r.pausedPlanes(), r.stoppedPlanes()))
 	nodes := where(r.standingNodes(), func(h spec.Host) bool { return !slices.Contains(stopped, h.Name) })
-	list := tasks(nodes, "if its kubelet was stopped for that", func(h spec.Host) []step.Step {
-		start := command(h, "systemctl", "start", "kubelet").does(step.RestartsServices)
-		start.Optional = true // its reconnection tries again
-		return []step.Step{start}
-	})
-	r.add(step.Stage{Name: "start kubelets", Pace: step.Parallel, OnFailure: step.CleanUp}, when(step.IfHeld, list)...)
+	r.add(step.Stage{Name: "start kubelets", Pace: step.Parallel, OnFailure: step.CleanUp},
+		when(step.IfHeld, tasks(nodes, "if its kubelet was stopped for that", startKubelet))...)
+	r.add(step.Stage{Name: "start kubelets", Pace: step.Parallel},
+		tasks(where(nodes, r.mayBeHeld), "an earlier run may have stopped its kubelet", startKubelet)...)
+}
+
+// mayBeHeld reports whether a run that was killed may have left a node's kubelet stopped. The data that is chosen now may
+// have all pods of that node. Of a plain worker, it is not known whether its kubelet runs.
+func (r *recoverer) mayBeHeld(h spec.Host) bool {
+	f := r.seen.Facts(h)
+	return r.etcd.current() != nil && f.Kubelet.Running == "" && !f.ResumePending
+}
+
+func startKubelet(h spec.Host) []step.Step {
+	start := command(h, "systemctl", "start", "kubelet").does(step.RestartsServices)
+	start.Optional = true // the result names a Node that is not Ready
+	return []step.Step{start}
 }
 
 // describeUnreached names the nodes on which the plan can end no pod.
