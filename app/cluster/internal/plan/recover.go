@@ -231,7 +231,7 @@ func (r *recoverer) rebuildEtcd() {
 			planes[i].Reason = "if it was stopped: etcd is back"
 		}
 	}
-	r.add(step.Stage{Name: "start", Pace: step.Parallel}, planes...)
+	r.add(step.Stage{Name: "start", Pace: step.Parallel}, r.sparingBroken(planes, isNotResumed)...)
 }
 
 // pausedMembers returns the hosts with the chosen data that this run or an earlier one stops.

@@ -99,8 +99,8 @@ func (r *recoverer) endPods() {
 		r.survey(readInventory(r.keeper()))
 	}
 	if r.kind == nodeinfo.LostQuorum {
-		r.add(step.Stage{Name: "stop", Pace: step.Parallel},
-			when(step.IfAnyStrays, tasks(r.stoppedPlanes(), "if pods must end: its API server remembers them", stopSteps))...)
+		stops := tasks(r.stoppedPlanes(), "if pods must end: its API server remembers them", stopSteps)
+		r.add(step.Stage{Name: "stop", Pace: step.Parallel}, when(step.IfAnyStrays, r.sparingBroken(stops, mayServeStrays))...)
 	}
 	r.add(step.Stage{Name: "stop pods", Pace: step.Parallel}, ending...)
 }
@@ -110,6 +110,28 @@ func mayRunTwice(h spec.Host) *phases.Finding {
 		What: "hactl could not stop pods on " + h.Name + " in time, so they may have run twice",
 		Fix:  []string{"check the data of its applications; to see what it runs: " + advice.On(h.Name, "crictl pods")},
 	}
+}
+
+// sparingBroken lets the recovery of a lost quorum go on without the control planes whose runtimes have not answered.
+// Etcd hosts need none of them to regain it.
+func (r *recoverer) sparingBroken(list []step.Task, shortfall func(host string) *phases.Finding) []step.Task {
+	for i, t := range list {
+		if r.kind == nodeinfo.LostQuorum && r.Facts(r.HostNamed(t.Host)).Pods == nil {
+			list[i].Shortfall = shortfall(t.Host)
+		}
+	}
+	return list
+}
+
+func mayServeStrays(host string) *phases.Finding {
+	return &phases.Finding{
+		What: "hactl could not stop the API server of " + host + ", so pods that it remembers may have run twice",
+		Fix:  []string{"check the data of the applications"},
+	}
+}
+
+func isNotResumed(host string) *phases.Finding {
+	return &phases.Finding{What: host + " is not resumed", Fix: []string{"see what it needs: hactl cluster status"}}
 }
 
 // when gives tasks a condition.
