@@ -53,21 +53,42 @@ func (r *recoverer) describeUndoneSettings() {
 	case r.Spec.Cluster.WantsEncryption():
 		r.Consequences = append(r.Consequences, "hactl cannot read the settings in this snapshot beforehand; "+
 			"if encryption at rest was off then, it is off again until: hactl cluster apply")
+	case isEncrypted(r.seen.State) && r.Spec.Cluster.SecretsEncryption != config.Off:
+		r.Consequences = append(r.Consequences, "hactl cannot read the settings in this snapshot beforehand; "+
+			"if encryption at rest was off then, it is off again until: "+enableEncryption)
 	}
+}
+
+const enableEncryption = "hactl cluster encryption enable"
+
+func isEncrypted(state *view.State) bool {
+	return state.Cluster != nil && state.Cluster.Config != nil && atrest.ModeOf(state.Cluster.Config) == atrest.Enabled
+}
+
+// showsSettings reports whether a state has the configuration from before a restore. An earlier run may have replaced that.
+func showsSettings(state *view.State) bool {
+	for _, f := range state.Hosts {
+		if f != nil && f.Recovery != nil {
+			return false
+		}
+	}
+	return state.Cluster != nil && state.Cluster.Config != nil
 }
 
 // UndoneSettings returns a line for encryption at rest and one for all other settings, if a restored configuration lacks
 // what the file asks for. Before is the state before the restore.
 func UndoneSettings(s *spec.Spec, before *view.State, restored *config.Cluster) (lines []string) {
 	wanted := wantedOf(s, restored)
-	wasEncrypted := before.Cluster != nil && before.Cluster.Config != nil && atrest.ModeOf(before.Cluster.Config) == atrest.Enabled
 	const isOff = "the snapshot turns encryption at rest off, so Secrets are stored unencrypted; to turn it on again afterwards: "
 	switch {
 	case atrest.ModeOf(restored) != atrest.Disabled:
 	case wanted.WantsEncryption():
 		lines = append(lines, isOff+"hactl cluster apply")
-	case wasEncrypted && s.Cluster.SecretsEncryption != config.Off:
-		lines = append(lines, isOff+"hactl cluster encryption enable")
+	case s.Cluster.SecretsEncryption == config.Off:
+	case isEncrypted(before):
+		lines = append(lines, isOff+enableEncryption)
+	case !showsSettings(before):
+		lines = append(lines, "encryption at rest is off in the snapshot; if you have turned it on since, do so again afterwards: "+enableEncryption)
 	}
 	var settings []string
 	if view.IsExactVersion(s.Cluster.Version) && s.Cluster.Version != restored.Version {
