@@ -111,3 +111,29 @@ func TestGoingBackNamesEncryptionThatACommandHasTurnedOn(t *testing.T) {
 		})
 	}
 }
+
+func TestNodeOfAnotherClusterKeepsItsPods(t *testing.T) {
+	for name, spoil := range map[string]func(*site){
+		"UnfinishedJoin": func(s *site) { s.Machines["worker-3"].Unfinished = true },
+		"Absent":         func(s *site) { s.markAbsent("worker-3") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, "stacked", func(s *site) {
+				from := s.withPods("worker-2")
+				s.PlacePod(movingPod, "worker-3")
+				s.Machines["worker-3"].CACertHash = "sha256:" + clustertest.Sum("another CA")
+				spoil(s)
+				s.goBackTo(from).neverRan("worker-3: stop")
+			})
+		})
+	}
+}
+
+func TestPlanNamesANodeThatIsLeftAlone(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		from := s.withPods("worker-2")
+		s.Machines["worker-3"].NodeName = "another"
+		s.in.AllowDataLoss = true
+		s.recoverPlan(from).exits(1, "worker-3 is left alone", "may run twice if it still runs on worker-3")
+	})
+}

@@ -19,6 +19,8 @@ type recoverer struct {
 	unfinished *nodeinfo.Recovery
 	// plain are the workers that have only told which nodes they are, and that stay.
 	plain []spec.Host
+	// reached are the machines that answer as nodes, including all plain ones, but none that the plan leaves alone.
+	reached []spec.Host
 
 	choice
 	// stopsLead says that the lead is stopped for its save, although it rebuilds in place.
@@ -118,6 +120,7 @@ func (r *recoverer) plan() {
 
 // setPlainAside keeps the workers without hactl out of all stages but the one that reconnects them.
 func (r *recoverer) setPlainAside() {
+	r.reached = where(r.Answering(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return spec.Role(r.Facts(h).Role).IsNode() })
 	plain := where(r.Answering(spec.Worker), func(h spec.Host) bool { return r.Facts(h).Plain })
 	r.plain = where(plain, func(h spec.Host) bool { return r.members[h.Name] && !h.Absent })
 	r.setLeft(plain...)

@@ -152,9 +152,7 @@ func (r *recoverer) resetNodes() []spec.Host {
 func (r *recoverer) standingNodes() []spec.Host {
 	kept := r.keptNodes()
 	known := append(names(kept), names(r.stoppedMembers())...)
-	return append(kept, where(r.seen.Answering(spec.ControlPlane, spec.Worker), func(h spec.Host) bool {
-		return spec.Role(r.seen.Facts(h).Role).IsNode() && h.Name != r.lead.Name && !slices.Contains(known, h.Name)
-	})...)
+	return append(kept, where(r.reached, func(h spec.Host) bool { return h.Name != r.lead.Name && !slices.Contains(known, h.Name) })...)
 }
 
 func endAllPods(h spec.Host) step.Step {
@@ -198,6 +196,12 @@ func (r *recoverer) describeUnreached() {
 	})
 	if len(silent) > 0 {
 		r.Consequences = append(r.Consequences, warning+report.Names(names(silent), report.Most)+", which hactl does not reach")
+	}
+	leftAlone := where(r.seen.Answering(spec.Worker), func(h spec.Host) bool {
+		return spec.Role(r.seen.Facts(h).Role).IsNode() && !slices.Contains(names(r.reached), h.Name)
+	})
+	if len(leftAlone) > 0 {
+		r.Consequences = append(r.Consequences, warning+report.Names(names(leftAlone), report.Most)+", which hactl leaves alone")
 	}
 	switch {
 	case r.seen.State.Cluster == nil:
