@@ -127,13 +127,18 @@ var (
 	fixLine        = regexp.MustCompile(`(?m)^ *fix\b.*`)
 	advisedCommand = regexp.MustCompile(`hactl cluster ((?:recover|apply|repair|reboot)(?: --[a-z-]+(?: [^ -]\S*)?)*)`)
 	advisedAgain   = regexp.MustCompile(`same (hactl cluster )?command again`)
+	advisedReturn  = regexp.MustCompile(`bring \S+ back, and`)
+	advisedFlag    = regexp.MustCompile(`add: (--lost \S+)`)
 	advisedAbsence = regexp.MustCompile(`set absent: true for ([a-z]+-\d)`)
 )
 
 // followAdvice plays an operator whose command has failed with some fixes, and who cannot bring a host back. They take
 // the first fix that has a command, and ask status when there is none, until status is calm.
 func (f *fleetLab) followAdvice(t *testing.T, args string, fixes []string) {
-	hasCommand := func(fix string) bool { return advisedCommand.MatchString(fix) || advisedAgain.MatchString(fix) }
+	hasCommand := func(fix string) bool {
+		isRepetition := advisedAgain.MatchString(fix) && !advisedReturn.MatchString(fix)
+		return advisedCommand.MatchString(fix) || advisedFlag.MatchString(fix) || isRepetition
+	}
 	for range 12 {
 		if i := slices.IndexFunc(fixes, hasCommand); i >= 0 {
 			args = f.takeAdvice(t, fixes[i], args)
@@ -161,6 +166,9 @@ func (f *fleetLab) takeAdvice(t *testing.T, fix, previous string) string {
 	}
 	if command := advisedCommand.FindStringSubmatch(fix); command != nil {
 		return strings.TrimRight(command[1], ",;")
+	}
+	if flag := advisedFlag.FindStringSubmatch(fix); flag != nil {
+		return previous + " " + flag[1]
 	}
 	return previous
 }
