@@ -182,6 +182,10 @@ func (b *builder) checkOneEtcd() {
 		stopped := where(b.Present(spec.ControlPlane, spec.Etcd), func(h spec.Host) bool { return b.Facts(h).ResumePending })
 		b.add(step.Stage{Name: "start", Pace: step.Parallel}, tasks(stopped, "a recovery that was undone has stopped it", resumeSteps)...)
 	}
+	if members.current() != nil && !isUnfinished && b.Intent != view.Destroy {
+		held := where(b.joined(spec.ControlPlane, spec.Worker), func(h spec.Host) bool { return isKubeletHeld(b.Facts(h)) })
+		b.add(step.Stage{Name: "start kubelets", Pace: step.Parallel}, tasks(held, "a recovery may have stopped its kubelet", startKubelet)...)
+	}
 	if !isUnfinished || b.Intent == view.Destroy {
 		marked := where(b.Answering(spec.ControlPlane, spec.Etcd), func(h spec.Host) bool { return b.Facts(h).Recovery != nil })
 		b.add(step.Stage{Name: "clean up", Pace: step.Parallel}, tasks(marked, "it names a recovery that has ended", removeRun)...)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/running"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -178,9 +179,11 @@ func (r *recoverer) releaseKubelets() {
 // mayBeHeld reports whether a run that was killed may have left a node's kubelet stopped. The data that is chosen now may
 // have all pods of that node. Of a plain worker, it is not known whether its kubelet runs.
 func (r *recoverer) mayBeHeld(h spec.Host) bool {
-	f := r.seen.Facts(h)
-	return r.etcd.current() != nil && f.Kubelet.Running == "" && !f.ResumePending
+	return r.etcd.current() != nil && isKubeletHeld(r.seen.Facts(h))
 }
+
+// isKubeletHeld reports whether a kubelet does not run, and no resume would start it.
+func isKubeletHeld(f *view.HostState) bool { return f.Kubelet.Running == "" && !f.ResumePending }
 
 func startKubelet(h spec.Host) []step.Step {
 	start := command(h, "systemctl", "start", "kubelet").does(step.RestartsServices)
