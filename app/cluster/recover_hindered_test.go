@@ -26,6 +26,28 @@ func TestRepetitionStartsTheKubeletsThatAKilledRunHasStopped(t *testing.T) {
 	}
 }
 
+func TestApplyStartsTheKubeletsOfARecoveryThatIsNoLongerNeeded(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.lagBehindMove("cp-")
+		s.killedBefore("start kubelet", func() outcome { return s.recover(cluster.Snapshot{}) })
+		s.powerOn("cp-1", "cp-2")
+		s.in.Lost = nil
+		s.apply().exits(0).ran("worker-3: systemctl start kubelet")
+		s.runsOnlyOn("worker-3")
+	})
+}
+
+func TestDeadAPIServerKeepsNoRecoveryOfEtcdHostsOpen(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		s.powerOff("etcd-1")
+		s.wipe("etcd-2")
+		s.Machines["cp-2"].Expired = true
+		s.recoverWithout("etcd-1").ran("etcd-2: etcd join")
+		s.diagnose().lacks("is not finished")
+	})
+}
+
 func TestWorkerThatCannotBePreparedEndsItsPods(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		from := s.withPods("worker-2")

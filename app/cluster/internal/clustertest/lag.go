@@ -133,3 +133,13 @@ func (p *process) keepOwnNodes() {
 		m.Remembers.PodRange = m.Remembers.PodRange || m.isNode() && p.Nodes[name] == nil
 	}
 }
+
+// CutPower is PowerOff during a run, whose connections to the machine break. Call it within Machine.Hinder.
+func (w *World) CutPower(host string) {
+	w.PowerOff(host)
+	m := w.Machines[host]
+	m.holder = ""
+	for l := range m.links {
+		l.cut()
+	}
+}

@@ -82,21 +82,25 @@ func (b *builder) matchEtcdMembers(c *config.Cluster) {
 }
 
 // joinEtcd adds one member after the other, because etcd takes one learner at a time and keeps each
-// refused request in its log (see phases/member/DESIGN.md). A learner would block the others, so it goes first.
+// refused request in its log (see phases/member/DESIGN.md).
 func (b *builder) joinEtcd(signer spec.Host, newcomers []spec.Host) {
-	isLearner := func(h spec.Host) bool {
-		m := b.EtcdMember(h)
-		return m != nil && m.Role == health.Learner
-	}
-	inTurn := append(where(newcomers, isLearner), slices.DeleteFunc(slices.Clone(newcomers), isLearner)...)
 	b.add(step.Stage{Name: "join etcd", Pace: step.Serial, OnFailure: step.SpareWorkers},
-		tasks(inTurn, "it is not a voting member yet", func(h spec.Host) []step.Step {
+		tasks(b.learnersFirst(newcomers), "it is not a voting member yet", func(h spec.Host) []step.Step {
 			return []step.Step{
 				copyFile(signer, pki+spec.EtcdCA, h, pki+spec.EtcdCA),
 				copyFile(signer, view.EtcdCAKey, h, view.EtcdCAKey),
 				etcd(h, "join", signer.EtcdURL()).does(step.AddsMember).With(b.tuningFlags(signer)...).Muting(b.evenForNow(spec.Etcd)),
 			}
 		})...)
+}
+
+// learnersFirst returns hosts in the order in which they can join etcd: a learner would block the others.
+func (b *builder) learnersFirst(hosts []spec.Host) []spec.Host {
+	isLearner := func(h spec.Host) bool {
+		m := b.EtcdMember(h)
+		return m != nil && m.Role == health.Learner
+	}
+	return append(where(hosts, isLearner), slices.DeleteFunc(slices.Clone(hosts), isLearner)...)
 }
 
 // etcdClientCredentials returns the steps that let a control plane use the etcd hosts, if any.

@@ -113,6 +113,7 @@ func (r *recoverer) plan() {
 		r.reconnect()
 	}
 	r.finish()
+	r.awaitPlanesOfEtcdHosts()
 	r.setUpTimers()
 	r.labelNewNodes()
 	r.prove()

@@ -145,13 +145,28 @@ func (r *recoverer) rejoinEtcdHosts() {
 	if r.Facts(r.lead).Files[view.EtcdCAKey] == "" {
 		r.refuse(r.lead, "it lacks "+view.EtcdCAKey+", so no other host could join it", "copy that file to it")
 	}
-	r.add(step.Stage{Name: "reset", Pace: step.Serial}, tasks(r.stale, isStale, func(h spec.Host) []step.Step {
-		return append(r.stopEtcd(h), resumeNode(h))
-	})...)
-	r.joinEtcd(r.lead, where(r.Present(spec.Etcd), func(h spec.Host) bool {
+	reset := func(hosts ...spec.Host) {
+		stale := where(hosts, func(h spec.Host) bool { return slices.Contains(names(r.stale), h.Name) })
+		r.add(step.Stage{Name: "reset", Pace: step.Serial}, tasks(stale, isStale, func(h spec.Host) []step.Step {
+			return append(r.stopEtcd(h), resumeNode(h))
+		})...)
+	}
+	newcomers := where(r.Present(spec.Etcd), func(h spec.Host) bool {
 		return h.Name != r.lead.Name && !slices.Contains(r.kept.Hosts, h.Name)
-	}))
-	if r.hasAllPlanes() {
+	})
+	// A reset takes the host's data and the key of etcd's CA. If the lead is lost, some other host must still have both.
+	hasData := func(h spec.Host) bool { return r.Facts(h).Etcd.HasData }
+	lacksData := func(h spec.Host) bool { return !hasData(h) }
+	for _, h := range r.learnersFirst(slices.Concat(where(newcomers, lacksData), where(newcomers, hasData))) {
+		reset(h)
+		r.joinEtcd(r.lead, []spec.Host{h})
+	}
+	reset(where(r.stale, func(h spec.Host) bool { return !slices.Contains(names(newcomers), h.Name) })...)
+}
+
+// awaitPlanesOfEtcdHosts comes after the end of the recovery, because only that lets a repair mend one of them.
+func (r *recoverer) awaitPlanesOfEtcdHosts() {
+	if r.lead.Role == spec.Etcd && r.hasAllPlanes() {
 		r.awaitControlPlane(r.lead)
 	}
 }
