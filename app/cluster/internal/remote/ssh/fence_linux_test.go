@@ -122,8 +122,10 @@ func TestRecordThatTheDiskDoesNotTakeStaysInMemory(t *testing.T) {
 	isRefused := func(f *remote.Fence) bool {
 		return runFenced(t, exec.Command("sh", "-c", script(remote.Command{Argv: []string{"true"}, Fence: f})))
 	}
-	if isRefused(own) || isRefused(own) {
-		t.Error("the run is refused")
+	for change := range 2 {
+		if isRefused(own) {
+			t.Errorf("change %d of the run is refused", change+1)
+		}
 	}
 	if !isRefused(&remote.Fence{File: own.File, Spare: own.Spare, Run: "EARLIER", Found: sum("")}) {
 		t.Error("an earlier run is accepted")
