@@ -17,7 +17,7 @@ import (
 // TestLeadLost takes a cluster back to a snapshot, and cuts the lead's power when only it has the restored data. The
 // operator then does only what hactl advises. Throughout, no pod of a StatefulSet may run on two hosts.
 func TestLeadLost(t *testing.T) {
-	f := startFrugalFleet(t, nodes.Options{Name: "lead-lost", Bare: true, ControlPlanes: 3, Workers: 2}, "stacked")
+	f := startFrugalFleet(t, nodes.Options{Name: "lead-lost", Bare: true, ControlPlanes: 4, Workers: 2}, "stacked")
 	f.file += "- {name: worker-2, address: 10.0.0.22}\n"
 	f.change(t, "apply")
 	f.startStubbornPods(t)
@@ -37,13 +37,13 @@ func TestLeadLost(t *testing.T) {
 	}
 	f.followAdvice(t, goBack, end.Fix)
 
-	survivors := slices.DeleteFunc(slices.Clone(threePlanes), func(name string) bool { return name == lead })
-	t.Run("NoWriteIsLost", func(t *testing.T) { f.haveOnlyWrites(t, survivors, written) })
+	planes := slices.DeleteFunc(append(slices.Clone(threePlanes), "cp-4"), func(name string) bool { return name == lead })
+	t.Run("NoWriteIsLost", func(t *testing.T) { f.haveOnlyWrites(t, planes, written) })
 	t.Run("AdviceRunsNoPodTwice", func(t *testing.T) {
 		copies.awaitSuccessors(t, "settled-0", "moved-0")
 		copies.neverOverlap(t)
 	})
-	f.settled(t, survivors[0], len(survivors))
+	f.settled(t, planes[0], len(planes))
 }
 
 // stubbornSet has a pod that ignores SIGTERM. It takes its name, its image, the name of its container and its affinity.
@@ -129,6 +129,7 @@ var (
 	advisedAgain   = regexp.MustCompile(`same (hactl cluster )?command again`)
 	advisedReturn  = regexp.MustCompile(`bring \S+ back, and`)
 	advisedFlag    = regexp.MustCompile(`add: (--lost \S+)`)
+	advisedPlane   = regexp.MustCompile(`add a third control plane`)
 	advisedAbsence = regexp.MustCompile(`set absent: true for ([a-z]+-\d)`)
 )
 
@@ -137,7 +138,7 @@ var (
 func (f *fleetLab) followAdvice(t *testing.T, args string, fixes []string) {
 	hasCommand := func(fix string) bool {
 		isRepetition := advisedAgain.MatchString(fix) && !advisedReturn.MatchString(fix)
-		return advisedCommand.MatchString(fix) || advisedFlag.MatchString(fix) || isRepetition
+		return advisedCommand.MatchString(fix) || advisedFlag.MatchString(fix) || advisedPlane.MatchString(fix) || isRepetition
 	}
 	for range 12 {
 		if i := slices.IndexFunc(fixes, hasCommand); i >= 0 {
@@ -163,6 +164,10 @@ func (f *fleetLab) takeAdvice(t *testing.T, fix, previous string) string {
 	t.Logf("following: %s", fix)
 	if host := advisedAbsence.FindStringSubmatch(fix); host != nil {
 		f.file = strings.Replace(f.file, "name: "+host[1]+", address", "name: "+host[1]+", absent: true, address", 1)
+	}
+	if advisedPlane.MatchString(fix) {
+		f.file += "- {name: cp-4, address: 10.0.0.14, role: control-plane}\n"
+		return "apply"
 	}
 	if command := advisedCommand.FindStringSubmatch(fix); command != nil {
 		return strings.TrimRight(command[1], ",;")
