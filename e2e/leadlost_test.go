@@ -166,7 +166,7 @@ func (f *fleetLab) takeAdvice(t *testing.T, fix, previous string) string {
 		f.file = strings.Replace(f.file, "name: "+host[1]+", address", "name: "+host[1]+", absent: true, address", 1)
 	}
 	if advisedPlane.MatchString(fix) {
-		f.file += "- {name: cp-4, address: 10.0.0.14, role: control-plane}\n"
+		f.file += fourthControlPlane
 		return "apply"
 	}
 	if command := advisedCommand.FindStringSubmatch(fix); command != nil {
