@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+	"time"
 
 	"github.com/hactl/hactl/phases/port/host"
 )
@@ -20,11 +21,13 @@ const holdLock = "HACTL_TEST_HOLD_LOCK"
 func TestLock(t *testing.T) {
 	dir := t.TempDir()
 	if held := os.Getenv(holdLock); held != "" {
-		if _, err := host.NewLocal(held).Lock(t.Context(), "/hactl.lock", "pid 7: hactl init"); err != nil {
+		release, err := host.NewLocal(held).Lock(t.Context(), "/hactl.lock", "pid 7: hactl init")
+		if err != nil {
 			t.Fatal(err)
 		}
 		os.Stdout.WriteString("held\n")
-		select {}
+		time.Sleep(time.Hour) // without a timer, the runtime would end the process as deadlocked
+		t.Fatal("not killed", release())
 	}
 	l := host.NewLocal(dir)
 	refused := func(holder string) {
