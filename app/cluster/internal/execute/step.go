@@ -47,7 +47,7 @@ func (x *executor) step(ctx context.Context, t step.Task, s step.Step) error {
 	case step.ListPods:
 		return x.listPods(ctx, s)
 	case step.Try:
-		return x.tryNetwork(ctx, s.Orders)
+		return x.tryNetwork(ctx, s.Host, s.Orders)
 	case step.Check:
 		return x.checkAll(ctx, s)
 	case step.Forecast:

@@ -25,13 +25,17 @@ import (
 
 // tryNetwork returns a fault with what does not pass between the hosts. Only what fails again, with
 // more time, counts.
-func (x *executor) tryNetwork(ctx context.Context, orders map[string]*reach.Order) (err error) {
+func (x *executor) tryNetwork(ctx context.Context, host string, orders map[string]*reach.Order) (err error) {
 	for _, patience := range []time.Duration{2 * time.Second, 10 * time.Second} {
 		var reports map[string]*reach.Report
-		if reports, err = x.trial(ctx, orders, patience); err == nil {
+		err = x.persist(ctx, host, func() (err error) {
+			reports, err = x.trial(ctx, orders, patience)
+			return err
+		})
+		if err == nil {
 			err = judgeTrial(orders, reports)
 		}
-		if err == nil || ctx.Err() != nil {
+		if err == nil || ctx.Err() != nil || fleet.IsSilence(err) {
 			break
 		}
 	}
@@ -47,6 +51,7 @@ func (x *executor) trial(ctx context.Context, orders map[string]*reach.Order, pa
 	listening.Add(len(orders))
 	sent.Add(len(orders))
 	var problems failure.List
+	silences := make(chan error, len(orders))
 	reports := map[string]*reach.Report{}
 	for name, order := range orders {
 		own, result := *order, &reach.Report{}
@@ -75,9 +80,15 @@ func (x *executor) trial(ctx context.Context, orders map[string]*reach.Order, pa
 				err = json.Unmarshal(data, result)
 			}
 			problems.Add(name, err)
+			if fleet.IsSilence(err) {
+				silences <- err
+			}
 		})
 	}
 	ended.Wait()
+	if len(silences) > 0 { // the list keeps only the text of an error
+		return nil, errors.Join(problems.Err(), <-silences)
+	}
 	return reports, problems.Err()
 }
 
