@@ -105,7 +105,7 @@ func TestFenceIsCheckedAfterTheInput(t *testing.T) {
 	content := strings.Repeat("x", 1<<20) // more than a pipe holds, so that the command has begun to read
 	for _, argv := range [][]string{
 		{"sh", "-c", conditionOf(remote.Command{Fence: fence, Stdin: &bytes.Buffer{}}, dir) + "cat"},
-		putCommand(remote.File{Path: filepath.Join(dir, "target"), SHA256: sum(content), Fence: fence}),
+		putCommand(remote.File{Path: filepath.Join(dir, "target"), Mode: 0o600, SHA256: sum(content), Fence: fence}),
 	} {
 		writeRecord(t, fence.File, "")
 		command := exec.Command(argv[0], argv[1:]...)
