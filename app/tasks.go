@@ -165,7 +165,7 @@ func (m *Machine) UsersCheck(c *config.Cluster) phases.Check {
 
 // RenewalTimer returns the input of the phases that set up the timer.
 func (m *Machine) RenewalTimer(c *config.Cluster, metrics string) autorenew.Setup {
-	return autorenew.Setup{Host: m.Host, Wanted: c.RenewCertificates, Executable: m.Executable, CertDir: c.CertificatesDir, Metrics: metrics}
+	return autorenew.Setup{Host: m.Host, Wanted: c.RenewCertificates == config.On, Executable: m.Executable, CertDir: c.CertificatesDir, Metrics: metrics}
 }
 
 // RenewalState reads what the timer has done.

@@ -88,8 +88,9 @@ type HighAvailability struct {
 	// LoadBalancer is nil if the control planes do not run load balancers
 	// themselves.
 	LoadBalancer *LoadBalancer
-	// RenewCertificates makes each node renew its certificates before they expire.
-	RenewCertificates bool
+	// RenewCertificates makes each node renew its certificates before they expire. If it is Unset,
+	// internal/defaults decides.
+	RenewCertificates Switch
 	// APIBalancer is how workers reach the API servers: "" or "endpoint" through the
 	// control-plane endpoint, LocalBalancer through a balancer on each of them.
 	APIBalancer string

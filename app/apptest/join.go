@@ -26,6 +26,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/etcd/etcdtest"
+	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/discovery"
 	"github.com/hactl/hactl/phases/port/host"
@@ -95,6 +96,9 @@ func NewMachineOf(first *World, name, addr string) *JoinWorld {
 	w.Up.Store(true)
 	w.Balancer = func(context.Context) (net.Conn, error) { return first.Serve(), nil }
 	w.HandleKubelet()
+	for _, d := range []defaults.Default{defaults.Renewal, defaults.Snapshots} {
+		w.Host.HandleService(d.Timer, func(a host.ServiceAction) error { return w.changed(string(a) + " " + d.Timer) })
+	}
 	first.API.Intercept(func(v kube.Verb, obj runtime.Object) error {
 		if v == kubetest.Get || v == kubetest.List {
 			return nil

@@ -28,6 +28,7 @@ import (
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/cri/critest"
@@ -84,6 +85,9 @@ func NewWorld(t *testing.T) *World {
 	}
 	w.Host.Handle("kubelet", func([]string) ([]byte, error) { return []byte("Kubernetes v1.37.1\n"), nil })
 	w.Host.SetService(config.KubeletUnit, host.ServiceStatus{})
+	for _, d := range []defaults.Default{defaults.Renewal, defaults.Snapshots} {
+		w.Host.SetService(d.Timer, host.ServiceStatus{})
+	}
 	w.Host.HandleService(config.KubeletUnit, func(a host.ServiceAction) error {
 		if err := w.Change(); err != nil {
 			return err

@@ -60,16 +60,16 @@ func setTimer(ctx context.Context, a *app.App, in Input, notify func(phases.Even
 	}
 	defer m.Close()
 	if !in.Disable && !nodefiles.Any(ctx, m.Host, nodefiles.Conf("kubelet.conf")) && !isEtcdHost(ctx, m) {
-		return nil, phases.CodeUsage.Fault("this node does not belong to a cluster", nil, "run hactl init or hactl join first, with --renew-certs")
+		return nil, phases.CodeUsage.Fault("this node does not belong to a cluster", nil, "run hactl init or hactl join first")
 	}
 	c, err := ownCluster(ctx, m)
 	if err != nil {
 		return nil, err
 	}
 	s := m.RenewalTimer(c, in.Metrics)
-	p := autorenew.EnablePhase()
+	p := autorenew.InstallPhase()
 	if in.Disable {
-		p = autorenew.DisablePhase()
+		p = autorenew.DeclinePhase()
 	} else if err := m.UpdateServices(ctx, app.OnlyWarnings(notify)); err != nil {
 		return nil, err
 	}

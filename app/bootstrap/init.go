@@ -126,7 +126,7 @@ func InitPhases() []phases.Phase[Initial] {
 		phases.Lift(kubelet.FinalizePhase(), func(s *Initial) *kubelet.Task { return &s.Kubelet }),
 		phases.Lift(addons.Phase(), func(s *Initial) *addons.Task { return &s.Addons }),
 		phases.Lift(podnetwork.Phase(), func(s *Initial) *podnetwork.Task { return &s.PodNetwork }),
-		phases.Lift(autorenew.EnablePhase(), func(s *Initial) *autorenew.Setup { return &s.Renewal }),
+		phases.Lift(autorenew.InstallPhase(), func(s *Initial) *autorenew.Setup { return &s.Renewal }),
 		phases.Lift(identity.ApproverPhase(), func(s *Initial) *identity.Task { return &s.Identity }),
 		phases.Lift(hardening.KubeletPhase(), (*Initial).HardeningTask),
 		phases.Lift(joincommand.Phase(), (*Initial).joinTask),

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/claim"
@@ -80,7 +81,7 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 	s.Datastore = datastoreTask(ctx, m, c, false)
 	s.Preflight.Extra = append(s.Preflight.Extra, s.Datastore.Checks()...)
 	s.Balancing = m.Balancing(c, func() kube.API { return m.API })
-	s.Renewal = m.RenewalTimer(cl, "")
+	s.Renewal = m.NewRenewalTimer(ctx, cl, defaults.New, len(in.Only) > 0)
 	s.Identity = m.IdentityTask(c)
 	s.addPodNetwork(m, in)
 	return s

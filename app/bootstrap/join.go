@@ -111,7 +111,7 @@ func JoinPhases() []phases.Phase[Joining] {
 		phases.Lift(identity.RegisterPhase(), func(s *Joining) *identity.Task { return &s.Identity }),
 		andThen(phases.Lift(ready.Phase(), func(s *Joining) *ready.Task { return &s.Ready }), func(s *Joining) { s.Endpoint.Start() }),
 		app.BalancingPhase(func(s *Joining) *loadbalancer.OnNode { return &s.Balancing }, func(s *Joining) *kubeconfig.Task { return &s.Kubeconfig }),
-		phases.Lift(autorenew.EnablePhase(), func(s *Joining) *autorenew.Setup { return &s.Renewal }),
+		phases.Lift(autorenew.InstallPhase(), func(s *Joining) *autorenew.Setup { return &s.Renewal }),
 		phases.Lift(identity.ApproverPhase(), func(s *Joining) *identity.Task { return &s.Identity }),
 		phases.Lift(hardening.KubeletPhase(), (*Joining).HardeningTask),
 		phases.Lift(addons.SpreadPhase(), func(s *Joining) *addons.Spread { return &s.spread }),

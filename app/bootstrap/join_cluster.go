@@ -8,12 +8,14 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/datastore"
 	"github.com/hactl/hactl/phases/discovery"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/shared/sharedsecret"
+	"github.com/hactl/hactl/phases/shared/unasked"
 )
 
 // joiner is one join: the machine, and the cluster once discovery has found
@@ -31,6 +33,7 @@ type joiner struct {
 	// config is what this node will run, from the cluster's configuration
 	// and this node's own.
 	config *config.Init
+	origin defaults.Origin
 	// fromFiles says that the cluster is known only from what an earlier run
 	// left on this node.
 	fromFiles bool
@@ -115,6 +118,7 @@ func (j *joiner) discover(ctx context.Context, notify func(phases.Event)) error 
 	if err := j.adoptOwn(ctx); err != nil {
 		return err
 	}
+	j.origin = unasked.Origin(ctx, j.boot)
 	if j.Files != nil {
 		j.Healthy = func(context.Context, string) error { return nil }
 		j.Secrets = append(j.Secrets, c.Discovery.TLSBootstrapToken)
@@ -146,7 +150,7 @@ func (j *joiner) adoptOwn(ctx context.Context) error {
 	if err := publish.FetchOwn(ctx, j.boot, c.Timeouts.KubernetesAPI, cluster); err != nil {
 		return err
 	}
-	cluster.RenewCertificates = cluster.RenewCertificates || c.RenewCertificates
+	cluster.RenewCertificates = cmp.Or(c.RenewCertificates, cluster.RenewCertificates)
 	cluster.APIBalancer = cmp.Or(c.APIBalancer, cluster.APIBalancer)
 	if c.ControlPlane == nil {
 		cluster.LoadBalancer = nil

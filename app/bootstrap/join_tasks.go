@@ -56,7 +56,7 @@ func (j *joiner) tasks(ctx context.Context, notify func(phases.Event)) (*Joining
 		Host: j.Host, Cluster: &c.Cluster, Node: &c.Node, Dir: config.KubeletDir, ConfDir: config.KubernetesDir, Patches: set,
 		Join: j.kubeletJoin(), Healthy: j.Healthy, HealthLimit: c.Timeouts.Kubelet,
 	}
-	s.Renewal = j.RenewalTimer(&c.Cluster, "")
+	s.Renewal = j.NewRenewalTimer(ctx, &c.Cluster, j.origin, len(j.in.Only) > 0)
 	s.local = *j.LocalBalancer()
 	s.local.Node = c.Node.Name
 	if j.fromFiles {

@@ -36,11 +36,16 @@ func ways() []way {
 	}
 }
 
+// lacks reports whether this way has no such phase: a timer could not renew what an external CA has signed.
+func (c way) lacks(path string) bool {
+	return optional(path) || c.name == "ForeignCA" && path == "renew-certs"
+}
+
 // shown are the phases of join that are for the role and are shown.
 func (c way) shown() []string {
 	list := []string{"discovery"}
 	phases.Walk(bootstrap.JoinPhases(), func(path string, p *phases.Phase[bootstrap.Joining]) {
-		if len(p.Phases) == 0 && !p.Hidden && !optional(path) && (c.in().Config.ControlPlane != nil || phases.Needed(bootstrap.JoinPhases(), []string{path}, func(p *phases.Phase[bootstrap.Joining]) bool { return p.Worker })) {
+		if len(p.Phases) == 0 && !p.Hidden && !c.lacks(path) && (c.in().Config.ControlPlane != nil || phases.Needed(bootstrap.JoinPhases(), []string{path}, func(p *phases.Phase[bootstrap.Joining]) bool { return p.Worker })) {
 			list = append(list, path)
 		}
 	})
@@ -52,7 +57,7 @@ func (c way) commands() []string {
 	var list []string
 	phases.Walk(bootstrap.JoinPhases(), func(path string, p *phases.Phase[bootstrap.Joining]) {
 		group := slices.ContainsFunc(p.Phases, func(p phases.Phase[bootstrap.Joining]) bool { return !p.Hidden })
-		if !p.Hidden && !group && !optional(path) && (c.in().Config.ControlPlane != nil || phases.Needed(bootstrap.JoinPhases(), []string{path}, func(p *phases.Phase[bootstrap.Joining]) bool { return p.Worker })) {
+		if !p.Hidden && !group && !c.lacks(path) && (c.in().Config.ControlPlane != nil || phases.Needed(bootstrap.JoinPhases(), []string{path}, func(p *phases.Phase[bootstrap.Joining]) bool { return p.Worker })) {
 			list = append(list, path)
 		}
 	})

@@ -241,6 +241,7 @@ func TestStaticPodInFiles(t *testing.T) {
 func TestMoveKeepsTheKeyOfEtcd(t *testing.T) {
 	const key = "/etc/kubernetes/pki/etcd/ca.key"
 	simulate(t, "stacked", func(s *site) {
+		s.set("HighAvailability", "renewCertificates: false") // or the control planes keep the key for their timers
 		s.createStacked()
 		s.failOn("cp-1", "etcd move out", errors.New("refused"))
 		s.apply().exits(phases.CodeFailed, "refused")

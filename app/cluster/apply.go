@@ -81,6 +81,10 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 	rest.Stages = slices.DeleteFunc(rest.Stages, step.Stage.Checks) // the result says why nodes are still unchecked
 	var left []error
 	for _, s := range rest.Stages {
+		if s.IsDefault {
+			r.Notes = append(r.Notes, fmt.Sprintf("the stage %q, which the file does not ask for, is unfinished; the next apply tries again", s.Name))
+			continue
+		}
 		if isPostponed(s, &r.Plan) {
 			r.Skipped = append(r.Skipped, phases.Finding{What: s.Name + " has not run", Why: "it had to wait for this run", Fix: []string{"run the same command again"}})
 			continue

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 )
 
@@ -35,7 +35,7 @@ func TestEveryCertificateHasATimerAfterAMove(t *testing.T) {
 		s.createStacked()
 		s.apply().exits(0)
 		for _, name := range newEtcdHosts {
-			equal(s, "the timer of "+name, "timer", s.Machines[name].Disk[plan.RenewalTimer])
+			equal(s, "the timer of "+name, "timer", s.Machines[name].Disk[clustertest.RenewalTimer])
 		}
 		equal(s, "the key that renews the API server's certificate", "key", s.Machines["cp-2"].Disk[view.EtcdCAKey])
 		s.apply().exits(0).unchanged()
@@ -53,7 +53,7 @@ func TestEveryCertificateHasATimerAfterAMove(t *testing.T) {
 
 		s.retireEtcdHosts()
 		s.apply().exits(0)
-		equal(s, "the timer of a retired host", "", s.Machines["etcd-1"].Disk[plan.RenewalTimer])
+		equal(s, "the timer of a retired host", "", s.Machines["etcd-1"].Disk[clustertest.RenewalTimer])
 	})
 }
 

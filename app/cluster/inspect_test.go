@@ -15,6 +15,7 @@ func TestImportedFileOnlyInstallsHactl(t *testing.T) {
 			for _, m := range s.Machines {
 				clear(m.Disk)
 			}
+			s.IsForeign = true
 			s.Machines["cp-2"].Disk[clustertest.DiffFile] = "-    - --audit-log-maxage=7"
 			r, err := cluster.Import(s.Context(), s.input().Access, "10.0.0.12", cluster.SSHOptions{})
 			if err != nil || len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "--audit-log-maxage") {

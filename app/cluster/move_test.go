@@ -45,7 +45,7 @@ func TestEtcdMovesOutAndBack(t *testing.T) {
 		s.createStacked()
 		s.apply().exits(0).ran("cp-1: apply --config - --move-etcd", "cp-3: node refresh", "cp-1: etcd move out")
 		s.hasEtcd("etcd-1 etcd-2 etcd-3")
-		equal(s, "the key on a control plane", "", s.Machines["cp-2"].Disk["/etc/kubernetes/pki/etcd/ca.key"])
+		equal(s, "the key on a control plane, for its renewal timer", "key", s.Machines["cp-2"].Disk["/etc/kubernetes/pki/etcd/ca.key"])
 		s.retireEtcdHosts()
 		s.apply().exits(0).ran("cp-3: etcd move in", "cp-1: apply --config - --move-etcd", "cp-3: node refresh", "cp-1: node remove etcd-1")
 		s.hasEtcd("cp-1 cp-2 cp-3")

@@ -11,7 +11,6 @@ import (
 
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/app/cluster/internal/clustertest"
-	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -241,14 +240,14 @@ func TestNewClusterSaysWhereItsBackupsAre(t *testing.T) {
 	}
 }
 
-func TestNewEtcdHostsRenewThemselvesOnlyIfAsked(t *testing.T) {
+func TestNewEtcdHostsRenewThemselvesUnlessToldNotTo(t *testing.T) {
 	for _, renews := range []bool{false, true} {
 		simulate(t, "external-etcd", func(s *site) {
-			if renews {
-				s.file += "---\n{apiVersion: hactl.io/v1alpha1, kind: HighAvailability, renewCertificates: true}\n"
+			if !renews {
+				s.file += "---\n{apiVersion: hactl.io/v1alpha1, kind: HighAvailability, renewCertificates: false}\n"
 			}
 			s.apply().exits(0)
-			equal(s, "etcd-2 has the timer", renews, s.Machines["etcd-2"].Disk[plan.RenewalTimer] != "")
+			equal(s, "etcd-2 has the timer", renews, s.Machines["etcd-2"].Disk[clustertest.RenewalTimer] != "")
 		})
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app/cluster"
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -45,7 +46,7 @@ func TestLastOwnSettingIsTurnedOff(t *testing.T) {
 		s.apply().exits(0)
 		s.edit("renewCertificates: true", "")
 		s.apply().exits(0)
-		equal(s, "renewCertificates", false, s.Config.RenewCertificates)
+		equal(s, "renewCertificates", config.Unset, s.Config.RenewCertificates)
 	})
 }
 

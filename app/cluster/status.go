@@ -97,6 +97,7 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 		r.Cluster.Explain(r.Damage, diagnosis.RepairCommand)
 		r.Cluster.Advise(unfinished(seen, seen.Examiner)...)
 		r.Cluster.Advice = append(r.Cluster.Advice, ignoredRegistries(seen.Hosts)...)
+		reportDefaults(r.Cluster, in.Spec, seen)
 		r.markDown(f, in.Spec, seen.Silence)
 	}
 	if seen.Status != nil && r.Cluster.Snapshots == nil && in.Spec.Snapshots == nil {

@@ -99,6 +99,7 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 		s.Software = s.preparation(ctx).Survey(ctx)
 	}
 	s.Snapshots, s.Renewal = autosnapshot.Flags(ctx, m.Host), autorenew.Flags(ctx, m.Host)
+	s.Defaults = m.Defaults(ctx, s.certDir)
 	for _, file := range in.Files {
 		s.ok(s.sum(ctx, file))
 	}

@@ -23,6 +23,8 @@ func (x *session) checks() checkList {
 		{readNodes: x.failingPods},
 		{readNodes: x.unreachableKubelets},
 		x.keysCheck(),
+		originCheck(),
+		when(x.onNode() && x.diagnosesMachine(), x.renewalCheck()),
 		{readObjects: x.joinProblems},
 		{readObjects: brokenConfig},
 		{readObjects: deadWebhooks},

@@ -26,7 +26,7 @@ func newAuto(h *cli.Program) *cobra.Command {
 	c.Long = cli.Text(`
 		Renew this node's certificates before they expire, with a systemd timer: on a
 		control plane the same ones as hactl certs renew, on a worker the kubelet's serving
-		certificate. hactl init and hactl join enable the timer with --renew-certs.
+		certificate. hactl init and hactl join enable the timer by default.
 	`)
 	return c
 }

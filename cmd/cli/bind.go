@@ -41,6 +41,8 @@ func Describe(s *pflag.FlagSet, variables Vars) {
 			s.StringArrayVarP((*[]string)(v), name, f.short, nil, f.usage)
 		case *bool:
 			s.BoolVarP(v, name, f.short, value[bool](f), f.usage)
+		case *config.Switch:
+			s.VarPF((*switchValue)(v), name, f.short, f.usage).NoOptDefVal = "true"
 		case *int:
 			s.IntVarP(v, name, f.short, value[int](f), f.usage)
 		case *uint16:

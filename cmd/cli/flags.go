@@ -220,7 +220,7 @@ var nodeFlags = map[string]flag{
 	"rootfs":                               {usage: "directory to use as the root of all paths, such as that of the host in a container", typed: true},
 	"print-urls":                           {usage: "only list the release files that a mirror must have", typed: true},
 	"registry-mirror":                      {usage: "URL of a registry that containerd asks first for every image"},
-	"renew-certs":                          {usage: "renew the certificates of each node before they expire, with a timer; nodes that join the cluster do so too"},
+	"renew-certs":                          {usage: "renew certificates before they expire, with a timer on each node; on unless the CA is external or another tool has created the cluster, and off with =false"},
 	"router-id":                            {usage: "number of the hosts' VRRP group, 1 to 255: the same on all hosts, and not used by another group in the network", value: config.DefaultRouterID},
 	"run of node reboot":                   {usage: "shell command to run after the drain; if it fails, there is no reboot", typed: true},
 	"runtime":                              {usage: "static-pod, under a kubelet without a cluster, or systemd, for an installed etcd (default: systemd if etcd is installed)", typed: true},

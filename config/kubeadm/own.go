@@ -13,7 +13,7 @@ type (
 		wire.TypeMeta `json:",inline"`
 		LoadBalancer  *loadBalancer `json:"loadBalancer,omitempty"`
 
-		RenewCertificates bool   `json:"renewCertificates,omitempty"`
+		RenewCertificates *bool  `json:"renewCertificates,omitempty"`
 		APIBalancer       string `json:"apiBalancer,omitempty"`
 		NodeIdentity      string `json:"nodeIdentity,omitempty"`
 		Profile           string `json:"profile,omitempty"`
@@ -45,7 +45,7 @@ type (
 // EncodeOwn encodes hactl's own document, for files and for ConfigMap
 // kube-system/hactl-config.
 func EncodeOwn(h *config.HighAvailability) ([]byte, error) {
-	own := &highAvailability{RenewCertificates: h.RenewCertificates, APIBalancer: h.APIBalancer, NodeIdentity: h.NodeIdentity}
+	own := &highAvailability{RenewCertificates: h.RenewCertificates.Bool(), APIBalancer: h.APIBalancer, NodeIdentity: h.NodeIdentity}
 	own.Profile, own.SecretsEncryption = string(h.Profile), h.SecretsEncryption.Bool()
 	own.Failover = string(h.Failover)
 	if b := h.LoadBalancer; b != nil {
@@ -69,7 +69,7 @@ func (r *reader) convertOwn(d *Documents) {
 		return
 	}
 	d.HighAvailability = config.HighAvailability{
-		LoadBalancer: r.convertBalancer(), RenewCertificates: r.own.RenewCertificates, APIBalancer: r.own.APIBalancer,
+		LoadBalancer: r.convertBalancer(), RenewCertificates: config.SwitchOf(r.own.RenewCertificates), APIBalancer: r.own.APIBalancer,
 		NodeIdentity: r.own.NodeIdentity, Profile: config.Profile(r.own.Profile),
 		SecretsEncryption: config.SwitchOf(r.own.SecretsEncryption), Failover: config.Failover(r.own.Failover),
 	}

@@ -100,6 +100,8 @@ type Facts struct {
 	Snapshots []string `json:"snapshots,omitempty"`
 	// Renewal are the flags of the timer that renews certificates.
 	Renewal []string `json:"renewal,omitempty"`
+	// Defaults has the state of each timer that hosts get by default, by the name of the default.
+	Defaults map[string]DefaultState `json:"defaults,omitempty"`
 
 	// Files has the SHA-256, in hexadecimal, of each file that was asked for and exists.
 	Files map[string]string `json:"files,omitempty"`

@@ -154,6 +154,7 @@ func records() []Item {
 		file(Remove, "the hashes of each file that is being replaced; they stay beside a copy that stays", ReplacingDir),
 		file(TakeDown, "the machine and the files of each component when the check last passed, and the records before, without secrets", own+"/last-worked"),
 		file(TakeDown, "adopted changes of text files", own+"/adopted"),
+		file(Remove, "that a default timer was turned off by hand, or could not be installed", own+"/*.declined", own+"/*.failed"),
 		file(TakeDown, "the last automatic renewal", own+"/certs.yaml"),
 		file(TakeDown, "the credentials and lists of servers of load balancers", own+"/lb", own+"/lb-agent"),
 		file(TakeDown, "etcd's manifest during a migration", own+"/migration"),

@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
 	"github.com/hactl/hactl/phases/shared/nodecerts"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/unasked"
 	"github.com/hactl/hactl/phases/shared/units"
 )
 
@@ -41,6 +43,7 @@ type Setup struct {
 	// Wanted says that the configuration of init or join asks for the timer. The
 	// phases do not look at it.
 	Wanted bool
+	unasked.Offer
 	// Executable returns the hactl that the unit runs.
 	Executable func() (string, error)
 	// CertDir is the certificates directory.
@@ -119,7 +122,8 @@ func (s *Setup) Recorded(ctx context.Context) bool {
 		s.Executable = func() (string, error) { return command[0], nil }
 		s.Metrics = strings.Join(units.Values(unit, "metrics-dir"), "")
 	}
-	return s.Wanted || nodefiles.Any(ctx, s.Host, serviceFile, timerFile)
+	hasFailed := nodefiles.Any(ctx, s.Host, defaults.Renewal.FailedFile()) // which must not fail other commands too
+	return s.Wanted || nodefiles.Any(ctx, s.Host, serviceFile, timerFile) && !hasFailed
 }
 
 // units returns the service and its timer.

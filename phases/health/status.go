@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/internal/survival"
@@ -31,6 +32,8 @@ type Status struct {
 	Actions []nodeinfo.Action `json:"actions,omitempty"`
 	// Encryption is "enabled" if hactl configures encryption at rest, "custom" if the user does.
 	Encryption string `json:"encryption,omitempty"`
+	// Origin is "hactl" if hactl has created the cluster, and "other" if another tool has.
+	Origin defaults.Origin `json:"origin,omitempty"`
 	// Rotation is the change of keys that is under way.
 	Rotation *nodeinfo.Rotation `json:"rotation,omitempty"`
 	// Awaited are the drained nodes whose workloads no run has seen back yet.

@@ -39,7 +39,7 @@ var changes = commands{
 	"etcd credentials export": (*process).exportCredentials,
 	"etcd snapshot save":      (*process).saveSnapshot,
 	"etcd snapshot copy":      (*process).copySnapshot,
-	"certs auto":              always((*process).scheduleRenewal),
+	"certs auto":              (*process).scheduleRenewal,
 	"lb agent install":        always(func(p *process) { p.m.Disk["agent"] = p.value("--bind-port") }),
 	"lb install":              (*process).installBalancer,
 	"apply":                   (*process).apply,
@@ -71,14 +71,6 @@ func always(do func(*process)) func(*process) error {
 
 // node returns a Node, or a blank for a host without one.
 func (w *World) node(name string) *Node { return cmp.Or(w.Nodes[name], &Node{}) }
-
-func (p *process) scheduleRenewal() {
-	const timer = "/etc/systemd/system/hactl-certs.timer"
-	delete(p.m.Disk, timer)
-	if p.m.Renewal = nil; p.has("enable") {
-		p.m.Disk[timer], p.m.Renewal = "timer", p.argv[4:]
-	}
-}
 
 func (p *process) migrate() {
 	p.Config.Datastore, p.Config.Etcd = nil, config.Etcd{}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/vrrp"
@@ -121,7 +122,7 @@ func (p *process) register(n config.Node, role nodeinfo.Role) error {
 			p.addMember()
 		}
 	}
-	return p.checkSkew(p.Config.Version)
+	return cmp.Or(p.startRenewal(), p.checkSkew(p.Config.Version))
 }
 
 func (p *process) addMember() {
@@ -220,6 +221,8 @@ func (p *process) reset() error {
 	m.Address, m.EtcdTuning, m.LoadBalancer = "", nil, nodeinfo.LoadBalancer{}
 	m.Etcd, m.stopped, m.ResumePending, m.Snapshots = nodeinfo.Etcd{}, false, false, nil
 	m.StoppedByRecovery = false
+	m.Renewal = nil
+	m.removeTimer(defaults.Renewal)
 	if p.Config == nil || p.Config.Etcd.External == nil { // whose credentials stay
 		p.remove("/etc/kubernetes/pki")
 	}

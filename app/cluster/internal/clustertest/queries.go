@@ -98,6 +98,7 @@ func (p *process) facts() error {
 		f.Etcd.Installed, f.EtcdClients = p.m.EtcdVersion, p.etcdClients()
 	}
 	_ = json.Unmarshal([]byte(p.m.Disk[nodeinfo.MovesFile]), &f.Moves) // mostly there is none
+	f.Defaults = p.m.defaults()
 	p.addKubeVIPFacts(&f)
 	p.addRecoveryFacts(&f)
 	f.EtcdStalled = p.stalledPeers(p.m)
@@ -199,6 +200,7 @@ func (p *process) status() error {
 	}
 	status := health.Status{Report: r, Healthy: p.code == 0, Findings: findings, Rotation: p.Rotation(), Awaited: p.awaited()}
 	status.NodeDNS = p.NodeDNS
+	status.Origin = p.origin()
 	p.addKubeVIPStatus(&status)
 	if p.serves(p.m) && (!p.has("--skip-diff") || p.has("--diagnose-objects")) {
 		status.Explain(p.Damage, "hactl node repair")

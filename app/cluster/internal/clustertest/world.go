@@ -23,7 +23,9 @@ import (
 // World is a set of machines with at most one cluster. Tests may use its fields between runs,
 // and within Before.
 type World struct {
-	Machines map[string]*Machine // by name
+	// IsForeign says that another tool has created the cluster.
+	IsForeign bool
+	Machines  map[string]*Machine // by name
 	// Config is nil until there is a cluster.
 	Config *config.Cluster
 	Nodes  map[string]*Node
@@ -126,8 +128,10 @@ type World struct {
 // Machine is one host.
 type Machine struct {
 	nodeinfo.Facts
-	Disk map[string]string
-	Off  bool
+	// RefusesTimers says that it cannot run the services of hactl, and HasExternalCA that it lacks the key of the CA.
+	RefusesTimers, HasExternalCA bool
+	Disk                         map[string]string
+	Off                          bool
 	// LoginError refuses each login, and Logins counts the attempts.
 	LoginError error
 	Logins     int

@@ -162,7 +162,7 @@ func (o *observer) factsCommand(h *fleet.Host) []string {
 		args = append(args, view.KeyFiles(o.spec)...)
 	}
 	if h.Role == spec.Etcd {
-		args = append(args, view.EtcdCAKey, plan.EtcdUnit, plan.SnapshotTimer, plan.RenewalTimer)
+		args = append(args, view.EtcdCAKey, plan.EtcdUnit, plan.SnapshotTimer)
 	}
 	if o.depth == Full && h.Role == spec.ControlPlane {
 		args = append(args, plan.EtcdMovedOut, plan.RetiredService)

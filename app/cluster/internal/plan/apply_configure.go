@@ -143,7 +143,8 @@ func (c *configurer) addRollout(from, to *config.Cluster, changes []rollout.Chan
 }
 
 func concernsControlPlane(setting string) bool {
-	return !strings.HasPrefix(setting, "kubeletConfiguration.") && !strings.HasPrefix(setting, "kubeProxyConfiguration.")
+	isForNodes := strings.HasPrefix(setting, "kubeletConfiguration.") || strings.HasPrefix(setting, "kubeProxyConfiguration.")
+	return !isForNodes && setting != "highAvailability.renewCertificates"
 }
 
 // sparingControlPlane returns a step that restarts only the kubelet. If a component is due for a restart all the

@@ -110,13 +110,18 @@ func (b *builder) checkSame(what string, value func(*view.HostState) string, fix
 
 // blocked reports whether a control plane or an etcd host is silent, and then skips the work.
 func (b *builder) blocked(work string) bool {
-	silent := where(b.Spec.Hosts, func(h spec.Host) bool {
-		return (h.Role == spec.ControlPlane || h.Role == spec.Etcd) && b.Silent(h) && !b.Lost(h) && b.Known(h)
-	})
+	silent := b.awaitedServers()
 	if len(silent) > 0 {
 		b.skip(work+" has to wait", "no answer from "+report.Names(names(silent), report.Most))
 	}
 	return len(silent) > 0
+}
+
+// awaitedServers returns the control planes and etcd hosts that are silent, and have not been given up.
+func (b *builder) awaitedServers() []spec.Host {
+	return where(b.Spec.Hosts, func(h spec.Host) bool {
+		return (h.Role == spec.ControlPlane || h.Role == spec.Etcd) && b.Silent(h) && !b.Lost(h) && b.Known(h)
+	})
 }
 
 // ErrNoAPI is in the error of a plan that needs the cluster's API, which does not work.

@@ -158,11 +158,8 @@ func (b *builder) stopEtcd(h spec.Host) (steps []step.Step) {
 }
 
 // retireUpkeep returns the steps that remove what upkeep has left on an etcd host.
-func (b *builder) retireUpkeep(h spec.Host) (steps []step.Step) {
-	if b.Facts(h).Files[RenewalTimer] != "" {
-		steps = append(steps, hactl(h, "certs", "auto", "disable").does(step.WritesFiles))
-	}
-	return append(steps, removeFile(h, upgradeSnapshot))
+func (b *builder) retireUpkeep(h spec.Host) []step.Step {
+	return append(b.removeRenewal(h), removeFile(h, upgradeSnapshot))
 }
 
 // wantsEtcdHosts reports whether the file gives etcd to its hosts with that role.

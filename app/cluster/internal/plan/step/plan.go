@@ -94,6 +94,8 @@ type Stage struct {
 	Width int `json:"-"`
 	// Prepares says that the stage gives the hosts hactl, their files and their software.
 	Prepares bool `json:"-"`
+	// IsDefault says that nobody has asked for the stage, so that a run is done without it.
+	IsDefault bool `json:"-"`
 	// KeyFile is where control planes keep the secret of a Staged CA rotation. Resumes says that
 	// the rotation has begun already.
 	KeyFile string `json:"-"`

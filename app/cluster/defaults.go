@@ -1,0 +1,54 @@
+package cluster
+
+import (
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/autorenew"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// reportDefaults says which defaults the cluster lacks, although nobody has chosen that.
+func reportDefaults(status *health.Status, s *spec.Spec, seen *observe.Examination) {
+	reportRenewal(status, s, seen)
+	isChosen := s.Cluster.SecretsEncryption != config.Unset || s.Cluster.WantsEncryption() || status.Encryption != ""
+	if defaults.Encryption.Decide(defaults.Situation{Origin: status.Origin, IsChosen: isChosen}) == defaults.Advise {
+		status.Advice = append(status.Advice, "Secrets are not encrypted in the datastore; set secretsEncryption to true or false in the file")
+	}
+}
+
+func reportRenewal(status *health.Status, s *spec.Spec, seen *observe.Examination) {
+	hasExternalCA := slices.ContainsFunc(s.Present(spec.ControlPlane), func(h spec.Host) bool {
+		f := seen.Hosts[h.Name]
+		return f != nil && f.Defaults[defaults.Renewal.Name] == nodeinfo.DefaultUnsuited
+	})
+	isChosen := s.Cluster.RenewCertificates != config.Unset || hasExternalCA
+	lacking := map[defaults.Verdict][]string{}
+	for _, h := range s.Present(spec.ControlPlane, spec.Etcd, spec.Worker) {
+		f := seen.Hosts[h.Name]
+		if f == nil || f.Role == nodeinfo.None {
+			continue
+		}
+		state := f.Defaults[defaults.Renewal.Name]
+		if state == nodeinfo.DefaultFailed {
+			finding := autorenew.NotInstalled(h.Name)
+			finding.Fix, finding.Actions = []string{"try again, and see why it fails: hactl cluster apply"}, nil
+			status.Findings, status.Healthy = append(status.Findings, finding), false
+			continue
+		}
+		verdict := defaults.Renewal.Decide(defaults.Situation{Origin: status.Origin, IsChosen: isChosen, State: state})
+		lacking[verdict] = append(lacking[verdict], h.Name)
+	}
+	advise := func(hosts []string, fix string) {
+		if len(hosts) > 0 {
+			status.Advice = append(status.Advice, "no timer renews the certificates of "+report.Names(hosts, report.Most)+"; "+fix)
+		}
+	}
+	advise(lacking[defaults.Apply], "to install it: hactl cluster apply")
+	advise(lacking[defaults.Advise], "set renewCertificates to true or false in the file")
+}
