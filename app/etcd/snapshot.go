@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/etcdservice"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -41,8 +42,19 @@ type SnapshotSaveInput struct {
 	Datastore bool
 	// OwnMember saves the data of this machine's member, even if it is stopped or other clusters answer.
 	OwnMember bool
-	// Spare is how many percent of a file system must stay free.
-	Spare int64
+	// Scheduled says that the timer saves it, and no user waits for it.
+	Scheduled bool
+}
+
+// room returns the check of the disks. A recovery must save a member's data wherever it fits.
+func (in SnapshotSaveInput) room() func(context.Context, host.Host, ...disk.Need) error {
+	switch {
+	case in.OwnMember:
+		return nil
+	case in.Scheduled:
+		return snapshot.CheckRoom
+	}
+	return snapshot.CheckEviction
 }
 
 // SnapshotSave writes an archive with everything that the cluster of this node is.
@@ -60,7 +72,7 @@ func saveSnapshot(ctx context.Context, m *app.Machine, in SnapshotSaveInput, not
 	if err != nil {
 		return nil, err
 	}
-	t := &snapshot.Save{Host: m.Host, Head: snapshot.Head{Node: names[0]}, File: in.File, Directory: in.Directory, Spare: in.Spare, Now: m.Now}
+	t := &snapshot.Save{Host: m.Host, Head: snapshot.Head{Node: names[0]}, File: in.File, Directory: in.Directory, Room: in.room(), Now: m.Now}
 	defer t.Close()
 	if pod, err := staticpod.Read(ctx, m.Host, config.ManifestsDir, roster.APIServer); err == nil {
 		t.API = m.DialNear(ctx, app.AdminKubeconfigs)

@@ -19,10 +19,6 @@ import (
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
-// spare is how many percent of a disk scheduled snapshots leave free. With less, the
-// kubelet begins to remove pods.
-const spare = 10
-
 // SnapshotScheduleInput is what SnapshotSchedule needs from its caller.
 type SnapshotScheduleInput struct {
 	// Disable removes the timer. The rest is for a new one.
@@ -135,7 +131,7 @@ func saveIfDue(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify
 		if _, err := SnapshotRemove(ctx, a, SnapshotRemoveInput{Directory: in.Directory, Keep: max(in.Keep-1, 1), proven: r.Own.Proven}, app.OnlyWarnings(notify)); err != nil {
 			phases.Warn(ctx, "old snapshots are not removed: "+phases.Foreign(app.WithoutPhase(err).Error())) // a bucket can forbid it
 		}
-		s, err := SnapshotSave(ctx, a, SnapshotSaveInput{Directory: in.Directory, Passphrase: lock.Passphrase, Recipients: lock.Recipients, Plain: in.Plain, Spare: spare, Datastore: true}, app.OnlyWarnings(notify))
+		s, err := SnapshotSave(ctx, a, SnapshotSaveInput{Directory: in.Directory, Passphrase: lock.Passphrase, Recipients: lock.Recipients, Plain: in.Plain, Scheduled: true, Datastore: true}, app.OnlyWarnings(notify))
 		if err != nil {
 			return at, "", err
 		}
@@ -143,7 +139,7 @@ func saveIfDue(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify
 	}
 	if in.VerifyEvery > 0 && (etcdProgram(ctx, m) != "" || nodefiles.Any(ctx, m.Host, nodefiles.KineSettings)) {
 		r.Verify = func(ctx context.Context) string {
-			t := &snapshot.Rehearsal{File: r.Own.Name, Key: key, Spare: spare}
+			t := &snapshot.Rehearsal{File: r.Own.Name, Key: key}
 			return problemOf(verifySnapshot(ctx, a, t, in.Check, app.OnlyWarnings(notify)))
 		}
 	}

@@ -77,7 +77,7 @@ func (c *Content) readDatabase(ctx context.Context, h host.Host, file string) er
 	if err != nil {
 		return err
 	}
-	if err := checkSpace(ctx, h, database.ScratchDir, info.Size, 0); err != nil {
+	if err := checkSpace(ctx, h, database.ScratchDir, info.Size); err != nil {
 		return err
 	}
 	f, err := h.Open(ctx, file)

@@ -22,7 +22,7 @@ const (
 
 // ReadExtent returns how far the data of a member without a quorum reaches.
 func ReadExtent(ctx context.Context, h host.Host, from database.Dirs) (*nodeinfo.Extent, error) {
-	if err := checkSpace(ctx, h, database.ScratchDir, database.Size(from.Data), 0); err != nil {
+	if err := checkSpace(ctx, h, database.ScratchDir, database.Size(from.Data)); err != nil {
 		return nil, err
 	}
 	r := newExtentReader()

@@ -58,7 +58,7 @@ func Open(ctx context.Context, h host.Host, file string, key sealed.Key) (*Conte
 	c := &Content{db: db, files: archived{}}
 	err = with(ctx, h, file, func(a *archive, size int64) error {
 		c.Stored, c.ID = Stored{file, size, a.Head}, strings.TrimSpace(a.sum)
-		if err := checkSpace(ctx, h, database.ScratchDir, size, 0); err != nil {
+		if err := checkSpace(ctx, h, database.ScratchDir, size); err != nil {
 			return err
 		}
 		if err := a.verify(ctx); err != nil { // before anyone is asked for a passphrase

@@ -55,8 +55,6 @@ type Rehearsal struct {
 	Program string
 	// Check, unless it is nil, returns why a recovery would refuse the snapshot.
 	Check func(context.Context, *Content) *phases.Finding
-	// Spare is how many percent of a file system must stay free.
-	Spare int64
 	Now   func() time.Time
 
 	// Stored describes the archive.
@@ -105,7 +103,7 @@ func restoreCopy(ctx context.Context, t *Rehearsal) (err error) {
 		return err
 	}
 	if info, err := t.Host.Stat(ctx, t.File); err == nil {
-		if err := checkSpace(ctx, t.Host, database.ScratchDir, 2*info.Size+disk.EtcdLog, t.Spare); err != nil { // a copy, and the data of etcd
+		if err := checkScratch(ctx, t.Host, 2*info.Size+disk.EtcdLog); err != nil { // a copy, and the data of etcd
 			return err
 		}
 	}
@@ -121,7 +119,7 @@ func restoreCopy(ctx context.Context, t *Rehearsal) (err error) {
 	if t.Check != nil {
 		t.refusal = t.Check(ctx, c)
 	}
-	if err := checkSpace(ctx, t.Host, database.ScratchDir, c.restoredSize(), t.Spare); err != nil {
+	if err := checkScratch(ctx, t.Host, c.restoredSize()); err != nil {
 		return err
 	}
 	if err := database.DisableAuth(c.db); err != nil {

@@ -37,7 +37,7 @@ func (c *Content) Each(ctx context.Context, visit database.Put) error {
 
 // CheckSpace returns a fault if there is no space for the data of an etcd in dataDir.
 func (c *Content) CheckSpace(ctx context.Context, h host.Host, dataDir string) error {
-	return checkSpace(ctx, h, dataDir, c.restoredSize(), 0)
+	return checkSpace(ctx, h, dataDir, c.restoredSize())
 }
 
 // CheckSpaceAfterSave is CheckSpace for a machine that first saves the data which it has in dataDir among the stored snapshots.

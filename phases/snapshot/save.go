@@ -61,9 +61,9 @@ type Save struct {
 	File, Directory string
 	// Lock encrypts the archive unless it is nil.
 	Lock *sealed.Lock
-	// Spare is how many percent of a file system must stay free.
-	Spare int64
-	Now   func() time.Time
+	// Room checks the space on the disks: CheckRoom or CheckEviction. Nil lets the snapshot take all of it.
+	Room func(context.Context, host.Host, ...disk.Need) error
+	Now  func() time.Time
 
 	// Member is the one whose database was copied.
 	Member string
@@ -191,16 +191,18 @@ func (t *Save) prepare(ctx context.Context, size int64) error {
 	if !s3.IsObject(dir) {
 		needs = append(needs, disk.Need{Dir: dir, Bytes: withMargin(size)})
 	}
-	return disk.CheckSpace(ctx, t.Host, "a snapshot", t.Spare, needs...)
+	if t.Room != nil {
+		return t.Room(ctx, t.Host, needs...)
+	}
+	return disk.CheckSpace(ctx, t.Host, "a snapshot", 0, needs...)
 }
 
 // withMargin allows for a database that grows.
 func withMargin(size int64) int64 { return size + size/10 }
 
-// checkSpace returns a fault if dir has no space for a database of this size, or if less
-// than spare percent of the file system would then be free.
-func checkSpace(ctx context.Context, h host.Host, dir string, size, spare int64) error {
-	return disk.CheckSpace(ctx, h, "a snapshot", spare, disk.Need{Dir: dir, Bytes: withMargin(size)})
+// checkSpace returns a fault if dir has no space for a database of this size.
+func checkSpace(ctx context.Context, h host.Host, dir string, size int64) error {
+	return disk.CheckSpace(ctx, h, "a snapshot", 0, disk.Need{Dir: dir, Bytes: withMargin(size)})
 }
 
 func (t *Save) copyFrom(ctx context.Context, m etcd.MemberHealth, url string) (err error) {

@@ -20,6 +20,27 @@ const EtcdLog = 128 << 20
 type Need struct {
 	Dir   string
 	Bytes int64
+	// Spare is how many bytes of its file system must stay free.
+	Spare int64
+}
+
+// Shortage is the cause in a fault of CheckSpace. Its numbers are bytes.
+type Shortage struct {
+	// Dirs are those of the needs on the file system.
+	Dirs               []string
+	free, taken, spare int64
+}
+
+// Missing returns how many more bytes must be free.
+func (s *Shortage) Missing() int64 { return s.taken + s.spare - s.free }
+
+// Error names the spare space, because it can be a thousand times what the command takes.
+func (s *Shortage) Error() string {
+	text := fmt.Sprintf("%s are free, %s are needed", report.Size(s.free), report.Size(s.taken+s.spare))
+	if s.spare == 0 {
+		return text
+	}
+	return fmt.Sprintf("%s, of which %s must stay free, so that no kubelet evicts pods and etcd can grow", text, report.Size(s.spare))
 }
 
 // fileSystem identifies one. Its mount point does not: a service's sandbox mounts it many times.
@@ -28,35 +49,29 @@ type fileSystem struct {
 	size   int64
 }
 
-// CheckSpace returns a fault unless all needs fit at the same time, with spare percent of each
+// CheckSpace returns a fault with a *Shortage unless all needs fit at the same time, with spare percent of each
 // file system left. Purpose completes "has not enough space for". Without an answer of df, a
 // full disk is noticed later.
 func CheckSpace(ctx context.Context, h host.Host, purpose string, spare int64, needs ...Need) error {
-	sums, dirs := map[fileSystem]int64{}, map[fileSystem][]string{}
+	sums := map[fileSystem]Shortage{}
 	var fault error
 	for _, n := range needs {
 		d, free, err := usage(ctx, h, n.Dir)
 		if err != nil {
 			continue
 		}
-		sums[d], dirs[d] = sums[d]+n.Bytes, append(dirs[d], n.Dir)
-		if kept := d.size / 100 * spare; free < sums[d]+kept {
-			fault = phases.CodeFailed.Fault(
-				fmt.Sprintf("the disk of %s has not enough space for %s", strings.Join(slices.Compact(slices.Clone(dirs[d])), " and "), purpose),
-				shortage(free, sums[d], kept),
+		s := sums[d]
+		s.Dirs = slices.Compact(append(slices.Clone(s.Dirs), n.Dir))
+		s.free = free
+		s.taken += n.Bytes
+		s.spare = max(s.spare, n.Spare, d.size/100*spare)
+		sums[d] = s
+		if s.Missing() > 0 {
+			fault = phases.CodeFailed.Fault(fmt.Sprintf("the disk of %s has not enough space for %s", strings.Join(s.Dirs, " and "), purpose), &s,
 				"make room there; to remove old snapshots: hactl etcd snapshot prune")
 		}
 	}
 	return fault
-}
-
-// shortage names the spare space, because it can be a thousand times what the command takes.
-func shortage(free, taken, spare int64) error {
-	err := fmt.Errorf("%s are free, %s are needed", report.Size(free), report.Size(taken+spare))
-	if spare == 0 {
-		return err
-	}
-	return fmt.Errorf("%w, of which %s must stay free: with less, a kubelet by default evicts pods", err, report.Size(spare))
 }
 
 func usage(ctx context.Context, h host.Host, dir string) (_ fileSystem, free int64, _ error) {

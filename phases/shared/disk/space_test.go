@@ -24,7 +24,7 @@ func TestNeedsOfOneDiskAddUp(t *testing.T) {
 		spare int64
 		fits  bool
 	}{{"/bound/new", 0, false}, {"/other disk", 0, true}, {"/other disk", 10, false}} {
-		err := CheckSpace(t.Context(), h, "a snapshot", c.spare, Need{"/scratch", 100 << 10}, Need{c.dir, 100 << 10})
+		err := CheckSpace(t.Context(), h, "a snapshot", c.spare, Need{Dir: "/scratch", Bytes: 100 << 10}, Need{Dir: c.dir, Bytes: 100 << 10})
 		if (err == nil) != c.fits {
 			t.Errorf("%+v: %v", c, err)
 		}
@@ -36,7 +36,7 @@ func TestShortageNamesTheSpareSpace(t *testing.T) {
 	h.Handle("df", func([]string) ([]byte, error) {
 		return []byte("/dev/a 250000000 245000000 5000000 98% /\n"), nil
 	})
-	err := CheckSpace(t.Context(), h, "a snapshot", 10, Need{"/", 200e6})
+	err := CheckSpace(t.Context(), h, "a snapshot", 10, Need{Dir: "/", Bytes: 200e6})
 	const want = "5.1 GB are free, 25.8 GB are needed, of which 25.6 GB must stay free"
 	if err == nil || !strings.Contains(err.Error(), want) {
 		t.Errorf("got %v, want %q", err, want)

@@ -10,17 +10,15 @@ import (
 	kubelet "k8s.io/kubelet/config/v1beta1"
 
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/kubeletconf"
 )
 
-// reserveMiB returns how much of a disk with images and pods the kubelet keeps free. Thresholds of the
-// user's replace all of the defaults, unless they are merged (KubeletConfiguration v1beta1, evictionHard).
+// reserveMiB returns how much of a disk with images and pods the kubelet keeps free.
 func reserveMiB(k *kubelet.KubeletConfiguration, diskMiB int) (reserve int) {
 	merges := k.MergeDefaultEvictionSettings != nil && *k.MergeDefaultEvictionSettings
-	for signal, standard := range map[string]string{"nodefs.available": "10%", "imagefs.available": "15%"} {
-		threshold, set := k.EvictionHard[signal]
-		if !set && (k.EvictionHard == nil || merges) {
-			threshold = standard
-		}
+	settings := kubeletconf.Settings{EvictionHard: k.EvictionHard, MergesEviction: merges}
+	for _, signal := range []string{kubeletconf.NodeSpace, kubeletconf.ImageSpace} {
+		threshold, _ := settings.Thresholds(signal)
 		reserve = max(reserve, int(Threshold(threshold, int64(diskMiB)<<20)>>20))
 	}
 	return reserve

@@ -52,6 +52,11 @@ type Settings struct {
 	FailCgroupV1       *bool   `json:"failCgroupV1"`
 	HealthPort         *int    `json:"healthzPort"`
 	HealthAddress      string  `json:"healthzBindAddress"`
+
+	// The thresholds for evictions, by signal; see Thresholds.
+	EvictionHard   map[string]string `json:"evictionHard"`
+	EvictionSoft   map[string]string `json:"evictionSoft"`
+	MergesEviction bool              `json:"mergeDefaultEvictionSettings"`
 }
 
 // Read returns the settings of the running kubelet or, if none runs, of the one that its unit
