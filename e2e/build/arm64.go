@@ -16,7 +16,7 @@ import (
 var arm64Script string
 
 // EnsureArm64 is EnsureBare on amd64, with a mirror that also serves a machine with arm64 and Debian's
-// containerd. Images are multi-platform indexes; of etcd's, only the one that the examples name.
+// containerd. Images are multi-platform indexes; of etcd's, only the one that hactl takes.
 func EnsureArm64(ctx context.Context, o Options) (*Artifacts, error) {
 	a, err := EnsureBare(ctx, o)
 	if err != nil {
@@ -32,7 +32,7 @@ func EnsureArm64(ctx context.Context, o Options) (*Artifacts, error) {
 	}
 	cross := *native
 	cross.arch = "arm64"
-	cross.versions.Etcd = exampleEtcdTag()
+	cross.versions.Etcd = NewestEtcd(native.versions.Etcd)
 	bins, err := cross.crossCompile(ctx)
 	if err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func (b *builder) crossCompile(ctx context.Context) (binaries, error) {
 			return nil, err
 		}
 	}
-	etcd, err := b.exampleEtcd(ctx)
+	etcd, err := b.etcdServer(ctx, b.versions.Etcd)
 	bins.add(etcd, "etcd")
 	return bins, err
 }

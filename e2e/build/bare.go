@@ -5,6 +5,7 @@ package build
 import (
 	"context"
 	_ "embed"
+	"errors"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -116,10 +117,19 @@ var releasesScript string
 // written down apart from hactl's own, so that a change on one side fails a test.
 func (b *builder) releaseFiles(ctx context.Context, a *Artifacts, bare string, bins binaries) (string, error) {
 	dir := func(name string) string { return filepath.Dir(bins.path(name)) }
+	runc, noRunc := b.runc(ctx)
+	newEtcd, noNewEtcd := b.etcdServer(ctx, NewestEtcd(b.versions.Etcd))
+	oldEtcd, noOldEtcd := b.etcdServer(ctx, earlierEtcd)
+	flawed, noFlawed := b.containerdAs(ctx, "v2.4.3")
+	fixed, noFixed := b.containerdAs(ctx, "v2.4.4")
+	if err := errors.Join(noRunc, noNewEtcd, noOldEtcd, noFlawed, noFixed); err != nil {
+		return "", err
+	}
 	return b.script(ctx, "releases", releasesScript,
-		"ARCH="+b.arch, "ROOT="+a.Root, "BARE="+bare, "OTHERS="+filepath.Join(a.NodeLayer, MirrorDir), "VERSION="+b.versions.Kubernetes,
-		"KUBERNETES="+dir("kubelet"), "CONTAINERD="+dir("containerd"), "CNI="+dir("bridge"),
-		"ETCD="+dir("etcd"), "CRICTL="+dir("crictl"), "KINE="+dir("kine"))
+		"ARCH="+b.arch, "BARE="+bare, "OTHERS="+filepath.Join(a.NodeLayer, MirrorDir), "VERSION="+b.versions.Kubernetes,
+		"KUBERNETES="+dir("kubelet"), "CNI="+dir("bridge"), "CRICTL="+dir("crictl"), "KINE="+dir("kine"), "RUNC="+runc,
+		"CONTAINERD="+dir("containerd"), "CONTAINERD_243="+flawed, "CONTAINERD_244="+fixed,
+		"ETCD="+dir("etcd"), "ETCD_373="+oldEtcd, "ETCD_375="+newEtcd)
 }
 
 //go:embed scripts/machine.sh

@@ -31,6 +31,8 @@ type component struct {
 	arch string
 	// workspace is the path of a go.work, "" for none.
 	workspace string
+	// env has further variables for the go command.
+	env []string
 	// overlay, if set, writes a file for go build -overlay into dir, and returns its path.
 	overlay func(ctx context.Context, c component, dir string) (string, error)
 	// packages lists the import paths of the programs' packages, and downloads
@@ -238,6 +240,7 @@ func (c component) goCommand(ctx context.Context, argv ...string) *exec.Cmd {
 	if c.arch != "" {
 		command.Env = append(command.Env, "GOARCH="+c.arch)
 	}
+	command.Env = append(command.Env, c.env...)
 	return command
 }
 

@@ -3,16 +3,12 @@
 package build
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
-
-	known "github.com/hactl/hactl/internal/release"
 )
 
 // source is one way to get the programs of the nodes.
@@ -35,15 +31,15 @@ type readyBuilder struct {
 }
 
 // EnsureReady is Ensure for a first look, not for tests: it takes the quickest source of programs that
-// this machine reaches, even if its Kubernetes is older. The nodes also get crictl, and the etcd that
-// the examples name. Hactl returns the path of that program once it is built.
+// this machine reaches, even if its Kubernetes is older. The nodes also get crictl, and only the etcd
+// that hactl takes. Hactl returns the path of that program once it is built.
 func EnsureReady(ctx context.Context, o Options, hactl func() (string, error)) (*Artifacts, error) {
 	plain, err := newBuilder(ctx, o)
 	if err != nil {
 		return nil, err
 	}
 	b := readyBuilder{plain, hactl, sync.OnceValues(func() (string, error) { return plain.root(ctx) })}
-	b.versions.Etcd = exampleEtcdTag()
+	b.versions.Etcd = NewestEtcd(b.versions.Etcd)
 	go func() { _, _ = b.debian() }() // the next call gets its error
 	bins, err := b.firstThatWorks(ctx, b.official(), b.fromPackages(), b.fromSource())
 	root, noRoot := b.debian()
@@ -106,7 +102,7 @@ func (b readyBuilder) fromSource() source {
 			if err != nil {
 				return nil, err
 			}
-			etcd, err := b.exampleEtcd(ctx)
+			etcd, err := b.etcdServer(ctx, b.versions.Etcd)
 			bins.add(etcd, "etcd")
 			return bins, errors.Join(err, b.addComponent(ctx, bins, b.nodeTools(ctx)))
 		},
@@ -139,18 +135,21 @@ func (b readyBuilder) packagedPrograms(ctx context.Context) (binaries, error) {
 	}
 	bins := binaries{}
 	bins.add(conda, fromConda...)
+	tags, err := kubeadmTags(ctx, conda, packagedKubernetes)
+	if err != nil {
+		return nil, err
+	}
+	tags.Etcd = NewestEtcd(tags.Etcd)
 	var runtime binaries
 	var noRuntime error
 	var download sync.WaitGroup
 	download.Go(func() { runtime, noRuntime = b.debianRuntime(ctx) })
-	err = b.compileUnpackaged(ctx, bins)
+	err = b.compileUnpackaged(ctx, bins, tags.Etcd)
 	download.Wait()
 	maps.Copy(bins, runtime)
-	tags, noTags := kubeadmTags(ctx, conda, packagedKubernetes)
-	if err := errors.Join(err, noRuntime, noTags); err != nil {
+	if err := errors.Join(err, noRuntime); err != nil {
 		return nil, err
 	}
-	tags.Etcd = b.versions.Etcd
 	b.versions, b.distributed = tags, true
 	return bins, nil
 }
@@ -173,7 +172,7 @@ func (b readyBuilder) debianRuntime(ctx context.Context) (binaries, error) {
 
 // compileUnpackaged adds the programs of which no package is recent enough. CoreDNS and crictl share
 // most of their compiled packages with hactl, so they come after it.
-func (b readyBuilder) compileUnpackaged(ctx context.Context, bins binaries) error {
+func (b readyBuilder) compileUnpackaged(ctx context.Context, bins binaries, etcdTag string) error {
 	c := b.component("coredns")
 	c.name, c.programs = "coredns-crictl", map[string]string{"./dns": "coredns", "sigs.k8s.io/cri-tools/cmd/crictl": "crictl"}
 	c = c.alone(ctx)
@@ -185,21 +184,9 @@ func (b readyBuilder) compileUnpackaged(ctx context.Context, bins binaries) erro
 	var etcd string
 	var noEtcd error
 	var build sync.WaitGroup
-	build.Go(func() { etcd, noEtcd = b.exampleEtcd(ctx) })
+	build.Go(func() { etcd, noEtcd = b.etcdServer(ctx, etcdTag) })
 	err := b.addComponent(ctx, bins, c)
 	build.Wait()
 	bins.add(etcd, "etcd")
 	return errors.Join(err, noEtcd)
-}
-
-// exampleEtcdTag is the tag of the etcd that the examples name.
-func exampleEtcdTag() string { return cmp.Or(known.Default().SafeEtcd(), known.Default().Etcd) }
-
-// exampleEtcd returns the directory with that server.
-func (b *builder) exampleEtcd(ctx context.Context) (string, error) {
-	c, tag := b.component("etcd"), exampleEtcdTag()
-	c.name, c.arch, c.tags, c.programs = "example-etcd", b.arch, "grpcnotrace", map[string]string{c.pin: "etcd"}
-	return b.cache.ensure(ctx, c.name, digest(tag, b.arch), func(ctx context.Context, dir string) error {
-		return b.compileUpstream(ctx, c, "v"+strings.TrimSuffix(tag, "-0"), dir)
-	})
 }

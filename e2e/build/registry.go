@@ -45,14 +45,14 @@ func (b *builder) registryStorage(ctx context.Context, root string, mirror Mirro
 	if err != nil {
 		return "", err
 	}
-	named := exampleEtcdTag()
-	etcd, err := b.exampleEtcd(ctx)
+	etcd, err := b.etcdServer(ctx, earlierEtcd)
 	if err != nil {
 		return "", err
 	}
-	if _, has := b.others.etcd[named]; !has && named != b.versions.Etcd {
-		images = append(images, image{name: registry + "etcd:" + named, layers: []string{"example-etcd"}})
+	if _, has := b.others.etcd[earlierEtcd]; !has {
+		images = append(images, image{name: registry + "etcd:" + earlierEtcd, layers: []string{"earlier-etcd"}})
 	}
+	images = append(images, image{name: "ghcr.io/flannel-io/flannel:" + earlierFlannel, layers: []string{"flannel"}})
 	parts := []string{root, mirror.Busybox, bins.key(inImages...), bins.key("flanneld"), fmt.Sprint(images)}
 	key := digest(append(parts, b.others.keys()...)...)
 	return b.cache.ensure(ctx, "registry", key, func(ctx context.Context, dir string) error {
@@ -62,7 +62,7 @@ func (b *builder) registryStorage(ctx context.Context, root string, mirror Mirro
 		if err != nil {
 			return err
 		}
-		layers["example-etcd"] = etcdLayer(filepath.Join(etcd, "etcd"), bins)
+		layers["earlier-etcd"] = etcdLayer(filepath.Join(etcd, "etcd"), bins)
 		layers["flannel"] = flannelLayer(layers["proxy"], bins.path("flanneld"), mirror.Busybox)
 		return fillRegistry(dir, b.arch, layers, images)
 	})

@@ -103,7 +103,7 @@ type release struct {
 	dir string
 }
 
-// releaseSet is what nodes get that do not just run the current release.
+// releaseSet is what nodes get besides the current release and the etcd of its kubeadm.
 type releaseSet struct {
 	kubernetes []release         // the nodes run the first
 	etcd       map[string]string // image tag → directory of the program
@@ -111,7 +111,7 @@ type releaseSet struct {
 
 // keys returns what the set adds to a cache key. The directories are named by their own keys.
 func (s releaseSet) keys() []string {
-	if len(s.kubernetes) == 0 {
+	if len(s.kubernetes)+len(s.etcd) == 0 {
 		return nil
 	}
 	return []string{fmt.Sprint(s)}
@@ -120,10 +120,11 @@ func (s releaseSet) keys() []string {
 // releases builds or downloads the releases that the options ask for.
 func (b *builder) releases(ctx context.Context) (releaseSet, error) {
 	set := releaseSet{etcd: map[string]string{}}
+	others := b.path
 	if slices.Equal(b.path, []string{b.versions.Kubernetes}) {
-		return set, nil
+		others = nil
 	}
-	for _, version := range b.path {
+	for _, version := range others {
 		dir, err := b.kubernetesPrograms(ctx, version)
 		if err != nil {
 			return set, err
@@ -134,7 +135,7 @@ func (b *builder) releases(ctx context.Context) (releaseSet, error) {
 		}
 		set.kubernetes = append(set.kubernetes, release{tags, dir})
 	}
-	for _, tag := range etcdTags(set.kubernetes) {
+	for _, tag := range append(etcdTags(set.kubernetes), NewestEtcd(b.versions.Etcd)) {
 		version, _, _ := strings.Cut(tag, "-")
 		dir, err := b.etcdPrograms(ctx, version)
 		if err != nil {
@@ -145,17 +146,18 @@ func (b *builder) releases(ctx context.Context) (releaseSet, error) {
 	return set, nil
 }
 
-// etcdTags returns the etcd of each release, and the step before each new minor version.
+// etcdTags returns kubeadm's and hactl's etcd for each release, and the step before each new minor version.
 func etcdTags(releases []release) []string {
 	var tags []string
 	var previous string
 	for _, r := range releases {
-		minor := strings.TrimSuffix(r.Etcd, path.Ext(r.Etcd))
+		minor := etcdMinor(r.Etcd)
 		if step := etcdSteps[previous]; step != "" && minor != previous {
 			tags = append(tags, step)
 		}
-		tags, previous = append(tags, r.Etcd), minor
+		tags, previous = append(tags, r.Etcd, NewestEtcd(r.Etcd)), minor
 	}
+	slices.Sort(tags)
 	return slices.Compact(tags)
 }
 

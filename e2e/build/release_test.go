@@ -37,7 +37,7 @@ func TestEtcdTagsHaveTheStepBeforeANewMinor(t *testing.T) {
 	for _, tag := range []string{"3.5.16-0", "3.5.21-0", "3.6.5-0", "3.7.0-0", "3.7.0-0"} {
 		releases = append(releases, release{Versions: Versions{Etcd: tag}})
 	}
-	want := []string{"3.5.16-0", "3.5.21-0", "3.5.32-0", "3.6.5-0", "3.6.16-0", "3.7.0-0"}
+	want := []string{"3.5.16-0", "3.5.21-0", "3.5.32-0", "3.5.37-0", "3.6.16-0", "3.6.18-0", "3.6.5-0", "3.7.0-0", "3.7.5-0"}
 	if diff := cmp.Diff(want, etcdTags(releases)); diff != "" {
 		t.Errorf("tags (-want +got):\n%s", diff)
 	}

@@ -14,16 +14,14 @@ import (
 
 // The releases that a mirror with more software has besides the usual ones.
 const (
-	OtherContainerd = "v2.4.1"
+	OtherContainerd = "v2.3.8"
 	OtherRunc       = "v1.4.1"
 	OtherCNIPlugins = "v1.9.0"
 	// OtherFlannel is only another tag of the usual program.
 	OtherFlannel = "v0.28.10"
 	// BrokenContainerd and BrokenRunc print their versions, and fail at everything else.
-	BrokenContainerd = "v2.4.99"
-	BrokenRunc       = "v1.4.99"
-
-	helmVersion = "v4.2.0"
+	BrokenContainerd = "v2.3.99"
+	BrokenRunc       = "v1.5.99"
 )
 
 //go:embed scripts/software.sh
@@ -42,7 +40,7 @@ type Software struct {
 	Images string
 }
 
-// EnsureSoftware builds what is missing of it. Helm and runc are conda-forge's, so it needs micromamba.
+// EnsureSoftware builds what is missing of it. earlierHelm and OtherRunc are conda-forge's, so it needs micromamba.
 func EnsureSoftware(ctx context.Context, o Options) (s Software, _ error) {
 	a, err := EnsureBare(ctx, o)
 	if err != nil {
@@ -56,8 +54,13 @@ func EnsureSoftware(ctx context.Context, o Options) (s Software, _ error) {
 	if err != nil {
 		return s, err
 	}
+	helm, err := b.helm(ctx)
+	if err != nil {
+		return s, err
+	}
 	variables := []string{
-		"ARCH=" + b.arch, "FILES=" + a.Mirror.Files, "PACKAGED=" + packaged, "HELM_VERSION=" + helmVersion, "RUNC_VERSION=" + OtherRunc,
+		"ARCH=" + b.arch, "FILES=" + a.Mirror.Files, "PACKAGED=" + packaged, "RUNC_VERSION=" + OtherRunc,
+		"HELM=" + helm, "HELM_VERSION=" + helmVersion, "EARLIER_HELM_VERSION=" + earlierHelm,
 		"BROKEN_CONTAINERD=" + BrokenContainerd, "BROKEN_RUNC=" + BrokenRunc,
 	}
 	for _, other := range [][2]string{{"containerd", OtherContainerd}, {"cni", OtherCNIPlugins}} {
@@ -79,7 +82,7 @@ func EnsureSoftware(ctx context.Context, o Options) (s Software, _ error) {
 		}
 		variables = append(variables, []string{"FLANNEL=", "METRICS="}[i]+dir)
 	}
-	s.Helm, s.Seccomp = filepath.Join(packaged, "helm"), filepath.Join(packaged, "libseccomp.so.2")
+	s.Helm, s.Seccomp = filepath.Join(helm, "helm"), filepath.Join(packaged, "libseccomp.so.2")
 	if s.Images, err = b.chartImages(ctx, o, a.Mirror); err != nil {
 		return s, err
 	}
@@ -87,19 +90,19 @@ func EnsureSoftware(ctx context.Context, o Options) (s Software, _ error) {
 	return s, err
 }
 
-// Helm returns the path of the program, without building the rest of Software. It needs micromamba.
+// Helm returns the path of the program, without building the rest of Software.
 func Helm(ctx context.Context, o Options) (string, error) {
 	b, err := newBuilder(ctx, o)
 	if err != nil {
 		return "", err
 	}
-	packaged, err := b.packaged(ctx)
-	return filepath.Join(packaged, "helm"), err
+	dir, err := b.helm(ctx)
+	return filepath.Join(dir, "helm"), err
 }
 
 // packaged returns the directory with the programs from conda-forge.
 func (b *builder) packaged(ctx context.Context) (string, error) {
-	return b.cache.ensure(ctx, "packaged", digest(helmVersion, OtherRunc, b.arch), b.installHelmAndRunc)
+	return b.cache.ensure(ctx, "packaged", digest(earlierHelm, OtherRunc, b.arch), b.installHelmAndRunc)
 }
 
 func (b *builder) installHelmAndRunc(ctx context.Context, dir string) (err error) {
@@ -107,7 +110,7 @@ func (b *builder) installHelmAndRunc(ctx context.Context, dir string) (err error
 	prefix := filepath.Join(dir, "env")
 	defer func() { err = errors.Join(err, os.RemoveAll(prefix)) }()
 	err = output(ctx, nil, "micromamba", "create", "--quiet", "--yes", "--no-deps", "--prefix", prefix, "--override-channels", "--channel", "conda-forge",
-		"kubernetes-helm=="+helmVersion[1:], "runc=="+OtherRunc[1:], "libseccomp>=2.6")
+		"kubernetes-helm=="+earlierHelm[1:], "runc=="+OtherRunc[1:], "libseccomp>=2.6")
 	if err != nil {
 		return err
 	}
@@ -144,7 +147,7 @@ func (b *builder) chartImages(ctx context.Context, o Options, mirror Mirror) (st
 	}
 	images := []image{
 		{name: registry + "metrics-server/metrics-server:v0.8.0", layers: []string{"metrics"}, entrypoint: []string{"/metrics-server"}},
-		{name: "ghcr.io/flannel-io/flannel:v0.28.11", layers: []string{"flannel"}},
+		{name: "ghcr.io/flannel-io/flannel:v0.29.0", layers: []string{"flannel"}},
 		{name: "ghcr.io/flannel-io/flannel:" + OtherFlannel, layers: []string{"flannel"}},
 		{name: "ghcr.io/flannel-io/flannel-cni-plugin:v1.10.0-flannel1", layers: []string{"flannel"}},
 	}

@@ -70,14 +70,10 @@ func (b *builder) kubernetesPrograms(ctx context.Context, version string) (strin
 }
 
 func (b *builder) etcdPrograms(ctx context.Context, version string) (string, error) {
-	c := b.component("etcd")
 	if version+"-0" == b.versions.Etcd {
-		return b.buildAlone(ctx, c)
+		return b.buildAlone(ctx, b.component("etcd"))
 	}
-	c.name, c.programs = "etcd-"+version, map[string]string{c.pin: "etcd"}
-	return b.cache.ensure(ctx, c.name, b.arch, func(ctx context.Context, dir string) error {
-		return b.compileUpstream(ctx, c, "v"+version, dir)
-	})
+	return b.etcdServer(ctx, version)
 }
 
 // component returns one of the components of the current release.
@@ -142,7 +138,7 @@ func (b *builder) compileUpstream(ctx context.Context, c component, version, dir
 		return err
 	}
 	done := b.log.during("download the modules of "+c.name, nil)
-	_, err = c.goOutput(ctx, append([]string{"list", "-mod=mod", "-deps"}, sortedKeys(c.programs)...)...)
+	_, err = c.goOutput(ctx, append([]string{"list", "-mod=mod", "-deps", "-tags", c.tags}, sortedKeys(c.programs)...)...)
 	done()
 	if err != nil {
 		return err

@@ -6,10 +6,14 @@ github() { at "github.com/$1/releases/download/$2"; }
 pack() { tar -I 'gzip -1' -cf "$@"; }
 cp -al "$FILES/." .
 
-at get.helm.sh
-file=helm-$HELM_VERSION-linux-$ARCH.tar.gz
-pack "$file" -C "$PACKAGED" --transform "s|^|linux-$ARCH/|" helm
-sha256sum "$file" >"$file.sha256sum"
+helm() {
+	at get.helm.sh
+	file=helm-$1-linux-$ARCH.tar.gz
+	pack "$file" -C "$2" --transform "s|^|linux-$ARCH/|" helm
+	sha256sum "$file" >"$file.sha256sum"
+}
+helm "$HELM_VERSION" "$HELM"
+helm "$EARLIER_HELM_VERSION" "$PACKAGED"
 
 containerd() {
 	github containerd/containerd "$1"
@@ -40,6 +44,6 @@ pack "$file" -C "$CNI" ./bridge ./host-local ./loopback ./portmap
 sha256sum "$file" >"$file.sha256"
 
 at charts
-"$PACKAGED/helm" package "$FLANNEL/chart/kube-flannel" "$METRICS/charts/metrics-server"
-"$PACKAGED/helm" repo index .
+"$HELM/helm" package "$FLANNEL/chart/kube-flannel" "$METRICS/charts/metrics-server"
+"$HELM/helm" repo index .
 rm -r "$top/broken"

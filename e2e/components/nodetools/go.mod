@@ -5,7 +5,7 @@ go 1.27.5
 require (
 	github.com/coreos/go-systemd/v22 v22.8.0
 	github.com/coreos/pkg v0.0.0-20240122114842-bbd7aa9bf6fb
-	github.com/flannel-io/flannel v0.28.11
+	github.com/flannel-io/flannel v0.29.0
 	github.com/joho/godotenv v1.5.1
 	k8s.io/klog/v2 v2.140.0
 )
