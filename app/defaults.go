@@ -22,8 +22,8 @@ func (m *Machine) Defaults(ctx context.Context, certDir string) map[string]nodei
 }
 
 // Decide applies the rule for defaults on this machine.
-func (m *Machine) Decide(d defaults.Default, s defaults.Situation) defaults.Verdict {
-	s.AsKubeadm = m.Program == "kubeadm"
+func (p Ports) Decide(d defaults.Default, s defaults.Situation) defaults.Verdict {
+	s.AsKubeadm = p.Program == "kubeadm"
 	return d.Decide(s)
 }
 

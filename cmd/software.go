@@ -56,7 +56,7 @@ func newNodeUpdate(h *cli.Program) *cobra.Command {
 			public addresses, if it lacks that.
 		`),
 		Example: cli.Examples(`
-			hactl node update containerd=v2.4.3 runc=v1.5.4
+			hactl node update containerd=v2.3.9 runc=v1.5.4
 			hactl node update --rollback
 		`),
 		Args: cli.Arguments(0, cli.AnyNumber, "any number of versions"),

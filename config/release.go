@@ -13,9 +13,21 @@ import (
 type Tags struct{ Etcd, CoreDNS string }
 
 // EtcdTag returns the tag of the local etcd: the configured one, else the one that runs,
-// else the default of the cluster's version.
+// else kubeadm's for the cluster's version.
 func (c *Cluster) EtcdTag() string {
 	return cmp.Or(cmp.Or(c.Etcd.Local, &LocalEtcd{}).ImageTag, c.Running.Etcd, release.Nearest(c.Version).Etcd)
+}
+
+// NewestEtcdTag returns the configured tag, else the newest patch release of EtcdTag's minor version.
+func (c *Cluster) NewestEtcdTag() string {
+	return cmp.Or(cmp.Or(c.Etcd.Local, &LocalEtcd{}).ImageTag, release.Etcd(c.EtcdTag()).NewestTag())
+}
+
+// ChoosesEtcd reports whether the configuration names etcd's tag, or another repository, which
+// is likely to have only kubeadm's tags.
+func (c *Cluster) ChoosesEtcd() bool {
+	l := cmp.Or(c.Etcd.Local, &LocalEtcd{})
+	return l.ImageTag != "" || cmp.Or(l.ImageRepository, c.ImageRepository) != DefaultImageRepository
 }
 
 // DNSTag is like EtcdTag, for CoreDNS.

@@ -18,9 +18,7 @@ import (
 func TestArm64(t *testing.T) {
 	g := bootArm64(t)
 	g.expect(t, "uname -m", "aarch64")
-	example, err := os.ReadFile("../docs/examples/single.yaml")
-	fatalIf(t, err)
-	config := slowMachine + string(namedEtcdLine.Find(example)) + fmt.Sprintf(`controlPlaneEndpoint: %s:8443
+	config := slowMachine + fmt.Sprintf(`controlPlaneEndpoint: %s:8443
 ---
 apiVersion: hactl.io/v1alpha1
 kind: HighAvailability

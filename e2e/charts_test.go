@@ -10,7 +10,7 @@ import (
 )
 
 // helmOnNodes is where hactl keeps the helm that it downloads.
-const helmOnNodes = "/usr/local/lib/hactl-tools/helm-v4.2.0/helm"
+const helmOnNodes = "/usr/local/lib/hactl-tools/helm-v4.3.3/helm"
 
 // packCharts returns a directory with the lab's operator and the archives of the charts network and demo.
 func packCharts(t *testing.T) (dir, helm string) {

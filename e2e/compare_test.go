@@ -22,6 +22,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/yaml"
 
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/e2e/nodes"
 	"github.com/hactl/hactl/internal/release"
@@ -69,6 +70,7 @@ func TestSameAsKubeadm(t *testing.T) {
 			withoutProfiling(t, ours)
 			withoutProfiling(t, theirs)
 			withOwnEtcd(theirs, lab.Versions().Kubernetes, docs.Init.Cluster.Version)
+			withKubeadmsEtcd(ours, &docs.Init.Cluster)
 			if diff := cmp.Diff(theirs, ours); diff != "" {
 				t.Errorf("-kubeadm +hactl\n%s", diff)
 			}
@@ -101,6 +103,14 @@ func withOwnEtcd(made map[string]any, kubeadmVersion, clusterVersion string) {
 	if file, ok := made["etc/kubernetes/manifests/etcd.yaml"].([]any); ok && known {
 		etcd := &file[1].(*corev1.Pod).Spec.Containers[0]
 		etcd.Image = strings.Replace(etcd.Image, ":"+release.Nearest(kubeadmVersion).Etcd, ":"+own.Etcd, 1)
+	}
+}
+
+// withKubeadmsEtcd takes back the newest patch release of etcd, which hactl gives to a new cluster.
+func withKubeadmsEtcd(made map[string]any, c *config.Cluster) {
+	if file, ok := made["etc/kubernetes/manifests/etcd.yaml"].([]any); ok {
+		etcd := &file[1].(*corev1.Pod).Spec.Containers[0]
+		etcd.Image = strings.Replace(etcd.Image, ":"+c.NewestEtcdTag(), ":"+c.EtcdTag(), 1)
 	}
 }
 

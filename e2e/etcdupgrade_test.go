@@ -78,10 +78,10 @@ func TestEtcdHostsUpgrade(t *testing.T) {
 		const apply = "apply --skip-check --allow-outage --adopt-kubelets --no-snapshot"
 		f.edit(t, f.Versions().Kubernetes, f.Next().Kubernetes)
 		f.besideClients(t, endpoint, hosts[0], func() { // the only API server restarts later
-			f.killEverywhereAt(t, apply, "etcd-2: etcd upgrade 3.6.5: member progress", "upgrade apply.*started")
+			f.killEverywhereAt(t, apply, "etcd-2: etcd upgrade 3.6.18: member progress", "upgrade apply.*started")
 		})
 		f.change(t, apply)
-		run(t, "3.6.5")
+		run(t, "3.6.5") // the mirror lacks 3.6.18
 	})
 	t.Run("Alone", func(t *testing.T) {
 		f.besideClients(t, endpoint, hosts[0], func() {

@@ -39,7 +39,7 @@ charts:
 - name: flannel
   namespace: kube-flannel
   chart: oci://REGISTRY/charts/flannel
-  version: v0.28.11
+  version: v0.29.0
   values:
     flannel:
       image: {repository: "REGISTRY/flannel-io/flannel", tag: OTHER} # which only this registry has
@@ -83,12 +83,12 @@ func TestFileCharts(t *testing.T) {
 proxy: {url: "http://%[3]s", loginFile: login, noProxy: [%[2]s]}
 charts:
 `, must(t, f.laptop, "cat", "/root/.ssh/id_ed25519.pub"), f.laptop.Address(), f.startProxy(t).address))
-	f.edit(t, "kind: Hosts\n", "kind: Hosts\n  containerd: v2.4.2\n  cniPlugins: v1.9.1\n") // below the lab's software
+	f.edit(t, "kind: Hosts\n", "kind: Hosts\n  containerd: v2.3.9\n  cniPlugins: v1.10.0\n") // below the lab's software
 
 	t.Run("MissingCharts", func(t *testing.T) {
 		f.with(t, "version: 3.13.0", "version: 3.99.0").cluster(t, "apply --yes", 3, "charts[2]", "does not have this version")
 		f.with(t, ", loginFile: login", "").cluster(t, "apply --yes", 3, "charts[1]", "UNAUTHORIZED")
-		f.with(t, "v0.28.11\n", "v0.28.11\n  digest: sha256:"+strings.Repeat("0", 64)+"\n").cluster(t, "apply --yes", 3, "does not match its digest")
+		f.with(t, "v0.29.0\n", "v0.29.0\n  digest: sha256:"+strings.Repeat("0", 64)+"\n").cluster(t, "apply --yes", 3, "does not match its digest")
 		must(t, f.Node("cp-1"), "test", "!", "-e", "/usr/local/bin/hactl")
 	})
 	prerequisite(t, "Create", func(t *testing.T) { f.change(t, "apply") })

@@ -55,7 +55,7 @@ func startSite(t *testing.T, o nodes.Options, example string) (*fleetLab, build.
 	f := startFleet(t, o, example)
 
 	archive := t.TempDir() + "/site.tar"
-	const pack = `tar -cf "$0" -C testdata charts -C "$1" docker -C "${2%/*}" helm -C "${3%/*}" docker-registry -C "$4/charts" flannel-v0.28.11.tgz`
+	const pack = `tar -cf "$0" -C testdata charts -C "$1" docker -C "${2%/*}" helm -C "${3%/*}" docker-registry -C "$4/charts" flannel-v0.29.0.tgz`
 	if out, err := exec.Command("sh", "-c", pack, archive, software.Images, software.Helm, bare.Mirror.Registry, software.Files).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}

@@ -26,12 +26,13 @@ func TestFileSoftware(t *testing.T) {
 	}
 	f.file = mustHactl(t, f.laptop, "cluster", "new", "10.0.0.11", "10.0.0.12", "10.0.0.13", "10.0.0.21", "--virtual-ip", "10.0.0.100/24").stdout
 	f.edit(t, "kind: Hosts\n", fmt.Sprintf(`kind: Hosts
-  containerd: %s
-  cniPlugins: %s
+  containerd: %[1]s
+  runc: %[4]s
+  cniPlugins: %[2]s
 registries:
 - {name: "%[3]s", caFile: ca.crt, loginFile: login}
 - {name: ghcr.io, mirrors: ["https://%[3]s"]}
-`, build.OtherContainerd, build.OtherCNIPlugins, privateRegistry))
+`, build.OtherContainerd, build.OtherCNIPlugins, privateRegistry, build.OtherRunc))
 	f.cluster(t, "apply --dry-run", 0, "there is no cluster yet")
 	prerequisite(t, "Create", func(t *testing.T) { f.change(t, "apply") })
 	t.Run("Merge", func(t *testing.T) {
@@ -40,11 +41,11 @@ registries:
 		prints(t, worker, "kubectl --kubeconfig /root/own.conf get nodes -o name | wc -l", "4")
 	})
 
-	const updated = "v2.4.2 1.4.1 v1.9.1"
-	*f = *f.with(t, "containerd: "+build.OtherContainerd, "containerd: v2.4.2\n  runc: "+build.OtherRunc, build.OtherCNIPlugins, "v1.9.1")
+	const updated = "v2.3.9 1.5.4 v1.10.0"
+	*f = *f.with(t, build.OtherContainerd, "v2.3.9", build.OtherRunc, build.Runc, build.OtherCNIPlugins, "v1.10.0")
 	t.Run("Update", func(t *testing.T) {
 		const servers = "crictl ps -q --name '^(etcd|kube-apiserver)$' | sort"
-		prints(t, worker, hostVersions, "v2.4.1 1.1.5+ds1 v1.9.0")
+		prints(t, worker, hostVersions, "v2.3.8 1.4.1 v1.9.0")
 		running := must(t, cp, "sh", "-c", servers)
 		withClients(t, f.Lab, nodes.SpareAddress.String()+":8443", "update of containerd, runc and the CNI plugins", 0,
 			func(string) bool { return false }, func() { f.change(t, "apply", "is drained") })
@@ -54,7 +55,7 @@ registries:
 		prints(t, cp, servers, running)
 		f.settled(t, "cp-1", 3)
 	})
-	for name, edit := range map[string][2]string{"BrokenContainerd": {"v2.4.2", build.BrokenContainerd}, "BrokenRunc": {build.OtherRunc, build.BrokenRunc}} {
+	for name, edit := range map[string][2]string{"BrokenContainerd": {"v2.3.9", build.BrokenContainerd}, "BrokenRunc": {build.Runc, build.BrokenRunc}} {
 		t.Run(name, func(t *testing.T) {
 			const untouched = "stat -c %i,%Y /usr/local/bin/containerd /usr/local/bin/runc; systemctl show -P MainPID containerd"
 			before := map[*nodes.Node]string{}
@@ -77,10 +78,10 @@ registries:
 	})
 	t.Run("Flannel", func(t *testing.T) {
 		const tags = "kubectl -n kube-system get pods -l k8s-app=hactl-flannel -o jsonpath='{.items[*].spec.containers[0].image}' | grep -o 'v0[0-9.]*' | uniq -c"
-		f.edit(t, "  cniPlugins:", "  flannel: v0.28.99\n  cniPlugins:")
-		f.cluster(t, "apply --yes --skip-check", 1, "flannel v0.28.99 does not work, so v0.28.11 is back")
-		prints(t, cp, tags, "4 v0.28.11")
-		f.edit(t, "v0.28.99", build.OtherFlannel)
+		f.edit(t, "  cniPlugins:", "  flannel: v0.29.99\n  cniPlugins:")
+		f.cluster(t, "apply --yes --skip-check", 1, "flannel v0.29.99 does not work, so v0.29.0 is back")
+		prints(t, cp, tags, "4 v0.29.0")
+		f.edit(t, "v0.29.99", build.OtherFlannel)
 		f.change(t, "apply --allow-downgrade")
 		prints(t, cp, tags, "4 "+build.OtherFlannel)
 	})

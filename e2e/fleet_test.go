@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/e2e/internal/laptop"
 	"github.com/hactl/hactl/e2e/nodes"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -31,7 +32,8 @@ func startFleet(t *testing.T, o nodes.Options, example string) *fleetLab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fleetLab{Lab: start(t, o), file: laptop.DefaultEtcd(string(file))}
+	built := strings.ReplaceAll(string(file), release.Default().NewestPatch(), release.Default().Version)
+	f := &fleetLab{Lab: start(t, o), file: built}
 	for _, n := range f.Nodes() {
 		must(t, n, "rm", "/usr/local/bin/hactl")
 	}

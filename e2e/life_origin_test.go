@@ -92,7 +92,7 @@ func (l *lifeLab) describeSite(t *testing.T) {
 		VirtualIP:  nodes.SpareAddress.String(),
 		Recipient:  must(t, l.laptop, "cat", "/root/.ssh/id_ed25519.pub"),
 		Kubernetes: [2]string{l.Versions().Kubernetes, l.Next().Kubernetes},
-		Containerd: [2]string{"v2.4.2", build.OtherContainerd},
+		Containerd: [2]string{"v2.3.9", build.OtherContainerd},
 	}
 	if !slices.Contains(l.life.Operations(), lifetest.WidenPods) { // only flannel's range can grow
 		l.site.Network = lifeNetwork

@@ -41,3 +41,16 @@ func TestNextKubeadm(t *testing.T) {
 	lab := start(t, nodes.Options{Name: "next-kubeadm", ControlPlanes: 1, To: build.Release(r.Version)})
 	sameAsRelease(t, lab, lab.Node("cp-1"), r)
 }
+
+// TestNextSQLite creates, changes and deletes an object through kine. The newest API server would send
+// requests that an earlier kine refuses, if kine claimed a later version of etcd.
+func TestNextSQLite(t *testing.T) {
+	r := nextRelease()
+	lab := withKine(t, nodes.Options{Name: "next-sqlite", ControlPlanes: 1, From: build.Release(r.Version)})
+	cp := lab.Node("cp-1")
+	mustHactl(t, cp, "init", "--datastore", "sqlite", "--kubernetes-version", r.Version, "--ignore-preflight-errors="+lab.IgnoredChecks())
+	kubectl(t, cp, "create", "configmap", "written")
+	kubectl(t, cp, "label", "configmap", "written", "changed=yes")
+	prints(t, cp, "kubectl get configmaps -l changed=yes -o name", "configmap/written")
+	kubectl(t, cp, "delete", "configmap", "written")
+}

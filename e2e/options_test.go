@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -148,9 +147,6 @@ func (c *rowLab) writeFile(t *testing.T) {
 			c.edit(t, name, fmt.Sprintf(`%snodeRegistration: {kubeletExtraArgs: [{name: node-ip, value: "%s,%s"}]}, `, name, n.Address(), n.Address6()))
 		}
 	}
-	if c.row[options.Store] != "stacked" { // the line is for a stacked member
-		c.file = namedEtcdLine.ReplaceAllString(c.file, "")
-	}
 	if c.row[options.Store] == "postgres" {
 		c.startPostgres(t)
 		set("HighAvailability", strings.ReplaceAll(
@@ -164,8 +160,6 @@ func (c *rowLab) writeFile(t *testing.T) {
 	c.file += "---\n{apiVersion: kubeproxy.config.k8s.io/v1alpha1, kind: KubeProxyConfiguration, mode: " + c.row[options.Proxy] + "}\n"
 	t.Log(laptop.Localize(c.Lab, c.file))
 }
-
-var namedEtcdLine = regexp.MustCompile(`(?m)^etcd: .*\n`)
 
 // startPostgres runs the database on the laptop, which is Debian and outlasts the reboots.
 func (c *rowLab) startPostgres(t *testing.T) {

@@ -43,7 +43,8 @@ func TestReleases(t *testing.T) {
 func sameAsRelease(t *testing.T, lab *nodes.Lab, n *nodes.Node, r release.Release) {
 	installRelease(t, lab, n, r)
 	images := "config images list --config " + releaseConfig
-	if diff := cmp.Diff(must(t, n, "sh", "-c", "kubeadm "+images), must(t, n, "sh", "-c", "hactl "+images)); diff != "" {
+	asKubeadm := "sed 's/etcd:" + build.NewestEtcd(r.Etcd) + "/etcd:" + r.Etcd + "/' " // hactl takes the newest patch release
+	if diff := cmp.Diff(must(t, n, "sh", "-c", "kubeadm "+images), must(t, n, "sh", "-c", "hactl "+images+" | "+asKubeadm)); diff != "" {
 		t.Errorf("images: -kubeadm +hactl\n%s", diff)
 	}
 	runKubeadm(t, lab, n, "init", "--config", releaseConfig)
@@ -65,6 +66,7 @@ func sameAsRelease(t *testing.T, lab *nodes.Lab, n *nodes.Node, r release.Releas
 	phases("certs all", "kubelet-start")
 	must(t, n, "systemctl", "stop", "kubelet")
 	phases("etcd local", "control-plane all")
+	must(t, n, "sh", "-c", asKubeadm+"-i /etc/kubernetes/manifests/etcd.yaml")
 	if diff := cmp.Diff(theirFiles, releaseFiles(t, n)); diff != "" {
 		t.Errorf("files: -kubeadm +hactl\n%s", diff)
 	}

@@ -62,7 +62,6 @@ func startOlder(t *testing.T, name, example string, edit func(*fleetLab)) shopLa
 // TestStorage maintains a cluster whose data is safe only some time after its pods are Ready.
 func TestStorage(t *testing.T) {
 	s := storageLab{shopLab: startOlder(t, "storage", "metrics", func(f *fleetLab) {
-		f.edit(t, "    imageTag: 3.7.3-0", "   ")
 		f.edit(t, "\nhosts:", "\nroles: {control-plane: {labels: {pool: storage}}, worker: {labels: {pool: storage}}}\n"+
 			"files: [{from: key, to: /etc/store.key, selector: 'pool=storage,kubernetes.io/hostname!=worker-1'}]\nhosts:")
 		f.put(t, "key", "key")
@@ -86,7 +85,7 @@ func (s storageLab) prometheus(t *testing.T) {
 	for _, name := range []string{"prometheus-scrape.yaml", "prometheus-rules.yaml"} {
 		text, err := os.ReadFile("../docs/" + name)
 		fatalIf(t, err)
-		s.put(t, name, laptop.Readdress(s.Lab, strings.Replace(string(text), "scrape_interval: 15s", "scrape_interval: 3s", 1)))
+		s.put(t, name, laptop.Localize(s.Lab, strings.Replace(string(text), "scrape_interval: 15s", "scrape_interval: 3s", 1)))
 	}
 	must(t, s.laptop, "systemd-run", "--unit=scrape", "prometheus", "--config.file=/root/prometheus-scrape.yaml", "--storage.tsdb.path=/root/data")
 	defer must(t, s.laptop, "systemctl", "stop", "scrape")

@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -97,13 +96,9 @@ func TestLaptopAlone(t *testing.T) {
 		rename(t, f.Node(name), []string{"Rack4.example.com", "ubuntu", "ubuntu", "cp-1"}[i])
 	}
 	readme.section(t, "Run")
-	example, err := os.ReadFile("../docs/examples/stacked.yaml")
-	if err != nil {
-		t.Fatal(err)
-	}
 	running := f.onLaptop(t, "hactl cluster ssh control-plane -- hactl etcd status")
-	if !strings.Contains(string(example), "imageTag: 3.7.3-0") || strings.Count(running, " 3.7.3 ") != 3 {
-		t.Errorf("etcd is not the one that the examples name:\n%s", running)
+	if newest := strings.TrimSuffix(build.NewestEtcd(f.Versions().Etcd), "-0"); strings.Count(running, " "+newest+" ") != 3 {
+		t.Errorf("etcd is not the newest patch release:\n%s", running)
 	}
 
 	f.onLaptop(t, `kubectl create deployment hello --image `+build.EchoImage+`

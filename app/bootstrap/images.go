@@ -2,6 +2,7 @@ package bootstrap
 
 import (
 	"context"
+	"slices"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
@@ -10,12 +11,13 @@ import (
 	"github.com/hactl/hactl/phases/preflight"
 )
 
-// Images lists the images that a control-plane node needs. A version label
+// Images lists the images that a control plane of a new cluster needs. A version label
 // is looked up; a warning reports a failure.
 func Images(ctx context.Context, a *app.App, c *config.Init) (list, warnings []string, err error) {
 	if err := completeCluster(ctx, a.Ports, c, func(e phases.Event) { warnings = append(warnings, e.Reason) }); err != nil {
 		return nil, warnings, err
 	}
+	a.PreferNewEtcd(&c.Cluster)
 	return c.Cluster.Images(), warnings, nil
 }
 
@@ -44,25 +46,42 @@ func completeCluster(ctx context.Context, p app.Ports, c *config.Init, notify fu
 // machine lacks, all at the same time, and returns all that are needed. It
 // is a use case of one phase.
 func PullImages(ctx context.Context, a *app.App, c *config.Init, notify func(phases.Event)) ([]string, error) {
-	list, warnings, err := Images(ctx, a, c)
-	for _, w := range warnings {
-		notify(a.Warning(w))
-	}
-	if err != nil {
+	if err := completeCluster(ctx, a.Ports, c, func(e phases.Event) { notify(a.Warning(e.Reason)) }); err != nil {
 		return nil, err
 	}
-	return PullNamedImages(ctx, a, c.Node.CRISocket, list, notify)
+	t := &preflight.Task{}
+	if back, isNewer := a.PreferNewEtcd(&c.Cluster); isNewer {
+		t.AllowFallback(c.Cluster.EtcdImage(), back)
+	}
+	t.Images = c.Cluster.Images()
+	err := pull(ctx, a, c.Node.CRISocket, t, notify)
+	return c.Cluster.Images(), err
+}
+
+// NamedImages are images to pull. Fallback, if set, stands in for the first if that cannot be had.
+type NamedImages struct {
+	Images   []string
+	Fallback string
 }
 
 // PullNamedImages is PullImages for a list. Without a socket, it looks for the runtime.
-func PullNamedImages(ctx context.Context, a *app.App, socket string, list []string, notify func(phases.Event)) (_ []string, err error) {
+func PullNamedImages(ctx context.Context, a *app.App, socket string, in NamedImages, notify func(phases.Event)) ([]string, error) {
+	t, pulled := &preflight.Task{Images: in.Images}, slices.Clone(in.Images)
+	if in.Fallback != "" {
+		t.AllowFallback(in.Images[0], preflight.Fallback{Image: in.Fallback, Take: func() { pulled[0] = in.Fallback }})
+	}
+	err := pull(ctx, a, socket, t, notify)
+	return pulled, err
+}
+
+func pull(ctx context.Context, a *app.App, socket string, t *preflight.Task, notify func(phases.Event)) (err error) {
 	if socket == "" {
 		if socket, err = cri.Detect(ctx, a.Host); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	runtime, hangUp := a.DialRuntime(socket)
 	defer hangUp()
-	t := &preflight.Task{Runtime: runtime, Images: list}
-	return list, phases.Run(ctx, []phases.Phase[preflight.Task]{preflight.ImagesPhase()}, t, phases.Options{Notify: notify})
+	t.Runtime = runtime
+	return phases.Run(ctx, []phases.Phase[preflight.Task]{preflight.ImagesPhase()}, t, phases.Options{Notify: notify})
 }

@@ -70,7 +70,9 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 		s.join.Published = func(ctx context.Context) (config.HostPort, error) { return publishedEndpoint(ctx, m) }
 	}
 	s.claim = claim.Init{Files: m.Host, Cluster: cl, Ignore: c.Node.IgnorePreflight, Before: m.Record, Same: s.manifest}
+	allowEarlierEtcd := chooseNewEtcd(ctx, m, in)
 	s.Preflight = preflightTask(m, c, s)
+	allowEarlierEtcd(&s.Preflight)
 	external := &external.Task{AllowData: in.AllowEtcdData, Begun: s.claim.Begun}
 	s.Preflight.Extra = append(s.Preflight.Extra, m.ExternalChecks(cl, external, func(context.Context) (host.Files, error) { return m.Host, nil })...)
 	s.Preflight.Extra = append(s.Preflight.Extra, phases.Check{Name: "VirtualAddress", Run: func(ctx context.Context) error {

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/phases/preflight"
 )
 
 // choosePodNetwork checks the name of the pod network, and gives a new cluster with one the
@@ -43,6 +44,9 @@ func (s *Initial) addPodNetwork(m *app.Machine, in InitInput) {
 	s.Preflight.Flannel = wanted
 	if wanted {
 		s.Preflight.Images = append(s.Preflight.Images, podnetwork.ImageAt(&in.Config.Cluster, in.FlannelVersion))
+		if c := &in.Config.Cluster; in.FlannelVersion == "" {
+			s.Preflight.AllowFallback(podnetwork.Image(c), preflight.Fallback{Image: podnetwork.FallbackImage(c)})
+		}
 		s.Preflight.Extra = append(s.Preflight.Extra, podnetwork.Check(&s.PodNetwork))
 	}
 }

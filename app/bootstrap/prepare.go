@@ -59,7 +59,7 @@ func newPreparation(m *app.Machine, from *Sources, environ []string) (*preparati
 	versions, err := nodeinfo.ParseVersions(strings.FieldsFunc(from.Software, func(r rune) bool { return r == ',' }))
 	if err != nil || versions[nodeinfo.Flannel] != "" {
 		return nil, phases.CodeUsage.Fault("--software takes versions of containerd, runc and cni-plugins", err,
-			"for example: --software containerd=v2.4.3,runc=v1.5.4")
+			"for example: --software containerd=v2.3.9,runc=v1.5.4")
 	}
 	if err := from.checkPorts(); err != nil {
 		return nil, err

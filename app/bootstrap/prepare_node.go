@@ -68,8 +68,10 @@ func PrepareNode(ctx context.Context, a *app.App, in PrepareInput, title func(st
 	if err != nil {
 		return nil, err
 	}
-	if weakness, fixedIn := release.Etcd(c.Cluster.EtcdTag()).Advisory(); weakness != "" && in.Role == string(prepare.EtcdHost) {
-		notify(m.Warning(fmt.Sprintf("etcd %s %s; name %s or later in etcd.local.imageTag, or in software.etcd of the cluster's file", c.Cluster.EtcdTag(), weakness, fixedIn)))
+	tag := c.Cluster.NewestEtcdTag()
+	if weakness, fixedIn := release.Etcd(tag).Advisory(); weakness != "" && in.Role == string(prepare.EtcdHost) {
+		const fix = "or later in etcd.local.imageTag, or in software.etcd of the cluster's file"
+		notify(m.Warning(fmt.Sprintf("etcd %s %s; name %s %s", tag, weakness, fixedIn, fix)))
 	}
 	if len(o.Only) == 0 {
 		title("preparation of " + facts.Hostname + " (" + in.Role + "), Kubernetes " + c.Cluster.Version)

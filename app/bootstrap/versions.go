@@ -7,12 +7,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/claim"
 	"github.com/hactl/hactl/phases/node"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/token"
 )
 
@@ -102,8 +104,27 @@ func (s *Joining) socketTask() *node.Task {
 	return &node.Task{API: s.Identity.API, Cluster: s.Kubelet.Cluster, Node: s.Kubelet.Node, Limit: s.Kubelet.HealthLimit, Worker: true}
 }
 
-// etcdAdvice warns of a default etcd with a published weakness. hactl keeps kubeadm's tag, since
-// mirrors are filled from kubeadm's list.
+// chooseNewEtcd gives a new cluster the newest patch release of its etcd. The result lets preflight fall back to
+// kubeadm's. Without preflight, the node takes kubeadm's if it has only that.
+func chooseNewEtcd(ctx context.Context, m *app.Machine, in InitInput) func(*preflight.Task) {
+	c := &in.Config.Cluster
+	nothing := func(*preflight.Task) {}
+	if in.Saved != nil || in.Moves {
+		return nothing
+	}
+	back, isNewer := m.PreferNewEtcd(c)
+	if !isNewer {
+		return nothing
+	}
+	name := preflight.InitPhase().Name
+	runsPreflight := !slices.Contains(in.Skip, name) && (len(in.Only) == 0 || slices.Contains(in.Only, name))
+	if !runsPreflight && !m.HasImage(ctx, c.EtcdImage()) && m.HasImage(ctx, back.Image) {
+		back.Take()
+	}
+	return func(t *preflight.Task) { t.AllowFallback(c.EtcdImage(), back) }
+}
+
+// etcdAdvice warns of kubeadm's etcd if that has a published weakness, and the cluster gets it.
 func etcdAdvice(c *config.Cluster) []string {
 	weakness, fixedIn := release.Etcd(c.EtcdTag()).Advisory()
 	if weakness == "" || c.Etcd.Local == nil || c.Etcd.Local.ImageTag != "" {

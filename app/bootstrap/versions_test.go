@@ -38,11 +38,13 @@ func TestInitRefusesUnknownVersions(t *testing.T) {
 }
 
 func TestInitWarnsOfWeakEtcd(t *testing.T) {
-	for version, want := range map[string]bool{"v1.36.5": false, "v1.37.1": true} {
+	for repository, want := range map[string]bool{"registry.k8s.io": false, "example.com": true} {
 		synctest.Test(t, func(t *testing.T) {
-			_, log, err := apptest.NewWorld(t).Init(t.Context(), initOfVersion(version), nil)
+			in := initOfVersion("v1.36.5")
+			in.Config.Cluster.ImageRepository = repository
+			_, log, err := apptest.NewWorld(t).Init(t.Context(), in, nil)
 			if err != nil || log.Warns("etcd.local.imageTag") != want {
-				t.Errorf("%s: %v; want a warning: %t", version, err, want)
+				t.Errorf("%s: %v; want a warning: %t", repository, err, want)
 			}
 		})
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
@@ -102,10 +101,15 @@ func TestEtcdHostsFollowKubernetes(t *testing.T) {
 	simulate(t, "external-etcd", func(s *site) {
 		s.edit("v1.37.1", "v1.33.4")
 		s.apply().exits(0)
+		for _, name := range []string{"etcd-1", "etcd-2", "etcd-3"} {
+			s.Machines[name].EtcdVersion = "3.5.21"
+		}
 		s.edit("v1.33.4", "v1.37.1")
-		s.in.NoSnapshot = true
-		s.apply().exits(0).ran("etcd-3: etcd upgrade 3.5.32", "etcd-3: etcd upgrade 3.6.5", "cp-1: upgrade apply v1.34.3",
-			"etcd-3: etcd upgrade 3.6.16", "etcd-3: etcd upgrade 3.7.0", "cp-1: upgrade apply v1.37.1")
+		s.in.NoSnapshot, s.Unpublished = true, []string{"3.5.37", "3.6.18"}
+		s.apply().exits(0).ran("etcd-3: etcd upgrade 3.5.37 --fallback 3.5.32", "etcd-3: etcd upgrade 3.6.18 --fallback 3.6.5",
+			"cp-1: upgrade apply v1.34.3", "etcd-3: etcd upgrade 3.6.18 --fallback 3.6.16", "etcd-3: etcd upgrade 3.7.5 --fallback 3.7.0",
+			"cp-1: upgrade apply v1.37.1")
+		equal(s, "etcd", "3.7.5", s.Machines["etcd-1"].EtcdVersion)
 		s.apply().exits(0).unchanged()
 	})
 }
@@ -129,7 +133,7 @@ func TestEtcdHostsTakeTheNamedVersion(t *testing.T) {
 	})
 }
 
-func TestExamplesNameASafeEtcd(t *testing.T) {
+func TestExamplesNameTheNewestPatchAndNoEtcd(t *testing.T) {
 	files, err := filepath.Glob("../../docs/examples/*.yaml")
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
@@ -151,9 +155,8 @@ func TestExamplesNameASafeEtcd(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.PinEtcd(&s.Cluster)
-		if weakness, _ := release.Etcd(s.Cluster.EtcdTag()).Advisory(); weakness != "" || !slices.Contains([]string{release.Default().Version, release.Default().NewestPatch()}, s.Cluster.Version) {
-			t.Errorf("%s has %s, and etcd %s %s", name, s.Cluster.Version, s.Cluster.EtcdTag(), weakness)
+		if s.PinEtcd(&s.Cluster); s.Cluster.ChoosesEtcd() || s.Cluster.Version != release.Default().NewestPatch() {
+			t.Errorf("%s has %s, and etcd %s", name, s.Cluster.Version, s.Cluster.EtcdTag())
 		}
 	}
 }

@@ -57,10 +57,9 @@ func New(in NewInput) (*Imported, error) {
 		NewInput
 		Machines []newHost
 		IPv6     bool
-		SafeEtcd string
 		// FewWorkers says that applications need the control planes to outlast the loss of a host.
 		FewWorkers bool
-	}{in, hosts, strings.Contains(hosts[0].Address, ":"), release.Nearest(in.Version).SafeEtcd(), fewWorkers}); err != nil {
+	}{in, hosts, strings.Contains(hosts[0].Address, ":"), fewWorkers}); err != nil {
 		return nil, err
 	}
 	s, err := spec.Load("the new file", ".", []byte(text.String()))

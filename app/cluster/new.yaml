@@ -6,10 +6,6 @@ kind: ClusterConfiguration
 clusterName: {{printf "%q" (or .Name "kubernetes")}}
 # To upgrade, change the version and apply the file.
 kubernetesVersion: {{.Version}}
-{{- if .SafeEtcd}}
-# The default etcd of this version has a security flaw. Remove this with the next minor version.
-etcd: {local: {imageTag: {{.SafeEtcd}}}}
-{{- end}}
 {{- if .Endpoint}}
 controlPlaneEndpoint: {{printf "%q" .Endpoint}}
 {{- end}}

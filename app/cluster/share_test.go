@@ -35,7 +35,7 @@ func TestAddonsNeverBlockUpkeep(t *testing.T) {
 		{func(s *site) { s.markAbsent("worker-2") }, "cp-1: node remove worker-2"},
 		{func(s *site) { s.set("ClusterConfiguration", `apiServer: {extraArgs: [{name: v, value: "2"}]}`) }, "worker-1: node refresh"},
 		{func(s *site) { s.set("Hosts", `sysctls: {vm.swappiness: 1}`) }, "cp-3: node configure"},
-		{func(s *site) { s.set("Hosts", "software: {runc: v1.5.3}") }, "cp-3: node update"},
+		{func(s *site) { s.set("Hosts", "software: {runc: v1.5.5}") }, "cp-3: node update"},
 		{func(s *site) { s.edit("v1.37.1", "v1.37.2") }, "worker-1: upgrade node"},
 		{func(s *site) { s.edit("values: {last: 1}", "values: {last: 2}") }, "cp-1: node chart last"},
 	}

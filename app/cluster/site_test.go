@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -23,6 +22,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/cmd"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
@@ -41,15 +41,15 @@ type site struct {
 	promised []step.Availability
 }
 
-// namedEtcd is the line with which an example names etcd's version. Most tests change that of Kubernetes.
-var namedEtcd = regexp.MustCompile(`(?m)^(etcd|software): \{.*\} #.*\n`)
+// asTested gives an example the patch release that the tests name.
+var asTested = strings.NewReplacer(release.Default().NewestPatch(), release.Default().Version).Replace
 
 func newSite(t testing.TB, example string) *site {
 	file, err := os.ReadFile("../../docs/examples/" + example + ".yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &site{TB: t, World: clustertest.NewWorld(), file: namedEtcd.ReplaceAllString(string(file), ""), dir: t.TempDir()}
+	return &site{TB: t, World: clustertest.NewWorld(), file: asTested(string(file)), dir: t.TempDir()}
 }
 
 // simulate runs a test in simulated time, and then checks every command line that a host got.

@@ -6,7 +6,7 @@ import (
 )
 
 func TestApplyClosesThePortOfAnEarlierFlannel(t *testing.T) {
-	for version, software := range map[string]string{"v0.28.11": "", "v0.28.12": "software: {flannel: v0.28.12}"} {
+	for version, software := range map[string]string{"v0.29.0": "", "v0.29.1": "software: {flannel: v0.29.1}"} {
 		simulate(t, "stacked", func(s *site) {
 			s.apply().exits(0)
 			s.UnguardedFlannel = true

@@ -310,6 +310,10 @@ func stacked(ctx context.Context, m *app.Machine, in MigrateInput, name string, 
 		return nil, err
 	}
 	s.Member.Dir, s.Member.Replace = migration.Dir, nil
+	c.Cluster.Running.Etcd = cmp.Or(c.Cluster.Running.Etcd, s.Member.OwnTag(ctx)) // as an interrupted run has chosen
+	if back, isNewer := m.PreferNewEtcd(&c.Cluster); isNewer && !m.ObtainImage(ctx, c.Cluster.EtcdImage(), c.Node.PullPolicy, notify) {
+		back.Take()
+	}
 	s.Journal.Record = migration.Record(m.Record, s.Journal.Record)
 	return s, nil
 }

@@ -243,6 +243,7 @@ func (h *Hoster) Tasks(ctx context.Context, list []phases.Phase[HostTasks]) (*Ho
 		t.Image = runningImage(ctx, t)
 	}
 	s.Preflight = h.preflightTask(t)
+	h.preferNewImage(ctx, s)
 	return s, nil
 }
 

@@ -1,11 +1,13 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/version"
 
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases/etcdhost"
@@ -28,6 +30,27 @@ func runningImage(ctx context.Context, t *etcdhost.Task) string {
 		return strings.TrimSuffix(t.Image, usual) + oldest + "-0"
 	}
 	return t.Image
+}
+
+// preferNewImage gives a host that has no static pod yet the newest patch release, if it can get that.
+func (h *Hoster) preferNewImage(ctx context.Context, s *HostTasks) {
+	t := &s.Member
+	if _, err := staticpod.Read(ctx, t.Host, t.Manifests, roster.Etcd); t.Runtime != etcdhost.StaticPod || err == nil {
+		return
+	}
+	c := config.Cluster{ImageRepository: cmp.Or(h.In.ImageRepository, config.DefaultImageRepository)}
+	c.Etcd.Local = &config.LocalEtcd{}
+	back, isNewer := h.PreferNewEtcd(&c)
+	if !isNewer || t.Image != back.Image {
+		return
+	}
+	runsPreflight := len(h.In.Only)+len(h.In.Skip) == 0
+	if !runsPreflight && !h.HasImage(ctx, c.EtcdImage()) && h.HasImage(ctx, back.Image) {
+		return
+	}
+	back.Take = func() { t.Image = back.Image }
+	t.Image, s.Preflight.Images = c.EtcdImage(), []string{c.EtcdImage()}
+	s.Preflight.AllowFallback(t.Image, back)
 }
 
 // oldestMember returns the lowest version of the members, "" if none answers: the join then says why.

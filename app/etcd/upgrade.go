@@ -23,6 +23,8 @@ import (
 type UpgradeInput struct {
 	// Version is where all members are to arrive.
 	Version string
+	// Fallback, if set, is an earlier patch release for a host that cannot get Version.
+	Fallback string
 	// Mirror and Checksums are as for node prepare; CRISocket is for a static pod, "" means detected.
 	Mirror, Checksums, CRISocket string
 	NoSnapshot, DryRun           bool
@@ -31,9 +33,13 @@ type UpgradeInput struct {
 // Upgrade takes the member of this etcd host one step towards a version. Title gets the title of the
 // run, notify its events.
 func Upgrade(ctx context.Context, a *app.App, in UpgradeInput, title func(string), notify func(phases.Event)) (*UpgradeResult, error) {
-	version, tag, err := release.ParseEtcd(in.Version)
+	_, tag, err := release.ParseEtcd(in.Version)
 	if err != nil {
 		return nil, phases.CodeUsage.Fault("hactl does not install this version", err, "name another one")
+	}
+	fallback, err := in.fallbackTag()
+	if err != nil {
+		return nil, err
 	}
 	m, err := a.Begin(ctx, in.DryRun, "hactl etcd upgrade")
 	if err != nil {
@@ -49,7 +55,7 @@ func Upgrade(ctx context.Context, a *app.App, in UpgradeInput, title func(string
 		return nil, err
 	}
 	releases := &prepare.Task{Host: m.Host, Arch: runtime.GOARCH, Programs: m.Programs, Source: source, Checksums: in.Checksums}
-	u := &etcdhost.Upgrade{Task: t, Goal: tag, OwnProgram: prepare.EtcdProgram, Stage: releases.StageEtcd}
+	u := &etcdhost.Upgrade{Task: t, Goal: tag, Fallback: fallback, OwnProgram: prepare.EtcdProgram, Stage: releases.StageEtcd}
 	if t.Runtime == etcdhost.StaticPod {
 		if in.CRISocket == "" {
 			if in.CRISocket, err = cri.Detect(ctx, m.Host); err != nil {
@@ -69,13 +75,25 @@ func Upgrade(ctx context.Context, a *app.App, in UpgradeInput, title func(string
 	if err := phases.Run(ctx, etcdhost.UpgradePhases(), u, phases.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
-	r := &UpgradeResult{Member: t.Name, From: bare(u.From), To: bare(u.To), Goal: version, Snapshot: u.Snapshot, DryRun: in.DryRun}
+	r := &UpgradeResult{Member: t.Name, From: bare(u.From), To: bare(u.To), Goal: bare(u.Goal), Snapshot: u.Snapshot, DryRun: in.DryRun}
 	for _, member := range u.Members {
 		if release.Compare(member.Version, u.Goal) != 0 {
 			r.Remaining = append(r.Remaining, member.Title())
 		}
 	}
 	return r, nil
+}
+
+// fallbackTag returns "" without a fallback.
+func (in UpgradeInput) fallbackTag() (string, error) {
+	if in.Fallback == "" {
+		return "", nil
+	}
+	_, tag, err := release.ParseEtcd(in.Fallback)
+	if err != nil || release.MinorsApart(tag, in.Version) > 0 || !release.Older(tag, in.Version) {
+		return "", phases.CodeUsage.Fault("--fallback is not an earlier patch release of "+in.Version, err, "name one, or leave the flag out")
+	}
+	return tag, nil
 }
 
 // bare returns the version in the tag of an image.

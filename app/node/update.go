@@ -18,7 +18,7 @@ import (
 
 // UpdateInput is what Update needs from its caller.
 type UpdateInput struct {
-	// Versions have the form NAME=VERSION.
+	// Versions have the form NAME=VERSION. With Rollback, they name the update to take back.
 	Versions []string
 	// Mirror and Checksums are as for node prepare.
 	Mirror, Checksums   string
@@ -54,13 +54,23 @@ func (r *UpdateResult) Text(w io.Writer) error {
 	return p.Err
 }
 
+// hasAny reports whether a program has its version, or no version is named.
+func hasAny(installed map[string]nodeinfo.Program, versions nodeinfo.Versions) bool {
+	for name, version := range versions {
+		if installed[name].Version == version {
+			return true
+		}
+	}
+	return len(versions) == 0
+}
+
 // Update replaces the software of this machine, and then the cluster's flannel. What does not work
 // is rolled back.
 func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(phases.Event)) (*UpdateResult, error) {
 	versions, err := nodeinfo.ParseVersions(in.Versions)
-	if err != nil || in.Rollback == (len(versions) > 0) || in.MaxUnavailable < 1 {
-		return nil, phases.CodeUsage.Fault("node update takes either versions or --rollback, and a positive --max-unavailable", err,
-			"for example: hactl node update containerd=v2.4.3")
+	if err != nil || !in.Rollback && len(versions) == 0 || in.MaxUnavailable < 1 {
+		return nil, phases.CodeUsage.Fault("node update takes versions or --rollback, and a positive --max-unavailable", err,
+			"for example: hactl node update containerd=v2.3.9")
 	}
 	m, err := a.Begin(ctx, false, "hactl node update")
 	if err != nil {
@@ -70,6 +80,12 @@ func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(phases.
 	s, err := inspectFully(ctx, m)
 	if err != nil {
 		return nil, err
+	}
+	if in.Rollback {
+		if !hasAny(s.preparation(ctx).Survey(ctx), versions) {
+			return &UpdateResult{Updated: []prepare.Updated{}}, nil
+		}
+		versions = nil
 	}
 	flannel := &podnetwork.Update{API: s.task(ctx).API, Version: versions[nodeinfo.Flannel], MaxUnavailable: in.MaxUnavailable}
 	if flannel.Version != "" && s.Role != nodeinfo.ControlPlane {

@@ -262,6 +262,8 @@ func (r *renderer) etcdManifest(ctx context.Context, task *member.Task) error {
 	}
 	if i := slices.IndexFunc(pods, func(p *corev1.Pod) bool { return p != nil && len(p.Spec.Containers) > 0 }); i >= 0 {
 		task.Cluster.Running.Etcd = roster.Tag(staticpod.Main(pods[i]).Image)
+	} else if back, isNewer := r.m.PreferNewEtcd(task.Cluster); isNewer && !r.m.HasImage(ctx, task.Cluster.EtcdImage()) {
+		back.Take() // the image on this node is all that says which release it has run
 	}
 	if other := r.newerEtcdData(ctx, local.DataDir); other != "" {
 		return phases.CodeUnsafe.Fault("etcd would start on "+local.DataDir+", but "+other+" has newer data", nil,

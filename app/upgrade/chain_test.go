@@ -143,7 +143,7 @@ func TestRefusedVersions(t *testing.T) {
 
 func TestPatchUpgradeKeepsVersions(t *testing.T) {
 	onOldPlane(t, "v1.36.4", func(t *testing.T, p *oldPlane) {
-		p.edit(etcdFile, "3.6.8-0", "3.6.7-0")
+		p.edit(etcdFile, "3.6.8-0", "3.6.15-0")
 		d := &appsv1.Deployment{ObjectMeta: inSystem("coredns")}
 		p.must(p.API.Get(t.Context(), d))
 		d.Spec.Template.Spec.Containers[0].Image = "registry.k8s.io/coredns/coredns:v1.14.1"
@@ -152,7 +152,7 @@ func TestPatchUpgradeKeepsVersions(t *testing.T) {
 		hop := p.plan("v1.36.5").Path[0]
 		for _, command := range []string{"upgrade node", "apply v1.36.5", "upgrade node"} {
 			p.run(command)
-			p.runs("3.6.7-0", "v1.14.1")
+			p.runs("3.6.15-0", "v1.14.1")
 		}
 		p.runs(hop.Etcd, hop.CoreDNS)
 	})
@@ -169,18 +169,18 @@ func TestEtcdTakesTwoSteps(t *testing.T) {
 			if text := p.text(p.run(command)); !strings.Contains(text, "on cp-1: hactl upgrade etcd") {
 				t.Error(text)
 			}
-			p.runs("3.5.32-0", "v1.12.1")
+			p.runs("3.5.37-0", "v1.12.1")
 		}
 		p.differences()
 		other(etcd.MemberHealth{Version: "3.5.32", Alarms: []string{"NOSPACE"}})
 		p.refused(p.command("upgrade etcd"), phases.CodePreflight, "cp-2 is not a healthy")
 		other(etcd.MemberHealth{Version: "3.5.32"})
 		p.run("upgrade node")
-		p.runs("3.5.32-0", "v1.12.1")
+		p.runs("3.5.37-0", "v1.12.1")
 		if r := p.run("upgrade etcd"); !slices.Equal(r.EtcdRemaining, []string{"cp-2"}) || len(r.Kept) > 0 {
 			t.Error(p.text(r))
 		}
-		p.runs("3.6.5-0", "v1.12.1")
+		p.runs("3.6.18-0", "v1.12.1")
 		p.differences()
 	})
 }
@@ -198,8 +198,8 @@ func TestEtcdLeftForLater(t *testing.T) {
 
 func TestEmulation(t *testing.T) {
 	for _, c := range []struct{ from, to, etcd, dns, nextEtcd, nextDNS string }{
-		{"v1.31.4", "v1.32.3", "3.5.15-0", "v1.11.3", "3.5.16-0", "v1.11.3"},
-		{"v1.33.4", "v1.34.3", "3.5.21-0", "v1.12.0", "3.5.32-0", "v1.12.1"},
+		{"v1.31.4", "v1.32.3", "3.5.15-0", "v1.11.3", "3.5.37-0", "v1.11.3"},
+		{"v1.33.4", "v1.34.3", "3.5.21-0", "v1.12.0", "3.5.37-0", "v1.12.1"},
 	} {
 		onOldPlane(t, c.from, func(t *testing.T, p *oldPlane) {
 			for _, command := range []string{"apply " + c.to + " --emulate", "apply " + c.from, "apply " + c.to + " --emulate"} {
@@ -224,7 +224,7 @@ func TestEmulation(t *testing.T) {
 
 // The user's tag stays; the one that an earlier hactl stored for the emulation goes.
 func TestFinishWithPinnedEtcd(t *testing.T) {
-	for pinned, want := range map[string]string{"3.6.9-0": "3.6.9-0", "3.6.8-0": "3.6.16-0"} {
+	for pinned, want := range map[string]string{"3.6.9-0": "3.6.9-0", "3.6.8-0": "3.6.18-0"} {
 		onOldPlane(t, "v1.36.5", func(t *testing.T, p *oldPlane) {
 			p.pinEtcd(pinned)
 			p.run("apply v1.37.1 --emulate")

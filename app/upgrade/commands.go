@@ -108,9 +108,11 @@ func (x *session) etcdTasks(ctx context.Context, in UpgradeInput) (*Upgrading, e
 	if err := x.refuseEtcdStep(ctx, &c.Cluster); err != nil {
 		return nil, err
 	}
+	own := c.Cluster.Running.Etcd
 	if err := x.stepEtcd(ctx, &c.Cluster, in); err != nil {
 		return nil, err
 	}
+	x.fixEtcd(ctx, c, own, in)
 	s, err := x.newUpgrading(ctx, c, in)
 	if err != nil {
 		return nil, err

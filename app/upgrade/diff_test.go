@@ -18,6 +18,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -81,7 +82,7 @@ func TestDiff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := apptest.NewBalanced(apptest.NewWorld(t), "10.0.0.11")
 		in := apptest.BalancedInput()
-		in.Config.Cluster.RenewCertificates = true
+		in.Config.Cluster.RenewCertificates = config.On
 		b.Host.SetService("hactl-certs.timer", host.ServiceStatus{})
 		b.MustInit(in)
 		a := &app.App{Ports: b.With(b.Ports())}

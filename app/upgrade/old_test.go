@@ -69,6 +69,7 @@ func onKubeadm130(t *testing.T, test func(*testing.T, *oldPlane)) {
 			}
 		}
 		p.Gone(nodefiles.JournalPath)
+		p.becomeKubeadms()
 		p.publish()
 		test(t, p)
 	})

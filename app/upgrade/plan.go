@@ -37,7 +37,8 @@ func UpgradePlan(ctx context.Context, a *app.App, in UpgradeInput, notify func(p
 	if err != nil {
 		return nil, err
 	}
-	p, err := upgrade.NewPlan(ctx, m.API, v, &c.Cluster, c.Node.Name, in.Config.Etcd)
+	start := upgrade.Start{Node: c.Node.Name, WithEtcd: in.Config.Etcd, FixesEtcd: x.mayFixEtcd(ctx, c.Cluster, in)}
+	p, err := upgrade.NewPlan(ctx, m.API, v, &c.Cluster, start)
 	if err != nil {
 		return nil, err
 	}

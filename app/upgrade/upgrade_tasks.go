@@ -14,12 +14,17 @@ import (
 	"github.com/hactl/hactl/phases/upgrade"
 )
 
-// risingTasks is newUpgrading for a run in which etcd follows if the node gets a later minor version.
+// risingTasks is newUpgrading for a run in which etcd follows if the node gets a later minor version, and
+// gets its fixes with any later release.
 func (x *session) risingTasks(ctx context.Context, c *config.Init, in UpgradeInput) (*Upgrading, error) {
-	if x.rises(ctx, &c.Cluster) {
+	own, rises := c.Cluster.Running.Etcd, x.rises(ctx, &c.Cluster)
+	if rises {
 		if err := x.stepEtcd(ctx, &c.Cluster, in); err != nil {
 			return nil, err
 		}
+	}
+	if rises || x.advances(ctx, &c.Cluster) {
+		x.fixEtcd(ctx, c, own, in)
 	}
 	return x.newUpgrading(ctx, c, in)
 }

@@ -52,7 +52,9 @@ func onPlaneOf(t *testing.T, version string, test func(*testing.T, *plane)) {
 		w, first := apptest.NewWorld(t), apptest.Input()
 		first.Config.Cluster.Version = version
 		w.Host.Handle("kubelet", func([]string) ([]byte, error) { return []byte("Kubernetes " + version), nil })
+		w.Runtime.OnPull(withoutNewestEtcd) // so that it has kubeadm's
 		w.Must(first)
+		w.Runtime.OnPull(nil)
 		registered := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "cp-1"}}
 		err := w.API.Get(t.Context(), registered)
 		time.Sleep(time.Minute) // the world's kubelet replaces the Node after its last restart

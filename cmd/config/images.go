@@ -100,7 +100,7 @@ func (i images) Text(w io.Writer) error {
 
 func newImagesPull(h *cli.Program) *cobra.Command {
 	f := &imageFlags{}
-	var named []string
+	var named bootstrap.NamedImages
 	c := &cobra.Command{
 		Use:     "pull",
 		Short:   "Pull the images that a control-plane node needs",
@@ -112,7 +112,10 @@ func newImagesPull(h *cli.Program) *cobra.Command {
 				return nil, err
 			}
 			cli.Warn(r, warnings...)
-			if len(named) > 0 {
+			if named.Fallback != "" && len(named.Images) == 0 {
+				return nil, cli.Usage("--fallback needs --image", "name the image that it stands in for")
+			}
+			if len(named.Images) > 0 {
 				list, err := bootstrap.PullNamedImages(c.Context(), h.App, config.SocketURL(in.Node.CRISocket), named, r.Event)
 				return images{list}, err
 			}
@@ -121,6 +124,8 @@ func newImagesPull(h *cli.Program) *cobra.Command {
 		}),
 	}
 	f.register(c.Flags())
-	cli.Describe(c.Flags(), cli.Vars{"cri-socket": &f.init.Node.CRISocket, "image of images pull": &named})
+	cli.Describe(c.Flags(), cli.Vars{
+		"cri-socket": &f.init.Node.CRISocket, "image of images pull": &named.Images, "fallback of images pull": &named.Fallback,
+	})
 	return c
 }

@@ -30,10 +30,10 @@ func newUpgrade(h *cli.Program) *cobra.Command {
 			For stacked etcd, use hactl upgrade etcd.
 		`),
 		Example: cli.Examples(`
-			hactl etcd upgrade 3.7.3 --dry-run
-			hactl etcd upgrade 3.7.3
+			hactl etcd upgrade 3.7.5 --dry-run
+			hactl etcd upgrade 3.7.5
 		`),
-		Args: cli.Arguments(1, 1, "the version of etcd", "for example: hactl etcd upgrade 3.7.3"),
+		Args: cli.Arguments(1, 1, "the version of etcd", "for example: hactl etcd upgrade 3.7.5"),
 		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {
 			in.Version, in.CRISocket = args[0], config.SocketURL(in.CRISocket)
 			if !strings.Contains(in.Mirror, "://") {
@@ -53,6 +53,7 @@ func newUpgrade(h *cli.Program) *cobra.Command {
 	}
 	cli.Describe(c.Flags(), cli.Vars{
 		"mirror": &in.Mirror, "checksum-file": &sums, "cri-socket of etcd": &in.CRISocket, "no-snapshot": &in.NoSnapshot, "dry-run": &in.DryRun,
+		"fallback of etcd upgrade": &in.Fallback,
 	})
 	return c
 }

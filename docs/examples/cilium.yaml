@@ -1,8 +1,7 @@
 # stacked.yaml with Cilium as the pod network, and without kube-proxy. It has not run on nodes.
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
-kubernetesVersion: v1.37.1
-etcd: {local: {imageTag: 3.7.3-0}} # a security fix; remove it for v1.38
+kubernetesVersion: v1.37.4
 controlPlaneEndpoint: 10.0.0.100:8443
 networking: {podSubnet: 10.244.0.0/16}
 proxy: {disabled: true}

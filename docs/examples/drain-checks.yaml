@@ -2,8 +2,7 @@
 # Each takes kubectl's output into a variable first, so that a failing kubectl fails the check.
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
-kubernetesVersion: v1.37.1
-etcd: {local: {imageTag: 3.7.3-0}} # a security fix; remove it for v1.38
+kubernetesVersion: v1.37.4
 ---
 apiVersion: hactl.io/v1alpha1
 kind: Hosts

@@ -1,13 +1,12 @@
 # etcd has its own hosts, and two HAProxy hosts share the free address 10.0.0.100.
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
-kubernetesVersion: v1.37.1
+kubernetesVersion: v1.37.4
 controlPlaneEndpoint: 10.0.0.100:6443
 ---
 apiVersion: hactl.io/v1alpha1
 kind: Hosts
 podNetwork: flannel
-software: {etcd: 3.7.3} # a security fix; remove it for v1.38
 hosts:
 - {name: lb-1, address: 10.0.0.98, role: load-balancer}
 - {name: lb-2, address: 10.0.0.99, role: load-balancer}

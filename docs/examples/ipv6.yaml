@@ -2,8 +2,7 @@
 # GitHub and its registry may lack IPv6: the hosts then need NAT64, a mirror or a bundle.
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
-kubernetesVersion: v1.37.1
-etcd: {local: {imageTag: 3.7.3-0}} # a security fix; remove it for v1.38
+kubernetesVersion: v1.37.4
 controlPlaneEndpoint: "[fd77::5]:8443"
 networking: {podSubnet: "fd00:244::/56", serviceSubnet: "fd00:96::/112"}
 ---

@@ -3,12 +3,11 @@
 # without a login. See: hactl help services.md scrape-the-components
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
-kubernetesVersion: v1.37.1
+kubernetesVersion: v1.37.4
 controllerManager: {extraArgs: [{name: bind-address, value: 0.0.0.0}]}
 scheduler: {extraArgs: [{name: bind-address, value: 0.0.0.0}]}
 etcd:
   local:
-    imageTag: 3.7.3-0 # a security fix; remove it for v1.38
     extraArgs: [{name: listen-metrics-urls, value: "http://0.0.0.0:2381"}]
 ---
 apiVersion: kubeproxy.config.k8s.io/v1alpha1

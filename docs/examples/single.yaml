@@ -1,8 +1,7 @@
 # One machine, which also runs your pods. To grow, add an endpoint and more hosts.
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
-kubernetesVersion: v1.37.1
-etcd: {local: {imageTag: 3.7.3-0}} # a security fix; remove it for v1.38
+kubernetesVersion: v1.37.4
 ---
 apiVersion: hactl.io/v1alpha1
 kind: Hosts

@@ -1,8 +1,7 @@
 # Three control planes with stacked etcd share the free address 10.0.0.100.
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
-kubernetesVersion: v1.37.1
-etcd: {local: {imageTag: 3.7.3-0}} # a security fix; remove it for v1.38
+kubernetesVersion: v1.37.4
 controlPlaneEndpoint: 10.0.0.100:8443
 ---
 apiVersion: hactl.io/v1alpha1

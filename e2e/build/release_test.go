@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	known "github.com/hactl/hactl/internal/release"
 )
 
 func TestUpgradePath(t *testing.T) {
@@ -48,5 +50,32 @@ func TestWrapperModuleReplacesStagingModules(t *testing.T) {
 	want := "module hactl.lab/upstream\nrequire k8s.io/kubernetes v1.35.4\ngo 1.25.0\nreplace k8s.io/api => k8s.io/api v0.35.4\n"
 	if diff := cmp.Diff(want, wrapperModule("k8s.io/kubernetes", "v1.35.4", upstream)); diff != "" {
 		t.Errorf("go.mod (-want +got):\n%s", diff)
+	}
+}
+
+func TestLabBuildsWhatHactlInstalls(t *testing.T) {
+	pinned := func(dir, module string) string {
+		version, err := component{dir: "../components/" + dir, pin: module}.version()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return version
+	}
+	for software, built := range map[known.Software]string{
+		known.Containerd: pinned("containerd", "github.com/containerd/containerd/v2"),
+		known.CNIPlugins: pinned("cni", "github.com/containernetworking/plugins"),
+		known.Kine:       pinned("kine", "github.com/k3s-io/kine"),
+		known.Flannel:    pinned("nodetools", flannelModule),
+		known.Runc:       Runc,
+		known.Helm:       helmVersion,
+	} {
+		if software.Default() != built {
+			t.Errorf("hactl installs %s %s, and the lab builds %s", software, software.Default(), built)
+		}
+	}
+	for _, r := range known.All() {
+		if want := known.Etcd(r.Etcd).NewestTag(); NewestEtcd(r.Etcd) != want {
+			t.Errorf("for %s, hactl takes etcd %s, and the lab builds %q", r.Version, want, NewestEtcd(r.Etcd))
+		}
 	}
 }

@@ -41,7 +41,7 @@ func (s *stage) create(ctx context.Context) error {
 		return err
 	}
 	settings := "kubernetesVersion: " + s.Versions().Kubernetes + "\nnetworking: {podSubnet: " + podCIDR + "}"
-	file := kubernetesVersion.ReplaceAllString(laptop.Readdress(s.Lab, string(example)), settings)
+	file := kubernetesVersion.ReplaceAllString(laptop.Localize(s.Lab, string(example)), settings)
 	file = strings.Replace(file, "podNetwork: flannel\n", "manifests: [shop.yaml]\n", 1) + s.demo.documents
 	for name, text := range map[string]string{"cluster.yaml": file, "shop.yaml": application} {
 		err := s.Node(laptop.Name).WriteFile(ctx, "/root/"+name, []byte(text), 0o600)

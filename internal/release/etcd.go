@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"strings"
 )
 
 // EtcdMinor is one minor version of etcd, with what an upgrade to it requires (etcd's
@@ -13,7 +12,7 @@ import (
 type EtcdMinor struct {
 	Minor string // "3.6"
 	// Requires is the release that every member must have reached before the upgrade.
-	// Step is the image tag that hactl installs on members that have not.
+	// Step is the image tag for members that have not, where hactl cannot take the newest patch release.
 	Requires, Step string
 	// RaftSnapshot means that it panics on the log entries that a member two minor
 	// versions back wrote at its start. Each member needs a raft snapshot after them.
@@ -74,10 +73,18 @@ func (e Etcd) Flags() map[string]string {
 // Advisory describes a published weakness of this release and names the first release
 // without it. Both are "" if hactl knows of none.
 func (e Etcd) Advisory() (weakness, fixedIn string) {
-	if e.Minor() == "3.7" && !e.since("3.7.1") {
-		return "does not limit unfinished TLS handshakes (GHSA-6vch-q96h-7gc3)", "3.7.1"
+	if weakness = EtcdServer.Flaw(string(e)); weakness == "" {
+		return "", ""
 	}
-	return "", ""
+	return weakness, EtcdServer.Line(string(e)).Fixed
+}
+
+// NewestTag returns the tag of the newest patch release of e's minor version, or e if hactl knows of no later one.
+func (e Etcd) NewestTag() string {
+	if newest := EtcdServer.Line(string(e)).Newest; Older(string(e), newest) {
+		return newest + "-0"
+	}
+	return string(e)
 }
 
 var etcdRelease = regexp.MustCompile(`^v?(\d\.\d{1,2}\.\d{1,3})(-\d{1,2})?$`)
@@ -88,20 +95,7 @@ func ParseEtcd(name string) (version, tag string, err error) {
 	if _, known := Etcd(name).Record(); parts == nil || !known {
 		minors := EtcdMinors()
 		return "", "", fmt.Errorf("%.40q is not a release of etcd %s to %s, such as %s",
-			name, minors[0].Minor, minors[len(minors)-1].Minor, strings.TrimSuffix(Newest().Etcd, "-0"))
+			name, minors[0].Minor, minors[len(minors)-1].Minor, EtcdServer.Line(Newest().Etcd).Newest)
 	}
 	return parts[1], parts[1] + cmp.Or(parts[2], "-0"), nil
-}
-
-// SafeEtcd returns the tag of a later release of a version's etcd, if that has a published weakness.
-func (r Release) SafeEtcd() string {
-	if weakness, _ := Etcd(r.Etcd).Advisory(); weakness == "" {
-		return ""
-	}
-	for _, later := range All() {
-		if weakness, _ := Etcd(later.Etcd).Advisory(); weakness == "" && Etcd(later.Etcd).Minor() == Etcd(r.Etcd).Minor() {
-			return later.Etcd
-		}
-	}
-	return ""
 }

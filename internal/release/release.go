@@ -1,6 +1,6 @@
-// Package release knows how the minor versions of Kubernetes and of etcd differ. Other
-// packages ask it instead of comparing a version with a constant. It describes defaults:
-// what an existing cluster has is in that cluster's manifests.
+// Package release knows how the minor versions of Kubernetes and of etcd differ, and which releases of
+// other software hactl installs. Other packages ask it instead of comparing a version with a constant.
+// It describes defaults: what an existing cluster has is in that cluster's manifests.
 package release
 
 import (

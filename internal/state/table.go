@@ -52,6 +52,8 @@ const (
 	// PendingPackagesFile lists the packages whose installation has begun. Their binaries exist before
 	// they are configured, so these alone would not show an interruption.
 	PendingPackagesFile = "/var/cache/hactl-packages.pending"
+	// ContainerdVersionFile has the version that hactl has installed last.
+	ContainerdVersionFile = own + "/containerd.version"
 	// NetworkManagerFile keeps NetworkManager from changing the devices of the pod network.
 	NetworkManagerFile = "/etc/NetworkManager/conf.d/hactl.conf"
 	// AppArmorFile has rules that every profile includes.
@@ -169,6 +171,7 @@ func records() []Item {
 		file(Keep, "the keys of a host that a recovery has reset", own+"/keys-before-recovery"),
 		file(Keep, "uploads, by their sums; they expire after a week", ProgramsDir, UploadsDir),
 		file(Keep, "an offline bundle, and the images that it has supplied", own+"/bundle", own+"/images.txt"),
+		file(Keep, "the version of containerd, so that a repair does not take an earlier one", ContainerdVersionFile),
 		file(Keep, "the packages whose installation has begun", PendingPackagesFile),
 		file(Keep, "the identity of this machine; `--forget-identity` removes it", kubernetes+"/node"),
 		file(Keep, "backups of upgrades, renewals, moves and repairs; `--cleanup-tmp-dir` removes them", kubernetes+"/tmp"),

@@ -20,6 +20,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -347,7 +348,7 @@ func notInstalled() error {
 
 var install = []string{
 	"where there is no kine, init and join install it with --prepare, and so does: hactl node prepare --config FILE",
-	"or build it, on a machine with Go: CGO_ENABLED=0 go install " + module + "@" + recommended + ", and copy $(go env GOPATH)/bin/kine to /usr/local/bin here",
+	"or build it, on a machine with Go: CGO_ENABLED=0 go install " + module + "@" + release.Kine.Default() + ", and copy $(go env GOPATH)/bin/kine to /usr/local/bin here",
 	"or get it from https://" + module + "/releases, " + again,
 }
 

@@ -24,7 +24,9 @@ const (
 	// not expect to hear how far its watches are. What kine says about that can be out of date for
 	// good once other control planes write to the database: the caches of a starting API server
 	// then never end, and it is never ready (kine v0.17.8, pkg/logstructured/sqllog:
-	// currentRev).
+	// currentRev). It also keeps Kubernetes v1.38 from sending updates and deletions without an Else
+	// branch, which kine refuses (k8s.io/apiserver v0.38.0, pkg/storage/etcd3/store.go and
+	// cacher/delegator.go). kine v0.17.10 mends both, but hosts keep the kine that they have.
 	etcdVersion = "3.5.12"
 
 	// connections is how many each kine may have to a database server. PostgreSQL accepts

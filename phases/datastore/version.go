@@ -7,17 +7,11 @@ import (
 	"runtime/debug"
 
 	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/hactl/hactl/internal/release"
 )
 
-const (
-	module = "github.com/k3s-io/kine"
-	// firstSafe is the first version that does not confirm new objects which the database has
-	// refused (kine v0.17.6, pkg/logstructured/logstructured.go: Create). Before, a restart of the
-	// database server was enough to lose some.
-	firstSafe = "0.17.6"
-	// recommended is the version to install.
-	recommended = "v0.17.8"
-)
+const module = "github.com/k3s-io/kine"
 
 // checkVersion refuses a kine that is known to lose data. It accepts one whose version is unknown.
 func (t *Task) checkVersion(ctx context.Context) error {
@@ -30,10 +24,11 @@ func (t *Task) checkVersion(ctx context.Context) error {
 	if err != nil || !losesData(info.Main) {
 		return nil
 	}
-	return refuse(t.Program+" is too old: kine "+info.Main.Version, fmt.Errorf("before v%s, kine confirms new objects that the database has refused", firstSafe), install...)
+	line := release.Kine.DefaultLine()
+	return refuse(t.Program+" is too old: kine "+info.Main.Version, fmt.Errorf("before %s, kine %s", line.Fixed, line.Flaw), install...)
 }
 
 func losesData(m debug.Module) bool {
 	v, err := version.ParseSemantic(m.Version)
-	return err == nil && m.Path == module && v.LessThan(version.MustParseSemantic(firstSafe))
+	return err == nil && m.Path == module && v.LessThan(version.MustParseSemantic(release.Kine.DefaultLine().Fixed))
 }

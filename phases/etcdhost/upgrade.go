@@ -20,6 +20,8 @@ type Upgrade struct {
 	*Task
 	// Goal is a version of etcd, or the tag of its image.
 	Goal string
+	// Fallback, if set, becomes the goal if the download of Goal fails.
+	Fallback string
 	// OwnProgram is the etcd that hactl may replace. Stage downloads another release of it into a
 	// directory, which the function removes.
 	OwnProgram string
@@ -58,7 +60,7 @@ func UpgradePhases() []phases.Phase[Upgrade] {
 	}
 	return []phases.Phase[Upgrade]{
 		{Name: "preflight", Title: "choose the next version, by etcd's rules", Reads: []string{"member list and health of etcd"}, Apply: chooseStep},
-		{Name: "download", Title: "download and verify the release", Skip: unlessNew, Apply: fetch, Undo: dropStaged},
+		{Name: "download", Title: "download and verify the release", Skip: unlessNew, Apply: fetchOrFallBack, Undo: dropStaged},
 		{Name: "snapshot", Title: "save a snapshot", Skip: unlessNew, Apply: saveSnapshot},
 		{Name: "member", Title: "restart the member with the release", Apply: switchMember, Skip: func(u *Upgrade) string {
 			if u.resumes && !u.Imagined {
@@ -138,6 +140,20 @@ func (u *Upgrade) judge(r etcd.Report) error {
 	}
 	_, err := u.command(u.From, u.To)
 	return err
+}
+
+func fetchOrFallBack(ctx context.Context, u *Upgrade) error {
+	err := fetch(ctx, u)
+	if err == nil || u.Fallback == "" || u.To != u.Goal || ctx.Err() != nil {
+		return err
+	}
+	phases.Warn(ctx, "this host goes on without etcd "+u.Goal+": "+err.Error())
+	if !release.Older(u.From, u.Fallback) {
+		u.Goal, u.To = u.From, u.From
+		return dropStaged(ctx, u)
+	}
+	u.Goal, u.To = u.Fallback, u.Fallback
+	return fetch(ctx, u)
 }
 
 func fetch(ctx context.Context, u *Upgrade) (err error) {

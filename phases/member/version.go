@@ -57,7 +57,11 @@ func (t *JoinTask) RunningTag(ctx context.Context) (string, error) {
 			errors.New("etcd.local.imageTag names a minor version that no member runs"),
 			"correct or remove it in ConfigMap kube-system/kubeadm-config, "+retryJoin)
 	}
-	for _, tag := range slices.Concat([]string{configured, t.OwnTag(ctx)}, published, []string{t.Cluster.EtcdTag()}) {
+	usual := t.Cluster.EtcdTag()
+	if oldest == t.Cluster.NewestEtcdTag() { // with which hactl has created the cluster
+		usual = oldest
+	}
+	for _, tag := range slices.Concat([]string{configured, t.OwnTag(ctx)}, published, []string{usual}) {
 		if tag != "" && fits(tag) {
 			return tag, nil
 		}

@@ -2,6 +2,7 @@ package podnetwork
 
 import (
 	"cmp"
+	"context"
 	_ "embed"
 	"encoding/json"
 	"errors"
@@ -16,14 +17,12 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases/port/kube"
 )
 
-const (
-	// objectName is that of all objects. It differs from the names in flannel's own manifest.
-	objectName     = "hactl-flannel"
-	flannelVersion = "v0.28.11"
-)
+// ObjectName is the name of all objects. It differs from the names in flannel's own manifest.
+const ObjectName = "hactl-flannel"
 
 var (
 	//go:embed flannel/daemonset.yaml
@@ -41,13 +40,38 @@ var (
 // Image returns the image of flannel. A cluster with its own repository has it there.
 func Image(c *config.Cluster) string { return ImageAt(c, "") }
 
+// FallbackImage returns the image for nodes that cannot get Image.
+func FallbackImage(c *config.Cluster) string { return ImageAt(c, release.Flannel.Fallback()) }
+
+// version returns the one that the user has named, else the one that the cluster has, else the fallback if
+// this node has only that. "" means the default.
+func (t *Task) version(ctx context.Context) string {
+	if t.Version != "" {
+		return t.Version
+	}
+	c := &t.Config.Cluster
+	if d, err := (&Update{API: t.API}).read(ctx); err == nil && len(d.Spec.Template.Spec.Containers) > 0 {
+		if tag := VersionOf(*imageOf(d)); *imageOf(d) == ImageAt(c, tag) {
+			return tag
+		}
+	}
+	has := func(image string) bool {
+		found, _ := t.Runtime.ImageExists(ctx, image) // without an answer, the default stands
+		return found
+	}
+	if t.Runtime != nil && !has(Image(c)) && has(FallbackImage(c)) {
+		return release.Flannel.Fallback()
+	}
+	return ""
+}
+
 // ImageAt is Image for a version; "" means the default.
 func ImageAt(c *config.Cluster, version string) string {
 	repository := c.ImageRepository
 	if repository == config.DefaultImageRepository {
 		repository = "ghcr.io/flannel-io"
 	}
-	return repository + "/flannel:" + cmp.Or(version, flannelVersion)
+	return repository + "/flannel:" + cmp.Or(version, release.Flannel.Default())
 }
 
 // netConf is flanneld's net-conf.json (flannel v0.28.11, pkg/subnet/config.go).
@@ -83,12 +107,12 @@ func objects(c *config.Cluster, version string) ([]kube.Object, error) {
 		// By itself, flanneld takes any address of the default route's interface, even a virtual one.
 		container.Args = append(container.Args, "--iface=$(NODE_IP)")
 	}
-	global := metav1.ObjectMeta{Name: objectName}
-	namespaced := metav1.ObjectMeta{Name: objectName, Namespace: metav1.NamespaceSystem}
+	global := metav1.ObjectMeta{Name: ObjectName}
+	namespaced := metav1.ObjectMeta{Name: ObjectName, Namespace: metav1.NamespaceSystem}
 	return []kube.Object{
 		policy,
 		&admissionv1.ValidatingAdmissionPolicyBinding{ObjectMeta: global, Spec: admissionv1.ValidatingAdmissionPolicyBindingSpec{
-			PolicyName: objectName, ValidationActions: []admissionv1.ValidationAction{admissionv1.Deny},
+			PolicyName: ObjectName, ValidationActions: []admissionv1.ValidationAction{admissionv1.Deny},
 		}},
 		&corev1.ServiceAccount{ObjectMeta: namespaced},
 		&rbacv1.ClusterRole{ObjectMeta: global, Rules: []rbacv1.PolicyRule{
@@ -97,8 +121,8 @@ func objects(c *config.Cluster, version string) ([]kube.Object, error) {
 		}},
 		&rbacv1.ClusterRoleBinding{
 			ObjectMeta: global,
-			RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: objectName},
-			Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Name: objectName, Namespace: metav1.NamespaceSystem}},
+			RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: ObjectName},
+			Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Name: ObjectName, Namespace: metav1.NamespaceSystem}},
 		},
 		&corev1.ConfigMap{ObjectMeta: namespaced, Data: map[string]string{"net-conf.json": string(conf), "start.sh": startScript}},
 		daemonSet,

@@ -31,9 +31,9 @@ func (t *Task) warnOfPublicAddress(ctx context.Context) {
 }
 
 func (u *Update) readSettings(ctx context.Context) (*corev1.ConfigMap, error) {
-	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: objectName, Namespace: metav1.NamespaceSystem}}
+	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: ObjectName, Namespace: metav1.NamespaceSystem}}
 	if err := u.API.Get(ctx, settings); err != nil {
-		return nil, fmt.Errorf("read ConfigMap kube-system/%s: %w", objectName, err)
+		return nil, fmt.Errorf("read ConfigMap kube-system/%s: %w", ObjectName, err)
 	}
 	return settings, nil
 }

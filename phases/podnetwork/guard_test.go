@@ -189,7 +189,7 @@ func TestResetRemovesTheRule(t *testing.T) {
 func TestAnEarlierFlannelGetsTheRule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		api := kubetest.NewMemory()
-		meta := metav1.ObjectMeta{Name: objectName, Namespace: metav1.NamespaceSystem}
+		meta := metav1.ObjectMeta{Name: ObjectName, Namespace: metav1.NamespaceSystem}
 		settings := &corev1.ConfigMap{ObjectMeta: meta, Data: map[string]string{"net-conf.json": "edited", "start.sh": "exec \"$@\""}}
 		set := &appsv1.DaemonSet{ObjectMeta: meta}
 		set.Spec.Template.Spec.Containers = []corev1.Container{{Name: "flannel", Image: "mirror/flannel:v0.28.10", Args: []string{"-v=2"}}}
@@ -222,7 +222,7 @@ func TestCreationWarnsOfAPublicAddress(t *testing.T) {
 		task.API = api
 		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "cp-1", Annotations: map[string]string{"flannel.alpha.coreos.com/public-ipv6": address}}}
 		node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
-		noError(t, errors.Join(api.Set(node), api.Set(pod(objectName, "cp-1", true)), api.Set(pod("kube-dns", "cp-1", true))))
+		noError(t, errors.Join(api.Set(node), api.Set(pod(ObjectName, "cp-1", true)), api.Set(pod("kube-dns", "cp-1", true))))
 		var said string
 		noError(t, phases.Run(t.Context(), []phases.Phase[Task]{Phase()}, task, phases.Options{Notify: func(e phases.Event) { said += e.Reason }}))
 		if strings.Contains(said, "private network") != warns {

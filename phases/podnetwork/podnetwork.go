@@ -41,7 +41,7 @@ type Task struct {
 	Wanted bool
 	// Version is that of flannel, "" for the default.
 	Version string
-	// Runtime, if set, says where CNI plugins must be.
+	// Runtime, if set, says where CNI plugins must be, and which image of flannel this node has.
 	Runtime cri.Runtime
 }
 
@@ -51,8 +51,8 @@ func Phase() phases.Phase[Task] {
 		Name: "pod-network", Title: "install flannel as the pod network",
 		Flags: []string{"kubeconfig", "image-repository", "node-name", "pod-network", "flannel-version"},
 		Writes: []string{
-			"DaemonSet, ConfigMap and ServiceAccount kube-system/" + objectName,
-			"ClusterRole, ValidatingAdmissionPolicy and their bindings " + objectName,
+			"DaemonSet, ConfigMap and ServiceAccount kube-system/" + ObjectName,
+			"ClusterRole, ValidatingAdmissionPolicy and their bindings " + ObjectName,
 		},
 		Skip: func(t *Task) string {
 			if t.Wanted {
@@ -69,7 +69,7 @@ func observe(ctx context.Context, t *Task) (phases.State, error) {
 	if err := t.checkCluster(); err != nil {
 		return phases.Missing, err
 	}
-	list, err := objects(&t.Config.Cluster, t.Version)
+	list, err := objects(&t.Config.Cluster, t.version(ctx))
 	if err != nil {
 		return phases.Missing, err
 	}
@@ -84,7 +84,7 @@ func apply(ctx context.Context, t *Task) error {
 	if err := t.checkAlone(ctx); err != nil {
 		return err
 	}
-	list, err := objects(&t.Config.Cluster, t.Version)
+	list, err := objects(&t.Config.Cluster, t.version(ctx))
 	if err != nil {
 		return err
 	}

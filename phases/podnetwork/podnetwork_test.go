@@ -82,7 +82,7 @@ func TestPhaseSucceedsOnlyIfPodsRun(t *testing.T) {
 			task.API, task.Config.Node.Taints = api, append(task.Config.Node.Taints, c.taints...)
 			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "cp-1"}}
 			node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
-			if err := errors.Join(api.Set(node), api.Set(pod(objectName, c.flannelOn, true)), api.Set(pod("kube-dns", "cp-1", c.dnsReady))); err != nil {
+			if err := errors.Join(api.Set(node), api.Set(pod(ObjectName, c.flannelOn, true)), api.Set(pod("kube-dns", "cp-1", c.dnsReady))); err != nil {
 				t.Fatal(err)
 			}
 			err := phases.Run(t.Context(), []phases.Phase[Task]{Phase()}, task, phases.Options{})

@@ -26,7 +26,7 @@ func (t *Task) await(ctx context.Context) error {
 	})
 	if timeout, is := errors.AsType[*wait.TimeoutError](err); is {
 		return phases.CodeTimeout.Fault("the pod network does not work", errors.New(timeout.Error()), append([]string{
-			"see flannel's log: kubectl -n kube-system logs -l k8s-app=" + objectName,
+			"see flannel's log: kubectl -n kube-system logs -l k8s-app=" + ObjectName,
 			"see why pods do not start: kubectl -n kube-system events --types Warning",
 		}, timeout.Fix()...)...)
 	}
@@ -39,7 +39,7 @@ func (t *Task) pending(ctx context.Context) string {
 	if err := t.API.Get(ctx, node); err != nil {
 		return phases.Foreign(err.Error())
 	}
-	if why := t.unready(ctx, objectName, node.Name); why != "" {
+	if why := t.unready(ctx, ObjectName, node.Name); why != "" {
 		if node.Spec.PodCIDR == "" {
 			why += "; it needs a pod range, and the Node has none"
 		}

@@ -63,7 +63,7 @@ func UpdatePhase() phases.Phase[Update] {
 func imageOf(d *appsv1.DaemonSet) *string { return &d.Spec.Template.Spec.Containers[0].Image }
 
 func (u *Update) read(ctx context.Context) (*appsv1.DaemonSet, error) {
-	d := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: objectName, Namespace: metav1.NamespaceSystem}}
+	d := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: ObjectName, Namespace: metav1.NamespaceSystem}}
 	err := u.API.Get(ctx, d)
 	if apierrors.IsNotFound(err) {
 		return nil, phases.CodeUnsafe.Fault("this cluster has no flannel that hactl has installed", nil, "update its pod network as it was installed")
@@ -156,7 +156,7 @@ func (u *Update) roll(ctx context.Context, image, previous string, width int, do
 	if err != nil {
 		return err
 	}
-	roller := &daemonset.Roller{API: u.API, Name: objectName, Unready: unready, Width: width}
+	roller := &daemonset.Roller{API: u.API, Name: ObjectName, Unready: unready, Width: width}
 	var progress daemonset.Progress
 	return wait.For(ctx, stallLimit, wait.Condition{
 		What: "the nodes run " + image, Remote: true,
@@ -185,7 +185,7 @@ func (u *Update) roll(ctx context.Context, image, previous string, width int, do
 // failure returns why a pod with the image will not work, if that is known.
 func (u *Update) failure(ctx context.Context, image string) error {
 	var pods corev1.PodList
-	_ = u.API.List(ctx, &pods, metav1.NamespaceSystem, "k8s-app="+objectName) // the next check tries again
+	_ = u.API.List(ctx, &pods, metav1.NamespaceSystem, "k8s-app="+ObjectName) // the next check tries again
 	for _, pod := range pods.Items {
 		for _, c := range pod.Status.ContainerStatuses {
 			w := c.State.Waiting

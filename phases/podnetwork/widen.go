@@ -113,7 +113,7 @@ var network = regexp.MustCompile(`("(IPv6)?Network": *")[^"]+`)
 
 // write changes only the ranges and the script, so that other edits stay.
 func (w *Widening) write(ctx context.Context) error {
-	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: objectName, Namespace: metav1.NamespaceSystem}}
+	settings := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Name: ObjectName, Namespace: metav1.NamespaceSystem}}
 	d, err := (&Update{API: w.API}).read(ctx)
 	if err == nil {
 		err = w.API.Get(ctx, settings)

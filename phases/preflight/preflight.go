@@ -60,6 +60,8 @@ type Task struct {
 	ClientFiles  []string
 
 	Images []string
+	// fallbacks are by the images that they stand in for.
+	fallbacks map[string]Fallback
 	// PullPolicy is "IfNotPresent", "Always" or "Never"; "" means the first.
 	PullPolicy string
 	// PullSerial pulls one image after the other instead of all at the same

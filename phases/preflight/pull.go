@@ -24,6 +24,7 @@ const (
 	untrusted
 	noSuchImage
 	diskFull
+	redirected
 )
 
 // firstPause is the wait before the second attempt to pull. It doubles up to longestPause.
@@ -38,6 +39,8 @@ func causeOf(err error) pullCause {
 	switch {
 	case has("no space left"):
 		return diskFull
+	case has("destination policy:"): // before "dial tcp", which such an error may quote
+		return redirected
 	case has("x509:", "http response to https"):
 		return untrusted
 	case has("429 too many", "toomanyrequests", "too many requests"):
@@ -117,6 +120,10 @@ func pullFault(image string, err error) error {
 			"configure its CA, or plain HTTP; for containerd in /etc/containerd/certs.d/"+registry+"/hosts.toml", load)
 	case noSuchImage:
 		return fault(what, err, "check the version: --kubernetes-version", mirror, load)
+	case redirected: // containerd v2.3.9, docs/destination-policy.md
+		return fault(what+": containerd does not follow the registry "+registry+" to HTTP, or to a non-public address of another kind", err,
+			"let the registry redirect only to HTTPS, at a public address or one like its own",
+			"or set enforce_destination_policy = false for containerd's plugin io.containerd.transfer.v1.local", mirror, load)
 	case diskFull:
 		return fault(what+": the disk is full", err, "free space where the runtime keeps its images: crictl imagefsinfo")
 	}

@@ -25,6 +25,7 @@ func TestPullFailures(t *testing.T) {
 		"x509: certificate signed by unknown authority":   {1, "certs.d/mirror:5000/"},
 		"mirror:5000/pause:3: not found":                  {1, "--kubernetes-version"},
 		"write: no space left on device":                  {1, "free space"},
+		"destination policy: Head: dial tcp: blocked":     {1, "enforce_destination_policy"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n, attempts, cause := healthy(t), 0, errors.New(answer)

@@ -67,6 +67,9 @@ func (t *Task) pullImages(ctx context.Context) error {
 		if err != nil {
 			return fault("cannot list the images of this machine", err, "try it: crictl images")
 		}
+		if !found && t.PullPolicy == "Never" {
+			found = t.takePresentFallback(ctx, image, image+" is not there, and is not to be pulled")
+		}
 		if !found || t.PullPolicy == "Always" {
 			missing = append(missing, image)
 		}
@@ -91,7 +94,7 @@ func (t *Task) pullAll(ctx context.Context, images []string) error {
 	var pulling sync.WaitGroup
 	for i, image := range images {
 		pull := func() {
-			if errs[i] = t.pull(ctx, image); errs[i] == nil {
+			if errs[i] = t.pullOrFallBack(ctx, image); errs[i] == nil {
 				progress.Lock()
 				defer progress.Unlock()
 				done++

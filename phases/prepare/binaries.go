@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 )
@@ -46,9 +47,11 @@ func installBinaries(ctx context.Context, t *Task) (err error) {
 	if err != nil {
 		return err
 	}
-	for _, r := range missing {
-		t.Installed = append(t.Installed, Software{Name: r.name, Version: r.version, From: t.Source.Address(r.file)})
-	}
+	defer func() { // after the downloads, which may fall back
+		for _, r := range missing {
+			t.Installed = append(t.Installed, Software{Name: r.name, Version: r.version, From: t.Source.Address(r.file)})
+		}
+	}()
 	if t.DryRun {
 		return t.previewBinaries(ctx, missing)
 	}
@@ -65,8 +68,11 @@ func installBinaries(ctx context.Context, t *Task) (err error) {
 		}
 	}()
 	downloads, downloading := errgroup.WithContext(ctx)
-	for _, r := range missing {
-		downloads.Go(func() error { return diskFault(r.dir, t.stage(downloading, r)) })
+	for i, r := range missing {
+		downloads.Go(func() (err error) {
+			missing[i], err = t.stageOrFallBack(downloading, r)
+			return err
+		})
 	}
 	if err := downloads.Wait(); err != nil {
 		return err
@@ -148,6 +154,11 @@ func (t *Task) commit(ctx context.Context, r release) error {
 	staged, err := t.Host.Stat(ctx, r.staged(""))
 	if err != nil {
 		return err
+	}
+	if r.name == nodeinfo.Containerd {
+		if err := t.noteContainerd(ctx, r.version); err != nil {
+			return err
+		}
 	}
 	// Further binaries first, then the required ones in reverse.
 	slices.SortStableFunc(staged.Names, func(a, b string) int { return r.rank(b) - r.rank(a) })

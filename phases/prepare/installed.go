@@ -29,7 +29,7 @@ func (t *Task) missingReleases(ctx context.Context) ([]release, error) {
 			return nil, err
 		}
 		if !has {
-			missing = append(missing, r)
+			missing = append(missing, t.fitData(ctx, r))
 		}
 	}
 	if len(missing) == 0 {

@@ -18,6 +18,7 @@ import (
 	"testing"
 
 	"github.com/hactl/hactl/config"
+	known "github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/download"
@@ -58,7 +59,7 @@ func newMachine(t *testing.T, manager string) *machine {
 		Host: m, Runtime: unitRuntime{on: m}, Socket: cri.DefaultSocket, Role: ControlPlane, Arch: "arm64", Source: source,
 		Cluster: &config.Cluster{Version: "v1.37.1", ImageRepository: config.DefaultImageRepository},
 	}
-	for _, r := range append(m.task.releases(), etcd("3.7.0-0", "arm64"), kine("arm64")) {
+	for _, r := range append(m.task.releases(), etcd("3.7.0-0", "arm64"), m.task.chosen(known.Kine, kine)) {
 		content := "Kubernetes " + r.version
 		if r.archive() {
 			var entries []tar.Header

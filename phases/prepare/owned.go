@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -135,7 +136,6 @@ func (t *Task) Reinstall(ctx context.Context, program string) (err error) {
 	if i < 0 {
 		return fmt.Errorf("%s is in no release that hactl installs", program)
 	}
-	r := releases[i]
 	if err := errors.Join(t.checkArch(), t.Host.RemoveAll(ctx, t.stagingDirs(ctx)...)); err != nil {
 		return err
 	}
@@ -143,7 +143,8 @@ func (t *Task) Reinstall(ctx context.Context, program string) (err error) {
 		ctx := context.WithoutCancel(ctx)
 		err = errors.Join(err, t.Host.RemoveAll(ctx, t.stagingDirs(ctx)...))
 	}()
-	if err := diskFault(r.dir, own.stage(ctx, r)); err != nil {
+	r, err := own.stageOrFallBack(ctx, own.fitData(ctx, releases[i]))
+	if err != nil {
 		return err
 	}
 	if err := t.Host.Rename(ctx, r.staged(path.Base(program)), program); err != nil {
@@ -158,15 +159,14 @@ func (t *Task) Reinstall(ctx context.Context, program string) (err error) {
 // installedVersions returns Versions with those that the remaining programs of each release state.
 func (t *Task) installedVersions(ctx context.Context) nodeinfo.Versions {
 	versions := nodeinfo.Versions{}
+	maps.Copy(versions, t.Versions)
 	for _, r := range t.updatable() {
-		versions[r.name] = r.version
 		for _, name := range r.binaries {
 			file := path.Join(r.dir, name)
 			if !t.exists(ctx, file) {
 				continue
 			}
-			out, _ := t.Host.Probe(ctx, file, "--version")
-			if versions.Set(r.name, versionIn(string(out))) == nil {
+			if versions.Set(r.name, t.versionOf(ctx, file)) == nil {
 				break
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 )
 
@@ -34,7 +35,8 @@ func TestEachFileCanBeRestored(t *testing.T) {
 		_, old := before[file]
 		ofTools := strings.HasPrefix(file, "/proc/") || strings.HasPrefix(file, "/sys/") || strings.HasPrefix(file, "/usr/sbin/")
 		// A repair takes the kubelet's unit from package kubeletunit, and no pod of hactl's uses the other plugins.
-		if old || ofTools || file == kubeletunit.UnitFile || file == kubeletunit.DropInFile || file == cniDir+"/extra" {
+		isRecord := file == state.ContainerdVersionFile // without which a repair takes the latest minor version
+		if old || ofTools || isRecord || file == kubeletunit.UnitFile || file == kubeletunit.DropInFile || file == cniDir+"/extra" {
 			continue
 		}
 		info, _ := m.Stat(ctx, file)

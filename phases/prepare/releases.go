@@ -1,23 +1,15 @@
 package prepare
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
+	"path"
 	"strings"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	known "github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
-)
-
-// The releases that are installed beside Kubernetes.
-const (
-	containerdVersion = "v2.4.3"
-	runcVersion       = "v1.5.4"
-	cniVersion        = "v1.9.1"
-	kineVersion       = "v0.17.8"
-	helmVersion       = "v4.2.0"
 )
 
 const (
@@ -36,6 +28,8 @@ type release struct {
 	binaries []string
 	// whole says that all other binaries of the archive are installed too.
 	whole bool
+	// fallback, if set, is an earlier release for a source that lacks this one.
+	fallback *release
 }
 
 func (r release) archive() bool { return strings.HasSuffix(r.file, "gz") }
@@ -49,36 +43,36 @@ func (t *Task) releases() []release {
 	case runningNode:
 		return []release{kubernetes("kubelet", t.Cluster.Version, arch), kubernetes("kubectl", t.Cluster.Version, arch)}
 	case EtcdHost:
-		return []release{etcd(t.Cluster.EtcdTag(), arch)}
+		return []release{etcd(t.Cluster.NewestEtcdTag(), arch).or(etcd(t.Cluster.EtcdTag(), arch))}
 	}
 	list := append(t.updatable(),
 		kubernetes("kubelet", t.Cluster.Version, arch), kubernetes("kubectl", t.Cluster.Version, arch),
 		crictl(t.Cluster.Version, arch),
 	)
 	if t.Role == ControlPlane && t.Cluster.Datastore != nil {
-		list = append(list, kine(arch))
+		list = append(list, t.chosen(known.Kine, kine))
 	}
 	return list
 }
 
-// version returns the one that the user has named, or else the default.
-func (t *Task) version(name string) string {
-	defaults := nodeinfo.Versions{nodeinfo.Containerd: containerdVersion, nodeinfo.Runc: runcVersion, nodeinfo.CNIPlugins: cniVersion}
-	return cmp.Or(t.Versions[name], defaults[name])
+// chosen returns the release that the user has named, or else the default.
+func (t *Task) chosen(s known.Software, at func(version, arch string) release) release {
+	if version := t.Versions[string(s)]; version != "" {
+		return at(version, t.Arch)
+	}
+	return usual(s, func(version string) release { return at(version, t.Arch) })
 }
 
 // updatable returns the releases whose versions users can name.
 func (t *Task) updatable() []release {
-	return []release{
-		containerd(t.version(nodeinfo.Containerd), t.Arch), runc(t.version(nodeinfo.Runc), t.Arch), cniPlugins(t.version(nodeinfo.CNIPlugins), t.Arch),
-	}
+	return []release{t.chosen(known.Containerd, containerd), t.chosen(known.Runc, runc), t.chosen(known.CNIPlugins, cniPlugins)}
 }
 
 // URLs returns the addresses of all files that the role needs, at the projects' own servers.
 func (t *Task) URLs() ([]string, error) {
 	list, needed := []string{}, t.releases()
 	if t.Role == ControlPlane { // for the first chart
-		needed = append(needed, helm("linux", t.Arch, ""))
+		needed = append(needed, t.helm("linux", ""))
 	}
 	for _, r := range needed {
 		list = append(list, "https://"+r.file, "https://"+r.sums)
@@ -146,15 +140,21 @@ func etcd(tag, arch string) release {
 	}
 }
 
-func kine(arch string) release {
-	at := gitHub("k3s-io/kine", kineVersion)
+func kine(version, arch string) release {
+	at := gitHub("k3s-io/kine", version)
 	return release{
-		name: "kine", version: kineVersion, file: at + "kine-" + arch, sums: at + "sha256sum-" + arch + ".txt",
+		name: "kine", version: version, file: at + "kine-" + arch, sums: at + "sha256sum-" + arch + ".txt",
 		dir: binDir, binaries: []string{"kine"},
 	}
 }
 
-func helm(system, arch, dir string) release {
-	file := "get.helm.sh/helm-" + helmVersion + "-" + system + "-" + arch + ".tar.gz"
-	return release{name: "helm", version: helmVersion, file: file, sums: file + ".sha256sum", dir: dir, binaries: []string{"helm"}}
+// helm has a directory for each version below dir.
+func (t *Task) helm(system, dir string) release {
+	return usual(known.Helm, func(version string) release {
+		file := "get.helm.sh/helm-" + version + "-" + system + "-" + t.Arch + ".tar.gz"
+		return release{
+			name: "helm", version: version, file: file, sums: file + ".sha256sum",
+			dir: path.Join(dir, "helm-"+version), binaries: []string{"helm"},
+		}
+	})
 }

@@ -210,6 +210,11 @@ func (u *Update) finish(ctx context.Context) error {
 			return err
 		}
 	}
+	if p := u.Survey(ctx)[nodeinfo.Containerd]; p.Version != "" && !p.Foreign {
+		if err := u.noteContainerd(ctx, p.Version); err != nil {
+			return err
+		}
+	}
 	u.progress = updateProgress{}
 	return u.Host.Remove(ctx, nodeinfo.UpdateFile)
 }

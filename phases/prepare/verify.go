@@ -81,6 +81,8 @@ func (t *Task) checksum(ctx context.Context, r release) (string, error) {
 	return sum, nil
 }
 
+var errNoSum = errors.New("it has no SHA-256 sum")
+
 // sumLine matches a line that sha256sum prints.
 var sumLine = regexp.MustCompile(`^([[:xdigit:]]{64})[\s\p{Zs}]+\*?(.+)$`)
 
@@ -103,7 +105,7 @@ func findSum(list, file string) (string, error) {
 		sum = strings.ToLower(found[1])
 	}
 	if sum == "" {
-		return "", errors.New("it has no SHA-256 sum for " + path.Base(file))
+		return "", fmt.Errorf("%w for %s", errNoSum, path.Base(file))
 	}
 	return sum, nil
 }

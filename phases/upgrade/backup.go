@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/membership"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -114,7 +115,7 @@ func (t *Backup) withMember(ctx context.Context, f func(s Source, url string, si
 
 func (t *Backup) saveEtcd(ctx context.Context, file string) error {
 	answers, err := t.withMember(ctx, func(s Source, url string, size int64) error {
-		if err := t.checkSpace(ctx, size); err != nil { // the user has ignored the preflight check
+		if err := CheckSpace(ctx, t.Host, size); err != nil { // the user has ignored the preflight check
 			phases.Warn(ctx, "etcd is not saved: "+err.Error())
 			return nil
 		}
@@ -131,15 +132,15 @@ func SpaceCheck(t *Backup) phases.Check {
 	return phases.Check{Name: "BackupSpace", Run: func(ctx context.Context) error {
 		manifests, err := t.Manifests(ctx)
 		if err == nil && manifests[roster.Etcd] != nil && t.Restarter != nil {
-			_, err = t.withMember(ctx, func(_ Source, _ string, size int64) error { return t.checkSpace(ctx, size) })
+			_, err = t.withMember(ctx, func(_ Source, _ string, size int64) error { return CheckSpace(ctx, t.Host, size) })
 		}
 		return err
 	}}
 }
 
-// checkSpace wants twice the database's size, because etcd may share the disk.
-func (t *Backup) checkSpace(ctx context.Context, size int64) error {
-	free, _, err := disk.Space(ctx, t.Host, backupParent)
+// CheckSpace wants twice the database's size, because etcd may share the disk.
+func CheckSpace(ctx context.Context, h host.Host, size int64) error {
+	free, _, err := disk.Space(ctx, h, backupParent)
 	if err != nil || free > 2*size {
 		return nil
 	}

@@ -69,13 +69,15 @@ type walk struct {
 	cluster *config.Cluster
 	etcd    map[string]string // tags by node
 	dns     string
+	// fixes says that etcd takes later patch releases than kubeadm's.
+	fixes bool
 }
 
 // chart plans the way from the components that run to the target, and sets the versions that
 // etcd and CoreDNS end with.
-func (p *Plan) chart(v Versions, c *config.Cluster, first string, all []Component) {
-	w := walk{Versions{slices.Clone(v.Servers), slices.Clone(v.Kubelets)}, p, c, map[string]string{}, ""}
-	if i := slices.IndexFunc(w.Servers, func(s Program) bool { return s.Node == first }); i > 0 {
+func (p *Plan) chart(v Versions, c *config.Cluster, start Start, all []Component) {
+	w := walk{Versions{slices.Clone(v.Servers), slices.Clone(v.Kubelets)}, p, c, map[string]string{}, "", start.FixesEtcd}
+	if i := slices.IndexFunc(w.Servers, func(s Program) bool { return s.Node == start.Node }); i > 0 {
 		w.Servers = slices.Concat(v.Servers[i:i+1], v.Servers[:i], v.Servers[i+1:])
 	}
 	for _, one := range all {
@@ -155,6 +157,7 @@ func (w *walk) hop(version, next string) {
 		}
 		w.addEtcdRounds(&h, release.Nearest(version))
 	}
+	w.fixEtcd(version)
 	w.arrive(&h, next)
 	if len(h.Steps) > 0 || last || findings != nil {
 		w.plan.Path = append(w.plan.Path, h)
@@ -204,7 +207,22 @@ func (w *walk) stepEtcd(node string, r release.Release) bool {
 		return false
 	}
 	w.etcd[node] = etcdstep.Next(own, etcdstep.Goal(r), slices.Collect(maps.Values(w.etcd)))
+	if w.fixes && w.etcd[node] != own {
+		w.etcd[node] = etcdstep.Fixed(own, w.etcd[node])
+	}
 	return w.etcd[node] != own
+}
+
+// fixEtcd gives the members their fixes on the control planes that get a later release.
+func (w *walk) fixEtcd(version string) {
+	if !w.fixes || !etcdstep.RestartsFreely(len(w.etcd)) {
+		return
+	}
+	for _, s := range w.Servers {
+		if own, exists := w.etcd[s.Node]; exists && release.Older(s.Version, version) {
+			w.etcd[s.Node] = etcdstep.Fixed(own, own)
+		}
+	}
 }
 
 // addEtcdRounds adds the commands that give all members the minor version of a release's etcd.

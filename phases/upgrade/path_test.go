@@ -42,7 +42,7 @@ func TestPath(t *testing.T) {
 			v := Versions{[]Program{{"a", c.servers[0], ""}, {"b", c.servers[1], ""}}, []Program{{"w", c.kubelet, ""}}}
 			p, cluster := &Plan{}, &config.Cluster{Version: c.target}
 			cluster.Default()
-			p.chart(v, cluster, "a", []Component{{"etcd", c.etcd[0], "", "a"}, {"etcd", c.etcd[1], "", "b"}})
+			p.chart(v, cluster, Start{Node: "a"}, []Component{{"etcd", c.etcd[0], "", "a"}, {"etcd", c.etcd[1], "", "b"}})
 			got := p.Problems
 			for _, hop := range p.Path {
 				for _, s := range hop.Steps {

@@ -72,9 +72,17 @@ type Step struct {
 	Command string `json:"command"`
 }
 
+// Start says how an upgrade begins.
+type Start struct {
+	// Node is the first control plane.
+	Node string
+	// WithEtcd says that etcd follows, and FixesEtcd that it takes later patch releases than kubeadm's.
+	WithEtcd, FixesEtcd bool
+}
+
 // NewPlan compares what runs in the cluster with a configuration that has the version of
-// the upgrade. First is the control plane that begins.
-func NewPlan(ctx context.Context, api kube.API, v Versions, c *config.Cluster, first string, withEtcd bool) (*Plan, error) {
+// the upgrade.
+func NewPlan(ctx context.Context, api kube.API, v Versions, c *config.Cluster, start Start) (*Plan, error) {
 	p := &Plan{
 		Kind: "UpgradePlan", APIVersion: "output.kubeadm.k8s.io/v1alpha3", Upgrades: []Available{}, Steps: []Step{}, target: c.Version,
 		Configs: []ConfigVersion{
@@ -82,11 +90,11 @@ func NewPlan(ctx context.Context, api kube.API, v Versions, c *config.Cluster, f
 			{Group: "kubelet.config.k8s.io", Current: "v1beta1", Preferred: "v1beta1"},
 		},
 	}
-	all, err := components(ctx, api, v, c, withEtcd)
+	all, err := components(ctx, api, v, c, start.WithEtcd)
 	if err != nil {
 		return nil, err
 	}
-	p.chart(v, c, first, all)
+	p.chart(v, c, start, all)
 	if !slices.ContainsFunc(all, func(c Component) bool { return c.Current != c.New && c.Name != "kubelet" }) {
 		p.Path, p.Steps = nil, []Step{}
 		return p, nil

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/hactl/hactl/e2e/nodes"
@@ -73,11 +72,8 @@ func Admit(ctx context.Context, lab *nodes.Lab, n *nodes.Node) error {
 }
 
 // Localize gives a file of docs/examples the addresses of the lab and, if it is bare, its mirrors,
-// unless the file names them. Its etcd becomes the default one.
-func Localize(lab *nodes.Lab, file string) string { return Readdress(lab, DefaultEtcd(file)) }
-
-// Readdress is Localize for a file that keeps its etcd.
-func Readdress(lab *nodes.Lab, file string) string {
+// unless the file names them.
+func Localize(lab *nodes.Lab, file string) string {
 	pairs := []string{"10.0.0.100", nodes.SpareAddress.String()}
 	for role, first := range map[string]int{"cp": 11, "worker": 21, "etcd": 31, "lb": 98} {
 		for i := range 5 {
@@ -91,8 +87,3 @@ func Readdress(lab *nodes.Lab, file string) string {
 	}
 	return strings.NewReplacer(pairs...).Replace(file)
 }
-
-var namedEtcd = regexp.MustCompile(`(?m)^(etcd|software): \{.*3\.7\.3.*\} #.*\n`)
-
-// DefaultEtcd drops the version of etcd that an example names. Only bare labs and the demo have that one.
-func DefaultEtcd(file string) string { return namedEtcd.ReplaceAllString(file, "") }

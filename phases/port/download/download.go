@@ -112,6 +112,13 @@ func (s *Source) read(ctx context.Context, t *transfer) error {
 	return errors.Join(err, f.Close())
 }
 
+// IsMissing reports whether an error of Copy says that the source lacks the file. A bucket that
+// cannot be listed says so by refusing.
+func IsMissing(err error) bool {
+	status, _ := errors.AsType[statusError](err)
+	return status == http.StatusNotFound || status == http.StatusForbidden || errors.Is(err, fs.ErrNotExist)
+}
+
 func (s *Source) fixes(name string, err error) []string {
 	status, _ := errors.AsType[statusError](err)
 	missing := status == http.StatusNotFound || errors.Is(err, fs.ErrNotExist)

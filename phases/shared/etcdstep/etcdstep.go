@@ -70,6 +70,19 @@ func Next(own, goal string, members []string) string {
 	return later.Step
 }
 
+// Fixed returns the newest patch release of a member's next tag, unless the member would stay at a
+// release without a known flaw.
+func Fixed(own, next string) string {
+	if next == own && release.EtcdServer.Flaw(own) == "" {
+		return own
+	}
+	return release.Etcd(next).NewestTag()
+}
+
+// RestartsFreely reports whether one of so many healthy stacked members can restart along with its
+// API server, and take no other API server down.
+func RestartsFreely(members int) bool { return members != 2 }
+
 // Versions returns those of the members that answer.
 func Versions(r etcd.Report) []string {
 	var list []string

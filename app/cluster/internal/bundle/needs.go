@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"cmp"
 	"path"
 	"slices"
 	"strings"
@@ -32,6 +33,8 @@ type Demand struct {
 type needs struct {
 	files  []prepare.File
 	images []string
+	// preferred has the later releases that hactl takes if it can, by the images that they replace.
+	preferred map[string]string
 }
 
 func needsOf(s *spec.Spec, d Demand) (n needs, err error) {
@@ -68,7 +71,10 @@ func needsOf(s *spec.Spec, d Demand) (n needs, err error) {
 		return needs{files: n.files}, nil
 	}
 	if s.PodNetwork != "" {
-		n.images = append(n.images, podnetwork.ImageAt(&s.Cluster, s.Versions[nodeinfo.Flannel]))
+		n.images = append(n.images, podnetwork.ImageAt(&s.Cluster, cmp.Or(s.Versions[nodeinfo.Flannel], release.Flannel.Fallback())))
+	}
+	if n.preferred, err = preferredImages(s, d.From); err != nil {
+		return n, err
 	}
 	var manifests []spec.File
 	for _, m := range s.AllManifests() {

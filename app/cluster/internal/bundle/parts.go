@@ -22,7 +22,7 @@ import (
 
 // parts returns the files of a mirror in hostDir that meets a demand.
 func (b *Bundle) parts(s *spec.Spec, d Demand) (list []step.Part, _ error) {
-	n, err := needsOf(s, d)
+	n, err := b.needs(s, d)
 	if err != nil {
 		return nil, err
 	}

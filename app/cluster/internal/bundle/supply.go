@@ -35,7 +35,7 @@ func (b *Bundle) Redirect(s *spec.Spec) error {
 		s.Software.Images = append(s.Software.Images, stored.Images...)
 	}
 	for _, role := range []spec.Role{spec.ControlPlane, spec.Worker} {
-		n, err := needsOf(s, Demand{Role: role, From: s.Cluster.Version})
+		n, err := b.needs(s, Demand{Role: role, From: s.Cluster.Version})
 		if err != nil {
 			return err
 		}

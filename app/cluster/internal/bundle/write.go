@@ -98,8 +98,13 @@ func (w *writer) add(ctx context.Context, d Demand) error {
 		if err := w.addFile(ctx, f); err != nil {
 			return err
 		}
+		if d.Role == spec.Etcd {
+			if err := w.addEarlierEtcd(ctx, f); err != nil {
+				return err
+			}
+		}
 	}
-	for _, name := range n.images {
+	for _, name := range w.withPreferred(ctx, n, d.Arch) {
 		if err := w.addImage(ctx, name, d.Arch); err != nil {
 			return phases.CodeFailed.Fault("cannot copy the image "+name+" for "+d.Arch, errors.New(phases.Foreign(err.Error())), pullFix(err))
 		}

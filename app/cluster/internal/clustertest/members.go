@@ -44,7 +44,7 @@ func (p *process) prepare() error {
 	docs, err := kubeadm.Load("standard input", p.stdin)
 	if err == nil {
 		p.m.prepared = true
-		p.m.EtcdVersion, _, _ = strings.Cut(docs.Init.Cluster.EtcdTag(), "-")
+		p.m.EtcdVersion, _, _ = strings.Cut(docs.Init.Cluster.NewestEtcdTag(), "-")
 	}
 	if err == nil && p.value("--role") != "etcd" {
 		p.installSoftware()

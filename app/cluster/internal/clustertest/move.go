@@ -1,8 +1,11 @@
 package clustertest
 
 import (
+	"slices"
+
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/etcdstep"
 )
 
@@ -34,6 +37,14 @@ func (p *process) checkMembers() {
 
 func (p *process) upgradeEtcdHost() error {
 	to := p.argv[3]
+	if slices.Contains(p.Unpublished, to) && p.has("--fallback") {
+		if to = p.value("--fallback"); !release.Older(p.m.EtcdVersion, to) {
+			return nil
+		}
+	}
+	if slices.Contains(p.Unpublished, to) {
+		return phases.CodeFailed.Fault("cannot download etcd "+to, nil)
+	}
 	minor, _ := release.Etcd(to).Record()
 	for name := range p.Members {
 		if v := p.Machines[name].EtcdVersion; etcdstep.Minors(p.m.EtcdVersion, to) != 0 && release.Older(v, minor.Requires) {

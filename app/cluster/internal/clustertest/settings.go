@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 )
@@ -34,8 +35,8 @@ func (p *process) installSoftware() {
 	if p.m.Software == nil {
 		named, _ := nodeinfo.ParseVersions(p.values("--software"))
 		p.m.Software = map[string]nodeinfo.Program{}
-		for name, usual := range map[string]string{nodeinfo.Containerd: "v2.4.2", nodeinfo.Runc: "v1.5.2", nodeinfo.CNIPlugins: "v1.9.1"} {
-			p.m.Software[name] = nodeinfo.Program{Version: cmp.Or(named[name], usual)}
+		for _, name := range []string{nodeinfo.Containerd, nodeinfo.Runc, nodeinfo.CNIPlugins} {
+			p.m.Software[name] = nodeinfo.Program{Version: cmp.Or(named[name], release.Software(name).Default())}
 		}
 	}
 }
@@ -113,7 +114,7 @@ func (p *process) configure() error {
 }
 
 func (p *process) installFlannel() {
-	p.objects[flannel], p.Flannel = true, cmp.Or(strings.Join(p.values("--flannel-version"), ""), "v0.28.11")
+	p.objects[flannel], p.Flannel = true, cmp.Or(strings.Join(p.values("--flannel-version"), ""), release.Flannel.Default())
 }
 
 func (p *process) installAddon() {
@@ -124,15 +125,17 @@ func (p *process) installAddon() {
 
 func (p *process) update() error {
 	m := p.m
+	isVersion := func(word string) bool { return strings.Contains(word, "=") }
+	versions, err := nodeinfo.ParseVersions(slices.DeleteFunc(slices.Clone(p.argv[3:]), func(word string) bool { return !isVersion(word) }))
+	if err != nil {
+		return err
+	}
+	isInstalled := func(name string) bool { return m.Software[name].Version == versions[name] }
 	if delete(m.Disk, nodeinfo.UpdateFile); p.has("--rollback") {
-		if m.previous != nil {
+		if m.previous != nil && (len(versions) == 0 || slices.ContainsFunc(slices.Collect(maps.Keys(versions)), isInstalled)) {
 			m.Software, m.Breaks, m.stopped, m.previous = m.previous, "", false, nil
 		}
 		return nil
-	}
-	versions, err := nodeinfo.ParseVersions(slices.DeleteFunc(slices.Clone(p.argv[3:]), func(word string) bool { return !strings.Contains(word, "=") }))
-	if err != nil {
-		return err
 	}
 	p.UnguardedFlannel = p.UnguardedFlannel && versions[nodeinfo.Flannel] == ""
 	if p.Flannel = cmp.Or(versions[nodeinfo.Flannel], p.Flannel); len(versions.OfHosts()) == 0 {
@@ -144,10 +147,12 @@ func (p *process) update() error {
 		switch {
 		case m.Software[name].Foreign:
 			return refusal("hactl has not installed " + name)
+		case slices.Contains(p.Unpublished, version):
+			return phases.CodeFailed.Fault("cannot download "+name+" "+version, nil)
+		case version == BreaksPods || version == p.HarmfulVersion:
+			m.Breaks = check.Service
 		case version == DoesNotStart:
 			return phases.CodeFailed.Fault("the node does not work with "+name, nil)
-		case version == BreaksPods:
-			m.Breaks = check.Service
 		case version == NeverReady:
 			m.stopped = true
 		}

@@ -44,6 +44,10 @@ type World struct {
 	Flannel string
 	// UnguardedFlannel says that it is from a release that left its port open.
 	UnguardedFlannel bool
+	// Unpublished are the versions of etcd and of the runtime that no host can download. HarmfulVersion is
+	// another BreaksPods.
+	Unpublished    []string
+	HarmfulVersion string
 	// NodeDNS is what status says of the DNS pods of the nodes. Their phase ends the differences.
 	NodeDNS *nodeinfo.NodeDNS
 	// Releases have the labels of each latest revision, by NAMESPACE/NAME.

@@ -50,7 +50,7 @@ func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
 			args = append(args, view.EtcdCAKey)
 		}
 		if h.Role.IsNode() {
-			args = append(args, plan.IdentityKey)
+			args = append(args, plan.IdentityKey, "--software")
 		}
 		for _, file := range s.FilesOf(h.Host) {
 			args = append(args, file.To)

@@ -187,7 +187,7 @@ func (o *observer) factsCommand(h *fleet.Host) []string {
 	if o.depth == Full && h.Role.IsNode() {
 		args = append(args, plan.UnawaitedFile, nodeinfo.UpdateFile)
 	}
-	if h.Role.IsNode() && (o.depth == Full || o.depth == EtcdLogs) && len(o.spec.Versions.OfHosts()) > 0 {
+	if h.Role.IsNode() && (o.depth == Full || o.depth == EtcdLogs && len(o.spec.Versions.OfHosts()) > 0) {
 		args = append(args, "--software")
 	}
 	for _, f := range o.spec.FilesOf(h.Host) {

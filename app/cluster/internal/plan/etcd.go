@@ -76,8 +76,11 @@ func (b *builder) matchEtcdMembers(c *config.Cluster) {
 		}
 	}
 	patched := release.Older(c.EtcdTag(), oldest) && !b.Spec.FromBundle
-	if release.MinorsApart(oldest, c.EtcdTag()) > 0 || patched {
+	switch {
+	case release.MinorsApart(oldest, c.EtcdTag()) > 0 || patched:
 		c.Etcd = config.Etcd{Local: &config.LocalEtcd{ImageTag: oldest, DataDir: config.DefaultEtcdDir}}
+	case release.Older(oldest, c.NewestEtcdTag()) && c.NewestEtcdTag() != c.EtcdTag(): // the members get a fix together
+		c.Etcd = config.Etcd{Local: &config.LocalEtcd{ImageTag: c.EtcdTag(), DataDir: config.DefaultEtcdDir}}
 	}
 }
 

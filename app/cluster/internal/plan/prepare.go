@@ -107,6 +107,9 @@ func (p *preparer) pullFlannel(h spec.Host) []step.Step {
 	}
 	image := cmp.Or(p.Now().Flannel, podnetwork.ImageAt(p.cluster, p.Spec.Versions[nodeinfo.Flannel]))
 	pull := hactl(h, "config", "images", "pull", "--image="+image).does(step.PullsImages).Titled("pull flannel")
+	if p.Now().Flannel == "" && p.Spec.Versions[nodeinfo.Flannel] == "" {
+		pull = pull.With("--fallback=" + podnetwork.FallbackImage(p.cluster))
+	}
 	if node.CRISocket != "" {
 		pull = pull.With("--cri-socket", node.CRISocket)
 	}

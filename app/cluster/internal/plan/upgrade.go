@@ -88,6 +88,7 @@ func (u *upgrader) follow(p upgrade.Plan) bool {
 		u.fail(errors.New("hactl upgrade plan on " + u.State.Cluster.Via + " has no valid path to " + want))
 	}
 	u.Notes = append(u.Notes, p.Warnings...)
+	u.takeFixes()
 	for i, hop := range p.Path {
 		u.checkSkew(hop.Version)
 		tooOld := func(h spec.Host) bool {

@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/etcdstep"
@@ -24,7 +25,7 @@ func (u *upgrader) etcdVersions() map[string]string {
 		if m := u.EtcdMember(h); m != nil && release.Etcd(m.Version).Minor() != "" {
 			versions[h.Name] = m.Version
 		} else if !u.votes(h) {
-			versions[h.Name], _, _ = strings.Cut(fresh.EtcdTag(), "-")
+			versions[h.Name], _, _ = strings.Cut(fresh.NewestEtcdTag(), "-")
 		}
 	}
 	return versions
@@ -98,7 +99,10 @@ func (u *upgrader) takeEtcdHosts(goal, cause string) {
 			if next == from || to != "" && next != to {
 				continue
 			}
-			s := hactl(h, "etcd", "upgrade", next).does(step.PausesMember, step.VersionOf(step.ProgramEtcd, next)).With(u.Spec.SourceFlags()...)
+			s := u.upgradeMember(h, u.preferredEtcd(next))
+			if u.preferredEtcd(next) != next {
+				s = s.With("--fallback", next)
+			}
 			if u.options.NoSnapshot || len(round) > 0 {
 				s = s.With("--no-snapshot")
 			}
@@ -108,13 +112,26 @@ func (u *upgrader) takeEtcdHosts(goal, cause string) {
 		if len(round) == 0 {
 			return
 		}
-		u.add(step.Stage{Name: "etcd " + to, Pace: step.Serial}, round...)
+		u.add(step.Stage{Name: "etcd " + u.preferredEtcd(to), Pace: step.Serial}, round...)
 	}
+}
+
+// preferredEtcd returns the newest patch release of a step, unless the rule for defaults leaves the step alone.
+func (u *upgrader) preferredEtcd(version string) string {
+	if u.Spec.EtcdVersion != "" || !u.gets(defaults.FixedPatches) {
+		return version
+	}
+	return strings.TrimSuffix(release.Etcd(version).NewestTag(), "-0")
+}
+
+func (u *upgrader) upgradeMember(h spec.Host, version string) step.Step {
+	s := hactl(h, "etcd", "upgrade", version).does(step.PausesMember, step.VersionOf(step.ProgramEtcd, version))
+	return s.With(u.Spec.SourceFlags()...)
 }
 
 // noteEtcdHosts names the etcd hosts that stay a minor version behind the file's release.
 func (u *upgrader) noteEtcdHosts() {
-	goal, _, _ := strings.Cut(etcdstep.Goal(release.Nearest(u.Spec.Cluster.Version)), "-")
+	goal := release.EtcdServer.Line(release.Nearest(u.Spec.Cluster.Version).Etcd).Newest
 	old := where(slices.Sorted(maps.Keys(u.etcd)), func(name string) bool { return etcdstep.Minors(u.etcd[name], goal) > 0 })
 	if len(old) > 0 && u.Spec.EtcdVersion == "" {
 		u.note("%s stay behind etcd %s, which comes with %s; to follow, run for each in turn: "+advice.On(advice.SomeHost, "hactl etcd upgrade %s"),

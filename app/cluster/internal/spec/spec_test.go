@@ -4,13 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/hactl/hactl/config/fuzztest"
 	"github.com/hactl/hactl/config/goldentest"
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/release"
 )
 
 func read(t testing.TB, name string) string {
@@ -23,8 +23,8 @@ func read(t testing.TB, name string) string {
 }
 
 func example(t testing.TB, name string) string {
-	namedEtcd := regexp.MustCompile(`(?m)^(etcd|software): \{.*\} #.*\n`) // tests add their own
-	return namedEtcd.ReplaceAllString(read(t, "../../../../docs/examples/"+name+".yaml"), "")
+	text := read(t, "../../../../docs/examples/"+name+".yaml")
+	return strings.ReplaceAll(text, release.Default().NewestPatch(), release.Default().Version)
 }
 
 func load(text string) (*Spec, error) { return Load("cluster.yaml", "testdata", []byte(text)) }

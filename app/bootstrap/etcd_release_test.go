@@ -1,0 +1,74 @@
+package bootstrap_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hactl/hactl/app/apptest"
+	"github.com/hactl/hactl/app/bootstrap"
+	"github.com/hactl/hactl/config"
+)
+
+func TestEtcdOfANewCluster(t *testing.T) {
+	const newest, kubeadms = "registry.k8s.io/etcd:3.7.5-0", "registry.k8s.io/etcd:3.7.0-0"
+	type change func(*apptest.World, *bootstrap.InitInput)
+	refusing := func(why string) change {
+		return func(w *apptest.World, _ *bootstrap.InitInput) {
+			w.Runtime.OnPull(func(_ context.Context, image string) error {
+				if image == newest {
+					return errors.New(why)
+				}
+				return nil
+			})
+		}
+	}
+	preloaded := func(w *apptest.World, _ *bootstrap.InitInput) { w.Runtime.SetImages(kubeadms) }
+	for name, c := range map[string]struct {
+		program, want string
+		changes       []change
+	}{
+		"Default":     {"hactl", newest, nil},
+		"AsKubeadm":   {"kubeadm", kubeadms, nil},
+		"Preloaded":   {"hactl", newest, []change{preloaded}},
+		"OlderMirror": {"hactl", kubeadms, []change{refusing("not found")}},
+		"Offline":     {"hactl", kubeadms, []change{preloaded, refusing("dial tcp: i/o timeout")}},
+		"NeverPulls": {"hactl", kubeadms, []change{preloaded, func(_ *apptest.World, in *bootstrap.InitInput) {
+			in.Config.Node.PullPolicy = corev1.PullNever
+		}}},
+		"WithoutPreflight": {"hactl", kubeadms, []change{preloaded, func(_ *apptest.World, in *bootstrap.InitInput) {
+			in.Skip = []string{"preflight"}
+		}}},
+		"OtherRepository": {"hactl", "example.com/etcd:3.7.0-0", []change{func(_ *apptest.World, in *bootstrap.InitInput) {
+			in.Config.Cluster.ImageRepository = "example.com"
+		}}},
+		"Named": {"hactl", "registry.k8s.io/etcd:3.7.2-0", []change{func(_ *apptest.World, in *bootstrap.InitInput) {
+			in.Config.Cluster.Etcd.Local = &config.LocalEtcd{ImageTag: "3.7.2-0"}
+		}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := apptest.NewWorld(t)
+				for run := range 2 { // the second run can get every image, and changes none
+					in := apptest.Input()
+					for _, change := range c.changes {
+						change(w, &in)
+					}
+					if run > 0 {
+						w.Runtime.OnPull(nil)
+					}
+					if err := initAs(w, c.program, in); err != nil {
+						t.Fatal(err)
+					}
+					if manifest := string(w.Read(config.ManifestsDir + "/etcd.yaml")); !strings.Contains(manifest, "image: "+c.want) {
+						t.Errorf("want %s in:\n%s", c.want, manifest)
+					}
+				}
+			})
+		})
+	}
+}

@@ -1,0 +1,112 @@
+package bundle
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/phases/shared/etcdstep"
+)
+
+// preferredImages returns the images that hactl takes if it can, by the earlier ones that also do, and that an
+// existing cluster may run.
+func preferredImages(s *spec.Spec, from string) (map[string]string, error) {
+	var pairs [][2]string
+	if s.Versions[nodeinfo.Flannel] == "" {
+		pairs = append(pairs, [2]string{podnetwork.FallbackImage(&s.Cluster), podnetwork.Image(&s.Cluster)})
+	}
+	for _, version := range way(from, s.Cluster.Version) {
+		r := release.Nearest(version)
+		for _, tag := range []string{r.Etcd, etcdstep.Goal(r)} {
+			if !s.Cluster.ChoosesEtcd() {
+				pairs = append(pairs, [2]string{etcdImage(s.Cluster, tag), etcdImage(s.Cluster, release.Etcd(tag).NewestTag())})
+			}
+		}
+	}
+	preferred := map[string]string{}
+	for _, pair := range pairs {
+		earlier, err := canonical(pair[:1])
+		if err != nil {
+			return nil, err
+		}
+		later, err := canonical(pair[1:])
+		if err != nil {
+			return nil, err
+		}
+		preferred[earlier[0]] = later[0]
+	}
+	return preferred, nil
+}
+
+func etcdImage(c config.Cluster, tag string) string {
+	c.Running.Etcd = tag
+	return c.EtcdImage()
+}
+
+// offered returns those of some alternatives that are there. Without any, it returns the first, which is then missing.
+func offered[T comparable](isThere func(T) bool, alternatives ...T) []T {
+	there := slices.DeleteFunc(slices.Clone(alternatives), func(one T) bool { return !isThere(one) })
+	if len(there) == 0 {
+		return alternatives[:1]
+	}
+	return there
+}
+
+// needs is needsOf with the alternatives that the bundle has. The hosts choose among them.
+func (b *Bundle) needs(s *spec.Spec, d Demand) (needs, error) {
+	n, err := needsOf(s, d)
+	var chosen needs
+	hasFile := func(f prepare.File) bool { return b.Files[f.Name].Hex != "" }
+	for _, f := range n.files {
+		chosen.files = append(chosen.files, offered(hasFile, f.Alternatives()...)...)
+	}
+	for _, name := range n.images {
+		if preferred := n.preferred[name]; preferred != "" {
+			chosen.images = append(chosen.images, offered(b.hasImage, preferred, name)...)
+		} else {
+			chosen.images = append(chosen.images, name)
+		}
+	}
+	slices.Sort(chosen.images)
+	chosen.images = slices.Compact(chosen.images)
+	return chosen, err
+}
+
+// hasImage reports whether the bundle has an image for all of its architectures.
+func (b *Bundle) hasImage(name string) bool {
+	for _, images := range b.Images {
+		if _, has := images[name]; !has {
+			return false
+		}
+	}
+	return true
+}
+
+// addEarlierEtcd adds kubeadm's release for an etcd host that joins members which run it, if the source has it.
+func (w *writer) addEarlierEtcd(ctx context.Context, f prepare.File) error {
+	for _, earlier := range f.Alternatives()[1:] {
+		if _, _, err := w.Releases.Fetch(ctx, earlier); err == nil {
+			return w.addFile(ctx, earlier)
+		}
+	}
+	return nil
+}
+
+// withPreferred returns the images to write: the preferred ones, and the earlier ones that the registry has.
+func (w *writer) withPreferred(ctx context.Context, n needs, arch string) (images []string) {
+	for _, name := range n.images {
+		if preferred := n.preferred[name]; preferred != "" {
+			images = append(images, preferred)
+			if _, err := w.find(ctx, name, arch); err != nil {
+				continue
+			}
+		}
+		images = append(images, name)
+	}
+	return images
+}

@@ -1,0 +1,58 @@
+package app
+
+import (
+	"context"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/preflight"
+)
+
+// PreferNewEtcd gives a configuration whose etcd has yet to start the newest patch release in place of kubeadm's,
+// where the rule for defaults allows that. It returns the way back, and false if nothing has changed.
+func (p Ports) PreferNewEtcd(c *config.Cluster) (preflight.Fallback, bool) {
+	isAllowed := p.Decide(defaults.FixedPatches, defaults.Situation{Origin: defaults.New, IsChosen: c.ChoosesEtcd()}) == defaults.Apply
+	if !isAllowed || c.Etcd.Local == nil || c.Running.Etcd != "" || c.NewestEtcdTag() == c.EtcdTag() {
+		return preflight.Fallback{}, false
+	}
+	back := preflight.Fallback{Image: c.EtcdImage(), Take: func() { c.Running.Etcd = "" }}
+	c.Running.Etcd = c.NewestEtcdTag()
+	return back, true
+}
+
+// HasImage reports whether the open runtime says that it has an image.
+func (m *Machine) HasImage(ctx context.Context, image string) bool {
+	if m.Runtime == nil {
+		return false
+	}
+	found, _ := m.Runtime.ImageExists(ctx, image) // whoever needs the runtime reports that it does not answer
+	return found
+}
+
+// ObtainImage reports whether the open runtime has an image afterwards or, in a dry run, would try to pull it.
+// A failed pull is a warning.
+func (m *Machine) ObtainImage(ctx context.Context, image string, policy corev1.PullPolicy, notify func(phases.Event)) bool {
+	switch {
+	case m.HasImage(ctx, image):
+		return true
+	case policy == corev1.PullNever:
+		return false
+	case m.Files != nil:
+		return true
+	}
+	onlyProgress := func(e phases.Event) {
+		if e.Kind == phases.Progress {
+			notify(e)
+		}
+	}
+	list := []phases.Phase[preflight.Task]{preflight.ImagesPhase()}
+	task := &preflight.Task{Runtime: m.Runtime, Images: []string{image}}
+	err := phases.Run(ctx, list, task, phases.Options{Notify: onlyProgress, Now: m.Now})
+	if err != nil {
+		notify(m.Warning("this run goes on without " + image + ": " + phases.Foreign(WithoutPhase(err).Error())))
+	}
+	return err == nil
+}

@@ -1,0 +1,60 @@
+package status
+
+import (
+	"context"
+	"runtime"
+
+	appsv1 "k8s.io/api/apps/v1"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/phases/shared/flaws"
+)
+
+// reportEtcdFlaws advises of members whose release has a known flaw.
+func (x *session) reportEtcdFlaws(_ context.Context, s *health.Status) {
+	if s.Report == nil {
+		return
+	}
+	versions := map[string]string{}
+	for _, m := range s.Etcd.Members {
+		versions[m.Name] = m.Version
+	}
+	s.Advice = append(s.Advice, flaws.Advice(release.EtcdServer, versions, x.m.Now(), func(cure string) string {
+		if s.Etcd.External {
+			return "upgrade it to " + cure + ": for hactl's etcd hosts, " + flaws.InFile(release.EtcdServer, cure)
+		}
+		return "apply the configuration with etcd: {local: {imageTag: " + cure + "-0}}"
+	})...)
+}
+
+// flannelFlaws advises of a flaw in the flannel that hactl has installed.
+func (x *session) flannelFlaws(ctx context.Context, api kube.API) []string {
+	set := &appsv1.DaemonSet{ObjectMeta: inSystem(podnetwork.ObjectName)}
+	if api.Get(ctx, set) != nil || len(set.Spec.Template.Spec.Containers) == 0 {
+		return nil
+	}
+	versions := map[string]string{"all nodes": podnetwork.VersionOf(set.Spec.Template.Spec.Containers[0].Image)}
+	return flaws.Advice(release.Flannel, versions, x.m.Now(), func(cure string) string {
+		return flaws.InFile(release.Flannel, cure) + ", or " + flaws.OnNode(release.Flannel, cure)
+	})
+}
+
+// runtimeFlawsCheck advises of flaws in this machine's containerd and runc. hactl cluster asks each host itself.
+func (x *session) runtimeFlawsCheck() check {
+	hosts := map[string]map[string]nodeinfo.Program{}
+	return check{
+		readMachine: func(ctx context.Context) {
+			machine := prepare.Task{Host: x.m.Host, Arch: runtime.GOARCH, Programs: x.m.Programs, Socket: cri.DefaultSocket}
+			hosts["this node"] = machine.Survey(ctx)
+		},
+		report: func(_ context.Context, s *health.Status) {
+			s.Advice = append(s.Advice, flaws.OfHosts(hosts, x.m.Now(), flaws.OnNode)...)
+		},
+	}
+}

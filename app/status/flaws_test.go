@@ -1,0 +1,38 @@
+package status
+
+import (
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/apptest"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/podnetwork"
+)
+
+func TestFlawsAreAdviceWithTheirCure(t *testing.T) {
+	apptest.ThreeNodes(t, func(t *testing.T, w *apptest.Trio) {
+		x := &session{m: app.NewMachine(w.Ports(), false)}
+		flannel := &appsv1.DaemonSet{ObjectMeta: inSystem(podnetwork.ObjectName)}
+		flannel.Spec.Template.Spec.Containers = []corev1.Container{{Name: "flannel", Image: "ghcr.io/flannel-io/flannel:v0.28.11"}}
+		if err := w.API.Set(flannel); err != nil {
+			t.Fatal(err)
+		}
+		s := &health.Status{Report: &health.Report{}, Advice: x.flannelFlaws(t.Context(), w.API)}
+		s.Etcd.Members = []health.Member{{Name: "cp-1", Version: "3.6.8"}, {Name: "cp-2", Version: "3.6.14"}, {Name: "cp-3"}}
+		x.reportEtcdFlaws(t.Context(), s)
+		s.Etcd.External = true
+		x.reportEtcdFlaws(t.Context(), s)
+		if len(s.Advice) != 3 || len(s.Findings) > 0 || !strings.HasPrefix(s.Advice[1], "etcd 3.6.8 on cp-1 does not") {
+			t.Fatalf("advice: %q; findings: %v", s.Advice, s.Findings)
+		}
+		for i, cure := range []string{"software: {flannel: v0.29.0}", "etcd: {local: {imageTag: 3.6.18-0}}", "software: {etcd: 3.6.18}"} {
+			if !strings.Contains(s.Advice[i], cure) {
+				t.Errorf("%q lacks %q", s.Advice[i], cure)
+			}
+		}
+	})
+}
