@@ -91,7 +91,8 @@ func (in UpgradeInput) fallbackTag() (string, error) {
 	}
 	_, tag, err := release.ParseEtcd(in.Fallback)
 	if err != nil || release.MinorsApart(tag, in.Version) > 0 || !release.Older(tag, in.Version) {
-		return "", phases.CodeUsage.Fault("--fallback is not an earlier patch release of "+in.Version, err, "name one, or leave the flag out")
+		return "", phases.CodeUsage.Fault("--fallback is not an earlier patch release of "+in.Version, err,
+			"name one, or leave the flag out")
 	}
 	return tag, nil
 }

@@ -273,7 +273,9 @@ func (s *session) flannel(ctx context.Context, api kube.API, c *config.Init) ([]
 	}
 	own.Cluster.ProxyDisabled = false
 	objects, err := collect(ctx, s, api, podnetwork.Phase(), func(api kube.API) *podnetwork.Task {
-		return &podnetwork.Task{Host: s.m.Host, API: api, Config: &own, Wanted: true, Version: versions[nodeinfo.Flannel], Runtime: s.m.Runtime}
+		return &podnetwork.Task{
+			Host: s.m.Host, API: api, Runtime: s.m.Runtime, Config: &own, Wanted: true, Version: versions[nodeinfo.Flannel],
+		}
 	})
 	fitEarlierScript(ctx, api, objects)
 	return objects, err
