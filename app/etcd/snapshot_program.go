@@ -21,17 +21,25 @@ import (
 // machine, or else the one that is installed, or "". Root will run it, so it is never
 // chosen by a process's name or port, which any user can have.
 func etcdProgram(ctx context.Context, m *app.Machine) string {
-	for _, pid := range append(podProcesses(ctx, m), unitProcesses(ctx, m)...) {
-		file := fmt.Sprintf("/proc/%d/exe", pid)
-		// The member may run without root, and then must not own its binary.
-		info, err := m.Host.Stat(ctx, file)
-		if err == nil && info.Owner.User == 0 && info.Mode&0o022 == 0 {
-			return file
-		}
+	if file := programOf(ctx, m, append(podProcesses(ctx, m, roster.Etcd), unitProcesses(ctx, m)...)); file != "" {
+		return file
 	}
 	for _, dir := range m.Programs {
 		file := nodefiles.Program(ctx, m.Host, "etcd", []string{dir})
 		if file != "" && units.RootOnly(ctx, m.Host, file) == nil {
+			return file
+		}
+	}
+	return ""
+}
+
+// programOf returns the first binary of some processes that only root can change, or "".
+func programOf(ctx context.Context, m *app.Machine, pids []int) string {
+	for _, pid := range pids {
+		file := fmt.Sprintf("/proc/%d/exe", pid)
+		// The process may run without root, and then must not own its binary.
+		info, err := m.Host.Stat(ctx, file)
+		if err == nil && info.Owner.User == 0 && info.Mode&0o022 == 0 {
 			return file
 		}
 	}
@@ -43,8 +51,8 @@ type processFinder interface {
 	PID(ctx context.Context, container string) (int, error)
 }
 
-// podProcesses returns the process of this node's static pod of etcd, if it runs.
-func podProcesses(ctx context.Context, m *app.Machine) (pids []int) {
+// podProcesses returns the process of this node's static pod of a component, if it runs.
+func podProcesses(ctx context.Context, m *app.Machine, component string) (pids []int) {
 	socket, err := m.RuntimeSocket(ctx)
 	if err != nil {
 		return nil
@@ -57,10 +65,10 @@ func podProcesses(ctx context.Context, m *app.Machine) (pids []int) {
 		return nil
 	}
 	// Without an answer, an installed etcd may do.
-	list, _ := client.Containers(ctx, cri.Filter{Namespace: metav1.NamespaceSystem, Name: roster.Etcd})
+	list, _ := client.Containers(ctx, cri.Filter{Namespace: metav1.NamespaceSystem, Name: component})
 	for _, c := range list {
-		name, isMember := strings.CutPrefix(c.Pod, roster.Etcd+"-")
-		if c.State != cri.Running || !isMember || !slices.Contains(names, name) {
+		name, isStatic := strings.CutPrefix(c.Pod, component+"-")
+		if c.State != cri.Running || !isStatic || !slices.Contains(names, name) {
 			continue
 		}
 		if pid, err := finder.PID(ctx, c.ID); err == nil {

@@ -38,6 +38,7 @@ func merged(tables ...map[string]flag) map[string]flag {
 var nodeFlags = map[string]flag{
 	"ignore-preflight-errors of node prepare": {usage: "checks that refuse nothing: CgroupDriver, HTTPProxy, Resolver or all", typed: true},
 	"image of check":                       {usage: "pause image of the test pods (default: the one that each node has)", typed: true},
+	"namespace of snapshot get":            {usage: "namespace of the objects (default: all)", short: "n", typed: true},
 	"namespace of check":                   {usage: "namespace of the test objects (default: kube-system, and default for the ordinary pod)", typed: true},
 	"node of check":                        {usage: "names of the only nodes to check (default: all)", typed: true},
 	"open-firewall":                        {usage: "open the ports of this machine's role in firewalld or ufw, if one of them is on"},

@@ -14,7 +14,7 @@ import (
 
 func newSnapshot(h *cli.Program) *cobra.Command {
 	c := cli.Group("snapshot", "Save, verify and remove snapshots of a cluster",
-		newSnapshotSave(h), newSnapshotList(h), newSnapshotInspect(h), newSnapshotVerify(h), newSnapshotCopy(h),
+		newSnapshotSave(h), newSnapshotList(h), newSnapshotInspect(h), newSnapshotVerify(h), newSnapshotGet(h), newSnapshotCopy(h),
 		newSnapshotDelete(h), newSnapshotPrune(h), newSnapshotSchedule(h))
 	c.Long = cli.Text(`
 		Save, verify and remove snapshots. A snapshot is one file with the cluster's data,

@@ -55,6 +55,12 @@ type Document interface {
 	Document()
 }
 
+// Remarked is a Document with remarks for people, which follow it on standard error.
+type Remarked interface {
+	Document
+	Remarks(w io.Writer) error
+}
+
 // Options are where and how a run is shown.
 type Options struct {
 	// Format is Text, JSON, YAML, or a template: "jsonpath=…" or "go-template=…".

@@ -1,6 +1,7 @@
 package render
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -196,6 +197,9 @@ func (t *text) finish() {
 
 func (t *text) Result(r Result) error {
 	t.finish()
+	if remarked, ok := r.(Remarked); ok {
+		return errors.Join(r.Text(t.out), remarked.Remarks(t.err))
+	}
 	if _, ok := r.(Document); ok {
 		return r.Text(t.out)
 	}

@@ -138,7 +138,7 @@ type provider struct {
 		Name   string
 		Secret []byte
 	}
-	Endpoint string // of a KMS plugin
+	Name, Endpoint string // of a KMS plugin
 }
 
 // providers returns those of an EncryptionConfiguration, none for another file.

@@ -26,11 +26,14 @@ import (
 	"github.com/hactl/hactl/phases/shared/sealed"
 )
 
-// TestMain lets a rehearsal start this program as etcd.
+// TestMain lets a rehearsal start this program as etcd, and a decoder as an API server.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "--name=rehearsal" {
 		etcdmain.Main(os.Args)
 		return
+	}
+	if len(os.Args) > 1 && strings.HasPrefix(os.Args[1], "--etcd-servers=") {
+		panic(actAsAPIServer())
 	}
 	os.Exit(m.Run())
 }

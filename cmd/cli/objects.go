@@ -1,0 +1,54 @@
+package cli
+
+import (
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/phases"
+)
+
+// ObjectsHelp is the part of the help that the commands which get objects out of a snapshot share.
+const ObjectsHelp = `Name kinds or KIND/NAME as for kubectl get. With only --namespace, you get that
+namespace and all that is in it; without --namespace, all namespaces count.
+
+Standard output has only YAML, with decrypted Secrets, in an order that can be
+created, and without what servers set. If it is a file, only you can read it
+afterwards. Events, finished Jobs and Pods, and what a controller makes again are
+left out, unless you name them as KIND/NAME. The data of volumes does not come back.
+
+The exit code is 1 if an object cannot be decoded completely, or nothing matches.`
+
+// PrintsObjects prepares a command whose text is YAML with Secrets. Users of kubectl add --output yaml by habit, and
+// must get the same.
+func (h *Program) PrintsObjects(c *cobra.Command) {
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
+		if Typed(c, "namespace") && c.Flag("namespace").Value.String() == "" {
+			return Usage("--namespace is empty", "name one; if a shell variable names it, check that the variable is set")
+		}
+		if OutputFormat(c) == render.YAML {
+			if err := c.Flags().Set("output", render.Text); err != nil {
+				return err
+			}
+		}
+		return h.makeOutputPrivate()
+	}
+}
+
+// makeOutputPrivate takes the rights of other users from a regular file that standard output goes to.
+func (s Streams) makeOutputPrivate() error {
+	file, isFile := s.Out.(*os.File)
+	if !isFile {
+		return nil
+	}
+	info, err := file.Stat()
+	if err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0 {
+		err = file.Chmod(info.Mode().Perm() &^ 0o077)
+	}
+	if err != nil {
+		return phases.CodeUnsafe.Fault("standard output goes to a file that other users may read, and would get Secrets", err,
+			"write to a file of your own, or into a pipe")
+	}
+	return nil
+}
