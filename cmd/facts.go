@@ -33,7 +33,7 @@ func newNodeFacts(h *cli.Program) *cobra.Command {
 	}
 	cli.Describe(c.Flags(), cli.Vars{
 		"etcd-log": &in.EtcdLog, "diagnose": (*string)(&in.Diagnose), "software of node facts": &in.Software,
-		"etcd-data": &in.EtcdData, "ignore-preflight-errors": &in.IgnorePreflight,
+		"etcd-data": &in.EtcdData, "ignore-preflight-errors": &in.IgnorePreflight, "room of node facts": &in.Room,
 	})
 	c.Flags().Lookup("ignore-preflight-errors").Hidden = true // it only passes on this machine's settings
 	return c

@@ -17,7 +17,8 @@ func newNode(h *cli.Program) *cobra.Command {
 		newNodeFacts(h), newNodeHold(h), newNodePrepare(h), newNodeReboot(h),
 		newNodeRefresh(h), newNodeRemember(h), newNodeRemove(h),
 		newNodeRepair(h), newNodeResume(h), newNodeSetAddress(h), newNodeStop(h), newNodeSupport(h),
-		newNodeAdoptKubelet(h), newNodeReload(h), newNodeTryNetwork(h), newNodeConfigure(h), newNodeUpdate(h), newNodeChart(h))
+		newNodeAdoptKubelet(h), newNodeReload(h), newNodeTryNetwork(h), newNodeConfigure(h), newNodeUpdate(h), newNodeChart(h),
+		newNodeWipe(h))
 }
 
 func newNodeApprove(h *cli.Program) *cobra.Command {

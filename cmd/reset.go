@@ -24,10 +24,15 @@ func newReset(h *cli.Program) *cobra.Command {
 
 			The command lists what will be lost and asks for confirmation. First, the
 			node's etcd member leaves the cluster, and the remaining members confirm it; the
-			reset is refused if the cluster would lose its quorum or its last data. The data
-			of etcd is moved aside and kept. What init and join did not create is left
-			alone and listed: an external etcd, the pod network's files, packet filter
-			rules, kubeconfig files in home directories.
+			reset is refused if the cluster would lose its quorum or its last data.
+
+			Once another control plane works without this one, the data of etcd and hactl's
+			copies of keys and credentials are deleted. Snapshots and other last copies stay,
+			and are listed. With --force or --keep-data, on the last control plane, and under
+			the name kubeadm, the data is only moved aside, and all backups stay.
+
+			What init and join did not create is left alone and listed: an external etcd, the
+			pod network's files, packet filter rules, kubeconfig files in home directories.
 
 			After an interruption, run the same command again: it continues where it stopped.
 		`) + "\nPhases:\n" + cli.PhaseList(reset.Phases()),
@@ -54,6 +59,7 @@ type resetFlags struct {
 
 	config, kubeconfig string
 	forgetIdentity     bool
+	keepData           bool
 	yes                bool
 	docs               *kubeadm.Documents // what --config holds; nil without it
 }
@@ -63,7 +69,7 @@ func (f *resetFlags) register(s *pflag.FlagSet) {
 		"cert-dir of reset": &f.CertificatesDir, "cleanup-tmp-dir": &f.CleanupTmpDir, "config": &f.config,
 		"cri-socket": &f.CRISocket, "dry-run": &f.DryRun, "force of reset": &f.Force,
 		"ignore-preflight-errors": &f.IgnorePreflight, "kubeconfig of reset": &f.kubeconfig, "skip-phases": &f.SkipPhases,
-		"forget-identity": &f.forgetIdentity, "yes of reset": &f.yes,
+		"forget-identity": &f.forgetIdentity, "yes of reset": &f.yes, "keep-data of reset": &f.keepData,
 	})
 }
 
@@ -71,6 +77,8 @@ func (f *resetFlags) register(s *pflag.FlagSet) {
 func (f *resetFlags) input(flags *pflag.FlagSet, h *cli.Program) (reset.Input, error) {
 	f.CertificatesDir = cli.Absolute(f.CertificatesDir)
 	in := reset.Input{Config: &f.Reset, Kubeconfig: cli.Absolute(f.kubeconfig), Skip: f.SkipPhases, ForgetIdentity: f.forgetIdentity}
+	in.KeepData = f.keepData
+	in.AsKubeadm = h.Kubeadm
 	if f.config == "" {
 		return in, nil
 	}
@@ -96,7 +104,7 @@ func (f *resetFlags) input(flags *pflag.FlagSet, h *cli.Program) (reset.Input, e
 
 // withResetConfig are further flags that are allowed together with --config (kubeadm
 // v1.37, apis/kubeadm/validation/validation.go).
-var withResetConfig = []string{"force", "cleanup-tmp-dir", "forget-identity", "yes"}
+var withResetConfig = []string{"force", "cleanup-tmp-dir", "forget-identity", "keep-data", "yes"}
 
 // run returns the function that resets the node, or runs only the given phase.
 func (f *resetFlags) run(h *cli.Program, only ...string) cli.Use {

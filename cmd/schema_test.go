@@ -132,6 +132,7 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"node-repair", schematest.Result(repair.Repair), "node repair"},
 		{"node-remove", schematest.Result(node.Remove), "node remove"},
 		{"node-set-address", schematest.Result(node.SetAddress), "node set-address"},
+		{"node-wipe", schematest.Result(node.Wipe), "node wipe"},
 		{"phase-list", schematest.Output[cli.PhaseTree](), "phase list"},
 		{"recover", schematest.Result(recover.Recover), "recover"},
 		{"recover-etcd-host", schematest.Output[recover.RestoredHostResult](), "recover"},

@@ -75,7 +75,7 @@ func TestFleetRetire(t *testing.T) {
 	f.change(t, "apply --allow-outage")
 	f.isReset(t, "etcd-1", "lb-1")
 	// As after a lost connection, the host gets the command that moves its data once more.
-	must(t, retired, "sh", "-ec", `move=$(grep flock "$0"); sh -c "$move"; ls /var/lib/etcd-member.old/snap/db`, commandRecord)
+	must(t, retired, "sh", "-ec", `move=$(grep flock "$0"); sh -c "$move"; ! find /var/lib/etcd* -name db | grep .`, commandRecord)
 	if units := must(t, retired, "find", "/etc/systemd/system", "-name", "hactl-*"); units != "" {
 		t.Errorf("units are left:\n%s", units)
 	}

@@ -92,7 +92,7 @@ func (r *StatusResult) judge(ring atrest.Keyring, census encryption.Census) {
 		case !ring.Reads(name):
 			k.Use = "missing"
 			r.find(fmt.Sprintf("%s lacks the key %s, which stored Secrets need", r.Node, k.Name),
-				"look for it in "+atrest.FileName+" and "+atrest.HistoryName+" on the control planes")
+				"look for it in "+atrest.FileName+" and "+atrest.HistoryName+" on the control planes, and in "+atrest.SavedDir)
 		default:
 			k.Use = "read"
 			if k.Secrets > 0 && r.Rotation == nil {

@@ -31,6 +31,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/firewall"
 	"github.com/hactl/hactl/phases/shared/fitness"
 	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/snapshot"
 )
 
 // probeLimit is how long a program may take to state a fact.
@@ -46,6 +47,8 @@ type FactsInput struct {
 	EtcdData bool
 	// Software asks for the versions of containerd, runc and the CNI plugins, which means running them.
 	Software bool
+	// Room is a directory of which the space for snapshots is wanted, or "".
+	Room string
 	// Diagnose asks for the damage of that scope, "" for none.
 	Diagnose nodeinfo.Scope
 	// IgnorePreflight are the checks that this machine's settings ignore.
@@ -84,6 +87,10 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	s.readAdmin(ctx)
 	s.readInstalled(ctx)
 	s.readKubeVIP(ctx)
+	s.readLeaving(ctx)
+	if in.Room != "" {
+		s.Room = snapshot.Room(ctx, m.Host, in.Room)
+	}
 	if s.Role == nodeinfo.None {
 		s.Resources = fitness.Measure(ctx, m.Host)
 		s.Resources.Ignored = in.IgnorePreflight

@@ -45,6 +45,7 @@ func (r *resetter) checkOutage(ctx context.Context, notify func(phases.Event)) e
 	if !node.HasOthers(servers) {
 		return nil
 	}
+	r.others = others{servers: node.OtherURLs(servers), ready: servers.Other}
 	verdict := node.Judge(ctx, servers, survival.Loss{Host: node.Name, Parts: survival.APIServer | survival.Balancer})
 	reason := phases.Foreign(verdict.Why)
 	switch {

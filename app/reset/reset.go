@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/autosnapshot"
@@ -33,6 +34,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/shared/units"
+	"github.com/hactl/hactl/phases/wipe"
 )
 
 // Input is what Reset needs from its caller.
@@ -51,6 +53,10 @@ type Input struct {
 	Ask func(ctx context.Context, text string) (bool, error)
 	// ForgetIdentity removes the identity of this machine, too.
 	ForgetIdentity bool
+	// KeepData keeps the data and the backups of a control plane even if the others work.
+	KeepData bool
+	// AsKubeadm does the same, and leaves them out of the result.
+	AsKubeadm bool
 }
 
 // Resetting is the data of one run of reset.
@@ -65,6 +71,11 @@ type Resetting struct {
 	services  units.Machine
 	identity  identity.Task
 	datastore datastore.Task
+	wipe      wipe.Task
+
+	// listsKept says that the result lists the data and keys that stay. whyKept is a reason for that which the user has not given.
+	listsKept bool
+	whyKept   string
 
 	// cloneOf is the address of the machine to which the Node and the member of etcd belong, "" if that is this one.
 	cloneOf string
@@ -97,6 +108,7 @@ func Reset(ctx context.Context, a *app.App, in Input, title func(string), notify
 		return nil, err
 	}
 	in.Only = o.Only
+	in.Skip = o.Skip
 	m, err := a.Begin(ctx, in.Config.DryRun, app.Command("hactl reset", in.Only))
 	if err != nil {
 		return nil, err
@@ -117,6 +129,9 @@ func Reset(ctx context.Context, a *app.App, in Input, title func(string), notify
 		return nil, err
 	}
 	if err := r.checkOutage(ctx, notify); err != nil {
+		return nil, err
+	}
+	if list, err = r.withWipe(ctx, list, s); err != nil {
 		return nil, err
 	}
 	virtual := r.virtualAddress(ctx)
@@ -149,6 +164,7 @@ type resetter struct {
 	*app.Machine
 	in      Input
 	kubelet kubeletconf.Settings
+	others  others // checkOutage finds them
 
 	pods *cri.Overlay // what a dry run would have changed; nil in a real run
 }
@@ -297,8 +313,10 @@ type Result struct {
 	// Server is the kind of database server that keeps the data of the cluster.
 	Server    config.DatastoreType `json:"databaseServer,omitempty"`
 	LeftAlone []cleanup.Left       `json:"leftAlone,omitempty"`
-	DryRun    *report.DryRun       `json:"dryRun,omitempty"`
+	nodeinfo.Wiped
+	DryRun *report.DryRun `json:"dryRun,omitempty"`
 
+	whyKept string
 	cloneOf string // the address of the machine to which Node belongs, "" if that is this one
 	only    string // the phase that ran alone
 }
@@ -314,6 +332,7 @@ func (r *resetter) result(ctx context.Context, s *Resetting) (*Result, error) {
 	}
 	var err error
 	result.LeftAlone, err = cleanup.LeftAlone(ctx, &s.cleanup)
+	r.addWiped(ctx, result, s)
 	return result, err
 }
 
@@ -363,6 +382,7 @@ func (r *Result) Text(w io.Writer) error {
 		p.Line("The data on the database server is kept. When no control plane needs it any more, there:")
 		p.Line("  DROP TABLE kine;")
 	}
+	r.printWiped(p)
 	if len(r.LeftAlone) > 0 {
 		p.Line("")
 		p.Line("Left alone:")

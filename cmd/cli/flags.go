@@ -25,7 +25,7 @@ type flag struct {
 
 // Descriptions has every flag of hactl, once. A key is the flag's name or, where
 // its meaning depends on the command, "NAME of COMMAND".
-var Descriptions = merged(nodeFlags, clusterFlags, drainFlags, keyFlags, repairFlags, softwareFlags)
+var Descriptions = merged(nodeFlags, clusterFlags, drainFlags, keyFlags, repairFlags, softwareFlags, wipeFlags)
 
 func merged(tables ...map[string]flag) map[string]flag {
 	all := map[string]flag{}

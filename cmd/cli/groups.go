@@ -41,7 +41,7 @@ var commandGroups = map[string][]group{
 		{"Set up and change", "prepare update adopt-kubelet refresh reload"},
 		{"Maintain and repair", "repair remember drain reboot stop resume set-address remove"},
 		{"Inspect", "facts changes support"},
-		{"Run by hactl cluster or systemd", "approve await-workloads configure chart hold try-network"},
+		{"Run by hactl cluster or systemd", "approve await-workloads configure chart hold try-network wipe"},
 	},
 }
 

@@ -48,6 +48,10 @@ type Facts struct {
 	Pending []Pending `json:"pending,omitempty"`
 	// Recovery is the content of RecoveryFile.
 	Recovery *Recovery `json:"recovery,omitempty"`
+	// Leaving is nil unless the machine's removal has begun, and its secrets are not deleted yet.
+	Leaving *Leaving `json:"leaving,omitempty"`
+	// Room is how many bytes of snapshots fit into the directory of --room.
+	Room int64 `json:"room,omitempty"`
 	// Busy is the hactl command that is changing the machine.
 	Busy string `json:"busy,omitempty"`
 

@@ -45,6 +45,8 @@ type Item struct {
 	// Purpose is for the manual.
 	Purpose string
 	Reset   Fate
+	// Holds decides what the removal of a host does with a file. It may be zero unless a reset keeps the file.
+	Holds Secrecy
 	// Marks is the operation that is unfinished while the item exists, "" for lasting state.
 	Marks Op
 

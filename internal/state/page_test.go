@@ -16,7 +16,7 @@ import (
 
 const introduction = `# What hactl stores
 
-hactl keeps its records on the hosts and in the cluster. This page lists them, and is generated from the table that hactl itself reads. Paths are those of the usual directories. Files that you name yourself, such as snapshots and the entries of ` + "`files`" + `, are not listed.
+hactl keeps its records on the hosts and in the cluster. This page lists them, and is generated from the table that hactl itself reads. Paths are those of the usual directories. Files that you name yourself, such as snapshots and the entries of ` + "`files`" + `, are not listed. The last column also says what the [removal](security.md#a-removed-host) of a control plane or an etcd host does with a file that a reset keeps.
 
 ## Unfinished operations
 
@@ -49,6 +49,7 @@ func page() string {
 		row(string(r.Op), r.Title, cmp.Or(code(r.Finish), "the same command"), strings.Join(blocks, ", "))
 	}
 	fates := map[Fate]string{Remove: "removes", TakeDown: "removes", MoveAside: "moves aside", Keep: "keeps"}
+	removals := map[Secrecy]string{Secret: "; a removal deletes", LastCopy: "; a removal moves", OldData: "; a removal deletes it if outdated"}
 	for _, part := range []struct {
 		kind  Kind
 		title string
@@ -56,7 +57,11 @@ func page() string {
 		heading("\n## "+part.title+"\n", "Name", "Purpose", "Marks", "A reset")
 		for _, item := range Items() {
 			if item.Kind == part.kind {
-				row(code(item.Patterns...), item.Purpose, string(item.Marks), fates[item.Reset])
+				fate := fates[item.Reset]
+				if item.Reset == Keep {
+					fate += removals[item.Holds]
+				}
+				row(code(item.Patterns...), item.Purpose, string(item.Marks), fate)
 			}
 		}
 	}
@@ -70,6 +75,9 @@ func TestTableIsComplete(t *testing.T) {
 		known := slices.ContainsFunc(Rules(), func(r Rule) bool { return r.Op == item.Marks })
 		if item.Reset == 0 || item.Purpose == "" || item.Marks != "" && !known {
 			t.Errorf("%q lacks a fate, a purpose or a rule", item.Patterns)
+		}
+		if item.Kind == File && item.Reset == Keep && item.Holds == 0 {
+			t.Errorf("%q outlasts a reset, so it must say whether it holds a secret: write kept(NoSecret, …) or the like", item.Patterns)
 		}
 		for _, pattern := range item.Patterns {
 			_, err := path.Match(pattern, "")

@@ -38,6 +38,9 @@ const (
 	ProgramsDir = "/usr/local/bin/.hactl-uploads"
 	UploadsDir  = own + "/uploads"
 
+	// RemovalFile exists from the beginning of a host's removal until its secrets are deleted.
+	RemovalFile = own + "/removal.json"
+
 	// LastRunFile names the last run of hactl cluster that has changed the cluster.
 	LastRunFile = own + "/last-run.json"
 	// SpareLastRunFile takes its place while the disk is full or read-only.
@@ -85,6 +88,9 @@ const (
 	BeforeUpgradeName  = ".etcd-before-upgrade"
 	MovedOutName       = ".etcd-moved-out"
 
+	// RemovedPrefix is in the name of the data of a member that has left a working cluster.
+	RemovedPrefix = "backup-removed-"
+
 	BeforeRecoverySuffix    = ".before-recovery"
 	BeforeReplacementPrefix = ".before-replacement-"
 	BalancerSuffix          = ".pending"
@@ -97,6 +103,16 @@ func file(fate Fate, purpose string, patterns ...string) Item {
 	return Item{Kind: File, Patterns: patterns, Purpose: purpose, Reset: fate}
 }
 
+// kept is a file that outlasts a reset, and so must say what it holds.
+func kept(holds Secrecy, purpose string, patterns ...string) Item {
+	return file(Keep, purpose, patterns...).holding(holds)
+}
+
+func (item Item) holding(holds Secrecy) Item {
+	item.Holds = holds
+	return item
+}
+
 func (item Item) marking(op Op, read func(*reader, *Pending) bool) Item {
 	item.Marks, item.read = op, read
 	return item
@@ -105,11 +121,11 @@ func (item Item) marking(op Op, read func(*reader, *Pending) bool) Item {
 // marks are the files that show an unfinished operation, the most far-reaching first.
 func marks() []Item {
 	return []Item{
-		file(Keep, "the data that a recovery has chosen, from its first stop until the members have rejoined", nodeinfo.RecoveryFile).
+		kept(NoSecret, "the data that a recovery has chosen, from its first stop until the members have rejoined", nodeinfo.RecoveryFile).
 			marking(ClusterRecovery, readRecovery),
 		file(TakeDown, "what the removed manifests said about etcd; stays if etcd is external", kubelet+"/"+ResetName).
 			marking(Reset, readReset),
-		file(Keep, "the snapshot that is being restored", path.Join(config.DefaultEtcdDir, RestoreDir, RestoreName)).marking(Restore, ofThisNode),
+		kept(OldData, "the snapshot that is being restored", path.Join(config.DefaultEtcdDir, RestoreDir, RestoreName)).marking(Restore, ofThisNode),
 		file(TakeDown, "the same, for a datastore other than etcd", path.Join(kubelet, RestoreDir, RestoreName)).marking(Restore, ofThisNode),
 		file(TakeDown, "the role that the first init or join is making", CreationFile).marking(Creation, readCreation),
 		file(Remove, "etcd's manifest or unit during a recovery", manifests+"/"+BeforeRecoveryName+".yaml", UnitBeforeRecovery).
@@ -118,20 +134,20 @@ func marks() []Item {
 		file(TakeDown, "the old and the new address of this host", AddressFile).marking(AddressChange, readAddressChange),
 		file(Remove, "the old and new addresses, until all hosts have followed", nodeinfo.MovesFile).marking(Move, readMoves),
 		file(TakeDown, "kine's settings, once its data is copied", KineBeforeMigration).marking(Migration, readMigration),
-		file(Keep, "how far an update of the runtime has come", nodeinfo.UpdateFile).marking(Update, readObject),
+		kept(NoSecret, "how far an update of the runtime has come", nodeinfo.UpdateFile).marking(Update, readObject),
 		file(Remove, "a component's previous manifest", manifests+"/.etcd.yaml.before", manifests+"/.kube-apiserver.yaml.before",
 			manifests+"/.kube-controller-manager.yaml.before", manifests+"/.kube-scheduler.yaml.before").marking(ManifestSwap, readCopyMark),
 		file(TakeDown, "the kubelet's previous settings", kubelet+"/.config.yaml.before", kubelet+"/.instance-config.yaml.before", kubelet+"/.kubeadm-flags.env.before").
 			marking(KubeletChange, readCopyMark),
 		file(Remove, "the kubelet's previous timeouts", CopyPath(KubeletChange, FailoverDropIn)).marking(KubeletChange, readCopyMark),
 		file(Remove, "the previous manifest of a reloaded static pod", manifests+"/.*.previous").marking(Reload, readCopyMark),
-		file(Keep, "the previous content of another reloaded file, which outlasts a reset, too", reloaded).marking(Reload, readCopyMark),
+		kept(Secret, "the previous content of another reloaded file, which outlasts a reset, too", reloaded).marking(Reload, readCopyMark),
 		file(Remove, "a file as it was before a repair tried another content", ReplacingDir+"/*.tried").marking(Repair, readCopyMark),
 		file(Remove, "the same, as earlier releases note it", TrialFile).marking(Repair, readObject),
 		file(TakeDown, "where a load balancer's previous file is", own+"/lb/*"+BalancerSuffix).marking(BalancerChange, readObject),
-		file(Keep, "what a renewal renews", renewals+"/"+RenewalName).marking(Renewal, readRenewal),
+		kept(Secret, "what a renewal renews", renewals+"/"+RenewalName).marking(Renewal, readRenewal),
 		file(TakeDown, "the host's stage of a CA rotation, with the keys until it is finished", pki+"/"+RotationName).
-			marking(CARotation, readRotation),
+			holding(Secret).marking(CARotation, readRotation),
 		file(Remove, "etcd's manifest or unit while its member is replaced",
 			manifests+"/"+BeforeReplacementPrefix+"*", units+"/"+BeforeReplacementPrefix+"*").
 			marking(Replacement, nil),
@@ -154,33 +170,45 @@ func records() []Item {
 		file(TakeDown, "that the drain checks have yet to pass after this node's drain", kubelet+"/hactl-drain-checks-due"),
 		file(TakeDown, "the cluster's file without its secrets, for an import", kubelet+"/hactl-cluster.json"),
 		file(Remove, "the hashes of each file that is being replaced; they stay beside a copy that stays", ReplacingDir),
-		file(TakeDown, "the machine and the files of each component when the check last passed, and the records before, without secrets", own+"/last-worked"),
+		file(TakeDown, "the machine and the files of each component when the check last passed, and the records before, without secrets",
+			own+"/last-worked").holding(Secret), // only known kinds of secrets are left out
 		file(TakeDown, "adopted changes of text files", own+"/adopted"),
 		file(Remove, "that a default timer was turned off by hand, or could not be installed", own+"/*.declined", own+"/*.failed"),
 		file(TakeDown, "the last automatic renewal", own+"/certs.yaml"),
 		file(TakeDown, "the credentials and lists of servers of load balancers", own+"/lb", own+"/lb-agent"),
 		file(TakeDown, "etcd's manifest during a migration", own+"/migration"),
 		file(Remove, "the copy of the data that a recovery or a migration is making", config.DefaultEtcdDir+"/recovery", config.DefaultEtcdDir+"/migration"),
-		file(Keep, "the settings that hactl has given the host", nodeinfo.SettingsFile),
-		file(Keep, "that the cluster's file has set up the timer of snapshots", own+"/snapshots-from-file"),
-		file(Keep, "snapshots", own+"/snapshots", own+"/*.snapshot", own+"/.in-transit-*"),
-		file(Keep, "copies of keys for encryption at rest, which backups may need", own+"/encryption-keys"),
-		file(Keep, "which etcd cluster has replaced which others, from what, and when", nodeinfo.HistoryFile),
-		file(Keep, "the last run of `hactl cluster` that has changed the cluster; a host refuses earlier ones", LastRunFile),
-		file(Keep, "the snapshot to which an earlier release is taking the cluster back", own+"/restored-from"),
-		file(Keep, "the keys of a host that a recovery has reset", own+"/keys-before-recovery"),
-		file(Keep, "uploads, by their sums; they expire after a week", ProgramsDir, UploadsDir),
-		file(Keep, "an offline bundle, and the images that it has supplied", own+"/bundle", own+"/images.txt"),
-		file(Keep, "the version of containerd, so that a repair does not take an earlier one", ContainerdVersionFile),
-		file(Keep, "the packages whose installation has begun", PendingPackagesFile),
-		file(Keep, "the identity of this machine; `--forget-identity` removes it", kubernetes+"/node"),
-		file(Keep, "backups of upgrades, renewals, moves and repairs; `--cleanup-tmp-dir` removes them", kubernetes+"/tmp"),
+		kept(NoSecret, "the settings that hactl has given the host", nodeinfo.SettingsFile),
+		kept(NoSecret, "that the cluster's file has set up the timer of snapshots", own+"/snapshots-from-file"),
+		kept(Secret, "what the deletion of a removed host's secrets needs to know", RemovalFile),
+		kept(Secret, "snapshots in transit, and the one before an upgrade of an etcd host",
+			own+"/.in-transit-*", own+"/snapshots/.*", nodeinfo.RecoverySnapshot, own+"/before-etcd-upgrade.snapshot*"),
+		kept(LastCopy, "snapshots", own+"/snapshots", own+"/*.snapshot"),
+		kept(Secret, "the data of an interrupted rehearsal", "/var/tmp/hactl-rehearsal-*"),
+		kept(LastCopy, "copies of keys for encryption at rest, which backups may need", own+"/encryption-keys"),
+		kept(NoSecret, "which etcd cluster has replaced which others, from what, and when", nodeinfo.HistoryFile),
+		kept(NoSecret, "the last run of `hactl cluster` that has changed the cluster; a host refuses earlier ones", LastRunFile),
+		kept(NoSecret, "the snapshot to which an earlier release is taking the cluster back", own+"/restored-from"),
+		kept(LastCopy, "the keys of a host that a recovery has reset", own+"/keys-before-recovery"),
+		kept(NoSecret, "uploaded builds of hactl, by their sums; they expire after a week", ProgramsDir),
+		kept(Secret, "other uploads, which may be parts of snapshots; they expire after a week", UploadsDir),
+		kept(NoSecret, "an offline bundle, and the images that it has supplied", own+"/bundle", own+"/images.txt"),
+		kept(NoSecret, "the version of containerd, so that a repair does not take an earlier one", ContainerdVersionFile),
+		kept(NoSecret, "the packages whose installation has begun", PendingPackagesFile),
+		kept(Owners, "the identity of this machine; `--forget-identity` removes it", kubernetes+"/node"),
+		kept(Secret, "backups of upgrades, renewals, moves and repairs; `--cleanup-tmp-dir` removes them",
+			kubernetes+"/tmp/hactl-*", kubernetes+"/tmp/kubeadm-*"),
+		kept(Owners, "the directory of those backups", kubernetes+"/tmp"),
 		file(TakeDown, "a load balancer's previous and next file", "*.hactl-old", "*.hactl-new"),
-		file(Keep, "what hactl has replaced or moved aside", "*.before-hactl*", "*before-repair*", "*.before-restore*", ".hactl-previous",
-			"/var/lib/etcd-backup-*", "/var/lib/etcd.old-*", "/var/lib/kine-backup-*"),
-		file(Keep, "files that are being written, and a runtime that is being rebuilt", ".*.hactl-*", ".hactl-*"),
-		file(Keep, "locks, and files in transit, until the next boot", "/run/hactl*"),
-		file(Keep, "why a service keeps failing, in its private /tmp, until it ends", "/tmp/hactl-failing.json"),
+		kept(OldData, "data of etcd or SQLite that was moved aside", "/var/lib/etcd-backup-*", "/var/lib/etcd/backup-*", "/var/lib/etcd.old-*",
+			"/var/lib/etcd-member.old*", "/var/lib/etcd/member.old-*", "/var/lib/kine-backup-*", "/var/lib/kine/backup-*"),
+		kept(Owners, "settings and programs that hactl has replaced", "*.before-hactl*", "*.before-restore*", ".hactl-previous"),
+		kept(Secret, "what a repair has replaced; it counts as secret in the directories that have keys", "*before-repair*"),
+		kept(Secret, "files that are being written, likewise, and a runtime that is being rebuilt", ".*.hactl-*", ".hactl-*"),
+		kept(Secret, "keys and credentials in transit, until the next boot", "/run/hactl-etcd-client", "/run/hactl-new-keys",
+			"/run/hactl-staged", "/run/hactl-repair", "/run/hactl-helm"),
+		kept(NoSecret, "locks, and other files in transit, until the next boot", "/run/hactl*"),
+		kept(NoSecret, "why a service keeps failing, in its private /tmp, until it ends", "/tmp/hactl-failing.json"),
 	}
 }
 
@@ -191,6 +219,7 @@ func products() []Item {
 			manifests+"/kube-controller-manager.yaml", manifests+"/kube-scheduler.yaml"),
 		file(TakeDown, "kubeconfigs, and their signing requests", kubernetes+"/*.conf", kubernetes+"/*.conf.csr"),
 		file(TakeDown, "the keys for encryption at rest, and their history", pki+"/hactl-encryption*.yaml"),
+		file(TakeDown, "the key that opens the new keys of a CA rotation", pki+"/rotation.key").holding(Secret),
 		file(TakeDown, "certificates, keys and signing requests", pki+"/*.crt", pki+"/*.key", pki+"/*.pub", pki+"/*.csr", pki+"/etcd"),
 		file(TakeDown, "the policies of the hardened profile", kubernetes+"/hardening"),
 		file(TakeDown, "the kubelet's settings and certificates", kubelet+"/config.yaml", kubelet+"/instance-config.yaml",
@@ -200,17 +229,19 @@ func products() []Item {
 		file(TakeDown, "the configuration of flannel", "/etc/cni/net.d/10-hactl-flannel.conflist"),
 		file(TakeDown, "whether flannel closes its port on public addresses; a reset removes that rule too", "/etc/cni/net.d/10-hactl-flannel.conflist.guard"),
 		file(TakeDown, "load balancers", "/etc/haproxy/haproxy.cfg", "/etc/keepalived/keepalived.conf", "/etc/nginx/nginx.conf"),
-		file(Keep, "etcd as a service, or as a static pod without a cluster", units+"/hactl-etcd.service", units+"/kubelet.service.d/20-hactl-etcd.conf"),
+		kept(NoSecret, "etcd as a service, or as a static pod without a cluster", units+"/hactl-etcd.service", units+"/kubelet.service.d/20-hactl-etcd.conf"),
 		file(TakeDown, "hactl's services and timers, and the copy of hactl that they run", units+"/hactl-*", "/opt/hactl-services"),
 		file(Remove, "the kubelet's timeouts for fast failover", FailoverDropIn),
-		file(Keep, "the units of the kubelet and the runtime, and drop-ins", units+"/kubelet.service", units+"/containerd.service", units+"/*.d/*hactl*"),
-		file(Keep, "the runtime's settings", "/etc/containerd", "/etc/crictl.yaml"),
-		file(Keep, "settings of the kernel, the network and AppArmor", "/etc/sysctl.d/*hactl*", "/etc/modules-load.d/hactl*",
+		kept(NoSecret, "the units of the kubelet and the runtime, and drop-ins", units+"/kubelet.service", units+"/containerd.service", units+"/*.d/*hactl*"),
+		kept(Owners, "the runtime's settings, with the logins of registries", "/etc/containerd", "/etc/crictl.yaml"),
+		kept(NoSecret, "settings of the kernel, the network and AppArmor", "/etc/sysctl.d/*hactl*", "/etc/modules-load.d/hactl*",
 			NetworkManagerFile, AppArmorFile),
-		file(Keep, "settings and credentials for hactl's own commands", "/etc/hactl"),
-		file(Keep, "programs", "/usr/local/bin", "/usr/local/sbin", "/usr/local/lib/hactl-tools", "/opt/cni/bin"),
-		file(Keep, "the audit log of the hardened profile", "/var/log/kubernetes/audit"),
-		file(Keep, "files of the system in which hactl edits single lines", "/etc/fstab", "/etc/passwd", "/etc/group", "/etc/sysctl.conf"),
+		kept(Secret, "the credentials for a bucket, and the token of cloud-init's join",
+			"/etc/hactl/snapshots-s3-credentials", "/etc/hactl/snapshots.env", "/etc/hactl/join.yaml"),
+		kept(Owners, "the machine's proxy, and your settings and credentials for hactl's own commands", "/etc/hactl"),
+		kept(NoSecret, "programs", "/usr/local/bin", "/usr/local/sbin", "/usr/local/lib/hactl-tools", "/opt/cni/bin"),
+		kept(Owners, "the audit log of the hardened profile", "/var/log/kubernetes/audit"),
+		kept(NoSecret, "files of the system in which hactl edits single lines", "/etc/fstab", "/etc/passwd", "/etc/group", "/etc/sysctl.conf"),
 	}
 }
 

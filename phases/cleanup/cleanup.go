@@ -44,6 +44,9 @@ type Task struct {
 	// Force accepts the risks that the phases refuse without it, with a warning
 	// for each, and skips the confirmation.
 	Force bool
+	// Wipes says that later phases delete the data, and the paths in Doomed. The confirmation says so.
+	Wipes  bool
+	Doomed []string
 	// DryRun skips the confirmation.
 	DryRun bool
 	// Ignore names preflight checks whose failure is a warning, or is "all".

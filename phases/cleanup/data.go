@@ -20,8 +20,14 @@ import (
 // (etcd v3.7, server/storage/datadir).
 const member = "member"
 
-// backup separates the name of a data directory from the time.
-const backup = "-backup-"
+// backupPrefix precedes the time in the name of data that is moved aside. The name tells a wipe which data the member of
+// its removal had.
+func (t *Task) backupPrefix(ctx context.Context) string {
+	if !t.Force && nodefiles.Any(ctx, t.Host, state.RemovalFile) {
+		return state.RemovedPrefix
+	}
+	return "backup-"
+}
 
 // findData finds the data of etcd that this node made, and records what stays.
 func (t *Task) findData(ctx context.Context, f *found) error {
@@ -58,12 +64,13 @@ func (t *Task) findData(ctx context.Context, f *found) error {
 	return nil
 }
 
-// moveData moves the data of etcd to a directory of its own, at once. It is
-// never removed: it may be the last copy. The directory lies beside that of
+// moveData moves the data of etcd to a directory of its own, at once. This
+// phase never removes it: it may be the last copy. The directory lies beside that of
 // etcd, or in it where that is a file system of its own.
 func (t *Task) moveData(ctx context.Context, f *found) error {
+	prefix := t.backupPrefix(ctx)
 	if f.log != "" { // next to its place, because it may be on another disk
-		dir, err := t.backupDir(ctx, path.Dir(f.log), "backup-log-")
+		dir, err := t.backupDir(ctx, path.Dir(f.log), prefix+"log-")
 		if err == nil {
 			err = t.Host.Rename(ctx, f.log, dir)
 		}
@@ -75,9 +82,9 @@ func (t *Task) moveData(ctx context.Context, f *found) error {
 	if f.data == "" {
 		return nil
 	}
-	err := t.moveTo(ctx, f.data, path.Dir(f.data), path.Base(f.data)+backup)
+	err := t.moveTo(ctx, f.data, path.Dir(f.data), path.Base(f.data)+"-"+prefix)
 	if errors.Is(err, syscall.EXDEV) {
-		err = t.moveTo(ctx, f.data, f.data, strings.TrimPrefix(backup, "-"))
+		err = t.moveTo(ctx, f.data, f.data, prefix)
 	}
 	if err == nil {
 		phases.Report(ctx, "the data of etcd is now in "+t.Backup)

@@ -2,7 +2,6 @@ package cleanup
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"path"
 
@@ -19,7 +18,7 @@ func (t *Task) saveKeys(ctx context.Context, f *found) error {
 		}
 		data, err := t.Host.ReadFile(ctx, file)
 		if err == nil {
-			err = t.Host.WriteFile(ctx, fmt.Sprintf("%s/%.8x-%s", atrest.SavedDir, sha256.Sum256(data), name), data, 0o600)
+			err = atrest.Save(ctx, t.Host, name, data)
 		}
 		if err != nil {
 			return fmt.Errorf("keep a copy of %s: %w", file, err)

@@ -87,12 +87,20 @@ func (t *Task) losses(ctx context.Context) (string, error) {
 	add(len(f.kubelet), "removed: what is in %s, unmounted before", t.KubeletDir)
 	moved := slices.DeleteFunc(slices.Clone(f.kubelet), func(p string) bool { return path.Dir(p) == t.KubeletDir })
 	add(len(moved), "removed: %s", strings.Join(moved, "\n           "))
-	add(len(f.data), "moved aside: the data of etcd in %s; its member leaves the cluster", f.data)
+	fate := "moved aside"
+	if t.Wipes {
+		fate = "deleted once another control plane works"
+	}
+	add(len(f.data), "%s: the data of etcd in %s; its member leaves the cluster", fate, f.data)
+	add(len(t.Doomed), "%s:\n           %s", fate, strings.Join(t.Doomed, "\n           "))
 	if len(lines) == 0 {
 		return "", nil
 	}
 	for _, l := range f.left {
-		add(1, "left alone: %s (%s)", l.What, l.Why)
+		isDoomed := slices.ContainsFunc(t.Doomed, func(doomed string) bool { return doomed == l.What || path.Dir(doomed) == l.What })
+		if !isDoomed {
+			add(1, "left alone: %s (%s)", l.What, l.Why)
+		}
 	}
 	return "This is what is lost on " + t.NodeName + ":\n" + strings.Join(lines, "\n") + "\n", nil
 }

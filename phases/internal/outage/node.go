@@ -80,6 +80,16 @@ func (n *Node) HasOthers(s *Servers) bool {
 	return slices.ContainsFunc(s.pods, func(p corev1.Pod) bool { return !n.runs(&p) })
 }
 
+// OtherURLs returns the URLs of the other nodes' API servers, ready or not.
+func (n *Node) OtherURLs(s *Servers) (urls []string) {
+	for _, p := range s.pods {
+		if !n.runs(&p) {
+			urls = append(urls, roster.ServerURL(&p))
+		}
+	}
+	return urls
+}
+
 // probe asks the other servers whose state is not known yet, until it has enough.
 func (n *Node) probe(ctx context.Context, s *Servers, enough func() bool) {
 	type result struct {

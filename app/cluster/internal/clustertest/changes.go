@@ -29,6 +29,7 @@ var changes = commands{
 	"token delete":            (*process).deleteToken,
 	"node drain":              (*process).drain,
 	"reset":                   (*process).reset,
+	"node wipe":               (*process).wipe,
 	"node remove":             (*process).removeMember,
 	"etcd remove":             (*process).removeMember,
 	"etcd move in":            (*process).moveIn,

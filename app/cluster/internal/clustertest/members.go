@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/internal/vrrp"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/atrest"
@@ -208,6 +209,9 @@ func (p *process) reset() error {
 	if err := p.halfway(); err != nil {
 		m.resetting = m.Role != nodeinfo.None
 		return err
+	}
+	if p.has("--force") {
+		delete(m.Disk, state.RemovalFile)
 	}
 	m.resetting = false
 	m.restoring = ""

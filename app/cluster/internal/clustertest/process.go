@@ -168,6 +168,8 @@ func (p *process) tool() (out string, ok bool) {
 	case "ln":
 		disk[last], p.m.Hactl = disk[p.argv[2]], nodeinfo.Build{}
 		p.m.linked = p.argv[2]
+	case "mkdir", "sync":
+		return "", true
 	case "chmod":
 		p.m.Modes[last] = p.argv[1]
 	case "find":

@@ -101,6 +101,7 @@ func (p *process) facts() error {
 	f.Defaults = p.m.defaults()
 	p.addKubeVIPFacts(&f)
 	p.addRecoveryFacts(&f)
+	p.addLeavingFacts(&f)
 	f.EtcdStalled = p.stalledPeers(p.m)
 	if !p.has("--software") {
 		f.Software = nil

@@ -64,6 +64,9 @@ func (x *executor) step(ctx context.Context, t step.Task, s step.Step) error {
 	case step.AwaitAPI:
 		_, err := x.await(ctx, s.Host, controlPlaneWorks(""))
 		return err
+	case step.AwaitOthers:
+		_, err := x.await(ctx, s.Host, controlPlaneWorks(""), worksWithout(x.fleet.Host(t.Host).Host))
+		return err
 	}
 	persist := x.persistChange
 	if s.OnlyReads() {
@@ -136,6 +139,10 @@ func (x *executor) attempt(ctx context.Context, t step.Task, s step.Step) (err e
 			return err
 		}
 		return write(ctx, h, s.Path, content)
+	case step.HandOver:
+		return x.handOver(ctx, s)
+	case step.Wipe:
+		return x.wipe(ctx, s)
 	case step.Export:
 		return x.export(ctx, s)
 	case step.Pipe:

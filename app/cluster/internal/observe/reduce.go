@@ -23,6 +23,7 @@ func reduce(f *nodeinfo.Facts, s *spec.Spec, h spec.Host) {
 	f.Cluster, f.Moves, f.Shared, f.EtcdClients = nodeinfo.Cluster{}, nil, nil, nil
 	f.KubeVIP = nil
 	f.Recovery = nil
+	f.Leaving = nil
 	f.Etcd.History = nil
 	f.Etcd.Members = nil
 	f.Etcd.Extent = nil

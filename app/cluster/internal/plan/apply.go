@@ -88,7 +88,7 @@ func (a *applier) create() {
 // update changes a running cluster. It adds before it removes, and restarts last.
 func (a *applier) update() {
 	cluster := *a.State.Cluster.Config // as it is after the stages so far
-	removal := &remover{a}
+	removal := &remover{applier: a}
 	etcdMove := &etcdMover{a}
 	software := &softwareUpdater{a.builder}
 
@@ -135,6 +135,7 @@ func (a *applier) update() {
 	software.updateFlannel()
 	a.addons(&cluster)
 	removal.removeAbsentServers()
+	removal.wipeRemoved()
 	a.scheduleSnapshots()
 	a.scheduleRenewal()
 	a.upgrade()

@@ -59,6 +59,7 @@ func (a *applier) growEtcd() {
 	}
 	a.add(step.Stage{Name: "remove lost", Pace: step.Serial, OnFailure: step.SpareWorkers},
 		tasks(gone, "it is named in --lost", func(h spec.Host) []step.Step {
+			a.noteLostDisk(h)
 			args := []string{"remove", a.memberName(h)}
 			if h.Absent && a.answers(h) {
 				a.caveat(h.Name + stillValid)

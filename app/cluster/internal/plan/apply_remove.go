@@ -12,7 +12,11 @@ import (
 )
 
 // remover adds the stages that take lost and absent hosts out of the cluster.
-type remover struct{ *applier }
+type remover struct {
+	*applier
+	// wiped names the hosts whose data and keys the plan deletes after their removal.
+	wiped []string
+}
 
 const (
 	isAbsent   = "it is absent in the file"
@@ -23,6 +27,7 @@ func (r *remover) removeLost() {
 	nodes := r.deadFirst(where(r.Spec.Hosts, func(h spec.Host) bool { return h.Role.IsNode() && r.Gone(h) }))
 	stage := step.Stage{Name: "remove lost", Pace: step.Serial, OnFailure: step.SpareWorkers}
 	r.add(stage, tasks(nodes, "it is named in --lost", func(h spec.Host) []step.Step {
+		r.noteLostDisk(h)
 		s := r.forget(h)
 		switch {
 		case r.emptied(h):
@@ -78,19 +83,33 @@ func (r *remover) removeAbsentNodes() {
 		} else {
 			forget = r.releasingVolumes(forget, h)
 		}
-		if !r.wasReset(h) {
-			steps = append(steps, resetNode(h, "--yes"))
-		}
-		return slices.Concat(steps, r.dropEtcdCredentials(h), []step.Step{forget})
+		return slices.Concat(steps, r.resetAbsent(h), r.dropEtcdCredentials(h), []step.Step{forget})
 	})...)
 	r.dropFromBalancers(leaving)
+}
+
+// resetAbsent returns the steps that reset a node, unless that has happened. A control plane keeps its data for now.
+func (r *remover) resetAbsent(h spec.Host) []step.Step {
+	switch {
+	case r.wasReset(h) && h.Role == spec.ControlPlane && r.hasBegunWipe(h):
+		r.wiped = append(r.wiped, h.Name)
+		return nil
+	case r.wasReset(h):
+		return nil
+	case h.Role == spec.ControlPlane:
+		return []step.Step{r.beginWipe(h), resetNode(h, "--yes").With("--keep-data")}
+	}
+	return []step.Step{resetNode(h, "--yes")}
 }
 
 // removeAbsentServers retires etcd hosts and load balancers, once no node uses them any more.
 func (r *remover) removeAbsentServers() {
 	if r.wantsStacked() { // otherwise growEtcd has removed them
 		gone := where(r.Spec.Hosts, func(h spec.Host) bool { return h.Role == spec.Etcd && r.Gone(h) })
-		remove := func(h spec.Host) []step.Step { return []step.Step{r.removeEtcdHost(h)} }
+		remove := func(h spec.Host) []step.Step {
+			r.noteLostDisk(h)
+			return []step.Step{r.removeEtcdHost(h)}
+		}
 		r.add(step.Stage{Name: "remove lost", Pace: step.Serial}, tasks(gone, "it is named in --lost", remove)...)
 	}
 	leaving := where(r.Answering(spec.Etcd, spec.LoadBalancer), func(h spec.Host) bool { return h.Absent })
@@ -100,10 +119,18 @@ func (r *remover) removeAbsentServers() {
 		if stopsEtcd && (r.blocked("the removal of "+h.Name) || r.awaitsUnlisted(h)) {
 			return nil
 		}
-		if h.Role == spec.Etcd && r.Known(h) && !r.Gone(h) {
-			steps = append([]step.Step{r.removeEtcdHost(h)}, steps...)
+		var first []step.Step
+		switch {
+		case stopsEtcd && r.mayWipeEtcdHost(h):
+			first = append(first, r.beginWipe(h))
+			steps = r.stopEtcd(h, moveForWipe)
+		case stopsEtcd:
+			r.caveat(h.Name + " keeps its snapshots, and its data in " + oldMember + ", because it is not known as hactl's member of this etcd")
 		}
-		return steps
+		if h.Role == spec.Etcd && r.Known(h) && !r.Gone(h) {
+			first = append(first, r.removeEtcdHost(h))
+		}
+		return append(first, steps...)
 	})...)
 }
 

@@ -124,15 +124,31 @@ func (b *builder) etcdClientCredentials(h spec.Host) []step.Step {
 // dropEtcdCredentials removes what hactl reset leaves on a control plane, because it may be the
 // user's. They would give access to the etcd hosts, and conflict with those of the next cluster.
 func (b *builder) dropEtcdCredentials(h spec.Host) []step.Step {
-	if h.Role != spec.ControlPlane || len(b.Spec.Present(spec.Etcd)) == 0 {
+	isMovingIn := !b.Stacked() && slices.ContainsFunc(b.Spec.Hosts, func(other spec.Host) bool { return other.Role == spec.Etcd })
+	if h.Role != spec.ControlPlane || !b.wantsEtcdHosts() && !isMovingIn {
 		return nil
 	}
 	return []step.Step{command(h, "rm", "-f", pki+spec.EtcdClientKey, pki+spec.EtcdClientCert, pki+spec.EtcdCA, view.EtcdCAKey).does(step.WritesFiles)}
 }
 
-// stopEtcd follows "Remove an etcd host" in docs/external-etcd.md. The data is moved aside.
-func (b *builder) stopEtcd(h spec.Host) (steps []step.Step) {
+// dataMove is a command that moves the data of an etcd host aside.
+type dataMove string
+
+const (
+	// oldMember has the data that a stopped etcd host keeps, and oldStackedData the data that a reset keeps.
+	oldMember      = "/var/lib/etcd-member.old"
+	oldStackedData = "/var/lib/etcd-backup-* or /var/lib/etcd/backup-*"
+
+	moveToKeep  dataMove = "mv --backup=numbered -T /var/lib/etcd/member " + oldMember
+	moveForWipe dataMove = `{ to=$(mktemp -d /var/lib/etcd/` + state.RemovedPrefix + `XXXXXX) && mv /var/lib/etcd/member "$to"; }`
+)
+
+// stopEtcd follows "Remove an etcd host" in docs/etcd.md.
+func (b *builder) stopEtcd(h spec.Host, move dataMove) (steps []step.Step) {
 	f := b.Facts(h)
+	if f.Leaving != nil && move == moveToKeep { // no later run may finish that removal
+		steps = append(steps, removeFile(h, state.RemovalFile))
+	}
 	if f.Files[SnapshotTimer] != "" {
 		steps = append(steps, hactl(h, "etcd", "snapshot", "schedule", "disable").does(step.WritesFiles))
 	}
@@ -150,7 +166,7 @@ func (b *builder) stopEtcd(h spec.Host) (steps []step.Step) {
 	if f.Etcd.HasData {
 		// A repetition waits for an attempt that has lost its connection, and may then find nothing.
 		steps = append(steps, command(h, "flock", "/var/lib/etcd", "-c",
-			"test ! -e /var/lib/etcd/member || mv --backup=numbered -T /var/lib/etcd/member /var/lib/etcd-member.old").does(step.DeletesData))
+			"test ! -e /var/lib/etcd/member || "+string(move)).does(step.DeletesData))
 	}
 	if f.Etcd.Recovering {
 		steps = append(steps, command(h, "rm", "-rf", state.UnitBeforeRecovery, config.DefaultEtcdDir+"/recovery").does(step.WritesFiles))

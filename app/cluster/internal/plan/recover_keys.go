@@ -13,7 +13,12 @@ const keptKeys = "/var/lib/hactl/keys-before-recovery"
 // aside, but deletes the keys, without which that data is of no use.
 func (r *recoverer) resetKeepingKeys(h spec.Host) []step.Step {
 	const script = `test -d "$0" || exit 0; mkdir -p "$1"; to=$(mktemp -d "$1/$(date -u +%Y%m%d-%H%M%S)-XXX"); cp -aH "$0" "$to"; sync -f "$to"`
-	r.caveat("control planes that are reset keep their certificates and keys in " + keptKeys + "; delete those together with the old data")
+	if r.Spec.Stacked() {
+		r.caveat("control planes that are reset keep their old data in " + oldStackedData + ",\n" +
+			"and their certificates and keys in " + keptKeys + "; delete both together")
+	} else {
+		r.caveat("control planes that are reset keep their certificates and keys in " + keptKeys + "; delete those together with the old data")
+	}
 	keep := command(h, "sh", "-ec", script, r.Spec.Cluster.CertificatesDir, keptKeys).does(step.KeepsKeys).Titled("keep the keys")
 	return []step.Step{keep, resetNode(h, "--force").Muting(nodeinfo.WarnMemberStays)}
 }

@@ -148,7 +148,8 @@ func (r *recoverer) rejoinEtcdHosts() {
 	reset := func(hosts ...spec.Host) {
 		stale := where(hosts, func(h spec.Host) bool { return slices.Contains(names(r.stale), h.Name) })
 		r.add(step.Stage{Name: "reset", Pace: step.Serial}, tasks(stale, isStale, func(h spec.Host) []step.Step {
-			return append(r.stopEtcd(h), resumeNode(h))
+			r.caveat("etcd hosts that are reset keep their old data in " + oldMember)
+			return append(r.stopEtcd(h, moveToKeep), resumeNode(h))
 		})...)
 	}
 	newcomers := where(r.Present(spec.Etcd), func(h spec.Host) bool {

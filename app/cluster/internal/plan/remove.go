@@ -47,7 +47,7 @@ func (b *builder) stopServer(h spec.Host) []step.Step {
 	case h.Role == spec.LoadBalancer && f.LoadBalancer.Enabled:
 		return []step.Step{command(h, "systemctl", "disable", "--now", "keepalived", "haproxy").does(step.Stops)}
 	case h.Role == spec.Etcd && (isOwnMember || isForeignMember):
-		return b.stopEtcd(h)
+		return b.stopEtcd(h, moveToKeep)
 	}
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -30,6 +32,7 @@ func (r *resetter) plan() {
 		tasks(r.Answering(spec.ControlPlane), reason, r.reset)...)
 	r.add(step.Stage{Name: "retire", Pace: step.Parallel},
 		tasks(r.Answering(spec.Etcd, spec.LoadBalancer), reason, r.stopServer)...)
+	r.noteKept()
 }
 
 func (r *resetter) reset(h spec.Host) []step.Step {
@@ -37,6 +40,25 @@ func (r *resetter) reset(h spec.Host) []step.Step {
 		return nil
 	}
 	return append([]step.Step{resetNode(h, "--force")}, r.dropEtcdCredentials(h)...)
+}
+
+// noteKept says where the data and the keys of the cluster stay.
+func (r *resetter) noteKept() {
+	if len(r.Stages) == 0 {
+		return
+	}
+	data := "control planes keep etcd's data in " + oldStackedData
+	switch store := r.Spec.Cluster.Datastore; {
+	case store != nil && store.Type == config.SQLite:
+		data = "the control plane keeps the data in " + nodefiles.SQLiteDir + "/backup-*"
+	case store != nil:
+		data = "the database server keeps the data"
+	case len(r.Answering(spec.Etcd)) > 0:
+		data = "etcd hosts keep their data in " + oldMember
+	case !r.Stacked():
+		data = "the external etcd keeps the data"
+	}
+	r.caveat(data + ";\nsnapshots and copies of keys stay in /var/lib/hactl and /etc/kubernetes/tmp; to list them, on a host: hactl node wipe --dry-run")
 }
 
 // noteAttachedVolumes warns before a reset, which ends the pods of a storage system together with their clients.

@@ -49,6 +49,8 @@ type Step struct {
 	Drained []string `json:"-"`
 	// Tokens are the IDs of those that Discard deletes.
 	Tokens []string `json:"-"`
+	// Heirs are the hosts that may get files in HandOver, the preferred one first.
+	Heirs []string `json:"-"`
 	// Orders are what the hosts do in Try, by name.
 	Orders map[string]*reach.Order `json:"-"`
 	// Parts are the files that Load writes.
@@ -124,6 +126,10 @@ const (
 	AwaitWorkloads Action = "await-workloads" // runs Command with that forecast as its input
 	AwaitChecks    Action = "await-checks"    // repeats DrainChecks for the task's host until they pass steadily
 	Pull           Action = "pull"            // starts Command, and neither waits for it nor minds its failure
+
+	AwaitOthers Action = "await-others" // waits until the control plane works, and lacks the task's host
+	HandOver    Action = "hand-over"    // moves the files of which the host has the last copy to Heirs
+	Wipe        Action = "wipe"         // runs Command, and reports what it says that the host has kept
 
 	Try   Action = "try-network" // lets the hosts in Orders send to each other
 	Check Action = "check"       // proves that pods work on the nodes in Ready

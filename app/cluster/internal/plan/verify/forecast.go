@@ -39,6 +39,9 @@ type forecast struct {
 	// rehearsed are the hosts on which a step has rehearsed, and destroyed says that one has given up data or keys.
 	rehearsed []string
 	destroyed bool
+	// spared are the hosts that have handed their last copies to a cluster that works, and previous is the last step's action.
+	spared   []string
+	previous step.Action
 
 	version string
 	lowered map[downgrade][]string // hosts

@@ -38,7 +38,7 @@ const (
 	// Plan.Consequences, and a volume that leaves with its host is in Plan.DataLoss.
 	Available Invariant = "available"
 	// Proven: each step that is there to refuse runs before the first one that gives up data or keys, and
-	// no recovery runs without such a step.
+	// no recovery runs without such a step. A host is wiped only after the others have worked without it.
 	Proven Invariant = "proven"
 )
 
@@ -124,15 +124,21 @@ func CheckExcept(unchecked Invariant, v *view.View, p *step.Plan) (found []*Viol
 // followProof returns an error for a step that breaks the invariant Proven.
 func (f *forecast) followProof(s step.Step) error {
 	mayRefuse := s.Has(step.Rehearses) || s.Action == step.Try || s.Gate
+	isUnproven := s.Action == step.Wipe && !slices.Contains(f.spared, s.Host)
 	resumes := f.Observed.Hosts[s.Host] != nil && f.Observed.Hosts[s.Host].Etcd.Recovering // its first run was rehearsed
 	switch {
 	case mayRefuse && f.destroyed:
 		return errors.New("a check comes after a step that gives up data or keys")
 	case s.Has(step.RecoversEtcd) && !slices.Contains(f.rehearsed, s.Host) && !resumes:
 		return errors.New("a recovery is not rehearsed")
+	case isUnproven:
+		return errors.New("a host is wiped before the others have worked without it, and have got its last copies")
+	case s.Action == step.HandOver && f.previous == step.AwaitOthers:
+		f.spared = append(f.spared, s.Host)
 	case s.Has(step.Rehearses):
 		f.rehearsed = append(f.rehearsed, s.Host)
 	}
+	f.previous = s.Action
 	f.destroyed = f.destroyed || s.Has(step.DeletesData, step.DeletesKey, step.RecoversEtcd)
 	return nil
 }
@@ -191,6 +197,14 @@ func (f *forecast) leak(t step.Task, s step.Step) *Violation {
 		needsArchive := h.Role == spec.ControlPlane || restoresSnapshot
 		if !f.Spec.MayHold(h.Role, destination) || isArchive && !needsArchive {
 			return Violates(h.Name, fmt.Sprintf("a host with the role %s must not get %s", h.Role, s.Path), nil, "set role: control-plane for that file")
+		}
+	case step.HandOver:
+		for _, name := range s.Heirs {
+			heir := f.hosts[name]
+			mayHold := heir.Role == spec.ControlPlane || heir.Role == h.Role
+			if !mayHold || heir.Absent {
+				return Violates(name, "this is a bug of hactl: it must not get the snapshots and keys of "+h.Name, nil)
+			}
 		}
 	case step.Lend:
 		if c := f.Observed.Cluster; c != nil && !view.Knows(c.Status, t.Host) {

@@ -1,0 +1,161 @@
+package execute
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"strings"
+
+	"github.com/hactl/hactl/app/cluster/internal/failure"
+	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/remote"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// roomPerByte lets an heir still save a snapshot of its own, which takes over twice its size for a while.
+const roomPerByte = 4
+
+// handOver moves each last copy of a host to the same path on the first heir that can take it. The content passes through
+// this machine's memory only. The host keeps a file until an heir is known to have all of it.
+func (x *executor) handOver(ctx context.Context, s step.Step) error {
+	from := x.fleet.Host(s.Host)
+	facts, err := fleet.Ask[nodeinfo.Facts](ctx, from, "node", "facts")
+	if err != nil {
+		return err
+	}
+	if facts.Leaving == nil {
+		return phases.CodeUnsafe.Fault("the record of its removal is gone, so it keeps its data and keys", nil,
+			"to see what it has, run there: hactl node wipe --dry-run")
+	}
+	for _, last := range facts.Leaving.LastCopies {
+		if !x.mayInherit(last.Path) {
+			continue // the result of the wipe lists it
+		}
+		if err := x.moveLastCopy(ctx, from, last, s.Heirs); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// mayInherit keeps a host that leaves from choosing where its heirs write.
+func (x *executor) mayInherit(file string) bool {
+	row, _ := state.Find(state.File, file)
+	isInOwnDir := path.Dir(file) == x.spec.Snapshots.Directory() && path.Ext(file) == ".snapshot"
+	return path.IsAbs(file) && path.Clean(file) == file && (row.Holds == state.LastCopy || isInOwnDir)
+}
+
+func (x *executor) moveLastCopy(ctx context.Context, from *fleet.Host, last nodeinfo.LastCopy, heirs []string) error {
+	name := phases.Foreign(last.Path)
+	own, err := fleet.Ask[nodeinfo.Facts](ctx, from, "node", "facts", last.Path)
+	if err != nil {
+		return err
+	}
+	sum := own.Files[last.Path]
+	if sum == "" {
+		return phases.CodeFailed.Fault("cannot read "+name, errors.New(phases.Foreign(strings.Join(own.Problems, "; "))),
+			"if you do not need that file, delete it on "+from.Name)
+	}
+	var obstacles []string
+	for _, heir := range x.fleet.Select(heirs) {
+		obstacle, err := x.offer(ctx, from, heir, last, sum)
+		if err != nil {
+			return err
+		}
+		if obstacle == "" {
+			// The name must outlast a power failure of the heir.
+			if _, err := heir.Run(ctx, fleet.Call{Argv: []string{"sync", "-f", "--", last.Path}}); err != nil {
+				return onHeir(heir, err)
+			}
+			step.AddCaveat(x.plan, fmt.Sprintf("%s has taken over %s from %s", heir.Name, phases.Foreign(placeOf(last)), from.Name))
+			_, err := from.Run(ctx, fleet.Call{Argv: []string{"rm", "-f", "--", last.Path}})
+			return err
+		}
+		obstacles = append(obstacles, heir.Name+" "+obstacle)
+	}
+	step.AddCaveat(x.plan, fmt.Sprintf("%s stays on %s: %s", name, from.Name, strings.Join(obstacles, ", ")))
+	return nil
+}
+
+// placeOf names a last copy together with its like.
+func placeOf(last nodeinfo.LastCopy) string {
+	if last.Snapshot {
+		return "snapshots in " + path.Dir(last.Path)
+	}
+	row, _ := state.Find(state.File, last.Path)
+	return row.Patterns[0]
+}
+
+// offer gives an heir a file, unless it has that already. It returns why the heir cannot take it, or "".
+func (x *executor) offer(ctx context.Context, from, heir *fleet.Host, last nodeinfo.LastCopy, sum string) (obstacle string, _ error) {
+	has, err := fleet.Ask[nodeinfo.Facts](ctx, heir, "node", "facts", "--room", path.Dir(last.Path), last.Path)
+	if err != nil {
+		return "", onHeir(heir, err)
+	}
+	switch existing := has.Files[last.Path]; {
+	case existing == sum:
+		isShared, err := sharesDir(ctx, from, heir, path.Dir(last.Path))
+		if isShared {
+			return "sees the same directory", err
+		}
+		return "", err
+	case existing != "":
+		return "has another file of that name", nil
+	case last.Snapshot && has.Room < roomPerByte*last.Size:
+		return "has no room for it", nil
+	}
+	x.progress(from.Name, fmt.Sprintf("moving %s (%s) to %s", path.Base(last.Path), report.Size(last.Size), heir.Name))
+	if _, err := heir.Run(ctx, fleet.Call{Argv: []string{"mkdir", "-p", "-m", "700", "--", path.Dir(last.Path)}}); err != nil {
+		return "", onHeir(heir, err)
+	}
+	return "", stream(ctx, from, heir, last.Path, sum)
+}
+
+// stream copies a file between two hosts. It appears only if it arrives with that sum.
+func stream(ctx context.Context, from, to *fleet.Host, file, sum string) error {
+	content, w := io.Pipe()
+	read := make(chan error, 1)
+	go func() {
+		err := from.Get(ctx, file, w)
+		read <- err
+		w.CloseWithError(err)
+	}()
+	err := to.Put(ctx, remote.File{Path: file, Mode: 0o600, Content: content, SHA256: sum})
+	_ = content.Close() // it only ends a reader that waits
+	readErr := <-read
+	if err == nil || errors.Is(readErr, io.ErrClosedPipe) {
+		readErr = nil
+	}
+	return cmp.Or(readErr, onHeir(to, err))
+}
+
+// onHeir names the heir in its error, unless the step is repeated after that.
+func onHeir(heir *fleet.Host, err error) error {
+	if err == nil || fleet.IsSilence(err) {
+		return err
+	}
+	return failure.On(heir.Name, err)
+}
+
+// sharesDir reports whether two hosts see the same directory, as on a network file system. One's file is then no copy of
+// the other's.
+func sharesDir(ctx context.Context, a, b *fleet.Host, dir string) (bool, error) {
+	probe := path.Join(dir, ".hactl-probe-"+rand.Text())
+	if err := write(ctx, b, probe, []byte(probe)); err != nil {
+		return false, onHeir(b, err)
+	}
+	seen, err := fleet.Ask[nodeinfo.Facts](ctx, a, "node", "facts", probe)
+	_, removeErr := b.Run(ctx, fleet.Call{Argv: []string{"rm", "-f", "--", probe}})
+	if err := cmp.Or(err, onHeir(b, removeErr)); err != nil {
+		return false, err
+	}
+	return seen.Files[probe] != "", nil
+}

@@ -1,0 +1,98 @@
+// Package wipe deletes the data, keys and credentials of a control plane or an etcd host that has left a working
+// cluster. The table in internal/state says what those are. It deletes no last copy, and nothing on a host whose
+// removal it has not recorded.
+package wipe
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
+)
+
+// Record is the content of state.RemovalFile: what a wipe must know of the files that are gone by then.
+type Record struct {
+	Node string        `json:"node"`
+	Role nodeinfo.Role `json:"role"`
+	state.Dirs
+	// LogDir is that of etcd's write-ahead log, "" if the log is in the data.
+	LogDir string `json:"logDir,omitempty"`
+	// SnapshotDir is a further directory with snapshots, or "".
+	SnapshotDir string  `json:"snapshotDir,omitempty"`
+	Cluster     Cluster `json:"cluster"`
+	// KeysInUse names the keys for encryption at rest that every API server has.
+	KeysInUse []string `json:"keysInUse,omitempty"`
+	// Copies are credentials that hactl has put where a reset takes them for the user's.
+	Copies []string `json:"copies,omitempty"`
+	// Spared are files that the user has sent to the host. They stay, whatever their names.
+	Spared []string `json:"spared,omitempty"`
+	// Foreign are the user's credentials for the cluster. They stay, and results name them.
+	Foreign []nodeinfo.Kept `json:"foreign,omitempty"`
+
+	// Servers are the URLs of the other API servers, and Kubeconfig has an administrator's credentials for them.
+	// Both are empty if hactl cluster watches the others.
+	Servers    []string `json:"servers,omitempty"`
+	Kubeconfig []byte   `json:"kubeconfig,omitempty"`
+}
+
+// Cluster identifies the data that goes on without the host. What is not known is zero.
+type Cluster struct {
+	// EtcdID is in hexadecimal. Each recovery changes it, but a new cluster on the same hosts has the same one.
+	EtcdID  string    `json:"etcdID,omitempty"`
+	Created time.Time `json:"created,omitzero"`
+}
+
+// IsStale reports whether a host has a record, and has been made a node again since.
+func IsStale(ctx context.Context, files host.Files) bool {
+	record, err := files.Stat(ctx, state.RemovalFile)
+	journal, _ := files.Stat(ctx, nodefiles.JournalPath)
+	return err == nil && journal.Changed.After(record.Changed)
+}
+
+// Read returns nil if no removal has begun on the host, or if its record is stale.
+func Read(ctx context.Context, files host.Files) (*Record, error) {
+	data, err := nodefiles.ReadIfExists(ctx, files, state.RemovalFile)
+	if err != nil {
+		return nil, fmt.Errorf("read the record of this host's removal: %w", err)
+	}
+	if data == nil || IsStale(ctx, files) {
+		return nil, nil
+	}
+	r := &Record{}
+	if json.Unmarshal(data, r) != nil || r.Node == "" { // the parser's error could quote a key
+		return nil, phases.CodeFailed.Fault(state.RemovalFile+" is damaged, or from a later hactl", nil).With(
+			nodeinfo.Here.Run("to keep the data and keys that this host still has", "rm "+state.RemovalFile))
+	}
+	return r, nil
+}
+
+// BeginPhase records a removal. It deletes nothing.
+func BeginPhase() phases.Phase[Task] {
+	return phases.Phase[Task]{
+		Name: "begin-removal", Title: "note what this host has of the cluster", Writes: []string{state.RemovalFile},
+		Apply: func(ctx context.Context, t *Task) error {
+			data, err := json.Marshal(t.Record)
+			if err != nil {
+				return err
+			}
+			if err := t.saveReplacedKeys(ctx); err != nil {
+				return err
+			}
+			return t.Host.WriteFile(ctx, state.RemovalFile, data, 0o600)
+		},
+	}
+}
+
+// AbandonPhase ends a removal, so that no later command deletes what the host has.
+func AbandonPhase() phases.Phase[Task] {
+	return phases.Phase[Task]{
+		Name: "abandon-removal", Title: "keep what an unfinished removal would delete", Writes: []string{state.RemovalFile},
+		Apply: func(ctx context.Context, t *Task) error { return t.Host.Remove(ctx, state.RemovalFile) },
+	}
+}
