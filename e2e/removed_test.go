@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/nodes"
 	"github.com/hactl/hactl/phases/snapshot"
 )
@@ -37,7 +38,7 @@ func replacesAllPlanes(t *testing.T) {
 	old, heir := f.Node("cp-1"), f.Node("cp-2")
 	kubectl(t, old, "create", "configmap", "marked", "--from-literal=value="+marked)
 	kubectl(t, old, "create", "secret", "generic", "earlier", "--from-literal=value=secret")
-	needles := privateKeys(t, old)
+	needles := keyParts(t, old)
 
 	mustHactl(t, old, "certs", "renew", "admin.conf")
 	f.edit(t, f.Versions().Kubernetes, f.Next().Kubernetes)
@@ -45,7 +46,7 @@ func replacesAllPlanes(t *testing.T) {
 	must(t, old, "sh", "-c", "ls -d /etc/kubernetes/tmp/hactl-certs-* /etc/kubernetes/tmp/hactl-backup-*")
 	name := saveStored(t, old)
 	f.change(t, "encryption rotate --allow-outage")
-	needles = append(needles, privateKeys(t, old)...)
+	needles = append(needles, keyParts(t, old)...)
 
 	f.edit(t, "cp-1,", "cp-1, absent: true,")
 	f.file += "- {name: cp-2, address: 10.0.0.12, role: control-plane}\n"
@@ -70,13 +71,13 @@ func removesEtcdHost(t *testing.T) {
 	f.change(t, apply)
 	old := f.Node("etcd-3")
 	kubectl(t, f.Node("cp-1"), "create", "configmap", "marked", "--from-literal=value="+marked)
-	needles := privateKeys(t, old)
+	needles := keyParts(t, old)
 
 	mustHactl(t, old, "certs", "renew", "all")
 	beginEtcdUpgrade(t, old)
 	name := saveStored(t, old)
 	f.edit(t, "etcd-3,", "etcd-3, absent: true,")
-	f.removes(t, old, apply, append(needles, privateKeys(t, old)...))
+	f.removes(t, old, apply, append(needles, keyParts(t, old)...))
 	f.cluster(t, "snapshot verify "+name, 0, "etcd-1 has restored")
 }
 
@@ -88,8 +89,8 @@ func beginEtcdUpgrade(t *testing.T, n *nodes.Node) {
 	must(t, n, "sh", "-ec", `mkdir -p $0/$1; cd $0; cp /bin/true $1/etcdctl; cp /bin/true $1/etcdutl
 		printf '#!/bin/sh\n[ "$1" = --version ] && echo etcd Version: %s\n' $2 >$1/etcd; chmod +x $1/etcd
 		tar -czf $1.tar.gz $1; sha256sum $1.tar.gz >SHA256SUMS`,
-		mirror+"/github.com/etcd-io/etcd/releases/download/v"+version, "etcd-v"+version+"-linux-"+runtime.GOARCH, version)
-	if o := hactl(t, n, "etcd", "upgrade", version, "--mirror", mirror); o.code != 1 {
+		build.MirrorDir+"/github.com/etcd-io/etcd/releases/download/v"+version, "etcd-v"+version+"-linux-"+runtime.GOARCH, version)
+	if o := hactl(t, n, "etcd", "upgrade", version, "--mirror", build.MirrorDir); o.code != 1 {
 		t.Fatalf("exit code %d:\n%s", o.code, o.stderr)
 	}
 	must(t, n, "ls", "/var/lib/hactl/before-etcd-upgrade.snapshot")
@@ -117,8 +118,8 @@ func (f *fleetLab) removes(t *testing.T, n *nodes.Node, apply string, needles []
 	f.cluster(t, apply, 0, "Nothing to do.")
 }
 
-// privateKeys returns a secret part of each key that a host has for its cluster, as the files have it.
-func privateKeys(t *testing.T, n *nodes.Node) []string {
+// keyParts returns a secret part of each key that a host has for its cluster, as the files have it.
+func keyParts(t *testing.T, n *nodes.Node) []string {
 	t.Helper()
 	// A long key begins with its public part, and a short one ends with it.
 	const script = `for file in $(grep -rl 'PRIVATE KEY' /etc/kubernetes/pki /var/lib/kubelet/pki); do

@@ -69,7 +69,8 @@ func TestRemovedHostHandsOverAndIsWiped(t *testing.T) {
 
 func TestInterruptedWipeIsFinished(t *testing.T) {
 	for _, c := range removals {
-		for _, point := range []string{"hactl node wipe --begin", "rm -f", "mkdir", "cat -- ", "sync", "rm -f -- ", "hactl node wipe --etcd"} {
+		points := []string{"hactl node wipe --begin", "rm -f", "mkdir", "cat -- ", "sync", "rm -f -- ", "hactl node wipe --etcd"}
+		for _, point := range points {
 			if point == "rm -f" && c.example == "stacked" {
 				point = "hactl node remove"
 			}

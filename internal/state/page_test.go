@@ -49,7 +49,9 @@ func page() string {
 		row(string(r.Op), r.Title, cmp.Or(code(r.Finish), "the same command"), strings.Join(blocks, ", "))
 	}
 	fates := map[Fate]string{Remove: "removes", TakeDown: "removes", MoveAside: "moves aside", Keep: "keeps"}
-	removals := map[Secrecy]string{Secret: "; a removal deletes", LastCopy: "; a removal moves", OldData: "; a removal deletes it if outdated"}
+	removals := map[Secrecy]string{
+		Secret: "; a removal deletes", LastCopy: "; a removal moves", OldData: "; a removal deletes it if outdated",
+	}
 	for _, part := range []struct {
 		kind  Kind
 		title string

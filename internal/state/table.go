@@ -125,7 +125,8 @@ func marks() []Item {
 			marking(ClusterRecovery, readRecovery),
 		file(TakeDown, "what the removed manifests said about etcd; stays if etcd is external", kubelet+"/"+ResetName).
 			marking(Reset, readReset),
-		kept(OldData, "the snapshot that is being restored", path.Join(config.DefaultEtcdDir, RestoreDir, RestoreName)).marking(Restore, ofThisNode),
+		kept(OldData, "the snapshot that is being restored", path.Join(config.DefaultEtcdDir, RestoreDir, RestoreName)).
+			marking(Restore, ofThisNode),
 		file(TakeDown, "the same, for a datastore other than etcd", path.Join(kubelet, RestoreDir, RestoreName)).marking(Restore, ofThisNode),
 		file(TakeDown, "the role that the first init or join is making", CreationFile).marking(Creation, readCreation),
 		file(Remove, "etcd's manifest or unit during a recovery", manifests+"/"+BeforeRecoveryName+".yaml", UnitBeforeRecovery).
@@ -200,7 +201,8 @@ func records() []Item {
 			kubernetes+"/tmp/hactl-*", kubernetes+"/tmp/kubeadm-*"),
 		kept(Owners, "the directory of those backups", kubernetes+"/tmp"),
 		file(TakeDown, "a load balancer's previous and next file", "*.hactl-old", "*.hactl-new"),
-		kept(OldData, "data of etcd or SQLite that was moved aside", "/var/lib/etcd-backup-*", "/var/lib/etcd/backup-*", "/var/lib/etcd.old-*",
+		kept(OldData, "data of etcd or SQLite that was moved aside",
+			"/var/lib/etcd-backup-*", "/var/lib/etcd/backup-*", "/var/lib/etcd.old-*",
 			"/var/lib/etcd-member.old*", "/var/lib/etcd/member.old-*", "/var/lib/kine-backup-*", "/var/lib/kine/backup-*"),
 		kept(Owners, "settings and programs that hactl has replaced", "*.before-hactl*", "*.before-restore*", ".hactl-previous"),
 		kept(Secret, "what a repair has replaced; it counts as secret in the directories that have keys", "*before-repair*"),
@@ -229,10 +231,12 @@ func products() []Item {
 		file(TakeDown, "the configuration of flannel", "/etc/cni/net.d/10-hactl-flannel.conflist"),
 		file(TakeDown, "whether flannel closes its port on public addresses; a reset removes that rule too", "/etc/cni/net.d/10-hactl-flannel.conflist.guard"),
 		file(TakeDown, "load balancers", "/etc/haproxy/haproxy.cfg", "/etc/keepalived/keepalived.conf", "/etc/nginx/nginx.conf"),
-		kept(NoSecret, "etcd as a service, or as a static pod without a cluster", units+"/hactl-etcd.service", units+"/kubelet.service.d/20-hactl-etcd.conf"),
+		kept(NoSecret, "etcd as a service, or as a static pod without a cluster",
+			units+"/hactl-etcd.service", units+"/kubelet.service.d/20-hactl-etcd.conf"),
 		file(TakeDown, "hactl's services and timers, and the copy of hactl that they run", units+"/hactl-*", "/opt/hactl-services"),
 		file(Remove, "the kubelet's timeouts for fast failover", FailoverDropIn),
-		kept(NoSecret, "the units of the kubelet and the runtime, and drop-ins", units+"/kubelet.service", units+"/containerd.service", units+"/*.d/*hactl*"),
+		kept(NoSecret, "the units of the kubelet and the runtime, and drop-ins",
+			units+"/kubelet.service", units+"/containerd.service", units+"/*.d/*hactl*"),
 		kept(Owners, "the runtime's settings, with the logins of registries", "/etc/containerd", "/etc/crictl.yaml"),
 		kept(NoSecret, "settings of the kernel, the network and AppArmor", "/etc/sysctl.d/*hactl*", "/etc/modules-load.d/hactl*",
 			NetworkManagerFile, AppArmorFile),
@@ -241,7 +245,8 @@ func products() []Item {
 		kept(Owners, "the machine's proxy, and your settings and credentials for hactl's own commands", "/etc/hactl"),
 		kept(NoSecret, "programs", "/usr/local/bin", "/usr/local/sbin", "/usr/local/lib/hactl-tools", "/opt/cni/bin"),
 		kept(Owners, "the audit log of the hardened profile", "/var/log/kubernetes/audit"),
-		kept(NoSecret, "files of the system in which hactl edits single lines", "/etc/fstab", "/etc/passwd", "/etc/group", "/etc/sysctl.conf"),
+		kept(NoSecret, "files of the system in which hactl edits single lines",
+			"/etc/fstab", "/etc/passwd", "/etc/group", "/etc/sysctl.conf"),
 	}
 }
 

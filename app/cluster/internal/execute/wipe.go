@@ -22,7 +22,8 @@ func worksWithout(h spec.Host) condition {
 		if view.Knows(s, h.Name) || h.Role == spec.Etcd && isMember {
 			return errors.New("the cluster still lists " + h.Name)
 		}
-		if !slices.ContainsFunc(s.APIServers.Items, func(server health.APIServer) bool { return server.Name != "" && server.State == health.OK }) {
+		works := func(server health.APIServer) bool { return server.Name != "" && server.State == health.OK }
+		if !slices.ContainsFunc(s.APIServers.Items, works) {
 			return errors.New("no API server is known to work")
 		}
 		return nil

@@ -125,7 +125,8 @@ func (r *remover) removeAbsentServers() {
 			first = append(first, r.beginWipe(h))
 			steps = r.stopEtcd(h, moveForWipe)
 		case stopsEtcd:
-			r.caveat(h.Name + " keeps its snapshots, and its data in " + oldMember + ", because it is not known as hactl's member of this etcd")
+			r.caveat(h.Name + " keeps its snapshots, and its data in " + oldMember +
+				", because it is not known as hactl's member of this etcd")
 		}
 		if h.Role == spec.Etcd && r.Known(h) && !r.Gone(h) {
 			first = append(first, r.removeEtcdHost(h))

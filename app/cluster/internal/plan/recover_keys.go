@@ -17,7 +17,8 @@ func (r *recoverer) resetKeepingKeys(h spec.Host) []step.Step {
 		r.caveat("control planes that are reset keep their old data in " + oldStackedData + ",\n" +
 			"and their certificates and keys in " + keptKeys + "; delete both together")
 	} else {
-		r.caveat("control planes that are reset keep their certificates and keys in " + keptKeys + "; delete those together with the old data")
+		r.caveat("control planes that are reset keep their certificates and keys in " + keptKeys +
+			"; delete those together with the old data")
 	}
 	keep := command(h, "sh", "-ec", script, r.Spec.Cluster.CertificatesDir, keptKeys).does(step.KeepsKeys).Titled("keep the keys")
 	return []step.Step{keep, resetNode(h, "--force").Muting(nodeinfo.WarnMemberStays)}

@@ -58,7 +58,8 @@ func (r *resetter) noteKept() {
 	case !r.Stacked():
 		data = "the external etcd keeps the data"
 	}
-	r.caveat(data + ";\nsnapshots and copies of keys stay in /var/lib/hactl and /etc/kubernetes/tmp; to list them, on a host: hactl node wipe --dry-run")
+	r.caveat(data + ";\nsnapshots and copies of keys stay in /var/lib/hactl and /etc/kubernetes/tmp; " +
+		"to list them, on a host: hactl node wipe --dry-run")
 }
 
 // noteAttachedVolumes warns before a reset, which ends the pods of a storage system together with their clients.
