@@ -53,7 +53,7 @@ func (f *fleetLab) rollsBack(t *testing.T) {
 	f.serveAll(t, threePlanes, "configmaps", "friday", "monday", "friday")
 	f.settled(t, "cp-1", 3)
 	f.cluster(t, "status", 0)
-	f.cluster(t, "recover --rollback --yes", 5, "nothing to roll back", "snapshot fetch before-recovery-")
+	f.cluster(t, "recover --rollback --yes", 5, "nothing to roll back", "recover --snapshot before-recovery-")
 }
 
 // startSlowPod runs a pod that needs ten seconds to end, and then leaves a file on its node.
@@ -83,7 +83,7 @@ func (f *fleetLab) finishesGoingBack(t *testing.T) {
 	f.cluster(t, "status", 1, "is not finished", goBack)
 	f.killRestore(t)
 	f.killAt(t, goBack, "^cp-.: join: started")
-	f.cluster(t, "recover --rollback --yes", 5, "has been restored", "snapshot fetch before-recovery-")
+	f.cluster(t, "recover --rollback --yes", 5, "has been restored", "recover --snapshot before-recovery-")
 	kubectl(t, f.Node("cp-1"), "create", "configmap", "since-the-restore")
 	f.change(t, goBack, "only does the rest")
 
@@ -114,7 +114,7 @@ func (f *fleetLab) givesUpReturnedMember(t *testing.T) {
 	containers := func(n *nodes.Node, name string) string { return must(t, n, "crictl", "ps", "--quiet", "--name", name) }
 	proxies := map[*nodes.Node]string{worker: containers(worker, "kube-proxy"), survivor: containers(survivor, "kube-proxy")}
 	member := containers(survivor, "etcd")
-	f.change(t, "recover --lost cp-1,cp-2", "snapshot fetch before-recovery-cp-1", "worker-1 lacks this version of hactl")
+	f.change(t, "recover --lost cp-1,cp-2", "recover --snapshot before-recovery-cp-1", "worker-1 lacks this version of hactl")
 	for n, before := range proxies {
 		if containers(n, "kube-proxy") == before {
 			t.Errorf("kube-proxy of %s has not restarted", n.Name())

@@ -103,14 +103,13 @@ func (f *fleetLab) goesBackAndForth(t *testing.T, planes []string) {
 	uid := kubectl(t, cp, "get", "node", "worker-1", "-o", "jsonpath={.metadata.uid}")
 
 	f.cluster(t, "recover --yes --snapshot saved"+key, 5, "--allow-data-loss")
-	f.change(t, "recover --allow-data-loss --snapshot saved"+key, "the snapshot is ", "the API is down until", "snapshot fetch before-recovery-")
+	f.change(t, "recover --allow-data-loss --snapshot saved"+key, "the snapshot is ", "the API is down until", "recover --snapshot before-recovery-")
 	runs("shop", "later")
 	if now := kubectl(t, cp, "get", "node", "worker-1", "-o", "jsonpath={.metadata.uid}"); now != uid {
 		t.Error("the worker has another Node")
 	}
 
 	name := givenUpName.FindString(must(t, f.laptop, "sh", "-c", f.commandLine(t, "snapshot list")))
-	f.cluster(t, "snapshot fetch "+name, 0)
 	f.change(t, "recover --allow-data-loss --snapshot "+name+key)
 	runs("later", "shop")
 	f.cluster(t, "plan", 0)
@@ -167,7 +166,7 @@ func (f *fleetLab) endsSplit(t *testing.T, planes []string, restored, lost strin
 		t.Errorf("the status of a node does not show the sides:\n%s", seen)
 	}
 
-	f.change(t, "recover --lost "+lost, "snapshot fetch before-recovery-")
+	f.change(t, "recover --lost "+lost, "recover --snapshot before-recovery-")
 	want := older
 	if lost == restored {
 		want = newer

@@ -129,6 +129,9 @@ type operation struct {
 	plan  func(*view.State) (*step.Plan, error)
 	// connected may end it before the lock is taken; it may be nil.
 	connected func(*fleet.Fleet) error
+	// observed reads what else the plan needs, and finished removes what that has left on the hosts. Both may be nil.
+	observed func(context.Context, *fleet.Fleet, *view.State) error
+	finished func()
 	// minority lets it run although most control planes are silent.
 	minority bool
 	// unreachable is its exit code if no host answers; zero means that of a refusal.
@@ -151,6 +154,9 @@ func (in Input) change(ctx context.Context, op operation) (*Result, error) {
 		return nil, err
 	}
 	defer f.Close()
+	if op.finished != nil {
+		defer op.finished()
+	}
 	if op.connected != nil {
 		if err := op.connected(f); err != nil {
 			return nil, err
@@ -300,6 +306,11 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 		return nil, unreadError{err}
 	}
 	f.RelyOn(in.reliedOn(state))
+	if op.observed != nil {
+		if err := op.observed(ctx, f, state); err != nil {
+			return nil, err
+		}
+	}
 	p, err := in.planWithCharts(ctx, state, op.withDrains(ctx, f))
 	if err == nil && in.bundle != nil {
 		err = in.bundle.Supply(p, in.Spec, state)

@@ -70,7 +70,7 @@ func TestRollbackLosesNoWrite(t *testing.T) {
 			s.neverRan("hactl recover")
 			s.allHave(members, "friday")
 			s.diagnose().exits(0)
-			s.rollBack().exits(5, "nothing to roll back", "snapshot fetch before-recovery-").unchanged()
+			s.rollBack().exits(5, "nothing to roll back", "recover --snapshot before-recovery-").unchanged()
 		})
 	}
 }
@@ -86,13 +86,13 @@ func TestRollbackIsRefused(t *testing.T) {
 			s.in.AllowDataLoss = true
 			s.failOn("cp-2", "join", errors.New("it fails"))
 			s.recover(from).exits(1).lacks("--rollback")
-		}, []string{"has been restored", "snapshot fetch before-recovery-cp-1", "to finish a recovery"}},
-		"WithoutAMajority": {"single", func(s *site) { s.failRestore() }, []string{"too few members", "snapshot fetch before-recovery-cp-1"}},
+		}, []string{"has been restored", "recover --snapshot before-recovery-cp-1", "to finish a recovery"}},
+		"WithoutAMajority": {"single", func(s *site) { s.failRestore() }, []string{"too few members", "recover --snapshot before-recovery-cp-1"}},
 		"OfASplit": {"stacked", func(s *site) {
 			s.choose(s.split("cp-", splitCases["FirstOfThree"]), "cp-1")
 			s.failOn("cp-1", "reset", errors.New("it fails"))
 			s.recover(cluster.Snapshot{}).exits(1).lacks("--rollback")
-		}, []string{"only going back", "snapshot fetch before-recovery-cp-1"}},
+		}, []string{"only going back", "recover --snapshot before-recovery-cp-1"}},
 		"OfNothing": {"stacked", func(s *site) { s.apply().exits(0) }, []string{"nothing to roll back", "snapshot list"}},
 		"SilentRestorer": {"stacked", func(s *site) {
 			s.failRestore()

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
 	"io"
 	"os"
@@ -26,15 +25,4 @@ func createFile(ctx context.Context, name string, write func(io.Writer) error) e
 	local := host.NewLocal("")
 	defer local.Close()
 	return local.Create(ctx, name, 0o600, write)
-}
-
-// HasPassphrase reports whether a local snapshot is encrypted with a passphrase.
-func HasPassphrase(name string) bool {
-	f, err := os.Open(name)
-	if err != nil {
-		return false
-	}
-	defer func() { _ = f.Close() }()
-	head, _ := io.ReadAll(io.LimitReader(f, 8<<10))
-	return bytes.Contains(head, []byte("\nage-encryption.org/v1\n-> scrypt "))
 }

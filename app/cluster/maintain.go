@@ -48,31 +48,31 @@ func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 	in.Access.Hurries = true
 	in.Access.Recovers = true
 	in.AllowOlderData = in.AllowDataLoss
+	if from.File != "" && in.AllowDataLoss {
+		from = plan.ReplacingData(from)
+	}
+	named := &restorable{in: in, Snapshot: from}
 	op := operation{
 		depth:    observe.EtcdLogs,
 		minority: true,
-		plan:     func(s *view.State) (*step.Plan, error) { return plan.Recover(in.Spec, s, in.Options, from) },
+		plan:     func(s *view.State) (*step.Plan, error) { return plan.Recover(in.Spec, s, in.Options, named.Snapshot) },
 		verify:   in.noteLeftOut,
 		records:  true,
 	}
+	if isPath(from.File) {
+		if err := named.readLocal(); err != nil {
+			return nil, err
+		}
+	} else if from.File != "" {
+		op.observed = named.read
+		op.finished = named.close
+	}
 	if from.File != "" {
-		sum, err := fleet.SumFile(from.File)
-		if err != nil {
-			return nil, err
-		}
-		from.SHA256 = sum
-		if in.AllowDataLoss {
-			from = plan.ReplacingData(from)
-		}
-		if from, err = unlockLocal(from); err != nil {
-			return nil, err
-		}
 		// The file is recorded only afterwards, so that a refused snapshot changes no host.
 		op.records, op.verify = false, func(ctx context.Context, f *fleet.Fleet, r *Result) error {
 			in.recordFile(ctx, f)
 			return in.noteLeftOut(ctx, f, r)
 		}
-		from = withSettings(from)
 	}
 	return in.change(ctx, in.namingUndoneSettings(op))
 }

@@ -57,7 +57,7 @@ func TestMemberThatReturnsAloneIsSavedAfterItsStop(t *testing.T) {
 		s.forbidLossOf("before")
 		s.recover(cluster.Snapshot{}).exits(0).ran("cp-1: node stop", "cp-1: etcd snapshot save", "cp-1: reset")
 		s.allHave([]string{"cp-1", "cp-3"}, "before since")
-		s.rollBack().exits(5, "snapshot fetch before-recovery-cp-1")
+		s.rollBack().exits(5, "recover --snapshot before-recovery-cp-1")
 	})
 }
 

@@ -32,9 +32,12 @@ const (
 type SaveOptions struct {
 	// File is absolute. If it is "", a name is chosen in Directory.
 	File, Directory string
-	// Passphrase or else Recipients encrypt it.
+	// Passphrase or else Recipients encrypt it, unless it is to be Plain.
 	Passphrase config.Secret
 	Recipients []string
+	Plain      bool
+	// Lock, unless it is nil, supplies the first two once a fetch knows that it needs them.
+	Lock func() (config.Secret, []string, error)
 }
 
 // Received is a snapshot that has arrived on this machine.
@@ -75,7 +78,7 @@ func SaveSnapshot(ctx context.Context, in Input, o SaveOptions) (*Received, erro
 		file, discard := transitFile(ctx, h)
 		defer discard()
 		f.BeginStage("save", 2)
-		saved, err := runForSnapshot(ctx, f, h, "save the snapshot", o.call(in.Spec, file))
+		saved, err := runForSnapshot(ctx, f, h, "save the snapshot", o.call(saveCommand(in.Spec, file)))
 		if err == nil {
 			name := h.Name + "-" + saved.Time.UTC().Format("20060102T150405Z") + ".snapshot"
 			return receive(ctx, f, h, *saved, cmp.Or(o.File, filepath.Join(o.Directory, name)))
@@ -88,19 +91,26 @@ func SaveSnapshot(ctx context.Context, in Input, o SaveOptions) (*Received, erro
 	return nil, cmp.Or(context.Cause(ctx), problems.Err())
 }
 
-// call returns the node command that saves the snapshot.
-func (o SaveOptions) call(s *Spec, file string) fleet.Call {
-	call := fleet.Call{Argv: []string{"hactl", "etcd", "snapshot", "save", file}}
+// saveCommand returns the node command that saves a snapshot.
+func saveCommand(s *Spec, file string) []string {
 	if s.Cluster.Datastore != nil {
-		call.Argv = []string{"hactl", "datastore", "dump", file}
+		return []string{"hactl", "datastore", "dump", file}
+	}
+	return []string{"hactl", "etcd", "snapshot", "save", file}
+}
+
+// call adds the key to a node command that writes a snapshot.
+func (o SaveOptions) call(argv []string) fleet.Call {
+	switch {
+	case o.Plain:
+		return fleet.Call{Argv: append(argv, "--plain")}
+	case len(o.Recipients) == 0:
+		return fleet.Call{Argv: append(argv, "--passphrase-file", "-"), Stdin: strings.NewReader(o.Passphrase.Reveal() + "\n")}
 	}
 	for _, recipient := range o.Recipients {
-		call.Argv = append(call.Argv, "--recipient="+recipient)
+		argv = append(argv, "--recipient="+recipient)
 	}
-	if len(o.Recipients) == 0 {
-		call.Argv, call.Stdin = append(call.Argv, "--passphrase-file", "-"), strings.NewReader(o.Passphrase.Reveal()+"\n")
-	}
-	return call
+	return fleet.Call{Argv: argv}
 }
 
 // silence returns the errors of the hosts that cannot be used.

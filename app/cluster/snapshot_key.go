@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -10,6 +11,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
 )
 
 // unlockLocal describes a file of this machine, and prepares the key with which a host opens it.
@@ -23,20 +26,47 @@ func unlockLocal(from Snapshot) (Snapshot, error) {
 	if err != nil {
 		return from, fmt.Errorf("read the snapshot: %w", err)
 	}
-	if from = plan.Describe(from, head); !plan.NeedsUnlock(from) {
-		return from, nil
-	}
-	return plan.Unlock(from, head)
+	return unlock(from, head)
 }
 
-// unlockOn is unlockLocal for a file of a host.
+// unlockOn is unlockLocal for a file of a host. It reads none of the data of a plain snapshot.
 func unlockOn(ctx context.Context, h *fleet.Host, file string, from Snapshot) (Snapshot, error) {
-	if !plan.NeedsUnlock(from) {
-		return from, nil
-	}
-	head, err := h.Query(ctx, fleet.Call{Argv: []string{"head", "-c", strconv.Itoa(plan.SnapshotHead), "--", file}})
+	head, err := h.Query(ctx, fleet.Call{Argv: []string{"head", "-n", "1", "--", file}})
 	if err != nil {
 		return from, failure.On(h.Name, err)
 	}
-	return plan.Unlock(from, head)
+	from = plan.Describe(from, head)
+	if plan.IsPlain(from) && from.KeyFlag != "" { // anyone who can write where the snapshots are could have made it
+		return from, phases.CodeUnsafe.Fault(from.File+" is not encrypted, although a key to open it is given", nil,
+			"if it was saved without encryption, leave out "+from.KeyFlag, "if not, use another snapshot: hactl cluster snapshot list")
+	}
+	if plan.IsPlain(from) {
+		return from, nil
+	}
+	head, err = h.Query(ctx, fleet.Call{Argv: []string{"head", "-c", strconv.Itoa(plan.SnapshotHead), "--", file}})
+	if err != nil {
+		return from, failure.On(h.Name, err)
+	}
+	return unlock(from, head)
+}
+
+// unlock is unlockLocal for the beginning of a file.
+func unlock(from Snapshot, head []byte) (Snapshot, error) {
+	from = plan.Describe(from, head)
+	_, content, _ := bytes.Cut(head, []byte("\n"))
+	hasPassphrase := bytes.HasPrefix(content, []byte("age-encryption.org/v1\n-> scrypt "))
+	switch {
+	case plan.NeedsUnlock(from):
+		return plan.Unlock(from, head)
+	case hasPassphrase && from.KeyFlag == "" && from.AskPassphrase != nil:
+		passphrase, err := from.AskPassphrase()
+		return usingPassphrase(from, passphrase), err
+	}
+	return from, nil
+}
+
+func usingPassphrase(from Snapshot, passphrase config.Secret) Snapshot {
+	from.KeyFlag = "--passphrase-file"
+	from.Key = []byte(passphrase.Reveal() + "\n")
+	return from
 }

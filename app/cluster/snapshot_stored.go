@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -75,8 +74,18 @@ func (r *Snapshots) Text(w io.Writer) error {
 	return p.Err
 }
 
+// keepersOf returns the hosts that store snapshots.
+func keepersOf(s *Spec) []spec.Host {
+	return append(s.Present(spec.ControlPlane), s.Present(spec.Etcd)...)
+}
+
+// keepers returns the sessions with those hosts.
+func keepers(f *fleet.Fleet) []*fleet.Host {
+	return slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Role.Untrusted() || h.Absent })
+}
+
 func (in Input) connectKeepers(ctx context.Context) (*fleet.Fleet, error) {
-	return fleet.Connect(ctx, append(in.Spec.Present(spec.ControlPlane), in.Spec.Present(spec.Etcd)...), in.Access)
+	return fleet.Connect(ctx, keepersOf(in.Spec), in.Access)
 }
 
 // ListSnapshots returns those that the timers and the upgrades have saved.
@@ -90,8 +99,11 @@ func ListSnapshots(ctx context.Context, in Input) (*Snapshots, error) {
 }
 
 func listSnapshots(ctx context.Context, f *fleet.Fleet, s *Spec) *Snapshots {
-	r, problems := &Snapshots{Snapshots: []StoredSnapshot{}}, silence(f)
-	for _, found := range observe.Snapshots(ctx, f.Hosts, s, problems) {
+	r, problems := &Snapshots{Snapshots: []StoredSnapshot{}}, &failure.List{}
+	for _, h := range keepersOf(s) {
+		problems.Add(h.Name, f.Silent[h.Name])
+	}
+	for _, found := range observe.Snapshots(ctx, keepers(f), s, problems) {
 		r.Snapshots = append(r.Snapshots, StoredSnapshot{Stored: found.Stored, Host: found.Host, Directory: found.Directory})
 	}
 	slices.SortFunc(r.Snapshots, func(a, b StoredSnapshot) int { return cmp.Or(b.Time.Compare(a.Time), cmp.Compare(a.Host, b.Host)) })
@@ -116,14 +128,17 @@ func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*S
 			f.Notify(Event{Kind: phases.Warning, Host: list.Snapshots[i].Host, Reason: "another host may have a later snapshot: " + p.Why})
 		}
 	}
-	if i < 0 {
-		return nil, phases.CodeUsage.Fault(fmt.Sprintf("no host that answers has the snapshot %.200q", name), why,
-			"see which there are: hactl cluster snapshot list", "or save a new one: hactl cluster snapshot save")
+	if i >= 0 {
+		return &list.Snapshots[i], nil
 	}
-	return &list.Snapshots[i], nil
+	fixes := []string{"see which there are: hactl cluster snapshot list", "or save a new one: hactl cluster snapshot save"}
+	if dir := s.Snapshots.Directory(); s3.IsObject(dir) && why != nil { // a reinstalled host lacks the credentials
+		fixes[1] = "or read the bucket on this machine, with hactl etcd snapshot list and copy: hactl help etcd-snapshots.md"
+	}
+	return nil, phases.CodeUsage.Fault(fmt.Sprintf("no host that answers has the snapshot %.200q", name), why, fixes...)
 }
 
-// FetchSnapshot brings a stored snapshot here, as the File of o or under its own name.
+// FetchSnapshot brings a stored snapshot here, as the File of o or under its own name. Its host encrypts a plain one.
 func FetchSnapshot(ctx context.Context, in Input, name string, o SaveOptions) (*Received, error) {
 	f, err := in.connectKeepers(ctx)
 	if err != nil {
@@ -138,23 +153,26 @@ func FetchSnapshot(ctx context.Context, in Input, name string, o SaveOptions) (*
 	if err := checkNew(file); err != nil {
 		return nil, err
 	}
-	from.Name = found.path()
-	f.BeginStage("fetch", 1)
-	if s3.IsObject(from.Name) { // only the hosts are known to reach the bucket
-		copied, discard := transitFile(ctx, h)
-		defer discard()
-		if err := in.copyFromBucket(ctx, f, h, from.Name, copied); err != nil {
+	encrypts := !found.Encrypted && !o.Plain
+	if encrypts && o.Lock != nil {
+		if o.Passphrase, o.Recipients, err = o.Lock(); err != nil {
 			return nil, err
 		}
-		from.Name = copied
 	}
+	from.Name = found.path()
+	if encrypts || s3.IsObject(from.Name) { // only the hosts are known to reach the bucket
+		o.Plain = !encrypts
+		copied, discard := transitFile(ctx, h)
+		defer discard()
+		f.BeginStage("copy", 1)
+		made, err := in.copyOnHost(ctx, f, h, copyOrder{from: from.Name, to: copied, key: o})
+		if err != nil {
+			return nil, err
+		}
+		from = *made
+	}
+	f.BeginStage("fetch", 1)
 	return receive(ctx, f, h, from, file)
-}
-
-func (in Input) copyFromBucket(ctx context.Context, f *fleet.Fleet, h *fleet.Host, object, file string) error {
-	argv := append([]string{"hactl", "etcd", "snapshot", "copy", object, file}, in.Spec.Snapshots.BucketFlags(object)...)
-	_, err := runForSnapshot(ctx, f, h, "copy it from the bucket", fleet.Call{Argv: argv})
-	return failure.On(h.Name, err)
 }
 
 // Rehearsed is the result of VerifySnapshot.
@@ -201,56 +219,18 @@ func VerifySnapshot(ctx context.Context, in Input, from Snapshot) (*Rehearsed, e
 		return nil, err
 	}
 	defer f.Close()
-	h, file, r := (*fleet.Host)(nil), "", &Rehearsed{Snapshot: from.File}
-	if _, err := os.Stat(from.File); err == nil || strings.Contains(from.File, "/") {
-		if h = rehearser(f, in.Spec); h == nil {
-			return nil, cmp.Or(silence(f).Err(), errors.New("no host runs etcd"))
-		}
-		var discard func()
-		file, discard = transitFile(ctx, h)
-		defer discard()
-		f.BeginStage("verify", 2)
-		if err := f.Track(h.Name, "upload the snapshot", func() error { return h.Upload(ctx, from.File, file) }); err != nil {
-			return nil, err
-		}
-		if from, err = unlockLocal(from); err != nil {
-			return nil, err
-		}
-	} else {
-		found, err := findSnapshot(ctx, f, in.Spec, from.File)
-		if err != nil {
-			return nil, err
-		}
-		h, file, r.Snapshot = f.Host(found.Host), found.path(), found.Name
-		if s3.IsObject(file) && plan.NeedsUnlock(from) { // only the hosts are known to reach the bucket
-			var discard func()
-			file, discard = transitFile(ctx, h)
-			defer discard()
-			f.BeginStage("fetch", 1)
-			if err := in.copyFromBucket(ctx, f, h, found.path(), file); err != nil {
-				return nil, err
-			}
-		}
-		if from, err = unlockOn(ctx, h, file, from); err != nil {
-			return nil, err
-		}
-		f.BeginStage("verify", 1)
+	s, err := in.resolveForRehearsal(ctx, f, from)
+	if err != nil {
+		return nil, err
 	}
-	return r, failure.On(h.Name, r.rehearse(ctx, f, h, verifyCall(in.Spec, file, from)))
+	defer s.discard()
+	f.BeginStage("verify", 1)
+	r := &Rehearsed{Snapshot: s.File}
+	return r, failure.On(s.host.Name, r.rehearse(ctx, f, s.host, verifyCall(s.path, s.Snapshot)))
 }
 
-// rehearser returns a host that has an etcd to restore with, or nil.
-func rehearser(f *fleet.Fleet, s *Spec) *fleet.Host {
-	for _, h := range f.Hosts {
-		if h.Role == spec.Etcd || len(s.Present(spec.Etcd)) == 0 {
-			return h
-		}
-	}
-	return nil
-}
-
-func verifyCall(s *Spec, file string, key Snapshot) fleet.Call {
-	call := fleet.Call{Argv: append([]string{"hactl", "etcd", "snapshot", "verify", file}, s.Snapshots.BucketFlags(file)...)}
+func verifyCall(file string, key Snapshot) fleet.Call {
+	call := fleet.Call{Argv: []string{"hactl", "etcd", "snapshot", "verify", file}}
 	if flags, input := plan.HostKey(key); len(flags) > 0 {
 		call.Argv, call.Stdin = append(call.Argv, flags...), bytes.NewReader(input)
 	}

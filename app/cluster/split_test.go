@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -141,7 +140,7 @@ func TestEachSideOfASplitCanBeKept(t *testing.T) {
 						alive := s.split(prefix, c)
 						offered := s.offersInEachOrder(prefix, c)
 						kept := s.choose(alive, offered[choice][1])
-						s.recover(cluster.Snapshot{}).exits(0, "snapshot fetch before-recovery-")
+						s.recover(cluster.Snapshot{}).exits(0, "recover --snapshot before-recovery-")
 						s.allHave(alive, kept)
 						if choice == 0 && c.majority != nil {
 							s.neverRan("hactl recover")
@@ -297,10 +296,9 @@ func TestGoBackAndUndo(t *testing.T) {
 			}
 			s.apply().exits(0, "Nothing to do")
 
-			name := regexp.MustCompile(`snapshot fetch (\S+)`).FindStringSubmatch(done.text)[1]
-			s.saw(cluster.FetchSnapshot(s.Context(), s.input(), cluster.Latest, cluster.SaveOptions{Directory: s.dir})).exits(2)
-			s.saw(cluster.FetchSnapshot(s.Context(), s.input(), name, cluster.SaveOptions{Directory: s.dir})).exits(0)
-			s.recover(withPassphrase(filepath.Join(s.dir, name), passphrase)).exits(0)
+			name := regexp.MustCompile(`recover --snapshot (\S+)`).FindStringSubmatch(done.text)[1]
+			s.recover(withPassphrase(cluster.Latest, passphrase)).exits(2)
+			s.recover(withPassphrase(name, passphrase)).exits(0)
 			s.allHave(members, "friday")
 		})
 	}

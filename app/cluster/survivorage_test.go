@@ -3,7 +3,6 @@ package cluster_test
 import (
 	"context"
 	"errors"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -57,7 +56,7 @@ func (l *lagging) store(name, content string) {
 	l.Machines[l.members[2]].Disk[snapshot.Dir+"/"+name] = content
 }
 
-var printedCommand = regexp.MustCompile(`(?m)hactl cluster (recover.*|snapshot fetch .*)$`)
+var printedCommand = regexp.MustCompile(`(?m)hactl cluster (recover.*)$`)
 
 func (o outcome) commands() (list []string) {
 	for _, m := range printedCommand.FindAllStringSubmatch(o.text, -1) {
@@ -66,12 +65,9 @@ func (o outcome) commands() (list []string) {
 	return list
 }
 
-// paste runs a printed recovery or fetch in the directory of the cluster file.
+// paste runs a printed recovery.
 func (s *site) paste(command string) outcome {
 	words := strings.Fields(command)
-	if words[0] == "snapshot" {
-		return s.saw(cluster.FetchSnapshot(s.Context(), s.input(), words[2], cluster.SaveOptions{Directory: s.dir}))
-	}
 	s.in.Lost = nil
 	if i := slices.Index(words, "--lost"); i >= 0 {
 		s.in.Lost = strings.Split(words[i+1], ",")
@@ -79,7 +75,7 @@ func (s *site) paste(command string) outcome {
 	s.in.AllowDataLoss = slices.Contains(words, "--allow-data-loss")
 	var from cluster.Snapshot
 	if i := slices.Index(words, "--snapshot"); i >= 0 {
-		from = withPassphrase(filepath.Join(s.dir, filepath.Base(words[i+1])), passphrase)
+		from = withPassphrase(words[i+1], passphrase)
 	}
 	return s.recover(from)
 }
@@ -106,14 +102,14 @@ func TestRecoverySaysWhenItsDataEnds(t *testing.T) {
 func TestNewerSnapshotLeavesTheChoiceToTheOperator(t *testing.T) {
 	for name, c := range map[string]struct {
 		isNamed bool
-		// commands are those of the refusal to run, and data is their result.
-		commands []int
-		data     string
+		// command is the index of the refusal's command to run, and data is its result.
+		command int
+		data    string
 	}{
-		"NamedIsRestored":  {isNamed: true, commands: []int{0}, data: "early late"},
-		"NamedIsDeclined":  {isNamed: true, commands: []int{1}, data: "early"},
-		"StoredIsRestored": {commands: []int{0, 1}, data: "early late"},
-		"StoredIsDeclined": {commands: []int{2}, data: "early"},
+		"NamedIsRestored":  {isNamed: true, command: 0, data: "early late"},
+		"NamedIsDeclined":  {isNamed: true, command: 1, data: "early"},
+		"StoredIsRestored": {command: 0, data: "early late"},
+		"StoredIsDeclined": {command: 1, data: "early"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withLaggingMember(t, func(l *lagging) {
@@ -126,9 +122,7 @@ func TestNewerSnapshotLeavesTheChoiceToTheOperator(t *testing.T) {
 				l.loseTheOthers()
 				refusal := l.recover(from).exits(5, "a snapshot is newer than the data of "+l.members[2]).lacks("may be newer", "leave out")
 				refusal.unchanged()
-				for _, i := range c.commands {
-					l.paste(refusal.commands()[i]).exits(0)
-				}
+				l.paste(refusal.commands()[c.command]).exits(0)
 				equal(l, "data", c.data, l.DataOf(l.members[2]))
 			})
 		})
@@ -161,7 +155,7 @@ func TestOnlyANewerSnapshotOfTheSameHistoryCounts(t *testing.T) {
 				c.store(l)
 				l.loseTheOthers()
 				if seen := l.recover(cluster.Snapshot{}); c.counts {
-					seen.exits(5, "snapshot fetch late")
+					seen.exits(5, "recover --snapshot late")
 				} else {
 					seen.exits(0)
 				}

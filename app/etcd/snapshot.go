@@ -223,9 +223,24 @@ func SnapshotInspect(ctx context.Context, a *app.App, file string, passphrase fu
 	return &SnapshotInspectResult{*r}, nil
 }
 
-// SnapshotCopy copies a snapshot. It needs no key.
-func SnapshotCopy(ctx context.Context, a *app.App, from, to string, notify func(phases.Event)) (*SnapshotCopyResult, error) {
-	t := &snapshot.Copy{Host: a.Host, From: from, To: to}
+// SnapshotCopyInput is what SnapshotCopy needs from its caller.
+type SnapshotCopyInput struct {
+	From, To string
+	// Lock returns what encrypts the copy of a plain snapshot, unless that is to be Plain too.
+	Lock  func() (passphrase config.Secret, recipients []string, err error)
+	Plain bool
+}
+
+// SnapshotCopy copies a snapshot. An encrypted one needs no key.
+func SnapshotCopy(ctx context.Context, a *app.App, in SnapshotCopyInput, notify func(phases.Event)) (*SnapshotCopyResult, error) {
+	t := &snapshot.Copy{Host: a.Host, From: in.From, To: in.To}
+	t.Lock = func() (*sealed.Lock, error) {
+		if in.Plain {
+			return nil, nil
+		}
+		passphrase, recipients, err := in.Lock()
+		return &sealed.Lock{Passphrase: passphrase, Recipients: recipients}, err
+	}
 	err := phases.Run(ctx, []phases.Phase[snapshot.Copy]{snapshot.CopyPhase()}, t, phases.Options{Notify: notify, Now: a.Now})
 	return &SnapshotCopyResult{t.Stored}, err
 }

@@ -87,6 +87,9 @@ type SnapshotCopyResult struct{ snapshot.Stored }
 func (r *SnapshotCopyResult) Text(w io.Writer) error {
 	p := report.To(w)
 	p.Line("%s (%s) is a whole copy.", r.Name, report.Size(r.Size))
+	if !r.Encrypted {
+		p.Line("It is not encrypted, and anyone who can read it controls the cluster.")
+	}
 	return p.Err
 }
 

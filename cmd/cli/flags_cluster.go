@@ -42,7 +42,7 @@ var clusterFlags = map[string]flag{
 	"recipient of cluster apply":            {usage: "age or SSH public key for the snapshot before an upgrade", typed: true},
 	"registry-mirror of cluster bundle":     {usage: "URL of a registry to take all images from (default: software.registryMirror, or else their own)", typed: true},
 	"run of cluster reboot":                 {usage: "shell command to run on each host after its drain, such as a package upgrade", typed: true},
-	"snapshot of cluster":                   {usage: "local snapshot to recover from, or to go back to", typed: true},
+	"snapshot of cluster":                   {usage: "snapshot to recover from or to go back to: a file, a stored name, or latest", typed: true},
 	"validity-period of cluster":            {usage: "validity period of the certificate", value: 24 * time.Hour, typed: true},
 	"skip-check of cluster":                 {usage: "neither try the network between new hosts, nor check that pods work", typed: true},
 	"yes of cluster":                        {usage: "run the plan without asking", short: "y", typed: true},

@@ -76,6 +76,39 @@ func (f *SealFlags) Lock(ctx context.Context, h *Program) (passphrase config.Sec
 	return passphrase, recipients, err
 }
 
+// CopyFlags say who can decrypt the copy of a snapshot that is not encrypted.
+type CopyFlags struct {
+	SealFlags
+	Plain bool
+}
+
+// Vars returns the flags for Describe.
+func (f *CopyFlags) Vars() Vars {
+	return Vars{"passphrase-file": &f.PassphraseFile, "recipient": &f.Recipients, "recipients-file": &f.RecipientFiles, "plain": &f.Plain}
+}
+
+// HasKey reports whether a flag names a passphrase or recipients.
+func (f *SealFlags) HasKey() bool {
+	return f.PassphraseFile != "" || len(f.Recipients)+len(f.RecipientFiles) > 0
+}
+
+// Consistent is SealFlags.Consistent, and also refuses a key beside --plain.
+func (f *CopyFlags) Consistent(c *cobra.Command, others ...string) error {
+	if f.Plain && f.HasKey() {
+		return Usage("--plain cannot be used with --passphrase-file, --recipient or --recipients-file", "remove one of them")
+	}
+	return f.SealFlags.Consistent(c, others...)
+}
+
+// Lock is SealFlags.Lock, and says why a copy needs a key.
+func (f *CopyFlags) Lock(ctx context.Context, h *Program) (passphrase config.Secret, recipients []string, err error) {
+	if !f.HasKey() && h.terminal() == nil {
+		return "", nil, Usage("the snapshot is not encrypted, so its copy needs a key",
+			"name a public key: --recipient age1…", "or a passphrase: --passphrase-file FILE", "or, if this is intentional: --plain")
+	}
+	return f.SealFlags.Lock(ctx, h)
+}
+
 // OpenFlags say what decrypts an archive.
 type OpenFlags struct {
 	PassphraseFile string

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/recover"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/config"
 )
 
 func newSnapshot(h *cli.Program) *cobra.Command {
@@ -169,16 +170,27 @@ func newSnapshotVerify(h *cli.Program) *cobra.Command {
 }
 
 func newSnapshotCopy(h *cli.Program) *cobra.Command {
-	storage := &app.S3{}
+	key, storage := &cli.CopyFlags{}, &app.S3{}
 	c := &cobra.Command{
-		Use:     "copy FROM TO",
-		Short:   "Copy a snapshot to a new file, out of a bucket or into one, and check it",
+		Use:   "copy FROM TO",
+		Short: "Copy a snapshot to a new file, out of a bucket or into one, and check it",
+		Long: cli.Text(`
+			Copy a snapshot to a new file, out of a bucket or into one, and check it. An encrypted
+			snapshot keeps its key. The copy of any other is encrypted with a passphrase or for
+			recipients, unless you add --plain.
+		`),
 		Example: "  hactl etcd snapshot copy s3://backup/production/cp-1-20300102T030405Z.snapshot monday.snapshot",
 		Args:    cli.Arguments(2, 2, "a snapshot and a new file"),
 		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {
-			return etcd.SnapshotCopy(c.Context(), h.With(*storage), location(args[0]), location(args[1]), r.Event)
+			if err := key.Consistent(c); err != nil {
+				return nil, err
+			}
+			in := etcd.SnapshotCopyInput{From: location(args[0]), To: location(args[1]), Plain: key.Plain}
+			in.Lock = func() (config.Secret, []string, error) { return key.Lock(c.Context(), h) }
+			return etcd.SnapshotCopy(c.Context(), h.With(*storage), in, r.Event)
 		}),
 	}
+	cli.Describe(c.Flags(), key.Vars())
 	describeS3(c, storage)
 	return c
 }

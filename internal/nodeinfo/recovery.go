@@ -10,6 +10,8 @@ const (
 	HistoryFile = "/var/lib/hactl/recoveries.json"
 	// RecoverySnapshot is where hactl cluster puts the snapshot of a Recovery.
 	RecoverySnapshot = "/var/lib/hactl/recover.snapshot"
+	// HeldSnapshot is a further name of the stored snapshot of a Recovery, which no pruning removes.
+	HeldSnapshot = "/var/lib/hactl/recovering.snapshot"
 )
 
 // RecoveryKind says what a recovery starts from.
@@ -44,6 +46,8 @@ type Recovery struct {
 	// Snapshot is the SHA-256 of the file that it restores. Arguments name that file, and the file of its key.
 	Snapshot  string   `json:"snapshot,omitempty"`
 	Arguments []string `json:"arguments,omitempty"`
+	// Stored is the name of that file if it is a stored snapshot.
+	Stored string `json:"stored,omitempty"`
 	// Saved names the stored snapshots with the data that it gives up.
 	Saved []string `json:"saved,omitempty"`
 	// Listed names all hosts of etcd in the cluster's file, whether or not they answer.

@@ -184,6 +184,7 @@ func records() []Item {
 		kept(Secret, "what the deletion of a removed host's secrets needs to know", RemovalFile),
 		kept(Secret, "snapshots in transit, and the one before an upgrade of an etcd host",
 			own+"/.in-transit-*", own+"/snapshots/.*", nodeinfo.RecoverySnapshot, own+"/before-etcd-upgrade.snapshot*"),
+		kept(Secret, "the stored snapshot that a recovery restores, until it has ended", nodeinfo.HeldSnapshot),
 		kept(LastCopy, "snapshots", own+"/snapshots", own+"/*.snapshot"),
 		kept(Secret, "the data of an interrupted rehearsal", "/var/tmp/hactl-rehearsal-*"),
 		kept(LastCopy, "copies of keys for encryption at rest, which backups may need", own+"/encryption-keys"),

@@ -1,6 +1,7 @@
 package snapshot
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -20,6 +21,8 @@ import (
 type Inspected struct {
 	Stored
 	Parts []Part `json:"parts"`
+	// ConfigMaps has the data of the ConfigMaps with the cluster's configuration, by their names. Only Inspect sets it.
+	ConfigMaps map[string]map[string]string `json:"configMaps,omitempty"`
 }
 
 // Content is an open archive, all of which is verified. The caller closes it.
@@ -45,6 +48,11 @@ func Inspect(ctx context.Context, h host.Host, file string, key sealed.Key) (*In
 		return nil, err
 	}
 	defer c.Close()
+	found := savedMaps{}
+	for name, data := range c.files {
+		_ = found.add(name, bytes.NewReader(data)) // the database has it, too
+	}
+	c.Inspected.ConfigMaps = found
 	return &c.Inspected, nil
 }
 

@@ -18,24 +18,29 @@ func ConfigMaps(file io.ReaderAt, size int64, key sealed.Key) (map[string]map[st
 	if err != nil {
 		return nil, err
 	}
-	found := map[string]map[string]string{}
-	_, err = a.read(key, func(p Part, in io.Reader) error {
-		if !strings.HasPrefix(p.Name, "cluster/") {
-			return nil
-		}
-		data, err := io.ReadAll(io.LimitReader(in, maxFiles))
-		if err != nil {
-			return err
-		}
-		var cm corev1.ConfigMap
-		if err := yaml.Unmarshal(data, &cm); err != nil {
-			return fmt.Errorf("read a ConfigMap: %w", err)
-		}
-		found[cm.Name] = cm.Data
-		return nil
-	})
-	if err != nil {
+	found := savedMaps{}
+	if _, err := a.read(key, func(p Part, in io.Reader) error { return found.add(p.Name, in) }); err != nil {
 		return nil, err
 	}
 	return found, nil
+}
+
+// savedMaps has the data of ConfigMaps by their names.
+type savedMaps map[string]map[string]string
+
+// add reads a part of an archive if that is a ConfigMap.
+func (m savedMaps) add(part string, in io.Reader) error {
+	if !strings.HasPrefix(part, "cluster/") {
+		return nil
+	}
+	data, err := io.ReadAll(io.LimitReader(in, maxFiles))
+	if err != nil {
+		return err
+	}
+	var cm corev1.ConfigMap
+	if err := yaml.Unmarshal(data, &cm); err != nil {
+		return fmt.Errorf("read a ConfigMap: %w", err)
+	}
+	m[cm.Name] = cm.Data
+	return nil
 }

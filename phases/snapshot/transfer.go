@@ -7,9 +7,12 @@ import (
 	"fmt"
 	"hash"
 	"io"
+	"path"
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/s3"
+	"github.com/hactl/hactl/phases/shared/sealed"
 )
 
 // Receiver passes an archive on to a writer, and checks it without a key and in constant memory.
@@ -50,6 +53,8 @@ func (r *Receiver) Check() error {
 type Copy struct {
 	Host     host.Host
 	From, To string
+	// Lock is asked only for a plain archive. It returns nil to leave the copy plain, too.
+	Lock func() (*sealed.Lock, error)
 	// Stored is the copy.
 	Stored Stored
 }
@@ -59,14 +64,36 @@ func CopyPhase() phases.Phase[Copy] {
 	return phases.Phase[Copy]{
 		Name: "copy", Title: "copy the snapshot and check it",
 		Apply: func(ctx context.Context, t *Copy) error {
-			return with(ctx, t.Host, t.From, func(a *archive, size int64) error {
-				t.Stored = Stored{Name: t.To, Size: size, Head: a.Head}
-				return t.Host.Create(ctx, t.To, 0o600, func(w io.Writer) error {
-					r := NewReceiver(metered(ctx, w, "copied", size), size)
-					_, err := io.CopyBuffer(r, io.NewSectionReader(a.file, 0, size), make([]byte, 1<<20))
-					return errors.Join(err, r.Check())
-				})
-			})
+			return with(ctx, t.Host, t.From, func(a *archive, size int64) error { return t.copy(ctx, a, size) })
 		},
 	}
+}
+
+func (t *Copy) copy(ctx context.Context, a *archive, size int64) (err error) {
+	var lock *sealed.Lock
+	if !a.Encrypted {
+		if lock, err = t.Lock(); err != nil {
+			return err
+		}
+	}
+	t.Stored = Stored{Name: t.To, Size: size, Head: a.Head}
+	if lock == nil {
+		return t.Host.Create(ctx, t.To, 0o600, func(w io.Writer) error {
+			r := NewReceiver(metered(ctx, w, "copied", size), size)
+			_, err := io.CopyBuffer(r, io.NewSectionReader(a.file, 0, size), make([]byte, 1<<20))
+			return errors.Join(err, r.Check())
+		})
+	}
+	if !s3.IsObject(t.To) {
+		if err := checkSpace(ctx, t.Host, path.Dir(t.To), size, 0); err != nil {
+			return err
+		}
+	}
+	t.Stored.Encrypted = true
+	return t.Host.Create(ctx, t.To, 0o600, func(w io.Writer) error {
+		counted := metered(ctx, w, "encrypted", size)
+		err := a.encrypt(ctx, counted, *lock)
+		t.Stored.Size = counted.done
+		return err
+	})
 }

@@ -48,6 +48,8 @@ type flags struct {
 	streams bool
 	// warn shows a warning while the use case runs.
 	warn func(string)
+	// flush ends the display of progress, before a question.
+	flush func()
 }
 
 // register adds the flags of every command that reads the file, and the command's own.
@@ -93,6 +95,7 @@ func (f *flags) runs(h *cli.Program, use useCase) func(*cobra.Command, []string)
 		v := newView(h.Streams, cli.OutputFormat(c))
 		v.complete = f.completer(c).text
 		defer v.Close()
+		f.flush = v.Flush
 		f.warn = func(text string) {
 			v.Flush()
 			cli.Warn(r, text)

@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/config"
 )
 
 func newRecover(h *cli.Program) *cobra.Command {
@@ -22,6 +23,9 @@ func newRecover(h *cli.Program) *cobra.Command {
 			--lost, and must stay off. If a stacked etcd has no data left, name a snapshot.
 			It is checked before anything changes, and must be of the cluster on the hosts.
 			Their old data and keys are moved aside.
+
+			A snapshot is a local file, a name that hactl cluster snapshot list shows, or latest.
+			A stored one is never written to this machine.
 
 			The plan says when the kept data ends; later writes are lost. If a snapshot of the
 			same etcd cluster is newer, nothing is changed until you choose between the two.
@@ -40,11 +44,11 @@ func newRecover(h *cli.Program) *cobra.Command {
 		Example: cli.Examples(`
 			hactl cluster recover --lost cp-1,cp-2
 			hactl cluster recover --snapshot saved.snapshot --identity key.txt
-			hactl cluster recover --snapshot saved.snapshot --identity key.txt --allow-data-loss
+			hactl cluster recover --snapshot latest --allow-data-loss
 			hactl cluster recover --rollback
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
-			from, err := snapshot.read(ctx, h, f.config, f.sudoPasswordFile)
+			from, err := f.readSnapshot(ctx, h, snapshot)
 			if err != nil {
 				return nil, err
 			}
@@ -66,6 +70,18 @@ type snapshotFlags struct {
 	otherCluster                   bool
 }
 
+// readSnapshot reads the key of a snapshot, or prepares to ask for it.
+func (f *flags) readSnapshot(ctx context.Context, h *cli.Program, named snapshotFlags) (cluster.Snapshot, error) {
+	s, err := named.read(ctx, h, f.config, f.sudoPasswordFile)
+	if ask := s.AskPassphrase; ask != nil {
+		s.AskPassphrase = func() (config.Secret, error) {
+			f.flush()
+			return ask()
+		}
+	}
+	return s, err
+}
+
 // read reads the key. Others are the other files of the command.
 func (f snapshotFlags) read(ctx context.Context, h *cli.Program, others ...string) (s cluster.Snapshot, err error) {
 	s.File, s.Pins, s.OtherCluster = f.file, f.pins, f.otherCluster
@@ -76,7 +92,8 @@ func (f snapshotFlags) read(ctx context.Context, h *cli.Program, others ...strin
 	case f.file == "" && f.otherCluster:
 		return s, cli.Usage("--allow-other-cluster needs --snapshot", "leave it out to recover with the data of the hosts")
 	case f.passphraseFile == "" && f.identity == "":
-		return withTypedPassphrase(ctx, h, s)
+		s.AskPassphrase, _, err = (&cli.OpenFlags{}).Key(ctx, h)
+		return s, err
 	case f.file == "" || f.passphraseFile != "" && f.identity != "":
 		return s, cli.Usage("the key does not go with these flags", "use --snapshot with either --passphrase-file or --identity")
 	case f.identity != "":
@@ -88,16 +105,5 @@ func (f snapshotFlags) read(ctx context.Context, h *cli.Program, others ...strin
 	if err = cli.OneInput(append(others, keyFile)...); err == nil {
 		s.Key, err = h.ReadInput(keyFile)
 	}
-	return s, err
-}
-
-// withTypedPassphrase asks on the terminal for the passphrase of an encrypted local file.
-func withTypedPassphrase(ctx context.Context, h *cli.Program, s cluster.Snapshot) (cluster.Snapshot, error) {
-	ask, _, err := (&cli.OpenFlags{}).Key(ctx, h)
-	if err != nil || ask == nil || !cluster.HasPassphrase(s.File) {
-		return s, err
-	}
-	passphrase, err := ask()
-	s.KeyFlag, s.Key = "--passphrase-file", []byte(passphrase.Reveal()+"\n")
 	return s, err
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/config"
 )
 
 func newSnapshot(h *cli.Program) *cobra.Command {
@@ -47,7 +48,7 @@ func newSnapshotSave(h *cli.Program) *cobra.Command {
 		if err := seal.Consistent(c, f.config, f.sudoPasswordFile); err != nil {
 			return nil, err
 		}
-		if seal.PassphraseFile == "" && len(seal.Recipients)+len(seal.RecipientFiles) == 0 {
+		if !seal.HasKey() {
 			seal.Recipients = in.Spec.Snapshots.Recipients()
 		}
 		o := destination(args)
@@ -74,20 +75,46 @@ func newSnapshotList(h *cli.Program) *cobra.Command {
 }
 
 func newSnapshotFetch(h *cli.Program) *cobra.Command {
-	f := &flags{}
-	return f.register(&cobra.Command{
+	f, key := &flags{}, &cli.CopyFlags{}
+	c := &cobra.Command{
 		Use:   "fetch NAME|latest [FILE]",
 		Short: "Bring a snapshot from the hosts or the bucket to this machine",
 		Long: cli.Text(`
 			Copy a snapshot that hactl cluster snapshot list shows to FILE, or into this
 			directory. The file appears only once all of it has arrived and is checked.
+
+			An encrypted snapshot keeps its key. Any other is first encrypted on its host, for
+			the recipients that you name, or else for those of the cluster's file. Without
+			any, hactl asks for a passphrase. Only --plain leaves it unencrypted.
 		`),
-		Example: "  hactl cluster snapshot fetch latest",
-		Args:    cli.Arguments(1, 2, "a snapshot, and at most one file", "see which there are: hactl cluster snapshot list"),
-		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, args []string) (render.Result, error) {
-			return cluster.FetchSnapshot(ctx, in, args[0], destination(args[1:]))
-		}),
-	}, nil)
+		Example: cli.Examples(`
+			hactl cluster snapshot fetch latest
+			hactl cluster snapshot fetch latest monday.snapshot --recipient age1…
+		`),
+		Args: cli.Arguments(1, 2, "a snapshot, and at most one file", "see which there are: hactl cluster snapshot list"),
+	}
+	c.RunE = f.runs(h, func(ctx context.Context, in cluster.Input, args []string) (render.Result, error) {
+		if err := key.Consistent(c, f.config, f.sudoPasswordFile); err != nil {
+			return nil, err
+		}
+		isKeyUnused := key.HasKey()
+		if !key.HasKey() {
+			key.Recipients = in.Spec.Snapshots.Recipients()
+		}
+		o := destination(args[1:])
+		o.Plain = key.Plain
+		o.Lock = func() (config.Secret, []string, error) {
+			isKeyUnused = false
+			f.flush()
+			return key.Lock(ctx, h)
+		}
+		received, err := cluster.FetchSnapshot(ctx, in, args[0], o)
+		if err == nil && isKeyUnused {
+			f.warn("the snapshot was encrypted already, so its own key opens it, and not the one that you have named")
+		}
+		return received, err
+	})
+	return f.register(c, key.Vars())
 }
 
 func newSnapshotVerify(h *cli.Program) *cobra.Command {
@@ -105,11 +132,14 @@ func newSnapshotVerify(h *cli.Program) *cobra.Command {
 			in memory. Your private key stays on this machine. To check a file without giving
 			anything away, run hactl etcd snapshot inspect on this machine.
 		`),
-		Example: "  hactl cluster snapshot verify monday.snapshot --identity key.txt",
-		Args:    cli.Arguments(1, 1, "exactly one snapshot", "see which there are: hactl cluster snapshot list"),
+		Example: cli.Examples(`
+			hactl cluster snapshot verify latest
+			hactl cluster snapshot verify monday.snapshot --identity key.txt
+		`),
+		Args: cli.Arguments(1, 1, "exactly one snapshot", "see which there are: hactl cluster snapshot list"),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, args []string) (render.Result, error) {
 			snapshot.file = args[0]
-			from, err := snapshot.read(ctx, h, f.config, f.sudoPasswordFile)
+			from, err := f.readSnapshot(ctx, h, snapshot)
 			if err != nil {
 				return nil, err
 			}

@@ -129,6 +129,9 @@ func (p *process) tool() (out string, ok bool) {
 		if out, known := p.runtimeScript(); known {
 			return out, true
 		}
+		if p.has("link-file") {
+			return "", p.linkFile(p.argv[4], last)
+		}
 		if strings.Contains(p.argv[2], "journalctl") {
 			return disk[LogFile], true
 		}
@@ -161,6 +164,8 @@ func (p *process) tool() (out string, ok bool) {
 			return p.m.lastRun(), false // one of its two files is missing
 		}
 		return content, exists
+	case "sha256sum":
+		return Sum(content) + "  " + last + "\n", exists
 	case "getent":
 		return strings.ReplaceAll(p.Names[last], " ", " STREAM\n") + " STREAM " + last + "\n", p.Names[last] != ""
 	case "kubectl":

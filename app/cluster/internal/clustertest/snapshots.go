@@ -53,8 +53,7 @@ func (w *World) SnapshotWithHead(key string) string {
 	w.replicate()
 	head := snapshot.Head{Format: 1, Encrypted: true, ClusterID: w.etcdID, Time: time.Now().UTC(), Revision: w.progress[w.etcdID].revision}
 	head.KubernetesVersion = w.Config.Version
-	content := encode(head) + "\n" + w.Snapshot(key)
-	return content + Sum(content) + "\n"
+	return withHead(head, w.Snapshot(key))
 }
 
 // cutHead is the reverse of SnapshotWithHead. It returns any other content as it is.
@@ -134,10 +133,46 @@ func (p *process) saveSnapshot() error {
 	return nil
 }
 
+// PlainSnapshot is SnapshotWithHead for one that is not encrypted.
+func (w *World) PlainSnapshot() string {
+	head, content := cutHead(w.SnapshotWithHead(""))
+	head.Encrypted = false
+	return withHead(*head, content)
+}
+
+func withHead(head snapshot.Head, content string) string {
+	content = encode(head) + "\n" + content
+	return content + Sum(content) + "\n"
+}
+
 func (p *process) copySnapshot() error {
-	p.m.Disk[p.argv[5]] = p.stored()[p.argv[4]]
+	content, exists := p.stored()[p.argv[4]]
+	head, _ := cutHead(content)
+	key := string(p.stdin) + strings.Join(p.values("--recipient"), " ")
+	switch {
+	case !exists:
+		return refusal(p.argv[4] + " does not exist")
+	case p.m.DiskFull:
+		return refusal("there is no space for a snapshot")
+	case head == nil || head.Encrypted || p.has("--plain"):
+	case key == "":
+		return refusal("the snapshot is not encrypted, so its copy needs a key")
+	default:
+		head.Encrypted = true
+		content = withHead(*head, ArchiveWith(key, p.dataIn(p.argv[4])))
+	}
+	p.m.Disk[p.argv[5]] = content
 	p.result = encode(p.describe(p.argv[5]))
 	return nil
+}
+
+// linkFile reports whether a file has got a further name.
+func (p *process) linkFile(from, to string) bool {
+	content, exists := p.m.Disk[from]
+	if exists {
+		p.m.Disk[to] = content
+	}
+	return exists
 }
 
 func (p *process) listSnapshots() error {

@@ -130,6 +130,9 @@ func (x *executor) attempt(ctx context.Context, t step.Task, s step.Step) (err e
 	case step.Write:
 		return writeAs(ctx, h, s.Path, s.Input, cmp.Or(s.Mode, 0o600))
 	case step.Upload:
+		if s.SourceHost != "" {
+			return h.CopyFrom(ctx, fleet.HostFile{Host: x.fleet.Host(s.SourceHost), Path: s.Source, SHA256: s.SHA256}, s.Path)
+		}
 		return h.Upload(ctx, s.Source, s.Path)
 	case step.Load:
 		return x.load(ctx, h, s.Parts)

@@ -40,7 +40,7 @@ func addSurvivors(ctx context.Context, f *fleet.Fleet, s *spec.Spec, state *view
 	others.Wait()
 }
 
-// addSnapshots asks the hosts from which hactl cluster snapshot fetch would get them.
+// addSnapshots asks the hosts from which a recovery could get them.
 func addSnapshots(ctx context.Context, f *fleet.Fleet, s *spec.Spec, state *view.State) {
 	ctx, cancel := context.WithTimeout(ctx, listLimit)
 	defer cancel()

@@ -91,11 +91,15 @@ func (r *recoverer) plan() {
 	if r.choose(); r.refused() {
 		return
 	}
+	if r.checkStored(); r.refused() {
+		return
+	}
 	r.describeRun()
 	r.describeLostPods()
 	r.describeUnreached()
 	r.describeUndoneSettings()
 	r.rehearse()
+	r.holdStored()
 	r.surveyAtRest()
 	r.prepareRejoin()
 	r.rehearseWithSoftware()

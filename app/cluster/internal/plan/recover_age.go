@@ -24,8 +24,8 @@ import (
 type rival struct {
 	snapshot.Head
 	name string
-	// fixes restore it.
-	fixes []nodeinfo.Action
+	// fix restores it.
+	fix nodeinfo.Action
 }
 
 // weighSurvivor says what a rebuild from a member without a quorum loses, and refuses it if a snapshot would lose less.
@@ -144,14 +144,11 @@ func (r *recoverer) storedRivals(h spec.Host) []rival {
 	s := slices.MaxFunc(newer, func(x, y snapshot.Stored) int {
 		return cmp.Or(cmp.Compare(x.Revision, y.Revision), strings.Compare(y.Name, x.Name))
 	})
-	then := "and then"
+	text := "to restore " + s.Name + ", which is newer"
 	if s.Encrypted {
-		then += ", with the --identity or --passphrase-file that opens it"
+		text += ", with the --identity or --passphrase-file that opens it"
 	}
-	return []rival{{Head: s.Head, name: s.Name, fixes: []nodeinfo.Action{
-		nodeinfo.Operator.Run("to restore "+s.Name+", which is newer, first", "hactl cluster snapshot fetch "+s.Name),
-		nodeinfo.Operator.Run(then, r.commandFor(Snapshot{File: s.Name})),
-	}}}
+	return []rival{{Head: s.Head, name: s.Name, fix: nodeinfo.Operator.Run(text, r.commandFor(Snapshot{File: s.Name}))}}
 }
 
 // commandFor returns the recovery that lets a snapshot replace the data of the hosts.
@@ -174,7 +171,7 @@ func (r *recoverer) refusesNewerThan(survivors []spec.Host) bool {
 	if isNewer(r.from.head, own) {
 		fix := nodeinfo.Operator.Run("to restore the snapshot that you have named, which is newer", r.commandFor(r.from))
 		newer = where(newer, func(stored rival) bool { return stored.Revision > r.from.head.Revision })
-		newer = append(newer, rival{Head: r.from.head, name: r.from.File, fixes: []nodeinfo.Action{fix}})
+		newer = append(newer, rival{Head: r.from.head, name: r.from.File, fix: fix})
 	}
 	isOlder := sharesHistory(r.from.head, own) || r.etcd.isReplaced(r.from.head.ClusterID)
 	switch {
@@ -192,7 +189,7 @@ func (r *recoverer) refuseOlderData(h spec.Host, newer []rival) {
 	var fixes []nodeinfo.Action
 	for _, s := range newer {
 		causes = append(causes, fmt.Errorf("%s has revision %d, as of %s", s.name, s.Revision, s.Time.UTC().Format(time.RFC3339)))
-		fixes = append(fixes, s.fixes...)
+		fixes = append(fixes, s.fix)
 	}
 	causes = append(causes, fmt.Errorf("%s has revision %d", h.Name, r.Facts(h).Etcd.Extent.Revision), errors.New(r.describeEnd(h)))
 	if !r.Lost(h) {

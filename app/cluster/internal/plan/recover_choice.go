@@ -15,6 +15,9 @@ import (
 	"github.com/hactl/hactl/phases"
 )
 
+// nameSnapshot is the fix where no usable data is left. The hosts' disks or a bucket may still have a snapshot.
+const nameSnapshot = "name a snapshot: --snapshot FILE, or a stored one: --snapshot latest"
+
 // choose decides which data the cluster goes on with.
 func (r *recoverer) choose() {
 	sides := r.etcd.Split()
@@ -174,10 +177,10 @@ func (r *recoverer) chooseLatestLog(survivors []spec.Host) {
 	interrupted := where(survivors, func(h spec.Host) bool { return r.Facts(h).Etcd.Recovering })
 	switch {
 	case len(survivors) == 0:
-		r.fail(phases.CodeUnsafe.Fault("no control plane has data of etcd", nil, "name a snapshot: --snapshot FILE"))
+		r.fail(phases.CodeUnsafe.Fault("no control plane has data of etcd", nil, nameSnapshot))
 	case len(usable) == 0:
 		r.fail(phases.CodeUnsafe.Fault("the data of every member that answers is damaged", r.whyDamaged(survivors),
-			"name a snapshot: --snapshot FILE", "without one, see what can be saved: "+advice.On(survivors[0].Name, "hactl recover --dry-run")))
+			nameSnapshot, "without one, see what can be saved: "+advice.On(survivors[0].Name, "hactl recover --dry-run")))
 	case len(interrupted) > 0:
 		r.rebuildOn(interrupted[0], nodeinfo.LostQuorum, fromLog, "its recovery was interrupted")
 	case len(intact) > len(gone) && r.unfinished != nil && len(r.etcd.sides()) > 0: // no repair would run

@@ -43,7 +43,7 @@ func (r *recoverer) chooseDatastore() {
 		r.fail(r.etcd.Refusal())
 	case r.from.File == "":
 		r.fail(phases.CodeUsage.Fault(fmt.Sprintf("a cluster with %s is recovered only from a snapshot", r.Spec.Cluster.Datastore.Type), nil,
-			"if the database still has the data: "+diagnosis.RepairCommand, "otherwise name one: --snapshot FILE"))
+			"if the database still has the data: "+diagnosis.RepairCommand, "otherwise "+nameSnapshot))
 	default:
 		for _, h := range planes {
 			r.refusals.Add(h.Name, phases.CodeUnsafe.Fault("it is still a control plane",

@@ -133,7 +133,7 @@ func (r *recoverer) refuseRollback(run *nodeinfo.Recovery, what string) {
 		fixes = append(fixes, r.etcd.finish(run))
 	}
 	for _, name := range r.etcd.saved(run) {
-		fixes = append(fixes, nodeinfo.Say("to get the data from before the recovery back, "+restoreSaved(phases.Foreign(name), ", with its key")))
+		fixes = append(fixes, nodeinfo.Say("to get the data from before the recovery back"+restoreSaved(phases.Foreign(name), ", with its key if it has one")))
 	}
 	if len(fixes) == 0 {
 		fixes = append(fixes, nodeinfo.Operator.Run("see which snapshots the hosts have", "hactl cluster snapshot list"))

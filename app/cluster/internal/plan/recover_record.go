@@ -30,6 +30,9 @@ func (r *recoverer) describeRun() {
 		run.Snapshot = r.from.SHA256
 		run.Arguments = r.from.arguments()
 	}
+	if r.from.Stored != nil {
+		run.Stored = r.from.File
+	}
 	if earlier := r.unfinished; earlier != nil {
 		run.Replaces = append(run.Replaces, earlier.Replaces...)
 		run.Saved = slices.Clone(earlier.Saved)
@@ -55,6 +58,7 @@ func (r *recoverer) describeRun() {
 		if r.continues && r.from.File == "" && r.rebuild == noRebuild {
 			run.Snapshot = earlier.Snapshot
 			run.Arguments = earlier.Arguments
+			run.Stored = earlier.Stored
 		}
 	}
 	slices.Sort(run.Replaces)
@@ -124,7 +128,7 @@ func (r *recoverer) writeRun(h spec.Host) []step.Step {
 }
 
 func removeRun(h spec.Host) []step.Step {
-	return []step.Step{command(h, "rm", "-f", nodeinfo.RecoveryFile, RestoredFile).does(step.WritesFiles)}
+	return []step.Step{command(h, "rm", "-f", nodeinfo.RecoveryFile, RestoredFile, nodeinfo.HeldSnapshot).does(step.WritesFiles)}
 }
 
 // recordLeftOut notes without which control planes a database has been restored. With etcd, the rebuild leaves a record.

@@ -94,13 +94,6 @@ func (r *recoverer) loadDatabase() {
 	}
 }
 
-func uploadSnapshot(h spec.Host, from Snapshot) step.Step {
-	upload := action(h, step.Upload).does(step.WritesFiles)
-	upload.Source = from.File
-	upload.Path = snapshotPath
-	return upload
-}
-
 // recoverFrom returns hactl recover for the uploaded snapshot, without effects. The rehearsal and the
 // restore share it, so that they cannot judge by different arguments.
 func (r *recoverer) recoverFrom(mode string) step.Step {
@@ -131,7 +124,7 @@ func (r *recoverer) recoverFrom(mode string) step.Step {
 // rehearseRestore uploads the snapshot, and has the lead refuse it, or pull its images.
 func (r *recoverer) rehearseRestore() {
 	r.add(step.Stage{Name: "check", Pace: step.Serial},
-		task(r.lead, "the snapshot must be able to replace the data", uploadSnapshot(r.lead, r.from), r.rehearsal().As(step.Survey)))
+		task(r.lead, "the snapshot must be able to replace the data", r.sendSnapshot(r.lead), r.rehearsal().As(step.Survey)))
 }
 
 // rehearseWithSoftware repeats the rehearsal on a lead that the plan has prepared, whose machine could not be checked before.
@@ -215,8 +208,8 @@ func (r *recoverer) rehearseInPlace() {
 		readable = readable.With("--replace-ca", strings.Join(hashes, ","))
 	}
 	r.add(step.Stage{Name: "check", Pace: step.Serial},
-		task(plane, "its API server must be able to read the snapshot", uploadSnapshot(plane, r.from), readable),
-		task(r.lead, "the snapshot must be able to replace the data", uploadSnapshot(r.lead, r.from), rehearsal(r.lead)))
+		task(plane, "its API server must be able to read the snapshot", r.sendSnapshot(plane), readable),
+		task(r.lead, "the snapshot must be able to replace the data", r.sendSnapshot(r.lead), rehearsal(r.lead)))
 	r.add(step.Stage{Name: "clean up", Pace: step.Serial, OnFailure: step.CleanUp},
 		task(plane, "the snapshot has the cluster's keys", removeFile(plane, snapshotPath)))
 }

@@ -60,12 +60,11 @@ func (r *recoverer) save(h spec.Host) step.Step {
 		s = s.With("--plain")
 		r.caveat(s.Path + " on " + h.Name + " is not encrypted; delete it together with the old data")
 	}
-	r.caveat("to get the present data of " + h.Name + " back, " + restoreSaved(name, key))
+	r.caveat("to get the present data of " + h.Name + " back" + restoreSaved(name, key))
 	return s
 }
 
-// restoreSaved returns the commands that go back to a stored snapshot. Key says how to open it.
+// restoreSaved returns the command that goes back to a stored snapshot. Key says how to open it.
 func restoreSaved(name, key string) string {
-	return "first: hactl cluster snapshot fetch " + name + "\n" +
-		"and then" + key + ": hactl cluster recover --snapshot " + name + " --allow-data-loss"
+	return key + ": hactl cluster recover --snapshot " + name + " --allow-data-loss"
 }

@@ -28,7 +28,15 @@ func WithSettings(from Snapshot, file io.ReaderAt, size int64) Snapshot {
 		key.Passphrase = func() (config.Secret, error) { return config.Secret(bytes.TrimRight(from.Key, "\r\n")), nil }
 	}
 	saved, err := snapshot.ConfigMaps(file, size, key)
-	if err != nil || saved[ConfigMaps[0].Name] == nil {
+	if err != nil {
+		return from
+	}
+	return WithConfigMaps(from, saved)
+}
+
+// WithConfigMaps is WithSettings for the ConfigMaps that have been read from the snapshot.
+func WithConfigMaps(from Snapshot, saved map[string]map[string]string) Snapshot {
+	if saved[ConfigMaps[0].Name] == nil {
 		return from
 	}
 	documents := []string{saved["hactl-config"]["HighAvailability"]}

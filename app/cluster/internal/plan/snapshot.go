@@ -18,20 +18,25 @@ const (
 	allowDataLoss = "--allow-data-loss"
 )
 
-// Snapshot is a local snapshot to recover from.
+// Snapshot is a snapshot to recover from.
 type Snapshot struct {
+	// File is a local file, or the name of a stored snapshot.
 	File string
 	// KeyFlag is the flag of hactl recover that reads Key; "" for a snapshot that is not encrypted.
 	KeyFlag string
 	Key     []byte
 	// KeyFile is where Key comes from, "" if it was typed. Advice names it.
 	KeyFile string
+	// AskPassphrase is called if the snapshot has a passphrase and there is no Key. It may be nil.
+	AskPassphrase func() (config.Secret, error)
 	// Pins are hashes of which the CA in the snapshot must have one; none means any.
 	Pins []string
 	// OtherCluster lets it replace another cluster than its own.
 	OtherCluster bool
 	// SHA256 is the digest of File. Recover of package cluster sets it.
 	SHA256 string
+	// Stored is nil for a local file. It is empty for the snapshot of an unfinished recovery that no host has any more.
+	Stored *Place
 
 	// head is zero if the file has none; see Describe. replacesData says that it may replace the data of the hosts.
 	head         snapshot.Head
@@ -50,6 +55,9 @@ func Describe(from Snapshot, beginning []byte) Snapshot {
 	}
 	return from
 }
+
+// IsPlain reports whether Describe has found that a snapshot is not encrypted.
+func IsPlain(from Snapshot) bool { return from.head.Format != 0 && !from.head.Encrypted }
 
 // ReplacingData returns a snapshot that may replace data which the hosts still have.
 func ReplacingData(from Snapshot) Snapshot {

@@ -31,6 +31,8 @@ type Step struct {
 	Changes []Change `json:"-"`
 	// Input is the standard input of Command, or the content of Path. It may be secret.
 	Input []byte `json:"-"`
+	// SHA256 is the sum of a Source that Upload takes from SourceHost.
+	SHA256 string `json:"-"`
 	// Partial accepts a result with a failing exit code, because later steps do the rest.
 	Partial bool `json:"-"`
 	// Optional says that its failure is only a warning.
@@ -93,7 +95,7 @@ const (
 	Run        Action = "run"         // runs Command
 	Install    Action = "install"     // installs this version of hactl
 	Write      Action = "write"       // writes Input to Path
-	Upload     Action = "upload"      // streams a large local file to Path
+	Upload     Action = "upload"      // streams a large file to Path
 	Load       Action = "load"        // streams Parts into the directory Path
 	Copy       Action = "copy"        // copies a file from another host to Path
 	Export     Action = "export"      // runs Command, after removing what an earlier attempt has left at Path
