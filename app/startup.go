@@ -95,7 +95,7 @@ func (m *Machine) StartupChecks(t *NodeTasks, c *config.Init, etcd *member.Task,
 			needed := slices.DeleteFunc(n.NeededFiles(), func(file string) bool { return file == t.Encryption.File() })
 			return preflight.ComponentFiles(ctx, m.Host, profile.NotProvided(&c.Cluster, needed), joining)
 		}},
-	}, t.signerChecks(c, etcd)...)
+	}, append(t.signerChecks(c, etcd), m.memoryChecks(t, c, etcd)...)...)
 }
 
 // findings judges the components, and the file that the controller manager signs with.

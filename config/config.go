@@ -105,6 +105,8 @@ type HighAvailability struct {
 	SecretsEncryption Switch
 	// Failover adds settings with which applications notice less of a lost host.
 	Failover Failover
+	// MemoryRequests keep applications on a control plane from taking the memory of its components.
+	MemoryRequests MemoryRequests
 }
 
 // LocalBalancer is a value of APIBalancer.

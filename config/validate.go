@@ -101,6 +101,7 @@ func (v *validator) cluster(c *Cluster) {
 		oneOf(v, "profile", c.Profile, []Profile{ProfileDefault, ProfileHardened})
 	}
 	v.failover(c.Failover)
+	v.memoryRequests(c.MemoryRequests)
 	v.positive("certificateValidityPeriod", c.CertificateValidity)
 	v.positive("caCertificateValidityPeriod", c.CAValidity)
 	v.gates(c)

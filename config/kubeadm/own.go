@@ -20,7 +20,15 @@ type (
 		SecretsEncryption *bool  `json:"secretsEncryption,omitempty"`
 		Failover          string `json:"failover,omitempty"`
 
-		Datastore *datastore `json:"datastore,omitempty"`
+		Datastore      *datastore      `json:"datastore,omitempty"`
+		MemoryRequests *memoryRequests `json:"memoryRequests,omitempty"`
+	}
+
+	memoryRequests struct {
+		APIServer         string `json:"apiServer,omitempty"`
+		Etcd              string `json:"etcd,omitempty"`
+		ControllerManager string `json:"controllerManager,omitempty"`
+		Scheduler         string `json:"scheduler,omitempty"`
 	}
 
 	datastore struct {
@@ -59,6 +67,9 @@ func EncodeOwn(h *config.HighAvailability) ([]byte, error) {
 			PasswordFile: d.PasswordFile, CAFile: d.CAFile, CertFile: d.CertFile, KeyFile: d.KeyFile,
 		}
 	}
+	if h.MemoryRequests != (config.MemoryRequests{}) {
+		own.MemoryRequests = new(memoryRequests(h.MemoryRequests))
+	}
 	return marshal(KindOwn, own)
 }
 
@@ -78,6 +89,9 @@ func (r *reader) convertOwn(d *Documents) {
 			Type: config.DatastoreType(in.Type), Endpoint: in.Endpoint, User: in.User,
 			PasswordFile: in.PasswordFile, CAFile: in.CAFile, CertFile: in.CertFile, KeyFile: in.KeyFile,
 		}
+	}
+	if in := r.own.MemoryRequests; in != nil {
+		d.MemoryRequests = config.MemoryRequests(*in)
 	}
 	if d.Init != nil {
 		d.Init.Cluster.HighAvailability = d.HighAvailability.Clone()

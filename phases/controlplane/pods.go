@@ -51,6 +51,7 @@ func (t *Task) apiServer(ctx context.Context) (staticpod.Pod, error) {
 		Env:         staticpod.Env(t.Environ, c.APIServer.ExtraEnvs),
 		Annotations: map[string]string{"kubeadm.kubernetes.io/kube-apiserver.advertise-address.endpoint": t.Local.String()},
 		CPU:         "250m",
+		Memory:      c.MemoryRequests.APIServer,
 		ProbeHost:   staticpod.ProbeAddress(t.Local.Address.String()), ProbePort: int32(t.Local.Port), ProbeScheme: corev1.URISchemeHTTPS,
 		LivePath: "/livez", ReadyPath: "/readyz", StartupPath: "/livez",
 		StartupLimit: t.Timeouts.ControlPlane,
@@ -186,6 +187,7 @@ func (t *Task) controllerManager(ctx context.Context) (staticpod.Pod, error) {
 	}
 	p.Command = staticpod.Command(ControllerManager, flags, c.ControllerManager.ExtraArgs)
 	p.Mounts = withExtra(mounts, c.ControllerManager)
+	p.Memory = c.MemoryRequests.ControllerManager
 	p.CPU, p.LivePath, p.StartupPath = "200m", "/healthz", "/healthz"
 	return p, nil
 }
@@ -203,6 +205,7 @@ func (t *Task) scheduler(ctx context.Context) (staticpod.Pod, error) {
 	p := t.listener(ctx, Scheduler, c.Scheduler, SchedulerPort)
 	p.Command = staticpod.Command(Scheduler, flags, c.Scheduler.ExtraArgs)
 	p.Mounts = withExtra([]staticpod.Mount{staticpod.Same("kubeconfig", kubeconfig, true, corev1.HostPathFileOrCreate)}, c.Scheduler)
+	p.Memory = c.MemoryRequests.Scheduler
 	p.CPU, p.LivePath, p.ReadyPath, p.StartupPath = "100m", "/livez", "/readyz", "/livez"
 	if p.Traits.Has(release.SchedulerHealthz) {
 		p.LivePath, p.ReadyPath, p.StartupPath = "/healthz", "", "/healthz"

@@ -147,6 +147,7 @@ func (t *Task) podWith(in etcd.Initial, traits release.Traits, flagsOf string) s
 	p := membership.Pod(setup, t.Cluster.EtcdImage(), in, l.ExtraArgs, t.Timeouts.ControlPlane)
 	p.Patches, p.Accounts, p.Replace, p.Env = t.Patches, t.Accounts, t.Replace, staticpod.Env(nil, l.ExtraEnvs)
 	p.Traits = traits
+	p.Memory = cmp.Or(t.Cluster.MemoryRequests.Etcd, p.Memory)
 	if traits.Has(release.EtcdHealthProbes) || !release.Etcd(t.Cluster.EtcdTag()).HasLivez() {
 		p.LivePath, p.ReadyPath, p.StartupPath = "/health?exclude=NOSPACE&serializable=true", "", "/health?serializable=false"
 	}
