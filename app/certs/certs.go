@@ -54,11 +54,7 @@ func Export(ctx context.Context, a *app.App, in ExportInput, notify func(phases.
 		return nil, err
 	}
 	r := &ExportResult{File: in.File, Directory: in.Directory, ExternalCA: t.Bundle.ExternalCA, AlsoNeeded: t.Needed, Files: []string{}, etcd: etcdWord(t.Bundle.Layout)}
-	for _, name := range t.Bundle.Layout.Names() {
-		if _, ok := t.Bundle.Files[name]; ok {
-			r.Files = append(r.Files, name)
-		}
-	}
+	r.Files = append(r.Files, t.Bundle.Names()...)
 	r.Extra = t.Bundle.Extras()
 	if r.ExternalCA && len(in.Recipients) > 0 {
 		r.Hashes = t.Bundle.Hashes()

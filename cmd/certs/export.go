@@ -20,11 +20,11 @@ func newExport(h *cli.Program) *cobra.Command {
 			keys. With an external etcd, export etcd's CA certificate and the client
 			certificate with its key instead of etcd's CA. Certificates that each node
 			creates for itself are not included. Everything is verified before it is
-			written.
+			written. If hactl encrypts the cluster's Secrets, their keys are included, too.
 
 			The archive is encrypted in the age format (https://age-encryption.org/v1), with
 			a passphrase, which is read from the terminal, or for the recipients' public
-			keys. Other files that the control plane's settings refer to, such as an
+			keys. Other files that the control plane's settings refer to, such as your own
 			EncryptionConfiguration, are listed, or included with --include-extra-files.
 		`),
 		Example: cli.Examples(`

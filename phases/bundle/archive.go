@@ -21,6 +21,8 @@ const (
 	// manifestName is the first file of an archive.
 	manifestName    = "hactl-certs.json"
 	manifestVersion = 1
+	// keyringVersion is the format of an archive that has keys for encryption at rest.
+	keyringVersion = 2
 )
 
 // Bundle is a set of certificates that is carried from one node to another.
@@ -51,8 +53,12 @@ type external struct {
 }
 
 func (b *Bundle) manifest() manifest {
+	version := manifestVersion
+	if slices.ContainsFunc(keyrings(), b.Files.has) {
+		version = keyringVersion
+	}
 	return manifest{
-		Version: manifestVersion, CertificatesDir: b.Layout.Dir, ExternalEtcd: (*external)(b.Layout.external()),
+		Version: version, CertificatesDir: b.Layout.Dir, ExternalEtcd: (*external)(b.Layout.external()),
 		ExternalCA: b.ExternalCA, Etcd: b.Layout.purpose,
 	}
 }
@@ -155,6 +161,7 @@ func Decode(data []byte) (*Bundle, error) {
 			return nil, fmt.Errorf("%w: it holds %q twice", sealed.ErrDamaged, name)
 		case len(b.Files) >= maxFiles:
 			return nil, fmt.Errorf("%w: it holds more than %d files", sealed.ErrDamaged, maxFiles)
+		case b.Layout.isKeyring(name):
 		case !b.Layout.contains(name) && (b.Layout.purpose != "" || !strings.HasPrefix(name, outside+"/")):
 			return nil, fmt.Errorf("%w: it holds %q, which is not a shared file", sealed.ErrDamaged, name)
 		}
@@ -169,8 +176,8 @@ func newBundle(head []byte) (*Bundle, error) {
 	if err := d.Decode(&m); err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", sealed.ErrDamaged, manifestName, err)
 	}
-	if m.Version != manifestVersion {
-		return nil, fmt.Errorf("%w: its format is version %d, and this hactl reads version %d", sealed.ErrDamaged, m.Version, manifestVersion)
+	if m.Version != manifestVersion && m.Version != keyringVersion {
+		return nil, fmt.Errorf("%w: its format is version %d, and this hactl reads up to version %d", sealed.ErrDamaged, m.Version, keyringVersion)
 	}
 	l, err := m.layout()
 	return &Bundle{Layout: l, Files: Files{}, ExternalCA: m.ExternalCA}, err
@@ -203,10 +210,8 @@ func damaged(err error) error { return fmt.Errorf("%w: %w", sealed.ErrDamaged, e
 // its order, then the others.
 func (b *Bundle) Paths() []string {
 	var list []string
-	for _, name := range b.Layout.Names() {
-		if b.Files.has(name) {
-			list = append(list, b.Layout.Path(name))
-		}
+	for _, name := range b.Names() {
+		list = append(list, b.Layout.Path(name))
 	}
 	return append(list, b.Extras()...)
 }

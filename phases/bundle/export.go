@@ -89,6 +89,9 @@ func (t *Export) verify(ctx context.Context) error {
 	if t.Layout != nil {
 		return nil
 	}
+	if err := t.readKeyrings(ctx, b); err != nil {
+		return err
+	}
 	extra, err := ExtraFiles(ctx, t.Host, t.Cluster)
 	if err != nil || !t.Extra {
 		t.Needed = extra

@@ -35,6 +35,8 @@ func ExtraFiles(ctx context.Context, h host.Files, c *config.Cluster) ([]string,
 				continue
 			case err != nil:
 				return nil, fmt.Errorf("inspect %s: %w", file, err)
+			case l.isKeyring(l.Name(file)): // an export always has it
+				continue
 			case !info.Mode.IsRegular() || isCredential(l, file) || slices.Contains(list, file):
 				continue
 			}

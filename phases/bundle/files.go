@@ -137,6 +137,7 @@ func (b *Bundle) Hashes() []Hash {
 		names = append(names, a.Cert)
 	}
 	names = append(names, b.Layout.at("sa.pub"))
+	names = append(names, keyrings()...)
 	for _, file := range b.Extras() {
 		names = append(names, b.Layout.Name(file))
 	}

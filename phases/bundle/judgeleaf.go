@@ -158,7 +158,7 @@ func (q *review) others() {
 	}
 	for _, name := range q.files.names() {
 		switch {
-		case q.Layout.contains(name) || leaves[name]:
+		case q.Layout.contains(name) || leaves[name] || q.Layout.isKeyring(name):
 		case strings.HasPrefix(name, outside+"/"):
 		case q.Layout.External && (name == "etcd/ca.key" || name == "etcd-ca.key"):
 			q.add(name, Unwanted, "etcd is external: only its own hosts may have the key of its CA",

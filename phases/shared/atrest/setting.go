@@ -66,6 +66,12 @@ func OfPod(pod *corev1.Pod) (Mode, string) {
 // File returns the path of hactl's key file.
 func File(c *config.Cluster) string { return path.Join(c.CertificatesDir, FileName) }
 
+// IsUsed reports whether the API server of c reads its keys from a file.
+func IsUsed(c *config.Cluster, file string) bool {
+	arg, _ := config.LastArg(c.APIServer.ExtraArgs, Flag)
+	return arg.Value == file
+}
+
 // Set adds hactl's flag to c if mode is Enabled, and otherwise removes it. A user's flag stays.
 func Set(c *config.Cluster, mode Mode) {
 	args := slices.Clone(c.APIServer.ExtraArgs)
