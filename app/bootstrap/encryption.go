@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/controlplane"
 	"github.com/hactl/hactl/phases/encryption"
@@ -26,11 +28,17 @@ func chooseEncryption(ctx context.Context, m *app.Machine, in InitInput) error {
 		atrest.Set(c, atrest.Enabled)
 	}
 	if in.AllowEtcdData && !hasKey && atrest.ModeOf(c) == atrest.Enabled {
-		return phases.CodeUnsafe.Fault("a new encryption key would not fit the existing data of etcd", nil,
-			"if that data is encrypted, copy its key to "+atrest.File(c)+"; hactl reset keeps it in "+atrest.SavedDir,
-			"if not, run init without encryption, and then: hactl encryption enable")
+		fixes := append(atrest.RestoreFixes(c), "if that data is not encrypted, run init without encryption, and then: hactl encryption enable")
+		return phases.CodeUnsafe.Fault("a new encryption key would not fit the existing data of etcd", nil, fixes...)
 	}
 	return nil
+}
+
+// decrypts returns the check that this node has the key of existing data.
+func decrypts(m *app.Machine, c *config.Cluster) func(context.Context, etcd.Store, string) error {
+	return func(ctx context.Context, store etcd.Store, prefix string) error {
+		return atrest.CheckExisting(ctx, m.Host, c, store, prefix)
+	}
 }
 
 // controlPlanePhase writes the manifests, after key has provided the API server's key file.

@@ -73,7 +73,7 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 	allowEarlierEtcd := chooseNewEtcd(ctx, m, in)
 	s.Preflight = preflightTask(m, c, s)
 	allowEarlierEtcd(&s.Preflight)
-	external := &external.Task{AllowData: in.AllowEtcdData, Begun: s.claim.Begun}
+	external := &external.Task{AllowData: in.AllowEtcdData, Begun: s.claim.Begun, Decrypts: decrypts(m, cl)}
 	s.Preflight.Extra = append(s.Preflight.Extra, m.ExternalChecks(cl, external, func(context.Context) (host.Files, error) { return m.Host, nil })...)
 	s.Preflight.Extra = append(s.Preflight.Extra, phases.Check{Name: "VirtualAddress", Run: func(ctx context.Context) error {
 		return errors.Join(s.Balancing.Problems(ctx), checkGroup(ctx, m, in))
@@ -81,6 +81,10 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 	s.Preflight.Extra = append(s.Preflight.Extra, m.StartupChecks(&s.NodeTasks, c, &s.Member, false)...)
 	s.Journal.Files = m.Host
 	s.Datastore = datastoreTask(ctx, m, c, false)
+	s.Datastore.IsNew = in.Saved == nil && !in.AllowEtcdData
+	if in.AllowEtcdData {
+		s.Datastore.Resume = decrypts(m, cl)
+	}
 	s.Preflight.Extra = append(s.Preflight.Extra, s.Datastore.Checks()...)
 	s.Balancing = m.Balancing(c, func() kube.API { return m.API })
 	s.Renewal = m.NewRenewalTimer(ctx, cl, defaults.New, len(in.Only) > 0)

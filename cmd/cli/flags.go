@@ -54,7 +54,7 @@ var nodeFlags = map[string]flag{
 	"allow-deprecated-api":                 {usage: "accepted for compatibility with kubeadm; hactl reads every supported version without it"},
 	"allow-dir":                            {usage: "directories outside --cert-dir that files may be written to", value: []string{config.KubernetesDir}, typed: true},
 	"allow-dir of join":                    {usage: "directories outside the certificates directory to which downloaded certificates of an external etcd may be written", value: []string{config.KubernetesDir}, typed: true},
-	"allow-existing-etcd-data":             {usage: "use an external etcd that already holds data; if the data belongs to another cluster, both clusters break", typed: true},
+	"allow-existing-etcd-data":             {usage: "use an external etcd or a database that already holds data; if the data belongs to another cluster, both clusters break", typed: true},
 	"allow-experimental-api":               {usage: "accepted for compatibility with kubeadm; hactl reads every supported version without it"},
 	"allow-outage":                         {usage: "restart components even if clients notice it, because no other control plane can serve them meanwhile", typed: true},
 	"allow-outage of etcd defrag":          {usage: "defragment members even if clients notice it, because etcd has no quorum while one of them pauses", typed: true},

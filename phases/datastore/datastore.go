@@ -13,6 +13,7 @@ import (
 	"io/fs"
 	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -60,6 +61,10 @@ type Task struct {
 	Listen func(address string) error
 	// Joining says that the cluster exists, and must be what the database holds.
 	Joining bool
+	// IsNew says that this run creates the cluster, and does not bring one back.
+	IsNew bool
+	// Resume, unless it is nil, lets an init go on with the data of this node's cluster, if it accepts that.
+	Resume func(ctx context.Context, store etcd.Store, prefix string) error
 	// Restoring says that an interrupted restore may have written a part of the data.
 	Restoring bool
 	// Current returns a fault if the cluster may use another datastore by now. It is nil unless
@@ -215,6 +220,8 @@ func (t *Task) judge(ctx context.Context) error {
 	case t.Joining && (whose == tenant.Nobody || whose == tenant.Another):
 		return refuse(t.name()+" does not have the data of this cluster", errors.New("the other control planes must use another database"),
 			"compare datastore with ConfigMap kube-system/hactl-config, and with "+nodefiles.KineSettings+" on a control plane")
+	case t.Resume != nil && (whose == tenant.Ours || whose == tenant.Unknown):
+		return t.Resume(ctx, store, prefix)
 	case whose == tenant.Another || whose != tenant.Nobody && !t.Joining && !t.Restoring && !t.inUse(ctx):
 		return t.occupied(keys, whose)
 	case whose == tenant.Nobody && t.Datastore.Type == config.MySQL:
@@ -235,6 +242,9 @@ func (t *Task) occupied(keys int64, whose tenant.Owner) error {
 	fixes := []nodeinfo.Action{
 		nodeinfo.Say("use another database: datastore.endpoint"),
 		nodeinfo.Say("if nobody needs the data, drop the table kine there, " + again),
+	}
+	if whose == tenant.Ours {
+		fixes = slices.Insert(fixes, 0, nodeinfo.Say("if all control planes are lost, and this one is to go on with the data: --allow-existing-etcd-data"))
 	}
 	if t.Datastore.Type == config.SQLite {
 		fixes = []nodeinfo.Action{
@@ -281,7 +291,7 @@ func (t *Task) Checks() []phases.Check {
 	if t.Datastore == nil {
 		return nil
 	}
-	return []phases.Check{{Name: "Datastore", Run: t.preflight}}
+	return []phases.Check{{Name: "Datastore", Run: t.preflight}, {Name: "DatastoreTLS", Run: t.checkTLS}}
 }
 
 func (t *Task) preflight(ctx context.Context) error {
@@ -322,9 +332,6 @@ func (t *Task) preflight(ctx context.Context) error {
 		default:
 			errs = append(errs, t.checkContent(ctx, file))
 		}
-	}
-	if t.Datastore.CAFile == "" {
-		errs = append(errs, phases.Warningf("datastore.caFile is not set, so that anybody between this node and the database server can read all Secrets"))
 	}
 	server, _, err := t.Datastore.Address()
 	if err != nil {

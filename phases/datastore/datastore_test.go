@@ -189,7 +189,6 @@ func TestChecks(t *testing.T) {
 				return nil, errors.New("refused by " + address)
 			}
 		}, "refused by db.example.com:3306"},
-		"NoCA": {config.MySQL, func(_ *testing.T, task *Task, _ *hosttest.Memory) { task.Datastore.CAFile = "" }, "caFile"},
 		"Port": {config.SQLite, func(_ *testing.T, task *Task, _ *hosttest.Memory) {
 			task.Listen = func(address string) error { return errors.New(address + " is taken") }
 		}, "127.0.0.1:2379 is taken"},

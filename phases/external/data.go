@@ -27,6 +27,10 @@ func (t *Task) data(ctx context.Context) error {
 		return err
 	}
 	keys, whose, err := tenant.Look(ctx, store, t.prefix(), t.CA)
+	var locked error
+	if err == nil && t.AllowData && t.Decrypts != nil {
+		locked = t.Decrypts(ctx, store, t.prefix())
+	}
 	if err = errors.Join(err, hangUp()); err != nil {
 		if errors.Is(err, etcd.ErrUnreachable) {
 			return nil // that, too
@@ -36,7 +40,7 @@ func (t *Task) data(ctx context.Context) error {
 	if t.Joining {
 		return t.mustBeOurs(whose)
 	}
-	return t.mayInit(keys, whose)
+	return cmp.Or(locked, t.mayInit(keys, whose))
 }
 
 // mayInit lets an init continue that has begun, and refuses a new one on data.

@@ -53,6 +53,8 @@ type Task struct {
 	Joining bool
 	// AllowData lets an init use an etcd that holds data of any cluster.
 	AllowData bool
+	// Decrypts refuses such data if this node lacks its key for encryption at rest. It may be nil.
+	Decrypts func(ctx context.Context, store etcd.Store, prefix string) error
 
 	once    sync.Once
 	answers []answer // in the order of the endpoints

@@ -29,7 +29,7 @@ func otherNames() []string {
 		"FileExisting-conntrack", "FileExisting-crictl", "FileExisting-tc", "FileExisting-ethtool",
 		"FileExisting-ip", "FileExisting-iptables", "FileExisting-socat", "FileExisting-touch",
 		"DirAvailable--var-lib-etcd", "Port-2379", "Port-2380",
-		"ExternalEtcdVersion", "ExternalEtcdClientCertificates",
+		"ExternalEtcdVersion", "ExternalEtcdClientCertificates", "DatastoreTLS", "MemoryRequests",
 		"HTTPProxyCIDR", "CoreDNSUnsupportedPlugins", "CoreDNSMigration", "CreateJob",
 		"ControlPlaneNodesReady", "StaticPodManifest", "ControlPlaneEndpoint", imagePull,
 		"SystemVerification", "Swap", // of nodes, not of hosts that run etcd only
