@@ -15,7 +15,7 @@ const evictionMiB = 100
 
 // memoryChecks refuses a control plane whose kubelet would not admit all static pods with the cluster's memoryRequests.
 func (m *Machine) memoryChecks(t *NodeTasks, c *config.Init, etcd *member.Task) []phases.Check {
-	if etcd == nil || c.Cluster.MemoryRequests == (config.MemoryRequests{}) {
+	if etcd == nil || c.Cluster.MemoryRequests == (config.PodMemory{}) {
 		return nil
 	}
 	return []phases.Check{{Name: "MemoryRequests", Run: func(ctx context.Context) error {

@@ -26,6 +26,7 @@ func newCluster(h *cli.Program) *cobra.Command {
 		  ---
 		  apiVersion: hactl.io/v1alpha1
 		  kind: HighAvailability
+		  secretsEncryption: true
 		  loadBalancer: {virtualIP: 10.0.0.100/24}
 		  ---
 		  apiVersion: hactl.io/v1alpha1

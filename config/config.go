@@ -106,7 +106,7 @@ type HighAvailability struct {
 	// Failover adds settings with which applications notice less of a lost host.
 	Failover Failover
 	// MemoryRequests keep applications on a control plane from taking the memory of its components.
-	MemoryRequests MemoryRequests
+	MemoryRequests PodMemory
 }
 
 // LocalBalancer is a value of APIBalancer.

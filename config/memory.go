@@ -2,8 +2,8 @@ package config
 
 import "k8s.io/apimachinery/pkg/api/resource"
 
-// MemoryRequests are the memory requests of the static pods, as quantities such as "512Mi". "" leaves a pod's default.
-type MemoryRequests struct {
+// PodMemory has the memory requests of the static pods, as quantities such as "512Mi". "" leaves a pod's default.
+type PodMemory struct {
 	APIServer, Etcd, ControllerManager, Scheduler string
 }
 
@@ -13,7 +13,7 @@ const (
 	maxMemoryRequest = 1 << 40
 )
 
-func (v *validator) memoryRequests(m MemoryRequests) {
+func (v *validator) memoryRequests(m PodMemory) {
 	for _, r := range []struct{ field, text string }{
 		{"apiServer", m.APIServer}, {"etcd", m.Etcd}, {"controllerManager", m.ControllerManager}, {"scheduler", m.Scheduler},
 	} {

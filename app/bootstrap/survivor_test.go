@@ -138,7 +138,7 @@ func TestMemoryRequestsMustFitTheMachine(t *testing.T) {
 		w.File("/proc/meminfo", "MemTotal: 1740800 kB\n", 0o444)
 		requesting := func(apiServer string) bootstrap.InitInput {
 			in := apptest.Input()
-			in.Config.Cluster.MemoryRequests = config.MemoryRequests{APIServer: apiServer, Etcd: "256Mi", ControllerManager: "128Mi", Scheduler: "64Mi"}
+			in.Config.Cluster.MemoryRequests = config.PodMemory{APIServer: apiServer, Etcd: "256Mi", ControllerManager: "128Mi", Scheduler: "64Mi"}
 			return in
 		}
 		for request, says := range map[string]string{"512m": "memoryRequests.apiServer", "1200Mi": "they request 1648 MiB"} {

@@ -18,10 +18,13 @@ networking: {podSubnet: 10.244.0.0/16, serviceSubnet: 10.96.0.0/12}
 ---
 apiVersion: hactl.io/v1alpha1
 kind: HighAvailability
-# A timer on each control plane renews its certificates.
-renewCertificates: true
-# To encrypt Secrets in etcd, or to follow the CIS benchmark:
-#secretsEncryption: true
+# Without the key on the control planes, a copy of etcd's data shows no Secrets: hactl help encryption.md
+secretsEncryption: true
+{{- if .FewWorkers}}
+# Applications on the control planes must leave this much to Kubernetes. Raise it as the cluster grows.
+memoryRequests: {apiServer: 512Mi, etcd: 256Mi, controllerManager: 128Mi, scheduler: 64Mi}
+{{- end}}
+# To follow the CIS benchmark:
 #profile: hardened
 {{- if .VirtualIP}}
 # The control planes share this address, which no machine may have.
@@ -46,12 +49,18 @@ hosts:
 - {name: {{printf "%q" .Name}}, address: {{printf "%q" .Address}}{{with .Role}}, role: {{.}}{{end}}{{with .SSH}}, ssh: {{printf "%q" .}}{{end}}}
 {{- end}}
 
-# Without snapshots, a lost cluster is lost for good. age-keygen prints a recipient.
+{{if .Recipient -}}
+# The control planes save a snapshot twice a day, encrypted for this public key.
+{{else -}}
+# The control planes save a snapshot twice a day, without a key. Only root can read it there.
+{{end -}}
+# Those are lost with the hosts, so keep a copy elsewhere: hactl cluster snapshot fetch latest
 {{- if .Recipient}}
 snapshots:
   every: 12h
   recipients: [{{printf "%q" .Recipient}}]
 {{- else}}
+# To encrypt them on the hosts too, or to use a bucket, name a public key from age-keygen:
 #snapshots:
 #  every: 12h
 #  recipients: [age1…]

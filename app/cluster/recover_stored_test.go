@@ -2,7 +2,6 @@ package cluster_test
 
 import (
 	"errors"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -64,24 +63,18 @@ func TestGoingBackToAStoredSnapshot(t *testing.T) {
 	}
 }
 
-// Before the command is repeated, the snapshot is pruned, and a timer saves a later one.
-func TestInterruptedRecoveryKeepsItsStoredSnapshot(t *testing.T) {
+func TestInterruptedRecoveryFromAStoredSnapshotFinishes(t *testing.T) {
 	for _, example := range []string{"stacked", "external-etcd"} {
 		t.Run(example, func(t *testing.T) {
 			eachInterruption(t, example, func(s *site) (cluster.Snapshot, func()) {
-				keeper, members := s.storedMonday()
-				friday := s.PlainSnapshot()
-				s.Halfway = func(*clustertest.Machine, string) error {
-					delete(s.Machines[keeper].Disk, snapshot.Dir+"/monday")
-					s.Machines["cp-2"].Disk[snapshot.Dir+"/friday"] = friday
-					return nil
-				}
-				return cluster.Snapshot{File: "monday"}, func() { s.allHave(members, "monday") }
+				_, members := s.storedMonday()
+				return latest, func() { s.allHave(members, "monday") }
 			})
 		})
 	}
 }
 
+// Meanwhile, the snapshot is pruned, and a timer saves a later one.
 func TestColleagueFinishesWithTheSameStoredSnapshot(t *testing.T) {
 	for name, c := range map[string]struct {
 		host, failing, silent, data string
@@ -117,14 +110,14 @@ func TestColleagueFinishesWithTheSameStoredSnapshot(t *testing.T) {
 }
 
 func TestFetchedCopyDoesNotRestoreAnew(t *testing.T) {
-	t.Chdir(t.TempDir())
-	noError(t, os.WriteFile("monday", []byte(clustertest.ArchiveWith(passphrase+"\n", "monday")), 0o600))
 	simulate(t, "stacked", func(s *site) {
+		s.Chdir(s.dir)
 		_, members := s.storedMonday()
 		s.failOn("cp-2", "reset", errInjected)
 		s.recover(latest).exits(1)
 		s.Before = nil
 		s.Write("cp-1", " evening")
+		s.fetch("monday", cluster.SaveOptions{Passphrase: passphrase}).exits(0)
 		s.recover(cluster.Snapshot{File: "monday"}).exits(0).neverRan("hactl recover")
 		s.allHave(members, "monday evening")
 	})

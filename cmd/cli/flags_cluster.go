@@ -21,7 +21,7 @@ var clusterFlags = map[string]flag{
 	"control-plane-endpoint of cluster new": {usage: "address of your own load balancer, or a DNS name for --virtual-ip", typed: true},
 	"dry-run of cluster":                    {usage: "only show the plan, as hactl cluster plan does", typed: true},
 	"name of cluster new":                   {usage: "name of the cluster, which cannot change later (default: kubernetes)", typed: true},
-	"recipient of cluster new":              {usage: "age or SSH public key; with it, the file schedules snapshots", typed: true},
+	"recipient of cluster new":              {usage: "age or SSH public key for which the hosts encrypt their snapshots", typed: true},
 	"ssh-port":                              {usage: "SSH port of all hosts (default: that of your SSH configuration)", typed: true},
 	"kubernetes-version of cluster new":     {usage: "exact version of Kubernetes (default: the newest patch release of v" + release.Default().Minor() + ")", typed: true},
 	"merge of cluster":                      {usage: "add it to your own kubeconfig, instead of printing it", typed: true},

@@ -67,7 +67,7 @@ func EncodeOwn(h *config.HighAvailability) ([]byte, error) {
 			PasswordFile: d.PasswordFile, CAFile: d.CAFile, CertFile: d.CertFile, KeyFile: d.KeyFile,
 		}
 	}
-	if h.MemoryRequests != (config.MemoryRequests{}) {
+	if h.MemoryRequests != (config.PodMemory{}) {
 		own.MemoryRequests = new(memoryRequests(h.MemoryRequests))
 	}
 	return marshal(KindOwn, own)
@@ -91,7 +91,7 @@ func (r *reader) convertOwn(d *Documents) {
 		}
 	}
 	if in := r.own.MemoryRequests; in != nil {
-		d.MemoryRequests = config.MemoryRequests(*in)
+		d.MemoryRequests = config.PodMemory(*in)
 	}
 	if d.Init != nil {
 		d.Init.Cluster.HighAvailability = d.HighAvailability.Clone()

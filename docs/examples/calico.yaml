@@ -7,6 +7,7 @@ networking: {podSubnet: 10.244.0.0/16}
 ---
 apiVersion: hactl.io/v1alpha1
 kind: HighAvailability
+secretsEncryption: true
 loadBalancer: {virtualIP: 10.0.0.100/24}
 ---
 apiVersion: hactl.io/v1alpha1

@@ -8,6 +8,7 @@ proxy: {disabled: true}
 ---
 apiVersion: hactl.io/v1alpha1
 kind: HighAvailability
+secretsEncryption: true
 loadBalancer: {virtualIP: 10.0.0.100/24}
 ---
 apiVersion: hactl.io/v1alpha1

@@ -5,6 +5,10 @@ kind: ClusterConfiguration
 kubernetesVersion: v1.37.4
 ---
 apiVersion: hactl.io/v1alpha1
+kind: HighAvailability
+secretsEncryption: true
+---
+apiVersion: hactl.io/v1alpha1
 kind: Hosts
 podNetwork: flannel
 hosts:

@@ -5,6 +5,10 @@ kubernetesVersion: v1.37.4
 controlPlaneEndpoint: 10.0.0.100:6443
 ---
 apiVersion: hactl.io/v1alpha1
+kind: HighAvailability
+secretsEncryption: true
+---
+apiVersion: hactl.io/v1alpha1
 kind: Hosts
 podNetwork: flannel
 hosts:

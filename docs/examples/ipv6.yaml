@@ -8,6 +8,7 @@ networking: {podSubnet: "fd00:244::/56", serviceSubnet: "fd00:96::/112"}
 ---
 apiVersion: hactl.io/v1alpha1
 kind: HighAvailability
+secretsEncryption: true
 loadBalancer: {virtualIP: "fd77::5/64"}
 ---
 apiVersion: hactl.io/v1alpha1

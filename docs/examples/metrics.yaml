@@ -15,6 +15,10 @@ kind: KubeProxyConfiguration
 metricsBindAddress: 0.0.0.0:10249
 ---
 apiVersion: hactl.io/v1alpha1
+kind: HighAvailability
+secretsEncryption: true
+---
+apiVersion: hactl.io/v1alpha1
 kind: Hosts
 podNetwork: flannel
 hosts:

@@ -6,6 +6,7 @@ controlPlaneEndpoint: 10.0.0.100:8443
 ---
 apiVersion: hactl.io/v1alpha1
 kind: HighAvailability
+secretsEncryption: true
 loadBalancer: {virtualIP: 10.0.0.100/24}
 ---
 apiVersion: hactl.io/v1alpha1

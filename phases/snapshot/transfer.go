@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/s3"
+	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/sealed"
 )
 
@@ -85,7 +86,7 @@ func (t *Copy) copy(ctx context.Context, a *archive, size int64) (err error) {
 		})
 	}
 	if !s3.IsObject(t.To) {
-		if err := checkSpace(ctx, t.Host, path.Dir(t.To), size, 0); err != nil {
+		if err := CheckEviction(ctx, t.Host, disk.Need{Dir: path.Dir(t.To), Bytes: size}); err != nil {
 			return err
 		}
 	}
