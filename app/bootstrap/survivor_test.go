@@ -52,6 +52,7 @@ func (o outliving) init(w *apptest.World, in bootstrap.InitInput) error {
 	p.DialStore = func(context.Context, host.Files, *config.ExternalEtcd) (etcd.Store, func() error, error) {
 		return o.MemoryStore, func() error { return nil }, nil
 	}
+	p.Listen = func(string) error { return nil }
 	dial := p.DialTCP
 	p.DialTCP = func(ctx context.Context, network, address string) (net.Conn, error) {
 		if address != "db.example.com:5432" {

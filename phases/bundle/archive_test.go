@@ -103,7 +103,7 @@ func TestDecodeRefuses(t *testing.T) {
 		"NoManifest":     {"the manifest comes first", tarOf(t, file("ca.crt", "x"))},
 		"ManifestBroken": {"cut off", head(`{"version":1`)},
 		"Unknown":        {"a field that nobody wrote", head(`{"version":1,"certificatesDir":"/p","x":1}`)},
-		"Newer":          {"a version of the future", head(`{"version":2,"certificatesDir":"/p"}`)},
+		"Newer":          {"a version of the future", head(`{"version":3,"certificatesDir":"/p"}`)},
 		"RelativeDir":    {"a path that depends on where one stands", head(`{"version":1,"certificatesDir":"pki"}`)},
 		"DirUp":          {"a path that is not clean", head(`{"version":1,"certificatesDir":"/p/../etc"}`)},
 		"Root":           {"everything lies below the root", head(`{"version":1,"certificatesDir":"/"}`)},
