@@ -128,7 +128,7 @@ func (c *rowLab) writeFile(t *testing.T) {
 	set := func(kind, line string) { c.edit(t, "kind: "+kind+"\n", "kind: "+kind+"\n"+line+"\n") }
 	for role, hosts := range map[string][]*nodes.Node{"etcd": c.withRole(nodes.EtcdHost), "load-balancer": c.withRole(nodes.LoadBalancer)} {
 		for _, n := range hosts {
-			c.edit(t, "\n\n# Without snapshots", fmt.Sprintf("\n- {name: %s, address: %q, role: %s, ssh: \"%s%[2]s\"}\n\n# Without snapshots", n.Name(), c.address(n), role, login))
+			c.edit(t, "\n\n# The control planes save", fmt.Sprintf("\n- {name: %s, address: %q, role: %s, ssh: \"%s%[2]s\"}\n\n# The control planes save", n.Name(), c.address(n), role, login))
 		}
 	}
 	if !onPlanes {
