@@ -101,7 +101,7 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"etcd-inventory", schematest.Result(etcd.Inventory), "etcd inventory"},
 		{"etcd-snapshot-copy", schematest.Result(etcd.SnapshotCopy), "etcd snapshot copy"},
 		{"etcd-snapshot-delete", schematest.Result(etcd.SnapshotRemove), "etcd snapshot delete, etcd snapshot prune"},
-		{"etcd-snapshot-get", schematest.Result(etcd.SnapshotGet), "etcd snapshot get"},
+		{"etcd-snapshot-get", schematest.Result(etcd.SnapshotGet), "etcd snapshot get, cluster snapshot get"},
 		{"etcd-snapshot-inspect", schematest.Result(etcd.SnapshotInspect), "etcd snapshot inspect"},
 		{"etcd-snapshot-list", schematest.Result(etcd.SnapshotList), "etcd snapshot list"},
 		{"etcd-snapshot-save", schematest.Result(etcd.SnapshotSave), "etcd snapshot save, datastore dump"},

@@ -115,21 +115,13 @@ func (f *fleetLab) goesBackAndForth(t *testing.T, planes []string) {
 	f.cluster(t, "plan", 0)
 }
 
-// getsBackOneObject follows the manual, on a control plane and so with other ports.
+// getsBackOneObject uses the node commands.
 func (f *fleetLab) getsBackOneObject(t *testing.T) {
 	cp := f.Node("cp-1")
 	kubectl(t, cp, "create", "configmap", "prices", "--from-literal=tea=3")
 	mustHactl(t, cp, "etcd", "snapshot", "save", "/root/plain.snapshot", "--plain")
 	kubectl(t, cp, "delete", "configmap", "prices")
-	must(t, cp, "bash", "-ec", `cd /root; PATH=$PATH:/proc/$(pgrep -x etcd)/root/usr/local/bin
-		tail -n +2 plain.snapshot | head -c -65 | tar -x -f - etcd.db
-		etcdutl snapshot restore etcd.db --data-dir scratch
-		trap 'kill $(jobs -p)' EXIT
-		etcd --data-dir scratch --listen-peer-urls $0:3380 --listen-client-urls $0:3379 --advertise-client-urls $0:3379 &>/dev/null &
-		kubectl --kubeconfig /etc/kubernetes/admin.conf proxy &>/dev/null &
-		etcdctl --endpoints $0:3379 --command-timeout 1m get /registry/configmaps/default/prices --print-value-only | head -c -1 |
-			curl --fail --retry 30 --retry-connrefused -H 'Content-Type: application/vnd.kubernetes.protobuf' --data-binary @- \
-				localhost:8001/api/v1/namespaces/default/configmaps`, "http://127.0.0.1")
+	must(t, cp, "env", admin, "sh", "-c", "hactl etcd snapshot get /root/plain.snapshot configmap/prices | kubectl create -f -")
 	if got := kubectl(t, cp, "get", "configmap", "prices", "-o", "jsonpath={.data.tea}"); got != "3" {
 		t.Errorf("the object has %q", got)
 	}

@@ -76,11 +76,15 @@ func (in Input) resolveStored(ctx context.Context, f *fleet.Fleet, from Snapshot
 
 // resolveForRehearsal is resolve, and brings the snapshot to a host that has an etcd to restore it with.
 func (in Input) resolveForRehearsal(ctx context.Context, f *fleet.Fleet, from Snapshot) (*source, error) {
+	return in.resolveOn(ctx, f, from, rehearser(f, in.Spec))
+}
+
+// resolveOn is resolve, and brings the snapshot to a host, unless another one with that role has it.
+func (in Input) resolveOn(ctx context.Context, f *fleet.Fleet, from Snapshot, to *fleet.Host) (*source, error) {
 	s, err := in.resolve(ctx, f, from)
 	if err != nil {
 		return nil, err
 	}
-	to := rehearser(f, in.Spec)
 	switch {
 	case s.host != nil && (to == nil || to.Role == s.host.Role):
 		return s, nil

@@ -12,8 +12,8 @@ import (
 )
 
 func newSnapshot(h *cli.Program) *cobra.Command {
-	return cli.Group("snapshot", "Save, list, fetch and verify snapshots",
-		newSnapshotSave(h), newSnapshotList(h), newSnapshotFetch(h), newSnapshotVerify(h))
+	return cli.Group("snapshot", "Save, fetch and verify snapshots, and get objects back",
+		newSnapshotSave(h), newSnapshotList(h), newSnapshotFetch(h), newSnapshotVerify(h), newSnapshotGet(h))
 }
 
 // destination returns the options for an optional argument FILE.

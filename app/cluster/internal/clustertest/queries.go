@@ -47,6 +47,7 @@ var queries = commands{
 	"etcd inventory":        (*process).inventory,
 	"etcd snapshot list":    (*process).listSnapshots,
 	"etcd snapshot inspect": (*process).openSnapshot,
+	"etcd snapshot get":     (*process).getObjects,
 	"etcd snapshot verify":  (*process).openSnapshot,
 	"etcd move check":       func(*process) error { return nil },
 	"node await-workloads":  (*process).awaitWorkloads,

@@ -24,6 +24,8 @@ type Call struct {
 	Events func(Event)
 	// Harmless says that even a run which has been overtaken may send it.
 	Harmless bool
+	// MaxAnswer replaces the constant of that name, unless it is zero.
+	MaxAnswer int
 }
 
 // ExitError is a command that has ended with another exit code than 0.
@@ -71,7 +73,7 @@ func (h *Host) change(ctx context.Context, send func(*remote.Fence) error) error
 func (h *Host) run(ctx context.Context, call Call, fence *remote.Fence) ([]byte, error) {
 	ctx, abandon := context.WithCancelCause(ctx)
 	defer abandon(nil)
-	out := &output{isJSON: call.Argv[0] == "hactl", events: call.Events, overflow: abandon, origin: h.Origin()}
+	out := &output{isJSON: call.Argv[0] == "hactl", events: call.Events, overflow: abandon, origin: h.Origin(), limit: call.MaxAnswer}
 	command := remote.Command{Argv: call.Argv, Stdin: call.Stdin, Stdout: out, Stderr: &out.stderr, Fence: fence}
 	if out.isJSON {
 		command.Argv = slices.Concat([]string{h.Program(), "--output=json"}, call.Argv[1:])

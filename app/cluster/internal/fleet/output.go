@@ -22,7 +22,7 @@ const (
 	maxFixes     = 10
 )
 
-var errTooLarge = fmt.Errorf("the answer is larger than the limit of %d MiB", MaxAnswer>>20)
+var errTooLarge = errors.New("the answer is larger than the limit")
 
 // line is a line of hactl's JSON output (docs/json.md).
 type line struct {
@@ -43,6 +43,7 @@ type output struct {
 	events   func(Event)
 	overflow func(error)
 	origin   advice.Origin
+	limit    int // zero means MaxAnswer
 
 	size    int
 	pending []byte
@@ -52,9 +53,10 @@ type output struct {
 }
 
 func (o *output) Write(p []byte) (int, error) {
-	if o.size += len(p); o.size > MaxAnswer {
-		o.overflow(errTooLarge)
-		return 0, errTooLarge
+	o.size += len(p)
+	if err := o.checkSize(); err != nil {
+		o.overflow(err)
+		return 0, err
 	}
 	for part := range bytes.Lines(p) {
 		o.pending = append(o.pending, part...)
@@ -64,6 +66,13 @@ func (o *output) Write(p []byte) (int, error) {
 		}
 	}
 	return len(p), nil
+}
+
+func (o *output) checkSize() error {
+	if limit := cmp.Or(o.limit, MaxAnswer); o.size > limit {
+		return fmt.Errorf("%w of %d MiB", errTooLarge, limit>>20)
+	}
+	return nil
 }
 
 // decode ignores other text. If that replaces the result, outcome reports it.
@@ -91,8 +100,8 @@ func (o *output) outcome(argv []string, status int) ([]byte, error) {
 		data = o.result
 	}
 	switch {
-	case o.size > MaxAnswer:
-		return nil, errTooLarge
+	case o.checkSize() != nil:
+		return nil, o.checkSize()
 	case status == 0 && o.isJSON && !hasResult:
 		return nil, errors.New(remote.Quote(argv...) + " ended without a result")
 	case status == 0:

@@ -245,7 +245,7 @@ func (r *recoverer) chooseWorkingSide(side split.Side, survivors []spec.Host) {
 	case isNewSnapshot && len(r.joined(spec.ControlPlane)) > 0:
 		r.fail(phases.CodeUnsafe.Fault("the cluster has a quorum, and the snapshot would replace its data",
 			errors.New(r.from.loss(r.Facts(survivors[0]).Time)), goBackFix,
-			"to get back only some objects: hactl help recovery.md get-back-a-single-object"))
+			"to get back only some objects: hactl help recovery.md get-objects-back"))
 	case r.from.File != "" && r.unfinished != nil && !r.unfinished.Began.IsZero(): // or its record would be on this side
 		r.refuseLaterSnapshot()
 	case hasStale, r.unfinished != nil:
