@@ -15,7 +15,8 @@ import (
 // isBriefJob reports whether the holder of the lock has begun by itself, and usually ends within seconds. No user
 // can foresee such a job, so other commands wait for it.
 func isBriefJob(holder string) bool {
-	return strings.HasSuffix(holder, UpdateCommand) || strings.HasSuffix(holder, nodeinfo.SyncCommand)
+	runs := func(command string) bool { return strings.HasSuffix(holder, command) }
+	return runs(UpdateCommand) || runs(nodeinfo.SyncCommand) || runs(SnapshotCommand)
 }
 
 // afterBriefJobs asks for the holder of the lock until that is no brief job, or the limit has passed.

@@ -112,7 +112,9 @@ func (n releasedNode) readsConfigMaps(t *testing.T) {
 }
 
 func (n releasedNode) managesUnits(t *testing.T) {
-	if every := autosnapshot.Every(t.Context(), n.Host); every != 12*time.Hour {
+	timer := autosnapshot.Setup{Host: n.Host}
+	timer.Recorded(t.Context())
+	if every := timer.Every; every != 12*time.Hour {
 		t.Errorf("the snapshot interval is %s, want 12h", every)
 	}
 	_, err := autorenew.Set(t.Context(), n.app, autorenew.Input{Disable: true}, apptest.Silent)

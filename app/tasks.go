@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
+	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/claim"
 	"github.com/hactl/hactl/phases/controlplane"
 	"github.com/hactl/hactl/phases/datastore"
@@ -50,6 +51,7 @@ type NodeTasks struct {
 	Datastore    datastore.Task
 	Balancing    loadbalancer.OnNode
 	Renewal      autorenew.Setup
+	Snapshots    autosnapshot.Setup
 	Identity     identity.Task
 	PodNetwork   podnetwork.Task
 	Encryption   encryption.Setup

@@ -59,7 +59,7 @@ done`
 func (l *lifeLab) hasUpkeep(t *testing.T) {
 	each(t, l.hosts(lifetest.ControlPlane, lifetest.Worker, lifetest.Etcd), func(n *nodes.Node) error {
 		want := "hactl-certs.timer\n"
-		if l.now.Snapshots && n.Role() != nodes.Worker {
+		if n.Role() != nodes.Worker {
 			want += "hactl-snapshots.timer\n"
 		}
 		r, err := n.Run(t.Context(), "sh", "-c", upkeepScript)

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/autorenew"
+	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/claim"
 	"github.com/hactl/hactl/phases/datastore"
 	"github.com/hactl/hactl/phases/encryption"
@@ -127,6 +128,7 @@ func InitPhases() []phases.Phase[Initial] {
 		phases.Lift(addons.Phase(), func(s *Initial) *addons.Task { return &s.Addons }),
 		phases.Lift(podnetwork.Phase(), func(s *Initial) *podnetwork.Task { return &s.PodNetwork }),
 		phases.Lift(autorenew.InstallPhase(), func(s *Initial) *autorenew.Setup { return &s.Renewal }),
+		phases.Lift(autosnapshot.InstallPhase(), func(s *Initial) *autosnapshot.Setup { return &s.Snapshots }),
 		phases.Lift(identity.ApproverPhase(), func(s *Initial) *identity.Task { return &s.Identity }),
 		phases.Lift(hardening.KubeletPhase(), (*Initial).HardeningTask),
 		phases.Lift(joincommand.Phase(), (*Initial).joinTask),
@@ -174,6 +176,8 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 	if err != nil {
 		return nil, err
 	}
+	var timer autosnapshot.Setup
+	defer a.BeginSnapshot(ctx, &timer) // once the lock is free
 	defer m.Close()
 	preparing, err := newPreparation(m, in.Prepare, in.Environ)
 	if err != nil {
@@ -207,6 +211,9 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 	if preparing.endsDryRun() {
 		in.Only = []string{prepare.Phase().Name}
 		return Result(ctx, m, in, s)
+	}
+	if !in.Config.DryRun {
+		timer = s.Snapshots
 	}
 	reportDisk(notify)
 	s.Endpoint.Report(notify)

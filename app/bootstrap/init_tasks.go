@@ -88,6 +88,7 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 	s.Preflight.Extra = append(s.Preflight.Extra, s.Datastore.Checks()...)
 	s.Balancing = m.Balancing(c, func() kube.API { return m.API })
 	s.Renewal = m.NewRenewalTimer(ctx, cl, defaults.New, len(in.Only) > 0)
+	s.Snapshots = m.PlaneSnapshotTimer(ctx, c, &s.NodeTasks, len(in.Only) > 0)
 	s.Identity = m.IdentityTask(c)
 	s.addPodNetwork(m, in)
 	return s

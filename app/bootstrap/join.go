@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
 	"github.com/hactl/hactl/phases/autorenew"
+	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/claim"
 	"github.com/hactl/hactl/phases/datastore"
 	"github.com/hactl/hactl/phases/discovery"
@@ -112,6 +113,7 @@ func JoinPhases() []phases.Phase[Joining] {
 		andThen(phases.Lift(ready.Phase(), func(s *Joining) *ready.Task { return &s.Ready }), func(s *Joining) { s.Endpoint.Start() }),
 		app.BalancingPhase(func(s *Joining) *loadbalancer.OnNode { return &s.Balancing }, func(s *Joining) *kubeconfig.Task { return &s.Kubeconfig }),
 		phases.Lift(autorenew.InstallPhase(), func(s *Joining) *autorenew.Setup { return &s.Renewal }),
+		phases.Lift(autosnapshot.FollowPhase(), func(s *Joining) *autosnapshot.Setup { return &s.Snapshots }),
 		phases.Lift(identity.ApproverPhase(), func(s *Joining) *identity.Task { return &s.Identity }),
 		phases.Lift(hardening.KubeletPhase(), (*Joining).HardeningTask),
 		phases.Lift(addons.SpreadPhase(), func(s *Joining) *addons.Spread { return &s.spread }),

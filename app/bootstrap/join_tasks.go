@@ -64,6 +64,7 @@ func (j *joiner) tasks(ctx context.Context, notify func(phases.Event)) (*Joining
 	}
 	if !j.worker() {
 		j.controlPlane(ctx, s, set)
+		s.Snapshots = j.PlaneSnapshotTimer(ctx, c, &s.NodeTasks, len(j.in.Only) > 0)
 	} else if j.Files != nil {
 		j.Objects = kube.NewOverlay(imaginedNode{j.boot, c.Node.Name})
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
+	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/datastore"
 	"github.com/hactl/hactl/phases/hardening"
 	"github.com/hactl/hactl/phases/identity"
@@ -25,6 +26,7 @@ func Configured[S any](list []phases.Phase[S], t *app.NodeTasks, only []string) 
 		return len(only) == 0 && (t.Balancing.LB == nil && p.Name == loadbalancer.NodePhase().Name ||
 			!t.PodNetwork.Wanted && p.Name == podnetwork.Phase().Name ||
 			!t.Renewal.Wanted && p.Name == autorenew.EnablePhase().Name ||
+			!t.Snapshots.IsDefault && p.Name == autosnapshot.PhaseName ||
 			!t.HardeningTask().NeedsFiles() && p.Name == hardening.FilesPhase().Name ||
 			!t.Identity.Serving && p.Name == hardening.KubeletPhase().Name ||
 			!t.Identity.NeedsApprover() && p.Name == identity.ApproverPhase().Name ||

@@ -83,7 +83,7 @@ func TestMoveInRemovesMembersWithOtherNames(t *testing.T) {
 
 func TestMemberOfAnotherInstallerCounts(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
-		s.apply().exits(0)
+		s.createWithoutSnapshots()
 		s.set("ClusterConfiguration", "etcd: {external: {endpoints: [https://10.0.0.11:2379, https://10.0.0.12:2379, https://10.0.0.13:2379]}}")
 		s.Config.Etcd = s.input().Spec.Cluster.Etcd
 		for i, name := range []string{"cp-1", "cp-2", "cp-3"} {

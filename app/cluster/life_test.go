@@ -170,7 +170,8 @@ func (l *lifetime) isWell() {
 		m, isWorker := l.Machines[name], slices.Contains(c.Named(lifetest.Worker), name)
 		equal(l, "the renewal timer of "+name, []string{"--metrics-dir=" + lifetest.MetricsDir}, m.Renewal)
 		equal(l, "whether "+name+" has the store's key", isWorker, m.Disk["/etc/store.key"] != "")
-		equal(l, "whether "+name+" saves snapshots", c.Snapshots && !isWorker, m.Snapshots != nil)
+		equal(l, "whether "+name+" saves snapshots", !isWorker, m.Snapshots != nil)
+		equal(l, "whether those of "+name+" are keyless", !c.Snapshots && !isWorker, slices.Contains(m.Snapshots, "--keyless"))
 		equal(l, "whether "+name+" can renew its certificates for etcd", !isWorker, m.Disk[view.EtcdCAKey] != "")
 	}
 }

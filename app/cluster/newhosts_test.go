@@ -226,7 +226,7 @@ func TestOnlyNewHostsGetNewPatches(t *testing.T) {
 }
 
 func TestNewClusterSaysWhereItsBackupsAre(t *testing.T) {
-	const none, local = "no snapshots are scheduled", "the snapshots are on the hosts"
+	const keyless, local = "keep a copy elsewhere", "the snapshots are on the hosts"
 	for setting, want := range map[string][2]bool{
 		"":                  {true, false},
 		"keep: [snapshots]": {false, false},
@@ -235,7 +235,7 @@ func TestNewClusterSaysWhereItsBackupsAre(t *testing.T) {
 		simulate(t, "single", func(s *site) {
 			s.set("Hosts", setting)
 			text := s.apply().exits(0).text
-			equal(s, "the warnings with "+setting, want, [2]bool{strings.Contains(text, none), strings.Contains(text, local)})
+			equal(s, "the warnings with "+setting, want, [2]bool{strings.Contains(text, keyless), strings.Contains(text, local)})
 		})
 	}
 }

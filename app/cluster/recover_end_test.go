@@ -20,7 +20,7 @@ func TestFailingTimerKeepsNoRecoveryOpen(t *testing.T) {
 		simulate(t, example, func(s *site) {
 			s.set("Hosts", "snapshots: {recipients: ["+recipient+"]}")
 			from := s.withOldSnapshot()
-			s.failOn(prefix+"2", "etcd snapshot schedule", errors.New("the bucket refuses the key"))
+			s.failOn(prefix+"2", "etcd snapshot schedule enable", errors.New("the bucket refuses the key"))
 			s.Checked = nil
 			s.goBackTo(from).exits(1, "a timer of "+prefix+"2", "the bucket refuses", "hactl cluster apply").
 				ran(prefix+"2: rm -f /var/lib/hactl/recovering.json", prefix+"3: etcd snapshot schedule")

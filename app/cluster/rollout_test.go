@@ -124,7 +124,7 @@ func TestEmulation(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.createAt("v1.36.5")
 		s.in.Recipients = nil
-		s.apply().exits(2, "--no-snapshot").unchanged()
+		s.plan().exits(0, "hactl etcd snapshot save --keyless")
 		s.in.Emulate, s.in.NoSnapshot = true, true
 		s.apply().exits(0, "emulates").neverRan("--kubelet")
 		s.edit("v1.37.1", "v1.36.5")

@@ -101,8 +101,8 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 		r.Cluster.Advice = append(r.Cluster.Advice, runtimeFlaws(seen.Hosts)...)
 		r.markDown(f, in.Spec, seen.Silence)
 	}
-	if seen.Status != nil && r.Cluster.Snapshots == nil && in.Spec.Snapshots == nil {
-		r.Cluster.Advice = append(r.Cluster.Advice, plan.NoSnapshots)
+	if seen.Status != nil {
+		reportBackups(r.Cluster, view.Keepers{Spec: in.Spec, Facts: seen.Hosts})
 	}
 	if r.Cluster != nil && r.Cluster.Report != nil {
 		r.Cluster.Weigh(r.withAbsentBalancers(seen.Picture(ctx, f), f, in.Spec))

@@ -6,13 +6,14 @@ import (
 	"github.com/hactl/hactl/phases"
 )
 
-func TestChangeOfVersionNeedsAKeyForItsSnapshot(t *testing.T) {
+func TestChangeOfVersionNeedsAKeyIfSnapshotsAreOff(t *testing.T) {
 	for version, change := range map[string]string{"v1.37.2": "an upgrade", "v1.37.0": "a downgrade from v1.37.1 to v1.37.0"} {
 		simulate(t, "stacked", func(s *site) {
+			s.set("Hosts", "snapshots: {disabled: true}")
 			s.apply().exits(0)
 			s.edit("v1.37.1", version)
 			s.apply().exits(phases.CodeUsage, change+" begins with a snapshot", "--recipient", "--no-snapshot").unchanged()
-			s.set("Hosts", "snapshots: {recipients: ["+recipient+"]}")
+			s.edit("disabled: true", "disabled: true, recipients: ["+recipient+"]")
 			s.in.AllowDowngrade = true
 			s.apply().exits(0).ran("cp-1: etcd snapshot save --recipient="+recipient, "cp-1: upgrade apply "+version)
 		})

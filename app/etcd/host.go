@@ -62,6 +62,7 @@ type HostTasks struct {
 	Preflight preflight.Task
 	pki       pki.Task
 	Member    etcdhost.Task
+	snapshots hostTimer
 }
 
 // InitPhases is etcd init, from top to bottom.
@@ -72,6 +73,7 @@ func InitPhases() []phases.Phase[HostTasks] {
 		phases.Lift(etcdhost.KubeletPhase(), (*HostTasks).memberTask),
 		phases.Lift(etcdhost.MemberPhase(), (*HostTasks).memberTask),
 		phases.Lift(etcdhost.WaitPhase(), (*HostTasks).memberTask),
+		snapshotsPhase(),
 	}
 }
 
@@ -84,6 +86,7 @@ func JoinPhases() []phases.Phase[HostTasks] {
 		phases.Lift(etcdhost.KubeletPhase(), (*HostTasks).memberTask),
 		phases.Lift(etcdhost.JoinPhase(), (*HostTasks).memberTask),
 		phases.Lift(etcdhost.WaitPhase(), (*HostTasks).memberTask),
+		snapshotsPhase(),
 	}
 }
 
@@ -244,6 +247,7 @@ func (h *Hoster) Tasks(ctx context.Context, list []phases.Phase[HostTasks]) (*Ho
 	}
 	s.Preflight = h.preflightTask(t)
 	h.preferNewImage(ctx, s)
+	s.snapshots = h.snapshotTimer(ctx, t)
 	return s, nil
 }
 

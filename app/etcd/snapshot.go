@@ -38,6 +38,8 @@ type SnapshotSaveInput struct {
 	Passphrase config.Secret
 	Recipients []string
 	Plain      bool
+	// Keyless is Plain for a snapshot that stays on this host, and that its timer removes in time.
+	Keyless bool
 	// Datastore saves any datastore, not only etcd.
 	Datastore bool
 	// OwnMember saves the data of this machine's member, even if it is stopped or other clusters answer.
@@ -64,6 +66,11 @@ func SnapshotSave(ctx context.Context, a *app.App, in SnapshotSaveInput, notify 
 		return nil, err
 	}
 	defer m.Close()
+	if in.Keyless {
+		if err := checkKeyless(ctx, m); err != nil {
+			return nil, err
+		}
+	}
 	return saveSnapshot(ctx, m, in, notify)
 }
 
@@ -96,7 +103,10 @@ func saveSnapshot(ctx context.Context, m *app.Machine, in SnapshotSaveInput, not
 	if t.Files, err = ClusterFiles(phases.Reporting(ctx, "archive", notify, m.Now), m, n.certDir); err != nil {
 		return nil, err
 	}
-	if !in.Plain {
+	if in.Keyless {
+		t.Head.Keyless = true
+		t.Head.EncryptionKey = encryptionKey(ctx, m.Host, n.certDir)
+	} else if !in.Plain {
 		t.Lock = &sealed.Lock{Passphrase: in.Passphrase, Recipients: in.Recipients}
 	}
 	if err := phases.Run(ctx, snapshot.SavePhases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
@@ -112,6 +122,15 @@ type node struct {
 	hangUp  func() error
 	own     *etcd.Owner // of this node's data, nil if it has none
 	certDir string
+}
+
+// clusterID returns the ID that the node's snapshots have.
+func (n node) clusterID(ctx context.Context) (string, error) {
+	if n.own != nil {
+		return snapshot.FormatID(n.own.Cluster), nil
+	}
+	r, err := n.source.Health(ctx)
+	return snapshot.FormatID(r.ClusterID), err
 }
 
 // MemberFlags returns the flags of a machine's member of etcd, nil if it has none.
@@ -279,15 +298,12 @@ func SnapshotRemove(ctx context.Context, a *app.App, in SnapshotRemoveInput, not
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, n.hangUp()) }()
-	if n.own == nil {
-		r, err := n.source.Health(ctx)
-		if err != nil {
-			return nil, err
-		}
-		n.own = &etcd.Owner{Cluster: r.ClusterID}
+	id, err := n.clusterID(ctx)
+	if err != nil {
+		return nil, err
 	}
 	t := &snapshot.Removal{
-		Host: m.Host, Dir: in.Directory, ClusterID: snapshot.FormatID(n.own.Cluster),
+		Host: m.Host, Dir: in.Directory, ClusterID: id,
 		Name: in.Name, Node: names[0], Keep: in.Keep, Proven: in.proven, DryRun: in.DryRun, Until: m.Now().Add(autosnapshot.Skew),
 	}
 	if err := phases.Run(ctx, snapshot.RemovalPhases(), t, phases.Options{Notify: notify, Now: m.Now}); err != nil {

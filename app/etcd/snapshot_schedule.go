@@ -2,6 +2,7 @@ package etcd
 
 import (
 	"context"
+	"errors"
 	"io"
 	"time"
 
@@ -9,8 +10,8 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
-	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -33,11 +34,12 @@ type SnapshotScheduleInput struct {
 	// Check is part of a rehearsal; it may be nil.
 	Check RestoreCheck
 	// Passphrase is the content of PassphraseFile. It or else Recipients encrypt the
-	// snapshots, unless they are to be Plain.
+	// snapshots, unless they are to be Plain or Keyless.
 	Passphrase     config.Secret
 	PassphraseFile string
 	Recipients     []string
-	Plain, DryRun  bool
+	Plain, Keyless bool
+	DryRun         bool
 	// Environ has the proxy and the profile with which the service reaches a bucket.
 	Environ []string
 	// Metrics is the directory for the file with metrics, "" for none.
@@ -66,11 +68,11 @@ func setSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, noti
 	}
 	s := &autosnapshot.Setup{
 		Host: m.Host, API: recordAPI(ctx, m), Node: names[0], Now: m.Now, Executable: m.Executable, Dir: in.Directory, Storage: m.Storage, Every: in.Every, Keep: in.Keep, VerifyEvery: in.VerifyEvery,
-		Recipients: in.Recipients, PassphraseFile: in.PassphraseFile, Plain: in.Plain, Environ: in.Environ, Metrics: in.Metrics,
+		Recipients: in.Recipients, PassphraseFile: in.PassphraseFile, Plain: in.Plain, Keyless: in.Keyless, Environ: in.Environ, Metrics: in.Metrics,
 	}
-	list := []phases.Phase[autosnapshot.Setup]{autosnapshot.DisablePhase()}
+	list := []phases.Phase[autosnapshot.Setup]{autosnapshot.DeclinePhase()}
 	if !in.Disable {
-		list = []phases.Phase[autosnapshot.Setup]{autosnapshot.EnvironmentPhase(), autosnapshot.EnablePhase()}
+		list = []phases.Phase[autosnapshot.Setup]{autosnapshot.EnvironmentPhase(), autosnapshot.InstallPhase()}
 		n, err := openDatastore(ctx, m, nil) // only to refuse a machine without one
 		if err != nil {
 			return nil, err
@@ -81,10 +83,8 @@ func setSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, noti
 		if _, err := snapshot.Latest(ctx, a.Host, in.Directory, s.Node, m.Now()); err != nil { // such as a bucket that does not exist
 			return nil, err
 		}
-		if !in.Plain { // or the timer would notice later
-			if _, err := sealed.Encrypt(io.Discard, sealed.Lock{Passphrase: in.Passphrase, Recipients: in.Recipients}); err != nil {
-				return nil, err
-			}
+		if err := in.checkKey(ctx, m); err != nil { // or the timer would notice later
+			return nil, err
 		}
 		if err := m.UpdateServices(ctx, app.OnlyWarnings(notify)); err != nil {
 			return nil, err
@@ -94,6 +94,18 @@ func setSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, noti
 		return nil, err
 	}
 	return &SnapshotScheduleResult{Enabled: !in.Disable, DryRun: m.Report()}, nil
+}
+
+// checkKey returns a fault if the snapshots cannot be encrypted as the input says, or must not go without that.
+func (in SnapshotScheduleInput) checkKey(ctx context.Context, m *app.Machine) error {
+	switch {
+	case in.Keyless:
+		return checkKeyless(ctx, m)
+	case in.Plain:
+		return nil
+	}
+	_, err := sealed.Encrypt(io.Discard, sealed.Lock{Passphrase: in.Passphrase, Recipients: in.Recipients})
+	return err
 }
 
 // recordAPI returns the API that has the record of snapshots, nil on a machine without an
@@ -115,39 +127,33 @@ func saveIfDue(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify
 	if err := a.RunOnServices(ctx, autosnapshot.WritablePhase(in.Directory, names[0]), app.OnlyWarnings(notify)); err != nil {
 		return nil, err
 	}
-	clock := m.Now().Add(autosnapshot.Skew) // a later snapshot was saved with a wrong one
-	latest, err := snapshot.Latest(ctx, m.Host, in.Directory, names[0], clock)
-	if err != nil {
-		return nil, err
-	}
 	lock, key, err := sealed.Lock{Passphrase: in.Passphrase, Recipients: in.Recipients}.WithKey()
 	if err != nil {
 		return nil, err
 	}
+	warn := app.OnlyWarnings(notify)
 	r := &autosnapshot.Run{API: recordAPI(ctx, m), Node: names[0], Own: autosnapshot.Entry{Every: in.Every}, VerifyEvery: in.VerifyEvery, Now: m.Now}
-	r.Own.Time, r.Own.Name = latest.Time, latest.Name
-	r.Save = func(ctx context.Context) (at time.Time, name string, err error) {
-		// The disk must have space for the new one.
-		if _, err := SnapshotRemove(ctx, a, SnapshotRemoveInput{Directory: in.Directory, Keep: max(in.Keep-1, 1), proven: r.Own.Proven}, app.OnlyWarnings(notify)); err != nil {
-			phases.Warn(ctx, "old snapshots are not removed: "+phases.Foreign(app.WithoutPhase(err).Error())) // a bucket can forbid it
-		}
-		s, err := SnapshotSave(ctx, a, SnapshotSaveInput{Directory: in.Directory, Passphrase: lock.Passphrase, Recipients: lock.Recipients, Plain: in.Plain, Scheduled: true, Datastore: true}, app.OnlyWarnings(notify))
-		if err != nil {
-			return at, "", err
-		}
-		return s.Time, s.Name, nil
+	var keyless *keylessRun
+	if in.Keyless {
+		keyless, err = newKeylessRun(ctx, a, in.Keep, r, warn)
+	} else {
+		err = completeRun(ctx, a, in, lock, r, warn)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if in.VerifyEvery > 0 && (etcdProgram(ctx, m) != "" || nodefiles.Any(ctx, m.Host, nodefiles.KineSettings)) {
-		r.Verify = func(ctx context.Context) string {
-			t := &snapshot.Rehearsal{File: r.Own.Name, Key: key}
-			return problemOf(verifySnapshot(ctx, a, t, in.Check, app.OnlyWarnings(notify)))
+		r.Verify = func(ctx context.Context) (string, error) {
+			return problemOf(verifySnapshot(ctx, a, &snapshot.Rehearsal{File: r.Own.Name, Key: key}, in.Check, warn))
 		}
 	}
 	if err := phases.Run(ctx, autosnapshot.RunPhases(), r, phases.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
 	result := &SnapshotScheduleResult{Enabled: autosnapshot.Made(ctx, m.Host)}
-	if r.Saved && in.VerifyEvery > 0 && r.Verify == nil {
+	if keyless != nil {
+		keyless.prune(ctx)
+	} else if r.Saved && in.VerifyEvery > 0 && r.Verify == nil {
 		notify(m.Warning("no restore is rehearsed: this machine has no etcd binary that only root can change"))
 	}
 	if r.Saved {
@@ -159,36 +165,42 @@ func saveIfDue(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify
 	return result, nil
 }
 
-// problemOf returns why a restore would not bring back the whole cluster, "" if it would.
-func problemOf(r *SnapshotVerifyResult, err error) string {
-	switch {
-	case err != nil:
-		return err.Error()
-	case len(r.Problems) > 0:
-		return r.Problems[0].What
+// completeRun gives a run of the user's schedule this node's latest snapshot, and the way to save the next.
+func completeRun(ctx context.Context, a *app.App, in SnapshotScheduleInput, lock sealed.Lock, r *autosnapshot.Run, warn func(phases.Event)) error {
+	clock := a.Now().Add(autosnapshot.Skew) // a later snapshot was saved with a wrong one
+	latest, err := snapshot.Latest(ctx, a.Host, in.Directory, r.Node, clock)
+	if !latest.Keyless {
+		r.Own.Time, r.Own.Name = latest.Time, latest.Name
 	}
-	return ""
+	r.Save = func(ctx context.Context) (at time.Time, name string, err error) {
+		// The disk must have space for the new one.
+		if _, err := SnapshotRemove(ctx, a, SnapshotRemoveInput{Directory: in.Directory, Keep: max(in.Keep-1, 1), proven: r.Own.Proven}, warn); err != nil {
+			phases.Warn(ctx, "old snapshots are not removed: "+phases.Foreign(app.WithoutPhase(err).Error())) // a bucket can forbid it
+		}
+		s, err := SnapshotSave(ctx, a, SnapshotSaveInput{
+			Directory: in.Directory, Passphrase: lock.Passphrase, Recipients: lock.Recipients, Plain: in.Plain, Scheduled: true, Datastore: true,
+		}, warn)
+		if err != nil {
+			return at, "", err
+		}
+		return s.Time, s.Name, nil
+	}
+	return err
 }
 
-// SnapshotState returns the latest snapshot of the cluster, nil if none is scheduled.
-func SnapshotState(ctx context.Context, m *app.Machine, api kube.API) *health.Snapshots {
-	every := autosnapshot.Every(ctx, m.Host)
-	record, err := autosnapshot.ReadRecord(ctx, api)
-	node, latest := record.Latest(m.Now())
-	if err != nil || every == 0 && node == "" {
-		return nil // status shows that the API server does not answer
+// problemOf returns why a restore would not bring back the whole cluster, "" if it would. A lack of space for the
+// rehearsal says nothing about that, and is its error.
+func problemOf(r *SnapshotVerifyResult, err error) (string, error) {
+	_, isShort := errors.AsType[*disk.Shortage](err)
+	switch {
+	case isShort:
+		return "", app.WithoutPhase(err)
+	case err != nil:
+		return err.Error(), nil
+	case len(r.Problems) > 0:
+		return r.Problems[0].What, nil
 	}
-	if every == 0 {
-		every = latest.Every
-	}
-	s := &health.Snapshots{EverySeconds: int64(every.Seconds())}
-	if node != "" {
-		s.Node, s.Latest = node, &latest.Time
-	}
-	if node, latest := record.LatestVerified(m.Now()); node != "" {
-		s.VerifiedOn, s.Verified, s.Problem = node, &latest.Verified, latest.Problem
-	}
-	return s
+	return "", nil
 }
 
 // SnapshotScheduleResult is the state of the timer and what a run has done.

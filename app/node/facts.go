@@ -107,6 +107,7 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	}
 	s.Snapshots, s.Renewal = autosnapshot.Flags(ctx, m.Host), autorenew.Flags(ctx, m.Host)
 	s.Defaults = m.Defaults(ctx, s.certDir)
+	s.Disks = m.Disks(ctx, s.certDir)
 	for _, file := range in.Files {
 		s.ok(s.sum(ctx, file))
 	}

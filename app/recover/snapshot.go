@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/addons"
+	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/bundle"
 	"github.com/hactl/hactl/phases/claim"
 	"github.com/hactl/hactl/phases/kubelet"
@@ -90,6 +91,8 @@ func RestorePhases() []phases.Phase[Restoring] {
 			restore.Skip = skipIf(func(s *savedCluster) bool { return !s.hasKubelet }, "the snapshot does not have them")
 			p.Skip = skipIf(func(s *savedCluster) bool { return s.hasKubelet }, "it has its saved settings")
 			list = append(list, phases.Lift(recovery.SavedFilesPhase(), kept), restore)
+		case autosnapshot.PhaseName:
+			p = phases.Lift(autosnapshot.FollowPhase(), func(r *Restoring) *autosnapshot.Setup { return &r.Snapshots })
 		case addons.Phase().Name:
 			p.Phases = []phases.Phase[Restoring]{phases.Lift(recovery.ProxyPhase(), node)}
 			p.Skip = skipIf(func(s *savedCluster) bool { return !s.moved }, "the database has them")

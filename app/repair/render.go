@@ -19,6 +19,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
+	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/controlplane"
 	"github.com/hactl/hactl/phases/datastore"
 	"github.com/hactl/hactl/phases/etcdhost"
@@ -95,6 +96,10 @@ func (r *renderer) write(ctx context.Context, file string) error {
 		timer := r.dry.RenewalTimer(&config.Cluster{CertificatesDir: r.task.CertDir}, "")
 		timer.Recorded(ctx)
 		return run(ctx, r.session, autorenew.EnablePhase(), &timer)
+	case strings.HasPrefix(file, units.Dir+"hactl-snapshots."):
+		timer := autosnapshot.Setup{Host: r.dry.Host, Executable: r.dry.Executable}
+		timer.FromCopy(ctx)
+		return run(ctx, r.session, autosnapshot.EnablePhase(), &timer)
 	case file == units.Dir+identity.Unit:
 		return run(ctx, r.session, identity.ApproverPhase(), &identity.Task{Host: r.dry.Host, Strict: true, Executable: r.dry.Executable})
 	case file == units.Dir+localbalancer.Unit:

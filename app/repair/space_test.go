@@ -28,6 +28,7 @@ import (
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -47,6 +48,7 @@ func (d damage) String() string { return d.thing + ": " + d.harm }
 // notOfTheSpace has the reason for each file or object of the phases that a repair does not bring back.
 var notOfTheSpace = map[string]string{
 	nodefiles.JournalPath:                                          "it records what a run has done, and the nodes of kubeadm have none",
+	state.KeylessUnitFile:                                          "it serves only the repair of the units, which are the record of the schedule",
 	"Secret kube-system/bootstrap-token-":                          "tokens expire",
 	"Secret kube-system/kubeadm-certs":                             "it goes with its token",
 	"Role kube-system/kubeadm:kubeadm-certs":                       "each upload of the certificates makes it anew",

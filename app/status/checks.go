@@ -25,6 +25,7 @@ func (x *session) checks() checkList {
 		x.keysCheck(),
 		originCheck(),
 		when(x.onNode() && x.diagnosesMachine(), x.renewalCheck()),
+		when(x.ownServer != "" && x.diagnosesMachine(), x.backupCheck()),
 		{readObjects: x.joinProblems},
 		{readObjects: brokenConfig},
 		{readObjects: deadWebhooks},

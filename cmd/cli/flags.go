@@ -175,6 +175,7 @@ var nodeFlags = map[string]flag{
 	"include-extra-files":                  {usage: "include the files that the control plane's settings refer to"},
 	"interface":                            {usage: "network interface of the virtual address (default: the one whose network contains it)"},
 	"every":                                {usage: "time between two snapshots of the cluster, from 1h to 720h", value: 24 * time.Hour, typed: true},
+	"keyless":                              {usage: "do not encrypt, as by default: the snapshots stay on this host, whose timer removes old ones", typed: true},
 	"keep":                                 {usage: "how many snapshots of this node to keep", value: 5, typed: true},
 	"kubeconfig":                           {usage: "kubeconfig file of an administrator (default: /etc/kubernetes/super-admin.conf or admin.conf)"},
 	"kubeconfig of config":                 {usage: "accepted for scripts written for kubeadm; only config print cluster uses it", typed: true},

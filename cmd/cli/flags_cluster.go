@@ -39,7 +39,7 @@ var clusterFlags = map[string]flag{
 	"no-snapshot":                           {usage: "upgrade without saving a snapshot first", typed: true},
 	"node-binary":                           {usage: "Linux build of this version of hactl, for hosts that cannot run this one; can be repeated", typed: true},
 	"org of cluster":                        {usage: "organizations in the certificate, which are the user's groups", value: []string{"kubeadm:cluster-admins"}, typed: true},
-	"recipient of cluster apply":            {usage: "age or SSH public key for the snapshot before an upgrade", typed: true},
+	"recipient of cluster apply":            {usage: "age or SSH public key to encrypt the snapshot before an upgrade for", typed: true},
 	"registry-mirror of cluster bundle":     {usage: "URL of a registry to take all images from (default: software.registryMirror, or else their own)", typed: true},
 	"run of cluster reboot":                 {usage: "shell command to run on each host after its drain, such as a package upgrade", typed: true},
 	"snapshot of cluster":                   {usage: "snapshot to recover from or to go back to: a file, a stored name, or latest", typed: true},

@@ -38,7 +38,7 @@ func applyServiceSettings(c *cobra.Command, file string) (warnings []string) {
 	ignore(err)
 	ignore(knownSettings(c.Root(), v, file))
 	v.AutomaticEnv()
-	encryption := []string{"plain", "passphrase-file", "recipient", "recipients-file"}
+	encryption := []string{"plain", "keyless", "passphrase-file", "recipient", "recipients-file"}
 	chosen := slices.ContainsFunc(encryption, c.Flags().Changed)
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		if !takesSetting(v, f) || chosen && slices.Contains(encryption, f.Name) {

@@ -29,14 +29,15 @@ func newSnapshotScheduleEnable(h *cli.Program) *cobra.Command {
 		Short: "Save snapshots of this node's cluster automatically",
 		Long: cli.Text(`
 			Write and start the timer hactl-snapshots.timer, and save the first snapshot unless
-			another control plane has just done so. Old snapshots of this node are removed
-			before a new one is saved, and a tenth of the disk always stays free. For every 7th
-			snapshot of the cluster, a restore is rehearsed, as by hactl etcd snapshot verify;
-			hactl status shows the result.
+			another control plane has just done so. Old snapshots of this node are removed, and
+			none is saved that would bring the disk near the kubelet's threshold for evictions.
+			For every 7th snapshot of the cluster, a restore is rehearsed, as by hactl etcd
+			snapshot verify; hactl status shows the result.
 
 			Without --directory, the snapshots are on the disks of the control planes: copy them
 			to a place that survives the machines. They are encrypted for the recipients' public
-			keys, or with a passphrase in a file that only root can read.
+			keys, or with a passphrase in a file that only root can read. With --keyless, the
+			timer is the one that init and join install, and --every defaults to 12h.
 		`),
 		Example: cli.Examples(`
 			# For a key that age-keygen generated on another machine
@@ -65,8 +66,8 @@ func newSnapshotScheduleDisable(h *cli.Program) *cobra.Command {
 		Use:   "disable",
 		Short: "Stop saving snapshots on this node automatically",
 		Long: cli.Text(`
-			Remove the timer from this node. The snapshots stay, and the other control planes
-			continue.
+			Remove the timer from this node, which then does not get it back by default. The
+			snapshots stay, and the other control planes continue.
 		`),
 		Example: "  hactl etcd snapshot schedule disable",
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
@@ -108,7 +109,7 @@ type scheduleFlags struct {
 
 func (s *scheduleFlags) register(c *cobra.Command) {
 	cli.Describe(c.Flags(), cli.Vars{
-		"every": &s.in.Every, "keep": &s.in.Keep, "verify-every": &s.in.VerifyEvery, "plain": &s.in.Plain,
+		"every": &s.in.Every, "keep": &s.in.Keep, "verify-every": &s.in.VerifyEvery, "plain": &s.in.Plain, "keyless": &s.in.Keyless,
 		"passphrase-file": &s.seal.PassphraseFile, "recipient": &s.seal.Recipients, "recipients-file": &s.seal.RecipientFiles,
 		"directory of etcd snapshot": &s.in.Directory, "metrics-dir": &s.in.Metrics,
 	})
@@ -120,8 +121,14 @@ func (s *scheduleFlags) input(c *cobra.Command, h *cli.Program) (in etcd.Snapsho
 	in.Check = recover.Check
 	in.Directory, in.Metrics, in.Environ = location(in.Directory), cli.Absolute(in.Metrics), os.Environ()
 	given := s.seal.PassphraseFile != "" || len(s.seal.Recipients)+len(s.seal.RecipientFiles) > 0
+	if in.Keyless {
+		if !c.Flags().Changed("every") {
+			in.Every = etcd.KeylessEvery
+		}
+		return in, checkKeyless(given || in.Plain, in.Directory)
+	}
 	if given == in.Plain || s.seal.PassphraseFile == "-" {
-		return in, cli.Usage("a timer needs exactly one of --recipient or --recipients-file, --passphrase-file with a file, and --plain", "use the public key that age-keygen prints: --recipient age1…")
+		return in, cli.Usage("a timer needs exactly one of --recipient or --recipients-file, --passphrase-file with a file, --keyless and --plain", "use the public key that age-keygen prints: --recipient age1…")
 	}
 	if err := s.seal.Consistent(c); err != nil || in.Plain {
 		return in, err
@@ -129,4 +136,16 @@ func (s *scheduleFlags) input(c *cobra.Command, h *cli.Program) (in etcd.Snapsho
 	in.PassphraseFile = cli.Absolute(s.seal.PassphraseFile)
 	in.Passphrase, in.Recipients, err = s.seal.Lock(c.Context(), h)
 	return in, err
+}
+
+// checkKeyless refuses what contradicts --keyless.
+func checkKeyless(hasOtherChoice bool, dir string) error {
+	if hasOtherChoice {
+		return cli.Usage("--keyless cannot be used with --plain, --passphrase-file, --recipient or --recipients-file", "remove one of them")
+	}
+	if dir != etcd.SnapshotDir {
+		return cli.Usage("keyless snapshots stay in "+etcd.SnapshotDir+", under names that hactl chooses",
+			"for another place, use the public key that age-keygen prints: --recipient age1…")
+	}
+	return nil
 }

@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -43,7 +44,7 @@ func newSave(h *cli.Program, in etcd.SnapshotSaveInput) *cobra.Command {
 
 			The snapshot is encrypted in the age format (https://age-encryption.org/v1), with
 			a passphrase, which is read from the terminal or a file, or for the recipients'
-			public keys. Only --plain leaves it unencrypted.
+			public keys. Only --plain and --keyless leave it unencrypted.
 		`),
 		Example: cli.Examples(`
 			# For a key that age-keygen generated on another machine
@@ -57,7 +58,8 @@ func newSave(h *cli.Program, in etcd.SnapshotSaveInput) *cobra.Command {
 		`),
 		Args: cli.Arguments(0, 1, "at most one file"),
 		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (_ render.Result, err error) {
-			if in.Plain && (seal.PassphraseFile != "" || len(seal.Recipients)+len(seal.RecipientFiles) > 0) {
+			hasKey := seal.PassphraseFile != "" || len(seal.Recipients)+len(seal.RecipientFiles) > 0
+			if in.Plain && hasKey {
 				return nil, cli.Usage("--plain cannot be used with --passphrase-file, --recipient or --recipients-file", "remove one of them")
 			}
 			if err := seal.Consistent(c); err != nil {
@@ -70,17 +72,21 @@ func newSave(h *cli.Program, in etcd.SnapshotSaveInput) *cobra.Command {
 				in.File = location(args[0])
 			}
 			in.Directory = location(in.Directory)
-			if !in.Plain {
-				if in.Passphrase, in.Recipients, err = seal.Lock(c.Context(), h); err != nil {
-					return nil, err
-				}
+			switch {
+			case in.Keyless:
+				err = checkKeyless(hasKey || in.Plain, cmp.Or(in.File, in.Directory))
+			case !in.Plain:
+				in.Passphrase, in.Recipients, err = seal.Lock(c.Context(), h)
+			}
+			if err != nil {
+				return nil, err
 			}
 			return etcd.SnapshotSave(c.Context(), h.With(*storage), in, r.Event)
 		}),
 	}
 	cli.Describe(c.Flags(), cli.Vars{
 		"passphrase-file": &seal.PassphraseFile, "recipient": &seal.Recipients, "recipients-file": &seal.RecipientFiles, "plain": &in.Plain,
-		"directory of etcd snapshot": &in.Directory,
+		"directory of etcd snapshot": &in.Directory, "keyless": &in.Keyless,
 	})
 	if !in.Datastore {
 		cli.Describe(c.Flags(), cli.Vars{"own-member": &in.OwnMember})

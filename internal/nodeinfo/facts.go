@@ -102,6 +102,7 @@ type Facts struct {
 	Software map[string]Program `json:"software,omitempty"`
 	// Snapshots are the flags of the timer that saves them, if it is active.
 	Snapshots []string `json:"snapshots,omitempty"`
+	Disks     Disks    `json:"disks,omitzero"`
 	// Renewal are the flags of the timer that renews certificates.
 	Renewal []string `json:"renewal,omitempty"`
 	// Defaults has the state of each timer that hosts get by default, by the name of the default.

@@ -41,6 +41,9 @@ const (
 	// RemovalFile exists from the beginning of a host's removal until its secrets are deleted.
 	RemovalFile = own + "/removal.json"
 
+	// KeylessUnitFile has the command of a host's keyless timer.
+	KeylessUnitFile = own + "/keyless-snapshots.conf"
+
 	// LastRunFile names the last run of hactl cluster that has changed the cluster.
 	LastRunFile = own + "/last-run.json"
 	// SpareLastRunFile takes its place while the disk is full or read-only.
@@ -180,6 +183,7 @@ func records() []Item {
 		file(TakeDown, "etcd's manifest during a migration", own+"/migration"),
 		file(Remove, "the copy of the data that a recovery or a migration is making", config.DefaultEtcdDir+"/recovery", config.DefaultEtcdDir+"/migration"),
 		kept(NoSecret, "the settings that hactl has given the host", nodeinfo.SettingsFile),
+		file(TakeDown, "the command of the timer for keyless snapshots, for a repair of its units", KeylessUnitFile),
 		kept(NoSecret, "that the cluster's file has set up the timer of snapshots", own+"/snapshots-from-file"),
 		kept(Secret, "what the deletion of a removed host's secrets needs to know", RemovalFile),
 		kept(Secret, "snapshots in transit, and the one before an upgrade of an etcd host",
@@ -270,7 +274,7 @@ func inCluster() []Item {
 		object("", "renewed certificates of the CAs", "ConfigMap hactl-authorities"),
 		object("", "the machine and the addresses of each node", "ConfigMap hactl-node-identities", "ConfigMap hactl-node-addresses"),
 		object("", "the labels and taints that the cluster's file has set", "ConfigMap hactl-node-marks"),
-		object("", "the last scheduled snapshot of each node", "ConfigMap hactl-snapshots"),
+		object("", "the last scheduled snapshot of each node, and the keyless schedule that joining hosts follow", "ConfigMap hactl-snapshots"),
 		object("", "the proof that a new API server works", "ConfigMap hactl-trial"),
 		object("", "the turn to change a control plane, and the leader among approvers", "Lease hactl-*"),
 		object("", "short-lived objects that try the cluster", "* hactl-trial-*", "* hactl-check-*", "Secret hactl-encryption-probe",

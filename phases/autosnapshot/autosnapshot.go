@@ -13,11 +13,16 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/history"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/s3"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/unasked"
 	"github.com/hactl/hactl/phases/shared/units"
 )
 
@@ -29,6 +34,9 @@ const (
 	serviceFile = units.Dir + Service
 )
 
+// PhaseName is the name of the phases that install and remove the timer.
+const PhaseName = "snapshots"
+
 // stateDir is hactl's own directory.
 const stateDir = "/var/lib/hactl"
 
@@ -38,7 +46,10 @@ const comment = "# Written by hactl etcd snapshot schedule enable; hactl etcd sn
 type Setup struct {
 	Host host.Host
 	// API has the record; nil on a host without Kubernetes.
-	API  kube.API
+	API kube.API
+	// WithEtcd takes its place for FollowPhase on an etcd host.
+	WithEtcd func(context.Context, func(history.Store) error) error
+	unasked.Offer
 	Node string
 	Now  func() time.Time
 	// Executable returns the hactl that the unit runs.
@@ -54,10 +65,10 @@ type Setup struct {
 	// VerifyEvery says that a restore of every so many snapshots is rehearsed; 0 is never.
 	VerifyEvery int
 	// Recipients or else the passphrase in a file encrypt the snapshots, unless they are
-	// to be Plain.
+	// to be Plain or Keyless.
 	Recipients     []string
 	PassphraseFile string
-	Plain          bool
+	Plain, Keyless bool
 	// Environ is the environment of the command, see EnvironmentPhase.
 	Environ []string
 	// Metrics is the directory for the file with metrics, "" for none.
@@ -67,7 +78,7 @@ type Setup struct {
 // EnablePhase writes the units and starts the timer.
 func EnablePhase() phases.Phase[Setup] {
 	return phases.Phase[Setup]{
-		Name: "snapshots", Title: "schedule snapshots", Writes: []string{serviceFile, timerFile},
+		Name: PhaseName, Title: "schedule snapshots", Writes: []string{serviceFile, timerFile},
 		Observe: func(ctx context.Context, s *Setup) (phases.State, error) {
 			u, err := s.units(ctx)
 			if err != nil {
@@ -90,6 +101,9 @@ func EnablePhase() phases.Phase[Setup] {
 					return err
 				}
 			}
+			if err := s.keepCopy(ctx, u); err != nil {
+				return err
+			}
 			return u.Install(ctx, s.Host)
 		},
 	}
@@ -98,14 +112,15 @@ func EnablePhase() phases.Phase[Setup] {
 // DisablePhase removes the units, and this node from the record.
 func DisablePhase() phases.Phase[Setup] {
 	return phases.Phase[Setup]{
-		Name: "snapshots", Title: "stop the scheduled snapshots",
+		Name: PhaseName, Title: "stop the scheduled snapshots",
 		Writes: []string{serviceFile, timerFile, "ConfigMap kube-system/" + recordName},
 		Observe: func(ctx context.Context, s *Setup) (phases.State, error) {
 			return phases.DoneIf(!Made(ctx, s.Host), nil)
 		},
 		Apply: func(ctx context.Context, s *Setup) error {
 			if s.API != nil {
-				if err := change(ctx, s.API, s.Now(), func(all Record) { delete(all, s.Node) }); err != nil {
+				leave := func(all Record) { all.forget(append(removedNodes(ctx, s.API, s.Node, all), s.Node)) }
+				if err := change(ctx, s.API, s.Now(), leave); err != nil {
 					phases.Warn(ctx, "hactl status will complain that this node saves no snapshots: "+phases.Foreign(err.Error()))
 				}
 			}
@@ -115,7 +130,7 @@ func DisablePhase() phases.Phase[Setup] {
 			if err := units.RemoveScheduled(ctx, s.Host, unit); err != nil {
 				return err
 			}
-			return errors.Join(s.Host.Remove(ctx, OutcomeFile), s.Host.Remove(ctx, environmentFile))
+			return errors.Join(s.Host.Remove(ctx, OutcomeFile), s.Host.Remove(ctx, environmentFile), s.Host.Remove(ctx, state.KeylessUnitFile))
 		},
 	}
 }
@@ -123,13 +138,6 @@ func DisablePhase() phases.Phase[Setup] {
 // Made reports whether there is something for DisablePhase to remove.
 func Made(ctx context.Context, files host.Files) bool {
 	return nodefiles.Any(ctx, files, timerFile, serviceFile, environmentFile)
-}
-
-// Every returns the time between two snapshots if this node has the schedule, else zero.
-func Every(ctx context.Context, files host.Files) time.Duration {
-	data, _ := nodefiles.ReadIfExists(ctx, files, serviceFile)
-	every, _ := time.ParseDuration(strings.Join(units.Values(data, "every"), ""))
-	return every
 }
 
 // Flags returns those of the timer's command, nil unless the timer is active.
@@ -145,16 +153,51 @@ func Flags(ctx context.Context, h host.Host) []string {
 }
 
 // Recorded completes the input with what the unit on this machine has, which is the record
-// of the schedule. It reports whether there is one.
+// of the schedule. It reports whether there is one. A keyless timer that is off does not count: it stays off, and
+// fails no other command.
 func (s *Setup) Recorded(ctx context.Context) bool {
-	unit, _ := nodefiles.ReadIfExists(ctx, s.Host, serviceFile)
+	have := *s
+	if !have.readUnit(ctx, serviceFile) {
+		return false
+	}
+	if have.Keyless && unasked.State(ctx, s.Host, defaults.Snapshots) != nodeinfo.DefaultPresent {
+		return false
+	}
+	*s = have
+	return true
+}
+
+// FromCopy is Recorded for a keyless timer whose units may be damaged. It keeps Executable.
+func (s *Setup) FromCopy(ctx context.Context) bool {
+	executable := s.Executable
+	found := s.readUnit(ctx, state.KeylessUnitFile)
+	s.Executable = executable
+	return found
+}
+
+// keepCopy lets a repair write the units of a keyless timer again, whose flags no user may know.
+func (s *Setup) keepCopy(ctx context.Context, u units.Scheduled) error {
+	if !s.Keyless {
+		return s.Host.Remove(ctx, state.KeylessUnitFile)
+	}
+	data, err := units.DropIn(comment, []units.Setting{{Name: "ExecStart", Words: u.Service.Command}})
+	if err != nil {
+		return err
+	}
+	return s.Host.WriteFile(ctx, state.KeylessUnitFile, data, 0o600)
+}
+
+func (s *Setup) readUnit(ctx context.Context, file string) bool {
+	unit, _ := nodefiles.ReadIfExists(ctx, s.Host, file)
 	command := units.Command(unit)
 	if len(command) == 0 {
 		return false
 	}
 	s.Executable = func() (string, error) { return command[0], nil }
-	s.Every, s.Plain = Every(ctx, s.Host), slices.Contains(command, "--plain")
+	s.Plain = slices.Contains(command, "--plain")
+	s.Keyless = slices.Contains(command, "--keyless")
 	value := func(flag string) string { return strings.Join(units.Values(unit, flag), "") }
+	s.Every, _ = time.ParseDuration(value("every"))
 	s.Keep, _ = strconv.Atoi(value("keep"))
 	s.VerifyEvery, _ = strconv.Atoi(value("verify-every"))
 	s.PassphraseFile, s.Recipients, s.Dir = value("passphrase-file"), units.Values(unit, "recipient"), cmp.Or(value("directory"), s.Dir)
@@ -212,6 +255,8 @@ func (s *Setup) units(ctx context.Context) (u units.Scheduled, err error) {
 	}
 	command := []string{hactl, "etcd", "snapshot", "schedule", "run", "--directory=" + s.Dir, "--every=" + s.Every.String(), "--keep=" + strconv.Itoa(s.Keep), "--verify-every=" + strconv.Itoa(s.VerifyEvery)}
 	switch {
+	case s.Keyless:
+		command = append(command, "--keyless")
 	case s.Plain:
 		command = append(command, "--plain")
 	case s.PassphraseFile != "":

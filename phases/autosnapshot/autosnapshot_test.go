@@ -131,7 +131,9 @@ func TestSetup(t *testing.T) {
 			t.Errorf("the service lacks %q:\n%s", want, data)
 		}
 	}
-	if got := Every(t.Context(), h); got != 12*time.Hour {
+	recorded := Setup{Host: h}
+	recorded.Recorded(t.Context())
+	if got := recorded.Every; got != 12*time.Hour {
 		t.Errorf("every %s", got)
 	}
 	check(t, h.WriteFile(t.Context(), "/etc/hactl/keys", nil, 0o600))
@@ -204,12 +206,12 @@ func TestVerify(t *testing.T) {
 				}
 				r.Save = func(context.Context) (time.Time, string, error) { return now, fmt.Sprintf("/snapshots/%d", i), nil }
 				verified := "."
-				r.Verify = func(context.Context) string {
+				r.Verify = func(context.Context) (string, error) {
 					verified = "v"
 					if i == c.bad {
-						return "it is damaged"
+						return "it is damaged", nil
 					}
-					return ""
+					return "", nil
 				}
 				check(t, phases.Run(t.Context(), RunPhases(), r, phases.Options{}))
 				if verified == "v" && i != c.bad {

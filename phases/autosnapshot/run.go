@@ -3,6 +3,7 @@ package autosnapshot
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"path"
@@ -47,10 +48,40 @@ type Entry struct {
 	Problem  string    `json:"problem,omitempty"`
 	// Proven is the file of the node's latest snapshot that a rehearsal has restored.
 	Proven string `json:"proven,omitempty"`
+	// Keyless says that the node saves keyless snapshots, of which it keeps Keep. Hindrance is why it has not saved the last
+	// one that was due.
+	Keyless   bool   `json:"keyless,omitempty"`
+	Keep      int    `json:"keep,omitempty"`
+	Hindrance string `json:"hindrance,omitempty"`
 }
+
+// Hindrance is why a run saves no snapshot, although nothing has failed.
+type Hindrance struct {
+	Reason string
+	// IsBrief says that it ends by itself, so that it is not recorded.
+	IsBrief bool
+}
+
+func (h *Hindrance) Error() string { return "no snapshot is saved, because " + h.Reason }
 
 // Record has the latest snapshot of each node, by its name.
 type Record map[string]Entry
+
+// OfKind returns the keyless entries, or the others. Each kind takes turns among itself, so that a keyless snapshot
+// never stands in for one that the user has scheduled.
+func (r Record) OfKind(keyless bool) Record {
+	same := Record{}
+	for node, e := range r {
+		if e.Keyless == keyless {
+			same[node] = e
+		}
+	}
+	return same
+}
+
+func (r Record) forget(nodes []string) {
+	maps.DeleteFunc(r, func(node string, _ Entry) bool { return slices.Contains(nodes, node) })
+}
 
 // ReadRecord returns the record of the cluster. It is empty if there is none.
 func ReadRecord(ctx context.Context, api kube.API) (Record, error) {
@@ -62,17 +93,21 @@ func read(ctx context.Context, api kube.API) (*corev1.ConfigMap, Record, error) 
 	ctx, cancel := context.WithTimeout(ctx, answerLimit)
 	defer cancel()
 	cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: metav1.NamespaceSystem, Name: recordName}}
-	r := Record{}
 	if err := api.Get(ctx, cm); err != nil && !apierrors.IsNotFound(err) {
-		return nil, r, fmt.Errorf("read ConfigMap %s: %w", recordName, err)
+		return nil, Record{}, fmt.Errorf("read ConfigMap %s: %w", recordName, err)
 	}
+	return cm, decodeRecord(cm), nil
+}
+
+func decodeRecord(cm *corev1.ConfigMap) Record {
+	r := Record{}
 	for node, text := range cm.Data {
 		var e Entry
 		if json.Unmarshal([]byte(text), &e) == nil {
 			r[node] = e
 		}
 	}
-	return cm, r, nil
+	return r
 }
 
 // Latest returns the latest snapshot and its node, "" if there is none. It ignores those of
@@ -125,11 +160,14 @@ type Run struct {
 	Node string
 	// Own is the latest snapshot on this node. Its Every is set.
 	Own Entry
-	// Save removes old snapshots of this node, then saves one.
+	// IsUrgent says that the node saves and verifies a snapshot even if it is not its turn.
+	IsUrgent bool
+	// Save saves a snapshot. The run goes on after a *Hindrance.
 	Save func(context.Context) (at time.Time, name string, err error)
 	// Verify rehearses a restore of that snapshot, and returns what is wrong with it, "" if
 	// nothing is. It is called for every so many snapshots of the cluster; nil means never.
-	Verify      func(context.Context) (problem string)
+	// Its error says why there was no rehearsal, which is no fault of the snapshot.
+	Verify      func(context.Context) (problem string, err error)
 	VerifyEvery int
 	Now         func() time.Time
 
@@ -152,17 +190,17 @@ func RunPhases() []phases.Phase[Run] {
 					phases.Warn(ctx, "this node does not wait for others: "+phases.Foreign(err.Error()))
 				}
 			}
-			r.gone = r.removedNodes(ctx, record)
-			for _, node := range r.gone {
-				delete(record, node)
-			}
+			r.gone = removedNodes(ctx, r.API, r.Node, record)
+			record.forget(r.gone)
+			record = record.OfKind(r.Own.Keyless)
 			r.recorded = record[r.Node]
 			if r.Own.Since = r.recorded.Since; r.Own.Since.IsZero() {
 				r.Own.Since = now.UTC()
 			}
 			r.Own.Verified, r.Own.Problem, r.Own.Proven = r.recorded.Verified, r.recorded.Problem, r.recorded.Proven
 			record[r.Node] = r.Own
-			r.due = record.Due(r.Node, now, r.Own.Every)
+			r.due = r.IsUrgent || record.Due(r.Node, now, r.Own.Every)
+			r.Own.Hindrance = r.recorded.Hindrance
 			if r.unproven = record.unproven(r.Node, now, r.Own.Every, r.VerifyEvery); r.API == nil || err != nil {
 				// Nothing says when the latest rehearsal was.
 				periods := r.Own.Every * time.Duration(max(r.VerifyEvery, 1))
@@ -178,8 +216,18 @@ func RunPhases() []phases.Phase[Run] {
 				}
 				return "another one is recent enough, or it is another node's turn"
 			},
-			Apply: func(ctx context.Context, r *Run) (err error) {
-				r.Own.Time, r.Own.Name, err = r.Save(ctx)
+			Apply: func(ctx context.Context, r *Run) error {
+				at, name, err := r.Save(ctx)
+				r.Own.Hindrance = ""
+				if hindrance, isHindered := errors.AsType[*Hindrance](err); isHindered {
+					if !hindrance.IsBrief {
+						r.Own.Hindrance = hindrance.Reason
+					}
+					phases.Warn(ctx, hindrance.Error())
+					return nil
+				}
+				r.Own.Time = at
+				r.Own.Name = name
 				r.Saved = err == nil
 				return err
 			},
@@ -187,15 +235,19 @@ func RunPhases() []phases.Phase[Run] {
 		{
 			Name: "verify", Title: "rehearse a restore of it",
 			Skip: func(r *Run) string {
-				if r.Saved && r.unproven && r.Verify != nil {
+				if r.Saved && (r.unproven || r.IsUrgent) && r.Verify != nil {
 					return ""
 				}
 				return "there is no snapshot to verify now"
 			},
 			Apply: func(ctx context.Context, r *Run) error {
-				problem := r.Verify(ctx)
+				problem, err := r.Verify(ctx)
 				if ctx.Err() != nil {
 					return context.Cause(ctx)
+				}
+				if err != nil {
+					phases.Warn(ctx, "no restore is rehearsed: "+phases.Foreign(err.Error()))
+					return nil
 				}
 				r.Own.Verified, r.Own.Problem = r.Now().UTC(), phases.Foreign(problem)
 				if problem == "" {
@@ -207,14 +259,14 @@ func RunPhases() []phases.Phase[Run] {
 		{
 			Name: "record", Title: "record the snapshot in the cluster", Writes: []string{"ConfigMap kube-system/" + recordName},
 			Skip: func(r *Run) string {
-				if r.API == nil || r.Own.Time.Equal(r.recorded.Time) && r.Own.Since.Equal(r.recorded.Since) && r.Own.Every == r.recorded.Every {
+				if r.API == nil || r.isRecorded() {
 					return "nothing to record"
 				}
 				return ""
 			},
 			Apply: func(ctx context.Context, r *Run) error {
 				if err := change(ctx, r.API, r.Now(), func(all Record) {
-					maps.DeleteFunc(all, func(node string, _ Entry) bool { return slices.Contains(r.gone, node) })
+					all.forget(r.gone)
 					all[r.Node] = r.Own
 				}); err != nil {
 					phases.Warn(ctx, "the next run records the snapshot: "+phases.Foreign(err.Error()))
@@ -225,9 +277,16 @@ func RunPhases() []phases.Phase[Run] {
 	}
 }
 
+func (r *Run) isRecorded() bool {
+	own, recorded := r.Own, r.recorded
+	hasSameTimes := own.Time.Equal(recorded.Time) && own.Since.Equal(recorded.Since)
+	hasSameSchedule := own.Every == recorded.Every && own.Keep == recorded.Keep
+	return hasSameTimes && hasSameSchedule && own.Hindrance == recorded.Hindrance
+}
+
 // removedNodes returns the nodes of a record that have left the cluster, maybe with its only snapshots.
 // It returns none if that is not known.
-func (r *Run) removedNodes(ctx context.Context, record Record) []string {
+func removedNodes(ctx context.Context, api kube.API, own string, record Record) []string {
 	if len(record) == 0 {
 		return nil
 	}
@@ -237,7 +296,7 @@ func (r *Run) removedNodes(ctx context.Context, record Record) []string {
 	exists := func(name string) bool {
 		return slices.ContainsFunc(planes.Items, func(n corev1.Node) bool { return n.Name == name })
 	}
-	if err := r.API.List(ctx, &planes, "", config.ControlPlaneRole); err != nil || !exists(r.Node) {
+	if err := api.List(ctx, &planes, "", config.ControlPlaneRole); err != nil || !exists(own) {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Collect(maps.Keys(record)), exists)

@@ -21,6 +21,32 @@ type Snapshots struct {
 	Verified   *time.Time `json:"verified,omitempty"`
 	VerifiedOn string     `json:"verifiedOn,omitempty"`
 	Problem    string     `json:"problem,omitempty"`
+	// Keyless says that they are not encrypted, and only on the hosts. AwaitsFirst says that their timer is too new to have one.
+	Keyless     bool `json:"keyless,omitempty"`
+	AwaitsFirst bool `json:"awaitsFirst,omitempty"`
+	// Hindrance is why HinderedOn has not saved the last keyless one that was due, such as a full disk.
+	Hindrance  string `json:"hindrance,omitempty"`
+	HinderedOn string `json:"hinderedOn,omitempty"`
+}
+
+func (s *Snapshots) period() time.Duration { return time.Duration(s.EverySeconds) * time.Second }
+
+func (s *Snapshots) isOverdue(now time.Time) bool {
+	return s.Latest == nil || now.Sub(*s.Latest) > 2*s.period()
+}
+
+// snapshotAdvice says why keyless snapshots are missing. Nobody has asked for them, so the cluster stays healthy.
+func (r *Report) snapshotAdvice() []string {
+	s := r.Snapshots
+	if s == nil || s.Hindrance == "" || !s.isOverdue(r.At) {
+		return nil
+	}
+	lack := "there is no backup"
+	if s.Latest != nil {
+		lack = "the latest backup is " + Span(r.At.Sub(*s.Latest)) + " old"
+	}
+	return []string{fmt.Sprintf("%s: %q saves no snapshot, because %s; change that, or schedule encrypted snapshots to another place",
+		lack, s.HinderedOn, phases.Foreign(s.Hindrance))}
 }
 
 // Print writes one line, and a second one about the latest rehearsal of a restore.
@@ -29,7 +55,11 @@ func (s *Snapshots) Print(p *report.Printer, now time.Time) {
 		p.Line("latest snapshot        none")
 		return
 	}
-	p.Line("latest snapshot        %s ago, on %q", Span(now.Sub(*s.Latest)), s.Node)
+	hint := ""
+	if s.Keyless {
+		hint = "; keep a copy elsewhere"
+	}
+	p.Line("latest snapshot        %s ago, on %q%s", Span(now.Sub(*s.Latest)), s.Node, hint)
 	if s.Verified == nil {
 		return
 	}
@@ -52,14 +82,14 @@ func (r *Report) snapshots() (list []phases.Finding) {
 			nodeinfo.LookOn(s.VerifiedOn, "on that node", "journalctl -u hactl-snapshots"),
 			nodeinfo.Say("correct what is wrong there; the next scheduled snapshot is verified, too")))
 	}
-	every := time.Duration(r.Snapshots.EverySeconds) * time.Second
+	if s := r.Snapshots; !s.isOverdue(r.At) || s.AwaitsFirst || s.Hindrance != "" {
+		return list
+	}
+	every := r.Snapshots.period()
 	f := phases.Finding{What: "snapshots are scheduled, but there is none"}.With(
 		nodeinfo.EachControlPlane.Look("see why on each control plane", "journalctl -u hactl-snapshots"),
 		nodeinfo.Here.Run("save one now, on one of them", "systemctl start hactl-snapshots"))
 	if latest := r.Snapshots.Latest; latest != nil {
-		if r.At.Sub(*latest) <= 2*every {
-			return list
-		}
 		f.What = fmt.Sprintf("the latest snapshot is %s old, although one is scheduled every %s", Span(r.At.Sub(*latest)), Span(every))
 	}
 	return append(list, f)

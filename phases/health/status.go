@@ -69,6 +69,7 @@ func NewStatus(r *Report) *Status {
 	s.Advice = append(s.Advice, r.outdatedLists...)
 	s.Advice = append(s.Advice, r.Etcd.SlowDisks()...)
 	s.Advice = append(s.Advice, r.Services.Advice()...)
+	s.Advice = append(s.Advice, r.snapshotAdvice()...)
 	s.Advice = append(s.Advice, r.kubeVIPAdvice()...)
 	s.Advice = append(s.Advice, r.supportAdvice()...)
 	if r.Rollout != nil {

@@ -355,7 +355,11 @@ func (t *Task) serviceFiles(ctx context.Context) (list []File) {
 		}
 	}
 	add(nodeinfo.Write, "hactl-certs.service", "hactl-certs.timer")
-	add(nodeinfo.Schedule, "hactl-snapshots.service", "hactl-snapshots.timer")
+	reschedule := nodeinfo.Schedule
+	if len(units.Command([]byte(t.text(ctx, state.KeylessUnitFile)))) > 0 {
+		reschedule = nodeinfo.Write
+	}
+	add(reschedule, "hactl-snapshots.service", "hactl-snapshots.timer")
 	for _, name := range []string{agentUnit, syncUnit, "hactl-node-approver.service"} {
 		add(nodeinfo.Write, name)
 	}

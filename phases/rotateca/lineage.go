@@ -3,6 +3,7 @@ package rotateca
 import (
 	"context"
 	"slices"
+	"time"
 
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/phases/port/host"
@@ -17,6 +18,16 @@ func Lineage(ctx context.Context, h host.Host, certDir string) []string {
 		return nil
 	}
 	return t.state.clusterCAs()
+}
+
+// Ended returns when a host has withdrawn the old keys of its last rotation. It is zero if there was none, or if that
+// is unfinished or was rolled back.
+func Ended(ctx context.Context, h host.Host, certDir string) time.Time {
+	t := &Task{Host: h, CertDir: certDir}
+	if t.readState(ctx) != nil || t.state.unfinished() || t.state.Stage != finish {
+		return time.Time{}
+	}
+	return t.state.Written
 }
 
 // clusterCAs returns EarlierCAs with the hashes of both sides of this rotation, if it changes that CA.

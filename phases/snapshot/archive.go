@@ -60,6 +60,10 @@ type Head struct {
 	Keys              int    `json:"keys"`
 	EtcdVersion       string `json:"etcdVersion"`
 	KubernetesVersion string `json:"kubernetesVersion,omitempty"`
+	// Keyless says that hactl has saved it by default, and removes it in time. EncryptionKey is then the name of the key
+	// that encrypted its Secrets, if one did.
+	Keyless       bool   `json:"keyless,omitempty"`
+	EncryptionKey string `json:"encryptionKey,omitempty"`
 }
 
 // Part is one file in an archive.
@@ -87,6 +91,8 @@ func (h Head) check() error {
 	case h.Format != format:
 		return fmt.Errorf("%w: its format is version %d, and this hactl reads version %d", sealed.ErrDamaged, h.Format, format)
 	case !clusterShape.MatchString(h.ClusterID) || !roster.IsHost(h.Node) || !versionShape.MatchString(h.EtcdVersion) || !versionShape.MatchString(h.KubernetesVersion):
+		return damaged("its first line is not valid")
+	case !versionShape.MatchString(h.EncryptionKey):
 		return damaged("its first line is not valid")
 	}
 	return nil

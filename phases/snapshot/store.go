@@ -168,16 +168,18 @@ func RemovalPhases() []phases.Phase[Removal] {
 				}
 				return ""
 			},
-			Apply: func(ctx context.Context, t *Removal) error {
-				for _, s := range t.Removed {
-					if err := t.Host.Remove(ctx, s3.Join(t.Dir, s.Name)); err != nil {
-						return err
-					}
-				}
-				return nil
-			},
+			Apply: remove,
 		},
 	}
+}
+
+func remove(ctx context.Context, t *Removal) error {
+	for _, s := range t.Removed {
+		if err := t.Host.Remove(ctx, s3.Join(t.Dir, s.Name)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func choose(ctx context.Context, t *Removal) error {
@@ -199,6 +201,11 @@ func choose(ctx context.Context, t *Removal) error {
 			t.Removed = append(t.Removed, s)
 		}
 	}
+	return t.keepLastGood(ctx, kept)
+}
+
+// keepLastGood takes an archive out of Removed if none of those that stay is intact.
+func (t *Removal) keepLastGood(ctx context.Context, kept []Stored) error {
 	t.Kept = len(kept)
 	if len(t.Removed) == 0 || t.firstGood(ctx, kept) >= 0 {
 		return nil

@@ -85,7 +85,7 @@ func newApply(h *cli.Program) *cobra.Command {
 			# After cp-2 was reinstalled
 			hactl cluster apply --lost cp-2
 
-			# After kubernetesVersion was changed
+			# To encrypt the snapshot before an upgrade
 			hactl cluster apply --recipient age1…
 		`),
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {

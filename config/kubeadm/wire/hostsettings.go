@@ -74,10 +74,11 @@ type (
 	}
 
 	Snapshots struct {
+		Disabled    bool             `json:"disabled,omitempty"`
 		Every       *metav1.Duration `json:"every,omitempty"`
 		Keep        *int32           `json:"keep,omitempty"`
 		VerifyEvery *int32           `json:"verifyEvery,omitempty"`
-		Recipients  []string         `json:"recipients" text:"entry"`
+		Recipients  []string         `json:"recipients,omitempty" text:"entry"`
 		Directory   string           `json:"directory,omitempty"`
 		S3          S3               `json:"s3,omitzero"`
 	}

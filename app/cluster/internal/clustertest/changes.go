@@ -23,7 +23,7 @@ var changes = commands{
 	"init phase pod-network":  always((*process).installFlannel),
 	"node update":             (*process).update,
 	"node chart":              (*process).installChart,
-	"etcd snapshot schedule":  always((*process).schedule),
+	"etcd snapshot schedule":  (*process).schedule,
 	"join":                    (*process).join,
 	"token create":            (*process).createToken,
 	"token delete":            (*process).deleteToken,

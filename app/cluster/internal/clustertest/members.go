@@ -178,7 +178,11 @@ func (p *process) join() error {
 		p.m.Journal, p.m.Unfinished = "join", true
 		return err
 	}
-	return p.register(j.Node, nodeinfo.ControlPlane)
+	if err := p.register(j.Node, nodeinfo.ControlPlane); err != nil {
+		return err
+	}
+	p.followSnapshots(j.SkipPhases)
+	return nil
 }
 
 func (p *process) createToken() error {
@@ -227,6 +231,7 @@ func (p *process) reset() error {
 	m.StoppedByRecovery = false
 	m.Renewal = nil
 	m.removeTimer(defaults.Renewal)
+	m.removeTimer(defaults.Snapshots)
 	if p.Config == nil || p.Config.Etcd.External == nil { // whose credentials stay
 		p.remove("/etc/kubernetes/pki")
 	}

@@ -202,6 +202,7 @@ func (p *process) status() error {
 	}
 	status := health.Status{Report: r, Healthy: p.code == 0, Findings: findings, Rotation: p.Rotation(), Awaited: p.awaited()}
 	status.NodeDNS = p.NodeDNS
+	status.Snapshots = p.snapshotState()
 	status.Origin = p.origin()
 	p.addKubeVIPStatus(&status)
 	if p.serves(p.m) && (!p.has("--skip-diff") || p.has("--diagnose-objects")) {

@@ -162,13 +162,6 @@ func (p *process) update() error {
 	return nil
 }
 
-// schedule is etcd snapshot schedule enable, and disable.
-func (p *process) schedule() {
-	if p.m.Snapshots = nil; p.has("enable") {
-		p.m.Snapshots = p.argv[5:]
-	}
-}
-
 // mark is kubectl label and kubectl taint, which fails to remove a taint that is not there.
 func (p *process) mark() bool {
 	p.record()

@@ -113,6 +113,9 @@ func (p *process) describe(file string) snapshot.Stored {
 }
 
 func (p *process) saveSnapshot() error {
+	if err := p.checkKeyless(); err != nil {
+		return err
+	}
 	if len(p.argv) == 4 || strings.HasPrefix(p.argv[4], "-") {
 		p.m.Disk["snapshot"] = p.Config.Version
 		return nil

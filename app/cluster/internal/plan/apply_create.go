@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/autosnapshot"
 )
 
 // chooseFounder picks the host for init. Any doubt that the cluster is new is a refusal.
@@ -64,7 +65,9 @@ func (a *applier) getsCA(h spec.Host) bool {
 }
 
 func (a *applier) initialize() {
-	input := a.encoded(kubeadm.EncodeInit(a.Spec.Init(a.lead)))
+	founder := a.Spec.Init(a.lead)
+	founder.SkipPhases = append(slices.Clip(founder.SkipPhases), autosnapshot.PhaseName) // the first snapshot is to have the whole cluster
+	input := a.encoded(kubeadm.EncodeInit(founder))
 	create := hactl(a.lead, "init", "--config", "-", "--skip-token-print").does(step.AddsNode, step.AffectsPods)
 	c := &a.Spec.Cluster
 	about := fmt.Sprintf("Kubernetes %s at %s", c.Version, a.joinEndpoint(c))

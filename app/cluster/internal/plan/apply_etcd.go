@@ -55,7 +55,7 @@ func (a *applier) growEtcd() {
 				errors.New("a new one would not have the cluster's data"), "see why: "+advice.On(signer.Name, "hactl etcd status")))
 		}
 		a.add(step.Stage{Name: "create etcd", Pace: step.Serial, OnFailure: step.SpareWorkers},
-			task(signer, "there is no etcd yet", etcd(signer, "init").does(step.AddsMember, step.CreatesKey.Of(view.EtcdCAKey))))
+			task(signer, "there is no etcd yet", etcd(signer, "init", skipSnapshots).does(step.AddsMember, step.CreatesKey.Of(view.EtcdCAKey))))
 	}
 	a.add(step.Stage{Name: "remove lost", Pace: step.Serial, OnFailure: step.SpareWorkers},
 		tasks(gone, "it is named in --lost", func(h spec.Host) []step.Step {

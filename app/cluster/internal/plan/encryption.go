@@ -37,6 +37,9 @@ func ChangeEncryption(s *spec.Spec, state *view.State, o Options, c EncryptionCh
 		if c.Action != RotateEncryption && wish != config.Unset && (wish == config.On) != endsOn {
 			b.note("set secretsEncryption: %t in the file, or the next hactl cluster apply undoes this", endsOn)
 		}
+		if c.Action == RotateEncryption && !c.Rollback {
+			b.replaceKeyless()
+		}
 		b.prove()
 	})
 }

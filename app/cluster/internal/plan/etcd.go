@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -25,6 +26,9 @@ const (
 	upgradeSnapshot = "/var/lib/hactl/before-etcd-upgrade.snapshot"
 
 	exportDir = "/run/hactl-etcd-client/"
+
+	// skipSnapshots leaves the timer of a new etcd host to a later stage, which knows the file.
+	skipSnapshots = "--skip-phases=" + autosnapshot.PhaseName
 )
 
 // EtcdArgs returns the arguments of a command of hactl etcd on an etcd host.
@@ -92,7 +96,7 @@ func (b *builder) joinEtcd(signer spec.Host, newcomers []spec.Host) {
 			return []step.Step{
 				copyFile(signer, pki+spec.EtcdCA, h, pki+spec.EtcdCA),
 				copyFile(signer, view.EtcdCAKey, h, view.EtcdCAKey),
-				etcd(h, "join", signer.EtcdURL()).does(step.AddsMember).With(b.tuningFlags(signer)...).Muting(b.evenForNow(spec.Etcd)),
+				etcd(h, "join", signer.EtcdURL(), skipSnapshots).does(step.AddsMember).With(b.tuningFlags(signer)...).Muting(b.evenForNow(spec.Etcd)),
 			}
 		})...)
 }
@@ -150,7 +154,7 @@ func (b *builder) stopEtcd(h spec.Host, move dataMove) (steps []step.Step) {
 		steps = append(steps, removeFile(h, state.RemovalFile))
 	}
 	if f.Files[SnapshotTimer] != "" {
-		steps = append(steps, hactl(h, "etcd", "snapshot", "schedule", "disable").does(step.WritesFiles))
+		steps = append(steps, b.removeSnapshotTimer(h)...)
 	}
 	if b.Intent != view.Rebuild { // after a recovery, the host joins again
 		steps = append(steps, b.retireUpkeep(h)...)

@@ -9,6 +9,8 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 )
@@ -19,6 +21,10 @@ const isStale = "its member belongs to the old etcd"
 func (r *recoverer) dropTimers(h spec.Host) {
 	facts := *r.Facts(h)
 	facts.Snapshots = nil
+	if facts.Defaults[defaults.Snapshots.Name] == nodeinfo.DefaultPresent {
+		facts.Defaults = maps.Clone(facts.Defaults)
+		delete(facts.Defaults, defaults.Snapshots.Name)
+	}
 	facts.Renewal = nil
 	state := *r.State
 	state.Hosts = maps.Clone(state.Hosts)

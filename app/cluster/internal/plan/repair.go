@@ -215,7 +215,7 @@ func (r *repairer) mendHost(h spec.Host, damage []nodeinfo.Damage) (steps []step
 		steps = append(steps, r.configureHost(h, r.Spec.Settings(h)))
 	}
 	if needs(own, nodeinfo.Schedule) {
-		steps = append(steps, r.schedule(h)...)
+		steps = append(steps, r.scheduler().enableFromFile(h)...)
 	}
 	return steps
 }

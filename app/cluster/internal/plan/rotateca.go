@@ -115,6 +115,7 @@ func (r *caRotator) plan() {
 		task(starter, "it has a copy of your keys", cleanUp...))
 	if r.Finish {
 		r.note("the old keys, and all kubeconfigs and tokens of them, are refused for good")
+		r.replaceKeyless()
 	}
 	r.prove()
 }

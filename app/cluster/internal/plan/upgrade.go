@@ -178,18 +178,17 @@ func (u *upgrader) snapshot() {
 	if want := u.Spec.Cluster.Version; release.Older(want, u.version) {
 		change = "a downgrade from " + u.version + " to " + want
 	}
-	if len(u.options.Recipients) == 0 && u.Spec.Snapshots == nil {
-		u.fail(phases.CodeUsage.Fault(change+" begins with a snapshot, which needs a key", nil,
-			"name an age or SSH public key: --recipient KEY, or snapshots.recipients in the file", "or go without: --no-snapshot"))
-	}
 	args := []string{"etcd", "snapshot", "save"}
 	if u.State.Cluster.Config.Datastore != nil {
 		args = []string{"datastore", "dump"}
 	}
-	recipients := u.options.Recipients
-	if s := u.Spec.Snapshots; s != nil {
-		args = append(args, s.Save...)
-		recipients = slices.Concat(recipients, s.Recipients())
+	recipients := slices.Concat(u.options.Recipients, u.Spec.Snapshots.Recipients())
+	if len(u.Spec.Snapshots.Recipients()) > 0 {
+		args = append(args, u.Spec.Snapshots.Save...)
+	}
+	if len(recipients) == 0 {
+		u.checkKeyless(change)
+		args = append(args, spec.KeylessFlag)
 	}
 	if err := sealed.CheckKinds(recipients); err != nil {
 		u.fail(failure.AsFault(err))
@@ -198,6 +197,18 @@ func (u *upgrader) snapshot() {
 		args = append(args, "--recipient", key)
 	}
 	u.add(step.Stage{Name: "snapshot", Pace: step.Serial}, task(u.lead, change+" follows", hactl(u.lead, args...).does(step.WritesFiles)))
+}
+
+// checkKeyless refuses a change whose snapshot has no key, and must not go without one.
+func (u *upgrader) checkKeyless(change string) {
+	obstacle := u.Keepers().Obstacle(u.lead)
+	if u.Spec.Snapshots.IsDisabled() {
+		obstacle = "the file turns them off"
+	}
+	if obstacle != "" {
+		u.fail(phases.CodeUsage.Fault(change+" begins with a snapshot, which needs a key", errors.New("hactl saves no keyless ones, because "+obstacle),
+			"name an age or SSH public key: --recipient KEY, or snapshots.recipients in the file", "or go without: --no-snapshot"))
+	}
 }
 
 // replaceKubelets gives the due kubelets the cluster's version, and reports whether all get it.

@@ -57,6 +57,7 @@ func (l *loader) load(data []byte) (*Spec, error) {
 		l.completeManifests()
 		l.checkUsable()
 		l.checkKeys()
+		l.checkKeyless()
 		l.Kept = slices.DeleteFunc(l.keep, l.sets)
 	case err == nil: // otherwise, the document may only be unreadable
 		l.problem("", "start from an example: hactl help examples/stacked.yaml, or from: hactl cluster import HOST",

@@ -9,6 +9,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases/autosnapshot"
 )
 
 // InitTokenTTL is the lifetime of the token that init and a restore always create. No host joins with it.
@@ -71,6 +72,9 @@ func (s *Spec) Join(h Host, in Invitation) *config.JoinNode {
 		c.PatchesDir = s.controlPlanes.PatchesDir
 		c.Timeouts = s.controlPlanes.Timeouts
 		c.SkipPhases = nil
+		if s.Snapshots != nil || s.Keeps(KeepSnapshots) { // the file decides, not the other control planes
+			c.SkipPhases = []string{autosnapshot.PhaseName}
+		}
 	}
 	return &c
 }

@@ -28,7 +28,12 @@ type Snapshots struct {
 	Save, Schedule []string
 	// Access identifies the content of the files for a bucket.
 	Access string
+	// Disabled says that no timer saves any.
+	Disabled bool
 }
+
+// KeylessFlag takes the place of the recipients in a file that has none.
+const KeylessFlag = "--keyless"
 
 var (
 	bucket = regexp.MustCompile(`^s3://[a-z0-9][a-z0-9.-]{1,61}[a-z0-9](/[\w.=+-]+)*$`)
@@ -39,9 +44,11 @@ func (l *loader) readSnapshots(w *wire.Snapshots) {
 	if w == nil {
 		return
 	}
-	every, keep, verify := 24*time.Hour, ptr.Deref(w.Keep, 5), ptr.Deref(w.VerifyEvery, 7)
+	every, keep, verify := 24*time.Hour, ptr.Deref(w.Keep, snapshot.KeylessKeep), ptr.Deref(w.VerifyEvery, snapshot.KeylessVerifyEvery)
 	if w.Every != nil {
 		every = w.Every.Duration
+	} else if len(w.Recipients) == 0 {
+		every = snapshot.KeylessEvery
 	}
 	if every < time.Hour || every > 720*time.Hour {
 		l.problem("snapshots.every", "", "must be from 1h to 720h")
@@ -55,7 +62,11 @@ func (l *loader) readSnapshots(w *wire.Snapshots) {
 	dir := strings.TrimSuffix(cmp.Or(w.Directory, snapshot.Dir), "/")
 	l.Snapshots = &Snapshots{
 		Save:     append(l.recipientFlags(w.Recipients), "--directory="+dir),
-		Schedule: []string{"--every=" + every.String(), fmt.Sprint("--keep=", keep), fmt.Sprint("--verify-every=", verify)},
+		Schedule: scheduleFlags(every, keep, verify),
+		Disabled: w.Disabled,
+	}
+	if len(w.Recipients) == 0 {
+		l.Snapshots.Save = append(l.Snapshots.Save, KeylessFlag)
 	}
 	switch {
 	case bucket.MatchString(dir):
@@ -67,10 +78,41 @@ func (l *loader) readSnapshots(w *wire.Snapshots) {
 	}
 }
 
-func (l *loader) recipientFlags(given []string) (flags []string) {
-	if len(given) == 0 {
-		l.problem("snapshots.recipients", "list the public key that age-keygen prints, or an SSH public key", "is required")
+func scheduleFlags(every time.Duration, keep, verify int32) []string {
+	return []string{"--every=" + every.String(), fmt.Sprint("--keep=", keep), fmt.Sprint("--verify-every=", verify)}
+}
+
+// checkKeyless refuses snapshots without recipients that would take the data to another place.
+func (l *loader) checkKeyless() {
+	const fix = "list the public key that age-keygen prints, or an SSH public key"
+	if l.Snapshots == nil || !slices.Contains(l.Snapshots.Save, KeylessFlag) {
+		return
 	}
+	if l.Snapshots.Directory() != snapshot.Dir {
+		l.problem("snapshots.recipients", fix, "is required for another directory than %s", snapshot.Dir)
+	} else if obstacle := l.KeylessObstacle(); obstacle != "" && !l.Snapshots.Disabled {
+		l.problem("snapshots.recipients", fix, "is required: snapshots need a key, because %s", obstacle)
+	}
+}
+
+// KeylessObstacle returns why the control planes must save no keyless snapshots of the file's datastore, "" if they may.
+func (s *Spec) KeylessObstacle() string {
+	if len(s.Present(Etcd)) > 0 {
+		return ""
+	}
+	return snapshot.DatastoreObstacle(&s.Cluster)
+}
+
+// DefaultSnapshotFlags returns those of the timer for a file that says nothing of snapshots.
+func (s *Spec) DefaultSnapshotFlags() []string {
+	flags := scheduleFlags(snapshot.KeylessEvery, snapshot.KeylessKeep, snapshot.KeylessVerifyEvery)
+	if s.MetricsDir != "" {
+		flags = append(flags, "--metrics-dir="+s.MetricsDir)
+	}
+	return append(flags, "--directory="+snapshot.Dir, KeylessFlag)
+}
+
+func (l *loader) recipientFlags(given []string) (flags []string) {
 	var keys []string
 	for i, text := range limited(l, "snapshots.recipients", given) {
 		words := strings.Fields(text)
@@ -143,6 +185,15 @@ func (s *Snapshots) values(flag string) (list []string) {
 	}
 	return list
 }
+
+// IsDisabled reports whether the file turns snapshots off.
+func (s *Snapshots) IsDisabled() bool { return s != nil && s.Disabled }
+
+// IsScheduled reports whether the file asks for a timer.
+func (s *Snapshots) IsScheduled() bool { return s != nil && !s.Disabled }
+
+// IsKeyless reports whether the file asks for a timer, and has no recipients.
+func (s *Snapshots) IsKeyless() bool { return s.IsScheduled() && len(s.Recipients()) == 0 }
 
 // Recipients returns the public keys for which snapshots are encrypted.
 func (s *Snapshots) Recipients() []string { return s.values("recipient") }

@@ -25,7 +25,7 @@ func (d *Diagnosis) offers(h spec.Host, damage nodeinfo.Damage, r nodeinfo.Remed
 	case nodeinfo.Balance:
 		return h.Role == spec.LoadBalancer
 	case nodeinfo.Schedule:
-		return d.Spec.Snapshots != nil && (h.Role == spec.ControlPlane || h.Role == spec.Etcd)
+		return d.Spec.Snapshots.IsScheduled() && (h.Role == spec.ControlPlane || h.Role == spec.Etcd)
 	case nodeinfo.Relabel, nodeinfo.Supply, nodeinfo.Join: // no host can know that it needs these
 		return false
 	}

@@ -1,0 +1,59 @@
+package etcd
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/phases/autosnapshot"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/port/kube"
+)
+
+// SnapshotState returns the latest snapshot of the cluster, nil if none is scheduled. Where the user has a schedule
+// with a key, keyless snapshots do not count: they would hide its failure.
+func SnapshotState(ctx context.Context, m *app.Machine, api kube.API) *health.Snapshots {
+	record, err := autosnapshot.ReadRecord(ctx, api)
+	if err != nil {
+		return nil // status shows that the API server does not answer
+	}
+	own := autosnapshot.Setup{Host: m.Host}
+	hasTimer := own.Recorded(ctx)
+	hasKey := hasTimer && !own.Keyless || len(record.OfKind(false)) > 0
+	record = record.OfKind(!hasKey)
+	node, latest := record.Latest(m.Now())
+	every := latest.Every
+	if hasTimer && own.Keyless != hasKey {
+		every = own.Every
+	}
+	if every == 0 && !hasKey { // no host has been able to save one
+		for _, e := range record {
+			every = max(every, e.Every)
+		}
+	}
+	if every == 0 {
+		return nil
+	}
+	s := &health.Snapshots{EverySeconds: int64(every.Seconds()), Keyless: !hasKey}
+	if node != "" {
+		s.Node, s.Latest = node, &latest.Time
+	}
+	if node, latest := record.LatestVerified(m.Now()); node != "" {
+		s.VerifiedOn, s.Verified, s.Problem = node, &latest.Verified, latest.Problem
+	}
+	for _, name := range slices.Sorted(maps.Keys(record)) {
+		e := record[name]
+		if e.Hindrance != "" && s.Hindrance == "" {
+			s.HinderedOn = name
+			s.Hindrance = e.Hindrance
+		}
+	}
+	hasHadTime := func(e autosnapshot.Entry) bool { return m.Now().Sub(e.Since) > firstRunLimit }
+	s.AwaitsFirst = s.Keyless && node == "" && len(record) > 0 && !slices.ContainsFunc(slices.Collect(maps.Values(record)), hasHadTime)
+	return s
+}
+
+// firstRunLimit is how long after its installation a timer has certainly ended a run.
+const firstRunLimit = 3 * time.Hour
