@@ -115,7 +115,8 @@ func TestRecoveryThatHasOutlivedItsOperatorIsFinished(t *testing.T) {
 			s.recover(from).exits(0, "an earlier run has recovered etcd").neverRan("hactl recover")
 			equal(s, "members", members, keys(s.Members))
 			equal(s, "checks", 1, len(s.Checked))
-			equal(s, "files", clustertest.RenewalTimer+" "+clustertest.SnapshotTimer+" /usr/local/bin/hactl "+nodeinfo.HistoryFile+" "+spec.RecordFile, keys(filesOf(s.Machines["cp-1"])))
+			equal(s, "files", clustertest.RenewalTimer+" "+clustertest.SnapshotTimer+" /usr/local/bin/hactl "+
+				nodeinfo.HistoryFile+" "+spec.RecordFile, keys(filesOf(s.Machines["cp-1"])))
 			s.recover(from).exits(5, "the cluster has a quorum").unchanged()
 		})
 	}
@@ -133,7 +134,8 @@ func TestRecoverFromASnapshot(t *testing.T) {
 		s.recover(from).exits(0)
 		equal(s, "a token that ends soon", true, strings.Contains(strings.Join(s.Changes, " "), "--token-ttl 10m0s"))
 		equal(s, "pinned", true, strings.Contains(strings.Join(s.Changes, " "), "--ca-cert-hash sha256:ab"))
-		equal(s, "files", clustertest.RenewalTimer+" "+clustertest.SnapshotTimer+" /usr/local/bin/hactl "+nodeinfo.HistoryFile+" "+spec.RecordFile, keys(filesOf(s.Machines["cp-1"])))
+		equal(s, "files", clustertest.RenewalTimer+" "+clustertest.SnapshotTimer+" /usr/local/bin/hactl "+
+			nodeinfo.HistoryFile+" "+spec.RecordFile, keys(filesOf(s.Machines["cp-1"])))
 		s.apply().exits(0, "Nothing to do")
 	})
 }

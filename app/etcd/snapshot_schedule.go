@@ -68,7 +68,8 @@ func setSchedule(ctx context.Context, a *app.App, in SnapshotScheduleInput, noti
 	}
 	s := &autosnapshot.Setup{
 		Host: m.Host, API: recordAPI(ctx, m), Node: names[0], Now: m.Now, Executable: m.Executable, Dir: in.Directory, Storage: m.Storage, Every: in.Every, Keep: in.Keep, VerifyEvery: in.VerifyEvery,
-		Recipients: in.Recipients, PassphraseFile: in.PassphraseFile, Plain: in.Plain, Keyless: in.Keyless, Environ: in.Environ, Metrics: in.Metrics,
+		Recipients: in.Recipients, PassphraseFile: in.PassphraseFile, Plain: in.Plain, Keyless: in.Keyless,
+		Environ: in.Environ, Metrics: in.Metrics,
 	}
 	list := []phases.Phase[autosnapshot.Setup]{autosnapshot.DeclinePhase()}
 	if !in.Disable {
@@ -166,7 +167,9 @@ func saveIfDue(ctx context.Context, a *app.App, in SnapshotScheduleInput, notify
 }
 
 // completeRun gives a run of the user's schedule this node's latest snapshot, and the way to save the next.
-func completeRun(ctx context.Context, a *app.App, in SnapshotScheduleInput, lock sealed.Lock, r *autosnapshot.Run, warn func(phases.Event)) error {
+func completeRun(ctx context.Context, a *app.App, in SnapshotScheduleInput, lock sealed.Lock, r *autosnapshot.Run,
+	warn func(phases.Event),
+) error {
 	clock := a.Now().Add(autosnapshot.Skew) // a later snapshot was saved with a wrong one
 	latest, err := snapshot.Latest(ctx, a.Host, in.Directory, r.Node, clock)
 	if !latest.Keyless {
@@ -174,7 +177,8 @@ func completeRun(ctx context.Context, a *app.App, in SnapshotScheduleInput, lock
 	}
 	r.Save = func(ctx context.Context) (at time.Time, name string, err error) {
 		// The disk must have space for the new one.
-		if _, err := SnapshotRemove(ctx, a, SnapshotRemoveInput{Directory: in.Directory, Keep: max(in.Keep-1, 1), proven: r.Own.Proven}, warn); err != nil {
+		old := SnapshotRemoveInput{Directory: in.Directory, Keep: max(in.Keep-1, 1), proven: r.Own.Proven}
+		if _, err := SnapshotRemove(ctx, a, old, warn); err != nil {
 			phases.Warn(ctx, "old snapshots are not removed: "+phases.Foreign(app.WithoutPhase(err).Error())) // a bucket can forbid it
 		}
 		s, err := SnapshotSave(ctx, a, SnapshotSaveInput{

@@ -48,7 +48,7 @@ func (d damage) String() string { return d.thing + ": " + d.harm }
 // notOfTheSpace has the reason for each file or object of the phases that a repair does not bring back.
 var notOfTheSpace = map[string]string{
 	nodefiles.JournalPath:                                          "it records what a run has done, and the nodes of kubeadm have none",
-	state.KeylessUnitFile:                                          "it serves only the repair of the units, which are the record of the schedule",
+	state.KeylessUnitFile:                                          "it serves only the repair of the units",
 	"Secret kube-system/bootstrap-token-":                          "tokens expire",
 	"Secret kube-system/kubeadm-certs":                             "it goes with its token",
 	"Role kube-system/kubeadm:kubeadm-certs":                       "each upload of the certificates makes it anew",

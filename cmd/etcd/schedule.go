@@ -128,7 +128,8 @@ func (s *scheduleFlags) input(c *cobra.Command, h *cli.Program) (in etcd.Snapsho
 		return in, checkKeyless(given || in.Plain, in.Directory)
 	}
 	if given == in.Plain || s.seal.PassphraseFile == "-" {
-		return in, cli.Usage("a timer needs exactly one of --recipient or --recipients-file, --passphrase-file with a file, --keyless and --plain", "use the public key that age-keygen prints: --recipient age1…")
+		return in, cli.Usage("a timer needs exactly one of --recipient or --recipients-file, --passphrase-file with a file, --keyless and --plain",
+			"use the public key that age-keygen prints: --recipient age1…")
 	}
 	if err := s.seal.Consistent(c); err != nil || in.Plain {
 		return in, err

@@ -46,7 +46,8 @@ func TestJoiningHostsFollowTheCluster(t *testing.T) {
 		cm := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: recordName}, Data: c.record}
 		api := kubetest.NewMemory()
 		for _, node := range []string{"cp-1", "cp-2", "cp-3"} {
-			if err := api.Set(&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: node, Labels: map[string]string{config.ControlPlaneRole: ""}}}); err != nil {
+			meta := metav1.ObjectMeta{Name: node, Labels: map[string]string{config.ControlPlaneRole: ""}}
+			if err := api.Set(&corev1.Node{ObjectMeta: meta}); err != nil {
 				t.Fatal(err)
 			}
 		}

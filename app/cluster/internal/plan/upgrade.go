@@ -206,7 +206,8 @@ func (u *upgrader) checkKeyless(change string) {
 		obstacle = "the file turns them off"
 	}
 	if obstacle != "" {
-		u.fail(phases.CodeUsage.Fault(change+" begins with a snapshot, which needs a key", errors.New("hactl saves no keyless ones, because "+obstacle),
+		u.fail(phases.CodeUsage.Fault(change+" begins with a snapshot, which needs a key",
+			errors.New("hactl saves no keyless ones, because "+obstacle),
 			"name an age or SSH public key: --recipient KEY, or snapshots.recipients in the file", "or go without: --no-snapshot"))
 	}
 }
