@@ -18,6 +18,9 @@ func (m *Machine) Defaults(ctx context.Context, certDir string) map[string]nodei
 		defaults.Snapshots.Name: unasked.State(ctx, m.Host, defaults.Snapshots),
 	}
 	maps.DeleteFunc(states, func(_ string, state nodeinfo.DefaultState) bool { return state == nodeinfo.DefaultMissing })
+	if len(states) == 0 {
+		return nil
+	}
 	return states
 }
 

@@ -112,7 +112,7 @@ func (s trimmedSource) Snapshot(ctx context.Context, endpoint string, w io.Write
 
 func releasedInput() bootstrap.InitInput {
 	in := apptest.BalancedInput()
-	in.Config.Cluster.RenewCertificates = true
+	in.Config.Cluster.RenewCertificates = config.On
 	return in
 }
 

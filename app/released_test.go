@@ -91,7 +91,7 @@ func (n releasedNode) readsConfigMaps(t *testing.T) {
 	c, _, err := publish.FetchJoin(t.Context(), n.API, time.Second)
 	succeed(t, err)
 	succeed(t, publish.FetchOwn(t.Context(), n.API, time.Second, c))
-	if !c.RenewCertificates || c.NodeIdentity != config.IdentityCheck || c.LoadBalancer.Address() != "10.0.0.100/24" {
+	if c.RenewCertificates != config.On || c.NodeIdentity != config.IdentityCheck || c.LoadBalancer.Address() != "10.0.0.100/24" {
 		t.Errorf("hactl-config has %+v", c.HighAvailability)
 	}
 	r, err := rollout.Read(t.Context(), n.API, time.Second)

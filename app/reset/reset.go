@@ -125,6 +125,11 @@ func Reset(ctx context.Context, a *app.App, in Input, title func(string), notify
 	for _, w := range in.Warnings {
 		notify(r.Warning(w))
 	}
+	if slices.Contains(o.Skip, member.RemovePhase().Name) && !slices.Contains(o.Skip, cleanup.Phase().Name) {
+		if err := s.cleanup.Guard(ctx); err != nil { // before the timers and the load balancer go
+			return nil, err
+		}
+	}
 	if list, err = r.list(ctx, list, s); err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
@@ -122,8 +123,10 @@ func (s *Setup) Recorded(ctx context.Context) bool {
 		s.Executable = func() (string, error) { return command[0], nil }
 		s.Metrics = strings.Join(units.Values(unit, "metrics-dir"), "")
 	}
-	hasFailed := nodefiles.Any(ctx, s.Host, defaults.Renewal.FailedFile()) // which must not fail other commands too
-	return s.Wanted || nodefiles.Any(ctx, s.Host, serviceFile, timerFile) && !hasFailed
+	// A timer that the configuration does not ask for stays off if it is, and fails no other command.
+	state := unasked.State(ctx, s.Host, defaults.Renewal)
+	isOff := state == nodeinfo.DefaultFailed || state == nodeinfo.DefaultStopped
+	return s.Wanted || nodefiles.Any(ctx, s.Host, serviceFile, timerFile) && !isOff
 }
 
 // units returns the service and its timer.

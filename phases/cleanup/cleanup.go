@@ -131,6 +131,15 @@ func apply(ctx context.Context, t *Task) error {
 	return nil
 }
 
+// Guard returns the refusal with which Phase would begin, if etcd still lists the member.
+func (t *Task) Guard(ctx context.Context) error {
+	f, err := t.find(ctx)
+	if err != nil {
+		return nil // the phases report what is wrong with this machine
+	}
+	return t.guard(ctx, f)
+}
+
 // guard refuses to move the data of a member that etcd still lists.
 func (t *Task) guard(ctx context.Context, f *found) error {
 	if f.data == "" || f.says.MemberGone || t.Force {

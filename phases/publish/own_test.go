@@ -20,7 +20,7 @@ import (
 func fetchBalancer(t *testing.T, api kube.API) (*config.LoadBalancer, error) {
 	c := &config.Cluster{}
 	err := FetchOwn(t.Context(), api, time.Second, c)
-	if c.LoadBalancer != nil && !c.RenewCertificates {
+	if c.LoadBalancer != nil && c.RenewCertificates != config.On {
 		t.Error("the renewal of certificates is lost")
 	}
 	return c.LoadBalancer, err
@@ -36,7 +36,7 @@ func TestFetchLoadBalancer(t *testing.T) {
 		t.Errorf("nothing is said: %+v %v", got, err)
 	}
 	want := &config.LoadBalancer{VirtualIP: netip.MustParseAddr("10.0.0.100"), Bits: 24, Interface: "eth1", RouterID: 7, Unicast: true, Check: "tcp"}
-	task.Cluster.LoadBalancer, task.Cluster.RenewCertificates = want, true
+	task.Cluster.LoadBalancer, task.Cluster.RenewCertificates = want, config.On
 	if _, _, err := run(t, task, ConfigPhase()); err != nil {
 		t.Fatal(err)
 	}
@@ -47,7 +47,7 @@ func TestFetchLoadBalancer(t *testing.T) {
 	if diff := cmp.Diff(want, got, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
 		t.Errorf("-want +got\n%s", diff)
 	}
-	task.Cluster.LoadBalancer, task.Cluster.RenewCertificates = nil, false
+	task.Cluster.LoadBalancer, task.Cluster.RenewCertificates = nil, config.Unset
 	if _, _, err := run(t, task, ConfigPhase()); err != nil {
 		t.Fatal(err)
 	}
