@@ -50,7 +50,7 @@ func TestReset(t *testing.T) {
 		}
 		want := []string{
 			"/etc/kubernetes/manifests", "/var/lib/etcd", r.EtcdBackup, r.EtcdBackup + "/member",
-			r.EtcdBackup + "/member/wal", r.EtcdBackup + "/member/wal/0.wal", "/var/lib/hactl", "/var/lib/kubelet",
+			r.EtcdBackup + "/member/wal", r.EtcdBackup + "/member/wal/0.wal", "/var/lib/hactl", "/var/lib/hactl/snapshots", "/var/lib/kubelet",
 		}
 		if diff := cmp.Diff(want, w.traces()); diff != "" {
 			t.Errorf("left on the machine: -want +got\n%s", diff)
@@ -283,7 +283,7 @@ func TestResetAgain(t *testing.T) {
 					rest = append(rest, p)
 				}
 			}
-			if diff := cmp.Diff([]string{"/etc/kubernetes/manifests", "/var/lib/etcd", "/var/lib/hactl", "/var/lib/kubelet"}, rest); diff != "" || copies != 1 {
+			if diff := cmp.Diff([]string{"/etc/kubernetes/manifests", "/var/lib/etcd", "/var/lib/hactl", "/var/lib/hactl/snapshots", "/var/lib/kubelet"}, rest); diff != "" || copies != 1 {
 				t.Errorf("change %d: %d copies of the data, left on the machine: -want +got\n%s", n, copies, diff)
 			}
 			if diff := cmp.Diff([]string{"cp-2", "cp-3"}, w.members()); diff != "" {
