@@ -58,10 +58,10 @@ func (f fileSystem) tooFull(need float64, variable string) string {
 }
 
 func enoughSpace(dir string, size, free float64) error {
-	need := size*0.15 + labSpace
+	need := size/10 + labSpace
 	if free >= need {
 		return nil
 	}
-	return fmt.Errorf("%s has %.1f GB free, and tests of scheduled snapshots need %.1f GB, because those stay above the kubelet's threshold; "+
+	return fmt.Errorf("%s has %.1f GB free, and tests of scheduled snapshots need %.1f GB, because those keep a tenth of the disk free; "+
 		"make room, or set HACTL_LAB_STATE", dir, free/1e9, need/1e9)
 }

@@ -1,0 +1,48 @@
+//go:build linux && e2e && soak
+
+package e2e
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/hactl/hactl/e2e/internal/released"
+	"github.com/hactl/hactl/e2e/nodes"
+)
+
+// TestOlderClusterGetsDefaults applies the unchanged file of a cluster that the latest release has made, after its hosts
+// have lost their mirrors.
+func TestOlderClusterGetsDefaults(t *testing.T) {
+	const installed = "/usr/local/bin/hactl"
+	older := buildReleased(t, released.Latest)
+	f := startNewcomer(t, nodes.Options{Name: "older-defaults", ControlPlanes: 3, Workers: 1})
+	planes := []*nodes.Node{f.Node("cp-1"), f.Node("cp-2"), f.Node("cp-3")}
+	worker := f.Node("worker-1")
+	hosts := append([]*nodes.Node{worker}, planes...)
+	fatalIf(t, f.laptop.CopyTo(t.Context(), older, installed, 0o755))
+	f.onLaptop(t, fmt.Sprintf("hactl cluster new %s %s %s %s --virtual-ip %s/24 | sed '/^renewCertificates/d; /imageTag/d' >cluster.yaml",
+		planes[0].Address(), planes[1].Address(), planes[2].Address(), worker.Address(), nodes.SpareAddress))
+	f.succeeds(t, "apply --yes", "Done.")
+	for _, n := range hosts {
+		must(t, n, "test", "!", "-e", "/etc/systemd/system/hactl-certs.timer")
+		must(t, n, "sh", "-ec", `for url in "$HACTL_MIRROR" "$HACTL_REGISTRY_MIRROR"; do
+			server=${url#*//}; iptables -I OUTPUT -p tcp -d "${server%%[:/]*}" -j REJECT; done`)
+	}
+
+	fatalIf(t, f.laptop.CopyTo(t.Context(), binary, installed, 0o755))
+	underLoadAt(t, f.Lab, nodes.SpareAddress.String()+":8443", "the first apply", 0, func() {
+		t.Log(f.succeeds(t, "apply --yes", "applies signed changes", "snapshots", "Done."))
+	})
+	for _, n := range hosts {
+		must(t, n, "systemctl", "is-active", "hactl-certs.timer")
+	}
+	for _, n := range planes {
+		must(t, n, "systemctl", "is-active", "hactl-snapshots.timer")
+	}
+	f.succeeds(t, "snapshot list", ".snapshot")
+	t.Log(f.succeeds(t, "status", "secretsEncryption", "etcd 3.7.0"))
+
+	must(t, worker, "hactl", "certs", "auto", "disable")
+	must(t, planes[2], "systemctl", "disable", "--now", "hactl-snapshots.timer")
+	f.succeeds(t, "apply --yes", "Nothing to do")
+}
