@@ -28,7 +28,9 @@ func reportRenewal(status *health.Status, s *spec.Spec, seen *observe.Examinatio
 		return f != nil && f.Defaults[defaults.Renewal.Name] == nodeinfo.DefaultUnsuited
 	})
 	isChosen := s.Cluster.RenewCertificates != config.Unset || hasExternalCA
+	isAskedFor := s.Cluster.RenewCertificates == config.On
 	lacking := map[defaults.Verdict][]string{}
+	var stopped []string
 	for _, h := range s.Present(spec.ControlPlane, spec.Etcd, spec.Worker) {
 		f := seen.Hosts[h.Name]
 		if f == nil || f.Role == nodeinfo.None {
@@ -42,6 +44,12 @@ func reportRenewal(status *health.Status, s *spec.Spec, seen *observe.Examinatio
 			continue
 		}
 		verdict := defaults.Renewal.Decide(defaults.Situation{Origin: status.Origin, IsChosen: isChosen, State: state})
+		if isAskedFor && state == nodeinfo.DefaultStopped {
+			stopped = append(stopped, h.Name)
+		}
+		if isAskedFor && h.Role == spec.Etcd && !state.HasUnit() { // nodes get it from the configuration
+			verdict = defaults.Apply
+		}
 		lacking[verdict] = append(lacking[verdict], h.Name)
 	}
 	advise := func(hosts []string, fix string) {
@@ -49,6 +57,7 @@ func reportRenewal(status *health.Status, s *spec.Spec, seen *observe.Examinatio
 			status.Advice = append(status.Advice, "no timer renews the certificates of "+report.Names(hosts, report.Most)+"; "+fix)
 		}
 	}
+	advise(stopped, "to start it, run there: systemctl enable --now "+defaults.Renewal.Timer)
 	advise(lacking[defaults.Apply], "to install it: hactl cluster apply")
 	advise(lacking[defaults.Advise], "set renewCertificates to true or false in the file")
 }

@@ -2,6 +2,8 @@ package status
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/defaults"
@@ -38,7 +40,11 @@ func (x *session) renewalCheck() check {
 			return nil
 		},
 		report: func(ctx context.Context, s *health.Status) {
+			isOff := slices.Contains(unasked.TurnedOff(ctx, x.m.WithAdoptions(ctx)), defaults.Renewal.Timer)
 			switch {
+			case isOff && cluster != nil && cluster.RenewCertificates == config.On:
+				f := phases.Finding{What: "the renewal timer is disabled, although the configuration asks for it", Node: s.Node}
+				s.Findings = append(s.Findings, f.With(nodeinfo.Here.Run("", "systemctl enable --now "+defaults.Renewal.Timer)))
 			case unasked.State(ctx, x.m.Host, defaults.Renewal) == nodeinfo.DefaultFailed:
 				s.Findings = append(s.Findings, autorenew.NotInstalled(s.Node))
 			case cluster != nil && x.m.DecideRenewal(ctx, cluster, s.Origin) != defaults.Leave:
@@ -46,4 +52,13 @@ func (x *session) renewalCheck() check {
 			}
 		},
 	}
+}
+
+// wantedServices returns the services of this node without those whose default timer someone has turned off.
+func (x *session) wantedServices(ctx context.Context) health.Services {
+	list, _ := x.m.Services(ctx) // a user who cannot read the units still sees the cluster
+	off := unasked.TurnedOff(ctx, x.m.Host)
+	return slices.DeleteFunc(list, func(s health.Service) bool {
+		return slices.Contains(off, strings.TrimSuffix(s.Name, ".service")+".timer")
+	})
 }

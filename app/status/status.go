@@ -135,7 +135,7 @@ func (x *session) gather(ctx context.Context, t *health.Task) *health.Report {
 	if renewal, err := x.m.RenewalState(ctx); err == nil && (renewal.Enabled || renewal.Last != nil) {
 		r.Renewal = renewal
 	}
-	r.Services, _ = x.m.Services(ctx) // a user who cannot read the units still sees the cluster
+	r.Services = x.wantedServices(ctx)
 	return r
 }
 

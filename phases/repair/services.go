@@ -19,6 +19,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/symptom"
+	"github.com/hactl/hactl/phases/shared/unasked"
 	"github.com/hactl/hactl/phases/shared/units"
 )
 
@@ -63,8 +64,9 @@ func (t *Task) Units(ctx context.Context) (list []string) {
 	if t.RunsPods() {
 		list = append(list, config.KubeletUnit)
 	}
+	off := unasked.TurnedOff(ctx, t.Host)
 	for _, name := range []string{syncUnit, "hactl-node-approver.service", "hactl-certs.timer", "hactl-snapshots.timer", updateTrigger} {
-		if hasUnit(ctx, t.Host, name) {
+		if hasUnit(ctx, t.Host, name) && !slices.Contains(off, name) {
 			list = append(list, name)
 		}
 	}

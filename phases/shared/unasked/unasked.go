@@ -81,8 +81,10 @@ func Install[S any](d defaults.Default, p phases.Phase[S], view func(*S) (host.H
 }
 
 func recorded(ctx context.Context, h host.Host, d defaults.Default, install func() error) error {
-	if err := mark(ctx, h, d.FailedFile()); err != nil {
-		return err
+	if State(ctx, h, d) != nodeinfo.DefaultPresent { // a timer that runs outlasts a change that fails
+		if err := mark(ctx, h, d.FailedFile()); err != nil {
+			return err
+		}
 	}
 	if err := install(); err != nil {
 		return err
