@@ -21,5 +21,5 @@ func (r *recoverer) resetKeepingKeys(h spec.Host) []step.Step {
 			"; delete those together with the old data")
 	}
 	keep := command(h, "sh", "-ec", script, r.Spec.Cluster.CertificatesDir, keptKeys).does(step.KeepsKeys).Titled("keep the keys")
-	return []step.Step{keep, resetNode(h, "--force").Muting(nodeinfo.WarnMemberStays)}
+	return append([]step.Step{keep, resetNode(h, "--force").Muting(nodeinfo.WarnMemberStays)}, r.keepTimersOff(h)...)
 }

@@ -100,11 +100,9 @@ func (r *recoverer) rejoin() {
 // such as a bucket, that may have been lost too.
 func (r *recoverer) setUpTimers() {
 	first := len(r.Stages)
-	if r.lead.Role != spec.Etcd {
+	if r.lead.Role != spec.Etcd || r.hasAllPlanes() {
 		r.scheduleSnapshots()
 		r.scheduleRenewal()
-	} else if r.hasAllPlanes() {
-		r.scheduleSnapshots()
 	}
 	for _, stage := range r.Stages[first:] {
 		for i, t := range stage.Tasks {

@@ -142,7 +142,7 @@ func (s scheduler) followDefault(h spec.Host) []step.Step {
 	switch {
 	case hasDefault && s.keepers.RemoteObstacle(h) != "": // the data has moved, which the host cannot know
 		return s.disable(h)
-	case s.keepers.Obstacle(h) != "":
+	case s.keepers.Obstacle(h) != "", s.keepers.State(h) == nodeinfo.DefaultStopped:
 		return nil
 	case losesFileTimer, s.lacks(defaults.Snapshots, h):
 		added := step.Change{Kind: step.Adds, What: "snapshots", To: "twice a day, not encrypted, in " + snapshot.Dir}
@@ -180,7 +180,7 @@ func (b *builder) removeSnapshotTimer(h spec.Host) []step.Step {
 // replaceKeyless comes after a rotation. It makes each keyless timer run, which then replaces the snapshots with the old keys.
 func (b *builder) replaceKeyless() {
 	keepers := b.Keepers()
-	hosts := where(keepers.Hosts(), keepers.IsKeyless)
+	hosts := where(keepers.Hosts(), func(h spec.Host) bool { return keepers.IsKeyless(h) && keepers.State(h) != nodeinfo.DefaultStopped })
 	if len(hosts) == 0 {
 		return
 	}
