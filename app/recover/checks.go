@@ -94,7 +94,7 @@ type refusal struct{ error }
 
 func (r refusal) Unwrap() error { return r.error }
 
-// Code returns that of all refusals.
+// Code returns the exit code of a refusal.
 func (refusal) Code() phases.Code { return phases.CodeUnsafe }
 
 // asRefusal gives a failed check the exit code of a refusal. Wrong arguments and interruptions keep theirs.

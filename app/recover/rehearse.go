@@ -35,7 +35,7 @@ type Replaced struct {
 // Rehearsed is the result of Rehearse.
 type Rehearsed struct {
 	appetcd.SnapshotInspectResult
-	// Inventory is that of the restored cluster. An etcd host, which lacks the keys of encrypted pods, has none.
+	// Inventory describes the restored cluster. An etcd host, which lacks the keys of encrypted pods, has none.
 	Inventory *nodeinfo.Inventory `json:"inventory,omitempty"`
 }
 

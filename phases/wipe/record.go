@@ -21,7 +21,7 @@ type Record struct {
 	Node string        `json:"node"`
 	Role nodeinfo.Role `json:"role"`
 	state.Dirs
-	// LogDir is that of etcd's write-ahead log, "" if the log is in the data.
+	// LogDir has etcd's write-ahead log, "" if the log is in the data.
 	LogDir string `json:"logDir,omitempty"`
 	// SnapshotDir is a further directory with snapshots, or "".
 	SnapshotDir string  `json:"snapshotDir,omitempty"`

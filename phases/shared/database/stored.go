@@ -33,7 +33,7 @@ func Changes(ctx context.Context, from Dirs, visit func(Change)) error {
 	})
 }
 
-// Size returns that of a member's database in bytes, zero if it has none.
+// Size returns the bytes of a member's database, zero if it has none.
 func Size(dataDir string) int64 {
 	info, err := os.Stat(file(dataDir))
 	if err != nil {

@@ -160,7 +160,7 @@ func (x *extraction) isInGroup(ctx context.Context, group string, at Location) b
 	return err != nil || stored == group
 }
 
-// shortNames are those of kubectl api-resources.
+// shortNames are the abbreviations that kubectl api-resources lists.
 var shortNames = map[string]string{
 	"cj": "cronjobs", "cm": configMaps, "crd": "customresourcedefinitions", "crds": "customresourcedefinitions",
 	"csr": "certificatesigningrequests", "deploy": "deployments", "ds": "daemonsets", "ep": "endpoints", "ev": "events",

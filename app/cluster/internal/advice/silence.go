@@ -24,7 +24,7 @@ type Replaced struct {
 // StaysOff reports whether a host must not return with its data.
 func (s Silence) StaysOff(host string) bool { return s[host].Why != "" }
 
-// MayReturn returns those of the hosts that need not stay off.
+// MayReturn returns the hosts that need not stay off.
 func (s Silence) MayReturn(hosts []string) []string {
 	return slices.DeleteFunc(slices.Clone(hosts), s.StaysOff)
 }

@@ -48,7 +48,7 @@ func etcdImage(c config.Cluster, tag string) string {
 	return c.EtcdImage()
 }
 
-// offered returns those of some alternatives that are there. Without any, it returns the first, which is then missing.
+// offered returns the alternatives that are there. Without any, it returns the first, which is then missing.
 func offered[T comparable](isThere func(T) bool, alternatives ...T) []T {
 	there := slices.DeleteFunc(slices.Clone(alternatives), func(one T) bool { return !isThere(one) })
 	if len(there) == 0 {

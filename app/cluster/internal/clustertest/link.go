@@ -193,7 +193,8 @@ func (l *link) hold(c remote.Command) (code int, err error) {
 		return writeError(c.Stdout, refusal("the cluster is held by "+m.holder), nodeinfo.ReasonHeld), nil
 	}
 	m.holder = holder
-	boot, ended, lapsed := m.BootID, make(chan struct{}), make(chan struct{})
+	boot := m.BootID
+	ended, lapsed := make(chan struct{}), make(chan struct{})
 	m.lapse = func() { close(lapsed) }
 	m.heldOver = l
 	release := func() {

@@ -31,7 +31,7 @@ type lastRun struct {
 	// Serial differs for each change, so that a plan which another run has made in between does not outlast it.
 	Serial   int    `json:"serial"`
 	Operator string `json:"operator"`
-	// Time is that of the first change, by the operator's clock. It decides nothing.
+	// Time is when the run made its first change, by the operator's clock. It decides nothing.
 	Time time.Time `json:"time"`
 }
 

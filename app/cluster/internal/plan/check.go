@@ -120,7 +120,8 @@ func (b *builder) blocked(work string) bool {
 // awaitedServers returns the control planes and etcd hosts that are silent, and have not been given up.
 func (b *builder) awaitedServers() []spec.Host {
 	return where(b.Spec.Hosts, func(h spec.Host) bool {
-		return (h.Role == spec.ControlPlane || h.Role == spec.Etcd) && b.Silent(h) && !b.Lost(h) && b.Known(h)
+		isServer := h.Role == spec.ControlPlane || h.Role == spec.Etcd
+		return isServer && b.Silent(h) && !b.Lost(h) && b.Known(h)
 	})
 }
 

@@ -70,7 +70,8 @@ func (m Members) hasOutlivedDatabase(run *nodeinfo.Recovery) bool {
 	}
 	planes := where(m.Spec.Hosts, func(h spec.Host) bool {
 		f := m.Facts[h.Name]
-		return h.Role == spec.ControlPlane && f != nil && f.Role == nodeinfo.ControlPlane && !f.Unfinished && !isRestoring(f)
+		isPlane := h.Role == spec.ControlPlane && f != nil && f.Role == nodeinfo.ControlPlane
+		return isPlane && !f.Unfinished && !isRestoring(f)
 	})
 	tookPart := func(h spec.Host) bool { return slices.Contains(run.Hosts, h.Name) }
 	return len(planes) > 0 && !slices.ContainsFunc(planes, tookPart)

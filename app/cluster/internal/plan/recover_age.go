@@ -32,7 +32,9 @@ type rival struct {
 func (r *recoverer) weighSurvivor() {
 	rebuilds := r.rebuild == fromLog || r.rebuild == fromSide
 	own := r.Facts(r.lead).Etcd
-	if rebuilds && own.Recovering || r.rebuild == noRebuild && r.continues && r.kind == nodeinfo.LostQuorum {
+	isRebuilding := rebuilds && own.Recovering
+	hasRebuilt := r.rebuild == noRebuild && r.continues && r.kind == nodeinfo.LostQuorum
+	if isRebuilding || hasRebuilt {
 		r.tellLoss("an earlier run has chosen the data of one member; any writes that it has missed are lost")
 		return
 	}

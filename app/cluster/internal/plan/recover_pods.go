@@ -195,7 +195,8 @@ func startKubelet(h spec.Host) []step.Step {
 func (r *recoverer) describeUnreached() {
 	const warning = "a pod may run twice if it still runs on "
 	silent := where(r.seen.Spec.Hosts, func(h spec.Host) bool {
-		return h.Role.IsNode() && r.seen.Facts(h) == nil && (!h.Absent || r.Lost(h) || r.seen.Known(h))
+		mayRunPods := !h.Absent || r.Lost(h) || r.seen.Known(h)
+		return h.Role.IsNode() && r.seen.Facts(h) == nil && mayRunPods
 	})
 	if len(silent) > 0 {
 		r.Consequences = append(r.Consequences, warning+report.Names(names(silent), report.Most)+", which hactl does not reach")

@@ -144,7 +144,7 @@ func (m Members) AwaitsRecovery() bool {
 	return m.Unfinished() != nil || m.Status == nil && lacksMembers
 }
 
-// hosts returns those of the file that are meant to have a member, or had one.
+// hosts returns the hosts of the file that are meant to have a member, or had one.
 func (m Members) hosts() []spec.Host {
 	role := memberRole(m.Spec)
 	return where(m.Spec.Hosts, func(h spec.Host) bool { return h.Role == role })

@@ -23,7 +23,7 @@ func Command() []string { return []string{"crictl", "pods", "--state", "ready", 
 
 // Pod is a pod as a runtime knows it.
 type Pod struct {
-	// ID is that of its sandbox.
+	// ID identifies its sandbox.
 	ID          string
 	Metadata    struct{ Name, Namespace, UID string }
 	Labels      map[string]string

@@ -12,7 +12,7 @@ const (
 	exitFenced   = 75
 	fencedMarker = "hactl-fenced"
 
-	// acceptRun succeeds if the record in $spare or else $file is that of $run, or has the sum $found. It then writes
+	// acceptRun succeeds if the record in $spare or else $file belongs to $run, or has the sum $found. It then writes
 	// $record, and succeeds even if it cannot.
 	acceptRun = `last() { cat "$spare" "$file" | head -c "$size"; }; ` +
 		`save() { printf "%-$((size - 1))s\n" "$record" | dd of="$1" conv=notrunc,fsync; }; ` +
