@@ -105,7 +105,8 @@ func firstInit(t *testing.T, cp *nodes.Node, flags []string) initResult {
 	}
 	want := []string{
 		"claim", "preflight", "certs", "kubeconfig", "etcd", "control-plane", "kubelet-start", "wait-control-plane", "upload-config",
-		"upload-certs", "mark-control-plane", "bootstrap-token", "kubelet-finalize", "addon", "show-join-command",
+		"upload-certs", "mark-control-plane", "bootstrap-token", "kubelet-finalize", "addon", "renew-certs", "snapshots",
+		"show-join-command",
 	}
 	if diff := cmp.Diff(want, finished); diff != "" {
 		t.Errorf("finished phases: -want +got\n%s", diff)
