@@ -115,7 +115,7 @@ func (d *decoder) writeCredentials(dir string) error {
 // run starts an API server, and returns for how many objects it has answered.
 func (d *decoder) run(ctx context.Context, dir string, list []*recreate.Encoded) (done int, err error) {
 	server, err := startEnclosed(ctx, dir, d.program, append([]string{
-		"--etcd-servers=unix://" + rehearsalSocket, "--watch-cache=false", "--etcd-compaction-interval=0",
+		"kube-apiserver", "--etcd-servers=unix://" + rehearsalSocket, "--watch-cache=false", "--etcd-compaction-interval=0",
 		"--bind-address=127.0.0.1", "--secure-port=6443", "--advertise-address=192.0.2.1", "--endpoint-reconciler-type=none",
 		"--cert-dir=.", "--token-auth-file=tokens", "--service-cluster-ip-range=10.96.0.0/24", "--enable-priority-and-fairness=false",
 		"--service-account-issuer=hactl", "--service-account-key-file=sa.key", "--service-account-signing-key-file=sa.key",

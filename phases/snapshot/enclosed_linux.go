@@ -23,10 +23,12 @@ type enclosed struct {
 	inside chan func()
 }
 
-// startEnclosed runs a program in dir, without an environment, until ctx ends or hactl does.
+// startEnclosed runs a program in dir, without an environment, until ctx ends or hactl does. The first of args
+// is its name, which a path below /proc does not tell a binary that has several programs.
 func startEnclosed(ctx context.Context, dir, program string, args []string) (*enclosed, error) {
 	running, end := context.WithCancelCause(ctx)
-	cmd := exec.CommandContext(running, program, args...)
+	cmd := exec.CommandContext(running, program)
+	cmd.Args = args
 	cmd.Env = []string{}
 	cmd.Dir = dir
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
