@@ -107,17 +107,22 @@ type keyring struct {
 	plugins *plugins
 }
 
-// keyring has all keys of the snapshot and of this machine, also those that a rotation has dropped. The sockets of KMS
-// plugins are only this machine's: a snapshot must not choose what root connects to.
+// keyring has all keys of the snapshot and of this machine, also those that a rotation has dropped or a removed host has
+// left. The sockets of KMS plugins are only this machine's: a snapshot must not choose what root connects to.
 func (t *Extraction) keyring(ctx context.Context, server *corev1.Pod) keyring {
 	k := keyring{plugins: &plugins{}}
 	for _, name := range slices.Sorted(maps.Keys(t.content.files)) {
 		k.keys = append(k.keys, storageKeys(t.content.files[name])...)
 	}
+	// A file that cannot be read shows as objects that cannot be decrypted.
+	saved, _ := t.Host.Stat(ctx, atrest.SavedDir)
+	for _, name := range saved.Names {
+		content, _ := t.Host.ReadHead(ctx, path.Join(atrest.SavedDir, name), maxMounted)
+		k.keys = append(k.keys, storageKeys(content)...)
+	}
 	if server == nil {
 		return k
 	}
-	// A file that cannot be read shows as objects that cannot be decrypted.
 	current, _ := t.Host.ReadHead(ctx, hostFile(server, atrest.Flag), maxMounted)
 	history, _ := t.Host.ReadHead(ctx, path.Join(path.Dir(hostFile(server, "client-ca-file")), atrest.HistoryName), maxMounted)
 	k.keys = slices.Concat(k.keys, storageKeys(current), storageKeys(history))

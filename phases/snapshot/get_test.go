@@ -72,6 +72,7 @@ func TestGetFindsEveryKey(t *testing.T) {
 		"DroppedBeforeSaving": {inSnapshot: pki + atrest.HistoryName, objects: 3},
 		"OnMachine":           {onMachine: "/etc/kubernetes/enc.yaml", objects: 3},
 		"DroppedOnMachine":    {onMachine: pki + atrest.HistoryName, objects: 3},
+		"OfARemovedHost":      {onMachine: atrest.SavedDir + "/0123456789abcdef-" + atrest.HistoryName, objects: 3},
 		"Nowhere":             {},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -63,13 +63,13 @@ func isFinishedPod(o *object) bool {
 }
 
 // isControlled reports whether a controller makes the object again. Data does not count: a controller would make
-// another password, or an empty volume. Only a pod's own claim ends with it.
+// another password, or an empty volume. Only a pod's own claim ends with it. Nor does a namespace count, which the rest needs.
 func isControlled(o *object) bool {
 	owner := metav1.GetControllerOf(o)
 	switch {
 	case owner == nil:
 		return false
-	case slices.Contains([]string{secrets, configMaps, claims, volumes}, o.at.Directory):
+	case slices.Contains([]string{secrets, configMaps, claims, volumes, namespaces}, o.at.Directory):
 		return o.at.Directory == claims && owner.Kind == "Pod"
 	}
 	return isOfOperator(o) || slices.Contains(builtInOwners[o.at.Directory], owner.Kind)

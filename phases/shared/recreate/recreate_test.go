@@ -458,3 +458,12 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+// The controller of a tenant adopts namespaces, but does not make them again.
+func TestOwnedNamespaceComesBack(t *testing.T) {
+	s := source(t, map[string]string{
+		"namespaces/shop":        ownedObject("v1", "Namespace", "shop", "apiVersion: example.com/v1, kind: Tenant"),
+		"configmaps/shop/prices": plainObject("v1", "ConfigMap", "prices", ""),
+	})
+	equal(t, "Namespace/shop ConfigMap/prices", printed(t, extract(t, s, "shop")))
+}
