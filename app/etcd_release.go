@@ -23,6 +23,17 @@ func (p Ports) PreferNewEtcd(c *config.Cluster) (preflight.Fallback, bool) {
 	return back, true
 }
 
+// NewestEtcdInstead returns the newest patch release as a stand-in for a configuration's etcd, because a registry that
+// was filled from config images list has no other. It returns false if there is none, or the configuration names a tag.
+func (p Ports) NewestEtcdInstead(c *config.Cluster) (preflight.Fallback, bool) {
+	newest := *c
+	newest.Running.Etcd = c.NewestEtcdTag()
+	if p.Program == "kubeadm" || c.Etcd.Local == nil || newest.EtcdTag() == c.EtcdTag() {
+		return preflight.Fallback{}, false
+	}
+	return preflight.Fallback{Image: newest.EtcdImage(), Take: func() { c.Running.Etcd = newest.Running.Etcd }}, true
+}
+
 // HasImage reports whether the open runtime says that it has an image.
 func (m *Machine) HasImage(ctx context.Context, image string) bool {
 	if m.Runtime == nil {

@@ -46,6 +46,15 @@ func TestEtcdOfANewCluster(t *testing.T) {
 		"OtherRepository": {"hactl", "example.com/etcd:3.7.0-0", []change{func(_ *apptest.World, in *bootstrap.InitInput) {
 			in.Config.Cluster.ImageRepository = "example.com"
 		}}},
+		"OtherRepositoryFromTheList": {"hactl", "example.com/etcd:3.7.5-0", []change{func(w *apptest.World, in *bootstrap.InitInput) {
+			in.Config.Cluster.ImageRepository = "example.com"
+			w.Runtime.OnPull(func(_ context.Context, image string) error {
+				if image == "example.com/etcd:3.7.0-0" {
+					return errors.New("not found")
+				}
+				return nil
+			})
+		}}},
 		"Named": {"hactl", "registry.k8s.io/etcd:3.7.2-0", []change{func(_ *apptest.World, in *bootstrap.InitInput) {
 			in.Config.Cluster.Etcd.Local = &config.LocalEtcd{ImageTag: "3.7.2-0"}
 		}}},

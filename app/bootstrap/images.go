@@ -50,7 +50,7 @@ func PullImages(ctx context.Context, a *app.App, c *config.Init, notify func(pha
 		return nil, err
 	}
 	t := &preflight.Task{}
-	if back, isNewer := a.PreferNewEtcd(&c.Cluster); isNewer {
+	if back, hasChoice := etcdChoice(a.Ports, &c.Cluster); hasChoice {
 		t.AllowFallback(c.Cluster.EtcdImage(), back)
 	}
 	t.Images = c.Cluster.Images()

@@ -99,7 +99,7 @@ func (j *joiner) controlPlaneChecks(t *preflight.Task, s *Joining) {
 			if err != nil {
 				return nil // another check reports why
 			}
-			return j.checkSkew(ctx, s, r.admin, t.Images)
+			return j.checkSkew(ctx, s, r.admin, &s.Preflight)
 		}},
 		phases.Check{Name: "SameLoadBalancer", Run: func(context.Context) error {
 			return claim.SameLoadBalancer(j.in.Config.LoadBalancer, c.Cluster.LoadBalancer)

@@ -57,13 +57,16 @@ func (j *joiner) checkVersion() error {
 
 // checkSkew compares this node's versions with those of the other control planes. It puts their
 // etcd into the images that preflight pulls after its checks.
-func (j *joiner) checkSkew(ctx context.Context, s *Joining, admin kube.API, images []string) error {
+func (j *joiner) checkSkew(ctx context.Context, s *Joining, admin kube.API, t *preflight.Task) error {
 	member, cluster := s.member, j.config.Cluster
 	member.API, member.Etcd = admin, nil // this node has no certificate for etcd yet
 	tag, err := member.RunningTag(ctx)
-	if i := slices.Index(images, cluster.EtcdImage()); i >= 0 {
+	if i := slices.Index(t.Images, cluster.EtcdImage()); i >= 0 {
 		cluster.Running.Etcd = tag
-		images[i] = cluster.EtcdImage()
+		t.Images[i] = cluster.EtcdImage()
+	}
+	if newest, exists := j.NewestEtcdInstead(&cluster); exists && tag == "" { // no member's pod is published yet
+		t.AllowFallback(cluster.EtcdImage(), newest)
 	}
 	return errors.Join(err, claim.MatchVersion(ctx, admin, j.config.Node.Name, cluster.Version))
 }
@@ -112,8 +115,8 @@ func chooseNewEtcd(ctx context.Context, m *app.Machine, in InitInput) func(*pref
 	if in.Saved != nil || in.Moves {
 		return nothing
 	}
-	back, isNewer := m.PreferNewEtcd(c)
-	if !isNewer {
+	back, hasChoice := etcdChoice(m.Ports, c)
+	if !hasChoice {
 		return nothing
 	}
 	name := preflight.InitPhase().Name
@@ -122,6 +125,14 @@ func chooseNewEtcd(ctx context.Context, m *app.Machine, in InitInput) func(*pref
 		back.Take()
 	}
 	return func(t *preflight.Task) { t.AllowFallback(c.EtcdImage(), back) }
+}
+
+// etcdChoice gives an etcd that has yet to start its release, and returns the one for a machine that cannot get that.
+func etcdChoice(p app.Ports, c *config.Cluster) (preflight.Fallback, bool) {
+	if back, isNewer := p.PreferNewEtcd(c); isNewer || c.Running.Etcd != "" {
+		return back, isNewer
+	}
+	return p.NewestEtcdInstead(c)
 }
 
 // etcdAdvice warns of kubeadm's etcd if that has a published weakness, and the cluster gets it.

@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/etcdstep"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
@@ -33,7 +34,11 @@ func (x *session) fixEtcd(ctx context.Context, c *config.Init, own string, in Up
 	before, fixed := c.Cluster, c.Cluster
 	before.Running.Etcd = own
 	fixed.Running.Etcd = etcdstep.Fixed(own, c.Cluster.Running.Etcd)
-	if fixed.Running == c.Cluster.Running || !x.mayFixEtcd(ctx, before, in) {
+	if fixed.Running == c.Cluster.Running {
+		return
+	}
+	if !x.mayFixEtcd(ctx, before, in) {
+		x.takeOfferedEtcd(ctx, c, own)
 		return
 	}
 	isExtraRestart := c.Cluster.Running.Etcd == own && !in.EtcdStep
@@ -46,6 +51,21 @@ func (x *session) fixEtcd(ctx context.Context, c *config.Init, own string, in Up
 	x.m.OpenRuntime(c.Node.CRISocket)
 	if x.m.ObtainImage(ctx, fixed.EtcdImage(), c.Node.PullPolicy, x.notify) {
 		c.Cluster.Running = fixed.Running
+	}
+}
+
+// takeOfferedEtcd gives a member that changes anyway the newest patch release, if this node can get only that.
+func (x *session) takeOfferedEtcd(ctx context.Context, c *config.Init, own string) {
+	newest, exists := x.m.NewestEtcdInstead(&c.Cluster)
+	if !exists || c.Cluster.Running.Etcd == own {
+		return
+	}
+	x.m.OpenRuntime(c.Node.CRISocket)
+	quiet := func(phases.Event) {} // preflight reports an image that is missing
+	canGet := func(image string) bool { return x.m.ObtainImage(ctx, image, c.Node.PullPolicy, quiet) }
+	if usual := c.Cluster.EtcdImage(); !canGet(usual) && canGet(newest.Image) {
+		x.notify(x.m.Warning("this node takes " + newest.Image + ", because it cannot get " + usual))
+		newest.Take()
 	}
 }
 

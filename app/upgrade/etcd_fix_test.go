@@ -89,3 +89,21 @@ func TestMinorUpgradeWithAnOlderMirror(t *testing.T) {
 		p.differences()
 	})
 }
+
+// config images list names only the newest patch release, which a cluster without the default does not ask for.
+func TestMinorUpgradeWithAMirrorFromTheList(t *testing.T) {
+	onOldPlane(t, "v1.34.3", func(t *testing.T, p *oldPlane) {
+		p.becomeKubeadms()
+		p.Runtime.OnPull(func(ctx context.Context, image string) error {
+			if strings.Contains(image, "/etcd:") && withoutNewestEtcd(ctx, image) == nil {
+				return errors.New("not found")
+			}
+			return nil
+		})
+		p.run("apply v1.35.4")
+		if got := p.tag(roster.Etcd); got != "3.6.18-0" {
+			t.Errorf("etcd is %s; warnings: %q", got, p.warnings)
+		}
+		p.differences()
+	})
+}

@@ -6,7 +6,7 @@ import (
 	"github.com/hactl/hactl/phases"
 )
 
-// Fallback is an earlier image, for a machine that cannot get the one that hactl prefers.
+// Fallback is another release of an image, for a machine that cannot get the one that hactl prefers.
 type Fallback struct {
 	Image string
 	// Take, if set, makes the later phases use it.
@@ -53,7 +53,7 @@ func (t *Task) pullOrFallBack(ctx context.Context, image string) error {
 }
 
 func (f Fallback) take(ctx context.Context, why string) {
-	phases.Warn(ctx, "this machine takes the earlier "+f.Image+", because "+why)
+	phases.Warn(ctx, "this machine takes "+f.Image+" instead, because "+why)
 	if f.Take != nil {
 		f.Take()
 	}
