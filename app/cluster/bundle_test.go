@@ -40,6 +40,8 @@ func makeBundle(t *testing.T, in cluster.BundleInput, damaged string, edits ...f
 	images := registry.New(registry.Logger(log.New(io.Discard, "", 0)))
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch p := r.URL.Path; {
+		case damaged == presentDefaults && regexp.MustCompile(presentDefaults).MatchString(p):
+			http.NotFound(w, r)
 		case damaged != "" && r.Method == http.MethodGet && strings.HasSuffix(p, damaged):
 			fmt.Fprint(w, "damaged")
 		case strings.HasPrefix(p, "/v2/"):

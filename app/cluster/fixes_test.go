@@ -91,6 +91,37 @@ func TestHarmfulFixIsRolledBack(t *testing.T) {
 	})
 }
 
+func TestFailingFixReachesOneNode(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.createFlawed()
+		s.FailingVersion = "v2.4.4"
+		s.edit("v1.37.0", "v1.37.1")
+		s.apply().exits(0).neverRan("cp-1: node update")
+		equal(s, "Kubernetes", "v1.37.1", s.Config.Version)
+	})
+}
+
+func TestOfflineNodeHoldsNoFixBack(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.createFlawed()
+		s.failOn("worker-1", "node update", phases.CodeFailed.Fault("cannot download it", nil))
+		s.edit("v1.37.0", "v1.37.1")
+		s.apply().exits(0)
+		equal(s, "containerd", "v2.4.4", s.containerdOn("cp-3"))
+	})
+}
+
+// Only the first member saves a snapshot, and a release that has failed on one may stop the next.
+func TestFailedFixOfEtcdReachesNoFurtherMember(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.createFlawed()
+		s.failOn("etcd-1", "etcd upgrade", phases.CodeFailed.Fault("cannot save a snapshot", nil))
+		s.edit("v1.37.0", "v1.37.1")
+		s.apply().exits(0).neverRan("etcd-2: etcd upgrade")
+		equal(s, "Kubernetes", "v1.37.1", s.Config.Version)
+	})
+}
+
 func TestStatusNamesTheCure(t *testing.T) {
 	const cure = "software: {containerd: v2.4.4}"
 	simulate(t, "stacked", func(s *site) {
@@ -151,4 +182,17 @@ func TestBundlesServeBothDefaults(t *testing.T) {
 			s.applyBundle(bundle).exits(0).unchanged()
 		})
 	}
+}
+
+// presentDefaults matches the paths that a mirror lacks if it was filled for the earlier defaults.
+const presentDefaults = `v2\.3\.9|v1\.10\.0|v0\.29\.0|3\.7\.5`
+
+func TestBundleFromAnEarlierMirror(t *testing.T) {
+	file, err := makeBundle(t, cluster.BundleInput{}, presentDefaults)
+	noError(t, err)
+	simulate(t, "stacked", func(s *site) {
+		s.applyBundle(file).exits(0)
+		equal(s, "containerd", "v2.4.3", s.containerdOn("worker-1"))
+		s.applyBundle(file).exits(0).unchanged()
+	})
 }

@@ -10,6 +10,8 @@ const (
 	ReasonHeld = "held"
 	// ReasonRebooting means that node resume ran before the machine went down.
 	ReasonRebooting = "rebooting"
+	// ReasonHarmful means that node update has installed software with which the node did not work.
+	ReasonHarmful = "harmful"
 )
 
 // Values of the field code of a warning.

@@ -39,6 +39,21 @@ func (t *Task) Fetch(ctx context.Context, f File) (sum string, write func(io.Wri
 	return sum, t.verified(ctx, *f.release, sum), err
 }
 
+// Offered returns a file or, if the source or Checksums was filled with the earlier release instead, that one.
+func (t *Task) Offered(ctx context.Context, f File) File {
+	if f.release.fallback == nil {
+		return f
+	}
+	_, lack := t.checksum(ctx, *f.release)
+	if !isLacking(lack) {
+		return f
+	}
+	if _, err := t.checksum(ctx, *f.release.fallback); err != nil {
+		return f
+	}
+	return f.release.fallback.asFile()
+}
+
 // UpdateFiles returns those of the releases that Versions names.
 func (t *Task) UpdateFiles() (list []File) {
 	for _, r := range t.updatable() {

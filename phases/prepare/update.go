@@ -260,6 +260,7 @@ func switchBinaries(ctx context.Context, u *Update) error {
 		if failed = u.tryBinaries(ctx, trial); failed != nil && ctx.Err() == nil {
 			failed = phases.CodeFailed.Fault("the node does not work with "+strings.Join(u.Versions.Entries(), " "), errors.New(failed.Error()),
 				"see why: journalctl -u containerd -n 100")
+			failed = &nodeinfo.ReasonError{Reason: nodeinfo.ReasonHarmful, Err: failed}
 		}
 	}
 	if failed == nil {

@@ -2,7 +2,11 @@ package bundle
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"slices"
+
+	remotetransport "github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
@@ -97,16 +101,29 @@ func (w *writer) addEarlierEtcd(ctx context.Context, f prepare.File) error {
 	return nil
 }
 
-// withPreferred returns the images to write: the preferred ones, and the earlier ones that the registry has.
+// withPreferred returns the images to write: of an image and the one that hactl prefers, those that the registry has.
 func (w *writer) withPreferred(ctx context.Context, n needs, arch string) (images []string) {
 	for _, name := range n.images {
-		if preferred := n.preferred[name]; preferred != "" {
-			images = append(images, preferred)
-			if _, err := w.find(ctx, name, arch); err != nil {
-				continue
-			}
+		preferred := n.preferred[name]
+		if preferred == "" {
+			images = append(images, name)
+			continue
 		}
-		images = append(images, name)
+		_, err := w.find(ctx, name, arch)
+		hasEarlier := err == nil
+		if hasEarlier {
+			images = append(images, name)
+		}
+		if !hasEarlier || !w.lacks(ctx, preferred, arch) {
+			images = append(images, preferred)
+		}
 	}
 	return images
+}
+
+// lacks reports whether a registry says that it has no such image.
+func (w *writer) lacks(ctx context.Context, name, arch string) bool {
+	_, err := w.find(ctx, name, arch)
+	refusal, isRefused := errors.AsType[*remotetransport.Error](err)
+	return isRefused && refusal.StatusCode == http.StatusNotFound
 }

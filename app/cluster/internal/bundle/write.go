@@ -95,7 +95,7 @@ func (w *writer) add(ctx context.Context, d Demand) error {
 		return err
 	}
 	for _, f := range n.files {
-		if err := w.addFile(ctx, f); err != nil {
+		if err := w.addFile(ctx, w.Releases.Offered(ctx, f)); err != nil {
 			return err
 		}
 		if d.Role == spec.Etcd {

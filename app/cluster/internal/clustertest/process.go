@@ -101,7 +101,11 @@ func (p *process) hactl(out io.Writer) int {
 		}
 	}
 	p.result = "{}"
-	if err := do(p); err != nil {
+	err := do(p)
+	if given, hasReason := errors.AsType[*nodeinfo.ReasonError](err); hasReason {
+		return writeError(out, given.Err, given.Reason)
+	}
+	if err != nil {
 		return writeError(out, err, "")
 	}
 	fmt.Fprintf(out, `{"type":"result","result":%s}`+"\n", p.result)

@@ -151,8 +151,9 @@ func (p *process) update() error {
 			return phases.CodeFailed.Fault("cannot download "+name+" "+version, nil)
 		case version == BreaksPods || version == p.HarmfulVersion:
 			m.Breaks = check.Service
-		case version == DoesNotStart:
-			return phases.CodeFailed.Fault("the node does not work with "+name, nil)
+		case version == DoesNotStart || version == p.FailingVersion:
+			fault := phases.CodeFailed.Fault("the node does not work with "+name, nil)
+			return &nodeinfo.ReasonError{Reason: nodeinfo.ReasonHarmful, Err: fault}
 		case version == NeverReady:
 			m.stopped = true
 		}

@@ -78,6 +78,8 @@ type World struct {
 	Drops bool
 	// Borrowed gives the address of such an endpoint to a control plane, whose API server answers that it is not ready.
 	Borrowed bool
+	// FailingVersion is a release with which node update cannot start a pod, so that it rolls back by itself.
+	FailingVersion string
 	// Before is called before each command. Its error fails the command.
 	Before func(m *Machine, command string) error
 	// Halfway is the same for the middle of a recovery, a reset and a join, which then leave their work half done.

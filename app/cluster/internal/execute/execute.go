@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 )
@@ -42,6 +43,8 @@ type executor struct {
 	verdict error
 	// halted means that something other than a new worker has failed.
 	halted atomic.Bool
+	// abandoned means that an optional step has failed in a way that keeps the stage from further hosts.
+	abandoned atomic.Bool
 	// disproved means that the change itself has failed: in a node's trial, or in the check after it.
 	disproved atomic.Bool
 	// arrived are the tasks with TakeBack that have run.
@@ -151,6 +154,7 @@ func (x *executor) stage(ctx context.Context, s step.Stage) error {
 		return context.Cause(ctx)
 	}
 	x.fleet.BeginStage(s.Name, s.Steps())
+	x.abandoned.Store(false)
 	switch s.Pace {
 	case step.Parallel:
 		return x.wave(ctx, s.Tasks...)
@@ -161,6 +165,9 @@ func (x *executor) stage(ctx context.Context, s step.Stage) error {
 	for wave := range slices.Chunk(s.Tasks, max(s.Width, 1)) {
 		if err := x.wave(ctx, wave...); err != nil || x.halted.Load() || s.OnFailure == step.Stop && slices.ContainsFunc(wave, hasFailed) {
 			return err
+		}
+		if x.abandoned.Load() {
+			break
 		}
 	}
 	return nil
@@ -211,6 +218,9 @@ func (x *executor) steps(ctx context.Context, t step.Task, steps []step.Step) bo
 		}
 		if s.Optional {
 			x.fleet.Notify(fleet.Event{Kind: phases.Warning, Host: s.Host, Reason: "could not " + s.Title() + ": " + phases.Foreign(fault.Error())})
+			if s.EndsStage || fleet.Exit(err).Reason == nodeinfo.ReasonHarmful {
+				x.abandoned.Store(true)
+			}
 			continue
 		}
 		x.afterFailure(ctx, t, s, err)

@@ -16,7 +16,7 @@ import (
 // then as many workers as maxUnavailable leaves room for.
 func (x *executor) roll(ctx context.Context, tasks []step.Task) error {
 	prover := x.proverOf(tasks)
-	for width := 1; len(tasks) > 0; {
+	for width := 1; len(tasks) > 0 && !x.abandoned.Load(); {
 		next := tasks[0]
 		wave, before, err := x.nextWave(ctx, tasks, width)
 		if err == nil {

@@ -42,7 +42,8 @@ func (u *upgrader) fixNodes() {
 	var list []step.Task
 	for _, h := range u.joined(spec.Worker, spec.ControlPlane) {
 		patches := u.patchesOf(h)
-		if len(patches) == 0 || h.Absent || !u.Facts(h).Joined() {
+		goesBack := u.Facts(h).Files[nodeinfo.UpdateFile] != "" // to releases that the facts do not name
+		if len(patches) == 0 || h.Absent || !u.Facts(h).Joined() || goesBack {
 			continue
 		}
 		t := task(h, software.whyUpdate(h, patches)+", with a known flaw", u.updateHost(h, patches))
@@ -70,6 +71,7 @@ func (u *upgrader) fixEtcdHosts() {
 			continue
 		}
 		s := u.upgradeMember(h, patch)
+		s.EndsStage = true // the later members count on the first one's snapshot
 		if u.options.NoSnapshot || len(list) > 0 {
 			s = s.With("--no-snapshot")
 		}

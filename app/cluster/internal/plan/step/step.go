@@ -37,6 +37,8 @@ type Step struct {
 	Partial bool `json:"-"`
 	// Optional says that its failure is only a warning.
 	Optional bool `json:"-"`
+	// EndsStage says that the later hosts of the stage are left alone if this Optional step fails.
+	EndsStage bool `json:"-"`
 	// Gate says that no cluster is created before this step has succeeded.
 	Gate bool `json:"-"`
 	// Mute is the code of a warning that is right for the command alone, but not within this plan.
