@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/autosnapshot"
@@ -154,6 +155,7 @@ func Reset(ctx context.Context, a *app.App, in Input, title func(string), notify
 func (r *resetter) list(ctx context.Context, all []phases.Phase[Resetting], s *Resetting) ([]phases.Phase[Resetting], error) {
 	balances, err := loadbalancer.Made(ctx, r.Host)
 	renews, saves := autorenew.Made(ctx, r.Host), autosnapshot.Made(ctx, r.Host)
+	saves = saves || nodefiles.Any(ctx, r.Host, state.KeylessUnitFile) // it outlasts the units
 	unneeded := map[string]bool{
 		loadbalancer.RemovePhase().Name: !balances, localbalancer.ResetPhase().Name: !localbalancer.Installed(ctx, r.Host),
 		datastore.ResetPhase().Name:   !datastore.Installed(ctx, r.Host),

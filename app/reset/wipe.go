@@ -44,15 +44,17 @@ func (r *resetter) withWipe(ctx context.Context, list []phases.Phase[Resetting],
 	if isPart {
 		return list, nil
 	}
-	if r.in.Config.Force && nodefiles.Any(ctx, r.Host, state.RemovalFile) || wipe.IsStale(ctx, r.Host) {
+	rescue := r.unfinishedRescue(ctx)
+	endsRemoval := r.in.Config.Force || rescue != nil && !r.in.KeepData
+	if endsRemoval && nodefiles.Any(ctx, r.Host, state.RemovalFile) || wipe.IsStale(ctx, r.Host) {
 		list = slices.Insert(list, 1, wipePhase(wipe.AbandonPhase()))
 	}
 	isToKeep := r.in.Config.Force || r.in.KeepData || r.in.AsKubeadm
 	if isToKeep || s.cloneOf != "" {
 		return list, nil
 	}
-	if p := r.unfinishedRescue(ctx); p != nil {
-		s.whyKept = p.What()
+	if rescue != nil {
+		s.whyKept = rescue.What()
 		return list, nil
 	}
 	earlier, err := wipe.Read(ctx, r.Host)
@@ -121,6 +123,9 @@ func (r *resetter) addOthers(ctx context.Context, record *wipe.Record) (err erro
 	first := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: metav1.NamespaceSystem}}
 	if r.others.ready != nil && r.others.ready.Get(ctx, first) == nil {
 		record.Cluster.Created = first.CreationTimestamp.Time
+	}
+	if r.others.ready != nil {
+		record.Revision = wipe.Revision(ctx, r.others.ready)
 	}
 	hasOldData := len(state.Holding(ctx, host.AsFiles(r.Host), state.OldData, record.Dirs)) > 0
 	if record.Cluster.EtcdID == "" && hasOldData {

@@ -27,6 +27,7 @@ import (
 const (
 	renewalBackup = "/etc/kubernetes/tmp/hactl-certs-20000101-000000/admin.conf"
 	ownSnapshot   = "/var/lib/hactl/snapshots/cp-1-20000101T000000Z.snapshot"
+	startRevision = 5000
 )
 
 // newLeavingWorld is newResetWorld with the other control planes in the API, and with what time leaves on a node.
@@ -125,6 +126,7 @@ func TestOtherResetsKeepEverything(t *testing.T) {
 // interruptBeforeWipe returns a world whose reset has ended with the node, because the others have failed meanwhile.
 func interruptBeforeWipe(t *testing.T) *resetWorld {
 	w := newLeavingWorld(t)
+	w.setRevision(startRevision)
 	w.API.HandleRaw("/readyz", func() ([]byte, error) {
 		if !nodefiles.Any(t.Context(), w.Host, nodefiles.JournalPath) {
 			return nil, errors.New("etcd has no quorum")
@@ -136,6 +138,7 @@ func interruptBeforeWipe(t *testing.T) *resetWorld {
 	}
 	w.keepsEverything()
 	time.Sleep(time.Hour)
+	w.setRevision(startRevision + 1000)
 	w.API.HandleRaw("/readyz", func() ([]byte, error) { return nil, nil })
 	return w
 }

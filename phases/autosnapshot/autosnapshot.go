@@ -115,7 +115,7 @@ func DisablePhase() phases.Phase[Setup] {
 		Name: PhaseName, Title: "stop the scheduled snapshots",
 		Writes: []string{serviceFile, timerFile, "ConfigMap kube-system/" + recordName},
 		Observe: func(ctx context.Context, s *Setup) (phases.State, error) {
-			return phases.DoneIf(!Made(ctx, s.Host), nil)
+			return phases.DoneIf(!Made(ctx, s.Host) && !nodefiles.Any(ctx, s.Host, state.KeylessUnitFile), nil)
 		},
 		Apply: func(ctx context.Context, s *Setup) error {
 			if s.API != nil {

@@ -26,8 +26,10 @@ type Record struct {
 	// SnapshotDir is a further directory with snapshots, or "".
 	SnapshotDir string  `json:"snapshotDir,omitempty"`
 	Cluster     Cluster `json:"cluster"`
-	// KeysInUse names the keys for encryption at rest that every API server has.
+	// KeysInUse names the keys for encryption at rest that the other API servers are taken to have.
 	KeysInUse []string `json:"keysInUse,omitempty"`
+	// KeysSaved names the keys from backups that have become last copies. They may have moved to another host since.
+	KeysSaved []string `json:"keysSaved,omitempty"`
 	// Copies are credentials that hactl has put where a reset takes them for the user's.
 	Copies []string `json:"copies,omitempty"`
 	// Spared are files that the user has sent to the host. They stay, whatever their names.
@@ -39,6 +41,8 @@ type Record struct {
 	// Both are empty if hactl cluster watches the others.
 	Servers    []string `json:"servers,omitempty"`
 	Kubeconfig []byte   `json:"kubeconfig,omitempty"`
+	// Revision is what the function of that name has returned for one of them.
+	Revision int64 `json:"revision,omitempty"`
 }
 
 // Cluster identifies the data that goes on without the host. What is not known is zero.
@@ -77,11 +81,11 @@ func BeginPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "begin-removal", Title: "note what this host has of the cluster", Writes: []string{state.RemovalFile},
 		Apply: func(ctx context.Context, t *Task) error {
-			data, err := json.Marshal(t.Record)
-			if err != nil {
+			if err := t.saveReplacedKeys(ctx); err != nil {
 				return err
 			}
-			if err := t.saveReplacedKeys(ctx); err != nil {
+			data, err := json.Marshal(t.Record)
+			if err != nil {
 				return err
 			}
 			return t.Host.WriteFile(ctx, state.RemovalFile, data, 0o600)

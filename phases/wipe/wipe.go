@@ -45,18 +45,26 @@ func awaitOthers(ctx context.Context, t *Task) error {
 	for _, url := range t.Record.Servers {
 		servers = append(servers, t.Dial(files, url, []string{kubeconfig}))
 	}
+	var revision int64
 	err := wait.For(ctx, wait.Outage, wait.Condition{
 		What: "another API server is ready",
 		Check: func(ctx context.Context) (bool, string, error) {
 			for _, server := range servers {
-				if kube.Probe(ctx, server, wait.Prompt).State == kube.Ready {
+				if kube.Probe(ctx, server, wait.Prompt).State != kube.Ready {
+					continue
+				}
+				revision = Revision(ctx, server)
+				if revision != 0 || t.Record.Revision == 0 {
 					return true, "", nil
 				}
 			}
 			return false, "", nil
 		},
 	})
-	if err == nil || ctx.Err() != nil {
+	if err == nil {
+		return t.Record.checkContinued(revision)
+	}
+	if ctx.Err() != nil {
 		return err
 	}
 	return phases.CodeTimeout.Fault("this node is reset, but keeps its data and keys, because no other control plane works", err).With(
