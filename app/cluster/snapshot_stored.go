@@ -18,7 +18,9 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/port/s3"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/snapshot"
@@ -119,7 +121,7 @@ func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*S
 	list := listSnapshots(ctx, f, s)
 	i := slices.IndexFunc(list.Snapshots, func(stored StoredSnapshot) bool {
 		isBackup := stored.KubernetesVersion != "" && !strings.HasPrefix(stored.Name, plan.GivenUpPrefix)
-		return stored.Name == name || name == Latest && isBackup
+		return stored.Name == name || name == Latest && isBackup && !isPostdated(ctx, f, stored)
 	})
 	var why error
 	for _, p := range list.Problems {
@@ -136,6 +138,19 @@ func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*S
 		fixes[1] = "or read the bucket on this machine, with hactl etcd snapshot list and copy: hactl help etcd-snapshots.md"
 	}
 	return nil, phases.CodeUsage.Fault(fmt.Sprintf("no host that answers has the snapshot %.200q", name), why, fixes...)
+}
+
+// isPostdated reports whether the time of a snapshot has yet to come, both here and on its host, and then warns.
+func isPostdated(ctx context.Context, f *fleet.Fleet, s StoredSnapshot) bool {
+	if s.Time.Before(time.Now().Add(autosnapshot.Skew)) {
+		return false
+	}
+	facts, err := fleet.Ask[nodeinfo.Facts](ctx, f.Host(s.Host), "node", "facts")
+	if err == nil && s.Time.Before(facts.Time.Add(autosnapshot.Skew)) {
+		return false
+	}
+	f.Notify(Event{Kind: phases.Warning, Host: s.Host, Reason: s.Name + " was saved with a wrong clock, and does not count as the latest"})
+	return true
 }
 
 // FetchSnapshot brings a stored snapshot here, as the File of o or under its own name. Its host encrypts a plain one.
