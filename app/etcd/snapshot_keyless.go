@@ -17,9 +17,6 @@ import (
 	"github.com/hactl/hactl/phases/snapshot"
 )
 
-// budgetPercent is how much of their disk the keyless snapshots of a host may take together.
-const budgetPercent = 10
-
 // KeylessEvery is the time between two keyless snapshots, unless the user names another.
 const KeylessEvery = snapshot.KeylessEvery
 
@@ -66,9 +63,7 @@ func newKeylessRun(ctx context.Context, a *app.App, keep int, r *autosnapshot.Ru
 		return nil, err
 	}
 	k := &keylessRun{app: a, m: m, notify: notify, run: r, clusterID: id, retention: snapshot.Retention{Node: r.Node, Keep: keep}}
-	if _, size, err := disk.Space(ctx, m.Host, snapshot.Dir); err == nil {
-		k.retention.Budget = size / 100 * budgetPercent
-	}
+	k.retention.Budget = snapshot.Budget(ctx, m.Host)
 	if ended := rotateca.Ended(ctx, m.Host, n.certDir); ended.Before(m.Now()) { // else the clock was wrong
 		k.retention.Rotated = ended
 	}

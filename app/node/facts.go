@@ -90,6 +90,7 @@ func Facts(ctx context.Context, a *app.App, in FactsInput) (*FactsResult, error)
 	s.readLeaving(ctx)
 	if in.Room != "" {
 		s.Room = snapshot.Room(ctx, m.Host, in.Room)
+		s.KeylessRoom = snapshot.KeylessRoom(ctx, m.Host)
 	}
 	if s.Role == nodeinfo.None {
 		s.Resources = fitness.Measure(ctx, m.Host)

@@ -80,6 +80,7 @@ func describeLeaving(ctx context.Context, m *app.Machine, in WipeInput, r *wipe.
 	r.SnapshotDir = in.SnapshotDir
 	r.Foreign = append(r.Foreign, usercopy.Credentials(ctx, m.Host)...)
 	wipe.Describe(ctx, m.Host, r)
+	r.KeysInUse = nil // hactl cluster looks which keys the others have
 	return nil
 }
 

@@ -52,6 +52,8 @@ type Facts struct {
 	Leaving *Leaving `json:"leaving,omitempty"`
 	// Room is how many bytes of snapshots fit into the directory of --room.
 	Room int64 `json:"room,omitempty"`
+	// KeylessRoom comes with it, and is how many more bytes of keyless snapshots the timer would keep. It may be negative.
+	KeylessRoom int64 `json:"keylessRoom,omitempty"`
 	// Busy is the hactl command that is changing the machine.
 	Busy string `json:"busy,omitempty"`
 

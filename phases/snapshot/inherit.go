@@ -18,3 +18,25 @@ func Room(ctx context.Context, h host.Host, dir string) int64 {
 	}
 	return max(tooMuch-shortage.Missing()-disk.EtcdLog, 0)
 }
+
+// Budget returns how many bytes the keyless snapshots of a host may have together: a tenth of their disk, 0 if that is not known.
+func Budget(ctx context.Context, h host.Host) int64 {
+	const percent = 10
+	_, size, err := disk.Space(ctx, h, Dir)
+	if err != nil {
+		return 0
+	}
+	return size / 100 * percent
+}
+
+// KeylessRoom returns what the keyless snapshots of a host leave of its Budget.
+func KeylessRoom(ctx context.Context, h host.Host) int64 {
+	room := Budget(ctx, h)
+	list, _ := List(ctx, h, Dir) // what cannot be read is not pruned either
+	for _, s := range list {
+		if s.Keyless {
+			room -= s.Size
+		}
+	}
+	return room
+}

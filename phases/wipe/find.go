@@ -102,7 +102,7 @@ func (r *Record) LastCopies(ctx context.Context, files host.Files) (list []nodei
 	var snapshots []nodeinfo.LastCopy
 	for _, f := range found {
 		row, _ := state.Find(state.File, f.path)
-		if row.Holds == state.Secret || r.spares(f.path) || r.hasOnlyKeysInUse(ctx, files, f.path) {
+		if row.Holds == state.Secret || r.spares(f.path) {
 			continue
 		}
 		last := nodeinfo.LastCopy{Path: f.path, Size: f.Size}

@@ -20,12 +20,14 @@ func (t *Task) saveReplacedKeys(ctx context.Context) error {
 				continue
 			}
 			retired, _, readable := t.Record.retiredKeys(ctx, t.Host, file.path)
+			maps.DeleteFunc(retired.Keys, func(name string, _ atrest.Key) bool { return slices.Contains(t.Record.KeysSaved, name) })
 			if !readable || len(retired.Keys) == 0 {
 				continue
 			}
 			if err := atrest.Save(ctx, t.Host, atrest.HistoryName, retired.Encode()); err != nil {
 				return fmt.Errorf("keep the keys of %s: %w", file.path, err)
 			}
+			t.Record.KeysSaved = append(t.Record.KeysSaved, retired.Names()...)
 		}
 	}
 	return nil
@@ -41,15 +43,6 @@ func (r *Record) retiredKeys(ctx context.Context, files host.Files, file string)
 	maps.Copy(retired.Keys, ring.Keys)
 	maps.DeleteFunc(retired.Keys, func(name string, _ atrest.Key) bool { return slices.Contains(r.KeysInUse, name) })
 	return retired, len(retired.Keys) < len(ring.Keys), true
-}
-
-// hasOnlyKeysInUse reports whether a file is a saved key file of which no key is a last copy.
-func (r *Record) hasOnlyKeysInUse(ctx context.Context, files host.Files, file string) bool {
-	if path.Dir(file) != atrest.SavedDir {
-		return false
-	}
-	retired, _, readable := r.retiredKeys(ctx, files, file)
-	return readable && len(retired.Keys) == 0
 }
 
 // dropKeysInUse leaves only the retired keys among those that resets have saved.

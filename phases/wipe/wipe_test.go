@@ -120,7 +120,7 @@ func TestOnlyRetiredKeysStay(t *testing.T) {
 	m.write(atrest.SavedDir+"/1-"+atrest.FileName, atrest.NewKeyring(inUse).Encode())
 	m.write(atrest.SavedDir+"/2-"+atrest.HistoryName, atrest.NewKeyring(inUse, retired).Encode())
 	m.write("/etc/kubernetes/tmp/hactl-before-repair-1/etc/kubernetes/pki/"+atrest.FileName, atrest.NewKeyring(replaced).Encode())
-	if last := m.Record.LastCopies(t.Context(), m.Host); len(last) != 1 || !strings.HasSuffix(last[0].Path, atrest.HistoryName) {
+	if last := m.Record.LastCopies(t.Context(), m.Host); len(last) != 2 {
 		t.Errorf("the last copies are %v", last)
 	}
 	m.mustRun()
@@ -163,5 +163,28 @@ func TestHostInServiceIsRefused(t *testing.T) {
 		if err := m.run(); err == nil || len(m.Deleted) > 0 {
 			t.Errorf("with %s: deleted %q, error %v", file, m.Deleted, err)
 		}
+	}
+}
+
+func TestKeysThatHaveMovedDoNotComeBack(t *testing.T) {
+	m := newMachine(t, nodeinfo.ControlPlane)
+	m.write("/etc/kubernetes/tmp/hactl-before-repair-1/etc/kubernetes/pki/"+atrest.FileName, atrest.NewKeyring(atrest.NewKey()).Encode())
+	if err := BeginPhase().Apply(t.Context(), &m.Task); err != nil {
+		t.Fatal(err)
+	}
+	record, err := Read(t.Context(), m.Host)
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.Record = record
+	last := record.LastCopies(t.Context(), m.Host)
+	if len(last) != 1 || m.Host.Remove(t.Context(), last[0].Path) != nil {
+		t.Fatalf("the last copies are %v", last)
+	}
+	if err := Phase().Apply(t.Context(), &m.Task); err != nil {
+		t.Fatal(err)
+	}
+	if left := filesIn(t.Context(), m.Host, "/"); len(left) > 0 {
+		t.Errorf("%s is left", left[0].path)
 	}
 }

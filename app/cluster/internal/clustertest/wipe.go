@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
+	"github.com/hactl/hactl/phases/snapshot"
 )
 
 // holding returns the machine's files with one kind of content.
@@ -48,6 +49,7 @@ func (p *process) wipe() error {
 func (p *process) addLeavingFacts(f *nodeinfo.Facts) {
 	if p.has("--room") && !p.m.DiskFull {
 		f.Room = 1 << 30
+		f.KeylessRoom = 1 << 30
 	}
 	record := strings.Fields(p.m.Disk[state.RemovalFile])
 	if len(record) == 0 {
@@ -59,3 +61,6 @@ func (p *process) addLeavingFacts(f *nodeinfo.Facts) {
 		f.Leaving.LastCopies = append(f.Leaving.LastCopies, last)
 	}
 }
+
+// ArchiveWithHead returns a snapshot without data that has a first line.
+func ArchiveWithHead(head snapshot.Head) string { return withHead(head, ArchiveWith("", "nothing")) }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
@@ -53,36 +54,37 @@ func (x *executor) mayInherit(file string) bool {
 	return path.IsAbs(file) && path.Clean(file) == file && (row.Holds == state.LastCopy || isInOwnDir)
 }
 
-func (x *executor) moveLastCopy(ctx context.Context, from *fleet.Host, last nodeinfo.LastCopy, heirs []string) error {
-	name := phases.Foreign(last.Path)
-	own, err := fleet.Ask[nodeinfo.Facts](ctx, from, "node", "facts", last.Path)
+func (x *executor) moveLastCopy(ctx context.Context, from *fleet.Host, last nodeinfo.LastCopy, names []string) error {
+	b, err := describeBequest(ctx, from, last)
 	if err != nil {
 		return err
 	}
-	sum := own.Files[last.Path]
-	if sum == "" {
-		return phases.CodeFailed.Fault("cannot read "+name, errors.New(phases.Foreign(strings.Join(own.Problems, "; "))),
-			"if you do not need that file, delete it on "+from.Name)
+	heirs := x.askHeirs(ctx, b, names)
+	if slices.ContainsFunc(heirs, func(h *heir) bool { return h.usesKeys }) {
+		return b.drop(ctx)
 	}
 	var obstacles []string
-	for _, heir := range x.fleet.Select(heirs) {
-		obstacle, err := x.offer(ctx, from, heir, last, sum)
-		if err != nil {
-			return err
-		}
-		if obstacle == "" {
+	var failed error
+	for _, h := range heirs {
+		obstacle, err := x.offer(ctx, b, h)
+		switch {
+		case err != nil:
+			failed = cmp.Or(failed, err)
+		case obstacle != "":
+			obstacles = append(obstacles, h.Name+" "+obstacle)
+		default:
 			// The name must outlast a power failure of the heir.
-			if _, err := heir.Run(ctx, fleet.Call{Argv: []string{"sync", "-f", "--", last.Path}}); err != nil {
-				return onHeir(heir, err)
+			if _, err := h.Run(ctx, fleet.Call{Argv: []string{"sync", "-f", "--", last.Path}}); err != nil {
+				return onHeir(h.Host, err)
 			}
-			step.AddCaveat(x.plan, fmt.Sprintf("%s has taken over %s from %s", heir.Name, phases.Foreign(placeOf(last)), from.Name))
-			_, err := from.Run(ctx, fleet.Call{Argv: []string{"rm", "-f", "--", last.Path}})
-			return err
+			step.AddCaveat(x.plan, fmt.Sprintf("%s has taken over %s from %s", h.Name, phases.Foreign(placeOf(last)), from.Name))
+			return b.drop(ctx)
 		}
-		obstacles = append(obstacles, heir.Name+" "+obstacle)
 	}
-	step.AddCaveat(x.plan, fmt.Sprintf("%s stays on %s: %s", name, from.Name, strings.Join(obstacles, ", ")))
-	return nil
+	if failed == nil {
+		step.AddCaveat(x.plan, fmt.Sprintf("%s stays on %s: %s", phases.Foreign(last.Path), from.Name, strings.Join(obstacles, ", ")))
+	}
+	return failed
 }
 
 // placeOf names a last copy together with its like.
@@ -95,28 +97,40 @@ func placeOf(last nodeinfo.LastCopy) string {
 }
 
 // offer gives an heir a file, unless it has that already. It returns why the heir cannot take it, or "".
-func (x *executor) offer(ctx context.Context, from, heir *fleet.Host, last nodeinfo.LastCopy, sum string) (obstacle string, _ error) {
-	has, err := fleet.Ask[nodeinfo.Facts](ctx, heir, "node", "facts", "--room", path.Dir(last.Path), last.Path)
-	if err != nil {
-		return "", onHeir(heir, err)
+func (x *executor) offer(ctx context.Context, b *bequest, h *heir) (obstacle string, _ error) {
+	if h.err != nil {
+		return "", h.err
 	}
-	switch existing := has.Files[last.Path]; {
-	case existing == sum:
-		isShared, err := sharesDir(ctx, from, heir, path.Dir(last.Path))
+	switch existing := h.facts.Files[b.Path]; {
+	case existing == b.sum:
+		isShared, err := sharesDir(ctx, b.from, h.Host, path.Dir(b.Path))
 		if isShared {
 			return "sees the same directory", err
 		}
 		return "", err
 	case existing != "":
 		return "has another file of that name", nil
-	case last.Snapshot && has.Room < roomPerByte*last.Size:
+	case b.Snapshot && h.facts.Room < roomPerByte*b.Size:
 		return "has no room for it", nil
+	case b.isExposedOn(h):
+		return "would keep it on a disk that is not encrypted", nil
 	}
-	x.progress(from.Name, fmt.Sprintf("moving %s (%s) to %s", path.Base(last.Path), report.Size(last.Size), heir.Name))
-	if _, err := heir.Run(ctx, fleet.Call{Argv: []string{"mkdir", "-p", "-m", "700", "--", path.Dir(last.Path)}}); err != nil {
-		return "", onHeir(heir, err)
+	return "", x.send(ctx, b, h)
+}
+
+func (x *executor) send(ctx context.Context, b *bequest, h *heir) error {
+	x.progress(b.from.Name, fmt.Sprintf("moving %s (%s) to %s", path.Base(b.Path), report.Size(b.Size), h.Name))
+	if _, err := h.Run(ctx, fleet.Call{Argv: []string{"mkdir", "-p", "-m", "700", "--", path.Dir(b.Path)}}); err != nil {
+		return onHeir(h.Host, err)
 	}
-	return "", stream(ctx, from, heir, last.Path, sum)
+	if err := stream(ctx, b.from, h.Host, b.Path, b.sum); err != nil {
+		return err
+	}
+	if b.head.Keyless && h.facts.KeylessRoom < b.Size {
+		step.AddCaveat(x.plan, h.Name+" will delete its oldest keyless snapshots, which now take over a tenth of its disk; "+
+			"to keep one: hactl cluster snapshot fetch NAME")
+	}
+	return nil
 }
 
 // stream copies a file between two hosts. It appears only if it arrives with that sum.

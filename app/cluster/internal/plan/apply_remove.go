@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -93,6 +94,10 @@ func (r *remover) resetAbsent(h spec.Host) []step.Step {
 	switch {
 	case r.wasReset(h) && h.Role == spec.ControlPlane && r.hasBegunWipe(h):
 		r.wiped = append(r.wiped, h.Name)
+		return nil
+	case r.wasReset(h) && h.Role == spec.ControlPlane:
+		r.caveat(h.Name + " may keep the cluster's data and keys, because something else has reset it; " +
+			"to list them: " + advice.On(h.Name, "hactl node wipe --dry-run"))
 		return nil
 	case r.wasReset(h):
 		return nil
