@@ -119,10 +119,19 @@ func listSnapshots(ctx context.Context, f *fleet.Fleet, s *Spec) *Snapshots {
 // findSnapshot returns the one with a name, or Latest.
 func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*StoredSnapshot, error) {
 	list := listSnapshots(ctx, f, s)
-	i := slices.IndexFunc(list.Snapshots, func(stored StoredSnapshot) bool {
+	matches := func(stored StoredSnapshot) bool {
 		isBackup := stored.KubernetesVersion != "" && !strings.HasPrefix(stored.Name, plan.GivenUpPrefix)
-		return stored.Name == name || name == Latest && isBackup && !isPostdated(ctx, f, stored)
-	})
+		return stored.Name == name || name == Latest && isBackup
+	}
+	i := slices.IndexFunc(list.Snapshots, matches)
+	if name == Latest {
+		timely := slices.IndexFunc(list.Snapshots, func(s StoredSnapshot) bool { return matches(s) && !isPostdated(ctx, f, s) })
+		if timely > i {
+			passed := list.Snapshots[i]
+			f.Notify(Event{Kind: phases.Warning, Host: passed.Host, Reason: passed.Name + " is from the future, and so not the latest"})
+			i = timely
+		}
+	}
 	var why error
 	for _, p := range list.Problems {
 		why = errors.New(p.Why)
@@ -140,17 +149,13 @@ func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*S
 	return nil, phases.CodeUsage.Fault(fmt.Sprintf("no host that answers has the snapshot %.200q", name), why, fixes...)
 }
 
-// isPostdated reports whether the time of a snapshot has yet to come, both here and on its host, and then warns.
+// isPostdated reports whether the time of a snapshot has yet to come, both here and on its host.
 func isPostdated(ctx context.Context, f *fleet.Fleet, s StoredSnapshot) bool {
 	if s.Time.Before(time.Now().Add(autosnapshot.Skew)) {
 		return false
 	}
 	facts, err := fleet.Ask[nodeinfo.Facts](ctx, f.Host(s.Host), "node", "facts")
-	if err == nil && s.Time.Before(facts.Time.Add(autosnapshot.Skew)) {
-		return false
-	}
-	f.Notify(Event{Kind: phases.Warning, Host: s.Host, Reason: s.Name + " was saved with a wrong clock, and does not count as the latest"})
-	return true
+	return err != nil || s.Time.After(facts.Time.Add(autosnapshot.Skew))
 }
 
 // FetchSnapshot brings a stored snapshot here, as the File of o or under its own name. Its host encrypts a plain one.
