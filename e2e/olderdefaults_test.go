@@ -26,7 +26,7 @@ func TestOlderClusterGetsDefaults(t *testing.T) {
 	for _, n := range hosts {
 		must(t, n, "test", "!", "-e", "/etc/systemd/system/hactl-certs.timer")
 		must(t, n, "sh", "-ec", `for url in "$HACTL_MIRROR" "$HACTL_REGISTRY_MIRROR"; do
-			server=${url#*//}; iptables -I OUTPUT -p tcp -d "${server%%[:/]*}" -j REJECT; done`)
+			server=${url#*//}; iptables -I OUTPUT -p tcp --syn -d "${server%%[:/]*}" -j REJECT; done`)
 	}
 
 	fatalIf(t, f.laptop.CopyTo(t.Context(), binary, installed, 0o755))

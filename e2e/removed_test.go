@@ -33,7 +33,7 @@ func replacesAllPlanes(t *testing.T) {
 		f.edit(t, "kind: HighAvailability\n", "kind: HighAvailability\nsecretsEncryption: true\n")
 	}
 	f.file, _, _ = strings.Cut(f.file, "- {name: cp-2")
-	const apply = "apply --skip-check --allow-outage"
+	const apply = "apply --skip-check --allow-outage --adopt-kubelets"
 	f.change(t, apply)
 	old, heir := f.Node("cp-1"), f.Node("cp-2")
 	kubectl(t, old, "create", "configmap", "marked", "--from-literal=value="+marked)
@@ -42,7 +42,7 @@ func replacesAllPlanes(t *testing.T) {
 
 	mustHactl(t, old, "certs", "renew", "admin.conf")
 	f.edit(t, f.Versions().Kubernetes, f.Next().Kubernetes)
-	f.change(t, apply+" --adopt-kubelets")
+	f.change(t, apply)
 	must(t, old, "sh", "-c", "ls -d /etc/kubernetes/tmp/hactl-certs-* /etc/kubernetes/tmp/hactl-backup-*")
 	name := saveStored(t, old)
 	f.change(t, "encryption rotate --allow-outage")
@@ -123,7 +123,7 @@ func keyParts(t *testing.T, n *nodes.Node) []string {
 	t.Helper()
 	// A long key begins with its public part, and a short one ends with it.
 	const script = `for file in $(grep -rl 'PRIVATE KEY' /etc/kubernetes/pki /var/lib/kubelet/pki); do
-			sed -n '/BEGIN.*PRIVATE/,/END/{/-----/!p}' $file | awk '{line[NR] = $0} END {print line[NR > 4 ? NR - 1 : 1]}'
+			sed -n '/BEGIN.*PRIVATE/,/END/{/-----/!p}' $file | awk '{line[NR] = $0} END {i = NR > 4 ? NR - 1 : 1; print line[i]}'
 		done
 		cat /etc/kubernetes/*.conf | awk '/client-key-data/ {print substr($2, length($2) - 180, 100)}'
 		cat /etc/kubernetes/pki/hactl-encryption*.yaml | sed -n 's/.*secret: "\(.*\)".*/\1/p'`
