@@ -67,6 +67,9 @@ func TestEachRowOfTheTableIsFollowed(t *testing.T) {
 				file = "/etc/kubernetes/pki/" + file
 			}
 			m.write(file, []byte("content"))
+			if last := m.Record.LastCopies(t.Context(), m.Host); item.Holds == state.Secret && len(last) > 0 {
+				t.Errorf("%s (%s) would move to another host", file, item.Purpose)
+			}
 			m.mustRun()
 			isKept := item.Holds == state.LastCopy || item.Holds == state.OldData
 			if m.has(file) == (item.Holds == state.Secret) || m.lists(file) != isKept {
