@@ -25,7 +25,7 @@ var simulatedSite = lifetest.Site{
 	VirtualIP:  "10.0.0.100",
 	Recipient:  recipient,
 	Kubernetes: [2]string{"v1.36.5", "v1.37.1"},
-	Containerd: [2]string{"v2.3.9", "v2.3.8"},
+	Containerd: [2]string{"v2.3.8", "v2.3.9"},
 }
 
 // lifetime is a simulated cluster in one step of its life.

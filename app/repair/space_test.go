@@ -27,6 +27,7 @@ import (
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases/port/host"
@@ -49,6 +50,7 @@ func (d damage) String() string { return d.thing + ": " + d.harm }
 var notOfTheSpace = map[string]string{
 	nodefiles.JournalPath:                                          "it records what a run has done, and the nodes of kubeadm have none",
 	state.KeylessUnitFile:                                          "it serves only the repair of the units",
+	"ConfigMap kube-system/hactl-snapshots":                        "the timer's next run writes it anew",
 	"Secret kube-system/bootstrap-token-":                          "tokens expire",
 	"Secret kube-system/kubeadm-certs":                             "it goes with its token",
 	"Role kube-system/kubeadm:kubeadm-certs":                       "each upload of the certificates makes it anew",
@@ -93,6 +95,9 @@ func (m *machine) space() (list []damage) {
 			return nil
 		}
 		for harm, status := range map[string]host.ServiceStatus{"stopped": {Enabled: true}, "disabled": {Active: true}, "failed": {Enabled: true, Failed: true}} {
+			if harm == "disabled" && (unit == defaults.Renewal.Timer || unit == defaults.Snapshots.Timer) {
+				continue // that is the user's choice
+			}
 			list = append(list, damage{unit, harm, func() { m.Host.SetService(unit, status) }, works})
 		}
 	}

@@ -186,6 +186,9 @@ func unconfirmed(causes ...error) error {
 	return phases.CodeFailed.Fault("cannot find out whether another run has changed the cluster, so this one has stopped", why).With(SeeStatus)
 }
 
+// IsUnconfirmed reports whether a change was not sent, because too few control planes have confirmed the run.
+func IsUnconfirmed(err error) bool { return errors.Is(err, tooFewError{}) }
+
 type tooFewError struct{}
 
 func (tooFewError) Error() string { return "too few control planes confirm this run" }

@@ -73,11 +73,17 @@ func tryPaths(ctx context.Context, f *fleet.Fleet, lead *fleet.Host, o Options) 
 		return setup.NoPodNetwork || !slices.Contains(setup.Nodes, h.Name) && !setup.Runs(h.Name)
 	})
 	fleet.Each(hosts, func(h *fleet.Host) {
-		observed := probe(ctx, f, h, setup.For(h.Name, lead.Name), o.Limit)
+		observed, failed := probe(ctx, f, h, setup.For(h.Name, lead.Name), o.Limit)
 		mu.Lock()
 		defer mu.Unlock()
 		seen[h.Name] = observed
+		if fleet.IsUnconfirmed(failed) { // which says nothing of this host, so the caller may try again
+			err = failed
+		}
 	})
+	if err != nil {
+		return nil, err
+	}
 	origin := advice.Origin{Speaker: lead.Name, Listed: lead.Origin().Listed}
 	return Readdressed(check.Judge(*setup, seen), origin), context.Cause(ctx)
 }
@@ -134,7 +140,7 @@ func (o Options) startArguments(probed []*fleet.Host) []string {
 	return args
 }
 
-func probe(ctx context.Context, f *fleet.Fleet, h *fleet.Host, setup check.Setup, limit time.Duration) check.Observation {
+func probe(ctx context.Context, f *fleet.Fleet, h *fleet.Host, setup check.Setup, limit time.Duration) (check.Observation, error) {
 	// A host that hangs must not hold up the result of the others.
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
@@ -142,14 +148,14 @@ func probe(ctx context.Context, f *fleet.Fleet, h *fleet.Host, setup check.Setup
 	if err == nil {
 		var seen *check.Observation
 		if seen, err = run[check.Observation](ctx, f, h, input, "probe", "--timeout", limit.String()); err == nil {
-			return confined(*seen, h.Origin())
+			return confined(*seen, h.Origin()), nil
 		}
 	}
 	var seen check.Observation
 	for _, kind := range []check.Kind{check.Endpoint, check.PodToPod, check.Service, check.PodToAPI, check.DNS} {
 		seen.Paths = append(seen.Paths, check.Unprobed(kind, "", failure.AsFault(err).What))
 	}
-	return seen
+	return seen, err
 }
 
 // confined keeps the fixes of an untrusted node to itself. Readdressed takes all fixes for the lead's.
