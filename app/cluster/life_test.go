@@ -25,7 +25,7 @@ var simulatedSite = lifetest.Site{
 	VirtualIP:  "10.0.0.100",
 	Recipient:  recipient,
 	Kubernetes: [2]string{"v1.36.5", "v1.37.1"},
-	Containerd: [2]string{"v2.3.8", "v2.3.9"},
+	Containerd: [2]string{"v2.3.9", "v2.3.8"},
 }
 
 // lifetime is a simulated cluster in one step of its life.
@@ -96,7 +96,8 @@ func (l *lifetime) giveAddresses() {
 func (l *lifetime) do() {
 	l.writeFile()
 	l.Names[lifetest.EndpointName(l.Cluster.Endpoint)] = simulatedSite.VirtualIP
-	l.in.AllowDowngrade = l.Operation == lifetest.ChangeSoftware
+	namesOlderRuntime := l.Cluster.Software%2 == 1 // a host that was removed earlier returns with the newer one
+	l.in.AllowDowngrade = l.Operation == lifetest.ChangeSoftware || namesOlderRuntime
 	l.giveAddresses()
 	switch l.Action {
 	case lifetest.Import:
