@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/hactl/hactl/e2e/internal/released"
@@ -45,4 +46,27 @@ func TestOlderClusterGetsDefaults(t *testing.T) {
 	must(t, worker, "hactl", "certs", "auto", "disable")
 	must(t, planes[2], "systemctl", "disable", "--now", "hactl-snapshots.timer")
 	f.succeeds(t, "apply --yes", "Nothing to do")
+}
+
+// TestKubeadmsClusterGetsAdvice lets hactl join and change a cluster that kubeadm has created.
+func TestKubeadmsClusterGetsAdvice(t *testing.T) {
+	lab := start(t, nodes.Options{Name: "foreign-defaults", ControlPlanes: 1, Workers: 1})
+	cp, worker := lab.Node("cp-1"), lab.Node("worker-1")
+	must(t, cp, "kubeadm", "init", "--pod-network-cidr", podCIDR, "--kubernetes-version", kubeletVersionOf(t, cp),
+		"--ignore-preflight-errors="+lab.IgnoredChecks())
+	must(t, cp, "sh", "-ec", `hactl config print cluster | sed 's/^kind: ClusterConfiguration$/&\ncertificateValidityPeriod: 8000h/; /^certificateValidityPeriod: 8760h/d' >/root/cluster.yaml
+		hactl apply --config /root/cluster.yaml --allow-outage`)
+	command := must(t, cp, "kubeadm", "token", "create", "--print-join-command")
+	mustHactl(t, worker, append(strings.Fields(command)[1:], "--skip-check")...)
+	for _, n := range []*nodes.Node{cp, worker} {
+		if timers := must(t, n, "find", "/etc/systemd/system", "-name", "hactl-*.timer"); timers != "" {
+			t.Errorf("%s has got %s", n.Name(), timers)
+		}
+	}
+	status := hactl(t, cp, "status", "-o", "json").stdout
+	for _, want := range []string{`"origin":"other"`, "hactl certs auto enable", "hactl etcd snapshot schedule enable"} {
+		if !strings.Contains(status, want) {
+			t.Errorf("status lacks %s:\n%s", want, status)
+		}
+	}
 }

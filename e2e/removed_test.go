@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"fmt"
 	"path"
 	"runtime"
 	"strings"
@@ -18,12 +19,12 @@ const marked = "marked-value-7f3a9c1e5b"
 
 // TestRemovedHosts searches the whole disks of a removed control plane and a removed etcd host.
 func TestRemovedHosts(t *testing.T) {
-	t.Run("ControlPlane", replacesAllPlanes)
+	t.Run("ControlPlane", replacesOnlyPlane)
 	t.Run("EtcdHost", removesEtcdHost)
 }
 
-// replacesAllPlanes replaces a cluster's only control plane, and goes back to a snapshot of it whose key is retired.
-func replacesAllPlanes(t *testing.T) {
+// replacesOnlyPlane replaces a cluster's only control plane, and goes back to a snapshot of it whose key is retired.
+func replacesOnlyPlane(t *testing.T) {
 	f := startFleet(t, nodes.Options{Name: "removed-plane", ControlPlanes: 2, From: "v1.34.0", To: "v1.34"}, "stacked")
 	installCrictl(t, f.Lab)
 	f.useLabNetwork(t)
@@ -56,7 +57,55 @@ func replacesAllPlanes(t *testing.T) {
 	f.edit(t, "- {name: cp-1, absent: true, address: 10.0.0.11, role: control-plane}\n", "")
 	kubectl(t, heir, "delete", "configmap/marked", "secret/earlier")
 	f.change(t, "recover --skip-check --allow-data-loss --snapshot "+name)
-	got := kubectl(t, heir, "get", "configmap/marked", "secret/earlier", "-o", "jsonpath={.items[*].data.value}")
+	hasEarlierObjects(t, heir)
+}
+
+// TestAllPlanesReplaced replaces three control planes in turn, each by the machine that has left before it. The snapshots
+// of all three can then be restored.
+func TestAllPlanesReplaced(t *testing.T) {
+	f := startFleet(t, nodes.Options{Name: "replaced-planes", ControlPlanes: 4}, "stacked")
+	installCrictl(t, f.Lab)
+	f.useLabNetwork(t)
+	f.edit(t, "kind: HighAvailability\n", "kind: HighAvailability\nsecretsEncryption: true\n")
+	head, _, _ := strings.Cut(f.file, "- {name: cp-1")
+	describe := func(absent int, present ...int) {
+		f.file = head
+		for _, n := range present {
+			f.file += fmt.Sprintf("- {name: cp-%[1]d, address: 10.0.0.1%[1]d, role: control-plane}\n", n)
+		}
+		if absent > 0 {
+			f.file += fmt.Sprintf("- {name: cp-%[1]d, address: 10.0.0.1%[1]d, role: control-plane, absent: true}\n", absent)
+		}
+	}
+	const apply = "apply --skip-check"
+	describe(0, 1, 2, 3)
+	f.change(t, apply)
+	first := f.Node("cp-1")
+	kubectl(t, first, "create", "configmap", "marked", "--from-literal=value="+marked)
+	kubectl(t, first, "create", "secret", "generic", "earlier", "--from-literal=value=secret")
+	var saved []string
+	for _, name := range []string{"cp-1", "cp-2", "cp-3"} {
+		saved = append(saved, saveStored(t, f.Node(name)))
+	}
+
+	for i, present := range [][]int{{2, 3, 4}, {3, 4, 1}, {4, 1, 2}} {
+		leaving := f.Node(fmt.Sprint("cp-", i+1))
+		describe(i+1, present...)
+		f.removes(t, leaving, apply, keyParts(t, leaving))
+	}
+
+	describe(0, 4, 1, 2)
+	for _, name := range saved {
+		f.cluster(t, "snapshot verify "+name, 0, "A restore would bring back the cluster.")
+	}
+	kubectl(t, first, "delete", "configmap/marked", "secret/earlier")
+	f.change(t, "recover --skip-check --allow-data-loss --snapshot "+saved[2])
+	hasEarlierObjects(t, first)
+}
+
+func hasEarlierObjects(t *testing.T, cp *nodes.Node) {
+	t.Helper()
+	got := kubectl(t, cp, "get", "configmap/marked", "secret/earlier", "-o", "jsonpath={.items[*].data.value}")
 	if want := marked + " c2VjcmV0"; got != want {
 		t.Errorf("the restored objects have %q, want %q", got, want)
 	}
