@@ -12,25 +12,42 @@ import (
 	"github.com/hactl/hactl/phases/port/wait"
 )
 
-// isBriefJob reports whether the holder of the lock has begun by itself, and usually ends within seconds. No user
-// can foresee such a job, so other commands wait for it.
-func isBriefJob(holder string) bool {
+// RenewalCommand is the holder of the lock while the renewal timer works. Other commands wait for it.
+const RenewalCommand = "hactl certs auto run"
+
+// patience returns how long a command waits for the holder of the lock. No user can foresee a job that has begun by
+// itself, so such a job fails no command.
+func patience(holder string) time.Duration {
 	runs := func(command string) bool { return strings.HasSuffix(holder, command) }
-	return runs(UpdateCommand) || runs(nodeinfo.SyncCommand) || runs(SnapshotCommand)
+	switch {
+	case runs(SnapshotCommand), runs(RenewalCommand):
+		return time.Hour // systemd ends their services by then
+	case runs(UpdateCommand), runs(nodeinfo.SyncCommand):
+		return time.Minute
+	}
+	return 0
 }
 
-// afterBriefJobs asks for the holder of the lock until that is no brief job, or the limit has passed.
-func afterBriefJobs(ctx context.Context, limit time.Duration, holder func() string) {
-	if !isBriefJob(holder()) {
+// afterJobs asks for the holder of the lock until the patience with it has ended, or the limit has passed.
+func afterJobs(ctx context.Context, limit time.Duration, holder func() string) {
+	current := holder()
+	if patience(current) == 0 {
 		return
 	}
-	ended := func(context.Context) (bool, string, error) { return !isBriefJob(holder()), "", nil }
+	since := time.Now()
+	ended := func(context.Context) (bool, string, error) {
+		if next := holder(); next != current {
+			current = next
+			since = time.Now()
+		}
+		return time.Since(since) >= patience(current), "", nil
+	}
 	_ = wait.For(ctx, limit, wait.Condition{What: "a background job of hactl ends", Check: ended}) // the caller has the last answer
 }
 
-// lockInTurn locks a file, and waits while a brief job has the lock.
+// lockInTurn locks a file, and waits while a background job has the lock.
 func lockInTurn(ctx context.Context, local *host.Local, file, holder string) (release func() error, err error) {
-	afterBriefJobs(ctx, time.Minute, func() string {
+	afterJobs(ctx, patience(SnapshotCommand), func() string {
 		release, err = local.Lock(ctx, file, holder)
 		if locked, is := errors.AsType[*host.LockedError](err); is {
 			return locked.Holder
@@ -44,7 +61,7 @@ func lockInTurn(ctx context.Context, local *host.Local, file, holder string) (re
 // lock, which would make a command fail that begins at that moment. The text of a killed holder stays
 // in the file, so the kernel's list decides.
 func (m *Machine) LockHolder(ctx context.Context) (command string) {
-	afterBriefJobs(ctx, wait.Connect, func() string {
+	afterJobs(ctx, wait.Connect, func() string {
 		command = m.currentHolder(ctx)
 		return command
 	})

@@ -16,7 +16,7 @@ import (
 	"github.com/hactl/hactl/phases/snapshot"
 )
 
-// SnapshotCommand is the holder of the lock while the keyless timer works. Other commands wait for it.
+// SnapshotCommand is the holder of the lock while a timer saves a snapshot. Other commands wait for it.
 const SnapshotCommand = "hactl etcd snapshot schedule run"
 
 // Disks says which of this machine's disks are encrypted. Planned are directories that will get data or keys.

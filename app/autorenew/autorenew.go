@@ -165,7 +165,7 @@ func renewOnTime(ctx context.Context, a *app.App, metrics string, notify func(ph
 	case isEtcdHost(ctx, m):
 		r.Renew = renew
 	default:
-		if err := m.Acquire(ctx, "hactl certs auto run"); err != nil {
+		if err := m.Acquire(ctx, app.RenewalCommand); err != nil {
 			return nil, err
 		}
 		r.API = m.DialAPI(m.Host, "", []string{nodefiles.Conf("kubelet.conf")})
@@ -190,7 +190,7 @@ func renewOnTime(ctx context.Context, a *app.App, metrics string, notify func(ph
 
 // renewPast renews the certificates of this control plane that are past their time.
 func renewPast(ctx context.Context, a *app.App, notify func(phases.Event)) (names []string, err error) {
-	r, err := certs.Renew(ctx, a, certs.RenewInput{Past: autorenew.Past}, app.OnlyWarnings(notify))
+	r, err := certs.Renew(ctx, a, certs.RenewInput{Past: autorenew.Past, Scheduled: true}, app.OnlyWarnings(notify))
 	if err != nil {
 		return nil, err
 	}
@@ -207,7 +207,7 @@ func renewPast(ctx context.Context, a *app.App, notify func(phases.Event)) (name
 
 // restartServer also refuses where other restarts only warn, because nobody watches a timer.
 func restartServer(ctx context.Context, a *app.App, certDir string) error {
-	m, err := a.Begin(ctx, false, "hactl certs auto run")
+	m, err := a.Begin(ctx, false, app.RenewalCommand)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package autorenew
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -25,4 +26,18 @@ func TestRenewPastExternalCA(t *testing.T) {
 			t.Errorf("renewed %q, %v", names, err)
 		}
 	})
+}
+
+// Other commands know a timer by the holder of the lock, and wait for it.
+func TestRenewPastLocksAsTheTimer(t *testing.T) {
+	w := apptest.NewWorld(t)
+	a := w.Renewal(0)
+	var holder string
+	a.Lock = func(_ context.Context, name string) (func() error, error) {
+		holder = name
+		return nil, &host.LockedError{}
+	}
+	if _, err := renewPast(t.Context(), a, apptest.Silent); err == nil || !strings.HasSuffix(holder, "hactl certs auto run") {
+		t.Errorf("the holder is %q, the error %v", holder, err)
+	}
 }

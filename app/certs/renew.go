@@ -48,6 +48,8 @@ type RenewInput struct {
 	// Past renews only certificates of whose validity this part has passed, from 0
 	// to 1; 0 renews all.
 	Past float64
+	// Scheduled says that the timer renews them, so that other commands wait for it.
+	Scheduled bool
 	// Exact drops names that the configuration does not have.
 	Exact bool
 	// Requests is a directory for signing requests; then nothing is renewed. From is
@@ -123,7 +125,11 @@ func renewalItems(p *pki.Task, k *kubeconfig.Task) []renewal.Item {
 
 // Renew renews certificates of this node. It needs no other machine.
 func Renew(ctx context.Context, a *app.App, in RenewInput, notify func(phases.Event)) (*RenewResult, error) {
-	m, err := a.Begin(ctx, in.DryRun, "hactl certs renew")
+	command := "hactl certs renew"
+	if in.Scheduled {
+		command = app.RenewalCommand
+	}
+	m, err := a.Begin(ctx, in.DryRun, command)
 	if err != nil {
 		return nil, err
 	}

@@ -61,7 +61,11 @@ func (in SnapshotSaveInput) room() func(context.Context, host.Host, ...disk.Need
 
 // SnapshotSave writes an archive with everything that the cluster of this node is.
 func SnapshotSave(ctx context.Context, a *app.App, in SnapshotSaveInput, notify func(phases.Event)) (*SnapshotSaveResult, error) {
-	m, err := a.Begin(ctx, false, "hactl etcd snapshot save")
+	command := "hactl etcd snapshot save"
+	if in.Scheduled {
+		command = app.SnapshotCommand
+	}
+	m, err := a.Begin(ctx, false, command)
 	if err != nil {
 		return nil, err
 	}

@@ -70,7 +70,7 @@ func Follow(ctx context.Context, a *app.App, notify func(phases.Event)) error {
 	}
 	// The node runs, so its machine is good enough, whatever its user had to ignore.
 	in := ReconfigureInput{IgnorePreflight: []string{"SystemVerification"}}
-	x, err := begin(ctx, a, "hactl certs auto run", in, out)
+	x, err := begin(ctx, a, app.RenewalCommand, in, out)
 	if err != nil {
 		return err
 	}
