@@ -206,3 +206,19 @@ func TestEtcdHostRehearsesAPlainSnapshotOnlyEncrypted(t *testing.T) {
 		s.holdsNoSnapshot()
 	})
 }
+
+func TestLatestHasNoDataThatWasGivenUp(t *testing.T) {
+	for _, example := range []string{"stacked", "external-etcd", "single"} {
+		simulate(t, example, func(s *site) {
+			keeper, members := s.storedMonday()
+			s.storePlain(keeper, "friday")
+			s.recover(cluster.Snapshot{File: "monday"}).exits(0)
+			s.recover(latest).exits(0, "the data comes from monday")
+			s.allHave(members, "monday")
+			s.recover(cluster.Snapshot{File: "friday"}).exits(0)
+			s.recover(latest).exits(0, "the data comes from friday")
+			s.storePlain(keeper, "sunday")
+			s.recover(latest).exits(0, "the data comes from sunday")
+		})
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
@@ -18,6 +19,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/history"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
@@ -119,8 +121,13 @@ func listSnapshots(ctx context.Context, f *fleet.Fleet, s *Spec) *Snapshots {
 // findSnapshot returns the one with a name, or Latest.
 func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*StoredSnapshot, error) {
 	list := listSnapshots(ctx, f, s)
+	var restores history.Records
+	if name == Latest {
+		restores = readLineage(ctx, f)
+	}
 	matches := func(stored StoredSnapshot) bool {
-		isBackup := stored.KubernetesVersion != "" && !strings.HasPrefix(stored.Name, plan.GivenUpPrefix)
+		isGivenUp := strings.HasPrefix(stored.Name, plan.GivenUpPrefix) || restores.HasGivenUp(stored.ClusterID, stored.Time)
+		isBackup := stored.KubernetesVersion != "" && !isGivenUp
 		return stored.Name == name || name == Latest && isBackup
 	}
 	i := slices.IndexFunc(list.Snapshots, matches)
@@ -147,6 +154,35 @@ func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*S
 		fixes[1] = "or read the bucket on this machine, with hactl etcd snapshot list and copy: hactl help etcd-snapshots.md"
 	}
 	return nil, phases.CodeUsage.Fault(fmt.Sprintf("no host that answers has the snapshot %.200q", name), why, fixes...)
+}
+
+// readLineage returns the records of the recoveries that have made the hosts' data. If no member has data, as with
+// SQL, the last record names the cluster.
+func readLineage(ctx context.Context, f *fleet.Fleet) (lineage history.Records) {
+	var mu sync.Mutex
+	var all history.Records
+	var ids []string
+	fleet.Each(keepers(f), func(h *fleet.Host) {
+		facts, err := fleet.Ask[nodeinfo.Facts](ctx, h, "node", "facts")
+		if err != nil {
+			return // the list of snapshots names a host that does not answer
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		if facts.Etcd.History != nil {
+			all = all.With(facts.Etcd.History.Records...)
+		}
+		if facts.Etcd.ClusterID != "" {
+			ids = append(ids, facts.Etcd.ClusterID)
+		}
+	})
+	if len(ids) == 0 && len(all) > 0 {
+		return all.Lineage(all[len(all)-1].ClusterID)
+	}
+	for _, id := range ids {
+		lineage = lineage.With(all.Lineage(id)...)
+	}
+	return lineage
 }
 
 // isPostdated reports whether the time of a snapshot has yet to come, both here and on its host.

@@ -45,6 +45,7 @@ func (r recorder) record(ctx context.Context, member string, own, made database.
 		record.Member = member
 	} else {
 		record.Snapshot = r.content.ID
+		record.SnapshotTime = r.content.Time
 		record.Replaces = append(record.Replaces, r.content.ClusterID)
 	}
 	return history.Append(ctx, r.machine.Host, record, r.run(ctx))
@@ -56,6 +57,13 @@ func (r recorder) restore(ctx context.Context, member, peerURL, dataDir string, 
 		return err
 	}
 	return r.record(ctx, member, database.Dirs{Data: dataDir}, to)
+}
+
+// recordLoad notes that an SQL datastore has the snapshot now. The cluster works without that, so it only warns.
+func (r recorder) recordLoad(ctx context.Context) {
+	if err := history.Append(ctx, r.machine.Host, history.DatabaseRestore(r.content.Time, r.machine.Now()), nil); err != nil {
+		phases.Warn(ctx, "the name latest may still mean a snapshot of the data that is given up: "+err.Error())
+	}
 }
 
 // run returns the recovery of hactl cluster of which this one is a step, or nil.

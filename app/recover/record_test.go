@@ -29,11 +29,14 @@ func sumOf(saved []byte) string { return strings.TrimSpace(string(saved[len(save
 func (s *site) checkRecord(want nodeinfo.RecoveryRecord) {
 	s.T.Helper()
 	got := s.atStart[history.FormatID(s.clusterID())]
-	if diff := cmp.Diff(history.Records{want}, got, cmpopts.IgnoreFields(want, "Time")); diff != "" {
+	if diff := cmp.Diff(history.Records{want}, got, cmpopts.IgnoreFields(want, "Time", "SnapshotTime")); diff != "" {
 		s.T.Fatalf("at the start of the new member: -want +got\n%s", diff)
 	}
 	if age := s.Now().Sub(got[0].Time); age < 0 || age > time.Since(s.Start) {
 		s.T.Errorf("at %s, the record has the time %s", s.Now(), got[0].Time)
+	}
+	if len(got) == 1 && got[0].SnapshotTime.IsZero() != (want.Snapshot == "") {
+		s.T.Errorf("the record has the snapshot's time %s", got[0].SnapshotTime)
 	}
 	shared, _, err := s.store.Read(s.T.Context(), history.Key)
 	if diff := cmp.Diff([]history.Records{got, got}, []history.Records{s.records(), history.Decode(shared).Records}); diff != "" || err != nil {

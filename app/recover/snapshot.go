@@ -284,7 +284,11 @@ func savedData(m *app.Machine, in RestoreInput, c *config.Init, saved *savedClus
 			if err := content.Forget(name, gone); err != nil {
 				return err
 			}
-			return saved.load(ctx, m, c.Cluster.Etcd.External)
+			if err := saved.load(ctx, m, c.Cluster.Etcd.External); err != nil {
+				return err
+			}
+			recorder{m, content, in.File}.recordLoad(ctx)
+			return nil
 		}
 	}
 	return recovery.Snapshot{

@@ -74,6 +74,8 @@ type RecoveryRecord struct {
 	// Member names the member whose data it has. Otherwise, Snapshot is the SHA-256 that ends the restored archive.
 	Member   string `json:"member,omitempty"`
 	Snapshot string `json:"snapshot,omitempty"`
+	// SnapshotTime is when that archive was saved, zero in the records of earlier releases.
+	SnapshotTime time.Time `json:"snapshotTime,omitzero"`
 	// Began, Saved and Listed come from the Recovery, if it was one of hactl cluster.
 	Began  time.Time `json:"began,omitzero"`
 	Saved  []string  `json:"saved,omitempty"`

@@ -113,8 +113,15 @@ func (p *process) foundEtcd() error {
 		p.Data = p.dataIn(p.value("--snapshot"))
 		record.Member = ""
 		record.Snapshot = Sum(p.stored()[p.value("--snapshot")])
+		if head, _ := cutHead(p.stored()[p.value("--snapshot")]); head != nil {
+			record.SnapshotTime = head.Time
+		}
 		p.forgetNewerNodes()
 		p.restoreConfig()
+	}
+	if p.Config.Datastore != nil && !record.SnapshotTime.IsZero() {
+		restore := history.DatabaseRestore(record.SnapshotTime, record.Time)
+		_ = history.Append(context.Background(), disk(p.m.Disk), restore, nil) // that disk never fails
 	}
 	p.foundPods()
 	p.setMemories(p.Config.Datastore != nil) // etcd's new revisions make every client list again

@@ -169,7 +169,7 @@ func (m Members) records() (all history.Records) {
 			all = all.With(f.Etcd.History.Records...)
 		}
 	}
-	return all
+	return all.WithoutDatabaseRestores()
 }
 
 func (m Members) hasRecords() bool { return len(m.records().Recoveries()) > 0 }
