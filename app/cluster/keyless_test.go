@@ -184,3 +184,17 @@ func TestUpgradeNeedsNoRecipient(t *testing.T) {
 		s.apply().exits(0).ran("cp-1: etcd snapshot save --keyless", "cp-1: upgrade apply v1.37.2")
 	})
 }
+
+func TestKeylessSnapshotsEndWhenEtcdLeavesTheFile(t *testing.T) {
+	simulate(t, "external-etcd", func(s *site) {
+		s.apply().exits(0)
+		for _, n := range []string{"1", "2", "3"} {
+			s.edit("- {name: etcd-"+n+", address: 10.0.0.3"+n+", role: etcd}\n", "")
+		}
+		e := s.Config.Etcd.External
+		s.set("ClusterConfiguration", "etcd: {external: {endpoints: ["+strings.Join(e.Endpoints, ", ")+"], "+
+			"caFile: "+e.CAFile+", certFile: "+e.CertFile+", keyFile: "+e.KeyFile+"}}")
+		s.apply().exits(0)
+		s.savesKeylessOn("etcd-1 etcd-2 etcd-3")
+	})
+}

@@ -45,7 +45,6 @@ type keylessRun struct {
 	notify func(phases.Event)
 	run    *autosnapshot.Run
 
-	clusterID string
 	retention snapshot.Retention
 }
 
@@ -62,17 +61,18 @@ func newKeylessRun(ctx context.Context, a *app.App, keep int, r *autosnapshot.Ru
 	if err := errors.Join(err, n.hangUp()); err != nil {
 		return nil, err
 	}
-	k := &keylessRun{app: a, m: m, notify: notify, run: r, clusterID: id, retention: snapshot.Retention{Node: r.Node, Keep: keep}}
+	k := &keylessRun{app: a, m: m, notify: notify, run: r, retention: snapshot.Retention{Node: r.Node, ClusterID: id, Keep: keep}}
 	k.retention.Budget = snapshot.Budget(ctx, m.Host)
 	if ended := rotateca.Ended(ctx, m.Host, n.certDir); ended.Before(m.Now()) { // else the clock was wrong
 		k.retention.Rotated = ended
 	}
 	k.retention.Keyring, _ = atrest.Read(ctx, m.Host, path.Join(n.certDir, atrest.FileName)) // a damaged one withdraws no key
+	k.retention.History, _ = atrest.Read(ctx, m.Host, path.Join(n.certDir, atrest.HistoryName))
 	list, err := k.list(ctx)
 	if err != nil {
 		return nil, err
 	}
-	isOwn := func(s snapshot.Stored) bool { return s.Node == r.Node && !s.Time.After(k.clock()) }
+	isOwn := func(s snapshot.Stored) bool { return k.retention.IsOwn(s) && !s.Time.After(k.clock()) }
 	if i := slices.IndexFunc(list, isOwn); i >= 0 {
 		r.Own.Time = list[i].Time
 		r.Own.Name = list[i].Name
@@ -86,7 +86,7 @@ func newKeylessRun(ctx context.Context, a *app.App, keep int, r *autosnapshot.Ru
 func (k *keylessRun) clock() time.Time { return k.m.Now().Add(autosnapshot.Skew) }
 
 func (k *keylessRun) list(ctx context.Context) ([]snapshot.Stored, error) {
-	return snapshot.ListKeyless(ctx, k.m.Host, k.clusterID, k.clock())
+	return snapshot.ListKeyless(ctx, k.m.Host, k.retention.ClusterID, k.clock())
 }
 
 // save returns an *autosnapshot.Hindrance if the machine is no place for a snapshot now.

@@ -7,9 +7,12 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/unasked"
 )
 
 // SnapshotState returns the latest snapshot of the cluster, nil if none is scheduled. Where the user has a schedule
@@ -50,9 +53,19 @@ func SnapshotState(ctx context.Context, m *app.Machine, api kube.API) *health.Sn
 			s.Hindrance = e.Hindrance
 		}
 	}
+	// The record outlasts timers that are turned off, and a host can see only its own timer.
+	if names, err := m.Names(ctx); err == nil && s.Keyless && s.Hindrance == "" && isTurnedOff(ctx, m) {
+		s.HinderedOn = names[0]
+		s.Hindrance = "its timer is turned off"
+	}
 	hasHadTime := func(e autosnapshot.Entry) bool { return m.Now().Sub(e.Since) > firstRunLimit }
 	s.AwaitsFirst = s.Keyless && node == "" && len(record) > 0 && !slices.ContainsFunc(slices.Collect(maps.Values(record)), hasHadTime)
 	return s
+}
+
+func isTurnedOff(ctx context.Context, m *app.Machine) bool {
+	isDeclined := unasked.State(ctx, m.Host, defaults.Snapshots) == nodeinfo.DefaultDeclined
+	return isDeclined || slices.Contains(unasked.TurnedOff(ctx, m.Host), defaults.Snapshots.Timer)
 }
 
 // firstRunLimit is how long after its installation a timer has certainly ended a run.

@@ -48,39 +48,51 @@ func ReadDisks(ctx context.Context, h host.Host, dataDirs []string) nodeinfo.Dis
 	}
 }
 
-// ListKeyless returns the keyless snapshots of a cluster, the latest first. One that the user has renamed is the
-// user's. One from after until was saved with a wrong clock, and counts as the oldest.
+// ListKeyless returns a host's keyless snapshots, the latest first. One that the user has renamed is the user's. One from
+// after until was saved with a wrong clock, and counts as older. One of another etcd cluster, as from before a recovery,
+// comes last.
 func ListKeyless(ctx context.Context, files host.Files, clusterID string, until time.Time) ([]Stored, error) {
 	list, err := List(ctx, files, Dir)
-	list = slices.DeleteFunc(list, func(s Stored) bool {
-		isKeyless := s.Keyless && !s.Encrypted && savedBy(s.Name) != ""
-		return !isKeyless || s.ClusterID != clusterID
-	})
-	early := 0
-	for early < len(list) && list[early].Time.After(until) {
-		early++
+	list = slices.DeleteFunc(list, func(s Stored) bool { return !s.Keyless || s.Encrypted || savedBy(s.Name) == "" })
+	rank := func(s Stored) (n int) {
+		if s.ClusterID != clusterID {
+			n = 2
+		}
+		if s.Time.After(until) {
+			n++
+		}
+		return n
 	}
-	return slices.Concat(list[early:], list[:early]), err
+	slices.SortStableFunc(list, func(a, b Stored) int { return rank(a) - rank(b) })
+	return list, err
 }
 
 // Retention says which keyless snapshots stay on a host. Its methods take the result of ListKeyless.
 type Retention struct {
-	// Keep is how many of Node stay. Proven, whose restore was rehearsed, is among them.
-	Node   string
-	Keep   int
-	Proven string
+	// Keep is how many stay that Node has saved of ClusterID. Proven, whose restore was rehearsed, is among them.
+	// Any other snapshot stays until that many come before it.
+	Node, ClusterID string
+	Keep            int
+	Proven          string
 	// Budget is how many bytes all may have together; zero means any.
 	Budget int64
 	// Rotated is when the last rotation of the CAs has ended on this host, and Keyring has its keys for encryption at rest.
-	Rotated time.Time
-	Keyring atrest.Keyring
+	// History also has the keys that a rotation has dropped.
+	Rotated          time.Time
+	Keyring, History atrest.Keyring
 }
+
+// IsOwn reports whether this host has saved a snapshot of the present etcd cluster.
+func (r Retention) IsOwn(s Stored) bool { return s.Node == r.Node && s.ClusterID == r.ClusterID }
 
 // HasOldKeys reports whether a rotation has withdrawn keys that a snapshot has. A key that is merely lost does not
 // count, because the snapshot may have its last copy.
 func (r Retention) HasOldKeys(s Stored) bool {
 	encrypts := len(r.Keyring.Keys) > 0
-	return s.Time.Before(r.Rotated) || encrypts && s.EncryptionKey != "" && !r.Keyring.Reads(s.EncryptionKey)
+	lacksKey := encrypts && s.EncryptionKey != "" && !r.Keyring.Reads(s.EncryptionKey)
+	// A restore takes the key file back, and so loses later keys without withdrawing them.
+	hasHadKey := s.ClusterID == r.ClusterID || r.History.Reads(s.EncryptionKey)
+	return s.Time.Before(r.Rotated) || lacksKey && hasHadKey
 }
 
 // Surplus returns those that do not stay. The latest always stays, and old keys go only once it has the new ones.
@@ -96,14 +108,14 @@ func (r Retention) Surplus(list []Stored) (surplus []Stored) {
 	var own int
 	var total int64
 	for i, s := range wanted {
-		isTooMany := s.Node == r.Node && own >= r.Keep
+		isTooMany := own >= r.Keep
 		isTooLarge := r.Budget > 0 && total+s.Size > r.Budget
 		if i > 0 && (isTooMany || isTooLarge || dropsOldKeys && r.HasOldKeys(s)) {
 			surplus = append(surplus, s)
 			continue
 		}
 		total += s.Size
-		if s.Node == r.Node {
+		if r.IsOwn(s) {
 			own++
 		}
 	}

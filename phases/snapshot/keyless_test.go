@@ -31,9 +31,10 @@ func TestRetention(t *testing.T) {
 		Retention
 		surplus string
 	}{
-		"Enough":          {Retention{Keep: 4}, ""},
-		"Count":           {Retention{Keep: 2}, "c d"},
-		"Proven":          {Retention{Keep: 2, Proven: "d"}, "b c"},
+		"Enough":          {Retention{Keep: 5}, ""},
+		"Inherited":       {Retention{Keep: 4}, "e"},
+		"Count":           {Retention{Keep: 2}, "c d e"},
+		"Proven":          {Retention{Keep: 2, Proven: "d"}, "b c e"},
 		"Budget":          {Retention{Keep: 5, Budget: 35}, "d e"},
 		"NeverTheLast":    {Retention{Keep: 5, Budget: 1}, "b c d e"},
 		"RotatedCA":       {Retention{Keep: 5, Proven: "d", Rotated: now.Add(-36 * time.Hour)}, "d c e"},

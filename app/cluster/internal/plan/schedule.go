@@ -128,7 +128,7 @@ func (s scheduler) enableFromFile(h spec.Host) []step.Step {
 		return nil
 	}
 	if s.keepers.IsKeyless(h) && !file.IsKeyless() {
-		s.note("the keyless snapshots that the hosts have saved in %s stay unencrypted", snapshot.Dir)
+		s.note("the keyless snapshots that the hosts have saved in %s do not get encrypted", snapshot.Dir)
 	}
 	// The record comes last, because the command leaves the timer even if its first run fails.
 	return []step.Step{enableSnapshots(h, flags).Changing(changeOfFlags("snapshots", f.Snapshots, flags)), writeFile(h, SnapshotsFile, record)}
