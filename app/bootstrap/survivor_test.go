@@ -72,7 +72,7 @@ func wantsRefusal(t *testing.T, err error, says string) {
 	}
 }
 
-// The steps are those of docs/recovery.md.
+// The steps follow docs/recovery.md.
 func TestExportBringsBackAnEncryptedClusterFromItsDatastore(t *testing.T) {
 	for _, kind := range []string{"etcd", "postgres"} {
 		t.Run(kind, func(t *testing.T) {

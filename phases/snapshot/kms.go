@@ -22,7 +22,7 @@ import (
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
-// The formats in this file are those of k8s.io/apiserver v0.37, pkg/storage/value/encrypt/envelope, and of k8s.io/kms.
+// The formats in this file come from k8s.io/apiserver v0.37, pkg/storage/value/encrypt/envelope, and from k8s.io/kms.
 
 const (
 	kmsTimeout = 10 * time.Second

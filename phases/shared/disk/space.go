@@ -26,7 +26,7 @@ type Need struct {
 
 // Shortage is the cause in a fault of CheckSpace. Its numbers are bytes.
 type Shortage struct {
-	// Dirs are those of the needs on the file system.
+	// Dirs are the directories on this file system that need space.
 	Dirs               []string
 	free, taken, spare int64
 }

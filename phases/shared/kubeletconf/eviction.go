@@ -8,7 +8,7 @@ const (
 	ImageSpace = "imagefs.available"
 )
 
-// Thresholds returns those of NodeSpace or ImageSpace, such as "15%"; "" is off. The user's hard thresholds replace
+// Thresholds returns the limits for NodeSpace or ImageSpace, such as "15%"; "" is off. The user's hard thresholds replace
 // all of the defaults, unless they are merged (KubeletConfiguration v1beta1, evictionHard).
 func (s Settings) Thresholds(signal string) (hard, soft string) {
 	all := s.thresholdsOf("eviction-hard", s.EvictionHard)
@@ -19,7 +19,7 @@ func (s Settings) Thresholds(signal string) (hard, soft string) {
 	return hard, s.thresholdsOf("eviction-soft", s.EvictionSoft)[signal]
 }
 
-// thresholdsOf returns those of a flag such as --eviction-hard=nodefs.available<5%, or else those of the files.
+// thresholdsOf returns the limits in a flag such as --eviction-hard=nodefs.available<5%, or else the limits in the files.
 func (s Settings) thresholdsOf(flag string, ofFiles map[string]string) map[string]string {
 	list, isSet := s.Command.Flag(flag)
 	if !isSet {

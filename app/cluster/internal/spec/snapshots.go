@@ -103,7 +103,7 @@ func (s *Spec) KeylessObstacle() string {
 	return snapshot.DatastoreObstacle(&s.Cluster)
 }
 
-// DefaultSnapshotFlags returns those of the timer for a file that says nothing of snapshots.
+// DefaultSnapshotFlags returns the timer's flags for a file that says nothing of snapshots.
 func (s *Spec) DefaultSnapshotFlags() []string {
 	flags := scheduleFlags(snapshot.KeylessEvery, snapshot.KeylessKeep, snapshot.KeylessVerifyEvery)
 	if s.MetricsDir != "" {

@@ -16,7 +16,7 @@ type Keepers struct {
 	Facts map[string]*nodeinfo.Facts
 }
 
-// Keepers returns those of a view.
+// Keepers returns the control planes and etcd hosts that answer, with their facts.
 func (v *View) Keepers() Keepers {
 	k := Keepers{Spec: v.Spec, Facts: map[string]*nodeinfo.Facts{}}
 	for _, h := range v.Answering(spec.ControlPlane, spec.Etcd) {
