@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app/internal/usercopy"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/wipe"
 )
@@ -77,7 +78,7 @@ func describeLeaving(ctx context.Context, m *app.Machine, in WipeInput, r *wipe.
 	}
 	r.Node = in.Begin
 	r.Spared = in.Spare
-	r.SnapshotDir = in.SnapshotDir
+	r.AddSnapshotDirs(in.SnapshotDir, autosnapshot.Directory(ctx, m.Host))
 	r.Foreign = append(r.Foreign, usercopy.Credentials(ctx, m.Host)...)
 	wipe.Describe(ctx, m.Host, r)
 	r.KeysInUse = nil // hactl cluster looks which keys the others have

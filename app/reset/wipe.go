@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/cleanup"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/member"
@@ -84,12 +85,17 @@ func (r *resetter) withWipe(ctx context.Context, list []phases.Phase[Resetting],
 	return append(list, wipePhase(wipe.AwaitPhase()), wipePhase(wipe.Phase())), nil
 }
 
-// wipePhase skips a phase on a clone, which only the removal of the member may recognize.
+const unrecorded = "the disk has not taken the record of this removal"
+
+// wipePhase skips a phase on a clone, which only the removal of the member may recognize, and without a record.
 func wipePhase(p phases.Phase[wipe.Task]) phases.Phase[Resetting] {
 	lifted := phases.Lift(p, func(s *Resetting) *wipe.Task { return &s.wipe })
 	lifted.Skip = func(s *Resetting) string {
 		if s.cloneOf != "" {
 			return "this machine is a clone"
+		}
+		if s.wipe.IsUnrecorded {
+			return unrecorded
 		}
 		return ""
 	}
@@ -105,6 +111,10 @@ func (r *resetter) unfinishedRescue(ctx context.Context) *state.Pending {
 func (r *resetter) describe(ctx context.Context, s *Resetting) *wipe.Record {
 	record := &wipe.Record{Node: s.cleanup.NodeName, Role: nodeinfo.ControlPlane, Foreign: usercopy.Credentials(ctx, r.Host)}
 	record.Dirs = state.Dirs{Certs: r.in.Config.CertificatesDir, Data: s.member.DataDir}
+	record.AddSnapshotDirs(autosnapshot.Directory(ctx, r.Host))
+	if earlier, _ := wipe.Read(ctx, r.Host); earlier != nil { // an interrupted run may have removed the timer
+		record.AddSnapshotDirs(earlier.SnapshotDirs...)
+	}
 	wipe.Describe(ctx, r.Host, record)
 	return record
 }
@@ -117,7 +127,7 @@ func (r *resetter) addOthers(ctx context.Context, record *wipe.Record) (err erro
 			break
 		}
 	}
-	// What stays unknown only keeps data that was moved aside earlier.
+	// What stays unknown only keeps keys, and data that was moved aside earlier.
 	ctx, cancel := context.WithTimeout(ctx, wait.Busy)
 	defer cancel()
 	first := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: metav1.NamespaceSystem}}
@@ -126,6 +136,7 @@ func (r *resetter) addOthers(ctx context.Context, record *wipe.Record) (err erro
 	}
 	if r.others.ready != nil {
 		record.Revision = wipe.Revision(ctx, r.others.ready)
+		record.KeysInUse = wipe.SharedKeys(ctx, r.Host, r.others.ready)
 	}
 	hasOldData := len(state.Holding(ctx, host.AsFiles(r.Host), state.OldData, record.Dirs)) > 0
 	if record.Cluster.EtcdID == "" && hasOldData {
@@ -160,6 +171,9 @@ func (r *resetter) addWiped(ctx context.Context, result *Result, s *Resetting) {
 	result.Deleted = s.wipe.Deleted
 	result.Kept = s.wipe.Record.Kept(ctx, r.Host)
 	result.whyKept = s.whyKept
+	if s.wipe.IsUnrecorded {
+		result.whyKept = unrecorded
+	}
 	if slices.Contains(result.Deleted, result.EtcdBackup) {
 		result.EtcdBackup = ""
 	}

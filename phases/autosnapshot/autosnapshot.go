@@ -140,7 +140,7 @@ func Made(ctx context.Context, files host.Files) bool {
 	return nodefiles.Any(ctx, files, timerFile, serviceFile, environmentFile)
 }
 
-// Flags returns those of the timer's command, nil unless the timer is active.
+// Flags returns the flags of the timer's command, nil unless the timer is active.
 func Flags(ctx context.Context, h host.Host) []string {
 	service, _ := nodefiles.ReadIfExists(ctx, h, serviceFile)
 	if service == nil {
@@ -150,6 +150,12 @@ func Flags(ctx context.Context, h host.Host) []string {
 		return nil
 	}
 	return slices.DeleteFunc(units.Command(service), func(word string) bool { return !strings.HasPrefix(word, "--") })
+}
+
+// Directory returns where the timer's service saves snapshots, "" without one.
+func Directory(ctx context.Context, files host.Files) string {
+	service, _ := nodefiles.ReadIfExists(ctx, files, serviceFile)
+	return strings.Join(units.Values(service, "directory"), "")
 }
 
 // Recorded completes the input with what the unit on this machine has, which is the record

@@ -12,7 +12,6 @@ import (
 	"github.com/hactl/hactl/internal/etcdmember"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases/port/host"
-	"github.com/hactl/hactl/phases/shared/atrest"
 	"github.com/hactl/hactl/phases/shared/etcdservice"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/roster"
@@ -40,10 +39,6 @@ func Describe(ctx context.Context, files host.Files, r *Record) {
 	server, err := staticpod.Read(ctx, files, config.ManifestsDir, roster.APIServer)
 	if err != nil {
 		return
-	}
-	if mode, file := atrest.OfPod(server); mode == atrest.Enabled {
-		ring, _ := atrest.Read(ctx, files, file) // without it, all keys count as last copies
-		r.KeysInUse = ring.Names()
 	}
 	r.describeEtcdClient(ctx, files, server, journal)
 }

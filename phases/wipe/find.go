@@ -79,17 +79,27 @@ func (r *Record) outdatedData(ctx context.Context, files host.Files) (list []str
 // places returns where a host has last copies.
 func (r *Record) places(ctx context.Context, files host.Files) []state.Held {
 	list := state.Holding(ctx, host.AsFiles(files), state.LastCopy, r.Dirs)
-	isListed := slices.ContainsFunc(list, func(held state.Held) bool { return held.Path == r.SnapshotDir })
-	if r.SnapshotDir == "" || isListed {
-		return list
-	}
-	dir, _ := files.Stat(ctx, r.SnapshotDir) // the user may have other files there
-	for _, name := range dir.Names {
-		if strings.HasSuffix(name, snapshotSuffix) {
-			list = append(list, state.Held{Path: path.Join(r.SnapshotDir, name), Purpose: "a snapshot"})
+	for _, dir := range r.SnapshotDirs {
+		if slices.ContainsFunc(list, func(held state.Held) bool { return strings.HasPrefix(dir+"/", held.Path+"/") }) {
+			continue
+		}
+		info, _ := files.Stat(ctx, dir) // the user may have other files there
+		for _, name := range info.Names {
+			if strings.HasSuffix(name, snapshotSuffix) {
+				list = append(list, state.Held{Path: path.Join(dir, name), Purpose: "a snapshot"})
+			}
 		}
 	}
 	return list
+}
+
+// AddSnapshotDirs notes the local ones among some directories with snapshots.
+func (r *Record) AddSnapshotDirs(dirs ...string) {
+	for _, dir := range dirs {
+		if path.IsAbs(dir) && !slices.Contains(r.SnapshotDirs, path.Clean(dir)) {
+			r.SnapshotDirs = append(r.SnapshotDirs, path.Clean(dir))
+		}
+	}
 }
 
 // LastCopies returns the files that must move to another host: first the keys, then the snapshots, the latest first.

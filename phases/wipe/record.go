@@ -6,7 +6,10 @@ package wipe
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"slices"
+	"syscall"
 	"time"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -23,12 +26,15 @@ type Record struct {
 	state.Dirs
 	// LogDir has etcd's write-ahead log, "" if the log is in the data.
 	LogDir string `json:"logDir,omitempty"`
-	// SnapshotDir is a further directory with snapshots, or "".
-	SnapshotDir string  `json:"snapshotDir,omitempty"`
-	Cluster     Cluster `json:"cluster"`
-	// KeysInUse names the keys for encryption at rest that the other API servers are taken to have.
+	// SnapshotDirs are further directories with snapshots.
+	SnapshotDirs []string `json:"snapshotDirs,omitempty"`
+	Cluster      Cluster  `json:"cluster"`
+	// Journal is the stamp of the node's journal when the removal began.
+	Journal int64 `json:"journal,omitempty"`
+	// KeysInUse names the keys for encryption at rest that another API server has shown.
 	KeysInUse []string `json:"keysInUse,omitempty"`
-	// KeysSaved names the keys from backups that have become last copies. They may have moved to another host since.
+	// KeysSaved names the keys from backups that have become last copies, and has the hashes of damaged key files.
+	// They may have moved to another host since.
 	KeysSaved []string `json:"keysSaved,omitempty"`
 	// Copies are credentials that hactl has put where a reset takes them for the user's.
 	Copies []string `json:"copies,omitempty"`
@@ -54,9 +60,23 @@ type Cluster struct {
 
 // IsStale reports whether a host has a record, and has been made a node again since.
 func IsStale(ctx context.Context, files host.Files) bool {
-	record, err := files.Stat(ctx, state.RemovalFile)
-	journal, _ := files.Stat(ctx, nodefiles.JournalPath)
-	return err == nil && journal.Changed.After(record.Changed)
+	data, err := files.ReadFile(ctx, state.RemovalFile)
+	stamp := journalStamp(ctx, files)
+	if err != nil || stamp == 0 {
+		return false
+	}
+	var r Record
+	return json.Unmarshal(data, &r) != nil || r.Journal != stamp
+}
+
+// journalStamp returns a number that changes whenever the journal is written, 0 without a journal. It comes from a
+// clock that may have been wrong, so it says nothing about order.
+func journalStamp(ctx context.Context, files host.Files) int64 {
+	journal, err := files.Stat(ctx, nodefiles.JournalPath)
+	if err != nil {
+		return 0
+	}
+	return journal.Changed.UnixNano()
 }
 
 // Read returns nil if no removal has begun on the host, or if its record is stale.
@@ -76,21 +96,39 @@ func Read(ctx context.Context, files host.Files) (*Record, error) {
 	return r, nil
 }
 
-// BeginPhase records a removal. It deletes nothing.
+// BeginPhase records a removal. It deletes nothing. A disk that takes no record is a reason to remove a host, so
+// that only sets Task.IsUnrecorded.
 func BeginPhase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "begin-removal", Title: "note what this host has of the cluster", Writes: []string{state.RemovalFile},
 		Apply: func(ctx context.Context, t *Task) error {
-			if err := t.saveReplacedKeys(ctx); err != nil {
+			err := t.writeRecord(ctx)
+			if !isDiskFailure(err) {
 				return err
 			}
-			data, err := json.Marshal(t.Record)
-			if err != nil {
-				return err
-			}
-			return t.Host.WriteFile(ctx, state.RemovalFile, data, 0o600)
+			t.IsUnrecorded = true
+			phases.Warn(ctx, "this host's removal cannot be recorded, so it may keep its data and keys: "+err.Error())
+			return nil
 		},
 	}
+}
+
+func (t *Task) writeRecord(ctx context.Context) error {
+	if err := t.saveReplacedKeys(ctx); err != nil {
+		return err
+	}
+	t.Record.Journal = journalStamp(ctx, t.Host)
+	data, err := json.Marshal(t.Record)
+	if err != nil {
+		return err
+	}
+	return t.Host.WriteFile(ctx, state.RemovalFile, data, 0o600)
+}
+
+// isDiskFailure reports whether an error comes from a disk that is full, read-only or broken.
+func isDiskFailure(err error) bool {
+	errno, _ := errors.AsType[syscall.Errno](err)
+	return slices.Contains([]syscall.Errno{syscall.ENOSPC, syscall.EDQUOT, syscall.EROFS, syscall.EIO}, errno)
 }
 
 // AbandonPhase ends a removal, so that no later command deletes what the host has.

@@ -23,6 +23,8 @@ type Task struct {
 	// Dial returns the API server at a URL, with the first of the kubeconfigs. Only AwaitPhase uses it.
 	Dial func(files host.Files, server string, kubeconfigs []string) kube.API
 
+	// IsUnrecorded says that BeginPhase could not write to the disk. No later phase of this package may run then.
+	IsUnrecorded bool
 	// Deleted are the paths that this run has deleted.
 	Deleted []string
 }

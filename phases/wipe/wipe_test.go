@@ -89,6 +89,8 @@ func TestOnlyOutdatedDataIsDeleted(t *testing.T) {
 	}{
 		{reason: "the member's own", file: "/var/lib/etcd-backup-removed-20000101-000000" + wal, content: living, deleted: true},
 		{reason: "its own, damaged", file: "/var/lib/etcd/backup-removed-abc" + wal, content: damaged, deleted: true},
+		{reason: "an etcd host's own", file: "/var/lib/etcd/backup-removed-abc/wal/0.wal", content: living, deleted: true},
+		{reason: "an etcd host's, but a recovery has followed", file: "/var/lib/etcd/backup-removed-abc/wal/0.wal", content: other},
 		{reason: "its own, in another directory", file: "/data/etcd-backup-removed-20000101-000000" + wal, content: living, deleted: true},
 		{reason: "its own, but a recovery has followed", file: "/var/lib/etcd/backup-removed-abc" + wal, content: other},
 		{reason: "of a replaced member", file: "/var/lib/etcd/backup-20000101-000000" + wal, content: living, deleted: true},
@@ -189,5 +191,19 @@ func TestKeysThatHaveMovedDoNotComeBack(t *testing.T) {
 	}
 	if left := filesIn(t.Context(), m.Host, "/"); len(left) > 0 {
 		t.Errorf("%s is left", left[0].path)
+	}
+}
+
+func TestEditedKeyFileInABackupStays(t *testing.T) {
+	m := newMachine(t, nodeinfo.ControlPlane)
+	edited := append(atrest.NewKeyring(atrest.NewKey()).Encode(), "  - aescbc: {keys: [{name: mine, secret: c2VjcmV0}]}\n"...)
+	m.write("/etc/kubernetes/tmp/hactl-before-repair-1/etc/kubernetes/pki/"+atrest.FileName, edited)
+	m.mustRun()
+	left := filesIn(t.Context(), m.Host, "/")
+	if len(left) != 1 || !m.lists(left[0].path) {
+		t.Fatalf("these are left: %v", left)
+	}
+	if content, err := m.Host.ReadFile(t.Context(), left[0].path); err != nil || !slices.Equal(content, edited) {
+		t.Errorf("%s has other content, %v", left[0].path, err)
 	}
 }

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"maps"
+	"path"
 	"slices"
 	"strings"
 
@@ -12,13 +13,17 @@ import (
 
 // holding returns the machine's files with one kind of content.
 func (m *Machine) holding(holds state.Secrecy) []string {
+	record := strings.Fields(m.Disk[state.RemovalFile])
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(m.Disk)), func(file string) bool {
 		row, _ := state.Find(state.File, file)
+		if path.Ext(file) == ".snapshot" && row.Holds == 0 && slices.Contains(record, "--directory="+path.Dir(file)) {
+			row.Holds = state.LastCopy
+		}
 		return row.Holds != holds
 	})
 }
 
-// wipe is hactl node wipe. Its record has the name of the node, and the files to spare.
+// wipe is hactl node wipe. Its record has the name of the node, the files to spare, and the flags of the snapshot timer.
 func (p *process) wipe() error {
 	m := p.m
 	record := strings.Fields(m.Disk[state.RemovalFile])
@@ -26,20 +31,23 @@ func (p *process) wipe() error {
 	switch {
 	case p.has("--begin") && !isMember && len(record) == 0:
 		return refusal("this machine is neither a control plane nor an etcd host")
+	case p.has("--begin") && m.DiskFull:
+		return nil // with a warning
 	case p.has("--begin"):
-		m.Disk[state.RemovalFile] = strings.Join(append(p.values("--begin"), p.values("--spare")...), " ")
+		m.Disk[state.RemovalFile] = strings.Join(slices.Concat(p.values("--begin"), p.values("--spare"), m.Snapshots), " ")
 		return nil
 	case len(record) > 0 && m.Role != nodeinfo.None:
 		return refusal("this host is still a node or a member of etcd")
 	}
 	var result nodeinfo.Wiped
+	lastCopies := m.holding(state.LastCopy)
 	for _, file := range m.holding(state.Secret) {
 		if len(record) > 0 && !slices.Contains(record, file) {
 			delete(m.Disk, file)
 			result.Deleted = append(result.Deleted, file)
 		}
 	}
-	for _, file := range slices.Concat(m.holding(state.LastCopy), m.holding(state.Secret)) {
+	for _, file := range slices.Concat(lastCopies, m.holding(state.Secret)) {
 		result.Kept = append(result.Kept, nodeinfo.Kept{Path: file, Content: "secrets"})
 	}
 	p.result = encode(result)

@@ -33,11 +33,11 @@ func (x *executor) handOver(ctx context.Context, s step.Step) error {
 		return err
 	}
 	if facts.Leaving == nil {
-		return phases.CodeUnsafe.Fault("the record of its removal is gone, so it keeps its data and keys", nil,
-			"to see what it has, run there: hactl node wipe --dry-run")
+		step.AddCaveat(x.plan, from.Name+" keeps the cluster's data and keys, because its removal is not recorded on its disk")
+		return nil // the result of the wipe lists them
 	}
 	for _, last := range facts.Leaving.LastCopies {
-		if !x.mayInherit(last.Path) {
+		if !isBequeathable(last.Path) {
 			continue // the result of the wipe lists it
 		}
 		if err := x.moveLastCopy(ctx, from, last, s.Heirs); err != nil {
@@ -47,11 +47,20 @@ func (x *executor) handOver(ctx context.Context, s step.Step) error {
 	return nil
 }
 
-// mayInherit keeps a host that leaves from choosing where its heirs write.
-func (x *executor) mayInherit(file string) bool {
+// isBequeathable reports whether a path may be offered to heirs at all.
+func isBequeathable(file string) bool {
+	return path.IsAbs(file) && path.Clean(file) == file && (isKnownLastCopy(file) || path.Ext(file) == ".snapshot")
+}
+
+func isKnownLastCopy(file string) bool {
 	row, _ := state.Find(state.File, file)
-	isInOwnDir := path.Dir(file) == x.spec.Snapshots.Directory() && path.Ext(file) == ".snapshot"
-	return path.IsAbs(file) && path.Clean(file) == file && (row.Holds == state.LastCopy || isInOwnDir)
+	return row.Holds == state.LastCopy
+}
+
+// mayInherit keeps a host that leaves from choosing where an heir writes.
+func (x *executor) mayInherit(file string, h *heir) bool {
+	dir := path.Dir(file)
+	return isKnownLastCopy(file) || dir == x.spec.Snapshots.Directory() || slices.Contains(h.facts.Snapshots, "--directory="+dir)
 }
 
 func (x *executor) moveLastCopy(ctx context.Context, from *fleet.Host, last nodeinfo.LastCopy, names []string) error {
@@ -98,10 +107,13 @@ func placeOf(last nodeinfo.LastCopy) string {
 
 // offer gives an heir a file, unless it has that already. It returns why the heir cannot take it, or "".
 func (x *executor) offer(ctx context.Context, b *bequest, h *heir) (obstacle string, _ error) {
+	const noRoom = "has no room for it"
 	if h.err != nil {
 		return "", h.err
 	}
 	switch existing := h.facts.Files[b.Path]; {
+	case !x.mayInherit(b.Path, h):
+		return "saves no snapshots to that directory", nil
 	case existing == b.sum:
 		isShared, err := sharesDir(ctx, b.from, h.Host, path.Dir(b.Path))
 		if isShared {
@@ -111,11 +123,15 @@ func (x *executor) offer(ctx context.Context, b *bequest, h *heir) (obstacle str
 	case existing != "":
 		return "has another file of that name", nil
 	case b.Snapshot && h.facts.Room < roomPerByte*b.Size:
-		return "has no room for it", nil
+		return noRoom, nil
 	case b.isExposedOn(h):
 		return "would keep it on a disk that is not encrypted", nil
 	}
-	return "", x.send(ctx, b, h)
+	err := x.send(ctx, b, h)
+	if err != nil && h.facts.Room == 0 && !fleet.IsSilence(err) { // a key is tried even there
+		return noRoom, nil
+	}
+	return "", err
 }
 
 func (x *executor) send(ctx context.Context, b *bequest, h *heir) error {

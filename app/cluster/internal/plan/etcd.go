@@ -143,8 +143,9 @@ const (
 	oldMember      = "/var/lib/etcd-member.old"
 	oldStackedData = "/var/lib/etcd-backup-* or /var/lib/etcd/backup-*"
 
+	// Both only rename, because a full disk takes no new directory.
 	moveToKeep  dataMove = "mv --backup=numbered -T /var/lib/etcd/member " + oldMember
-	moveForWipe dataMove = `{ to=$(mktemp -d /var/lib/etcd/` + state.RemovedPrefix + `XXXXXX) && mv /var/lib/etcd/member "$to"; }`
+	moveForWipe dataMove = `mv -T /var/lib/etcd/member "$(mktemp -u /var/lib/etcd/` + state.RemovedPrefix + `XXXXXX)"`
 )
 
 // stopEtcd follows "Remove an etcd host" in docs/etcd.md.
@@ -153,11 +154,16 @@ func (b *builder) stopEtcd(h spec.Host, move dataMove) (steps []step.Step) {
 	if f.Leaving != nil && move == moveToKeep { // no later run may finish that removal
 		steps = append(steps, removeFile(h, state.RemovalFile))
 	}
+	var upkeep []step.Step
 	if f.Files[SnapshotTimer] != "" {
-		steps = append(steps, b.removeSnapshotTimer(h)...)
+		upkeep = b.removeSnapshotTimer(h)
 	}
 	if b.Intent != view.Rebuild { // after a recovery, the host joins again
-		steps = append(steps, b.retireUpkeep(h)...)
+		upkeep = append(upkeep, b.retireUpkeep(h)...)
+	}
+	for _, s := range upkeep {
+		s.Optional = h.Absent // disabling a timer writes a record, which must not keep a full disk in the cluster
+		steps = append(steps, s)
 	}
 	if f.Etcd.Service {
 		b.noteForeignKeys(h)
