@@ -110,6 +110,7 @@ func saveSnapshot(ctx context.Context, m *app.Machine, in SnapshotSaveInput, not
 	if in.Keyless {
 		t.Head.Keyless = true
 		t.Head.EncryptionKey = encryptionKey(ctx, m.Host, n.certDir)
+		t.Head.CACertHash = caCertHash(ctx, m.Host, n.certDir)
 	} else if !in.Plain {
 		t.Lock = &sealed.Lock{Passphrase: in.Passphrase, Recipients: in.Recipients}
 	}

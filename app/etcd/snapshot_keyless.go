@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/certs"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
 	"github.com/hactl/hactl/phases/port/host"
@@ -38,6 +39,17 @@ func encryptionKey(ctx context.Context, files host.Files, certDir string) string
 	return ring.Write
 }
 
+// caCertHash returns the hash of the cluster's CA or, on an etcd host, of etcd's. It is "" if neither can be read.
+func caCertHash(ctx context.Context, files host.Files, certDir string) string {
+	for _, name := range []string{"ca.crt", "etcd/ca.crt"} {
+		data, _ := files.ReadFile(ctx, path.Join(certDir, name)) // no file, no certificate
+		if list, err := certs.ParseCerts(data); err == nil {
+			return certs.Pin(list[0])
+		}
+	}
+	return ""
+}
+
 // keylessRun is the part of a timer's run that differs for keyless snapshots. It removes no others.
 type keylessRun struct {
 	app    *app.App
@@ -66,6 +78,8 @@ func newKeylessRun(ctx context.Context, a *app.App, keep int, r *autosnapshot.Ru
 	if ended := rotateca.Ended(ctx, m.Host, n.certDir); ended.Before(m.Now()) { // else the clock was wrong
 		k.retention.Rotated = ended
 	}
+	k.retention.CACertHash = caCertHash(ctx, m.Host, n.certDir)
+	k.retention.Lineage = rotateca.Lineage(ctx, m.Host, n.certDir)
 	k.retention.Keyring, _ = atrest.Read(ctx, m.Host, path.Join(n.certDir, atrest.FileName)) // a damaged one withdraws no key
 	k.retention.History, _ = atrest.Read(ctx, m.Host, path.Join(n.certDir, atrest.HistoryName))
 	list, err := k.list(ctx)
@@ -86,7 +100,8 @@ func newKeylessRun(ctx context.Context, a *app.App, keep int, r *autosnapshot.Ru
 func (k *keylessRun) clock() time.Time { return k.m.Now().Add(autosnapshot.Skew) }
 
 func (k *keylessRun) list(ctx context.Context) ([]snapshot.Stored, error) {
-	return snapshot.ListKeyless(ctx, k.m.Host, k.retention.ClusterID, k.clock())
+	list, err := snapshot.ListKeyless(ctx, k.m.Host, k.retention.ClusterID, k.clock())
+	return slices.DeleteFunc(list, k.retention.IsOfOtherCluster), err
 }
 
 // save returns an *autosnapshot.Hindrance if the machine is no place for a snapshot now.

@@ -94,6 +94,20 @@ func TestKeylessTimerReplacesSnapshotsWithOldKeys(t *testing.T) {
 	n.has(n.runAfter(time.Minute))
 }
 
+func TestKeylessTimerKeepsTheSnapshotsOfAnEarlierCluster(t *testing.T) {
+	n := newKeylessNode(t)
+	create := func(name string) {
+		n.File("/etc/kubernetes/pki/"+atrest.FileName, string(atrest.NewKeyring(atrest.NewKey()).Encode()), 0o600)
+		n.File("/etc/kubernetes/pki/ca.crt", string(apptest.NewAuthority(t, n.now, name).PEM), 0o644)
+	}
+	create("earlier")
+	earlier := n.runAfter(0)
+	create("later")
+	n.has(earlier, n.runAfter(time.Minute))
+	n.runAfter(KeylessEvery)
+	n.has(earlier, n.runAfter(KeylessEvery), n.runAfter(KeylessEvery))
+}
+
 func TestKeylessTimerOnAFullDisk(t *testing.T) {
 	n := newKeylessNode(t)
 	freeKiB := 1 << 20

@@ -64,6 +64,8 @@ type Head struct {
 	// that encrypted its Secrets, if one did.
 	Keyless       bool   `json:"keyless,omitempty"`
 	EncryptionKey string `json:"encryptionKey,omitempty"`
+	// CACertHash tells a keyless snapshot from one of an earlier cluster on the same hosts, whose etcd had the same ID.
+	CACertHash string `json:"caCertHash,omitempty"`
 }
 
 // Part is one file in an archive.
@@ -82,6 +84,7 @@ type metadata struct {
 var (
 	clusterShape = regexp.MustCompile(`^[0-9a-f]{1,16}$`)
 	sumShape     = regexp.MustCompile(`^[0-9a-f]{64}\n$`)
+	pinShape     = regexp.MustCompile(`^(sha256:[0-9a-f]{64})?$`)
 	versionShape = regexp.MustCompile(`^[0-9A-Za-z.+-]{0,64}$`)
 )
 
@@ -92,7 +95,7 @@ func (h Head) check() error {
 		return fmt.Errorf("%w: its format is version %d, and this hactl reads version %d", sealed.ErrDamaged, h.Format, format)
 	case !clusterShape.MatchString(h.ClusterID) || !roster.IsHost(h.Node) || !versionShape.MatchString(h.EtcdVersion) || !versionShape.MatchString(h.KubernetesVersion):
 		return damaged("its first line is not valid")
-	case !versionShape.MatchString(h.EncryptionKey):
+	case !versionShape.MatchString(h.EncryptionKey), !pinShape.MatchString(h.CACertHash):
 		return damaged("its first line is not valid")
 	}
 	return nil

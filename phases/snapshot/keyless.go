@@ -80,10 +80,22 @@ type Retention struct {
 	// History also has the keys that a rotation has dropped.
 	Rotated          time.Time
 	Keyring, History atrest.Keyring
+	// CACertHash is the hash of this host's CA, and Lineage has the hashes before and after its rotations.
+	CACertHash string
+	Lineage    []string
 }
 
 // IsOwn reports whether this host has saved a snapshot of the present etcd cluster.
 func (r Retention) IsOwn(s Stored) bool { return s.Node == r.Node && s.ClusterID == r.ClusterID }
+
+// IsOfOtherCluster reports whether a snapshot has a CA that this host's cluster is not known to have had. It may be the
+// last backup of a cluster that was reset.
+func (r Retention) IsOfOtherCluster(s Stored) bool {
+	if s.CACertHash == "" || s.CACertHash == r.CACertHash || slices.Contains(r.Lineage, s.CACertHash) {
+		return false
+	}
+	return len(r.Lineage) > 0 || !s.Time.Before(r.Rotated) // an etcd host has no lineage
+}
 
 // HasOldKeys reports whether a rotation has withdrawn keys that a snapshot has. A key that is merely lost does not
 // count, because the snapshot may have its last copy.
