@@ -61,7 +61,6 @@ type NodeTasks struct {
 // returns that of its member. Own is this node's API server.
 func (m *Machine) PlaneTasks(t *NodeTasks, c *config.Init, environ []string, own kube.API, alone bool) member.Task {
 	cl, accounts := &c.Cluster, rootless.For(m.Host, &c.Cluster)
-	environ = m.PodEnviron(environ)
 	t.ControlPlane = controlplane.Task{Files: m.Host, Cluster: cl, Local: c.Local, Timeouts: c.Timeouts, Environ: environ, Dir: config.ManifestsDir, Accounts: accounts}
 	if m.Files == nil {
 		t.ControlPlane.Replace = staticpods.Node{Host: m.Host, Runtime: m.Runtime, Name: c.Node.Name}.Replacer(own, alone)

@@ -45,7 +45,7 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 	}
 	s.Kubelet = kubelet.Task{Host: m.Host, Cluster: cl, Node: &c.Node, Dir: config.KubeletDir, ConfDir: config.KubernetesDir}
 	s.Kubelet.StartEarly = m.Program == "kubeadm"
-	s.Member = m.PlaneTasks(&s.NodeTasks, c, in.Environ, m.API, len(in.Only) > 0)
+	s.Member = m.PlaneTasks(&s.NodeTasks, c, m.PodEnviron(in.Environ), m.API, len(in.Only) > 0)
 	s.Member.Replace = s.ControlPlane.Replace
 	s.Member.KeepData = true
 	if in.Saved == nil { // only an upgrade replaces the etcd that a node runs

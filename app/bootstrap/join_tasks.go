@@ -118,7 +118,8 @@ func (j *joiner) controlPlane(ctx context.Context, s *Joining, set *patch.Set) {
 	}
 	s.download = publish.Task{API: j.boot, Host: j.Host, Cluster: cl, Key: c.CertificateKey, CA: j.found.CA, Allow: j.in.AllowDirs, Limit: c.Timeouts.KubernetesAPI, Now: j.Now}
 	s.member = member.JoinTask{
-		Task: j.PlaneTasks(&s.NodeTasks, c, j.in.Environ, own, len(j.in.Only) > 0), API: others, Disk: j.Host, Now: j.Now,
+		Task: j.PlaneTasks(&s.NodeTasks, c, j.PodEnviron(j.in.Environ), own, len(j.in.Only) > 0),
+		API:  others, Disk: j.Host, Now: j.Now,
 		Etcd: j.EtcdWith(cl.CertificatesDir, j.OwnMember(c.Node.Name, c.Local.Address.String(), staticpod.Path(config.ManifestsDir, member.Name))),
 	}
 	s.member.Patches, s.ControlPlane.Patches = set, set

@@ -184,7 +184,7 @@ func (s *session) complete(ctx context.Context, cluster *config.Cluster) (*confi
 	return c, err
 }
 
-// environ returns the proxy settings that the remaining components have.
+// environ returns the proxy settings that the remaining components have. A login may be meant for only one of them.
 func (s *session) environ(ctx context.Context) (list []string) {
 	for _, pod := range s.survivors(ctx) {
 		for _, e := range staticpod.Main(pod).Env {
@@ -193,5 +193,5 @@ func (s *session) environ(ctx context.Context) (list []string) {
 			}
 		}
 	}
-	return list
+	return s.m.PodEnviron(list)
 }

@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
-
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/certs"
 	"github.com/hactl/hactl/config"
@@ -61,11 +59,14 @@ func (x *session) fillTasks(ctx context.Context, s *common, c *config.Init, o op
 	m.OpenRuntime(c.Node.CRISocket)
 	environ := proxies(ctx, m, c.Cluster.APIServer.ExtraEnvs)
 	stored, running := c.Cluster, c.Cluster
-	s.member = m.PlaneTasks(s.NodeTasks, c, environ, m.API, false)
+	s.member = m.PlaneTasks(s.NodeTasks, c, planeProxies(ctx, m, environ), m.API, false)
 	s.local = kubeconfig.Local{Host: m.Host, Endpoint: "https://" + c.Endpoint().String(), Own: x.own, Cluster: &c.Cluster}
 	s.publish = publish.Task{Host: m.Host, Cluster: &stored, Limit: limit, Now: m.Now}
 	s.token = token.Task{Limit: limit, Approver: c.Cluster.NodeIdentity == config.IdentityStrict}
-	s.addons = addons.Task{Cluster: &running, Endpoint: c.ProxyEndpoint(), Environ: environ, Limit: limit, Now: m.Now}
+	s.addons = addons.Task{Cluster: &running, Endpoint: c.ProxyEndpoint(), Limit: limit, Now: m.Now}
+	if s.addons.Environ, err = addonProxies(ctx, m, environ, limit); err != nil {
+		return err
+	}
 	s.rollout = rollout.Task{API: m.API, Limit: limit, Node: c.Node.Name, Files: m.Host, Config: &stored, DryRun: s.dryRun}
 	s.Kubelet = kubelet.Task{
 		Host: m.Host, Cluster: &c.Cluster, Node: &c.Node, Dir: config.KubeletDir, ConfDir: config.KubernetesDir,
@@ -234,22 +235,6 @@ func changedPods(ctx context.Context, m *app.Machine, s *common, withEtcd bool) 
 		}
 	}
 	return changed, nil
-}
-
-// proxies returns the proxy settings that the API server has, as environment variables:
-// those of the user who upgrades the node may be others. Its own ones are for it alone.
-func proxies(ctx context.Context, m *app.Machine, own []corev1.EnvVar) []string {
-	pod, err := staticpod.Read(ctx, m.Host, config.ManifestsDir, controlplane.APIServer)
-	if err != nil {
-		return nil // a worker; a control plane's error is found later
-	}
-	var list []string
-	for _, e := range staticpod.Main(pod).Env {
-		if !slices.ContainsFunc(own, func(o corev1.EnvVar) bool { return o.Name == e.Name }) {
-			list = append(list, e.Name+"="+e.Value) // staticpod.Env chooses the proxies
-		}
-	}
-	return list
 }
 
 // upgradedRecord returns the journal with the new version and patches.
