@@ -28,6 +28,7 @@ import (
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -165,7 +166,7 @@ func (h *Hoster) verb() string {
 	return "init"
 }
 
-// ownAddress returns the address of the default route, or without one the address of this machine's member.
+// ownAddress returns the address of the default route, or without one the address of this machine's member or API server.
 func (h *Hoster) ownAddress(ctx context.Context) (netip.Addr, error) {
 	if address, err := h.Address(); err == nil {
 		return address, nil
@@ -175,6 +176,9 @@ func (h *Hoster) ownAddress(ctx context.Context) (netip.Addr, error) {
 		if address, err := netip.ParseAddr(etcd.HostOf(flags("initial-advertise-peer-urls"))); err == nil {
 			return address, nil
 		}
+	}
+	if address, err := netip.ParseAddr(etcd.HostOf(staticpods.ServerURL(ctx, h.Host))); err == nil {
+		return address, nil
 	}
 	return netip.Addr{}, phases.CodeUsage.Fault("this machine has no default route to take its address from", err,
 		"name the address at which the other hosts reach this one: --advertise-address")

@@ -78,7 +78,6 @@ func TestUpkeepStacked(t *testing.T) {
 	})
 }
 
-// The upkeep of an etcd cluster on hosts of its own, from one of them.
 func TestMemberNeedsNoDefaultRoute(t *testing.T) {
 	withoutRoute := func(p app.Ports) *app.App {
 		p.Address = func() (netip.Addr, error) { return netip.Addr{}, errors.New("no default route") }
@@ -95,6 +94,7 @@ func TestMemberNeedsNoDefaultRoute(t *testing.T) {
 	})
 }
 
+// The upkeep of an etcd cluster on hosts of its own, from one of them.
 func TestUpkeepHosts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := apptest.NewEtcdWorld(t)
@@ -115,6 +115,7 @@ func TestUpkeepExternal(t *testing.T) {
 		server := config.ManifestsDir + "/kube-apiserver.yaml"
 		w.File(server, strings.Replace(string(w.Read(server)), "--etcd-servers=https://127.0.0.1:2379", "--etcd-servers=https://10.0.9.1:2379", 1), 0o600)
 		p, dialed := w.Ports(), []string{}
+		p.Address = func() (netip.Addr, error) { return netip.Addr{}, errors.New("no default route") }
 		p.DialEtcd = nil
 		p.DialExternalEtcd = func(_ context.Context, _ host.Files, x *config.ExternalEtcd) (etcd.Cluster, func() error, error) {
 			dialed = x.Endpoints
