@@ -87,6 +87,29 @@ func (e Etcd) NewestTag() string {
 	return string(e)
 }
 
+// PatchTags returns the tags of the releases that can stand in for e, newest first. They have its minor version, whose
+// data and protocol they share, and are not older than any that kubeadm installs.
+func (e Etcd) PatchTags() (tags []string) {
+	first := slices.IndexFunc(table, func(r Release) bool { return Etcd(r.Etcd).Minor() == e.Minor() })
+	if first < 0 {
+		return nil
+	}
+	for patch := parse(table[first].Etcd).Patch(); patch <= parse(e.NewestTag()).Patch(); patch++ {
+		tags = append(tags, fmt.Sprintf("%s.%d-0", e.Minor(), patch))
+	}
+	slices.Reverse(tags)
+	return tags
+}
+
+// Successor returns the release that a cluster with a version of Kubernetes gets unless it names e, if that is a
+// later one; otherwise "".
+func (e Etcd) Successor(kubernetes string) string {
+	if usual := EtcdServer.Line(Nearest(kubernetes).Etcd).Newest; Older(string(e), usual) {
+		return usual
+	}
+	return ""
+}
+
 var etcdRelease = regexp.MustCompile(`^v?(\d\.\d{1,2}\.\d{1,3})(-\d{1,2})?$`)
 
 // ParseEtcd returns the version in a name such as v3.7.3 or 3.7.3-0, and the tag of its image.

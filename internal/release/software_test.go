@@ -1,6 +1,7 @@
 package release
 
 import (
+	"strings"
 	"testing"
 	"time"
 )
@@ -47,6 +48,29 @@ func TestJudge(t *testing.T) {
 		problem, cure := c.software.Judge(c.version, now)
 		if patch := c.software.Patch(c.version); problem != c.problem || patch != c.patch || cure != c.cure {
 			t.Errorf("%s: the problem is %q, the patch %q, and the cure %q", name, problem, patch, cure)
+		}
+	}
+}
+
+// All releases of hactl have installed these versions.
+func TestEarlierDefaultsHaveAWayOut(t *testing.T) {
+	if flaw := Kine.Flaw("v0.17.8"); flaw != "" {
+		t.Errorf("no upgrade replaces kine v0.17.8, which %s", flaw)
+	}
+	for s, version := range map[Software]string{Helm: "v4.2.0", Flannel: "v0.28.11"} {
+		if _, cure := s.Judge(version, time.Time{}); cure != s.Default() {
+			t.Errorf("hosts go from %s %s to the default, but the cure is %q", s, version, cure)
+		}
+	}
+}
+
+func TestPatchTags(t *testing.T) {
+	for e, want := range map[Etcd]string{
+		"3.7.1-0": "3.7.5-0 3.7.4-0 3.7.3-0 3.7.2-0 3.7.1-0 3.7.0-0",
+		"3.4.30":  "", "v0.29.0": "", "latest": "",
+	} {
+		if got := strings.Join(e.PatchTags(), " "); got != want {
+			t.Errorf("%s: got %q, want %q", e, got, want)
 		}
 	}
 }
