@@ -39,6 +39,7 @@ func (x *session) checks() checkList {
 		when(x.in.Diagnose && x.in.Kubeconfig == "", check{readMachine: damage.search, report: damage.reportLate}),
 		outdatedCheck(),
 		{report: x.reportEtcdFlaws},
+		adviceCheck(pinnedEtcd),
 		adviceCheck(x.flannelFlaws),
 		when(x.onNode() && x.diagnosesMachine(), x.runtimeFlawsCheck()),
 		x.lossCheck(),

@@ -8,11 +8,14 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/shared/etcdstep"
 	"github.com/hactl/hactl/phases/shared/flaws"
 )
 
@@ -29,8 +32,27 @@ func (x *session) reportEtcdFlaws(_ context.Context, s *health.Status) {
 		if s.Etcd.External {
 			return "upgrade it to " + cure + ": for hactl's etcd hosts, " + flaws.InFile(release.EtcdServer, cure)
 		}
-		return "apply the configuration with etcd: {local: {imageTag: " + cure + "-0}}"
+		return "apply the configuration with etcd: {local: {imageTag: " + cure + "-0}}, and then again without that tag"
 	})...)
+}
+
+// pinnedEtcd advises of a tag in the configuration that holds etcd back. The cure for a flaw sets one.
+func pinnedEtcd(ctx context.Context, api kube.API) []string {
+	c, err := publish.FetchCluster(ctx, api)
+	if err != nil || c.Etcd.Local == nil || c.Emulated() != "" {
+		return nil
+	}
+	tag := c.Etcd.Local.ImageTag
+	later := release.Etcd(tag).Successor(c.Version)
+	if later == "" {
+		return nil
+	}
+	advice := "etcd.local.imageTag keeps etcd at " + phases.Foreign(tag) + ", behind " + later +
+		"; apply the configuration without it, so that upgrades can move etcd"
+	if etcdstep.Minors(tag, later) > 0 {
+		advice += ", and then run on each control plane: " + etcdstep.Command
+	}
+	return []string{advice}
 }
 
 // flannelFlaws advises of a flaw in the flannel that hactl has installed.

@@ -36,3 +36,28 @@ func TestFlawsAreAdviceWithTheirCure(t *testing.T) {
 		}
 	})
 }
+
+func TestAPinThatHoldsEtcdBackIsNamed(t *testing.T) {
+	for tag, want := range map[string]string{
+		"3.7.5-0":  "",
+		"3.7.9-0":  "",
+		"patched":  "",
+		"3.7.3-0":  "behind 3.7.5; apply the configuration without it, so that upgrades can move etcd",
+		"3.6.18-0": "and then run on each control plane: hactl upgrade etcd",
+	} {
+		apptest.Cluster(t, func(t *testing.T, w *apptest.World) {
+			stored := &corev1.ConfigMap{ObjectMeta: inSystem("kubeadm-config")}
+			if err := w.API.Get(t.Context(), stored); err != nil || pinnedEtcd(t.Context(), w.API) != nil {
+				t.Fatalf("without a tag: %v, %q", err, pinnedEtcd(t.Context(), w.API))
+			}
+			const key, local = "ClusterConfiguration", "  local:\n"
+			stored.Data[key] = strings.Replace(stored.Data[key], local, local+"    imageTag: "+tag+"\n", 1)
+			if err := w.API.Set(stored); err != nil {
+				t.Fatal(err)
+			}
+			if got := strings.Join(pinnedEtcd(t.Context(), w.API), ""); !strings.HasSuffix(got, want) || want == "" && got != "" {
+				t.Errorf("%s: got %q, want %q", tag, got, want)
+			}
+		})
+	}
+}
