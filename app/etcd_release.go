@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/preflight"
 )
@@ -32,6 +33,23 @@ func (p Ports) NewestEtcdInstead(c *config.Cluster) (preflight.Fallback, bool) {
 		return preflight.Fallback{}, false
 	}
 	return preflight.Fallback{Image: newest.EtcdImage(), Take: func() { c.Running.Etcd = newest.Running.Etcd }}, true
+}
+
+// PresentEtcdInstead returns another patch release of a configuration's etcd that this machine has, as from an older
+// bundle. It returns false if the machine has the right one or none, or the configuration names a tag.
+func (m *Machine) PresentEtcdInstead(ctx context.Context, c *config.Cluster) (preflight.Fallback, bool) {
+	isChosen := c.Etcd.Local == nil || c.Etcd.Local.ImageTag != ""
+	if m.Program == "kubeadm" || isChosen || m.HasImage(ctx, c.EtcdImage()) {
+		return preflight.Fallback{}, false
+	}
+	other := *c
+	for _, tag := range release.Etcd(c.EtcdTag()).PatchTags() {
+		other.Running.Etcd = tag
+		if m.HasImage(ctx, other.EtcdImage()) {
+			return preflight.Fallback{Image: other.EtcdImage(), Take: func() { c.Running.Etcd = tag }}, true
+		}
+	}
+	return preflight.Fallback{}, false
 }
 
 // HasImage reports whether the open runtime says that it has an image.

@@ -68,6 +68,12 @@ func (j *joiner) checkSkew(ctx context.Context, s *Joining, admin kube.API, t *p
 	if newest, exists := j.NewestEtcdInstead(&cluster); exists && tag == "" { // no member's pod is published yet
 		t.AllowFallback(cluster.EtcdImage(), newest)
 	}
+	if present, exists := j.PresentEtcdInstead(ctx, &cluster); exists && tag != "" && member.MembersShareMinor(ctx) {
+		t.AllowFallback(cluster.EtcdImage(), preflight.Fallback{Image: present.Image, Take: func() {
+			present.Take()
+			s.member.Cluster.Running = cluster.Running
+		}})
+	}
 	return errors.Join(err, claim.MatchVersion(ctx, admin, j.config.Node.Name, cluster.Version))
 }
 
@@ -118,6 +124,9 @@ func chooseNewEtcd(ctx context.Context, m *app.Machine, in InitInput) func(*pref
 	back, hasChoice := etcdChoice(m.Ports, c)
 	if !hasChoice {
 		return nothing
+	}
+	if present, exists := m.PresentEtcdInstead(ctx, c); exists && !m.HasImage(ctx, back.Image) {
+		back = present
 	}
 	name := preflight.InitPhase().Name
 	runsPreflight := !slices.Contains(in.Skip, name) && (len(in.Only) == 0 || slices.Contains(in.Only, name))

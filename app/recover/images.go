@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 
+	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases/controlplane"
+	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/shared/roster"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/patch"
@@ -35,29 +38,70 @@ func (s *savedCluster) etcdTag(ctx context.Context) string {
 
 // keepImages lets the components run their saved images, and has preflight pull no others. The
 // patches for that stay out of the journal, where they would hold back every upgrade.
-func (s *savedCluster) keepImages(ctx context.Context, tasks *bootstrap.Initial, recorded map[string]string) error {
-	files := map[string][]byte{}
-	for name, content := range recorded {
-		files[name] = []byte(content)
-	}
+func (s *savedCluster) keepImages(ctx context.Context, m *app.Machine, tasks *bootstrap.Initial) error {
+	images := map[string]string{}
 	for _, name := range staticpods.Components() {
-		if image := s.image(ctx, name); image != "" {
-			const setImage = `{"spec":{"containers":[{"name":%q,"image":%q}]}}`
-			files["~saved/"+name+".json"] = fmt.Appendf(nil, setImage, name, image)
-		}
+		images[name] = s.image(ctx, name)
 	}
-	set, err := patch.Parse(files)
+	set, err := imagePatches(m.PatchFiles, images)
 	if err != nil {
 		return err
 	}
 	tasks.Member.Patches, tasks.ControlPlane.Patches = set, set
 	pods, _, err := controlplane.Pods(ctx, &tasks.ControlPlane)
-	tasks.Preflight.Images = nil
-	if tasks.Member.Cluster.Datastore == nil {
-		tasks.Preflight.Images = []string{cmp.Or(s.image(ctx, roster.Etcd), tasks.Member.Cluster.EtcdImage())}
+	if err != nil {
+		return err
 	}
+	tasks.Preflight.Images = nil
 	for _, pod := range pods {
 		tasks.Preflight.Images = append(tasks.Preflight.Images, staticpod.Main(pod).Image)
 	}
+	if tasks.Member.Cluster.Datastore != nil {
+		return nil
+	}
+	return chooseEtcd(ctx, m, tasks, cmp.Or(images[roster.Etcd], tasks.Member.Cluster.EtcdImage()))
+}
+
+// chooseEtcd has preflight pull the saved image of etcd. If hactl has chosen that, a machine that cannot get it takes
+// another patch release that it has.
+func chooseEtcd(ctx context.Context, m *app.Machine, tasks *bootstrap.Initial, saved string) error {
+	c := tasks.Member.Cluster
+	tasks.Preflight.Images = slices.Insert(tasks.Preflight.Images, 0, saved)
+	if saved != c.EtcdImage() {
+		return nil
+	}
+	other, exists := m.PresentEtcdInstead(ctx, c)
+	own := tasks.Member.OwnTag(ctx)
+	hasTaken := own != c.EtcdTag() && slices.Contains(release.Etcd(c.EtcdTag()).PatchTags(), own) // in an interrupted run
+	if hasTaken {
+		c.Running.Etcd = own
+		other.Image = c.EtcdImage()
+	} else if !exists {
+		return nil
+	}
+	set, err := imagePatches(m.PatchFiles, map[string]string{roster.Etcd: other.Image})
+	if hasTaken {
+		tasks.Preflight.Images[0], tasks.Member.Patches = other.Image, set
+		return err
+	}
+	tasks.Preflight.AllowFallback(saved, preflight.Fallback{Image: other.Image, Take: func() {
+		other.Take()
+		tasks.Member.Patches = set
+	}})
 	return err
+}
+
+// imagePatches returns the recorded patches, and after them those that give components their images.
+func imagePatches(recorded, images map[string]string) (*patch.Set, error) {
+	files := map[string][]byte{}
+	for name, content := range recorded {
+		files[name] = []byte(content)
+	}
+	for name, image := range images {
+		if image != "" {
+			const setImage = `{"spec":{"containers":[{"name":%q,"image":%q}]}}`
+			files["~saved/"+name+".json"] = fmt.Appendf(nil, setImage, name, image)
+		}
+	}
+	return patch.Parse(files)
 }

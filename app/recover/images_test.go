@@ -2,6 +2,7 @@ package recover
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 	"sync"
@@ -12,6 +13,8 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/templates/staticpod"
 )
@@ -78,5 +81,64 @@ func TestRehearsalPullsTheSavedImages(t *testing.T) {
 		if diff := cmp.Diff(want, pulled()); diff != "" {
 			t.Errorf("-want +got\n%s", diff)
 		}
+	})
+}
+
+// The snapshot is of etcd 3.7.5, which an offline machine cannot get.
+func TestRestoreWithAnotherPatchOfEtcd(t *testing.T) {
+	const repository = "registry.k8s.io/etcd:"
+	saved := stackedSnapshot(t)
+	offline := func(s *site, tag string) {
+		s.Runtime.SetImages(repository + tag)
+		s.Runtime.OnPull(func(_ context.Context, image string) error {
+			if strings.HasPrefix(image, repository) {
+				return errors.New("dial tcp: i/o timeout")
+			}
+			return nil
+		})
+	}
+	runs := func(s *site, tag string) {
+		if manifest := string(s.Read(apptest.EtcdManifest)); !strings.Contains(manifest, "image: "+repository+tag) {
+			s.T.Errorf("want %s in:\n%s", tag, manifest)
+		}
+	}
+	inBubble(t, "OlderBundle", func(t *testing.T) {
+		s := emptyNode(t)
+		offline(s, "3.7.0-0")
+		_, err := Rehearse(t.Context(), s.app(), s.with(saved), Replaced{Prepared: true}, s.notify)
+		s.must(err)
+		s.must(s.restore(s.with(saved)))
+		runs(s, "3.7.0-0")
+		if record := string(s.Read(nodefiles.JournalPath)); strings.Contains(record, repository) {
+			t.Errorf("the journal would hold upgrades back:\n%s", record)
+		}
+	})
+	inBubble(t, "InterruptedAndThenOnline", func(t *testing.T) {
+		s := emptyNode(t)
+		offline(s, "3.7.0-0")
+		ctx, interrupt := context.WithCancel(t.Context())
+		defer interrupt()
+		_, err := Restore(ctx, s.app(), s.with(saved), func(string) {}, func(phases.Event) {
+			if nodefiles.Any(t.Context(), s.Host, apptest.EtcdManifest) {
+				interrupt()
+			}
+		})
+		if err == nil {
+			t.Fatal("the restore was not interrupted")
+		}
+		s.Runtime.OnPull(nil)
+		s.must(s.restore(s.with(saved)))
+		runs(s, "3.7.0-0")
+	})
+	inBubble(t, "Online", func(t *testing.T) {
+		s := emptyNode(t)
+		s.Runtime.SetImages(repository + "3.7.0-0")
+		s.must(s.restore(s.with(saved)))
+		runs(s, "3.7.5-0")
+	})
+	inBubble(t, "OtherMinor", func(t *testing.T) {
+		s := controlPlane(t)
+		offline(s, "3.6.18-0")
+		s.checkRefused(s.rehearse, s.with(saved), phases.CodeUnsafe, repository+"3.7.5-0")
 	})
 }

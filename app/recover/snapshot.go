@@ -238,7 +238,7 @@ func restoring(ctx context.Context, m *app.Machine, in RestoreInput, content *sn
 	if err != nil {
 		return nil, init, err
 	}
-	if err := saved.keepImages(ctx, s, m.PatchFiles); err != nil {
+	if err := saved.keepImages(ctx, m, s); err != nil {
 		s.PKI.Keys.Close()
 		return nil, init, err
 	}

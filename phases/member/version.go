@@ -69,6 +69,13 @@ func (t *JoinTask) RunningTag(ctx context.Context) (string, error) {
 	return oldest, nil
 }
 
+// MembersShareMinor reports whether the other members' pods have one minor version. During an upgrade to the next,
+// a member needs a certain patch release.
+func (t *JoinTask) MembersShareMinor(ctx context.Context) bool {
+	tags := t.publishedTags(ctx)
+	return len(tags) > 0 && release.MinorsApart(tags[0], tags[len(tags)-1]) == 0
+}
+
 // publishedTags returns the tags of the other members' pods, oldest first. The phases report
 // an API that does not answer.
 func (t *JoinTask) publishedTags(ctx context.Context) (tags []string) {

@@ -139,6 +139,9 @@ func phase(title string, checks func(*inspection) []phases.Check, flags ...strin
 
 // withDefaults returns a copy with no function nil.
 func (t *Task) withDefaults() *Task {
+	if t.fallbacks == nil { // a check may add one, which the copy must see
+		t.fallbacks = map[string]Fallback{}
+	}
 	c := *t
 	if c.Resolve == nil {
 		c.Resolve = func(ctx context.Context, host string) ([]netip.Addr, error) {

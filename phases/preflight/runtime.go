@@ -78,7 +78,8 @@ func (t *Task) pullImages(ctx context.Context) error {
 	case len(missing) == 0:
 		return nil
 	case t.PullPolicy == "Never":
-		return phases.WarningError("these images are not there and are not to be pulled: " + strings.Join(missing, ", "))
+		return phases.WarningError("these images are not there and are not to be pulled: " + strings.Join(missing, ", ") +
+			"; get each with: crictl pull IMAGE, or load it from a file: ctr -n k8s.io images import FILE")
 	case t.DryRun:
 		phases.Report(ctx, "would pull "+strings.Join(missing, ", "))
 		return nil
