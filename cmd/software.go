@@ -73,7 +73,7 @@ func newNodeUpdate(h *cli.Program) *cobra.Command {
 		"mirror": &sources.mirror, "checksum-file": &sources.checksumFile, "rollback of node update": &in.Rollback,
 		"drain-timeout": &in.DrainLimit, "skip-drain of node update": &in.SkipDrain, "max-unavailable": &in.MaxUnavailable,
 		"allow-disruption": &in.Consent.AllowDisruption, "evict-unmanaged": &in.Consent.EvictUnmanaged,
-		"except": &in.Consent.Exceptions,
+		"except": &in.Consent.Exceptions, "if-unavailable": &in.IfUnavailable,
 	})
 	return c
 }

@@ -49,7 +49,7 @@ func makeBundle(t *testing.T, in cluster.BundleInput, damaged string, edits ...f
 				r.URL.Path = "/v2/any/manifests/1"
 			}
 			images.ServeHTTP(w, r)
-		case strings.Contains(p, "sha256"):
+		case strings.Contains(strings.ToLower(p), "sha256"):
 			fmt.Fprint(w, clustertest.Sum("a program"))
 		default:
 			fmt.Fprint(w, "a program")

@@ -137,8 +137,12 @@ func TestStatusNamesTheCure(t *testing.T) {
 
 // withEarlierDefaults returns a bundle like those from before the present defaults.
 func withEarlierDefaults(t *testing.T, file string) string {
-	earlier := strings.NewReplacer("2.3.9", "2.4.3", "v1.10.0", "v1.9.1",
-		"flannel:v0.29.0", "flannel:v0.28.11", "etcd:3.7.5-0", "etcd:3.7.0-0")
+	return withReleases(t, file, strings.NewReplacer("2.3.9", "2.4.3", "v1.10.0", "v1.9.1", "2.4.4", "2.4.3",
+		"flannel:v0.29.0", "flannel:v0.28.11", "3.7.5", "3.7.0"))
+}
+
+// withReleases returns a copy of a bundle whose releases have other names.
+func withReleases(t *testing.T, file string, earlier *strings.Replacer) string {
 	from, err := zip.OpenReader(file)
 	noError(t, err)
 	defer from.Close()

@@ -6,6 +6,8 @@ import (
 	"io"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -27,6 +29,8 @@ type UpdateInput struct {
 	Consent             drain.Consent
 	// MaxUnavailable is how many nodes get a new flannel at once.
 	MaxUnavailable int
+	// IfUnavailable changes flannel only if this node cannot get the image that the cluster has.
+	IfUnavailable bool
 }
 
 // UpdateResult is the result of Update.
@@ -90,6 +94,19 @@ func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(phases.
 	flannel := &podnetwork.Update{API: s.task(ctx).API, Version: versions[nodeinfo.Flannel], MaxUnavailable: in.MaxUnavailable}
 	if flannel.Version != "" && s.Role != nodeinfo.ControlPlane {
 		return nil, phases.CodeUsage.Fault("only a control plane can update flannel", nil, "run this on one of them")
+	}
+	if in.IfUnavailable && flannel.Version == "" {
+		return nil, phases.CodeUsage.Fault("--if-unavailable is only for flannel", nil, "add flannel=VERSION, or leave the flag out")
+	}
+	if in.IfUnavailable {
+		image, err := flannel.Image(ctx)
+		if err != nil {
+			return nil, err
+		}
+		m.OpenRuntime(s.preparation(ctx).Socket)
+		if image == "" || m.ObtainImage(ctx, image, corev1.PullIfNotPresent, notify) {
+			flannel.Version = ""
+		}
 	}
 	r, o := &UpdateResult{Updated: []prepare.Updated{}}, phases.Options{Notify: notify, Now: m.Now}
 	if own := versions.OfHosts(); len(own) > 0 || in.Rollback {

@@ -1,6 +1,7 @@
 package podnetwork
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,6 +62,19 @@ func UpdatePhase() phases.Phase[Update] {
 }
 
 func imageOf(d *appsv1.DaemonSet) *string { return &d.Spec.Template.Spec.Containers[0].Image }
+
+// Image returns the image that the cluster's flannel has, or had before an unfinished update; "" if hactl has installed none.
+func (u *Update) Image(ctx context.Context) (string, error) {
+	d := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: ObjectName, Namespace: metav1.NamespaceSystem}}
+	err := kube.Patient(u.API, time.Minute).Get(ctx, d)
+	if apierrors.IsNotFound(err) {
+		return "", nil
+	}
+	if err != nil {
+		return "", fmt.Errorf("read flannel's DaemonSet: %w", err)
+	}
+	return cmp.Or(d.Annotations[PreviousImage], *imageOf(d)), nil
+}
 
 func (u *Update) read(ctx context.Context) (*appsv1.DaemonSet, error) {
 	d := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: ObjectName, Namespace: metav1.NamespaceSystem}}

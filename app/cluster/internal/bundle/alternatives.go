@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"strings"
 
 	remotetransport "github.com/google/go-containerregistry/pkg/v1/remote/transport"
 
@@ -69,11 +70,16 @@ func (b *Bundle) needs(s *spec.Spec, d Demand) (needs, error) {
 	for _, f := range n.files {
 		chosen.files = append(chosen.files, offered(hasFile, f.Alternatives()...)...)
 	}
+	chosen.files = append(chosen.files, d.fixes.files(d.Arch)...)
 	for _, name := range n.images {
-		if preferred := n.preferred[name]; preferred != "" {
-			chosen.images = append(chosen.images, offered(b.hasImage, preferred, name)...)
-		} else {
+		preferred := n.preferred[name]
+		switch {
+		case preferred == "":
 			chosen.images = append(chosen.images, name)
+		case b.hasImage(preferred), b.hasImage(name), d.From != s.Cluster.Version: // an upgrade takes no other
+			chosen.images = append(chosen.images, offered(b.hasImage, preferred, name)...)
+		default:
+			chosen.images = append(chosen.images, b.otherPatch(preferred))
 		}
 	}
 	slices.Sort(chosen.images)
@@ -91,11 +97,22 @@ func (b *Bundle) hasImage(name string) bool {
 	return true
 }
 
-// addEarlierEtcd adds kubeadm's release for an etcd host that joins members which run it, if the source has it.
-func (w *writer) addEarlierEtcd(ctx context.Context, f prepare.File) error {
-	for _, earlier := range f.Alternatives()[1:] {
-		if _, _, err := w.Releases.Fetch(ctx, earlier); err == nil {
-			return w.addFile(ctx, earlier)
+// otherPatch returns the newest patch release that the bundle has of an image of etcd, or else the image.
+func (b *Bundle) otherPatch(image string) string {
+	at := strings.LastIndexByte(image, ':') + 1
+	for _, tag := range release.Etcd(image[at:]).PatchTags() {
+		if b.hasImage(image[:at] + tag) {
+			return image[:at] + tag
+		}
+	}
+	return image
+}
+
+// addFirstOffered adds the first of the files that the source has, if any.
+func (w *writer) addFirstOffered(ctx context.Context, files []prepare.File) error {
+	for _, f := range files {
+		if _, _, err := w.Releases.Fetch(ctx, f); err == nil {
+			return w.addFile(ctx, f)
 		}
 	}
 	return nil

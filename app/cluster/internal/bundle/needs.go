@@ -27,6 +27,8 @@ type Demand struct {
 	OnlyHelm bool
 	// OnlyImages says that the host needs no program.
 	OnlyImages bool
+
+	fixes fixes
 }
 
 // needs is the software for a Demand. Images are as the runtime names them.

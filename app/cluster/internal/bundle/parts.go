@@ -35,7 +35,7 @@ func (b *Bundle) parts(s *spec.Spec, d Demand) (list []step.Part, _ error) {
 	// The kubelets may have to catch up with the cluster before it moves on.
 	now := s.Cluster
 	now.SetVersion(d.From)
-	isUpgraded := !d.New && !d.OnlyHelm && !d.OnlyImages
+	isUpgraded := d.Role.IsNode() && !d.New && !d.OnlyHelm && !d.OnlyImages
 	mayCatchUp := isUpgraded && d.From != s.Cluster.Version
 	for _, f := range (prepare.Task{Arch: d.Arch, Cluster: &now}).ForUpgrade().Files() {
 		if _, has := b.Files[f.Name]; has && mayCatchUp {

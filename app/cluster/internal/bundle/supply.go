@@ -26,7 +26,8 @@ const (
 // Redirect makes the plans for a description take their software from where Supply puts it.
 func (b *Bundle) Redirect(s *spec.Spec) error {
 	s.Software.Mirror, s.FromBundle = hostDir, true
-	s.BundledVersions = b.otherDefaults(&s.Cluster)
+	s.BundledVersions = b.otherDefaults()
+	s.Bundled = b.releases(s)
 	for _, c := range s.Charts {
 		stored, has := b.Charts[c.Origin()]
 		if !has {
@@ -51,6 +52,7 @@ func (b *Bundle) Supply(p *step.Plan, s *spec.Spec, state *view.State) error {
 	load := step.Stage{Name: "load", Pace: step.Parallel}
 	clean := step.Stage{Name: "clean up", Pace: step.Parallel, OnFailure: step.CleanUp}
 	users, from := softwareUsers(p), presentVersion(s, state)
+	fixed := fixesOf(p)
 	shared := map[Demand][]step.Part{}
 	var problems failure.List
 	for _, h := range s.Present(spec.ControlPlane, spec.Worker, spec.Etcd) {
@@ -59,20 +61,25 @@ func (b *Bundle) Supply(p *step.Plan, s *spec.Spec, state *view.State) error {
 			continue
 		}
 		d.Role, d.Arch, d.From = h.Role, state.Hosts[h.Name].Arch, from
+		d.fixes = fixed[h.Name]
 		if shared[d] == nil {
 			parts, err := b.parts(s, d)
 			problems.Add(h.Name, err)
 			shared[d] = parts
 		}
 		steps := []step.Step{plan.NewLoad(h, hostDir, shared[d])}
-		if !d.New && !d.OnlyHelm { // otherwise that is part of node prepare
+		remove := plan.NewCommand(h, step.WritesFiles, "rm", "-rf", hostDir)
+		if d.fixes.etcd != "" { // it gets nothing else, and a fix fails no run
+			steps[0].Optional, remove.Optional = true, true
+		}
+		if h.Role.IsNode() && !d.New && !d.OnlyHelm { // otherwise that is part of node prepare
 			steps = append(steps, plan.NewCommand(h, step.PullsImages, "hactl", "node", "prepare", "phase", "images",
 				"--kubernetes-version", s.Cluster.Version, "--mirror", hostDir))
 		}
 		load.Tasks = append(load.Tasks, step.Task{Host: h.Name, Role: h.Role, Reason: "it needs software", Steps: steps})
 		clean.Tasks = append(clean.Tasks, step.Task{
 			Host: h.Name, Role: h.Role, Reason: "it has files of the bundle",
-			Steps: []step.Step{plan.NewCommand(h, step.WritesFiles, "rm", "-rf", hostDir)},
+			Steps: []step.Step{remove},
 		})
 	}
 	if len(load.Tasks) > 0 {

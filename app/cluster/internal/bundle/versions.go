@@ -5,23 +5,25 @@ import (
 	"path"
 	"slices"
 
-	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases/prepare"
 )
 
 // otherDefaults returns the versions that the bundle has in place of this hactl's defaults, as one from an
 // earlier release does. Without Internet access, a new bundle may be days away.
-func (b *Bundle) otherDefaults(c *config.Cluster) nodeinfo.Versions {
+func (b *Bundle) otherDefaults() nodeinfo.Versions {
 	others := nodeinfo.Versions{}
+	hasDefault := map[string]bool{}
 	for _, arch := range slices.Sorted(maps.Keys(b.Images)) {
-		defaults := (&prepare.Task{Role: prepare.Worker, Arch: arch, Cluster: c}).Files()
 		for _, file := range slices.Sorted(maps.Keys(b.Files)) {
-			if !slices.ContainsFunc(defaults, func(f prepare.File) bool { return f.Name == file }) {
-				maps.Copy(others, versionOf(file, arch))
+			for name, version := range versionOf(file, arch) {
+				others[name] = version
+				hasDefault[name] = hasDefault[name] || version == release.Software(name).Default()
 			}
 		}
 	}
+	maps.DeleteFunc(others, func(name, _ string) bool { return hasDefault[name] })
 	return others
 }
 

@@ -65,6 +65,9 @@ func Write(ctx context.Context, to io.Writer, o Order) (Contents, error) {
 				return c, err
 			}
 		}
+		if err := w.addRuntimeFix(ctx, arch); err != nil {
+			return c, err
+		}
 		c.Files, c.Images = len(w.Files), c.Images+len(w.Images[arch])
 	}
 	entry, err := w.archive.CreateHeader(&zip.FileHeader{Name: indexName})
@@ -98,8 +101,8 @@ func (w *writer) add(ctx context.Context, d Demand) error {
 		if err := w.addFile(ctx, w.Releases.Offered(ctx, f)); err != nil {
 			return err
 		}
-		if d.Role == spec.Etcd {
-			if err := w.addEarlierEtcd(ctx, f); err != nil {
+		if d.Role == spec.Etcd { // it may join members that run kubeadm's release
+			if err := w.addFirstOffered(ctx, f.Alternatives()[1:]); err != nil {
 				return err
 			}
 		}

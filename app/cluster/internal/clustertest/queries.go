@@ -43,7 +43,7 @@ var queries = commands{
 	"check probe":       (*process).probe,
 	"check finish":      func(*process) error { return nil },
 	// Images are nothing that a plan depends on.
-	"config images pull":    func(*process) error { return nil },
+	"config images pull":    (*process).pullImages,
 	"etcd inventory":        (*process).inventory,
 	"etcd snapshot list":    (*process).listSnapshots,
 	"etcd snapshot inspect": (*process).openSnapshot,

@@ -137,6 +137,14 @@ func (p *process) update() error {
 		}
 		return nil
 	}
+	if p.has("--if-unavailable") && !slices.Contains(p.Unpublished, p.Flannel) {
+		return nil
+	}
+	if version := versions[nodeinfo.Flannel]; version != "" && version == p.HarmfulVersion {
+		m.Breaks = check.Service
+	} else if version != "" && p.Flannel == p.HarmfulVersion {
+		m.Breaks = ""
+	}
 	p.UnguardedFlannel = p.UnguardedFlannel && versions[nodeinfo.Flannel] == ""
 	if p.Flannel = cmp.Or(versions[nodeinfo.Flannel], p.Flannel); len(versions.OfHosts()) == 0 {
 		return nil
@@ -160,6 +168,18 @@ func (p *process) update() error {
 		updated[name] = nodeinfo.Program{Version: version}
 	}
 	m.Software, m.previous = updated, m.Software
+	return nil
+}
+
+// pullImages fails for an image whose version is unpublished, unless it has a fallback.
+func (p *process) pullImages() error {
+	for _, word := range p.argv {
+		image, isImage := strings.CutPrefix(word, "--image=")
+		hasFallback := slices.ContainsFunc(p.argv, func(other string) bool { return strings.HasPrefix(other, "--fallback=") })
+		if isImage && !hasFallback && slices.Contains(p.Unpublished, image[strings.LastIndexByte(image, ':')+1:]) {
+			return phases.CodePreflight.Fault("the image "+image+" cannot be pulled", nil)
+		}
+	}
 	return nil
 }
 

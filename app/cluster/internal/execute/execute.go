@@ -220,6 +220,7 @@ func (x *executor) steps(ctx context.Context, t step.Task, steps []step.Step) bo
 			x.fleet.Notify(fleet.Event{Kind: phases.Warning, Host: s.Host, Reason: "could not " + s.Title() + ": " + phases.Foreign(fault.Error())})
 			if s.EndsStage || fleet.Exit(err).Reason == nodeinfo.ReasonHarmful {
 				x.abandoned.Store(true)
+				return false
 			}
 			continue
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -102,6 +103,9 @@ func (p *preparer) pullFlannel(h spec.Host) []step.Step {
 		return strings.EqualFold(check, "ImagePull") || strings.EqualFold(check, "all")
 	})
 	runsFlannel := h.Role.IsNode() && p.Spec.PodNetwork != ""
+	if runsFlannel && p.Spec.FromBundle {
+		p.noteUnbundledFlannel(h)
+	}
 	if !runsFlannel || p.Spec.FromBundle || isWaived {
 		return nil
 	}
@@ -114,6 +118,16 @@ func (p *preparer) pullFlannel(h spec.Host) []step.Step {
 		pull = pull.With("--cri-socket", node.CRISocket)
 	}
 	return []step.Step{pull}
+}
+
+// noteUnbundledFlannel warns of a new node whose bundle has another flannel than the cluster.
+func (p *preparer) noteUnbundledFlannel(h spec.Host) {
+	image, bundled := p.Now().Flannel, p.Spec.Bundled[release.Flannel]
+	isBundled := slices.Contains(bundled, podnetwork.VersionOf(image)) || slices.Contains(p.Spec.Software.Images, image)
+	if image != "" && len(bundled) > 0 && !isBundled {
+		p.note("%s must pull %s, which the bundle lacks; if it is offline, make a new bundle, or set software: {flannel: %s}",
+			h.Name, phases.Foreign(image), bundled[len(bundled)-1])
+	}
 }
 
 // harmlessSettings names the changes of a host in service, if none of them can affect its pods. It

@@ -117,6 +117,7 @@ func (r *recoverer) plan() {
 		r.reconnect()
 	}
 	r.finish()
+	r.takeBundledFlannel()
 	r.awaitPlanesOfEtcdHosts()
 	r.setUpTimers()
 	r.labelNewNodes()

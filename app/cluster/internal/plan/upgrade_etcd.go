@@ -50,12 +50,16 @@ func (u *upgrader) upgradeEtcdHosts(version string) {
 // whyEtcdStays says why this run cannot replace the program of the etcd hosts, "" if it can.
 func (u *upgrader) whyEtcdStays() string {
 	switch {
-	case slices.ContainsFunc(u.Present(spec.Etcd), func(h spec.Host) bool { return u.Facts(h).Etcd.Packaged }):
+	case u.hasPackagedEtcd():
 		return "a package has installed it"
 	case u.Spec.FromBundle:
-		return "a bundle has etcd only for new hosts"
+		return "a bundle has etcd only for new hosts and for fixes"
 	}
 	return ""
+}
+
+func (u *upgrader) hasPackagedEtcd() bool {
+	return slices.ContainsFunc(u.Present(spec.Etcd), func(h spec.Host) bool { return u.Facts(h).Etcd.Packaged })
 }
 
 // followNamedEtcd gives the etcd hosts the version that the file names.

@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/config/kubeadm/wire"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases/shared/firewall"
 )
 
@@ -85,6 +86,8 @@ type Spec struct {
 	FromBundle bool
 	// BundledVersions are those that the bundle has in place of the defaults. Hosts that run keep theirs.
 	BundledVersions nodeinfo.Versions
+	// Bundled has the releases of etcd, containerd, runc and flannel that the bundle has for all of its architectures.
+	Bundled map[release.Software][]string
 	// DrainChecks are in the order of the file.
 	DrainChecks []DrainCheck
 	// MaxUnavailable is how many workers may be down at once; at least one.

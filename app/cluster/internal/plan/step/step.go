@@ -37,7 +37,7 @@ type Step struct {
 	Partial bool `json:"-"`
 	// Optional says that its failure is only a warning.
 	Optional bool `json:"-"`
-	// EndsStage says that the later hosts of the stage are left alone if this Optional step fails.
+	// EndsStage says that the rest of the stage is left out if this Optional step fails.
 	EndsStage bool `json:"-"`
 	// Gate says that no cluster is created before this step has succeeded.
 	Gate bool `json:"-"`
