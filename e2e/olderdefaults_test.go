@@ -4,9 +4,12 @@ package e2e
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/hactl/hactl/e2e/build"
 	"github.com/hactl/hactl/e2e/internal/released"
 	"github.com/hactl/hactl/e2e/nodes"
 )
@@ -69,4 +72,37 @@ func TestKubeadmsClusterGetsAdvice(t *testing.T) {
 			t.Errorf("status lacks %s:\n%s", want, status)
 		}
 	}
+}
+
+// TestUpgradeFixesOlderSoftware upgrades a cluster that the latest release has made, and whose file pins nothing.
+func TestUpgradeFixesOlderSoftware(t *testing.T) {
+	const installed = "/usr/local/bin/hactl"
+	older := buildReleased(t, released.Latest)
+	f := startNewcomer(t, nodes.Options{Name: "older-software", From: build.PatchBefore, ControlPlanes: 3, Workers: 1})
+	cp, worker := f.Node("cp-1"), f.Node("worker-1")
+	from, to := f.Versions().Kubernetes, f.Next().Kubernetes
+	fatalIf(t, f.laptop.CopyTo(t.Context(), older, installed, 0o755))
+	f.onLaptop(t, fmt.Sprintf("hactl cluster new %s %s %s %s --virtual-ip %s/24 --kubernetes-version %s | sed /imageTag/d >cluster.yaml",
+		cp.Address(), f.Node("cp-2").Address(), f.Node("cp-3").Address(), worker.Address(), nodes.SpareAddress, from))
+	f.succeeds(t, "apply --yes", "Done.")
+	software := func() string {
+		images := kubectl(t, cp, "-n", "kube-system", "get", "pods", "-o", "jsonpath={..image}")
+		return images + " " + kubectl(t, cp, "get", "nodes", "-o", "jsonpath={..containerRuntimeVersion}")
+	}
+	flawed := []string{"etcd:3.7.0", "flannel:v0.28.11", "containerd://2.4.3"}
+	for _, program := range flawed {
+		if running := software(); !strings.Contains(running, program) {
+			t.Fatalf("the release has not installed %s: %s", program, running)
+		}
+	}
+
+	fatalIf(t, f.laptop.CopyTo(t.Context(), binary, installed, 0o755))
+	f.onLaptop(t, fmt.Sprintf("sed -i s/%s/%s/ cluster.yaml", from, to))
+	t.Log(f.succeeds(t, "apply --yes", "Done."))
+	eventually(t, time.Minute, "software without known flaws", func() (bool, string) {
+		running := software()
+		return !slices.ContainsFunc(flawed, func(program string) bool { return strings.Contains(running, program) }), running
+	})
+	f.succeeds(t, "apply --yes", "Nothing to do")
+	t.Log(f.succeeds(t, "status"))
 }
