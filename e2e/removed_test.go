@@ -89,9 +89,8 @@ func TestAllPlanesReplaced(t *testing.T) {
 	}
 
 	for i, present := range [][]int{{2, 3, 4}, {3, 4, 1}, {4, 1, 2}} {
-		leaving := f.Node(fmt.Sprint("cp-", i+1))
 		describe(i+1, present...)
-		f.removes(t, leaving, apply, keyParts(t, leaving))
+		f.change(t, apply, "has taken over snapshots")
 	}
 
 	describe(0, 4, 1, 2)
