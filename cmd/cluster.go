@@ -43,7 +43,7 @@ func newCluster(h *cli.Program) *cobra.Command {
 		hactl cluster new 10.0.0.11 10.0.0.12 10.0.0.13 --virtual-ip 10.0.0.100/24 >cluster.yaml
 		hactl cluster plan
 		hactl cluster apply
-		(umask 077; hactl cluster kubeconfig >admin.conf)
+		hactl cluster kubeconfig >admin.conf
 	`)
 	return c
 }

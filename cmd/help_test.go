@@ -110,7 +110,7 @@ var extras = map[string]string{
 	"wait-control-plane": "config kubeconfig apiserver-advertise-address apiserver-bind-port dry-run",
 	"upload-certs":       "certificate-key-file",
 	"mark-control-plane": "kubeconfig",
-	"bootstrap-token":    "token token-ttl",
+	"bootstrap-token":    "token token-ttl ignore-preflight-errors",
 	"addon all":          "patches",
 	"addon coredns":      "patches",
 	"addon kube-proxy":   "patches",

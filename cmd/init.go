@@ -29,7 +29,7 @@ func newInit(h *cli.Program) *cobra.Command {
 			hactl init --control-plane-endpoint 10.0.0.100:8443 --virtual-ip 10.0.0.100/24 --upload-certs
 
 			# With one secret for all nodes
-			(umask 077; hactl token generate --shared >secret)
+			hactl token generate --shared >secret
 			hactl init --control-plane-endpoint lb.example.com:6443 --shared-secret-file secret
 
 			# From a kubeadm configuration file

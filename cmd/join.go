@@ -32,11 +32,11 @@ func newJoin(h *cli.Program) *cobra.Command {
 		`) + "\nPhases:\n" + cli.PhaseList(bootstrap.JoinPhases()),
 		Example: cli.Examples(`
 			# A worker
-			hactl join lb.example.com:6443 --token abcdef.0123456789abcdef \
+			hactl join lb.example.com:6443 --token xxxxxx.xxxxxxxxxxxxxxxx \
 			  --discovery-token-ca-cert-hash sha256:…
 
 			# A control plane; the key is printed by hactl init --upload-certs
-			hactl join lb.example.com:6443 --token abcdef.0123456789abcdef \
+			hactl join lb.example.com:6443 --token xxxxxx.xxxxxxxxxxxxxxxx \
 			  --discovery-token-ca-cert-hash sha256:… \
 			  --control-plane --certificate-key-file key
 

@@ -208,7 +208,7 @@ func TestSchemaOfResults(t *testing.T) {
 
 // A cli.Single is a map, so the name of its field is not part of a type.
 func TestSchemaOfSingles(t *testing.T) {
-	literal := regexp.MustCompile(`cli\.Single\{"(\w+)"`)
+	literal := regexp.MustCompile(`cli\.(?:Single|Credential)\{"(\w+)"`)
 	for _, file := range slices.Concat(sources(t, "*.go"), sources(t, "*/*.go")) {
 		data, err := os.ReadFile(file)
 		if err != nil {

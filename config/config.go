@@ -246,7 +246,7 @@ type Node struct {
 
 // Token is a bootstrap token.
 type Token struct {
-	Value       Secret // "abcdef.0123456789abcdef"
+	Value       Secret // [a-z0-9]{6}.[a-z0-9]{16}
 	Description string
 	TTL         time.Duration // zero: never expires
 	Expires     time.Time     // used instead of TTL if not zero

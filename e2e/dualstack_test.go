@@ -21,7 +21,7 @@ const (
 	dualPods     = "10.244.0.0/16,2001:db8:42:0::/56"
 	dualServices = "10.96.0.0/16,2001:db8:42:1::/112"
 
-	dualToken = "abcdef.0123456789abcdef"
+	dualToken = "dual00.k3v9x2m7q5w8z1r4"
 	dualKey   = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
 )
 

@@ -37,6 +37,9 @@ func TestFleetSingle(t *testing.T) {
 		if err := cp.WriteFile(t.Context(), "/root/own.conf", []byte(own), 0o600); err != nil {
 			t.Fatal(err)
 		}
+		if mode := must(t, f.laptop, "stat", "-c", "%a", "/root/admin.conf"); strings.TrimSpace(mode) != "600" {
+			t.Errorf("the kubeconfig has the mode %s", mode)
+		}
 		must(t, cp, "kubectl", "--kubeconfig=/root/own.conf", "create", "deployment", "echo", "--image", build.EchoImage)
 		kubectl(t, cp, "rollout", "status", "deployment/echo", "--timeout=5m")
 		f.settled(t, "cp-1", 1)

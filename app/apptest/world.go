@@ -41,7 +41,7 @@ import (
 
 // What the user gives, to be looked for where it must not stand.
 const (
-	KnownToken = "abcdef.0123456789abcdef"
+	KnownToken = "abcdef.fedcba9876543210"
 	KnownKey   = "5ec2e7c0ffee5ec2e7c0ffee5ec2e7c0ffee5ec2e7c0ffee5ec2e7c0ffee5ec2"
 )
 

@@ -199,6 +199,9 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 	if err := checkVirtualNetwork(m, in, o); err != nil {
 		return nil, err
 	}
+	if err := checkTokenAlone(ctx, m, in); err != nil {
+		return nil, err
+	}
 	reportDisk := measureDisk(ctx, m, in.Config, in.Only)
 	preparing.configure(in.Config, prepare.ControlPlane)
 	preparing.precede(o)

@@ -137,6 +137,12 @@ func joinResult(c joincommand.Commands, hideToken, hideKey bool) *JoinResult {
 	return r
 }
 
+// HasCredential reports whether the result has a token or the certificate key.
+func (r *InitResult) HasCredential() bool {
+	hasToken := r.Join != nil && r.Join.Token != ""
+	return hasToken || r.CertificateKey != ""
+}
+
 // Text writes the result for people.
 func (r *InitResult) Text(w io.Writer) error {
 	p := report.To(w)

@@ -73,6 +73,7 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 	allowEarlierEtcd := chooseNewEtcd(ctx, m, in)
 	s.Preflight = preflightTask(m, c, s)
 	allowEarlierEtcd(&s.Preflight)
+	s.addCreationChecks(m, in)
 	external := &external.Task{AllowData: in.AllowEtcdData, Begun: s.claim.Begun, Decrypts: decrypts(m, cl)}
 	s.Preflight.Extra = append(s.Preflight.Extra, m.ExternalChecks(cl, external, func(context.Context) (host.Files, error) { return m.Host, nil })...)
 	s.Preflight.Extra = append(s.Preflight.Extra, phases.Check{Name: "VirtualAddress", Run: func(ctx context.Context) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/datastore"
 	"github.com/hactl/hactl/phases/port/download"
+	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/prepare"
 	"github.com/hactl/hactl/phases/shared/firewall"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -137,6 +138,11 @@ func runPrepared[S any](ctx context.Context, p *preparation, list []phases.Phase
 	}
 	if err := phases.Run(ctx, list[:1], s, o); err != nil {
 		return err
+	}
+	if p.task.BeforePreflight {
+		if err := preflight.Require(ctx, node.Preflight.Ignore, node.Preflight.Early...); err != nil {
+			return err
+		}
 	}
 	own := []phases.Phase[prepare.Task]{prepare.Phase()}
 	if err := phases.Run(ctx, own, &p.task, phases.Options{Notify: app.Visible(own, o.Notify), Now: o.Now}); err != nil {

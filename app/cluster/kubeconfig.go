@@ -1,11 +1,16 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"os"
+	"os/user"
 	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
+	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
@@ -18,6 +23,21 @@ type User struct {
 	Name     string
 	Groups   []string
 	Validity time.Duration
+	// Alias, if it is set, takes the place of Name in the names of the kubeconfig's user and context.
+	Alias string
+}
+
+// Operator returns USER@HOST for the person who runs hactl on this machine, also through sudo.
+func Operator() string {
+	login := os.Getenv("USER")
+	if current, err := user.Current(); err == nil && login == "" {
+		login = current.Username
+	}
+	if login == "root" {
+		login = cmp.Or(os.Getenv("SUDO_USER"), login)
+	}
+	host, _ := os.Hostname() // the name is only a hint
+	return fmt.Sprintf("%.32s@%.64s", cmp.Or(login, fmt.Sprint("uid-", os.Getuid())), host)
 }
 
 // Kubeconfig has the first control plane that can do so issue a kubeconfig.
@@ -38,12 +58,38 @@ func Kubeconfig(ctx context.Context, in Input, u User) (string, error) {
 	for _, h := range f.Hosts {
 		r, err := fleet.Ask[struct{ Kubeconfig string }](ctx, h, args...)
 		if err == nil {
-			return r.Kubeconfig, failure.On(h.Name, checkSelfContained(r.Kubeconfig))
+			if err := checkSelfContained(r.Kubeconfig); err != nil {
+				return "", failure.On(h.Name, err)
+			}
+			return u.withAlias(r.Kubeconfig)
 		}
 		problems.Add(h.Name, err)
 	}
 	return "", problems.Err()
 }
+
+// withAlias renames the user and the context, so that scripts find the same names on every machine.
+func (u User) withAlias(kubeconfig string) (string, error) {
+	if u.Alias == "" {
+		return kubeconfig, nil
+	}
+	c, err := clientcmd.Load([]byte(kubeconfig))
+	if err != nil {
+		return "", err
+	}
+	current := c.Contexts[c.CurrentContext]
+	if current == nil || c.AuthInfos[current.AuthInfo] == nil {
+		return "", errNoContext
+	}
+	c.AuthInfos = map[string]*clientcmdapi.AuthInfo{u.Alias: c.AuthInfos[current.AuthInfo]}
+	current.AuthInfo = u.Alias
+	c.CurrentContext = u.Alias + "@" + current.Cluster
+	c.Contexts = map[string]*clientcmdapi.Context{c.CurrentContext: current}
+	data, err := clientcmd.Write(*c)
+	return string(data), err
+}
+
+var errNoContext = errors.New("the control plane's kubeconfig has no current context")
 
 // checkSelfContained refuses a kubeconfig with which a host could run programs or read files here.
 func checkSelfContained(kubeconfig string) error {

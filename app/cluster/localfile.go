@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"io"
+	"io/fs"
 	"os"
 
 	"github.com/hactl/hactl/phases"
@@ -25,4 +27,16 @@ func createFile(ctx context.Context, name string, write func(io.Writer) error) e
 	local := host.NewLocal("")
 	defer local.Close()
 	return local.Create(ctx, name, 0o600, write)
+}
+
+// makePrivate takes the rights of other users from a regular file, if it exists.
+func makePrivate(name string) error {
+	info, err := os.Stat(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil || !info.Mode().IsRegular() || info.Mode().Perm()&0o077 == 0 {
+		return err
+	}
+	return os.Chmod(name, info.Mode().Perm()&^0o077)
 }

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
@@ -72,7 +71,5 @@ func (in Input) reliedOn(state *view.State) []string {
 
 // operator names this run for other operators.
 func operator() string {
-	host, _ := os.Hostname() // the name is only a hint
-	user := cmp.Or(os.Getenv("USER"), fmt.Sprint("uid-", os.Getuid()))
-	return fmt.Sprintf("%.32s@%.64s (run %.6s)", user, host, rand.Text())
+	return fmt.Sprintf("%s (run %.6s)", Operator(), rand.Text())
 }

@@ -63,7 +63,7 @@ func MergeKubeconfig(ctx context.Context, in Input, u User, name string) (*Merge
 	chosen := cmp.Or(issued.Contexts[issued.CurrentContext], &clientcmdapi.Context{})
 	cluster, user := issued.Clusters[chosen.Cluster], issued.AuthInfos[chosen.AuthInfo]
 	if cluster == nil || user == nil {
-		return nil, errors.New("the control plane's kubeconfig has no current context")
+		return nil, errNoContext
 	}
 	files := clientcmd.NewDefaultPathOptions()
 	own, err := files.GetStartingConfig()
@@ -83,6 +83,9 @@ func MergeKubeconfig(ctx context.Context, in Input, u User, name string) (*Merge
 	own.CurrentContext = cmp.Or(own.CurrentContext, name)
 	r := &Merged{File: cmp.Or(login.LocationOfOrigin, files.GetDefaultFilename()), Context: name, Current: own.CurrentContext == name}
 	r.Expires = app.KubeconfigExpiry(text)
+	if err := makePrivate(r.File); err != nil {
+		return nil, phases.CodeUnsafe.Fault("other users may read "+r.File+", which would get your key", err, "name a file of your own in KUBECONFIG")
+	}
 	if err := clientcmd.ModifyConfig(files, *own, false); err != nil {
 		return nil, fmt.Errorf("write %s: %w", r.File, err)
 	}

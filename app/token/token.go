@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/joincommand"
+	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/token"
 )
@@ -37,6 +38,8 @@ type Input struct {
 	// CertificateKey opens the uploaded certificates (ControlPlaneJoin), or
 	// seals them (UploadedJoin); there "" means a new one.
 	CertificateKey config.Secret
+	// Ignore names the checks that refuse nothing, or is "all".
+	Ignore []string
 }
 
 // creation is the data of one run of Create.
@@ -50,6 +53,11 @@ type creation struct {
 func Create(ctx context.Context, a *app.App, in Input, notify func(phases.Event)) (*token.Created, error) {
 	if err := in.validate(); err != nil {
 		return nil, err
+	}
+	if a.Program != "kubeadm" {
+		if err := preflight.Require(ctx, in.Ignore, token.Secrecy(in.Tokens)); err != nil {
+			return nil, err
+		}
 	}
 	m := app.NewMachine(a.Ports, in.DryRun)
 	defer m.Close()

@@ -132,6 +132,7 @@ func TestCreateTokenRefuses(t *testing.T) {
 		code   phases.Code
 	}{
 		"Shape":  {"the API server would ignore it", tokenInput("Abcdef.0123456789abcdef", NoJoin), nil, phases.CodeUsage},
+		"Public": {"tutorials have it", tokenInput(config.KubeadmExampleToken, NoJoin), nil, phases.CodePreflight},
 		"Taken":  {"it is there", tokenInput(apptest.KnownToken, NoJoin), nil, phases.CodeFailed},
 		"Usages": {"a node could not verify the cluster", Input{Access: apptest.Access(), Tokens: []config.Token{{Usages: []string{"authentication"}}}, Join: WorkerJoin}, nil, phases.CodeUsage},
 		"NoInfo": {"a node would find no cluster", tokenInput("", WorkerJoin), func(t *testing.T, w *apptest.World) {
@@ -331,7 +332,8 @@ func TestListTokens(t *testing.T) {
 				kept = append(kept, line)
 			}
 		}
-		goldentest.Check(t, "token-list.txt", strings.ReplaceAll(strings.Join(kept, ""), ".0123456789abcdef", ".****************"))
+		hide := strings.NewReplacer(".0123456789abcdef", ".****************", apptest.KnownToken, "abcdef.****************")
+		goldentest.Check(t, "token-list.txt", hide.Replace(strings.Join(kept, "")))
 	})
 	var text bytes.Buffer
 	if err := (&token.Listed{}).Text(&text); err != nil || text.Len() > 0 {

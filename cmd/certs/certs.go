@@ -23,7 +23,7 @@ func New(h *cli.Program) *cobra.Command {
 			hactl init --upload-certs --certificate-key-file key
 		`),
 		RunE: h.Runs(func(*cobra.Command, []string, render.Renderer) (render.Result, error) {
-			return cli.Single{"certificateKey": token.NewCertificateKey().Reveal()}, nil
+			return cli.Credential{"certificateKey": token.NewCertificateKey().Reveal()}, nil
 		}),
 	})
 	c.Aliases = []string{"certificates"}

@@ -16,11 +16,11 @@ func (h *Program) NoteExpiry(credential string, end time.Time, command string) {
 }
 
 // DatedKubeconfig returns a kubeconfig as a result, with a comment on when it ends.
-func (h *Program) DatedKubeconfig(kubeconfig, command string) Single {
+func (h *Program) DatedKubeconfig(kubeconfig, command string) Credential {
 	end := app.KubeconfigExpiry(kubeconfig)
 	if !end.IsZero() && !h.Kubeadm {
 		h.NoteExpiry("The kubeconfig", end, command)
 		kubeconfig += "# " + app.ExpiryNote("This kubeconfig", end, command) + "\n"
 	}
-	return Single{"kubeconfig": kubeconfig}
+	return Credential{"kubeconfig": kubeconfig}
 }

@@ -36,6 +36,7 @@ func merged(tables ...map[string]flag) map[string]flag {
 }
 
 var nodeFlags = map[string]flag{
+	"ignore-preflight-errors of token create": {usage: "checks that refuse nothing: PublicToken or all", typed: true},
 	"ignore-preflight-errors of node prepare": {usage: "checks that refuse nothing: CgroupDriver, HTTPProxy, Resolver or all", typed: true},
 	"image of check":                       {usage: "pause image of the test pods (default: the one that each node has)", typed: true},
 	"namespace of snapshot get":            {usage: "namespace of the objects (default: all)", short: "n", typed: true},

@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"os"
-
 	"github.com/spf13/cobra"
 
 	"github.com/hactl/hactl/cmd/render"
@@ -32,23 +30,10 @@ func (h *Program) PrintsObjects(c *cobra.Command) {
 				return err
 			}
 		}
-		return h.makeOutputPrivate()
-	}
-}
-
-// makeOutputPrivate takes the rights of other users from a regular file that standard output goes to.
-func (s Streams) makeOutputPrivate() error {
-	file, isFile := s.Out.(*os.File)
-	if !isFile {
+		if err := h.makeOutputPrivate(); err != nil {
+			return phases.CodeUnsafe.Fault("standard output goes to a file that other users may read, and would get Secrets", err,
+				"write to a file of your own, or into a pipe")
+		}
 		return nil
 	}
-	info, err := file.Stat()
-	if err == nil && info.Mode().IsRegular() && info.Mode().Perm()&0o077 != 0 {
-		err = file.Chmod(info.Mode().Perm() &^ 0o077)
-	}
-	if err != nil {
-		return phases.CodeUnsafe.Fault("standard output goes to a file that other users may read, and would get Secrets", err,
-			"write to a file of your own, or into a pipe")
-	}
-	return nil
 }

@@ -12,8 +12,7 @@ import (
 	"github.com/hactl/hactl/phases"
 )
 
-// Single is a result with one named value, which may be a secret that the user
-// asked for. As text it is only the value, as JSON an object.
+// Single is a result with one named value. As text it is only the value, as JSON an object.
 type Single map[string]string
 
 // Document says that the value is for programs.

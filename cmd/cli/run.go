@@ -128,6 +128,9 @@ func (h *Program) Runs(do Use) func(*cobra.Command, []string) error {
 		Warn(r, UnusedFlags(c, args)...)
 		began := time.Now()
 		result, err := do(c, args, r)
+		if err == nil {
+			err = h.protect(result)
+		}
 		if err != nil {
 			x := h.withUnfinished(c, h.Explain(err), began)
 			x.Fix = append(h.pointToCluster(c, x), x.Fix...)

@@ -25,8 +25,8 @@ func New(h *cli.Program) *cobra.Command {
 
 func newPrint(h *cli.Program) *cobra.Command {
 	return cli.Group("print", "Print the default or the cluster's configuration",
-		printDefaults(h, "init", initDefaults),
-		printDefaults(h, "join", func([]string) ([]byte, error) { return kubeadm.EncodeJoin(joinDefaults()) }),
+		printDefaults(h, "init", func(components []string) ([]byte, error) { return initDefaults(h, components) }),
+		printDefaults(h, "join", func([]string) ([]byte, error) { return kubeadm.EncodeJoin(joinDefaults(h)) }),
 		printDefaults(h, "reset", func([]string) ([]byte, error) {
 			r := &config.Reset{CRISocket: placeholderSocket}
 			r.Default()
@@ -59,15 +59,16 @@ func printDefaults(h *cli.Program, name string, encode func(components []string)
 	return c
 }
 
-// Placeholders, the same as kubeadm prints.
-const (
-	placeholderSocket = "unix:///var/run/containerd/containerd.sock"
-	placeholderToken  = config.Secret("abcdef.0123456789abcdef")
-)
+// placeholderSocket is the same as kubeadm prints.
+const placeholderSocket = "unix:///var/run/containerd/containerd.sock"
 
-func initDefaults(components []string) ([]byte, error) {
+// initDefaults has no token, so that init makes a secret one.
+func initDefaults(h *cli.Program, components []string) ([]byte, error) {
 	c := config.NewInit()
-	c.Tokens = []config.Token{{Value: placeholderToken, TTL: config.DefaultTokenTTL}}
+	c.Tokens = []config.Token{{TTL: config.DefaultTokenTTL}}
+	if h.Kubeadm {
+		c.Tokens[0].Value = config.KubeadmExampleToken
+	}
 	c.Cluster.Version = release.Default().Version
 	c.Local.Address = netip.MustParseAddr("1.2.3.4")
 	c.Default()
@@ -86,9 +87,15 @@ func initDefaults(components []string) ([]byte, error) {
 	return kubeadm.EncodeInit(c)
 }
 
-func joinDefaults() *config.JoinNode {
+func joinDefaults(h *cli.Program) *config.JoinNode {
 	j := config.NewJoin()
-	j.Discovery.Token = &config.TokenDiscovery{Token: placeholderToken, Endpoint: config.HostPort{Host: "kube-apiserver", Port: config.DefaultBindPort}, UnsafeSkipCAVerification: true}
+	j.Discovery.Token = &config.TokenDiscovery{
+		Token: config.PlaceholderToken, UnsafeSkipCAVerification: true,
+		Endpoint: config.HostPort{Host: "kube-apiserver", Port: config.DefaultBindPort},
+	}
+	if h.Kubeadm {
+		j.Discovery.Token.Token = config.KubeadmExampleToken
+	}
 	j.Default()
 	j.Resolve(config.Facts{Hostname: "node", CRISocket: placeholderSocket})
 	j.Node.Taints = nil

@@ -26,6 +26,9 @@ func judge(h *cli.Program, ctx context.Context, source string, docs *kubeadm.Doc
 		found := h.App.Judge(ctx, docs.Init)
 		problems = slices.Concat(problems, docs.Init.Cluster.InstallProblems(), found.Problems)
 		warnings = append(found.Warnings, expiredTokens(docs.Init.Tokens, h.App.Now())...)
+		if !h.Kubeadm {
+			warnings = append(warnings, publicTokens(docs.Init.Tokens)...)
+		}
 	}
 	docs.Locate(problems)
 	docs.Locate(warnings)
@@ -81,6 +84,19 @@ func expiredTokens(tokens []config.Token, now time.Time) (list []config.Problem)
 				Path: fmt.Sprintf("bootstrapTokens[%d].expires", i),
 				What: "the token has already expired, so no node can join with it",
 				Fix:  "set a later time, or ttl instead",
+			})
+		}
+	}
+	return list
+}
+
+func publicTokens(tokens []config.Token) (list []config.Problem) {
+	for i, t := range tokens {
+		if t.IsPublic() {
+			list = append(list, config.Problem{
+				Path: fmt.Sprintf("bootstrapTokens[%d].token", i),
+				What: "the token is a published example, which the check " + config.PublicTokenCheck + " of init refuses",
+				Fix:  "leave it out, so that hactl makes one",
 			})
 		}
 	}

@@ -62,6 +62,9 @@ type migrated struct {
 // Document says that the text is the file.
 func (migrated) Document() {}
 
+// HasCredential reports whether the configuration is printed, which may have tokens and keys.
+func (m migrated) HasCredential() bool { return m.Config != "" }
+
 // Text writes the new configuration; the notes are progress.
 func (m migrated) Text(w io.Writer) error {
 	_, err := io.WriteString(w, m.Config)

@@ -20,6 +20,7 @@ type createFlags struct {
 	config, certificateKeyFile string
 	certificateKey             config.Secret
 	printJoin, controlPlane    bool
+	ignore                     []string
 }
 
 func newCreate(h *cli.Program, access *cli.AccessFlags) *cobra.Command {
@@ -29,7 +30,7 @@ func newCreate(h *cli.Program, access *cli.AccessFlags) *cobra.Command {
 		Short: "Create a bootstrap token in the cluster",
 		Long: cli.Text(`
 			Create a bootstrap token in the cluster and print it. Your own TOKEN must have
-			the form abcdef.0123456789abcdef; - reads it from standard input, so that it is
+			the form [a-z0-9]{6}.[a-z0-9]{16}; - reads it from standard input, so that it is
 			not visible in the process list.
 
 			With --print-join-command, print the command that joins a worker or, with a
@@ -72,12 +73,13 @@ func newCreate(h *cli.Program, access *cli.AccessFlags) *cobra.Command {
 		"certificate-key-file of token create": &f.certificateKeyFile, "config of token create": &f.config,
 		"control-plane of token create": &f.controlPlane, "description": &f.token.Description,
 		"groups": &f.token.Groups, "print-join-command": &f.printJoin, "ttl": &f.token.TTL, "usages": &f.token.Usages,
+		"ignore-preflight-errors of token create": &f.ignore,
 	})
 	return c
 }
 
 func (f *createFlags) input(c *cobra.Command, h *cli.Program, r render.Renderer, args []string) (in token.Input, err error) {
-	in = token.Input{Access: f.Access(), Join: f.kind(), CertificateKey: f.certificateKey}
+	in = token.Input{Access: f.Access(), Join: f.kind(), CertificateKey: f.certificateKey, Ignore: f.ignore}
 	if err := h.SecretFlag(c.Flags(), "certificate-key-file", &in.CertificateKey); err != nil {
 		return in, err
 	}
@@ -90,6 +92,9 @@ func (f *createFlags) input(c *cobra.Command, h *cli.Program, r render.Renderer,
 			return in, err
 		}
 		in.Tokens = file.Tokens
+		if len(in.Ignore) == 0 {
+			in.Ignore = file.Node.IgnorePreflight
+		}
 		if in.Join == token.UploadedJoin {
 			in.CertificateKey = cmp.Or(in.CertificateKey, file.CertificateKey)
 		}

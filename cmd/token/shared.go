@@ -27,7 +27,7 @@ func newShow(h *cli.Program, access *cli.AccessFlags) *cobra.Command {
 			hactl token show --shared --shared-secret-file secret
 
 			# A secret that cannot join control planes
-			(umask 077; hactl token show --shared --shared-secret-file secret --workers-only >worker-secret)
+			hactl token show --shared --shared-secret-file secret --workers-only >worker-secret
 		`),
 		RunE: h.Runs(func(c *cobra.Command, _ []string, r render.Renderer) (render.Result, error) {
 			var secret config.Secret
@@ -39,7 +39,7 @@ func newShow(h *cli.Program, access *cli.AccessFlags) *cobra.Command {
 			}
 			v, err := token.ShowShared(c.Context(), h.App, access.Access(), secret, r.Event)
 			if err == nil && workers {
-				return cli.Single{"workerSecret": v.ForWorkers}, nil
+				return cli.Credential{"workerSecret": v.ForWorkers}, nil
 			}
 			return v, err
 		}),
@@ -62,7 +62,7 @@ func newRotate(h *cli.Program, access *cli.AccessFlags) *cobra.Command {
 			the certificates of this node, which must be a control plane.
 		`),
 		Example: cli.Examples(`
-			(umask 077; hactl token rotate --shared >new-secret)
+			hactl token rotate --shared >new-secret
 
 			# Let nodes join for another day
 			hactl token rotate --shared --shared-secret-file secret

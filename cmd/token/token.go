@@ -38,14 +38,14 @@ func newGenerate(h *cli.Program) *cobra.Command {
 			hactl token generate
 
 			# A secret with which all nodes of a new cluster join
-			(umask 077; hactl token generate --shared >secret)
+			hactl token generate --shared >secret
 		`),
 		RunE: h.Runs(func(*cobra.Command, []string, render.Renderer) (render.Result, error) {
 			if shared {
-				return cli.Single{"sharedSecret": token.NewSharedSecret().Reveal()}, nil
+				return cli.Credential{"sharedSecret": token.NewSharedSecret().Reveal()}, nil
 			}
 			value, err := token.New()
-			return cli.Single{"token": value.Reveal()}, err
+			return cli.Credential{"token": value.Reveal()}, err
 		}),
 	}
 	cli.Describe(c.Flags(), cli.Vars{"shared of token generate": &shared})

@@ -36,6 +36,7 @@ func otherNames() []string {
 		fitness.DiskCheck,   // of the preparation
 		"KubernetesVersion", // join checks it before preflight
 		"LoadBalancer",      // hactl's own, of init only
+		"PublicToken",       // of a new cluster
 	}
 }
 

@@ -18,18 +18,7 @@ func JoinPhase() phases.Phase[Task] {
 // RequireRoot is the check of JoinPhase that need not wait for the cluster. Its failure is a *Report.
 func RequireRoot(ctx context.Context, h host.Host, ignore []string) error {
 	t := (&Task{Host: h, Ignore: ignore}).withDefaults()
-	ignored, err := newIgnore(ignore)
-	if err != nil || ignored.has(isPrivilegedUser) {
-		return nil // the phase reports either
-	}
-	report := &Report{}
-	if err := report.collect(ctx, []phases.Check{{Name: isPrivilegedUser, Run: t.inspect(ctx, false).privileged}}, ignored); err != nil {
-		return err
-	}
-	if len(report.Failures) > 0 {
-		return report
-	}
-	return nil
+	return Require(ctx, ignore, phases.Check{Name: isPrivilegedUser, Run: t.inspect(ctx, false).privileged})
 }
 
 // joinChecks are the checks of a join. A control plane is checked as init

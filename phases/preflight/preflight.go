@@ -80,6 +80,8 @@ type Task struct {
 	Ignore []string
 	// Extra are checks of other families. They run with all others.
 	Extra []phases.Check
+	// Early are like Extra, but need no software, so that a preparation can require them first.
+	Early []phases.Check
 	// DryRun only says which images would be pulled.
 	DryRun bool
 	// AlreadyInitialised says whether an earlier run on this node is being

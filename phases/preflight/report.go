@@ -1,6 +1,7 @@
 package preflight
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
@@ -36,6 +37,11 @@ func (f *Failure) Fix() []string { return f.Fixes }
 
 // FixActions returns those of the fixes that have a command.
 func (f *Failure) FixActions() []nodeinfo.Action { return f.Actions }
+
+func (f *Failure) isWarning() bool {
+	_, is := errors.AsType[phases.WarningError](f.err)
+	return is
+}
 
 func (f *Failure) text() string {
 	if f.Why == nil {
@@ -131,7 +137,7 @@ func (r *Report) IgnoreFlag() string {
 func ignorable() []string {
 	return []string{
 		"NumCPU", "Mem", "ClockSane", "Swap", "SystemVerification", "FileExisting-", "FileContent-",
-		"ControlPlaneEndpoint", "HTTPProxy", imagePull, "Resolver", "CgroupDriver",
+		"ControlPlaneEndpoint", "HTTPProxy", imagePull, "Resolver", "CgroupDriver", "PublicToken",
 	}
 }
 

@@ -17,7 +17,7 @@ func (t *Task) run(ctx context.Context, list func(*inspection) []phases.Check) e
 	if err != nil {
 		return err
 	}
-	checks := append(list(t.inspect(ctx, resumed)), t.Extra...)
+	checks := slices.Concat(list(t.inspect(ctx, resumed)), t.Early, t.Extra)
 	ignore, err := newIgnore(t.Ignore)
 	if err != nil {
 		return err
@@ -54,10 +54,9 @@ func (r *Report) collect(ctx context.Context, checks []phases.Check, ignore igno
 	}
 	for i, c := range checks {
 		for _, finding := range phases.Findings(findings[i]) {
-			var warning phases.WarningError
 			f := failure(c.Name, finding)
 			switch {
-			case errors.As(f.err, &warning):
+			case f.isWarning():
 				phases.Warn(ctx, f.Error())
 			case ignore.has(c.Name):
 				r.Ignored = append(r.Ignored, f)

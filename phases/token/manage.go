@@ -121,7 +121,7 @@ func ParseIDs(typed []config.Secret) ([]string, error) {
 			id = ID(s)
 		}
 		if id == "" {
-			return nil, phases.CodeUsage.Fault(fmt.Sprintf("argument %d is neither a token (abcdef.0123456789abcdef) nor the ID of one (abcdef)", i+1), nil,
+			return nil, phases.CodeUsage.Fault(fmt.Sprintf("argument %d is neither a token nor the ID of one, which is its first six characters", i+1), nil,
 				"see which there are: hactl token list")
 		}
 		if !slices.Contains(ids, id) {

@@ -19,6 +19,9 @@ type SharedResult struct {
 	DryRun  *report.DryRun `json:"dryRun,omitempty"`
 }
 
+// HasCredential reports whether the result has a new secret.
+func (r *SharedResult) HasCredential() bool { return r.Secret != "" }
+
 // Text writes a new secret alone, so that it can go into a file.
 func (r *SharedResult) Text(w io.Writer) error {
 	p := report.To(w)
@@ -57,6 +60,9 @@ type SharedValues struct {
 	Accepted bool       `json:"accepted"`
 	Expires  *time.Time `json:"expires,omitempty"`
 }
+
+// HasCredential says that the values are secrets.
+func (*SharedValues) HasCredential() bool { return true }
 
 // Look asks the cluster whether nodes can join with the values.
 func (v *SharedValues) Look(ctx context.Context, api kube.API, now time.Time) error {

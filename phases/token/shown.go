@@ -49,6 +49,9 @@ type Created struct {
 	DryRun             *report.DryRun `json:"dryRun,omitempty"`
 }
 
+// HasCredential reports whether the result has a token that the cluster accepts.
+func (r *Created) HasCredential() bool { return r.DryRun == nil }
+
 // Text writes for each token its join command, or else the token.
 func (r *Created) Text(w io.Writer) error {
 	p := report.To(w)
@@ -102,6 +105,9 @@ func NewList(ctx context.Context, api kube.API, now time.Time) (l *Listed, malfo
 	}
 	return l, malformed, nil
 }
+
+// HasCredential reports whether the list has a token.
+func (l *Listed) HasCredential() bool { return len(l.Tokens) > 0 }
 
 // Objects returns each token as an object of kubeadm's output API.
 func (l *Listed) Objects() []any {

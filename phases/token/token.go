@@ -53,7 +53,7 @@ func Phase() phases.Phase[Task] {
 		Name:    "bootstrap-token",
 		Aliases: []string{"bootstraptoken"},
 		Title:   "make the bootstrap token and what nodes need to join with it",
-		Flags:   []string{"kubeconfig", "skip-token-print", "token", "token-ttl"},
+		Flags:   []string{"ignore-preflight-errors", "kubeconfig", "skip-token-print", "token", "token-ttl"},
 		Reads:   []string{config.KubernetesDir + "/admin.conf"},
 		Writes: []string{
 			"Secret kube-system/bootstrap-token-…",

@@ -49,7 +49,7 @@ func newExportCloudInit(h *cli.Program) *cobra.Command {
 		Example: "  hactl cluster export cloud-init --hactl-url https://example.com/hactl",
 		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
 			text, err := cluster.ExportCloudInit(ctx, in, data)
-			return cli.Single{"userData": text}, err
+			return cli.Credential{"userData": text}, err
 		}),
 	}, cli.Vars{"hactl-url": &data.URL, "arch of cloud-init": &data.Arch, "ttl of cloud-init": &data.TTL})
 }

@@ -3,11 +3,9 @@ package cluster
 import (
 	"context"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/cli"
 	"github.com/hactl/hactl/cmd/render"
@@ -71,8 +69,9 @@ func newKubeconfig(h *cli.Program) *cobra.Command {
 		Short: "Print a short-lived kubeconfig for the cluster",
 		Long: cli.Text(`
 			Print a kubeconfig with a new client certificate: by default an administrator's,
-			valid for a day. The rights come from --org, so another --client-name alone is
-			an administrator too. A certificate cannot be revoked.
+			valid for a day, which the cluster knows by your local USER@HOST. The rights come
+			from the groups, so --client-name needs --org; --org '' gives no group. A
+			certificate cannot be revoked. If the output is a file, only you can read it.
 
 			With --merge, it becomes a context of your own kubeconfig, which $KUBECONFIG or
 			~/.kube/config names. It becomes the current one only if there is none yet.
@@ -80,30 +79,22 @@ func newKubeconfig(h *cli.Program) *cobra.Command {
 			for cluster, user and context, and kubectl then sees only the first.
 		`),
 		Example: cli.Examples(`
-			(umask 077; hactl cluster kubeconfig >admin.conf)
+			hactl cluster kubeconfig >admin.conf
 			hactl cluster kubeconfig --merge
+
+			# For a user who has no rights until you bind a role to the name
+			hactl cluster kubeconfig --client-name alice --org '' >alice.conf
 		`),
 	}
+	c.PreRunE = func(c *cobra.Command, _ []string) error { return chooseName(c, &user) }
 	c.RunE = f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
-		issued := func(expires time.Time) {
-			if warning := administratorWarning(c, user, expires); warning != "" {
-				f.warn(warning)
-			}
-		}
 		if merge {
-			merged, err := cluster.MergeKubeconfig(ctx, in, user, name)
-			if err == nil {
-				issued(merged.Expires)
-			}
-			return merged, err
+			return cluster.MergeKubeconfig(ctx, in, user, name)
 		}
 		if name != "" {
 			return nil, cli.Usage("--context has no effect without --merge", "add --merge, or leave it out")
 		}
 		text, err := cluster.Kubeconfig(ctx, in, user)
-		if err == nil {
-			issued(app.KubeconfigExpiry(text))
-		}
 		return h.DatedKubeconfig(text, "hactl cluster kubeconfig"), err
 	})
 	return f.register(c, cli.Vars{
@@ -114,12 +105,18 @@ func newKubeconfig(h *cli.Program) *cobra.Command {
 	})
 }
 
-// administratorWarning is for someone who has named a user, and may expect one without rights. Others get "".
-func administratorWarning(c *cobra.Command, u cluster.User, expires time.Time) string {
-	if !c.Flags().Changed("client-name") || c.Flags().Changed("org") {
-		return ""
+// chooseName refuses a named user without a choice of groups. Without a name, the certificate is for the operator.
+func chooseName(c *cobra.Command, u *cluster.User) error {
+	switch {
+	case !c.Flags().Changed("client-name"):
+		u.Alias = u.Name
+		u.Name = cluster.Operator()
+	case u.Name == "":
+		return cli.Usage("--client-name is empty", "name the user; if a shell variable names them, check that the variable is set")
+	case !c.Flags().Changed("org"):
+		return cli.Usage("--client-name needs --org, because the user's rights come from the groups",
+			"for a user with only the rights that you bind to the name: --org ''",
+			"or, for an administrator of the whole cluster: --org "+strings.Join(u.Groups, ","))
 	}
-	return u.Name + " is an administrator of the cluster until " + expires.Local().Format(time.DateTime+" MST") +
-		", and the certificate cannot be revoked. Without --org, the group is " + strings.Join(u.Groups, ", ") +
-		"; for fewer rights, name another: --org GROUP"
+	return nil
 }

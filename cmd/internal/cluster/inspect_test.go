@@ -1,28 +1,62 @@
 package cluster
 
 import (
+	"os"
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/cli"
+	"github.com/hactl/hactl/phases"
 )
 
-func TestANameWithoutAGroupIsAnAdministrator(t *testing.T) {
-	bob := cluster.User{Name: "bob", Groups: []string{"kubeadm:cluster-admins"}}
-	expires := time.Date(2030, 1, 31, 12, 0, 0, 0, time.Local)
-	for flags, want := range map[string]string{
-		"--client-name bob": "bob is an administrator of the cluster until 2030-01-31 12:00:00",
-		"--client-name bob --org kubeadm:cluster-admins": "",
-		"--validity-period 1h":                           "",
+func TestANameNeedsAChoiceOfGroups(t *testing.T) {
+	for flags, refusal := range map[string][]string{
+		"--client-name bob":                              {"--org ''", "--org kubeadm:cluster-admins"},
+		"--client-name bob --merge":                      {"--org ''"},
+		"--client-name= --org=":                          {"--client-name is empty"},
+		"--client-name bob --org=":                       nil,
+		"--client-name bob --org kubeadm:cluster-admins": nil,
+		"--validity-period 1h":                           nil,
 	} {
 		c := newKubeconfig(&cli.Program{})
 		if err := c.ParseFlags(strings.Fields(flags)); err != nil {
 			t.Fatal(err)
 		}
-		if got := administratorWarning(c, bob, expires); (got == "") != (want == "") || !strings.Contains(got, want) {
-			t.Errorf("%s: %q", flags, got)
+		err := c.PreRunE(c, nil)
+		if (err != nil) != (refusal != nil) {
+			t.Fatalf("%s: %v", flags, err)
+		}
+		for _, want := range refusal {
+			if x := app.Explain(err); x.Code != phases.CodeUsage || !strings.Contains(x.String(), want) {
+				t.Errorf("%s: want %q in %s", flags, want, x)
+			}
+		}
+	}
+}
+
+func TestAnEmptyOrgGivesNoGroup(t *testing.T) {
+	c := newKubeconfig(&cli.Program{})
+	if err := c.ParseFlags([]string{"--org", ""}); err != nil {
+		t.Fatal(err)
+	}
+	if groups, err := c.Flags().GetStringSlice("org"); err != nil || len(groups) > 0 {
+		t.Errorf("the groups are %q: %v", groups, err)
+	}
+}
+
+func TestTheDefaultCertificateNamesTheOperator(t *testing.T) {
+	host, err := os.Hostname()
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("SUDO_USER", "ann")
+	for login, want := range map[string]string{"bob": "bob@" + host, "root": "ann@" + host} {
+		t.Setenv("USER", login)
+		u := cluster.User{Name: "hactl-cluster-admin"}
+		if err := chooseName(newKubeconfig(&cli.Program{}), &u); err != nil || u.Name != want || u.Alias != "hactl-cluster-admin" {
+			t.Errorf("as %s: %+v, %v", login, u, err)
 		}
 	}
 }

@@ -51,7 +51,7 @@ const (
 	// user is the user in such a secret. In K3s, it is the name for joining servers.
 	user = "server:"
 
-	generate = "(umask 077; hactl token generate --shared >secret)"
+	generate = "hactl token generate --shared >secret"
 )
 
 // Secret is a shared secret with what is derived from it.

@@ -1,0 +1,92 @@
+package bootstrap_test
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/app/apptest"
+	"github.com/hactl/hactl/app/bootstrap"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/preflight"
+)
+
+// creation is a way to run init with something that a check of new clusters finds.
+type creation struct {
+	program string
+	change  func(*bootstrap.InitInput)
+	// isRepeated runs init under the name kubeadm first.
+	isRepeated      bool
+	refused, warned bool
+}
+
+func creations(check string) map[string]creation {
+	return map[string]creation{
+		"New":      {refused: true},
+		"Prepared": {refused: true, change: func(in *bootstrap.InitInput) { in.Prepare = &bootstrap.Sources{} }},
+		"Ignored":  {warned: true, change: func(in *bootstrap.InitInput) { in.Config.Node.IgnorePreflight = []string{check} }},
+		"Repeated": {warned: true, isRepeated: true},
+		"Kubeadm":  {program: "kubeadm"},
+	}
+}
+
+// run returns the text of the refusal or of the warnings.
+func (c creation) run(t *testing.T, w *apptest.World, check string, input func() bootstrap.InitInput) string {
+	var warnings []string
+	initAs := func(program string, in bootstrap.InitInput) error {
+		a := &app.App{Ports: w.Ports()}
+		a.Program = program
+		_, err := bootstrap.Init(t.Context(), a, in, func(string) {}, func(e phases.Event) {
+			if e.Kind == phases.Warning && strings.Contains(e.Reason, check+": ") {
+				warnings = append(warnings, e.Reason)
+			}
+		})
+		return err
+	}
+	if c.isRepeated {
+		if err := initAs("kubeadm", input()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	in := input()
+	if c.change != nil {
+		c.change(&in)
+	}
+	err := initAs(c.program, in)
+	if !c.refused {
+		if err != nil || c.warned != (len(warnings) > 0) {
+			t.Fatalf("got the warnings %q and the error %v", warnings, err)
+		}
+		return strings.Join(warnings, "\n")
+	}
+	report, isReport := errors.AsType[*preflight.Report](err)
+	if !isReport || !slices.Contains(strings.FieldsFunc(report.IgnoreFlag(), isSeparator), check) {
+		t.Fatalf("want a refusal by %s that can be ignored, got %v", check, err)
+	}
+	if changes := w.Changes.Load(); changes > 0 {
+		t.Errorf("the refused run has made %d changes", changes)
+	}
+	return app.Explain(err).String()
+}
+
+func isSeparator(r rune) bool { return r == '=' || r == ',' }
+
+func TestInitRefusesAPublishedToken(t *testing.T) {
+	cases := creations(config.PublicTokenCheck)
+	cases["PhaseAlone"] = creation{refused: true, change: func(in *bootstrap.InitInput) { in.Only = []string{"bootstraptoken"} }}
+	for name, c := range cases {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c.run(t, apptest.NewWorld(t), config.PublicTokenCheck, func() bootstrap.InitInput {
+					in := apptest.Input()
+					in.Config.Tokens[0].Value = config.KubeadmExampleToken
+					return in
+				})
+			})
+		})
+	}
+}
