@@ -25,10 +25,6 @@ type Init struct {
 	PatchesDir     string
 	DryRun         bool
 	Timeouts       Timeouts
-
-	// Networks are the networks of this machine. Resolve sets them; they are not in
-	// any file.
-	Networks []netip.Prefix
 }
 
 // NewInit returns an Init as an empty file gives it: images are pulled one by

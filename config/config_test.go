@@ -16,7 +16,6 @@ import (
 var facts = Facts{
 	Hostname:  "CP-1.example.com\n",
 	Address:   netip.MustParseAddr("192.168.7.10"),
-	Networks:  []netip.Prefix{netip.MustParsePrefix("192.168.7.10/24")},
 	CRISocket: "unix:///run/c.sock",
 	Version:   "v1.37.1",
 }
@@ -146,7 +145,7 @@ func TestWarnings(t *testing.T) {
 			c.Cluster.Networking = Networking{ServiceSubnets: prefixes("10.96.0.0/16", "fd00::/112"), PodSubnets: prefixes("10.244.0.0/16", "fd00::/56")}
 		}, []string{podPath}},
 		{"the node network is in the pod subnet", func(c *Init) { c.Cluster.Networking.PodSubnets = prefixes("192.168.0.0/16") }, []string{podPath}},
-		{"the service subnet is in the node network", func(c *Init) { c.Cluster.Networking.ServiceSubnets = prefixes("192.168.7.128/25") }, []string{servicePath}},
+		{"the node is in the service subnet", func(c *Init) { c.Cluster.Networking.ServiceSubnets = prefixes("192.168.7.0/25") }, []string{servicePath}},
 		{"four numbers look like an address", func(c *Init) { c.Cluster.APIServerSANs = []string{"10.0.0.25", "10.0.0.256"} }, []string{"apiServer.certSANs[1]"}},
 		{"the endpoint is in the pod subnet", func(c *Init) { c.Cluster.ControlPlaneEndpoint.Host = "10.244.9.9" }, []string{podPath}},
 		{"an etcd member is in the service subnet", func(c *Init) {

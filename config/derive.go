@@ -20,8 +20,7 @@ const (
 // Facts are what Resolve needs to know about this machine.
 type Facts struct {
 	Hostname  string
-	Address   netip.Addr     // of the interface with the default route
-	Networks  []netip.Prefix // of the machine; they must not overlap the cluster's
+	Address   netip.Addr // of the interface with the default route
 	CRISocket string
 	Version   string // the Kubernetes version behind a label
 }
@@ -31,7 +30,6 @@ type Facts struct {
 func (c *Init) Resolve(f Facts) {
 	c.Node.resolve(f)
 	c.Local.resolve(f)
-	c.Networks = f.Networks
 	if f.Version != "" && c.Cluster.VersionIsLabel() {
 		c.Cluster.Version = f.Version
 	}

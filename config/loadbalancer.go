@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net/netip"
 	"regexp"
-	"slices"
 	"strconv"
 )
 
@@ -118,9 +117,7 @@ func (v *validator) balancing(c *Init) {
 		v.add("loadBalancer.virtualIP", "use an address that no machine has, such as 10.0.0.100/24", "is not set")
 		return
 	}
-	if p, ok := containing(slices.Concat(c.Cluster.Networking.PodSubnets, c.Cluster.Networking.ServiceSubnets), a); ok {
-		v.add("loadBalancer.virtualIP", "use an address that no machine has", "%s is in %s, a range of the cluster's own networks", a, p)
-	}
+	v.virtualAddressOutsideRanges(c, a)
 	at := HostPort{Host: a.String(), Port: 8443}
 	if c.Local.Port == at.Port {
 		at.Port = DefaultBindPort

@@ -53,7 +53,7 @@ func TestLoadBalancerProblems(t *testing.T) {
 		"Single":    {"a single address", network("192.168.7.0", 32), nil},
 		"PodSubnet": {"pods would have it", func(c *Init) {
 			c.Cluster.ControlPlaneEndpoint.Host, c.Cluster.LoadBalancer.VirtualIP = "api.example.com", netip.MustParseAddr("10.244.9.9")
-		}, []string{"loadBalancer.virtualIP"}},
+		}, []string{"networking.podSubnet"}},
 		"Interface": {"keepalived.conf would mean something else", func(c *Init) { c.Cluster.LoadBalancer.Interface = "eth0 }" },
 			[]string{"loadBalancer.interface"}},
 		"RouterID": {"VRRP has eight bits for it", func(c *Init) { c.Cluster.LoadBalancer.RouterID = 256 }, []string{"loadBalancer.routerID"}},

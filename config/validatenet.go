@@ -194,53 +194,6 @@ func (c *Cluster) LacksPodAddresses(nodeRange netip.Prefix) (addresses int, lack
 	return addresses, addresses < int(cmp.Or(c.Kubelet.MaxPods, defaultMaxPods))
 }
 
-// nodeNetworkWarnings reports subnets that may make machines unreachable for pods.
-func (v *validator) nodeNetworkWarnings(c *Init) {
-	n := c.Cluster.Networking
-	subnets := map[string][]netip.Prefix{servicePath: n.ServiceSubnets, podPath: n.PodSubnets}
-	for _, path := range []string{servicePath, podPath} {
-		for _, subnet := range subnets[path] {
-			for _, network := range c.Networks {
-				if subnet.Overlaps(network) {
-					v.add(path, chooseOtherFix, "%s overlaps %s, the network of this node", subnet, network)
-				}
-			}
-			for _, m := range c.machines() {
-				if _, ok := containing(c.Networks, m.addr); !ok && subnet.Contains(m.addr) {
-					v.add(path, chooseOtherFix, "%s contains %s, %s", subnet, m.addr, m.what)
-				}
-			}
-		}
-	}
-}
-
-type machine struct {
-	addr netip.Addr
-	what string
-}
-
-// machines lists the addresses in the configuration that must be outside the
-// cluster's networks.
-func (c *Init) machines() []machine {
-	var list []machine
-	if a := c.Local.Address; a.IsValid() && !a.IsUnspecified() {
-		list = append(list, machine{a, "the address of this node"})
-	}
-	if a, err := netip.ParseAddr(c.Cluster.ControlPlaneEndpoint.Host); err == nil && a != c.Local.Address {
-		list = append(list, machine{a, "the control-plane endpoint"})
-	}
-	if x := c.Cluster.Etcd.External; x != nil {
-		for _, s := range x.Endpoints {
-			if u, err := url.Parse(s); err == nil {
-				if a, err := netip.ParseAddr(u.Hostname()); err == nil {
-					list = append(list, machine{a, "an etcd endpoint"})
-				}
-			}
-		}
-	}
-	return list
-}
-
 func containing(list []netip.Prefix, a netip.Addr) (netip.Prefix, bool) {
 	for _, p := range list {
 		if p.Contains(a) {

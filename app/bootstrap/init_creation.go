@@ -2,7 +2,6 @@ package bootstrap
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/hactl/hactl/app"
@@ -17,25 +16,21 @@ func (s *Initial) addCreationChecks(m *app.Machine, in InitInput) {
 	if m.Program == "kubeadm" || in.Saved != nil || in.Moves {
 		return
 	}
-	for _, c := range []phases.Check{token.Secrecy(in.Config.Tokens)} {
-		s.Preflight.Early = append(s.Preflight.Early, phases.Check{Name: c.Name, Run: func(ctx context.Context) error {
-			found := c.Run(ctx)
-			isRepeated, err := s.Preflight.AlreadyInitialised(ctx)
-			if err != nil || !isRepeated {
-				return errors.Join(found, err)
+	isRepeated := func(ctx context.Context) bool {
+		resumed, _ := s.Preflight.AlreadyInitialised(ctx) // preflight reports the error
+		return resumed || m.Record != nil
+	}
+	secrecy := token.Secrecy(in.Config.Tokens)
+	s.Preflight.Early = []phases.Check{
+		rangesCheck(m, in.Config, isRepeated),
+		{Name: secrecy.Name, Run: func(ctx context.Context) error {
+			err := secrecy.Run(ctx)
+			if err != nil && isRepeated(ctx) {
+				return phases.Warningf("%s; remove it with hactl token delete", err)
 			}
-			return asWarnings(found)
-		}})
+			return err
+		}},
 	}
-}
-
-// asWarnings makes a warning of each finding of a check. Their fixes are for a cluster that does not exist yet.
-func asWarnings(findings error) error {
-	var list []error
-	for _, f := range phases.Findings(findings) {
-		list = append(list, phases.Warningf("%s", f))
-	}
-	return errors.Join(list...)
 }
 
 // checkTokenAlone refuses a published token for phase bootstrap-token, which has no preflight when it runs alone.

@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/ranges"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/preflight"
 )
@@ -89,4 +90,31 @@ func TestInitRefusesAPublishedToken(t *testing.T) {
 			})
 		})
 	}
+}
+
+func withRoutes(w *apptest.World, table string) *apptest.World {
+	w.Host.Handle("ip", func([]string) ([]byte, error) { return []byte(table), nil })
+	return w
+}
+
+func TestInitRefusesARangeWithARoute(t *testing.T) {
+	const route = "10.244.0.0/20 via 172.27.0.1 dev tun0"
+	for name, c := range creations(ranges.CheckName) {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				text := c.run(t, withRoutes(apptest.NewWorld(t), route), ranges.CheckName, apptest.Input)
+				blames := strings.Contains(text, "networking.podSubnet 10.244.0.0/16 contains the route "+route)
+				offers := strings.Contains(text, "such as 10.42.0.0/16")
+				if blames != (c.refused || c.warned) || offers != (c.refused || c.isRepeated) {
+					t.Errorf("blames the range: %t, offers another: %t, in: %s", blames, offers, text)
+				}
+			})
+		})
+	}
+}
+
+func TestInitWarnsOfAWiderRoute(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		creation{warned: true}.run(t, withRoutes(apptest.NewWorld(t), "10.0.0.0/8 dev tun0"), ranges.CheckName, apptest.Input)
+	})
 }

@@ -40,6 +40,9 @@ func (j *joiner) preflightTask(s *Joining) preflight.Task {
 			})
 		}},
 	}
+	if j.Program != "kubeadm" {
+		t.Extra = append(t.Extra, rangesCheck(j.Machine, c, func(context.Context) bool { return true }))
+	}
 	var etcd *member.Task
 	if t.Worker {
 		t.Images = workerImages(&c.Cluster)

@@ -84,7 +84,8 @@ func MergeKubeconfig(ctx context.Context, in Input, u User, name string) (*Merge
 	r := &Merged{File: cmp.Or(login.LocationOfOrigin, files.GetDefaultFilename()), Context: name, Current: own.CurrentContext == name}
 	r.Expires = app.KubeconfigExpiry(text)
 	if err := makePrivate(r.File); err != nil {
-		return nil, phases.CodeUnsafe.Fault("other users may read "+r.File+", which would get your key", err, "name a file of your own in KUBECONFIG")
+		return nil, phases.CodeUnsafe.Fault("other users may read "+r.File+", which would get your key", err,
+			"name a file of your own in KUBECONFIG")
 	}
 	if err := clientcmd.ModifyConfig(files, *own, false); err != nil {
 		return nil, fmt.Errorf("write %s: %w", r.File, err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/ranges"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 )
@@ -33,7 +34,10 @@ type NewInput struct {
 	SSHPort uint16
 }
 
-type newHost struct{ Name, Address, SSH, Role string }
+type newHost struct {
+	Name, SSH, Role string
+	Address         netip.Addr
+}
 
 // New returns a commented file for a new cluster. It contacts no host.
 func New(in NewInput) (*Imported, error) {
@@ -52,14 +56,15 @@ func New(in NewInput) (*Imported, error) {
 	}
 	workers := len(hosts) - in.ControlPlanes
 	fewWorkers := workers == 0 || workers == 1 && in.ControlPlanes > 1
+	pods, services := in.chooseRanges(hosts)
 	var text strings.Builder
 	if err := template.Must(template.New("").Parse(newFile)).Execute(&text, struct {
 		NewInput
-		Machines []newHost
-		IPv6     bool
+		Machines       []newHost
+		Pods, Services netip.Prefix
 		// FewWorkers says that applications need the control planes to outlast the loss of a host.
 		FewWorkers bool
-	}{in, hosts, strings.Contains(hosts[0].Address, ":"), fewWorkers}); err != nil {
+	}{in, hosts, pods, services, fewWorkers}); err != nil {
 		return nil, err
 	}
 	s, err := spec.Load("the new file", ".", []byte(text.String()))
@@ -71,6 +76,25 @@ func New(in NewInput) (*Imported, error) {
 		r.Warnings = append(r.Warnings, "edit it before use: "+p.String())
 	}
 	return r, nil
+}
+
+// chooseRanges returns ranges for pods and Services that avoid the hosts and the endpoint.
+func (in *NewInput) chooseRanges(hosts []newHost) (pods, services netip.Prefix) {
+	var uses []ranges.Use
+	for _, h := range hosts {
+		uses = append(uses, ranges.Address(h.Address, h.Name))
+	}
+	endpoint, _ := config.ParseHostPort(in.Endpoint) // the file's validation reports the error
+	if address, err := netip.ParseAddr(endpoint.Host); err == nil {
+		uses = append(uses, ranges.Address(address, "the endpoint"))
+	}
+	if address, _, err := config.ParseVirtualIP(in.VirtualIP); err == nil {
+		uses = append(uses, ranges.Address(address, "the endpoint"))
+	}
+	if network, err := netip.ParsePrefix(in.VirtualIP); err == nil {
+		uses = append(uses, ranges.Use{Prefix: network.Masked()})
+	}
+	return ranges.Choose(hosts[0].Address.Unmap(), uses)
 }
 
 func (in *NewInput) hosts() (list []newHost, _ error) {
@@ -95,11 +119,11 @@ func (in *NewInput) hosts() (list []newHost, _ error) {
 			return nil, phases.CodeUsage.Fault(fmt.Sprintf("%.80q is not [NAME=][USER@]ADDRESS", given), nil,
 				"give the IP address at which the other hosts reach it, such as cp-1=admin@10.0.0.11")
 		}
-		h.Address = address.String()
+		h.Address = address
 		login := ""
 		if hasUser && user != "" {
 			login = user + "@"
-			h.SSH = login + h.Address
+			h.SSH = login + address.String()
 		}
 		if in.SSHPort != 0 {
 			h.SSH = "ssh://" + login + netip.AddrPortFrom(address, in.SSHPort).String()

@@ -9,11 +9,11 @@ kubernetesVersion: {{.Version}}
 {{- if .Endpoint}}
 controlPlaneEndpoint: {{printf "%q" .Endpoint}}
 {{- end}}
-# No host may have an address in these ranges. Later, only the pod range can be widened.
-{{- if .IPv6}}
-networking: {podSubnet: "fd00:10:244::/56", serviceSubnet: "fd00:10:96::/112"}
+# No host may have an address or a route in these ranges. Later, only the pod range can be widened.
+{{- if .Pods.Addr.Is6}}
+networking: {podSubnet: "{{.Pods}}", serviceSubnet: "{{.Services}}"}
 {{- else}}
-networking: {podSubnet: 10.244.0.0/16, serviceSubnet: 10.96.0.0/12}
+networking: {podSubnet: {{.Pods}}, serviceSubnet: {{.Services}}}
 {{- end}}
 ---
 apiVersion: hactl.io/v1alpha1

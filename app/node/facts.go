@@ -21,6 +21,7 @@ import (
 	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/ranges"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
@@ -201,6 +202,9 @@ func (s *survey) readSystem(ctx context.Context) {
 			s.Addresses = append(s.Addresses, p.Addr().Unmap().String())
 			s.Networks = append(s.Networks, p.String())
 		}
+	}
+	if s.Role == nodeinfo.None {
+		s.Routes = ranges.Read(ctx, s.m.Host, prefixes)
 	}
 	s.CNIFiles = cnifiles.List(ctx, s.m.Host)
 	s.Firewall = string(firewall.Active(ctx, s.m.Host))

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/apptest"
@@ -45,13 +47,16 @@ func TestFactsOfBareMachine(t *testing.T) {
 		want := &FactsResult{
 			Hostname: "cp-1", Arch: got.Arch, Addresses: []string{"10.0.0.11"}, Role: nodeinfo.None,
 			Networks: []string{"10.0.0.11/24"},
-			Time:     w.Now(), BootTime: w.Now().Add(-time.Minute), RebootRequired: true,
+			Routes: []nodeinfo.Route{
+				{To: netip.MustParsePrefix("10.0.0.11/32"), Type: nodeinfo.LocalRoute}, {To: netip.MustParsePrefix("10.0.0.0/24")},
+			},
+			Time: w.Now(), BootTime: w.Now().Add(-time.Minute), RebootRequired: true,
 			Files: map[string]string{"/usr/bin/cp": "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"},
 			Modes: map[string]string{"/usr/bin/cp": "0755"},
 
 			Resources: nodeinfo.Resources{CPUs: 4, MemoryMiB: 7812},
 		}
-		if diff := cmp.Diff(want, got) + cmp.Diff(before, w.Snapshot()); diff != "" {
+		if diff := cmp.Diff(want, got, cmpopts.EquateComparable(netip.Prefix{}, netip.Addr{})) + cmp.Diff(before, w.Snapshot()); diff != "" {
 			t.Errorf("-want +got\n%s", diff)
 		}
 		w.File(app.LockPath, "process 71: hactl join\n", 0o600)

@@ -24,6 +24,8 @@ type Facts struct {
 	Addresses []string `json:"addresses,omitempty"`
 	// Networks are the same addresses with their prefix lengths, such as 10.0.0.11/24.
 	Networks []string `json:"networks,omitempty"`
+	// Routes lacks the devices of a pod network or kube-proxy, and is empty once the machine has a role.
+	Routes []Route `json:"routes,omitempty"`
 	// Firewall is "firewalld" or "ufw" if one of them is on.
 	Firewall string `json:"firewall,omitempty"`
 

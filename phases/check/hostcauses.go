@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/ranges"
 	"github.com/hactl/hactl/phases/internal/kmod"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/shared/cnifiles"
@@ -199,6 +200,7 @@ func (p *prober) underlay() string {
 func (p *prober) routeCause(ctx context.Context) (Cause, bool) {
 	own := p.hasOwnFlannel(ctx)
 	var unrouted, bypassing string
+	var bypassed netip.Addr
 	tunnels := false
 	for _, peer := range p.Setup.Pods {
 		if peer.Node == p.Node || len(peer.Addresses) == 0 {
@@ -211,11 +213,15 @@ func (p *prober) routeCause(ctx context.Context) (Cause, bool) {
 			tunnels = true
 		default:
 			bypassing = "its route to the pods of " + peer.Node + " leads to " + route.Interface.Name + ", not to " + flannelDevice
+			bypassed = peer.Addresses[0]
 			tunnels = tunnels || own && peer.Addresses[0].Is4()
 		}
 	}
 	if unrouted == "" && (bypassing == "" || !tunnels) {
 		return Cause{}, false
+	}
+	if rival, found := ranges.RouteTo(bypassed, ranges.Read(ctx, p.Host, nil)); found {
+		bypassing += "; it has " + ranges.Describe(rival)
 	}
 	// The route may be lost, or another one may win against it.
 	c := Cause{Node: p.Node, Breaks: podTraffic(), What: cmp.Or(unrouted, bypassing), Symptom: true}

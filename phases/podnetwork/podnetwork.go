@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/ranges"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/kmod"
@@ -147,10 +148,10 @@ func (t *Task) checkMachine(ctx context.Context) error {
 	if kmod.Lacks(ctx, t.Host, "vxlan") {
 		return phases.CodePreflight.Fault("flannel needs the kernel module vxlan, which is not installed", nil, kmod.ExtraPackages)
 	}
-	for _, subnet := range t.Config.Cluster.Networking.PodSubnets {
-		if own := t.Config.Local.Address; subnet.Contains(own) {
-			return phases.CodePreflight.Fault(fmt.Sprintf("the pod subnet %s overlaps the network of this node, %s", subnet, own),
-				errors.New("flannel's routes would cut the nodes off from each other"), "choose a range that no host uses: --pod-network-cidr")
+	for _, c := range t.Config.Cluster.Ranges().Compare(t.Config.Machines()) {
+		if own := t.Config.Local.Address; c.Field == ranges.Pods && c.Range.Contains(own) {
+			return phases.CodePreflight.Fault(fmt.Sprintf("the pod subnet %s overlaps the network of this node, %s", c.Range, own),
+				errors.New("flannel's routes would cut the nodes off from each other"), c.Fix()+" (--pod-network-cidr)")
 		}
 	}
 	if !nodefiles.Any(ctx, t.Host, "/proc/sys/net/bridge") {

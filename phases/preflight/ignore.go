@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/config/kubeadm"
+	"github.com/hactl/hactl/internal/ranges"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/fitness"
 )
@@ -37,6 +38,7 @@ func otherNames() []string {
 		"KubernetesVersion", // join checks it before preflight
 		"LoadBalancer",      // hactl's own, of init only
 		"PublicToken",       // of a new cluster
+		ranges.CheckName,    // of init and join
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/ranges"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -137,7 +138,7 @@ func (r *Report) IgnoreFlag() string {
 func ignorable() []string {
 	return []string{
 		"NumCPU", "Mem", "ClockSane", "Swap", "SystemVerification", "FileExisting-", "FileContent-",
-		"ControlPlaneEndpoint", "HTTPProxy", imagePull, "Resolver", "CgroupDriver", "PublicToken",
+		"ControlPlaneEndpoint", "HTTPProxy", imagePull, "Resolver", "CgroupDriver", "PublicToken", ranges.CheckName,
 	}
 }
 

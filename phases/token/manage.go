@@ -121,8 +121,8 @@ func ParseIDs(typed []config.Secret) ([]string, error) {
 			id = ID(s)
 		}
 		if id == "" {
-			return nil, phases.CodeUsage.Fault(fmt.Sprintf("argument %d is neither a token nor the ID of one, which is its first six characters", i+1), nil,
-				"see which there are: hactl token list")
+			what := fmt.Sprintf("argument %d is neither a token nor the ID of one, which is its first six characters", i+1)
+			return nil, phases.CodeUsage.Fault(what, nil, "see which there are: hactl token list")
 		}
 		if !slices.Contains(ids, id) {
 			ids = append(ids, id)

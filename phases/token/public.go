@@ -16,6 +16,7 @@ func Secrecy(tokens []config.Token) phases.Check {
 			return nil
 		}
 		what := "the bootstrap token " + ID(tokens[i].Value) + " is a published example, with which anyone could join a node"
-		return phases.CodePreflight.Fault(what, nil, "leave the token out, so that hactl makes one", "or make your own: hactl token generate")
+		return phases.CodePreflight.Fault(what, nil,
+			"leave the token out, so that hactl makes one", "or make your own: hactl token generate")
 	}}
 }

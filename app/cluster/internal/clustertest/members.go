@@ -65,6 +65,8 @@ func (p *process) initialize() error {
 	p.forgetDestroyed()
 	switch external := docs.Init.Cluster.Etcd.External; {
 	case p.m.Journal == "init":
+	case p.hasRouteInRange(docs.Init):
+		return phases.CodePreflight.Fault("a range contains a route of this machine", nil)
 	case len(p.Members) > 0 && external == nil:
 		panic("a second cluster is created on " + p.m.Hostname)
 	case docs.Init.Cluster.Datastore != nil: // it counts as an etcd of one member

@@ -33,6 +33,7 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 	p := &preparer{builder: b, cluster: cluster, newNodes: newNodes}
 	p.checkJoinable()
 	p.checkFitness()
+	p.checkRanges()
 	p.checkPodRanges()
 	p.checkCNIFiles()
 	p.warnOfPublicNodes()

@@ -5,40 +5,32 @@ import (
 	"net/netip"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/ranges"
 )
 
 // checkSubnets finds subnets that contain the address of a host, or the endpoint. Such a file can
 // create no cluster, but must still manage one that runs, so these are not errors of Load.
 func (l *loader) checkSubnets() {
-	type owner struct {
-		name    string
-		address netip.Addr
-	}
-	var owners []owner
+	var uses []ranges.Use
 	for _, h := range l.Present(ControlPlane, Worker, Etcd, LoadBalancer) {
-		owners = append(owners, owner{h.Name, h.Address})
+		uses = append(uses, ranges.Address(h.Address, h.Name))
 	}
 	if address, err := netip.ParseAddr(l.Cluster.ControlPlaneEndpoint.Host); err == nil {
-		owners = append(owners, owner{"the endpoint", address})
+		uses = append(uses, ranges.Address(address, "the endpoint"))
 	}
-	overlaps := func(field, effect string, subnets []netip.Prefix) (list []config.Problem) {
-		for _, subnet := range subnets {
-			for _, o := range owners {
-				if subnet.Contains(o.address) {
-					list = append(list, config.Problem{
-						Path: "networking." + field, Fix: "set " + field + " to a range that no host uses",
-						What: fmt.Sprintf("%s overlaps the hosts' network: it contains %s, the address of %s, so %s", subnet, o.address, o.name, effect),
-					})
-					break
-				}
-			}
+	effects := map[ranges.Field]string{
+		ranges.Pods:     "the routes to pods would cut hosts off",
+		ranges.Services: "a Service may get that address",
+	}
+	for _, c := range l.Cluster.Ranges().Compare(uses) {
+		what := fmt.Sprintf("%s overlaps the hosts' network: it contains %s, so %s", c.Range, c.Use.What, effects[c.Field])
+		located := []config.Problem{{Path: string(c.Field), What: what, Fix: c.Fix()}}
+		l.Documents.Locate(located)
+		if c.Field == ranges.Pods {
+			l.Unbuildable = append(l.Unbuildable, located...)
+			continue
 		}
-		l.Documents.Locate(list)
-		return list
-	}
-	l.Unbuildable = overlaps("podSubnet", "the routes to pods would cut hosts off", l.Cluster.Networking.PodSubnets)
-	for _, p := range overlaps("serviceSubnet", "a Service may get that address", l.Cluster.Networking.ServiceSubnets) {
-		l.Warnings = append(l.Warnings, p.String())
+		l.Warnings = append(l.Warnings, located[0].String())
 		l.Documents.Warnings = l.Warnings
 	}
 }
