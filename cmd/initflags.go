@@ -71,6 +71,7 @@ func (f *initFlags) registerAlone(s *pflag.FlagSet) {
 // input makes the use case's input from the configuration file or the flags.
 func (f *initFlags) input(flags *pflag.FlagSet, h *cli.Program) (in bootstrap.InitInput, err error) {
 	in = f.InitInput
+	in.Routes = strings.Join(f.sources.routes, ",")
 	in.Environ, in.Check = os.Environ(), !f.skipCheck && !h.Kubeadm
 	if f.config != "" {
 		in.Config, in.Warnings, err = f.fromFile(flags, h)

@@ -77,6 +77,9 @@ func (f *joinFlags) input(flags *pflag.FlagSet, endpoint string, h *cli.Program)
 	if err := joinSecret(h, flags, &in); err != nil {
 		return in, err
 	}
+	if err := f.sources.refuseIdleRoutes(flags); err != nil {
+		return in, err
+	}
 	if in.Prepare, err = f.sources.readOptional(flags, h); err != nil {
 		return in, err
 	}

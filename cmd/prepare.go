@@ -95,6 +95,9 @@ func (f *prepareFlags) input(flags *pflag.FlagSet, h *cli.Program, r render.Rend
 	if f.arch != "" && !f.printURLs {
 		return in, cli.Usage("--arch is only for --print-urls", "leave it out: a machine gets the binaries of its own architecture")
 	}
+	if err := f.sources.refuseIdleRoutes(flags); err != nil {
+		return in, err
+	}
 	if in.Sources, err = f.sources.read(h); err != nil || f.config == "" {
 		return in, err
 	}

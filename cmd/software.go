@@ -52,8 +52,8 @@ func newNodeUpdate(h *cli.Program) *cobra.Command {
 
 			On a control plane, flannel=VERSION updates the whole cluster: one node first,
 			then the others. If a pod of it fails, the previous version comes back.
-			With its present version, flannel only gets the rule that closes its port on
-			public addresses, if it lacks that.
+			With its present version, flannel only gets the rules for its tunnel that it
+			lacks, and the choice of --route-to-pods-from.
 		`),
 		Example: cli.Examples(`
 			hactl node update containerd=v2.3.9 runc=v1.5.4
@@ -74,6 +74,7 @@ func newNodeUpdate(h *cli.Program) *cobra.Command {
 		"drain-timeout": &in.DrainLimit, "skip-drain of node update": &in.SkipDrain, "max-unavailable": &in.MaxUnavailable,
 		"allow-disruption": &in.Consent.AllowDisruption, "evict-unmanaged": &in.Consent.EvictUnmanaged,
 		"except": &in.Consent.Exceptions, "if-unavailable": &in.IfUnavailable,
+		"route-to-pods-from of node update": &in.Routes,
 	})
 	return c
 }

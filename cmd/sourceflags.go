@@ -13,14 +13,14 @@ import (
 // sourceFlags say where the software of a machine comes from.
 type sourceFlags struct {
 	mirror, registryMirror, checksumFile string
-	software, ports                      []string
+	software, ports, routes              []string
 	openFirewall                         bool
 	prepare                              bool // of init and join
 }
 
 func (f *sourceFlags) register(s *pflag.FlagSet) {
 	cli.Describe(s, cli.Vars{"mirror": &f.mirror, "registry-mirror": &f.registryMirror, "checksum-file": &f.checksumFile, "open-firewall": &f.openFirewall, "software": &f.software})
-	cli.Describe(s, cli.Vars{"open-port": &f.ports})
+	cli.Describe(s, cli.Vars{"open-port": &f.ports, "route-to-pods-from": &f.routes})
 }
 
 // registerOptional also adds --prepare.
@@ -32,6 +32,7 @@ func (f *sourceFlags) registerOptional(s *pflag.FlagSet) {
 func (f *sourceFlags) read(h *cli.Program) (bootstrap.Sources, error) {
 	sources := bootstrap.Sources{Mirror: f.mirror, RegistryMirror: f.registryMirror, OpenFirewall: f.openFirewall, Software: strings.Join(f.software, ",")}
 	sources.Ports = strings.Join(f.ports, ",")
+	sources.Routes = strings.Join(f.routes, ",")
 	if !strings.Contains(f.mirror, "://") {
 		sources.Mirror = cli.Absolute(f.mirror)
 	}
@@ -61,4 +62,14 @@ func (f *sourceFlags) readOptional(flags *pflag.FlagSet, h *cli.Program) (*boots
 		}
 	}
 	return nil, nil
+}
+
+// refuseIdleRoutes is for the commands in which --route-to-pods-from concerns only the firewall.
+func (f *sourceFlags) refuseIdleRoutes(flags *pflag.FlagSet) error {
+	const name = "route-to-pods-from"
+	if f.openFirewall || !flags.Changed(name) || flags.Lookup(name).Annotations[cli.SettingSource] != nil {
+		return nil
+	}
+	return cli.Usage("--"+name+" has no effect here without --open-firewall", "add --open-firewall, or leave it out",
+		"to change the cluster's choice, run on a control plane: hactl node update flannel=VERSION --"+name+" RANGES")
 }

@@ -37,14 +37,16 @@ func TestPublicAddress(t *testing.T) {
 	}
 	f.file += "- {name: worker-1, address: 10.0.0.21}\n"
 	f.change(t, "apply")
+	// This leaves only the rule for public addresses between the laptop and the pod.
+	setFlannel(t, cp, "VXLAN_SENDERS=nodes,"+f.laptop.Address().String())
 	startEcho(t, cp, "cp-1", "worker-1")
 	isClosed := func(when string) {
 		t.Helper()
 		podsReach(t, cp, "cp-1", "worker-1")
-		if !f.reachesPod(t, worker, worker.Address().String()) {
+		if !f.reachesPod(t, f.laptop, worker, worker.Address().String()) {
 			t.Fatalf("%s: no packet arrives through the private address, so the test proves nothing", when)
 		}
-		if f.reachesPod(t, worker, publicAddress(worker)) {
+		if f.reachesPod(t, f.laptop, worker, publicAddress(worker)) {
 			t.Fatalf("%s: a packet reaches the pod through the public address", when)
 		}
 		f.cluster(t, "check", 0)
@@ -57,8 +59,9 @@ func TestPublicAddress(t *testing.T) {
 	kubectl(t, cp, "-n", "kube-system", "rollout", "status", "daemonset/hactl-flannel", "--timeout=3m")
 	isClosed("after a reboot")
 
+	must(t, worker, "pkill", "-STOP", "-f", "^/bin/sh /etc/kube-flannel/start.sh") // or it would restore the rule
 	must(t, worker, "iptables", "-w", "-t", "mangle", "-F")
-	if !f.reachesPod(t, worker, publicAddress(worker)) {
+	if !f.reachesPod(t, f.laptop, worker, publicAddress(worker)) {
 		t.Fatal("no packet arrives without the rule, so the test proves nothing")
 	}
 	f.cluster(t, "status", 1, "flannel's port", publicAddress(worker))
@@ -66,11 +69,20 @@ func TestPublicAddress(t *testing.T) {
 	isClosed("after a repair")
 
 	// This is how the DaemonSet of an earlier release looks.
-	kubectl(t, cp, "-n", "kube-system", "set", "env", "daemonset/hactl-flannel", "CLOSE_PUBLIC_VXLAN-")
-	kubectl(t, cp, "-n", "kube-system", "rollout", "status", "daemonset/hactl-flannel", "--timeout=3m")
-	must(t, worker, "iptables", "-w", "-t", "mangle", "-F")
-	f.change(t, "apply", "drops 8472/udp")
-	isClosed("after an update")
+	setFlannel(t, cp, "CLOSE_PUBLIC_VXLAN-", "VXLAN_SENDERS-", "ROUTES_FROM-")
+	onEach(t, []*nodes.Node{cp, worker}, "iptables -w -t mangle -F")
+	f.cluster(t, "status", 0, "any machine can send into flannel's tunnel", "routeToPodsFrom")
+	f.change(t, "apply", "drops 8472/udp", "admits only the nodes")
+	eventually(t, time.Minute, "the worker to have heard its peer", func() (bool, string) {
+		rules := must(t, worker, "iptables", "-w", "-t", "mangle", "-S")
+		return strings.Contains(rules, "-A HACTL-NODES -j DROP") && !strings.Contains(rules, "HACTL-ROUTES -d"), rules
+	})
+	podsReach(t, cp, "cp-1", "worker-1")
+	for _, address := range []string{worker.Address().String(), publicAddress(worker)} {
+		if f.reachesPod(t, f.laptop, worker, address) {
+			t.Errorf("after an update, a packet reaches the pod through %s", address)
+		}
+	}
 
 	must(t, worker, "hactl", "reset", "--force")
 	if rules := must(t, worker, "iptables-save"); strings.Contains(rules, "8472") || strings.Contains(rules, "HACTL") {
@@ -78,8 +90,15 @@ func TestPublicAddress(t *testing.T) {
 	}
 }
 
-// reachesPod reports whether the pod of startEcho on a node gets a datagram that the laptop tunnels to an address.
-func (f *fleetLab) reachesPod(t *testing.T, n *nodes.Node, through string) bool {
+// setFlannel changes the variables of flannel's pods, and waits for the new pods.
+func setFlannel(t *testing.T, cp *nodes.Node, variables ...string) {
+	t.Helper()
+	kubectl(t, cp, append([]string{"-n", "kube-system", "set", "env", "daemonset/hactl-flannel"}, variables...)...)
+	kubectl(t, cp, "-n", "kube-system", "rollout", "status", "daemonset/hactl-flannel", "--timeout=3m")
+}
+
+// reachesPod reports whether the pod of startEcho on a node gets a datagram that a machine tunnels to an address.
+func (f *fleetLab) reachesPod(t *testing.T, sender, n *nodes.Node, through string) bool {
 	t.Helper()
 	pod := "on-" + n.Name()
 	pid := must(t, n, "sh", "-c", `for p in $(pgrep -x echo); do grep -qzx "HOSTNAME=$0" /proc/$p/environ && echo $p; done; true`, pod)
@@ -100,7 +119,8 @@ func (f *fleetLab) reachesPod(t *testing.T, n *nodes.Node, through string) bool 
 	addressOf := func(pod string) string {
 		return kubectl(t, f.Node("cp-1"), "get", "pod", pod, "-o", "jsonpath={.status.podIP}")
 	}
-	must(t, f.laptop, "bash", "-ec", send, through, addressOf("on-cp-1"), addressOf(pod), must(t, n, "cat", "/sys/class/net/flannel.1/address"))
+	mac := must(t, n, "cat", "/sys/class/net/flannel.1/address")
+	must(t, sender, "bash", "-ec", send, through, addressOf("on-cp-1"), addressOf(pod), mac)
 
 	fatalIf(t, listener.SetReadDeadline(time.Now().Add(3*time.Second)))
 	_, _, err = listener.ReadFrom(make([]byte, 16))

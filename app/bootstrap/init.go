@@ -62,6 +62,8 @@ type InitInput struct {
 	PodNetwork string
 	// FlannelVersion is "" for the default.
 	FlannelVersion string
+	// Routes says who may route to flannel's pods; see vxlanguard.Routes.
+	Routes string
 	// Check ends a whole run that installs a pod network with the proof that pods work on this node.
 	Check bool
 	// WithNodeID appends the identity of this machine to its name.

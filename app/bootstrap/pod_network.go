@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/preflight"
@@ -23,7 +24,23 @@ func (in *InitInput) choosePodNetwork() error {
 		}
 		in.FlannelVersion = versions[nodeinfo.Flannel]
 	}
+	routes, err := parseRoutes(in.Routes)
+	if err != nil {
+		return err
+	}
+	if routes != "" && in.PodNetwork == "" {
+		return phases.CodeUsage.Fault("--route-to-pods-from needs --pod-network flannel", nil, "add that, or leave it out")
+	}
+	in.Routes = string(routes)
 	return choosePodNetwork(in.PodNetwork, &in.Config.Cluster)
+}
+
+func parseRoutes(text string) (vxlanguard.Routes, error) {
+	routes, err := vxlanguard.ParseRoutes(text)
+	if err != nil {
+		return "", phases.CodeUsage.Fault("--route-to-pods-from is not valid", err, "for example: --route-to-pods-from 10.0.0.0/24,10.0.1.5")
+	}
+	return routes, nil
 }
 
 func choosePodNetwork(name string, c *config.Cluster) error {
@@ -41,6 +58,7 @@ func choosePodNetwork(name string, c *config.Cluster) error {
 func (s *Initial) addPodNetwork(m *app.Machine, in InitInput) {
 	wanted := in.PodNetwork != "" && !slices.Contains(in.Skip, podnetwork.Phase().Name)
 	s.PodNetwork = podnetwork.Task{Host: m.Host, API: m.API, Config: in.Config, Wanted: wanted, Version: in.FlannelVersion, Runtime: m.Runtime}
+	s.PodNetwork.Routes = vxlanguard.Routes(in.Routes)
 	s.Preflight.Flannel = wanted
 	if wanted {
 		s.Preflight.Images = append(s.Preflight.Images, podnetwork.ImageAt(&in.Config.Cluster, in.FlannelVersion))

@@ -34,6 +34,8 @@ type Sources struct {
 	OpenFirewall bool
 	// Ports are further ones for OpenFirewall, such as "4789/udp", separated by commas.
 	Ports string
+	// Routes are the machines for which OpenFirewall lets traffic to pods pass; see vxlanguard.Routes.
+	Routes string
 	// Software has other versions than the defaults: NAME=VERSION, separated by commas.
 	Software string
 }
@@ -65,13 +67,17 @@ func newPreparation(m *app.Machine, from *Sources, environ []string) (*preparati
 	if err := from.checkPorts(); err != nil {
 		return nil, err
 	}
+	routes, err := parseRoutes(from.Routes)
+	if err != nil {
+		return nil, err
+	}
 	if from.Mirror != "" {
 		m.Release = labelsOf(source)
 	}
 	return &preparation{machine: m, task: prepare.Task{
 		Host: m.Host, Arch: runtime.GOARCH, Programs: m.Programs, Environ: environ, DryRun: m.Files != nil,
 		Versions: versions, Source: source, Checksums: from.Checksums, RegistryMirror: from.RegistryMirror, OpenFirewall: from.OpenFirewall,
-		Ports: from.Ports,
+		Ports: from.Ports, Routes: routes,
 	}}, prepare.CheckRegistryMirror(from.RegistryMirror)
 }
 

@@ -16,6 +16,7 @@ import (
 // reportDefaults says which defaults the cluster lacks, although nobody has chosen that.
 func reportDefaults(status *health.Status, s *spec.Spec, seen *observe.Examination) {
 	reportRenewal(status, s, seen)
+	reportOpenTunnels(status, seen)
 	isChosen := s.Cluster.SecretsEncryption != config.Unset || s.Cluster.WantsEncryption() || status.Encryption != ""
 	if defaults.Encryption.Decide(defaults.Situation{Origin: status.Origin, IsChosen: isChosen}) == defaults.Advise {
 		status.Advice = append(status.Advice, "Secrets are not encrypted in the datastore; set secretsEncryption to true or false in the file")

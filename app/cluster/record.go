@@ -63,6 +63,7 @@ func readRecord(ctx context.Context, h *fleet.Host, facts *nodeinfo.Facts, live 
 		}
 		if slices.Contains(facts.CNIFiles, path.Base(podnetwork.ConfigFile)) {
 			live.PodNetwork = podnetwork.Flannel
+			live.RouteToPodsFrom = routesOf(facts)
 		}
 		return &spec.Record{Hosts: live}, nil
 	}

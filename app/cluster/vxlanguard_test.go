@@ -3,13 +3,15 @@ package cluster_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/hactl/hactl/internal/vxlanguard"
 )
 
 func TestApplyClosesThePortOfAnEarlierFlannel(t *testing.T) {
 	for version, software := range map[string]string{"v0.29.0": "", "v0.29.1": "software: {flannel: v0.29.1}"} {
 		simulate(t, "stacked", func(s *site) {
 			s.apply().exits(0)
-			s.UnguardedFlannel = true
+			s.Guard = vxlanguard.Settings{}
 			s.set("Hosts", software)
 			s.plan().exits(0, "drops 8472/udp on public addresses")
 			s.apply().exits(0).ran("cp-1: node update flannel=" + version)
@@ -21,9 +23,9 @@ func TestApplyClosesThePortOfAnEarlierFlannel(t *testing.T) {
 func TestFlannelWithATagOfTheUserStays(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.apply().exits(0)
-		s.UnguardedFlannel = true
+		s.Guard = vxlanguard.Settings{}
 		s.Flannel = "patched"
-		s.apply().exits(0, "stays open on public addresses").unchanged()
+		s.apply().exits(0, "stays open to strangers").unchanged()
 	})
 }
 
@@ -36,5 +38,41 @@ func TestAPlanWarnsOfNewNodesWithAPublicAddress(t *testing.T) {
 		s.plan().exits(0, advice)
 		s.apply().exits(0, advice)
 		equal(s, "a warning after the creation", false, strings.Contains(s.plan().text, advice))
+	})
+}
+
+func TestANewClusterAdmitsNoRoutesUnlessTheFileListsThem(t *testing.T) {
+	for field, want := range map[string]vxlanguard.Routes{
+		"": vxlanguard.NoRoutes,
+		"routeToPodsFrom: [10.0.9.0/24, 10.0.8.1, 10.0.9.0/24]": "10.0.8.1/32,10.0.9.0/24",
+	} {
+		simulate(t, "stacked", func(s *site) {
+			s.set("Hosts", field)
+			s.apply().exits(0)
+			equal(s, "the settings", vxlanguard.Settings{Switch: "true", Senders: vxlanguard.Nodes, Routes: want}, s.Guard)
+			s.apply().exits(0).unchanged()
+		})
+	}
+}
+
+func TestAnOlderClusterKeepsItsRoutesUntilTheFileChooses(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.Guard = vxlanguard.Settings{Switch: "true"}
+		s.plan().exits(0, "admits only the nodes")
+		s.apply().exits(0)
+		equal(s, "the settings", vxlanguard.Settings{Switch: "true", Senders: vxlanguard.TriedNodes}, s.Guard)
+		s.apply().exits(0).unchanged()
+
+		s.set("Hosts", "routeToPodsFrom: []")
+		s.plan().exits(0, "routes to pods and ClusterIPs")
+		s.apply().exits(0)
+		equal(s, "the routes", vxlanguard.NoRoutes, s.Guard.Routes)
+		s.edit("routeToPodsFrom: []", "routeToPodsFrom: [10.0.9.0/24]")
+		s.apply().exits(0)
+		equal(s, "the routes", vxlanguard.Routes("10.0.9.0/24"), s.Guard.Routes)
+		s.edit("routeToPodsFrom: [10.0.9.0/24]", "")
+		s.apply().exits(0)
+		equal(s, "the routes without the field", vxlanguard.NoRoutes, s.Guard.Routes)
 	})
 }

@@ -207,6 +207,7 @@ func (s *survey) readSystem(ctx context.Context) {
 		s.Routes = ranges.Read(ctx, s.m.Host, prefixes)
 	}
 	s.CNIFiles = cnifiles.List(ctx, s.m.Host)
+	s.Guard = s.m.Guard(ctx)
 	s.Firewall = string(firewall.Active(ctx, s.m.Host))
 }
 

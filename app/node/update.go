@@ -10,10 +10,13 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/port/download"
+	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/phases/publish"
 	"github.com/hactl/hactl/phases/shared/drain"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -31,6 +34,8 @@ type UpdateInput struct {
 	MaxUnavailable int
 	// IfUnavailable changes flannel only if this node cannot get the image that the cluster has.
 	IfUnavailable bool
+	// Routes says who may route to pods from now on; see vxlanguard.Routes.
+	Routes string
 }
 
 // UpdateResult is the result of Update.
@@ -76,6 +81,12 @@ func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(phases.
 		return nil, phases.CodeUsage.Fault("node update takes versions or --rollback, and a positive --max-unavailable", err,
 			"for example: hactl node update containerd=v2.3.9")
 	}
+	updatesFlannel := versions[nodeinfo.Flannel] != "" && !in.Rollback && !in.IfUnavailable
+	routes, err := vxlanguard.ParseRoutes(in.Routes)
+	if err != nil || routes != "" && !updatesFlannel {
+		return nil, phases.CodeUsage.Fault("--route-to-pods-from takes ranges or none, and needs flannel=VERSION", err,
+			"with flannel's present version, for example: hactl node update flannel=VERSION --route-to-pods-from 10.0.0.0/24")
+	}
 	m, err := a.Begin(ctx, false, "hactl node update")
 	if err != nil {
 		return nil, err
@@ -107,6 +118,14 @@ func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(phases.
 		if image == "" || m.ObtainImage(ctx, image, corev1.PullIfNotPresent, notify) {
 			flannel.Version = ""
 		}
+	}
+	if routes != "" {
+		cluster, err := publish.FetchCluster(ctx, kube.Patient(flannel.API, time.Minute))
+		if err != nil {
+			return nil, err
+		}
+		flannel.Routes = routes
+		flannel.Services = cluster.Networking.ServiceSubnets
 	}
 	r, o := &UpdateResult{Updated: []prepare.Updated{}}, phases.Options{Notify: notify, Now: m.Now}
 	if own := versions.OfHosts(); len(own) > 0 || in.Rollback {

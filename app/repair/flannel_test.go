@@ -35,7 +35,7 @@ func TestARestoredFlannelClaimsTheRuleOnlyWithItsScript(t *testing.T) {
 				if err := m.API.Get(t.Context(), set); err != nil {
 					t.Fatal(err)
 				}
-				if claims := vxlanguard.IsSetIn(&set.Spec.Template.Spec); claims == isEarlier {
+				if claims := vxlanguard.SettingsOf(&set.Spec.Template.Spec) != (vxlanguard.Settings{}); claims == isEarlier {
 					t.Errorf("the DaemonSet claims the rule: %t", claims)
 				}
 			})

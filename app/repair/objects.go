@@ -281,17 +281,21 @@ func (s *session) flannel(ctx context.Context, api kube.API, c *config.Init) ([]
 	return objects, err
 }
 
-// fitEarlierScript keeps flannel's DaemonSet from claiming the rule for public addresses if the cluster's start
-// script cannot add it. The next apply then replaces the script.
+// fitEarlierScript keeps flannel's DaemonSet from claiming a rule that the cluster's start script cannot add. The next
+// apply then replaces the script.
 func fitEarlierScript(ctx context.Context, api kube.API, objects []kube.Object) {
 	settings := configMap(flannelName)
-	if api.Get(ctx, settings) != nil || strings.Contains(settings.Data["start.sh"], vxlanguard.Variable) {
+	if api.Get(ctx, settings) != nil {
 		return
+	}
+	isUnknown := func(v corev1.EnvVar) bool {
+		isOfGuard := slices.Contains([]string{vxlanguard.SwitchVariable, vxlanguard.SendersVariable, vxlanguard.RoutesVariable}, v.Name)
+		return isOfGuard && !strings.Contains(settings.Data["start.sh"], v.Name)
 	}
 	for _, o := range objects {
 		if set, is := o.(*appsv1.DaemonSet); is {
 			c := &set.Spec.Template.Spec.Containers[0]
-			c.Env = slices.DeleteFunc(c.Env, func(v corev1.EnvVar) bool { return v.Name == vxlanguard.Variable })
+			c.Env = slices.DeleteFunc(c.Env, isUnknown)
 		}
 	}
 }

@@ -41,6 +41,8 @@ func (x *session) checks() checkList {
 		{report: x.reportEtcdFlaws},
 		adviceCheck(pinnedEtcd),
 		adviceCheck(x.flannelFlaws),
+		guardCheck(),
+		when(x.onNode() && x.diagnosesMachine(), check{report: x.reportOpenTunnel}),
 		when(x.onNode() && x.diagnosesMachine(), x.runtimeFlawsCheck()),
 		x.lossCheck(),
 		{report: damage.explain},

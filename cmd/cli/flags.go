@@ -303,7 +303,7 @@ var withConfig = []string{
 	"print-manifest", "output", "print-join-command", "skip-phases", "skip-token-print", "skip-certificate-key-print", "certificate-key-file",
 	"shared-secret-file", "shared-secret-ttl", "allow-weak-shared-secret",
 	"prepare", "mirror", "registry-mirror", "checksum-file", "pod-network", "open-firewall", "open-port", "skip-check", "software", "flannel-version",
-	"allow-missing-template-keys", "show-managed-fields", "rootfs", "v", "vmodule",
+	"route-to-pods-from", "allow-missing-template-keys", "show-managed-fields", "rootfs", "v", "vmodule",
 }
 
 // ofRun reports whether a flag is about the run and not about the node or the

@@ -25,4 +25,11 @@ var softwareFlags = map[string]flag{
 	"take-over":                     {usage: "accept a plan that takes releases or objects from another tool, without a separate confirmation", typed: true},
 	"timeout of node chart":         {usage: "how long to wait until the release is ready", value: 5 * time.Minute, typed: true},
 	"values":                        {usage: "file with the chart's values, or - for standard input", typed: true},
+
+	"route-to-pods-from": {
+		usage: "addresses or ranges outside the cluster that may route to flannel's pods and to ClusterIPs (default: none)",
+	},
+	"route-to-pods-from of node update": {
+		usage: "addresses or ranges outside the cluster that may route to pods and ClusterIPs, or none", typed: true,
+	},
 }

@@ -52,7 +52,7 @@ var flagGroups = []group{
 	{"Endpoint and load balancing", "control-plane-endpoint api-balancer virtual-* balancer interface priority router-id state unicast"},
 	{"Datastore", "datastore* etcd-endpoints etcd-*file allow-existing-etcd-data"},
 	{"Joining", "token* discovery-* tls-bootstrap-token *shared-secret* upload-certs certificate-key* allow-dir skip-*-print"},
-	{"Software and firewall", "prepare software open-firewall open-port mirror registry-mirror checksum-file bundle"},
+	{"Software and firewall", "prepare software open-firewall open-port route-to-pods-from mirror registry-mirror checksum-file bundle"},
 	{"Kubelets and draining", "kubelet replace-kubelet adopt-kubelets drain* allow-disruption evict-unmanaged except"},
 	{"Encryption of snapshots", "recipient* identity passphrase-file plain no-snapshot"},
 	{"S3 storage", "s3-*"},

@@ -134,7 +134,8 @@ func proxyLayer(ctx context.Context, root string) (layer, error) {
 	if err != nil {
 		return l, err
 	}
-	names := []string{"usr/sbin/xtables-nft-multi", "usr/sbin/nft", "usr/sbin/conntrack"}
+	// flannel's layer is made from this one, and needs bridge.
+	names := []string{"usr/sbin/xtables-nft-multi", "usr/sbin/nft", "usr/sbin/conntrack", "usr/sbin/bridge"}
 	for _, file := range plugins {
 		names = append(names, strings.TrimPrefix(file, root+"/"))
 	}

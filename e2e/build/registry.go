@@ -54,6 +54,7 @@ func (b *builder) registryStorage(ctx context.Context, root string, mirror Mirro
 	}
 	images = append(images, image{name: "ghcr.io/flannel-io/flannel:" + earlierFlannel, layers: []string{"flannel"}})
 	parts := []string{root, mirror.Busybox, bins.key(inImages...), bins.key("flanneld"), fmt.Sprint(images)}
+	parts = append(parts, flannelApplets...)
 	key := digest(append(parts, b.others.keys()...)...)
 	return b.cache.ensure(ctx, "registry", key, func(ctx context.Context, dir string) error {
 		done := b.log.during("fill the image registry", nil)
@@ -83,12 +84,15 @@ func fillRegistry(dir, arch string, layers map[string]layer, images []image) err
 	return nil
 }
 
+// flannelApplets are the programs of BusyBox that flannel's start script runs.
+var flannelApplets = []string{"sh", "awk", "cat", "grep", "ip", "mv", "ping", "rm", "sleep", "sort"}
+
 // flannelLayer has, like flannel's own image, BusyBox and the packet filter's tools.
 func flannelLayer(filters layer, flanneld, busybox string) layer {
 	l := layer{files: maps.Clone(filters.files), links: maps.Clone(filters.links)}
 	delete(l.files, "usr/local/bin/kube-proxy")
 	l.files["opt/bin/flanneld"], l.files["usr/bin/busybox"] = flanneld, busybox
-	for _, applet := range []string{"sh", "cat", "mv", "rm", "sleep"} {
+	for _, applet := range flannelApplets {
 		l.links["usr/bin/"+applet] = "busybox"
 	}
 	return l

@@ -151,7 +151,7 @@ func (b *builder) chartImages(ctx context.Context, o Options, mirror Mirror) (st
 		{name: "ghcr.io/flannel-io/flannel:" + OtherFlannel, layers: []string{"flannel"}},
 		{name: "ghcr.io/flannel-io/flannel-cni-plugin:v1.10.0-flannel1", layers: []string{"flannel"}},
 	}
-	key := digest(root, mirror.Busybox, bins.key("flanneld"), metrics, installer, string(flannelPlugin), fmt.Sprint(images))
+	key := digest(root, mirror.Busybox, bins.key("flanneld"), metrics, installer, string(flannelPlugin), fmt.Sprint(images, flannelApplets))
 	return b.cache.ensure(ctx, "chartimages", key, func(ctx context.Context, dir string) error {
 		defer b.log.during("assemble the images of the charts", nil)()
 		filters, err := proxyLayer(ctx, filepath.Join(root, "root"))

@@ -22,6 +22,10 @@ var (
 	otherTable = regexp.MustCompile(`^ip6? (filter|nat|mangle|raw|security)$| (kube-proxy|calico|cni_)`)
 )
 
+func isGuardChain(word string) bool {
+	return slices.Contains(vxlanguard.Chains(), vxlanguard.Chain(word))
+}
+
 // tables returns the reader of a variant of iptables.
 func (r reader) tables(tool Area) func(context.Context) Things {
 	return func(ctx context.Context) Things {
@@ -38,7 +42,7 @@ func (r reader) tables(tool Area) func(context.Context) Things {
 			case len(words) < 2:
 			case words[0][0] == ':' && words[1] != "-" && words[1] != "ACCEPT":
 				things[string(tool)+" -t "+table+" -P "+words[0][1:]+" "+words[1]] = ""
-			case slices.Contains(words, vxlanguard.Chain): // repair examines it by itself
+			case slices.ContainsFunc(words, isGuardChain): // repair examines those by itself
 			case words[0] == "-A" && !passingChain.MatchString(words[1]) && !strings.HasPrefix(after(words, "-j"), "CNI-"):
 				things[secret.Hide(string(tool)+" -t "+table+" "+strings.Join(words, " "))] = ""
 			}

@@ -28,6 +28,8 @@ type Facts struct {
 	Routes []Route `json:"routes,omitempty"`
 	// Firewall is "firewalld" or "ufw" if one of them is on.
 	Firewall string `json:"firewall,omitempty"`
+	// Guard is zero on a host without hactl's flannel.
+	Guard Guard `json:"guard,omitzero"`
 
 	// Resources are only those of a machine that is not a node yet.
 	Resources Resources `json:"resources,omitzero"`

@@ -18,7 +18,7 @@ const (
 const (
 	// WarnEvenMembers means that etcd has an even number of voting members.
 	WarnEvenMembers = "even-members"
-	// WarnPublicFlannel means that flannel uses a public address, so that its port stays open there.
+	// WarnPublicFlannel means that flannel uses a public address, so that its tunnel may cross the Internet.
 	WarnPublicFlannel = "public-flannel"
 	// WarnStillAlive means that a node was removed although it seems to run.
 	WarnStillAlive = "still-alive"

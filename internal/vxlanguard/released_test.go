@@ -18,13 +18,14 @@ func TestReleasedRecord(t *testing.T) {
 	if err := h.WriteFile(t.Context(), "/etc/cni/net.d/10-hactl-flannel.conflist.guard", stored, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	for _, tool := range []string{"iptables-nft", "ip6tables-nft"} {
-		h.Handle(tool, func([]string) ([]byte, error) { return nil, nil })
-	}
+	record := vxlanguard.ReadRecord(t.Context(), host.AsMachine(h))
 	for _, family := range vxlanguard.Families() {
-		rule, err := family.Read(t.Context(), host.AsMachine(h))
-		if want := family.Device == "flannel.1"; err != nil || rule.Wanted != want {
-			t.Errorf("%s: the rule is wanted: %t, want %t: %v", family.Device, rule.Wanted, want, err)
+		isClosed := record.State(family, vxlanguard.PublicChain) == vxlanguard.Closed
+		if want := family.Device == "flannel.1"; isClosed != want {
+			t.Errorf("%s: the rule is wanted: %t, want %t", family.Device, isClosed, want)
 		}
+	}
+	if record.Settings != (vxlanguard.Settings{}) || record.Has(vxlanguard.NodesChain, vxlanguard.Closed) {
+		t.Errorf("the record claims rules that its flannel lacks: %+v", record)
 	}
 }

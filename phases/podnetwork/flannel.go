@@ -18,6 +18,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases/port/kube"
 )
 
@@ -31,10 +32,12 @@ var (
 	policyYAML []byte
 	//go:embed flannel/guard.sh
 	guardScript string
+	//go:embed flannel/offload.sh
+	offloadScript string
 	//go:embed flannel/start.sh
 	mainScript string
 	// startScript is start.sh in the ConfigMap.
-	startScript = guardScript + mainScript
+	startScript = guardScript + offloadScript + mainScript
 )
 
 // Image returns the image of flannel. A cluster with its own repository has it there.
@@ -95,7 +98,7 @@ func netConfOf(c *config.Cluster) netConf {
 }
 
 // objects returns all objects of flannel.
-func objects(c *config.Cluster, version string) ([]kube.Object, error) {
+func objects(c *config.Cluster, version string, guard vxlanguard.Settings) ([]kube.Object, error) {
 	daemonSet, policy := &appsv1.DaemonSet{}, &admissionv1.ValidatingAdmissionPolicy{}
 	conf, err := json.MarshalIndent(netConfOf(c), "", "  ")
 	if err = errors.Join(err, yaml.UnmarshalStrict(daemonSetYAML, daemonSet), yaml.UnmarshalStrict(policyYAML, policy)); err != nil {
@@ -107,6 +110,7 @@ func objects(c *config.Cluster, version string) ([]kube.Object, error) {
 		// By itself, flanneld takes any address of the default route's interface, even a virtual one.
 		container.Args = append(container.Args, "--iface=$(NODE_IP)")
 	}
+	setGuard(&daemonSet.Spec.Template.Spec, guard, c.Networking.ServiceSubnets)
 	global := metav1.ObjectMeta{Name: ObjectName}
 	namespaced := metav1.ObjectMeta{Name: ObjectName, Namespace: metav1.NamespaceSystem}
 	return []kube.Object{

@@ -1,19 +1,25 @@
 package podnetwork
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/netip"
+	"path"
+	"slices"
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // warnOfPublicAddress goes by what flanneld has announced for this node (flannel v0.28, pkg/subnet/kube/annotations.go).
@@ -38,13 +44,89 @@ func (u *Update) readSettings(ctx context.Context) (*corev1.ConfigMap, error) {
 	return settings, nil
 }
 
-// isGuarded is false for the flannel of a release that left its port open.
+// flannelObjects returns the objects with the version and the guard that this cluster is to have.
+func (t *Task) flannelObjects(ctx context.Context) ([]kube.Object, error) {
+	guard, err := t.presentGuard(ctx)
+	if err != nil {
+		return nil, err
+	}
+	guard.Routes = cmp.Or(t.Routes, guard.Routes)
+	return objects(&t.Config.Cluster, t.version(ctx), guard.Completed())
+}
+
+// presentGuard returns the settings of the DaemonSet or, if that is lost, those with which flannel has last run on this
+// node. Only a cluster without a trace of flannel gets the defaults that could break a working one.
+func (t *Task) presentGuard(ctx context.Context) (vxlanguard.Settings, error) {
+	api := kube.Patient(t.API, t.Config.Timeouts.KubernetesAPI)
+	meta := metav1.ObjectMeta{Name: ObjectName, Namespace: metav1.NamespaceSystem}
+	set := &appsv1.DaemonSet{ObjectMeta: meta}
+	err := api.Get(ctx, set)
+	if !apierrors.IsNotFound(err) {
+		return vxlanguard.SettingsOf(&set.Spec.Template.Spec), err
+	}
+	settings := &corev1.ConfigMap{ObjectMeta: meta}
+	err = api.Get(ctx, settings)
+	if err != nil && !apierrors.IsNotFound(err) {
+		return vxlanguard.Settings{}, err
+	}
+	hasEarlierScript := err == nil && !strings.Contains(settings.Data["start.sh"], vxlanguard.RoutesVariable)
+	if hasEarlierScript || nodefiles.Any(ctx, t.Host, ConfigFile) {
+		return vxlanguard.ReadRecord(ctx, host.AsMachine(t.Host)).Settings, nil
+	}
+	return vxlanguard.NewSettings(), nil
+}
+
+// linkVolume is the host's directory of vxlanguard.LinkFile.
+const linkVolume = "links"
+
+// setGuard gives flannel's pods the variables and the volume that the start script needs. Services matter only
+// for the rule for routes; if there are none, the pods keep theirs.
+func setGuard(pod *corev1.PodSpec, s vxlanguard.Settings, services []netip.Prefix) {
+	c := &pod.Containers[0]
+	set := func(name, value string) {
+		v := corev1.EnvVar{Name: name, Value: value}
+		switch i := slices.IndexFunc(c.Env, func(old corev1.EnvVar) bool { return old.Name == name }); {
+		case value == "":
+		case i < 0:
+			c.Env = append(c.Env, v)
+		case c.Env[i].ValueFrom == nil:
+			c.Env[i] = v
+		}
+	}
+	dir := path.Dir(vxlanguard.LinkFile)
+	set(vxlanguard.SwitchVariable, s.Switch)
+	set(vxlanguard.SendersVariable, s.Senders)
+	set("LINK_DIR", dir)
+	set(vxlanguard.RoutesVariable, string(s.Routes))
+	if s.Routes != "" && len(services) > 0 {
+		var ranges []string
+		for _, p := range services {
+			ranges = append(ranges, p.Masked().String())
+		}
+		set(vxlanguard.ServicesVariable, strings.Join(ranges, ","))
+	}
+	if !slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == linkVolume }) {
+		source := &corev1.HostPathVolumeSource{Path: dir, Type: new(corev1.HostPathDirectoryOrCreate)}
+		pod.Volumes = append(pod.Volumes, corev1.Volume{Name: linkVolume, VolumeSource: corev1.VolumeSource{HostPath: source}})
+		c.VolumeMounts = append(c.VolumeMounts, corev1.VolumeMount{Name: linkVolume, MountPath: dir})
+	}
+}
+
+// wantedGuard returns the settings that flannel has after the update.
+func (u *Update) wantedGuard(pod *corev1.PodSpec) vxlanguard.Settings {
+	s := vxlanguard.SettingsOf(pod).Completed()
+	s.Routes = cmp.Or(u.Routes, s.Routes)
+	return s
+}
+
+// isGuarded is false for the flannel of a release that lacks a rule, and for other routes than the update's.
 func (u *Update) isGuarded(ctx context.Context, d *appsv1.DaemonSet) (bool, error) {
 	settings, err := u.readSettings(ctx)
 	if err != nil {
 		return false, err
 	}
-	return vxlanguard.IsSetIn(&d.Spec.Template.Spec) && strings.Contains(settings.Data["start.sh"], vxlanguard.Variable), nil
+	pod := &d.Spec.Template.Spec
+	return vxlanguard.SettingsOf(pod) == u.wantedGuard(pod) && strings.Contains(settings.Data["start.sh"], vxlanguard.SendersVariable), nil
 }
 
 // writeScript gives flannel this release's start script, which pods read when they start.
@@ -60,27 +142,21 @@ func (u *Update) writeScript(ctx context.Context) error {
 	return u.API.Update(ctx, settings)
 }
 
-// switchGuardOn keeps a value that the user has set.
-func switchGuardOn(pod *corev1.PodSpec) {
-	if !vxlanguard.IsSetIn(pod) {
-		pod.Containers[0].Env = append(pod.Containers[0].Env, corev1.EnvVar{Name: vxlanguard.Variable, Value: "true"})
-	}
-}
-
-// removeGuard only warns of a rule that stays, because it does no harm without flannel.
+// removeGuard only warns of rules that stay, so that the reset can end.
 func removeGuard(ctx context.Context, h host.Host) {
+	record := vxlanguard.ReadRecord(ctx, host.AsMachine(h))
 	for _, family := range vxlanguard.Families() {
-		rule, err := family.Read(ctx, host.AsMachine(h))
-		if !rule.Wanted {
+		rules, err := record.Rules(ctx, host.AsMachine(h), family)
+		isClosed := func(c vxlanguard.Chain) bool { return record.State(family, c) == vxlanguard.Closed }
+		if !slices.ContainsFunc(vxlanguard.Chains(), isClosed) {
 			err = nil // the machine may lack the family
 		}
-		for _, command := range rule.Removal() {
-			if err == nil {
-				_, err = h.Exec(ctx, command...)
-			}
+		for _, command := range rules.Removal(vxlanguard.Chains()...) {
+			_, failure := h.Exec(ctx, command...)
+			err = cmp.Or(err, failure)
 		}
 		if err != nil {
-			phases.Warn(ctx, fmt.Sprintf("the chain %s of iptables may stay until the next boot: %v", vxlanguard.Chain, err))
+			phases.Warn(ctx, fmt.Sprintf("flannel's chains HACTL-* in the iptables table mangle may stay until the next boot: %v", err))
 		}
 	}
 }

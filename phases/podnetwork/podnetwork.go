@@ -42,6 +42,8 @@ type Task struct {
 	Wanted bool
 	// Version is that of flannel, "" for the default.
 	Version string
+	// Routes is what the user has chosen, "" for nothing.
+	Routes vxlanguard.Routes
 	// Runtime, if set, says where CNI plugins must be, and which image of flannel this node has.
 	Runtime cri.Runtime
 }
@@ -50,7 +52,7 @@ type Task struct {
 func Phase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "pod-network", Title: "install flannel as the pod network",
-		Flags: []string{"kubeconfig", "image-repository", "node-name", "pod-network", "flannel-version"},
+		Flags: []string{"kubeconfig", "image-repository", "node-name", "pod-network", "flannel-version", "route-to-pods-from"},
 		Writes: []string{
 			"DaemonSet, ConfigMap and ServiceAccount kube-system/" + ObjectName,
 			"ClusterRole, ValidatingAdmissionPolicy and their bindings " + ObjectName,
@@ -70,7 +72,7 @@ func observe(ctx context.Context, t *Task) (phases.State, error) {
 	if err := t.checkCluster(); err != nil {
 		return phases.Missing, err
 	}
-	list, err := objects(&t.Config.Cluster, t.version(ctx))
+	list, err := t.flannelObjects(ctx)
 	if err != nil {
 		return phases.Missing, err
 	}
@@ -85,7 +87,7 @@ func apply(ctx context.Context, t *Task) error {
 	if err := t.checkAlone(ctx); err != nil {
 		return err
 	}
-	list, err := objects(&t.Config.Cluster, t.version(ctx))
+	list, err := t.flannelObjects(ctx)
 	if err != nil {
 		return err
 	}
@@ -180,7 +182,7 @@ func ResetPhase() phases.Phase[Task] {
 				}
 			}
 			removeGuard(ctx, t.Host)
-			return t.Host.RemoveAll(ctx, ConfigFile, vxlanguard.RecordFile)
+			return t.Host.RemoveAll(ctx, ConfigFile, vxlanguard.LinkFile, vxlanguard.RecordFile)
 		},
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/daemonset"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -36,6 +38,9 @@ type Update struct {
 	Version string
 	// MaxUnavailable is how many nodes change at once, after the first.
 	MaxUnavailable int
+	// Routes, unless it is "", replaces the cluster's choice. Services are then the ranges of its ClusterIPs.
+	Routes   vxlanguard.Routes
+	Services []netip.Prefix
 
 	// From is the version before, if the phase has restarted flannel.
 	From string
@@ -45,7 +50,7 @@ type Update struct {
 func VersionOf(image string) string { return image[strings.LastIndex(image, ":")+1:] }
 
 // UpdatePhase gives all nodes another version of flannel, or else brings the previous one back. The flannel
-// of an earlier release also gets the rule for public addresses, even if its version stays.
+// of an earlier release also gets the rules for its tunnel, even if its version stays.
 func UpdatePhase() phases.Phase[Update] {
 	return phases.Phase[Update]{
 		Name: "flannel", Title: "update flannel on one node, and then on the others",
@@ -148,7 +153,7 @@ func (u *Update) change(ctx context.Context, image, previous string, width int) 
 				metav1.SetMetaDataAnnotation(&d.ObjectMeta, PreviousImage, previous)
 			}
 			*imageOf(d), d.Spec.MinReadySeconds = image, trialSeconds
-			switchGuardOn(&d.Spec.Template.Spec)
+			setGuard(&d.Spec.Template.Spec, u.wantedGuard(&d.Spec.Template.Spec), u.Services)
 			d.Spec.UpdateStrategy = appsv1.DaemonSetUpdateStrategy{
 				Type:          appsv1.RollingUpdateDaemonSetStrategyType,
 				RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: new(intstr.FromInt32(int32(width)))},

@@ -128,7 +128,13 @@ func (t *Task) firewall(ctx context.Context) error {
 	} else {
 		what += " (and the ports of your pod network, such as " + string(firewall.Flannel) + " of flannel)"
 	}
-	return firewall.Check(ctx, t.Host, what, append(openings, firewall.Subnets(t.PodSubnets...)...)...)
+	openings = append(openings, firewall.Subnets(t.PodSubnets...)...)
+	warning := firewall.Check(ctx, t.Host, what, openings...)
+	// A joining node does not know its pod network. If all else is open, forwarding to pods may be closed on purpose.
+	if warning == nil || t.Flannel && firewall.YieldsToFlannel(ctx, t.Host) {
+		return warning
+	}
+	return firewall.Check(ctx, t.Host, what, append(openings, firewall.Published(t.PodSubnets...)...)...)
 }
 
 // proxied warns of a proxy between this machine and its own API server or the

@@ -59,7 +59,12 @@ func (t *Task) openings(ctx context.Context) (list []firewall.Opening) {
 		}
 	}
 	// Packets to a Service have a pod's address by the time they are filtered.
-	return slices.Concat(list, firewall.Subnets(t.Cluster.Networking.PodSubnets...))
+	pods := t.Cluster.Networking.PodSubnets
+	list = slices.Concat(list, firewall.Subnets(pods...), firewall.Routes(t.Routes.Sources(), pods))
+	if t.Flannel && t.Cluster.KubeProxy.Mode != "nftables" && firewall.YieldsToFlannel(ctx, t.Host) {
+		return list
+	}
+	return append(list, firewall.Published(pods...)...)
 }
 
 var ufwWithoutIPv6 = regexp.MustCompile(`(?mi)^\s*IPV6=["']?no`)
@@ -101,7 +106,7 @@ func (t *Task) closed(ctx context.Context) (firewall.Kind, []firewall.Opening, e
 func FirewallPhase() phases.Phase[Task] {
 	return previewable(phases.Phase[Task]{
 		Name: "firewall", Title: "open the cluster's ports in firewalld or ufw",
-		Flags:  []string{"open-firewall", "open-port", "pod-network"},
+		Flags:  []string{"open-firewall", "open-port", "pod-network", "route-to-pods-from"},
 		Writes: []string{"rules of firewalld or ufw"},
 		Skip: func(t *Task) string {
 			if t.OpenFirewall {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/download"
@@ -75,6 +76,8 @@ type Task struct {
 	// Ports are further ones that a node opens, such as "4789/udp", separated by commas.
 	Ports   string
 	APIPort uint16
+	// Routes are the machines for which a node opens the way to pods.
+	Routes vxlanguard.Routes
 
 	// Installed lists what the run has installed or, in a dry run, would install.
 	Installed []Software

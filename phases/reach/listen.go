@@ -3,6 +3,7 @@ package reach
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"golang.org/x/net/ipv4"
 	"golang.org/x/net/ipv6"
 
+	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/network"
 	"github.com/hactl/hactl/phases/shared/firewall"
@@ -39,9 +41,19 @@ func rawNetwork(own netip.Addr, what firewall.Opening) string {
 	return version + ":" + protocol
 }
 
-// datagram has the token and its sender. It begins with zeros, so VXLAN and VRRP discard it.
+// marker identifies the datagrams of a trial. It leaves room for an address in a datagram that the nodes' guard admits.
+func (o *Order) marker() []byte {
+	sum := sha256.Sum256([]byte(o.Token))
+	return sum[:vxlanguard.ProbeSize-headerSize-net.IPv6len]
+}
+
+// headerSize is how many zeros a datagram begins with, so that VXLAN and VRRP discard it.
+const headerSize = 8
+
+// datagram has the marker and its sender.
 func (o *Order) datagram(from netip.Addr) []byte {
-	return append(make([]byte, 8), o.Token+" "+from.String()...)
+	sender := from.As16()
+	return slices.Concat(make([]byte, headerSize), o.marker(), sender[:])
 }
 
 func listen(ctx context.Context, t *Task) error {
@@ -78,7 +90,7 @@ func (t *Task) hear(what firewall.Opening) error {
 		}
 	}
 	port, _ := what.Port()
-	marker := []byte(t.order.Token + " ")
+	marker := t.order.marker()
 	t.hearing.Go(func() {
 		for buffer := make([]byte, 256); ; {
 			n, _, err := conn.ReadFromIP(buffer)
@@ -86,9 +98,9 @@ func (t *Task) hear(what firewall.Opening) error {
 				return
 			}
 			_, sender, found := bytes.Cut(buffer[:n], marker)
-			peer, err := netip.ParseAddr(string(sender))
-			if found && err == nil && (what == firewall.VRRP || binary.BigEndian.Uint16(buffer[2:]) == port) {
-				t.record(&t.Report.Heard, Traffic{Peer: peer, What: what})
+			peer, isAddress := netip.AddrFromSlice(sender)
+			if found && isAddress && (what == firewall.VRRP || binary.BigEndian.Uint16(buffer[2:]) == port) {
+				t.record(&t.Report.Heard, Traffic{Peer: peer.Unmap(), What: what})
 			}
 		}
 	})

@@ -3,7 +3,9 @@ package repair
 import (
 	"context"
 	"net/netip"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/vxlanguard"
@@ -12,37 +14,101 @@ import (
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
-// examineGuard finds that flannel listens on a public address, although its start script meant to close the port there.
+// admissionLimit is how long flannel's start script may take to admit a new node.
+const admissionLimit = 5 * time.Second
+
+// examineGuard finds that flannel's rules are not what its start script means them to be. The script restores them
+// by itself, so it has failed to write them, or no longer runs.
 func (t *Task) examineGuard(ctx context.Context) *finding {
 	if !t.exists(ctx, vxlanguard.RecordFile) {
 		return nil
 	}
-	var exposed []string
+	record := vxlanguard.ReadRecord(ctx, host.AsMachine(t.Host))
 	for _, family := range vxlanguard.Families() {
-		public := t.publicAddresses(ctx, family)
-		if len(public) == 0 {
+		if !t.exists(ctx, "/sys/class/net/"+family.Device) {
 			continue
 		}
-		rule, err := family.Read(ctx, host.AsMachine(t.Host))
-		if err == nil && rule.Wanted && !rule.InForce() {
-			exposed = append(exposed, public...)
+		if f := t.examineChains(ctx, record, family); f != nil {
+			return f.with(nodeinfo.Start, t.restoreGuard).orLook("see what flannel's start script says", flannelLog)
 		}
 	}
-	if len(exposed) == 0 {
-		return nil
+	if record.OffloadFailed {
+		return t.found(nodeinfo.KindFile, vxlanguard.LinkFile, nodeinfo.Missing,
+			"flannel could not write it; without it, the driver vmxnet3 can damage traffic between pods on different nodes").
+			with(nodeinfo.Start, t.restoreGuard).orLook("see what flannel's start script says", flannelLog)
 	}
-	return t.found(nodeinfo.KindFirewall, "the rule that closes flannel's port on public addresses", nodeinfo.Missing,
-		"unless a firewall drops 8472/udp, pods can be reached through "+report.Names(exposed, report.Most),
-		"flannel adds the chain "+vxlanguard.Chain+" when it starts; a reload of the firewall can remove it").
-		with(nodeinfo.Start, t.restoreGuard).
-		orLook("see why flannel's start script has not added it", "crictl logs $(crictl ps -q --name flannel)")
+	return nil
 }
 
-// publicAddresses returns those on which flannel listens: none unless it has a device of that family.
-func (t *Task) publicAddresses(ctx context.Context, family vxlanguard.Family) (public []string) {
-	if !t.exists(ctx, "/sys/class/net/"+family.Device) {
+const flannelLog = "crictl logs $(crictl ps -q --name flannel)"
+
+func (t *Task) examineChains(ctx context.Context, record vxlanguard.Record, family vxlanguard.Family) *finding {
+	rules, unreadable := record.Rules(ctx, host.AsMachine(t.Host), family)
+	if refused := t.refusedNodes(ctx, record, family, rules); len(refused) > 0 {
+		return t.found(nodeinfo.KindFirewall, "the list of nodes that may send into flannel's tunnel", nodeinfo.Outdated,
+			"the chain "+string(vxlanguard.NodesChain)+" drops the packets of "+report.Names(refused, report.Most))
+	}
+	for _, chain := range vxlanguard.Chains() {
+		state := record.State(family, chain)
+		isLost := state == vxlanguard.Closed && unreadable == nil && !rules.InForce(chain)
+		if !isLost && state != vxlanguard.Failed {
+			continue
+		}
+		why := "flannel's start script has not restored the chain " + string(chain) + ", which a reload of the firewall can remove"
+		if state == vxlanguard.Failed {
+			why = "flannel's start script cannot write the chain " + string(chain) + "; the kernel may lack a module of iptables"
+		}
+		if thing, harm := t.purposeOf(ctx, chain, family); thing != "" {
+			return t.found(nodeinfo.KindFirewall, thing, nodeinfo.Missing, harm, why)
+		}
+	}
+	return nil
+}
+
+// purposeOf names a chain, and says what happens without it. It returns "" for one that has nothing to protect.
+func (t *Task) purposeOf(ctx context.Context, chain vxlanguard.Chain, family vxlanguard.Family) (thing, harm string) {
+	switch chain {
+	case vxlanguard.NodesChain:
+		return "the rule that admits only nodes to flannel's port",
+			"unless a firewall drops 8472/udp, other machines can send packets to pods"
+	case vxlanguard.PodsChain:
+		return "the rule that keeps pods from flannel's port", "a pod can send packets with any sender to pods on other nodes"
+	case vxlanguard.RoutesChain:
+		return "the rule that keeps other machines from routing to pods", "a machine with a route to this node reaches pods and ClusterIPs"
+	}
+	public := t.publicAddresses(ctx, family)
+	if len(public) == 0 {
+		return "", ""
+	}
+	return "the rule that closes flannel's port on public addresses",
+		"unless a firewall drops 8472/udp, pods can be reached through " + report.Names(public, report.Most)
+}
+
+// refusedNodes returns the nodes whose packets the rules still drop after the script has had time to admit them.
+func (t *Task) refusedNodes(ctx context.Context, record vxlanguard.Record, family vxlanguard.Family, rules vxlanguard.Rules) []string {
+	if !rules.InForce(vxlanguard.NodesChain) {
 		return nil
 	}
+	machine := host.AsMachine(t.Host)
+	refused := slices.DeleteFunc(family.Peers(ctx, machine), rules.Admits)
+	if len(refused) == 0 {
+		return nil
+	}
+	admitsAll := wait.Condition{What: "flannel admits all nodes", Check: func(ctx context.Context) (bool, string, error) {
+		now, err := record.Rules(ctx, machine, family)
+		refused = slices.DeleteFunc(refused, now.Admits)
+		return len(refused) == 0, "", err
+	}}
+	_ = wait.For(ctx, admissionLimit, admitsAll) // the nodes that are left are the result
+	var names []string
+	for _, address := range refused {
+		names = append(names, address.String())
+	}
+	return names
+}
+
+// publicAddresses returns the public addresses on which flannel listens.
+func (t *Task) publicAddresses(ctx context.Context, family vxlanguard.Family) (public []string) {
 	out, _ := t.Host.Probe(ctx, "ip", "-o", "address", "show") // without it, none is known
 	for line := range strings.Lines(string(out)) {
 		words := strings.Fields(line) // "2: eth0 inet 203.0.113.5/24 scope global eth0"
@@ -58,12 +124,34 @@ func (t *Task) publicAddresses(ctx context.Context, family vxlanguard.Family) (p
 	return public
 }
 
-// restoreGuard waits for the script's new record, without which the next examination could not tell.
+// restoreGuard restarts flannel, whose script then writes the rules again.
 func (t *Task) restoreGuard(ctx context.Context) error {
 	if err := t.restartFlannel(ctx); err != nil {
 		return err
 	}
-	return wait.For(ctx, kubeletLimit, wait.Condition{What: "flannel has set its rules", Check: func(ctx context.Context) (bool, string, error) {
-		return t.text(ctx, vxlanguard.RecordFile) != "", "", nil
-	}})
+	const limit = 20 * time.Second
+	isRestored := wait.Condition{What: "flannel has set its rules", Check: func(ctx context.Context) (bool, string, error) {
+		return t.text(ctx, vxlanguard.RecordFile) != "" && t.examineGuard(ctx) == nil, "", nil
+	}}
+	if wait.For(ctx, limit, isRestored) == nil {
+		return nil
+	}
+	return t.removeAbandonedList(ctx) // the next examination names whatever is left
+}
+
+// removeAbandonedList removes the list of nodes if flannel's script does not know it, as after the restore of older data.
+func (t *Task) removeAbandonedList(ctx context.Context) error {
+	record := vxlanguard.ReadRecord(ctx, host.AsMachine(t.Host))
+	for _, family := range vxlanguard.Families() {
+		if record.State(family, vxlanguard.NodesChain) != "" {
+			continue
+		}
+		rules, _ := record.Rules(ctx, host.AsMachine(t.Host), family) // the machine may lack the family
+		for _, command := range rules.Removal(vxlanguard.NodesChain) {
+			if _, err := t.Host.Exec(ctx, command...); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }

@@ -31,6 +31,8 @@ type (
 		Ports         []string `json:"ports,omitempty"`
 		CloudProvider string   `json:"cloudProvider,omitempty"`
 		MetricsDir    string   `json:"metricsDir,omitempty"`
+		// RouteToPodsFrom is nil if it is omitted. An empty list is a choice.
+		RouteToPodsFrom []string `json:"routeToPodsFrom,omitzero"`
 		// ManifestEntries are the entries of which Manifests has the paths. Only the decoder sets them.
 		ManifestEntries []Manifest `json:"-"`
 

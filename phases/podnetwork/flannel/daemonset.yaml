@@ -28,7 +28,6 @@ spec:
           valueFrom: {fieldRef: {apiVersion: v1, fieldPath: status.hostIP}}
         - {name: STATE_DIR, value: /run/flannel}
         - {name: CNI_CONFIG, value: /etc/cni/net.d/10-hactl-flannel.conflist}
-        - {name: CLOSE_PUBLIC_VXLAN, value: "true"}
         resources:
           requests: {cpu: 100m, memory: 50Mi}
         securityContext:

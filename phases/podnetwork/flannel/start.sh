@@ -42,6 +42,7 @@ for network in ${POD_NETWORKS:-}; do
 done
 
 rm -f "$STATE_DIR/subnet.env" "$STATE_DIR/configured"
-[ -z "${CLOSE_PUBLIC_VXLAN:-}" ] || guard "$@" &
+avoid_offload || offload_failed=true
+[ -z "${CLOSE_PUBLIC_VXLAN:-}${VXLAN_SENDERS:-}${ROUTES_FROM:-}" ] || guard "$@" &
 configure &
 exec "$@"

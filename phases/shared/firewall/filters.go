@@ -34,7 +34,7 @@ const (
 var (
 	dropRule = regexp.MustCompile(`^(:(INPUT|FORWARD|OUTPUT) DROP|-A .* -j (DROP|REJECT))`)
 	// Kubernetes and its pod networks drop packets on purpose.
-	ownChain = regexp.MustCompile(`^-A (KUBE-|FLANNEL|HACTL-VXLAN|CNI-|cali-|CILIUM|DOCKER)`)
+	ownChain = regexp.MustCompile(`^-A (KUBE-|FLANNEL|HACTL-|CNI-|cali-|CILIUM|DOCKER)`)
 	// With one of these, the pod network accepts its packets before the policy of FORWARD applies.
 	podsForwarded = regexp.MustCompile(`(?m)^-A FORWARD .*(-j (FLANNEL-FWD|cali-FORWARD|CILIUM_FORWARD|KUBE-ROUTER-FORWARD)|flanneld)`)
 	nftTable      = regexp.MustCompile(`(?m)^table (\w+) (\S+)$`)

@@ -15,8 +15,8 @@ import (
 	"github.com/hactl/hactl/phases/port/host"
 )
 
-// Opening is traffic that must reach a host: "6443/tcp", the name of an IP protocol, or a subnet
-// whose traffic is trusted.
+// Opening is traffic that must reach a host: "6443/tcp", the name of an IP protocol, a subnet
+// whose traffic is trusted, or a route to pods.
 type Opening string
 
 const (
@@ -57,7 +57,7 @@ func (o Opening) Port() (number uint16, protocol string) {
 	return uint16(n), protocol
 }
 
-// Subnets returns the openings for the traffic of pods and Services.
+// Subnets returns the openings for the traffic that pods send.
 func Subnets(list ...netip.Prefix) (openings []Opening) {
 	for _, p := range list {
 		openings = append(openings, Opening(p.Masked().String()))
@@ -103,6 +103,16 @@ func (k Kind) Command(openings ...Opening) string {
 			}
 		}
 		return strings.Join(commands, " && ")
+	}
+	routes := richRules(openings)
+	if len(routes) > 0 {
+		commands = append(commands, "{ firewall-cmd --permanent --new-policy="+routePolicy+" || true; }")
+		for _, args := range policyZones() {
+			commands = append(commands, "firewall-cmd "+strings.Join(args, " "))
+		}
+	}
+	for _, rule := range routes {
+		commands = append(commands, "firewall-cmd --permanent --policy="+routePolicy+" --add-rich-rule='"+rule+"'")
 	}
 	for _, args := range firewalldArguments("", openings) {
 		commands = append(commands, strings.Join(slices.Concat([]string{"firewall-cmd", "--permanent"}, args), " "))

@@ -47,10 +47,12 @@ func (o Opening) inFirewalld() string {
 // ufwRules returns the rules as ufw show added prints them.
 func ufwRules(o Opening) []string {
 	switch rules, isVRRP := vrrpRules(o); {
+	case o.isRoute():
+		return []string{o.ufwRoute()}
 	case isVRRP:
 		return []string{rules.protocol}
 	case o.isSubnet():
-		return []string{"allow from " + string(o), "route allow from " + string(o), "route allow to " + string(o)}
+		return []string{"allow from " + string(o), "route allow from " + string(o)}
 	}
 	return []string{"allow " + string(o)}
 }
@@ -61,6 +63,7 @@ func firewalldArguments(zone string, openings []Opening) (calls [][]string) {
 	var ports, protocols, sources []string
 	for _, o := range openings {
 		switch {
+		case o.isRoute():
 		case o.isSubnet():
 			sources = append(sources, "--add-source="+string(o))
 		case strings.Contains(string(o), "/"):
@@ -136,11 +139,14 @@ func missingInFirewalld(ctx context.Context, h host.Host, device string, opening
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(openings), func(o Opening) bool {
+		if o.isRoute() {
+			return hasRichRule(ctx, h, o)
+		}
 		return slices.Contains(have[0], o.inFirewalld()) && slices.Contains(have[1], o.inFirewalld())
 	}), nil
 }
 
-// Open allows the traffic now and after a reboot. It does not reload the firewall, which would drop
+// Open allows the traffic now and after a reboot. It does not reload the firewall where that would drop
 // the rules of others.
 func (k Kind) Open(ctx context.Context, h host.Host, device string, openings ...Opening) error {
 	if k == Firewalld {
@@ -151,7 +157,7 @@ func (k Kind) Open(ctx context.Context, h host.Host, device string, openings ...
 				}
 			}
 		}
-		return nil
+		return addRichRules(ctx, h, richRules(openings))
 	}
 	add := func(rule string) error {
 		_, err := h.Exec(ctx, slices.Concat([]string{ufwProgram}, strings.Fields(rule), []string{"comment", "hactl"})...)

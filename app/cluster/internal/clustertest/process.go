@@ -16,7 +16,6 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/state"
-	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -265,12 +264,8 @@ func (p *process) kubectl() (string, bool) {
 			fmt.Fprintf(&out, `, {"kind": "ConfigMap", "data": %s}`, p.LabelRecord)
 		}
 		if p.objects[flannel] {
-			const set = `, {"kind": "DaemonSet", "spec": {"template": {"spec": {"containers": [{"image": %q, "env": [{"name": %q}]}]}}}}`
-			variable := vxlanguard.Variable
-			if p.UnguardedFlannel {
-				variable = "NODE_IP"
-			}
-			fmt.Fprintf(&out, set, "ghcr.io/flannel-io/flannel:"+p.Flannel, variable)
+			const set = `, {"kind": "DaemonSet", "spec": {"template": {"spec": {"containers": [{"image": %q, "env": %s}]}}}}`
+			fmt.Fprintf(&out, set, "ghcr.io/flannel-io/flannel:"+p.Flannel, encode(p.guardVariables()))
 		}
 		out.WriteString("]}")
 	case p.argv[1] == "create" && strings.HasPrefix(string(p.stdin), `{"kind":"Node"`):

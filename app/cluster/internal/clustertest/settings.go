@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 )
@@ -115,6 +116,7 @@ func (p *process) configure() error {
 
 func (p *process) installFlannel() {
 	p.objects[flannel], p.Flannel = true, cmp.Or(strings.Join(p.values("--flannel-version"), ""), release.Flannel.Default())
+	p.setGuard(cmp.Or(p.Guard, vxlanguard.NewSettings()))
 }
 
 func (p *process) installAddon() {
@@ -145,7 +147,9 @@ func (p *process) update() error {
 	} else if version != "" && p.Flannel == p.HarmfulVersion {
 		m.Breaks = ""
 	}
-	p.UnguardedFlannel = p.UnguardedFlannel && versions[nodeinfo.Flannel] == ""
+	if versions[nodeinfo.Flannel] != "" {
+		p.setGuard(p.Guard)
+	}
 	if p.Flannel = cmp.Or(versions[nodeinfo.Flannel], p.Flannel); len(versions.OfHosts()) == 0 {
 		return nil
 	}

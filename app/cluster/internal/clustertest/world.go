@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/holders"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/reach"
 	"github.com/hactl/hactl/phases/shared/drain/draintest"
@@ -42,8 +43,8 @@ type World struct {
 
 	// Flannel is the version of hactl's own pod network.
 	Flannel string
-	// UnguardedFlannel says that it is from a release that left its port open.
-	UnguardedFlannel bool
+	// Guard has the settings of its rules against strangers.
+	Guard vxlanguard.Settings
 	// Unpublished are the versions of etcd and of the runtime that no host can download. HarmfulVersion is
 	// another BreaksPods.
 	Unpublished    []string

@@ -45,8 +45,8 @@ func (o *observer) ownObjects(ctx context.Context, via *fleet.Host) error {
 			c.Created = item.CreationTimestamp.UTC()
 		case len(containers) > 0 && o.depth == Full && o.spec.NamesPodNetwork():
 			c.Flannel, c.FlannelUpdating = containers[0].Image, item.Annotations[podnetwork.PreviousImage] != ""
-			onlyRestarts := item.Annotations[podnetwork.PreviousImage] == c.Flannel
-			c.FlannelUnguarded = onlyRestarts || !c.FlannelUpdating && !vxlanguard.IsSetIn(&item.Spec.Template.Spec)
+			c.FlannelRestarting = item.Annotations[podnetwork.PreviousImage] == c.Flannel
+			c.Guard = vxlanguard.SettingsOf(&item.Spec.Template.Spec)
 		case item.Data != nil:
 			err = o.labelRecord(item.Data)
 		}

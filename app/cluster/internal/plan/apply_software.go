@@ -113,31 +113,14 @@ func (u *softwareUpdater) updateFlannel() {
 	case c.Flannel == "":
 	case !keepsVersion:
 		s := u.flannelUpdate(want).Also(step.NeedsRelease, step.VersionOf(nodeinfo.Flannel, want))
-		if c.FlannelUnguarded {
-			s = s.Changing(closesPort)
-		}
 		u.add(step.Stage{Name: "update flannel", Pace: step.Serial},
 			task(u.lead, "the cluster has flannel "+phases.Foreign(have), s))
-	case c.FlannelUnguarded:
+	case c.FlannelRestarting || !c.FlannelUpdating:
 		u.guardFlannel(have)
 	}
 }
 
 func (u *softwareUpdater) flannelUpdate(version string) step.Step {
-	return hactl(u.lead, "node", "update", nodeinfo.Flannel+"="+version, "--max-unavailable", fmt.Sprint(u.Spec.MaxUnavailable)).
-		does(step.AffectsNetwork)
-}
-
-// closesPort is what the flannel of an earlier release gets with its next update.
-var closesPort = step.Change{Kind: step.Adds, What: "rule for flannel", To: "drops 8472/udp on public addresses"}
-
-// guardFlannel restarts the flannel of an earlier release in the version that it has.
-func (u *softwareUpdater) guardFlannel(version string) {
-	if err := (nodeinfo.Versions{}).Set(nodeinfo.Flannel, version); err != nil {
-		u.note("flannel's port stays open on public addresses, because its image has the tag %s; to close it, name a version in software",
-			phases.Foreign(version))
-		return
-	}
-	s := u.flannelUpdate(version).Changing(closesPort)
-	u.add(step.Stage{Name: "restart flannel", Pace: step.Serial}, task(u.lead, "its pods lack the rule for public addresses", s))
+	s := hactl(u.lead, "node", "update", nodeinfo.Flannel+"="+version, "--max-unavailable", fmt.Sprint(u.Spec.MaxUnavailable))
+	return u.withGuard(s.does(step.AffectsNetwork))
 }

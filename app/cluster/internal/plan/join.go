@@ -119,6 +119,9 @@ func (b *builder) flannel(cluster *config.Cluster) step.Task {
 		if version := b.Spec.Versions[nodeinfo.Flannel]; version != "" {
 			s = s.With("--flannel-version", version)
 		}
+		if b.Spec.Routes != "" {
+			s = s.With(routesFlag, string(b.Spec.Routes))
+		}
 		if !b.isNode(b.lead) && len(b.publicNodes([]spec.Host{b.lead})) > 0 { // the plan has said it
 			s = s.Muting(nodeinfo.WarnPublicFlannel)
 		}

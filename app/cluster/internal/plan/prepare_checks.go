@@ -129,7 +129,7 @@ func (b *builder) isNamedAfterNetwork(file string) bool {
 	return len(ofFile) > 0 && !slices.ContainsFunc(ofFile, func(word string) bool { return !slices.Contains(ofCharts, word) })
 }
 
-// warnOfPublicNodes names the new nodes on which the rule cannot close flannel's port.
+// warnOfPublicNodes names the new nodes whose tunnel may cross the Internet.
 func (p *preparer) warnOfPublicNodes() {
 	if public := p.publicNodes(p.newNodes); len(public) > 0 {
 		p.caveat(vxlanguard.Advice(report.Names(names(public), report.Most)))

@@ -92,6 +92,7 @@ func (l *loader) readCharts(w *wire.Hosts) {
 	if w.CloudProvider != "" && !slices.ContainsFunc(l.Charts, func(c Chart) bool { return c.Name == w.CloudProvider }) {
 		l.problem("cloudProvider", "write the name of an entry of charts", "no chart has the name %.80q", w.CloudProvider)
 	}
+	l.readRoutes(w.RouteToPodsFrom)
 	if w.Software.Flannel != "" && l.PodNetwork == "" {
 		l.problem("software.flannel", "remove it", "is only for the flannel that hactl installs: podNetwork: flannel")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/config/kubeadm/wire"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/release"
+	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases/shared/firewall"
 )
 
@@ -57,6 +58,8 @@ type Spec struct {
 	PodNetwork string
 	// OpenFirewall lets hactl open the ports in firewalld and ufw.
 	OpenFirewall bool
+	// Routes says who may route to pods, "" if the file does not choose.
+	Routes vxlanguard.Routes
 	// Ports are further ones that nodes must reach on each other.
 	Ports     []firewall.Opening
 	Manifests []*Manifest
@@ -184,6 +187,9 @@ func (s *Spec) FirewallFlags() []string {
 	flags := []string{"--open-firewall"}
 	for _, port := range s.Ports {
 		flags = append(flags, "--open-port", string(port))
+	}
+	if len(s.Routes.Sources()) > 0 {
+		flags = append(flags, "--route-to-pods-from", string(s.Routes))
 	}
 	return flags
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/survival"
+	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/health"
@@ -97,9 +98,10 @@ type Cluster struct {
 	// update has not ended.
 	Flannel         string
 	FlannelUpdating bool
-	// FlannelUnguarded says that it is from a release that left its port open on public addresses, or that the
-	// restart which closes the port has not ended.
-	FlannelUnguarded bool
+	// FlannelRestarting says that the update which has not ended keeps the version.
+	FlannelRestarting bool
+	// Guard has the settings of flannel's rules against strangers.
+	Guard vxlanguard.Settings
 	// ProxyServer is the URL at which kube-proxy finds the API. It is read only if a worker is to join.
 	ProxyServer string
 	// LabelRecord has the labels and taints that earlier runs have given the Nodes, by name.

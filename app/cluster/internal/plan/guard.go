@@ -1,0 +1,73 @@
+package plan
+
+import (
+	"cmp"
+
+	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/internal/defaults"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/vxlanguard"
+	"github.com/hactl/hactl/phases"
+)
+
+const routesFlag = "--route-to-pods-from"
+
+// dueRoutes returns who may route to pods after the plan, "" if that stays as it is. A cluster that has never had the
+// rule gets it only if the file chooses; in any other, an omitted field means nobody.
+func (u *softwareUpdater) dueRoutes() vxlanguard.Routes {
+	have := u.State.Cluster.Guard.Routes
+	want := cmp.Or(u.Spec.Routes, vxlanguard.NoRoutes)
+	hasNoRule := have == "" && u.Spec.Routes == ""
+	if hasNoRule || want == have || u.Spec.PodNetwork == "" {
+		return ""
+	}
+	return want
+}
+
+// withGuard adds what flannel's rules become with any update.
+func (u *softwareUpdater) withGuard(s step.Step) step.Step {
+	have := u.State.Cluster.Guard
+	if have.Switch == "" {
+		s = s.Changing(step.Change{Kind: step.Adds, What: "rule for flannel", To: "drops 8472/udp on public addresses"})
+	}
+	if have.Senders == "" {
+		s = s.Changing(step.Change{Kind: step.Adds, What: "rule for flannel's tunnel", To: "admits only the nodes, once they are heard"})
+	}
+	if routes := u.dueRoutes(); routes != "" {
+		from := cmp.Or(phases.Foreign(string(have.Routes)), "anyone")
+		s = s.With(routesFlag, string(routes))
+		s = s.Changing(step.Change{Kind: step.Alters, What: "routes to pods and ClusterIPs from outside", From: from, To: string(routes)})
+	}
+	return s
+}
+
+// guardFlannel restarts flannel in the version that it has, if its rules are due to change.
+func (u *softwareUpdater) guardFlannel(version string) {
+	c := u.State.Cluster
+	changesRoutes := u.dueRoutes() != ""
+	isRequired := changesRoutes || c.Guard.Switch == "" || c.FlannelRestarting && u.Spec.Routes != ""
+	getsDefault := c.Guard.Senders == "" && u.gets(defaults.TunnelSenders)
+	if !isRequired && !getsDefault && !c.FlannelRestarting {
+		return
+	}
+	if err := (nodeinfo.Versions{}).Set(nodeinfo.Flannel, version); err != nil {
+		why := "its image has the tag " + phases.Foreign(version)
+		if changesRoutes {
+			u.skip("flannel cannot follow routeToPodsFrom", why, "name a version of flannel in software")
+		} else {
+			u.note("flannel's port stays open to strangers, because %s; to close it, name a version in software", why)
+		}
+		return
+	}
+	stage := step.Stage{Name: "restart flannel", Pace: step.Serial}
+	reason := "its pods lack the current rules against strangers"
+	if changesRoutes {
+		reason = "the file allows other routes to pods than the cluster"
+	}
+	restart := task(u.lead, reason, u.flannelUpdate(version))
+	if isRequired {
+		u.add(stage, restart)
+	} else {
+		u.addDefault(stage, restart)
+	}
+}
