@@ -19,7 +19,8 @@ import (
 func (m *Machine) Balancing(c *config.Init, ask func() kube.API) loadbalancer.OnNode {
 	return loadbalancer.OnNode{
 		Machine: m.Balancer(), LB: c.Cluster.LoadBalancer, Endpoint: c.Endpoint(), API: ask, Limit: c.Timeouts.KubernetesAPI,
-		Own: lbfiles.Server{Name: c.Node.Name, Address: netip.AddrPortFrom(c.Local.Address, c.Local.Port)},
+		OtherPorts: c.Cluster.OtherPorts(c.Endpoint().Port),
+		Own:        lbfiles.Server{Name: c.Node.Name, Address: netip.AddrPortFrom(c.Local.Address, c.Local.Port)},
 	}
 }
 

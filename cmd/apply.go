@@ -128,13 +128,15 @@ func newEndpointSet(h *cli.Program) *cobra.Command {
 			before more control planes can join. Both the old and the new address work until
 			the last step, so no client is cut off:
 
-			1. The certificate of each control plane gets the new name: run this command on
-			   one of them, then hactl node refresh on the others.
+			1. The certificate of each control plane gets the new name, and its load
+			   balancer the new port: run this command on one of them, then hactl node
+			   refresh on the others.
 			2. Run the same command again. New clients, this node and the addons use the new
 			   address from then on.
 			3. Run hactl node refresh on all other nodes. hactl status lists those that may
 			   still use the old address.
-			4. With --forget-old, the old name is removed from the certificates.
+			4. With --forget-old, the old name is removed from the certificates, and the
+			   old port from the control planes' load balancers. Refresh the nodes again.
 
 			The new address must lead to the API servers already, except with --virtual-ip,
 			which lets the control planes hold it themselves.
@@ -143,7 +145,7 @@ func newEndpointSet(h *cli.Program) *cobra.Command {
 			hactl endpoint set lb.example.com:6443
 
 			# Without load balancers: a virtual address on the control planes
-			hactl endpoint set 10.0.0.100:8443 --virtual-ip 10.0.0.100/24
+			hactl endpoint set 10.0.0.100:16443 --virtual-ip 10.0.0.100/24
 		`),
 		Args: cli.Arguments(1, 1, "exactly one address"),
 		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {

@@ -22,7 +22,7 @@ func newCluster(h *cli.Program) *cobra.Command {
 		  apiVersion: kubeadm.k8s.io/v1beta4
 		  kind: ClusterConfiguration
 		  kubernetesVersion: v1.37.4
-		  controlPlaneEndpoint: 10.0.0.100:8443
+		  controlPlaneEndpoint: 10.0.0.100:16443
 		  ---
 		  apiVersion: hactl.io/v1alpha1
 		  kind: HighAvailability

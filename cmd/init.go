@@ -26,7 +26,7 @@ func newInit(h *cli.Program) *cobra.Command {
 			hactl init --control-plane-endpoint lb.example.com:6443 --upload-certs
 
 			# Without a load balancer: the control planes share a virtual address
-			hactl init --control-plane-endpoint 10.0.0.100:8443 --virtual-ip 10.0.0.100/24 --upload-certs
+			hactl init --control-plane-endpoint 10.0.0.100:16443 --virtual-ip 10.0.0.100/24 --upload-certs
 
 			# With one secret for all nodes
 			hactl token generate --shared >secret

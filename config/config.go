@@ -103,6 +103,10 @@ type HighAvailability struct {
 	Failover Failover
 	// MemoryRequests keep applications on a control plane from taking the memory of its components.
 	MemoryRequests PodMemory
+	// PreviousPorts are ports that the endpoint has had, and NextPort is the one that it is about to get. hactl's
+	// load balancers serve them too. A change of the endpoint sets both.
+	PreviousPorts PortList
+	NextPort      uint16
 }
 
 // LocalBalancer is a value of APIBalancer.

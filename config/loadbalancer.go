@@ -112,13 +112,14 @@ func (v *validator) balancing(c *Init) {
 		return
 	}
 	v.balancer(b)
+	v.otherPorts(c)
 	a, endpoint := b.VirtualIP, c.Cluster.ControlPlaneEndpoint
 	if !a.IsValid() {
 		v.add("loadBalancer.virtualIP", "use an address that no machine has, such as 10.0.0.100/24", "is not set")
 		return
 	}
 	v.virtualAddressOutsideRanges(c, a)
-	at := HostPort{Host: a.String(), Port: 8443}
+	at := HostPort{Host: a.String(), Port: BalancerPort}
 	if c.Local.Port == at.Port {
 		at.Port = DefaultBindPort
 	}

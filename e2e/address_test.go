@@ -107,7 +107,7 @@ func TestAddressOfThree(t *testing.T) {
 	lab := start(t, nodes.Options{Name: "addressthree", ControlPlanes: 3})
 	cp, other := lab.Node("cp-1"), lab.Node("cp-2")
 	var r initResult
-	result(t, ok(t, cp, "init", "--virtual-ip", nodes.SpareAddress.String(), "--control-plane-endpoint", nodes.SpareAddress.String()+":8443",
+	result(t, ok(t, cp, "init", "--virtual-ip", nodes.SpareAddress.String(), "--control-plane-endpoint", virtualEndpoint(),
 		"--upload-certs", "--pod-network-cidr", podCIDR, "-o", "json"), &r)
 	mustJoin(t, other, r)
 	mustJoin(t, lab.Node("cp-3"), r)

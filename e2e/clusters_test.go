@@ -112,7 +112,7 @@ func TestClusterVirtualAddress(t *testing.T) {
 	cp, worker, vip := lab.Node("cp-1"), lab.Node("worker-1"), nodes.SpareAddress.String()
 	h := &highAvailability{
 		page:      borrowPage(t, lab, "load-balancer.md", "TestHighAvailability"),
-		balancers: balancers{lab: lab, cp: worker, hosts: lab.Nodes()[:3], vip: vip, endpoint: vip + ":8443"},
+		balancers: balancers{lab: lab, cp: worker, hosts: lab.Nodes()[:3], vip: vip, endpoint: withBalancerPort(vip)},
 	}
 	a := &agentTest{lab: lab, worker: worker, page: borrowPage(t, lab, "load-balancer.md", "TestAgent")}
 	p := openPage(t, lab, "configuration.md")

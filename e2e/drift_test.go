@@ -86,7 +86,7 @@ func TestDrift(t *testing.T) {
 	lab := start(t, nodes.Options{Name: "drift", ControlPlanes: 3})
 	cp, vip := lab.Node("cp-1"), nodes.SpareAddress.String()
 	var r initResult
-	result(t, mustHactl(t, cp, "init", "--control-plane-endpoint", vip+":8443", "--virtual-ip", vip, "--upload-certs", "--renew-certs", "--pod-network-cidr", podCIDR, "-o", "json").stdout, &r)
+	result(t, mustHactl(t, cp, "init", "--control-plane-endpoint", withBalancerPort(vip), "--virtual-ip", vip, "--upload-certs", "--renew-certs", "--pod-network-cidr", podCIDR, "-o", "json").stdout, &r)
 	mustJoin(t, lab.Node("cp-2"), r)
 	mustJoin(t, lab.Node("cp-3"), r)
 	for _, n := range lab.Nodes() {

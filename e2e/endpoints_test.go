@@ -57,7 +57,7 @@ func TestLostEndpoint(t *testing.T) {
 	f.onLaptop(t, "hactl cluster ssh cp-2 -- ip address add "+borrowed)
 	waitEndpoint(t, survivor)
 	f.replaceFirstPlane(t)
-	f.edit(t, "10.0.0.11:6443", "10.0.0.100:8443")
+	f.edit(t, "10.0.0.11:6443", withBalancerPort("10.0.0.100"))
 	f.edit(t, "kind: HighAvailability\n", "kind: HighAvailability\nloadBalancer: {virtualIP: 10.0.0.100/24}\n")
 	f.change(t, "apply")
 	f.onLaptop(t, "hactl cluster ssh cp-2 -- ip address delete "+borrowed)

@@ -25,7 +25,7 @@ func (f *fleetLab) killEverywhereAt(t *testing.T, args string, points ...string)
 			var all sync.WaitGroup
 			for _, n := range f.Nodes() {
 				all.Go(func() {
-					_, _ = n.Run(t.Context(), "pkill", "-KILL", "-f", "^[^ ]*hactl[^ ]* (--output=json )?(etcd|apply|node re|upgrade)")
+					_, _ = n.Run(t.Context(), "pkill", "-KILL", "-f", "^[^ ]*hactl[^ ]* (--output=json )?(etcd|apply|endpoint|lb install|node re|upgrade)")
 				}) // most have none
 			}
 			all.Wait()
@@ -51,7 +51,7 @@ func TestEtcdMove(t *testing.T) {
 	move := func(name, file string, with *nodes.Node, members string, kills ...string) {
 		prerequisite(t, name, func(t *testing.T) {
 			f.file = file
-			exposed := f.besideClients(t, nodes.SpareAddress.String()+":8443", with, func() {
+			exposed := f.besideClients(t, virtualEndpoint(), with, func() {
 				f.killEverywhereAt(t, apply, kills...)
 				f.change(t, apply)
 			})

@@ -47,7 +47,7 @@ registries:
 		const servers = "crictl ps -q --name '^(etcd|kube-apiserver)$' | sort"
 		prints(t, worker, hostVersions, "v2.3.8 1.4.1 v1.9.0")
 		running := must(t, cp, "sh", "-c", servers)
-		withClients(t, f.Lab, nodes.SpareAddress.String()+":8443", "update of containerd, runc and the CNI plugins", 0,
+		withClients(t, f.Lab, virtualEndpoint(), "update of containerd, runc and the CNI plugins", 0,
 			func(string) bool { return false }, func() { f.change(t, "apply", "is drained") })
 		for _, n := range hosts {
 			prints(t, n, hostVersions, updated)

@@ -119,7 +119,7 @@ func (f *fleetLab) reinstalledControlPlane(t *testing.T) {
 func (f *fleetLab) replaceUnderLoad(t *testing.T) {
 	cp := f.Node("cp-2")
 	kubeconfig := must(t, cp, "cat", "/etc/kubernetes/admin.conf")
-	clients, err := loadProfile().Start(t.Context(), []byte(kubeconfig), nodes.SpareAddress.String()+":8443", f.Dial)
+	clients, err := loadProfile().Start(t.Context(), []byte(kubeconfig), virtualEndpoint(), f.Dial)
 	if err != nil {
 		t.Fatal(err)
 	}

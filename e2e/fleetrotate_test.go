@@ -21,7 +21,7 @@ func TestFleetRotate(t *testing.T) {
 	oldKubeconfigWorks := func() bool {
 		return run(t, cp, "kubectl", "--kubeconfig=/root/old.conf", "--insecure-skip-tls-verify", "get", "--raw", "/api").code == 0
 	}
-	clients := &rotationClients{lab: f.Lab, endpoint: nodes.SpareAddress.String() + ":8443"}
+	clients := &rotationClients{lab: f.Lab, endpoint: virtualEndpoint()}
 
 	prerequisite(t, "Sign", func(t *testing.T) {
 		clients.during(t, func() {

@@ -27,7 +27,7 @@ func TestFleetUndo(t *testing.T) {
 		makeFrugal(t, n)
 	}
 	f.change(t, "apply")
-	clients := &rotationClients{lab: f.Lab, endpoint: nodes.SpareAddress.String() + ":8443"}
+	clients := &rotationClients{lab: f.Lab, endpoint: virtualEndpoint()}
 	t.Run("RenewCA", func(t *testing.T) { f.renewsCA(t, clients) })
 	prerequisite(t, "RollBackRotation", func(t *testing.T) { f.rollsBackRotation(t, clients) })
 	t.Run("DisableEncryption", func(t *testing.T) { f.disablesEncryption(t, clients) })

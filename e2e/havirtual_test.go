@@ -18,7 +18,7 @@ func TestHighAvailability(t *testing.T) {
 	lab := start(t, nodes.Options{Name: "ha", ControlPlanes: 3, Workers: 1})
 	h := &highAvailability{page: openPage(t, lab, "load-balancer.md"), balancers: balancers{
 		lab: lab, cp: lab.Node("worker-1"), hosts: []*nodes.Node{lab.Node("cp-1"), lab.Node("cp-2"), lab.Node("cp-3")},
-		vip: nodes.SpareAddress.String(), endpoint: nodes.SpareAddress.String() + ":8443",
+		vip: nodes.SpareAddress.String(), endpoint: virtualEndpoint(),
 	}}
 	for _, sub := range []struct {
 		name string

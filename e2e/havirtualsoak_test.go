@@ -15,7 +15,7 @@ func TestHighAvailabilityUnicast(t *testing.T) {
 	lab := start(t, nodes.Options{Name: "haunicast", ControlPlanes: 3, Workers: 1})
 	h := &highAvailability{balancers: balancers{
 		lab: lab, cp: lab.Node("worker-1"), hosts: []*nodes.Node{lab.Node("cp-1"), lab.Node("cp-2"), lab.Node("cp-3")},
-		vip: nodes.SpareAddress.String(), endpoint: "api.example.com:8443",
+		vip: nodes.SpareAddress.String(), endpoint: withBalancerPort("api.example.com"),
 	}}
 	for _, n := range lab.Nodes() {
 		must(t, n, "sh", "-c", "echo '"+h.vip+" api.example.com' >> /etc/hosts")

@@ -12,11 +12,11 @@ import (
 )
 
 // TestVirtualAddress installs HAProxy and Keepalived on the control planes: the API
-// servers stay at port 6443, and the endpoint is port 8443 of the virtual address. The
+// servers stay at port 6443, and the endpoint is another port of the virtual address. The
 // host that holds the address fails.
 func TestVirtualAddress(t *testing.T) {
 	lab := start(t, nodes.Options{Name: "lbvip", ControlPlanes: 3})
-	b := &balancers{lab: lab, cp: lab.Node("cp-2"), hosts: lab.Nodes(), vip: nodes.SpareAddress.String(), endpoint: nodes.SpareAddress.String() + ":8443"}
+	b := &balancers{lab: lab, cp: lab.Node("cp-2"), hosts: lab.Nodes(), vip: nodes.SpareAddress.String(), endpoint: virtualEndpoint()}
 	var addresses []string
 	for _, n := range b.hosts {
 		addresses = append(addresses, n.Address().String())

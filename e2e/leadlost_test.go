@@ -95,7 +95,7 @@ func (f *fleetLab) awaitPod(t *testing.T, pod, node string) {
 // saveUnderWrites saves a snapshot while a client writes. It returns the ConfigMaps that were acknowledged before.
 func (f *fleetLab) saveUnderWrites(t *testing.T) (written []string) {
 	cp := f.Node("cp-2")
-	w := startWriterOf(t, cp, nodes.SpareAddress.String()+":8443", newObjects)
+	w := startWriterOf(t, cp, virtualEndpoint(), newObjects)
 	defer w.result()
 	eventually(t, time.Minute, "twenty writes", func() (bool, string) {
 		written = strings.Fields(must(t, cp, "cat", acknowledgedWrites))

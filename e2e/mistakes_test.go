@@ -187,7 +187,7 @@ func TestMistakes(t *testing.T) {
 	l.makeMistakes(t, l.Node("cp-2"), append(slices.Clone(ofEveryCluster),
 		editable{"/etc/systemd/system/kubelet.service.d/00-hactl.conf", "kubelet", kubeletWorks},
 		editable{"/etc/systemd/system/containerd.service", "containerd", runtimeWorks},
-		editable{"/etc/haproxy/haproxy.cfg", "haproxy", probe + "https://127.0.0.1:8443/readyz"},
+		editable{"/etc/haproxy/haproxy.cfg", "haproxy", probe + "https://" + withBalancerPort("127.0.0.1") + "/readyz"},
 	), 20)
 }
 

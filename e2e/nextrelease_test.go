@@ -27,7 +27,7 @@ func TestNextRelease(t *testing.T) {
 	f.useLabNetwork(t)
 	f.change(t, "apply --skip-check")
 	f.edit(t, f.Versions().Kubernetes, r.Version)
-	f.besideClients(t, nodes.SpareAddress.String()+":8443", f.Node("cp-1"), func() { f.change(t, "apply --no-snapshot --adopt-kubelets") })
+	f.besideClients(t, virtualEndpoint(), f.Node("cp-1"), func() { f.change(t, "apply --no-snapshot --adopt-kubelets") })
 	for _, name := range []string{"cp-1", "cp-2", "cp-3", "worker-1"} {
 		runsRelease(t, f.Node(name), f.Next())
 	}

@@ -89,7 +89,7 @@ func TestObjectsComeBack(t *testing.T) {
 	}
 	saved := nextScheduledSnapshot(t, cp)
 
-	w := startWriterOf(t, planes[1], nodes.SpareAddress.String()+":8443", newObjects)
+	w := startWriterOf(t, planes[1], virtualEndpoint(), newObjects)
 	f.onLaptop(t, "kubectl delete namespace/shop clustertrustbundle/shop --timeout 3m")
 	t.Log(f.onLaptop(t, `bash -o pipefail -c 'hactl cluster snapshot get latest --namespace shop | kubectl create -f -' 2>&1`))
 	f.shopWorks(t)

@@ -15,6 +15,7 @@ import (
 // have lost their mirrors.
 func TestOlderClusterGetsDefaults(t *testing.T) {
 	const installed = "/usr/local/bin/hactl"
+	const olderPort = "8443" // which that release writes into a new file
 	older := buildReleased(t, released.Latest)
 	f := startNewcomer(t, nodes.Options{Name: "older-defaults", ControlPlanes: 3, Workers: 1})
 	planes := []*nodes.Node{f.Node("cp-1"), f.Node("cp-2"), f.Node("cp-3")}
@@ -31,7 +32,7 @@ func TestOlderClusterGetsDefaults(t *testing.T) {
 	}
 
 	fatalIf(t, f.laptop.CopyTo(t.Context(), binary, installed, 0o755))
-	underLoadAt(t, f.Lab, nodes.SpareAddress.String()+":8443", "the first apply", 0, func() {
+	underLoadAt(t, f.Lab, nodes.SpareAddress.String()+":"+olderPort, "the first apply", 0, func() {
 		t.Log(f.succeeds(t, "apply --yes", "applies signed changes", "snapshots", "Done."))
 	})
 	for _, n := range hosts {

@@ -70,9 +70,9 @@ func startRow(t *testing.T, row options.Row) *rowLab {
 	c := &rowLab{fleetLab: startFleet(t, o, "single"), row: row}
 	c.flags = "--accept-new-host-keys"
 	c.planes, c.balancers = c.withRole(nodes.ControlPlane), c.withRole(nodes.LoadBalancer)
-	c.endpoint = netip.AddrPortFrom(nodes.SpareAddress, 8443)
+	c.endpoint = netip.MustParseAddrPort(virtualEndpoint())
 	if row[options.Family] == "ipv6" {
-		c.endpoint = netip.MustParseAddrPort("[fd77::5]:8443")
+		c.endpoint = netip.MustParseAddrPort(withBalancerPort("fd77::5"))
 	}
 	if onPlanes {
 		c.balancers = c.planes

@@ -84,7 +84,7 @@ func TestEndpointVirtual(t *testing.T) {
 	cp, worker, vip := lab.Node("cp-1"), lab.Node("worker-1"), nodes.SpareAddress.String()
 	mustJoin(t, worker, r)
 	others := []*nodes.Node{lab.Node("cp-2"), lab.Node("cp-3")}
-	set := []string{"endpoint", "set", vip + ":8443", "--virtual-ip", vip}
+	set := []string{"endpoint", "set", withBalancerPort(vip), "--virtual-ip", vip}
 	underLoad(t, lab, "virtual address", 0, func() {
 		if o := hactl(t, cp, set...); o.code != 1 {
 			t.Fatalf("the first step: exit code %d\n%s%s", o.code, o.stdout, o.stderr)

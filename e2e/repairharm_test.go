@@ -50,7 +50,7 @@ func TestRepairDoesNoHarm(t *testing.T) {
 		says: "took back a change", afterwards: sameMember + "; ! grep log-outputs $m/etcd.yaml",
 	}, incident{
 		name: "EmptyHAProxy", on: "cp-3", cause: ": >/etc/haproxy/haproxy.cfg; systemctl restart haproxy || true",
-		says: "fixed: cp-3: /etc/haproxy/haproxy.cfg", afterwards: "curl -fsk https://127.0.0.1:8443/readyz",
+		says: "fixed: cp-3: /etc/haproxy/haproxy.cfg", afterwards: "curl -fsk https://" + withBalancerPort("127.0.0.1") + "/readyz",
 	}, incident{
 		name: "OneOfTwoEdits", on: "worker-1",
 		cause: `echo 'maxPods: 200' >>/var/lib/kubelet/config.yaml; systemctl restart kubelet

@@ -48,7 +48,7 @@ func startAttendedWith(t *testing.T, o nodes.Options) *attended {
 	}
 	s := &attended{fleetLab: f, profile: load.Full(), balancers: balancers{
 		hosts: []*nodes.Node{f.Node("cp-1"), f.Node("cp-2"), f.Node("cp-3")},
-		vip:   nodes.SpareAddress.String(), endpoint: nodes.SpareAddress.String() + ":8443",
+		vip:   nodes.SpareAddress.String(), endpoint: virtualEndpoint(),
 	}}
 	s.profile.Timeout, s.profile.WatchDelay = 10*time.Second, 2*time.Second
 	return s

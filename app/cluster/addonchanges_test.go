@@ -245,7 +245,7 @@ func TestChartIsNamedOnlyWhenItsEndpointGoesAway(t *testing.T) {
 		s.addChart("app", "values: {k8sServiceHost: 10.0.0.100}")
 		s.apply().exits(0)
 		s.plan().exits(0).lacks(warning)
-		s.edit("10.0.0.100:8443", "10.0.0.101:8443")
+		s.edit("10.0.0.100:16443", "10.0.0.101:16443")
 		s.edit("10.0.0.100/24", "10.0.0.101/24")
 		s.plan().exits(0, warning)
 	})

@@ -17,7 +17,7 @@ const changedKubelets = "---\napiVersion: kubelet.config.k8s.io/v1beta1\nkind: K
 
 func TestApplySaysWhatTheUserHas(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
-		s.apply().exits(0, "https://10.0.0.100:8443", "worker-1  worker", "Checked on cp-1, cp-2, cp-3, worker-1:", "pods resolve names",
+		s.apply().exits(0, "https://10.0.0.100:16443", "worker-1  worker", "Checked on cp-1, cp-2, cp-3, worker-1:", "pods resolve names",
 			"hactl cluster kubeconfig", "Done.")
 		s.apply().exits(0, "Nothing to do.")
 		equal(s, "the checks", []string{"cp-1,cp-2,cp-3,worker-1"}, s.Checked)
@@ -106,7 +106,7 @@ func TestNewHostsTryEachOther(t *testing.T) {
 		want          string
 	}{
 		{"stacked", "cp-2", "2380/tcp", "2380/tcp from cp-1, cp-3 to cp-2"},
-		{"stacked", "cp-1", "8443/tcp", "8443/tcp from cp-2, cp-3, worker-1 to cp-1"},
+		{"stacked", "cp-1", "16443/tcp", "16443/tcp from cp-2, cp-3, worker-1 to cp-1"},
 		{"stacked", "cp-3", firewall.VRRP, "vrrp from cp-1, cp-2 to cp-3"},
 		{"stacked", "worker-1", firewall.Flannel, "8472/udp from cp-1, cp-2, cp-3 to worker-1"},
 		{"stacked", "worker-1", "10250/tcp", "10250/tcp from cp-1, cp-2, cp-3 to worker-1"},

@@ -123,7 +123,7 @@ func TestAWorkerCannotMoveTheEndpoint(t *testing.T) {
 		worker.Address, worker.Disk[nodeinfo.MovesFile] = "10.0.0.11", `[{"old": "10.0.0.100", "new": "10.0.0.21"}]`
 		s.renumber("cp-2")
 		s.apply()
-		equal(s, "the endpoint", "https://10.0.0.100:8443", s.Endpoint())
+		equal(s, "the endpoint", "https://10.0.0.100:16443", s.Endpoint())
 		equal(s, "cp-1", "10.0.0.11", s.Machines["cp-1"].Address)
 	})
 }

@@ -101,6 +101,8 @@ func fileOf(record *spec.Record, cluster *config.Cluster, status *health.Status)
 		cluster.Etcd = config.Etcd{} // it follows from those hosts
 	}
 	failover.Strip(cluster)
+	cluster.PreviousPorts = "" // a file cannot have these records
+	cluster.NextPort = 0
 	unproven := record.WithoutUnproven()
 	hosts, hostsErr := yaml.Marshal(record.Hosts)
 	documents, documentsErr := rollout.Documents(cluster)

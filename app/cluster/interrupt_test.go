@@ -52,6 +52,10 @@ func TestInterruptedAtEachCommand(t *testing.T) {
 			s.apply().exits(0)
 			s.edit("Endpoint: 10.0.0.100", "Endpoint: api.example.com")
 		}},
+		"Port": {"stacked", "cp-1 cp-2 cp-3 worker-1", func(s *site) {
+			s.apply().exits(0)
+			s.edit(":16443", ":17443")
+		}},
 		"Retire": {"external-etcd", "cp-1 cp-2 cp-3 worker-1", func(s *site) {
 			s.add("etcd-4", "etcd")
 			s.apply().exits(0)

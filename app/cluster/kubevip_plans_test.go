@@ -51,7 +51,7 @@ func TestNewControlPlaneNeedsNoKubeVIPThatTheEndpointDoesWithout(t *testing.T) {
 			simulate(t, c.example, func(s *site) {
 				if c.endpoint != "" {
 					s.edit("loadBalancer: {virtualIP: 10.0.0.100/24}\n", "")
-					s.edit("10.0.0.100:8443", c.endpoint)
+					s.edit("10.0.0.100:16443", c.endpoint)
 					s.Names["api.example.com"] = "10.0.0.100"
 				}
 				s.apply().exits(0)

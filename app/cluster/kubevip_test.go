@@ -18,7 +18,7 @@ const kubeVIPEntry = "{from: kube-vip.yaml, to: " + clustertest.KubeVIPFile + ",
 func (s *site) createWithKubeVIP() {
 	s.Helper()
 	s.edit("loadBalancer: {virtualIP: 10.0.0.100/24}\n", "")
-	s.edit(":8443", ":6443")
+	s.edit(":16443", ":6443")
 	s.writeLocal("kube-vip.yaml", clustertest.KubeVIPManifest("10.0.0.100"))
 	s.set("Hosts", "files: ["+kubeVIPEntry+"]")
 	s.apply().exits(0)

@@ -133,9 +133,6 @@ func (in *NewInput) hosts() (list []newHost, _ error) {
 	return list, nil
 }
 
-// balancerPort is that of HAProxy on the control planes, whose API servers have 6443.
-const balancerPort = 8443
-
 func (in *NewInput) chooseEndpoint() error {
 	switch {
 	case in.VirtualIP != "":
@@ -143,12 +140,12 @@ func (in *NewInput) chooseEndpoint() error {
 		if err != nil {
 			return phases.CodeUsage.Fault("--virtual-ip is not an address", err, "write one such as 10.0.0.100/24")
 		}
-		endpoint, err := config.ParseHostPort(cmp.Or(in.Endpoint, netip.AddrPortFrom(address, balancerPort).String()))
+		endpoint, err := config.ParseHostPort(cmp.Or(in.Endpoint, netip.AddrPortFrom(address, config.BalancerPort).String()))
 		if other, isAddress := netip.ParseAddr(endpoint.Host); err != nil || isAddress == nil && other != address {
 			return phases.CodeUsage.Fault("with --virtual-ip, --control-plane-endpoint must be a DNS name for that address", err,
 				"write one such as api.example.com, or leave it out")
 		}
-		endpoint.Port = cmp.Or(endpoint.Port, balancerPort)
+		endpoint.Port = cmp.Or(endpoint.Port, config.BalancerPort)
 		in.Endpoint = endpoint.String()
 	case in.Endpoint == "" && in.ControlPlanes > 1:
 		return phases.CodeUsage.Fault("several control planes need one address that leads to all of them", nil,

@@ -106,7 +106,7 @@ func TestNewTakesANameAKeyAndADNSName(t *testing.T) {
 	noError(t, err)
 	s, err := cluster.Load("cluster.yaml", t.TempDir(), []byte(r.Config))
 	noError(t, err)
-	equal(t, "the file", []string{"shop", "api.example.com:8443", "ssh://admin@10.0.0.11:2222", "fast"},
+	equal(t, "the file", []string{"shop", "api.example.com:16443", "ssh://admin@10.0.0.11:2222", "fast"},
 		[]string{s.Cluster.Name, s.Cluster.ControlPlaneEndpoint.String(), s.Hosts[0].Destination, string(s.Cluster.Failover)})
 	equal(t, "snapshots, and pods on the control planes", true, s.Snapshots != nil && s.Labeling(s.Hosts[0]).RunsPods)
 }

@@ -12,7 +12,7 @@ func TestRebootRefusesTheHostsOfAnotherCluster(t *testing.T) {
 		says    string
 	}{
 		"OtherName":     {func(s *site) { s.set("ClusterConfiguration", "clusterName: staging") }, `the file describes "staging"`},
-		"OtherEndpoint": {func(s *site) { s.edit("10.0.0.100", "10.0.0.101") }, "has the endpoint 10.0.0.100:8443"},
+		"OtherEndpoint": {func(s *site) { s.edit("10.0.0.100", "10.0.0.101") }, "has the endpoint 10.0.0.100:16443"},
 		"OtherCA":       {func(s *site) { s.Machines["cp-2"].CACertHash = "sha256:0123" }, "belong to different clusters"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -32,7 +32,7 @@ func TestWorkersIdentifyAClusterWithoutControlPlanes(t *testing.T) {
 			s.wipe(name)
 		}
 		s.edit("10.0.0.100", "10.0.0.101")
-		s.reset().exits(phases.CodeUnsafe, "has the endpoint 10.0.0.100:8443").unchanged()
+		s.reset().exits(phases.CodeUnsafe, "has the endpoint 10.0.0.100:16443").unchanged()
 	})
 }
 

@@ -94,7 +94,7 @@ func TestNewVirtualAddressKeepsItsSettings(t *testing.T) {
 			s.edit("{virtualIP:", "{"+setting+", virtualIP:")
 			s.apply().exits(0)
 			s.edit("10.0.0.100", "10.0.0.101")
-			s.plan().exits(0, "endpoint set 10.0.0.101:8443", flag)
+			s.plan().exits(0, "endpoint set 10.0.0.101:16443", flag)
 		})
 	}
 }

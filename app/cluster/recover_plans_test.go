@@ -37,7 +37,7 @@ func TestRestoreTakesTheVirtualAddressOfTheFile(t *testing.T) {
 			s.edit("10.0.0.100/24", address)
 			from := s.withOldSnapshot()
 			s.in.AllowDataLoss = true
-			s.recoverPlan(from).exits(0, "--control-plane-endpoint 10.0.0.100:8443 --virtual-ip "+address+" ")
+			s.recoverPlan(from).exits(0, "--control-plane-endpoint 10.0.0.100:16443 --virtual-ip "+address+" ")
 		})
 	}
 }

@@ -61,7 +61,7 @@ func TestHostOfTheEndpointStays(t *testing.T) {
 		simulate(t, "stacked", func(s *site) {
 			s.Names["api.example.com"] = "10.0.0.11"
 			s.edit("loadBalancer: {virtualIP: 10.0.0.100/24}", "")
-			s.edit("10.0.0.100:8443", endpoint)
+			s.edit("10.0.0.100:16443", endpoint)
 			s.apply().exits(0)
 			s.reboot(cluster.RebootOptions{BootedBefore: time.Now()}).exits(5, "cp-1: no other host can serve", "--allow-outage").unchanged()
 			s.markAbsent("cp-1")
@@ -158,7 +158,7 @@ func TestResetBelievesTheCluster(t *testing.T) {
 		s.edit("- {name: worker-1, address: 10.0.0.21}\n", "")
 		in := s.input()
 		in.Confirm = func(_ context.Context, r *cluster.Result) error {
-			s.saw(r, nil).exits(0, "name      production", "endpoint  10.0.0.100:8443", "age       3d", "Nodes     4:", "not in the file: worker-1")
+			s.saw(r, nil).exits(0, "name      production", "endpoint  10.0.0.100:16443", "age       3d", "Nodes     4:", "not in the file: worker-1")
 			return errors.New("declined")
 		}
 		s.saw(cluster.Reset(s.Context(), in)).exits(1, "declined")

@@ -17,7 +17,7 @@ func TestRelocationWaitsForASilentWorker(t *testing.T) {
 		s.apply().exits(phases.CodeFailed, "the move is not finished")
 		s.powerOn("worker-1")
 		s.apply().exits(0).ran("worker-1: node set-address")
-		equal(s, "the worker's server", "https://10.1.0.100:8443", s.Machines["worker-1"].Kubelet.Server)
+		equal(s, "the worker's server", "https://10.1.0.100:16443", s.Machines["worker-1"].Kubelet.Server)
 		equal(s, "the record of the move", "", s.Machines["cp-1"].Disk[nodeinfo.MovesFile])
 	})
 }

@@ -160,7 +160,7 @@ func TestUnreachableRepositoryStopsOnlyItsChart(t *testing.T) {
 func TestEndpointMovesBeforeChartsThatNameIt(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
 		s.addChart("network", "values: {host: 10.0.0.100}")
-		s.addChart("other", `values: {url: "https://10.0.0.100:8443", unrelated: 10.0.0.1001}`)
+		s.addChart("other", `values: {url: "https://10.0.0.100:16443", unrelated: 10.0.0.1001}`)
 		s.apply().exits(0)
 		s.Names["api.example.com"] = "10.0.0.100"
 		s.edit("controlPlaneEndpoint: 10.0.0.100", "controlPlaneEndpoint: api.example.com")

@@ -186,7 +186,7 @@ func TestPartOfASideIsNoChoice(t *testing.T) {
 
 func TestHostOfTheEndpointJoinsThroughAnother(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
-		s.edit("10.0.0.100:8443", "10.0.0.11:6443")
+		s.edit("10.0.0.100:16443", "10.0.0.11:6443")
 		s.edit("loadBalancer: {virtualIP: 10.0.0.100/24}\n", "")
 		alive := s.split("cp-", splitCases["FirstOfThree"])
 		s.choose(alive, "cp-1")

@@ -324,7 +324,7 @@ func TestRestartOfSystemPodsFailsIfNoPodCanBeInspected(t *testing.T) {
 
 func TestRollbackBringsTheHostOfTheEndpointBack(t *testing.T) {
 	simulate(t, "stacked", func(s *site) {
-		s.edit("10.0.0.100:8443", "api.example.com:6443")
+		s.edit("10.0.0.100:16443", "api.example.com:6443")
 		s.edit("loadBalancer: {virtualIP: 10.0.0.100/24}\n", "")
 		s.Names["api.example.com"] = "10.0.0.12"
 		from := s.withOldSnapshot()

@@ -42,7 +42,7 @@ func TestStatusNamesAnAbsentLoadBalancerThatHadTheEndpoint(t *testing.T) {
 func (s *site) createBehind(endpoint string) {
 	s.Helper()
 	s.edit("loadBalancer: {virtualIP: 10.0.0.100/24}\n", "")
-	s.edit("10.0.0.100:8443", endpoint)
+	s.edit("10.0.0.100:16443", endpoint)
 	s.apply().exits(0)
 }
 

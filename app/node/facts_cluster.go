@@ -245,6 +245,7 @@ func (s *survey) readBalancer(ctx context.Context) {
 		}
 		if p.Balances() {
 			lb.Installed, lb.Port = true, lbfiles.Port(data)
+			lb.OtherPorts = slices.DeleteFunc(lbfiles.Ports(data), func(port uint16) bool { return port == lb.Port })
 			for _, server := range lbfiles.Servers(data) {
 				lb.Servers = append(lb.Servers, server.String())
 			}

@@ -114,6 +114,7 @@ func savedConfig(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 	cluster.Running.Etcd = saved.etcdTag(ctx)
 	c := in.Config
 	endpoint, virtual := c.Cluster.ControlPlaneEndpoint, c.Cluster.LoadBalancer
+	ports := c.Cluster.PreviousPorts
 	saved.endpoint = cluster.ControlPlaneEndpoint
 	c.Cluster, c.DryRun = *cluster, in.DryRun
 	c.Local.Port = cmp.Or(c.Local.Port, was.Port())
@@ -127,6 +128,8 @@ func savedConfig(ctx context.Context, m *app.Machine, in RestoreInput, saved *sa
 		lb.VirtualIP, lb.Bits = virtual.VirtualIP, virtual.Bits
 		c.Cluster.LoadBalancer = &lb
 	}
+	c.Cluster.PreviousPorts = cmp.Or(ports, c.Cluster.PortsKeptFrom(cluster, was.Port()))
+	c.Cluster.NextPort = 0
 	if err := m.CompleteInit(ctx, c, func(label string) (string, error) { return m.Version(ctx, label, notify) }); err != nil {
 		return nil, err
 	}

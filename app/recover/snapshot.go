@@ -48,7 +48,7 @@ type RestoreInput struct {
 	Datastore, DatastoreEndpoint string
 	// LoadOnly ends the run when that database has the snapshot, before any API server starts. A run without it goes on.
 	LoadOnly bool
-	// Config has this node's name and address and the control-plane endpoint, as far as the
+	// Config has this node's name and address, the control-plane endpoint and its previous ports, as far as the
 	// user sets them. The rest comes from the snapshot.
 	Config  *config.Init
 	Environ []string

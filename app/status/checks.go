@@ -22,6 +22,7 @@ func (x *session) checks() checkList {
 		x.pressureCheck(),
 		{readNodes: x.failingPods},
 		{readNodes: x.unreachableKubelets},
+		x.balancerPortCheck(),
 		x.keysCheck(),
 		originCheck(),
 		when(x.onNode() && x.diagnosesMachine(), x.renewalCheck()),

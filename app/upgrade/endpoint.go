@@ -31,14 +31,14 @@ type EndpointInput struct {
 	// LoadBalancer lets the control planes run load balancers with a virtual address; nil
 	// leaves that as it is.
 	LoadBalancer *config.LoadBalancer
-	// ForgetOld drops the name of the earlier endpoint from the certificates.
+	// ForgetOld drops the name of the earlier endpoint from the certificates, and its port from the load balancers.
 	ForgetOld bool
 }
 
 // SetEndpoint gives a running cluster another control-plane endpoint. Clients can use both at
-// all times: first, the certificates of all control planes get the new name, which takes a
-// Refresh on each; then the same call makes clients use it. Title gets the title of a run,
-// notify its events.
+// all times: first, the certificates of all control planes get the new name, and their load
+// balancers the new port, which takes a Refresh on each; then the same call makes clients use it.
+// Title gets the title of a run, notify its events.
 func SetEndpoint(ctx context.Context, a *app.App, in EndpointInput, title func(string), notify func(phases.Event)) (*ReconfigureResult, error) {
 	x, err := begin(ctx, a, "hactl endpoint set", in.ReconfigureInput, output{title, notify})
 	if err != nil {
@@ -49,37 +49,54 @@ func SetEndpoint(ctx context.Context, a *app.App, in EndpointInput, title func(s
 	if err != nil {
 		return nil, err
 	}
-	m := x.m
 	if in.ForgetOld {
 		return x.forgetEndpoint(ctx, in, from)
 	}
 	named := withNames(from, in.Endpoint.Host, from.ControlPlaneEndpoint.Host)
-	unnamed, err := serversWithout(ctx, m, in.Endpoint.Host)
+	named.NextPort = nextPort(from, in.Endpoint)
+	to := *named
+	to.ControlPlaneEndpoint = in.Endpoint
+	if in.LoadBalancer != nil {
+		to.LoadBalancer = vrrp.Complete(in.LoadBalancer, from.LoadBalancer)
+	}
+	to.PreviousPorts = to.PortsKeptFrom(from, x.apiPort())
+	to.NextPort = 0
+	if named.NextPort != 0 { // no load balancer gets a port that the endpoint cannot have
+		if _, err := x.nodeConfig(ctx, &to, "", in.options()); err != nil {
+			return nil, err
+		}
+	}
+	unready, err := x.unready(ctx, in.Endpoint.Host, named.NextPort)
 	if err != nil {
 		return nil, err
 	}
-	if len(unnamed) > 0 {
+	if len(unready) > 0 || named.NextPort != 0 && named.NextPort != from.NextPort {
 		r, err := x.reconfigure(ctx, in.ReconfigureInput, &reconfiguration{from: from, to: named})
 		if err != nil || in.DryRun {
 			return r, err
 		}
-		if r.Unnamed, err = serversWithout(ctx, m, in.Endpoint.Host); err != nil || len(r.Unnamed) > 0 {
+		if r.Unnamed, err = x.unready(ctx, in.Endpoint.Host, named.NextPort); err != nil || len(r.Unnamed) > 0 {
 			return r, err
 		}
 		if from, err = x.recorded(ctx); err != nil {
 			return nil, err
 		}
 	}
-	to := *named
-	to.ControlPlaneEndpoint = in.Endpoint
-	if in.LoadBalancer != nil {
-		to.LoadBalancer = vrrp.Complete(in.LoadBalancer, from.LoadBalancer)
-	}
 	change := &reconfiguration{from: from, to: &to}
 	if from.ControlPlaneEndpoint != in.Endpoint {
-		change.server = earlierServer(ctx, m, from.ControlPlaneEndpoint, x.own)
+		change.server = earlierServer(ctx, x.m, from.ControlPlaneEndpoint, x.own)
 	}
 	return x.reconfigure(ctx, in.ReconfigureInput, change)
+}
+
+// unready returns the control planes that lack the name of a new endpoint, or may lack its port, if that is not 0.
+func (x *session) unready(ctx context.Context, name string, port uint16) ([]string, error) {
+	unnamed, err := serversWithout(ctx, x.m, name)
+	if err != nil || port == 0 {
+		return unnamed, err
+	}
+	behind, err := planesBehind(ctx, x.m)
+	return slices.Compact(slices.Sorted(slices.Values(append(unnamed, behind...)))), err
 }
 
 // earlierServer returns the URL of an endpoint that is about to change. Only a cluster without an
@@ -112,9 +129,8 @@ func withNames(c *config.Cluster, names ...string) *config.Cluster {
 	return &to
 }
 
-// serversWithout returns the API servers whose certificates are not valid for a name. One that does
-// not answer is a fault: it would come back without the name.
-func serversWithout(ctx context.Context, m *app.Machine, name string) ([]string, error) {
+// apiServers returns the API servers of all control planes.
+func apiServers(ctx context.Context, m *app.Machine) ([]lbfiles.Server, error) {
 	known := loadbalancer.Names(ctx, m.API)
 	servers, err := loadbalancer.Servers(ctx, m.API, known)
 	if err != nil {
@@ -124,6 +140,16 @@ func serversWithout(ctx context.Context, m *app.Machine, name string) ([]string,
 		if !slices.ContainsFunc(servers, func(s lbfiles.Server) bool { return s.Address == k.Address }) {
 			servers = append(servers, k)
 		}
+	}
+	return servers, nil
+}
+
+// serversWithout returns the API servers whose certificates are not valid for a name. One that does
+// not answer is a fault: it would come back without the name.
+func serversWithout(ctx context.Context, m *app.Machine, name string) ([]string, error) {
+	servers, err := apiServers(ctx, m)
+	if err != nil {
+		return nil, err
 	}
 	var list []string
 	for _, s := range servers {
@@ -140,7 +166,7 @@ func serversWithout(ctx context.Context, m *app.Machine, name string) ([]string,
 	return list, nil
 }
 
-// forgetEndpoint drops the name of the earlier endpoint, if nobody uses it any more.
+// forgetEndpoint drops the name and the port of the earlier endpoint, if nobody uses it any more.
 func (x *session) forgetEndpoint(ctx context.Context, in EndpointInput, from *config.Cluster) (*ReconfigureResult, error) {
 	latest, err := rollout.Read(ctx, x.m.API, apiLimit())
 	if err != nil {
@@ -154,7 +180,7 @@ func (x *session) forgetEndpoint(ctx context.Context, in EndpointInput, from *co
 	switch {
 	case err != nil:
 		return nil, err
-	case len(old) == 0 || from.ControlPlaneEndpoint != in.Endpoint:
+	case len(old) == 0 && from.PreviousPorts == "" || from.ControlPlaneEndpoint != in.Endpoint:
 		return nil, phases.CodeUsage.Fault("no earlier endpoint than "+in.Endpoint.String()+" is recorded", nil,
 			"set the endpoint first: hactl endpoint set HOST:PORT")
 	case len(remaining) > 0:
@@ -162,6 +188,7 @@ func (x *session) forgetEndpoint(ctx context.Context, in EndpointInput, from *co
 			"run on each of them: hactl node refresh")
 	}
 	to := *from
+	to.PreviousPorts = ""
 	to.APIServerSANs = slices.DeleteFunc(slices.Clone(from.APIServerSANs), func(n string) bool { return slices.Contains(old, n) && n != in.Endpoint.Host })
 	return x.reconfigure(ctx, in.ReconfigureInput, &reconfiguration{from: from, to: &to, forget: true})
 }
@@ -171,6 +198,9 @@ func changeChecks(m *app.Machine, c *config.Init, change *reconfiguration) []pha
 	var list []phases.Check
 	if c.Cluster.LoadBalancer == nil && change.from.ControlPlaneEndpoint != c.Cluster.ControlPlaneEndpoint {
 		list = append(list, newEndpointCheck(m, c))
+	}
+	if c.Cluster.LoadBalancer != nil && nextPort(change.from, c.Cluster.ControlPlaneEndpoint) != 0 {
+		list = append(list, newPortCheck(m, c.Cluster.ControlPlaneEndpoint))
 	}
 	if !reflect.DeepEqual(change.from.Etcd.External, change.to.Etcd.External) {
 		here := func(context.Context) (host.Files, error) { return m.Host, nil }

@@ -160,6 +160,7 @@ func (x *session) reconfigure(ctx context.Context, in ReconfigureInput, change *
 		return nil, err
 	}
 	list := reconfigurePhases()
+	recordPortFirst(list, change)
 	if rollout.WidensPods(change.from, change.to) {
 		s.widening = podnetwork.Widening{
 			Host: x.m.Host, API: x.m.API, From: change.from.Networking.PodSubnets, To: change.to.Networking.PodSubnets, DryRun: in.DryRun,
@@ -250,8 +251,8 @@ type ReconfigureResult struct {
 	Remaining []string `json:"remaining,omitempty"`
 	// Again says that a change of failover takes another run, once no node remains.
 	Again bool `json:"again,omitempty"`
-	// Unnamed are control planes whose certificates lack the name of a new endpoint, so
-	// that clients do not use it yet.
+	// Unnamed are control planes whose certificates lack the name of a new endpoint, or whose
+	// load balancers lack its port, so that clients do not use it yet.
 	Unnamed []string       `json:"controlPlanesWithoutName,omitempty"`
 	DryRun  *report.DryRun `json:"dryRun,omitempty"`
 }
@@ -272,8 +273,8 @@ func (r *ReconfigureResult) Text(w io.Writer) error {
 	p.Line("")
 	switch {
 	case len(r.Unnamed) > 0:
-		p.Line("The certificate of %s is valid for the new endpoint. Clients use it as soon as those", r.Node)
-		p.Line("of the other control planes are, too. On each of these, run: hactl node refresh")
+		p.Line("%s is ready for the new endpoint. Clients use it as soon as", r.Node)
+		p.Line("the other control planes are, too. On each of these, run: hactl node refresh")
 		p.Line("  %s", strings.Join(r.Unnamed, ", "))
 		p.Line("Then run the same command again.")
 	case len(r.Remaining) > 0:

@@ -28,7 +28,7 @@ var clusterFlags = map[string]flag{
 	"virtual-ip of cluster new":             {usage: "free address in the hosts' network for the control planes to share, such as 10.0.0.100/24", typed: true},
 	"drain-timeout of cluster":              {usage: "how long to wait for the evicted pods of a node (default: 5m)", typed: true},
 	"emulate of cluster":                    {usage: "stop the last minor upgrade while it can still be rolled back, before etcd and the kubelets", typed: true},
-	"forget-old of cluster":                 {usage: "remove names that the file does not list, such as a previous endpoint, from the API servers' certificates", typed: true},
+	"forget-old of cluster":                 {usage: "remove names that the file does not list, such as a previous endpoint, from the API servers' certificates, and previous ports from the load balancers", typed: true},
 	"from of cluster bundle":                {usage: "version that the cluster has now, for an upgrade (default: that of the file)", typed: true},
 	"follow":                                {usage: "go on showing new lines", short: "f", typed: true},
 	"host of cluster diff":                  {usage: "names of the only nodes to compare (default: all)", typed: true},

@@ -34,6 +34,15 @@ func (p *Parser) HostPort(flag, s string) config.HostPort {
 	return hp
 }
 
+// Ports reads a list of ports.
+func (p *Parser) Ports(flag, s string) config.PortList {
+	list, err := config.ParsePortList(s)
+	if err != nil {
+		p.Add(flag, err.Error(), "write them as 6443,8443")
+	}
+	return list
+}
+
 // Address reads an IP address.
 func (p *Parser) Address(flag, s string) netip.Addr {
 	if s == "" {

@@ -77,8 +77,10 @@ func NewRecover(h *cli.Program) *cobra.Command {
 				return nil, cli.Usage("--load-only is for a restore into an SQL datastore", "use it with --snapshot and --datastore")
 			}
 			in.Rehearsal = rehearse
-			if saved.File == "" && cli.Typed(c, "virtual-ip") {
-				return nil, cli.Usage("--virtual-ip needs --snapshot", "leave it out to recover with the data of this node")
+			for _, flag := range []string{"virtual-ip", "previous-ports"} {
+				if saved.File == "" && cli.Typed(c, flag) {
+					return nil, cli.Usage("--"+flag+" needs --snapshot", "leave it out to recover with the data of this node")
+				}
 			}
 			if saved.File == "" {
 				if err := checkUnchanged(c, h); err != nil {
@@ -98,7 +100,7 @@ func NewRecover(h *cli.Program) *cobra.Command {
 	}
 	cli.Describe(c.Flags(), cli.Vars{
 		"dry-run": &in.DryRun, "yes of recover": &yes, "snapshot": &saved.File, "node-name": &saved.Config.Node.Name,
-		"virtual-ip":                  &saved.virtual,
+		"virtual-ip": &saved.virtual, "previous-ports": &saved.ports,
 		"apiserver-advertise-address": &saved.address, "control-plane-endpoint of recover": &saved.endpoint,
 		"ignore-preflight-errors": &saved.Config.Node.IgnorePreflight, "ca-cert-hash": &saved.Pins, "token-ttl": &saved.token.TTL,
 		"datastore of recover": &saved.Datastore, "datastore-endpoint of recover": &saved.DatastoreEndpoint,
@@ -126,8 +128,8 @@ func checkUnchanged(c *cobra.Command, h *cli.Program) error {
 // savedFlags are those that need --snapshot.
 type savedFlags struct {
 	recover.RestoreInput
-	address, endpoint, virtual string
-	token                      config.Token
+	address, endpoint, virtual, ports string
+	token                             config.Token
 }
 
 // complete parses the flags and reads what opens the snapshot.
@@ -135,6 +137,7 @@ func (f *savedFlags) complete(ctx context.Context, h *cli.Program, open *cli.Ope
 	p := &cli.Parser{}
 	f.Config.Local.Address = p.Address("--apiserver-advertise-address", f.address)
 	f.Config.Cluster.ControlPlaneEndpoint = p.HostPort("--control-plane-endpoint", f.endpoint)
+	f.Config.Cluster.PreviousPorts = p.Ports("--previous-ports", f.ports)
 	if f.virtual != "" {
 		lb := &config.LoadBalancer{}
 		if lb.VirtualIP, lb.Bits, err = config.ParseVirtualIP(f.virtual); err != nil {

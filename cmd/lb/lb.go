@@ -21,8 +21,8 @@ func New(h *cli.Program) *cobra.Command {
 
 // lbFlags describe a load balancer.
 type lbFlags struct {
-	in               lb.Input
-	endpoint, config string
+	in                           lb.Input
+	endpoint, config, otherPorts string
 }
 
 func (f *lbFlags) register(s *pflag.FlagSet) {
@@ -39,7 +39,7 @@ func (f *lbFlags) registerShared(s *pflag.FlagSet) {
 	cli.Describe(s, cli.Vars{
 		"bind-port": &f.in.BindPort, "check": &f.in.Check, "interface": &f.in.Interface,
 		"kubeconfig of lb": &f.in.Kubeconfig, "router-id": &f.in.RouterID, "unicast": &f.in.Unicast,
-		"virtual-ip of lb": &f.in.VirtualIP,
+		"virtual-ip of lb": &f.in.VirtualIP, "other-ports": &f.otherPorts,
 	})
 }
 
@@ -48,6 +48,10 @@ func (f *lbFlags) input(program string, r render.Renderer, h *cli.Program) (in l
 	p := &cli.Parser{}
 	in = f.in
 	in.Program, in.Endpoint, in.Kubeconfig = program, p.HostPort("--endpoint", f.endpoint), cli.Absolute(in.Kubeconfig)
+	in.OtherPorts = p.Ports("--other-ports", f.otherPorts)
+	if program == "keepalived" && in.OtherPorts != "" {
+		p.Add("--other-ports", "has no effect with keepalived", "use it with haproxy or nginx")
+	}
 	if len(p.Problems) > 0 {
 		return in, &config.InvalidError{Problems: p.Problems}
 	}

@@ -21,8 +21,8 @@ func newSync(h *cli.Program) *cobra.Command {
 
 			The file is written and the service reloaded only when the list changes. While
 			the cluster does not answer, the list is left unchanged; it is never emptied. The
-			file must have been written by hactl lb install, with the same --bind-port and
-			--check. The unit that hactl lb install --sync installs runs this command.
+			file must have been written by hactl lb install, with the same ports and --check.
+			The unit that hactl lb install --sync installs runs this command.
 		`),
 		Example: cli.Examples(`
 			# Until it is stopped

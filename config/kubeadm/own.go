@@ -19,6 +19,8 @@ type (
 		Profile           string `json:"profile,omitempty"`
 		SecretsEncryption *bool  `json:"secretsEncryption,omitempty"`
 		Failover          string `json:"failover,omitempty"`
+		PreviousPorts     string `json:"previousPorts,omitempty"`
+		NextPort          int32  `json:"nextPort,omitempty"`
 
 		Datastore      *datastore      `json:"datastore,omitempty"`
 		MemoryRequests *memoryRequests `json:"memoryRequests,omitempty"`
@@ -56,6 +58,8 @@ func EncodeOwn(h *config.HighAvailability) ([]byte, error) {
 	own := &highAvailability{RenewCertificates: h.RenewCertificates.Bool(), APIBalancer: h.APIBalancer, NodeIdentity: h.NodeIdentity}
 	own.Profile, own.SecretsEncryption = string(h.Profile), h.SecretsEncryption.Bool()
 	own.Failover = string(h.Failover)
+	own.PreviousPorts = string(h.PreviousPorts)
+	own.NextPort = int32(h.NextPort)
 	if b := h.LoadBalancer; b != nil {
 		own.LoadBalancer = &loadBalancer{
 			VirtualIP: b.Address(), Interface: b.Interface, RouterID: int32(b.RouterID), Unicast: b.Unicast, Check: b.Check,
@@ -84,6 +88,7 @@ func (r *reader) convertOwn(d *Documents) {
 		NodeIdentity: r.own.NodeIdentity, Profile: config.Profile(r.own.Profile),
 		SecretsEncryption: config.SwitchOf(r.own.SecretsEncryption), Failover: config.Failover(r.own.Failover),
 	}
+	r.convertPorts(&d.HighAvailability)
 	if in := r.own.Datastore; in != nil {
 		d.Datastore = &config.Datastore{
 			Type: config.DatastoreType(in.Type), Endpoint: in.Endpoint, User: in.User,
@@ -98,6 +103,17 @@ func (r *reader) convertOwn(d *Documents) {
 	}
 	if d.Join != nil {
 		d.Join.HighAvailability = d.HighAvailability.Clone()
+	}
+}
+
+func (r *reader) convertPorts(h *config.HighAvailability) {
+	var err error
+	if h.PreviousPorts, err = config.ParsePortList(r.own.PreviousPorts); err != nil {
+		from{r: r, kind: KindOwn, path: "previousPorts"}.bad("", "%s", err)
+	}
+	h.NextPort = uint16(r.own.NextPort)
+	if int32(h.NextPort) != r.own.NextPort {
+		from{r: r, kind: KindOwn, path: "nextPort"}.bad("", "%d is not a port from 1 to 65535", r.own.NextPort)
 	}
 }
 

@@ -2,7 +2,7 @@
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 kubernetesVersion: v1.37.4
-controlPlaneEndpoint: 10.0.0.100:8443
+controlPlaneEndpoint: 10.0.0.100:16443
 networking: {podSubnet: 10.244.0.0/16}
 ---
 apiVersion: hactl.io/v1alpha1

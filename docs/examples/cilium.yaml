@@ -2,7 +2,7 @@
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 kubernetesVersion: v1.37.4
-controlPlaneEndpoint: 10.0.0.100:8443
+controlPlaneEndpoint: 10.0.0.100:16443
 networking: {podSubnet: 10.244.0.0/16}
 proxy: {disabled: true}
 ---
@@ -28,7 +28,7 @@ charts:
     loadBalancer: {serviceTopology: true} # for the nodes' own DNS pods, with failover: fast
     # controlPlaneEndpoint, because no Service works before Cilium runs.
     k8sServiceHost: 10.0.0.100
-    k8sServicePort: 8443
+    k8sServicePort: 16443
     # Restart the pods when these values change.
     rollOutCiliumPods: true
     operator: {rollOutPods: true} # with only one node, add replicas: 1

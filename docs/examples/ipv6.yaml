@@ -3,7 +3,7 @@
 apiVersion: kubeadm.k8s.io/v1beta4
 kind: ClusterConfiguration
 kubernetesVersion: v1.37.4
-controlPlaneEndpoint: "[fd77::5]:8443"
+controlPlaneEndpoint: "[fd77::5]:16443"
 networking: {podSubnet: "fd00:244::/56", serviceSubnet: "fd00:96::/112"}
 ---
 apiVersion: hactl.io/v1alpha1

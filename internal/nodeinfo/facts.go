@@ -2,7 +2,10 @@
 // imports nothing of hactl, so that both sides can use it.
 package nodeinfo
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Role is what a machine's files make it.
 type Role string
@@ -238,8 +241,16 @@ type LoadBalancer struct {
 	// Port is where it listens, and VirtualIP the address that Keepalived holds for it.
 	Port      uint16 `json:"port,omitempty"`
 	VirtualIP string `json:"virtualIP,omitempty"`
+	// OtherPorts are served as well, while the endpoint changes its port.
+	OtherPorts []uint16 `json:"otherPorts,omitempty"`
 	// RouterID is that of Keepalived's VRRP group. RouterIDTaken says that a host which is no node hears
 	// another group with that ID; the status of a control plane says so itself.
 	RouterID      int  `json:"routerID,omitempty"`
 	RouterIDTaken bool `json:"routerIDTaken,omitempty"`
 }
+
+// Ports returns Port and OtherPorts.
+func (lb LoadBalancer) Ports() []uint16 { return append([]uint16{lb.Port}, lb.OtherPorts...) }
+
+// Serves reports whether a port is one of Ports.
+func (lb LoadBalancer) Serves(port uint16) bool { return slices.Contains(lb.Ports(), port) }

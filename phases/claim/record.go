@@ -20,6 +20,7 @@ import (
 // unrecorded are the settings that may change from run to run, since nothing
 // that stays is made of them, and the secrets.
 var unrecorded = []string{
+	"highAvailability.previousPorts",
 	"initConfiguration.bootstrapTokens",
 	"initConfiguration.certificateKey",
 	"initConfiguration.dryRun",

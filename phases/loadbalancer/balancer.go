@@ -49,6 +49,8 @@ type Input struct {
 	Endpoint config.HostPort
 	// BindPort is where the balancer listens; 0 means the endpoint's port.
 	BindPort uint16
+	// OtherPorts are served as well, while the endpoint changes its port.
+	OtherPorts config.PortList
 	// Servers are the API servers, as NAME=ADDRESS:PORT or ADDRESS:PORT.
 	Servers []string
 	// Check is "readyz" or "tcp".
@@ -162,6 +164,8 @@ func usage(what string, fixes ...string) error {
 	return phases.CodeUsage.Fault(what, nil, fixes...)
 }
 
+func (b *Balancer) otherPorts() config.PortList { return b.in.OtherPorts.Without(b.Port) }
+
 // Render makes the file.
 func (b *Balancer) Render(servers []lbfiles.Server) ([]byte, error) {
 	var data []byte
@@ -169,11 +173,12 @@ func (b *Balancer) Render(servers []lbfiles.Server) ([]byte, error) {
 	switch b.Program {
 	case HAProxy:
 		data, err = lbfiles.HAProxy{
-			Port: b.Port, Servers: servers, Check: b.check, OfNode: b.ofNode,
+			Port: b.Port, OtherPorts: b.otherPorts().Ports(), Servers: servers, Check: b.check, OfNode: b.ofNode,
 			IPv6: b.dialect.ipv6, Version: b.dialect.haproxy,
 		}.Render()
 	case Nginx:
-		if file := (lbfiles.Nginx{Port: b.Port, Servers: servers, Version: b.dialect.nginx}); b.dialect.ipv6 {
+		file := lbfiles.Nginx{Port: b.Port, OtherPorts: b.otherPorts().Ports(), Servers: servers, Version: b.dialect.nginx}
+		if b.dialect.ipv6 {
 			data, err = file.RenderDualStack()
 		} else {
 			data, err = file.Render()
@@ -205,6 +210,7 @@ func (b *Balancer) Task(servers []lbfiles.Server, force bool) (Task, error) {
 	t := Task{Machine: b.Machine, Program: b.Program, Config: config, Force: force, Port: b.Port, Limit: serveLimit, OfNode: b.ofNode}
 	if b.Program.Balances() {
 		t.Servers = addressesOf(servers)
+		t.OtherPorts = b.otherPorts().Ports()
 	} else {
 		t.Address, t.Interface = b.Keep.Address.Addr(), b.Keep.Interface
 	}
@@ -215,6 +221,9 @@ func (b *Balancer) Task(servers []lbfiles.Server, force bool) (Task, error) {
 func (b *Balancer) Where() string {
 	if !b.Program.Balances() {
 		return fmt.Sprintf("%s on %s", b.Keep.Address, b.Keep.Interface)
+	}
+	if others := b.otherPorts(); others != "" {
+		return fmt.Sprintf("port %d, and also %s", b.Port, others)
 	}
 	return fmt.Sprintf("port %d", b.Port)
 }
@@ -229,6 +238,9 @@ func (b *Balancer) SyncUnit() (Unit, error) {
 	command := []string{
 		hactl, "lb", "sync", string(b.Program), fmt.Sprintf("--bind-port=%d", b.Port), "--check=" + string(b.check),
 		"--kubeconfig=" + b.in.Kubeconfig,
+	}
+	if others := b.otherPorts(); others != "" {
+		command = append(command, "--other-ports="+string(others))
 	}
 	if b.ofNode {
 		command = append(command, "--virtual-ip="+b.in.VirtualIP, "--interface="+b.in.Interface,
@@ -256,7 +268,8 @@ func (b *Balancer) CheckSyncUnit(ctx context.Context) error {
 	}
 	command := strings.Join(units.Command(unit), " ")
 	same := fmt.Sprintf("sync %s --bind-port=%d --check=%s ", b.Program, b.Port, b.check)
-	if strings.Contains(command, same) || !strings.Contains(command, fmt.Sprintf("sync %s ", b.Program)) {
+	hasSamePorts := strings.Join(units.Values(unit, "other-ports"), ",") == string(b.otherPorts())
+	if strings.Contains(command, same) && hasSamePorts || !strings.Contains(command, fmt.Sprintf("sync %s ", b.Program)) {
 		return nil
 	}
 	return phases.CodeUnsafe.Fault(SyncUnit+" keeps "+string(b.Program)+" with other settings, and would bring them back", nil).With(

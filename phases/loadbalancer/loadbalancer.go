@@ -100,6 +100,8 @@ type Task struct {
 	// Port is where clients connect to: on this host or, of Keepalived, at
 	// Address.
 	Port uint16
+	// OtherPorts are served like Port by a program that balances.
+	OtherPorts []uint16
 	// Servers are the API servers behind a program that balances.
 	Servers []netip.AddrPort
 	// Address and Interface are what Keepalived holds, and where.
@@ -111,6 +113,9 @@ type Task struct {
 	// control plane: users have other words for what they choose.
 	OfNode bool
 }
+
+// ports returns all ports of the program, Port first.
+func (t *Task) ports() []uint16 { return append([]uint16{t.Port}, t.OtherPorts...) }
 
 // Phases are those that set a program up, in order. They may run again at
 // any time; what is right is left alone.

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -40,7 +41,8 @@ func followMove(ctx context.Context, m *Moved) error {
 	own, ownErr := lbfiles.ParseServer(flag("own-server"))
 	port, portErr := strconv.ParseUint(flag("bind-port"), 10, 16)
 	router, routerErr := strconv.Atoi(flag("router-id"))
-	if err := cmp.Or(ownErr, portErr, routerErr); err != nil {
+	others, othersErr := config.ParsePortList(strings.Join(units.Values(unit, "other-ports"), ","))
+	if err := cmp.Or(ownErr, portErr, routerErr, othersErr); err != nil {
 		return fmt.Errorf("read %s: %w", SyncFile, err)
 	}
 	servers, _, err := Installed(ctx, m.Host, HAProxy)
@@ -57,7 +59,7 @@ func followMove(ctx context.Context, m *Moved) error {
 		return err
 	}
 	return Rebalance(ctx, m.Machine, Input{
-		OwnServer: own.String(), BindPort: uint16(port), RouterID: router, Check: flag("check"),
+		OwnServer: own.String(), BindPort: uint16(port), OtherPorts: others, RouterID: router, Check: flag("check"),
 		VirtualIP: flag("virtual-ip"), Interface: flag("interface"), Unicast: slices.Contains(units.Command(unit), "--unicast"),
 	}, servers)
 }

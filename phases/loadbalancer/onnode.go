@@ -24,7 +24,9 @@ type OnNode struct {
 	LB *config.LoadBalancer // nil where others balance
 	// Endpoint is what clients use; HAProxy listens at its port.
 	Endpoint config.HostPort
-	Own      lbfiles.Server // this node's API server
+	// OtherPorts are served as well, while the endpoint changes its port.
+	OtherPorts config.PortList
+	Own        lbfiles.Server // this node's API server
 	// API returns the one that knows the other control planes; nil means that
 	// only this node is known.
 	API func() kube.API
@@ -221,7 +223,7 @@ func (b *OnNode) balancer(p Program, servers []lbfiles.Server) (*Balancer, error
 		Machine: b.Machine, Program: p, Port: b.Endpoint.Port, Servers: servers, check: lbfiles.Check(b.LB.Check), ofNode: true,
 		in: Input{
 			Program: string(p), VirtualIP: b.LB.Address(), Interface: b.LB.Interface, Unicast: b.LB.Unicast,
-			RouterID: cmp.Or(b.LB.RouterID, config.DefaultRouterID), OwnServer: b.Own.String(),
+			RouterID: cmp.Or(b.LB.RouterID, config.DefaultRouterID), OwnServer: b.Own.String(), OtherPorts: b.OtherPorts,
 			Balancers: hosts, State: string(lbfiles.Backup), Priority: lbfiles.Ranks(addresses)[own],
 		},
 	}
@@ -247,7 +249,7 @@ func Rebalance(ctx context.Context, m Machine, in Input, servers []lbfiles.Serve
 	if lb.VirtualIP, lb.Bits, err = config.ParseVirtualIP(in.VirtualIP); err != nil {
 		return usage("--virtual-ip: " + err.Error())
 	}
-	b := &OnNode{Machine: m, LB: lb, Endpoint: config.HostPort{Port: in.BindPort}, Own: own}
+	b := &OnNode{Machine: m, LB: lb, Endpoint: config.HostPort{Port: in.BindPort}, OtherPorts: in.OtherPorts, Own: own}
 	if err := b.makeTasks(ctx, servers); err != nil {
 		return err
 	}

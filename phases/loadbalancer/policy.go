@@ -23,11 +23,16 @@ const selinuxDir = "/sys/fs/selinux/"
 // policyWarnings returns a phases.WarningError for each security policy of the host that
 // may block the program. They are not failures, because local rules may allow it.
 func (t *Task) policyWarnings(ctx context.Context) error {
-	what, opening := string(t.Program), firewall.TCP(int(t.Port))
-	if t.Program == Keepalived {
-		what, opening = "keepalived, or every host takes the virtual address", firewall.VRRPFor(t.Address)
+	what := string(t.Program)
+	var openings []firewall.Opening
+	for _, port := range t.ports() {
+		openings = append(openings, firewall.TCP(int(port)))
 	}
-	return errors.Join(firewall.Check(ctx, t.Host, what, opening), t.selinux(ctx), t.needrestart(ctx))
+	if t.Program == Keepalived {
+		what = "keepalived, or every host takes the virtual address"
+		openings = []firewall.Opening{firewall.VRRPFor(t.Address)}
+	}
+	return errors.Join(firewall.Check(ctx, t.Host, what, openings...), t.selinux(ctx), t.needrestart(ctx))
 }
 
 const needrestartDir = "/etc/needrestart"

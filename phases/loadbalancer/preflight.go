@@ -37,7 +37,7 @@ func PreflightPhase() phases.Phase[Task] {
 // preflight returns nil or a *phases.Fault.
 func preflight(ctx context.Context, t *Task) error {
 	var problems []*phases.Fault
-	for _, check := range []func(context.Context) (*phases.Fault, error){t.installed, t.recentEnough, t.device, t.portFree} {
+	for _, check := range []func(context.Context) (*phases.Fault, error){t.installed, t.recentEnough, t.device, t.portsFree} {
 		p, err := check(ctx)
 		if err != nil {
 			return err
@@ -76,9 +76,9 @@ func (t *Task) installed(ctx context.Context) (*phases.Fault, error) {
 
 // listensAlready reports whether the program runs with a file of hactl's that makes
 // it listen on the port.
-func (t *Task) listensAlready(ctx context.Context) (bool, error) {
+func (t *Task) listensAlready(ctx context.Context, port uint16) (bool, error) {
 	f, err := t.readFile(ctx)
-	if err != nil || f.origin != lbfiles.Own || lbfiles.Port(f.data) != t.Port {
+	if err != nil || f.origin != lbfiles.Own || !slices.Contains(lbfiles.Ports(f.data), port) {
 		return false, err
 	}
 	// The note is gone after a reboot, but a unit that could not listen has failed.
@@ -111,20 +111,29 @@ func (t *Task) device(context.Context) (*phases.Fault, error) {
 		"name one that it has: "+words(t.OfNode, "--interface", "loadBalancer.interface (--virtual-ip-interface)")), nil
 }
 
-// portFree returns a fault if another program listens on the port.
-func (t *Task) portFree(ctx context.Context) (*phases.Fault, error) {
+// portsFree returns a fault if another program listens on one of the ports.
+func (t *Task) portsFree(ctx context.Context) (*phases.Fault, error) {
 	if !t.Program.Balances() {
 		return nil, nil
 	}
-	err := t.Listen(fmt.Sprintf(":%d", t.Port))
+	for _, port := range t.ports() {
+		if problem, err := t.portFree(ctx, port); problem != nil || err != nil {
+			return problem, err
+		}
+	}
+	return nil, nil
+}
+
+func (t *Task) portFree(ctx context.Context, port uint16) (*phases.Fault, error) {
+	err := t.Listen(fmt.Sprintf(":%d", port))
 	switch {
 	case err == nil:
 		return nil, nil
 	case !errors.Is(err, syscall.EADDRINUSE):
-		return listeners.Unusable(int(t.Port), err), nil
+		return listeners.Unusable(int(port), err), nil
 	}
 	var holders []string
-	for _, l := range listeners.Find(ctx, t.Host, int(t.Port)) {
+	for _, l := range listeners.Find(ctx, t.Host, int(port)) {
 		holders = append(holders, l.Name)
 	}
 	slices.Sort(holders)
@@ -135,13 +144,17 @@ func (t *Task) portFree(ctx context.Context) (*phases.Fault, error) {
 	// Only a process that may trace all others learns who listens; the unit that
 	// follows the control planes may not.
 	if len(holders) == 0 {
-		if own, err := t.listensAlready(ctx); err != nil || own {
+		if own, err := t.listensAlready(ctx, port); err != nil || own {
 			return nil, err
 		}
 	}
 	setting := words(t.OfNode, "--bind-port", "that of controlPlaneEndpoint (--control-plane-endpoint)")
-	fixes := []string{listeners.HowToFind(int(t.Port)), "or let clients use another port: " + setting}
-	what := fmt.Sprintf("port %d is taken", t.Port)
+	fixes := []string{listeners.HowToFind(int(port)), "or let clients use another port: " + setting}
+	if port != t.Port {
+		fixes[1] = "or, if the endpoint is to get that port, choose another; if it has left that port, give it up: " +
+			words(t.OfNode, "--other-ports", "--forget-old")
+	}
+	what := fmt.Sprintf("port %d is taken", port)
 	if len(holders) > 0 {
 		what += " by " + strings.Join(holders, ", ")
 	}

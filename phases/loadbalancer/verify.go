@@ -103,23 +103,30 @@ func (t *Task) anyReady(ctx context.Context) bool {
 }
 
 // local is where the program is to be reached on its own host.
-func (t *Task) local() string {
-	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), t.Port).String()
+func local(port uint16) string {
+	return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), port).String()
 }
 
 func (t *Task) serves(ctx context.Context) (bool, string, error) {
-	c, err := contact.Reach(ctx, t.Dial, t.local(), "127.0.0.1")
-	switch {
-	case err != nil:
-		return false, err.Error(), nil
-	case !c.Ready():
-		return false, fmt.Sprintf("/readyz answers %d", c.Status), nil
+	for _, port := range t.ports() {
+		c, err := contact.Reach(ctx, t.Dial, local(port), "127.0.0.1")
+		switch {
+		case err != nil:
+			return false, err.Error(), nil
+		case !c.Ready():
+			return false, fmt.Sprintf("/readyz answers %d", c.Status), nil
+		}
 	}
 	return true, "", nil
 }
 
 func (t *Task) listens(ctx context.Context) (bool, string, error) {
-	return t.accepts(ctx, t.local())
+	for _, port := range t.ports() {
+		if met, status, err := t.accepts(ctx, local(port)); !met {
+			return false, status, err
+		}
+	}
+	return true, "", nil
 }
 
 // holds says whether a host has the address: one that refuses connections has it

@@ -44,7 +44,11 @@ func (t *Task) openings(ctx context.Context) (list []firewall.Opening) {
 		if port := int(t.Cluster.ControlPlaneEndpoint.Port); port != 0 {
 			api = port
 		}
-		list = append(append(list, firewall.TCP(api)), t.vrrp(ctx)...)
+		list = append(list, firewall.TCP(api))
+		for _, port := range t.Cluster.OtherPorts(uint16(api)).Ports() {
+			list = append(list, firewall.TCP(int(port)))
+		}
+		list = append(list, t.vrrp(ctx)...)
 	}
 	if !t.isNode() {
 		return list

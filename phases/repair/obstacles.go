@@ -102,7 +102,11 @@ func (t *Task) portsOf(ctx context.Context, reader string) []int {
 		return []int{cmp.Or(t.Kubelet.Port, 10250)}
 	}
 	if isService(reader) {
-		return []int{int(loadbalancer.Port([]byte(t.text(ctx, balancerFileOf(reader)))))}
+		var ports []int
+		for _, port := range loadbalancer.Ports([]byte(t.text(ctx, balancerFileOf(reader)))) {
+			ports = append(ports, int(port))
+		}
+		return ports
 	}
 	port := map[string]int{roster.APIServer: 6443, controllerManager: 10257, scheduler: 10259}[reader]
 	pod := t.pod(ctx, reader)

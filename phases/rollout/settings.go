@@ -50,6 +50,10 @@ func Merge(cluster, given *config.Cluster, kinds []string) *config.Cluster {
 		c.NodeIdentity, c.Datastore = cmp.Or(given.NodeIdentity, cluster.NodeIdentity), cmp.Or(given.Datastore, cluster.Datastore)
 		c.Profile = cmp.Or(given.Profile, cluster.Profile)
 		c.SecretsEncryption = cmp.Or(given.SecretsEncryption, cluster.SecretsEncryption)
+		c.PreviousPorts = c.PortsKeptFrom(cluster, config.DefaultBindPort)
+		if given.PreviousPorts != "" { // a list with only the endpoint's port drops all others
+			c.PreviousPorts = given.PreviousPorts.Without(cmp.Or(c.ControlPlaneEndpoint.Port, config.DefaultBindPort))
+		}
 	}
 	if WidensPods(cluster, &c) && c.KubeProxy.ClusterCIDR == config.Join(cluster.Networking.PodSubnets) {
 		c.KubeProxy.ClusterCIDR = config.Join(c.Networking.PodSubnets)

@@ -117,9 +117,11 @@ var errNoServers = errors.New("the list of servers is empty")
 
 // HAProxy holds the parameters of haproxy.cfg.
 type HAProxy struct {
-	Port    uint16 // where clients connect to, on all addresses
-	Servers []Server
-	Check   Check
+	Port uint16 // where clients connect to, on all addresses
+	// OtherPorts are served like Port, and do not include it.
+	OtherPorts []uint16
+	Servers    []Server
+	Check      Check
 	// OfNode says that the file is part of a control plane.
 	OfNode bool
 	// IPv6 makes it listen on both families even if all servers have IPv4 addresses.
@@ -178,19 +180,30 @@ func (h HAProxy) connect() string {
 	return "2s"
 }
 
-// bind returns the address to listen on: all IPv4 addresses or, if a server has an
-// IPv6 address, those of both families.
+// bind returns the lines that listen: on all IPv4 addresses or, if a server has an
+// IPv6 address, on all addresses of both families.
 func (h HAProxy) bind() string {
 	if h.IPv6 || anyIPv6(h.Servers) {
-		return fmt.Sprintf(":::%d v4v6", h.Port)
+		return portLines("bind :::%d v4v6", h.Port, h.OtherPorts)
 	}
-	return fmt.Sprintf("*:%d", h.Port)
+	return portLines("bind *:%d", h.Port, h.OtherPorts)
+}
+
+// portLines formats the lines for each port.
+func portLines(format string, first uint16, others []uint16) string {
+	text := fmt.Sprintf(format, first)
+	for _, port := range others {
+		text += "\n" + fmt.Sprintf(format, port)
+	}
+	return text
 }
 
 // Nginx holds the parameters of nginx.conf.
 type Nginx struct {
-	Port    uint16 // where clients connect to, on all addresses
-	Servers []Server
+	Port uint16 // where clients connect to, on all addresses
+	// OtherPorts are served like Port, and do not include it.
+	OtherPorts []uint16
+	Servers    []Server
 	// Version is that of the nginx that loads the file; nil means a current one.
 	Version *version.Version
 }
@@ -206,9 +219,9 @@ func (n Nginx) render(ipv6 bool) ([]byte, error) {
 	if n.Servers, err = usable(n.Servers); err != nil {
 		return nil, err
 	}
-	listen := fmt.Sprintf("listen %d so_keepalive=on;", n.Port)
+	listen := portLines("listen %d so_keepalive=on;", n.Port, n.OtherPorts)
 	if ipv6 {
-		listen += fmt.Sprintf("\nlisten [::]:%d so_keepalive=on;", n.Port)
+		listen += "\n" + portLines("listen [::]:%d so_keepalive=on;", n.Port, n.OtherPorts)
 	}
 	probes := "proxy_socket_keepalive on;"
 	if n.Version != nil && n.Version.LessThan(version.MustParseGeneric("1.15.6")) {
@@ -306,18 +319,18 @@ var serverLine = regexp.MustCompile(`(?m)^\s*server (?:([A-Za-z0-9._-]+) (\S+:\d
 // so_keepalive=on;") with the port that clients connect to.
 var portLine = regexp.MustCompile(`(?m)^\s*(?:bind \S*:|listen )(\d+)\b`)
 
-// Port returns the port on which a file that Render wrote listens, 0 for none.
-func Port(file []byte) uint16 {
-	m := portLine.FindSubmatch(file)
-	if m == nil {
-		return 0
+// Ports returns the ports on which a file that Render wrote listens, the endpoint's first.
+func Ports(file []byte) (ports []uint16) {
+	for _, m := range portLine.FindAllSubmatch(file, -1) {
+		if port, err := strconv.ParseUint(string(m[1]), 10, 16); err == nil {
+			ports = append(ports, uint16(port))
+		}
 	}
-	port, err := strconv.ParseUint(string(m[1]), 10, 16)
-	if err != nil {
-		return 0
-	}
-	return uint16(port)
+	return ports
 }
+
+// Port returns the first of Ports, 0 for none.
+func Port(file []byte) uint16 { return cmp.Or(Ports(file)...) }
 
 // ListensOnIPv6 reports whether a file that Render wrote accepts clients over IPv6.
 func ListensOnIPv6(file []byte) bool {

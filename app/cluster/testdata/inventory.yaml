@@ -1,6 +1,6 @@
 all:
   vars:
-    hactl_endpoint: 10.0.0.100:8443
+    hactl_endpoint: 10.0.0.100:16443
     hactl_join:
       apiVersion: kubeadm.k8s.io/v1beta4
       caCertPath: /etc/kubernetes/pki/ca.crt

@@ -133,6 +133,8 @@ func (p *process) apply() error {
 	}
 	before, after := *p.Config, *to
 	after.Kubelet, after.KubeletKeys, after.KubeProxy = before.Kubelet, before.KubeletKeys, before.KubeProxy
+	after.PreviousPorts = before.PreviousPorts
+	after.NextPort = before.NextPort
 	ofControlPlane, err := rollout.Compare(&before, &after)
 	if err != nil {
 		return err
@@ -151,8 +153,12 @@ func (p *process) apply() error {
 
 func (p *process) setEndpoint() error {
 	to, err := config.ParseHostPort(p.argv[3])
+	to.Port = cmp.Or(to.Port, config.DefaultBindPort)
 	if to == p.Config.ControlPlaneEndpoint {
 		return p.refresh()
+	}
+	if to.Host == p.Config.ControlPlaneEndpoint.Host {
+		p.argv = append(p.argv, "--allow-outage") // no component restarts, so there is none to refuse
 	}
 	if err := p.mayRestart(); err != nil {
 		return err
@@ -163,6 +169,11 @@ func (p *process) setEndpoint() error {
 			err = p.beginRollout()
 		}
 	}
+	needsPort := p.Config.LoadBalancer != nil && to.Port != p.Config.ControlPlaneEndpoint.Port
+	if err == nil && needsPort && p.Config.NextPort != to.Port {
+		p.Config.NextPort = to.Port
+		err = p.beginRollout()
+	}
 	for _, n := range p.Nodes {
 		if err != nil || n.controlPlane && n.Outdated {
 			p.code = 1
@@ -170,7 +181,13 @@ func (p *process) setEndpoint() error {
 		}
 	}
 	p.previous = p.Endpoint()
+	before := *p.Config
 	p.Config.ControlPlaneEndpoint = to
+	p.Config.NextPort = 0
+	p.Config.PreviousPorts = p.Config.PortsKeptFrom(&before, config.DefaultBindPort)
+	if before.LoadBalancer == nil && p.has("--virtual-ip") {
+		p.Config.PreviousPorts = ""
+	}
 	return p.beginRollout()
 }
 

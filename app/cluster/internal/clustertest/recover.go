@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hactl/hactl/config"
@@ -144,6 +145,9 @@ func (p *process) foundEtcd() error {
 // restoreConfig gives the cluster the configuration of its snapshot, but for the ways to the API.
 func (p *process) restoreConfig() {
 	if saved, isKnown := p.configIn[p.Data]; isKnown {
+		given := config.PortList(strings.Join(p.values("--previous-ports"), ","))
+		saved.PreviousPorts = cmp.Or(given, p.Config.PortsKeptFrom(&saved, config.DefaultBindPort))
+		saved.NextPort = 0
 		saved.ControlPlaneEndpoint = p.Config.ControlPlaneEndpoint
 		saved.LoadBalancer = p.Config.LoadBalancer
 		p.Config = &saved

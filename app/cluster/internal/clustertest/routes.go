@@ -73,14 +73,14 @@ func (w *World) haveStoppedBalancing(to config.HostPort) (stopped bool) {
 			return false
 		}
 		lb := m.LoadBalancer
-		stopped = stopped || m.Role == nodeinfo.ControlPlane && lb.VirtualIP == to.Host && lb.Port == to.Port
+		stopped = stopped || m.Role == nodeinfo.ControlPlane && lb.VirtualIP == to.Host && lb.Serves(to.Port)
 	}
 	return stopped
 }
 
 func (m *Machine) fronts(to config.HostPort) bool {
 	lb := m.LoadBalancer
-	return lb.Running && !m.Off && lb.Port == to.Port && (lb.VirtualIP == to.Host || m.Addresses[0] == to.Host)
+	return lb.Running && !m.Off && lb.Serves(to.Port) && (lb.VirtualIP == to.Host || m.Addresses[0] == to.Host)
 }
 
 func (w *World) backendServes(server string) bool {
@@ -102,7 +102,7 @@ func (p *process) follow() {
 		address, _, _ := strings.Cut(lb.Address(), "/")
 		p.m.LoadBalancer = nodeinfo.LoadBalancer{
 			Installed: true, Running: true, Enabled: true, Port: p.Config.ControlPlaneEndpoint.Port, VirtualIP: address,
-			RouterID: lb.RouterID,
+			RouterID: lb.RouterID, OtherPorts: p.Config.OtherPorts(p.Config.ControlPlaneEndpoint.Port).Ports(),
 		}
 	}
 }
@@ -115,6 +115,7 @@ func (p *process) startBalancer() {
 	switch {
 	case p.has("haproxy"):
 		lb.Servers = p.values("--server")
+		lb.OtherPorts = config.PortList(strings.Join(p.values("--other-ports"), ",")).Ports()
 	case p.has("--virtual-ip"):
 		lb.VirtualIP, _, _ = strings.Cut(p.value("--virtual-ip"), "/")
 	default:
@@ -125,7 +126,9 @@ func (p *process) startBalancer() {
 		lb.RouterID = cmp.Or(given, config.DefaultRouterID)
 	}
 	for _, host := range []string{lb.VirtualIP, p.m.Addresses[0]} {
-		p.fronted[config.HostPort{Host: host, Port: lb.Port}] = true
+		for _, port := range lb.Ports() {
+			p.fronted[config.HostPort{Host: host, Port: port}] = true
+		}
 	}
 }
 

@@ -91,7 +91,7 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nod
 	}
 	fleet.Each(f.Hosts, func(h *fleet.Host) {
 		facts := e.Hosts[h.Name]
-		if s.OpenFirewall && facts != nil && facts.Firewall != "" && o.firewallClosed(ctx, h) {
+		if s.OpenFirewall && facts != nil && facts.Firewall != "" && o.firewallClosed(ctx, h, facts.LoadBalancer) {
 			facts.Damage = append(facts.Damage, nodeinfo.Damage{
 				Kind: nodeinfo.KindFirewall, Thing: facts.Firewall, Condition: nodeinfo.Changed, Remedies: []nodeinfo.Remedy{nodeinfo.Open},
 				Evidence: []string{"it lacks ports of this host's role, although the file has openFirewall"},

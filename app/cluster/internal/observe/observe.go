@@ -128,7 +128,7 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *view.HostStat
 	}
 	state.Clock = view.ReadClock(asked, facts.Time, time.Now())
 	if o.depth == Full && o.spec.OpenFirewall && facts.Firewall != "" && !h.Absent {
-		state.FirewallClosed = o.firewallClosed(ctx, h)
+		state.FirewallClosed = o.firewallClosed(ctx, h, facts.LoadBalancer)
 	}
 	state.Facts = *facts
 	state.BootedAt = time.Now().Add(facts.BootTime.Sub(facts.Time))
@@ -145,7 +145,7 @@ func (o *observer) host(ctx context.Context, h *fleet.Host, state *view.HostStat
 	switch {
 	case o.depth != Full || h.Absent:
 	case h.Role == spec.LoadBalancer && facts.LoadBalancer.Running:
-		state.BalancerCurrent = o.balancerCurrent(ctx, h, plan.RouterIDOf(facts.LoadBalancer))
+		state.BalancerCurrent = o.balancerCurrent(ctx, h, facts.LoadBalancer)
 	case state.Joined() && len(o.spec.Labeling(h.Host).Initial) > 0:
 		flags, _ := h.Query(ctx, fleet.Call{Argv: []string{"cat", kubeletFlagsFile}}) // no file, no flags
 		state.KubeletFlags = string(flags)
@@ -229,9 +229,9 @@ func (o *observer) settings(ctx context.Context, h *fleet.Host, state *view.Host
 }
 
 // balancerCurrent is false after an error, which the real command then reports.
-func (o *observer) balancerCurrent(ctx context.Context, h *fleet.Host, routerID int) bool {
+func (o *observer) balancerCurrent(ctx context.Context, h *fleet.Host, lb nodeinfo.LoadBalancer) bool {
 	writes := func(c report.MachineChange) bool { return c.Action == "write" }
-	for _, args := range plan.BalancerCommands(o.spec, routerID) {
+	for _, args := range plan.BalancerCommands(o.spec, plan.RouterIDOf(lb), plan.OtherPortsOf(o.spec, lb.Ports())) {
 		result, err := fleet.Ask[struct{ DryRun report.DryRun }](ctx, h, append(args, "--dry-run")...)
 		if err != nil || slices.ContainsFunc(result.DryRun.Machine, writes) {
 			return false
@@ -241,10 +241,10 @@ func (o *observer) balancerCurrent(ctx context.Context, h *fleet.Host, routerID 
 }
 
 // firewallClosed is true after an error, which the real command then reports.
-func (o *observer) firewallClosed(ctx context.Context, h *fleet.Host) bool {
+func (o *observer) firewallClosed(ctx context.Context, h *fleet.Host, lb nodeinfo.LoadBalancer) bool {
 	var result struct{ DryRun report.DryRun }
 	var out []byte
-	args, input, err := plan.FirewallCommand(o.spec, h.Host)
+	args, input, err := plan.FirewallCommand(o.spec, h.Host, plan.OtherPortsOf(o.spec, lb.Ports()))
 	if err == nil {
 		out, err = h.Query(ctx, fleet.Call{Argv: slices.Concat([]string{"hactl"}, args, []string{"--dry-run"}), Stdin: bytes.NewReader(input)})
 	}

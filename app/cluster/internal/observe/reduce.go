@@ -33,6 +33,8 @@ func reduce(f *nodeinfo.Facts, s *spec.Spec, h spec.Host) {
 	if slices.ContainsFunc(s.Hosts, isOther) {
 		f.LoadBalancer.VirtualIP = ""
 	}
+	const maxOtherPorts = 64
+	f.LoadBalancer.OtherPorts = f.LoadBalancer.OtherPorts[:min(len(f.LoadBalancer.OtherPorts), maxOtherPorts)]
 	// It has no part in etcd, whose damage decides whether the cluster needs a recovery.
 	f.Damage = slices.DeleteFunc(f.Damage, func(d nodeinfo.Damage) bool { return d.Kind == nodeinfo.KindEtcdData })
 	for i := range f.Damage {

@@ -95,6 +95,7 @@ func (a *applier) update() {
 	a.skipSilent()
 	a.noteDifferences()
 	a.respectCARotation()
+	a.forgetPorts()
 	newcomers := a.newcomers()
 	a.prepare(&cluster, newcomers)
 	etcdMove.checkMove()

@@ -117,7 +117,11 @@ func (c *configurer) addRollout(from, to *config.Cluster, changes []rollout.Chan
 		apply = sparingControlPlane(apply)
 		refresh = func(h spec.Host) step.Step { return sparingControlPlane(c.refresh(h)) }
 	}
-	forward := apply.Reading(c.documents(failover.Request(from, to))).
+	request := *failover.Request(from, to)
+	if from.PreviousPorts != "" && to.PreviousPorts == "" { // without the field, the cluster's would stay
+		request.PreviousPorts = to.PreviousPorts.With(cmp.Or(to.ControlPlaneEndpoint.Port, config.DefaultBindPort))
+	}
+	forward := apply.Reading(c.documents(&request)).
 		Changing(changesOfSettings(changes)...).Changing(c.changesOfNodeDNS(from, to)...)
 	first := task(c.lead, "the file changes "+report.Names(settings, report.Most), forward)
 	others := tasks(c.followers(spec.ControlPlane, spec.Worker), hasOldConfig, func(h spec.Host) []step.Step {
@@ -144,7 +148,8 @@ func (c *configurer) addRollout(from, to *config.Cluster, changes []rollout.Chan
 
 func concernsControlPlane(setting string) bool {
 	isForNodes := strings.HasPrefix(setting, "kubeletConfiguration.") || strings.HasPrefix(setting, "kubeProxyConfiguration.")
-	return !isForNodes && setting != "highAvailability.renewCertificates"
+	ofServices := []string{"highAvailability.renewCertificates", "highAvailability.previousPorts", "highAvailability.nextPort"}
+	return !isForNodes && !slices.Contains(ofServices, setting)
 }
 
 // sparingControlPlane returns a step that restarts only the kubelet. If a component is due for a restart all the
@@ -171,6 +176,8 @@ func (c *configurer) documents(cluster *config.Cluster) []byte {
 // wanted returns the file's configuration, without what other stages change.
 func (a *applier) wanted(from *config.Cluster) *config.Cluster {
 	to := mergeFile(a.Spec, from, a.certificateNames(from))
+	to.PreviousPorts = a.previousPorts(to)
+	to.NextPort = 0 // only a change of the port that was given up leaves one
 	if a.movesEtcd() {
 		to.Etcd = a.Spec.Cluster.Etcd
 		if to.Etcd.Local != nil {
@@ -239,6 +246,7 @@ func (c *configurer) finishRollout() {
 	if len(behind) == 0 || c.blocked("the new configuration") {
 		return
 	}
+	c.finishMove(behind)
 	list := tasks(behind, hasOldConfig, func(h spec.Host) []step.Step { return []step.Step{c.refresh(h)} })
 	for i := range list {
 		list[i].MixesKubeletTrust = profile.VerifiesKubelets(cluster.Config) // the previous configuration is not known

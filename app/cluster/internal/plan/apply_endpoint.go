@@ -16,7 +16,10 @@ import (
 
 func (a *applier) endpointMoves(from *config.Cluster) bool {
 	to := a.Spec.Cluster.ControlPlaneEndpoint
-	return !to.IsZero() && to != from.ControlPlaneEndpoint
+	if to.IsZero() || from.ControlPlaneEndpoint.IsZero() {
+		return !to.IsZero()
+	}
+	return a.EndpointOf(&a.Spec.Cluster) != a.EndpointOf(from) // either may imply its port
 }
 
 // endpointLeaves reports whether a cluster's endpoint is the address of an absent control plane.
@@ -35,17 +38,16 @@ func (a *applier) moveEndpoint(cluster *config.Cluster) {
 	if !a.endpointMoves(cluster) || a.blocked("the new endpoint") {
 		return
 	}
-	to := a.Spec.Cluster.ControlPlaneEndpoint
-	if unnamed := a.unlistedPlanes(!slices.Contains(cluster.APIServerSANs, to.Host)); len(unnamed) > 0 {
-		a.fail(phases.CodeUnsafe.Fault("the endpoint moves only when all control planes have its name in their certificates",
-			errors.New("the file does not list "+report.Names(unnamed, report.Most)), "add them to the file"))
-	}
+	before := *cluster
+	to := a.EndpointOf(&a.Spec.Cluster)
+	needsPort := before.LoadBalancer != nil && before.ControlPlaneEndpoint.Port != to.Port
+	a.checkUnlistedPlanes(!slices.Contains(cluster.APIServerSANs, to.Host), "have its name in their certificates")
+	a.checkUnlistedPlanes(needsPort, "serve its port")
 	for _, name := range []string{to.Host, cluster.ControlPlaneEndpoint.Host} {
 		if name != "" && !slices.Contains(cluster.APIServerSANs, name) {
 			cluster.APIServerSANs = append(slices.Clip(cluster.APIServerSANs), name)
 		}
 	}
-	moved := step.Altered("controlPlaneEndpoint", a.EndpointOf(cluster).String(), to.String())
 	cluster.ControlPlaneEndpoint = to
 	args := []string{"endpoint", "set", to.String()}
 	if lb := vrrp.Complete(a.Spec.Cluster.LoadBalancer, cluster.LoadBalancer); lb != nil {
@@ -56,18 +58,51 @@ func (a *applier) moveEndpoint(cluster *config.Cluster) {
 				return []step.Step{a.software(h, cluster, "phase", "packages")}
 			})...)
 	}
-	if others := a.followers(spec.ControlPlane); len(others) > 0 {
-		const reason = "its certificate needs the new endpoint's name"
-		first := a.restart(a.lead, args...).Also(step.NeedsEndpoint, step.AffectsPods)
-		first.Partial = true
-		a.add(step.Stage{Name: "name endpoint", Pace: step.Rolling}, task(a.lead, reason, first))
-		a.roll("refresh", reason, others, a.refresh)
+	cluster.PreviousPorts = cluster.PortsKeptFrom(&before, a.apiPort())
+	cluster.NextPort = 0
+	a.addMove(&before, args)
+}
+
+// checkUnlistedPlanes refuses a move that needs something of control planes which the plan cannot change.
+func (a *applier) checkUnlistedPlanes(isNeeded bool, what string) {
+	if unlisted := a.unlistedPlanes(isNeeded); len(unlisted) > 0 {
+		a.fail(phases.CodeUnsafe.Fault("the endpoint moves only when all control planes "+what,
+			errors.New("the file does not list "+report.Names(unlisted, report.Most)), "add them to the file"))
 	}
-	a.roll("move endpoint", "the file has another endpoint", []spec.Host{a.lead}, func(h spec.Host) step.Step {
-		return a.restart(h, args...).Also(step.NeedsEndpoint, step.MovesEndpoint, step.FollowsEndpoint, step.AffectsPods).
-			Changing(moved)
-	})
-	a.roll("refresh", "it uses the previous endpoint", a.followers(spec.ControlPlane, spec.Worker), a.refresh)
+}
+
+// addMove adds the stages in which the control planes get ready for the file's endpoint, and then all nodes use it.
+func (a *applier) addMove(before *config.Cluster, args []string) {
+	stage, reason := "name endpoint", "its certificate needs the new endpoint's name"
+	set := a.restart(a.lead, args...).Also(step.NeedsEndpoint, step.AffectsPods)
+	refresh := a.refresh
+	if before.ControlPlaneEndpoint.Host == a.Spec.Cluster.ControlPlaneEndpoint.Host {
+		stage, reason = "add port", "it must be ready for the new port"
+		set = sparingControlPlane(set)
+		refresh = func(h spec.Host) step.Step { return sparingControlPlane(a.refresh(h)) }
+	}
+	if others := a.followers(spec.ControlPlane); len(others) > 0 {
+		first := set
+		first.Partial = true
+		a.add(step.Stage{Name: stage, Pace: step.Rolling}, task(a.lead, reason, first))
+		a.roll("refresh", reason, others, refresh)
+	}
+	moved := step.Altered("controlPlaneEndpoint", a.EndpointOf(before).String(), a.EndpointOf(&a.Spec.Cluster).String())
+	a.add(step.Stage{Name: "move endpoint", Pace: step.Rolling},
+		task(a.lead, "the file has another endpoint", set.Also(step.MovesEndpoint, step.FollowsEndpoint).Changing(moved)))
+	a.roll("refresh", "it uses the previous endpoint", a.followers(spec.ControlPlane, spec.Worker), refresh)
+}
+
+// finishMove repeats the last command of a move that may have been interrupted on a control plane. Only that command
+// gives kube-proxy and new nodes the endpoint; a refresh does not.
+func (a *applier) finishMove(behind []spec.Host) {
+	c := a.State.Cluster
+	isPlane := func(h spec.Host) bool { return h.Role == spec.ControlPlane }
+	if c.Status.Rollout.Server == "" || !slices.ContainsFunc(behind, isPlane) {
+		return
+	}
+	set := a.restart(a.lead, "endpoint", "set", a.EndpointOf(c.Config).String()).Also(step.FollowsEndpoint, step.AffectsPods)
+	a.add(step.Stage{Name: "move endpoint", Pace: step.Rolling}, task(a.lead, "an earlier run may not have finished that", set))
 }
 
 func virtualIPFlags(lb *config.LoadBalancer) []string {

@@ -11,7 +11,10 @@ import (
 
 func (a *applier) installBalancers() {
 	leaving := where(a.joined(spec.ControlPlane), func(h spec.Host) bool { return h.Absent })
-	outdated := where(a.Present(spec.LoadBalancer), func(h spec.Host) bool { return !a.Facts(h).BalancerCurrent })
+	outdated := where(a.Present(spec.LoadBalancer), func(h spec.Host) bool {
+		f := a.Facts(h)
+		return !f.BalancerCurrent || OtherPortsOf(a.Spec, f.LoadBalancer.Ports()) != a.otherPorts(h)
+	})
 	a.balance(outdated, "it does not serve the control planes of the file", leaving...)
 }
 

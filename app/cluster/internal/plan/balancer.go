@@ -12,13 +12,16 @@ import (
 
 // BalancerCommands returns the arguments of hactl that set up a load balancer host for the
 // control planes of the file, and for those that have yet to leave. The file's router ID goes before the given one.
-func BalancerCommands(s *spec.Spec, routerID int, leaving ...spec.Host) [][]string {
+func BalancerCommands(s *spec.Spec, routerID int, otherPorts config.PortList, leaving ...spec.Host) [][]string {
 	endpoint := balancedEndpoint(s).String()
 	var check []string
 	if a, _ := config.LastArg(s.Cluster.APIServer.ExtraArgs, "anonymous-auth"); a.Value == "false" {
 		check = []string{"--check", "tcp"}
 	}
 	haproxy := append([]string{"lb", "install", "haproxy", "--endpoint", endpoint}, check...)
+	if otherPorts != "" {
+		haproxy = append(haproxy, "--other-ports", string(otherPorts))
+	}
 	for _, server := range balancedServers(s, leaving) {
 		haproxy = append(haproxy, "--server", server)
 	}
@@ -55,9 +58,11 @@ func balancedServers(s *spec.Spec, leaving []spec.Host) (servers []string) {
 
 func (b *builder) balance(hosts []spec.Host, reason string, leaving ...spec.Host) {
 	stage := step.Stage{Name: "balance", Pace: step.Serial, OnFailure: step.SpareWorkers}
-	starts := step.Effect{Kind: step.StartsBalancer, Port: balancedEndpoint(b.Spec).Port, Servers: balancedServers(b.Spec, leaving)}
 	b.add(stage, tasks(hosts, reason, func(h spec.Host) (steps []step.Step) {
-		for _, args := range BalancerCommands(b.Spec, b.balancerRouterID(h), leaving...) {
+		others := b.otherPorts(h)
+		ports := others.With(balancedEndpoint(b.Spec).Port).Ports()
+		starts := step.Effect{Kind: step.StartsBalancer, Ports: ports, Servers: balancedServers(b.Spec, leaving)}
+		for _, args := range BalancerCommands(b.Spec, b.balancerRouterID(h), others, leaving...) {
 			steps = append(steps, hactl(h, args...).does(starts).Muting(nodeinfo.WarnFixedServers))
 			if b.Facts(h).InService() {
 				steps[len(steps)-1].Changes = []step.Change{step.Altered("load balancer", "", "the file's settings and servers").On(h.Name)}

@@ -48,7 +48,8 @@ type Options struct {
 	AdoptKubelets bool
 	// Emulate stops a minor upgrade while it can still be rolled back.
 	Emulate bool
-	// ForgetOld removes the names from the API servers' certificates that the file does not list.
+	// ForgetOld removes the names from the API servers' certificates that the file does not list, and the
+	// previous ports from the load balancers.
 	ForgetOld bool
 	// Recipients are the public keys for the snapshot before an upgrade.
 	Recipients []string

@@ -11,7 +11,7 @@ import (
 // the new hosts try the others.
 func (p *preparer) tryNetwork() {
 	all := p.Present(view.AllRoles...)
-	p.openFirewalls(where(all, func(h spec.Host) bool { return p.Facts(h).FirewallClosed }))
+	p.openFirewalls(where(all, func(h spec.Host) bool { return p.Facts(h).FirewallClosed || p.mayLackPorts(h) }))
 	if p.Intent == view.Rebuild { // a failed trial would end the run
 		all = where(all, func(h spec.Host) bool { return !h.Role.Untrusted() })
 	}

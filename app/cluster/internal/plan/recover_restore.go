@@ -108,6 +108,9 @@ func (r *recoverer) recoverFrom(mode string) step.Step {
 	} else if lb != nil {
 		s = s.With("--virtual-ip", lb.VirtualIP.String())
 	}
+	if ports := r.restoredPorts(); ports != "" {
+		s = s.With("--previous-ports", string(ports))
+	}
 	if store := r.Spec.Cluster.Datastore; store != nil {
 		s = s.With("--datastore", string(store.Type), "--datastore-endpoint="+store.Endpoint)
 	}

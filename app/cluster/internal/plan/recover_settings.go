@@ -116,5 +116,7 @@ func UndoneSettings(s *spec.Spec, before *view.State, restored *config.Cluster) 
 // wantedOf returns what an apply makes of a restored configuration. The restore takes the endpoint from the file.
 func wantedOf(s *spec.Spec, restored *config.Cluster) *config.Cluster {
 	isNew := func(name string) bool { return !slices.Contains(restored.APIServerSANs, name) }
-	return mergeFile(s, restored, slices.Concat(restored.APIServerSANs, where(s.Cluster.APIServerSANs, isNew)))
+	wanted := mergeFile(s, restored, slices.Concat(restored.APIServerSANs, where(s.Cluster.APIServerSANs, isNew)))
+	wanted.NextPort = restored.NextPort // the restore drops it
+	return wanted
 }

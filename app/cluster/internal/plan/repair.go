@@ -376,6 +376,7 @@ func (r *repairer) restoreLabels() {
 // repairConfig returns the configuration from which a node repairs itself if the cluster cannot say.
 func (r *repairer) repairConfig(h spec.Host) *config.Init {
 	c := r.Spec.Init(h)
+	c.Cluster.PreviousPorts = r.otherPorts(h)
 	if id := r.usedRouterID(spec.ControlPlane); id != 0 {
 		c.Cluster.LoadBalancer = vrrp.Complete(c.Cluster.LoadBalancer, &config.LoadBalancer{RouterID: id})
 	}

@@ -121,6 +121,7 @@ func (l *loader) checkBalancers(c *config.Cluster) {
 		l.problem("keepalived.virtualIP", "write one such as 10.0.0.100/24",
 			"%q is not an address with a prefix length", k.VirtualIP)
 	}
+	l.checkPorts(c)
 	l.Cluster = *c
 	if balancers > 1 && !c.ControlPlaneEndpoint.IsZero() && !l.HasVirtualIP() {
 		l.problem("controlPlaneEndpoint", "use an address that no host has, or a name and keepalived.virtualIP",

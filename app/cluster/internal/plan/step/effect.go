@@ -12,8 +12,8 @@ type Effect struct {
 	// Version belongs to SetsVersion; "" means the version of the cluster at that time.
 	Version string `json:"version,omitempty"`
 
-	// Port and Servers belong to StartsBalancer. The servers are NAME=ADDRESS:PORT.
-	Port    uint16   `json:"-"`
+	// Ports and Servers belong to StartsBalancer. The servers are NAME=ADDRESS:PORT.
+	Ports   []uint16 `json:"-"`
 	Servers []string `json:"-"`
 }
 

@@ -64,9 +64,9 @@ func TestEachPortOfTheManualIsTried(t *testing.T) {
 		tcp               []uint16
 		other             openings
 	}{
-		{"stacked", "cp-1", "cp-2", []uint16{179, 2379, 2380, 6443, 8443, 10250}, append(openings{firewall.VRRP}, ofPods...)},
+		{"stacked", "cp-1", "cp-2", []uint16{179, 2379, 2380, 6443, 10250, 16443}, append(openings{firewall.VRRP}, ofPods...)},
 		{"stacked", "cp-1", "worker-1", []uint16{179, 10250}, ofPods},
-		{"stacked", "worker-1", "cp-1", []uint16{179, 6443, 8443}, ofPods},
+		{"stacked", "worker-1", "cp-1", []uint16{179, 6443, 16443}, ofPods},
 		{"stacked", "worker-1", "worker-2", []uint16{179}, ofPods},
 		{"external-etcd", "cp-1", "cp-2", []uint16{179, 6443, 10250}, ofPods},
 		{"external-etcd", "cp-1", "etcd-1", []uint16{2379}, nil},

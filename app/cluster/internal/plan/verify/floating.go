@@ -69,7 +69,7 @@ func (f *forecast) readKeepalived(target config.HostPort) *floatingAddress {
 		}
 		if facts != nil && facts.LoadBalancer.VirtualIP != "" {
 			lb := facts.LoadBalancer
-			isIts := lb.Port == target.Port && (lb.VirtualIP == target.Host || notAnAddress != nil)
+			isIts := lb.Serves(target.Port) && (lb.VirtualIP == target.Host || notAnAddress != nil)
 			isConfigured = isConfigured || isIts
 			holder.Holds = slices.Contains(facts.Addresses, lb.VirtualIP)
 			if isIts && lb.Running {

@@ -182,21 +182,23 @@ func (f *forecast) readBalancers() {
 	for _, h := range f.Spec.Hosts {
 		if facts := f.Observed.Hosts[h.Name]; h.Role == spec.LoadBalancer && facts != nil && facts.LoadBalancer.Running {
 			lb := facts.LoadBalancer
-			f.startBalancer(h, lb.VirtualIP, lb.Port, lb.Servers)
+			f.startBalancer(h, lb.VirtualIP, lb.Ports(), lb.Servers)
 		}
 	}
 }
 
 // startBalancer takes a balancer to serve whatever it cannot rule out: names without a known
 // address, and every address if its port is not known.
-func (f *forecast) startBalancer(h spec.Host, virtualIP string, port uint16, servers []string) {
+func (f *forecast) startBalancer(h spec.Host, virtualIP string, ports []uint16, servers []string) {
 	lb := &balancer{servers: view.ServerAddresses(servers)}
 	for _, host := range []string{h.Address.String(), virtualIP} {
-		lb.fronts = append(lb.fronts, config.HostPort{Host: host, Port: port})
+		for _, port := range ports {
+			lb.fronts = append(lb.fronts, config.HostPort{Host: host, Port: port})
+		}
 	}
 	for _, r := range f.routes() {
 		for _, target := range r.targets() {
-			if _, err := netip.ParseAddr(target.Host); port == 0 || err != nil && target.Port == port {
+			if _, err := netip.ParseAddr(target.Host); cmp.Or(ports...) == 0 || err != nil && slices.Contains(ports, target.Port) {
 				lb.fronts = append(lb.fronts, target)
 			}
 		}
@@ -237,7 +239,7 @@ func (f *forecast) apply(s step.Step) {
 			if address := f.Spec.VirtualIP(); address.IsValid() {
 				virtualIP = address.String()
 			}
-			f.startBalancer(f.hosts[name], virtualIP, e.Port, e.Servers)
+			f.startBalancer(f.hosts[name], virtualIP, e.Ports, e.Servers)
 		case step.MovesEndpoint:
 			f.endpoint = f.route(f.EndpointOf(&f.Spec.Cluster))
 		case step.FollowsEndpoint:

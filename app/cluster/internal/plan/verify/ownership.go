@@ -61,7 +61,7 @@ func (c *checker) isControlPlane(address netip.Addr) bool {
 // endpoint on a load balancer.
 func (c *checker) keepsEndpoint(h spec.Host) bool {
 	lb, want := c.Facts(h).LoadBalancer, c.Spec.VirtualIP()
-	if c.Intent != view.Rebuild || lb.Port != 0 && lb.Port != c.EndpointOf(&c.Spec.Cluster).Port {
+	if c.Intent != view.Rebuild || lb.Port != 0 && !lb.Serves(c.EndpointOf(&c.Spec.Cluster).Port) {
 		return false
 	}
 	return lb.VirtualIP == "" || lb.VirtualIP == want.String()

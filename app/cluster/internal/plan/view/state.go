@@ -64,7 +64,7 @@ type HostState struct {
 	Clock    Clock
 	// FirewallClosed means that the file asks to open ports, and FirewallCommand would.
 	FirewallClosed bool
-	// BalancerCurrent means that BalancerCommands would change nothing.
+	// BalancerCurrent means that BalancerCommands would change nothing, given the other ports that the host has.
 	BalancerCurrent bool
 	// KubeletFlags is read only where the file has initial labels or taints.
 	KubeletFlags string

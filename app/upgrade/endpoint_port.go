@@ -1,0 +1,94 @@
+package upgrade
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/shared/contact"
+)
+
+// apiPort returns the port of this node's API server.
+func (x *session) apiPort() uint16 {
+	own, _ := config.ParseHostPort(strings.TrimPrefix(x.own, "https://"))
+	return own.Port
+}
+
+// nextPort returns the port that the load balancers on the control planes must serve before a cluster gets
+// an endpoint, or 0 if nothing changes for them.
+func nextPort(from *config.Cluster, to config.HostPort) uint16 {
+	if from.LoadBalancer == nil || from.ControlPlaneEndpoint.Port == to.Port {
+		return 0
+	}
+	return to.Port
+}
+
+// planesBehind returns the control planes that do not have the cluster's configuration yet.
+func planesBehind(ctx context.Context, m *app.Machine) (names []string, _ error) {
+	servers, err := apiServers(ctx, m)
+	if err != nil {
+		return nil, err
+	}
+	behind, err := remaining(ctx, m)
+	for _, s := range servers {
+		if slices.Contains(behind, s.Name) {
+			names = append(names, s.Name)
+		}
+	}
+	return names, err
+}
+
+// newPortCheck is the preflight check of a port that clients are about to use on the control planes. It tries
+// each of them, because any can get the virtual address.
+func newPortCheck(m *app.Machine, endpoint config.HostPort) phases.Check {
+	return phases.Check{Name: "ControlPlaneEndpoint", Run: func(ctx context.Context) error {
+		servers, err := apiServers(ctx, m)
+		errs := []error{err}
+		for _, s := range servers {
+			address := netip.AddrPortFrom(s.Address.Addr(), endpoint.Port)
+			if err := servesEndpoint(ctx, m, address, endpoint.Host); err != nil {
+				errs = append(errs, phases.CodePreflight.Fault(fmt.Sprintf("%s does not serve the API at port %d", s.Name, endpoint.Port), err).With(
+					nodeinfo.Say(fmt.Sprintf("open %d/tcp in its firewall, or choose a port that no pod or Service uses", endpoint.Port)),
+					nodeinfo.RunOn(s.Name, "see what is wrong there", "hactl status")))
+			}
+		}
+		return errors.Join(errs...)
+	}}
+}
+
+// servesEndpoint returns an error unless a server with a certificate for the name answers at the address.
+func servesEndpoint(ctx context.Context, m *app.Machine, address netip.AddrPort, name string) error {
+	check := func(ctx context.Context) (bool, string, error) {
+		c, err := contact.Reach(ctx, m.DialTCP, address.String(), name)
+		if c != nil {
+			err = c.Leaf.VerifyHostname(name)
+		}
+		if err != nil {
+			return false, phases.Foreign(err.Error()), nil
+		}
+		return true, "", nil
+	}
+	return wait.For(ctx, wait.Busy, wait.Condition{What: "an API server answers at " + address.String(), Check: check})
+}
+
+// recordPortFirst makes a move of the endpoint store the previous port before the new endpoint. They are in two
+// ConfigMaps, and after an interruption between those, nothing else would show that clients still use the port.
+func recordPortFirst(list []phases.Phase[configuring], change *reconfiguration) {
+	if change.server == "" || change.from.PreviousPorts == change.to.PreviousPorts {
+		return
+	}
+	for _, p := range list {
+		if p.Name == publish.ConfigPhase().Name {
+			slices.Reverse(p.Phases)
+		}
+	}
+}
