@@ -25,10 +25,6 @@ type Init struct {
 	PatchesDir     string
 	DryRun         bool
 	Timeouts       Timeouts
-
-	// Networks are the networks of this machine. Resolve sets them; they are not in
-	// any file.
-	Networks []netip.Prefix
 }
 
 // NewInit returns an Init as an empty file gives it: images are pulled one by
@@ -107,6 +103,10 @@ type HighAvailability struct {
 	Failover Failover
 	// MemoryRequests keep applications on a control plane from taking the memory of its components.
 	MemoryRequests PodMemory
+	// PreviousPorts are ports that the endpoint has had, and NextPort is the one that it is about to get. hactl's
+	// load balancers serve them too. A change of the endpoint sets both.
+	PreviousPorts PortList
+	NextPort      uint16
 }
 
 // LocalBalancer is a value of APIBalancer.
@@ -246,7 +246,7 @@ type Node struct {
 
 // Token is a bootstrap token.
 type Token struct {
-	Value       Secret // "abcdef.0123456789abcdef"
+	Value       Secret // [a-z0-9]{6}.[a-z0-9]{16}
 	Description string
 	TTL         time.Duration // zero: never expires
 	Expires     time.Time     // used instead of TTL if not zero

@@ -62,6 +62,8 @@ type InitInput struct {
 	PodNetwork string
 	// FlannelVersion is "" for the default.
 	FlannelVersion string
+	// Routes says who may route to flannel's pods; see vxlanguard.Routes.
+	Routes string
 	// Check ends a whole run that installs a pod network with the proof that pods work on this node.
 	Check bool
 	// WithNodeID appends the identity of this machine to its name.
@@ -197,6 +199,9 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 	m.WarnOfHiddenProxies(in.Environ, notify)
 	defer s.Endpoint.Stop()
 	if err := checkVirtualNetwork(m, in, o); err != nil {
+		return nil, err
+	}
+	if err := checkTokenAlone(ctx, m, in); err != nil {
 		return nil, err
 	}
 	reportDisk := measureDisk(ctx, m, in.Config, in.Only)

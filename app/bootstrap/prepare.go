@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/datastore"
 	"github.com/hactl/hactl/phases/port/download"
+	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/prepare"
 	"github.com/hactl/hactl/phases/shared/firewall"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
@@ -33,6 +34,8 @@ type Sources struct {
 	OpenFirewall bool
 	// Ports are further ones for OpenFirewall, such as "4789/udp", separated by commas.
 	Ports string
+	// Routes are the machines for which OpenFirewall lets traffic to pods pass; see vxlanguard.Routes.
+	Routes string
 	// Software has other versions than the defaults: NAME=VERSION, separated by commas.
 	Software string
 }
@@ -64,13 +67,17 @@ func newPreparation(m *app.Machine, from *Sources, environ []string) (*preparati
 	if err := from.checkPorts(); err != nil {
 		return nil, err
 	}
+	routes, err := parseRoutes(from.Routes)
+	if err != nil {
+		return nil, err
+	}
 	if from.Mirror != "" {
 		m.Release = labelsOf(source)
 	}
 	return &preparation{machine: m, task: prepare.Task{
 		Host: m.Host, Arch: runtime.GOARCH, Programs: m.Programs, Environ: environ, DryRun: m.Files != nil,
 		Versions: versions, Source: source, Checksums: from.Checksums, RegistryMirror: from.RegistryMirror, OpenFirewall: from.OpenFirewall,
-		Ports: from.Ports,
+		Ports: from.Ports, Routes: routes,
 	}}, prepare.CheckRegistryMirror(from.RegistryMirror)
 }
 
@@ -137,6 +144,11 @@ func runPrepared[S any](ctx context.Context, p *preparation, list []phases.Phase
 	}
 	if err := phases.Run(ctx, list[:1], s, o); err != nil {
 		return err
+	}
+	if p.task.BeforePreflight {
+		if err := preflight.Require(ctx, node.Preflight.Ignore, node.Preflight.Early...); err != nil {
+			return err
+		}
 	}
 	own := []phases.Phase[prepare.Task]{prepare.Phase()}
 	if err := phases.Run(ctx, own, &p.task, phases.Options{Notify: app.Visible(own, o.Notify), Now: o.Now}); err != nil {

@@ -21,6 +21,7 @@ import (
 	"github.com/hactl/hactl/app/repair"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/ranges"
 	"github.com/hactl/hactl/internal/state"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
@@ -202,7 +203,11 @@ func (s *survey) readSystem(ctx context.Context) {
 			s.Networks = append(s.Networks, p.String())
 		}
 	}
+	if s.Role == nodeinfo.None {
+		s.Routes = ranges.Read(ctx, s.m.Host, prefixes)
+	}
 	s.CNIFiles = cnifiles.List(ctx, s.m.Host)
+	s.Guard = s.m.Guard(ctx)
 	s.Firewall = string(firewall.Active(ctx, s.m.Host))
 }
 
