@@ -36,6 +36,7 @@ func merged(tables ...map[string]flag) map[string]flag {
 }
 
 var nodeFlags = map[string]flag{
+	"ignore-preflight-errors of token create": {usage: "checks that refuse nothing: PublicToken or all", typed: true},
 	"ignore-preflight-errors of node prepare": {usage: "checks that refuse nothing: CgroupDriver, HTTPProxy, Resolver or all", typed: true},
 	"image of check":                       {usage: "pause image of the test pods (default: the one that each node has)", typed: true},
 	"namespace of snapshot get":            {usage: "namespace of the objects (default: all)", short: "n", typed: true},
@@ -163,7 +164,7 @@ var nodeFlags = map[string]flag{
 	"force of node remove":                 {usage: "remove a node that is running: its pods keep running, and its API server loses its etcd member", typed: true},
 	"force of reset":                       {usage: "do not ask, and continue even if etcd may lose its quorum or its last data, or keep a dead member (the data is moved aside, not deleted), or if containers may keep running", typed: true, short: "f"},
 	"forget-identity":                      {usage: "also remove the identity of this machine, without which it cannot join again under its name until its node is removed", typed: true},
-	"forget-old":                           {usage: "remove the name of the previous endpoint from the certificates; refused while a node may still use it", typed: true},
+	"forget-old":                           {usage: "remove the previous endpoint's name from the certificates, and its port from the load balancers; refused while a node may still use them", typed: true},
 	"force of upgrade":                     {usage: "upgrade even if preflight reports unsupported version skew", typed: true, short: "f"},
 	"from":                                 {usage: "directory with certificates that an external CA signed for the requests of --csr-dir", typed: true},
 	"from of node set-address":             {usage: "the address that was lost (default: that of this control plane)", typed: true},
@@ -204,6 +205,8 @@ var nodeFlags = map[string]flag{
 	"once":                                 {usage: "update the list once, then exit", typed: true},
 	"org":                                  {usage: "organizations in the certificate, which are the user's groups", typed: true},
 	"output":                               {usage: "output format: text, json or yaml", value: "text", short: "o"},
+	"other-ports":                          {usage: "further ports to listen on while the endpoint changes its port, such as 6443", typed: true},
+	"previous-ports":                       {usage: "ports that the load balancers serve besides the endpoint's (default: all ports of the saved cluster)", typed: true},
 	"own-server":                           {usage: "this host's API server, as name=address:port; set when HAProxy and Keepalived are part of a control plane (--virtual-ip)", typed: true},
 	"passphrase-file":                      {usage: "file with the passphrase, or - for standard input", typed: true},
 	"past":                                 {usage: "renew only certificates that are past this share of their lifetime, such as 70%", typed: true},
@@ -302,7 +305,7 @@ var withConfig = []string{
 	"print-manifest", "output", "print-join-command", "skip-phases", "skip-token-print", "skip-certificate-key-print", "certificate-key-file",
 	"shared-secret-file", "shared-secret-ttl", "allow-weak-shared-secret",
 	"prepare", "mirror", "registry-mirror", "checksum-file", "pod-network", "open-firewall", "open-port", "skip-check", "software", "flannel-version",
-	"allow-missing-template-keys", "show-managed-fields", "rootfs", "v", "vmodule",
+	"route-to-pods-from", "allow-missing-template-keys", "show-managed-fields", "rootfs", "v", "vmodule",
 }
 
 // ofRun reports whether a flag is about the run and not about the node or the

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/ranges"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/kmod"
@@ -41,6 +42,8 @@ type Task struct {
 	Wanted bool
 	// Version is that of flannel, "" for the default.
 	Version string
+	// Routes is what the user has chosen, "" for nothing.
+	Routes vxlanguard.Routes
 	// Runtime, if set, says where CNI plugins must be, and which image of flannel this node has.
 	Runtime cri.Runtime
 }
@@ -49,7 +52,7 @@ type Task struct {
 func Phase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "pod-network", Title: "install flannel as the pod network",
-		Flags: []string{"kubeconfig", "image-repository", "node-name", "pod-network", "flannel-version"},
+		Flags: []string{"kubeconfig", "image-repository", "node-name", "pod-network", "flannel-version", "route-to-pods-from"},
 		Writes: []string{
 			"DaemonSet, ConfigMap and ServiceAccount kube-system/" + ObjectName,
 			"ClusterRole, ValidatingAdmissionPolicy and their bindings " + ObjectName,
@@ -69,7 +72,7 @@ func observe(ctx context.Context, t *Task) (phases.State, error) {
 	if err := t.checkCluster(); err != nil {
 		return phases.Missing, err
 	}
-	list, err := objects(&t.Config.Cluster, t.version(ctx))
+	list, err := t.flannelObjects(ctx)
 	if err != nil {
 		return phases.Missing, err
 	}
@@ -84,7 +87,7 @@ func apply(ctx context.Context, t *Task) error {
 	if err := t.checkAlone(ctx); err != nil {
 		return err
 	}
-	list, err := objects(&t.Config.Cluster, t.version(ctx))
+	list, err := t.flannelObjects(ctx)
 	if err != nil {
 		return err
 	}
@@ -147,10 +150,10 @@ func (t *Task) checkMachine(ctx context.Context) error {
 	if kmod.Lacks(ctx, t.Host, "vxlan") {
 		return phases.CodePreflight.Fault("flannel needs the kernel module vxlan, which is not installed", nil, kmod.ExtraPackages)
 	}
-	for _, subnet := range t.Config.Cluster.Networking.PodSubnets {
-		if own := t.Config.Local.Address; subnet.Contains(own) {
-			return phases.CodePreflight.Fault(fmt.Sprintf("the pod subnet %s overlaps the network of this node, %s", subnet, own),
-				errors.New("flannel's routes would cut the nodes off from each other"), "choose a range that no host uses: --pod-network-cidr")
+	for _, c := range t.Config.Cluster.Ranges().Compare(t.Config.Machines()) {
+		if own := t.Config.Local.Address; c.Field == ranges.Pods && c.Range.Contains(own) {
+			return phases.CodePreflight.Fault(fmt.Sprintf("the pod subnet %s overlaps the network of this node, %s", c.Range, own),
+				errors.New("flannel's routes would cut the nodes off from each other"), c.Fix()+" (--pod-network-cidr)")
 		}
 	}
 	if !nodefiles.Any(ctx, t.Host, "/proc/sys/net/bridge") {
@@ -179,7 +182,7 @@ func ResetPhase() phases.Phase[Task] {
 				}
 			}
 			removeGuard(ctx, t.Host)
-			return t.Host.RemoveAll(ctx, ConfigFile, vxlanguard.RecordFile)
+			return t.Host.RemoveAll(ctx, ConfigFile, vxlanguard.LinkFile, vxlanguard.RecordFile)
 		},
 	}
 }

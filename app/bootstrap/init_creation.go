@@ -1,0 +1,42 @@
+package bootstrap
+
+import (
+	"context"
+	"slices"
+
+	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/preflight"
+	"github.com/hactl/hactl/phases/token"
+)
+
+// addCreationChecks adds the checks of what a user can still choose, because the cluster does not exist yet.
+// A recovery and a move of the data have no such choice, and a repeated init only warns.
+func (s *Initial) addCreationChecks(m *app.Machine, in InitInput) {
+	if m.Program == "kubeadm" || in.Saved != nil || in.Moves {
+		return
+	}
+	isRepeated := func(ctx context.Context) bool {
+		resumed, _ := s.Preflight.AlreadyInitialised(ctx) // preflight reports the error
+		return resumed || m.Record != nil
+	}
+	secrecy := token.Secrecy(in.Config.Tokens)
+	s.Preflight.Early = []phases.Check{
+		rangesCheck(m, in.Config, isRepeated),
+		{Name: secrecy.Name, Run: func(ctx context.Context) error {
+			err := secrecy.Run(ctx)
+			if err != nil && isRepeated(ctx) {
+				return phases.Warningf("%s; remove it with hactl token delete", err)
+			}
+			return err
+		}},
+	}
+}
+
+// checkTokenAlone refuses a published token for phase bootstrap-token, which has no preflight when it runs alone.
+func checkTokenAlone(ctx context.Context, m *app.Machine, in InitInput) error {
+	if m.Program == "kubeadm" || !slices.Contains(in.Only, token.Phase().Name) {
+		return nil
+	}
+	return preflight.Require(ctx, in.Config.Node.IgnorePreflight, token.Secrecy(in.Config.Tokens))
+}
