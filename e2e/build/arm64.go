@@ -52,7 +52,9 @@ func (b *builder) crossCompile(ctx context.Context) (binaries, error) {
 	kubernetes := b.component("kubernetes")
 	delete(kubernetes.programs, "k8s.io/kubernetes/cmd/kubeadm")
 	bins := binaries{}
-	for _, c := range []component{kubernetes, b.component("cni"), b.component("coredns"), b.nodeTools(ctx), b.component("tools")} {
+	for _, c := range []component{
+		kubernetes, b.component("cni"), b.component("coredns"), b.nodeTools(ctx), b.policyController(ctx), b.component("tools"),
+	} {
 		c.arch = b.arch
 		if err := b.addComponent(ctx, bins, c.alone(ctx)); err != nil {
 			return nil, err
@@ -71,11 +73,15 @@ func (b *builder) withArm64Images(ctx context.Context, storage, nativeRoot strin
 		return "", err
 	}
 	root := filepath.Join(entry, "root")
-	images, err := b.imagesWithFlannel(ctx)
+	images, err := b.imagesWithPodNetwork(ctx)
 	if err != nil {
 		return "", err
 	}
-	key := digest(storage, root, bins.key(sortedKeys(bins)...), fmt.Sprint(images))
+	ipset, err := b.ipsetFiles(ctx, nativeRoot)
+	if err != nil {
+		return "", err
+	}
+	key := digest(storage, root, ipset, bins.key(sortedKeys(bins)...), fmt.Sprint(images))
 	return b.cache.ensure(ctx, "registry", key, func(ctx context.Context, dir string) error {
 		defer b.log.during("add arm64 to the image registry", nil)()
 		if err := output(ctx, nil, "cp", "-a", storage+"/.", dir); err != nil {
@@ -87,6 +93,7 @@ func (b *builder) withArm64Images(ctx context.Context, storage, nativeRoot strin
 		}
 		layers := b.layersWith(proxy, bins)
 		layers["flannel"] = flannelLayer(proxy, bins.path("flanneld"), filepath.Join(root, "usr/bin/busybox"))
+		layers["kube-router"] = routerLayer(proxy, bins.path("kube-router"), ipset, filepath.Join(root, "usr/bin/busybox"))
 		return addPlatform(dir, b.arch, layers, images)
 	})
 }

@@ -94,6 +94,9 @@ func (b *builder) mirrorBinaries(ctx context.Context, o Options) (binaries, erro
 	for _, name := range tools.names() {
 		bins[name] = binary{path: filepath.Join(dir, name), key: key}
 	}
+	if err := b.addComponent(ctx, bins, b.policyController(ctx)); err != nil {
+		return nil, err
+	}
 	kine, err := Kine(ctx, o)
 	bins["kine"] = binary{path: kine, key: kine}
 	return bins, err

@@ -33,15 +33,20 @@ type ociManifest struct {
 
 const ociImage = "application/vnd.oci.image."
 
-// imagesWithFlannel returns all images of the lab, and flannel's.
-func (b *builder) imagesWithFlannel(ctx context.Context) ([]image, error) {
+// imagesWithPodNetwork returns all images of the lab, also for flannel and the policy controller.
+func (b *builder) imagesWithPodNetwork(ctx context.Context) ([]image, error) {
 	version, err := b.nodeTools(ctx).version()
-	return append(b.images(), image{name: "ghcr.io/flannel-io/flannel:" + version, layers: []string{"flannel"}}), err
+	if err != nil {
+		return nil, err
+	}
+	router, err := b.routerImages(ctx)
+	flannel := image{name: "ghcr.io/flannel-io/flannel:" + version, layers: []string{"flannel"}}
+	return append(append(b.images(), flannel), router...), err
 }
 
 // registryStorage returns the storage of a registry with those images.
 func (b *builder) registryStorage(ctx context.Context, root string, mirror Mirror, bins binaries) (string, error) {
-	images, err := b.imagesWithFlannel(ctx)
+	images, err := b.imagesWithPodNetwork(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -53,7 +58,11 @@ func (b *builder) registryStorage(ctx context.Context, root string, mirror Mirro
 		images = append(images, image{name: registry + "etcd:" + earlierEtcd, layers: []string{"earlier-etcd"}})
 	}
 	images = append(images, image{name: "ghcr.io/flannel-io/flannel:" + earlierFlannel, layers: []string{"flannel"}})
-	parts := []string{root, mirror.Busybox, bins.key(inImages...), bins.key("flanneld"), fmt.Sprint(images)}
+	ipset, err := b.ipsetFiles(ctx, root)
+	if err != nil {
+		return "", err
+	}
+	parts := []string{root, mirror.Busybox, ipset, bins.key(inImages...), bins.key("flanneld", "kube-router"), fmt.Sprint(images)}
 	parts = append(parts, flannelApplets...)
 	key := digest(append(parts, b.others.keys()...)...)
 	return b.cache.ensure(ctx, "registry", key, func(ctx context.Context, dir string) error {
@@ -65,6 +74,7 @@ func (b *builder) registryStorage(ctx context.Context, root string, mirror Mirro
 		}
 		layers["earlier-etcd"] = etcdLayer(filepath.Join(etcd, "etcd"), bins)
 		layers["flannel"] = flannelLayer(layers["proxy"], bins.path("flanneld"), mirror.Busybox)
+		layers["kube-router"] = routerLayer(layers["proxy"], bins.path("kube-router"), ipset, mirror.Busybox)
 		return fillRegistry(dir, b.arch, layers, images)
 	})
 }

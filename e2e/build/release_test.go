@@ -66,6 +66,7 @@ func TestLabBuildsWhatHactlInstalls(t *testing.T) {
 		known.CNIPlugins: pinned("cni", "github.com/containernetworking/plugins"),
 		known.Kine:       pinned("kine", "github.com/k3s-io/kine"),
 		known.Flannel:    pinned("nodetools", flannelModule),
+		known.KubeRouter: pinned("policies", routerModule),
 		known.Runc:       Runc,
 		known.Helm:       helmVersion,
 	} {

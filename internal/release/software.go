@@ -17,6 +17,7 @@ const (
 	Helm       Software = "helm"
 	Kine       Software = "kine"
 	Flannel    Software = "flannel"
+	KubeRouter Software = "kube-router"
 )
 
 // Line is one minor version of a project. Versions are spelled as the project does.
@@ -83,6 +84,7 @@ var projects = map[Software]project{
 		{Newest: "v0.28.11", Flaw: "keeps the routes of nodes that were deleted while it was down"},
 		{Fixed: "v0.29.0", Newest: "v0.29.0"},
 	}},
+	KubeRouter: {usual: "2.12", lines: []Line{{Newest: "v2.12.1"}}},
 }
 
 // find returns the index of a version's line, or -1.
