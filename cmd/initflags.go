@@ -52,6 +52,9 @@ func (f *initFlags) register(s *pflag.FlagSet) {
 		"renew-certs": &c.Cluster.RenewCertificates, "api-balancer": &c.Cluster.APIBalancer, "with-node-id": &f.WithNodeID, "token-ttl": &f.token.TTL, "upload-certs": &f.UploadCerts, cli.AllowEtcdData: &f.AllowEtcdData,
 	})
 	cli.Describe(s, cli.Vars{"secrets-encryption": &f.secretsEncryption, "skip-check": &f.skipCheck, "flannel-version": &f.FlannelVersion})
+	cli.Describe(s, cli.Vars{
+		"network-policies": &f.Policies.Wish, "postpone-network-policies": &f.PostponePolicies, "kube-router-version": &f.Policies.Version,
+	})
 	f.etcd.Register(s)
 	f.virtual.register(s)
 	f.sources.registerOptional(s)

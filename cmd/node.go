@@ -18,7 +18,7 @@ func newNode(h *cli.Program) *cobra.Command {
 		newNodeRefresh(h), newNodeRemember(h), newNodeRemove(h),
 		newNodeRepair(h), newNodeResume(h), newNodeSetAddress(h), newNodeStop(h), newNodeSupport(h),
 		newNodeAdoptKubelet(h), newNodeReload(h), newNodeTryNetwork(h), newNodeConfigure(h), newNodeUpdate(h), newNodeChart(h),
-		newNodeWipe(h))
+		newNodeWipe(h), newNodeNetworkPolicies(h))
 }
 
 func newNodeApprove(h *cli.Program) *cobra.Command {

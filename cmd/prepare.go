@@ -67,7 +67,7 @@ func (f *prepareFlags) register(s *pflag.FlagSet) {
 		"image-repository": &c.Cluster.ImageRepository, "kubernetes-version of node prepare": &c.Cluster.Version,
 		"print-urls": &f.printURLs, "replace-kubelet": &f.ReplaceKubelet, "role": &f.Role,
 		"skip-phases of node prepare": &f.Skip, "pod-network of node prepare": &f.PodNetwork,
-		"ignore-preflight-errors of node prepare": &c.Node.IgnorePreflight,
+		"ignore-preflight-errors of node prepare": &c.Node.IgnorePreflight, "network-policies of node prepare": &f.Policies,
 	})
 	f.sources.register(s)
 }

@@ -119,6 +119,7 @@ var resultKinds = sync.OnceValue(func() []resultKind {
 		{"lb-sync", schematest.Result(lb.Sync), "lb sync, lb agent run, node approve"},
 		{"node-chart", schematest.Result(node.Chart), "node chart"},
 		{"node-configure", schematest.Result(node.Configure), "node configure"},
+		{"node-network-policies", schematest.Result(bootstrap.SwitchPolicies), "node network-policies"},
 		{"node-update", schematest.Result(node.Update), "node update"},
 		{"node-facts", schematest.Result(node.Facts), "node facts"},
 		{"node-maintenance", schematest.Result(node.Drain), "node adopt-kubelet, node await-workloads, node drain, node hold, node reboot, node reload, node resume, node stop"},

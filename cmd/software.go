@@ -44,14 +44,14 @@ func newNodeUpdate(h *cli.Program) *cobra.Command {
 	var sources sourceFlags
 	c := &cobra.Command{
 		Use:   "update NAME=VERSION...",
-		Short: "Update containerd, runc, the CNI plugins or flannel",
+		Short: "Update containerd, runc, the CNI plugins, flannel or kube-router",
 		Long: cli.Text(`
 			Replace the containerd, runc or cni-plugins that hactl has installed on this
 			node. Containers keep running; for another minor version of containerd or runc,
 			the node is drained. If no pod starts afterwards, the previous binaries come back.
 
-			On a control plane, flannel=VERSION updates the whole cluster: one node first,
-			then the others. If a pod of it fails, the previous version comes back.
+			On a control plane, flannel=VERSION or kube-router=VERSION updates the whole
+			cluster: one node first, then the others. If a pod fails, the previous version comes back.
 			With its present version, flannel only gets the rules for its tunnel that it
 			lacks, and the choice of --route-to-pods-from.
 		`),

@@ -69,6 +69,9 @@ func TestCheck(t *testing.T) {
 	t.Run("Healthy", func(t *testing.T) { passesRepeatedly(t, cp) })
 	f.file += "- {name: worker-2, address: 10.0.0.22}\n"
 	f.change(t, "apply", "try network", "check before the changes", "Checked on worker-2")
+	// The policy controller would accept the traffic of pods ahead of the rules that break it.
+	f.edit(t, "podNetwork: flannel", "podNetwork: flannel\nnetworkPolicies: false")
+	f.change(t, "apply")
 	seed, _ := strconv.ParseUint(cmp.Or(os.Getenv("HACTL_SEED"), "1"), 10, 64)
 	random := rand.New(rand.NewPCG(seed, 0))
 	for _, i := range random.Perm(len(breakages)) {

@@ -43,4 +43,5 @@ const (
 	KubeletDown        Symptom = "kubelet-down"
 	ServingCertPending Symptom = "serving-cert-pending"
 	PodsFailing        Symptom = "pods-failing"
+	PoliciesUnchosen   Symptom = "policies-unchosen" // nobody has chosen whether NetworkPolicies are enforced
 )

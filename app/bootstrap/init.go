@@ -64,6 +64,9 @@ type InitInput struct {
 	FlannelVersion string
 	// Routes says who may route to flannel's pods; see vxlanguard.Routes.
 	Routes string
+	// Policies says whether the pod network enforces NetworkPolicies. PostponePolicies leaves that unset, without the default.
+	Policies         podnetwork.Policies
+	PostponePolicies bool
 	// Check ends a whole run that installs a pod network with the proof that pods work on this node.
 	Check bool
 	// WithNodeID appends the identity of this machine to its name.
@@ -209,6 +212,7 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 	preparing.precede(o)
 	if preparing != nil {
 		preparing.task.Flannel = s.PodNetwork.Wanted
+		preparing.task.Policies = s.PodNetwork.ExpectsController(ctx)
 	}
 	if err := runPrepared(ctx, preparing, Configured(list, &s.NodeTasks, in.Only), s, &s.NodeTasks, o); err != nil {
 		return nil, warned.explain(err)

@@ -91,7 +91,7 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 	s.Renewal = m.NewRenewalTimer(ctx, cl, defaults.New, len(in.Only) > 0)
 	s.Snapshots = m.PlaneSnapshotTimer(ctx, c, &s.NodeTasks, len(in.Only) > 0)
 	s.Identity = m.IdentityTask(c)
-	s.addPodNetwork(m, in)
+	s.addPodNetwork(ctx, m, in)
 	return s
 }
 

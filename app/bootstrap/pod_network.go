@@ -1,13 +1,16 @@
 package bootstrap
 
 import (
+	"context"
 	"fmt"
 	"net/netip"
 	"slices"
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/podnetwork"
@@ -17,12 +20,22 @@ import (
 // choosePodNetwork checks the name of the pod network, and gives a new cluster with one the
 // default pod subnet.
 func (in *InitInput) choosePodNetwork() error {
-	if in.FlannelVersion != "" {
-		versions := nodeinfo.Versions{}
-		if err := versions.Set(nodeinfo.Flannel, in.FlannelVersion); err != nil || in.PodNetwork == "" {
-			return phases.CodeUsage.Fault("--flannel-version needs --pod-network flannel and an exact version", err, "correct it, or leave it out")
+	named := map[podparts.Part]*string{podparts.Flannel: &in.FlannelVersion, podparts.Policies: &in.Policies.Version}
+	for _, part := range podparts.All() {
+		version := named[part]
+		if *version == "" {
+			continue
 		}
-		in.FlannelVersion = versions[nodeinfo.Flannel]
+		versions := nodeinfo.Versions{}
+		if err := versions.Set(part.Name(), *version); err != nil || in.PodNetwork == "" {
+			return phases.CodeUsage.Fault("--"+part.Name()+"-version needs --pod-network flannel and an exact version", err,
+				"correct it, or leave it out")
+		}
+		*version = versions[part.Name()]
+	}
+	if in.Policies.Wish == config.On && (in.PodNetwork == "" || in.PostponePolicies) {
+		return phases.CodeUsage.Fault("--network-policies needs --pod-network flannel, and excludes --postpone-network-policies", nil,
+			"correct that, or leave it out")
 	}
 	routes, err := parseRoutes(in.Routes)
 	if err != nil {
@@ -55,15 +68,21 @@ func choosePodNetwork(name string, c *config.Cluster) error {
 }
 
 // addPodNetwork sets the task of the pod network, and what preflight does for it.
-func (s *Initial) addPodNetwork(m *app.Machine, in InitInput) {
+func (s *Initial) addPodNetwork(ctx context.Context, m *app.Machine, in InitInput) {
 	wanted := in.PodNetwork != "" && !slices.Contains(in.Skip, podnetwork.Phase().Name)
 	s.PodNetwork = podnetwork.Task{Host: m.Host, API: m.API, Config: in.Config, Wanted: wanted, Version: in.FlannelVersion, Runtime: m.Runtime}
 	s.PodNetwork.Routes = vxlanguard.Routes(in.Routes)
+	s.PodNetwork.Policies = in.Policies
+	situation := defaults.Situation{Origin: defaults.New, IsChosen: in.Policies.Wish != config.Unset || in.PostponePolicies}
+	s.PodNetwork.Policies.IsDefault = m.Decide(defaults.Policies, situation) == defaults.Apply
 	s.Preflight.Flannel = wanted
 	if wanted {
 		s.Preflight.Images = append(s.Preflight.Images, podnetwork.ImageAt(&in.Config.Cluster, in.FlannelVersion))
 		if c := &in.Config.Cluster; in.FlannelVersion == "" {
 			s.Preflight.AllowFallback(podnetwork.Image(c), preflight.Fallback{Image: podnetwork.FallbackImage(c)})
+		}
+		if s.PodNetwork.ExpectsController(ctx) {
+			s.Preflight.Images = append(s.Preflight.Images, podnetwork.ImageOf(podparts.Policies, &in.Config.Cluster, in.Policies.Version))
 		}
 		s.Preflight.Extra = append(s.Preflight.Extra, podnetwork.Check(&s.PodNetwork))
 	}

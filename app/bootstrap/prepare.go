@@ -60,7 +60,7 @@ func newPreparation(m *app.Machine, from *Sources, environ []string) (*preparati
 		return nil, err
 	}
 	versions, err := nodeinfo.ParseVersions(strings.FieldsFunc(from.Software, func(r rune) bool { return r == ',' }))
-	if err != nil || versions[nodeinfo.Flannel] != "" {
+	if err != nil || len(versions.OfHosts()) < len(versions) {
 		return nil, phases.CodeUsage.Fault("--software takes versions of containerd, runc and cni-plugins", err,
 			"for example: --software containerd=v2.3.9,runc=v1.5.4")
 	}

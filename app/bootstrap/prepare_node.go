@@ -25,6 +25,8 @@ type PrepareInput struct {
 	Role string
 	// PodNetwork is "flannel" if the cluster has it, or will.
 	PodNetwork string
+	// Policies says that it enforces NetworkPolicies with hactl's controller.
+	Policies bool
 	// ReplaceKubelet allows replacing a kubelet and kubectl of another version.
 	ReplaceKubelet bool
 	// Only and Skip are paths as users type them.
@@ -104,6 +106,7 @@ func (in PrepareInput) task(ctx context.Context, m *app.Machine, notify func(pha
 	}
 	p.configure(in.Config, prepare.Role(in.Role))
 	p.task.ReplaceKubelet, p.task.Flannel = in.ReplaceKubelet, in.PodNetwork != ""
+	p.task.Policies = in.Policies
 	return &p.task, nil
 }
 

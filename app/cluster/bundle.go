@@ -47,6 +47,9 @@ func (r *Bundled) Text(w io.Writer) error {
 	}
 	_, err := fmt.Fprintf(w, "%s has %d release files%s and %d images, for Kubernetes %s on %s.\n",
 		r.File, r.Files, charts, r.Images, strings.Join(r.Versions, ", "), strings.Join(r.Archs, " and "))
+	if err == nil && r.LeftOut != "" {
+		_, err = fmt.Fprintf(w, "The registry lacks %s, so a cluster from this bundle will not enforce NetworkPolicies.\n", r.LeftOut)
+	}
 	return err
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -17,9 +18,26 @@ import (
 func reportDefaults(status *health.Status, s *spec.Spec, seen *observe.Examination) {
 	reportRenewal(status, s, seen)
 	reportOpenTunnels(status, seen)
+	reportPolicies(status, s)
 	isChosen := s.Cluster.SecretsEncryption != config.Unset || s.Cluster.WantsEncryption() || status.Encryption != ""
 	if defaults.Encryption.Decide(defaults.Situation{Origin: status.Origin, IsChosen: isChosen}) == defaults.Advise {
 		status.Advice = append(status.Advice, "Secrets are not encrypted in the datastore; set secretsEncryption to true or false in the file")
+	}
+}
+
+// reportPolicies weighs what the cluster has against the file, which a node does not know.
+func reportPolicies(status *health.Status, s *spec.Spec) {
+	i := slices.IndexFunc(status.Findings, func(f phases.Finding) bool { return f.Code == phases.PoliciesUnchosen })
+	if i < 0 {
+		return
+	}
+	switch s.NetworkPolicies {
+	case config.On:
+		status.Findings[i].Fix = []string{"enforce them, as the file says: hactl cluster apply"}
+	case config.Off:
+		status.Advice = append(status.Advice, status.Findings[i].What+"; to record the file's choice: hactl cluster apply")
+		status.Findings = slices.Delete(status.Findings, i, i+1)
+		status.Healthy = len(status.Findings) == 0
 	}
 }
 

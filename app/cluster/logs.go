@@ -46,6 +46,7 @@ var components = map[string]component{
 	"kube-proxy":              {container: "kube-proxy", roles: onNodes},
 	"coredns":                 {container: "coredns", roles: onNodes},
 	"flannel":                 {container: "flannel", roles: onNodes},
+	"kube-router":             {container: "kube-router", roles: onNodes},
 	"kubelet":                 {units: []string{"kubelet"}, roles: onNodes},
 	"containerd":              {units: []string{"containerd", "crio"}, roles: onNodes},
 	"kine":                    {units: []string{"hactl-kine"}, roles: onPlanes},

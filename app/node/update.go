@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/podnetwork"
@@ -30,7 +31,7 @@ type UpdateInput struct {
 	Rollback, SkipDrain bool
 	DrainLimit          time.Duration
 	Consent             drain.Consent
-	// MaxUnavailable is how many nodes get a new flannel at once.
+	// MaxUnavailable is how many nodes get a new part of the pod network at once.
 	MaxUnavailable int
 	// IfUnavailable changes flannel only if this node cannot get the image that the cluster has.
 	IfUnavailable bool
@@ -49,8 +50,8 @@ type UpdateResult struct {
 func (r *UpdateResult) Text(w io.Writer) error {
 	p := report.To(w)
 	for _, u := range r.Updated {
-		if u.Name == nodeinfo.Flannel && u.From == u.To {
-			p.Line("flannel %s has restarted on all ready nodes.", u.To)
+		if _, isPart := podparts.Named(u.Name); isPart && u.From == u.To {
+			p.Line("%s %s has restarted on all ready nodes.", u.Name, u.To)
 			continue
 		}
 		p.Line("%s went from %s to %s.", u.Name, cmp.Or(u.From, "an unknown version"), u.To)
@@ -73,7 +74,7 @@ func hasAny(installed map[string]nodeinfo.Program, versions nodeinfo.Versions) b
 	return len(versions) == 0
 }
 
-// Update replaces the software of this machine, and then the cluster's flannel. What does not work
+// Update replaces the software of this machine, and then the cluster's pod network. What does not work
 // is rolled back.
 func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(phases.Event)) (*UpdateResult, error) {
 	versions, err := nodeinfo.ParseVersions(in.Versions)
@@ -102,30 +103,31 @@ func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(phases.
 		}
 		versions = nil
 	}
-	flannel := &podnetwork.Update{API: s.task(ctx).API, Version: versions[nodeinfo.Flannel], MaxUnavailable: in.MaxUnavailable}
-	if flannel.Version != "" && s.Role != nodeinfo.ControlPlane {
-		return nil, phases.CodeUsage.Fault("only a control plane can update flannel", nil, "run this on one of them")
+	api := s.task(ctx).API
+	network := podnetwork.Update{API: api, MaxUnavailable: in.MaxUnavailable}
+	if len(versions.OfHosts()) < len(versions) && s.Role != nodeinfo.ControlPlane {
+		return nil, phases.CodeUsage.Fault("only a control plane can update flannel or kube-router", nil, "run this on one of them")
 	}
-	if in.IfUnavailable && flannel.Version == "" {
+	if in.IfUnavailable && versions[nodeinfo.Flannel] == "" {
 		return nil, phases.CodeUsage.Fault("--if-unavailable is only for flannel", nil, "add flannel=VERSION, or leave the flag out")
 	}
 	if in.IfUnavailable {
-		image, err := flannel.Image(ctx)
+		image, err := network.Image(ctx)
 		if err != nil {
 			return nil, err
 		}
 		m.OpenRuntime(s.preparation(ctx).Socket)
 		if image == "" || m.ObtainImage(ctx, image, corev1.PullIfNotPresent, notify) {
-			flannel.Version = ""
+			delete(versions, nodeinfo.Flannel)
 		}
 	}
 	if routes != "" {
-		cluster, err := publish.FetchCluster(ctx, kube.Patient(flannel.API, time.Minute))
+		cluster, err := publish.FetchCluster(ctx, kube.Patient(api, time.Minute))
 		if err != nil {
 			return nil, err
 		}
-		flannel.Routes = routes
-		flannel.Services = cluster.Networking.ServiceSubnets
+		network.Routes = routes
+		network.Services = cluster.Networking.ServiceSubnets
 	}
 	r, o := &UpdateResult{Updated: []prepare.Updated{}}, phases.Options{Notify: notify, Now: m.Now}
 	if own := versions.OfHosts(); len(own) > 0 || in.Rollback {
@@ -136,18 +138,27 @@ func Update(ctx context.Context, a *app.App, in UpdateInput, notify func(phases.
 		m.OpenRuntime(u.Socket)
 		u.Runtime, u.Versions, u.Checksums = m.Runtime, own, in.Checksums
 		if s.joined() {
-			u.Node = &drain.Node{API: flannel.API, Name: s.NodeName, Limit: in.DrainLimit, Consent: in.Consent}
+			u.Node = &drain.Node{API: api, Name: s.NodeName, Limit: in.DrainLimit, Consent: in.Consent}
 		}
 		if err := phases.Run(ctx, prepare.UpdatePhases(), u, o); err != nil {
 			return nil, err
 		}
 		r.Updated, r.RolledBack = append(r.Updated, u.Updated...), u.RolledBack
 	}
-	if flannel.Version != "" {
-		err = phases.Run(ctx, []phases.Phase[podnetwork.Update]{podnetwork.UpdatePhase()}, flannel, o)
+	for _, part := range podparts.All() {
+		u := network
+		u.Part = part
+		u.Version = versions[part.Name()]
+		if u.Version == "" {
+			continue
+		}
+		err := phases.Run(ctx, []phases.Phase[podnetwork.Update]{podnetwork.UpdatePhase(part)}, &u, o)
+		if u.From != "" {
+			r.Updated = append(r.Updated, prepare.Updated{Name: part.Name(), From: u.From, To: u.Version})
+		}
+		if err != nil {
+			return r, err
+		}
 	}
-	if flannel.From != "" {
-		r.Updated = append(r.Updated, prepare.Updated{Name: nodeinfo.Flannel, From: flannel.From, To: flannel.Version})
-	}
-	return r, err
+	return r, nil
 }

@@ -275,6 +275,7 @@ func (s *session) flannel(ctx context.Context, api kube.API, c *config.Init) ([]
 	objects, err := collect(ctx, s, api, podnetwork.Phase(), func(api kube.API) *podnetwork.Task {
 		return &podnetwork.Task{
 			Host: s.m.Host, API: api, Runtime: s.m.Runtime, Config: &own, Wanted: true, Version: versions[nodeinfo.Flannel],
+			Policies: podnetwork.Policies{Version: versions[nodeinfo.KubeRouter]},
 		}
 	})
 	fitEarlierScript(ctx, api, objects)
@@ -293,7 +294,7 @@ func fitEarlierScript(ctx context.Context, api kube.API, objects []kube.Object) 
 		return isOfGuard && !strings.Contains(settings.Data["start.sh"], v.Name)
 	}
 	for _, o := range objects {
-		if set, is := o.(*appsv1.DaemonSet); is {
+		if set, is := o.(*appsv1.DaemonSet); is && set.Name == flannelName {
 			c := &set.Spec.Template.Spec.Containers[0]
 			c.Env = slices.DeleteFunc(c.Env, isUnknown)
 		}

@@ -7,6 +7,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
@@ -55,16 +56,19 @@ func pinnedEtcd(ctx context.Context, api kube.API) []string {
 	return []string{advice}
 }
 
-// flannelFlaws advises of a flaw in the flannel that hactl has installed.
-func (x *session) flannelFlaws(ctx context.Context, api kube.API) []string {
-	set := &appsv1.DaemonSet{ObjectMeta: inSystem(podnetwork.ObjectName)}
-	if api.Get(ctx, set) != nil || len(set.Spec.Template.Spec.Containers) == 0 {
-		return nil
+// podNetworkFlaws advises of flaws in the pod network that hactl has installed.
+func (x *session) podNetworkFlaws(ctx context.Context, api kube.API) (advice []string) {
+	for _, part := range podparts.All() {
+		set := &appsv1.DaemonSet{ObjectMeta: inSystem(part.Object)}
+		if api.Get(ctx, set) != nil || len(set.Spec.Template.Spec.Containers) == 0 {
+			continue
+		}
+		versions := map[string]string{"all nodes": podnetwork.VersionOf(set.Spec.Template.Spec.Containers[0].Image)}
+		advice = append(advice, flaws.Advice(part.Software, versions, x.m.Now(), func(cure string) string {
+			return flaws.InFile(part.Software, cure) + ", or " + flaws.OnNode(part.Software, cure)
+		})...)
 	}
-	versions := map[string]string{"all nodes": podnetwork.VersionOf(set.Spec.Template.Spec.Containers[0].Image)}
-	return flaws.Advice(release.Flannel, versions, x.m.Now(), func(cure string) string {
-		return flaws.InFile(release.Flannel, cure) + ", or " + flaws.OnNode(release.Flannel, cure)
-	})
+	return advice
 }
 
 // runtimeFlawsCheck advises of flaws in this machine's containerd and runc. hactl cluster asks each host itself.

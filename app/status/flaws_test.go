@@ -21,7 +21,7 @@ func TestFlawsAreAdviceWithTheirCure(t *testing.T) {
 		if err := w.API.Set(flannel); err != nil {
 			t.Fatal(err)
 		}
-		s := &health.Status{Report: &health.Report{}, Advice: x.flannelFlaws(t.Context(), w.API)}
+		s := &health.Status{Report: &health.Report{}, Advice: x.podNetworkFlaws(t.Context(), w.API)}
 		s.Etcd.Members = []health.Member{{Name: "cp-1", Version: "3.6.8"}, {Name: "cp-2", Version: "3.6.14"}, {Name: "cp-3"}}
 		x.reportEtcdFlaws(t.Context(), s)
 		s.Etcd.External = true

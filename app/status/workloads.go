@@ -6,6 +6,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	podcheck "github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/drain"
 )
@@ -28,7 +29,24 @@ func (x *session) unreachableKubelets(ctx context.Context, api kube.API, nodes [
 	return podcheck.UnreachableKubelets(ctx, api, ready, x.limit)
 }
 
-func policiesCheck() check { return adviceCheck(podcheck.IgnoredPolicies) }
+// policiesCheck says where NetworkPolicies are not enforced.
+func (x *session) policiesCheck() check {
+	var found podnetwork.Enforcement
+	return check{
+		readObjects: func(ctx context.Context, api kube.API) []phases.Finding {
+			found = podnetwork.ReadEnforcement(ctx, api, x.m.Now())
+			if x.onNode() && x.in.Kubeconfig == "" && podnetwork.HasPolicyRules(ctx, x.m.Host) {
+				found.NoteLeftRules()
+			}
+			return nil
+		},
+		report: func(_ context.Context, s *health.Status) {
+			s.PolicyEnforcer = found.Other
+			s.Findings = append(s.Findings, found.Findings...)
+			s.Advice = append(s.Advice, found.Advice...)
+		},
+	}
+}
 
 // awaitedCheck lists the drained nodes whose workloads no run has seen back yet.
 func awaitedCheck() check {

@@ -25,7 +25,7 @@ type flag struct {
 
 // Descriptions has every flag of hactl, once. A key is the flag's name or, where
 // its meaning depends on the command, "NAME of COMMAND".
-var Descriptions = merged(nodeFlags, clusterFlags, drainFlags, keyFlags, repairFlags, softwareFlags, wipeFlags)
+var Descriptions = merged(nodeFlags, clusterFlags, drainFlags, keyFlags, policyFlags, repairFlags, softwareFlags, wipeFlags)
 
 func merged(tables ...map[string]flag) map[string]flag {
 	all := map[string]flag{}
@@ -305,6 +305,7 @@ var withConfig = []string{
 	"print-manifest", "output", "print-join-command", "skip-phases", "skip-token-print", "skip-certificate-key-print", "certificate-key-file",
 	"shared-secret-file", "shared-secret-ttl", "allow-weak-shared-secret",
 	"prepare", "mirror", "registry-mirror", "checksum-file", "pod-network", "open-firewall", "open-port", "skip-check", "software", "flannel-version",
+	"network-policies", "postpone-network-policies", "kube-router-version",
 	"route-to-pods-from", "allow-missing-template-keys", "show-managed-fields", "rootfs", "v", "vmodule",
 }
 

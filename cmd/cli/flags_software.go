@@ -8,7 +8,7 @@ var softwareFlags = map[string]flag{
 	"config of node configure":      {usage: "file with the settings in YAML or JSON, or - for standard input", typed: true},
 	"flannel-version":               {usage: "version of flannel for --pod-network (default: the one that hactl was tested with)"},
 	"if-unavailable":                {usage: "change flannel only if this node cannot get the image that the cluster has", typed: true},
-	"max-unavailable":               {usage: "how many nodes get a new flannel at once, after the first", value: 1, typed: true},
+	"max-unavailable":               {usage: "how many nodes get a new flannel or kube-router at once, after the first", value: 1, typed: true},
 	"namespace":                     {usage: "namespace of the release, which is created if it is missing", typed: true},
 	"allow-downgrade of node chart": {usage: "roll a failed upgrade back even to another version of the chart", typed: true},
 	"no-wait":                       {usage: "do not wait until the release is ready", typed: true},

@@ -48,7 +48,7 @@ var commandGroups = map[string][]group{
 // flagGroups has patterns of flag names. Flags in no group come first, as "Flags".
 var flagGroups = []group{
 	{"This node", "node-name with-node-id apiserver-advertise-address apiserver-bind-port cri-socket cert-dir kubeconfig patches"},
-	{"The cluster", "kubernetes-version image-repository feature-gates profile secrets-encryption renew-certs pod-network* flannel-version service-* apiserver-cert-extra-sans *-extra-args"},
+	{"The cluster", "kubernetes-version image-repository feature-gates profile secrets-encryption renew-certs pod-network* *network-policies flannel-version kube-router-version service-* apiserver-cert-extra-sans *-extra-args"},
 	{"Endpoint and load balancing", "control-plane-endpoint api-balancer virtual-* balancer interface priority router-id state unicast"},
 	{"Datastore", "datastore* etcd-endpoints etcd-*file allow-existing-etcd-data"},
 	{"Joining", "token* discovery-* tls-bootstrap-token *shared-secret* upload-certs certificate-key* allow-dir skip-*-print"},

@@ -23,6 +23,7 @@ var (
 	Snapshots    = Default{Name: "snapshots", Timer: "hactl-snapshots.timer"}
 	FixedPatches = Default{Name: "fixed-patches"}
 	Encryption   = Default{Name: "encryption", CanBreak: true}
+	Policies     = Default{Name: "network-policies", CanBreak: true}
 	// TunnelSenders cannot break a cluster, because a node of an older one first tries its peers.
 	TunnelSenders = Default{Name: "tunnel-senders"}
 	ClosedRoutes  = Default{Name: "closed-routes", CanBreak: true}

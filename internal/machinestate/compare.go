@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/textfile"
 )
 
@@ -95,7 +96,7 @@ const (
 )
 
 // Pods lists them.
-var Pods = []string{Flannel, KubeProxy, CoreDNS}
+var Pods = append(podparts.Objects(), KubeProxy, CoreDNS)
 
 var (
 	flannelLink = regexp.MustCompile(` flannel(-v6)?\.1\b`)
@@ -108,6 +109,8 @@ func (c Change) Owner() string {
 	switch {
 	case c.isFilter() && flannelRule.MatchString(c.Thing):
 		return Flannel
+	case c.isFilter() && strings.Contains(c.Thing, " KUBE-ROUTER-"):
+		return podparts.Policies.Object
 	case c.isFilter() && strings.Contains(c.Thing, " KUBE-"):
 		return KubeProxy
 	case c.isNetwork() && !c.isFilter() && flannelLink.MatchString(c.Thing):

@@ -14,7 +14,7 @@ import (
 
 var (
 	// passingChain matches the chains of iptables whose rules follow the pods and Services.
-	passingChain = regexp.MustCompile(`^(KUBE-(SVC|SVL|SEP|EXT|FW|POD|NWPLCY)-|KUBE-(SERVICES|EXTERNAL-SERVICES|NODEPORTS|PROXY-FIREWALL)$|` +
+	passingChain = regexp.MustCompile(`^(KUBE-(SVC|SVL|SEP|EXT|FW|POD|NWPLCY|ROUTER)-|KUBE-(SERVICES|EXTERNAL-SERVICES|NODEPORTS|PROXY-FIREWALL)$|` +
 		`CNI-|cali-|CILIUM|OLD_CILIUM|DOCKER|f2b-)`)
 	// ruleComment may be long, and would hide what the rule does.
 	ruleComment = regexp.MustCompile(` (-m comment --)?comment ("(\\.|[^"\\])*"|\S+)`)

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"k8s.io/apimachinery/pkg/util/version"
+
+	"github.com/hactl/hactl/internal/podparts"
 )
 
 // UpdateFile exists from the first change of hactl node update until its end.
@@ -19,10 +21,11 @@ const (
 	Runc       = "runc"
 	CNIPlugins = "cni-plugins"
 	Flannel    = "flannel"
+	KubeRouter = "kube-router"
 )
 
 // oldest has the first release of each that works with hactl's configuration.
-var oldest = map[string]string{Containerd: "v2.0.0", Runc: "v1.1.0", CNIPlugins: "v1.0.0", Flannel: "v0.25.0"}
+var oldest = map[string]string{Containerd: "v2.0.0", Runc: "v1.1.0", CNIPlugins: "v1.0.0", Flannel: "v0.25.0", KubeRouter: "v2.12.0"}
 
 // Program is installed software.
 type Program struct {
@@ -68,10 +71,12 @@ func ParseVersions(entries []string) (Versions, error) {
 	return v, nil
 }
 
-// OfHosts returns the versions without flannel's, which belongs to the cluster.
+// OfHosts returns the versions without the pod network's, which belong to the cluster.
 func (v Versions) OfHosts() Versions {
 	own := maps.Clone(v)
-	delete(own, Flannel)
+	for _, part := range podparts.All() {
+		delete(own, part.Name())
+	}
 	return own
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hactl/hactl/internal/failover"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/daemonset"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -14,7 +15,7 @@ import (
 )
 
 // ownDaemonSets are those that hactl installs.
-var ownDaemonSets = []string{KubeProxy, failover.DNSName, "hactl-flannel"}
+var ownDaemonSets = append([]string{KubeProxy, failover.DNSName}, podparts.Objects()...)
 
 // rollPastBadNodes replaces the outdated pods that the controller leaves alone while nodes are not Ready.
 func (t *Task) rollPastBadNodes(ctx context.Context) error {

@@ -2,6 +2,7 @@ package check
 
 import (
 	"context"
+	"slices"
 	"time"
 )
 
@@ -12,7 +13,7 @@ const watchPatience = 3 * time.Minute
 // catchUp is the patience for a path that depends on such a watch.
 func (t *Task) catchUp() time.Duration { return min(t.Limit, watchPatience) }
 
-// tryAllAndCatchUp tries the paths. If nothing fails but the new Service and its name, those get more time.
+// tryAllAndCatchUp tries the paths. If nothing fails but the new Service, its name and the new policy, those get more time.
 func (t *Task) tryAllAndCatchUp(ctx context.Context, attempts []attempt) []Path {
 	began := time.Now()
 	paths := tryAll(ctx, t.patience(), attempts)
@@ -22,7 +23,7 @@ func (t *Task) tryAllAndCatchUp(ctx context.Context, attempts []attempt) []Path 
 		if path.State != Broken {
 			continue
 		}
-		if path.Kind != Service && path.Kind != DNS {
+		if !slices.Contains([]Kind{Service, DNS, Policy}, path.Kind) {
 			return paths
 		}
 		places, again = append(places, i), append(again, attempts[i])

@@ -86,30 +86,33 @@ func (s *starter) lastLogLine(ctx context.Context, p corev1.Pod) string {
 
 const allowDNS = "let it allow port 53 from all pods, and DNS's own connections to the API"
 
+// policiesOn names the policies that select a pod, other than the check's own.
+func (s *starter) policiesOn(ctx context.Context, namespace string, pod labels.Set) string {
+	var policies networkingv1.NetworkPolicyList
+	_ = s.API.List(ctx, &policies, namespace, "")
+	var names []string
+	for _, p := range policies.Items {
+		selector, err := metav1.LabelSelectorAsSelector(&p.Spec.PodSelector)
+		if err == nil && selector.Matches(pod) && p.Name != s.Setup.ID {
+			names = append(names, namespace+"/"+p.Name)
+		}
+	}
+	return report.Names(names, report.Most)
+}
+
 // policyCauses also notes the policies that apply to the test pods, and to ordinary ones.
 func (s *starter) policyCauses(ctx context.Context) (causes []Cause) {
-	selecting := func(namespace string, pod labels.Set) string {
-		var policies networkingv1.NetworkPolicyList
-		_ = s.API.List(ctx, &policies, namespace, "")
-		var names []string
-		for _, p := range policies.Items {
-			if selector, err := metav1.LabelSelectorAsSelector(&p.Spec.PodSelector); err == nil && selector.Matches(pod) {
-				names = append(names, namespace+"/"+p.Name)
-			}
-		}
-		return report.Names(names, report.Most)
-	}
 	own := labels.Set{runLabel: s.Setup.ID}
-	s.Setup.Isolated = selecting(s.Setup.Namespace, own)
+	s.Setup.Isolated = s.policiesOn(ctx, s.Setup.Namespace, own)
 	if s.Setup.Isolated != "" {
 		s.Setup.Notes = append(s.Setup.Notes, "NetworkPolicy "+s.Setup.Isolated+" applies to the test pods")
 	}
 	if namespace := s.ordinaryJob().Namespace; namespace != s.Setup.Namespace && !s.OwnNode {
-		if names := selecting(namespace, own); names != "" {
+		if names := s.policiesOn(ctx, namespace, own); names != "" {
 			s.Setup.Notes = append(s.Setup.Notes, "NetworkPolicy "+names+" applies to ordinary pods, but not to the test pods; to try it: --namespace "+namespace)
 		}
 	}
-	if names := selecting(metav1.NamespaceSystem, labels.Set{"k8s-app": dnsName}); names != "" {
+	if names := s.policiesOn(ctx, metav1.NamespaceSystem, labels.Set{"k8s-app": dnsName}); names != "" {
 		causes = append(causes, Cause{
 			Breaks: []Kind{DNS, NodeToService}, What: "NetworkPolicy " + names + " applies to cluster DNS",
 			Fix: allowDNS,

@@ -85,7 +85,10 @@ func Judge(s Setup, seen map[string]Observation) *Result {
 	r.Paths = s.complete(merge(paths))
 	r.summarize()
 	r.addForwarding(s)
-	r.NotTried = []string{"names and servers outside the cluster", "image pulls", "NodePorts", "volumes", "NetworkPolicies"}
+	r.NotTried = []string{"names and servers outside the cluster", "image pulls", "NodePorts", "volumes"}
+	if !slices.ContainsFunc(r.Paths, func(p Path) bool { return p.Kind == Policy }) {
+		r.NotTried = append(r.NotTried, "NetworkPolicies")
+	}
 	if len(s.Pods) > meshLimit {
 		r.NotTried = append(r.NotTried, "most pairs of workers")
 	}
@@ -134,7 +137,7 @@ func (s *Setup) complete(paths []Path) []Path {
 		case p.State != Broken:
 		case s.isolation() != "" && p.Kind != NodeToService && slices.Contains(podTraffic(), p.Kind):
 			paths[i] = p.with(Prevented, s.isolation()+" applies to the test pods")
-		case p.Kind == FullSize && p.Detail == errFiltered.Error():
+		case p.Kind == FullSize && p.Detail == errFiltered.Error(), p.Kind == Policy && p.Detail == errUnclear.Error():
 			paths[i].State = Unchecked
 		}
 	}

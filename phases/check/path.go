@@ -30,6 +30,7 @@ const (
 	Kubelet       Kind = "kubelet"         // the API server of From reaches the kubelet of To
 	Exec          Kind = "exec"            // a command runs in a pod on From; listed only if it is broken
 	APIToPod      Kind = "api-to-pod"      // the API server of From reaches a pod on To
+	Policy        Kind = "network-policy"  // the rules of To close a path from a pod on From that a NetworkPolicy denies
 )
 
 // State is what is known of a path.
@@ -129,6 +130,8 @@ type Setup struct {
 	NoDNS string `json:"noDNS,omitempty"`
 	// Isolated names the NetworkPolicies that apply to the test pods.
 	Isolated string `json:"isolated,omitempty"`
+	// Denial is nil unless the check has a policy of its own.
+	Denial *Denial `json:"denial,omitempty"`
 	// VendorPolicies names, with their kinds, the policies of Calico and Cilium that do.
 	VendorPolicies string `json:"vendorPolicies,omitempty"`
 	// Notes are what users should know, though nothing is broken.

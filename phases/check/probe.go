@@ -38,7 +38,7 @@ func probe(ctx context.Context, t *Task) error {
 				t.Seen.Paths = append(t.Seen.Paths, Unprobed(kind, t.Node, "enter the test pod: "+phases.Foreign(err.Error())))
 			}
 		} else {
-			attempts = slices.Concat(attempts, p.toPods(), p.toServices())
+			attempts = slices.Concat(attempts, p.toPods(), p.toServices(), p.toDenied())
 		}
 	}
 	var causes sync.WaitGroup

@@ -82,9 +82,10 @@ func start(ctx context.Context, t *Task) error {
 		return err
 	}
 	others.Go(func() { s.saw(s.awaitRemoteProbes(ctx)...) })
+	openPaths := s.chooseDenied(ctx)
 	s.saw(s.tryFromServers(ctx)...)
 	others.Wait()
-	t.Setup.Causes = slices.Concat(t.Setup.Causes, webhookCauses(t.Setup.Paths), s.clusterCauses(ctx))
+	t.Setup.Causes = slices.Concat(t.Setup.Causes, webhookCauses(t.Setup.Paths), s.clusterCauses(ctx), openPaths)
 	return context.Cause(ctx)
 }
 
@@ -162,6 +163,7 @@ func (s *starter) createAll(ctx context.Context, nodes []corev1.Node) (created [
 	} else if err := s.createService(ctx); err != nil {
 		s.saw(refusal(Path{Kind: Service}, err))
 	}
+	s.createPolicy(ctx)
 	var group errgroup.Group
 	group.SetLimit(mostWrites)
 	for _, n := range nodes {

@@ -22,6 +22,7 @@ type Network interface {
 	Dial(ctx context.Context, network, address string) (net.Conn, error)
 	Ping(ctx context.Context, to netip.Addr, size int) error
 	Knock(ctx context.Context, to netip.Addr) error
+	KnockAt(ctx context.Context, to netip.AddrPort) error
 	Route(to netip.Addr) (network.Route, error)
 }
 

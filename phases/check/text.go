@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/shared/netpolicy"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -56,6 +57,7 @@ var vocabulary = []words{
 		nodeinfo.Here.Look("to find the cause, read the runtime's log on that node", "journalctl -u containerd -u crio -n 50")},
 	{APIToPod, "API servers reach pods (webhooks)", "the API server on FROM does not reach pods on TO, so webhooks fail",
 		lookAtNetwork("the control planes' traffic must reach the pod subnet")},
+	{Policy, "a NetworkPolicy closes a path", "NetworkPolicies do not protect the pods on TO", netpolicy.LookAtPods()},
 }
 
 // rank is -1 for a kind that is not known.

@@ -34,6 +34,8 @@ type Status struct {
 	Encryption string `json:"encryption,omitempty"`
 	// Origin is "hactl" if hactl has created the cluster, and "other" if another tool has.
 	Origin defaults.Origin `json:"origin,omitempty"`
+	// PolicyEnforcer is NAMESPACE/NAME of a DaemonSet that enforces NetworkPolicies and is not hactl's.
+	PolicyEnforcer string `json:"policyEnforcer,omitempty"`
 	// Rotation is the change of keys that is under way.
 	Rotation *nodeinfo.Rotation `json:"rotation,omitempty"`
 	// Awaited are the drained nodes whose workloads no run has seen back yet.

@@ -1,13 +1,13 @@
 package podnetwork
 
 import (
-	"cmp"
 	"context"
 	_ "embed"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
+	"slices"
 
 	admissionv1 "k8s.io/api/admissionregistration/v1"
 	appsv1 "k8s.io/api/apps/v1"
@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases/port/kube"
@@ -69,12 +70,14 @@ func (t *Task) version(ctx context.Context) string {
 }
 
 // ImageAt is Image for a version; "" means the default.
-func ImageAt(c *config.Cluster, version string) string {
-	repository := c.ImageRepository
-	if repository == config.DefaultImageRepository {
-		repository = "ghcr.io/flannel-io"
+func ImageAt(c *config.Cluster, version string) string { return ImageOf(podparts.Flannel, c, version) }
+
+// ImageOf is ImageAt for any part.
+func ImageOf(p podparts.Part, c *config.Cluster, version string) string {
+	if c.ImageRepository == config.DefaultImageRepository {
+		return p.Image("", version)
 	}
-	return repository + "/flannel:" + cmp.Or(version, release.Flannel.Default())
+	return p.Image(c.ImageRepository, version)
 }
 
 // netConf is flanneld's net-conf.json (flannel v0.28.11, pkg/subnet/config.go).
@@ -113,22 +116,17 @@ func objects(c *config.Cluster, version string, guard vxlanguard.Settings) ([]ku
 	setGuard(&daemonSet.Spec.Template.Spec, guard, c.Networking.ServiceSubnets)
 	global := metav1.ObjectMeta{Name: ObjectName}
 	namespaced := metav1.ObjectMeta{Name: ObjectName, Namespace: metav1.NamespaceSystem}
-	return []kube.Object{
+	rights := account(podparts.Flannel, []rbacv1.PolicyRule{
+		{APIGroups: []string{""}, Resources: []string{"nodes"}, Verbs: []string{"get", "list", "watch"}},
+		{APIGroups: []string{""}, Resources: []string{"nodes/status"}, Verbs: []string{"patch"}},
+	})
+	return slices.Concat([]kube.Object{
 		policy,
 		&admissionv1.ValidatingAdmissionPolicyBinding{ObjectMeta: global, Spec: admissionv1.ValidatingAdmissionPolicyBindingSpec{
 			PolicyName: ObjectName, ValidationActions: []admissionv1.ValidationAction{admissionv1.Deny},
 		}},
-		&corev1.ServiceAccount{ObjectMeta: namespaced},
-		&rbacv1.ClusterRole{ObjectMeta: global, Rules: []rbacv1.PolicyRule{
-			{APIGroups: []string{""}, Resources: []string{"nodes"}, Verbs: []string{"get", "list", "watch"}},
-			{APIGroups: []string{""}, Resources: []string{"nodes/status"}, Verbs: []string{"patch"}},
-		}},
-		&rbacv1.ClusterRoleBinding{
-			ObjectMeta: global,
-			RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: ObjectName},
-			Subjects:   []rbacv1.Subject{{Kind: rbacv1.ServiceAccountKind, Name: ObjectName, Namespace: metav1.NamespaceSystem}},
-		},
+	}, rights, []kube.Object{
 		&corev1.ConfigMap{ObjectMeta: namespaced, Data: map[string]string{"net-conf.json": string(conf), "start.sh": startScript}},
 		daemonSet,
-	}, nil
+	}), nil
 }

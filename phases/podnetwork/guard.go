@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
@@ -121,6 +122,9 @@ func (u *Update) wantedGuard(pod *corev1.PodSpec) vxlanguard.Settings {
 
 // isGuarded is false for the flannel of a release that lacks a rule, and for other routes than the update's.
 func (u *Update) isGuarded(ctx context.Context, d *appsv1.DaemonSet) (bool, error) {
+	if u.part() != podparts.Flannel {
+		return true, nil
+	}
 	settings, err := u.readSettings(ctx)
 	if err != nil {
 		return false, err

@@ -13,6 +13,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host/hosttest"
@@ -62,7 +63,7 @@ func TestAnEarlierFlannelGetsTheRule(t *testing.T) {
 		noError(t, errors.Join(api.Set(settings), api.Set(set)))
 		for _, restarts := range []bool{true, false} {
 			u := &Update{API: api, Version: "v0.28.10", MaxUnavailable: 1}
-			noError(t, phases.Run(t.Context(), []phases.Phase[Update]{UpdatePhase()}, u, phases.Options{Now: time.Now}))
+			noError(t, phases.Run(t.Context(), []phases.Phase[Update]{UpdatePhase(podparts.Flannel)}, u, phases.Options{Now: time.Now}))
 			if (u.From != "") != restarts {
 				t.Errorf("it has restarted from %q, want a restart: %t", u.From, restarts)
 			}

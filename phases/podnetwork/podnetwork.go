@@ -1,5 +1,5 @@
-// Package podnetwork installs flannel as the pod network of a cluster that asks for it. It
-// refuses to do so beside another pod network.
+// Package podnetwork installs flannel as the pod network of a cluster that asks for it, and kube-router as its
+// policy controller. It refuses to do so beside another pod network.
 package podnetwork
 
 import (
@@ -9,8 +9,10 @@ import (
 	"net/netip"
 	"path"
 	"path/filepath"
+	"slices"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/ranges"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
@@ -44,6 +46,8 @@ type Task struct {
 	Version string
 	// Routes is what the user has chosen, "" for nothing.
 	Routes vxlanguard.Routes
+	// Policies is about the policy controller.
+	Policies Policies
 	// Runtime, if set, says where CNI plugins must be, and which image of flannel this node has.
 	Runtime cri.Runtime
 }
@@ -52,10 +56,14 @@ type Task struct {
 func Phase() phases.Phase[Task] {
 	return phases.Phase[Task]{
 		Name: "pod-network", Title: "install flannel as the pod network",
-		Flags: []string{"kubeconfig", "image-repository", "node-name", "pod-network", "flannel-version", "route-to-pods-from"},
+		Flags: []string{
+			"kubeconfig", "image-repository", "node-name", "pod-network", "flannel-version", "route-to-pods-from",
+			"network-policies", "postpone-network-policies", "kube-router-version",
+		},
 		Writes: []string{
 			"DaemonSet, ConfigMap and ServiceAccount kube-system/" + ObjectName,
 			"ClusterRole, ValidatingAdmissionPolicy and their bindings " + ObjectName,
+			"DaemonSet, ConfigMap, ServiceAccount, ClusterRole and its binding " + podparts.Policies.Object,
 		},
 		Skip: func(t *Task) string {
 			if t.Wanted {
@@ -76,7 +84,11 @@ func observe(ctx context.Context, t *Task) (phases.State, error) {
 	if err != nil {
 		return phases.Missing, err
 	}
-	same, err := kube.MatchAll(ctx, t.API, t.Config.Timeouts.KubernetesAPI, list...)
+	policies, err := t.planPolicies(ctx)
+	if err != nil {
+		return phases.Missing, err
+	}
+	same, err := kube.MatchAll(ctx, t.API, t.Config.Timeouts.KubernetesAPI, slices.Concat(list, policies.record, policies.objects)...)
 	if err != nil || !same || t.Config.DryRun {
 		return phases.DoneIf(same, err)
 	}
@@ -91,6 +103,17 @@ func apply(ctx context.Context, t *Task) error {
 	if err != nil {
 		return err
 	}
+	policies, err := t.planPolicies(ctx)
+	if err != nil {
+		return err
+	}
+	if policies.leftOut != "" {
+		phases.Warn(ctx, "hactl does not enforce NetworkPolicies: "+policies.leftOut)
+	}
+	if err := kube.PutAll(ctx, t.API, t.Config.Timeouts.KubernetesAPI, policies.record...); err != nil {
+		return err
+	}
+	list = append(list, policies.objects...)
 	if err := kube.PutAll(ctx, t.API, t.Config.Timeouts.KubernetesAPI, list...); err != nil || t.Config.DryRun {
 		return err
 	}
@@ -104,7 +127,7 @@ func apply(ctx context.Context, t *Task) error {
 // Check is the preflight check PodNetwork.
 func Check(t *Task) phases.Check {
 	return phases.Check{Name: "PodNetwork", Run: func(ctx context.Context) error {
-		return errors.Join(t.checkCluster(), t.checkAlone(ctx), t.checkMachine(ctx))
+		return errors.Join(t.checkCluster(), t.checkAlone(ctx), t.checkMachine(ctx), t.checkPolicyKernel(ctx))
 	}}
 }
 
@@ -170,7 +193,7 @@ func ResetPhase() phases.Phase[Task] {
 		Writes: []string{ConfigFile},
 		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
 			// A node that still has its kubeconfig was not cleaned up, and may have pods.
-			return phases.DoneIf(!nodefiles.Any(ctx, t.Host, ConfigFile, vxlanguard.RecordFile) || nodefiles.Any(ctx, t.Host, nodefiles.Conf("kubelet.conf")), nil)
+			return phases.DoneIf(!nodefiles.Any(ctx, t.Host, ConfigFile, vxlanguard.RecordFile, rulesFile) || nodefiles.Any(ctx, t.Host, nodefiles.Conf("kubelet.conf")), nil)
 		},
 		Apply: func(ctx context.Context, t *Task) error {
 			for _, device := range []string{"cni0", "flannel.1", "flannel-v6.1"} {
@@ -180,6 +203,9 @@ func ResetPhase() phases.Phase[Task] {
 				if _, err := t.Host.Exec(ctx, "ip", "link", "delete", device); err != nil {
 					phases.Warn(ctx, fmt.Sprintf("the device %s stays until the next boot: %v", device, err))
 				}
+			}
+			if err := removePolicyRules(ctx, t.Host); err != nil {
+				return err
 			}
 			removeGuard(ctx, t.Host)
 			return t.Host.RemoveAll(ctx, ConfigFile, vxlanguard.LinkFile, vxlanguard.RecordFile)

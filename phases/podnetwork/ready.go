@@ -48,6 +48,9 @@ func (t *Task) pending(ctx context.Context) string {
 	if !kube.NodeReady(*node) {
 		return "the node is not ready"
 	}
+	if why := t.pendingController(ctx); why != "" {
+		return why
+	}
 	if t.Config.Cluster.DNS.Disabled || slices.ContainsFunc(t.Config.Node.Taints, repelsCoreDNS) ||
 		slices.ContainsFunc(node.Spec.Taints, awaitsCloudProvider) {
 		return ""

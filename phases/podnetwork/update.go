@@ -16,6 +16,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/daemonset"
@@ -34,7 +35,9 @@ const (
 
 // Update is the input of UpdatePhase.
 type Update struct {
-	API     kube.API
+	API kube.API
+	// Part is flannel if it is zero.
+	Part    podparts.Part
 	Version string
 	// MaxUnavailable is how many nodes change at once, after the first.
 	MaxUnavailable int
@@ -42,18 +45,18 @@ type Update struct {
 	Routes   vxlanguard.Routes
 	Services []netip.Prefix
 
-	// From is the version before, if the phase has restarted flannel.
+	// From is the version before, if the phase has restarted the part.
 	From string
 }
 
-// VersionOf returns the tag of an image of flannel.
+// VersionOf returns the tag of an image.
 func VersionOf(image string) string { return image[strings.LastIndex(image, ":")+1:] }
 
-// UpdatePhase gives all nodes another version of flannel, or else brings the previous one back. The flannel
+// UpdatePhase gives all nodes another version of a part, or else brings the previous one back. The flannel
 // of an earlier release also gets the rules for its tunnel, even if its version stays.
-func UpdatePhase() phases.Phase[Update] {
+func UpdatePhase(part podparts.Part) phases.Phase[Update] {
 	return phases.Phase[Update]{
-		Name: "flannel", Title: "update flannel on one node, and then on the others",
+		Name: part.Name(), Title: "update " + part.Name() + " on one node, and then on the others",
 		Observe: func(ctx context.Context, u *Update) (phases.State, error) {
 			d, err := u.read(ctx)
 			if err != nil {
@@ -65,6 +68,8 @@ func UpdatePhase() phases.Phase[Update] {
 		Apply: func(ctx context.Context, u *Update) error { return u.apply(ctx) },
 	}
 }
+
+func (u *Update) part() podparts.Part { return cmp.Or(u.Part, podparts.Flannel) }
 
 func imageOf(d *appsv1.DaemonSet) *string { return &d.Spec.Template.Spec.Containers[0].Image }
 
@@ -82,10 +87,11 @@ func (u *Update) Image(ctx context.Context) (string, error) {
 }
 
 func (u *Update) read(ctx context.Context) (*appsv1.DaemonSet, error) {
-	d := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: ObjectName, Namespace: metav1.NamespaceSystem}}
+	d := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: u.part().Object, Namespace: metav1.NamespaceSystem}}
 	err := u.API.Get(ctx, d)
 	if apierrors.IsNotFound(err) {
-		return nil, phases.CodeUnsafe.Fault("this cluster has no flannel that hactl has installed", nil, "update its pod network as it was installed")
+		return nil, phases.CodeUnsafe.Fault("this cluster has no "+u.part().Name()+" that hactl has installed", nil,
+			"update its pod network as it was installed")
 	}
 	return d, err
 }
@@ -123,9 +129,9 @@ func (u *Update) apply(ctx context.Context) error {
 	if err := u.roll(ctx, previous, previous, u.MaxUnavailable, func(s appsv1.DaemonSetStatus) bool {
 		return s.UpdatedNumberScheduled == s.DesiredNumberScheduled && s.NumberUnavailable <= d.Status.NumberUnavailable
 	}); err != nil {
-		return errors.Join(failed, fmt.Errorf("roll back to flannel %s: %w", u.From, err))
+		return errors.Join(failed, fmt.Errorf("roll back to %s %s: %w", u.part().Name(), u.From, err))
 	}
-	return errors.Join(phases.CodeFailed.Fault("flannel "+u.Version+" does not work, so "+u.From+" is back", errors.New(failed.Error()),
+	return errors.Join(phases.CodeFailed.Fault(u.part().Name()+" "+u.Version+" does not work, so "+u.From+" is back", errors.New(failed.Error()),
 		"check the version, and that the nodes can pull "+image), u.change(ctx, previous, "", 1))
 }
 
@@ -146,14 +152,16 @@ func complete(s appsv1.DaemonSetStatus) bool {
 
 // change sets the image, the annotation unless previous is "", and the pace. The pods have the current script.
 func (u *Update) change(ctx context.Context, image, previous string, width int) error {
-	return wait.For(ctx, time.Minute, wait.Condition{What: "flannel's DaemonSet is changed", Check: func(ctx context.Context) (bool, string, error) {
+	return wait.For(ctx, time.Minute, wait.Condition{What: u.part().Name() + "'s DaemonSet is changed", Check: func(ctx context.Context) (bool, string, error) {
 		d, err := u.read(ctx)
 		if err == nil {
 			if delete(d.Annotations, PreviousImage); previous != "" {
 				metav1.SetMetaDataAnnotation(&d.ObjectMeta, PreviousImage, previous)
 			}
 			*imageOf(d), d.Spec.MinReadySeconds = image, trialSeconds
-			setGuard(&d.Spec.Template.Spec, u.wantedGuard(&d.Spec.Template.Spec), u.Services)
+			if u.part() == podparts.Flannel {
+				setGuard(&d.Spec.Template.Spec, u.wantedGuard(&d.Spec.Template.Spec), u.Services)
+			}
 			d.Spec.UpdateStrategy = appsv1.DaemonSetUpdateStrategy{
 				Type:          appsv1.RollingUpdateDaemonSetStrategyType,
 				RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: new(intstr.FromInt32(int32(width)))},
@@ -175,7 +183,7 @@ func (u *Update) roll(ctx context.Context, image, previous string, width int, do
 	if err != nil {
 		return err
 	}
-	roller := &daemonset.Roller{API: u.API, Name: ObjectName, Unready: unready, Width: width}
+	roller := &daemonset.Roller{API: u.API, Name: u.part().Object, Unready: unready, Width: width}
 	var progress daemonset.Progress
 	return wait.For(ctx, stallLimit, wait.Condition{
 		What: "the nodes run " + image, Remote: true,
@@ -204,7 +212,7 @@ func (u *Update) roll(ctx context.Context, image, previous string, width int, do
 // failure returns why a pod with the image will not work, if that is known.
 func (u *Update) failure(ctx context.Context, image string) error {
 	var pods corev1.PodList
-	_ = u.API.List(ctx, &pods, metav1.NamespaceSystem, "k8s-app="+ObjectName) // the next check tries again
+	_ = u.API.List(ctx, &pods, metav1.NamespaceSystem, "k8s-app="+u.part().Object) // the next check tries again
 	for _, pod := range pods.Items {
 		for _, c := range pod.Status.ContainerStatuses {
 			w := c.State.Waiting

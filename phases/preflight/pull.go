@@ -8,8 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
+	"github.com/hactl/hactl/phases/shared/netpolicy"
 )
 
 // pullCause is why a pull failed.
@@ -77,7 +79,7 @@ func (t *Task) pull(ctx context.Context, image string) error {
 			return err
 		}
 		if attempt >= causeOf(err).attempts() {
-			return pullFault(image, err)
+			return offerToGoWithout(image, pullFault(image, err))
 		}
 		phases.Report(ctx, "retrying "+image+": "+phases.Foreign(err.Error()))
 		select {
@@ -86,6 +88,14 @@ func (t *Task) pull(ctx context.Context, image string) error {
 		case <-time.After(pause):
 		}
 	}
+}
+
+// offerToGoWithout adds a fix for the one image that a cluster can do without.
+func offerToGoWithout(image string, err error) error {
+	if fault, is := errors.AsType[*phases.Fault](err); is && podparts.Policies.Runs(image) {
+		fault.Fixes = append(fault.Fixes, netpolicy.GoOnWithout)
+	}
+	return err
 }
 
 func pullFault(image string, err error) error {

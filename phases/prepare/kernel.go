@@ -75,7 +75,7 @@ func (t *Task) missingModules(ctx context.Context) []string {
 	if !t.exists(ctx, bridgeSettings) {
 		missing = append(missing, "br_netfilter")
 	}
-	return missing
+	return append(missing, t.missingPolicyModules(ctx)...)
 }
 
 func ipv4Sysctls() []sysctl {

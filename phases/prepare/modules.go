@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/kmod"
+	"github.com/hactl/hactl/phases/shared/netpolicy"
 	"github.com/hactl/hactl/phases/shared/shell"
 )
 
@@ -32,7 +33,30 @@ func (t *Task) checkModules(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	return t.checkPolicyModules(ctx)
+}
+
+// checkPolicyModules is checkModules for the modules that a cluster can do without.
+func (t *Task) checkPolicyModules(ctx context.Context) (err error) {
+	if !t.Policies {
+		return nil
+	}
+	for _, module := range netpolicy.Modules() {
+		if files := kmod.BlockedBy(ctx, t.Host, module); len(files) > 0 {
+			err = blockedModule(module, files)
+		} else if kmod.Lacks(ctx, t.Host, module) {
+			err = t.checkExtraModules(ctx, module)
+		}
+		if fault, is := errors.AsType[*phases.Fault](err); is {
+			return fault.With(nodeinfo.Say(netpolicy.GoOnWithout))
+		}
+	}
+	return err
+}
+
+// missingPolicyModules returns the modules that a package with extra modules has yet to bring.
+func (t *Task) missingPolicyModules(ctx context.Context) []string {
+	return slices.DeleteFunc(netpolicy.Modules(), func(module string) bool { return !t.Policies || !kmod.Lacks(ctx, t.Host, module) })
 }
 
 func blockedModule(module string, files []string) error {

@@ -73,6 +73,8 @@ type Task struct {
 	Interface string
 	// OpenFirewall opens the role's ports, APIPort among them, and with Flannel that of the pod network.
 	OpenFirewall, Flannel bool
+	// Policies says that the node will run the policy controller.
+	Policies bool
 	// Ports are further ones that a node opens, such as "4789/udp", separated by commas.
 	Ports   string
 	APIPort uint16

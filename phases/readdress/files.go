@@ -79,7 +79,7 @@ func (t *Task) edits(ctx context.Context) ([]host.Content, error) {
 		if err != nil {
 			return nil, err
 		}
-		if text := t.Change.replace(string(data)); text != string(data) {
+		if text := withoutLostSecond(t.Change.replace(string(data)), t.Addresses); text != string(data) {
 			list = append(list, host.Content{Path: file, Data: []byte(text)})
 		}
 	}

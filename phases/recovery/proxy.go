@@ -8,6 +8,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/templates"
@@ -43,12 +44,19 @@ func ProxyPhase() phases.Phase[SavedNode] {
 	}
 }
 
-// PodNetworkPhase restarts hactl's flannel on the other nodes. It writes its addresses into its Node only when it
-// starts, and the snapshot may have brought back earlier ones.
+// PodNetworkPhase restarts hactl's pod network on the other nodes. Its parts write and read the addresses of their Node
+// only when they start, and the snapshot may have brought back earlier ones.
 func PodNetworkPhase() phases.Phase[SavedNode] {
 	return phases.Phase[SavedNode]{
 		Name: "flannel", Title: "let flannel announce each node again", Hidden: true,
-		Apply: func(ctx context.Context, t *SavedNode) error { return t.restartPods(ctx, "hactl-flannel", t.Name) },
+		Apply: func(ctx context.Context, t *SavedNode) error {
+			for _, name := range podparts.Objects() {
+				if err := t.restartPods(ctx, name, t.Name); err != nil {
+					return err
+				}
+			}
+			return nil
+		},
 	}
 }
 

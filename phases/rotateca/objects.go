@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/hactl/hactl/internal/failover"
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
@@ -177,7 +178,7 @@ func (t *Task) restartAddons(ctx context.Context) error {
 	}
 	err := edit(ctx, t.api, func() *appsv1.Deployment { return &appsv1.Deployment{ObjectMeta: inSystem(dns)} },
 		func(d *appsv1.Deployment) error { return stamp(&d.Spec.Template) })
-	names := []string{dns, "kube-proxy", "hactl-flannel", failover.DNSName}
+	names := slices.Concat([]string{dns, "kube-proxy"}, podparts.Objects(), []string{failover.DNSName})
 	for _, name := range names[1:] {
 		err = errors.Join(err, edit(ctx, t.api, func() *appsv1.DaemonSet { return &appsv1.DaemonSet{ObjectMeta: inSystem(name)} },
 			func(d *appsv1.DaemonSet) error { return stamp(&d.Spec.Template) }))

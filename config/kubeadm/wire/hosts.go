@@ -39,6 +39,7 @@ type (
 		DrainExceptions []DrainException `json:"drainExceptions,omitempty"`
 		Keep            []string         `json:"keep,omitempty"`
 		DrainChecks     []DrainCheck     `json:"drainChecks,omitempty"`
+		NetworkPolicies *bool            `json:"networkPolicies,omitempty"`
 	}
 
 	DrainCheck struct {
@@ -67,6 +68,7 @@ type (
 		Runc           string   `json:"runc,omitempty"`
 		CNIPlugins     string   `json:"cniPlugins,omitempty"`
 		Flannel        string   `json:"flannel,omitempty"`
+		KubeRouter     string   `json:"kubeRouter,omitempty"`
 		Etcd           string   `json:"etcd,omitempty"`
 	}
 

@@ -57,12 +57,17 @@ func (n Namespace) Ping(ctx context.Context, to netip.Addr, size int) error {
 // listener. A refusal counts only as a reset from that host: the kernel reports the same error
 // for the ICMP message with which packet filters reject.
 func (n Namespace) Knock(ctx context.Context, to netip.Addr) error {
-	segments, err := n.raw(to, "6")
+	return n.KnockAt(ctx, netip.AddrPortFrom(to, discardPort))
+}
+
+// KnockAt is Knock at another port.
+func (n Namespace) KnockAt(ctx context.Context, to netip.AddrPort) error {
+	segments, err := n.raw(to.Addr(), "6")
 	if err != nil {
 		return err
 	}
 	defer segments.Close()
-	conn, err := n.Dial(ctx, "tcp", netip.AddrPortFrom(to, discardPort).String())
+	conn, err := n.Dial(ctx, "tcp", to.String())
 	switch {
 	case err == nil:
 		return conn.Close()
@@ -76,7 +81,7 @@ func (n Namespace) Knock(ctx context.Context, to netip.Addr) error {
 	defer cancel()
 	const flags, reset = 13, 0x04 // RFC 9293, section 3.1
 	if receive(ctx, segments, 0, func(p []byte) bool {
-		return len(p) > flags && binary.BigEndian.Uint16(p) == discardPort && p[flags]&reset != 0
+		return len(p) > flags && binary.BigEndian.Uint16(p) == to.Port() && p[flags]&reset != 0
 	}) != nil {
 		return ErrRejected
 	}

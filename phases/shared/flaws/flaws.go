@@ -4,6 +4,7 @@ package flaws
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -64,7 +65,8 @@ func OfHosts(hosts map[string]map[string]nodeinfo.Program, now time.Time, how fu
 
 // InFile returns the words that install a release with the cluster's file.
 func InFile(s release.Software, version string) string {
-	return "apply the file with software: {" + string(s) + ": " + version + "}"
+	field := strings.Replace(string(s), string(release.KubeRouter), "kubeRouter", 1)
+	return "apply the file with software: {" + field + ": " + version + "}"
 }
 
 // OnNode returns the words that install a release with a node command.

@@ -82,6 +82,9 @@ func (b *Bundle) needs(s *spec.Spec, d Demand) (needs, error) {
 			chosen.images = append(chosen.images, b.otherPatch(preferred))
 		}
 	}
+	if controller, _ := controllerImage(s); b.lacksController(s) {
+		chosen.images = slices.DeleteFunc(chosen.images, func(name string) bool { return name == controller })
+	}
 	slices.Sort(chosen.images)
 	chosen.images = slices.Compact(chosen.images)
 	return chosen, err

@@ -75,6 +75,9 @@ func needsOf(s *spec.Spec, d Demand) (n needs, err error) {
 	if s.PodNetwork != "" {
 		n.images = append(n.images, podnetwork.ImageAt(&s.Cluster, cmp.Or(s.Versions[nodeinfo.Flannel], release.Flannel.Fallback())))
 	}
+	if image, _ := controllerImage(s); image != "" {
+		n.images = append(n.images, image)
+	}
 	if n.preferred, err = preferredImages(s, d.From); err != nil {
 		return n, err
 	}

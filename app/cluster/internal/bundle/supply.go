@@ -26,6 +26,7 @@ const (
 // Redirect makes the plans for a description take their software from where Supply puts it.
 func (b *Bundle) Redirect(s *spec.Spec) error {
 	s.Software.Mirror, s.FromBundle = hostDir, true
+	s.BundleLacksPolicies = b.lacksController(s)
 	s.BundledVersions = b.otherDefaults()
 	s.Bundled = b.releases(s)
 	for _, c := range s.Charts {

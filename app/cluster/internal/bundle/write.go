@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/phases/shared/netpolicy"
 )
 
 // Order says what a bundle is for, and where its content comes from.
@@ -40,6 +41,8 @@ type Contents struct {
 	Files    int      `json:"files"`
 	Images   int      `json:"images"`
 	Charts   int      `json:"charts,omitempty"`
+	// LeftOut is the image of the policy controller, if the registry lacks it and the file does not ask for it.
+	LeftOut string `json:"leftOut,omitempty"`
 }
 
 type writer struct {
@@ -48,6 +51,7 @@ type writer struct {
 	archive *zip.Writer
 	written map[v1.Hash]bool
 	client  *registry.Client
+	leftOut string
 }
 
 // Write downloads and verifies what hosts of all roles need. After an error, w has no valid bundle.
@@ -70,6 +74,7 @@ func Write(ctx context.Context, to io.Writer, o Order) (Contents, error) {
 		}
 		c.Files, c.Images = len(w.Files), c.Images+len(w.Images[arch])
 	}
+	c.LeftOut = w.leftOut
 	entry, err := w.archive.CreateHeader(&zip.FileHeader{Name: indexName})
 	if err != nil {
 		return c, err
@@ -107,9 +112,13 @@ func (w *writer) add(ctx context.Context, d Demand) error {
 			}
 		}
 	}
-	for _, name := range w.withPreferred(ctx, n, d.Arch) {
+	for _, name := range w.withoutLackingController(ctx, w.withPreferred(ctx, n, d.Arch), d.Arch) {
 		if err := w.addImage(ctx, name, d.Arch); err != nil {
-			return phases.CodeFailed.Fault("cannot copy the image "+name+" for "+d.Arch, errors.New(phases.Foreign(err.Error())), pullFix(err))
+			fault := phases.CodeFailed.Fault("cannot copy the image "+name+" for "+d.Arch, errors.New(phases.Foreign(err.Error())), pullFix(err))
+			if controller, _ := controllerImage(w.Spec); name == controller {
+				fault.Fixes = append(fault.Fixes, netpolicy.GoOnWithout)
+			}
+			return fault
 		}
 	}
 	return nil

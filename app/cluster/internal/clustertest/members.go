@@ -98,6 +98,7 @@ func (w *World) forgetDestroyed() {
 	clear(w.Members)
 	clear(w.Tokens)
 	clear(w.objects)
+	w.Policies = Policies{}
 	w.change = nil
 	w.LabelRecord = ""
 	w.previous = ""

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/reach"
 	"github.com/hactl/hactl/phases/shared/firewall"
+	"github.com/hactl/hactl/phases/shared/netpolicy"
 	"github.com/hactl/hactl/phases/shared/profile"
 )
 
@@ -46,6 +47,9 @@ func (p *process) startCheck() error {
 			path.State, s.Pods = check.Works, append(s.Pods, check.Target{Node: name})
 		}
 		s.Paths = append(s.Paths, path)
+		if p.Policies.Mode == netpolicy.Enforce && p.Policies.CutsOff == name {
+			s.Paths = append(s.Paths, check.Path{Kind: check.DNS, From: name, State: check.Broken, Detail: "a policy rejects it"})
+		}
 	}
 	if !p.has("--skip-kubelets") {
 		s.Paths = append(s.Paths, p.pathsToKubelets(s.Nodes)...)

@@ -267,7 +267,7 @@ func (p *process) kubectl() (string, bool) {
 			const set = `, {"kind": "DaemonSet", "spec": {"template": {"spec": {"containers": [{"image": %q, "env": %s}]}}}}`
 			fmt.Fprintf(&out, set, "ghcr.io/flannel-io/flannel:"+p.Flannel, encode(p.guardVariables()))
 		}
-		out.WriteString("]}")
+		out.WriteString(p.Policies.items() + "]}")
 	case p.argv[1] == "create" && strings.HasPrefix(string(p.stdin), `{"kind":"Node"`):
 		var n corev1.Node
 		if p.record(); json.Unmarshal(p.stdin, &n) != nil || p.Nodes[n.Name] != nil {

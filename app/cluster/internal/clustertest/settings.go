@@ -114,9 +114,13 @@ func (p *process) configure() error {
 	return nil
 }
 
-func (p *process) installFlannel() {
+func (p *process) installFlannel() error {
+	if err := p.installPolicies(); err != nil {
+		return err
+	}
 	p.objects[flannel], p.Flannel = true, cmp.Or(strings.Join(p.values("--flannel-version"), ""), release.Flannel.Default())
 	p.setGuard(cmp.Or(p.Guard, vxlanguard.NewSettings()))
+	return nil
 }
 
 func (p *process) installAddon() {
@@ -149,6 +153,12 @@ func (p *process) update() error {
 	}
 	if versions[nodeinfo.Flannel] != "" {
 		p.setGuard(p.Guard)
+	}
+	if version := versions[nodeinfo.KubeRouter]; version != "" {
+		if p.Policies.Mode == "" {
+			return refusal("this cluster has no kube-router that hactl has installed")
+		}
+		p.Policies.Version = version
 	}
 	if p.Flannel = cmp.Or(versions[nodeinfo.Flannel], p.Flannel); len(versions.OfHosts()) == 0 {
 		return nil

@@ -166,6 +166,7 @@ func (x *executor) stage(ctx context.Context, s step.Stage) error {
 		if err := x.wave(ctx, wave...); err != nil || x.halted.Load() || s.OnFailure == step.Stop && slices.ContainsFunc(wave, hasFailed) {
 			return err
 		}
+		x.arrived = append(x.arrived, slices.DeleteFunc(slices.Clone(wave), func(t step.Task) bool { return len(t.TakeBack) == 0 })...)
 		if x.abandoned.Load() {
 			break
 		}

@@ -12,17 +12,20 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/phases/shared/netpolicy"
 )
 
 func (o *observer) kubectl(ctx context.Context, via *fleet.Host, args ...string) ([]byte, error) {
 	return via.Query(ctx, fleet.Call{Argv: plan.Kubectl(o.spec, via.Host, args...)})
 }
 
-// ownObjects reads the cluster's age, the record of the nodes' labels and hactl's flannel, with one kubectl.
+// ownObjects reads the cluster's age, the record of the nodes' labels and hactl's pod network, with one kubectl.
 func (o *observer) ownObjects(ctx context.Context, via *fleet.Host) error {
 	out, err := o.kubectl(ctx, via, "get", "namespace/kube-system", "daemonset/hactl-flannel", "configmap/"+plan.LabelRecord,
+		"daemonset/"+podparts.Policies.Object, "configmap/"+podparts.Policies.Object,
 		"--namespace", "kube-system", "--ignore-not-found", "--output", "json")
 	if err != nil {
 		return err
@@ -38,11 +41,17 @@ func (o *observer) ownObjects(ctx context.Context, via *fleet.Host) error {
 		return fmt.Errorf("read hactl's objects: %w", err)
 	}
 	c := o.state.Cluster
+	var policyRecord map[string]string
+	var controller appsv1.DaemonSet
 	for _, item := range list.Items {
 		containers := item.Spec.Template.Spec.Containers
 		switch {
 		case item.Kind == "Namespace":
 			c.Created = item.CreationTimestamp.UTC()
+		case item.Name == podparts.Policies.Object && item.Kind == "ConfigMap":
+			policyRecord = item.Data
+		case item.Name == podparts.Policies.Object:
+			controller = item.DaemonSet
 		case len(containers) > 0 && o.depth == Full && o.spec.NamesPodNetwork():
 			c.Flannel, c.FlannelUpdating = containers[0].Image, item.Annotations[podnetwork.PreviousImage] != ""
 			c.FlannelRestarting = item.Annotations[podnetwork.PreviousImage] == c.Flannel
@@ -51,7 +60,18 @@ func (o *observer) ownObjects(ctx context.Context, via *fleet.Host) error {
 			err = o.labelRecord(item.Data)
 		}
 	}
+	c.Policies = netpolicy.Of(policyRecord, &controller.Spec.Template.Spec)
+	c.PoliciesUpdating = controller.Annotations[podnetwork.PreviousImage] != ""
 	return err
+}
+
+// learnAddresses tells the description which addresses its hosts have.
+func (o *observer) learnAddresses() {
+	held := map[string][]string{}
+	for name, host := range o.state.Hosts {
+		held[name] = host.Addresses
+	}
+	o.spec.LearnAddresses(held)
 }
 
 func (o *observer) labelRecord(entries map[string]string) (err error) {

@@ -64,6 +64,7 @@ func (o *observer) observe(ctx context.Context) (*view.State, error) {
 	if o.hosts(ctx); ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
+	o.learnAddresses()
 	var etcd sync.WaitGroup
 	etcd.Go(func() { o.etcd(ctx) })
 	err := o.cluster(ctx)

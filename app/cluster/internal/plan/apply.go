@@ -142,6 +142,7 @@ func (a *applier) update() {
 	a.upgrade()
 	a.restoreNodeDNS()
 	a.replaceOutdatedPods()
+	a.switchPolicies()
 	if len(a.Stages) == 0 { // otherwise they may repair it, and the plan after the run has this
 		a.Skipped = append(a.Skipped, view.DeadEndpoint(a.State.Cluster.Status)...)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/prepare"
@@ -121,6 +122,10 @@ func (u *softwareUpdater) updateFlannel() {
 }
 
 func (u *softwareUpdater) flannelUpdate(version string) step.Step {
-	s := hactl(u.lead, "node", "update", nodeinfo.Flannel+"="+version, "--max-unavailable", fmt.Sprint(u.Spec.MaxUnavailable))
-	return u.withGuard(s.does(step.AffectsNetwork))
+	return u.withGuard(u.partUpdate(podparts.Flannel, version))
+}
+
+func (b *builder) partUpdate(p podparts.Part, version string) step.Step {
+	s := hactl(b.lead, "node", "update", p.Name()+"="+version, "--max-unavailable", fmt.Sprint(b.Spec.MaxUnavailable))
+	return s.does(step.AffectsNetwork)
 }

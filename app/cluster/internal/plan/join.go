@@ -126,6 +126,7 @@ func (b *builder) flannel(cluster *config.Cluster) step.Task {
 			s = s.Muting(nodeinfo.WarnPublicFlannel)
 		}
 		s = s.Changing(step.Change{Kind: step.Adds, What: "pod network", To: name})
+		s = b.withPolicies(s)
 		t.Steps = []step.Step{s.Reading(b.encoded(kubeadm.EncodeInit(c)))}
 	}
 	return t

@@ -36,6 +36,7 @@ func (b *builder) prepare(cluster *config.Cluster, newNodes []spec.Host) {
 	p.checkRanges()
 	p.checkPodRanges()
 	p.checkCNIFiles()
+	p.checkFamilies()
 	p.warnOfPublicNodes()
 	p.checkVirtualNetwork()
 	p.tryNetwork()
@@ -66,7 +67,7 @@ func (p *preparer) newHosts() []spec.Host { return where(p.Present(view.AllRoles
 func (p *preparer) prepareHost(h spec.Host) step.Task {
 	steps := append(p.install(h), p.writeFiles(h)...)
 	if p.isNew(h) {
-		steps = slices.Concat(steps, p.setUp(h, p.cluster), p.pullFlannel(h))
+		steps = slices.Concat(steps, p.setUp(h, p.cluster), p.pullPodNetwork(h))
 		return task(h, "new host", p.aheadOfCreation(h, steps)...)
 	}
 	if changes := p.harmlessSettings(h); changes != "" {
@@ -96,29 +97,33 @@ func (p *preparer) aheadOfCreation(h spec.Host, steps []step.Step) []step.Step {
 	return append(steps, pull.Reading(p.encoded(kubeadm.EncodeInit(c))))
 }
 
-// pullFlannel gives a new node flannel's image. If its kubelet pulled that, a slow or refused pull would only show
+// pullPodNetwork gives a new node the pod network's images. If its kubelet pulled them, a slow or refused pull would only show
 // as a node that is not Ready.
-func (p *preparer) pullFlannel(h spec.Host) []step.Step {
+func (p *preparer) pullPodNetwork(h spec.Host) (steps []step.Step) {
 	node := p.Spec.Registration(h)
 	isWaived := node.PullPolicy == corev1.PullNever || slices.ContainsFunc(node.IgnorePreflight, func(check string) bool {
 		return strings.EqualFold(check, "ImagePull") || strings.EqualFold(check, "all")
 	})
-	runsFlannel := h.Role.IsNode() && p.Spec.PodNetwork != ""
-	if runsFlannel && p.Spec.FromBundle {
+	if h.Role.IsNode() && p.Spec.PodNetwork != "" && p.Spec.FromBundle {
 		p.noteUnbundledFlannel(h)
 	}
-	if !runsFlannel || p.Spec.FromBundle || isWaived {
+	if !h.Role.IsNode() || p.Spec.FromBundle || isWaived {
 		return nil
 	}
-	image := cmp.Or(p.Now().Flannel, podnetwork.ImageAt(p.cluster, p.Spec.Versions[nodeinfo.Flannel]))
-	pull := hactl(h, "config", "images", "pull", "--image="+image).does(step.PullsImages).Titled("pull flannel")
-	if p.Now().Flannel == "" && p.Spec.Versions[nodeinfo.Flannel] == "" {
-		pull = pull.With("--fallback=" + podnetwork.FallbackImage(p.cluster))
+	for _, part := range p.networkParts() {
+		running, _ := p.Now().PartOfNetwork(part)
+		version := p.Spec.Versions[part.Name()]
+		image := cmp.Or(running, podnetwork.ImageOf(part, p.cluster, version))
+		pull := hactl(h, "config", "images", "pull", "--image="+image).does(step.PullsImages).Titled("pull " + part.Name())
+		if fallback := part.Software.Fallback(); running == "" && version == "" && fallback != "" {
+			pull = pull.With("--fallback=" + podnetwork.ImageOf(part, p.cluster, fallback))
+		}
+		if node.CRISocket != "" {
+			pull = pull.With("--cri-socket", node.CRISocket)
+		}
+		steps = append(steps, pull)
 	}
-	if node.CRISocket != "" {
-		pull = pull.With("--cri-socket", node.CRISocket)
-	}
-	return []step.Step{pull}
+	return steps
 }
 
 // noteUnbundledFlannel warns of a new node whose bundle has another flannel than the cluster.

@@ -15,7 +15,7 @@ import (
 const (
 	// restartKubeletAndSystem and restartKubeletAndAddons do by hand what a reconnection does. The second spares static pods.
 	restartKubeletAndSystem = "systemctl restart kubelet && crictl ps -q --label io.kubernetes.pod.namespace=kube-system | xargs -r crictl stop"
-	restartKubeletAndAddons = `systemctl restart kubelet && crictl ps -q --name "proxy|dns|flannel|calico|cilium" | xargs -r crictl stop`
+	restartKubeletAndAddons = `systemctl restart kubelet && crictl ps -q --name "proxy|dns|flannel|kube-router|calico|cilium" | xargs -r crictl stop`
 	// rebootWithoutRange lets a node start again with the pod range that its new Node gets.
 	rebootWithoutRange = "rm -f " + podnetwork.ConfigFile + " && systemctl reboot"
 )

@@ -15,6 +15,7 @@ import (
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/internal/vrrp"
 	"github.com/hactl/hactl/phases/shared/report"
@@ -353,8 +354,14 @@ func (r *repairer) mendObjects() {
 		if unwanted := diagnosis.UnwantedAddons(r.Spec); len(unwanted) > 0 {
 			s = s.With("--without", strings.Join(unwanted, ","))
 		}
-		if version := r.Spec.Versions[nodeinfo.Flannel]; version != "" {
-			s = s.With("--software", nodeinfo.Flannel+"="+version)
+		var versions []string
+		for _, part := range podparts.All() {
+			if version := r.Spec.Versions[part.Name()]; version != "" {
+				versions = append(versions, part.Name()+"="+version)
+			}
+		}
+		if len(versions) > 0 {
+			s = s.With("--software", strings.Join(versions, ","))
 		}
 		r.add(step.Stage{Name: "repair objects", Pace: step.Serial}, task(h, reasonOf(damage), s))
 	}

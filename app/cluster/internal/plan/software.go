@@ -54,6 +54,9 @@ func (b *builder) software(h spec.Host, cluster *config.Cluster, part ...string)
 		if h.Role.IsNode() && b.Spec.PodNetwork != "" { // the kernel must have what it needs
 			args = append(args, "--pod-network", b.Spec.PodNetwork)
 		}
+		if h.Role.IsNode() && b.runsController() {
+			args = append(args, "--network-policies")
+		}
 		if mirror := b.Spec.Software.RegistryMirror; mirror != "" && h.Role.IsNode() {
 			args = append(args, "--registry-mirror", mirror)
 		}

@@ -88,6 +88,7 @@ func (l *loader) readCharts(w *wire.Hosts) {
 	default:
 		l.problem("podNetwork", "write flannel, or the name of an entry of charts", "hactl cannot install %q", w.PodNetwork)
 	}
+	l.readPolicies(w)
 	l.CloudProvider = w.CloudProvider
 	if w.CloudProvider != "" && !slices.ContainsFunc(l.Charts, func(c Chart) bool { return c.Name == w.CloudProvider }) {
 		l.problem("cloudProvider", "write the name of an entry of charts", "no chart has the name %.80q", w.CloudProvider)

@@ -55,7 +55,7 @@ func (s *Spec) Registration(h Host) config.Node {
 func (s *Spec) Init(h Host) *config.Init {
 	c := s.controlPlanes
 	c.Cluster = s.Cluster
-	c.Node = s.Registration(h)
+	c.Node = s.newNode(h)
 	c.Local = s.APIServer(h)
 	c.Tokens = []config.Token{{TTL: InitTokenTTL}}
 	return &c
@@ -65,7 +65,7 @@ func (s *Spec) Init(h Host) *config.Init {
 func (s *Spec) Join(h Host, in Invitation) *config.JoinNode {
 	c := s.workers
 	c.HighAvailability = config.HighAvailability{} // a join reads it from the cluster
-	c.Node = s.Registration(h)
+	c.Node = s.newNode(h)
 	c.Discovery = in.discovery()
 	if h.Role == ControlPlane {
 		c.ControlPlane = &config.JoinControlPlane{Local: s.APIServer(h), CertificateKey: in.CertificateKey}

@@ -96,6 +96,11 @@ func parts() []part {
 			dropEdit: func(r *Record) { r.Hosts.Software = r.Before.Hosts.Software },
 		},
 		{
+			name:     "networkPolicies",
+			same:     func(r, other *Record) bool { return sameJSON(r.Hosts.NetworkPolicies, other.Hosts.NetworkPolicies) },
+			dropEdit: func(r *Record) { r.Hosts.NetworkPolicies = r.Before.Hosts.NetworkPolicies },
+		},
+		{
 			name: "charts",
 			same: func(r, other *Record) bool { return sameJSON(r.Hosts.Charts, other.Hosts.Charts) },
 			dropEdit: func(r *Record) {

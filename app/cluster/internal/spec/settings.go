@@ -123,6 +123,7 @@ func (l *loader) readVersions(w wire.Software) {
 	for _, v := range []struct{ field, name, version string }{
 		{"containerd", nodeinfo.Containerd, w.Containerd}, {"runc", nodeinfo.Runc, w.Runc},
 		{"cniPlugins", nodeinfo.CNIPlugins, w.CNIPlugins}, {"flannel", nodeinfo.Flannel, w.Flannel},
+		{"kubeRouter", nodeinfo.KubeRouter, w.KubeRouter},
 	} {
 		if v.version == "" {
 			continue

@@ -56,6 +56,8 @@ type Spec struct {
 	Keepalived wire.Keepalived
 	// PodNetwork is "flannel" if hactl installs its own; see also NetworkCharts.
 	PodNetwork string
+	// NetworkPolicies says whether that flannel gets the policy controller.
+	NetworkPolicies config.Switch
 	// OpenFirewall lets hactl open the ports in firewalld and ufw.
 	OpenFirewall bool
 	// Routes says who may route to pods, "" if the file does not choose.
@@ -87,6 +89,10 @@ type Spec struct {
 	Record []byte
 	// FromBundle says that the hosts get their software from a bundle.
 	FromBundle bool
+	// BundleLacksPolicies says that the bundle has no policy controller, and that the file does not ask for one.
+	BundleLacksPolicies bool
+	// secondAddresses has, by host, the address in the other IP family; see LearnAddresses.
+	secondAddresses map[string]netip.Addr
 	// BundledVersions are those that the bundle has in place of the defaults. Hosts that run keep theirs.
 	BundledVersions nodeinfo.Versions
 	// Bundled has the releases of etcd, containerd, runc and flannel that the bundle has for all of its architectures.

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/release"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/podnetwork"
@@ -35,7 +36,8 @@ func (f *forecast) noteDowngrade(s step.Step) {
 // noteVersion leaves out what follows from another line: the hosts of a new cluster, and the components of an upgrade.
 func (f *forecast) noteVersion(host, program string, d downgrade) {
 	c := step.Altered(program, phases.Foreign(d.from), d.to)
-	isWholeCluster := program == step.ProgramCluster || program == nodeinfo.Flannel || strings.HasPrefix(program, step.ProgramChart)
+	_, isPart := podparts.Named(program)
+	isWholeCluster := program == step.ProgramCluster || isPart || strings.HasPrefix(program, step.ProgramChart)
 	switch {
 	case d.from == d.to && program != step.ProgramHactl, program == step.ProgramAPIServer && f.version != f.Now().Version():
 		return
@@ -86,14 +88,15 @@ func (f *forecast) compareVersions(host, program, to string) (d downgrade, lower
 	return d, release.Older(d.to, d.from)
 }
 
-// compareSoftware is compareVersions for the runtime, the plugins and flannel.
+// compareSoftware is compareVersions for the runtime, the plugins and the pod network.
 func (f *forecast) compareSoftware(facts *view.HostState, program, to string) (d downgrade, lower bool) {
 	d = downgrade{program, facts.Software[program].Version, to}
 	// After an interruption, the higher version may be the one that has failed.
 	interrupted := facts.Files[nodeinfo.UpdateFile] != ""
-	if program == nodeinfo.Flannel {
-		d.from = podnetwork.VersionOf(f.Now().Flannel)
-		interrupted = interrupted || f.Now().FlannelUpdating
+	if part, isPart := podparts.Named(program); isPart {
+		image, isUpdating := f.Now().PartOfNetwork(part)
+		d.from = podnetwork.VersionOf(image)
+		interrupted = interrupted || isUpdating
 	}
 	return d, isLower(d) && !interrupted
 }

@@ -13,12 +13,14 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/survival"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/chart"
 	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/drain"
+	"github.com/hactl/hactl/phases/shared/netpolicy"
 	"github.com/hactl/hactl/phases/snapshot"
 	"github.com/hactl/hactl/phases/upgrade"
 )
@@ -102,6 +104,9 @@ type Cluster struct {
 	FlannelRestarting bool
 	// Guard has the settings of flannel's rules against strangers.
 	Guard vxlanguard.Settings
+	// Policies is the policy controller, and PoliciesUpdating says that its update has not ended.
+	Policies         netpolicy.Controller
+	PoliciesUpdating bool
 	// ProxyServer is the URL at which kube-proxy finds the API. It is read only if a worker is to join.
 	ProxyServer string
 	// LabelRecord has the labels and taints that earlier runs have given the Nodes, by name.
@@ -119,6 +124,14 @@ type Cluster struct {
 	// Managed has the metadata of the ConfigMaps with the configuration, and of the Nodes on which
 	// someone has given one of the file's labels or taints another value.
 	Managed []manifest.Live
+}
+
+// PartOfNetwork returns the image of a part of hactl's pod network, "" if the cluster lacks it.
+func (c *Cluster) PartOfNetwork(p podparts.Part) (image string, isUpdating bool) {
+	if p == podparts.Policies {
+		return c.Policies.Image, c.PoliciesUpdating
+	}
+	return c.Flannel, c.FlannelUpdating
 }
 
 // Pod is a pod outside kube-system.

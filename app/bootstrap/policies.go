@@ -1,0 +1,137 @@
+package bootstrap
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/hactl/hactl/app"
+	appcheck "github.com/hactl/hactl/app/check"
+	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/phases/podnetwork"
+	"github.com/hactl/hactl/phases/port/kube"
+	"github.com/hactl/hactl/phases/publish"
+	"github.com/hactl/hactl/phases/shared/netpolicy"
+	"github.com/hactl/hactl/phases/shared/report"
+)
+
+// PoliciesInput is what SwitchPolicies needs from its caller.
+type PoliciesInput struct {
+	// To is on, off or unset.
+	To string
+	// Version is that of kube-router, "" for the default.
+	Version   string
+	SkipCheck bool
+}
+
+// PoliciesResult is the result of SwitchPolicies.
+type PoliciesResult struct {
+	// State is on, off or unset.
+	State netpolicy.State `json:"state"`
+	// Unreached are the nodes that were not ready. They follow when they are back.
+	Unreached []string `json:"unreached,omitempty"`
+}
+
+// Text writes the result for people.
+func (r *PoliciesResult) Text(w io.Writer) error {
+	p := report.To(w)
+	unreached := report.Names(r.Unreached, report.Most)
+	switch {
+	case r.State == netpolicy.On && unreached == "":
+		p.Line("NetworkPolicies are enforced.")
+	case r.State == netpolicy.On:
+		p.Line("NetworkPolicies are enforced, but not yet on %s, which must be ready first.", unreached)
+	case unreached == "":
+		p.Line("NetworkPolicies are not enforced.")
+	default:
+		p.Line("NetworkPolicies are not enforced. The DaemonSet stays to remove the rules of %s; run this again afterwards.", unreached)
+	}
+	return p.Err
+}
+
+// SwitchPolicies gives the cluster of this control plane the policy controller, or removes it.
+func SwitchPolicies(ctx context.Context, a *app.App, in PoliciesInput, notify func(phases.Event)) (*PoliciesResult, error) {
+	t, err := in.task()
+	if err != nil {
+		return nil, err
+	}
+	m, err := a.Begin(ctx, false, "hactl node network-policies")
+	if err != nil {
+		return nil, err
+	}
+	defer m.Close()
+	if err := m.OpenNearAPI(ctx, "", app.Access{Kubeconfigs: app.AdminKubeconfigs}); err != nil {
+		return nil, err
+	}
+	t.Host = m.Host
+	t.API = m.API
+	t.Cluster, err = publish.FetchCluster(ctx, kube.Patient(t.API, time.Minute))
+	if err != nil {
+		return nil, err
+	}
+	if !in.SkipCheck {
+		trial := &policyTrial{app: a}
+		t.Before = trial.before
+		t.Prove = trial.prove
+	}
+	list := []phases.Phase[podnetwork.Switch]{podnetwork.SwitchPhase(t.To)}
+	if err := phases.Run(ctx, list, t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
+		return nil, err
+	}
+	return &PoliciesResult{State: t.To, Unreached: t.Unreached}, nil
+}
+
+func (in PoliciesInput) task() (*podnetwork.Switch, error) {
+	t := &podnetwork.Switch{To: netpolicy.State(in.To)}
+	if !slices.Contains([]netpolicy.State{netpolicy.On, netpolicy.Off, netpolicy.Unset}, t.To) {
+		return nil, phases.CodeUsage.Fault(fmt.Sprintf("%.80q is none of on, off and unset", in.To), nil,
+			"for example: hactl node network-policies on")
+	}
+	if in.Version == "" {
+		return t, nil
+	}
+	versions := nodeinfo.Versions{}
+	if err := versions.Set(nodeinfo.KubeRouter, in.Version); err != nil || t.To != netpolicy.On {
+		return nil, phases.CodeUsage.Fault("--kube-router-version needs on, and an exact version", err, "correct it, or leave it out")
+	}
+	t.Version = versions[nodeinfo.KubeRouter]
+	return t, nil
+}
+
+// policyTrial compares the cluster with and without the controller.
+type policyTrial struct {
+	app      *app.App
+	baseline *check.Result
+}
+
+func (t *policyTrial) check(ctx context.Context, limit time.Duration) (*check.Result, error) {
+	return appcheck.Check(ctx, t.app, appcheck.Input{Limit: limit}, func(phases.Event) {})
+}
+
+func (t *policyTrial) before(ctx context.Context) (err error) {
+	phases.Report(ctx, "checking the cluster without the controller")
+	t.baseline, err = t.check(ctx, 30*time.Second)
+	return err
+}
+
+func (t *policyTrial) prove(ctx context.Context) error {
+	phases.Report(ctx, "checking the cluster with the controller")
+	r, err := t.check(ctx, time.Minute)
+	if err != nil {
+		return err
+	}
+	// A policy that selects the test pods prevents their paths, and may just as well have cut off cluster DNS.
+	var found []error
+	for _, p := range r.Since(t.baseline).Problems {
+		if p.Code != check.CodeAllTainted {
+			found = append(found, errors.New(strings.Join(append([]string{p.What, p.Why}, p.Causes...), "; ")))
+		}
+	}
+	return errors.Join(found...)
+}
