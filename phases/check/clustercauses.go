@@ -93,7 +93,7 @@ func (s *starter) policiesOn(ctx context.Context, namespace string, pod labels.S
 	var names []string
 	for _, p := range policies.Items {
 		selector, err := metav1.LabelSelectorAsSelector(&p.Spec.PodSelector)
-		if err == nil && selector.Matches(pod) && p.Name != s.Setup.ID {
+		if err == nil && selector.Matches(pod) && p.Labels[runLabel] != s.Setup.ID {
 			names = append(names, namespace+"/"+p.Name)
 		}
 	}

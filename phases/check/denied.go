@@ -17,6 +17,7 @@ import (
 
 	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/network"
 	"github.com/hactl/hactl/phases/shared/netpolicy"
 )
@@ -33,8 +34,9 @@ type Denial struct {
 	Hosts map[string][]netip.Addr `json:"hosts"`
 }
 
-// policy returns a NetworkPolicy that lets the test pods do all that the other paths need.
-func (s *Setup) policy(owner *batchv1.Job) *networkingv1.NetworkPolicy {
+// policies let the test pods do all that the other paths need. Each direction has its own: between two pods of a policy
+// for both, kube-router admits what either direction allows (v2.12.1, pkg/controllers/netpol/pod.go).
+func (s *Setup) policies(owner *batchv1.Job) []kube.Object {
 	allBut := func(port int32) []networkingv1.NetworkPolicyPort {
 		return []networkingv1.NetworkPolicyPort{
 			{Protocol: new(corev1.ProtocolTCP), Port: new(intstr.FromInt32(1)), EndPort: new(port - 1)},
@@ -42,17 +44,22 @@ func (s *Setup) policy(owner *batchv1.Job) *networkingv1.NetworkPolicy {
 			{Protocol: new(corev1.ProtocolUDP)},
 		}
 	}
-	return &networkingv1.NetworkPolicy{ObjectMeta: s.ownedBy(owner, s.ID), Spec: networkingv1.NetworkPolicySpec{
-		PodSelector: metav1.LabelSelector{MatchLabels: map[string]string{runLabel: s.ID}},
-		PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress, networkingv1.PolicyTypeEgress},
-		Ingress:     []networkingv1.NetworkPolicyIngressRule{{Ports: allBut(deniedIn)}},
-		Egress:      []networkingv1.NetworkPolicyEgressRule{{Ports: allBut(deniedOut)}},
-	}}
+	testPods := metav1.LabelSelector{MatchLabels: map[string]string{runLabel: s.ID}}
+	return []kube.Object{
+		&networkingv1.NetworkPolicy{ObjectMeta: s.ownedBy(owner, s.ID+"-in"), Spec: networkingv1.NetworkPolicySpec{
+			PodSelector: testPods, PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeIngress},
+			Ingress: []networkingv1.NetworkPolicyIngressRule{{Ports: allBut(deniedIn)}},
+		}},
+		&networkingv1.NetworkPolicy{ObjectMeta: s.ownedBy(owner, s.ID+"-out"), Spec: networkingv1.NetworkPolicySpec{
+			PodSelector: testPods, PolicyTypes: []networkingv1.PolicyType{networkingv1.PolicyTypeEgress},
+			Egress: []networkingv1.NetworkPolicyEgressRule{{Ports: allBut(deniedOut)}},
+		}},
+	}
 }
 
-// createPolicy does so if the cluster has hactl's controller. Policies add up, so beside one that selects the test
-// pods, it would open what that closes.
-func (s *starter) createPolicy(ctx context.Context) {
+// createPolicies does so if the cluster has hactl's controller. Policies add up, so beside one that selects the test
+// pods, they would open what that closes.
+func (s *starter) createPolicies(ctx context.Context) {
 	controller, err := netpolicy.Read(ctx, s.api)
 	if err != nil || controller.Mode != netpolicy.Enforce {
 		return
@@ -61,9 +68,11 @@ func (s *starter) createPolicy(ctx context.Context) {
 		s.saw(Path{Kind: Policy}.with(Unchecked, "NetworkPolicy "+names+" applies to the test pods"))
 		return
 	}
-	if err := s.create(ctx, s.Setup.policy(s.owner)); err != nil {
-		s.saw(Path{Kind: Policy}.with(Unchecked, phases.Foreign(err.Error())))
-		return
+	for _, policy := range s.Setup.policies(s.owner) {
+		if err := s.create(ctx, policy); err != nil {
+			s.saw(Path{Kind: Policy}.with(Unchecked, phases.Foreign(err.Error())))
+			return
+		}
 	}
 	s.Setup.Denial = &Denial{Hosts: map[string][]netip.Addr{}}
 }

@@ -8,6 +8,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	batchv1 "k8s.io/api/batch/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+
 	"github.com/hactl/hactl/phases/port/network"
 )
 
@@ -19,6 +22,14 @@ type filteredNetwork struct {
 
 func (n filteredNetwork) Knock(context.Context, netip.Addr) error       { return n.allowed }
 func (n filteredNetwork) KnockAt(context.Context, netip.AddrPort) error { return n.denied }
+
+func TestEachDirectionHasItsOwnPolicy(t *testing.T) {
+	for _, o := range (&Setup{ID: newID()}).policies(&batchv1.Job{}) {
+		if types := o.(*networkingv1.NetworkPolicy).Spec.PolicyTypes; len(types) != 1 {
+			t.Errorf("%s is for %s", o.GetName(), types)
+		}
+	}
+}
 
 func TestDeniedPath(t *testing.T) {
 	for name, c := range map[string]struct {

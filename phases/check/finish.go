@@ -12,7 +12,6 @@ import (
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	discoveryv1 "k8s.io/api/discovery/v1"
-	networkingv1 "k8s.io/api/networking/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/validation"
@@ -43,8 +42,10 @@ func isID(id string) bool {
 func (t *Task) remove(ctx context.Context) error {
 	t.Setup.Namespace = cmp.Or(t.Namespace, metav1.NamespaceSystem)
 	own := t.Setup.meta(t.Setup.ID)
-	err := t.deleteAll(ctx, &batchv1.Job{ObjectMeta: t.ordinaryJob()}, &corev1.Service{ObjectMeta: own},
-		&discoveryv1.EndpointSlice{ObjectMeta: own}, &networkingv1.NetworkPolicy{ObjectMeta: own})
+	objects := []kube.Object{
+		&batchv1.Job{ObjectMeta: t.ordinaryJob()}, &corev1.Service{ObjectMeta: own}, &discoveryv1.EndpointSlice{ObjectMeta: own},
+	}
+	err := t.deleteAll(ctx, append(objects, t.Setup.policies(&batchv1.Job{})...)...)
 	if err != nil {
 		return err
 	}

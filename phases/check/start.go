@@ -163,7 +163,7 @@ func (s *starter) createAll(ctx context.Context, nodes []corev1.Node) (created [
 	} else if err := s.createService(ctx); err != nil {
 		s.saw(refusal(Path{Kind: Service}, err))
 	}
-	s.createPolicy(ctx)
+	s.createPolicies(ctx)
 	var group errgroup.Group
 	group.SetLimit(mostWrites)
 	for _, n := range nodes {
