@@ -75,11 +75,11 @@ func findPod(t *testing.T, n *nodes.Node, name string) runningPod {
 
 func (p runningPod) connects(t *testing.T, address string, limit time.Duration) (connected bool) {
 	t.Helper()
-	fatalIf(t, p.node.InNetworkOf(p.pid, func() { connected = connects(address, limit) }))
+	fatalIf(t, p.node.InNetworkOf(p.pid, func() { connected = dials(address, limit) }))
 	return connected
 }
 
-func connects(address string, limit time.Duration) bool {
+func dials(address string, limit time.Duration) bool {
 	conn, err := net.DialTimeout("tcp", net.JoinHostPort(address, "8080"), limit)
 	return err == nil && conn.Close() == nil
 }
@@ -131,7 +131,7 @@ func TestPoliciesHold(t *testing.T) {
 	l.cluster(t, "check", 0, "a NetworkPolicy closes a path")
 	var fromHost bool
 	near := findPod(t, l.worker, "near")
-	fatalIf(t, l.cp.InNetwork(func() { fromHost = connects(near.addresses[0], 5*time.Second) }))
+	fatalIf(t, l.cp.InNetwork(func() { fromHost = dials(near.addresses[0], 5*time.Second) }))
 	if !fromHost {
 		t.Error("a process of cp-1 does not reach a pod on worker-1")
 	}
