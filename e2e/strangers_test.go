@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -70,12 +71,38 @@ func TestStrangers(t *testing.T) {
 		rules := must(t, worker, "iptables", "-w", "-t", "mangle", "-S")
 		return strings.Contains(rules, "-A HACTL-NODES -s "+cp.Address().String()) && strings.Contains(rules, "-A HACTL-ROUTES -d"), rules
 	})
-	must(t, cp, "pkill", "-CONT", "-x", "kube-apiserver")
-
 	fatalIf(t, worker.Shutdown(t.Context()))
 	fatalIf(t, worker.Boot(t.Context()))
+	must(t, worker, "systemctl", "start", "kubelet")
+	if listener := must(t, worker, "ss", "-Huln", "sport = :8472"); listener != "" {
+		t.Errorf("after a reboot without an API, and so without flannel's rules, the tunnel is open: %s", listener)
+	}
+	must(t, cp, "pkill", "-CONT", "-x", "kube-apiserver")
 	f.keepsStrangersOut(t, "after a reboot")
+	kubectl(t, cp, "-n", "kube-system", "rollout", "status", "daemonset/hactl-network-policies", "--timeout=3m")
 	f.cluster(t, "status", 0)
+
+	f.joinWithKubeadm(t, second, "10.77.0.150")
+	kubectl(t, cp, "delete", "service", "on-worker-2")
+	startEcho(t, cp, "worker-2")
+	podsReach(t, cp, "worker-2", "worker-1")
+	if f.reachesPod(t, f.laptop, second, "10.77.0.150") {
+		t.Error("the laptop sends into the tunnel of the node that kubeadm has joined")
+	}
+}
+
+// joinWithKubeadm brings a removed host back under a second address.
+func (f *fleetLab) joinWithKubeadm(t *testing.T, n *nodes.Node, address string) {
+	t.Helper()
+	artifacts, err := build.Ensure(t.Context(), build.Options{})
+	fatalIf(t, err)
+	cp := f.Node("cp-1")
+	for _, on := range []*nodes.Node{cp, n} {
+		fatalIf(t, on.CopyTo(t.Context(), filepath.Join(artifacts.NodeLayer, "usr/bin/kubeadm"), "/usr/bin/kubeadm", 0o755))
+	}
+	must(t, n, "sh", "-ec", `systemctl stop firewalld; systemctl start containerd; ip address add "$0/24" dev host0
+		echo "KUBELET_EXTRA_ARGS=--node-ip=$0" >/etc/default/kubelet`, address)
+	runKubeadm(t, f.Lab, n, strings.Fields(must(t, cp, "kubeadm", "token", "create", "--print-join-command"))[1:]...)
 }
 
 // publish gives a pod on worker-1 a NodePort and a host port.
