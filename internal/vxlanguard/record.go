@@ -27,6 +27,8 @@ const (
 	Closed State = "closed"
 	// Failed means that the script could not write the chain.
 	Failed State = "failed"
+	// Stuck means that the script could not remove a chain that must go.
+	Stuck State = "stuck"
 	// Trying means that NodesChain still admits everyone; see TriedNodes.
 	Trying State = "trying"
 	// Shared means that NodesChain is left out, because another tunnel of the host uses flannel's port.

@@ -25,12 +25,12 @@ const (
 case $* in
   --version) echo "v1.8.11 (nf_tables)" ;;
   *" -v") while read -r sender; do echo "-A HACTL-NODES -s $sender/32 -j RETURN -c 1 134"; done <"$STATE_DIR/arrived" ;;
-  *) cat "$STATE_DIR/${0##*/}.rules" ;;
+  *) ! rm "$STATE_DIR/locked-once" 2>/dev/null && cat "$STATE_DIR/${0##*/}.rules" ;;
 esac`
 	fakeRestore = `#!/bin/sh
 rules=$STATE_DIR/${0##*/}; rules=${rules%-restore}.rules
 input=$(cat)
-case $input in *"-A ${REFUSE:-nothing} "*) exit 1 ;; esac
+case $input in *"-A ${REFUSE:-nothing} "* | *"-X ${KEEP:-nothing}"*) exit 1 ;; esac
 echo "$input" | awk '
   function remove(start,  i) { for (i = 1; i <= n; i++) if (index(line[i] " ", start " ") == 1) line[i] = "" }
   FILENAME != "-" || $1 == "-A" { line[++n] = $0; next }
@@ -40,7 +40,8 @@ echo "$input" | awk '
   $1 == "-F" { remove("-A " $2) }
   $1 == "-X" { remove("-N " $2) }
   END { for (i = 1; i <= n; i++) if (line[i] != "") print line[i] }' "$rules" - >"$rules.new"
-mv "$rules.new" "$rules"`
+mv "$rules.new" "$rules"
+case $input in *"-A ${FLUSH_AFTER:-nothing} "*) : >"$rules" ;; esac`
 	fakeIP = `#!/bin/sh
 case $* in
   *"link show type"*) cat "$STATE_DIR/links" ;;
@@ -293,6 +294,7 @@ func TestOnlyNodesSendIntoTheTunnel(t *testing.T) {
 
 func TestFlushedRulesComeBackOnce(t *testing.T) {
 	h := newNode(t)
+	h.pass()
 	h.pass()
 	want := h.read("iptables.rules")
 	h.write("iptables.rules", "")

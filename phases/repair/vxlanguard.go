@@ -50,6 +50,10 @@ func (t *Task) examineChains(ctx context.Context, record vxlanguard.Record, fami
 	}
 	for _, chain := range vxlanguard.Chains() {
 		state := record.State(family, chain)
+		if state == vxlanguard.Stuck {
+			return t.found(nodeinfo.KindFirewall, "the chain "+string(chain), nodeinfo.Outdated,
+				"flannel's start script cannot remove it, and it may drop packets that must pass")
+		}
 		isLost := state == vxlanguard.Closed && unreadable == nil && !rules.InForce(chain)
 		if !isLost && state != vxlanguard.Failed {
 			continue

@@ -76,6 +76,7 @@ func TestRulesAgainstStrangers(t *testing.T) {
 		"Trying":       {record: "flannel.1 HACTL-NODES trying 10.0.0.2\n", rules: hook + peer},
 		"Shared":       {record: "flannel.1 HACTL-NODES shared\n"},
 		"Failed":       {record: closed + "flannel.1 HACTL-NODES failed\n", unreadable: errors.New("incompatible"), want: "cannot write"},
+		"Stuck":        {record: "flannel.1 HACTL-NODES stuck\n", rules: hook + peer + drop, want: "cannot remove"},
 		"OtherFamily":  {record: "flannel-v6.1 HACTL-NODES failed\n"},
 		"RoutesLost":   {record: "flannel.1 HACTL-ROUTES closed\n", want: "routing to pods"},
 		"OffloadStays": {record: "offload failed\n", want: "vmxnet3"},

@@ -99,9 +99,13 @@ nodes_state() {
   esac
   # A cluster that has run without the rule may have NAT between its nodes, and the rule would cut it apart.
   if [ ! -e "$STATE_DIR/tried.$device" ] && [ -n "$has_settled" ] && [ -z "$lacks_peers" ]; then
+    # Peers are missing while the device or its routes are lost, and while flanneld restores them.
+    earlier=$(cat "$STATE_DIR/peers.$device" 2>/dev/null)
+    if [ -z "$peers" ] && [ -n "$(bridge fdb show dev $device 2>&1)" ]; then peers=$earlier; fi
+    echo "$peers" >"$STATE_DIR/peers.$device"
     try_peers
     silent=$(unheard | awk 'NR <= 8 { printf " %s", $1 }')
-    [ -n "$silent" ] || : >"$STATE_DIR/tried.$device"
+    if [ -z "$silent" ] && [ "$peers" = "$earlier" ]; then : >"$STATE_DIR/tried.$device"; fi
   fi
   if [ -e "$STATE_DIR/tried.$device" ]; then echo closed; else echo "trying$silent"; fi
 }
@@ -170,7 +174,7 @@ remove_chain() {
 # never drop what must pass. If that fails, it removes the chain, whose outdated rules could cut a node off.
 set_chain() {
   if [ -z "$3" ]; then
-    remove_chain "$1" >&2
+    remove_chain "$1" >&2 || echo "$device $1 stuck"
     return 0
   fi
   {
@@ -218,11 +222,12 @@ guard_family() {
     set_chain HACTL-PODS 'FORWARD -i cni0 -p udp --dport 8472' "$for_pods"
     set_chain HACTL-ROUTES PREROUTING "$for_routes"
   )
+  rm -f "$STATE_DIR/written.$device"
+  # Only a write that has changed nothing proves the table right, because a firewall may reload in between.
   if [ -n "$failures" ]; then
     echo "$failures"
-    rm -f "$STATE_DIR/written.$device"
-  else
-    echo "$wanted/$($tool -w 5 -t mangle -S 2>&1)" >"$STATE_DIR/written.$device"
+  elif [ "$present" = "$($tool -w 5 -t mangle -S 2>&1)" ]; then
+    echo "$wanted/$present" >"$STATE_DIR/written.$device"
   fi
 }
 
@@ -260,7 +265,7 @@ guard() {
   set +eu
   flanneld=$*
   recall_trials
-  rm -f "$STATE_DIR"/written.*
+  rm -f "$STATE_DIR"/written.* "$STATE_DIR"/peers.*
   due=0 running=0
   while kill -0 $$ 2>/dev/null; do
     [ ! -s "$STATE_DIR/subnet.env" ] || running=$((running + 1))
