@@ -110,6 +110,22 @@ func (s Settings) Completed() Settings {
 	return s
 }
 
+// HasUnknownSenders reports whether Senders has a value with which the script admits everyone, though Switch is on.
+func (s Settings) HasUnknownSenders() bool {
+	first, _, _ := strings.Cut(s.Senders, ",")
+	return s.Switch == "true" && s.Senders != "" && first != Nodes && first != TriedNodes
+}
+
+// Lists reports whether an address is among the further ones of Senders.
+func (s Settings) Lists(sender netip.Addr) bool {
+	for word := range strings.SplitSeq(s.Senders, ",") {
+		if source, err := ParseSource(strings.TrimSpace(word)); err == nil && source.Contains(sender) {
+			return true
+		}
+	}
+	return false
+}
+
 func (s *Settings) set(variable, value string) {
 	switch variable {
 	case SwitchVariable:

@@ -23,6 +23,9 @@ const (
 // Chains returns all of them.
 func Chains() []Chain { return []Chain{PublicChain, NodesChain, PodsChain, RoutesChain} }
 
+// Port is that of flannel's tunnel, in UDP.
+const Port = 8472
+
 // ProbeSize is the longest datagram, in bytes, that NodesChain admits from anyone. No IP packet fits into it.
 const ProbeSize = 40
 

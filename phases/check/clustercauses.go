@@ -33,7 +33,7 @@ func (s *starter) agentCauses(ctx context.Context) (causes []Cause) {
 		return nil
 	}
 	unready := unreadyAgents(ctx, s.API, sets.Items)
-	causes = findMissingRanges(ctx, s.API, unready).causes()
+	causes = append(findMissingRanges(ctx, s.API, unready).causes(), s.unseenGuardCauses(sets.Items)...)
 	for _, p := range unready {
 		if !s.cluster.isOff(p.Spec.NodeName) { // that explains the pod, and hides its log
 			causes = append(causes, agentCause(p).asSymptom())

@@ -59,7 +59,6 @@ func (p *prober) hostCauses(ctx context.Context) (causes []Cause) {
 	if cause, found := p.offloadCause(ctx); found {
 		causes = append(causes, cause)
 	}
-	causes = append(causes, p.guardCauses(ctx)...)
 	if what, fix := p.mtuProblem(ctx); what != "" {
 		add([]Kind{FullSize}, what, nodeinfo.Say(fix))
 	}

@@ -50,10 +50,12 @@ func probe(ctx context.Context, t *Task) error {
 	if t.OwnNode && p.pod != nil && t.Setup.APIService.IsValid() {
 		awaitServiceRules(ctx, p.pod.Dial, t.Setup.APIService)
 	}
+	senders := p.watchTunnel(ctx)
 	paths := t.tryAllAndCatchUp(ctx, attempts)
+	refusals := p.guardCauses(ctx, senders())
 	causes.Wait()
 	t.Seen.Paths = slices.Concat(t.Seen.Paths, paths, forwarding.Paths, exec, p.rejectedFromHost(ctx))
-	t.Seen.Causes = append(t.Seen.Causes, forwarding.Causes...)
+	t.Seen.Causes = slices.Concat(t.Seen.Causes, refusals, forwarding.Causes)
 	return context.Cause(ctx)
 }
 

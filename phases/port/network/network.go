@@ -92,3 +92,9 @@ func family(network string, a netip.Addr) string {
 	}
 	return network + "6"
 }
+
+// Tunneled is a packet that has arrived inside a VXLAN packet.
+type Tunneled struct {
+	// From is its own source address, and Sender the source address of the VXLAN packet.
+	From, Sender netip.Addr
+}

@@ -22,3 +22,8 @@ func routeMTU(*net.UDPConn, netip.Addr) int { return 0 }
 func (Namespace) Neighbor(context.Context, net.Interface, netip.Addr) (net.HardwareAddr, error) {
 	return nil, errors.ErrUnsupported
 }
+
+// WatchTunnel needs Linux.
+func (Namespace) WatchTunnel(context.Context, uint16, netip.Addr, func(Tunneled)) error {
+	return errors.ErrUnsupported
+}
