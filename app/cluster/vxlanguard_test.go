@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hactl/hactl/app/cluster/internal/clustertest"
 	"github.com/hactl/hactl/internal/vxlanguard"
 )
 
@@ -74,5 +75,27 @@ func TestAnOlderClusterKeepsItsRoutesUntilTheFileChooses(t *testing.T) {
 		s.edit("routeToPodsFrom: [10.0.9.0/24]", "")
 		s.apply().exits(0)
 		equal(s, "the routes without the field", vxlanguard.NoRoutes, s.Guard.Routes)
+	})
+}
+
+func TestTheRuleForRoutesFollowsAnAddedServiceCIDR(t *testing.T) {
+	simulate(t, "single", func(s *site) {
+		s.apply().exits(0)
+		s.writeLocal("more.yaml", "{apiVersion: networking.k8s.io/v1, kind: ServiceCIDR, metadata: {name: more}}")
+		s.set("Hosts", "manifests: [more.yaml]")
+		s.Before = func(_ *clustertest.Machine, line string) error {
+			if strings.HasPrefix(line, "kubectl apply") && !strings.Contains(line, "--dry-run") {
+				s.ServiceRangesChanged = true
+			}
+			return nil
+		}
+		s.apply().exits(0).ran("cp-1: node update flannel=")
+		equal(s, "a range without the rule", false, s.ServiceRangesChanged)
+		s.apply().exits(0).unchanged()
+
+		s.ServiceRangesChanged = true // by kubectl
+		s.plan().exits(0, "ServiceCIDRs")
+		s.apply().exits(0).ran("cp-1: node update flannel=")
+		s.apply().exits(0).unchanged()
 	})
 }

@@ -20,8 +20,9 @@ import (
 // guardCheck advises of the rules against strangers that an older flannel lacks. It needs the cluster's origin.
 func guardCheck() check {
 	var pod struct {
-		settings vxlanguard.Settings
-		version  string
+		settings      vxlanguard.Settings
+		version       string
+		rangesChanged bool
 	}
 	return check{
 		readObjects: func(ctx context.Context, api kube.API) []phases.Finding {
@@ -29,6 +30,7 @@ func guardCheck() check {
 			if api.Get(ctx, set) == nil && len(set.Spec.Template.Spec.Containers) > 0 {
 				pod.settings = vxlanguard.SettingsOf(&set.Spec.Template.Spec)
 				pod.version = phases.Foreign(podnetwork.VersionOf(set.Spec.Template.Spec.Containers[0].Image))
+				pod.rangesChanged, _ = podnetwork.ServiceRangesChanged(ctx, api, &set.Spec.Template.Spec) // other checks name a failing API
 			}
 			return nil
 		},
@@ -36,12 +38,25 @@ func guardCheck() check {
 			if pod.version != "" {
 				s.Advice = append(s.Advice, missingGuards(pod.settings, pod.version, s.Origin)...)
 			}
+			s.ServiceRangesChanged = pod.rangesChanged
+			if pod.rangesChanged {
+				s.Advice = append(s.Advice, "the ServiceCIDRs have changed, and machines outside the cluster can route to the ClusterIPs "+
+					"of an added one; apply the file, or run "+updateOf(pod.version))
+			}
 		},
 	}
 }
 
+func updateOf(version string) string {
+	return "on a control plane: hactl node update flannel=" + version
+}
+
 func missingGuards(have vxlanguard.Settings, version string, origin defaults.Origin) (advice []string) {
-	update := "on a control plane: hactl node update flannel=" + version
+	update := updateOf(version)
+	if have.HasUnknownSenders() {
+		advice = append(advice, "any machine can send into flannel's tunnel, because "+vxlanguard.SendersVariable+
+			` of its DaemonSet is not "nodes", or "nodes," and addresses; see: hactl help install.md who-reaches-pods`)
+	}
 	switch defaults.TunnelSenders.Decide(defaults.Situation{Origin: origin, IsChosen: have.Senders != ""}) {
 	case defaults.Apply:
 		advice = append(advice, "any machine can send into flannel's tunnel; to admit only the nodes, apply the file, or run "+update)

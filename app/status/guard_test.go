@@ -17,6 +17,9 @@ func TestAdviceOfMissingGuardsEndsWithAChoice(t *testing.T) {
 		"New":       {have: vxlanguard.NewSettings()},
 		"Older":     {have: vxlanguard.Settings{Switch: "true"}, tunnel: true, routes: true},
 		"Applied":   {have: vxlanguard.Settings{}.Completed(), routes: true},
+		"Gateway":   {have: vxlanguard.Settings{Switch: "true", Senders: "nodes,203.0.113.7", Routes: "none"}},
+		"Mistyped":  {have: vxlanguard.Settings{Switch: "true", Senders: "203.0.113.7", Routes: "none"}, tunnel: true},
+		"Off":       {have: vxlanguard.Settings{Switch: "false", Senders: "any", Routes: "none"}},
 		"AllRoutes": {have: vxlanguard.Settings{Routes: "0.0.0.0/0"}.Completed()},
 	} {
 		advice := strings.Join(missingGuards(c.have, "v0.29.0", defaults.Own), "\n")

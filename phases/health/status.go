@@ -36,6 +36,8 @@ type Status struct {
 	Origin defaults.Origin `json:"origin,omitempty"`
 	// PolicyEnforcer is NAMESPACE/NAME of a DaemonSet that enforces NetworkPolicies and is not hactl's.
 	PolicyEnforcer string `json:"policyEnforcer,omitempty"`
+	// ServiceRangesChanged says that flannel's rule for routes has other ranges than the ServiceCIDR objects.
+	ServiceRangesChanged bool `json:"serviceRangesChanged,omitempty"`
 	// Rotation is the change of keys that is under way.
 	Rotation *nodeinfo.Rotation `json:"rotation,omitempty"`
 	// Awaited are the drained nodes whose workloads no run has seen back yet.

@@ -8,6 +8,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -20,7 +21,6 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
-	"github.com/hactl/hactl/phases/shared/nodefiles"
 )
 
 // warnOfPublicAddress goes by what flanneld has announced for this node (flannel v0.28, pkg/subnet/kube/annotations.go).
@@ -52,7 +52,13 @@ func (t *Task) flannelObjects(ctx context.Context) ([]kube.Object, error) {
 		return nil, err
 	}
 	guard.Routes = cmp.Or(t.Routes, guard.Routes)
-	return objects(&t.Config.Cluster, t.version(ctx), guard.Completed())
+	api := kube.Patient(t.API, t.Config.Timeouts.KubernetesAPI)
+	cluster := t.Config.Cluster
+	cluster.Networking.ServiceSubnets, err = guardedServices(ctx, api, guard.Routes, cluster.Networking.ServiceSubnets)
+	if err != nil {
+		return nil, err
+	}
+	return objects(&cluster, t.version(ctx), guard.Completed())
 }
 
 // presentGuard returns the settings of the DaemonSet or, if that is lost, those with which flannel has last run on this
@@ -71,10 +77,21 @@ func (t *Task) presentGuard(ctx context.Context) (vxlanguard.Settings, error) {
 		return vxlanguard.Settings{}, err
 	}
 	hasEarlierScript := err == nil && !strings.Contains(settings.Data["start.sh"], vxlanguard.RoutesVariable)
-	if hasEarlierScript || nodefiles.Any(ctx, t.Host, ConfigFile) {
+	if hasEarlierScript || t.hasRunHere(ctx, api) {
 		return vxlanguard.ReadRecord(ctx, host.AsMachine(t.Host)).Settings, nil
 	}
 	return vxlanguard.NewSettings(), nil
+}
+
+// hasRunHere reports whether this cluster's flannel has configured this node. kubeadm reset leaves the files of an
+// earlier cluster behind.
+func (t *Task) hasRunHere(ctx context.Context, api kube.API) bool {
+	file, err := t.Host.Stat(ctx, ConfigFile)
+	if err != nil {
+		return false
+	}
+	system := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: metav1.NamespaceSystem}}
+	return api.Get(ctx, system) != nil || !file.Changed.Before(system.CreationTimestamp.Time)
 }
 
 // linkVolume is the host's directory of vxlanguard.LinkFile.
@@ -100,11 +117,7 @@ func setGuard(pod *corev1.PodSpec, s vxlanguard.Settings, services []netip.Prefi
 	set("LINK_DIR", dir)
 	set(vxlanguard.RoutesVariable, string(s.Routes))
 	if s.Routes != "" && len(services) > 0 {
-		var ranges []string
-		for _, p := range services {
-			ranges = append(ranges, p.Masked().String())
-		}
-		set(vxlanguard.ServicesVariable, strings.Join(ranges, ","))
+		set(vxlanguard.ServicesVariable, servicesValue(services))
 	}
 	if !slices.ContainsFunc(pod.Volumes, func(v corev1.Volume) bool { return v.Name == linkVolume }) {
 		source := &corev1.HostPathVolumeSource{Path: dir, Type: new(corev1.HostPathDirectoryOrCreate)}
@@ -120,7 +133,18 @@ func (u *Update) wantedGuard(pod *corev1.PodSpec) vxlanguard.Settings {
 	return s
 }
 
-// isGuarded is false for the flannel of a release that lacks a rule, and for other routes than the update's.
+// updateGuard gives flannel's pods the update's settings, and the present ranges of Services.
+func (u *Update) updateGuard(ctx context.Context, pod *corev1.PodSpec) error {
+	guard := u.wantedGuard(pod)
+	services, err := guardedServices(ctx, u.API, guard.Routes, u.Services)
+	if err == nil {
+		setGuard(pod, guard, services)
+	}
+	return err
+}
+
+// isGuarded is false for the flannel of a release that lacks a rule, for other routes than the update's, and after
+// a change of the ranges of Services.
 func (u *Update) isGuarded(ctx context.Context, d *appsv1.DaemonSet) (bool, error) {
 	if u.part() != podparts.Flannel {
 		return true, nil
@@ -130,7 +154,12 @@ func (u *Update) isGuarded(ctx context.Context, d *appsv1.DaemonSet) (bool, erro
 		return false, err
 	}
 	pod := &d.Spec.Template.Spec
-	return vxlanguard.SettingsOf(pod) == u.wantedGuard(pod) && strings.Contains(settings.Data["start.sh"], vxlanguard.SendersVariable), nil
+	hasScript := strings.Contains(settings.Data["start.sh"], vxlanguard.SendersVariable)
+	if !hasScript || vxlanguard.SettingsOf(pod) != u.wantedGuard(pod) {
+		return false, nil
+	}
+	changed, err := ServiceRangesChanged(ctx, kube.Patient(u.API, time.Minute), pod)
+	return !changed, err
 }
 
 // writeScript gives flannel this release's start script, which pods read when they start.

@@ -108,6 +108,10 @@ func TestOnlyANewClusterGetsWhatCouldBreakOne(t *testing.T) {
 	older := vxlanguard.Settings{Switch: "true", Senders: vxlanguard.TriedNodes}
 	meta := metav1.ObjectMeta{Name: ObjectName, Namespace: metav1.NamespaceSystem}
 	current := &corev1.ConfigMap{ObjectMeta: meta, Data: map[string]string{"start.sh": startScript}}
+	createdIn := func(d time.Duration) kube.Object {
+		created := metav1.NewTime(time.Now().Add(d))
+		return &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: metav1.NamespaceSystem, CreationTimestamp: created}}
+	}
 	for name, c := range map[string]struct {
 		object kube.Object
 		record string
@@ -120,6 +124,8 @@ func TestOnlyANewClusterGetsWhatCouldBreakOne(t *testing.T) {
 		"Older":       {object: &appsv1.DaemonSet{ObjectMeta: meta}, want: older},
 		"OlderScript": {object: &corev1.ConfigMap{ObjectMeta: meta}, want: older},
 		"OlderLost":   {record: "iptables-nft closed\n", want: older},
+		"ReusedHost":  {object: createdIn(time.Hour), record: record, want: vxlanguard.NewSettings()},
+		"OldCluster":  {object: createdIn(-time.Hour), record: "iptables-nft closed\n", want: older},
 		"Lost":        {record: record, want: vxlanguard.Settings{Switch: "false", Senders: "nodes,203.0.113.7", Routes: "10.0.9.0/24"}},
 	} {
 		api := kubetest.NewMemory()

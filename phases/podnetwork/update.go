@@ -41,7 +41,7 @@ type Update struct {
 	Version string
 	// MaxUnavailable is how many nodes change at once, after the first.
 	MaxUnavailable int
-	// Routes, unless it is "", replaces the cluster's choice. Services are then the ranges of its ClusterIPs.
+	// Routes, unless it is "", replaces the cluster's choice. Services are then the configured ranges of its ClusterIPs.
 	Routes   vxlanguard.Routes
 	Services []netip.Prefix
 
@@ -154,14 +154,14 @@ func complete(s appsv1.DaemonSetStatus) bool {
 func (u *Update) change(ctx context.Context, image, previous string, width int) error {
 	return wait.For(ctx, time.Minute, wait.Condition{What: u.part().Name() + "'s DaemonSet is changed", Check: func(ctx context.Context) (bool, string, error) {
 		d, err := u.read(ctx)
+		if err == nil && u.part() == podparts.Flannel {
+			err = u.updateGuard(ctx, &d.Spec.Template.Spec)
+		}
 		if err == nil {
 			if delete(d.Annotations, PreviousImage); previous != "" {
 				metav1.SetMetaDataAnnotation(&d.ObjectMeta, PreviousImage, previous)
 			}
 			*imageOf(d), d.Spec.MinReadySeconds = image, trialSeconds
-			if u.part() == podparts.Flannel {
-				setGuard(&d.Spec.Template.Spec, u.wantedGuard(&d.Spec.Template.Spec), u.Services)
-			}
 			d.Spec.UpdateStrategy = appsv1.DaemonSetUpdateStrategy{
 				Type:          appsv1.RollingUpdateDaemonSetStrategyType,
 				RollingUpdate: &appsv1.RollingUpdateDaemonSet{MaxUnavailable: new(intstr.FromInt32(int32(width)))},

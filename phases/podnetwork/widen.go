@@ -2,9 +2,7 @@ package podnetwork
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"fmt"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -12,8 +10,6 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	networkingv1 "k8s.io/api/networking/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
@@ -76,16 +72,12 @@ func (w *Widening) check(ctx context.Context) error {
 		}
 		used = append(used, roster.Addresses(&n)...)
 	}
-	var services networkingv1.ServiceCIDRList
-	data, err := w.API.Raw(ctx, "/apis/networking.k8s.io/v1/servicecidrs")
-	if err == nil {
-		err = json.Unmarshal(data, &services)
+	services, err := serviceCIDRs(ctx, w.API)
+	if err != nil {
+		return err
 	}
-	if err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("read the ranges of Services: %w", err)
-	}
-	for _, s := range services.Items {
-		used = append(used, s.Spec.CIDRs...)
+	for _, p := range services {
+		used = append(used, p.String())
 	}
 	for _, family := range []string{"-4", "-6"} {
 		routes, _ := w.Host.Probe(ctx, "ip", family, "route") // the machine may lack the family

@@ -12,6 +12,7 @@ import (
 // setGuard completes flannel's settings with those of the command.
 func (p *process) setGuard(have vxlanguard.Settings) {
 	p.Guard = have.Completed()
+	p.ServiceRangesChanged = false
 	p.Guard.Routes = cmp.Or(vxlanguard.Routes(strings.Join(p.values("--route-to-pods-from"), ",")), have.Routes)
 }
 

@@ -205,6 +205,7 @@ func (p *process) status() error {
 	status.Snapshots = p.snapshotState()
 	status.Origin = p.origin()
 	status.PolicyEnforcer = p.Policies.Other
+	status.ServiceRangesChanged = p.ServiceRangesChanged
 	p.addKubeVIPStatus(&status)
 	if p.serves(p.m) && (!p.has("--skip-diff") || p.has("--diagnose-objects")) {
 		status.Explain(p.Damage, "hactl node repair")

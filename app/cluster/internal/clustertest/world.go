@@ -45,6 +45,8 @@ type World struct {
 	Flannel string
 	// Guard has the settings of its rules against strangers.
 	Guard vxlanguard.Settings
+	// ServiceRangesChanged says that those rules lack a ServiceCIDR.
+	ServiceRangesChanged bool
 	// Policies is its policy controller.
 	Policies Policies
 	// Unpublished are the versions of etcd and of the runtime that no host can download. HarmfulVersion is

@@ -135,6 +135,7 @@ func (a *applier) update() {
 	software.updateSoftware()
 	software.updateFlannel()
 	a.addons(&cluster)
+	software.guardAddedServices()
 	removal.removeAbsentServers()
 	removal.wipeRemoved()
 	a.scheduleSnapshots()

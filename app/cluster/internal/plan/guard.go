@@ -2,15 +2,23 @@ package plan
 
 import (
 	"cmp"
+	"slices"
 
+	"github.com/hactl/hactl/app/cluster/internal/manifest"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/defaults"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/podnetwork"
 )
 
-const routesFlag = "--route-to-pods-from"
+const (
+	routesFlag      = "--route-to-pods-from"
+	followsServices = "its rule against routes from outside must cover the ServiceCIDRs"
+)
 
 // dueRoutes returns who may route to pods after the plan, "" if that stays as it is. A cluster that has never had the
 // rule gets it only if the file chooses; in any other, an omitted field means nobody.
@@ -47,7 +55,7 @@ func (u *softwareUpdater) guardFlannel(version string) {
 	changesRoutes := u.dueRoutes() != ""
 	isRequired := changesRoutes || c.Guard.Switch == "" || c.FlannelRestarting && u.Spec.Routes != ""
 	getsDefault := c.Guard.Senders == "" && u.gets(defaults.TunnelSenders)
-	if !isRequired && !getsDefault && !c.FlannelRestarting {
+	if !isRequired && !getsDefault && !c.FlannelRestarting && !c.Status.ServiceRangesChanged {
 		return
 	}
 	if err := (nodeinfo.Versions{}).Set(nodeinfo.Flannel, version); err != nil {
@@ -55,7 +63,7 @@ func (u *softwareUpdater) guardFlannel(version string) {
 		if changesRoutes {
 			u.skip("flannel cannot follow routeToPodsFrom", why, "name a version of flannel in software")
 		} else {
-			u.note("flannel's port stays open to strangers, because %s; to close it, name a version in software", why)
+			u.note("flannel stays open to strangers, because %s; to give it the current rules, name a version in software", why)
 		}
 		return
 	}
@@ -63,11 +71,34 @@ func (u *softwareUpdater) guardFlannel(version string) {
 	reason := "its pods lack the current rules against strangers"
 	if changesRoutes {
 		reason = "the file allows other routes to pods than the cluster"
+	} else if c.Status.ServiceRangesChanged {
+		reason = followsServices
 	}
 	restart := task(u.lead, reason, u.flannelUpdate(version))
 	if isRequired {
 		u.add(stage, restart)
 	} else {
 		u.addDefault(stage, restart)
+	}
+}
+
+// guardAddedServices follows the manifests of this plan that have a ServiceCIDR. Its step restarts flannel only if
+// the ranges have changed.
+func (u *softwareUpdater) guardAddedServices() {
+	c := u.State.Cluster
+	version := cmp.Or(u.Spec.Versions[nodeinfo.Flannel], podnetwork.VersionOf(c.Flannel))
+	hasRule := c.Guard.Routes != "" || u.dueRoutes() != ""
+	isVersion := (nodeinfo.Versions{}).Set(nodeinfo.Flannel, version) == nil
+	if c.Flannel == "" || c.FlannelUpdating || !hasRule || !isVersion {
+		return
+	}
+	isRange := func(o manifest.Object) bool { return o.Kind == "ServiceCIDR" }
+	addsRange := func(m *spec.Manifest) bool {
+		isApplied := slices.ContainsFunc(u.Stages, func(s step.Stage) bool { return s.Addon == manifestAddon(m) })
+		return isApplied && slices.ContainsFunc(m.Objects, isRange)
+	}
+	if slices.ContainsFunc(u.Spec.Manifests, addsRange) {
+		restart := task(u.lead, followsServices, u.partUpdate(podparts.Flannel, version))
+		u.addDefault(step.Stage{Name: "restart flannel", Pace: step.Serial}, restart)
 	}
 }
