@@ -11,7 +11,7 @@ import (
 func newNodeNetworkPolicies(h *cli.Program) *cobra.Command {
 	var in bootstrap.PoliciesInput
 	c := &cobra.Command{
-		Use:   "network-policies on|off|unset",
+		Use:   "network-policies on|off|unset|clean",
 		Short: "Enforce the cluster's NetworkPolicies, or stop that",
 		Long: cli.Text(`
 			Run this on a control plane of a cluster with hactl's flannel.
@@ -21,9 +21,10 @@ func newNodeNetworkPolicies(h *cli.Program) *cobra.Command {
 			rules. If the check fails with it, it is removed again.
 
 			off removes it with its rules. unset does the same, and lets status ask for a choice.
+			clean removes only the rules of a controller that is gone, as after a restore.
 		`),
 		Example: "  hactl node network-policies on",
-		Args:    cli.Arguments(1, 1, "on, off or unset"),
+		Args:    cli.Arguments(1, 1, "on, off, unset or clean"),
 		RunE: h.Runs(func(c *cobra.Command, args []string, r render.Renderer) (render.Result, error) {
 			in.To = args[0]
 			return bootstrap.SwitchPolicies(c.Context(), h.App, in, r.Event)

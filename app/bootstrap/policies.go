@@ -23,7 +23,7 @@ import (
 
 // PoliciesInput is what SwitchPolicies needs from its caller.
 type PoliciesInput struct {
-	// To is on, off or unset.
+	// To is on, off, unset or clean.
 	To string
 	// Version is that of kube-router, "" for the default.
 	Version   string
@@ -36,6 +36,8 @@ type PoliciesResult struct {
 	State netpolicy.State `json:"state"`
 	// Unreached are the nodes that were not ready. They follow when they are back.
 	Unreached []string `json:"unreached,omitempty"`
+
+	wasCleaning bool
 }
 
 // Text writes the result for people.
@@ -43,6 +45,8 @@ func (r *PoliciesResult) Text(w io.Writer) error {
 	p := report.To(w)
 	unreached := report.Names(r.Unreached, report.Most)
 	switch {
+	case r.State == netpolicy.On && r.wasCleaning:
+		p.Line("The cluster has its policy controller, so the rules stay.")
 	case r.State == netpolicy.On && unreached == "":
 		p.Line("NetworkPolicies are enforced.")
 	case r.State == netpolicy.On:
@@ -84,21 +88,22 @@ func SwitchPolicies(ctx context.Context, a *app.App, in PoliciesInput, notify fu
 	if err := phases.Run(ctx, list, t, phases.Options{Notify: notify, Now: m.Now}); err != nil {
 		return nil, err
 	}
-	return &PoliciesResult{State: t.To, Unreached: t.Unreached}, nil
+	return &PoliciesResult{State: t.State, Unreached: t.Unreached, wasCleaning: t.To == podnetwork.Clean}, nil
 }
 
 func (in PoliciesInput) task() (*podnetwork.Switch, error) {
 	t := &podnetwork.Switch{To: netpolicy.State(in.To)}
-	if !slices.Contains([]netpolicy.State{netpolicy.On, netpolicy.Off, netpolicy.Unset}, t.To) {
-		return nil, phases.CodeUsage.Fault(fmt.Sprintf("%.80q is none of on, off and unset", in.To), nil,
+	if !slices.Contains([]netpolicy.State{netpolicy.On, netpolicy.Off, netpolicy.Unset, podnetwork.Clean}, t.To) {
+		return nil, phases.CodeUsage.Fault(fmt.Sprintf("%.80q is none of on, off, unset and clean", in.To), nil,
 			"for example: hactl node network-policies on")
 	}
 	if in.Version == "" {
 		return t, nil
 	}
 	versions := nodeinfo.Versions{}
-	if err := versions.Set(nodeinfo.KubeRouter, in.Version); err != nil || t.To != netpolicy.On {
-		return nil, phases.CodeUsage.Fault("--kube-router-version needs on, and an exact version", err, "correct it, or leave it out")
+	takesVersion := t.To == netpolicy.On || t.To == podnetwork.Clean
+	if err := versions.Set(nodeinfo.KubeRouter, in.Version); err != nil || !takesVersion {
+		return nil, phases.CodeUsage.Fault("--kube-router-version needs on or clean, and an exact version", err, "correct it, or leave it out")
 	}
 	t.Version = versions[nodeinfo.KubeRouter]
 	return t, nil

@@ -11,6 +11,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autorenew"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/netpolicy"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -27,16 +28,24 @@ func reportDefaults(status *health.Status, s *spec.Spec, seen *observe.Examinati
 
 // reportPolicies weighs what the cluster has against the file, which a node does not know.
 func reportPolicies(status *health.Status, s *spec.Spec) {
-	i := slices.IndexFunc(status.Findings, func(f phases.Finding) bool { return f.Code == phases.PoliciesUnchosen })
-	if i < 0 {
-		return
-	}
-	switch s.NetworkPolicies {
-	case config.On:
-		status.Findings[i].Fix = []string{"enforce them, as the file says: hactl cluster apply"}
-	case config.Off:
-		status.Advice = append(status.Advice, status.Findings[i].What+"; to record the file's choice: hactl cluster apply")
-		status.Findings = slices.Delete(status.Findings, i, i+1)
+	state := netpolicy.State(status.NetworkPolicies)
+	isUnchosen := func(f phases.Finding) bool { return f.Code == phases.PoliciesUnchosen }
+	unchosen := slices.IndexFunc(status.Findings, isUnchosen)
+	isUnprotected := state != "" && state != netpolicy.On && status.PolicyEnforcer == ""
+	switch wish := s.NetworkPolicies; {
+	case wish == config.On && isUnprotected:
+		f := phases.Finding{What: "NetworkPolicies are not enforced"}
+		if unchosen >= 0 {
+			f = status.Findings[unchosen]
+		}
+		f.Fix = []string{"enforce them, as the file says, with a new bundle if the hosts are offline: hactl cluster apply"}
+		status.Findings = append(slices.DeleteFunc(status.Findings, isUnchosen), f)
+		status.Healthy = false
+	case wish == config.Off && state == netpolicy.On:
+		status.Advice = append(status.Advice, "the cluster enforces NetworkPolicies; to end that, as the file says: hactl cluster apply")
+	case wish == config.Off && state == netpolicy.Unset && unchosen >= 0:
+		status.Advice = append(status.Advice, status.Findings[unchosen].What+"; to record the file's choice: hactl cluster apply")
+		status.Findings = slices.DeleteFunc(status.Findings, isUnchosen)
 		status.Healthy = len(status.Findings) == 0
 	}
 }

@@ -122,12 +122,11 @@ func TestControllerIsLeftOutBesideAnotherEnforcer(t *testing.T) {
 }
 
 func TestOlderBundleCreatesAClusterWithoutPolicies(t *testing.T) {
-	const older = "testdata/released/55ed363/bundle.zip"
 	simulate(t, "stacked", func(s *site) {
-		s.applyBundle(older).exits(0, "the bundle lacks kube-router")
+		s.applyBundle(bundleWithoutController).exits(0, "the bundle lacks kube-router")
 		s.hasPolicies("", "")
 		s.set("Hosts", "networkPolicies: true")
-		s.applyBundle(older).exits(phases.CodePreflight, "kube-router").unchanged()
+		s.applyBundle(bundleWithoutController).exits(phases.CodeFailed, "the bundle lacks kube-router").unchanged()
 	})
 }
 

@@ -41,6 +41,7 @@ func (x *session) policiesCheck() check {
 			return nil
 		},
 		report: func(_ context.Context, s *health.Status) {
+			s.NetworkPolicies = string(found.State)
 			s.PolicyEnforcer = found.Other
 			s.Findings = append(s.Findings, found.Findings...)
 			s.Advice = append(s.Advice, found.Advice...)

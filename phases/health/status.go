@@ -34,6 +34,8 @@ type Status struct {
 	Encryption string `json:"encryption,omitempty"`
 	// Origin is "hactl" if hactl has created the cluster, and "other" if another tool has.
 	Origin defaults.Origin `json:"origin,omitempty"`
+	// NetworkPolicies is the choice for hactl's flannel: on, off, unset, or trial while the controller is being installed.
+	NetworkPolicies string `json:"networkPolicies,omitempty"`
 	// PolicyEnforcer is NAMESPACE/NAME of a DaemonSet that enforces NetworkPolicies and is not hactl's.
 	PolicyEnforcer string `json:"policyEnforcer,omitempty"`
 	// ServiceRangesChanged says that flannel's rule for routes has other ranges than the ServiceCIDR objects.

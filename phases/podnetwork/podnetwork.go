@@ -21,6 +21,7 @@ import (
 	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/shared/cnifiles"
+	"github.com/hactl/hactl/phases/shared/netpolicy"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/runtimeconf"
 )
@@ -193,7 +194,8 @@ func ResetPhase() phases.Phase[Task] {
 		Writes: []string{ConfigFile},
 		Observe: func(ctx context.Context, t *Task) (phases.State, error) {
 			// A node that still has its kubeconfig was not cleaned up, and may have pods.
-			return phases.DoneIf(!nodefiles.Any(ctx, t.Host, ConfigFile, vxlanguard.RecordFile, rulesFile) || nodefiles.Any(ctx, t.Host, nodefiles.Conf("kubelet.conf")), nil)
+			hasRemains := nodefiles.Any(ctx, t.Host, ConfigFile, vxlanguard.RecordFile, netpolicy.RulesFile)
+			return phases.DoneIf(!hasRemains || nodefiles.Any(ctx, t.Host, nodefiles.Conf("kubelet.conf")), nil)
 		},
 		Apply: func(ctx context.Context, t *Task) error {
 			for _, device := range []string{"cni0", "flannel.1", "flannel-v6.1"} {

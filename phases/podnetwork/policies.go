@@ -22,10 +22,6 @@ import (
 	"github.com/hactl/hactl/phases/shared/netpolicy"
 )
 
-// rulesFile exists from before a node gets the controller's rules until they are gone, at the latest with a boot. It
-// names their variant of iptables.
-const rulesFile = "/run/hactl-network-policies/rules"
-
 var (
 	//go:embed policies/daemonset.yaml
 	controllerYAML []byte
@@ -90,9 +86,9 @@ func account(p podparts.Part, rules []rbacv1.PolicyRule) []kube.Object {
 	}
 }
 
-// controllerImage returns the image in the version that the user has named, else the one that the cluster has.
+// controllerImage returns the image in the version that the user has named, else the one that the cluster has chosen.
 func controllerImage(c *config.Cluster, version string, have netpolicy.Controller) string {
-	if version == "" && have.Image != "" {
+	if version == "" && have.State == netpolicy.On && have.Image != "" {
 		return have.Image
 	}
 	return ImageOf(podparts.Policies, c, version)
@@ -100,13 +96,13 @@ func controllerImage(c *config.Cluster, version string, have netpolicy.Controlle
 
 // HasPolicyRules reports whether a machine has rules of the policy controller.
 func HasPolicyRules(ctx context.Context, files host.Files) bool {
-	_, err := files.Stat(ctx, rulesFile)
+	_, err := files.Stat(ctx, netpolicy.RulesFile)
 	return err == nil
 }
 
 // removePolicyRules only warns if they stay, so that a reset ends.
 func removePolicyRules(ctx context.Context, h host.Host) error {
-	variant, err := h.ReadFile(ctx, rulesFile)
+	variant, err := h.ReadFile(ctx, netpolicy.RulesFile)
 	if err != nil {
 		return nil // then it has no rules
 	}
@@ -117,5 +113,5 @@ func removePolicyRules(ctx context.Context, h host.Host) error {
 	if _, err := h.Exec(ctx, "sh", "-c", removeRulesScript+`remove_rules "$1"`, "remove-policy-rules", suffix); err != nil {
 		phases.Warn(ctx, "iptables"+suffix+" could not remove the rules of NetworkPolicies; reboot before this machine joins a cluster")
 	}
-	return h.RemoveAll(ctx, rulesFile)
+	return h.RemoveAll(ctx, netpolicy.RulesFile)
 }

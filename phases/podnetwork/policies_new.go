@@ -111,7 +111,16 @@ func (t *Task) isNew(ctx context.Context, api kube.API) (bool, error) {
 			return false, err
 		}
 	}
-	return !nodefiles.Any(ctx, t.Host, ConfigFile), nil
+	file, err := t.Host.Stat(ctx, ConfigFile)
+	if err != nil {
+		return true, nil
+	}
+	// A file that is older than the cluster is left from an earlier one.
+	system := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: metav1.NamespaceSystem}}
+	if err := api.Get(ctx, system); err != nil && !apierrors.IsNotFound(err) {
+		return false, err
+	}
+	return file.Changed.Before(system.CreationTimestamp.Time), nil
 }
 
 // policyObstacle returns why the controller must stay away, or "".

@@ -23,6 +23,8 @@ const startTime = time.Minute
 
 // Enforcement is what status says of NetworkPolicies.
 type Enforcement struct {
+	// State is "" unless the cluster has hactl's flannel.
+	State netpolicy.State
 	// Other is NAMESPACE/NAME of a DaemonSet that enforces them and is not hactl's.
 	Other    string
 	Findings []phases.Finding
@@ -38,7 +40,7 @@ func (e *Enforcement) NoteLeftRules() {
 			What: "the nodes still have the rules of a policy controller that is gone", Why: "they hit the new pods that get old addresses",
 		}.With(
 			nodeinfo.AnyControlPlane.Run("bring it back", "hactl node network-policies on"),
-			nodeinfo.AnyControlPlane.Run("or remove them", "hactl node network-policies off")))
+			nodeinfo.AnyControlPlane.Run("or remove them", "hactl node network-policies clean")))
 	}
 }
 
@@ -48,9 +50,7 @@ func ReadEnforcement(ctx context.Context, api kube.API, now time.Time) (e Enforc
 	if api.List(ctx, &sets, "", "") != nil {
 		return e
 	}
-	if i := slices.IndexFunc(sets.Items, func(d appsv1.DaemonSet) bool { return netpolicy.IsEnforcer(&d) }); i >= 0 {
-		e.Other = sets.Items[i].Namespace + "/" + sets.Items[i].Name
-	}
+	e.Other = netpolicy.FirstEnforcer(sets.Items)
 	isOwnFlannel := func(d appsv1.DaemonSet) bool { return d.Namespace == metav1.NamespaceSystem && d.Name == ObjectName }
 	if !slices.ContainsFunc(sets.Items, isOwnFlannel) {
 		if e.Other == "" && slices.ContainsFunc(sets.Items, runsFlannel) {
@@ -59,18 +59,25 @@ func ReadEnforcement(ctx context.Context, api kube.API, now time.Time) (e Enforc
 		return e
 	}
 	have, err := netpolicy.Read(ctx, api)
-	e.lacksController = err == nil && have.Mode == "" && have.State != netpolicy.On
+	if err != nil {
+		return e
+	}
+	e.State = have.State
+	e.lacksController = have.Mode == "" && have.State != netpolicy.On
 	switch {
-	case err != nil:
 	case have.State == netpolicy.On:
 		e.judgeNodes(ctx, api, have, now)
 	case have.State == netpolicy.Trial:
 		e.Findings = append(e.Findings, phases.Finding{
 			Code: phases.PoliciesUnchosen, What: "the installation of the policy controller has not ended",
 		}.With(choices()...))
+	case have.Mode == netpolicy.Enforce:
+		e.Findings = append(e.Findings, phases.Finding{
+			What: "the removal of the policy controller has not ended", Why: "it still enforces NetworkPolicies",
+		}.With(nodeinfo.AnyControlPlane.Run("remove it", "hactl node network-policies "+string(have.State))))
 	case e.Other != "":
 	case have.State == netpolicy.Off:
-		e.adviseOfIgnored(listPolicies(ctx, api), "set networkPolicies: true")
+		e.adviseOfIgnored(listPolicies(ctx, api), "apply the file with networkPolicies: true")
 	default:
 		e.askToChoose(listPolicies(ctx, api))
 	}
@@ -108,7 +115,7 @@ func choices() []nodeinfo.Action {
 func (e *Enforcement) askToChoose(policies string) {
 	if policies == "" {
 		e.Advice = append(e.Advice, "NetworkPolicies are not enforced; set networkPolicies to true or false in the cluster's file, "+
-			"or run hactl node network-policies on or off")
+			"and apply it, or run hactl node network-policies on or off")
 		return
 	}
 	e.Findings = append(e.Findings, phases.Finding{

@@ -1,6 +1,7 @@
 package podnetwork
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/internal/daemonset"
 	"github.com/hactl/hactl/phases/port/host"
@@ -19,49 +21,75 @@ import (
 	"github.com/hactl/hactl/phases/shared/netpolicy"
 )
 
+// Clean is the value of Switch.To that changes no choice. It removes the rules of a controller that is gone.
+const Clean netpolicy.State = "clean"
+
 // Switch is the input of SwitchPhase.
 type Switch struct {
 	API kube.API
 	// Host is this control plane.
 	Host    host.Files
 	Cluster *config.Cluster
-	// To is On, Off or Unset.
+	// To is On, Off, Unset or Clean.
 	To netpolicy.State
 	// Version is that of kube-router, "" for the default.
 	Version string
 	// Before finds out what is broken without the controller, and Prove fails if more is broken with it. Both may be nil.
 	Before, Prove func(context.Context) error
 
+	// State is the cluster's choice afterwards.
+	State netpolicy.State
 	// Unreached are the nodes that were not Ready. They follow when they are back.
 	Unreached []string
 }
 
 // SwitchPhase gives a running cluster the policy controller, or takes it away with its rules.
 func SwitchPhase(to netpolicy.State) phases.Phase[Switch] {
-	p := phases.Phase[Switch]{
-		Name: "network-policies", Title: "remove the policy controller and its rules",
-		Apply: func(ctx context.Context, s *Switch) error { return s.remove(ctx, s.To) },
+	title := "remove the policy controller and its rules"
+	switch to {
+	case netpolicy.On:
+		title = "try the policy controller on all nodes, and enforce NetworkPolicies"
+	case Clean:
+		title = "remove the rules of a policy controller that is gone"
 	}
-	if to == netpolicy.On {
-		p.Title = "try the policy controller on all nodes, and enforce NetworkPolicies"
-		p.Apply = func(ctx context.Context, s *Switch) error { return s.enable(ctx) }
+	return phases.Phase[Switch]{
+		Name: "network-policies", Title: title,
+		Apply: func(ctx context.Context, s *Switch) error { return s.apply(ctx) },
 	}
-	return p
 }
 
-func (s *Switch) patient() kube.API { return kube.Patient(s.API, time.Minute) }
-
-func (s *Switch) enable(ctx context.Context) error {
-	if _, err := (&Update{API: s.patient()}).read(ctx); err != nil {
-		return err
-	}
+func (s *Switch) apply(ctx context.Context) error {
 	have, err := netpolicy.Read(ctx, s.patient())
 	if err != nil {
 		return err
 	}
+	s.State = s.To
+	switch {
+	case s.To == netpolicy.On:
+		return s.enable(ctx, have)
+	case s.To != Clean:
+	case have.State == netpolicy.On || have.Mode == netpolicy.Enforce:
+		s.State = netpolicy.On
+		return nil
+	default:
+		s.State = have.Fallback()
+	}
+	return s.remove(ctx, s.State)
+}
+
+func (s *Switch) patient() kube.API { return kube.Patient(s.API, time.Minute) }
+
+func (s *Switch) enable(ctx context.Context, have netpolicy.Controller) error {
+	if _, err := (&Update{API: s.patient()}).read(ctx); err != nil {
+		return err
+	}
 	image := controllerImage(s.Cluster, s.Version, have)
 	if have.State == netpolicy.On {
-		return s.run(ctx, netpolicy.On, image, netpolicy.Enforce)
+		if running := VersionOf(have.Image); have.Mode == netpolicy.Enforce && running != VersionOf(image) {
+			return phases.CodeUnsafe.Fault("the cluster enforces NetworkPolicies already, with kube-router "+phases.Foreign(running), nil).
+				With(nodeinfo.Here.Run("try the other version on one node first", "hactl node update kube-router="+s.Version))
+		}
+		return s.run(ctx, netpolicy.On, cmp.Or(have.Image, image), netpolicy.Enforce)
 	}
 	other, err := netpolicy.OtherEnforcer(ctx, s.patient())
 	if err != nil {
@@ -78,9 +106,9 @@ func (s *Switch) enable(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return failed // the same command continues
 	}
-	if err := s.remove(ctx, netpolicy.Unset); err != nil {
+	if err := s.remove(ctx, have.Fallback()); err != nil {
 		return phases.CodeFailed.Fault("the policy controller does not work, and its removal has stopped", errors.Join(failed, err)).
-			With(nodeinfo.AnyControlPlane.Run("remove it", "hactl node network-policies unset"))
+			With(nodeinfo.AnyControlPlane.Run("remove it", "hactl node network-policies "+string(have.Fallback())))
 	}
 	return phases.CodeFailed.Fault("NetworkPolicies are not enforced: the controller has been removed again", errors.New(failed.Error()),
 		"correct that node, or the policy that closes this path, and try again", "if the path is meant to be closed: --skip-check")
@@ -112,9 +140,8 @@ func (s *Switch) remove(ctx context.Context, state netpolicy.State) error {
 		return err
 	}
 	// The rules outlast a DaemonSet that was deleted, or that an earlier snapshot lacks.
-	if have.Mode != "" || have.State == netpolicy.On || HasPolicyRules(ctx, s.Host) {
-		image := controllerImage(s.Cluster, "", have)
-		if err := s.run(ctx, state, image, netpolicy.Remove); err != nil || len(s.Unreached) > 0 {
+	if have.Mode != "" || have.State == netpolicy.On || s.To == Clean || HasPolicyRules(ctx, s.Host) {
+		if err := s.removeRules(ctx, state, have); err != nil || len(s.Unreached) > 0 {
 			return err
 		}
 	}
@@ -139,6 +166,25 @@ func (s *Switch) remove(ctx context.Context, state netpolicy.State) error {
 		}
 	}
 	return nil
+}
+
+// removeRules takes the image that has worked last. It goes on without the nodes that cannot get it, because most of
+// these have never had the controller.
+func (s *Switch) removeRules(ctx context.Context, state netpolicy.State, have netpolicy.Controller) error {
+	image, err := (&Update{API: s.API, Part: podparts.Policies}).Image(ctx)
+	if err != nil {
+		return err
+	}
+	image = cmp.Or(image, ImageOf(podparts.Policies, s.Cluster, s.Version))
+	if err := s.run(ctx, state, image, netpolicy.Remove); err != nil || have.Mode == netpolicy.Prepare {
+		return err
+	}
+	gaps, err := netpolicy.Gaps(ctx, s.patient(), netpolicy.Remove)
+	if len(gaps) > 0 {
+		nodes, why := netpolicy.Describe(gaps)
+		phases.Warn(ctx, "no rules are removed on "+nodes+" ("+why+"); reboot each of them that has the file "+netpolicy.RulesFile)
+	}
+	return err
 }
 
 // run records a state, and waits until the pods of all Ready nodes have done the work of a mode.
@@ -173,7 +219,7 @@ func (s *Switch) await(ctx context.Context, mode netpolicy.Mode) error {
 			if err != nil {
 				return false, phases.Foreign(err.Error()), nil
 			}
-			if mode == netpolicy.Remove { // without the image, a node has had no rules
+			if mode == netpolicy.Remove {
 				gaps = slices.DeleteFunc(gaps, func(g netpolicy.Gap) bool { return g.LacksImage })
 			}
 			if len(gaps) == 0 {

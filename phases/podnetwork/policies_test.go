@@ -110,6 +110,7 @@ func (c *policyCluster) switchTo(state netpolicy.State, proof error) error {
 func otherSet(image string, hostNetwork bool) *appsv1.DaemonSet {
 	set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: "other", Namespace: "network"}}
 	set.Spec.Template.Spec = corev1.PodSpec{HostNetwork: hostNetwork, Containers: []corev1.Container{{Name: "a", Image: image}}}
+	set.Status.CurrentNumberScheduled = 1
 	return set
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
+	"github.com/hactl/hactl/phases/shared/netpolicy"
 )
 
 // await waits until nothing is pending.
@@ -25,6 +26,10 @@ func (t *Task) await(ctx context.Context) error {
 		},
 	})
 	if timeout, is := errors.AsType[*wait.TimeoutError](err); is {
+		if why := t.pendingController(ctx); why != "" {
+			return phases.CodeTimeout.Fault("the policy controller does not work", errors.New(why)).
+				With(netpolicy.LookAtPods(), nodeinfo.Say(netpolicy.GoOnWithout))
+		}
 		return phases.CodeTimeout.Fault("the pod network does not work", errors.New(timeout.Error()), append([]string{
 			"see flannel's log: kubectl -n kube-system logs -l k8s-app=" + ObjectName,
 			"see why pods do not start: kubectl -n kube-system events --types Warning",
@@ -48,11 +53,13 @@ func (t *Task) pending(ctx context.Context) string {
 	if !kube.NodeReady(*node) {
 		return "the node is not ready"
 	}
+	if slices.ContainsFunc(node.Spec.Taints, awaitsCloudProvider) {
+		return ""
+	}
 	if why := t.pendingController(ctx); why != "" {
 		return why
 	}
-	if t.Config.Cluster.DNS.Disabled || slices.ContainsFunc(t.Config.Node.Taints, repelsCoreDNS) ||
-		slices.ContainsFunc(node.Spec.Taints, awaitsCloudProvider) {
+	if t.Config.Cluster.DNS.Disabled || slices.ContainsFunc(t.Config.Node.Taints, repelsCoreDNS) {
 		return ""
 	}
 	if why := t.unready(ctx, "kube-dns", ""); why != "" {
@@ -62,7 +69,7 @@ func (t *Task) pending(ctx context.Context) string {
 }
 
 // awaitsCloudProvider recognizes the taint that keeps CoreDNS waiting for a cloud provider, whose
-// chart can only come after this phase.
+// chart can only come after this phase. Until then, the Node may also lack the address that the policy controller needs.
 func awaitsCloudProvider(taint corev1.Taint) bool { return taint.Key == nodeinfo.UninitializedTaint }
 
 // repelsCoreDNS reports whether a taint keeps CoreDNS waiting for another node.

@@ -73,15 +73,15 @@ func (u *Update) part() podparts.Part { return cmp.Or(u.Part, podparts.Flannel) 
 
 func imageOf(d *appsv1.DaemonSet) *string { return &d.Spec.Template.Spec.Containers[0].Image }
 
-// Image returns the image that the cluster's flannel has, or had before an unfinished update; "" if hactl has installed none.
+// Image returns the image that the part has, or had before an unfinished update; "" if hactl has installed none.
 func (u *Update) Image(ctx context.Context) (string, error) {
-	d := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: ObjectName, Namespace: metav1.NamespaceSystem}}
+	d := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: u.part().Object, Namespace: metav1.NamespaceSystem}}
 	err := kube.Patient(u.API, time.Minute).Get(ctx, d)
 	if apierrors.IsNotFound(err) {
 		return "", nil
 	}
 	if err != nil {
-		return "", fmt.Errorf("read flannel's DaemonSet: %w", err)
+		return "", fmt.Errorf("read %s's DaemonSet: %w", u.part().Name(), err)
 	}
 	return cmp.Or(d.Annotations[PreviousImage], *imageOf(d)), nil
 }

@@ -32,7 +32,7 @@ func kernelPhase() phases.Phase[Task] {
 func configureKernel(ctx context.Context, t *Task) error {
 	for _, module := range t.missingModules(ctx) {
 		if err := t.loadModule(ctx, module); err != nil {
-			return err
+			return offerToGoWithout(module, err)
 		}
 	}
 	if err := t.equipLaterKernels(ctx); err != nil {

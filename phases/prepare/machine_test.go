@@ -170,6 +170,8 @@ func (m *machine) Exec(_ context.Context, argv ...string) ([]byte, error) {
 			m.put("/lib/modules/"+strings.TrimPrefix(last, "kernel-modules-extra-")+"/modules.dep", "kernel/net/bridge/br_netfilter.ko.xz:\n")
 		case last == "br_netfilter" && m.text("/lib/modules/"+m.text("/proc/sys/kernel/osrelease")+"/modules.dep") == coreModules:
 			return errors.New("module br_netfilter not found")
+		case last == "ip_set":
+			return errors.New("module ip_set not found")
 		case slices.Contains(argv, "install"):
 			for _, name := range argv[slices.Index(argv, "install")+1:] {
 				m.put("/usr/sbin/"+strings.NewReplacer("psmisc", "killall", "iputils-arping", "arping", "iputils", "arping").Replace(name), "")

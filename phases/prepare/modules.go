@@ -47,9 +47,17 @@ func (t *Task) checkPolicyModules(ctx context.Context) (err error) {
 		} else if kmod.Lacks(ctx, t.Host, module) {
 			err = t.checkExtraModules(ctx, module)
 		}
-		if fault, is := errors.AsType[*phases.Fault](err); is {
-			return fault.With(nodeinfo.Say(netpolicy.GoOnWithout))
+		if err != nil {
+			return offerToGoWithout(module, err)
 		}
+	}
+	return nil
+}
+
+// offerToGoWithout adds a fix if only NetworkPolicies need the module.
+func offerToGoWithout(module string, err error) error {
+	if fault, is := errors.AsType[*phases.Fault](err); is && slices.Contains(netpolicy.Modules(), module) {
+		return fault.With(nodeinfo.Say(netpolicy.GoOnWithout))
 	}
 	return err
 }

@@ -48,6 +48,10 @@ const (
 // ModeVariable has the Mode in the environment of the pods.
 const ModeVariable = "MODE"
 
+// RulesFile exists from before a node gets the controller's rules until they are gone, at the latest with a boot. It
+// names their variant of iptables.
+const RulesFile = "/run/hactl-network-policies/rules"
+
 // GoOnWithout is the fix for whatever keeps a new cluster from getting the controller.
 const GoOnWithout = "or go on without NetworkPolicies: networkPolicies: false in the cluster's file, or --network-policies=false"
 
@@ -57,6 +61,14 @@ type Controller struct {
 	// Mode and Image are "" without a DaemonSet.
 	Mode  Mode
 	Image string
+}
+
+// Fallback returns the state to which a failed installation goes back.
+func (c Controller) Fallback() State {
+	if c.State == Off {
+		return Off
+	}
+	return Unset
 }
 
 // Meta returns the name of the controller's objects in kube-system.
@@ -106,27 +118,35 @@ func modeOf(pod *corev1.PodSpec) Mode {
 // enforcer matches the images of the programs that enforce NetworkPolicies on a node.
 var enforcer = regexp.MustCompile(`(calico[/-](node|calico)|cilium|antrea[\w-]*|kube-router|network-polic[\w-]*|weave-npc)(:[^/]*|@.*)?$`)
 
-// IsEnforcer reports whether a DaemonSet other than hactl's enforces NetworkPolicies. Each needs the host's network,
-// which a tenant does not get.
+// IsEnforcer reports whether a DaemonSet other than hactl's is made to enforce NetworkPolicies.
 func IsEnforcer(set *appsv1.DaemonSet) bool {
 	pod := &set.Spec.Template.Spec
 	isOwn := set.Namespace == metav1.NamespaceSystem && set.Name == podparts.Policies.Object
-	enforces := slices.ContainsFunc(pod.Containers, func(c corev1.Container) bool { return enforcer.MatchString(c.Image) })
+	enforces := slices.ContainsFunc(pod.Containers, func(c corev1.Container) bool {
+		return enforcer.MatchString(c.Image) && !slices.Contains(slices.Concat(c.Command, c.Args), "--run-firewall=false")
+	})
 	return pod.HostNetwork && enforces && !isOwn
 }
 
-// OtherEnforcer returns NAMESPACE/NAME of the first such DaemonSet, or "".
+// FirstEnforcer returns NAMESPACE/NAME of the first such DaemonSet, or "". Pod Security lets a tenant create one, and
+// only refuses its pods on the host's network. So outside kube-system, it must have a pod.
+func FirstEnforcer(sets []appsv1.DaemonSet) string {
+	for _, set := range sets {
+		isAdmitted := set.Namespace == metav1.NamespaceSystem || set.Status.CurrentNumberScheduled > 0
+		if isAdmitted && IsEnforcer(&set) {
+			return set.Namespace + "/" + set.Name
+		}
+	}
+	return ""
+}
+
+// OtherEnforcer is FirstEnforcer for all DaemonSets of a cluster.
 func OtherEnforcer(ctx context.Context, api kube.API) (string, error) {
 	var sets appsv1.DaemonSetList
 	if err := api.List(ctx, &sets, "", ""); err != nil {
 		return "", fmt.Errorf("list the DaemonSets: %w", err)
 	}
-	for _, set := range sets.Items {
-		if IsEnforcer(&set) {
-			return set.Namespace + "/" + set.Name, nil
-		}
-	}
-	return "", nil
+	return FirstEnforcer(sets.Items), nil
 }
 
 // Modules returns the kernel's modules that the controller needs, and that flannel and kube-proxy do without.

@@ -11,8 +11,8 @@ import (
 	"github.com/hactl/hactl/phases/podnetwork"
 )
 
-// controllerImage returns the image of the policy controller, "" if the file excludes it. It is optional unless the
-// file asks for it: an older bundle or mirror lacks it, and the cluster then goes without.
+// controllerImage returns the image of the policy controller, "" if the file excludes it. A new bundle may lack it
+// unless the file asks for it.
 func controllerImage(s *spec.Spec) (image string, isOptional bool) {
 	if s.PodNetwork == "" || s.NetworkPolicies == config.Off {
 		return "", false
@@ -25,10 +25,10 @@ func controllerImage(s *spec.Spec) (image string, isOptional bool) {
 	return image, s.NetworkPolicies == config.Unset && version == ""
 }
 
-// lacksController reports whether the bundle lacks an optional image of the policy controller.
+// lacksController reports whether the bundle lacks the image of the policy controller, as an older one does. That stops no run.
 func (b *Bundle) lacksController(s *spec.Spec) bool {
-	image, isOptional := controllerImage(s)
-	return isOptional && !b.hasImage(image)
+	image, _ := controllerImage(s)
+	return image != "" && !b.hasImage(image)
 }
 
 // withoutLackingController leaves out an optional image of the policy controller that the registry does not have.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/podnetwork"
 	"github.com/hactl/hactl/phases/shared/netpolicy"
 )
 
@@ -21,6 +23,10 @@ type Policies struct {
 	Other string
 	// CutsOff names a node whose pods reach nothing while policies are enforced.
 	CutsOff string
+	// Ruled names the machines that report rules of the controller.
+	Ruled []string
+	// Offline says that the nodes cannot get its image.
+	Offline bool
 }
 
 func (p *process) enforcePolicies() {
@@ -42,6 +48,9 @@ func (p *process) installPolicies() error {
 		p.Policies.State = netpolicy.Off
 	case isOff:
 		return refusal("--network-policies cannot change a cluster that has its pod network")
+	case isAskedFor && have.Offline:
+		p.enforcePolicies()
+		return phases.CodeTimeout.Fault("the policy controller does not work", nil)
 	case have.State == netpolicy.On, isPossible && (isAskedFor || isDefault):
 		p.enforcePolicies()
 	case isAskedFor:
@@ -51,9 +60,15 @@ func (p *process) installPolicies() error {
 }
 
 func (p *process) switchPolicies() error {
+	fallback := netpolicy.Controller{State: p.Policies.State}.Fallback()
 	switch to := netpolicy.State(p.argv[3]); {
 	case !p.serves(p.m):
 		return phases.CodeFailed.Fault("the API does not answer", nil)
+	case to == podnetwork.Clean:
+		if p.Policies.State != netpolicy.On && p.Policies.Mode != netpolicy.Enforce {
+			p.Policies.Mode = netpolicy.Remove
+			p.removePolicies(fallback)
+		}
 	case to != netpolicy.On:
 		p.removePolicies(to)
 	case !p.objects[flannel]:
@@ -61,7 +76,7 @@ func (p *process) switchPolicies() error {
 	case p.Policies.State != netpolicy.On && p.Policies.Other != "":
 		return refusal("DaemonSet " + p.Policies.Other + " enforces NetworkPolicies already")
 	case p.Policies.State != netpolicy.On && p.Policies.CutsOff == p.m.Hostname && !p.has("--skip-check"):
-		p.removePolicies(netpolicy.Unset)
+		p.removePolicies(fallback)
 		return phases.CodeFailed.Fault("NetworkPolicies are not enforced: the controller has been removed again", nil)
 	default:
 		p.enforcePolicies()
@@ -73,12 +88,28 @@ func (p *process) removePolicies(to netpolicy.State) {
 	p.Policies.State = to
 	names := slices.Collect(maps.Keys(p.Nodes))
 	isDown := func(name string) bool { return p.Machines[name] == nil || !p.Machines[name].runs() }
+	if p.Policies.Mode != "" {
+		p.Policies.Ruled = slices.DeleteFunc(p.Policies.Ruled, func(name string) bool { return !isDown(name) })
+	}
 	if p.Policies.Mode != "" && slices.ContainsFunc(names, isDown) {
 		p.Policies.Mode = netpolicy.Remove
 		return
 	}
 	p.Policies.Mode = ""
 	p.Policies.Version = ""
+}
+
+func (p *process) addPolicyFacts(files map[string]string) {
+	if slices.Contains(p.Policies.Ruled, p.m.Hostname) && slices.Contains(p.argv, netpolicy.RulesFile) {
+		files[netpolicy.RulesFile] = Sum("nft\n")
+	}
+}
+
+func (p *process) addPolicyStatus(status *health.Status) {
+	status.PolicyEnforcer = p.Policies.Other
+	if p.objects[flannel] && p.serves(p.m) {
+		status.NetworkPolicies = string(cmp.Or(p.Policies.State, netpolicy.Unset))
+	}
 }
 
 // items returns its objects as further items of a list.

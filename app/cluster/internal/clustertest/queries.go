@@ -92,6 +92,7 @@ func (p *process) facts() error {
 			f.Files[name] = Sum(content)
 		}
 	}
+	p.addPolicyFacts(f.Files)
 	if p.m.pods.isHeld {
 		f.Kubelet.Running = ""
 	}
@@ -204,8 +205,8 @@ func (p *process) status() error {
 	status.NodeDNS = p.NodeDNS
 	status.Snapshots = p.snapshotState()
 	status.Origin = p.origin()
-	status.PolicyEnforcer = p.Policies.Other
 	status.ServiceRangesChanged = p.ServiceRangesChanged
+	p.addPolicyStatus(&status)
 	p.addKubeVIPStatus(&status)
 	if p.serves(p.m) && (!p.has("--skip-diff") || p.has("--diagnose-objects")) {
 		status.Explain(p.Damage, "hactl node repair")

@@ -12,6 +12,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/podparts"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases/podnetwork"
@@ -65,11 +66,16 @@ func (o *observer) ownObjects(ctx context.Context, via *fleet.Host) error {
 	return err
 }
 
-// learnAddresses tells the description which addresses its hosts have.
+// learnAddresses tells the description which addresses its hosts have. In a cluster that stays without the policy
+// controller, new nodes register like the others.
 func (o *observer) learnAddresses() {
+	c := o.state.Cluster
+	lacksController := c != nil && c.Flannel != "" && c.Policies.State != netpolicy.On
 	held := map[string][]string{}
-	for name, host := range o.state.Hosts {
-		held[name] = host.Addresses
+	if !lacksController || o.spec.NetworkPolicies == config.On {
+		for name, host := range o.state.Hosts {
+			held[name] = host.Addresses
+		}
 	}
 	o.spec.LearnAddresses(held)
 }

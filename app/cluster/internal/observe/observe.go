@@ -18,6 +18,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/netpolicy"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
 	"github.com/hactl/hactl/phases/shared/report"
 )
@@ -64,11 +65,11 @@ func (o *observer) observe(ctx context.Context) (*view.State, error) {
 	if o.hosts(ctx); ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	o.learnAddresses()
 	var etcd sync.WaitGroup
 	etcd.Go(func() { o.etcd(ctx) })
 	err := o.cluster(ctx)
 	etcd.Wait()
+	o.learnAddresses()
 	if c := o.state.Cluster; o.state.Etcd == nil && o.depth == Full && c != nil && listsEtcdHosts(o.spec) && c.Status.Datastore == nil && !c.Status.Etcd.External {
 		o.state.Etcd = &c.Status.Etcd // they join it, or have left it
 	}
@@ -181,6 +182,9 @@ func (o *observer) factsCommand(h *fleet.Host) []string {
 	}
 	if h.Role.IsNode() {
 		args = append(args, plan.UncheckedFile, plan.SuspectFile)
+	}
+	if h.Role.IsNode() && (o.depth == Full || o.depth == EtcdLogs) {
+		args = append(args, netpolicy.RulesFile)
 	}
 	if len(o.spec.DrainChecksOf(h.Host)) > 0 {
 		args = append(args, plan.ChecksDueFile)

@@ -20,6 +20,8 @@ import (
 
 const bothAddresses = `give each of them both of its addresses: kubeletExtraArgs: [{name: node-ip, value: "IPV4,IPV6"}] in its nodeRegistration`
 
+const bundleLacksController = "the bundle lacks kube-router"
+
 var addsController = step.Change{Kind: step.Adds, What: "networkPolicies", To: "kube-router's policy controller"}
 
 // policyState returns what has been chosen for the cluster before the run.
@@ -58,11 +60,11 @@ func (b *builder) policyObstacle() string {
 	if other := b.otherEnforcer(); other != "" {
 		return other + " enforces them"
 	}
+	if b.Spec.BundleLacksPolicies {
+		return bundleLacksController + "; make a new one, and apply it with networkPolicies: true"
+	}
 	if b.Spec.NetworkPolicies == config.On { // the rest is refused
 		return ""
-	}
-	if b.Spec.BundleLacksPolicies {
-		return "the bundle lacks kube-router; make a new one, and set networkPolicies: true"
 	}
 	if lacking := where(b.Spec.Present(spec.ControlPlane, spec.Worker), b.Spec.LacksFamily); len(lacking) > 0 {
 		return "it cannot tell the second address of " + report.Names(names(lacking), report.Most) + "; " + bothAddresses +
@@ -83,7 +85,7 @@ func (b *builder) runsController() bool {
 	case b.policyState() == netpolicy.On:
 		return true
 	case wish == config.On:
-		return b.otherEnforcer() == ""
+		return b.otherEnforcer() == "" && !b.Spec.BundleLacksPolicies
 	}
 	return b.getsPoliciesWithFlannel()
 }
@@ -105,12 +107,21 @@ func (p *preparer) checkFamilies() {
 	}
 }
 
+// noteUnbundledController warns of a new node that may not get the controller that the cluster has.
+func (p *preparer) noteUnbundledController(h spec.Host) {
+	if p.Spec.BundleLacksPolicies && p.runsController() {
+		p.caveat(bundleLacksController + "; if " + h.Name + " is offline, NetworkPolicies do not protect its pods until you apply a new one")
+	}
+}
+
 // withPolicies completes the step that installs flannel.
 func (b *builder) withPolicies(s step.Step) step.Step {
 	s = s.With(b.controllerVersion()...)
 	switch {
-	case b.getsPoliciesWithFlannel():
+	case b.getsPoliciesWithFlannel() && b.Spec.NetworkPolicies == config.On:
 		return s.With("--network-policies=true").Changing(addsController)
+	case b.getsPoliciesWithFlannel(): // as the node's default, which fails no run on a host that is offline
+		return s.Changing(addsController)
 	case b.Spec.NetworkPolicies == config.Off && b.hasNoPolicyChoice():
 		return s.With("--network-policies=false")
 	case b.isDueForPolicies():
@@ -130,6 +141,9 @@ func (b *builder) controllerVersion() []string {
 func (a *applier) switchPolicies() {
 	have := a.Now().Policies
 	state := a.policyState()
+	if a.Spec.PodNetwork != "" && state != netpolicy.On && have.Mode == "" {
+		a.addPolicyStage(a.removeLeftRules(a.lead, "nodes have the rules of a policy controller that is gone"))
+	}
 	comesWithFlannel := a.Now().Flannel == "" && (a.hasNoPolicyChoice() && a.Spec.NetworkPolicies == config.Off || a.isDueForPolicies())
 	switch wish := a.Spec.NetworkPolicies; {
 	case a.Spec.PodNetwork == "" || comesWithFlannel:
@@ -141,21 +155,57 @@ func (a *applier) switchPolicies() {
 		if a.Now().Flannel != "" { // otherwise it comes back with that
 			a.addPolicyStage(task(a.lead, "the policy controller is missing", a.enforcePolicies()))
 		}
+	case wish == config.On && a.otherEnforcer() == "" && a.Spec.BundleLacksPolicies:
+		a.skipForBundle("NetworkPolicies are not enforced")
 	case wish == config.On && a.otherEnforcer() == "":
 		a.adoptPolicies()
 	case state == netpolicy.Trial:
 		a.removePolicies(netpolicy.Unset, "the installation of the policy controller has not ended")
-	case have.Mode != "" && len(Unready(a.Now().Status)) > 0:
+	case have.Mode == netpolicy.Remove && len(Unready(a.Now().Status)) > 0:
 		a.note("DaemonSet %s stays until all nodes are Ready, to remove its rules from them", podparts.Policies.Object)
 	case have.Mode != "":
-		a.removePolicies(state, "all nodes are back to remove the rules of NetworkPolicies")
+		a.removePolicies(state, "the removal of the policy controller has not ended")
 	case wish == config.On:
 		a.note("hactl leaves its policy controller out, because %s enforces NetworkPolicies", a.otherEnforcer())
 	}
 }
 
-func (a *applier) addPolicyStage(t step.Task) {
-	a.add(step.Stage{Name: "network policies", Pace: step.Serial}, t)
+func (a *applier) skipForBundle(what string) {
+	a.skip(what, bundleLacksController, "make a new one from this file, and apply that: hactl cluster bundle FILE")
+}
+
+// removeLeftRules returns a task without steps unless a node has rules of the controller. Without that, they would hit
+// the later pods with the same addresses.
+func (b *builder) removeLeftRules(on spec.Host, reason string) step.Task {
+	t := task(on, reason)
+	hasRules := func(h spec.Host) bool {
+		f := b.Facts(h)
+		return f.Joined() && f.Files[netpolicy.RulesFile] != ""
+	}
+	if slices.ContainsFunc(b.Spec.Present(spec.ControlPlane, spec.Worker), hasRules) {
+		clean := hactl(on, "node", "network-policies", string(podnetwork.Clean)).does(step.AffectsNetwork)
+		t.Steps = []step.Step{clean.With(b.controllerVersion()...)}
+	}
+	return t
+}
+
+// followRestoredPolicies is for a snapshot from before the cluster had the controller. Only the restored data tells
+// whether it is one, so the host decides.
+func (r *recoverer) followRestoredPolicies() {
+	planes := where(r.joined(spec.ControlPlane), func(h spec.Host) bool { return !h.Absent })
+	if r.rebuild != fromSnapshot || len(planes) == 0 {
+		return
+	}
+	t := r.removeLeftRules(planes[0], "the snapshot may lack the policy controller whose rules the nodes have")
+	t.Shortfall = &phases.Finding{
+		What: "nodes may have outdated rules of NetworkPolicies",
+		Fix:  []string{"the recovery has ended, so do not repeat it; run: hactl cluster apply"},
+	}
+	r.addPolicyStage(t)
+}
+
+func (b *builder) addPolicyStage(t step.Task) {
+	b.add(step.Stage{Name: "network policies", Pace: step.Serial}, t)
 }
 
 func (a *applier) policySwitch(to netpolicy.State, effect step.EffectKind) step.Step {
@@ -173,7 +223,7 @@ func (a *applier) enforcePolicies() step.Step {
 func (a *applier) adoptPolicies() {
 	a.note("all NetworkPolicies come into force, and the controller accepts the traffic of pods ahead of the hosts' own filter rules")
 	t := task(a.lead, "the file turns NetworkPolicies on", a.enforcePolicies())
-	t.TakeBack = []step.Step{a.policySwitch(netpolicy.Unset, step.AffectsNetwork)}
+	t.TakeBack = []step.Step{a.policySwitch(a.Now().Policies.Fallback(), step.AffectsNetwork)}
 	a.addPolicyStage(t)
 }
 
@@ -190,6 +240,10 @@ func (a *applier) updateController() {
 	have := podnetwork.VersionOf(image)
 	want := a.Spec.Versions[nodeinfo.KubeRouter]
 	if want == "" || have == want && !isUpdating {
+		return
+	}
+	if have != want && a.Spec.BundleLacksPolicies {
+		a.skipForBundle("the cluster keeps kube-router " + phases.Foreign(have))
 		return
 	}
 	s := a.partUpdate(podparts.Policies, want).Also(step.NeedsRelease, step.VersionOf(nodeinfo.KubeRouter, want))

@@ -106,6 +106,7 @@ func (p *preparer) pullPodNetwork(h spec.Host) (steps []step.Step) {
 	})
 	if h.Role.IsNode() && p.Spec.PodNetwork != "" && p.Spec.FromBundle {
 		p.noteUnbundledFlannel(h)
+		p.noteUnbundledController(h)
 	}
 	if !h.Role.IsNode() || p.Spec.FromBundle || isWaived {
 		return nil

@@ -119,6 +119,7 @@ func (r *recoverer) plan() {
 	r.finish()
 	r.takeBundledFlannel()
 	r.awaitPlanesOfEtcdHosts()
+	r.followRestoredPolicies()
 	r.setUpTimers()
 	r.labelNewNodes()
 	r.prove()

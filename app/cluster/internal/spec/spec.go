@@ -89,7 +89,7 @@ type Spec struct {
 	Record []byte
 	// FromBundle says that the hosts get their software from a bundle.
 	FromBundle bool
-	// BundleLacksPolicies says that the bundle has no policy controller, and that the file does not ask for one.
+	// BundleLacksPolicies says that the bundle lacks the policy controller's image.
 	BundleLacksPolicies bool
 	// secondAddresses has, by host, the address in the other IP family; see LearnAddresses.
 	secondAddresses map[string]netip.Addr
