@@ -122,6 +122,10 @@ func TestChartKeepsThePreviousPort(t *testing.T) {
 		s.in.ForgetOld = true
 		s.apply().exits(phases.CodeUnsafe, "has port 16443 in k8sServicePort").unchanged()
 		s.edit("k8sServicePort: 16443", "k8sServicePort: 17443")
+		s.apply().exits(phases.CodeUnsafe, "the chart network may still use port 16443").unchanged()
+		s.in.ForgetOld = false
+		s.apply().exits(0)
+		s.in.ForgetOld = true
 		s.apply().exits(0)
 	})
 }

@@ -73,14 +73,19 @@ func (w *World) haveStoppedBalancing(to config.HostPort) (stopped bool) {
 			return false
 		}
 		lb := m.LoadBalancer
-		stopped = stopped || m.Role == nodeinfo.ControlPlane && lb.VirtualIP == to.Host && lb.Serves(to.Port)
+		isForAddress := lb.VirtualIP == to.Host && lb.Serves(to.Port)
+		if m.Role == nodeinfo.ControlPlane && isForAddress {
+			stopped = true
+		}
 	}
 	return stopped
 }
 
 func (m *Machine) fronts(to config.HostPort) bool {
 	lb := m.LoadBalancer
-	return lb.Running && !m.Off && lb.Serves(to.Port) && (lb.VirtualIP == to.Host || m.Addresses[0] == to.Host)
+	listens := lb.Running && !m.Off && lb.Serves(to.Port)
+	hasAddress := lb.VirtualIP == to.Host || m.Addresses[0] == to.Host
+	return listens && hasAddress
 }
 
 func (w *World) backendServes(server string) bool {

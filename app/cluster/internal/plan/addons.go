@@ -23,8 +23,8 @@ const defaultChartTimeout = 5 * time.Minute
 // addonPlanner adds the stages for charts and manifests.
 type addonPlanner struct {
 	*applier
-	// endpoint is the host of the cluster's endpoint after the stages so far.
-	endpoint string
+	// cluster is the configuration after the stages so far.
+	cluster *config.Cluster
 	// inNetwork says that the addons now being planned make the pod network, or may do so.
 	inNetwork bool
 	// holdsWaits says that no ordinary pod can start yet. Held are the stages that wait for some.
@@ -41,7 +41,7 @@ func (a *applier) addons(cluster *config.Cluster) {
 		return
 	}
 	a.addonsDone = true
-	p := &addonPlanner{applier: a, endpoint: cluster.ControlPlaneEndpoint.Host}
+	p := &addonPlanner{applier: a, cluster: cluster}
 	p.noteReleases()
 	provider, network, others := p.sortCharts()
 	uninitialized := p.hasUninitializedNodes()
@@ -124,7 +124,7 @@ func (p *addonPlanner) takeOver(a step.Addon, loss string, keep string) bool {
 }
 
 // addonsMustWait reports whether a later stage has to come before the addons: the removal of a node
-// that is down, or the move of the endpoint to where an installed chart is to find it.
+// that is down, or the move of the endpoint to where an addon may be about to find it.
 func (a *applier) addonsMustWait(cluster *config.Cluster) bool {
 	if !a.hasPodNetwork() {
 		return false
@@ -134,7 +134,8 @@ func (a *applier) addonsMustWait(cluster *config.Cluster) bool {
 			return true
 		}
 	}
-	return a.endpointMoves(cluster) && slices.ContainsFunc(a.Spec.Charts, a.followsEndpoint)
+	chartFollows := a.endpointMoves(cluster) && slices.ContainsFunc(a.Spec.Charts, a.followsEndpoint)
+	return chartFollows || a.lacksPort(cluster)
 }
 
 func listKeys(keys []string) string { return phases.Foreign(report.Names(keys, report.Most)) }

@@ -145,7 +145,7 @@ func (p *addonPlanner) mayDeploy(c *spec.Chart, reach step.EffectKind) bool {
 	switch fault := p.Now().Unfetched[c.Key()]; {
 	case fault != nil:
 		p.postpone(addon, fault.What, cmp.Or(fault.Why, error(fault)).Error(), fault.Fixes...)
-	case p.endpoint != p.Spec.Cluster.ControlPlaneEndpoint.Host && p.hasPodNetwork() && p.followsEndpoint(*c):
+	case p.endpointMoves(p.cluster) && p.hasPodNetwork() && p.followsEndpoint(*c):
 		p.postpone(addon, upgrade, "its values have the new endpoint, which has to move first")
 	// A release that has failed may be what the file repairs, so that does not wait.
 	case len(down) > 0 && r.Status == chart.Deployed && waitsForAllNodes:

@@ -71,6 +71,10 @@ func (p *addonPlanner) manifest(m *spec.Manifest, stage step.Stage, patience tim
 	mark := UnawaitedFileOf(m)
 	unfinished := len(p.holders(mark)) > 0 || len(p.holders(UnawaitedFile)) > 0 && !m.HandOver
 	d := p.differenceOf(m, unfinished)
+	if len(d.Due) > 0 && p.awaitsPort(m) {
+		p.postpone(stage.Addon, string(stage.Addon)+" has to wait", "it has the endpoint, whose port has to change first")
+		return
+	}
 	if len(d.Due) == 0 && !unfinished || !p.mayApply(stage, d) {
 		return
 	}

@@ -47,6 +47,9 @@ func (a *applier) plan() {
 	if !a.refused() {
 		a.checkLost()
 	}
+	if !a.refused() {
+		a.checkForgottenPorts()
+	}
 	switch {
 	case a.refused():
 	case a.followDatastore():
@@ -95,7 +98,7 @@ func (a *applier) update() {
 	a.skipSilent()
 	a.noteDifferences()
 	a.respectCARotation()
-	a.forgetPorts()
+	a.checkLeavingBalancers()
 	newcomers := a.newcomers()
 	a.prepare(&cluster, newcomers)
 	etcdMove.checkMove()

@@ -217,7 +217,7 @@ func (a *applier) certificateNames(from *config.Cluster) []string {
 	case !a.options.ForgetOld:
 		a.note("the API servers' certificates keep %s; when no client uses that any more: --forget-old", old)
 	case a.endpointMoves(c.Config) || c.Status.Rollout != nil:
-		a.fail(phases.CodeUnsafe.Fault("nodes may still use "+old, nil, "first apply the file without --forget-old"))
+		a.fail(phases.CodeUnsafe.Fault("nodes may still use "+old, nil, applyFirst))
 	default:
 		return slices.DeleteFunc(all, isOld)
 	}

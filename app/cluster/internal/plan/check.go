@@ -108,7 +108,7 @@ func (b *builder) checkSame(what string, value func(*view.HostState) string, fix
 		append(fixes, "remove the wrong hosts from the file, or reset them: "+advice.On(advice.SomeHost, "hactl reset"))...))
 }
 
-// blocked reports whether a control plane or an etcd host is silent, and then skips the work.
+// blocked reports whether one of awaitedServers is silent, and then skips the work.
 func (b *builder) blocked(work string) bool {
 	silent := b.awaitedServers()
 	if len(silent) > 0 {
@@ -117,11 +117,14 @@ func (b *builder) blocked(work string) bool {
 	return len(silent) > 0
 }
 
-// awaitedServers returns the control planes and etcd hosts that are silent, and have not been given up.
+// awaitedServers returns the control planes and etcd hosts that are silent, and have not been given up. A new
+// port also awaits a load balancer host, which would come back without it and take the virtual address.
 func (b *builder) awaitedServers() []spec.Host {
 	return where(b.Spec.Hosts, func(h spec.Host) bool {
 		isServer := h.Role == spec.ControlPlane || h.Role == spec.Etcd
-		return isServer && b.Silent(h) && !b.Lost(h) && b.Known(h)
+		needsPort := h.Role == spec.LoadBalancer && !h.Absent && b.changesPort()
+		isNeeded := isServer && b.Known(h) || needsPort
+		return isNeeded && b.Silent(h) && !b.Lost(h)
 	})
 }
 

@@ -1,17 +1,11 @@
 package plan
 
 import (
-	"errors"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/config"
-	"github.com/hactl/hactl/phases"
-	"github.com/hactl/hactl/phases/chart"
-	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // OtherPortsOf returns the ports that a host's load balancer serves now, besides the file's.
@@ -27,7 +21,7 @@ func (b *builder) otherPorts(h spec.Host) config.PortList {
 		ports = b.portsKeptFrom(c.Config)
 	}
 	if b.Intent == view.Converge {
-		if b.options.ForgetOld { // forgetPorts fails the plan if it is too early
+		if b.options.ForgetOld { // checkForgottenPorts fails the plan if it is too early
 			return ""
 		}
 		return ports
@@ -104,57 +98,4 @@ func (a *applier) previousPorts(merged *config.Cluster) config.PortList {
 		a.note("the load balancers also serve the previous port %s; when no client uses that any more: --forget-old", old)
 	}
 	return merged.PreviousPorts
-}
-
-// forgetPorts refuses --forget-old while a part of the cluster may use a previous port. An unfinished rollout alone
-// does not count, because it may be an earlier run with that flag.
-func (a *applier) forgetPorts() {
-	c := a.State.Cluster
-	old := a.portsKeptFrom(c.Config)
-	if !a.options.ForgetOld || old == "" {
-		return
-	}
-	const applyFirst = "first apply the file without --forget-old"
-	if a.endpointMoves(c.Config) {
-		a.fail(phases.CodeUnsafe.Fault(fmt.Sprint("nodes may still use port ", old), nil, applyFirst))
-		return
-	}
-	endpoint := a.EndpointOf(c.Config)
-	for _, port := range old.Ports() {
-		previous := config.HostPort{Host: endpoint.Host, Port: port}
-		if users := a.possibleUsers(previous); len(users) > 0 {
-			a.fail(phases.CodeUnsafe.Fault(fmt.Sprint("nodes may still use port ", port),
-				errors.New("these have not followed: "+phases.Foreign(report.Names(users, report.Most))),
-				applyFirst, "if that does not reach them: hactl help cluster.md nodes-use-an-old-address"))
-		}
-		for _, release := range a.Spec.Charts {
-			if keys := keysWithPort(release.Values, previous); len(keys) > 0 {
-				a.fail(phases.CodeUnsafe.Fault(fmt.Sprintf("the chart %s has port %d in %s", release.Name, port, listKeys(keys)), nil,
-					fmt.Sprintf("change that to %d, and %s", endpoint.Port, applyFirst)))
-			}
-		}
-	}
-}
-
-// possibleUsers returns the nodes whose kubeconfigs have an address, and those that are behind and cannot be asked.
-func (a *applier) possibleUsers(address config.HostPort) (nodes []string) {
-	for _, h := range a.joined(spec.ControlPlane, spec.Worker) {
-		f := a.Facts(h)
-		if f != nil && (view.ServerOf(f.Kubelet.Server) == address || view.ServerOf(f.Cluster.Server) == address) {
-			nodes = append(nodes, h.Name)
-		}
-	}
-	if unfinished := a.State.Cluster.Status.Rollout; unfinished != nil {
-		nodes = append(nodes, where(unfinished.Remaining, func(name string) bool { return a.State.Hosts[name] == nil })...)
-	}
-	return nodes
-}
-
-// keysWithPort returns the values of a chart that have the port of an address, in one object with its host.
-func keysWithPort(values []byte, address config.HostPort) []string {
-	parent := func(key string) string { return key[:strings.LastIndex(key, ".")+1] }
-	withHost := chart.KeysWithHost(values, address.Host)
-	return where(chart.KeysWithHost(values, fmt.Sprint(address.Port)), func(key string) bool {
-		return slices.ContainsFunc(withHost, func(other string) bool { return parent(other) == parent(key) })
-	})
 }

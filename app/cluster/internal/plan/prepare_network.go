@@ -15,6 +15,7 @@ func (p *preparer) tryNetwork() {
 	if p.Intent == view.Rebuild { // a failed trial would end the run
 		all = where(all, func(h spec.Host) bool { return !h.Role.Untrusted() })
 	}
+	p.tryNextPort()
 	fresh := where(all, p.isNew)
 	if len(fresh) == 0 || p.options.SkipCheck {
 		return

@@ -54,6 +54,24 @@ func Orders(v *view.View, hosts []spec.Host, isNew func(spec.Host) bool) map[str
 	return t.orders
 }
 
+// PortOrders returns what the hosts do to try a port that load balancers are about to get. The control planes send,
+// because a bad worker must not stop the change.
+func PortOrders(v *view.View, balancers []spec.Host, port uint16) map[string]*reach.Order {
+	t := &trial{View: v, orders: map[string]*reach.Order{}}
+	for _, to := range balancers {
+		receiver := t.orderOf(to)
+		hasPort := v.Facts(to).LoadBalancer.Serves(port)
+		if !hasPort {
+			receiver.Listen = []uint16{port}
+		}
+		for _, from := range v.Present(spec.ControlPlane) {
+			sender := t.orderOf(from)
+			sender.Peers = append(sender.Peers, reach.Peer{Address: to.Address, TCP: []uint16{port}, Running: hasPort})
+		}
+	}
+	return t.orders
+}
+
 // needsFreeAddress reports whether the file has a virtual address that none of its hosts can hold yet.
 func (t *trial) needsFreeAddress() bool {
 	hasBalancer := func(h spec.Host) bool { return t.Facts(h).LoadBalancer.Installed }
