@@ -91,6 +91,10 @@ func TestCompareWithANode(t *testing.T) {
 			local 10.96.0.1 dev kube-ipvs0 table local`},
 		"PodNetworkWithoutATunnel":   {routes: toNeighbor + "\nblackhole 10.244.0.0/26 proto bird", hasPodNetwork: true},
 		"NeighborWithoutAPodNetwork": {routes: toNeighbor, want: []string{inPods + toNeighbor + "; 10.42.0.0/16"}},
+		"GatewayAfterAReset": {
+			routes: "10.244.0.0/20 via 10.0.0.254 dev eth0", hasPodNetwork: true,
+			want: []string{inPods + "10.244.0.0/20 via 10.0.0.254 dev eth0; 10.42.0.0/16"},
+		},
 		"RouterBesideAPodNetwork": {
 			routes: "10.244.1.0/24 via 10.0.0.1 dev eth0", hasPodNetwork: true,
 			want: []string{inPods + "10.244.1.0/24 via 10.0.0.1 dev eth0; 10.42.0.0/16"},

@@ -144,7 +144,7 @@ func (s Set) UsesOf(n Node) (list []Use) {
 }
 
 // podRoutesOf returns a test for the routes that pod networks without a tunnel make, which have no device of their
-// own. Each has a part of the pod range, and drops packets or leads to a neighbor that is not the router.
+// own. Each has one node's part of the pod range, and drops packets or leads to a neighbor that is not the router.
 func (s Set) podRoutesOf(n Node) func(nodeinfo.Route) bool {
 	var device string
 	var routers []netip.Addr
@@ -159,6 +159,17 @@ func (s Set) podRoutesOf(n Node) func(nodeinfo.Route) bool {
 	return func(r nodeinfo.Route) bool {
 		isPart := slices.ContainsFunc(s.Pods, func(p netip.Prefix) bool { return contains(p, r.To) && p.Bits() < r.To.Bits() })
 		leadsToNeighbor := r.Via.IsValid() && r.Device == device && !slices.Contains(routers, r.Via)
-		return n.HasPodNetwork && isPart && (leadsToNeighbor || r.Type == "blackhole")
+		isOfANode := isPart && fitsANode(r.To)
+		return n.HasPodNetwork && isOfANode && (leadsToNeighbor || r.Type == "blackhole")
 	}
+}
+
+// fitsANode reports whether a network is small enough to be one node's. A reset leaves the CNI configuration, which
+// must not hide the route to a VPN's gateway in the same network.
+func fitsANode(p netip.Prefix) bool {
+	const widest4, widest6 = 22, 64
+	if p.Addr().Is4() {
+		return p.Bits() >= widest4
+	}
+	return p.Bits() >= widest6
 }
