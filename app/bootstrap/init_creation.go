@@ -8,6 +8,7 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/preflight"
 	"github.com/hactl/hactl/phases/token"
+	"github.com/hactl/hactl/phases/unfinished"
 )
 
 // addCreationChecks adds the checks of what a user can still choose, because the cluster does not exist yet.
@@ -25,12 +26,19 @@ func (s *Initial) addCreationChecks(m *app.Machine, in InitInput) {
 		rangesCheck(m, in.Config, isRepeated),
 		{Name: secrecy.Name, Run: func(ctx context.Context) error {
 			err := secrecy.Run(ctx)
-			if err != nil && isRepeated(ctx) {
+			if err != nil && hasFinishedInit(ctx, m) {
 				return phases.Warningf("%s; remove it with hactl token delete", err)
 			}
 			return err
 		}},
 	}
+}
+
+// hasFinishedInit reports whether a whole init has succeeded on this machine. Files alone do not show that, because
+// single phases write them too, before the cluster has a token.
+func hasFinishedInit(ctx context.Context, m *app.Machine) bool {
+	role, err := unfinished.Role(ctx, m.Host)
+	return m.Record != nil && role == "" && err == nil
 }
 
 // checkTokenAlone refuses a published token for phase bootstrap-token, which has no preflight when it runs alone.

@@ -92,6 +92,43 @@ func TestInitRefusesAPublishedToken(t *testing.T) {
 	}
 }
 
+// People write the manifests first in order to edit them. The cluster has no token yet.
+func TestInitRefusesAPublishedTokenAfterSinglePhases(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := apptest.NewWorld(t)
+		for _, phase := range []string{"certs", "kubeconfig", "etcd", "control-plane"} {
+			in := apptest.Input()
+			in.Only = []string{phase}
+			if _, _, err := w.Init(t.Context(), in, nil); err != nil {
+				t.Fatal(err)
+			}
+		}
+		in := apptest.Input()
+		in.Config.Tokens[0].Value = config.KubeadmExampleToken
+		_, _, err := w.Init(t.Context(), in, nil)
+		if err == nil || !strings.Contains(app.Explain(err).String(), config.PublicTokenCheck) {
+			t.Errorf("want a refusal by %s, got %v", config.PublicTokenCheck, err)
+		}
+	})
+}
+
+func TestAJoinCommandWithOnlyTheKeyIsACredential(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		in := apptest.Input()
+		in.HideToken = true
+		in.UploadCerts = false
+		in.Config.CertificateKey = apptest.KnownKey
+		in.Config.Cluster.ControlPlaneEndpoint = config.HostPort{Host: "10.0.0.11", Port: config.DefaultBindPort}
+		r, _, err := apptest.NewWorld(t).Init(t.Context(), in, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if hasKey := strings.Contains(r.Join.ControlPlane, apptest.KnownKey); hasKey != r.HasCredential() {
+			t.Errorf("HasCredential is %t for: %s", r.HasCredential(), r.Join.ControlPlane)
+		}
+	})
+}
+
 func withRoutes(w *apptest.World, table string) *apptest.World {
 	w.Host.Handle("ip", func([]string) ([]byte, error) { return []byte(table), nil })
 	return w

@@ -54,6 +54,7 @@ type JoinResult struct {
 	TokenExpires time.Time `json:"tokenExpires,omitzero"`
 
 	shared bool // the commands have a shared secret
+	hasKey bool // the command for control planes shows the certificate key
 }
 
 // hiddenToken takes the place of a token that must not be shown.
@@ -131,6 +132,7 @@ func joinResult(c joincommand.Commands, hideToken, hideKey bool) *JoinResult {
 		shown.CertificateKey = "<certificate key>"
 	}
 	r := &JoinResult{shared: c.SharedSecretFile != "", CAHash: c.CAHash, ControlPlane: shown.ControlPlane().Reveal(), Worker: shown.Worker().Reveal()}
+	r.hasKey = c.CertificateKey != "" && strings.Contains(r.ControlPlane, c.CertificateKey.Reveal())
 	if !hideToken {
 		r.Token = c.Token.Reveal()
 	}
@@ -139,8 +141,8 @@ func joinResult(c joincommand.Commands, hideToken, hideKey bool) *JoinResult {
 
 // HasCredential reports whether the result has a token or the certificate key.
 func (r *InitResult) HasCredential() bool {
-	hasToken := r.Join != nil && r.Join.Token != ""
-	return hasToken || r.CertificateKey != ""
+	inCommands := r.Join != nil && (r.Join.Token != "" || r.Join.hasKey)
+	return inCommands || r.CertificateKey != ""
 }
 
 // Text writes the result for people.

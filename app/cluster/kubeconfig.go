@@ -3,10 +3,12 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"encoding/csv"
 	"errors"
 	"fmt"
 	"os"
 	"os/user"
+	"strings"
 	"time"
 
 	"k8s.io/client-go/tools/clientcmd"
@@ -14,6 +16,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster/internal/failure"
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
+	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 )
@@ -27,6 +30,20 @@ type User struct {
 	Alias string
 }
 
+// Flags returns the arguments that ask for this user's name and groups.
+func (u User) Flags() []string {
+	var groups strings.Builder
+	list := csv.NewWriter(&groups) // --org splits at commas, which a group such as CN=dev,OU=it has too
+	_ = list.Write(u.Groups)       // a strings.Builder cannot fail
+	list.Flush()
+	return []string{"--client-name", u.Name, "--org", strings.TrimSuffix(groups.String(), "\n")}
+}
+
+// Command returns the command that prints another kubeconfig for this user, with no more rights.
+func (u User) Command() string {
+	return remote.Quote(append([]string{"hactl", "cluster", "kubeconfig"}, u.Flags()...)...)
+}
+
 // Operator returns USER@HOST for the person who runs hactl on this machine, also through sudo.
 func Operator() string {
 	login := os.Getenv("USER")
@@ -37,7 +54,8 @@ func Operator() string {
 		login = cmp.Or(os.Getenv("SUDO_USER"), login)
 	}
 	host, _ := os.Hostname() // the name is only a hint
-	return fmt.Sprintf("%.32s@%.64s", cmp.Or(login, fmt.Sprint("uid-", os.Getuid())), host)
+	name := fmt.Sprintf("%.32s@%.64s", cmp.Or(login, fmt.Sprint("uid-", os.Getuid())), host)
+	return strings.ToValidUTF8(name, "_") // a certificate can have no other text
 }
 
 // Kubeconfig has the first control plane that can do so issue a kubeconfig.
@@ -50,10 +68,7 @@ func Kubeconfig(ctx context.Context, in Input, u User) (string, error) {
 	if fault := in.unreachable(f, phases.CodeFailed); fault != nil {
 		return "", fault
 	}
-	args := []string{"kubeconfig", "user", "--client-name", u.Name, "--validity-period", u.Validity.String()}
-	for _, group := range u.Groups {
-		args = append(args, "--org", group)
-	}
+	args := append([]string{"kubeconfig", "user", "--validity-period", u.Validity.String()}, u.Flags()...)
 	problems := silence(f)
 	for _, h := range f.Hosts {
 		r, err := fleet.Ask[struct{ Kubeconfig string }](ctx, h, args...)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/token"
 )
 
@@ -23,6 +24,7 @@ func TestACredentialMakesItsFilePrivate(t *testing.T) {
 	}{
 		"Kubeconfig":     {result: (&Program{}).DatedKubeconfig("secret", ""), want: private},
 		"NewToken":       {result: &token.Created{Shown: shown}, want: private},
+		"TokenOfADryRun": {result: &token.Created{Shown: shown, DryRun: &report.DryRun{}}, want: private},
 		"Tokens":         {result: &token.Listed{Tokens: []token.Shown{shown}}, want: private},
 		"NoTokens":       {result: &token.Listed{}, want: open},
 		"SharedSecret":   {result: &token.SharedResult{Secret: "secret"}, want: private},

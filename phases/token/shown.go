@@ -49,8 +49,8 @@ type Created struct {
 	DryRun             *report.DryRun `json:"dryRun,omitempty"`
 }
 
-// HasCredential reports whether the result has a token that the cluster accepts.
-func (r *Created) HasCredential() bool { return r.DryRun == nil }
+// HasCredential is true of a dry run too, whose JSON has the token and the certificate key that the user gave.
+func (*Created) HasCredential() bool { return true }
 
 // Text writes for each token its join command, or else the token.
 func (r *Created) Text(w io.Writer) error {

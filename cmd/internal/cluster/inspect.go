@@ -95,7 +95,7 @@ func newKubeconfig(h *cli.Program) *cobra.Command {
 			return nil, cli.Usage("--context has no effect without --merge", "add --merge, or leave it out")
 		}
 		text, err := cluster.Kubeconfig(ctx, in, user)
-		return h.DatedKubeconfig(text, "hactl cluster kubeconfig"), err
+		return h.DatedKubeconfig(text, renewal(c, user)), err
 	})
 	return f.register(c, cli.Vars{
 		"merge of cluster": &merge, "context of cluster": &name,
@@ -103,6 +103,14 @@ func newKubeconfig(h *cli.Program) *cobra.Command {
 		"org of cluster":             &user.Groups,
 		"validity-period of cluster": &user.Validity,
 	})
+}
+
+// renewal returns the command for the next kubeconfig. Without the groups, that would be an administrator's.
+func renewal(c *cobra.Command, u cluster.User) string {
+	if c.Flags().Changed("org") {
+		return u.Command()
+	}
+	return "hactl cluster kubeconfig"
 }
 
 // chooseName refuses a named user without a choice of groups. Without a name, the certificate is for the operator.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"os"
+	"slices"
 	"strings"
 	"testing"
 
@@ -52,11 +53,38 @@ func TestTheDefaultCertificateNamesTheOperator(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("SUDO_USER", "ann")
-	for login, want := range map[string]string{"bob": "bob@" + host, "root": "ann@" + host} {
+	for login, want := range map[string]string{"bob": "bob@" + host, "root": "ann@" + host, "j\xf6rg": "j_rg@" + host} {
 		t.Setenv("USER", login)
 		u := cluster.User{Name: "hactl-cluster-admin"}
 		if err := chooseName(newKubeconfig(&cli.Program{}), &u); err != nil || u.Name != want || u.Alias != "hactl-cluster-admin" {
 			t.Errorf("as %s: %+v, %v", login, u, err)
+		}
+	}
+}
+
+func TestTheNextKubeconfigHasNoMoreRights(t *testing.T) {
+	for want, u := range map[string]cluster.User{
+		"hactl cluster kubeconfig --client-name bob --org ''":    {Name: "bob"},
+		"hactl cluster kubeconfig --client-name 'b b' --org dev": {Name: "b b", Groups: []string{"dev"}},
+	} {
+		c := newKubeconfig(&cli.Program{})
+		if err := c.ParseFlags(u.Flags()); err != nil {
+			t.Fatal(err)
+		}
+		if got := renewal(c, u); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestGroupsReachTheControlPlaneAsTheyAre(t *testing.T) {
+	for _, want := range [][]string{nil, {"dev", "ops"}, {"CN=dev,OU=it", `a "b"`}, {"dev,kubeadm:cluster-admins"}} {
+		c := newKubeconfig(&cli.Program{})
+		if err := c.ParseFlags(cluster.User{Name: "-bob", Groups: want}.Flags()); err != nil {
+			t.Fatal(err)
+		}
+		if got, err := c.Flags().GetStringSlice("org"); err != nil || !slices.Equal(got, want) {
+			t.Errorf("got the groups %q, want %q: %v", got, want, err)
 		}
 	}
 }
