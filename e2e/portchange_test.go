@@ -50,7 +50,8 @@ func TestPortChangeOnBalancerHosts(t *testing.T) {
 	f.edit(t, "10.0.0.100:6443", "10.0.0.100")
 	c := beginPortChange(t, f, config.DefaultBindPort, "lb-1", "lb-2")
 	c.failsNothing(t, c.old, func() {
-		c.killEverywhereAt(t, applyUnchecked, `^lb-2: lb install.*: config finished`, `: endpoint set.*: record finished`)
+		// These runs try the new port on each load balancer first, and are killed before their check.
+		c.killEverywhereAt(t, "apply", `^lb-2: lb install.*: config finished`, `: endpoint set.*: record finished`)
 		c.failsNothing(t, c.next, func() { c.change(t, applyUnchecked, "--forget-old") })
 	})
 	c.allHaveFollowed(t)
