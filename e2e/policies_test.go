@@ -218,6 +218,7 @@ func TestPoliciesAreChosen(t *testing.T) {
 		t.Errorf("with an image that does not exist: exit code %d:\n%s%s", o.code, o.stdout, o.stderr)
 	}
 	l.vaultIs(t, "open", "after two failures")
+	l.cluster(t, "snapshot save open --recipients-file .ssh/id_ed25519.pub", 0)
 
 	choose("networkPolicies: true").change(t, "apply", "ahead of the hosts' own filter rules")
 	l.vaultIs(t, "closed", "with networkPolicies: true")
@@ -225,6 +226,14 @@ func TestPoliciesAreChosen(t *testing.T) {
 	mustHactl(t, l.cp, "node", "update", "kube-router="+build.OtherRouter)
 	kubectl(t, l.cp, "-n", "kube-system", "delete", "daemonset", "hactl-network-policies")
 	l.cluster(t, "repair --yes", 0, "Repaired.")
+
+	const restore = "recover --identity .ssh/id_ed25519 --allow-data-loss --snapshot "
+	l.cluster(t, "snapshot save closed --recipients-file .ssh/id_ed25519.pub", 0)
+	l.change(t, restore+"open")
+	l.hasNoRules(t, "after the restore of a snapshot without the controller", l.cp, l.worker)
+	l.vaultIs(t, "open", "after that restore")
+	l.change(t, restore+"closed")
+	l.vaultIs(t, "closed", "after the restore of a snapshot with the controller")
 
 	off := choose("networkPolicies: false")
 	off.change(t, "apply")
