@@ -228,6 +228,7 @@ func (f *fleetLab) lifeOfRelease(t *testing.T) {
 
 	must(t, cp, "sh", "-c", admin+" /usr/local/lib/hactl-tools/helm-*/helm rollback demo 1 --namespace demo")
 	demo.cluster(t, "plan", 0, "another tool's")
+	f.cluster(t, "plan", 0, "Nothing to do.", "left over: the release demo/demo", "helm uninstall demo --namespace demo")
 	demo.with(t, "name: demo,", "name: demo, handOver: true,").cluster(t, "apply", 0, "Nothing to do.")
-	f.cluster(t, "apply", 0, "Nothing to do.", "these releases stay", "demo/demo")
+	f.cluster(t, "apply", 0, "Nothing to do.")
 }

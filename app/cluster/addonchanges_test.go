@@ -162,7 +162,7 @@ func TestPlanNamesOnlyItsOwnReleasesThatTheFileHasDropped(t *testing.T) {
 		s.addChart("app", "")
 		s.apply().exits(0)
 		s.InstallRelease("kube-system/theirs", clustertest.Release{Version: "1.0.0", Values: "{}"})
-		s.plan().exits(0).lacks("no longer lists")
+		s.plan().exits(0).lacks("left over")
 
 		s.addChart("broken", "values: {fails: helm}")
 		s.apply().exits(1)

@@ -74,6 +74,8 @@ func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error 
 		}
 	}
 	r.intact = rest.intact
+	r.Left = rest.Left
+	r.Settled = rest.Settled
 	r.Skipped, r.Notes = append(rest.Skipped, r.Broken...), append(rest.Notes, r.Caveats...)
 	if status != nil {
 		r.Cluster = summarize(in.Spec, status)

@@ -179,7 +179,7 @@ func TestReleaseThatOthersChange(t *testing.T) {
 		s.apply().exits(0, "app is handed over").unchanged()
 		s.file = without
 		s.addChart("other", "")
-		s.apply().exits(0, "these releases stay", "kube-system/app")
+		s.apply().exits(0).lacks("kube-system/app") // it was handed over
 	})
 }
 

@@ -176,6 +176,9 @@ func (in Input) changeLocked(ctx context.Context, f *fleet.Fleet, op operation) 
 	if err == nil && r.Code() == 0 {
 		proof.Remember(ctx, f, r.Check) // what has changed is this run's own work
 	}
+	if err == nil && !r.Settled.IsEmpty() { // last, so that the run after a failed or killed one names the leftovers again
+		in.record(ctx, f, recording{settled: r.Settled})
+	}
 	return r, err
 }
 
@@ -191,7 +194,7 @@ func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, op operation) (*Re
 		return nil, err
 	}
 	if op.records && r.Target != nil { // before the run, so that an import undoes no part of one that stops
-		in.record(ctx, f, len(r.Stages) > 0)
+		in.record(ctx, f, recording{unproven: len(r.Stages) > 0})
 	}
 	if len(r.Stages) == 0 {
 		return r, nil

@@ -135,7 +135,7 @@ func (r *Imported) nameOmitted(record *spec.Record) {
 		const what = "these need local files or may have secrets, so apply leaves them as they are"
 		r.Warnings = append(r.Warnings, what+": "+strings.Join(slices.Sorted(maps.Keys(fields)), ", "))
 		text, _ := yaml.Marshal(fields)
-		for line := range strings.Lines("Not imported: " + what + ".\n" + otherBreaks.Replace(string(text))) {
+		for line := range strings.Lines(spec.NotImported + what + ".\n" + otherBreaks.Replace(string(text))) {
 			r.Config += "# " + line
 		}
 	}

@@ -20,14 +20,22 @@ import (
 )
 
 // recordFile gives the control planes the record of the file, unless they have it.
-func (in Input) recordFile(ctx context.Context, f *fleet.Fleet) { in.record(ctx, f, false) }
+func (in Input) recordFile(ctx context.Context, f *fleet.Fleet) { in.record(ctx, f, recording{}) }
 
-// record is recordFile. Unproven says that the plan has yet to run.
-func (in Input) record(ctx context.Context, f *fleet.Fleet, unproven bool) {
+// recording says how far the run has got.
+type recording struct {
+	// unproven says that the plan has yet to run.
+	unproven bool
+	// settled has left the file, and the result says so.
+	settled spec.Inventory
+}
+
+// record is recordFile at any point of a run.
+func (in Input) record(ctx context.Context, f *fleet.Fleet, at recording) {
 	records := observe.Records(ctx, f)
-	record, err := in.Spec.RecordAfter(observe.RecordedReleases(records))
+	record, err := in.Spec.RecordAfter(observe.Readable(records), at.settled)
 	if err == nil {
-		record, err = spec.Follow(record, firstRecord(f, records), unproven)
+		record, err = spec.Follow(record, firstRecord(f, records), at.unproven)
 	}
 	fleet.Each(f.Hosts, func(h *fleet.Host) {
 		if h.Role != spec.ControlPlane || h.Absent || bytes.Equal(records[h.Name], record) {

@@ -82,6 +82,9 @@ func (r *Result) Text(w io.Writer) error {
 	for _, note := range r.Notes {
 		p.Line("note: %s", note)
 	}
+	for _, left := range r.Left { // all of them, because no later run repeats them
+		printFinding(p, "left over", left)
+	}
 	r.printSkipped(p)
 	if !r.treats && len(r.Damage) > 0 {
 		printDamage(p, r.Damage)

@@ -142,9 +142,9 @@ func TestReleaseOfAnEarlierFileIsRemembered(t *testing.T) {
 		s.edit("namespace: kube-system", "namespace: first")
 		s.apply().exits(0)
 		s.file = without
-		s.apply().exits(0)
+		s.apply().exits(0, "the release first/app is not in the file any more")
 		s.addChart("other", "")
-		s.apply().exits(0, "these releases stay, although the file no longer lists them: first/app")
+		s.apply().exits(0).lacks("first/app")
 		s.addChart("app", "")
 		s.apply().exits(phases.CodeUnsafe, "cannot move to another namespace", "set namespace: first").unchanged()
 	})

@@ -172,7 +172,8 @@ func records() []Item {
 		file(TakeDown, "the addons that were down before a change", kubelet+"/.hactl-addons.before"),
 		file(TakeDown, "the versions of the last upgrade", kubelet+"/hactl-upgrade.yaml"),
 		file(TakeDown, "that the drain checks have yet to pass after this node's drain", kubelet+"/hactl-drain-checks-due"),
-		file(TakeDown, "the cluster's file without its secrets, for an import", kubelet+"/hactl-cluster.json"),
+		file(TakeDown, "the cluster's file without its secrets, for an import, and the names of its objects and releases",
+			kubelet+"/hactl-cluster.json"),
 		file(Remove, "the hashes of each file that is being replaced; they stay beside a copy that stays", ReplacingDir),
 		file(TakeDown, "the machine and the files of each component when the check last passed, and the records before, without secrets",
 			own+"/last-worked").holding(Secret), // only known kinds of secrets are left out

@@ -32,6 +32,8 @@ func (r Release) fails(where string) bool { return strings.Contains(r.Values, `"
 type Object struct {
 	// Applied is its annotation, and EditedBy the manager who has changed its replicas since.
 	Applied, EditedBy string
+	// Release is the one in kube-system that has adopted it.
+	Release string `json:",omitempty"`
 }
 
 // InstallRelease adds a release, or a revision of one, as another tool does.
@@ -151,6 +153,9 @@ func (p *process) manifest() (out string, ok bool) {
 		if documents.Decode(&o) != nil {
 			return "", false
 		}
+		if o.Kind == "Namespace" || strings.HasPrefix(o.Kind, "Cluster") {
+			o.Namespace = ""
+		}
 		key := o.Kind + " " + path.Join(o.Namespace, o.Name)
 		have, exists := p.Objects[key]
 		switch {
@@ -160,6 +165,10 @@ func (p *process) manifest() (out string, ok bool) {
 			p.objects[key], p.Objects[key] = true, Object{Applied: o.Annotations[manifest.Annotation]}
 		case exists:
 			o.Labels, o.Annotations = nil, map[string]string{manifest.Annotation: have.Applied}
+			if have.Release != "" {
+				o.Annotations["meta.helm.sh/release-namespace"] = metav1.NamespaceSystem
+				o.Annotations["meta.helm.sh/release-name"] = have.Release
+			}
 			if have.EditedBy != "" && !dryRun {
 				o.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: have.EditedBy, FieldsV1: metav1.NewFieldsV1(`{"f:spec": {"f:replicas": {}}}`)}}
 			}

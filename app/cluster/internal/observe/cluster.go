@@ -142,7 +142,7 @@ func (o *observer) cluster(ctx context.Context) error {
 		})
 	}
 	if o.depth == Full {
-		for _, read := range []func(context.Context, *fleet.Host) error{o.manifests, o.releases, o.proxyServer} {
+		for _, read := range []func(context.Context, *fleet.Host) error{o.manifests, o.recordedAddons, o.proxyServer} {
 			group.Go(func() error { return read(ctx, via) })
 		}
 	}

@@ -2,6 +2,7 @@ package observe
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"fmt"
@@ -27,9 +28,17 @@ const (
 	compareLimit = time.Minute
 )
 
-// live runs kubectl, and returns the metadata of the objects that it prints. kubectl also fails for a
-// kind or a namespace that does not exist yet, and then prints the other objects.
+// live is ask without the errors of kubectl itself, which also fails for a kind or a namespace that does not exist yet.
 func (o *observer) live(ctx context.Context, via *fleet.Host, objects []manifest.Object, args ...string) ([]manifest.Live, error) {
+	list, err := o.ask(ctx, via, objects, args...)
+	if fleet.Exit(err).Status != 0 {
+		return list, nil
+	}
+	return list, err
+}
+
+// ask runs kubectl, and returns the metadata of the objects that it prints, even if it fails for others.
+func (o *observer) ask(ctx context.Context, via *fleet.Host, objects []manifest.Object, args ...string) ([]manifest.Live, error) {
 	call := fleet.Call{Argv: plan.Kubectl(o.spec, via.Host, append(args, "--show-managed-fields", "--output", manifest.LiveFormat)...)}
 	if objects != nil {
 		call.Argv, call.Stdin = append(call.Argv, "--filename", "-"), bytes.NewReader(manifest.Encode(objects))
@@ -40,7 +49,8 @@ func (o *observer) live(ctx context.Context, via *fleet.Host, objects []manifest
 	if err != nil && fleet.Exit(err).Status == 0 {
 		return nil, err
 	}
-	return manifest.ReadLive(out)
+	list, unreadable := manifest.ReadLive(out)
+	return list, cmp.Or(unreadable, err)
 }
 
 func (o *observer) existing(ctx context.Context, via *fleet.Host, objects []manifest.Object) ([]manifest.Live, error) {

@@ -31,23 +31,20 @@ func Records(ctx context.Context, f *fleet.Fleet) map[string][]byte {
 	return records
 }
 
-// RecordedReleases returns the releases in any of the records that can be read.
-func RecordedReleases(records map[string][]byte) (keys []string) {
-	for _, data := range records {
-		if r, err := spec.ReadRecord(data); err == nil {
-			keys = append(keys, r.Releases()...)
+// Readable returns the records that can be read, in the order of their hosts' names.
+func Readable(records map[string][]byte) (list []*spec.Record) {
+	for _, host := range slices.Sorted(maps.Keys(records)) {
+		if r, err := spec.ReadRecord(records[host]); err == nil {
+			list = append(list, r)
 		}
 	}
-	return keys
+	return list
 }
 
 // releases reads those of Helm. Anyone who can create a Secret can give it the labels of one, so a release
 // counts only if the file or a control plane's record names it, or if it is in kube-system.
-func (o *observer) releases(ctx context.Context, via *fleet.Host) error {
-	if len(o.spec.Charts) == 0 {
-		return nil
-	}
-	named := RecordedReleases(Records(ctx, o.fleet))
+func (o *observer) releases(ctx context.Context, via *fleet.Host, recorded []string) error {
+	named := slices.Clone(recorded)
 	for _, c := range o.spec.Charts {
 		named = append(named, c.Key())
 	}

@@ -42,7 +42,8 @@ func (a *applier) addons(cluster *config.Cluster) {
 	}
 	a.addonsDone = true
 	p := &addonPlanner{applier: a, cluster: cluster}
-	p.noteReleases()
+	p.checkUnlistedReleases()
+	p.nameLeftovers()
 	provider, network, others := p.sortCharts()
 	uninitialized := p.hasUninitializedNodes()
 

@@ -200,21 +200,14 @@ func (p *addonPlanner) takeOverRelease(c *spec.Chart, r chart.Release, installed
 // mostKeys is how many keys of dropped values a plan names.
 const mostKeys = 20
 
-// noteReleases names those that hactl has installed and the file no longer lists. It refuses to
-// install one of them a second time.
-func (p *addonPlanner) noteReleases() {
-	var unlisted []string
+// checkUnlistedReleases refuses to install a second time what hactl has installed and the file no longer lists.
+func (p *addonPlanner) checkUnlistedReleases() {
 	releases := p.Now().Releases
 	for _, key := range slices.Sorted(maps.Keys(releases)) {
 		if releases[key].ID == "" || p.Spec.HasRelease(key) {
 			continue
 		}
-		unlisted = append(unlisted, phases.Foreign(key))
 		namespace, name, _ := strings.Cut(key, "/")
-		if !releases[key].Works {
-			p.note("the release %s has never worked; to remove what it has left: %s", phases.Foreign(key),
-				uninstallAdvice(name, namespace))
-		}
 		for _, c := range p.Spec.Charts {
 			if c.Name == name && releases[c.Namespace+"/"+name].Revision == 0 {
 				p.fail(phases.CodeUnsafe.Fault(p.Spec.Place(&c)+": a release cannot move to another namespace",
@@ -222,9 +215,6 @@ func (p *addonPlanner) noteReleases() {
 					"or first remove it: "+uninstallAdvice(name, namespace)))
 			}
 		}
-	}
-	if len(unlisted) > 0 {
-		p.note("these releases stay, although the file no longer lists them: %s", report.Names(unlisted, report.Most))
 	}
 	if unrecorded := p.Now().Unrecorded; len(unrecorded) > 0 {
 		p.note("these releases are ignored, because neither the file nor hactl's record of earlier files names them: %s",

@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/config/kubeadm/document"
+	"github.com/hactl/hactl/internal/textfile"
 )
 
 // loader builds a Spec, and collects the mistakes that the decoder cannot see.
@@ -67,6 +68,7 @@ func (l *loader) load(data []byte) (*Spec, error) {
 		return nil, failure
 	}
 	slices.SortFunc(l.Hosts, func(a, b Host) int { return strings.Compare(a.Name, b.Name) })
+	l.notImported = readNotImported(textfile.Decode(data))
 	l.Record, err = l.record(data)
 	return &l.Spec, err
 }

@@ -33,6 +33,8 @@ type Manifest struct {
 	// Problem says why it has no Objects. It is no error of Load, because such a file must still
 	// manage a running cluster.
 	Problem *config.Problem
+	// isMalformed says that one of its files cannot be parsed.
+	isMalformed bool
 }
 
 // ID tells the entries apart, also those that give one file to several namespaces.
@@ -74,6 +76,7 @@ func (l *loader) readManifest(at string, w wire.Manifest) *Manifest {
 		}
 		objects, err := manifest.Parse(text, cmp.Or(w.Namespace, metav1.NamespaceDefault))
 		if err != nil && m.Problem == nil {
+			m.isMalformed = true
 			m.Problem = &config.Problem{Path: at, What: fmt.Sprintf("in %s, %v", name, err), Fix: cmp.Or(kubeadm.YAMLAdvice(text, err), "correct that file")}
 		}
 		texts, m.Objects = append(texts, text), append(m.Objects, objects...)

@@ -36,6 +36,8 @@ type Record struct {
 	Inherited *wire.Hosts `json:"inherited,omitempty"`
 	// Earlier are the releases that earlier files have listed, and this one does not, as NAMESPACE/NAME.
 	Earlier []string `json:"earlierReleases,omitempty"`
+	// Installed is nil if there has been neither a chart nor a manifest, and in the records of earlier releases.
+	Installed *Inventory `json:"installed,omitempty"`
 	// DrainChecks has only the names of the file's checks.
 	DrainChecks []string `json:"drainChecks,omitempty"`
 	// Registrations are the InitConfiguration and the JoinConfiguration.
@@ -93,19 +95,33 @@ func ReadRecord(data []byte) (*Record, error) {
 	return r, nil
 }
 
-// Releases returns all that a file has ever had hactl install, as NAMESPACE/NAME.
-func (r *Record) Releases() []string {
-	keys := slices.Clone(r.Earlier)
-	for _, c := range slices.Concat(r.Hosts.Charts, r.Omitted.Charts) {
-		keys = append(keys, c.Namespace+"/"+c.Name)
+// ReleasesOf returns all that the files of some records have ever had hactl install, as NAMESPACE/NAME.
+func ReleasesOf(records []*Record) (keys []string) {
+	for _, r := range records {
+		keys = append(keys, r.Earlier...)
+		for _, c := range slices.Concat(r.Hosts.Charts, r.Omitted.Charts) {
+			keys = append(keys, c.Namespace+"/"+c.Name)
+		}
 	}
 	return keys
 }
 
-// RecordAfter returns the content of RecordFile for a cluster whose records list these releases.
-func (s *Spec) RecordAfter(releases []string) ([]byte, error) {
-	earlier := slices.DeleteFunc(sortedSet(releases), s.HasRelease)
-	if len(earlier) == 0 {
+// InventoryOf returns the items in any of the records, because each control plane may have missed a run.
+func InventoryOf(records []*Record) (all Inventory) {
+	for _, r := range records {
+		all = all.With(r.Inventory())
+	}
+	return all
+}
+
+// RecordAfter returns the content of RecordFile for a cluster with these records. It forgets the settled items of
+// their inventories.
+func (s *Spec) RecordAfter(records []*Record, settled Inventory) ([]byte, error) {
+	earlier := slices.DeleteFunc(sortedSet(ReleasesOf(records)), s.HasRelease)
+	own, _ := s.inventories()
+	installed := own.With(s.unlisted(InventoryOf(records)).Without(settled))
+	hasAddons := len(s.Charts)+len(s.Manifests) > 0 || !installed.IsEmpty()
+	if len(earlier) == 0 && !hasAddons {
 		return s.Record, nil
 	}
 	r, err := ReadRecord(s.Record)
@@ -113,6 +129,9 @@ func (s *Spec) RecordAfter(releases []string) ([]byte, error) {
 		return nil, err
 	}
 	r.Earlier = earlier
+	if hasAddons {
+		r.Installed = &installed
+	}
 	return json.Marshal(r)
 }
 

@@ -121,6 +121,8 @@ type Spec struct {
 	proxy         *nodeinfo.Proxy
 	runPods       *bool
 	exceptions    []string
+	// notImported has the paths of manifests and the names of charts that an imported file has only as a comment.
+	notImported map[string]bool
 	// planeTaints says that the file itself lists the taints with which control planes register.
 	planeTaints bool
 }

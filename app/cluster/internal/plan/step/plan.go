@@ -26,6 +26,8 @@ type Plan struct {
 	// Skipped is what the file asks for, but cannot be done now.
 	Skipped []phases.Finding `json:"skipped,omitempty"`
 	Notes   []string         `json:"notes,omitempty"`
+	// Left is what hactl has installed and the file no longer has, until an apply has reported it. Nothing deletes it.
+	Left []phases.Finding `json:"leftOver,omitempty"`
 	// Target is what the cluster on the hosts says about itself, nil if there is none.
 	Target *Identity `json:"target,omitempty"`
 	// Downgrades has a line for each program that gets a lower version.
@@ -65,6 +67,8 @@ type Plan struct {
 	Rescues bool `json:"-"`
 	// Caveats are those notes that still hold after the run, although no later plan has them.
 	Caveats []string `json:"-"`
+	// Settled is what the record may forget once an apply has reported Left.
+	Settled spec.Inventory `json:"-"`
 	// Postponed are the addons that Skipped has.
 	Postponed []Addon `json:"-"`
 	fixes     Fixes

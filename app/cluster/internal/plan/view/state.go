@@ -111,7 +111,7 @@ type Cluster struct {
 	ProxyServer string
 	// LabelRecord has the labels and taints that earlier runs have given the Nodes, by name.
 	LabelRecord map[string]spec.Labeling
-	// Releases are Helm's, by NAMESPACE/NAME; they are read only if the file has charts.
+	// Releases are Helm's, by NAMESPACE/NAME; they are read only if the file has charts, or has dropped one.
 	Releases map[string]chart.Release
 	// Unrecorded are left out of Releases: they have hactl's labels, but nothing shows that it has installed them.
 	Unrecorded []string
@@ -121,6 +121,7 @@ type Cluster struct {
 	Unfetched map[string]*phases.Fault
 	// Manifests are the differences from those of the file, by their IDs.
 	Manifests map[string]manifest.Difference
+	Leftovers Leftovers
 	// Managed has the metadata of the ConfigMaps with the configuration, and of the Nodes on which
 	// someone has given one of the file's labels or taints another value.
 	Managed []manifest.Live
@@ -132,6 +133,13 @@ func (c *Cluster) PartOfNetwork(p podparts.Part) (image string, isUpdating bool)
 		return c.Policies.Image, c.PoliciesUpdating
 	}
 	return c.Flannel, c.FlannelUpdating
+}
+
+// Leftovers is what the cluster has of the things that have left the file.
+type Leftovers struct {
+	Objects []manifest.Live
+	// Settled are the items of the record of which it is known whether they are left over.
+	Settled spec.Inventory
 }
 
 // Pod is a pod outside kube-system.
