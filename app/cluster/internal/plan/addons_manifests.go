@@ -63,6 +63,10 @@ func (p *addonPlanner) manifest(m *spec.Manifest, stage step.Stage, patience tim
 		p.postpone(stage.Addon, string(stage.Addon)+" cannot be applied", m.Problem.What, m.Problem.Fix)
 		return
 	}
+	if len(m.Skipped) > 0 {
+		p.note("the manifest %s skips the files in its subdirectories %s; to apply them, list those in manifests too",
+			m.From, report.Names(m.Skipped, report.Most))
+	}
 	if err := p.Now().Manifests[m.ID()].Unknown; err != nil {
 		p.postpone(stage.Addon, string(stage.Addon)+" cannot be compared with the cluster", phases.Foreign(err.Error()),
 			"see whether an extension of the API is down: "+advice.On(advice.AnyControlPlane, "kubectl get apiservices"))

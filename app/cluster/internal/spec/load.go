@@ -24,6 +24,8 @@ type loader struct {
 	// that it names.
 	imported bool
 	wanted   []string
+	// opened has the absolute paths of the local files that have been read.
+	opened map[string]bool
 }
 
 // Load reads the content of a file. Source names it in messages, and the local paths in it are

@@ -17,6 +17,7 @@ import (
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/config/kubeadm/wire"
 	"github.com/hactl/hactl/internal/textfile"
+	"github.com/hactl/hactl/phases/shared/report"
 )
 
 // maxDirectory is how many files a directory of manifests may have.
@@ -30,6 +31,8 @@ type Manifest struct {
 	Namespace string
 	HandOver  bool
 	Objects   []manifest.Object
+	// Skipped are the subdirectories with manifests that nothing reads.
+	Skipped []string
 	// Problem says why it has no Objects. It is no error of Load, because such a file must still
 	// manage a running cluster.
 	Problem *config.Problem
@@ -91,8 +94,7 @@ func (l *loader) readManifest(at string, w wire.Manifest) *Manifest {
 	return m
 }
 
-// manifestFiles returns a file itself, or what kubectl apply --filename reads of a directory, without
-// the hidden files that editors and macOS leave.
+// manifestFiles returns a file itself, or what kubectl apply --filename reads of a directory.
 func (l *loader) manifestFiles(at, name string) (files []string) {
 	if l.imported {
 		return []string{name}
@@ -105,8 +107,7 @@ func (l *loader) manifestFiles(at, name string) (files []string) {
 		l.problem(at, "name a local file or directory, relative to this one", "%v", err)
 	}
 	for _, e := range entries {
-		isManifest := slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(e.Name()))
-		if isManifest && !e.IsDir() && !strings.HasPrefix(e.Name(), ".") {
+		if isManifestName(e.Name()) && !e.IsDir() {
 			files = append(files, filepath.Join(name, e.Name()))
 		}
 	}
@@ -127,6 +128,10 @@ func (l *loader) completeManifests() {
 		}
 	}
 	for _, m := range l.AllManifests() {
+		m.Skipped = l.skippedDirectories(m)
+		if m.Problem != nil && !m.isMalformed && len(m.Skipped) > 0 {
+			m.Problem.Fix = "list its subdirectories instead: " + report.Names(m.Skipped, report.Most)
+		}
 		if m.Problem != nil {
 			located := []config.Problem{*m.Problem}
 			l.Documents.Locate(located)

@@ -166,6 +166,10 @@ func (l *loader) readFile(at, name string) File {
 		l.wanted = append(l.wanted, name)
 		return File{From: name}
 	}
+	if l.opened == nil {
+		l.opened = map[string]bool{}
+	}
+	l.opened[l.absolute(name)] = true
 	content, err := textfile.ReadRaw(l.local(name), textfile.MaxSize)
 	if err != nil {
 		l.problem(at, "name a local file, relative to this one", "%v", err)
