@@ -39,6 +39,8 @@ type Difference struct {
 // DiffResult is what differs from the recorded configuration, after any changes of the run.
 type DiffResult struct {
 	Differences []Difference `json:"differences"`
+	// FromFile are the copied files and the objects of manifests that differ from the file. No run settles them.
+	FromFile []Deviation `json:"fromFile,omitempty"`
 	// Problems say what was not compared, or not settled.
 	Problems []phases.Finding `json:"problems,omitempty"`
 	// Adopted and Dropped are the changes that the run has settled.
@@ -46,7 +48,8 @@ type DiffResult struct {
 	Dropped []Difference `json:"dropped,omitempty"`
 }
 
-// Diff runs hactl diff on the nodes. To adopt or drop changes, it shows a plan and asks.
+// Diff runs hactl diff on the nodes, and compares the file's files and manifests. To adopt or drop the nodes' changes, it
+// shows a plan and asks.
 func Diff(ctx context.Context, in Input, o DiffOptions) (*DiffResult, error) {
 	nodes, err := selectNodes(in.Spec, o.Hosts)
 	if err != nil {
@@ -57,10 +60,19 @@ func Diff(ctx context.Context, in Input, o DiffOptions) (*DiffResult, error) {
 		return nil, err
 	}
 	defer f.Close()
-	if !o.Adopt && !o.Drop {
-		return compare(ctx, f, nodes, o), context.Cause(ctx)
+	var r *DiffResult
+	if o.Adopt || o.Drop {
+		settle := func(ctx context.Context) (*DiffResult, error) { return in.settle(ctx, f, nodes, o) }
+		r, err = holding(ctx, in.newLock(f, operation{}), settle)
+	} else {
+		r = compare(ctx, f, nodes, o)
 	}
-	return holding(ctx, in.newLock(f, operation{}), func(ctx context.Context) (*DiffResult, error) { return in.settle(ctx, f, nodes, o) })
+	if err != nil {
+		return r, err
+	}
+	r.compareFiles(ctx, f, in.Spec, o)
+	r.compareManifests(ctx, f, in.Spec, o)
+	return r, context.Cause(ctx)
 }
 
 // settle adopts or drops the differences.
@@ -176,7 +188,7 @@ func (r *DiffResult) namesByHost() map[string][]string {
 
 // Code is 1 if something differs, or was not compared.
 func (r *DiffResult) Code() phases.Code {
-	if len(r.Differences)+len(r.Problems) > 0 {
+	if len(r.Differences)+len(r.FromFile)+len(r.Problems) > 0 {
 		return phases.CodeFailed
 	}
 	return 0
@@ -209,8 +221,9 @@ func (r *DiffResult) Text(w io.Writer) error {
 	case len(r.Differences) > 0:
 		p.Line("To keep what exists: hactl cluster diff --adopt")
 		p.Line("To have what the configuration says, or to bring back what is missing: hactl cluster diff --drop")
-	case len(r.Problems) == 0:
+	case len(r.Problems)+len(r.FromFile) == 0:
 		p.Line("Nothing differs from the configuration.")
 	}
+	r.printDeviations(p)
 	return p.Err
 }

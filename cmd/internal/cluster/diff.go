@@ -18,11 +18,13 @@ func newDiff(h *cli.Program) *cobra.Command {
 		Short: "Show, adopt or revert manual changes on all nodes",
 		Long: cli.Text(`
 			Run hactl diff on the nodes, and show each manual change once, with the hosts that
-			have it. The exit code is 1 if something differs. To see how the cluster differs
-			from the file, use hactl cluster plan.
+			have it. Also name the copied files that differ, and the fields of manifests that
+			others have changed. The exit code is 1 if something differs. To see what apply
+			would change, use hactl cluster plan.
 
-			--adopt keeps the changes, even across upgrades. --drop reverts them, on one node
-			after the other. Both show a plan and ask. NAME is a file or an object.
+			--adopt keeps the nodes' changes, even across upgrades. --drop reverts them, on one
+			node after the other. Both show a plan and ask, and leave copied files and
+			manifests alone. NAME is a file or an object.
 		`),
 		Example: cli.Examples(`
 			hactl cluster diff

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path"
 	"slices"
 	"strings"
 
@@ -129,7 +128,7 @@ func Overrides(before, after []Live, applier string) (list []Override) {
 			if manager == applier || lost.Empty() {
 				continue
 			}
-			o := Override{Manager: manager, Object: old.Kind + " " + path.Join(old.Namespace, old.Name), Marked: old.isMarked()}
+			o := Override{Manager: manager, Object: old.Title(), Marked: old.isMarked()}
 			lost.Iterate(func(p fieldpath.Path) { o.Fields = append(o.Fields, describe(p)) })
 			list = append(list, o)
 		}

@@ -33,6 +33,8 @@ type Object struct {
 	RollsOut bool
 
 	content fields
+	// namespaced says that its kind is known to have namespaces.
+	namespaced bool
 }
 
 // fields is a JSON object whose values stay as they are.
@@ -96,6 +98,7 @@ func parseDocument(document json.RawMessage, namespace string) (list []Object, _
 		return nil, errors.New("lacks apiVersion, kind or metadata.name")
 	}
 	o := Object{APIVersion: head.APIVersion, Kind: head.Kind, Name: head.Metadata.Name, Namespace: cmp.Or(head.Metadata.Namespace, namespace)}
+	o.namespaced = isNamespaced(head)
 	o.content = content.with(quoted(o.Namespace), "metadata", "namespace")
 	// The hash leaves out the given namespace, so that an object without one is the same in each entry.
 	o.Hash, o.RollsOut = fmt.Sprintf("%.16x", sha256.Sum256(content.encode())), rollsOut(head, content)

@@ -66,8 +66,12 @@ func (o *observer) overrides(ctx context.Context, via *fleet.Host, objects []man
 	if len(objects) == 0 {
 		return nil
 	}
-	after, _ := o.live(ctx, via, objects, "apply", "--dry-run=server", "--server-side", "--force-conflicts", "--field-manager", manager)
+	after, _ := o.live(ctx, via, objects, forcedDryRun(manager)...)
 	return manifest.Overrides(before, after, manager)
+}
+
+func forcedDryRun(manager string) []string {
+	return []string{"apply", "--dry-run=server", "--server-side", "--force-conflicts", "--field-manager", manager}
 }
 
 func (o *observer) manifests(ctx context.Context, via *fleet.Host) error {
