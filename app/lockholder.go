@@ -71,15 +71,20 @@ func (m *Machine) LockHolder(ctx context.Context) (command string) {
 func (m *Machine) currentHolder(ctx context.Context) string {
 	holder, _ := m.Host.ReadFile(ctx, LockPath) // no file, no holder
 	process, command, found := strings.Cut(strings.TrimSpace(string(holder)), ": ")
-	if !found {
+	if !found || !m.HasLock(ctx, strings.TrimPrefix(process, "process ")) {
 		return ""
 	}
-	want := []string{"FLOCK", "ADVISORY", "WRITE", strings.TrimPrefix(process, "process ")}
+	return command
+}
+
+// HasLock reports whether the kernel lists an exclusive lock of the process with this ID.
+func (m *Machine) HasLock(ctx context.Context, process string) bool {
+	want := []string{"FLOCK", "ADVISORY", "WRITE", process}
 	locks, _ := m.Host.ReadFile(ctx, "/proc/locks")
 	for line := range strings.Lines(string(locks)) {
 		if fields := strings.Fields(line); len(fields) > len(want) && slices.Equal(fields[1:1+len(want)], want) {
-			return command
+			return true
 		}
 	}
-	return ""
+	return false
 }

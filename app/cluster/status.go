@@ -98,6 +98,7 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 		r.Cluster.Advise(unfinished(seen, seen.Examiner)...)
 		r.Cluster.Advice = append(r.Cluster.Advice, ignoredRegistries(seen.Hosts)...)
 		reportDefaults(r.Cluster, in.Spec, seen)
+		r.reportAgainstFile(ctx, f, seen)
 		r.Cluster.Advice = append(r.Cluster.Advice, runtimeFlaws(seen.Hosts)...)
 		r.markDown(f, in.Spec, seen.Silence)
 	}

@@ -4,7 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"os"
+	"strings"
 	"time"
 
 	"github.com/hactl/hactl/app"
@@ -13,7 +16,8 @@ import (
 	"github.com/hactl/hactl/phases/port/host"
 )
 
-// holdFile is not the lock of node commands, which the holder goes on to run.
+// holdFile is not the lock of node commands, which the holder goes on to run. It has the holder, and in a second
+// line the ID of the process.
 const holdFile = "/run/hactl-operator.lock"
 
 // HoldInput is what Hold needs from its caller.
@@ -35,7 +39,7 @@ func Hold(ctx context.Context, a *app.App, in HoldInput, notify func(phases.Even
 	}
 	local := host.NewLocal("")
 	defer local.Close()
-	release, err := local.Lock(ctx, cmp.Or(in.file, holdFile), phases.Foreign(in.Holder))
+	release, err := local.Lock(ctx, cmp.Or(in.file, holdFile), fmt.Sprintf("%s\n%d", phases.Foreign(in.Holder), os.Getpid()))
 	var locked *host.LockedError
 	if errors.As(err, &locked) {
 		return nil, &nodeinfo.ReasonError{Reason: nodeinfo.ReasonHeld, Err: phases.CodeUnsafe.Fault(
@@ -51,6 +55,13 @@ func Hold(ctx context.Context, a *app.App, in HoldInput, notify func(phases.Even
 		return nil, err
 	}
 	return &MaintenanceResult{Node: name, State: "released"}, nil
+}
+
+// isHeld does not try the lock, which would make a cluster command fail that begins at that moment.
+func isHeld(ctx context.Context, m *app.Machine, file string) bool {
+	text, _ := m.Host.ReadFile(ctx, file) // no file, no holder
+	_, process, _ := strings.Cut(strings.TrimSpace(string(text)), "\n")
+	return process != "" && m.HasLock(ctx, process)
 }
 
 func followHeartbeats(ctx context.Context, r io.Reader) error {

@@ -63,6 +63,8 @@ type Facts struct {
 	KeylessRoom int64 `json:"keylessRoom,omitempty"`
 	// Busy is the hactl command that is changing the machine.
 	Busy string `json:"busy,omitempty"`
+	// Held says that a cluster command has the operator's lock of the machine.
+	Held bool `json:"held,omitempty"`
 
 	Role Role `json:"role"`
 	// NodeName is that of the Node or, on an etcd host, of the member.

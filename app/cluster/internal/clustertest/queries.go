@@ -101,6 +101,7 @@ func (p *process) facts() error {
 	}
 	_ = json.Unmarshal([]byte(p.m.Disk[nodeinfo.MovesFile]), &f.Moves) // mostly there is none
 	f.Defaults = p.m.defaults()
+	f.Held = p.m.holder != ""
 	p.addKubeVIPFacts(&f)
 	p.addRecoveryFacts(&f)
 	p.addLeavingFacts(&f)

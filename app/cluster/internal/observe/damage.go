@@ -52,9 +52,7 @@ func Examine(ctx context.Context, f *fleet.Fleet, s *spec.Spec) *Examination {
 		if h.Role.IsNode() {
 			args = append(args, plan.IdentityKey, "--software")
 		}
-		for _, file := range s.FilesOf(h.Host) {
-			args = append(args, file.To)
-		}
+		args = append(args, s.SharedFiles(h.Host)...)
 		asked := time.Now()
 		facts, err := askFacts(ctx, s, h, args...)
 		mu.Lock()

@@ -1,0 +1,51 @@
+package spec
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases/shared/profile"
+)
+
+// policyFlags name the files that decide whom an API server admits, and what it audits. Unlike certificates and
+// kubeconfigs, they have nothing that belongs to one host.
+var policyFlags = []string{
+	"admission-control-config-file", "audit-policy-file", "authentication-config", "authorization-config",
+	"authorization-policy-file", "oidc-ca-file", "token-auth-file",
+}
+
+// SharedFiles returns the paths of the files that a control plane has in common with others: its entries of files,
+// and the API server's policies, whoever has written those.
+func (s *Spec) SharedFiles(h Host) (paths []string) {
+	for _, f := range s.FilesOf(h) {
+		paths = append(paths, f.To)
+	}
+	if h.Role != ControlPlane {
+		return paths
+	}
+	c := s.Cluster
+	profile.Add(&c)
+	for _, flag := range policyFlags {
+		arg, _ := config.LastArg(c.APIServer.ExtraArgs, flag)
+		if file := onHost(arg.Value, c.APIServer.ExtraVolumes); isHostPath(file) && !slices.Contains(paths, file) {
+			paths = append(paths, file)
+		}
+	}
+	return paths
+}
+
+// onHost returns where a component's file is on its host. hactl's own volumes have the same path on both sides.
+func onHost(inside string, volumes []config.HostPathMount) string {
+	file := inside
+	longest := 0
+	for _, v := range volumes {
+		mount := path.Clean(v.MountPath)
+		if rest, isBelow := strings.CutPrefix(inside+"/", mount+"/"); isBelow && len(mount) > longest {
+			file = path.Join(v.HostPath, rest)
+			longest = len(mount)
+		}
+	}
+	return file
+}
