@@ -65,7 +65,7 @@ func TestPlanCountsTheOverridesThatItDoesNotName(t *testing.T) {
 		isOwn bool
 		says  []string
 	}{
-		"OwnObjects": {true, []string{"overrides: argocd has set spec.replicas", "2 more objects"}},
+		"OwnObjects": {true, []string{"overrides: argocd has set spec.replicas", "overrides: 2 more changes"}},
 		"Takeover":   {false, []string{"takeover", "argocd has set spec.replicas", "21 more such changes"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -19,12 +19,14 @@ const (
 
 var signs = map[step.ChangeKind]string{step.Adds: "+", step.Removes: "-", step.Alters: "~"}
 
-// printChanges writes what a plan changes. If that is too much, it leaves out additions first.
+// printChanges writes what a plan changes. If that is too much, it leaves out new objects, and then other additions.
 func printChanges(p *report.Printer, changes []step.Change) {
 	shown := slices.Clone(changes)
-	for i := len(shown) - 1; i >= 0 && len(shown) > mostChanges; i-- {
-		if shown[i].Kind == step.Adds {
-			shown = slices.Delete(shown, i, i+1)
+	for _, isObject := range []bool{true, false} {
+		for i := len(shown) - 1; i >= 0 && len(shown) > mostChanges; i-- {
+			if shown[i].Kind == step.Adds && shown[i].IsObject == isObject {
+				shown = slices.Delete(shown, i, i+1)
+			}
 		}
 	}
 	width := 0

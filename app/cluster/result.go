@@ -162,8 +162,11 @@ func (r *Result) printSummary(p *report.Printer) {
 	for _, m := range r.Moves {
 		p.Line("moved: %s from %s to %s", cmp.Or(phases.Foreign(m.Host), "the endpoint"), m.Old, m.New)
 	}
-	for _, o := range r.Overrides {
+	for _, o := range r.Overrides[:min(len(r.Overrides), report.Most)] {
 		p.Line("overrides: %s", o)
+	}
+	if more := len(r.Overrides) - report.Most; more > 0 {
+		p.Line("overrides: %d more changes of others; to see all: --output json", more)
 	}
 	for _, t := range r.Takeovers {
 		p.Line("warning: takeover of %s", t)

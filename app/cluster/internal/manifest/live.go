@@ -92,6 +92,7 @@ func Compare(objects []Object, live []Live) (d Difference) {
 		case !exists:
 			d.Due, d.Missing = append(d.Due, o), append(d.Missing, o)
 		case o.Hash != "" && l.applied() != o.Hash:
+			o.namespaced = l.Namespace != ""
 			d.Due, d.Edited = append(d.Due, o), append(d.Edited, o)
 			d.Unmarked = d.Unmarked || !l.isMarked()
 		}

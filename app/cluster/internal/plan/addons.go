@@ -179,10 +179,7 @@ func (p *addonPlanner) awaitProvider(c *spec.Chart) {
 }
 
 func (p *addonPlanner) overrideFields(list []manifest.Override) {
-	for _, o := range list[:min(len(list), report.Most)] {
+	for _, o := range list {
 		p.override("%s", o)
-	}
-	if more := len(list) - report.Most; more > 0 {
-		p.override("others have set fields of %d more objects", more)
 	}
 }

@@ -154,12 +154,7 @@ func (p *addonPlanner) applySteps(m *spec.Manifest, d manifest.Difference, patie
 			s := p.apply(flags...).does(step.AffectsPods).Reading(manifest.Encode(objects))
 			s.Source = m.From
 			s.Patience = patience
-			var titles []string
-			for _, o := range objects {
-				titles = append(titles, o.Kind+" "+o.Name)
-			}
-			s = s.Changing(step.Altered("manifest "+m.From, "", phases.Foreign(report.Names(titles, 4))))
-			steps = append(steps, s)
+			steps = append(steps, s.Changing(changesOfObjects(m, objects, d.Edited)...))
 		}
 	}
 	apply(where(d.Due, manifest.Object.IsFoundation))
@@ -175,6 +170,22 @@ func (p *addonPlanner) applySteps(m *spec.Manifest, d manifest.Difference, patie
 	}
 	apply(where(d.Due, func(o manifest.Object) bool { return !o.IsFoundation() }))
 	return steps
+}
+
+// changesOfObjects returns a line of the summary for each object. Those that are not edited are new.
+func changesOfObjects(m *spec.Manifest, objects, edited []manifest.Object) (list []step.Change) {
+	exists := map[manifest.Ref]bool{}
+	for _, o := range edited {
+		exists[o.Ref()] = true
+	}
+	for _, o := range objects {
+		c := step.Change{Kind: step.Adds, What: phases.Foreign(o.Title()), To: "manifest " + m.ID(), IsObject: true}
+		if exists[o.Ref()] {
+			c.Kind = step.Alters
+		}
+		list = append(list, c)
+	}
+	return list
 }
 
 func (p *addonPlanner) workloadWaits(objects []manifest.Object) (steps []step.Step) {

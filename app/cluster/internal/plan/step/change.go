@@ -12,6 +12,8 @@ type Change struct {
 	To   string `json:"to,omitempty"`
 	// Hosts are those that get it, unless it is the whole cluster's.
 	Hosts []string `json:"hosts,omitempty"`
+	// IsObject says that it is one of a manifest's, of which a plan can have thousands.
+	IsObject bool `json:"-"`
 }
 
 // ChangeKind says whether something comes, goes or changes.
