@@ -255,11 +255,13 @@ func (r *StatusResult) Text(w io.Writer) error {
 		return p.Err
 	}
 	hasReport := r.Cluster != nil && r.Cluster.Report != nil
+	aside := ""
 	if hasReport {
 		r.Cluster.PrintDown(p)
+		aside = r.Cluster.Aside()
 	}
 	if isIncomplete := hasReport && r.Cluster.Incomplete; !r.Healthy || !isIncomplete {
-		p.Line("%s", health.Verdict(r.problems()))
+		p.Line("%s%s", health.Verdict(r.problems()), aside)
 	}
 	p.Line("")
 	if hasReport {

@@ -29,8 +29,8 @@ type hostLoss struct {
 	dns     *nodeinfo.NodeDNS
 	// dnsLate says that time ran out before those two were read.
 	dnsLate bool
-	// exposures is nil if the pods are not known.
-	exposures map[string]nodeinfo.Exposure
+	// pods has no map of exposures if the pods are not known.
+	pods drain.Census
 	// podsErr is why they are not known, unless time ran out.
 	podsErr error
 	// silent are the nodes that are not ready, and from which no packet comes back.
@@ -44,7 +44,7 @@ func (x *session) lossCheck() check {
 			var reading sync.WaitGroup
 			reading.Go(func() { loss.readDNS(ctx, api, x.limit) })
 			if x.in.Diagnose { // a run asks again and again while it waits, and the list of pods is long
-				reading.Go(func() { loss.exposures, loss.podsErr = x.readExposures(ctx, api) })
+				reading.Go(func() { loss.pods, loss.podsErr = x.takeCensus(ctx, api) })
 				reading.Go(func() { loss.findSilent(ctx, x.m.DialTCP, nodes, x.limit) })
 			}
 			reading.Wait()
@@ -68,14 +68,14 @@ func (l *hostLoss) readDNS(ctx context.Context, api kube.API, limit time.Duratio
 	}
 }
 
-// readExposures returns nil unless it has read all pods. A large cluster may need more time for that, which is no error.
-func (x *session) readExposures(ctx context.Context, api kube.API) (map[string]nodeinfo.Exposure, error) {
-	exposures, err := drain.Exposures(ctx, api)
+// takeCensus returns nothing unless it has read all pods. A large cluster may need more time for that, which is no error.
+func (x *session) takeCensus(ctx context.Context, api kube.API) (drain.Census, error) {
+	census, err := drain.TakeCensus(ctx, api, x.m.Now())
 	if err != nil && ctx.Err() != nil {
 		x.late.Store(true)
-		return nil, nil
+		return drain.Census{}, nil
 	}
-	return exposures, err
+	return census, err
 }
 
 // findSilent connects to the kubelets' port. A machine that runs answers, if only with a refusal.
@@ -116,10 +116,11 @@ func (l *hostLoss) report(_ context.Context, s *health.Status) {
 		s.Advice = append(s.Advice, "a change of failover is only half done; to finish it, apply the configuration again")
 	}
 	for _, host := range slices.Concat(s.SilentPlanes(), l.silent) {
-		s.MarkDown(host, l.exposures[host])
+		s.MarkDown(host, l.pods.Exposures[host])
 	}
+	s.AddUnready(l.pods.Unready)
 	s.Weigh(s.Picture())
-	if l.exposures != nil {
-		s.Predict(l.exposures)
+	if l.pods.Exposures != nil {
+		s.Predict(l.pods.Exposures)
 	}
 }

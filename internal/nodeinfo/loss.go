@@ -48,6 +48,14 @@ type DownHost struct {
 	Actions []Action `json:"actions,omitempty"`
 }
 
+// UnreadyWorkload is a workload with pods, of which none is ready.
+type UnreadyWorkload struct {
+	// Workload has the kind, the namespace and the name.
+	Workload string `json:"workload"`
+	// Why is the state of one of its pods, with the scheduler's reason if no node takes it. Only the first 100 have one.
+	Why string `json:"why,omitempty"`
+}
+
 // Exposure is what depends on one node.
 type Exposure struct {
 	// Workloads have all their ready pods there.

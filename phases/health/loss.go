@@ -128,7 +128,10 @@ func (r *Status) losses(p *report.Printer) {
 
 // describeHarmless names only what is known to outlast the loss of any host.
 func (r *Status) describeHarmless() string {
-	const workloads = "each workload keeps a pod"
+	workloads := "each workload keeps a pod"
+	if len(r.UnreadyWorkloads) > 0 {
+		workloads = "each workload that has a ready pod keeps one"
+	}
 	knowsDNS := !slices.ContainsFunc(r.Losses, func(l nodeinfo.HostLoss) bool { return l.DNS == nodeinfo.Unclear })
 	switch {
 	case r.knowsNeeded() && knowsDNS:

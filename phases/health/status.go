@@ -48,6 +48,8 @@ type Status struct {
 	Needed []NeededHost `json:"neededHosts,omitempty"`
 	// Losses are the hosts whose loss would cost something. It is nil if the pods have not been read.
 	Losses []nodeinfo.HostLoss `json:"hostLosses,omitzero"`
+	// UnreadyWorkloads have no ready pod. They need no attention.
+	UnreadyWorkloads []nodeinfo.UnreadyWorkload `json:"unreadyWorkloads,omitempty"`
 	// Down are the hosts that do not answer.
 	Down []nodeinfo.DownHost `json:"downHosts,omitempty"`
 	// OutdatedPods are those of the DaemonSets that hactl has installed.
@@ -78,6 +80,7 @@ func NewStatus(r *Report) *Status {
 	s.Advice = append(s.Advice, r.snapshotAdvice()...)
 	s.Advice = append(s.Advice, r.kubeVIPAdvice()...)
 	s.Advice = append(s.Advice, r.supportAdvice()...)
+	s.adviseOfCordons()
 	if r.Rollout != nil {
 		s.Advice = append(s.Advice, r.Rollout.advice())
 	}
@@ -120,7 +123,7 @@ func (r *Status) Text(w io.Writer) error {
 	p := report.To(w)
 	r.PrintDown(p)
 	if len(r.Findings) > 0 || !r.Incomplete {
-		p.Line("%s", Verdict(len(r.Findings)))
+		p.Line("%s%s", Verdict(len(r.Findings)), r.Aside())
 	}
 	p.Line("")
 	r.PrintDetails(p)

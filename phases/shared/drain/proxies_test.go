@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -31,7 +32,7 @@ func TestOnlyKubeProxyWithFlannelIsKnownToPreferTheOwnNode(t *testing.T) {
 		}
 		api := kubetest.NewMemory()
 		api.HandleRaw("/api/v1/pods", func() ([]byte, error) { return json.Marshal(pods) })
-		if got, err := Exposures(t.Context(), api); err != nil || got["w-1"].OtherProxy != wantOther {
+		if got, err := TakeCensus(t.Context(), api, time.Now()); err != nil || got.Exposures["w-1"].OtherProxy != wantOther {
 			t.Errorf("%s: %+v, %v", daemons, got, err)
 		}
 	}
