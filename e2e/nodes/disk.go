@@ -102,6 +102,8 @@ func (n *Node) identity() map[string][]byte {
 		"etc/resolv.conf":        []byte("nameserver " + gateway.String() + "\n"),
 		"etc/hactl-lab/node.env": fmt.Appendf(nil, "ADDRESS=%s/%d\nGATEWAY=%s\n", n.address, n.lab.record.Network.bits(), gateway),
 	}
+	// In a container with cgroup v1, systemd can miss the end of a user's manager, and the next login then hangs.
+	files["etc/systemd/logind.conf.d/lab.conf"] = []byte("[Login]\nUserStopDelaySec=infinity\n")
 	n.configureNetwork(files)
 	// Preflight reads this file where the kernel has no /proc/config.gz.
 	kernelConfig := "boot/config-" + kernelRelease()
