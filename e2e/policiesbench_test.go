@@ -3,8 +3,11 @@
 package e2e
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"testing"
@@ -48,9 +51,7 @@ func TestPolicyCosts(t *testing.T) {
 
 	var gaps []time.Duration
 	for i := range 5 {
-		name := fmt.Sprint("new-", i)
-		l.create(t, echoPod("vault", name, "worker-1"))
-		gaps = append(gaps, l.openTime(t, name).Round(100*time.Millisecond))
+		gaps = append(gaps, l.startWatched(t, fmt.Sprint("new-", i)).Round(10*time.Millisecond))
 	}
 	slices.Sort(gaps)
 	t.Logf("new pods were open for %s", gaps)
@@ -60,6 +61,39 @@ func TestPolicyCosts(t *testing.T) {
 	if budget.Strict() && (mebibytes > maxMiB || percent > maxPercent) {
 		t.Errorf("want at most %d MiB and %d%% of a core", maxMiB, maxPercent)
 	}
+}
+
+// startWatched creates a pod in the vault, and returns the time from the first to the last connection that it accepts.
+// The pod near knocks at the next free address from before the creation, so that no part of the gap is missed.
+func (l policyLab) startWatched(t *testing.T, name string) time.Duration {
+	t.Helper()
+	reserved := must(t, l.worker, "sh", "-c", "cat /run/cni/networks/hactl-flannel/last_reserved_ip.0")
+	address := netip.MustParseAddr(reserved).Next().String()
+	near := findPod(t, l.worker, "near")
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	var first, last time.Time
+	knocking := make(chan error, 1)
+	go func() {
+		knocking <- l.worker.InNetworkOf(near.pid, func() {
+			for ctx.Err() == nil {
+				if dials(address, 50*time.Millisecond) {
+					last = time.Now()
+					first = cmp.Or(first, last)
+				}
+				time.Sleep(10 * time.Millisecond)
+			}
+		})
+	}()
+	l.create(t, echoPod("vault", name, "worker-1"))
+	kubectl(t, l.cp, "-n", "vault", "wait", "--for=condition=Ready", "pod/"+name, "--timeout=3m")
+	eventually(t, time.Minute, name+" to be closed", func() (bool, string) { return !near.connects(t, address, time.Second), "" })
+	stop()
+	fatalIf(t, <-knocking)
+	if got := findPod(t, l.worker, name).addresses; !slices.Contains(got, address) {
+		t.Fatalf("%s has the addresses %s, not %s", name, got, address)
+	}
+	return last.Sub(first)
 }
 
 // containerUsage is an entry of crictl stats. It counts all processes of the container, such as iptables.
