@@ -102,9 +102,7 @@ func (c *policyCluster) mustInstall(p Policies, change ...func(*Task)) {
 }
 
 func (c *policyCluster) switchTo(state netpolicy.State, proof error) error {
-	task := newTask(c.t)
-	s := &Switch{API: c, Host: task.Host, Cluster: &task.Config.Cluster, To: state, Prove: func(context.Context) error { return proof }}
-	return phases.Run(c.t.Context(), []phases.Phase[Switch]{SwitchPhase(state)}, s, phases.Options{})
+	return switchThrough(c.t, c, state, func(context.Context) error { return proof })
 }
 
 func otherSet(image string, hostNetwork bool) *appsv1.DaemonSet {
