@@ -101,7 +101,8 @@ func (f *fleetLab) joinWithKubeadm(t *testing.T, n *nodes.Node, address string) 
 		fatalIf(t, on.CopyTo(t.Context(), filepath.Join(artifacts.NodeLayer, "usr/bin/kubeadm"), "/usr/bin/kubeadm", 0o755))
 	}
 	must(t, n, "sh", "-ec", `systemctl stop firewalld; systemctl start containerd; ip address add "$0/24" dev host0
-		echo "KUBELET_EXTRA_ARGS=--node-ip=$0" >/etc/default/kubelet`, address)
+		mkdir -p /etc/hactl-lab/kubelet.conf.d
+		echo "KUBELET_EXTRA_ARGS=--node-ip=$0 --config-dir=/etc/hactl-lab/kubelet.conf.d" >/etc/default/kubelet`, address)
 	runKubeadm(t, f.Lab, n, strings.Fields(must(t, cp, "kubeadm", "token", "create", "--print-join-command"))[1:]...)
 }
 
