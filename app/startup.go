@@ -39,15 +39,21 @@ func (a *App) Judge(ctx context.Context, c *config.Init) startup.Findings {
 	n, err := started(ctx, &known, &t.ControlPlane, &etcd)
 	n.Kubelet = &known.Cluster.Kubelet
 	found := n.Judge()
+	if c.PatchesDir == "" {
+		found.Warnings = append(found.Warnings, probeWarnings(n, startup.Machine{})...)
+	}
 	if err != nil {
 		found.Problems = append(found.Problems, config.Problem{What: err.Error()})
 	}
 	return found
 }
 
-// started returns the static pods that the tasks write, patches included.
+// started returns the static pods that the tasks write, patches included. Etcd may be nil.
 func started(ctx context.Context, c *config.Init, plane *controlplane.Task, etcd *member.Task) (*startup.Node, error) {
 	pods, plain, err := controlplane.Pods(ctx, plane)
+	if etcd == nil {
+		return &startup.Node{Config: c, Pods: pods, Plain: plain}, err
+	}
 	finished, own, err2 := member.Pods(etcd)
 	if finished != nil {
 		pods, plain = append(pods, finished), append(plain, own)
@@ -113,24 +119,14 @@ func (m *Machine) findings(ctx context.Context, n *startup.Node) startup.Finding
 func (m *Machine) JudgeAlone(ctx context.Context, t *NodeTasks, c *config.Init, etcd *member.Task, notify func(phases.Event)) error {
 	n, _ := t.judge(ctx, c, etcd, false) // the phase reports the error
 	found := m.findings(ctx, n)
-	for _, p := range found.Warnings {
+	for _, p := range append(found.Warnings, probeWarnings(n, m.probedMachine(ctx))...) {
 		notify(m.Warning(p.String()))
 	}
-	if len(found.Problems) > 0 && !ignored(c, componentsCheck) {
+	if len(found.Problems) > 0 && !c.Node.Ignores(componentsCheck) {
 		for i := range found.Problems {
 			found.Problems[i].Fix += ", or accept it with ignorePreflightErrors: [" + componentsCheck + "] in InitConfiguration"
 		}
 		return &config.InvalidError{Problems: found.Problems}
 	}
 	return nil
-}
-
-// ignored says whether the user ignores a preflight check.
-func ignored(c *config.Init, check string) bool {
-	for _, name := range c.Node.IgnorePreflight {
-		if strings.EqualFold(name, "all") || strings.EqualFold(name, check) {
-			return true
-		}
-	}
-	return false
 }

@@ -6,6 +6,7 @@ package config
 import (
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	kubeproxy "k8s.io/kube-proxy/config/v1alpha1"
@@ -242,6 +243,13 @@ type Node struct {
 	IgnorePreflight []string
 	PullPolicy      corev1.PullPolicy
 	PullSerial      bool
+}
+
+// Ignores reports whether the user ignores a preflight check.
+func (n *Node) Ignores(check string) bool {
+	return slices.ContainsFunc(n.IgnorePreflight, func(name string) bool {
+		return strings.EqualFold(name, check) || strings.EqualFold(name, "all")
+	})
 }
 
 // Token is a bootstrap token.

@@ -108,6 +108,15 @@ func (c *rowLab) chooseFirewall(t *testing.T) {
 	}
 }
 
+// probesOverTCP is a patch with which an API server may refuse anonymous requests.
+const probesOverTCP = `spec:
+  containers:
+  - name: kube-apiserver
+    startupProbe: {httpGet: null, tcpSocket: {host: 127.0.0.1, port: 6443}}
+    livenessProbe: {httpGet: null, tcpSocket: {host: 127.0.0.1, port: 6443}}
+    readinessProbe: {httpGet: null, tcpSocket: {host: 127.0.0.1, port: 6443}}
+`
+
 // writeFile begins with hactl cluster new, and edits its output as the manual says.
 func (c *rowLab) writeFile(t *testing.T) {
 	login, virtual := c.planes[0].System().User()+"@", c.endpoint.Addr().String()+"/24"
@@ -134,11 +143,15 @@ func (c *rowLab) writeFile(t *testing.T) {
 	if !onPlanes {
 		set("Hosts", fmt.Sprintf("keepalived: {virtualIP: %q}", virtual))
 	}
+	var files []string
 	switch tcp := c.row[options.Check] == "tcp"; {
 	case tcp && onPlanes:
 		c.edit(t, "loadBalancer: {", "loadBalancer: {check: tcp, ")
 	case tcp: // load balancer hosts have no setting of their own
 		set("ClusterConfiguration", `apiServer: {extraArgs: [{name: anonymous-auth, value: "false"}]}`)
+		c.put(t, "probes.yaml", probesOverTCP)
+		files = append(files, "{from: probes.yaml, to: /etc/hactl-patches/kube-apiserver.yaml, role: control-plane}")
+		c.file += "---\n{apiVersion: kubeadm.k8s.io/v1beta4, kind: InitConfiguration, patches: {directory: /etc/hactl-patches}}\n"
 	}
 	if c.row[options.Family] == "dual" {
 		c.edit(t, "{podSubnet: 10.244.0.0/16, serviceSubnet: 10.96.0.0/12}", `{podSubnet: "10.244.0.0/16,fd00:244::/56", serviceSubnet: "10.96.0.0/12,fd00:96::/112"}`)
@@ -151,8 +164,12 @@ func (c *rowLab) writeFile(t *testing.T) {
 		c.startPostgres(t)
 		set("HighAvailability", strings.ReplaceAll(
 			"datastore: {type: postgres, endpoint: db.example.com/kubernetes, user: hactl, passwordFile: DIR/password, caFile: DIR/ca.crt}", "DIR", databaseDir))
-		set("Hosts", strings.ReplaceAll(
-			"files: [{from: password, to: DIR/password, role: control-plane}, {from: ca.crt, to: DIR/ca.crt, role: control-plane}]", "DIR", databaseDir))
+		for _, name := range []string{"password", "ca.crt"} {
+			files = append(files, fmt.Sprintf("{from: %s, to: %s/%[1]s, role: control-plane}", name, databaseDir))
+		}
+	}
+	if len(files) > 0 {
+		set("Hosts", "files: ["+strings.Join(files, ", ")+"]")
 	}
 	set("HighAvailability", "profile: "+c.row[options.Profile])
 	c.file = strings.Replace(c.file, "failover: fast\n", "", 1)

@@ -80,6 +80,7 @@ func initial(ctx context.Context, m *app.Machine, in InitInput) *Initial {
 		return errors.Join(s.Balancing.Problems(ctx), checkGroup(ctx, m, in))
 	}})
 	s.Preflight.Extra = append(s.Preflight.Extra, m.StartupChecks(&s.NodeTasks, c, &s.Member, false)...)
+	s.Preflight.Extra = append(s.Preflight.Extra, m.ProbesCheck(&s.NodeTasks, c, nil))
 	s.Journal.Files = m.Host
 	s.Datastore = datastoreTask(ctx, m, c, false)
 	s.Datastore.IsNew = in.Saved == nil && !in.AllowEtcdData

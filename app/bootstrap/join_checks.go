@@ -67,6 +67,7 @@ func (j *joiner) controlPlaneChecks(t *preflight.Task, s *Joining) {
 		return preflight.Peers(ctx, r.admin, c.Node.Name, c.Cluster.Etcd.Local != nil)
 	}
 	t.Extra = append(t.Extra, j.UsersCheck(&c.Cluster),
+		j.ProbesCheck(&s.NodeTasks, c, func(context.Context) (*config.Cluster, error) { return &c.Cluster, nil }),
 		preflight.FileModes(j.Host, slices.Concat(pki.KeyFiles(&s.PKI), kubeconfig.JoinFiles(&s.Kubeconfig))),
 		phases.Check{Name: "Certificates", Run: func(ctx context.Context) error {
 			r, err := once(ctx)

@@ -11,6 +11,14 @@ import (
 	"github.com/hactl/hactl/config"
 )
 
+const probesOverTCP = `spec:
+  containers:
+  - name: kube-apiserver
+    startupProbe: {httpGet: null, tcpSocket: {host: 127.0.0.1, port: 6443}}
+    livenessProbe: {httpGet: null, tcpSocket: {host: 127.0.0.1, port: 6443}}
+    readinessProbe: {httpGet: null, tcpSocket: {host: 127.0.0.1, port: 6443}}
+`
+
 // What the components will be started with is judged before anything is written.
 func TestInitRefusesComponents(t *testing.T) {
 	files := func(in *bootstrap.InitInput) {
@@ -21,6 +29,9 @@ func TestInitRefusesComponents(t *testing.T) {
 	}
 	dataDir := func(in *bootstrap.InitInput) {
 		in.Config.Cluster.Etcd.Local = &config.LocalEtcd{ExtraArgs: []config.Arg{{Name: "data-dir", Value: "/srv/etcd"}}}
+	}
+	closed := func(in *bootstrap.InitInput) {
+		in.Config.Cluster.APIServer.ExtraArgs = []config.Arg{{Name: "anonymous-auth", Value: "false"}}
 	}
 	alone := func(change func(*bootstrap.InitInput), only string) func(*bootstrap.InitInput) {
 		return func(in *bootstrap.InitInput) { change(in); in.Only = []string{only} }
@@ -43,6 +54,11 @@ func TestInitRefusesComponents(t *testing.T) {
 			dataDir(in)
 			in.Config.Node.IgnorePreflight = []string{"Components"}
 		}, "etcd/local"), nil},
+		"Probes":        {"the kubelet would end it", nil, closed, []string{"Probes", "extraArgs[0]: anonymous-auth", "remove it"}},
+		"ProbesOfPhase": {"the manifest may be lost, or be edited next", nil, alone(closed, "control-plane/apiserver"), nil},
+		"PatchedProbes": {"they need no credentials", func(w *apptest.World) {
+			w.File("/patches/kube-apiserver.yaml", probesOverTCP, 0o600)
+		}, func(in *bootstrap.InitInput) { closed(in); in.Config.PatchesDir = "/patches" }, nil},
 		"Patch": {"a patch leaves no valid pod", func(w *apptest.World) {
 			w.File("/patches/kube-scheduler.yaml", `{"spec": {"containers": [{"name": "scheduler"}]}}`, 0o600)
 		}, func(in *bootstrap.InitInput) { in.Config.PatchesDir = "/patches" }, []string{"kube-scheduler.yaml", `"scheduler" has no image`}},

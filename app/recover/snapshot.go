@@ -29,6 +29,7 @@ import (
 	"github.com/hactl/hactl/phases/removal"
 	"github.com/hactl/hactl/phases/shared/database"
 	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/startup"
 	"github.com/hactl/hactl/phases/snapshot"
 )
 
@@ -243,7 +244,9 @@ func restoring(ctx context.Context, m *app.Machine, in RestoreInput, content *sn
 		return nil, init, err
 	}
 	// These settings have run, whatever hactl knows of their version: only warn of them.
-	s.Preflight.Ignore = append(slices.Clone(s.Preflight.Ignore), "Components")
+	if !c.Node.Ignores("all") { // which allows no other name
+		s.Preflight.Ignore = append(slices.Clone(s.Preflight.Ignore), "Components", startup.ProbesCheck)
+	}
 	kubeletMove{saved, m.Host, c}.inform(ctx, s)
 	r := &Restoring{Initial: s, machine: m, saved: saved, kept: kept, files: bundle.Import{Host: m.Host, Bundle: files, Now: m.Now}}
 	r.node = recovery.SavedNode{

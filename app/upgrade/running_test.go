@@ -13,6 +13,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/etcd"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host"
@@ -66,14 +67,33 @@ func TestUpgradeFindsPodsWithARenewedFile(t *testing.T) {
 func TestFailingProbeRollsBack(t *testing.T) {
 	onPlane(t, func(t *testing.T, p *plane) {
 		p.app.Healthy = func(_ context.Context, url string) error {
-			if strings.Contains(url, ":6443") && p.has(serverFile, "anonymous-auth") {
-				return errors.New("401 Unauthorized")
+			if strings.Contains(url, ":6443") && !p.has(serverFile, "Node,RBAC") {
+				return errors.New("403 Forbidden")
 			}
 			return nil
 		}
-		p.fails(p.apply(clusterDoc+"apiServer: {extraArgs: [{name: anonymous-auth, value: 'false'}]}\n"), "fails its probes")
-		if p.has(serverFile, "anonymous-auth") {
+		p.fails(p.apply(clusterDoc+"apiServer: {extraArgs: [{name: authorization-mode, value: Node}]}\n"), "fails its probes")
+		if !p.has(serverFile, "Node,RBAC") {
 			t.Error("the previous manifest is not back")
+		}
+	})
+}
+
+func TestSettingThatFailsTheProbesIsRefusedOnlyIfItIsNew(t *testing.T) {
+	const closed = clusterDoc + "apiServer: {extraArgs: [{name: anonymous-auth, value: 'false'}]}\n"
+	onPlane(t, func(t *testing.T, p *plane) {
+		p.refused(func() error { return p.apply(closed) }, phases.CodePreflight, "anonymous-auth=false refuses the probes")
+		docs, err := kubeadm.LoadShared("file", []byte(closed))
+		p.must(err)
+		in := ApplyInput{Given: &docs.Init.Cluster, Kinds: docs.Kinds}
+		in.AllowOutage = true
+		in.IgnorePreflight = []string{"Probes"}
+		_, err = Apply(t.Context(), p.app, in, func(string) {}, p.notify)
+		p.must(err)
+		p.must(p.apply(closed + "scheduler: {extraArgs: [{name: v, value: '2'}]}\n"))
+		p.must(p.apply(clusterDoc))
+		if p.has(serverFile, "anonymous-auth") {
+			t.Error("the setting was not removed")
 		}
 	})
 }

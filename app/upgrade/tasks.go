@@ -165,6 +165,7 @@ func (x *session) setChecks(s *common, own ...phases.Check) {
 	if !s.pods.Worker {
 		etcd = &s.member
 		t.Extra = append(upgrade.Checks(s.target, s.survey), upgrade.SpaceCheck(&s.backup))
+		t.Extra = append(t.Extra, x.m.ProbesCheck(s.NodeTasks, s.config, x.recorded))
 		t.Images = s.addons.Cluster.Images()
 	}
 	t.Extra = slices.Concat(t.Extra, own, x.m.StartupChecks(s.NodeTasks, s.config, etcd, false))

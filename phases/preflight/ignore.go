@@ -39,6 +39,7 @@ func otherNames() []string {
 		"LoadBalancer",      // hactl's own, of init only
 		"PublicToken",       // of a new cluster
 		ranges.CheckName,    // of init and join
+		"Probes",            // of control planes
 	}
 }
 

@@ -3,6 +3,7 @@
 package ready
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,10 +108,6 @@ func (t *Task) components(ctx context.Context) ([]wait.Condition, error) {
 			return nil, phases.CodeFailed.Fault("the manifest of "+name+" cannot be read", err,
 				"write it with: hactl init phase "+manifestPhase(name))
 		}
-		if staticpods.HealthURL(pod) == "" {
-			return nil, phases.CodeFailed.Fault("the manifest of "+name+" has no startup probe with a health URL", nil,
-				"rewrite it with: hactl init phase "+manifestPhase(name))
-		}
 		if name == membership.PodName { // the first
 			loading = symptom.NewLoading(t.Host, membership.PodFlags(pod)("data-dir"))
 		}
@@ -120,7 +117,7 @@ func (t *Task) components(ctx context.Context) ([]wait.Condition, error) {
 }
 
 func (t *Task) component(ctx context.Context, name string, pod *corev1.Pod, loading *symptom.Loading) wait.Condition {
-	ask := func(ctx context.Context) error { return t.Healthy(ctx, staticpods.HealthURL(pod)) }
+	ask := func(ctx context.Context) error { return t.answers(ctx, name, pod) }
 	before := symptom.Dead(ctx, t.Runtime, name)
 	var peek func(context.Context) bool
 	if name == "kube-apiserver" {
@@ -153,6 +150,17 @@ func (t *Task) component(ctx context.Context, name string, pod *corev1.Pod, load
 			return false, t.status(ctx, name, err), final(err)
 		},
 	}
+}
+
+// answers asks a component for its health. One whose probes have no URL, as after a patch, only has to run.
+func (t *Task) answers(ctx context.Context, name string, pod *corev1.Pod) error {
+	if url := cmp.Or(staticpods.HealthURL(pod), staticpods.LiveURL(pod)); url != "" {
+		return t.Healthy(ctx, url)
+	}
+	if c, ok := symptom.Newest(ctx, t.Runtime, name); !ok || c.State != cri.Running {
+		return errors.New("it does not run")
+	}
+	return nil
 }
 
 // final returns err if waiting cannot help, such as for a missing kubeconfig.

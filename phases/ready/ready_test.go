@@ -421,7 +421,7 @@ func TestRefused(t *testing.T) {
 				t.Fatal(err)
 			}
 		}},
-		"NoProbe": {"somebody wrote another manifest", func(t *testing.T, n *node) {
+		"NoContainer": {"somebody wrote another manifest", func(t *testing.T, n *node) {
 			if err := n.host.WriteFile(t.Context(), staticpod.Path(dir, "etcd"), []byte("kind: Pod\napiVersion: v1\n"), 0o600); err != nil {
 				t.Fatal(err)
 			}
@@ -458,6 +458,25 @@ func TestInterrupted(t *testing.T) {
 		err := phases.Run(ctx, []phases.Phase[ready.Task]{ready.Phase()}, n.task, phases.Options{})
 		if !errors.Is(err, stop) {
 			t.Errorf("%v, want %v", err, stop)
+		}
+	})
+}
+
+func TestComponentWithoutHealthURLOnlyHasToRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const name, delay = "kube-scheduler", 10 * time.Second
+		n := newNode(t)
+		const overTCP = "{apiVersion: v1, kind: Pod, spec: {containers: [{name: own, startupProbe: {tcpSocket: {port: 10259}}}]}}"
+		if err := n.host.WriteFile(t.Context(), staticpod.Path(dir, name), []byte(overTCP), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		n.healthyBut(name)
+		time.AfterFunc(delay, func() {
+			n.runtime.SetContainer(cri.Container{ID: name, Namespace: "kube-system", Pod: name + "-cp-1", Name: name, State: cri.Running})
+		})
+		began := time.Now()
+		if err := n.run(); err != nil || time.Since(began) < delay {
+			t.Errorf("after %s: %v", time.Since(began), err)
 		}
 	})
 }

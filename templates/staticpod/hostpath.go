@@ -37,3 +37,13 @@ func Main(pod *corev1.Pod) *corev1.Container {
 	}
 	return &list[max(0, slices.IndexFunc(list, func(c corev1.Container) bool { return c.Name == pod.Name }))]
 }
+
+// ProbePort returns the number of the port that a container's probe asks.
+func ProbePort(c *corev1.Container, probe *corev1.HTTPGetAction) int {
+	for _, p := range c.Ports {
+		if probe.Port.StrVal != "" && p.Name == probe.Port.StrVal {
+			return int(p.ContainerPort)
+		}
+	}
+	return int(probe.Port.IntVal)
+}

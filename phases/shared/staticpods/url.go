@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases/port/host"
@@ -46,15 +45,7 @@ func probeURL(pod *corev1.Pod, of func(*corev1.Container) *corev1.Probe) string 
 		return ""
 	}
 	get := of(c).HTTPGet
-	host, port := get.Host, get.Port.IntVal
-	if host == "" {
-		host = "127.0.0.1"
-	}
-	for _, p := range c.Ports {
-		if get.Port.Type == intstr.String && p.Name == get.Port.StrVal {
-			port = p.ContainerPort
-		}
-	}
+	address := net.JoinHostPort(cmp.Or(get.Host, "127.0.0.1"), strconv.Itoa(staticpod.ProbePort(c, get)))
 	scheme := strings.ToLower(string(cmp.Or(get.Scheme, corev1.URISchemeHTTP)))
-	return fmt.Sprintf("%s://%s/%s", scheme, net.JoinHostPort(host, strconv.Itoa(int(port))), strings.TrimPrefix(get.Path, "/"))
+	return fmt.Sprintf("%s://%s/%s", scheme, address, strings.TrimPrefix(get.Path, "/"))
 }

@@ -74,7 +74,7 @@ func (a *applier) create() {
 		return
 	}
 	cluster := &a.Spec.Cluster
-	if problems := append(cluster.InstallProblems(), a.Spec.Unbuildable...); len(problems) > 0 {
+	if problems := slices.Concat(cluster.InstallProblems(), a.Spec.Unbuildable, a.probeProblems()); len(problems) > 0 {
 		a.fail(&config.InvalidError{Problems: problems})
 	}
 	a.prepare(cluster, a.newcomers())

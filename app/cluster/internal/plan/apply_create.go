@@ -9,9 +9,11 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
+	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/config/kubeadm"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/autosnapshot"
+	"github.com/hactl/hactl/phases/shared/startup"
 )
 
 // chooseFounder picks the host for init. Any doubt that the cluster is new is a refusal.
@@ -62,6 +64,23 @@ func (a *applier) getsCA(h spec.Host) bool {
 	return slices.ContainsFunc(a.Spec.FilesOf(h), func(f spec.File) bool {
 		return f.To == a.Spec.Cluster.CertificatesDir+"/ca.crt" && a.Facts(h).Files[f.To] == f.SHA256
 	})
+}
+
+// probeProblems returns what the founder's preflight would refuse, but only after the installation.
+func (a *applier) probeProblems() []config.Problem {
+	if a.Facts(a.lead).Unfinished { // its manifest may have been corrected manually
+		return nil
+	}
+	problems := startup.NewServerProblems(a.Spec.Init(a.lead), func(path string) []byte {
+		for _, f := range a.Spec.FilesOf(a.lead) {
+			if f.To == path {
+				return f.Content
+			}
+		}
+		return nil
+	})
+	a.Spec.Documents.Locate(problems)
+	return problems
 }
 
 func (a *applier) initialize() {

@@ -1,0 +1,29 @@
+package cluster_test
+
+import "testing"
+
+const refusesAnonymous = `apiServer: {extraArgs: [{name: anonymous-auth, value: "false"}]}`
+
+func TestNewClusterMustPassItsProbes(t *testing.T) {
+	const initDoc = "---\n{apiVersion: kubeadm.k8s.io/v1beta4, kind: InitConfiguration, "
+	for _, wayOut := range []string{"patches: {directory: /etc/patches}}\n", "nodeRegistration: {ignorePreflightErrors: [Probes]}}\n"} {
+		simulate(t, "stacked", func(s *site) {
+			s.set("ClusterConfiguration", refusesAnonymous)
+			s.apply().exits(2, "apiServer.extraArgs[0]", "anonymous-auth=false refuses the probes", "remove it").unchanged()
+			s.file += initDoc + wayOut
+			s.apply().exits(0)
+		})
+	}
+}
+
+func TestCopiedAuthenticationFileMustAllowTheProbes(t *testing.T) {
+	simulate(t, "stacked", func(s *site) {
+		s.writeLocal("auth.yaml", "anonymous: {enabled: false}\n")
+		s.set("Hosts", "files: [{from: auth.yaml, to: /srv/auth/config.yaml, role: control-plane}]")
+		s.set("ClusterConfiguration", "apiServer: {extraArgs: [{name: authentication-config, value: /auth/config.yaml}], "+
+			"extraVolumes: [{name: auth, hostPath: /srv/auth, mountPath: /auth}]}")
+		s.apply().exits(2, "/srv/auth/config.yaml refuses the probes", "{path: /livez}").unchanged()
+		s.writeLocal("auth.yaml", "anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}, {path: /healthz}]}\n")
+		s.apply().exits(0)
+	})
+}
