@@ -45,6 +45,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases/shared/listeners"
+	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/shared/units"
 	"github.com/hactl/hactl/phases/snapshot"
 )
@@ -393,7 +394,7 @@ func healthy(ctx context.Context, url string) error {
 	}
 	resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("answers %s", resp.Status)
+		return staticpods.StatusError(resp.StatusCode)
 	}
 	return nil
 }

@@ -232,6 +232,9 @@ func Init(ctx context.Context, a *app.App, in InitInput, title func(string), not
 	if err := m.NotePatches(ctx, in.Only, in.Config.PatchesDir); err != nil {
 		return nil, err
 	}
+	if err := proveStart(ctx, m, &s.Ready, &in.Config.Node, o); err != nil {
+		return nil, err
+	}
 	r, err := Result(ctx, m, in, s)
 	if err == nil && s.PodNetwork.Wanted && wantsCheck(in.Check, m, o) {
 		if r.Check, err = checkNode(ctx, a, in.Config, notify); err != nil {

@@ -247,6 +247,9 @@ func Join(ctx context.Context, a *app.App, in JoinInput, title func(string), not
 	if err == nil {
 		err = j.joinPodNetwork(ctx, a, preparing, o, r)
 	}
+	if err == nil {
+		err = proveStart(ctx, m, &s.Ready, &j.config.Node, o)
+	}
 	if err != nil {
 		return nil, err
 	}

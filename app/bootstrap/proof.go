@@ -13,8 +13,23 @@ import (
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/prepare"
+	"github.com/hactl/hactl/phases/ready"
 	"github.com/hactl/hactl/phases/shared/nodefiles"
+	"github.com/hactl/hactl/phases/shared/startup"
 )
+
+// proveStart ends a whole and real run on a control plane with the kubelet's probes.
+func proveStart(ctx context.Context, m *app.Machine, t *ready.Task, node *config.Node, o phases.Options) error {
+	if m.Files != nil || len(o.Only) > 0 {
+		return nil
+	}
+	ctx = phases.Reporting(ctx, "probes", o.Notify, m.Now)
+	if node.Ignores(startup.ProbesCheck) {
+		t.WarnOfProbes(ctx)
+		return nil
+	}
+	return t.Prove(ctx)
+}
 
 // checkNode proves that pods work on this node. It runs after all phases, so that its failure rolls
 // nothing back.

@@ -27,3 +27,20 @@ func TestCopiedAuthenticationFileMustAllowTheProbes(t *testing.T) {
 		s.apply().exits(0)
 	})
 }
+
+func TestRefusedProbesDoNotStopTheirOwnRemoval(t *testing.T) {
+	const ignoring = "---\n{apiVersion: kubeadm.k8s.io/v1beta4, kind: InitConfiguration, " +
+		"nodeRegistration: {ignorePreflightErrors: [Probes]}}\n"
+	const tolerantJoin = "join --config - --skip-check --ignore-preflight-errors Probes"
+	simulate(t, "stacked", func(s *site) {
+		s.set("ClusterConfiguration", refusesAnonymous)
+		s.file += ignoring
+		s.apply().exits(0).neverRan(tolerantJoin)
+		s.edit(ignoring, "")
+		s.apply().exits(0).unchanged()
+		s.edit(refusesAnonymous, "")
+		s.add("cp-4", "control-plane")
+		s.add("cp-5", "control-plane")
+		s.apply().exits(0).ran("cp-4: " + tolerantJoin)
+	})
+}

@@ -145,6 +145,7 @@ func (r *Recovering) run(ctx context.Context, notify func(phases.Event)) (*Resul
 	if err := phases.Run(ctx, list, r, phases.Options{Notify: app.Visible(list, notify), Now: t.Now}); err != nil {
 		return nil, err
 	}
+	r.ready.WarnOfProbes(phases.Reporting(ctx, "probes", notify, t.Now))
 	r.result.Node, r.result.Problem, r.result.Plan, r.result.Quorum, r.result.Backup, r.result.DryRun = t.Name, t.Problem, t.Plan, t.Quorum, t.Backup, t.DryRun
 	if t.DryRun {
 		r.result.plan = t.Text()

@@ -200,6 +200,9 @@ func Restore(ctx context.Context, a *app.App, in RestoreInput, title func(string
 	if in.LoadOnly {
 		return &appetcd.SnapshotInspectResult{Inspected: content.Inspected}, nil
 	}
+	if !in.DryRun {
+		r.Ready.WarnOfProbes(phases.Reporting(ctx, "probes", notify, m.Now))
+	}
 	r.Endpoint.Report(notify)
 	made, err := bootstrap.Result(ctx, m, init, r.Initial)
 	if err != nil {

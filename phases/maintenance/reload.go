@@ -39,6 +39,8 @@ type reload struct {
 	readers []string
 	// manifests are the static pods of the user's among the files.
 	manifests []*manifest
+	// verifyProbes fails if a restarted component no longer passes the kubelet's probes.
+	verifyProbes func(context.Context) error
 }
 
 // ReloadPhases is node reload. The new content of each file is at its path below from, unless
@@ -174,6 +176,9 @@ func (r *reload) replaceFiles(ctx context.Context, t *Task) error {
 			return err
 		}
 	}
+	if t.Restarter != nil {
+		r.verifyProbes = t.Restarter.GuardProbes(ctx, r.pods()...)
+	}
 	return replace.Run(ctx, t.Host, replace.Change{
 		Op: state.Reload, Files: r.next, Readers: r.readers, Back: "the previous files are back, and work",
 		Use: func(ctx context.Context, files []host.Content) error { return r.switchTo(ctx, t, files) },
@@ -197,10 +202,14 @@ func (r *reload) switchTo(ctx context.Context, t *Task, files []host.Content) er
 			return err
 		}
 	}
-	if pods := r.pods(); len(pods) > 0 && t.Restarter != nil {
-		return t.Restarter.Restart(ctx, pods...)
+	pods := r.pods()
+	if len(pods) == 0 || t.Restarter == nil {
+		return nil
 	}
-	return nil
+	if err := t.Restarter.Restart(ctx, pods...); err != nil {
+		return err
+	}
+	return r.verifyProbes(ctx)
 }
 
 // put keeps the owner of an existing file, which may be a component's own user. A new one gets

@@ -37,6 +37,8 @@ type Task struct {
 	// Healthy gets a health URL without verifying the server's certificate,
 	// which is self-signed. It returns nil for status 200.
 	Healthy func(ctx context.Context, url string) error
+
+	awaited bool // the phase has seen all components healthy
 }
 
 // Phase is phase wait-control-plane.
@@ -70,6 +72,7 @@ func apply(ctx context.Context, t *Task) error {
 			cancel(err)
 		}
 	}
+	t.awaited = first == nil
 	return t.diagnose(whole, first)
 }
 

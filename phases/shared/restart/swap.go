@@ -395,7 +395,7 @@ func (r *Restarter) works(ctx context.Context, component string) bool {
 			return err
 		case len(list) == 0 || list[0].State != cri.Running:
 			return errNotRunning
-		case component == apiServer && sendsHeaders(pod):
+		case component == apiServer && staticpods.SendsHeaders(pod):
 			return r.answers(ctx, apiServer, url, r.API(staticpods.ServerURL(ctx, r.Host)))
 		default:
 			return r.healthy(ctx, url)

@@ -1,11 +1,8 @@
 package restart
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-
-	corev1 "k8s.io/api/core/v1"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
@@ -28,26 +25,22 @@ func (r *Restarter) whatWorks(ctx context.Context, component string) state.Worke
 	return works
 }
 
-// probe asks a component as the kubelet does, without credentials. The kubelet ends one that
-// fails, but only after minutes.
 func (r *Restarter) probe(ctx context.Context, component string) error {
 	pod, err := staticpod.Read(ctx, r.Host, config.ManifestsDir, component)
-	if err != nil || sendsHeaders(pod) {
+	if err != nil {
 		return err
 	}
-	return cmp.Or(r.healthy(ctx, staticpods.HealthURL(pod)), r.healthy(ctx, staticpods.LiveURL(pod)))
+	return staticpods.Probe(ctx, pod, r.Healthy)
 }
 
-// sendsHeaders reports whether a component's probes have headers, such as credentials. Healthy
-// cannot send them.
-func sendsHeaders(pod *corev1.Pod) bool {
-	c := staticpod.Main(pod)
-	for _, p := range []*corev1.Probe{c.StartupProbe, c.LivenessProbe} {
-		if p != nil && p.HTTPGet != nil && len(p.HTTPGet.HTTPHeaders) > 0 {
-			return true
-		}
+// GuardProbes returns a function for after a restart of the components. That returns a *phases.Fault if one
+// of them passes the kubelet's probes now, and no longer then.
+func (r *Restarter) GuardProbes(ctx context.Context, components ...string) func(context.Context) error {
+	worked := map[string]state.Worked{}
+	for _, component := range components {
+		worked[component] = state.Worked{Probes: r.probe(ctx, component) == nil}
 	}
-	return false
+	return func(ctx context.Context) error { return r.verify(ctx, worked) }
 }
 
 // verify returns an error unless the new pods do what the previous ones did.
@@ -59,8 +52,7 @@ func (r *Restarter) verify(ctx context.Context, worked map[string]state.Worked) 
 		probe := func(ctx context.Context) error { return r.probe(ctx, component) }
 		err := wait.For(ctx, stuckLimit, wait.Succeeds("the new "+component+" passes the kubelet's probes", probe, nil))
 		if err != nil {
-			return phases.CodeFailed.Fault("the kubelet would end the new "+component+", which fails its probes", err,
-				"the probes send no credentials: allow anonymous requests for their paths, or change them with a patch")
+			return phases.CodeFailed.Fault("the kubelet would end the new "+component+", which fails its probes", err, staticpods.ProbesFix)
 		}
 	}
 	had := worked[etcdPod].Etcd

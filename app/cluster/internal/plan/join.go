@@ -13,6 +13,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases/health"
+	"github.com/hactl/hactl/phases/shared/startup"
 )
 
 // Kubectl returns a command line for kubectl on a control plane. It uses that host's own API
@@ -61,6 +62,19 @@ func joinCommand(h spec.Host) step.Step {
 	return hactl(h, "join", "--config", "-", "--skip-check").does(step.AddsNode)
 }
 
+// toleratesProbes reports whether a control plane that joins and fails its probes must not stop the plan: that is a
+// rescue, or the cluster has such a setting, which only a later stage can remove.
+func (b *builder) toleratesProbes() bool {
+	if b.Intent.Rescues() {
+		return true
+	}
+	running := b.State.Cluster
+	if running == nil || running.Config == nil {
+		return false
+	}
+	return len(startup.NewServerProblems(&config.Init{Cluster: *running.Config, Local: b.Spec.APIServer(b.lead)}, nil)) > 0
+}
+
 // admit lets hosts join, with a token that exists only meanwhile. Other tasks run beside the joins.
 func (b *builder) admit(hosts []spec.Host, beside ...step.Task) {
 	if len(hosts) == 0 {
@@ -70,6 +84,9 @@ func (b *builder) admit(hosts []spec.Host, beside ...step.Task) {
 		b.checkKubeVIP(h)
 		b.setJoined(h)
 		join := joinCommand(h)
+		if h.Role == spec.ControlPlane && b.toleratesProbes() {
+			join = join.With("--ignore-preflight-errors", startup.ProbesCheck)
+		}
 		join.Path = spec.DiscoveryFile
 		join = join.As(step.Join).Muting(b.evenForNow(spec.ControlPlane))
 		return slices.Concat([]step.Step{join}, b.restoreAfterJoin(h), b.serveLoopback(h))
