@@ -14,6 +14,7 @@ import (
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/symptom"
 )
 
 const (
@@ -161,6 +162,9 @@ func podState(pods []corev1.Pod) string {
 		return "none was created"
 	}
 	for _, pod := range pods {
+		if why := symptom.Unscheduled(pod); why != "" {
+			return why
+		}
 		for _, c := range pod.Status.ContainerStatuses {
 			if w := c.State.Waiting; w != nil {
 				return phases.Foreign(pod.Name + ": " + w.Reason + " " + w.Message)

@@ -140,9 +140,10 @@ func upgrade(ctx context.Context, t *Task) error {
 		}
 		before := t.Release
 		labels := fmt.Sprintf("%s=%s,%s=%d", IDLabel, t.ID, RevisionLabel, before.Revision+1)
-		phases.Report(ctx, "helm upgrade --install "+t.Name)
+		phases.Report(ctx, "helm upgrade --install "+t.Name+t.waitsBehind(ctx))
 		err = t.run(ctx, slices.Concat(argv, waits, []string{"--install", "--create-namespace", "--reset-values", "--labels", labels}))
-		if _, failed := errors.AsType[*helmError](err); failed {
+		if helmErr, failed := errors.AsType[*helmError](err); failed {
+			helmErr.message += t.waitsBehind(ctx)
 			return t.undoUpgrade(ctx, helm, before, err)
 		}
 		return err

@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/host/hosttest"
 	"github.com/hactl/hactl/phases/port/kube/kubetest"
@@ -81,5 +82,20 @@ func TestCompareValues(t *testing.T) {
 		[]byte(`{"a":{"b":2,"c":[{"y":2,"x":1}]},"g":"\u003c","h":1}`))
 	if got, want := fmt.Sprint(dropped, changed), "[a.d e] [a.b]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestWaitNamesTheTaintOfACloudProvider(t *testing.T) {
+	api := kubetest.NewMemory()
+	task := &Task{API: api}
+	tainted := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "cp-1"}}
+	tainted.Spec.Taints = []corev1.Taint{{Key: nodeinfo.UninitializedTaint}}
+	for _, node := range []*corev1.Node{tainted, {ObjectMeta: metav1.ObjectMeta{Name: "initialized"}}} {
+		if err := api.Set(node); err != nil {
+			t.Fatal(err)
+		}
+		if got := task.waitsBehind(t.Context()); strings.Contains(got, "cloud provider") != (node == tainted) {
+			t.Errorf("with %s: %q", node.Name, got)
+		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/shared/report"
+	"github.com/hactl/hactl/phases/shared/symptom"
 )
 
 // decideWait returns helm's flags for the wait. The rollout of a DaemonSet cannot end while a node is
@@ -29,6 +30,15 @@ func (t *Task) decideWait(ctx context.Context, helm string) ([]string, error) {
 	}
 	phases.Warn(ctx, "the release "+t.Name+" is not waited for: "+why)
 	return nil, nil
+}
+
+// waitsBehind returns, as the end of a line, what keeps ordinary pods from starting anywhere, or "".
+func (t *Task) waitsBehind(ctx context.Context) string {
+	var nodes corev1.NodeList
+	if t.NoWait || t.API.List(ctx, &nodes, "", "") != nil || !symptom.AllUninitialized(nodes.Items) {
+		return ""
+	}
+	return "; " + symptom.Uninitialized
 }
 
 // Unreachable reports whether the cluster has lost contact with a node's kubelet. A node that only

@@ -19,6 +19,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/proxyenv"
 	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/shared/roster"
+	"github.com/hactl/hactl/phases/shared/symptom"
 )
 
 // clusterCauses returns what the API shows that can break paths. What cannot be read is left out.
@@ -74,16 +75,6 @@ func hasNetworkReady(n corev1.Node) bool {
 	})
 }
 
-func (s *starter) lastLogLine(ctx context.Context, p corev1.Pod) string {
-	ctx, cancel := context.WithTimeout(ctx, 2*firstTry) // its kubelet may be what is broken
-	defer cancel()
-	line, err := s.API.Raw(ctx, "/api/v1/namespaces/"+p.Namespace+"/pods/"+p.Name+"/log?tailLines=1&limitBytes=1024")
-	if err != nil {
-		return ""
-	}
-	return phases.Foreign(string(line))
-}
-
 const allowDNS = "let it allow port 53 from all pods, and DNS's own connections to the API"
 
 // policiesOn names the policies that select a pod, other than the check's own.
@@ -122,7 +113,9 @@ func (s *starter) policyCauses(ctx context.Context) (causes []Cause) {
 }
 
 func (c *survey) nodeCauses() (causes []Cause) {
-	if !slices.ContainsFunc(c.nodes, takesOrdinaryPods) {
+	if symptom.AllUninitialized(c.nodes) {
+		causes = append(causes, providerCause())
+	} else if !slices.ContainsFunc(c.nodes, takesOrdinaryPods) {
 		causes = append(causes, Cause{
 			Breaks: []Kind{Scheduling}, What: "no node takes ordinary pods",
 		}.with(nodeinfo.AnyControlPlane.Run("join a worker, or run pods on the control planes",

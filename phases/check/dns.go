@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/phases/shared/symptom"
 )
 
 // whyNoDNS returns the reason not to try names, "" if they must resolve.
@@ -64,11 +65,17 @@ func (s *starter) dnsCauses(ctx context.Context) []Cause {
 		node := pods.Items[i].Spec.NodeName
 		cause.What = "a DNS pod is on " + node + ", whose kubelet does not report"
 		cause = cause.with(nodeinfo.LookOn(node, "see what it says, on "+node, kubeletLog)).asSymptom()
+	case i >= 0 && symptom.Unscheduled(pods.Items[i]) != "" && !slices.ContainsFunc(pods.Items, isPlaced):
+		if symptom.AllUninitialized(s.cluster.nodes) { // which is a cause of its own
+			return nil
+		}
+		cause.What = symptom.Unscheduled(pods.Items[i])
+		cause = cause.with(nodeinfo.AnyControlPlane.Look("see the taints and the free resources", "kubectl describe nodes"))
 	case i >= 0:
 		p := pods.Items[i]
 		cause.What = fmt.Sprintf("the DNS pod %s does not work: %s", p.Name, cmp.Or(failure(p), "not ready"))
 		cause = cause.with(logCommand(p)).asSymptom()
-		if line := s.lastLogLine(ctx, p); line != "" {
+		if line := symptom.LastLogLine(ctx, s.API.Raw, p); line != "" {
 			cause.What += "; its log ends with: " + line
 		}
 	default:
@@ -77,3 +84,5 @@ func (s *starter) dnsCauses(ctx context.Context) []Cause {
 	}
 	return []Cause{cause}
 }
+
+func isPlaced(p corev1.Pod) bool { return p.Spec.NodeName != "" }

@@ -51,6 +51,9 @@ func start(ctx context.Context, t *Task) error {
 	if s.cluster, err = s.survey(ctx); err != nil {
 		return err
 	}
+	if err := s.awaitProvider(ctx); err != nil {
+		return err
+	}
 	nodes, err := s.chooseNodes()
 	if err != nil {
 		return err
@@ -253,6 +256,7 @@ func (s *starter) awaitPods(ctx context.Context, nodes []string) error {
 	var mu sync.Mutex
 	progress := ""
 	var onlyPeers time.Time // since when the nodes of the check have their pods
+	proxies := newProxyWatch(s.API)
 	err := wait.For(ctx, s.Limit, wait.Condition{
 		What: "the test pods run",
 		Check: func(ctx context.Context) (bool, string, error) {
@@ -262,13 +266,15 @@ func (s *starter) awaitPods(ctx context.Context, nodes []string) error {
 			}
 			pods = listed
 			late := slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return settled(pods[n]) })
+			proxies.search(ctx)
 			mu.Lock()
 			defer mu.Unlock()
 			progress = fmt.Sprintf("%d of %d", len(nodes)-len(late), len(nodes))
 			if slices.ContainsFunc(late, func(n string) bool { return slices.Contains(s.Setup.Nodes, n) }) || onlyPeers.IsZero() {
 				onlyPeers = time.Now()
 			}
-			return len(late) == 0 || time.Since(onlyPeers) > peerLimit, progress, nil
+			isOver := !slices.ContainsFunc(late, proxies.mayRecover) || time.Since(onlyPeers) > peerLimit
+			return isOver, progress + proxies.status(late), nil
 		},
 		Progress: func(context.Context) string {
 			mu.Lock()
@@ -279,6 +285,13 @@ func (s *starter) awaitPods(ctx context.Context, nodes []string) error {
 	if _, late := errors.AsType[*wait.TimeoutError](err); err != nil && (!late || pods == nil) {
 		return err
 	}
+	s.Setup.Causes = append(s.Setup.Causes, proxies.causes(nodes)...)
+	s.notePods(ctx, nodes, pods)
+	return nil
+}
+
+// notePods records for each node whether its pod runs.
+func (s *starter) notePods(ctx context.Context, nodes []string, pods map[string]corev1.Pod) {
 	for _, node := range nodes {
 		pod, path := pods[node], Path{Kind: PodStart, From: node}
 		switch {
@@ -291,7 +304,6 @@ func (s *starter) awaitPods(ctx context.Context, nodes []string) error {
 			s.saw(path.with(Broken, phases.Foreign(s.whyNotRunning(ctx, pod))))
 		}
 	}
-	return nil
 }
 
 func settled(p corev1.Pod) bool { return running(p) || p.Status.Phase == corev1.PodFailed }

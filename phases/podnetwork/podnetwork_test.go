@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -88,6 +89,51 @@ func TestPhaseSucceedsOnlyIfPodsRun(t *testing.T) {
 			err := phases.Run(t.Context(), []phases.Phase[Task]{Phase()}, task, phases.Options{})
 			if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%s: got %v, want %q", name, err, c.want)
+			}
+		})
+	}
+}
+
+func TestWaitNamesWhatItWaitsBehind(t *testing.T) {
+	exiting := func(node string) *corev1.Pod {
+		p := pod("kube-proxy", node, false)
+		p.Status.ContainerStatuses[0].RestartCount = 2
+		p.Status.ContainerStatuses[0].State.Terminated = &corev1.ContainerStateTerminated{ExitCode: 1}
+		return p
+	}
+	refused := pod("kube-dns", "", false)
+	refused.Status.Conditions = []corev1.PodCondition{
+		{Type: corev1.PodScheduled, Reason: corev1.PodReasonUnschedulable, Message: "Insufficient cpu"},
+	}
+	for name, c := range map[string]struct {
+		other                   *corev1.Pod
+		flannelReady, endsEarly bool
+		want                    string
+	}{
+		"Proxy":          {other: exiting("cp-1"), endsEarly: true, want: "waits behind kube-proxy"},
+		"ProxyElsewhere": {other: exiting("cp-2"), want: "flannel: not ready"},
+		"Scheduler":      {other: refused, flannelReady: true, want: "Insufficient cpu"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			task, api := newTask(t), kube.NewMemory()
+			task.API = api
+			node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "cp-1"}}
+			node.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionTrue}}
+			if err := errors.Join(api.Set(node), api.Set(pod(ObjectName, "cp-1", c.flannelReady)), api.Set(c.other)); err != nil {
+				t.Fatal(err)
+			}
+			var first phases.Event
+			began := time.Now()
+			err := task.await(phases.Reporting(t.Context(), "wait", func(e phases.Event) {
+				if first.Reason == "" {
+					first = e
+				}
+			}, time.Now))
+			if !strings.Contains(first.Reason, c.want) || first.Elapsed > time.Second {
+				t.Errorf("%s: after %s, it says %q", name, first.Elapsed, first.Reason)
+			}
+			if took := time.Since(began); err == nil || !strings.Contains(err.Error(), c.want) || (took < time.Minute) != c.endsEarly {
+				t.Errorf("%s: after %s: %v", name, took, err)
 			}
 		})
 	}

@@ -1,10 +1,12 @@
 package podnetwork
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -14,15 +16,30 @@ import (
 	"github.com/hactl/hactl/phases/port/kube"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/netpolicy"
+	"github.com/hactl/hactl/phases/shared/symptom"
 )
 
-// await waits until nothing is pending.
+// await waits until nothing is pending, or kube-proxy keeps exiting: flannel and CoreDNS reach the API through a Service.
 func (t *Task) await(ctx context.Context) error {
+	var exitsSince time.Time
 	err := wait.For(ctx, t.Config.Timeouts.ControlPlane, wait.Condition{
 		What: "the pod network works", LimitName: "timeouts.controlPlaneComponentHealthCheck", Remote: true,
 		Check: func(ctx context.Context) (bool, string, error) {
 			pending := t.pending(ctx)
-			return pending == "", pending, nil
+			if pending == "" {
+				return true, "", nil
+			}
+			proxy := t.exitingProxy(ctx)
+			if proxy == nil {
+				return false, pending, nil
+			}
+			if exitsSince.IsZero() {
+				exitsSince = time.Now()
+			}
+			if time.Since(exitsSince) >= symptom.Patience {
+				return false, "", t.proxyFault(ctx, *proxy)
+			}
+			return false, "it waits behind kube-proxy, which " + symptom.KeepsExiting(*proxy), nil
 		},
 	})
 	if timeout, is := errors.AsType[*wait.TimeoutError](err); is {
@@ -36,6 +53,29 @@ func (t *Task) await(ctx context.Context) error {
 		}, timeout.Fix()...)...)
 	}
 	return err
+}
+
+// exitingProxy returns this node's pod of kube-proxy if that keeps exiting, or nil.
+func (t *Task) exitingProxy(ctx context.Context) *corev1.Pod {
+	var pods corev1.PodList
+	_ = t.API.List(ctx, &pods, metav1.NamespaceSystem, "k8s-app=kube-proxy") // pending reports the API's trouble
+	for _, pod := range pods.Items {
+		if pod.Spec.NodeName == t.Config.Node.Name && symptom.KeepsExiting(pod) != "" {
+			return &pod
+		}
+	}
+	return nil
+}
+
+func (t *Task) proxyFault(ctx context.Context, proxy corev1.Pod) error {
+	why := "it " + symptom.KeepsExiting(proxy)
+	if line := symptom.LastLogLine(ctx, t.API.Raw, proxy); line != "" {
+		why += "; its log ends with: " + line
+	}
+	return phases.CodeFailed.Fault("the pod network waits behind kube-proxy", errors.New(why)).With(
+		nodeinfo.AnyControlPlane.Look("see why", "kubectl -n kube-system logs "+proxy.Name),
+		nodeinfo.AnyControlPlane.Run("correct the machine or the KubeProxyConfiguration; then, to end the pod's back-off",
+			"kubectl -n kube-system delete pod "+proxy.Name))
 }
 
 // pending returns what keeps pods on this node from running and resolving names, or "".
@@ -90,7 +130,7 @@ func (t *Task) unready(ctx context.Context, addon, node string) string {
 		if node != "" && pod.Spec.NodeName != node {
 			continue
 		}
-		why = "not ready"
+		why = cmp.Or(symptom.Unscheduled(pod), "not ready")
 		for _, container := range pod.Status.ContainerStatuses {
 			if container.Ready {
 				return ""
