@@ -92,7 +92,7 @@ type Ports struct {
 	// Metrics returns those of a controller manager or scheduler of this node. It may be nil.
 	Metrics func(ctx context.Context, files host.Files, address string) ([]byte, error)
 	// AskServer asks any API server, whose certificate must be signed by the CA.
-	AskServer func(ctx context.Context, url string, ca []byte) (health.Answer, error)
+	AskServer func(ctx context.Context, url string, via netip.Addr, ca []byte) (health.Answer, error)
 
 	// Downloads carries the requests for release files; nil is the network.
 	Downloads http.RoundTripper

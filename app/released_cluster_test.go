@@ -139,7 +139,7 @@ func (h *releasedHost) ports() app.Ports {
 		}
 		return apiServer{c.api, c.cp1}
 	}
-	p.AskServer = func(context.Context, string, []byte) (health.Answer, error) {
+	p.AskServer = func(context.Context, string, netip.Addr, []byte) (health.Answer, error) {
 		return health.Answer{Status: 200, Date: time.Now()}, nil
 	}
 	p.DialEtcd = func(context.Context, host.Files, string, []string) (etcd.Cluster, func() error, error) {

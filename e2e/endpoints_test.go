@@ -85,7 +85,7 @@ func TestEndpointWithSeveralAddresses(t *testing.T) {
 		f.onLaptop(t, "kubectl get configmap before")
 	}
 	kubectl(t, survivor, "wait", "--for=condition=Ready=Unknown", "node/cp-1", "--timeout=3m")
-	f.cluster(t, "status", 1, "cp-1 does not answer", "The API works")
+	f.cluster(t, "status", 1, "cp-1 does not answer", "The API works", `delete the DNS record "`+name+" A ")
 	f.edit(t, "\nhosts:\n", "\nhosts:\n- {name: worker-2, address: 10.0.0.22}\n")
 	f.cluster(t, "apply --yes", 1, "Everything else is done.")
 	kubectl(t, survivor, "wait", "--for=condition=Ready", "node/worker-2", "--timeout=3m")

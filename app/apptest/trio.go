@@ -3,6 +3,7 @@ package apptest
 import (
 	"context"
 	"fmt"
+	"net/netip"
 	"net/url"
 	"syscall"
 	"testing"
@@ -84,7 +85,7 @@ func (c *Trio) Ports() app.Ports {
 	p.DialEtcd = func(context.Context, host.Files, string, []string) (etcd.Cluster, func() error, error) {
 		return c.Etcd, func() error { return nil }, nil
 	}
-	p.AskServer = func(_ context.Context, server string, _ []byte) (health.Answer, error) {
+	p.AskServer = func(_ context.Context, server string, _ netip.Addr, _ []byte) (health.Answer, error) {
 		if c.dead[server] {
 			return health.Answer{}, &url.Error{Op: "Get", URL: server, Err: syscall.EHOSTUNREACH}
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"net/netip"
 	"strings"
 	"testing"
 
@@ -51,7 +52,7 @@ func TestARefusedProbeDoesNotShowThatTheAPIWorks(t *testing.T) {
 				}
 				w.API.Intercept(func(kube.Verb, runtime.Object) error { return errors.New("etcdserver: request timed out") })
 				ports := w.Ports()
-				ports.AskServer = func(context.Context, string, []byte) (health.Answer, error) {
+				ports.AskServer = func(context.Context, string, netip.Addr, []byte) (health.Answer, error) {
 					return health.Answer{Status: http.StatusUnauthorized}, nil
 				}
 				text := statusText(t, ports, "cp-2", "cp-3")

@@ -117,6 +117,7 @@ func (x *session) task(ctx context.Context) (*health.Task, error) {
 		},
 		Sync:       m.MemberSync,
 		Ask:        m.AskServer,
+		Resolve:    m.Resolve,
 		Holders:    m.Holders(names[0]).Find,
 		ParseToken: token.Parse, Cluster: publish.FetchCluster,
 		Rollout:   func(ctx context.Context, api kube.API) *health.Rollout { return rolloutState(ctx, api, x.limit) },

@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -50,7 +51,7 @@ func TestCommandsNameAStaleCopyOfAdminConf(t *testing.T) {
 		a.DialEtcd = func(context.Context, host.Files, string, []string) (etcd.Cluster, func() error, error) {
 			return etcdtest.NewMemory("cp-1", "https://10.0.0.11:2380"), func() error { return nil }, nil
 		}
-		a.AskServer = func(context.Context, string, []byte) (health.Answer, error) {
+		a.AskServer = func(context.Context, string, netip.Addr, []byte) (health.Answer, error) {
 			return health.Answer{}, apptest.RefusedDial()
 		}
 		s, err := Status(t.Context(), a, Input{})

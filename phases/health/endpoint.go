@@ -2,22 +2,23 @@ package health
 
 import (
 	"context"
+	"net/netip"
 	"time"
 )
 
 // endpointTries is how many connections a control plane opens to the endpoint at most.
 const endpointTries = 12
 
-// reachEndpoint is reach for a control plane, which may be one of the endpoint's servers. Some load
+// reachFromBehind is reach for a control plane, which may be one of the endpoint's servers. Some load
 // balancers lose each connection that they lead back to its sender, so one lost connection proves
 // nothing. Further ones begin within the same time limit, until one gets an answer.
-func (t *Task) reachEndpoint(ctx context.Context, s *APIServer, ca []byte) {
+func (t *Task) reachFromBehind(ctx context.Context, s *APIServer, via netip.Addr, ca []byte) {
 	limit := t.timeouts().Source
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	results := make(chan APIServer, endpointTries)
 	try := func(s APIServer) {
-		t.reach(ctx, &s, ca)
+		t.reach(ctx, &s, via, ca)
 		results <- s
 	}
 	blank := *s

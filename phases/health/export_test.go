@@ -7,7 +7,5 @@ import (
 
 // Reached asks one server over the network.
 func Reached(ctx context.Context, url string, ca []byte) APIServer {
-	s := APIServer{URL: url}
-	(&Task{Now: time.Now}).reach(ctx, &s, ca)
-	return s
+	return (&Task{Now: time.Now}).ReachEndpoint(ctx, url, ca)
 }

@@ -2,6 +2,7 @@ package health
 
 import (
 	"context"
+	"net/netip"
 	"sync"
 	"time"
 
@@ -35,7 +36,9 @@ type Task struct {
 	Dial func(context.Context, EtcdAccess) (etcd.Cluster, func() error, error)
 	// Ask queries an API server, whose certificate must be signed by the CA; nil
 	// means Ask of this package.
-	Ask func(ctx context.Context, url string, ca []byte) (Answer, error)
+	Ask func(ctx context.Context, url string, via netip.Addr, ca []byte) (Answer, error)
+	// Resolve returns the addresses of a name; nil means that the endpoint is only asked by its name.
+	Resolve func(ctx context.Context, name string) ([]netip.Addr, error)
 	// Sync asks the member behind a client URL how long its disk takes to make a write safe;
 	// nil means that this is not reported.
 	Sync func(ctx context.Context, a EtcdAccess, clientURL string) (time.Duration, error)

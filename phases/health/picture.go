@@ -58,7 +58,14 @@ func (r *Report) Picture() survival.Picture {
 		p.Servers = append(p.Servers, survival.Server{Host: s.Name, State: state, Members: r.APIServers.EtcdMembers[s.Name]})
 	}
 	p.Addresses = r.EndpointAddresses
-	return p.Reconciled()
+	p = p.Reconciled() // a copy
+	for i, a := range p.Addresses {
+		isUnknownMachine := len(a.Holders) == 1 && a.Holders[0].Host == ""
+		if isUnknownMachine && r.probedEndpoint().FailsAt(a.Address) {
+			p.Addresses[i] = survival.Unseen(a.Address)
+		}
+	}
+	return p
 }
 
 // mayLackData reports whether neither a request to the API nor its datastore has shown that the data can be read.

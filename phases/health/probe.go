@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -35,8 +36,9 @@ type Answer struct {
 
 // Ask gets /readyz from the API server at url, without credentials. The server's
 // certificate must be valid for the address and signed by one of the CAs in ca
-// (PEM). Ask uses no proxy and does not follow redirects.
-func Ask(ctx context.Context, url string, ca []byte) (Answer, error) {
+// (PEM). Ask uses no proxy and does not follow redirects. If via is valid, it
+// connects to that address instead of resolving the name.
+func Ask(ctx context.Context, url string, via netip.Addr, ca []byte) (Answer, error) {
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(ca) {
 		return Answer{}, errNoCA
@@ -44,6 +46,12 @@ func Ask(ctx context.Context, url string, ca []byte) (Answer, error) {
 	transport := &http.Transport{
 		TLSClientConfig:   &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12},
 		DisableKeepAlives: true,
+	}
+	if via.IsValid() {
+		transport.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			_, port, _ := net.SplitHostPort(address) // the transport has joined them
+			return new(net.Dialer).DialContext(ctx, network, net.JoinHostPort(via.String(), port))
+		}
 	}
 	client := &http.Client{Transport: transport, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(url, "/")+"/readyz", nil)
@@ -81,14 +89,14 @@ func (t *Task) servers(ctx context.Context, n thisNode, pods *future[[]corev1.Po
 	for i := range own {
 		reach := t.reach
 		if n.server != "" && own[i].URL != n.server {
-			reach = t.reachEndpoint
+			reach = t.reachFromBehind
 		}
-		group.Go(func() { reach(ctx, &own[i], ca) })
+		group.Go(func() { t.reachEach(ctx, &own[i], ca, reach) })
 	}
 	list, err := pods.wait(ctx)
 	peers := peers(list, n.server)
 	for i := range peers {
-		group.Go(func() { t.reach(ctx, &peers[i], ca) })
+		group.Go(func() { t.reach(ctx, &peers[i], netip.Addr{}, ca) })
 	}
 	group.Wait()
 	all := append(own, peers...)
@@ -125,7 +133,7 @@ func peers(pods []corev1.Pod, own string) []APIServer {
 }
 
 // reach queries one server and fills in the result.
-func (t *Task) reach(ctx context.Context, s *APIServer, ca []byte) {
+func (t *Task) reach(ctx context.Context, s *APIServer, via netip.Addr, ca []byte) {
 	ctx, cancel := context.WithTimeout(ctx, t.timeouts().Source)
 	defer cancel()
 	asked := t.Ask
@@ -133,7 +141,7 @@ func (t *Task) reach(ctx context.Context, s *APIServer, ca []byte) {
 		asked = Ask
 	}
 	began := t.Now()
-	answer, err := asked(ctx, s.URL, ca)
+	answer, err := asked(ctx, s.URL, via, ca)
 	took := t.Now().Sub(began)
 	if err != nil {
 		s.State, s.Detail = classify(err), err.Error()

@@ -221,6 +221,8 @@ type APIServer struct {
 	// SkewSeconds is how far the server's clock is ahead of this node's, in
 	// whole seconds; nil if it is unknown.
 	SkewSeconds *int `json:"clockSkewSeconds,omitempty"`
+	// Records has each address of the endpoint's name, if there are several. State is the best of theirs.
+	Records []Record `json:"records,omitempty"`
 }
 
 // Title returns the name, or "endpoint".

@@ -79,6 +79,7 @@ func NewStatus(r *Report) *Status {
 	s.Advice = append(s.Advice, r.Services.Advice()...)
 	s.Advice = append(s.Advice, r.snapshotAdvice()...)
 	s.Advice = append(s.Advice, r.kubeVIPAdvice()...)
+	s.Advice = append(s.Advice, r.refusingRecords()...)
 	s.Advice = append(s.Advice, r.supportAdvice()...)
 	s.adviseOfCordons()
 	if r.Rollout != nil {

@@ -23,7 +23,8 @@ func (r *Report) probedEndpoint() APIServer {
 	return APIServer{}
 }
 
-// strandedAddresses returns a sentence for each address of the endpoint whose hosts are down or removed, and the fix.
+// strandedAddresses returns a sentence for each address of the endpoint that is dead, or whose hosts are down or
+// removed, and the fix.
 func (r *Status) strandedAddresses() (causes []string, fix string) {
 	p := r.picture()
 	isRemoved := func(host string) bool {
@@ -38,7 +39,8 @@ func (r *Status) strandedAddresses() (causes []string, fix string) {
 		reached.Probe = survival.Up
 	}
 	var down, strangers []string
-	for _, a := range reached.Stranded(func(host string) bool { return isRemoved(host) || r.isDown(host) }) {
+	stranded := reached.Stranded(func(host string) bool { return isRemoved(host) || r.isDown(host) })
+	for _, a := range stranded {
 		var hosts []string
 		for _, h := range a.Holders {
 			hosts = append(hosts, h.Host)
@@ -52,18 +54,43 @@ func (r *Status) strandedAddresses() (causes []string, fix string) {
 		}
 		causes = append(causes, phases.Foreign(a.Address+" belongs to "+report.Names(hosts, report.Most)+", which "+which))
 	}
-	if len(down) == 0 && p.Probe == survival.Up { // a name may get a host's address before that joins
-		return causes, "let " + phases.Foreign(report.Names(strangers, report.Most)) + " join, or " + survival.LostEndpointFix
-	}
-	if len(down) == 0 {
-		return causes, survival.LostEndpointFix
+	unexplained, giveUp := r.deadRecords(stranded)
+	causes = append(causes, unexplained...)
+	switch {
+	case len(stranded) == 0:
+		return causes, "if it should work, check its server and the firewalls on the way; otherwise " + giveUp
+	case len(down) == 0 && p.Probe == survival.Up: // a name may get a host's address before that joins
+		return causes, "let " + phases.Foreign(report.Names(strangers, report.Most)) + " join, or " + giveUp
+	case len(down) == 0:
+		return causes, giveUp
 	}
 	slices.Sort(down)
-	return causes, r.regainEndpoint(slices.Compact(down))
+	return causes, r.regainEndpoint(slices.Compact(down), giveUp)
 }
 
-// regainEndpoint returns the fix for an endpoint whose hosts are down.
-func (r *Status) regainEndpoint(down []string) string {
+// deadRecords returns a sentence for each dead address of the endpoint that is not among the stranded ones, and how
+// to do without both kinds.
+func (r *Status) deadRecords(stranded []survival.Address) (causes []string, giveUp string) {
+	endpoint := r.probedEndpoint()
+	var useless []Record
+	for _, record := range endpoint.failingRecords() {
+		switch {
+		case slices.ContainsFunc(stranded, func(a survival.Address) bool { return record.is(a.Address) }):
+			useless = append(useless, record)
+		case record.State != Refused:
+			useless = append(useless, record)
+			cause := record.Address + " fails from " + r.Node + " (" + string(record.State) + "), so clients may wait or fail"
+			causes = append(causes, phases.Foreign(cause))
+		}
+	}
+	if len(useless) == 0 {
+		return nil, survival.LostEndpointFix
+	}
+	return causes, endpoint.DeleteRecords(useless)
+}
+
+// regainEndpoint returns the fix for an endpoint whose hosts are down. Fix is how to do without them.
+func (r *Status) regainEndpoint(down []string, fix string) string {
 	var advice, mayReturn []string
 	for _, host := range down {
 		i := slices.IndexFunc(r.Down, func(d nodeinfo.DownHost) bool { return d.Host == host && d.StayOff != "" })
@@ -73,7 +100,6 @@ func (r *Status) regainEndpoint(down []string) string {
 			mayReturn = append(mayReturn, host)
 		}
 	}
-	fix := survival.LostEndpointFix
 	if len(mayReturn) > 0 {
 		fix = "bring back " + phases.Foreign(report.Names(mayReturn, report.Most)) + ", or " + fix
 	}
@@ -87,7 +113,7 @@ func doNotAnswer(hosts []string) string {
 	return "does not answer"
 }
 
-// blameGoneHosts gives the finding about the endpoint its cause, if that is a host which is down or removed.
+// blameGoneHosts gives the finding about the endpoint its cause, if that is a dead address, or a host which is down or removed.
 func (r *Status) blameGoneHosts() {
 	causes, fix := r.strandedAddresses()
 	if len(causes) == 0 || r.Etcd.Split != nil {

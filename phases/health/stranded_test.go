@@ -18,7 +18,7 @@ func TestEndpointCallsNoReplacedHostBack(t *testing.T) {
 		"OnlySilent": {down: []string{"cp-2"}, want: "bring back cp-2, or "},
 		"Both":       {down: []string{"cp-1", "cp-2"}, want: stayOff + "; bring back cp-2, or "},
 	} {
-		if got := r.regainEndpoint(c.down); got != c.want+survival.LostEndpointFix {
+		if got := r.regainEndpoint(c.down, survival.LostEndpointFix); got != c.want+survival.LostEndpointFix {
 			t.Errorf("%s: got %q", name, got)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"math/big"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"strings"
 	"sync"
@@ -44,7 +45,7 @@ type world struct {
 	etcd    *etcdtest.Memory
 	start   time.Time
 	mu      sync.Mutex
-	answers map[string]func(context.Context) (health.Answer, error) // by URL
+	answers map[string]func(context.Context) (health.Answer, error) // by URL, or by an address of the endpoint
 	dialled health.EtcdAccess
 	task    health.Task
 }
@@ -214,7 +215,10 @@ func certificate(t *testing.T, name string, until time.Time, ca bool) string {
 
 func (w *world) now() time.Time { return clock.Add(time.Since(w.start)) }
 
-func (w *world) ask(ctx context.Context, url string, _ []byte) (health.Answer, error) {
+func (w *world) ask(ctx context.Context, url string, via netip.Addr, _ []byte) (health.Answer, error) {
+	if via.IsValid() {
+		url = via.String()
+	}
 	w.mu.Lock()
 	answer := w.answers[url]
 	w.mu.Unlock()

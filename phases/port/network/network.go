@@ -25,7 +25,24 @@ type Namespace struct{ path string }
 func OfProcess(pid int) Namespace { return Namespace{"/proc/" + strconv.Itoa(pid) + "/ns/net"} }
 
 // Dial opens a connection from the namespace. Only that of this process resolves names.
-func (n Namespace) Dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
+func (n Namespace) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil || n.path != "" {
+		return n.dial(ctx, network, address)
+	}
+	addresses, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	if err != nil {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: err}
+	}
+	if len(addresses) < 2 {
+		return n.dial(ctx, network, address)
+	}
+	return dialFirst(ctx, addresses, func(ctx context.Context, a netip.Addr) (net.Conn, error) {
+		return n.dial(ctx, network, net.JoinHostPort(a.Unmap().String(), port))
+	})
+}
+
+func (n Namespace) dial(ctx context.Context, network, address string) (conn net.Conn, err error) {
 	err = n.enter(func() (err error) {
 		// With a fallback, another thread would create the socket.
 		conn, err = (&net.Dialer{FallbackDelay: -1}).DialContext(ctx, network, address)

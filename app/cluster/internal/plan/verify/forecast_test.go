@@ -1,6 +1,7 @@
 package verify_test
 
 import (
+	"net/netip"
 	"slices"
 	"testing"
 
@@ -140,4 +141,19 @@ func TestCordonsCountAgainstMaxUnavailable(t *testing.T) {
 		"AllowDisruption": {together(cordoned, allowed), []step.Step{on("worker-1", step.EvictsPods)}, ""},
 		"TheCordonedOne":  {cordoned, []step.Step{on("worker-2", step.EvictsPods)}, ""},
 	})
+}
+
+func TestADeadAddressOfTheEndpointServesNoClient(t *testing.T) {
+	const name = "api.example.com"
+	for state, want := range map[health.Reach]survival.Answer{health.OK: survival.Yes, health.Timeout: survival.Unknown} {
+		v := healthy(t)
+		endpointAt(name)(v)
+		v.State.Cluster.Addresses = map[string][]netip.Addr{name: {netip.MustParseAddr("10.0.0.9"), netip.MustParseAddr("10.0.0.11")}}
+		v.State.Cluster.Status.APIServers.Items[0].Records = []health.Record{
+			{Address: "10.0.0.9", State: state}, {Address: "10.0.0.11", State: health.OK},
+		}
+		if got := verify.Picture(v).Without(survival.Loss{Host: "cp-1", Parts: survival.Machine}); got.Answer != want {
+			t.Errorf("beside an address that is %s: %+v", state, got)
+		}
+	}
 }

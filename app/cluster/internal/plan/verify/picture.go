@@ -50,7 +50,7 @@ func (f *forecast) address(target config.HostPort) survival.Address {
 	case !f.everBalanced[target] || ip.IsLoopback():
 		a.Holders = f.stoppedBalancers(ip)
 		if len(a.Holders) == 0 { // a load balancer of the user's
-			a.Holders = []survival.Holder{{State: survival.Up}}
+			a.Holders = []survival.Holder{{State: f.stateOfForeign(target)}}
 		}
 	default:
 		for _, name := range slices.Sorted(maps.Keys(f.balancers)) {
@@ -60,6 +60,18 @@ func (f *forecast) address(target config.HostPort) survival.Address {
 		}
 	}
 	return a
+}
+
+// stateOfForeign does not count on an address that has failed while the endpoint's others worked.
+func (f *forecast) stateOfForeign(target config.HostPort) survival.State {
+	if f.Observed.Cluster == nil {
+		return survival.Up
+	}
+	entry := view.EndpointEntry(f.Observed.Cluster.Status)
+	if entry != nil && view.ServerOf(entry.URL).Port == target.Port && entry.FailsAt(target.Host) {
+		return survival.Unsure
+	}
+	return survival.Up
 }
 
 // stoppedBalancers returns the load balancer hosts that should serve an address which none serves, unless the endpoint
