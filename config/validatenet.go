@@ -205,7 +205,7 @@ func containing(list []netip.Prefix, a netip.Addr) (netip.Prefix, bool) {
 
 func (v *validator) local(path string, e Endpoint) {
 	if a := e.Address; a.IsValid() && (a.IsLoopback() || a.IsMulticast() || a.IsLinkLocalUnicast()) {
-		v.add(path+".advertiseAddress", "use the address at which the other nodes reach this node", "%s cannot be reached by other nodes", a)
+		v.add(path+".advertiseAddress", "use the address at which the other nodes reach the host", "%s cannot be reached by other nodes", a)
 	}
 }
 

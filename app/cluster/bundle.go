@@ -111,7 +111,7 @@ func renderer(helm prepare.Task, dir, version string) func(context.Context, *spe
 		program, err := helm.InstallHelm(ctx, runtime.GOOS, dir)
 		if err != nil && helm.Checksums == "" && ctx.Err() == nil {
 			return nil, phases.CodeFailed.Fault("helm runs on this machine to find the images of the charts, so it must come from its own site", err,
-				"let this machine reach that site, if need be with HTTPS_PROXY",
+				"let your machine reach that site, if need be with HTTPS_PROXY",
 				"or, to take it from a mirror, pin the sums of all files in software.checksumFile")
 		}
 		if err != nil {

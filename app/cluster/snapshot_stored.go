@@ -60,7 +60,7 @@ func (r *Snapshots) Code() phases.Code {
 func (r *Snapshots) Text(w io.Writer) error {
 	p := report.To(w)
 	if len(r.Snapshots) == 0 {
-		p.Line("Found no snapshot on the hosts. To save one on this machine: hactl cluster snapshot save")
+		p.Line("Found no snapshot on the hosts. To save one on your machine: hactl cluster snapshot save")
 	} else {
 		p.Table("NAME\tTIME\tSIZE\tKUBERNETES\tPLACE", func(row func(...string)) {
 			for _, s := range r.Snapshots {
@@ -151,7 +151,7 @@ func findSnapshot(ctx context.Context, f *fleet.Fleet, s *Spec, name string) (*S
 	}
 	fixes := []string{"see which there are: hactl cluster snapshot list", "or save a new one: hactl cluster snapshot save"}
 	if dir := s.Snapshots.Directory(); s3.IsObject(dir) && why != nil { // a reinstalled host lacks the credentials
-		fixes[1] = "or read the bucket on this machine, with hactl etcd snapshot list and copy: hactl help etcd-snapshots.md"
+		fixes[1] = "or read the bucket on your machine, with hactl etcd snapshot list and copy: hactl help etcd-snapshots.md"
 	}
 	return nil, phases.CodeUsage.Fault(fmt.Sprintf("no host that answers has the snapshot %.200q", name), why, fixes...)
 }

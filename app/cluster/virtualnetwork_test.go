@@ -19,7 +19,7 @@ func TestAVirtualAddressOutsideTheNetworkIsRefusedFirst(t *testing.T) {
 	for _, example := range []string{"stacked", "external-etcd"} {
 		simulate(t, example, func(s *site) {
 			s.maskAddresses("/32")
-			s.apply().exits(phases.CodePreflight, "10.0.0.100 is in none of the host's networks", "as in a cloud", "--control-plane-endpoint").unchanged()
+			s.apply().exits(phases.CodePreflight, "10.0.0.100 is in none of the host's networks", "as in a cloud", "as controlPlaneEndpoint;").unchanged()
 			s.maskAddresses("/30")
 			s.in.SkipCheck = true
 			s.apply().exits(phases.CodePreflight, "it has only 10.0.0.").unchanged()

@@ -109,6 +109,7 @@ func (f *flags) runs(h *cli.Program, use useCase) func(*cobra.Command, []string)
 			return nil, err
 		}
 		f.Access.Version = c.Root().Version
+		f.Access.Lacks = func(flag string) bool { return c.Flags().Lookup(flag) == nil }
 		answers := h.Streams
 		answers.In = oneByOne(h.Streams.In)
 		if !f.yes && cli.OutputFormat(c) != render.JSON {

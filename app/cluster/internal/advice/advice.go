@@ -1,5 +1,6 @@
 // Package advice turns the actions of node commands into lines that can be pasted on the operator's
-// machine. It reads no prose: a fix without an action keeps its words.
+// machine. In the words around them, it only exchanges terms: a host's name for "this machine", and a field
+// of the file for a flag.
 package advice
 
 import (
@@ -53,6 +54,8 @@ type Origin struct {
 	// Untrusted confines the commands to the speaker, and puts its name before each line, so that none
 	// passes for hactl's own.
 	Untrusted bool
+	// NoNode says that the speaker runs no kubelet, so that the file has no nodeRegistration for it.
+	NoNode bool
 	// ControlPlanes are those of the file; nil if they are not known.
 	ControlPlanes []string
 	// Answers reports whether a host answers over SSH; nil if that is not known.
@@ -63,6 +66,8 @@ type Origin struct {
 	Listed func(host string) bool
 	// Recovers says that the advice is for a recovery, during which most cluster commands refuse.
 	Recovers bool
+	// Lacks reports whether the command that was run has no flag of this name; nil if that is not known.
+	Lacks func(flag string) bool
 }
 
 // Of returns the origin of trusted advice for a host.
@@ -97,7 +102,11 @@ func (o Origin) Findings(findings []phases.Finding) {
 
 func (o Origin) render(fixes []string, actions []nodeinfo.Action) (list []nodeinfo.Action) {
 	for _, given := range nodeinfo.Pair(fixes[:min(len(fixes), mostFixes)], actions) {
-		for _, a := range o.lines(o.Confine(bounded(given))) {
+		given = o.Reword(bounded(given))
+		if given.String() == "" {
+			continue
+		}
+		for _, a := range o.lines(o.Confine(given)) {
 			if o.Untrusted {
 				a = a.Under(Source(o.Speaker))
 			}

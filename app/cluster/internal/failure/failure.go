@@ -79,9 +79,7 @@ func (l *List) Err() error {
 func (l *List) groups() (groups [][]string) {
 	index := map[string]int{}
 	for _, host := range slices.Sorted(maps.Keys(l.faults)) {
-		// Equal fixes differ in the host that has given them.
-		anonymous := strings.NewReplacer(advice.Source(host), "", advice.On(host, ""), "")
-		key := l.faults[host].Error() + anonymous.Replace(fmt.Sprint(l.faults[host].Fixes))
+		key := l.faults[host].Error() + anonymous(host, l.faults[host].Fixes)
 		if _, seen := index[key]; !seen {
 			index[key] = len(groups)
 			groups = append(groups, nil)
@@ -89,6 +87,20 @@ func (l *List) groups() (groups [][]string) {
 		groups[index[key]] = append(groups[index[key]], host)
 	}
 	return groups
+}
+
+// anonymous returns fixes without the name of the host that has given them, in which equal ones differ. Those that
+// hactl cluster has written about the host keep it, because each host needs its own.
+func anonymous(host string, fixes []string) string {
+	var words []string
+	for _, fix := range fixes {
+		own := strings.FieldsFunc(fix, func(r rune) bool { return strings.ContainsRune(" ,:;'", r) })
+		if strings.Contains(fix, advice.Source(host)) || strings.Contains(fix, advice.On(host, "")) {
+			own = slices.DeleteFunc(own, func(word string) bool { return word == host })
+		}
+		words = append(words, own...)
+	}
+	return strings.Join(words, " ")
 }
 
 // On returns an error with the name of its host, or nil.

@@ -125,7 +125,7 @@ func (b Binaries) For(arch string) (Binary, error) {
 // SumFile returns the SHA-256 of a regular local file, in hexadecimal.
 func SumFile(name string) (string, error) {
 	if info, err := os.Stat(name); err != nil || !info.Mode().IsRegular() {
-		return "", phases.CodeUsage.Fault(name+" is not a regular file", err, "name a file on this machine")
+		return "", phases.CodeUsage.Fault(name+" is not a regular file", err, "name a file on your machine")
 	}
 	f, err := os.Open(name)
 	if err != nil {

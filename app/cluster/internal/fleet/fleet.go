@@ -39,6 +39,8 @@ type Event struct {
 // Options say how hosts are reached.
 type Options struct {
 	Dialer remote.Dialer
+	// Lacks reports whether the command that was run has no flag of this name; nil if that is not known.
+	Lacks func(flag string) bool
 	// Binary returns hactl for Linux on an architecture, as Go names it.
 	Binary func(arch string) (Binary, error)
 	// Version is that of the operator's hactl, "" if it is not known.

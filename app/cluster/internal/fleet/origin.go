@@ -14,7 +14,7 @@ func (f *Fleet) Answers(name string) bool {
 func (h *Host) Origin() advice.Origin {
 	return advice.Origin{
 		Speaker: h.Name, Untrusted: h.Role.Untrusted(), ControlPlanes: h.fleet.planes, Answers: h.fleet.Answers, Silent: h.fleet.isSilent,
-		Listed: h.fleet.options.Listed, Recovers: h.fleet.options.Recovers,
+		Listed: h.fleet.options.Listed, Recovers: h.fleet.options.Recovers, Lacks: h.fleet.options.Lacks, NoNode: !h.Role.IsNode(),
 	}
 }
 

@@ -87,6 +87,9 @@ func (o *output) decode(text []byte) {
 	case l.Type == "event" && l.Phase != "" && o.events != nil:
 		var code string
 		_ = json.Unmarshal(l.Code, &code) // most events have none
+		if l.Kind == phases.Warning {
+			l.Reason = advice.WithFields(clip(l.Reason))
+		}
 		o.events(Event{
 			Kind: l.Kind, Phase: phases.Foreign(l.Phase), Reason: clip(l.Reason), Code: phases.Foreign(code),
 			Elapsed: time.Duration(l.Seconds * float64(time.Second)),

@@ -148,7 +148,7 @@ func probe(ctx context.Context, f *fleet.Fleet, h *fleet.Host, setup check.Setup
 	if err == nil {
 		var seen *check.Observation
 		if seen, err = run[check.Observation](ctx, f, h, input, "probe", "--timeout", limit.String()); err == nil {
-			return confined(*seen, h.Origin()), nil
+			return confined(reworded(*seen), h.Origin()), nil
 		}
 	}
 	var seen check.Observation
@@ -156,6 +156,19 @@ func probe(ctx context.Context, f *fleet.Fleet, h *fleet.Host, setup check.Setup
 		seen.Paths = append(seen.Paths, check.Unprobed(kind, "", failure.AsFault(err).What))
 	}
 	return seen, err
+}
+
+// reworded keeps "this node" in a node's fixes from being taken for the lead. It names none, because the fixes of
+// several nodes become one.
+func reworded(seen check.Observation) check.Observation {
+	var anyNode advice.Origin
+	for i, c := range seen.Causes {
+		seen.Causes[i].Fix = anyNode.Words(c.Fix)
+		for j, a := range c.Actions {
+			c.Actions[j] = anyNode.Reword(a)
+		}
+	}
+	return seen
 }
 
 // confined keeps the fixes of an untrusted node to itself. Readdressed takes all fixes for the lead's.

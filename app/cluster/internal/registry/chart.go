@@ -51,7 +51,8 @@ func (c *Client) Chart(ctx context.Context, ch *spec.Chart) ([]byte, error) {
 	}
 	if err != nil {
 		return nil, phases.CodePreflight.Fault(fmt.Sprintf("%s: cannot get %s %s", c.spec.Place(ch), ch.Reference, ch.Version), errors.New(phases.Foreign(err.Error())),
-			"check its name and version, and that this machine reaches the server", "for a private one, add its host to registries, with caFile and loginFile")
+			"check its name and version, and that your machine reaches the server",
+			"for a private one, add its host to registries, with caFile and loginFile")
 	}
 	if sum := chart.Digest(d.archive); ch.Digest != "" && !slices.Contains(append(d.digests, sum), ch.Digest) {
 		return nil, phases.CodePreflight.Fault(c.spec.Place(ch)+": the chart does not match its digest", errors.New("the server's archive has "+sum),

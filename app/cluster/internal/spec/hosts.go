@@ -107,7 +107,7 @@ func (l *loader) checkRegistrations() {
 		for _, p := range join.Validate() {
 			if p.Path == "nodeRegistration.name" {
 				if IsName(h.Name) {
-					l.problem(fmt.Sprintf("hosts[%d].name", i), p.Fix, "%s", p.What)
+					l.problem(fmt.Sprintf("hosts[%d].name", i), "choose a shorter name", "%s", p.What)
 				}
 			} else if strings.HasPrefix(p.Path, "nodeRegistration.") {
 				l.problem(fmt.Sprintf("hosts[%d].%s", i, p.Path), p.Fix, "%s", p.What)

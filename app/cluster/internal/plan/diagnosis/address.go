@@ -32,6 +32,6 @@ func FormerAddress(h spec.Host, f *nodeinfo.Facts) (former netip.Addr) {
 func FollowMove(h spec.Host, former netip.Addr) []string {
 	return []string{
 		"let the cluster follow: hactl cluster apply",
-		"or only this host: " + advice.On(h.Name, "hactl node set-address "+h.Address.String()+" --from "+former.String()),
+		"or only " + h.Name + ": " + advice.On(h.Name, "hactl node set-address "+h.Address.String()+" --from "+former.String()),
 	}
 }

@@ -37,7 +37,7 @@ func (a attempt) unknownKeyFixes() []string {
 	const accept = "--accept-new-host-keys (not for jump hosts)"
 	if file := setting(a.settings, "userknownhostsfile"); file == os.DevNull || file == "none" {
 		return []string{
-			"remove UserKnownHostsFile " + file + " for this host from your SSH configuration, because ssh remembers no key with it",
+			"remove UserKnownHostsFile " + file + " for the host from your SSH configuration, because ssh remembers no key with it",
 			"then trust the key on first use: " + accept,
 		}
 	}
