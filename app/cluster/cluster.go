@@ -24,6 +24,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/remote/ssh"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -63,6 +64,10 @@ type Input struct {
 	// if that is nil too, Apply skips them.
 	AllowTakeover   bool
 	ConfirmTakeover func(context.Context, *Result) error
+	// AskEndpoint asks the endpoint of a kubeconfig from the operator's machine, and Warn then gets what stands in
+	// the way of kubectl. If AskEndpoint is nil, neither is called.
+	AskEndpoint func(ctx context.Context, url string, ca []byte) health.APIServer
+	Warn        func(text string)
 
 	bundle *bundle.Bundle // see UseBundle
 }

@@ -58,8 +58,17 @@ func Operator() string {
 	return strings.ToValidUTF8(name, "_") // a certificate can have no other text
 }
 
-// Kubeconfig has the first control plane that can do so issue a kubeconfig.
+// Kubeconfig has the first control plane that can do so issue a kubeconfig, and warns if kubectl will not get through.
 func Kubeconfig(ctx context.Context, in Input, u User) (string, error) {
+	return issue(ctx, in, u, func(issued *clientcmdapi.Config) (kubectlTarget, error) {
+		name := cmp.Or(issued.Contexts[issued.CurrentContext], &clientcmdapi.Context{}).Cluster
+		entry := cmp.Or(issued.Clusters[name], clientcmdapi.NewCluster())
+		return kubectlTarget{Cluster: entry, name: name, flags: []string{"--kubeconfig", "FILE"}}, nil
+	})
+}
+
+// issue passes a new kubeconfig to store, and then tries the cluster that this returns.
+func issue(ctx context.Context, in Input, u User, store func(*clientcmdapi.Config) (kubectlTarget, error)) (string, error) {
 	f, err := fleet.Connect(ctx, in.Spec.Present(spec.ControlPlane), in.Access)
 	if err != nil {
 		return "", err
@@ -72,13 +81,20 @@ func Kubeconfig(ctx context.Context, in Input, u User) (string, error) {
 	problems := silence(f)
 	for _, h := range f.Hosts {
 		r, err := fleet.Ask[struct{ Kubeconfig string }](ctx, h, args...)
-		if err == nil {
-			if err := checkSelfContained(r.Kubeconfig); err != nil {
-				return "", failure.On(h.Name, err)
-			}
-			return u.withAlias(r.Kubeconfig)
+		if err != nil {
+			problems.Add(h.Name, err)
+			continue
 		}
-		problems.Add(h.Name, err)
+		issued, err := loadSelfContained(r.Kubeconfig)
+		if err != nil {
+			return "", failure.On(h.Name, err)
+		}
+		target, err := store(issued)
+		if err != nil {
+			return "", err
+		}
+		in.warnOfEndpoint(ctx, h, target)
+		return u.withAlias(r.Kubeconfig)
 	}
 	return "", problems.Err()
 }
@@ -106,21 +122,21 @@ func (u User) withAlias(kubeconfig string) (string, error) {
 
 var errNoContext = errors.New("the control plane's kubeconfig has no current context")
 
-// checkSelfContained refuses a kubeconfig with which a host could run programs or read files here.
-func checkSelfContained(kubeconfig string) error {
+// loadSelfContained refuses a kubeconfig with which a host could run programs or read files here.
+func loadSelfContained(kubeconfig string) (*clientcmdapi.Config, error) {
 	c, err := clientcmd.Load([]byte(kubeconfig))
 	if err != nil || len(c.AuthInfos) == 0 {
-		return errors.New("its answer is not a kubeconfig")
+		return nil, errors.New("its answer is not a kubeconfig")
 	}
 	for _, u := range c.AuthInfos {
 		if u.Exec != nil || u.AuthProvider != nil || u.TokenFile+u.ClientKey+u.ClientCertificate != "" {
-			return errors.New("its kubeconfig refers to local programs or files")
+			return nil, errors.New("its kubeconfig refers to local programs or files")
 		}
 	}
 	for _, cluster := range c.Clusters {
 		if cluster.CertificateAuthority != "" {
-			return errors.New("its kubeconfig refers to local programs or files")
+			return nil, errors.New("its kubeconfig refers to local programs or files")
 		}
 	}
-	return nil
+	return c, nil
 }

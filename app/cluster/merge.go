@@ -14,6 +14,7 @@ import (
 
 	"github.com/hactl/hactl/app"
 	"github.com/hactl/hactl/app/cluster/internal/export"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/phases"
@@ -52,14 +53,25 @@ func MergeKubeconfig(ctx context.Context, in Input, u User, name string) (*Merge
 		name = "hactl-" + export.Endpoint(in.Spec).Host
 	}
 	name = cmp.Or(name, in.Spec.Cluster.Name)
-	text, err := Kubeconfig(ctx, in, u)
+	r := &Merged{Context: name}
+	text, err := issue(ctx, in, u, func(issued *clientcmdapi.Config) (kubectlTarget, error) {
+		entry, err := r.merge(issued)
+		if err != nil {
+			return kubectlTarget{}, err
+		}
+		endpoint := issued.Clusters[issued.Contexts[issued.CurrentContext].Cluster]
+		return kubectlTarget{Cluster: entry, name: name, isDetour: isDetour(entry, endpoint)}, nil
+	})
 	if err != nil {
 		return nil, err
 	}
-	issued, err := clientcmd.Load([]byte(text))
-	if err != nil {
-		return nil, err
-	}
+	r.Expires = app.KubeconfigExpiry(text)
+	return r, nil
+}
+
+// merge writes the entries for r.Context, and returns that of the cluster.
+func (r *Merged) merge(issued *clientcmdapi.Config) (*clientcmdapi.Cluster, error) {
+	name := r.Context
 	chosen := cmp.Or(issued.Contexts[issued.CurrentContext], &clientcmdapi.Context{})
 	cluster, user := issued.Clusters[chosen.Cluster], issued.AuthInfos[chosen.AuthInfo]
 	if cluster == nil || user == nil {
@@ -75,14 +87,18 @@ func MergeKubeconfig(ctx context.Context, in Input, u User, name string) (*Merge
 	}
 	// Entries that exist keep their other settings, such as a proxy or a namespace, and their file.
 	entry := cmp.Or(own.Clusters[name], clientcmdapi.NewCluster())
-	entry.Server, entry.CertificateAuthorityData, entry.CertificateAuthority = cluster.Server, cluster.CertificateAuthorityData, ""
+	if !isDetour(entry, cluster) {
+		entry.Server = cluster.Server
+	}
+	entry.CertificateAuthorityData = cluster.CertificateAuthorityData
+	entry.CertificateAuthority = ""
 	login := cmp.Or(own.AuthInfos[name], clientcmdapi.NewAuthInfo())
 	login.ClientCertificateData, login.ClientKeyData, login.ClientCertificate, login.ClientKey = user.ClientCertificateData, user.ClientKeyData, "", ""
 	own.Clusters[name], own.AuthInfos[name] = entry, login
 	own.Contexts[name] = cmp.Or(own.Contexts[name], &clientcmdapi.Context{Cluster: name, AuthInfo: name})
 	own.CurrentContext = cmp.Or(own.CurrentContext, name)
-	r := &Merged{File: cmp.Or(login.LocationOfOrigin, files.GetDefaultFilename()), Context: name, Current: own.CurrentContext == name}
-	r.Expires = app.KubeconfigExpiry(text)
+	r.File = cmp.Or(login.LocationOfOrigin, files.GetDefaultFilename())
+	r.Current = own.CurrentContext == name
 	if err := makePrivate(r.File); err != nil {
 		return nil, phases.CodeUnsafe.Fault("other users may read "+r.File+", which would get your key", err,
 			"name a file of your own in KUBECONFIG")
@@ -90,7 +106,13 @@ func MergeKubeconfig(ctx context.Context, in Input, u User, name string) (*Merge
 	if err := clientcmd.ModifyConfig(files, *own, false); err != nil {
 		return nil, fmt.Errorf("write %s: %w", r.File, err)
 	}
-	return r, nil
+	return entry, nil
+}
+
+// isDetour reports whether the user's entry reaches a cluster's endpoint by another address, such as a tunnel's.
+func isDetour(entry, cluster *clientcmdapi.Cluster) bool {
+	endpoint := view.ServerOf(cluster.Server).Host
+	return endpoint != "" && entry.TLSServerName == endpoint && view.ServerOf(entry.Server).Host != endpoint
 }
 
 // takenByOther lets a cluster keep its name after its endpoint or its CA has changed.
@@ -99,6 +121,7 @@ func takenByOther(own *clientcmdapi.Config, name string, cluster *clientcmdapi.C
 	if entry == nil {
 		return context != nil || own.AuthInfos[name] != nil
 	}
-	same := entry.Server == cluster.Server || bytes.Equal(entry.CertificateAuthorityData, cluster.CertificateAuthorityData)
+	sameEndpoint := entry.Server == cluster.Server || isDetour(entry, cluster)
+	same := sameEndpoint || bytes.Equal(entry.CertificateAuthorityData, cluster.CertificateAuthorityData)
 	return !same || context != nil && (context.Cluster != name || context.AuthInfo != name)
 }

@@ -88,6 +88,8 @@ func newKubeconfig(h *cli.Program) *cobra.Command {
 	}
 	c.PreRunE = func(c *cobra.Command, _ []string) error { return chooseName(c, &user) }
 	c.RunE = f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
+		in.AskEndpoint = cluster.AskEndpoint
+		in.Warn = f.warn
 		if merge {
 			return cluster.MergeKubeconfig(ctx, in, user, name)
 		}

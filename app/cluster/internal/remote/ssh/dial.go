@@ -139,7 +139,7 @@ func (d *Dialer) login(ctx context.Context, destination, settings string) (*conn
 	if master.Process == nil {
 		return nil, cannotStart(err)
 	}
-	failed := attempt{destination: destination, flags: d.loginFlags(destination), settings: settings}
+	failed := attempt{destination: destination, flags: d.options.LoginFlags(destination), settings: settings}
 	return nil, failed.loginError(stdout.String(), stderr.String())
 }
 
@@ -157,16 +157,16 @@ func (d *Dialer) flags(destination string) []string {
 		"-oControlPersist=no", "-oRemoteCommand=none",
 		"-oServerAliveInterval=5", "-oServerAliveCountMax=4",
 	}
-	return append(flags, d.loginFlags(destination)...)
+	return append(flags, d.options.LoginFlags(destination)...)
 }
 
-// loginFlags are those that decide where and as whom ssh logs in.
-func (d *Dialer) loginFlags(destination string) (flags []string) {
-	if d.options.ConfigFile != "" {
-		flags = append(flags, "-F", d.options.ConfigFile)
+// LoginFlags are those that decide where and as whom ssh logs in.
+func (o Options) LoginFlags(destination string) (flags []string) {
+	if o.ConfigFile != "" {
+		flags = append(flags, "-F", o.ConfigFile)
 	}
-	if d.options.User != "" && !strings.Contains(destination, "@") {
-		flags = append(flags, "-l", d.options.User)
+	if o.User != "" && !strings.Contains(destination, "@") {
+		flags = append(flags, "-l", o.User)
 	}
 	return flags
 }

@@ -11,7 +11,7 @@ import (
 // Shell logs in with the streams of c, and returns ssh's exit code. The signals of the terminal
 // belong to that shell, so no context ends it.
 func (d *Dialer) Shell(destination string, c remote.Command) (int, error) {
-	ssh := exec.Command("ssh", append(d.loginFlags(destination), d.hostKeyFlag(), "--", destination)...)
+	ssh := exec.Command("ssh", append(d.options.LoginFlags(destination), d.hostKeyFlag(), "--", destination)...)
 	ssh.Stdin, ssh.Stdout, ssh.Stderr = c.Stdin, c.Stdout, c.Stderr
 	err := ssh.Run()
 	if exit, ended := errors.AsType[*exec.ExitError](err); ended {
