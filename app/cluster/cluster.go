@@ -75,6 +75,12 @@ type Input struct {
 // Load reads a cluster's file; see spec.Load.
 func Load(source, dir string, data []byte) (*Spec, error) { return spec.Load(source, dir, data) }
 
+// FirstFileFix says how to get a cluster's file.
+const FirstFileFix = spec.FirstFileFix
+
+// IsForeign reports whether a file has nothing of a cluster's file, like that of another installer.
+func IsForeign(data []byte) bool { return spec.IsForeign(data) }
+
 // OverSSH returns the access to real hosts. Binaries are builds of hactl for hosts that cannot
 // run this one.
 func OverSSH(o SSHOptions, binaries []string, notify func(Event)) (Access, error) {

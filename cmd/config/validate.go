@@ -2,10 +2,12 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -32,6 +34,10 @@ func newValidate(h *cli.Program) *cobra.Command {
 				return nil, err
 			}
 			docs, err := loadStrictly(file, data)
+			if invalid, is := errors.AsType[*kubeadm.Error](err); is && !h.Kubeadm && cluster.IsForeign(data) {
+				first := &invalid.Problems[0]
+				first.Fix = strings.TrimPrefix(first.Fix+"; if the file is another installer's: ", "; ") + cluster.FirstFileFix
+			}
 			if err != nil {
 				return nil, err
 			}

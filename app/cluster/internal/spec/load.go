@@ -50,6 +50,10 @@ func (l *loader) load(data []byte) (*Spec, error) {
 		return nil, err
 	}
 	switch {
+	case len(failure.Problems) > 0 && len(l.Documents.Kinds) == 0 && IsForeign(data): // to correct it leads nowhere
+		first := failure.Problems[0]
+		first.Fix = FirstFileFix
+		return nil, &kubeadm.Error{Source: source, Problems: []config.Problem{first}}
 	case l.Documents.Hosts != nil && l.Documents.Init != nil:
 		l.warnOfUnmatched()
 		l.warnOfTwoMembers()
@@ -63,7 +67,7 @@ func (l *loader) load(data []byte) (*Spec, error) {
 		l.checkKeyless()
 		l.Kept = slices.DeleteFunc(l.keep, l.sets)
 	case err == nil: // otherwise, the document may only be unreadable
-		l.problem("", "start from an example: hactl help examples/stacked.yaml, or from: hactl cluster import HOST",
+		l.problem("", "start from an example: hactl help examples/stacked.yaml; or, "+FirstFileFix,
 			"needs a ClusterConfiguration and a Hosts document")
 	}
 	if l.addProblems(failure); len(failure.Problems) > 0 {
