@@ -54,8 +54,9 @@ func (a attempt) changedKeyFixes(complaint string) []string {
 		}
 	}
 	return []string{
-		"find out whether the machine was reinstalled; otherwise, someone may be intercepting the connection",
-		"if it was, remove its old key: " + remote.Quote(remove...),
+		"see on its console whether it has a new address or was reinstalled; otherwise, someone may be intercepting the connection",
+		"if DHCP has moved it, this is another machine's key; follow: hactl help configuration.md when-an-ip-address-changes",
+		"if it was reinstalled, remove its old key: " + remote.Quote(remove...),
 		"then add the new one to known_hosts, or trust it on first use: --accept-new-host-keys",
 	}
 }

@@ -73,6 +73,7 @@ func TestAdviceFollowsTheSSHConfiguration(t *testing.T) {
 		"an alias may have the key":    {"192.0.2.11", "", unknown, "field ssh", "UserKnownHostsFile"},
 		"no key is remembered":         {"box", "userknownhostsfile /dev/null", unknown, "remove UserKnownHostsFile /dev/null", "add it to known_hosts"},
 		"the key is not the alias's":   {"box", alias, "Host key for [192.0.2.11]:2222" + changed, "ssh-keygen -R '[192.0.2.11]:2222' -f /srv/hosts\nthen", "box"},
+		"the host may have moved":      {"192.0.2.11", "", "Host key for 192.0.2.11" + changed, "if DHCP has moved it", "alias"},
 		"the key is a jump host's":     {"box", alias, "Host key for jump" + changed, "ssh-keygen -R HOST", "192.0.2.11"},
 	} {
 		dir := t.TempDir()
