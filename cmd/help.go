@@ -42,18 +42,35 @@ func addManual(root *cobra.Command) {
 			return cli.Usage(fmt.Sprintf("the manual has no page %.80q", name), fixes...)
 		default: // released versions succeed here, with the general help
 			ofCommand(c, args)
-			c.PrintErrf("\nNo command or page is called %.80q. Try:\n", name)
-			for _, line := range append(nearestTopics(name), "hactl help manual") {
-				c.PrintErrln("  " + line)
-			}
+			suggestTopics(c, name, strings.Fields(strings.Join(args, " ")))
 		}
 		return nil
 	}
 }
 
+// suggestTopics names the pages and sections with a name like an unknown one, and the sections that mention the words.
+func suggestTopics(c *cobra.Command, name string, words []string) {
+	const maxMentions = 8
+	near := nearestTopics(name)
+	c.PrintErrf("\nNo command or page is called %.80q. Try:\n", name)
+	for _, line := range append(near, "hactl help manual") {
+		c.PrintErrln("  " + line)
+	}
+	topics := slices.DeleteFunc(page.Mentions(words), func(topic string) bool { return slices.Contains(near, "hactl help "+topic) })
+	if len(topics) > 0 {
+		c.PrintErrf("These sections mention %.80q:\n", strings.Join(words, " "))
+	}
+	for _, topic := range topics[:min(len(topics), maxMentions)] {
+		c.PrintErrln("  hactl help " + topic)
+	}
+	if len(topics) > maxMentions {
+		c.PrintErrf("  and %d more\n", len(topics)-maxMentions)
+	}
+}
+
 func listPages(w io.Writer) error {
 	table := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprint(table, "Print a page with: hactl help PAGE [SECTION]\n")
+	fmt.Fprint(table, "Print a page with: hactl help PAGE [SECTION]\nFind the sections that mention a word: hactl help WORD\n")
 	for _, g := range page.Contents() {
 		fmt.Fprintf(table, "\n%s:\n", g.Title)
 		for _, p := range g.Pages {
