@@ -45,6 +45,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/disk"
 	"github.com/hactl/hactl/phases/shared/kubeletunit"
 	"github.com/hactl/hactl/phases/shared/listeners"
+	"github.com/hactl/hactl/phases/shared/staticpods"
 	"github.com/hactl/hactl/phases/shared/units"
 	"github.com/hactl/hactl/phases/snapshot"
 )
@@ -91,7 +92,7 @@ type Ports struct {
 	// Metrics returns those of a controller manager or scheduler of this node. It may be nil.
 	Metrics func(ctx context.Context, files host.Files, address string) ([]byte, error)
 	// AskServer asks any API server, whose certificate must be signed by the CA.
-	AskServer func(ctx context.Context, url string, ca []byte) (health.Answer, error)
+	AskServer func(ctx context.Context, url string, via netip.Addr, ca []byte) (health.Answer, error)
 
 	// Downloads carries the requests for release files; nil is the network.
 	Downloads http.RoundTripper
@@ -393,7 +394,7 @@ func healthy(ctx context.Context, url string) error {
 	}
 	resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return fmt.Errorf("answers %s", resp.Status)
+		return staticpods.StatusError(resp.StatusCode)
 	}
 	return nil
 }

@@ -24,6 +24,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/remote/ssh"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -63,12 +64,22 @@ type Input struct {
 	// if that is nil too, Apply skips them.
 	AllowTakeover   bool
 	ConfirmTakeover func(context.Context, *Result) error
+	// AskEndpoint asks the endpoint of a kubeconfig from the operator's machine, and Warn then gets what stands in
+	// the way of kubectl. If AskEndpoint is nil, neither is called.
+	AskEndpoint func(ctx context.Context, url string, ca []byte) health.APIServer
+	Warn        func(text string)
 
 	bundle *bundle.Bundle // see UseBundle
 }
 
 // Load reads a cluster's file; see spec.Load.
 func Load(source, dir string, data []byte) (*Spec, error) { return spec.Load(source, dir, data) }
+
+// FirstFileFix says how to get a cluster's file.
+const FirstFileFix = spec.FirstFileFix
+
+// IsForeign reports whether a file has nothing of a cluster's file, like that of another installer.
+func IsForeign(data []byte) bool { return spec.IsForeign(data) }
 
 // OverSSH returns the access to real hosts. Binaries are builds of hactl for hosts that cannot
 // run this one.

@@ -3,6 +3,7 @@
 package ready
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +37,8 @@ type Task struct {
 	// Healthy gets a health URL without verifying the server's certificate,
 	// which is self-signed. It returns nil for status 200.
 	Healthy func(ctx context.Context, url string) error
+
+	awaited bool // the phase has seen all components healthy
 }
 
 // Phase is phase wait-control-plane.
@@ -69,6 +72,7 @@ func apply(ctx context.Context, t *Task) error {
 			cancel(err)
 		}
 	}
+	t.awaited = first == nil
 	return t.diagnose(whole, first)
 }
 
@@ -107,10 +111,6 @@ func (t *Task) components(ctx context.Context) ([]wait.Condition, error) {
 			return nil, phases.CodeFailed.Fault("the manifest of "+name+" cannot be read", err,
 				"write it with: hactl init phase "+manifestPhase(name))
 		}
-		if staticpods.HealthURL(pod) == "" {
-			return nil, phases.CodeFailed.Fault("the manifest of "+name+" has no startup probe with a health URL", nil,
-				"rewrite it with: hactl init phase "+manifestPhase(name))
-		}
 		if name == membership.PodName { // the first
 			loading = symptom.NewLoading(t.Host, membership.PodFlags(pod)("data-dir"))
 		}
@@ -120,7 +120,7 @@ func (t *Task) components(ctx context.Context) ([]wait.Condition, error) {
 }
 
 func (t *Task) component(ctx context.Context, name string, pod *corev1.Pod, loading *symptom.Loading) wait.Condition {
-	ask := func(ctx context.Context) error { return t.Healthy(ctx, staticpods.HealthURL(pod)) }
+	ask := func(ctx context.Context) error { return t.answers(ctx, name, pod) }
 	before := symptom.Dead(ctx, t.Runtime, name)
 	var peek func(context.Context) bool
 	if name == "kube-apiserver" {
@@ -153,6 +153,17 @@ func (t *Task) component(ctx context.Context, name string, pod *corev1.Pod, load
 			return false, t.status(ctx, name, err), final(err)
 		},
 	}
+}
+
+// answers asks a component for its health. One whose probes have no URL, as after a patch, only has to run.
+func (t *Task) answers(ctx context.Context, name string, pod *corev1.Pod) error {
+	if url := cmp.Or(staticpods.HealthURL(pod), staticpods.LiveURL(pod)); url != "" {
+		return t.Healthy(ctx, url)
+	}
+	if c, ok := symptom.Newest(ctx, t.Runtime, name); !ok || c.State != cri.Running {
+		return errors.New("it does not run")
+	}
+	return nil
 }
 
 // final returns err if waiting cannot help, such as for a missing kubeconfig.
