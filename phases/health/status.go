@@ -48,6 +48,9 @@ type Status struct {
 	Needed []NeededHost `json:"neededHosts,omitempty"`
 	// Losses are the hosts whose loss would cost something. It is nil if the pods have not been read.
 	Losses []nodeinfo.HostLoss `json:"hostLosses,omitzero"`
+	// Starting names the pods of the control plane and of hactl that are not ready yet, and may only be starting. Within
+	// a few minutes, each is ready or among the findings.
+	Starting []string `json:"starting,omitempty"`
 	// UnreadyWorkloads have no ready pod. They need no attention.
 	UnreadyWorkloads []nodeinfo.UnreadyWorkload `json:"unreadyWorkloads,omitempty"`
 	// Down are the hosts that do not answer.
