@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"syscall"
 
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -80,6 +81,8 @@ func (p *proof) check(ctx context.Context) (bool, string, error) {
 	status, _ := errors.AsType[staticpods.StatusError](err)
 	refuses, seen := status.Refuses(), err.Error()
 	switch {
+	case errors.Is(err, syscall.ECONNREFUSED) && p.Healthy(ctx, staticpods.HealthURL(pod)) == nil:
+		refuses = true // it runs, and the other probe asks the wrong port
 	case !refuses:
 		seen = p.status(ctx, p.name, err)
 	case p.name == "kube-apiserver": // one that starts refuses everybody but administrators, until it has read the roles

@@ -8,10 +8,36 @@ import (
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"sigs.k8s.io/yaml"
+
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/shared/staticpods"
+	"github.com/hactl/hactl/templates/staticpod"
 )
+
+func TestProveFindsAProbeWithTheWrongPort(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t)
+		n.healthyBut()
+		pod, err := staticpod.Read(t.Context(), n.host, dir, "kube-scheduler")
+		if err != nil {
+			t.Fatal(err)
+		}
+		get := &corev1.HTTPGetAction{Path: "/livez", Port: intstr.FromInt32(10251)}
+		staticpod.Main(pod).LivenessProbe = &corev1.Probe{ProbeHandler: corev1.ProbeHandler{HTTPGet: get}}
+		manifest, err := yaml.Marshal(pod)
+		if err := errors.Join(err, n.host.WriteFile(t.Context(), dir+"/kube-scheduler.yaml", manifest, 0o600), n.run()); err != nil {
+			t.Fatal(err)
+		}
+		n.answer("http://127.0.0.1:10251/livez", syscall.ECONNREFUSED)
+		if err := n.task.Prove(t.Context()); err == nil || !strings.Contains(err.Error(), "kube-scheduler") {
+			t.Errorf("got %v", err)
+		}
+	})
+}
 
 func TestProve(t *testing.T) {
 	const probe = "https://10.0.0.11:6443/livez"
