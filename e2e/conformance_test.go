@@ -8,7 +8,9 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"sigs.k8s.io/yaml"
 
@@ -110,8 +112,15 @@ func (c conformanceLab) keepPullsInLab(t *testing.T) {
 // passes runs a part of the suite, and checks that hactl finds nothing wrong with the cluster afterwards.
 func (c conformanceLab) passes(t *testing.T, part conformancePart) {
 	c.keepPullsInLab(t)
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	if !part.isSerial { // those tests taint and fill the nodes
+		watching.Go(func() { c.staysCalm(t) })
+	}
+	specs := c.runSuite(t, part)
+	watching.Wait()
 	passed := 0
-	for _, spec := range c.runSuite(t, part) {
+	for _, spec := range specs {
 		if spec.State != "passed" {
 			t.Errorf("%s: %s: %s", spec.State, spec.name(), spec.Failure.Message)
 			continue
@@ -127,6 +136,21 @@ func (c conformanceLab) passes(t *testing.T, part conformancePart) {
 		t.Errorf("want all %d that Kubernetes lists", listed)
 	}
 	t.Log(c.onLaptop(t, "hactl cluster check 2>&1; hactl cluster status 2>&1; hactl cluster plan --exit-code 2>&1"))
+}
+
+// staysCalm asks for the status 50 times while the tests break their own pods, Services and webhooks.
+func (c conformanceLab) staysCalm(t *testing.T) {
+	const runs, pause = 50, 8 * time.Second
+	alarms := 0
+	for range runs {
+		time.Sleep(pause)
+		r, err := c.laptop.Run(t.Context(), "env", "-C", "/root", "hactl", "cluster", "status")
+		if err != nil {
+			alarms++
+			t.Errorf("status raises an alarm: %v\n%s", err, r.Stdout)
+		}
+	}
+	t.Logf("%d of %d runs of status raised an alarm", alarms, runs)
 }
 
 // countListed returns how many tests of that part Kubernetes' own list has.
