@@ -43,6 +43,7 @@ const (
 	KubeletDown        Symptom = "kubelet-down"
 	ServingCertPending Symptom = "serving-cert-pending"
 	PodsFailing        Symptom = "pods-failing"
+	ComponentFailing   Symptom = "component-failing" // a static pod of a control plane, which Thing names
 	ProtectionOff      Symptom = "protection-off"    // although the cluster's file asks for it
 	CopiesDiffer       Symptom = "copies-differ"     // between the control planes
 	PoliciesUnchosen   Symptom = "policies-unchosen" // nobody has chosen whether NetworkPolicies are enforced

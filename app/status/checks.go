@@ -20,7 +20,7 @@ func (x *session) checks() checkList {
 		x.policiesCheck(),
 		awaitedCheck(),
 		x.pressureCheck(),
-		{readNodes: x.failingPods},
+		x.signalsCheck(),
 		{readNodes: x.unreachableKubelets},
 		x.balancerPortCheck(),
 		x.keysCheck(),

@@ -2,6 +2,7 @@ package status
 
 import (
 	"context"
+	"slices"
 
 	"github.com/hactl/hactl/phases"
 	podcheck "github.com/hactl/hactl/phases/check"
@@ -11,12 +12,30 @@ import (
 	"github.com/hactl/hactl/phases/shared/drain"
 )
 
-func (x *session) failingPods(ctx context.Context, api kube.API, _ []health.Node) []phases.Finding {
-	findings := podcheck.FailingPods(ctx, api, x.m.Now())
-	if ctx.Err() != nil {
-		x.late.Store(true)
+// signalsCheck reads what the kubelets report of the pods of the network, of DNS and of the control plane.
+func (x *session) signalsCheck() check {
+	var network, components podcheck.Signals
+	return check{
+		readNodes: func(ctx context.Context, api kube.API, _ []health.Node) []phases.Finding {
+			network = podcheck.FailingPods(ctx, api, x.m.Now())
+			if x.in.Diagnose { // a run goes by what the components answer themselves
+				components = podcheck.FailingComponents(ctx, api, x.m.Now())
+			}
+			if ctx.Err() != nil {
+				x.late.Store(true)
+			}
+			return network.Findings
+		},
+		report: func(_ context.Context, s *health.Status) {
+			s.Starting = slices.Concat(s.Starting, network.Starting, components.Starting)
+			for _, f := range components.Findings {
+				saysMore := func(other phases.Finding) bool { return other.Code == phases.MachineDown && other.Node == f.Node }
+				if !slices.ContainsFunc(s.Findings, saysMore) {
+					s.Findings = append(s.Findings, f)
+				}
+			}
+		},
 	}
-	return findings
 }
 
 func (x *session) unreachableKubelets(ctx context.Context, api kube.API, nodes []health.Node) []phases.Finding {
@@ -43,6 +62,7 @@ func (x *session) policiesCheck() check {
 		report: func(_ context.Context, s *health.Status) {
 			s.NetworkPolicies = string(found.State)
 			s.PolicyEnforcer = found.Other
+			s.Starting = append(s.Starting, found.Starting...)
 			s.Findings = append(s.Findings, found.Findings...)
 			s.Advice = append(s.Advice, found.Advice...)
 		},

@@ -16,7 +16,7 @@ func TestSearchForFailingPodsThatRanOutOfTimeIsIncomplete(t *testing.T) {
 		end()
 		for ctx, isLate := range map[context.Context]bool{t.Context(): false, ended: true} {
 			x := &session{m: m}
-			x.failingPods(ctx, m.DialAPI(m.Host, "", app.AdminKubeconfigs), nil)
+			x.signalsCheck().readNodes(ctx, m.DialAPI(m.Host, "", app.AdminKubeconfigs), nil)
 			if x.late.Load() != isLate {
 				t.Errorf("late: got %t, want %t", x.late.Load(), isLate)
 			}

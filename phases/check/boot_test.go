@@ -29,7 +29,7 @@ func TestAContainerThatABootHasEndedIsNoFailure(t *testing.T) {
 		if err := api.Set(pod); err != nil {
 			t.Fatal(err)
 		}
-		for _, f := range FailingPods(t.Context(), api, now) {
+		for _, f := range FailingPods(t.Context(), api, now).Findings {
 			t.Errorf("after %d earlier boots: %s", earlierBoots, f.What)
 		}
 	}
@@ -93,7 +93,7 @@ func TestAThirdBootIsJudgedAsTheFirst(t *testing.T) {
 				if err := api.Set(pod); err != nil {
 					t.Fatal(err)
 				}
-				for _, f := range FailingPods(t.Context(), api, now) {
+				for _, f := range FailingPods(t.Context(), api, now).Findings {
 					if strings.Contains(f.What, "CrashLoopBackOff") {
 						t.Errorf("after %d earlier boots: %s", earlierBoots, f.What)
 					}

@@ -42,7 +42,7 @@ func (s *starter) agentCauses(ctx context.Context) (causes []Cause) {
 	}
 	for _, set := range sets.Items {
 		var pods corev1.PodList
-		if !isNetworkAgent(set.Spec.Template.Labels, set.Spec.Template.Spec) || int(set.Status.CurrentNumberScheduled) >= len(s.cluster.nodes) ||
+		if !isNetworkAgent(set.Namespace, set.Spec.Template.Labels, set.Spec.Template.Spec) || int(set.Status.CurrentNumberScheduled) >= len(s.cluster.nodes) ||
 			s.API.List(ctx, &pods, set.Namespace, metav1.FormatLabelSelector(set.Spec.Selector)) != nil {
 			continue
 		}

@@ -28,8 +28,8 @@ const (
 
 // isNetworkAgent recognizes kube-proxy, and the pod of a pod network by the CNI configuration that
 // it writes.
-func isNetworkAgent(labels map[string]string, spec corev1.PodSpec) bool {
-	return labels["k8s-app"] == proxyName || writesCNI(spec)
+func isNetworkAgent(namespace string, labels map[string]string, spec corev1.PodSpec) bool {
+	return namespace == metav1.NamespaceSystem && labels["k8s-app"] == proxyName || writesCNI(spec)
 }
 
 func writesCNI(spec corev1.PodSpec) bool {

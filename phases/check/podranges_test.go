@@ -47,7 +47,7 @@ func TestNodesWithoutAPodRange(t *testing.T) {
 			}
 			task := &Task{API: api, Limit: time.Minute}
 			rollout := fmt.Sprint(awaitRollout(t.Context(), task))
-			findings := FailingPods(t.Context(), api, time.Now())
+			findings := FailingPods(t.Context(), api, time.Now()).Findings
 			causes := (&starter{Task: task, cluster: &survey{}}).agentCauses(t.Context())
 			if len(findings) != 1 || !strings.Contains(findings[0].Why, c.why) {
 				t.Fatalf("%s: want one finding with %q, got %+v", name, c.why, findings)

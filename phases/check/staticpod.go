@@ -209,7 +209,7 @@ func podsOf(ctx context.Context, api kube.API, node string) ([]corev1.Pod, error
 func (t *Task) failingAgents(ctx context.Context) (causes []Cause) {
 	pods, _ := podsOf(ctx, t.API, t.Node) // causes are only hints
 	for _, p := range pods {
-		if isNetworkAgent(p.Labels, p.Spec) && !ready(p) {
+		if isNetworkAgent(p.Namespace, p.Labels, p.Spec) && !ready(p) {
 			causes = append(causes, agentCause(p).asSymptom())
 		}
 	}

@@ -33,7 +33,7 @@ const (
 func unreadyAgents(ctx context.Context, api kube.API, sets []appsv1.DaemonSet) (unready []corev1.Pod) {
 	for _, set := range sets {
 		var pods corev1.PodList
-		if set.Status.NumberUnavailable == 0 || !isNetworkAgent(set.Spec.Template.Labels, set.Spec.Template.Spec) ||
+		if set.Status.NumberUnavailable == 0 || !isNetworkAgent(set.Namespace, set.Spec.Template.Labels, set.Spec.Template.Spec) ||
 			api.List(ctx, &pods, set.Namespace, metav1.FormatLabelSelector(set.Spec.Selector)) != nil {
 			continue
 		}
@@ -139,7 +139,7 @@ func lastCause(message string) string {
 
 // FailingPods returns, without a change, the pods of DNS and of the network that keep failing or stay
 // unready, and the nodes on which pods get no sandbox. What cannot be read is left out.
-func FailingPods(ctx context.Context, api kube.API, now time.Time) []phases.Finding {
+func FailingPods(ctx context.Context, api kube.API, now time.Time) Signals {
 	var sets appsv1.DaemonSetList
 	var dns corev1.PodList
 	_ = api.List(ctx, &sets, "", "")
@@ -165,10 +165,10 @@ func FailingPods(ctx context.Context, api kube.API, now time.Time) []phases.Find
 	}
 	essential := slices.Concat(agents, dns.Items)
 	findings = slices.Concat(findings, stuckAgents(ctx, api, agents, now), withoutSandbox(ctx, api, now))
-	if len(findings) > 0 { // which say more
-		return findings
+	if len(findings) == 0 { // they would say more
+		findings = lastinglyUnready(ctx, api, essential, now)
 	}
-	return lastinglyUnready(ctx, api, essential, now)
+	return Signals{Findings: findings, Starting: stillStarting(ctx, api, essential, now)}
 }
 
 // stuckAgents returns the pods of the network that cannot mount a volume, so that no container of theirs ever fails.
@@ -214,7 +214,10 @@ func withoutSandbox(ctx context.Context, api kube.API, now time.Time) []phases.F
 		}
 		asked[about.Name] = true
 		p := corev1.Pod{ObjectMeta: metav1.ObjectMeta{Name: about.Name, Namespace: about.Namespace}}
-		if api.Get(ctx, &p) == nil && p.DeletionTimestamp == nil && now.Sub(p.CreationTimestamp.Time) > lasting && lacksSandbox(p) {
+		if api.Get(ctx, &p) != nil || p.DeletionTimestamp != nil || shapesItsSandbox(p) {
+			continue
+		}
+		if now.Sub(p.CreationTimestamp.Time) > lasting && lacksSandbox(p) {
 			stuck, why = append(stuck, p), cmp.Or(why, lastCause(e.Message))
 		}
 	}

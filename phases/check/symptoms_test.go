@@ -36,7 +36,7 @@ func TestAFirstErrorOfAPodIsNoFailure(t *testing.T) {
 		if err := api.Set(pod); err != nil {
 			t.Fatal(err)
 		}
-		if findings := FailingPods(t.Context(), api, now); (len(findings) > 0) != c.fails {
+		if findings := FailingPods(t.Context(), api, now).Findings; (len(findings) > 0) != c.fails {
 			t.Errorf("%s: the findings are %+v", name, findings)
 		}
 	}

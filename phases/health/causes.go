@@ -72,6 +72,9 @@ func (s *Status) follows(f phases.Finding) bool {
 		return s.isBroken(f.Node, partKubelet)
 	case phases.PodsFailing:
 		return s.isBroken(f.Node, partPods)
+	case phases.ComponentFailing:
+		breaksIt := func(d nodeinfo.Damage) bool { return d.Node == f.Node && breaks(d, f.Thing) }
+		return s.isBroken(f.Node, partAPIServer) || slices.ContainsFunc(s.Damage, breaksIt)
 	case phases.DatastoreDown:
 		return s.isBroken(s.Node, partDatastore)
 	case phases.APIDown, phases.EndpointDown:

@@ -25,6 +25,8 @@ const startTime = time.Minute
 type Enforcement struct {
 	// State is "" unless the cluster has hactl's flannel.
 	State netpolicy.State
+	// Starting names the pods of the controller that are not ready yet.
+	Starting []string
 	// Other is NAMESPACE/NAME of a DaemonSet that enforces them and is not hactl's.
 	Other    string
 	Findings []phases.Finding
@@ -140,6 +142,7 @@ func (e *Enforcement) judgeNodes(ctx context.Context, api kube.API, have netpoli
 	if len(lasting) == 0 {
 		if len(gaps) > 0 {
 			nodes, _ := netpolicy.Describe(gaps)
+			e.Starting = []string{"the policy controller on " + nodes}
 			e.Advice = append(e.Advice, "the policy controller is starting on "+nodes+"; until it runs, new pods there are not protected")
 		}
 		return
