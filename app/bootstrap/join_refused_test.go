@@ -190,7 +190,7 @@ func badClusters() map[string]refusal {
 		"NotInMount": {"files that an argument names in a directory", func(w *apptest.JoinWorld) {
 			w.File("/etc/audit/policy.yaml", "content", 0o600)
 			w.File("/etc/oidc/other.crt", "content", 0o600)
-		}, apptest.Plane(), phases.CodePreflight, []string{"missing on this machine: /etc/oidc/ca.crt: "}},
+		}, apptest.Plane(), phases.CodePreflight, []string{"missing on this machine: /etc/oidc/ca.crt: ", "field files"}},
 		"Moving": {"a migration to etcd was killed, and the configuration names the old datastore", func(w *apptest.JoinWorld) {
 			own := &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "hactl-config"}, Data: map[string]string{
 				"HighAvailability": "apiVersion: hactl.io/v1alpha1\nkind: HighAvailability\ndatastore: {type: postgres, endpoint: db.example.com, user: hactl}\n",

@@ -42,10 +42,11 @@ func TestInitRefusesComponents(t *testing.T) {
 		change func(*bootstrap.InitInput)
 		words  []string // of the error; nil for none
 	}{
-		"MissingFile": {"the API server would not find it", nil, files, []string{"FilesOfComponents", "/srv/audit/policy.yaml"}},
-		"File":        {"it is there", func(w *apptest.World) { w.File("/srv/audit/policy.yaml", "content", 0o600) }, files, nil},
-		"DataDir":     {"etcd's data would be lost", nil, dataDir, []string{"Components", "etcd.local.extraArgs[0]", "set etcd.local.dataDir"}},
-		"Phase":       {"a phase alone has no preflight", nil, alone(dataDir, "etcd/local"), []string{"etcd.local.extraArgs[0]"}},
+		"MissingFile": {"the API server would not find it", nil, files,
+			[]string{"FilesOfComponents", "files: [{from: LOCAL-FILE, to: /srv/audit/policy.yaml, role: control-plane}]"}},
+		"File":    {"it is there", func(w *apptest.World) { w.File("/srv/audit/policy.yaml", "content", 0o600) }, files, nil},
+		"DataDir": {"etcd's data would be lost", nil, dataDir, []string{"Components", "etcd.local.extraArgs[0]", "set etcd.local.dataDir"}},
+		"Phase":   {"a phase alone has no preflight", nil, alone(dataDir, "etcd/local"), []string{"etcd.local.extraArgs[0]"}},
 		"Ignored": {"the user knows better", nil, func(in *bootstrap.InitInput) {
 			dataDir(in)
 			in.Config.Node.IgnorePreflight = []string{"Components"}

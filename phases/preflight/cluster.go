@@ -29,12 +29,13 @@ func ComponentFiles(ctx context.Context, files host.Files, needed []string, join
 		return nil
 	}
 	what := "missing on this machine: " + strings.Join(missing, ", ")
+	listIt := "in a cluster's file, let the field files copy it: files: [{from: LOCAL-FILE, to: " + missing[0] + ", role: control-plane}]"
 	if joining {
 		return fault(what, errors.New("the cluster's configuration gives it to the components of every control plane (extraVolumes)"),
-			"copy it from another control-plane node, with the same mode and owner")
+			listIt, "or copy it from another control-plane node, with the same mode and owner")
 	}
 	return fault(what, errors.New("a component reads it (extraArgs, extraVolumes or a patch) and does not start without it"),
-		"create it, on this machine and on every other control-plane node", "or correct the path")
+		listIt, "or create it, on this machine and on every other control-plane node", "or correct the path")
 }
 
 // Name is the input of NodeName.
