@@ -32,6 +32,7 @@ import (
 //	10.0.0.100           the lab's spare address, for a virtual address
 //	lb.example.com       the address of the lab's load balancer
 //	laptop               the operator's machine
+//	runner               a second such machine, for a CI job
 //	the tutorial's image the lab's own application
 //	--flag …             the value that an earlier command printed for --flag
 //	token: …             the same in a file; also certificateKey, caCertHashes
@@ -159,19 +160,35 @@ func (p *page) joins(t *testing.T, endpoint string) initResult {
 func (p *page) write(t *testing.T, b pages.Block) {
 	t.Helper()
 	for _, h := range b.Hosts {
-		file := b.File
+		n := p.host(t, h)
+		file, kind, isPart := strings.Cut(b.File, "#")
 		if !path.IsAbs(file) {
 			file = path.Join("/root", file)
 		}
-		if err := p.host(t, h).WriteFile(t.Context(), file, []byte(p.fill(t, b.Text)), 0o600); err != nil {
-			t.Fatal(err)
+		text := p.fill(t, b.Text)
+		if isPart {
+			text = addToDocument(t, n, file, kind, text)
 		}
+		fatalIf(t, n.WriteFile(t.Context(), file, []byte(text), 0o600))
 	}
+}
+
+// addToDocument returns a node's YAML file with more fields in the document of a kind.
+func addToDocument(t *testing.T, n *nodes.Node, file, kind, fields string) string {
+	t.Helper()
+	data, err := n.ReadFile(t.Context(), file)
+	fatalIf(t, err)
+	line := "kind: " + kind + "\n"
+	before, after, found := strings.Cut(string(data), line)
+	if !found {
+		t.Fatalf("%s has no %s:\n%s", file, kind, data)
+	}
+	return before + line + fields + after
 }
 
 func (p *page) host(t *testing.T, name string) *nodes.Node {
 	t.Helper()
-	n := p.lab.Node(strings.Replace(name, "laptop", laptop.Name, 1))
+	n := p.lab.Node(strings.NewReplacer("laptop", laptop.Name, "runner", laptop.SecondName).Replace(name))
 	if n == nil {
 		t.Fatalf("%s: the lab has no %s", p.name, name)
 	}

@@ -3,6 +3,7 @@
 //
 //	```console TestExternal       commands, "HOST# command", with their output
 //	```yaml TestExternal cp-1:cluster.yaml       a file on a host, below /root
+//	```yaml TestTeams laptop:cluster.yaml#Hosts  fields to add to a document of such a file
 //
 // The words after the language name the tests that run the block. Browsers do not
 // display them.

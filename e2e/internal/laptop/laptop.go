@@ -15,6 +15,9 @@ import (
 // Name is the laptop's name in the lab. It never joins a cluster.
 const Name = "worker-99"
 
+// SecondName is the name of the machine that AddSecond boots.
+const SecondName = "worker-98"
+
 // Add boots the laptop with hactl, and lets it log in to all other nodes.
 func Add(ctx context.Context, lab *nodes.Lab, hactl string) (*nodes.Node, error) {
 	hosts := lab.Nodes()
@@ -37,7 +40,7 @@ func AddSecond(ctx context.Context, lab *nodes.Lab, hactl string) (*nodes.Node, 
 	if err != nil {
 		return nil, err
 	}
-	second, err := lab.AddNode(ctx, "worker-98")
+	second, err := lab.AddNode(ctx, SecondName)
 	if err != nil {
 		return nil, err
 	}
