@@ -104,13 +104,18 @@ func (m *Machine) StartupChecks(t *NodeTasks, c *config.Init, etcd *member.Task,
 	}, append(t.signerChecks(c, etcd), m.memoryChecks(t, c, etcd)...)...)
 }
 
-// findings judges the components, and the file that the controller manager signs with.
+// findings judges the components, the file that the controller manager signs with, and the API server's authentication.
 func (m *Machine) findings(ctx context.Context, n *startup.Node) startup.Findings {
 	found := n.Judge()
 	if file := n.SigningFile(); file != "" {
 		if data, err := m.Host.ReadFile(ctx, file); err == nil {
 			found.Problems = append(found.Problems, startup.SignsWith(file, data)...)
 		}
+	}
+	cluster := &n.Config.Cluster
+	if file, runs := n.ServerFile(profile.AuthenticationFile(cluster)); runs && cluster.Hardened() {
+		content, _ := m.Host.ReadFile(ctx, file) // another check reports a missing file
+		found.Warnings = append(found.Warnings, profile.AnonymousWarnings(cluster, content)...)
 	}
 	return found
 }

@@ -1,6 +1,7 @@
 package bootstrap_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -9,6 +10,7 @@ import (
 	"github.com/hactl/hactl/app/apptest"
 	"github.com/hactl/hactl/app/bootstrap"
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases"
 )
 
 const probesOverTCP = `spec:
@@ -93,6 +95,34 @@ func TestInitRefusesComponents(t *testing.T) {
 					}
 				}
 			})
+		})
+	}
+}
+
+func TestInitWarnsOfAnAuthenticationFileThatUndoesTheProfile(t *testing.T) {
+	const open = "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\n"
+	const limited = open + "anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}, {path: /healthz}]}\n"
+	for content, want := range map[string]bool{open: true, limited: false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := apptest.NewWorld(t)
+			w.File("/srv/auth/config.yaml", content, 0o600)
+			in := apptest.Input()
+			in.Only = []string{"preflight"}
+			in.Config.Cluster.Profile = config.ProfileHardened
+			in.Config.Cluster.APIServer = config.Component{
+				ExtraArgs:    []config.Arg{{Name: "authentication-config", Value: "/etc/auth/config.yaml"}},
+				ExtraVolumes: []config.HostPathMount{{Name: "auth", HostPath: "/srv/auth", MountPath: "/etc/auth"}},
+			}
+			_, log, err := w.Init(t.Context(), in, nil)
+			if err != nil {
+				t.Fatal(app.Explain(err))
+			}
+			warned := slices.ContainsFunc(log.Events, func(e phases.Event) bool {
+				return e.Kind == phases.Warning && strings.Contains(e.Reason, "anonymous requests is off")
+			})
+			if warned != want {
+				t.Errorf("warned: %t, with\n%s", warned, content)
+			}
 		})
 	}
 }

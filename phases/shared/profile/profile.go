@@ -21,6 +21,7 @@ const (
 	admissionFlag      = "admission-control-config-file"
 	pluginsFlag        = "enable-admission-plugins"
 	authenticationFlag = "authentication-config"
+	anonymousFlag      = "anonymous-auth"
 	kubeletCAFlag      = "kubelet-certificate-authority"
 
 	rateLimitPlugin       = "EventRateLimit"
@@ -117,11 +118,12 @@ func addKubelet(c *config.Cluster) {
 
 // canLimitAnonymous reports whether the API server starts with the profile's authentication file.
 func canLimitAnonymous(c *config.Cluster) bool {
-	excluded := slices.ContainsFunc(c.APIServer.ExtraArgs, func(a config.Arg) bool {
-		return a.Name == "anonymous-auth" || strings.HasPrefix(a.Name, "oidc-")
-	})
-	version := release.Nearest(cmp.Or(c.Emulated(), c.Version)).Version
-	return !excluded && !release.Older(version, anonymousPathsSince)
+	excluded := slices.ContainsFunc(c.APIServer.ExtraArgs, func(a config.Arg) bool { return isAnonymousAuth(a) || isOIDC(a) })
+	return !excluded && knowsAnonymousPaths(c)
+}
+
+func knowsAnonymousPaths(c *config.Cluster) bool {
+	return !release.Older(release.Nearest(cmp.Or(c.Emulated(), c.Version)).Version, anonymousPathsSince)
 }
 
 // Follow adjusts to, the next configuration of a running cluster, to its profile.

@@ -266,6 +266,18 @@ func (n *Node) SigningFile() string {
 	return ""
 }
 
+// ServerFile returns the machine's path of a file in the API server's container, "" if no volume brings it there.
+// Runs is false if the node has no API server.
+func (n *Node) ServerFile(inside string) (file string, runs bool) {
+	for _, pod := range n.Pods {
+		if pod.Name == apiServer {
+			file, _ = hostPath(pod, inside)
+			return file, true
+		}
+	}
+	return "", false
+}
+
 // SignsWith returns why the controller manager ends with this signing file
 // (kubernetes v1.37, pkg/controller/certificates/signer/ca_provider.go).
 func SignsWith(file string, data []byte) []config.Problem {

@@ -58,6 +58,7 @@ func (l *loader) load(data []byte) (*Spec, error) {
 		l.warnOfUnmatched()
 		l.warnOfTwoMembers()
 		l.takeDefaults()
+		l.warnOfAnonymous()
 		l.checkRegistrations()
 		l.checkPlaneTaints()
 		l.checkSubnets()

@@ -36,6 +36,25 @@ func (s *Spec) SharedFiles(h Host) (paths []string) {
 	return paths
 }
 
+// warnOfAnonymous says if the file undoes the hardened profile's limit on anonymous requests. An authentication
+// file that is only on the hosts is judged there.
+func (l *loader) warnOfAnonymous() {
+	c := &l.Cluster
+	file := onHost(profile.AuthenticationFile(c), c.APIServer.ExtraVolumes)
+	var content []byte
+	for _, f := range l.Files {
+		if f.To == file && f.isFor(ControlPlane) {
+			content = f.Content
+		}
+	}
+	warnings := profile.AnonymousWarnings(c, content)
+	l.Documents.Locate(warnings)
+	for _, w := range warnings {
+		l.Warnings = append(l.Warnings, w.String())
+		l.Documents.Warnings = l.Warnings
+	}
+}
+
 // onHost returns where a component's file is on its host. hactl's own volumes have the same path on both sides.
 func onHost(inside string, volumes []config.HostPathMount) string {
 	file := inside
