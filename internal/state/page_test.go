@@ -16,7 +16,7 @@ import (
 
 const introduction = `# What hactl stores
 
-hactl keeps its records on the hosts and in the cluster. This page lists them, and is generated from the table that hactl itself reads. Paths are those of the usual directories. Files that you name yourself, such as snapshots and the entries of ` + "`files`" + `, are not listed. The last column also says what the [removal](security.md#a-removed-host) of a control plane or an etcd host does with a file that a reset keeps.
+hactl keeps its records on the hosts and in the cluster. This page lists them, and is generated from the table that hactl itself reads. Paths are those of the usual directories. Files that you name yourself, such as snapshots and the entries of ` + "`files`" + `, are not listed. A reset keeps everything unless a heading says otherwise, and a [removal](security.md#a-removed-host) of a control plane or an etcd host goes further. A name in italics is the operation that an entry marks.
 
 ## Unfinished operations
 
@@ -30,6 +30,30 @@ func code(list ...string) string {
 		return ""
 	}
 	return "`" + strings.Join(list, "`, `") + "`"
+}
+
+// The headings of the files, by what a reset and a removal do with them.
+const (
+	removed      = "Removed by a reset"
+	movedAside   = "Moved aside by a reset"
+	stays        = "Kept"
+	deleted      = "Deleted by a removal"
+	deletedIfOld = "Deleted by a removal if outdated"
+	handedOver   = "Moved to another host by a removal"
+)
+
+func fateOf(item Item) string {
+	if item.Reset == Keep {
+		return cmp.Or(map[Secrecy]string{Secret: deleted, OldData: deletedIfOld, LastCopy: handedOver}[item.Holds], stays)
+	}
+	return map[Fate]string{Remove: removed, TakeDown: removed, MoveAside: movedAside}[item.Reset]
+}
+
+func purposeOf(item Item) string {
+	if item.Marks == "" {
+		return item.Purpose
+	}
+	return item.Purpose + " (*" + string(item.Marks) + "*)"
 }
 
 func page() string {
@@ -48,29 +72,33 @@ func page() string {
 		}
 		row(string(r.Op), r.Title, cmp.Or(code(r.Finish), "the same command"), strings.Join(blocks, ", "))
 	}
-	fates := map[Fate]string{Remove: "removes", TakeDown: "removes", MoveAside: "moves aside", Keep: "keeps"}
-	removals := map[Secrecy]string{
-		Secret: "; a removal deletes", LastCopy: "; a removal moves", OldData: "; a removal deletes it if outdated",
-	}
-	for _, part := range []struct {
-		kind  Kind
-		title string
-	}{{File, "Files"}, {Object, "Objects"}, {Label, "Labels and annotations"}, {EtcdKey, "Keys in etcd"}} {
-		heading("\n## "+part.title+"\n", "Name", "Purpose", "Marks", "A reset")
+	list := func(title string, kind Kind, fate string) {
+		heading("\n"+title+"\n", "Name", "Purpose")
 		for _, item := range Items() {
-			if item.Kind == part.kind {
-				fate := fates[item.Reset]
-				if item.Reset == Keep {
-					fate += removals[item.Holds]
-				}
-				row(code(item.Patterns...), item.Purpose, string(item.Marks), fate)
+			if item.Kind == kind && fateOf(item) == fate {
+				row(code(item.Patterns...), purposeOf(item))
 			}
 		}
 	}
+	text.WriteString("\n## Files\n")
+	for _, fate := range []string{removed, movedAside, stays, deleted, deletedIfOld, handedOver} {
+		list("### "+fate, File, fate)
+	}
+	list("## Objects", Object, stays)
+	list("## Labels and annotations", Label, stays)
+	list("## Keys in etcd", EtcdKey, stays)
 	return text.String()
 }
 
-func TestPage(t *testing.T) { goldentest.Check(t, "../../../docs/state.md", page()) }
+func TestPage(t *testing.T) {
+	text := page()
+	goldentest.Check(t, "../../../docs/state.md", text)
+	for _, item := range Items() {
+		if !strings.Contains(text, "| "+code(item.Patterns...)+" | "+purposeOf(item)+" |") {
+			t.Errorf("no heading of the page fits the fate of %q", item.Patterns)
+		}
+	}
+}
 
 func TestTableIsComplete(t *testing.T) {
 	for _, item := range Items() {
