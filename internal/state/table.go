@@ -130,7 +130,7 @@ func marks() []Item {
 			marking(Reset, readReset),
 		kept(OldData, "the snapshot that is being restored", path.Join(config.DefaultEtcdDir, RestoreDir, RestoreName)).
 			marking(Restore, ofThisNode),
-		file(TakeDown, "the same, for a datastore other than etcd", path.Join(kubelet, RestoreDir, RestoreName)).marking(Restore, ofThisNode),
+		file(TakeDown, "the snapshot that is being restored into an SQL datastore", path.Join(kubelet, RestoreDir, RestoreName)).marking(Restore, ofThisNode),
 		file(TakeDown, "the role that the first init or join is making", CreationFile).marking(Creation, readCreation),
 		file(Remove, "etcd's manifest or unit during a recovery", manifests+"/"+BeforeRecoveryName+".yaml", UnitBeforeRecovery).
 			marking(Recovery, nil),
@@ -205,7 +205,7 @@ func records() []Item {
 		kept(Owners, "the identity of this machine; `--forget-identity` removes it", kubernetes+"/node"),
 		kept(Secret, "backups of upgrades, renewals, moves and repairs; `--cleanup-tmp-dir` removes them",
 			kubernetes+"/tmp/hactl-*", kubernetes+"/tmp/kubeadm-*"),
-		kept(Owners, "the directory of those backups", kubernetes+"/tmp"),
+		kept(Owners, "the directory of backups", kubernetes+"/tmp"),
 		file(TakeDown, "a load balancer's previous and next file", "*.hactl-old", "*.hactl-new"),
 		kept(OldData, "data of etcd or SQLite that was moved aside",
 			"/var/lib/etcd-backup-*", "/var/lib/etcd/backup-*", "/var/lib/etcd.old-*",
