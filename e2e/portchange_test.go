@@ -48,6 +48,9 @@ func TestPortChangeOnBalancerHosts(t *testing.T) {
 		}
 	}
 	f.edit(t, "10.0.0.100:6443", "10.0.0.100")
+	for _, name := range []string{"lb-1", "lb-2"} { // they have the lab's own load balancer
+		must(t, f.Node(name), "sh", "-ec", "systemctl stop haproxy; rm /etc/haproxy/haproxy.cfg")
+	}
 	c := beginPortChange(t, f, config.DefaultBindPort, "lb-1", "lb-2")
 	c.failsNothing(t, c.old, func() {
 		// These runs try the new port on each load balancer first, and are killed before their check.
