@@ -48,3 +48,48 @@ const (
 	CopiesDiffer       Symptom = "copies-differ"     // between the control planes
 	PoliciesUnchosen   Symptom = "policies-unchosen" // nobody has chosen whether NetworkPolicies are enforced
 )
+
+// The symptoms of etcd.
+const (
+	NoQuorum      Symptom = "no-quorum" // or no leader
+	TwoMembers    Symptom = "two-members"
+	LinkBroken    Symptom = "link-broken"
+	DatabaseLarge Symptom = "database-large"
+	MemberAlarm   Symptom = "member-alarm"
+	MemberDown    Symptom = "member-down" // on an etcd host
+	MemberLearns  Symptom = "member-learns"
+	MemberLags    Symptom = "member-lags"
+	MemberStray   Symptom = "member-stray" // it belongs to no node
+)
+
+// The symptoms of the endpoint.
+const (
+	AddressDead     Symptom = "address-dead" // one of several
+	KubeVIPFailing  Symptom = "kube-vip-failing"
+	KubeVIPMissing  Symptom = "kube-vip-missing"
+	BalancerStale   Symptom = "balancer-stale"
+	HolderWrong     Symptom = "holder-wrong" // no host has the virtual address, or several have
+	RouterIDClash   Symptom = "router-id-clash"
+	PortDiverted    Symptom = "port-diverted" // by a pod's hostPort
+	ProxyInterferes Symptom = "proxy-interferes"
+)
+
+// The symptoms of timers, services and settings.
+const (
+	CertExpiring    Symptom = "cert-expiring"
+	CertUnusable    Symptom = "cert-unusable"
+	RenewalFailed   Symptom = "renewal-failed"
+	SnapshotOverdue Symptom = "snapshot-overdue"
+	RestoreFailed   Symptom = "restore-failed"
+	DefaultFailed   Symptom = "default-failed" // a timer that nobody has asked for could not be installed
+	ServiceFailing  Symptom = "service-failing"
+	NoApprover      Symptom = "no-approver"
+	ClockSkew       Symptom = "clock-skew"
+	VersionSkew     Symptom = "version-skew"
+	ConfigUnusable  Symptom = "config-unusable"
+	MoveUnfinished  Symptom = "move-unfinished"
+	RolloutStalled  Symptom = "rollout-stalled"
+	NodeDNSWrong    Symptom = "node-dns-wrong"
+	PoliciesLeft    Symptom = "policies-left" // by a controller that was to be removed
+	WebhookDown     Symptom = "webhook-down"
+)

@@ -29,9 +29,6 @@ func Plan(ctx context.Context, in Input) (*Result, error) {
 		return nil, fault
 	}
 	r, err := in.decide(ctx, f, in.apply())
-	if err == nil && r.intact != nil {
-		return r, nil
-	}
 	if err != nil && !in.AllowOutage && failure.AsFault(err).Code() == phases.CodeUnsafe {
 		allowing := in
 		allowing.AllowOutage = true
@@ -51,10 +48,15 @@ func Apply(ctx context.Context, in Input) (*Result, error) {
 func (in Input) apply() operation {
 	in.Named = in.Limit
 	return operation{
-		depth:    observe.Full,
-		plan:     func(s *view.State) (*step.Plan, error) { return plan.Apply(in.Spec, s, in.Options) },
-		verify:   in.converged,
+		depth:  observe.Full,
+		plan:   func(s *view.State) (*step.Plan, error) { return plan.Apply(in.Spec, s, in.Options) },
+		verify: in.converged,
+		annotate: func(_ context.Context, _ *fleet.Fleet, r *Result, s *health.Status) {
+			r.Cluster = summarize(in.Spec, s)
+		},
+		purpose:  purpose{mends: isDamageOrEndpoint},
 		diagnose: true,
+		balances: true,
 		records:  true,
 	}
 }
@@ -62,24 +64,19 @@ func (in Input) apply() operation {
 // converged plans again: commands that succeed do not prove that the cluster matches the file.
 func (in Input) converged(ctx context.Context, f *fleet.Fleet, r *Result) error {
 	in.Lost = nil
-	status, _ := awaitEndpoint(ctx, f, r.Observers) // the new plan says what is wrong
-	rest, err := in.decide(ctx, f, in.apply())
+	awaitEndpoint(ctx, f, r.Observers)
+	again := in.apply()
+	again.diagnose = false // the ending does
+	rest, err := in.decide(ctx, f, again)
 	if err != nil {
 		return err
 	}
-	// A plan looks only once, and API servers that new nodes keep busy can be unready for a moment.
-	if slices.ContainsFunc(rest.Skipped, view.IsDeadEndpoint) && endpointWorks(status) {
-		if later, _ := awaitEndpoint(ctx, f, r.Observers); endpointWorks(later) {
-			rest.Skipped = slices.DeleteFunc(rest.Skipped, view.IsDeadEndpoint)
-		}
-	}
-	r.intact = rest.intact
 	r.Left = rest.Left
 	r.Settled = rest.Settled
-	r.Skipped, r.Notes = append(rest.Skipped, r.Broken...), append(rest.Notes, r.Caveats...)
-	if status != nil {
-		r.Cluster = summarize(in.Spec, status)
-	}
+	// A plan looks only once, and API servers that new nodes keep busy can be unready for a moment.
+	isForEnding := func(f phases.Finding) bool { return f.Code == phases.EndpointDown }
+	r.Skipped = append(slices.DeleteFunc(slices.Clone(rest.Skipped), isForEnding), r.Broken...)
+	r.Notes = append(rest.Notes, r.Caveats...)
 	rest.Stages = slices.DeleteFunc(rest.Stages, step.Stage.Checks) // the result says why nodes are still unchecked
 	var left []error
 	for _, s := range rest.Stages {
@@ -114,16 +111,10 @@ func isPostponed(s step.Stage, earlier *step.Plan) bool {
 // endpointTimeout gives a load balancer the time to notice a change.
 const endpointTimeout = time.Minute
 
-func endpointWorks(s *health.Status) bool { return s != nil && view.DeadEndpoint(s) == nil }
-
-// awaitEndpoint returns a status in which the endpoint works, or else the last one.
-func awaitEndpoint(ctx context.Context, f *fleet.Fleet, planes []string) (status *health.Status, err error) {
-	err = fleet.Retry(ctx, endpointTimeout, func() (again bool, err error) {
-		status, _, err = observe.Status(ctx, f.Select(planes))
-		return err == nil && view.DeadEndpoint(status) != nil, err
+// awaitEndpoint waits for a while if the endpoint does not work. The next plan says what is wrong.
+func awaitEndpoint(ctx context.Context, f *fleet.Fleet, planes []string) {
+	_ = fleet.Retry(ctx, endpointTimeout, func() (bool, error) {
+		status, _, err := observe.Status(ctx, f.Select(planes))
+		return err == nil && view.DeadEndpoint(status) != nil, nil
 	})
-	if err != nil {
-		return nil, err
-	}
-	return status, nil
 }

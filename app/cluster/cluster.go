@@ -1,5 +1,5 @@
 // Package cluster has the use cases of hactl cluster. Those that change something all take the
-// same course: connect, lock, observe, plan, ask, execute.
+// same course: connect, lock, observe, plan, ask, execute, diagnose.
 package cluster
 
 import (
@@ -16,7 +16,6 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/proof"
@@ -149,10 +148,18 @@ type operation struct {
 	unreachable phases.Code
 	// verify checks the outcome of a plan that has run; it may be nil.
 	verify func(context.Context, *fleet.Fleet, *Result) error
+	// annotate adds notes once the ending has seen the API work; it may be nil.
+	annotate func(context.Context, *fleet.Fleet, *Result, *health.Status)
+	// purpose says how the ending weighs findings.
+	purpose purpose
+	// destroys says that no cluster is left for an ending.
+	destroys bool
 	// records says that the control planes keep the file for an import.
 	records bool
-	// diagnose ends it with a search for damage.
+	// diagnose makes the questions for its plan a search for damage, which even a run without steps reports.
 	diagnose bool
+	// balances makes a plan without steps judge the load balancers.
+	balances bool
 	// earlier is the number of its plans that have run.
 	earlier int
 	// preface is shown before the plan; it may be nil.
@@ -181,7 +188,7 @@ func (in Input) change(ctx context.Context, op operation) (*Result, error) {
 
 func (in Input) changeLocked(ctx context.Context, f *fleet.Fleet, op operation) (*Result, error) {
 	r, err := in.carryOut(ctx, f, op)
-	if op.diagnose && (err != nil || r.intact == nil) {
+	if op.diagnose && (err != nil || !r.Done) {
 		r, err = in.withDamage(ctx, f, r, err)
 	}
 	if err == nil && r.Code() == 0 {
@@ -193,7 +200,26 @@ func (in Input) changeLocked(ctx context.Context, f *fleet.Fleet, op operation) 
 	return r, err
 }
 
+// carryOut plans, asks and executes. If steps have run, it ends with the diagnosis.
 func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, op operation) (*Result, error) {
+	r, err := in.runPlans(ctx, f, op)
+	if err != nil || !r.Done || op.destroys {
+		return r, err
+	}
+	end, err := in.end(ctx, f, ending{purpose: op.purpose, before: r.before, plan: &r.Plan})
+	if err != nil {
+		return nil, err
+	}
+	r.Ending = end.Ending
+	r.Damage = end.damage
+	r.Notes = append(r.Notes, end.notes...)
+	if end.status != nil && op.annotate != nil {
+		op.annotate(ctx, f, r, end.status)
+	}
+	return r, nil
+}
+
+func (in Input) runPlans(ctx context.Context, f *fleet.Fleet, op operation) (*Result, error) {
 	r, err := in.decide(ctx, f, op)
 	if err != nil {
 		return nil, err
@@ -210,13 +236,16 @@ func (in Input) carryOut(ctx context.Context, f *fleet.Fleet, op operation) (*Re
 	if len(r.Stages) == 0 {
 		return r, nil
 	}
+	if op.earlier == 0 && !op.destroys {
+		r.before = in.recall(ctx, f, r.state, r.seen)
+	}
 	if err := in.runPlan(ctx, f, &r.Plan); err != nil {
 		return nil, err
 	}
 	if op.records { // the run may have reset hosts
 		in.recordFile(ctx, f)
 	}
-	r.Done, r.intact = true, nil
+	r.Done = true
 	r.addFindingsOfCheck()
 	if r.Continues && op.earlier < mostPlans {
 		return in.continueAfter(ctx, f, op, r)
@@ -232,15 +261,17 @@ const mostPlans = 3
 
 // continueAfter plans and runs the rest of an operation, and returns the result of all of it.
 func (in Input) continueAfter(ctx context.Context, f *fleet.Fleet, op operation, first *Result) (*Result, error) {
-	_, _ = awaitEndpoint(ctx, f, first.Observers) // the next plan says what is wrong
+	awaitEndpoint(ctx, f, first.Observers)
 	op.earlier++
-	r, err := in.carryOut(ctx, f, op)
+	op.diagnose = false // the ending does
+	r, err := in.runPlans(ctx, f, op)
 	if err != nil {
 		fault := failure.AsFault(err)
 		fault.What = "the first plan has run; for the rest of the file: " + fault.What
 		return nil, fault
 	}
 	r.Done, r.Moves = true, first.Moves
+	r.before = first.before
 	r.Stages, r.Notes = append(first.Stages, r.Stages...), append(r.Notes, first.Caveats...)
 	return r, nil
 }
@@ -300,10 +331,10 @@ func (in Input) confirm(ctx context.Context, r *Result) error {
 
 func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Result, error) {
 	var state *view.State
-	var intact *diagnosis.Diagnosis
+	var seen *observe.Examination
 	var err error
 	if op.diagnose {
-		state, intact, err = observe.Search(ctx, f, in.Spec, op.depth)
+		state, seen, err = observe.Search(ctx, f, in.Spec, op.depth)
 	} else {
 		state, err = observe.State(ctx, f, in.Spec, op.depth)
 	}
@@ -332,10 +363,10 @@ func (in Input) decide(ctx context.Context, f *fleet.Fleet, op operation) (*Resu
 	if err != nil {
 		return nil, err
 	}
-	if op.depth == observe.Full && op.diagnose {
+	if op.balances {
 		in.judgeBalancers(ctx, f, state, p)
 	}
-	return &Result{Plan: *p, preface: op.preface, intact: intact}, nil
+	return &Result{Plan: *p, preface: op.preface, state: state, seen: seen}, nil
 }
 
 // withDrains returns an operation whose plans are judged by what their drains would do. Only a plan

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
@@ -18,47 +17,36 @@ import (
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
-// passingLimit is how long a component that a run has restarted may still fail.
-const passingLimit = time.Minute
-
-// withDamage completes the outcome of a command that does not repair, so that it neither calls a
+// withDamage completes the outcome of a command that has failed or has run no step, so that it neither calls a
 // damaged cluster fine, nor fails without the cause.
 func (in Input) withDamage(ctx context.Context, f *fleet.Fleet, r *Result, err error) (*Result, error) {
 	if err != nil {
 		return r, in.explain(ctx, f, err)
 	}
-	if len(r.Moves) > 0 && !r.Done { // the plan is the remedy
+	isIntact := r.seen != nil && len(r.seen.Damage()) == 0
+	if isIntact || len(r.Moves) > 0 { // the plan of a move is the remedy
 		return r, nil
 	}
-	var limit time.Duration
-	if r.Done {
-		limit = passingLimit
-	}
-	var found []nodeinfo.Damage
-	err = fleet.Retry(ctx, limit, func() (bool, error) {
-		found = in.damage(ctx, f)
-		return slices.ContainsFunc(found, mayPass), context.Cause(ctx)
-	})
-	for _, d := range found {
-		// These are no part of what the file describes, or do no harm yet.
-		if d.Kind == nodeinfo.KindExtension || d.Latent {
-			r.Notes = append(r.Notes, d.What()+"; see: hactl cluster status")
+	for _, d := range in.damage(ctx, f) {
+		if isHarmless(d) {
+			r.Notes = append(r.Notes, d.What()+seeStatus)
 		} else {
 			r.Damage = append(r.Damage, d)
 		}
 	}
-	return r, err
+	return r, context.Cause(ctx)
 }
 
-func mayPass(d nodeinfo.Damage) bool {
-	return d.Condition == nodeinfo.Failing || d.Kind == nodeinfo.KindPodNetwork
+// isHarmless reports whether damage is no part of what the file describes, or does no harm yet.
+func isHarmless(d nodeinfo.Damage) bool { return d.Kind == nodeinfo.KindExtension || d.Latent }
+
+// isForPlans reports whether damage is an interrupted command or an emptied machine, which plans finish or name themselves.
+func isForPlans(d nodeinfo.Damage) bool {
+	return d.Kind == nodeinfo.KindCommand || d.Kind == nodeinfo.KindMachine
 }
 
-// damage leaves out interrupted commands and emptied machines, which plans finish or name themselves.
 func (in Input) damage(ctx context.Context, f *fleet.Fleet) []nodeinfo.Damage {
-	return slices.DeleteFunc(observe.Examine(ctx, f, in.Spec).Damage(), func(d nodeinfo.Damage) bool {
-		return d.Kind == nodeinfo.KindCommand || d.Kind == nodeinfo.KindMachine
-	})
+	return slices.DeleteFunc(observe.Examine(ctx, f, in.Spec).Damage(), isForPlans)
 }
 
 // unreadError marks a failure to read a cluster whose API answers.

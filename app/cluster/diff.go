@@ -11,11 +11,13 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
+	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/drift"
+	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/shared/report"
 )
 
@@ -46,6 +48,9 @@ type DiffResult struct {
 	// Adopted and Dropped are the changes that the run has settled.
 	Adopted []Difference `json:"adopted,omitempty"`
 	Dropped []Difference `json:"dropped,omitempty"`
+	// Ending and Notes are those of a run that has settled something.
+	Ending
+	Notes []string `json:"notes,omitempty"`
 }
 
 // Diff runs hactl diff on the nodes, and compares the file's files and manifests. To adopt or drop the nodes' changes, it
@@ -90,6 +95,11 @@ func (in Input) settle(ctx context.Context, f *fleet.Fleet, nodes []spec.Host, o
 	o.All = false
 	r := compare(ctx, f, nodes, o)
 	r.Problems = append(r.Problems, settled.Skipped...)
+	r.Ending = settled.Ending
+	r.Notes = settled.Notes
+	for _, d := range settled.Damage {
+		r.Findings = append(r.Findings, health.Finding(d, diagnosis.RepairCommand))
+	}
 	gone := slices.DeleteFunc(found.Differences, func(d Difference) bool {
 		return !settled.Done || slices.ContainsFunc(r.Differences, func(left Difference) bool { return left.Name == d.Name })
 	})
@@ -186,9 +196,9 @@ func (r *DiffResult) namesByHost() map[string][]string {
 	return names
 }
 
-// Code is 1 if something differs, or was not compared.
+// Code is 1 if something differs, was not compared, or needs attention.
 func (r *DiffResult) Code() phases.Code {
-	if len(r.Differences)+len(r.FromFile)+len(r.Problems) > 0 {
+	if len(r.Differences)+len(r.FromFile)+len(r.Problems)+len(r.Findings) > 0 {
 		return phases.CodeFailed
 	}
 	return 0
@@ -217,11 +227,16 @@ func (r *DiffResult) Text(w io.Writer) error {
 	for _, f := range r.Problems {
 		printFinding(p, "problem", f)
 	}
+	for _, note := range r.Notes {
+		p.Line("note: %s", note)
+	}
+	r.printAdvice(p)
+	r.printFindings(p)
 	switch {
 	case len(r.Differences) > 0:
 		p.Line("To keep what exists: hactl cluster diff --adopt")
 		p.Line("To have what the configuration says, or to bring back what is missing: hactl cluster diff --drop")
-	case len(r.Problems)+len(r.FromFile) == 0:
+	case len(r.Problems)+len(r.FromFile)+len(r.Findings) == 0:
 		p.Line("Nothing differs from the configuration.")
 	}
 	r.printDeviations(p)

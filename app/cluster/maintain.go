@@ -1,14 +1,12 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan"
-	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -19,21 +17,11 @@ import (
 
 // Renew renews "all" certificates, or the CA with that name.
 func Renew(ctx context.Context, in Input, name string) (*Result, error) {
-	isRecovering := false
 	return in.change(ctx, operation{
 		depth:    observe.Urgent,
 		minority: name == "all",
-		plan: func(s *view.State) (*step.Plan, error) {
-			isRecovering = name == "all" && plan.MembersOf(in.Spec, s).AwaitsRecovery()
-			return plan.Renew(in.Spec, s, in.Options, name)
-		},
-		verify: func(ctx context.Context, f *fleet.Fleet, r *Result) error {
-			if isRecovering { // what the recovery has stopped is no damage, and only its end brings the API back
-				r.intact = &diagnosis.Diagnosis{Spec: in.Spec}
-				return nil
-			}
-			return noteUnready(ctx, f, r)
-		},
+		plan:     func(s *view.State) (*step.Plan, error) { return plan.Renew(in.Spec, s, in.Options, name) },
+		purpose:  purpose{mends: isDamageOrEndpoint},
 		diagnose: true,
 	})
 }
@@ -56,7 +44,8 @@ func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 		depth:    observe.EtcdLogs,
 		minority: true,
 		plan:     func(s *view.State) (*step.Plan, error) { return plan.Recover(in.Spec, s, in.Options, named.Snapshot) },
-		verify:   in.noteLeftOut,
+		annotate: in.noteLeftOut,
+		purpose:  purpose{mends: isOutage, announces: differsFromFile, recovers: true},
 		records:  true,
 	}
 	if isPath(from.File) {
@@ -71,18 +60,17 @@ func Recover(ctx context.Context, in Input, from Snapshot) (*Result, error) {
 		// The file is recorded only afterwards, so that a refused snapshot changes no host.
 		op.records, op.verify = false, func(ctx context.Context, f *fleet.Fleet, r *Result) error {
 			in.recordFile(ctx, f)
-			return in.noteLeftOut(ctx, f, r)
+			return nil
 		}
 	}
 	return in.change(ctx, in.namingUndoneSettings(op))
 }
 
-// noteLeftOut is noteUnready after a recovery. It also names the nodes that the file does not list, if they must be reconnected.
-func (in Input) noteLeftOut(ctx context.Context, f *fleet.Fleet, r *Result) error {
-	status, err := awaitStatus(ctx, f, r)
+// noteLeftOut names the nodes that the file does not list, if they must be reconnected.
+func (in Input) noteLeftOut(_ context.Context, _ *fleet.Fleet, r *Result, status *health.Status) {
 	fix := step.FixesOf(&r.Plan).Unlisted
-	if err != nil || fix == "" {
-		return err
+	if fix == "" {
+		return
 	}
 	var unlisted []string
 	if r.Target != nil { // the snapshot may lack them
@@ -97,31 +85,14 @@ func (in Input) noteLeftOut(ctx context.Context, f *fleet.Fleet, r *Result) erro
 	if len(unlisted) > 0 {
 		r.Notes = append(r.Notes, "not in the file, and so not reconnected: "+phases.Foreign(report.Names(unlisted, report.Most))+"; "+fix)
 	}
-	return nil
 }
 
 // Reset destroys the cluster. The software stays on the hosts.
 func Reset(ctx context.Context, in Input) (*Result, error) {
 	return in.change(ctx, operation{
 		minority:    true,
+		destroys:    true,
 		unreachable: phases.CodeFailed,
 		plan:        func(s *view.State) (*step.Plan, error) { return plan.Reset(in.Spec, s, in.Options) },
 	})
-}
-
-// noteUnready names the nodes that have not come back with the control plane, and a dead endpoint.
-func noteUnready(ctx context.Context, f *fleet.Fleet, r *Result) error {
-	_, err := awaitStatus(ctx, f, r)
-	return err
-}
-
-// awaitStatus is noteUnready, and returns the status that it has seen.
-func awaitStatus(ctx context.Context, f *fleet.Fleet, r *Result) (*health.Status, error) {
-	status, err := awaitEndpoint(ctx, f, r.Observers)
-	if err != nil {
-		return nil, cmp.Or(context.Cause(ctx), error(phases.CodeFailed.Fault("all steps have run, but no control plane reaches the API", err,
-			"see what is wrong: hactl cluster status", "if control planes are gone for good: hactl cluster recover")))
-	}
-	r.Notes, r.Skipped = append(r.Notes, plan.Unready(status)...), append(r.Skipped, view.DeadEndpoint(status)...)
-	return status, nil
 }

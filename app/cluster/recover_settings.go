@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/plan/view"
+	"github.com/hactl/hactl/phases/health"
 )
 
 // withSettings reads the configuration in a local snapshot, as far as that works.
@@ -28,23 +29,24 @@ func withSettings(from Snapshot) Snapshot {
 // namingUndoneSettings returns a recovery whose result names the settings of the file that its snapshot has undone.
 func (in Input) namingUndoneSettings(op operation) operation {
 	var before *view.State
-	describe, verify := op.plan, op.verify
+	describe := op.plan
+	annotate := op.annotate
 	op.plan = func(state *view.State) (*step.Plan, error) {
 		before = state
 		return describe(state)
 	}
-	op.verify = func(ctx context.Context, f *fleet.Fleet, r *Result) error {
-		if err := verify(ctx, f, r); err != nil || !step.Restores(&r.Plan) {
-			return err
+	op.annotate = func(ctx context.Context, f *fleet.Fleet, r *Result, status *health.Status) {
+		annotate(ctx, f, r, status)
+		if !step.Restores(&r.Plan) {
+			return
 		}
 		for _, h := range f.Select(r.Observers) {
 			if restored, err := observe.Config(ctx, h); err == nil {
 				r.Notes = append(r.Notes, plan.UndoneSettings(in.Spec, before, restored)...)
-				return nil
+				return
 			}
 		}
 		r.Notes = append(r.Notes, "hactl could not read the restored settings; to see how the file differs: hactl cluster plan")
-		return nil
 	}
 	return op
 }

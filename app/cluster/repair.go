@@ -36,6 +36,8 @@ const (
 type repairRun struct {
 	Input
 	fleet *fleet.Fleet
+	// before is what was wrong before the first round.
+	before baseline
 	// treated has the damage of each round so far, and stages their stages.
 	treated [][]nodeinfo.Damage
 	stages  []step.Stage
@@ -113,9 +115,12 @@ func endpointFindings(s *health.Status) []phases.Finding {
 	return list
 }
 
-// mend runs the rounds, and then the check.
+// mend runs the rounds, and then the check and the ending.
 func (run *repairRun) mend(ctx context.Context, t *plan.Treatment, seen *observe.Examination) (r *RepairResult, err error) {
 	for len(t.Stages) > 0 {
+		if len(run.treated) == 0 {
+			run.before = run.baselineOf(ctx, run.fleet, seen)
+		}
 		if err := run.treat(ctx, t); err != nil {
 			return nil, err
 		}
@@ -124,16 +129,19 @@ func (run *repairRun) mend(ctx context.Context, t *plan.Treatment, seen *observe
 		}
 	}
 	r = run.result(t, seen)
-	err = run.prove(ctx, r, seen)
-	if err != nil {
-		return r, err
+	isExplained := len(r.Damage)+len(r.Skipped) > 0
+	if seen.Unavailable == nil { // otherwise the last survey has the diagnosis
+		run.prove(ctx, r, seen)
+		if err := run.end(ctx, r, seen); err != nil {
+			return nil, err
+		}
 	}
 	r.Mended = slices.DeleteFunc(r.Mended, func(d nodeinfo.Damage) bool { return run.isUnproven(d, r, seen) })
 	if r.Code() == 0 {
 		r.Notes = append(r.Notes, proof.Remember(ctx, run.fleet, r.Check)...)
 		return r, nil
 	}
-	if len(r.Damage)+len(r.Skipped) == 0 { // a recent mistake may have shown only during the check
+	if !isExplained { // a recent mistake may have shown only during the check
 		next, later, err := run.survey(ctx)
 		if suspects := run.newSuspects(r); err == nil && len(later.Damage()) == 0 && len(suspects) > 0 {
 			run.suspects = append(run.suspects, suspects...)
@@ -323,11 +331,8 @@ func (run *repairRun) result(last *plan.Treatment, seen *observe.Examination) *R
 	return r
 }
 
-// prove runs the check, and adds what status still finds.
-func (run *repairRun) prove(ctx context.Context, r *RepairResult, seen *observe.Examination) error {
-	if seen.Unavailable != nil {
-		return nil
-	}
+// prove runs the check.
+func (run *repairRun) prove(ctx context.Context, r *RepairResult, seen *observe.Examination) {
 	explained, limit := len(r.Damage)+len(r.Skipped) > 0, briefLimit
 	isEdited := func(f *nodeinfo.Facts) bool { return f != nil && len(f.Changes) > 0 }
 	switch {
@@ -349,24 +354,45 @@ func (run *repairRun) prove(ctx context.Context, r *RepairResult, seen *observe.
 			r.Findings = append(r.Findings, phases.Finding{What: "the check could not run", Why: fault.Error(), Fix: fault.Fixes})
 		}
 	}
-	// A kubelet may report damage only after it was mended, so the status from before the check can be too early.
-	if explained || seen.Report.Healthy && len(r.Mended) == 0 {
+}
+
+// end adds what status finds after the check. A kubelet may report damage only after it was mended, so the last survey
+// can be too early. A run that has changed nothing asks again only if that survey has found something.
+func (run *repairRun) end(ctx context.Context, r *RepairResult, seen *observe.Examination) error {
+	isExplained := len(r.Damage)+len(r.Skipped) > 0
+	if len(run.treated) == 0 {
+		if !isExplained && !seen.Report.Healthy {
+			r.Findings = append(r.Findings, run.standingFindings(ctx, seen.Report)...)
+		}
 		return context.Cause(ctx)
 	}
-	if len(r.Mended) == 0 {
-		limit = 0
+	e := ending{purpose: purpose{mends: isForRepair, announces: differsFromFile}, before: run.before, plan: &r.Plan}
+	e.hasFailed = isExplained || r.Check != nil && !r.Check.Works
+	if isExplained { // the result leads to the cause
+		e.purpose = purpose{announces: func(concern) bool { return true }}
 	}
-	findings := seen.Report.Findings[min(len(seen.Report.Damage), len(seen.Report.Findings)):]
-	err := fleet.Retry(ctx, min(limit, time.Minute), func() (bool, error) {
-		status, _, err := observe.Status(ctx, run.planes())
-		if err == nil {
-			findings = status.Findings
-		} else if len(findings) == 0 {
-			unknown := phases.Finding{What: "there is no status after the check", Why: err.Error()}
-			findings = []phases.Finding{unknown.With(nodeinfo.Operator.Look("see whether the cluster works", "hactl cluster status"))}
-		}
-		return len(findings) > 0, nil
-	})
-	r.Findings = append(r.Findings, findings...)
-	return err
+	e.reported = r.Damage
+	end, err := run.Input.end(ctx, run.fleet, e)
+	if err != nil {
+		return err
+	}
+	r.Findings = append(r.Findings, end.Findings...)
+	r.Advice = end.Advice
+	r.Damage = append(r.Damage, end.damage...)
+	r.Notes = append(r.Notes, end.notes...)
+	r.Mended = slices.DeleteFunc(r.Mended, func(d nodeinfo.Damage) bool { return !d.Mended(end.damage) })
+	return nil
+}
+
+// standingFindings returns those of a new status, or else of the earlier one.
+func (run *repairRun) standingFindings(ctx context.Context, earlier *health.Status) []phases.Finding {
+	status, _, err := observe.Status(ctx, run.planes())
+	if err == nil {
+		return status.Findings
+	}
+	if findings := earlier.Findings[min(len(earlier.Damage), len(earlier.Findings)):]; len(findings) > 0 {
+		return findings
+	}
+	unknown := phases.Finding{What: "there is no status after the check", Why: err.Error()}
+	return []phases.Finding{unknown.With(nodeinfo.Operator.Look("see whether the cluster works", "hactl cluster status"))}
 }

@@ -18,9 +18,8 @@ type RepairResult struct {
 	Mended []nodeinfo.Damage `json:"mended"`
 	// Damage is what is still damaged.
 	Damage []nodeinfo.Damage `json:"damage"`
-	// Findings is what needs attention although no damage explains it.
-	Findings []phases.Finding `json:"needsAttention,omitempty"`
-	DryRun   bool             `json:"dryRun,omitempty"`
+	Ending
+	DryRun bool `json:"dryRun,omitempty"`
 	// Brief leaves the commands out of the text of a dry run.
 	Brief bool `json:"-"`
 }
@@ -59,7 +58,7 @@ func (r *RepairResult) Text(w io.Writer) error {
 	} else if r.Check != nil {
 		p.Err = r.Check.Text(w)
 	}
-	if r.Check != nil && len(r.Mended)+len(r.Notes)+len(r.Damage)+len(r.Skipped)+len(r.Findings) > 0 {
+	if r.Check != nil && len(r.Mended)+len(r.Notes)+len(r.Advice)+len(r.Damage)+len(r.Skipped)+len(r.Findings) > 0 {
 		p.Line("")
 	}
 	for _, d := range r.Mended {
@@ -68,6 +67,7 @@ func (r *RepairResult) Text(w io.Writer) error {
 	for _, note := range r.Notes {
 		p.Line("note: %s", note)
 	}
+	r.printAdvice(p)
 	for _, d := range r.Damage {
 		health.PrintLeft(p, d)
 	}

@@ -9,8 +9,9 @@ import (
 
 	"k8s.io/apimachinery/pkg/util/duration"
 
-	"github.com/hactl/hactl/app/cluster/internal/plan/diagnosis"
+	"github.com/hactl/hactl/app/cluster/internal/observe"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
+	"github.com/hactl/hactl/app/cluster/internal/plan/view"
 	"github.com/hactl/hactl/app/cluster/internal/remote"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
@@ -26,6 +27,7 @@ type Result struct {
 	Cluster *Summary `json:"cluster,omitempty"`
 	// Damage is what needs hactl cluster repair, or the user.
 	Damage []nodeinfo.Damage `json:"damage,omitempty"`
+	Ending
 	// FailOnSteps makes a plan with steps a failure, for --exit-code.
 	FailOnSteps bool `json:"-"`
 
@@ -36,13 +38,16 @@ type Result struct {
 	treats bool
 	// preface is shown before the steps; it may be nil.
 	preface func(*report.Printer)
-	// intact is the search that has found no damage since the last step, or nil.
-	intact *diagnosis.Diagnosis
+	// state is what the plan was made from, and seen the search for damage within those questions, or nil.
+	state *view.State
+	seen  *observe.Examination
+	// before is what was wrong before the first step.
+	before baseline
 }
 
-// Code is 1 if something that the file asks for had to be skipped, or if the cluster is damaged.
+// Code is 1 if something that the file asks for had to be skipped, or if the cluster is damaged or needs attention.
 func (r *Result) Code() phases.Code {
-	if len(r.Skipped)+len(r.Damage) > 0 || r.FailOnSteps && len(r.Stages) > 0 {
+	if len(r.Skipped)+len(r.Damage)+len(r.Findings) > 0 || r.FailOnSteps && len(r.Stages) > 0 {
 		return phases.CodeFailed
 	}
 	return 0
@@ -82,6 +87,7 @@ func (r *Result) Text(w io.Writer) error {
 	for _, note := range r.Notes {
 		p.Line("note: %s", note)
 	}
+	r.printAdvice(p)
 	for _, left := range r.Left { // all of them, because no later run repeats them
 		printFinding(p, "left over", left)
 	}
@@ -89,6 +95,7 @@ func (r *Result) Text(w io.Writer) error {
 	if !r.treats && len(r.Damage) > 0 {
 		printDamage(p, r.Damage)
 	}
+	r.printFindings(p)
 	if !r.treats && len(r.Damage) > 0 && isPending {
 		p.Line("%s", r.verdict())
 	}
@@ -101,6 +108,12 @@ func (r *Result) Text(w io.Writer) error {
 func (r *Result) verdict() string {
 	switch {
 	case r.treats:
+	case r.isRecovered && len(r.Damage)+len(r.Findings) > 0:
+		return "The cluster is recovered; do not repeat the recovery. But something needs attention; see below."
+	case len(r.Damage) == 0 && len(r.Findings) > 0 && len(r.Skipped) > 0:
+		return "Some things were skipped, and something needs attention; see below."
+	case len(r.Damage) == 0 && len(r.Findings) > 0:
+		return "All steps have run, but something needs attention; see below."
 	case len(r.Damage) > 0 && len(r.Skipped) > 0 && r.Done:
 		return "Some things are damaged or were skipped; see below. Everything else is done."
 	case len(r.Damage) > 0 && r.Done:

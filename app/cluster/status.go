@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/failure"
@@ -55,7 +56,20 @@ type HostStatus struct {
 	RebootRequired bool   `json:"rebootRequired,omitempty"`
 	// Fix is the advice for the problem.
 	Fix []string `json:"fix,omitempty"`
+
+	// symptom is the kind of the problem, "" if that only repeats damage.
+	symptom phases.Symptom
 }
+
+// The symptoms of a host.
+const (
+	hostSilent   phases.Symptom = "host-silent"
+	hostBusy     phases.Symptom = "host-busy"
+	hostStopped  phases.Symptom = "host-stopped"
+	hostNotSetUp phases.Symptom = "host-not-set-up"
+	hostUnlisted phases.Symptom = "host-unlisted"
+	hostFailing  phases.Symptom = "host-failing"
+)
 
 // Status asks all hosts and one control plane. It takes no lock, so it works during an apply.
 func Status(ctx context.Context, in Input) (*StatusResult, error) {
@@ -64,34 +78,54 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 		return nil, err
 	}
 	defer f.Close()
-	r := &StatusResult{}
-	for _, h := range in.Spec.Hosts {
-		if !h.Absent && (f.Host(h.Name) != nil || f.Silent[h.Name] != nil) {
-			r.Hosts = append(r.Hosts, &HostStatus{Name: h.Name, Role: h.Role, Address: h.Address.String()})
-		}
-	}
-	if r.unreachable = in.unreachable(f, phases.CodeFailed); r.unreachable != nil {
-		r.Error = r.unreachable.Error()
+	if fault := in.unreachable(f, phases.CodeFailed); fault != nil {
+		r := &StatusResult{Hosts: in.hostsOf(f), Error: fault.Error(), unreachable: fault}
 		for _, h := range r.Hosts {
-			h.Problem, h.Fix = phases.Foreign(f.Silent[h.Name].Error()), r.unreachable.Fixes
+			h.Problem, h.Fix = phases.Foreign(f.Silent[h.Name].Error()), fault.Fixes
 		}
 		return r, nil
 	}
 	seen := observe.Examine(ctx, f, in.Spec)
+	r := in.judge(ctx, f, seen, secondLookLimit)
+	switch {
+	case r.Recovery != nil || r.Split != nil:
+	case r.Healthy:
+		r.Changes = changedFiles(seen)
+	default:
+		r.Changes = possibleCauses(ctx, f, seen, r.Damage, nil)
+	}
+	return r, context.Cause(ctx)
+}
+
+// hostsOf returns the hosts of the file that stay, and that were contacted.
+func (in Input) hostsOf(f *fleet.Fleet) (hosts []*HostStatus) {
+	for _, h := range in.Spec.Hosts {
+		if !h.Absent && (f.Host(h.Name) != nil || f.Silent[h.Name] != nil) {
+			hosts = append(hosts, &HostStatus{Name: h.Name, Role: h.Role, Address: h.Address.String()})
+		}
+	}
+	return hosts
+}
+
+// judge turns an examination into a status, and changes its report. Patience is how long load balancers may take to follow.
+func (in Input) judge(ctx context.Context, f *fleet.Fleet, seen *observe.Examination, patience time.Duration) *StatusResult {
+	r := &StatusResult{Hosts: in.hostsOf(f)}
 	if r.Cluster = seen.Report; seen.Unavailable != nil {
 		r.Error = seen.Unavailable.Error()
 	}
 	r.Damage = seen.Damage()
 	for _, h := range r.Hosts {
-		h.Problem = phases.Foreign(r.inspect(f, seen, h))
+		symptom, problem := r.inspect(f, seen, h)
+		h.symptom = symptom
+		h.Problem = phases.Foreign(problem)
 	}
 	if seen.Obstacle != nil && seen.Obstacle.Code == plan.RecoverySymptom {
 		r.addRecovery(seen)
-		return r, context.Cause(ctx)
+		return r
 	}
 	if seen.Split != nil {
 		r.addSplit(seen)
-		return r, context.Cause(ctx)
+		return r
 	}
 	if r.Cluster != nil && r.Cluster.Report != nil {
 		r.Cluster.Explain(r.Damage, diagnosis.RepairCommand)
@@ -110,18 +144,13 @@ func Status(ctx context.Context, in Input) (*StatusResult, error) {
 	}
 	if r.Cluster != nil {
 		balancing := plan.Balancing{Spec: in.Spec, Facts: seen.Hosts, Status: r.Cluster}
-		balancing = awaitBalancers(ctx, f, balancing, secondLookLimit, hasNoProblems)
+		balancing = awaitBalancers(ctx, f, balancing, patience, hasNoProblems)
 		problems := append(balancing.Problems(), balancing.NoHolder()...)
 		r.Cluster.Findings, r.Cluster.Healthy = append(r.Cluster.Findings, problems...), r.Cluster.Healthy && len(problems) == 0
 	}
 	r.Healthy = seen.Unavailable == nil && r.Cluster.Healthy &&
 		!slices.ContainsFunc(r.Hosts, func(h *HostStatus) bool { return h.Problem != "" })
-	if r.Healthy {
-		r.Changes = changedFiles(seen)
-	} else {
-		r.Changes = possibleCauses(ctx, f, seen, r.Damage, nil)
-	}
-	return r, context.Cause(ctx)
+	return r
 }
 
 // markDown goes by SSH: a host that answers there is not down, whatever a control plane has seen.
@@ -179,7 +208,7 @@ func (r *StatusResult) addSplit(seen *observe.Examination) {
 	r.Cluster.Explain(r.Damage, diagnosis.RepairCommand)
 }
 
-func (r *StatusResult) inspect(f *fleet.Fleet, seen *observe.Examination, h *HostStatus) (problem string) {
+func (r *StatusResult) inspect(f *fleet.Fleet, seen *observe.Examination, h *HostStatus) (_ phases.Symptom, problem string) {
 	if err := f.Silent[h.Name]; err != nil {
 		if h.Fix = failure.AsFault(err).Fixes; len(h.Fix) == 0 {
 			h.Fix = seen.Silence.Fixes([]string{h.Name}, "")
@@ -187,37 +216,37 @@ func (r *StatusResult) inspect(f *fleet.Fleet, seen *observe.Examination, h *Hos
 		if !f.Answers(h.Name) {
 			h.Fix = append(h.Fix, seen.Silence.GiveUp(h.Name))
 		}
-		return err.Error()
+		return hostSilent, err.Error()
 	}
 	if err := seen.Failures[h.Name]; err != nil {
-		return failure.AsFault(err).What
+		return hostSilent, failure.AsFault(err).What
 	}
 	facts := seen.Hosts[h.Name]
 	own := slices.DeleteFunc(slices.Clone(r.Damage), func(d nodeinfo.Damage) bool { return d.Node != h.Name })
 	h.RebootRequired = facts.RebootRequired
 	switch {
 	case facts.Busy != "":
-		return "busy with " + facts.Busy
+		return hostBusy, "busy with " + facts.Busy
 	case facts.ResumePending:
 		h.Fix = []string{"hactl cluster reboot --if-needed"}
-		return "not resumed after a reboot or a stop"
+		return hostStopped, "not resumed after a reboot or a stop"
 	case len(own) > 0 && !facts.Unfinished:
-		return describeDamage(own)
+		return "", describeDamage(own)
 	case h.Role == spec.LoadBalancer && !facts.LoadBalancer.Running:
 		h.Fix = []string{"to set it up: hactl cluster apply"}
-		return "its load balancer does not run"
+		return hostNotSetUp, "its load balancer does not run"
 	case h.Role != spec.LoadBalancer && (facts.Unfinished || string(facts.Role) != string(h.Role)):
 		h.Fix = []string{"to let it join, or to see why it cannot: hactl cluster apply"}
-		return "has not joined with this role"
+		return hostNotSetUp, "has not joined with this role"
 	case h.Role.IsNode() && r.Error == "" && !view.Knows(r.Cluster, h.Name):
 		h.Fix = []string{"see what differs: hactl cluster plan"}
-		return "not a node of this cluster"
+		return hostUnlisted, "not a node of this cluster"
 	case len(facts.FailingServices) > 0:
 		service := facts.FailingServices[0]
 		h.Fix = []string{"see why: " + advice.On(h.Name, shell.Quote("journalctl", "-n", "30", "-u", service.Unit))}
-		return service.Unit + " runs, but keeps failing at its job: " + service.Error
+		return hostFailing, service.Unit + " runs, but keeps failing at its job: " + service.Error
 	}
-	return ""
+	return "", ""
 }
 
 // describeDamage names the first damage of a host. The findings have all of it.

@@ -23,7 +23,7 @@ func (x *session) reportAddress(ctx context.Context, s *health.Status) {
 func addressProblem(ctx context.Context, m *app.Machine, s *health.Status, server string) (_ phases.Finding, found bool) {
 	if c, _ := readdress.Unfinished(ctx, m.Host); c.New.IsValid() {
 		resume := nodeinfo.Here.Run("continue it", "hactl node set-address "+c.New.String())
-		return phases.Finding{What: "a change of address is not finished"}.With(resume), true
+		return phases.Finding{Code: phases.MoveUnfinished, What: "a change of address is not finished"}.With(resume), true
 	}
 	err := lostAddress(ctx, m, s, server)
 	if err == nil {

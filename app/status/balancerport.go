@@ -52,6 +52,7 @@ func portRivals(ctx context.Context, api kube.API, nodes []health.Node, limit ti
 		}
 		if len(diverting) > 0 {
 			findings = append(findings, phases.Finding{
+				Code: phases.PortDiverted,
 				What: fmt.Sprintf("these pods have the load balancer's port %d as a hostPort: %s",
 					port, phases.Foreign(report.Names(diverting, report.Most))),
 				Why: "they get the API's connections while their control plane holds the virtual address",

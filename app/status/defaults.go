@@ -44,6 +44,7 @@ func (x *session) renewalCheck() check {
 			switch {
 			case isOff && cluster != nil && cluster.RenewCertificates == config.On:
 				f := phases.Finding{What: "the renewal timer is disabled, although the configuration asks for it", Node: s.Node}
+				f.Code = phases.ServiceFailing
 				s.Findings = append(s.Findings, f.With(nodeinfo.Here.Run("", "systemctl enable --now "+defaults.Renewal.Timer)))
 			case unasked.State(ctx, x.m.Host, defaults.Renewal) == nodeinfo.DefaultFailed:
 				s.Findings = append(s.Findings, autorenew.NotInstalled(s.Node))

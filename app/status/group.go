@@ -22,7 +22,7 @@ func (x *session) groupCheck() check {
 			}
 			file, _ := x.m.Host.ReadFile(ctx, vrrp.ConfigFile) // HasRival has read it, too
 			c := vrrp.Complaint(s.Node, vrrp.Configured(file).ID, "loadBalancer.routerID")
-			s.Findings = append(s.Findings, phases.Finding{What: c.What, Why: c.Why, Fix: []string{c.Fix}})
+			s.Findings = append(s.Findings, phases.Finding{Code: phases.RouterIDClash, What: c.What, Why: c.Why, Fix: []string{c.Fix}})
 		},
 	}
 }

@@ -32,7 +32,9 @@ func (x *session) joinProblems(ctx context.Context, api kube.API) []phases.Findi
 // deadWebhooks returns findings, because a status need not look for damage.
 func deadWebhooks(ctx context.Context, api kube.API) (list []phases.Finding) {
 	for _, d := range extension.DeadWebhooks(ctx, api) {
-		list = append(list, health.Finding(d, ""))
+		f := health.Finding(d, "")
+		f.Code = phases.WebhookDown
+		list = append(list, f)
 	}
 	return list
 }
@@ -47,6 +49,7 @@ func brokenConfig(ctx context.Context, api kube.API) (list []phases.Finding) {
 	}
 	if apierrors.IsNotFound(api.Get(ctx, &corev1.ConfigMap{ObjectMeta: inSystem(rollout.KubeletConfigMap)})) {
 		list = append(list, phases.Finding{
+			Code:  phases.ConfigUnusable,
 			What:  "ConfigMap kube-system/" + rollout.KubeletConfigMap + " is missing",
 			Thing: "ConfigMap kube-system/" + rollout.KubeletConfigMap,
 		}.With(

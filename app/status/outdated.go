@@ -41,7 +41,7 @@ func addOutdatedPods(s *health.Status, list []nodeinfo.OutdatedPods) {
 			s.Advice = append(s.Advice, what+"; Kubernetes is replacing them")
 			continue
 		}
-		f := phases.Finding{What: what, Why: "their rollout waits for nodes that are not Ready"}
+		f := phases.Finding{Code: phases.RolloutStalled, What: what, Why: "their rollout waits for nodes that are not Ready"}
 		s.Findings = append(s.Findings, f.With(nodeinfo.AnyControlPlane.Run("", "hactl upgrade node phase addon").OrFromFile("hactl cluster apply")))
 	}
 }

@@ -37,6 +37,7 @@ func proxyFindings(r *health.Report, proxy func(*http.Request) (*url.URL, error)
 	}
 	slices.Sort(hosts)
 	return []phases.Finding{{
+		Code: phases.ProxyInterferes,
 		What: "requests to the API go through the proxy " + through + ", and fail",
 		Fix:  []string{"add " + strings.Join(slices.Compact(hosts), ",") + " to NO_PROXY, or unset HTTPS_PROXY and https_proxy"},
 	}}

@@ -69,8 +69,8 @@ func inSystem(name string) metav1.ObjectMeta {
 
 func finding(err error) phases.Finding {
 	x := app.Explain(err)
-	// Scripts read the cause from What.
-	return phases.Finding{What: strings.TrimSuffix(x.What+": "+phases.Foreign(x.Why), ": "), Fix: x.Fix, Actions: x.Actions}
+	what := strings.TrimSuffix(x.What+": "+phases.Foreign(x.Why), ": ") // scripts read the cause from it
+	return phases.Finding{Code: phases.ConfigUnusable, What: what, Fix: x.Fix, Actions: x.Actions}
 }
 
 // reportRegistries advises if containerd does not use hactl's settings. hactl cluster asks each host itself.

@@ -35,5 +35,6 @@ func State(ctx context.Context, h host.Host, certDir string) nodeinfo.DefaultSta
 // NotInstalled is the finding for a host whose state is DefaultFailed.
 func NotInstalled(name string) phases.Finding {
 	f := phases.Finding{What: "the renewal timer of " + name + " could not be installed, so its certificates will expire", Node: name}
+	f.Code = phases.DefaultFailed
 	return f.With(nodeinfo.RunOn(name, "try again, and see why it fails", "hactl certs auto enable"))
 }

@@ -135,7 +135,7 @@ func StartPhase() phases.Phase[units.Machine] {
 
 // NotInstalled is the finding for a host whose state is nodeinfo.DefaultFailed.
 func NotInstalled(name string) phases.Finding {
-	f := phases.Finding{What: "the snapshot timer of " + name + " could not be installed", Node: name}
+	f := phases.Finding{Code: phases.DefaultFailed, What: "the snapshot timer of " + name + " could not be installed", Node: name}
 	return f.With(nodeinfo.RunOn(name, "try again, and see why it fails", EnableKeyless))
 }
 

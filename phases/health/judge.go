@@ -63,8 +63,8 @@ func (r *Report) workloadProblems() []phases.Finding {
 func (r *Report) etcd() []phases.Finding {
 	e := &r.Etcd
 	var list []phases.Finding
-	add := func(what string, fix ...nodeinfo.Action) {
-		list = append(list, phases.Finding{What: what}.With(fix...))
+	add := func(code phases.Symptom, what string, fix ...nodeinfo.Action) {
+		list = append(list, phases.Finding{Code: code, What: what}.With(fix...))
 	}
 	switch {
 	case e.Error != "":
@@ -74,53 +74,58 @@ func (r *Report) etcd() []phases.Finding {
 	case e.Voters == 0:
 		return nil
 	case e.MayFail < 0:
-		add(fmt.Sprintf("etcd has no quorum: %d of %d voting members answer, %d are needed; nothing can be written", e.Answering, e.Voters, e.Quorum),
+		add(phases.NoQuorum,
+			fmt.Sprintf("etcd has no quorum: %d of %d voting members answer, %d are needed; nothing can be written", e.Answering, e.Voters, e.Quorum),
 			nodeinfo.Say("bring back the members that do not answer, or their machines: "+silent(e.Members)),
 			nodeinfo.Here.Run("if they are lost, on the machine of the member with the latest data", "hactl recover"))
 	case !slices.ContainsFunc(e.Members, func(m Member) bool { return m.Role == Leader }):
-		add("etcd has no leader",
+		add(phases.NoQuorum, "etcd has no leader",
 			nodeinfo.Here.Look("wait a few seconds and check again; then see the members' logs", "crictl ps -a --name etcd"))
 	}
 	list = append(list, e.LinkFindings()...)
 	for _, m := range e.Members {
-		r.member(m, add)
+		list = append(list, r.member(m)...)
 	}
 	if what, fix := e.space(); what != "" {
-		add(what, fix...)
+		add(phases.DatabaseLarge, what, fix...)
 	}
 	if e.Voters == 2 && e.MayFail >= 0 {
-		add("with two voting members, the failure of either stops etcd, which is worse than a single member",
+		add(phases.TwoMembers, "with two voting members, the failure of either stops etcd, which is worse than a single member",
 			nodeinfo.Here.Run("add a third control plane; for its join command", "hactl token create --control-plane"))
 	}
 	return list
 }
 
 // member judges one member.
-func (r *Report) member(m Member, add func(what string, fix ...nodeinfo.Action)) {
+func (r *Report) member(m Member) (list []phases.Finding) {
+	add := func(code phases.Symptom, what string, fix ...nodeinfo.Action) {
+		list = append(list, phases.Finding{Code: code, Node: m.Name, What: what}.With(fix...))
+	}
 	name := "etcd member " + m.Title()
 	for _, a := range m.Alarms {
-		add(name+" raises the alarm "+a, alarmFix(a, m))
+		add(phases.MemberAlarm, name+" raises the alarm "+a, alarmFix(a, m))
 	}
 	switch {
 	case m.Error != "" && r.Etcd.External && m.Role != Learner && !r.hasNode(m):
 		// A member on a node is reported with the node.
-		add(fmt.Sprintf("etcd host %s does not answer", m.Title()),
+		add(phases.MemberDown, fmt.Sprintf("etcd host %s does not answer", m.Title()),
 			nodeinfo.RunOn(r.Etcd.firstAnswering(), "bring the machine back, or its etcd; on another etcd host", "hactl etcd status"),
 			nodeinfo.AnyEtcdHost.Run("if the machine is gone for good, on another etcd host", "hactl etcd remove "+m.Title()).
 				GivingUp(m.Title()))
 	case m.Role == Learner:
-		add(name+" has no vote yet: its node has not finished joining",
+		add(phases.MemberLearns, name+" has no vote yet: its node has not finished joining",
 			nodeinfo.Say("wait for the join to end, or run it again"),
 			nodeinfo.RemoveLost("if the join was abandoned", m.Title()))
 	case m.Lag > muchLag:
-		add(fmt.Sprintf("%s is %d entries behind the leader", name, m.Lag),
+		add(phases.MemberLags, fmt.Sprintf("%s is %d entries behind the leader", name, m.Lag),
 			nodeinfo.Say("check the disk and the network of "+m.Title()))
 	case !r.Etcd.External && len(r.Nodes.Items) > 0 && !r.hasNode(m):
-		add(name+" does not belong to a node of the cluster",
+		add(phases.MemberStray, name+" does not belong to a node of the cluster",
 			nodeinfo.RunOn(m.Title(), "if only its Node was deleted, on its machine", restoreNode),
 			nodeinfo.RemoveLost("if its machine is gone for good", m.Title()),
 			nodeinfo.Here.Run("if etcd is moving to or from etcd hosts, finish that", "hactl etcd move --help"))
 	}
+	return list
 }
 
 // AlarmFix says what to do about a member's alarm: to free space, or else to replace
@@ -266,28 +271,28 @@ func endpointFix(s APIServer) string {
 func (r *Report) expiries() []phases.Finding {
 	var list []phases.Finding
 	for _, c := range r.Certificates.Items {
-		if what := r.expiry(c); what != "" {
-			list = append(list, phases.Finding{What: what, Node: r.Node, Thing: c.Path}.With(c.RenewalActions()...))
+		if code, what := r.expiry(c); what != "" {
+			list = append(list, phases.Finding{Code: code, What: what, Node: r.Node, Thing: c.Path}.With(c.RenewalActions()...))
 		}
 	}
 	return list
 }
 
-func (r *Report) expiry(c nodecerts.Certificate) string {
+func (r *Report) expiry(c nodecerts.Certificate) (_ phases.Symptom, what string) {
 	if c.Error != "" {
-		return c.Path + " cannot be used: " + c.Error
+		return phases.CertUnusable, c.Path + " cannot be used: " + c.Error
 	}
 	if wrong := c.Validity(r.At); wrong != "" {
-		return c.Path + " " + wrong
+		return phases.CertUnusable, c.Path + " " + wrong
 	}
 	soon := soonLeaf
 	if c.Authority {
 		soon = soonCA
 	}
 	if left := c.Expires.Sub(r.At); left < min(soon, c.Expires.Sub(*c.Begins)/10) {
-		return fmt.Sprintf("%s expires in %s, at %s", c.Path, Span(left), c.Expires.Format(time.RFC3339))
+		return phases.CertExpiring, fmt.Sprintf("%s expires in %s, at %s", c.Path, Span(left), c.Expires.Format(time.RFC3339))
 	}
-	return ""
+	return "", ""
 }
 
 // clocks judges the clock that differs most from this node's.
@@ -305,6 +310,7 @@ func (r *Report) clocks() []phases.Finding {
 		return nil
 	}
 	return []phases.Finding{phases.Finding{
+		Code: phases.ClockSkew,
 		What: fmt.Sprintf("the clock of %s is %d s from this node's: certificates and tokens are checked by both clocks", worst.Title(), most),
 	}.With(
 		nodeinfo.EachControlPlane.Run("synchronize all nodes with the same time servers; on both", "timedatectl"))}
@@ -326,7 +332,7 @@ func (r *Report) versions() []phases.Finding {
 		list = append(list, v+" on "+strings.Join(nodes[v], ", "))
 	}
 	return []phases.Finding{phases.Finding{
-		What: "the API servers have different versions: " + strings.Join(list, "; "),
+		Code: phases.VersionSkew, What: "the API servers have different versions: " + strings.Join(list, "; "),
 	}.With(
 		nodeinfo.EachControlPlane.Run("complete the upgrade, on one control plane after the other", "hactl upgrade node"))}
 }

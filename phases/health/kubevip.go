@@ -75,11 +75,13 @@ func (r *Report) kubeVIPProblems() (findings []phases.Finding) {
 	for _, k := range list {
 		if !k.Works && k.State != string(kubevip.Starting) {
 			f := phases.Finding{What: kubevip.Name + " on " + k.Node + ": " + k.State, Why: why, Node: k.Node, Thing: kubevip.Name}
+			f.Code = phases.KubeVIPFailing
 			findings = append(findings, f.With(lookAtKubeVIP(k)))
 		}
 	}
 	if lacking := r.withoutKubeVIP(); len(lacking) > 0 && len(able) < 2 {
 		f := phases.Finding{What: kubevip.Name + " is missing on " + report.Names(lacking, report.Most), Why: why, Thing: kubevip.Name}
+		f.Code = phases.KubeVIPMissing
 		findings = append(findings, f.With(addKubeVIP()))
 	}
 	return findings

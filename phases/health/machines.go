@@ -73,6 +73,22 @@ func (r *Report) machines() []phases.Finding {
 	return list
 }
 
+// EachMachine returns a finding with the code MachineDown for each machine in trouble, however many are alike. The
+// findings have no fixes.
+func (r *Report) EachMachine() (list []phases.Finding) {
+	troubles := r.troubles()
+	for _, name := range slices.Sorted(maps.Keys(troubles)) {
+		list = append(list, phases.Finding{Code: phases.MachineDown, Node: name, What: name + ": " + troubles[name].key()})
+	}
+	return list
+}
+
+// OnlyLacksPods reports whether all that is wrong with a machine is that pods have no network there.
+func (r *Report) OnlyLacksPods(name string) bool {
+	t := r.troubles()[name]
+	return t != nil && slices.Equal(t.parts, []part{partPods})
+}
+
 // troubles returns what is wrong with nodes, members and API servers, by machine.
 func (r *Report) troubles() map[string]*trouble {
 	all := map[string]*trouble{}

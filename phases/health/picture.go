@@ -148,6 +148,6 @@ func (e *Etcd) LinkFindings() (list []phases.Finding) {
 }
 
 func linkFinding(link survival.Link) phases.Finding {
-	f := phases.Finding{What: "etcd members " + link.String(), Why: "etcd can lose its quorum although enough members run"}
+	f := phases.Finding{Code: phases.LinkBroken, What: "etcd members " + link.String(), Why: "etcd can lose its quorum although enough members run"}
 	return f.With(nodeinfo.Say(link.Fix()))
 }

@@ -55,7 +55,7 @@ func (r *Report) renewal() []phases.Finding {
 	if r.Renewal == nil || r.Renewal.Error == "" {
 		return nil
 	}
-	return []phases.Finding{phases.Finding{What: "the last renewal of certificates failed: " + r.Renewal.Error}.With(
+	return []phases.Finding{phases.Finding{Code: phases.RenewalFailed, What: "the last renewal of certificates failed: " + r.Renewal.Error}.With(
 		nodeinfo.Here.Run("run it again", "hactl certs auto run"),
 		nodeinfo.Here.Look("see what it did", "journalctl -u hactl-certs"))}
 }

@@ -73,7 +73,7 @@ func (c ServiceCheck) Read(ctx context.Context) (Services, error) {
 
 func (c ServiceCheck) judge(ctx context.Context, o units.Own) (ServiceState, *phases.Finding) {
 	problem := func(what string, fix ...nodeinfo.Action) *phases.Finding {
-		f := phases.Finding{What: o.Name + " " + what, Thing: o.Name}.With(fix...)
+		f := phases.Finding{Code: phases.ServiceFailing, What: o.Name + " " + what, Thing: o.Name}.With(fix...)
 		return &f
 	}
 	switch err := units.RootOnly(ctx, c.Host, o.Program); {

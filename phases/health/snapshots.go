@@ -77,6 +77,7 @@ func (r *Report) snapshots() (list []phases.Finding) {
 	}
 	if s := r.Snapshots; s.Verified != nil && s.Problem != "" {
 		list = append(list, phases.Finding{
+			Code: phases.RestoreFailed,
 			What: fmt.Sprintf("a snapshot that %q has saved could not be restored: %s", s.VerifiedOn, phases.Foreign(s.Problem)),
 		}.With(
 			nodeinfo.LookOn(s.VerifiedOn, "on that node", "journalctl -u hactl-snapshots"),
@@ -86,7 +87,7 @@ func (r *Report) snapshots() (list []phases.Finding) {
 		return list
 	}
 	every := r.Snapshots.period()
-	f := phases.Finding{What: "snapshots are scheduled, but there is none"}.With(
+	f := phases.Finding{Code: phases.SnapshotOverdue, What: "snapshots are scheduled, but there is none"}.With(
 		nodeinfo.EachControlPlane.Look("see why on each control plane", "journalctl -u hactl-snapshots"),
 		nodeinfo.Here.Run("save one now, on one of them", "systemctl start hactl-snapshots"))
 	if latest := r.Snapshots.Latest; latest != nil {

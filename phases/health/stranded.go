@@ -120,7 +120,7 @@ func (r *Status) blameGoneHosts() {
 		return
 	}
 	endpoint := r.probedEndpoint()
-	f := phases.Finding{What: "an address of the control-plane endpoint leads to no API server"}
+	f := phases.Finding{Code: phases.AddressDead, What: "an address of the control-plane endpoint leads to no API server"}
 	if endpoint.URL != "" && endpoint.State != OK {
 		f = endpointDown(endpoint)
 		r.deferWorkers(r.Findings, r.isDown)

@@ -238,7 +238,8 @@ func Unattended(ctx context.Context, api kube.API, now time.Time) []phases.Findi
 	if err != nil && !apierrors.IsNotFound(err) || l.Spec.RenewTime != nil && now.Sub(l.Spec.RenewTime.Time) < silence {
 		return nil
 	}
-	return []phases.Finding{phases.Finding{What: "no control plane approves the certificates of new nodes (nodeIdentity: strict)"}.With(
+	f := phases.Finding{Code: phases.NoApprover, What: "no control plane approves the certificates of new nodes (nodeIdentity: strict)"}
+	return []phases.Finding{f.With(
 		nodeinfo.EachControlPlane.Run("on each control plane", "hactl init phase node-approver"),
 		nodeinfo.ChosenHost.Run("or, if it has joined", "hactl join phase node-approver --control-plane"),
 		nodeinfo.Here.Run("see its log", "journalctl -u "+Unit))}

@@ -39,6 +39,7 @@ type Enforcement struct {
 func (e *Enforcement) NoteLeftRules() {
 	if e.lacksController {
 		e.Findings = append(e.Findings, phases.Finding{
+			Code: phases.PoliciesLeft,
 			What: "the nodes still have the rules of a policy controller that is gone", Why: "they hit the new pods that get old addresses",
 		}.With(
 			nodeinfo.AnyControlPlane.Run("bring it back", "hactl node network-policies on"),
@@ -75,6 +76,7 @@ func ReadEnforcement(ctx context.Context, api kube.API, now time.Time) (e Enforc
 		}.With(choices()...))
 	case have.Mode == netpolicy.Enforce:
 		e.Findings = append(e.Findings, phases.Finding{
+			Code: phases.PoliciesLeft,
 			What: "the removal of the policy controller has not ended", Why: "it still enforces NetworkPolicies",
 		}.With(nodeinfo.AnyControlPlane.Run("remove it", "hactl node network-policies "+string(have.State))))
 	case e.Other != "":
@@ -132,8 +134,8 @@ func (e *Enforcement) judgeNodes(ctx context.Context, api kube.API, have netpoli
 			"remove that, or set networkPolicies: false")
 	}
 	if have.Mode != netpolicy.Enforce {
-		e.Findings = append(e.Findings, phases.Finding{What: "NetworkPolicies are not enforced", Why: "the controller's DaemonSet is missing"}.
-			With(nodeinfo.AnyControlPlane.Run("bring it back", "hactl node network-policies on")))
+		f := phases.Finding{Code: phases.ProtectionOff, What: "NetworkPolicies are not enforced", Why: "the controller's DaemonSet is missing"}
+		e.Findings = append(e.Findings, f.With(nodeinfo.AnyControlPlane.Run("bring it back", "hactl node network-policies on")))
 		return
 	}
 	gaps, _ := netpolicy.Gaps(ctx, api, netpolicy.Enforce)

@@ -10,7 +10,6 @@ import (
 	"github.com/hactl/hactl/internal/holders"
 	"github.com/hactl/hactl/internal/kubevip"
 	"github.com/hactl/hactl/internal/nodeinfo"
-	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -112,13 +111,7 @@ func (p *process) addKubeVIPStatus(s *health.Status) {
 			s.KubeVIP = append(s.KubeVIP, *k)
 		}
 	}
-	if len(s.KubeVIP) == 0 {
-		return
-	}
-	s.Endpoint = p.m.Cluster.Server
-	s.Findings = slices.DeleteFunc(health.Judge(s.Report), func(f phases.Finding) bool { return f.Thing != kubevip.Name })
-	if len(s.Findings) > 0 {
-		s.Healthy = false
-		p.code = 1
+	if len(s.KubeVIP) > 0 {
+		s.Endpoint = p.m.Cluster.Server
 	}
 }

@@ -171,12 +171,15 @@ func (p *process) status() error {
 		r.Tokens.Items = append(r.Tokens.Items, health.Token{ID: id, Description: description})
 	}
 	var outdated []string
-	var findings []phases.Finding
 	p.Applications.NodesListed += len(p.Nodes)
 	for _, name := range slices.Sorted(maps.Keys(p.Nodes)) {
 		m := p.Machines[name]
 		isReady := m.runs() && !m.pods.isHeld && !m.Broken && len(p.objects) > 0
 		n := health.Node{Name: name, Ready: isReady, Version: m.Kubelet.Running, Address: m.Addresses[0]}
+		if !isReady {
+			n.Reason = p.whyUnready(m)
+			p.code = 1
+		}
 		n.Cordoned, n.Volumes = p.Nodes[name].unschedulable(), p.Nodes[name].Volumes
 		n.Drained, n.Suspect = p.Nodes[name].Drained, p.Nodes[name].Annotations[state.SuspectAnnotation] != ""
 		n.Zone = p.Nodes[name].Labels[corev1.LabelTopologyZone]
@@ -191,9 +194,7 @@ func (p *process) status() error {
 			outdated = append(outdated, name)
 			r.Rollout = &health.Rollout{Remaining: outdated, Server: p.previous}
 		}
-		if r.Nodes.Items = append(r.Nodes.Items, n); !n.Ready {
-			findings, p.code = append(findings, phases.Finding{What: name + ": the node is not ready"}), 1
-		}
+		r.Nodes.Items = append(r.Nodes.Items, n)
 	}
 	if p.Slow && !p.has("--timeout") {
 		r.Nodes, r.Incomplete, p.code = health.Nodes{Error: "no answer within 2s"}, true, 1
@@ -202,18 +203,41 @@ func (p *process) status() error {
 	if !p.serves(p.m) && !byEndpoint {
 		r.Nodes, p.code = health.Nodes{Error: "the API does not answer"}, 1
 	}
-	status := health.Status{Report: r, Healthy: p.code == 0, Findings: findings, Rotation: p.Rotation(), Awaited: p.awaited()}
+	status := health.Status{Report: r, Rotation: p.Rotation(), Awaited: p.awaited()}
 	status.NodeDNS = p.NodeDNS
 	status.Snapshots = p.snapshotState()
 	status.Origin = p.origin()
 	status.ServiceRangesChanged = p.ServiceRangesChanged
 	p.addPolicyStatus(&status)
 	p.addKubeVIPStatus(&status)
+	p.judge(&status)
 	if p.serves(p.m) && (!p.has("--skip-diff") || p.has("--diagnose-objects")) {
 		status.Explain(p.Damage, "hactl node repair")
 	}
 	p.result = encode(status)
 	return nil
+}
+
+func (p *process) whyUnready(m *Machine) string {
+	if m.runs() && !m.pods.isHeld && !m.Broken {
+		return "NetworkPluginNotReady"
+	}
+	return "the kubelet is silent"
+}
+
+// judge adds the real findings for the parts of a report that are simulated, and then those of the test.
+func (p *process) judge(s *health.Status) {
+	simulated := []phases.Symptom{
+		phases.MachineDown, phases.MemberDown, phases.MemberLearns, phases.EndpointDown, phases.KubeVIPFailing, phases.KubeVIPMissing,
+	}
+	s.Findings = slices.DeleteFunc(health.Judge(s.Report), func(f phases.Finding) bool { return !slices.Contains(simulated, f.Code) })
+	if p.Diagnosis != nil && p.has("--diagnose-objects") {
+		p.Diagnosis(s)
+	}
+	if len(s.Findings) > 0 {
+		p.code = 1
+	}
+	s.Healthy = p.code == 0
 }
 
 // upgradePlan has a hop for each minor version, with a round for etcd where its minor changes.

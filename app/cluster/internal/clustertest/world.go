@@ -16,6 +16,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/vxlanguard"
 	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/phases/health"
 	"github.com/hactl/hactl/phases/reach"
 	"github.com/hactl/hactl/phases/shared/drain/draintest"
 	"github.com/hactl/hactl/phases/shared/firewall"
@@ -72,6 +73,9 @@ type World struct {
 
 	// Damage is that of the cluster's objects.
 	Damage []nodeinfo.Damage
+
+	// Diagnosis changes each status that looks for damage, before its verdict; it may be nil.
+	Diagnosis func(*health.Status)
 
 	// Instant makes commands take no time.
 	Instant bool

@@ -32,6 +32,9 @@ type Examination struct {
 	// Obstacle has the advice for a split or an unfinished recovery, and is nil without either.
 	Obstacle *phases.Finding
 
+	// OwnsLock says that the run which asks is the one that holds the control planes.
+	OwnsLock bool
+
 	clocks map[string]view.Clock // by host
 }
 
@@ -134,8 +137,10 @@ func ForRepair(ctx context.Context, f *fleet.Fleet, s *spec.Spec, suspects []nod
 
 func (e *Examination) examineCluster(ctx context.Context, f *fleet.Fleet) {
 	planes := slices.DeleteFunc(slices.Clone(f.Hosts), func(h *fleet.Host) bool { return h.Role != spec.ControlPlane })
+	staying := slices.DeleteFunc(slices.Clone(planes), func(h *fleet.Host) bool { return h.Absent })
+	leaving := slices.DeleteFunc(planes, func(h *fleet.Host) bool { return !h.Absent })
 	var via *fleet.Host
-	e.Report, via, e.Unavailable = firstStatus(ctx, planes, "status", "--diagnose-objects")
+	e.Report, via, e.Unavailable = firstStatus(ctx, append(staying, leaving...), "status", "--diagnose-objects")
 	if e.Report == nil {
 		return
 	}

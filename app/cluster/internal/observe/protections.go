@@ -13,11 +13,12 @@ import (
 	"github.com/hactl/hactl/phases/shared/atrest"
 )
 
-// IsChanging reports whether a command is at work on a control plane, or a cluster command holds one.
+// IsChanging reports whether a command is at work on a control plane, or another cluster command holds one.
 func (e *Examination) IsChanging() bool {
 	return slices.ContainsFunc(e.Spec.Present(spec.ControlPlane), func(h spec.Host) bool {
 		f := e.Hosts[h.Name]
-		return f != nil && (f.Held || f.Busy != "")
+		isHeldByOther := f != nil && f.Held && !e.OwnsLock
+		return isHeldByOther || f != nil && f.Busy != ""
 	})
 }
 

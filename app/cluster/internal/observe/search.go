@@ -2,6 +2,9 @@ package observe
 
 import (
 	"context"
+	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -25,9 +28,8 @@ type search struct {
 	partial bool
 }
 
-// Search is State, and also returns the hosts' diagnosis if they have found no damage. That is nil if
-// Examine has to tell.
-func Search(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (_ *view.State, intact *diagnosis.Diagnosis, _ error) {
+// Search is State, and also returns what Examine would have found. That is nil if Examine has to tell.
+func Search(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (_ *view.State, _ *Examination, _ error) {
 	found := &search{}
 	found.Diagnosis = diagnosis.Diagnosis{Spec: s, Hosts: map[string]*nodeinfo.Facts{}, Answers: f.Answers}
 	o := &observer{fleet: f, spec: s, depth: depth, search: found}
@@ -39,10 +41,22 @@ func Search(ctx context.Context, f *fleet.Fleet, s *spec.Spec, depth Depth) (_ *
 	if depth != Full {
 		found.readLabels(ctx, f, f.Host(state.Cluster.Via))
 	}
-	if len(found.Damage()) > 0 {
-		return state, nil, nil
+	found.Report = found.Status
+	return state, &found.Examination, nil
+}
+
+// Glance returns the examination that a state amounts to if no control plane reaches the API. It asks nothing, so it
+// lacks the damage that the hosts have not looked for.
+func Glance(s *spec.Spec, state *view.State) *Examination {
+	e := &Examination{Failures: map[string]error{}, Unavailable: plan.ErrNoAPI, Obstacle: plan.MembersOf(s, state).Finding()}
+	e.Diagnosis = diagnosis.Diagnosis{Spec: s, Hosts: map[string]*nodeinfo.Facts{}}
+	for name, h := range state.Hosts {
+		e.Hosts[name] = &h.Facts
 	}
-	return state, &found.Diagnosis, nil
+	for name, why := range state.Silent {
+		e.Failures[name] = errors.New(why)
+	}
+	return e
 }
 
 // searchHost returns the facts for the plan, or nil if they must be asked for.
@@ -51,7 +65,9 @@ func (o *observer) searchHost(ctx context.Context, h *fleet.Host) *nodeinfo.Fact
 		return nil
 	}
 	asked := time.Now()
-	facts, err := askFacts(ctx, o.spec, h, append(o.factsCommand(h), "--diagnose", string(plan.HostScope(h.Host)))...)
+	args := o.factsCommand(h)
+	shared := slices.DeleteFunc(o.spec.SharedFiles(h.Host), func(file string) bool { return slices.Contains(args, file) })
+	facts, err := askFacts(ctx, o.spec, h, slices.Concat(args, shared, []string{"--diagnose", string(plan.HostScope(h.Host))})...)
 	o.search.mu.Lock()
 	defer o.search.mu.Unlock()
 	if err != nil || facts.Busy != "" {
@@ -64,6 +80,8 @@ func (o *observer) searchHost(ctx context.Context, h *fleet.Host) *nodeinfo.Fact
 	}
 	plain := *facts
 	plain.Damage, plain.Shared = nil, nil
+	plain.Files = maps.Clone(facts.Files)
+	maps.DeleteFunc(plain.Files, func(file, _ string) bool { return slices.Contains(shared, file) })
 	return &plain
 }
 

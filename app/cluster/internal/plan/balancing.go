@@ -59,11 +59,12 @@ func (b Balancing) groupProblem() []phases.Finding {
 		}
 		if lb.RouterIDTaken {
 			c := vrrp.Complaint(h.Name, lb.RouterID, "keepalived.routerID")
-			return []phases.Finding{{What: c.What, Why: c.Why, Fix: []string{c.Fix}}}
+			return []phases.Finding{{Code: phases.RouterIDClash, What: c.What, Why: c.Why, Fix: []string{c.Fix}}}
 		}
 		first = cmp.Or(first, h.Name)
 		if id := b.Facts[first].LoadBalancer.RouterID; id != lb.RouterID {
 			return []phases.Finding{{
+				Code: phases.RouterIDClash,
 				What: fmt.Sprintf("%s has the router ID %d, but %s has %d", first, id, h.Name, lb.RouterID),
 				Why:  "each of them takes the virtual address",
 				Fix:  []string{"set keepalived.routerID to one of the two, and apply the file"},
@@ -104,6 +105,7 @@ func (b Balancing) unbalanced(h spec.Host) (lacking []string) {
 
 func staleBalancer(h spec.Host, lacking []string) phases.Finding {
 	f := phases.Finding{
+		Code: phases.BalancerStale, Node: h.Name,
 		What: fmt.Sprintf("the load balancer on %s does not know the API server of %s", h.Name, report.Names(lacking, report.Most)),
 		Why:  "its clients lose the API if the others fail",
 	}
@@ -133,11 +135,13 @@ func (b Balancing) NoHolder() []phases.Finding {
 		return nil
 	}
 	look := nodeinfo.Operator.Look("see why Keepalived does not take it", advice.On(running[0].Name, "journalctl -u keepalived -n 30"))
-	return []phases.Finding{phases.Finding{What: fmt.Sprintf("no host holds the virtual address %s", address)}.With(look)}
+	f := phases.Finding{Code: phases.HolderWrong, What: fmt.Sprintf("no host holds the virtual address %s", address)}
+	return []phases.Finding{f.With(look)}
 }
 
 func (b Balancing) severalHolders(address netip.Addr, holders []spec.Host) phases.Finding {
 	f := phases.Finding{
+		Code: phases.HolderWrong,
 		What: fmt.Sprintf("%s hold the virtual address %s at the same time", report.Names(names(holders), report.Most), address),
 		Why:  "clients switch between them and lose their connections",
 	}

@@ -44,13 +44,10 @@ func DeadEndpoint(s *health.Status) []phases.Finding {
 		return nil
 	}
 	return []phases.Finding{{
-		What: deadEndpoint, Why: phases.Foreign(e.URL + ": " + string(e.State)),
+		Code: phases.EndpointDown, What: deadEndpoint, Why: phases.Foreign(e.URL + ": " + string(e.State)),
 		Fix: []string{"see what is wrong: hactl cluster status", "if what has served it is gone, " + LostEndpointFix},
 	}}
 }
-
-// IsDeadEndpoint reports whether a finding is that of DeadEndpoint.
-func IsDeadEndpoint(f phases.Finding) bool { return f.What == deadEndpoint }
 
 // EndpointOf returns where the clients of a configuration connect.
 func (v *View) EndpointOf(c *config.Cluster) config.HostPort {
