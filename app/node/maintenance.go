@@ -60,7 +60,7 @@ type RebootInput struct {
 
 // Reboot takes this machine out of service and has systemd reboot it shortly after the call.
 func Reboot(ctx context.Context, a *app.App, in RebootInput, notify func(phases.Event)) (*MaintenanceResult, error) {
-	m, err := a.Begin(ctx, false, "hactl node reboot")
+	m, err := a.Begin(ctx, false, nodeinfo.RebootCommand)
 	if err != nil {
 		return nil, err
 	}

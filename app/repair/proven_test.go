@@ -35,6 +35,26 @@ func TestARecordNeedsACheck(t *testing.T) {
 	})
 }
 
+func TestTheCheckDoesNotSuspectHactlsOwnChange(t *testing.T) {
+	const own, byHand = "/etc/containerd/certs.d/docker.io/hosts.toml", "/etc/cni/net.d/00-other.conflist"
+	edited(t, func(m *machine) {
+		m.remember()
+		m.File(byHand, "{}", 0o600)
+		a := m.app()
+		repair.KeepRecords(a)
+		command, err := a.Begin(m.T.Context(), false, "hactl node configure")
+		if err != nil {
+			m.T.Fatal(err)
+		}
+		m.File(own, "a mirror", 0o600)
+		command.Close()
+		r, err := repair.Remember(m.T.Context(), m.app())
+		if err != nil || len(r.Machine) != 1 || !strings.Contains(r.Machine[0], byHand) {
+			m.T.Errorf("want only %s: %+v, %v", byHand, r, err)
+		}
+	})
+}
+
 func TestAnUnreadFileWithAnOldDateIsNotRecorded(t *testing.T) {
 	const file = "/var/lib/kubelet/config.yaml"
 	edited(t, func(m *machine) {

@@ -11,9 +11,11 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/machinestate"
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/check"
+	"github.com/hactl/hactl/phases/port/host"
 	"github.com/hactl/hactl/phases/port/wait"
 	"github.com/hactl/hactl/phases/repair"
 	"github.com/hactl/hactl/phases/shared/kubeletconf"
@@ -27,7 +29,7 @@ type Remembered struct {
 	Current []string `json:"current"`
 	// Changes are the lines with which the others have not been seen working.
 	Changes []string `json:"changes,omitempty"`
-	// Machine is what has changed on the machine since the record before, and often breaks something.
+	// Machine is what others than hactl have changed on the machine since the record before, and often breaks something.
 	Machine []string `json:"machine,omitempty"`
 	// Unproven says why nothing new was recorded.
 	Unproven string `json:"unproven,omitempty"`
@@ -129,22 +131,30 @@ func Examine(ctx context.Context, a *app.App, scope nodeinfo.Scope, facts *nodei
 	}
 }
 
-// KeepRecords drops the records of the files that a use case changes under the lock. The caller calls the
-// returned function after one that has succeeded. A record that cannot be written fails no command;
-// Remember would show why.
+// KeepRecords drops the records of the files that a use case changes under the lock, and notes its changes of the
+// machine as hactl's own. The caller calls the returned function after one that has succeeded. A record that cannot be
+// written fails no command; Remember would show why.
 func KeepRecords(a *app.App) func(context.Context) {
 	var changed atomic.Bool
 	lock := a.Lock
 	a.Lock = func(ctx context.Context, holder string) (func() error, error) {
 		began := time.Now() // the clock that dates files
 		release, err := lock(ctx, holder)
-		// A repair changes files towards their records, and keeps those itself.
-		if err != nil || strings.HasSuffix(holder, ": "+commandName) {
+		if err != nil {
 			return release, err
 		}
-		changed.Store(true)
+		// A repair changes files towards their records, and keeps those itself.
+		isRepair := strings.HasSuffix(holder, ": "+commandName)
+		if !isRepair {
+			changed.Store(true)
+		}
+		noteOwnChanges := watchMachine(ctx, a, holder)
 		return func() error {
-			forget(context.WithoutCancel(ctx), a, began)
+			ctx := context.WithoutCancel(ctx)
+			if !isRepair {
+				forget(ctx, a, began)
+			}
+			_ = noteOwnChanges(ctx)
 			return release()
 		}, nil
 	}
@@ -155,6 +165,15 @@ func KeepRecords(a *app.App) func(context.Context) {
 			_, _ = Refresh(ctx, a)
 		}
 	}
+}
+
+// watchMachine leaves out two commands that must not be delayed. A load balancer's new list changes nothing else, and
+// what changes before a reboot is the work of the user's --command.
+func watchMachine(ctx context.Context, a *app.App, holder string) func(context.Context) error {
+	if _, command, _ := strings.Cut(holder, ": "); command == nodeinfo.SyncCommand || command == nodeinfo.RebootCommand {
+		return func(context.Context) error { return nil }
+	}
+	return machinestate.Watch(ctx, host.AsMachine(a.Host))
 }
 
 func forget(ctx context.Context, a *app.App, began time.Time) {

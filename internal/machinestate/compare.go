@@ -28,6 +28,8 @@ type Change struct {
 	How   How    `json:"how"`
 	Was   string `json:"was,omitempty"`
 	Is    string `json:"is,omitempty"`
+	// ByHactl says that it has happened during a command of hactl on that machine.
+	ByHactl bool `json:"byHactl,omitempty"`
 }
 
 // Compare returns what differs between a state that has worked and the present one, the most likely cause of
@@ -40,14 +42,14 @@ func Compare(then, now State) (list []Change) {
 		}
 		for thing, was := range earlier {
 			if is, exists := present[thing]; !exists {
-				list = append(list, Change{area, thing, Gone, was, ""})
+				list = append(list, Change{Area: area, Thing: thing, How: Gone, Was: was})
 			} else if is != was {
-				list = append(list, Change{area, thing, Altered, was, is})
+				list = append(list, Change{Area: area, Thing: thing, How: Altered, Was: was, Is: is})
 			}
 		}
 		for thing, is := range present {
 			if _, existed := earlier[thing]; !existed {
-				list = append(list, Change{area, thing, New, "", is})
+				list = append(list, Change{Area: area, Thing: thing, How: New, Is: is})
 			}
 		}
 	}
@@ -247,6 +249,13 @@ func Ranked(list []Change, s Symptom) []Change {
 
 // String describes a change since a record, in one line.
 func (c Change) String() string {
+	if c.ByHactl {
+		return c.sinceRecord() + " (changed by hactl)"
+	}
+	return c.sinceRecord()
+}
+
+func (c Change) sinceRecord() string {
 	thing, was, is := textfile.Foreign(c.Thing), textfile.Foreign(c.Was), textfile.Foreign(c.Is)
 	switch {
 	case c.Area == Capacity:

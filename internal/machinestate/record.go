@@ -28,6 +28,8 @@ type record struct {
 	// NameServers are the machine's. Answered says that one of them has replied, which none does at some sites.
 	NameServers []netip.Addr `json:"nameServers,omitempty"`
 	Answered    bool         `json:"answered,omitempty"`
+	// Own are the differences from State that commands of hactl have made since.
+	Own []Change `json:"own,omitempty"`
 }
 
 // Earlier returns the place of the record that another one has replaced.
@@ -68,7 +70,7 @@ func Remember(ctx context.Context, h ports.Machine, dial Dial, now time.Time) ([
 			next.State[area] = things
 		}
 	}
-	changes := Compare(old.State, next.State)
+	changes := old.changesTo(next.State)
 	if len(changes) == 0 && old.State.covers(next.State) {
 		return nil, nil
 	}

@@ -36,7 +36,7 @@ func Examine(ctx context.Context, h ports.Machine) *Report {
 		last, earlier = earlier, record{}
 	}
 	r := &Report{Since: last.Seen, State: Read(ctx, h)}
-	r.Changes = Compare(last.State, r.State)
+	r.Changes = last.changesTo(r.State)
 	if slices.ContainsFunc(r.Changes, Change.isLossOfBridge) && (reader{h}).awaitsFirstPod(ctx) {
 		r.Changes = slices.DeleteFunc(r.Changes, Change.isLossOfBridge)
 	}
@@ -46,7 +46,7 @@ func Examine(ctx context.Context, h ports.Machine) *Report {
 		}
 	}
 	slices.Sort(r.Unchanged)
-	r.Earlier = Likely(Compare(earlier.State, last.State))
+	r.Earlier = Unexplained(earlier.changesTo(last.State))
 	return r
 }
 
@@ -77,7 +77,7 @@ func first(lines []string) (short []string) {
 	return short
 }
 
-// Accepted returns a note about the result of Likely, after a check has passed; "" for none.
+// Accepted returns a note about the result of Unexplained, after a check has passed; "" for none.
 func Accepted(lines []string) string {
 	if len(lines) == 0 {
 		return ""

@@ -60,8 +60,11 @@ const (
 type reader struct{ host ports.Machine }
 
 // Read returns the present state of a machine. It changes nothing.
-func Read(ctx context.Context, h ports.Machine) State {
-	ctx, cancel := context.WithTimeout(ctx, readLimit)
+func Read(ctx context.Context, h ports.Machine) State { return readAreas(ctx, h, nil, readLimit) }
+
+// readAreas is Read for some areas; nil means all.
+func readAreas(ctx context.Context, h ports.Machine, areas []Area, limit time.Duration) State {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	r, state := reader{h}, State{}
 	var mu sync.Mutex
@@ -72,6 +75,9 @@ func Read(ctx context.Context, h ports.Machine) State {
 		Sysctls: r.sysctls, Kernel: r.kernel, Modules: r.modules, NameResolution: r.nameResolution,
 		Mounts: r.mounts, Capacity: r.capacity, Programs: r.programs, Services: r.services, Runtime: r.runtime,
 	} {
+		if areas != nil && !slices.Contains(areas, area) {
+			continue
+		}
 		reading.Go(func() {
 			things := read(ctx)
 			if things == nil || len(things) > mostThings || ctx.Err() != nil {

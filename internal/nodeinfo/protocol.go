@@ -77,3 +77,6 @@ type File struct {
 
 // SyncCommand is the holder of a host's lock while its load balancer gets a new list of control planes.
 const SyncCommand = "hactl lb sync"
+
+// RebootCommand is the holder of a host's lock until its reboot is scheduled.
+const RebootCommand = "hactl node reboot"

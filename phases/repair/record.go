@@ -202,13 +202,13 @@ func (t *Task) Refresh(ctx context.Context) (current []string, err error) {
 }
 
 // RememberMachine records the machine itself, after the check has passed. It returns the likely causes of a
-// failure among what has changed since the record before.
+// failure among what others than hactl have changed since the record before.
 func (t *Task) RememberMachine(ctx context.Context, dial contact.Dial) ([]string, error) {
 	if len(t.recordedReaders(ctx)) == 0 || t.pending(ctx).Changing() {
 		return nil, nil
 	}
 	changes, err := machinestate.Remember(ctx, host.AsMachine(t.Host), machinestate.Dial(dial), t.Now())
-	return machinestate.Likely(changes), err
+	return machinestate.Unexplained(changes), err
 }
 
 // lastEdited returns when the files in which two records differ came into place, or were removed, if that is
