@@ -24,7 +24,7 @@ func newStatus(h *cli.Program) *cobra.Command {
 			each API server and the control-plane endpoint; this node's certificates;
 			clocks; bootstrap tokens (never their secrets) and uploaded certificates. It also
 			names the damage of this node and of the cluster's objects, which hactl node
-			repair fixes.
+			repair fixes. If all is in order, it is brief; -v 1 adds the details.
 
 			All checks run at the same time and take at most three seconds; give a slow
 			cluster more with --timeout. The command also works without quorum and while
@@ -43,9 +43,14 @@ func newStatus(h *cli.Program) *cobra.Command {
 			if timeout < time.Second || timeout > time.Hour {
 				return nil, phases.CodeUsage.Fault("--timeout must be between 1s and 1h, not "+timeout.String(), nil, "for example: hactl status --timeout 30s")
 			}
-			return status.Status(c.Context(), h.App, status.Input{
+			s, err := status.Status(c.Context(), h.App, status.Input{
 				Kubeconfig: cli.Absolute(kubeconfig), ManualChanges: !skipDiff, Diagnose: !skipDiff || objects, OnlyObjects: objects, Timeout: timeout,
 			})
+			if err != nil {
+				return nil, err
+			}
+			s.Brief = !cli.IsVerbose(c)
+			return s, nil
 		}),
 	}
 	cli.NodeKubeconfig(c, &kubeconfig)

@@ -57,7 +57,7 @@ func TestKubespray(t *testing.T) {
 	})
 	t.Run("Care", func(t *testing.T) {
 		const member = "/etc/ssl/etcd/ssl/member-cp-1.pem"
-		if out := hactl(t, cp, "status").stdout; strings.Count(out, "etcd") < 3 || strings.Contains(out, "does not answer") {
+		if out := hactl(t, cp, "status", "-v", "1").stdout; strings.Count(out, "etcd") < 3 || strings.Contains(out, "does not answer") {
 			t.Errorf("status:\n%s", out)
 		}
 		mustHactl(t, cp, "etcd", "snapshot", "save", "/root/snapshot", "--plain")

@@ -72,7 +72,7 @@ func TestKubeVIP(t *testing.T) {
 	k := startKubeVIP(t)
 	prerequisite(t, "Create", func(t *testing.T) {
 		k.change(t, "apply")
-		k.cluster(t, "status", 0, "KUBE-VIP", "running, holds the address")
+		k.cluster(t, "status -v 1", 0, "KUBE-VIP", "running, holds the address")
 	})
 	t.Run("Restart", func(t *testing.T) {
 		k.edit(t, "controlPlaneEndpoint:", "apiServer: {extraArgs: [{name: event-ttl, value: 2h}]}\ncontrolPlaneEndpoint:")

@@ -41,6 +41,8 @@ type StatusResult struct {
 	Healthy bool              `json:"healthy"`
 	// Changes are the edits with which no check has passed and, unless it is healthy, all else that may explain why.
 	Changes []string `json:"changes,omitempty"`
+	// Brief leaves the details out of the text, if all is in order.
+	Brief bool `json:"-"`
 
 	// unreachable is set if no host answers.
 	unreachable *phases.Fault
@@ -270,6 +272,8 @@ func (r *StatusResult) Code() phases.Code {
 // mostHosts is how many hosts the table of a status has.
 const mostHosts = 20
 
+const asksForReboot = "asks for a reboot"
+
 // Text writes the verdict, the cluster's status, and then the hosts.
 func (r *StatusResult) Text(w io.Writer) error {
 	p := report.To(w)
@@ -293,7 +297,31 @@ func (r *StatusResult) Text(w io.Writer) error {
 		p.Line("%s%s", health.Verdict(r.problems()), aside)
 	}
 	p.Line("")
-	if hasReport {
+	if isInOrder := r.Healthy && hasReport && r.Cluster.IsInOrder(); r.Brief && isInOrder {
+		r.Cluster.PrintBrief(p, r.briefHosts())
+	} else {
+		r.printDetails(p)
+	}
+	for _, change := range r.Changes {
+		p.Line("note: %s", change)
+	}
+	return p.Err
+}
+
+// briefHosts returns the rows of the hosts, of which none has a problem.
+func (r *StatusResult) briefHosts() (rows []health.Host) {
+	for _, h := range r.Hosts {
+		row := health.Host{Name: h.Name, Role: string(h.Role), Address: h.Address}
+		if h.RebootRequired {
+			row.Remarks = []string{asksForReboot}
+		}
+		rows = append(rows, row)
+	}
+	return rows
+}
+
+func (r *StatusResult) printDetails(p *report.Printer) {
+	if r.Cluster != nil && r.Cluster.Report != nil {
 		r.Cluster.PrintDetails(p)
 	} else {
 		p.Line("no status of the cluster: %s", r.Error)
@@ -304,10 +332,6 @@ func (r *StatusResult) Text(w io.Writer) error {
 	}
 	p.Line("")
 	r.printHosts(p)
-	for _, change := range r.Changes {
-		p.Line("note: %s", change)
-	}
-	return p.Err
 }
 
 // problems counts the findings, and the troubled hosts that none of them names.
@@ -347,7 +371,7 @@ func (r *StatusResult) printHosts(p *report.Printer) {
 			if h.Problem != "" {
 				state = h.Problem
 			} else if h.RebootRequired {
-				state = "ok, asks for a reboot"
+				state = "ok, " + asksForReboot
 			}
 			row(h.Name, string(h.Role), h.Address, state)
 		}

@@ -64,6 +64,16 @@ func TestStatus(t *testing.T) {
 				}
 				goldentest.Check(t, "status-"+name+".txt", text.String())
 				goldentest.Check(t, "status-"+name+".json", string(data)+"\n")
+				r.Brief = true
+				var brief bytes.Buffer
+				if err := r.Text(&brief); err != nil {
+					t.Fatal(err)
+				}
+				if c.healthy {
+					goldentest.Check(t, "status-brief.txt", brief.String())
+				} else if brief.String() != text.String() {
+					t.Errorf("details of a cluster in trouble are left out:\n%s", &brief)
+				}
 			})
 		})
 	}

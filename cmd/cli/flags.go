@@ -273,7 +273,7 @@ var nodeFlags = map[string]flag{
 	"unicast":                              {usage: "let the hosts send VRRP messages to each other only, for networks without multicast"},
 	"upload-certs":                         {usage: "store the encrypted certificates in the cluster for two hours, so that further control planes can join; the result, also in JSON, then contains the key that decrypts them"},
 	"usages":                               {usage: "what the token can be used for", value: []string{"signing", "authentication"}, typed: true},
-	"v":                                    {usage: "with 1 or more, the plans of hactl cluster show their commands; elsewhere, it has no effect", short: "v"},
+	"v":                                    {usage: "with 1 or more, status shows all details, and the plans of hactl cluster their commands", short: "v"},
 	"validity-period":                      {usage: "validity period of the certificate", value: year, typed: true},
 	"verify-every":                         {usage: "rehearse a restore of every Nth snapshot; 0 means never", value: 7, typed: true},
 	"virtual-ip":                           {usage: "virtual address of the control planes, such as 10.0.0.100/24, for which they run HAProxy and Keepalived: the address of --control-plane-endpoint, with another port than the API servers'"},

@@ -69,7 +69,7 @@ func pointToFlag(c *cobra.Command, typed string) []string {
 	case own == "config":
 		return []string{"did you mean: --config FILE"}
 	case own == "v":
-		return []string{"to see the commands of a plan: -v 1", "to see every event: --output json"}
+		return []string{"to see the commands of a plan, or all of a status: -v 1", "to see every event: --output json"}
 	default:
 		return []string{"did you mean: --" + own}
 	}

@@ -173,5 +173,11 @@ func OutputFormat(c *cobra.Command) string {
 	return format
 }
 
+// IsVerbose reports whether -v asks for details.
+func IsVerbose(c *cobra.Command) bool {
+	verbosity, _ := c.Flags().GetInt("v")
+	return verbosity >= 1
+}
+
 // Short is a format of version only: the version alone.
 const Short = "short"

@@ -59,6 +59,8 @@ type Status struct {
 	OutdatedPods []nodeinfo.OutdatedPods `json:"outdatedPods,omitempty"`
 	// NodeDNS is nil unless the cluster has fast failover, or its DNS pods.
 	NodeDNS *nodeinfo.NodeDNS `json:"nodeDNS,omitempty"`
+	// Brief leaves the details out of the text, if all is in order.
+	Brief bool `json:"-"`
 
 	// weighed is the picture that Weigh has got, nil before that.
 	weighed *survival.Picture
@@ -119,9 +121,6 @@ func (r *Status) Code() phases.Code {
 	return phases.CodeFailed
 }
 
-// textWidth is how wide running text may get, in columns.
-const textWidth = 90
-
 // Text writes the verdict, and then the details.
 func (r *Status) Text(w io.Writer) error {
 	p := report.To(w)
@@ -130,7 +129,11 @@ func (r *Status) Text(w io.Writer) error {
 		p.Line("%s%s", Verdict(len(r.Findings)), r.Aside())
 	}
 	p.Line("")
-	r.PrintDetails(p)
+	if r.Brief && r.IsInOrder() {
+		r.PrintBrief(p, nil)
+	} else {
+		r.PrintDetails(p)
+	}
 	return p.Err
 }
 
@@ -147,7 +150,7 @@ func Verdict(problems int) string {
 
 // PrintDetails writes tables that fit into 100 columns as long as names are of usual length, then what needs attention.
 func (r *Status) PrintDetails(p *report.Printer) {
-	p.Line("%s, seen from %s at %s", cmp.Or(bare(r.Endpoint), "the cluster"), r.Node, r.At.Format("2006-01-02 15:04:05 MST"))
+	r.printViewpoint(p)
 	datastore := func(p *report.Printer) { r.Etcd.print(p, r.Needed) }
 	if r.Datastore != nil {
 		datastore = r.Datastore.print
@@ -157,10 +160,11 @@ func (r *Status) PrintDetails(p *report.Printer) {
 		part(p)
 	}
 	r.losses(p)
-	if len(r.Advice)+len(r.Findings) > 0 {
-		p.Line("")
-		r.attention(p)
-	}
+	r.attention(p)
+}
+
+func (r *Status) printViewpoint(p *report.Printer) {
+	p.Line("%s, seen from %s at %s", cmp.Or(bare(r.Endpoint), "the cluster"), r.Node, r.At.Format("2006-01-02 15:04:05 MST"))
 }
 
 // bare is a URL without what all of them have.
@@ -238,6 +242,10 @@ func (e *Etcd) print(p *report.Printer, needed []NeededHost) {
 				sync, m.Address, memberState(m))
 		}
 	})
+	e.printQuorum(p, needed)
+}
+
+func (e *Etcd) printQuorum(p *report.Printer, needed []NeededHost) {
 	p.Line("%s", quorum(e, needed))
 	if e.Tolerance == 0 || e.MayFail <= 0 && len(e.Picture().BrokenLinks()) == 0 {
 		return // the line says it all
@@ -349,21 +357,13 @@ func remaining(left time.Duration) string {
 // certificateNames are those of the list, in lines that fit behind the two
 // columns before them.
 func certificateNames(list []nodecerts.Certificate) []string {
-	words := make([]string, len(list))
-	for i, c := range list {
-		words[i] = c.Name
-	}
-	return folded(words, textWidth-20)
-}
-
-// folded puts words into lines of at most width columns.
-func folded(words []string, width int) []string {
+	const width = 60
 	var lines []string
-	for _, word := range words {
-		if n := len(lines); n > 0 && len(lines[n-1])+1+len(word) <= width {
-			lines[n-1] += " " + word
+	for _, c := range list {
+		if n := len(lines); n > 0 && len(lines[n-1])+1+len(c.Name) <= width {
+			lines[n-1] += " " + c.Name
 		} else {
-			lines = append(lines, word)
+			lines = append(lines, c.Name)
 		}
 	}
 	return lines
@@ -374,6 +374,14 @@ func (r *Status) joining(p *report.Printer) {
 	if missing(p, "TOKENS", r.Tokens.Error) {
 		return
 	}
+	r.printTokens(p)
+	r.printUploaded(p)
+	if r.Snapshots != nil {
+		r.Snapshots.Print(p, r.At)
+	}
+}
+
+func (r *Status) printTokens(p *report.Printer) {
 	var list []string
 	for _, t := range r.Tokens.Items {
 		ends := "no expiry"
@@ -383,6 +391,9 @@ func (r *Status) joining(p *report.Printer) {
 		list = append(list, t.ID+" ("+ends+")")
 	}
 	p.Line("tokens                 %s", cmp.Or(strings.Join(list, ", "), "none"))
+}
+
+func (r *Status) printUploaded(p *report.Printer) {
 	uploaded := "none"
 	if r.Uploaded.There {
 		uploaded = "yes"
@@ -391,12 +402,12 @@ func (r *Status) joining(p *report.Printer) {
 		}
 	}
 	p.Line("uploaded certificates  %s", uploaded)
-	if r.Snapshots != nil {
-		r.Snapshots.Print(p, r.At)
-	}
 }
 
 func (r *Status) attention(p *report.Printer) {
+	if len(r.Advice)+len(r.Findings) > 0 {
+		p.Line("")
+	}
 	for _, a := range r.Advice {
 		p.Line("advice: %s", a)
 	}
@@ -409,9 +420,7 @@ func (r *Status) attention(p *report.Printer) {
 			p.Line("  and %d more; to see all: --output json", len(r.Findings)-i)
 			return
 		}
-		for i, line := range folded(strings.Fields(f.What), textWidth) {
-			p.Line("%s%s", strings.Repeat("  ", 1+min(i, 1)), line)
-		}
+		p.Line("  %s", strings.Join(strings.Fields(f.What), " "))
 		if f.Why != "" {
 			p.Line("    why  %s", f.Why)
 		}

@@ -136,9 +136,8 @@ func (f *flags) runs(h *cli.Program, use useCase) func(*cobra.Command, []string)
 
 // isBrief reports whether a plan is shown without its commands: on a terminal, unless -v asks for them.
 func isBrief(c *cobra.Command, to io.Writer) bool {
-	verbosity, _ := c.Flags().GetInt("v")
 	file, isFile := to.(*os.File)
-	return verbosity < 1 && isFile && term.IsTerminal(int(file.Fd()))
+	return !cli.IsVerbose(c) && isFile && term.IsTerminal(int(file.Fd()))
 }
 
 // read reads the files that the flags name.

@@ -47,15 +47,21 @@ func newStatus(h *cli.Program) *cobra.Command {
 		Short: "Show the health of the cluster and of its hosts",
 		Long: cli.Text(`
 			Show hactl status of a control plane, and whether each host of the file answers
-			and is in service. The exit code is 1 if something needs attention.
+			and is in service. If all is in order, that is one line for each host; -v 1 adds
+			the details. The exit code is 1 if something needs attention.
 		`),
 		Example: cli.Examples(`
 			hactl cluster status
 		`),
-		RunE: f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
-			return cluster.Status(ctx, in)
-		}),
 	}
+	c.RunE = f.runs(h, func(ctx context.Context, in cluster.Input, _ []string) (render.Result, error) {
+		r, err := cluster.Status(ctx, in)
+		if err != nil {
+			return nil, err
+		}
+		r.Brief = !cli.IsVerbose(c)
+		return r, nil
+	})
 	return f.register(c, cli.Vars{"limit": &f.Limit})
 }
 
