@@ -208,7 +208,7 @@ func (r *DiffResult) printDifferences(p *report.Printer) {
 	for _, d := range r.Differences {
 		p.Line("%s:", strings.Join(d.Hosts, ", "))
 		for line := range strings.Lines(d.Diff) {
-			p.Line("  %s", strings.TrimSuffix(line, "\n"))
+			p.Verbatim("  %s", strings.TrimSuffix(line, "\n"))
 		}
 		p.Line("")
 	}

@@ -32,6 +32,7 @@ import (
 	"github.com/hactl/hactl/phases/shared/firewall"
 	"github.com/hactl/hactl/phases/shared/fitness"
 	"github.com/hactl/hactl/phases/shared/membership"
+	"github.com/hactl/hactl/phases/shared/report"
 	"github.com/hactl/hactl/phases/snapshot"
 )
 
@@ -63,7 +64,7 @@ type FactsResult nodeinfo.Facts
 func (r *FactsResult) Text(w io.Writer) error {
 	data, err := yaml.Marshal(r)
 	if err == nil {
-		_, err = w.Write(data)
+		_, err = report.Unwrapped(w).Write(data)
 	}
 	return err
 }

@@ -25,7 +25,7 @@ func (r *SupportResult) Text(w io.Writer) error {
 	for _, f := range r.Files {
 		p.Line("==> %s <==", f.Name)
 		for line := range strings.SplitSeq(f.Text, "\n") {
-			p.Line("%s", line)
+			p.Verbatim("%s", line)
 		}
 	}
 	for _, note := range r.Notes {

@@ -239,7 +239,7 @@ func (r *DiffResult) Text(w io.Writer) error {
 	p := report.To(w)
 	for _, it := range r.Differences {
 		for line := range strings.Lines(it.Diff) {
-			p.Line("%s", strings.TrimSuffix(line, "\n"))
+			p.Verbatim("%s", strings.TrimSuffix(line, "\n"))
 		}
 	}
 	for _, f := range r.Problems {

@@ -98,6 +98,7 @@ func (e *ShownError) Error() string { return "already shown" }
 // Renderer returns the renderer of a command, or a fault if it has no such format.
 func (h *Program) Renderer(c *cobra.Command, format string) (render.Renderer, error) {
 	o := render.Options{Format: format, Out: h.Out, Err: h.Err, Terminal: h.width}
+	o.OutTerminal = func() int { return terminalWidth(h.Out) }
 	if h.Kubeadm {
 		o.Kubeadm, o.Words, o.ToOut = true, kubeadmWords, slices.Contains(runsPhases, c.CommandPath())
 		if slices.Contains(ofObjects, c.CommandPath()) {

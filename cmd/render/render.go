@@ -66,7 +66,8 @@ type Options struct {
 	// Format is Text, JSON, YAML, or a template: "jsonpath=…" or "go-template=…".
 	Format   string
 	Out, Err io.Writer
-	Terminal Terminal
+	// Terminal is that of Err, and OutTerminal that of Out. Nil means that there is none.
+	Terminal, OutTerminal Terminal
 	// Words changes the words of the text, nil for none.
 	Words func(string) string
 	// Kubeadm prints lines as kubeadm does, and Objects in its form; ToOut sends the
@@ -80,10 +81,11 @@ func New(o Options) (Renderer, error) {
 	if o.Words != nil {
 		show = func(s string) string { return Visible(o.Words(s)) }
 	}
-	t := text{out: o.Out, err: edited{o.Err, show}, raw: o.Err, visible: show, kubeadm: o.Kubeadm, terminal: o.Terminal}
+	t := text{out: o.Out, raw: o.Err, visible: show, kubeadm: o.Kubeadm, terminal: o.Terminal, outTerminal: o.OutTerminal}
+	t.err = wrapped{edited{o.Err, show}, o.Terminal}
 	t.lines = t.err
 	if o.ToOut {
-		t.lines = edited{o.Out, show}
+		t.lines = wrapped{edited{o.Out, show}, o.OutTerminal}
 	}
 	switch o.Format {
 	case Text, "":

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/hactl/hactl/app"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -29,8 +30,8 @@ type text struct {
 	raw     io.Writer           // err as it is, for the live line
 	visible func(string) string // makes a text visible
 	// kubeadm writes lines as kubeadm does: [PHASE] and what happens.
-	kubeadm  bool
-	terminal Terminal
+	kubeadm               bool
+	terminal, outTerminal Terminal
 
 	mu              sync.Mutex // the clock draws as well
 	made, unchanged int        // sub-phases of the running phase
@@ -45,7 +46,7 @@ type text struct {
 func (t *text) Reword(edit func(string) string) {
 	visible := t.visible
 	t.visible = func(s string) string { return visible(edit(s)) }
-	t.err = edited{t.raw, t.visible}
+	t.err = wrapped{edited{t.raw, t.visible}, t.terminal}
 }
 
 func (t *text) Title(title string) {
@@ -80,7 +81,7 @@ func (t *text) Ask(question string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.clear()
-	fmt.Fprint(t.raw, t.visible(question))
+	fmt.Fprint(t.err, question)
 }
 
 // end counts a sub-phase or writes the line of a phase.
@@ -155,8 +156,8 @@ func (t *text) draw() {
 	if t.live == nil || width == 0 {
 		return
 	}
-	line := []rune(t.visible(fmt.Sprintf("  %-20s %s  %s", t.live.phase, seconds(time.Since(t.live.since)), t.live.what)))
-	fmt.Fprintf(t.raw, "\r\x1b[K%s", string(line[:min(len(line), width-1)]))
+	line := t.visible(fmt.Sprintf("  %-20s %s  %s", t.live.phase, seconds(time.Since(t.live.since)), t.live.what))
+	fmt.Fprintf(t.raw, "\r\x1b[K%s", textfile.Cut(line, width-1))
 }
 
 // line writes a line that stays.
@@ -203,7 +204,7 @@ func (t *text) Result(r Result) error {
 	if _, ok := r.(Document); ok {
 		return r.Text(t.out)
 	}
-	return r.Text(edited{t.out, t.visible})
+	return r.Text(wrapped{edited{t.out, t.visible}, t.outTerminal})
 }
 
 func (t *text) Error(x app.Explanation) {

@@ -10,10 +10,7 @@ const foreignLimit = 200
 // at most 200 characters. A longer text is cut, so that it cannot hide what hactl
 // itself says. It loses its middle, because the cause in a chain of errors comes last.
 func Foreign(text string) string {
-	runes := []rune(strings.Join(strings.Fields(text), " "))
-	if len(runes) > foreignLimit {
-		const tail = foreignLimit / 3
-		return string(runes[:foreignLimit-tail-1]) + "…" + string(runes[len(runes)-tail:])
-	}
-	return string(runes)
+	const tail = foreignLimit / 3
+	line := strings.Join(strings.Fields(text), " ")
+	return CutMiddle(string([]rune(line)), foreignLimit-tail-1, tail) // the conversion replaces invalid bytes
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/internal/nodeinfo"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 	"github.com/hactl/hactl/phases/port/cri"
 	"github.com/hactl/hactl/phases/port/host"
@@ -200,11 +201,7 @@ func (t *Task) serviceProblem(ctx context.Context, unit string, status host.Serv
 func quote(lines []string) (evidence []string) {
 	const head, tail = 40, 140
 	for _, line := range lines {
-		text := []rune(strings.Join(strings.Fields(line), " "))
-		if len(text) > head+tail {
-			text = slices.Concat(text[:head], []rune("…"), text[len(text)-tail:])
-		}
-		evidence = append(evidence, "log: "+string(text))
+		evidence = append(evidence, "log: "+textfile.CutMiddle(strings.Join(strings.Fields(line), " "), head, tail))
 	}
 	return evidence
 }

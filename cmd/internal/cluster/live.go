@@ -8,6 +8,7 @@ import (
 
 	"github.com/hactl/hactl/app/cluster"
 	"github.com/hactl/hactl/cmd/render"
+	"github.com/hactl/hactl/internal/textfile"
 	"github.com/hactl/hactl/phases"
 )
 
@@ -44,13 +45,16 @@ func (l *live) tick(now time.Time) {
 	var frame strings.Builder
 	frame.WriteString(l.erase())
 	for _, line := range append([]string{l.summary(now)}, rows...) {
-		fmt.Fprintf(&frame, "%.*s\n", max(columns-1, 0), render.Visible(line))
+		fmt.Fprintln(&frame, textfile.Cut(render.Visible(line), columns-1))
 		l.drawn++
 	}
 	fmt.Fprint(l.out, frame.String())
 }
 
-func (l *live) say(text string) { fmt.Fprintln(l.out, l.erase()+render.Visible(text)) }
+func (l *live) say(text string) {
+	columns, _ := l.size()
+	fmt.Fprintln(l.out, l.erase()+render.Wrap(render.Visible(text), columns))
+}
 
 func (l *live) flush(now time.Time) {
 	fmt.Fprint(l.out, l.erase())

@@ -8,6 +8,7 @@ import (
 
 var (
 	link     = regexp.MustCompile(`!?\[([^\]]+)\]\(([^)]+)\)`)
+	codeSpan = regexp.MustCompile("`[^`]+`")
 	emphasis = strings.NewReplacer("**", "", "`", "")
 	listItem = regexp.MustCompile(`^\s*(- |\d+\. )`)
 )
@@ -33,7 +34,7 @@ func ForTerminal(markdown string, columns int) string {
 		case strings.HasPrefix(line, "|"):
 			line = plain(line)
 		default:
-			line = wrap(plain(line), columns, len(listItem.FindString(line)))
+			line = wrap(plain(codeSpan.ReplaceAllStringFunc(line, unbreakable)), columns, len(listItem.FindString(line)))
 		}
 		out.WriteString(line + "\n")
 	}
@@ -50,6 +51,11 @@ func plain(text string) string {
 		return parts[1] + " (" + parts[2] + ")"
 	}))
 }
+
+// hardSpace stands for a space at which wrap must not break.
+const hardSpace = "\x00"
+
+func unbreakable(text string) string { return strings.ReplaceAll(text, " ", hardSpace) }
 
 func wrap(text string, columns, indent int) string {
 	var out strings.Builder
@@ -68,5 +74,5 @@ func wrap(text string, columns, indent int) string {
 		out.WriteString(word)
 		used += length
 	}
-	return out.String()
+	return strings.ReplaceAll(out.String(), hardSpace, " ")
 }

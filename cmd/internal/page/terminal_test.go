@@ -9,3 +9,10 @@ func TestForTerminal(t *testing.T) {
 		t.Errorf("got:\n%s\nwant:\n%s", got, want)
 	}
 }
+
+func TestACommandInASentenceStaysOneLine(t *testing.T) {
+	const want = "Then run\nhactl cluster apply --yes\nagain.\n"
+	if got := ForTerminal("Then run `hactl cluster apply --yes` again.\n", 20); got != want {
+		t.Errorf("got:\n%s\nwant:\n%s", got, want)
+	}
+}

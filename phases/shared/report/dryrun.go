@@ -153,6 +153,6 @@ func (p *Printer) block(title, content, diff string) {
 	p.Line("")
 	p.Line("  %s", title)
 	for line := range strings.Lines(content + diff) {
-		p.Line("%s", strings.TrimRight("    "+strings.TrimSuffix(line, "\n"), " "))
+		p.Verbatim("%s", strings.TrimRight("    "+strings.TrimSuffix(line, "\n"), " "))
 	}
 }

@@ -28,6 +28,27 @@ func (p *Printer) Line(format string, args ...any) {
 	}
 }
 
+// Verbatim is Line for a line of a file, a log or a diff, which is not broken to fit a terminal.
+func (p *Printer) Verbatim(format string, args ...any) {
+	whole := Printer{w: Unwrapped(p.w), Err: p.Err}
+	whole.Line(format, args...)
+	p.Err = whole.Err
+}
+
+// Wrapping is a writer that breaks long lines to fit a terminal.
+type Wrapping interface {
+	// Unwrapped returns a writer to the same place that keeps each line whole.
+	Unwrapped() io.Writer
+}
+
+// Unwrapped returns a writer to w that keeps each line whole.
+func Unwrapped(w io.Writer) io.Writer {
+	if wrapping, is := w.(Wrapping); is {
+		return wrapping.Unwrapped()
+	}
+	return w
+}
+
 // Table writes an aligned table.
 func (p *Printer) Table(header string, fill func(row func(cells ...string))) {
 	if p.Err != nil {
