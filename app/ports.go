@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -386,6 +387,8 @@ func healthy(ctx context.Context, url string) error {
 	if err != nil {
 		return err
 	}
+	maps.Copy(req.Header, staticpods.Headers(ctx))
+	req.Host = req.Header.Get("Host") // as the kubelet does; "" is that of the URL
 	client := healthClient()
 	defer client.CloseIdleConnections()
 	resp, err := client.Do(req)

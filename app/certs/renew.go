@@ -149,6 +149,7 @@ func Renew(ctx context.Context, a *app.App, in RenewInput, notify func(phases.Ev
 	if err := phases.Run(ctx, list, s, phases.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
 		return nil, err
 	}
+	s.ready.WarnOfProbes(phases.Reporting(ctx, "probes", notify, m.Now))
 	outcome := s.Renewal.Outcome()
 	r := &RenewResult{
 		Settings: source, Items: s.Renewal.Report(ctx), Restarted: outcome.Restarted, Served: outcome.Served,

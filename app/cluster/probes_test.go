@@ -2,7 +2,10 @@ package cluster_test
 
 import "testing"
 
-const refusesAnonymous = `apiServer: {extraArgs: [{name: anonymous-auth, value: "false"}]}`
+const (
+	refusesAnonymous = `apiServer: {extraArgs: [{name: anonymous-auth, value: "false"}]}`
+	tolerantJoin     = "join --config - --skip-check --ignore-preflight-errors Probes"
+)
 
 func TestNewClusterMustPassItsProbes(t *testing.T) {
 	const initDoc = "---\n{apiVersion: kubeadm.k8s.io/v1beta4, kind: InitConfiguration, "
@@ -23,15 +26,22 @@ func TestCopiedAuthenticationFileMustAllowTheProbes(t *testing.T) {
 		s.set("ClusterConfiguration", "apiServer: {extraArgs: [{name: authentication-config, value: /auth/config.yaml}], "+
 			"extraVolumes: [{name: auth, hostPath: /srv/auth, mountPath: /auth}]}")
 		s.apply().exits(2, "/srv/auth/config.yaml refuses the probes", "{path: /livez}").unchanged()
+		s.writeLocal("auth.yaml", "anonymous: {enabled: true, conditions: [{path: /livez}]}\n")
+		s.apply().exits(2, "ask /readyz without credentials", "never becomes ready").unchanged()
 		s.writeLocal("auth.yaml", "anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}, {path: /healthz}]}\n")
 		s.apply().exits(0)
+
+		// A cluster that has such a file already can still get control planes.
+		s.writeLocal("auth.yaml", "anonymous: {enabled: false}\n")
+		s.add("cp-4", "control-plane")
+		s.add("cp-5", "control-plane")
+		s.apply().exits(0).ran("cp-4: " + tolerantJoin)
 	})
 }
 
 func TestRefusedProbesDoNotStopTheirOwnRemoval(t *testing.T) {
 	const ignoring = "---\n{apiVersion: kubeadm.k8s.io/v1beta4, kind: InitConfiguration, " +
 		"nodeRegistration: {ignorePreflightErrors: [Probes]}}\n"
-	const tolerantJoin = "join --config - --skip-check --ignore-preflight-errors Probes"
 	simulate(t, "stacked", func(s *site) {
 		s.set("ClusterConfiguration", refusesAnonymous)
 		s.file += ignoring

@@ -112,6 +112,7 @@ func SetAddress(ctx context.Context, a *app.App, in AddressInput, notify func(ph
 	if err := phases.Run(ctx, list, s, phases.Options{Notify: app.Visible(list, notify), Now: m.Now}); err != nil {
 		return nil, err
 	}
+	s.ready.WarnOfProbes(phases.Reporting(ctx, "probes", notify, m.Now))
 	r := addressResult(ctx, m, &s.task)
 	if in.Moves != "" && !in.DryRun && len(r.Leftovers) > 0 {
 		notify(m.Warning("these still name an old address: " + phases.Foreign(strings.Join(r.Leftovers, ", "))))

@@ -39,8 +39,8 @@ type reload struct {
 	readers []string
 	// manifests are the static pods of the user's among the files.
 	manifests []*manifest
-	// verifyProbes fails if a restarted component no longer passes the kubelet's probes.
-	verifyProbes func(context.Context) error
+	// probed are the components that have passed the kubelet's probes with the previous files.
+	probed []string
 }
 
 // ReloadPhases is node reload. The new content of each file is at its path below from, unless
@@ -177,12 +177,26 @@ func (r *reload) replaceFiles(ctx context.Context, t *Task) error {
 		}
 	}
 	if t.Restarter != nil {
-		r.verifyProbes = t.Restarter.GuardProbes(ctx, r.pods()...)
+		r.probed = r.passedProbes(ctx, t)
 	}
 	return replace.Run(ctx, t.Host, replace.Change{
 		Op: state.Reload, Files: r.next, Readers: r.readers, Back: "the previous files are back, and work",
-		Use: func(ctx context.Context, files []host.Content) error { return r.switchTo(ctx, t, files) },
+		Works: state.Worked{Probes: len(r.probed) > 0 && len(r.probed) == len(r.pods())},
+		Use:   func(ctx context.Context, files []host.Content) error { return r.switchTo(ctx, t, files) },
 	})
+}
+
+// passedProbes returns the components that pass the kubelet's probes now, or have done so before an interrupted run.
+func (r *reload) passedProbes(ctx context.Context, t *Task) []string {
+	passing := t.Restarter.PassingProbes(ctx, r.pods())
+	var earlier []string
+	for _, f := range r.next {
+		kept, _ := replace.Kept(ctx, t.Host, state.Reload, f.Path) // replace.Run reports the error
+		if replace.Usable(kept) && kept.Worked != nil && kept.Worked.Probes {
+			earlier = append(earlier, kept.Readers...)
+		}
+	}
+	return slices.DeleteFunc(r.pods(), func(pod string) bool { return !slices.Contains(passing, pod) && !slices.Contains(earlier, pod) })
 }
 
 func (r *reload) switchTo(ctx context.Context, t *Task, files []host.Content) error {
@@ -206,10 +220,7 @@ func (r *reload) switchTo(ctx context.Context, t *Task, files []host.Content) er
 	if len(pods) == 0 || t.Restarter == nil {
 		return nil
 	}
-	if err := t.Restarter.Restart(ctx, pods...); err != nil {
-		return err
-	}
-	return r.verifyProbes(ctx)
+	return t.Restarter.RestartProving(ctx, pods, r.probed)
 }
 
 // put keeps the owner of an existing file, which may be a component's own user. A new one gets

@@ -49,8 +49,7 @@ func (t *Task) Prove(ctx context.Context) error {
 	if len(refusing) == 0 {
 		return nil
 	}
-	what := "the kubelet will end " + strings.Join(refusing, " and ") + " every few minutes, because its probes are refused"
-	return phases.CodeFailed.Fault(what, errors.New(strings.Join(answers, "; ")), staticpods.ProbesFix).With(
+	return phases.CodeFailed.Fault(staticpods.Refused(refusing...), errors.New(strings.Join(answers, "; ")), staticpods.ProbesFix).With(
 		nodeinfo.Say("this node is part of the cluster, so correct the cluster's configuration and apply it"))
 }
 
@@ -78,10 +77,10 @@ func (p *proof) check(ctx context.Context) (bool, string, error) {
 	if p.passed {
 		return true, "", nil
 	}
-	status, _ := errors.AsType[staticpods.StatusError](err)
-	refuses, seen := status.Refuses(), err.Error()
+	refuses := staticpods.IsRefusal(err)
+	seen := err.Error()
 	switch {
-	case errors.Is(err, syscall.ECONNREFUSED) && p.Healthy(ctx, staticpods.HealthURL(pod)) == nil:
+	case errors.Is(err, syscall.ECONNREFUSED) && staticpods.Ask(ctx, pod, staticpods.HealthURL(pod), p.Healthy) == nil:
 		refuses = true // it runs, and the other probe asks the wrong port
 	case !refuses:
 		seen = p.status(ctx, p.name, err)

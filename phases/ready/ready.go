@@ -158,7 +158,7 @@ func (t *Task) component(ctx context.Context, name string, pod *corev1.Pod, load
 // answers asks a component for its health. One whose probes have no URL, as after a patch, only has to run.
 func (t *Task) answers(ctx context.Context, name string, pod *corev1.Pod) error {
 	if url := cmp.Or(staticpods.HealthURL(pod), staticpods.LiveURL(pod)); url != "" {
-		return t.Healthy(ctx, url)
+		return staticpods.Ask(ctx, pod, url, t.Healthy)
 	}
 	if c, ok := symptom.Newest(ctx, t.Runtime, name); !ok || c.State != cri.Running {
 		return errors.New("it does not run")

@@ -58,7 +58,12 @@ func (t *Task) containers(ctx context.Context, component string) ([]cri.Containe
 // healthy reports whether a component says that it works.
 func (t *Task) healthy(ctx context.Context, component string) bool {
 	pod := t.pod(ctx, component)
-	return pod != nil && staticpods.HealthURL(pod) != "" && t.Healthy(ctx, staticpods.HealthURL(pod)) == nil
+	return pod != nil && t.passesStartupProbe(ctx, pod)
+}
+
+func (t *Task) passesStartupProbe(ctx context.Context, pod *corev1.Pod) bool {
+	url := staticpods.HealthURL(pod)
+	return url != "" && staticpods.Ask(ctx, pod, url, t.Healthy) == nil
 }
 
 // crashed returns the last dead container of a component that has failed more than once, or nil. A
@@ -353,7 +358,7 @@ func (t *Task) writeManifest(ctx context.Context, component string, c host.Conte
 		return write()
 	}
 	carriesAPI := component == roster.Etcd || component == roster.APIServer
-	if url := staticpods.HealthURL(pod); url != "" && t.crashed(ctx, component) == nil && t.Healthy(ctx, url) == nil {
+	if t.crashed(ctx, component) == nil && t.passesStartupProbe(ctx, pod) {
 		if carriesAPI && t.MoveAddress != nil { // the kubelet is about to replace a pod that works
 			if err := t.MoveAddress(ctx); err != nil {
 				return err

@@ -115,7 +115,7 @@ func (t *Task) componentWorks(ctx context.Context, component string) error {
 	case component == roster.Etcd: // the other members may be damaged, too
 		address = cmp.Or(staticpods.LiveURL(pod), address)
 	}
-	return t.Healthy(ctx, address)
+	return staticpods.Ask(ctx, pod, address, t.Healthy)
 }
 
 // kubeletProblem finds a kubelet that stays up, but has lost the flags that make it a node.

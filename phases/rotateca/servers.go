@@ -75,7 +75,9 @@ func verifyHost(ctx context.Context, t *Task) error {
 			if pod == nil || staticpods.HealthURL(pod) == "" {
 				continue
 			}
-			healthy := func(ctx context.Context) error { return t.Plane.Healthy(ctx, staticpods.HealthURL(pod)) }
+			healthy := func(ctx context.Context) error {
+				return staticpods.Ask(ctx, pod, staticpods.HealthURL(pod), t.Plane.Healthy)
+			}
 			if err := retry(ctx, startLimit, component+" is healthy", healthy); err != nil {
 				return err
 			}

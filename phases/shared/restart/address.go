@@ -158,7 +158,7 @@ func (m *move) findProbe(ctx context.Context) {
 		return
 	}
 	m.probe = "https://" + net.JoinHostPort(m.own.Addresses[0], m.port) + "/readyz"
-	if m.healthy(ctx, m.probe) != nil {
+	if m.Healthy(ctx, m.probe) != nil {
 		m.probe = ""
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/hactl/hactl/config"
@@ -133,7 +134,7 @@ func (r *Restarter) started(ctx context.Context, cl *cluster, s *stopped) error 
 	if err != nil {
 		return err
 	}
-	t := &trial{stopped: s, r: r, image: pod.Spec.Containers[0].Image, url: staticpods.HealthURL(pod), own: r.API(staticpods.ServerURL(ctx, r.Host))}
+	t := &trial{stopped: s, r: r, image: pod.Spec.Containers[0].Image, pod: pod, own: r.API(staticpods.ServerURL(ctx, r.Host))}
 	if s.name == apiServer && cl.api != nil {
 		t.steady = noticed
 	}
@@ -152,10 +153,11 @@ func (r *Restarter) started(ctx context.Context, cl *cluster, s *stopped) error 
 // trial watches a component that was started.
 type trial struct {
 	*stopped
-	r          *Restarter
-	image, url string
-	own        kube.API
-	steady     time.Duration // how long it has to answer
+	r      *Restarter
+	image  string
+	pod    *corev1.Pod
+	own    kube.API
+	steady time.Duration // how long it has to answer
 
 	running string // the container that answered last time
 	first   time.Time
@@ -182,7 +184,7 @@ func (t *trial) check(ctx context.Context) (bool, string, error) {
 	}
 	c := list[0]
 	if c.State == cri.Running {
-		err = t.r.answers(ctx, t.name, t.url, t.own)
+		err = t.r.answers(ctx, t.name, t.pod, t.own)
 	}
 	if c.State != cri.Running || err != nil {
 		t.running = ""
@@ -249,7 +251,7 @@ func (s *stopped) follows(c cri.Container) bool {
 // answers returns nil if a component works. The API server is asked as an
 // administrator, because it may not tell others; where that cannot log in, it is
 // enough that it lives.
-func (r *Restarter) answers(ctx context.Context, component, url string, own kube.API) error {
+func (r *Restarter) answers(ctx context.Context, component string, pod *corev1.Pod, own kube.API) error {
 	if component == apiServer {
 		switch found := kube.Probe(ctx, own, wait.Busy); {
 		case found.Err == nil || kube.Unreachable(found.Err):
@@ -258,7 +260,7 @@ func (r *Restarter) answers(ctx context.Context, component, url string, own kube
 			return notReady(found.Err, found.Failing)
 		}
 	}
-	return r.healthy(ctx, url)
+	return r.healthy(ctx, pod)
 }
 
 // whyNone says why a component has no new container yet, "" if that is normal.

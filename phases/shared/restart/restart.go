@@ -75,9 +75,10 @@ var (
 // without this node, the error is a *phases.Fault with phases.CodeUnsafe, and
 // nothing was restarted.
 //
-// Where neither the API nor etcd answers, it only restarts, and says so.
+// Where neither the API nor etcd answers, it only restarts, and says so. A component
+// that refuses the kubelet's probes afterwards gets a warning.
 func (r *Restarter) Restart(ctx context.Context, components ...string) error {
-	return r.replace(ctx, components, nil)
+	return r.RestartProving(ctx, components, nil)
 }
 
 // RestartUnnoticed restarts the API server only if another one takes over. Otherwise the error is a *phases.Fault with

@@ -186,7 +186,7 @@ func (r *Restarter) Recover(ctx context.Context) error {
 		err = wait.For(ctx, limit, wait.Condition{
 			What: "this node's API server answers",
 			Check: func(ctx context.Context) (bool, string, error) {
-				err := r.answers(ctx, apiServer, staticpods.HealthURL(pod), own)
+				err := r.answers(ctx, apiServer, pod, own)
 				return err == nil, "it does not answer yet", nil
 			},
 		})
@@ -369,13 +369,13 @@ func (r *Restarter) waits(ctx context.Context, earlier []byte) bool {
 		return false
 	}
 	url := staticpods.LiveURL(now)
-	return url != "" && r.Healthy(ctx, url) == nil
+	return url != "" && staticpods.Ask(ctx, now, url, r.Healthy) == nil
 }
 
 // ready reports whether this node's API server is ready.
 func (r *Restarter) ready(ctx context.Context) bool {
 	pod, err := staticpod.Read(ctx, r.Host, config.ManifestsDir, apiServer)
-	return err == nil && r.answers(ctx, apiServer, staticpods.HealthURL(pod), r.API(staticpods.ServerURL(ctx, r.Host))) == nil
+	return err == nil && r.answers(ctx, apiServer, pod, r.API(staticpods.ServerURL(ctx, r.Host))) == nil
 }
 
 // errNotRunning is the error of a component without a running container.
@@ -390,15 +390,13 @@ func (r *Restarter) works(ctx context.Context, component string) bool {
 	}
 	ask := func(ctx context.Context) error {
 		list, err := r.containers(ctx, component)
-		switch url := staticpods.HealthURL(pod); {
+		switch {
 		case err != nil:
 			return err
 		case len(list) == 0 || list[0].State != cri.Running:
 			return errNotRunning
-		case component == apiServer && staticpods.SendsHeaders(pod):
-			return r.answers(ctx, apiServer, url, r.API(staticpods.ServerURL(ctx, r.Host)))
 		default:
-			return r.healthy(ctx, url)
+			return r.healthy(ctx, pod)
 		}
 	}
 	busy := func(err error) bool { return !errors.Is(err, errNotRunning) && !errors.Is(err, syscall.ECONNREFUSED) }
@@ -406,9 +404,10 @@ func (r *Restarter) works(ctx context.Context, component string) bool {
 }
 
 // healthy gets the health URL of a component. One that has none only has to run.
-func (r *Restarter) healthy(ctx context.Context, url string) error {
+func (r *Restarter) healthy(ctx context.Context, pod *corev1.Pod) error {
+	url := staticpods.HealthURL(pod)
 	if url == "" {
 		return nil
 	}
-	return r.Healthy(ctx, url)
+	return staticpods.Ask(ctx, pod, url, r.Healthy)
 }

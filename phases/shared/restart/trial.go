@@ -37,7 +37,8 @@ func (r *Restarter) lasts(ctx context.Context) (fingerprint, error) {
 	if err != nil {
 		return nil, err
 	}
-	own, url, answered := r.API(staticpods.ServerURL(ctx, r.Host)), staticpods.HealthURL(pod), r.now()
+	own := r.API(staticpods.ServerURL(ctx, r.Host))
+	answered := r.now()
 	settings, prover, asked := r.fingerprint(ctx, pod), "", time.Time{}
 	err = wait.For(ctx, fullTrial()+2*stuckLimit, wait.Condition{What: "the new kube-apiserver keeps running", Check: func(ctx context.Context) (bool, string, error) {
 		list, err := r.containers(ctx, apiServer)
@@ -48,7 +49,7 @@ func (r *Restarter) lasts(ctx context.Context) (fingerprint, error) {
 		if at < 0 || list[at].State != cri.Running {
 			return false, "", r.ended(ctx, list)
 		}
-		if err = r.answers(ctx, apiServer, url, own); err == nil {
+		if err = r.answers(ctx, apiServer, pod, own); err == nil {
 			answered = r.now()
 		} else if r.now().Sub(answered) > stuckLimit {
 			return false, "", phases.CodeFailed.Fault("the new kube-apiserver worked, and then stopped answering", err)

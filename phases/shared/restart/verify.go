@@ -3,6 +3,7 @@ package restart
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/hactl/hactl/config"
 	"github.com/hactl/hactl/etcd"
@@ -33,14 +34,33 @@ func (r *Restarter) probe(ctx context.Context, component string) error {
 	return staticpods.Probe(ctx, pod, r.Healthy)
 }
 
-// GuardProbes returns a function for after a restart of the components. That returns a *phases.Fault if one
-// of them passes the kubelet's probes now, and no longer then.
-func (r *Restarter) GuardProbes(ctx context.Context, components ...string) func(context.Context) error {
-	worked := map[string]state.Worked{}
-	for _, component := range components {
-		worked[component] = state.Worked{Probes: r.probe(ctx, component) == nil}
+// PassingProbes returns those of the components that pass the kubelet's probes now.
+func (r *Restarter) PassingProbes(ctx context.Context, components []string) []string {
+	return slices.DeleteFunc(slices.Clone(components), func(c string) bool { return r.probe(ctx, c) != nil })
+}
+
+// RestartProving is Restart, and returns a *phases.Fault unless the components in mustPass pass the kubelet's probes
+// afterwards.
+func (r *Restarter) RestartProving(ctx context.Context, components, mustPass []string) error {
+	if err := r.replace(ctx, components, nil); err != nil {
+		return err
 	}
-	return func(ctx context.Context) error { return r.verify(ctx, worked) }
+	worked := map[string]state.Worked{}
+	for _, c := range staticpods.Components() {
+		hasRestarted := slices.Contains(components, c) || c == apiServer && serves(components)
+		if slices.Contains(mustPass, c) {
+			worked[c] = state.Worked{Probes: true}
+		} else if hasRestarted {
+			r.warnOfRefusal(ctx, c)
+		}
+	}
+	return r.verify(ctx, worked)
+}
+
+func (r *Restarter) warnOfRefusal(ctx context.Context, component string) {
+	if err := r.probe(ctx, component); staticpods.IsRefusal(err) {
+		phases.Warn(ctx, staticpods.Refused(component)+": "+err.Error()+"; "+staticpods.ProbesFix)
+	}
 }
 
 // verify returns an error unless the new pods do what the previous ones did.
@@ -52,7 +72,8 @@ func (r *Restarter) verify(ctx context.Context, worked map[string]state.Worked) 
 		probe := func(ctx context.Context) error { return r.probe(ctx, component) }
 		err := wait.For(ctx, stuckLimit, wait.Succeeds("the new "+component+" passes the kubelet's probes", probe, nil))
 		if err != nil {
-			return phases.CodeFailed.Fault("the kubelet would end the new "+component+", which fails its probes", err, staticpods.ProbesFix)
+			what := "the new " + component + " fails its probes, so the kubelet would end it, or never see it ready"
+			return phases.CodeFailed.Fault(what, err, staticpods.ProbesFix)
 		}
 	}
 	had := worked[etcdPod].Etcd

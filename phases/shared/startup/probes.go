@@ -26,8 +26,8 @@ type Machine struct {
 	Read func(file string) []byte
 }
 
-// JudgeProbes finds settings with which a component starts, but fails the probes, so that the kubelet
-// ends it minutes later. Only a new setting is a problem: a cluster that has it must stay manageable.
+// JudgeProbes finds settings with which a component starts, but fails the probes, so that the kubelet ends it minutes
+// later, or never sees it ready. Only a new setting is a problem: a cluster that has it must stay manageable.
 func (n *Node) JudgeProbes(m Machine) Findings {
 	j := &judge{Node: n}
 	for _, pod := range n.Pods {
@@ -47,7 +47,11 @@ func (n *Node) JudgeProbes(m Machine) Findings {
 			report = j.warning
 		}
 		at, _ := j.given(pod.Name, c.flag)
-		report(at, c.fix, "%s, so the kubelet ends %s every few minutes", c.why, pod.Name)
+		if c.onlyReadiness {
+			report(at, c.fix, "%s, so %s never becomes ready", c.why, pod.Name)
+		} else {
+			report(at, c.fix, "%s, so the kubelet ends %s every few minutes", c.why, pod.Name)
+		}
 	}
 	return j.Findings
 }
@@ -60,7 +64,7 @@ func NewServerProblems(c *config.Init, read func(file string) []byte) []config.P
 	}
 	server := staticpod.Pod{
 		Name: apiServer, CPU: "0", Command: staticpod.Command(apiServer, nil, c.Cluster.APIServer.ExtraArgs),
-		ProbeHost: c.Local.Address.String(), ProbePort: int32(c.Local.Port), LivePath: "/livez", StartupPath: "/livez",
+		ProbeHost: c.Local.Address.String(), ProbePort: int32(c.Local.Port), LivePath: "/livez", ReadyPath: "/readyz", StartupPath: "/livez",
 	}
 	for _, v := range c.Cluster.APIServer.ExtraVolumes {
 		server.Mounts = append(server.Mounts, staticpod.Mount{Name: v.Name, HostPath: v.HostPath, MountPath: v.MountPath})
@@ -89,30 +93,38 @@ func (m Machine) had(pod *corev1.Pod, flag string) bool {
 }
 
 // conflict is a flag with which a probe fails.
-type conflict struct{ flag, why, fix string }
+type conflict struct {
+	flag, why, fix string
+	// onlyReadiness says that the probes pass whose failure ends the container.
+	onlyReadiness bool
+}
 
-// conflict compares the flags of one pod with those probes of another whose failure ends the container.
+// conflict compares the flags of one pod with the probes of another.
 func (m Machine) conflict(flags, probes *corev1.Pod) *conflict {
 	main := staticpod.Main(probes)
-	for _, probe := range []*corev1.Probe{main.StartupProbe, main.LivenessProbe} {
+	for _, probe := range []*corev1.Probe{main.StartupProbe, main.LivenessProbe, main.ReadinessProbe} {
 		if probe == nil || probe.HTTPGet == nil {
 			continue
 		}
-		port := strconv.Itoa(staticpod.ProbePort(main, probe.HTTPGet))
-		listens, isSet := lastFlag(flags, "secure-port")
-		isElsewhere := isSet && listens != port
-		if isElsewhere && port == fixedProbePort(flags.Name) {
-			return &conflict{"secure-port", "secure-port is " + listens + ", but the probes ask port " + port,
-				"remove it, or give the probes that port in a patch of " + flags.Name + " (patches.directory)"}
-		}
-		if flags.Name != apiServer || isElsewhere {
-			continue
-		}
-		if c := m.serverConflict(flags, probe.HTTPGet); c != nil {
+		if c := m.probeConflict(flags, probe.HTTPGet, strconv.Itoa(staticpod.ProbePort(main, probe.HTTPGet))); c != nil {
+			c.onlyReadiness = probe == main.ReadinessProbe
 			return c
 		}
 	}
 	return nil
+}
+
+func (m Machine) probeConflict(pod *corev1.Pod, probe *corev1.HTTPGetAction, port string) *conflict {
+	listens, isSet := lastFlag(pod, "secure-port")
+	isElsewhere := isSet && listens != port
+	if isElsewhere && port == fixedProbePort(pod.Name) {
+		return &conflict{flag: "secure-port", why: "secure-port is " + listens + ", but the probes ask port " + port,
+			fix: "remove it, or give the probes that port in a patch of " + pod.Name + " (patches.directory)"}
+	}
+	if pod.Name != apiServer || isElsewhere {
+		return nil
+	}
+	return m.serverConflict(pod, probe)
 }
 
 // fixedProbePort returns the port of a component whose probes do not follow its configuration, or "".
@@ -123,22 +135,22 @@ func fixedProbePort(component string) string {
 func (m Machine) serverConflict(pod *corev1.Pod, probe *corev1.HTTPGetAction) *conflict {
 	bound, _ := netip.ParseAddr(flagOf(pod, "bind-address"))
 	if asked, err := netip.ParseAddr(probe.Host); err == nil && bound.IsLoopback() && !asked.IsLoopback() {
-		return &conflict{"bind-address", "bind-address is " + bound.String() + ", but the probes ask the node's address",
-			"remove it; other nodes need that address too"}
+		return &conflict{flag: "bind-address", why: "bind-address is " + bound.String() + ", but the probes ask the node's address",
+			fix: "remove it; other nodes need that address too"}
 	}
 	if len(probe.HTTPHeaders) > 0 { // they may have credentials
 		return nil
 	}
 	if allowed, err := strconv.ParseBool(flagOf(pod, "anonymous-auth")); err == nil && !allowed {
-		return &conflict{"anonymous-auth", "anonymous-auth=false refuses the probes, which have no credentials",
-			"remove it: by default, RBAC shows anonymous users only health, version and cluster-info"}
+		return &conflict{flag: "anonymous-auth", why: "anonymous-auth=false refuses the probes, which have no credentials",
+			fix: "remove it: by default, RBAC shows anonymous users only health, version and cluster-info"}
 	}
 	inside := flagOf(pod, "authentication-config")
 	file, _ := hostPath(pod, inside)
 	path, _, _ := strings.Cut(probe.Path, "?")
 	if inside != "" && file != "" && m.Read != nil && refusesAnonymous(m.Read(file), path) {
-		return &conflict{"authentication-config", file + " refuses the probes, which ask " + path + " without credentials",
-			"write there: anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}, {path: /healthz}]}"}
+		return &conflict{flag: "authentication-config", why: file + " refuses the probes, which ask " + path + " without credentials",
+			fix: "write there: anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}, {path: /healthz}]}"}
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ func probed(name string, args []config.Arg, changes ...func(*corev1.Probe)) *cor
 	p := staticpod.Pod{
 		Name: name, CPU: "1m", Command: staticpod.Command(name, map[string]string{"secure-port": "6443"}, args),
 		Mounts:    []staticpod.Mount{{Name: "auth", HostPath: "/srv/auth", MountPath: "/auth"}},
-		ProbeHost: "10.0.0.11", ProbePort: 6443, LivePath: "/livez", StartupPath: "/livez",
+		ProbeHost: "10.0.0.11", ProbePort: 6443, LivePath: "/livez", ReadyPath: "/readyz", StartupPath: "/livez",
 	}
 	if name == "kube-scheduler" {
 		p.Command = staticpod.Command(name, nil, args)
@@ -27,6 +27,7 @@ func probed(name string, args []config.Arg, changes ...func(*corev1.Probe)) *cor
 	for _, change := range changes {
 		change(pod.Spec.Containers[0].StartupProbe)
 		change(pod.Spec.Containers[0].LivenessProbe)
+		change(pod.Spec.Containers[0].ReadinessProbe)
 	}
 	return pod
 }
@@ -40,6 +41,7 @@ func TestJudgeProbes(t *testing.T) {
 	overTCP := func(p *corev1.Probe) { p.ProbeHandler = corev1.ProbeHandler{TCPSocket: &corev1.TCPSocketAction{}} }
 	otherPort := func(p *corev1.Probe) { p.HTTPGet.Port = intstr.FromInt32(9000) }
 	withQuery := func(p *corev1.Probe) { p.HTTPGet.Path = "/livez?exclude=etcd" }
+	const onlyLive = "anonymous: {enabled: true, conditions: [{path: /livez}]}"
 	hadIt := &config.Cluster{APIServer: config.Component{ExtraArgs: closed}}
 	for name, c := range map[string]struct {
 		pod, manifest *corev1.Pod
@@ -63,7 +65,8 @@ func TestJudgeProbes(t *testing.T) {
 		"AllAddresses":     {pod: probed(server, arg("bind-address", "0.0.0.0"))},
 		"FileCloses":       {pod: probed(server, fromFile), file: "anonymous: {enabled: false}", want: refused},
 		"FileLacksPath":    {pod: probed(server, fromFile), file: "anonymous: {enabled: true, conditions: [{path: /a}]}", want: refused},
-		"FileHasPath":      {pod: probed(server, fromFile, withQuery), file: "anonymous: {enabled: true, conditions: [{path: /livez}]}"},
+		"FileHasPath":      {pod: probed(server, fromFile, withQuery), file: onlyLive},
+		"FileLacksReadyz":  {pod: probed(server, fromFile), file: onlyLive, want: refused},
 		"FileOpens":        {pod: probed(server, fromFile), file: "anonymous: {enabled: true}"},
 		"FileSaysNothing":  {pod: probed(server, fromFile), file: "jwt: []"},
 		"FileIsNotYAML":    {pod: probed(server, fromFile), file: "{"},

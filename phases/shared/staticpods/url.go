@@ -31,20 +31,21 @@ func ServerURL(ctx context.Context, files host.Files) string {
 
 // HealthURL returns the URL of a component's startup probe, "" if its pod has none.
 func HealthURL(pod *corev1.Pod) string {
-	return probeURL(pod, func(c *corev1.Container) *corev1.Probe { return c.StartupProbe })
+	c := staticpod.Main(pod)
+	return probeURL(c, c.StartupProbe)
 }
 
 // LiveURL returns the URL of a component's liveness probe, "" if its pod has none.
 func LiveURL(pod *corev1.Pod) string {
-	return probeURL(pod, func(c *corev1.Container) *corev1.Probe { return c.LivenessProbe })
+	c := staticpod.Main(pod)
+	return probeURL(c, c.LivenessProbe)
 }
 
-func probeURL(pod *corev1.Pod, of func(*corev1.Container) *corev1.Probe) string {
-	c := staticpod.Main(pod)
-	if of(c) == nil || of(c).HTTPGet == nil {
+func probeURL(c *corev1.Container, probe *corev1.Probe) string {
+	if probe == nil || probe.HTTPGet == nil {
 		return ""
 	}
-	get := of(c).HTTPGet
+	get := probe.HTTPGet
 	address := net.JoinHostPort(cmp.Or(get.Host, "127.0.0.1"), strconv.Itoa(staticpod.ProbePort(c, get)))
 	scheme := strings.ToLower(string(cmp.Or(get.Scheme, corev1.URISchemeHTTP)))
 	return fmt.Sprintf("%s://%s/%s", scheme, address, strings.TrimPrefix(get.Path, "/"))

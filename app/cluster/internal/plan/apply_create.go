@@ -71,16 +71,19 @@ func (a *applier) probeProblems() []config.Problem {
 	if a.Facts(a.lead).Unfinished { // its manifest may have been corrected manually
 		return nil
 	}
-	problems := startup.NewServerProblems(a.Spec.Init(a.lead), func(path string) []byte {
-		for _, f := range a.Spec.FilesOf(a.lead) {
-			if f.To == path {
-				return f.Content
-			}
-		}
-		return nil
-	})
+	problems := startup.NewServerProblems(a.Spec.Init(a.lead), a.copyOnLead)
 	a.Spec.Documents.Locate(problems)
 	return problems
+}
+
+// copyOnLead returns the content that the file's files give a path on the lead, or nil.
+func (b *builder) copyOnLead(path string) []byte {
+	for _, f := range b.Spec.FilesOf(b.lead) {
+		if f.To == path {
+			return f.Content
+		}
+	}
+	return nil
 }
 
 func (a *applier) initialize() {

@@ -72,7 +72,7 @@ func (b *builder) toleratesProbes() bool {
 	if running == nil || running.Config == nil {
 		return false
 	}
-	return len(startup.NewServerProblems(&config.Init{Cluster: *running.Config, Local: b.Spec.APIServer(b.lead)}, nil)) > 0
+	return len(startup.NewServerProblems(&config.Init{Cluster: *running.Config, Local: b.Spec.APIServer(b.lead)}, b.copyOnLead)) > 0
 }
 
 // admit lets hosts join, with a token that exists only meanwhile. Other tasks run beside the joins.
