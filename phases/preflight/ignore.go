@@ -43,6 +43,15 @@ func otherNames() []string {
 	}
 }
 
+// ChecksOfChanges returns the checks of a running node that a cluster's file may ignore. ControlPlaneEndpoint is not
+// among them: what was accepted of the first endpoint says nothing about the next one.
+func ChecksOfChanges() []string {
+	return []string{
+		"SystemVerification", "ContainerRuntimeVersion", imagePull, "MemoryRequests", "Components", "FilesOfComponents", "Probes",
+		"ManualChanges", "BackupSpace", "KubeletSettings", "SettingsInEffect", "RemovedAPIs",
+	}
+}
+
 // ignore holds names of checks in lower case.
 type ignore []string
 
@@ -67,7 +76,7 @@ func (i ignore) has(check string) bool {
 
 // warnUnknown warns of names that are not checks.
 func (i ignore) warnUnknown(ctx context.Context, checks []phases.Check) {
-	known := otherNames()
+	known := slices.Concat(otherNames(), ChecksOfChanges())
 	for _, c := range checks {
 		known = append(known, c.Name)
 	}

@@ -26,7 +26,7 @@ const hasOldConfig = "it has the previous configuration"
 
 // refresh returns the step that gives a node the cluster's configuration.
 func (a *applier) refresh(h spec.Host) step.Step {
-	return a.restart(h, "node", "refresh").Also(step.FollowsEndpoint)
+	return a.reconfigure(h, "node", "refresh").Also(step.FollowsEndpoint)
 }
 
 // configurer adds the stages that take the nodes to the file's configuration.
@@ -98,7 +98,7 @@ func (c *configurer) rollOut(from, to *config.Cluster) bool {
 	if isFirst && failover.LevelOf(from) == failover.Kubelets && failover.LevelOf(to) != failover.Kubelets {
 		c.finishRollout()
 	}
-	apply := c.restart(c.lead, args...).Also(effects...).Muting(nodeinfo.WarnEncryptionOff)
+	apply := c.reconfigure(c.lead, args...).Also(effects...).Muting(nodeinfo.WarnEncryptionOff)
 	c.addRollout(from, to, changes, apply)
 	return true
 }

@@ -151,7 +151,7 @@ func direction(from, to string) string {
 
 // upgradeStep returns a step that runs a subcommand of hactl upgrade.
 func (u *upgrader) upgradeStep(h spec.Host, args ...string) step.Step {
-	return u.restart(h, append([]string{"upgrade"}, args...)...).Also(step.NeedsRelease, step.AffectsPods)
+	return u.reconfigure(h, append([]string{"upgrade"}, args...)...).Also(step.NeedsRelease, step.AffectsPods)
 }
 
 // upgradeNode returns the step with which a node follows the cluster's version.
