@@ -286,3 +286,71 @@ func TestRecordWithoutAnInventory(t *testing.T) {
 		s.plan().exits(0, deleteErin)
 	})
 }
+
+func TestNoAdviceDeletesWhatTheFileStillHas(t *testing.T) {
+	const (
+		lab        = "{apiVersion: v1, kind: Namespace, metadata: {name: lab}}"
+		custom     = "{apiVersion: example.com/v1, kind: %s, metadata: {name: a}}"
+		definition = "{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: policies.example.com}}"
+	)
+	for name, c := range map[string]struct {
+		leaves, stays, chart string
+		says                 string
+	}{
+		"NamespaceOfAnObject": {
+			leaves: lab, stays: "{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data, namespace: lab}}",
+			says: "would delete PersistentVolumeClaim lab/data",
+		},
+		"NamespaceOfAChart": {leaves: lab, chart: "db", says: "would delete the release lab/db"},
+		"Definition":        {leaves: definition, stays: fmt.Sprintf(custom, "Policy"), says: "Policy a"},
+		"OtherDefinition":   {leaves: definition, stays: fmt.Sprintf(custom, "Pool")},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withTeam(t, func(s *site) {
+				s.writeLocal("team/leaves.yaml", c.leaves)
+				s.writeLocal("team/stays.yaml", c.stays)
+				if c.chart != "" {
+					s.addChart(c.chart, "")
+					s.edit("namespace: kube-system", "namespace: lab")
+				}
+				s.apply().exits(0)
+				s.removeLocal("team/leaves.yaml")
+				o := s.apply().exits(0, leftOver, c.says)
+				equal(s, "it advises a deletion", c.says == "", strings.Contains(o.text, "kubectl delete"))
+			})
+		})
+	}
+}
+
+func TestReleaseWhoseObjectsMovedToManifestsIsNotUninstalled(t *testing.T) {
+	withTeam(t, func(s *site) {
+		without := s.file
+		s.addChart("people", "")
+		s.apply().exits(0)
+		s.Objects[erin] = clustertest.Object{Applied: s.Objects[erin].Applied, Release: "people"}
+		s.file = without
+		s.plan().exits(0, "the manifest team in shop", "--selector owner=helm,name=people").lacks("helm uninstall people")
+	})
+}
+
+func TestAdviceSaysThatAnotherToolHasTheRelease(t *testing.T) {
+	simulate(t, "single", func(s *site) {
+		without := s.file
+		s.addChart("app", "")
+		s.apply().exits(0)
+		s.InstallRelease("kube-system/app", clustertest.Release{Version: "2.0.0", Values: "{}"})
+		s.file = without
+		s.plan().exits(0, "helm uninstall app", "another tool")
+	})
+}
+
+func TestEachChartOfThePodNetworkComesWithAWarning(t *testing.T) {
+	simulate(t, "single", func(s *site) {
+		s.edit("podNetwork: flannel\n", "podNetwork: network\n")
+		s.addChart("definitions", "")
+		s.addChart("network", "")
+		s.apply().exits(0)
+		s.file = withoutLine(s.file, "name: definitions")
+		s.plan().exits(0, "helm uninstall definitions", "the pod network")
+	})
+}

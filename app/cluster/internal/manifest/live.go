@@ -77,6 +77,8 @@ type Difference struct {
 	Installed bool
 	// Unmarked says that one of Edited lacks Annotation, so it may be someone else's.
 	Unmarked bool
+	// Releases are those of Helm that some of the objects have been a part of, as NAMESPACE/NAME.
+	Releases []string
 	// Overrides are what applying Edited takes from others. Compare does not set them.
 	Overrides []Override
 	// Unknown says why the cluster's objects could not be read. The other fields then mean nothing.
@@ -88,6 +90,9 @@ func Compare(objects []Object, live []Live) (d Difference) {
 	for _, o := range objects {
 		l, exists := find(live, o.APIVersion, o.Kind, o.Namespace, o.Name)
 		d.Installed = d.Installed || exists && !o.IsFoundation()
+		if release := l.Release(); release != "" && !slices.Contains(d.Releases, release) {
+			d.Releases = append(d.Releases, release)
+		}
 		switch {
 		case !exists:
 			d.Due, d.Missing = append(d.Due, o), append(d.Missing, o)

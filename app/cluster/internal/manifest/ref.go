@@ -50,6 +50,21 @@ func (l Live) Arguments() []string {
 	return []string{resource + "/" + l.Name, "--namespace", l.Namespace}
 }
 
+// IsNamespace reports whether the object is one.
+func (l Live) IsNamespace() bool { return l.APIVersion == "v1" && l.Kind == "Namespace" }
+
+// Holds reports whether this is the namespace of an object, or the definition of its kind. A definition's name has
+// only the plural, which is taken to differ from the kind as English plurals do.
+func (l Live) Holds(o Object) bool {
+	if l.IsNamespace() {
+		return o.Namespace == l.Name
+	}
+	plural, ownGroup, _ := strings.Cut(l.Name, ".")
+	kind := strings.ToLower(o.Kind)
+	plurals := []string{kind, kind + "s", kind + "es", strings.TrimSuffix(kind, "y") + "ies"}
+	return l.Kind == "CustomResourceDefinition" && group(o.APIVersion) == ownGroup+"/" && slices.Contains(plurals, plural)
+}
+
 // IsApplied reports whether hactl has applied the object.
 func (l Live) IsApplied() bool { return l.applied() != "" }
 

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"slices"
+
 	"github.com/hactl/hactl/app/cluster/internal/advice"
 	"github.com/hactl/hactl/app/cluster/internal/manifest"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
@@ -30,7 +32,7 @@ func (p *addonPlanner) nameLeftovers() {
 		}
 	}
 	for _, l := range left.Objects {
-		p.Left = append(p.Left, leftObject(l))
+		p.Left = append(p.Left, p.leftObject(l))
 	}
 	for _, path := range left.Settled.Unitemized {
 		p.Left = append(p.Left, phases.Finding{
@@ -48,25 +50,52 @@ func (p *addonPlanner) leftRelease(r spec.InstalledRelease) phases.Finding {
 		Fix:   []string{ifCurrent + uninstallAdvice(r.Name, r.Namespace)},
 		Thing: "release " + key,
 	}
-	if !p.Now().Releases[r.Key()].Works {
+	switch release := p.Now().Releases[r.Key()]; {
+	case !release.Works:
 		f.What = "the release " + key + " has never worked, and is not in the file any more; what it has installed stays"
-	} else if r.IsNetwork {
-		f.Why = "it has been the pod network, without which pods cannot start or connect"
+	case r.IsNetwork:
+		f.Why = "it has been the pod network or a part of that, without which pods cannot start or connect"
+	case !release.InEffectOwn:
+		f.Why = "its revision in effect is a rollback, or that of another tool, which may need it"
+	}
+	for _, m := range p.Spec.AllManifests() {
+		if slices.Contains(p.Now().Manifests[m.ID()].Releases, r.Key()) {
+			forget := shell.Quote("kubectl", "delete", "secret", "--namespace", r.Namespace, "--selector", "owner=helm,name="+r.Name)
+			f.Why = "to uninstall it would delete objects that the manifest " + m.ID() + " has now"
+			f.Fix = []string{"to let helm forget it, and keep all of its objects: " + advice.On(advice.AnyControlPlane, forget)}
+		}
 	}
 	return f
 }
 
-func leftObject(l manifest.Live) phases.Finding {
+func (p *addonPlanner) leftObject(l manifest.Live) phases.Finding {
 	title := phases.Foreign(l.Title())
-	command := shell.Quote(append([]string{"kubectl", "delete"}, l.Arguments()...)...)
-	f := phases.Finding{
-		What:  title + " is not in the manifests any more, and stays",
-		Why:   collateral[l.Kind],
-		Fix:   []string{ifCurrent + advice.On(advice.AnyControlPlane, command)},
-		Thing: title,
+	f := phases.Finding{What: title + " is not in the manifests any more, and stays", Thing: title}
+	if dependent := p.dependentOn(l); dependent != "" {
+		f.Why = "deleting it would delete " + dependent + ", which the file still has"
+		f.Fix = []string{"keep it; put it back into the manifests unless something else provides it for a new cluster"}
+		return f
 	}
+	command := shell.Quote(append([]string{"kubectl", "delete"}, l.Arguments()...)...)
+	f.Why = collateral[l.Kind]
+	f.Fix = []string{ifCurrent + advice.On(advice.AnyControlPlane, command)}
 	if others := l.OtherManagers(FieldManager); f.Why == "" && len(others) > 0 {
 		f.Why = "others have set fields of it too, and may need it: " + phases.Foreign(report.Names(others, report.Most))
 	}
 	return f
+}
+
+// dependentOn names something of the file that the deletion of an object would take along, or returns "".
+func (p *addonPlanner) dependentOn(l manifest.Live) string {
+	for _, m := range p.Spec.AllManifests() {
+		if i := slices.IndexFunc(m.Objects, l.Holds); i >= 0 {
+			return phases.Foreign(m.Objects[i].Title())
+		}
+	}
+	for _, c := range p.Spec.Charts {
+		if l.IsNamespace() && l.Name == c.Namespace {
+			return string(chartAddon(&c))
+		}
+	}
+	return ""
 }

@@ -30,7 +30,7 @@ type InstalledObject struct {
 type InstalledRelease struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
-	// IsNetwork says that podNetwork has named it.
+	// IsNetwork says that it has been one of the charts of the pod network.
 	IsNetwork bool `json:"podNetwork,omitempty"`
 }
 
@@ -96,7 +96,8 @@ func (r *Record) Inventory() (v Inventory) {
 // are handed over, and the namespaces that only have to exist.
 func (s *Spec) inventories() (own, others Inventory) {
 	for i, c := range s.Charts {
-		r := InstalledRelease{Namespace: c.Namespace, Name: c.Name, IsNetwork: i == s.NetworkCharts-1}
+		isNetwork := i == s.NetworkCharts-1 || i < s.NetworkCharts && c.Name != s.CloudProvider
+		r := InstalledRelease{Namespace: c.Namespace, Name: c.Name, IsNetwork: isNetwork}
 		if c.HandOver {
 			others.Releases = append(others.Releases, r)
 		} else {
