@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"maps"
 	"path"
+	"slices"
 	"strings"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -32,6 +34,8 @@ func (r Release) fails(where string) bool { return strings.Contains(r.Values, `"
 type Object struct {
 	// Applied is its annotation, and EditedBy the manager who has changed its replicas since.
 	Applied, EditedBy string
+	// IsUnchanged says that EditedBy has given the replicas the value which they had.
+	IsUnchanged bool `json:",omitempty"`
 	// Release is the one in kube-system that has adopted it.
 	Release string `json:",omitempty"`
 }
@@ -63,7 +67,7 @@ func (p *process) installChart() error {
 	}
 	before, r := chart.Release{}.With(p.Releases[key]), Release{version, string(p.stdin)}
 	p.deploy(key, r, chart.ID(p.value("--origin"), p.stdin))
-	if !r.fails("helm") {
+	if !r.fails("helm") && p.awaitPods(p.argv[3]) {
 		return nil
 	}
 	if before.Works {
@@ -74,6 +78,25 @@ func (p *process) installChart() error {
 		delete(p.Deployed, key)
 	}
 	return phases.CodeFailed.Fault("helm cannot deploy the release "+p.argv[3], err)
+}
+
+// awaitPods reports whether the pods of a workload or a release run within five minutes.
+func (p *process) awaitPods(name string) bool {
+	isLate := func() bool { return p.Unscheduled[p.value("--namespace")+"/"+name+"-0"] != "" }
+	for waited := time.Duration(0); isLate() && waited < 5*time.Minute; waited += time.Second {
+		p.sleep(time.Second)
+	}
+	return !isLate()
+}
+
+// unscheduledPods is kubectl get pods, for those without a node.
+func (p *process) unscheduledPods() (lines string) {
+	for _, pod := range slices.Sorted(maps.Keys(p.Unscheduled)) {
+		if path.Dir(pod) == p.value("--namespace") {
+			lines += path.Base(pod) + " " + p.Unscheduled[pod] + "\n"
+		}
+	}
+	return lines
 }
 
 // deploy adds a revision that is hactl's if it has an ID.
@@ -163,6 +186,10 @@ func (p *process) manifest() (out string, ok bool) {
 			return "", false
 		case changes:
 			p.objects[key], p.Objects[key] = true, Object{Applied: o.Annotations[manifest.Annotation]}
+		case exists && p.has("json"):
+			isEdited := have.EditedBy != "" && !have.IsUnchanged && !dryRun
+			out += fmt.Sprintf(`{"apiVersion": %q, "kind": %q, "metadata": {"name": %q, "namespace": %q}, "spec": {"edited": %t}}`,
+				o.APIVersion, o.Kind, o.Name, o.Namespace, isEdited)
 		case exists:
 			o.Labels, o.Annotations = nil, map[string]string{manifest.Annotation: have.Applied}
 			if have.Release != "" {

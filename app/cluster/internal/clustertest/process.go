@@ -297,7 +297,12 @@ func (p *process) kubectl() (string, bool) {
 		return "", p.mark()
 	case p.has("secrets"):
 		out.WriteString(p.listReleases())
-	case p.has("rollout"), p.has("wait"):
+	case p.has("spec.nodeName="):
+		out.WriteString(p.unscheduledPods())
+	case p.has("rollout"):
+		p.record()
+		return "", p.awaitPods(path.Base(p.argv[3])) && p.serves(p.m)
+	case p.has("wait"):
 		p.record()
 	case strings.Contains(p.line(), "creationTimestamp"):
 		out.WriteString(p.registeredNodes())

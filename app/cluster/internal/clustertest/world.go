@@ -61,6 +61,8 @@ type World struct {
 	// Deployed has what is in effect of each, and Objects those of manifests, by "KIND NAMESPACE/NAME".
 	Deployed map[string]Release
 	Objects  map[string]Object
+	// Unscheduled has the scheduler's reason for each pod that no node takes, by NAMESPACE/NAME.
+	Unscheduled map[string]string
 	// ProxyServer is where kube-proxy reaches the API, "" for the endpoint.
 	ProxyServer string
 	// Bucket has the objects that all hosts reach, by URL.

@@ -122,6 +122,8 @@ func (x *executor) addonStep(ctx context.Context, t step.Task, s step.Step) erro
 		return x.checkNetwork(ctx, s.Host)
 	case s.Action == step.AwaitProvider:
 		return x.awaitProvider(ctx, s)
+	case s.Workload.Name != "":
+		return x.awaitWorkload(ctx, t, s)
 	case s.Patience == 0:
 		return x.step(ctx, t, s)
 	}

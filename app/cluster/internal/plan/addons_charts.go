@@ -93,6 +93,7 @@ func (p *addonPlanner) chart(c *spec.Chart, reach step.EffectKind) bool {
 	install := hactl(p.lead, "node", "chart", c.Name, chartFile, "--namespace", c.Namespace, "--origin", c.Origin(), "--values", "-").
 		does(reach, step.NeedsHelm, step.VersionOf(step.ProgramChart+c.Key(), c.Version)).
 		With(p.Spec.SourceFlags()...).Reading(c.Values).Titled("node chart " + c.Name)
+	install.Workload = step.Workload{Namespace: c.Namespace, Name: c.Name}
 	installed := p.Now().Installed[c.Key()]
 	if keys := slices.Concat(installed.Changed, installed.Dropped); len(keys) > 0 {
 		install = install.Changing(step.Altered("values of chart "+c.Key(), "", listKeys(keys)))

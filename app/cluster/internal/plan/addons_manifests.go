@@ -195,8 +195,10 @@ func (p *addonPlanner) workloadWaits(objects []manifest.Object) (steps []step.St
 		hasValidNames := spec.IsName(o.Name) && spec.IsName(o.Namespace)
 		mayBecomeReady := o.Kind != "DaemonSet" || !someDown
 		if o.RollsOut && hasValidNames && mayBecomeReady {
-			wait := p.kubectl("rollout", "status", strings.ToLower(o.Kind)+"/"+o.Name, "--namespace", o.Namespace, waitLimit)
-			steps = append(steps, wait.does(step.Reads))
+			resource := strings.ToLower(o.Kind) + "/" + o.Name
+			wait := p.kubectl("rollout", "status", resource, "--namespace", o.Namespace, waitLimit).does(step.Reads)
+			wait.Workload = step.Workload{Namespace: o.Namespace, Name: o.Name}
+			steps = append(steps, wait)
 		}
 	}
 	return steps

@@ -67,10 +67,15 @@ type Step struct {
 
 	// Patience is how long a Run that fails is repeated, or how long AwaitProvider waits.
 	Patience time.Duration `json:"-"`
+	// Workload is the one, or the release, whose pods Command waits for; it is zero for other steps.
+	Workload Workload `json:"-"`
 
 	// title replaces the first words of Command in Title.
 	title string
 }
+
+// Workload stands for the pods of a namespace whose names contain its own.
+type Workload struct{ Namespace, Name string }
 
 // Part is a file from a bundle. Write writes the same content each time.
 type Part struct {
