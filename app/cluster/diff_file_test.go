@@ -96,3 +96,31 @@ func TestDiffDoesNotCallUnreadManifestsUnchanged(t *testing.T) {
 		s.diff(cluster.DiffOptions{}).exits(1, "not compared: the manifest team", "is not YAML")
 	})
 }
+
+// A client-side apply of rules: [] takes that field, although the API server stores the same as before.
+func TestFieldThatOthersHaveSetToTheSameValueIsNoDifference(t *testing.T) {
+	withTeam(t, func(s *site) {
+		s.Objects[erin] = clustertest.Object{Applied: s.Objects[erin].Applied, EditedBy: "kubectl-client-side-apply", IsUnchanged: true}
+		s.diff(cluster.DiffOptions{}).exits(0, nothingDiffer)
+		s.Objects["RoleBinding shop/bob"] = clustertest.Object{Applied: s.Objects["RoleBinding shop/bob"].Applied, EditedBy: "kubectl-edit"}
+		s.diff(cluster.DiffOptions{}).exits(1, "shop/bob").lacks("erin")
+
+		s.Before = func(_ *clustertest.Machine, line string) error {
+			if strings.Contains(line, "--output json ") {
+				return errors.New("the server is busy")
+			}
+			return nil
+		}
+		s.diff(cluster.DiffOptions{}).exits(1, "shop/bob", erin)
+	})
+}
+
+// The API server's error would quote the value.
+func TestSecretWithANumberIsNotSent(t *testing.T) {
+	const pin = "73519046"
+	withTeam(t, func(s *site) {
+		s.writeLocal("team/pin.yaml", "{apiVersion: v1, kind: Secret, metadata: {name: pin}, stringData: {pin: "+pin+"}}")
+		s.apply().exits(1, "is a Secret with a value that is not a string").lacks(pin).neverRan("apply")
+		s.diff(cluster.DiffOptions{}).exits(1, "not compared").lacks(pin)
+	})
+}

@@ -1,6 +1,8 @@
 package manifest
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
 	"maps"
@@ -8,11 +10,19 @@ import (
 	"sigs.k8s.io/structured-merge-diff/v7/fieldpath"
 )
 
+// IsSecret reports whether the object is one.
+func (o Object) IsSecret() bool { return o.APIVersion == "v1" && o.Kind == "Secret" }
+
 // AsStored returns the object with the fields under which the API server keeps it: a Secret has its stringData in data.
-// Only then does a dry run show who has changed such a value.
+// Only then does a dry run show who has changed such a value. The rules of an aggregated ClusterRole are Kubernetes' own.
 func (o Object) AsStored() Object {
+	var aggregation fields
+	if o.Kind == "ClusterRole" && json.Unmarshal(o.content["aggregationRule"], &aggregation) == nil && aggregation != nil {
+		o.content = maps.Clone(o.content)
+		delete(o.content, "rules")
+	}
 	var plain map[string]string
-	if o.APIVersion != "v1" || o.Kind != "Secret" || json.Unmarshal(o.content["stringData"], &plain) != nil {
+	if !o.IsSecret() || json.Unmarshal(o.content["stringData"], &plain) != nil {
 		return o
 	}
 	o.content = maps.Clone(o.content)
@@ -39,4 +49,37 @@ func Removed(o Object, before, after Live, applier string) (fields []string) {
 	}
 	regained.Leaves().Iterate(func(p fieldpath.Path) { fields = append(fields, describe(p)) })
 	return fields
+}
+
+// Sums has a sum of the content of each object, without its status and the API server's bookkeeping.
+type Sums map[Ref][sha256.Size]byte
+
+// ReadSums reads what kubectl prints with --output json. It leaves out what it cannot read.
+func ReadSums(output []byte) Sums {
+	sums := Sums{}
+	for documents := json.NewDecoder(bytes.NewReader(output)); documents.More(); {
+		var document json.RawMessage
+		if documents.Decode(&document) != nil {
+			break
+		}
+		objects, _ := parseDocument(document, "")
+		for _, o := range objects {
+			var metadata fields
+			_ = json.Unmarshal(o.content["metadata"], &metadata) // it has had the name
+			delete(o.content, "status")
+			o.content["metadata"] = fields{
+				"labels": metadata["labels"], "annotations": metadata["annotations"],
+				"finalizers": metadata["finalizers"], "ownerReferences": metadata["ownerReferences"],
+			}.encode()
+			sums[o.Ref().Identity()] = sha256.Sum256(o.content.encode())
+		}
+	}
+	return sums
+}
+
+// Agree reports whether both have the object, with the same content.
+func (s Sums) Agree(other Sums, l Live) bool {
+	id := Ref{APIVersion: l.APIVersion, Kind: l.Kind, Namespace: l.Namespace, Name: l.Name}.Identity()
+	sum, known := s[id]
+	return known && sum == other[id]
 }

@@ -71,3 +71,32 @@ func TestTitleHasOnlyANamespaceThatIsCertain(t *testing.T) {
 		}
 	}
 }
+
+func TestAggregatedRulesAreNotCompared(t *testing.T) {
+	for more, isCompared := range map[string]bool{"": true, "aggregationRule: {clusterRoleSelectors: []}": false} {
+		o := parseOne(t, "{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRole, metadata: {name: a}, rules: [], "+more+"}")
+		if stored := string(Encode([]Object{o.AsStored()})); strings.Contains(stored, `"rules"`) != isCompared {
+			t.Errorf("the dry run gets %s", stored)
+		}
+	}
+}
+
+func TestSumsAreThoseOfTheContent(t *testing.T) {
+	const role = `{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "a"%s}, "rules": %s}`
+	live := Live{APIVersion: "rbac.authorization.k8s.io/v1", Kind: "ClusterRole"}
+	live.Name = "a"
+	before := ReadSums(fmt.Appendf(nil, role, `, "resourceVersion": "1"`, "null"))
+	for name, c := range map[string]struct {
+		after  string
+		agrees bool
+	}{
+		"InAList":    {after: `{"kind": "List", "items": [` + fmt.Sprintf(role, `, "managedFields": []`, "null") + `]}`, agrees: true},
+		"OtherRules": {after: fmt.Sprintf(role, "", `[{"verbs": ["*"]}]`)},
+		"OtherLabel": {after: fmt.Sprintf(role, `, "labels": {"a": "b"}`, "null")},
+		"Unreadable": {after: "{"},
+	} {
+		if after := ReadSums([]byte(c.after)); before.Agree(after, live) != c.agrees || after.Agree(Sums{}, live) {
+			t.Errorf("%s: got %v and %v", name, before, after)
+		}
+	}
+}

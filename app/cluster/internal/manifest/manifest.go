@@ -98,11 +98,19 @@ func parseDocument(document json.RawMessage, namespace string) (list []Object, _
 		return nil, errors.New("lacks apiVersion, kind or metadata.name")
 	}
 	o := Object{APIVersion: head.APIVersion, Kind: head.Kind, Name: head.Metadata.Name, Namespace: cmp.Or(head.Metadata.Namespace, namespace)}
+	if o.IsSecret() && (!hasOnlyStrings(content["data"]) || !hasOnlyStrings(content["stringData"])) { // the API server would quote it
+		return nil, errors.New("is a Secret with a value that is not a string; put that in quotes")
+	}
 	o.namespaced = isNamespaced(head)
 	o.content = content.with(quoted(o.Namespace), "metadata", "namespace")
 	// The hash leaves out the given namespace, so that an object without one is the same in each entry.
 	o.Hash, o.RollsOut = fmt.Sprintf("%.16x", sha256.Sum256(content.encode())), rollsOut(head, content)
 	return []Object{o}, nil
+}
+
+// hasOnlyStrings accepts a missing field.
+func hasOnlyStrings(field json.RawMessage) bool {
+	return field == nil || json.Unmarshal(field, new(map[string]string)) == nil
 }
 
 func rollsOut(head header, content fields) bool {

@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -61,16 +62,49 @@ func ChangedObjects(ctx context.Context, s *spec.Spec, via *fleet.Host, objects 
 		return c, readErr
 	}
 	after, dryRunErr := o.ask(ctx, via, stored, forcedDryRun(plan.FieldManager)...)
-	c.Fields = manifest.Overrides(before, after, plan.FieldManager)
+	var suspects []suspect
 	for _, object := range existing {
 		old, _ := object.Ref().In(before)
 		next, _ := object.Ref().In(after)
+		fields := manifest.Overrides([]manifest.Live{old}, after, plan.FieldManager)
 		if removed := manifest.Removed(object, old, next, plan.FieldManager); len(removed) > 0 {
-			c.Fields = append(c.Fields, manifest.Override{Object: old.Title(), Fields: slices.Compact(removed)})
+			fields = append(fields, manifest.Override{Object: old.Title(), Fields: slices.Compact(removed)})
+		}
+		if len(fields) > 0 {
+			suspects = append(suspects, suspect{object: object.AsStored(), live: old, fields: fields})
 		}
 	}
-	if readErr != nil {
-		return c, readErr
+	for _, s := range o.withOtherValues(ctx, via, suspects) {
+		c.Fields = append(c.Fields, s.fields...)
 	}
-	return c, dryRunErr
+	return c, cmp.Or(readErr, dryRunErr)
+}
+
+// suspect is an object with fields that an apply would take from others, or bring back.
+type suspect struct {
+	object manifest.Object
+	live   manifest.Live
+	fields []manifest.Override
+}
+
+// withOtherValues leaves out the suspects that an apply is known to leave as they are. A field also changes its manager
+// for a value that is only spelled differently, such as an empty list, which is stored as none. The values of Secrets
+// have one spelling, and stay on the host.
+func (o *observer) withOtherValues(ctx context.Context, via *fleet.Host, suspects []suspect) []suspect {
+	var objects []manifest.Object
+	for _, s := range suspects {
+		if !s.object.IsSecret() {
+			objects = append(objects, s.object)
+		}
+	}
+	if len(objects) == 0 {
+		return suspects
+	}
+	sums := func(args ...string) manifest.Sums {
+		out, _ := o.query(ctx, via, objects, append(args, "--output", "json")...) // without a sum, it stays a suspect
+		return manifest.ReadSums(out)
+	}
+	before := sums("get", "--ignore-not-found")
+	after := sums(forcedDryRun(plan.FieldManager)...)
+	return slices.DeleteFunc(suspects, func(s suspect) bool { return before.Agree(after, s.live) })
 }

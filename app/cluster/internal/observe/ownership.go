@@ -39,18 +39,24 @@ func (o *observer) live(ctx context.Context, via *fleet.Host, objects []manifest
 
 // ask runs kubectl, and returns the metadata of the objects that it prints, even if it fails for others.
 func (o *observer) ask(ctx context.Context, via *fleet.Host, objects []manifest.Object, args ...string) ([]manifest.Live, error) {
-	call := fleet.Call{Argv: plan.Kubectl(o.spec, via.Host, append(args, "--show-managed-fields", "--output", manifest.LiveFormat)...)}
-	if objects != nil {
-		call.Argv, call.Stdin = append(call.Argv, "--filename", "-"), bytes.NewReader(manifest.Encode(objects))
-	}
-	ctx, cancel := context.WithTimeoutCause(ctx, compareLimit, fmt.Errorf("kubectl has not ended within %s", compareLimit))
-	defer cancel()
-	out, err := via.Query(ctx, call)
+	out, err := o.query(ctx, via, objects, append(args, "--show-managed-fields", "--output", manifest.LiveFormat)...)
 	if err != nil && fleet.Exit(err).Status == 0 {
 		return nil, err
 	}
 	list, unreadable := manifest.ReadLive(out)
 	return list, cmp.Or(unreadable, err)
+}
+
+// query runs kubectl for some objects, or for those in its arguments if that is nil.
+func (o *observer) query(ctx context.Context, via *fleet.Host, objects []manifest.Object, args ...string) ([]byte, error) {
+	call := fleet.Call{Argv: plan.Kubectl(o.spec, via.Host, args...)}
+	if objects != nil {
+		call.Argv = append(call.Argv, "--filename", "-")
+		call.Stdin = bytes.NewReader(manifest.Encode(objects))
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, compareLimit, fmt.Errorf("kubectl has not ended within %s", compareLimit))
+	defer cancel()
+	return via.Query(ctx, call)
 }
 
 func (o *observer) existing(ctx context.Context, via *fleet.Host, objects []manifest.Object) ([]manifest.Live, error) {
