@@ -203,3 +203,16 @@ func TestProtectionThatIsNotKnownToBeOffIsNoAlarm(t *testing.T) {
 		})
 	}
 }
+
+// Each update of the system changes its list of CAs, host by host.
+func TestCAsOfTheSystemAreNotCompared(t *testing.T) {
+	const file = "/etc/ssl/certs/ca-certificates.crt"
+	simulate(t, "stacked", func(s *site) {
+		s.apply().exits(0)
+		s.set("ClusterConfiguration", "apiServer: {extraArgs: [{name: oidc-ca-file, value: "+file+"}]}")
+		s.readByAPIServers(file)
+		s.Machines["cp-1"].Disk[file] = "first"
+		s.Machines["cp-2"].Disk[file] = "second"
+		s.status().exits(0, calm)
+	})
+}

@@ -16,6 +16,9 @@ var policyFlags = []string{
 	"authorization-policy-file", "oidc-ca-file", "token-auth-file",
 }
 
+// systemCAs are the names of the lists of CAs that a distribution updates on each host in its own time.
+var systemCAs = []string{"ca-certificates.crt", "ca-bundle.crt", "ca-bundle.pem", "tls-ca-bundle.pem"}
+
 // SharedFiles returns the paths of the files that a control plane has in common with others: its entries of files,
 // and the API server's policies, whoever has written those.
 func (s *Spec) SharedFiles(h Host) (paths []string) {
@@ -29,7 +32,8 @@ func (s *Spec) SharedFiles(h Host) (paths []string) {
 	profile.Add(&c)
 	for _, flag := range policyFlags {
 		arg, _ := config.LastArg(c.APIServer.ExtraArgs, flag)
-		if file := onHost(arg.Value, c.APIServer.ExtraVolumes); isHostPath(file) && !slices.Contains(paths, file) {
+		file := onHost(arg.Value, c.APIServer.ExtraVolumes)
+		if isHostPath(file) && !slices.Contains(paths, file) && !slices.Contains(systemCAs, path.Base(file)) {
 			paths = append(paths, file)
 		}
 	}
