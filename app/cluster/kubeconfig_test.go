@@ -95,9 +95,10 @@ func TestKubeconfigSaysWhatKeepsKubectlFromTheEndpoint(t *testing.T) {
 func TestMergeKeepsTheWayAroundANAT(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "config")
 	t.Setenv("KUBECONFIG", file)
-	for name, c := range map[string]struct{ serverName, want string }{
-		"Tunnel":           {serverName: "10.0.0.11", want: "https://127.0.0.1:16443"},
-		"EndpointHasMoved": {serverName: "10.0.0.10", want: "https://10.0.0.11:6443"},
+	for name, c := range map[string]struct{ endpoint, serverName, want, keptName string }{
+		"Tunnel":             {endpoint: "10.0.0.11", serverName: "10.0.0.11", want: "https://127.0.0.1:16443", keptName: "10.0.0.11"},
+		"BalancerOnEachNode": {endpoint: "127.0.0.1", serverName: "127.0.0.1", want: "https://127.0.0.1:16443", keptName: "127.0.0.1"},
+		"EndpointHasMoved":   {endpoint: "10.0.0.11", serverName: "10.0.0.10", want: "https://10.0.0.11:6443"},
 	} {
 		own := `clusters: [{name: shop, cluster: {server: "https://127.0.0.1:16443", certificate-authority-data: Q0E=, tls-server-name: ` +
 			c.serverName + `}}]`
@@ -105,12 +106,14 @@ func TestMergeKeepsTheWayAroundANAT(t *testing.T) {
 		simulate(t, "single", func(s *site) {
 			var warnings string
 			in := s.finding(health.APIServer{State: health.Timeout}, &warnings)
+			s.Machines["cp-1"].Disk[clustertest.KubeconfigFile] = strings.Replace(kubeconfigOfAnn, "10.0.0.11", c.endpoint, 1)
 			_, err := cluster.MergeKubeconfig(s.Context(), in, cluster.User{Name: "ann@laptop"}, "shop")
 			noError(s, err)
 			merged, err := clientcmd.LoadFromFile(file)
 			noError(s, err)
 			equal(s, name, c.want, merged.Clusters["shop"].Server)
-			equal(s, name+" warns", c.want == "https://10.0.0.11:6443", warnings != "")
+			equal(s, name+" warns", c.keptName == "", warnings != "")
+			equal(s, name+" expects the name", c.keptName, merged.Clusters["shop"].TLSServerName)
 		})
 	}
 }

@@ -87,8 +87,9 @@ func (r *Merged) merge(issued *clientcmdapi.Config) (*clientcmdapi.Cluster, erro
 	}
 	// Entries that exist keep their other settings, such as a proxy or a namespace, and their file.
 	entry := cmp.Or(own.Clusters[name], clientcmdapi.NewCluster())
-	if !isDetour(entry, cluster) {
+	if entry.Server != cluster.Server && !isDetour(entry, cluster) {
 		entry.Server = cluster.Server
+		entry.TLSServerName = "" // it was for the previous address
 	}
 	entry.CertificateAuthorityData = cluster.CertificateAuthorityData
 	entry.CertificateAuthority = ""
@@ -112,7 +113,8 @@ func (r *Merged) merge(issued *clientcmdapi.Config) (*clientcmdapi.Cluster, erro
 // isDetour reports whether the user's entry reaches a cluster's endpoint by another address, such as a tunnel's.
 func isDetour(entry, cluster *clientcmdapi.Cluster) bool {
 	endpoint := view.ServerOf(cluster.Server).Host
-	return endpoint != "" && entry.TLSServerName == endpoint && view.ServerOf(entry.Server).Host != endpoint
+	isElsewhere := view.ServerOf(entry.Server).Host != endpoint || entry.Server == "https://"+tunnelEnd // the endpoint may be on loopback
+	return endpoint != "" && entry.TLSServerName == endpoint && isElsewhere
 }
 
 // takenByOther lets a cluster keep its name after its endpoint or its CA has changed.
