@@ -43,6 +43,12 @@ var Fields = map[string]string{
 	"virtual-router-id":           "loadBalancer.routerID",
 }
 
+// procedures has the section of the manual for a flag that no field replaces, but whose advice must stay: it is the
+// only one that keeps the data.
+var procedures = strings.NewReplacer(
+	": --allow-existing-etcd-data", ": hactl help recovery.md if-etcd-or-the-database-has-survived",
+)
+
 // listFields are those of the Fields whose value is a list.
 var listFields = strings.Fields("apiserver-cert-extra-sans ignore-preflight-errors open-port")
 

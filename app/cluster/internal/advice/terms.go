@@ -48,7 +48,7 @@ func (o Origin) Words(text string) string {
 		text = strings.Join(parts[:maxFlags], "--") + "…"
 	}
 	for {
-		next := WithFields(o.usable(thisMachine.ReplaceAllLiteralString(text, name)))
+		next := WithFields(o.usable(procedures.Replace(thisMachine.ReplaceAllLiteralString(text, name))))
 		if next == text {
 			return text
 		}

@@ -19,6 +19,10 @@ func TestFixesAreInTheOperatorsTerms(t *testing.T) {
 			"if this is intentional: --ignore-preflight-errors=NumCPU,Mem",
 			"if this is intentional: hosts[].nodeRegistration.ignorePreflightErrors: [NumCPU,Mem]" + inFile,
 		},
+		"KeepsTheData": {
+			"to go on with the data: --allow-existing-etcd-data",
+			"to go on with the data: hactl help recovery.md if-etcd-or-the-database-has-survived",
+		},
 		"FieldIsNamed":       {"add it to apiServer.certSANs (--apiserver-cert-extra-sans)", "add it to apiServer.certSANs"},
 		"FieldIsAlternative": {"use --registry-mirror, or software.registryMirror", "use software.registryMirror"},
 		"TwoValues":          {"use --mirror URL or --mirror DIRECTORY", "use software.mirror: URL or software.mirror: DIRECTORY" + inFile},
