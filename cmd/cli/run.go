@@ -98,6 +98,7 @@ func (e *ShownError) Error() string { return "already shown" }
 // Renderer returns the renderer of a command, or a fault if it has no such format.
 func (h *Program) Renderer(c *cobra.Command, format string) (render.Renderer, error) {
 	o := render.Options{Format: format, Out: h.Out, Err: h.Err, Terminal: h.width}
+	o.OutTerminal = func() int { return terminalWidth(h.Out) }
 	if h.Kubeadm {
 		o.Kubeadm, o.Words, o.ToOut = true, kubeadmWords, slices.Contains(runsPhases, c.CommandPath())
 		if slices.Contains(ofObjects, c.CommandPath()) {
@@ -171,6 +172,12 @@ func OutputFormat(c *cobra.Command) string {
 		return render.Text
 	}
 	return format
+}
+
+// IsVerbose reports whether -v asks for details.
+func IsVerbose(c *cobra.Command) bool {
+	verbosity, _ := c.Flags().GetInt("v")
+	return verbosity >= 1
 }
 
 // Short is a format of version only: the version alone.
