@@ -50,11 +50,12 @@ func TestTeams(t *testing.T) {
 	})
 	t.Run("CI", func(t *testing.T) {
 		ci.section(t, "Pin the host keys")
+		l.onLaptop(t, `sed -i 's/pods: "50"/pods: "40"/' teams/shop.yaml`)
 		l.checkOut(t)
 		ci.section(t, "Log in")
 		l.exits(t, l.laptop, asAlice+"delete networkpolicy team", 0)
-		l.exits(t, runner, `sed -i 's/pods: "50"/pods: "40"/' teams/shop.yaml; hactl cluster plan --exit-code --config - <cluster.yaml`, 1,
-			"ResourceQuota shop/team", "NetworkPolicy shop/team")
+		l.exits(t, runner, "sed s/alice/bob/ teams/alice.yaml >teams/bob.yaml; hactl cluster plan --exit-code --config - <cluster.yaml", 1,
+			"ResourceQuota shop/team", "NetworkPolicy shop/team", "RoleBinding shop/bob")
 		l.exits(t, runner, "hactl cluster apply", 2, "--yes")
 		ci.section(t, "Apply a commit")
 		l.exits(t, l.laptop, asAlice+"get resourcequota/team networkpolicy/team -o jsonpath={..spec.hard.pods}", 0, "40")
@@ -137,7 +138,7 @@ func (l teamLab) closesTheNamespace(t *testing.T) {
 	}
 }
 
-// checkOut gives the runner the files that the operator would commit.
+// checkOut gives the runner the files that the operator would commit. Other files of the runner stay.
 func (l teamLab) checkOut(t *testing.T) {
 	t.Helper()
 	l.onLaptop(t, "tar -cf commit.tar cluster.yaml teams audit-policy.yaml known_hosts")
@@ -149,12 +150,11 @@ func (l teamLab) checkOut(t *testing.T) {
 
 // jobRefuses gives the job commits that it must not apply, and one that it applies only after a deletion.
 func (l teamLab) jobRefuses(t *testing.T) {
-	l.exits(t, l.runner, `sed -i 's/value: "10"/value: "9"/' cluster.yaml; sh apply.sh`, 5, "--allow-outage")
+	l.exits(t, l.runner, `sed -i 's/value: "10"/value: "9"/' cluster.yaml; hactl cluster apply --yes`, 5, "--allow-outage")
 	l.checkOut(t)
 	l.exits(t, l.runner, ": >known_hosts; hactl cluster apply --yes", 3, "--accept-new-host-keys")
 	l.checkOut(t)
 
-	l.exits(t, l.runner, "sed s/alice/bob/ teams/alice.yaml >teams/bob.yaml; sh apply.sh", 0, "RoleBinding shop/bob")
 	must(t, l.runner, "rm", "/root/teams/bob.yaml")
 	for range 2 { // a retry does not get past it
 		l.exits(t, l.runner, "sh apply.sh", 1, "left over: RoleBinding shop/bob")
