@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/hactl/hactl/e2e/internal/laptop"
@@ -63,26 +64,35 @@ func TestSlowFaults(t *testing.T) {
 	random := seeded(t)
 	changes := random.Perm(len(changeFaults))[:drawn]
 	creations := random.Perm(len(creationFaults))[:drawn]
-	t.Run("Change", func(t *testing.T) {
-		t.Parallel()
-		c := soloCluster{f, f.Node("cp-1")}
-		makeFrugal(t, c.node)
-		for _, i := range changes {
-			c.works(t)
-			c.isNotCalmAfter(t, changeFaults[i])
-		}
-		c.works(t)
-	})
-	t.Run("Creation", func(t *testing.T) {
-		t.Parallel()
-		for n, i := range creations {
-			c := soloCluster{f, f.Node(fmt.Sprint("cp-", n+2))}
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() {
+		t.Run("Change", func(t *testing.T) {
+			c := soloCluster{f, f.Node("cp-1")}
 			makeFrugal(t, c.node)
-			c.isNotCalmAfter(t, creationFaults[i])
-			fatalIf(t, c.node.PowerOff(t.Context()))
-		}
+			for _, i := range changes {
+				c.works(t)
+				c.isNotCalmAfter(t, changeFaults[i])
+			}
+			c.works(t)
+		})
 	})
+	turns := make(chan struct{}, 2) // a run mostly waits
+	for n, i := range creations {
+		running.Go(func() {
+			turns <- struct{}{}
+			defer func() { <-turns }()
+			t.Run("Creation", func(t *testing.T) {
+				c := soloCluster{f, f.Node(fmt.Sprint("cp-", n+2))}
+				makeFrugal(t, c.node)
+				c.isNotCalmAfter(t, creationFaults[i])
+				fatalIf(t, c.node.PowerOff(t.Context()))
+			})
+		})
+	}
 }
+
+const applyAlone = "apply --yes --allow-outage"
 
 // soloCluster is one host, with a directory of its own on the laptop.
 type soloCluster struct {
@@ -118,7 +128,7 @@ func (c soloCluster) run(t *testing.T, args string) (code int, text string) {
 func (c soloCluster) works(t *testing.T) {
 	t.Helper()
 	c.describe(t, slowFault{})
-	for _, args := range []string{"apply --yes", "status"} {
+	for _, args := range []string{applyAlone, "status"} {
 		if code, _ := c.run(t, args); code != 0 {
 			t.Fatalf("without a fault, %s exits with %d", args, code)
 		}
@@ -129,7 +139,7 @@ func (c soloCluster) isNotCalmAfter(t *testing.T, fault slowFault) {
 	t.Helper()
 	t.Log("the fault is " + fault.name)
 	c.describe(t, fault)
-	code, text := c.run(t, "apply --yes")
+	code, text := c.run(t, applyAlone)
 	if code == 0 {
 		code, text = c.run(t, "status")
 	}
