@@ -55,7 +55,7 @@ func TestFailingKubeVIPIsNamed(t *testing.T) {
 		for _, m := range s.Machines {
 			delete(m.Disk, clustertest.KubeVIPFile)
 		}
-		s.repairWith(s.input(), true).exits(phases.CodeFailed, "the endpoint does not work")
+		s.repairWith(s.input(), true).exits(phases.CodeFailed, "the control-plane endpoint", "refused").lacks("kube-vip holds")
 
 		for _, m := range s.Machines {
 			m.KubeVIPExits = false
