@@ -25,7 +25,7 @@ func TestCopiedAuthenticationFileMustAllowTheProbes(t *testing.T) {
 		s.set("Hosts", "files: [{from: auth.yaml, to: /srv/auth/config.yaml, role: control-plane}]")
 		s.set("ClusterConfiguration", "apiServer: {extraArgs: [{name: authentication-config, value: /auth/config.yaml}], "+
 			"extraVolumes: [{name: auth, hostPath: /srv/auth, mountPath: /auth}]}")
-		s.apply().exits(2, "/srv/auth/config.yaml refuses the probes", "{path: /livez}").unchanged()
+		s.apply().exits(2, "/srv/auth/config.yaml refuses the probes", "{path: /livez}", "configmaps/cluster-info").unchanged()
 		s.writeLocal("auth.yaml", "anonymous: {enabled: true, conditions: [{path: /livez}]}\n")
 		s.apply().exits(2, "ask /readyz without credentials", "never becomes ready").unchanged()
 		s.writeLocal("auth.yaml", "anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}, {path: /healthz}]}\n")

@@ -11,8 +11,8 @@ import (
 	"github.com/hactl/hactl/config"
 )
 
-// anonymousSection is the limit of authentication.yaml in one line. A host has that file only while an argument names it.
-const anonymousSection = "anonymous: {enabled: true, conditions: [{path: /healthz}, {path: /livez}, {path: /readyz}, " +
+// AnonymousSection is the limit of authentication.yaml in one line. A host has that file only while an argument names it.
+const AnonymousSection = "anonymous: {enabled: true, conditions: [{path: /healthz}, {path: /livez}, {path: /readyz}, " +
 	"{path: /api/v1/namespaces/kube-public/configmaps/cluster-info}]}"
 
 // authenticationConfig is the part of an AuthenticationConfiguration that decides on anonymous requests (KEP-4633).
@@ -45,7 +45,7 @@ func AnonymousWarnings(c *config.Cluster, content []byte) []config.Problem {
 		}
 	}
 	if file := AuthenticationFile(c); admitsAllPaths(content) {
-		warn(func(a config.Arg) bool { return a == arg(authenticationFlag, file) }, file+" lacks it", "write there: "+anonymousSection)
+		warn(func(a config.Arg) bool { return a == arg(authenticationFlag, file) }, file+" lacks it", "write there: "+AnonymousSection)
 	}
 	warn(isOIDC, "the arguments oidc-* exclude it", "use an authentication file instead: hactl help teams.md log-in-with-oidc")
 	warn(isAnonymousAuth, anonymousFlag+" excludes it", "remove that argument")

@@ -19,8 +19,8 @@ func TestAnonymousWarnings(t *testing.T) {
 		args                           []config.Arg
 	}{
 		"NoSection": {reason: "the default admits all paths", args: own, content: head, want: "extraArgs[1]: "},
-		"NoPaths":   {reason: "so does an empty list", args: own, content: head + "anonymous: {enabled: true}", want: anonymousSection},
-		"Advised":   {reason: "the advice ends the warning", args: own, content: head + anonymousSection},
+		"NoPaths":   {reason: "so does an empty list", args: own, content: head + "anonymous: {enabled: true}", want: AnonymousSection},
+		"Advised":   {reason: "the advice ends the warning", args: own, content: head + AnonymousSection},
 		"Closed":    {reason: "that is stricter", args: own, content: head + "anonymous: {enabled: false}"},
 		"Profile":   {reason: "its own file has the limit", content: authentication},
 		"Edited":    {reason: "its own file may be edited", content: head, want: authenticationFile + " lacks it"},
@@ -54,7 +54,7 @@ func TestAnonymousWarnings(t *testing.T) {
 
 func TestAdvisedSectionIsTheProfiles(t *testing.T) {
 	var advised, written authenticationConfig
-	if err := yaml.Unmarshal([]byte(anonymousSection), &advised); err != nil {
+	if err := yaml.Unmarshal([]byte(AnonymousSection), &advised); err != nil {
 		t.Fatal(err)
 	}
 	if err := yaml.Unmarshal([]byte(authentication), &written); err != nil {

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/hactl/hactl/config"
+	"github.com/hactl/hactl/phases/shared/profile"
 	"github.com/hactl/hactl/templates/staticpod"
 )
 
@@ -150,7 +151,7 @@ func (m Machine) serverConflict(pod *corev1.Pod, probe *corev1.HTTPGetAction) *c
 	path, _, _ := strings.Cut(probe.Path, "?")
 	if inside != "" && file != "" && m.Read != nil && refusesAnonymous(m.Read(file), path) {
 		return &conflict{flag: "authentication-config", why: file + " refuses the probes, which ask " + path + " without credentials",
-			fix: "write there: anonymous: {enabled: true, conditions: [{path: /livez}, {path: /readyz}, {path: /healthz}]}"}
+			fix: "write there: " + profile.AnonymousSection}
 	}
 	return nil
 }
