@@ -17,6 +17,8 @@ type Finding struct {
 	Code Symptom `json:"code,omitempty"`
 	// Node is the only one that it is about, if there is such a node.
 	Node string `json:"node,omitempty"`
+	// Affected names the nodes of a finding that can be about several, if all are known.
+	Affected []string `json:"affected,omitempty"`
 	// Thing is the file, unit or object that it is about, named as in damage.
 	Thing string `json:"thing,omitempty"`
 }

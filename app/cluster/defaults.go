@@ -34,7 +34,7 @@ func reportPolicies(status *health.Status, s *spec.Spec) {
 	isUnprotected := state != "" && state != netpolicy.On && status.PolicyEnforcer == ""
 	switch wish := s.NetworkPolicies; {
 	case wish == config.On && isUnprotected:
-		f := phases.Finding{Code: phases.ProtectionOff, What: "NetworkPolicies are not enforced"}
+		f := phases.Finding{Code: phases.ProtectionOff, Thing: "NetworkPolicies", What: "NetworkPolicies are not enforced"}
 		if unchosen >= 0 {
 			f = status.Findings[unchosen]
 		}

@@ -68,8 +68,9 @@ func pressure(ctx context.Context, api kube.API, now time.Time, limit time.Durat
 		for _, f := range findings[report.Most:] {
 			rest = append(rest, f.Node)
 		}
+		rest = slices.Compact(rest)
 		findings = append(findings[:report.Most], phases.Finding{
-			Code: nodePressure, What: "these nodes are under pressure, too: " + report.Names(slices.Compact(rest), report.Most),
+			Code: nodePressure, Affected: rest, What: "these nodes are under pressure, too: " + report.Names(rest, report.Most),
 		}.With(nodeinfo.AnyControlPlane.Look("see their conditions", "kubectl describe nodes")))
 	}
 	return findings, advice

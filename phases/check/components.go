@@ -74,8 +74,9 @@ func componentTrouble(p corev1.Pod, upheaval, now time.Time) string {
 }
 
 // endedEarly reports whether a recent run was short, although it began when all that it needs was there.
+// The runtime knows no reason for the end of a run that a boot has ended.
 func endedEarly(run *corev1.ContainerStateTerminated, upheaval, now time.Time) bool {
-	if run == nil || !run.StartedAt.After(upheaval.Add(lasting)) {
+	if run == nil || run.Reason == "Unknown" || !run.StartedAt.After(upheaval.Add(lasting)) {
 		return false
 	}
 	return run.FinishedAt.Sub(run.StartedAt.Time) < steadyRun && now.Sub(run.FinishedAt.Time) < steadyRun

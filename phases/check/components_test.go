@@ -114,6 +114,10 @@ func TestFailingComponents(t *testing.T) {
 		"it has restarted twice":  {change: func(c *controlPlane) { c.restart(server, 2, 5*time.Minute, time.Minute) }},
 		"its last run was long":   {change: func(c *controlPlane) { c.restart(server, 9, 20*time.Minute, time.Minute) }},
 		"its restarts have ended": {change: func(c *controlPlane) { c.restart(server, 9, 15*time.Minute, 11*time.Minute) }},
+		"boots have ended it": {change: func(c *controlPlane) {
+			c.restart("etcd", 3, 5*time.Minute, 2*time.Minute)
+			c.pods["etcd"].Status.ContainerStatuses[0].LastTerminationState.Terminated.Reason = "Unknown"
+		}},
 		"it has lost its API server": {change: func(c *controlPlane) {
 			c.restart(scheduler, 9, 5*time.Minute, 4*time.Minute)
 			c.run(server, 5*time.Minute, corev1.ConditionTrue)

@@ -24,7 +24,8 @@ const kubeletLog = "journalctl -u kubelet -n 50"
 // UnreachableKubelets asks the kubelets of Ready nodes for their health, through the API server. It
 // takes at most the limit. In a large cluster it asks a part, which moves on with the time.
 func UnreachableKubelets(ctx context.Context, api kube.API, nodes []string, limit time.Duration) []phases.Finding {
-	if len(nodes) > mostKubelets {
+	isPart := len(nodes) > mostKubelets
+	if isPart {
 		from := int(time.Now().Unix()) * mostKubelets % len(nodes)
 		nodes = slices.Concat(nodes[from:], nodes[:from])[:mostKubelets]
 	}
@@ -69,6 +70,9 @@ func UnreachableKubelets(ctx context.Context, api kube.API, nodes []string, limi
 	f := unreached(why, names...).With(
 		nodeinfo.AnyControlPlane.Look("check that port 10250/tcp is open there, and the node's address", "kubectl get nodes -o wide"),
 		nodeinfo.Here.Look("look for the cause", "hactl check"))
+	if !isPart {
+		f.Affected = names
+	}
 	if silent {
 		f = f.With(nodeinfo.Here.Run("some checks ran out of time. If the node is only slow, wait longer", "hactl status --timeout 30s"))
 	}

@@ -51,7 +51,8 @@ func (m missingRanges) explains(p corev1.Pod) bool {
 
 // finding must have at least one pod.
 func (m missingRanges) finding() phases.Finding {
-	f := phases.Finding{What: phases.Foreign(appOf(m.pods[0])) + " needs a pod range on each Node, and there is none on " + nodesOf(m.pods)}
+	f := aboutApp(m.pods, phases.Foreign(appOf(m.pods[0]))+" needs a pod range on each Node, and there is none on "+nodesOf(m.pods), "")
+	f.Node = "" // no damage of that node explains it
 	if m.othersHaveOne {
 		f.Why = "other Nodes have one, so networking.podSubnet is used up, or no controller manager is active"
 	} else {

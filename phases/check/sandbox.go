@@ -17,15 +17,25 @@ func shapesItsSandbox(p corev1.Pod) bool {
 			return true
 		}
 	}
-	hasSysctls := p.Spec.SecurityContext != nil && len(p.Spec.SecurityContext.Sysctls) > 0
+	hasLongName := p.Spec.SetHostnameAsFQDN != nil && *p.Spec.SetHostnameAsFQDN
 	hasOwnUsers := p.Spec.HostUsers != nil && !*p.Spec.HostUsers
-	if p.Spec.RuntimeClassName != nil || hasSysctls || hasOwnUsers {
+	if p.Spec.RuntimeClassName != nil || hasLongName || hasOwnUsers || mayBeRefused(p.Spec.SecurityContext) {
 		return true
 	}
 	if p.Spec.Resources != nil && hasTinyLimit(*p.Spec.Resources) {
 		return true
 	}
 	return slices.ContainsFunc(p.Spec.Containers, func(c corev1.Container) bool { return hasTinyLimit(c.Resources) })
+}
+
+// mayBeRefused reports whether a security context names what a node may lack, or a group without a user.
+func mayBeRefused(c *corev1.PodSecurityContext) bool {
+	if c == nil {
+		return false
+	}
+	hasOwnProfile := c.SeccompProfile != nil && c.SeccompProfile.Type == corev1.SeccompProfileTypeLocalhost
+	lacksUser := c.RunAsGroup != nil && c.RunAsUser == nil
+	return len(c.Sysctls) > 0 || c.SELinuxOptions != nil || hasOwnProfile || lacksUser
 }
 
 func hasTinyLimit(r corev1.ResourceRequirements) bool {

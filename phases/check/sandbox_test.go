@@ -24,6 +24,11 @@ func TestATenantsOwnMistakeIsNoFinding(t *testing.T) {
 		"bandwidth": func(p *corev1.Pod) { p.Annotations = map[string]string{"kubernetes.io/ingress-bandwidth": "1"} },
 		"limit":     func(p *corev1.Pod) { p.Spec.Containers = []corev1.Container{{Resources: tiny}} },
 		"pod limit": func(p *corev1.Pod) { p.Spec.Resources = &tiny },
+		"host name": func(p *corev1.Pod) { p.Spec.SetHostnameAsFQDN = new(true) },
+		"group":     func(p *corev1.Pod) { p.Spec.SecurityContext = &corev1.PodSecurityContext{RunAsGroup: new(int64(1))} },
+		"seccomp": func(p *corev1.Pod) {
+			p.Spec.SecurityContext = &corev1.PodSecurityContext{SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeLocalhost}}
+		},
 	} {
 		pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"}, Spec: corev1.PodSpec{NodeName: "w-1"}}
 		pod.Status.Phase = corev1.PodPending

@@ -92,7 +92,7 @@ func logCommand(p corev1.Pod) nodeinfo.Action {
 
 func appOf(p corev1.Pod) string {
 	if p.Labels["k8s-app"] == dnsName {
-		return "cluster DNS"
+		return dnsApp
 	}
 	return cmp.Or(strings.TrimSuffix(p.GenerateName, "-"), p.Name)
 }
@@ -156,18 +156,14 @@ func FailingPods(ctx context.Context, api kube.API, now time.Time) Signals {
 		return p.DeletionTimestamp != nil || !keepsFailing(p, now)
 	})
 	for _, pods := range groupBy(failing, appOf) {
-		findings = append(findings, phases.Finding{
-			Code: phases.PodsFailing, Node: onlyNode(nodeNames(pods)),
-			What: fmt.Sprintf("the pods of %s fail on %s: %s", appOf(pods[0]), nodesOf(pods), failure(pods[0])),
-		}.With(
+		what := fmt.Sprintf("the pods of %s fail on %s: %s", appOf(pods[0]), nodesOf(pods), failure(pods[0]))
+		findings = append(findings, aboutApp(pods, what, "").With(
 			logCommand(pods[0]),
 			nodeinfo.Here.Look("see what it breaks", "hactl check")))
 	}
 	essential := slices.Concat(agents, dns.Items)
 	findings = slices.Concat(findings, stuckAgents(ctx, api, agents, now), withoutSandbox(ctx, api, now))
-	if len(findings) == 0 { // they would say more
-		findings = lastinglyUnready(ctx, api, essential, now)
-	}
+	findings = append(findings, lastinglyUnready(ctx, api, unexplained(essential, findings), now)...)
 	return Signals{Findings: findings, Starting: stillStarting(ctx, api, essential, now)}
 }
 
@@ -180,11 +176,8 @@ func stuckAgents(ctx context.Context, api kube.API, agents []corev1.Pod, now tim
 		p := pods[0]
 		warnings := events(ctx, api, "/api/v1/namespaces/"+p.Namespace+"/events", "reason=FailedMount,involvedObject.name="+p.Name)
 		if len(warnings) > 0 && lacksSandbox(p) {
-			findings = append(findings, phases.Finding{
-				Code: phases.PodsFailing, Node: onlyNode(nodeNames(pods)),
-				What: fmt.Sprintf("the pods of %s do not start on %s", appOf(p), nodesOf(pods)),
-				Why:  p.Name + ": " + phases.Foreign(warnings[0].Message),
-			}.With(
+			what := fmt.Sprintf("the pods of %s do not start on %s", appOf(p), nodesOf(pods))
+			findings = append(findings, aboutApp(pods, what, p.Name+": "+phases.Foreign(warnings[0].Message)).With(
 				nodeinfo.AnyControlPlane.Look("see the events", "kubectl -n "+p.Namespace+" describe pod "+p.Name)))
 		}
 	}
@@ -224,10 +217,7 @@ func withoutSandbox(ctx context.Context, api kube.API, now time.Time) []phases.F
 	if len(stuck) == 0 {
 		return nil
 	}
-	return []phases.Finding{phases.Finding{
-		Code: phases.PodsFailing, Node: onlyNode(nodeNames(stuck)),
-		What: "pods do not start on " + nodesOf(stuck), Why: phases.Foreign(why),
-	}.With(
+	return []phases.Finding{aboutSandboxes(stuck, phases.Foreign(why)).With(
 		nodeinfo.AnyControlPlane.Look("see the events", "kubectl -n "+stuck[0].Namespace+" describe pod "+stuck[0].Name),
 		nodeinfo.Here.Look("look for the cause", "hactl check"))}
 }

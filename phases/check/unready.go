@@ -28,10 +28,8 @@ func lastinglyUnready(ctx context.Context, api kube.API, pods []corev1.Pod, now 
 			continue
 		}
 		p := unready[0]
-		f := phases.Finding{
-			Code: phases.PodsFailing, Node: onlyNode(nodeNames(unready)), Why: phases.Foreign(lastWarning(ctx, api, &p, "")),
-			What: fmt.Sprintf("the pods of %s stay unready on %s", appOf(p), nodesOf(unready)),
-		}
+		what := fmt.Sprintf("the pods of %s stay unready on %s", appOf(p), nodesOf(unready))
+		f := aboutApp(unready, what, phases.Foreign(lastWarning(ctx, api, &p, "")))
 		if p.Spec.NodeName == "" {
 			f.What = fmt.Sprintf("no pod of %s is ready, and no node takes one", appOf(p))
 		}

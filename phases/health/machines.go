@@ -83,6 +83,18 @@ func (r *Report) EachMachine() (list []phases.Finding) {
 	return list
 }
 
+// FailingServers names those of a machine's etcd member and API server that do not work.
+func (r *Report) FailingServers(name string) (servers []string) {
+	isSilent := func(m Member) bool { return m.Name == name && m.Error != "" && m.Role != Learner }
+	if slices.ContainsFunc(r.Etcd.Members, isSilent) {
+		servers = append(servers, etcdPod)
+	}
+	if slices.ContainsFunc(r.APIServers.Items, func(s APIServer) bool { return s.Name == name && s.State != OK }) {
+		servers = append(servers, apiServerPod)
+	}
+	return servers
+}
+
 // OnlyLacksPods reports whether all that is wrong with a machine is that pods have no network there.
 func (r *Report) OnlyLacksPods(name string) bool {
 	t := r.troubles()[name]

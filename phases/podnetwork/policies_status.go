@@ -135,6 +135,7 @@ func (e *Enforcement) judgeNodes(ctx context.Context, api kube.API, have netpoli
 	}
 	if have.Mode != netpolicy.Enforce {
 		f := phases.Finding{Code: phases.ProtectionOff, What: "NetworkPolicies are not enforced", Why: "the controller's DaemonSet is missing"}
+		f.Thing = "NetworkPolicies"
 		e.Findings = append(e.Findings, f.With(nodeinfo.AnyControlPlane.Run("bring it back", "hactl node network-policies on")))
 		return
 	}
@@ -151,6 +152,10 @@ func (e *Enforcement) judgeNodes(ctx context.Context, api kube.API, have netpoli
 	}
 	nodes, why := netpolicy.Describe(lasting)
 	f := phases.Finding{Code: phases.PodsFailing, What: "NetworkPolicies do not protect the pods on " + nodes, Why: why}
+	f.Thing = "pods of the policy controller"
+	for _, g := range lasting {
+		f.Affected = append(f.Affected, g.Node)
+	}
 	if len(lasting) == 1 {
 		f.Node = lasting[0].Node
 	}
