@@ -14,9 +14,8 @@ import (
 
 // baseline is what status has found before the first step of a run.
 type baseline struct {
-	// subjects has an entry for each concern.
+	// subjects has the extent of each concern.
 	subjects []subject
-	starting []string
 	// hadReadyNode shows that the cluster has had a pod network.
 	hadReadyNode  bool
 	wasIncomplete bool
@@ -41,11 +40,10 @@ func (in Input) baselineOf(ctx context.Context, f *fleet.Fleet, seen *observe.Ex
 		// An outage excuses nothing that it has hidden or caused, and latent damage not the harm that it does once it is loaded.
 		isOfOutage := seen.Unavailable != nil && !c.showsWithoutAPI()
 		if !isOfOutage && (c.damage == nil || !c.damage.Latent) {
-			b.subjects = append(b.subjects, c.subject())
+			b.subjects = append(b.subjects, c.extent()...)
 		}
 	}
 	if s := seen.Status; s != nil {
-		b.starting = s.Starting
 		b.hadReadyNode = slices.ContainsFunc(s.Nodes.Items, func(n health.Node) bool { return n.Ready })
 		b.wasIncomplete = s.Incomplete
 	}
@@ -57,25 +55,27 @@ func (c concern) showsWithoutAPI() bool {
 	return c.damage != nil || c.is(hostSilent, hostStopped, hostNotSetUp, hostFailing, split.Symptom, plan.RecoverySymptom)
 }
 
-// older reports for each concern whether it was there before. An earlier concern accounts for one later one, so that a
-// second of the same kind is new. One about several nodes, which names none, also accounts for that of a single node.
+// older reports for each concern whether all of it was there before. An earlier concern accounts for one later one, so
+// that a second of the same kind is new. One about several nodes, which names none, also accounts for that of a single node.
 func (b baseline) older(concerns []concern) []bool {
-	found := make([]bool, len(concerns))
 	unused := map[subject]int{}
 	for _, s := range b.subjects {
 		unused[s]++
 	}
-	for _, anyNode := range []bool{false, true} {
-		for i, c := range concerns {
-			s := c.subject()
-			if anyNode && c.damage == nil {
-				s.node = ""
-			}
-			if !found[i] && unused[s] > 0 {
-				found[i] = true
-				unused[s]--
-			}
+	take := func(s subject) bool {
+		unused[s]--
+		return unused[s] >= 0
+	}
+	added := make([][]subject, len(concerns))
+	for i, c := range concerns {
+		added[i] = slices.DeleteFunc(c.extent(), take)
+	}
+	found := make([]bool, len(concerns))
+	for i, c := range concerns {
+		if c.damage == nil {
+			added[i] = slices.DeleteFunc(added[i], func(s subject) bool { return take(subject{code: s.code, thing: s.thing}) })
 		}
+		found[i] = len(added[i]) == 0
 	}
 	return found
 }

@@ -191,6 +191,9 @@ func (in Input) changeLocked(ctx context.Context, f *fleet.Fleet, op operation) 
 	if op.diagnose && (err != nil || !r.Done) {
 		r, err = in.withDamage(ctx, f, r, err)
 	}
+	if err == nil && !r.Done && !op.destroys {
+		r.nameStanding()
+	}
 	if err == nil && r.Code() == 0 {
 		proof.Remember(ctx, f, r.Check) // what has changed is this run's own work
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/hactl/hactl/internal/nodeinfo"
 	"github.com/hactl/hactl/internal/split"
 	"github.com/hactl/hactl/phases"
+	"github.com/hactl/hactl/phases/check"
 	"github.com/hactl/hactl/phases/health"
 )
 
@@ -17,6 +18,8 @@ type concern struct {
 	phases.Finding
 	// damage is what the finding describes, or nil.
 	damage *nodeinfo.Damage
+	// servers are those that fail on a machine which is down.
+	servers []string
 }
 
 // subject identifies a concern across runs, whatever its wording.
@@ -35,6 +38,24 @@ func (c concern) subject() subject {
 		return subject{code: hostNotSetUp, node: c.Node}
 	}
 	return subject{code: phases.Symptom(c.damage.Kind), node: c.Node, thing: c.Thing}
+}
+
+// extent returns a subject for each node and each server that a concern is about, so that one which spreads is new.
+func (c concern) extent() (list []subject) {
+	whole := c.subject()
+	for _, node := range c.Affected {
+		list = append(list, subject{code: whole.code, node: node, thing: whole.thing})
+	}
+	if len(list) == 0 {
+		list = append(list, whole)
+	}
+	for _, server := range c.servers {
+		list = append(list, subject{code: whole.code, node: whole.node, thing: server})
+	}
+	if c.isOfPods(check.DNSPods) { // a drain moves them, so only their number counts
+		return slices.Repeat([]subject{{code: whole.code, thing: whole.thing}}, len(list))
+	}
+	return list
 }
 
 // concerns returns all that keeps a status from being healthy, the causes first. A split or an unfinished recovery
@@ -77,6 +98,11 @@ func symptomsOf(s *health.Status) (list []concern) {
 			list = append(list, concern{Finding: f.With(askStatus())})
 		}
 	}
+	for i, c := range list {
+		if c.is(phases.MachineDown) {
+			list[i].servers = s.FailingServers(c.Node)
+		}
+	}
 	return list
 }
 
@@ -86,6 +112,11 @@ func askStatus() nodeinfo.Action {
 
 // is reports whether a concern has one of the codes.
 func (c concern) is(codes ...phases.Symptom) bool { return slices.Contains(codes, c.Code) }
+
+// isOfPods reports whether a concern is about one of these kinds of failing pods.
+func (c concern) isOfPods(things ...string) bool {
+	return c.is(phases.PodsFailing) && slices.Contains(things, c.Thing)
+}
 
 func isAPIDown(c concern) bool { return c.is(phases.APIDown, phases.APIForbidden) }
 
@@ -110,7 +141,7 @@ func isNoRunsFault(c concern) bool {
 	if c.damage != nil {
 		return isHarmless(*c.damage)
 	}
-	isOfTenant := c.is(phases.WebhookDown, phases.PortDiverted)
+	isOfTenant := c.is(phases.WebhookDown, phases.PortDiverted) || c.isOfPods(check.TenantPods)
 	isChoice := c.is(phases.PoliciesUnchosen, phases.TwoMembers, phases.KubeVIPMissing)
 	return isOfTenant || isChoice || c.is(phases.DefaultFailed, phases.RolloutStalled, hostBusy)
 }

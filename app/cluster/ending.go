@@ -1,13 +1,16 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/hactl/hactl/app/cluster/internal/fleet"
 	"github.com/hactl/hactl/app/cluster/internal/observe"
+	"github.com/hactl/hactl/app/cluster/internal/plan"
 	"github.com/hactl/hactl/app/cluster/internal/plan/step"
 	"github.com/hactl/hactl/app/cluster/internal/spec"
 	"github.com/hactl/hactl/internal/nodeinfo"
@@ -39,6 +42,8 @@ type Ending struct {
 
 	// isRecovered says that the run was a recovery, and that the cluster is one and has its API.
 	isRecovered bool
+	// isTroubled says that a run without steps has named findings.
+	isTroubled bool
 }
 
 func (e *Ending) printAdvice(p *report.Printer) {
@@ -83,44 +88,128 @@ type outcome struct {
 	notes  []string
 	// status is nil unless the cluster is one, and has its API.
 	status *health.Status
-	// starting names the pods that have begun to start during the run.
+	// failing has the concerns behind the findings and the damage.
+	failing []concern
+	// starting names the pods that are not ready yet.
 	starting []string
-	// doubt is why the diagnosis may only be stale, "" if it is believed at once.
-	doubt string
+	// gap is why the diagnosis may have missed something, or "".
+	gap string
 }
 
 // end is the last part of every run that has changed a cluster. It waits for what is only starting, and looks again
 // before it believes bad news.
 func (in Input) end(ctx context.Context, f *fleet.Fleet, e ending) (*outcome, error) {
-	began := time.Now()
-	var doubted time.Time
+	w := watch{began: time.Now(), firstSeen: map[subject]time.Time{}}
 	for {
 		seen := observe.Examine(ctx, f, in.Spec)
 		o := in.weigh(e, seen, in.concernsOf(ctx, f, seen))
-		if o.doubt == "" || doubted.IsZero() {
-			doubted = time.Now()
-		}
 		awaited := ""
-		switch {
-		case e.hasFailed:
-		case o.doubt != "" && time.Since(doubted) < doubtLimit:
-			awaited = o.doubt
-		case len(o.starting) > 0 && time.Since(began) < startLimit:
-			awaited = "still starting: " + phases.Foreign(report.Names(o.starting, mostNamed))
+		if !e.hasFailed {
+			awaited = w.awaits(o, time.Now())
 		}
 		if awaited == "" && ctx.Err() == nil {
 			return o, nil
 		}
 		if ctx.Err() == nil {
+			w.last = awaited
 			f.Notify(Event{Kind: phases.Progress, Host: in.Spec.Present(spec.ControlPlane)[0].Name, Reason: "waiting: " + awaited})
 		}
 		select {
 		case <-ctx.Done():
-			return nil, phases.CodeInterrupted.Fault("all steps have run, and need no repeating; only the diagnosis after them was interrupted",
-				nil, "see how the cluster is: hactl cluster status")
+			return nil, e.interrupted(w.last)
 		case <-time.After(lookPause):
 		}
 	}
+}
+
+// interrupted keeps what the result would have said, and what the ending was waiting for.
+func (e ending) interrupted(awaited string) error {
+	var open []error
+	for _, f := range e.plan.Skipped[:min(len(e.plan.Skipped), mostSkipped)] {
+		open = append(open, errors.New("skipped: "+f.What))
+	}
+	if awaited != "" {
+		open = append(open, errors.New("last seen: "+awaited))
+	}
+	return phases.CodeInterrupted.Fault("all steps have run, and need no repeating; only the diagnosis after them was interrupted",
+		errors.Join(open...), "see how the cluster is: hactl cluster status")
+}
+
+// watch is what an ending remembers of its earlier looks.
+type watch struct {
+	began time.Time
+	// firstSeen keeps a finding that has gone again, because a pod that keeps crashing is starting in between.
+	firstSeen map[subject]time.Time
+	firstGap  time.Time
+	last      string
+}
+
+// awaits returns why an ending must look again, or "".
+func (w *watch) awaits(o *outcome, now time.Time) string {
+	isBelieved := false
+	for _, c := range o.failing {
+		if w.firstSeen[c.subject()].IsZero() {
+			w.firstSeen[c.subject()] = now
+		}
+		isBelieved = isBelieved || now.Sub(w.firstSeen[c.subject()]) >= doubtLimit
+	}
+	if o.gap != "" && w.firstGap.IsZero() {
+		w.firstGap = now
+	}
+	switch waited := now.Sub(w.began); {
+	case waited >= startLimit+doubtLimit:
+	case len(o.failing) > 0 && !isBelieved:
+		return o.failing[0].What
+	case o.gap != "" && now.Sub(w.firstGap) < doubtLimit:
+		return o.gap
+	case len(o.starting) > 0 && waited < startLimit:
+		return "still starting: " + phases.Foreign(report.Names(o.starting, mostNamed))
+	}
+	return ""
+}
+
+// nameStanding is the ending of a run without steps, which may repeat one that has failed or was killed in its ending.
+// It asks nothing, and changes no exit code.
+func (r *Result) nameStanding() {
+	if r.Code() != 0 || r.state == nil || r.state.Cluster == nil {
+		return
+	}
+	s := r.state.Cluster.Status
+	if r.seen != nil {
+		s = r.seen.Status
+	}
+	if s == nil || s.Report == nil {
+		return
+	}
+	unready := plan.Unready(s)
+	namesUnready := len(unready) > 0 && slices.Contains(r.Notes, unready[0])
+	var named []string
+	for _, c := range symptomsOf(s) {
+		isItsUnready := func(n health.Node) bool { return n.Name == c.Node && !n.Ready }
+		isNamed := namesUnready && c.is(phases.MachineDown) && slices.ContainsFunc(s.Nodes.Items, isItsUnready)
+		if !isNamed && !isNoRunsFault(c) {
+			named = append(named, c.What)
+		}
+	}
+	r.isTroubled = len(named) > 0
+	r.Notes = slices.Concat(r.Notes, notesOf(named), noteOfStarting(s))
+}
+
+func notesOf(findings []string) (notes []string) {
+	for _, what := range findings[:min(len(findings), report.Most)] {
+		notes = append(notes, what+seeStatus)
+	}
+	if more := len(findings) - report.Most; more > 0 {
+		notes = append(notes, fmt.Sprintf("status has %d more findings that do not fail this run%s", more, seeStatus))
+	}
+	return notes
+}
+
+func noteOfStarting(s *health.Status) []string {
+	if len(s.Starting) == 0 {
+		return nil
+	}
+	return []string{"still starting: " + phases.Foreign(report.Names(s.Starting, report.Most)) + seeStatus}
 }
 
 // concernsOf judges as status does, but for a run that has the lock.
@@ -145,46 +234,33 @@ func (in Input) weigh(e ending, seen *observe.Examination, concerns []concern) *
 			named = append(named, c.What)
 		case c.damage != nil:
 			o.damage = append(o.damage, *c.damage)
-			o.suspect(c.What)
+			o.failing = append(o.failing, c)
 		default:
 			o.Findings = append(o.Findings, c.Finding)
-			o.suspect(c.What)
+			o.failing = append(o.failing, c)
 		}
 	}
 	if seen.IsChanging() { // which hides damage, and makes findings advice
-		o.suspect("another command is at work on a control plane")
+		o.gap = "another command is at work on a control plane"
 	}
-	for _, what := range named[:min(len(named), report.Most)] {
-		o.notes = append(o.notes, what+seeStatus)
-	}
-	if more := len(named) - report.Most; more > 0 {
-		o.notes = append(o.notes, fmt.Sprintf("status has %d more findings that do not fail this run%s", more, seeStatus))
-	}
+	o.notes = notesOf(named)
 	if seen.Status != nil && seen.Obstacle == nil {
 		o.addStatus(e, seen.Status)
 	}
 	return o
 }
 
-func (o *outcome) suspect(what string) {
-	if o.doubt == "" {
-		o.doubt = what
-	}
-}
-
 func (o *outcome) addStatus(e ending, s *health.Status) {
 	o.status = s
 	o.isRecovered = e.recovers
 	o.Advice = slices.DeleteFunc(slices.Clone(s.Advice), func(advice string) bool { return slices.Contains(e.plan.Notes, advice) })
-	o.starting = slices.DeleteFunc(slices.Clone(s.Starting), func(pod string) bool { return slices.Contains(e.before.starting, pod) })
-	if len(o.starting) > 0 {
-		o.notes = append(o.notes, "still starting: "+phases.Foreign(report.Names(o.starting, report.Most))+seeStatus)
-	}
+	o.starting = s.Starting
+	o.notes = append(o.notes, noteOfStarting(s)...)
 	if s.Incomplete {
 		o.notes = append(o.notes, "some checks of the last diagnosis have run out of time, so it may have missed something"+seeStatus)
 	}
 	if s.Incomplete && !e.before.wasIncomplete {
-		o.suspect("the status is incomplete")
+		o.gap = cmp.Or(o.gap, "the status is incomplete")
 	}
 }
 
@@ -211,13 +287,24 @@ func (in Input) announced(e ending, seen *observe.Examination, concerns []concer
 	takesNoPods := e.plan.Check != nil && slices.ContainsFunc(e.plan.Check.Problems, isAllTainted)
 	isRotating := seen.Status != nil && seen.Status.Rotation != nil
 	return func(c concern) bool {
-		lacksNode := takesNoPods && c.is(phases.PodsFailing) && c.Node == ""
+		lacksNode := takesNoPods && c.isOfPods(check.DNSPods) && len(c.Affected) == 0
 		isRotation := isRotating && c.damage != nil && c.damage.Kind == nodeinfo.KindCommand && c.Thing == state.CARotation.Rule().Title
-		lacksNetwork := awaitsNetwork && (c.is(phases.PodsFailing) || c.is(phases.MachineDown) && seen.Status.OnlyLacksPods(c.Node))
-		followsHost := aside[c.Node] || c.is(phases.AddressDead) && len(aside) > 0
+		needsNetwork := c.isOfPods(check.DNSPods, check.SystemPods)
+		lacksNetwork := awaitsNetwork && (needsNetwork || c.is(phases.MachineDown) && seen.Status.OnlyLacksPods(c.Node))
+		isAllAside := len(c.Affected) > 0 && !slices.ContainsFunc(c.Affected, func(node string) bool { return !aside[node] })
+		followsHost := aside[c.Node] || isAllAside || c.is(phases.AddressDead) && in.mayServeEndpoint(aside, seen.Status)
 		isOfCommand := isRotation || e.announces != nil && e.announces(c)
 		return followsHost || lacksNetwork || lacksNode || isOfCommand
 	}
+}
+
+// mayServeEndpoint reports whether one of the hosts is a control plane or a load balancer.
+func (in Input) mayServeEndpoint(hosts map[string]bool, s *health.Status) bool {
+	isListed := func(h spec.Host) bool {
+		return hosts[h.Name] && (h.Role == spec.ControlPlane || h.Role == spec.LoadBalancer)
+	}
+	isNode := func(n health.Node) bool { return hosts[n.Name] && n.ControlPlane() }
+	return slices.ContainsFunc(in.Spec.Hosts, isListed) || s != nil && slices.ContainsFunc(s.Nodes.Items, isNode)
 }
 
 // setAside returns the hosts that a run has given up or skipped, and the nodes that its file does not list.

@@ -203,11 +203,11 @@ func TestEndingWaitsOnlyAsLongAsItMust(t *testing.T) {
 		took         time.Duration
 	}{
 		"Starts":          {first: starts, until: 150 * time.Second, text: "Done.", took: 150 * time.Second},
-		"StartsAndFails":  {first: starts, later: fails, until: 3 * time.Minute, code: 1, text: "a pod fails", took: 265 * time.Second},
+		"StartsAndFails":  {first: starts, later: fails, until: 3 * time.Minute, code: 1, text: "a pod fails", took: 270 * time.Second},
 		"StartsForEver":   {first: starts, until: time.Hour, text: "note: still starting: kube-scheduler-cp-1", took: 4 * time.Minute},
 		"Stale":           {first: fails, until: time.Minute, text: "Done.", took: time.Minute},
 		"Lasting":         {first: fails, until: time.Hour, code: 1, text: "problem: a pod fails", took: 90 * time.Second},
-		"IncompleteHides": {first: isIncomplete, later: fails, until: time.Minute, code: 1, text: "a pod fails", took: 90 * time.Second},
+		"IncompleteHides": {first: isIncomplete, later: fails, until: time.Minute, code: 1, text: "a pod fails", took: 150 * time.Second},
 		"StaysIncomplete": {first: isIncomplete, until: time.Hour, text: "have run out of time", took: 90 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -232,11 +232,10 @@ func TestHealthyRunEndsWithOneDiagnosis(t *testing.T) {
 		o.exits(0, "Done.")
 		equal(s, "diagnoses after the first change", 1, looks)
 
-		s.Diagnosis = func(status *health.Status) { status.Starting = []string{"coredns-1"} }
 		s.add("worker-3", "worker")
 		since := len(s.Calls)
-		s.apply().exits(0).lacks("coredns-1")
-		equal(s, "diagnoses, with the plan's, beside a pod that was starting before", 2, s.callsWith("--diagnose-objects", since))
+		s.apply().exits(0)
+		equal(s, "diagnoses, with the plan's", 2, s.callsWith("--diagnose-objects", since))
 
 		since = len(s.Calls)
 		s.apply().exits(0, "Nothing to do")
@@ -266,6 +265,7 @@ func TestInterruptedEndingSaysThatTheStepsHaveRun(t *testing.T) {
 				interrupt()
 			}
 		}
-		s.saw(cluster.Recover(ctx, in, cluster.Snapshot{})).exits(phases.CodeInterrupted, "need no repeating").lacks("same command")
+		s.saw(cluster.Recover(ctx, in, cluster.Snapshot{})).exits(phases.CodeInterrupted, "need no repeating", "last seen: a pod fails").
+			lacks("same command")
 	})
 }

@@ -126,6 +126,8 @@ func (r *Result) verdict() string {
 		return "Some things have to be skipped; see below."
 	case r.Done:
 		return "Done."
+	case r.isTroubled:
+		return "Nothing to do. But something needs attention; see below."
 	default:
 		return "Nothing to do."
 	}
