@@ -28,7 +28,9 @@ func TestOtherFindingsHideNoUnreadyDNS(t *testing.T) {
 		c.now = c.now.Add(time.Hour) // the API gives each pod the real time of its creation
 		dns := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "dns", Labels: map[string]string{"k8s-app": dnsName}}}
 		dns.Spec.NodeName = "cp"
-		dns.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse, LastTransitionTime: c.ago(time.Hour)}}
+		dns.Status.Conditions = []corev1.PodCondition{
+			{Type: corev1.PodReady, Status: corev1.ConditionFalse, LastTransitionTime: c.ago(time.Hour)},
+		}
 		stuck := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: test.namespace, Name: "web"}, Spec: corev1.PodSpec{NodeName: test.node}}
 		stuck.Status.Phase = corev1.PodPending
 		stuck.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReadyToStartContainers, Status: corev1.ConditionFalse}}
