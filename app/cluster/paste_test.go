@@ -20,6 +20,8 @@ var (
 	quoted = regexp.MustCompile(`\S+ says: .*`)
 	// afterLogin matches a command for hosts that hactl does not reach.
 	afterLogin = regexp.MustCompile(`log in to each in turn, and run: (hactl .*)`)
+	// outsideTheFile matches a system's command for a node that the file does not list.
+	outsideTheFile = regexp.MustCompile(`log in to \S+ as root: (on \S+: )?(systemctl|journalctl|crictl) .*`)
 	// mention matches a program with the words up to the next punctuation.
 	mention = regexp.MustCompile(`(?:: |  |\bor |\brun |\bthen )((?:hactl|kubectl|systemctl|journalctl|crictl) [^;(\n]*?)(?:, |;|\.?$|\.? \(|\n)`)
 )
@@ -40,6 +42,7 @@ func (s *site) checkAdvice(text string) {
 			}
 		}
 		lines = afterLogin.ReplaceAllString(lines, "")
+		lines = outsideTheFile.ReplaceAllString(lines, "")
 		for _, m := range mention.FindAllStringSubmatch(lines, -1) {
 			isTitle := strings.HasSuffix(m[1], " is not finished")
 			if err := pasteable(strings.Fields(m[1])); err != nil && !isTitle {

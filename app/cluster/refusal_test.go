@@ -88,7 +88,7 @@ func TestDeadEndpointIsNeverDone(t *testing.T) {
 		s.markAbsent("lb-2")
 		s.apply().exits(5, "lb-2: it would stop serving the endpoint").unchanged()
 		s.Machines["lb-1"].LoadBalancer.Running, s.Machines["lb-2"].LoadBalancer.Running = false, false
-		s.apply().exits(1, "the endpoint does not work")
+		s.apply().exits(1, "problem: the control-plane endpoint", "refused").lacks("Done.")
 	})
 }
 
@@ -146,7 +146,7 @@ func TestResetBelievesTheCluster(t *testing.T) {
 		right := s.file
 		for _, expired := range []bool{false, true} { // without the API, the hosts' files decide
 			for _, m := range s.Machines {
-				m.Expired = expired
+				m.Expired = expired && m.Hostname != "worker-1"
 			}
 			for old, replacement := range map[string]string{"production": "staging", "clusterName: production": "", "10.0.0.100": "10.0.5.100"} {
 				s.edit(old, replacement)
